@@ -69,7 +69,6 @@ set(Q_FOLDERS
     node/telemetry/authored
     node/telemetry/query
     node/resources
-    node/telemetry/merge
     node/telemetry/model
     node/telemetry/scan
     node/telemetry/annotations
@@ -89,9 +88,8 @@ set(Q_FOLDERS
     node/pipeline/request
     node/pipeline/call
     node/pipeline/attempt
-    node/pipeline/charge
     node/pipeline
-    node/policy/filters
+    node/filters
     node/endpoints/*
     node/endpoints
     ui
@@ -100,7 +98,7 @@ set(Q_FOLDERS
     node/admin/alerts
     node/admin/self
     node/admin/api
-    node
+    node/daemon
     client)
 if(BUILD_TESTING)
     enable_testing()

@@ -18,7 +18,7 @@
 #include "base/chunkq.h"
 #include "base/err.h"
 #include "base/mem.h"
-#include "base/nh/nh.h"
+#include "base/nh.h"
 
 #define NONCE_BYTES 12
 #define TAG_BYTES   16

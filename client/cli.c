@@ -1,7 +1,7 @@
 #include "client/cli.h"
 
-#include "base/file/textfile.h"
 #include "base/spec/spec.h"
+#include "base/textfile.h"
 #include "client/output.h"
 #include "client/suggest.h"
 

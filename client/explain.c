@@ -1,6 +1,6 @@
 #include "client/explain.h"
 
-#include "base/spec/node/node.h"
+#include "base/spec/node.h"
 #include "base/spec/spec.h"
 
 #define EXPLAIN_BYTES_MAX      4096 /* Of what a field may be: a hundred names. */

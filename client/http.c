@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "base/clock.h"
-#include "base/file/textfile.h"
 #include "base/mem.h"
+#include "base/textfile.h"
 #include "base/version/version.h"
 #include "client/args.h"
 

@@ -5,7 +5,7 @@
 #       SOURCES h1.c headers.c sse.c
 #       LINKS base q::nghttp2 q::llhttp)
 #
-#   # node/CMakeLists.txt
+#   # node/daemon/CMakeLists.txt
 #   q_executable(quorated SOURCES main.c config.c LINKS node_request node_admin)
 #
 #   # tests/unit/http/CMakeLists.txt: a cmocka program, run by ctest as `http_sse`

@@ -31,7 +31,7 @@ def as_c(number: int, path: Path) -> tuple[str, str]:
 def main() -> None:
     parts = [as_c(number, path) for number, path in enumerate(sorted(Path(sys.argv[2]).iterdir()))]
     Path(sys.argv[1]).write_text(
-        '#include "node/admin/ui/ui.h"\n\n' + "".join(data for data, _ in parts) +
+        '#include "node/admin/api/ui.h"\n\n' + "".join(data for data, _ in parts) +
         "\nconst struct ui_file ui_files[] = {\n" + "".join(row for _, row in parts) +
         "};\nconst size_t ui_files_n = sizeof ui_files / sizeof ui_files[0];\n", encoding="utf-8")
 

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "base/spec/match.h"
-#include "base/spec/schema/schema_level.h"
+#include "base/spec/schema_level.h"
 
 #define GUARD_CHECKS_MAX  32
 #define GUARD_REGIONS_MAX 32

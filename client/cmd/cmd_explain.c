@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/spec/jsonschema/schema.h"
+#include "base/spec/schema.h"
 #include "client/cmd/cmd.h"
 #include "client/explain.h"
 #include "client/output.h"

@@ -7,7 +7,7 @@
 
 #include "base/clock.h"
 #include "base/crypto.h"
-#include "base/file/textfile.h"
+#include "base/textfile.h"
 #include "client/cmd/cmd.h"
 #include "client/login/gateway.h"
 #include "client/run/agent.h"

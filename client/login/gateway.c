@@ -5,8 +5,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/file/textfile.h"
 #include "base/spec/field.h"
+#include "base/textfile.h"
 #include "client/login/login.h"
 
 #define LOCAL_ENV  "run/env" /* Written by script/server. */

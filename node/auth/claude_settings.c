@@ -3,9 +3,9 @@
 #include <stdlib.h>
 
 #include "base/crypto.h"
-#include "base/file/textfile.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "base/textfile.h"
 
 #define SETTINGS_FILE_BYTES (256u << 10)
 #define SETTINGS_BYTES      (8 * SETTINGS_FILE_BYTES)

@@ -4,7 +4,7 @@
 #define NODE_AUTH_ISSUER_H_
 
 #include "base/list.h"
-#include "base/spec/node/node.h"
+#include "base/spec/node.h"
 #include "node/auth/jwt.h"
 #include "node/http/client/fetch.h"
 

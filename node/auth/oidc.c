@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "base/crypto.h"
-#include "base/file/textfile.h"
 #include "base/mem.h"
+#include "base/textfile.h"
 #include "node/auth/userinfo.h"
 
 #define OIDC_LABEL_HASH_BYTES 4

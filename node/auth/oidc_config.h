@@ -2,7 +2,7 @@
 #ifndef NODE_AUTH_OIDC_CONFIG_H_
 #define NODE_AUTH_OIDC_CONFIG_H_
 
-#include "base/spec/node/node.h"
+#include "base/spec/node.h"
 #include "node/auth/oidc.h"
 
 /* *@ret is NULL if no issuer is configured. Thread: any. */

@@ -5,7 +5,7 @@
 #ifndef NODE_SECRETS_MASTER_KEY_H_
 #define NODE_SECRETS_MASTER_KEY_H_
 
-#include "base/keys/master_keys.h"
+#include "base/master_keys.h"
 #include "raft/state/fsm.h"
 
 #define MASTER_KEY_CHECK_BYTES 32

@@ -3,7 +3,7 @@
 #ifndef NODE_SECRETS_VAULT_H_
 #define NODE_SECRETS_VAULT_H_
 
-#include "base/spec/node/node.h"
+#include "base/spec/node.h"
 #include "node/http/client/post.h"
 #include "raft/state/fsm.h"
 

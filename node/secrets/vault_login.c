@@ -1,9 +1,9 @@
 #include "node/secrets/vault_login.h"
 
-#include "base/file/textfile.h"
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/net/listener.h"
+#include "base/textfile.h"
 #include "node/secrets/vault_response.h"
 
 #define VAULT_TOKEN_BYTES    16384

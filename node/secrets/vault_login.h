@@ -2,7 +2,7 @@
 #ifndef NODE_SECRETS_VAULT_LOGIN_H_
 #define NODE_SECRETS_VAULT_LOGIN_H_
 
-#include "base/spec/node/node.h"
+#include "base/spec/node.h"
 #include "node/http/client/post.h"
 
 struct vault_login {

@@ -1,6 +1,6 @@
 q_library(raft_state
   SOURCES breaker.c
-          budget_request/budget_request.c
+          budget_request.c
           fsm_budget_request.c
           fsm_condition.c
           fsm.c
@@ -37,7 +37,7 @@ q_library(raft_state
           login/logins.c
           permit.c
           permit_record.c
-          roster/roster.c
+          roster.c
           usage.c
           ../usage/budget_history.c
           ../usage/usage_scan.c

@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "base/mem.h"
-#include "raft/state/budget_request/budget_request.h"
+#include "raft/state/budget_request.h"
 #include "raft/state/child/child.h"
 #include "raft/state/fsm_condition.h"
 #include "raft/state/fsm_i.h"

@@ -2,7 +2,7 @@
  * approval raises the limit and closes the request in one command, so it takes effect exactly once,
  * however many admins approve it at the same time. */
 #include "base/check.h"
-#include "raft/state/budget_request/budget_request.h"
+#include "raft/state/budget_request.h"
 #include "raft/state/ledger.h"
 
 const struct table *fsm_budget_requests(const struct fsm *f)

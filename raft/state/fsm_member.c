@@ -4,7 +4,7 @@
 #include "base/check.h"
 #include "raft/state/fsm_i.h"
 #include "raft/state/ledger.h"
-#include "raft/state/roster/roster.h"
+#include "raft/state/roster.h"
 
 #define MEMBER_RECORDS 1024 /* The limit below CMD_LEVEL_GATEWAYS; then pruning begins here. */
 #define PRUNE_AT_ONCE  4    /* More than one, so that a backlog shrinks. */

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "base/mem.h"
-#include "raft/state/roster/roster.h"
+#include "raft/state/roster.h"
 #include "raft/state/usage.h"
 
 /* In order of time, but for what is moving from one to the next just then. */

@@ -24,7 +24,7 @@ test('the error messages in the replicated state are unchanged', () => {
 });
 
 test('every message that the admin API rewords is one that the state machine produces', () => {
-  const table = literalsOf(/reword_table\[\] = \{([^]*?)\n\};/.exec(read('node/admin/reword/reword.c'))[1]);
+  const table = literalsOf(/reword_table\[\] = \{([^]*?)\n\};/.exec(read('node/admin/api/reword.c'))[1]);
   const patterns = messages.map((text) => text.replace(/%(\.\*s|s %s|s|d)/g, '*'));
   assert.ok(table.length > 0);
   for (const stored of table.filter((_, i) => i % 2 === 0)) {

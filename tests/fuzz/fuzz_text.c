@@ -6,11 +6,11 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/crypto.h"
-#include "base/file/textfile.h"
 #include "base/ip/forwarded.h"
 #include "base/ip/proxy_url.h"
 #include "base/log.h"
 #include "base/money.h"
+#include "base/textfile.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 

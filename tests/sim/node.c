@@ -1,4 +1,4 @@
-/* Lives of a node, put together as node/main.c does. */
+/* Lives of a node, put together as node/daemon/main.c does. */
 #include "tests/sim/node.h"
 
 #include <stdio.h>

@@ -9,7 +9,7 @@ fi
 cd "${QUORATE_ROOT:?}"
 program=${TMPDIR:-/tmp}/test_nh
 aarch64-linux-gnu-gcc -std=gnu11 -O2 -static -I. -Wall -Wextra -Wconversion -Werror -o "$program" \
-    base/nh/nh.c tests/unit/base/test_nh.c
+    base/nh.c tests/unit/base/test_nh.c
 qemu-aarch64 "$program" | grep '^NH: 2 of 2 '
 program=${TMPDIR:-/tmp}/test_jsonvec
 aarch64-linux-gnu-gcc -std=gnu11 -O2 -static -I. -Wall -Wextra -Wconversion -Werror -o "$program" \

@@ -9,10 +9,14 @@ LINE_COLUMNS_MAX = 100
 FOLDER_FILES_MAX = 45
 
 
+# These rules are printed as advice and never fail: a hard limit leads to cuts at arbitrary places.
+ADVICE = {"file-size", "function-size", "folder-size"}
+
+
 def check(source):
     n = len(source.lines)
     if n > FILE_LINES_MAX:
-        advice = f"{n} lines, at most {FILE_LINES_MAX}: split where the noun changes"
+        advice = f"{n} lines: check that the file still has one job"
         yield Problem(source.path, n, "file-size", advice)
     for number, line in enumerate(source.lines, 1):
         columns = len(line.expandtabs(4))
@@ -22,12 +26,12 @@ def check(source):
     for f in source.functions:
         n = f.end_line - f.line + 1
         if n > FUNCTION_LINES_MAX:
-            advice = f"{f.name}() has {n} lines, at most {FUNCTION_LINES_MAX}: push ifs up, fors down"
+            advice = f"{f.name}() has {n} lines: check that it still does one thing"
             yield Problem(source.path, f.line, "function-size", advice)
 
 
 def check_folders(sources):
     for folder, n in Counter(s.directory for s in sources).items():
         if n > FOLDER_FILES_MAX:
-            advice = f"{n} files, at most {FOLDER_FILES_MAX}: give what belongs together a folder of its own"
+            advice = f"{n} files: check whether a part of them has a job of its own"
             yield Problem(folder, 1, "folder-size", advice)

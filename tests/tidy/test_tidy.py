@@ -65,7 +65,7 @@ class Layers(Tree):
 
     def test_the_pipeline_knows_no_endpoint_and_no_filter(self):
         self.fires("layer", "node/pipeline/attempt/relay.c", '#include "node/endpoints/llm/llm.h"\n')
-        self.fires("layer", "node/pipeline/pipeline.c", '#include "node/policy/filters/filters.h"\n')
+        self.fires("layer", "node/pipeline/pipeline.c", '#include "node/filters/filters.h"\n')
 
     def test_a_directory_has_one_row(self):
         self.write("tests/tidy/layers.txt", "base 0\nraft 3\nraft 3 base\n")
@@ -175,7 +175,7 @@ class Names(Tree):
         self.silent("node/gov/lease/slot.c", "int slot_take(void)\n{\n}\nint gov_x(void)\n{\n}\n")
         self.silent("node/gov/lease/slot.c", "static int take(void)\n{\n}\n")
         self.silent("node/http/server/h2_session.c", "int h2_start(void)\n{\n}\n")
-        self.silent("node/main.c", "int main(void)\n{\n}\n")
+        self.silent("node/daemon/main.c", "int main(void)\n{\n}\n")
 
     def test_the_types_of_a_module_are_names_too(self):
         self.write("base/clock.h", "struct civil {\n    int y;\n};\n")

@@ -100,11 +100,15 @@ def main():
     if args.paths:
         below = tuple(p.rstrip("/") for p in args.paths)
         problems = [p for p in problems if any(p.path == b or p.path.startswith(b + "/") for b in below)]
+    advice = [p for p in problems if p.rule in sizes.ADVICE]
+    problems = [p for p in problems if p.rule not in sizes.ADVICE]
+    for problem in advice:
+        print(f"advice: {problem}")
     for problem in problems:
         print(problem)
     print(f"tidy: {n_files} files, {len(problems)} problems, {len(granted)} allowed by tidy.allow")
     broken = {p.rule for p in problems}
-    print(f"{len(RULES) - len(broken)} passed, {len(broken)} failed")
+    print(f"{len(set(RULES) - sizes.ADVICE - broken)} passed, {len(broken)} failed")
     return 1 if problems else 0
 
 

@@ -1,6 +1,6 @@
 /* The admin API: who asks, what for, and the answer. */
 #include "node/admin/api/api_i.h"
-#include "node/admin/reword/reword.h"
+#include "node/admin/api/reword.h"
 #include "node/telemetry/formats/media.h"
 
 #include <stdarg.h>
@@ -12,7 +12,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/metrics.h"
-#include "node/admin/ui/ui.h"
+#include "node/admin/api/ui.h"
 #include "node/gov/quota/quota_meter.h"
 #include "node/gov/quota/team_quota.h"
 #include "node/http/server/subrequest.h"

@@ -7,8 +7,8 @@
 
 #include "base/clock.h"
 #include "base/crypto.h"
-#include "base/file/textfile.h"
 #include "base/mem.h"
+#include "base/textfile.h"
 #include "node/admin/api/api_i.h"
 #include "node/admin/self/caller.h"
 #include "node/auth/jwt.h"

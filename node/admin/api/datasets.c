@@ -12,7 +12,7 @@
 #include "node/telemetry/authored/write.h"
 #include "node/telemetry/formats/item.h"
 #include "node/telemetry/formats/report.h"
-#include "node/telemetry/merge/span_merge.h"
+#include "node/telemetry/query/span_merge.h"
 #include "node/telemetry/store/query.h"
 
 #define FILL_LIMIT        100

@@ -3,8 +3,8 @@
  * by group. */
 #include "node/admin/api/api_i.h"
 #include "node/admin/api/queries.h"
-#include "node/telemetry/merge/span_merge.h"
 #include "node/telemetry/query/cluster_query.h"
+#include "node/telemetry/query/span_merge.h"
 #include "node/telemetry/store/query.h"
 
 /* A star in one of these can only be meant as a pattern. */

@@ -7,7 +7,7 @@
 #include "node/admin/self/entitlements.h"
 #include "node/admin/self/personal_key.h"
 #include "node/auth/oidc.h"
-#include "raft/state/budget_request/budget_request.h"
+#include "raft/state/budget_request.h"
 
 #define SELF_LABEL_BYTES_MAX 64
 

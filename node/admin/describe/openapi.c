@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/spec/jsonschema/schema.h"
+#include "base/spec/schema.h"
 #include "base/spec/spec.h"
 
 #define REF(name)     "{\"$ref\":\"#/components/schemas/" name "\"}"

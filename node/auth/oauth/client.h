@@ -3,7 +3,7 @@
 #ifndef NODE_AUTH_OAUTH_CLIENT_H_
 #define NODE_AUTH_OAUTH_CLIENT_H_
 
-#include "base/spec/node/node.h"
+#include "base/spec/node.h"
 #include "node/auth/oauth/sealed.h"
 
 #define OAUTH_CLIENT_URIS       8

@@ -2,7 +2,7 @@
 #ifndef NODE_AUTH_OAUTH_ROTATION_H_
 #define NODE_AUTH_OAUTH_ROTATION_H_
 
-#include "base/spec/node/node.h"
+#include "base/spec/node.h"
 #include "raft/state/login/logins.h"
 
 /* The least time between two refreshes of a login, which bounds the writes that it causes. */

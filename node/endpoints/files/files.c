@@ -10,8 +10,8 @@
 #include "node/endpoints/jobs/batch.h"
 #include "node/endpoints/jobs/tracker.h"
 #include "node/endpoints/llm/passthrough.h"
+#include "node/filters/guardrails.h"
 #include "node/pipeline/request/body_read.h"
-#include "node/policy/filters/guardrails.h"
 #include "node/policy/guardrails/text.h"
 
 /* An object that was just created on another node may not be known here yet, so the lookup is

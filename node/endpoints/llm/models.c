@@ -4,8 +4,8 @@
 #include "base/crypto.h"
 #include "base/json.h"
 #include "node/endpoints/llm/gemini.h"
+#include "node/filters/compat.h"
 #include "node/gov/view/view_names.h"
-#include "node/policy/filters/compat.h"
 
 #define MODELS_BYTES_MAX (4u << 20)
 

@@ -2,7 +2,7 @@
  * completion, which is then either made or returned. */
 #include "base/crypto.h"
 #include "base/json.h"
-#include "node/policy/filters/prompts.h"
+#include "node/filters/prompts.h"
 
 /* Initializes @ret with the expanded request, unless this returns false after req_fail(). */
 static bool prompt_expand_request(struct call *call, struct buf *ret)

@@ -1,7 +1,7 @@
 /* OpenAI's Responses API over HTTP. Stored responses are fetched through node/endpoints/files. */
 #include "node/endpoints/jobs/tracker.h"
 #include "node/endpoints/llm/llm.h"
-#include "node/policy/filters/compaction.h"
+#include "node/filters/compaction.h"
 
 /* The provider stores the response, so its owner is recorded. A background response is also a
  * job. */

@@ -6,7 +6,7 @@
 #include "base/http/jsonscan.h"
 #include "base/json.h"
 #include "base/mem.h"
-#include "node/policy/filters/responses_body.h"
+#include "node/filters/responses_body.h"
 
 #define CONVERSATIONS_BYTES_MAX (4u << 20) /* For each connection. */
 #define LANE_BYTES_MAX          64

@@ -1,4 +1,4 @@
 q_library(node_mcp_endpoint
   SOURCES batch.c consent.c edit.c guard.c handler.c joined.c link.c login.c logins.c own.c relay.c respond.c route.c
-  LINKS base base_net base_http node_http_server node_gov node_mcp node_request node_charge node_filters node_system
+  LINKS base base_net base_http node_http_server node_gov node_mcp node_request node_attempt node_filters node_system
         node_query node_auth node_oauth)

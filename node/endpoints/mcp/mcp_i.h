@@ -2,11 +2,11 @@
 #ifndef NODE_ENDPOINTS_MCP_MCP_I_H_
 #define NODE_ENDPOINTS_MCP_MCP_I_H_
 
+#include "node/filters/guardrails_data.h"
 #include "node/mcp/ask.h"
 #include "node/mcp/tools.h"
-#include "node/pipeline/charge/fixed_charge.h"
+#include "node/pipeline/attempt/fixed_charge.h"
 #include "node/pipeline/request/body_work.h"
-#include "node/policy/filters/guardrails_data.h"
 
 #define MCP_PROVIDER         "mcp" /* What budgets, guardrails and usage know tool calls by. */
 #define MCP_LOGIN_TOOL       "quorate_login" /* Stands in for a server until its user logs in. */

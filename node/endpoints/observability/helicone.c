@@ -7,7 +7,7 @@
 #include "base/crypto.h"
 #include "node/endpoints/observability/prompt.h"
 #include "node/endpoints/observability/sdk.h"
-#include "node/policy/filters/compat.h"
+#include "node/filters/compat.h"
 
 #define HPROMPT_KIND ":string}}" /* The suffix that Helicone expects on a variable. */
 

@@ -8,7 +8,7 @@
 
 #include "base/check.h"
 #include "node/endpoints/observability/name.h"
-#include "node/policy/filters/prompts.h"
+#include "node/filters/prompts.h"
 #include "node/resources/prompt_versions.h"
 
 #define PROMPT_SLUG_CHARS 60

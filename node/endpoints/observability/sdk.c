@@ -6,7 +6,7 @@
 #include "base/crypto.h"
 #include "base/mem.h"
 #include "node/gov/quota/quota_meter.h"
-#include "node/telemetry/merge/span_merge.h"
+#include "node/telemetry/query/span_merge.h"
 
 /* --- the handler --- */
 

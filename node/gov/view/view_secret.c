@@ -2,8 +2,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/file/textfile.h"
 #include "base/mem.h"
+#include "base/textfile.h"
 #include "node/gov/view/view_builder.h"
 #include "raft/command/spec.h"
 

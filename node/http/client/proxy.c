@@ -4,10 +4,10 @@
 
 #include "base/arena.h"
 #include "base/crypto.h"
-#include "base/file/textfile.h"
 #include "base/ip/ip.h"
 #include "base/mem.h"
 #include "base/net/listener.h"
+#include "base/textfile.h"
 
 static struct proxy_rules proxy_node_rules;
 

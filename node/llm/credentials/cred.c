@@ -6,9 +6,9 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "base/file/textfile.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "base/textfile.h"
 
 #define CRED_WHY_CHARS   160
 #define CRED_PART_BYTES  12 /* An error body that contains this much of the secret is not quoted. */

@@ -13,6 +13,7 @@ q_library(node_attempt
     failover.c
     fees.c
     fitting.c
+    fixed_charge.c
     gate.c
     margin.c
     memory.c

@@ -1,6 +1,6 @@
 /* Filters: policy that applies across endpoints, such as guardrails and the response cache.
  *
- * A filter is a set of optional hooks, listed in node/policy/filters/filters.def. Hooks on the way
+ * A filter is a set of optional hooks, listed in node/filters/filters.def. Hooks on the way
  * to the provider run for every request, in table order. A filter that has work to do attaches
  * private state to the request; only then are its other hooks called, in reverse table order. So a
  * request pays almost nothing for the filters that do not concern it.

@@ -10,11 +10,11 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/file/textfile.h"
 #include "base/list.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/metrics.h"
+#include "base/textfile.h"
 #include "node/http/client/fetch.h"
 #include "node/telemetry/clickhouse/rowbinary.h"
 #include "node/telemetry/clickhouse/sql.h"

@@ -5,7 +5,7 @@
 #ifndef NODE_TELEMETRY_CLICKHOUSE_CLICKHOUSE_H_
 #define NODE_TELEMETRY_CLICKHOUSE_CLICKHOUSE_H_
 
-#include "base/spec/node/node.h"
+#include "base/spec/node.h"
 #include "node/telemetry/store/records.h"
 
 /* Sets *@ret to NULL if ClickHouse is not configured. Does not connect yet. */

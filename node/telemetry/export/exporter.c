@@ -5,10 +5,10 @@
 #include <stdio.h>
 
 #include "base/check.h"
-#include "base/file/textfile.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/metrics.h"
+#include "base/textfile.h"
 #include "node/telemetry/formats/export.h"
 #include "node/telemetry/formats/otlp.h"
 

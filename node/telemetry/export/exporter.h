@@ -9,7 +9,7 @@
 #define NODE_TELEMETRY_EXPORT_EXPORTER_H_
 
 #include "base/net/loop.h"
-#include "base/spec/node/node.h"
+#include "base/spec/node.h"
 #include "node/http/client/post.h"
 #include "node/telemetry/store/records.h"
 

@@ -4,7 +4,7 @@
 #include <stdint.h>
 
 #include "base/check.h"
-#include "base/keys/master_keys.h"
+#include "base/master_keys.h"
 #include "base/net/tunnel.h"
 #include "node/secrets/vault_response.h"
 

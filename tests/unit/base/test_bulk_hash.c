@@ -10,7 +10,7 @@
 
 #include "base/crypto.h"
 #include "base/mem.h"
-#include "base/nh/nh.h"
+#include "base/nh.h"
 #include "base/rng.h"
 
 #define TEXT_BYTES_MAX (2 * NH_BLOCK_BYTES + 100)

@@ -9,7 +9,7 @@
 
 #include "base/http/url.h"
 #include "base/spec/convert/mend.h"
-#include "base/spec/node/node.h"
+#include "base/spec/node.h"
 #include "base/spec/spec.h"
 
 static void becomes(const struct field_table *t, const char *typed, const char *read)

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "base/spec/node/node.h"
+#include "base/spec/node.h"
 #include "base/spec/spec.h"
 
 /* Calls @see for every row of every table below @t. */

@@ -8,8 +8,8 @@
 
 #include <cmocka.h>
 
-#include "base/spec/jsonschema/schema.h"
-#include "base/spec/node/node.h"
+#include "base/spec/node.h"
+#include "base/spec/schema.h"
 #include "base/spec/spec.h"
 #include "client/explain.h"
 

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "node/admin/reword/reword.h"
+#include "node/admin/api/reword.h"
 
 static void expect(const char *stored, const char *clear)
 {

@@ -8,9 +8,9 @@
 #include <cmocka.h>
 
 #include "node/endpoints/endpoints.h"
+#include "node/filters/filters.h"
 #include "node/pipeline/pipeline.h"
 #include "node/pipeline/request/req.h"
-#include "node/policy/filters/filters.h"
 
 static struct pipeline pipeline;
 static struct req_worker worker = {.pipeline = &pipeline};

@@ -1,0 +1,98 @@
+#include "base/master_keys.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "base/textfile.h"
+
+#define MASTER_KEYS_FILE_BYTES 65536
+
+static int master_keys_add_line(struct master_keys *keys, struct slice line, struct errmsg *err)
+{
+    if (keys->n == MASTER_KEYS_MAX) {
+        errmsg_set(err, "expected at most %d master keys", MASTER_KEYS_MAX);
+        return Q_EINVAL;
+    }
+    if (hex_decode(line, keys->v[keys->n], MASTER_KEY_BYTES) != 0) {
+        errmsg_set(err, "expected a master key of 32 bytes, or 64 hexadecimal digits per line");
+        return Q_EINVAL;
+    }
+    for (size_t i = 0; i < keys->n; i++) {
+        if (crypto_equal(keys->v[i], keys->v[keys->n], MASTER_KEY_BYTES)) {
+            errmsg_set(err, "master key %zu is the same as key %zu", keys->n + 1, i + 1);
+            return Q_EINVAL;
+        }
+    }
+    keys->n++;
+    return 0;
+}
+
+static size_t master_keys_line_number(const struct buf *file, struct slice line)
+{
+    size_t number = 1;
+
+    for (const char *p = file->p; p < line.p; p++) {
+        number += *p == '\n';
+    }
+    return number;
+}
+
+int master_keys_parse(struct buf *file, struct master_keys *ret, struct errmsg *err)
+{
+    struct slice rest, line;
+    int rv;
+
+    ret->n = 0;
+    if (file->n == MASTER_KEY_BYTES) { /* Such bytes are not text, whatever they begin with. */
+        memcpy(ret->v[ret->n++], file->p, MASTER_KEY_BYTES);
+        return 0;
+    }
+    textfile_mend(file);
+    rest = slice_trim(buf_slice(file));
+    do {
+        const size_t end = slice_find(rest, '\n');
+        line = slice_trim(slice_of(rest.p, end));
+        rv = master_keys_add_line(ret, line, err);
+        rest = end < rest.n ? slice_trim(slice_of(rest.p + end, rest.n - end)) : SLICE("");
+    } while (rv == 0 && rest.n > 0);
+    if (rv != 0 && (ret->n > 0 || rest.n > 0)) {
+        errmsg_wrap(err, "line %zu", master_keys_line_number(file, line));
+    }
+    return rv;
+}
+
+int master_keys_read(const char *file, struct master_keys *ret, struct errmsg *err)
+{
+    FILE *f = fopen(file, "re");
+    struct buf text;
+    int rv;
+
+    if (f == NULL) {
+        rv = err_from_errno(errno);
+        errmsg_set(err, "%s: %s", file, strerror(errno));
+        return rv;
+    }
+    buf_init(&text, MASTER_KEYS_FILE_BYTES);
+    text.n = fread(buf_reserve(&text, MASTER_KEYS_FILE_BYTES), 1, MASTER_KEYS_FILE_BYTES, f);
+    (void)fclose(f);
+    rv = master_keys_parse(&text, ret, err);
+    if (rv != 0) {
+        errmsg_wrap(err, "%s", file);
+    }
+    mem_wipe(text.p, text.n);
+    buf_deinit(&text);
+    return rv;
+}
+
+void master_keys_write(const struct master_keys *keys, struct buf *out)
+{
+    char hex[2 * MASTER_KEY_BYTES + 1];
+
+    for (size_t i = 0; i < keys->n; i++) {
+        hex_encode(keys->v[i], MASTER_KEY_BYTES, hex);
+        buf_printf(out, "%s\n", hex);
+    }
+    mem_wipe(hex, sizeof hex);
+}

@@ -1,0 +1,271 @@
+#include "node/daemon/dev.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/crypto.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/net/listener.h"
+#include "base/version/version.h"
+#include "node/daemon/dev_files.h"
+#include "node/daemon/dev_providers.h"
+#include "node/daemon/node.h"
+
+#define DEV_TEAM        "default"
+#define DEV_LOOK_MS     10  /* Workers tell nobody when they have heard of a key. */
+#define DEV_LEVEL_LOOKS 300 /* A level that is held does not rise. */
+
+struct dev {
+    char dir[DEV_PATH_BYTES], file[DEV_PATH_BYTES + 32];
+    unsigned port; /* Asked for; 0: any. */
+    struct node *node;
+    char key[DEV_KEY_BYTES], key_id[16]; /* "": none is known. */
+    bool made;                           /* In this life. */
+    unsigned level_looks;
+    struct arena arena;
+    struct dev_providers providers; /* Its report is NULL until they have been looked for. */
+    struct submit submit;
+    struct buf cmd;
+    struct timer timer;
+    /* A worker is asked by this letter, one after the other. */
+    struct letter letter;
+    struct key_memo *memo;
+    unsigned at;
+    bool ready; /* The worker serves requests, and knows the new providers. */
+    bool found; /* The worker has heard of the key; what it thinks of it: */
+    enum key_verdict verdict;
+};
+
+static void dev_look(struct dev *d);
+
+static void dev_fail(const char *why)
+{
+    LOG_ERROR("this node must stop", LOG_STR("why", why));
+    _exit(1);
+}
+
+/* --- everything is there --- */
+
+static void dev_done(struct dev *d)
+{
+    const struct config *c = &d->node->cfg;
+    struct errmsg err = {{0}};
+    char admin[300];
+
+    (void)snprintf(admin, sizeof admin, "%s://%s", c->tls_cert != NULL ? "https" : "http",
+                   c->listen_admin);
+    if (dev_files_write_env(d->dir, c->advertise_gateway, admin, d->key, &err) != 0) {
+        dev_fail(err.text);
+    }
+    (void)printf("quorated " QUORATE_VERSION ": single-node development cluster\n\n%s%s"
+                 "gateway      %s\n"
+                 "admin        %s\n"
+                 "dashboard    %s/ui/\n"
+                 "state        %s\n"
+                 "admin token  %s/admin.token\n"
+                 "key          %s\n"
+                 "settings     . %s/env\n\n"
+                 "curl %s/v1/chat/completions -H \"Authorization: Bearer %s\" \\\n"
+                 "  -d '{\"model\":\"sim/echo\",\"messages\":[{\"role\":\"user\","
+                 "\"content\":\"Hello\"}]}'\n\n"
+                 "Press Ctrl-C to stop. The next start reuses this state.\n",
+                 d->providers.report, d->providers.report[0] != 0 ? "\n" : "", c->advertise_gateway,
+                 admin, admin, d->dir, d->dir, d->key, d->dir, c->advertise_gateway, d->key);
+    (void)fflush(stdout);
+}
+
+/* --- providers and a key --- */
+
+static void dev_on_made(struct submit *s)
+{
+    struct dev *d = CONTAINER_OF(s, struct dev, submit);
+
+    buf_deinit(&d->cmd);
+    if (d->node->stopping) {
+        return;
+    }
+    if (s->result.status != 0) {
+        dev_fail("cannot create the development API key or the providers");
+    }
+    dev_look(d);
+}
+
+static void dev_submit(struct dev *d, struct cmd_resource_op *ops, size_t n)
+{
+    struct consensus *k = d->node->consensus;
+    struct cmd cmd = {.type = CMD_RESOURCES};
+    int rv;
+
+    cmd.resources.ops = ops;
+    cmd.resources.n = n;
+    consensus_origin(k, &cmd.origin, &cmd.origin_inc);
+    cmd.reqno = consensus_reqno(k);
+    buf_init(&d->cmd, CMD_BYTES_MAX);
+    rv = cmd_encode(&cmd, &d->cmd);
+    ASSERT(rv == 0);
+    d->submit = (struct submit){.cmd = buf_slice(&d->cmd), .cb = dev_on_made};
+    consensus_submit(k, &d->submit);
+}
+
+static void dev_make_providers(struct dev *d)
+{
+    dev_providers_find(d->node, &d->arena, &d->providers);
+    if (d->providers.n > 0) {
+        dev_submit(d, d->providers.ops, d->providers.n);
+    } else {
+        dev_look(d);
+    }
+}
+
+/* `quoratectl run` needs the right to delegate, which exists once a new node's level has risen. */
+static bool dev_has_child_keys(const struct dev *d)
+{
+    return fsm_level(consensus_fsm(d->node->consensus)) >= CMD_LEVEL_CHILD;
+}
+
+static void dev_make_key(struct dev *d)
+{
+    struct consensus *k = d->node->consensus;
+    struct cmd_resource_op ops[2] = {
+        {.kind = KIND_TEAM, .name = SLICE(DEV_TEAM), .spec = SLICE("{}"), .expect_revision = 0},
+        {.kind = KIND_KEY, .expect_revision = 0}};
+    struct resource r;
+    uint8_t mac[32];
+    char hex[65], spec[128];
+    bool has_team = fsm_get(consensus_fsm(k), KIND_TEAM, ops[0].name, &r);
+
+    gov_key_id_make(d->key_id);
+    gov_key_make(gov_pepper(d->node->gov), d->key_id, d->key, mac);
+    hex_encode(mac, sizeof mac, hex);
+    (void)snprintf(spec, sizeof spec, "{\"mac\":\"%s\",\"team\":\"" DEV_TEAM "\"%s}", hex,
+                   dev_has_child_keys(d) ? ",\"can\":[\"delegate\"]" : "");
+    ops[1].name = slice_str(d->key_id);
+    ops[1].spec = slice_str(spec);
+    d->made = true;
+    dev_submit(d, has_team ? &ops[1] : ops, has_team ? 1 : 2);
+}
+
+/* --- is everybody ready? --- */
+
+static void dev_on_answer(struct letter *l)
+{
+    struct dev *d = CONTAINER_OF(l, struct dev, letter);
+    struct resource r;
+    bool coming = d->key_id[0] != 0 &&
+                  fsm_get(consensus_fsm(d->node->consensus), KIND_KEY, slice_str(d->key_id), &r);
+    const bool needs_key = d->verdict != KEY_OK && !d->made;
+
+    if (d->node->stopping) {
+        return;
+    }
+    if (!d->ready || (!d->found && coming) ||
+        (fsm_level(consensus_fsm(d->node->consensus)) < CMD_LEVEL &&
+         d->level_looks++ < DEV_LEVEL_LOOKS)) {
+        timer_start(&d->timer, DEV_LOOK_MS);
+    } else if (d->providers.report == NULL) {
+        dev_make_providers(d);
+    } else if (needs_key) {
+        dev_make_key(d);
+    } else if (++d->at < d->node->n_workers) {
+        dev_look(d);
+    } else {
+        dev_done(d);
+    }
+}
+
+/* Thread: worker. */
+static void dev_ask(struct letter *l)
+{
+    struct dev *d = CONTAINER_OF(l, struct dev, letter);
+    struct worker *w = &d->node->workers[d->at];
+    struct view *v = gov_view(w->gov);
+    const struct view_key *k;
+
+    d->ready = gov_ready(w->gov) &&
+               (d->providers.n == 0 || view_provider_find(v, d->providers.ops[0].name) != NULL);
+    d->found = d->ready && view_key_find(v, slice_str(d->key_id)) != NULL;
+    d->verdict = d->ready ? view_key_check(v, d->memo, slice_str(d->key), loop_wall_ms(w->loop), &k)
+                          : KEY_UNKNOWN;
+    d->letter.deliver = dev_on_answer;
+    mailbox_send(d->node->mailbox, &d->letter);
+}
+
+static void dev_look(struct dev *d)
+{
+    d->letter.deliver = dev_ask;
+    mailbox_send(d->node->workers[d->at].mailbox, &d->letter);
+}
+
+static void dev_on_timer(struct timer *t)
+{
+    struct dev *d = CONTAINER_OF(t, struct dev, timer);
+
+    if (!d->node->stopping) {
+        dev_look(d);
+    }
+}
+
+void dev_start(struct dev *d, struct node *n)
+{
+    struct slice rest, token;
+
+    d->node = n;
+    d->memo = key_memo_new();
+    dev_files_key(d->dir, d->key);
+    rest = slice_str(d->key);
+    if (scan_token(&rest, '-', 2, &token) == 0 &&
+        scan_token(&rest, '-', sizeof d->key_id - 1, &token) == 0) {
+        (void)slice_copy_str(token, d->key_id, sizeof d->key_id);
+    }
+    timer_init(&d->timer, n->loop, dev_on_timer);
+    dev_look(d);
+}
+
+/* --- before the node --- */
+
+int dev_new(const char *dir, unsigned port, struct dev **ret, struct errmsg *err)
+{
+    struct dev *d = mem_zalloc(sizeof *d);
+    int rv = dev_files_make(dir, port, d->dir, err);
+
+    arena_init(&d->arena, NULL);
+    if (rv != 0) {
+        dev_free(d);
+        return rv;
+    }
+    d->port = port;
+    (void)snprintf(d->file, sizeof d->file, "%s/quorated.yaml", d->dir);
+    *ret = d;
+    return 0;
+}
+
+const char *dev_config_file(const struct dev *d)
+{
+    return d->file;
+}
+
+int dev_check(const struct dev *d, const struct config *c, struct errmsg *err)
+{
+    char host[256];
+    uint16_t port = 0;
+
+    (void)addr_split(c->listen_gateway, host, sizeof host, &port);
+    if (d->port == 0 || port == d->port) {
+        return 0;
+    }
+    errmsg_set(err,
+               "%s was created with --base-port %u; to use another port, pass a different --dir",
+               d->dir, port);
+    return Q_EINVAL;
+}
+
+void dev_free(struct dev *d)
+{
+    if (d != NULL) {
+        key_memo_free(d->memo);
+        arena_deinit(&d->arena);
+        mem_free_secret(d, sizeof *d);
+    }
+}

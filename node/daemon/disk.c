@@ -1,0 +1,203 @@
+#include "node/daemon/disk.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/log.h"
+#include "base/metrics.h"
+#include "node/daemon/node.h"
+#include "storage/mark.h"
+
+#define DISK_LOOK_MS     500
+#define DISK_LOW_DEFAULT (64ull << 20)
+#define DISK_ASIDE       "rejoin-old"
+
+/* --- free space --- */
+
+static uint64_t disk_limit(struct node *n)
+{
+    uint64_t tenth = db_size_bytes(n->db) / 10;
+
+    if (n->cfg.disk_low > 0) {
+        return n->cfg.disk_low;
+    }
+    return tenth < DISK_LOW_DEFAULT ? tenth : DISK_LOW_DEFAULT;
+}
+
+static void disk_turn(struct node *n, bool low, uint64_t free_bytes, uint64_t limit)
+{
+    atomic_store(&n->disk_low, low);
+    metric_add(METRIC_disk_low, low ? 1 : -1);
+    if (low) {
+        LOG_WARN("the disk is nearly full: new requests and admin writes are refused",
+                 LOG_U64("free_bytes", free_bytes), LOG_U64("limit_bytes", limit));
+    } else {
+        LOG_INFO("the disk has room again", LOG_U64("free_bytes", free_bytes));
+    }
+    if (n->consensus != NULL) {
+        consensus_unfit(n->consensus, low);
+    }
+}
+
+static void disk_look(struct node *n)
+{
+    uint64_t free_bytes = db_free_bytes(n->db), limit = disk_limit(n);
+    bool low = atomic_load(&n->disk_low);
+
+    metric_add(METRIC_disk_free_bytes, (int64_t)free_bytes - n->disk_told);
+    n->disk_told = (int64_t)free_bytes;
+    if (low ? free_bytes >= limit + limit / 4 : free_bytes < limit) {
+        disk_turn(n, !low, free_bytes, limit);
+    }
+    if (!atomic_load(&n->disk_low)) {
+        db_ballast(n->db);
+    }
+}
+
+static void disk_on_timer(struct timer *t)
+{
+    struct node *n = CONTAINER_OF(t, struct node, disk_timer);
+
+    disk_look(n);
+    timer_start_on_beat(t, DISK_LOOK_MS);
+}
+
+void disk_watch_start(struct node *n)
+{
+    timer_init(&n->disk_timer, n->loop, disk_on_timer);
+    disk_on_timer(&n->disk_timer);
+}
+
+void disk_watch_stop(struct node *n)
+{
+    timer_stop(&n->disk_timer);
+}
+
+/* --- rejoin --- */
+
+static void disk_path(const struct node *n, const char *name, char path[4096])
+{
+    (void)snprintf(path, 4096, "%s/%s", n->cfg.data_dir, name);
+}
+
+/* Calls for every file of @dir; folders are left out. */
+static int disk_each_file(const char *dir, int (*each)(int at, const char *name, int to), int to)
+{
+    DIR *d = opendir(dir);
+    struct dirent *e;
+    int rv = 0;
+
+    while (d != NULL && rv == 0 && (e = readdir(d)) != NULL) {
+        struct stat st;
+        if (fstatat(dirfd(d), e->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 && !S_ISDIR(st.st_mode)) {
+            rv = each(dirfd(d), e->d_name, to);
+        }
+    }
+    if (d != NULL) {
+        (void)closedir(d);
+    }
+    return rv;
+}
+
+static int disk_unlink(int at, const char *name, int to)
+{
+    (void)to;
+    return unlinkat(at, name, 0) == 0 ? 0 : err_from_errno(errno);
+}
+
+static int disk_move(int at, const char *name, int to)
+{
+    return renameat(at, name, to, name) == 0 ? 0 : err_from_errno(errno);
+}
+
+static int disk_put_aside(struct node *n, struct errmsg *err)
+{
+    char aside[4096];
+    int rv, fd;
+
+    (void)mkdir(n->cfg.data_dir, 0700); /* A new disk has none. */
+    disk_path(n, DISK_ASIDE, aside);
+    if (mkdir(aside, 0700) != 0) {
+        /* One is there: of a rejoin that was not finished. It stays; what came after it goes. */
+        rv = errno == EEXIST ? disk_each_file(n->cfg.data_dir, disk_unlink, -1)
+                             : err_from_errno(errno);
+    } else {
+        fd = open(aside, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        rv = fd < 0 ? err_from_errno(errno) : disk_each_file(n->cfg.data_dir, disk_move, fd);
+        rv = rv == 0 && fsync(fd) != 0 ? err_from_errno(errno) : rv;
+        if (fd >= 0) {
+            (void)close(fd);
+        }
+    }
+    if (rv != 0) {
+        errmsg_set(err, "--rejoin: %s: %s", aside, err_str(rv));
+    }
+    return rv;
+}
+
+int disk_rejoin(struct node *n, struct errmsg *err)
+{
+    struct errmsg unreadable;
+    struct mark mark;
+
+    if (n->cfg.n_join == 0) {
+        errmsg_set(err, "--rejoin: cluster.join names no other member: this folder may be the last "
+                        "copy. Nothing was touched");
+        return Q_EINVAL;
+    }
+    if (db_in_use(n->cfg.data_dir)) {
+        errmsg_set(err, "--rejoin: another process uses %s", n->cfg.data_dir);
+        return Q_EBUSY;
+    }
+    if (mark_read(n->cfg.data_dir, &mark, &unreadable) == 0 && mark.note == CONSENSUS_LAST_COPY) {
+        errmsg_set(err,
+                   "--rejoin: this node was the only voter of its cluster: %s is the last copy. "
+                   "Nothing was touched",
+                   n->cfg.data_dir);
+        return Q_EPERM;
+    }
+    return disk_put_aside(n, err);
+}
+
+void disk_rejoin_look(struct node *n)
+{
+    char aside[4096];
+    struct stat st;
+
+    disk_path(n, DISK_ASIDE, aside);
+    n->rejoining = stat(aside, &st) == 0;
+    if (n->rejoining) {
+        n->cfg.bootstrap = false;
+        n->cfg.expect = 0;
+        LOG_WARN("rejoining: what was on disk is deleted once the cluster has taken this node in",
+                 LOG_STR("aside", aside));
+    }
+}
+
+void disk_rejoin_done(struct node *n)
+{
+    struct consensus_status s;
+    char aside[4096];
+
+    if (!n->rejoining) {
+        return;
+    }
+    consensus_status(n->consensus, &s);
+    if (!s.joined || s.applied_index == 0) {
+        return;
+    }
+    n->rejoining = false;
+    disk_path(n, DISK_ASIDE, aside);
+    (void)disk_each_file(aside, disk_unlink, -1);
+    if (rmdir(aside) != 0) {
+        LOG_WARN("what was put aside could not be deleted", LOG_STR("folder", aside),
+                 LOG_STR("why", strerror(errno)));
+        return;
+    }
+    LOG_INFO("rejoined: what was put aside is deleted", LOG_U64("raft_id", s.raft_id));
+}

@@ -1,0 +1,596 @@
+/* quorated: reads the configuration, starts the parts in order, stops them in order.
+ *
+ *   start: journal and log are read -> consensus -> workers listen        a part that cannot start
+ *   ends the process with a sentence and exit code 1
+ *   stop (SIGTERM): leadership is handed over, /readyz says 503 and all is served on for
+ *   limits.lame_duck, so that load balancers look away -> workers drain -> credit is given back to
+ *   the ledger -> consensus stops -> the disk is closed. SIGINT comes from a person who waits: the
+ *   drain begins at once. A second signal ends the process. */
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/crypto.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/net/signals.h"
+#include "base/prompt.h"
+#include "base/version/version.h"
+#include "node/admin/alerts/alerts.h"
+#include "node/auth/oidc_config.h"
+#include "node/backup/schedule.h"
+#include "node/daemon/args.h"
+#include "node/daemon/authored_hooks.h"
+#include "node/daemon/caches.h"
+#include "node/daemon/dev.h"
+#include "node/daemon/disk.h"
+#include "node/daemon/membership.h"
+#include "node/daemon/node.h"
+#include "node/daemon/preflight.h"
+#include "node/daemon/proxy_config.h"
+#include "node/daemon/recover.h"
+#include "node/daemon/rotation.h"
+#include "node/endpoints/endpoints.h"
+#include "node/endpoints/jobs/poller.h"
+#include "node/filters/filters.h"
+#include "node/gov/key_labels.h"
+#include "node/gov/lease/survey.h"
+#include "node/gov/permit/permit_store.h"
+#include "node/gov/quota/quota_meter.h"
+#include "node/http/server/trim.h"
+#include "node/llm/bound/prefix_memo.h"
+#include "node/pipeline/pipeline.h"
+#include "node/pipeline/request/offload.h"
+#include "node/policy/cache/semantic_index.h"
+#include "node/policy/guardrails/clean_cache.h"
+#include "node/prices/feeds.h"
+#include "node/secrets/master_key_survey.h"
+#include "node/telemetry/clickhouse/clickhouse.h"
+#include "node/telemetry/export/exporter.h"
+#include "node/telemetry/query/coordinator.h"
+#include "node/telemetry/query/warmup.h"
+#include "node/telemetry/store/request_metrics.h"
+#include "raft/cluster/announce.h"
+
+#define RELEASE_MS             3000
+#define LEAVE_RELEASE_MS       30000 /* Who leaves for good does not come back to settle. */
+#define NODE_BALLAST_BYTES     (8u << 20)
+#define NODE_TEST_BUFFER_BYTES (128u << 10) /* Tables and compactions within seconds. */
+
+static struct node the_node;
+
+static void node_stop(struct node *n, uint64_t lame_duck_ms);
+static void node_on_fatal(void *arg, const char *why);
+
+/* --- what consensus tells, on the raft loop --- */
+
+static void node_on_applied(void *arg)
+{
+    struct node *n = arg;
+    struct errmsg err;
+
+    if (rotation_on_applied(n->rotation, &err) != 0) {
+        node_on_fatal(n, err.text);
+    }
+    disk_rejoin_done(n);
+    gov_on_applied(n->gov);
+    confirmer_on_applied(&n->confirmer);
+    events_on_applied(&n->events);
+    replication_on_applied(&n->replication);
+    authored_on_applied(n->authored);
+    if (n->eval != NULL) {
+        eval_reload(n->eval, consensus_fsm(n->consensus));
+    }
+    if (n->hooks != NULL) {
+        hooks_look(n->hooks);
+    }
+}
+
+static void node_on_leader(void *arg, const struct member *leader, bool is_me)
+{
+    (void)is_me;
+    gov_on_leader(((struct node *)arg)->gov, leader != NULL);
+}
+
+static void node_on_sync_reply(void *arg, const struct sync_reply *r)
+{
+    gov_on_sync_reply(((struct node *)arg)->gov, r);
+}
+
+static void node_on_recall(void *arg, const struct sync_recall *r)
+{
+    gov_on_recall(((struct node *)arg)->gov, r);
+}
+
+static void node_on_permit_answer(void *arg, const struct permit_answer *a)
+{
+    gov_on_permit_answer(((struct node *)arg)->gov, a);
+}
+
+static void node_on_health(void *arg, const struct health_report *r)
+{
+    gov_on_health(((struct node *)arg)->gov, r);
+}
+
+static void node_on_called(void *arg, const struct consensus_called *q)
+{
+    if (q->what == ASK_RENEW) {
+        renew_called(&((struct node *)arg)->renew, q);
+    } else if (q->what == ASK_SURVEY) {
+        survey_called(((struct node *)arg)->gov, q);
+    } else if (q->what == ASK_MASTER_KEY) {
+        struct node *n = arg;
+        master_key_survey_answer(rotation_master_key(n->rotation), n->consensus, q);
+    } else if (q->what == ASK_CONFIRM) {
+        confirmer_called(&((struct node *)arg)->confirmer, q);
+    } else if (!item_store_on_called(((struct node *)arg)->items, q) &&
+               !coordinator_on_called(&((struct node *)arg)->finder, q) &&
+               !authored_on_called(((struct node *)arg)->authored, q)) {
+        replication_on_called(&((struct node *)arg)->replication, q);
+    }
+}
+
+static void node_on_removed(void *arg, const char *why)
+{
+    struct node *n = arg;
+
+    (void)why; /* It has been logged. */
+    n->leaves = true;
+    if (!n->stopping) {
+        node_stop(n, n->cfg.lame_duck_ms);
+    }
+}
+
+static void node_on_fatal(void *arg, const char *why)
+{
+    (void)arg;
+    LOG_ERROR("this node must stop", LOG_STR("why", why));
+    _exit(1);
+}
+
+static void node_on_disk_fatal(const char *why)
+{
+    LOG_ERROR("the disk has failed: this node must stop", LOG_STR("why", why));
+    _exit(1);
+}
+
+static const struct consensus_hooks node_hooks = {.applied = node_on_applied,
+                                                  .leader = node_on_leader,
+                                                  .sync_reply = node_on_sync_reply,
+                                                  .recall = node_on_recall,
+                                                  .permit_answer = node_on_permit_answer,
+                                                  .health = node_on_health,
+                                                  .called = node_on_called,
+                                                  .authored = authored_hooks_changed,
+                                                  .authored_is_durable = authored_hooks_is_durable,
+                                                  .authored_is_held = authored_hooks_is_held,
+                                                  .holds_data = membership_holds_data,
+                                                  .has_last_copy = membership_has_last_copy,
+                                                  .removed = node_on_removed,
+                                                  .fatal = node_on_fatal};
+
+/* --- stop --- */
+
+static void node_on_consensus_stopped(void *arg)
+{
+    struct node *n = arg;
+
+    disk_watch_stop(n);
+    quiet_stop(n);
+    loop_stop(n->loop);
+}
+
+static void node_on_records_closed(struct letter *l)
+{
+    struct node *n = CONTAINER_OF(l, struct node, records_closed);
+
+    consensus_stop(n->consensus, node_on_consensus_stopped, n);
+}
+
+static void node_close_records(void *arg)
+{
+    struct node *n = arg;
+
+    replication_stop(&n->replication);
+    if (n->records == NULL) {
+        node_on_records_closed(&n->records_closed);
+        return;
+    }
+    n->records_closed.deliver = node_on_records_closed;
+    records_close(n->records, &n->records_closed, n->mailbox);
+}
+
+static void node_on_released(void *arg)
+{
+    struct node *n = arg;
+
+    authored_stop(n->authored, node_close_records, n);
+}
+
+void node_worker_done(struct node *n)
+{
+    if (--n->workers_left == 0) {
+        confirmer_stop(&n->confirmer);
+        item_store_stop(n->items);
+        gov_release(n->gov, n->leaves ? LEAVE_RELEASE_MS : RELEASE_MS, node_on_released, n);
+    }
+}
+
+static void node_on_task_stopped(void *arg)
+{
+    node_worker_done(arg);
+}
+
+static void node_drain(struct timer *t)
+{
+    struct node *n = CONTAINER_OF(t, struct node, leave_timer);
+
+    LOG_INFO("draining");
+    hooks_stop(n->hooks); /* Both before the worker that posts for them. */
+    refresher_stop(n->keeper);
+    rotation_stop(n->rotation);
+    poller_stop(n->poller);
+    exporter_stop(n->exporter);
+    eval_stop(n->eval);
+    n->workers_left = n->n_workers + 4; /* The scheduled tasks are awaited like workers. */
+    schedule_stop(n->backups, node_on_task_stopped, n);
+    alerts_stop(n->alerts, node_on_task_stopped, n);
+    warmup_stop(&n->finder, node_on_task_stopped, n);
+    feeds_stop(n->feeds, node_on_task_stopped, n);
+    for (unsigned i = 0; i < n->n_workers; i++) {
+        worker_stop(&n->workers[i]);
+    }
+}
+
+static void node_stop(struct node *n, uint64_t lame_duck_ms)
+{
+    if (n->stopping) {
+        LOG_WARN("stopping at once");
+        _exit(1);
+    }
+    n->stopping = true;
+    atomic_store(&n->draining, true);
+    consensus_drain(n->consensus); /* Others lead before our last request is answered. */
+    timer_init(&n->leave_timer, n->loop, node_drain);
+    if (lame_duck_ms == 0) {
+        node_drain(&n->leave_timer);
+        return;
+    }
+    LOG_INFO("leaving: load balancers are told, requests are served on",
+             LOG_U64("lame_duck_ms", lame_duck_ms));
+    for (unsigned i = 0; i < n->n_workers; i++) {
+        worker_leave(&n->workers[i]);
+    }
+    timer_start(&n->leave_timer, lame_duck_ms);
+}
+
+/* What else has changed in the file needs a restart, and is left alone. */
+static void node_reload_level(struct node *n)
+{
+    struct errmsg err = {{0}};
+    struct config fresh;
+
+    if (config_load(n->config_file, &fresh, &err) != 0) {
+        LOG_ERROR("reload: the old log level stays", LOG_STR("why", err.text));
+        return;
+    }
+    if (fresh.log_level != n->cfg.log_level) {
+        LOG_INFO("the log level changes"); /* Before: afterwards it may not be said any more. */
+    }
+    n->cfg.log_level = fresh.log_level;
+    log_set_level((enum log_level)fresh.log_level);
+    config_deinit(&fresh);
+}
+
+static void node_on_signal(void *arg, int signo)
+{
+    struct node *n = arg;
+
+    if (signo == SIGHUP) {
+        node_reload_level(n);
+        rotation_reload(n->rotation);
+    } else {
+        node_stop(n, signo == SIGINT ? 0 : n->cfg.lame_duck_ms);
+    }
+}
+
+/* --- start --- */
+
+static int node_start_consensus(struct node *n, const uint8_t master[32], struct errmsg *err)
+{
+    const struct config *c = &n->cfg;
+    struct consensus_cfg cfg = {.loop = n->loop,
+                                .db = n->db,
+                                .name = c->name,
+                                .region = c->region,
+                                .version = QUORATE_VERSION,
+                                .peer_listen = c->listen_peer,
+                                .peer_advertise = c->advertise_peer,
+                                .gateway_advertise = c->advertise_gateway,
+                                .ca_file = c->peer_ca,
+                                .cert_file = c->peer_cert,
+                                .key_file = c->peer_key,
+                                .preset = (enum consensus_preset)c->preset,
+                                .election_ms = (unsigned)c->election_ms,
+                                .heartbeat_ms = (unsigned)c->heartbeat_ms,
+                                .prefer_leader = c->prefer_leader,
+                                .hooks = &node_hooks,
+                                .hooks_arg = n};
+    uint32_t hold;
+    int rv = config_hold_level(&hold, err);
+
+    membership_configure(c, &cfg);
+    crypto_derive(master, KEY_LABEL_CHECK, cfg.key_check);
+    rv = rv != 0 ? rv : consensus_start(&cfg, &n->consensus, err);
+    if (rv == 0) {
+        announce_hold(n->consensus, hold);
+        rv = rotation_on_applied(n->rotation, err);
+    }
+    return rv;
+}
+
+/* Damage: what it means and what to do. */
+static int node_explain(int rv, struct errmsg *err)
+{
+    struct errmsg why = *err;
+
+    if (rv == Q_ECORRUPT) {
+        errmsg_set(err,
+                   "%s. This node would lose what it has acknowledged, and does not start. "
+                   "Start it once with --rejoin: it comes back as a new member and gets "
+                   "everything from the others",
+                   why.text);
+    }
+    return rv;
+}
+
+static void node_start_hooks(struct node *n)
+{
+    const struct hooks_cfg cfg = {.loop = n->loop,
+                                  .consensus = n->consensus,
+                                  .seal_key = gov_seal_key(n->gov),
+                                  .poster = &n->workers[0].poster,
+                                  .worker = n->workers[0].mailbox,
+                                  .version = QUORATE_VERSION};
+
+    n->hooks = hooks_new(&cfg);
+    rotation_start(n->rotation);
+    n->backups = schedule_new(
+        n->loop, &(struct backup_sources){n->mailbox, n->consensus, n->authored, &n->replication},
+        cfg.seal_key);
+    n->alerts = alerts_new(n->loop, &n->finder);
+    warmup_start(&n->finder, n->loop);
+    n->feeds = feeds_new(n->loop, n->mailbox, n->consensus);
+    n->poller =
+        poller_new(&(struct poller_cfg){n->loop, n->consensus, n->gov, cfg.poster, cfg.worker});
+}
+
+static void node_start_records(struct node *n)
+{
+    const char *dir = arena_printf(&n->cfg.arena, "%s/records", n->cfg.data_dir);
+    struct records_cfg cfg = {.dir = dir,
+                              .keep_ms = n->cfg.records_keep_ms,
+                              .bytes_max = n->cfg.records_bytes_max,
+                              .disk_low = &n->disk_low,
+                              .archive = n->archive,
+                              .erasures = authored_erasures(n->authored),
+                              .on_rows = node_on_rows,
+                              .on_spans = node_on_spans,
+                              .on_rows_arg = n};
+
+    n->eval = eval_new();
+    eval_reload(n->eval, consensus_fsm(n->consensus));
+    n->tally = cfg.bytes_max > 0 ? request_metrics_new() : NULL;
+    crypto_derive(gov_seal_key(n->gov), KEY_LABEL_RECORDS, cfg.key);
+    n->replication = (struct replication){.mailbox = n->mailbox, .consensus = n->consensus};
+    replication_init(&n->replication, &cfg, n->cfg.records_repair_delay_ms,
+                     n->cfg.records_repair_bytes);
+    n->records = cfg.bytes_max > 0 ? records_start(&cfg) : NULL;
+    replication_start(&n->replication, n->loop, n->records);
+    n->finder = (struct cluster_query_env){.raft_mailbox = n->mailbox,
+                                           .consensus = n->consensus,
+                                           .records = n->records,
+                                           .node = n->cfg.name,
+                                           .confirmer = &n->confirmer,
+                                           .authored = n->authored,
+                                           .replication = &n->replication,
+                                           .engine = coordinator_start()};
+    authored_start(n->authored, n->consensus, n->records);
+}
+
+/* Applies the settings that the parts of the node rely on from their start. */
+static int node_prepare(struct node *n, struct errmsg *err)
+{
+    int rv = oidc_config_check(&n->cfg, err);
+
+    n->loop = loop_new(clock_system());
+    rv = rv != 0 ? rv : proxy_config_apply(&n->cfg, err);
+    return rv != 0 ? rv : rotation_new(n, err);
+}
+
+static int node_start(struct node *n, bool rejoin, struct errmsg *err)
+{
+    const struct db_cfg db = {.dir = n->cfg.data_dir,
+                              .on_fatal = node_on_disk_fatal,
+                              .ballast_bytes = NODE_BALLAST_BYTES,
+                              .write_buffer_bytes =
+                                  n->cfg.preset == CONSENSUS_TEST ? NODE_TEST_BUFFER_BYTES : 0};
+    struct gov_cfg gov = {.name = n->cfg.name,
+                          .env_prefix = n->cfg.secrets_env_prefix,
+                          .secrets_dir = n->cfg.secrets_dir,
+                          .stale_ms = n->cfg.stale_ms,
+                          .watermark = n->cfg.journal == CONFIG_JOURNAL_WATERMARK};
+    uint8_t master[32];
+    int rv = node_prepare(n, err);
+
+    rv = rv != 0 ? rv : config_read_key(n->cfg.master_key_file, master, err);
+    rv = rv != 0 ? rv : config_tls(&n->cfg, &n->tls, err);
+    rv = rv == 0 && rejoin ? disk_rejoin(n, err) : rv;
+    if (rv == 0) {
+        disk_rejoin_look(n);
+        rv = db_open(&db, &n->db, err);
+    }
+    if (rv != 0) {
+        return node_explain(rv, err);
+    }
+    prompt_thread();
+    n->mailbox = mailbox_new(n->loop);
+    events_init(&n->events);
+    gov.loop = n->loop;
+    gov.db = n->db;
+    gov.permits = n->permits = permit_store_new(n->cfg.data_dir, clock_system());
+    gov.keeper = (struct view_keeper){refresher_add,
+                                      n->keeper = refresher_new(n->loop, renew_turn, &n->renew)};
+    gov.master_key = master;
+    gov.secret_hooks = rotation_secret_hooks(n->rotation);
+    rv = gov_new(&gov, &n->gov, err);
+    confirmer_init(&n->confirmer, n->gov, n->mailbox);
+    rv = rv != 0 ? rv : exporter_new(&n->cfg, n->loop, n->mailbox, &n->exporter, err);
+    rv = rv != 0 ? rv : clickhouse_new(&n->cfg, &n->archive, err);
+    rv = rv != 0 ? rv : authored_hooks_open(n, master, node_on_disk_fatal, err);
+    rv = rv != 0 ? rv : node_start_consensus(n, master, err);
+    mem_wipe(master, sizeof master);
+    if (rv != 0) {
+        return node_explain(rv, err);
+    }
+    gov_attach(n->gov, n->consensus);
+    n->renew = (struct renew){.loop = n->loop, .consensus = n->consensus};
+    disk_watch_start(n);
+    quiet_start(n);
+    n->bodies.bytes_max = n->cfg.bodies_bytes_max;
+    caches_start(n);
+    node_start_records(n);
+    pipeline_init(&n->pipeline, endpoints_table, filters_table);
+    n->n_workers =
+        n->cfg.workers > 0 ? (unsigned)n->cfg.workers : (unsigned)sysconf(_SC_NPROCESSORS_ONLN);
+    n->bodies.meters = quota_meters_new();
+    n->bodies.parsers = offload_new((n->n_workers + 1) / 2);
+    n->workers = mem_zalloc(n->n_workers * sizeof *n->workers);
+    for (unsigned i = 0; i < n->n_workers && rv == 0; i++) {
+        rv = worker_start(&n->workers[i], n, i, err);
+    }
+    if (rv == 0) {
+        node_start_hooks(n);
+        refresher_start(n->keeper, &n->workers[0].poster, n->workers[0].mailbox);
+        if (n->exporter != NULL) {
+            exporter_start(n->exporter, &n->workers[0].poster, n->workers[0].mailbox);
+        }
+    }
+    return rv;
+}
+
+/* @dev may be NULL. */
+static int node_run(struct node *n, bool rejoin, struct dev *dev)
+{
+    struct errmsg err = {{0}};
+    static const int signals[] = {SIGTERM, SIGINT, SIGHUP, 0};
+    struct rlimit files;
+    int rv;
+
+    (void)prctl(PR_SET_DUMPABLE, 0); /* Credentials are in memory: no core files. */
+    (void)signal(SIGPIPE, SIG_IGN);
+    if (getrlimit(RLIMIT_NOFILE, &files) == 0) {
+        files.rlim_cur = files.rlim_max;
+        (void)setrlimit(RLIMIT_NOFILE, &files);
+    }
+    log_setup((enum log_level)n->cfg.log_level, n->cfg.name);
+    rv = node_start(n, rejoin, &err);
+    if (rv != 0) {
+        LOG_ERROR("cannot start", LOG_STR("why", err.text));
+        (void)fprintf(stderr, "quorated: %s%s\n", err.text,
+                      dev != NULL && rv == Q_EEXIST ? "; --base-port with a new --dir takes others"
+                                                    : "");
+        return 1;
+    }
+    trim_init();
+    signals_start(n->loop, signals, node_on_signal, n);
+    if (dev != NULL) {
+        dev_start(dev, n);
+    }
+    LOG_INFO("started", LOG_STR("version", QUORATE_VERSION),
+             LOG_STR("gateway", n->cfg.listen_gateway), LOG_STR("admin", n->cfg.listen_admin),
+             LOG_STR("peer", n->cfg.listen_peer), LOG_U64("workers", n->n_workers));
+    loop_run(n->loop);
+    for (unsigned i = 0; i < n->n_workers; i++) {
+        worker_join(&n->workers[i]);
+    }
+    offload_free(n->bodies.parsers);
+    quota_meters_free(n->bodies.meters);
+    hooks_free(n->hooks);
+    cache_free(n->cache);
+    item_store_free(n->items);
+    clean_cache_free(n->seen);
+    prefix_memo_free(n->prefixes);
+    coordinator_free(n->finder.engine);
+    records_free(n->records);
+    replication_deinit(&n->replication);
+    authored_close(n->authored);
+    clickhouse_free(n->archive);
+    exporter_free(n->exporter);
+    eval_free(n->eval);
+    request_metrics_free(n->tally);
+    claims_free(n->claims);
+    semantic_index_free(n->nearby);
+    poller_free(n->poller);
+    refresher_free(n->keeper);
+    rotation_free(n->rotation);
+    permit_store_free(n->permits);
+    db_close(n->db);
+    LOG_INFO("stopped");
+    return 0;
+}
+
+static int node_run_dev(struct node *n, const struct node_args *args)
+{
+    struct errmsg err = {{0}};
+    struct dev *dev = NULL;
+    int rv = dev_new(args->dir, args->port, &dev, &err);
+
+    if (rv == 0) {
+        n->config_file = dev_config_file(dev);
+        rv = config_load(n->config_file, &n->cfg, &err);
+    }
+    rv = rv != 0 ? rv : dev_check(dev, &n->cfg, &err);
+    if (rv != 0) {
+        (void)fprintf(stderr, "quorated: %s\n", err.text);
+    }
+    rv = rv != 0 ? 1 : node_run(n, false, dev);
+    dev_free(dev);
+    return rv;
+}
+
+int main(int argc, char **argv)
+{
+    struct node_args args = {.file = NULL};
+    struct errmsg err = {{0}};
+    int rv = args_read(argc, argv, &args);
+
+    if (rv >= 0) {
+        return rv;
+    }
+    if (args.dev) {
+        return node_run_dev(&the_node, &args);
+    }
+    the_node.config_file = args.file;
+    if (config_load(args.file, &the_node.cfg, &err) != 0 ||
+        (args.check && preflight_check(&the_node.cfg, &err) != 0)) {
+        (void)fprintf(stderr, "quorated: %s\n", err.text);
+        return 1;
+    }
+    if (args.check) {
+        (void)printf("%s: ok\n", args.file);
+        return 0;
+    }
+    if (args.restore != NULL) {
+        return recover_from_file(&the_node.cfg, args.restore);
+    }
+    if (args.recover) {
+        return recover_from_disk(&the_node.cfg, args.i_know);
+    }
+    return node_run(&the_node, args.rejoin, NULL);
+}

@@ -1,0 +1,14 @@
+/* quorated --restore FILE and --recover: a cluster begun anew on this node, offline
+ * (raft/cluster/revive.h). Both say on stdout what was done, or would be; the exit code. */
+#ifndef NODE_RECOVER_H_
+#define NODE_RECOVER_H_
+
+#include <stdbool.h>
+
+#include "node/daemon/config.h"
+
+int recover_from_file(const struct config *c, const char *file);
+/* Without @i_know nothing is changed: it says what would be lost. */
+int recover_from_disk(const struct config *c, bool i_know);
+
+#endif /* NODE_RECOVER_H_ */

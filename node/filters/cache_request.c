@@ -1,0 +1,237 @@
+/* Which requests can be cached, and their keys. */
+#include <string.h>
+
+#include "base/check.h"
+#include "base/crypto.h"
+#include "base/http/jsondigest.h"
+#include "node/filters/cache_i.h"
+#include "node/filters/compat.h"
+#include "node/filters/guardrails.h"
+#include "node/llm/dialect/outline.h"
+#include "node/llm/fields/tools.h"
+#include "node/pipeline/request/origin.h"
+#include "node/policy/cache/key.h"
+
+static void cache_key_scope(const struct req *r, const struct spec_cache *spec, struct buf *b)
+{
+    const struct view_team *team = view_team_find(r->view, r->caller.key);
+    struct slice user = req_bound_user(r);
+
+    cache_key_part(b, r->caller.key->spec.team);
+    switch (spec->scope) {
+    case SPEC_SCOPE_ORG:
+        if (team != NULL && team->org.n > 0) {
+            b->n = 0;
+            cache_key_part(b, SLICE("org"));
+            cache_key_part(b, team->org);
+            return;
+        }
+        break;
+    case SPEC_SCOPE_TEAM:
+        if (r->caller.key->spec.team.n > 0) {
+            return;
+        }
+        break;
+    case SPEC_SCOPE_USER: /* Only a bound user is trusted; anyone can send a header. */
+        if (user.n > 0) {
+            cache_key_part(b, SLICE("user"));
+            cache_key_part(b, user);
+            return;
+        }
+        cache_key_part(b, SLICE("said")); /* cache_key_names() separates the users of one key. */
+        break;
+    case SPEC_SCOPE_KEY:
+        break;
+    }
+    cache_key_part(b, SLICE("key")); /* Fall back to the narrowest scope. */
+    cache_key_part(b, r->caller.key->id);
+}
+
+/* --- the names that a client gives its end user or its namespace --- */
+
+#define SCOPE_NAMES_MAX (COMPAT_NAMES_MAX + TAGS_MAX + 16)
+
+struct scope_names {
+    struct slice of[SCOPE_NAMES_MAX];
+    size_t n;
+};
+
+/* The set is sorted, so that it does not matter where, or how often, a name is given. */
+static void scope_add(struct scope_names *s, struct slice name)
+{
+    size_t at = 0;
+
+    while (at < s->n && slice_cmp(s->of[at], name) < 0) {
+        at++;
+    }
+    if (name.n > 0 && (at == s->n || !slice_eq(s->of[at], name))) {
+        ASSERT(s->n < SCOPE_NAMES_MAX);
+        memmove(&s->of[at + 1], &s->of[at], (s->n++ - at) * sizeof name);
+        s->of[at] = name;
+    }
+}
+
+static void scope_write(const struct scope_names *s, struct buf *b)
+{
+    buf_add_u8(b, (uint8_t)s->n);
+    for (size_t i = 0; i < s->n; i++) {
+        cache_key_part(b, s->of[i]);
+    }
+}
+
+static void scope_add_member(struct scope_names *s, yyjson_val *object, const char *name)
+{
+    yyjson_val *v = yyjson_obj_get(object, name);
+
+    scope_add(s, yyjson_is_raw(v) ? slice_of(yyjson_get_raw(v), yyjson_get_len(v)) : json_slice(v));
+}
+
+/* Returns false if the body cannot be read. */
+static bool cache_key_users(const struct req *r, const struct compat_options *compat,
+                            struct slice body, struct buf *b)
+{
+    static const char *const members[] = {"user", "safety_identifier", "prompt_cache_key"};
+    static const char *const tags[] = {"user", "user_id", "_user"};
+    const struct view_facts *f = &r->caller.attribution;
+    struct scope_names s = {.n = 0};
+    yyjson_doc *doc = NULL;
+    bool ok = json_parse_loose_raw(body, &doc) == 0;
+
+    scope_add(&s, f->user);
+    scope_add(&s, req_own_header(r, "x-quorate-user"));
+    for (size_t i = 0; i < ARRAY_LEN(members); i++) {
+        scope_add_member(&s, yyjson_doc_get_root(doc), members[i]);
+    }
+    for (size_t i = 0; i < ARRAY_LEN(tags); i++) {
+        scope_add_member(&s, yyjson_obj_get(yyjson_doc_get_root(doc), "metadata"), tags[i]);
+        for (size_t k = 0; k < f->n_tags; k++) {
+            scope_add(&s,
+                      slice_eq(f->tags[k].key, slice_str(tags[i])) ? f->tags[k].value : SLICE(""));
+        }
+    }
+    for (size_t i = 0; compat != NULL && i < compat->users.n; i++) {
+        scope_add(&s, compat->users.v[i]);
+    }
+    scope_write(&s, b);
+    yyjson_doc_free(doc);
+    return ok;
+}
+
+/* A name from the client can only narrow the route's scope, so it need not be trusted. */
+static bool cache_key_names(struct attempt *a, const struct spec_cache *spec, struct buf *b)
+{
+    const struct req *r = a->req;
+    const struct compat_options *compat = compat_filter_options(r);
+
+    if (compat != NULL && compat->namespaces.n > 0) {
+        struct scope_names s = {.n = 0};
+        for (size_t i = 0; i < compat->namespaces.n; i++) {
+            scope_add(&s, compat->namespaces.v[i]);
+        }
+        cache_key_part(b, SLICE("namespace"));
+        scope_write(&s, b);
+    }
+    return spec->scope != SPEC_SCOPE_USER ||
+           cache_key_users(r, compat, chat_outline(a->call->scan, &r->body.data, &a->arena), b);
+}
+
+/* --- the rest of the key --- */
+
+/* Hashes the set of targets. Their order can be random and some may be cooling down, so neither
+ * counts. */
+static uint64_t cache_key_plan(const struct route_plan *p)
+{
+    uint64_t sum = 0;
+
+    for (size_t i = 0; i < p->n_all; i++) {
+        sum += slice_hash(p->candidates[i].model, slice_hash(p->candidates[i].provider->name, 1));
+    }
+    return sum;
+}
+
+/* A provider order that the client has set does count, and it has been removed from the body. */
+static void cache_key_order(const struct compat_options *h, struct buf *b)
+{
+    const struct compat_names *lists[] = {&h->order, &h->targets};
+
+    for (size_t i = 0; i < ARRAY_LEN(lists); i++) {
+        for (size_t k = 0; k < lists[i]->n; k++) {
+            cache_key_part(b, lists[i]->v[k]);
+        }
+    }
+    if (h->sort != COMPAT_UNSORTED) {
+        buf_add_u8(b, (uint8_t)h->sort);
+    }
+}
+
+/* Appends @part, or the request's own body if that is NULL. */
+static bool cache_key_content(struct call *call, const struct slice *part, struct buf *b)
+{
+    struct req *r = call->req;
+    struct jsonindex *x = chat_scan_index(call->scan, &r->body.data);
+    uint8_t key[JSONDIGEST_KEY_BYTES];
+
+    if (part != NULL || x == NULL) {
+        return cache_key_body(b, part != NULL ? *part : req_body_text(r));
+    }
+    /* Guardrails may have computed the digests already. The key is the same on all nodes. */
+    if (x->n_bytes >= JSONDIGEST_BODY_BYTES_MIN && x->digests.n == 0) {
+        view_mark_key(r->view, r->caller.key, key);
+        jsondigest_items(x, &r->body.data, key);
+    }
+    return cache_key_indexed(b, x, &r->body.data);
+}
+
+bool cache_request_key(struct attempt *a, const struct slice *part, struct slice extra,
+                       uint8_t key[CACHE_KEY_BYTES])
+{
+    struct call *call = a->call;
+    struct req *r = a->req;
+    const struct view_route *route = call->plan.route;
+    const struct exchange_request *q = exchange_request(r->exchange);
+    const struct compat_options *compat = compat_filter_options(r);
+    struct headers h;
+    uint64_t epoch;
+    struct buf b;
+    bool fit;
+
+    if ((part != NULL ? part->n : r->body.data.n_bytes) > CACHE_BODY_BYTES) {
+        return false;
+    }
+    buf_init(&b, 4 * CACHE_BODY_BYTES);
+    cache_key_scope(r, &route->spec.cache, &b);
+    fit = cache_key_names(a, &route->spec.cache, &b);
+    epoch = origin_epoch(r, route->spec.cache.scope == SPEC_SCOPE_ORG);
+    if (epoch > 0) { /* Entries do not say whose they are, so an erasure retires them all. */
+        buf_add_u64le(&b, epoch);
+    }
+    buf_add_u64le(&b, route->revision);
+    buf_add_u64le(&b, cache_key_plan(&call->plan));
+    guardrails_filter_cache_key(r, &b);
+    buf_add_u64le(&b, rng_below(&r->worker->rng, (uint64_t)route->spec.cache.variants));
+    buf_add_u64le(&b, (uint64_t)r->caller.key->spec.max_output_tokens);
+    buf_add_u8(&b, (uint8_t)r->dialect);
+    buf_add_u8(&b, call->facts->stream);
+    cache_key_part(&b, slice_str(call->facts->model));
+    cache_key_part(&b, q->path);
+    headers_init(&h, &a->arena);
+    provider_by_dialect(r->dialect)->headers(&h, SLICE(""), &q->headers, call->facts->stream);
+    cache_key_headers(&b, &h);
+    fit = fit && cache_key_content(call, part, &b) && !b.full;
+    cache_key_part(&b, extra);
+    if (compat != NULL) {
+        cache_key_order(compat, &b);
+    }
+    crypto_sha256(buf_slice(&b), key);
+    buf_deinit(&b);
+    return fit;
+}
+
+bool cache_request_is_cacheable(const struct call *call)
+{
+    const struct chat_facts *f = call->facts;
+
+    return !call_is_passthrough(call) && !call->include_cost && call->api->encode_stream == NULL &&
+           !f->refers && !f->state && !f->hosted_tools && !f->media &&
+           !chat_tools_hosted(call->scan, &call->req->body.data);
+}

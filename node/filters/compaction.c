@@ -1,0 +1,517 @@
+/* A model without compaction writes a summary, which the client gets as the `encrypted_content` of
+ * a compaction item. When the item comes back it becomes a message again. That happens before
+ * guardrails, which do not read encrypted content, and for every target. */
+#include "node/filters/compaction.h"
+
+#include "base/crypto.h"
+#include "base/http/jsonwalk.h"
+#include "base/http/sse.h"
+#include "base/limits.h"
+#include "base/mem.h"
+#include "node/filters/filters.h"
+#include "node/filters/responses_body.h"
+#include "node/llm/dialect/outline.h"
+
+#define SUMMARY_PREFIX     "quorate-summary:" /* The summary follows in base64. */
+#define SUMMARY_TOKENS_MAX 16384
+#define TRIGGER            "compaction_trigger"
+
+static const char summary_request[] =
+    "The conversation so far is about to be replaced by your summary of it. Write that summary "
+    "now, and do not call any tool. Include the goal, the instructions and constraints that still "
+    "apply, what has been done and learned, exact names, paths and values that will be needed "
+    "again, and the next steps.";
+static const char summary_label[] =
+    "This is a summary of the earlier part of the conversation:\n\n";
+
+struct compaction {
+    struct req *req;
+    bool is_endpoint;      /* The request is for /responses/compact. */
+    struct slice messages; /* In that case, its user messages, which the response repeats. */
+    bool summarizes;       /* The body has been replaced with the request for a summary. */
+    struct chunkq held;    /* A stream is held until it is complete. */
+};
+
+/* --- the request --- */
+
+/* Returns the base64 text of the summary in @item, or a slice with a NULL pointer. */
+static struct slice compaction_summary_of(yyjson_val *item)
+{
+    struct slice text = json_slice(yyjson_obj_get(item, "encrypted_content"));
+    size_t n = sizeof SUMMARY_PREFIX - 1;
+
+    return responses_body_is(item, "type", "compaction") &&
+                   slice_starts(text, SLICE(SUMMARY_PREFIX))
+               ? slice_of(text.p + n, text.n - n)
+               : slice_of(NULL, 0);
+}
+
+/* The end of @abridged may be in a gap. */
+static bool compaction_add_summary(struct buf *items, const struct jsongaps *gaps,
+                                   struct slice abridged)
+{
+    struct slice head;
+    const struct jsongap *rest = jsongaps_next(gaps, &abridged, &head);
+    struct buf base64, text;
+    bool valid;
+
+    buf_init(&base64, INT32_MAX);
+    buf_add_slice(&base64, head);
+    if (rest != NULL) {
+        jsongaps_unescape(rest, &base64);
+    }
+    buf_init(&text, sizeof summary_label + base64.n);
+    buf_add_str(&text, summary_label);
+    valid = base64_decode(buf_slice(&base64), &text) == 0;
+    responses_body_add_text(items, buf_slice(&text));
+    buf_deinit(&text);
+    buf_deinit(&base64);
+    return valid;
+}
+
+static enum step_result compaction_expand(struct req *r, struct body_edit *e, yyjson_val *request)
+{
+    static const char *const replaced[] = {"input", NULL};
+    struct chunkq items;
+    yyjson_val *item;
+    size_t i, n;
+
+    yyjson_arr_foreach(yyjson_obj_get(request, "input"), i, n, item)
+    {
+        struct slice summary = compaction_summary_of(item);
+        if (summary.p == NULL) {
+            responses_body_value(responses_body_next(&e->out), item);
+        } else if (!compaction_add_summary(&e->out, &e->gaps, summary)) {
+            return req_fail(r, 400, "invalid_request",
+                            "A compaction item is damaged. Send it back unchanged.");
+        }
+    }
+    body_edit_finish(e, &items);
+    return responses_body_replace(r, &e->gaps, request, replaced, &items);
+}
+
+/* Output items have a type and a list of parts, which the short form of a message leaves out. */
+static void compaction_add_message(struct buf *items, yyjson_val *content)
+{
+    buf_add_str(responses_body_next(items),
+                "{\"type\":\"message\",\"status\":\"completed\",\"role\":\"user\",\"content\":");
+    buf_add_str(items, yyjson_is_str(content) ? "[{\"type\":\"input_text\",\"text\":" : "");
+    responses_body_value(items, content);
+    buf_add_str(items, yyjson_is_str(content) ? "}]}" : "}");
+}
+
+static struct slice compaction_messages(struct req *r, struct jsongaps *gaps, yyjson_val *input)
+{
+    struct chunkq whole;
+    char *text;
+    struct slice messages;
+    yyjson_val *item;
+    struct buf items;
+    size_t i, n;
+
+    buf_init(&items, INT32_MAX); /* It is at most a few times as large as the body. */
+    if (yyjson_is_str(input)) {
+        compaction_add_message(&items, input);
+    }
+    yyjson_arr_foreach(input, i, n, item)
+    {
+        if (responses_body_is(item, "role", "user")) {
+            compaction_add_message(&items, yyjson_obj_get(item, "content"));
+        }
+    }
+    chunkq_init(&whole);
+    jsongaps_restore(gaps, buf_slice(&items), &whole);
+    text = arena_alloc(r->arena, whole.n_bytes + 1);
+    messages = slice_of(text, chunkq_peek(&whole, 0, text, whole.n_bytes));
+    chunkq_deinit(&whole);
+    buf_deinit(&items);
+    return messages;
+}
+
+/* Returns false only if the index shows that @item has another type, or none. */
+static bool compaction_may_be(struct chunk_cursor *c, const struct jsonindex_item *item)
+{
+    char space[sizeof ": \"compa" - 1];
+    struct slice type;
+
+    if (item->type_at == 0 || item->type_at > item->end - sizeof space) {
+        return item->type_at != 0;
+    }
+    type = chunk_cursor_view(c, item->type_at, item->type_at + sizeof space, space);
+    return !(slice_starts(type, SLICE(":\"")) || slice_starts(type, SLICE(": \""))) ||
+           slice_find(type, '\\') < type.n || slice_search(type, SLICE("\"compa")) < type.n;
+}
+
+/* Makes a gap of each run of other input items. Returns whether any item remains. */
+static bool compaction_gap_others(struct jsongaps *g, const struct jsonindex *x)
+{
+    struct jsonwalk w = jsonwalk_of(x, g->body);
+    struct chunk_cursor c = chunk_cursor_of(g->body);
+    bool remains = false;
+
+    while (jsonwalk_next(&w)) {
+        size_t run = w.first;
+        if (!slice_eq(w.name, SLICE("input"))) {
+            continue;
+        }
+        for (size_t i = w.first; i <= w.end; i++) {
+            if (i < w.end && !compaction_may_be(&c, &w.items[i])) {
+                continue;
+            }
+            if (i > run) {
+                jsongaps_add(g, w.items[run].at, w.items[i - 1].end);
+            }
+            remains = remains || i < w.end;
+            run = i + 1;
+        }
+        return remains;
+    }
+    return true;
+}
+
+/* Returns false, with nothing to free, if the request has neither a trigger nor a summary. */
+static bool compaction_begin_edit(struct req *r, struct body_edit *e)
+{
+    const struct jsonindex *x = chat_scan_index(r->body.scan, &r->body.data);
+    bool involved;
+
+    jsongaps_init(&e->gaps, &r->body.data, SLICE(""));
+    if (x != NULL && x->n_bytes >= BODY_EDIT_BYTES_MIN) {
+        involved = compaction_gap_others(&e->gaps, x);
+    } else {
+        const struct slice skeleton = req_body_skeleton(r);
+        involved = slice_search(skeleton, SLICE("\"compaction")) < skeleton.n;
+    }
+    if (involved) {
+        (void)body_edit_init_gaps(e, r->body.scan);
+    } else {
+        jsongaps_deinit(&e->gaps);
+    }
+    return involved;
+}
+
+static enum step_result compaction_read_request(struct req *r)
+{
+    const char *operation = call_of(r)->operation;
+    bool is_endpoint, has_trigger = false, has_summary = false;
+    yyjson_val *request, *input, *item;
+    enum step_result next;
+    yyjson_doc *doc = NULL;
+    struct body_edit e;
+    size_t i, n;
+
+    is_endpoint = operation != NULL && strcmp(operation, COMPACTION_OPERATION) == 0;
+    if (is_endpoint) {
+        (void)call_edit_begin(call_of(r), &e, BODY_EDIT_MESSAGES);
+    } else if (!compaction_begin_edit(r, &e)) {
+        return STEP_NEXT;
+    }
+    (void)json_parse_loose_raw(buf_slice(&e.outline), &doc);
+    request = yyjson_doc_get_root(doc);
+    input = yyjson_obj_get(request, "input");
+    yyjson_arr_foreach(input, i, n, item)
+    {
+        has_trigger = has_trigger || responses_body_is(item, "type", TRIGGER);
+        has_summary = has_summary || compaction_summary_of(item).p != NULL;
+    }
+    if (is_endpoint || (has_trigger && call_generates_text(call_of(r)))) {
+        struct compaction *c = filter_attach(r, &compaction_filter, sizeof *c);
+        c->req = r;
+        c->is_endpoint = is_endpoint;
+        c->messages = is_endpoint ? compaction_messages(r, &e.gaps, input) : SLICE("");
+        chunkq_init(&c->held);
+    }
+    next = has_summary ? compaction_expand(r, &e, request) : STEP_NEXT;
+    body_edit_deinit(&e);
+    yyjson_doc_free(doc);
+    return next;
+}
+
+static enum step_result compaction_run(struct req *r)
+{
+    return responses_body_applies(r) ? body_step_run(r, compaction_read_request) : STEP_NEXT;
+}
+
+/* --- the attempt --- */
+
+static void compaction_write_request(yyjson_val *request, bool sets_limit, struct buf *out)
+{
+    static const char *const replaced[] = {"input", "store", "tool_choice", "text", NULL};
+    yyjson_val *input = yyjson_obj_get(request, "input"), *item;
+    struct buf items;
+    struct jsonw w;
+    size_t i, n;
+
+    buf_init(&items, INT32_MAX);
+    if (yyjson_is_str(input)) {
+        responses_body_add_text(&items, json_slice(input));
+    }
+    yyjson_arr_foreach(input, i, n, item)
+    {
+        if (!responses_body_is(item, "type", TRIGGER)) {
+            responses_body_value(responses_body_next(&items), item);
+        }
+    }
+    responses_body_add_text(&items, SLICE(summary_request));
+    jsonw_init(&w, out);
+    jsonw_obj(&w);
+    responses_body_members(&w, request, replaced);
+    responses_body_list(&w, "input", buf_slice(&items));
+    jsonw_kbool(&w, "store", false);
+    jsonw_kstr(&w, "tool_choice", "none");
+    if (sets_limit) {
+        jsonw_ki64(&w, "max_output_tokens", SUMMARY_TOKENS_MAX);
+    }
+    jsonw_obj_end(&w);
+    buf_deinit(&items);
+}
+
+/* Returns the text of a complete response. It is empty if the response is not a whole summary. */
+static void compaction_read_summary(yyjson_val *response, struct buf *ret)
+{
+    yyjson_val *item, *part;
+    size_t i, n, j, m;
+
+    buf_init(ret, UPSTREAM_JSON_BYTES_MAX);
+    if (!responses_body_is(response, "status", "completed")) {
+        return;
+    }
+    yyjson_arr_foreach(yyjson_obj_get(response, "output"), i, n, item)
+    {
+        yyjson_arr_foreach(yyjson_obj_get(item, "content"), j, m, part)
+        {
+            if (responses_body_is(part, "type", "output_text")) {
+                buf_add_slice(ret, json_slice(yyjson_obj_get(part, "text")));
+            }
+        }
+    }
+}
+
+static yyjson_doc *compaction_parse(const struct chunkq *q)
+{
+    char *text = mem_alloc(q->n_bytes + 1);
+    yyjson_doc *doc = NULL;
+
+    (void)json_parse_loose_raw(slice_of(text, chunkq_peek(q, 0, text, q->n_bytes)), &doc);
+    mem_free(text);
+    return doc;
+}
+
+/* The client discards its conversation after a success, so half a summary must be an error. */
+static int compaction_check(void *state, struct chunkq *response)
+{
+    struct attempt *a = *(struct attempt **)state;
+    yyjson_doc *doc = compaction_parse(response);
+    struct buf summary;
+    bool is_whole;
+
+    compaction_read_summary(yyjson_doc_get_root(doc), &summary);
+    is_whole = summary.n > 0;
+    buf_deinit(&summary);
+    yyjson_doc_free(doc);
+    return is_whole ? 0
+                    : attempt_stop_response(a, 502, "upstream_bad_response",
+                                            "The model did not write a complete summary.");
+}
+
+static const struct response_filter compaction_response_filter = {.on_document = compaction_check};
+
+/* OpenAI's endpoint takes no output limit, so it cannot enforce that of a key. */
+static bool compaction_is_native(const struct attempt *a, const struct compaction *c)
+{
+    const struct vendor *v = a->candidate.provider->vendor;
+
+    return a->provider != NULL && a->dialect == DIALECT_RESPONSES &&
+           (v == NULL || strcmp(v->name, "openai") == 0 || strcmp(v->name, "azure") == 0) &&
+           (!c->is_endpoint || a->req->caller.key->spec.max_output_tokens == 0);
+}
+
+/* The request for a summary suits every target, so later attempts send it too. */
+static enum step_result compaction_ask_for_summary(struct attempt *a)
+{
+    struct compaction *c = filter_state(a->req, &compaction_filter);
+    yyjson_doc *doc = NULL;
+    yyjson_val *request;
+    struct body_edit e;
+
+    (void)json_parse_loose_raw(call_edit_begin(a->call, &e, BODY_EDIT_MESSAGES), &doc);
+    request = yyjson_doc_get_root(doc);
+    compaction_write_request(request, yyjson_obj_get(request, "max_output_tokens") == NULL, &e.out);
+    a->call->operation = NULL;
+    c->summarizes = call_edit_end(a->call, &e, true);
+    yyjson_doc_free(doc);
+    if (!c->summarizes) {
+        a->call->last_error = a->req->error;
+        a->req->error.http = 0; /* The call fails with its last error. */
+    }
+    return c->summarizes ? STEP_NEXT : STEP_REFUSED;
+}
+
+static enum step_result compaction_expect_summary(struct attempt *a)
+{
+    *(struct attempt **)response_filter_add(a, &compaction_response_filter,
+                                            sizeof(struct attempt *)) = a;
+    a->relay.hold_document = true;
+    return STEP_NEXT;
+}
+
+enum step_result compaction_prepare(struct attempt *a)
+{
+    const struct compaction *c = filter_state(a->req, &compaction_filter);
+
+    if (c == NULL || (!c->summarizes && compaction_is_native(a, c))) {
+        return STEP_NEXT;
+    }
+    return c->summarizes
+               ? compaction_expect_summary(a)
+               : attempt_work_run(a, compaction_ask_for_summary, compaction_expect_summary);
+}
+
+/* --- the response --- */
+
+/* Writes the compaction item for the summary in @response. Returns false if there is none, or if
+ * the provider has compacted the conversation itself. */
+static bool compaction_write_item(const struct compaction *c, yyjson_val *response, struct buf *out)
+{
+    struct buf summary;
+    yyjson_val *item;
+    size_t i, n;
+
+    yyjson_arr_foreach(yyjson_obj_get(response, "output"), i, n, item)
+    {
+        if (responses_body_is(item, "type", "compaction")) {
+            return false;
+        }
+    }
+    compaction_read_summary(response, &summary);
+    buf_printf(out, "{\"id\":\"cmp_%s\",\"type\":\"compaction\",\"encrypted_content\":\"%s",
+               c->req->id, SUMMARY_PREFIX);
+    base64_encode(buf_slice(&summary), out);
+    buf_add_str(out, "\"}");
+    n = summary.n;
+    buf_deinit(&summary);
+    return n > 0;
+}
+
+static void compaction_write_response(const struct compaction *c, yyjson_val *response,
+                                      struct slice item, struct buf *out)
+{
+    static const char *const replaced[] = {"output", NULL};
+    static const char *const kept[] = {"id", "created_at", "usage"};
+    struct jsonw w;
+
+    jsonw_init(&w, out);
+    jsonw_obj(&w);
+    if (c->is_endpoint) {
+        jsonw_kstr(&w, "object", "response.compaction");
+    } else {
+        responses_body_members(&w, response, replaced);
+    }
+    for (size_t i = 0; c->is_endpoint && i < ARRAY_LEN(kept); i++) {
+        buf_printf(out, ",\"%s\":", kept[i]);
+        responses_body_value(out, yyjson_obj_get(response, kept[i]));
+    }
+    buf_printf(out, ",\"output\":[%.*s%s%.*s]", SLICE_FMT(c->messages),
+               c->messages.n > 0 ? "," : "", SLICE_FMT(item));
+    jsonw_obj_end(&w);
+}
+
+static void compaction_open_event(struct buf *out, const char *name, int number)
+{
+    buf_printf(out, "event: response.%s\ndata: {\"type\":\"response.%s\",\"sequence_number\":%d,",
+               name, name, number);
+}
+
+static void compaction_write_events(const struct compaction *c, yyjson_val *response,
+                                    struct slice item, struct buf *out)
+{
+    static const char *const replaced[] = {"output", "status", "usage", NULL};
+    struct jsonw w;
+
+    compaction_open_event(out, "created", 0);
+    buf_add_str(out, "\"response\":");
+    jsonw_init(&w, out);
+    jsonw_obj(&w);
+    responses_body_members(&w, response, replaced);
+    jsonw_kstr(&w, "status", "in_progress");
+    responses_body_list(&w, "output", SLICE(""));
+    jsonw_obj_end(&w);
+    buf_add_str(out, "}\n\n");
+    for (int i = 1; i <= 2; i++) {
+        compaction_open_event(out, i == 1 ? "output_item.added" : "output_item.done", i);
+        buf_printf(out, "\"output_index\":0,\"item\":%.*s}\n\n", SLICE_FMT(item));
+    }
+    compaction_open_event(out, "completed", 3);
+    buf_add_str(out, "\"response\":");
+    compaction_write_response(c, response, item, out);
+    buf_add_str(out, "}\n\n");
+}
+
+/* Replaces @q if @response holds a summary. */
+static void compaction_convert(const struct compaction *c, yyjson_val *response, struct chunkq *q)
+{
+    struct buf item, out;
+
+    buf_init(&item, INT32_MAX);
+    buf_init(&out, INT32_MAX);
+    if (compaction_write_item(c, response, &item)) {
+        if (call_of(c->req)->facts->stream) {
+            compaction_write_events(c, response, buf_slice(&item), &out);
+        } else {
+            compaction_write_response(c, response, buf_slice(&item), &out);
+        }
+        chunkq_consume(q, q->n_bytes);
+        chunkq_add_copy(q, out.p, out.n);
+    }
+    buf_deinit(&item);
+    buf_deinit(&out);
+}
+
+static void compaction_on_event(void *arg, const struct sse_event *e)
+{
+    yyjson_doc **final = arg, *doc = NULL;
+
+    if (*final == NULL && slice_search(e->data, SLICE("\"response.completed\"")) < e->data.n &&
+        json_parse_loose_raw(e->data, &doc) == 0 &&
+        responses_body_final(yyjson_doc_get_root(doc)) != NULL) {
+        *final = doc;
+    } else {
+        yyjson_doc_free(doc);
+    }
+}
+
+static void compaction_on_output(void *state, struct chunkq *q, enum filter_output part)
+{
+    struct compaction *c = state;
+    yyjson_doc *doc = NULL;
+    struct sse events;
+
+    if (part == OUTPUT_DOCUMENT) {
+        doc = compaction_parse(q);
+        compaction_convert(c, yyjson_doc_get_root(doc), q);
+    } else if (call_of(c->req)->facts->stream) {
+        /* A copy keeps small events from pinning the blocks that they were read into. */
+        for (const struct chunk *k = q->first; k != NULL; k = k->next) {
+            chunkq_add_copy(&c->held, k->p, k->n);
+        }
+        chunkq_deinit(q);
+    }
+    if (part == OUTPUT_LAST && c->held.n_bytes > 0) {
+        chunkq_move(q, &c->held);
+        sse_init(&events, UPSTREAM_JSON_BYTES_MAX);
+        for (const struct chunk *k = q->first; k != NULL; k = k->next) {
+            (void)sse_feed(&events, k->p, k->n, compaction_on_event, &doc);
+        }
+        sse_deinit(&events);
+        compaction_convert(c, responses_body_final(yyjson_doc_get_root(doc)), q);
+    }
+    yyjson_doc_free(doc);
+}
+
+static void compaction_end(void *state)
+{
+    chunkq_deinit(&((struct compaction *)state)->held);
+}
+
+const struct filter compaction_filter = {"compaction", .rewrite.run = compaction_run,
+                                         .output = compaction_on_output, .end = compaction_end};

@@ -1,0 +1,280 @@
+#include "node/filters/compat.h"
+
+#include <string.h>
+
+#include "node/filters/filters.h"
+#include "node/pipeline/request/body_step.h"
+
+struct compat_options *compat_filter_attach(struct req *r, enum compat_gateway of)
+{
+    struct compat_state *s = filter_attach(r, &compat_filter, sizeof *s);
+
+    s->req = r;
+    s->options = arena_alloc(r->arena, sizeof *s->options);
+    compat_options_init(s->options, r->arena, of);
+    return s->options;
+}
+
+const struct compat_options *compat_filter_options(const struct req *r)
+{
+    const struct compat_state *s = filter_state(r, &compat_filter);
+
+    return s != NULL ? s->options : NULL;
+}
+
+/* --- the request --- */
+
+static void compat_default_header(struct req *r, const char *name, struct slice value)
+{
+    if (value.n > 0 && !headers_has(&exchange_request(r->exchange)->headers, name)) {
+        exchange_set_header(r->exchange, name, value);
+        r->has_own_headers = true;
+    }
+}
+
+/* Converts the options to x-quorate-* headers. A header that the client sent itself takes
+ * precedence. */
+static void compat_apply(struct req *r, const struct compat_options *h)
+{
+    struct call *call = call_of(r);
+    struct jsonw w;
+    struct buf tags;
+
+    compat_default_header(r, "x-quorate-user", h->user);
+    compat_default_header(r, "x-quorate-session", h->session);
+    compat_default_header(r, "x-quorate-cache", slice_str(h->cache != NULL ? h->cache : ""));
+    if (h->n_tags > 0) {
+        buf_init(&tags, 64u << 10);
+        jsonw_init(&w, &tags);
+        jsonw_obj(&w);
+        for (size_t i = 0; i < h->n_tags; i++) {
+            jsonw_key_slice(&w, h->tag_names[i]);
+            jsonw_slice(&w, h->tag_values[i]);
+        }
+        jsonw_obj_end(&w);
+        compat_default_header(r, "x-quorate-metadata", buf_slice(&tags));
+        buf_deinit(&tags);
+    }
+    call->include_cost = call->include_cost || h->include_cost;
+}
+
+static bool compat_knows_model(const void *view, struct slice model)
+{
+    size_t slash = slice_find(model, '/');
+
+    return view_route_find(view, model) != NULL ||
+           (slash < model.n && view_provider_find(view, slice_of(model.p, slash)) != NULL);
+}
+
+/* Returns the route or provider/model, taking into account a provider named in the path or a
+ * header. */
+static struct slice compat_full_model(struct req *r, struct compat_options *h)
+{
+    struct call *call = call_of(r);
+    struct slice model = compat_model_name(h, slice_str(call->facts->model));
+
+    if (h->route.n > 0) {
+        return h->route;
+    }
+    if (h->gateway == COMPAT_HELICONE) {
+        model = compat_model_list(h, model, compat_knows_model, r->view);
+    }
+    if (h->provider.n == 0 || compat_knows_model(r->view, model)) {
+        return model;
+    }
+    return slice_str(
+        arena_join(r->arena, slice_str(arena_join(r->arena, h->provider, SLICE("/"))), model));
+}
+
+static bool compat_end_edit(struct req *r, struct body_edit *e, bool changed, struct slice model)
+{
+    struct chunkq body;
+    bool ok;
+
+    if (changed) {
+        body_edit_finish(e, &body);
+        req_body_take(r, &body);
+    }
+    ok = call_rescan(call_of(r), e, &model);
+    body_edit_deinit(e);
+    return ok;
+}
+
+/* Anthropic and Gemini bodies are scanned again only if they held options, but the path and headers
+ * can still change the model. */
+static void compat_rename_model(struct req *r, struct compat_options *h)
+{
+    struct call *call = call_of(r);
+    struct slice model = arena_slice(r->arena, compat_full_model(r, h));
+    bool stream = call->facts->stream;
+
+    if (!slice_eq(model, slice_str(call->facts->model)) &&
+        !(chat_scan_named(call->scan, model) && chat_scan_path(call->scan, model, stream))) {
+        compat_reject(h, "model",
+                      "combined with its provider or route, it is not a valid model name");
+    }
+}
+
+/* A client cannot turn off its team's content recording, and must not be left believing that it
+ * has. */
+static void compat_check_recording(struct req *r, struct compat_options *h)
+{
+    const struct view_team *team = view_team_find(r->view, r->caller.key);
+
+    if (h->unrecorded != NULL && team != NULL && team->record_content) {
+        compat_reject(h, h->unrecorded, "content logging is enabled for this team");
+    }
+}
+
+static enum step_result compat_edit(struct req *r)
+{
+    const struct compat_state *s = filter_state(r, &compat_filter);
+    struct compat_options *h = s->options;
+    struct body_edit e;
+    bool ok, changed;
+
+    h->model = arena_slice(r->arena, slice_str(call_of(r)->facts->model));
+    h->native_body = r->dialect != DIALECT_OPENAI && r->dialect != DIALECT_RESPONSES;
+    changed = compat_read_body(h, call_edit_begin(call_of(r), &e, BODY_EDIT_SETTINGS), &e.out);
+    if (!h->native_body) {
+        ok = compat_end_edit(r, &e, changed, arena_slice(r->arena, compat_full_model(r, h)));
+    } else {
+        ok = call_edit_end(call_of(r), &e, changed);
+    }
+    if (ok && h->native_body) {
+        compat_rename_model(r, h);
+    }
+    compat_check_recording(r, h);
+    if (ok && h->param != NULL) {
+        (void)req_fail(r, 400, "invalid_request", "The option %s cannot be honored: %s.", h->param,
+                       h->why);
+        r->error.param = h->param;
+        return STEP_REFUSED;
+    }
+    compat_apply(r, h);
+    return ok ? STEP_NEXT : r->error.http != 0 ? STEP_REFUSED : call_refuse_body(call_of(r));
+}
+
+static enum step_result compat_rewrite(struct req *r)
+{
+    return filter_state(r, &compat_filter) == NULL || call_is_passthrough(call_of(r))
+               ? STEP_NEXT
+               : body_step_run(r, compat_edit);
+}
+
+/* --- the response --- */
+
+/* Returns the position in the plan of the target that was tried last; 0 outside model calls. */
+static unsigned compat_target_index(const struct req *r)
+{
+    return r->record->attempts > 0 ? call_of(r)->candidate_index : 0;
+}
+
+static void compat_cache_header(struct headers *h, const char *name)
+{
+    struct slice how = headers_get(h, "x-quorate-cache");
+    bool hit = slice_eq(how, SLICE("hit")) || slice_eq(how, SLICE("shared")) ||
+               slice_eq(how, SLICE("similar"));
+
+    headers_add_str(h, name, hit ? "HIT" : "MISS");
+}
+
+static void compat_response_headers(void *state, struct headers *h)
+{
+    const struct compat_state *s = state;
+    const struct compat_options *b = s->options;
+    const struct req *r = s->req;
+    struct slice trace = b->trace.n > 0 ? b->trace : slice_str(r->id);
+
+    if (b->ignored[0] != 0) {
+        headers_add_str(h, "x-quorate-ignored", b->ignored);
+    }
+    switch (b->gateway) {
+    case COMPAT_PORTKEY:
+        compat_cache_header(h, "x-portkey-cache-status");
+        headers_add(h, SLICE("x-portkey-trace-id"), trace);
+        headers_add_str(h, "x-portkey-retry-attempt-count",
+                        arena_u64(r->arena, r->record->attempts > 0 ? r->record->attempts - 1 : 0));
+        headers_add_str(h, "x-portkey-last-used-option-index",
+                        arena_printf(r->arena, "config.targets[%u]", compat_target_index(r)));
+        break;
+    case COMPAT_LITELLM:
+        headers_add(h, SLICE("x-litellm-call-id"), trace);
+        break;
+    case COMPAT_CLOUDFLARE:
+        compat_cache_header(h, "cf-aig-cache-status");
+        headers_add_str(h, "cf-aig-log-id", r->id);
+        headers_add_str(h, "cf-aig-step", arena_u64(r->arena, compat_target_index(r)));
+        break;
+    case COMPAT_HELICONE:
+        compat_cache_header(h, "helicone-cache");
+        headers_add(h, SLICE("helicone-id"), trace);
+        headers_add_str(h, "helicone-fallback-index", arena_u64(r->arena, compat_target_index(r)));
+        break;
+    case COMPAT_OPENROUTER:
+    case COMPAT_NONE:
+        break;
+    }
+}
+
+static void compat_cost_headers(void *state, const char *usd, struct headers *h)
+{
+    const struct compat_state *s = state;
+
+    if (s->options->gateway == COMPAT_LITELLM) {
+        headers_add_str(h, "x-litellm-response-cost", usd);
+    }
+}
+
+/* OpenRouter's SDK rejects a response that lacks these members, although they may be null. */
+static void compat_output(void *state, struct chunkq *doc, enum filter_output part)
+{
+    static const char *const chat[] = {"system_fingerprint", NULL};
+    static const char *const responses[] = {
+        "completed_at", "error",    "frequency_penalty", "incomplete_details",
+        "instructions", "metadata", "presence_penalty",  "temperature",
+        "top_p",        NULL};
+    const struct compat_state *s = state;
+    const struct req *r = s->req;
+    size_t n = doc->n_bytes, at;
+    yyjson_doc *json = NULL;
+    char *flat;
+
+    if (part != OUTPUT_DOCUMENT || s->options->gateway != COMPAT_OPENROUTER ||
+        (r->dialect != DIALECT_OPENAI && r->dialect != DIALECT_RESPONSES) ||
+        !call_is_chat(call_of(r))) {
+        return;
+    }
+    flat = arena_alloc(r->arena, n + 1);
+    (void)chunkq_peek(doc, 0, flat, n);
+    if (json_parse_loose_raw(slice_of(flat, n), &json) == 0 &&
+        yyjson_obj_size(yyjson_doc_get_root(json)) > 0) {
+        at = slice_find(slice_of(flat, n), '{') + 1;
+        chunkq_consume(doc, n);
+        chunkq_add_copy(doc, flat, at);
+        for (const char *const *name = r->dialect == DIALECT_OPENAI ? chat : responses;
+             *name != NULL; name++) {
+            if (yyjson_obj_get(yyjson_doc_get_root(json), *name) == NULL) {
+                struct slice member = slice_str(arena_printf(r->arena, "\"%s\":null,", *name));
+                chunkq_add_copy(doc, member.p, member.n);
+            }
+        }
+        chunkq_add_copy(doc, flat + at, n - at);
+    }
+    yyjson_doc_free(json);
+}
+
+static void compat_end(void *state)
+{
+    const struct compat_state *s = state;
+
+    s->req->log.trace = s->options->trace;
+}
+
+const struct filter compat_filter = {"compat",
+                                     .rewrite.run = compat_rewrite,
+                                     .plan = compat_filter_plan,
+                                     .headers = compat_response_headers,
+                                     .cost_headers = compat_cost_headers,
+                                     .output = compat_output,
+                                     .end = compat_end};

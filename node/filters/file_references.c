@@ -1,0 +1,259 @@
+/* A request can reference files and responses that are stored at a provider, in an account that all
+ * teams share.
+ *
+ * This filter treats another team's objects as not found, and routes the request to the provider
+ * that has the caller's own. Objects that were not created through the gateway have no owner and
+ * are allowed. */
+#include <string.h>
+
+#include "base/http/form.h"
+#include "base/json.h"
+#include "node/filters/filters.h"
+#include "node/pipeline/call/call.h"
+#include "node/pipeline/request/body_read.h"
+
+#define REFERENCES_MAX       100
+#define REFERENCES_BATCH_MAX 100000
+#define REFERENCES_DEPTH_MAX 64 /* The scanner has already refused deeper bodies. */
+
+struct references {
+    struct req *req;
+    bool is_batch, too_many;
+    struct arena *arena; /* Set while the ids are being found. */
+    struct slice *ids;
+    size_t n, most;
+    size_t at;               /* The id whose owner is being looked up. */
+    struct gov_kept *lookup; /* That lookup, or NULL. */
+    struct slice provider;   /* Where the objects are stored; empty if that is not known. */
+};
+
+/* --- finding the ids --- */
+
+static bool references_add(struct references *f, struct slice name)
+{
+    if (name.n == 0 || name.n > NAME_BYTES_MAX) {
+        return true; /* The provider will reject it. */
+    }
+    for (size_t i = f->n > REFERENCES_MAX ? f->n - REFERENCES_MAX : 0; i < f->n; i++) {
+        if (slice_eq(f->ids[i], name)) {
+            return true;
+        }
+    }
+    if (f->n == f->most) {
+        return false;
+    }
+    if (f->ids == NULL) {
+        f->ids = arena_alloc(f->arena, f->most * sizeof *f->ids);
+    }
+    f->ids[f->n++] = arena_slice(f->arena, name);
+    return true;
+}
+
+/* Returns false if there are too many ids. */
+static bool references_find(struct references *f, yyjson_val *v, unsigned depth)
+{
+    yyjson_val *key, *item;
+    size_t i, n;
+    bool good = depth < REFERENCES_DEPTH_MAX;
+
+    if (yyjson_is_arr(v)) {
+        yyjson_arr_foreach(v, i, n, item)
+        {
+            good = good && references_find(f, item, depth + 1);
+        }
+        return good;
+    }
+    yyjson_obj_foreach(v, i, n, key, item)
+    {
+        if (yyjson_equals_str(key, "file_id") ||
+            (depth == 0 && yyjson_equals_str(key, "previous_response_id"))) {
+            good = good && references_add(f, json_slice(item));
+        } else if (yyjson_equals_str(key, "file_ids")) {
+            yyjson_val *id;
+            size_t j, m;
+            yyjson_arr_foreach(item, j, m, id)
+            {
+                good = good && references_add(f, json_slice(id));
+            }
+        } else if (yyjson_is_ctn(item)) {
+            good = good && references_find(f, item, depth + 1);
+        }
+    }
+    return good;
+}
+
+/* Each line of a batch file is a request. */
+static bool references_find_in_batch(struct references *f, struct slice file)
+{
+    bool good = true;
+
+    while (good && file.n > 0) {
+        size_t end = slice_find(file, '\n'), from = slice_find(slice_of(file.p, end), '{');
+        yyjson_doc *doc = NULL;
+        if (from < end && json_parse_loose(slice_of(file.p + from, end - from), &doc) == 0) {
+            yyjson_val *key, *member;
+            size_t i, n;
+            yyjson_obj_foreach(yyjson_doc_get_root(doc), i, n, key, member)
+            {
+                good = good && references_find(f, member, 0);
+            }
+        }
+        yyjson_doc_free(doc);
+        end += end < file.n;
+        file = slice_of(file.p + end, file.n - end);
+    }
+    return good;
+}
+
+/* A form has ids in fields such as "input_reference[file_id]", or in a batch file. */
+static bool references_find_in_form(struct references *f, struct slice form, struct slice boundary)
+{
+    struct form_part part;
+    bool good = true;
+
+    while (good && boundary.n > 0 && form_parse(&form, boundary, &part) == 0) {
+        good = f->is_batch
+                   ? references_find_in_batch(f, part.value)
+                   : !slice_ends(part.name, SLICE("[file_id]")) || references_add(f, part.value);
+    }
+    return good;
+}
+
+static void references_read(void *state, const struct body_source *from)
+{
+    struct references *f = state;
+    yyjson_doc *doc = NULL;
+
+    f->arena = from->arena;
+    f->too_many = json_parse_loose(from->text, &doc) != 0
+                      ? !references_find_in_form(f, from->text, from->argument)
+                      : !references_find(f, yyjson_doc_get_root(doc), 0);
+    f->arena = NULL;
+    yyjson_doc_free(doc);
+}
+
+/* --- looking up their owners --- */
+
+static enum step_result references_next(struct references *f);
+
+static void references_on_lookup(void *owner, int status, struct slice text)
+{
+    struct references *f = owner;
+    struct req *r = f->req;
+    struct call *call = call_of(r);
+
+    f->lookup = NULL;
+    if (status == Q_EPERM) {
+        (void)req_fail(r, 404, "not_found", "The %s \"%.*s\" was not found.",
+                       slice_starts(f->ids[f->at], SLICE("resp")) ? "response" : "file",
+                       SLICE_FMT(f->ids[f->at]));
+        req_resume(r, STEP_REFUSED);
+        return;
+    }
+    if (status == 0) {
+        call_set_object(call, f->ids[f->at], text);
+        call->object_account_only = call->object_account_only || call->facts->files;
+        text = call->object->provider;
+    }
+    if (status == 0 && f->provider.n > 0 && !slice_eq(f->provider, text)) {
+        (void)req_fail(r, 400, "invalid_request",
+                       "All files of a request must be stored at one provider, but some are "
+                       "at %.*s and others at %.*s.",
+                       SLICE_FMT(f->provider), SLICE_FMT(text));
+        req_resume(r, STEP_REFUSED);
+        return;
+    }
+    if (status == 0) {
+        f->provider = text;
+    }
+    f->at++;
+    req_resume(r, references_next(f));
+}
+
+static enum step_result references_next(struct references *f)
+{
+    struct req *r = f->req;
+
+    if (f->too_many) {
+        return req_fail(r, 400, "invalid_request", "A request may refer to at most %zu files.",
+                        f->most);
+    }
+    if (f->at == f->n) {
+        return STEP_NEXT;
+    }
+    f->lookup = gov_kept(
+        r->worker->gov,
+        &(struct gov_kept_ask){.what = GOV_KEPT_WHOSE, .id = f->ids[f->at], .team = req_owner(r)},
+        references_on_lookup, f);
+    return STEP_WAIT;
+}
+
+static void references_on_read(void *state)
+{
+    struct references *f = state;
+
+    req_resume(f->req, references_next(f));
+}
+
+static enum step_result references_run(struct req *r)
+{
+    const struct call *call = call_of(r);
+    struct references *f;
+
+    if (!call->facts->files && !call->facts->state && !call->is_batch_upload) {
+        return STEP_NEXT;
+    }
+    f = filter_attach(r, &file_references_filter, sizeof *f);
+    f->req = r;
+    f->most = call->is_batch_upload ? REFERENCES_BATCH_MAX : REFERENCES_MAX;
+    f->is_batch = call->is_batch_upload;
+    return body_read_structure(r, references_read, f, sizeof *f, references_on_read)
+               ? references_next(f)
+               : STEP_WAIT;
+}
+
+static void references_cancel(struct req *r)
+{
+    struct references *f = filter_state(r, &file_references_filter);
+
+    if (f->lookup != NULL) {
+        gov_kept_cancel(f->lookup);
+        f->lookup = NULL;
+    }
+}
+
+/* Moves the provider that has the objects to the front. For files it is the only choice. */
+static enum step_result references_restrict_plan(void *state)
+{
+    const struct references *f = state;
+    struct req *r = f->req;
+    struct call *call = call_of(r);
+    struct slice provider = f->provider;
+    size_t n = 0;
+
+    if (provider.n == 0) {
+        return STEP_NEXT;
+    }
+    for (size_t i = 0; i < call->plan.n; i++) {
+        if (slice_eq(call->plan.candidates[i].provider->name, provider)) {
+            struct candidate *c = call->plan.candidates, first = c[i];
+            memmove(c + n + 1, c + n, (i - n) * sizeof *c);
+            c[n++] = first;
+        }
+    }
+    if (!call->facts->files) { /* Another provider may use the same account. */
+        return STEP_NEXT;
+    }
+    if (n == 0 && call->plan.n > 0) {
+        return req_fail(r, 400, "invalid_request",
+                        "The files of this request are stored at %.*s, which does not serve "
+                        "the model %s.",
+                        SLICE_FMT(provider), call->facts->model);
+    }
+    call->plan.n = call->plan.n_all = n;
+    return STEP_NEXT;
+}
+
+const struct filter file_references_filter = {
+    "file_references", .resolve = {.run = references_run, .cancel = references_cancel},
+    .restrict_plan = references_restrict_plan};

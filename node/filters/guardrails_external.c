@@ -1,0 +1,286 @@
+/* Connects the external checks (node/policy/review) to a request, and writes findings into its
+ * record. */
+#include "base/http/jsondigest.h"
+#include "base/json.h"
+#include "node/filters/guardrails_i.h"
+#include "node/pipeline/request/body_memory.h"
+#include "node/pipeline/request/body_work.h"
+#include "node/policy/guardrails/finding.h"
+
+#define NOTES_BYTES_MAX (64u << 10)
+
+/* A judge or an embedding model is called with the client's key. */
+static struct subrequest *external_ask(void *arg, struct slice guardrail, struct slice path,
+                                       struct slice body, subrequest_cb cb, void *owner)
+{
+    const struct req *r = arg;
+    struct headers h;
+
+    req_subrequest_headers(r, r->arena, "guardrail", guardrail, &h);
+    return subrequest_start(r->exchange, path, &h, body, cb, owner);
+}
+
+static void external_note(struct req *r, struct buf *notes)
+{
+    if (notes->n > 0) {
+        record_why(r->record, "%.*s", SLICE_FMT(buf_slice(notes)));
+    }
+    buf_deinit(notes);
+}
+
+/* --- a round: read the document, write the calls, read the responses, rewrite the document --- */
+
+static void round_stop(void *round)
+{
+    review_stop(((struct guardrails_round *)round)->review);
+}
+
+/* Returns true if w.run() has finished. Otherwise w.done() follows. */
+static bool round_work(struct guardrails_round *x, struct body_work w)
+{
+    w.owner = x;
+    w.arena = x->guard->arena;
+    return body_work_run(x->req, &w);
+}
+
+/* The request may wait long for its provider, so it keeps none of the round's copies. */
+static void round_release(struct guardrails_round *x)
+{
+    review_cancel(x->review);
+    x->review = NULL;
+    x->running = false;
+    inspect_unseen_deinit(&x->unseen);
+    buf_deinit(&x->edited);
+    arena_deinit(&x->texts);
+}
+
+static void round_conclude(struct guardrails_round *x)
+{
+    if (x->document.is_valid) {
+        inspect_unseen_remember(&x->unseen, x->guard->clean, x->document.n_open,
+                                x->document.n_messages);
+    }
+    round_release(x);
+}
+
+static void round_finish(void *round)
+{
+    struct guardrails_round *x = round;
+
+    round_conclude(x);
+    x->done(x->owner);
+}
+
+static void round_apply(void *round)
+{
+    struct guardrails_round *x = round;
+
+    buf_init(&x->edited, x->bytes_max);
+    x->verdict = review_write_document(x->review, &x->edited);
+    if (x->verdict != REVIEW_REWRITTEN) {
+        return;
+    }
+    if (x->checks != 0) {
+        jsongaps_restore(&x->unseen.gaps, buf_slice(&x->edited), &x->rewritten);
+    } else if (x->apply == NULL) {
+        chunkq_add_copy(&x->rewritten, x->edited.p, x->edited.n);
+    } else if (!x->apply(x->owner, buf_slice(&x->edited))) {
+        x->verdict = REVIEW_REFUSED;
+    }
+    buf_deinit(&x->edited);
+}
+
+static void round_rewrite(void *round, struct arena *a)
+{
+    guardrails_job_with(((struct guardrails_round *)round)->guard, a, round_apply, round);
+}
+
+static void round_on_reviewed(void *round)
+{
+    struct guardrails_round *x = round;
+    const struct body_work w = {.bytes = x->bytes, .run = round_rewrite, .done = round_finish};
+    struct buf notes;
+
+    buf_init(&notes, NOTES_BYTES_MAX);
+    x->verdict = review_end(x->review, NULL, &notes);
+    external_note(x->req, &notes);
+    if (x->verdict != REVIEW_REWRITTEN || round_work(x, w)) {
+        round_finish(x);
+    }
+}
+
+static void round_read_response(void *round, struct arena *a)
+{
+    review_read_response(((struct guardrails_round *)round)->review, a);
+}
+
+static void round_on_response_read(void *round)
+{
+    review_on_response_read(((struct guardrails_round *)round)->review);
+}
+
+static void round_on_large_response(void *round)
+{
+    if (round_work(round, (struct body_work){.bytes = SIZE_MAX,
+                                             .run = round_read_response,
+                                             .stop = round_stop,
+                                             .done = round_on_response_read})) {
+        round_on_response_read(round);
+    }
+}
+
+static void round_write_calls(void *round, struct arena *unused)
+{
+    (void)unused;
+    review_write_calls(((struct guardrails_round *)round)->review);
+}
+
+static void round_on_calls_written(void *round)
+{
+    review_send(((struct guardrails_round *)round)->review);
+}
+
+/* Returns false if there is nothing to send. */
+static bool round_send(struct guardrails_round *x)
+{
+    struct req *r = x->req;
+    const struct view_facts *caller = &r->caller.attribution;
+    const struct review_query q = {.loop = r->worker->loop,
+                                   .upstream = r->worker->upstream,
+                                   .view = r->view,
+                                   .guard = x->guard,
+                                   .texts = &x->texts,
+                                   .scope = x->scope,
+                                   .kind = x->kind,
+                                   .doc = x->document.content.doc,
+                                   .read = &x->document,
+                                   .read_later = round_on_large_response,
+                                   .read_bytes_max = BODY_JOB_PARSE_BYTES_MAX,
+                                   .facts = {.id = slice_str(r->id),
+                                             .key = r->caller.key->id,
+                                             .team = r->caller.key->spec.team,
+                                             .user = caller->user,
+                                             .session = caller->session,
+                                             .provider = slice_str(r->record->provider),
+                                             .model = slice_str(r->record->model_asked),
+                                             .tags = caller->tags,
+                                             .n_tags = caller->n_tags,
+                                             .stream = r->record->stream},
+                                   .ask = external_ask,
+                                   .ask_arg = r,
+                                   .done = round_on_reviewed,
+                                   .owner = x};
+
+    x->review = review_start(&q);
+    x->sent = x->review != NULL;
+    if (x->sent && r->body.counted > 0) {
+        body_memory_count(r, x->texts.used_bytes);
+    }
+    if (x->sent && round_work(x, (struct body_work){.bytes = review_send_bytes(x->review),
+                                                    .run = round_write_calls,
+                                                    .done = round_on_calls_written})) {
+        review_send(x->review);
+    }
+    return x->sent;
+}
+
+static struct slice round_write_unseen(struct guardrails_round *x)
+{
+    const struct chunkq *body = &x->req->body.data;
+    struct slice text;
+    struct buf outline;
+
+    jsondigest_items(x->index, body, x->guard->key);
+    inspect_unseen_init_external(&x->unseen, x->guard, body, x->index, x->checks);
+    jsongaps_outline(&x->unseen.gaps, &outline);
+    text = arena_slice(&x->texts, buf_slice(&outline));
+    buf_deinit(&outline);
+    return text;
+}
+
+static void round_read(void *round, struct arena *unused)
+{
+    struct guardrails_round *x = round;
+
+    (void)unused;
+    review_read(x->kind, x->checks != 0 ? round_write_unseen(x) : x->write(x->owner, &x->texts),
+                x->guard->clean, &x->texts, &x->document);
+}
+
+static void round_on_read(void *round)
+{
+    if (!round_send(round)) {
+        round_finish(round);
+    }
+}
+
+bool guardrails_round_start(struct guardrails_round *x)
+{
+    const struct body_work w = {.bytes = x->bytes, .run = round_read, .done = round_on_read};
+
+    x->running = true;
+    arena_init(&x->texts, NULL);
+    if (x->index != NULL && x->index->n_bytes >= JSONDIGEST_BODY_BYTES_MIN &&
+        x->guard->clean != NULL) {
+        x->checks = review_checks_id(x->guard, x->scope);
+    }
+    if (!round_work(x, w) || round_send(x)) {
+        return true;
+    }
+    round_conclude(x);
+    return false;
+}
+
+void guardrails_round_end(struct guardrails_round *x)
+{
+    if (x == NULL) {
+        return;
+    }
+    if (x->running) {
+        body_work_cancel(x->req);
+        round_release(x);
+    }
+    chunkq_deinit(&x->rewritten);
+}
+
+/* --- findings --- */
+
+static void external_list_finding(struct req *r, const struct guard_finding *f,
+                                  const char *document)
+{
+    static const char *const actions[] = {
+        [SPEC_GUARD_BLOCK] = "block", [SPEC_GUARD_REDACT] = "redact", [SPEC_GUARD_LOG] = "log"};
+    struct buf entry;
+    struct jsonw w;
+
+    buf_init(&entry, NOTES_BYTES_MAX);
+    jsonw_init(&w, &entry);
+    jsonw_obj(&w);
+    jsonw_kslice(&w, "guardrail", guard_rules_name(f->rules));
+    jsonw_kstr(&w, "in", document);
+    jsonw_kstr(&w, "action", actions[f->action]);
+    jsonw_kstr(&w, "what", f->what);
+    jsonw_kstr(&w, "where", f->where);
+    jsonw_ku64(&w, "count", f->count);
+    jsonw_obj_end(&w);
+    record_list_add(&r->record->findings, r->arena, buf_slice(&entry));
+    buf_deinit(&entry);
+}
+
+void guardrails_record_findings(struct req *r, struct guard_context *c, const char *document)
+{
+    struct buf notes;
+
+    for (const struct guard_finding *f = c->findings; f != NULL; f = f->next) {
+        external_list_finding(r, f, document);
+    }
+    if (c->findings != NULL) {
+        buf_init(&notes, NOTES_BYTES_MAX);
+        finding_report(c, document, &notes);
+        external_note(r, &notes);
+    }
+    if (c->n_removed > 0) {
+        record_why(r->record, "Content that a guardrail blocks was removed from earlier turns.");
+        c->n_removed = 0;
+    }
+}

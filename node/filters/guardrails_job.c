@@ -1,0 +1,166 @@
+/* The local checks of a large request. They skip the messages that are known to be clean, and move
+ * to another thread if much is left. */
+#include "base/http/jsondigest.h"
+#include "node/filters/guardrails_i.h"
+#include "node/llm/dialect/outline.h"
+#include "node/pipeline/request/body_job.h"
+#include "node/policy/guardrails/placeholder.h"
+
+struct guardrails_job {
+    struct body_job job;
+    struct guardrails_state *owner; /* Only for the worker. */
+    void (*done)(struct guardrails_state *g);
+    struct guard_context c; /* It points only into the job, the view and the node. */
+    struct hs_scratch *scratch;
+    struct inspect_unseen unseen;
+    struct guardrails_result result;
+};
+
+static void job_restore(struct inspect_unseen *u, struct guardrails_result *result)
+{
+    if (result->status == 0 && result->edited.n > 0) {
+        jsongaps_restore(&u->gaps, buf_slice(&result->edited), &result->body);
+    }
+}
+
+static void job_on_thread(struct body_job *job)
+{
+    struct guardrails_job *j = (struct guardrails_job *)job;
+
+    jsondigest_items(&job->index, &job->body, j->c.key);
+    (void)inspect_unseen_init(&j->unseen, &j->c, &job->body, &job->index, SIZE_MAX);
+    j->result.status = inspect_unseen_run(&j->unseen, &j->c, &j->result.edited, j->result.where);
+}
+
+static void job_on_done(struct body_job *job)
+{
+    struct guardrails_job *j = (struct guardrails_job *)job;
+
+    j->done(j->owner);
+}
+
+static void job_deinit(struct body_job *job)
+{
+    struct guardrails_job *j = (struct guardrails_job *)job;
+
+    inspect_unseen_deinit(&j->unseen);
+    guard_rules_scratch_free(j->scratch);
+    buf_deinit(&j->result.edited);
+}
+
+static void job_add_placeholders(struct guard_context *c, const struct guard_placeholder *p)
+{
+    if (p != NULL) {
+        placeholder_add(c, p->name, p->value);
+        job_add_placeholders(c, p->children[0]);
+        job_add_placeholders(c, p->children[1]);
+    }
+}
+
+/* The findings stay in the job's arena, so they must be recorded before it is released. */
+static void job_take_result(struct guardrails_state *g, struct guardrails_result *ret)
+{
+    struct guardrails_job *j = g->job;
+    const struct guard_context before = g->c;
+
+    g->c = j->c;
+    g->c.arena = before.arena;
+    g->c.scratch = before.scratch;
+    g->c.own = before.own;
+    g->c.placeholders = before.placeholders;
+    job_add_placeholders(&g->c, j->c.placeholders);
+    *ret = j->result;
+    buf_init(&j->result.edited, 0);
+    job_restore(&j->unseen, ret);
+}
+
+static bool job_start(struct guardrails_state *g, const struct jsonindex *index,
+                      void (*done)(struct guardrails_state *g), size_t body_bytes_max)
+{
+    static const struct body_job_ops ops = {job_on_thread, job_on_done, job_deinit};
+    struct req *r = g->call->req;
+    struct guardrails_job *j = g->job = body_job_new(&ops, sizeof *j, r, &r->body.data, index);
+
+    j->owner = g;
+    j->done = done;
+    j->c = g->c;
+    j->c.arena = &j->job.arena;
+    j->c.scratch = &j->scratch;
+    j->c.placeholders = NULL;
+    /* The job does not hold the earlier view that this may point into. */
+    j->c.own = g->c.own != NULL ? view_transform_find(r->view, r->caller.attribution.asked) : NULL;
+    buf_init(&j->result.edited, body_bytes_max);
+    return body_job_start(&j->job, r);
+}
+
+/* Returns false if there is too much to do for a worker. */
+static bool job_inspect_here(struct guardrails_state *g, struct jsonindex *index,
+                             struct guardrails_result *ret)
+{
+    const struct chunkq *body = &g->call->req->body.data;
+    struct inspect_unseen u;
+    bool light;
+
+    if (body->n_bytes > BODY_JOB_READ_BYTES_MAX) {
+        return false;
+    }
+    jsondigest_items(index, body, g->c.key);
+    light = inspect_unseen_init(&u, &g->c, body, index, BODY_JOB_PARSE_BYTES_MAX) <=
+            BODY_JOB_PARSE_BYTES_MAX;
+    if (light) {
+        ret->status = inspect_unseen_run(&u, &g->c, &ret->edited, ret->where);
+        job_restore(&u, ret);
+    }
+    inspect_unseen_deinit(&u);
+    return light;
+}
+
+bool guardrails_job_inspect(struct guardrails_state *g, void (*done)(struct guardrails_state *g),
+                            struct guardrails_result *ret)
+{
+    struct req *r = g->call->req;
+    struct jsonindex *index = chat_scan_index(g->call->scan, &r->body.data);
+
+    if (g->job == NULL) {
+        if (index == NULL || index->n_bytes < JSONDIGEST_BODY_BYTES_MIN) {
+            ret->status = inspect_request(&g->c, req_body_text(r), &ret->edited, ret->where);
+            chunkq_add_copy(&ret->body, ret->edited.p, ret->status == 0 ? ret->edited.n : 0);
+            return true;
+        }
+        if (job_inspect_here(g, index, ret)) {
+            return true;
+        }
+        if (job_start(g, index, done, ret->edited.cap)) {
+            return false;
+        }
+    }
+    job_take_result(g, ret);
+    if (index != NULL && index->digests.n == 0) { /* The cache need not hash the body again. */
+        buf_add_slice(&index->digests, buf_slice(&g->job->job.index.digests));
+    }
+    return true;
+}
+
+void guardrails_job_release(struct guardrails_state *g)
+{
+    if (g->job != NULL) {
+        body_job_release(&g->job->job);
+        g->job = NULL;
+    }
+}
+
+void guardrails_job_with(struct guard_context *c, struct arena *a, void (*run)(void *arg),
+                         void *arg)
+{
+    struct arena *const arena = c->arena;
+    struct hs_scratch **const scratch = c->scratch, *own = NULL;
+
+    c->arena = a;
+    c->scratch = a != arena ? &own : scratch;
+    run(arg);
+    c->arena = arena;
+    c->scratch = scratch;
+    if (own != NULL) {
+        guard_rules_scratch_free(own);
+    }
+}

@@ -1,0 +1,264 @@
+/* Guardrails on the response of one attempt.
+ *
+ * Local checks run on each event. External checks run once the response is complete. If one of them
+ * can refuse, the whole response is held until then, even a stream. If they only log, a stream is
+ * relayed and only its end waits. */
+#include "base/metrics.h"
+#include "node/filters/filters.h"
+#include "node/filters/guardrails_i.h"
+#include "node/pipeline/request/body_work.h"
+#include "node/policy/guardrails/placeholder.h"
+
+#define REVIEW_BYTES_MAX (32u << 20)
+
+struct guard_response {
+    struct attempt *attempt;
+    struct guard_context c;       /* A copy, because the attempt can outlive the request. */
+    struct hs_scratch *scratch;   /* Its own, once another thread has run the checks. */
+    struct guard_inspector *flow; /* NULL if no local check applies to output. */
+    bool only_logs;               /* @flow reads a copy, so that it changes nothing. */
+    bool has_external;
+    bool models_wait; /* The checks by models start when those by services have ended. */
+    struct guardrails_round *external; /* NULL until they start. */
+    struct chunkq relayed; /* What the client has already received, for external checks. */
+    struct chunkq *rest;   /* The remainder of the response under review. */
+    bool editable;         /* They may rewrite it. */
+};
+
+/* Turns Q_EPERM from a check into a refusal of the response. */
+static int guard_stop(struct guard_response *g, int rv)
+{
+    struct attempt *a = g->attempt;
+    const struct guard_context *c = &g->c;
+
+    if (rv != Q_EPERM) {
+        return rv;
+    }
+    metric_inc(METRIC_guard_blocked_total);
+    if (a->req != NULL) {
+        guardrails_note_refusal(filter_state(a->req, &guardrails_filter), c, true);
+    }
+    return attempt_stop_response(
+        a, 403, "guardrail_blocked",
+        c->blocked_by == NULL
+            ? "Guardrails cannot inspect the response: it is nested too deeply or "
+              "too large."
+            : arena_printf(&a->arena, "The guardrail %.*s blocked the response: %s.",
+                           SLICE_FMT(guard_rules_name(c->blocked_by)), c->what));
+}
+
+/* The request's body is gone once the client has left. */
+static void guard_follow_request(struct guard_response *g)
+{
+    g->c.request = g->attempt->req != NULL ? g->c.request : NULL;
+}
+
+static void guard_record(struct guard_response *g)
+{
+    if (g->attempt->req != NULL) {
+        guardrails_record_findings(g->attempt->req, &g->c, "response");
+    }
+}
+
+/* The worker's scratch space is not for other threads. Creating an inspector sizes the new one. */
+static void guard_follow_thread(struct guard_response *g)
+{
+    const struct req *r = g->attempt->req;
+
+    if (r != NULL && body_work_is_pending(r) && g->c.scratch != &g->scratch) {
+        g->c.scratch = &g->scratch;
+        guard_inspector_free(guard_inspector_new(&g->c, r->dialect, false));
+    }
+}
+
+static int guard_inspect(struct guard_response *g, struct chunkq *q, bool is_stream, bool end)
+{
+    struct chunkq copy, *read = g->only_logs ? &copy : q;
+    int rv;
+
+    if (g->flow == NULL) {
+        return 0;
+    }
+    guard_follow_request(g);
+    guard_follow_thread(g);
+    chunkq_init(&copy);
+    if (g->only_logs) {
+        chunkq_share(&copy, q);
+    }
+    rv = is_stream ? guard_inspector_feed(g->flow, read, end)
+                   : guard_inspector_document(g->flow, read);
+    chunkq_deinit(&copy);
+    if (rv != 0 || end) {
+        guard_record(g);
+    }
+    if (rv != 0 && g->only_logs) {
+        guard_inspector_free(g->flow);
+        g->flow = NULL;
+        return 0;
+    }
+    return guard_stop(g, rv);
+}
+
+static int guard_on_events(void *state, struct chunkq *events, bool end)
+{
+    return guard_inspect(state, events, true, end);
+}
+
+static int guard_on_document(void *state, struct chunkq *doc)
+{
+    return guard_inspect(state, doc, false, true);
+}
+
+/* --- external checks --- */
+
+static void guard_on_output(void *state, const struct chunkq *q)
+{
+    struct guard_response *g = state;
+    const struct attempt *a = g->attempt;
+
+    if (g->has_external && a->req != NULL && !a->relay.hold_stream &&
+        g->relayed.n_bytes < REVIEW_BYTES_MAX) {
+        chunkq_share(&g->relayed, q);
+    }
+}
+
+static bool guard_review_continue(struct guard_response *g);
+
+/* Returns true if the response has been stopped, which frees the attempt. */
+static bool guard_apply_verdict(struct guard_response *g)
+{
+    struct guardrails_round *x = g->external;
+    struct attempt *a = g->attempt;
+
+    if (x->sent) {
+        guard_record(g);
+    }
+    if (x->verdict == REVIEW_REWRITTEN && g->editable) {
+        chunkq_consume(g->rest, g->rest->n_bytes);
+        chunkq_move(g->rest, &x->rewritten);
+    }
+    if (x->sent ? x->verdict == REVIEW_REFUSED : g->c.blocked_by != NULL && a->relay.hold_stream) {
+        (void)guard_stop(g, Q_EPERM);
+    } else if (x->verdict == REVIEW_FAILED) {
+        (void)attempt_stop_response(
+            a, 503, "guardrail_unavailable",
+            "A guardrail got no verdict from its external check, so the response "
+            "is blocked. Retry later.");
+    } else {
+        return false;
+    }
+    attempt_on_stopped(a);
+    return true;
+}
+
+static void guard_on_reviewed(void *owner)
+{
+    struct guard_response *g = owner;
+
+    if (!guard_apply_verdict(g) && !guard_review_continue(g)) {
+        attempt_review_done(g->attempt);
+    }
+}
+
+static struct slice guard_write_response(void *owner, struct arena *a)
+{
+    const struct guard_response *g = owner;
+    size_t first = g->relayed.n_bytes, n = first + g->rest->n_bytes;
+    char *text = arena_alloc(a, n + 1);
+
+    (void)chunkq_peek(&g->relayed, 0, text, first);
+    (void)chunkq_peek(g->rest, 0, text + first, g->rest->n_bytes);
+    return slice_of(text, n);
+}
+
+/* Returns false if there is nothing to send, so that the response may pass. */
+static bool guard_review_start(struct guard_response *g, enum review_scope scope)
+{
+    struct attempt *a = g->attempt;
+    const struct guardrails_round x = {.req = a->req,
+                                       .guard = &g->c,
+                                       .scope = scope,
+                                       .kind = a->stream ? DOC_EVENT : DOC_RESPONSE,
+                                       .bytes = g->relayed.n_bytes + g->rest->n_bytes,
+                                       .bytes_max = REVIEW_BYTES_MAX,
+                                       .write = guard_write_response,
+                                       .done = guard_on_reviewed,
+                                       .owner = g};
+
+    guardrails_round_end(g->external);
+    g->external = arena_dup(&a->arena, &x, sizeof x);
+    return guardrails_round_start(g->external) || guard_apply_verdict(g);
+}
+
+/* Starts the checks by models if they have waited for services. Returns like the function above. */
+static bool guard_review_continue(struct guard_response *g)
+{
+    if (!g->models_wait) {
+        return false;
+    }
+    g->models_wait = false;
+    return guard_review_start(g, REVIEW_MODELS);
+}
+
+/* A judge is a model at a provider, so it must not see what a service redacts. */
+static bool guard_review(void *state, struct chunkq *rest)
+{
+    struct guard_response *g = state;
+    const struct attempt *a = g->attempt;
+
+    if (!g->has_external || a->req == NULL) {
+        return false;
+    }
+    g->rest = rest;
+    g->editable = !a->stream || a->relay.hold_stream;
+    g->models_wait = g->editable && review_redacts_for_model(&g->c, SPEC_ON_OUTPUT);
+    return guard_review_start(g, g->models_wait ? REVIEW_SERVICES : REVIEW_ALL) ||
+           guard_review_continue(g);
+}
+
+/* --- the filter --- */
+
+static void guard_response_end(void *state)
+{
+    struct guard_response *g = state;
+
+    guardrails_round_end(g->external);
+    chunkq_deinit(&g->relayed);
+    guard_record(g);
+    if (g->c.n_found > 0) {
+        metric_inc(METRIC_guard_found_total);
+    }
+    guard_inspector_free(g->flow);
+    guard_rules_scratch_free(g->scratch);
+}
+
+static const struct response_filter guard_response_filter = {.on_events = guard_on_events,
+                                                             .on_document = guard_on_document,
+                                                             .review = guard_review,
+                                                             .on_output = guard_on_output,
+                                                             .end = guard_response_end};
+
+void guardrails_check_response(struct attempt *a)
+{
+    const struct guardrails_state *request = filter_state(a->req, &guardrails_filter);
+    struct guard_response *g;
+
+    if (request == NULL || request->c.n_rules == 0 || !call_generates_text(a->call)) {
+        return;
+    }
+    g = response_filter_add(a, &guard_response_filter, sizeof *g);
+    g->attempt = a;
+    g->c = request->c;
+    g->c.arena = &a->arena;
+    g->c.known = placeholder_copy(g->c.placeholders, &a->arena);
+    g->c.placeholders = NULL;
+    g->c.n_found = 0;
+    g->c.own = NULL;
+    g->c.request = &request->request;
+    chunkq_init(&g->relayed);
+    g->flow = guard_inspector_new(&g->c, a->req->dialect, false);
+    g->only_logs = g->flow != NULL && guard_inspector_only_logs(g->flow);
+    g->has_external = review_is_needed(&g->c, SPEC_ON_OUTPUT);
+    a->relay.hold_stream = g->has_external && review_may_refuse(&g->c, SPEC_ON_OUTPUT);
+    a->relay.hold_document = a->relay.hold_document || g->flow != NULL || a->relay.hold_stream;
+}

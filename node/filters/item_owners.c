@@ -1,0 +1,181 @@
+/* Records which team is given the items of a stored response, so that item_references.c can refuse
+ * them to other teams. They come from the provider, or from a cache that several teams share. */
+#include "base/http/sse.h"
+#include "base/json.h"
+#include "node/filters/filters.h"
+#include "node/gov/lease/owners.h"
+#include "node/pipeline/attempt/attempt.h"
+#include "node/pipeline/call/abridged.h"
+#include "node/pipeline/call/call.h"
+#include "node/policy/items/stored_id.h"
+
+#define ITEMS_AT_ONCE 64
+
+struct items_found {
+    const struct items_reader *reader;
+    struct slice ids[ITEMS_AT_ONCE];
+    size_t n;
+};
+
+struct items_reader {
+    struct gov_worker *gov;
+    struct slice owner;       /* A copy, because an attempt can outlive its request. */
+    struct abridged document; /* Of a stream, it keeps only an unfinished string. */
+    struct sse events;
+    bool is_stream;
+    bool is_off; /* Nothing more is recorded. */
+};
+
+/* --- reading a response --- */
+
+static void items_flush(struct items_found *f)
+{
+    if (f->n > 0) {
+        owners_record(f->reader->gov, f->reader->owner, f->ids, f->n);
+    }
+    f->n = 0;
+}
+
+static void items_add(struct items_found *f, yyjson_val *item)
+{
+    /* A code interpreter's container keeps the files of the call. */
+    static const char *const names[] = {"id", "container_id"};
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        f->ids[f->n] = json_slice(yyjson_obj_get(item, names[i]));
+        /* No provider knows the gateway's own ids. */
+        f->n += f->ids[f->n].n > 0 && stored_id_request(f->ids[f->n]).n == 0;
+        if (f->n == ITEMS_AT_ONCE) {
+            items_flush(f);
+        }
+    }
+}
+
+/* @text is a response, a page of its input items, or an event of its stream. */
+static void items_read(struct items_reader *t, struct slice text)
+{
+    struct items_found f = {.reader = t};
+    yyjson_val *root, *response, *list, *item;
+    yyjson_doc *doc = NULL;
+    size_t i, n;
+
+    /* Deltas, which are most of a stream, have no member with this name. */
+    if (t->is_off || slice_search(text, SLICE("\"id\"")) == text.n ||
+        json_parse_loose(text, &doc) != 0) {
+        return;
+    }
+    root = yyjson_doc_get_root(doc);
+    response = t->is_stream ? yyjson_obj_get(root, "response") : root;
+    list = yyjson_obj_get(response, "output");
+    list = list != NULL ? list : yyjson_obj_get(root, "data");
+    t->is_off = yyjson_is_false(yyjson_obj_get(response, "store"));
+    if (!t->is_off) {
+        yyjson_arr_foreach(list, i, n, item)
+        {
+            items_add(&f, item);
+        }
+        items_add(&f, yyjson_obj_get(root, "item")); /* The stream may never get to its end. */
+        items_flush(&f);
+    }
+    yyjson_doc_free(doc);
+}
+
+static void items_on_event(void *arg, const struct sse_event *e)
+{
+    if (!e->is_comment) {
+        items_read(arg, e->data);
+    }
+}
+
+static void items_begin(struct items_reader *t, const struct req *r, struct arena *arena,
+                        bool is_stream)
+{
+    t->gov = r->worker->gov;
+    t->owner = arena_slice(arena, req_owner(r));
+    t->is_stream = is_stream;
+    buf_init(&t->document.text, UPSTREAM_JSON_BYTES_MAX);
+    sse_init(&t->events, UPSTREAM_JSON_BYTES_MAX);
+}
+
+static void items_feed(void *state, const char *p, size_t n)
+{
+    struct items_reader *t = state;
+
+    if (!t->is_off && t->is_stream) {
+        abridged_add_events(&t->document, slice_of(p, n), &t->events, items_on_event, t);
+    } else if (!t->is_off) {
+        abridged_add(&t->document, slice_of(p, n));
+    }
+}
+
+static void items_finish(struct items_reader *t)
+{
+    if (!t->is_stream && t->document.text.n > 0) {
+        items_read(t, buf_slice(&t->document.text));
+    }
+}
+
+static void items_end(void *state)
+{
+    struct items_reader *t = state;
+
+    buf_deinit(&t->document.text);
+    sse_deinit(&t->events);
+}
+
+/* --- from the provider --- */
+
+static bool items_on_settle(void *state, enum attempt_charge *charge)
+{
+    (void)charge;
+    items_finish(state);
+    return false;
+}
+
+static const struct response_filter items_response_filter = {
+    .on_upstream = items_feed, .on_settle = items_on_settle, .end = items_end};
+
+static void items_on_send(struct attempt *a)
+{
+    struct req *r = a->req;
+    struct items_reader *cached = filter_state(r, &item_owners_filter);
+    const char *operation = a->call->operation;
+
+    if (cached != NULL) {
+        cached->is_off = true;
+    }
+    if (a->provider == NULL || a->byok) { /* With the client's own key, no account is shared. */
+        return;
+    }
+    /* The second kind retrieves a response or its input items. */
+    if ((cached != NULL && a->dialect == DIALECT_RESPONSES) ||
+        (operation != NULL && slice_starts(slice_str(operation), SLICE("responses/")))) {
+        items_begin(response_filter_add(a, &items_response_filter, sizeof *cached), r, &a->arena,
+                    a->stream);
+    }
+}
+
+/* --- from the cache: the output of a call that has sent nothing --- */
+
+static enum step_result items_attach(struct req *r)
+{
+    if (r->dialect == DIALECT_RESPONSES) {
+        items_begin(filter_attach(r, &item_owners_filter, sizeof(struct items_reader)), r, r->arena,
+                    call_of(r)->facts->stream);
+    }
+    return STEP_NEXT;
+}
+
+static void items_on_output(void *state, struct chunkq *q, enum filter_output part)
+{
+    for (const struct chunk *c = q->first; c != NULL; c = c->next) {
+        items_feed(state, c->p, c->n);
+    }
+    if (part == OUTPUT_DOCUMENT) {
+        items_finish(state);
+    }
+}
+
+const struct filter item_owners_filter = {"item_owners", .resolve.run = items_attach,
+                                          .send = items_on_send, .output = items_on_output,
+                                          .end = items_end};

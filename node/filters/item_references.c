@@ -1,0 +1,177 @@
+/* A provider looks up the items of a Responses request by their ids, in an account that all teams
+ * share. It does so for an `item_reference`, whose `type` is optional, and also for reasoning items
+ * and tool calls. So every input item's id is checked, and another team's is not found. */
+#include "base/http/form.h"
+#include "base/json.h"
+#include "node/filters/filters.h"
+#include "node/gov/lease/owners.h"
+#include "node/pipeline/call/call.h"
+#include "node/pipeline/request/body_read.h"
+
+struct item_refs {
+    struct req *req;
+    bool is_batch;
+    struct arena *arena; /* Set while the ids are being found. */
+    struct slice *ids;
+    size_t n, room;
+    size_t at, n_asked;        /* The ids that are being looked up. */
+    struct owners_ask *lookup; /* That lookup, or NULL. */
+};
+
+/* --- finding the ids --- */
+
+static void item_refs_add(struct item_refs *f, struct slice id)
+{
+    if (id.n == 0) {
+        return;
+    }
+    if (f->n == f->room) {
+        struct slice *more;
+        f->room = 2 * f->room + 16;
+        more = arena_alloc(f->arena, f->room * sizeof *more);
+        if (f->n > 0) {
+            memcpy(more, f->ids, f->n * sizeof *more);
+        }
+        f->ids = more;
+    }
+    f->ids[f->n++] = arena_slice(f->arena, id);
+}
+
+/* Every member is visited, because a provider might use either value of a duplicate key. */
+static void item_refs_find_in_entry(struct item_refs *f, yyjson_val *entry)
+{
+    static const struct slice names[] = {SLICE_INIT("id"), SLICE_INIT("approval_request_id"),
+                                         SLICE_INIT("container"), SLICE_INIT("container_id")};
+    yyjson_val *key, *value;
+    size_t i, n;
+
+    yyjson_obj_foreach(entry, i, n, key, value)
+    {
+        if (slice_is_among(json_slice(key), names, ARRAY_LEN(names))) {
+            item_refs_add(f, json_slice(value));
+        }
+        if (yyjson_equals_str(key, "environment")) { /* The shell tool's container. */
+            item_refs_add(f, json_slice(yyjson_obj_get(value, "container_id")));
+        }
+    }
+}
+
+static void item_refs_find(struct item_refs *f, yyjson_val *body)
+{
+    yyjson_val *key, *list, *entry;
+    size_t i, n, j, m;
+
+    yyjson_obj_foreach(body, i, n, key, list)
+    {
+        if (!yyjson_equals_str(key, "input") && !yyjson_equals_str(key, "tools")) {
+            continue;
+        }
+        item_refs_find_in_entry(f, list);
+        yyjson_arr_foreach(list, j, m, entry)
+        {
+            item_refs_find_in_entry(f, entry);
+        }
+    }
+}
+
+/* Each line of a batch file has a request as one of its members. */
+static void item_refs_find_in_batch(struct item_refs *f, struct slice file)
+{
+    while (file.n > 0) {
+        size_t end = slice_find(file, '\n'), from = slice_find(slice_of(file.p, end), '{'), i, n;
+        yyjson_val *key, *member;
+        yyjson_doc *doc = NULL;
+        if (from < end && json_parse_loose(slice_of(file.p + from, end - from), &doc) == 0) {
+            yyjson_obj_foreach(yyjson_doc_get_root(doc), i, n, key, member)
+            {
+                item_refs_find(f, member);
+            }
+        }
+        yyjson_doc_free(doc);
+        end += end < file.n;
+        file = slice_of(file.p + end, file.n - end);
+    }
+}
+
+static void item_refs_read(void *state, const struct body_source *from)
+{
+    struct slice form = from->text, boundary = from->argument;
+    struct item_refs *f = state;
+    struct form_part part;
+    yyjson_doc *doc = NULL;
+
+    f->arena = from->arena;
+    while (f->is_batch && boundary.n > 0 && form_parse(&form, boundary, &part) == 0) {
+        item_refs_find_in_batch(f, part.value);
+    }
+    if (!f->is_batch && json_parse_loose(from->text, &doc) == 0) {
+        item_refs_find(f, yyjson_doc_get_root(doc));
+        yyjson_doc_free(doc);
+    }
+    f->arena = NULL;
+}
+
+/* --- looking up their owners --- */
+
+static enum step_result item_refs_next(struct item_refs *f);
+
+static void item_refs_on_lookup(void *owner, size_t foreign)
+{
+    struct item_refs *f = owner;
+
+    f->lookup = NULL;
+    f->at += foreign;
+    req_resume(f->req, foreign < f->n_asked
+                           ? req_fail(f->req, 404, "not_found", "The item \"%.*s\" was not found.",
+                                      SLICE_FMT(f->ids[f->at]))
+                           : item_refs_next(f));
+}
+
+static enum step_result item_refs_next(struct item_refs *f)
+{
+    struct req *r = f->req;
+
+    if (f->at == f->n) {
+        return STEP_NEXT;
+    }
+    f->n_asked = f->n - f->at < OWNERS_IDS_MAX ? f->n - f->at : OWNERS_IDS_MAX;
+    f->lookup = owners_check(r->worker->gov, req_owner(r), f->ids + f->at, f->n_asked,
+                             item_refs_on_lookup, f);
+    return STEP_WAIT;
+}
+
+static void item_refs_on_read(void *state)
+{
+    struct item_refs *f = state;
+
+    req_resume(f->req, item_refs_next(f));
+}
+
+static enum step_result item_refs_run(struct req *r)
+{
+    const struct call *call = call_of(r);
+    struct item_refs *f;
+
+    if (r->dialect != DIALECT_RESPONSES && !call->is_batch_upload) {
+        return STEP_NEXT;
+    }
+    f = filter_attach(r, &item_references_filter, sizeof *f);
+    f->req = r;
+    f->is_batch = call->is_batch_upload;
+    return body_read_structure(r, item_refs_read, f, sizeof *f, item_refs_on_read)
+               ? item_refs_next(f)
+               : STEP_WAIT;
+}
+
+static void item_refs_cancel(struct req *r)
+{
+    struct item_refs *f = filter_state(r, &item_references_filter);
+
+    if (f->lookup != NULL) {
+        owners_cancel(f->lookup);
+        f->lookup = NULL;
+    }
+}
+
+const struct filter item_references_filter = {
+    "item_references", .resolve = {.run = item_refs_run, .cancel = item_refs_cancel}};

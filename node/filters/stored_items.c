@@ -1,0 +1,579 @@
+/* Gives models without the Responses API its stored conversations. A translated response is stored
+ * as the client received it, and `previous_response_id` and references to its items are replaced
+ * with their content. That happens before any other policy, so guardrails, the cache and budgets
+ * treat the request as if the client had sent the whole conversation.
+ *
+ * A response is stored as two values, because a reference needs only the first:
+ *
+ *   ID/output   [ITEM, ...]
+ *   ID/input    {"previous": ID or "", "input": [ITEM, ...]}
+ *
+ * Each begins with its origin, so that it is not found once its user or trace has been erased. */
+#include "base/http/sse.h"
+#include "base/limits.h"
+#include "base/mem.h"
+#include "base/strmap.h"
+#include "node/filters/filters.h"
+#include "node/filters/responses_body.h"
+#include "node/llm/dialect/skeleton.h"
+#include "node/pipeline/request/body_step.h"
+#include "node/pipeline/request/origin.h"
+#include "node/policy/items/item_store.h"
+#include "node/policy/items/stored_id.h"
+
+#define READS_MAX   20000 /* The most values that one request may need. */
+#define PREVIOUS    "previous_response_id"
+#define INPUT_START "{\"previous\":"
+#define INPUT_LIST  ",\"input\":["
+
+/* A read can outlive its request, so it is on the heap. */
+struct stored_read {
+    struct req_worker *worker;
+    struct stored_items *of; /* NULL once the request is gone. */
+    struct slice name;
+};
+
+/* An earlier response of the conversation. */
+struct stored_turn {
+    struct stored_turn *later;
+    const struct chunkq *input;
+    yyjson_val *output;
+};
+
+struct stored_value {
+    yyjson_doc *doc;
+    struct chunkq items; /* Those of an input, which are not parsed. */
+};
+
+struct stored_items {
+    struct req *req;
+    uint64_t keep_ms;
+
+    /* The state of the expansion. */
+    struct body_edit *edit;
+    yyjson_doc *request;  /* Its outline. */
+    struct strmap values; /* Maps the names that have been read to a stored_value. */
+    uint64_t bytes;       /* The size of those values. */
+    size_t n_reads;
+    struct stored_read *read;
+    yyjson_arr_iter unchecked; /* The input items whose references have not been read yet. */
+    yyjson_val *item;          /* The first of them. */
+    struct slice wanted;       /* The request id of the next earlier response, if there is one. */
+    struct stored_turn *turns; /* The earliest comes first. */
+
+    /* What is stored with the response: the request's own items, or else its whole body. */
+    struct chunkq input, body;
+    struct slice previous;
+    struct sse events;
+    struct buf output; /* The finished items of a stream. */
+    struct slice id;   /* The request id within the response's id, once it is known to be stored. */
+    bool is_over;      /* The response has been stored, or is not to be. */
+};
+
+/* --- reading --- */
+
+static void stored_on_read(void *owner, struct slice value);
+
+/* Returns a stored value. If it has not been read yet, this starts to read it and returns NULL. */
+static const struct stored_value *stored_value(struct stored_items *s, struct slice id,
+                                               const char *part)
+{
+    struct req *r = s->req;
+    struct slice name = slice_str(arena_join(r->arena, id, slice_str(part)));
+    const struct stored_value *value = strmap_get(&s->values, name);
+
+    if (value == NULL) {
+        s->read = mem_dup(&(struct stored_read){r->worker, s, name}, sizeof *s->read);
+        r->worker->n_background++;
+        item_store_get(r->worker->items, req_owner(r), name, r->worker->mailbox, stored_on_read,
+                       s->read);
+    }
+    return value;
+}
+
+static yyjson_val *stored_output(struct stored_items *s, struct slice id)
+{
+    const struct stored_value *value = stored_value(s, id, "/output");
+
+    return value != NULL ? yyjson_doc_get_root(value->doc) : NULL;
+}
+
+/* Returns the request id that @item refers to, or an empty slice if it has content of its own. */
+static struct slice stored_reference(yyjson_val *item)
+{
+    yyjson_val *type = yyjson_obj_get(item, "type");
+    bool refers = yyjson_is_str(type) ? yyjson_equals_str(type, "item_reference")
+                                      : yyjson_obj_get(item, "role") == NULL;
+
+    /* Reasoning that is sent without its signature is looked up too. */
+    refers = refers || (yyjson_equals_str(type, "reasoning") &&
+                        !yyjson_is_str(yyjson_obj_get(item, "encrypted_content")) &&
+                        yyjson_arr_size(yyjson_obj_get(item, "summary")) == 0);
+    return refers ? stored_id_request(json_slice(yyjson_obj_get(item, "id"))) : SLICE("");
+}
+
+static enum step_result stored_not_found(struct stored_items *s, yyjson_val *item)
+{
+    static const char why[] = "It has expired or been evicted, belongs to another team, or was "
+                              "created with store: false. Send the whole conversation instead.";
+    struct req *r = s->req;
+
+    if (item != NULL) {
+        (void)req_fail(r, 404, "not_found", "The item \"%.*s\" was not found. %s",
+                       SLICE_FMT(json_slice(yyjson_obj_get(item, "id"))), why);
+    } else {
+        (void)req_fail(r, 400, "previous_response_not_found",
+                       "The response \"resp_%.*s\" was not found. %s", SLICE_FMT(s->wanted), why);
+    }
+    r->error.param = item != NULL ? "input" : PREVIOUS;
+    return STEP_REFUSED;
+}
+
+/* Only reasoning keeps its id. OpenAI would look for the others among its own. */
+static void stored_add_output(struct buf *items, yyjson_val *item)
+{
+    static const char *const id[] = {"id", NULL};
+    struct jsonw w;
+
+    jsonw_init(&w, responses_body_next(items));
+    jsonw_obj(&w);
+    responses_body_members(&w, item, responses_body_is(item, "type", "reasoning") ? id + 1 : id);
+    jsonw_obj_end(&w);
+}
+
+/* An item's id ends in its index. */
+static yyjson_val *stored_find(struct stored_items *s, yyjson_val *reference)
+{
+    struct slice id = json_slice(yyjson_obj_get(reference, "id"));
+    struct slice request = stored_reference(reference);
+    size_t from = (size_t)(request.p - id.p) + request.n + 1;
+    yyjson_val *output = stored_output(s, request), *item;
+    uint64_t index;
+
+    if (from > id.n || scan_u64(slice_of(id.p + from, id.n - from), UINT32_MAX, &index) != 0) {
+        return NULL;
+    }
+    item = yyjson_arr_get(output, index);
+    return slice_eq(json_slice(yyjson_obj_get(item, "id")), id) ? item : NULL;
+}
+
+/* Adds the items of @input, which may be a string. With @s, references are replaced. */
+static void stored_add_input(struct stored_items *s, struct buf *items, yyjson_val *input)
+{
+    yyjson_val *item;
+    size_t i, n;
+
+    if (yyjson_is_str(input)) {
+        responses_body_add_text(items, json_slice(input));
+    }
+    yyjson_arr_foreach(input, i, n, item)
+    {
+        if (s != NULL && stored_reference(item).n > 0) {
+            stored_add_output(items, stored_find(s, item));
+        } else {
+            responses_body_value(responses_body_next(items), item);
+        }
+    }
+}
+
+static void stored_forget_values(struct stored_items *s)
+{
+    const struct strmap_entry *e;
+
+    for (size_t i = 0; (e = strmap_next(&s->values, &i)) != NULL;) {
+        struct stored_value *value = e->value;
+        yyjson_doc_free(value->doc);
+        chunkq_deinit(&value->items);
+    }
+    strmap_deinit(&s->values);
+    strmap_init(&s->values);
+    yyjson_doc_free(s->request);
+    s->request = NULL;
+    if (s->edit != NULL) {
+        body_edit_deinit(s->edit);
+        s->edit = NULL;
+    }
+}
+
+static void stored_append(struct chunkq *items, const struct chunkq *more)
+{
+    chunkq_add_copy(items, ",", items->n_bytes > 0 && more->n_bytes > 0);
+    chunkq_share(items, more);
+}
+
+static void stored_append_turn(struct chunkq *items, const struct stored_turn *t)
+{
+    struct buf output;
+    yyjson_val *item;
+    size_t i, n;
+
+    stored_append(items, t->input);
+    buf_init(&output, INT32_MAX);
+    yyjson_arr_foreach(t->output, i, n, item)
+    {
+        stored_add_output(&output, item);
+    }
+    chunkq_add_copy(items, ",", items->n_bytes > 0 && output.n > 0);
+    chunkq_add_copy(items, output.p, output.n);
+    buf_deinit(&output);
+}
+
+/* All values have been read. */
+static enum step_result stored_expand(struct req *r)
+{
+    static const char *const replaced[] = {PREVIOUS, "input", NULL};
+    struct stored_items *s = filter_state(r, &stored_items_filter);
+    yyjson_val *request = yyjson_doc_get_root(s->request);
+    struct body_edit *e = s->edit;
+    enum step_result next;
+    struct chunkq items;
+
+    chunkq_init(&items);
+    for (const struct stored_turn *t = s->turns; t != NULL; t = t->later) {
+        stored_append_turn(&items, t);
+    }
+    buf_init(&e->out, r->worker->body_bytes_max);
+    stored_add_input(s, &e->out, yyjson_obj_get(request, "input"));
+    chunkq_deinit(&s->body);
+    chunkq_deinit(&s->input);
+    body_edit_finish(e, &s->input);
+    stored_append(&items, &s->input);
+    next = responses_body_replace(r, &e->gaps, request, s->previous.n > 0 ? replaced : replaced + 1,
+                                  e->out.full ? NULL : &items);
+    chunkq_deinit(&items);
+    stored_forget_values(s);
+    return next;
+}
+
+/* Reads the earlier responses from the latest to the first, and then the referenced ones. */
+static enum step_result stored_continue(struct stored_items *s)
+{
+    while (s->wanted.n > 0) {
+        yyjson_val *output = stored_output(s, s->wanted);
+        const struct stored_value *turn =
+            output != NULL ? stored_value(s, s->wanted, "/input") : NULL;
+        if (turn == NULL) {
+            return STEP_WAIT;
+        }
+        if (++s->n_reads > READS_MAX) { /* A cached response can even be its own predecessor. */
+            return stored_not_found(s, NULL);
+        }
+        s->turns = arena_dup(s->req->arena, &(struct stored_turn){s->turns, &turn->items, output},
+                             sizeof *s->turns);
+        s->wanted = json_slice(yyjson_doc_get_root(turn->doc));
+    }
+    for (; s->item != NULL; s->item = yyjson_arr_iter_next(&s->unchecked)) {
+        if (stored_reference(s->item).n > 0 && stored_find(s, s->item) == NULL) {
+            return s->read != NULL ? STEP_WAIT : stored_not_found(s, s->item);
+        }
+    }
+    return body_step_is_large(s->req->body.data.n_bytes + s->bytes)
+               ? body_step_start(s->req, stored_expand, NULL)
+               : stored_expand(s->req);
+}
+
+/* The document of an input is only its previous id. The scan of the new body checks its items. */
+static bool stored_split(struct slice name, struct slice text, struct stored_value *ret)
+{
+    const size_t from = sizeof INPUT_START - 1;
+    size_t to;
+
+    chunkq_init(&ret->items);
+    if (!slice_ends(name, SLICE("/input"))) {
+        return json_parse_loose_raw(text, &ret->doc) == 0;
+    }
+    to = slice_search(text, SLICE(INPUT_LIST));
+    if (!slice_starts(text, SLICE(INPUT_START)) || to == text.n || !slice_ends(text, SLICE("]}")) ||
+        json_parse_loose_raw(slice_of(text.p + from, to - from), &ret->doc) != 0) {
+        return false;
+    }
+    to += sizeof INPUT_LIST - 1;
+    chunkq_add_copy(&ret->items, text.p + to, text.n - to - 2);
+    return true;
+}
+
+static enum step_result stored_accept(struct stored_items *s, struct slice name, struct slice value)
+{
+    struct req *r = s->req;
+    struct stored_value *read = arena_alloc(r->arena, sizeof *read);
+
+    value = origin_unless_erased(r, value);
+    s->bytes += value.n;
+    if (s->bytes > r->worker->body_bytes_max || ++s->n_reads > READS_MAX) {
+        return req_fail(r, 413, "request_too_large",
+                        "The responses that the request refers to are too many, or exceed the "
+                        "limit of %llu bytes.",
+                        (unsigned long long)r->worker->body_bytes_max);
+    }
+    if (value.n == 0 || !stored_split(name, value, read)) {
+        return stored_not_found(s, s->wanted.n > 0 ? NULL : s->item);
+    }
+    (void)strmap_put(&s->values, name, read);
+    return req_body_reserve(r, r->body.data.n_bytes + s->bytes, &r->error) ? stored_continue(s)
+                                                                           : STEP_REFUSED;
+}
+
+static void stored_on_read(void *owner, struct slice value)
+{
+    struct stored_read read = *(struct stored_read *)owner;
+
+    mem_free(owner);
+    if (read.of != NULL) {
+        read.of->read = NULL;
+        req_resume(read.of->req, stored_accept(read.of, read.name, value));
+    }
+    read.worker->n_background--;
+    req_worker_check_idle(read.worker);
+}
+
+static void stored_cancel(struct req *r)
+{
+    struct stored_items *s = filter_state(r, &stored_items_filter);
+
+    if (s->read != NULL) {
+        s->read->of = NULL;
+        s->read = NULL;
+    }
+}
+
+/* Returns STEP_AGAIN if there is something to expand. Ids that a provider made are left for it to
+ * resolve. */
+static enum step_result stored_begin(struct req *r)
+{
+    struct stored_items *s = filter_state(r, &stored_items_filter);
+    const struct slice skeleton = req_body_skeleton(r);
+    yyjson_val *request, *input, *item;
+    struct slice previous;
+    bool refers = false;
+    size_t i, n;
+
+    if (slice_search(skeleton, SLICE(STORED_ID_MARK)) == skeleton.n) {
+        return STEP_NEXT;
+    }
+    s->edit = arena_alloc(r->arena, sizeof *s->edit);
+    (void)json_parse_loose_raw(call_edit_begin(call_of(r), s->edit, BODY_EDIT_MESSAGES),
+                               &s->request);
+    request = yyjson_doc_get_root(s->request);
+    input = yyjson_obj_get(request, "input");
+    previous = json_slice(yyjson_obj_get(request, PREVIOUS));
+    s->previous = s->wanted = arena_slice(r->arena, stored_id_request(previous));
+    yyjson_arr_foreach(input, i, n, item)
+    {
+        refers = refers || stored_reference(item).n > 0;
+    }
+    if (s->previous.n > 0) {
+        call_of(r)->previous_response =
+            slice_str(arena_join(r->arena, SLICE("resp_"), s->previous));
+    } else if (!refers) {
+        stored_forget_values(s);
+        return STEP_NEXT;
+    }
+    s->item =
+        yyjson_arr_iter_init(input, &s->unchecked) ? yyjson_arr_iter_next(&s->unchecked) : NULL;
+    return STEP_AGAIN;
+}
+
+static void stored_keep_input(struct stored_items *s)
+{
+    const struct req_body *body = &s->req->body;
+    const struct jsongap *list;
+    struct jsongaps gaps;
+    size_t n;
+
+    chunkq_init(&s->input);
+    chunkq_init(&s->body);
+    if (body->data.n_bytes < BODY_EDIT_BYTES_MIN) {
+        chunkq_share(&s->body, &body->data);
+        return;
+    }
+    skeleton_gap_messages(&gaps, body->scan, &body->data);
+    list = jsongaps_list(&gaps, &n);
+    if (n > 0) {
+        chunkq_share_range(&s->input, &body->data, list->at, list->end);
+    } else {
+        chunkq_share(&s->body, &body->data);
+    }
+    jsongaps_deinit(&gaps);
+}
+
+static enum step_result stored_run(struct req *r)
+{
+    const struct view_team *team;
+    struct stored_items *s;
+
+    if (!responses_body_applies(r) || r->worker->items == NULL ||
+        view_feature_level(r->view) < ITEM_STORE_LEVEL) {
+        return STEP_NEXT;
+    }
+    s = filter_state(r, &stored_items_filter);
+    if (s != NULL) {
+        return stored_continue(s); /* stored_begin() has found references. */
+    }
+    team = view_team_find(r->view, r->caller.key);
+    if (team != NULL && team->responses_keep_ms == 0) {
+        return STEP_NEXT;
+    }
+    s = filter_attach(r, &stored_items_filter, sizeof *s);
+    s->req = r;
+    s->keep_ms = team != NULL ? team->responses_keep_ms : TEAM_RESPONSES_KEEP_MS;
+    stored_keep_input(s);
+    s->previous = SLICE("");
+    strmap_init(&s->values);
+    sse_init(&s->events, UPSTREAM_JSON_BYTES_MAX);
+    buf_init(&s->output, ITEM_VALUE_BYTES_MAX - 2);
+    call_of(r)->stores_items = true;
+    return body_step_run(r, stored_begin);
+}
+
+/* --- storing --- */
+
+static void stored_put(struct stored_items *s, const char *part, struct buf *value)
+{
+    struct req *r = s->req;
+
+    if (value->full) {
+        record_why(r->record,
+                   "The response was not stored, because it or its input exceeds %u MiB.",
+                   ITEM_VALUE_BYTES_MAX >> 20);
+    } else {
+        item_store_put(r->worker->items, req_owner(r),
+                       slice_str(arena_join(r->arena, s->id, slice_str(part))), s->keep_ms, value);
+    }
+    buf_deinit(value);
+}
+
+static void stored_put_input(struct stored_items *s)
+{
+    const size_t n = s->body.n_bytes;
+    char *body = mem_alloc(n + JSON_ROOM);
+    yyjson_doc *doc = NULL;
+    struct buf items, value;
+    struct jsonw w;
+
+    buf_init(&items, ITEM_VALUE_BYTES_MAX);
+    if (n > 0 && json_parse_in_place(body, chunkq_peek(&s->body, 0, body, n), &doc) == 0) {
+        stored_add_input(NULL, &items, yyjson_obj_get(yyjson_doc_get_root(doc), "input"));
+    }
+    buf_init(&value, ITEM_VALUE_BYTES_MAX);
+    origin_write(s->req, &value);
+    buf_add_str(&value, INPUT_START);
+    jsonw_init(&w, &value);
+    jsonw_slice(&w, s->previous);
+    buf_add_str(&value, INPUT_LIST);
+    (void)buf_reserve(&value, items.n + s->input.n_bytes + 2);
+    buf_add_slice(&value, buf_slice(&items));
+    for (const struct chunk *c = s->input.first; c != NULL && !value.full; c = c->next) {
+        buf_add(&value, c->p, c->n);
+    }
+    buf_add_str(&value, "]}");
+    value.full = value.full || items.full;
+    stored_put(s, "/input", &value);
+    buf_deinit(&items);
+    yyjson_doc_free(doc);
+    mem_free(body);
+}
+
+/* @output is the response's list of items, or NULL for those that its stream has finished. */
+static void stored_finish(struct stored_items *s, yyjson_val *output)
+{
+    struct buf value;
+
+    s->is_over = true;
+    buf_init(&value, ITEM_VALUE_BYTES_MAX);
+    origin_write(s->req, &value);
+    if (output != NULL) {
+        responses_body_value(&value, output);
+    } else {
+        buf_printf(&value, "[%.*s]", SLICE_FMT(buf_slice(&s->output)));
+        value.full = value.full || s->output.full;
+    }
+    stored_put(s, "/output", &value);
+    stored_put_input(s);
+}
+
+/* The translator has set `store`. A response from the cache has the id of the first request. */
+static void stored_see_response(struct stored_items *s, yyjson_val *response)
+{
+    s->id =
+        arena_slice(s->req->arena, stored_id_request(json_slice(yyjson_obj_get(response, "id"))));
+    s->is_over = s->id.n == 0 || !yyjson_is_true(yyjson_obj_get(response, "store"));
+}
+
+static void stored_on_event(void *arg, const struct sse_event *e)
+{
+    struct stored_items *s = arg;
+    bool is_item = slice_eq(e->event, SLICE("response.output_item.done"));
+    bool is_last = slice_eq(e->event, SLICE("response.completed")) ||
+                   slice_eq(e->event, SLICE("response.incomplete"));
+    yyjson_doc *doc = NULL;
+    yyjson_val *event;
+
+    if (s->is_over || e->is_comment || (s->id.n > 0 && !is_item && !is_last)) {
+        return;
+    }
+    if (slice_search(e->data, SLICE(STORED_ID_MARK)) < e->data.n) {
+        (void)json_parse_loose_raw(e->data, &doc);
+    }
+    event = yyjson_doc_get_root(doc);
+    if (s->id.n == 0) {
+        stored_see_response(s, yyjson_obj_get(event, "response"));
+    } else if (is_item) {
+        responses_body_value(responses_body_next(&s->output), yyjson_obj_get(event, "item"));
+    } else {
+        stored_finish(s, yyjson_obj_get(responses_body_final(event), "output"));
+    }
+    yyjson_doc_free(doc);
+}
+
+static void stored_on_document(struct stored_items *s, const struct chunkq *q)
+{
+    static const char start[] = "{\"id\":\"resp" STORED_ID_MARK;
+    char head[sizeof start - 1], *text;
+    yyjson_doc *doc = NULL;
+
+    if (!slice_eq(slice_of(head, chunkq_peek(q, 0, head, sizeof head)), SLICE(start))) {
+        return;
+    }
+    text = mem_alloc(q->n_bytes);
+    (void)json_parse_loose_raw(slice_of(text, chunkq_peek(q, 0, text, q->n_bytes)), &doc);
+    stored_see_response(s, yyjson_doc_get_root(doc));
+    if (!s->is_over) {
+        stored_finish(s, yyjson_obj_get(yyjson_doc_get_root(doc), "output"));
+    }
+    yyjson_doc_free(doc);
+    mem_free(text);
+}
+
+/* This runs before the bytes are sent, so the client's next request finds the response. */
+static void stored_on_output(void *state, struct chunkq *q, enum filter_output part)
+{
+    struct stored_items *s = state;
+
+    if (part == OUTPUT_DOCUMENT) {
+        stored_on_document(s, q);
+    } else if (call_of(s->req)->facts->stream) {
+        for (const struct chunk *c = q->first; c != NULL && !s->is_over; c = c->next) {
+            (void)sse_feed(&s->events, c->p, c->n, stored_on_event, s);
+        }
+    }
+}
+
+/* A client can refer to the finished items of a stream that it has interrupted. */
+static void stored_end(void *state)
+{
+    struct stored_items *s = state;
+
+    if (!s->is_over && s->output.n > 0) {
+        stored_finish(s, NULL);
+    }
+    stored_forget_values(s);
+    strmap_deinit(&s->values);
+    chunkq_deinit(&s->input);
+    chunkq_deinit(&s->body);
+    sse_deinit(&s->events);
+    buf_deinit(&s->output);
+}
+
+const struct filter stored_items_filter = {"stored_items",
+                                           .rewrite = {.run = stored_run, .cancel = stored_cancel},
+                                           .output = stored_on_output, .end = stored_end};

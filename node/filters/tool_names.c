@@ -1,0 +1,149 @@
+/* Records which tools the responses to coding agents call: their names, never their arguments. It
+ * reads the response in the client's dialect, so the names are the client's. */
+#include <ctype.h>
+#include <string.h>
+
+#include "node/filters/filters.h"
+#include "node/pipeline/attempt/attempt.h"
+#include "node/pipeline/call/abridged.h"
+
+#define TOOL_NAMES_MAX             32
+#define TOOL_NAMES_DEPTH           8
+#define TOOL_NAMES_PLAIN_BYTES_MAX (64u << 10)
+
+struct tool_names {
+    struct req *req;
+    bool is_stream;
+    /* The unfinished line of a stream, or the whole of another response. */
+    struct abridged pending;
+    bool is_long; /* Only then is @pending abridged. */
+    struct slice names[TOOL_NAMES_MAX];
+    size_t n;
+};
+
+static void tool_names_add(struct tool_names *t, struct slice name)
+{
+    bool is_new = name.n > 0 && name.n <= NAME_BYTES_MAX && t->n < TOOL_NAMES_MAX;
+
+    for (size_t i = 0; i < name.n && is_new; i++) {
+        is_new = isalnum((unsigned char)name.p[i]) || slice_find(SLICE("_-.:/"), name.p[i]) < 5;
+    }
+    for (size_t i = 0; i < t->n && is_new; i++) {
+        is_new = !slice_eq(t->names[i], name);
+    }
+    if (is_new) {
+        struct req *r = t->req;
+        const struct slice before = t->n > 0 ? r->log.tools : SLICE("[]");
+        t->names[t->n] = arena_slice(r->arena, name);
+        r->log.tools = slice_str(arena_printf(r->arena, "%.*s%s\"%.*s\"]", (int)before.n - 1,
+                                              before.p, t->n > 0 ? "," : "", SLICE_FMT(name)));
+        t->n++;
+    }
+}
+
+/* Follows only the members that lead to calls in one of the dialects. Arguments and the tool
+ * definitions that a response repeats have names too. */
+static void tool_names_find(struct tool_names *t, yyjson_val *v, unsigned depth)
+{
+    static const char *const parents[] = {"choices",    "delta", "message", "tool_calls",
+                                          "content",    "item",  "output",  "content_block",
+                                          "candidates", "parts"};
+    static const char *const calls[] = {"function", "custom", "functionCall"};
+    const struct slice type = json_slice(yyjson_obj_get(v, "type"));
+    yyjson_val *item;
+    size_t i, n;
+
+    if (depth > TOOL_NAMES_DEPTH || !yyjson_is_ctn(v)) {
+        return;
+    }
+    yyjson_arr_foreach(v, i, n, item)
+    {
+        tool_names_find(t, item, depth + 1);
+    }
+    if (slice_ends(type, SLICE("tool_use")) || slice_ends(type, SLICE("_call"))) {
+        tool_names_add(t, json_slice(yyjson_obj_get(v, "name")));
+    }
+    for (i = 0; i < ARRAY_LEN(calls); i++) {
+        tool_names_add(t, json_slice(yyjson_obj_get(yyjson_obj_get(v, calls[i]), "name")));
+    }
+    for (i = 0; i < ARRAY_LEN(parents); i++) {
+        tool_names_find(t, yyjson_obj_get(v, parents[i]), depth + 1);
+    }
+}
+
+static void tool_names_flush(struct tool_names *t)
+{
+    const struct slice text = t->pending.text.n > 0 ? buf_slice(&t->pending.text) : SLICE("");
+    const size_t at = slice_find(text, '{');
+    yyjson_doc *doc = NULL;
+
+    if (slice_search(text, SLICE("\"name\"")) < text.n &&
+        json_parse_loose_raw(slice_of(text.p + at, text.n - at), &doc) == 0) {
+        tool_names_find(t, yyjson_doc_get_root(doc), 0);
+    }
+    yyjson_doc_free(doc);
+    buf_clear(&t->pending.text);
+    t->is_long = false;
+}
+
+/* Most events are short, and a plain copy of them is cheaper than an abridged one. */
+static void tool_names_append(struct tool_names *t, struct slice more)
+{
+    if (!t->is_long && t->pending.text.n + more.n > TOOL_NAMES_PLAIN_BYTES_MAX) {
+        struct buf plain = t->pending.text;
+        t->is_long = true;
+        t->pending = (struct abridged){0};
+        buf_init(&t->pending.text, plain.cap);
+        abridged_add(&t->pending, buf_slice(&plain));
+        buf_deinit(&plain);
+    }
+    if (t->is_long) {
+        abridged_add(&t->pending, more);
+    } else {
+        buf_add_slice(&t->pending.text, more);
+    }
+}
+
+/* This hook edits nothing, but it runs on another thread if the response is large. */
+static void tool_names_output(void *state, struct chunkq *q, enum filter_output part)
+{
+    struct tool_names *t = state;
+
+    for (const struct chunk *c = q->first; c != NULL; c = c->next) {
+        struct slice rest = slice_of(c->p, c->n);
+        size_t end;
+        while (t->is_stream && (end = slice_find(rest, '\n')) < rest.n) {
+            tool_names_append(t, slice_of(rest.p, end));
+            tool_names_flush(t);
+            rest = slice_of(rest.p + end + 1, rest.n - end - 1);
+        }
+        tool_names_append(t, rest);
+    }
+    if (part != OUTPUT_PART) {
+        tool_names_flush(t);
+    }
+}
+
+static void tool_names_end(void *state)
+{
+    struct tool_names *t = state;
+
+    buf_deinit(&t->pending.text);
+}
+
+static void tool_names_begin(struct attempt *a)
+{
+    struct tool_names *t;
+
+    if (a->req->caller.agent == NULL || a->worker->rows.to == NULL || !call_is_chat(a->call) ||
+        filter_state(a->req, &tool_names_filter) != NULL) {
+        return;
+    }
+    t = filter_attach(a->req, &tool_names_filter, sizeof *t);
+    t->req = a->req;
+    t->is_stream = a->stream;
+    buf_init(&t->pending.text, SSE_EVENT_BYTES_MAX);
+}
+
+const struct filter tool_names_filter = {"tool_names", .send = tool_names_begin,
+                                         .output = tool_names_output, .end = tool_names_end};

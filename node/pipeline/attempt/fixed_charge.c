@@ -1,0 +1,120 @@
+#include "node/pipeline/attempt/fixed_charge.h"
+
+#include "base/check.h"
+#include "node/pipeline/attempt/rate_limit.h"
+#include "node/pipeline/attempt/reservation.h"
+
+static enum step_result charge_refuse(struct fixed_charge *c, struct req_error error)
+{
+    c->req->error = error;
+    fixed_charge_settle(c, FIXED_REJECTED);
+    return STEP_REFUSED;
+}
+
+static void charge_on_permitted(void *owner, const struct permit_refusal *why)
+{
+    struct fixed_charge *c = owner;
+
+    req_resume(c->req,
+               why != NULL ? charge_refuse(c, attempt_limits_error(c->req, why)) : STEP_NEXT);
+}
+
+enum step_result fixed_charge_limit(struct fixed_charge *c)
+{
+    struct req *r = c->req;
+    const struct view_facts *facts = &r->caller.attribution;
+    struct permit_refusal why;
+    struct bound bound;
+
+    if (!view_path_find(r->view, r->caller.key, facts, c->provider, c->model, &r->budgets) ||
+        !view_permits_find(r->view, r->caller.key, facts, c->provider, c->model, &r->limits)) {
+        return req_fail(r, 400, "invalid_request",
+                        "Too many budgets or rate limits match this request. Ask your operator to "
+                        "merge some, or to make their matches narrower.");
+    }
+    if (r->limits.n == 0) {
+        return STEP_NEXT;
+    }
+    attempt_bound_set(&bound, c->pusd, 0, 0);
+    c->permits.cb = charge_on_permitted;
+    c->permits.owner = c;
+    switch (permit_hold_take(gov_permits(r->worker->gov), &c->permits, &r->limits, &bound,
+                             PERMIT_PARK_MS, &why)) {
+    case PERMIT_TAKEN:
+        return STEP_NEXT;
+    case PERMIT_PARKED:
+        return STEP_WAIT;
+    case PERMIT_REFUSED:
+        return charge_refuse(c, attempt_limits_error(r, &why));
+    }
+    UNREACHABLE();
+}
+
+/* The wait for credit may have outlasted the permits. */
+static enum step_result charge_on_granted(struct fixed_charge *c)
+{
+    struct permit_refusal late;
+
+    if (!permit_hold_renew(&c->permits, &late)) {
+        return charge_refuse(c, attempt_limits_error(c->req, &late));
+    }
+    permit_hold_sent(&c->permits);
+    return STEP_NEXT;
+}
+
+static void charge_on_reserved(void *owner, struct reservation *open, const struct gov_refusal *why)
+{
+    static const struct refusal_advice none = {.clause = "", .sentences = ""};
+    struct fixed_charge *c = owner;
+
+    c->pending = NULL;
+    c->open = open;
+    req_resume(c->req, open != NULL ? charge_on_granted(c)
+                                    : charge_refuse(c, refusal_of_budget(c->req, why, none)));
+}
+
+enum step_result fixed_charge_reserve(struct fixed_charge *c)
+{
+    struct req *r = c->req;
+    struct gov_reserve q = {.view = r->view,
+                            .key = r->caller.key,
+                            .path = r->budgets,
+                            .provider = c->provider,
+                            .model = c->model,
+                            .user = r->caller.attribution.user,
+                            .tags = r->caller.attribution.tags,
+                            .n_tags = r->caller.attribution.n_tags,
+                            .park_ms = PARK_MS,
+                            .cb = charge_on_reserved,
+                            .owner = c};
+
+    attempt_bound_set(&q.bound, c->pusd, 0, 0);
+    c->open = gov_reserve(r->worker->gov, &q, &c->pending);
+    return c->open != NULL ? charge_on_granted(c) : STEP_WAIT;
+}
+
+void fixed_charge_settle(struct fixed_charge *c, enum fixed_outcome outcome)
+{
+    const bool pays = outcome >= FIXED_COMPLETE;
+    struct reservation *open = c->open;
+    struct gov_actual actual = {.error = outcome != FIXED_COMPLETE && outcome != FIXED_CONTINUED,
+                                .tool_fees_pusd = pays ? c->pusd : 0,
+                                .is_bound = outcome == FIXED_UNCONFIRMED && c->pusd > 0};
+
+    if (c->pending != NULL) {
+        gov_cancel(c->req->worker->gov, c->pending);
+        c->pending = NULL;
+    }
+    if (c->permits.step == HOLD_PARKED) {
+        permit_hold_cancel(&c->permits);
+    }
+    attempt_bound_set(&actual.cost, actual.tool_fees_pusd, 0, 0);
+    permit_hold_end(&c->permits, &actual.cost);
+    if (open == NULL) {
+        return;
+    }
+    actual.cost.amount[UNIT_REQUESTS] = pays;
+    c->open = NULL;
+    c->req->record->cost_pusd += actual.tool_fees_pusd;
+    gov_settle(c->req->worker->gov, open, &actual);
+}

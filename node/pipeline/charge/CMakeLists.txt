@@ -1,1 +1,0 @@
-q_library(node_charge SOURCES fixed_charge.c LINKS base node_gov node_request node_attempt)
