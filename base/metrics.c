@@ -1,5 +1,6 @@
 #include "base/metrics.h"
 
+#include "base/heartbeat.h"
 #include "base/mem.h"
 
 /* Cells of all threads: a list that only grows, so that reading needs no lock. */
@@ -48,4 +49,5 @@ void metrics_print(struct buf *out)
 #undef X
 #undef COUNTER
 #undef GAUGE
+    heartbeat_print(out);
 }

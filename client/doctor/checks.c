@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/heartbeat.h"
 #include "client/cli.h"
 
 #define SILENT_MS          5000 /* The leader reports its contact with each member once a second. */
@@ -219,6 +220,28 @@ static void checks_disk(struct checks *c, yyjson_val *node)
     }
 }
 
+static void checks_threads(struct checks *c, yyjson_val *node)
+{
+    const struct slice prefix = SLICE("quorate_thread_stall_seconds{thread=\"");
+    yyjson_val *key, *value;
+    size_t i, n;
+
+    yyjson_obj_foreach(yyjson_obj_get(node, "metrics"), i, n, key, value)
+    {
+        struct slice name = json_slice(key);
+        long long seconds = yyjson_is_str(value) ? strtoll(yyjson_get_str(value), NULL, 10) : 0;
+        if (!slice_starts(name, prefix) || seconds < HEARTBEAT_STALL_MS / 1000) {
+            continue;
+        }
+        name = slice_of(name.p + prefix.n, name.n - prefix.n);
+        name.n = slice_find(name, '"');
+        checks_report(c, CHECKS_FAILED,
+                      "The %.*s thread of %s has been stalled for %lld s. See "
+                      "QuorateThreadStalled in the runbook.",
+                      SLICE_FMT(name), checks_node_name(node), seconds);
+    }
+}
+
 static void checks_certificates(struct checks *c, yyjson_val *node)
 {
     static const char *const certificates[][2] = {
@@ -332,6 +355,7 @@ static const struct checks_row {
     {"state", "nodes", checks_state, "No endpoint reports a different state."},
     {"records", NULL, checks_records, "No record lacks a copy."},
     {"disk", "nodes", checks_disk, "No endpoint is short of disk space."},
+    {"threads", "nodes", checks_threads, "No endpoint has a stalled thread."},
     {"certificates", "nodes", checks_certificates, "No endpoint reports an expiry within 21 days."},
     {"credentials", "nodes", checks_credentials, "No provider credential is failing."},
     {"providers", "health", checks_provider, "No circuit breaker is open."},

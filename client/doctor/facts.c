@@ -81,7 +81,7 @@ static void facts_list(struct facts *f, int endpoint, const char *key, const cha
     jsonw_arr_end(&f->w);
 }
 
-/* Writes the samples as an object of strings. Labelled ones are not served on this path. */
+/* Writes the samples as an object of strings. A key includes its labels. */
 static void facts_metrics(struct facts *f, int endpoint)
 {
     struct http_call c;

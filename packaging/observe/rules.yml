@@ -45,6 +45,12 @@ groups:
         annotations:
           summary: The cluster has no leader. Changes are blocked, and nodes can spend only the budget credit they hold.
           runbook: docs/runbook.md#quoratenoleader
+      - alert: QuorateThreadStalled
+        expr: quorate_thread_stall_seconds > 10
+        labels: {severity: critical}
+        annotations:
+          summary: "The {{ $labels.thread }} thread of {{ $labels.instance }} is stalled."
+          runbook: docs/runbook.md#quoratethreadstalled
       - alert: QuorateErrors
         expr: sum(rate(quorate_responses_5xx_total[5m])) > 0.05 * sum(rate(quorate_requests_total[5m]))
         for: 5m

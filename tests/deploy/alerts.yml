@@ -230,3 +230,16 @@ tests:
         exp_samples:
           - {labels: '{alertname="QuorateBackupFailing"}', value: 1}
           - {labels: '{alertname="QuorateNoBackup"}', value: 1}
+  - name: a disk hangs
+    interval: 1m
+    input_series:
+      - {series: 'up{job="quorate",instance="a"}', values: 1x20}
+      - {series: 'quorate_thread_stall_seconds{job="quorate",instance="a",thread="storage"}', values: 0 2 2 30+60x10}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 4m
+        exp_samples:
+          - {labels: '{alertname="QuorateThreadStalled"}', value: 1}

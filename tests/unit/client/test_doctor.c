@@ -96,6 +96,15 @@ static void test_disks_and_certificates(void **state)
     expect(WITH("peer_certificate_expiry_seconds", 999999), CHECKS_FAILED, "has expired");
 }
 
+static void test_stalled_threads(void **state)
+{
+#define STALL(s) "'quorate_thread_stall_seconds{thread=\\'storage\\'}':'" #s "'"
+    (void)state;
+    expect(FACTS(NODE(LED_BY_A(ALL_UP), STALL(2.000))), CHECKS_OK, "No endpoint has a stalled");
+    expect(FACTS(NODE(LED_BY_A(ALL_UP), STALL(7.100))), CHECKS_FAILED,
+           "The storage thread of a has been stalled for 7 s");
+}
+
 static void test_nothing_is_called_ok_without_a_node(void **state)
 {
     (void)state;
@@ -132,6 +141,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_quorum),
+        cmocka_unit_test(test_stalled_threads),
         cmocka_unit_test(test_the_leaders_view_counts),
         cmocka_unit_test(test_states_are_compared_at_the_same_index),
         cmocka_unit_test(test_disks_and_certificates),
