@@ -1,12 +1,11 @@
 /* HTTP/1.1 parsing by llhttp in strict mode. What llhttp lets pass and we do not is checked when
- * the head is complete. A usual head (h1_usual.h) bypasses llhttp, and gets the same checks. */
+ * the head is complete. */
 #include "base/http/h1.h"
 
 #include <llhttp.h>
 #include <string.h>
 
 #include "base/check.h"
-#include "base/http/h1_usual.h"
 #include "base/limits.h"
 #include "base/mem.h"
 
@@ -26,18 +25,15 @@ struct h1 {
     struct buf split;
     size_t head_n;             /* The bytes of all tokens so far. */
     struct slice target, name; /* In the arena. @name is of the header whose value comes next. */
-    uint64_t body_left;        /* Of the body that follows a usual head, unless that is chunked. */
     struct block *block;       /* Of the bytes being parsed. */
     int error_code;
     const char *error; /* Static; NULL if there is none. */
 };
 
-/* The headers that decide where a message ends and what follows it. */
+/* The headers that are checked when the head is complete. */
 struct h1_control {
     struct slice host, length, coding, expect; /* The first of each name. */
     unsigned n_host, n_length, n_transfer;
-    bool closes;     /* There is a `connection: close`. */
-    bool is_unusual; /* There is another header about the connection, which llhttp must read. */
 };
 
 static int h1_refuse(struct h1 *p, int code, const char *why)
@@ -80,12 +76,6 @@ static struct slice h1_token_take(struct h1 *p)
     return token;
 }
 
-static void h1_head_reset(struct h1 *p)
-{
-    p->head = (struct h1_head){.content_length = -1};
-    headers_init(&p->head.headers, p->arena);
-}
-
 static int h1_on_begin(llhttp_t *parser)
 {
     struct h1 *p = parser->data;
@@ -94,7 +84,8 @@ static int h1_on_begin(llhttp_t *parser)
     p->trailers = false;
     p->head_n = 0;
     p->target = p->name = SLICE("");
-    h1_head_reset(p);
+    p->head = (struct h1_head){.content_length = -1};
+    headers_init(&p->head.headers, p->arena);
     return 0;
 }
 
@@ -167,12 +158,6 @@ static void h1_find_control(const struct headers *h, struct h1_control *ret)
             ret->n_transfer++;
         } else if (slice_eq(name, SLICE("expect"))) {
             ret->expect = value;
-        } else if (slice_eq(name, SLICE("connection")) && slice_ieq(value, SLICE("close"))) {
-            ret->closes = true;
-        } else if (slice_eq(name, SLICE("connection"))) {
-            ret->is_unusual = ret->is_unusual || !slice_ieq(value, SLICE("keep-alive"));
-        } else if (slice_eq(name, SLICE("upgrade")) || slice_eq(name, SLICE("proxy-connection"))) {
-            ret->is_unusual = true;
         }
     }
 }
@@ -269,15 +254,12 @@ static int h1_on_body(llhttp_t *parser, const char *s, size_t n)
     return 0;
 }
 
-static void h1_end(struct h1 *p)
-{
-    p->ended = true;
-    p->ops->on_end(p);
-}
-
 static int h1_on_complete(llhttp_t *parser)
 {
-    h1_end(parser->data);
+    struct h1 *p = parser->data;
+
+    p->ended = true;
+    p->ops->on_end(p);
     return HPE_PAUSED; /* What follows is the next message's. */
 }
 
@@ -293,66 +275,6 @@ static const llhttp_settings_t h1_settings = {
     .on_body = h1_on_body,
     .on_message_complete = h1_on_complete,
 };
-
-/* --- usual heads --- */
-
-/* Brings llhttp to the start of a chunked body, with a head that it reads without callbacks. */
-static void h1_expect_chunks(struct h1 *p)
-{
-    static const char head[] = "HTTP/1.1 200\r\ntransfer-encoding:chunked\r\n\r\n";
-    static const llhttp_settings_t no_callbacks;
-    llhttp_errno_t e;
-
-    llhttp_init(&p->parser, HTTP_RESPONSE, &no_callbacks);
-    e = llhttp_execute(&p->parser, head, sizeof head - 1);
-    ASSERT(e == HPE_OK);
-    p->parser.settings = (void *)(uintptr_t)&h1_settings;
-    p->parser.data = p;
-    p->trailers = true;
-    p->head_n = p->head.headers.n_bytes - 32 * p->head.headers.n; /* Trailers share the limit. */
-}
-
-/* Reports the head if it is a usual one, and returns its length. Otherwise it returns 0. */
-static size_t h1_take_usual_head(struct h1 *p, struct slice input)
-{
-    struct h1_control c;
-    size_t n;
-
-    h1_head_reset(p);
-    n = h1_usual_parse(input, p->is_request, &p->limits, &p->head, &p->target);
-    if (n == 0) {
-        return 0;
-    }
-    h1_find_control(&p->head.headers, &c);
-    if (c.is_unusual || (p->is_request ? c.n_transfer > 0 : c.n_length + c.n_transfer == 0) ||
-        h1_check_head(p, &c) != NULL) {
-        return 0;
-    }
-    p->begun = true;
-    p->head.keep_alive = !c.closes;
-    p->body_left = c.n_length > 0 ? (uint64_t)p->head.content_length : 0;
-    if (c.n_transfer > 0) {
-        h1_expect_chunks(p);
-    }
-    p->ops->on_head(p, &p->head);
-    if (!p->head.has_body) {
-        h1_end(p);
-    }
-    return n;
-}
-
-static size_t h1_take_body(struct h1 *p, struct block *block, const char *s, size_t n)
-{
-    n = n < p->body_left ? n : (size_t)p->body_left;
-    p->body_left -= n;
-    p->ops->on_body(p, block, s, n);
-    if (p->body_left == 0) {
-        h1_end(p);
-    }
-    return n;
-}
-
-/* --- the parser --- */
 
 static void h1_restart(struct h1 *p)
 {
@@ -393,7 +315,6 @@ void h1_begin(struct h1 *p, struct arena *arena, bool no_body)
     p->no_body = no_body;
     p->begun = false;
     p->ended = false;
-    p->body_left = 0;
     p->error_code = 0;
     p->error = NULL;
     p->token = SLICE("");
@@ -419,7 +340,7 @@ static bool h1_is_method(const char *s, size_t n)
     return word > 0 && word < n && header_name_ok(slice_of(s, word));
 }
 
-static int64_t h1_execute(struct h1 *p, struct block *block, const char *s, size_t n)
+int64_t h1_parse(struct h1 *p, struct block *block, const char *s, size_t n)
 {
     llhttp_errno_t e;
 
@@ -442,19 +363,6 @@ static int64_t h1_execute(struct h1 *p, struct block *block, const char *s, size
     }
     h1_set_error(p);
     return p->error_code != 0 ? p->error_code : Q_EPROTO;
-}
-
-int64_t h1_parse(struct h1 *p, struct block *block, const char *s, size_t n)
-{
-    const size_t head = !p->begun && !p->no_body ? h1_take_usual_head(p, slice_of(s, n)) : 0;
-    int64_t rest;
-
-    if (p->ended || head == n) {
-        return (int64_t)head;
-    }
-    rest = p->body_left > 0 ? (int64_t)h1_take_body(p, block, s + head, n - head)
-                            : h1_execute(p, block, s + head, n - head);
-    return rest < 0 ? rest : (int64_t)head + rest;
 }
 
 int h1_eof(struct h1 *p)

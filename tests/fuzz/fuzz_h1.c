@@ -1,5 +1,4 @@
-/* HTTP/1.1 requests and responses give the same result whole and in two pieces. A head that is cut
- * goes to llhttp, so this also compares h1_usual_parse() with llhttp. */
+/* HTTP/1.1 requests and responses give the same result whole and in two pieces. */
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

@@ -1,6 +1,5 @@
 q_test(http_sse SOURCES test_sse.c LINKS base base_http)
 q_test(http_h1_write SOURCES test_h1_write.c LINKS base base_http)
-q_test(http_h1_usual LONG SOURCES test_h1_usual.c ../../fuzz/fuzz_h1.c LINKS base base_http)
 q_test(http_target SOURCES test_target.c LINKS base base_http)
 q_test(http_frames SOURCES test_frames.c LINKS base base_http)
 q_test(http_form SOURCES test_form.c LINKS base_http)
