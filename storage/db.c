@@ -17,12 +17,13 @@
 #include "base/metrics.h"
 #include "base/plant.h"
 #include "base/prompt.h"
+#include "base/thread.h"
 #include "storage/batch.h"
 #include "storage/db_i.h"
 
 #define DB_SYNC_BYTES_MAX (16u << 20) /* Of batches joined into one write. */
 
-static void *db_thread(void *arg);
+static void db_thread(void *arg);
 
 static void db_free(struct db *db)
 {
@@ -48,7 +49,7 @@ int db_open(const struct db_cfg *cfg, struct db **ret, struct errmsg *err)
         db_free(db);
         return rv;
     }
-    ASSERT(pthread_create(&db->thread, NULL, db_thread, db) == 0);
+    ASSERT(thread_start(&db->thread, "storage", db_thread, db) == 0);
     *ret = db;
     return 0;
 }
@@ -59,7 +60,7 @@ void db_close(struct db *db)
     db->stop = true;
     (void)pthread_cond_signal(&db->wake);
     (void)pthread_mutex_unlock(&db->mutex);
-    (void)pthread_join(db->thread, NULL);
+    thread_join(db->thread);
     db_free(db);
 }
 
@@ -232,11 +233,10 @@ void db_shrink(struct db *db)
     }
 }
 
-static void *db_thread(void *arg)
+static void db_thread(void *arg)
 {
     struct db *db = arg;
 
-    (void)pthread_setname_np(pthread_self(), "storage");
     prompt_thread();
     for (;;) {
         struct letter *l;
@@ -250,7 +250,7 @@ static void *db_thread(void *arg)
         (void)pthread_mutex_unlock(&db->mutex);
         if (l == NULL) {
             db_mark(db, true);
-            return NULL; /* Stopped, and nothing is left. */
+            return; /* Stopped, and nothing is left. */
         }
         while (l != NULL) {
             if (l->deliver == db_write_deliver) {

@@ -1,7 +1,6 @@
 #include "storage/kv.h"
 
 #include <fcntl.h>
-#include <pthread.h>
 #include <rocksdb/c.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -11,6 +10,7 @@
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "base/thread.h"
 
 #define MIB          (1ull << 20)
 #define KV_KEY_BYTES 256
@@ -164,7 +164,7 @@ void kv_close(struct kv *kv)
     }
     if (kv->has_reclaimer) {
         rocksdb_disable_manual_compaction(kv->rocks);
-        (void)pthread_join(kv->reclaimer, NULL);
+        thread_join(kv->reclaimer);
     }
     rocksdb_close(kv->rocks);
     rocksdb_options_destroy(kv->options);
@@ -203,25 +203,23 @@ int kv_commit(struct kv *kv, bool sync, struct errmsg *err)
     return kv_status(why, err);
 }
 
-static void *kv_reclaim_thread(void *arg)
+static void kv_reclaim_thread(void *arg)
 {
     struct kv *kv = arg;
     rocksdb_compactoptions_t *o = rocksdb_compactoptions_create();
 
-    (void)pthread_setname_np(pthread_self(), "reclaim");
     rocksdb_compactoptions_set_exclusive_manual_compaction(o, 0);
     /* A file that is only moved to the last level would keep its deleted values. */
     rocksdb_compactoptions_set_bottommost_level_compaction(o, 3 /* kForceOptimized */);
     rocksdb_compact_range_opt(kv->rocks, o, kv->from.p, kv->from.n, kv->to.p, kv->to.n);
     rocksdb_compactoptions_destroy(o);
     atomic_store(&kv->reclaiming, false);
-    return NULL;
 }
 
 void kv_reclaim(struct kv *kv, struct slice from, struct slice to)
 {
     if (kv->has_reclaimer) {
-        (void)pthread_join(kv->reclaimer, NULL);
+        thread_join(kv->reclaimer);
     }
     buf_clear(&kv->from);
     buf_clear(&kv->to);
@@ -229,7 +227,7 @@ void kv_reclaim(struct kv *kv, struct slice from, struct slice to)
     buf_add_slice(&kv->to, to);
     atomic_store(&kv->reclaiming, true);
     kv->has_reclaimer = true;
-    ASSERT(pthread_create(&kv->reclaimer, NULL, kv_reclaim_thread, kv) == 0);
+    ASSERT(thread_start(&kv->reclaimer, "reclaim", kv_reclaim_thread, kv) == 0);
 }
 
 bool kv_is_reclaiming(struct kv *kv)

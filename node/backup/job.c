@@ -3,6 +3,8 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "base/thread.h"
+
 #define JOB_NICE 10
 
 struct job_wait {
@@ -42,7 +44,7 @@ static int job_copy(struct backup_job *j, struct backup_target *t, struct loop *
     return rv != 0 ? rv : t->ops->commit(t, &j->err);
 }
 
-static void *job_run(void *arg)
+static void job_run(void *arg)
 {
     const id_t self = (id_t)gettid();
     struct backup_job *j = arg;
@@ -51,7 +53,6 @@ static void *job_run(void *arg)
     struct backup_target *t = NULL;
     int rv;
 
-    (void)pthread_setname_np(pthread_self(), "backup");
     (void)setpriority(PRIO_PROCESS, self, getpriority(PRIO_PROCESS, self) + JOB_NICE);
     rv = j->spec.url.n > 0 ? backup_bucket_open(&j->spec, j->secret, loop, &j->cancel, &t, &j->err)
                            : backup_directory_open(&j->spec, &t, &j->err);
@@ -70,17 +71,11 @@ static void *job_run(void *arg)
     mailbox_close(mailbox);
     loop_free(loop);
     mailbox_send(j->reply, &j->done);
-    return NULL;
 }
 
 void backup_job_start(struct backup_job *j)
 {
-    const int rv = pthread_create(&j->thread, NULL, job_run, j);
+    const int rv = thread_start(&j->thread, "backup", job_run, j);
 
     ASSERT(rv == 0);
-}
-
-void backup_job_join(struct backup_job *j)
-{
-    (void)pthread_join(j->thread, NULL);
 }

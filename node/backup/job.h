@@ -14,7 +14,7 @@ struct backup_job {
     struct backup_name name;
     struct backup_stream *stream; /* The job frees it. */
     struct mailbox *reply;
-    struct letter done; /* Goes to `reply`. Its receiver calls backup_job_join(). */
+    struct letter done; /* Goes to `reply`. Its receiver joins `thread`. */
     _Atomic bool cancel;
 
     /* The outcome. A stored backup may still have an error, from retention. */
@@ -25,6 +25,5 @@ struct backup_job {
     pthread_t thread;
 };
 void backup_job_start(struct backup_job *j);
-void backup_job_join(struct backup_job *j);
 
 #endif /* NODE_BACKUP_JOB_H_ */

@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/metrics.h"
+#include "base/thread.h"
 #include "node/backup/job.h"
 #include "raft/cluster/consensus.h"
 
@@ -137,7 +138,7 @@ static void schedule_on_job_done(struct letter *l)
 {
     struct schedule_run *r = CONTAINER_OF(l, struct schedule_run, job.done);
 
-    backup_job_join(&r->job);
+    thread_join(r->job.thread);
     if (atomic_load(&r->job.cancel) && !r->job.is_stored) {
         schedule_end_run(r);
     } else {

@@ -1,8 +1,7 @@
 /* A worker thread: its loop and everything on it, from start to drained. */
+#include "base/thread.h"
 #include "node/daemon/node.h"
 
-#include <pthread.h>
-#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -201,13 +200,10 @@ static int worker_start_admin(struct worker *w, struct errmsg *err)
     return worker_start_metrics(w, err);
 }
 
-static void *worker_thread(void *arg)
+static void worker_thread(void *arg)
 {
     struct worker *w = arg;
-    char name[16];
 
-    (void)snprintf(name, sizeof name, "worker-%u", w->no);
-    (void)pthread_setname_np(pthread_self(), name);
     prompt_thread(); /* Requests must not wait behind threads that store or compact a batch. */
     worker_checker = w->no == 0 ? checker_new(w->loop, w->gov, w->upstream) : NULL;
     reclaim_init();
@@ -216,8 +212,6 @@ static void *worker_thread(void *arg)
     oidc_free(w->oidc);
     req_worker_deinit(&w->req);
     loop_free(w->loop);
-    block_pool_release();
-    return NULL;
 }
 
 static void worker_on_joined(struct gov_worker *gov, void *arg)
@@ -249,7 +243,7 @@ int worker_start(struct worker *w, struct node *n, unsigned no, struct errmsg *e
                               .client_ip_header = n->cfg.client_ip_header,
                               .on_request = req_on_request,
                               .arg = &w->req};
-    sigset_t all, old;
+    char name[16];
     int rv;
 
     w->node = n;
@@ -302,16 +296,14 @@ int worker_start(struct worker *w, struct node *n, unsigned no, struct errmsg *e
             return rv;
         }
     }
-    (void)sigfillset(&all);
-    (void)pthread_sigmask(SIG_SETMASK, &all, &old);
-    ASSERT(pthread_create(&w->thread, NULL, worker_thread, w) == 0);
-    (void)pthread_sigmask(SIG_SETMASK, &old, NULL);
+    (void)snprintf(name, sizeof name, "worker-%u", w->no);
+    ASSERT(thread_start(&w->thread, name, worker_thread, w) == 0);
     return 0;
 }
 
 void worker_join(struct worker *w)
 {
-    (void)pthread_join(w->thread, NULL);
+    thread_join(w->thread);
 }
 
 /* --- stop: drain, then close one thing after another --- */

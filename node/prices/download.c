@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/prices/prices.h"
+#include "base/thread.h"
 #include "node/http/client/fetch.h"
 
 #define DOWNLOAD_BYTES_MAX  (64u << 20)
@@ -175,14 +176,13 @@ static void download_convert(struct download *d, struct slice json)
     buf_deinit(&resources);
 }
 
-static void *download_run(void *arg)
+static void download_run(void *arg)
 {
     struct download *d = arg;
     struct download_transfer t = {.owner = d, .loop = loop_new(clock_system())};
     struct tls_ctx *tls = NULL;
     struct url url;
 
-    (void)pthread_setname_np(pthread_self(), "prices");
     buf_init(&t.body, DOWNLOAD_BYTES_MAX);
     if (url_parse(d->feed.url, &url, &d->err) == 0 &&
         (d->feed.ca.n == 0 || tls_ctx_trusting(d->feed.ca, &tls, &d->err) == 0)) {
@@ -195,17 +195,11 @@ static void *download_run(void *arg)
     }
     buf_deinit(&t.body);
     mailbox_send(d->reply, &d->done);
-    return NULL;
 }
 
 void download_start(struct download *d)
 {
-    const int rv = pthread_create(&d->thread, NULL, download_run, d);
+    const int rv = thread_start(&d->thread, "prices", download_run, d);
 
     ASSERT(rv == 0);
-}
-
-void download_join(struct download *d)
-{
-    (void)pthread_join(d->thread, NULL);
 }

@@ -15,7 +15,7 @@ struct download {
     int level;           /* The cluster's feature level. */
     struct arena *arena; /* The thread's until `done` is delivered. It holds the results. */
     struct mailbox *reply;
-    struct letter done; /* Sent to `reply` exactly once; then call download_join(). */
+    struct letter done; /* Sent to `reply` exactly once; then join `thread`. */
     _Atomic bool cancel;
 
     struct cmd_resource_op *lists; /* One for each vendor. */
@@ -27,6 +27,5 @@ struct download {
 };
 
 void download_start(struct download *d);
-void download_join(struct download *d);
 
 #endif /* NODE_PRICES_DOWNLOAD_H_ */

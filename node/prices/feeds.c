@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/metrics.h"
 #include "base/strmap.h"
+#include "base/thread.h"
 #include "node/gov/view/catalogue.h"
 #include "node/prices/download.h"
 
@@ -197,7 +198,7 @@ static void feeds_on_downloaded(struct letter *l)
 {
     struct feeds_run *r = CONTAINER_OF(l, struct feeds_run, download.done);
 
-    download_join(&r->download);
+    thread_join(r->download.thread);
     if (feeds_is_outdated(r)) {
         atomic_store(&r->download.cancel, true);
     }

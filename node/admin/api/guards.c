@@ -3,11 +3,10 @@
  *
  * POST guardrails/NAME/test runs one text through a stored guardrail, whatever its `match` says,
  * and reports what it finds. External checks are really called. */
-#include <pthread.h>
-#include <signal.h>
 
 #include "base/check.h"
 #include "base/crypto.h"
+#include "base/thread.h"
 #include "node/admin/api/api_i.h"
 #include "node/gov/view/view_guards.h"
 #include "node/policy/guardrails/finding.h"
@@ -46,7 +45,7 @@ static bool guards_compile(struct call *c, const struct cmd_resource_op *op)
     return good;
 }
 
-static void *guards_thread(void *arg)
+static void guards_thread(void *arg)
 {
     struct call *c = arg;
     bool good = true, prompts = false;
@@ -56,14 +55,11 @@ static void *guards_thread(void *arg)
         good = guards_compile(c, &c->ops[i]);
     }
     call_to_raft(c, good ? c->then : guards_refuse, good && prompts);
-    return NULL;
 }
 
 void guards_validate(struct call *c, void (*then)(struct call *c))
 {
     bool some = false, prompts = false;
-    sigset_t all, old;
-    pthread_t thread;
 
     for (size_t i = 0; i < c->n_ops; i++) {
         some = some || c->ops[i].kind == KIND_GUARDRAIL || c->ops[i].kind == KIND_EVALUATOR;
@@ -74,15 +70,10 @@ void guards_validate(struct call *c, void (*then)(struct call *c))
         return;
     }
     c->then = then;
-    (void)sigfillset(&all);
-    (void)pthread_sigmask(SIG_SETMASK, &all, &old);
-    if (pthread_create(&thread, NULL, guards_thread, c) == 0) {
-        (void)pthread_detach(thread);
-    } else {
+    if (thread_run_detached("patterns", guards_thread, c) != 0) {
         c->trouble = "this node could not start a thread to test guardrails; try another node";
         call_to_raft(c, guards_refuse, false);
     }
-    (void)pthread_sigmask(SIG_SETMASK, &old, NULL);
 }
 
 /* --- testing a text --- */

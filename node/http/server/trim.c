@@ -9,6 +9,7 @@
 #include "base/chunkq.h"
 #include "base/mem.h"
 #include "base/net/loop.h"
+#include "base/thread.h"
 
 #define TRIM_MAPPED_BYTES (8 << 20) /* Larger blocks get their own mapping. */
 #define TRIM_KEPT_BYTES   (2 * TRIM_MAPPED_BYTES)
@@ -49,28 +50,21 @@ void trim_pools(struct loop *loop)
     trim_own_heap();
 }
 
-static void *trim_run(void *arg)
+static void trim_run(void *arg)
 {
     (void)arg;
     (void)malloc_trim(0);
     atomic_store(&trim_runs, false);
-    return NULL;
 }
 
 bool trim_memory(void)
 {
-    pthread_attr_t attr;
-    pthread_t thread;
-
     if (atomic_exchange(&trim_runs, true)) {
         return false;
     }
     trim_own_heap();
-    (void)pthread_attr_init(&attr);
-    (void)pthread_attr_setdetachstate(&attr, PTHREAD_CREATE_DETACHED);
-    if (pthread_create(&thread, &attr, trim_run, NULL) != 0) {
+    if (thread_run_detached("trim", trim_run, NULL) != 0) {
         atomic_store(&trim_runs, false);
     }
-    (void)pthread_attr_destroy(&attr);
     return true;
 }

@@ -1,7 +1,6 @@
 #include "node/pipeline/request/offload.h"
 
 #include <pthread.h>
-#include <signal.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -9,6 +8,7 @@
 #include "base/check.h"
 #include "base/chunkq.h"
 #include "base/mem.h"
+#include "base/thread.h"
 
 #define OFFLOAD_TEAMS_AT_ONCE 4
 #define OFFLOAD_NICE          10
@@ -59,7 +59,7 @@ void offload_free(struct offload *o)
     (void)pthread_cond_broadcast(&o->wake);
     (void)pthread_mutex_unlock(&o->lock);
     for (size_t i = 0; i < o->n_threads; i++) {
-        (void)pthread_join(o->threads[i], NULL);
+        thread_join(o->threads[i]);
     }
     ASSERT(list_empty(&o->teams));
     (void)pthread_cond_destroy(&o->wake);
@@ -99,13 +99,12 @@ static void offload_run_one(struct offload *o, struct offload_team *t)
     }
 }
 
-static void *offload_thread(void *arg)
+static void offload_thread(void *arg)
 {
     struct offload *o = arg;
     const id_t self = (id_t)gettid();
 
     offload_owns_thread = true;
-    (void)pthread_setname_np(pthread_self(), "parser");
     (void)setpriority(PRIO_PROCESS, self, getpriority(PRIO_PROCESS, self) + OFFLOAD_NICE);
     (void)pthread_mutex_lock(&o->lock);
     while (!o->closing) {
@@ -117,8 +116,6 @@ static void *offload_thread(void *arg)
         }
     }
     (void)pthread_mutex_unlock(&o->lock);
-    block_pool_release();
-    return NULL;
 }
 
 static struct offload_team *offload_team_of(struct offload *o, struct slice name)
@@ -143,7 +140,6 @@ static struct offload_team *offload_team_of(struct offload *o, struct slice name
 static void offload_grow(struct offload *o)
 {
     size_t runnable = 0;
-    sigset_t all, old;
 
     LIST_EACH (it, &o->teams) {
         const struct offload_team *t = LIST_ENTRY(it, struct offload_team, link);
@@ -153,10 +149,7 @@ static void offload_grow(struct offload *o)
     if (runnable <= o->n_threads || o->n_threads == o->per_team * OFFLOAD_TEAMS_AT_ONCE) {
         return;
     }
-    (void)sigfillset(&all);
-    (void)pthread_sigmask(SIG_SETMASK, &all, &old);
-    o->n_threads += pthread_create(&o->threads[o->n_threads], NULL, offload_thread, o) == 0;
-    (void)pthread_sigmask(SIG_SETMASK, &old, NULL);
+    o->n_threads += thread_start(&o->threads[o->n_threads], "parser", offload_thread, o) == 0;
     ASSERT(o->n_threads > 0);
 }
 

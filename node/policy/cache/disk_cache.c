@@ -16,6 +16,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/metrics.h"
+#include "base/thread.h"
 #include "node/policy/cache/disk_entry.h"
 #include "node/policy/cache/disk_index.h"
 
@@ -430,13 +431,12 @@ static void disk_pause(struct disk_cache *k)
     }
 }
 
-static void *disk_thread(void *arg)
+static void disk_thread(void *arg)
 {
     struct disk_cache *k = arg;
     struct disk_cache_job *j;
     bool reads, ok;
 
-    (void)pthread_setname_np(pthread_self(), "answers");
     k->packer = ZSTD_createCCtx();
     ASSERT(k->packer != NULL);
     disk_open(k);
@@ -456,7 +456,6 @@ static void *disk_thread(void *arg)
     }
     (void)pthread_mutex_unlock(&k->mutex);
     (void)ZSTD_freeCCtx(k->packer);
-    return NULL;
 }
 
 struct disk_cache *disk_cache_start(const struct disk_cache_cfg *cfg)
@@ -470,7 +469,7 @@ struct disk_cache *disk_cache_start(const struct disk_cache_cfg *cfg)
     queue_init(&k->writes);
     (void)pthread_mutex_init(&k->mutex, NULL);
     (void)pthread_cond_init(&k->wake, NULL);
-    ASSERT(pthread_create(&k->thread, NULL, disk_thread, k) == 0);
+    ASSERT(thread_start(&k->thread, "answers", disk_thread, k) == 0);
     return k;
 }
 
@@ -483,7 +482,7 @@ void disk_cache_stop(struct disk_cache *k)
     k->closing = true;
     (void)pthread_cond_signal(&k->wake);
     (void)pthread_mutex_unlock(&k->mutex);
-    (void)pthread_join(k->thread, NULL);
+    thread_join(k->thread);
     for (size_t i = 0; i < k->n_files; i++) {
         (void)close(k->files[i].fd);
     }

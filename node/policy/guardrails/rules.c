@@ -2,8 +2,6 @@
 
 #include <ctype.h>
 #include <hs.h>
-#include <pthread.h>
-#include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,6 +11,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/thread.h"
 #include "node/policy/guardrails/detect/detect.h"
 #include "node/policy/guardrails/detect/phone.h"
 #include "node/policy/guardrails/pcre/pcre_regex.h"
@@ -365,7 +364,7 @@ static void rules_log_unenforced(const struct guard_rules *g)
     }
 }
 
-static void *rules_thread(void *arg)
+static void rules_thread(void *arg)
 {
     struct guard_rules *g = arg;
     struct errmsg err = {{0}};
@@ -378,23 +377,14 @@ static void *rules_thread(void *arg)
     rules_log_unenforced(g);
     atomic_store(&g->ready, rv == 0 ? GUARD_READY : GUARD_FAILED);
     guard_rules_unref(g);
-    return NULL;
 }
 
 static void rules_start(struct guard_rules *g)
 {
-    sigset_t all, old;
-    pthread_t thread;
-
-    (void)sigfillset(&all);
-    (void)pthread_sigmask(SIG_SETMASK, &all, &old);
-    if (pthread_create(&thread, NULL, rules_thread, guard_rules_ref(g)) == 0) {
-        (void)pthread_detach(thread);
-    } else {
+    if (thread_run_detached("patterns", rules_thread, guard_rules_ref(g)) != 0) {
         guard_rules_unref(g);
         atomic_store(&g->ready, GUARD_FAILED);
     }
-    (void)pthread_sigmask(SIG_SETMASK, &old, NULL);
 }
 
 int guard_rules_new(struct slice name, struct slice json, uint64_t revision,

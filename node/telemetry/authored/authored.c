@@ -8,6 +8,7 @@
 #include "base/crypto.h"
 #include "base/mem.h"
 #include "base/metrics.h"
+#include "base/thread.h"
 #include "node/telemetry/authored/authored_i.h"
 #include "node/telemetry/authored/erased.h"
 #include "node/telemetry/store/erasures.h"
@@ -97,16 +98,14 @@ static void authored_on_close(struct letter *l)
     mailbox_close(a->mailbox);
 }
 
-static void *authored_thread(void *arg)
+static void authored_thread(void *arg)
 {
     struct authored *a = arg;
     struct errmsg err = {{0}};
 
-    (void)pthread_setname_np(pthread_self(), "authored");
     loop_run(a->loop);
     loop_free(a->loop);
     (void)rowdb_sync(a->db, &err); /* The log has whatever this loses. */
-    return NULL;
 }
 
 /* --- changes --- */
@@ -368,7 +367,7 @@ int authored_new(const struct authored_cfg *cfg, struct authored **ret, struct e
     a->mailbox = mailbox_new(a->loop);
     timer_init(&a->store_tick, a->loop, authored_on_store_tick);
     timer_start(&a->store_tick, AUTHORED_TICK_MS);
-    ASSERT(pthread_create(&a->thread, NULL, authored_thread, a) == 0);
+    ASSERT(thread_start(&a->thread, "authored", authored_thread, a) == 0);
     return 0;
 }
 
@@ -407,7 +406,7 @@ void authored_close(struct authored *a)
 {
     a->close.deliver = authored_on_close;
     mailbox_send(a->mailbox, &a->close);
-    (void)pthread_join(a->thread, NULL);
+    thread_join(a->thread);
     rowdb_close(a->db);
     erasures_free(a->erasures);
     a->erasures = NULL;

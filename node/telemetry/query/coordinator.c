@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/thread.h"
 #include "node/telemetry/query/run_i.h"
 #include "node/telemetry/scan/scan.h"
 
@@ -12,14 +13,12 @@
 
 /* --- the thread --- */
 
-static void *coordinator_thread(void *arg)
+static void coordinator_thread(void *arg)
 {
     struct query_engine *e = arg;
 
-    (void)pthread_setname_np(pthread_self(), "query");
     loop_run(e->loop);
     loop_free(e->loop);
-    return NULL;
 }
 
 struct query_engine *coordinator_start(void)
@@ -30,7 +29,7 @@ struct query_engine *coordinator_start(void)
     e->mailbox = mailbox_new(e->loop);
     list_init(&e->waiting);
     reconcile_init(&e->reconciled);
-    ASSERT(pthread_create(&e->thread, NULL, coordinator_thread, e) == 0);
+    ASSERT(thread_start(&e->thread, "query", coordinator_thread, e) == 0);
     return e;
 }
 
@@ -44,7 +43,7 @@ void coordinator_free(struct query_engine *e)
     if (e != NULL) {
         e->stop.deliver = coordinator_on_stop;
         mailbox_send(e->mailbox, &e->stop);
-        (void)pthread_join(e->thread, NULL);
+        thread_join(e->thread);
         reconcile_deinit(&e->reconciled);
         mem_free(e);
     }

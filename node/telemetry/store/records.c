@@ -1,6 +1,5 @@
 #include "node/telemetry/store/records.h"
 
-#include <pthread.h>
 #include <stdatomic.h>
 #include <string.h>
 
@@ -8,6 +7,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/metrics.h"
+#include "base/thread.h"
 #include "node/telemetry/store/erasures.h"
 #include "node/telemetry/store/records_i.h"
 #include "storage/shelf.h"
@@ -476,11 +476,10 @@ struct erasures *records_erasures(const struct records *r)
 
 /* --- lifecycle --- */
 
-static void *records_thread(void *arg)
+static void records_thread(void *arg)
 {
     struct records *r = arg;
 
-    (void)pthread_setname_np(pthread_self(), "records");
     if (r->cfg.archive != NULL) {
         r->cfg.archive->start(r->cfg.archive, r, r->loop);
     }
@@ -493,7 +492,6 @@ static void *records_thread(void *arg)
         store_close(r->store);
     }
     mailbox_send(r->closed_to, r->closed);
-    return NULL;
 }
 
 struct records *records_start(const struct records_cfg *cfg)
@@ -517,7 +515,7 @@ struct records *records_start(const struct records_cfg *cfg)
     timer_init(&r->retry, r->loop, records_copy_again);
     records_open(r);
     timer_start(&r->expire, RECORDS_EXPIRE_MS);
-    ASSERT(pthread_create(&r->thread, NULL, records_thread, r) == 0);
+    ASSERT(thread_start(&r->thread, "records", records_thread, r) == 0);
     return r;
 }
 
@@ -563,7 +561,7 @@ void records_free(struct records *r)
     if (r == NULL) {
         return;
     }
-    (void)pthread_join(r->thread, NULL);
+    thread_join(r->thread);
     retention_free(r->rules);
     buf_deinit(&r->pending);
     buf_deinit(&r->copies);

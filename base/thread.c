@@ -1,0 +1,73 @@
+#include "base/thread.h"
+
+#include <signal.h>
+#include <stdio.h>
+
+#include "base/check.h"
+#include "base/chunkq.h"
+#include "base/mem.h"
+
+struct thread_job {
+    char name[16];
+    void (*run)(void *arg);
+    void *arg;
+};
+
+static void *thread_main(void *arg)
+{
+    const struct thread_job job = *(struct thread_job *)arg;
+
+    mem_free(arg);
+    (void)pthread_setname_np(pthread_self(), job.name);
+    job.run(job.arg);
+    block_pool_release();
+    return NULL;
+}
+
+/* The signals of faults stay unblocked, or a sanitizer could not report a crash. */
+static void thread_block_signals(sigset_t *ret_old)
+{
+    static const int faults[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL};
+    sigset_t blocked;
+
+    (void)sigfillset(&blocked);
+    for (size_t i = 0; i < ARRAY_LEN(faults); i++) {
+        (void)sigdelset(&blocked, faults[i]);
+    }
+    (void)pthread_sigmask(SIG_SETMASK, &blocked, ret_old);
+}
+
+int thread_start(pthread_t *ret, const char *name, void (*run)(void *arg), void *arg)
+{
+    struct thread_job *job = mem_zalloc(sizeof *job);
+    sigset_t old;
+    int rv;
+
+    (void)snprintf(job->name, sizeof job->name, "%s", name);
+    job->run = run;
+    job->arg = arg;
+    thread_block_signals(&old); /* The new thread inherits the mask. */
+    rv = pthread_create(ret, NULL, thread_main, job);
+    (void)pthread_sigmask(SIG_SETMASK, &old, NULL);
+    if (rv != 0) {
+        mem_free(job);
+        return Q_EBUSY;
+    }
+    return 0;
+}
+
+void thread_join(pthread_t thread)
+{
+    (void)pthread_join(thread, NULL);
+}
+
+int thread_run_detached(const char *name, void (*run)(void *arg), void *arg)
+{
+    pthread_t thread;
+    const int rv = thread_start(&thread, name, run, arg);
+
+    if (rv == 0) {
+        (void)pthread_detach(thread);
+    }
+    return rv;
+}

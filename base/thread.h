@@ -1,0 +1,22 @@
+/* Starts threads, so that all of them have a name and leave signals to the main thread.
+ *
+ * A one-shot job is a function that runs once on a thread of its own, because it blocks or computes
+ * for long. It reports its result itself, usually with mailbox_send() as its last action.
+ * Thread: any. */
+#ifndef BASE_THREAD_H_
+#define BASE_THREAD_H_
+
+#include <pthread.h>
+
+#include "base/err.h"
+
+/* Runs @run(@arg) on a new thread called @name, of which 15 bytes are kept. The caller must call
+ * thread_join(). Returns Q_EBUSY, and runs nothing, if the system refuses another thread. */
+int thread_start(pthread_t *ret, const char *name, void (*run)(void *arg), void *arg);
+void thread_join(pthread_t thread);
+
+/* The same for a job that nobody joins. It may never finish, as when it reads from a hung disk, so
+ * it must own @arg or hold a reference to it. */
+int thread_run_detached(const char *name, void (*run)(void *arg), void *arg);
+
+#endif /* BASE_THREAD_H_ */
