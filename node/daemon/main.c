@@ -19,6 +19,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/net/signals.h"
+#include "base/plant.h"
 #include "base/prompt.h"
 #include "base/version/version.h"
 #include "node/admin/alerts/alerts.h"
@@ -573,6 +574,9 @@ int main(int argc, char **argv)
     if (rv >= 0) {
         return rv;
     }
+#ifdef Q_PLANT
+    plant_set(getenv("QUORATE_PLANT"));
+#endif
     if (args.dev) {
         return node_run_dev(&the_node, &args);
     }
