@@ -89,6 +89,7 @@ struct node {
     struct records_archive *archive; /* NULL: the records have none. */
     struct letter records_closed;
     _Atomic bool disk_low;
+    _Atomic bool copying; /* This server still fetches data, so no other one should be stopped. */
     struct timer disk_timer;
     int64_t disk_told; /* Free bytes, as /metrics has them. */
     struct quiet quiet;
