@@ -5,12 +5,14 @@
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "base/pool.h"
 
 /* Every open request holds several arenas, so their first blocks are small. Sizes up to the largest
  * come in steps, and each step has a free list. */
 #define ARENA_STEP_BYTES      512
 #define ARENA_BLOCK_BYTES_MAX (ARENA_POOL_SIZES * ARENA_STEP_BYTES)
 #define ARENA_POOL_BLOCKS_MAX 8192
+#define ARENA_REDZONE_BYTES   (POOL_REUSES ? 0 : 16) /* Poisoned, after each allocation. */
 
 struct arena_block {
     struct arena_block *next;
@@ -43,8 +45,9 @@ void arena_init(struct arena *a, struct arena_pool *pool)
 /* Returns the free list for blocks of @cap bytes, or NULL if they are not kept. */
 static struct arena_block **arena_free_list(struct arena_pool *pool, size_t cap)
 {
-    return pool != NULL && cap <= ARENA_BLOCK_BYTES_MAX ? &pool->free[cap / ARENA_STEP_BYTES - 1]
-                                                        : NULL;
+    return POOL_REUSES && pool != NULL && cap <= ARENA_BLOCK_BYTES_MAX
+               ? &pool->free[cap / ARENA_STEP_BYTES - 1]
+               : NULL;
 }
 
 /* Blocks grow with the arena, so that the unused end of the last one stays a small part of it. */
@@ -71,6 +74,7 @@ static char *arena_add_block(struct arena *a, size_t cap)
     } else {
         b = mem_alloc(sizeof *b + cap);
         b->cap = cap;
+        POOL_POISON(b->data, cap);
     }
     b->next = a->block;
     a->block = b;
@@ -92,7 +96,7 @@ __attribute__((noinline)) static void *arena_grow(struct arena *a, size_t size)
 
 void *arena_alloc(struct arena *a, size_t n)
 {
-    const size_t size = (n + 15) & ~(size_t)15;
+    const size_t size = ((n + 15) & ~(size_t)15) + ARENA_REDZONE_BYTES;
     char *p = a->at;
 
     ASSERT(size >= n);
@@ -102,7 +106,8 @@ void *arena_alloc(struct arena *a, size_t n)
         a->at += size;
         a->room -= size;
     }
-    a->used_bytes += size;
+    a->used_bytes += size - ARENA_REDZONE_BYTES;
+    POOL_UNPOISON(p, n);
     return p;
 }
 

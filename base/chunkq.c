@@ -6,6 +6,7 @@
 #include "base/buf.h"
 #include "base/check.h"
 #include "base/mem.h"
+#include "base/pool.h"
 
 /* Each thread keeps chunks and blocks for reuse, so a request or an event passes without an
  * allocation. Small blocks come in powers of two, and the last two pools are for the sizes that
@@ -126,7 +127,8 @@ __attribute__((noinline)) static void block_free(struct block *b)
 {
     struct block_pool *pool = block_pool_of(b->cap);
 
-    if (pool != NULL && pool->n < BLOCK_POOL_MAX && pool->n * b->cap < BLOCK_POOL_BYTES_MAX) {
+    if (POOL_REUSES && pool != NULL && pool->n < BLOCK_POOL_MAX &&
+        pool->n * b->cap < BLOCK_POOL_BYTES_MAX) {
         memcpy(b->data, &pool->first, sizeof(struct block *));
         pool->first = b;
         pool->n++;
@@ -204,6 +206,9 @@ static inline struct chunk *chunk_new(struct block *block, const char *p, size_t
 {
     struct chunk *c;
 
+    if (!POOL_REUSES) {
+        return mem_dup(&(struct chunk){.block = block_ref(block), .p = p, .n = n}, sizeof *c);
+    }
     if (chunk_pool.first == NULL) {
         chunk_pool_fill();
     }
@@ -217,7 +222,9 @@ static inline struct chunk *chunk_new(struct block *block, const char *p, size_t
 static void chunk_free(struct chunk *c)
 {
     block_drop(c->block);
-    if (chunk_pool.n < CHUNK_POOL_MAX) {
+    if (!POOL_REUSES) {
+        mem_free(c);
+    } else if (chunk_pool.n < CHUNK_POOL_MAX) {
         chunk_pool_add(c);
     } else {
         chunk_retire(c);

@@ -5,6 +5,7 @@
 
 static const char *plant_chosen;
 
+/* Several names are separated by commas. */
 void plant_set(const char *name)
 {
     plant_chosen = name;
@@ -12,5 +13,13 @@ void plant_set(const char *name)
 
 bool plant_is(const char *name)
 {
-    return plant_chosen != NULL && strcmp(plant_chosen, name) == 0;
+    const size_t n = plant_chosen != NULL ? strlen(name) : 0;
+
+    for (const char *at = plant_chosen; at != NULL; at = strchr(at, ',')) {
+        at += *at == ',';
+        if (strncmp(at, name, n) == 0 && (at[n] == 0 || at[n] == ',')) {
+            return true;
+        }
+    }
+    return false;
 }

@@ -11,7 +11,6 @@
 #define JSONDIGEST_BYTES     BULK_HASH_BYTES
 #define JSONDIGEST_KEY_BYTES 32
 /* A smaller body is not worth indexing by digests. */
-#define JSONDIGEST_BODY_BYTES_MIN (16u << 10)
 
 /* Hashes the items of @x, the index of @body, unless that has been done. The hash key is derived
  * from the second half of @key, so that the first half can serve another purpose. */

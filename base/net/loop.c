@@ -14,7 +14,10 @@
 #include "base/net/dns_i.h"
 #include "base/net/iobuf_i.h"
 #include "base/net/loop_i.h"
+#include "base/net/loop_thread.h"
 #include "base/net/tls_i.h"
+
+_Thread_local bool loop_thread_is_foreign;
 
 static bool loop_has_tasks(const struct loop *l)
 {
@@ -132,6 +135,7 @@ void loop_free(struct loop *l)
 
 uint64_t loop_now_ms(struct loop *l)
 {
+    ASSERT_LOOP_THREAD();
     if (!l->now_valid) {
         l->now_ms = clock_mono_ms(l->clock);
         l->now_valid = true;
@@ -146,6 +150,7 @@ uint64_t loop_now_us(struct loop *l)
 
 int64_t loop_wall_ms(struct loop *l)
 {
+    ASSERT_LOOP_THREAD();
     if (!l->wall_valid) {
         l->wall_ms = clock_wall_ms(l->clock);
         l->wall_valid = true;
@@ -166,6 +171,7 @@ struct clock *loop_clock(struct loop *l)
 
 struct arena_pool *loop_arena_pool(struct loop *l)
 {
+    ASSERT_LOOP_THREAD();
     return &l->arena_pool;
 }
 
@@ -177,6 +183,7 @@ void loop_task_init(struct loop_task *t, void (*run)(struct loop_task *t))
 
 void loop_at_turn_end(struct loop *l, struct loop_task *t)
 {
+    ASSERT_LOOP_THREAD();
     if (list_empty(&t->link)) {
         list_push_back(&l->tasks, &t->link);
     }
@@ -184,6 +191,7 @@ void loop_at_turn_end(struct loop *l, struct loop_task *t)
 
 void loop_after_turn_end(struct loop *l, struct loop_task *t)
 {
+    ASSERT_LOOP_THREAD();
     if (list_empty(&t->link)) {
         list_push_back(&l->last_tasks, &t->link);
     }
@@ -191,6 +199,7 @@ void loop_after_turn_end(struct loop *l, struct loop_task *t)
 
 void loop_at_next_turn(struct loop *l, struct loop_task *t)
 {
+    ASSERT_LOOP_THREAD();
     if (list_empty(&t->link)) {
         list_push_back(&l->next_tasks, &t->link);
         (void)uv_idle_start(&l->idle, loop_on_idle);
@@ -199,5 +208,6 @@ void loop_at_next_turn(struct loop *l, struct loop_task *t)
 
 void loop_task_cancel(struct loop_task *t)
 {
+    ASSERT_LOOP_THREAD();
     list_remove(&t->link);
 }

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/net/loop_i.h"
+#include "base/net/loop_thread.h"
 
 #define WHEEL_MASK (WHEEL_SLOTS - 1)
 
@@ -152,6 +153,7 @@ void timer_start(struct timer *t, uint64_t after_ms)
     struct wheel *w = &l->wheel;
     uint64_t now_ms = loop_now_ms(l), tick;
 
+    ASSERT_LOOP_THREAD();
     if (t->at_ms != 0 && after_ms < UINT64_MAX / 2 - now_ms && now_ms + after_ms >= t->at_ms) {
         t->at_ms = now_ms + after_ms;
         return;
@@ -180,6 +182,7 @@ void timer_stop(struct timer *t)
 {
     struct wheel *w = &t->loop->wheel;
 
+    ASSERT_LOOP_THREAD();
     if (t->at_ms == 0) {
         return;
     }

@@ -117,7 +117,7 @@ static bool cache_edit(struct attempt *a, const struct relay_step *step)
     struct chunkq *q = &a->relay.piece;
     int unused;
 
-    return relay_work_try(a, step, q, call_filters_output(a->call) ? q->n_bytes : 0, &unused);
+    return relay_borrow_try(a, step, q, call_filters_output(a->call) ? q->n_bytes : 0, &unused);
 }
 
 /* Part of a shared stream has been sent, and the rest will never arrive. */

@@ -6,7 +6,7 @@
 #include "node/filters/filters.h"
 #include "node/llm/dialect/finish.h"
 #include "node/llm/translate/response.h"
-#include "node/pipeline/request/body_work.h"
+#include "node/pipeline/request/borrow.h"
 #include "node/policy/cache/content.h"
 #include "node/policy/cache/key.h"
 
@@ -104,13 +104,13 @@ static bool fill_review(void *state, struct chunkq *rest)
     const size_t n = f->bytes + rest->n_bytes;
 
     if (f->entry == NULL || a->req == NULL || a->stream || a->relay.raw || a->relay.hold_stream ||
-        !body_work_is_large(n) || n > CACHE_ENTRY_BYTES) {
+        !borrow_is_large(n) || n > CACHE_ENTRY_BYTES) {
         return false;
     }
     f->rest = rest;
-    return !body_work_run(
+    return !borrow_run(
         a->req,
-        &(struct body_work){.bytes = n, .run = fill_judge, .done = fill_on_judged, .owner = f});
+        &(struct borrow){.bytes = n, .run = fill_judge, .done = fill_on_judged, .owner = f});
 }
 
 static void fill_on_complete(void *state)

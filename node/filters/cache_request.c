@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/crypto.h"
 #include "base/http/jsondigest.h"
+#include "base/thresholds.h"
 #include "node/filters/cache_i.h"
 #include "node/filters/compat.h"
 #include "node/filters/guardrails.h"
@@ -175,7 +176,7 @@ static bool cache_key_content(struct call *call, const struct slice *part, struc
         return cache_key_body(b, part != NULL ? *part : req_body_text(r));
     }
     /* Guardrails may have computed the digests already. The key is the same on all nodes. */
-    if (x->n_bytes >= JSONDIGEST_BODY_BYTES_MIN && x->digests.n == 0) {
+    if (x->n_bytes >= THRESHOLD_INDEX_BYTES && x->digests.n == 0) {
         view_mark_key(r->view, r->caller.key, key);
         jsondigest_items(x, &r->body.data, key);
     }

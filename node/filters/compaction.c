@@ -8,6 +8,7 @@
 #include "base/http/sse.h"
 #include "base/limits.h"
 #include "base/mem.h"
+#include "base/thresholds.h"
 #include "node/filters/filters.h"
 #include "node/filters/responses_body.h"
 #include "node/llm/dialect/outline.h"
@@ -176,7 +177,7 @@ static bool compaction_begin_edit(struct req *r, struct body_edit *e)
     bool involved;
 
     jsongaps_init(&e->gaps, &r->body.data, SLICE(""));
-    if (x != NULL && x->n_bytes >= BODY_EDIT_BYTES_MIN) {
+    if (x != NULL && x->n_bytes >= THRESHOLD_INDEX_BYTES) {
         involved = compaction_gap_others(&e->gaps, x);
     } else {
         const struct slice skeleton = req_body_skeleton(r);
@@ -229,7 +230,9 @@ static enum step_result compaction_read_request(struct req *r)
 
 static enum step_result compaction_run(struct req *r)
 {
-    return responses_body_applies(r) ? body_step_run(r, compaction_read_request) : STEP_NEXT;
+    return responses_body_applies(r)
+               ? borrow_step(r, r->body.data.n_bytes, compaction_read_request, req_resume)
+               : STEP_NEXT;
 }
 
 /* --- the attempt --- */
@@ -362,9 +365,8 @@ enum step_result compaction_prepare(struct attempt *a)
     if (c == NULL || (!c->summarizes && compaction_is_native(a, c))) {
         return STEP_NEXT;
     }
-    return c->summarizes
-               ? compaction_expect_summary(a)
-               : attempt_work_run(a, compaction_ask_for_summary, compaction_expect_summary);
+    return c->summarizes ? compaction_expect_summary(a)
+                         : attempt_borrow(a, compaction_ask_for_summary, compaction_expect_summary);
 }
 
 /* --- the response --- */

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "node/filters/filters.h"
-#include "node/pipeline/request/body_step.h"
+#include "node/pipeline/request/borrow.h"
 
 struct compat_options *compat_filter_attach(struct req *r, enum compat_gateway of)
 {
@@ -159,7 +159,7 @@ static enum step_result compat_rewrite(struct req *r)
 {
     return filter_state(r, &compat_filter) == NULL || call_is_passthrough(call_of(r))
                ? STEP_NEXT
-               : body_step_run(r, compat_edit);
+               : borrow_step(r, r->body.data.n_bytes, compat_edit, req_resume);
 }
 
 /* --- the response --- */

@@ -10,7 +10,7 @@
 #include "base/json.h"
 #include "node/filters/filters.h"
 #include "node/pipeline/call/call.h"
-#include "node/pipeline/request/body_read.h"
+#include "node/pipeline/request/pure_job.h"
 
 #define REFERENCES_MAX       100
 #define REFERENCES_BATCH_MAX 100000
@@ -119,7 +119,7 @@ static bool references_find_in_form(struct references *f, struct slice form, str
     return good;
 }
 
-static void references_read(void *state, const struct body_source *from)
+static void references_read(void *state, const struct pure_input *from)
 {
     struct references *f = state;
     yyjson_doc *doc = NULL;
@@ -207,7 +207,7 @@ static enum step_result references_run(struct req *r)
     f->req = r;
     f->most = call->is_batch_upload ? REFERENCES_BATCH_MAX : REFERENCES_MAX;
     f->is_batch = call->is_batch_upload;
-    return body_read_structure(r, references_read, f, sizeof *f, references_on_read)
+    return pure_job_read_structure(r, references_read, f, sizeof *f, references_on_read)
                ? references_next(f)
                : STEP_WAIT;
 }

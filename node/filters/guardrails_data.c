@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "base/metrics.h"
 #include "node/filters/guardrails_i.h"
-#include "node/pipeline/request/body_work.h"
+#include "node/pipeline/request/borrow.h"
 
 #define DATA_BYTES_MAX (128u << 20)
 #define DATA_POLL_MS   5
@@ -41,9 +41,9 @@ static void data_resume(void *data);
 static bool data_start_work(struct guardrails_data *g, void (*run)(void *data, struct arena *a),
                             struct arena *arena)
 {
-    return !body_work_run(
+    return !borrow_run(
         g->req,
-        &(struct body_work){
+        &(struct borrow){
             .bytes = g->q.bytes, .run = run, .done = data_resume, .owner = g, .arena = arena});
 }
 
@@ -397,7 +397,7 @@ void guardrails_data_cancel(struct guardrails_data *g)
     if (g == NULL || g->c == NULL) {
         return;
     }
-    body_work_cancel(g->req);
+    borrow_cancel(g->req);
     guardrails_round_end(&g->round);
     timer_stop(&g->timer);
     guardrails_record_findings(g->req, g->c, data_subject(g));

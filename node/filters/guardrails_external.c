@@ -4,7 +4,7 @@
 #include "base/json.h"
 #include "node/filters/guardrails_i.h"
 #include "node/pipeline/request/body_memory.h"
-#include "node/pipeline/request/body_work.h"
+#include "node/pipeline/request/borrow.h"
 #include "node/policy/guardrails/finding.h"
 
 #define NOTES_BYTES_MAX (64u << 10)
@@ -36,11 +36,11 @@ static void round_stop(void *round)
 }
 
 /* Returns true if w.run() has finished. Otherwise w.done() follows. */
-static bool round_work(struct guardrails_round *x, struct body_work w)
+static bool round_work(struct guardrails_round *x, struct borrow w)
 {
     w.owner = x;
     w.arena = x->guard->arena;
-    return body_work_run(x->req, &w);
+    return borrow_run(x->req, &w);
 }
 
 /* The request may wait long for its provider, so it keeps none of the round's copies. */
@@ -98,7 +98,7 @@ static void round_rewrite(void *round, struct arena *a)
 static void round_on_reviewed(void *round)
 {
     struct guardrails_round *x = round;
-    const struct body_work w = {.bytes = x->bytes, .run = round_rewrite, .done = round_finish};
+    const struct borrow w = {.bytes = x->bytes, .run = round_rewrite, .done = round_finish};
     struct buf notes;
 
     buf_init(&notes, NOTES_BYTES_MAX);
@@ -121,10 +121,10 @@ static void round_on_response_read(void *round)
 
 static void round_on_large_response(void *round)
 {
-    if (round_work(round, (struct body_work){.bytes = SIZE_MAX,
-                                             .run = round_read_response,
-                                             .stop = round_stop,
-                                             .done = round_on_response_read})) {
+    if (round_work(round, (struct borrow){.bytes = SIZE_MAX,
+                                          .run = round_read_response,
+                                          .stop = round_stop,
+                                          .done = round_on_response_read})) {
         round_on_response_read(round);
     }
 }
@@ -155,7 +155,7 @@ static bool round_send(struct guardrails_round *x)
                                    .doc = x->document.content.doc,
                                    .read = &x->document,
                                    .read_later = round_on_large_response,
-                                   .read_bytes_max = BODY_JOB_PARSE_BYTES_MAX,
+                                   .read_bytes_max = THRESHOLD_PARSE_BYTES,
                                    .facts = {.id = slice_str(r->id),
                                              .key = r->caller.key->id,
                                              .team = r->caller.key->spec.team,
@@ -176,9 +176,9 @@ static bool round_send(struct guardrails_round *x)
     if (x->sent && r->body.counted > 0) {
         body_memory_count(r, x->texts.used_bytes);
     }
-    if (x->sent && round_work(x, (struct body_work){.bytes = review_send_bytes(x->review),
-                                                    .run = round_write_calls,
-                                                    .done = round_on_calls_written})) {
+    if (x->sent && round_work(x, (struct borrow){.bytes = review_send_bytes(x->review),
+                                                 .run = round_write_calls,
+                                                 .done = round_on_calls_written})) {
         review_send(x->review);
     }
     return x->sent;
@@ -216,12 +216,11 @@ static void round_on_read(void *round)
 
 bool guardrails_round_start(struct guardrails_round *x)
 {
-    const struct body_work w = {.bytes = x->bytes, .run = round_read, .done = round_on_read};
+    const struct borrow w = {.bytes = x->bytes, .run = round_read, .done = round_on_read};
 
     x->running = true;
     arena_init(&x->texts, NULL);
-    if (x->index != NULL && x->index->n_bytes >= JSONDIGEST_BODY_BYTES_MIN &&
-        x->guard->clean != NULL) {
+    if (x->index != NULL && x->index->n_bytes >= THRESHOLD_INDEX_BYTES && x->guard->clean != NULL) {
         x->checks = review_checks_id(x->guard, x->scope);
     }
     if (!round_work(x, w) || round_send(x)) {
@@ -237,7 +236,7 @@ void guardrails_round_end(struct guardrails_round *x)
         return;
     }
     if (x->running) {
-        body_work_cancel(x->req);
+        borrow_cancel(x->req);
         round_release(x);
     }
     chunkq_deinit(&x->rewritten);

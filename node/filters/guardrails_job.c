@@ -3,11 +3,11 @@
 #include "base/http/jsondigest.h"
 #include "node/filters/guardrails_i.h"
 #include "node/llm/dialect/outline.h"
-#include "node/pipeline/request/body_job.h"
+#include "node/pipeline/request/pure_job.h"
 #include "node/policy/guardrails/placeholder.h"
 
 struct guardrails_job {
-    struct body_job job;
+    struct pure_job job;
     struct guardrails_state *owner; /* Only for the worker. */
     void (*done)(struct guardrails_state *g);
     struct guard_context c; /* It points only into the job, the view and the node. */
@@ -23,7 +23,7 @@ static void job_restore(struct inspect_unseen *u, struct guardrails_result *resu
     }
 }
 
-static void job_on_thread(struct body_job *job)
+static void job_on_thread(struct pure_job *job)
 {
     struct guardrails_job *j = (struct guardrails_job *)job;
 
@@ -32,14 +32,14 @@ static void job_on_thread(struct body_job *job)
     j->result.status = inspect_unseen_run(&j->unseen, &j->c, &j->result.edited, j->result.where);
 }
 
-static void job_on_done(struct body_job *job)
+static void job_on_done(void *job)
 {
-    struct guardrails_job *j = (struct guardrails_job *)job;
+    struct guardrails_job *j = job;
 
     j->done(j->owner);
 }
 
-static void job_deinit(struct body_job *job)
+static void job_deinit(struct pure_job *job)
 {
     struct guardrails_job *j = (struct guardrails_job *)job;
 
@@ -77,9 +77,9 @@ static void job_take_result(struct guardrails_state *g, struct guardrails_result
 static bool job_start(struct guardrails_state *g, const struct jsonindex *index,
                       void (*done)(struct guardrails_state *g), size_t body_bytes_max)
 {
-    static const struct body_job_ops ops = {job_on_thread, job_on_done, job_deinit};
+    static const struct pure_job_ops ops = {.run = job_on_thread, .deinit = job_deinit};
     struct req *r = g->call->req;
-    struct guardrails_job *j = g->job = body_job_new(&ops, sizeof *j, r, &r->body.data, index);
+    struct guardrails_job *j = g->job = pure_job_new(&ops, sizeof *j, r, &r->body.data, index);
 
     j->owner = g;
     j->done = done;
@@ -90,7 +90,7 @@ static bool job_start(struct guardrails_state *g, const struct jsonindex *index,
     /* The job does not hold the earlier view that this may point into. */
     j->c.own = g->c.own != NULL ? view_transform_find(r->view, r->caller.attribution.asked) : NULL;
     buf_init(&j->result.edited, body_bytes_max);
-    return body_job_start(&j->job, r);
+    return pure_job_start(&j->job, r, job_on_done, j);
 }
 
 /* Returns false if there is too much to do for a worker. */
@@ -101,12 +101,12 @@ static bool job_inspect_here(struct guardrails_state *g, struct jsonindex *index
     struct inspect_unseen u;
     bool light;
 
-    if (body->n_bytes > BODY_JOB_READ_BYTES_MAX) {
+    if (body->n_bytes > THRESHOLD_SCAN_BYTES) {
         return false;
     }
     jsondigest_items(index, body, g->c.key);
-    light = inspect_unseen_init(&u, &g->c, body, index, BODY_JOB_PARSE_BYTES_MAX) <=
-            BODY_JOB_PARSE_BYTES_MAX;
+    light =
+        inspect_unseen_init(&u, &g->c, body, index, THRESHOLD_PARSE_BYTES) <= THRESHOLD_PARSE_BYTES;
     if (light) {
         ret->status = inspect_unseen_run(&u, &g->c, &ret->edited, ret->where);
         job_restore(&u, ret);
@@ -122,7 +122,7 @@ bool guardrails_job_inspect(struct guardrails_state *g, void (*done)(struct guar
     struct jsonindex *index = chat_scan_index(g->call->scan, &r->body.data);
 
     if (g->job == NULL) {
-        if (index == NULL || index->n_bytes < JSONDIGEST_BODY_BYTES_MIN) {
+        if (index == NULL || index->n_bytes < THRESHOLD_INDEX_BYTES) {
             ret->status = inspect_request(&g->c, req_body_text(r), &ret->edited, ret->where);
             chunkq_add_copy(&ret->body, ret->edited.p, ret->status == 0 ? ret->edited.n : 0);
             return true;
@@ -144,7 +144,7 @@ bool guardrails_job_inspect(struct guardrails_state *g, void (*done)(struct guar
 void guardrails_job_release(struct guardrails_state *g)
 {
     if (g->job != NULL) {
-        body_job_release(&g->job->job);
+        pure_job_release(&g->job->job);
         g->job = NULL;
     }
 }

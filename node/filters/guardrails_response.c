@@ -6,7 +6,7 @@
 #include "base/metrics.h"
 #include "node/filters/filters.h"
 #include "node/filters/guardrails_i.h"
-#include "node/pipeline/request/body_work.h"
+#include "node/pipeline/request/borrow.h"
 #include "node/policy/guardrails/placeholder.h"
 
 #define REVIEW_BYTES_MAX (32u << 20)
@@ -65,7 +65,7 @@ static void guard_follow_thread(struct guard_response *g)
 {
     const struct req *r = g->attempt->req;
 
-    if (r != NULL && body_work_is_pending(r) && g->c.scratch != &g->scratch) {
+    if (r != NULL && borrow_is_pending(r) && g->c.scratch != &g->scratch) {
         g->c.scratch = &g->scratch;
         guard_inspector_free(guard_inspector_new(&g->c, r->dialect, false));
     }

@@ -6,7 +6,7 @@
 #include "node/filters/filters.h"
 #include "node/gov/lease/owners.h"
 #include "node/pipeline/call/call.h"
-#include "node/pipeline/request/body_read.h"
+#include "node/pipeline/request/pure_job.h"
 
 struct item_refs {
     struct req *req;
@@ -93,7 +93,7 @@ static void item_refs_find_in_batch(struct item_refs *f, struct slice file)
     }
 }
 
-static void item_refs_read(void *state, const struct body_source *from)
+static void item_refs_read(void *state, const struct pure_input *from)
 {
     struct slice form = from->text, boundary = from->argument;
     struct item_refs *f = state;
@@ -158,7 +158,7 @@ static enum step_result item_refs_run(struct req *r)
     f = filter_attach(r, &item_references_filter, sizeof *f);
     f->req = r;
     f->is_batch = call->is_batch_upload;
-    return body_read_structure(r, item_refs_read, f, sizeof *f, item_refs_on_read)
+    return pure_job_read_structure(r, item_refs_read, f, sizeof *f, item_refs_on_read)
                ? item_refs_next(f)
                : STEP_WAIT;
 }

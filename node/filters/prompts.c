@@ -6,7 +6,7 @@
 #include "node/filters/compat.h"
 #include "node/filters/filters.h"
 #include "node/llm/translate/translate.h"
-#include "node/pipeline/request/body_step.h"
+#include "node/pipeline/request/borrow.h"
 #include "node/policy/prompts/include.h"
 #include "node/policy/prompts/join.h"
 #include "node/policy/prompts/template.h"
@@ -309,7 +309,7 @@ static enum step_result prompts_rewrite(struct req *r)
         r->dialect == DIALECT_BEDROCK) {
         return STEP_NEXT;
     }
-    return body_step_run(r, prompts_rewrite_body);
+    return borrow_step(r, r->body.data.n_bytes, prompts_rewrite_body, req_resume);
 }
 
 const struct filter prompts_filter = {"prompts", .rewrite.run = prompts_rewrite};

@@ -16,7 +16,7 @@
 #include "node/filters/filters.h"
 #include "node/filters/responses_body.h"
 #include "node/llm/dialect/skeleton.h"
-#include "node/pipeline/request/body_step.h"
+#include "node/pipeline/request/borrow.h"
 #include "node/pipeline/request/origin.h"
 #include "node/policy/items/item_store.h"
 #include "node/policy/items/stored_id.h"
@@ -267,9 +267,7 @@ static enum step_result stored_continue(struct stored_items *s)
             return s->read != NULL ? STEP_WAIT : stored_not_found(s, s->item);
         }
     }
-    return body_step_is_large(s->req->body.data.n_bytes + s->bytes)
-               ? body_step_start(s->req, stored_expand, NULL)
-               : stored_expand(s->req);
+    return borrow_step(s->req, s->req->body.data.n_bytes + s->bytes, stored_expand, req_resume);
 }
 
 /* The document of an input is only its previous id. The scan of the new body checks its items. */
@@ -382,7 +380,7 @@ static void stored_keep_input(struct stored_items *s)
 
     chunkq_init(&s->input);
     chunkq_init(&s->body);
-    if (body->data.n_bytes < BODY_EDIT_BYTES_MIN) {
+    if (body->data.n_bytes < THRESHOLD_INDEX_BYTES) {
         chunkq_share(&s->body, &body->data);
         return;
     }
@@ -422,7 +420,7 @@ static enum step_result stored_run(struct req *r)
     sse_init(&s->events, UPSTREAM_JSON_BYTES_MAX);
     buf_init(&s->output, ITEM_VALUE_BYTES_MAX - 2);
     call_of(r)->stores_items = true;
-    return body_step_run(r, stored_begin);
+    return borrow_step(r, r->body.data.n_bytes, stored_begin, req_resume);
 }
 
 /* --- storing --- */

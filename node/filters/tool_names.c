@@ -3,13 +3,13 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "base/thresholds.h"
 #include "node/filters/filters.h"
 #include "node/pipeline/attempt/attempt.h"
 #include "node/pipeline/call/abridged.h"
 
-#define TOOL_NAMES_MAX             32
-#define TOOL_NAMES_DEPTH           8
-#define TOOL_NAMES_PLAIN_BYTES_MAX (64u << 10)
+#define TOOL_NAMES_MAX   32
+#define TOOL_NAMES_DEPTH 8
 
 struct tool_names {
     struct req *req;
@@ -89,7 +89,7 @@ static void tool_names_flush(struct tool_names *t)
 /* Most events are short, and a plain copy of them is cheaper than an abridged one. */
 static void tool_names_append(struct tool_names *t, struct slice more)
 {
-    if (!t->is_long && t->pending.text.n + more.n > TOOL_NAMES_PLAIN_BYTES_MAX) {
+    if (!t->is_long && t->pending.text.n + more.n > THRESHOLD_PARSE_BYTES) {
         struct buf plain = t->pending.text;
         t->is_long = true;
         t->pending = (struct abridged){0};

@@ -8,7 +8,7 @@
 #include "node/pipeline/attempt/gate.h"
 #include "node/pipeline/attempt/memory.h"
 #include "node/pipeline/attempt/rate_limit.h"
-#include "node/pipeline/request/body_pause.h"
+#include "node/pipeline/request/borrow.h"
 
 /* STEP() appends one of the pipeline's own steps to @list. PHASE() appends the step of each filter
  * that has one for that phase. */
@@ -24,6 +24,13 @@
             (list)[n - 1].name = p->filters[i]->name; \
         }                                             \
     }
+
+static enum step_result pipeline_yield(struct req *r)
+{
+    return borrow_yield(r, req_resume);
+}
+
+static const struct req_step pipeline_yield_step = {"yield", .run = pipeline_yield};
 
 /* Every request to an endpoint that needs a key. */
 static void pipeline_build_request(struct pipeline *p)
@@ -43,9 +50,9 @@ static void pipeline_build_call(struct pipeline *p)
     size_t n = 0;
 
     STEP(p->call_steps, call_parse_step);
-    STEP(p->call_steps, body_pause_step);
+    STEP(p->call_steps, pipeline_yield_step);
     PHASE(p->call_steps, rewrite);
-    STEP(p->call_steps, body_pause_step);
+    STEP(p->call_steps, pipeline_yield_step);
     STEP(p->call_steps, call_authorize_step);
     PHASE(p->call_steps, access);
     STEP(p->call_steps, req_each_step);
@@ -65,15 +72,16 @@ static void pipeline_build_attempt(struct pipeline *p)
     STEP(p->attempt_steps, attempt_prepare_step);
     STEP(p->attempt_steps, attempt_translate_step);
     STEP(p->attempt_steps, attempt_memory_step);
-    STEP(p->attempt_steps, attempt_pause_step);
+    STEP(p->attempt_steps, attempt_yield_step);
     STEP(p->attempt_steps, attempt_credential_step);
     STEP(p->attempt_steps, attempt_bound_step);
     STEP(p->attempt_steps, attempt_write_step);
-    STEP(p->attempt_steps, attempt_pause_step);
+    STEP(p->attempt_steps, attempt_yield_step);
     STEP(p->attempt_steps, attempt_limits_step);
     PHASE(p->attempt_steps, permitted);
     /* From here on budget is held, so no filter may wait. */
     STEP(p->attempt_steps, attempt_reserve_step);
+    STEP(p->attempt_steps, attempt_write_again_step);
     STEP(p->attempt_steps, attempt_send_step);
 }
 

@@ -11,7 +11,7 @@
 #include "node/endpoints/jobs/tracker.h"
 #include "node/endpoints/llm/passthrough.h"
 #include "node/filters/guardrails.h"
-#include "node/pipeline/request/body_read.h"
+#include "node/pipeline/request/pure_job.h"
 #include "node/policy/guardrails/text.h"
 
 /* An object that was just created on another node may not be known here yet, so the lookup is
@@ -117,12 +117,12 @@ static bool files_begin(struct call *call)
     return true;
 }
 
-static void files_count_form(void *upload, const struct body_source *from)
+static void files_count_form(void *upload, const struct pure_input *from)
 {
     tracker_count_upload(from->text, from->argument, from->arena, upload);
 }
 
-static void files_count_messages(void *upload, const struct body_source *from)
+static void files_count_messages(void *upload, const struct pure_input *from)
 {
     (void)batch_read_messages(from->text, from->arena, upload);
 }
@@ -150,7 +150,7 @@ static void files_on_counted(void *owner)
 static enum step_result files_count(struct files_call *k, struct slice boundary)
 {
     struct req *r = k->call->req;
-    const struct body_read q = {.run = k->anthropic ? files_count_messages : files_count_form,
+    const struct pure_read q = {.run = k->anthropic ? files_count_messages : files_count_form,
                                 .state = &k->upload,
                                 .state_bytes = sizeof k->upload,
                                 .body = &r->body.data,
@@ -160,7 +160,7 @@ static enum step_result files_count(struct files_call *k, struct slice boundary)
                                 .done = files_on_counted,
                                 .owner = k};
 
-    return body_read_run(r, &q) ? files_end_count(k) : STEP_WAIT;
+    return pure_job_read(r, &q) ? files_end_count(k) : STEP_WAIT;
 }
 
 /* A message batch has its requests in the body, not in an uploaded file. */

@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "node/endpoints/llm/llm.h"
 #include "node/llm/provider/provider_util.h"
-#include "node/pipeline/request/body_step.h"
+#include "node/pipeline/request/borrow.h"
 
 #define BETAS_BYTES_MAX 4096
 
@@ -81,7 +81,7 @@ static enum step_result vertex_edit(struct req *r)
 
 static enum step_result vertex_parse(struct call *call)
 {
-    return body_step_run(call->req, vertex_edit);
+    return borrow_step(call->req, call->req->body.data.n_bytes, vertex_edit, req_resume);
 }
 
 static const struct call_api vertex_api = {.parse = vertex_parse};
@@ -105,7 +105,7 @@ static enum step_result bedrock_edit(struct req *r)
 
 static enum step_result bedrock_parse(struct call *call)
 {
-    return body_step_run(call->req, bedrock_edit);
+    return borrow_step(call->req, call->req->body.data.n_bytes, bedrock_edit, req_resume);
 }
 
 static const struct call_api bedrock_api = {.parse = bedrock_parse};

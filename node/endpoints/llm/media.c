@@ -4,7 +4,7 @@
 #include "base/json.h"
 #include "node/endpoints/jobs/tracker.h"
 #include "node/endpoints/llm/media_bill.h"
-#include "node/pipeline/request/body_read.h"
+#include "node/pipeline/request/pure_job.h"
 #include "node/policy/guardrails/doc.h"
 
 #define MEDIA_NUMBER_MAX 1024
@@ -135,7 +135,7 @@ static size_t media_string_end(const struct chunkq *body, size_t at)
     return at + i;
 }
 
-static bool media_read_json(struct media_call *p, const struct body_source *from)
+static bool media_read_json(struct media_call *p, const struct pure_input *from)
 {
     char *body = (char *)(uintptr_t)from->text.p;
     yyjson_val *key, *val;
@@ -163,7 +163,7 @@ static bool media_read_json(struct media_call *p, const struct body_source *from
     return good;
 }
 
-static void media_read_fields(void *state, const struct body_source *from)
+static void media_read_fields(void *state, const struct pure_input *from)
 {
     struct media_call *p = state;
 
@@ -183,7 +183,7 @@ static bool media_start_read(struct call *call, struct media_call fresh)
 {
     struct req *r = call->req;
     struct media_call *p = call->api_state = arena_dup(r->arena, &fresh, sizeof fresh);
-    const struct body_read q = {.run = media_read_fields,
+    const struct pure_read q = {.run = media_read_fields,
                                 .state = p,
                                 .state_bytes = sizeof *p,
                                 .body = &r->body.data,
@@ -196,7 +196,7 @@ static bool media_start_read(struct call *call, struct media_call fresh)
 
     call->forwards_type = p->is_form = q.argument.n > 0;
     p->is_pending = true;
-    return body_read_run(r, &q);
+    return pure_job_read(r, &q);
 }
 
 enum step_result media_without_facts(const struct call *call)

@@ -6,6 +6,7 @@
 #include "base/http/jsonscan.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "base/thresholds.h"
 #include "node/filters/responses_body.h"
 
 #define CONVERSATIONS_BYTES_MAX (4u << 20) /* For each connection. */
@@ -251,7 +252,7 @@ static struct slice ws_large_input(struct slice text)
     struct slice input = slice_of(text.p, 0);
     struct jsonscan *s;
 
-    if (text.n < BODY_EDIT_BYTES_MIN) {
+    if (text.n < THRESHOLD_INDEX_BYTES) {
         return input;
     }
     s = jsonscan_new(fields, 1, NULL, 0, NULL, 0);

@@ -3,12 +3,11 @@
 #include "base/check.h"
 #include "base/json.h"
 #include "node/endpoints/llm/llm.h"
-#include "node/pipeline/request/body_read.h"
+#include "node/pipeline/request/pure_job.h"
 
-#define COUNT_BYTES_A_TOKEN  4    /* This holds for English text and for JSON. */
-#define COUNT_MEDIA_BYTES    1024 /* A longer string without spaces is an image or a file. */
-#define COUNT_MEDIA_TOKENS   1600 /* What most models charge for one. */
-#define COUNT_HERE_BYTES_MAX (384u << 10) /* About half a millisecond of work. */
+#define COUNT_BYTES_A_TOKEN 4    /* This holds for English text and for JSON. */
+#define COUNT_MEDIA_BYTES   1024 /* A longer string without spaces is an image or a file. */
+#define COUNT_MEDIA_TOKENS  1600 /* What most models charge for one. */
 
 static uint64_t count_text(struct slice text)
 {
@@ -38,7 +37,7 @@ static uint64_t count_value(yyjson_val *v)
     return sum;
 }
 
-static void count_estimate(void *tokens, const struct body_source *from)
+static void count_estimate(void *tokens, const struct pure_input *from)
 {
     yyjson_doc *doc;
 
@@ -55,12 +54,12 @@ static void count_on_estimate(void *attempt);
 /* Returns the estimate, or NULL if another thread has begun to make it. */
 static const uint64_t *count_tokens_of(struct attempt *a)
 {
-    struct body_read q = {.run = count_estimate,
+    struct pure_read q = {.run = count_estimate,
                           .state = response_filter_state(a, &count_filter),
                           .state_bytes = sizeof(uint64_t),
                           .body = a->translation.body,
                           .flattens = true,
-                          .here_bytes_max = COUNT_HERE_BYTES_MAX,
+                          .here_bytes_max = THRESHOLD_PARSE_BYTES,
                           .done = count_on_estimate,
                           .owner = a};
 
@@ -68,7 +67,7 @@ static const uint64_t *count_tokens_of(struct attempt *a)
         return q.state;
     }
     q.state = response_filter_add(a, &count_filter, q.state_bytes);
-    return body_read_run(a->req, &q) ? q.state : NULL;
+    return pure_job_read(a->req, &q) ? q.state : NULL;
 }
 
 static enum step_result count_respond(struct attempt *a)
@@ -93,7 +92,7 @@ static void count_on_estimate(void *attempt)
 /* A large body is estimated in any case, because the attempt cannot wait after an error. */
 enum step_result llm_estimate_tokens(struct attempt *a)
 {
-    if (a->translation.body->n_bytes > COUNT_HERE_BYTES_MAX && count_tokens_of(a) == NULL) {
+    if (a->translation.body->n_bytes > THRESHOLD_PARSE_BYTES && count_tokens_of(a) == NULL) {
         return STEP_WAIT;
     }
     return attempt_can_count(a) ? STEP_NEXT : count_respond(a);

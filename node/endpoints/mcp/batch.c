@@ -104,8 +104,8 @@ enum step_result mcp_batch_start(struct mcp_exchange *x, int code, const struct 
     headers_remove(&x->batch->headers, "origin");
     headers_remove(&x->batch->headers, "expect");
     r->log.only_errors = true;
-    if (body_work_run(
-            r, &(struct body_work){
+    if (borrow_run(
+            r, &(struct borrow){
                    .bytes = x->in.text.n, .run = batch_split, .done = batch_send, .owner = x})) {
         batch_send(x);
     }

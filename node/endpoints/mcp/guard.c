@@ -214,12 +214,12 @@ static void guard_on_original_kept(void *owner)
 
 enum step_result mcp_guard_request(struct mcp_exchange *x)
 {
-    const struct body_work w = {.bytes = x->in.text.n,
-                                .run = guard_keep_original,
-                                .done = guard_on_original_kept,
-                                .owner = x};
+    const struct borrow w = {.bytes = x->in.text.n,
+                             .run = guard_keep_original,
+                             .done = guard_on_original_kept,
+                             .owner = x};
 
-    if (x->guard != NULL && guard_has_params(x) && !body_work_run(x->req, &w)) {
+    if (x->guard != NULL && guard_has_params(x) && !borrow_run(x->req, &w)) {
         return STEP_WAIT;
     }
     return guard_check_request(x);

@@ -87,10 +87,10 @@ static void handler_on_work_done(void *owner)
 static enum step_result handler_work(struct mcp_exchange *x,
                                      void (*run)(void *owner, struct arena *a))
 {
-    const struct body_work w = {
+    const struct borrow w = {
         .bytes = x->req->body.data.n_bytes, .run = run, .done = handler_on_work_done, .owner = x};
 
-    return body_work_run(x->req, &w) ? STEP_NEXT : STEP_WAIT;
+    return borrow_run(x->req, &w) ? STEP_NEXT : STEP_WAIT;
 }
 
 static enum step_result handler_parse(struct req *r)
@@ -204,7 +204,7 @@ static enum step_result handler_write(struct req *r)
 {
     struct mcp_exchange *x = exchange_of(r);
 
-    return x->purpose >= MCP_FOR_TOOL && body_work_is_large(r->body.data.n_bytes)
+    return x->purpose >= MCP_FOR_TOOL && borrow_is_large(r->body.data.n_bytes)
                ? handler_work(x, handler_write_message)
                : STEP_NEXT;
 }
@@ -297,7 +297,7 @@ static void handler_stop(struct req *r)
 {
     struct mcp_exchange *x = exchange_of(r);
 
-    body_work_cancel(r);
+    borrow_cancel(r);
     guardrails_data_cancel(x->guard);
     mcp_relay_stop(x);
     mcp_own_stop(x);

@@ -290,7 +290,7 @@ static void joined_on_written(void *owner)
 static enum step_result joined_respond(struct mcp_exchange *x)
 {
     struct mcp_leg *fatal = x->http == METHOD_POST ? joined_fatal_leg(x) : NULL;
-    struct body_work w = {.run = joined_write, .done = joined_on_written, .owner = x};
+    struct borrow w = {.run = joined_write, .done = joined_on_written, .owner = x};
 
     if (x->purpose == MCP_FOR_DISCOVER && joined_needs_sessions(x)) {
         return mcp_respond(x, 400,
@@ -311,7 +311,7 @@ static enum step_result joined_respond(struct mcp_exchange *x)
     {
         w.bytes += leg->ask.bytes;
     }
-    return body_work_run(x->req, &w) ? mcp_result_respond(x) : STEP_WAIT;
+    return borrow_run(x->req, &w) ? mcp_result_respond(x) : STEP_WAIT;
 }
 
 static void joined_on_done(struct mcp_ask *a)
@@ -345,18 +345,18 @@ static void joined_on_parsed(void *owner)
 }
 
 /* A request has one piece of work at a time, so the servers take turns. */
-static bool joined_defer_parse(struct mcp_ask *a, struct mcp_event *e)
+bool mcp_defer_parse(struct mcp_ask *a, struct mcp_event *e)
 {
     struct mcp_exchange *x = a->owner;
-    const struct body_work w = {
+    const struct borrow w = {
         .bytes = e->data.n, .run = joined_parse, .done = joined_on_parsed, .owner = x};
 
-    if (!body_work_is_large(w.bytes) || body_work_is_pending(x->req)) {
-        return body_work_is_large(w.bytes);
+    if (!borrow_is_large(w.bytes) || borrow_is_pending(x->req)) {
+        return borrow_is_large(w.bytes);
     }
     x->from = CONTAINER_OF(a, struct mcp_leg, ask);
     x->unparsed = e;
-    return !body_work_run(x->req, &w);
+    return !borrow_run(x->req, &w);
 }
 
 /* Returns what every server is sent. */
@@ -418,7 +418,7 @@ enum step_result mcp_joined_start(struct mcp_exchange *x)
                                     .message = message,
                                     .member = x->member,
                                     .done = joined_on_done,
-                                    .defer_parse = joined_defer_parse,
+                                    .defer_parse = mcp_defer_parse,
                                     .owner = x};
         x->n_asking++;
         mcp_ask_start(&leg->ask);

@@ -6,7 +6,7 @@
 #include "node/mcp/ask.h"
 #include "node/mcp/tools.h"
 #include "node/pipeline/attempt/fixed_charge.h"
-#include "node/pipeline/request/body_work.h"
+#include "node/pipeline/request/borrow.h"
 
 #define MCP_PROVIDER         "mcp" /* What budgets, guardrails and usage know tool calls by. */
 #define MCP_LOGIN_TOOL       "quorate_login" /* Stands in for a server until its user logs in. */
@@ -127,7 +127,7 @@ enum step_result mcp_route(struct mcp_exchange *x);
 /* Makes sure that the tool of a call exists and is approved. It may wait. */
 enum step_result mcp_lookup_tool(struct mcp_exchange *x);
 /* Removes the tools that the caller must not see, and remembers all. Returns whether any went.
- * body_work_run() may run it. */
+ * borrow_run() may run it. */
 bool mcp_filter_tools(struct mcp_leg *leg, struct mcp_message *m, yyjson_mut_val *tools);
 /* Returns the request for a whole list, in the client's revision. */
 struct slice mcp_list_request(struct mcp_exchange *x, struct slice method);
@@ -169,6 +169,8 @@ enum step_result mcp_login_call_tool(struct mcp_exchange *x);
 /* --- joined.c, relay.c, own.c, batch.c: each produces the response --- */
 
 enum step_result mcp_joined_start(struct mcp_exchange *x);
+/* An mcp_ask's defer_parse(), if the exchange is its owner. */
+bool mcp_defer_parse(struct mcp_ask *a, struct mcp_event *e);
 /* Answers for a proxied server, which has failed with @f, as if it were joined. */
 enum step_result mcp_joined_stand_in(struct mcp_leg *leg, const struct mcp_failure *f);
 enum step_result mcp_relay_start(struct mcp_exchange *x);

@@ -9,13 +9,12 @@
 #define LISTEN_SILENCE_MS 86400000
 #define LISTEN_TICK_MS    1000
 #define LINGER_MS         1000 /* How long a server may keep a stream open after its response. */
-#define WORK_WAIT_MS      5
 #define SUBSCRIPTION_ID   "io.modelcontextprotocol/subscriptionId"
 #define ACKNOWLEDGED      "notifications/subscriptions/acknowledged"
 
 void mcp_relay_stop(struct mcp_exchange *x)
 {
-    body_work_cancel(x->req);
+    borrow_cancel(x->req);
     for (size_t i = 0; i < x->n_legs; i++) {
         struct mcp_remote *m = x->legs[i].remote;
         /* A server that refuses has done no work. A proxy that times out leaves that open. */
@@ -193,16 +192,16 @@ static void relay_on_written(void *owner)
 /* Sends x->event, which has passed the guardrails. */
 static enum step_result relay_deliver(struct mcp_exchange *x)
 {
-    const struct body_work w = {.bytes = x->event->message.text.n,
-                                .run = relay_write,
-                                .done = relay_on_written,
-                                .owner = x};
+    const struct borrow w = {.bytes = x->event->message.text.n,
+                             .run = relay_write,
+                             .done = relay_on_written,
+                             .owner = x};
 
     buf_init(&x->text, MCP_OUTPUT_BYTES_MAX);
     if (relay_streams(x)) {
         relay_write_head(x, x->event, &x->text);
     }
-    return body_work_run(x->req, &w) ? relay_send_event(x) : STEP_WAIT;
+    return borrow_run(x->req, &w) ? relay_send_event(x) : STEP_WAIT;
 }
 
 static void relay_on_checked(void *owner, enum step_result result)
@@ -330,13 +329,13 @@ static bool relay_parse_large(struct mcp_leg *leg)
     struct mcp_exchange *x = leg->x;
     struct mcp_event *e = mcp_remote_peek(leg->remote);
 
-    if (e == NULL || e->parsed || !body_work_is_large(e->data.n)) {
+    if (e == NULL || e->parsed || !borrow_is_large(e->data.n)) {
         return false;
     }
     x->from = leg;
     x->unparsed = e;
-    return !body_work_run(
-        x->req, &(struct body_work){
+    return !borrow_run(
+        x->req, &(struct borrow){
                     .bytes = e->data.n, .run = relay_parse, .done = relay_on_parsed, .owner = x});
 }
 
@@ -406,7 +405,7 @@ void mcp_relay_resume(struct mcp_exchange *x)
 {
     enum step_result result = STEP_NEXT;
 
-    if (x->event != NULL || body_work_is_pending(x->req)) {
+    if (x->event != NULL || borrow_is_pending(x->req)) {
         return;
     }
     if (x->tick_due) { /* A backlog of large events must not delay the check of rights. */
@@ -459,9 +458,8 @@ static void relay_on_tick(struct timer *t)
     struct mcp_exchange *x = CONTAINER_OF(t, struct mcp_exchange, tick);
     const struct req_worker *w = x->req->worker;
 
-    x->tick_due = body_work_is_pending(x->req);
+    x->tick_due = borrow_postpones_timer(x->req, t);
     if (x->tick_due) { /* The exchange cannot end meanwhile. */
-        timer_start(t, WORK_WAIT_MS);
         return;
     }
     if (x->answered ||

@@ -409,7 +409,7 @@ static bool route_note_tool(struct mcp_leg *leg, yyjson_mut_val *tool, struct sl
     const struct view_mcp_server *s = leg->link.server;
     const struct cluster_query_env *node = leg->x->req->worker->finder;
     struct mcp_pin_report report = {.server = s->link.name, .tool = name, .revision = s->revision};
-    struct view_mcp_tool seen = {.seen_ms = body_work_now_ms(leg->x->req)};
+    struct view_mcp_tool seen = {.seen_ms = borrow_now_ms(leg->x->req)};
     const struct slice alias = mcp_tool_alias(s->link.name, name, a);
     struct mcp_exchange *x = leg->x;
     bool news;
@@ -496,14 +496,21 @@ static enum step_result route_accept_tool(struct mcp_exchange *x, const struct v
     return STEP_NEXT;
 }
 
-static void route_on_listed(struct mcp_ask *a)
+static void route_read_list(void *owner, struct arena *unused)
 {
-    struct mcp_exchange *x = a->owner;
+    struct mcp_exchange *x = owner;
+    struct mcp_message *list = x->legs->ask.reply;
+
+    (void)unused;
+    (void)mcp_filter_tools(x->legs, list, mcp_get(list->result, "tools"));
+}
+
+static void route_on_list_read(void *owner)
+{
+    struct mcp_exchange *x = owner;
+    struct mcp_ask *a = &x->legs->ask;
     enum step_result next;
 
-    if (a->reply != NULL) {
-        (void)mcp_filter_tools(x->legs, a->reply, mcp_get(a->reply->result, "tools"));
-    }
     if (a->reply == NULL && a->error != MCP_METHOD_NOT_FOUND) {
         next = mcp_refuse_failure(x->legs, &a->failure);
     } else if (x->listed != NULL) {
@@ -513,6 +520,17 @@ static void route_on_listed(struct mcp_ask *a)
     }
     mcp_ask_end(a);
     req_resume(x->req, next);
+}
+
+static void route_on_listed(struct mcp_ask *a)
+{
+    struct mcp_exchange *x = a->owner;
+    const struct borrow b = {
+        .bytes = a->bytes, .run = route_read_list, .done = route_on_list_read, .owner = x};
+
+    if (a->reply == NULL || borrow_run(x->req, &b)) {
+        route_on_list_read(x);
+    }
 }
 
 enum step_result mcp_lookup_tool(struct mcp_exchange *x)
@@ -542,6 +560,7 @@ enum step_result mcp_lookup_tool(struct mcp_exchange *x)
     x->legs->ask = (struct mcp_ask){.link = x->legs->link,
                                     .message = mcp_list_request(x, SLICE("tools/list")),
                                     .member = "tools",
+                                    .defer_parse = mcp_defer_parse,
                                     .done = route_on_listed,
                                     .owner = x};
     mcp_ask_start(&x->legs->ask);

@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/http/gunzip.h"
-#include "base/mem.h"
+#include "base/thresholds.h"
 #include "node/endpoints/observability/estimate.h"
 #include "node/gov/quota/quota_meter.h"
 #include "node/telemetry/formats/grpc.h"
@@ -111,9 +111,9 @@ yyjson_val *intake_json(struct intake *in)
 void intake_spans_begin(struct intake *in, struct spans *s)
 {
     spans_begin(s, &in->ingest->write.rows, &in->like);
-    s->takes_long = view_feature_level(in->view) >= ROW_LEVEL_LONG;
+    s->takes_long = view_feature_level(in->job.view) >= ROW_LEVEL_LONG;
     s->price = estimate_call;
-    s->price_arg = estimator_new(in->view, &s->arena);
+    s->price_arg = estimator_new(in->job.view, &s->arena);
 }
 
 void intake_spans_end(struct intake *in, struct spans *s)
@@ -127,7 +127,7 @@ void intake_spans_end(struct intake *in, struct spans *s)
 /* Reserves @bytes besides the body as it arrived. */
 static bool intake_reserve(struct intake *in, uint64_t bytes)
 {
-    bytes += in->data_in.n_bytes;
+    bytes += in->job.body.n_bytes;
     if (bytes > BODY_SMALL_BYTES) {
         in->status = body_hold_grow(&in->hold, bytes, &in->err);
     }
@@ -192,7 +192,7 @@ static bool intake_reserve_within_limit(struct intake *in, uint64_t bytes)
 
 bool intake_reserve_more(struct intake *in, uint64_t bytes)
 {
-    const uint64_t arrived = in->data_in.n_bytes;
+    const uint64_t arrived = in->job.body.n_bytes;
 
     return intake_reserve_within_limit(
         in, bytes + (in->hold.bytes > arrived ? in->hold.bytes - arrived : 0));
@@ -203,7 +203,7 @@ static bool intake_reserve_parse(struct intake *in)
 {
     uint64_t bytes = 2 * in->text.n;
 
-    if (in->text.n <= INTAKE_INLINE_BYTES) {
+    if (in->text.n <= THRESHOLD_INDEX_BYTES) {
         return true;
     }
     if (in->is_json) {
@@ -223,14 +223,14 @@ bool intake_replace_body(struct intake *in, struct buf *json)
 
 static bool intake_unpack(struct intake *in)
 {
-    const size_t n = in->data_in.n_bytes;
+    const size_t n = in->job.body.n_bytes;
     bool is_packed = true;
 
     if (!intake_reserve(in, n)) {
         return false;
     }
     buf_init(&in->text, n + 1);
-    in->text.n = chunkq_peek(&in->data_in, 0, buf_reserve(&in->text, n + 1), n);
+    in->text.n = chunkq_peek(&in->job.body, 0, buf_reserve(&in->text, n + 1), n);
     in->body = buf_slice(&in->text);
     if (in->is_grpc && grpc_read(in->body, &in->body, &is_packed) != 0) {
         intake_refuse(in, 400, "The body is not a single gRPC message.");
@@ -267,50 +267,48 @@ static void intake_read(struct intake *in)
 }
 
 /* The batches that were ahead in the queue may have used up the team's rates. */
-static void intake_on_thread(struct offload_job *j)
+static void intake_on_thread(struct pure_job *j)
 {
     struct intake *in = CONTAINER_OF(j, struct intake, job);
 
     if (intake_is_metered(in) && in->hold.quotas.enforced) {
         in->status = intake_admit(&in->hold.quotas, &in->wait_ms, &in->err);
     }
-    if (in->status == 0 && !atomic_load(&in->abandoned)) {
+    if (in->status == 0) {
         intake_read(in);
     }
 }
 
 /* --- on the worker --- */
 
-struct intake *intake_new(struct req *r,
-                          enum step_result (*on_stored)(struct req *r, struct ingest *k))
+static void intake_deinit(struct pure_job *j)
 {
-    struct intake *in = mem_zalloc(sizeof *in);
+    struct intake *in = CONTAINER_OF(j, struct intake, job);
 
-    in->worker = r->worker;
-    in->req = r;
-    in->view = view_ref(r->view);
-    in->ingest = ingest_new(r, on_stored);
-    arena_init(&in->arena, NULL);
-    buf_init(&in->text, 0);
-    chunkq_init(&in->data_in);
-    ingest_row_template(r, &in->like);
-    in->like.team = arena_slice(&in->arena, in->like.team);
-    in->like.key = arena_slice(&in->arena, in->like.key);
-    return in;
-}
-
-static void intake_free(struct intake *in)
-{
     if (in->ingest != NULL) {
         ingest_free(in->ingest);
     }
     yyjson_doc_free(in->doc);
     buf_deinit(&in->text);
-    chunkq_deinit(&in->data_in);
-    body_hold_release(&in->hold, in->worker);
-    view_unref(in->view);
+    body_hold_release(&in->hold, in->job.worker);
     arena_deinit(&in->arena);
-    mem_free(in);
+}
+
+struct intake *intake_new(struct req *r,
+                          enum step_result (*on_stored)(struct req *r, struct ingest *k))
+{
+    static const struct pure_job_ops ops = {
+        .run = intake_on_thread, .deinit = intake_deinit, .is_telemetry = true};
+    struct intake *in = pure_job_new(&ops, sizeof *in, r, NULL, NULL);
+
+    in->req = r;
+    in->ingest = ingest_new(r, on_stored);
+    arena_init(&in->arena, NULL);
+    buf_init(&in->text, 0);
+    ingest_row_template(r, &in->like);
+    in->like.team = arena_slice(&in->arena, in->like.team);
+    in->like.key = arena_slice(&in->arena, in->like.key);
+    return in;
 }
 
 static enum step_result intake_store(struct req *r, struct intake *in)
@@ -350,37 +348,27 @@ static enum step_result intake_finish(struct intake *in)
     } else {
         next = intake_store(r, in);
     }
-    intake_free(in);
+    pure_job_release(&in->job);
     return next;
 }
 
-static void intake_on_done(struct letter *l)
+static void intake_on_done(void *intake)
 {
-    struct intake *in = CONTAINER_OF(l, struct intake, job.done);
-    struct req_worker *w = in->worker;
+    struct intake *in = intake;
     struct req *r = in->req;
 
-    w->n_background--;
-    if (atomic_load(&in->abandoned)) {
-        intake_free(in);
-    } else {
-        in->pending->intake = NULL;
-        req_resume(r, intake_finish(in));
-    }
-    req_worker_check_idle(w);
+    in->pending->intake = NULL;
+    req_resume(r, intake_finish(in));
 }
 
 static enum step_result intake_offload(struct intake *in)
 {
-    in->job = (struct offload_job){
-        .run = intake_on_thread, .done.deliver = intake_on_done, .reply = in->worker->mailbox};
-    if (!offload_submit(in->worker->bodies->parsers, req_owner(in->req), &in->job)) {
+    if (!pure_job_start(&in->job, in->req, intake_on_done, in)) {
         in->status = Q_EBUSY;
         errmsg_set(&in->err,
                    "Too many batches of this team are waiting to be read. Retry shortly.");
         return intake_finish(in);
     }
-    in->worker->n_background++;
     in->pending->intake = in;
     return STEP_WAIT;
 }
@@ -388,8 +376,8 @@ static enum step_result intake_offload(struct intake *in)
 enum step_result intake_run(struct intake *in, struct intake_pending *pending)
 {
     in->pending = pending;
-    body_memory_take(in->req, &in->data_in, &in->hold);
-    if (in->is_gzip || in->data_in.n_bytes > INTAKE_INLINE_BYTES) {
+    body_memory_take(in->req, &in->job.body, &in->hold);
+    if (in->is_gzip || in->job.body.n_bytes > THRESHOLD_INDEX_BYTES) {
         return intake_offload(in);
     }
     intake_read(in);
@@ -410,7 +398,7 @@ enum step_result intake_continue(struct intake_pending *pending, void (*read)(st
 void intake_end(struct intake_pending *pending)
 {
     if (pending->kept != NULL) {
-        intake_free(pending->kept);
+        pure_job_release(&pending->kept->job);
         pending->kept = NULL;
     }
 }
@@ -418,7 +406,7 @@ void intake_end(struct intake_pending *pending)
 void intake_cancel(struct intake_pending *pending)
 {
     if (pending->intake != NULL) {
-        atomic_store(&pending->intake->abandoned, true);
+        pure_job_release(&pending->intake->job);
         pending->intake = NULL;
     }
     ingest_cancel(pending->ingest);

@@ -6,10 +6,8 @@
 
 #include "node/endpoints/observability/ingest.h"
 #include "node/pipeline/request/body_memory.h"
-#include "node/pipeline/request/offload.h"
+#include "node/pipeline/request/pure_job.h"
 #include "node/telemetry/formats/span.h"
-
-#define INTAKE_INLINE_BYTES (16u << 10) /* A larger body is read off the worker. */
 
 struct intake_pending {    /* What a handler has of it. Any of these can be NULL. */
     struct intake *intake; /* It is being read. */
@@ -18,6 +16,8 @@ struct intake_pending {    /* What a handler has of it. Any of these can be NULL
 };
 
 struct intake {
+    struct pure_job job; /* Private. Its body is the request's, as it arrived. */
+
     /* The handler sets these. The request may end first, so what they point to is in @arena. */
     void (*read)(struct intake *in); /* Parses @body. It must touch nothing but this struct. */
     struct row like;                 /* The template for rows; intake_new() fills in the basics. */
@@ -46,14 +46,9 @@ struct intake {
     struct errmsg err;
 
     /* The rest is private. */
-    struct offload_job job;
-    struct req_worker *worker;
     struct req *req;
-    struct view *view;      /* An owned reference, for the prices. */
-    _Atomic bool abandoned; /* The client has disconnected. */
     struct intake_pending *pending;
     bool is_unpacked;
-    struct chunkq data_in;
     struct body_hold hold;
     int status;       /* Q_EQUOTA or Q_EBUSY if there was no room, with the message in @err. */
     uint64_t wait_ms; /* The time until there is room again. */

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/crypto.h"
 #include "base/mem.h"
+#include "base/thresholds.h"
 #include "node/gov/quota/quota_meter.h"
 #include "node/telemetry/query/span_merge.h"
 
@@ -61,7 +62,7 @@ enum step_result sdk_run(struct req *r)
     if (r->endpoint->body != ENDPOINT_BODY_BUFFER || e->needs >= SDK_NEEDS_BODY) {
         return e->run(t);
     }
-    if (r->body.data.n_bytes <= INTAKE_INLINE_BYTES) {
+    if (r->body.data.n_bytes <= THRESHOLD_INDEX_BYTES) {
         t->body = req_body_text(r);
         json_mend_surrogates((char *)(uintptr_t)t->body.p, t->body.n);
         return e->run(t);

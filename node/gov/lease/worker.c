@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "base/metrics.h"
 #include "base/plant.h"
+#include "base/pool.h"
 #include "node/gov/lease/mail.h"
 #include "node/gov/view/view_zone.h"
 
@@ -72,7 +73,11 @@ void worker_free_reservation(struct reservation *r)
     worker_revive_release(r);
     view_unref(r->view);
     r->view = NULL;
-    list_push_front(&w->free, &r->link);
+    if (POOL_REUSES) {
+        list_push_front(&w->free, &r->link);
+    } else {
+        mem_free(r);
+    }
 }
 
 /* --- reservations in the journal --- */

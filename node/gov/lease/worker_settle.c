@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/metrics.h"
+#include "base/pool.h"
 #include "node/gov/lease/worker.h"
 #include "node/gov/view/view_child.h"
 #include "raft/state/child/child.h"
@@ -57,6 +58,11 @@ void worker_report(struct gov_worker *w, struct list *spends)
         if (worker_is_awaited(p->acct)) {
             worker_wake_manager(w, p->acct); /* Now the leader can say whether any is left. */
         }
+    }
+    while (!POOL_REUSES && !list_empty(spends)) {
+        struct gov_spend *p = LIST_FIRST(spends, struct gov_spend, link);
+        list_remove(&p->link);
+        mem_free(p);
     }
     list_splice_back(&w->free_spends, spends);
 }

@@ -6,6 +6,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "base/metrics.h"
+#include "base/net/loop_thread.h"
 #include "node/http/server/cors.h"
 #include "node/http/server/session.h"
 
@@ -187,6 +188,7 @@ void exchange_accept(struct exchange *e, const struct exchange_ops *ops, void *o
 
 void exchange_pause(struct exchange *e)
 {
+    ASSERT_LOOP_THREAD();
     if (!e->paused) {
         e->paused = true;
         e->session->ops->pause(e);
@@ -195,6 +197,7 @@ void exchange_pause(struct exchange *e)
 
 void exchange_resume(struct exchange *e)
 {
+    ASSERT_LOOP_THREAD();
     if (e->paused) {
         e->paused = false;
         loop_at_turn_end(e->session->loop, &e->begin);
@@ -215,6 +218,7 @@ static void exchange_count(int status)
 
 void exchange_respond(struct exchange *e, int status, const struct headers *h, int64_t length)
 {
+    ASSERT_LOOP_THREAD();
     ASSERT(!e->responded);
     e->responded = true;
     e->status_sent = status;
@@ -227,6 +231,7 @@ void exchange_respond(struct exchange *e, int status, const struct headers *h, i
 
 bool exchange_send(struct exchange *e, struct chunkq *q)
 {
+    ASSERT_LOOP_THREAD();
     ASSERT(e->responded && !e->ended);
     if (e->closed || e->aborted || e->head_only) {
         chunkq_consume(q, q->n_bytes);
@@ -242,6 +247,7 @@ bool exchange_send(struct exchange *e, struct chunkq *q)
 
 void exchange_end(struct exchange *e, const struct headers *trailers)
 {
+    ASSERT_LOOP_THREAD();
     ASSERT(e->responded && !e->ended);
     e->ended = true;
     if (!e->aborted && !e->closed) {
@@ -251,6 +257,7 @@ void exchange_end(struct exchange *e, const struct headers *trailers)
 
 void exchange_abort(struct exchange *e)
 {
+    ASSERT_LOOP_THREAD();
     if (!e->ended && !e->aborted && !e->closed) {
         e->aborted = true;
         e->session->ops->abort(e);
@@ -311,6 +318,7 @@ void exchange_progress(struct exchange *e, size_t unsent)
 
 void exchange_keep(struct exchange *e)
 {
+    ASSERT_LOOP_THREAD();
     ASSERT(e->closed);
     e->kept = true;
     /* These two belong to the connection. */
@@ -324,6 +332,7 @@ void exchange_free(struct exchange *e)
 {
     struct arena arena = e->arena; /* e lies in it. */
 
+    ASSERT_LOOP_THREAD();
     arena_deinit(&e->kept_arena);
     arena_deinit(&arena);
 }
@@ -349,6 +358,7 @@ void exchange_finish(struct exchange *e, int status)
 
 void exchange_watch(struct exchange *e, unsigned silent_ms)
 {
+    ASSERT_LOOP_THREAD();
     if (!e->closed && e->session->stream != NULL) {
         stream_watch(e->session->stream, silent_ms);
     }

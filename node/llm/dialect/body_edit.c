@@ -1,5 +1,6 @@
 #include "node/llm/dialect/body_edit.h"
 
+#include "base/thresholds.h"
 #include "node/llm/dialect/outline.h"
 #include "node/llm/dialect/skeleton.h"
 
@@ -15,7 +16,7 @@ struct slice body_edit_init_gaps(struct body_edit *e, const struct chat_scan *s)
 struct slice body_edit_init(struct body_edit *e, const struct chat_scan *s,
                             const struct chunkq *body, enum body_edit_scope scope)
 {
-    if (body->n_bytes < BODY_EDIT_BYTES_MIN) {
+    if (body->n_bytes < THRESHOLD_INDEX_BYTES) {
         jsongaps_init(&e->gaps, body, SLICE(""));
     } else if (scope == BODY_EDIT_MESSAGES) {
         skeleton_gap_tails(&e->gaps, s, body, true);

@@ -7,8 +7,6 @@
 #include "base/http/jsongaps.h"
 #include "node/llm/dialect/dialect.h"
 
-#define BODY_EDIT_BYTES_MIN (16u << 10) /* The outline of a smaller body is the whole body. */
-
 enum body_edit_scope {
     BODY_EDIT_SETTINGS, /* One number may stand for all messages in their list. */
     BODY_EDIT_MESSAGES  /* Long texts, signatures and media may be cut short, as in a skeleton. */

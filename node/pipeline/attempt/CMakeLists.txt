@@ -25,7 +25,7 @@ q_library(node_attempt
     relay.c
     relay_error.c
     relay_parse.c
-    relay_work.c
+    relay_borrow.c
     reservation.c
     settle.c
     sizing.c

@@ -11,8 +11,8 @@
 #include "node/pipeline/attempt/cost.h"
 #include "node/pipeline/attempt/failover.h"
 #include "node/pipeline/attempt/sizing.h"
-#include "node/pipeline/request/body_pause.h"
-#include "node/pipeline/request/body_read.h"
+#include "node/pipeline/request/borrow.h"
+#include "node/pipeline/request/pure_job.h"
 
 /* Keep-alives defeat the idle timeout, so a drain also ends when its request is this old. A model
  * that writes 40 tokens a second finishes 128,000 tokens in that time. */
@@ -191,7 +191,7 @@ static enum step_result attempt_walk(struct attempt *a, enum step_result next)
         a->step += next == STEP_NEXT;
         next = a->step->run(a);
     }
-    if (next == STEP_WAIT && a->req != NULL && a->req->body.pause == NULL) {
+    if (next == STEP_WAIT && a->req != NULL && !borrow_is_pending(a->req)) {
         skeleton_release(a->req->body.scan);
         skeleton_release(a->translation.own_scan);
     }
@@ -205,7 +205,8 @@ void attempt_resume(struct attempt *a, enum step_result next)
 {
     switch (attempt_walk(a, next)) {
     case STEP_REFUSED:
-        attempt_finish(a, a->call->last_error.try_next ? ATTEMPT_FAILED : ATTEMPT_REFUSED);
+        attempt_finish(a, failover_allows_next(&a->call->last_error) ? ATTEMPT_FAILED
+                                                                     : ATTEMPT_REFUSED);
         break;
     case STEP_RESPONDED:
         attempt_finish(a, ATTEMPT_OK);
@@ -219,41 +220,33 @@ void attempt_resume(struct attempt *a, enum step_result next)
     }
 }
 
-static void attempt_after_pause(struct req *r)
-{
-    attempt_resume(call_of(r)->attempt, STEP_NEXT);
-}
-
-static enum step_result attempt_pause(struct attempt *a)
-{
-    return body_pause_start(a->req, attempt_after_pause);
-}
-
-const struct attempt_step attempt_pause_step = {"pause", .run = attempt_pause};
-
-struct attempt_work {
-    attempt_fn run, then;
-};
-
-static enum step_result attempt_work_on_thread(struct req *r)
+static void attempt_on_returned(struct req *r, enum step_result next)
 {
     struct attempt *a = call_of(r)->attempt;
 
-    return a->work->run(a);
+    attempt_resume(a, next == STEP_NEXT && a->then != NULL ? a->then(a) : next);
 }
 
-static void attempt_work_on_done(struct req *r, enum step_result next)
+static enum step_result attempt_yield(struct attempt *a)
+{
+    a->then = NULL;
+    return borrow_yield(a->req, attempt_on_returned);
+}
+
+const struct attempt_step attempt_yield_step = {"yield", .run = attempt_yield};
+
+static enum step_result attempt_on_thread(struct req *r)
 {
     struct attempt *a = call_of(r)->attempt;
 
-    attempt_resume(a, next == STEP_NEXT && a->work->then != NULL ? a->work->then(a) : next);
+    return a->borrowed(a);
 }
 
-enum step_result attempt_work_start(struct attempt *a, attempt_fn run, attempt_fn then)
+enum step_result attempt_borrow_start(struct attempt *a, attempt_fn run, attempt_fn then)
 {
-    a->arena.pool = NULL; /* The pool is the worker's. */
-    a->work = arena_dup(&a->arena, &(struct attempt_work){run, then}, sizeof *a->work);
-    return body_step_start(a->req, attempt_work_on_thread, attempt_work_on_done);
+    a->borrowed = run;
+    a->then = then;
+    return borrow_step_start(a->req, &a->arena, attempt_on_thread, attempt_on_returned);
 }
 
 enum step_result attempt_start(struct call *call, struct candidate c)
@@ -342,7 +335,7 @@ static void attempt_drain(struct attempt *a)
     timer_start(&a->drain_timer, DRAIN_AFTER_CLIENT_MS);
     chunkq_consume(&a->relay.hold, a->relay.hold.n_bytes);
     attempt_on_writable(a);
-    relay_work_drain(a); /* This may free @a. */
+    relay_borrow_drain(a); /* This may free @a. */
     if (w->n_drains > DRAIN_FETCHES_MAX) {
         attempt_give_up(LIST_FIRST(&w->drains, struct attempt, link));
     }
@@ -353,9 +346,8 @@ void attempt_detach(struct attempt *a)
     bool unsent = a->upstream.delayed || a->upstream.signing != NULL ||
                   (a->upstream.fetch != NULL && fetch_sent_us(a->upstream.fetch) == 0);
 
-    body_pause_cancel(a->req);
-    body_read_cancel(a->req);
-    body_work_cancel(a->req);
+    pure_job_cancel_read(a->req);
+    borrow_cancel(a->req);
     if (a->sm.state == ATTEMPT_RESERVING) {
         if (a->step->cancel != NULL) {
             a->step->cancel(a);
@@ -369,7 +361,7 @@ void attempt_detach(struct attempt *a)
     attempt_fees_late(a);
     req_late_cost_begin(&a->late, a->req);
     /* The response is complete, and only a filter or another thread was still working on it. */
-    if (a->relay.reviewer != NULL || relay_work_is_for_client(a)) {
+    if (a->relay.reviewer != NULL || relay_borrow_is_for_client(a)) {
         (void)attempt_is_wanted(a);
         a->req = NULL;
         a->call = NULL;
@@ -390,7 +382,7 @@ void attempt_detach(struct attempt *a)
         attempt_free(a);
         return;
     }
-    if (attempt_is_wanted(a) || relay_work_is_last(a) || !closing_is_better(a)) {
+    if (attempt_is_wanted(a) || relay_borrow_is_last(a) || !closing_is_better(a)) {
         attempt_drain(a);
         return;
     }

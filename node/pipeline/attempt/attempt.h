@@ -21,7 +21,7 @@
 #include "node/pipeline/attempt/translation.h"
 #include "node/pipeline/attempt/upstream.h"
 #include "node/pipeline/call/call.h"
-#include "node/pipeline/request/body_step.h"
+#include "node/pipeline/request/borrow.h"
 
 enum attempt_state {
     ATTEMPT_RESERVING, /* Its steps are running; nothing has been sent. */
@@ -44,7 +44,7 @@ typedef enum step_result (*attempt_fn)(struct attempt *a);
 struct attempt {
     struct sm sm;
     const struct attempt_step *step; /* The current step, until the request is sent. */
-    struct attempt_work *work;       /* See attempt_work_run(). */
+    attempt_fn borrowed, then;       /* See attempt_borrow(). */
     struct req_worker *worker;
     struct req *req;   /* NULL once the client is gone. */
     struct call *call; /* NULL once the client is gone. */
@@ -99,20 +99,19 @@ void attempt_done(struct attempt *a, enum attempt_charge charge, enum attempt_en
  * either cancels the provider's request or drains it. */
 void attempt_detach(struct attempt *a);
 /* Yields to other connections if the request is large. */
-extern const struct attempt_step attempt_pause_step;
+extern const struct attempt_step attempt_yield_step;
 
-/* Returns STEP_WAIT, and continues as attempt_work_run() does for a large body. */
-enum step_result attempt_work_start(struct attempt *a, attempt_fn run, attempt_fn then);
+/* Returns STEP_WAIT, and continues as attempt_borrow() does for a large body. */
+enum step_result attempt_borrow_start(struct attempt *a, attempt_fn run, attempt_fn then);
 
-/* Calls @run, on another thread if the body is very large; request/body_step.h has the rules. If it
- * returns STEP_NEXT, @then follows on the worker, unless it is NULL. The step must return the
+/* The attempt's borrow_step(). If @run returns STEP_NEXT, @then follows on the worker, unless it is NULL. The step must return the
  * result. */
-static inline enum step_result attempt_work_run(struct attempt *a, attempt_fn run, attempt_fn then)
+static inline enum step_result attempt_borrow(struct attempt *a, attempt_fn run, attempt_fn then)
 {
     enum step_result next;
 
-    if (body_step_is_large(a->translation.body->n_bytes)) {
-        return attempt_work_start(a, run, then);
+    if (a->translation.body->n_bytes > THRESHOLD_EDIT_BYTES) {
+        return attempt_borrow_start(a, run, then);
     }
     next = run(a);
     return next == STEP_NEXT && then != NULL ? then(a) : next;

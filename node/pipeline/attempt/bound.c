@@ -7,7 +7,7 @@
 #include "node/gov/view/view_profile.h"
 #include "node/pipeline/attempt/margin.h"
 #include "node/pipeline/attempt/sizing.h"
-#include "node/pipeline/request/body_work.h"
+#include "node/pipeline/request/borrow.h"
 
 void attempt_bound_set(struct bound *b, i128 usd, int64_t input, int64_t output)
 {
@@ -225,7 +225,7 @@ bool attempt_bound_prepare(struct attempt *a)
         a->reservation.measured != NULL) {
         return true;
     }
-    if (a->translation.body->n_bytes <= BODY_JOB_READ_BYTES_MAX) {
+    if (a->translation.body->n_bytes <= THRESHOLD_SCAN_BYTES) {
         const int64_t bound = bound_pictures(a, -1);
         if (bound >= 0 || has_context || a->api->reserves_nothing) {
             a->reservation.media_bound = bound;

@@ -5,7 +5,7 @@
 #include "node/gov/view/view_profile.h"
 #include "node/pipeline/attempt/bound.h"
 #include "node/pipeline/attempt/fitting.h"
-#include "node/pipeline/request/body_work.h"
+#include "node/pipeline/request/borrow.h"
 
 /* The name of the work that a model does by itself. */
 #define BOUND_OWN_WORK "model"
@@ -136,7 +136,7 @@ struct bound_others {
 static const struct spec_model *bound_other_model(const struct attempt *a, struct slice model)
 {
     const struct spec_model *m =
-        view_model_find(a->view, a->candidate.provider->name, model, body_work_wall_ms(a->req));
+        view_model_find(a->view, a->candidate.provider->name, model, borrow_wall_ms(a->req));
     struct model_profile profile;
 
     view_profile(a->view, a->candidate.provider, a->dialect, model, &profile);

@@ -4,7 +4,7 @@
 #include "node/gov/view/view_profile.h"
 #include "node/llm/dialect/outline.h"
 #include "node/llm/fields/tools.h"
-#include "node/pipeline/request/body_work.h"
+#include "node/pipeline/request/borrow.h"
 
 /* A closed stream is charged upper bounds for what it has not reported. If those come to more than
  * this many output tokens, reading on is likely to cost the budget less, and its cost is exact. */
@@ -81,7 +81,7 @@ static bool closing_is_one_run(const struct attempt *a)
     bool is_one;
 
     view_profile(a->view, a->candidate.provider, a->dialect, a->candidate.model, &profile);
-    if (profile.work != PROFILE_WORK_NONE || body->n_bytes > BODY_JOB_READ_BYTES_MAX) {
+    if (profile.work != PROFILE_WORK_NONE || body->n_bytes > THRESHOLD_SCAN_BYTES) {
         return false;
     }
     scan = chat_scan_new(a->dialect);

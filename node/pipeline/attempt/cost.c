@@ -3,7 +3,7 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "node/gov/view/view_profile.h"
-#include "node/pipeline/request/body_work.h"
+#include "node/pipeline/request/borrow.h"
 
 /* Some models search on every request without reporting it, and some bill all searches as one. */
 static uint64_t cost_searches(const struct attempt *a, const struct spec_model *m,
@@ -58,8 +58,7 @@ static i128 cost_tools(const struct attempt *a, const struct spec_model *m,
     }
     tools.searches = searches;
     return fees_of_tools(a->view, a->candidate.provider->name, m, &tools, &options,
-                         a->req != NULL ? body_work_wall_ms(a->req)
-                                        : loop_wall_ms(a->worker->loop));
+                         a->req != NULL ? borrow_wall_ms(a->req) : loop_wall_ms(a->worker->loop));
 }
 
 static i128 cost_fees(const struct attempt *a, const struct spec_model *m,

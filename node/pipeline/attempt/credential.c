@@ -106,7 +106,7 @@ static enum step_result credential_take(struct attempt *a)
         credential_pick(a);
     }
     if (attempt_reasoning_is_present(a)) {
-        return attempt_work_run(a, attempt_reasoning_begin, credential_await);
+        return attempt_borrow(a, attempt_reasoning_begin, credential_await);
     }
     return attempt_reasoning_begin(a) == STEP_NEXT ? credential_await(a) : STEP_REFUSED;
 }
@@ -115,7 +115,7 @@ static enum step_result credential_choose(struct attempt *a)
 {
     a->credential.issuer = -1;
     return !a->byok && a->candidate.provider->n_passes > 1 && attempt_reasoning_is_present(a)
-               ? attempt_work_run(a, credential_find_issuer, credential_take)
+               ? attempt_borrow(a, credential_find_issuer, credential_take)
                : credential_take(a);
 }
 

@@ -33,8 +33,8 @@ void attempt_send_document(struct attempt *a)
         a->api->finish_document(a, &a->relay.hold);
     }
     attempt_show_last_output(a, &a->relay.hold);
-    relay_work_run(a, &step, &a->relay.hold,
-                   call_filters_output(a->call) ? a->relay.hold.n_bytes : 0);
+    relay_borrow_run(a, &step, &a->relay.hold,
+                     call_filters_output(a->call) ? a->relay.hold.n_bytes : 0);
 }
 
 /* --- translating and filtering --- */
@@ -98,7 +98,7 @@ static void document_settle(struct attempt *a)
     if (chat_answer_show(a->relay.parser, &a->relay.hold) != 0) {
         attempt_on_stopped(a);
     } else {
-        relay_work_run(a, &step, &a->relay.hold, document_convert_bytes(a));
+        relay_borrow_run(a, &step, &a->relay.hold, document_convert_bytes(a));
     }
 }
 
@@ -139,5 +139,5 @@ void attempt_end_document(struct attempt *a)
     RESPONSE_FILTER_EACH (it, a, on_page) {
         bytes = a->relay.hold.n_bytes;
     }
-    relay_work_run(a, &step, &a->relay.hold, bytes);
+    relay_borrow_run(a, &step, &a->relay.hold, bytes);
 }

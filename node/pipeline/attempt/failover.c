@@ -201,6 +201,11 @@ bool failover_after_content_filter(struct attempt *a)
 
 /* --- the step --- */
 
+bool failover_allows_next(const struct req_error *refusal)
+{
+    return refusal->try_next || (refusal->http >= 500 && !refusal->is_final);
+}
+
 /* The client gets the error of the target that came closest to serving it. */
 static const struct req_error *failover_error(const struct call *call)
 {
@@ -235,7 +240,7 @@ static enum step_result failover_run(struct req *r)
         return next;
     }
     c->standing = CANDIDATE_SKIPPED; /* Nothing was sent, so this does not count as a retry. */
-    if ((call->last_error.http >= 500 || call->last_error.try_next) &&
+    if (failover_allows_next(&call->last_error) &&
         failover_move(call, failover_pick(call, false))) {
         return STEP_AGAIN;
     }

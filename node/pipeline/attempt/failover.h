@@ -18,5 +18,7 @@ bool failover_after_error(struct attempt *a);
 bool failover_after_content_filter(struct attempt *a);
 /* The call ends with an error. Records it if only the retry budget prevented another attempt. */
 void failover_give_up(struct call *call);
+/* Whether another target may be tried after a step of an attempt has returned STEP_REFUSED. */
+bool failover_allows_next(const struct req_error *refusal);
 
 #endif /* NODE_PIPELINE_ATTEMPT_FAILOVER_H_ */

@@ -43,7 +43,6 @@ static enum step_result attempt_memory(struct attempt *a)
     rv = body_hold_grow(&m->hold, bytes, &err);
     if (rv != 0) {
         a->call->last_error = body_hold_error(rv, arena_strdup(a->req->arena, slice_str(err.text)));
-        a->call->last_error.try_next = rv == Q_EBUSY; /* Another target may need no copy. */
     }
     return rv == 0 ? STEP_NEXT : STEP_REFUSED;
 }

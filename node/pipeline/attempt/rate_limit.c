@@ -156,6 +156,17 @@ void attempt_limits_refuse(struct attempt *a, const struct permit_refusal *why)
     }
 }
 
+enum step_result attempt_limits_renew(struct attempt *a)
+{
+    struct permit_refusal late;
+
+    if (!permit_hold_renew(&a->permits, &late)) {
+        attempt_limits_refuse(a, &late);
+        return STEP_REFUSED;
+    }
+    return STEP_NEXT;
+}
+
 void attempt_limits_learn(struct attempt *a)
 {
     static_assert(METER_TOKENS_SECOND == 4 * PROVIDER_TOKENS &&

@@ -10,6 +10,8 @@ extern const struct attempt_step attempt_limits_step;
 
 /* Sets call->last_error for a limit that has been reached. */
 void attempt_limits_refuse(struct attempt *a, const struct permit_refusal *why);
+/* After a wait, in which the permits may have expired. Returns STEP_NEXT or STEP_REFUSED. */
+enum step_result attempt_limits_renew(struct attempt *a);
 /* Learns the provider's own limits from the headers of a successful response. */
 void attempt_limits_learn(struct attempt *a);
 

@@ -164,6 +164,7 @@ struct req_error refusal_of_budget(struct req *r, const struct gov_refusal *why,
                           why->budget, why->scope);
         e.should_retry = 1;
         e.retry_after_s = 1;
+        e.is_final = true; /* Each further target would wait as long for the quorum. */
         break;
     }
     attempt_extra(r, why, advice.output_tokens, &e);

@@ -147,7 +147,7 @@ static const struct relay_step attempt_piece_step = {attempt_edit_piece, attempt
 static void attempt_relay(struct attempt *a, const struct relay_step *step)
 {
     attempt_show_output(a, &a->relay.piece);
-    relay_work_run(a, step, &a->relay.piece, attempt_output_work(a, &a->relay.piece));
+    relay_borrow_run(a, step, &a->relay.piece, attempt_output_work(a, &a->relay.piece));
 }
 
 void attempt_on_writable(struct attempt *a)
@@ -475,7 +475,7 @@ static void attempt_send_last(struct attempt *a)
     }
     attempt_record_left_out(a);
     attempt_settle(a, attempt_end_charge(a), failed);
-    relay_work_run(a, &step, &a->relay.last, attempt_output_work(a, &a->relay.last));
+    relay_borrow_run(a, &step, &a->relay.last, attempt_output_work(a, &a->relay.last));
 }
 
 static void attempt_send_held(struct attempt *a, int status)

@@ -12,9 +12,9 @@
 #include "base/chunkq.h"
 #include "node/http/client/fetch.h"
 #include "node/pipeline/attempt/reservation.h"
-#include "node/pipeline/request/body_work.h"
+#include "node/pipeline/request/borrow.h"
 
-struct relay_work;
+struct relay_borrow;
 struct response_filter_link;
 
 struct attempt_relay {
@@ -27,9 +27,9 @@ struct attempt_relay {
     struct chunkq hold;         /* The response before the commit point, or an error body. */
     bool truncated;             /* @hold lacks some of the body. */
     struct chunkq last;         /* The end of a relayed response, while filters review it. */
-    bool offloaded;             /* Another thread is working on the response (relay_work.c). */
+    bool offloaded;             /* Another thread is working on the response (relay_borrow.c). */
     bool paused;                /* The client is slow, so the provider is not being read. */
-    struct relay_work *work;    /* NULL until something is offloaded. */
+    struct relay_borrow *work;  /* NULL until something is offloaded. */
 
     /* Response filters may set these two before the response arrives. */
     bool hold_document; /* A JSON response is held until it is complete, however large. */
@@ -79,7 +79,7 @@ void attempt_review(struct attempt *a, struct response_filter_link *link);
 /* A relay_step.run() that edits a->relay.piece for the client, unless that has left. */
 int attempt_edit_piece(struct attempt *a);
 
-/* --- relay_work.c --- */
+/* --- relay_borrow.c --- */
 
 /* A step runs at once if it has little to do, and otherwise on another thread. Meanwhile nothing
  * else happens to the attempt or its request, so it may use all of their memory. */
@@ -93,31 +93,31 @@ struct relay_step {
 
 /* Runs step->run(), which works on @q, a queue of the attempt, and processes about @bytes of JSON.
  * Returns true if it has finished. Otherwise step->next() follows, unless the attempt ends. */
-bool relay_work_try(struct attempt *a, const struct relay_step *step, struct chunkq *q,
-                    size_t bytes, int *ret_status);
+bool relay_borrow_try(struct attempt *a, const struct relay_step *step, struct chunkq *q,
+                      size_t bytes, int *ret_status);
 
 /* The same, but step->next() follows in both cases. */
-static inline void relay_work_run(struct attempt *a, const struct relay_step *step,
-                                  struct chunkq *q, size_t bytes)
+static inline void relay_borrow_run(struct attempt *a, const struct relay_step *step,
+                                    struct chunkq *q, size_t bytes)
 {
     int status;
 
-    if (!body_work_is_large(bytes)) {
+    if (!borrow_is_large(bytes)) {
         step->next(a, step->run(a));
-    } else if (relay_work_try(a, step, q, bytes, &status)) {
+    } else if (relay_borrow_try(a, step, q, bytes, &status)) {
         step->next(a, status);
     }
 }
 
 /* The fetch has ended during a step. @why is NULL if it has succeeded. */
-void relay_work_defer_end(struct attempt *a, const struct fetch_failure *why);
+void relay_borrow_defer_end(struct attempt *a, const struct fetch_failure *why);
 /* Whether a step is pending that is of no use without the client. */
-bool relay_work_is_for_client(const struct attempt *a);
+bool relay_borrow_is_for_client(const struct attempt *a);
 /* Whether the provider has finished, and only steps are left. */
-bool relay_work_is_last(const struct attempt *a);
-/* Completes a pending step after body_work_cancel(). This may free the attempt. */
-void relay_work_drain(struct attempt *a);
-void relay_work_end(struct attempt *a);
+bool relay_borrow_is_last(const struct attempt *a);
+/* Completes a pending step after borrow_cancel(). This may free the attempt. */
+void relay_borrow_drain(struct attempt *a);
+void relay_borrow_end(struct attempt *a);
 
 /* --- document.c: both may free the attempt --- */
 

@@ -23,7 +23,7 @@ void attempt_relay_end(struct attempt *a)
 {
     struct req_worker *w = a->worker;
 
-    relay_work_end(a);
+    relay_borrow_end(a);
     chunkq_deinit(&a->relay.piece);
     chunkq_deinit(&a->relay.hold);
     chunkq_deinit(&a->relay.last);
@@ -115,7 +115,7 @@ size_t attempt_output_work(const struct attempt *a, const struct chunkq *q)
     const size_t completed = a->relay.completed_bytes;
     const size_t bytes = completed > q->n_bytes ? completed : q->n_bytes;
 
-    return body_work_is_large(bytes) && a->stream && call_filters_output(a->call) &&
+    return borrow_is_large(bytes) && a->stream && call_filters_output(a->call) &&
                    (completed > q->n_bytes || attempt_reads_events(a))
                ? bytes
                : 0;
@@ -170,8 +170,8 @@ void attempt_parse(struct attempt *a, struct block *block, const char *p, size_t
         return;
     }
     attempt_count_completed(a, unfinished);
-    relay_work_run(a, &step, out,
-                   attempt_events_work(a, chat_answer_parsed_events(a->relay.parser) != parsed));
+    relay_borrow_run(a, &step, out,
+                     attempt_events_work(a, chat_answer_parsed_events(a->relay.parser) != parsed));
 }
 
 static int attempt_read_end(struct attempt *a)
@@ -197,7 +197,7 @@ static void attempt_on_end_read(struct attempt *a, int status)
     if (status != 0) {
         attempt_on_parsed_end(a, status);
     } else {
-        relay_work_run(a, &step, &a->relay.piece, attempt_events_work(a, closes));
+        relay_borrow_run(a, &step, &a->relay.piece, attempt_events_work(a, closes));
     }
 }
 
@@ -207,5 +207,5 @@ void attempt_parse_end(struct attempt *a)
     static const struct relay_step step = {attempt_read_end, attempt_on_end_read, .drains = true};
     const struct cohere *cohere = a->stream ? NULL : a->translation.cohere;
 
-    relay_work_run(a, &step, &a->relay.piece, cohere != NULL ? cohere->whole.n : 0);
+    relay_borrow_run(a, &step, &a->relay.piece, cohere != NULL ? cohere->whole.n : 0);
 }

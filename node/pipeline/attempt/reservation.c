@@ -101,7 +101,7 @@ static enum step_result attempt_match(struct attempt *a)
     }
     /* Only a hard budget makes it read the tools, and perhaps remove one. */
     return a->reservation.hard && !attempt_is_passthrough(a)
-               ? attempt_work_run(a, attempt_bound_default, NULL)
+               ? attempt_borrow(a, attempt_bound_default, NULL)
                : attempt_bound_default(a);
 }
 
@@ -109,19 +109,12 @@ const struct attempt_step attempt_bound_step = {"bound", .run = attempt_match};
 
 /* --- reserving --- */
 
-/* The attempt may have waited so long that its rate limit permits have expired. */
 static enum step_result attempt_on_granted(struct attempt *a)
 {
-    struct permit_refusal late;
-
     if (a->reservation.sizing != NULL) {
         sizing_on_reserved(a);
     }
-    if (!permit_hold_renew(&a->permits, &late)) {
-        attempt_limits_refuse(a, &late);
-        return STEP_REFUSED;
-    }
-    return STEP_NEXT;
+    return attempt_limits_renew(a);
 }
 
 static void attempt_reserved(void *owner, struct reservation *res, const struct gov_refusal *why)

@@ -7,7 +7,7 @@
 #include "node/llm/bound/count_request.h"
 #include "node/llm/dialect/outline.h"
 #include "node/pipeline/attempt/sizing.h"
-#include "node/pipeline/request/body_read.h"
+#include "node/pipeline/request/pure_job.h"
 
 #define SIZING_COUNT_MS              10000
 #define SIZING_COUNT_RESPONSE_BYTES  (64u << 10)
@@ -56,7 +56,7 @@ static struct sip_id sizing_target(const struct attempt *a)
     return id;
 }
 
-/* The state of a body_read. */
+/* The state of a pure_read. */
 struct sizing_read {
     struct prefix_request request;
     struct chat_facts facts;
@@ -78,7 +78,7 @@ static bool sizing_parse_within(struct sizing_read *x, const struct chunkq *body
     return prefixes_parse(&q, bytes_max, &x->prefixes);
 }
 
-static void sizing_parse_all(void *state, const struct body_source *from)
+static void sizing_parse_all(void *state, const struct pure_input *from)
 {
     (void)sizing_parse_within(state, from->body, from->index, SIZE_MAX);
 }
@@ -93,7 +93,7 @@ static bool sizing_parse(struct attempt *a, struct sip_id target, bool reads_pdf
                          const struct prefixes **ret)
 {
     const struct chunkq *body = a->translation.body;
-    struct jsonindex *index = !reads_pdfs && body->n_bytes >= JSONDIGEST_BODY_BYTES_MIN
+    struct jsonindex *index = !reads_pdfs && body->n_bytes >= THRESHOLD_INDEX_BYTES
                                   ? chat_scan_index(a->translation.scan, body)
                                   : NULL;
     struct sizing_read *x = arena_zalloc(&a->arena, sizeof *x);
@@ -110,11 +110,11 @@ static bool sizing_parse(struct attempt *a, struct sip_id target, bool reads_pdf
                                          .reads_pdfs = reads_pdfs};
     *ret = &x->prefixes;
     /* Even a small PDF can inflate to many megabytes. */
-    if (!reads_pdfs && body->n_bytes <= BODY_JOB_READ_BYTES_MAX &&
-        sizing_parse_within(x, body, index, BODY_JOB_PARSE_BYTES_MAX)) {
+    if (!reads_pdfs && body->n_bytes <= THRESHOLD_SCAN_BYTES &&
+        sizing_parse_within(x, body, index, THRESHOLD_PARSE_BYTES)) {
         return true;
     }
-    return body_read_run(a->req, &(struct body_read){.run = sizing_parse_all,
+    return pure_job_read(a->req, &(struct pure_read){.run = sizing_parse_all,
                                                      .state = x,
                                                      .state_bytes = sizeof *x,
                                                      .body = body,

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/thresholds.h"
 #include "node/gov/view/view_profile.h"
 #include "node/llm/dialect/outline.h"
 #include "node/llm/dialect/skeleton.h"
@@ -230,7 +231,7 @@ static enum step_result translate_finish(struct attempt *a)
 
     if (a->provider != NULL && a->api->input == CALL_INPUT_CHAT && v != NULL && !v->developer &&
         a->dialect == DIALECT_OPENAI) {
-        return attempt_work_run(a, translate_roles, translate_respond_locally);
+        return attempt_borrow(a, translate_roles, translate_respond_locally);
     }
     return translate_respond_locally(a);
 }
@@ -305,7 +306,7 @@ static enum step_result translate_to(struct attempt *a, const struct translate_t
     struct translate_error err = {0};
     struct buf out;
 
-    if (index != NULL && index->n_bytes >= SPLICE_BODY_BYTES_MIN) {
+    if (index != NULL && index->n_bytes >= THRESHOLD_INDEX_BYTES) {
         return translate_start_job(a, to, index);
     }
     buf_init(&out, TRANSLATION_BYTES_MAX);
@@ -343,7 +344,7 @@ static enum step_result translate_body(struct attempt *a)
         return STEP_REFUSED;
     }
     if (a->dialect == r->dialect) {
-        return attempt_work_run(a, translate_native, translate_finish);
+        return attempt_borrow(a, translate_native, translate_finish);
     }
     if (counts && !attempt_can_count(a)) {
         return translate_finish(a); /* The count is estimated locally. */

@@ -8,7 +8,8 @@
 #include "base/metrics.h"
 #include "node/llm/translate/embed.h"
 #include "node/pipeline/attempt/attempt.h"
-#include "node/pipeline/request/body_job.h"
+#include "node/pipeline/attempt/rate_limit.h"
+#include "node/pipeline/request/pure_job.h"
 
 #define KEEPALIVE_BYTES_MAX 64 /* A larger piece of a stream is more than a keep-alive. */
 
@@ -33,7 +34,7 @@ static void attempt_fetch_end(struct fetch *f)
 
     a->upstream.fetch = NULL;
     if (a->relay.offloaded) {
-        relay_work_defer_end(a, NULL);
+        relay_borrow_defer_end(a, NULL);
     } else {
         attempt_on_end(a);
     }
@@ -44,7 +45,7 @@ static void attempt_fetch_fail(struct fetch *f, const struct fetch_failure *why)
 
     a->upstream.fetch = NULL;
     if (a->relay.offloaded) {
-        relay_work_defer_end(a, why);
+        relay_borrow_defer_end(a, why);
     } else {
         attempt_on_fail(a, why);
     }
@@ -134,7 +135,7 @@ static void attempt_send_sim(struct attempt *a)
 
 /* --- the provider's request --- */
 
-#define SIGN_SLICE_BYTES (192u << 10) /* Half a millisecond without SHA instructions. */
+#define SIGN_SLICE_BYTES (192u << 10) /* Hashed in one turn of the loop. */
 
 static void attempt_rewrite_bound(const struct attempt *a, int64_t bound, struct chat_change *c)
 {
@@ -216,16 +217,16 @@ static bool attempt_writing_is_slow(const struct attempt *a)
 {
     const size_t bytes = a->translation.body->n_bytes;
 
-    if (bytes <= BODY_JOB_READ_BYTES_MAX || a->provider == NULL) {
+    if (bytes <= THRESHOLD_SCAN_BYTES || a->provider == NULL) {
         return false;
     }
     return a->api->writes_early || attempt_platform_converts(a) ||
-           (a->api->write_body == NULL && body_step_is_large(a->translation.own_body.n_bytes));
+           (a->api->write_body == NULL && a->translation.own_body.n_bytes > THRESHOLD_EDIT_BYTES);
 }
 
 static enum step_result attempt_write(struct attempt *a)
 {
-    return attempt_writing_is_slow(a) ? attempt_work_start(a, attempt_write_early, NULL)
+    return attempt_writing_is_slow(a) ? attempt_borrow_start(a, attempt_write_early, NULL)
                                       : STEP_NEXT;
 }
 
@@ -239,13 +240,29 @@ void attempt_drop_early(struct attempt *a)
     }
 }
 
+static bool attempt_early_is_current(const struct attempt *a)
+{
+    return a->upstream.early->output_bound == a->reservation.output_bound &&
+           a->upstream.early->tier_pinned == a->reservation.tier_pinned;
+}
+
+static enum step_result attempt_write_again(struct attempt *a)
+{
+    if (a->upstream.early == NULL || attempt_early_is_current(a)) {
+        return STEP_NEXT;
+    }
+    attempt_drop_early(a);
+    return attempt_borrow_start(a, attempt_write_early, attempt_limits_renew);
+}
+
+const struct attempt_step attempt_write_again_step = {"write again", .run = attempt_write_again};
+
 /* Before its state is sending, the attempt sends only a token count, which has its own body. */
 static void attempt_take_body(struct attempt *a, struct chunkq *out)
 {
     struct early_body *e = a->sm.state == ATTEMPT_SENDING ? a->upstream.early : NULL;
 
-    if (e != NULL && e->output_bound == a->reservation.output_bound &&
-        e->tier_pinned == a->reservation.tier_pinned) {
+    if (e != NULL && attempt_early_is_current(a)) {
         chunkq_move(out, &e->body);
     } else {
         attempt_write_body(a, out);
@@ -319,7 +336,8 @@ static bool attempt_provider_headers(struct attempt *a, struct headers *h, struc
         view_key_show(p, attempt_secret(a), h);
         /* This comes last, because it may sign the other headers. */
     } else if (a->credential.current != NULL && !as_is) {
-        if (a->credential.current->kind == CREDENTIAL_AWS && body->n_bytes > SIGN_SLICE_BYTES) {
+        if (a->credential.current->kind == CREDENTIAL_AWS &&
+            body->n_bytes > THRESHOLD_PARSE_BYTES) {
             return false;
         }
         view_pass_show(p, a->credential.current, &a->credential.grant,

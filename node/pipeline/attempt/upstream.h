@@ -47,6 +47,8 @@ struct attempt_upstream {
 /* Writes the provider's body in advance if that would stall the worker, because the send step
  * cannot wait for another thread. */
 extern const struct attempt_step attempt_write_step;
+/* Writes it again if a budget has lowered the output limit since. */
+extern const struct attempt_step attempt_write_again_step;
 /* Discards that body, if it has not been sent. */
 void attempt_drop_early(struct attempt *a);
 /* Sets up the response parser and the response filters, and sends the request. */

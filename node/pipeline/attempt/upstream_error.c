@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "node/llm/translate/response.h"
 #include "node/pipeline/attempt/attempt.h"
-#include "node/pipeline/request/body_work.h"
+#include "node/pipeline/request/borrow.h"
 
 #define SECRET_PART_BYTES 12  /* Even a prefix of this length must not reach a client. */
 #define SECRET_BYTES_MIN  8   /* Shorter secrets are placeholders such as "x" or "EMPTY". */
@@ -136,7 +136,7 @@ const char *attempt_error_quote(struct attempt *a)
 void attempt_record_failure(struct attempt *a, const char *code, const char *reason)
 {
     struct record *rec = a->req->record;
-    const int64_t elapsed_ms = body_work_wall_ms(a->req) - rec->at_ms;
+    const int64_t elapsed_ms = borrow_wall_ms(a->req) - rec->at_ms;
     const struct slice quote = slice_str(attempt_error_quote(a)), all = slice_str(reason);
     const size_t at = quote.n > 0 ? slice_search(all, quote) : all.n;
     struct buf entry;

@@ -8,8 +8,8 @@
 #include "node/http/server/subrequest.h"
 #include "node/llm/dialect/outline.h"
 #include "node/llm/dialect/skeleton.h"
-#include "node/pipeline/request/body_job.h"
-#include "node/pipeline/request/body_step.h"
+#include "node/pipeline/request/borrow.h"
+#include "node/pipeline/request/offload.h"
 #include "node/policy/prompts/transform.h"
 
 #define TIMEOUT_MS_MAX   86400000
@@ -193,7 +193,9 @@ static enum step_result call_parse(struct req *r)
 
     if (call->compressed && r->body.done) {
         const enum step_result next = call_decompress(call);
-        return next == STEP_NEXT ? body_step_run(r, call_scan_decompressed) : next;
+        return next == STEP_NEXT
+                   ? borrow_step(r, r->body.data.n_bytes, call_scan_decompressed, req_resume)
+                   : next;
     }
     if (r->body.discard) {
         return call_refuse_body(call);
@@ -212,7 +214,7 @@ const struct req_step call_parse_step = {"parse", .run = call_parse,
 
 size_t call_parse_bytes_max(const struct call *call)
 {
-    return call->req->step->run == call_parse ? BODY_JOB_PARSE_BYTES_MAX : SIZE_MAX;
+    return call->req->step->run == call_parse ? THRESHOLD_PARSE_BYTES : SIZE_MAX;
 }
 
 bool call_rescan(struct call *call, const struct body_edit *e, const struct slice *model)
@@ -274,13 +276,11 @@ enum step_result call_take_body_step(struct call *call, struct chunkq *body,
     struct jsonindex *old = chat_scan_index(call->scan, &r->body.data);
 
     req_body_take(r, body);
-    if (call_is_passthrough(call) || !body_step_is_large(r->body.data.n_bytes)) {
-        return call_scan_taken(r);
-    }
     if (old != NULL) {
         old->n_bytes = 0; /* The request may end before the new body is scanned. */
     }
-    return body_step_start(r, call_scan_taken, resume);
+    return borrow_step(r, call_is_passthrough(call) ? 0 : r->body.data.n_bytes, call_scan_taken,
+                       resume);
 }
 
 struct slice call_edit_begin(struct call *call, struct body_edit *e, enum body_edit_scope scope)
@@ -348,7 +348,7 @@ static enum step_result call_authorize(struct req *r)
                         SLICE_FMT(model));
     }
     return call_has_prompt(call) && view_transform_find(r->view, model) != NULL
-               ? body_step_run(r, call_transform)
+               ? borrow_step(r, r->body.data.n_bytes, call_transform, req_resume)
                : STEP_NEXT;
 }
 

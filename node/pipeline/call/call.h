@@ -16,7 +16,6 @@
 /* See keepalive.c. */
 struct call_keepalive {
     bool started;
-    bool held;          /* Another thread is working on the response, so none may be sent. */
     uint64_t output_ms; /* When the client last received something, or began to wait. */
     struct timer timer;
 };
@@ -129,7 +128,7 @@ bool call_set_body(struct call *call, struct slice body);
 /* The same without a copy. It empties @body. */
 bool call_take_body(struct call *call, struct chunkq *body);
 /* The same for a step that can wait while a large body is scanned. After STEP_WAIT, @resume gets
- * the result; see body_step_start(). */
+ * the result; see borrow_step(). */
 enum step_result call_take_body_step(struct call *call, struct chunkq *body,
                                      void (*resume)(struct req *r, enum step_result next));
 /* Returns the outline for an edit of the body. */

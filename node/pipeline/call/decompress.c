@@ -5,13 +5,11 @@
 #include "base/http/unzstd.h"
 #include "base/mem.h"
 #include "node/pipeline/call/call.h"
-#include "node/pipeline/request/body_work.h"
+#include "node/pipeline/request/borrow.h"
 
 /* The room grows by trial, because a sender's own statement of the size cannot be trusted. */
 #define TRIAL_BYTES_MIN (64u << 10)
 #define TRIAL_FACTOR    8
-/* Inflating more would keep the worker for over half a millisecond. */
-#define TRIAL_BYTES_HERE_MAX (128u << 10)
 
 static const struct encoding {
     const char *name;
@@ -93,7 +91,7 @@ void call_cancel_decompress(struct req *r)
 static enum step_result decompress_try(struct req *r, uint64_t bytes)
 {
     uint64_t room = bytes * TRIAL_FACTOR > TRIAL_BYTES_MIN ? bytes * TRIAL_FACTOR : TRIAL_BYTES_MIN;
-    struct body_work w = {.run = decompress_run, .done = decompress_on_done};
+    struct borrow w = {.run = decompress_run, .done = decompress_on_done};
     struct decompress_trial trial = {.req = r, .encoding = encoding_find(encoding_header(r))};
 
     call_cancel_decompress(r);
@@ -103,8 +101,8 @@ static enum step_result decompress_try(struct req *r, uint64_t bytes)
     }
     trial.room = room;
     w.owner = r->step_state = arena_dup(r->arena, &trial, sizeof trial);
-    w.bytes = room > TRIAL_BYTES_HERE_MAX ? room : 0;
-    return body_work_run(r, &w) ? STEP_AGAIN : STEP_WAIT;
+    w.bytes = room;
+    return borrow_run(r, &w) ? STEP_AGAIN : STEP_WAIT;
 }
 
 enum step_result call_decompress(struct call *call)

@@ -4,11 +4,10 @@
  * after each further period. This is not the commit point: other targets can still be tried. But
  * from then on a failure is reported as an error event instead of a status. */
 #include "node/pipeline/call/call.h"
-#include "node/pipeline/request/body_step.h"
+#include "node/pipeline/request/borrow.h"
 
 /* A provider's keep-alive is passed on after this much silence. */
 #define KEEPALIVE_FORWARD_MS 500
-#define KEEPALIVE_AGAIN_MS   5
 
 static struct slice keepalive_bytes(enum dialect d)
 {
@@ -60,11 +59,7 @@ static void keepalive_on_timer(struct timer *t)
     struct call *call = CONTAINER_OF(t, struct call, keepalive.timer);
     struct req *r = call->req;
 
-    if (call->keepalive.held || body_step_is_pending(r)) {
-        timer_start(t, KEEPALIVE_AGAIN_MS);
-        return;
-    }
-    if (r->exchange == NULL || r->error.http != 0) {
+    if (borrow_postpones_timer(r, t) || r->exchange == NULL || r->error.http != 0) {
         return;
     }
     if (keepalive_silence_ms(call) >= r->worker->quiet_ms) {

@@ -4,12 +4,10 @@
 #include "node/llm/translate/embed.h"
 #include "node/llm/translate/spliced.h"
 #include "node/pipeline/call/call.h"
-#include "node/pipeline/request/body_job.h"
+#include "node/pipeline/request/pure_job.h"
 
 struct translation_job {
-    struct body_job job;
-    void (*done)(void *arg);
-    void *arg;
+    struct pure_job job;
     enum dialect from;
     bool embeds;
     struct translate_target to; /* It points only into the job and the view. */
@@ -69,21 +67,14 @@ static bool job_translate(struct translation_job *j, size_t bytes_max)
     return true;
 }
 
-static void job_on_thread(struct body_job *job)
+static void job_on_thread(struct pure_job *job)
 {
     (void)job_translate((struct translation_job *)job, SIZE_MAX);
 }
 
 /* --- on the worker --- */
 
-static void job_on_done(struct body_job *job)
-{
-    struct translation_job *j = (struct translation_job *)job;
-
-    j->done(j->arg);
-}
-
-static void job_deinit(struct body_job *job)
+static void job_deinit(struct pure_job *job)
 {
     struct translation_job *j = (struct translation_job *)job;
 
@@ -99,8 +90,8 @@ struct translation_job *translation_job_new(struct req *r, const struct chunkq *
                                             const struct translate_target *to,
                                             struct chat_scan *scan)
 {
-    static const struct body_job_ops ops = {job_on_thread, job_on_done, job_deinit};
-    struct translation_job *j = body_job_new(&ops, sizeof *j, r, body, index);
+    static const struct pure_job_ops ops = {.run = job_on_thread, .deinit = job_deinit};
+    struct translation_job *j = pure_job_new(&ops, sizeof *j, r, body, index);
 
     j->scan = scan;
     j->from = r->dialect;
@@ -117,11 +108,9 @@ struct translation_job *translation_job_new(struct req *r, const struct chunkq *
 bool translation_job_run(struct translation_job *j, struct req *r, void (*done)(void *arg),
                          void *arg)
 {
-    j->done = done;
-    j->arg = arg;
-    return (j->job.body.n_bytes <= BODY_JOB_READ_BYTES_MAX &&
-            job_translate(j, BODY_JOB_PARSE_BYTES_MAX)) ||
-           !body_job_start(&j->job, r);
+    return (j->job.body.n_bytes <= THRESHOLD_SCAN_BYTES &&
+            job_translate(j, THRESHOLD_PARSE_BYTES)) ||
+           !pure_job_start(&j->job, r, done, arg);
 }
 
 const struct translate_error *translation_job_error(const struct translation_job *j)
@@ -148,5 +137,5 @@ size_t translation_job_bytes(const struct translation_job *j)
 
 void translation_job_release(struct translation_job *j)
 {
-    body_job_release(&j->job);
+    pure_job_release(&j->job);
 }

@@ -7,15 +7,13 @@
 #include "base/log.h"
 #include "node/gov/view/view_child.h"
 #include "node/pipeline/request/agent.h"
-#include "node/pipeline/request/body_job.h"
 #include "node/pipeline/request/origin.h"
+#include "node/pipeline/request/pure_job.h"
 #include "node/telemetry/formats/export.h"
 #include "node/telemetry/store/row_body.h"
 
 #define META_BYTES (16u << 10)
 #define LATE_BYTES (64u << 20) /* Beyond this, a worker's waiting rows lose their content. */
-/* A longer output is joined and encoded on another thread. */
-#define OUTPUT_HERE_BYTES_MAX (256u << 10)
 
 /* Returns the first @n bytes of @q in one piece. */
 static struct slice row_join(const struct chunkq *q, size_t n, struct arena *a)
@@ -95,7 +93,7 @@ static void row_hold(const struct req *r, struct row *row, struct buf *out)
 
 /* A row whose long content is shortened and encoded on another thread. */
 struct row_job {
-    struct body_job job;
+    struct pure_job job;
     struct req_output output;
     struct buf bare; /* The row without its content. */
     struct buf row;
@@ -108,7 +106,7 @@ static bool row_decode(const struct buf *encoded, struct row *ret)
     return row_next(&rows, &bytes) == 1 && row_read(bytes, ret) == 0;
 }
 
-static void row_job_run(struct body_job *job)
+static void row_job_run(struct pure_job *job)
 {
     struct row_job *j = (struct row_job *)job;
     struct arena texts;
@@ -124,21 +122,22 @@ static void row_job_run(struct body_job *job)
     arena_deinit(&texts);
 }
 
-static void row_job_done(struct body_job *job)
+static void row_job_done(void *owner)
 {
-    struct row_job *j = (struct row_job *)job;
+    struct row_job *j = owner;
+    struct pure_job *job = &j->job;
 
     records_out_take_long(&job->worker->rows, &j->row);
     job->worker->late_bytes -= job->body.n_bytes + row_output_bytes(&j->output);
     req_output_deinit(&j->output);
     buf_deinit(&j->bare);
-    body_job_release(job);
+    pure_job_release(job);
 }
 
 static void row_job_start(struct req *r, struct row *row)
 {
-    static const struct body_job_ops ops = {.run = row_job_run, .done = row_job_done};
-    struct row_job *j = body_job_new(&ops, sizeof *j, r, &r->body.data, NULL);
+    static const struct pure_job_ops ops = {.run = row_job_run};
+    struct row_job *j = pure_job_new(&ops, sizeof *j, r, &r->body.data, NULL);
 
     j->output = r->log.output;
     r->log.output = (struct req_output){0};
@@ -146,8 +145,8 @@ static void row_job_start(struct req *r, struct row *row)
     buf_init(&j->bare, ROW_LONG_BYTES_MAX);
     row_add(&j->bare, row);
     r->worker->late_bytes += r->body.data.n_bytes + row_output_bytes(&j->output);
-    if (!body_job_start(&j->job, r)) {
-        row_job_done(&j->job);
+    if (!pure_job_start(&j->job, r, row_job_done, j)) {
+        row_job_done(j);
     }
 }
 
@@ -156,7 +155,7 @@ static bool row_needs_job(const struct req *r)
 {
     const size_t input = r->body.data.n_bytes, output = row_output_bytes(&r->log.output);
 
-    return (input > ROW_LONG_TEXT_BYTES_MAX || output > OUTPUT_HERE_BYTES_MAX) &&
+    return (input > ROW_LONG_TEXT_BYTES_MAX || output > THRESHOLD_PARSE_BYTES) &&
            view_feature_level(r->view) >= ROW_LEVEL_LONG &&
            r->worker->late_bytes + input + output <= LATE_BYTES / 2;
 }

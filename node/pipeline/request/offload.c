@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/chunkq.h"
 #include "base/mem.h"
+#include "base/net/loop_thread.h"
 #include "base/thread.h"
 
 #define OFFLOAD_TEAMS_AT_ONCE 4
@@ -30,11 +31,9 @@ struct offload {
     pthread_t threads[];
 };
 
-static _Thread_local bool offload_owns_thread;
-
 bool offload_is_this_thread(void)
 {
-    return offload_owns_thread;
+    return loop_thread_is_foreign;
 }
 
 struct offload *offload_new(unsigned threads_per_team)
@@ -104,7 +103,7 @@ static void offload_thread(void *arg)
     struct offload *o = arg;
     const id_t self = (id_t)gettid();
 
-    offload_owns_thread = true;
+    loop_thread_is_foreign = true;
     (void)setpriority(PRIO_PROCESS, self, getpriority(PRIO_PROCESS, self) + OFFLOAD_NICE);
     (void)pthread_mutex_lock(&o->lock);
     while (!o->closing) {

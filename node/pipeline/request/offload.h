@@ -1,4 +1,4 @@
-/* Threads for work that would stall a worker, such as parsing a large batch.
+/* The parser threads, which run the work that would stall a worker. Only pure_job.c submits it.
  *
  * Teams take turns, and one team never occupies more than a quarter of the threads. The threads
  * have a lower priority than the workers and start when they are first needed. */

@@ -1,6 +1,6 @@
 #include "node/pipeline/request/origin.h"
 
-#include "node/pipeline/request/body_work.h"
+#include "node/pipeline/request/borrow.h"
 #include "node/telemetry/query/cluster_query.h"
 #include "node/telemetry/store/erasures.h"
 
@@ -13,7 +13,7 @@ void origin_fill(const struct req *r, struct row *row)
     const struct slice v = r->log.traceparent;
 
     row->id = slice_str(r->record->id);
-    row->seen_us = (uint64_t)body_work_wall_ms(r) * 1000;
+    row->seen_us = (uint64_t)borrow_wall_ms(r) * 1000;
     row->team = slice_str(r->record->team);
     row->user = r->caller.attribution.user;
     row->session = r->caller.attribution.session;

@@ -1,5 +1,5 @@
 /* Ties what a request leaves behind, outside the record store, to the erasures of its user, session
- * and trace (node/telemetry/store/erasures.h). Thread: worker, or that of its body_work. */
+ * and trace (node/telemetry/store/erasures.h). Thread: worker, or one that has borrowed the request. */
 #ifndef NODE_PIPELINE_REQUEST_ORIGIN_H_
 #define NODE_PIPELINE_REQUEST_ORIGIN_H_
 

@@ -9,14 +9,14 @@
 #include "base/check.h"
 #include "base/crypto.h"
 #include "base/metrics.h"
+#include "base/net/loop_thread.h"
 #include "base/sm.h"
 #include "node/http/server/subrequest.h"
 #include "node/llm/dialect/skeleton.h"
 #include "node/pipeline/request/agent.h"
 #include "node/pipeline/request/body_memory.h"
-#include "node/pipeline/request/body_pause.h"
-#include "node/pipeline/request/body_read.h"
-#include "node/pipeline/request/body_work.h"
+#include "node/pipeline/request/borrow.h"
+#include "node/pipeline/request/pure_job.h"
 
 #define REQ_ID_CHARS 20
 
@@ -83,6 +83,8 @@ static void req_finish(struct req *r)
 void req_resume(struct req *r, enum step_result next)
 {
     ASSERT(!r->running); /* A step never re-enters the driver. */
+    ASSERT_LOOP_THREAD();
+    ASSERT(!borrow_is_pending(r));
     r->running = true;
     while (next < STEP_WAIT) {
         if (next == STEP_NEXT && (r->body.counted == 0 || body_memory_admit(r))) {
@@ -100,10 +102,10 @@ void req_resume(struct req *r, enum step_result next)
         req_finish(r);
         return;
     }
-    if (r->body.pause == NULL) {
+    if (!borrow_is_pending(r)) { /* The step that follows a loan uses it again. */
         skeleton_release(r->body.scan);
     }
-    if (r->body.counted > 0 && !body_work_is_pending(r)) { /* Work may be using the arena. */
+    if (r->body.counted > 0) {
         body_memory_count(r, 0);
     }
     if (r->step != &req_close_step && r->ctx != NULL && r->endpoint->handler->on_wait != NULL) {
@@ -135,9 +137,8 @@ enum step_result req_fail(struct req *r, int http, const char *code, const char 
 
 static void req_cancel_step(struct req *r)
 {
-    body_pause_cancel(r);
-    body_read_cancel(r);
-    body_work_cancel(r);
+    pure_job_cancel_read(r);
+    borrow_cancel(r);
     if (r->step->cancel != NULL) {
         r->step->cancel(r);
     }
@@ -179,7 +180,7 @@ static void req_on_deadline(struct timer *t)
 {
     struct req *r = CONTAINER_OF(t, struct req, deadline);
 
-    if (!body_work_delays(r, req_expire)) {
+    if (!borrow_postpones_end(r, req_expire)) {
         req_expire(r);
     }
 }
@@ -269,7 +270,7 @@ static void req_on_close(struct exchange *e, int status)
         r->record->client_left = true;
         metric_inc(METRIC_client_aborted_total);
     }
-    if (body_work_delays(r, req_leave_kept_exchange)) {
+    if (borrow_postpones_end(r, req_leave_kept_exchange)) {
         timer_stop(&r->deadline);
         exchange_keep(e);
     } else {

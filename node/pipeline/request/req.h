@@ -33,6 +33,7 @@ struct req_error {
     bool http_is_set;      /* That budget sets the status, so every client gets it. */
     bool logged;           /* The request's record already explains this error. */
     bool try_next;         /* An attempt was refused, but the next target may be tried. */
+    bool is_final;         /* No other target is tried, although the status is 5xx. */
     /* The target can never serve the request, so another target's error is more useful. */
     bool unusable;
 };
@@ -59,10 +60,6 @@ struct req_body {
     struct quota_meter *meter;    /* The team that this also counts for, or NULL. */
     struct slice text;            /* The result of req_body_text(), while it is current. */
     const struct chat_scan *scan; /* Set for a model call. */
-    struct body_job *reading;     /* Belongs to body_read.c. */
-    struct work_job *work;        /* Belongs to body_work.c. */
-    struct body_step *step;       /* Belongs to body_step.c. */
-    struct body_pause *pause;     /* Set while the request yields to other connections. */
 };
 
 /* What one attempt has cost. */
@@ -105,7 +102,7 @@ struct req_log {
     bool cache_hit;      /* The response came from the response cache. */
     /* Time spent waiting for providers, which does not count as overhead. */
     uint64_t upstream_us;
-    uint64_t work_us;  /* Time spent in body_work_run(). Whoever sets @upstream_us resets it. */
+    uint64_t work_us;  /* Time spent borrowed. Whoever sets @upstream_us resets it. */
     bool with_content; /* The body and @output are stored too. */
     struct req_output output;
     struct slice tools;      /* The names of the tools that the response calls, as a JSON array. */
@@ -130,6 +127,8 @@ struct req {
     const struct req_step *step; /* The current step. */
     void *step_state;            /* Belongs to that step; reset when the next one starts. */
     bool running;                /* The driver is on the stack. */
+    struct pure_job *read;       /* What the step waits for after pure_job_read(). */
+    struct loan *loan;           /* Set while the request is borrowed (borrow.h). */
 
     struct view *view; /* The configuration that the request sees; set by the auth step. */
     struct req_old_view *old_views; /* Those that it saw earlier; see req_switch_view(). */

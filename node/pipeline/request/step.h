@@ -44,7 +44,7 @@ struct req_step {
 
 struct attempt_step {
     const char *name;
-    /* After STEP_REFUSED the next target is tried if the error has try_next set. */
+    /* After STEP_REFUSED failover_allows_next() decides whether another target is tried. */
     enum step_result (*run)(struct attempt *a);
     void (*cancel)(struct attempt *a); /* As in struct req_step. */
 };

@@ -5,6 +5,7 @@
 #define NODE_PIPELINE_REQUEST_WORKER_H_
 
 #include "base/net/mailbox.h"
+#include "base/pool.h"
 #include "base/rng.h"
 #include "node/gov/gov.h"
 #include "node/http/client/fetch.h"
@@ -54,7 +55,7 @@ static inline void *req_spares_take(struct req_spares *s)
 /* Returns false if there is no room, and the caller keeps @object. */
 static inline bool req_spares_add(struct req_spares *s, void *object)
 {
-    if (s->n == REQ_SPARES_MAX) {
+    if (!POOL_REUSES || s->n == REQ_SPARES_MAX) {
         return false;
     }
     s->v[s->n++] = object;

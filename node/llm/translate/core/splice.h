@@ -10,8 +10,6 @@
 #include "node/llm/dialect/dialect.h"
 #include "node/llm/translate/core/conv.h"
 
-#define SPLICE_BODY_BYTES_MIN (8u << 10) /* A smaller request has little to gain. */
-
 /* Initializes @g with a gap for each long string of @body that is probably such a text. */
 void splice_init(struct jsongaps *g, enum dialect d, const struct chunkq *body,
                  const struct jsonindex *index);

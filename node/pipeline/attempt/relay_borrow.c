@@ -1,9 +1,9 @@
-/* Moves steps of the relay to another thread. During one, the provider is not read, its end is
- * deferred, and the client gets no keep-alives. */
+/* Holds the provider still while a step of the relay has borrowed the request: it is not read, and
+ * its end is deferred. */
 #include "base/mem.h"
 #include "node/pipeline/attempt/attempt.h"
 
-struct relay_work {
+struct relay_borrow {
     struct attempt *attempt;
     const struct relay_step *step;
     struct chunkq *queue;
@@ -19,9 +19,9 @@ struct relay_work {
     struct loop_task end_task;
 };
 
-static void relay_work_on_thread(void *owner, struct arena *unused)
+static void relay_borrow_on_thread(void *owner, struct arena *unused)
 {
-    struct relay_work *w = owner;
+    struct relay_borrow *w = owner;
     struct block *copy = block_new(w->input.n_bytes);
 
     (void)unused;
@@ -31,37 +31,29 @@ static void relay_work_on_thread(void *owner, struct arena *unused)
     w->has_run = true;
 }
 
-static void relay_work_set_pending(struct attempt *a, bool is_pending)
+static void relay_borrow_set_pending(struct attempt *a, bool is_pending)
 {
     a->relay.offloaded = is_pending;
-    if (a->call != NULL) {
-        a->call->keepalive.held = is_pending;
-    }
     if (a->upstream.fetch != NULL && !a->relay.paused) {
         (is_pending ? fetch_pause : fetch_resume)(a->upstream.fetch);
     }
 }
 
-static void relay_work_finish(struct relay_work *w)
+static void relay_borrow_on_done(void *owner)
 {
+    struct relay_borrow *w = owner;
+
     chunkq_deinit(&w->input);
-    relay_work_set_pending(w->attempt, false);
+    relay_borrow_set_pending(w->attempt, false);
     if (w->has_end) {
         loop_at_turn_end(w->attempt->worker->loop, &w->end_task);
     }
-}
-
-static void relay_work_on_done(void *owner)
-{
-    struct relay_work *w = owner;
-
-    relay_work_finish(w);
     w->step->next(w->attempt, w->status);
 }
 
-static void relay_work_on_end(struct loop_task *t)
+static void relay_borrow_on_end(struct loop_task *t)
 {
-    struct relay_work *w = CONTAINER_OF(t, struct relay_work, end_task);
+    struct relay_borrow *w = CONTAINER_OF(t, struct relay_borrow, end_task);
 
     if (w->attempt->relay.offloaded) {
         return; /* Another step has begun, and will queue this task again. */
@@ -74,52 +66,47 @@ static void relay_work_on_end(struct loop_task *t)
     }
 }
 
-static struct relay_work *relay_work_of(struct attempt *a)
+static struct relay_borrow *relay_borrow_of(struct attempt *a)
 {
     if (a->relay.work == NULL) {
         a->relay.work = arena_zalloc(&a->arena, sizeof *a->relay.work);
         a->relay.work->attempt = a;
-        loop_task_init(&a->relay.work->end_task, relay_work_on_end);
+        loop_task_init(&a->relay.work->end_task, relay_borrow_on_end);
     }
     return a->relay.work;
 }
 
 /* Work belongs to a request, and of the sources of a stream only a fetch can be paused. */
-static bool relay_work_may_wait(const struct attempt *a)
+static bool relay_borrow_may_wait(const struct attempt *a)
 {
     return a->req != NULL && (!a->stream || (a->upstream.sim == NULL && a->api->send == NULL));
 }
 
-bool relay_work_try(struct attempt *a, const struct relay_step *step, struct chunkq *q,
-                    size_t bytes, int *ret_status)
+bool relay_borrow_try(struct attempt *a, const struct relay_step *step, struct chunkq *q,
+                      size_t bytes, int *ret_status)
 {
-    struct relay_work *w;
+    struct relay_borrow *w;
 
-    if (!body_work_is_large(bytes) || !relay_work_may_wait(a)) {
+    if (!borrow_is_large(bytes) || !relay_borrow_may_wait(a)) {
         *ret_status = step->run(a);
         return true;
     }
-    w = relay_work_of(a);
+    w = relay_borrow_of(a);
     w->step = step;
     w->queue = q;
     w->has_run = false;
     chunkq_move(&w->input, q);
-    relay_work_set_pending(a, true);
-    if (!body_work_run(a->req, &(struct body_work){.bytes = bytes,
-                                                   .run = relay_work_on_thread,
-                                                   .done = relay_work_on_done,
-                                                   .owner = w,
-                                                   .arena = &a->arena})) {
-        return false;
-    }
-    relay_work_finish(w);
-    *ret_status = w->status;
-    return true;
+    relay_borrow_set_pending(a, true);
+    return borrow_run(a->req, &(struct borrow){.bytes = bytes,
+                                               .run = relay_borrow_on_thread,
+                                               .done = relay_borrow_on_done,
+                                               .owner = w,
+                                               .arena = &a->arena});
 }
 
-void relay_work_defer_end(struct attempt *a, const struct fetch_failure *why)
+void relay_borrow_defer_end(struct attempt *a, const struct fetch_failure *why)
 {
-    struct relay_work *w = a->relay.work;
+    struct relay_borrow *w = a->relay.work;
 
     w->has_end = true;
     if (why != NULL) {
@@ -128,12 +115,12 @@ void relay_work_defer_end(struct attempt *a, const struct fetch_failure *why)
     }
 }
 
-bool relay_work_is_for_client(const struct attempt *a)
+bool relay_borrow_is_for_client(const struct attempt *a)
 {
     return a->relay.offloaded && !a->relay.work->step->drains;
 }
 
-bool relay_work_is_last(const struct attempt *a)
+bool relay_borrow_is_last(const struct attempt *a)
 {
     if (a->relay.work == NULL) {
         return false;
@@ -142,22 +129,22 @@ bool relay_work_is_last(const struct attempt *a)
                                      : a->relay.offloaded || a->relay.work->has_end;
 }
 
-void relay_work_drain(struct attempt *a)
+void relay_borrow_drain(struct attempt *a)
 {
-    struct relay_work *w = a->relay.work;
+    struct relay_borrow *w = a->relay.work;
 
     if (!a->relay.offloaded) {
         return;
     }
     if (!w->has_run) {
-        relay_work_on_thread(w, NULL);
+        relay_borrow_on_thread(w, NULL);
     }
-    relay_work_on_done(w);
+    relay_borrow_on_done(w);
 }
 
-void relay_work_end(struct attempt *a)
+void relay_borrow_end(struct attempt *a)
 {
-    struct relay_work *w = a->relay.work;
+    struct relay_borrow *w = a->relay.work;
 
     if (w != NULL) {
         loop_task_cancel(&w->end_task);
