@@ -220,6 +220,15 @@ static void checks_disk(struct checks *c, yyjson_val *node)
     }
 }
 
+static void checks_ready(struct checks *c, yyjson_val *node)
+{
+    const char *reason = cli_text(node, "not_ready", NULL);
+
+    if (reason != NULL) {
+        checks_report(c, CHECKS_FAILED, "%s is not ready. %s", checks_node_name(node), reason);
+    }
+}
+
 static void checks_threads(struct checks *c, yyjson_val *node)
 {
     const struct slice prefix = SLICE("quorate_thread_stall_seconds{thread=\"");
@@ -355,6 +364,7 @@ static const struct checks_row {
     {"state", "nodes", checks_state, "No endpoint reports a different state."},
     {"records", NULL, checks_records, "No record lacks a copy."},
     {"disk", "nodes", checks_disk, "No endpoint is short of disk space."},
+    {"readiness", "nodes", checks_ready, "Every endpoint is ready."},
     {"threads", "nodes", checks_threads, "No endpoint has a stalled thread."},
     {"certificates", "nodes", checks_certificates, "No endpoint reports an expiry within 21 days."},
     {"credentials", "nodes", checks_credentials, "No provider credential is failing."},

@@ -108,6 +108,21 @@ static void facts_metrics(struct facts *f, int endpoint)
     http_call_deinit(&c);
 }
 
+static void facts_readiness(struct facts *f, int endpoint)
+{
+    yyjson_doc *doc = NULL;
+    struct http_call c;
+    struct errmsg err;
+
+    if (!facts_get(f, endpoint, "/readyz", &c, &err) && c.status == 503 &&
+        json_parse_raw_numbers(buf_slice(&c.reply), &doc, &err) == 0) {
+        jsonw_kstr(&f->w, "not_ready",
+                   cli_text(yyjson_doc_get_root(doc), "reason", "Its log has the reason."));
+    }
+    yyjson_doc_free(doc);
+    http_call_deinit(&c);
+}
+
 static void facts_node(struct facts *f, int endpoint)
 {
     struct errmsg err = {{0}};
@@ -123,6 +138,7 @@ static void facts_node(struct facts *f, int endpoint)
         jsonw_key(&f->w, "cluster");
         redact_status(&f->w, cluster);
         facts_metrics(f, endpoint);
+        facts_readiness(f, endpoint);
         facts_list(f, endpoint, "providers", "status/providers", NULL);
         if (f->source < 0 ||
             yyjson_equals_str(yyjson_obj_get(cluster, "leader"), cli_text(cluster, "node", "?"))) {

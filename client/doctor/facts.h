@@ -1,6 +1,7 @@
 /* Collects what `doctor` examines and `support-bundle` saves, as one JSON object:
  *
- *   nodes     for each endpoint: endpoint, and either error or cluster, metrics and providers
+ *   nodes     for each endpoint: endpoint, and either error or cluster, metrics and providers;
+ *             not_ready, the reason, if /readyz fails
  *   backups, health, budgets    the items of these status lists
  *   missing   the paths that could not be read
  *

@@ -6,6 +6,8 @@
  *   limits.lame_duck, so that load balancers look away -> workers drain -> credit is given back to
  *   the ledger -> consensus stops -> the disk is closed. SIGINT comes from a person who waits: the
  *   drain begins at once. A second signal ends the process. */
+#include <errno.h>
+#include <limits.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -36,6 +38,7 @@
 #include "node/daemon/proxy_config.h"
 #include "node/daemon/recover.h"
 #include "node/daemon/rotation.h"
+#include "node/daemon/watchdog.h"
 #include "node/endpoints/endpoints.h"
 #include "node/endpoints/jobs/poller.h"
 #include "node/filters/filters.h"
@@ -60,6 +63,7 @@
 
 #define RELEASE_MS             3000
 #define LEAVE_RELEASE_MS       30000 /* Who leaves for good does not come back to settle. */
+#define RESTART_DRAIN_MS       10000 /* All gateways restart at once, so streams cannot hold them. */
 #define NODE_BALLAST_BYTES     (8u << 20)
 #define NODE_TEST_BUFFER_BYTES (128u << 10) /* Tables and compactions within seconds. */
 
@@ -147,6 +151,24 @@ static void node_on_removed(void *arg, const char *why)
     }
 }
 
+/* A gateway's state is in memory, in every part of the process. Starting again is the one way to be
+ * sure that nothing of the old cluster, and above all none of its credit, is used in the new one. */
+static void node_on_superseded(struct node *n)
+{
+    if (n->stopping || n->cfg.role != CONFIG_ROLE_GATEWAY) {
+        return;
+    }
+    LOG_WARN("the cluster was restored or recovered: this gateway restarts to join it");
+    n->restarts = true;
+    n->cfg.drain_ms = n->cfg.drain_ms < RESTART_DRAIN_MS ? n->cfg.drain_ms : RESTART_DRAIN_MS;
+    node_stop(n, 0);
+}
+
+static void node_on_new_cluster(void *arg, struct batch *b)
+{
+    gov_forget_journal(((struct node *)arg)->gov, b);
+}
+
 static void node_on_fatal(void *arg, const char *why)
 {
     (void)arg;
@@ -173,6 +195,7 @@ static const struct consensus_hooks node_hooks = {.applied = node_on_applied,
                                                   .holds_data = membership_holds_data,
                                                   .has_last_copy = membership_has_last_copy,
                                                   .removed = node_on_removed,
+                                                  .new_cluster = node_on_new_cluster,
                                                   .fatal = node_on_fatal};
 
 /* --- stop --- */
@@ -295,6 +318,8 @@ static void node_on_signal(void *arg, int signo)
     if (signo == SIGHUP) {
         node_reload_level(n);
         rotation_reload(n->rotation);
+    } else if (n->restarts) {
+        n->restarts = false; /* It is draining already. */
     } else {
         node_stop(n, signo == SIGINT ? 0 : n->cfg.lame_duck_ms);
     }
@@ -471,6 +496,7 @@ static int node_start(struct node *n, bool rejoin, struct errmsg *err)
         n->cfg.workers > 0 ? (unsigned)n->cfg.workers : (unsigned)sysconf(_SC_NPROCESSORS_ONLN);
     n->bodies.meters = quota_meters_new();
     n->bodies.parsers = offload_new((n->n_workers + 1) / 2);
+    n->watchdog = watchdog_new(n, node_on_superseded);
     n->workers = mem_zalloc(n->n_workers * sizeof *n->workers);
     for (unsigned i = 0; i < n->n_workers && rv == 0; i++) {
         rv = worker_start(&n->workers[i], n, i, err);
@@ -521,6 +547,7 @@ static int node_run(struct node *n, bool rejoin, struct dev *dev)
         worker_join(&n->workers[i]);
     }
     offload_free(n->bodies.parsers);
+    watchdog_free(n->watchdog);
     quota_meters_free(n->bodies.meters);
     hooks_free(n->hooks);
     cache_free(n->cache);
@@ -565,10 +592,20 @@ static int node_run_dev(struct node *n, const struct node_args *args)
     return rv;
 }
 
+/* Returns only on failure. The process keeps its id, so that no supervisor is needed. */
+static int node_restart(const char *program, char **argv)
+{
+    (void)execv(program, argv);
+    LOG_ERROR("cannot restart: start this node again", LOG_STR("program", program),
+              LOG_STR("why", strerror(errno)));
+    return 1;
+}
+
 int main(int argc, char **argv)
 {
     struct node_args args = {.file = NULL};
     struct errmsg err = {{0}};
+    char program[PATH_MAX] = "";
     int rv = args_read(argc, argv, &args);
 
     if (rv >= 0) {
@@ -596,5 +633,10 @@ int main(int argc, char **argv)
     if (args.recover) {
         return recover_from_disk(&the_node.cfg, args.i_know);
     }
-    return node_run(&the_node, args.rejoin, NULL);
+    /* After a package upgrade the link would name a deleted file. */
+    if (readlink("/proc/self/exe", program, sizeof program - 1) < 0) {
+        (void)slice_copy_str(slice_str(argv[0]), program, sizeof program);
+    }
+    rv = node_run(&the_node, args.rejoin, NULL);
+    return rv == 0 && the_node.restarts ? node_restart(program, argv) : rv;
 }

@@ -70,6 +70,8 @@ struct node {
     unsigned n_workers;
     struct tls_ctx *tls;   /* Of gateway and admin; NULL: plain. */
     _Atomic bool draining; /* Asked to stop: not ready any more. */
+    _Atomic int stale;     /* An enum readiness; the watchdog sets it. */
+    struct watchdog *watchdog;
     struct timer leave_timer;
     struct pipeline pipeline;
     struct req_bodies bodies;
@@ -96,7 +98,8 @@ struct node {
     bool rejoining;
     unsigned workers_left;
     bool stopping, failed;
-    bool leaves; /* It has been removed from the cluster, or is about to be. */
+    bool restarts; /* It stops in order to start again in the same process. */
+    bool leaves;   /* It has been removed from the cluster, or is about to be. */
 };
 
 /* worker.c. Q_E... with the reason: the port in use, for one. Thread: main. */

@@ -13,9 +13,11 @@
 #include "base/version/version.h"
 #include "node/auth/oidc_config.h"
 #include "node/daemon/rotation.h"
+#include "node/daemon/watchdog.h"
 #include "node/http/server/trim.h"
 #include "node/http/server/ws_session.h"
 #include "node/pipeline/request/body_memory.h"
+#include "node/pipeline/request/readiness.h"
 #include "node/policy/routing/checker.h"
 
 static _Thread_local struct checker *worker_checker; /* Worker 0: of providers' health. */
@@ -126,11 +128,13 @@ static bool worker_is_disk_low(void *arg)
     return atomic_load(&n->disk_low);
 }
 
-static bool worker_is_ready(void *arg)
+static bool worker_is_ready(void *arg, bool needs_quorum, struct buf *out)
 {
     struct node *n = arg;
+    const enum readiness r = readiness_of(&n->workers[0].req, needs_quorum);
 
-    return gov_ready(n->workers[0].gov) && !atomic_load(&n->draining);
+    readiness_write(out, r == READINESS_READY ? "ready" : "not ready", r);
+    return r == READINESS_READY;
 }
 
 /* --- start --- */
@@ -206,6 +210,9 @@ static void worker_thread(void *arg)
 
     prompt_thread(); /* Requests must not wait behind threads that store or compact a batch. */
     worker_checker = w->no == 0 ? checker_new(w->loop, w->gov, w->upstream) : NULL;
+    if (w->no == 0) {
+        watchdog_start(w->node->watchdog);
+    }
     reclaim_init();
     loop_run(w->loop);
     reclaim_deinit();
@@ -260,6 +267,8 @@ int worker_start(struct worker *w, struct node *n, unsigned no, struct errmsg *e
     w->req.admin_url = n->cfg.advertise_admin;
     w->req.public_url = n->cfg.public_url;
     w->req.disk_low = &n->disk_low;
+    w->req.copying = &n->copying;
+    w->req.stale = &n->stale;
     w->req.bodies = &n->bodies;
     w->req.cache = n->cache;
     w->req.items = n->items;
@@ -334,6 +343,7 @@ static void worker_close_parts(struct worker *w)
     poster_cancel(&w->poster);
     if (w->no == 0) {
         api_cancel_probes(w->api);
+        watchdog_stop(w->node->watchdog);
     }
     checker_free(worker_checker);
     if (w->oidc != NULL) {

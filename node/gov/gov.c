@@ -145,12 +145,16 @@ static void gov_build(struct gov *g)
     const struct view_secret_hooks *secrets = &g->secrets.hooks;
     struct view *fresh;
 
+    g->lagging_ms = g->lagging_ms != 0 ? g->lagging_ms : loop_now_ms(g->loop);
     if (secrets->is_loading != NULL && secrets->is_loading(secrets->arg)) {
         return; /* gov_reread_secrets() follows. */
     }
     if (!view_build_some(g->builder, consensus_fsm(g->consensus), g->view_steps, &fresh)) {
         g->building = true;
         mailbox_send(g->mailbox, &g->build);
+    }
+    if (fresh != NULL || !g->building) {
+        g->lagging_ms = 0;
     }
     if (fresh == NULL) {
         return;
@@ -181,6 +185,21 @@ void gov_reread_secrets(struct gov *g)
 {
     view_builder_reread(g->builder);
     gov_on_applied(g);
+}
+
+uint64_t gov_view_lag_ms(const struct gov *g)
+{
+    return g->lagging_ms != 0 ? loop_now_ms(g->loop) - g->lagging_ms : 0;
+}
+
+/* The new ledger may know an earlier state of the same incarnation, and would believe the journal.
+ * Without one, it keeps all credit that this node held as presumed spent. */
+void gov_forget_journal(struct gov *g, struct batch *b)
+{
+    ASSERT(g->sm.state == GOV_STATE_WAITING && !g->caught_up);
+    batch_delete_range(b, DB_CF_JOURNAL, SLICE("\x01"), SLICE("\xff"));
+    g->past = (struct journal_past){.found = false};
+    g->meta = g->past.meta;
 }
 
 void gov_on_leader(struct gov *g, bool known)

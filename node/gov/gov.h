@@ -49,6 +49,10 @@ void gov_attach(struct gov *g, struct consensus *c);
 void gov_on_applied(struct gov *g);
 /* Publishes a view with secrets and certificates that are read again. */
 void gov_reread_secrets(struct gov *g);
+/* For how long changes have waited for the next view; 0 if none do. */
+uint64_t gov_view_lag_ms(const struct gov *g);
+/* The journal is that of another cluster: @b deletes it. Only before the first registration. */
+void gov_forget_journal(struct gov *g, struct batch *b);
 void gov_on_leader(struct gov *g, bool known);
 void gov_on_sync_reply(struct gov *g, const struct sync_reply *r);
 void gov_on_recall(struct gov *g, const struct sync_recall *r);

@@ -45,6 +45,13 @@ groups:
         annotations:
           summary: The cluster has no leader. Changes are blocked, and nodes can spend only the budget credit they hold.
           runbook: docs/runbook.md#quoratenoleader
+      - alert: QuorateNodeNotReady
+        expr: quorate_ready == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} runs, but cannot serve. Its /readyz says why."
+          runbook: docs/runbook.md#quoratenodenotready
       - alert: QuorateThreadStalled
         expr: quorate_thread_stall_seconds > 10
         labels: {severity: critical}

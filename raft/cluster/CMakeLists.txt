@@ -25,6 +25,7 @@ q_library(raft_cluster
           seeds.c
           serve.c
           spread.c
+          standing.c
           submit.c
           take.c
           transfer.c

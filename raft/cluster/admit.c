@@ -68,6 +68,15 @@ static void admit_refuse(struct inbound *to, int status, const char *why)
     admit_answer(to, &(struct wire_join_reply){.status = status, .err = slice_str(why)});
 }
 
+void admit_say_refused(struct consensus *c, struct inbound *to, const char *why)
+{
+    admit_answer(to,
+                 &(struct wire_join_reply){.status = Q_EPERM,
+                                           .uuid = slice_of((const char *)c->uuid, sizeof c->uuid),
+                                           .err = slice_str(why),
+                                           .name = slice_str(c->cfg.name)});
+}
+
 static void admit_defer(struct inbound *to, const char *why)
 {
     admit_answer(to, &(struct wire_join_reply){.status = Q_EAGAIN, .err = slice_str(why)});
@@ -199,7 +208,9 @@ void admit_on_request(struct consensus *c, struct inbound *from, const struct wi
         return;
     }
     if (w->uuid.n > 0 && !slice_eq(w->uuid, slice_of((const char *)uuid, sizeof uuid))) {
-        admit_refuse(from, Q_EPERM, "its data directory belongs to another cluster: empty it");
+        static const char why[] = "its data directory belongs to another cluster: empty it";
+        LOG_WARN("a node that wants to join is refused", LOG_STR("why", why));
+        admit_say_refused(c, from, why);
         return;
     }
     if (admit_refuse_too_old(c, from, w) || admit_answer_unfit(c, from, w)) {

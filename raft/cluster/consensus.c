@@ -183,6 +183,7 @@ static void consensus_on_sweep(struct timer *t)
             failover_sweep(c);
         }
         consensus_status_metrics(c);
+        standing_sweep(c);
         announce_sweep(c);
         leader_sweep(c);
         members_sweep(c);

@@ -63,6 +63,9 @@ struct consensus_hooks {
     /* The node is to leave the cluster, or has been removed from it: it gives back its credit and
      * stops. Once. */
     void (*removed)(void *arg, const char *why);
+    /* A gateway with the disk of another cluster has been admitted. What is added to @b becomes
+     * durable together with its new identity. May be NULL. */
+    void (*new_cluster)(void *arg, struct batch *b);
     /* The node must stop: says why. Does not return normally into consensus. */
     void (*fatal)(void *arg, const char *why);
     /* The next three connect the store of authored data (fsm_authored.h), and may be NULL. */

@@ -21,6 +21,7 @@
  *   admit.c       the node that a joiner asks
  *   follow.c      a gateway gets the log from a nearby server
  *   feed.c        a server sends it
+ *   standing.c    whether the state is stale for a reason of this node
  *   take.c        snapshots of our own state
  *   serve.c       our snapshot for those who fetch it
  *   install.c     a snapshot fetched from the leader */
@@ -30,6 +31,7 @@
 #include "base/net/mailbox.h"
 #include "base/net/resolve.h"
 #include "raft/cluster/consensus.h"
+#include "raft/cluster/standing.h"
 #include "raft/engine/rlog.h"
 #include "raft/link/peer.h"
 #include "raft/policy/health_policy.h"
@@ -113,6 +115,17 @@ struct follow { /* Of a gateway. */
     bool is_ready; /* Its state has come as far as its own admission. */
     bool must_ask; /* The upstream has to be told again where to go on. */
     uint64_t asked_ms, progress_ms, began_ms;
+};
+
+struct standing_facts {
+    raft_index committed; /* The highest index that this node has heard to be committed, */
+    uint64_t heard_ms;    /* and when it last heard one. */
+    raft_index target;    /* What was committed at @target_ms. */
+    uint64_t target_ms;
+    bool is_behind;
+    uint64_t member_ms;                   /* When it last had no reason to ask for readmission. */
+    uint64_t refused_ms, last_refused_ms; /* The first and the last of a series of refusals. */
+    enum standing refusal;                /* Lasts until the node has a leader again. */
 };
 
 struct consensus {
@@ -229,6 +242,8 @@ struct consensus {
     char join_addr[256];
     struct timer join_timer;
     struct list join_waiting; /* On the leader: joiners whose member command is under way. */
+
+    struct standing_facts standing;
 
     /* gateways */
     struct follow follow;
@@ -417,6 +432,8 @@ void found_on_reply(struct consensus *c, const struct wire_join_reply *r);
 void found_end_round(struct consensus *c);
 /* admit.c */
 void admit_on_request(struct consensus *c, struct inbound *from, const struct wire_join *w);
+/* The refusal names this cluster, so that a node of an earlier one can tell. */
+void admit_say_refused(struct consensus *c, struct inbound *to, const char *why);
 void admit_inbound_lost(struct consensus *c);
 /* follow.c */
 /* Checks that the disk is one for this role. */
@@ -428,6 +445,11 @@ void follow_on_raft(struct consensus *c, struct raft_message *m);
 void follow_on_seen(struct consensus *c, raft_id from, const struct wire_seen *m);
 void follow_on_down(struct consensus *c, raft_id id);
 void follow_depart(struct consensus *c);
+/* standing.c */
+void standing_on_message(struct consensus *c, const struct raft_message *m);
+/* The server @by, which has a leader, has refused this node. */
+void standing_on_refusal(struct consensus *c, struct slice by, const struct wire_join_reply *r);
+void standing_sweep(struct consensus *c);
 /* feed.c */
 void feed_init(struct consensus *c);
 void feed_soon(struct consensus *c);

@@ -41,6 +41,15 @@ int follow_check_disk(const struct consensus *c, const struct rlog_state *s, str
 
 void follow_begin(struct consensus *c, const struct wire_join_reply *r)
 {
+    /* The leader has checked our certificate and master key, as it does for an empty disk. */
+    if (c->has_uuid && memcmp(c->uuid, r->uuid.p, sizeof c->uuid) != 0) {
+        LOG_WARN("the cluster was restored or recovered: the journal of the old one is discarded");
+        if (c->cfg.hooks->new_cluster != NULL) {
+            c->cfg.hooks->new_cluster(c->cfg.hooks_arg, consensus_batch(c));
+        }
+    }
+    memcpy(c->uuid, r->uuid.p, sizeof c->uuid);
+    c->has_uuid = true;
     rlog_put_node(consensus_batch(c), follow_mark(c), c->uuid);
     c->peers.id = c->id = r->raft_id;
     memcpy(c->peers.uuid, c->uuid, sizeof c->uuid);

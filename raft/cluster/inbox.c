@@ -16,6 +16,7 @@ static void inbox_raft(struct consensus *c, struct inbound *from, struct slice b
     }
     m.server_id = from->id;
     m.server_address = addr;
+    standing_on_message(c, &m);
     if (c->cfg.gateway) {
         follow_on_raft(c, &m);
         return;

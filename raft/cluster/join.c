@@ -48,12 +48,12 @@ static void join_accepted(struct consensus *c, const struct wire_join_reply *r)
     if (c->engine != NULL) {
         return;
     }
-    memcpy(c->uuid, r->uuid.p, sizeof c->uuid);
-    c->has_uuid = true;
     if (c->cfg.gateway) {
         follow_begin(c, r);
         return;
     }
+    memcpy(c->uuid, r->uuid.p, sizeof c->uuid);
+    c->has_uuid = true;
     rlog_put_node(consensus_batch(c), r->raft_id, c->uuid);
     (void)consensus_begin(c, &s);
 }
@@ -70,6 +70,9 @@ static void join_on_reply(struct consensus *c, const struct wire_join_reply *r)
             join_cannot(c, SLICE("the cluster has no leader: a majority of voters must be up "
                                  "before a node can join"));
         }
+    } else if (r->status == Q_EPERM && c->cfg.gateway && c->returning && r->uuid.n == 16 &&
+               memcmp(r->uuid.p, c->uuid, sizeof c->uuid) != 0) {
+        standing_on_refusal(c, r->name, r);
     } else if (r->status == Q_EPERM) {
         consensus_fatal(c, "the cluster refuses this node: %.*s", SLICE_FMT(r->err));
     } else {
@@ -79,6 +82,8 @@ static void join_on_reply(struct consensus *c, const struct wire_join_reply *r)
 
 static void join_write_request(struct consensus *c, struct buf *out)
 {
+    /* A gateway that starts joins whichever cluster its seeds are in: see follow_begin(). */
+    const bool has_identity = c->has_uuid && c->engine != NULL;
     const struct wire_join j = {
         .name = slice_str(c->cfg.name),
         .peer_addr = slice_str(c->cfg.peer_advertise),
@@ -90,7 +95,7 @@ static void join_write_request(struct consensus *c, struct buf *out)
         .gateway = c->cfg.gateway,
         .founds = c->engine == NULL && found_wants_pledges(c),
         .raft_id = c->id,
-        .uuid = slice_of((const char *)c->uuid, c->has_uuid ? sizeof c->uuid : 0)};
+        .uuid = slice_of((const char *)c->uuid, has_identity ? sizeof c->uuid : 0)};
 
     wire_join(out, &j);
 }

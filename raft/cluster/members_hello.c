@@ -65,6 +65,16 @@ static const char *members_refuse_stranger(struct consensus *c, const struct wir
     return "it belongs to another cluster";
 }
 
+/* Only a cluster that works says so, because the other node then stops serving. Older versions
+ * ignore the frame. */
+static const char *members_refuse(struct consensus *c, struct inbound *from, const char *why)
+{
+    if (c->has_uuid && consensus_leader_id(c) != 0) {
+        admit_say_refused(c, from, why);
+    }
+    return why;
+}
+
 const char *members_on_hello(void *ctx, struct inbound *from, const struct wire_hello *h)
 {
     struct consensus *c = ctx;
@@ -74,14 +84,14 @@ const char *members_on_hello(void *ctx, struct inbound *from, const struct wire_
         return ""; /* We are nobody yet: what would we answer? They come again. */
     }
     if (members_is_stranger(c, h)) {
-        return members_refuse_stranger(c, h);
+        return members_refuse(c, from, members_refuse_stranger(c, h));
     }
     if ((m != NULL && !slice_eq(m->name, h->name)) || members_is_others(c, h->raft_id, h->name) ||
         h->raft_id == c->id) {
-        return "its raft id is another member's";
+        return members_refuse(c, from, "its raft id is another member's");
     }
     if (m != NULL && m->gateway != (h->sender != WIRE_SERVER)) {
-        return "it has another role in this cluster";
+        return members_refuse(c, from, "it has another role in this cluster");
     }
     if (members_is_out(c, h->name, h->raft_id)) {
         members_say_gone(c, from, h->name, h->raft_id);
@@ -96,9 +106,13 @@ const char *members_on_hello(void *ctx, struct inbound *from, const struct wire_
 void members_told(struct consensus *c, struct slice by, const char *addr,
                   const struct wire_frame *f)
 {
+    struct wire_join_reply refusal;
     struct wire_gone gone;
     char why[NAME_BYTES_MAX + 256];
 
+    if (f->type == WIRE_JOIN_REPLY && wire_read_join_reply(f->body, NULL, &refusal) == 0) {
+        standing_on_refusal(c, by, &refusal);
+    }
     if (f->type != WIRE_GONE || wire_read_gone(f->body, NULL, &gone) != 0 || c->engine == NULL ||
         gone.raft_id != c->id || c->stopping) {
         return;

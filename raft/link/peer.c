@@ -90,6 +90,7 @@ static void peer_on_welcome(struct peer *p)
     p->backoff_ms =
         PEER_RETRY_MS_MIN; /* Who refuses us answers nothing: we come back less often. */
     p->welcomed = true;
+    p->distrusts_us = false;
     p->rtt_ms = loop_now_ms(p->peers->loop) - p->hello_ms;
     if (!p->open) {
         peer_is_open(p);
@@ -102,7 +103,7 @@ static void peer_on_frame(struct peer *p, const struct wire_frame *f)
 
     if (f->type == WIRE_HELLO) {
         peer_on_welcome(p);
-    } else if (all->is_gateway && f->type != WIRE_GONE) {
+    } else if (all->is_gateway && f->type != WIRE_GONE && f->type != WIRE_JOIN_REPLY) {
         struct inbound from = {.peers = all, .stream = p->stream, .id = p->id};
         memcpy(from.name, p->name, sizeof from.name);
         p->heard_ms = loop_now_ms(all->loop);
@@ -175,6 +176,7 @@ static void peer_on_close(struct stream *s, int status)
                   LOG_STR("why", stream_errmsg(s)));
     }
     if (status == Q_ETLS) {
+        p->distrusts_us = strstr(stream_errmsg(s), " alert ") != NULL; /* OpenSSL's wording. */
         LOG_WARN("a peer's certificate is not accepted, or it does not accept ours",
                  LOG_STR("peer", p->name), LOG_STR("address", p->addr),
                  LOG_STR("why", stream_errmsg(s)));

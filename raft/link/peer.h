@@ -40,6 +40,7 @@ struct peer { /* Somebody we send to. */
     struct inbound *via;       /* The link of a gateway, while it is `open`. */
     raft_index feed_next;      /* What that gateway gets next; 0: it follows another server. */
     bool welcomed;             /* It has answered our hello on `stream`. */
+    bool distrusts_us;         /* It has refused our certificate since it last did. */
     uint64_t hello_ms, rtt_ms; /* When that hello left, and how long the answer took. */
     uint64_t shunned_ms;       /* Until then, a gateway prefers to follow other servers. */
     uint64_t known_ms;         /* When we learned of it. */

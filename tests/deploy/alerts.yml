@@ -230,6 +230,19 @@ tests:
         exp_samples:
           - {labels: '{alertname="QuorateBackupFailing"}', value: 1}
           - {labels: '{alertname="QuorateNoBackup"}', value: 1}
+  - name: a node stays unready for longer than a drain
+    interval: 1m
+    input_series:
+      - {series: 'up{job="quorate",instance="a"}', values: 1x30}
+      - {series: 'quorate_ready{job="quorate",instance="a"}', values: 1 0x29}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 12m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="QuorateNodeNotReady"}', value: 1}
   - name: a disk hangs
     interval: 1m
     input_series:

@@ -460,17 +460,18 @@ static const struct exchange_ops api_exchange_ops = {.on_body = api_on_body,
 static bool api_open_path(struct api *a, struct exchange *e, struct slice path)
 {
     struct buf out;
-    bool ready = a->cfg.is_ready(a->cfg.arg);
 
     if (slice_eq(path, SLICE("/healthz"))) {
         exchange_reply(e, 200, "application/json", SLICE("{\"status\":\"ok\"}\n"), NULL);
         return true;
     }
     if (slice_eq(path, SLICE("/readyz"))) {
-        exchange_reply(e, ready ? 200 : 503, "application/json",
-                       ready ? SLICE("{\"status\":\"ready\"}\n")
-                             : SLICE("{\"status\":\"not ready\"}\n"),
-                       NULL);
+        const bool needs_quorum = slice_eq(exchange_request(e)->query, SLICE("quorum=1"));
+        bool ready;
+        buf_init(&out, 1024);
+        ready = a->cfg.is_ready(a->cfg.arg, needs_quorum, &out);
+        exchange_reply(e, ready ? 200 : 503, "application/json", buf_slice(&out), NULL);
+        buf_deinit(&out);
         return true;
     }
     if (!slice_eq(path, SLICE("/metrics"))) {

@@ -1,4 +1,5 @@
 /* Endpoints that need no key: health checks and OPTIONS. */
+#include "node/pipeline/request/readiness.h"
 #include "node/pipeline/request/worker.h"
 
 /* Replies with 405 and returns false unless the method is GET or HEAD. */
@@ -27,27 +28,19 @@ const struct handler healthz_handler = {.serve = health_live};
 
 /* With `?quorum=1` a node without a leader is not ready. Such a node still serves, but under a
  * budget only as far as its credit goes. */
-static struct slice health_readiness(const struct req_worker *w, struct slice query,
-                                     bool *ret_ready)
-{
-    bool needs_leader = slice_eq(query, SLICE("quorum=1"));
-    bool joined = gov_ready(w->gov), cut_off = needs_leader && !gov_has_leader(w->gov);
-
-    *ret_ready = joined && !w->leaving && !cut_off;
-    return w->leaving ? SLICE("{\"status\":\"draining\"}\n")
-           : !joined  ? SLICE("{\"status\":\"joining\"}\n")
-           : cut_off  ? SLICE("{\"status\":\"no leader\"}\n")
-                      : SLICE("{\"status\":\"ready\"}\n");
-}
-
 static void health_ready(struct exchange *e, struct req_worker *w)
 {
-    bool ready;
-    struct slice status = health_readiness(w, exchange_request(e)->query, &ready);
+    const enum readiness r =
+        readiness_of(w, slice_eq(exchange_request(e)->query, SLICE("quorum=1")));
+    struct buf body;
 
-    if (health_check_method(e)) {
-        exchange_reply(e, ready ? 200 : 503, "application/json", status, NULL);
+    if (!health_check_method(e)) {
+        return;
     }
+    buf_init(&body, 1024);
+    readiness_write(&body, readiness_status(r), r);
+    exchange_reply(e, r == READINESS_READY ? 200 : 503, "application/json", buf_slice(&body), NULL);
+    buf_deinit(&body);
 }
 
 const struct handler readyz_handler = {.serve = health_ready};

@@ -46,6 +46,7 @@ struct gov {
     struct view *view;
     struct letter build; /* To ourselves: the next slice of a view. */
     bool building;       /* It is on its way. */
+    uint64_t lagging_ms; /* Since when changes have waited for a view; 0 if none do. */
     bool caught_up;      /* Our REGISTER has been applied here: the state is as new as this life. */
     struct list workers;
     struct kept_group *kept_groups;     /* Responses on their way into the log, newest first. */

@@ -1,6 +1,7 @@
 /* The auth step finds the caller's key. Format and checksum are verified before any lookup, and the
  * reason for a refusal is revealed only to a caller who presents the right secret. */
 #include "node/pipeline/request/auth.h"
+#include "node/pipeline/request/readiness.h"
 
 #include "base/check.h"
 #include "base/crypto.h"
@@ -282,6 +283,15 @@ static enum step_result req_join_wait(struct req *r)
     return STEP_REFUSED;
 }
 
+/* Any key may have been revoked since this node last applied a change. */
+static enum step_result req_refuse_stale(struct req *r, enum readiness why)
+{
+    (void)req_fail(r, 503, "not_ready", "%s Retry on another node.", readiness_reason(why));
+    r->error.retry_after_s = 1;
+    r->error.should_retry = 1;
+    return STEP_REFUSED;
+}
+
 /* The child key is genuine, and newer than this node's view. The node waits for the log to bring
  * it, and never asks the leader. */
 static enum step_result req_child_wait(struct req *r)
@@ -321,10 +331,14 @@ static enum step_result req_auth(struct req *r)
 {
     struct presented p = {.key = {"", 0}};
     struct view *view = gov_view(r->worker->gov);
+    const int stale = atomic_load_explicit(r->worker->stale, memory_order_relaxed);
     enum key_verdict v;
 
     if (view == NULL) {
         return req_join_wait(r);
+    }
+    if (stale != READINESS_READY) {
+        return req_refuse_stale(r, (enum readiness)stale);
     }
     if (auth_jwt_is_waiting(r)) {
         return STEP_WAIT;

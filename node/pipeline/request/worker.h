@@ -77,7 +77,8 @@ struct req_worker {
     uint64_t quiet_ms; /* A stream gets a keep-alive after this much silence; 0 means never. */
     uint64_t body_bytes_max;
     bool records_client_ip;
-    const _Atomic bool *disk_low;
+    const _Atomic bool *disk_low, *copying;
+    const _Atomic int *stale; /* An enum readiness: why the state is stale, or READINESS_READY. */
     /* Until then requests wait for a starting node to join its cluster. */
     uint64_t join_until_ms;
     bool leaving; /* The node reports that it is not ready. */

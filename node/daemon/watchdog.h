@@ -1,0 +1,16 @@
+/* Watches the node from worker 0, which never blocks: it logs stalled threads, measures the raft
+ * loop by a letter, tells the workers when the state is stale, and logs changes of readiness. */
+#ifndef NODE_DAEMON_WATCHDOG_H_
+#define NODE_DAEMON_WATCHDOG_H_
+
+struct node;
+struct watchdog;
+
+/* @on_superseded runs on the raft loop, repeatedly, once another cluster has replaced the node's.
+ * Thread: main, before the workers start. */
+struct watchdog *watchdog_new(struct node *n, void (*on_superseded)(struct node *n));
+void watchdog_start(struct watchdog *d); /* Thread: worker 0. */
+void watchdog_stop(struct watchdog *d);  /* Thread: worker 0. */
+void watchdog_free(struct watchdog *d);  /* Thread: main, after the loops have ended. */
+
+#endif /* NODE_DAEMON_WATCHDOG_H_ */

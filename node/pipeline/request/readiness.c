@@ -1,0 +1,73 @@
+#include "node/pipeline/request/readiness.h"
+
+#include "base/json.h"
+#include "node/pipeline/request/worker.h"
+
+static const struct {
+    const char *status, *reason;
+} readiness_texts[READINESS_N_] = {
+    [READINESS_READY] = {"ready", ""},
+    [READINESS_DRAINING] = {"draining", "This node is shutting down."},
+    [READINESS_JOINING] = {"joining", "This node has not joined its cluster yet."},
+    [READINESS_DISK_LOW] = {"disk low", "The disk of this node is nearly full."},
+    [READINESS_NO_LEADER] = {"no leader", "This node has no contact with a leader."},
+    [READINESS_COPYING] = {"copying", "This node is still copying data from the other servers."},
+    [READINESS_STALLED] = {"stalled", "The Raft thread of this node is stalled."},
+    [READINESS_BEHIND] = {"behind", "This node has not applied changes that the cluster has "
+                                    "committed."},
+    [READINESS_REMOVED] = {"removed", "This node was removed from its cluster."},
+    [READINESS_REFUSED] = {"refused", "The cluster refuses this node. Its log has the reason."},
+    [READINESS_SUPERSEDED] = {"superseded", "The cluster was restored or recovered, and this node "
+                                            "has the state of the old one."},
+    [READINESS_OUTDATED] = {"outdated", "The cluster uses a feature level that this node does not "
+                                        "know, so the node must be upgraded."},
+};
+
+enum readiness readiness_of(const struct req_worker *w, bool needs_quorum)
+{
+    const enum readiness stale = (enum readiness)atomic_load(w->stale);
+
+    if (stale != READINESS_READY) {
+        return stale;
+    }
+    if (w->leaving) {
+        return READINESS_DRAINING;
+    }
+    if (!gov_ready(w->gov)) {
+        return READINESS_JOINING;
+    }
+    if (atomic_load(w->disk_low)) {
+        return READINESS_DISK_LOW;
+    }
+    if (needs_quorum && !gov_has_leader(w->gov)) {
+        return READINESS_NO_LEADER;
+    }
+    if (needs_quorum && atomic_load(w->copying)) {
+        return READINESS_COPYING;
+    }
+    return READINESS_READY;
+}
+
+const char *readiness_status(enum readiness r)
+{
+    return readiness_texts[r].status;
+}
+
+const char *readiness_reason(enum readiness r)
+{
+    return readiness_texts[r].reason;
+}
+
+void readiness_write(struct buf *out, const char *status, enum readiness r)
+{
+    struct jsonw w;
+
+    jsonw_init(&w, out);
+    jsonw_obj(&w);
+    jsonw_kstr(&w, "status", status);
+    if (r != READINESS_READY) {
+        jsonw_kstr(&w, "reason", readiness_reason(r));
+    }
+    jsonw_obj_end(&w);
+    buf_add_str(out, "\n");
+}

@@ -1,0 +1,38 @@
+/* Decides whether this node should get traffic. Ready means that it can serve correctly: it does
+ * not reject every request, and its state is not stale for a reason of its own. A node that merely
+ * cannot reach a leader is ready, because the other nodes may be no better off.
+ * Thread: worker. */
+#ifndef NODE_PIPELINE_REQUEST_READINESS_H_
+#define NODE_PIPELINE_REQUEST_READINESS_H_
+
+#include <stdbool.h>
+
+#include "base/buf.h"
+
+enum readiness {
+    READINESS_READY,
+    READINESS_DRAINING,
+    READINESS_JOINING,
+    READINESS_DISK_LOW,
+    /* Only for a probe that asks for a quorum. */
+    READINESS_NO_LEADER,
+    READINESS_COPYING,
+    /* The node may have missed revocations, so it accepts no key. */
+    READINESS_STALLED,
+    READINESS_BEHIND,
+    READINESS_REMOVED,
+    READINESS_REFUSED,
+    READINESS_SUPERSEDED,
+    READINESS_OUTDATED,
+    READINESS_N_
+};
+
+struct req_worker;
+/* @needs_quorum: the node must also have a leader and a complete copy of the data. */
+enum readiness readiness_of(const struct req_worker *w, bool needs_quorum);
+const char *readiness_status(enum readiness r); /* A word or two. */
+const char *readiness_reason(enum readiness r); /* Sentences that say why, and what to do. */
+/* Appends the body of /readyz. */
+void readiness_write(struct buf *out, const char *status, enum readiness r);
+
+#endif /* NODE_PIPELINE_REQUEST_READINESS_H_ */

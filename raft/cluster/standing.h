@@ -1,0 +1,19 @@
+/* Tells whether this node's copy of the state is stale for a reason of its own, as opposed to a
+ * missing leader. Thread: raft. */
+#ifndef RAFT_CLUSTER_STANDING_H_
+#define RAFT_CLUSTER_STANDING_H_
+
+struct consensus;
+
+enum standing {
+    STANDING_GOOD,
+    STANDING_BEHIND,     /* It hears of committed entries, and does not apply them in time. */
+    STANDING_REMOVED,    /* It is no member any more. */
+    STANDING_REFUSED,    /* Its own cluster refuses its links. */
+    STANDING_SUPERSEDED, /* A cluster with another identity has taken the place of its own. */
+    STANDING_OUTDATED,   /* It has stepped aside, because it does not know the feature level. */
+};
+
+enum standing standing_of(struct consensus *c);
+
+#endif /* RAFT_CLUSTER_STANDING_H_ */
