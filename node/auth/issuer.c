@@ -17,54 +17,17 @@ static const struct fetch_timeouts issuer_timeouts = {
 
 /* --- requests to the issuer --- */
 
-static void issuer_call_end(struct issuer_call *c)
+static void issuer_call_end(struct whole_fetch *f)
 {
+    struct issuer_call *c = CONTAINER_OF(f, struct issuer_call, fetch);
+
+    c->status = whole_fetch_status(f);
+    c->why = f->why.text;
     list_remove(&c->link);
     c->done(c);
     buf_deinit(&c->body);
     mem_free(c);
 }
-
-static void issuer_on_head(struct fetch *f, int status, const struct headers *h)
-{
-    struct issuer_call *c = fetch_owner(f);
-
-    (void)h;
-    c->status = status;
-}
-
-static void issuer_on_body(struct fetch *f, struct block *block, const char *p, size_t n)
-{
-    struct issuer_call *c = fetch_owner(f);
-
-    (void)block;
-    buf_add(&c->body, p, n);
-    if (c->body.full) {
-        fetch_cancel(f);
-        c->status = 0;
-        (void)snprintf(c->why, sizeof c->why, "its response is too large");
-        issuer_call_end(c);
-    }
-}
-
-static void issuer_on_end(struct fetch *f)
-{
-    issuer_call_end(fetch_owner(f));
-}
-
-static void issuer_on_fail(struct fetch *f, const struct fetch_failure *why)
-{
-    struct issuer_call *c = fetch_owner(f);
-
-    c->status = 0;
-    (void)snprintf(c->why, sizeof c->why, "%s", why->why);
-    issuer_call_end(c);
-}
-
-static const struct fetch_ops issuer_ops = {.on_head = issuer_on_head,
-                                            .on_body = issuer_on_body,
-                                            .on_end = issuer_on_end,
-                                            .on_fail = issuer_on_fail};
 
 /* Returns the path verbatim, because some issuers require their trailing slash. */
 static struct slice issuer_target(const char *url)
@@ -115,7 +78,8 @@ int issuer_send(struct issuer *o, const char *url, const struct headers *h, stru
     q.target = issuer_target(url);
     q.body = form.n > 0 ? &body : NULL;
     q.timeouts = issuer_timeouts;
-    c->fetch = fetch_start(o->upstream, &q, &issuer_ops, c);
+    c->fetch = (struct whole_fetch){.body = &c->body, .done = issuer_call_end};
+    whole_fetch_start(&c->fetch, o->upstream, &q);
     chunkq_deinit(&body);
     return 0;
 }
@@ -266,10 +230,8 @@ void issuer_cancel(struct issuer *o)
     o->is_canceled = true;
     while (!list_empty(&o->calls)) {
         struct issuer_call *c = LIST_FIRST(&o->calls, struct issuer_call, link);
-        fetch_cancel(c->fetch);
-        c->status = 0;
-        (void)snprintf(c->why, sizeof c->why, "this node is stopping");
-        issuer_call_end(c);
+        whole_fetch_cancel(&c->fetch, "this node is stopping");
+        issuer_call_end(&c->fetch);
     }
 }
 

@@ -6,7 +6,7 @@
 #include "base/list.h"
 #include "base/spec/node.h"
 #include "node/auth/jwt.h"
-#include "node/http/client/fetch.h"
+#include "node/http/client/whole.h"
 
 #define ISSUER_URL_BYTES 1024
 
@@ -50,10 +50,10 @@ bool issuer_refresh(struct issuer *o, struct oidc_wait *w);
 struct issuer_call {
     struct list link;
     struct issuer *issuer;
-    struct fetch *fetch;
+    struct whole_fetch fetch;
     struct buf body;
     int status; /* 0 if the request failed; `why` has the reason. */
-    char why[160];
+    const char *why;
     void (*done)(struct issuer_call *call);
     void *owner;
 };

@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "node/backup/s3_xml.h"
 #include "node/backup/target.h"
-#include "node/http/client/fetch.h"
+#include "node/http/client/whole.h"
 #include "node/llm/credentials/sigv4.h"
 
 #define BUCKET_PART_BYTES    (8u << 20) /* Some servers require parts of equal size. */
@@ -14,7 +14,6 @@
 #define BUCKET_PAGES_MAX     100
 #define BUCKET_TRIES         3
 #define BUCKET_RETRY_MS      1000
-#define BUCKET_POLL_MS       100 /* How often a wait checks whether it is cancelled. */
 #define BUCKET_REQUEST_MS    (10 * 60 * 1000)
 #define BUCKET_DISCARD_MS    2000 /* A node that stops waits this long for the server. */
 
@@ -24,11 +23,7 @@ struct bucket {
     struct sigv4_key key;
     struct url url;
     struct tls_ctx *tls;
-    struct loop *loop;
-    struct upstream *upstream;
-    const _Atomic bool *cancel;
-    struct timer poll;
-    bool is_waiting;
+    struct whole_client client;
 
     /* The upload. */
     const char *name;
@@ -38,9 +33,7 @@ struct bucket {
 
     /* The last request. Its arena is reset by the next one. */
     struct arena arena;
-    struct fetch *fetch;
-    int status; /* 0 if no whole response came; `why` then has the reason. */
-    struct errmsg why;
+    struct whole_fetch fetch;
     struct slice etag;
     struct buf body;
 };
@@ -61,79 +54,13 @@ static struct bucket *bucket_of(struct backup_target *t)
 
 /* --- one request --- */
 
-static void bucket_wake(void *arg)
+static bool bucket_on_head(struct whole_fetch *f, const struct headers *h)
 {
-    struct bucket *b = arg;
+    struct bucket *b = CONTAINER_OF(f, struct bucket, fetch);
 
-    b->is_waiting = false;
-    b->fetch = NULL;
-    loop_stop(b->loop);
-}
-
-static void bucket_on_poll(struct timer *t)
-{
-    loop_stop(t->loop);
-}
-
-static bool bucket_is_cancelled(const struct bucket *b)
-{
-    return b->cancel != NULL && atomic_load(b->cancel);
-}
-
-/* Runs the loop until bucket_wake(), or for @ms at most. */
-static void bucket_wait(struct bucket *b, uint64_t ms)
-{
-    const uint64_t until_ms = loop_now_ms(b->loop) + ms;
-
-    b->is_waiting = true;
-    while (b->is_waiting && !bucket_is_cancelled(b) && loop_now_ms(b->loop) < until_ms) {
-        timer_start(&b->poll, BUCKET_POLL_MS);
-        loop_run(b->loop);
-    }
-    timer_stop(&b->poll);
-}
-
-static void bucket_give_up(struct bucket *b, const char *why)
-{
-    b->status = 0;
-    errmsg_set(&b->why, "%s", why);
-    bucket_wake(b);
-}
-
-static void bucket_on_head(struct fetch *f, int status, const struct headers *h)
-{
-    struct bucket *b = fetch_owner(f);
-
-    b->status = status;
     b->etag = headers_has(h, "etag") ? arena_slice(&b->arena, headers_get(h, "etag")) : SLICE("");
+    return true;
 }
-
-static void bucket_on_body(struct fetch *f, struct block *block, const char *p, size_t n)
-{
-    struct bucket *b = fetch_owner(f);
-
-    (void)block;
-    buf_add(&b->body, p, n);
-    if (b->body.full) {
-        fetch_cancel(f);
-        bucket_give_up(b, "the response is larger than 4 MiB");
-    }
-}
-
-static void bucket_on_end(struct fetch *f)
-{
-    bucket_wake(fetch_owner(f));
-}
-
-static void bucket_on_fail(struct fetch *f, const struct fetch_failure *why)
-{
-    bucket_give_up(fetch_owner(f), why->why);
-}
-
-static const struct fetch_ops bucket_fetch_ops = {.on_head = bucket_on_head,
-                                                  .on_body = bucket_on_body,
-                                                  .on_end = bucket_on_end,
-                                                  .on_fail = bucket_on_fail};
 
 static void bucket_sign(struct bucket *b, const struct bucket_request *r, const char *path,
                         struct headers *h)
@@ -146,7 +73,7 @@ static void bucket_sign(struct bucket *b, const struct bucket_request *r, const 
                       .query = slice_str(r->query),
                       .method = r->method,
                       .content_type = slice_str(type),
-                      .now_ms = loop_wall_ms(b->loop)};
+                      .now_ms = loop_wall_ms(b->client.loop)};
     struct sigv4_headers signature;
 
     crypto_sha256(r->body, q.body);
@@ -166,7 +93,7 @@ static void bucket_send(struct bucket *b, const struct bucket_request *r, uint64
                                          .tls = b->tls,
                                          .allow_private = b->spec->allow_private},
                               .method = slice_str(r->method),
-                              .timeouts.connect_ms = 10000};
+                              .timeouts = {.connect_ms = 10000, .total_ms = wait_ms}};
     const char *path = b->url.path[0] != 0 ? b->url.path : "/";
     struct headers h;
     struct chunkq body;
@@ -185,13 +112,8 @@ static void bucket_send(struct bucket *b, const struct bucket_request *r, uint64
         slice_str(arena_printf(&b->arena, "%s%s%s", path, r->query[0] != 0 ? "?" : "", r->query));
     q.headers = &h;
     q.body = r->method[0] == 'P' ? &body : NULL;
-    b->fetch = fetch_start(b->upstream, &q, &bucket_fetch_ops, b);
+    (void)whole_client_fetch(&b->client, &b->fetch, &q);
     chunkq_deinit(&body);
-    bucket_wait(b, wait_ms);
-    if (b->fetch != NULL) {
-        fetch_cancel(b->fetch);
-        bucket_give_up(b, "the server did not respond in time");
-    }
 }
 
 static struct slice bucket_body(const struct bucket *b)
@@ -213,11 +135,11 @@ static int bucket_fail(struct bucket *b, const struct bucket_request *r, struct 
     while (n < code.n && n < 64 && isalnum((unsigned char)code.p[n])) {
         n++;
     }
-    if (b->status == 0) {
-        errmsg_set(err, "%s", b->why.text);
+    if (b->fetch.error != 0) {
+        errmsg_set(err, "%s", b->fetch.why.text);
     } else {
-        errmsg_set(err, "the server responded with %d%s%.*s", b->status, n > 0 ? " " : "", (int)n,
-                   code.p);
+        errmsg_set(err, "the server responded with %d%s%.*s", b->fetch.status, n > 0 ? " " : "",
+                   (int)n, code.p);
     }
     errmsg_wrap(err, "cannot %s at %.*s", r->action, SLICE_FMT(b->spec->url));
     return Q_EIO;
@@ -228,16 +150,18 @@ static int bucket_call(struct bucket *b, const struct bucket_request *r, struct 
 {
     for (unsigned tries = 1;; tries++) {
         bool is_2xx;
+        int status;
         bucket_send(b, r, BUCKET_REQUEST_MS);
-        is_2xx = b->status / 100 == 2;
+        status = whole_fetch_status(&b->fetch);
+        is_2xx = status / 100 == 2;
         if (is_2xx && !bucket_body_has(b, SLICE("<Error>"))) {
             return 0;
         }
-        if (tries == BUCKET_TRIES || bucket_is_cancelled(b) ||
-            !(is_2xx || b->status == 0 || b->status == 429 || b->status >= 500)) {
+        if (tries == BUCKET_TRIES || whole_client_is_canceled(&b->client) ||
+            !(is_2xx || status == 0 || status == 429 || status >= 500)) {
             return bucket_fail(b, r, err);
         }
-        bucket_wait(b, tries * BUCKET_RETRY_MS);
+        whole_client_sleep(&b->client, tries * BUCKET_RETRY_MS);
     }
 }
 
@@ -404,23 +328,19 @@ static int bucket_remove(struct backup_target *t, const char *name, struct errms
     struct bucket *b = bucket_of(t);
     const int rv = bucket_call(b, &r, err);
 
-    return b->status == 404 ? 0 : rv;
+    return whole_fetch_status(&b->fetch) == 404 ? 0 : rv;
 }
 
 static void bucket_close(struct backup_target *t)
 {
     struct bucket *b = bucket_of(t);
 
-    b->cancel = NULL;
+    b->client.cancel = NULL;
     if (b->upload_query != NULL) {
         const struct bucket_request r = {"", "DELETE", b->name, b->upload_query, SLICE(""), NULL};
         bucket_send(b, &r, BUCKET_DISCARD_MS);
     }
-    b->is_waiting = true;
-    upstream_close(b->upstream, bucket_wake, b);
-    while (b->is_waiting) {
-        loop_run(b->loop);
-    }
+    whole_client_deinit(&b->client);
     tls_ctx_unref(b->tls);
     arena_deinit(&b->arena);
     buf_deinit(&b->part);
@@ -442,8 +362,7 @@ int backup_bucket_open(const struct spec_backup *spec, struct slice secret, stru
     *b = (struct bucket){.target = {&bucket_ops},
                          .spec = spec,
                          .key = {spec->access_key_id, secret, SLICE("")},
-                         .loop = loop,
-                         .cancel = cancel};
+                         .fetch = {.body = &b->body, .on_head = bucket_on_head}};
     rv = url_parse(spec->url, &b->url, err);
     if (rv == 0 && spec->ca.n > 0) {
         rv = tls_ctx_trusting(spec->ca, &b->tls, err);
@@ -452,8 +371,7 @@ int backup_bucket_open(const struct spec_backup *spec, struct slice secret, stru
         mem_free(b);
         return rv;
     }
-    b->upstream = upstream_new(loop);
-    timer_init(&b->poll, loop, bucket_on_poll);
+    whole_client_init(&b->client, loop, cancel);
     arena_init(&b->arena, NULL);
     buf_init(&b->part, BUCKET_PART_BYTES);
     buf_init(&b->parts_xml, SIZE_MAX); /* The number of parts bounds it. */

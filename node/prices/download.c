@@ -3,100 +3,26 @@
 #include "base/check.h"
 #include "base/prices/prices.h"
 #include "base/thread.h"
-#include "node/http/client/fetch.h"
+#include "node/http/client/whole.h"
 
 #define DOWNLOAD_BYTES_MAX  (64u << 20)
 #define DOWNLOAD_CONNECT_MS 10000
 #define DOWNLOAD_TOTAL_MS   120000
-#define DOWNLOAD_POLL_MS    100
-
-struct download_transfer {
-    struct download *owner;
-    struct loop *loop;
-    struct fetch *fetch;
-    struct timer poll; /* Looks for a cancellation. */
-    struct buf body;
-    bool is_waiting;
-};
 
 /* --- the transfer --- */
 
-static void download_wake(void *arg)
+static bool download_on_head(struct whole_fetch *f, const struct headers *h)
 {
-    struct download_transfer *t = arg;
-
-    t->is_waiting = false;
-    loop_stop(t->loop);
-}
-
-static void download_wait(struct download_transfer *t)
-{
-    while (t->is_waiting) {
-        loop_run(t->loop);
-    }
-}
-
-static void download_on_head(struct fetch *f, int status, const struct headers *h)
-{
-    struct download_transfer *t = fetch_owner(f);
-
     (void)h;
-    if (status != 200) {
-        errmsg_set(&t->owner->err, "the server responded with status %d%s", status,
-                   status / 100 == 3 ? "; redirects are not followed" : "");
-        fetch_cancel(f);
-        download_wake(t);
-    }
+    return f->status == 200;
 }
 
-static void download_on_body(struct fetch *f, struct block *block, const char *p, size_t n)
+static void download_fetch(struct download *d, const struct url *url, struct tls_ctx *tls,
+                           struct buf *body)
 {
-    struct download_transfer *t = fetch_owner(f);
-
-    (void)block;
-    buf_add(&t->body, p, n);
-    if (t->body.full) {
-        errmsg_set(&t->owner->err, "the list is larger than %u MiB", DOWNLOAD_BYTES_MAX >> 20);
-        fetch_cancel(f);
-        download_wake(t);
-    }
-}
-
-static void download_on_end(struct fetch *f)
-{
-    download_wake(fetch_owner(f));
-}
-
-static void download_on_fail(struct fetch *f, const struct fetch_failure *why)
-{
-    struct download_transfer *t = fetch_owner(f);
-
-    errmsg_set(&t->owner->err, "%s", why->why);
-    download_wake(t);
-}
-
-static const struct fetch_ops download_ops = {.on_head = download_on_head,
-                                              .on_body = download_on_body,
-                                              .on_end = download_on_end,
-                                              .on_fail = download_on_fail};
-
-static void download_on_poll(struct timer *timer)
-{
-    struct download_transfer *t = CONTAINER_OF(timer, struct download_transfer, poll);
-
-    if (t->is_waiting && atomic_load(&t->owner->cancel)) {
-        errmsg_set(&t->owner->err, "the download was cancelled");
-        fetch_cancel(t->fetch);
-        download_wake(t);
-    } else {
-        timer_start(timer, DOWNLOAD_POLL_MS);
-    }
-}
-
-static void download_fetch(struct download_transfer *t, const struct url *url, struct tls_ctx *tls)
-{
-    struct download *d = t->owner;
-    struct upstream *upstream = upstream_new(t->loop);
+    struct whole_fetch f = {.body = body, .on_head = download_on_head};
+    struct loop *loop = loop_new(clock_system());
+    struct whole_client client;
     struct headers h;
     const struct fetch_request q = {
         .origin = {.https = url->https,
@@ -112,15 +38,18 @@ static void download_fetch(struct download_transfer *t, const struct url *url, s
     headers_init(&h, d->arena);
     headers_add_str(&h, "user-agent", "quorate");
     headers_add_str(&h, "accept-encoding", "identity");
-    timer_init(&t->poll, t->loop, download_on_poll);
-    timer_start(&t->poll, DOWNLOAD_POLL_MS);
-    t->is_waiting = true;
-    t->fetch = fetch_start(upstream, &q, &download_ops, t);
-    download_wait(t);
-    timer_stop(&t->poll);
-    t->is_waiting = true;
-    upstream_close(upstream, download_wake, t);
-    download_wait(t);
+    whole_client_init(&client, loop, &d->cancel);
+    (void)whole_client_fetch(&client, &f, &q);
+    whole_client_deinit(&client);
+    loop_free(loop);
+    if (f.status != 0 && f.status != 200) {
+        errmsg_set(&d->err, "the server responded with status %d%s", f.status,
+                   f.status / 100 == 3 ? "; redirects are not followed" : "");
+    } else if (body->full) {
+        errmsg_set(&d->err, "the list is larger than %u MiB", DOWNLOAD_BYTES_MAX >> 20);
+    } else if (f.error != 0) {
+        d->err = f.why;
+    }
 }
 
 /* --- the conversion --- */
@@ -179,21 +108,20 @@ static void download_convert(struct download *d, struct slice json)
 static void download_run(void *arg)
 {
     struct download *d = arg;
-    struct download_transfer t = {.owner = d, .loop = loop_new(clock_system())};
+    struct buf body;
     struct tls_ctx *tls = NULL;
     struct url url;
 
-    buf_init(&t.body, DOWNLOAD_BYTES_MAX);
+    buf_init(&body, DOWNLOAD_BYTES_MAX);
     if (url_parse(d->feed.url, &url, &d->err) == 0 &&
         (d->feed.ca.n == 0 || tls_ctx_trusting(d->feed.ca, &tls, &d->err) == 0)) {
-        download_fetch(&t, &url, tls);
+        download_fetch(d, &url, tls, &body);
     }
     tls_ctx_unref(tls);
-    loop_free(t.loop);
     if (d->err.text[0] == 0) {
-        download_convert(d, t.body.n > 0 ? buf_slice(&t.body) : SLICE(""));
+        download_convert(d, body.n > 0 ? buf_slice(&body) : SLICE(""));
     }
-    buf_deinit(&t.body);
+    buf_deinit(&body);
     mailbox_send(d->reply, &d->done);
 }
 

@@ -27,7 +27,6 @@ static void post_deliver_done(struct letter *l)
 static void post_end(struct post *p)
 {
     list_remove(&p->link);
-    p->fetch = NULL;
     p->letter.deliver = post_deliver_done;
     mailbox_send(p->poster->back, &p->letter);
 }
@@ -36,22 +35,21 @@ void poster_cancel(struct poster *p)
 {
     while (!list_empty(&p->posts)) {
         struct post *post = LIST_FIRST(&p->posts, struct post, link);
-        fetch_cancel(post->fetch);
+        whole_fetch_cancel(&post->fetch, "this node is stopping");
         post->status = 0;
         (void)snprintf(post->why, sizeof post->why, "this node is stopping");
         post_end(post);
     }
 }
 
-static void post_on_head(struct fetch *f, int status, const struct headers *h)
+static bool post_on_head(struct whole_fetch *f, const struct headers *h)
 {
     const struct slice retry_after = slice_trim(headers_get(h, "retry-after"));
     const int64_t now_ms = clock_wall_ms(clock_system());
-    struct post *p = fetch_owner(f);
+    struct post *p = CONTAINER_OF(f, struct post, fetch);
     uint64_t seconds;
     int64_t at_ms;
 
-    p->status = status;
     if (p->on_head != NULL) {
         p->on_head(p, h);
     }
@@ -64,49 +62,32 @@ static void post_on_head(struct fetch *f, int status, const struct headers *h)
         at_ms -= p->date_ms > 0 ? p->date_ms : now_ms;
         p->retry_after_ms = at_ms > 0 ? (uint64_t)at_ms : 0;
     }
+    return true;
 }
 
-static void post_on_body(struct fetch *f, struct block *block, const char *bytes, size_t n)
+static bool post_on_bytes(struct whole_fetch *f, struct slice bytes)
 {
-    struct post *p = fetch_owner(f);
+    struct post *p = CONTAINER_OF(f, struct post, fetch);
 
-    (void)block;
-    p->got += n;
+    p->got += bytes.n;
     if (p->on_bytes != NULL) {
-        p->on_bytes(p, slice_of(bytes, n));
+        p->on_bytes(p, bytes);
     }
-    if (p->keeps && p->got <= p->answer_max) {
-        buf_add(&p->answer, bytes, n);
-    }
-    if (p->got > p->answer_max) {
-        fetch_cancel(f);
-        post_end(p);
-    }
+    return p->got <= p->answer_max;
 }
 
-static void post_on_end(struct fetch *f)
+static void post_on_done(struct whole_fetch *f)
 {
-    struct post *p = fetch_owner(f);
+    struct post *p = CONTAINER_OF(f, struct post, fetch);
 
-    p->whole = true;
-    post_end(p);
-}
-
-static void post_on_fail(struct fetch *f, const struct fetch_failure *why)
-{
-    struct post *p = fetch_owner(f);
-
-    if (p->status == 0) { /* What was answered counts, also when its body was cut. */
-        p->failure = why->status;
-        (void)snprintf(p->why, sizeof p->why, "%s", why->why);
+    p->status = f->status;
+    p->whole = f->error == 0;
+    if (p->status == 0) { /* A status counts even if the body was cut. */
+        p->failure = f->error;
+        (void)snprintf(p->why, sizeof p->why, "%.*s", (int)sizeof p->why - 1, f->why.text);
     }
     post_end(p);
 }
-
-static const struct fetch_ops post_ops = {.on_head = post_on_head,
-                                          .on_body = post_on_body,
-                                          .on_end = post_on_end,
-                                          .on_fail = post_on_fail};
 
 static void post_deliver_send(struct letter *l)
 {
@@ -132,7 +113,11 @@ static void post_deliver_send(struct letter *l)
         q.timeouts.total_ms = p->total_ms;
     }
     list_push_back(&p->poster->posts, &p->link);
-    p->fetch = fetch_start(p->poster->upstream, &q, &post_ops, p);
+    p->fetch = (struct whole_fetch){.body = p->keeps ? &p->answer : NULL,
+                                    .on_head = post_on_head,
+                                    .on_bytes = post_on_bytes,
+                                    .done = post_on_done};
+    whole_fetch_start(&p->fetch, p->poster->upstream, &q);
     chunkq_deinit(&body);
 }
 

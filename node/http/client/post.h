@@ -9,7 +9,7 @@
 #include "base/http/url.h"
 #include "base/list.h"
 #include "base/net/mailbox.h"
-#include "node/http/client/fetch.h"
+#include "node/http/client/whole.h"
 
 #define POST_WHY_BYTES        160
 #define POST_ANSWER_BYTES_MAX 65536 /* The default for `answer_max`. */
@@ -37,7 +37,7 @@ struct post {
     const char *rest;   /* Appended to the URL's path: a query string, or "". */
     struct headers headers;
     struct slice body;
-    struct fetch *fetch;
+    struct whole_fetch fetch;
     bool keeps;        /* Set this to collect the response body in `answer`. */
     struct buf answer; /* It is wiped when the request is freed. */
     size_t answer_max; /* Reading stops after this many bytes. */

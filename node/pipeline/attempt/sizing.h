@@ -14,6 +14,7 @@
 #define NODE_PIPELINE_ATTEMPT_SIZING_H_
 
 #include "node/gov/lease/survey.h"
+#include "node/http/client/whole.h"
 #include "node/llm/bound/prefix.h"
 #include "node/pipeline/attempt/attempt.h"
 
@@ -29,7 +30,7 @@ struct sizing_prompt {
     int64_t omitted;       /* A bound on the tokens that the counter is not shown. */
     struct chunkq request; /* To the counter. */
     struct buf text;       /* Its response. */
-    struct fetch *fetch;
+    struct whole_fetch count;
     bool usable; /* The head of the response promises a count. */
 };
 

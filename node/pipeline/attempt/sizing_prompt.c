@@ -175,30 +175,25 @@ static void sizing_give_up_counter(const struct attempt_sizing *s)
                loop_now_ms(s->attempt->worker->loop));
 }
 
-static void sizing_count_on_head(struct fetch *fetch, int status, const struct headers *h)
+static bool sizing_count_on_head(struct whole_fetch *f, const struct headers *h)
 {
-    struct attempt_sizing *s = fetch_owner(fetch);
+    struct attempt_sizing *s = CONTAINER_OF(f, struct attempt_sizing, prompt.count);
     bool guesses = headers_has(h, "x-quorate-estimated");
 
-    s->prompt.usable = status == 200 && !guesses;
-    if (guesses || status == 404 || status == 405 || status == 501) {
+    s->prompt.usable = f->status == 200 && !guesses;
+    if (guesses || f->status == 404 || f->status == 405 || f->status == 501) {
         sizing_give_up_counter(s);
     }
+    return true;
 }
 
-static void sizing_count_on_body(struct fetch *fetch, struct block *block, const char *p, size_t n)
+static void sizing_count_on_done(struct whole_fetch *f)
 {
-    struct attempt_sizing *s = fetch_owner(fetch);
-
-    (void)block;
-    buf_add(&s->prompt.text, p, n);
-}
-
-static void sizing_count_finish(struct attempt_sizing *s, int64_t tokens)
-{
+    struct attempt_sizing *s = CONTAINER_OF(f, struct attempt_sizing, prompt.count);
     struct sizing_prompt *p = &s->prompt;
+    const bool has_count = f->error == 0 && p->usable && p->text.n > 0;
+    const int64_t tokens = has_count ? count_response_parse(buf_slice(&p->text)) : -1;
 
-    p->fetch = NULL;
     buf_deinit(&p->text);
     if (prefixes_is_plausible(p->prefixes, tokens)) {
         /* Google does not say that its counter includes the reasoning within a signature. */
@@ -206,22 +201,6 @@ static void sizing_count_finish(struct attempt_sizing *s, int64_t tokens)
         sizing_lower(s, p->counted);
     }
     attempt_resume(s->attempt, STEP_AGAIN);
-}
-
-static void sizing_count_on_end(struct fetch *fetch)
-{
-    struct attempt_sizing *s = fetch_owner(fetch);
-    const struct sizing_prompt *p = &s->prompt;
-
-    sizing_count_finish(s, p->usable && p->text.n > 0 && !p->text.full
-                               ? count_response_parse(buf_slice(&p->text))
-                               : -1);
-}
-
-static void sizing_count_on_fail(struct fetch *fetch, const struct fetch_failure *why)
-{
-    (void)why;
-    sizing_count_finish(fetch_owner(fetch), -1);
 }
 
 static bool sizing_count_write(struct attempt *a, struct chunkq *out)
@@ -232,15 +211,13 @@ static bool sizing_count_write(struct attempt *a, struct chunkq *out)
 
 static void sizing_count_send(struct attempt *a, struct fetch_request *q, struct headers *h)
 {
-    static const struct fetch_ops ops = {.on_head = sizing_count_on_head,
-                                         .on_body = sizing_count_on_body,
-                                         .on_end = sizing_count_on_end,
-                                         .on_fail = sizing_count_on_fail};
+    struct sizing_prompt *p = &a->reservation.sizing->prompt;
 
     headers_remove(h, "idempotency-key"); /* It belongs to the model request. */
     q->timeouts.total_ms = SIZING_COUNT_MS;
-    a->reservation.sizing->prompt.fetch =
-        fetch_start(a->worker->upstream, q, &ops, a->reservation.sizing);
+    p->count = (struct whole_fetch){
+        .body = &p->text, .on_head = sizing_count_on_head, .done = sizing_count_on_done};
+    whole_fetch_start(&p->count, a->worker->upstream, q);
 }
 
 /* The attempt poses as a token count for a moment, to get the same path, headers and signature. */
@@ -307,9 +284,8 @@ void sizing_prompt_stop(struct attempt_sizing *s)
 {
     struct sizing_prompt *p = &s->prompt;
 
-    if (p->fetch != NULL) {
-        fetch_cancel(p->fetch);
-        p->fetch = NULL;
+    if (p->count.fetch != NULL) {
+        whole_fetch_cancel(&p->count, "the attempt has ended");
         buf_deinit(&p->text);
     }
 }

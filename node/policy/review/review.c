@@ -305,7 +305,7 @@ static void check_on_timer(struct timer *t)
         return;
     }
     for (size_t i = 0; i < c->n_calls; i++) {
-        if (i >= c->n_started || c->calls[i].fetch != NULL || c->calls[i].inner != NULL) {
+        if (i >= c->n_started || c->calls[i].fetch.fetch != NULL || c->calls[i].inner != NULL) {
             check_on_failure(c, &c->calls[i], "it timed out");
         }
     }

@@ -31,44 +31,13 @@ void review_call_read(struct review_call *call, struct arena *a)
     buf_deinit(&call->response);
 }
 
-static void call_on_head(struct fetch *f, int status, const struct headers *h)
+static void call_on_fetched(struct whole_fetch *f)
 {
-    struct review_call *call = fetch_owner(f);
+    struct review_call *call = CONTAINER_OF(f, struct review_call, fetch);
 
-    (void)h;
-    call->status = status;
+    call->status = call->response.full ? f->status : whole_fetch_status(f);
+    call_on_response(call, f->error == 0 ? buf_slice(&call->response) : SLICE(""));
 }
-
-static void call_on_body(struct fetch *f, struct block *block, const char *p, size_t n)
-{
-    struct review_call *call = fetch_owner(f);
-
-    (void)block;
-    buf_add(&call->response, p, n);
-}
-
-static void call_on_end(struct fetch *f)
-{
-    struct review_call *call = fetch_owner(f);
-
-    call->fetch = NULL;
-    call_on_response(call, call->response.full ? SLICE("") : buf_slice(&call->response));
-}
-
-static void call_on_fail(struct fetch *f, const struct fetch_failure *why)
-{
-    struct review_call *call = fetch_owner(f);
-
-    (void)why;
-    call->fetch = NULL;
-    call->status = 0;
-    call_on_response(call, SLICE(""));
-}
-
-static const struct fetch_ops call_ops = {.on_head = call_on_head,
-                                          .on_body = call_on_body,
-                                          .on_end = call_on_end,
-                                          .on_fail = call_on_fail};
 
 static void call_on_asked(void *owner, int status, struct slice response)
 {
@@ -139,7 +108,8 @@ static bool call_post(struct review_call *call, struct slice body)
     if (p != NULL) {
         call_authorize(call, p, &q, &h);
     }
-    call->fetch = fetch_start(call->query->upstream, &q, &call_ops, call);
+    call->fetch = (struct whole_fetch){.body = &call->response, .done = call_on_fetched};
+    whole_fetch_start(&call->fetch, call->query->upstream, &q);
     chunkq_deinit(&out);
     return true;
 }
@@ -186,15 +156,11 @@ bool review_call_start(struct review_call *call, struct slice guardrail)
 void review_call_close(struct review_call *call)
 {
     struct subrequest *inner = call->inner;
-    struct fetch *fetch = call->fetch;
 
-    call->fetch = NULL;
     call->inner = NULL;
     block_unref(call->request);
     call->request = NULL;
-    if (fetch != NULL) {
-        fetch_cancel(fetch);
-    }
+    whole_fetch_cancel(&call->fetch, "the check has ended");
     if (inner != NULL) {
         subrequest_cancel(inner);
     }

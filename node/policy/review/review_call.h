@@ -2,6 +2,7 @@
 #ifndef NODE_POLICY_REVIEW_REVIEW_CALL_H_
 #define NODE_POLICY_REVIEW_REVIEW_CALL_H_
 
+#include "node/http/client/whole.h"
 #include "node/policy/review/review.h"
 
 struct review_call {
@@ -10,7 +11,7 @@ struct review_call {
     void (*done)(struct review_call *call);
     void *owner;
 
-    struct fetch *fetch;
+    struct whole_fetch fetch;
     struct subrequest *inner;
     struct block *request; /* Set from its writing until it is sent. */
     size_t request_bytes;  /* 0 if it is too large. */

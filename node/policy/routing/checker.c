@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/strmap.h"
 #include "node/gov/lease/reserve.h"
+#include "node/http/client/whole.h"
 #include "node/llm/provider/provider.h"
 #include "node/policy/routing/route.h"
 
@@ -21,12 +22,11 @@ struct checker {
 struct checker_check {
     struct checker *checker;
     struct health_record *record; /* The provider's record, not a model's. */
-    struct fetch *fetch;          /* The check in flight, or NULL. */
-    uint64_t tick;                /* The last tick at which the provider was in the view. */
-    uint64_t sent_ms;             /* 0 if none was sent since this node was picked. */
-    unsigned fails;               /* Consecutive failures. */
-    size_t turn;                  /* Rotates through the provider's credentials. */
-    int status;
+    struct whole_fetch request;
+    uint64_t tick;    /* The last tick at which the provider was in the view. */
+    uint64_t sent_ms; /* 0 if none was sent since this node was picked. */
+    unsigned fails;   /* Consecutive failures. */
+    size_t turn;      /* Rotates through the provider's credentials. */
 };
 
 /* --- one check --- */
@@ -37,7 +37,6 @@ static void checker_record(struct checker_check *k, const char *why)
     struct slice name = slice_of(k->record->name, k->record->name_n);
     int before = atomic_load(&k->record->check.verdict), after;
 
-    k->fetch = NULL;
     k->fails = why != NULL ? k->fails + 1 : 0;
     k->turn += why != NULL; /* Try the next credential; this one may be at fault. */
     after = why == NULL ? HEALTH_UP : k->fails >= CHECKER_FAILS ? HEALTH_DOWN : before;
@@ -54,41 +53,19 @@ static void checker_record(struct checker_check *k, const char *why)
     gov_health_news(k->checker->gov);
 }
 
-static void checker_on_head(struct fetch *f, int status, const struct headers *h)
-{
-    struct checker_check *k = fetch_owner(f);
-
-    (void)h;
-    k->status = status;
-}
-
-static void checker_on_body(struct fetch *f, struct block *block, const char *p, size_t n)
-{
-    (void)f;
-    (void)block;
-    (void)p;
-    (void)n;
-}
-
 /* Any other status shows that the provider is up. A wrong check path must not take it out. */
-static void checker_on_end(struct fetch *f)
+static void checker_on_done(struct whole_fetch *f)
 {
-    struct checker_check *k = fetch_owner(f);
+    struct checker_check *k = CONTAINER_OF(f, struct checker_check, request);
 
-    checker_record(k, k->status >= 500   ? "it returned a server error"
-                      : k->status == 401 ? "it rejected the credential"
-                                         : NULL);
+    if (f->error != 0) {
+        checker_record(k, f->why.text);
+    } else if (f->status >= 500) {
+        checker_record(k, "it returned a server error");
+    } else {
+        checker_record(k, f->status == 401 ? "it rejected the credential" : NULL);
+    }
 }
-
-static void checker_on_fail(struct fetch *f, const struct fetch_failure *why)
-{
-    checker_record(fetch_owner(f), why->why);
-}
-
-static const struct fetch_ops checker_ops = {.on_head = checker_on_head,
-                                             .on_body = checker_on_body,
-                                             .on_end = checker_on_end,
-                                             .on_fail = checker_on_fail};
 
 /* Returns false if the current credential is unavailable. */
 static bool checker_headers(const struct checker_check *k, const struct view_provider *p,
@@ -136,7 +113,7 @@ static void checker_send(struct checker_check *k, const struct view_provider *p)
     arena_init(&a, loop_arena_pool(k->checker->loop));
     if (checker_headers(k, p, &a, &headers)) {
         k->sent_ms = loop_now_ms(k->checker->loop);
-        k->fetch = fetch_start(k->checker->upstream, &q, &checker_ops, k);
+        whole_fetch_start(&k->request, k->checker->upstream, &q);
     } else {
         k->turn++;
     }
@@ -146,10 +123,7 @@ static void checker_send(struct checker_check *k, const struct view_provider *p)
 /* Stops checking and discards the results, which would be stale if this node is picked again. */
 static void checker_reset(struct checker_check *k)
 {
-    if (k->fetch != NULL) {
-        fetch_cancel(k->fetch);
-        k->fetch = NULL;
-    }
+    whole_fetch_cancel(&k->request, "the check has ended");
     k->sent_ms = 0;
     k->fails = 0;
     atomic_store(&k->record->check.verdict, HEALTH_UNCHECKED);
@@ -168,14 +142,14 @@ static void checker_poll(struct checker *c, const struct view_provider *p)
     }
     if (k == NULL) {
         k = mem_alloc(sizeof *k);
-        *k = (struct checker_check){.checker = c, .record = r};
+        *k = (struct checker_check){.checker = c, .record = r, .request.done = checker_on_done};
         (void)strmap_put(&c->checks, p->name, k);
     }
     k->tick = c->tick;
     atomic_store(&r->check.offer_us, now_us + HEALTH_CHECK_US);
     if (atomic_load(&r->check.ours_us) <= now_us) {
         checker_reset(k);
-    } else if (k->fetch == NULL &&
+    } else if (k->request.fetch == NULL &&
                (k->sent_ms == 0 || loop_now_ms(c->loop) + CHECKER_TICK_MS / 2 >=
                                        k->sent_ms + p->spec.health_check.every_ms)) {
         checker_send(k, p);

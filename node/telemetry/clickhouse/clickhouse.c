@@ -15,7 +15,7 @@
 #include "base/mem.h"
 #include "base/metrics.h"
 #include "base/textfile.h"
-#include "node/http/client/fetch.h"
+#include "node/http/client/whole.h"
 #include "node/telemetry/clickhouse/rowbinary.h"
 #include "node/telemetry/clickhouse/sql.h"
 #include "node/telemetry/store/store.h"
@@ -66,7 +66,7 @@ struct clickhouse {
 struct clickhouse_call {
     struct clickhouse *owner;
     struct list link;
-    struct fetch *fetch;
+    struct whole_fetch fetch;
     struct records_query *request; /* NULL for a write. */
     struct query query;
     struct arena arena;
@@ -157,9 +157,9 @@ static void clickhouse_finish(struct clickhouse_call *k, int status)
 }
 
 /* Error texts may quote recorded content, so only the code is logged. */
-static void clickhouse_on_head(struct fetch *f, int status, const struct headers *h)
+static bool clickhouse_on_head(struct whole_fetch *f, const struct headers *h)
 {
-    struct clickhouse_call *k = fetch_owner(f);
+    const int status = f->status;
     uint64_t code = 0;
 
     if (status != 200) {
@@ -172,32 +172,22 @@ static void clickhouse_on_head(struct fetch *f, int status, const struct headers
             LOG_WARN("ClickHouse rejected a statement", LOG_I64("status", status),
                      LOG_U64("exception_code", code));
         }
-        fetch_cancel(f);
+    }
+    return status == 200;
+}
+
+static void clickhouse_on_done(struct whole_fetch *f)
+{
+    struct clickhouse_call *k = CONTAINER_OF(f, struct clickhouse_call, fetch);
+
+    if (f->status != 0 && f->status != 200) {
         clickhouse_finish(k, Q_EREFUSED);
-    }
-}
-
-static void clickhouse_on_body(struct fetch *f, struct block *block, const char *p, size_t n)
-{
-    struct clickhouse_call *k = fetch_owner(f);
-
-    (void)block;
-    buf_add(&k->response, p, n);
-    if (k->response.full) {
-        fetch_cancel(f);
+    } else if (f->error == 0 || k->response.full) {
         clickhouse_finish(k, 0);
+    } else {
+        LOG_WARN("ClickHouse did not respond", LOG_STR("why", f->why.text));
+        clickhouse_finish(k, f->error);
     }
-}
-
-static void clickhouse_on_end(struct fetch *f)
-{
-    clickhouse_finish(fetch_owner(f), 0);
-}
-
-static void clickhouse_on_fail(struct fetch *f, const struct fetch_failure *why)
-{
-    LOG_WARN("ClickHouse did not respond", LOG_STR("why", why->why));
-    clickhouse_finish(fetch_owner(f), why->status);
 }
 
 static struct clickhouse_call *clickhouse_call_new(struct clickhouse *c, struct records_query *a)
@@ -215,10 +205,6 @@ static struct clickhouse_call *clickhouse_call_new(struct clickhouse *c, struct 
 
 static void clickhouse_send(struct clickhouse_call *k, struct slice statement)
 {
-    static const struct fetch_ops ops = {.on_head = clickhouse_on_head,
-                                         .on_body = clickhouse_on_body,
-                                         .on_end = clickhouse_on_end,
-                                         .on_fail = clickhouse_on_fail};
     struct clickhouse *c = k->owner;
     struct chunkq body;
     struct fetch_request q = {/* The address comes from the node's own configuration. */
@@ -240,7 +226,9 @@ static void clickhouse_send(struct clickhouse_call *k, struct slice statement)
     }
     chunkq_init(&body);
     chunkq_add_copy(&body, statement.p, statement.n);
-    k->fetch = fetch_start(c->upstream, &q, &ops, k);
+    k->fetch = (struct whole_fetch){
+        .body = &k->response, .on_head = clickhouse_on_head, .done = clickhouse_on_done};
+    whole_fetch_start(&k->fetch, c->upstream, &q);
     chunkq_deinit(&body);
 }
 
@@ -352,7 +340,7 @@ static void clickhouse_stop(struct records_archive *archive)
 
     while (!list_empty(&c->calls)) {
         struct clickhouse_call *k = LIST_FIRST(&c->calls, struct clickhouse_call, link);
-        fetch_cancel(k->fetch);
+        whole_fetch_cancel(&k->fetch, "this node is stopping");
         clickhouse_finish(k, Q_ECANCELED);
     }
     timer_stop(&c->timer);

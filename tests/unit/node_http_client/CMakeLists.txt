@@ -1,7 +1,7 @@
 # The certificates are those of tests/unit/base_net.
 set(certs ${CMAKE_CURRENT_BINARY_DIR}/../base_net/certs)
 
-foreach(name main_path h1 h2 h2_limits deadlines)
+foreach(name main_path h1 h2 h2_limits deadlines whole)
     q_test(upstream_${name} SOURCES test_${name}.c got.c site.c LINKS node_http_client)
     add_dependencies(test_upstream_${name} net_certs)
     target_compile_definitions(test_upstream_${name} PRIVATE NET_CERTS_DIR="${certs}")
