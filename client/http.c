@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/percent.h"
 #include "base/textfile.h"
 #include "base/version/version.h"
 #include "client/args.h"
@@ -333,16 +334,7 @@ void http_call_deinit(struct http_call *c)
 
 void http_add_query(struct buf *path, const char *text)
 {
-    for (const char *p = text; *p; p++) {
-        unsigned char ch = (unsigned char)*p;
-        bool plain = (ch >= 'a' && ch <= 'z') || (ch >= 'A' && ch <= 'Z') ||
-                     (ch >= '0' && ch <= '9') || strchr("-._~", ch);
-        if (plain) {
-            buf_add_u8(path, ch);
-        } else {
-            buf_printf(path, "%%%02X", ch);
-        }
-    }
+    percent_encode(path, slice_str(text), PERCENT_UNRESERVED);
 }
 
 void http_add_segment(struct buf *path, const char *name)

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/split.h"
 
 void headers_init(struct headers *h, struct arena *arena)
 {
@@ -236,11 +237,9 @@ bool headers_connection_has(const struct headers *h, struct slice name)
             continue;
         }
         while (rest.n > 0) {
-            size_t end = slice_find(rest, ',');
-            if (slice_ieq(slice_trim(slice_of(rest.p, end)), name)) {
+            if (slice_ieq(slice_trim(split_next(&rest, ',')), name)) {
                 return true;
             }
-            rest = end < rest.n ? slice_of(rest.p + end + 1, rest.n - end - 1) : SLICE("");
         }
     }
     return false;

@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "base/net/tls_i.h"
+#include "base/split.h"
 
 /* Forward secrecy and AEAD only; TLS 1.3 knows nothing else. */
 #define TLS12_CIPHERS "ECDHE+AESGCM:ECDHE+CHACHA20"
@@ -133,17 +134,15 @@ int tls_alpn_wire(const char *list, unsigned char *out, unsigned *ret_n, struct 
 {
     unsigned n = 0;
 
-    for (const char *p = list; *p != 0;) {
-        size_t len = strcspn(p, ",");
-        if (len == 0 || n + 1 + len > TLS_ALPN_BYTES_MAX) {
+    for (struct slice rest = slice_str(list); rest.n > 0;) {
+        const struct slice name = split_next(&rest, ',');
+        if (name.n == 0 || n + 1 + name.n > TLS_ALPN_BYTES_MAX) {
             errmsg_set(err, "ALPN '%s': expected names between commas, 254 bytes at most", list);
             return Q_EINVAL;
         }
-        out[n] = (unsigned char)len;
-        memcpy(out + n + 1, p, len);
-        n += 1 + (unsigned)len;
-        p += len;
-        p += *p == ',';
+        out[n] = (unsigned char)name.n;
+        memcpy(out + n + 1, name.p, name.n);
+        n += 1 + (unsigned)name.n;
     }
     *ret_n = n;
     return 0;

@@ -1,5 +1,7 @@
 #include "base/spec/when.h"
 
+#include "base/split.h"
+
 #define WHEN_DAY_MIN (24 * 60)
 
 /* "08:00"; 24:00 is the end of a day. */
@@ -41,8 +43,7 @@ bool when_read_days(struct slice text, unsigned *ret)
 {
     *ret = 0;
     while (text.n > 0) {
-        size_t comma = slice_find(text, ',');
-        struct slice part = slice_trim(slice_of(text.p, comma));
+        struct slice part = slice_trim(split_next(&text, ','));
         size_t dash = slice_find(part, '-');
         int first = when_day(slice_of(part.p, dash)), last = first;
         if (dash < part.n) {
@@ -57,8 +58,6 @@ bool when_read_days(struct slice text, unsigned *ret)
                 break;
             }
         }
-        comma += comma < text.n;
-        text = slice_of(text.p + comma, text.n - comma);
     }
     return *ret != 0;
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/split.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
 
@@ -169,20 +170,15 @@ int cmd_dataset_show(struct cli *cli)
 
 /* --- experiment run --- */
 
-/* Returns the next name of a comma-separated list. *list becomes NULL after the last one. */
-static struct slice experiment_next(const char **list)
+static struct slice experiment_list(const struct cli *cli, enum args_option option)
 {
-    const char *name = *list != NULL ? *list : "";
-    size_t n = strcspn(name, ",");
-
-    *list = name[n] == ',' ? name + n + 1 : NULL;
-    return slice_of(name, n);
+    return slice_str(cli_opt(cli, option) != NULL ? cli_opt(cli, option) : "");
 }
 
 /* Writes one variant for each combination of prompt and model. */
 static void experiment_body(const struct cli *cli, struct buf *body)
 {
-    const char *prompts = cli_opt(cli, OPT_PROMPT);
+    struct slice prompts = experiment_list(cli, OPT_PROMPT);
     struct jsonw w;
 
     jsonw_init(&w, body);
@@ -191,21 +187,21 @@ static void experiment_body(const struct cli *cli, struct buf *body)
     jsonw_key(&w, "variants");
     jsonw_arr(&w);
     do {
-        struct slice prompt = experiment_next(&prompts);
-        const char *models = cli_opt(cli, OPT_MODEL);
+        struct slice prompt = slice_trim(split_next(&prompts, ','));
+        struct slice models = experiment_list(cli, OPT_MODEL);
 
         do {
             jsonw_obj(&w);
             jsonw_kslice(&w, "prompt", prompt);
-            jsonw_kslice(&w, "model", experiment_next(&models));
+            jsonw_kslice(&w, "model", slice_trim(split_next(&models, ',')));
             jsonw_obj_end(&w);
-        } while (models != NULL);
-    } while (prompts != NULL && !body->full);
+        } while (models.n > 0);
+    } while (prompts.n > 0 && !body->full);
     jsonw_arr_end(&w);
     jsonw_key(&w, "evaluators");
     jsonw_arr(&w);
-    for (const char *evaluators = cli_opt(cli, OPT_EVALUATOR); evaluators != NULL;) {
-        jsonw_slice(&w, experiment_next(&evaluators));
+    for (struct slice rest = experiment_list(cli, OPT_EVALUATOR); rest.n > 0;) {
+        jsonw_slice(&w, slice_trim(split_next(&rest, ',')));
     }
     jsonw_arr_end(&w);
     jsonw_obj_end(&w);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/split.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
 
@@ -32,13 +33,8 @@ void cmd_write_list(struct jsonw *w, const char *key, const char *models)
 {
     jsonw_key(w, key);
     jsonw_arr(w);
-    while (*models) {
-        size_t n = strcspn(models, ",");
-        struct slice model = slice_trim(slice_of(models, n));
-        if (model.n) {
-            jsonw_slice(w, model);
-        }
-        models += n + (models[n] == ',');
+    for (struct slice rest = slice_str(models), model; split_next_trimmed(&rest, ',', &model);) {
+        jsonw_slice(w, model);
     }
     jsonw_arr_end(w);
 }

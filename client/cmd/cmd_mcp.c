@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "base/split.h"
 #include "client/cmd/cmd.h"
 #include "client/login/gateway.h"
 
@@ -185,7 +186,7 @@ static size_t mcp_write_pins(struct jsonw *w, yyjson_val *items, struct slice wa
 
 int cmd_mcp_approve(struct cli *cli)
 {
-    const char *rest = cli->args.n_words > 1 ? cli->args.words[1] : "";
+    struct slice rest = slice_str(cli->args.n_words > 1 ? cli->args.words[1] : "");
     yyjson_doc *list = NULL, *doc = NULL;
     int rc = mcp_call(cli, "GET", "tools", NULL, &list);
     yyjson_val *items = yyjson_obj_get(yyjson_doc_get_root(list), "items");
@@ -201,12 +202,12 @@ int cmd_mcp_approve(struct cli *cli)
     if (cli->args.n_words == 1) {
         approved = mcp_write_pins(&w, items, SLICE(""));
     }
-    for (size_t n; rc == CLI_OK && *rest != 0; rest += n + (rest[n] == ',')) {
-        n = strcspn(rest, ",");
-        if (n == 0 || mcp_write_pins(&w, items, slice_trim(slice_of(rest, n))) == 0) {
+    while (rc == CLI_OK && rest.n > 0) {
+        const struct slice tool = slice_trim(split_next(&rest, ','));
+        if (tool.n == 0 || mcp_write_pins(&w, items, tool) == 0) {
             rc = cli_fail(CLI_REFUSED,
                           "the server has no tool '%.*s' now; see 'quoratectl mcp tools %s'",
-                          (int)n, rest, cli->args.words[0]);
+                          SLICE_FMT(tool), cli->args.words[0]);
         }
         approved++;
     }

@@ -4,6 +4,7 @@
 
 #include "base/arena.h"
 #include "base/check.h"
+#include "base/split.h"
 #include "base/strmap.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
@@ -62,15 +63,14 @@ static void query_add_groups(const char *by, struct jsonw *w)
 
     jsonw_key(w, "group");
     jsonw_arr(w);
-    while (*by != 0) {
-        const struct slice entry = slice_of(by, strcspn(by, ",")), name = slice_trim(entry);
+    for (struct slice rest = slice_str(by); rest.n > 0;) {
+        const struct slice name = slice_trim(split_next(&rest, ','));
 
         if (bucket.n == 0 && query_is_bucket(name)) {
             bucket = name;
         } else {
             jsonw_slice(w, name);
         }
-        by += entry.n + (by[entry.n] == ',');
     }
     jsonw_arr_end(w);
     if (bucket.n > 0) {

@@ -6,6 +6,8 @@
 
 #include "base/arena.h"
 #include "base/check.h"
+#include "base/percent.h"
+#include "base/split.h"
 #include "base/strmap.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
@@ -35,18 +37,14 @@ static const struct table_column requests_columns[] = {
 /* Appends a filter such as "team=search,errors=1" as query parameters. */
 static int requests_add_filter(struct buf *path, const char *text)
 {
-    while (text != NULL && *text != 0) {
-        size_t n = strcspn(text, ","), eq = strcspn(text, "=");
-        char value[1024];
-        if (eq >= n || n - eq >= sizeof value) {
+    for (struct slice rest = slice_str(text != NULL ? text : ""); rest.n > 0;) {
+        struct slice value = split_next(&rest, ','), name;
+        if (scan_token(&value, '=', value.n, &name) != 0) {
             return cli_fail(CLI_USAGE,
                             "--filter must be a list such as team=search,errors=1, not '%s'", text);
         }
-        memcpy(value, text + eq + 1, n - eq - 1);
-        value[n - eq - 1] = 0;
-        buf_printf(path, "&%.*s=", (int)eq, text);
-        http_add_query(path, value);
-        text += n + (text[n] == ',');
+        buf_printf(path, "&%.*s=", SLICE_FMT(name));
+        percent_encode(path, value, PERCENT_UNRESERVED);
     }
     return CLI_OK;
 }

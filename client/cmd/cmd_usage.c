@@ -4,6 +4,8 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/percent.h"
+#include "base/split.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
 
@@ -41,13 +43,14 @@ struct usage_by {
 static int usage_parse_by(const char *text, struct usage_by *by)
 {
     by->n = 0;
-    while (*text) {
-        size_t n = strcspn(text, ",");
+    for (struct slice rest = slice_str(text); rest.n > 0;) {
+        const struct slice name = split_next(&rest, ',');
+        const size_t n = name.n;
         if (by->n == USAGE_BY_MAX || n == 0 || n >= USAGE_NAME_BYTES) {
             return Q_EINVAL;
         }
         for (size_t i = 0; i < n; i++) {
-            char ch = text[i];
+            char ch = name.p[i];
             bool lower = ch >= 'a' && ch <= 'z';
             if ((unsigned char)ch <= ' ' || ch == '&' || ch == '%') {
                 return Q_EINVAL;
@@ -58,7 +61,6 @@ static int usage_parse_by(const char *text, struct usage_by *by)
         by->key[by->n][n] = 0;
         by->title[by->n][n] = 0;
         by->n++;
-        text += n + (text[n] == ',');
     }
     return by->n ? 0 : Q_EINVAL;
 }
@@ -274,12 +276,10 @@ static int usage_pages(struct cli *cli, struct usage_by *by, const struct buf *q
 static bool usage_names(const char *list, const char *pattern)
 {
     for (struct slice rest = slice_str(list ? list : ""); rest.n > 0;) {
-        const struct slice item = slice_of(rest.p, slice_find(rest, ','));
-        const size_t used = item.n + (item.n < rest.n);
+        const struct slice item = split_next(&rest, ',');
         if (slice_glob(slice_str(pattern), slice_of(item.p, slice_find(item, '=')))) {
             return true;
         }
-        rest = slice_of(rest.p + used, rest.n - used);
     }
     return false;
 }
@@ -307,16 +307,12 @@ static int usage_add_records_question(const struct cli *cli, const char *by, str
     }
     buf_add_str(path, "/admin/v1/requests/sums?by=");
     http_add_query(path, by);
-    for (bool in_name = true, begins = true; *filter; filter++) {
-        const char one[] = {*filter, 0};
-        buf_add_str(path, begins ? "&" : "");
-        begins = *filter == ',';
-        if (in_name && *filter == '=') {
-            buf_add_u8(path, '=');
-        } else if (!begins) {
-            http_add_query(path, one);
-        }
-        in_name = begins || (in_name && *filter != '=');
+    for (struct slice rest = slice_str(filter); rest.n > 0;) {
+        struct slice value = split_next(&rest, ',');
+        buf_add_u8(path, '&');
+        percent_encode(path, split_next(&value, '='), PERCENT_UNRESERVED);
+        buf_add_u8(path, '=');
+        percent_encode(path, value, PERCENT_UNRESERVED);
     }
     rc = usage_add_time(path, "since", OPT_SINCE, since, false);
     if (rc == CLI_OK && cli_opt(cli, OPT_UNTIL)) {

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/spec/spec.h"
+#include "base/split.h"
 #include "client/explain.h"
 #include "client/main/command.h"
 #include "client/output.h"
@@ -78,10 +79,8 @@ static void complete_names(struct cli *cli, const char *kind, struct buf *out)
 static void complete_words(struct slice words, char between, struct buf *out)
 {
     while (words.n > 0) {
-        size_t n = slice_find(words, between);
-        buf_printf(out, "%.*s\n", (int)n, words.p);
-        n += n < words.n;
-        words = slice_of(words.p + n, words.n - n);
+        const struct slice word = split_next(&words, between);
+        buf_printf(out, "%.*s\n", SLICE_FMT(word));
     }
 }
 

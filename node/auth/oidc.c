@@ -4,6 +4,7 @@
 
 #include "base/crypto.h"
 #include "base/mem.h"
+#include "base/percent.h"
 #include "base/textfile.h"
 #include "node/auth/userinfo.h"
 
@@ -258,21 +259,6 @@ static void oidc_on_token(struct issuer_call *c)
     arena_deinit(&arena);
 }
 
-static void oidc_add_form(struct buf *out, const char *name, struct slice v)
-{
-    buf_printf(out, "%s%s=", out->n > 0 ? "&" : "", name);
-    for (size_t i = 0; i < v.n; i++) {
-        char ch = v.p[i];
-        bool plain = (ch >= '0' && ch <= '9') || (ch >= 'a' && ch <= 'z') ||
-                     (ch >= 'A' && ch <= 'Z') || ch == '-' || ch == '_' || ch == '.' || ch == '~';
-        if (plain) {
-            buf_add_u8(out, (uint8_t)ch);
-        } else {
-            buf_printf(out, "%%%02X", (unsigned)(unsigned char)ch);
-        }
-    }
-}
-
 /* RFC 6749, 2.3.1 requires form-encoding the ID and secret before joining them. */
 static void oidc_add_secret(const struct oidc *o, struct slice client_secret, struct headers *h)
 {
@@ -282,8 +268,8 @@ static void oidc_add_secret(const struct oidc *o, struct slice client_secret, st
     buf_init(&secret, ISSUER_URL_BYTES * 4);
     buf_init(&all, ISSUER_URL_BYTES * 8);
     buf_init(&text, ISSUER_URL_BYTES * 16);
-    oidc_add_form(&id, "", slice_str(o->cfg.client_id));
-    oidc_add_form(&secret, "", client_secret);
+    percent_add_param(&id, "", slice_str(o->cfg.client_id));
+    percent_add_param(&secret, "", client_secret);
     buf_add(&all, id.p + 1, id.n - 1); /* Skip the leading "=". */
     buf_add_u8(&all, ':');
     buf_add(&all, secret.p + 1, secret.n - 1);
@@ -323,7 +309,7 @@ static int oidc_add_client(const struct oidc *o, struct headers *h, struct buf *
     int rv;
 
     if (o->cfg.client_secret_file == NULL) {
-        oidc_add_form(form, "client_id", slice_str(o->cfg.client_id));
+        percent_add_param(form, "client_id", slice_str(o->cfg.client_id));
         return 0;
     }
     rv = oidc_read_secret(o->cfg.client_secret_file, text, &secret, &why);
@@ -351,13 +337,13 @@ int oidc_redeem(struct oidc *o, struct oidc_redeem *r)
     headers_add_str(&h, "accept", "application/json");
     rv = oidc_add_client(o, &h, &form, &r->err);
     if (r->refresh_token.n > 0) {
-        oidc_add_form(&form, "grant_type", SLICE("refresh_token"));
-        oidc_add_form(&form, "refresh_token", r->refresh_token);
+        percent_add_param(&form, "grant_type", SLICE("refresh_token"));
+        percent_add_param(&form, "refresh_token", r->refresh_token);
     } else {
-        oidc_add_form(&form, "grant_type", SLICE("authorization_code"));
-        oidc_add_form(&form, "code", r->code);
-        oidc_add_form(&form, "code_verifier", r->verifier);
-        oidc_add_form(&form, "redirect_uri", r->redirect);
+        percent_add_param(&form, "grant_type", SLICE("authorization_code"));
+        percent_add_param(&form, "code", r->code);
+        percent_add_param(&form, "code_verifier", r->verifier);
+        percent_add_param(&form, "redirect_uri", r->redirect);
     }
     if (rv == 0 && issuer_send(at, at->token, &h, buf_slice(&form), oidc_on_token, r) != 0) {
         errmsg_set(&r->err, "its token_endpoint cannot be called; check its discovery document");

@@ -1,5 +1,7 @@
 #include "node/auth/token_claims.h"
 
+#include "base/split.h"
+
 #define CLAIMS_TIME_S_MAX 1e15 /* Its milliseconds still fit in 64 bits. */
 
 /* A member's own name may contain dots, as a URL or a client's ID does, so the longest name that
@@ -50,14 +52,13 @@ static void claims_add_groups(yyjson_val *claim, const char *prefix, struct aren
 struct token_claims_groups token_claims_read_groups(yyjson_val *claims, const char *names,
                                                     const char *prefix, struct arena *a)
 {
-    const bool is_one_name = yyjson_obj_get(claims, names) != NULL;
+    /* A claim's name may contain commas. No C string contains the other separator. */
+    const char separator = yyjson_obj_get(claims, names) != NULL ? '\0' : ',';
     struct token_claims_groups groups = {NULL, 0};
 
     for (struct slice rest = slice_str(names); rest.n > 0;) {
-        const size_t end = is_one_name ? rest.n : slice_find(rest, ',');
-        claims_add_groups(claims_find(claims, slice_trim(slice_of(rest.p, end))), prefix, a,
+        claims_add_groups(claims_find(claims, slice_trim(split_next(&rest, separator))), prefix, a,
                           &groups);
-        rest = end < rest.n ? slice_of(rest.p + end + 1, rest.n - end - 1) : SLICE("");
     }
     return groups;
 }

@@ -2,6 +2,7 @@
 #include <ctype.h>
 
 #include "base/mem.h"
+#include "base/percent.h"
 #include "node/backup/s3_xml.h"
 #include "node/backup/target.h"
 #include "node/http/client/whole.h"
@@ -172,15 +173,6 @@ static int bucket_unexpected(const struct bucket *b, const char *what, struct er
     return Q_EPROTO;
 }
 
-/* Escapes as SigV4 requires. */
-static void bucket_add_escaped(struct buf *out, struct slice text)
-{
-    for (size_t i = 0; i < text.n; i++) {
-        const unsigned char c = (unsigned char)text.p[i];
-        buf_printf(out, isalnum(c) || (c != 0 && strchr("-_.~", c) != NULL) ? "%c" : "%%%02X", c);
-    }
-}
-
 /* --- the operations --- */
 
 static int bucket_begin(struct backup_target *t, const char *name, struct errmsg *err)
@@ -200,7 +192,7 @@ static int bucket_begin(struct backup_target *t, const char *name, struct errmsg
     }
     buf_init(&query, 4 * BUCKET_ID_BYTES_MAX);
     buf_add_str(&query, "uploadId=");
-    bucket_add_escaped(&query, id);
+    percent_encode(&query, id, PERCENT_UNRESERVED);
     b->upload_query = mem_strndup(query.p, query.n);
     buf_deinit(&query);
     b->name = name;
@@ -282,11 +274,11 @@ static int bucket_list_page(struct bucket *b, const char *stem, struct slice *to
     buf_init(&query, 4 * BUCKET_ID_BYTES_MAX);
     if (token->n > 0) {
         buf_add_str(&query, "continuation-token=");
-        bucket_add_escaped(&query, *token);
+        percent_encode(&query, *token, PERCENT_UNRESERVED);
         buf_add_u8(&query, '&');
     }
     buf_add_str(&query, "list-type=2&prefix=");
-    bucket_add_escaped(&query, b->spec->prefix);
+    percent_encode(&query, b->spec->prefix, PERCENT_UNRESERVED);
     buf_add_str(&query, stem);
     buf_add_u8(&query, 0);
     r.query = query.p;

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/json.h"
 #include "base/metrics.h"
+#include "base/split.h"
 #include "node/filters/compat.h"
 #include "node/filters/filters.h"
 #include "node/filters/guardrails_i.h"
@@ -135,11 +136,9 @@ static bool guard_read_names(struct req *r)
         names[n++] = more->v[i];
     }
     while (list.n > 0 && n < 2 * GUARD_RULES_MAX) {
-        size_t end = slice_find(list, ',');
-        struct slice one = slice_trim(slice_of(list.p, end));
+        struct slice one = slice_trim(split_next(&list, ','));
         names[n] = one;
         n += one.n > 0;
-        list = end < list.n ? slice_of(list.p + end + 1, list.n - end - 1) : SLICE("");
     }
     for (size_t i = 0; i < n; i++) {
         if (!view_guard_exists(r->view, names[i])) {

@@ -13,6 +13,7 @@
  * The one correction that nodes make is here too: the bill of a job in place of its bound. */
 #include "base/check.h"
 #include "base/err.h"
+#include "base/split.h"
 #include "raft/state/child/child_tree.h"
 #include "raft/state/ledger.h"
 #include "raft/state/usage.h"
@@ -423,10 +424,9 @@ static uint64_t adjust_hold_account(const struct fsm *f, struct slice name, uint
     path = slice_of(path.p + 1, path.n - 1);
     name = slice_trim(name);
     for (acct = 0; path.n > 0;) {
-        const size_t n = slice_find(path, '/');
-        id = slice_of(path.p, slice_find(slice_of(path.p, n), ':'));
+        struct slice step = split_next(&path, '/');
+        id = split_next(&step, ':');
         acct = child_tree_find(fsm_children(f), id, &c) ? child_no(&c) : acct;
-        path = n < path.n ? slice_of(path.p + n + 1, path.n - n - 1) : SLICE("");
     }
     return name.n == 0 ? acct : acct == 0 ? ledger_budget_account(f, name) : 0;
 }

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/money.h"
+#include "base/split.h"
 
 #define PROFILE_DECIMALS 3
 
@@ -50,14 +51,13 @@ static bool profile_set_bits(const char *words, struct slice value, unsigned *se
         *set = 0;
     }
     while (value.n > 0) {
-        size_t end = slice_find(value, ','), sign = value.p[0] == '+' || value.p[0] == '-';
-        int bit = profile_position(words, slice_of(value.p + sign, end - sign));
+        const struct slice entry = split_next(&value, ',');
+        const size_t sign = entry.p[0] == '+' || entry.p[0] == '-';
+        int bit = profile_position(words, slice_of(entry.p + sign, entry.n - sign));
         if (bit < 0) {
             return false;
         }
-        *set = value.p[0] == '-' ? *set & ~(1u << bit) : *set | 1u << bit;
-        end += end < value.n;
-        value = slice_of(value.p + end, value.n - end);
+        *set = entry.p[0] == '-' ? *set & ~(1u << bit) : *set | 1u << bit;
     }
     return true;
 }

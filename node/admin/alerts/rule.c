@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/check.h"
+#include "base/split.h"
 #include "raft/state/fsm_condition.h"
 
 #define RULE_ONE ((i128)1000000000000)
@@ -79,13 +80,11 @@ int rule_read(const struct spec_alert *spec, struct rule *ret, struct errmsg *er
         return Q_EINVAL;
     }
     for (struct slice rest = spec->group_by; rest.n > 0;) {
-        const size_t n = slice_find(rest, ',');
         if (ret->n_group_by == RULE_GROUP_BY_MAX) {
             errmsg_set(err, "spec.group_by: expected at most %d fields", RULE_GROUP_BY_MAX);
             return Q_EINVAL;
         }
-        ret->group_by[ret->n_group_by++] = slice_trim(slice_of(rest.p, n));
-        rest = n < rest.n ? slice_of(rest.p + n + 1, rest.n - n - 1) : SLICE("");
+        ret->group_by[ret->n_group_by++] = slice_trim(split_next(&rest, ','));
     }
     return 0;
 }

@@ -1,4 +1,5 @@
 /* The admin API: who asks, what for, and the answer. */
+#include "base/split.h"
 #include "node/admin/api/api_i.h"
 #include "node/admin/api/reword.h"
 #include "node/telemetry/formats/media.h"
@@ -370,11 +371,10 @@ struct slice call_param(struct call *c, const char *name)
     size_t n = strlen(name);
 
     while (rest.n > 0) {
-        size_t end = slice_find(rest, '&');
-        if (end > n && rest.p[n] == '=' && memcmp(rest.p, name, n) == 0) {
-            return call_decode(c, slice_of(rest.p + n + 1, end - n - 1));
+        const struct slice pair = split_next(&rest, '&');
+        if (pair.n > n && pair.p[n] == '=' && memcmp(pair.p, name, n) == 0) {
+            return call_decode(c, slice_of(pair.p + n + 1, pair.n - n - 1));
         }
-        rest = end < rest.n ? slice_of(rest.p + end + 1, rest.n - end - 1) : SLICE("");
     }
     return SLICE("");
 }

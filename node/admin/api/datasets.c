@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/split.h"
 #include "node/admin/api/api_i.h"
 #include "node/telemetry/authored/write.h"
 #include "node/telemetry/formats/item.h"
@@ -401,9 +402,7 @@ static bool show_page(struct call *c, struct report_page *page)
     uint64_t at = 0;
 
     while (ids.n > 0 && page->n_ids < REPORT_COLUMNS_MAX) {
-        size_t end = slice_find(ids, ',');
-        page->ids[page->n_ids++] = slice_of(ids.p, end);
-        ids = end < ids.n ? slice_of(ids.p + end + 1, ids.n - end - 1) : SLICE("");
+        page->ids[page->n_ids++] = split_next(&ids, ',');
     }
     if (ids.n > 0) {
         call_error(c, 400, "invalid_request", "experiments: at most %d can be compared at a time.",
@@ -481,11 +480,10 @@ static void resolve_rewrite(struct call *c, struct slice name)
     buf_init(&query, rest.n + name.n + 16);
     buf_printf(&query, "dataset=%.*s", SLICE_FMT(name));
     while (rest.n > 0) {
-        const struct slice one = slice_of(rest.p, slice_find(rest, '&'));
+        const struct slice one = split_next(&rest, '&');
         if (!slice_starts(one, SLICE("dataset="))) {
             buf_printf(&query, "&%.*s", SLICE_FMT(one));
         }
-        rest = one.n < rest.n ? slice_of(rest.p + one.n + 1, rest.n - one.n - 1) : SLICE("");
     }
     c->query = arena_slice(&c->arena, buf_slice(&query));
     buf_deinit(&query);

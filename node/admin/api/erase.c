@@ -1,5 +1,6 @@
 /* DELETE requests erases the traces, scores, sessions or users that its query names. */
 #include "node/resources/erase.h"
+#include "base/split.h"
 #include "node/admin/api/api_i.h"
 
 struct erase_call { /* In the call's arena. */
@@ -74,9 +75,8 @@ void erase_call(struct call *c)
     erase_init(e);
     e->team = c->within.n > 0 ? c->within : SLICE(ERASURE_ALL_TEAMS);
     for (struct slice rest = c->query; is_valid && rest.n > 0;) {
-        const size_t n = slice_find(rest, '&');
-        is_valid = n == 0 || erase_call_param(c, e, ids, slice_of(rest.p, n));
-        rest = n < rest.n ? slice_of(rest.p + n + 1, rest.n - n - 1) : SLICE("");
+        const struct slice pair = split_next(&rest, '&');
+        is_valid = pair.n == 0 || erase_call_param(c, e, ids, pair);
     }
     if (!is_valid || e->n == 0) {
         erase_end(e);

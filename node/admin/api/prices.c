@@ -3,6 +3,7 @@
  * and adds its profile. ?all=true lists every known model of the providers, with capabilities. */
 #include "base/clock.h"
 #include "base/money.h"
+#include "base/split.h"
 #include "base/strmap.h"
 #include "node/admin/api/api_i.h"
 #include "node/gov/view/view_names.h"
@@ -204,16 +205,13 @@ static void prices_used(struct prices_writer *t, const struct view *v)
     struct slice rest = call_param(t->c, "used");
 
     while (rest.n > 0) {
-        size_t end = slice_find(rest, ','), slash;
-        struct slice name = slice_of(rest.p, end);
-        slash = slice_find(name, '/');
+        const struct slice name = split_next(&rest, ',');
+        const size_t slash = slice_find(name, '/');
         if (slash < name.n) {
             struct slice provider = slice_of(name.p, slash);
             struct slice model = slice_of(name.p + slash + 1, name.n - slash - 1);
             prices_write_model(t, provider, model, view_model_find(v, provider, model, t->now_ms));
         }
-        end += end < rest.n;
-        rest = slice_of(rest.p + end, rest.n - end);
     }
 }
 

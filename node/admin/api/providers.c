@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/percent.h"
 #include "node/admin/api/api_i.h"
 #include "node/llm/provider/provider.h"
 #include "node/llm/provider/provider_util.h"
@@ -122,7 +123,7 @@ static const char *providers_anthropic(const struct view_provider *p, struct sli
     if (p->form == VIEW_FORM_INVOKE) {
         model = providers_or(model, "anthropic.claude-sonnet-4-5-20250929-v1:0");
         return arena_printf(a, "%s/%.*s/invoke", p->url.path,
-                            SLICE_FMT(provider_escape(a, model, "")));
+                            SLICE_FMT(percent_encode_copy(a, model, PERCENT_UNRESERVED)));
     }
     *ret_lists = true;
     return arena_printf(a, "%s/v1/models?limit=1000", p->url.path);

@@ -1,4 +1,5 @@
 /* GET routes/NAME/explain shows how a route would plan a request, without sending one. */
+#include "base/split.h"
 #include "node/admin/api/api_i.h"
 #include "node/policy/routing/route.h"
 
@@ -17,16 +18,13 @@ static bool routes_tags(struct call *c, struct slice text, struct view_facts *f)
 
     f->tags = tags;
     while (text.n > 0) {
-        size_t end = slice_find(text, ',');
-        struct slice one = slice_of(text.p, end);
+        struct slice one = slice_trim(split_next(&text, ','));
         size_t eq = slice_find(one, '=');
         if (eq == 0 || eq == one.n || f->n_tags == TAGS_MAX) {
             return false;
         }
         tags[f->n_tags++] =
             (struct spec_kv){slice_of(one.p, eq), slice_of(one.p + eq + 1, one.n - eq - 1)};
-        end += end < text.n;
-        text = slice_of(text.p + end, text.n - end);
     }
     return true;
 }

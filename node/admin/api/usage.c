@@ -13,6 +13,7 @@
 #include "base/crypto.h"
 #include "base/limits.h"
 #include "base/mem.h"
+#include "base/split.h"
 #include "node/admin/api/api_i.h"
 #include "node/admin/self/scope.h"
 #include "node/admin/usage/focus.h"
@@ -109,23 +110,13 @@ static bool usage_parse_field(struct slice name, struct usage_by *ret)
     return true;
 }
 
-/* The next of a list with commas. */
-static struct slice usage_word(struct slice *rest)
-{
-    size_t n = slice_find(*rest, ',');
-    struct slice word = slice_of(rest->p, n);
-
-    *rest = n < rest->n ? slice_of(rest->p + n + 1, rest->n - n - 1) : SLICE("");
-    return word;
-}
-
 static bool usage_parse_by(struct usage_query *q, struct slice list)
 {
     bool by_time = false;
 
     while (list.n > 0) {
         struct usage_by *by = &q->by[q->n_by];
-        if (q->n_by++ == USAGE_BY_MAX || !usage_parse_field(usage_word(&list), by)) {
+        if (q->n_by++ == USAGE_BY_MAX || !usage_parse_field(split_next(&list, ','), by)) {
             return false;
         }
         by_time = by_time || by->field >= FIELD_HOUR;
@@ -142,7 +133,7 @@ static bool usage_parse_by(struct usage_query *q, struct slice list)
 static bool usage_parse_filter(struct usage_query *q, struct slice list)
 {
     while (list.n > 0) {
-        struct slice word = usage_word(&list);
+        struct slice word = split_next(&list, ',');
         size_t eq = slice_find(word, '=');
         struct usage_by *f = &q->filter[q->n_filter];
         if (q->n_filter == USAGE_FILTER_MAX || eq == word.n ||

@@ -10,6 +10,7 @@
 #include "base/metrics.h"
 #include "base/rng.h"
 #include "base/sm.h"
+#include "base/split.h"
 #include "node/admin/webhooks/event.h"
 #include "node/admin/webhooks/slack.h"
 
@@ -379,11 +380,9 @@ static void hook_post(struct hook *k, const struct event_view *e)
 static bool hook_follows(const struct hook *k, struct slice name)
 {
     for (struct slice rest = slice_str(k->names != NULL ? k->names : "*"); rest.n > 0;) {
-        const size_t n = slice_find(rest, ',');
-        if (slice_glob(slice_trim(slice_of(rest.p, n)), name)) {
+        if (slice_glob(slice_trim(split_next(&rest, ',')), name)) {
             return true;
         }
-        rest = n < rest.n ? slice_of(rest.p + n + 1, rest.n - n - 1) : SLICE("");
     }
     return false;
 }

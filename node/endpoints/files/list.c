@@ -1,5 +1,6 @@
 /* Lists of stored objects. The provider lists those of all teams, and the client sees its own. */
 #include "base/check.h"
+#include "base/split.h"
 #include "node/endpoints/files/files_i.h"
 
 /* Pages of other teams' objects that one list request may skip. */
@@ -22,17 +23,15 @@ static const struct list_parameter {
 void list_add_query(const struct files_call *k, struct slice query, bool paged, struct buf *out)
 {
     while (query.n > 0) {
-        size_t end = slice_find(query, '&');
+        const struct slice pair = split_next(&query, '&');
         for (size_t i = 0; i < ARRAY_LEN(list_parameters); i++) {
             const struct list_parameter *p = &list_parameters[i];
             if (p->of_anthropic == k->anthropic && !(paged && p->chooses_page) &&
-                slice_starts(query, slice_str(p->start))) {
+                slice_starts(pair, slice_str(p->start))) {
                 buf_printf(out, "%s%.*s", slice_find(buf_slice(out), '?') < out->n ? "&" : "?",
-                           (int)end, query.p);
+                           SLICE_FMT(pair));
             }
         }
-        end += end < query.n;
-        query = slice_of(query.p + end, query.n - end);
     }
 }
 

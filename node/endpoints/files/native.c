@@ -3,6 +3,7 @@
  *
  * The caller is authenticated and rate limited, but the request is not inspected. So it is refused
  * wherever inspection is needed: under a list of allowed models, a guardrail or a hard budget. */
+#include "base/split.h"
 #include "node/endpoints/files/files.h"
 #include "node/endpoints/llm/passthrough.h"
 
@@ -46,13 +47,11 @@ static void native_add_query(struct slice query, struct buf *out)
     char before = '?';
 
     while (query.n > 0) {
-        size_t end = slice_find(query, '&');
-        if (!slice_starts(query, SLICE("key="))) {
-            buf_printf(out, "%c%.*s", before, (int)end, query.p);
+        const struct slice pair = split_next(&query, '&');
+        if (!slice_starts(pair, SLICE("key="))) {
+            buf_printf(out, "%c%.*s", before, SLICE_FMT(pair));
             before = '&';
         }
-        end += end < query.n;
-        query = slice_of(query.p + end, query.n - end);
     }
 }
 

@@ -5,6 +5,7 @@
 #include "base/http/sse.h"
 #include "base/limits.h"
 #include "base/mem.h"
+#include "base/percent.h"
 #include "node/endpoints/llm/llm.h"
 #include "node/llm/provider/provider_util.h"
 #include "node/pipeline/request/borrow.h"
@@ -24,7 +25,7 @@ static void platform_move_betas(struct req *r, yyjson_val *betas)
     yyjson_arr_foreach(betas, i, n, beta)
     {
         buf_add_str(&header, i > 0 ? "," : "");
-        buf_add_slice(&header, provider_escape(r->arena, json_slice(beta), ""));
+        buf_add_slice(&header, percent_encode_copy(r->arena, json_slice(beta), PERCENT_UNRESERVED));
     }
     if (header.n > 0) {
         exchange_set_header(r->exchange, "anthropic-beta",

@@ -2,6 +2,7 @@
 
 #include "base/crypto.h"
 #include "base/mem.h"
+#include "base/split.h"
 #include "node/endpoints/llm/llm.h"
 
 bool gemini_has_method(struct slice name)
@@ -115,11 +116,9 @@ static void gemini_encode_array(struct call *call, struct chunkq *piece, bool en
 static bool gemini_query_has(struct slice query, struct slice word)
 {
     while (query.n > 0) {
-        size_t end = slice_find(query, '&');
-        if (slice_eq(slice_of(query.p, end), word)) {
+        if (slice_eq(split_next(&query, '&'), word)) {
             return true;
         }
-        query = end < query.n ? slice_of(query.p + end + 1, query.n - end - 1) : SLICE("");
     }
     return false;
 }

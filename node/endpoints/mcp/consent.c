@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/crypto.h"
 #include "base/mem.h"
+#include "base/percent.h"
 #include "node/endpoints/mcp/link.h"
 #include "node/endpoints/oauth/identify.h"
 #include "node/endpoints/oauth/page.h"
@@ -351,12 +352,12 @@ static void callback_redeem(struct consent *c, const struct slice *flow)
     }
     c->tokens.scope = flow[FLOW_SCOPE];
     buf_init(&form, 4 * VISIT_BODY_BYTES);
-    cred_form_add(&form, "grant_type", SLICE("authorization_code"));
-    cred_form_add(&form, "code", visit_param(c->visit, "code"));
-    cred_form_add(&form, "redirect_uri", consent_redirect(c->visit, c->id.server));
-    cred_form_add(&form, "code_verifier", flow[FLOW_VERIFIER]);
+    percent_add_param(&form, "grant_type", SLICE("authorization_code"));
+    percent_add_param(&form, "code", visit_param(c->visit, "code"));
+    percent_add_param(&form, "redirect_uri", consent_redirect(c->visit, c->id.server));
+    percent_add_param(&form, "code_verifier", flow[FLOW_VERIFIER]);
     if (client->resource.n > 0) {
-        cred_form_add(&form, "resource", client->resource);
+        percent_add_param(&form, "resource", client->resource);
     }
     mcp_work_send_form(&c->discovery.work, client, client->token_url, &form, callback_on_tokens);
 }

@@ -3,6 +3,7 @@
  *
  *   /oauth/authorize or /oauth/device -> identity provider -> /oauth/callback -> consent.c */
 #include "base/check.h"
+#include "base/percent.h"
 #include "node/auth/oauth/client.h"
 #include "node/endpoints/oauth/oauth_i.h"
 #include "node/endpoints/oauth/page.h"
@@ -71,9 +72,9 @@ bool flow_resume(struct visit *v, const char *param, const char *purpose, struct
 static void flow_return_with(struct visit *v, const struct flow *flow, struct buf *query)
 {
     if (flow->f[FLOW_STATE].n > 0) {
-        cred_form_add(query, "state", flow->f[FLOW_STATE]);
+        percent_add_param(query, "state", flow->f[FLOW_STATE]);
     }
-    cred_form_add(query, "iss", slice_str(v->worker->public_url));
+    percent_add_param(query, "iss", slice_str(v->worker->public_url));
     visit_redirect(v, flow_url(v, flow->f[FLOW_REDIRECT], query));
 }
 
@@ -82,7 +83,7 @@ void flow_return(struct visit *v, const struct flow *flow, const char *name, str
     struct buf query;
 
     buf_init(&query, FLOW_QUERY_BYTES);
-    cred_form_add(&query, name, value);
+    percent_add_param(&query, name, value);
     flow_return_with(v, flow, &query);
 }
 
@@ -92,8 +93,8 @@ static void flow_reject(struct visit *v, const struct flow *flow, const char *er
     struct buf query;
 
     buf_init(&query, FLOW_QUERY_BYTES);
-    cred_form_add(&query, "error", slice_str(error));
-    cred_form_add(&query, "error_description", slice_str(description));
+    percent_add_param(&query, "error", slice_str(error));
+    percent_add_param(&query, "error_description", slice_str(description));
     flow_return_with(v, flow, &query);
 }
 
@@ -117,16 +118,16 @@ static void flow_leave(struct oidc_wait *wait)
     s->flow.f[FLOW_BROWSER] = visit_browser(v);
     s->flow.f[FLOW_VERIFIER] = oauth_random(&v->arena);
     buf_init(&query, FLOW_QUERY_BYTES);
-    cred_form_add(&query, "response_type", SLICE("code"));
-    cred_form_add(&query, "client_id", slice_str(oidc_cfg(o)->client_id));
-    cred_form_add(&query, "redirect_uri", flow_callback_url(v));
-    cred_form_add(&query, "scope", slice_str(scope));
-    cred_form_add(&query, "code_challenge_method", SLICE("S256"));
-    cred_form_add(&query, "code_challenge",
-                  oauth_pkce_challenge(s->flow.f[FLOW_VERIFIER], &v->arena));
-    cred_form_add(&query, "state",
-                  oauth_seal(&v->sealer, FLOW_PURPOSE, v->sealer.now_ms + LOGIN_FLOW_MS, s->flow.f,
-                             FLOW_N_, &v->arena));
+    percent_add_param(&query, "response_type", SLICE("code"));
+    percent_add_param(&query, "client_id", slice_str(oidc_cfg(o)->client_id));
+    percent_add_param(&query, "redirect_uri", flow_callback_url(v));
+    percent_add_param(&query, "scope", slice_str(scope));
+    percent_add_param(&query, "code_challenge_method", SLICE("S256"));
+    percent_add_param(&query, "code_challenge",
+                      oauth_pkce_challenge(s->flow.f[FLOW_VERIFIER], &v->arena));
+    percent_add_param(&query, "state",
+                      oauth_seal(&v->sealer, FLOW_PURPOSE, v->sealer.now_ms + LOGIN_FLOW_MS,
+                                 s->flow.f, FLOW_N_, &v->arena));
     visit_redirect(v, flow_url(v, slice_str(oidc_authorize_url(o)), &query));
 }
 

@@ -1,5 +1,6 @@
 #include "node/endpoints/oauth/identify.h"
 
+#include "base/percent.h"
 #include "node/endpoints/oauth/oauth_i.h"
 #include "node/llm/credentials/cred.h"
 
@@ -30,9 +31,9 @@ void identify_finish(struct visit *v, const struct flow *flow, struct slice pers
     struct buf query;
 
     buf_init(&query, FLOW_QUERY_BYTES);
-    cred_form_add(&query, "identity",
-                  oauth_seal(&v->sealer, IDENTIFY_PURPOSE, v->sealer.now_ms + IDENTIFY_MS, fields,
-                             IDENTIFY_N_, &v->arena));
+    percent_add_param(&query, "identity",
+                      oauth_seal(&v->sealer, IDENTIFY_PURPOSE, v->sealer.now_ms + IDENTIFY_MS,
+                                 fields, IDENTIFY_N_, &v->arena));
     visit_redirect(v, flow_url(v, slice_str(url), &query));
 }
 

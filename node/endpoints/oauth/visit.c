@@ -3,6 +3,7 @@
 #include "base/crypto.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "base/split.h"
 #include "node/gov/view/view_logins.h"
 #include "raft/state/login/logins.h"
 
@@ -88,12 +89,10 @@ static const char *visit_cookie_name(const struct visit *v)
 static struct slice visit_find_cookie(struct slice rest, struct slice name)
 {
     while (rest.n > 0) {
-        const size_t end = slice_find(rest, ';');
-        const struct slice pair = slice_trim(slice_of(rest.p, end));
+        const struct slice pair = slice_trim(split_next(&rest, ';'));
         if (pair.n > name.n && slice_starts(pair, name) && pair.p[name.n] == '=') {
             return slice_of(pair.p + name.n + 1, pair.n - name.n - 1);
         }
-        rest = end < rest.n ? slice_of(rest.p + end + 1, rest.n - end - 1) : SLICE("");
     }
     return SLICE("");
 }

@@ -2,9 +2,12 @@
 
 #include <stdio.h>
 
+#include "base/percent.h"
 #include "node/telemetry/formats/grpc.h"
 
 #define GRPC_MESSAGE_BYTES 1024
+/* grpc-message keeps all printable ASCII except the percent sign. */
+#define GRPC_MESSAGE_KEEPS " !\"#$&'()*+,-./:;<=>?@[\\]^_`{|}~"
 
 bool otlp_is_grpc(const struct req *r)
 {
@@ -12,24 +15,8 @@ bool otlp_is_grpc(const struct req *r)
                         SLICE("application/grpc"));
 }
 
-/* Percent-encodes @text for grpc-message. */
-static void otlp_grpc_escape(const char *text, char *out, size_t cap)
-{
-    size_t n = 0;
-
-    for (; *text != 0 && n + 4 < cap; text++) {
-        if (*text >= ' ' && *text <= '~' && *text != '%') {
-            out[n++] = *text;
-        } else {
-            n += (size_t)snprintf(out + n, 4, "%%%02X", (unsigned)(unsigned char)*text);
-        }
-    }
-    out[n] = 0;
-}
-
 void otlp_grpc_respond(struct req *r, int http, const char *why, struct slice message)
 {
-    char text[GRPC_MESSAGE_BYTES];
     struct headers h, trailers;
     struct chunkq body;
     struct buf b;
@@ -41,8 +28,10 @@ void otlp_grpc_respond(struct req *r, int http, const char *why, struct slice me
     headers_add_static(&h, SLICE("content-type"), SLICE("application/grpc"));
     headers_add_str(&trailers, "grpc-status", arena_u64(r->arena, grpc_status(http)));
     if (why != NULL) {
-        otlp_grpc_escape(why, text, sizeof text);
-        headers_add_str(&trailers, "grpc-message", text);
+        buf_init(&b, GRPC_MESSAGE_BYTES);
+        percent_encode(&b, slice_str(why), GRPC_MESSAGE_KEEPS);
+        headers_add(&trailers, SLICE("grpc-message"), buf_slice(&b));
+        buf_deinit(&b);
     }
     chunkq_init(&body);
     if (http == 200) {

@@ -3,6 +3,8 @@
 #include "base/check.h"
 #include "base/crypto.h"
 #include "base/mem.h"
+#include "base/percent.h"
+#include "base/split.h"
 #include "node/http/client/websocket.h"
 #include "node/llm/provider/provider_util.h"
 
@@ -446,8 +448,7 @@ enum step_result realtime_upgrade(struct req *r)
                                       .on_turn_end = realtime_on_turn_end,
                                       .on_drain = realtime_on_drain,
                                       .on_close = realtime_on_close};
-    struct slice query =
-        slice_str(arena_join(r->arena, exchange_request(r->exchange)->query, SLICE("&")));
+    struct slice query = exchange_request(r->exchange)->query;
     struct realtime *s = mem_zalloc(sizeof *s);
     struct slice pair, name;
     struct headers h;
@@ -465,7 +466,8 @@ enum step_result realtime_upgrade(struct req *r)
     buf_init(&body, INT32_MAX);
     jsonw_init(&w, &body);
     jsonw_obj(&w);
-    while (query.n > 0 && scan_token(&query, '&', query.n, &pair) == 0) {
+    while (query.n > 0) {
+        pair = split_next(&query, '&');
         if (scan_token(&pair, '=', pair.n, &name) == 0 &&
             (slice_eq(name, SLICE("model")) || slice_eq(name, SLICE("deployment")))) {
             jsonw_kslice(&w, "model", percent_decode(r->arena, pair));
@@ -520,10 +522,10 @@ void realtime_send(struct attempt *a, struct fetch_request *q, struct headers *h
     attempt_on_sent(a);
     if (t->opens) {
         headers_remove(h, "openai-beta");
-        q->target =
-            slice_str(arena_printf(&a->arena, "%s%s/realtime?model=%.*s", p->url.path,
-                                   p->form == VIEW_FORM_DEPLOYMENT ? "/v1" : "",
-                                   SLICE_FMT(provider_escape(&a->arena, a->candidate.model, ""))));
+        q->target = slice_str(arena_printf(
+            &a->arena, "%s%s/realtime?model=%.*s", p->url.path,
+            p->form == VIEW_FORM_DEPLOYMENT ? "/v1" : "",
+            SLICE_FMT(percent_encode_copy(&a->arena, a->candidate.model, PERCENT_UNRESERVED))));
         s->provider = websocket_open(a->worker->upstream, q, &ops, s);
     } else if (s->provider != NULL) {
         bool all = a->price != NULL && a->reservation.output_bound == a->price->max_output_tokens &&

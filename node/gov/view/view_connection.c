@@ -2,6 +2,7 @@
 #include "base/crypto.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/percent.h"
 #include "node/gov/view/view_i.h"
 
 #define VIEW_PROXY_CREDENTIALS_BYTES 1024
@@ -26,13 +27,16 @@ static const char *view_connection_proxy_url(struct slice url, struct slice cred
                                              struct arena *a)
 {
     const size_t scheme = sizeof "http://" - 1;
-    char *escaped = arena_zalloc(a, 3 * credentials.n + 1);
+    const char *joined;
+    struct buf escaped;
 
-    for (size_t i = 0; i < credentials.n; i++) {
-        escaped[3 * i] = '%';
-        hex_encode(&credentials.p[i], 1, &escaped[3 * i + 1]);
-    }
-    return arena_printf(a, "http://%s@%.*s", escaped, (int)(url.n - scheme), url.p + scheme);
+    buf_init(&escaped, 3 * credentials.n + 1);
+    percent_encode_all(&escaped, credentials, PERCENT_LOWER);
+    buf_add_u8(&escaped, 0);
+    joined = arena_printf(a, "http://%s@%.*s", escaped.p, (int)(url.n - scheme), url.p + scheme);
+    mem_wipe(escaped.p, escaped.n);
+    buf_deinit(&escaped);
+    return joined;
 }
 
 static void view_connection_proxy(const struct view_secrets *secrets, struct arena *a,

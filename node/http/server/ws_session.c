@@ -13,6 +13,7 @@
 #include "base/http/sse.h"
 #include "base/limits.h"
 #include "base/mem.h"
+#include "base/split.h"
 #include "node/http/server/session.h"
 #include "node/http/server/ws_gauge.h"
 #include "node/http/server/ws_session.h"
@@ -114,9 +115,7 @@ static void ws_queue(struct ws_session *ws, struct slice text)
 static void ws_queue_lines(struct ws_session *ws, struct slice text)
 {
     while (text.n > 0) {
-        size_t end = slice_find(text, '\n');
-        ws_queue(ws, slice_of(text.p, end));
-        text = end < text.n ? slice_of(text.p + end + 1, text.n - end - 1) : SLICE("");
+        ws_queue(ws, split_next(&text, '\n'));
     }
 }
 

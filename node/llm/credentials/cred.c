@@ -1,7 +1,6 @@
 /* Parses credentials, and holds the parts of the token exchange that all clouds share. */
 #include "node/llm/credentials/cred.h"
 
-#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -36,24 +35,6 @@ int cred_file(struct slice name, struct arena *a, struct slice *ret, struct errm
         return Q_EINVAL;
     }
     return 0;
-}
-
-void cred_form_add(struct buf *out, const char *name, struct slice value)
-{
-    buf_printf(out, "%s%s=", out->n > 0 ? "&" : "", name);
-    cred_form_escape(out, value);
-}
-
-void cred_form_escape(struct buf *out, struct slice value)
-{
-    for (size_t i = 0; i < value.n; i++) {
-        unsigned char c = (unsigned char)value.p[i];
-        if (isalnum(c) || c == '-' || c == '_' || c == '.' || c == '~') {
-            buf_add_u8(out, c);
-        } else {
-            buf_printf(out, "%%%02X", c);
-        }
-    }
 }
 
 int cred_url(struct slice text, struct arena *a, struct cred_request *ret, struct errmsg *err)

@@ -91,9 +91,6 @@ int cred_read_response(const struct cred_source *c, struct cred_exchange *t, int
 struct slice cred_env(const char *name);
 /* Reads a whole file and trims it. */
 int cred_file(struct slice name, struct arena *a, struct slice *ret, struct errmsg *err);
-/* Appends a form-encoded pair, as in "a=1&b=2%2F". */
-void cred_form_add(struct buf *out, const char *name, struct slice value);
-void cred_form_escape(struct buf *out, struct slice value);
 /* Adds HTTP Basic authentication with the `id` and `secret` of an OAuth client. */
 void cred_oauth_add_basic(const struct cred_source *c, struct arena *a, struct headers *h);
 int cred_url(struct slice text, struct arena *a, struct cred_request *ret, struct errmsg *err);

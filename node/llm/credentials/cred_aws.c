@@ -2,6 +2,7 @@
  * services. */
 #include "base/clock.h"
 #include "base/json.h"
+#include "base/percent.h"
 #include "node/llm/credentials/cred.h"
 
 #define AWS_ID_CHARS_MIN 11
@@ -192,11 +193,11 @@ static int aws_request_role(const struct cred_source *c, struct arena *a, struct
         return Q_EINVAL;
     }
     buf_init(&body, 4 * CRED_TEXT_BYTES_MAX);
-    cred_form_add(&body, "Action", SLICE("AssumeRoleWithWebIdentity"));
-    cred_form_add(&body, "Version", SLICE("2011-06-15"));
-    cred_form_add(&body, "RoleArn", c->id);
-    cred_form_add(&body, "RoleSessionName", c->session.n > 0 ? c->session : SLICE("quorate"));
-    cred_form_add(&body, "WebIdentityToken", token);
+    percent_add_param(&body, "Action", SLICE("AssumeRoleWithWebIdentity"));
+    percent_add_param(&body, "Version", SLICE("2011-06-15"));
+    percent_add_param(&body, "RoleArn", c->id);
+    percent_add_param(&body, "RoleSessionName", c->session.n > 0 ? c->session : SLICE("quorate"));
+    percent_add_param(&body, "WebIdentityToken", token);
     ret->body = arena_slice(a, buf_slice(&body));
     buf_deinit(&body);
     headers_add_str(&ret->headers, "content-type", "application/x-www-form-urlencoded");

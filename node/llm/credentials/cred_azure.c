@@ -1,4 +1,5 @@
 /* Obtains Microsoft Entra tokens for applications, federated workloads and managed identities. */
+#include "base/percent.h"
 #include "node/llm/credentials/cred.h"
 
 #define AZURE_LOGIN     "https://login.microsoftonline.com"
@@ -43,14 +44,14 @@ static int azure_request_app(const struct cred_source *c, struct arena *a, struc
         login.n--;
     }
     buf_init(&body, 4 * CRED_TEXT_BYTES_MAX);
-    cred_form_add(&body, "grant_type", SLICE("client_credentials"));
-    cred_form_add(&body, "client_id", c->id);
-    cred_form_add(&body, "scope", SLICE(AZURE_RESOURCE "/.default"));
+    percent_add_param(&body, "grant_type", SLICE("client_credentials"));
+    percent_add_param(&body, "client_id", c->id);
+    percent_add_param(&body, "scope", SLICE(AZURE_RESOURCE "/.default"));
     if (c->secret.n > 0) {
-        cred_form_add(&body, "client_secret", c->secret);
+        percent_add_param(&body, "client_secret", c->secret);
     } else {
-        cred_form_add(&body, "client_assertion_type", SLICE(AZURE_ASSERTION));
-        cred_form_add(&body, "client_assertion", assertion);
+        percent_add_param(&body, "client_assertion_type", SLICE(AZURE_ASSERTION));
+        percent_add_param(&body, "client_assertion", assertion);
     }
     ret->body = arena_slice(a, buf_slice(&body));
     buf_deinit(&body);
@@ -79,10 +80,10 @@ int cred_azure_request(const struct cred_source *c, struct arena *a, struct cred
     }
     rv = cred_url(url, a, ret, err);
     buf_init(&query, CRED_TEXT_BYTES_MAX);
-    cred_form_add(&query, "api-version", site ? SLICE("2019-08-01") : SLICE("2018-02-01"));
-    cred_form_add(&query, "resource", SLICE(AZURE_RESOURCE));
+    percent_add_param(&query, "api-version", site ? SLICE("2019-08-01") : SLICE("2018-02-01"));
+    percent_add_param(&query, "resource", SLICE(AZURE_RESOURCE));
     if (c->id.n > 0) { /* Select one of several managed identities. */
-        cred_form_add(&query, "client_id", c->id);
+        percent_add_param(&query, "client_id", c->id);
     }
     ret->rest = arena_printf(a, "?%.*s", SLICE_FMT(buf_slice(&query)));
     buf_deinit(&query);

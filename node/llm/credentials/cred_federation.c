@@ -4,6 +4,7 @@
  *   file -> sts.googleapis.com -> [iamcredentials.googleapis.com] -> access token */
 #include "base/clock.h"
 #include "base/json.h"
+#include "base/percent.h"
 #include "node/llm/credentials/cred.h"
 
 #define FEDERATION_SCOPE      "https://www.googleapis.com/auth/cloud-platform"
@@ -81,12 +82,12 @@ int cred_federation_request(const struct cred_source *c, const struct cred_excha
         return Q_EINVAL;
     }
     buf_init(&body, 4 * CRED_TEXT_BYTES_MAX);
-    cred_form_add(&body, "grant_type", SLICE(FEDERATION_GRANT));
-    cred_form_add(&body, "audience", c->audience);
-    cred_form_add(&body, "scope", SLICE(FEDERATION_SCOPE));
-    cred_form_add(&body, "requested_token_type", SLICE(FEDERATION_TOKEN_TYPE));
-    cred_form_add(&body, "subject_token_type", c->token_type);
-    cred_form_add(&body, "subject_token", subject);
+    percent_add_param(&body, "grant_type", SLICE(FEDERATION_GRANT));
+    percent_add_param(&body, "audience", c->audience);
+    percent_add_param(&body, "scope", SLICE(FEDERATION_SCOPE));
+    percent_add_param(&body, "requested_token_type", SLICE(FEDERATION_TOKEN_TYPE));
+    percent_add_param(&body, "subject_token_type", c->token_type);
+    percent_add_param(&body, "subject_token", subject);
     ret->body = arena_slice(a, buf_slice(&body));
     buf_deinit(&body);
     headers_add_str(&ret->headers, "content-type", "application/x-www-form-urlencoded");

@@ -3,6 +3,7 @@
 
 #include "base/json.h"
 #include "base/mem.h"
+#include "base/percent.h"
 #include "node/llm/credentials/cred.h"
 
 #define GOOGLE_SCOPE      "https://www.googleapis.com/auth/cloud-platform"
@@ -80,13 +81,13 @@ int cred_google_request(const struct cred_source *c, int64_t now_ms, struct aren
     buf_init(&assertion, CRED_TEXT_BYTES_MAX);
     if (c->kind == CRED_GOOGLE_ACCOUNT) {
         rv = google_assertion(c, now_ms / 1000, &assertion, err);
-        cred_form_add(&body, "grant_type", SLICE(GOOGLE_GRANT));
-        cred_form_add(&body, "assertion", buf_slice(&assertion));
+        percent_add_param(&body, "grant_type", SLICE(GOOGLE_GRANT));
+        percent_add_param(&body, "assertion", buf_slice(&assertion));
     } else {
-        cred_form_add(&body, "grant_type", SLICE("refresh_token"));
-        cred_form_add(&body, "client_id", c->id);
-        cred_form_add(&body, "client_secret", c->secret);
-        cred_form_add(&body, "refresh_token", c->refresh);
+        percent_add_param(&body, "grant_type", SLICE("refresh_token"));
+        percent_add_param(&body, "client_id", c->id);
+        percent_add_param(&body, "client_secret", c->secret);
+        percent_add_param(&body, "refresh_token", c->refresh);
     }
     ret->body = arena_slice(a, buf_slice(&body));
     buf_deinit(&body);

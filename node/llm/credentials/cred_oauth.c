@@ -1,6 +1,7 @@
 /* Obtains tokens with the OAuth client credentials grant (RFC 6749, section 4.4). */
 #include "base/crypto.h"
 #include "base/mem.h"
+#include "base/percent.h"
 #include "node/llm/credentials/cred.h"
 
 /* The id and the secret are form-encoded before they are joined (RFC 6749, section 2.3.1). */
@@ -11,10 +12,10 @@ void cred_oauth_add_basic(const struct cred_source *c, struct arena *a, struct h
 
     buf_init(&pair, 4 * CRED_TEXT_BYTES_MAX);
     buf_init(&value, 8 * CRED_TEXT_BYTES_MAX);
-    cred_form_escape(&pair, c->id);
+    percent_encode(&pair, c->id, PERCENT_UNRESERVED);
     colon = pair.n;
     buf_add_u8(&pair, ':');
-    cred_form_escape(&pair, c->secret);
+    percent_encode(&pair, c->secret, PERCENT_UNRESERVED);
     buf_add_str(&value, "Basic ");
     base64_encode(buf_slice(&pair), &value);
     headers_add(h, SLICE("authorization"), arena_slice(a, buf_slice(&value)));
@@ -30,16 +31,16 @@ int cred_oauth_request(const struct cred_source *c, struct arena *a, struct cred
     struct buf body;
 
     buf_init(&body, 4 * CRED_TEXT_BYTES_MAX);
-    cred_form_add(&body, "grant_type", SLICE("client_credentials"));
+    percent_add_param(&body, "grant_type", SLICE("client_credentials"));
     if (c->scope.n > 0) {
-        cred_form_add(&body, "scope", c->scope);
+        percent_add_param(&body, "scope", c->scope);
     }
     if (c->audience.n > 0) {
-        cred_form_add(&body, "resource", c->audience);
+        percent_add_param(&body, "resource", c->audience);
     }
     if (c->secret_in_form) {
-        cred_form_add(&body, "client_id", c->id);
-        cred_form_add(&body, "client_secret", c->secret);
+        percent_add_param(&body, "client_id", c->id);
+        percent_add_param(&body, "client_secret", c->secret);
     } else {
         cred_oauth_add_basic(c, a, &ret->headers);
     }

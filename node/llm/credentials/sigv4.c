@@ -1,11 +1,11 @@
 #include "node/llm/credentials/sigv4.h"
 
-#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/percent.h"
 
 #define SIGV4_TEXT_BYTES_MAX 65536
 #define SIGV4_DAY_CHARS      8
@@ -18,19 +18,6 @@ void sigv4_date(int64_t now_ms, char out[SIGV4_DATE_BYTES])
     (void)snprintf(out, SIGV4_DATE_BYTES, "%04u%02u%02uT%02u%02u%02uZ", (unsigned)c.year % 10000,
                    (unsigned)c.month % 100, (unsigned)c.day % 100, (unsigned)c.hour % 100,
                    (unsigned)c.minute % 100, (unsigned)c.second % 100);
-}
-
-/* Every service except S3 requires the already escaped path to be escaped again. */
-static void sigv4_path(struct slice target, struct buf *out)
-{
-    for (size_t i = 0; i < target.n; i++) {
-        unsigned char c = (unsigned char)target.p[i];
-        if (isalnum(c) || (c != 0 && strchr("-_.~/", c) != NULL)) {
-            buf_add_u8(out, c);
-        } else {
-            buf_printf(out, "%%%02X", c);
-        }
-    }
 }
 
 static const char *sigv4_signed(struct slice session)
@@ -46,7 +33,8 @@ void sigv4_canonical(const struct sigv4 *q, struct slice session, struct buf *ou
     sigv4_date(q->now_ms, date);
     hex_encode(q->body, sizeof q->body, body);
     buf_printf(out, "%s\n", q->method != NULL ? q->method : "POST");
-    sigv4_path(q->target, out);
+    /* Every service except S3 requires the escaped path to be escaped again. */
+    percent_encode(out, q->target, PERCENT_UNRESERVED "/");
     buf_add_u8(out, '\n');
     buf_add_slice(out, q->query);
     buf_printf(out, "\ncontent-type:%.*s\nhost:%.*s\nx-amz-content-sha256:%s\nx-amz-date:%s\n",

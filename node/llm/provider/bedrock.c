@@ -3,6 +3,7 @@
 #include "base/crypto.h"
 #include "base/json.h"
 #include "base/limits.h"
+#include "base/percent.h"
 #include "node/llm/provider/provider.h"
 #include "node/llm/provider/provider_util.h"
 
@@ -23,7 +24,7 @@ static char *provider_bedrock_target(struct arena *a, struct slice base, struct 
                                      bool stream, const char *method)
 {
     return arena_printf(a, "%.*s/model/%.*s/%s", SLICE_FMT(base),
-                        SLICE_FMT(provider_escape(a, model, "")),
+                        SLICE_FMT(percent_encode_copy(a, model, PERCENT_UNRESERVED)),
                         method != NULL ? method
                         : stream       ? "converse-stream"
                                        : "converse");

@@ -1,5 +1,6 @@
 /* The provider for Gemini. The base URL is the host (https://generativelanguage.googleapis.com) or
  * any prefix of /models, which also covers Vertex AI. */
+#include "base/percent.h"
 #include "node/llm/provider/provider.h"
 #include "node/llm/provider/provider_util.h"
 
@@ -26,7 +27,7 @@ static char *provider_gemini_target(struct arena *a, struct slice base, struct s
         base.n -= 7;
     }
     return arena_printf(a, "%.*s%s/models/%.*s:%s", SLICE_FMT(base), versioned ? "" : "/v1beta",
-                        SLICE_FMT(provider_escape(a, model, "/@")), method);
+                        SLICE_FMT(percent_encode_copy(a, model, PERCENT_UNRESERVED "/@")), method);
 }
 
 const struct provider provider_gemini = {

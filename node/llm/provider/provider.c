@@ -1,7 +1,6 @@
 /* What is the same for all vendors: headers that may pass, statuses, retry-after. */
 #include "node/llm/provider/provider.h"
 
-#include <ctype.h>
 #include <string.h>
 
 #include "base/check.h"
@@ -31,25 +30,6 @@ const struct provider *provider_by_dialect(enum dialect d)
 }
 
 /* --- requests --- */
-
-struct slice provider_escape(struct arena *a, struct slice text, const char *also)
-{
-    static const char digits[] = "0123456789ABCDEF";
-    char *out = arena_alloc(a, 3 * text.n + 1);
-    size_t n = 0;
-
-    for (size_t i = 0; i < text.n; i++) {
-        unsigned char c = (unsigned char)text.p[i];
-        if (isalnum(c) || (c != 0 && (strchr("-_.~", c) != NULL || strchr(also, c) != NULL))) {
-            out[n++] = (char)c;
-        } else {
-            out[n++] = '%';
-            out[n++] = digits[c >> 4];
-            out[n++] = digits[c & 15];
-        }
-    }
-    return slice_of(out, n);
-}
 
 /* Never toward a provider: credentials and identity of the caller, what belongs to this hop, what
  * is ours. */

@@ -10,7 +10,4 @@
  * borrows from @client. */
 void provider_forward_headers(struct headers *out, const struct headers *client, bool stream);
 
-/* Percent-encodes @text, except for letters, digits, "-_.~" and the characters in @also. */
-struct slice provider_escape(struct arena *a, struct slice text, const char *also);
-
 #endif /* NODE_LLM_PROVIDER_PROVIDER_UTIL_H_ */

@@ -4,6 +4,7 @@
 #include "base/crypto.h"
 #include "base/mem.h"
 #include "base/metrics.h"
+#include "base/percent.h"
 #include "node/llm/credentials/cred.h"
 
 #define POLL_MS        25
@@ -156,10 +157,10 @@ static void access_on_claimed(struct mcp_txn *t)
         return;
     }
     buf_init(&form, 8 * MCP_OAUTH_TOKEN_BYTES_MAX);
-    cred_form_add(&form, "grant_type", SLICE("refresh_token"));
-    cred_form_add(&form, "refresh_token", j->tokens.refresh);
+    percent_add_param(&form, "grant_type", SLICE("refresh_token"));
+    percent_add_param(&form, "refresh_token", j->tokens.refresh);
     if (client->resource.n > 0) {
-        cred_form_add(&form, "resource", client->resource);
+        percent_add_param(&form, "resource", client->resource);
     }
     mcp_work_send_form(&j->work, client, client->token_url, &form, access_on_refreshed);
 }

@@ -1,6 +1,7 @@
 #include "node/mcp/login/discovery.h"
 
 #include "base/check.h"
+#include "base/percent.h"
 #include "node/llm/credentials/cred.h"
 
 #define RESOURCE_METADATA "/.well-known/oauth-protected-resource"
@@ -269,24 +270,25 @@ struct slice mcp_discovery_authorize_url(struct mcp_discovery *d, struct slice s
     struct buf query;
 
     buf_init(&query, TEXT_BYTES_MAX);
-    cred_form_add(&query, "response_type", SLICE("code"));
-    cred_form_add(&query, "client_id", d->client.id);
-    cred_form_add(&query, "redirect_uri", d->redirect);
-    cred_form_add(&query, "state", state);
-    cred_form_add(&query, "code_challenge", challenge);
-    cred_form_add(&query, "code_challenge_method", SLICE("S256"));
+    percent_add_param(&query, "response_type", SLICE("code"));
+    percent_add_param(&query, "client_id", d->client.id);
+    percent_add_param(&query, "redirect_uri", d->redirect);
+    percent_add_param(&query, "state", state);
+    percent_add_param(&query, "code_challenge", challenge);
+    percent_add_param(&query, "code_challenge_method", SLICE("S256"));
     if (d->scope.n > 0) {
-        cred_form_add(&query, "scope", d->scope);
+        percent_add_param(&query, "scope", d->scope);
     }
     if (d->client.resource.n > 0) {
-        cred_form_add(&query, "resource", d->client.resource);
+        percent_add_param(&query, "resource", d->client.resource);
     }
     for (size_t i = 0; i < o->n_params; i++) {
-        cred_form_add(&query, arena_strdup(&d->work.arena, o->params[i].key), o->params[i].value);
+        percent_add_param(&query, arena_strdup(&d->work.arena, o->params[i].key),
+                          o->params[i].value);
         needs_prompt = needs_prompt && !slice_eq(o->params[i].key, SLICE("prompt"));
     }
     if (needs_prompt) {
-        cred_form_add(&query, "prompt", SLICE("consent"));
+        percent_add_param(&query, "prompt", SLICE("consent"));
     }
     url = slice_str(arena_printf(&d->work.arena, "%.*s%c%.*s", SLICE_FMT(base),
                                  slice_find(base, '?') < base.n ? '&' : '?',

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "base/percent.h"
 #include "node/llm/credentials/credential.h"
 
 #define BARRIER_MS 1500
@@ -80,10 +81,10 @@ void mcp_work_send_form(struct mcp_work *w, const struct mcp_client *client, str
     if (basic.secret.n > 0 && !client->secret_in_form) {
         cred_oauth_add_basic(&basic, &p->arena, &p->headers);
     } else {
-        cred_form_add(form, "client_id", client->id);
+        percent_add_param(form, "client_id", client->id);
     }
     if (basic.secret.n > 0 && client->secret_in_form) {
-        cred_form_add(form, "client_secret", basic.secret);
+        percent_add_param(form, "client_secret", basic.secret);
     }
     headers_add_str(&p->headers, "content-type", "application/x-www-form-urlencoded");
     p->body = arena_slice(&p->arena, buf_slice(form));

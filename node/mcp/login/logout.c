@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "base/percent.h"
 #include "node/llm/credentials/cred.h"
 
 struct logout {
@@ -46,9 +47,9 @@ static void logout_revoke(struct logout *l, const struct mcp_login *login)
         return;
     }
     buf_init(&form, 8 * MCP_OAUTH_TOKEN_BYTES_MAX);
-    cred_form_add(&form, "token", t.refresh.n > 0 ? t.refresh : t.access);
-    cred_form_add(&form, "token_type_hint",
-                  t.refresh.n > 0 ? SLICE("refresh_token") : SLICE("access_token"));
+    percent_add_param(&form, "token", t.refresh.n > 0 ? t.refresh : t.access);
+    percent_add_param(&form, "token_type_hint",
+                      t.refresh.n > 0 ? SLICE("refresh_token") : SLICE("access_token"));
     l->n_pending++;
     mcp_work_send_form(w, &t.client, t.client.revoke_url, &form, logout_on_revoked);
 }

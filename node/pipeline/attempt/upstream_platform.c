@@ -2,6 +2,7 @@
  * models on Azure's dated API. The model moves into the path and a few fields differ. Cohere's API
  * is close enough to OpenAI's to be handled the same way. */
 #include "base/check.h"
+#include "base/percent.h"
 #include "node/llm/dialect/outline.h"
 #include "node/llm/provider/cohere.h"
 #include "node/llm/provider/provider_util.h"
@@ -16,9 +17,10 @@ static char *platform_vertex(struct attempt *a, struct slice base)
     if (a->api->output == CALL_OUTPUT_TOKEN_COUNT) {
         return arena_printf(&a->arena, "%.*s/models/count-tokens:rawPredict", SLICE_FMT(base));
     }
-    return arena_printf(&a->arena, "%.*s/models/%.*s:%s", SLICE_FMT(base),
-                        SLICE_FMT(provider_escape(&a->arena, a->candidate.model, "@")),
-                        a->stream ? "streamRawPredict" : "rawPredict");
+    return arena_printf(
+        &a->arena, "%.*s/models/%.*s:%s", SLICE_FMT(base),
+        SLICE_FMT(percent_encode_copy(&a->arena, a->candidate.model, PERCENT_UNRESERVED "@")),
+        a->stream ? "streamRawPredict" : "rawPredict");
 }
 
 /* Model calls address a deployment, but Responses, files and jobs address the account. A base_url
@@ -33,9 +35,10 @@ static char *platform_azure(struct attempt *a, struct slice base, struct slice p
                             SLICE_FMT(path), slice_find(path, '?') < path.n ? '&' : '?',
                             SLICE_FMT(version));
     }
-    return arena_printf(&a->arena, "%.*s/deployments/%.*s%.*s?api-version=%.*s", SLICE_FMT(base),
-                        SLICE_FMT(provider_escape(&a->arena, a->candidate.model, "")),
-                        SLICE_FMT(path), SLICE_FMT(version));
+    return arena_printf(
+        &a->arena, "%.*s/deployments/%.*s%.*s?api-version=%.*s", SLICE_FMT(base),
+        SLICE_FMT(percent_encode_copy(&a->arena, a->candidate.model, PERCENT_UNRESERVED)),
+        SLICE_FMT(path), SLICE_FMT(version));
 }
 
 /* Cohere serves OpenAI-style embeddings under a separate path. */
@@ -96,9 +99,10 @@ struct slice attempt_platform_target(struct attempt *a, struct slice path)
     case VIEW_FORM_VERTEX:
         return slice_str(platform_vertex(a, base));
     case VIEW_FORM_INVOKE:
-        return slice_str(arena_printf(&a->arena, "%.*s/%.*s/%s", SLICE_FMT(base),
-                                      SLICE_FMT(provider_escape(&a->arena, a->candidate.model, "")),
-                                      a->stream ? "invoke-with-response-stream" : "invoke"));
+        return slice_str(arena_printf(
+            &a->arena, "%.*s/%.*s/%s", SLICE_FMT(base),
+            SLICE_FMT(percent_encode_copy(&a->arena, a->candidate.model, PERCENT_UNRESERVED)),
+            a->stream ? "invoke-with-response-stream" : "invoke"));
     case VIEW_FORM_DEPLOYMENT:
         return slice_str(platform_azure(a, base, path));
     case VIEW_FORM_COHERE:

@@ -8,6 +8,7 @@
 #include "base/limits.h"
 #include "base/mem.h"
 #include "base/metrics.h"
+#include "base/split.h"
 #include "node/auth/jwt.h"
 #include "node/auth/oauth/access.h"
 #include "node/gov/view/view_child.h"
@@ -102,11 +103,10 @@ static void req_keys_presented(struct req *r, struct presented *p)
             r->has_own_headers || (h->name.n > 10 && h->name.p[0] == 'x' && h->name.p[2] == 'q');
     }
     while (query.n > 0) {
-        size_t end = slice_find(query, '&');
-        if (slice_starts(query, SLICE("key="))) {
-            req_key_add(p, slice_of(query.p + 4, end - 4), true);
+        const struct slice pair = split_next(&query, '&');
+        if (slice_starts(pair, SLICE("key="))) {
+            req_key_add(p, slice_of(pair.p + 4, pair.n - 4), true);
         }
-        query = end < query.n ? slice_of(query.p + end + 1, query.n - end - 1) : SLICE("");
     }
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "base/split.h"
 
 /* What a header means; see headers.def. */
 enum header_kind {
@@ -165,13 +166,8 @@ void compat_add_tags(struct compat_options *h, yyjson_val *object)
 
 static void compat_tag_list(struct compat_options *h, struct slice list)
 {
-    while (list.n > 0) {
-        size_t end = slice_find(list, ',');
-        struct slice one = slice_trim(slice_of(list.p, end));
-        if (one.n > 0) {
-            compat_add_tag(h, one, SLICE("true"));
-        }
-        list = end < list.n ? slice_of(list.p + end + 1, list.n - end - 1) : SLICE("");
+    for (struct slice tag; split_next_trimmed(&list, ',', &tag);) {
+        compat_add_tag(h, tag, SLICE("true"));
     }
 }
 
@@ -384,8 +380,7 @@ struct slice compat_model_list(struct compat_options *h, struct slice list,
     struct slice first = SLICE("");
 
     while (list.n > 0 && (first.n == 0 || h->models.n < COMPAT_NAMES_MAX)) {
-        size_t end = slice_find(list, ',');
-        struct slice one = arena_slice(h->arena, slice_trim(slice_of(list.p, end)));
+        struct slice one = arena_slice(h->arena, slice_trim(split_next(&list, ',')));
         size_t slash = slice_find(one, '/');
         if (slash < one.n && !is_ours(arg, one)) {
             struct slice vendor =
@@ -399,7 +394,6 @@ struct slice compat_model_list(struct compat_options *h, struct slice list,
         } else {
             h->models.v[h->models.n++] = one;
         }
-        list = end < list.n ? slice_of(list.p + end + 1, list.n - end - 1) : SLICE("");
     }
     return first;
 }

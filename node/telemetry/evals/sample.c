@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/money.h"
+#include "base/percent.h"
 
 #define SAMPLE_BYTES_MAX   (32u << 20) /* Room for an escaped recorded text of any length. */
 #define SAMPLE_LABEL_BYTES 64
@@ -169,9 +170,7 @@ static struct slice sample_prompt_path(struct arena *a, struct slice prompt)
 
     buf_init(&path, SAMPLE_BYTES_MAX);
     buf_add_str(&path, "/v1/prompts/");
-    for (size_t i = 0; i < prompt.n; i++) {
-        buf_printf(&path, "%%%02x", (unsigned)(uint8_t)prompt.p[i]);
-    }
+    percent_encode_all(&path, prompt, PERCENT_LOWER);
     buf_add_str(&path, "/completions");
     return sample_take(a, &path);
 }

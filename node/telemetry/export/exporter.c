@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/metrics.h"
+#include "base/split.h"
 #include "base/textfile.h"
 #include "node/telemetry/formats/export.h"
 #include "node/telemetry/formats/otlp.h"
@@ -244,9 +245,7 @@ static int export_read_headers(struct exporter *e, const char *file, struct errm
         return Q_EIO;
     }
     while (rest.n > 0) {
-        size_t end = slice_find(rest, '\n');
-        struct slice line = slice_trim(slice_of(rest.p, end)), name;
-        rest = end < rest.n ? slice_of(rest.p + end + 1, rest.n - end - 1) : SLICE("");
+        struct slice line = slice_trim(split_next(&rest, '\n')), name;
         if (line.n == 0) {
             continue;
         }

@@ -1,9 +1,8 @@
 #include "node/telemetry/formats/url_params.h"
 
-#include <ctype.h>
-
 #include "base/clock.h"
 #include "base/crypto.h"
+#include "base/split.h"
 #include "base/strmap.h"
 
 #define TIME_DATE_CHARS    10
@@ -20,14 +19,6 @@ static struct slice params_decode(struct arena *a, struct slice raw)
     return percent_decode(a, slice_of(text, raw.n));
 }
 
-static struct slice params_cut(struct slice *rest, char separator)
-{
-    const struct slice first = slice_of(rest->p, slice_find(*rest, separator));
-
-    *rest = first.n < rest->n ? slice_of(rest->p + first.n + 1, rest->n - first.n - 1) : SLICE("");
-    return first;
-}
-
 struct url_params url_params_read(struct slice query, struct arena *a)
 {
     struct url_params all = {.n = 0};
@@ -40,11 +31,11 @@ struct url_params url_params_read(struct slice query, struct arena *a)
     all.v = arena_alloc(a, room * sizeof *all.v);
     strmap_init(&seen);
     while (query.n > 0) {
-        struct slice value = params_cut(&query, '&');
+        struct slice value = split_next(&query, '&');
         struct url_param *p = &all.v[all.n];
 
         if (value.n > 0) {
-            p->name = params_decode(a, params_cut(&value, '='));
+            p->name = params_decode(a, split_next(&value, '='));
             p->value = params_decode(a, value);
             p->is_repeat = strmap_put(&seen, p->name, p) != NULL;
             all.n++;
@@ -76,23 +67,6 @@ size_t url_params_all(const struct url_params *all, struct slice name, struct ar
         }
     }
     return n;
-}
-
-bool url_params_part(struct slice *rest, struct slice *ret)
-{
-    *ret = SLICE("");
-    while (ret->n == 0 && rest->n > 0) {
-        *ret = slice_trim(params_cut(rest, ','));
-    }
-    return ret->n > 0;
-}
-
-void url_params_encode(struct slice text, struct buf *out)
-{
-    for (size_t i = 0; i < text.n; i++) {
-        const unsigned char c = (unsigned char)text.p[i];
-        buf_printf(out, isalnum(c) || c == '-' || c == '_' || c == '.' ? "%c" : "%%%02X", c);
-    }
 }
 
 bool url_params_is_listed(struct slice words, struct slice name)

@@ -20,10 +20,6 @@ struct slice url_params_get(const struct url_params *all, struct slice name);
 /* Returns the number of values of @name that are not empty. */
 size_t url_params_all(const struct url_params *all, struct slice name, struct arena *a,
                       struct slice **ret);
-/* Consumes the next entry of a comma-separated list, without spaces around it. */
-bool url_params_part(struct slice *rest, struct slice *ret);
-/* Appends @text, percent-encoded for a path segment or a parameter. */
-void url_params_encode(struct slice text, struct buf *out);
 /* Whether @name is one of the space-separated @words. */
 bool url_params_is_listed(struct slice words, struct slice name);
 /* Parses an ISO 8601 time. Without an offset it is in UTC. *@ret_text is the time in RFC 3339;

@@ -1,5 +1,7 @@
 #include "node/telemetry/model/output.h"
 
+#include "base/split.h"
+
 static void output_row(const struct output *o, const struct row *r, bool content, struct jsonw *w)
 {
     content = content || r->kind == ROW_SCORE; /* Its output is its value. */
@@ -104,9 +106,7 @@ void output_doubts(const struct result *r, struct jsonw *w)
     jsonw_key(w, "missing");
     jsonw_arr(w);
     for (struct slice rest = r->missing; rest.n > 0;) {
-        size_t end = slice_find(rest, ',');
-        jsonw_slice(w, slice_trim(slice_of(rest.p, end)));
-        rest = end < rest.n ? slice_of(rest.p + end + 1, rest.n - end - 1) : SLICE("");
+        jsonw_slice(w, slice_trim(split_next(&rest, ',')));
     }
     jsonw_arr_end(w);
 }

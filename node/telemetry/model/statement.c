@@ -1,6 +1,7 @@
 #include "node/telemetry/model/statement.h"
 
 #include "base/check.h"
+#include "base/split.h"
 #include "node/telemetry/model/sort_key.h"
 
 #define STATEMENT_ITEMS  100
@@ -55,11 +56,9 @@ static bool statement_each(struct statement *s, const char *name, size_t max,
         return REFUSE(s, "%s: expected a list of texts.", name);
     }
     for (struct slice rest = json_slice(v); rest.n > 0; i++) {
-        size_t end = slice_find(rest, ',');
-        if (i == max || !read(s, slice_trim(slice_of(rest.p, end)))) {
+        if (i == max || !read(s, slice_trim(split_next(&rest, ',')))) {
             return i < max ? false : REFUSE(s, "%s: expected at most %zu entries.", name, max);
         }
-        rest = end < rest.n ? slice_of(rest.p + end + 1, rest.n - end - 1) : SLICE("");
     }
     yyjson_arr_foreach(v, i, n, entry)
     {

@@ -1,15 +1,14 @@
 #include "node/telemetry/placement/placement.h"
 
 #include "base/rng.h"
+#include "base/split.h"
 
 bool placement_allows(struct slice regions, struct slice region)
 {
     bool allows = regions.n == 0;
 
     while (!allows && regions.n > 0 && region.n > 0) {
-        size_t n = slice_find(regions, ',');
-        allows = slice_glob(slice_of(regions.p, n), region);
-        regions = n < regions.n ? slice_of(regions.p + n + 1, regions.n - n - 1) : SLICE("");
+        allows = slice_glob(split_next(&regions, ','), region);
     }
     return allows;
 }

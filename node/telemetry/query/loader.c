@@ -1,18 +1,12 @@
 /* Scores are in the authored store, and below feature level 7 nodes know only the queries of
  * cluster_query.h. Such rows are loaded page by page, and evaluated here. */
 #include "base/check.h"
+#include "base/percent.h"
 #include "node/telemetry/query/paged_query.h"
 #include "node/telemetry/query/run_i.h"
 
 #define LOADER_ROWS_MAX   200000
 #define LOADER_TERM_BYTES 256
-
-static void loader_add_encoded(struct buf *out, struct slice value)
-{
-    for (size_t i = 0; i < value.n; i++) {
-        buf_printf(out, "%%%02x", (unsigned)(uint8_t)value.p[i]);
-    }
-}
 
 static void loader_on_page(struct cluster_query *f)
 {
@@ -36,7 +30,7 @@ static void loader_on_page(struct cluster_query *f)
     l->n_rows += f->page.n;
     l->query.n = l->query_n;
     buf_printf(&l->query, "&after=%llu:", (unsigned long long)f->page.next_us);
-    loader_add_encoded(&l->query, f->page.next_id);
+    percent_encode_all(&l->query, f->page.next_id, PERCENT_LOWER);
     cluster_query_end(f);
     if (l->rows->full || (more && (l->n_rows >= LOADER_ROWS_MAX || l->query.full))) {
         run_warn(r, RUN_TOO_LARGE);
@@ -59,7 +53,7 @@ static void loader_begin(struct query_run *r, uint64_t since_us, struct buf *row
     }
     if (!r->all_teams) {
         buf_add_str(&l->query, "&team=");
-        loader_add_encoded(&l->query, r->team);
+        percent_encode_all(&l->query, r->team, PERCENT_LOWER);
     }
     l->query_n = l->query.n;
     l->n_rows = 0;
@@ -86,7 +80,7 @@ static void loader_add_terms(struct query_run *r, uint64_t tags)
                 r->loader.query.n < QUERY_BYTES_MAX / 2) {
                 tags &= ~(1ull << n->tag);
                 buf_printf(&r->loader.query, "&%s=", n->name);
-                loader_add_encoded(&r->loader.query, p->values->text);
+                percent_encode_all(&r->loader.query, p->values->text, PERCENT_LOWER);
             }
         }
     }
@@ -127,7 +121,7 @@ static void loader_on_trace(struct query_run *r)
     }
     buf_clear(&r->loader.query);
     buf_add_str(&r->loader.query, "content=1&id=");
-    loader_add_encoded(&r->loader.query, r->statement.driver->values->text);
+    percent_encode_all(&r->loader.query, r->statement.driver->values->text, PERCENT_LOWER);
     loader_begin(r, 0, &r->rows, r->after_load);
 }
 
@@ -142,7 +136,7 @@ void loader_records(struct query_run *r, run_step then)
     if (p != NULL && p->operand.field->how == HOW_TRACE && p->n_values == 1 &&
         p->values->text.n <= LOADER_TERM_BYTES) {
         buf_add_str(query, "&trace=");
-        loader_add_encoded(query, p->values->text);
+        percent_encode_all(query, p->values->text, PERCENT_LOWER);
         r->after_load = then;
         loader_begin(r, 0, &r->rows, loader_on_trace);
         return;

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "base/percent.h"
 
 struct query_page {
     struct query_page *next;
@@ -15,9 +16,7 @@ static void paged_query_fetch(struct paged_query *l, struct slice query);
 static void paged_query_cursor(const struct search_page *p, struct buf *out)
 {
     buf_printf(out, "&after=%llu:", (unsigned long long)p->next_us);
-    for (size_t i = 0; i < p->next_id.n; i++) {
-        buf_printf(out, "%%%02x", (unsigned)(uint8_t)p->next_id.p[i]);
-    }
+    percent_encode_all(out, p->next_id, PERCENT_LOWER);
 }
 
 static void paged_query_join(struct paged_query *l)

@@ -10,6 +10,7 @@
  *     complete    read the traces of the page again, with all fields */
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/split.h"
 #include "node/telemetry/query/run_i.h"
 
 #define RUN_BATCH_BYTES   (6u << 20) /* The number of seeds adapts to this. */
@@ -30,12 +31,9 @@ void run_warn(struct query_run *r, const char *why)
 void run_miss(struct query_run *r, struct slice node)
 {
     for (struct slice rest = buf_slice(&r->missing); rest.n > 0;) {
-        size_t end = slice_find(rest, ',');
-
-        if (slice_eq(slice_trim(slice_of(rest.p, end)), node)) {
+        if (slice_eq(slice_trim(split_next(&rest, ',')), node)) {
             return;
         }
-        rest = end < rest.n ? slice_of(rest.p + end + 1, rest.n - end - 1) : SLICE("");
     }
     buf_printf(&r->missing, "%s%.*s", r->missing.n > 0 ? ", " : "", SLICE_FMT(node));
 }

@@ -1,6 +1,7 @@
 #include "node/telemetry/query/span_merge.h"
 
 #include "base/check.h"
+#include "base/split.h"
 #include "base/strmap.h"
 
 #define MERGE_BATCH_US  30000000u   /* How long an SDK may buffer a span. */
@@ -47,12 +48,11 @@ static bool merge_needs(const struct span_merge *j, size_t i)
 static void merge_query_spans(const struct span_merge *j, uint64_t until_us, struct buf *out)
 {
     for (struct slice rest = j->text; rest.n > 0;) {
-        size_t end = slice_find(rest, '&');
+        const struct slice pair = split_next(&rest, '&');
 
-        if (!slice_starts(rest, SLICE("after=")) && !slice_starts(rest, SLICE("limit="))) {
-            buf_printf(out, "%.*s&", (int)end, rest.p);
+        if (!slice_starts(pair, SLICE("after=")) && !slice_starts(pair, SLICE("limit="))) {
+            buf_printf(out, "%.*s&", SLICE_FMT(pair));
         }
-        rest = end < rest.n ? slice_of(rest.p + end + 1, rest.n - end - 1) : SLICE("");
     }
     until_us = j->query.until_us > 0 && j->query.until_us < until_us ? j->query.until_us : until_us;
     buf_printf(out, "kind=generation&content=0&since=%llu&until=%llu",

@@ -2,6 +2,7 @@
  * most loses its oldest rows, so that a flood evicts only its own team's records. Permanent rows
  * stay until their dataset is deleted. */
 #include "base/metrics.h"
+#include "base/split.h"
 #include "node/telemetry/store/store_i.h"
 
 #define EXPIRY_OPEN_MS 3600000 /* Only blocks expire, so a quiet node seals its rows this often. */
@@ -31,9 +32,7 @@ void store_datasets(struct store *s, struct slice names)
     strmap_deinit(&s->datasets);
     strmap_init(&s->datasets);
     while (names.n > 0) {
-        size_t n = slice_find(names, '\n');
-        (void)strmap_put(&s->datasets, slice_of(names.p, n), s);
-        names = n < names.n ? slice_of(names.p + n + 1, names.n - n - 1) : SLICE("");
+        (void)strmap_put(&s->datasets, split_next(&names, '\n'), s);
     }
     s->has_datasets = true;
     s->datasets_hash = hash;

@@ -8,6 +8,8 @@
 #include "base/clock.h"
 #include "base/crypto.h"
 #include "base/money.h"
+#include "base/percent.h"
+#include "base/split.h"
 
 /* --- parsing --- */
 
@@ -134,8 +136,7 @@ static uint64_t query_group(struct slice name)
 static int query_by(struct slice v, struct query *q)
 {
     while (v.n > 0) {
-        struct slice name = slice_of(v.p, slice_find(v, ','));
-        v = name.n < v.n ? slice_of(v.p + name.n + 1, v.n - name.n - 1) : SLICE("");
+        struct slice name = split_next(&v, ',');
         if (slice_eq(name, SLICE("hour"))) {
             q->bucket_us = QUERY_HOUR_US;
         } else if (slice_eq(name, SLICE("day"))) {
@@ -153,8 +154,7 @@ static int query_counts(struct slice v, struct arena *a, struct query *q)
 {
     q->input_tokens = arena_alloc(a, (v.n / 2 + 1) * sizeof *q->input_tokens);
     for (q->n_input_tokens = 0; v.n > 0; q->n_input_tokens++) {
-        struct slice one = slice_of(v.p, slice_find(v, ','));
-        v = one.n < v.n ? slice_of(v.p + one.n + 1, v.n - one.n - 1) : SLICE("");
+        struct slice one = split_next(&v, ',');
         if (q->n_input_tokens == QUERY_COUNTS_MAX ||
             scan_u64(one, UINT32_MAX, &q->input_tokens[q->n_input_tokens]) != 0) {
             return Q_EINVAL;
@@ -189,13 +189,10 @@ int query_read(struct slice text, struct arena *a, struct query *ret, struct err
         return Q_EINVAL;
     }
     while (text.n > 0) {
-        size_t end = slice_find(text, '&'), eq;
-        struct slice one = slice_of(text.p, end), name, v;
+        struct slice v = split_next(&text, '&');
+        const struct slice name = split_next(&v, '=');
         int rv;
-        text = end < text.n ? slice_of(text.p + end + 1, text.n - end - 1) : SLICE("");
-        eq = slice_find(one, '=');
-        name = slice_of(one.p, eq);
-        v = eq < one.n ? query_decode(a, slice_of(one.p + eq + 1, one.n - eq - 1)) : SLICE("");
+        v = query_decode(a, v);
         if (slice_eq(name, SLICE("text"))) {
             ret->text = v;
             continue;
@@ -217,9 +214,7 @@ int query_read(struct slice text, struct arena *a, struct query *ret, struct err
 void query_add_param(struct buf *out, const char *name, struct slice value)
 {
     buf_printf(out, "&%s=", name);
-    for (size_t i = 0; i < value.n; i++) {
-        buf_printf(out, "%%%02X", (unsigned)(uint8_t)value.p[i]);
-    }
+    percent_encode_all(out, value, PERCENT_UPPER);
 }
 
 struct slice query_text_of(const struct row *r, unsigned tag)

@@ -5,6 +5,7 @@
 #include <stdint.h>
 
 #include "base/check.h"
+#include "base/percent.h"
 #include "node/telemetry/annotations/annotations_i.h"
 #include "node/telemetry/formats/langfuse/langfuse_metrics.h"
 #include "node/telemetry/formats/langfuse/langfuse_write.h"
@@ -44,7 +45,7 @@ static void fuzz_filter(struct slice input, struct arena *a)
 
     buf_init(&query, 3 * input.n + 16);
     buf_add_str(&query, "filter=");
-    url_params_encode(input, &query);
+    percent_encode(&query, input, "-._");
     params = url_params_read(buf_slice(&query), a);
     ASSERT(slice_eq(url_params_get(&params, SLICE("filter")), input));
     fuzz_params(buf_slice(&query), a);

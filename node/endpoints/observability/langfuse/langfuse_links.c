@@ -1,6 +1,7 @@
 /* Clients of Langfuse and Phoenix build links to a web interface from their base URL, which is the
  * gateway's. The links are redirected to the dashboard, which authenticates the reader. */
 #include "base/crypto.h"
+#include "base/percent.h"
 #include "node/pipeline/request/worker.h"
 #include "node/telemetry/formats/url_params.h"
 
@@ -65,12 +66,12 @@ static void link_serve(struct exchange *e, struct req_worker *w)
         const struct url_params params = url_params_read(q->query, a);
 
         buf_add_str(&url, "/ui/#/requests?q=kind%3Dspan+");
-        url_params_encode(url_params_get(&params, SLICE("baseline")), &url);
+        percent_encode(&url, url_params_get(&params, SLICE("baseline")), "-._");
     } else {
         buf_printf(&url, "/ui/#/%.*s/", SLICE_FMT(screen));
-        url_params_encode(percent_decode(a, id), &url);
+        percent_encode(&url, percent_decode(a, id), "-._");
         buf_add_str(&url, "?team=");
-        url_params_encode(percent_decode(a, team), &url);
+        percent_encode(&url, percent_decode(a, team), "-._");
     }
     link_redirect(e, &url);
 }
@@ -87,7 +88,7 @@ static void link_serve_phoenix(struct exchange *e, struct req_worker *w)
     buf_init(&url, LINK_BYTES_MAX);
     link_base(&url, w->admin_url, q->authority);
     buf_printf(&url, "/ui/#/%.*s/", SLICE_FMT(screen));
-    url_params_encode(percent_decode(exchange_arena(e), link_segment(&path)), &url);
+    percent_encode(&url, percent_decode(exchange_arena(e), link_segment(&path)), "-._");
     link_redirect(e, &url);
 }
 

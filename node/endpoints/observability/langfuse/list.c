@@ -1,6 +1,7 @@
 #include "node/endpoints/observability/langfuse/list.h"
 
 #include "base/check.h"
+#include "base/split.h"
 
 #define LIST_OFFSET_MAX 100000 /* The limit of docs/querying.md. */
 
@@ -38,7 +39,7 @@ unsigned list_fields(struct sdk_request *t, const struct list_style *style)
     struct slice rest = sdk_param(t, "fields");
     unsigned fields = 0;
 
-    for (struct slice name; url_params_part(&rest, &name);) {
+    for (struct slice name; split_next_trimmed(&rest, ',', &name);) {
         unsigned bit = 0;
 
         for (size_t i = 0; i < ARRAY_LEN(names); i++) {

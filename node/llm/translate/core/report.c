@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/split.h"
 #include "node/llm/translate/core/conv.h"
 
 #define REPORT_NAME_MAX 128
@@ -11,12 +12,12 @@ static bool report_has(struct slice list, struct slice field)
 {
     struct slice name;
 
-    while (scan_token(&list, ',', CONV_IGNORED_BYTES, &name) == 0) {
-        if (slice_eq(slice_trim(name), field)) {
+    while (split_next_trimmed(&list, ',', &name)) {
+        if (slice_eq(name, field)) {
             return true;
         }
     }
-    return slice_eq(slice_trim(list), field);
+    return false;
 }
 
 /* The name goes into a response header, so only safe characters are allowed. */

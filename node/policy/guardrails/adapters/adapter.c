@@ -79,23 +79,6 @@ const char *adapter_path(struct arena *a, struct slice base, const char *path)
     return arena_join(a, base, slice_ends(base, slice_str(path)) ? SLICE("") : slice_str(path));
 }
 
-const char *adapter_escape(struct arena *a, const char *base, struct slice segment,
-                           const char *keep)
-{
-    const char *path;
-    struct buf b;
-
-    buf_init(&b, strlen(base) + 3 * segment.n + 1);
-    buf_add_str(&b, base);
-    for (size_t i = 0; i < segment.n; i++) {
-        unsigned char c = (unsigned char)segment.p[i];
-        buf_printf(&b, isalnum(c) || (c != 0 && strchr(keep, c) != NULL) ? "%c" : "%%%02X", c);
-    }
-    path = arena_strdup(a, buf_slice(&b));
-    buf_deinit(&b);
-    return path;
-}
-
 void adapter_write_list(struct jsonw *w, const char *key, const struct spec_texts *list)
 {
     if (list->n == 0) {

@@ -31,9 +31,6 @@ static inline struct slice adapter_str(yyjson_val *o, const char *key)
 
 /* Returns @base with @path at its end, which is not added twice. */
 const char *adapter_path(struct arena *a, struct slice base, const char *path);
-/* Returns @base followed by @segment, percent-encoded except for the characters in @keep. */
-const char *adapter_escape(struct arena *a, const char *base, struct slice segment,
-                           const char *keep);
 /* Returns the check's `score`, or else @otherwise. */
 double adapter_score(const struct adapter_part *p, double otherwise);
 /* Whether the check's `categories` are absent or include @name. */

@@ -1,14 +1,15 @@
 /* Amazon Bedrock Guardrails, through the ApplyGuardrail operation. */
+#include "base/percent.h"
 #include "node/policy/guardrails/adapters/adapter_i.h"
 
 #define BEDROCK_BYTES_MAX 25000 /* 25 text units, which is the lowest quota of any region. */
 
 static const char *bedrock_target(const struct adapter_part *p, struct slice base, struct arena *a)
 {
-    const char *path =
-        adapter_escape(a, arena_join(a, base, SLICE("/guardrail/")), p->check->id, "-");
+    const char *path = arena_printf(a, "%.*s/guardrail/%s/version/%s", SLICE_FMT(base),
+                                    percent_encode_copy(a, p->check->id, "-").p,
+                                    percent_encode_copy(a, p->check->version, "").p);
 
-    path = adapter_escape(a, arena_printf(a, "%s/version/", path), p->check->version, "");
     return arena_printf(a, "%s/apply", path);
 }
 

@@ -1,13 +1,13 @@
 /* Google Cloud Model Armor. */
+#include "base/percent.h"
 #include "node/policy/guardrails/adapters/adapter_i.h"
 
 #define ARMOR_BYTES_MAX 8000 /* Its filters skip a text that has too many tokens. */
 
 static const char *armor_target(const struct adapter_part *p, struct slice base, struct arena *a)
 {
-    const char *path = arena_printf(a, "%s/", adapter_path(a, base, "/v1"));
-
-    return arena_printf(a, "%s:%s", adapter_escape(a, path, p->check->id, "/-_"),
+    return arena_printf(a, "%s/%s:%s", adapter_path(a, base, "/v1"),
+                        percent_encode_copy(a, p->check->id, "/-_").p,
                         adapter_is_input(p) ? "sanitizeUserPrompt" : "sanitizeModelResponse");
 }
 

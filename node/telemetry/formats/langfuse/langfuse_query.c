@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/money.h"
+#include "base/split.h"
 #include "node/telemetry/formats/span.h"
 #include "node/telemetry/formats/url_params.h"
 
@@ -407,7 +408,7 @@ static void query_split(struct langfuse_query *q, struct condition *k)
         if (keeps_whole && slice_find(rest, ',') < rest.n) {
             k->values[k->n++] = rest;
         }
-        for (struct slice part; url_params_part(&rest, &part);) {
+        for (struct slice part; split_next_trimmed(&rest, ',', &part);) {
             k->values[k->n++] = part;
         }
     }

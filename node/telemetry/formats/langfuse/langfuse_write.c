@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/percent.h"
 #include "node/telemetry/formats/span.h"
 #include "node/telemetry/formats/url_params.h"
 #include "node/telemetry/model/operand.h"
@@ -414,7 +415,7 @@ static void write_path(struct jsonw *w, const struct row *t)
 
     buf_init(&path, 3 * t->id.n + t->team.n + 32);
     buf_printf(&path, "/project/%.*s/traces/", SLICE_FMT(t->team));
-    url_params_encode(t->id, &path);
+    percent_encode(&path, t->id, "-._");
     jsonw_kslice(w, "htmlPath", buf_slice(&path));
     buf_deinit(&path);
 }

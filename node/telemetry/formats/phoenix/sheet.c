@@ -1,6 +1,7 @@
 /* The lines are read twice: first for the names of the columns, and then for the cells. */
 #include "node/telemetry/formats/phoenix/sheet.h"
 
+#include "base/split.h"
 #include "base/strmap.h"
 #include "node/telemetry/formats/csv.h"
 #include "node/telemetry/formats/phoenix/attrs.h"
@@ -78,10 +79,9 @@ static void sheet_line(struct sheet *s, bool names, struct buf *out)
 static void sheet_pass(struct sheet *s, struct slice lines, struct buf *out)
 {
     while (lines.n > 0 && (out == NULL || !out->full)) {
-        const size_t end = slice_find(lines, '\n');
         yyjson_doc *doc;
 
-        if (json_parse_loose_raw(slice_of(lines.p, end), &doc) == 0) {
+        if (json_parse_loose_raw(split_next(&lines, '\n'), &doc) == 0) {
             arena_init(&s->line, NULL);
             sheet_read(s, SLICE(""), yyjson_doc_get_root(doc));
             if (out != NULL) {
@@ -90,7 +90,6 @@ static void sheet_pass(struct sheet *s, struct slice lines, struct buf *out)
             arena_deinit(&s->line);
             yyjson_doc_free(doc);
         }
-        lines = end < lines.n ? slice_of(lines.p + end + 1, lines.n - end - 1) : SLICE("");
     }
 }
 
