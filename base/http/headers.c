@@ -76,22 +76,6 @@ struct slice header_name_copy(struct arena *arena, struct slice name)
     return slice_of(name.n > 0 ? lower : NULL, name.n);
 }
 
-size_t header_name_lower(char *text)
-{
-    static const slice_vector index = {0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15};
-
-    for (size_t n = 0;; n += SLICE_VECTOR_BYTES) {
-        slice_vector v = slice_vector_at(text + n);
-        const slice_vector shift = (v >= 'A') & (v <= 'Z') & ('a' - 'A');
-        const size_t run = slice_vector_first(header_unusual_in_name(v | shift));
-        v |= shift & (index < (signed char)run);
-        memcpy(text + n, &v, sizeof v);
-        if (run < SLICE_VECTOR_BYTES) {
-            return n + run;
-        }
-    }
-}
-
 static struct slice header_put(char **to, struct slice s)
 {
     const struct slice copy = slice_of(*to, s.n);
@@ -158,22 +142,6 @@ bool header_name_ok(struct slice name)
         ok = ok && header_lower[(unsigned char)name.p[i]] != 0;
     }
     return ok;
-}
-
-size_t header_printable_run(struct slice s)
-{
-    size_t i = 0;
-
-    for (; s.n - i >= SLICE_VECTOR_BYTES; i += SLICE_VECTOR_BYTES) {
-        const size_t run = slice_vector_first(header_unprintable(slice_vector_at(s.p + i)));
-        if (run < SLICE_VECTOR_BYTES) {
-            return i + run;
-        }
-    }
-    while (i < s.n && (signed char)s.p[i] >= ' ' && s.p[i] != 0x7f) {
-        i++;
-    }
-    return i;
 }
 
 bool header_value_ok(struct slice value)

@@ -61,9 +61,6 @@ static inline bool headers_has(const struct headers *h, const char *name)
 bool header_name_ok(struct slice name);
 /* Returns a lower-case copy of @name, or a NULL pointer in the slice if it is not valid. */
 struct slice header_name_copy(struct arena *arena, struct slice name);
-/* Lower-cases the letters, digits, hyphens and underscores at the start of @text, and returns their
- * number. At least SLICE_VECTOR_BYTES must follow them. */
-size_t header_name_lower(char *text);
 bool header_value_ok(struct slice value);
 
 static inline slice_vector header_unprintable(slice_vector v)
@@ -76,8 +73,6 @@ static inline bool header_is_printable(struct slice s)
 {
     return slice_has_none(s, header_unprintable);
 }
-/* Returns how many bytes at the start of @s are ASCII other than control characters. */
-size_t header_printable_run(struct slice s);
 /* connection, keep-alive, te, transfer-encoding, upgrade, proxy-*, trailer, http2-settings, expect.
  */
 bool header_is_hop_by_hop(struct slice name);
