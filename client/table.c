@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/csv.h"
 
 yyjson_val *table_at(yyjson_val *obj, const char *path)
 {
@@ -157,41 +158,6 @@ void table_add(struct buf *out, const struct table_column *columns, unsigned n_c
     buf_deinit(&cells);
 }
 
-/* @mark: "", or what stands before the text. */
-static void table_add_csv_cell(struct buf *out, const char *mark, struct slice s)
-{
-    if (slice_find(s, ',') == s.n && slice_find(s, '"') == s.n && slice_find(s, '\n') == s.n &&
-        slice_find(s, '\r') == s.n) {
-        buf_add_str(out, mark);
-        buf_add_slice(out, s);
-        return;
-    }
-    buf_add_u8(out, '"');
-    buf_add_str(out, mark);
-    for (size_t i = 0; i < s.n; i++) {
-        buf_add(out, "\"\"", s.p[i] == '"' ? 1 : 0);
-        buf_add_u8(out, (uint8_t)s.p[i]);
-    }
-    buf_add_u8(out, '"');
-}
-
-static struct slice table_csv_value(yyjson_val *val)
-{
-    if (yyjson_is_raw(val)) {
-        return slice_of(yyjson_get_raw(val), yyjson_get_len(val));
-    }
-    return yyjson_is_str(val) ? json_slice(val) : SLICE("");
-}
-
-/* Users and tags are what clients say: what a spreadsheet would run as a formula gets an
- * apostrophe, which makes it text there. */
-static const char *table_csv_mark(yyjson_val *val)
-{
-    const char *s = yyjson_get_str(val); /* NULL: not a string. */
-
-    return s != NULL && s[0] != 0 && strchr("=+-@\t\r", s[0]) != NULL ? "'" : "";
-}
-
 void table_add_csv(struct buf *out, const struct table_column *columns, unsigned n_columns,
                    yyjson_val *rows, bool titles)
 {
@@ -199,15 +165,13 @@ void table_add_csv(struct buf *out, const struct table_column *columns, unsigned
     yyjson_val *row;
 
     for (unsigned c = 0; titles && c < n_columns; c++) {
-        table_add_csv_cell(out, "", slice_str(columns[c].key));
-        buf_add_str(out, c + 1 < n_columns ? "," : "\r\n");
+        csv_add_text(out, CSV_STANDARD, slice_str(columns[c].key), c + 1 == n_columns);
     }
     yyjson_arr_foreach(rows, i, n, row)
     {
         for (unsigned c = 0; c < n_columns; c++) {
-            yyjson_val *val = yyjson_obj_get(row, columns[c].key);
-            table_add_csv_cell(out, table_csv_mark(val), table_csv_value(val));
-            buf_add_str(out, c + 1 < n_columns ? "," : "\r\n");
+            csv_add_json(out, CSV_STANDARD, yyjson_obj_get(row, columns[c].key),
+                         c + 1 == n_columns);
         }
     }
 }

@@ -1,6 +1,7 @@
 /* Stores backups in an S3-compatible bucket, by multipart upload. */
 #include <ctype.h>
 
+#include "base/backoff.h"
 #include "base/mem.h"
 #include "base/percent.h"
 #include "node/backup/s3_xml.h"
@@ -149,6 +150,9 @@ static int bucket_fail(struct bucket *b, const struct bucket_request *r, struct 
 /* S3 can report a failure in the body of a 200, and that is retried like a 500. */
 static int bucket_call(struct bucket *b, const struct bucket_request *r, struct errmsg *err)
 {
+    static const struct backoff backoff = {BUCKET_RETRY_MS, 2 * BUCKET_RETRY_MS,
+                                           BACKOFF_JITTER_PERCENT};
+
     for (unsigned tries = 1;; tries++) {
         bool is_2xx;
         int status;
@@ -162,7 +166,7 @@ static int bucket_call(struct bucket *b, const struct bucket_request *r, struct 
             !(is_2xx || status == 0 || status == 429 || status >= 500)) {
             return bucket_fail(b, r, err);
         }
-        whole_client_sleep(&b->client, tries * BUCKET_RETRY_MS);
+        whole_client_sleep(&b->client, backoff_ms(&backoff, tries - 1, NULL));
     }
 }
 

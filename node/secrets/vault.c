@@ -1,6 +1,7 @@
 /* Secrets are read in rounds: a login if there is no valid token, and then all that are due. */
 #include "node/secrets/vault.h"
 
+#include "base/backoff.h"
 #include "base/check.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -76,15 +77,17 @@ static void vault_secret_free(struct vault_secret *s)
 
 static void vault_secret_failed(struct vault_secret *s, const char *why)
 {
+    static const struct backoff backoff = {1000, 1000 << VAULT_BACKOFF_STEPS,
+                                           BACKOFF_JITTER_PERCENT};
     const uint64_t refresh_ms = s->vault->login.cfg->refresh_ms;
-    const uint64_t backoff_ms = UINT64_C(1000) << s->failures;
+    const uint64_t wait_ms = backoff_ms(&backoff, s->failures, NULL);
 
     if (s->failures == 0) {
         LOG_WARN("a secret cannot be read from Vault", LOG_STR("secret", s->reference),
                  LOG_STR("why", why));
     }
     s->failures += s->failures < VAULT_BACKOFF_STEPS;
-    s->due_ms = loop_now_ms(s->vault->loop) + (backoff_ms < refresh_ms ? backoff_ms : refresh_ms);
+    s->due_ms = loop_now_ms(s->vault->loop) + (wait_ms < refresh_ms ? wait_ms : refresh_ms);
     s->was_tried = true;
 }
 

@@ -2,6 +2,7 @@
  * what does not fit the present state changes nothing. */
 #include "raft/state/breaker.h"
 
+#include "base/backoff.h"
 #include "base/check.h"
 #include "raft/state/fsm_i.h"
 
@@ -116,12 +117,10 @@ static void breaker_move(struct fsm *f, struct breaker *b, enum breaker_stage to
 
 int64_t breaker_backoff_ms(uint32_t trips)
 {
-    int64_t ms = BREAKER_BACKOFF_MS;
+    /* The state machine must be deterministic, so there is no jitter. */
+    static const struct backoff backoff = {BREAKER_BACKOFF_MS, BREAKER_BACKOFF_MAX, 0};
 
-    for (uint32_t i = 0; i < trips && ms < BREAKER_BACKOFF_MAX; i++) {
-        ms *= 2;
-    }
-    return ms < BREAKER_BACKOFF_MAX ? ms : BREAKER_BACKOFF_MAX;
+    return (int64_t)backoff_ms(&backoff, trips, NULL);
 }
 
 static void breaker_trip(struct fsm *f, struct breaker *b)

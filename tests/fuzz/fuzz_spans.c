@@ -4,8 +4,8 @@
 #include <stdint.h>
 
 #include "base/check.h"
+#include "base/csv.h"
 #include "base/http/gunzip.h"
-#include "node/telemetry/formats/csv.h"
 #include "node/telemetry/formats/export.h"
 #include "node/telemetry/formats/grpc.h"
 #include "node/telemetry/formats/helicone.h"
@@ -105,8 +105,8 @@ static void fuzz_table(struct slice body)
     while (csv_next(&rest, &field, &last) == 0) {
     }
     buf_init(&out, 4u << 20);
-    csv_write(&out, body, false);
-    csv_write(&out, body, true);
+    csv_add_value(&out, CSV_QUOTED, body, false);
+    csv_add_value(&out, CSV_QUOTED, body, true);
     rest = buf_slice(&out);
     for (int i = 0; i < 2 && out.n < (1u << 20); i++) {
         ASSERT(csv_next(&rest, &field, &last) == 0 && last == (i == 1));

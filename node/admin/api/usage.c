@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/crypto.h"
+#include "base/csv.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "base/split.h"
@@ -373,7 +374,7 @@ static void usage_write_sorted(struct call *c)
     q->focus = (struct focus){.arena = &c->arena, .account = slice_str(q->found->cluster)};
     q->sorted = usage_order_sort(q->found, &q->order, &q->n_sorted);
     if (q->is_csv) {
-        buf_add_str(&c->out, q->is_focus ? "" : USAGE_CSV_BOM);
+        buf_add_str(&c->out, q->is_focus ? "" : CSV_BOM);
         usage_write_line(c, &(struct usage_sorted){.key = slice_of(blank, sizeof blank)}, true);
         c->letter.deliver = usage_write_lines;
         mailbox_send(c->api->mailbox, &c->letter);

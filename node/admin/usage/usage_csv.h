@@ -4,8 +4,6 @@
 
 #include "base/buf.h"
 
-#define USAGE_CSV_BOM "\xEF\xBB\xBF" /* Without it, Excel does not read the file as UTF-8. */
-
 /* Appends one line: the names or else the values of @row, which is a flat JSON object. */
 void usage_csv_line(struct slice row, bool names, struct buf *out);
 

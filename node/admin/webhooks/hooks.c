@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "base/backoff.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/crypto.h"
@@ -297,14 +298,10 @@ static void hook_tell(struct hook *k)
 
 static void hook_failed(struct hook *k, const struct post *p)
 {
-    uint64_t wait_ms = HOOKS_BACKOFF_MS_MIN;
+    static const struct backoff backoff = {HOOKS_BACKOFF_MS_MIN, HOOKS_BACKOFF_MS_MAX,
+                                           BACKOFF_JITTER_PERCENT};
+    const uint64_t wait_ms = backoff_ms(&backoff, k->failures++, &k->all->rng);
 
-    for (unsigned i = 0; i < k->failures && wait_ms < HOOKS_BACKOFF_MS_MAX; i++) {
-        wait_ms *= 2;
-    }
-    wait_ms = wait_ms < HOOKS_BACKOFF_MS_MAX ? wait_ms : HOOKS_BACKOFF_MS_MAX;
-    wait_ms += rng_below(&k->all->rng, wait_ms / 4 + 1);
-    k->failures++;
     metric_inc(METRIC_webhook_failed_total);
     LOG_WARN("a webhook delivery failed and will be retried", LOG_STR("name", k->name),
              LOG_U64("event", k->at), LOG_I64("status", p->status), LOG_STR("why", p->why),

@@ -2,18 +2,18 @@
 
 #include <stdlib.h>
 
+#include "base/backoff.h"
 #include "base/check.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/rng.h"
 
-#define REFRESHER_POLL_MS     200 /* The interval between checks for due refreshes. */
-#define REFRESHER_EARLY_MS    300000
-#define REFRESHER_JITTER_MS   60000
-#define REFRESHER_FILE_MS     60000 /* Credentials without an expiry are reread this often. */
-#define REFRESHER_BACKOFF_MAX 6     /* The backoff stops growing at 2^6 s. */
-#define REFRESHER_SKEW_MS     30000 /* Smaller differences may be latency and rounding. */
-#define REFRESHER_STEPS_MAX   4
+#define REFRESHER_POLL_MS   200 /* The interval between checks for due refreshes. */
+#define REFRESHER_EARLY_MS  300000
+#define REFRESHER_JITTER_MS 60000
+#define REFRESHER_FILE_MS   60000 /* Credentials without an expiry are reread this often. */
+#define REFRESHER_SKEW_MS   30000 /* Smaller differences may be latency and rounding. */
+#define REFRESHER_STEPS_MAX 4
 
 struct refresh {
     struct list link;
@@ -67,6 +67,7 @@ static void refresh_end(struct refresh *e)
 
 static void refresh_failed(struct refresh *e, const char *why)
 {
+    static const struct backoff backoff = {1000, 64000, BACKOFF_JITTER_PERCENT};
     int64_t now_ms = loop_wall_ms(e->refresher->loop);
 
     if (e->failures == 0) {
@@ -74,8 +75,7 @@ static void refresh_failed(struct refresh *e, const char *why)
                  LOG_STR("why", why));
     }
     credential_set_error(e->credential, why);
-    e->due_ms = now_ms + (1000ll << e->failures);
-    e->failures += e->failures < REFRESHER_BACKOFF_MAX;
+    e->due_ms = now_ms + (int64_t)backoff_ms(&backoff, e->failures++, &e->refresher->rng);
     refresh_end(e);
 }
 

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/backoff.h"
 #include "base/check.h"
 #include "base/list.h"
 #include "base/log.h"
@@ -52,7 +53,7 @@ struct clickhouse {
     struct list calls;
     size_t n_calls;
     struct timer timer;
-    uint64_t pause_ms;
+    uint64_t failures; /* Since the last insert. */
     uint64_t erase_ms; /* A deletion that has failed waits until then, so that inserts go on. */
     enum clickhouse_step step;
     struct clickhouse_progress {
@@ -104,12 +105,13 @@ static void clickhouse_save(const struct clickhouse *c)
 
 static void clickhouse_written(struct clickhouse *c, int status)
 {
+    static const struct backoff backoff = {CLICKHOUSE_BATCH_MS, CLICKHOUSE_PAUSE_MS_MAX,
+                                           BACKOFF_JITTER_PERCENT};
     bool idle = c->step == CLICKHOUSE_INSERT && !c->behind;
 
     if (status != 0) {
         c->step = CLICKHOUSE_CREATE;
-        timer_start(&c->timer, c->pause_ms);
-        c->pause_ms *= c->pause_ms < CLICKHOUSE_PAUSE_MS_MAX ? 2 : 1;
+        timer_start(&c->timer, backoff_ms(&backoff, c->failures++, NULL));
         return;
     }
     if (c->next.cursor.at != c->done.cursor.at || c->next.rules != c->done.rules ||
@@ -120,7 +122,7 @@ static void clickhouse_written(struct clickhouse *c, int status)
     c->done = c->next;
     if (c->step == CLICKHOUSE_INSERT) {
         metric_add(METRIC_clickhouse_sent_total, (int64_t)c->n_rows);
-        c->pause_ms = CLICKHOUSE_BATCH_MS;
+        c->failures = 0;
     }
     c->step = c->step == CLICKHOUSE_CREATE ? CLICKHOUSE_EXTEND : CLICKHOUSE_INSERT;
     timer_start(&c->timer, idle ? CLICKHOUSE_BATCH_MS : 1);
@@ -423,7 +425,6 @@ int clickhouse_new(const struct config *cfg, struct records_archive **ret, struc
     c = mem_zalloc(sizeof *c);
     c->archive =
         (struct records_archive){"clickhouse", clickhouse_start, clickhouse_query, clickhouse_stop};
-    c->pause_ms = CLICKHOUSE_BATCH_MS;
     list_init(&c->calls);
     arena_init(&c->arena, NULL);
     headers_init(&c->headers, &c->arena);

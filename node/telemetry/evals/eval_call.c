@@ -1,14 +1,16 @@
 /* One request of an evaluator or experiment. No client is waiting, so it retries a 429 or 503 with
  * backoff. */
+#include "base/backoff.h"
 #include "base/check.h"
 #include "base/crypto.h"
 #include "base/money.h"
 #include "node/telemetry/evals/eval_i.h"
 #include "node/telemetry/formats/span.h"
 
-#define CALL_TIMEOUT_MS  "120000"
-#define CALL_TRIES       8 /* The backoff then outlasts a one-minute rate limit. */
-#define CALL_PAUSE_MS    250u
+#define CALL_TIMEOUT_MS "120000"
+#define CALL_TRIES      8 /* The backoff then outlasts a one-minute rate limit. */
+
+static const struct backoff call_backoff = {250, 32000, BACKOFF_JITTER_PERCENT};
 #define CALL_QUOTE_BYTES 200
 
 static void call_finish(struct eval_call *q)
@@ -53,7 +55,7 @@ static void call_on_response(void *owner, int status, struct slice response)
     call_read(q, status, response);
     if ((status == 429 || status == 503) && !slice_eq(q->result.code, SLICE("budget_exceeded")) &&
         ++q->tries < CALL_TRIES) {
-        timer_start(&q->timer, CALL_PAUSE_MS << q->tries);
+        timer_start(&q->timer, backoff_ms(&call_backoff, q->tries, NULL));
         return;
     }
     call_finish(q);

@@ -4,6 +4,7 @@
 #include <stdatomic.h>
 #include <stdio.h>
 
+#include "base/backoff.h"
 #include "base/check.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -34,7 +35,7 @@ struct exporter {
     struct timer timer;
     bool posting;
     size_t n_in_flight, in_flight_bytes;
-    uint64_t again_ms;
+    uint64_t failures; /* In a row. */
     bool json, traces;
     struct url metrics_url;
     uint64_t interval_ms; /* 0 if no metrics are sent. */
@@ -106,10 +107,13 @@ static void export_count(struct exporter *e, const struct post *p, bool good)
 
 static void export_posted(struct post *p)
 {
+    static const struct backoff backoff = {EXPORT_GATHER_MS, EXPORT_AGAIN_MS_MAX,
+                                           BACKOFF_JITTER_PERCENT};
     struct exporter *e = p->owner;
     bool good = p->status >= 200 && p->status < 300;
     uint64_t wait_ms =
         p->retry_after_ms < EXPORT_WAIT_MS_MAX ? p->retry_after_ms : EXPORT_WAIT_MS_MAX;
+    uint64_t again_ms;
 
     e->posting = false;
     if (good || !export_tries_again(p->status)) {
@@ -117,10 +121,9 @@ static void export_posted(struct post *p)
         export_count(e, p, good);
         wait_ms = 0;
     }
-    e->again_ms = good                                    ? EXPORT_GATHER_MS
-                  : e->again_ms * 2 < EXPORT_AGAIN_MS_MAX ? e->again_ms * 2
-                                                          : EXPORT_AGAIN_MS_MAX;
-    wait_ms = wait_ms > e->again_ms ? wait_ms : e->again_ms;
+    e->failures = good ? 0 : e->failures + 1;
+    again_ms = good ? EXPORT_GATHER_MS : backoff_ms(&backoff, e->failures, NULL);
+    wait_ms = wait_ms > again_ms ? wait_ms : again_ms;
     if (!good) {
         LOG_WARN("the tracing backend did not take spans", LOG_I64("status", p->status),
                  LOG_STR("why", p->why), LOG_U64("again_in_ms", wait_ms));
@@ -299,7 +302,6 @@ int exporter_new(const struct config *cfg, struct loop *raft, struct mailbox *ra
     export_metrics_init(&e->metrics, export_now_us());
     e->node = slice_str(cfg->name);
     e->raft = raft_mailbox;
-    e->again_ms = EXPORT_GATHER_MS;
     rv = export_read_url("traces.export", cfg->traces_url, &e->url, err);
     rv = rv != 0 ? rv
                  : export_read_url("traces.metrics", cfg->traces_metrics_url, &e->metrics_url, err);

@@ -1,5 +1,6 @@
 #include "node/telemetry/formats/helicone.h"
 
+#include "base/split.h"
 #include "base/strmap.h"
 
 #define HELICONE_PROPERTY "helicone-property-"
@@ -86,8 +87,7 @@ static void helicone_stream(struct spans *s, struct slice text, struct span_deta
 
     buf_init(&content, SPAN_JSON_BYTES_MAX);
     while (text.n > 0) {
-        size_t end = slice_find(text, '\n');
-        struct slice line = slice_trim(slice_of(text.p, end));
+        struct slice line = slice_trim(split_next(&text, '\n'));
         yyjson_doc *doc;
         if (slice_starts(line, SLICE("data:")) &&
             json_parse_loose_raw(slice_of(line.p + 5, line.n - 5), &doc) == 0) {
@@ -99,7 +99,6 @@ static void helicone_stream(struct spans *s, struct slice text, struct span_deta
             helicone_usage(s, root, d, r);
             yyjson_doc_free(doc);
         }
-        text = end < text.n ? slice_of(text.p + end + 1, text.n - end - 1) : SLICE("");
     }
     r->output = content.n > 0 ? arena_slice(&s->arena, buf_slice(&content)) : r->output;
     buf_deinit(&content);

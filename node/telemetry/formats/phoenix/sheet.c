@@ -1,9 +1,9 @@
 /* The lines are read twice: first for the names of the columns, and then for the cells. */
 #include "node/telemetry/formats/phoenix/sheet.h"
 
+#include "base/csv.h"
 #include "base/split.h"
 #include "base/strmap.h"
-#include "node/telemetry/formats/csv.h"
 #include "node/telemetry/formats/phoenix/attrs.h"
 
 #define SHEET_PREFIX_MAX 256 /* An object under a longer name stays one cell. */
@@ -46,21 +46,6 @@ static void sheet_read(struct sheet *s, struct slice prefix, yyjson_val *object)
     }
 }
 
-/* A spreadsheet would run a text that starts like a formula, unless an apostrophe comes first. */
-static void sheet_text(struct buf *out, struct slice text, bool last)
-{
-    const struct slice starts = SLICE("=+-@\t\r");
-    struct buf safe;
-
-    buf_init(&safe, text.n + 1);
-    if (text.n > 0 && slice_find(starts, text.p[0]) < starts.n) {
-        buf_add_u8(&safe, '\'');
-    }
-    buf_add_slice(&safe, text);
-    csv_write(out, buf_slice(&safe), last);
-    buf_deinit(&safe);
-}
-
 /* Writes the names of the columns, or the current line, and empties the cells. */
 static void sheet_line(struct sheet *s, bool names, struct buf *out)
 {
@@ -70,8 +55,9 @@ static void sheet_line(struct sheet *s, bool names, struct buf *out)
     for (size_t i = 0; (e = strmap_next(&s->columns, &i)) != NULL;) {
         struct sheet_cell *cell = e->value;
 
-        (names || cell->is_text ? sheet_text : csv_write)(
-            out, names ? slice_of(e->key, e->key_n) : cell->text, ++n == s->columns.n_live);
+        (names || cell->is_text ? csv_add_text : csv_add_value)(
+            out, CSV_QUOTED, names ? slice_of(e->key, e->key_n) : cell->text,
+            ++n == s->columns.n_live);
         *cell = (struct sheet_cell){.is_text = false};
     }
 }

@@ -1,0 +1,115 @@
+#include "base/csv.h"
+
+#include <stdlib.h>
+
+#include "base/check.h"
+
+static int csv_quoted(struct slice *rest, struct buf *out)
+{
+    size_t at = 1;
+
+    for (;;) {
+        size_t end = at + slice_find(slice_of(rest->p + at, rest->n - at), '"');
+        if (end == rest->n) {
+            return Q_EPROTO;
+        }
+        buf_add(out, rest->p + at, end - at);
+        at = end + 1;
+        if (at == rest->n || rest->p[at] != '"') { /* A doubled quote is a literal one. */
+            break;
+        }
+        buf_add_u8(out, '"');
+        at++;
+    }
+    *rest = slice_of(rest->p + at, rest->n - at);
+    return 0;
+}
+
+int csv_next(struct slice *rest, struct buf *out, bool *ret_last)
+{
+    size_t n = 0;
+
+    buf_clear(out);
+    if (rest->n == 0) {
+        return Q_ENOTFOUND;
+    }
+    if (rest->p[0] == '"') {
+        if (csv_quoted(rest, out) != 0) {
+            return Q_EPROTO;
+        }
+    } else {
+        while (n < rest->n && rest->p[n] != ',' && rest->p[n] != '\n' && rest->p[n] != '\r') {
+            n++;
+        }
+        buf_add(out, rest->p, n);
+        *rest = slice_of(rest->p + n, rest->n - n);
+    }
+    if (slice_starts(*rest, SLICE(","))) {
+        *ret_last = false;
+        *rest = slice_of(rest->p + 1, rest->n - 1);
+        if (rest->n == 0) { /* A trailing comma is followed by an empty field. */
+            *rest = SLICE("\n");
+        }
+        return 0;
+    }
+    *ret_last = true;
+    n = slice_starts(*rest, SLICE("\r\n")) ? 2 : rest->n > 0 ? 1 : 0;
+    if (n == 1 && rest->p[0] != '\n' && rest->p[0] != '\r') {
+        return Q_EPROTO;
+    }
+    *rest = slice_of(rest->p + n, rest->n - n);
+    return 0;
+}
+
+static bool csv_needs_quotes(struct slice s)
+{
+    return slice_find(s, ',') < s.n || slice_find(s, '"') < s.n || slice_find(s, '\n') < s.n ||
+           slice_find(s, '\r') < s.n;
+}
+
+static void csv_add(struct buf *out, enum csv_style style, const char *prefix, struct slice s,
+                    bool last)
+{
+    const char *quote = style == CSV_QUOTED || csv_needs_quotes(s) ? "\"" : "";
+    const char *row_end = style == CSV_QUOTED ? "\n" : "\r\n";
+
+    buf_add_str(out, quote);
+    buf_add_str(out, prefix);
+    for (size_t i = 0; i < s.n; i++) {
+        if (s.p[i] == '"') {
+            buf_add_u8(out, '"');
+        }
+        buf_add_u8(out, (uint8_t)s.p[i]);
+    }
+    buf_add_str(out, quote);
+    buf_add_str(out, last ? row_end : ",");
+}
+
+void csv_add_text(struct buf *out, enum csv_style style, struct slice text, bool last)
+{
+    const struct slice starts = SLICE("=+-@\t\r");
+    const bool is_formula = text.n > 0 && slice_find(starts, text.p[0]) < starts.n;
+
+    csv_add(out, style, is_formula ? "'" : "", text, last);
+}
+
+void csv_add_value(struct buf *out, enum csv_style style, struct slice value, bool last)
+{
+    csv_add(out, style, "", value, last);
+}
+
+void csv_add_json(struct buf *out, enum csv_style style, yyjson_val *v, bool last)
+{
+    char *json;
+    size_t n;
+
+    if (v == NULL || yyjson_is_null(v) || yyjson_is_str(v)) {
+        csv_add_text(out, style, json_slice(v), last);
+        return;
+    }
+    json = yyjson_val_write(v, YYJSON_WRITE_ALLOW_INVALID_UNICODE | YYJSON_WRITE_ALLOW_INF_AND_NAN,
+                            &n);
+    ASSERT(json != NULL);
+    csv_add_value(out, style, slice_of(json, n), last);
+    free(json);
+}
