@@ -1,9 +1,11 @@
 /* The JSON writer. */
+#include "base/jsonw.h"
+
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"
-#include "base/json.h"
+#include "base/crypto.h"
 #include "base/strmap.h"
 
 void jsonw_init(struct jsonw *w, struct buf *out)
@@ -342,6 +344,86 @@ void jsonw_kbool(struct jsonw *w, const char *key, bool v)
 {
     jsonw_key(w, key);
     jsonw_bool(w, v);
+}
+
+void jsonw_init_obj(struct jsonw *w, struct buf *out)
+{
+    jsonw_init(w, out);
+    jsonw_obj(w);
+}
+
+void jsonw_base64(struct jsonw *w, const char *prefix, struct slice bytes)
+{
+    jsonw_item(w);
+    buf_add_u8(w->out, '"');
+    buf_add_str(w->out, prefix);
+    base64_encode(bytes, w->out);
+    buf_add_u8(w->out, '"');
+}
+
+void jsonw_items(struct jsonw *w, struct slice items)
+{
+    if (items.n > 0) {
+        jsonw_raw(w, items);
+    }
+}
+
+void jsonw_reopen(struct jsonw *w)
+{
+    struct buf *out = w->out;
+
+    w->depth++;
+    ASSERT(w->depth < 64);
+    w->has_item |= 1ull << w->depth;
+    if (!out->full) { /* Otherwise the closing bracket may be missing. */
+        struct slice before;
+        ASSERT(out->n >= 2);
+        before = slice_trim(slice_of(out->p, --out->n));
+        if (slice_ends(before, SLICE("{")) || slice_ends(before, SLICE("["))) {
+            w->has_item &= ~(1ull << w->depth);
+        }
+    }
+}
+
+void jsonw_resume(struct jsonw *w, struct buf *out, bool has_items)
+{
+    *w = (struct jsonw){.out = out, .depth = 1, .has_item = (uint64_t)has_items << 1 | 1};
+}
+
+struct jsonw *jsonw_begin(struct jsonw_object *o)
+{
+    buf_init(&o->text, SIZE_MAX); /* Its values are in memory already. */
+    jsonw_init_obj(&o->w, &o->text);
+    return &o->w;
+}
+
+static struct slice jsonw_take(struct jsonw_object *o, size_t from, struct arena *a)
+{
+    const struct slice text = arena_slice(a, slice_of(o->text.p + from, o->text.n - from));
+
+    buf_deinit(&o->text);
+    return text;
+}
+
+struct slice jsonw_finish(struct jsonw_object *o, struct arena *a)
+{
+    ASSERT(o->w.depth == 1);
+    jsonw_obj_end(&o->w);
+    return jsonw_take(o, 0, a);
+}
+
+struct slice jsonw_finish_members(struct jsonw_object *o, struct arena *a)
+{
+    ASSERT(o->w.depth == 1);
+    return jsonw_take(o, 1, a);
+}
+
+struct slice jsonw_single(struct arena *a, const char *key, struct slice value)
+{
+    struct jsonw_object o;
+
+    jsonw_kslice(jsonw_begin(&o), key, value);
+    return jsonw_finish(&o, a);
 }
 
 static bool jsonw_merge_object(struct jsonw *w, yyjson_val *obj, struct strmap *taken)
