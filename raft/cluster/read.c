@@ -13,7 +13,6 @@
  * No clock is trusted, so there is no leader lease for reads. */
 #include "base/check.h"
 #include "base/mem.h"
-#include "base/plant.h"
 #include "raft/cluster/consensus_i.h"
 
 #define READ_ROUNDS_MAX 64  /* Under way; the reads of later turns gather for the next. */
@@ -127,7 +126,7 @@ static bool read_round_confirmed(struct consensus *c, const struct read_round *r
             agree += r->acked[k] == conf->servers[i].id;
         }
     }
-    return agree * 2 > voters || PLANTED(read_unconfirmed);
+    return agree * 2 > voters;
 }
 
 /* An answer to a round is one to all before it as well: so the oldest are confirmed first. */

@@ -79,6 +79,12 @@ class Client:
         except ValueError as e:
             raise NoAnswer(f"{answer.status} is not JSON: {data[:200]!r}") from e
 
+    def api(self, node, method, path, key, body=None, seconds=2.5):
+        """(status, JSON) of a call to @node's gateway port."""
+        headers = {"authorization": f"Bearer {key}", "content-type": "application/json"}
+        answer = self.open(node.gateway, method, path, None if body is None else json.dumps(body), headers, seconds)
+        return answer.status, json.loads(self.read(node.gateway, answer) or "{}")
+
     def must(self, node, method, path, body=None, seconds=10):
         status, value = self.admin(node, method, path, body, seconds=seconds)
         if status not in (200, 201):

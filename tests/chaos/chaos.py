@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Real-process chaos: three nodes, clients, a provider that bills, and faults; then what must hold.
+"""Real-process chaos: three servers, a gateway, clients, a provider that bills, and faults; then what must hold.
 
     script/chaos [--minutes M | --each N] [--only FAULT]... [--seed N] [--dir DIR] [--list]
 
@@ -11,12 +11,14 @@
     --short       no fault lasts over 2.5 s
     --preset P    raft preset of the nodes (lan); `test` takes a snapshot every 500 entries and writes tables early
     --fs FS       file system of the nodes' disks, ext4 or xfs (ext4)
+    --previous P  a quorated of the previous release, for the upgrade and the rollback
     --json FILE   the report, also as JSON (DIR/report.json)
     --list        the names of the faults, and which this machine can do
 
 After each round: all nodes are up, every acknowledged write is there, the histories of all registers
 are linearizable, the state hashes of all nodes at one entry are equal, the provider's bill was at all
-times covered by what the ledger charged, and that was never over the limit. Exit code 1 when not.
+times covered by what the ledger charged, and that was never over the limit. Every acknowledged score,
+dataset item and span is there with all its copies, and every node rejects the revoked keys. Exit code 1 when not.
 
 With root, everything happens in namespaces of its own (mounts, network, processes), so that nothing is
 left behind however it ends. Without, what needs them is skipped and says so.
@@ -37,13 +39,18 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 sys.dont_write_bytecode = True
 
 import disk
-import faults_disk  # noqa: F401  (enlists its faults)
+import faults_clock  # noqa: F401  (these modules enlist their faults)
+import faults_copies  # noqa: F401
+import faults_disk  # noqa: F401
+import faults_progress  # noqa: F401
+import faults_upgrade  # noqa: F401
 import history
 from api import NoAnswer, Unsent
 from billing import Billing
-from faults import FAULTS, Round
+from faults import FAULTS, STAGES, Round
 from load import Load
 from report import Report
+from tenant import Tenant
 from world import Failed, World, faketime_library, remove
 
 INSIDE = "CHAOS_INSIDE"
@@ -105,18 +112,19 @@ def _can_mount(folder, fs):
 class Stage:
     """The cluster of the moment; a new one when a round has failed."""
 
-    def __init__(self, options, folder, missing, relays):
-        self.options, self.folder, self.missing, self.relays = options, folder, missing, relays
+    def __init__(self, options, folder, missing, kind):
+        self.options, self.folder, self.missing, self.kind = options, folder, missing, kind
         self.world = None
         self.number = 0
 
     def get(self):
         if self.world is None:
             self.number += 1
-            folder = os.path.join(self.folder, f"{'relays' if self.relays else 'cluster'}-{self.number}")
-            self.world = World(folder, self.options.program, preset=self.options.preset,
-                               network="network" not in self.missing,
-                               volumes=None if "volume" in self.missing else self.options.fs, relays=self.relays)
+            folder = os.path.join(self.folder, f"{self.kind}-{self.number}")
+            program = self.options.previous if self.kind == "previous" else self.options.program
+            self.world = World(folder, program, preset=self.options.preset, network="network" not in self.missing,
+                               volumes=None if "volume" in self.missing else self.options.fs,
+                               relays=self.kind == "relays", gateways=1)
             self.billing = Billing(self.world.host)
             self.world.start()
             price = {"input_usd_per_mtok": 0, "output_usd_per_mtok": 0}
@@ -143,26 +151,35 @@ class Stage:
 def play(stage, fault, number, options, report):
     rng = random.Random(f"{options.seed} {number} {fault.name}")
     world = stage.get()
-    for n in world.nodes:
+    for n in world.all_nodes:
         n.round_log = n.log_size()
     load = Load(world, stage.billing, number, f"{options.seed} {number}")
-    x = Round(world, load, rng, options.short)
+    tenant = Tenant(world, number, f"{options.seed} {number}")
+    x = Round(world, load, rng, options)
     entry = {"round": number, "fault": fault.name, "problems": [], "lost": 0, "recovery_s": 0.0}
     try:
         load.prepare()
+        tenant.prepare()
         load.start()
+        tenant.start()
         time.sleep(rng.uniform(0.4, 1.0))
         fault(x)
         entry["recovery_s"] = recover(world, x)
         load.over.wait(0.5)
         load.stop()
+        tenant.stop()
         verify(world, load, x)
+        tenant.verify()
+        for clean_up in x.after_verify:
+            clean_up()
+        world.until("all copies are complete", world.has_all_copies, 120)
     except (Failed, RuntimeError, Unsent, NoAnswer) as e:
         entry["problems"].append(str(e))
         entry["lost"] = int("lost" in str(e))
     finally:
         load.stop()
-    entry["problems"] += load.problems[:2]
+        tenant.stop()
+    entry["problems"] += load.problems[:2] + tenant.problems[:2]
     entry.update(load.counts(), result=x.result, notes=x.notes, codes=load.codes, gap_ms=gap(load, x.injected))
     report.add(entry)
     if entry["problems"]:
@@ -174,7 +191,7 @@ def play(stage, fault, number, options, report):
 def recover(world, x):
     """Seconds from here until all nodes are ready and the leader commits."""
     started = time.monotonic()
-    world.until("all nodes are ready again", lambda: all(world.is_ready(n) for n in world.nodes))
+    world.until("all nodes are ready again", lambda: all(world.is_ready(n) for n in world.all_nodes))
     world.until("a write commits", lambda: world.client.admin(world.leader(), "PUT", f"orgs/probe-{x.load.number}", {})[0] == 200)
     return time.monotonic() - started
 
@@ -200,7 +217,7 @@ def keep_evidence(world, load, entry):
     with open(os.path.join(folder, "round.json"), "w", encoding="utf-8") as f:
         json.dump({**entry, "histories": {k: [history.describe(o) for o in sorted(v, key=lambda o: o.call)]
                                           for k, v in load.histories.items()}}, f, indent=1)
-    for n in world.nodes:
+    for n in world.all_nodes:
         shutil.copy(n.log, os.path.join(folder, f"{n.name}.log"))
         print(f"          {n.name}: {world.last_words(n)}", flush=True)
     print(f"          kept: {folder}", flush=True)
@@ -211,6 +228,8 @@ def keep_evidence(world, load, entry):
 
 def play_all(options, folder, report):
     missing = find_missing(folder, options.fs)
+    if not options.previous:
+        missing["previous"] = "needs --previous"
     chosen = [f for f in FAULTS.values() if not options.only or any(o in f.name for o in options.only)]
     able = []
     for f in chosen:
@@ -221,10 +240,11 @@ def play_all(options, folder, report):
         return
     ends = time.monotonic() + 60 * options.minutes
     number = 0
-    for relays in (False, True):
-        mine = [f for f in able if f.relays == relays]
-        share = time.monotonic() + (ends - time.monotonic()) * (len(mine) / len(able) if not relays else 1)
-        stage = Stage(options, folder, missing, relays)
+    for kind in STAGES:
+        mine = [f for f in able if f.stage == kind]
+        later = [f for f in able if STAGES.index(f.stage) >= STAGES.index(kind)]
+        share = time.monotonic() + (ends - time.monotonic()) * len(mine) / max(1, len(later))
+        stage = Stage(options, folder, missing, kind)
         try:
             for turn, f in turns(mine, options):
                 if options.each is None and time.monotonic() > share and turn > 0:
@@ -256,6 +276,7 @@ def parse():
     p.add_argument("--short", action="store_true")
     p.add_argument("--preset", default="lan")
     p.add_argument("--fs", choices=("ext4", "xfs"), default="ext4")
+    p.add_argument("--previous")
     p.add_argument("--json")
     p.add_argument("--list", action="store_true")
     options = p.parse_args()

@@ -1,4 +1,5 @@
 """A disk of its own for each node, which can be filled and whose power can be cut; damage to files."""
+import contextlib
 import fcntl
 import glob
 import os
@@ -9,6 +10,7 @@ import time
 
 MIB = 1 << 20
 IOC_SHUTDOWN = 0x8004587D  # _IOR('X', 125, u32), the same for ext4 and XFS.
+IOC_FREEZE, IOC_THAW = 0xC0045877, 0xC0045878  # FIFREEZE and FITHAW, as fsfreeze uses them.
 NO_LOG_FLUSH = 2  # What was not synced is gone.
 SIZE = {"ext4": 512 * MIB, "xfs": 512 * MIB}
 MAKE = {"ext4": ["mkfs.ext4", "-q", "-F", "-m", "0"], "xfs": ["mkfs.xfs", "-q", "-f"]}
@@ -44,6 +46,21 @@ class Volume:
         fd = os.open(self.folder, os.O_RDONLY)
         try:
             fcntl.ioctl(fd, IOC_SHUTDOWN, struct.pack("I", NO_LOG_FLUSH))
+        finally:
+            os.close(fd)
+
+    @contextlib.contextmanager
+    def frozen(self):
+        """Every write and sync blocks, as on a volume whose storage has stopped responding."""
+        if not os.path.ismount(self.folder):  # The call would freeze the file system around the folder.
+            raise RuntimeError(f"{self.folder} is not mounted")
+        fd = os.open(self.folder, os.O_RDONLY)
+        try:
+            fcntl.ioctl(fd, IOC_FREEZE, 0)
+            try:
+                yield
+            finally:
+                fcntl.ioctl(fd, IOC_THAW, 0)
         finally:
             os.close(fd)
 

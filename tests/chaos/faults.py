@@ -9,12 +9,13 @@ from api import Client
 from world import Failed
 
 FAULTS: dict = {}
+STAGES = ("cluster", "relays", "previous")  # A plain cluster, one behind relays, and one of the previous release.
 
 
-def fault(name, *needs, relays=False):
-    """@needs: what the machine must have (see chaos.py). @relays: in a cluster behind relays."""
+def fault(name, *needs, stage="cluster"):
+    """@needs: what the machine must have (see chaos.py)."""
     def enlist(function):
-        function.name, function.needs, function.relays = name, needs, relays
+        function.name, function.needs, function.stage = name, needs, stage
         FAULTS[name] = function
         return function
     return enlist
@@ -23,8 +24,10 @@ def fault(name, *needs, relays=False):
 class Round:
     """What a fault is given."""
 
-    def __init__(self, world, load, rng, short):
-        self.world, self.load, self.rng, self.short = world, load, rng, short
+    def __init__(self, world, load, rng, options):
+        self.world, self.load, self.rng, self.short = world, load, rng, options.short
+        self.program = options.program
+        self.after_verify = []  # Clean-up that would hide a failure if it ran earlier.
         self.crashes = 0  # Node lives that ended without a farewell.
         self.result = ""  # What the node did, where there is a choice.
         self.notes = []
@@ -93,6 +96,12 @@ def kill_any(x):
 @fault("kill leader")
 def kill_leader(x):
     kill_and_run(x, [x.world.leader()])
+
+
+@fault("kill gateway")
+def kill_gateway(x):
+    x.is_disk_lost = True  # A gateway has no journal, so the credit that it held stays charged.
+    kill_and_run(x, x.world.gateways)
 
 
 @fault("kill all")
@@ -167,7 +176,24 @@ def cut_until_noticed(x):
     world.network.heal()
     world.until("all are linked, by new links alone", lambda: all(
         all(m["connected"] for m in world.status(n)["members"])
-        and world.network.count_accepted(n.name, n.peer[1]) == len(x.others(n)) for n in world.nodes))
+        and world.network.count_accepted(n.name, n.peer[1], [m.name for m in world.nodes]) == len(x.others(n))
+        for n in world.nodes))
+
+
+@fault("cut off until fenced", "network")
+def cut_until_fenced(x):
+    """The ledger gives up on a node that still serves from its credit, which must therefore stay charged."""
+    world, node = x.world, x.rng.choice(x.world.followers())
+    cut(x, node, x.others(node), True, True)
+    world.until("the node is fenced", lambda: any(
+        m["fenced"] for m in world.status(world.leader())["members"] if m["name"] == node.name), 120)
+    time.sleep(x.seconds(1, 5))
+    world.network.heal()
+
+
+@fault("cut off gateway", "network")
+def cut_gateway(x):
+    cut_and_heal(x, x.world.gateways[0], x.world.nodes)
 
 
 @fault("cut off leader", "network")
@@ -236,14 +262,14 @@ def relays(x, **settings):
             setattr(n.relay, name, value)
 
 
-@fault("links delay 70 ms", relays=True)
+@fault("links delay 70 ms", stage="relays")
 def relay_delay(x):
     relays(x, delay=(0.07, 0.01))
     time.sleep(x.seconds(1, 10))
     relays(x, delay=(0.0, 0.0))
 
 
-@fault("links cut", relays=True)
+@fault("links cut", stage="relays")
 def relay_cut(x):
     x.mark()
     for _ in range(8):
@@ -254,7 +280,7 @@ def relay_cut(x):
         n.relay.reset()
 
 
-@fault("links stall", relays=True)
+@fault("links stall", stage="relays")
 def relay_stall(x):
     node = x.world.leader() if x.rng.random() < 0.5 else x.any_node()
     x.mark()

@@ -67,7 +67,7 @@ class Load:
         self.world.until("every gateway knows the key", self._is_known)
 
     def _is_known(self):
-        for n in self.world.nodes:
+        for n in self.world.all_nodes:
             answer = self.world.client.open(n.gateway, "GET", "/v1/models", None,
                                             {"authorization": f"Bearer {self.key}"}, 2)
             self.world.client.read(n.gateway, answer)
@@ -208,7 +208,7 @@ class Load:
 
     def _spend(self, client, rng, _):
         while not self.over.is_set():
-            node = rng.choice(self.world.nodes)
+            node = rng.choice(self.world.all_nodes)
             code = self._ask(client, node, rng.random() < 0.5, rng.random() < 0.1)
             self._count(code)
             self.over.wait(0.1 if code[0] == "4" else rng.uniform(0, 0.1))

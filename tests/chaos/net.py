@@ -3,6 +3,7 @@
 All of it lives in a namespace of ours (chaos.py moves there first) and is gone when we are.
 """
 import os
+import socket
 import subprocess
 
 GATE = "198.18.7.1"  # Clients, billing and relays are here; 198.18.0.0/15 is for tests.
@@ -74,10 +75,11 @@ class Network:
         text = run(*self.prefix(name), "cat", "/proc/net/dev")
         return int(next(line for line in text.splitlines() if "eth0:" in line).split(":")[1].split()[0])
 
-    def count_accepted(self, name, port):
-        """Open connections that came in at @port of @name."""
-        lines = run(*self.prefix(name), "cat", "/proc/net/tcp").splitlines()[1:]
-        return sum(line.split()[1].endswith(f":{port:04X}") and line.split()[3] == "01" for line in lines)
+    def count_accepted(self, name, port, peers):
+        """Open connections that came in at @port of @name from @peers."""
+        sources = {socket.inet_aton(self.addresses[p])[::-1].hex().upper() for p in peers}
+        rows = [line.split() for line in run(*self.prefix(name), "cat", "/proc/net/tcp").splitlines()[1:]]
+        return sum(r[1].endswith(f":{port:04X}") and r[2].split(":")[0] in sources and r[3] == "01" for r in rows)
 
     def heal(self):
         for name in self.addresses:

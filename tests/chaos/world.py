@@ -39,6 +39,8 @@ class Node:
         self.volume = None
         self.life = 0  # Counts starts.
         self.relay = None
+        self.program = None
+        self.is_gateway = False
 
     @property
     def data(self):
@@ -63,30 +65,35 @@ class Node:
 
 class World:
     def __init__(self, folder, program, nodes=3, preset="lan", network=True, volumes="ext4", relays=False,
-                 regions=()):
+                 regions=(), gateways=0):
         self.folder, self.program = folder, program
         self.token = "chaos-admin-token-0123456789"
         self.ca_file = os.path.join(folder, "ca.pem")
         os.makedirs(folder)
-        self.names = [f"n{i + 1}" for i in range(nodes)]
+        self.names = [f"n{i + 1}" for i in range(nodes + gateways)]
         self.network = Network(self.names) if network else None
         self.host = GATE if network else "127.0.0.1"
-        self.ports = [] if network else _free_ports(3 * nodes)
-        self.nodes = [self._node(n) for n in self.names]
+        self.ports = [] if network else _free_ports(3 * len(self.names))
+        self.all_nodes = [self._node(n) for n in self.names]
+        self.nodes, self.gateways = self.all_nodes[:nodes], self.all_nodes[nodes:]  # Most faults hit the servers.
+        for n in self.all_nodes:
+            n.program, n.is_gateway = program, n in self.gateways
         for n, region in zip(self.nodes, regions):
             n.region = region
-        for n in self.nodes:
-            if volumes:
+        for n in self.all_nodes:
+            if volumes and not n.is_gateway:
                 n.volume = Volume(os.path.join(n.folder, "disk"), volumes)
             else:
                 os.makedirs(os.path.join(n.folder, "disk"))
-            if relays:
+            if relays and not n.is_gateway:
                 n.relay = Relay(self.host, n.peer)
                 n.advertise = n.relay.address
         self._certify()
         self.preset = preset
         for n in self.nodes:
             self.configure(n, [] if n is self.nodes[0] else self.nodes[:1])
+        for n in self.gateways:
+            self.configure(n, self.nodes)
         self.client = Client(self)
 
     # --- making ---
@@ -109,12 +116,13 @@ class World:
 
         openssl("ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out", "ca.key")
         openssl("req", "-x509", "-new", "-key", "ca.key", "-subj", "/CN=chaos-ca", "-days", "30", "-out", "ca.pem")
-        for n in self.nodes:
+        for n in self.all_nodes:
+            identity = "quorate-gateway" if n.is_gateway else n.name
             with open(os.path.join(self.folder, "ext"), "w", encoding="utf-8") as f:
-                f.write(f"subjectAltName=DNS:{n.name},DNS:localhost,IP:127.0.0.1,IP:{n.gateway[0]}\n"
+                f.write(f"subjectAltName=DNS:{identity},DNS:localhost,IP:127.0.0.1,IP:{n.gateway[0]}\n"
                         "extendedKeyUsage=serverAuth,clientAuth\n")
             openssl("ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out", f"{n.name}.key")
-            openssl("req", "-new", "-key", f"{n.name}.key", "-subj", f"/CN={n.name}", "-out", f"{n.name}.csr")
+            openssl("req", "-new", "-key", f"{n.name}.key", "-subj", f"/CN={identity}", "-out", f"{n.name}.csr")
             openssl("x509", "-req", "-in", f"{n.name}.csr", "-CA", "ca.pem", "-CAkey", "ca.key", "-CAcreateserial",
                     "-days", "30", "-extfile", "ext", "-out", f"{n.name}.pem")
         for name, content in (("admin.token", self.token.encode()), ("master.key", bytes([7]) * 32)):
@@ -127,12 +135,14 @@ class World:
             return f'"{address[0]}:{address[1]}"'
 
         cluster = f"{{join: [{', '.join(at(m.advertise) for m in join)}]}}" if join else "{bootstrap: true}"
+        peer = "" if n.is_gateway else f", peer: {at(n.peer)}"
+        role = "role: gateway" if n.is_gateway else f"advertise: {{peer: {at(n.advertise)}}}"
         with open(os.path.join(n.folder, "quorated.yaml"), "w", encoding="utf-8") as f:
             f.write(f"""name: {n.name}
 region: {n.region}
 data_dir: disk/data
-listen: {{gateway: {at(n.gateway)}, admin: {at(n.admin)}, peer: {at(n.peer)}}}
-advertise: {{peer: {at(n.advertise)}}}
+listen: {{gateway: {at(n.gateway)}, admin: {at(n.admin)}{peer}}}
+{role}
 tls: {{cert: ../{n.name}.pem, key: ../{n.name}.key}}
 peer_tls: {{ca: ../ca.pem, cert: ../{n.name}.pem, key: ../{n.name}.key}}
 cluster: {cluster}
@@ -144,11 +154,11 @@ raft: {{preset: {self.preset}}}
 
     # --- processes ---
 
-    def run(self, n, env=None, args=()):
+    def run(self, n, env=None, args=(), wrapper=(), stderr=None):
         prefix = self.network.prefix(n.name) if self.network else []
-        command = [*prefix, self.program, "--config", os.path.join(n.folder, "quorated.yaml"), *args]
+        command = [*prefix, *wrapper, n.program, "--config", os.path.join(n.folder, "quorated.yaml"), *args]
         with open(n.log, "ab") as log:
-            n.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+            n.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=stderr or log,
                                          env={**os.environ, **(env or {})}, start_new_session=True)
         n.life += 1
 
@@ -158,7 +168,10 @@ raft: {{preset: {self.preset}}}
             return None
         n.process.send_signal(signo)
         n.process.send_signal(signal.SIGCONT)
-        return n.process.wait()
+        try:
+            return n.process.wait(READY_SECONDS)
+        except subprocess.TimeoutExpired:
+            raise Failed(f"{n.name} has not stopped after {READY_SECONDS} s") from None
 
     def wait_exit(self, n, seconds):
         """Its exit code, or None when it goes on."""
@@ -168,14 +181,14 @@ raft: {{preset: {self.preset}}}
             return None
 
     def start(self):
-        for n in self.nodes:
+        for n in self.all_nodes:
             self.run(n)
-        self.until("the cluster is ready", lambda: all(self.is_ready(n) for n in self.nodes))
+        self.until("the cluster is ready", lambda: all(self.is_ready(n) for n in self.all_nodes))
         self.until("all are voters", lambda: sum(
             m["role"] == "voter" for m in self.status(self.leader())["members"]) == min(3, len(self.nodes)))
 
     def stop(self):
-        for n in self.nodes:
+        for n in self.all_nodes:
             if n.is_up:
                 self.kill(n)
             if n.relay:
@@ -200,7 +213,7 @@ raft: {{preset: {self.preset}}}
             except (Unsent, NoAnswer, RuntimeError, LookupError) as e:
                 why = f" ({e})"
             if time.monotonic() > end:
-                raise Failed(f"{what}: not within {seconds} s{why}")
+                raise Failed(f"{what}: not within {seconds:.0f} s{why}")
             time.sleep(0.05)
 
     def is_ready(self, n):
@@ -209,6 +222,17 @@ raft: {{preset: {self.preset}}}
         answer = self.client.open(n.gateway, "GET", "/readyz", None, {}, 1.0)
         self.client.read(n.gateway, answer)
         return answer.status == 200
+
+    def has_all_copies(self):
+        """Whether the cluster could lose another disk: three healthy voters, and no copy waiting for repair."""
+        expected = {"quorate_cluster_voters_healthy": 3, "quorate_records_under_replicated": 0,
+                    "quorate_authored_incomplete": 0}
+        for n in self.nodes:
+            text = self.client.read(n.admin, self.client.open(n.admin, "GET", "/metrics", None, {}, 2.0)).decode()
+            for name, _, value in (line.partition(" ") for line in text.splitlines()):
+                if name in expected and float(value) != expected[name]:
+                    raise RuntimeError(f"{n.name} reports {name} {value}")
+        return True
 
     def status(self, n):
         return self.client.must(n, "GET", "cluster", seconds=1.0)

@@ -1,9 +1,15 @@
 #!/usr/bin/env bash
-# Builds the previous release from the repository's history into build/previous/bin, for rollback.test.mjs.
-# With --package, it also creates its Debian package, build/previous/quorate.deb.
+# Builds an earlier release from the repository's history, for the tests of upgrades and rollbacks.
+#
+#   previous.sh [--package]   0.2.0 into build/previous/bin; also its Debian package, build/previous/quorate.deb
+#   previous.sh --latest      the latest release into build/latest-release/bin
 set -euo pipefail
-commit=54c7916330e935684aa220dd7a97b6a8e3aa524c # 0.2.0
+commit=54c7916330e935684aa220dd7a97b6a8e3aa524c
 dir=${QUORATE_ROOT:?}/build/previous
+if [ "${1:-}" = --latest ]; then
+    commit=271abe0151a884c338a4924e349ad21a8973001f
+    dir=$QUORATE_ROOT/build/latest-release
+fi
 
 if [ "$(cat "$dir/commit" 2>/dev/null)" = "$commit" ] && { [ "${1:-}" != --package ] || [ -s "$dir/quorate.deb" ]; }; then
     exit 0
