@@ -40,11 +40,14 @@ static void test_matches_openssl(void **state)
         text[i] = (char)rng_below(&rng, 256);
     }
     memcpy(key, text + 100, sizeof key);
-    for (size_t n = 16; n < sizeof text; n++) {
+    for (size_t n = 0; n < sizeof text; n++) {
         uint64_t want = 0, first[2];
         struct sip_id id, wanted;
         reference(key, text, n, sizeof want, &want);
         assert_int_equal(crypto_sip(key, slice_of(text, n)), want);
+        if (n < sizeof first) {
+            continue;
+        }
         reference(key, text, n, sizeof wanted, &wanted);
         memcpy(first, text, sizeof first);
         id = crypto_sip_id(key, first, slice_of(text + 16, n - 16));
