@@ -361,6 +361,18 @@ void jsonw_base64(struct jsonw *w, const char *prefix, struct slice bytes)
     buf_add_u8(w->out, '"');
 }
 
+void jsonw_val(struct jsonw *w, const yyjson_val *v)
+{
+    const yyjson_write_flag flags =
+        YYJSON_WRITE_ALLOW_INVALID_UNICODE | YYJSON_WRITE_ALLOW_INF_AND_NAN;
+    size_t n = 0;
+    char *text = v != NULL ? yyjson_val_write(v, flags, &n) : NULL;
+
+    ASSERT(v == NULL || text != NULL);
+    jsonw_raw(w, v != NULL ? slice_of(text, n) : SLICE("null"));
+    free(text);
+}
+
 void jsonw_items(struct jsonw *w, struct slice items)
 {
     if (items.n > 0) {
@@ -426,19 +438,25 @@ struct slice jsonw_single(struct arena *a, const char *key, struct slice value)
     return jsonw_finish(&o, a);
 }
 
+struct slice jsonw_array_of(struct arena *a, struct slice items)
+{
+    char *text = arena_alloc(a, items.n + 2);
+
+    text[0] = '[';
+    *slice_put(text + 1, items) = ']';
+    return slice_of(text, items.n + 2);
+}
+
 static bool jsonw_merge_object(struct jsonw *w, yyjson_val *obj, struct strmap *taken)
 {
     yyjson_val *key, *value;
-    size_t i, n, bytes;
+    size_t i, n;
 
     yyjson_obj_foreach(obj, i, n, key, value)
     {
         if (strmap_put(taken, json_slice(key), w) == NULL) {
-            char *text = yyjson_val_write(value, 0, &bytes);
-            ASSERT(text != NULL);
             jsonw_key_slice(w, json_slice(key));
-            jsonw_raw(w, slice_of(text, bytes));
-            free(text);
+            jsonw_val(w, value);
         }
     }
     return yyjson_is_obj(obj);

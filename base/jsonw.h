@@ -27,6 +27,8 @@ static JSONW_INLINE void jsonw_kraw(struct jsonw *w, const char *key, struct sli
 
 /* Writes the string @prefix, which must need no escapes, followed by @bytes in base64. */
 void jsonw_base64(struct jsonw *w, const char *prefix, struct slice bytes);
+/* Writes a value of a parsed document, or null if @v is NULL. */
+void jsonw_val(struct jsonw *w, const yyjson_val *v);
 /* Adds members or elements that are JSON already, with commas between them. There may be none. */
 void jsonw_items(struct jsonw *w, struct slice items);
 /* Opens the object or array again that the output ends with, so that it can get more items. */
@@ -47,5 +49,7 @@ struct slice jsonw_finish(struct jsonw_object *o, struct arena *a);
 struct slice jsonw_finish_members(struct jsonw_object *o, struct arena *a);
 /* Returns an object with one member, whose value is a string. A zero byte follows it. */
 struct slice jsonw_single(struct arena *a, const char *key, struct slice value);
+/* Returns an array of @items, as jsonw_items() takes them. */
+struct slice jsonw_array_of(struct arena *a, struct slice items);
 
 #endif /* BASE_JSONW_H_ */

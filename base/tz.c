@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/split.h"
 
 #define TZ_HEAD_BYTES   44
 #define TZ_DAY_S        86400
@@ -419,13 +420,10 @@ bool tz_find(struct slice name, char out[TZ_NAME_BYTES_MAX + 1])
         return false;
     }
     while (name.n > 0) {
-        size_t n = slice_find(name, '/');
-        if (slice_starts(name, SLICE(".")) ||
-            !tz_find_part(path, sizeof path, slice_of(name.p, n))) {
+        const struct slice part = split_next(&name, '/');
+        if (slice_starts(part, SLICE(".")) || !tz_find_part(path, sizeof path, part)) {
             return false;
         }
-        n += n < name.n;
-        name = slice_of(name.p + n, name.n - n);
     }
     return path[root] == '/' &&
            slice_copy_str(slice_str(path + root + 1), out, TZ_NAME_BYTES_MAX + 1);

@@ -10,6 +10,7 @@
 #include "base/json.h"
 #include "base/limits.h"
 #include "base/mem.h"
+#include "base/split.h"
 #include "base/strmap.h"
 
 #define YAML_DEPTH_MAX      60
@@ -407,14 +408,10 @@ static int yaml_one_event(struct yaml_state *s, const yaml_event_t *e, yaml_doc_
 /* @line is counted from 0. */
 static struct slice yaml_line(struct slice text, size_t line)
 {
-    size_t n;
-
     for (; line > 0 && text.n > 0; line--) {
-        n = slice_find(text, '\n');
-        n += n < text.n;
-        text = slice_of(text.p + n, text.n - n);
+        (void)split_next(&text, '\n');
     }
-    return slice_of(text.p, slice_find(text, '\n'));
+    return split_next(&text, '\n');
 }
 
 /* What editors, chats and web pages put into a file unseen; NULL: none of it. */

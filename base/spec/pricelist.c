@@ -7,6 +7,7 @@
 #include "base/money.h"
 #include "base/spec/profile/profile.h"
 #include "base/spec/spec.h"
+#include "base/split.h"
 
 #define PRICELIST_VALUE_MAX ((int64_t)1 << 53)
 #define PRICELIST_PARTS_MAX 32 /* Lengths and days of one row. */
@@ -266,11 +267,7 @@ int pricelist_read(struct slice text, bool in_region, struct arena *arena, struc
 
 struct slice pricelist_next(struct slice *rows, struct slice *ret_words)
 {
-    struct slice row = slice_of(rows->p, slice_find(*rows, '\n'));
-    size_t end = row.n + (row.n < rows->n);
-
-    *rows = slice_of(rows->p + end, rows->n - end);
-    *ret_words = row;
+    *ret_words = split_next(rows, '\n');
     return scan_word(ret_words);
 }
 

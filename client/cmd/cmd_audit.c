@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/crypto.h"
+#include "base/jsonw.h"
 #include "client/cmd/cmd.h"
 
 static const struct table_column audit_columns[] = {
@@ -31,11 +32,15 @@ static int audit_page(struct cli *cli, const char *what, char next[24], yyjson_d
     return rc;
 }
 
-/* Appends the rows of all pages to @out as the elements of a JSON array. */
+/* Appends the rows of all pages to @out as a JSON array. */
 static int audit_fetch(struct cli *cli, struct buf *out)
 {
     char next[24] = "0";
     int rc = CLI_OK;
+    struct jsonw w;
+
+    jsonw_init(&w, out);
+    jsonw_arr(&w);
 
     while (rc == CLI_OK && next[0] != 0) {
         yyjson_doc *doc = NULL;
@@ -47,11 +52,11 @@ static int audit_fetch(struct cli *cli, struct buf *out)
         /* An older node has no "changes", only the budget changes in "items". */
         yyjson_arr_foreach(rows != NULL ? rows : yyjson_obj_get(root, "items"), i, n, row)
         {
-            buf_add_str(out, out->n > 1 ? "," : "");
-            cli_add_json(out, row);
+            jsonw_val(&w, row);
         }
         yyjson_doc_free(doc);
     }
+    jsonw_arr_end(&w);
     return rc;
 }
 
@@ -63,9 +68,7 @@ int cmd_audit(struct cli *cli)
     int rc;
 
     buf_init(&all, HTTP_REPLY_BYTES_MAX);
-    buf_add_str(&all, "[");
     rc = audit_fetch(cli, &all);
-    buf_add_str(&all, "]");
     if (rc == CLI_OK && json_parse_raw_numbers(buf_slice(&all), &doc, &err) != 0) {
         rc = cli_fail(CLI_REFUSED, "cannot parse the node's response: %s", err.text);
     }

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/jsonw.h"
 #include "client/cmd/cmd.h"
 
 #define CHANGE_BYTES_MAX 4096
@@ -15,6 +16,7 @@ static int change_purge(struct cli *cli, const char *route)
 {
     yyjson_doc *doc = NULL;
     struct buf path, body;
+    struct jsonw w;
     int rc;
 
     buf_init(&path, CLI_PATH_BYTES_MAX);
@@ -22,7 +24,11 @@ static int change_purge(struct cli *cli, const char *route)
     http_add_segment(&path, route);
     buf_add_u8(&path, 0);
     buf_init(&body, CHANGE_BYTES_MAX);
-    buf_printf(&body, "{\"cache\":{\"purged\":%lld}}", (long long)clock_wall_ms(clock_system()));
+    jsonw_init_obj(&w, &body);
+    jsonw_kobj(&w, "cache");
+    jsonw_ki64(&w, "purged", clock_wall_ms(clock_system()));
+    jsonw_obj_end(&w);
+    jsonw_obj_end(&w);
     rc = path.full ? cli_fail(CLI_USAGE, "the name is too long")
                    : cli_call(cli, "PATCH", path.p, &body, &doc);
     if (rc == CLI_OK) {

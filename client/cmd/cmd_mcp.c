@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/jsonw.h"
 #include "base/mem.h"
 #include "base/split.h"
 #include "client/cmd/cmd.h"
@@ -112,10 +113,12 @@ int cmd_mcp_test(struct cli *cli)
     buf_add_str(&text, "{}");
     rc = mcp_call(cli, "POST", "test", &text, &doc);
     if (rc == CLI_OK) {
+        struct jsonw w;
         buf_clear(&text);
-        buf_add_str(&text, "[");
-        cli_add_json(&text, yyjson_doc_get_root(doc));
-        buf_add_str(&text, "]");
+        jsonw_init(&w, &text);
+        jsonw_arr(&w);
+        jsonw_val(&w, yyjson_doc_get_root(doc));
+        jsonw_arr_end(&w);
         (void)json_parse_raw_numbers(buf_slice(&text), &rows, NULL);
         cli_show(cli, yyjson_doc_get_root(rows), columns, ARRAY_LEN(columns));
         rc = yyjson_is_true(yyjson_obj_get(yyjson_doc_get_root(doc), "good")) ? rc : CLI_REFUSED;

@@ -106,7 +106,7 @@ static int quota_set(struct cli *cli, bool enforced)
     int rc;
 
     buf_init(&body, 64);
-    buf_printf(&body, "{\"enforced\":%s}", enforced ? "true" : "false");
+    buf_add_str(&body, enforced ? "{\"enforced\":true}" : "{\"enforced\":false}");
     rc = cli_call(cli, "PUT", "/admin/v1/quotas", &body, &doc);
     if (rc == CLI_OK) {
         (void)printf("%s\n", quota_mode(enforced));

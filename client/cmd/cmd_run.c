@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/crypto.h"
+#include "base/jsonw.h"
 #include "base/textfile.h"
 #include "client/cmd/cmd.h"
 #include "client/login/gateway.h"
@@ -118,15 +119,20 @@ static int run_report(struct run *r, struct gateway_call *call)
 /* Returns CLI_UNREACHABLE if a later try may succeed. */
 static int run_renew(struct run *r)
 {
-    char body[64], path[128];
+    char path[128];
     struct gateway_call call = {.method = "POST", .path = path, .timeout_ms = WATCH_TIMEOUT_MS};
+    struct buf body;
+    struct jsonw w;
     int rc;
 
     (void)snprintf(path, sizeof path, "%s/top-up", r->path);
-    (void)snprintf(body, sizeof body, "{\"expires_in\":%llu}",
-                   (unsigned long long)r->expires_ms / 1000);
-    call.body = slice_str(body);
+    buf_init(&body, 64);
+    jsonw_init_obj(&w, &body);
+    jsonw_ku64(&w, "expires_in", (uint64_t)r->expires_ms / 1000);
+    jsonw_obj_end(&w);
+    call.body = buf_slice(&body);
     rc = run_report(r, &call);
+    buf_deinit(&body);
     rc = call.status == 429 || call.status >= 500 ? CLI_UNREACHABLE : rc;
     if (rc != CLI_OK && rc != CLI_UNREACHABLE) {
         (void)cli_fail(rc, "the run's key cannot be renewed: %s", call.err.text);

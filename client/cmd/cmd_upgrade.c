@@ -1,6 +1,7 @@
 /* cluster hold and cluster finalize: whether an upgrade can still be rolled back. */
 #include <stdio.h>
 
+#include "base/jsonw.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
 
@@ -18,9 +19,9 @@ static int upgrade_post(struct cli *cli, const char *path, const char *json, yyj
 
 static void upgrade_print(struct cli *cli, unsigned level, bool is_held)
 {
-    char json[96], hold[16] = "null";
     yyjson_doc *doc;
-    int n;
+    struct buf json;
+    struct jsonw w;
 
     if (cli->args.output == OUTPUT_TABLE) {
         (void)printf(is_held
@@ -29,12 +30,18 @@ static void upgrade_print(struct cli *cli, unsigned level, bool is_held)
                      level);
         return;
     }
+    buf_init(&json, 96);
+    jsonw_init_obj(&w, &json);
+    jsonw_ku64(&w, "feature_level", level);
+    jsonw_key(&w, "feature_level_hold");
     if (is_held) {
-        (void)snprintf(hold, sizeof hold, "%u", level);
+        jsonw_u64(&w, level);
+    } else {
+        jsonw_null(&w);
     }
-    n = snprintf(json, sizeof json, "{\"feature_level\":%u,\"feature_level_hold\":%s}", level,
-                 hold);
-    doc = yyjson_read(json, (size_t)n, 0);
+    jsonw_obj_end(&w);
+    doc = yyjson_read(json.p, json.n, 0);
+    buf_deinit(&json);
     output_print(cli->args.output, yyjson_doc_get_root(doc));
     yyjson_doc_free(doc);
 }
@@ -54,11 +61,14 @@ static unsigned upgrade_take_level(yyjson_doc *doc)
 static int upgrade_hold_on_old_node(struct cli *cli, unsigned level)
 {
     yyjson_doc *doc = NULL;
-    char json[64];
+    struct slice name;
+    struct arena a;
     int rc;
 
-    (void)snprintf(json, sizeof json, "{\"name\":\"hold-level-%u\"}", level);
-    rc = upgrade_post(cli, "/admin/v1/cluster/add", json, &doc);
+    arena_init(&a, NULL);
+    name = slice_str(arena_printf(&a, "hold-level-%u", level));
+    rc = upgrade_post(cli, "/admin/v1/cluster/add", jsonw_single(&a, "name", name).p, &doc);
+    arena_deinit(&a);
     yyjson_doc_free(doc);
     return rc;
 }

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/spec/spec.h"
+#include "base/split.h"
 #include "client/doctor/redact.h"
 
 #define FACTS_BYTES_MAX (512u << 20)
@@ -96,9 +97,7 @@ static void facts_metrics(struct facts *f, int endpoint)
     jsonw_key(&f->w, "metrics");
     jsonw_obj(&f->w);
     while (rest.n > 0) {
-        struct slice line = slice_of(rest.p, slice_find(rest, '\n'));
-        size_t used = line.n + (line.n < rest.n);
-        rest = slice_of(rest.p + used, rest.n - used);
+        struct slice line = split_next(&rest, '\n');
         if (slice_starts(line, SLICE("quorate_"))) {
             jsonw_key_slice(&f->w, scan_word(&line));
             jsonw_slice(&f->w, slice_trim(line));

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/crypto.h"
-#include "base/json.h"
+#include "base/jsonw.h"
 #include "base/mem.h"
 #include "base/textfile.h"
 
@@ -21,17 +21,9 @@ static int settings_by_key(const void *a, const void *b)
                      ((const struct settings_member *)b)->key);
 }
 
-static void settings_write_text(struct slice text, struct buf *out)
-{
-    struct jsonw w;
+static void settings_write(yyjson_val *v, struct jsonw *w);
 
-    jsonw_init(&w, out);
-    jsonw_slice(&w, text);
-}
-
-static void settings_write(yyjson_val *v, struct buf *out);
-
-static void settings_write_object(yyjson_val *object, struct buf *out)
+static void settings_write_object(yyjson_val *object, struct jsonw *w)
 {
     struct settings_member *members = mem_zalloc((yyjson_obj_size(object) + 1) * sizeof *members);
     yyjson_val *key, *value;
@@ -42,39 +34,34 @@ static void settings_write_object(yyjson_val *object, struct buf *out)
         members[i] = (struct settings_member){json_slice(key), value};
     }
     qsort(members, n, sizeof *members, settings_by_key);
-    buf_add_u8(out, '{');
+    jsonw_obj(w);
     for (i = 0; i < n; i++) {
-        buf_add_str(out, i > 0 ? "," : "");
-        settings_write_text(members[i].key, out);
-        buf_add_u8(out, ':');
-        settings_write(members[i].value, out);
+        jsonw_key_slice(w, members[i].key);
+        settings_write(members[i].value, w);
     }
-    buf_add_u8(out, '}');
+    jsonw_obj_end(w);
     mem_free(members);
 }
 
 /* The checksum covers this form: sorted keys and no spaces. The parser has limited the depth. */
-static void settings_write(yyjson_val *v, struct buf *out)
+static void settings_write(yyjson_val *v, struct jsonw *w)
 {
     yyjson_val *item;
     size_t i, n;
 
     if (yyjson_is_obj(v)) {
-        settings_write_object(v, out);
+        settings_write_object(v, w);
     } else if (yyjson_is_arr(v)) {
-        buf_add_u8(out, '[');
+        jsonw_arr(w);
         yyjson_arr_foreach(v, i, n, item)
         {
-            buf_add_str(out, i > 0 ? "," : "");
-            settings_write(item, out);
+            settings_write(item, w);
         }
-        buf_add_u8(out, ']');
+        jsonw_arr_end(w);
     } else if (yyjson_is_str(v)) {
-        settings_write_text(json_slice(v), out);
-    } else if (yyjson_is_raw(v)) {
-        buf_add(out, yyjson_get_raw(v), yyjson_get_len(v));
+        jsonw_slice(w, json_slice(v));
     } else {
-        buf_add_str(out, yyjson_is_null(v) ? "null" : yyjson_is_true(v) ? "true" : "false");
+        jsonw_val(w, v);
     }
 }
 
@@ -82,15 +69,23 @@ static void settings_write_response(yyjson_val *root, struct buf *out)
 {
     char hex[2 * SHA256_BYTES + 1];
     uint8_t hash[SHA256_BYTES];
+    char text[sizeof "sha256:" + sizeof hex];
     struct buf settings;
+    struct jsonw w;
 
     buf_init(&settings, SETTINGS_BYTES);
-    settings_write(root, &settings);
+    jsonw_init(&w, &settings);
+    settings_write(root, &w);
     crypto_sha256(buf_slice(&settings), hash);
     hex_encode(hash, sizeof hash, hex);
-    buf_printf(out, "{\"uuid\":\"%.8s-%.4s-8%.3s-8%.3s-%.12s\",\"checksum\":\"sha256:%s\",", hex,
-               hex + 8, hex + 13, hex + 17, hex + 20, hex);
-    buf_printf(out, "\"settings\":%.*s}", (int)settings.n, settings.p);
+    jsonw_init_obj(&w, out);
+    (void)snprintf(text, sizeof text, "%.8s-%.4s-8%.3s-8%.3s-%.12s", hex, hex + 8, hex + 13,
+                   hex + 17, hex + 20);
+    jsonw_kstr(&w, "uuid", text);
+    (void)snprintf(text, sizeof text, "sha256:%s", hex);
+    jsonw_kstr(&w, "checksum", text);
+    jsonw_kraw(&w, "settings", buf_slice(&settings));
+    jsonw_obj_end(&w);
     buf_deinit(&settings);
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/crypto.h"
+#include "base/jsonw.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/net/listener.h"
@@ -133,18 +134,27 @@ static void dev_make_key(struct dev *d)
         {.kind = KIND_KEY, .expect_revision = 0}};
     struct resource r;
     uint8_t mac[32];
-    char hex[65], spec[128];
+    char hex[65];
+    struct buf spec;
+    struct jsonw w;
     bool has_team = fsm_get(consensus_fsm(k), KIND_TEAM, ops[0].name, &r);
 
     gov_key_id_make(d->key_id);
     gov_key_make(gov_pepper(d->node->gov), d->key_id, d->key, mac);
     hex_encode(mac, sizeof mac, hex);
-    (void)snprintf(spec, sizeof spec, "{\"mac\":\"%s\",\"team\":\"" DEV_TEAM "\"%s}", hex,
-                   dev_has_child_keys(d) ? ",\"can\":[\"delegate\"]" : "");
+    buf_init(&spec, 128);
+    jsonw_init_obj(&w, &spec);
+    jsonw_kstr(&w, "mac", hex);
+    jsonw_kstr(&w, "team", DEV_TEAM);
+    if (dev_has_child_keys(d)) {
+        jsonw_kraw(&w, "can", SLICE("[\"delegate\"]"));
+    }
+    jsonw_obj_end(&w);
     ops[1].name = slice_str(d->key_id);
-    ops[1].spec = slice_str(spec);
+    ops[1].spec = buf_slice(&spec);
     d->made = true;
     dev_submit(d, has_team ? &ops[1] : ops, has_team ? 1 : 2);
+    buf_deinit(&spec);
 }
 
 /* --- is everybody ready? --- */

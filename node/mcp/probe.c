@@ -4,14 +4,37 @@
 #include "node/mcp/probe.h"
 
 #include "base/check.h"
+#include "base/jsonw.h"
 #include "base/version/version.h"
 
-#define CLIENT_INFO "{\"name\":\"quorate\",\"version\":\"" QUORATE_VERSION "\"}"
-#define META                                                                                     \
-    "\"_meta\":{\"" MCP_META_VERSION "\":\"" MCP_VERSION_STATELESS "\",\"" MCP_META_CAPABILITIES \
-    "\":{},\"io.modelcontextprotocol/clientInfo\":" CLIENT_INFO "}"
-#define REQUEST(id, method, params) \
-    SLICE("{\"jsonrpc\":\"2.0\",\"id\":" id ",\"method\":\"" method "\",\"params\":{" params "}}")
+#define CLIENT_INFO SLICE("{\"name\":\"quorate\",\"version\":\"" QUORATE_VERSION "\"}")
+
+enum probe_params { PROBE_NO_PARAMS, PROBE_META, PROBE_INITIALIZE };
+
+static struct slice probe_request(struct mcp_probe *p, uint64_t id, const char *method,
+                                  enum probe_params params)
+{
+    struct jsonw_object o;
+    struct jsonw *w = jsonw_begin(&o);
+
+    jsonw_kstr(w, "jsonrpc", "2.0");
+    jsonw_ku64(w, "id", id);
+    jsonw_kstr(w, "method", method);
+    jsonw_kobj(w, "params");
+    if (params == PROBE_META) {
+        jsonw_kobj(w, "_meta");
+        jsonw_kstr(w, MCP_META_VERSION, MCP_VERSION_STATELESS);
+        jsonw_kraw(w, MCP_META_CAPABILITIES, SLICE("{}"));
+        jsonw_kraw(w, "io.modelcontextprotocol/clientInfo", CLIENT_INFO);
+        jsonw_obj_end(w);
+    } else if (params == PROBE_INITIALIZE) {
+        jsonw_kstr(w, "protocolVersion", MCP_VERSION_SESSIONS);
+        jsonw_kraw(w, "capabilities", SLICE("{}"));
+        jsonw_kraw(w, "clientInfo", CLIENT_INFO);
+    }
+    jsonw_obj_end(w);
+    return jsonw_finish(&o, &p->arena);
+}
 
 static struct mcp_probe *probe_of(struct mcp_ask *a)
 {
@@ -60,7 +83,8 @@ static void probe_on_tools(struct mcp_ask *a)
 
 static void probe_on_notified(struct mcp_ask *a)
 {
-    probe_ask(probe_of(a), REQUEST("3", "tools/list", ""), "tools", probe_on_tools);
+    probe_ask(probe_of(a), probe_request(probe_of(a), 3, "tools/list", PROBE_NO_PARAMS), "tools",
+              probe_on_tools);
 }
 
 static void probe_on_initialized(struct mcp_ask *a)
@@ -80,7 +104,7 @@ static void probe_on_initialized(struct mcp_ask *a)
                   probe_on_notified);
     } else if (p->stateless) {
         b->version = SLICE(MCP_VERSION_STATELESS);
-        probe_ask(p, REQUEST("3", "tools/list", META), "tools", probe_on_tools);
+        probe_ask(p, probe_request(p, 3, "tools/list", PROBE_META), "tools", probe_on_tools);
     } else {
         mcp_failure_set(&a->failure, MCP_FAILURE_BAD_RESPONSE,
                         "it speaks no known revision of MCP");
@@ -100,11 +124,7 @@ static void probe_on_discovered(struct mcp_ask *a)
     p->stateless = mcp_result_is_stateless(result);
     p->info = yyjson_mut_val_mut_copy(p->doc, mcp_get(mcp_get(result, "_meta"), MCP_META_SERVER));
     p->link.binding.version = SLICE("");
-    probe_ask(p,
-              REQUEST("2", "initialize",
-                      "\"protocolVersion\":\"" MCP_VERSION_SESSIONS "\",\"capabilities\":{},"
-                      "\"clientInfo\":" CLIENT_INFO),
-              NULL, probe_on_initialized);
+    probe_ask(p, probe_request(p, 2, "initialize", PROBE_INITIALIZE), NULL, probe_on_initialized);
 }
 
 void mcp_probe_start(struct mcp_probe *p)
@@ -112,7 +132,7 @@ void mcp_probe_start(struct mcp_probe *p)
     arena_init(&p->arena, NULL);
     p->doc = yyjson_mut_doc_new(NULL);
     p->link.binding.version = SLICE(MCP_VERSION_STATELESS);
-    probe_ask(p, REQUEST("1", "server/discover", META), NULL, probe_on_discovered);
+    probe_ask(p, probe_request(p, 1, "server/discover", PROBE_META), NULL, probe_on_discovered);
 }
 
 void mcp_probe_cancel(struct mcp_probe *p)

@@ -372,7 +372,7 @@ test('the gateway offers its own data within the rights of the key', async () =>
   assert.deepEqual(await reader.tools(), ['budgets', 'prompts', 'requests', 'traces', 'usage']);
   assert.deepEqual((await read('prompts')).items.map((p) => p.name), ['ours']);
   assert.equal((await read('prompts', { name: 'ours' })).messages[0].content, 'Hello');
-  for (const [name, args] of [['prompts', { name: 'theirs' }], ['requests', { team: 'once' }], ['requests', { filter: 'nonsense>1' }]]) assert.ok((await reader.call(name, args)).result.isError);
+  for (const [name, args] of [['prompts', { name: 'theirs' }], ['requests', { team: 'once' }], ['requests', { filter: 'nonsense>1' }], ['usage', { items: [] }]]) assert.ok((await reader.call(name, args)).result.isError);
   const { items } = await cluster.until('requests', () => read('requests', { limit: 100 }).then((r) => r.items.length > 0 && r));
   assert.deepEqual([...new Set(items.map((r) => r.team))], ['own']);
   assert.ok((await read('traces', { spans: true })).items.length > 0);

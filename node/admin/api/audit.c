@@ -13,6 +13,7 @@
  * covers a text and the previous link. */
 #include "base/clock.h"
 #include "base/crypto.h"
+#include "base/jsonw.h"
 #include "node/admin/api/api_i.h"
 #include "raft/state/fsm_quota.h"
 
@@ -54,8 +55,10 @@ static void audit_link_row(struct jsonw *w, const struct chain_link *l)
     char hex[2 * CHAIN_HASH_BYTES + 1];
 
     hex_encode(l->hash, CHAIN_HASH_BYTES, hex);
-    jsonw_raw(w, slice_of(l->text.p, l->text.n - 1));
-    buf_printf(w->out, ",\"hash\":\"%s\"}", hex);
+    jsonw_raw(w, l->text);
+    jsonw_reopen(w);
+    jsonw_kstr(w, "hash", hex);
+    jsonw_obj_end(w);
 }
 
 /* Entries that have left the chain, but not their team's share of the log, come first. */

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/crypto.h"
+#include "base/jsonw.h"
 #include "base/mem.h"
 #include "node/admin/api/api_i.h"
 
@@ -42,12 +43,10 @@ int declare_hash(struct slice text, uint8_t ret[SHA256_BYTES], struct errmsg *er
 /* Returns a spec with only the MAC, which stands in for the stored spec of a new key. */
 static struct slice declare_stored(struct call *c, const uint8_t mac[32])
 {
-    char hex[65], *text = arena_alloc(&c->arena, 96);
-    int n;
+    char hex[65];
 
     hex_encode(mac, 32, hex);
-    n = snprintf(text, 96, "{\"mac\":\"%s\"}", hex);
-    return slice_of(text, (size_t)n);
+    return jsonw_single(&c->arena, "mac", slice_str(hex));
 }
 
 /* Returns whether @mac is the MAC of @old, now or before its last rotation. */

@@ -2,6 +2,7 @@
  * node sees the drill and the audit log records it. The drill ends by the ledger's clock. */
 #include <stdio.h>
 
+#include "base/jsonw.h"
 #include "node/admin/api/api_i.h"
 
 #define DRILL_MS_MAX 86400000
@@ -12,10 +13,17 @@ static void drill_run(struct call *c)
     char until[CIVIL_TEXT_BYTES];
 
     if (c->drill.ms > 0) {
+        struct jsonw_object o;
+        struct jsonw *w = jsonw_begin(&o);
+        uint64_t percent = 0;
+        (void)scan_u64(c->drill.percent, 100, &percent); /* drill_post() has checked it. */
         civil_text(fsm_now_ms(consensus_fsm(c->api->cfg.consensus)) + (int64_t)c->drill.ms, until);
-        op->spec = slice_str(arena_printf(
-            &c->arena, "{\"drill\":{\"fault\":\"%.*s\",\"percent\":%.*s,\"until\":\"%s\"}}",
-            SLICE_FMT(c->drill.fault), SLICE_FMT(c->drill.percent), until));
+        jsonw_kobj(w, "drill");
+        jsonw_kslice(w, "fault", c->drill.fault);
+        jsonw_ku64(w, "percent", percent);
+        jsonw_kstr(w, "until", until);
+        jsonw_obj_end(w);
+        op->spec = jsonw_finish(&o, &c->arena);
     } else {
         op->spec = SLICE("{\"drill\":null}");
     }

@@ -14,6 +14,7 @@
  * told as a gap. */
 #include "node/admin/api/events.h"
 
+#include "base/jsonw.h"
 #include "base/mem.h"
 #include "node/admin/alerts/alerts.h"
 #include "node/admin/api/api_i.h"
@@ -39,8 +40,13 @@ static bool events_gather(struct call *c, const struct fsm *f)
 
     for (int i = 0; i < EVENTS_PART_MAX && fsm_event_next(f, c->after, &e); i++) {
         if (e.no != c->after + 1) {
-            buf_printf(&c->out, "event: gap\ndata: {\"from\":\"%llu\",\"to\":\"%llu\"}\n\n",
-                       (unsigned long long)c->after + 1, (unsigned long long)e.no - 1);
+            char digits[SLICE_U64_BYTES];
+            buf_add_str(&c->out, "event: gap\ndata: ");
+            jsonw_init_obj(&w, &c->out);
+            jsonw_kslice(&w, "from", slice_u64(c->after + 1, digits));
+            jsonw_kslice(&w, "to", slice_u64(e.no - 1, digits));
+            jsonw_obj_end(&w);
+            buf_add_str(&c->out, "\n\n");
         }
         c->after = e.no;
         buf_printf(&c->out, "id: %llu\nevent: %s\ndata: ", (unsigned long long)e.no,

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/crypto.h"
+#include "base/jsonw.h"
 #include "base/thread.h"
 #include "node/admin/api/api_i.h"
 #include "node/gov/view/view_guards.h"
@@ -210,8 +211,7 @@ static struct subrequest *trial_ask(void *arg, struct slice guardrail, struct sl
     }
     headers_init(&h, &c->arena);
     headers_add_str(&h, "content-type", "application/json");
-    headers_add_str(&h, "x-quorate-metadata",
-                    arena_printf(&c->arena, "{\"guardrail\":\"%.*s\"}", SLICE_FMT(guardrail)));
+    headers_add_str(&h, "x-quorate-metadata", jsonw_single(&c->arena, "guardrail", guardrail).p);
     return subrequest_start_as_key(c->api->cfg.gateway, t->key, path, &h, body, cb, owner);
 }
 
@@ -309,15 +309,21 @@ static struct trial *trial_new(struct call *c, struct slice text, struct slice r
     crypto_random(t->guard.key, sizeof t->guard.key);
     buf_init(&t->doc, API_ANSWER_BYTES_MAX);
     buf_init(&t->notes, API_ANSWER_BYTES_MAX);
-    buf_add_str(&t->doc, t->kind == DOC_REQUEST
-                             ? "{\"messages\":["
-                             : "{\"choices\":[{\"finish_reason\":\"stop\",\"message\":");
-    jsonw_init(&w, &t->doc);
+    jsonw_init_obj(&w, &t->doc);
+    jsonw_karr(&w, t->kind == DOC_REQUEST ? "messages" : "choices");
     jsonw_obj(&w);
+    if (t->kind == DOC_RESPONSE) {
+        jsonw_kstr(&w, "finish_reason", "stop");
+        jsonw_kobj(&w, "message");
+    }
     jsonw_kslice(&w, "role", t->kind == DOC_REQUEST ? role : SLICE("assistant"));
     jsonw_kslice(&w, "content", text);
     jsonw_obj_end(&w);
-    buf_add_str(&t->doc, t->kind == DOC_REQUEST ? "]}" : "}]}");
+    if (t->kind == DOC_RESPONSE) {
+        jsonw_obj_end(&w);
+    }
+    jsonw_arr_end(&w);
+    jsonw_obj_end(&w);
     return t;
 }
 

@@ -2,6 +2,7 @@
  * ends users' logins.
  *
  *   raft loop: find the server -> worker: probe it -> raft loop: report changes, and respond */
+#include "base/jsonw.h"
 #include "base/mem.h"
 #include "node/admin/api/api_i.h"
 #include "node/mcp/login/discovery.h"
@@ -390,13 +391,16 @@ struct logins_deletion { /* In the call's arena. */
 static void logins_on_raft(struct letter *l)
 {
     const struct logins_deletion *d = CONTAINER_OF(l, struct logins_deletion, letter);
+    struct jsonw w;
 
     view_unref(d->view);
     if (d->result.status != 0) {
         call_result(d->call, &d->result);
         return;
     }
-    buf_printf(&d->call->out, "{\"deleted\":%llu}", (unsigned long long)d->result.revision);
+    jsonw_init_obj(&w, &d->call->out);
+    jsonw_ku64(&w, "deleted", d->result.revision);
+    jsonw_obj_end(&w);
     call_answer(d->call, 200);
 }
 

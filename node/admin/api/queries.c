@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/jsonw.h"
 #include "node/admin/self/scope.h"
 #include "node/telemetry/formats/pairing.h"
 #include "node/telemetry/formats/url_params.h"
@@ -48,8 +49,9 @@ void queries_write_row(const struct call *c, struct jsonw *w, const struct row *
                  ? r.meta
                  : SLICE("");
     row_json(w, &r, content);
-    w->out->n -= !w->out->full; /* The object gets one more member. */
-    buf_add_str(w->out, ",\"content_hidden\":true}");
+    jsonw_reopen(w);
+    jsonw_kbool(w, "content_hidden", true);
+    jsonw_obj_end(w);
 }
 
 /* Matches, groups and orders would reveal what they read. Measures are only numbers. */
@@ -359,13 +361,10 @@ static bool queries_found_one(struct asking *a, const char *what)
 static void queries_open_item(const struct asking *a, struct jsonw *w)
 {
     const struct output o = queries_output(a);
-    struct buf *out = &a->call->out;
 
-    jsonw_init(w, out);
+    jsonw_init(w, &a->call->out);
     output_item(&o, a->query.result.items, w);
-    out->n -= !out->full;
-    buf_add_u8(out, ',');
-    jsonw_init(w, out);
+    jsonw_reopen(w);
 }
 
 static void queries_write_trace(struct asking *a)
@@ -375,7 +374,7 @@ static void queries_write_trace(struct asking *a)
     if (queries_found_one(a, "trace")) {
         queries_open_item(a, &w);
         output_doubts(&a->query.result, &w);
-        buf_add_u8(w.out, '}');
+        jsonw_obj_end(&w);
         queries_reply(a);
     }
 }
@@ -402,7 +401,7 @@ static void queries_write_session(struct asking *a)
     traces.warning = traces.warning != NULL ? traces.warning : a->session->query.result.warning;
     queries_open_item(a->session, &w);
     output_result(&o, &traces, &w);
-    buf_add_u8(w.out, '}');
+    jsonw_obj_end(&w);
     queries_reply(a);
 }
 

@@ -6,6 +6,7 @@
  * Rates and body memory are those of the node that responds. */
 #include "node/admin/api/quotas.h"
 
+#include "base/jsonw.h"
 #include "node/gov/quota/quota_meter.h"
 #include "node/telemetry/authored/authored.h"
 #include "raft/state/fsm_quota.h"
@@ -103,12 +104,15 @@ void quotas_get(struct call *c)
 static void quotas_done(struct submit *s)
 {
     struct call *c = CONTAINER_OF(s, struct call, submit);
+    struct jsonw w;
 
     if (s->result.status != 0) {
         call_result(c, &s->result);
         return;
     }
-    buf_printf(&c->out, "{\"enforced\":%.*s}", SLICE_FMT(c->wanted));
+    jsonw_init_obj(&w, &c->out);
+    jsonw_kraw(&w, "enforced", c->wanted);
+    jsonw_obj_end(&w);
     call_answer(c, 200);
 }
 

@@ -4,11 +4,10 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/jsonw.h"
 #include "base/spec/schema.h"
 #include "base/spec/spec.h"
-
-#define REF(name)     "{\"$ref\":\"#/components/schemas/" name "\"}"
-#define LIST_OF(item) "{\"type\":\"array\",\"items\":" item "}"
+#include "base/split.h"
 
 static const struct openapi_details {
     const char *route, *names, *query, *body, *schema, *returns, *result, *media;
@@ -40,30 +39,22 @@ struct openapi_field {
 
 /* --- schemas --- */
 
-/* Returns the text before the next @separator, and advances @rest past it. */
-static struct slice openapi_cut(struct slice *rest, char separator)
-{
-    struct slice head = slice_of(rest->p, slice_find(*rest, separator));
-    size_t used = head.n + (head.n < rest->n);
-
-    *rest = slice_of(rest->p + used, rest->n - used);
-    return head;
-}
-
 static bool openapi_next_field(struct slice *rest, struct openapi_field *ret)
 {
-    struct slice word = openapi_cut(rest, ' ');
+    struct slice word = split_next(rest, ' ');
 
     ret->is_required = slice_ends(word, SLICE("!"));
     word.n -= ret->is_required;
-    ret->name = openapi_cut(&word, ':');
+    ret->name = split_next(&word, ':');
     ret->type = word.n > 0 ? word : SLICE("string");
     return ret->name.n > 0;
 }
 
 static void openapi_ref(struct openapi *o, struct slice name)
 {
-    jsonw_raw(&o->w, slice_str(arena_printf(&o->arena, REF("%.*s"), SLICE_FMT(name))));
+    jsonw_obj(&o->w);
+    jsonw_kstr(&o->w, "$ref", arena_join(&o->arena, SLICE("#/components/schemas/"), name));
+    jsonw_obj_end(&o->w);
 }
 
 static void openapi_type(struct openapi *o, struct slice type)
@@ -80,7 +71,7 @@ static void openapi_type(struct openapi *o, struct slice type)
         jsonw_key(&o->w, "enum");
         jsonw_arr(&o->w);
         while (type.n > 0) {
-            jsonw_slice(&o->w, openapi_cut(&type, '|'));
+            jsonw_slice(&o->w, split_next(&type, '|'));
         }
         jsonw_arr_end(&o->w);
     }
@@ -121,17 +112,28 @@ static void openapi_raw(struct openapi *o, const char *key, const char *json)
 /* The elements of `resources` in POST apply. */
 static void openapi_declarations(struct openapi *o)
 {
-    const char *all = "";
+    struct jsonw *w = &o->w;
 
+    jsonw_kobj(w, "Declarations");
+    jsonw_kstr(w, "type", "array");
+    jsonw_kobj(w, "items");
+    jsonw_karr(w, "oneOf");
     for (int k = 0; k < KIND_N_; k++) {
-        const char *kind = kind_name((enum kind)k);
-        all = arena_printf(&o->arena,
-                           "%s%s{\"type\":\"object\",\"required\":[\"kind\",\"name\",\"spec\"],"
-                           "\"properties\":{\"kind\":{\"const\":\"%s\"},"
-                           "\"name\":{\"type\":\"string\"},\"spec\":" REF("%s") "}}",
-                           all, k > 0 ? "," : "", kind, kind);
+        const struct slice kind = slice_str(kind_name((enum kind)k));
+        jsonw_obj(w);
+        jsonw_kstr(w, "type", "object");
+        openapi_raw(o, "required", "[\"kind\",\"name\",\"spec\"]");
+        jsonw_kobj(w, "properties");
+        jsonw_kraw(w, "kind", jsonw_single(&o->arena, "const", kind));
+        openapi_raw(o, "name", "{\"type\":\"string\"}");
+        jsonw_key(w, "spec");
+        openapi_ref(o, kind);
+        jsonw_obj_end(w);
+        jsonw_obj_end(w);
     }
-    openapi_raw(o, "Declarations", arena_printf(&o->arena, LIST_OF("{\"oneOf\":[%s]}"), all));
+    jsonw_arr_end(w);
+    jsonw_obj_end(w);
+    jsonw_obj_end(w);
 }
 
 static void openapi_schemas(struct openapi *o)
@@ -154,9 +156,10 @@ static void openapi_schemas(struct openapi *o)
     openapi_object(o, "code! message! field");
     jsonw_key(&o->w, "Error");
     openapi_object(o, "error:Problem!");
-    openapi_raw(o, "Resources", LIST_OF(REF("Resource")));
-    openapi_raw(o, "Objects", LIST_OF("{\"type\":\"object\"}"));
-    openapi_raw(o, "Strings", LIST_OF("{\"type\":\"string\"}"));
+    openapi_raw(o, "Resources",
+                "{\"type\":\"array\",\"items\":{\"$ref\":\"#/components/schemas/Resource\"}}");
+    openapi_raw(o, "Objects", "{\"type\":\"array\",\"items\":{\"type\":\"object\"}}");
+    openapi_raw(o, "Strings", "{\"type\":\"array\",\"items\":{\"type\":\"string\"}}");
     openapi_raw(o, "PageSize", "{\"type\":\"integer\",\"minimum\":1,\"maximum\":10000}");
     jsonw_obj_end(&o->w);
 }
@@ -347,7 +350,8 @@ static void openapi_components(struct openapi *o)
     openapi_raw(o, "securitySchemes", "{\"token\":{\"type\":\"http\",\"scheme\":\"bearer\"}}");
     openapi_raw(o, "responses",
                 "{\"Error\":{\"description\":\"An error. Test its code, not its message.\","
-                "\"content\":{\"application/json\":{\"schema\":" REF("Error") "}}}}");
+                "\"content\":{\"application/json\":{\"schema\":"
+                "{\"$ref\":\"#/components/schemas/Error\"}}}}}");
     openapi_schemas(o);
     jsonw_obj_end(&o->w);
 }

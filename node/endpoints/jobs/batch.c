@@ -2,6 +2,7 @@
 
 #include "base/json.h"
 #include "base/mem.h"
+#include "base/split.h"
 #include "node/llm/fields/tools.h"
 #include "node/llm/profile/profile.h"
 #include "node/pipeline/attempt/attempt.h"
@@ -156,16 +157,14 @@ void batch_read(struct slice file, struct arena *a, struct spec_object *ret)
         file = slice_of(file.p + 3, file.n - 3);
     }
     while (file.n > 0 && why == NULL) {
-        size_t end = slice_find(file, '\n');
-        struct slice line = slice_of(file.p, end - (end > 0 && file.p[end - 1] == '\r'));
+        struct slice line = split_next(&file, '\n');
+        line.n -= slice_ends(line, SLICE("\r"));
         no++;
         if (slice_find(line, '\0') < line.n) {
             why = "is not UTF-8 (UTF-16?)";
         } else if (slice_trim(line).n > 0) {
             why = batch_line(&c, line);
         }
-        end += end < file.n;
-        file = slice_of(file.p + end, file.n - end);
     }
     if (why != NULL) {
         ret->work.unbounded = slice_str(arena_printf(a, "line %zu %s", no, why));

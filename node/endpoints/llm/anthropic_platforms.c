@@ -3,6 +3,7 @@
  * it. */
 #include "base/crypto.h"
 #include "base/http/sse.h"
+#include "base/jsonw.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "base/percent.h"
@@ -127,14 +128,16 @@ static void bedrock_on_event(void *arg, const struct sse_event *e)
                                   "\015:content-type\7\0\020application/json"
                                   "\015:message-type\7\0\005event";
     struct buf payload, frame;
+    struct jsonw w;
 
     if (e->is_comment || slice_eq(e->event, SLICE("ping"))) {
         return;
     }
     buf_init(&payload, INT32_MAX);
-    buf_add_str(&payload, "{\"bytes\":\"");
-    base64_encode(e->data, &payload);
-    buf_add_str(&payload, "\"}");
+    jsonw_init_obj(&w, &payload);
+    jsonw_key(&w, "bytes");
+    jsonw_base64(&w, "", e->data);
+    jsonw_obj_end(&w);
     buf_init(&frame, INT32_MAX);
     bedrock_add_u32(&frame, 4 * sizeof(uint32_t) + sizeof headers - 1 + payload.n);
     bedrock_add_u32(&frame, sizeof headers - 1);

@@ -2,6 +2,7 @@
  * sent in several batches, and a server that cannot encode base64 gets help with it. */
 #include <stdio.h>
 
+#include "base/jsonw.h"
 #include "node/endpoints/llm/llm.h"
 #include "node/llm/dialect/outline.h"
 #include "node/llm/translate/embed.h"
@@ -47,15 +48,15 @@ static bool batches_settle(void *state, enum attempt_charge *charge)
     struct attempt *a = b->a;
     size_t served = b->done + (*charge != CHARGE_NOTHING), bytes = 0, all = 0;
     const struct chat_usage *u = served > 0 ? chat_answer_usage(a->relay.parser) : NULL;
-    char usage[64];
+    struct jsonw_object usage;
 
     if (served == 0) {
         return false;
     }
     if (!b->unmetered && (*charge == CHARGE_NOTHING || (*charge == CHARGE_USAGE && u->known))) {
-        (void)snprintf(usage, sizeof usage, "{\"prompt_tokens\":%llu}",
-                       (unsigned long long)(b->tokens + (u->known ? u->input_tokens : 0)));
-        answer_usage_told(a->relay.parser, slice_str(usage));
+        jsonw_ku64(jsonw_begin(&usage), "prompt_tokens",
+                   b->tokens + (u->known ? u->input_tokens : 0));
+        answer_usage_told(a->relay.parser, jsonw_finish(&usage, &a->arena));
         *charge = CHARGE_USAGE;
         return false;
     }

@@ -1,4 +1,5 @@
 /* The handler of /mcp and /mcp/NAME: its steps, and the checks of the transport. */
+#include "base/jsonw.h"
 #include "base/metrics.h"
 #include "node/endpoints/mcp/mcp_i.h"
 #include "node/gov/view/view_child.h"
@@ -22,6 +23,8 @@ static enum step_result handler_check_stateless(struct mcp_exchange *x)
 {
     yyjson_mut_val *meta = mcp_get(x->in.params, "_meta");
     yyjson_mut_val *version = mcp_get(meta, MCP_META_VERSION);
+    struct jsonw_object data;
+    struct jsonw *w;
 
     if (!yyjson_mut_is_str(version) || !yyjson_mut_is_obj(mcp_get(meta, MCP_META_CAPABILITIES))) {
         return mcp_refuse(x, 400, MCP_INVALID_PARAMS,
@@ -31,9 +34,10 @@ static enum step_result handler_check_stateless(struct mcp_exchange *x)
     if (slice_eq(mcp_text(version), SLICE(MCP_VERSION_STATELESS))) {
         return STEP_NEXT;
     }
-    x->rpc_data = arena_printf(x->req->arena,
-                               "\"supported\":[\"" MCP_VERSION_STATELESS "\"],\"requested\":%.*s",
-                               SLICE_FMT(mcp_json_text(version, x->req->arena)));
+    w = jsonw_begin(&data);
+    jsonw_kraw(w, "supported", SLICE("[\"" MCP_VERSION_STATELESS "\"]"));
+    jsonw_kraw(w, "requested", mcp_json_text(version, x->req->arena));
+    x->rpc_data = jsonw_finish_members(&data, x->req->arena).p;
     return mcp_refuse(x, 400, MCP_UNSUPPORTED_VERSION, "The protocol version is not supported.");
 }
 

@@ -1,25 +1,10 @@
 /* The built-in server "quorate": the gateway's own data as read-only tools. A key reads through
  * them exactly what it may read through the HTTP API. */
+#include "base/jsonw.h"
 #include "base/mem.h"
 #include "node/endpoints/mcp/mcp_i.h"
 #include "node/endpoints/system/quota.h"
 #include "node/telemetry/query/trace_query.h"
-
-#define TEXT(name, doc) "\"" name "\":{\"type\":\"string\",\"description\":\"" doc "\"}"
-#define PERIOD                                                                                \
-    TEXT("since", "The start of the period: a date, an RFC 3339 time, or an age such as 7d.") \
-    "," TEXT("until", "The end of the period.") "," TEXT(                                     \
-        "filter", "Terms that must all match, such as: model=gpt-4o* user=ada error=true "    \
-                  "cost>0.5 latency>2s session=ID")
-#define PAGE                                                                                      \
-    PERIOD "," TEXT(                                                                              \
-        "cursor",                                                                                 \
-        "The value of next in the previous page.") ","                                            \
-                                                   "\"limit\":{\"type\":\"integer\",\"minimum\":" \
-                                                   "1,\"maximum\":100,\"default\":20},"           \
-                                                   "\"content\":{\"type\":\"boolean\","           \
-                                                   "\"description\":\"Adds recorded inputs and "  \
-                                                   "outputs.\"}"
 
 #define OWN_LIMIT_MAX 100
 
@@ -35,9 +20,14 @@ struct mcp_own {
     bool failed;
 };
 
+struct own_argument {
+    const char *name, *description; /* The description may be NULL. */
+    const char *schema;             /* The rest of its JSON Schema, or NULL for a string. */
+};
+
 struct own_tool {
     const char *name, *description;
-    const char *properties; /* Of its input schema. */
+    const struct own_argument *arguments[8]; /* NULL follows the last. */
     bool needs_read;
     void (*run)(struct mcp_own *o, yyjson_mut_val *arguments);
 };
@@ -143,26 +133,29 @@ static void own_on_query(struct trace_query *q)
     req_worker_check_idle(worker);
 }
 
-/* Runs the query whose source and defaults are in @members, with the arguments that it shares. */
-static void own_query(struct mcp_own *o, yyjson_mut_val *arguments, const char *members)
+/* Runs the query whose source and defaults are in the object @base, with the arguments that it
+ * shares. */
+static void own_query(struct mcp_own *o, yyjson_mut_val *arguments, struct slice base)
 {
     static const char *const shared[] = {"since", "until", "filter", "cursor", "group", "bucket"};
     const struct req *r = o->x->req;
     struct buf json;
+    struct jsonw w;
 
     if (r->worker->finder->records == NULL) {
         own_fail(o, "This node keeps no records.");
         return;
     }
     buf_init(&json, MCP_OUTPUT_BYTES_MAX);
-    buf_printf(&json, "{%s", members);
+    jsonw_init(&w, &json);
+    jsonw_raw(&w, base);
+    jsonw_reopen(&w);
     for (size_t i = 0; i < ARRAY_LEN(shared); i++) {
         if (mcp_get(arguments, shared[i]) != NULL) {
-            buf_printf(&json, ",\"%s\":", shared[i]);
-            mcp_json(mcp_get(arguments, shared[i]), &json);
+            jsonw_kraw(&w, shared[i], mcp_json_text(mcp_get(arguments, shared[i]), r->arena));
         }
     }
-    buf_add_str(&json, "}");
+    jsonw_obj_end(&w);
     o->query = (struct trace_query){.by = r->worker->finder,
                                     .reply = r->worker->mailbox,
                                     .done = own_on_query,
@@ -175,8 +168,8 @@ static void own_query(struct mcp_own *o, yyjson_mut_val *arguments, const char *
 static void own_usage(struct mcp_own *o, yyjson_mut_val *arguments)
 {
     own_query(o, arguments,
-              "\"from\":\"requests\",\"measures\":[\"count\",\"sum(error)\",\"sum(cost)\","
-              "\"sum(input_tokens)\",\"sum(output_tokens)\"]");
+              SLICE("{\"from\":\"requests\",\"measures\":[\"count\",\"sum(error)\",\"sum(cost)\","
+                    "\"sum(input_tokens)\",\"sum(output_tokens)\"]}"));
 }
 
 static void own_page(struct mcp_own *o, yyjson_mut_val *arguments, const char *from, bool spans)
@@ -184,16 +177,27 @@ static void own_page(struct mcp_own *o, yyjson_mut_val *arguments, const char *f
     struct arena *a = o->x->req->arena;
     yyjson_mut_val *limit = mcp_get(arguments, "limit");
     const bool content = yyjson_mut_is_true(mcp_get(arguments, "content"));
+    struct jsonw_object base;
+    struct jsonw *w;
     uint64_t n = 20;
 
     if (limit != NULL && (scan_u64(mcp_json_text(limit, a), OWN_LIMIT_MAX, &n) != 0 || n == 0)) {
         own_fail(o, "limit: expected a whole number from 1 to 100.");
         return;
     }
-    own_query(o, arguments,
-              arena_printf(a, "\"from\":\"%s\",\"limit\":%llu,\"with\":[\"scores\"%s%s]", from,
-                           (unsigned long long)n, spans ? ",\"spans\"" : "",
-                           content ? ",\"content\"" : ""));
+    w = jsonw_begin(&base);
+    jsonw_kstr(w, "from", from);
+    jsonw_ku64(w, "limit", n);
+    jsonw_karr(w, "with");
+    jsonw_str(w, "scores");
+    if (spans) {
+        jsonw_str(w, "spans");
+    }
+    if (content) {
+        jsonw_str(w, "content");
+    }
+    jsonw_arr_end(w);
+    own_query(o, arguments, jsonw_finish(&base, a));
 }
 
 static void own_requests(struct mcp_own *o, yyjson_mut_val *arguments)
@@ -264,27 +268,59 @@ static void own_prompts(struct mcp_own *o, yyjson_mut_val *arguments)
 
 /* --- the tools --- */
 
+static const struct own_argument own_name = {"name", "The prompt to return.", NULL};
+static const struct own_argument own_version = {"version", "A version number or a label.", NULL};
+static const struct own_argument own_since = {
+    "since", "The start of the period: a date, an RFC 3339 time, or an age such as 7d.", NULL};
+static const struct own_argument own_until = {"until", "The end of the period.", NULL};
+static const struct own_argument own_filter = {
+    "filter",
+    "Terms that must all match, such as: model=gpt-4o* user=ada error=true "
+    "cost>0.5 latency>2s session=ID",
+    NULL};
+static const struct own_argument own_cursor = {"cursor", "The value of next in the previous page.",
+                                               NULL};
+static const struct own_argument own_limit = {
+    "limit", NULL, "{\"type\":\"integer\",\"minimum\":1,\"maximum\":100,\"default\":20}"};
+static const struct own_argument own_content = {"content", "Adds recorded inputs and outputs.",
+                                                "{\"type\":\"boolean\"}"};
+static const struct own_argument own_spans = {"spans", "Adds each trace's spans.",
+                                              "{\"type\":\"boolean\"}"};
+static const struct own_argument own_bucket = {"bucket",
+                                               "Groups by time: hour, day, week or month.", NULL};
+static const struct own_argument own_group = {
+    "group", "The fields to group by, such as model, provider, key, user or session.",
+    "{\"type\":\"array\",\"items\":{\"type\":\"string\"}}"};
+
+#define OWN_PERIOD &own_since, &own_until, &own_filter
+#define OWN_PAGE   OWN_PERIOD, &own_cursor, &own_limit, &own_content
+
 static const struct own_tool own_tools[] = {
-    {"budgets", "Reports the budgets that apply to this API key, and what is left of each.", "",
-     false, own_budgets},
-    {"prompts", "Lists the team's stored prompts, or returns one with its messages.",
-     TEXT("name", "The prompt to return.") "," TEXT("version", "A version number or a label."),
-     true, own_prompts},
-    {"requests", "Lists the team's model and tool calls, newest first, with status and cost.", PAGE,
-     true, own_requests},
-    {"traces", "Lists the team's traces, newest first. The filter id=ID selects one.",
-     PAGE ",\"spans\":{\"type\":\"boolean\",\"description\":\"Adds each trace's spans.\"}", true,
+    {"budgets",
+     "Reports the budgets that apply to this API key, and what is left of each.",
+     {NULL},
+     false,
+     own_budgets},
+    {"prompts",
+     "Lists the team's stored prompts, or returns one with its messages.",
+     {&own_name, &own_version},
+     true,
+     own_prompts},
+    {"requests",
+     "Lists the team's model and tool calls, newest first, with status and cost.",
+     {OWN_PAGE},
+     true,
+     own_requests},
+    {"traces",
+     "Lists the team's traces, newest first. The filter id=ID selects one.",
+     {OWN_PAGE, &own_spans},
+     true,
      own_traces},
-    {"usage", "Sums the team's calls, errors, cost in USD and tokens.",
-     PERIOD
-     "," TEXT("bucket",
-              "Groups by time: hour, day, week or month.") ","
-                                                           "\"group\":{\"type\":\"array\","
-                                                           "\"items\":{\"type\":\"string\"},"
-                                                           "\"description\":\"The fields to "
-                                                           "group by, such as model, provider, "
-                                                           "key, user or session.\"}",
-     true, own_usage},
+    {"usage",
+     "Sums the team's calls, errors, cost in USD and tokens.",
+     {OWN_PERIOD, &own_bucket, &own_group},
+     true,
+     own_usage},
 };
 
 static const struct own_tool *own_find(const struct mcp_exchange *x, struct slice name)
@@ -305,17 +341,36 @@ bool mcp_own_has_tool(const struct mcp_exchange *x, struct slice tool)
     return own_find(x, tool) != NULL;
 }
 
+static void own_write_schema(const struct own_tool *t, struct jsonw *w)
+{
+    jsonw_obj(w);
+    jsonw_kstr(w, "type", "object");
+    jsonw_kobj(w, "properties");
+    for (const struct own_argument *const *a = t->arguments; *a != NULL; a++) {
+        jsonw_kraw(w, (*a)->name,
+                   slice_str((*a)->schema != NULL ? (*a)->schema : "{\"type\":\"string\"}"));
+        if ((*a)->description != NULL) {
+            jsonw_reopen(w);
+            jsonw_kstr(w, "description", (*a)->description);
+            jsonw_obj_end(w);
+        }
+    }
+    jsonw_obj_end(w);
+    jsonw_obj_end(w);
+}
+
 void mcp_own_write_tools(const struct mcp_exchange *x, struct jsonw *w)
 {
     for (const struct own_tool *t = own_tools; t < own_tools + ARRAY_LEN(own_tools); t++) {
         if (mcp_own_has_tool(x, slice_str(t->name))) {
-            jsonw_raw(w, slice_str(arena_printf(
-                             x->req->arena,
-                             "{\"name\":\"%s%s\",\"description\":\"%s\",\"inputSchema\":{\"type\":"
-                             "\"object\",\"properties\":{%s}},\"annotations\":{\"readOnlyHint\":"
-                             "true,\"openWorldHint\":false}}",
-                             x->prefixed ? MCP_OWN_SERVER "__" : "", t->name, t->description,
-                             t->properties)));
+            const char *prefix = x->prefixed ? MCP_OWN_SERVER "__" : "";
+            jsonw_obj(w);
+            jsonw_kstr(w, "name", arena_printf(x->req->arena, "%s%s", prefix, t->name));
+            jsonw_kstr(w, "description", t->description);
+            jsonw_key(w, "inputSchema");
+            own_write_schema(t, w);
+            jsonw_kraw(w, "annotations", SLICE("{\"readOnlyHint\":true,\"openWorldHint\":false}"));
+            jsonw_obj_end(w);
         }
     }
 }
@@ -327,8 +382,11 @@ static const char *own_unknown_argument(const struct own_tool *t, yyjson_mut_val
     yyjson_mut_obj_iter names = yyjson_mut_obj_iter_with(arguments);
 
     for (yyjson_mut_val *key; (key = yyjson_mut_obj_iter_next(&names)) != NULL;) {
-        const char *member = arena_printf(a, "\"%.64s\":{\"type\"", yyjson_mut_get_str(key));
-        if (strstr(t->properties, member) == NULL) {
+        const struct own_argument *const *known = t->arguments;
+        while (*known != NULL && !yyjson_mut_equals_str(key, (*known)->name)) {
+            known++;
+        }
+        if (*known == NULL) {
             return arena_printf(a, "The tool has no argument %.64s.", yyjson_mut_get_str(key));
         }
     }

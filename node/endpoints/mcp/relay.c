@@ -3,6 +3,7 @@
  *   server -> edit -> guardrails -> client
  *
  * Usually there is one server. A client that listens at /mcp gets the streams of all, merged. */
+#include "base/jsonw.h"
 #include "node/endpoints/mcp/mcp_i.h"
 #include "node/pipeline/request/auth.h"
 
@@ -519,14 +520,20 @@ static void relay_send(struct mcp_leg *leg)
 
 static void relay_prepare_ack(struct mcp_exchange *x)
 {
-    const char *text =
-        arena_printf(x->req->arena,
-                     "{\"jsonrpc\":\"2.0\",\"method\":\"" ACKNOWLEDGED "\",\"params\":{"
-                     "\"_meta\":{\"" SUBSCRIPTION_ID "\":%.*s},\"notifications\":{}}}",
-                     SLICE_FMT(x->id));
+    struct jsonw_object o;
+    struct jsonw *w = jsonw_begin(&o);
     struct errmsg err;
-    int rv = mcp_message_parse(slice_str(text), &x->ack, &err);
+    int rv;
 
+    jsonw_kstr(w, "jsonrpc", "2.0");
+    jsonw_kstr(w, "method", ACKNOWLEDGED);
+    jsonw_kobj(w, "params");
+    jsonw_kobj(w, "_meta");
+    jsonw_kraw(w, SUBSCRIPTION_ID, x->id);
+    jsonw_obj_end(w);
+    jsonw_kraw(w, "notifications", SLICE("{}"));
+    jsonw_obj_end(w);
+    rv = mcp_message_parse(jsonw_finish(&o, x->req->arena), &x->ack, &err);
     ASSERT(rv == 0);
 }
 

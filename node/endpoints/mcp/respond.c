@@ -2,6 +2,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "base/jsonw.h"
 #include "node/endpoints/mcp/mcp_i.h"
 
 #define ERROR_BYTES_MAX (MCP_MESSAGE_BYTES_MAX + 4096)
@@ -243,7 +244,7 @@ static void respond_write_error(const struct mcp_exchange *x, struct buf *out)
     jsonw_kstr(&w, "code", e->code);
     jsonw_kstr(&w, "request_id", x->req->id);
     if (more != NULL) {
-        buf_printf(out, ",%s", more);
+        jsonw_items(&w, slice_str(more));
     }
     jsonw_obj_end(&w);
     jsonw_obj_end(&w);

@@ -1,4 +1,5 @@
 /* Decides where a client's message goes, and whether the caller may send it there. */
+#include "base/jsonw.h"
 #include "base/metrics.h"
 #include "node/endpoints/mcp/mcp_i.h"
 #include "node/mcp/pins.h"
@@ -461,17 +462,22 @@ struct slice mcp_list_request(struct mcp_exchange *x, struct slice method)
 {
     struct arena *a = x->req->arena;
     yyjson_mut_val *meta = mcp_get(x->in.params, "_meta");
-    const char *params = "";
+    struct jsonw_object o;
+    struct jsonw *w = jsonw_begin(&o);
 
+    jsonw_kstr(w, "jsonrpc", "2.0");
+    jsonw_kstr(w, "id", arena_printf(a, "quorate-%s", x->req->id));
+    jsonw_kslice(w, "method", method);
+    jsonw_kobj(w, "params");
     if (x->stateless) {
-        params = arena_printf(
-            a, "\"_meta\":{\"" MCP_META_VERSION "\":%.*s,\"" MCP_META_CAPABILITIES "\":%.*s}",
-            SLICE_FMT(mcp_json_text(mcp_get(meta, MCP_META_VERSION), a)),
-            SLICE_FMT(mcp_json_text(mcp_get(meta, MCP_META_CAPABILITIES), a)));
+        jsonw_kobj(w, "_meta");
+        jsonw_kraw(w, MCP_META_VERSION, mcp_json_text(mcp_get(meta, MCP_META_VERSION), a));
+        jsonw_kraw(w, MCP_META_CAPABILITIES,
+                   mcp_json_text(mcp_get(meta, MCP_META_CAPABILITIES), a));
+        jsonw_obj_end(w);
     }
-    return slice_str(arena_printf(
-        a, "{\"jsonrpc\":\"2.0\",\"id\":\"quorate-%s\",\"method\":\"%.*s\",\"params\":{%s}}",
-        x->req->id, SLICE_FMT(method), params));
+    jsonw_obj_end(w);
+    return jsonw_finish(&o, a);
 }
 
 /* At /mcp the name in the call may have been shortened. */

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/jsonw.h"
 #include "node/endpoints/observability/prompt.h"
 #include "node/endpoints/observability/sdk.h"
 
@@ -207,7 +208,7 @@ static void tscore_read(struct intake *in)
     {
         tscore_add(in, entity, json_slice(key), v, in->n_items == 1);
     }
-    buf_printf(&in->ingest->response, "{\"id\":\"%.*s\"}", SLICE_FMT(in->like.id));
+    buf_add_slice(&in->ingest->response, jsonw_single(&in->arena, "id", in->like.id));
 }
 
 static enum step_result traceloop_annotation(struct sdk_request *t)

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/crypto.h"
+#include "base/jsonw.h"
 #include "base/mem.h"
 #include "base/percent.h"
 #include "base/split.h"
@@ -116,10 +117,11 @@ static void realtime_complete(struct realtime_turn *t, int status, struct slice 
 static void realtime_cancel(const struct realtime_turn *t)
 {
     if (t->attempt != NULL && t != t->session->starting && t->session->provider != NULL) {
-        websocket_send(t->session->provider,
-                       slice_str(arena_printf(
-                           &t->attempt->arena,
-                           "{\"type\":\"response.cancel\",\"response_id\":\"%s\"}", t->id)));
+        struct jsonw_object o;
+        struct jsonw *w = jsonw_begin(&o);
+        jsonw_kstr(w, "type", "response.cancel");
+        jsonw_kstr(w, "response_id", t->id);
+        websocket_send(t->session->provider, jsonw_finish(&o, &t->attempt->arena));
     }
 }
 

@@ -1,5 +1,6 @@
 #include "node/endpoints/realtime/voice.h"
 
+#include "base/jsonw.h"
 #include "base/mem.h"
 
 /* A token is 100 ms of input audio, which is over 1,000 bytes of base64 in the smallest format. */
@@ -170,7 +171,7 @@ void voice_error(yyjson_val *error, const char *id, struct buf *out)
     voice_write(doc, out);
 }
 
-static unsigned long long voice_tokens(yyjson_val *obj, const char *name)
+static uint64_t voice_tokens(yyjson_val *obj, const char *name)
 {
     uint64_t n = yyjson_get_uint(yyjson_obj_get(obj, name));
 
@@ -182,6 +183,7 @@ void voice_usage(struct voice *v, yyjson_val *response, struct buf *out)
     yyjson_val *usage = yyjson_obj_get(response, "usage");
     yyjson_val *in = yyjson_obj_get(usage, "input_token_details");
     yyjson_val *cached = yyjson_obj_get(in, "cached_tokens_details");
+    struct jsonw w;
 
     if (!yyjson_is_uint(yyjson_obj_get(usage, "input_tokens")) &&
         !yyjson_equals_str(yyjson_obj_get(response, "status"), "failed")) {
@@ -190,15 +192,24 @@ void voice_usage(struct voice *v, yyjson_val *response, struct buf *out)
         return;
     }
     v->tokens += voice_tokens(usage, "output_tokens");
-    buf_printf(out,
-               "{\"object\":\"realtime.response\",\"usage\":{\"input_tokens\":%llu,"
-               "\"input_tokens_details\":{\"cached_tokens\":%llu,\"audio_tokens\":%llu,"
-               "\"image_tokens\":%llu,\"cached_tokens_details\":{\"audio_tokens\":%llu,"
-               "\"image_tokens\":%llu}},\"output_tokens\":%llu,"
-               "\"output_tokens_details\":{\"audio_tokens\":%llu}}}",
-               voice_tokens(usage, "input_tokens"), voice_tokens(in, "cached_tokens"),
-               voice_tokens(in, "audio_tokens"), voice_tokens(in, "image_tokens"),
-               voice_tokens(cached, "audio_tokens"), voice_tokens(cached, "image_tokens"),
-               voice_tokens(usage, "output_tokens"),
+    jsonw_init_obj(&w, out);
+    jsonw_kstr(&w, "object", "realtime.response");
+    jsonw_kobj(&w, "usage");
+    jsonw_ku64(&w, "input_tokens", voice_tokens(usage, "input_tokens"));
+    jsonw_kobj(&w, "input_tokens_details");
+    jsonw_ku64(&w, "cached_tokens", voice_tokens(in, "cached_tokens"));
+    jsonw_ku64(&w, "audio_tokens", voice_tokens(in, "audio_tokens"));
+    jsonw_ku64(&w, "image_tokens", voice_tokens(in, "image_tokens"));
+    jsonw_kobj(&w, "cached_tokens_details");
+    jsonw_ku64(&w, "audio_tokens", voice_tokens(cached, "audio_tokens"));
+    jsonw_ku64(&w, "image_tokens", voice_tokens(cached, "image_tokens"));
+    jsonw_obj_end(&w);
+    jsonw_obj_end(&w);
+    jsonw_ku64(&w, "output_tokens", voice_tokens(usage, "output_tokens"));
+    jsonw_kobj(&w, "output_tokens_details");
+    jsonw_ku64(&w, "audio_tokens",
                voice_tokens(yyjson_obj_get(usage, "output_token_details"), "audio_tokens"));
+    jsonw_obj_end(&w);
+    jsonw_obj_end(&w);
+    jsonw_obj_end(&w);
 }

@@ -6,6 +6,7 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "base/split.h"
 #include "node/gov/view/view_i.h"
 #include "node/gov/view/view_names.h"
 
@@ -31,9 +32,7 @@ static bool family_key_of(struct slice provider, struct slice model, struct fami
         return false;
     }
     while (model.n > 0) {
-        struct slice word = slice_of(model.p, slice_find(model, '-'));
-        const size_t used = word.n + (word.n < model.n);
-        model = slice_of(model.p + used, model.n - used);
+        struct slice word = split_next(&model, '-');
         if (family_is_version(word)) {
             continue;
         }

@@ -292,18 +292,13 @@ void exchange_reply(struct exchange *e, int status, const char *type, struct sli
 void exchange_refuse(struct exchange *e, int status, const char *why)
 {
     struct headers h;
-    char body[256];
-    int n = snprintf(body, sizeof body,
-                     "{\"error\":{\"message\":\"%s\",\"type\":\"invalid_request_error\","
-                     "\"param\":null,\"code\":\"invalid_request\"}}",
-                     why);
 
     metric_inc(METRIC_http_malformed_total);
     metric_add(METRIC_requests_open, 1); /* exchange_finish() takes it back. */
     e->started_us = loop_now_us(e->session->loop);
     headers_init(&h, &e->arena);
     serve_refusal_headers(&h);
-    exchange_reply(e, status, NULL, slice_of(body, (size_t)n), &h);
+    exchange_reply(e, status, NULL, serve_refusal_body(why, &e->arena), &h);
 }
 
 void exchange_progress(struct exchange *e, size_t unsent)

@@ -50,8 +50,7 @@ static void h1_session_refuse(struct session *s, int status, const char *why)
     struct h1_session *h = h1_of(s);
     struct chunkq q;
     struct headers headers;
-    char body[256];
-    int n;
+    struct slice body;
 
     metric_inc(METRIC_http_malformed_total);
     if (h->begun && h->exchange->responded) { /* It was refused already, most likely. */
@@ -59,16 +58,13 @@ static void h1_session_refuse(struct session *s, int status, const char *why)
         return;
     }
     /* In the middle of a body the handler learns by on_close; what it says is not sent any more. */
-    n = snprintf(body, sizeof body,
-                 "{\"error\":{\"message\":\"%s\",\"type\":\"invalid_request_error\","
-                 "\"param\":null,\"code\":\"invalid_request\"}}",
-                 why);
+    body = serve_refusal_body(why, &h->exchange->arena);
     headers_init(&headers, &h->exchange->arena);
     serve_refusal_headers(&headers);
     chunkq_init(&q);
-    h1_write_response(&q, status, &headers, H1_LENGTH, (uint64_t)n, "close",
+    h1_write_response(&q, status, &headers, H1_LENGTH, body.n, "close",
                       slice_str(serve_date(s->serve)));
-    chunkq_add_copy(&q, body, (size_t)n);
+    chunkq_add_copy(&q, body.p, body.n);
     stream_write(s->stream, &q);
     session_close_gently(s);
 }

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/crypto.h"
 #include "base/http/date.h"
+#include "base/jsonw.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "base/metrics.h"
@@ -360,6 +361,21 @@ void serve_close(struct serve *s, void (*done)(void *arg), void *arg)
     LIST_EACH_SAFE (it, &s->sessions) {
         session_close(LIST_ENTRY(it, struct session, link));
     }
+}
+
+struct slice serve_refusal_body(const char *why, struct arena *a)
+{
+    struct jsonw_object o;
+    struct jsonw *w = jsonw_begin(&o);
+
+    jsonw_kobj(w, "error");
+    jsonw_kstr(w, "message", why);
+    jsonw_kstr(w, "type", "invalid_request_error");
+    jsonw_key(w, "param");
+    jsonw_null(w);
+    jsonw_kstr(w, "code", "invalid_request");
+    jsonw_obj_end(w);
+    return jsonw_finish(&o, a);
 }
 
 void serve_refusal_headers(struct headers *h)

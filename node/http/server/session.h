@@ -108,6 +108,7 @@ void session_close_gently(struct session *s); /* After what is queued. */
 void serve_session_gone(struct serve *s);
 /* content-type and a request id: what every refusal of serve itself carries. */
 void serve_refusal_headers(struct headers *h);
+struct slice serve_refusal_body(const char *why, struct arena *a);
 const char *serve_date(struct serve *s);
 void session_h1_start(struct session *s);
 void session_h2_start(struct session *s);

@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/json.h"
 #include "base/percent.h"
+#include "base/split.h"
 #include "node/llm/credentials/cred.h"
 
 #define AWS_ID_CHARS_MIN 11
@@ -86,10 +87,7 @@ bool cred_aws_read(struct slice text, struct slice profile, struct cred_source *
         return true;
     }
     while (text.n > 0) {
-        size_t end = slice_find(text, '\n');
-        struct slice line = slice_trim(slice_of(text.p, end));
-        end += end < text.n;
-        text = slice_of(text.p + end, text.n - end);
+        struct slice line = slice_trim(split_next(&text, '\n'));
         if (line.n > 1 && line.p[0] == '[') {
             in_profile = aws_is_profile(line, profile);
         } else if (in_profile && line.n > 0 && line.p[0] != '#' && line.p[0] != ';') {

@@ -1,7 +1,7 @@
 /* The provider for Amazon Bedrock. The base URL is a regional endpoint such as
  * https://bedrock-runtime.us-east-1.amazonaws.com, and the credential is sent as a bearer token. */
 #include "base/crypto.h"
-#include "base/json.h"
+#include "base/jsonw.h"
 #include "base/limits.h"
 #include "base/percent.h"
 #include "node/llm/provider/provider.h"
@@ -81,10 +81,13 @@ static void provider_bedrock_event(void *arg, const struct frame *f)
         jsonw_kslice(&w, "message", f->text);
         jsonw_obj_end(&w);
         jsonw_obj_end(&w);
-    } else {
-        buf_add_str(out, f->kind == FRAME_EXCEPTION ? "{\"error\":" : "");
+    } else if (f->kind == FRAME_EXCEPTION) {
+        jsonw_init_obj(&w, out);
+        jsonw_key(&w, "error");
         provider_bedrock_line(f->payload, out);
-        buf_add_str(out, f->kind == FRAME_EXCEPTION ? "}" : "");
+        jsonw_obj_end(&w);
+    } else {
+        provider_bedrock_line(f->payload, out);
     }
     buf_add_str(out, "\n\n");
 }

@@ -10,6 +10,7 @@
  *     -> {"predictions": [{"embeddings": {"values": [...]}}]} */
 #include "node/llm/translate/embed.h"
 
+#include "base/jsonw.h"
 #include "base/limits.h"
 #include "node/llm/profile/profile.h"
 #include "node/llm/translate/core/take.h"
@@ -49,8 +50,13 @@ static int embed_append(struct translate *t, yyjson_val *doc)
     for (size_t i = 0; i < n && ok; i++, one = unsafe_yyjson_get_next(one)) {
         yyjson_val *values = yyjson_ptr_get(one, form->values);
         struct jsonw w;
-        buf_add_str(&t->out, t->n_embedded == 0 ? "{\"object\":\"list\",\"data\":[" : ",");
-        jsonw_init(&w, &t->out);
+        if (t->n_embedded == 0) {
+            jsonw_init_obj(&w, &t->out);
+            jsonw_kstr(&w, "object", "list");
+            jsonw_karr(&w, "data");
+        } else {
+            jsonw_resume(&w, &t->out, true);
+        }
         jsonw_obj(&w);
         jsonw_kstr(&w, "object", "embedding");
         jsonw_ku64(&w, "index", t->n_embedded++);
@@ -78,17 +84,21 @@ int embed_add_batch(struct translate *t, struct slice response)
 
 static int embed_encode_openai(struct translate *t, yyjson_val *doc)
 {
-    unsigned long long tokens = t->usage->known ? t->usage->input_tokens : t->estimate;
+    const uint64_t tokens = t->usage->known ? t->usage->input_tokens : t->estimate;
     struct jsonw w;
 
     if (t->status != 0 || embed_append(t, doc) != 0 || t->n_embedded != t->n_inputs) {
         return Q_EPROTO;
     }
-    buf_add_str(&t->out, "],\"model\":");
-    jsonw_init(&w, &t->out);
-    jsonw_slice(&w, t->model);
-    buf_printf(&t->out, ",\"usage\":{\"prompt_tokens\":%llu,\"total_tokens\":%llu}}", tokens,
-               tokens);
+    jsonw_resume(&w, &t->out, true);
+    jsonw_arr_end(&w);
+    jsonw_resume(&w, &t->out, true);
+    jsonw_kslice(&w, "model", t->model);
+    jsonw_kobj(&w, "usage");
+    jsonw_ku64(&w, "prompt_tokens", tokens);
+    jsonw_ku64(&w, "total_tokens", tokens);
+    jsonw_obj_end(&w);
+    jsonw_obj_end(&w);
     return 0;
 }
 

@@ -12,7 +12,7 @@
 #include <string.h>
 
 #include "base/clock.h"
-#include "base/json.h"
+#include "base/jsonw.h"
 #include "node/gov/lease/gauge.h"
 #include "node/pipeline/request/agent.h"
 
@@ -131,9 +131,13 @@ static void agent_shape_for_codex(struct req *r, struct headers *h)
 
     if (agent_is_out_of_budget(e)) {
         agent_set_budget_status(e, 429);
-        e->extra = e->resets_at_ms > 0 ? arena_printf(r->arena, "\"resets_at\":%s",
-                                                      agent_unix_time(r, e->resets_at_ms))
-                                       : NULL;
+        e->extra = NULL;
+        if (e->resets_at_ms > 0) {
+            struct jsonw_object o;
+            jsonw_kraw(jsonw_begin(&o), "resets_at",
+                       slice_str(agent_unix_time(r, e->resets_at_ms)));
+            e->extra = jsonw_finish_members(&o, r->arena).p;
+        }
         headers_add_str(h, CODEX_TEXT_HEADER, agent_codex_text(r));
     } else if (e->http == 429) {
         e->http = e->should_retry == 0 ? 400 : 503;
@@ -185,13 +189,12 @@ bool agent_error_body(struct req *r, struct buf *out)
     dialect_error_body(r->dialect, &d, out);
     if (agent_is(r, AGENT_CODEX) && !out->full) {
         /* Over a WebSocket this body becomes the error event, which has to carry the header. */
-        out->n--;
-        buf_add_str(out, ",\"headers\":");
         jsonw_init(&w, out);
-        jsonw_obj(&w);
+        jsonw_reopen(&w);
+        jsonw_kobj(&w, "headers");
         jsonw_kstr(&w, CODEX_TEXT_HEADER, agent_codex_text(r));
         jsonw_obj_end(&w);
-        buf_add_u8(out, '}');
+        jsonw_obj_end(&w);
     }
     return true;
 }

@@ -3,6 +3,7 @@
 #include "base/backoff.h"
 #include "base/check.h"
 #include "base/crypto.h"
+#include "base/jsonw.h"
 #include "base/money.h"
 #include "node/telemetry/evals/eval_i.h"
 #include "node/telemetry/formats/span.h"
@@ -87,7 +88,6 @@ void eval_call_send(struct eval_call *q, struct slice key, struct sample_request
                     const char *tag, struct slice value)
 {
     char *trace = arena_alloc(q->arena, EVAL_TRACE_CHARS + 1);
-    struct slice quoted = sample_quote(q->arena, value);
     uint8_t id[EVAL_TRACE_CHARS / 2];
 
     crypto_random(id, sizeof id);
@@ -98,8 +98,7 @@ void eval_call_send(struct eval_call *q, struct slice key, struct sample_request
                     arena_printf(q->arena, "00-%s-%.16s-01", trace, trace));
     headers_add_str(&q->headers, "x-quorate-include-cost", "1");
     headers_add_str(&q->headers, "x-quorate-timeout-ms", CALL_TIMEOUT_MS);
-    headers_add_str(&q->headers, "x-quorate-metadata",
-                    arena_printf(q->arena, "{\"%s\":%.*s}", tag, SLICE_FMT(quoted)));
+    headers_add_str(&q->headers, "x-quorate-metadata", jsonw_single(q->arena, tag, value).p);
     q->key = key;
     q->request = request;
     q->result.ran = slice_str(trace);

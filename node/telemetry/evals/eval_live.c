@@ -7,6 +7,7 @@
  * and its target, so a batch that is sent twice leaves one score. */
 #include "base/check.h"
 #include "base/crypto.h"
+#include "base/jsonw.h"
 #include "base/mem.h"
 #include "base/metrics.h"
 #include "node/telemetry/evals/eval_i.h"
@@ -178,22 +179,33 @@ static void live_on_found(struct trace_query *q)
     e->cfg.hold(e->cfg.arg, false);
 }
 
+static void live_write_condition(struct jsonw *w, const char *field, struct slice value)
+{
+    jsonw_obj(w);
+    jsonw_kstr(w, "field", field);
+    jsonw_kstr(w, "op", "eq");
+    jsonw_kslice(w, "value", value);
+    jsonw_obj_end(w);
+}
+
 static void live_look_up(struct live *s)
 {
-    const struct slice trace = sample_quote(&s->arena, s->row.trace);
-    const struct slice id = sample_quote(&s->arena, s->row.id);
     struct eval *e = s->call.eval;
-    const char *json =
-        s->judge.spec.target == SPEC_EVALUATOR_TRACES
-            ? arena_printf(&s->arena,
-                           "{\"from\":\"traces\",\"with\":[\"content\",\"spans\"],\"filter\":"
-                           "{\"field\":\"id\",\"op\":\"eq\",\"value\":%.*s}}",
-                           SLICE_FMT(trace))
-            : arena_printf(&s->arena,
-                           "{\"with\":[\"content\"],\"filter\":["
-                           "{\"field\":\"trace\",\"op\":\"eq\",\"value\":%.*s},"
-                           "{\"field\":\"id\",\"op\":\"eq\",\"value\":%.*s}]}",
-                           SLICE_FMT(trace), SLICE_FMT(id));
+    struct jsonw_object o;
+    struct jsonw *w = jsonw_begin(&o);
+
+    if (s->judge.spec.target == SPEC_EVALUATOR_TRACES) {
+        jsonw_kstr(w, "from", "traces");
+        jsonw_kraw(w, "with", SLICE("[\"content\",\"spans\"]"));
+        jsonw_key(w, "filter");
+        live_write_condition(w, "id", s->row.trace);
+    } else {
+        jsonw_kraw(w, "with", SLICE("[\"content\"]"));
+        jsonw_karr(w, "filter");
+        live_write_condition(w, "trace", s->row.trace);
+        live_write_condition(w, "id", s->row.id);
+        jsonw_arr_end(w);
+    }
 
     s->query = (struct trace_query){.by = e->cfg.finder,
                                     .reply = e->cfg.mailbox,
@@ -201,7 +213,7 @@ static void live_look_up(struct live *s)
                                     .team = s->row.team,
                                     .as_span = true};
     e->cfg.hold(e->cfg.arg, true);
-    trace_query_begin(&s->query, slice_str(json));
+    trace_query_begin(&s->query, jsonw_finish(&o, &s->arena));
 }
 
 static void live_advance(struct eval *e)

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/jsonw.h"
 
 /* Nothing is added to a text beyond this, because row_add() will cut it anyway. */
 #define CONTENT_ENOUGH_BYTES (3 * ROW_LONG_TEXT_BYTES_MAX)
@@ -245,8 +246,12 @@ static bool content_begin_item(struct spans *s, struct buf *list, struct jsonw *
     if (list->n > CONTENT_ENOUGH_BYTES) {
         return false;
     }
-    buf_add_u8(list, list->n > 0 ? ',' : '[');
-    jsonw_init(w, list);
+    if (list->n == 0) {
+        jsonw_init(w, list);
+        jsonw_arr(w);
+    } else {
+        jsonw_resume(w, list, true);
+    }
     jsonw_obj(w);
     return true;
 }
@@ -347,14 +352,24 @@ static void content_read_events(struct spans *s, yyjson_val *events, struct row 
     }
 }
 
+static struct slice content_end_list(struct buf *list)
+{
+    struct jsonw w;
+
+    if (list->n == 0) {
+        return SLICE("");
+    }
+    jsonw_resume(&w, list, true);
+    jsonw_arr_end(&w);
+    return buf_slice(list);
+}
+
 void span_content_events(struct spans *s, struct row *r)
 {
     yyjson_doc *doc;
 
-    buf_add_str(&s->events, s->events.n > 0 ? "]" : "");
-    buf_add_str(&s->links, s->links.n > 0 ? "]" : "");
-    r->events = s->events.n > 0 ? buf_slice(&s->events) : SLICE("");
-    r->links = s->links.n > 0 ? buf_slice(&s->links) : SLICE("");
+    r->events = content_end_list(&s->events);
+    r->links = content_end_list(&s->links);
     if ((r->input.n == 0 || r->output.n == 0) &&
         slice_search(r->events, SLICE("gen_ai.")) < r->events.n &&
         json_parse_loose_raw(r->events, &doc) == 0) {

@@ -1,5 +1,6 @@
 #include "node/telemetry/model/output.h"
 
+#include "base/jsonw.h"
 #include "base/split.h"
 
 static void output_row(const struct output *o, const struct row *r, bool content, struct jsonw *w)
@@ -27,32 +28,28 @@ void output_item(const struct output *o, const struct item *item, struct jsonw *
 {
     const struct statement *s = o->statement;
     char amount[AMOUNT_TEXT_BYTES];
-    struct jsonw more;
 
     output_row(o, &item->row, s->with_content, w);
     if (s->source == FROM_AUTHORED || w->out->full) {
         return;
     }
-    /* The row's object is opened again for the other members. */
-    more = (struct jsonw){.out = w->out};
-    w->out->n--;
-    buf_add_u8(w->out, ',');
-    jsonw_kbool(&more, "error", item->n_errors > 0 || operand_is_error(&item->row));
-    jsonw_kstr(&more, "gateway_cost_usd", amount_text(item->gateway_pusd, 12, amount));
-    jsonw_kstr(&more, "traced_cost_usd",
+    jsonw_reopen(w);
+    jsonw_kbool(w, "error", item->n_errors > 0 || operand_is_error(&item->row));
+    jsonw_kstr(w, "gateway_cost_usd", amount_text(item->gateway_pusd, 12, amount));
+    jsonw_kstr(w, "traced_cost_usd",
                amount_text(row_cost(&item->row) - item->gateway_pusd, 12, amount));
     if ((s->source & FROM_TOTALS) != 0) {
-        jsonw_ku64(&more, "traces", item->n_traces);
-        jsonw_ku64(&more, "span_count", item->n_spans);
-        jsonw_ku64(&more, "errors", item->n_errors);
+        jsonw_ku64(w, "traces", item->n_traces);
+        jsonw_ku64(w, "span_count", item->n_spans);
+        jsonw_ku64(w, "errors", item->n_errors);
     }
     if (s->with_spans) {
-        output_rows(o, "spans", item->spans, item->n_listed, &more);
+        output_rows(o, "spans", item->spans, item->n_listed, w);
     }
     if (s->with_scores) {
-        output_rows(o, "scores", item->scores, item->n_scores, &more);
+        output_rows(o, "scores", item->scores, item->n_scores, w);
     }
-    buf_add_u8(w->out, '}');
+    jsonw_obj_end(w);
 }
 
 void output_value(const struct value *v, enum operand_type type, struct jsonw *w)

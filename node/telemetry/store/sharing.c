@@ -4,6 +4,7 @@
  *
  * A reference is held by the open rows, and then by its block. Beside each such block is the list
  * of its references, so that a restart need not read the blocks. */
+#include "base/jsonw.h"
 #include "base/log.h"
 #include "node/telemetry/store/store_i.h"
 
@@ -65,7 +66,11 @@ static void sharing_add_row(struct store *s, struct row *r, struct buf *out)
         r->events = slice_of(s->pinned.p + s->pinned.n - n, n);
         r->flags |= ROW_EVENTS_SHARED;
         buf_add(&meta, r->meta.p, r->meta.n - messages.n);
-        buf_add_str(&meta, messages.n > 0 ? "}" : "");
+        if (messages.n > 0) {
+            struct jsonw w;
+            jsonw_resume(&w, &meta, true);
+            jsonw_obj_end(&w);
+        }
         r->meta = buf_slice(&meta);
     }
     r->input = input > 0 ? slice_of(s->pinned.p + at, input) : r->input;

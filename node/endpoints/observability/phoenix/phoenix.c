@@ -1,6 +1,8 @@
 /* The requests, responses and queries of Phoenix's API. */
 #include "node/endpoints/observability/phoenix/phoenix.h"
 
+#include "base/jsonw.h"
+
 /* The client uses fewer endpoints if the server reports an older version. */
 #define PHOENIX_VERSION         "20.24.0"
 #define PHOENIX_QUERY_BYTES_MAX (16u << 20)
@@ -270,13 +272,12 @@ static enum step_result phoenix_next_page(struct sdk_request *t)
 
     buf_init(&json, 2 * PHOENIX_QUERY_BYTES_MAX);
     buf_add_slice(&json, s->query);
-    buf_printf(&json, ",\"limit\":%zu", left < PHOENIX_LIST_MAX ? left : PHOENIX_LIST_MAX);
+    jsonw_resume(&w, &json, true);
+    jsonw_ku64(&w, "limit", left < PHOENIX_LIST_MAX ? left : PHOENIX_LIST_MAX);
     if (s->ret->next.n > 0) {
-        buf_add_str(&json, ",\"cursor\":");
-        jsonw_init(&w, &json);
-        jsonw_slice(&w, s->ret->next);
+        jsonw_kslice(&w, "cursor", s->ret->next);
     }
-    buf_add_u8(&json, '}');
+    jsonw_obj_end(&w);
     next = sdk_find(t, buf_slice(&json), phoenix_on_page);
     buf_deinit(&json);
     return next;
@@ -320,12 +321,18 @@ enum step_result phoenix_find(struct sdk_request *t, struct phoenix_query *q, si
 
 enum step_result phoenix_find_groups(struct sdk_request *t, struct phoenix_query *q, sdk_fn then)
 {
-    const struct slice query = phoenix_query_end(t, q);
+    enum step_result next;
+    struct jsonw w;
+    struct buf json;
 
-    return sdk_find(t,
-                    slice_str(arena_printf(t->req->arena, "%.*s,\"limit\":%d}", SLICE_FMT(query),
-                                           PHOENIX_GROUPS_MAX)),
-                    then);
+    buf_init(&json, 2 * PHOENIX_QUERY_BYTES_MAX);
+    buf_add_slice(&json, phoenix_query_end(t, q));
+    jsonw_resume(&w, &json, true);
+    jsonw_ku64(&w, "limit", PHOENIX_GROUPS_MAX);
+    jsonw_obj_end(&w);
+    next = sdk_find(t, buf_slice(&json), then);
+    buf_deinit(&json);
+    return next;
 }
 
 static enum step_result phoenix_version(struct sdk_request *t)

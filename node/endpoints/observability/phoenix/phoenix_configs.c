@@ -1,5 +1,6 @@
 /* Phoenix's annotation configs, which are Langfuse's score configs, and their assignment to
  * projects. The bounds of a freeform config, which Langfuse lacks, are JSON in `input`. */
+#include "base/jsonw.h"
 #include "node/endpoints/observability/phoenix/phoenix.h"
 #include "node/telemetry/formats/score_config.h"
 
@@ -58,6 +59,8 @@ static void config_write(struct sdk_request *t, struct jsonw *w, const struct ro
 static const char *config_read_bounds(struct sdk_request *t, yyjson_val *body, struct row *r)
 {
     struct slice v[ARRAY_LEN(config_bounds)];
+    struct jsonw_object o;
+    struct jsonw *w;
 
     for (size_t i = 0; i < ARRAY_LEN(config_bounds); i++) {
         v[i] = sdk_value(t, body, config_bounds[i]);
@@ -66,9 +69,11 @@ static const char *config_read_bounds(struct sdk_request *t, yyjson_val *body, s
         }
         v[i] = v[i].n > 0 ? v[i] : SLICE("null");
     }
-    r->input = slice_str(arena_printf(
-        t->req->arena, "{\"threshold\":%.*s,\"lower_bound\":%.*s,\"upper_bound\":%.*s}",
-        SLICE_FMT(v[0]), SLICE_FMT(v[1]), SLICE_FMT(v[2])));
+    w = jsonw_begin(&o);
+    for (size_t i = 0; i < ARRAY_LEN(config_bounds); i++) {
+        jsonw_kraw(w, config_bounds[i], v[i]);
+    }
+    r->input = jsonw_finish(&o, t->req->arena);
     return NULL;
 }
 

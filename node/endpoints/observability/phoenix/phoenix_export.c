@@ -158,26 +158,31 @@ static enum step_result export_experiment(struct sdk_request *t)
     const struct experiment_call *c = t->ctx;
     const bool csv = export_is(t, "/csv");
     struct groups items, verdicts;
-    const char *before = "";
     struct jsonw w;
     struct buf out;
 
     buf_init(&out, SDK_RESPONSE_BYTES_MAX);
-    buf_add_str(&out, csv ? "" : "[");
+    jsonw_init(&w, &out);
+    if (!csv) {
+        jsonw_arr(&w);
+    }
     groups_init(&items, c->dataset.items.v, c->dataset.items.n, GROUPS_BY(id), GROUPS_ANY);
     groups_init(&verdicts, c->rows.v, c->rows.n, GROUPS_BY(parent), ROW_VERDICT);
     for (const struct row *run = c->rows.v; run < c->rows.v + c->rows.n; run++) {
         if (run->kind == ROW_RUN) {
-            buf_add_str(&out, before);
-            before = csv ? "\n" : ",";
-            jsonw_init(&w, &out);
+            if (csv && out.n > 0) { /* The sheet is made from JSON Lines. */
+                buf_add_u8(&out, '\n');
+                jsonw_init(&w, &out);
+            }
             jsonw_obj(&w);
             export_run(&w, run, groups_get(&items, run->parent).rows);
             export_verdicts(t, &w, groups_get(&verdicts, run->id), csv);
             jsonw_obj_end(&w);
         }
     }
-    buf_add_str(&out, csv ? "" : "]");
+    if (!csv) {
+        jsonw_arr_end(&w);
+    }
     groups_deinit(&items);
     groups_deinit(&verdicts);
     return export_send(t, &out, false);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/jsonw.h"
 #include "node/endpoints/observability/phoenix/phoenix.h"
 #include "node/endpoints/observability/prompt.h"
 #include "node/endpoints/observability/sdk.h"
@@ -420,8 +421,7 @@ static enum step_result phoenix_prompt_tag(struct sdk_request *t)
         return STEP_REFUSED;
     }
     return prompt_mark(t, name, ((const struct pprompt_call *)t->ctx)->no,
-                       slice_str(arena_printf(t->req->arena, "[%.*s]",
-                                              SLICE_FMT(sdk_value(t, sdk_body(t), "name")))),
+                       jsonw_array_of(t->req->arena, sdk_value(t, sdk_body(t), "name")),
                        ptag_added);
 }
 

@@ -1,5 +1,6 @@
 /* Phoenix's spans: as lists, and as the tables of get_spans_dataframe(). */
 #include "base/crypto.h"
+#include "base/jsonw.h"
 #include "node/endpoints/observability/phoenix/phoenix.h"
 #include "node/telemetry/formats/phoenix/frame.h"
 
@@ -265,12 +266,15 @@ static enum step_result phoenix_table(struct sdk_request *t)
 static void phoenix_spans_read(struct intake *in)
 {
     struct spans s;
+    struct jsonw w;
 
     intake_spans_begin(in, &s);
     in->http = phoenix_read_spans(&s, in->body, in->arg, &in->err) != 0 ? 400 : 0;
     in->ingest->http = 202;
-    buf_printf(&in->ingest->response, "{\"total_received\":%zu,\"total_queued\":%zu}",
-               s.n + s.n_refused, s.n);
+    jsonw_init_obj(&w, &in->ingest->response);
+    jsonw_ku64(&w, "total_received", s.n + s.n_refused);
+    jsonw_ku64(&w, "total_queued", s.n);
+    jsonw_obj_end(&w);
     intake_spans_end(in, &s);
 }
 

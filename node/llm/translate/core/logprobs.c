@@ -3,6 +3,7 @@
  *   {"token": "a", "logprob": -0.1, "bytes": [97], "top_logprobs": [{"token", "logprob"}]}
  * Gemini's format is:
  *   {"chosenCandidates": [{"token", "logProbability"}], "topCandidates": [{"candidates"}]} */
+#include "base/jsonw.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "node/llm/translate/core/format.h"
@@ -90,12 +91,14 @@ void logprobs_write_google(struct jsonw *w, struct slice token_logprobs)
     yyjson_val *one, *top;
     yyjson_doc *doc = NULL;
     size_t i, n, k, m;
+    struct jsonw all;
     struct buf b;
 
     buf_init(&b, UPSTREAM_JSON_BYTES_MAX);
-    buf_add_str(&b, "[");
-    buf_add_slice(&b, token_logprobs);
-    buf_add_str(&b, "]");
+    jsonw_init(&all, &b);
+    jsonw_arr(&all);
+    jsonw_items(&all, token_logprobs);
+    jsonw_arr_end(&all);
     jsonw_obj(w);
     if (json_parse_loose_raw(buf_slice(&b), &doc) == 0) {
         yyjson_val *list = yyjson_doc_get_root(doc);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/crypto.h"
+#include "base/jsonw.h"
 #include "node/llm/translate/fit/fit_i.h"
 
 #define ALIAS_BYTES_MAX 64 /* Every provider accepts this length. */
@@ -128,8 +129,9 @@ static void names_fit_calls(struct fit *f)
             p->tool = names_tool(f, p->tool);
             alias = conv_find_alias(r->aliases, r->n_aliases, p->tool);
             if (alias != NULL && alias->wrapped && !p->custom) {
-                p->args = slice_str(
-                    arena_printf(f->c->arena, "{\"" SCHEMA_MEMBER "\":%.*s}", SLICE_FMT(p->args)));
+                struct jsonw_object o;
+                jsonw_kraw(jsonw_begin(&o), SCHEMA_MEMBER, p->args);
+                p->args = jsonw_finish(&o, f->c->arena);
             }
         }
     }

@@ -6,6 +6,7 @@
 #include <ctype.h>
 
 #include "base/check.h"
+#include "base/jsonw.h"
 #include "base/mem.h"
 #include "node/llm/translate/fit/fit_i.h"
 
@@ -144,8 +145,11 @@ static void native_write_thinking(struct native *n)
     const char *json = "";
 
     if (c->thinking > 0) {
-        json = arena_printf(c->arena, "{\"type\":\"enabled\",\"budget_tokens\":%lld}",
-                            (long long)c->thinking);
+        struct jsonw_object o;
+        struct jsonw *w = jsonw_begin(&o);
+        jsonw_kstr(w, "type", "enabled");
+        jsonw_ki64(w, "budget_tokens", c->thinking);
+        json = jsonw_finish(&o, c->arena).p;
     } else if (c->thinking_auto) {
         json = "{\"type\":\"adaptive\"}";
     } else if (c->effort == CONV_EFFORT_NONE) {

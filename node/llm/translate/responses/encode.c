@@ -1,5 +1,6 @@
 /* Encodes responses for a client of OpenAI's Responses API. A stream contains the full lifecycle of
  * numbered events, because the SDKs and Codex depend on nearly all of them. */
+#include "base/jsonw.h"
 #include "node/llm/translate/openai/openai.h"
 #include "node/llm/translate/responses/responses.h"
 
@@ -69,7 +70,7 @@ static void responses_response(const struct translate *t, struct jsonw *w, bool 
         jsonw_null(w);
     }
     jsonw_kslice(w, "model", t->model);
-    buf_add_slice(w->out, t->echo);
+    jsonw_items(w, t->echo);
     jsonw_key(w, "output");
     if (done) {
         responses_output(t, w);

@@ -1,5 +1,6 @@
 /* Reads Responses API requests. A table maps each top-level member to its reader. */
 #include "base/check.h"
+#include "base/jsonw.h"
 #include "node/llm/translate/core/take.h"
 #include "node/llm/translate/openai/openai.h"
 #include "node/llm/translate/responses/responses.h"
@@ -122,22 +123,22 @@ static void responses_echo(struct conv *c, yyjson_val *request)
                 {"top_p", "1.0"},
                 {"truncation", "\"disabled\""},
                 {"user", "null"}};
+    struct jsonw w;
     struct buf b;
 
     buf_init(&b, ECHO_BYTES_MAX);
+    jsonw_resume(&w, &b, false);
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         yyjson_val *v = yyjson_obj_get(request, rows[i].name);
         bool is_set = v != NULL && !yyjson_is_null(v);
-        buf_add_str(&b, ",\"");
-        buf_add_str(&b, rows[i].name);
-        buf_add_str(&b, "\":");
-        buf_add_slice(&b, is_set ? conv_json(c, v) : slice_str(rows[i].otherwise));
+        jsonw_kraw(&w, rows[i].name, is_set ? conv_json(c, v) : slice_str(rows[i].otherwise));
     }
-    buf_printf(&b, ",\"store\":%s,\"previous_response_id\":", c->stores ? "true" : "false");
-    if (c->previous_response.n > 0) { /* The gateway made this id, so it needs no escaping. */
-        buf_printf(&b, "\"%.*s\"", SLICE_FMT(c->previous_response));
+    jsonw_kbool(&w, "store", c->stores);
+    jsonw_key(&w, "previous_response_id");
+    if (c->previous_response.n > 0) {
+        jsonw_slice(&w, c->previous_response);
     } else {
-        buf_add_str(&b, "null");
+        jsonw_null(&w);
     }
     c->echo = b.full ? SLICE("") : arena_slice(c->kept, buf_slice(&b));
     buf_deinit(&b);
