@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "base/err.h"
+#include "base/plant.h"
 #include "base/slice.h"
 
 static uint64_t clock_system_mono_us(struct clock *c)
@@ -28,9 +29,34 @@ static int64_t clock_system_wall_ms(struct clock *c)
 struct clock *clock_system(void)
 {
     static const struct clock_ops ops = {clock_system_mono_us, clock_system_wall_ms};
-    static struct clock clock = {&ops};
+    static struct clock clock = {.ops = &ops};
 
     return &clock;
+}
+
+/* The order of the stores keeps a reader from seeing an earlier time without its safeguards. */
+void clock_publish(struct clock *c, const struct clock_report *r)
+{
+    c->rewound_ms = r->rewound_ms;
+    c->expired_ms = r->expired_ms;
+    c->confirmed_ms = r->confirmed_ms;
+    c->offset_ms = r->offset_ms;
+    c->is_synced = r->is_synced;
+}
+
+int64_t clock_cluster_ms(struct clock *c)
+{
+    return clock_cluster_at(c, clock_mono_ms(c), clock_wall_ms(c));
+}
+
+int64_t clock_expiry_ms(struct clock *c)
+{
+    return clock_expiry_at(c, clock_mono_ms(c), clock_wall_ms(c));
+}
+
+int64_t clock_confirmed_ms(struct clock *c)
+{
+    return PLANTED(expire_by_local_clock) ? clock_wall_ms(c) : c->confirmed_ms;
 }
 
 /* Days since 1970-01-01 of a civil date, and back (proleptic Gregorian, eras of 400 years). */

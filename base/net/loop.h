@@ -28,6 +28,15 @@ uint64_t loop_now_ms(struct loop *l);
 uint64_t loop_now_us(struct loop *l); /* Not cached: for latencies. */
 int64_t loop_wall_ms(struct loop *l); /* Cached per turn. */
 struct clock *loop_clock(struct loop *l);
+/* clock_cluster_ms() and clock_expiry_ms() of this turn. */
+static inline int64_t loop_cluster_ms(struct loop *l)
+{
+    return clock_cluster_at(loop_clock(l), loop_now_ms(l), loop_wall_ms(l));
+}
+static inline int64_t loop_expiry_ms(struct loop *l)
+{
+    return clock_expiry_at(loop_clock(l), loop_now_ms(l), loop_wall_ms(l));
+}
 struct arena_pool *loop_arena_pool(struct loop *l);
 
 /* A task that runs once at the end of this turn, before the loop sleeps: flushes of gathered

@@ -100,6 +100,7 @@ int cmd_cluster_replace(struct cli *cli);
 int cmd_cluster_transfer(struct cli *cli);
 int cmd_cluster_hold(struct cli *cli);
 int cmd_cluster_finalize(struct cli *cli);
+int cmd_cluster_set_time(struct cli *cli);
 int cmd_master_key_add(struct cli *cli);
 int cmd_master_key_rotate(struct cli *cli);
 int cmd_master_key_status(struct cli *cli);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "base/heartbeat.h"
 #include "client/cli.h"
 
@@ -205,6 +206,53 @@ static void checks_records(struct checks *c, yyjson_val *cluster)
     }
 }
 
+/* --- clocks --- */
+
+static void checks_clock(struct checks *c, const char *name, long long skew_s)
+{
+    const long long majority_s = checks_number(c->cluster, "time.majority_skew_seconds", 0);
+
+    if (llabs(skew_s - majority_s) > CLOCK_SKEW_S_MAX) {
+        checks_report(
+            c, CHECKS_FAILED,
+            "The clock of %s is %lld s %s the others. Correct it with NTP; the node needs "
+            "no restart.",
+            name, llabs(skew_s - majority_s), skew_s > majority_s ? "ahead of" : "behind");
+    }
+}
+
+static void checks_member_clock(struct checks *c, yyjson_val *member)
+{
+    if (yyjson_obj_get(member, "clock_skew_seconds") != NULL) {
+        checks_clock(c, cli_text(member, "name", "?"),
+                     checks_number(member, "clock_skew_seconds", 0));
+    }
+}
+
+/* Servers know each other's clocks, but not those of gateways. */
+static void checks_gateway_clock(struct checks *c, yyjson_val *node)
+{
+    if (table_at(node, "cluster.upstream") != NULL && table_at(node, "cluster.time") != NULL) {
+        checks_clock(c, checks_node_name(node),
+                     checks_number(node, "cluster.time.skew_seconds", 0));
+    }
+}
+
+static void checks_clocks(struct checks *c, yyjson_val *cluster)
+{
+    const long long majority_s = checks_number(cluster, "time.majority_skew_seconds", 0);
+
+    if (llabs(majority_s) > CLOCK_SKEW_S_MAX) {
+        checks_report(c, CHECKS_FAILED,
+                      "The cluster's time, %s, is %lld s %s the servers' clocks. If the clocks are "
+                      "right, run 'cluster set-time'. Otherwise correct them with NTP.",
+                      cli_text(yyjson_obj_get(cluster, "time"), "now", "?"), llabs(majority_s),
+                      majority_s < 0 ? "ahead of" : "behind");
+    }
+    checks_each(c, yyjson_obj_get(cluster, "members"), checks_member_clock);
+    checks_each(c, yyjson_obj_get(c->facts, "nodes"), checks_gateway_clock);
+}
+
 /* --- each node --- */
 
 static void checks_disk(struct checks *c, yyjson_val *node)
@@ -362,6 +410,7 @@ static const struct checks_row {
     {"members", NULL, checks_members, "Every server is reachable."},
     {"versions", NULL, checks_versions, "All members run the same version."},
     {"state", "nodes", checks_state, "No endpoint reports a different state."},
+    {"clocks", NULL, checks_clocks, "No clock differs from the cluster's time."},
     {"records", NULL, checks_records, "No record lacks a copy."},
     {"disk", "nodes", checks_disk, "No endpoint is short of disk space."},
     {"readiness", "nodes", checks_ready, "Every endpoint is ready."},

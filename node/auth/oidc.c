@@ -87,7 +87,7 @@ static int oidc_accept(const struct oidc *o, const struct jwt *t, enum oidc_use 
                                         .audiences = from->cfg.audiences.v,
                                         .n_audiences = from->cfg.audiences.n,
                                         .any_party = use == OIDC_CLIENT,
-                                        .now_s = loop_wall_ms(from->loop) / 1000};
+                                        .now_s = loop_expiry_ms(from->loop) / 1000};
     yyjson_val *root = yyjson_doc_get_root(t->claims);
 
     if (jwt_check(t, &wanted, err) != 0) {
@@ -100,7 +100,7 @@ static int oidc_accept(const struct oidc *o, const struct jwt *t, enum oidc_use 
     ret->is_from_login_issuer = from->has_logins;
     ret->groups = oidc_read_groups(from, root, a);
     ret->has_overage = token_claims_have_overage(root);
-    if (ret->claims.issued_ms + LOGIN_MS_MAX <= loop_wall_ms(from->loop)) {
+    if (ret->claims.issued_ms + LOGIN_MS_MAX <= loop_expiry_ms(from->loop)) {
         errmsg_set(err, "it is more than a day old, or has no iat claim");
         return Q_EPERM;
     }

@@ -196,8 +196,9 @@ static void dev_ask(struct letter *l)
     d->ready = gov_ready(w->gov) &&
                (d->providers.n == 0 || view_provider_find(v, d->providers.ops[0].name) != NULL);
     d->found = d->ready && view_key_find(v, slice_str(d->key_id)) != NULL;
-    d->verdict = d->ready ? view_key_check(v, d->memo, slice_str(d->key), loop_wall_ms(w->loop), &k)
-                          : KEY_UNKNOWN;
+    d->verdict = d->ready
+                     ? view_key_check(v, d->memo, slice_str(d->key), loop_expiry_ms(w->loop), &k)
+                     : KEY_UNKNOWN;
     d->letter.deliver = dev_on_answer;
     mailbox_send(d->node->mailbox, &d->letter);
 }

@@ -27,7 +27,7 @@ static void cache_stop_reading(struct cache_state *c)
 static void cache_record_hit(struct cache_state *c, const struct cache_source *s, bool stored)
 {
     struct req *r = c->req;
-    int64_t now_ms = loop_wall_ms(r->worker->loop);
+    int64_t now_ms = loop_cluster_ms(r->worker->loop);
 
     c->status = c->semantic_hit ? "similar" : stored ? "hit" : "shared";
     c->age_s = now_ms > s->at_ms ? (now_ms - s->at_ms) / 1000 : 0;
@@ -133,7 +133,7 @@ static bool cache_is_too_old(const struct cache_state *c)
     const struct compat_options *compat = compat_filter_options(c->req);
 
     return compat != NULL && compat->cache_max_age_s >= 0 && !c->refresh && !c->req->responded &&
-           loop_wall_ms(c->req->worker->loop) - cache_source(c->reader)->at_ms >=
+           loop_cluster_ms(c->req->worker->loop) - cache_source(c->reader)->at_ms >=
                1000 * compat->cache_max_age_s;
 }
 
@@ -229,7 +229,7 @@ static void cache_on_semantic(struct attempt *a, bool found)
     c->semantic_pending = false;
     if (found && !c->spec->shadow) {
         c->reader = cache_join(a->worker->cache, cache_semantic_key(c->semantic),
-                               loop_wall_ms(a->worker->loop), true, a->worker->mailbox,
+                               loop_cluster_ms(a->worker->loop), true, a->worker->mailbox,
                                cache_on_news, c, &until_ms);
     }
     if (c->reader != NULL) {
@@ -313,8 +313,8 @@ static enum step_result cache_lookup(struct attempt *a)
         return STEP_NEXT;
     }
     c->attempt = a;
-    if (cache_get(w->cache, c->key, loop_wall_ms(w->loop), c->refresh, w->mailbox, cache_on_news, c,
-                  &c->fill, &c->reader) == CACHE_FILL) {
+    if (cache_get(w->cache, c->key, loop_cluster_ms(w->loop), c->refresh, w->mailbox, cache_on_news,
+                  c, &c->fill, &c->reader) == CACHE_FILL) {
         return cache_on_miss(c);
     }
     if (cache_was_stored(c->reader)) {

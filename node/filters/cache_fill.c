@@ -31,7 +31,7 @@ static void fill_on_output(void *state, const struct chunkq *q)
         return;
     }
     if (!f->started) {
-        struct cache_source s = {.at_ms = loop_wall_ms(a->worker->loop)};
+        struct cache_source s = {.at_ms = loop_cluster_ms(a->worker->loop)};
         f->started = true;
         (void)slice_copy_str(a->candidate.provider->name, s.provider, sizeof s.provider);
         (void)slice_copy_str(a->candidate.model, s.model, sizeof s.model);
@@ -118,7 +118,7 @@ static void fill_on_complete(void *state)
     struct cache_filler *f = state;
     struct attempt *a = f->attempt;
     struct cache_entry *fill = f->entry;
-    int64_t now_ms = loop_wall_ms(a->worker->loop);
+    int64_t now_ms = loop_cluster_ms(a->worker->loop);
 
     if (fill != NULL && chat_answer_error(a->relay.parser).n == 0) {
         const bool may_store = f->judged ? f->may_store : fill_may_store(f);

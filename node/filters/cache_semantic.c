@@ -242,7 +242,7 @@ static void semantic_on_embedding(void *owner, int status, struct slice response
         return;
     }
     s->similarity =
-        semantic_index_find(a->worker->nearby, &s->question, loop_wall_ms(a->worker->loop),
+        semantic_index_find(a->worker->nearby, &s->question, loop_cluster_ms(a->worker->loop),
                             s->spec->min_similarity, &s->found);
     if (s->similarity > 0 && s->spec->verify.n > 0) {
         semantic_verify(s);
@@ -338,7 +338,7 @@ static void semantic_log_shadow(struct attempt *a, const struct cache_semantic *
     struct chunkq q;
     int64_t until_ms;
 
-    r = cache_join(w->cache, s->found.key, loop_wall_ms(w->loop), true, w->mailbox,
+    r = cache_join(w->cache, s->found.key, loop_cluster_ms(w->loop), true, w->mailbox,
                    semantic_on_nothing, a, &until_ms);
     if (r == NULL) {
         return;

@@ -166,6 +166,22 @@ static void gov_build(struct gov *g)
     }
 }
 
+/* Setting the time back fences every node, which stops using its credit at once. */
+static void gov_look_rewound(struct gov *g)
+{
+    const struct fsm *f = consensus_fsm(g->consensus);
+    const struct member *m;
+
+    if (g->sm.state != GOV_STATE_ACTIVE || fsm_rewound_ms(f) == g->rewound_ms) {
+        return;
+    }
+    g->rewound_ms = fsm_rewound_ms(f);
+    m = fsm_member(f, slice_str(g->name));
+    if (m != NULL && m->fenced && m->inc == g->meta.registered) {
+        register_fenced(g, m->inc);
+    }
+}
+
 void gov_on_applied(struct gov *g)
 {
     if (g->consensus == NULL) {
@@ -175,6 +191,7 @@ void gov_on_applied(struct gov *g)
     if (g->caught_up && !g->building && g->sm.state != GOV_STATE_STOPPED) {
         gov_build(g);
     }
+    gov_look_rewound(g);
     child_call_look(g);
     health_manager_applied(&g->health);
     register_look(g);

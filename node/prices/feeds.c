@@ -56,8 +56,7 @@ static void feeds_set_due(struct feeds *f, const struct feeds_run *r, uint64_t a
 {
     struct feeds_due *due = mem_alloc(sizeof *due);
 
-    *due = (struct feeds_due){r->revision,
-                              (int64_t)(consensus_now_ledger_ms(f->consensus) + after_ms)};
+    *due = (struct feeds_due){r->revision, (int64_t)(loop_now_ms(f->tick.loop) + after_ms)};
     mem_free(strmap_put(&f->due, r->name, due));
 }
 
@@ -67,7 +66,11 @@ static int64_t feeds_due_ms(const struct feeds *f, const struct resource *feed, 
     int64_t at_ms = 0;
 
     if (due != NULL) {
-        return due->revision == feed->revision ? due->at_ms : 0;
+        /* It is kept on the monotonic clock, because the cluster's time may be set back. */
+        const int64_t left_ms = due->at_ms - (int64_t)loop_now_ms(f->tick.loop);
+        return due->revision == feed->revision
+                   ? (int64_t)consensus_now_ledger_ms(f->consensus) + left_ms
+                   : 0;
     }
     for (struct resource r = {0}; fsm_next(consensus_fsm(f->consensus), KIND_PRICELIST, &r);) {
         if (r.revision > feed->revision && r.changed_ms + (int64_t)every_ms > at_ms) {

@@ -302,7 +302,7 @@ void erase_begin(struct erase *e, const struct cluster_query_env *by, struct mai
     e->by = by;
     e->reply = reply;
     e->n_searched = searches ? 0 : e->n;
-    e->until_us = (uint64_t)clock_wall_ms(clock_system()) * 1000 + 999;
+    e->until_us = (uint64_t)clock_cluster_ms(clock_system()) * 1000 + 999;
     for (size_t i = 0; i < e->n; i++) {
         is_valid = is_valid && e->ids[i].n > 0 && e->ids[i].n <= ERASE_ID_BYTES_MAX;
     }

@@ -79,6 +79,13 @@ groups:
         annotations:
           summary: The p99 gateway overhead is above 100 ms.
           runbook: docs/runbook.md#quorateslow
+      - alert: QuorateClockSkew
+        expr: abs(quorate_clock_skew_seconds) > 30
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of {{ $labels.instance }} differs from the cluster's time."
+          runbook: docs/runbook.md#quorateclockskew
       - alert: QuorateDiskLow
         expr: max(quorate_disk_low) > 0
         labels: {severity: critical}

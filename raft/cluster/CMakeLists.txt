@@ -28,5 +28,6 @@ q_library(raft_cluster
           standing.c
           submit.c
           take.c
+          timekeeper.c
           transfer.c
   LINKS base base_net storage raft_table raft_state raft_engine raft_link raft_policy)

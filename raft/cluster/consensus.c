@@ -161,6 +161,7 @@ static void consensus_on_applied_task(struct loop_task *t)
             }
         }
         leader_tell(c);
+        timekeeper_applied(c);
         c->cfg.hooks->applied(c->cfg.hooks_arg);
         submit_applied_all(c);
         read_applied(c);
@@ -182,6 +183,7 @@ static void consensus_on_sweep(struct timer *t)
         } else {
             failover_sweep(c);
         }
+        timekeeper_sweep(c);
         consensus_status_metrics(c);
         standing_sweep(c);
         announce_sweep(c);
@@ -201,7 +203,7 @@ static void consensus_peer_up(void *ctx, struct peer *p)
 {
     struct consensus *c = ctx;
 
-    if (p->is_gateway && engine_is_leader(c->engine)) {
+    if (c->engine != NULL && engine_is_leader(c->engine)) {
         consensus_status_tell_one(c, p->id);
     }
     if (p->id == consensus_leader_id(c)) {

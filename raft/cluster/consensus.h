@@ -200,9 +200,20 @@ const char *consensus_upstream(struct consensus *c);
 /* Asks the leader, if need be by its link, to hand over; "": to anybody. 0: it was asked.
  * Q_ENOTFOUND: no voter of that name. Q_ENOTLEADER: there is none to ask. */
 int consensus_transfer(struct consensus *c, struct slice to_name);
-uint64_t consensus_now_ledger_ms(
-    struct consensus
-        *c); /* Ledger time carried forward by our clock since its last entry; for display. */
+
+/* --- time --- */
+/* After the time is set back, credentials are judged by the former time for so long, while the
+ * workers get the view in which they have ended. */
+#define CONSENSUS_REWIND_HOLD_MS 1000
+/* The cluster's time, and never before the ledger's. */
+uint64_t consensus_now_ledger_ms(struct consensus *c);
+struct consensus_time { /* A skew is a wall clock minus the cluster's time. */
+    int64_t now_ms, skew_ms;
+    bool has_majority; /* The clocks of a majority of the voters are known here, and agree. */
+    int64_t majority_skew_ms;
+};
+struct consensus_time consensus_time(struct consensus *c);
+bool consensus_skew_of(struct consensus *c, uint64_t raft_id, int64_t *ret_ms); /* Of a server. */
 
 /* --- questions to other nodes that no log holds; what they mean is the caller's --- */
 #define CONSENSUS_CALL_ECHO INT32_MAX /* Answered at once, with nothing: it times the link. */

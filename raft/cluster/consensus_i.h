@@ -11,7 +11,8 @@
  *   failover.c    the leader is gone: a new one soon
  *   transfer.c    leadership is handed over
  *   read.c        linearizable reads by read index
- *   leader.c      what only the leader does: stamps, members, promotion, ticks, the policy
+ *   leader.c      what only the leader does: members, promotion, ticks, the policy
+ *   timekeeper.c  the cluster's time, and the stamps of commands
  *   members.c     who belongs to the cluster: roles, replacing a voter, leaving
  *   members_hello.c  who is let in, and who is told that it has gone
  *   autopilot.c   the leader forgets members that have gone silent
@@ -128,6 +129,19 @@ struct standing_facts {
     enum standing refusal;                /* Lasts until the node has a leader again. */
 };
 
+struct timekeeper { /* Offsets are from the monotonic clock, and `since` times are on it. */
+    int64_t offset_ms;
+    bool is_synced;                 /* The offset comes from a leader. */
+    int64_t ledger_ms, rewound_ms;  /* Of the state, when it was last looked at. */
+    int64_t held_ms, held_until_ms; /* CONSENSUS_REWIND_HOLD_MS */
+    int64_t earlier_since_ms;       /* The leader has been reporting an earlier time. */
+    int64_t jump_since_ms;          /* A majority has been agreeing on a large jump. */
+    bool has_trusted;
+    int64_t trusted_ms; /* The offset against which an only voter judges its wall clock. */
+    bool is_setting;    /* A CMD_SET_TIME of ours has not been applied yet. */
+    int64_t reported_ms, reported_at_ms, swept_ms, skew_s;
+};
+
 struct consensus {
     struct consensus_cfg cfg; /* Strings are copies. */
     struct arena arena;       /* Of these copies. */
@@ -167,6 +181,8 @@ struct consensus {
     raft_id serve_to;       /* By whom, and how far its log came. */
     raft_index serve_match;
 
+    struct timekeeper time;
+
     /* failover */
     struct timer lost_timer;
     raft_id lost_leader; /* Whose connection broke; 0: none has. */
@@ -201,7 +217,7 @@ struct consensus {
     raft_index read_floor; /* Leader: its log's end when it was elected. */
 
     /* leader */
-    bool was_leader, clock_told;
+    bool was_leader;
     struct policy *policy;
     struct timer policy_timer;
     uint64_t next_tick_ms, next_duty_ms;
@@ -363,7 +379,6 @@ void consensus_status_tell_one(struct consensus *c, raft_id to);
 void consensus_status_metrics(struct consensus *c);
 void consensus_status_on_seen(struct consensus *c, raft_id from, struct slice body);
 
-void leader_stamp(struct consensus *c, char *cmd, size_t n);
 void leader_changed(struct consensus *c);
 void leader_sweep(struct consensus *c);
 void leader_applied(struct consensus *c, raft_index index, const struct cmd *cmd,
@@ -374,6 +389,12 @@ void leader_tell(struct consensus *c);
 bool leader_is_current(struct consensus *c);
 bool leader_is_missing(const struct consensus *c); /* For longer than an election takes. */
 void leader_deinit(struct consensus *c);
+/* timekeeper.c */
+void timekeeper_sweep(struct consensus *c);
+void timekeeper_applied(struct consensus *c);
+void timekeeper_stamp(struct consensus *c, char *cmd, size_t n);
+int64_t timekeeper_leader_ms(struct consensus *c); /* For the other nodes; 0 if it is not known. */
+void timekeeper_on_leader(struct consensus *c, int64_t now_ms);
 /* spread.c */
 raft_id spread_extra(const struct consensus *c); /* Whose vote another region needs more, or 0. */
 /* The region of @m has at least two votes fewer than another. */

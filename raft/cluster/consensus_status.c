@@ -138,7 +138,7 @@ static void status_write_seen(struct consensus *c, struct buf *out)
 {
     struct consensus_peer peers[MEMBERS_MAX];
     size_t n = consensus_peers(c, peers, MEMBERS_MAX);
-    struct wire_seen m = {.term = consensus_term(c)};
+    struct wire_seen m = {.now_ms = timekeeper_leader_ms(c), .term = consensus_term(c)};
 
     for (size_t i = 0; i < n; i++) {
         if (peers[i].match_known) {
@@ -180,6 +180,9 @@ void consensus_status_on_seen(struct consensus *c, raft_id from, struct slice bo
     c->seen = m;
     c->seen_by = from;
     c->seen_ms = loop_now_ms(c->loop);
+    if (c->engine != NULL && m.term >= consensus_term(c)) {
+        timekeeper_on_leader(c, m.now_ms);
+    }
     if (c->cfg.gateway) {
         follow_on_seen(c, from, &m);
     }
@@ -244,11 +247,4 @@ void consensus_status_metrics(struct consensus *c)
         metric_add(now[i].name, now[i].value - told[i]);
         told[i] = now[i].value;
     }
-}
-
-uint64_t consensus_now_ledger_ms(struct consensus *c)
-{
-    int64_t ledger = fsm_now_ms(c->fsm), wall = loop_wall_ms(c->loop);
-
-    return (uint64_t)(wall > ledger ? wall : ledger);
 }

@@ -16,49 +16,6 @@
 #define LEADER_HASH_MS 10000
 #define LEADER_MISSING 3 /* Election timeouts without one: waiting is of no use. */
 
-/* --- stamps --- */
-
-/* Do the clocks of a majority agree with ours to within the jump limit? What a peer's clock said at
- * its hello is carried forward by our monotonic one: ours may have been stepped since. */
-static bool leader_clock_confirmed(struct consensus *c)
-{
-    const struct raft_configuration *conf = engine_conf(c->engine);
-    int64_t mono = (int64_t)loop_now_ms(c->loop), wall = loop_wall_ms(c->loop);
-    unsigned voters = 0, agree = 0;
-
-    for (unsigned i = 0; i < conf->n; i++) {
-        const struct peer *p;
-        if (conf->servers[i].role != RAFT_VOTER) {
-            continue;
-        }
-        voters++;
-        p = peers_find(&c->peers, conf->servers[i].id);
-        agree += conf->servers[i].id == c->id ||
-                 (p != NULL && p->wall_known && p->wall_ahead_ms + mono - wall < CMD_JUMP_MS_MAX &&
-                  p->wall_ahead_ms + mono - wall > -CMD_JUMP_MS_MAX);
-    }
-    return agree * 2 > voters;
-}
-
-/* A clock that is far ahead of the ledger's and that nobody confirms does not count: time stands
- * still until it is mended or somebody else leads, and commands go on. */
-void leader_stamp(struct consensus *c, char *cmd, size_t n)
-{
-    int64_t now = loop_wall_ms(c->loop), ledger = fsm_now_ms(c->fsm);
-    bool ahead = ledger != 0 && now > ledger + CMD_JUMP_MS_MAX;
-    bool jump = ahead && leader_clock_confirmed(c);
-
-    if (ahead && !jump) {
-        now = ledger;
-    }
-    if (ahead && !jump && !c->clock_told) {
-        LOG_WARN("our clock is far ahead of the ledger's and of the other members': not used",
-                 LOG_I64("ahead_ms", loop_wall_ms(c->loop) - ledger));
-    }
-    c->clock_told = ahead && !jump;
-    cmd_stamp(cmd, n, now, jump);
-}
-
 /* --- members --- */
 
 bool leader_is_current(struct consensus *c)
@@ -227,6 +184,10 @@ static void leader_on_policy_timer(struct timer *t)
 void leader_applied(struct consensus *c, raft_index index, const struct cmd *cmd,
                     const struct fsm_result *result)
 {
+    if (cmd->type == CMD_SET_TIME) {
+        c->time.is_setting = false;
+        c->tells_all = true;
+    }
     if (cmd->type == CMD_CHILD) {
         policy_child_applied(c->policy, cmd, result, loop_now_ms(c->loop));
         c->tells_all = true; /* A new key must work on every node before the next heartbeat. */
@@ -280,11 +241,11 @@ void leader_changed(struct consensus *c)
     }
     c->was_leader = leads;
     c->change_busy = false;
+    c->time.is_setting = false;
     permit_leader_changed(c, leads);
     health_leader_changed(c, leads);
     if (leads) {
         c->led_ms = loop_now_ms(c->loop);
-        c->clock_told = false;
         c->next_tick_ms = 0;
         c->next_duty_ms = 0;
         c->policy = policy_new(c->fsm, &leader_policy_ops, c);

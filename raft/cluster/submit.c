@@ -168,7 +168,7 @@ static void submit_propose(struct consensus *c)
     }
     first = engine_last(c->engine) + 1;
     for (unsigned i = 0; i < r.n; i++) { /* Listed before: a single voter may apply inside. */
-        leader_stamp(c, (char *)(uintptr_t)r.cmds[i].p, r.cmds[i].n);
+        timekeeper_stamp(c, (char *)(uintptr_t)r.cmds[i].p, r.cmds[i].n);
         r.made[i]->index = first + i;
         list_push_back(&c->proposals, &r.made[i]->link);
     }

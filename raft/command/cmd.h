@@ -79,8 +79,9 @@
 /* The gateway grants logins. */
 #define CMD_LEVEL_LOGIN 7
 /* A child key's refund goes to each window that paid (fsm_child_pay.c). */
-#define CMD_LEVEL_REFUNDS 8
-#define CMD_LEVEL_MARGINS 8 /* raft/state/fsm_condition.h */
+#define CMD_LEVEL_REFUNDS  8
+#define CMD_LEVEL_MARGINS  8 /* raft/state/fsm_condition.h */
+#define CMD_LEVEL_SET_TIME 8 /* raft/state/fsm_time.c */
 
 enum cmd_type {
     CMD_NOOP = 1,      /* A barrier; it also moves ledger time. */
@@ -111,9 +112,10 @@ enum cmd_type {
     CMD_BUDGET_REQUEST = 26, /* Someone asks for more budget, or such a request is decided. */
     CMD_MCP_LOGIN = 27,      /* Users' logins at MCP servers change. */
     CMD_CHILD = 28,          /* A child key is created, topped up or revoked. */
-    CMD_LOGIN = 29           /* A login that the gateway has granted changes. */
+    CMD_LOGIN = 29,          /* A login that the gateway has granted changes. */
+    CMD_SET_TIME = 30        /* Sets the ledger's time to t_ms, even back. It needs jump_ok. */
 };
-#define CMD_TYPE_LAST CMD_LOGIN
+#define CMD_TYPE_LAST CMD_SET_TIME
 
 /* What grows with use is sent in parts of so many. Each fits with the longest texts and numbers
  * (test_cmd_largest.c). */
@@ -237,9 +239,9 @@ struct cmd_budget_request { /* raft/state/fsm_budget_request.c */
 
 struct cmd {
     enum cmd_type type;
-    int64_t t_ms; /* Unix time of the leader's clock. */
-    bool jump_ok; /* t_ms may be more than CMD_JUMP_MS_MAX ahead of the ledger's time: the first
-                     stamp of a new leader, confirmed by a majority of the members' clocks. */
+    int64_t t_ms; /* The cluster's time, as the leader keeps it. */
+    /* A majority's clocks confirm t_ms, so it may be more than CMD_JUMP_MS_MAX ahead. */
+    bool jump_ok;
     struct slice origin;
     uint32_t origin_inc;
     uint64_t reqno;

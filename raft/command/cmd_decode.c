@@ -456,6 +456,7 @@ static void cmd_read_body(struct cmd_cursor *c, struct cmd *ret)
 {
     switch (ret->type) {
     case CMD_NOOP:
+    case CMD_SET_TIME:
         cmd_skip(c, 0);
         break;
     case CMD_RESOURCES:

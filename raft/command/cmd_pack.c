@@ -371,6 +371,7 @@ void cmd_pack_body(msgpack_packer *k, const struct cmd *c)
 {
     switch (c->type) {
     case CMD_NOOP:
+    case CMD_SET_TIME:
         msgpack_pack_array(k, 0);
         break;
     case CMD_RESOURCES:

@@ -54,8 +54,8 @@ struct peer { /* Somebody we send to. */
     uint64_t heard_ms;     /* When a frame of it came last; 0: never. */
     uint64_t caught_up_ms; /* Since when it has what we have, and answers (members.c). */
     bool awaits_commit;    /* We have applied what this server submitted (submit.c). */
-    int64_t wall_ahead_ms; /* Its wall clock minus our monotonic one, at its hello. */
-    bool wall_known;
+    int64_t wall_ahead_ms; /* Its wall clock minus our monotonic one, at its last hello. */
+    uint64_t wall_at_ms;   /* When that came; 0: never. */
 };
 struct inbound { /* Somebody who sends to us. */
     struct list link;

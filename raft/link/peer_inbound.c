@@ -84,13 +84,31 @@ static void inbound_of_gateway(struct inbound *i, const struct wire_hello *h)
     }
 }
 
+static void inbound_note_clock(struct peer *p, const struct wire_hello *h)
+{
+    if (h->wall_ms >= 0 && h->wall_ms <= WIRE_TIME_MS_MAX) {
+        p->wall_at_ms = loop_now_ms(p->peers->loop);
+        p->wall_ahead_ms = h->wall_ms - (int64_t)p->wall_at_ms;
+    }
+}
+
+/* A link never changes its owner. A server repeats its hello to report its clock. */
+static void inbound_hello_again(struct inbound *i, const struct wire_frame *f)
+{
+    struct peer *p = peers_find(i->peers, i->id);
+    struct wire_hello h;
+
+    if (p != NULL && !i->is_gateway && wire_read_hello(f->body, NULL, &h) == 0) {
+        inbound_note_clock(p, &h);
+    }
+}
+
 static void inbound_of_server(struct inbound *i, const struct wire_hello *h)
 {
     struct peers *all = i->peers;
     struct peer *p = peers_get(all, h->raft_id, h->name, h->peer_addr);
 
-    p->wall_ahead_ms = h->wall_ms - (int64_t)loop_now_ms(all->loop);
-    p->wall_known = true;
+    inbound_note_clock(p, h);
     p->heard_ms = loop_now_ms(all->loop);
     peer_dial_now(p); /* It is there: no need to wait. */
 }
@@ -134,9 +152,7 @@ static void inbound_frame(struct inbound *i, const struct wire_frame *f)
     struct peer *p;
 
     if (f->type == WIRE_HELLO) {
-        if (i->id == 0) { /* A link never changes its owner. */
-            inbound_hello(i, f);
-        }
+        (i->id == 0 ? inbound_hello : inbound_hello_again)(i, f);
         return;
     }
     if (i->id == 0 && f->type != WIRE_JOIN && f->type != WIRE_ADMIT) {

@@ -196,7 +196,7 @@ void wire_seen(struct buf *out, const struct wire_seen *m)
 {
     struct packer k;
 
-    pack_begin(&k, out, WIRE_SEEN, 2);
+    pack_begin(&k, out, WIRE_SEEN, 3);
     pack_array(&k, (uint32_t)m->n * SEEN_FIELDS);
     for (size_t i = 0; i < m->n; i++) {
         pack_u64(&k, m->members[i].raft_id);
@@ -204,6 +204,7 @@ void wire_seen(struct buf *out, const struct wire_seen *m)
         pack_i64(&k, m->members[i].heard_ms);
     }
     pack_u64(&k, m->term);
+    pack_u64(&k, (uint64_t)m->now_ms);
     pack_end(&k);
 }
 
@@ -223,6 +224,7 @@ int wire_read_seen(struct slice body, struct arena *a, struct wire_seen *ret)
     }
     read_end(&f.r, &list);
     ret->term = f.r.i < f.r.n ? read_u64(&f.r, UINT64_MAX) : 0;
+    ret->now_ms = f.r.i < f.r.n ? (int64_t)read_u64(&f.r, WIRE_TIME_MS_MAX) : 0;
     return frame_close(&f);
 }
 

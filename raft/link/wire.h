@@ -22,7 +22,8 @@
 #include "raft/state/permit.h"
 
 #define WIRE_VERSION        1
-#define WIRE_SERVERS_BYTES  (16u << 10) /* Room for a frame that lists the servers. */
+#define WIRE_SERVERS_BYTES  (16u << 10)       /* Room for a frame that lists the servers. */
+#define WIRE_TIME_MS_MAX    253402300799999ll /* The end of the year 9999. */
 #define WIRE_HEAD_BYTES     8
 #define WIRE_CALL_BYTES_MAX (31u << 19) /* Below feature level 7, nodes accept only 4 MiB. */
 
@@ -134,6 +135,7 @@ struct wire_seen {
     } members[MEMBERS_MAX];
     size_t n;
     uint64_t term;
+    int64_t now_ms; /* The cluster's time; 0 if the leader does not report it. */
 };
 /* The four kinds of frame about reads, and WIRE_FOLLOW. Fields that a kind does not use are 0. */
 struct wire_ask {

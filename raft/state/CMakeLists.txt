@@ -20,9 +20,11 @@ q_library(raft_state
           fsm_person.c
           fsm_quota.c
           fsm_resource.c
+          fsm_resource_rewind.c
           fsm_result.c
           fsm_route.c
           fsm_snapshot.c
+          fsm_time.c
           fsm_token.c
           ledger.c
           ledger_adjust.c
@@ -31,6 +33,7 @@ q_library(raft_state
           ledger_close.c
           ledger_event.c
           ledger_record.c
+          ledger_rewind.c
           ledger_rolling.c
           ledger_sync.c
           mcp/mcp_logins.c

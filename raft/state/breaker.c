@@ -4,7 +4,7 @@
 
 #include "base/backoff.h"
 #include "base/check.h"
-#include "raft/state/fsm_i.h"
+#include "raft/state/fsm_time.h"
 
 /* --- records --- */
 
@@ -203,5 +203,17 @@ void breaker_apply(struct fsm *f, const struct cmd *c)
         if (breaker_key_parts(c->breakers.ops[i].key, &cell, &region)) {
             breaker_apply_op(f, &c->breakers.ops[i]);
         }
+    }
+}
+
+void breaker_rewind(struct fsm *f, const struct rewind *r)
+{
+    for (const struct breaker *at = NULL; (at = breaker_next(f, at)) != NULL;) {
+        struct breaker b = *at;
+        b.key = arena_slice(&f->arena, b.key);
+        b.since_ms = rewind_past(r, b.since_ms);
+        b.until_ms = rewind_end(r, b.until_ms);
+        breaker_put(f, &b);
+        at = breaker_get(f, b.key);
     }
 }

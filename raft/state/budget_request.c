@@ -172,6 +172,22 @@ enum budget_request_room budget_request_admit(struct table *t, const struct budg
     return BUDGET_REQUEST_FITS;
 }
 
+void budget_request_rewind(struct table *t, int64_t from_ms, int64_t to_ms)
+{
+    for (struct budget_request at = {0}; request_next_stored(t, &at);) {
+        if (request_has_expired(&at, from_ms)) {
+            request_remove(t, at.id);
+            continue;
+        }
+        at.created_ms = at.created_ms < to_ms ? at.created_ms : to_ms;
+        at.decided_ms = at.decided_ms < to_ms ? at.decided_ms : to_ms;
+        if (at.until_ms > to_ms) {
+            at.until_ms = at.until_ms > from_ms ? at.until_ms - (from_ms - to_ms) : to_ms;
+        }
+        budget_request_put(t, &at);
+    }
+}
+
 static void request_write_time(struct jsonw *w, const char *key, int64_t ms)
 {
     char text[CIVIL_TEXT_BYTES];

@@ -57,4 +57,7 @@ enum budget_request_room budget_request_admit(struct table *t, const struct budg
  * the id and the budget, which each of those names in its own way. */
 void budget_request_write(const struct budget_request *r, struct jsonw *w);
 
+/* The time is set back. Requests that had expired are removed. */
+void budget_request_rewind(struct table *t, int64_t from_ms, int64_t to_ms);
+
 #endif /* RAFT_STATE_BUDGET_REQUEST_BUDGET_REQUEST_H_ */

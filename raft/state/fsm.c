@@ -11,6 +11,7 @@
 #include "raft/state/child/child.h"
 #include "raft/state/fsm_condition.h"
 #include "raft/state/fsm_i.h"
+#include "raft/state/fsm_time.h"
 #include "raft/state/ledger.h"
 #include "raft/state/login/logins.h"
 #include "raft/state/mcp/mcp_logins.h"
@@ -52,6 +53,7 @@ const struct table_type fsm_table_types[FSM_ALL_N_] = {
     [FSM_T_CHILD] = {"child key", 100, 0, child_bind, 0},
     [FSM_X_CHILD] = {"trees of child keys", 101, 0, NULL, 0},
     [FSM_T_LOGIN] = {"login", 85, 0, logins_bind, 0},
+    [FSM_T_TIME] = {"time", 120, 0, fsm_time_bind, 0},
     [FSM_X_HELD] = {"held permits", 110, 0, NULL, 0},
     [FSM_X_QUOTA] = {"use of quotas", 51, 0, NULL, 0},
     [FSM_X_MEMBER] = {"members by number", 80, 0, NULL, 0},
@@ -181,6 +183,7 @@ static void fsm_apply_tick(struct fsm *f, const struct cmd *c, struct fsm_result
     fsm_child_sweep(f);
     fsm_token_sweep_logins(f);
     fsm_margin_sweep(f);
+    fsm_time_sweep(f);
     usage_sweep(f);
     f->s.tick_index = f->s.applied;
     f->s.tick_hash = fsm_hash(f);
@@ -348,24 +351,13 @@ static void fsm_apply_cmd(struct fsm *f, const struct cmd *c, struct fsm_result 
     case CMD_ITEMS:
         fsm_item_apply(f, c->items);
         break;
+    case CMD_SET_TIME:
+        fsm_time_set(f, c, ret);
+        break;
     case CMD_AUTHORED:
         fsm_authored_apply(f, c, ret);
         break;
     }
-}
-
-/* now = max(now, t_ms). A leader with a wild clock cannot roll every window: its command is
- * refused. */
-static bool fsm_advance(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
-{
-    if (c->t_ms > FSM_TIME_MS_MAX ||
-        (f->s.now_ms != 0 && c->t_ms > f->s.now_ms + CMD_JUMP_MS_MAX && !c->jump_ok)) {
-        fsm_result_fail(ret, Q_EINVAL, "stamped %lld ms ahead of the ledger's time",
-                        (long long)(c->t_ms - f->s.now_ms));
-        return false;
-    }
-    f->s.now_ms = c->t_ms > f->s.now_ms ? c->t_ms : f->s.now_ms;
-    return true;
 }
 
 void fsm_apply(struct fsm *f, uint64_t index, struct slice entry, struct fsm_result *ret)
@@ -375,7 +367,8 @@ void fsm_apply(struct fsm *f, uint64_t index, struct slice entry, struct fsm_res
     *ret = (struct fsm_result){.status = 0};
     f->s.applied = index;
     ret->status = cmd_decode(entry, &f->arena, &c, &ret->err);
-    if (ret->status == 0 && fsm_advance(f, &c, ret) && !fsm_result_recall(f, &c, ret)) {
+    if (ret->status == 0 && (c.type == CMD_SET_TIME || fsm_time_advance(f, &c, ret)) &&
+        !fsm_result_recall(f, &c, ret)) {
         fsm_apply_cmd(f, &c, ret);
         fsm_result_remember(f, &c, ret);
     }

@@ -33,7 +33,8 @@ void fsm_apply(struct fsm *f, uint64_t index, struct slice entry, struct fsm_res
 /* What a change of resources would come to: a copy of @f with it, to be freed. @ret as above. */
 struct fsm *fsm_try(const struct fsm *f, const struct cmd *c, struct fsm_result *ret);
 uint64_t fsm_applied(const struct fsm *f);
-int64_t fsm_now_ms(const struct fsm *f); /* Ledger time. */
+int64_t fsm_now_ms(const struct fsm *f);     /* Ledger time. */
+int64_t fsm_rewound_ms(const struct fsm *f); /* By how much it has been set back in all. */
 uint64_t fsm_hash(
     const struct fsm *f); /* Order-independent over tables; equal logs give equal hashes. */
 /* What the leader puts into the next TICK: the hash after the last TICK, at its index. Every

@@ -1,5 +1,5 @@
 /* FSM_T_BACKUP: the name of a schedule -> struct backup_outcome. */
-#include "raft/state/fsm_i.h"
+#include "raft/state/fsm_time.h"
 
 static int outcome_read(struct slice value, struct backup_outcome *ret)
 {
@@ -48,6 +48,37 @@ void fsm_backup_drop(struct fsm *f, struct slice name)
     (void)table_remove(&f->tables[FSM_T_BACKUP], name);
 }
 
+static void outcome_put(struct fsm *f, struct slice name, const struct backup_outcome *o)
+{
+    struct buf *value = fsm_value(f);
+
+    buf_add_slice(fsm_key(f), name);
+    buf_add_u64le(value, o->revision);
+    buf_add_u64le(value, (uint64_t)o->started_ms);
+    buf_add_u64le(value, (uint64_t)o->ended_ms);
+    record_add_text(value, o->node);
+    record_add_text(value, o->error);
+    buf_add_u64le(value, (uint64_t)o->success_ms);
+    record_add_text(value, o->file);
+    buf_add_u64le(value, o->bytes);
+    fsm_put(f, FSM_T_BACKUP);
+}
+
+/* Without a revision the schedule is due at once, so a backup with the right time follows. */
+void fsm_backup_rewind(struct fsm *f, const struct rewind *r)
+{
+    for (struct resource at = {0}; fsm_next(f, KIND_BACKUP, &at);) {
+        struct backup_outcome o = fsm_backup_outcome(f, at.name);
+        if (o.ended_ms > r->to_ms) {
+            o.revision = 0;
+            o.started_ms = rewind_past(r, o.started_ms);
+            o.ended_ms = r->to_ms;
+            o.success_ms = rewind_past(r, o.success_ms);
+            outcome_put(f, at.name, &o);
+        }
+    }
+}
+
 /* A former leader may report after its successor has, or after the schedule has changed. */
 void fsm_backup_apply(struct fsm *f, const struct cmd *c)
 {
@@ -56,21 +87,18 @@ void fsm_backup_apply(struct fsm *f, const struct cmd *c)
     const bool stored = b->file.n > 0;
     const int64_t started_ms = b->started_ms < f->s.now_ms ? b->started_ms : f->s.now_ms;
     struct resource r;
-    struct buf *value;
 
     if (!fsm_get(f, KIND_BACKUP, b->name, &r) || r.revision != b->revision ||
         (old.revision == b->revision && started_ms < old.started_ms)) {
         return;
     }
-    buf_add_slice(fsm_key(f), b->name);
-    value = fsm_value(f);
-    buf_add_u64le(value, b->revision);
-    buf_add_u64le(value, (uint64_t)started_ms);
-    buf_add_u64le(value, (uint64_t)f->s.now_ms);
-    record_add_text(value, c->origin);
-    record_add_text(value, b->error);
-    buf_add_u64le(value, (uint64_t)(stored ? started_ms : old.success_ms));
-    record_add_text(value, stored ? b->file : old.file);
-    buf_add_u64le(value, stored ? b->bytes : old.bytes);
-    fsm_put(f, FSM_T_BACKUP);
+    outcome_put(f, b->name,
+                &(struct backup_outcome){.revision = b->revision,
+                                         .started_ms = started_ms,
+                                         .ended_ms = f->s.now_ms,
+                                         .node = c->origin,
+                                         .error = b->error,
+                                         .success_ms = stored ? started_ms : old.success_ms,
+                                         .file = stored ? b->file : old.file,
+                                         .bytes = stored ? b->bytes : old.bytes});
 }

@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "raft/state/child/child_tree.h"
 #include "raft/state/fsm_quota.h"
+#include "raft/state/fsm_time.h"
 #include "raft/state/ledger.h"
 
 #define CHILD_LINGER_MS   10000           /* Its bill can be read for so long after its end. */
@@ -442,6 +443,41 @@ void fsm_child_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
     } else {
         child_revoke(f, c, &cmd, ret);
     }
+}
+
+/* --- the time is set back --- */
+
+/* A refund looks for a charge in the bucket of its time, which has moved too. */
+static struct slice child_rewind_charges(struct fsm *f, struct slice rest, const struct rewind *r)
+{
+    struct child_charges all;
+    struct slice kept;
+    struct buf out;
+
+    buf_init(&out, UINT16_MAX);
+    while (child_charges_next(&rest, &all)) {
+        for (size_t i = 0; i < all.n; i++) {
+            all.of[i].at_ms = rewind_past(r, all.of[i].at_ms);
+        }
+        child_charges_add(&out, &all);
+    }
+    kept = out.n > 0 ? arena_slice(&f->arena, buf_slice(&out)) : SLICE("");
+    buf_deinit(&out);
+    return kept;
+}
+
+void fsm_child_rewind(struct fsm *f, const struct rewind *r)
+{
+    for (struct child c = {.n_path = 0}; child_next(&f->tables[FSM_T_CHILD], NULL, &c);) {
+        child_keep(f, &c);
+        c.expires_ms = rewind_expiry(r, c.expires_ms, c.created_ms);
+        c.created_ms = rewind_past(r, c.created_ms);
+        c.ended_ms = rewind_past(r, c.ended_ms);
+        c.due_ms = rewind_end(r, c.due_ms);
+        c.charges = child_rewind_charges(f, c.charges, r);
+        child_update(f, &c);
+    }
+    fsm_child_sweep(f);
 }
 
 /* --- snapshots --- */

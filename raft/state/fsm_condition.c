@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "raft/state/ledger.h"
+#include "raft/state/fsm_time.h"
 
 struct condition_key {
     char bytes[1 + NAME_BYTES_MAX + 1 + CMD_CONDITION_KEY_BYTES_MAX];
@@ -336,4 +336,21 @@ void fsm_margin_sweep(struct fsm *f)
             margin_end(f, provider, c.key);
         }
     }
+}
+
+void fsm_condition_rewind(struct fsm *f, const struct rewind *r)
+{
+    struct table was = table_clone(&f->tables[FSM_T_CONDITION]);
+    struct condition c;
+
+    for (const struct table_rec *rec = table_next(&was, SLICE(""), true); rec != NULL;
+         rec = table_next(&was, table_key(rec), false)) {
+        if (condition_read(table_value(rec), &c) == 0 && c.since_ms > r->to_ms) {
+            buf_add_slice(fsm_key(f), table_key(rec));
+            buf_add_u64le(fsm_value(f), (uint64_t)r->to_ms);
+            record_add_text(&f->value, c.details);
+            fsm_put(f, FSM_T_CONDITION);
+        }
+    }
+    table_deinit(&was);
 }

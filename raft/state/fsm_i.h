@@ -49,6 +49,7 @@ enum fsm_table {
     FSM_T_MCP_LOGIN,      /* see mcp/mcp_logins.c */
     FSM_T_CHILD,          /* see child/child.h */
     FSM_T_LOGIN,          /* see login/logins.c */
+    FSM_T_TIME,           /* see fsm_time.c */
     FSM_T_N_,
     FSM_X_REF = FSM_T_N_, /* kind u8, name 0, by-kind u8, by-name -> (a resource refers to it) */
     FSM_X_BUDGET,         /* budget name -> account id */
@@ -130,6 +131,8 @@ void fsm_result_fail(struct fsm_result *ret, int status, const char *fmt, ...)
 int fsm_resource_bind(void *head, struct slice key, struct slice value);
 void fsm_resource_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret);
 int fsm_resource_index(struct fsm *f, const struct resource *r, struct errmsg *err);
+/* Changes only the time of its last change. @r must not point into the table. */
+void fsm_resource_redate(struct fsm *f, const struct resource *r, int64_t changed_ms);
 bool fsm_resource_of(const struct table_rec *rec, struct resource *ret); /* False: @rec is NULL. */
 /* Reads it into the arena of this command; false: there is none. */
 bool fsm_spec_of(struct fsm *f, enum kind kind, struct slice name, struct spec *ret);

@@ -252,6 +252,25 @@ static void fsm_resource_put(struct fsm *f, const struct cmd_resource_op *op)
     fsm_put(f, FSM_T_RESOURCE);
 }
 
+void fsm_resource_redate(struct fsm *f, const struct resource *r, int64_t changed_ms)
+{
+    struct resource now = *r;
+    char key[NAME_BYTES_MAX + 1];
+    struct buf *v;
+    int rv;
+
+    now.changed_ms = changed_ms;
+    fsm_resource_unindex(f, r);
+    rv = fsm_resource_index(f, &now, NULL);
+    ASSERT(rv == 0);
+    buf_add_slice(fsm_key(f), fsm_resource_key(key, r->kind, r->name));
+    v = fsm_value(f);
+    record_add_var(v, r->revision);
+    record_add_var(v, (uint64_t)changed_ms);
+    buf_add_slice(v, r->spec);
+    fsm_put(f, FSM_T_RESOURCE);
+}
+
 static void fsm_resource_delete(struct fsm *f, const struct cmd_resource_op *op)
 {
     char key[NAME_BYTES_MAX + 1];

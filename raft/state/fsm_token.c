@@ -7,10 +7,11 @@
 #include "base/check.h"
 #include "base/crypto.h"
 #include "raft/state/child/child.h"
-#include "raft/state/fsm_i.h"
+#include "raft/state/fsm_time.h"
 #include "raft/state/login/logins.h"
 
-#define LOGOUT_SPAN_MS 86400000 /* A logout expires so long after the newest login that it ends. */
+#define LOGOUT_SPAN_MS  86400000 /* A logout expires so long after the newest login that it ends. */
+#define LOGOUT_AHEAD_MS 60000
 
 static int token_read(struct slice key, struct slice value, struct token_view *t)
 {
@@ -203,20 +204,31 @@ static void token_note(struct fsm *f, const struct cmd *c, bool is_delete)
     fsm_note_end(f, &n);
 }
 
-static void token_put(struct fsm *f, const struct cmd *c)
+static void token_write(struct fsm *f, const struct token_view *t)
 {
-    struct buf *v;
+    struct buf *v = fsm_value(f);
 
-    buf_add_slice(fsm_key(f), c->token.name);
-    v = fsm_value(f);
-    buf_add_u8(v, (uint8_t)c->token.role);
-    buf_add(v, c->token.hash, sizeof c->token.hash);
-    buf_add_u64le(v, (uint64_t)f->s.now_ms);
-    buf_add_u64le(v, (uint64_t)c->token.expires_ms);
-    if (c->token.role == TOKEN_TEAM) {
-        record_add_text(v, c->token.team);
+    buf_add_slice(fsm_key(f), t->name);
+    buf_add_u8(v, (uint8_t)t->role);
+    buf_add(v, t->hash, sizeof t->hash);
+    buf_add_u64le(v, (uint64_t)t->created_ms);
+    buf_add_u64le(v, (uint64_t)t->expires_ms);
+    if (t->role == TOKEN_TEAM) {
+        record_add_text(v, t->team);
     }
     fsm_put(f, FSM_T_TOKEN);
+}
+
+static void token_put(struct fsm *f, const struct cmd *c)
+{
+    struct token_view t = {.name = c->token.name,
+                           .role = c->token.role,
+                           .team = c->token.team,
+                           .created_ms = f->s.now_ms,
+                           .expires_ms = c->token.expires_ms};
+
+    memcpy(t.hash, c->token.hash, sizeof t.hash);
+    token_write(f, &t);
 }
 
 /* Its name moves to @name, so that a walk goes on from it. */
@@ -338,4 +350,22 @@ void fsm_token_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
     if (ret->status == 0) {
         token_note(f, c, c->token.is_delete);
     }
+}
+
+/* A logout goes on ending the logins that it had ended, whose times are the identity provider's. */
+void fsm_token_rewind(struct fsm *f, const struct cmd *c, const struct rewind *r)
+{
+    const struct token_logins logins = token_logins(f, c);
+
+    for (struct token_view t = {.role = TOKEN_ADMIN}; token_next(f, &t);) {
+        t.name = arena_slice(&f->arena, t.name);
+        if (t.role != TOKEN_LOGOUT) {
+            t.expires_ms = rewind_expiry(r, t.expires_ms, t.created_ms);
+        } else if (t.expires_ms > r->to_ms + LOGOUT_SPAN_MS + LOGOUT_AHEAD_MS) {
+            t.expires_ms = r->to_ms + LOGOUT_SPAN_MS + LOGOUT_AHEAD_MS;
+        }
+        t.created_ms = rewind_past(r, t.created_ms);
+        token_write(f, &t);
+    }
+    logins_rewind(&logins.edit, r->from_ms - r->to_ms);
 }

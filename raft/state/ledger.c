@@ -7,6 +7,7 @@
 #include "base/plant.h"
 #include "raft/command/calendar.h"
 #include "raft/state/child/child_tree.h"
+#include "raft/state/fsm_time.h"
 
 /* --- windows --- */
 
@@ -218,8 +219,25 @@ i128 ledger_room(struct fsm *f, const struct ledger_account *a, const struct led
     return child_tree_funds(fsm_children(f), a->id).avail;
 }
 
+/* An earlier window ends in the future only after the time was set back (ledger_rewind.c). */
+static void ledger_forward_late(struct fsm *f, struct ledger_at *at)
+{
+    bool found;
+
+    if (at->w.end_ms > f->s.now_ms && at->w.posted > 0 && fsm_rewound_ms(f) > 0 &&
+        at->a.every != WINDOW_ROLLING) {
+        ledger_carry_over(&at->a, &at->w);
+        ledger_account_put(f, &at->a);
+        found = ledger_account_find(f, at->a.id, &at->a, &at->place); /* Its name has moved. */
+        ASSERT(found);
+    }
+}
+
 void ledger_save(struct fsm *f, struct ledger_at *at)
 {
+    if (!at->is_cur) {
+        ledger_forward_late(f, at);
+    }
     ledger_settle_ceil(&at->w);
     if (child_is_account(at->a.budget)) { /* Child keys are too many to have events. */
         fsm_child_books(f, &at->a, &at->w);
@@ -530,8 +548,15 @@ static void ledger_sweep_account(struct fsm *f, uint64_t acct)
         }
         w = ledger_old_next(f, acct, wid, false);
     }
-    if (!ledger_account(f, acct, &a) || a.live ||
-        (a.cur.end_ms > f->s.now_ms && ledger_keeps_override(f, &a))) {
+    if (!ledger_account(f, acct, &a)) {
+        return;
+    }
+    if (a.cur.end_ms == LEDGER_PENDING && a.cur.posted > 0 && f->s.level >= CMD_LEVEL_SET_TIME) {
+        (void)ledger_open(f, acct, a.cur.wid, &at); /* Its spending belongs to the first window. */
+        return;
+    }
+    if (a.live || (a.cur.end_ms > f->s.now_ms && ledger_keeps_override(f, &a)) ||
+        ledger_has_skipped(f, &a)) {
         return;
     }
     if (a.every == WINDOW_ROLLING && ledger_open(f, acct, a.cur.wid, &at)) {

@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "raft/command/calendar.h"
-#include "raft/state/ledger.h"
+#include "raft/state/fsm_time.h"
 
 int ledger_calendar_bind(void *head, struct slice key, struct slice value)
 {
@@ -182,4 +182,22 @@ void ledger_calendar_apply(struct fsm *f, const struct cmd *c, struct fsm_result
         calendar_put(f, &fresh);
     }
     buf_deinit(&bytes);
+}
+
+/* A list that begins after the new time is cut to its last boundary. The leader then proposes a new
+ * one, whose numbers go on from there. */
+void ledger_calendar_rewind(struct fsm *f)
+{
+    const struct ledger_calendar *found;
+
+    for (uint32_t id = 0; (found = ledger_calendar_next(f, id)) != NULL;) {
+        struct ledger_calendar c = *found;
+        id = c.id;
+        if (c.n > 1 && ledger_calendar_bound(&c, 0) > f->s.now_ms) {
+            c.bytes = slice_of(c.bytes.p + c.bytes.n - 8, 8);
+            c.first += c.n - 1;
+            c.n = 1;
+            calendar_put(f, &c);
+        }
+    }
 }

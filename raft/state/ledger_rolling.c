@@ -4,7 +4,7 @@
  * admits more than the limit. */
 #include "base/check.h"
 #include "base/err.h"
-#include "raft/state/ledger.h"
+#include "raft/state/fsm_time.h"
 
 static int64_t bucket_ms(const struct ledger_account *a)
 {
@@ -74,19 +74,23 @@ static void bucket_remove(struct fsm *f, const struct ledger_bucket *b)
     (void)table_remove(&f->tables[FSM_T_BUCKET], buf_slice(&f->key));
 }
 
+static void bucket_merge(struct fsm *f, struct ledger_bucket b)
+{
+    const struct ledger_bucket *found = bucket_next(f, b.acct, b.no);
+
+    if (found != NULL && found->no == b.no) {
+        b.posted += found->posted;
+        b.over += found->over;
+        b.unsure += found->unsure;
+    }
+    bucket_put(f, &b);
+}
+
 void ledger_bucket_add(struct fsm *f, const struct ledger_account *a, i128 amount, i128 over,
                        i128 unsure)
 {
-    struct ledger_bucket b = {.acct = a->id, .no = f->s.now_ms / bucket_ms(a)};
-    const struct ledger_bucket *found = bucket_next(f, a->id, b.no);
-
-    if (found != NULL && found->no == b.no) {
-        b = *found;
-    }
-    b.posted += amount;
-    b.over += over;
-    b.unsure += unsure;
-    bucket_put(f, &b);
+    bucket_merge(f,
+                 (struct ledger_bucket){a->id, f->s.now_ms / bucket_ms(a), amount, over, unsure});
 }
 
 static void bucket_set_sums(const struct fsm *f, struct ledger_at *at)
@@ -164,6 +168,7 @@ bool ledger_bucket_age(struct fsm *f, struct ledger_account *a)
         a->cur.posted -= b->posted;
         a->cur.overrun -= b->over;
         a->cur.unsure -= b->unsure;
+        fsm_time_keep_bucket(f, a, b, bucket_gone_ms(a, b));
         bucket_remove(f, b);
         any = true;
     }
@@ -205,4 +210,28 @@ void ledger_bucket_drop(struct fsm *f, uint64_t acct)
     while ((b = bucket_next(f, acct, 0)) != NULL) {
         bucket_remove(f, b);
     }
+}
+
+void ledger_bucket_rewind(struct fsm *f, const struct ledger_account *a)
+{
+    const struct ledger_bucket *found;
+
+    while ((found = bucket_next(f, a->id, f->s.now_ms / bucket_ms(a) + 1)) != NULL) {
+        const struct ledger_bucket b = *found;
+        bucket_remove(f, &b);
+        ledger_bucket_add(f, a, b.posted, b.over, b.unsure);
+    }
+}
+
+void ledger_bucket_restore(struct fsm *f, struct ledger_account *a, struct ledger_bucket b,
+                           int64_t gone_ms)
+{
+    struct ledger_window *w = &a->cur;
+
+    b.acct = a->id;
+    b.no = (int64_t)i128_max(0, (gone_ms - a->rolling_ms) / bucket_ms(a) - 1);
+    bucket_merge(f, b);
+    w->posted += b.posted;
+    w->overrun += b.over;
+    w->ceil = i128_max(w->ceil, w->posted - w->overrun + w->held + w->presumed);
 }

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/plant.h"
+#include "raft/state/fsm_time.h"
 
 int usage_cell_bind(void *head, struct slice key, struct slice value)
 {
@@ -338,6 +339,10 @@ static bool usage_move(struct fsm *f, enum fsm_table t, int64_t before, enum fsm
     if (c == NULL || (int64_t)c->hour >= before) {
         return false;
     }
+    if (t != FSM_T_USAGE &&
+        fsm_time_has_skipped(f, f->s.now_ms - (before - c->hour - 1) * 3600000)) {
+        return false;
+    }
     row = *c;
     if (t != FSM_T_USAGE) {
         usage_count_add(f, t, c, -1);
@@ -400,6 +405,42 @@ void usage_sweep(struct fsm *f)
     if (n < USAGE_MOVE_PER_COMMAND) {
         f->s.usage_hour_swept = (uint32_t)hour;
     }
+}
+
+/* Moves a row of @t from hour @first or later to the present hour. False if there is none. */
+static bool usage_rewind_row(struct fsm *f, enum fsm_table t, uint32_t first)
+{
+    const uint32_t from = htobe32(first);
+    const struct usage_cell *c =
+        table_head(table_next(&f->tables[t], slice_of((const char *)&from, sizeof from), true));
+    struct usage_cell row;
+
+    if (c == NULL) {
+        return false;
+    }
+    row = *c;
+    usage_dims_keep(&row.dims, &f->arena);
+    if (t != FSM_T_USAGE) {
+        usage_count_add(f, t, &row, -1);
+    }
+    usage_key(fsm_key(f), &row);
+    (void)table_remove(&f->tables[t], buf_slice(&f->key));
+    row.hour = (uint32_t)(f->s.now_ms / 3600000);
+    row.dims.at[USAGE_DAY] = SLICE("");
+    usage_rest(f, FSM_T_USAGE_HOUR, &row);
+    return true;
+}
+
+/* Open cells that a node may still report again must stay where that report finds them. */
+void usage_rewind(struct fsm *f)
+{
+    const uint32_t hour = (uint32_t)(f->s.now_ms / 3600000);
+
+    while (usage_rewind_row(f, FSM_T_USAGE, hour + USAGE_HOURS_EARLY + 1) ||
+           usage_rewind_row(f, FSM_T_USAGE_HOUR, hour + 1) ||
+           usage_rewind_row(f, FSM_T_USAGE_DAY, hour + 1)) {
+    }
+    f->s.usage_hour_swept = 0;
 }
 
 void usage_rebuild(struct fsm *f)

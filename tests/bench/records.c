@@ -80,7 +80,7 @@ static void fill_row(struct rng *g, unsigned node, struct buf *out)
 static struct store *fill_open(const char *folder, unsigned node)
 {
     static const struct clock_ops ops = {.wall_ms = fill_wall_ms};
-    static struct clock clock = {&ops};
+    static struct clock clock = {.ops = &ops};
     uint8_t master[32], seal[32], key[32];
     struct store *s = NULL;
     char path[4096];

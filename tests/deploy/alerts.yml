@@ -154,6 +154,19 @@ tests:
         exp_samples:
           - {labels: '{alertname="QuorateDiskFilling"}', value: 1}
           - {labels: '{alertname="QuorateDiskLow"}', value: 1}
+  - name: a clock is briefly ahead, and later stays behind
+    interval: 1m
+    input_series:
+      - {series: 'up{job="quorate",instance="a"}', values: 1x1600}
+      - {series: 'quorate_clock_skew_seconds{job="quorate",instance="a"}', values: 900 900 2x8 -45x20}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 10m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 18m
+        exp_samples:
+          - {labels: '{alertname="QuorateClockSkew"}', value: 1}
   - name: a certificate expires in ten days
     interval: 1m
     input_series:

@@ -12,7 +12,7 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 
 static const uint8_t key[32] = {1};
-static const struct oauth_sealer sealer = {key, 1800000000000, false};
+static const struct oauth_sealer sealer = {key, 1800000000000, false, NULL};
 
 static void read_client(struct slice text, struct arena *a)
 {

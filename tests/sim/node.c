@@ -474,7 +474,7 @@ struct sim_node *node_new(bool bootstrap)
     (void)snprintf(n->addr, sizeof n->addr, "%s:8082", n->name);
     (void)snprintf(n->region, sizeof n->region, "r%u",
                    sim.shape.n_regions > 0 ? n->no % sim.shape.n_regions % 100 : 0);
-    n->clock = (struct sim_clock){{&ops}, n};
+    n->clock = (struct sim_clock){{.ops = &ops}, n};
     rng_init_seed(&n->entropy, sim.seed * 64 + 32 + n->no);
     n->true_base_us = sim.now_us;
     n->mono_base_us = sim_between(&n->entropy, SIM_S, 1000 * SIM_S);

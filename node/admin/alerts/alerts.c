@@ -251,7 +251,7 @@ static void alerts_begin_run(struct alerts *a, const struct resource *alert, str
                                     .all_teams = true,
                                     .team = SLICE("")};
     buf_init(&query, ALERTS_QUERY_BYTES_MAX);
-    rule_query(&r->rule, loop_wall_ms(a->tick.loop) - ALERTS_LAG_MS, &query);
+    rule_query(&r->rule, loop_cluster_ms(a->tick.loop) - ALERTS_LAG_MS, &query);
     trace_query_begin(&r->query, buf_slice(&query));
     buf_deinit(&query);
 }

@@ -12,6 +12,7 @@ q_library(node_admin
     batches.c
     budgets.c
     cluster.c
+    cluster_time.c
     datasets.c
     declare.c
     dispatch.c

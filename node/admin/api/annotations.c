@@ -100,7 +100,7 @@ static void notes_run(struct call *c)
         .done = notes_on_done,
         .row = {.node = slice_str(c->api->cfg.node_name),
                 .author = c->who,
-                .seen_us = (uint64_t)clock_wall_ms(clock_system()) * 1000},
+                .seen_us = (uint64_t)clock_cluster_ms(clock_system()) * 1000},
         .body = buf_slice(&c->body),
         .query = c->query,
         .others = "team limit after stale",

@@ -307,6 +307,8 @@ void rotation_post(struct call *c);
 /* upgrade.c */
 void upgrade_hold(struct call *c);
 void upgrade_finalize(struct call *c);
+void cluster_time_set(struct call *c);
+void cluster_time_write(struct consensus *k, struct jsonw *w);
 void upgrade_write_hold(const struct fsm *f, struct jsonw *w); /* `feature_level_hold` */
 /* usage.c */
 void usage_get(struct call *c);

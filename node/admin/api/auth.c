@@ -107,7 +107,7 @@ static bool auth_look_up(struct call *c)
     if (!fsm_token_find(consensus_fsm(k), c->token_hash, &t)) {
         return false;
     }
-    if (t.expires_ms != 0 && (int64_t)consensus_now_ledger_ms(k) >= t.expires_ms) {
+    if (t.expires_ms != 0 && clock_expiry_ms(clock_system()) >= t.expires_ms) {
         call_error(c, 401, "token_expired", "The admin token %.*s has expired.", SLICE_FMT(t.name));
         return true;
     }
@@ -211,7 +211,7 @@ static void auth_run_key(struct call *c)
 {
     const struct auth_key *sent = (const struct auth_key *)(void *)c->ops;
     const struct self_world w = {consensus_fsm(c->api->cfg.consensus), gov_newest(c->api->cfg.gov),
-                                 clock_wall_ms(clock_system()), &c->arena};
+                                 clock_expiry_ms(clock_system()), &c->arena};
     struct self_caller self;
     const struct view_key *key;
     const enum key_verdict v =

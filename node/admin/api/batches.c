@@ -76,7 +76,7 @@ static void batches_search(struct batches *b, struct batches_look *l, const char
 /* Returns why the key is rejected, or NULL. A rejected key leaves no record of the reason. */
 static const char *batches_refused(const struct spec_key *k, const struct spec_team *team)
 {
-    bool expired = k->expires_ms != 0 && clock_wall_ms(clock_system()) >= k->expires_ms;
+    bool expired = k->expires_ms != 0 && clock_expiry_ms(clock_system()) >= k->expires_ms;
 
     return k->revoked      ? "the key has been revoked"
            : k->disabled   ? "the key is disabled"

@@ -45,6 +45,7 @@ static void cluster_member(struct call *c, struct jsonw *w, const struct consens
 {
     const struct member *m =
         fsm_member_by_raft_id(consensus_fsm(c->api->cfg.consensus), p->raft_id);
+    int64_t skew_ms;
 
     jsonw_obj(w);
     jsonw_kslice(w, "name", p->name);
@@ -70,6 +71,9 @@ static void cluster_member(struct call *c, struct jsonw *w, const struct consens
     }
     jsonw_ki64(w, "heard_ms", p->heard_ms);
     jsonw_kbool(w, "connected", p->connected);
+    if (consensus_skew_of(c->api->cfg.consensus, p->raft_id, &skew_ms)) {
+        jsonw_ki64(w, "clock_skew_seconds", skew_ms / 1000);
+    }
     jsonw_obj_end(w);
 }
 
@@ -139,6 +143,7 @@ static void cluster_run(struct call *c)
     }
     jsonw_arr_end(&w);
     cluster_gateways(c, &w);
+    cluster_time_write(c->api->cfg.consensus, &w);
     jsonw_ki64(&w, "failure_tolerance", consensus_census(c->api->cfg.consensus).failure_tolerance);
     jsonw_key(&w, "data");
     jsonw_obj(&w);

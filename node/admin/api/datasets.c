@@ -135,7 +135,7 @@ static bool fill_add(struct fill *f, const struct row *r, uint64_t now_us)
 static void fill_joined(struct span_merge *j)
 {
     struct fill *f = CONTAINER_OF(j, struct fill, fold);
-    uint64_t now_us = (uint64_t)loop_wall_ms(f->call->api->cfg.loop) * 1000;
+    uint64_t now_us = (uint64_t)loop_cluster_ms(f->call->api->cfg.loop) * 1000;
 
     buf_init(&f->keep.rows, 256u << 20);
     for (size_t i = 0; i < j->n; i++) {
@@ -312,7 +312,7 @@ static bool edit_read(struct call *c, struct row *item)
 
 static void edit_run(struct call *c)
 {
-    const uint64_t now_us = (uint64_t)clock_wall_ms(clock_system()) * 1000;
+    const uint64_t now_us = (uint64_t)clock_cluster_ms(clock_system()) * 1000;
     struct edit *e = arena_zalloc(&c->arena, sizeof *e);
     struct spec spec;
     struct buf query;
@@ -369,7 +369,7 @@ static void show_found(struct paged_query *l)
 {
     struct show *s = CONTAINER_OF(l, struct show, look);
     struct call *c = s->call;
-    uint64_t now_us = (uint64_t)loop_wall_ms(c->api->cfg.loop) * 1000;
+    uint64_t now_us = (uint64_t)loop_cluster_ms(c->api->cfg.loop) * 1000;
     struct jsonw w;
     int rv = 0;
 

@@ -194,7 +194,7 @@ static bool key_members(struct call *c, struct key_edit *e, yyjson_val *root)
         jsonw_key_slice(&w, name);
         if (slice_eq(name, SLICE("expires")) && scan_duration_ms(json_slice(val), &ms) == 0) {
             char at[CIVIL_TEXT_BYTES];
-            civil_text(loop_wall_ms(c->api->cfg.loop) + (int64_t)ms, at);
+            civil_text(loop_cluster_ms(c->api->cfg.loop) + (int64_t)ms, at);
             jsonw_str(&w, at);
             continue;
         }

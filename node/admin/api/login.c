@@ -262,7 +262,7 @@ static void login_redeem(struct login *l)
                     "Expected code, verifier and redirect_uri, or refresh_token.");
     } else if (refresh.n > 0 && !login_open_refresh(l, refresh)) {
         call_refuse(c, 401, "unauthorized", "This refresh token is not valid. Log in again.");
-    } else if (refresh.n > 0 && l->began_ms + LOGIN_MS_MAX <= loop_wall_ms(c->api->cfg.loop)) {
+    } else if (refresh.n > 0 && l->began_ms + LOGIN_MS_MAX <= loop_expiry_ms(c->api->cfg.loop)) {
         call_refuse(c, 401, "token_expired", "This session has ended. Log in again.");
     } else if (oidc_redeem(c->api->cfg.oidc, &l->redeem) != 0) {
         call_refuse(c, 503, "issuer_unavailable", "The issuer cannot be used: %s.",

@@ -81,7 +81,7 @@ static bool playground_check_prompt(struct call *c)
     if (v != NULL && c->key_id != NULL) {
         k = view_key_find(v, slice_str(c->key_id));
     } else if (v != NULL && view_key_check(v, memo, slice_str(c->key_text),
-                                           clock_wall_ms(clock_system()), &k) != KEY_OK) {
+                                           clock_expiry_ms(clock_system()), &k) != KEY_OK) {
         k = NULL;
     }
     p = k != NULL ? view_prompt_find(v, k, name) : NULL;

@@ -219,7 +219,7 @@ static void prices_run(struct call *c)
 {
     const struct view *v = gov_view_here(c->api->cfg.gov);
     struct prices_writer t = {
-        .c = c, .view = v, .now_ms = clock_wall_ms(loop_clock(c->api->cfg.loop))};
+        .c = c, .view = v, .now_ms = clock_cluster_ms(loop_clock(c->api->cfg.loop))};
 
     strmap_init(&t.seen);
     jsonw_init(&t.w, &c->out);

@@ -83,7 +83,7 @@ static bool queries_allow_analyst(struct call *c)
 
     if (rv == 0) {
         rv = statement_read(&s, c->out.n > 0 ? buf_slice(&c->out) : SLICE("{}"),
-                            (uint64_t)clock_wall_ms(clock_system()) * 1000, &err);
+                            (uint64_t)clock_cluster_ms(clock_system()) * 1000, &err);
         is_in_scope = rv != 0 || !c->is_self || self_scope_allows(&s);
         allows = rv == 0 && is_in_scope && !queries_read_content(&s);
         statement_end(&s);

@@ -130,7 +130,7 @@ static void routes_run(struct call *c)
                                .facts = &ask.facts,
                                .chat = &ask.chat,
                                .region = me != NULL ? me->region : SLICE(""),
-                               .wall_ms = clock_wall_ms(clock),
+                               .wall_ms = clock_cluster_ms(clock),
                                .now_us = clock_mono_us(clock),
                                .health = gov_health_of(c->api->cfg.gov),
                                .rng = &rng,

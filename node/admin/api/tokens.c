@@ -152,7 +152,7 @@ static void token_run(struct call *c)
 
 static bool token_read_expires(struct call *c, yyjson_val *v, int64_t *ret_ms)
 {
-    int64_t now_ms = loop_wall_ms(c->api->cfg.loop);
+    int64_t now_ms = loop_cluster_ms(c->api->cfg.loop);
     uint64_t ms;
 
     *ret_ms = 0;
@@ -285,7 +285,8 @@ void tokens_log_out(struct call *c)
 /* The issuer's clock may be ahead of ours. */
 void tokens_end_logins(struct call *c, struct slice person)
 {
-    tokens_end_until(c, person, loop_wall_ms(c->api->cfg.loop) + (int64_t)JWT_SKEW_S * 1000, true);
+    tokens_end_until(c, person, loop_cluster_ms(c->api->cfg.loop) + (int64_t)JWT_SKEW_S * 1000,
+                     true);
 }
 
 /* --- the logins of agents --- */
@@ -301,7 +302,7 @@ static bool tokens_next_agent(const struct call *c, struct slice *cursor, struct
 {
     const struct table *logins = fsm_logins(consensus_fsm(c->api->cfg.consensus));
 
-    while (logins_next_live(logins, clock_wall_ms(clock_system()), cursor, ret)) {
+    while (logins_next_live(logins, clock_cluster_ms(clock_system()), cursor, ret)) {
         if (c->within.n == 0 || slice_eq(ret->team, c->within)) {
             return true;
         }

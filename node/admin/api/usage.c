@@ -521,7 +521,7 @@ static const char *usage_parse(struct call *c, struct usage_query *q)
     q->zone = usage_param(c, "tz", "zone");
     q->from = usage_param(c, "from", "since");
     q->to = usage_param(c, "to", "until");
-    q->now_ms = loop_wall_ms(c->api->cfg.loop);
+    q->now_ms = loop_cluster_ms(c->api->cfg.loop);
     if (limit.n > 0 && (scan_u64(limit, USAGE_PAGE_MAX, &n) != 0 || n == 0)) {
         return "limit: expected 1 to 10000.";
     }

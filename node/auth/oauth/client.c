@@ -168,7 +168,7 @@ struct slice oauth_client_id(const struct oauth_sealer *by, const struct oauth_c
 bool oauth_client_find(const struct oauth_sealer *by, struct slice id, struct oauth_client *ret,
                        struct arena *a)
 {
-    const struct oauth_sealer any = {by->key, by->now_ms, true};
+    const struct oauth_sealer any = {by->key, by->now_ms, true, by->clock};
     struct slice fields[CLIENT_FIELDS];
 
     if (slice_eq(id, SLICE(CLIENT_BUILT_IN))) {

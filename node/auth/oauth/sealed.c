@@ -20,6 +20,13 @@ static struct slice sealed_text(struct slice bytes, struct arena *a)
     return result;
 }
 
+static int64_t sealed_rewound_ms(const struct oauth_sealer *by, int64_t expires_ms)
+{
+    return by->clock != NULL && expires_ms > 0 && expires_ms < OAUTH_NEVER / 2
+               ? clock_rewound_ms(by->clock)
+               : 0;
+}
+
 struct slice oauth_seal(const struct oauth_sealer *by, const char *purpose, int64_t expires_ms,
                         const struct slice *fields, size_t n, struct arena *a)
 {
@@ -29,7 +36,7 @@ struct slice oauth_seal(const struct oauth_sealer *by, const char *purpose, int6
 
     buf_init(&plain, SEALED_PLAIN_BYTES);
     buf_init(&sealed, OAUTH_SEALED_BYTES);
-    buf_add_u64le(&plain, (uint64_t)expires_ms);
+    buf_add_u64le(&plain, (uint64_t)(expires_ms + sealed_rewound_ms(by, expires_ms)));
     for (size_t i = 0; i < n; i++) {
         fits = fits && fields[i].n <= SEALED_PLAIN_BYTES;
         record_add_text(&plain, fits && fields[i].n > 0 ? fields[i] : SLICE(""));
@@ -68,12 +75,17 @@ int oauth_open_until(const struct oauth_sealer *by, const char *purpose, struct 
                      struct slice *ret_fields, size_t n, int64_t *ret_expires_ms, struct arena *a)
 {
     struct record_reader r = {sealed_decrypt(by, slice_str(purpose), text, a), false};
+    const int64_t now_ms = by->clock != NULL ? clock_expiry_ms(by->clock) : by->now_ms;
 
     *ret_expires_ms = record_i64(&r);
+    *ret_expires_ms -= sealed_rewound_ms(by, *ret_expires_ms);
     for (size_t i = 0; i < n; i++) {
         ret_fields[i] = record_text(&r);
     }
-    return record_end(&r) != 0 ? Q_EPERM : *ret_expires_ms <= by->now_ms ? Q_ETIMEDOUT : 0;
+    if (record_end(&r) != 0) {
+        return Q_EPERM;
+    }
+    return *ret_expires_ms <= now_ms ? Q_ETIMEDOUT : 0;
 }
 
 int oauth_open(const struct oauth_sealer *by, const char *purpose, struct slice text,

@@ -4,6 +4,7 @@
 #define NODE_AUTH_OAUTH_SEALED_H_
 
 #include "base/arena.h"
+#include "base/clock.h"
 
 #define OAUTH_SEALED_BYTES 60000 /* The longest text that is written or read. */
 #define OAUTH_NEVER        INT64_MAX
@@ -14,6 +15,8 @@ struct oauth_sealer {
     /* Whether a text may be from before the last rotation of the master key. Whoever has a leaked
      * key could write such a text at any time. */
     bool accepts_retired;
+    /* Adds clock_expiry_ms() and clock_rewound_ms() to the check of expiry. May be NULL. */
+    struct clock *clock;
 };
 
 /* Returns @n fields as base64url text, or "" if they are too long. */

@@ -58,7 +58,7 @@ struct polled {
 
 static int64_t poller_age_ms(const struct polled *j)
 {
-    return loop_wall_ms(j->poller->cfg.loop) - j->object.job.at_ms;
+    return clock_confirmed_ms(loop_clock(j->poller->cfg.loop)) - j->object.job.at_ms;
 }
 
 static void poller_rest(struct polled *j)

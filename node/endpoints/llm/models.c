@@ -35,7 +35,7 @@ static void models_write_openrouter(struct listing *l, struct slice id)
                                      ? NULL
                                      : view_model_find(l->r->view, slice_of(id.p, slash),
                                                        slice_of(id.p + slash + 1, id.n - slash - 1),
-                                                       loop_wall_ms(l->r->worker->loop));
+                                                       loop_cluster_ms(l->r->worker->loop));
     const bool by_token = m != NULL && view_price_unit(m, NULL) == NULL;
     int64_t input = by_token ? m->price.input_pusd : -1;
     int64_t context = m != NULL ? m->max_input_tokens : 0;

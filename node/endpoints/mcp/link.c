@@ -27,7 +27,8 @@ bool mcp_link_user(const struct req *r, struct mcp_login_id *ret)
 const char *mcp_link_url(const struct req *r, const struct mcp_login_id *id)
 {
     const struct oauth_sealer by = {.key = view_mcp_key(r->view),
-                                    .now_ms = loop_wall_ms(r->worker->loop)};
+                                    .now_ms = loop_cluster_ms(r->worker->loop),
+                                    .clock = clock_system()};
     const struct slice fields[] = {id->realm, id->user, id->server};
     const struct slice ticket =
         oauth_seal(&by, LINK_PURPOSE, by.now_ms + LINK_MS, fields, ARRAY_LEN(fields), r->arena);
@@ -39,7 +40,8 @@ const char *mcp_link_url(const struct req *r, const struct mcp_login_id *id)
 int mcp_link_open(const struct view *v, struct slice ticket, int64_t now_ms, struct arena *a,
                   struct mcp_login_id *ret)
 {
-    const struct oauth_sealer by = {.key = view_mcp_key(v), .now_ms = now_ms};
+    const struct oauth_sealer by = {
+        .key = view_mcp_key(v), .now_ms = now_ms, .clock = clock_system()};
     struct slice fields[3];
     const int rv = oauth_open(&by, LINK_PURPOSE, ticket, fields, ARRAY_LEN(fields), a);
 

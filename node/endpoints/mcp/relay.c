@@ -433,7 +433,7 @@ static bool relay_may_listen(const struct mcp_exchange *x)
     const struct view *now = gov_view(r->worker->gov);
     const struct view_key *key = NULL;
     bool may = !r->worker->leaving && r->worker->idle_cb == NULL && auth_left_ms(r, now) > 0 &&
-               view_key_again(now, r->caller.key, loop_wall_ms(r->worker->loop), &key) == KEY_OK;
+               view_key_again(now, r->caller.key, loop_expiry_ms(r->worker->loop), &key) == KEY_OK;
 
     for (const struct mcp_leg *leg = x->legs; may && leg < x->legs + x->n_legs; leg++) {
         const struct view_mcp_server *s = view_mcp_find(now, mcp_leg_name(leg));

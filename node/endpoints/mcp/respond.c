@@ -159,12 +159,13 @@ enum step_result mcp_result_send(struct mcp_exchange *x, struct jsonw *w)
 bool mcp_begin_session(struct mcp_exchange *x, struct mcp_binding *bindings, size_t n)
 {
     struct req *r = x->req;
-    const struct mcp_session session = {.expires_ms =
-                                            loop_wall_ms(r->worker->loop) + MCP_SESSION_MS,
-                                        .version = x->version,
-                                        .opens_urls = x->session.opens_urls,
-                                        .bindings = bindings,
-                                        .n = n};
+    const struct mcp_session session = {
+        .expires_ms = loop_cluster_ms(r->worker->loop) +
+                      clock_rewound_ms(loop_clock(r->worker->loop)) + MCP_SESSION_MS,
+        .version = x->version,
+        .opens_urls = x->session.opens_urls,
+        .bindings = bindings,
+        .n = n};
 
     for (size_t i = 0; i < n; i++) {
         bindings[i].url_hash = mcp_url_hash(view_mcp_find(r->view, bindings[i].server)->spec.url);

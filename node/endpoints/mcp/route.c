@@ -97,7 +97,10 @@ static enum step_result route_open_session(struct mcp_exchange *x)
         return mcp_refuse(x, 400, MCP_INVALID_REQUEST,
                           "The header Mcp-Session-Id is missing. Start with initialize.");
     }
-    return mcp_session_open(&x->sealer, id, loop_wall_ms(r->worker->loop), r->arena, &x->session) &&
+    return mcp_session_open(&x->sealer, id,
+                            loop_expiry_ms(r->worker->loop) +
+                                clock_rewound_ms(loop_clock(r->worker->loop)),
+                            r->arena, &x->session) &&
                    !route_session_has_moved(x)
                ? STEP_NEXT
                : mcp_refuse_session(x);

@@ -48,7 +48,7 @@ struct renewal { /* In the visit's arena. */
 /* These outlive rotations of the master key, and are worth nothing without the login's record. */
 static struct oauth_sealer renew_sealer(const struct visit *v)
 {
-    return (struct oauth_sealer){v->sealer.key, v->sealer.now_ms, true};
+    return (struct oauth_sealer){v->sealer.key, v->sealer.now_ms, true, v->sealer.clock};
 }
 
 static const char *grant_purpose(struct visit *v, struct slice login)
@@ -124,7 +124,7 @@ static void renew_postpone(struct renewal *r, const char *description)
 
 static int64_t renew_now_ms(const struct renewal *r)
 {
-    return loop_wall_ms(r->visit->worker->loop);
+    return loop_cluster_ms(r->visit->worker->loop);
 }
 
 static void renew_respond(struct renewal *r)

@@ -183,7 +183,7 @@ static void visit_on_request_end(struct exchange *e)
         visit_refuse(v, 400, "invalid_request", "A parameter was sent more than once.");
     } else {
         v->view = view_ref(view);
-        v->sealer = view_sealer(view, loop_wall_ms(v->worker->loop), LOGIN_FLOW_MS);
+        v->sealer = view_sealer(view, loop_cluster_ms(v->worker->loop), LOGIN_FLOW_MS);
         v->is_busy = true;
         v->run(v);
     }

@@ -154,7 +154,7 @@ static enum step_result data_begin(struct sdk_request *t, const struct data_txn 
     q->team = arena_slice(&c->arena, slice_str(t->req->record->team));
     q->id = q->id.n > 0 ? arena_slice(&c->arena, q->id)
                         : name_for_team(&c->arena, q->team, q->spec.title, DATA_SLUG_CHARS);
-    q->now_us = (uint64_t)loop_wall_ms(t->req->worker->loop) * 1000;
+    q->now_us = (uint64_t)loop_cluster_ms(t->req->worker->loop) * 1000;
     c->arg = q;
     c->make = data_make;
     return sdk_txn_run(t, c, then);

@@ -99,7 +99,7 @@ void ingest_cancel(struct ingest *k)
 
 void ingest_row_template(const struct req *r, struct row *ret)
 {
-    *ret = (struct row){.seen_us = (uint64_t)loop_wall_ms(r->worker->loop) * 1000,
+    *ret = (struct row){.seen_us = (uint64_t)loop_cluster_ms(r->worker->loop) * 1000,
                         .node = r->worker->node,
                         .team = slice_str(r->record->team),
                         .key = slice_str(r->record->key)};

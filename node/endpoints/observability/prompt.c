@@ -327,7 +327,7 @@ static enum step_result prompt_begin(struct sdk_request *t, const struct prompt_
         spec_check_name(KIND_PROMPT, q->draft.name, &ignored) == 0 ? q->draft.name : SLICE("");
     q->apart = name_for_team(&c->arena, q->team, q->draft.name, PROMPT_SLUG_CHARS);
     q->known = known != NULL ? arena_slice(&c->arena, known->name) : SLICE("");
-    q->changed_us = (uint64_t)loop_wall_ms(t->req->worker->loop) * 1000;
+    q->changed_us = (uint64_t)loop_cluster_ms(t->req->worker->loop) * 1000;
     c->arg = q;
     c->make = prompt_make;
     return sdk_txn_run(t, c, then);

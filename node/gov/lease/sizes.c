@@ -51,7 +51,7 @@ static void sizes_row(struct gov *g, const struct usage_row *r)
 void sizes_look(struct gov *g)
 {
     uint64_t now_ms = loop_now_ms(g->loop);
-    uint32_t hour = (uint32_t)(loop_wall_ms(g->loop) / 3600000);
+    uint32_t hour = (uint32_t)(loop_cluster_ms(g->loop) / 3600000);
     struct usage_row row;
 
     if (g->sizes_scan == NULL) {

@@ -26,7 +26,7 @@ static void worker_park_expired(struct timer *t);
 
 static struct reservation *worker_new_reservation(struct gov_worker *w, const struct gov_reserve *q)
 {
-    const int64_t now_ms = loop_wall_ms(w->loop);
+    const int64_t now_ms = loop_cluster_ms(w->loop);
     uint32_t day = 0;
     const struct slice zone = view_zone_day(q->view, now_ms, &day);
     struct reservation *r;

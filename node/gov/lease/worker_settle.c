@@ -181,7 +181,7 @@ static void worker_describe_job(const struct reservation *r, struct arena *a, st
     ret->key = d.at[USAGE_KEY];
     ret->user = d.at[USAGE_USER];
     ret->tags = d.at[USAGE_TAGS];
-    ret->at_ms = loop_wall_ms(r->worker->loop);
+    ret->at_ms = loop_cluster_ms(r->worker->loop);
     ret->bound = (struct spec_bill){.pusd = (int64_t)i128_min(of[UNIT_USD], OBJECT_COUNT_MAX),
                                     .requests = (int64_t)of[UNIT_REQUESTS],
                                     .input_tokens = (int64_t)of[UNIT_INPUT_TOKENS],

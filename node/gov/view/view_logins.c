@@ -39,7 +39,8 @@ struct oauth_sealer view_sealer(const struct view *v, int64_t now_ms, uint64_t o
 {
     const int64_t *rotated_ms = strmap_get(&v->logins->map, LOGINS_ROTATED);
 
-    return (struct oauth_sealer){v->login_key, now_ms, now_ms < *rotated_ms + (int64_t)overlap_ms};
+    return (struct oauth_sealer){v->login_key, now_ms, now_ms < *rotated_ms + (int64_t)overlap_ms,
+                                 clock_system()};
 }
 
 struct logins_search {

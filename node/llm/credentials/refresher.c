@@ -40,6 +40,7 @@ struct refresher {
     refresher_turn_cb turn;
     void *turn_arg;
     bool stopped;
+    int64_t wall_offset_ms; /* The wall clock minus the monotonic one, at the last poll. */
 };
 
 int64_t refresher_due_ms(int64_t now_ms, int64_t expires_ms, uint64_t jitter)
@@ -209,12 +210,20 @@ static void refresher_poll(struct timer *t)
 {
     struct refresher *k = CONTAINER_OF(t, struct refresher, timer);
     int64_t now_ms = loop_wall_ms(k->loop);
+    const int64_t offset_ms = now_ms - (int64_t)loop_now_ms(k->loop);
+    /* Expiries are on the wall clock, so after a step back they would seem far away. */
+    const bool has_stepped =
+        k->wall_offset_ms != 0 && offset_ms < k->wall_offset_ms - CLOCK_SKEW_S_MAX * 1000;
     bool waits = false;
 
+    k->wall_offset_ms = offset_ms;
     LIST_EACH_SAFE (it, &k->list) {
         struct refresh *e = LIST_ENTRY(it, struct refresh, link);
         if (e->in_flight) {
             continue;
+        }
+        if (has_stepped) {
+            e->due_ms = e->urgent_ms = 0;
         }
         if (atomic_load(&e->credential->refs) == 1) {
             refresh_free(e);

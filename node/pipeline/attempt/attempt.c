@@ -258,7 +258,7 @@ enum step_result attempt_start(struct call *call, struct candidate c)
     if (r->record->attempts++ == 0) {
         r->record->chosen = c.why;
     } else {
-        record_retry(r->record, r->arena, call->last_error.code, loop_wall_ms(r->worker->loop));
+        record_retry(r->record, r->arena, call->last_error.code, loop_cluster_ms(r->worker->loop));
         record_why(r->record, "Then tried %.*s/%.*s (%s).", SLICE_FMT(c.provider->name),
                    SLICE_FMT(c.model), c.why);
     }

@@ -58,7 +58,8 @@ static i128 cost_tools(const struct attempt *a, const struct spec_model *m,
     }
     tools.searches = searches;
     return fees_of_tools(a->view, a->candidate.provider->name, m, &tools, &options,
-                         a->req != NULL ? borrow_wall_ms(a->req) : loop_wall_ms(a->worker->loop));
+                         a->req != NULL ? borrow_wall_ms(a->req)
+                                        : loop_cluster_ms(a->worker->loop));
 }
 
 static i128 cost_fees(const struct attempt *a, const struct spec_model *m,

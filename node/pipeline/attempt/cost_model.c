@@ -28,7 +28,7 @@ static struct slice cost_plain_name(const char *text, char out[USAGE_MODEL_BYTES
 static const struct spec_model *cost_find(const struct attempt *a, struct slice name)
 {
     return view_model_find(a->view, a->candidate.provider->name, name,
-                           loop_wall_ms(a->worker->loop));
+                           loop_cluster_ms(a->worker->loop));
 }
 
 /* An API without its own bound counts only tokens, which would make such a model look free. */

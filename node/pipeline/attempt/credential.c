@@ -237,7 +237,7 @@ bool attempt_credential_retry(struct attempt *a)
 {
     struct credential *refused = a->credential.current;
 
-    if (a->candidate.provider->spec.drill.until_ms > loop_wall_ms(a->worker->loop)) {
+    if (a->candidate.provider->spec.drill.until_ms > loop_cluster_ms(a->worker->loop)) {
         return false; /* A drill says nothing about credentials. */
     }
     if (refused == NULL || a->sm.state != ATTEMPT_PEEKING || a->req == NULL ||

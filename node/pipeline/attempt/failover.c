@@ -109,7 +109,7 @@ void failover_give_up(struct call *call)
 static int64_t failover_context_window(const struct attempt *a, const struct candidate *c)
 {
     const struct spec_model *m =
-        view_model_find(a->view, c->provider->name, c->model, loop_wall_ms(a->worker->loop));
+        view_model_find(a->view, c->provider->name, c->model, loop_cluster_ms(a->worker->loop));
 
     return m != NULL ? m->max_input_tokens : 0;
 }

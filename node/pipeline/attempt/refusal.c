@@ -111,7 +111,7 @@ static void attempt_tell_reset(struct req *r, const struct gov_refusal *why, str
         [WINDOW_DAY] = "BudgetPerDay",     [WINDOW_WEEK] = "BudgetPerWeek",
         [WINDOW_MONTH] = "BudgetPerMonth", [WINDOW_QUARTER] = "BudgetPerQuarter",
         [WINDOW_YEAR] = "BudgetPerYear",   [WINDOW_ROLLING] = "Budget"};
-    const int64_t wait_ms = why->resets_at_ms - loop_wall_ms(r->worker->loop);
+    const int64_t wait_ms = why->resets_at_ms - loop_cluster_ms(r->worker->loop);
 
     e->resets_at_ms = why->resets_at_ms;
     e->quota_id = quota_ids[why->every];

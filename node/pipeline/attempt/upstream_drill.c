@@ -58,7 +58,7 @@ bool attempt_drill(struct attempt *a)
     const struct spec_drill *d = &a->candidate.provider->spec.drill;
     uint64_t wait_ms = 1;
 
-    if (loop_wall_ms(a->worker->loop) >= d->until_ms ||
+    if (loop_cluster_ms(a->worker->loop) >= d->until_ms ||
         (int64_t)rng_below(&a->worker->rng, 100) >= d->percent) {
         return false;
     }

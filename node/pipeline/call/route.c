@@ -187,7 +187,7 @@ static enum step_result call_route(struct req *r)
         .body = &r->body.data,
         .region = r->worker->region,
         .gov = r->worker->gov,
-        .wall_ms = loop_wall_ms(r->worker->loop),
+        .wall_ms = loop_cluster_ms(r->worker->loop),
         .now_us = loop_now_us(r->worker->loop),
         .rng = &r->worker->rng};
     bool found;

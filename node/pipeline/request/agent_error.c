@@ -91,7 +91,7 @@ void agent_budget_headers(struct req *r, struct headers *h)
 static void agent_shape_for_claude(struct req *r, struct headers *h)
 {
     struct req_error *e = &r->error;
-    const int64_t wait_ms = e->resets_at_ms - loop_wall_ms(r->worker->loop);
+    const int64_t wait_ms = e->resets_at_ms - loop_cluster_ms(r->worker->loop);
 
     if (agent_is_out_of_budget(e)) {
         agent_set_budget_status(e, 429);

@@ -138,7 +138,7 @@ static enum key_verdict req_key_personal(struct req *r)
     struct view_person person;
 
     r->caller.key = NULL;
-    v = view_personal_source(r->view, personal, loop_wall_ms(r->worker->loop), &r->caller.key);
+    v = view_personal_source(r->view, personal, loop_expiry_ms(r->worker->loop), &r->caller.key);
     if (v != KEY_OK) {
         return v;
     }
@@ -155,7 +155,7 @@ static enum key_verdict req_key_personal(struct req *r)
 
 static int64_t req_personal_left_ms(const struct req *r, const struct view *now)
 {
-    const int64_t now_ms = loop_wall_ms(r->worker->loop);
+    const int64_t now_ms = loop_expiry_ms(r->worker->loop);
     const struct view_key *personal, *source;
 
     if (view_key_check(now, r->worker->key_memo, r->caller.access_token, now_ms, &personal) !=
@@ -296,7 +296,7 @@ static enum step_result req_refuse_stale(struct req *r, enum readiness why)
  * it, and never asks the leader. */
 static enum step_result req_child_wait(struct req *r)
 {
-    const int64_t waited_ms = loop_wall_ms(r->worker->loop) - r->record->at_ms;
+    const int64_t waited_ms = loop_cluster_ms(r->worker->loop) - r->record->at_ms;
 
     if (waited_ms >= 0 && waited_ms < CHILD_WAIT_MS) {
         view_unref(r->view);
@@ -362,7 +362,7 @@ static enum step_result req_auth(struct req *r)
         metric_inc(METRIC_auth_refused_total);
         return req_fail(r, 401, "invalid_api_key", "Two different API keys were sent; send one.");
     }
-    v = req_key_check(r, &p, loop_wall_ms(r->worker->loop), &r->caller.key);
+    v = req_key_check(r, &p, loop_expiry_ms(r->worker->loop), &r->caller.key);
     if (v == KEY_UNKNOWN && view_child_is_new(r->view, p.key)) {
         return req_child_wait(r);
     }

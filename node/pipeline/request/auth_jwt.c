@@ -139,7 +139,7 @@ enum step_result auth_jwt(struct req *r, struct slice token, enum key_verdict *r
     }
     groups.groups = who.groups.v;
     groups.n = who.groups.n;
-    *ret = view_key_of_groups(r->view, &groups, loop_wall_ms(r->worker->loop), &r->caller.key);
+    *ret = view_key_of_groups(r->view, &groups, loop_expiry_ms(r->worker->loop), &r->caller.key);
     if (groups.several) {
         return req_jwt_refuse(r, "its groups map to several teams; name one in x-quorate-team");
     }
@@ -155,7 +155,7 @@ enum step_result auth_jwt(struct req *r, struct slice token, enum key_verdict *r
 
 int64_t auth_jwt_left_ms(const struct req *r)
 {
-    const int64_t left_ms = oidc_until_ms(r->caller.access_token) - loop_wall_ms(r->worker->loop);
+    const int64_t left_ms = oidc_until_ms(r->caller.access_token) - loop_expiry_ms(r->worker->loop);
 
     return left_ms > 0 ? left_ms : 0;
 }

@@ -31,7 +31,7 @@ static bool login_reaches(const struct req *r, struct slice audience)
 enum step_result auth_login(struct req *r, struct slice token, enum key_verdict *ret)
 {
     const struct config_login *cfg = oidc_login(r->worker->oidc);
-    const int64_t now_ms = loop_wall_ms(r->worker->loop);
+    const int64_t now_ms = loop_expiry_ms(r->worker->loop);
     const struct view_key *key;
     struct oauth_sealer sealer;
     struct view_person person;
@@ -83,7 +83,8 @@ int64_t auth_login_left_ms(const struct req *r, const struct view *now)
     bool holds;
 
     arena_init(&a, NULL);
-    sealer = view_sealer(now, loop_wall_ms(r->worker->loop), oidc_login(r->worker->oidc)->token_ms);
+    sealer =
+        view_sealer(now, loop_expiry_ms(r->worker->loop), oidc_login(r->worker->oidc)->token_ms);
     holds = access_open(&sealer, r->caller.access_token, &t, &a) == 0 &&
             !view_login_has_ended(now, t.login);
     arena_deinit(&a);

@@ -65,7 +65,7 @@ static void loan_new(struct req *r, const struct borrow *b)
     r->arena->pool = l->borrow.arena->pool = NULL;
     l->began_us = loop_now_us(loop);
     l->now_ms = loop_now_ms(loop);
-    l->wall_ms = loop_wall_ms(loop);
+    l->wall_ms = loop_cluster_ms(loop);
     block_lend_begin();
     loop_task_init(&l->begin, loan_begin);
     (b->run != NULL ? loop_at_turn_end : loop_at_next_turn)(loop, &l->begin);
@@ -133,7 +133,7 @@ uint64_t borrow_now_ms(const struct req *r)
 
 int64_t borrow_wall_ms(const struct req *r)
 {
-    return r->loan != NULL ? r->loan->wall_ms : loop_wall_ms(r->worker->loop);
+    return r->loan != NULL ? r->loan->wall_ms : loop_cluster_ms(r->worker->loop);
 }
 
 bool borrow_postpones_timer(struct req *r, struct timer *t)

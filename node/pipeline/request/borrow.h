@@ -68,7 +68,7 @@ static inline bool borrow_is_pending(const struct req *r)
     return r->loan != NULL;
 }
 
-/* Like loop_now_ms() and loop_wall_ms(), but the function may call them too. */
+/* Like loop_now_ms() and loop_cluster_ms(), but the function may call them too. */
 uint64_t borrow_now_ms(const struct req *r);
 int64_t borrow_wall_ms(const struct req *r);
 /* For the callback of a timer that uses the request. Returns true if there is a loan, and then

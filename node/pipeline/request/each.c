@@ -72,7 +72,7 @@ static bool each_renew(struct req *r)
     if (view == r->view) {
         return true;
     }
-    if (view_key_again(view, r->caller.key, loop_wall_ms(r->worker->loop), &key) != KEY_OK) {
+    if (view_key_again(view, r->caller.key, loop_expiry_ms(r->worker->loop), &key) != KEY_OK) {
         (void)req_fail(r, 401, "key_revoked", "This key has been revoked.");
         return false;
     }

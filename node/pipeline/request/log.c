@@ -280,7 +280,7 @@ void req_write_log(struct req *r)
 {
     struct record *rec = r->record;
 
-    rec->total_us = (uint64_t)(loop_wall_ms(r->worker->loop) - rec->at_ms) * 1000;
+    rec->total_us = (uint64_t)(loop_cluster_ms(r->worker->loop) - rec->at_ms) * 1000;
     if (r->error.http != 0) {
         rec->status = r->error.http;
         (void)slice_copy_str(slice_str(r->error.code), rec->code, sizeof rec->code);

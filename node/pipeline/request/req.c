@@ -324,7 +324,7 @@ static struct req *req_new(struct exchange *e, struct req_worker *w, const struc
     base62_rng(&w->rng, r->id + 4, REQ_ID_CHARS);
     r->record = arena_zalloc(r->arena, sizeof *r->record);
     memcpy(r->record->id, r->id, sizeof r->record->id);
-    r->record->at_ms = loop_wall_ms(w->loop);
+    r->record->at_ms = loop_cluster_ms(w->loop);
     r->record->internal = subrequest_is_internal(e);
     if (w->records_client_ip) { /* It is shorter than the member, which is zeroed. */
         const struct slice ip = exchange_request(e)->client_ip;

@@ -22,8 +22,10 @@ const char *signed_url_make(const struct req *r, const char *method, const char 
     const struct exchange_request *q = exchange_request(r->exchange);
     const bool is_https =
         q->tls || slice_starts(headers_get(&q->headers, "x-forwarded-proto"), SLICE("https"));
-    const char *claims = arena_printf(r->arena, "%s" SIGNED_PARAM "%lld.%.*s.", target,
-                                      (long long)until_ms, SLICE_FMT(r->caller.key->id));
+    const char *claims =
+        arena_printf(r->arena, "%s" SIGNED_PARAM "%lld.%.*s.", target,
+                     (long long)(until_ms + clock_rewound_ms(loop_clock(r->worker->loop))),
+                     SLICE_FMT(r->caller.key->id));
     char mac[SIGNED_MAC_CHARS + 1];
 
     signed_url_mac(r, arena_printf(r->arena, "%s %s", method, claims), mac);
@@ -52,7 +54,8 @@ struct slice signed_url_key(const struct req *r)
     return crypto_equal(mac, q->query.p + end, SIGNED_MAC_CHARS) &&
                    scan_token(&key, '.', SLICE_U64_BYTES, &until) == 0 &&
                    scan_u64(until, INT64_MAX, &until_ms) == 0 &&
-                   (int64_t)until_ms > loop_wall_ms(r->worker->loop)
+                   (int64_t)until_ms > loop_expiry_ms(r->worker->loop) +
+                                           clock_rewound_ms(loop_clock(r->worker->loop))
                ? key
                : SLICE("");
 }

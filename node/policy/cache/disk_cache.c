@@ -210,7 +210,7 @@ static bool disk_load(struct disk_cache *k, struct disk_cache_job *j)
     uint64_t offset;
     bool ok;
 
-    if (!disk_index_find(k->index, id, atomic_load(&k->oldest), clock_wall_ms(clock_system()),
+    if (!disk_index_find(k->index, id, atomic_load(&k->oldest), clock_cluster_ms(clock_system()),
                          &location) ||
         (f = disk_file(k, location.at)) == NULL) {
         return false;
@@ -239,24 +239,24 @@ static bool disk_load(struct disk_cache *k, struct disk_cache_job *j)
     return ok;
 }
 
-static void disk_failed(struct disk_cache *k, int64_t now_ms)
+static void disk_failed(struct disk_cache *k)
 {
     if (k->retry_ms == 0) {
         LOG_WARN("cannot write to the disk cache; pausing writes", LOG_STR("why", strerror(errno)),
                  LOG_STR("folder", k->cfg.dir));
     }
-    k->retry_ms = now_ms + DISK_RETRY_MS;
+    k->retry_ms = (int64_t)clock_mono_ms(clock_system()) + DISK_RETRY_MS;
 }
 
 static bool disk_store(struct disk_cache *k, const struct disk_cache_job *j)
 {
-    int64_t now_ms = clock_wall_ms(clock_system());
     struct disk_file *f;
     struct buf out;
     ssize_t n;
     bool ok;
 
-    if (now_ms < k->retry_ms || (k->cfg.disk_low != NULL && atomic_load(k->cfg.disk_low))) {
+    if ((int64_t)clock_mono_ms(clock_system()) < k->retry_ms ||
+        (k->cfg.disk_low != NULL && atomic_load(k->cfg.disk_low))) {
         return false;
     }
     disk_encode(k, j, &out);
@@ -279,7 +279,7 @@ static bool disk_store(struct disk_cache *k, const struct disk_cache_job *j)
         if (f != NULL) { /* Remove a partial write. */
             (void)!ftruncate(f->fd, (off_t)f->n);
         }
-        disk_failed(k, now_ms);
+        disk_failed(k);
     }
     buf_deinit(&out);
     return ok;
@@ -323,7 +323,7 @@ static void disk_find_files(struct disk_cache *k)
 /* Indexes the entries of a file, and truncates it after the last complete one. */
 static void disk_scan(struct disk_cache *k, struct disk_file *f, char *window)
 {
-    int64_t now_ms = clock_wall_ms(clock_system());
+    int64_t now_ms = clock_confirmed_ms(clock_system());
     uint64_t from = 0, size;
     ssize_t n = 0;
     struct stat st;
@@ -412,7 +412,7 @@ static struct disk_cache_job *disk_next(struct disk_cache *k, bool *reads)
         until = (struct timespec){clock_wall_ms(clock_system()) / 1000 + DISK_EXPIRY_TICK_S, 0};
         if (pthread_cond_timedwait(&k->wake, &k->mutex, &until) == ETIMEDOUT) {
             (void)pthread_mutex_unlock(&k->mutex);
-            disk_expire(k, clock_wall_ms(clock_system()));
+            disk_expire(k, clock_confirmed_ms(clock_system()));
             (void)pthread_mutex_lock(&k->mutex);
         }
     }
@@ -532,12 +532,12 @@ bool disk_cache_is_slow(const struct disk_cache *k)
 {
     int64_t until_ms = atomic_load_explicit(&k->slow_until_ms, memory_order_relaxed);
 
-    return until_ms != 0 && clock_wall_ms(clock_system()) < until_ms;
+    return until_ms != 0 && (int64_t)clock_mono_ms(clock_system()) < until_ms;
 }
 
 void disk_cache_mark_slow(struct disk_cache *k)
 {
-    atomic_store(&k->slow_until_ms, clock_wall_ms(clock_system()) + DISK_SLOW_MS);
+    atomic_store(&k->slow_until_ms, (int64_t)clock_mono_ms(clock_system()) + DISK_SLOW_MS);
 }
 
 bool disk_cache_has(const struct disk_cache *k, const uint8_t key[CACHE_KEY_BYTES], int64_t now_ms)

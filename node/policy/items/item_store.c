@@ -191,7 +191,7 @@ static void put_deliver(struct letter *l)
     struct item_put *p = CONTAINER_OF(l, struct item_put, letter);
     struct item_store *s = p->store;
     struct item_entry e = {.team = slice_str(p->name.team),
-                           .until_ms = loop_wall_ms(s->cfg.loop) + (int64_t)p->keep_ms};
+                           .until_ms = loop_cluster_ms(s->cfg.loop) + (int64_t)p->keep_ms};
     struct buf piece;
 
     buf_init(&piece, PIECE_BYTES + 1);
@@ -263,7 +263,7 @@ static void search_accept(struct item_search *f, struct slice bytes)
     struct item_entry e;
 
     if (f->done != NULL && entry_read(bytes, &e) && memcmp(e.key, f->job.key, sizeof e.key) == 0 &&
-        e.until_ms > loop_wall_ms(f->store->cfg.loop)) {
+        e.until_ms > loop_cluster_ms(f->store->cfg.loop)) {
         (void)store_keep(f->store, &e, false);
         search_report(f, &e);
     }
@@ -330,7 +330,7 @@ static void search_deliver(struct letter *l)
 {
     struct item_search *f = CONTAINER_OF(l, struct item_search, letter);
     struct item_store *s = f->store;
-    int64_t now_ms = loop_wall_ms(s->cfg.loop);
+    int64_t now_ms = loop_cluster_ms(s->cfg.loop);
     const struct item_entry *e = item_table_get(s->table, f->job.key, now_ms);
 
     if (e != NULL) {
@@ -468,7 +468,7 @@ static void store_on_timer(struct timer *t)
 {
     struct item_store *s = CONTAINER_OF(t, struct item_store, timer);
 
-    item_table_expire(s->table, loop_wall_ms(s->cfg.loop));
+    item_table_expire(s->table, clock_confirmed_ms(loop_clock(s->cfg.loop)));
     timer_start(t, EXPIRY_MS);
 }
 

@@ -68,7 +68,7 @@ static bool serve_entry(struct exchange *e, struct singleflight_worker *w, const
     int64_t until_ms = 0;
 
     s->exchange = e;
-    s->reader = cache_join(w->cache, key, loop_wall_ms(w->loop), complete_only, w->mailbox,
+    s->reader = cache_join(w->cache, key, loop_cluster_ms(w->loop), complete_only, w->mailbox,
                            serve_on_update, s, &until_ms);
     if (s->reader == NULL) {
         return false;
@@ -99,7 +99,7 @@ static void serve_reply(struct exchange *e, int status, const char *node)
 static void serve_lookup(struct exchange *e, struct singleflight_worker *w, const uint8_t *key,
                          struct slice node, struct slice failed)
 {
-    int64_t now_ms = loop_wall_ms(w->loop);
+    int64_t now_ms = loop_cluster_ms(w->loop);
     char holder[NAME_BYTES_MAX + 1];
 
     if (serve_entry(e, w, key, true)) {

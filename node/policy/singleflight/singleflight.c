@@ -153,7 +153,7 @@ static void singleflight_on_head(struct fetch *fetch, int status, const struct h
 /* Starts the entry from the head, which is "provider\nmodel\n". */
 static void singleflight_begin(struct singleflight *f)
 {
-    struct cache_source s = {.at_ms = loop_wall_ms(f->worker->loop), .cost_pusd = f->cost_pusd};
+    struct cache_source s = {.at_ms = loop_cluster_ms(f->worker->loop), .cost_pusd = f->cost_pusd};
     struct slice head = buf_slice(&f->head), name;
 
     if (scan_token(&head, '\n', CACHE_NAME_BYTES, &name) == 0 && head.n > 0) {
@@ -290,7 +290,7 @@ static bool singleflight_next(struct singleflight *f)
             singleflight_get(f, m);
             return true;
         }
-        claims_take(w->claims, f->key, w->name, slice_str(f->failed), loop_wall_ms(w->loop),
+        claims_take(w->claims, f->key, w->name, slice_str(f->failed), loop_cluster_ms(w->loop),
                     CLAIM_MS, f->holder);
     }
     m = slice_eq(slice_str(f->holder), w->name) ? NULL

@@ -100,7 +100,7 @@ void authored_expire(struct authored *a)
         expire_load(e, f);
     }
     e->at = e->rules;
-    e->now_ms = (uint64_t)loop_wall_ms(a->cfg.loop);
+    e->now_ms = (uint64_t)clock_confirmed_ms(loop_clock(a->cfg.loop));
     e->busy = e->at != NULL;
     if (e->busy) {
         authored_run(a, &e->job);

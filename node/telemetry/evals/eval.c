@@ -7,7 +7,7 @@
 
 uint64_t eval_now_us(const struct eval *e)
 {
-    return (uint64_t)loop_wall_ms(e->cfg.loop) * 1000;
+    return (uint64_t)loop_cluster_ms(e->cfg.loop) * 1000;
 }
 
 void eval_row_add(const struct eval *e, struct buf *rows, struct row r)

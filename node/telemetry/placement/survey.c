@@ -109,7 +109,7 @@ static void survey_loss(struct survey *s, const struct facts *f)
 {
     const struct catalog_entry *e = f->loss;
     struct keeper_status *status = &s->status;
-    uint64_t now_ms = (uint64_t)clock_wall_ms(s->keeper->cfg.clock), rows;
+    uint64_t now_ms = (uint64_t)clock_cluster_ms(s->keeper->cfg.clock), rows;
     struct keeper_loss *l = status->losses;
 
     if (e == NULL || e->end <= f->known_end ||

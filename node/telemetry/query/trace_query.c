@@ -7,7 +7,7 @@
 
 static uint64_t trace_query_now_us(void)
 {
-    return (uint64_t)clock_wall_ms(clock_system()) * 1000;
+    return (uint64_t)clock_cluster_ms(clock_system()) * 1000;
 }
 
 void trace_query_begin(struct trace_query *q, struct slice json)

@@ -36,7 +36,7 @@ static int query_time(struct slice v, uint64_t *ret_us)
         return 0;
     }
     if (scan_duration_ms(v, &ms) == 0) {
-        uint64_t now = (uint64_t)clock_wall_ms(clock_system());
+        uint64_t now = (uint64_t)clock_cluster_ms(clock_system());
         *ret_us = ms < now ? (now - ms) * 1000 : 0;
         return 0;
     }

@@ -206,7 +206,7 @@ static int records_maybe_sweep(struct records *r, struct errmsg *err)
     r->sweep_ms = now_ms + (r->rules->shortest_ms < RECORDS_SWEEP_MS ? r->rules->shortest_ms
                                                                      : RECORDS_SWEEP_MS);
     timer_start(&r->sweep, 1);
-    return sweep_begin(r->store, r->rules, loop_wall_ms(r->loop), err);
+    return sweep_begin(r->store, r->rules, clock_confirmed_ms(loop_clock(r->loop)), err);
 }
 
 static void records_on_expire(struct timer *t)
@@ -225,7 +225,7 @@ static void records_on_expire(struct timer *t)
     if (r->datasets_ms > 0 && loop_now_ms(r->loop) >= r->datasets_ms) {
         store_datasets(r->store, buf_slice(&r->datasets));
     }
-    if (store_expire(r->store, loop_wall_ms(r->loop), &err) != 0 ||
+    if (store_expire(r->store, clock_confirmed_ms(loop_clock(r->loop)), &err) != 0 ||
         records_maybe_sweep(r, &err) != 0) {
         records_failed(r, &err);
         return;
@@ -289,7 +289,7 @@ static void records_on_flush(struct loop_task *t)
 
     if (rv != 0) {
         records_drop(buf_slice(&r->pending));
-        r->gap_us = ((uint64_t)clock_wall_ms(clock_system()) + 1) * 1000;
+        r->gap_us = ((uint64_t)clock_cluster_ms(clock_system()) + 1) * 1000;
     }
     buf_clear(&r->pending);
     r->waiters = NULL;

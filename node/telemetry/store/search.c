@@ -61,7 +61,7 @@ struct search *search_new(struct slice query, struct errmsg *err)
     buf_init(&f->block, STORE_PLAIN_BYTES);
     buf_init(&f->whole, ROW_LONG_BYTES_MAX);
     strmap_init(&f->segments);
-    f->began_us = (uint64_t)clock_wall_ms(clock_system()) * 1000;
+    f->began_us = (uint64_t)clock_cluster_ms(clock_system()) * 1000;
     f->below = UINT64_MAX;
     f->complete_us = UINT64_MAX;
     return f;

@@ -136,7 +136,7 @@ int store_open(const struct store_cfg *cfg, struct store **ret, struct errmsg *e
     strmap_init(&s->teams);
     strmap_init(&s->datasets);
     (void)store_copy(s, 0);
-    rv = chunks_open(s->shelf, cfg->key, (uint64_t)clock_wall_ms(cfg->clock), &s->chunks, err);
+    rv = chunks_open(s->shelf, cfg->key, (uint64_t)clock_cluster_ms(cfg->clock), &s->chunks, err);
     rv = rv != 0 ? rv : shelf_notes(s->shelf, segment_load, s, err);
     rv = rv != 0 ? rv : shelf_heads_old(s->shelf, 0, store_load_head, s, err);
     rv = rv != 0 ? rv : shelf_extras(s->shelf, SHELF_REFERENCES, sharing_load, s, err);
@@ -268,7 +268,7 @@ uint64_t store_append(struct store *s, struct copy *c, uint64_t at, struct head 
     struct rollup_running *running = sums.n > 0 ? rollup_running(c) : NULL;
 
     if (at == 0) {
-        at = (uint64_t)clock_wall_ms(s->cfg.clock) * 1000;
+        at = (uint64_t)clock_cluster_ms(s->cfg.clock) * 1000;
         at = at > s->last_at ? at : s->last_at + 1;
     }
     for (at = at > c->last_at ? at : c->last_at + 1; blocks_get(s, at) != NULL;) {

@@ -77,7 +77,7 @@ static void sweep_block(struct sweep_pass *p, uint64_t at, const struct head *h)
 
 void sweep_one(struct store *s, struct retention *rules, uint64_t at)
 {
-    struct sweep_pass p = {s, rules, .now_ms = (uint64_t)clock_wall_ms(s->cfg.clock)};
+    struct sweep_pass p = {s, rules, .now_ms = (uint64_t)clock_confirmed_ms(s->cfg.clock)};
     struct buf bytes;
     struct head h;
 

@@ -417,6 +417,24 @@ void logins_end_person(const struct logins_edit *e, struct slice person)
     }
 }
 
+void logins_rewind(const struct logins_edit *e, int64_t back_ms)
+{
+    const int64_t rotated_ms = logins_rotated_ms(e->table);
+    struct login_key at = {.n = 0};
+    struct login_record l;
+
+    while (login_of(login_next(e->table, SLICE(SORT_LOGIN), slice_of(at.bytes, at.n)), &l)) {
+        (void)login_key(&at, l.person, l.id);
+        l.access_until_ms = (l.stage == LOGIN_ENDED ? l.until_ms : l.access_until_ms) - back_ms;
+        login_end(e, &l);
+    }
+    if (rotated_ms > 0) {
+        login_set_number(e, SLICE(KEY_ROTATED),
+                         rotated_ms > back_ms ? (uint64_t)(rotated_ms - back_ms) : 1);
+        login_touch(e);
+    }
+}
+
 void logins_on_rotation(const struct logins_edit *e)
 {
     login_set_number(e, SLICE(KEY_ROTATED), (uint64_t)e->now_ms);

@@ -89,6 +89,8 @@ int logins_bind(void *head, struct slice key, struct slice value);
 int logins_apply(const struct logins_edit *e, struct slice body);
 void logins_end_person(const struct logins_edit *e, struct slice person);
 void logins_on_rotation(const struct logins_edit *e);
+/* The time has been set back by @back_ms. All logins end, since their grants hold sealed times. */
+void logins_rewind(const struct logins_edit *e, int64_t back_ms);
 void logins_sweep(const struct logins_edit *e);
 
 #endif /* RAFT_STATE_LOGIN_LOGINS_H_ */

@@ -295,3 +295,20 @@ int mcp_logins_apply(struct table *t, struct slice changes, struct mcp_logins_co
     }
     return status;
 }
+
+void mcp_logins_rewind(struct table *t, int64_t to_ms)
+{
+    struct table was = table_clone(t);
+    struct mcp_login l;
+
+    for (const struct table_rec *rec = table_next(&was, SLICE(""), true); login_of(rec, &l);
+         rec = table_next(&was, table_key(rec), false)) {
+        l.created_ms = l.created_ms < to_ms ? l.created_ms : to_ms;
+        l.refreshed_ms = l.refreshed_ms < to_ms ? l.refreshed_ms : to_ms;
+        if (l.claim_until_ms > to_ms + MCP_LOGIN_CLAIM_MS) {
+            l.claim_until_ms = to_ms + MCP_LOGIN_CLAIM_MS;
+        }
+        login_put(t, &l);
+    }
+    table_deinit(&was);
+}

@@ -93,4 +93,6 @@ int mcp_logins_apply(struct table *t, struct slice changes, struct mcp_logins_co
 uint64_t mcp_logins_delete(struct table *t, const struct mcp_login_id *filter);
 int mcp_logins_bind(void *head, struct slice key, struct slice value);
 
+void mcp_logins_rewind(struct table *t, int64_t to_ms); /* The time is set back. */
+
 #endif /* RAFT_STATE_MCP_MCP_LOGINS_H_ */

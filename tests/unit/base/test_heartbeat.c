@@ -16,7 +16,7 @@ static uint64_t fake_mono_us(struct clock *c)
     return now_us;
 }
 
-static struct clock fake = {&(const struct clock_ops){.mono_us = fake_mono_us}};
+static struct clock fake = {.ops = &(const struct clock_ops){.mono_us = fake_mono_us}};
 
 static void assert_exported(const char *sample)
 {

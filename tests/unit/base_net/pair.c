@@ -146,7 +146,7 @@ static int64_t pair_wall_ms(struct clock *c)
 }
 
 static const struct clock_ops pair_clock_ops = {pair_mono_us, pair_wall_ms};
-static struct clock pair_clock = {&pair_clock_ops};
+static struct clock pair_clock = {.ops = &pair_clock_ops};
 
 void pair_hold_time(void)
 {

@@ -37,7 +37,7 @@ static int64_t lone_wall_ms(struct clock *c)
 }
 
 static const struct clock_ops lone_clock_ops = {lone_mono_us, lone_wall_ms};
-static struct clock lone_clock = {&lone_clock_ops};
+static struct clock lone_clock = {.ops = &lone_clock_ops};
 
 /* --- the consensus --- */
 

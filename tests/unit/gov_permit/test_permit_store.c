@@ -32,7 +32,7 @@ static int64_t store_wall_ms(struct clock *c)
     return (int64_t)(wall_us / 1000);
 }
 static const struct clock_ops store_clock_ops = {store_mono_us, store_wall_ms};
-static struct clock store_clock = {&store_clock_ops};
+static struct clock store_clock = {.ops = &store_clock_ops};
 
 static void pass(uint64_t us)
 {

@@ -24,7 +24,7 @@ static int64_t test_wall_ms(struct clock *c)
 }
 
 static const struct clock_ops test_clock_ops = {test_mono_us, test_wall_ms};
-static struct clock test_clock = {&test_clock_ops};
+static struct clock test_clock = {.ops = &test_clock_ops};
 
 static struct slice key_of(unsigned i, char out[16])
 {

@@ -16,7 +16,7 @@
 #define NOW_MS 1790000000000
 
 static const uint8_t key[32] = {1};
-static const struct oauth_sealer sealer = {key, NOW_MS, false};
+static const struct oauth_sealer sealer = {key, NOW_MS, false, NULL};
 static struct arena arena;
 
 static void test_pkce_matches_the_example_of_rfc_7636(void **state)
@@ -58,8 +58,8 @@ static void test_a_sealed_text_opens_only_unchanged_for_its_purpose_in_time(void
 
 static void test_user_codes_last_and_reveal_most_typing_errors(void **state)
 {
-    const struct oauth_sealer later = {key, NOW_MS + USER_CODE_MS, false};
-    const struct oauth_sealer too_late = {key, NOW_MS + 2 * USER_CODE_MS, false};
+    const struct oauth_sealer later = {key, NOW_MS + USER_CODE_MS, false, NULL};
+    const struct oauth_sealer too_late = {key, NOW_MS + 2 * USER_CODE_MS, false, NULL};
     int n_unnoticed = 0;
 
     (void)state;
@@ -139,7 +139,7 @@ static void test_a_replaced_token_works_only_during_the_grace(void **state)
 
 static void test_a_retired_master_key_is_accepted_only_on_request(void **state)
 {
-    const struct oauth_sealer any = {key, NOW_MS, true};
+    const struct oauth_sealer any = {key, NOW_MS, true, NULL};
     const unsigned slot = crypto_ring_add((const uint8_t[MASTER_KEY_BYTES]){2});
     const struct slice before = oauth_seal(&sealer, "a", OAUTH_NEVER, NULL, 0, &arena);
     struct slice after;

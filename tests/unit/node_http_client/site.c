@@ -352,7 +352,7 @@ static int64_t site_wall_ms(struct clock *c)
 }
 
 static const struct clock_ops site_clock_ops = {site_mono_us, site_wall_ms};
-static struct clock site_clock = {&site_clock_ops};
+static struct clock site_clock = {.ops = &site_clock_ops};
 
 static void site_on_tick(struct timer *t)
 {

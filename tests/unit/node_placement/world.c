@@ -43,7 +43,7 @@ static int64_t clock_on_wall(struct clock *c)
 }
 
 static const struct clock_ops clock_ops = {clock_on_mono, clock_on_wall};
-static struct clock world_clock = {&clock_ops};
+static struct clock world_clock = {.ops = &clock_ops};
 
 /* --- links --- */
 

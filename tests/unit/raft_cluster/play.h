@@ -19,6 +19,6 @@ static int64_t play_wall_ms(struct clock *c)
 }
 
 static const struct clock_ops play_clock_ops = {play_mono_us, play_wall_ms};
-static struct clock play_clock = {&play_clock_ops};
+static struct clock play_clock = {.ops = &play_clock_ops};
 
 #endif /* UNIT_RAFT_PLAY_H_ */

@@ -81,7 +81,7 @@ void consensus_rearm(struct consensus *us)
     (void)us;
 }
 
-void leader_stamp(struct consensus *us, char *cmd, size_t n)
+void timekeeper_stamp(struct consensus *us, char *cmd, size_t n)
 {
     (void)us;
     (void)cmd;

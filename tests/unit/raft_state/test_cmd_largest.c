@@ -189,6 +189,7 @@ static void largest(struct cmd *c, bool other)
 {
     switch (c->type) {
     case CMD_NOOP:
+    case CMD_SET_TIME:
     case CMD_TICK:
     case CMD_CLUSTER:
     case CMD_GATE:

@@ -221,7 +221,7 @@ static enum step_result experiment_update(struct sdk_request *t)
     if (sdk_body(t) == NULL || !experiment_edit(t, sdk_body(t), &c->head)) {
         return STEP_REFUSED;
     }
-    c->head.seen_us = (uint64_t)loop_wall_ms(t->req->worker->loop) * 1000;
+    c->head.seen_us = (uint64_t)loop_cluster_ms(t->req->worker->loop) * 1000;
     k = sdk_ingest_new(t);
     phoenix_replace(t, &k->write.rows, &c->head);
     experiment_count(&c->head, c->rows.v, c->rows.n);
@@ -281,7 +281,7 @@ static enum step_result experiment_on_erased(struct sdk_request *t)
 
 static enum step_result experiment_erase(struct sdk_request *t)
 {
-    const uint64_t now_us = (uint64_t)loop_wall_ms(t->req->worker->loop) * 1000;
+    const uint64_t now_us = (uint64_t)loop_cluster_ms(t->req->worker->loop) * 1000;
     const struct experiment_call *c = t->ctx;
     size_t project;
 

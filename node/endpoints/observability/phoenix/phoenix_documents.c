@@ -270,7 +270,7 @@ bool phoenix_patch(struct sdk_request *t, struct row *r, yyjson_val *body, const
     jsonw_obj_end(&w);
     fault = fault == NULL && meta.full ? "The description and metadata exceed 32 KiB." : fault;
     r->meta = arena_slice(t->req->arena, buf_slice(&meta));
-    r->seen_us = (uint64_t)loop_wall_ms(t->req->worker->loop) * 1000;
+    r->seen_us = (uint64_t)loop_cluster_ms(t->req->worker->loop) * 1000;
     buf_deinit(&meta);
     if (fault != NULL) {
         (void)phoenix_invalid(t, fault);
