@@ -31,7 +31,7 @@ def show_outcome(outcome: Outcome) -> None:
     count = outcome.count
     verdict = "FAILED" if count.failed else "skipped" if count.skipped and not count.passed else "ok"
     details = [str(count)] if outcome.step.result != "none" and outcome.output else []
-    show(f"{verdict:8}{outcome.step.name:20}{outcome.seconds:5.0f} s  {'; '.join(details + outcome.problems)}".rstrip())
+    show(f"{verdict:8}{outcome.step.name:28}{outcome.seconds:5.0f} s  {'; '.join(details + outcome.problems)}".rstrip())
 
 
 def explanation(outcome: Outcome) -> list[str]:
@@ -42,7 +42,7 @@ def explanation(outcome: Outcome) -> list[str]:
 def show_summary(outcomes: list[Outcome], seconds: float) -> Count:
     show(f"\nSlowest steps (the run took {seconds:.0f} s and {sum(o.cpu_seconds for o in outcomes):.0f} s of CPU time):")
     for outcome in sorted(outcomes, key=lambda o: -o.seconds)[:SLOWEST_SHOWN]:
-        show(f"  {outcome.step.name:20}{outcome.seconds:5.0f} s{outcome.cpu_seconds:6.0f} s CPU")
+        show(f"  {outcome.step.name:28}{outcome.seconds:5.0f} s{outcome.cpu_seconds:6.0f} s CPU")
     # Failures are repeated here because CI systems often keep only the end of the output.
     for outcome in outcomes:
         if outcome.count.failed and outcome.seconds:
@@ -92,7 +92,7 @@ def main() -> int:
     try:
         steps = plan.load(ROOT)
         if args.list:
-            print("\n".join(f"{step.name:20}(--all)" if step.slow else step.name for step in steps))
+            print("\n".join(f"{step.name:28}(--all)" if step.slow else step.name for step in steps))
             return 0
         return run(plan.select(steps, args.only, args.all), {"waiting": args.jobs, "computing": 2})
     except plan.PlanError as e:

@@ -1,6 +1,7 @@
 """Decides which steps a run consists of, from tests/steps.toml and the files in tests/e2e."""
 import difflib
 import tomllib
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -39,6 +40,16 @@ def make_step(name: str, fields: dict[str, Any]) -> Step:
     return step
 
 
+def variant_steps(variant: str, fields: dict[str, Any], e2e: dict[str, Step]) -> Iterator[Step]:
+    """Yields the steps that repeat end-to-end tests under other conditions."""
+    own = {key: value for key, value in fields.items() if key not in ("prefix", "files")}
+    for name in fields["files"]:
+        if name not in e2e:
+            raise PlanError(f"the variant {variant} lists {name}, but tests/e2e/{name}{E2E_SUFFIX} does not exist")
+        inherited = {key: value for key, value in vars(e2e[name]).items() if key != "name"}
+        yield make_step(f"{variant}-{name}", inherited | own | {"run": f"{fields['prefix']} {e2e[name].run}"})
+
+
 def load(root: Path) -> list[Step]:
     """Returns all steps in the order in which they should start."""
     table = tomllib.loads((root / "tests/steps.toml").read_text())
@@ -52,6 +63,8 @@ def load(root: Path) -> list[Step]:
     for name in [*e2e, *(f for f in files if f not in e2e)]:
         defaults = {**table.get("e2e-defaults", {}), "run": f"tests/e2e/run {name}{E2E_SUFFIX}"}
         steps[name] = make_step(name, defaults | e2e.get(name, {}))
+    for variant, fields in table.get("e2e-variant", {}).items():
+        steps |= {step.name: step for step in variant_steps(variant, fields, steps)}
     for name in listed:
         if name in steps:
             raise PlanError(f"{name} is both a step and an end-to-end test")

@@ -50,10 +50,19 @@ class RunnerTest(unittest.TestCase):
         with self.assertRaisesRegex(plan.PlanError, "Did you mean long"):
             plan.select(steps, ["lnog"], False)
 
+    def test_a_variant_repeats_a_file_with_its_own_fields(self):
+        (self.root / "tests/e2e/new.test.mjs").touch()
+        plain, again = self.load("""
+            e2e.new = { timeout = 7 }
+            e2e-variant.again = { prefix = "A=1", files = ["new"], slow = true }""")
+        self.assertEqual(again, plan.Step("again-new", f"A=1 {plain.run}", slow=True, timeout=7))
+        self.assertFalse(plain.slow)
+
     def test_mistakes_in_the_table_are_refused(self):
         for table, message in (('step.a = { run = "true", needs = ["b"] }', "needs b"),
                                ('step.a = { run = "true", timeuot = 1 }', "timeuot"),
                                ('step.a = { run = "true", pool = "fast" }', "unknown pool"),
+                               ('e2e-variant.a = { prefix = "", files = ["gone"] }', "does not exist"),
                                ("e2e.gone = {}", "does not exist")):
             with self.assertRaisesRegex(plan.PlanError, message):
                 self.load(table)

@@ -17,7 +17,7 @@ const identities = { AWS_EC2_METADATA_SERVICE_ENDPOINT: `http://${nowhere}`, GCE
 
 export { binary, freePorts };
 
-const SANITIZER_REPORT = /^.*(ERROR: \w+Sanitizer|: runtime error: ).*(\n.*){0,40}/m;
+const SANITIZER_REPORT = /^.*(ERROR: \w+Sanitizer|: runtime error: |assertion failed: !loop_thread_is_foreign).*(\n.*){0,40}/m;
 
 const CERTIFICATE_DAYS = '1500'; // Long enough for tests that move the clock.
 
