@@ -2,17 +2,21 @@
 
 #include <errno.h>
 #include <pthread.h>
+#include <stdarg.h>
 #include <stdatomic.h>
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "base/clock.h"
 #include "base/json.h"
+#include "base/log_queue.h"
 
 static const char *const log_names[] = {"debug", "info", "warn", "error"};
 static _Atomic int log_level = LOG_LEVEL_INFO;
 static char log_node[64];
 static pthread_mutex_t log_mutex = PTHREAD_MUTEX_INITIALIZER;
+static const struct log_sink *log_sink; /* NULL: lines are written directly. */
 
 void log_setup(enum log_level level, const char *node)
 {
@@ -69,15 +73,15 @@ static void log_one_field(struct jsonw *w, const struct log_field *f)
     }
 }
 
-void log_write(enum log_level level, const char *msg, const struct log_field *fields)
+void log_format(struct buf *ret, enum log_level level, const char *msg,
+                const struct log_field *fields)
 {
     char time[64];
     struct jsonw w;
-    struct buf line;
 
     log_time(time, sizeof time);
-    buf_init(&line, LOG_LINE_BYTES_MAX);
-    jsonw_init(&w, &line);
+    buf_init(ret, LOG_LINE_BYTES_MAX);
+    jsonw_init(&w, ret);
     jsonw_obj(&w);
     jsonw_kstr(&w, "ts", time);
     jsonw_kstr(&w, "level", log_names[level]);
@@ -86,17 +90,25 @@ void log_write(enum log_level level, const char *msg, const struct log_field *fi
     }
     jsonw_kstr(&w, "msg", msg);
     for (; fields->name != NULL; fields++) {
-        size_t before = line.n;
+        size_t before = ret->n;
         uint64_t items = w.has_item;
         log_one_field(&w, fields);
-        if (line.full || line.n + 2 > LOG_LINE_BYTES_MAX) { /* The field does not fit: left out. */
-            line.n = before;
-            line.full = false;
+        if (ret->full || ret->n + 2 > LOG_LINE_BYTES_MAX) { /* The field does not fit: left out. */
+            ret->n = before;
+            ret->full = false;
             w.has_item = items;
         }
     }
     jsonw_obj_end(&w);
-    buf_add_str(&line, "\n");
+    buf_add_str(ret, "\n");
+}
+
+static void log_emit(struct slice line)
+{
+    if (log_sink != NULL) {
+        log_sink->add(line);
+        return;
+    }
     (void)pthread_mutex_lock(&log_mutex);
     for (size_t at = 0; at < line.n;) {
         ssize_t n = write(STDERR_FILENO, line.p + at, line.n - at);
@@ -109,5 +121,40 @@ void log_write(enum log_level level, const char *msg, const struct log_field *fi
         at += (size_t)n;
     }
     (void)pthread_mutex_unlock(&log_mutex);
+}
+
+void log_write(enum log_level level, const char *msg, const struct log_field *fields)
+{
+    struct buf line;
+
+    log_format(&line, level, msg, fields);
+    log_emit(buf_slice(&line));
     buf_deinit(&line);
+}
+
+/* It allocates nothing, because it also reports that memory has run out. */
+void log_plain(const char *format, ...)
+{
+    char text[LOG_LINE_BYTES_MAX] = "";
+    va_list ap;
+    size_t n;
+
+    va_start(ap, format);
+    (void)vsnprintf(text, sizeof text, format, ap);
+    va_end(ap);
+    n = strlen(text);
+    text[n] = '\n';
+    log_emit(slice_of(text, n + 1));
+}
+
+void log_set_sink(const struct log_sink *sink)
+{
+    log_sink = sink;
+}
+
+void log_flush(void)
+{
+    if (log_sink != NULL) {
+        log_sink->flush();
+    }
 }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/fileread.h"
 #include "base/mem.h"
 #include "base/textfile.h"
 
@@ -65,18 +66,17 @@ int master_keys_parse(struct buf *file, struct master_keys *ret, struct errmsg *
 
 int master_keys_read(const char *file, struct master_keys *ret, struct errmsg *err)
 {
-    FILE *f = fopen(file, "re");
     struct buf text;
     int rv;
 
-    if (f == NULL) {
-        rv = err_from_errno(errno);
+    buf_init(&text, MASTER_KEYS_FILE_BYTES);
+    (void)buf_reserve(&text, MASTER_KEYS_FILE_BYTES); /* Growing would leave copies behind. */
+    rv = fileread_get(FILEREAD_SECRET, file, &text);
+    if (rv != 0) {
         errmsg_set(err, "%s: %s", file, strerror(errno));
+        buf_deinit(&text);
         return rv;
     }
-    buf_init(&text, MASTER_KEYS_FILE_BYTES);
-    text.n = fread(buf_reserve(&text, MASTER_KEYS_FILE_BYTES), 1, MASTER_KEYS_FILE_BYTES, f);
-    (void)fclose(f);
     rv = master_keys_parse(&text, ret, err);
     if (rv != 0) {
         errmsg_wrap(err, "%s", file);

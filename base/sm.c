@@ -1,10 +1,10 @@
 /* State machines, the ring of trace events that a crash report ends with, and the crash report. */
 #include "base/sm.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/log_queue.h"
 
 struct trace {
     const char *what, *from, *to;
@@ -41,9 +41,10 @@ _Noreturn void check_failed(const char *file, int line, const char *fact)
 
     for (unsigned i = 0; i < have; i++) {
         const struct trace *t = &trace_ring[(trace_n - have + i) % TRACE_EVENTS_MAX];
-        (void)fprintf(stderr, "trace: %s: %s%s%s\n", t->what, t->from, t->to != NULL ? " -> " : "",
-                      t->to != NULL ? t->to : "");
+        log_plain("trace: %s: %s%s%s", t->what, t->from, t->to != NULL ? " -> " : "",
+                  t->to != NULL ? t->to : "");
     }
-    (void)fprintf(stderr, "%s:%d: assertion failed: %s\n", file, line, fact);
+    log_plain("%s:%d: assertion failed: %s", file, line, fact);
+    log_flush();
     abort();
 }

@@ -1,9 +1,9 @@
 #include "base/textfile.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "base/err.h"
+#include "base/fileread.h"
 #include "base/mem.h"
 
 /* Appends the UTF-16 character at @at as UTF-8. Returns its size in bytes, or 0 if invalid. */
@@ -67,19 +67,16 @@ void textfile_mend(struct buf *file)
 
 int textfile_read(const char *name, char *space, size_t size, struct slice *ret)
 {
-    FILE *f = fopen(name, "re");
     struct buf text;
     int rv;
 
     *ret = SLICE("");
-    if (f == NULL) {
+    buf_init(&text, size);
+    if (fileread_get(FILEREAD_CONTENTS, name, &text) != 0) {
         return Q_ENOTFOUND;
     }
-    buf_init(&text, size);
-    text.n = fread(buf_reserve(&text, size), 1, size, f);
-    rv = ferror(f) ? Q_ENOTFOUND : text.n == size ? Q_ETOOBIG : 0;
-    (void)fclose(f);
-    if (rv == 0) {
+    rv = text.n == size ? Q_ETOOBIG : 0;
+    if (rv == 0 && text.n > 0) {
         textfile_mend(&text);
         memcpy(space, text.p, text.n);
         *ret = slice_trim(slice_of(space, text.n));

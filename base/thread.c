@@ -2,6 +2,7 @@
 
 #include <signal.h>
 #include <stdio.h>
+#include <time.h>
 
 #include "base/check.h"
 #include "base/chunkq.h"
@@ -70,4 +71,15 @@ int thread_run_detached(const char *name, void (*run)(void *arg), void *arg)
         (void)pthread_detach(thread);
     }
     return rv;
+}
+
+bool thread_cond_wait_ms(pthread_cond_t *cond, pthread_mutex_t *mutex, unsigned ms)
+{
+    struct timespec until;
+
+    (void)clock_gettime(CLOCK_MONOTONIC, &until);
+    until.tv_nsec += (long)(ms % 1000) * 1000000;
+    until.tv_sec += ms / 1000 + until.tv_nsec / 1000000000;
+    until.tv_nsec %= 1000000000;
+    return pthread_cond_clockwait(cond, mutex, CLOCK_MONOTONIC, &until) == 0;
 }

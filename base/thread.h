@@ -7,6 +7,7 @@
 #define BASE_THREAD_H_
 
 #include <pthread.h>
+#include <stdbool.h>
 
 #include "base/err.h"
 
@@ -18,5 +19,8 @@ void thread_join(pthread_t thread);
 /* The same for a job that nobody joins. It may never finish, as when it reads from a hung disk, so
  * it must own @arg or hold a reference to it. */
 int thread_run_detached(const char *name, void (*run)(void *arg), void *arg);
+
+/* Waits for a signal, or for @ms on a clock that nobody sets. Returns false after a timeout. */
+bool thread_cond_wait_ms(pthread_cond_t *cond, pthread_mutex_t *mutex, unsigned ms);
 
 #endif /* BASE_THREAD_H_ */

@@ -1,13 +1,14 @@
 #include "base/tz.h"
 
 #include <ctype.h>
-#include <dirent.h>
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/fileread.h"
 #include "base/mem.h"
 #include "base/split.h"
 
@@ -354,9 +355,9 @@ int tz_parse(struct slice file, struct arena *arena, struct tz *ret, struct errm
 int tz_load(struct slice name, struct arena *arena, struct tz *ret, struct errmsg *err)
 {
     const char *dir = getenv("TZDIR");
-    char path[512], *bytes;
-    FILE *f;
-    size_t n;
+    char path[512];
+    struct buf bytes;
+    int rv;
 
     *ret = (struct tz){0};
     if (slice_eq(name, SLICE("UTC"))) {
@@ -368,28 +369,33 @@ int tz_load(struct slice name, struct arena *arena, struct tz *ret, struct errms
         errmsg_set(err, "expected the name of a time zone such as Europe/Paris");
         return Q_ENOTFOUND;
     }
-    f = fopen(path, "re");
-    if (f == NULL) {
+    buf_init(&bytes, TZ_FILE_BYTES_MAX);
+    if (fileread_get(FILEREAD_STATIC, path, &bytes) == 0) {
+        rv = tz_parse(buf_slice(&bytes), arena, ret, err);
+    } else if (errno == ENOENT || errno == ENOTDIR || errno == EISDIR) {
         errmsg_set(
             err,
             "time zone %.*s is not installed on this machine; check the name, or install tzdata",
             SLICE_FMT(name));
-        return Q_ENOTFOUND;
+        rv = Q_ENOTFOUND;
+    } else {
+        errmsg_set(err, "time zone %.*s cannot be read: %s", SLICE_FMT(name), strerror(errno));
+        rv = Q_ENOTFOUND;
     }
-    bytes = arena_alloc(arena, TZ_FILE_BYTES_MAX);
-    n = fread(bytes, 1, TZ_FILE_BYTES_MAX, f);
-    (void)fclose(f);
-    return tz_parse(slice_of(bytes, n), arena, ret, err);
+    buf_deinit(&bytes);
+    return rv;
 }
 
 /* One part of a name; ' ' for '_'. Appends what is there. */
 static bool tz_find_part(char *path, size_t cap, struct slice part)
 {
-    DIR *d = opendir(path);
+    struct buf names;
     bool found = false;
 
-    for (struct dirent *e; d != NULL && !found && (e = readdir(d)) != NULL;) {
-        struct slice name = slice_str(e->d_name);
+    buf_init(&names, FILEREAD_BYTES_MAX);
+    (void)fileread_get(FILEREAD_NAMES, path, &names);
+    for (size_t at = 0; !found && at < names.n; at += strlen(names.p + at) + 1) {
+        struct slice name = slice_str(names.p + at);
         size_t n = strlen(path), same = 0;
         while (name.n == part.n && same < part.n &&
                (tolower((unsigned char)part.p[same]) == tolower((unsigned char)name.p[same]) ||
@@ -402,9 +408,7 @@ static bool tz_find_part(char *path, size_t cap, struct slice part)
             memcpy(path + n + 1, name.p, name.n + 1);
         }
     }
-    if (d != NULL) {
-        (void)closedir(d);
-    }
+    buf_deinit(&names);
     return found;
 }
 

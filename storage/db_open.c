@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/descriptors.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "storage/db_i.h"
@@ -43,7 +44,7 @@ static void db_options_files(rocksdb_options_t *o)
     rocksdb_options_set_max_total_wal_size(o, 32 * MIB);
     rocksdb_options_set_manifest_preallocation_size(o, 64 << 10);
     rocksdb_options_set_max_manifest_file_size(o, 16 * MIB);
-    rocksdb_options_set_max_open_files(o, 256);
+    rocksdb_options_set_max_open_files(o, descriptors_for_database());
     rocksdb_options_set_max_background_jobs(o, 2);
     rocksdb_options_set_db_write_buffer_size(o, 96 * MIB);
     rocksdb_options_set_info_log_level(o, 3);

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/descriptors.h"
 #include "base/mem.h"
 #include "base/thread.h"
 
@@ -114,7 +115,7 @@ static rocksdb_options_t *kv_options(void)
     rocksdb_options_set_wal_recovery_mode(o, rocksdb_point_in_time_recovery);
     rocksdb_options_set_write_buffer_size(o, 16 * MIB);
     rocksdb_options_set_target_file_size_base(o, 16 * MIB);
-    rocksdb_options_set_max_open_files(o, 256);
+    rocksdb_options_set_max_open_files(o, descriptors_for_database());
     rocksdb_options_set_max_background_jobs(o, 2);
     rocksdb_options_set_info_log_level(o, 5); /* The caller logs errors. */
     rocksdb_options_set_keep_log_file_num(o, 2);

@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "base/crypto.h"
+#include "base/descriptors.h"
 #include "base/mem.h"
 
 #define MIB             (1ull << 20)
@@ -129,7 +130,7 @@ static rocksdb_options_t *shelf_options(enum shelf_cf cf, uint64_t unit)
     rocksdb_options_set_wal_recovery_mode(o, rocksdb_point_in_time_recovery);
     rocksdb_options_set_max_total_wal_size(o, 3 * unit);
     rocksdb_options_set_max_manifest_file_size(o, unit);
-    rocksdb_options_set_max_open_files(o, 256);
+    rocksdb_options_set_max_open_files(o, descriptors_for_database());
     rocksdb_options_set_max_background_jobs(o, 2);
     rocksdb_options_set_info_log_level(
         o, 5); /* Errors are the caller's to log: this disk may be full. */

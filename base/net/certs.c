@@ -147,7 +147,7 @@ void certs_deinit(struct certs *c)
 /* The result is empty if @file is NULL or cannot be read. */
 static STACK_OF(X509) * certs_read(const char *file)
 {
-    BIO *in = file != NULL ? BIO_new_file(file, "r") : NULL;
+    BIO *in = file != NULL ? tls_read_file(file) : NULL;
     STACK_OF(X509) *all = sk_X509_new_null();
     X509 *cert;
 
@@ -191,6 +191,18 @@ static const char *certs_fault(STACK_OF(X509) * chain, X509_STORE *trusted, int 
     return ok ? NULL : X509_verify_cert_error_string(code);
 }
 
+static bool certs_trust(X509_STORE *store, const char *file)
+{
+    STACK_OF(X509) *all = certs_read(file);
+    bool ok = sk_X509_num(all) > 0;
+
+    for (int i = 0; ok && i < sk_X509_num(all); i++) {
+        ok = X509_STORE_add_cert(store, sk_X509_value(all, i)) == 1;
+    }
+    sk_X509_pop_free(all, X509_free);
+    return ok;
+}
+
 int certs_verify(const char *file, const char *ca_file, bool is_server, struct errmsg *err)
 {
     STACK_OF(X509) *chain = certs_read(file);
@@ -199,7 +211,7 @@ int certs_verify(const char *file, const char *ca_file, bool is_server, struct e
 
     if (sk_X509_num(chain) <= 0) {
         fault = "it cannot be read, or has no certificate in PEM";
-    } else if (trusted == NULL || X509_STORE_load_file(trusted, ca_file) != 1) {
+    } else if (trusted == NULL || !certs_trust(trusted, ca_file)) {
         fault = "the CA's file cannot be read, or has no certificate in PEM";
     } else {
         fault = certs_fault(chain, trusted, X509_PURPOSE_SSL_CLIENT);

@@ -4,9 +4,11 @@
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"
+#include "base/fileread.h"
 #include "base/mem.h"
 #include "base/net/tls_i.h"
 #include "base/split.h"
@@ -53,6 +55,64 @@ bool tls_cert_has_name(X509 *cert, const char *name)
     return found;
 }
 
+BIO *tls_read_file(const char *file)
+{
+    BIO *in = NULL;
+    struct buf bytes;
+
+    buf_init(&bytes, FILEREAD_BYTES_MAX);
+    if (fileread_get(FILEREAD_CONTENTS, file, &bytes) != 0) {
+        const int error = errno;
+        ERR_raise(ERR_LIB_SYS, error);
+        return NULL;
+    }
+    in = BIO_new(BIO_s_secmem()); /* It is wiped when it is freed. */
+    ASSERT(in != NULL && (bytes.n == 0 || BIO_write(in, bytes.p, (int)bytes.n) == (int)bytes.n));
+    (void)BIO_set_mem_eof_return(in, 0);
+    mem_wipe(bytes.p, bytes.n);
+    buf_deinit(&bytes);
+    return in;
+}
+
+/* The end of the file is reported as a missing start line. Anything else is a damaged block. */
+static bool tls_is_end_of_pem(void)
+{
+    const unsigned long e = ERR_peek_last_error();
+
+    if (ERR_GET_LIB(e) != ERR_LIB_PEM || ERR_GET_REASON(e) != PEM_R_NO_START_LINE) {
+        return false;
+    }
+    ERR_clear_error();
+    return true;
+}
+
+static bool tls_use_chain(SSL_CTX *ssl, const char *file)
+{
+    BIO *in = tls_read_file(file);
+    X509 *cert = in != NULL ? PEM_read_bio_X509_AUX(in, NULL, NULL, NULL) : NULL;
+    bool ok = cert != NULL && SSL_CTX_use_certificate(ssl, cert) == 1;
+
+    X509_free(cert);
+    while (ok && (cert = PEM_read_bio_X509(in, NULL, NULL, NULL)) != NULL) {
+        ok = SSL_CTX_add1_chain_cert(ssl, cert) == 1;
+        X509_free(cert);
+    }
+    BIO_free(in);
+    return ok && tls_is_end_of_pem();
+}
+
+/* The empty passphrase keeps OpenSSL from asking for one on the terminal. */
+static bool tls_use_key(SSL_CTX *ssl, const char *file)
+{
+    BIO *in = tls_read_file(file);
+    EVP_PKEY *key = in != NULL ? PEM_read_bio_PrivateKey(in, NULL, NULL, (char[]){""}) : NULL;
+    const bool ok = key != NULL && SSL_CTX_use_PrivateKey(ssl, key) == 1;
+
+    EVP_PKEY_free(key);
+    BIO_free(in);
+    return ok && SSL_CTX_check_private_key(ssl) == 1;
+}
+
 static int tls_load_identity(SSL_CTX *ssl, const struct tls_ctx_cfg *cfg, struct errmsg *err)
 {
     if ((cfg->cert_file == NULL) != (cfg->key_file == NULL)) {
@@ -67,11 +127,10 @@ static int tls_load_identity(SSL_CTX *ssl, const struct tls_ctx_cfg *cfg, struct
         }
         return 0;
     }
-    if (SSL_CTX_use_certificate_chain_file(ssl, cfg->cert_file) != 1) {
+    if (!tls_use_chain(ssl, cfg->cert_file)) {
         return tls_fail_file(cfg->cert_file, "a certificate chain in PEM", err);
     }
-    if (SSL_CTX_use_PrivateKey_file(ssl, cfg->key_file, SSL_FILETYPE_PEM) != 1 ||
-        SSL_CTX_check_private_key(ssl) != 1) {
+    if (!tls_use_key(ssl, cfg->key_file)) {
         return tls_fail_file(cfg->key_file, "the private key of the certificate in PEM", err);
     }
     if (cfg->own_name != NULL && !tls_cert_has_name(SSL_CTX_get0_certificate(ssl), cfg->own_name)) {
@@ -84,49 +143,59 @@ static int tls_load_identity(SSL_CTX *ssl, const struct tls_ctx_cfg *cfg, struct
     return 0;
 }
 
-static int tls_load_trust_text(SSL_CTX *ssl, const char *pem, struct errmsg *err)
+/* Takes @in, which may be NULL. A server also names the anchors to its clients. */
+static bool tls_add_anchors(SSL_CTX *ssl, BIO *in, bool is_server)
 {
-    BIO *in = BIO_new_mem_buf(pem, -1);
-    STACK_OF(X509_INFO) *all = PEM_X509_INFO_read_bio(in, NULL, NULL, NULL);
+    STACK_OF(X509_INFO) *all = in != NULL ? PEM_X509_INFO_read_bio(in, NULL, NULL, NULL) : NULL;
     int n_added = 0;
 
     for (int i = 0; i < sk_X509_INFO_num(all); i++) {
         X509 *cert = sk_X509_INFO_value(all, i)->x509;
-        n_added += cert != NULL && X509_STORE_add_cert(SSL_CTX_get_cert_store(ssl), cert) == 1;
+        n_added += cert != NULL && X509_STORE_add_cert(SSL_CTX_get_cert_store(ssl), cert) == 1 &&
+                   (!is_server || SSL_CTX_add_client_CA(ssl, cert) == 1);
+    }
+    if (all != NULL && n_added == 0) {
+        ERR_raise(ERR_LIB_X509, X509_R_NO_CERTIFICATE_OR_CRL_FOUND);
     }
     sk_X509_INFO_pop_free(all, X509_INFO_free);
     BIO_free(in);
-    return n_added > 0 ? 0 : tls_fail_file("the text", "trust anchors in PEM", err);
+    return n_added > 0;
+}
+
+/* What SSL_CTX_set_default_verify_paths() does. As there, the file need not exist. */
+static bool tls_add_system_anchors(SSL_CTX *ssl)
+{
+    const char *file = getenv(X509_get_default_cert_file_env());
+
+    if (!tls_add_anchors(ssl, tls_read_file(file != NULL ? file : X509_get_default_cert_file()),
+                         false) &&
+        ERR_SYSTEM_ERROR(ERR_peek_error()) && ERR_GET_REASON(ERR_peek_error()) == ETIMEDOUT) {
+        return false;
+    }
+    ERR_clear_error();
+    return SSL_CTX_set_default_verify_dir(ssl) == 1 && SSL_CTX_set_default_verify_store(ssl) == 1;
 }
 
 static int tls_load_trust(SSL_CTX *ssl, const struct tls_ctx_cfg *cfg, struct errmsg *err)
 {
-    STACK_OF(X509_NAME) * names;
-
     if (cfg->ca_pem != NULL) {
-        return tls_load_trust_text(ssl, cfg->ca_pem, err);
+        return tls_add_anchors(ssl, BIO_new_mem_buf(cfg->ca_pem, -1), false)
+                   ? 0
+                   : tls_fail_file("the text", "trust anchors in PEM", err);
     }
     if (cfg->ca_file == NULL) {
         if (cfg->server && cfg->require_peer_cert) {
             errmsg_set(err, "requiring client certificates needs a file of trust anchors");
             return Q_EINVAL;
         }
-        if (!cfg->server && SSL_CTX_set_default_verify_paths(ssl) != 1) {
+        if (!cfg->server && !tls_add_system_anchors(ssl)) {
             return tls_fail_file("the system's trust anchors", "certificates", err);
         }
         return 0;
     }
-    if (SSL_CTX_load_verify_locations(ssl, cfg->ca_file, NULL) != 1) {
-        return tls_fail_file(cfg->ca_file, "trust anchors in PEM", err);
-    }
-    if (cfg->server) {
-        names = SSL_load_client_CA_file(cfg->ca_file);
-        if (names == NULL) {
-            return tls_fail_file(cfg->ca_file, "trust anchors in PEM", err);
-        }
-        SSL_CTX_set_client_CA_list(ssl, names);
-    }
-    return 0;
+    return tls_add_anchors(ssl, tls_read_file(cfg->ca_file), cfg->server)
+               ? 0
+               : tls_fail_file(cfg->ca_file, "trust anchors in PEM", err);
 }
 
 /* "h2,http/1.1" -> "\2h2\10http/1.1" */

@@ -7,6 +7,7 @@
 #include "base/crypto.h"
 #include "base/jsonw.h"
 #include "base/log.h"
+#include "base/log_queue.h"
 #include "base/mem.h"
 #include "base/net/listener.h"
 #include "base/version/version.h"
@@ -44,6 +45,7 @@ static void dev_look(struct dev *d);
 static void dev_fail(const char *why)
 {
     LOG_ERROR("this node must stop", LOG_STR("why", why));
+    log_flush();
     _exit(1);
 }
 

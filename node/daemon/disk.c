@@ -9,7 +9,9 @@
 #include <unistd.h>
 
 #include "base/log.h"
+#include "base/mem.h"
 #include "base/metrics.h"
+#include "base/thread.h"
 #include "node/daemon/node.h"
 #include "storage/mark.h"
 
@@ -179,10 +181,25 @@ void disk_rejoin_look(struct node *n)
     }
 }
 
+/* Takes the path. Thread: its own. */
+static void disk_delete_aside(void *arg)
+{
+    char *aside = arg;
+
+    (void)disk_each_file(aside, disk_unlink, -1);
+    if (rmdir(aside) == 0) {
+        LOG_INFO("rejoined: what was put aside is deleted");
+    } else {
+        LOG_WARN("what was put aside could not be deleted", LOG_STR("folder", aside),
+                 LOG_STR("why", strerror(errno)));
+    }
+    mem_free(aside);
+}
+
 void disk_rejoin_done(struct node *n)
 {
     struct consensus_status s;
-    char aside[4096];
+    char aside[4096], *copy;
 
     if (!n->rejoining) {
         return;
@@ -193,11 +210,9 @@ void disk_rejoin_done(struct node *n)
     }
     n->rejoining = false;
     disk_path(n, DISK_ASIDE, aside);
-    (void)disk_each_file(aside, disk_unlink, -1);
-    if (rmdir(aside) != 0) {
-        LOG_WARN("what was put aside could not be deleted", LOG_STR("folder", aside),
-                 LOG_STR("why", strerror(errno)));
-        return;
+    copy = mem_strdup(aside);
+    if (thread_run_detached("files", disk_delete_aside, copy) != 0) {
+        mem_free(copy);
+        n->rejoining = true; /* It is tried again after the next change. */
     }
-    LOG_INFO("rejoined: what was put aside is deleted", LOG_U64("raft_id", s.raft_id));
 }

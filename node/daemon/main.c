@@ -13,16 +13,19 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
 #include "base/check.h"
 #include "base/crypto.h"
+#include "base/descriptors.h"
+#include "base/fileread.h"
 #include "base/log.h"
+#include "base/log_queue.h"
 #include "base/mem.h"
 #include "base/net/signals.h"
 #include "base/plant.h"
 #include "base/prompt.h"
+#include "base/thread.h"
 #include "base/version/version.h"
 #include "node/admin/alerts/alerts.h"
 #include "node/auth/oidc_config.h"
@@ -34,6 +37,7 @@
 #include "node/daemon/disk.h"
 #include "node/daemon/membership.h"
 #include "node/daemon/node.h"
+#include "node/daemon/owner.h"
 #include "node/daemon/preflight.h"
 #include "node/daemon/proxy_config.h"
 #include "node/daemon/recover.h"
@@ -173,12 +177,14 @@ static void node_on_fatal(void *arg, const char *why)
 {
     (void)arg;
     LOG_ERROR("this node must stop", LOG_STR("why", why));
+    log_flush();
     _exit(1);
 }
 
 static void node_on_disk_fatal(const char *why)
 {
     LOG_ERROR("the disk has failed: this node must stop", LOG_STR("why", why));
+    log_flush();
     _exit(1);
 }
 
@@ -275,6 +281,7 @@ static void node_stop(struct node *n, uint64_t lame_duck_ms)
 {
     if (n->stopping) {
         LOG_WARN("stopping at once");
+        log_flush();
         _exit(1);
     }
     n->stopping = true;
@@ -293,21 +300,24 @@ static void node_stop(struct node *n, uint64_t lame_duck_ms)
     timer_start(&n->leave_timer, lame_duck_ms);
 }
 
-/* What else has changed in the file needs a restart, and is left alone. */
-static void node_reload_level(struct node *n)
+/* What else has changed in the file needs a restart, and is left alone. Thread: its own, because
+ * loading looks at every file that the configuration names. */
+static void node_reload_level(void *arg)
 {
+    struct node *n = arg;
     struct errmsg err = {{0}};
     struct config fresh;
+    enum log_level level;
 
     if (config_load(n->config_file, &fresh, &err) != 0) {
         LOG_ERROR("reload: the old log level stays", LOG_STR("why", err.text));
         return;
     }
-    if (fresh.log_level != n->cfg.log_level) {
+    level = (enum log_level)fresh.log_level;
+    if (!log_enabled(level) || (level > LOG_LEVEL_DEBUG && log_enabled(level - 1))) {
         LOG_INFO("the log level changes"); /* Before: afterwards it may not be said any more. */
     }
-    n->cfg.log_level = fresh.log_level;
-    log_set_level((enum log_level)fresh.log_level);
+    log_set_level(level);
     config_deinit(&fresh);
 }
 
@@ -316,7 +326,9 @@ static void node_on_signal(void *arg, int signo)
     struct node *n = arg;
 
     if (signo == SIGHUP) {
-        node_reload_level(n);
+        if (thread_run_detached("files", node_reload_level, n) != 0) {
+            LOG_ERROR("reload: the old log level stays", LOG_STR("why", "no thread is available"));
+        }
         rotation_reload(n->rotation);
     } else if (n->restarts) {
         n->restarts = false; /* It is draining already. */
@@ -456,6 +468,7 @@ static int node_start(struct node *n, bool rejoin, struct errmsg *err)
 
     rv = rv != 0 ? rv : config_read_key(n->cfg.master_key_file, master, err);
     rv = rv != 0 ? rv : config_tls(&n->cfg, &n->tls, err);
+    rv = rv != 0 ? rv : owner_check(n->cfg.data_dir, err);
     rv = rv == 0 && rejoin ? disk_rejoin(n, err) : rv;
     if (rv == 0) {
         disk_rejoin_look(n);
@@ -492,8 +505,6 @@ static int node_start(struct node *n, bool rejoin, struct errmsg *err)
     caches_start(n);
     node_start_records(n);
     pipeline_init(&n->pipeline, endpoints_table, filters_table);
-    n->n_workers =
-        n->cfg.workers > 0 ? (unsigned)n->cfg.workers : (unsigned)sysconf(_SC_NPROCESSORS_ONLN);
     n->bodies.meters = quota_meters_new();
     n->bodies.parsers = offload_new((n->n_workers + 1) / 2);
     n->watchdog = watchdog_new(n, node_on_superseded);
@@ -516,22 +527,22 @@ static int node_run(struct node *n, bool rejoin, struct dev *dev)
 {
     struct errmsg err = {{0}};
     static const int signals[] = {SIGTERM, SIGINT, SIGHUP, 0};
-    struct rlimit files;
     int rv;
 
     (void)prctl(PR_SET_DUMPABLE, 0); /* Credentials are in memory: no core files. */
     (void)signal(SIGPIPE, SIG_IGN);
-    if (getrlimit(RLIMIT_NOFILE, &files) == 0) {
-        files.rlim_cur = files.rlim_max;
-        (void)setrlimit(RLIMIT_NOFILE, &files);
-    }
     log_setup((enum log_level)n->cfg.log_level, n->cfg.name);
+    log_queue_start();
+    fileread_start();
+    n->n_workers =
+        n->cfg.workers > 0 ? (unsigned)n->cfg.workers : (unsigned)sysconf(_SC_NPROCESSORS_ONLN);
+    descriptors_plan(descriptors_raise_limit(), n->n_workers);
     rv = node_start(n, rejoin, &err);
     if (rv != 0) {
         LOG_ERROR("cannot start", LOG_STR("why", err.text));
-        (void)fprintf(stderr, "quorated: %s%s\n", err.text,
-                      dev != NULL && rv == Q_EEXIST ? "; --base-port with a new --dir takes others"
-                                                    : "");
+        log_plain("quorated: %s%s", err.text,
+                  dev != NULL && rv == Q_EEXIST ? "; --base-port with a new --dir takes others"
+                                                : "");
         return 1;
     }
     trim_init();
@@ -542,6 +553,7 @@ static int node_run(struct node *n, bool rejoin, struct dev *dev)
     LOG_INFO("started", LOG_STR("version", QUORATE_VERSION),
              LOG_STR("gateway", n->cfg.listen_gateway), LOG_STR("admin", n->cfg.listen_admin),
              LOG_STR("peer", n->cfg.listen_peer), LOG_U64("workers", n->n_workers));
+    fileread_never_block();
     loop_run(n->loop);
     for (unsigned i = 0; i < n->n_workers; i++) {
         worker_join(&n->workers[i]);
@@ -595,6 +607,7 @@ static int node_run_dev(struct node *n, const struct node_args *args)
 /* Returns only on failure. The process keeps its id, so that no supervisor is needed. */
 static int node_restart(const char *program, char **argv)
 {
+    log_flush();
     (void)execv(program, argv);
     LOG_ERROR("cannot restart: start this node again", LOG_STR("program", program),
               LOG_STR("why", strerror(errno)));

@@ -1,12 +1,15 @@
 #include "node/daemon/recover.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/clock.h"
 #include "base/crypto.h"
 #include "base/mem.h"
+#include "node/daemon/owner.h"
 #include "node/gov/key_labels.h"
 #include "node/secrets/master_key.h"
 #include "node/telemetry/authored/backup.h"
@@ -23,9 +26,11 @@ static void recover_on_fatal(const char *why)
 static int recover_open(const struct config *c, struct revive *r, struct errmsg *err)
 {
     const struct db_cfg cfg = {.dir = c->data_dir, .on_fatal = recover_on_fatal};
-    struct db *db;
-    int rv = db_open(&cfg, &db, err);
+    struct db *db = NULL;
+    int rv = owner_adopt(c->data_dir, err);
 
+    rv = rv != 0 ? rv : owner_check(c->data_dir, err);
+    rv = rv != 0 ? rv : db_open(&cfg, &db, err);
     if (rv == 0) {
         rv = revive_load(r, db, err);
         if (rv != 0) {
@@ -169,6 +174,12 @@ static int recover_read(struct revive *r, const char *file, struct backup_conten
 {
     const int rv = backup_file_read(file, ret, err);
 
+    if (rv != 0 && access(file, R_OK) != 0 && errno == EACCES) {
+        errmsg_set(err,
+                   "%s: permission denied. Run this command as root, which creates the files for "
+                   "the owner of the data directory, or give this user a copy of the backup",
+                   file);
+    }
     if (rv != 0) {
         return rv;
     }
@@ -186,9 +197,11 @@ static int recover_read(struct revive *r, const char *file, struct backup_conten
 
 static void recover_say_next(const struct config *c)
 {
+    owner_advise(c->data_dir);
     (void)printf("Start %s now; it is the only member of a cluster with a new identity. The other "
                  "nodes join it with `cluster.join`\nand EMPTY data directories; with their old "
-                 "ones they are rejected.\nBudget credit that the old nodes held counts as spent "
+                 "ones they are rejected. Gateways join it by themselves.\nBudget credit that the "
+                 "old nodes held counts as spent "
                  "until its window ends. If they spent none of it, release it\nfor each old node, "
                  "including an earlier %s:\n"
                  "  quoratectl budget resolve --node NAME --actual 0 --reason restore --i-know\n",

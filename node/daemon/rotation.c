@@ -1,6 +1,7 @@
 #include "node/daemon/rotation.h"
 
 #include "base/check.h"
+#include "base/fileread.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/metrics.h"
@@ -10,17 +11,18 @@
 #include "node/secrets/vault.h"
 #include "raft/link/peer.h"
 
-#define ROTATION_POLL_MS  1000
+#define ROTATION_POLL_MS  200
 #define ROTATION_RETRY_MS 10000
 
 struct rotation {
     struct node *node;
     struct master_key master_key;
     struct vault *vault; /* NULL if none is configured. */
-    struct file_watch key_file, certificates, secrets;
-    bool is_accepted;   /* The peer certificate in use has passed rotation_check_peer(). */
-    uint64_t retry_ms;  /* When refused certificates are tried again; 0 if there are none. */
-    struct timer timer; /* Runs between the start and the stop. */
+    struct file_watch *key_file, *certificates, *secrets;
+    uint64_t late_changes; /* Those of fileread_late_changes() that have been followed. */
+    bool is_accepted;      /* The peer certificate in use has passed rotation_check_peer(). */
+    uint64_t retry_ms;     /* When refused certificates are tried again; 0 if there are none. */
+    struct timer timer;    /* Runs between the start and the stop. */
 };
 
 static void rotation_set_gauge(enum metric m, int64_t value)
@@ -89,8 +91,9 @@ static void rotation_reload_certificates(struct rotation *r, bool is_retry)
 static void rotation_reload_master_key(struct rotation *r)
 {
     struct errmsg err = {{0}};
+    const int rv = master_key_reload(&r->master_key, &err);
 
-    if (master_key_reload(&r->master_key, &err) != 0) {
+    if (rv != 0 && rv != Q_ETIMEDOUT) { /* A late read is followed by another reload. */
         LOG_ERROR("master_key_file is unusable; repair it before this node restarts",
                   LOG_STR("why", err.text));
     }
@@ -126,14 +129,13 @@ static void rotation_reread_secrets(void *arg)
     struct rotation *r = arg;
 
     /* The new view names the files that are still in use. */
-    file_watch_deinit(&r->secrets);
-    file_watch_init(&r->secrets);
+    file_watch_clear(r->secrets);
     gov_reread_secrets(r->node->gov);
 }
 
 static void rotation_on_secret_file(void *arg, const char *path)
 {
-    file_watch_add(&((struct rotation *)arg)->secrets, path);
+    file_watch_add(((struct rotation *)arg)->secrets, path);
 }
 
 static const char *rotation_vault_value(void *arg, struct slice reference, struct buf *out)
@@ -157,25 +159,45 @@ struct view_secret_hooks rotation_secret_hooks(struct rotation *r)
 
 /* --- lifecycle --- */
 
+/* Changes so far are forgotten, because the caller is about to read the files. */
+static void rotation_watch_files(struct rotation *r)
+{
+    const struct config *c = &r->node->cfg;
+    const char *const certificates[] = {c->tls_cert,  c->tls_key,  c->peer_ca,
+                                        c->peer_cert, c->peer_key, c->vault.ca};
+
+    file_watch_clear(r->key_file);
+    file_watch_clear(r->certificates);
+    file_watch_add(r->key_file, c->master_key_file);
+    for (size_t i = 0; i < ARRAY_LEN(certificates); i++) {
+        file_watch_add(r->certificates, certificates[i]);
+    }
+}
+
 static void rotation_on_timer(struct timer *t)
 {
     struct rotation *r = CONTAINER_OF(t, struct rotation, timer);
 
-    if (file_watch_poll(&r->key_file)) {
+    if (file_watch_take_change(r->key_file)) {
         rotation_reload_master_key(r);
     }
-    if (file_watch_poll(&r->certificates)) {
+    if (file_watch_take_change(r->certificates)) {
         rotation_reload_certificates(r, false);
     } else if (r->retry_ms != 0 && loop_now_ms(r->node->loop) >= r->retry_ms &&
-               !r->certificates.is_settling) {
+               !file_watch_is_settling(r->certificates)) {
         rotation_reload_certificates(r, true);
     }
-    if (file_watch_poll(&r->secrets)) {
+    if (file_watch_take_change(r->secrets)) {
         LOG_INFO("secret files have changed and are read again");
         rotation_reread_secrets(r);
     }
     rotation_publish_gauges(r);
     timer_start_on_beat(t, ROTATION_POLL_MS);
+    if (r->late_changes != fileread_late_changes()) {
+        r->late_changes = fileread_late_changes();
+        LOG_INFO("a slow file has been read: secrets and certificates are read again");
+        rotation_reload(r);
+    }
 }
 
 void rotation_reload(struct rotation *r)
@@ -183,8 +205,7 @@ void rotation_reload(struct rotation *r)
     if (!timer_is_running(&r->timer)) { /* The workers may be gone. */
         return;
     }
-    file_watch_reset(&r->key_file);
-    file_watch_reset(&r->certificates);
+    rotation_watch_files(r);
     rotation_reload_master_key(r);
     rotation_reload_certificates(r, false);
     rotation_reread_secrets(r);
@@ -193,8 +214,6 @@ void rotation_reload(struct rotation *r)
 int rotation_new(struct node *n, struct errmsg *err)
 {
     const struct config *c = &n->cfg;
-    const char *const certificates[] = {c->tls_cert,  c->tls_key,  c->peer_ca,
-                                        c->peer_cert, c->peer_key, c->vault.ca};
     struct rotation *r = mem_zalloc(sizeof *r);
     struct errmsg ignored; /* The links report it. */
     int rv;
@@ -202,13 +221,10 @@ int rotation_new(struct node *n, struct errmsg *err)
     n->rotation = r;
     r->node = n;
     timer_init(&r->timer, n->loop, rotation_on_timer);
-    file_watch_init(&r->key_file);
-    file_watch_init(&r->certificates);
-    file_watch_init(&r->secrets);
-    file_watch_add(&r->key_file, c->master_key_file);
-    for (size_t i = 0; i < ARRAY_LEN(certificates); i++) {
-        file_watch_add(&r->certificates, certificates[i]);
-    }
+    r->key_file = file_watch_new();
+    r->certificates = file_watch_new();
+    r->secrets = file_watch_new();
+    rotation_watch_files(r);
     rotation_publish_expiry(c);
     r->is_accepted = rotation_check_peer(c, &ignored) == 0;
     rv = master_key_init(&r->master_key, c->master_key_file, err);
@@ -240,8 +256,8 @@ void rotation_stop(struct rotation *r)
 void rotation_free(struct rotation *r)
 {
     vault_free(r->vault);
-    file_watch_deinit(&r->key_file);
-    file_watch_deinit(&r->certificates);
-    file_watch_deinit(&r->secrets);
+    file_watch_free(r->key_file);
+    file_watch_free(r->certificates);
+    file_watch_free(r->secrets);
     mem_free(r);
 }

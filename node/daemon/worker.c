@@ -1,4 +1,5 @@
 /* A worker thread: its loop and everything on it, from start to drained. */
+#include "base/fileread.h"
 #include "base/thread.h"
 #include "node/daemon/node.h"
 
@@ -143,6 +144,7 @@ static int worker_start_metrics(struct worker *w, struct errmsg *err)
 {
     const struct serve_cfg serve = {.loop = w->loop,
                                     .addr = w->node->cfg.listen_metrics,
+                                    .descriptors = DESCRIPTORS_ADMIN,
                                     .body_bytes_max = 1024,
                                     .on_request = api_on_metrics_request,
                                     .arg = w->api};
@@ -183,6 +185,7 @@ static int worker_start_admin(struct worker *w, struct errmsg *err)
                           .arg = n};
     struct serve_cfg serve = {.loop = w->loop,
                               .addr = n->cfg.listen_admin,
+                              .descriptors = DESCRIPTORS_ADMIN,
                               .tls = n->tls,
                               .body_bytes_max = 4u << 20,
                               .trusted_proxies = n->cfg.trusted_proxies,
@@ -209,6 +212,7 @@ static void worker_thread(void *arg)
     struct worker *w = arg;
 
     prompt_thread(); /* Requests must not wait behind threads that store or compact a batch. */
+    fileread_never_block();
     worker_checker = w->no == 0 ? checker_new(w->loop, w->gov, w->upstream) : NULL;
     if (w->no == 0) {
         watchdog_start(w->node->watchdog);

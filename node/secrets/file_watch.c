@@ -1,12 +1,16 @@
 #include "node/secrets/file_watch.h"
 
 #include <string.h>
-#include <sys/stat.h>
 
+#include "base/check.h"
+#include "base/fileread.h"
 #include "base/mem.h"
+#include "base/thread.h"
+
+#define FILE_WATCH_POLL_MS 1000
 
 struct file_stamp { /* All zero for a missing file. */
-    int64_t device, inode, size, changed_s, changed_ns;
+    char bytes[64];
 };
 
 struct watched_file {
@@ -14,64 +18,136 @@ struct watched_file {
     struct file_stamp stamp;
 };
 
+struct file_watch {
+    pthread_mutex_t mutex; /* Never held while a file is looked at. */
+    pthread_cond_t wake;
+    struct watched_file *files;
+    size_t n;
+    uint64_t clears;
+    bool is_settling, has_changed, is_freed;
+};
+
 static struct file_stamp file_stamp_of(const char *path)
 {
-    struct stat s;
+    struct file_stamp stamp = {{0}};
+    struct buf b;
 
-    if (stat(path, &s) != 0) {
-        return (struct file_stamp){0};
+    buf_init(&b, sizeof stamp.bytes);
+    if (fileread_get(FILEREAD_STAMP, path, &b) == 0) {
+        memcpy(stamp.bytes, b.p, b.n);
     }
-    return (struct file_stamp){(int64_t)s.st_dev, (int64_t)s.st_ino, s.st_size, s.st_ctim.tv_sec,
-                               s.st_ctim.tv_nsec};
+    buf_deinit(&b);
+    return stamp;
 }
 
-void file_watch_init(struct file_watch *w)
+/* The mutex is held before and after. */
+static void file_watch_poll(struct file_watch *w)
 {
-    strmap_init(&w->files);
-    w->is_settling = false;
-}
+    const uint64_t clears = w->clears;
+    bool differs = false;
 
-void file_watch_deinit(struct file_watch *w)
-{
-    struct strmap_entry *e;
-
-    for (size_t i = 0; (e = strmap_next(&w->files, &i)) != NULL;) {
-        struct watched_file *f = e->value;
-        mem_free(f->path);
-        mem_free(f);
+    for (size_t i = 0; i < w->n; i++) {
+        char *path = mem_strdup(w->files[i].path);
+        struct file_stamp now;
+        (void)pthread_mutex_unlock(&w->mutex);
+        now = file_stamp_of(path);
+        mem_free(path);
+        (void)pthread_mutex_lock(&w->mutex);
+        if (w->clears != clears) {
+            return;
+        }
+        differs = differs || memcmp(&now, &w->files[i].stamp, sizeof now) != 0;
+        w->files[i].stamp = now;
     }
-    strmap_deinit(&w->files);
+    w->has_changed = !differs && (w->has_changed || w->is_settling);
+    w->is_settling = differs;
 }
 
+static void file_watch_run(void *arg)
+{
+    struct file_watch *w = arg;
+
+    (void)pthread_mutex_lock(&w->mutex);
+    while (!w->is_freed) {
+        if (!thread_cond_wait_ms(&w->wake, &w->mutex, FILE_WATCH_POLL_MS)) {
+            file_watch_poll(w);
+        }
+    }
+    (void)pthread_mutex_unlock(&w->mutex);
+    (void)pthread_cond_destroy(&w->wake);
+    (void)pthread_mutex_destroy(&w->mutex);
+    mem_free(w);
+}
+
+struct file_watch *file_watch_new(void)
+{
+    struct file_watch *w = mem_zalloc(sizeof *w);
+
+    (void)pthread_mutex_init(&w->mutex, NULL);
+    (void)pthread_cond_init(&w->wake, NULL);
+    ASSERT(thread_run_detached("files", file_watch_run, w) == 0);
+    return w;
+}
+
+void file_watch_clear(struct file_watch *w)
+{
+    (void)pthread_mutex_lock(&w->mutex);
+    while (w->n > 0) {
+        mem_free(w->files[--w->n].path);
+    }
+    mem_free(w->files);
+    w->files = NULL;
+    w->clears++;
+    w->is_settling = w->has_changed = false;
+    (void)pthread_mutex_unlock(&w->mutex);
+}
+
+void file_watch_free(struct file_watch *w)
+{
+    file_watch_clear(w);
+    (void)pthread_mutex_lock(&w->mutex);
+    w->is_freed = true;
+    (void)pthread_cond_signal(&w->wake);
+    (void)pthread_mutex_unlock(&w->mutex);
+}
+
+/* Only the caller's thread changes the paths, so it reads them without the mutex. */
 void file_watch_add(struct file_watch *w, const char *path)
 {
-    struct watched_file *f;
+    struct watched_file f;
 
-    if (path == NULL || strmap_get(&w->files, slice_str(path)) != NULL) {
+    if (path == NULL) {
         return;
     }
-    f = mem_alloc(sizeof *f);
-    *f = (struct watched_file){mem_strdup(path), file_stamp_of(path)};
-    (void)strmap_put(&w->files, slice_str(f->path), f);
-}
-
-bool file_watch_poll(struct file_watch *w)
-{
-    const bool was_settling = w->is_settling;
-    struct strmap_entry *e;
-
-    w->is_settling = false;
-    for (size_t i = 0; (e = strmap_next(&w->files, &i)) != NULL;) {
-        struct watched_file *f = e->value;
-        const struct file_stamp now = file_stamp_of(f->path);
-        w->is_settling = w->is_settling || memcmp(&now, &f->stamp, sizeof now) != 0;
-        f->stamp = now;
+    for (size_t i = 0; i < w->n; i++) {
+        if (strcmp(w->files[i].path, path) == 0) {
+            return;
+        }
     }
-    return was_settling && !w->is_settling;
+    f = (struct watched_file){mem_strdup(path), file_stamp_of(path)};
+    (void)pthread_mutex_lock(&w->mutex);
+    w->files = mem_realloc(w->files, (w->n + 1) * sizeof *w->files);
+    w->files[w->n++] = f;
+    (void)pthread_mutex_unlock(&w->mutex);
 }
 
-void file_watch_reset(struct file_watch *w)
+bool file_watch_take_change(struct file_watch *w)
 {
-    (void)file_watch_poll(w);
-    w->is_settling = false;
+    bool has_changed;
+
+    (void)pthread_mutex_lock(&w->mutex);
+    has_changed = w->has_changed;
+    w->has_changed = false;
+    (void)pthread_mutex_unlock(&w->mutex);
+    return has_changed;
+}
+
+bool file_watch_is_settling(struct file_watch *w)
+{
+    bool is_settling;
+
+    (void)pthread_mutex_lock(&w->mutex);
+    is_settling = w->is_settling;
+    (void)pthread_mutex_unlock(&w->mutex);
+    return is_settling;
 }

@@ -69,8 +69,9 @@ struct inbound { /* Somebody who sends to us. */
     bool is_gateway;
     bool can_be_via; /* A gateway's link for the log and leases, not for calls. */
     bool told_gone;
-    bool joining; /* A joiner's: answered on the same link. */
-    bool refused; /* What still comes is not read. */
+    bool is_replaced; /* A newer connection has taken over its descriptor. */
+    bool joining;     /* A joiner's: answered on the same link. */
+    bool refused;     /* What still comes is not read. */
 };
 
 struct peers_ops {

@@ -1,6 +1,8 @@
 /* The links that other nodes have dialled. */
 #include <string.h>
+#include <unistd.h>
 
+#include "base/descriptors.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "raft/link/peer.h"
@@ -209,6 +211,9 @@ static void inbound_on_close(struct stream *s, int status)
         p->open = false;
         p->feed_next = 0;
     }
+    if (!i->is_replaced) {
+        descriptors_give(DESCRIPTORS_PEER);
+    }
     list_remove(&i->link);
     buf_deinit(&i->in);
     mem_free(i);
@@ -229,12 +234,35 @@ static const struct stream_ops inbound_stream_ops = {.on_open = inbound_on_open,
                                                      .on_eof = peer_on_eof,
                                                      .on_close = inbound_on_close};
 
+/* The oldest connection that has not said who it is makes room, so that strangers cannot keep the
+ * members out. */
+static bool inbound_take_descriptor(struct peers *all)
+{
+    if (descriptors_take(DESCRIPTORS_PEER)) {
+        return true;
+    }
+    LIST_EACH (it, &all->inbounds) {
+        struct inbound *i = LIST_ENTRY(it, struct inbound, link);
+        if (i->id == 0 && !i->joining && !i->is_replaced) {
+            i->is_replaced = true;
+            stream_close(i->stream);
+            return true;
+        }
+    }
+    return false;
+}
+
 void peers_on_accept(struct listener *l, int fd, void *arg)
 {
     struct peers *all = arg;
-    struct inbound *i = mem_zalloc(sizeof *i);
+    struct inbound *i;
 
     (void)l;
+    if (!inbound_take_descriptor(all)) {
+        (void)close(fd);
+        return;
+    }
+    i = mem_zalloc(sizeof *i);
     i->peers = all;
     i->no = ++all->inbound_no;
     buf_init(&i->in, WIRE_FRAME_BYTES_MAX * 2);

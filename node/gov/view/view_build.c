@@ -432,7 +432,7 @@ static struct view *view_make(struct view_builder *b, const struct fsm *f)
     uint64_t logouts = fsm_token_stamp(f);
     uint64_t mcp = b->rereads + fsm_kind_revision(f, KIND_MCP_SERVER);
     uint64_t margins = fsm_margin_stamp(f);
-    uint64_t settings = fsm_kind_revision(f, KIND_SETTING);
+    uint64_t settings = b->rereads + fsm_kind_revision(f, KIND_SETTING);
     struct view *v;
 
     if (old != NULL && !b->scope.changed && old->providers->stamp == providers &&

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "base/check.h"
+#include "base/descriptors.h"
 #include "base/mem.h"
 #include "base/metrics.h"
 #include "node/http/client/fetch_i.h"
@@ -104,6 +105,9 @@ static void conn_on_close(struct stream *s, int status)
     conn_set_idle(c, false);
     list_remove(&c->link);
     p->n_conns--;
+    if (!c->is_replaced) {
+        descriptors_give(DESCRIPTORS_PROVIDER);
+    }
     if (c->ops != NULL) {
         metric_add(METRIC_upstream_conns_open, -1);
         c->ops->lost(c, status != 0 ? status : Q_ERESET, stream_errmsg(s));
@@ -152,6 +156,12 @@ void conn_open(struct pool *p)
     d.tls = p->https ? p->tls : NULL;
     if (p->https && d.tls == NULL && upstream_default_tls(p->upstream, &d.tls, &err) != 0) {
         pool_conn_failed(p, Q_ETLS, err.text); /* Never in clear text. */
+        return;
+    }
+    if (!upstream_take_descriptor(p->upstream)) { /* The others have connections on their way. */
+        struct fetch *last = LIST_ENTRY(p->waiting.prev, struct fetch, link);
+        pool_forget(last);
+        fetch_failed(last, Q_EBUSY, "it has too many open connections");
         return;
     }
     c = mem_zalloc(sizeof *c);

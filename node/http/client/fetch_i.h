@@ -92,8 +92,9 @@ struct conn {
      * "". */
     char *forward;
     size_t n_fetches;
-    bool connecting; /* Counted in pool->n_connecting. */
-    bool idle;       /* Counted in pool->n_idle. */
+    bool connecting;  /* Counted in pool->n_connecting. */
+    bool idle;        /* Counted in pool->n_idle. */
+    bool is_replaced; /* Another connection has taken over its descriptor. */
     bool closing, has_served;
 };
 
@@ -140,6 +141,8 @@ void pool_calm(struct pool *p);
 void pool_conn_failed(struct pool *p, int status, const char *why);
 bool pool_offers_h2(const struct pool *p);
 int upstream_default_tls(struct upstream *u, struct tls_ctx **ret, struct errmsg *err);
+/* Takes a descriptor for a new connection, if need be from an idle one to any origin. */
+bool upstream_take_descriptor(struct upstream *u);
 void upstream_conn_gone(struct upstream *u);
 /* conn.c */
 void conn_open(struct pool *p);

@@ -6,8 +6,10 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/descriptors.h"
 #include "base/http/url.h"
 #include "base/mem.h"
+#include "base/metrics.h"
 #include "node/http/client/fetch_i.h"
 
 struct upstream *upstream_new(struct loop *l)
@@ -110,16 +112,33 @@ static struct conn *pool_pick(const struct pool *p, const struct fetch *f)
     return NULL;
 }
 
-/* The one that has been idle for longest. */
-static void pool_drop_idle(struct pool *p)
+/* Drops the one that has been idle for longest, and returns it. NULL if none is idle. */
+static struct conn *pool_drop_idle(struct pool *p)
 {
     for (struct list *it = p->ready.prev; it != &p->ready; it = it->prev) {
         struct conn *c = LIST_ENTRY(it, struct conn, link);
         if (c->idle) {
             conn_drop(c);
-            return;
+            return c;
         }
     }
+    return NULL;
+}
+
+bool upstream_take_descriptor(struct upstream *u)
+{
+    if (descriptors_take(DESCRIPTORS_PROVIDER)) {
+        return true;
+    }
+    LIST_EACH (it, &u->origins) {
+        struct conn *c = pool_drop_idle(LIST_ENTRY(it, struct pool, link));
+        if (c != NULL) {
+            c->is_replaced = true;
+            return true;
+        }
+    }
+    metric_inc(METRIC_provider_connections_refused_total);
+    return false;
 }
 
 /* How many connections should be under way for those that wait. */
@@ -157,13 +176,14 @@ static void pool_serve(struct pool *p)
     }
     while (p->n_connecting < pool_wanted(p)) {
         if (p->n_conns >= p->upstream->conns_max) {
-            pool_drop_idle(p); /* Not good enough for who waits; its place is free next turn. */
+            (void)pool_drop_idle(
+                p); /* Not good enough for who waits; its place is free next turn. */
             break;
         }
         conn_open(p);
     }
     while (p->n_idle > ORIGIN_IDLE_MAX) {
-        pool_drop_idle(p);
+        (void)pool_drop_idle(p);
     }
 }
 

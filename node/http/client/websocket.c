@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/crypto.h"
+#include "base/descriptors.h"
 #include "base/http/h1.h"
 #include "base/limits.h"
 #include "base/mem.h"
@@ -196,6 +197,7 @@ static void websocket_on_close(struct stream *s, int status)
     arena_deinit(&w->arena);
     mem_free(w);
     u->n_conns--;
+    descriptors_give(DESCRIPTORS_PROVIDER);
     upstream_maybe_closed(u);
 }
 
@@ -221,7 +223,7 @@ struct websocket *websocket_open(struct upstream *u, const struct fetch_request 
     struct websocket *w;
 
     if ((o->https && d.tls == NULL && upstream_default_tls(u, &d.tls, &err) != 0) ||
-        proxy_route_find(o, &route, &err) != 0) {
+        proxy_route_find(o, &route, &err) != 0 || !upstream_take_descriptor(u)) {
         return NULL;
     }
     proxy_route_tunnel(&route, &d);

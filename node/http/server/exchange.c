@@ -85,6 +85,9 @@ void exchange_begin(struct exchange *e)
     }
     metric_inc(METRIC_requests_total);
     metric_add(METRIC_requests_open, 1);
+    if (e->session->slot == SESSION_SLOT_OVERFLOW && admission_refuses(e)) {
+        return;
+    }
     if (!cors_answer(e, &s->cfg.cors)) {
         s->cfg.on_request(e, s->cfg.arg);
     }

@@ -25,6 +25,7 @@
 
 #include "base/arena.h"
 #include "base/chunkq.h"
+#include "base/descriptors.h"
 #include "base/http/headers.h"
 #include "base/ip/ip.h"
 #include "base/net/loop.h"
@@ -110,6 +111,7 @@ struct serve_cfg {
     struct loop *loop;
     const char *addr; /* "127.0.0.1:8080" */
     bool reuseport;
+    enum descriptors_use descriptors; /* The share that its connections count against. */
     struct tls_ctx *
         /* NULL: plain, h2c by prior knowledge. A reference is taken. ALPN of the context decides
          * h2 / http/1.1. */

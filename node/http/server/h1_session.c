@@ -351,6 +351,12 @@ static void h1_session_leave(struct session *s)
     (void)s; /* The next answer says so: h1_session_respond(). */
 }
 
+/* A head that is still arriving does not count, or slow clients could hold every connection. */
+static bool h1_session_has_no_request(struct session *s)
+{
+    return !h1_of(s)->begun && chunkq_empty(&h1_of(s)->held);
+}
+
 static void h1_session_drain(struct session *s)
 {
     struct h1_session *h = h1_of(s);
@@ -438,7 +444,8 @@ static void h1_session_respond(struct exchange *e, int status, const struct head
         e->head_only = true;
     }
     h->chunked = f == H1_CHUNKED && !e->head_only;
-    keep = status == 101 || (h->keep_alive && !s->serve->leaving && h1_session_reads_rest(e));
+    keep = status == 101 || (h->keep_alive && !s->serve->leaving &&
+                             s->slot != SESSION_SLOT_OVERFLOW && h1_session_reads_rest(e));
     h->closing_after = !keep;
     connection = status == 101 ? "Upgrade" : !keep ? "close" : h->version0 ? "keep-alive" : NULL;
     chunkq_init(&q);
@@ -487,6 +494,7 @@ static void h1_session_abort(struct exchange *e)
 const struct session_ops h1_session_ops = {
     .on_read = h1_session_on_read,
     .on_eof = h1_session_on_eof,
+    .is_idle = h1_session_has_no_request,
     .on_drain = h1_session_on_drain,
     .on_gone = h1_session_on_gone,
     .leave = h1_session_leave,

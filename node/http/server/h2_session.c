@@ -469,9 +469,17 @@ static void h2_exchange_wants_body(struct exchange *e)
     h2_exchange_taken(e);
 }
 
+static bool h2_session_is_idle(struct session *s)
+{
+    const struct h2_session *h = s->proto;
+
+    return h->n_streams == 0 && chunkq_empty(&h->out);
+}
+
 const struct session_ops h2_session_ops = {
     .on_read = h2_session_on_read,
     .on_eof = h2_session_on_eof,
+    .is_idle = h2_session_is_idle,
     .on_drain = h2_session_on_drain,
     .on_gone = h2_session_on_gone,
     .leave = h2_session_leave,

@@ -102,6 +102,7 @@ static void session_on_close(struct stream *stream, int status)
     timer_stop(&s->timer);
     list_remove(&s->link);
     serve->n_sessions--;
+    admission_leave(s);
     metric_add(METRIC_sessions_open, -1);
     if (s->ops != NULL) {
         s->ops->on_gone(s, status != 0 ? status : Q_ERESET);
@@ -123,7 +124,7 @@ static void session_on_first_timer(struct timer *t)
     session_close(CONTAINER_OF(t, struct session, timer));
 }
 
-void session_accept(struct serve *serve, int fd)
+struct session *session_accept(struct serve *serve, int fd)
 {
     struct session *s = mem_zalloc(sizeof *s);
 
@@ -137,6 +138,7 @@ void session_accept(struct serve *serve, int fd)
     metric_inc(METRIC_sessions_total);
     metric_add(METRIC_sessions_open, 1);
     s->stream = stream_accept(s->loop, fd, serve->tls, &session_stream_ops, s);
+    return s;
 }
 
 void session_close(struct session *s)
@@ -153,15 +155,22 @@ void session_close_gently(struct session *s)
 
 /* --- the listener --- */
 
+void serve_update_listener(struct serve *s)
+{
+    const size_t max = WORKER_SESSIONS_MAX - (s->paused ? WORKER_SESSIONS_MAX / 16 : 0);
+    const bool pauses = s->n_sessions >= max || s->n_overflow >= descriptors_for_probes();
+
+    if (pauses != s->paused && s->listener != NULL) {
+        s->paused = pauses;
+        (pauses ? listener_pause : listener_resume)(s->listener);
+    }
+}
+
 static void serve_on_accept(struct listener *l, int fd, void *arg)
 {
-    struct serve *s = arg;
-
-    session_accept(s, fd);
-    if (s->n_sessions >= WORKER_SESSIONS_MAX && !s->paused) {
-        s->paused = true;
-        listener_pause(l);
-    }
+    (void)l;
+    admission_enter(session_accept(arg, fd));
+    serve_update_listener(arg);
 }
 
 static void serve_drained(struct serve *s)
@@ -206,11 +215,7 @@ void serve_session_gone(struct serve *s)
     if (s->n_most >= s->n_sessions + SERVE_TRIM_CONNS && !timer_is_running(&s->trim_timer)) {
         timer_start(&s->trim_timer, SERVE_TRIM_MS);
     }
-    if (s->paused && s->n_sessions < WORKER_SESSIONS_MAX - WORKER_SESSIONS_MAX / 16 &&
-        s->listener != NULL) {
-        s->paused = false;
-        listener_resume(s->listener);
-    }
+    serve_update_listener(s);
     if (s->n_sessions > 0) {
         return;
     }
@@ -236,6 +241,7 @@ int serve_start(const struct serve_cfg *cfg, struct serve **ret, struct errmsg *
     list_init(&s->sessions);
     timer_init(&s->drain_timer, cfg->loop, serve_on_drain_late);
     timer_init(&s->trim_timer, cfg->loop, serve_on_trim);
+    timer_init(&s->overflow_timer, cfg->loop, admission_on_timer);
     rv =
         listener_start(cfg->loop, cfg->addr, cfg->reuseport, serve_on_accept, s, &s->listener, err);
     if (rv != 0) {

@@ -21,7 +21,9 @@ struct serve {
     size_t n_sessions;
     size_t n_most; /* Since memory was last given back. */
     struct timer trim_timer;
-    bool paused;  /* At WORKER_SESSIONS_MAX. */
+    unsigned n_overflow; /* Sessions beyond the share of descriptors. */
+    struct timer overflow_timer;
+    bool paused;  /* At WORKER_SESSIONS_MAX, or with too many overflow sessions. */
     bool leaving; /* serve_leave() */
     bool draining;
     void (*drain_cb)(struct serve *s, void *arg);
@@ -43,8 +45,9 @@ struct session_ops {
     void (*on_gone)(
         struct session *s,
         int status); /* The stream has ended: finish all exchanges, free what is the protocol's. */
-    void (*leave)(struct session *s); /* The client should go elsewhere soon. */
-    void (*drain)(struct session *s); /* No new exchanges. */
+    void (*leave)(struct session *s);   /* The client should go elsewhere soon. */
+    void (*drain)(struct session *s);   /* No new exchanges. */
+    bool (*is_idle)(struct session *s); /* Closing it would end no request. May be NULL. */
     /* Of an exchange. */
     void (*pause)(struct exchange *e);
     void (*resume)(struct exchange *e);
@@ -56,6 +59,12 @@ struct session_ops {
 };
 extern const struct session_ops h1_session_ops, h2_session_ops;
 
+enum session_slot {
+    SESSION_SLOT_NONE,     /* It is not counted, or has left its slot to a newer session. */
+    SESSION_SLOT_HELD,     /* It counts against the listener's share of descriptors. */
+    SESSION_SLOT_OVERFLOW, /* There was no room: only health probes are served. */
+};
+
 struct session {
     struct list link;
     struct serve *serve;
@@ -65,6 +74,8 @@ struct session {
     void *proto;                   /* struct h1_session or h2_session. */
     struct timer timer;   /* Whatever the protocol waits for; before it is known: the head. */
     struct slice peer_ip; /* Empty until the first request. */
+    uint64_t accepted_ms;
+    enum session_slot slot;
     bool peer_is_trusted, closing;
     char sniff[24];
     size_t sniff_n;
@@ -102,10 +113,11 @@ struct exchange {
 #define SESSION_FRESH_MS 1000
 
 /* session.c */
-void session_accept(struct serve *s, int fd);
+struct session *session_accept(struct serve *s, int fd);
 void session_close(struct session *s);        /* At once. */
 void session_close_gently(struct session *s); /* After what is queued. */
 void serve_session_gone(struct serve *s);
+void serve_update_listener(struct serve *s); /* Pauses or resumes it. */
 /* content-type and a request id: what every refusal of serve itself carries. */
 void serve_refusal_headers(struct headers *h);
 struct slice serve_refusal_body(const char *why, struct arena *a);
@@ -114,6 +126,13 @@ void session_h1_start(struct session *s);
 void session_h2_start(struct session *s);
 /* In place of HTTP/1.1, once @e has been answered. */
 void session_ws_start(struct session *s, struct exchange *e);
+
+/* admission.c */
+void admission_enter(struct session *s);
+void admission_leave(struct session *s);
+void admission_on_timer(struct timer *t);
+/* For a request on an overflow session. Returns true if it has replied with 503. */
+bool admission_refuses(struct exchange *e);
 
 /* client_ip.c: returns the value for exchange_request.client_ip. */
 struct slice client_ip_find(struct exchange *e);

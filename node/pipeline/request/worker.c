@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "node/pipeline/request/readiness.h"
 #include "node/pipeline/request/req.h"
 #include "node/policy/guardrails/rules.h"
 
@@ -14,7 +15,10 @@ static void req_on_singleflight_idle(void *arg)
 void req_worker_init(struct req_worker *w, const struct pipeline *pipeline, struct loop *l,
                      struct gov_worker *gov, struct upstream *u, uint64_t body_bytes_max)
 {
+    static const _Atomic int never_stale = READINESS_READY;
+
     memset(w, 0, sizeof *w);
+    w->stale = &never_stale;
     w->pipeline = pipeline;
     w->loop = l;
     w->gov = gov;

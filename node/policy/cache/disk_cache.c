@@ -13,6 +13,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/crypto.h"
+#include "base/heartbeat.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/metrics.h"
@@ -434,6 +435,7 @@ static void disk_pause(struct disk_cache *k)
 static void disk_thread(void *arg)
 {
     struct disk_cache *k = arg;
+    struct heartbeat *heartbeat = heartbeat_new(HEARTBEAT_CACHE, clock_system());
     struct disk_cache_job *j;
     bool reads, ok;
 
@@ -444,7 +446,9 @@ static void disk_thread(void *arg)
     while ((j = disk_next(k, &reads)) != NULL) {
         k->waiting -= reads ? 0 : j->text.n;
         (void)pthread_mutex_unlock(&k->mutex);
+        heartbeat_begin(heartbeat);
         ok = reads ? disk_load(k, j) : disk_store(k, j);
+        heartbeat_end(heartbeat);
         if (!reads) {
             atomic_fetch_add(ok ? &k->written : &k->dropped, 1);
         }
@@ -456,6 +460,7 @@ static void disk_thread(void *arg)
     }
     (void)pthread_mutex_unlock(&k->mutex);
     (void)ZSTD_freeCCtx(k->packer);
+    heartbeat_free(heartbeat);
 }
 
 struct disk_cache *disk_cache_start(const struct disk_cache_cfg *cfg)
