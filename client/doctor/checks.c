@@ -120,13 +120,40 @@ static bool checks_is_up(yyjson_val *member)
     return heard_ms >= 0 && heard_ms < SILENT_MS;
 }
 
+/* Returns how many voters are reachable. */
+static unsigned checks_count_voters(yyjson_val *cluster, unsigned *ret_voters)
+{
+    yyjson_val *member;
+    unsigned up = 0;
+    size_t i, n;
+
+    *ret_voters = 0;
+    yyjson_arr_foreach(yyjson_obj_get(cluster, "members"), i, n, member)
+    {
+        *ret_voters += checks_is(member, "role", "voter");
+        up += checks_is(member, "role", "voter") && checks_is_up(member);
+    }
+    return up;
+}
+
 static void checks_member(struct checks *c, yyjson_val *member)
 {
-    if (!checks_is(member, "role", "gateway") && !checks_is_up(member)) {
+    const char *name = cli_text(member, "name", "?"), *role = cli_text(member, "role", "?");
+    unsigned voters;
+    const unsigned up = checks_count_voters(c->cluster, &voters);
+
+    if (checks_is(member, "role", "gateway") || checks_is_up(member)) {
+        return;
+    }
+    if (up > voters / 2 && !checks_is(c->cluster, "leader", "")) {
         checks_report(c, CHECKS_WARNING,
-                      "%s (%s) is unreachable. Start it, or run 'cluster remove %s'.",
-                      cli_text(member, "name", "?"), cli_text(member, "role", "?"),
-                      cli_text(member, "name", "?"));
+                      "%s (%s) is unreachable. Start it, or run 'cluster remove %s'.", name, role,
+                      name);
+    } else {
+        checks_report(c, CHECKS_WARNING,
+                      "%s (%s) is unreachable. Start it. If most voters are lost for good, see "
+                      "QuorateNoLeader in the runbook.",
+                      name, role);
     }
 }
 
@@ -137,15 +164,9 @@ static void checks_warning(struct checks *c, yyjson_val *text)
 
 static void checks_quorum(struct checks *c, yyjson_val *cluster)
 {
-    unsigned voters = 0, up = 0;
-    yyjson_val *member;
-    size_t i, n;
+    unsigned voters;
+    const unsigned up = checks_count_voters(cluster, &voters);
 
-    yyjson_arr_foreach(yyjson_obj_get(cluster, "members"), i, n, member)
-    {
-        voters += checks_is(member, "role", "voter");
-        up += checks_is(member, "role", "voter") && checks_is_up(member);
-    }
     if (up <= voters / 2) {
         checks_report(c, CHECKS_FAILED, "Only %u of %u voters are reachable: there is no quorum.",
                       up, voters);

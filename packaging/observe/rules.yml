@@ -53,7 +53,7 @@ groups:
           summary: "{{ $labels.instance }} runs, but cannot serve. Its /readyz says why."
           runbook: docs/runbook.md#quoratenodenotready
       - alert: QuorateThreadStalled
-        expr: quorate_thread_stall_seconds > 10
+        expr: quorate_thread_stall_seconds{thread!="storage"} > 10
         labels: {severity: critical}
         annotations:
           summary: "The {{ $labels.thread }} thread of {{ $labels.instance }} is stalled."

@@ -260,7 +260,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'up{job="quorate",instance="a"}', values: 1x20}
-      - {series: 'quorate_thread_stall_seconds{job="quorate",instance="a",thread="storage"}', values: 0 2 2 30+60x10}
+      - {series: 'quorate_thread_stall_seconds{job="quorate",instance="a",thread="records"}', values: 0 2 2 30+60x10}
     promql_expr_test:
       - expr: *firing
         eval_time: 2m

@@ -259,6 +259,7 @@ static struct serve *new_server(uint8_t options)
     list_init(&server->sessions);
     timer_init(&server->drain_timer, loop, NULL);
     timer_init(&server->trim_timer, loop, NULL);
+    timer_init(&server->overflow_timer, loop, NULL);
     return server;
 }
 
@@ -276,7 +277,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     loop = loop_new(clock_system());
     server = new_server(data[1]);
     ASSERT(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, fds) == 0);
-    session_accept(server, fds[0]);
+    (void)session_accept(server, fds[0]);
     for (size_t at = 2; at < n && server->n_sessions > 0; at += piece) {
         (void)send(fds[1], data + at, n - at < piece ? n - at : piece, MSG_NOSIGNAL);
         run_loop(fds[1]);

@@ -65,6 +65,7 @@ static void test_quorum(void **state)
     assert_non_null(strstr(written, "c (voter) is unreachable"));
     expect(FACTS(NODE(LED_BY_A(VOTER("a", 0) "," VOTER("b", -1) "," VOTER("c", 9000)), "")),
            CHECKS_FAILED, "Only 1 of 3 voters");
+    assert_null(strstr(written, "cluster remove")); /* It needs a quorum. */
 }
 
 /* A node that is cut off must not make the others look dead. */
@@ -98,11 +99,11 @@ static void test_disks_and_certificates(void **state)
 
 static void test_stalled_threads(void **state)
 {
-#define STALL(s) "'quorate_thread_stall_seconds{thread=\\'storage\\'}':'" #s "'"
+#define STALL(s) "'quorate_thread_stall_seconds{thread=\\'records\\'}':'" #s "'"
     (void)state;
     expect(FACTS(NODE(LED_BY_A(ALL_UP), STALL(2.000))), CHECKS_OK, "No endpoint has a stalled");
     expect(FACTS(NODE(LED_BY_A(ALL_UP), STALL(7.100))), CHECKS_FAILED,
-           "The storage thread of a has been stalled for 7 s");
+           "The records thread of a has been stalled for 7 s");
 }
 
 static void test_nothing_is_called_ok_without_a_node(void **state)

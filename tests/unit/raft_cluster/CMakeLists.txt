@@ -13,6 +13,7 @@ q_test(raft_join_race SOURCES test_join_race.c ${pair} LINKS raft_core)
 q_test(raft_promote SOURCES test_promote.c ${kit} LINKS raft_core)
 q_test(raft_read SOURCES test_read.c LINKS raft_core)
 q_test(raft_spread SOURCES test_spread.c ${kit} LINKS raft_core)
+q_test(raft_standing SOURCES test_standing.c LINKS raft_core)
 q_test(raft_submit SOURCES test_submit.c LINKS raft_core)
 if(TARGET test_raft_fixture)
     target_compile_definitions(
