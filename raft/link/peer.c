@@ -330,6 +330,7 @@ void peers_renew(struct peers *all)
 {
     LIST_EACH (it, &all->all) {
         struct peer *p = LIST_ENTRY(it, struct peer, link);
+        p->distrusts_us = false;
         if (p->next != NULL) { /* With the certificates of before. */
             stream_close(p->next);
         }

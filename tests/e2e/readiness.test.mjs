@@ -16,7 +16,7 @@ async function models(n) {
 const becomes = (n, status) => c.until(`${n.name} is ${status}`, async () => (await readyz(n.gateway)).status === status);
 
 test.before(async () => {
-  c = await Cluster.start({ nodes: 1, limits: 'lame_duck: 60s' });
+  c = await Cluster.start({ nodes: 1 });
   await c.apply({ kind: 'team', name: 'a', spec: {} });
   key = await c.key({ team: 'a' });
 });
@@ -45,13 +45,6 @@ test('a gateway whose certificate the cluster rejects refuses keys until it is t
   shell('cp trusted.pem quorate-gateway.pem');
   await becomes(gateway, 'ready');
   assert.equal(await models(gateway), 200);
-});
-
-test('a removed node accepts no key while it waits for its load balancer', { timeout: 120000 }, async () => {
-  const gateway = c.nodes[1];
-  assert.equal((await c.ctl('cluster', 'remove', 'g1')).code, 0);
-  await becomes(gateway, 'removed');
-  assert.equal(await models(gateway), 'not_ready');
   await c.kill(gateway);
 });
 

@@ -53,7 +53,7 @@ test.before(async () => {
   gateway = await c.addGateway('g1');
   await c.ready();
   await c.apply({ kind: 'team', name: 'a', spec: {} }, { kind: 'team', name: 'capped', spec: {} },
-    { kind: 'budget', name: 'cap', spec: { match: { team: 'capped' }, unit: 'requests', limit: 40 } });
+    { kind: 'budget', name: 'cap', spec: { match: { team: 'capped' }, unit: 'requests', limit: 40, window: { every: 'month' } } });
 });
 test.after(() => c.stop());
 

@@ -27,7 +27,7 @@ static void op_restored(void *ctx, const struct snapshot_meta *meta)
     (void)ctx, (void)meta;
 }
 
-static struct clock fake = {&(const struct clock_ops){.mono_us = fake_mono_us}};
+static struct clock fake = {.ops = &(const struct clock_ops){.mono_us = fake_mono_us}};
 static const struct engine_ops ops = {.now_ms = op_now, .snapshot_restored = op_restored};
 
 /* A gateway without a leader, whose cluster's identity starts with 'a'. */
@@ -136,11 +136,28 @@ static void a_node_that_has_stepped_aside_is_outdated(void **state)
     assert_int_equal(standing_of(c), STANDING_OUTDATED);
 }
 
+static void a_removed_node_is_stale_unless_it_is_admitted_again(void **state)
+{
+    struct consensus *c = *state;
+
+    pass(c, 1, 0);
+    c->returning = true;
+    pass(c, 1, 0);
+    assert_int_equal(standing_of(c), STANDING_GOOD);
+    pass(c, 3, 0);
+    assert_int_equal(standing_of(c), STANDING_REMOVED);
+    c->returning = false;
+    assert_int_equal(standing_of(c), STANDING_GOOD);
+    c->gone = true;
+    assert_int_equal(standing_of(c), STANDING_REMOVED);
+}
+
 int main(void)
 {
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {T(a_node_that_does_not_apply_is_behind_until_it_has),
                                        T(a_steady_lag_and_a_lost_leader_are_fine),
+                                       T(a_removed_node_is_stale_unless_it_is_admitted_again),
                                        T(only_a_lasting_refusal_counts),
                                        T(a_node_that_has_stepped_aside_is_outdated)};
 
