@@ -210,6 +210,36 @@ static struct guard_target *target_new(struct guardrails_state *g)
     return t;
 }
 
+/* The body is again what the shared guardrails have left, unless @next is not STEP_NEXT. */
+static enum step_result target_after_restore(struct guardrails_state *g, enum step_result next)
+{
+    struct guard_target *t = g->target;
+
+    if (next != STEP_NEXT) {
+        return target_finish(g, next);
+    }
+    t->version = g->call->req->body.version;
+    if (t->own.n == 0) {
+        return target_finish(g, STEP_NEXT);
+    }
+    g->c.n_rules = 0;
+    rules_append(&g->c, &t->own);
+    g->c.chars[0] = 0;
+    g->c.n_found = 0;
+    return target_check(g);
+}
+
+static void target_on_restored(struct req *r, enum step_result next)
+{
+    struct guardrails_state *g = filter_state(r, &guardrails_filter);
+    struct attempt *a = g->attempt;
+
+    next = target_after_restore(g, next);
+    if (next != STEP_WAIT) {
+        attempt_resume(a, next);
+    }
+}
+
 static enum step_result target_begin(struct guardrails_state *g, struct attempt *a,
                                      const struct rule_set *own)
 {
@@ -229,19 +259,9 @@ static enum step_result target_begin(struct guardrails_state *g, struct attempt 
         struct chunkq body;
         chunkq_init(&body);
         chunkq_share(&body, &t->body);
-        if (!call_take_body(a->call, &body)) {
-            return target_finish(g, STEP_REFUSED);
-        }
-        t->version = a->req->body.version;
+        return target_after_restore(g, call_take_body_step(a->call, &body, target_on_restored));
     }
-    if (own->n == 0) {
-        return target_finish(g, STEP_NEXT);
-    }
-    g->c.n_rules = 0;
-    rules_append(&g->c, own);
-    g->c.chars[0] = 0;
-    g->c.n_found = 0;
-    return target_check(g);
+    return target_after_restore(g, STEP_NEXT);
 }
 
 enum step_result guardrails_target_run(struct attempt *a)

@@ -7,7 +7,7 @@ import { world } from './lib/provider.mjs';
 // Sends one small request, and returns the error with which the test's cluster then stops.
 async function reportOf(plants) {
   const cleanups = [];
-  const { cluster, url, secret } = await world({ after: (f) => cleanups.push(f) }, { sim: { dialect: 'sim' } },
+  const { cluster, url, secret } = await world({ after: (f) => cleanups.push(f) }, { sim: { dialect: 'sim', allow_private: undefined } },
     { env: { QUORATE_PLANT: plants } });
   await fetch(`${url}/v1/chat/completions`, {
     method: 'POST', headers: { authorization: `Bearer ${secret}` },

@@ -23,8 +23,10 @@ static void wait_on_timer(struct timer *t)
                    : "it sent no content within the route's first_token timeout"};
 
     /* The provider is not read during a step on another thread, so it gets time after that. */
-    if (a->relay.offloaded || a->upstream.was_paused) {
-        a->upstream.was_paused = a->relay.offloaded;
+    if (a->relay.offloaded) {
+        a->upstream.was_paused = borrow_postpones_timer(a->req, t);
+    } else if (a->upstream.was_paused) {
+        a->upstream.was_paused = false;
         timer_start(t, WAIT_AGAIN_MS);
     } else if (!wait_is_over(a)) {
         attempt_upstream_cancel(a);

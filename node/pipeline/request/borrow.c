@@ -3,6 +3,8 @@
 #include "base/check.h"
 #include "node/pipeline/request/pure_job.h"
 
+#define POSTPONED_MAX 2 /* The timers for keep-alives and for the first token. */
+
 struct loan {
     struct pure_job job;
     struct req *req;
@@ -13,7 +15,7 @@ struct loan {
     uint64_t began_us;
     uint64_t now_ms; /* The loop's clocks are only for its own thread. */
     int64_t wall_ms;
-    struct timer *postponed;
+    struct timer *postponed[POSTPONED_MAX];
     void (*end)(struct req *r);
 };
 
@@ -138,11 +140,18 @@ int64_t borrow_wall_ms(const struct req *r)
 
 bool borrow_postpones_timer(struct req *r, struct timer *t)
 {
-    if (r->loan != NULL) {
-        ASSERT(r->loan->postponed == NULL || r->loan->postponed == t);
-        r->loan->postponed = t;
+    struct loan *l = r->loan;
+    size_t i = 0;
+
+    if (l == NULL) {
+        return false;
     }
-    return r->loan != NULL;
+    while (l->postponed[i] != NULL && l->postponed[i] != t) {
+        i++;
+        ASSERT(i < POSTPONED_MAX);
+    }
+    l->postponed[i] = t;
+    return true;
 }
 
 bool borrow_postpones_end(struct req *r, void (*end)(struct req *r))
@@ -176,8 +185,8 @@ void borrow_cancel(struct req *r)
     r->arena->pool = l->req_pool;
     l->borrow.arena->pool = l->own_pool;
     arena_adopt(l->borrow.arena, &l->job.arena);
-    if (l->postponed != NULL) {
-        timer_start(l->postponed, 0);
+    for (size_t i = 0; i < POSTPONED_MAX && l->postponed[i] != NULL; i++) {
+        timer_start(l->postponed[i], 0);
     }
     pure_job_release(&l->job);
 }

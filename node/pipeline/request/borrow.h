@@ -72,7 +72,7 @@ static inline bool borrow_is_pending(const struct req *r)
 uint64_t borrow_now_ms(const struct req *r);
 int64_t borrow_wall_ms(const struct req *r);
 /* For the callback of a timer that uses the request. Returns true if there is a loan, and then
- * starts @t again when it ends. Only one timer of a request may do this. */
+ * starts @t again when it ends. Whoever stops @t must cancel the loan first. */
 bool borrow_postpones_timer(struct req *r, struct timer *t);
 /* Returns true if the function has begun, and then calls @end in place of done(). Otherwise the
  * loan has been cancelled, or there was none. */
