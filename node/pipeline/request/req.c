@@ -84,7 +84,7 @@ void req_resume(struct req *r, enum step_result next)
 {
     ASSERT(!r->running); /* A step never re-enters the driver. */
     ASSERT_LOOP_THREAD();
-    ASSERT(!borrow_is_pending(r));
+    ASSERT(next == STEP_WAIT || !borrow_is_pending(r));
     r->running = true;
     while (next < STEP_WAIT) {
         if (next == STEP_NEXT && (r->body.counted == 0 || body_memory_admit(r))) {
