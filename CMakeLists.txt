@@ -29,6 +29,7 @@ set(Q_FOLDERS
     base/spec
     base/prices
     base/net
+    base/body
     base/http
     storage
     raft/table

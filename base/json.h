@@ -1,5 +1,5 @@
 /* JSON trees by yyjson, for small bodies, the admin API and resources. The one home of yyjson.h.
- * Pass-through traffic is scanned (base/http/jsonscan.h), never parsed into a tree. */
+ * Pass-through traffic is scanned (base/body/jsonscan.h), never parsed into a tree. */
 #ifndef BASE_JSON_H_
 #define BASE_JSON_H_
 

@@ -1,14 +1,13 @@
 /* Which requests can be cached, and their keys. */
 #include <string.h>
 
+#include "base/body/bulk.h"
 #include "base/check.h"
 #include "base/crypto.h"
-#include "base/http/jsondigest.h"
 #include "base/thresholds.h"
 #include "node/filters/cache_i.h"
 #include "node/filters/compat.h"
 #include "node/filters/guardrails.h"
-#include "node/llm/dialect/outline.h"
 #include "node/llm/fields/tools.h"
 #include "node/pipeline/request/origin.h"
 #include "node/policy/cache/key.h"
@@ -133,7 +132,7 @@ static bool cache_key_names(struct attempt *a, const struct spec_cache *spec, st
         scope_write(&s, b);
     }
     return spec->scope != SPEC_SCOPE_USER ||
-           cache_key_users(r, compat, chat_outline(a->call->scan, &r->body.data, &a->arena), b);
+           cache_key_users(r, compat, body_text(req_body(r), BODY_SETTINGS, &a->arena), b);
 }
 
 /* --- the rest of the key --- */
@@ -169,18 +168,18 @@ static void cache_key_order(const struct compat_options *h, struct buf *b)
 static bool cache_key_content(struct call *call, const struct slice *part, struct buf *b)
 {
     struct req *r = call->req;
-    struct jsonindex *x = chat_scan_index(call->scan, &r->body.data);
-    uint8_t key[JSONDIGEST_KEY_BYTES];
+    const struct body body = req_body(r);
+    uint8_t key[BODY_DIGEST_KEY_BYTES];
 
-    if (part != NULL || x == NULL) {
+    if (part != NULL || !body_is_scanned(body)) {
         return cache_key_body(b, part != NULL ? *part : req_body_text(r));
     }
     /* Guardrails may have computed the digests already. The key is the same on all nodes. */
-    if (x->n_bytes >= THRESHOLD_INDEX_BYTES && x->digests.n == 0) {
+    if (body_is_bulky(body) && !body_is_hashed(body)) {
         view_mark_key(r->view, r->caller.key, key);
-        jsondigest_items(x, &r->body.data, key);
+        body_hash(body, key);
     }
-    return cache_key_indexed(b, x, &r->body.data);
+    return cache_key_members(b, body);
 }
 
 bool cache_request_key(struct attempt *a, const struct slice *part, struct slice extra,

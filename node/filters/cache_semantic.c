@@ -7,15 +7,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/body/bulk.h"
 #include "base/check.h"
-#include "base/http/jsondigest.h"
-#include "base/http/jsonwalk.h"
 #include "base/json.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "node/filters/cache_i.h"
 #include "node/http/server/subrequest.h"
-#include "node/llm/dialect/outline.h"
 #include "node/policy/guardrails/texts.h"
 
 #define SEMANTIC_BODY_BYTES (64u << 10)
@@ -55,33 +53,44 @@ static yyjson_val *semantic_last(enum dialect d, yyjson_val *root)
     return semantic_text_of(yyjson_obj_get(last, d == DIALECT_GEMINI ? "parts" : "content"));
 }
 
+static void semantic_add_part(struct body_parts *parts, size_t i, struct buf *out)
+{
+    if (i + 1 == parts->n && body_part_size(parts, i) <= SEMANTIC_BODY_BYTES) {
+        body_add_json(body_part(parts, i), out);
+        return;
+    }
+    buf_add_str(out, "[\"");
+    base64_encode(slice_of(body_parts_digests(parts) + i * BODY_DIGEST_BYTES, BODY_DIGEST_BYTES),
+                  out);
+    buf_add_str(out, "\"]");
+}
+
 /* Returns the body with a digest in place of each message that cannot hold the question. The exact
  * cache has computed the digests of a large body. */
 static struct slice semantic_outline(struct req *r, struct arena *a)
 {
-    const struct jsonindex *x = chat_scan_index(r->body.scan, &r->body.data);
-    struct chunk_cursor c = chunk_cursor_of(&r->body.data);
-    struct jsonwalk w = jsonwalk_of(x, &r->body.data);
+    const struct body body = req_body(r);
+    struct body_parts parts;
     struct slice outline;
-    size_t at = 0;
+    struct body_iter it;
     struct buf out;
 
-    if (x == NULL || x->digests.n == 0) {
+    if (!body_is_hashed(body)) {
         return req_body_text(r);
     }
     buf_init(&out, SIZE_MAX / 2);
-    while (jsonwalk_next(&w)) {
-        for (size_t i = w.first; i < w.end; i++) {
-            if (i + 1 < w.end || w.items[i].end - w.items[i].at > SEMANTIC_BODY_BYTES) {
-                chunk_cursor_copy(&c, at, w.items[i].at, &out);
-                buf_add_str(&out, "[\"");
-                base64_encode(jsondigest_of(x, i), &out);
-                buf_add_str(&out, "\"]");
-                at = w.items[i].end;
-            }
+    for (body_iter_init(&it, body); body_next(&it);) {
+        buf_add_u8(&out, it.no == 0 ? '{' : ',');
+        body_add_json(it.name, &out);
+        buf_add_u8(&out, ':');
+        body_parts_init(&parts, it.value);
+        for (size_t i = 0; i < parts.n; i++) {
+            body_parts_add_before(&parts, i, &out);
+            semantic_add_part(&parts, i, &out);
         }
+        body_parts_add_before(&parts, parts.n, &out);
     }
-    chunk_cursor_copy(&c, at, x->n_bytes, &out);
+    buf_add_u8(&out, '}');
     outline = arena_slice(a, buf_slice(&out));
     buf_deinit(&out);
     return outline;
@@ -105,10 +114,9 @@ static bool semantic_cut(struct attempt *a, struct slice body,
     from = text.n > 0 ? (size_t)(text.p - copy) : 0;
     good = text.n > 0 && slice_copy_str(text, question, QUESTION_BYTES_MAX + 1);
     yyjson_doc_free(doc);
-    for (to = from; good && to < body.n && body.p[to] != '"'; to++) {
-        to += body.p[to] == '\\';
-    }
     if (good) {
+        const struct body string = body_at_start(slice_of(body.p + from - 1, body.n - from + 1));
+        to = from + body_size(string) - 2;
         rest = arena_alloc(&a->arena, body.n);
         memcpy(rest, body.p, from);
         memcpy(rest + from, body.p + to, body.n - to);

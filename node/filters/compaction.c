@@ -2,16 +2,15 @@
  * a compaction item. When the item comes back it becomes a message again. That happens before
  * guardrails, which do not read encrypted content, and for every target. */
 #include "node/filters/compaction.h"
+#include "base/body/bulk.h"
 
 #include "base/crypto.h"
-#include "base/http/jsonwalk.h"
 #include "base/http/sse.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "base/thresholds.h"
 #include "node/filters/filters.h"
 #include "node/filters/responses_body.h"
-#include "node/llm/dialect/outline.h"
 
 #define SUMMARY_PREFIX     "quorate-summary:" /* The summary follows in base64. */
 #define SUMMARY_TOKENS_MAX 16384
@@ -47,24 +46,17 @@ static struct slice compaction_summary_of(yyjson_val *item)
                : slice_of(NULL, 0);
 }
 
-/* The end of @abridged may be in a gap. */
-static bool compaction_add_summary(struct buf *items, const struct jsongaps *gaps,
-                                   struct slice abridged)
+static bool compaction_add_summary(struct body_edit *e, struct slice summary)
 {
-    struct slice head;
-    const struct jsongap *rest = jsongaps_next(gaps, &abridged, &head);
     struct buf base64, text;
     bool valid;
 
     buf_init(&base64, INT32_MAX);
-    buf_add_slice(&base64, head);
-    if (rest != NULL) {
-        jsongaps_unescape(rest, &base64);
-    }
+    body_edit_add_string(e, summary, &base64);
     buf_init(&text, sizeof summary_label + base64.n);
     buf_add_str(&text, summary_label);
     valid = base64_decode(buf_slice(&base64), &text) == 0;
-    responses_body_add_text(items, buf_slice(&text));
+    responses_body_add_text(&e->out, buf_slice(&text));
     buf_deinit(&text);
     buf_deinit(&base64);
     return valid;
@@ -82,13 +74,13 @@ static enum step_result compaction_expand(struct req *r, struct body_edit *e, yy
         struct slice summary = compaction_summary_of(item);
         if (summary.p == NULL) {
             responses_body_value(responses_body_next(&e->out), item);
-        } else if (!compaction_add_summary(&e->out, &e->gaps, summary)) {
+        } else if (!compaction_add_summary(e, summary)) {
             return req_fail(r, 400, "invalid_request",
                             "A compaction item is damaged. Send it back unchanged.");
         }
     }
     body_edit_finish(e, &items);
-    return responses_body_replace(r, &e->gaps, request, replaced, &items);
+    return responses_body_replace(r, e, request, replaced, &items);
 }
 
 /* Output items have a type and a list of parts, which the short form of a message leaves out. */
@@ -101,7 +93,7 @@ static void compaction_add_message(struct buf *items, yyjson_val *content)
     buf_add_str(items, yyjson_is_str(content) ? "}]}" : "}");
 }
 
-static struct slice compaction_messages(struct req *r, struct jsongaps *gaps, yyjson_val *input)
+static struct slice compaction_messages(struct req *r, struct body_edit *e, yyjson_val *input)
 {
     struct chunkq whole;
     char *text;
@@ -121,7 +113,7 @@ static struct slice compaction_messages(struct req *r, struct jsongaps *gaps, yy
         }
     }
     chunkq_init(&whole);
-    jsongaps_restore(gaps, buf_slice(&items), &whole);
+    body_edit_restore(e, buf_slice(&items), &whole);
     text = arena_alloc(r->arena, whole.n_bytes + 1);
     messages = slice_of(text, chunkq_peek(&whole, 0, text, whole.n_bytes));
     chunkq_deinit(&whole);
@@ -129,66 +121,38 @@ static struct slice compaction_messages(struct req *r, struct jsongaps *gaps, yy
     return messages;
 }
 
-/* Returns false only if the index shows that @item has another type, or none. */
-static bool compaction_may_be(struct chunk_cursor *c, const struct jsonindex_item *item)
+/* Returns the first item from @i on that may be a trigger or a summary, or items->n. */
+static size_t compaction_next(struct body_parts *items, size_t i)
 {
-    char space[sizeof ": \"compa" - 1];
-    struct slice type;
-
-    if (item->type_at == 0 || item->type_at > item->end - sizeof space) {
-        return item->type_at != 0;
+    for (; i < items->n; i++) {
+        const struct body type = body_part_type(items, i);
+        if (body_type(type) == BODY_NULL || body_starts(type, SLICE("compaction"))) {
+            break;
+        }
     }
-    type = chunk_cursor_view(c, item->type_at, item->type_at + sizeof space, space);
-    return !(slice_starts(type, SLICE(":\"")) || slice_starts(type, SLICE(": \""))) ||
-           slice_find(type, '\\') < type.n || slice_search(type, SLICE("\"compa")) < type.n;
+    return i;
 }
 
-/* Makes a gap of each run of other input items. Returns whether any item remains. */
-static bool compaction_gap_others(struct jsongaps *g, const struct jsonindex *x)
-{
-    struct jsonwalk w = jsonwalk_of(x, g->body);
-    struct chunk_cursor c = chunk_cursor_of(g->body);
-    bool remains = false;
-
-    while (jsonwalk_next(&w)) {
-        size_t run = w.first;
-        if (!slice_eq(w.name, SLICE("input"))) {
-            continue;
-        }
-        for (size_t i = w.first; i <= w.end; i++) {
-            if (i < w.end && !compaction_may_be(&c, &w.items[i])) {
-                continue;
-            }
-            if (i > run) {
-                jsongaps_add(g, w.items[run].at, w.items[i - 1].end);
-            }
-            remains = remains || i < w.end;
-            run = i + 1;
-        }
-        return remains;
-    }
-    return true;
-}
-
-/* Returns false, with nothing to free, if the request has neither a trigger nor a summary. */
+/* Begins an edit that omits the other items. Returns false, with nothing to free, if that would be
+ * all of them. */
 static bool compaction_begin_edit(struct req *r, struct body_edit *e)
 {
-    const struct jsonindex *x = chat_scan_index(r->body.scan, &r->body.data);
-    bool involved;
+    const struct body request = req_body(r), input = body_get(request, "input");
+    struct body_parts items;
 
-    jsongaps_init(&e->gaps, &r->body.data, SLICE(""));
-    if (x != NULL && x->n_bytes >= THRESHOLD_INDEX_BYTES) {
-        involved = compaction_gap_others(&e->gaps, x);
-    } else {
-        const struct slice skeleton = req_body_skeleton(r);
-        involved = slice_search(skeleton, SLICE("\"compaction")) < skeleton.n;
+    body_parts_init(&items, input);
+    if (body_type(input) != BODY_ARRAY || compaction_next(&items, 0) == items.n) {
+        return false;
     }
-    if (involved) {
-        (void)body_edit_init_gaps(e, r->body.scan);
-    } else {
-        jsongaps_deinit(&e->gaps);
+    body_edit_init(e, request);
+    for (size_t i = 0, next; i < items.n; i = next + 1) {
+        next = compaction_next(&items, i);
+        if (next > i) {
+            body_edit_omit_parts(e, &items, i, next);
+        }
     }
-    return involved;
+    (void)body_edit_write(e);
+    return true;
 }
 
 static enum step_result compaction_read_request(struct req *r)
@@ -203,11 +167,11 @@ static enum step_result compaction_read_request(struct req *r)
 
     is_endpoint = operation != NULL && strcmp(operation, COMPACTION_OPERATION) == 0;
     if (is_endpoint) {
-        (void)call_edit_begin(call_of(r), &e, BODY_EDIT_MESSAGES);
+        (void)body_edit_begin(&e, req_body(r), BODY_STRUCTURE);
     } else if (!compaction_begin_edit(r, &e)) {
         return STEP_NEXT;
     }
-    (void)json_parse_loose_raw(buf_slice(&e.outline), &doc);
+    (void)json_parse_loose_raw(e.text, &doc);
     request = yyjson_doc_get_root(doc);
     input = yyjson_obj_get(request, "input");
     yyjson_arr_foreach(input, i, n, item)
@@ -219,7 +183,7 @@ static enum step_result compaction_read_request(struct req *r)
         struct compaction *c = filter_attach(r, &compaction_filter, sizeof *c);
         c->req = r;
         c->is_endpoint = is_endpoint;
-        c->messages = is_endpoint ? compaction_messages(r, &e.gaps, input) : SLICE("");
+        c->messages = is_endpoint ? compaction_messages(r, &e, input) : SLICE("");
         chunkq_init(&c->held);
     }
     next = has_summary ? compaction_expand(r, &e, request) : STEP_NEXT;
@@ -337,7 +301,7 @@ static enum step_result compaction_ask_for_summary(struct attempt *a)
     yyjson_val *request;
     struct body_edit e;
 
-    (void)json_parse_loose_raw(call_edit_begin(a->call, &e, BODY_EDIT_MESSAGES), &doc);
+    (void)json_parse_loose_raw(body_edit_begin(&e, req_body(a->req), BODY_STRUCTURE), &doc);
     request = yyjson_doc_get_root(doc);
     compaction_write_request(request, yyjson_obj_get(request, "max_output_tokens") == NULL, &e.out);
     a->call->operation = NULL;

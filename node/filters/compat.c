@@ -135,7 +135,7 @@ static enum step_result compat_edit(struct req *r)
 
     h->model = arena_slice(r->arena, slice_str(call_of(r)->facts->model));
     h->native_body = r->dialect != DIALECT_OPENAI && r->dialect != DIALECT_RESPONSES;
-    changed = compat_read_body(h, call_edit_begin(call_of(r), &e, BODY_EDIT_SETTINGS), &e.out);
+    changed = compat_read_body(h, body_edit_begin(&e, req_body(r), BODY_SETTINGS), &e.out);
     if (!h->native_body) {
         ok = compat_end_edit(r, &e, changed, arena_slice(r->arena, compat_full_model(r, h)));
     } else {

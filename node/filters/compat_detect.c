@@ -1,7 +1,6 @@
 /* Recognizes a client of another gateway by its path, its headers or its body. */
 #include "node/filters/compat.h"
 #include "node/filters/filters.h"
-#include "node/llm/dialect/outline.h"
 
 static bool detect_alias(struct slice path, struct arena *a, struct slice *ret)
 {
@@ -72,13 +71,16 @@ static bool detect_controls_cache(yyjson_val *body)
 static bool detect_may_control_cache(struct req *r)
 {
     const struct view_route *route = view_route_find(r->view, slice_str(call_of(r)->facts->model));
-    struct slice body;
+    struct body_iter it;
+    bool may = false;
 
     if (route == NULL || !route->spec.cache.on || call_is_passthrough(call_of(r))) {
         return false;
     }
-    body = chat_outline(call_of(r)->scan, &r->body.data, r->arena);
-    return slice_search(body, SLICE("\"cach")) < body.n;
+    for (body_iter_init(&it, req_body(r)); !may && body_next(&it);) {
+        may = slice_starts(it.key, SLICE("cach"));
+    }
+    return may;
 }
 
 static enum step_result detect_in_body(struct req *r)
@@ -91,7 +93,7 @@ static enum step_result detect_in_body(struct req *r)
     if (!(names || caches) || compat_filter_options(r) != NULL) {
         return STEP_NEXT;
     }
-    if (json_parse_loose_raw(chat_outline(call_of(r)->scan, &r->body.data, r->arena), &doc) == 0 &&
+    if (json_parse_loose_raw(body_text(req_body(r), BODY_SETTINGS, r->arena), &doc) == 0 &&
         ((names && detect_names_resource(r, yyjson_doc_get_root(doc))) ||
          (caches && detect_controls_cache(yyjson_doc_get_root(doc))))) {
         (void)compat_filter_attach(r, COMPAT_LITELLM);

@@ -1,6 +1,6 @@
 /* Connects the external checks (node/policy/review) to a request, and writes findings into its
  * record. */
-#include "base/http/jsondigest.h"
+#include "base/body/bulk.h"
 #include "base/json.h"
 #include "node/filters/guardrails_i.h"
 #include "node/pipeline/request/body_memory.h"
@@ -81,7 +81,7 @@ static void round_apply(void *round)
         return;
     }
     if (x->checks != 0) {
-        jsongaps_restore(&x->unseen.gaps, buf_slice(&x->edited), &x->rewritten);
+        body_edit_restore(&x->unseen.edit, buf_slice(&x->edited), &x->rewritten);
     } else if (x->apply == NULL) {
         chunkq_add_copy(&x->rewritten, x->edited.p, x->edited.n);
     } else if (!x->apply(x->owner, buf_slice(&x->edited))) {
@@ -186,16 +186,9 @@ static bool round_send(struct guardrails_round *x)
 
 static struct slice round_write_unseen(struct guardrails_round *x)
 {
-    const struct chunkq *body = &x->req->body.data;
-    struct slice text;
-    struct buf outline;
-
-    jsondigest_items(x->index, body, x->guard->key);
-    inspect_unseen_init_external(&x->unseen, x->guard, body, x->index, x->checks);
-    jsongaps_outline(&x->unseen.gaps, &outline);
-    text = arena_slice(&x->texts, buf_slice(&outline));
-    buf_deinit(&outline);
-    return text;
+    body_hash(x->request, x->guard->key);
+    inspect_unseen_init_external(&x->unseen, x->guard, x->request, x->checks);
+    return body_edit_write(&x->unseen.edit);
 }
 
 static void round_read(void *round, struct arena *unused)
@@ -220,7 +213,7 @@ bool guardrails_round_start(struct guardrails_round *x)
 
     x->running = true;
     arena_init(&x->texts, NULL);
-    if (x->index != NULL && x->index->n_bytes >= THRESHOLD_INDEX_BYTES && x->guard->clean != NULL) {
+    if (body_is_bulky(x->request) && x->guard->clean != NULL) {
         x->checks = review_checks_id(x->guard, x->scope);
     }
     if (!round_work(x, w) || round_send(x)) {

@@ -18,8 +18,8 @@ struct guardrails_round {
     enum doc_kind kind;
     size_t bytes;     /* About the size of the document. */
     size_t bytes_max; /* The most that it may have once it is rewritten. */
-    /* The index of a large request. With it, messages that have passed before are left out. */
-    struct jsonindex *index;
+    /* Set if the document is a request. Messages that have passed before are left out of it. */
+    struct body request;
     struct slice (*write)(void *owner, struct arena *a);
     /* Takes the rewritten document, which otherwise goes to @rewritten. False refuses it. */
     bool (*apply)(void *owner, struct slice doc);

@@ -1,8 +1,7 @@
 /* The local checks of a large request. They skip the messages that are known to be clean, and move
  * to another thread if much is left. */
-#include "base/http/jsondigest.h"
+#include "base/body/bulk.h"
 #include "node/filters/guardrails_i.h"
-#include "node/llm/dialect/outline.h"
 #include "node/pipeline/request/pure_job.h"
 #include "node/policy/guardrails/placeholder.h"
 
@@ -19,7 +18,7 @@ struct guardrails_job {
 static void job_restore(struct inspect_unseen *u, struct guardrails_result *result)
 {
     if (result->status == 0 && result->edited.n > 0) {
-        jsongaps_restore(&u->gaps, buf_slice(&result->edited), &result->body);
+        body_edit_restore(&u->edit, buf_slice(&result->edited), &result->body);
     }
 }
 
@@ -27,8 +26,8 @@ static void job_on_thread(struct pure_job *job)
 {
     struct guardrails_job *j = (struct guardrails_job *)job;
 
-    jsondigest_items(&job->index, &job->body, j->c.key);
-    (void)inspect_unseen_init(&j->unseen, &j->c, &job->body, &job->index, SIZE_MAX);
+    body_hash(job->json, j->c.key);
+    (void)inspect_unseen_init(&j->unseen, &j->c, job->json, SIZE_MAX);
     j->result.status = inspect_unseen_run(&j->unseen, &j->c, &j->result.edited, j->result.where);
 }
 
@@ -74,12 +73,12 @@ static void job_take_result(struct guardrails_state *g, struct guardrails_result
     job_restore(&j->unseen, ret);
 }
 
-static bool job_start(struct guardrails_state *g, const struct jsonindex *index,
+static bool job_start(struct guardrails_state *g, struct body body,
                       void (*done)(struct guardrails_state *g), size_t body_bytes_max)
 {
     static const struct pure_job_ops ops = {.run = job_on_thread, .deinit = job_deinit};
     struct req *r = g->call->req;
-    struct guardrails_job *j = g->job = pure_job_new(&ops, sizeof *j, r, &r->body.data, index);
+    struct guardrails_job *j = g->job = pure_job_new(&ops, sizeof *j, r, &body);
 
     j->owner = g;
     j->done = done;
@@ -94,19 +93,17 @@ static bool job_start(struct guardrails_state *g, const struct jsonindex *index,
 }
 
 /* Returns false if there is too much to do for a worker. */
-static bool job_inspect_here(struct guardrails_state *g, struct jsonindex *index,
+static bool job_inspect_here(struct guardrails_state *g, struct body body,
                              struct guardrails_result *ret)
 {
-    const struct chunkq *body = &g->call->req->body.data;
     struct inspect_unseen u;
     bool light;
 
-    if (body->n_bytes > THRESHOLD_SCAN_BYTES) {
+    if (body_size(body) > THRESHOLD_SCAN_BYTES) {
         return false;
     }
-    jsondigest_items(index, body, g->c.key);
-    light =
-        inspect_unseen_init(&u, &g->c, body, index, THRESHOLD_PARSE_BYTES) <= THRESHOLD_PARSE_BYTES;
+    body_hash(body, g->c.key);
+    light = inspect_unseen_init(&u, &g->c, body, THRESHOLD_PARSE_BYTES) <= THRESHOLD_PARSE_BYTES;
     if (light) {
         ret->status = inspect_unseen_run(&u, &g->c, &ret->edited, ret->where);
         job_restore(&u, ret);
@@ -119,25 +116,23 @@ bool guardrails_job_inspect(struct guardrails_state *g, void (*done)(struct guar
                             struct guardrails_result *ret)
 {
     struct req *r = g->call->req;
-    struct jsonindex *index = chat_scan_index(g->call->scan, &r->body.data);
+    const struct body body = req_body(r);
 
     if (g->job == NULL) {
-        if (index == NULL || index->n_bytes < THRESHOLD_INDEX_BYTES) {
+        if (!body_is_bulky(body)) {
             ret->status = inspect_request(&g->c, req_body_text(r), &ret->edited, ret->where);
             chunkq_add_copy(&ret->body, ret->edited.p, ret->status == 0 ? ret->edited.n : 0);
             return true;
         }
-        if (job_inspect_here(g, index, ret)) {
+        if (job_inspect_here(g, body, ret)) {
             return true;
         }
-        if (job_start(g, index, done, ret->edited.cap)) {
+        if (job_start(g, body, done, ret->edited.cap)) {
             return false;
         }
     }
     job_take_result(g, ret);
-    if (index != NULL && index->digests.n == 0) { /* The cache need not hash the body again. */
-        buf_add_slice(&index->digests, buf_slice(&g->job->job.index.digests));
-    }
+    body_adopt_hashes(body, g->job->job.json); /* The cache need not hash the body again. */
     return true;
 }
 

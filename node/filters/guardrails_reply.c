@@ -1,5 +1,6 @@
 /* A guardrail's fixed reply, sent as if a model had generated it. It is written as a chat
  * completion and translated for other dialects. */
+#include "base/body/bulk.h"
 #include "base/json.h"
 #include "node/filters/filters.h"
 #include "node/filters/guardrails_i.h"
@@ -73,8 +74,8 @@ static struct slice reply_request(struct call *call)
                               ? "{\"role\":\"user\",\"parts\":[{\"text\":\".\"}]}"
                               : "{\"role\":\"user\",\"content\":\".\"}";
     struct body_edit e;
-    struct slice rest = call_edit_begin(call, &e, BODY_EDIT_SETTINGS), before;
-    const char *text = jsongaps_next(&e.gaps, &rest, &before) != NULL
+    struct slice rest = body_edit_begin(&e, req_body(call->req), BODY_SETTINGS), before;
+    const char *text = body_edit_next(&e, &rest, &before) != BODY_NO_PLACEHOLDER
                            ? arena_printf(call->req->arena, "%.*s%s%.*s", SLICE_FMT(before),
                                           message, SLICE_FMT(rest))
                            : arena_strdup(call->req->arena, before);

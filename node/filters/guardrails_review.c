@@ -2,7 +2,6 @@
 #include "base/metrics.h"
 #include "node/filters/filters.h"
 #include "node/filters/guardrails_i.h"
-#include "node/llm/dialect/outline.h"
 
 static void guard_external_resume(struct guardrails_state *g, enum step_result next);
 
@@ -63,7 +62,7 @@ static enum step_result guard_external_start(struct guardrails_state *g, enum re
                                        .kind = DOC_REQUEST,
                                        .bytes = r->body.data.n_bytes,
                                        .bytes_max = GUARD_BODY_BYTES_MAX,
-                                       .index = chat_scan_index(g->call->scan, &r->body.data),
+                                       .request = req_body(r),
                                        .write = guard_write_request,
                                        .done = guard_on_verdict,
                                        .owner = g};

@@ -253,11 +253,11 @@ bool prompts_filter_expand(struct req *r, struct slice name, struct buf *ret)
 /* A cheap search that saves parsing most bodies. */
 static bool prompt_may_be_in(const struct call *call, struct slice body)
 {
-    static const char *const words[] = {"@preset/", "\"preset\"", "\"prompt_id\""};
+    static const char *const words[] = {"*@preset/*", "preset", "prompt_id"};
     bool found = call->facts->prompts || call->facts->model[0] == '@';
 
     for (size_t i = 0; i < ARRAY_LEN(words) && !found; i++) {
-        found = slice_search(body, slice_str(words[i])) < body.n;
+        found = body_may_have(body_of_text(body), words[i]);
     }
     return found;
 }
@@ -266,13 +266,13 @@ static enum step_result prompts_rewrite_body(struct req *r)
 {
     struct call *call = call_of(r);
     struct body_edit e;
-    const struct slice text = call_edit_begin(call, &e, BODY_EDIT_SETTINGS);
+    const struct slice text = body_edit_begin(&e, req_body(r), BODY_SETTINGS);
     const uint64_t room = r->worker->body_bytes_max + text.n;
     struct prompt_ref q = {.param = NULL};
     bool ok = true, expanded = false;
     yyjson_doc *doc = NULL;
 
-    /* The messages that the outline lacks count towards the limit too. */
+    /* The messages that the edit omits count towards the limit too. */
     buf_init(&e.out, room > r->body.data.n_bytes ? room - r->body.data.n_bytes : 0);
     if (prompt_may_be_in(call, text)) {
         ok = prompt_parse_body(r, text, &doc);

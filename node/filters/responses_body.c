@@ -75,7 +75,7 @@ void responses_body_list(struct jsonw *w, const char *key, struct slice items)
     jsonw_arr_end(w);
 }
 
-enum step_result responses_body_replace(struct req *r, struct jsongaps *gaps, yyjson_val *request,
+enum step_result responses_body_replace(struct req *r, struct body_edit *e, yyjson_val *request,
                                         const char *const *skipped, struct chunkq *items)
 {
     enum step_result next = STEP_REFUSED;
@@ -90,7 +90,7 @@ enum step_result responses_body_replace(struct req *r, struct jsongaps *gaps, yy
     jsonw_key(&w, "input");
     jsonw_arr(&w);
     chunkq_init(&body);
-    jsongaps_restore(gaps, buf_slice(&head), &body);
+    body_edit_restore(e, buf_slice(&head), &body);
     if (items != NULL) {
         chunkq_move(&body, items);
     }

@@ -24,9 +24,9 @@ void responses_body_add_text(struct buf *items, struct slice text);
 void responses_body_members(struct jsonw *w, yyjson_val *obj, const char *const *skipped);
 /* Writes @items as the array @key. */
 void responses_body_list(struct jsonw *w, const char *key, struct slice items);
-/* Replaces the request's body with @request, its outline for @gaps, without @skipped and with
+/* Replaces the request's body with @request, the parsed text of @e, without @skipped and with
  * @items as its input. It empties @items, which is NULL if they were too large to write. */
-enum step_result responses_body_replace(struct req *r, struct jsongaps *gaps, yyjson_val *request,
+enum step_result responses_body_replace(struct req *r, struct body_edit *e, yyjson_val *request,
                                         const char *const *skipped, struct chunkq *items);
 
 #endif /* NODE_POLICY_FILTERS_RESPONSES_BODY_H_ */

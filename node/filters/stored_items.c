@@ -9,13 +9,13 @@
  *   ID/input    {"previous": ID or "", "input": [ITEM, ...]}
  *
  * Each begins with its origin, so that it is not found once its user or trace has been erased. */
+#include "base/body/bulk.h"
 #include "base/http/sse.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "base/strmap.h"
 #include "node/filters/filters.h"
 #include "node/filters/responses_body.h"
-#include "node/llm/dialect/skeleton.h"
 #include "node/pipeline/request/borrow.h"
 #include "node/pipeline/request/origin.h"
 #include "node/policy/items/item_store.h"
@@ -238,7 +238,7 @@ static enum step_result stored_expand(struct req *r)
     chunkq_deinit(&s->input);
     body_edit_finish(e, &s->input);
     stored_append(&items, &s->input);
-    next = responses_body_replace(r, &e->gaps, request, s->previous.n > 0 ? replaced : replaced + 1,
+    next = responses_body_replace(r, e, request, s->previous.n > 0 ? replaced : replaced + 1,
                                   e->out.full ? NULL : &items);
     chunkq_deinit(&items);
     stored_forget_values(s);
@@ -339,18 +339,16 @@ static void stored_cancel(struct req *r)
 static enum step_result stored_begin(struct req *r)
 {
     struct stored_items *s = filter_state(r, &stored_items_filter);
-    const struct slice skeleton = req_body_skeleton(r);
     yyjson_val *request, *input, *item;
     struct slice previous;
     bool refers = false;
     size_t i, n;
 
-    if (slice_search(skeleton, SLICE(STORED_ID_MARK)) == skeleton.n) {
+    if (!body_may_have(req_body(r), "*" STORED_ID_MARK "*")) {
         return STEP_NEXT;
     }
     s->edit = arena_alloc(r->arena, sizeof *s->edit);
-    (void)json_parse_loose_raw(call_edit_begin(call_of(r), s->edit, BODY_EDIT_MESSAGES),
-                               &s->request);
+    (void)json_parse_loose_raw(body_edit_begin(s->edit, req_body(r), BODY_STRUCTURE), &s->request);
     request = yyjson_doc_get_root(s->request);
     input = yyjson_obj_get(request, "input");
     previous = json_slice(yyjson_obj_get(request, PREVIOUS));
@@ -373,25 +371,19 @@ static enum step_result stored_begin(struct req *r)
 
 static void stored_keep_input(struct stored_items *s)
 {
-    const struct req_body *body = &s->req->body;
-    const struct jsongap *list;
-    struct jsongaps gaps;
-    size_t n;
+    const struct chunkq *bytes = &s->req->body.data;
+    const struct body request = req_body(s->req), input = body_get(request, "input");
+    struct body_iter it;
 
     chunkq_init(&s->input);
     chunkq_init(&s->body);
-    if (body->data.n_bytes < THRESHOLD_INDEX_BYTES) {
-        chunkq_share(&s->body, &body->data);
-        return;
-    }
-    skeleton_gap_messages(&gaps, body->scan, &body->data);
-    list = jsongaps_list(&gaps, &n);
-    if (n > 0) {
-        chunkq_share_range(&s->input, &body->data, list->at, list->end);
+    body_iter_init(&it, input);
+    if (body_is_bulky(request) && body_type(input) == BODY_ARRAY && body_next(&it)) {
+        chunkq_share_range(&s->input, bytes, body_offset(input) + 1,
+                           body_offset(input) + body_size(input) - 1);
     } else {
-        chunkq_share(&s->body, &body->data);
+        chunkq_share(&s->body, bytes);
     }
-    jsongaps_deinit(&gaps);
 }
 
 static enum step_result stored_run(struct req *r)

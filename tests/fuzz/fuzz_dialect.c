@@ -4,8 +4,8 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "base/body/bulk.h"
 #include "base/check.h"
-#include "base/http/jsongaps.h"
 #include "base/json.h"
 #include "base/mem.h"
 #include "node/llm/dialect/dialect.h"
@@ -83,14 +83,16 @@ static void fuzz_variant(enum dialect d, struct block *b, size_t n)
         ASSERT(chat_scan_named(s, SLICE("m")));
     }
     if (chat_scan_feed(s, b->data, n) == 0 && chat_scan_end(s, &facts) == 0) {
-        char *copy = mem_alloc(n);
         yyjson_doc *doc = NULL;
+        struct body_edit e;
+        char *copy;
 
         for (size_t i = 0; i < facts->n_fallbacks; i++) {
             (void)chat_fallback(s, i, model, &max_output);
         }
-        (void)roles_plain(s, &(struct jsongaps){.body = &body}, memcpy(copy, b->data, n));
-        mem_free(copy);
+        (void)body_edit_begin(&e, chat_body(s, &body), BODY_STRUCTURE);
+        (void)roles_plain(&e);
+        body_edit_deinit(&e);
         chat_rewrite(s, d == DIALECT_OPENAI ? &openai : &anthropic, &body, &out);
         copy = mem_alloc(out.n_bytes);
         ASSERT(json_parse_loose_raw(slice_of(copy, chunkq_peek(&out, 0, copy, out.n_bytes)),

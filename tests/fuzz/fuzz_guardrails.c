@@ -7,9 +7,9 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "base/body/bulk.h"
+#include "base/body/jsonscan.h"
 #include "base/check.h"
-#include "base/http/jsondigest.h"
-#include "base/http/jsonscan.h"
 #include "node/policy/cache/key.h"
 #include "node/policy/guardrails/adapters/content.h"
 #include "node/policy/guardrails/clean_cache.h"
@@ -151,14 +151,14 @@ static void fuzz_unseen(const struct guard_context *rules, struct slice body,
         buf_init(&out[0], 64u << 20);
         buf_init(&out[1], 64u << 20);
         skipping.clean = clean;
-        jsondigest_items(jsonscan_index(scan), chunks, rules->key);
-        (void)inspect_unseen_init(&u, &skipping, chunks, jsonscan_index(scan), SIZE_MAX);
+        body_hash(jsonscan_body(scan, chunks, NULL, NULL), rules->key);
+        (void)inspect_unseen_init(&u, &skipping, jsonscan_body(scan, chunks, NULL, NULL), SIZE_MAX);
         rv = inspect_request(&plain, body, &out[0], where[0]);
         ASSERT(inspect_unseen_run(&u, &skipping, &out[1], where[1]) == rv);
         if (rv == 0 && out[1].n > 0) {
             struct chunkq whole;
             chunkq_init(&whole);
-            jsongaps_restore(&u.gaps, buf_slice(&out[1]), &whole);
+            body_edit_restore(&u.edit, buf_slice(&out[1]), &whole);
             buf_clear(&out[1]);
             out[1].n = chunkq_peek(&whole, 0, buf_reserve(&out[1], whole.n_bytes), whole.n_bytes);
             chunkq_deinit(&whole);

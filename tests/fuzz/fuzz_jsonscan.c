@@ -3,10 +3,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/body/jsonscan_i.h"
+#include "base/body/jsonscan.h"
+#include "base/body/jsonvec.h"
 #include "base/check.h"
-#include "base/http/jsonindex.h"
-#include "base/http/jsonscan.h"
-#include "base/http/jsonvec.h"
 #include "base/json.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
@@ -44,7 +44,7 @@ static struct jsonscan *scan(const struct jsonvec *vec, struct slice text, size_
 
 static void compare(struct jsonscan *a, struct jsonscan *b)
 {
-    const struct jsonindex *x = jsonscan_index(a), *y = jsonscan_index(b);
+    const struct jsonindex *x = &a->index, *y = &b->index;
 
     ASSERT(strcmp(jsonscan_error(a), jsonscan_error(b)) == 0);
     if (jsonscan_error(a)[0] != 0) {
@@ -103,9 +103,9 @@ static void compare_with_yyjson(struct jsonscan *s, struct slice text, bool is_u
     if (strstr(error, "less nesting") == NULL && strstr(error, "given twice") == NULL) {
         ASSERT(yyjson_is_obj(yyjson_doc_get_root(doc)) == (error[0] == 0 && is_utf8));
     }
-    if (doc != NULL && error[0] == 0 && !jsonscan_index(s)->members.full) {
+    if (doc != NULL && error[0] == 0 && !&s->index->members.full) {
         ASSERT(text.p[jsonscan_object_at(s)] == '{');
-        check_members(jsonscan_index(s), text, yyjson_doc_get_root(doc));
+        check_members(&s->index, text, yyjson_doc_get_root(doc));
     }
     yyjson_doc_free(doc);
 }

@@ -11,14 +11,14 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 
-static void check(struct prefix_request q, const struct chat_scan *s, struct slice body)
+static void check(struct prefix_request q, struct slice body)
 {
     const struct count_target to = {q.dialect, SLICE("m"), body.n % 2 == 0};
     struct prefixes p;
     yyjson_doc *doc;
     struct buf out;
 
-    prefix_kit_check(q, s, &p);
+    prefix_kit_check(q, &p);
     q.reads_pdfs = true;
     ASSERT(prefixes_parse(&q, SIZE_MAX, &p));
     ASSERT(p.whole >= -1);
@@ -39,7 +39,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     static const uint8_t key[SIP_KEY_BYTES];
     const struct slice text = slice_of((const char *)data, n);
     struct chunkq body;
-    struct prefix_request q = {.body = &body, .key = key};
+    struct prefix_request q = {.key = key};
 
     ASSERT(count_response_parse(text) >= -1);
     chunkq_init(&body);
@@ -48,7 +48,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
         struct chat_scan *s = chat_scan_new((enum dialect)d);
         q.dialect = (enum dialect)d;
         if (chat_scan_feed(s, text.p, n) == 0 && chat_scan_end(s, &q.facts) == 0) {
-            check(q, s, text);
+            q.body = chat_body(s, &body);
+            check(q, text);
         }
         chat_scan_free(s);
     }

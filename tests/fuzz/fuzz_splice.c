@@ -1,6 +1,6 @@
 /* Translation that leaves long texts out gives the same result as translation that reads them. The
  * input is a request in which each ~ becomes a long run of plain text. Its outline is parsed with
- * json_parse_scanned(), and the result is scanned with chat_scan_feed_text().
+ * json_parse_scanned(), and the result is scanned with chat_scan_feed_piece().
  * skeleton_kit_check() calls chat_scan_feed_all(), and checks the abridged views. */
 #include <stddef.h>
 #include <stdint.h>

@@ -111,7 +111,7 @@ static void fuzz_base64(struct slice body)
 
     buf_init(&out, 64u << 20);
     (void)embed_encoding_of(body);
-    (void)embed_asks_for_base64(body);
+    (void)embed_asks_for_base64(body_of_text(body));
     (void)embed_to_base64(body, &out);
     buf_deinit(&out);
 }
@@ -240,7 +240,7 @@ static void fuzz_native(enum dialect d, struct slice body, struct buf *out)
     profile.output_max = 2000;
     arena_init(&a, NULL);
     buf_clear(out);
-    (void)fit_native_suspects_ids(body, &to);
+    (void)fit_native_suspects_ids(body_of_text(body), &to);
     if (fit_native(&a, body, &to, FIT_SETTINGS | FIT_CALL_IDS, out) != NULL) {
         ASSERT(json_parse_loose_raw(buf_slice(out), &doc) == 0);
     }
@@ -255,7 +255,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     struct buf own;
 
     buf_init(&own, 64u << 20);
-    fuzz_base64(body);
+    fuzz_base64(body_of_text(body));
     fuzz_embed(DIALECT_OPENAI, DIALECT_GEMINI, body);
     fuzz_embed(DIALECT_GEMINI, DIALECT_OPENAI, body);
     for (int pair = 0; pair < DIALECT_BEDROCK * DIALECT_N_; pair++) {

@@ -153,7 +153,7 @@ static enum step_result files_count(struct files_call *k, struct slice boundary)
     const struct pure_read q = {.run = k->anthropic ? files_count_messages : files_count_form,
                                 .state = &k->upload,
                                 .state_bytes = sizeof k->upload,
-                                .body = &r->body.data,
+                                .body = body_of_chunks(&r->body.data),
                                 .argument = boundary,
                                 .flattens = true,
                                 .here_bytes_max = call_parse_bytes_max(k->call),

@@ -48,7 +48,7 @@ static enum step_result platform_parse(struct call *call, struct slice model, bo
     char *text;
 
     (void)chat_scan_end(call->scan, &unused); /* It completes the index even without a model. */
-    if (json_parse_loose_raw(call_edit_begin(call, &e, BODY_EDIT_SETTINGS), &doc) != 0) {
+    if (json_parse_loose_raw(body_edit_begin(&e, req_body(r), BODY_SETTINGS), &doc) != 0) {
         body_edit_deinit(&e);
         return req_fail(r, 400, "invalid_request", "The request body is not a JSON object.");
     }

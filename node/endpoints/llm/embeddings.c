@@ -4,7 +4,6 @@
 
 #include "base/jsonw.h"
 #include "node/endpoints/llm/llm.h"
-#include "node/llm/dialect/outline.h"
 #include "node/llm/translate/embed.h"
 
 #define EMBEDDINGS_BYTES_MAX  (256u << 20)
@@ -141,9 +140,7 @@ static void packing_on_upstream(void *state, const char *p, size_t n)
     k->n += n;
     encoding = embed_encoding_of(slice_of(k->head, k->n));
     k->decided = encoding != EMBED_UNKNOWN || k->n == sizeof k->head;
-    k->needed = encoding == EMBED_FLOATS &&
-                embed_asks_for_base64(
-                    chat_outline(k->a->translation.scan, k->a->translation.body, &k->a->arena));
+    k->needed = encoding == EMBED_FLOATS && embed_asks_for_base64(attempt_body(k->a));
     k->a->relay.hold_document = k->a->relay.hold_document || k->needed;
 }
 

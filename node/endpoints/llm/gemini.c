@@ -198,8 +198,7 @@ static bool gemini_write_body(struct attempt *a, struct chunkq *out)
         return false; /* The body has been translated. */
     }
     name = arena_join(&a->arena, SLICE("models/"), a->candidate.model);
-    (void)json_parse_loose_raw(
-        body_edit_init(&e, a->translation.scan, a->translation.body, BODY_EDIT_MESSAGES), &doc);
+    (void)json_parse_loose_raw(body_edit_begin(&e, attempt_body(a), BODY_STRUCTURE), &doc);
     copy = yyjson_doc_mut_copy(doc, NULL);
     root = yyjson_mut_doc_get_root(copy);
     gemini_set_model(copy, root, name);
@@ -209,7 +208,7 @@ static bool gemini_write_body(struct attempt *a, struct chunkq *out)
         gemini_set_model(copy, request, name);
     }
     text = yyjson_mut_write(copy, YYJSON_WRITE_ALLOW_INVALID_UNICODE, &len);
-    jsongaps_restore(&e.gaps, text != NULL ? slice_of(text, len) : SLICE("{}"), out);
+    body_edit_restore(&e, text != NULL ? slice_of(text, len) : SLICE("{}"), out);
     body_edit_deinit(&e);
     mem_free(text);
     yyjson_mut_doc_free(copy);

@@ -83,7 +83,7 @@ enum step_result llm_sim_gemini(struct attempt *a)
     struct buf out;
     struct jsonw w;
 
-    (void)json_parse(attempt_body(a), &doc, NULL);
+    (void)json_parse(body_text(attempt_body(a), BODY_WHOLE, &a->arena), &doc, NULL);
     root = yyjson_doc_get_root(doc);
     requests = yyjson_obj_get(root, "requests");
     if (doc == NULL || yyjson_arr_size(requests) > SIM_REQUESTS_MAX) {

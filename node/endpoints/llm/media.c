@@ -123,23 +123,12 @@ static bool media_read_form(struct media_call *p, struct slice body, struct slic
     return rv == Q_ENOTFOUND;
 }
 
-/* Returns where the string at @at ends, in its escaped form: "openai\/gpt-image-1". */
-static size_t media_string_end(const struct chunkq *body, size_t at)
-{
-    char text[MEDIA_NAME_BYTES];
-    size_t n = chunkq_peek(body, at, text, sizeof text), i = 0;
-
-    while (i < n && text[i] != '"') {
-        i += text[i] == '\\' ? 2 : 1;
-    }
-    return at + i;
-}
-
 static bool media_read_json(struct media_call *p, const struct pure_input *from)
 {
     char *body = (char *)(uintptr_t)from->text.p;
     yyjson_val *key, *val;
     yyjson_doc *doc = NULL;
+    struct body_iter it;
     size_t i, max;
     bool good = json_parse_in_place(body, from->text.n, &doc) == 0 &&
                 yyjson_is_obj(yyjson_doc_get_root(doc));
@@ -157,8 +146,11 @@ static bool media_read_json(struct media_call *p, const struct pure_input *from)
         }
     }
     yyjson_doc_free(doc);
-    if (p->has_model) {
-        p->model_end = media_string_end(from->body, p->model_at);
+    for (body_iter_init(&it, from->body); p->has_model && body_next(&it);) {
+        if (body_offset(it.value) + 1 == p->model_at) {
+            p->model_end = p->model_at + body_size(it.value) - 2;
+            break;
+        }
     }
     return good;
 }
@@ -186,7 +178,7 @@ static bool media_start_read(struct call *call, struct media_call fresh)
     const struct pure_read q = {.run = media_read_fields,
                                 .state = p,
                                 .state_bytes = sizeof *p,
-                                .body = &r->body.data,
+                                .body = body_of_chunks(&r->body.data),
                                 .argument = form_boundary(headers_get(
                                     &exchange_request(r->exchange)->headers, "content-type")),
                                 .flattens = true,

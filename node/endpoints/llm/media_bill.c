@@ -168,16 +168,13 @@ static struct slice bill_start(const struct media_bill *b)
 /* The format verbose_json has the duration before the text. Returns 0 if there is none. */
 static uint64_t bill_reported_ms(const struct media_bill *b)
 {
-    const struct slice start = bill_start(b), name = SLICE("\"duration\":");
-    const size_t at = slice_search(start, name) + name.n;
-    size_t end = at;
+    const struct body start = body_of_text(bill_start(b));
+    const struct body seconds = body_find(start, "duration", NULL, NULL);
+    const bool is_complete = body_offset(seconds) + body_size(seconds) < body_size(start);
     i128 ms;
 
-    while (end < start.n && start.p[end] != ',' && start.p[end] != '}') {
-        end++;
-    }
-    return !b->attempt->relay.raw && end < start.n &&
-                   amount_parse_number(slice_trim(slice_of(start.p + at, end - at)), 3, &ms) == 0 &&
+    return !b->attempt->relay.raw && is_complete &&
+                   amount_parse_number(body_text(seconds, BODY_WHOLE, NULL), 3, &ms) == 0 &&
                    ms > 0 && ms <= INT32_MAX
                ? (uint64_t)ms
                : 0;

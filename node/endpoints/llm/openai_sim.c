@@ -103,7 +103,7 @@ enum step_result llm_sim_openai_embeddings(struct attempt *a)
     struct jsonw w;
     uint64_t tokens;
 
-    (void)json_parse(attempt_body(a), &doc, NULL);
+    (void)json_parse(body_text(attempt_body(a), BODY_WHOLE, &a->arena), &doc, NULL);
     request = yyjson_doc_get_root(doc);
     if (doc == NULL || yyjson_arr_size(yyjson_obj_get(request, "input")) > EMBED_INPUTS_MAX) {
         yyjson_doc_free(doc);

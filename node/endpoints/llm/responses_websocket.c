@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/crypto.h"
-#include "base/http/jsonscan.h"
 #include "base/json.h"
 #include "base/mem.h"
 #include "base/thresholds.h"
@@ -248,22 +247,17 @@ static enum ws_action ws_create(struct responses_websocket *t, yyjson_val *root,
 /* Returns the input items of a large message, which need no parsing, or an empty part of @text. */
 static struct slice ws_large_input(struct slice text)
 {
-    static const char *const fields[] = {"input"};
-    struct slice input = slice_of(text.p, 0);
-    struct jsonscan *s;
+    struct body_iter it;
+    struct body list;
 
-    if (text.n < THRESHOLD_INDEX_BYTES) {
-        return input;
+    if (text.n < THRESHOLD_INDEX_BYTES || !body_is_valid(text)) {
+        return slice_of(text.p, 0);
     }
-    s = jsonscan_new(fields, 1, NULL, 0, NULL, 0);
-    if (jsonscan_feed(s, text.p, text.n) == 0 && jsonscan_end(s) == 0) {
-        const struct jsonscan_value *v = jsonscan_get(s, 0);
-        if (v->kind == JSONSCAN_ARRAY && v->n_items > 0) {
-            input = slice_of(text.p + v->at + 1, v->end - v->at - 2);
-        }
-    }
-    jsonscan_free(s);
-    return input;
+    list = body_get(body_of_text(text), "input");
+    body_iter_init(&it, list);
+    return body_type(list) == BODY_ARRAY && body_next(&it)
+               ? slice_of(text.p + body_offset(list) + 1, body_size(list) - 2)
+               : slice_of(text.p, 0);
 }
 
 static yyjson_doc *ws_read_without(struct slice text, struct slice part)
@@ -310,14 +304,11 @@ static enum ws_action ws_on_message(void *arg, struct slice text, struct buf *ou
 
 /* --- responses --- */
 
-/* Some providers do not name their events, so the type is also looked for at the start of the
- * data. */
+/* Some providers do not name their events, so the type is also looked for in the data. */
 static bool ws_event_is(struct slice name, struct slice data, const char *want)
 {
-    struct slice head = slice_of(data.p, data.n < 200 ? data.n : 200);
-
     return name.n > 0 ? slice_eq(name, slice_str(want))
-                      : memmem(head.p, head.n, want, strlen(want)) != NULL;
+                      : body_is(body_get(body_of_text(data), "type"), slice_str(want));
 }
 
 static void ws_learn(struct responses_websocket *t, struct ws_turn *turn, struct slice data,

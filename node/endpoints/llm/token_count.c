@@ -57,7 +57,7 @@ static const uint64_t *count_tokens_of(struct attempt *a)
     struct pure_read q = {.run = count_estimate,
                           .state = response_filter_state(a, &count_filter),
                           .state_bytes = sizeof(uint64_t),
-                          .body = a->translation.body,
+                          .body = attempt_body(a),
                           .flattens = true,
                           .here_bytes_max = THRESHOLD_PARSE_BYTES,
                           .done = count_on_estimate,

@@ -299,7 +299,7 @@ struct intake *intake_new(struct req *r,
 {
     static const struct pure_job_ops ops = {
         .run = intake_on_thread, .deinit = intake_deinit, .is_telemetry = true};
-    struct intake *in = pure_job_new(&ops, sizeof *in, r, NULL, NULL);
+    struct intake *in = pure_job_new(&ops, sizeof *in, r, NULL);
 
     in->req = r;
     in->ingest = ingest_new(r, on_stored);

@@ -1,5 +1,6 @@
 #include "node/endpoints/realtime/voice.h"
 
+#include "base/body/body.h"
 #include "base/jsonw.h"
 #include "base/mem.h"
 
@@ -94,9 +95,8 @@ static const char *voice_update(struct voice *v, yyjson_mut_doc *doc, yyjson_mut
 static void voice_count(struct voice *v, struct slice event, bool sound)
 {
     v->tokens += sound ? event.n / VOICE_BYTES_PER_TOKEN + 1 : event.n;
-    v->refers =
-        v->refers || (!sound && (slice_search(event, SLICE("\"input_image\"")) < event.n ||
-                                 slice_search(event, SLICE("\"item_reference\"")) < event.n));
+    v->refers = v->refers || (!sound && (body_may_have(body_of_text(event), "input_image") ||
+                                         body_may_have(body_of_text(event), "item_reference")));
 }
 
 void voice_read(struct voice *v, struct slice text, struct voice_event *ret, struct buf *out)

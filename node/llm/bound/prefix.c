@@ -1,8 +1,7 @@
 #include "node/llm/bound/prefix.h"
 
+#include "base/body/bulk.h"
 #include "base/check.h"
-#include "base/http/jsondigest.h"
-#include "base/http/jsonwalk.h"
 #include "base/mem.h"
 #include "node/llm/bound/members.h"
 #include "node/llm/bound/prefix_memo.h"
@@ -17,10 +16,9 @@ struct prefix_reader {
     const struct prefix_request *q;
     struct prefixes *out;
     struct prefix_part_reader parts;
-    struct jsongaps gaps;      /* The parts that are read one by one, or remembered. */
-    struct prefix_part *known; /* These three have an element for each gap. */
-    struct sip_id *keys;
-    const char **names;
+    struct body_edit edit;     /* It omits the parts that are read one by one, or remembered. */
+    struct prefix_part *known; /* These three have an element for each omitted part. */
+    struct buf keys, names;
     struct prompt all;
     int64_t skipped;       /* The bytes that were left out of all parts. */
     int64_t largest_tool;  /* In bytes. */
@@ -43,74 +41,75 @@ static const char *prefix_repeated(enum dialect d, struct slice name)
     return NULL;
 }
 
-/* Makes a gap of each repeated part, and looks it up. Returns the bytes of the unknown ones. */
+/* Omits each repeated part, and looks it up. Returns the bytes of the unknown ones. */
 static size_t prefix_recall(struct prefix_reader *r)
 {
     const struct prefix_request *q = r->q;
     const uint64_t rules[2] = {q->target.v[0] + q->dialect, q->target.v[1] + q->images};
-    struct jsonwalk w = jsonwalk_of(q->index, q->body);
-    size_t n = 0, room, unknown = 0;
-    const struct jsongap *gaps;
+    struct body_parts parts;
+    struct body_iter it;
+    size_t n, unknown = 0;
 
-    (void)jsonindex_items(q->index, &room);
-    r->known = mem_zalloc((room + 1) * sizeof *r->known);
-    r->keys = mem_alloc((room + 1) * sizeof *r->keys);
-    r->names = mem_alloc((room + 1) * sizeof *r->names);
-    while (jsonwalk_next(&w)) {
-        const char *name = prefix_repeated(q->dialect, w.name);
-        const struct sip_id salt = crypto_sip_id(q->key, rules, w.name);
-        for (size_t i = w.first; name != NULL && i < w.end; i++) {
-            if (w.items[i].end - w.items[i].at >= PREFIX_MEMO_BYTES_MIN) {
-                jsongaps_add(&r->gaps, w.items[i].at, w.items[i].end);
-                r->keys[n] = crypto_sip_id(q->key, salt.v, jsondigest_of(q->index, i));
-                r->names[n++] = name;
+    for (body_iter_init(&it, q->body); body_next(&it);) {
+        const char *name = prefix_repeated(q->dialect, it.key), *digest;
+        struct sip_id salt;
+        if (name == NULL) {
+            continue;
+        }
+        salt = crypto_sip_id(q->key, rules, it.key);
+        body_parts_init(&parts, it.value);
+        digest = body_parts_digests(&parts);
+        for (size_t i = 0; i < parts.n; i++, digest += BODY_DIGEST_BYTES) {
+            if (body_part_size(&parts, i) >= PREFIX_MEMO_BYTES_MIN) {
+                const struct sip_id key =
+                    crypto_sip_id(q->key, salt.v, slice_of(digest, BODY_DIGEST_BYTES));
+                body_edit_omit_parts(&r->edit, &parts, i, i + 1);
+                buf_add(&r->keys, &key, sizeof key);
+                buf_add(&r->names, &name, sizeof name);
             }
         }
     }
-    prefix_memo_get(q->memo, r->keys, r->known, n);
-    gaps = jsongaps_list(&r->gaps, &n);
+    n = body_edit_count(&r->edit);
+    r->known = mem_zalloc((n + 1) * sizeof *r->known);
+    prefix_memo_get(q->memo, (const void *)r->keys.p, r->known, n);
     for (size_t i = 0; i < n; i++) {
-        unknown += r->known[i].bytes == 0 ? gaps[i].end - gaps[i].at : 0;
+        unknown += r->known[i].bytes == 0 ? body_size(body_edit_omitted(&r->edit, i)) : 0;
     }
     return unknown;
 }
 
-/* Reads and remembers the part in a gap. Returns false if it is invalid. */
-static bool prefix_learn(struct prefix_reader *r, const struct jsongap *gap, size_t no)
+/* Reads and remembers an omitted part. Returns false if it is invalid. */
+static bool prefix_learn(struct prefix_reader *r, size_t no)
 {
-    struct chunk_cursor c = gap->cursor;
+    const struct sip_id *keys = (const void *)r->keys.p;
+    const char *const *names = (const void *)r->names.p;
     yyjson_doc *doc = NULL;
     struct buf text;
     bool valid;
 
-    buf_init(&text, gap->end - gap->at);
-    chunk_cursor_copy(&c, gap->at, gap->end, &text);
+    buf_init(&text, SIZE_MAX / 2);
+    body_add_json(body_edit_omitted(&r->edit, no), &text);
     valid = json_parse_raw_numbers(buf_slice(&text), &doc, NULL) == 0;
     buf_deinit(&text);
     if (valid) {
-        r->known[no] = prefix_part_of(&r->parts, slice_str(r->names[no]), yyjson_doc_get_root(doc));
-        prefix_memo_put(r->q->memo, r->keys[no], &r->known[no]);
+        r->known[no] = prefix_part_of(&r->parts, slice_str(names[no]), yyjson_doc_get_root(doc));
+        prefix_memo_put(r->q->memo, keys[no], &r->known[no]);
     }
     yyjson_doc_free(doc);
     return valid;
 }
 
-/* Reads the unknown parts, and returns the outline. Returns NULL if anything is invalid. */
-static yyjson_doc *prefix_outline(struct prefix_reader *r)
+/* Reads the unknown parts, and returns all the rest. Returns NULL if anything is invalid. */
+static yyjson_doc *prefix_parse(struct prefix_reader *r)
 {
-    size_t n;
-    const struct jsongap *gaps = jsongaps_list(&r->gaps, &n);
     yyjson_doc *doc = NULL;
-    struct buf outline;
 
-    for (size_t i = 0; r->known != NULL && i < n; i++) {
-        if (r->known[i].bytes == 0 && !prefix_learn(r, &gaps[i], i)) {
+    for (size_t i = 0; r->known != NULL && i < body_edit_count(&r->edit); i++) {
+        if (r->known[i].bytes == 0 && !prefix_learn(r, i)) {
             return NULL;
         }
     }
-    jsongaps_outline(&r->gaps, &outline);
-    (void)json_parse_raw_numbers(buf_slice(&outline), &doc, NULL);
-    buf_deinit(&outline);
+    (void)json_parse_raw_numbers(body_edit_write(&r->edit), &doc, NULL);
     return doc;
 }
 
@@ -120,11 +119,10 @@ static yyjson_doc *prefix_outline(struct prefix_reader *r)
 static struct prefix_part prefix_count(struct prefix_reader *r, struct slice name, yyjson_val *v)
 {
     struct slice raw = slice_of(yyjson_get_raw(v), yyjson_get_len(v)), before;
-    const struct jsongap *gap =
-        r->known != NULL && raw.p != NULL ? jsongaps_next(&r->gaps, &raw, &before) : NULL;
-    size_t n;
-    const struct prefix_part p = gap != NULL ? r->known[gap - jsongaps_list(&r->gaps, &n)]
-                                             : prefix_part_of(&r->parts, name, v);
+    const size_t no = r->known != NULL && raw.p != NULL ? body_edit_next(&r->edit, &raw, &before)
+                                                        : BODY_NO_PLACEHOLDER;
+    const struct prefix_part p =
+        no != BODY_NO_PLACEHOLDER ? r->known[no] : prefix_part_of(&r->parts, name, v);
 
     r->skipped += p.skipped_bytes;
     r->out->signature_bytes += p.signature_bytes;
@@ -268,7 +266,7 @@ static void prefix_read_request(struct prefix_reader *r, yyjson_val *root)
         out->rest[k - 1] = prefix_sum(out->rest[k - 1], out->rest[k]);
     }
     out->whole = q->facts->state ? -1 : prompt_bound(&r->all, chat_prompt_bound(q->facts));
-    out->text_bytes = (int64_t)(q->body->n_bytes - r->all.bytes);
+    out->text_bytes = (int64_t)(body_size(q->body) - r->all.bytes);
     out->remote = r->all.remote || q->facts->thread;
     out->n = out->remote || r->edits_its_prompt ? 0 : out->n;
 }
@@ -281,20 +279,22 @@ bool prefixes_parse(const struct prefix_request *q, size_t bytes_max, struct pre
 
     *ret = (struct prefixes){.whole = -1, .remote = true, .has_stored = q->facts->state};
     prefix_part_reader_init(&r.parts, q);
-    jsongaps_init(&r.gaps, q->body, SLICE(""));
-    bytes = q->memo != NULL && q->index != NULL && !q->reads_pdfs ? prefix_recall(&r) : 0;
-    bytes += jsongaps_outline_bytes(&r.gaps);
-    doc = bytes <= bytes_max ? prefix_outline(&r) : NULL;
+    body_edit_init(&r.edit, q->body);
+    buf_init(&r.keys, SIZE_MAX / 2);
+    buf_init(&r.names, SIZE_MAX / 2);
+    bytes = q->memo != NULL && body_is_hashed(q->body) && !q->reads_pdfs ? prefix_recall(&r) : 0;
+    bytes += body_edit_size(&r.edit);
+    doc = bytes <= bytes_max ? prefix_parse(&r) : NULL;
     if (doc != NULL) {
         ret->is_valid = true;
         prefix_read_request(&r, yyjson_doc_get_root(doc));
     }
     yyjson_doc_free(doc);
-    jsongaps_deinit(&r.gaps);
+    body_edit_deinit(&r.edit);
     prefix_part_reader_deinit(&r.parts);
     mem_free(r.known);
-    mem_free(r.keys);
-    mem_free(r.names);
+    buf_deinit(&r.keys);
+    buf_deinit(&r.names);
     return bytes <= bytes_max;
 }
 

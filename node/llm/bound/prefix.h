@@ -19,9 +19,8 @@ struct prefix_request {
     enum dialect dialect;
     enum media_images images;
     const struct chat_facts *facts; /* Of @body. */
-    const struct chunkq *body;
-    /* With both of these, only new messages are parsed. The index must have its digests. */
-    const struct jsonindex *index;
+    struct body body;
+    /* With this, and if the body has been hashed, only new messages are parsed. */
     struct prefix_memo *memo;
     const uint8_t *key;   /* SIP_KEY_BYTES that no client knows. */
     struct sip_id target; /* All else that a count depends on, such as the model. */

@@ -6,7 +6,6 @@ q_library(node_dialect
     answer_openai.c
     answer_path.c
     answer_responses.c
-    body_edit.c
     chat_answer.c
     duration.c
     error.c
@@ -23,7 +22,6 @@ q_library(node_dialect
     scan_tier.c
     shape.c
     signature.c
-    skeleton.c
     skim.c
     usage.c
     usage_terms.c

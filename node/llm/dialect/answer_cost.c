@@ -1,7 +1,7 @@
 /* The cost as a member of an answer's `usage`, for who asks: spliced between slices of the blocks
  * that came. A `cost` that the provider has put there is replaced: a member is there once. */
+#include "base/body/jsonscan.h"
 #include "base/check.h"
-#include "base/http/jsonscan.h"
 #include "node/llm/dialect/answer.h"
 
 /* Where the member @name of the object @json is; false: not an object. */

@@ -13,6 +13,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/body/body.h"
 #include "base/buf.h"
 #include "base/chunkq.h"
 #include "base/err.h"
@@ -46,8 +47,6 @@ struct chat_facts {
     int64_t n;     /* Choices; 1 when absent. */
     uint64_t body_bytes;
     uint64_t n_messages, n_tools;
-    uint32_t tools_at,
-        tools_end; /* Where the value of `tools` is, except for Gemini and Bedrock. */
     bool
         /* Some part refers to content that is not in the bytes (URL, file id, image, document,
          * audio, previous response): the prompt bound is the model's limit. */
@@ -90,6 +89,10 @@ void chat_scan_legacy(struct chat_scan *s);
 bool chat_scan_named(struct chat_scan *s, struct slice model);
 /* Q_EPROTO with chat_scan_error(): not JSON, or a field we read is given twice. */
 int chat_scan_feed(struct chat_scan *s, const char *p, size_t n);
+/* Feeds @body up to its first error, which chat_scan_end() repeats. */
+int chat_scan_feed_all(struct chat_scan *s, const struct chunkq *body);
+/* A body_piece_cb that feeds the scan @s. chat_scan_end() reports errors. */
+void chat_scan_feed_piece(void *s, struct slice piece, bool is_valid);
 /* Q_EINVAL: JSON but a field we read has the wrong type ("`model` must be a non-empty string of at
  * most 256 bytes"); the message names the field. */
 int chat_scan_end(struct chat_scan *s, const struct chat_facts **ret);
@@ -97,15 +100,25 @@ const char *chat_scan_error(const struct chat_scan *s);
 /* The name of the offending field, for OpenAI's `param`; NULL when none. */
 const char *chat_scan_param(const struct chat_scan *s);
 
+/* Returns @bytes as a body. It is a scanned one if @s, which may be NULL, has accepted them. */
+struct body chat_body(const struct chat_scan *s, const struct chunkq *bytes);
+/* The bytes that @s has accepted have been replaced. */
+void chat_scan_forget(struct chat_scan *s);
+/* Frees what searches of the body have prepared. Accepts NULL. */
+void chat_scan_trim(const struct chat_scan *s);
+/* Moves the parser and the index, which are most of the memory of @s, to a new scan and returns
+ * that. @s keeps its facts, at the same address, and can otherwise only be freed. */
+struct chat_scan *chat_scan_split(struct chat_scan *s);
+/* Whether chat_scan_split() has left only the facts. */
+bool chat_scan_is_split(const struct chat_scan *s);
+
 /* A model that the provider may ask when the first one refuses, and the bound of its output; -1:
  * the request's. False: the list is too long or odd, nobody knows what it costs. */
 bool chat_fallback(const struct chat_scan *s, size_t i, char model[CHAT_MODEL_BYTES_MAX + 1],
                    int64_t *ret_max_output);
 
-struct jsongaps;
-/* Turns `"role":"developer"` of messages into `"role":"system"` within @body, the outline for
- * @gaps of what was scanned: nothing moves. False: there was none. */
-bool roles_plain(const struct chat_scan *s, const struct jsongaps *gaps, char *body);
+/* Replaces the role `developer` of messages with `system`. Returns false if there was none. */
+bool roles_plain(struct body_edit *e);
 
 struct chat_change {
     struct slice model;           /* Replaces the model name; "" leaves it. */

@@ -2,10 +2,10 @@
  * base64 data is not text, so it is bounded by media rules instead of by length. */
 #include "node/llm/dialect/prompt.h"
 
+#include "base/body/bulk.h"
 #include "base/check.h"
 #include "node/llm/dialect/media.h"
 #include "node/llm/dialect/scan.h"
-#include "node/llm/dialect/skeleton.h"
 
 static bool prompt_is_one_of(struct slice s, const char *const *names, size_t n)
 {
@@ -24,15 +24,16 @@ static void prompt_add(struct prompt *p, struct slice data, int64_t tokens)
     p->bytes += data.n;
 }
 
-/* Counts what an outline has left out of @data, and returns the part before that. It suffices only
+/* Counts what a placeholder hides of @data, and returns the part before that. It suffices only
  * for an image whose dimensions it shows. */
 static struct slice prompt_head(struct prompt *p, struct slice data, bool is_image)
 {
     struct slice head = data;
-    const struct jsongap *gap = p->gaps != NULL ? jsongaps_next(p->gaps, &data, &head) : NULL;
+    const size_t no =
+        p->abridged != NULL ? body_edit_next(p->abridged, &data, &head) : BODY_NO_PLACEHOLDER;
 
-    if (gap != NULL) {
-        p->bytes += gap->end - gap->at;
+    if (no != BODY_NO_PLACEHOLDER) {
+        p->bytes += body_size(body_edit_omitted(p->abridged, no));
         p->needs_whole = p->needs_whole || !is_image || !media_image_has_size(head);
     }
     return head;
@@ -281,27 +282,25 @@ int64_t prompt_bound(const struct prompt *p, int64_t by_bytes)
     return p->unbounded ? -1 : (p->cites ? 2 * text : text) + p->tokens;
 }
 
-static struct prompt prompt_of_outline(const struct chat_scan *s, const struct chunkq *body,
+static struct prompt prompt_of_request(const struct chat_scan *s, const struct chunkq *body,
                                        enum media_images images, bool abridges_media)
 {
-    struct jsongaps gaps;
-    struct prompt p = {.dialect = s->dialect, .images = images, .gaps = &gaps};
+    struct body_edit e;
+    struct prompt p = {.dialect = s->dialect, .images = images, .abridged = &e};
     yyjson_doc *doc = NULL;
     yyjson_val *key, *val;
-    struct buf outline;
     size_t i, n;
 
-    skeleton_gap_tails(&gaps, s, body, abridges_media);
-    jsongaps_outline(&gaps, &outline);
-    p.unbounded = json_parse(buf_slice(&outline), &doc, NULL) != 0;
+    body_edit_init(&e, chat_body(s, body));
+    body_edit_omit_tails(&e, abridges_media);
+    p.unbounded = json_parse(body_edit_write(&e), &doc, NULL) != 0;
     yyjson_obj_foreach(yyjson_doc_get_root(doc), i, n, key, val)
     {
         prompt_measure(&p, json_slice(key), val);
     }
     yyjson_doc_free(doc);
-    buf_deinit(&outline);
-    jsongaps_deinit(&gaps);
-    p.gaps = NULL;
+    body_edit_deinit(&e);
+    p.abridged = NULL;
     return p;
 }
 
@@ -313,9 +312,9 @@ int64_t prompt_bound_of_media(const struct chat_scan *s, const struct chunkq *bo
     if (s->facts.state) {
         return -1;
     }
-    p = prompt_of_outline(s, body, images, true);
+    p = prompt_of_request(s, body, images, true);
     if (p.needs_whole) {
-        p = prompt_of_outline(s, body, images, false);
+        p = prompt_of_request(s, body, images, false);
     }
     return prompt_bound(&p, chat_prompt_bound(&s->facts));
 }

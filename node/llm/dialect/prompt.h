@@ -3,7 +3,6 @@
 #ifndef NODE_LLM_DIALECT_PROMPT_H_
 #define NODE_LLM_DIALECT_PROMPT_H_
 
-#include "base/http/jsongaps.h"
 #include "base/json.h"
 #include "node/llm/dialect/dialect.h"
 
@@ -18,8 +17,8 @@ struct prompt {
     bool cites;     /* The provider may number sentences for citations, which adds tokens. */
     bool unbounded; /* Some content is external or has no bound. */
     bool remote;    /* The provider fetches some of it, so it can differ between two requests. */
-    const struct jsongaps *gaps; /* Set if the request is an outline. */
-    bool needs_whole;            /* The outline lacks media that matter, so the result is void. */
+    const struct body_edit *abridged; /* Set if the request has placeholders. */
+    bool needs_whole;                 /* They hide media that matter, so the result is void. */
 };
 
 /* Adds what it finds in @v, which is the top-level member @name of a request or a part of it. */

@@ -4,7 +4,6 @@
 
 #include "base/check.h"
 #include "base/json.h"
-#include "node/llm/dialect/outline.h"
 #include "node/llm/dialect/scan.h"
 
 #define SPLICES_MAX 10
@@ -325,36 +324,4 @@ void chat_rewrite(const struct chat_scan *s, const struct chat_change *c, const 
     buf_deinit(&fresh);
     rewrite_drops(s, c, body, &splices); /* Last: what is fresh stands before the first member. */
     rewrite_apply(&splices, body, out);
-}
-
-struct jsonindex *chat_scan_index(const struct chat_scan *s, const struct chunkq *body)
-{
-    struct jsonindex *x = s != NULL && !chat_scan_is_split(s) ? jsonscan_index(s->json) : NULL;
-
-    return x != NULL && x->n_bytes == body->n_bytes && x->n_bytes > 0 ? x : NULL;
-}
-
-struct slice chat_outline(const struct chat_scan *s, const struct chunkq *body, struct arena *a)
-{
-    const struct jsonscan_value *bulk[] = {
-        s->path != NULL ? scan_path_turns(s) : jsonscan_get(s->json, FIELD_MESSAGES),
-        s->path != NULL ? scan_path_tools(s) : jsonscan_get(s->json, FIELD_TOOLS),
-        s->path != NULL ? NULL : jsonscan_get(s->json, FIELD_INPUT)};
-    struct splices splices = {.n = 0};
-    struct slice text;
-    struct chunkq q;
-    char *flat;
-
-    for (size_t i = 0; i < ARRAY_LEN(bulk); i++) {
-        const struct jsonscan_value *v = bulk[i];
-        if (v != NULL && v->kind != JSONSCAN_ABSENT) {
-            buf_add_str(rewrite_splice(&splices, v->at, v->end), "[]");
-        }
-    }
-    chunkq_init(&q);
-    rewrite_apply(&splices, body, &q);
-    flat = arena_alloc(a, q.n_bytes + 1);
-    text = slice_of(flat, chunkq_peek(&q, 0, flat, q.n_bytes));
-    chunkq_deinit(&q);
-    return text;
 }

@@ -2,14 +2,12 @@
  * in it has no size of its own. */
 #include <string.h>
 
+#include "base/body/jsonscan.h"
 #include "base/check.h"
-#include "base/http/jsonscan.h"
 #include "base/json.h"
 #include "base/limits.h"
 #include "base/mem.h"
-#include "node/llm/dialect/outline.h"
 #include "node/llm/dialect/scan.h"
-#include "node/llm/dialect/skeleton.h"
 
 const char *const chat_fields[FIELD_N_] = {
 #define X(id, name) [FIELD_##id] = name,
@@ -145,12 +143,44 @@ int chat_scan_feed_all(struct chat_scan *s, const struct chunkq *body)
     return rv;
 }
 
-void chat_scan_feed_text(struct chat_scan *s, struct slice text)
+void chat_scan_feed_piece(void *scan, struct slice piece, bool is_valid)
 {
-    if (s->path == NULL && jsonscan_skip_text(s->json, text.n)) {
-        s->facts.body_bytes += text.n;
+    struct chat_scan *s = scan;
+
+    if (is_valid && s->path == NULL && jsonscan_skip_text(s->json, piece.n)) {
+        s->facts.body_bytes += piece.n;
     } else {
-        (void)chat_scan_feed(s, text.p, text.n); /* chat_scan_end() repeats an error. */
+        (void)chat_scan_feed(s, piece.p, piece.n);
+    }
+}
+
+struct body chat_body(const struct chat_scan *s, const struct chunkq *bytes)
+{
+    bool has_input;
+
+    if (s == NULL || chat_scan_is_split(s)) {
+        return body_of_chunks(bytes);
+    }
+    if (s->path != NULL) {
+        return jsonscan_body(s->json, bytes, scan_path_turns(s), scan_path_tools(s));
+    }
+    has_input = s->dialect == DIALECT_RESPONSES || (s->plain && scan_given(s, FIELD_INPUT));
+    return jsonscan_body(s->json, bytes,
+                         jsonscan_get(s->json, has_input ? FIELD_INPUT : FIELD_MESSAGES),
+                         jsonscan_get(s->json, FIELD_TOOLS));
+}
+
+void chat_scan_forget(struct chat_scan *s)
+{
+    if (!chat_scan_is_split(s)) {
+        jsonscan_forget(s->json);
+    }
+}
+
+void chat_scan_trim(const struct chat_scan *s)
+{
+    if (s != NULL && !chat_scan_is_split(s)) {
+        jsonscan_trim(s->json);
     }
 }
 
@@ -284,18 +314,20 @@ static int chat_scan_bounds(struct chat_scan *s)
     return rv == 0 && s->legacy ? chat_scan_prompts(s) : rv;
 }
 
+/* Returns an absent value unless @v is short. */
+static struct body chat_captured(const struct jsonscan_value *v)
+{
+    return v->captured ? body_of_text(slice_of(v->raw, v->end - v->at)) : (struct body){0};
+}
+
 /* A count in an object of which everything else is the provider's business; 0: there is none. */
 static int64_t chat_count_in(const struct jsonscan_value *v, const char *name)
 {
-    yyjson_doc *doc;
-    uint64_t n = 0;
+    uint64_t n;
 
-    if (v->kind == JSONSCAN_OBJECT && v->captured &&
-        json_parse_loose(slice_of(v->raw, v->end - v->at), &doc) == 0) {
-        n = yyjson_get_uint(yyjson_obj_get(yyjson_doc_get_root(doc), name));
-        yyjson_doc_free(doc);
-    }
-    return n < 1ull << 40 ? (int64_t)n : 0;
+    return v->captured && body_u64(body_get(chat_captured(v), name), (1ull << 40) - 1, &n)
+               ? (int64_t)n
+               : 0;
 }
 
 /* {"thinking": {"type": "enabled", "budget_tokens": 2048}}, and what OpenRouter makes of it. Where
@@ -341,15 +373,12 @@ static int chat_scan_stream_options(struct chat_scan *s)
 static void chat_scan_passes(struct chat_scan *s)
 {
     const struct jsonscan_value *edits = chat_get(s, FIELD_CONTEXT_MANAGEMENT);
-    size_t n = edits->end - edits->at;
 
     if (s->dialect == DIALECT_OPENAI) {
         return;
     }
-    s->facts.compacts = /* An escape can spell any word. */
-        scan_given(s, FIELD_CONTEXT_MANAGEMENT) &&
-        (!edits->captured || slice_search(slice_of(edits->raw, n), SLICE("compact")) < n ||
-         slice_search(slice_of(edits->raw, n), SLICE("\\u")) < n);
+    s->facts.compacts = scan_given(s, FIELD_CONTEXT_MANAGEMENT) &&
+                        (!edits->captured || body_may_have(chat_captured(edits), "*compact*"));
     s->facts.n_fallbacks = chat_get(s, FIELD_FALLBACKS)->n_items;
 }
 
@@ -379,13 +408,8 @@ bool chat_fallback(const struct chat_scan *s, size_t i, char model[CHAT_MODEL_BY
 static bool chat_has_default_ttl(const struct chat_scan *s)
 {
     const struct jsonscan_value *v = chat_get(s, FIELD_PROMPT_CACHE_OPTIONS);
-    yyjson_doc *doc = NULL;
-    bool is_default = v->kind == JSONSCAN_OBJECT && v->captured &&
-                      json_parse_loose(slice_of(v->raw, v->end - v->at), &doc) == 0 &&
-                      yyjson_equals_str(yyjson_obj_get(yyjson_doc_get_root(doc), "ttl"), "30m");
 
-    yyjson_doc_free(doc);
-    return is_default;
+    return body_is(body_get(chat_captured(v), "ttl"), SLICE("30m"));
 }
 
 static void chat_scan_references(struct chat_scan *s)
@@ -488,8 +512,6 @@ int chat_scan_end(struct chat_scan *s, const struct chat_facts **ret)
     }
     f->stream = stream->kind == JSONSCAN_TRUE;
     f->n_tools = chat_get(s, FIELD_TOOLS)->n_items + chat_get(s, FIELD_FUNCTIONS)->n_items;
-    f->tools_at = (uint32_t)chat_get(s, FIELD_TOOLS)->at;
-    f->tools_end = (uint32_t)chat_get(s, FIELD_TOOLS)->end;
     chat_scan_thinking(s);
     scan_tier(s);
     chat_scan_passes(s);
@@ -505,26 +527,4 @@ int64_t chat_prompt_bound(const struct chat_facts *f)
     int64_t bound = (int64_t)f->body_bytes + 32 + 16 * (int64_t)f->n_messages;
 
     return f->n_tools > 0 ? bound + 1024 + 64 * (int64_t)f->n_tools : bound;
-}
-
-yyjson_doc *scan_document(const struct chunkq *body, size_t at, size_t end)
-{
-    char *text = mem_alloc(end - at + 1);
-    yyjson_doc *doc = NULL;
-
-    (void)json_parse(slice_of(text, chunkq_peek(body, at, text, end - at)), &doc, NULL);
-    mem_free(text);
-    return doc;
-}
-
-yyjson_doc *scan_skeleton_document(const struct chat_scan *s, const struct chunkq *body)
-{
-    const struct slice skeleton = skeleton_of(s, body);
-    yyjson_doc *doc = NULL;
-
-    if (skeleton.p == NULL) {
-        return scan_document(body, 0, body->n_bytes);
-    }
-    (void)json_parse(skeleton, &doc, NULL);
-    return doc;
 }

@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "base/http/jsonscan.h"
+#include "base/body/jsonscan.h"
 #include "node/llm/dialect/dialect.h"
 
 /* The top-level fields that are read. All others are only checked for valid syntax. */
@@ -69,12 +69,6 @@ struct chat_scan {
 /* Checks a model name for control characters. The name goes into headers and logs, where a line
  * break would let a client inject a header. */
 bool chat_is_plain(const char *text, size_t n);
-
-/* Parses the bytes [@at, @end) of @body, and returns NULL if they are not strict JSON. A provider
- * might use either value of a duplicate key. */
-struct yyjson_doc *scan_document(const struct chunkq *body, size_t at, size_t end);
-/* The same for the skeleton of all of @body (skeleton.h). */
-struct yyjson_doc *scan_skeleton_document(const struct chat_scan *s, const struct chunkq *body);
 
 /* Absent and null are the same: not given. */
 bool scan_given(const struct chat_scan *s, enum chat_field f);

@@ -6,7 +6,6 @@
 #include "base/check.h"
 #include "base/json.h"
 #include "node/llm/dialect/answer.h"
-#include "node/llm/dialect/outline.h"
 #include "node/llm/dialect/scan.h"
 
 /* Google accepts two spellings of a name. They occupy an even index and the next one. */
@@ -62,21 +61,6 @@ static bool path_is_twice(const struct jsonscan *json, unsigned field)
 {
     return jsonscan_get(json, field)->kind != JSONSCAN_ABSENT &&
            jsonscan_get(json, field + 1)->kind != JSONSCAN_ABSENT;
-}
-
-struct slice scan_path_outline(const struct chat_scan *s, const struct chunkq *body,
-                               struct arena *a)
-{
-    const struct jsonscan_value *v = path_either(s->json, PATH_CONFIG);
-    struct slice config;
-    char *text;
-
-    if (v->kind != JSONSCAN_OBJECT) {
-        return SLICE("{}");
-    }
-    text = arena_alloc(a, v->end - v->at);
-    config = slice_of(text, chunkq_peek(body, v->at, text, v->end - v->at));
-    return slice_str(arena_printf(a, "{\"generationConfig\":%.*s}", SLICE_FMT(config)));
 }
 
 static int path_bad(struct chat_scan *s, const char *name, const char *expected)

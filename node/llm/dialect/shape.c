@@ -1,6 +1,6 @@
 #include "node/llm/dialect/shape.h"
 
-#include "base/http/jsonscan.h"
+#include "base/body/jsonscan.h"
 
 /* Returns where the inside of a string that starts at @i ends, or s.n if it does not end on this
  * line. */

@@ -1,7 +1,6 @@
 #include "node/llm/dialect/signature.h"
 
-#include "base/http/chunk_cursor.h"
-#include "base/http/jsonscan.h"
+#include "base/body/jsonscan.h"
 
 static size_t signature_counts(char c)
 {
@@ -108,22 +107,30 @@ void signature_scan_feed(struct signature_scan *s, struct slice text, signature_
     }
 }
 
-void signature_scan_body(enum dialect d, const struct chunkq *body, const struct jsonindex *index,
-                         signature_cb cb, void *arg)
-{
-    struct chunk_cursor c = chunk_cursor_of(body);
-    size_t n = 0, at = 0;
-    const struct jsonindex_text *texts = index != NULL ? jsonindex_texts(index, &n) : NULL;
-    struct signature_scan s;
+struct signature_sink {
+    signature_cb cb;
+    void *arg;
+};
 
-    signature_scan_init(&s, d);
-    for (size_t i = 0; i <= n; i++) {
-        const size_t end = i < n ? texts[i].at + 1 : body->n_bytes;
-        while (at < end) {
-            const struct slice piece = chunk_cursor_piece(&c, at, end);
-            signature_scan_feed(&s, piece, cb, arg);
-            at += piece.n;
-        }
-        at = i < n && !s.in_value ? texts[i].end : at;
+static void signature_on_piece(void *ends, struct slice piece)
+{
+    signature_add(ends, piece);
+}
+
+static bool signature_on_member(void *sink, struct body value)
+{
+    const struct signature_sink *s = sink;
+    struct signature_ends ends = {.n_first = 0};
+
+    if (body_type(value) == BODY_STRING) {
+        body_string_each(value, signature_on_piece, &ends);
+        s->cb(s->arg, signature_hash(&ends));
     }
+    return false;
+}
+
+void signature_scan_body(enum dialect d, struct body request, signature_cb cb, void *arg)
+{
+    (void)body_find(request, d == DIALECT_RESPONSES ? "*rypted_content" : "*ignature",
+                    signature_on_member, &(struct signature_sink){cb, arg});
 }

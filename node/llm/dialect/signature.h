@@ -5,7 +5,6 @@
 #ifndef NODE_LLM_DIALECT_SIGNATURE_H_
 #define NODE_LLM_DIALECT_SIGNATURE_H_
 
-#include "base/http/jsonindex.h"
 #include "node/llm/dialect/dialect.h"
 
 typedef void (*signature_cb)(void *arg, uint64_t fingerprint);
@@ -31,9 +30,8 @@ struct signature_scan {
 void signature_scan_init(struct signature_scan *s, enum dialect d);
 /* The text may be split anywhere. */
 void signature_scan_feed(struct signature_scan *s, struct slice text, signature_cb cb, void *arg);
-/* Feeds a whole request. Its index, which may be NULL, saves searching the long texts. */
-void signature_scan_body(enum dialect d, const struct chunkq *body, const struct jsonindex *index,
-                         signature_cb cb, void *arg);
+/* The same for a whole request. */
+void signature_scan_body(enum dialect d, struct body request, signature_cb cb, void *arg);
 /* Returns the fingerprint of a parsed signature. */
 uint64_t signature_fingerprint(struct slice signature);
 

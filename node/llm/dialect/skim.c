@@ -4,8 +4,8 @@
 
 #include <string.h>
 
+#include "base/body/jsonscan.h"
 #include "base/check.h"
-#include "base/http/jsonscan.h"
 #include "node/llm/dialect/hosted.h"
 
 /* What a value is. */

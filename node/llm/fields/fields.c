@@ -147,27 +147,16 @@ const struct fields_row *fields_find_tool(enum dialect d, struct slice type)
     return fields_find(fields_find(fields_find(NULL, SLICE("tools")), api), type);
 }
 
-static bool fields_is_named(const struct fields_row *row, struct slice json)
+/* It recurses no deeper than the table. */
+bool fields_may_cost(const struct fields_row *row, struct body v)
 {
-    return slice_eq(row->name, SLICE("*")) || slice_search(json, row->name) < json.n ||
-           (row->camel.n > 0 && slice_search(json, row->camel) < json.n);
-}
+    struct body_iter it;
+    bool may = row->class != FIELDS_PARTS;
 
-static bool fields_names_cost(const struct fields_row *parent, struct slice json)
-{
-    for (const struct fields_row *row = parent->first_child; row != NULL; row = row->next_sibling) {
-        if (fields_must_read(row) && fields_is_named(row, json) &&
-            (row->class != FIELDS_PARTS || fields_names_cost(row, json))) {
-            return true;
-        }
+    for (body_iter_init(&it, v); !may && body_type(v) == BODY_OBJECT && body_next(&it);) {
+        const struct fields_row *child = fields_find(row, it.key);
+        may = child != NULL && fields_must_read(child) &&
+              (body_type(it.value) == BODY_ARRAY || fields_may_cost(child, it.value));
     }
-    return false;
-}
-
-bool fields_may_cost(const struct fields_row *row, struct slice json)
-{
-    /* An escape can spell any name. */
-    return row->class != FIELDS_PARTS ||
-           (json.p[0] == '{' &&
-            (fields_names_cost(row, json) || slice_search(json, SLICE("\\u")) < json.n));
+    return may;
 }

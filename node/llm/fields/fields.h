@@ -47,7 +47,7 @@ static inline bool fields_must_read(const struct fields_row *row)
 const struct fields_row *fields_find(const struct fields_row *parent, struct slice name);
 /* Returns the row of a tool's type, or NULL. */
 const struct fields_row *fields_find_tool(enum dialect d, struct slice type);
-/* Returns false only if @json, a value of @row, cannot add to the cost. It does not parse. */
-bool fields_may_cost(const struct fields_row *row, struct slice json);
+/* Returns false only if @v, a value of @row, cannot add to the cost. It does not parse. */
+bool fields_may_cost(const struct fields_row *row, struct body v);
 
 #endif /* NODE_LLM_FIELDS_FIELDS_H_ */

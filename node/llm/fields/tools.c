@@ -2,10 +2,8 @@
 
 #include <ctype.h>
 
-#include "base/http/chunk_cursor.h"
-#include "base/http/jsonwalk.h"
+#include "base/body/bulk.h"
 #include "base/json.h"
-#include "node/llm/dialect/outline.h"
 #include "node/llm/dialect/scan.h"
 #include "node/llm/fields/fields.h"
 
@@ -240,40 +238,34 @@ static void tools_in_messages(enum dialect d, yyjson_val *body, struct chat_tool
     }
 }
 
-static bool tools_item_is_function(enum dialect d, struct chunk_cursor *c,
-                                   const struct jsonindex_item *tool)
+/* An agent sends dozens of large tools with each turn. This shows without parsing them whether all
+ * are the client's own functions. */
+static bool tools_are_functions(enum dialect d, struct body list, size_t n)
 {
-    char space[sizeof ": \"function\"" - 1];
-    struct slice type;
+    struct body_parts tools;
+    bool all;
 
-    if (chunk_cursor_piece(c, tool->at, tool->end).p[0] != '{' || tool->type_at == UINT32_MAX) {
-        return false;
+    body_parts_init(&tools, list);
+    all = body_type(list) == BODY_ARRAY && tools.n == n;
+    for (size_t i = 0; all && i < n; i++) {
+        const struct body type = body_part_type(&tools, i);
+        all = (d == DIALECT_ANTHROPIC ? body_type(type) == BODY_ABSENT
+                                      : body_is(type, SLICE("function"))) ||
+              body_is(type, SLICE("custom"));
     }
-    if (tool->type_at == 0) {
-        return d == DIALECT_ANTHROPIC;
-    }
-    type = chunk_cursor_view(
-        c, tool->type_at,
-        tool->end - tool->type_at < sizeof space ? tool->end : tool->type_at + sizeof space, space);
-    type = slice_trim(slice_of(type.p + 1, type.p[0] == ':' ? type.n - 1 : 0));
-    return slice_starts(type, SLICE("\"custom\"")) ||
-           (d != DIALECT_ANTHROPIC && slice_starts(type, SLICE("\"function\"")));
+    return all;
 }
 
-/* An agent sends dozens of large tools with each turn. The index shows without parsing them whether
- * all are the client's own functions. */
-static bool tools_are_functions(const struct chat_scan *s, const struct chunkq *body,
-                                const struct jsonscan_value *list)
+/* Returns NULL if @v is not strict JSON: a provider might use either value of a duplicate key. */
+static yyjson_doc *tools_parse(struct body v)
 {
-    const struct jsonindex *x = s->path == NULL ? chat_scan_index(s, body) : NULL;
-    struct chunk_cursor c = chunk_cursor_of(body);
-    size_t n = 0, functions = 0;
-    const struct jsonindex_item *items = x != NULL ? jsonindex_items(x, &n) : NULL;
+    yyjson_doc *doc = NULL;
+    struct arena a;
 
-    for (size_t i = 0; i < n && items[i].at < list->end; i++) {
-        functions += items[i].at > list->at && tools_item_is_function(s->dialect, &c, &items[i]);
-    }
-    return list->kind == JSONSCAN_ARRAY && functions == list->n_items;
+    arena_init(&a, NULL);
+    (void)json_parse(body_text(v, BODY_STRUCTURE, &a), &doc, NULL);
+    arena_deinit(&a);
+    return doc;
 }
 
 static void tools_read_list(const struct chat_scan *s, const struct chunkq *body,
@@ -281,14 +273,18 @@ static void tools_read_list(const struct chat_scan *s, const struct chunkq *body
 {
     const struct jsonscan_value *v =
         s->path != NULL ? scan_path_tools(s) : jsonscan_get(s->json, FIELD_TOOLS);
+    struct body list;
     yyjson_doc *doc;
     yyjson_val *root;
 
-    if (v->kind == JSONSCAN_ABSENT || v->kind == JSONSCAN_NULL || s->dialect == DIALECT_BEDROCK ||
-        tools_are_functions(s, body, v)) {
+    if (v->kind == JSONSCAN_ABSENT || v->kind == JSONSCAN_NULL || s->dialect == DIALECT_BEDROCK) {
         return;
     }
-    doc = scan_document(body, v->at, v->end);
+    list = jsonscan_value(chat_body(s, body), v);
+    if (s->path == NULL && tools_are_functions(s->dialect, list, v->n_items)) {
+        return;
+    }
+    doc = tools_parse(list);
     root = yyjson_doc_get_root(doc);
     if (yyjson_is_arr(root)) {
         tools_list(s->dialect, root, ret);
@@ -300,18 +296,9 @@ static void tools_read_list(const struct chat_scan *s, const struct chunkq *body
     yyjson_doc_free(doc);
 }
 
-/* Returns false only if the index shows that the request lacks `max_tool_calls`. */
-static bool tools_may_have_limit(const struct chat_scan *s, const struct chunkq *body)
+static bool tools_have_limit(const struct chat_scan *s, const struct chunkq *body)
 {
-    const struct jsonindex *x = chat_scan_index(s, body);
-    struct jsonwalk w = jsonwalk_of(x, body);
-    bool may = x == NULL || x->members.full;
-
-    while (!may && jsonwalk_next(&w)) {
-        may = w.name.n == 0 || slice_find(w.name, '\\') < w.name.n ||
-              slice_eq(w.name, SLICE("max_tool_calls"));
-    }
-    return may;
+    return body_type(body_get(chat_body(s, body), "max_tool_calls")) != BODY_ABSENT;
 }
 
 static void tools_read(const struct chat_scan *s, const struct chunkq *body, struct chat_tools *ret)
@@ -321,10 +308,10 @@ static void tools_read(const struct chat_scan *s, const struct chunkq *body, str
 
     *ret = (struct chat_tools){.hosted = false};
     tools_read_list(s, body, ret);
-    if (!s->facts.inline_tools && !(responses && ret->hosted && tools_may_have_limit(s, body))) {
+    if (!s->facts.inline_tools && !(responses && ret->hosted && tools_have_limit(s, body))) {
         return;
     }
-    doc = scan_skeleton_document(s, body); /* Only now is the whole body worth parsing. */
+    doc = tools_parse(chat_body(s, body)); /* Only now is the whole body worth parsing. */
     if (doc == NULL) {
         tools_add_hosted(ret, SLICE(""), -1, NULL);
     } else if (responses) {

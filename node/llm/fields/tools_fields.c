@@ -1,10 +1,7 @@
 /* Applies the classes of fields.def to the members of a request. Every value of a duplicate key
  * counts, because a provider may use either. */
 #include "base/check.h"
-#include "base/http/chunk_cursor.h"
 #include "base/json.h"
-#include "base/mem.h"
-#include "node/llm/dialect/outline.h"
 #include "node/llm/dialect/scan.h"
 #include "node/llm/fields/fields.h"
 #include "node/llm/fields/tools.h"
@@ -235,49 +232,24 @@ static void read_value(struct reader *r, const struct fields_row *row, yyjson_va
     }
 }
 
-/* Reads the bytes [@at, @end) of @body as a value of @row, or as the request if @row is NULL. */
-static void read_range(struct reader *r, const struct fields_row *row, struct slice name,
-                       const struct chunkq *body, size_t at, size_t end)
+static void read_member(struct reader *r, struct slice name, struct body value)
 {
-    struct chunk_cursor c = chunk_cursor_of(body);
-    struct slice json = chunk_cursor_piece(&c, at, end);
+    const struct fields_row *row = fields_find(NULL, name);
     yyjson_doc *doc = NULL;
-    char *copy = NULL;
+    struct buf json;
 
-    if (json.n < end - at) {
-        copy = mem_alloc(end - at);
-        json = chunk_cursor_view(&c, at, end, copy);
+    if (row == NULL || !fields_must_read(row) || !fields_may_cost(row, value)) {
+        return;
     }
-    if (row == NULL || fields_may_cost(row, json)) {
-        if (json_parse_loose(json, &doc) != 0) {
-            chat_tools_add_field(r->out, name, -1);
-        } else if (row == NULL) {
-            read_members(r, NULL, yyjson_doc_get_root(doc));
-        } else {
-            read_named(r, row, name, yyjson_doc_get_root(doc));
-        }
+    buf_init(&json, SIZE_MAX / 2);
+    body_add_json(value, &json);
+    if (json_parse_loose(buf_slice(&json), &doc) == 0) {
+        read_named(r, row, name, yyjson_doc_get_root(doc));
+    } else {
+        chat_tools_add_field(r->out, name, -1);
     }
     yyjson_doc_free(doc);
-    mem_free(copy);
-}
-
-/* Reads a member whose name has escapes, or lies in two chunks. */
-static void read_odd_member(struct reader *r, const struct chunkq *body,
-                            const struct jsonindex_member *m)
-{
-    const size_t n = m->key_end - m->key_at;
-    char *key = mem_alloc(n);
-    yyjson_doc *doc = NULL;
-
-    if (json_parse_loose(slice_of(key, chunkq_peek(body, m->key_at, key, n)), &doc) == 0) {
-        const struct slice name = json_slice(yyjson_doc_get_root(doc));
-        const struct fields_row *row = fields_find(NULL, name);
-        if (row != NULL && fields_must_read(row)) {
-            read_range(r, row, name, body, m->at, m->end);
-        }
-    }
-    yyjson_doc_free(doc);
-    mem_free(key);
+    buf_deinit(&json);
 }
 
 /* Whether the scanner has found all @n members among the commonest ones, none of which has to be
@@ -301,36 +273,16 @@ static bool read_is_ordinary(const struct chat_scan *s, size_t n)
     return n == 0;
 }
 
-/* The index shows the names, so an ordinary request is not parsed at all. */
+/* Only members that may add to the cost are parsed. */
 static void read_body(struct reader *r, const struct chat_scan *s, const struct chunkq *body)
 {
-    const struct jsonindex *x = chat_scan_index(s, body);
-    const struct chunk *chunk = body->first;
-    const struct jsonindex_member *m;
-    size_t n, chunk_at = 0;
+    const struct body request = chat_body(s, body);
+    struct body_iter it;
 
     r->legacy = s->legacy;
-    if (x == NULL || x->members.full) {
-        read_range(r, NULL, SLICE(""), body, 0, body->n_bytes);
-        return;
-    }
-    m = jsonindex_members(x, &n);
-    for (n = read_is_ordinary(s, n) ? 0 : n; n > 0; m++, n--) {
-        const struct fields_row *row;
-        struct slice name;
-        for (; m->key_at >= chunk_at + chunk->n; chunk = chunk->next) {
-            chunk_at += chunk->n;
-        }
-        if (m->key_end > chunk_at + chunk->n) {
-            read_odd_member(r, body, m);
-            continue;
-        }
-        name = slice_of(chunk->p + (m->key_at - chunk_at) + 1, m->key_end - m->key_at - 2);
-        row = fields_find(NULL, name);
-        if (row == NULL && slice_find(name, '\\') < name.n) {
-            read_odd_member(r, body, m);
-        } else if (row != NULL && fields_must_read(row)) {
-            read_range(r, row, name, body, m->at, m->end);
+    if (!read_is_ordinary(s, body_count(request))) {
+        for (body_iter_init(&it, request); body_next(&it);) {
+            read_member(r, it.key, it.value);
         }
     }
 }

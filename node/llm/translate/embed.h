@@ -23,7 +23,7 @@ int embed_add_batch(struct translate *t, struct slice response);
 enum embed_encoding { EMBED_UNKNOWN, EMBED_FLOATS, EMBED_BASE64 };
 /* Tells the encoding from the first bytes of a response. */
 enum embed_encoding embed_encoding_of(struct slice head);
-bool embed_asks_for_base64(struct slice request);
+bool embed_asks_for_base64(struct body request);
 /* Appends @response with every list of numbers in base64, or returns Q_EPROTO. */
 int embed_to_base64(struct slice response, struct buf *out);
 

@@ -60,16 +60,9 @@ enum embed_encoding embed_encoding_of(struct slice head)
     return EMBED_UNKNOWN;
 }
 
-bool embed_asks_for_base64(struct slice request)
+bool embed_asks_for_base64(struct body request)
 {
-    yyjson_doc *doc = NULL;
-    bool asks =
-        slice_search(request, SLICE("base64")) < request.n &&
-        json_parse_loose(request, &doc) == 0 &&
-        yyjson_equals_str(yyjson_obj_get(yyjson_doc_get_root(doc), "encoding_format"), "base64");
-
-    yyjson_doc_free(doc);
-    return asks;
+    return body_is(body_get(request, "encoding_format"), SLICE("base64"));
 }
 
 /* Copies the response, or one entry of its `data`. */

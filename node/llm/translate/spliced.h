@@ -7,13 +7,12 @@
 #include "node/llm/translate/translate.h"
 
 struct spliced_request {
-    struct jsongaps gaps;         /* The caller initializes this with splice_init(). */
-    struct buf out;               /* The request for the provider, with markers for the gaps. */
+    struct body_edit edit;        /* The caller initializes this with splice_init(). */
     struct translate *translator; /* NULL if the request is refused. */
     struct translate_error error;
 };
 
-/* Like translate_request(). On success, jsongaps_each() or jsongaps_join() completes s->out.
+/* Like translate_request(). On success, s->edit.out has the result, and is intact.
  * Returns false if more than @bytes_max would have to be parsed; it can then be called again. */
 bool spliced_translate(struct spliced_request *s, struct arena *a, enum dialect from,
                        const struct translate_target *to, size_t bytes_max);

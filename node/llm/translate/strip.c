@@ -387,18 +387,12 @@ static bool strip_is_other_vendor(void *arg, struct slice signature)
            slice_starts(signature, SLICE(OUR_PREFIX_BASE64));
 }
 
-/* Outside Chat Completions, all that is removed has one of our prefixes, unless an escape hides
- * it. */
-static bool strip_may_have_other_vendor(enum dialect d, struct slice body)
+/* Outside Chat Completions, all that is removed has one of our prefixes. */
+bool strip_may_apply(enum dialect d, struct body request)
 {
-    static const struct slice marks[] = {SLICE_INIT(OUR_PREFIX), SLICE_INIT(OUR_PREFIX_BASE64),
-                                         SLICE_INIT(OUR_ITEM_PREFIX), SLICE_INIT("\\u00")};
-    bool may = d == DIALECT_OPENAI;
-
-    for (size_t i = 0; i < ARRAY_LEN(marks) && !may; i++) {
-        may = slice_search(body, marks[i]) < body.n;
-    }
-    return may;
+    return d == DIALECT_OPENAI || body_may_have(request, "*" OUR_PREFIX "*") ||
+           body_may_have(request, "*" OUR_PREFIX_BASE64 "*") ||
+           body_may_have(request, "*" OUR_ITEM_PREFIX "*");
 }
 
 bool translate_strip(enum dialect d, struct slice body, bool no_signatures, struct buf *out)
@@ -408,7 +402,7 @@ bool translate_strip(enum dialect d, struct slice body, bool no_signatures, stru
                       .by_vendor = true,
                       .no_signatures = no_signatures};
 
-    return strip_may_have_other_vendor(d, body) && strip_body(&s, strip_request, body, out);
+    return strip_body(&s, strip_request, body, out);
 }
 
 /* --- the search that Codex offers by default --- */

@@ -18,4 +18,7 @@ bool strip_sign_calls(enum dialect d, struct slice body, struct buf *out);
  * request demands a tool. Returns false, and appends nothing to @out, if it removes none. */
 bool strip_cached_search(struct slice body, struct buf *out);
 
+/* Returns false only if translate_strip() would remove nothing. It does not parse. */
+bool strip_may_apply(enum dialect d, struct body request);
+
 #endif /* NODE_LLM_TRANSLATE_STRIP_H_ */

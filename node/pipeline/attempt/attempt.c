@@ -6,7 +6,6 @@
 #include "base/check.h"
 #include "base/metrics.h"
 #include "node/gov/view/view_names.h"
-#include "node/llm/dialect/skeleton.h"
 #include "node/pipeline/attempt/closing.h"
 #include "node/pipeline/attempt/cost.h"
 #include "node/pipeline/attempt/failover.h"
@@ -192,8 +191,8 @@ static enum step_result attempt_walk(struct attempt *a, enum step_result next)
         next = a->step->run(a);
     }
     if (next == STEP_WAIT && a->req != NULL && !borrow_is_pending(a->req)) {
-        skeleton_release(a->req->body.scan);
-        skeleton_release(a->translation.own_scan);
+        chat_scan_trim(a->req->body.scan);
+        chat_scan_trim(a->translation.own_scan);
     }
     if (next != STEP_WAIT && a->reservation.open != NULL) { /* The request will not be sent. */
         attempt_settle(a, CHARGE_NOTHING, next == STEP_REFUSED);

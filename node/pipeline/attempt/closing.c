@@ -2,7 +2,6 @@
 
 #include "base/spec/vendor/billing.h"
 #include "node/gov/view/view_profile.h"
-#include "node/llm/dialect/outline.h"
 #include "node/llm/fields/tools.h"
 #include "node/pipeline/request/borrow.h"
 
@@ -18,28 +17,18 @@ struct closing_watch {
     char upstream[32]; /* It is empty until the name has been seen. */
 };
 
-/* Generated text cannot contain the member, because its quotes would be escaped. If the name is
- * split between two pieces it is missed, and the stream is read to its end. */
+/* If the name is split between two pieces it is missed, and the stream is read to its end. */
 static void closing_on_upstream(void *state, const char *p, size_t n)
 {
-    const struct slice member = SLICE("\"provider\":\"");
     struct closing_watch *w = state;
     struct slice text = slice_of(p, n < CLOSING_SEARCH_BYTES ? n : CLOSING_SEARCH_BYTES);
-    size_t at, end;
 
     if (w->upstream[0] != 0 || w->n_seen >= CLOSING_SEARCH_BYTES) {
         return;
     }
     w->n_seen += n;
-    at = slice_search(text, member);
-    if (at == text.n) {
-        return;
-    }
-    text = slice_of(text.p + at + member.n, text.n - at - member.n);
-    end = slice_find(text, '"');
-    if (end < text.n && end < sizeof w->upstream) {
-        (void)slice_copy_str(slice_of(text.p, end), w->upstream, sizeof w->upstream);
-    }
+    (void)body_string_in(body_find(body_of_text(text), "provider", NULL, NULL), w->upstream,
+                         sizeof w->upstream);
 }
 
 static const struct response_filter closing_filter = {.on_upstream = closing_on_upstream};

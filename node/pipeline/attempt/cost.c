@@ -25,16 +25,15 @@ static uint64_t cost_searches(const struct attempt *a, const struct spec_model *
 
 static void cost_read_options(const struct attempt *a, struct hosted_options *ret)
 {
-    const struct chat_facts *f = a->translation.facts;
-    const size_t n = f->n_tools > 0 ? f->tools_end - f->tools_at : 0;
-    char *flat = mem_alloc(n + 1);
     yyjson_doc *doc = NULL;
+    struct buf tools;
 
-    (void)json_parse_loose(slice_of(flat, chunkq_peek(a->translation.body, f->tools_at, flat, n)),
-                           &doc);
+    buf_init(&tools, SIZE_MAX / 2);
+    body_add_json(body_get(attempt_body(a), "tools"), &tools);
+    (void)json_parse_loose(buf_slice(&tools), &doc);
     hosted_read_options(yyjson_doc_get_root(doc), ret);
     yyjson_doc_free(doc);
-    mem_free(flat);
+    buf_deinit(&tools);
 }
 
 void attempt_fees_late(struct attempt *a)

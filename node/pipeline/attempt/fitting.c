@@ -4,30 +4,44 @@
 
 #include "base/json.h"
 #include "node/gov/view/view_profile.h"
-#include "node/llm/dialect/outline.h"
 #include "node/llm/fields/tools.h"
 #include "node/llm/translate/fit/native.h"
 #include "node/llm/translate/strip.h"
 
-/* Returns the request without its messages and tools, which is cheap to parse. */
-static struct slice fitting_outline(struct attempt *a)
+/* Returns the part of the request that has its settings, which is cheap to parse. */
+static struct slice fitting_settings(struct attempt *a)
 {
-    return (a->dialect == DIALECT_GEMINI ? scan_path_outline : chat_outline)(
-        a->translation.scan, a->translation.body, &a->arena);
+    const struct body request = attempt_body(a);
+    struct body config;
+    struct slice text;
+    struct jsonw w;
+    struct buf out;
+
+    if (a->dialect != DIALECT_GEMINI) {
+        return body_text(request, BODY_SETTINGS, &a->arena);
+    }
+    config = body_get(request, "generationConfig");
+    config = body_is_given(config) ? config : body_get(request, "generation_config");
+    buf_init(&out, SIZE_MAX / 2);
+    jsonw_init(&w, &out);
+    jsonw_obj(&w);
+    if (body_type(config) == BODY_OBJECT) {
+        jsonw_key(&w, "generationConfig");
+        jsonw_raw(&w, body_text(config, BODY_WHOLE, &a->arena));
+    }
+    jsonw_obj_end(&w);
+    text = arena_slice(&a->arena, buf_slice(&out));
+    buf_deinit(&out);
+    return text;
 }
 
 /* Whether a Chat Completions request makes the model reason. */
 static bool fitting_chat_reasons(struct attempt *a, const struct model_profile *p)
 {
-    bool reasons = p->thinking != PROFILE_THINKING_OFF;
-    yyjson_doc *doc = NULL;
+    const struct body effort = body_get(attempt_body(a), "reasoning_effort");
 
-    if (json_parse_loose(fitting_outline(a), &doc) == 0) {
-        yyjson_val *effort = yyjson_obj_get(yyjson_doc_get_root(doc), "reasoning_effort");
-        reasons = yyjson_is_str(effort) ? !yyjson_equals_str(effort, "none") : reasons;
-    }
-    yyjson_doc_free(doc);
-    return reasons;
+    return body_type(effort) == BODY_STRING ? !body_is(effort, SLICE("none"))
+                                            : p->thinking != PROFILE_THINKING_OFF;
 }
 
 /* Routing prefers the client's own API. The model may be served only by the other one, or may need
@@ -67,7 +81,7 @@ static bool fitting_suspects_ids(struct attempt *a, const struct translate_targe
     return routed && a->dialect != DIALECT_GEMINI &&
            (p->call_id_max > 0 || p->call_id_chars != PROFILE_CHARS_ANY) &&
            (a->dialect != DIALECT_ANTHROPIC || strcmp(p->family, "claude") == 0) &&
-           fit_native_suspects_ids(attempt_skeleton(a), to);
+           fit_native_suspects_ids(attempt_body(a), to);
 }
 
 static void fitting_report(struct attempt *a, const char *field)
@@ -86,7 +100,7 @@ bool attempt_drop_cached_search(struct attempt *a)
     if (a->dialect != DIALECT_RESPONSES || a->api->input != CALL_INPUT_CHAT) {
         return false;
     }
-    dropped = strip_cached_search(attempt_edit_begin(a, &e, BODY_EDIT_SETTINGS), &e.out);
+    dropped = strip_cached_search(body_edit_begin(&e, attempt_body(a), BODY_SETTINGS), &e.out);
     dropped = attempt_edit_end(a, &e, dropped) == STEP_NEXT && dropped;
     if (dropped) {
         fitting_report(a, "tools.web_search");
@@ -106,7 +120,7 @@ static enum step_result fitting_sign_calls(struct attempt *a, bool routed)
     if (a->dialect == DIALECT_GEMINI ? !routed : a->dialect != DIALECT_OPENAI || !google) {
         return STEP_NEXT;
     }
-    changed = strip_sign_calls(a->dialect, attempt_edit_begin(a, &e, BODY_EDIT_MESSAGES), &e.out);
+    changed = strip_sign_calls(a->dialect, attempt_edit_signed(a, &e), &e.out);
     if (changed) {
         fitting_report(a, "thought_signature");
     }
@@ -132,7 +146,7 @@ enum step_result attempt_fit_native(struct attempt *a)
     view_profile(a->view, a->candidate.provider, a->dialect, a->candidate.model, &p);
     to.profile = &p;
     routed = routed && p.family[0] != 0;
-    if (routed && fit_native(&a->arena, fitting_outline(a), &to, FIT_SETTINGS, NULL) != NULL) {
+    if (routed && fit_native(&a->arena, fitting_settings(a), &to, FIT_SETTINGS, NULL) != NULL) {
         what = FIT_SETTINGS;
     }
     if (history && fitting_suspects_ids(a, &to, routed)) {
@@ -140,7 +154,7 @@ enum step_result attempt_fit_native(struct attempt *a)
     }
     if (what != 0) {
         struct body_edit e;
-        const struct slice body = attempt_edit_begin(a, &e, BODY_EDIT_MESSAGES);
+        const struct slice body = attempt_edit_signed(a, &e);
         a->translation.fitted = fit_native(&a->arena, body, &to, what, &e.out);
         next = attempt_edit_end(a, &e, a->translation.fitted != NULL);
     }

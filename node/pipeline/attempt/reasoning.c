@@ -1,6 +1,5 @@
 #include "node/pipeline/attempt/reasoning.h"
 
-#include "node/llm/dialect/outline.h"
 #include "node/llm/dialect/signature.h"
 #include "node/llm/translate/strip.h"
 #include "node/pipeline/attempt/attempt.h"
@@ -82,9 +81,7 @@ static struct reasoning_check reasoning_check_of(struct attempt *a)
 
 static void reasoning_scan_body(struct reasoning_check *c, signature_cb cb)
 {
-    const struct attempt_translation *t = &c->attempt->translation;
-
-    signature_scan_body(c->attempt->dialect, t->body, chat_scan_index(t->scan, t->body), cb, c);
+    signature_scan_body(c->attempt->dialect, attempt_body(c->attempt), cb, c);
 }
 
 static bool reasoning_is_foreign(const struct reasoning_check *c, uint64_t fingerprint)
@@ -149,7 +146,7 @@ static enum step_result reasoning_remove(struct reasoning_check *c, strip_cb rej
 {
     struct attempt *a = c->attempt;
     struct body_edit e;
-    const struct slice body = attempt_edit_begin(a, &e, BODY_EDIT_MESSAGES);
+    const struct slice body = attempt_edit_signed(a, &e);
     const bool removed = strip_reasoning(a->dialect, body, rejects, c, &e.out);
     const enum step_result next = attempt_edit_end(a, &e, removed);
 

@@ -2,7 +2,6 @@
 
 #include "base/check.h"
 #include "base/metrics.h"
-#include "node/llm/dialect/outline.h"
 #include "node/llm/translate/response.h"
 #include "node/pipeline/attempt/attempt.h"
 #include "node/pipeline/attempt/cost.h"

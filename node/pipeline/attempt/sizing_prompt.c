@@ -1,11 +1,10 @@
 /* Tighter bounds on the prompt. They are computed from the body that the provider will get, after
  * guardrails have passed and redacted it, so the counter sees nothing that the model would not. */
+#include "base/body/bulk.h"
 #include "base/check.h"
-#include "base/http/jsondigest.h"
 #include "base/log.h"
 #include "node/gov/view/view_profile.h"
 #include "node/llm/bound/count_request.h"
-#include "node/llm/dialect/outline.h"
 #include "node/pipeline/attempt/sizing.h"
 #include "node/pipeline/request/pure_job.h"
 
@@ -60,27 +59,25 @@ static struct sip_id sizing_target(const struct attempt *a)
 struct sizing_read {
     struct prefix_request request;
     struct chat_facts facts;
-    uint8_t digest_key[JSONDIGEST_KEY_BYTES];
+    uint8_t digest_key[BODY_DIGEST_KEY_BYTES];
     struct prefixes prefixes;
 };
 
-static bool sizing_parse_within(struct sizing_read *x, const struct chunkq *body,
-                                struct jsonindex *index, size_t bytes_max)
+static bool sizing_parse_within(struct sizing_read *x, struct body body, size_t bytes_max)
 {
     struct prefix_request q = x->request;
 
     q.facts = &x->facts;
     q.body = body;
-    q.index = index;
-    if (index != NULL) {
-        jsondigest_items(index, body, x->digest_key);
+    if (!q.reads_pdfs && body_is_bulky(body)) {
+        body_hash(body, x->digest_key);
     }
     return prefixes_parse(&q, bytes_max, &x->prefixes);
 }
 
 static void sizing_parse_all(void *state, const struct pure_input *from)
 {
-    (void)sizing_parse_within(state, from->body, from->index, SIZE_MAX);
+    (void)sizing_parse_within(state, from->body, SIZE_MAX);
 }
 
 static void sizing_on_parsed(void *attempt)
@@ -92,10 +89,7 @@ static void sizing_on_parsed(void *attempt)
 static bool sizing_parse(struct attempt *a, struct sip_id target, bool reads_pdfs,
                          const struct prefixes **ret)
 {
-    const struct chunkq *body = a->translation.body;
-    struct jsonindex *index = !reads_pdfs && body->n_bytes >= THRESHOLD_INDEX_BYTES
-                                  ? chat_scan_index(a->translation.scan, body)
-                                  : NULL;
+    const struct body body = attempt_body(a);
     struct sizing_read *x = arena_zalloc(&a->arena, sizeof *x);
     struct model_profile profile;
 
@@ -110,15 +104,14 @@ static bool sizing_parse(struct attempt *a, struct sip_id target, bool reads_pdf
                                          .reads_pdfs = reads_pdfs};
     *ret = &x->prefixes;
     /* Even a small PDF can inflate to many megabytes. */
-    if (!reads_pdfs && body->n_bytes <= THRESHOLD_SCAN_BYTES &&
-        sizing_parse_within(x, body, index, THRESHOLD_PARSE_BYTES)) {
+    if (!reads_pdfs && body_size(body) <= THRESHOLD_SCAN_BYTES &&
+        sizing_parse_within(x, body, THRESHOLD_PARSE_BYTES)) {
         return true;
     }
     return pure_job_read(a->req, &(struct pure_read){.run = sizing_parse_all,
                                                      .state = x,
                                                      .state_bytes = sizeof *x,
                                                      .body = body,
-                                                     .index = index,
                                                      .done = sizing_on_parsed,
                                                      .owner = a});
 }
@@ -269,7 +262,7 @@ bool sizing_prompt_count(struct attempt_sizing *s)
         (a->credential.current != NULL && !attempt_credential_load(a))) {
         return false;
     }
-    body = attempt_edit_begin(a, &e, BODY_EDIT_SETTINGS);
+    body = body_edit_begin(&e, attempt_body(a), BODY_SETTINGS);
     p->omitted = count_request_write(&to, body, &e.out);
     if (p->omitted >= 0) {
         body_edit_finish(&e, &p->request);

@@ -5,10 +5,9 @@
 #include "base/check.h"
 #include "base/thresholds.h"
 #include "node/gov/view/view_profile.h"
-#include "node/llm/dialect/outline.h"
-#include "node/llm/dialect/skeleton.h"
 #include "node/llm/provider/cohere.h"
 #include "node/llm/translate/core/splice.h"
+#include "node/llm/translate/strip.h"
 #include "node/pipeline/attempt/fitting.h"
 #include "node/pipeline/attempt/memory.h"
 #include "node/pipeline/call/translation_job.h"
@@ -83,17 +82,15 @@ static struct chat_scan *translate_take_body(struct attempt *a, struct chunkq *b
     return a->translation.own_scan;
 }
 
-struct slice attempt_edit_begin(struct attempt *a, struct body_edit *e, enum body_edit_scope scope)
+struct body attempt_body(const struct attempt *a)
 {
-    const struct attempt_translation *t = &a->translation;
-    const struct jsonindex *index = chat_scan_index(t->scan, t->body);
+    return chat_body(a->translation.scan, a->translation.body);
+}
 
-    if (scope == BODY_EDIT_MESSAGES && index != NULL) {
-        splice_init_texts(&e->gaps, a->dialect, t->body, index);
-    } else { /* Without an index, this leaves nothing out. */
-        skeleton_gap_messages(&e->gaps, t->scan, t->body);
-    }
-    return body_edit_init_gaps(e, t->scan);
+struct slice attempt_edit_signed(struct attempt *a, struct body_edit *e)
+{
+    splice_init_texts(e, a->dialect, attempt_body(a));
+    return body_edit_write(e);
 }
 
 enum step_result attempt_edit_end(struct attempt *a, struct body_edit *e, bool changed)
@@ -109,25 +106,10 @@ enum step_result attempt_edit_end(struct attempt *a, struct body_edit *e, bool c
             (void)chat_scan_named(scan, a->candidate.model);
             (void)chat_scan_path(scan, a->candidate.model, a->call->facts->stream);
         }
-        body_edit_scan(e, &a->translation.own_body, scan);
+        body_edit_feed(e, &a->translation.own_body, chat_scan_feed_piece, scan);
     }
     body_edit_deinit(e);
     return changed ? translate_end_scan(a) : STEP_NEXT;
-}
-
-struct slice attempt_skeleton(struct attempt *a)
-{
-    const struct slice skeleton = skeleton_of(a->translation.scan, a->translation.body);
-
-    return skeleton.p != NULL ? skeleton : attempt_body(a);
-}
-
-struct slice attempt_body(struct attempt *a)
-{
-    size_t n = a->translation.body->n_bytes;
-    char *flat = arena_alloc(&a->arena, n + 1);
-
-    return slice_of(flat, chunkq_peek(a->translation.body, 0, flat, n));
 }
 
 static void translate_profile(const struct attempt *a, enum dialect d, struct model_profile *ret)
@@ -146,10 +128,13 @@ static bool translate_refuses_signs(const struct attempt *a)
 
 static bool translate_may_strip(struct attempt *a)
 {
+    const struct body request = attempt_body(a);
     struct buf unused;
 
     buf_init(&unused, 0);
-    return translate_strip(a->dialect, attempt_skeleton(a), translate_refuses_signs(a), &unused);
+    return strip_may_apply(a->dialect, request) &&
+           translate_strip(a->dialect, body_text(request, BODY_STRUCTURE, &a->arena),
+                           translate_refuses_signs(a), &unused);
 }
 
 /* Even within one dialect, a conversation may hold reasoning signed by another vendor's model. */
@@ -164,17 +149,10 @@ static enum step_result translate_strip_body(struct attempt *a)
         !translate_may_strip(a)) {
         return STEP_NEXT;
     }
-    body = attempt_edit_begin(a, &e, BODY_EDIT_MESSAGES);
+    body = attempt_edit_signed(a, &e);
     removed = translate_strip(a->dialect, body, translate_refuses_signs(a), &e.out);
     a->translation.reasoning_removed = a->translation.reasoning_removed || removed;
     return attempt_edit_end(a, &e, removed);
-}
-
-static bool translate_may_have_developer(struct attempt *a)
-{
-    const struct slice skeleton = attempt_skeleton(a);
-
-    return slice_search(skeleton, SLICE("\"developer\"")) < skeleton.n;
 }
 
 /* Replaces the role `developer` with `system`. */
@@ -182,12 +160,11 @@ static enum step_result translate_roles(struct attempt *a)
 {
     struct body_edit e;
 
-    if (!translate_may_have_developer(a)) {
+    if (!body_may_have(attempt_body(a), "developer")) {
         return STEP_NEXT;
     }
-    buf_add_slice(&e.out,
-                  body_edit_init(&e, a->translation.scan, a->translation.body, BODY_EDIT_MESSAGES));
-    return attempt_edit_end(a, &e, roles_plain(a->translation.scan, &e.gaps, e.out.p));
+    (void)body_edit_begin(&e, attempt_body(a), BODY_STRUCTURE);
+    return attempt_edit_end(a, &e, roles_plain(&e));
 }
 
 /* Whether the request continues a conversation that Anthropic stores, and this target is not
@@ -289,29 +266,28 @@ static void translate_on_job_done(void *attempt)
     attempt_resume(attempt, translate_end_job(attempt));
 }
 
-static enum step_result translate_start_job(struct attempt *a, const struct translate_target *to,
-                                            const struct jsonindex *index)
+static enum step_result translate_start_job(struct attempt *a, const struct translate_target *to)
 {
     struct translation_job **job = response_filter_add(a, &translate_job_filter, sizeof *job);
 
-    *job = translation_job_new(a->req, a->translation.body, index, to, translate_begin_scan(a));
+    *job = translation_job_new(a->req, attempt_body(a), to, translate_begin_scan(a));
     return translation_job_run(*job, a->req, translate_on_job_done, a) ? translate_end_job(a)
                                                                        : STEP_WAIT;
 }
 
 static enum step_result translate_to(struct attempt *a, const struct translate_target *to)
 {
-    const struct jsonindex *index = chat_scan_index(a->translation.scan, a->translation.body);
     const bool embeds = a->api->output == CALL_OUTPUT_EMBEDDINGS;
     struct translate_error err = {0};
     struct buf out;
 
-    if (index != NULL && index->n_bytes >= THRESHOLD_INDEX_BYTES) {
-        return translate_start_job(a, to, index);
+    if (body_is_bulky(attempt_body(a))) {
+        return translate_start_job(a, to);
     }
     buf_init(&out, TRANSLATION_BYTES_MAX);
     a->translation.translator = (embeds ? translate_embed : translate_request)(
-        &a->arena, a->req->dialect, attempt_body(a), to, &out, &err);
+        &a->arena, a->req->dialect, body_text(attempt_body(a), BODY_WHOLE, &a->arena), to, &out,
+        &err);
     if (a->translation.translator != NULL) {
         struct chunkq body;
         chunkq_init(&body);

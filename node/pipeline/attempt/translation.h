@@ -7,9 +7,8 @@
 #ifndef NODE_PIPELINE_ATTEMPT_TRANSLATION_H_
 #define NODE_PIPELINE_ATTEMPT_TRANSLATION_H_
 
+#include "base/body/body.h"
 #include "base/chunkq.h"
-#include "base/http/jsongaps.h"
-#include "node/llm/dialect/body_edit.h"
 #include "node/llm/provider/provider.h"
 #include "node/llm/translate/translate.h"
 #include "node/pipeline/request/step.h"
@@ -35,15 +34,11 @@ extern const struct attempt_step attempt_prepare_step;
 /* Translates the request, and runs the API's respond_locally(). */
 extern const struct attempt_step attempt_translate_step;
 
-/* Returns the provider's request body in one piece, in the attempt's arena. */
-struct slice attempt_body(struct attempt *a);
-/* Returns its skeleton (node/llm/dialect/skeleton.h), which is valid until the attempt waits. */
-struct slice attempt_skeleton(struct attempt *a);
-
-/* An edit of the provider's request body. With BODY_EDIT_MESSAGES, its texts are abridged as for a
- * translation, and its signatures are whole. */
-struct slice attempt_edit_begin(struct attempt *a, struct body_edit *e, enum body_edit_scope scope);
-/* If @changed, the result replaces the body. */
+/* Returns the provider's request. It is valid until that is replaced. */
+struct body attempt_body(const struct attempt *a);
+/* Like body_edit_begin() with BODY_STRUCTURE, but signatures and media are whole. */
+struct slice attempt_edit_signed(struct attempt *a, struct body_edit *e);
+/* Ends an edit of attempt_body(). If @changed, the result replaces the body. */
 enum step_result attempt_edit_end(struct attempt *a, struct body_edit *e, bool changed);
 
 /* Whether the target is Gemini on Vertex AI. */

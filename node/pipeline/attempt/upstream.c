@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/http/chunk_cursor.h"
+#include "base/chunk_cursor.h"
 #include "base/metrics.h"
 #include "node/llm/translate/embed.h"
 #include "node/pipeline/attempt/attempt.h"
@@ -124,9 +124,10 @@ static void attempt_send_sim(struct attempt *a)
     struct req *r = a->req;
     struct slice metadata = req_own_header(r, "x-quorate-metadata");
 
-    a->upstream.sim = sim_new(a->dialect, attempt_body(a), a->candidate.model, metadata,
-                              attempt_is_bounded(a) ? a->reservation.output_bound : -1,
-                              loop_wall_ms(a->worker->loop) / 1000);
+    a->upstream.sim =
+        sim_new(a->dialect, body_text(attempt_body(a), BODY_WHOLE, &a->arena), a->candidate.model,
+                metadata, attempt_is_bounded(a) ? a->reservation.output_bound : -1,
+                loop_wall_ms(a->worker->loop) / 1000);
     timer_init(&a->upstream.timer, a->worker->loop, attempt_sim_step);
     timer_start(&a->upstream.timer, sim_delay_ms(a->upstream.sim));
     a->upstream.sent_us = loop_now_us(a->worker->loop);

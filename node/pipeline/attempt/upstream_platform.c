@@ -3,7 +3,6 @@
  * is close enough to OpenAI's to be handled the same way. */
 #include "base/check.h"
 #include "base/percent.h"
-#include "node/llm/dialect/outline.h"
 #include "node/llm/provider/cohere.h"
 #include "node/llm/provider/provider_util.h"
 #include "node/pipeline/attempt/attempt.h"
@@ -69,7 +68,7 @@ void attempt_platform_convert(struct attempt *a, struct chunkq *body)
 
     (void)chat_scan_feed_all(scan, body);
     (void)chat_scan_end(scan, &unused);
-    cohere_request(body_edit_init(&e, scan, body, BODY_EDIT_MESSAGES), &e.out);
+    cohere_request(body_edit_begin(&e, chat_body(scan, body), BODY_STRUCTURE), &e.out);
     body_edit_finish(&e, &theirs);
     body_edit_deinit(&e);
     call_scan_release(a->worker, a->dialect, scan);

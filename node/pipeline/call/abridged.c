@@ -1,6 +1,6 @@
 #include "node/pipeline/call/abridged.h"
 
-#include "base/http/jsonscan.h"
+#include "base/body/jsonscan.h"
 
 /* Takes the bytes of the current string, and returns their number. A line break ends it too,
  * because a comment in a stream may have an unpaired quote. */

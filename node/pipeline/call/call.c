@@ -2,12 +2,11 @@
  * key must be allowed to use the model. */
 #include "node/pipeline/call/call.h"
 
+#include "base/body/bulk.h"
 #include "base/check.h"
 #include "base/json.h"
 #include "node/gov/view/view_names.h"
 #include "node/http/server/subrequest.h"
-#include "node/llm/dialect/outline.h"
-#include "node/llm/dialect/skeleton.h"
 #include "node/pipeline/request/borrow.h"
 #include "node/pipeline/request/offload.h"
 #include "node/policy/prompts/transform.h"
@@ -228,7 +227,7 @@ bool call_rescan(struct call *call, const struct body_edit *e, const struct slic
                                                      chat_scan_path(call->scan, *model, stream)))) {
         return false;
     }
-    body_edit_scan(e, &r->body.data, call->scan);
+    body_edit_feed(e, &r->body.data, chat_scan_feed_piece, call->scan);
     return chat_scan_end(call->scan, &call->facts) == 0;
 }
 
@@ -273,19 +272,11 @@ enum step_result call_take_body_step(struct call *call, struct chunkq *body,
                                      void (*resume)(struct req *r, enum step_result next))
 {
     struct req *r = call->req;
-    struct jsonindex *old = chat_scan_index(call->scan, &r->body.data);
 
     req_body_take(r, body);
-    if (old != NULL) {
-        old->n_bytes = 0; /* The request may end before the new body is scanned. */
-    }
+    chat_scan_forget(call->scan); /* The request may end before the new body is scanned. */
     return borrow_step(r, call_is_passthrough(call) ? 0 : r->body.data.n_bytes, call_scan_taken,
                        resume);
-}
-
-struct slice call_edit_begin(struct call *call, struct body_edit *e, enum body_edit_scope scope)
-{
-    return body_edit_init(e, call->scan, &call->req->body.data, scope);
 }
 
 bool call_edit_end(struct call *call, struct body_edit *e, bool changed)
@@ -311,9 +302,8 @@ static enum step_result call_transform(struct req *r)
     struct call *call = call_of(r);
     struct body_edit e;
 
-    skeleton_gap_messages(&e.gaps, call->scan, &r->body.data);
     transform_body(t, r->dialect, call->api->input == CALL_INPUT_PROMPT,
-                   body_edit_init_gaps(&e, call->scan), &e.out);
+                   body_edit_begin(&e, req_body(r), BODY_SETTINGS), &e.out);
     return call_edit_end(call, &e, true) ? STEP_NEXT : STEP_REFUSED;
 }
 

@@ -8,7 +8,7 @@
 #ifndef NODE_PIPELINE_CALL_CALL_H_
 #define NODE_PIPELINE_CALL_CALL_H_
 
-#include "node/llm/dialect/body_edit.h"
+#include "base/body/body.h"
 #include "node/pipeline/call/api.h"
 #include "node/pipeline/request/req.h"
 #include "node/policy/routing/route.h"
@@ -131,9 +131,7 @@ bool call_take_body(struct call *call, struct chunkq *body);
  * the result; see borrow_step(). */
 enum step_result call_take_body_step(struct call *call, struct chunkq *body,
                                      void (*resume)(struct req *r, enum step_result next));
-/* Returns the outline for an edit of the body. */
-struct slice call_edit_begin(struct call *call, struct body_edit *e, enum body_edit_scope scope);
-/* Frees @e. If @changed, its result replaces the body as with call_set_body(). */
+/* Ends an edit of req_body(). If @changed, its result replaces the body as with call_set_body(). */
 bool call_edit_end(struct call *call, struct body_edit *e, bool changed);
 /* Scans the body again. @e is the edit that has made it, and @model replaces the body's own; both
  * may be NULL. After false, call_refuse_body() must follow unless the request has failed. */

@@ -1,6 +1,5 @@
 #include "node/pipeline/call/translation_job.h"
 
-#include "node/llm/dialect/outline.h"
 #include "node/llm/translate/embed.h"
 #include "node/llm/translate/spliced.h"
 #include "node/pipeline/call/call.h"
@@ -14,35 +13,21 @@ struct translation_job {
     struct model_profile profile;
     struct spliced_request request;
     struct chat_scan *scan;
-    struct block *block; /* Holds request.out, without its spare room. */
-    size_t block_bytes;
+    bool has_begun, is_translated;
 };
 
 /* --- on any thread --- */
-
-static void job_scan_piece(void *scan, struct block *block, struct slice piece)
-{
-    if (block != NULL) {
-        chat_scan_feed_text(scan, piece);
-    } else {
-        (void)chat_scan_feed(scan, piece.p, piece.n); /* chat_scan_end() repeats an error. */
-    }
-}
 
 /* Embeddings have no history that would be worth leaving out. */
 static bool job_translate_embed(struct translation_job *j, size_t bytes_max)
 {
     struct spliced_request *s = &j->request;
-    struct buf body;
 
     if (j->job.body.n_bytes > bytes_max) {
         return false;
     }
-    jsongaps_init(&s->gaps, &j->job.body, SLICE(""));
-    jsongaps_outline(&s->gaps, &body);
-    s->translator =
-        translate_embed(&j->job.arena, j->from, buf_slice(&body), &j->to, &s->out, &s->error);
-    buf_deinit(&body);
+    s->translator = translate_embed(&j->job.arena, j->from, body_edit_write(&s->edit), &j->to,
+                                    &s->edit.out, &s->error);
     return true;
 }
 
@@ -51,19 +36,24 @@ static bool job_translate(struct translation_job *j, size_t bytes_max)
 {
     struct spliced_request *s = &j->request;
 
-    if (s->gaps.body == NULL && !j->embeds) {
-        splice_init(&s->gaps, j->from, &j->job.body, &j->job.index);
+    if (!j->has_begun) {
+        if (j->embeds) {
+            body_edit_init(&s->edit, j->job.json);
+        } else {
+            splice_init(&s->edit, j->from, j->job.json);
+        }
+        buf_init(&s->edit.out, TRANSLATION_BYTES_MAX);
+        j->has_begun = true;
     }
     if (j->embeds ? !job_translate_embed(j, bytes_max)
                   : !spliced_translate(s, &j->job.arena, j->from, &j->to, bytes_max)) {
         return false;
     }
-    if (s->translator != NULL) {
-        jsongaps_each(&s->gaps, buf_slice(&s->out), job_scan_piece, j->scan);
-        j->block_bytes = s->out.n;
-        j->block = block_take(&s->out);
+    j->is_translated = s->translator != NULL;
+    if (j->is_translated) {
+        body_edit_seal(&s->edit, chat_scan_feed_piece, j->scan);
     }
-    buf_deinit(&s->out);
+    buf_deinit(&s->edit.out);
     return true;
 }
 
@@ -79,19 +69,16 @@ static void job_deinit(struct pure_job *job)
     struct translation_job *j = (struct translation_job *)job;
 
     translate_free(j->request.translator);
-    jsongaps_deinit(&j->request.gaps);
-    buf_deinit(&j->request.out);
-    block_unref(j->block);
+    body_edit_deinit(&j->request.edit);
     call_scan_release(job->worker, j->to.dialect, j->scan);
 }
 
-struct translation_job *translation_job_new(struct req *r, const struct chunkq *body,
-                                            const struct jsonindex *index,
+struct translation_job *translation_job_new(struct req *r, struct body body,
                                             const struct translate_target *to,
                                             struct chat_scan *scan)
 {
     static const struct pure_job_ops ops = {.run = job_on_thread, .deinit = job_deinit};
-    struct translation_job *j = pure_job_new(&ops, sizeof *j, r, body, index);
+    struct translation_job *j = pure_job_new(&ops, sizeof *j, r, &body);
 
     j->scan = scan;
     j->from = r->dialect;
@@ -101,7 +88,6 @@ struct translation_job *translation_job_new(struct req *r, const struct chunkq *
     j->to.profile = &j->profile;
     j->to.model = arena_slice(&j->job.arena, to->model);
     j->to.previous_response = arena_slice(&j->job.arena, to->previous_response);
-    buf_init(&j->request.out, TRANSLATION_BYTES_MAX);
     return j;
 }
 
@@ -115,7 +101,7 @@ bool translation_job_run(struct translation_job *j, struct req *r, void (*done)(
 
 const struct translate_error *translation_job_error(const struct translation_job *j)
 {
-    return j->block == NULL ? &j->request.error : NULL;
+    return j->is_translated ? NULL : &j->request.error;
 }
 
 struct translate *translation_job_take(struct translation_job *j, struct chunkq *out,
@@ -123,7 +109,7 @@ struct translate *translation_job_take(struct translation_job *j, struct chunkq 
 {
     struct translate *translator = j->request.translator;
 
-    jsongaps_join(&j->request.gaps, j->block, slice_of(j->block->data, j->block_bytes), out);
+    body_edit_finish(&j->request.edit, out);
     *ret_scan = j->scan;
     j->scan = NULL;
     j->request.translator = NULL;

@@ -4,7 +4,7 @@
 #ifndef NODE_PIPELINE_CALL_TRANSLATION_JOB_H_
 #define NODE_PIPELINE_CALL_TRANSLATION_JOB_H_
 
-#include "base/http/jsonindex.h"
+#include "base/body/bulk.h"
 #include "node/llm/translate/translate.h"
 #include "node/pipeline/request/req.h"
 
@@ -12,8 +12,7 @@
 
 struct translation_job;
 /* The job takes @scan and feeds it the translated body. It copies the rest. */
-struct translation_job *translation_job_new(struct req *r, const struct chunkq *body,
-                                            const struct jsonindex *index,
+struct translation_job *translation_job_new(struct req *r, struct body body,
                                             const struct translate_target *to,
                                             struct chat_scan *scan);
 /* Returns true if the job is complete. Otherwise @done follows. */

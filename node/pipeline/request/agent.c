@@ -1,8 +1,5 @@
 #include "node/pipeline/request/agent.h"
 
-#include "base/json.h"
-#include "node/llm/dialect/outline.h"
-
 static const struct agent_row {
     enum agent_kind kind;
     const char *name;
@@ -94,26 +91,17 @@ const struct agent *agent_detect(const struct headers *h, struct arena *a)
 static struct slice agent_session_in_user_id(struct req *r)
 {
     static const char mark[] = "_session_";
-    yyjson_doc *body = NULL, *ids = NULL;
-    const struct slice settings = chat_scan_index(r->body.scan, &r->body.data) != NULL
-                                      ? chat_outline(r->body.scan, &r->body.data, r->arena)
-                                      : req_body_text(r);
+    const struct slice user = body_string(body_get(req_body(r), "metadata.user_id"), r->arena);
+    const struct body ids = body_of_text(user);
+    const size_t at = slice_search(user, SLICE(mark)) + sizeof mark - 1;
     struct slice id = SLICE("");
 
-    if (json_parse_loose_raw(settings, &body) == 0) {
-        yyjson_val *metadata = yyjson_obj_get(yyjson_doc_get_root(body), "metadata");
-        const struct slice user = json_slice(yyjson_obj_get(metadata, "user_id"));
-        const size_t at = slice_search(user, SLICE(mark)) + sizeof mark - 1;
-        if (json_parse(user, &ids, NULL) == 0) {
-            id = json_slice(yyjson_obj_get(yyjson_doc_get_root(ids), "session_id"));
-        } else if (at < user.n) {
-            id = slice_of(user.p + at, user.n - at);
-        }
-        id = arena_slice(r->arena, agent_id(id));
+    if (body_type(ids) == BODY_OBJECT) {
+        id = body_string(body_get(ids, "session_id"), r->arena);
+    } else if (at < user.n) {
+        id = slice_of(user.p + at, user.n - at);
     }
-    yyjson_doc_free(ids);
-    yyjson_doc_free(body);
-    return id;
+    return arena_slice(r->arena, agent_id(id));
 }
 
 struct slice agent_session(struct req *r)

@@ -1,5 +1,4 @@
 /* The request body: buffering and access. body_memory.c limits the memory that it occupies. */
-#include "node/llm/dialect/skeleton.h"
 #include "node/pipeline/request/req.h"
 
 enum step_result req_body_too_large(struct req *r, uint64_t bytes_max)
@@ -48,11 +47,9 @@ struct slice req_body_text(struct req *r)
     return r->body.text;
 }
 
-struct slice req_body_skeleton(struct req *r)
+struct body req_body(const struct req *r)
 {
-    const struct slice skeleton = skeleton_of(r->body.scan, &r->body.data);
-
-    return skeleton.p != NULL ? skeleton : req_body_text(r);
+    return chat_body(r->body.scan, &r->body.data);
 }
 
 void req_body_take(struct req *r, struct chunkq *body)

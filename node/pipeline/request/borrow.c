@@ -57,7 +57,7 @@ static void loan_new(struct req *r, const struct borrow *b)
 {
     static const struct pure_job_ops ops = {.run = loan_on_thread};
     struct loop *loop = r->worker->loop;
-    struct loan *l = r->loan = pure_job_new(&ops, sizeof *l, r, NULL, NULL);
+    struct loan *l = r->loan = pure_job_new(&ops, sizeof *l, r, NULL);
 
     l->req = r;
     l->borrow = *b;

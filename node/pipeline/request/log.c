@@ -137,7 +137,8 @@ static void row_job_done(void *owner)
 static void row_job_start(struct req *r, struct row *row)
 {
     static const struct pure_job_ops ops = {.run = row_job_run};
-    struct row_job *j = pure_job_new(&ops, sizeof *j, r, &r->body.data, NULL);
+    const struct body bytes = body_of_chunks(&r->body.data);
+    struct row_job *j = pure_job_new(&ops, sizeof *j, r, &bytes);
 
     j->output = r->log.output;
     r->log.output = (struct req_output){0};

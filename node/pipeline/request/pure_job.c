@@ -4,20 +4,11 @@
 #include "base/http/form.h"
 #include "base/json.h"
 #include "base/mem.h"
-#include "node/llm/dialect/outline.h"
-#include "node/llm/dialect/skeleton.h"
 
 #define PARSE_ONLY_SPEEDUP 4 /* Parsing alone is this much faster than processing all values. */
 
-static void pure_job_copy_list(struct buf *to, const struct buf *from)
-{
-    buf_init(to, from->cap);
-    buf_add_slice(to, buf_slice(from));
-    to->full = from->full;
-}
-
 void *pure_job_new(const struct pure_job_ops *ops, size_t size, struct req *r,
-                   const struct chunkq *body, const struct jsonindex *index)
+                   const struct body *body)
 {
     struct pure_job *j = mem_zalloc(size);
 
@@ -28,18 +19,8 @@ void *pure_job_new(const struct pure_job_ops *ops, size_t size, struct req *r,
     arena_init(&j->arena, NULL);
     chunkq_init(&j->body);
     if (body != NULL) {
-        chunkq_share(&j->body, body);
+        j->json = body_clone(*body, &j->body);
     }
-    if (index == NULL) {
-        return j;
-    }
-    ASSERT(body != NULL && index->n_bytes == body->n_bytes);
-    j->index.n_bytes = index->n_bytes;
-    pure_job_copy_list(&j->index.members, &index->members);
-    pure_job_copy_list(&j->index.items, &index->items);
-    pure_job_copy_list(&j->index.texts, &index->texts);
-    pure_job_copy_list(&j->index.digests, &index->digests);
-    buf_init(&j->index.skeleton, index->skeleton.cap);
     return j;
 }
 
@@ -71,7 +52,7 @@ void pure_job_release(struct pure_job *j)
     if (j->ops->deinit != NULL) {
         j->ops->deinit(j);
     }
-    jsonindex_deinit(&j->index);
+    body_clone_free(j->json);
     chunkq_deinit(&j->body);
     arena_deinit(&j->arena);
     view_unref(j->view);
@@ -135,26 +116,24 @@ struct read_job {
 
 static void read_from(const struct pure_read *q, void *state, struct pure_input from)
 {
-    const size_t n = from.body->n_bytes;
-    char *text = q->flattens ? mem_alloc(n + JSON_ROOM) : NULL;
+    struct buf copy;
 
-    from.argument = q->argument;
-    from.text = slice_of(text, text != NULL ? chunkq_peek(from.body, 0, text, n) : 0);
-    if (q->abridges) {
-        from.text = skeleton_of_index(from.index, from.body);
+    buf_init(&copy, body_size(from.body) + JSON_ROOM);
+    if (q->flattens) {
+        (void)buf_reserve(&copy, copy.cap);
+        body_add_json(from.body, &copy);
     }
+    from.argument = q->argument;
+    from.text = q->abridges ? body_text(from.body, BODY_STRUCTURE, from.arena) : buf_slice(&copy);
     q->run(state, &from);
-    mem_free(text);
+    buf_deinit(&copy);
 }
 
 static void read_on_thread(struct pure_job *job)
 {
     struct read_job *j = (struct read_job *)job;
 
-    read_from(&j->query, j->state,
-              (struct pure_input){.body = &job->body,
-                                  .index = j->query.index != NULL ? &job->index : NULL,
-                                  .arena = &job->arena});
+    read_from(&j->query, j->state, (struct pure_input){.body = job->json, .arena = &job->arena});
 }
 
 static void read_take_result(struct read_job *j)
@@ -178,12 +157,11 @@ bool pure_job_read(struct req *r, const struct pure_read *q)
     struct read_job *j;
 
     ASSERT(r->read == NULL);
-    if (q->body->n_bytes <= q->here_bytes_max) {
-        read_from(q, q->state,
-                  (struct pure_input){.body = q->body, .index = q->index, .arena = r->arena});
+    if (body_size(q->body) <= q->here_bytes_max) {
+        read_from(q, q->state, (struct pure_input){.body = q->body, .arena = r->arena});
         return true;
     }
-    j = pure_job_new(&ops, sizeof *j + q->state_bytes, r, q->body, q->index);
+    j = pure_job_new(&ops, sizeof *j + q->state_bytes, r, &q->body);
     j->req = r;
     j->query = *q;
     j->query.argument = arena_slice(&j->job.arena, q->argument);
@@ -199,20 +177,18 @@ bool pure_job_read(struct req *r, const struct pure_read *q)
 bool pure_job_read_structure(struct req *r, void (*run)(void *state, const struct pure_input *from),
                              void *state, size_t state_bytes, void (*done)(void *state))
 {
-    const struct chunkq *body = &r->body.data;
-    struct jsonindex *index = chat_scan_index(r->body.scan, body);
+    const struct body body = req_body(r);
     const bool is_light =
-        index != NULL && body->n_bytes <= THRESHOLD_EDIT_BYTES &&
-        skeleton_of_index(index, body).n <= PARSE_ONLY_SPEEDUP * THRESHOLD_PARSE_BYTES;
+        body_is_scanned(body) && body_size(body) <= THRESHOLD_EDIT_BYTES &&
+        body_text(body, BODY_STRUCTURE, r->arena).n <= PARSE_ONLY_SPEEDUP * THRESHOLD_PARSE_BYTES;
     const struct pure_read q = {.run = run,
                                 .state = state,
                                 .state_bytes = state_bytes,
                                 .body = body,
-                                .index = index,
                                 .argument = form_boundary(headers_get(
                                     &exchange_request(r->exchange)->headers, "content-type")),
-                                .flattens = index == NULL,
-                                .abridges = index != NULL,
+                                .flattens = !body_is_scanned(body),
+                                .abridges = body_is_scanned(body),
                                 .here_bytes_max = is_light ? SIZE_MAX : THRESHOLD_PARSE_BYTES,
                                 .done = done,
                                 .owner = state};

@@ -7,7 +7,7 @@
 
 #include <pthread.h>
 
-#include "base/http/jsonindex.h"
+#include "base/body/bulk.h"
 #include "base/thresholds.h"
 #include "node/pipeline/request/offload.h"
 #include "node/pipeline/request/req.h"
@@ -23,7 +23,7 @@ struct pure_job_ops {
 
 struct pure_job {
     struct chunkq body;
-    struct jsonindex index;
+    struct body json; /* The same bytes, if they came from pure_job_new(). */
     struct arena arena;
     struct req_worker *worker;
     struct view *view;
@@ -38,10 +38,9 @@ struct pure_job {
     pthread_mutex_t busy;
 };
 
-/* Allocates a zeroed struct of @size bytes whose first member is a pure_job. @body and @index may
- * be NULL. */
+/* Allocates a zeroed struct of @size bytes whose first member is a pure_job. @body may be NULL. */
 void *pure_job_new(const struct pure_job_ops *ops, size_t size, struct req *r,
-                   const struct chunkq *body, const struct jsonindex *index);
+                   const struct body *body);
 /* Returns true if @done will follow. Otherwise the queue is full, and ops->run() has run on the
  * worker unless the job is for telemetry. A job that is done may be started again. */
 bool pure_job_start(struct pure_job *j, struct req *r, void (*done)(void *owner), void *owner);
@@ -57,8 +56,7 @@ void pure_job_wait(struct pure_job *j);
 
 /* All that run() may use, apart from its state, the request's view and the node. */
 struct pure_input {
-    const struct chunkq *body;
-    struct jsonindex *index;
+    struct body body;
     struct slice argument;
     struct slice text;   /* With `flattens`, a temporary copy that JSON_ROOM spare bytes follow. */
     struct arena *arena; /* For the results. They last as long as the request. */
@@ -70,11 +68,10 @@ struct pure_read {
      * request, or leave pointers into the state. */
     void *state;
     size_t state_bytes;
-    const struct chunkq *body;
-    struct jsonindex *index; /* May be NULL. */
+    struct body body;
     struct slice argument;
     bool flattens;
-    bool abridges; /* The text is the skeleton, without spare bytes. This needs the index. */
+    bool abridges;         /* The text has BODY_STRUCTURE, and no spare bytes. */
     size_t here_bytes_max; /* A larger body goes to another thread. */
     void (*done)(void *owner);
     void *owner;
@@ -83,7 +80,7 @@ struct pure_read {
 /* Returns true if the state has the result. Otherwise q->done() follows when it has. A request has
  * at most one such job, which is released if the step that waits for it is cancelled. */
 bool pure_job_read(struct req *r, const struct pure_read *q);
-/* The same for the request's own body. The text may be only its skeleton, without spare bytes. The
+/* The same for the request's own body. The text may have only BODY_STRUCTURE, without spare bytes. The
  * argument is the boundary of a form. */
 bool pure_job_read_structure(struct req *r, void (*run)(void *state, const struct pure_input *from),
                              void *state, size_t state_bytes, void (*done)(void *state));

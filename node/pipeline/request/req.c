@@ -12,7 +12,6 @@
 #include "base/net/loop_thread.h"
 #include "base/sm.h"
 #include "node/http/server/subrequest.h"
-#include "node/llm/dialect/skeleton.h"
 #include "node/pipeline/request/agent.h"
 #include "node/pipeline/request/body_memory.h"
 #include "node/pipeline/request/borrow.h"
@@ -103,7 +102,7 @@ void req_resume(struct req *r, enum step_result next)
         return;
     }
     if (!borrow_is_pending(r)) { /* The step that follows a loan uses it again. */
-        skeleton_release(r->body.scan);
+        chat_scan_trim(r->body.scan);
     }
     if (r->body.counted > 0) {
         body_memory_count(r, 0);

@@ -209,11 +209,10 @@ void req_subrequest_headers(const struct req *r, struct arena *a, const char *ta
 extern const struct req_step req_body_step;
 /* Sets the 413 error for a body that is over @bytes_max. */
 enum step_result req_body_too_large(struct req *r, uint64_t bytes_max);
-/* Returns the body in one piece, in the request's arena. All callers share it. */
+/* Returns a JSON body, for base/body/body.h. It is valid until the body is replaced. */
+struct body req_body(const struct req *r);
+/* Returns the bytes of any body in one piece, in the request's arena. All callers share them. */
 struct slice req_body_text(struct req *r);
-/* Returns the skeleton of a model call (node/llm/dialect/skeleton.h), or else the whole body. It is
- * valid until the request waits or its body is replaced. */
-struct slice req_body_skeleton(struct req *r);
 void req_body_replace(struct req *r, struct slice body);
 /* The same without a copy. It empties @body. */
 void req_body_take(struct req *r, struct chunkq *body);

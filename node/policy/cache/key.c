@@ -3,16 +3,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/body/bulk.h"
 #include "base/check.h"
-#include "base/http/chunk_cursor.h"
-#include "base/http/jsondigest.h"
-#include "base/http/jsonscan.h"
 #include "node/llm/dialect/finish.h"
+
+#define KEY_MEMBERS_MAX 128
 
 struct key_field {
     struct slice name;
-    const struct jsonindex_member *member;
-    size_t item; /* The first item of the index that does not precede the value. */
+    const struct body *value;
 };
 
 static bool key_in(struct slice name, const char *const *names, size_t n)
@@ -58,25 +57,23 @@ static const char *const key_state[] = {
     "store",     "background",  "previous_response_id", "conversation",
     "container", "mcp_servers", "web_search_options",   "cachedContent"};
 
-static bool key_is_empty(struct slice value)
+static bool key_is_empty(struct body v)
 {
-    return slice_eq(value, SLICE("null")) || slice_eq(value, SLICE("false")) ||
-           slice_eq(value, SLICE("[]")) || slice_eq(value, SLICE("\"\""));
+    struct body_iter it;
+
+    if (body_type(v) == BODY_ARRAY) {
+        body_iter_init(&it, v);
+        return !body_next(&it);
+    }
+    return body_type(v) == BODY_NULL || body_type(v) == BODY_FALSE || body_is(v, SLICE(""));
 }
 
-static bool key_is_state(const struct key_field *f, struct chunk_cursor *c)
+static bool key_is_state(struct slice name, struct body v)
 {
-    const struct jsonindex_member *m = f->member;
-    bool is_prompt = slice_eq(f->name, SLICE("prompt"));
-    char space[8]; /* No empty value is that long. */
-    struct slice start;
-
-    if (!is_prompt && !key_in(f->name, key_state, ARRAY_LEN(key_state))) {
-        return false;
+    if (slice_eq(name, SLICE("prompt"))) {
+        return body_type(v) == BODY_OBJECT;
     }
-    start = chunk_cursor_view(c, m->at,
-                              m->end - m->at < sizeof space ? m->end : m->at + sizeof space, space);
-    return is_prompt ? start.p[0] == '{' : !key_is_empty(start);
+    return key_in(name, key_state, ARRAY_LEN(key_state)) && !key_is_empty(v);
 }
 
 /* Duplicate members keep their order, because the provider decides which one wins. */
@@ -85,85 +82,59 @@ static int key_compare(const void *a, const void *b)
     const struct key_field *x = a, *y = b;
     int c = slice_cmp(x->name, y->name);
 
-    return c != 0 ? c : (x->member > y->member) - (x->member < y->member);
+    return c != 0 ? c : (x->value > y->value) - (x->value < y->value);
 }
 
-/* Lists the members in the order of their names, which are copied to @names. */
-static size_t key_fields(const struct jsonindex *x, struct chunk_cursor *c, struct buf *names,
-                         struct key_field ret[JSONINDEX_MEMBERS_MAX])
-{
-    size_t n, n_items, item = 0, at = 0;
-    const struct jsonindex_member *members = jsonindex_members(x, &n);
-    const struct jsonindex_item *items = jsonindex_items(x, &n_items);
-
-    (void)buf_reserve(names, 0);
-    for (size_t i = 0; i < n; i++) {
-        chunk_cursor_copy(c, members[i].key_at + 1, members[i].key_end - 1, names);
-    }
-    for (size_t i = 0; i < n; i++) {
-        while (item < n_items && items[item].at < members[i].at) {
-            item++;
-        }
-        ret[i] = (struct key_field){
-            slice_of(names->p + at, members[i].key_end - members[i].key_at - 2), &members[i], item};
-        at += ret[i].name.n;
-    }
-    qsort(ret, n, sizeof *ret, key_compare);
-    return n;
-}
-
-/* An item that has a digest is written as a zero byte, which JSON cannot contain, and that
+/* A part that has a digest is written as a zero byte, which JSON cannot contain, and that
  * digest. */
-static void key_add_value(struct buf *b, const struct key_field *f, const struct jsonindex *x,
-                          struct chunk_cursor *c)
+static void key_add_value(struct buf *b, struct body v, bool is_hashed)
 {
-    size_t n, at = f->member->at;
-    const struct jsonindex_item *items = jsonindex_items(x, &n);
+    struct body_parts parts;
 
-    buf_add_u64le(b, f->member->end - at);
-    for (size_t i = f->item; x->digests.n > 0 && i < n && items[i].at < f->member->end; i++) {
-        chunk_cursor_copy(c, at, items[i].at, b);
-        buf_add_u8(b, 0);
-        buf_add_slice(b, jsondigest_of(x, i));
-        at = items[i].end;
+    buf_add_u64le(b, body_size(v));
+    if (!is_hashed) {
+        body_add_json(v, b);
+        return;
     }
-    chunk_cursor_copy(c, at, f->member->end, b);
+    body_parts_init(&parts, v);
+    for (size_t i = 0; i < parts.n; i++) {
+        body_parts_add_before(&parts, i, b);
+        buf_add_u8(b, 0);
+        buf_add(b, body_parts_digests(&parts) + i * BODY_DIGEST_BYTES, BODY_DIGEST_BYTES);
+    }
+    body_parts_add_before(&parts, parts.n, b);
 }
 
-bool cache_key_indexed(struct buf *b, const struct jsonindex *x, const struct chunkq *body)
+bool cache_key_members(struct buf *b, struct body body)
 {
-    struct key_field fields[JSONINDEX_MEMBERS_MAX];
-    struct chunk_cursor c = chunk_cursor_of(body);
-    bool cacheable = !x->members.full;
-    struct buf names;
-    size_t n;
+    struct key_field fields[KEY_MEMBERS_MAX];
+    struct body values[KEY_MEMBERS_MAX];
+    char names[KEY_MEMBERS_MAX * BODY_KEY_BYTES], *name = names;
+    struct body_iter it;
+    size_t n = 0;
 
-    buf_init(&names, body->n_bytes);
-    n = key_fields(x, &c, &names, fields);
-    for (const struct key_field *f = fields; f < fields + n && cacheable; f++) {
-        cacheable = !key_is_state(f, &c) && slice_find(f->name, '\\') == f->name.n;
-        if (!key_in(f->name, key_ignored, ARRAY_LEN(key_ignored))) {
-            cache_key_part(b, f->name);
-            key_add_value(b, f, x, &c);
+    for (body_iter_init(&it, body); body_next(&it);) {
+        if (it.no == KEY_MEMBERS_MAX || it.key.n == 0 || key_is_state(it.key, it.value)) {
+            return false;
+        }
+        if (!key_in(it.key, key_ignored, ARRAY_LEN(key_ignored))) {
+            values[n] = it.value;
+            fields[n] = (struct key_field){slice_of(name, it.key.n), &values[n]};
+            name = slice_put(name, it.key);
+            n++;
         }
     }
-    buf_deinit(&names);
-    return cacheable;
+    qsort(fields, n, sizeof *fields, key_compare);
+    for (size_t i = 0; i < n; i++) {
+        cache_key_part(b, fields[i].name);
+        key_add_value(b, *fields[i].value, body_is_hashed(body));
+    }
+    return true;
 }
 
 bool cache_key_body(struct buf *b, struct slice body)
 {
-    struct jsonscan *s = jsonscan_new(NULL, 0, NULL, 0, NULL, 0);
-    struct chunkq q;
-    bool cacheable;
-
-    chunkq_init(&q);
-    chunkq_add_copy(&q, body.p, body.n);
-    cacheable = jsonscan_feed(s, body.p, body.n) == 0 && jsonscan_end(s) == 0 &&
-                cache_key_indexed(b, jsonscan_index(s), &q);
-    chunkq_deinit(&q);
-    jsonscan_free(s);
-    return cacheable;
+    return body_is_valid(body) && cache_key_members(b, body_of_text(body));
 }
 
 /* --- headers --- */

@@ -6,10 +6,10 @@
 
 #include <stdbool.h>
 
+#include "base/body/body.h"
 #include "base/buf.h"
 #include "base/chunkq.h"
 #include "base/http/headers.h"
-#include "base/http/jsonindex.h"
 #include "node/policy/cache/cache.h"
 
 #define CACHE_BODY_BYTES (1u << 20) /* Larger requests are not cached. */
@@ -19,8 +19,8 @@ void cache_key_part(struct buf *b, struct slice part);
 /* Appends the relevant members of @body, a JSON object. Returns false if the request is not
  * cacheable, for example because it stores or refers to state at the provider. */
 bool cache_key_body(struct buf *b, struct slice body);
-/* The same for a body that has the index @x. If that has digests, they stand for the messages. */
-bool cache_key_indexed(struct buf *b, const struct jsonindex *x, const struct chunkq *body);
+/* The same for a valid body. If it has been hashed, digests stand for its messages. */
+bool cache_key_members(struct buf *b, struct body body);
 /* Appends the relevant headers among those forwarded to the provider. */
 void cache_key_headers(struct buf *b, const struct headers *h);
 

@@ -5,8 +5,8 @@
 #ifndef NODE_POLICY_GUARDRAILS_INSPECT_H_
 #define NODE_POLICY_GUARDRAILS_INSPECT_H_
 
+#include "base/body/bulk.h"
 #include "base/chunkq.h"
-#include "base/http/jsongaps.h"
 #include "node/llm/dialect/dialect.h"
 #include "node/policy/guardrails/text.h"
 
@@ -22,25 +22,24 @@ int inspect_output_data(struct guard_context *c, struct slice json, struct buf *
  * the document that is parsed. */
 struct inspect_unseen {
     bool has_checks;
-    struct jsongaps gaps; /* The clean messages, and the members that hold no text. */
-    struct buf runs;      /* Of struct doc_gap: adjacent clean messages share a gap. */
-    struct buf pending;   /* The messages to remember if they turn out to be clean. */
+    size_t request_bytes;
+    struct body_edit edit; /* It omits the clean messages, and the members that hold no text. */
+    struct buf runs;       /* Of struct doc_gap: adjacent clean messages share a placeholder. */
+    struct buf pending;    /* The messages to remember if they turn out to be clean. */
 };
-/* @index must have digests. Returns how many bytes inspect_unseen_run() will parse. If finding that
+/* @request must have been hashed. Returns how many bytes inspect_unseen_run() will parse. If finding that
  * out takes parsing more than @bytes_max, it returns SIZE_MAX, and @u may only be deinitialized. */
-size_t inspect_unseen_init(struct inspect_unseen *u, struct guard_context *c,
-                           const struct chunkq *body, const struct jsonindex *index,
+size_t inspect_unseen_init(struct inspect_unseen *u, struct guard_context *c, struct body request,
                            size_t bytes_max);
-/* Gives the same results as inspect_request(), once u->gaps are restored in @out. @c must have the
+/* Gives the same results as inspect_request(), once u->edit has restored @out. @c must have the
  * same rules as before. */
 int inspect_unseen_run(struct inspect_unseen *u, struct guard_context *c, struct buf *out,
                        char where[64]);
-/* The same for external checks, which @checks identifies. The caller makes the outline. It keeps
+/* The same for external checks, which @checks identifies. The caller writes u->edit. That keeps
  * the last turn and the settings, because a service may be shown the tools. */
 void inspect_unseen_init_external(struct inspect_unseen *u, const struct guard_context *c,
-                                  const struct chunkq *body, const struct jsonindex *index,
-                                  uint64_t checks);
-/* Remembers the outline's messages as clean, except those with a count among the @n in @n_open. */
+                                  struct body request, uint64_t checks);
+/* Remembers the remaining messages as clean, except those with a count among the @n in @n_open. */
 void inspect_unseen_remember(const struct inspect_unseen *u, struct clean_cache *clean,
                              const uint32_t *n_open, size_t n);
 void inspect_unseen_deinit(struct inspect_unseen *u);

@@ -1,13 +1,13 @@
-/* Checks every implementation of base/http/jsonvec.h that this CPU can run against simple reference
+/* Checks every implementation of base/body/jsonvec.h that this CPU can run against simple reference
  * code. It needs no library but libc, so that tests/suites/neon.sh can build it for another CPU. */
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/http/jsonindex.h"
-#include "base/http/jsonscan.h"
-#include "base/http/jsonvec.h"
+#include "base/body/jsonscan_i.h"
+#include "base/body/jsonscan.h"
+#include "base/body/jsonvec.h"
 
 #define TEXT_BYTES_MAX 400
 #define ROUNDS         10000
@@ -238,8 +238,8 @@ static bool check_ascii_flag(const struct jsonvec *vec)
         text[AT + wide] = wide < BYTES ? (char)(0x80 + wide % 0x80) : '"';
         jsonscan_reset(s);
         ok = jsonscan_feed(s, text, cut) == 0 && jsonscan_feed(s, text + cut, n - cut) == 0 &&
-             jsonscan_end(s) == 0 && jsonscan_index(s)->texts.n > 0 &&
-             jsonindex_texts(jsonscan_index(s), &n_texts)->is_ascii == (wide == BYTES);
+             jsonscan_end(s) == 0 && &s->index->texts.n > 0 &&
+             jsonindex_texts(&s->index, &n_texts)->is_ascii == (wide == BYTES);
         if (!ok) {
             printf("%s: the ASCII flag is wrong for byte %zu and a cut at %zu\n", vec->name, wide,
                    cut);
@@ -256,7 +256,7 @@ static void describe_scan(const struct jsonvec *vec, const char *text, size_t n,
 {
     static const char *const fields[] = {"m"}, *const words[] = {"image"};
     struct jsonscan *s = jsonscan_new(fields, 1, words, 1, words, 1);
-    const struct jsonindex *x = jsonscan_index(s);
+    const struct jsonindex *x = &s->index;
     int rv = 0;
 
     jsonscan_use(s, vec);

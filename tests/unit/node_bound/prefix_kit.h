@@ -2,30 +2,27 @@
 #ifndef TESTS_UNIT_NODE_BOUND_PREFIX_KIT_H_
 #define TESTS_UNIT_NODE_BOUND_PREFIX_KIT_H_
 
+#include "base/body/bulk.h"
 #include "base/check.h"
-#include "base/http/jsondigest.h"
 #include "node/llm/bound/prefix_memo.h"
-#include "node/llm/dialect/outline.h"
 
-/* Gives @q the index of @s, and a memo that holds the parts of all earlier requests. */
-static inline void prefix_kit_add_memo(struct prefix_request *q, const struct chat_scan *s)
+/* Hashes the body of @q, and adds a memo that holds the parts of all earlier requests. */
+static inline void prefix_kit_add_memo(struct prefix_request *q)
 {
-    static const uint8_t key[JSONDIGEST_KEY_BYTES];
+    static const uint8_t key[BODY_DIGEST_KEY_BYTES];
     static struct prefix_memo *memo;
-    struct jsonindex *index = chat_scan_index(s, q->body);
 
     memo = memo != NULL ? memo : prefix_memo_new();
-    jsondigest_items(index, q->body, key);
-    q->index = index;
+    body_hash(q->body, key);
     q->memo = memo;
 }
 
 /* Parses @q without a memo, while the memo learns it, and once more. */
-static inline void prefix_kit_check(struct prefix_request q, const struct chat_scan *s,
+static inline void prefix_kit_check(struct prefix_request q,
                                     struct prefixes *ret)
 {
     ASSERT(prefixes_parse(&q, SIZE_MAX, ret));
-    prefix_kit_add_memo(&q, s);
+    prefix_kit_add_memo(&q);
     for (int i = 0; i < 2; i++) {
         struct prefixes p;
         ASSERT(prefixes_parse(&q, SIZE_MAX, &p));

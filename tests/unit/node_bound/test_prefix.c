@@ -45,13 +45,13 @@ static bool parse_within(enum dialect d, const char *text, size_t bytes_max, str
     unquote(text, &body);
     chunkq_init(&bytes);
     chunkq_add_copy(&bytes, body.p, body.n);
-    q.body = &bytes;
     assert_int_equal(chat_scan_feed(s, body.p, body.n), 0);
     assert_int_equal(chat_scan_end(s, &q.facts), 0);
+    q.body = chat_body(s, &bytes);
     with_memo = q;
-    prefix_kit_add_memo(&with_memo, s);
+    prefix_kit_add_memo(&with_memo);
     fits = prefixes_parse(&with_memo, bytes_max, ret);
-    prefix_kit_check(q, s, ret);
+    prefix_kit_check(q, ret);
     chat_scan_free(s);
     chunkq_deinit(&bytes);
     buf_deinit(&body);

@@ -8,9 +8,9 @@
 
 #include <cmocka.h>
 
+#include "base/body/bulk.h"
+#include "base/body/jsonscan.h"
 #include "base/check.h"
-#include "base/http/jsondigest.h"
-#include "base/http/jsonscan.h"
 #include "base/rng.h"
 #include "node/policy/cache/key.h"
 
@@ -144,7 +144,7 @@ static void test_tool_calls_are_detected(void **state)
 
 static void digest_key(struct slice body, size_t chunk_bytes, uint8_t secret, struct buf *ret)
 {
-    const uint8_t key[JSONDIGEST_KEY_BYTES] = {[JSONDIGEST_KEY_BYTES - 1] = secret};
+    const uint8_t key[BODY_DIGEST_KEY_BYTES] = {[BODY_DIGEST_KEY_BYTES - 1] = secret};
     struct jsonscan *s = jsonscan_new(NULL, 0, NULL, 0, NULL, 0);
     struct chunkq q;
 
@@ -154,9 +154,9 @@ static void digest_key(struct slice body, size_t chunk_bytes, uint8_t secret, st
     }
     assert_int_equal(jsonscan_feed(s, body.p, body.n), 0);
     assert_int_equal(jsonscan_end(s), 0);
-    jsondigest_items(jsonscan_index(s), &q, key);
+    body_hash(jsonscan_body(s, &q, NULL, NULL), key);
     buf_clear(ret);
-    assert_true(cache_key_indexed(ret, jsonscan_index(s), &q));
+    assert_true(cache_key_members(ret, jsonscan_body(s, &q, NULL, NULL)));
     chunkq_deinit(&q);
     jsonscan_free(s);
 }

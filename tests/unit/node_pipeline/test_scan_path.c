@@ -8,7 +8,6 @@
 #include <cmocka.h>
 
 #include "base/check.h"
-#include "node/llm/dialect/outline.h"
 
 #define TURNS "\"contents\":[{\"parts\":[{\"text\":\"hi\"}]}]"
 

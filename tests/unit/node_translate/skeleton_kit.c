@@ -1,12 +1,10 @@
 #include "tests/unit/node_translate/skeleton_kit.h"
 
+#include "base/body/body_i.h"
 #include "base/check.h"
 #include "base/json.h"
 #include "base/mem.h"
-#include "node/llm/dialect/body_edit.h"
-#include "node/llm/dialect/outline.h"
 #include "node/llm/dialect/prompt.h"
-#include "node/llm/dialect/skeleton.h"
 #include "node/llm/translate/core/splice.h"
 #include "node/llm/translate/strip.h"
 #include "node/llm/translate/translate.h"
@@ -60,26 +58,26 @@ static void kit_check_equal(struct slice expected, const struct chunkq *got)
     mem_free(flat);
 }
 
-/* Deinitializes @gaps. */
+/* Deinitializes @e. */
 static void kit_check_edit(enum dialect d, bool of_settings, struct slice body,
-                           struct slice skeleton, struct jsongaps *gaps)
+                           struct slice skeleton, struct body_edit *e)
 {
-    struct buf expected, outline, got;
+    struct buf expected, got;
     const bool changed = kit_edit(d, of_settings, body, &expected);
     struct chunkq restored;
 
     ASSERT(kit_edit(d, of_settings, skeleton, &got) == changed);
+    ASSERT(of_settings || !translate_strip(d, body, true, &got) ||
+           strip_may_apply(d, body_of_text(skeleton)));
     buf_deinit(&got);
-    jsongaps_outline(gaps, &outline);
-    ASSERT(kit_edit(d, of_settings, buf_slice(&outline), &got) == changed);
+    ASSERT(kit_edit(d, of_settings, e->text, &got) == changed);
     chunkq_init(&restored);
-    jsongaps_restore(gaps, buf_slice(changed ? &got : &outline), &restored);
+    body_edit_restore(e, changed ? buf_slice(&got) : e->text, &restored);
     kit_check_equal(changed ? buf_slice(&expected) : body, &restored);
     chunkq_deinit(&restored);
     buf_deinit(&expected);
-    buf_deinit(&outline);
     buf_deinit(&got);
-    jsongaps_deinit(gaps);
+    body_edit_deinit(e);
 }
 
 /* The scan of @skipped does not know whether the texts that it has skipped are ASCII. */
@@ -103,13 +101,13 @@ static void kit_check_rescan(enum dialect d, const struct body_edit *e, const st
     const struct chat_facts *f = NULL, *g = NULL;
     const struct jsonindex *x, *y;
 
-    body_edit_scan(e, body, a);
+    body_edit_feed(e, body, chat_scan_feed_piece, a);
     (void)chat_scan_feed_all(b, body);
     ASSERT(chat_scan_end(a, &f) == chat_scan_end(b, &g));
     ASSERT(f == NULL || (f->refers == g->refers && f->thoughts == g->thoughts &&
                          chat_prompt_bound(f) == chat_prompt_bound(g)));
-    x = chat_scan_index(a, body);
-    y = chat_scan_index(b, body);
+    x = chat_body(a, body).index_;
+    y = chat_body(b, body).index_;
     ASSERT(x != NULL && y != NULL);
     ASSERT(slice_eq(buf_slice(&x->items), buf_slice(&y->items)));
     kit_check_texts(x, y);
@@ -117,33 +115,34 @@ static void kit_check_rescan(enum dialect d, const struct body_edit *e, const st
     chat_scan_free(b);
 }
 
-/* Moves all bytes of @body and, where the outline shows them, changes its roles. */
-static void kit_check_body_edit(enum dialect d, const struct chat_scan *s, const struct chunkq *q,
-                                struct slice body, bool of_settings)
+/* Changes the roles where the edit shows them, and otherwise moves all bytes. */
+static void kit_check_body_edit(enum dialect d, struct body scanned, struct slice body,
+                                enum body_scope scope)
 {
-    char *expected = mem_dup(body.p, body.n), *got = mem_alloc(body.n);
-    struct chunkq edited;
-    struct body_edit e;
+    struct chunkq edited, expected;
+    struct body_edit e, whole;
+    struct arena a;
 
-    if (of_settings) {
-        skeleton_gap_messages(&e.gaps, s, q);
+    arena_init(&a, NULL);
+    (void)body_edit_begin(&e, scanned, scope);
+    (void)body_edit_begin(&whole, body_of_text(body), BODY_WHOLE);
+    if (scope == BODY_STRUCTURE && roles_plain(&e)) {
+        ASSERT(roles_plain(&whole));
     } else {
-        skeleton_gap_tails(&e.gaps, s, q, true);
+        ASSERT(scope != BODY_STRUCTURE || !roles_plain(&whole));
+        buf_printf(&e.out, "   %.*s", SLICE_FMT(e.text));
+        buf_printf(&whole.out, "   %.*s", SLICE_FMT(body));
     }
-    (void)body_edit_init_gaps(&e, s);
-    if (d == DIALECT_OPENAI && !of_settings) {
-        ASSERT(roles_plain(s, &e.gaps, e.outline.p) ==
-               roles_plain(s, &(struct jsongaps){.body = q}, expected));
-    }
-    buf_printf(&e.out, "   %.*s", SLICE_FMT(buf_slice(&e.outline)));
     body_edit_finish(&e, &edited);
-    ASSERT(edited.n_bytes == body.n + 3);
-    ASSERT(memcmp(got, expected, chunkq_peek(&edited, 3, got, body.n)) == 0);
+    body_edit_finish(&whole, &expected);
+    ASSERT(slice_eq(body_text(body_of_chunks(&edited), BODY_WHOLE, &a),
+                    body_text(body_of_chunks(&expected), BODY_WHOLE, &a)));
     kit_check_rescan(d, &e, &edited);
     chunkq_deinit(&edited);
+    chunkq_deinit(&expected);
     body_edit_deinit(&e);
-    mem_free(expected);
-    mem_free(got);
+    body_edit_deinit(&whole);
+    arena_deinit(&a);
 }
 
 static int64_t kit_bound(enum dialect d, yyjson_doc *whole, const struct chat_facts *facts)
@@ -165,7 +164,8 @@ size_t skeleton_kit_check(enum dialect d, struct slice body, size_t chunk_bytes)
     const struct chat_facts *facts = NULL;
     struct slice skeleton = SLICE("");
     yyjson_doc *whole = NULL;
-    struct jsongaps gaps;
+    struct body_edit e;
+    struct body scanned;
     struct chunkq q;
 
     chunkq_init(&q);
@@ -174,18 +174,20 @@ size_t skeleton_kit_check(enum dialect d, struct slice body, size_t chunk_bytes)
     }
     (void)chat_scan_feed_all(scan, &q);
     (void)chat_scan_end(scan, &facts); /* Any valid JSON gets an index. */
-    if (chat_scan_index(scan, &q) != NULL && json_parse_raw_numbers(body, &whole, NULL) == 0) {
-        skeleton = skeleton_of(scan, &q);
+    scanned = chat_body(scan, &q);
+    if (body_is_scanned(scanned) && json_parse_raw_numbers(body, &whole, NULL) == 0) {
+        skeleton = body_text(scanned, BODY_STRUCTURE, NULL);
         kit_check_structure(whole, skeleton);
-        skeleton_gap_messages(&gaps, scan, &q);
-        kit_check_edit(d, true, body, skeleton, &gaps);
-        splice_init_texts(&gaps, d, &q, chat_scan_index(scan, &q));
-        kit_check_edit(d, false, body, skeleton, &gaps);
-        kit_check_body_edit(d, scan, &q, body, true);
-        kit_check_body_edit(d, scan, &q, body, false);
+        (void)body_edit_begin(&e, scanned, BODY_SETTINGS);
+        kit_check_edit(d, true, body, skeleton, &e);
+        splice_init_texts(&e, d, scanned);
+        (void)body_edit_write(&e);
+        kit_check_edit(d, false, body, skeleton, &e);
+        kit_check_body_edit(d, scanned, body, BODY_SETTINGS);
+        kit_check_body_edit(d, scanned, body, BODY_STRUCTURE);
         ASSERT(facts == NULL ||
                prompt_bound_of_media(scan, &q, MEDIA_IMAGES_UNKNOWN) == kit_bound(d, whole, facts));
-        skeleton_release(scan);
+        chat_scan_trim(scan);
     }
     yyjson_doc_free(whole);
     chunkq_deinit(&q);

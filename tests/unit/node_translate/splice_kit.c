@@ -1,8 +1,7 @@
 #include "tests/unit/node_translate/splice_kit.h"
 
+#include "base/body/jsonscan.h"
 #include "base/check.h"
-#include "base/http/jsonscan.h"
-#include "node/llm/dialect/outline.h"
 #include "node/llm/translate/spliced.h"
 
 #define KIT_BYTES_MAX (64u << 20)
@@ -13,17 +12,13 @@ struct kit_result {
     struct chat_scan *scan; /* It skips what is shared. */
 };
 
-static void kit_on_piece(void *arg, struct block *block, struct slice piece)
+static void kit_on_piece(void *arg, struct slice piece, bool is_valid)
 {
     struct kit_result *r = arg;
 
     buf_add_slice(&r->json, piece);
-    if (block != NULL) {
-        chat_scan_feed_text(r->scan, piece);
-    } else {
-        (void)chat_scan_feed(r->scan, piece.p, piece.n);
-    }
-    r->shared_bytes += block != NULL ? piece.n : 0;
+    chat_scan_feed_piece(r->scan, piece, is_valid);
+    r->shared_bytes += is_valid ? piece.n : 0;
 }
 
 /* Spliced text keeps the client's escapes, so both sides are written again before comparing. */
@@ -57,14 +52,14 @@ static struct splice_outcome kit_compare(struct spliced_request *s, enum dialect
     buf_init(&got.json, KIT_BYTES_MAX);
     plain = translate_request(&a, from, body, to, &expected, &err);
     /* The first call has too little room, unless all the long texts are left out. */
-    one_pass = spliced_translate(s, &a, from, to, jsongaps_outline_bytes(&s->gaps));
+    one_pass = spliced_translate(s, &a, from, to, body_edit_size(&s->edit));
     same = one_pass || spliced_translate(s, &a, from, to, SIZE_MAX);
     same = same && (plain == NULL) == (s->translator == NULL) &&
            strcmp(err.text.text, s->error.text.text) == 0;
     if (same && plain != NULL) {
-        jsongaps_each(&s->gaps, buf_slice(&s->out), kit_on_piece, &got);
+        body_edit_seal(&s->edit, kit_on_piece, &got);
         (void)chat_scan_end(got.scan, &facts); /* Any valid JSON gets an index. */
-        same = chat_scan_index(got.scan, &(struct chunkq){.n_bytes = got.json.n}) != NULL &&
+        same = body_is_scanned(chat_body(got.scan, &(struct chunkq){.n_bytes = got.json.n})) &&
                slice_eq(kit_normalize(&c, buf_slice(&expected)),
                         kit_normalize(&c, buf_slice(&got.json))) &&
                strcmp(translate_ignored(plain), translate_ignored(s->translator)) == 0;
@@ -91,11 +86,9 @@ struct splice_outcome splice_kit_compare(enum dialect from, struct slice body, s
         chunkq_add_copy(&q, body.p + at, chunk_bytes < body.n - at ? chunk_bytes : body.n - at);
     }
     if (jsonscan_feed(scan, body.p, body.n) == 0 && jsonscan_end(scan) == 0) {
-        splice_init(&s.gaps, from, &q, jsonscan_index(scan));
-        buf_init(&s.out, KIT_BYTES_MAX);
+        splice_init(&s.edit, from, jsonscan_body(scan, &q, NULL, NULL));
         outcome = kit_compare(&s, from, body, to);
-        buf_deinit(&s.out);
-        jsongaps_deinit(&s.gaps);
+        body_edit_deinit(&s.edit);
     }
     chunkq_deinit(&q);
     jsonscan_free(scan);

@@ -170,7 +170,7 @@ struct conv {
     struct conv_tool *found;    /* The names of the tools that searches have found. */
     struct conv_tool *withheld; /* The tools that the provider is not to see. */
 
-    struct jsongaps *gaps; /* The long texts that were left out (splice.h), or NULL. */
+    struct body_edit *edit; /* It omits the long texts (splice.h); may be NULL. */
 
     /* These fields belong to take.c. There is one mark for each value of the request. */
     const yyjson_val *request;

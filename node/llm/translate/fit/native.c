@@ -390,27 +390,23 @@ static bool native_accepts_id(const struct model_profile *p, struct slice id)
     return id.n == 0 || fit_is_name(id, p->call_id_chars, p->call_id_max);
 }
 
-bool fit_native_suspects_ids(struct slice body, const struct translate_target *to)
+static bool native_suspects_id(void *profile, struct body value)
 {
-    const struct slice key = slice_str(native_result_key(to->dialect));
+    char space[BODY_KEY_BYTES];
+    const struct slice id = body_string_in(value, space, sizeof space);
 
-    for (size_t at = slice_search(body, key); at < body.n; at = slice_search(body, key)) {
-        body = slice_of(body.p + at + key.n, body.n - at - key.n);
-        if (!slice_starts(body, SLICE("\""))) {
-            continue;
-        }
-        at = 1;
-        while (at < body.n && (body.p[at] == ':' || isspace((unsigned char)body.p[at]))) {
-            at++;
-        }
-        if (at < body.n && body.p[at] == '"') {
-            body = slice_of(body.p + at + 1, body.n - at - 1);
-            if (!native_accepts_id(to->profile, slice_of(body.p, slice_find(body, '"')))) {
-                return true;
-            }
-        }
+    if (id.n == 0) { /* It may be too long to judge here. */
+        return body_type(value) == BODY_STRING && !body_is(value, id);
     }
-    return false;
+    return !native_accepts_id(profile, id);
+}
+
+bool fit_native_suspects_ids(struct body request, const struct translate_target *to)
+{
+    struct model_profile profile = *to->profile;
+
+    return body_is_given(
+        body_find(request, native_result_key(to->dialect), native_suspects_id, &profile));
 }
 
 /* Returns whether the ID in the member @key needs replacing. With @edit, it is replaced by a hash,

@@ -17,6 +17,6 @@ const char *fit_native(struct arena *a, struct slice body, const struct translat
                        unsigned what, struct buf *out);
 /* Returns false if the model accepts the call IDs of all tool results in @body. It does not parse,
  * so it is much cheaper than FIT_CALL_IDS. */
-bool fit_native_suspects_ids(struct slice body, const struct translate_target *to);
+bool fit_native_suspects_ids(struct body request, const struct translate_target *to);
 
 #endif /* NODE_LLM_TRANSLATE_FIT_NATIVE_H_ */

@@ -5,11 +5,11 @@
  * A marker consists of digits, so it can stand inside a string or for a whole value. It includes a
  * random number, so that a body cannot imitate one.
  * Thread: any, while the body stays unchanged; but see jsongaps_join(). */
-#ifndef BASE_HTTP_JSONGAPS_H_
-#define BASE_HTTP_JSONGAPS_H_
+#ifndef BASE_BODY_JSONGAPS_H_
+#define BASE_BODY_JSONGAPS_H_
 
-#include "base/http/chunk_cursor.h"
-#include "base/http/jsonindex.h"
+#include "base/body/jsonindex.h"
+#include "base/chunk_cursor.h"
 
 #define JSONGAPS_RANDOM_DIGITS 18
 
@@ -17,7 +17,6 @@ struct jsongap {
     size_t at, end;
     struct chunk_cursor cursor; /* It is at or shortly before `at`. */
     bool filled;                /* The outline has the original bytes after all. */
-    bool seen;                  /* For the owner's use. */
 };
 
 struct jsongaps {
@@ -39,7 +38,7 @@ struct slice jsongaps_key_of(struct chunk_cursor *c, struct jsonindex_text text,
 #define JSONGAPS_HEAD_BYTES 32
 size_t jsongaps_head_of(struct chunk_cursor *c, struct jsonindex_text text);
 
-void jsongaps_init(struct jsongaps *g, const struct chunkq *body, struct slice suffix);
+void jsongaps_init(struct jsongaps *g, const struct chunkq *body);
 void jsongaps_deinit(struct jsongaps *g);
 /* Gaps must be added in the body's order. */
 void jsongaps_add(struct jsongaps *g, size_t at, size_t end);
@@ -58,8 +57,6 @@ size_t jsongaps_marker_bytes(const struct jsongaps *g);
 
 /* Returns where the outline has the body's offset @at, which must not lie in a gap. */
 size_t jsongaps_outline_offset(const struct jsongaps *g, size_t at);
-/* Appends the unescaped text of a gap that lies inside a string. */
-void jsongaps_unescape(const struct jsongap *gap, struct buf *out);
 
 /* Cuts *@rest after its next marker, without the suffix, and returns the marker's gap. Returns NULL
  * if there is none. In both cases *@ret_before is the text that was passed over. */
@@ -86,4 +83,4 @@ struct jsongaps_range {
  * strings that the body's index @x lists, as far as they lay in gaps. */
 void jsongaps_map_texts(const struct jsongaps *g, const struct jsonindex *x, struct buf *ret);
 
-#endif /* BASE_HTTP_JSONGAPS_H_ */
+#endif /* BASE_BODY_JSONGAPS_H_ */

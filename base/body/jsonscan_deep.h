@@ -2,11 +2,11 @@
  * tokens are brackets and short strings, so the state can stay in registers. It stops before
  * anything else, errors included, and leaves that to the byte machine. Each implementation of
  * jsonvec.h compiles it for its own instruction set. */
-#ifndef BASE_HTTP_JSONSCAN_DEEP_H_
-#define BASE_HTTP_JSONSCAN_DEEP_H_
+#ifndef BASE_BODY_JSONSCAN_DEEP_H_
+#define BASE_BODY_JSONSCAN_DEEP_H_
 
-#include "base/http/jsonscan_short.h"
-#include "base/http/jsonvec_i.h"
+#include "base/body/jsonscan_short.h"
+#include "base/body/jsonvec_i.h"
 
 #define DEEP_DEPTH_MAX 63 /* One word has the kinds of all containers down to here. */
 /* A token is read only if this many bytes are left. That saves a check for each byte. */
@@ -198,4 +198,4 @@ static JSONVEC_INLINE void deep_scan(struct jsonscan *s, const char *p, size_t n
     s->type_value = d.type_value;
 }
 
-#endif /* BASE_HTTP_JSONSCAN_DEEP_H_ */
+#endif /* BASE_BODY_JSONSCAN_DEEP_H_ */

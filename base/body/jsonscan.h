@@ -4,13 +4,14 @@
  * fields and their byte offsets, and counts. Fuzzed.
  *
  * Feed bytes in any split; offsets are from the first byte of the body. */
-#ifndef BASE_HTTP_JSONSCAN_H_
-#define BASE_HTTP_JSONSCAN_H_
+#ifndef BASE_BODY_JSONSCAN_H_
+#define BASE_BODY_JSONSCAN_H_
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/body/body.h"
 #include "base/err.h"
 #include "base/slice.h"
 
@@ -65,9 +66,17 @@ size_t jsonscan_object_at(
     const struct jsonscan
         *s); /* Offset of the opening brace: where a first member can be spliced in, after it. */
 bool jsonscan_object_empty(const struct jsonscan *s);
-/* The index of what has been fed (base/http/jsonindex.h). It is valid until the next reset. */
-struct jsonindex *jsonscan_index(struct jsonscan *s);
-/* Replaces the fastest implementation of base/http/jsonvec.h, so that tests can run all of them. */
+/* Returns @bytes as a body. If they are what @s has accepted, the body uses its index, and is valid
+ * until the next reset. @messages and @tools are what BODY_SETTINGS leaves out; they may be NULL. */
+struct body jsonscan_body(struct jsonscan *s, const struct chunkq *bytes,
+                          const struct jsonscan_value *messages,
+                          const struct jsonscan_value *tools);
+struct body jsonscan_value(struct body whole, const struct jsonscan_value *v);
+/* The bytes that were fed have been replaced, so no later body may use the index. */
+void jsonscan_forget(struct jsonscan *s);
+/* Frees what searches have prepared. */
+void jsonscan_trim(struct jsonscan *s);
+/* Replaces the fastest implementation of the inner loops, so that tests can run all of them. */
 struct jsonvec;
 void jsonscan_use(struct jsonscan *s, const struct jsonvec *vec);
 /* Unescapes a captured string into @out (final 0 added); Q_EPROTO when not a string, not captured,
@@ -80,4 +89,4 @@ int jsonscan_u64(const struct jsonscan_value *v, uint64_t max, uint64_t *ret);
 /* How many bytes from @p are neither quote, backslash nor control: the inside of a string. */
 size_t jsonscan_plain_run(const char *p, size_t n);
 
-#endif /* BASE_HTTP_JSONSCAN_H_ */
+#endif /* BASE_BODY_JSONSCAN_H_ */

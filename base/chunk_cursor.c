@@ -1,4 +1,4 @@
-#include "base/http/chunk_cursor.h"
+#include "base/chunk_cursor.h"
 
 #include "base/check.h"
 

@@ -1,12 +1,12 @@
 /* Inside the scanner: jsonscan.c has what is between strings, jsonscan_string.c what is in them. */
-#ifndef BASE_HTTP_JSONSCAN_I_H_
-#define BASE_HTTP_JSONSCAN_I_H_
+#ifndef BASE_BODY_JSONSCAN_I_H_
+#define BASE_BODY_JSONSCAN_I_H_
 
 #include <assert.h>
 
-#include "base/http/jsonindex.h"
-#include "base/http/jsonscan.h"
-#include "base/http/jsonvec.h"
+#include "base/body/jsonindex.h"
+#include "base/body/jsonscan.h"
+#include "base/body/jsonvec.h"
 #include "base/limits.h"
 
 #define JSONSCAN_WORDS_MAX  16
@@ -111,4 +111,4 @@ int jsonscan_string_begin(struct jsonscan *s, const char *p, size_t n);
 /* Consumes some of the @n bytes at @p, which may be none, and advances s->at. */
 int jsonscan_string_some(struct jsonscan *s, const char *p, size_t n);
 
-#endif /* BASE_HTTP_JSONSCAN_I_H_ */
+#endif /* BASE_BODY_JSONSCAN_I_H_ */

@@ -1,8 +1,8 @@
 /* The structural index of a JSON object, which the scanner builds while it validates the bytes.
  * Later steps use it to find members, messages and long strings without reading the body again.
  * All offsets count from the first byte of the body, and each list is in the body's order. */
-#ifndef BASE_HTTP_JSONINDEX_H_
-#define BASE_HTTP_JSONINDEX_H_
+#ifndef BASE_BODY_JSONINDEX_H_
+#define BASE_BODY_JSONINDEX_H_
 
 #include <stdint.h>
 
@@ -35,12 +35,30 @@ struct jsonindex_text {
     uint32_t is_ascii : 1; /* It is not set if the scanner has skipped some of the bytes. */
 };
 
+struct jsonindex_range {
+    uint32_t at, end;
+};
+
+/* So many bytes of the body are missing before this offset of its skeleton. */
+struct jsonindex_cut {
+    uint32_t at, bytes;
+};
+
+/* Whether the skeleton escapes a character that a search can look for. */
+enum jsonindex_spelling { JSONINDEX_UNCHECKED, JSONINDEX_PLAIN, JSONINDEX_RESPELLED };
+
 struct jsonindex {
     size_t n_bytes;     /* The size of the body; 0 until all of it has been accepted. */
     struct buf members; /* It is `full` if there are too many. */
     struct buf items, texts;
-    struct buf digests;  /* Belongs to jsondigest.c. */
-    struct buf skeleton; /* An abridged copy of the body, if the scanner's owner has made one. */
+    /* The values that BODY_SETTINGS leaves out; both offsets are 0 if one is absent. */
+    struct jsonindex_range messages, tools;
+    bool has_messages; /* They are a list, and it is not empty. */
+
+    /* These are made when they are first needed. */
+    struct buf digests;
+    struct buf skeleton, cuts;
+    enum jsonindex_spelling spelling;
 };
 
 static inline void jsonindex_deinit(struct jsonindex *x)
@@ -50,6 +68,7 @@ static inline void jsonindex_deinit(struct jsonindex *x)
     buf_deinit(&x->texts);
     buf_deinit(&x->digests);
     buf_deinit(&x->skeleton);
+    buf_deinit(&x->cuts);
 }
 
 static inline const struct jsonindex_member *jsonindex_members(const struct jsonindex *x,
@@ -71,4 +90,10 @@ static inline const struct jsonindex_text *jsonindex_texts(const struct jsoninde
     return (const struct jsonindex_text *)(const void *)x->texts.p;
 }
 
-#endif /* BASE_HTTP_JSONINDEX_H_ */
+static inline const struct jsonindex_cut *jsonindex_cuts(const struct jsonindex *x, size_t *ret_n)
+{
+    *ret_n = x->cuts.n / sizeof(struct jsonindex_cut);
+    return (const struct jsonindex_cut *)(const void *)x->cuts.p;
+}
+
+#endif /* BASE_BODY_JSONINDEX_H_ */

@@ -1,12 +1,13 @@
 /* The scanner: a byte machine over strict JSON. Only keys and values of the top level, and keys
  * anywhere while deep words are watched, are looked at. Strings are jsonscan_string.c's. */
-#include "base/http/jsonscan.h"
+#include "base/body/jsonscan.h"
 
 #include <stdio.h>
 #include <string.h>
 
+#include "base/body/body_i.h"
+#include "base/body/jsonscan_i.h"
 #include "base/check.h"
-#include "base/http/jsonscan_i.h"
 #include "base/mem.h"
 
 #define SCAN_LIST_KEPT_BYTES (8u << 10) /* A larger list is freed on reset. */
@@ -41,6 +42,7 @@ struct jsonscan *jsonscan_new(const char *const *fields, size_t n_fields,
     buf_init(&s->index.texts, UINT32_MAX);
     buf_init(&s->index.digests, UINT32_MAX);
     buf_init(&s->index.skeleton, UINT32_MAX);
+    buf_init(&s->index.cuts, UINT32_MAX);
     jsonscan_reset(s);
     return s;
 }
@@ -88,6 +90,8 @@ void jsonscan_reset(struct jsonscan *s)
     scan_list_reset(&s->index.texts);
     scan_list_reset(&s->index.digests);
     scan_list_reset(&s->index.skeleton);
+    scan_list_reset(&s->index.cuts);
+    s->index.spelling = JSONINDEX_UNCHECKED;
 }
 
 int jsonscan_fail(struct jsonscan *s, const char *expected)
@@ -438,9 +442,51 @@ int jsonscan_end(struct jsonscan *s)
     return 0;
 }
 
-struct jsonindex *jsonscan_index(struct jsonscan *s)
+bool body_is_valid(struct slice json)
 {
-    return &s->index;
+    struct jsonscan *s = jsonscan_new(NULL, 0, NULL, 0, NULL, 0);
+    const bool is_valid = jsonscan_feed(s, json.p, json.n) == 0 && jsonscan_end(s) == 0;
+
+    jsonscan_free(s);
+    return is_valid;
+}
+
+static struct jsonindex_range scan_range(const struct jsonscan_value *v)
+{
+    return v != NULL ? (struct jsonindex_range){(uint32_t)v->at, (uint32_t)v->end}
+                     : (struct jsonindex_range){0, 0};
+}
+
+struct body jsonscan_body(struct jsonscan *s, const struct chunkq *bytes,
+                          const struct jsonscan_value *messages, const struct jsonscan_value *tools)
+{
+    struct body whole = body_of_chunks(bytes);
+
+    if (s->index.n_bytes == bytes->n_bytes && bytes->n_bytes > 0) {
+        whole.index_ = &s->index;
+        s->index.messages = scan_range(messages);
+        s->index.tools = scan_range(tools);
+        s->index.has_messages =
+            messages != NULL && messages->kind == JSONSCAN_ARRAY && messages->n_items > 0;
+    }
+    return whole;
+}
+
+struct body jsonscan_value(struct body whole, const struct jsonscan_value *v)
+{
+    return v->kind != JSONSCAN_ABSENT ? body_range(&whole, v->at, v->end) : (struct body){0};
+}
+
+void jsonscan_forget(struct jsonscan *s)
+{
+    s->index.n_bytes = 0;
+}
+
+void jsonscan_trim(struct jsonscan *s)
+{
+    if (s->index.skeleton.n > 0) {
+        buf_deinit(&s->index.skeleton);
+    }
 }
 
 const char *jsonscan_error(const struct jsonscan *s)

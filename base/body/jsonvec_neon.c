@@ -1,6 +1,6 @@
 /* The implementation for 64-bit Arm with NEON. */
-#include "base/http/jsonscan_deep.h"
-#include "base/http/jsonvec_i.h"
+#include "base/body/jsonscan_deep.h"
+#include "base/body/jsonvec_i.h"
 
 #if defined(__aarch64__) && defined(__AARCH64EL__)
 #include <arm_neon.h>

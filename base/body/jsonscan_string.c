@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/http/jsonscan_short.h"
+#include "base/body/jsonscan_short.h"
 
 static void scan_text_byte(struct jsonscan *s, char c)
 {
@@ -15,20 +15,10 @@ static void scan_text_byte(struct jsonscan *s, char c)
 
 static void scan_text_rune(struct jsonscan *s, uint32_t r)
 {
-    if (r < 0x80) {
-        scan_text_byte(s, (char)r);
-    } else if (r < 0x800) {
-        scan_text_byte(s, (char)(0xc0 | r >> 6));
-        scan_text_byte(s, (char)(0x80 | (r & 63)));
-    } else if (r < 0x10000) {
-        scan_text_byte(s, (char)(0xe0 | r >> 12));
-        scan_text_byte(s, (char)(0x80 | (r >> 6 & 63)));
-        scan_text_byte(s, (char)(0x80 | (r & 63)));
-    } else {
-        scan_text_byte(s, (char)(0xf0 | r >> 18));
-        scan_text_byte(s, (char)(0x80 | (r >> 12 & 63)));
-        scan_text_byte(s, (char)(0x80 | (r >> 6 & 63)));
-        scan_text_byte(s, (char)(0x80 | (r & 63)));
+    char bytes[4];
+
+    for (size_t i = 0, n = scan_put_rune(bytes, r); i < n; i++) {
+        scan_text_byte(s, bytes[i]);
     }
 }
 
@@ -130,29 +120,23 @@ bool jsonscan_skip_text(struct jsonscan *s, size_t n)
 
 static int scan_escape(struct jsonscan *s, char c)
 {
-    static const char from[] = "\"\\/bfnrt", to[] = "\"\\/\b\f\n\r\t";
-    const char *at = c == 0 ? NULL : strchr(from, c);
-
     if (c == 'u') {
         s->hex_left = 4;
         s->hex = 0;
         s->expect = SCAN_HEX;
         return 0;
     }
-    if (at == NULL) {
+    if (scan_unescape(c) == 0) {
         return jsonscan_fail(s, "an escape");
     }
-    scan_text_byte(s, to[at - from]);
+    scan_text_byte(s, scan_unescape(c));
     s->expect = SCAN_STRING;
     return 0;
 }
 
 static int scan_hex(struct jsonscan *s, char c)
 {
-    uint32_t d = c >= '0' && c <= '9'   ? (uint32_t)(c - '0')
-                 : c >= 'a' && c <= 'f' ? (uint32_t)(c - 'a' + 10)
-                 : c >= 'A' && c <= 'F' ? (uint32_t)(c - 'A' + 10)
-                                        : 16;
+    const uint32_t d = scan_hex_digit(c);
 
     if (d == 16) {
         return jsonscan_fail(s, "four hexadecimal digits");
@@ -252,36 +236,8 @@ int jsonscan_string_some(struct jsonscan *s, const char *p, size_t n)
 
 int jsonscan_string(const struct jsonscan_value *v, char *out, size_t cap, size_t *ret_n)
 {
-    struct jsonscan reader;
-    size_t n = v->end - v->at;
+    const struct body string = body_of_text(slice_of(v->raw, v->captured ? v->end - v->at : 0));
 
-    if (v->kind != JSONSCAN_STRING || !v->captured || n < 2) {
-        return Q_EPROTO;
-    }
-    if (memchr(v->raw, '\\', n) == NULL) {
-        if (n - 2 >= cap) {
-            return Q_EPROTO;
-        }
-        memcpy(out, v->raw + 1, n - 2);
-        out[n - 2] = 0;
-        *ret_n = n - 2;
-        return 0;
-    }
-    /* Escapes are rare: the scanner's own machine takes them, up to its key size. */
-    memset(&reader, 0, sizeof reader);
-    reader.depth = 1;
-    scan_string_open(&reader);
-    reader.keep_text = true;
-    for (reader.at = 1; reader.at + 1 < n && !reader.text_long;) {
-        if (jsonscan_string_some(&reader, v->raw + reader.at, n - 1 - reader.at) != 0) {
-            return Q_EPROTO;
-        }
-    }
-    if (reader.text_long || reader.text_n >= cap || reader.expect != SCAN_STRING) {
-        return Q_EPROTO;
-    }
-    memcpy(out, reader.text, reader.text_n);
-    out[reader.text_n] = 0;
-    *ret_n = reader.text_n;
-    return 0;
+    *ret_n = body_string_in(string, out, cap).n;
+    return *ret_n > 0 || body_is(string, SLICE("")) ? 0 : Q_EPROTO;
 }

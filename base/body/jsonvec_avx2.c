@@ -1,7 +1,7 @@
 /* The implementation for x86-64 with AVX2. Only these functions are compiled for it, so the program
  * still runs on older CPUs. */
-#include "base/http/jsonscan_deep.h"
-#include "base/http/jsonvec_i.h"
+#include "base/body/jsonscan_deep.h"
+#include "base/body/jsonvec_i.h"
 
 #if defined(__x86_64__)
 #include <immintrin.h>

@@ -1,8 +1,8 @@
 /* The inner loops of the JSON scanner, which read 64 bytes at a time. There is one implementation
  * per instruction set, and the best one is chosen at run time.
  * Thread: any. */
-#ifndef BASE_HTTP_JSONVEC_H_
-#define BASE_HTTP_JSONVEC_H_
+#ifndef BASE_BODY_JSONVEC_H_
+#define BASE_BODY_JSONVEC_H_
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -30,4 +30,4 @@ struct jsonvec {
 /* Returns the implementations that this CPU can run, the fastest at 0, and NULL after the last. */
 const struct jsonvec *jsonvec_get(size_t i);
 
-#endif /* BASE_HTTP_JSONVEC_H_ */
+#endif /* BASE_BODY_JSONVEC_H_ */

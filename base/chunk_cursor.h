@@ -1,8 +1,8 @@
 /* Reads ranges of a body that lies in chunks, without joining them. Moving forward costs only the
  * distance, and a copy of a cursor remembers a position. It takes no references, so any thread may
  * use it while the queue stays unchanged. */
-#ifndef BASE_HTTP_CHUNK_CURSOR_H_
-#define BASE_HTTP_CHUNK_CURSOR_H_
+#ifndef BASE_CHUNK_CURSOR_H_
+#define BASE_CHUNK_CURSOR_H_
 
 #include "base/buf.h"
 #include "base/chunkq.h"
@@ -26,4 +26,4 @@ struct slice chunk_cursor_view(struct chunk_cursor *c, size_t at, size_t end, ch
 /* Appends [@at, @end) to @out. */
 void chunk_cursor_copy(struct chunk_cursor *c, size_t at, size_t end, struct buf *out);
 
-#endif /* BASE_HTTP_CHUNK_CURSOR_H_ */
+#endif /* BASE_CHUNK_CURSOR_H_ */

@@ -1,10 +1,10 @@
 /* The portable implementation, and the choice between all of them. */
-#include "base/http/jsonvec.h"
+#include "base/body/jsonvec.h"
 
 #include <string.h>
 
-#include "base/http/jsonscan_deep.h"
-#include "base/http/jsonvec_i.h"
+#include "base/body/jsonscan_deep.h"
+#include "base/body/jsonvec_i.h"
 
 #define JSONVEC_ONES 0x0101010101010101ull
 #define JSONVEC_HIGH 0x8080808080808080ull

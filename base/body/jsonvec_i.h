@@ -3,12 +3,12 @@
  *
  * The methods are those of Langdale and Lemire, "Parsing Gigabytes of JSON per Second" (2019), and
  * of Keiser and Lemire, "Validating UTF-8 In Less Than One Instruction Per Byte" (2021). */
-#ifndef BASE_HTTP_JSONVEC_I_H_
-#define BASE_HTTP_JSONVEC_I_H_
+#ifndef BASE_BODY_JSONVEC_I_H_
+#define BASE_BODY_JSONVEC_I_H_
 
 #include <stdint.h>
 
-#include "base/http/jsonvec.h"
+#include "base/body/jsonvec.h"
 
 #define JSONVEC_INLINE inline __attribute__((always_inline))
 
@@ -147,4 +147,4 @@ static JSONVEC_INLINE struct jsonvec_run jsonvec_text(
 extern const uint8_t jsonvec_utf8_errors[3][16];
 #define JSONVEC_TWO_TAILS 0x80
 
-#endif /* BASE_HTTP_JSONVEC_I_H_ */
+#endif /* BASE_BODY_JSONVEC_I_H_ */

@@ -1,15 +1,46 @@
 /* Short strings without escapes, which most keys and names are. They need none of the scanner's
  * state. */
-#ifndef BASE_HTTP_JSONSCAN_SHORT_H_
-#define BASE_HTTP_JSONSCAN_SHORT_H_
+#ifndef BASE_BODY_JSONSCAN_SHORT_H_
+#define BASE_BODY_JSONSCAN_SHORT_H_
 
-#include "base/http/jsonscan_i.h"
+#include "base/body/jsonscan_i.h"
 
 #define SCAN_SHORT_BYTES 64
 
 static inline bool scan_is_plain(char c)
 {
     return c != '"' && c != '\\' && (unsigned char)c >= 0x20;
+}
+
+/* Returns 16 if @c is not a hexadecimal digit. */
+static inline uint32_t scan_hex_digit(char c)
+{
+    if (c >= '0' && c <= '9') {
+        return (uint32_t)(c - '0');
+    }
+    return (c | 0x20) >= 'a' && (c | 0x20) <= 'f' ? (uint32_t)((c | 0x20) - 'a' + 10) : 16;
+}
+
+/* Returns what a backslash and @c stand for, or 0 if they are no escape of two bytes. */
+static inline char scan_unescape(char c)
+{
+    static const char bytes[256] = {['"'] = '"',  ['\\'] = '\\', ['/'] = '/',  ['b'] = '\b',
+                                    ['f'] = '\f', ['n'] = '\n',  ['r'] = '\r', ['t'] = '\t'};
+
+    return bytes[(unsigned char)c];
+}
+
+/* Writes @rune in UTF-8, and returns how many bytes that takes. */
+static inline size_t scan_put_rune(char out[4], uint32_t rune)
+{
+    static const uint8_t leads[] = {0, 0xc0, 0xe0, 0xf0};
+    const size_t more = (size_t)(rune >= 0x80) + (rune >= 0x800) + (rune >= 0x10000);
+
+    for (size_t i = more; i > 0; i--, rune >>= 6) {
+        out[i] = (char)(0x80 | (rune & 63));
+    }
+    out[0] = (char)(leads[more] | rune);
+    return more + 1;
 }
 
 /* Counts the plain bytes at the start of the SLICE_VECTOR_BYTES at @p. */
@@ -76,4 +107,4 @@ static inline void scan_note_item_type(struct jsonscan *s, size_t end)
     s->item.type_at = s->item.type_at == 0 ? (uint32_t)end : UINT32_MAX;
 }
 
-#endif /* BASE_HTTP_JSONSCAN_SHORT_H_ */
+#endif /* BASE_BODY_JSONSCAN_SHORT_H_ */

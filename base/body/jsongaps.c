@@ -1,10 +1,10 @@
-#include "base/http/jsongaps.h"
+#include "base/body/jsongaps.h"
 
 #include <assert.h>
 
+#include "base/body/jsonvec.h"
 #include "base/check.h"
 #include "base/crypto.h"
-#include "base/http/jsonvec.h"
 #include "base/json.h"
 
 #define GAPS_NUMBER_DIGITS 9
@@ -42,9 +42,9 @@ static uint64_t gaps_random(void)
     return pool[--n];
 }
 
-void jsongaps_init(struct jsongaps *g, const struct chunkq *body, struct slice suffix)
+void jsongaps_init(struct jsongaps *g, const struct chunkq *body)
 {
-    *g = (struct jsongaps){.body = body, .cursor = chunk_cursor_of(body), .suffix = suffix};
+    *g = (struct jsongaps){.body = body, .cursor = chunk_cursor_of(body), .suffix = SLICE("")};
     buf_init(&g->gaps, SIZE_MAX / 2);
     buf_init(&g->found, SIZE_MAX / 2);
 }
@@ -249,24 +249,6 @@ void jsongaps_outline(const struct jsongaps *g, struct buf *ret)
     chunk_cursor_copy(&c, at, g->body->n_bytes, ret);
 }
 
-void jsongaps_unescape(const struct jsongap *gap, struct buf *out)
-{
-    struct chunk_cursor c = gap->cursor;
-    yyjson_doc *doc = NULL;
-    struct buf json;
-    int rv;
-
-    buf_init(&json, gap->end - gap->at + 2);
-    buf_add_u8(&json, '"');
-    chunk_cursor_copy(&c, gap->at, gap->end, &json);
-    buf_add_u8(&json, '"');
-    rv = json_parse_loose(buf_slice(&json), &doc);
-    ASSERT(rv == 0); /* The scanner has validated these bytes. */
-    buf_add_slice(out, json_slice(yyjson_doc_get_root(doc)));
-    yyjson_doc_free(doc);
-    buf_deinit(&json);
-}
-
 /* --- the output --- */
 
 /* Returns SIZE_MAX unless @p has the digits of a gap's number. */
@@ -289,7 +271,9 @@ struct jsongap *jsongaps_next(const struct jsongaps *g, struct slice *rest,
 {
     size_t n;
     struct jsongap *gaps = jsongaps_list(g, &n);
-    size_t at = n > 0 ? slice_search(*rest, slice_of(g->random, sizeof g->random)) : rest->n;
+    size_t at = n > 0 && rest->n >= GAPS_MARKER_DIGITS
+                    ? slice_search(*rest, slice_of(g->random, sizeof g->random))
+                    : rest->n;
     const size_t no =
         rest->n - at < GAPS_MARKER_DIGITS ? n : gaps_number(rest->p + at + sizeof g->random);
 

@@ -1,0 +1,163 @@
+/* What the index of a scanned body offers: its parts and their digests, and a copy of both. */
+#include "base/body/body_i.h"
+#include "base/check.h"
+#include "base/mem.h"
+#include "base/thresholds.h"
+
+bool body_is_scanned(struct body whole)
+{
+    return whole.index_ != NULL;
+}
+
+bool body_is_bulky(struct body whole)
+{
+    return whole.index_ != NULL && whole.end_ >= THRESHOLD_INDEX_BYTES;
+}
+
+/* --- clones --- */
+
+static void parts_copy_list(struct buf *to, const struct buf *from)
+{
+    buf_init(to, from->cap);
+    buf_add_slice(to, buf_slice(from));
+    to->full = from->full;
+}
+
+struct body body_clone(struct body whole, struct chunkq *bytes)
+{
+    const struct jsonindex *x = whole.index_;
+    struct jsonindex *copy = x != NULL ? mem_dup(x, sizeof *x) : NULL;
+    struct body clone;
+
+    ASSERT(whole.is_root_ && chunkq_empty(bytes));
+    body_share_json(whole, bytes);
+    if (x != NULL) {
+        parts_copy_list(&copy->members, &x->members);
+        parts_copy_list(&copy->items, &x->items);
+        parts_copy_list(&copy->texts, &x->texts);
+        parts_copy_list(&copy->digests, &x->digests);
+        buf_init(&copy->skeleton, x->skeleton.cap);
+        buf_init(&copy->cuts, x->cuts.cap);
+    }
+    clone = body_of_chunks(bytes);
+    clone.index_ = copy;
+    return clone;
+}
+
+void body_clone_free(struct body clone)
+{
+    if (clone.index_ != NULL) {
+        jsonindex_deinit(clone.index_);
+        mem_free(clone.index_);
+    }
+}
+
+/* --- parts --- */
+
+void body_parts_init(struct body_parts *p, struct body member)
+{
+    p->member_ = p->cursor_ = body_range(&member, member.at_, member.at_ + body_size(member));
+    p->first_ = p->n = 0;
+    if (member.index_ != NULL) {
+        p->first_ = body_first_item(member.index_, member.at_);
+        p->n = body_first_item(member.index_, p->member_.end_) - p->first_;
+    }
+}
+
+/* The cursor makes a walk over all parts linear in the number of chunks. */
+static inline struct body parts_range(struct body_parts *p, size_t at, size_t end)
+{
+    if (at < p->cursor_.at_) {
+        p->cursor_ = p->member_;
+    }
+    body_seek(&p->cursor_, at);
+    return body_range(&p->cursor_, at, end);
+}
+
+struct body body_part(struct body_parts *p, size_t i)
+{
+    return parts_range(p, body_item(p, i)->at, body_item(p, i)->end);
+}
+
+size_t body_part_size(const struct body_parts *p, size_t i)
+{
+    return body_item(p, i)->end - body_item(p, i)->at;
+}
+
+size_t body_part_no(const struct body_parts *p, size_t i)
+{
+    return body_item(p, i)->no;
+}
+
+struct body body_part_type(struct body_parts *p, size_t i)
+{
+    const struct jsonindex_item *item = body_item(p, i);
+    const struct body part = parts_range(p, item->at, item->end);
+
+    if (part.p_[0] != '{' || item->type_at == UINT32_MAX) {
+        return body_of_text(SLICE("null"));
+    }
+    return item->type_at > 0 ? body_after_key(body_range(&part, item->type_at, item->end))
+                             : (struct body){0};
+}
+
+void body_parts_add_before(struct body_parts *p, size_t i, struct buf *out)
+{
+    const size_t at = i > 0 ? body_item(p, i - 1)->end : p->member_.at_;
+    const size_t end = i < p->n ? body_item(p, i)->at : p->member_.end_;
+
+    if (at < p->cursor_.at_) {
+        p->cursor_ = p->member_;
+    }
+    body_seek(&p->cursor_, at);
+    if (end - at <= p->cursor_.here_) { /* It is usually a comma. */
+        buf_add(out, p->cursor_.p_, end - at);
+    } else {
+        body_add_json(body_range(&p->cursor_, at, end), out);
+    }
+}
+
+/* --- digests --- */
+
+void body_hash(struct body whole, const uint8_t key[BODY_DIGEST_KEY_BYTES])
+{
+    struct jsonindex *x = whole.index_;
+    size_t n;
+    const struct jsonindex_item *items = jsonindex_items(x, &n);
+    uint8_t digest[BODY_DIGEST_BYTES];
+    struct bulk_hash *g;
+
+    if (x->digests.n == n * BODY_DIGEST_BYTES) {
+        return;
+    }
+    g = crypto_bulk_hash_new(
+        crypto_sip_id(key + SIP_KEY_BYTES, (const uint64_t[2]){0}, SLICE("message digests")));
+    for (size_t i = 0; i < n; i++) {
+        body_seek(&whole, items[i].at);
+        for (whole.end_ = items[i].end; whole.at_ < whole.end_;) {
+            const struct slice piece = body_piece(&whole);
+            crypto_bulk_hash_add(g, piece);
+            body_seek(&whole, whole.at_ + piece.n);
+        }
+        crypto_bulk_hash_end(g, digest);
+        buf_add(&x->digests, digest, sizeof digest);
+    }
+    crypto_bulk_hash_free(g);
+}
+
+bool body_is_hashed(struct body whole)
+{
+    return whole.index_ != NULL && whole.index_->digests.n > 0;
+}
+
+void body_adopt_hashes(struct body whole, struct body clone)
+{
+    if (whole.index_ != NULL && !body_is_hashed(whole)) {
+        buf_add_slice(&whole.index_->digests, buf_slice(&clone.index_->digests));
+    }
+}
+
+const char *body_parts_digests(const struct body_parts *p)
+{
+    return p->n > 0 ? p->member_.index_->digests.p + p->first_ * BODY_DIGEST_BYTES : NULL;
+}
