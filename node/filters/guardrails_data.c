@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "base/jsonw.h"
 #include "base/mem.h"
 #include "base/metrics.h"
 #include "node/filters/guardrails_i.h"
@@ -77,15 +78,19 @@ static void data_replace(struct guardrails_data *g, yyjson_mut_val *v, yyjson_va
 
 static void data_write(const struct guardrails_data *g, struct buf *out)
 {
-    buf_add_str(out, "{\"args\":[");
+    struct jsonw w;
+
+    jsonw_init_obj(&w, out);
+    jsonw_karr(&w, "args");
     for (size_t i = 0; i < g->q.n; i++) {
         size_t n = 0;
         char *text = yyjson_mut_val_write(g->q.v[i], 0, &n);
-        buf_add_str(out, i > 0 ? "," : "");
-        buf_add(out, text != NULL ? text : "", n); /* Without it, the checks refuse the JSON. */
+        /* If the text is missing, the checks refuse the JSON. */
+        jsonw_raw(&w, slice_of(text != NULL ? text : "", n));
         free(text);
     }
-    buf_add_str(out, "]}");
+    jsonw_arr_end(&w);
+    jsonw_obj_end(&w);
 }
 
 static bool data_read(struct guardrails_data *g, struct slice json)
@@ -206,15 +211,22 @@ static struct slice data_write_message(void *data, struct arena *a)
 
     buf_clear(&g->strings);
     buf_init(&out, DATA_BYTES_MAX);
-    buf_add_str(&out, input ? "{\"messages\":[{\"role\":\"user\",\"content\":"
-                            : "{\"role\":\"assistant\",\"content\":");
-    jsonw_init(&w, &out);
-    jsonw_arr(&w);
+    jsonw_init_obj(&w, &out);
+    if (input) {
+        jsonw_karr(&w, "messages");
+        jsonw_obj(&w);
+    }
+    jsonw_kstr(&w, "role", input ? "user" : "assistant");
+    jsonw_karr(&w, "content");
     for (size_t i = 0; i < g->q.n; i++) {
         data_add_strings(g, g->q.v[i], &w);
     }
     jsonw_arr_end(&w);
-    buf_add_str(&out, input ? "}]}" : "}");
+    if (input) {
+        jsonw_obj_end(&w);
+        jsonw_arr_end(&w);
+    }
+    jsonw_obj_end(&w);
     text = arena_slice(a, buf_slice(&out));
     buf_deinit(&out);
     return text;

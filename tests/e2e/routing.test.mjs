@@ -72,6 +72,7 @@ test('route explain, fault drills and rerouting near the end of a budget work', 
   assert.match((await ask('both', { 'x-quorate-route-trace': '1' })).trace, /^dear\/m 1: by priority; cheap\/m 2: by priority$/);
   let r = await cluster.ctl('route', 'explain', 'both', '--team', 'a', '--tag', 'app=chat', '--prompt', '200');
   assert.match(r.out, /dear\/m +1: by priority\ncheap\/m +2: by priority\n/, r.err);
+  assert.match((await cluster.ctl('route', 'explain', 'both', '--tag', 'app=chat, =gold')).err, /tag: expected name=value/, 'a space is no name');
   r = await cluster.ctl('route', 'explain', 'neither');
   assert.match(r.err, /Route neither not found/);
 
