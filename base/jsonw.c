@@ -352,6 +352,13 @@ void jsonw_init_obj(struct jsonw *w, struct buf *out)
     jsonw_obj(w);
 }
 
+void jsonw_key_raw(struct jsonw *w, struct slice json)
+{
+    jsonw_raw(w, json);
+    buf_add_u8(w->out, ':');
+    w->has_item &= ~(1ull << w->depth);
+}
+
 void jsonw_base64(struct jsonw *w, const char *prefix, struct slice bytes)
 {
     jsonw_item(w);

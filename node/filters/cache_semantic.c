@@ -9,7 +9,7 @@
 
 #include "base/body/bulk.h"
 #include "base/check.h"
-#include "base/json.h"
+#include "base/jsonw.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "node/filters/cache_i.h"
@@ -55,14 +55,17 @@ static yyjson_val *semantic_last(enum dialect d, yyjson_val *root)
 
 static void semantic_add_part(struct body_parts *parts, size_t i, struct buf *out)
 {
+    struct jsonw w;
+
     if (i + 1 == parts->n && body_part_size(parts, i) <= SEMANTIC_BODY_BYTES) {
         body_add_json(body_part(parts, i), out);
         return;
     }
-    buf_add_str(out, "[\"");
-    base64_encode(slice_of(body_parts_digests(parts) + i * BODY_DIGEST_BYTES, BODY_DIGEST_BYTES),
-                  out);
-    buf_add_str(out, "\"]");
+    jsonw_init(&w, out);
+    jsonw_arr(&w);
+    jsonw_base64(&w, "",
+                 slice_of(body_parts_digests(parts) + i * BODY_DIGEST_BYTES, BODY_DIGEST_BYTES));
+    jsonw_arr_end(&w);
 }
 
 /* Returns the body with a digest in place of each message that cannot hold the question. The exact
@@ -74,15 +77,16 @@ static struct slice semantic_outline(struct req *r, struct arena *a)
     struct slice outline;
     struct body_iter it;
     struct buf out;
+    struct jsonw w;
 
     if (!body_is_hashed(body)) {
         return req_body_text(r);
     }
     buf_init(&out, SIZE_MAX / 2);
+    jsonw_init_obj(&w, &out);
     for (body_iter_init(&it, body); body_next(&it);) {
-        buf_add_u8(&out, it.no == 0 ? '{' : ',');
-        body_add_json(it.name, &out);
-        buf_add_u8(&out, ':');
+        jsonw_key_raw(&w, body_text(it.name, BODY_WHOLE, a));
+        jsonw_raw(&w, SLICE("")); /* The value follows in parts. */
         body_parts_init(&parts, it.value);
         for (size_t i = 0; i < parts.n; i++) {
             body_parts_add_before(&parts, i, &out);
@@ -90,7 +94,7 @@ static struct slice semantic_outline(struct req *r, struct arena *a)
         }
         body_parts_add_before(&parts, parts.n, &out);
     }
-    buf_add_u8(&out, '}');
+    jsonw_obj_end(&w);
     outline = arena_slice(a, buf_slice(&out));
     buf_deinit(&out);
     return outline;

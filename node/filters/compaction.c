@@ -6,6 +6,7 @@
 
 #include "base/crypto.h"
 #include "base/http/sse.h"
+#include "base/jsonw.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "base/thresholds.h"
@@ -86,11 +87,25 @@ static enum step_result compaction_expand(struct req *r, struct body_edit *e, yy
 /* Output items have a type and a list of parts, which the short form of a message leaves out. */
 static void compaction_add_message(struct buf *items, yyjson_val *content)
 {
-    buf_add_str(responses_body_next(items),
-                "{\"type\":\"message\",\"status\":\"completed\",\"role\":\"user\",\"content\":");
-    buf_add_str(items, yyjson_is_str(content) ? "[{\"type\":\"input_text\",\"text\":" : "");
-    responses_body_value(items, content);
-    buf_add_str(items, yyjson_is_str(content) ? "}]}" : "}");
+    struct jsonw w;
+
+    jsonw_init_obj(&w, responses_body_next(items));
+    jsonw_kstr(&w, "type", "message");
+    jsonw_kstr(&w, "status", "completed");
+    jsonw_kstr(&w, "role", "user");
+    jsonw_key(&w, "content");
+    if (yyjson_is_str(content)) {
+        jsonw_arr(&w);
+        jsonw_obj(&w);
+        jsonw_kstr(&w, "type", "input_text");
+        jsonw_key(&w, "text");
+        jsonw_val(&w, content);
+        jsonw_obj_end(&w);
+        jsonw_arr_end(&w);
+    } else {
+        jsonw_val(&w, content);
+    }
+    jsonw_obj_end(&w);
 }
 
 static struct slice compaction_messages(struct req *r, struct body_edit *e, yyjson_val *input)
@@ -339,7 +354,9 @@ enum step_result compaction_prepare(struct attempt *a)
  * the provider has compacted the conversation itself. */
 static bool compaction_write_item(const struct compaction *c, yyjson_val *response, struct buf *out)
 {
+    char id[sizeof "cmp_" + sizeof c->req->id];
     struct buf summary;
+    struct jsonw w;
     yyjson_val *item;
     size_t i, n;
 
@@ -350,10 +367,13 @@ static bool compaction_write_item(const struct compaction *c, yyjson_val *respon
         }
     }
     compaction_read_summary(response, &summary);
-    buf_printf(out, "{\"id\":\"cmp_%s\",\"type\":\"compaction\",\"encrypted_content\":\"%s",
-               c->req->id, SUMMARY_PREFIX);
-    base64_encode(buf_slice(&summary), out);
-    buf_add_str(out, "\"}");
+    (void)snprintf(id, sizeof id, "cmp_%s", c->req->id);
+    jsonw_init_obj(&w, out);
+    jsonw_kstr(&w, "id", id);
+    jsonw_kstr(&w, "type", "compaction");
+    jsonw_key(&w, "encrypted_content");
+    jsonw_base64(&w, SUMMARY_PREFIX, buf_slice(&summary));
+    jsonw_obj_end(&w);
     n = summary.n;
     buf_deinit(&summary);
     return n > 0;
@@ -374,18 +394,28 @@ static void compaction_write_response(const struct compaction *c, yyjson_val *re
         responses_body_members(&w, response, replaced);
     }
     for (size_t i = 0; c->is_endpoint && i < ARRAY_LEN(kept); i++) {
-        buf_printf(out, ",\"%s\":", kept[i]);
-        responses_body_value(out, yyjson_obj_get(response, kept[i]));
+        jsonw_key(&w, kept[i]);
+        jsonw_val(&w, yyjson_obj_get(response, kept[i]));
     }
-    buf_printf(out, ",\"output\":[%.*s%s%.*s]", SLICE_FMT(c->messages),
-               c->messages.n > 0 ? "," : "", SLICE_FMT(item));
+    jsonw_karr(&w, "output");
+    jsonw_items(&w, c->messages);
+    jsonw_raw(&w, item);
+    jsonw_arr_end(&w);
     jsonw_obj_end(&w);
 }
 
-static void compaction_open_event(struct buf *out, const char *name, int number)
+static void compaction_open_event(struct jsonw *w, struct buf *out, const char *type, int number)
 {
-    buf_printf(out, "event: response.%s\ndata: {\"type\":\"response.%s\",\"sequence_number\":%d,",
-               name, name, number);
+    buf_printf(out, "event: %s\ndata: ", type);
+    jsonw_init_obj(w, out);
+    jsonw_kstr(w, "type", type);
+    jsonw_ki64(w, "sequence_number", number);
+}
+
+static void compaction_close_event(struct jsonw *w)
+{
+    jsonw_obj_end(w);
+    buf_add_str(w->out, "\n\n");
 }
 
 static void compaction_write_events(const struct compaction *c, yyjson_val *response,
@@ -394,23 +424,24 @@ static void compaction_write_events(const struct compaction *c, yyjson_val *resp
     static const char *const replaced[] = {"output", "status", "usage", NULL};
     struct jsonw w;
 
-    compaction_open_event(out, "created", 0);
-    buf_add_str(out, "\"response\":");
-    jsonw_init(&w, out);
-    jsonw_obj(&w);
+    compaction_open_event(&w, out, "response.created", 0);
+    jsonw_kobj(&w, "response");
     responses_body_members(&w, response, replaced);
     jsonw_kstr(&w, "status", "in_progress");
     responses_body_list(&w, "output", SLICE(""));
     jsonw_obj_end(&w);
-    buf_add_str(out, "}\n\n");
+    compaction_close_event(&w);
     for (int i = 1; i <= 2; i++) {
-        compaction_open_event(out, i == 1 ? "output_item.added" : "output_item.done", i);
-        buf_printf(out, "\"output_index\":0,\"item\":%.*s}\n\n", SLICE_FMT(item));
+        compaction_open_event(
+            &w, out, i == 1 ? "response.output_item.added" : "response.output_item.done", i);
+        jsonw_ku64(&w, "output_index", 0);
+        jsonw_kraw(&w, "item", item);
+        compaction_close_event(&w);
     }
-    compaction_open_event(out, "completed", 3);
-    buf_add_str(out, "\"response\":");
+    compaction_open_event(&w, out, "response.completed", 3);
+    jsonw_key(&w, "response");
     compaction_write_response(c, response, item, out);
-    buf_add_str(out, "}\n\n");
+    compaction_close_event(&w);
 }
 
 /* Replaces @q if @response holds a summary. */

@@ -1,5 +1,6 @@
 #include "node/filters/responses_body.h"
 
+#include "base/jsonw.h"
 #include "base/mem.h"
 
 bool responses_body_applies(const struct req *r)
@@ -94,7 +95,10 @@ enum step_result responses_body_replace(struct req *r, struct body_edit *e, yyjs
     if (items != NULL) {
         chunkq_move(&body, items);
     }
-    chunkq_add_copy(&body, "]}", 2);
+    buf_clear(&head);
+    jsonw_arr_end(&w);
+    jsonw_obj_end(&w);
+    chunkq_add_copy(&body, head.p, head.n);
     if (items == NULL || body.n_bytes > r->worker->body_bytes_max) {
         (void)req_fail(r, 413, "request_too_large",
                        "With the items that it refers to, the request exceeds the limit of %llu "

@@ -37,6 +37,16 @@ async function vendor(t) {
   return { asked, url: `http://127.0.0.1:${server.address().port}/v1` };
 }
 
+test('a model name that the gateway inserts is escaped', async (t) => {
+  const { asked, url: base } = await vendor(t);
+  const { cluster, url, secret } = await world(t, { openai: { dialect: 'openai', base_url: base, api_key: { value: 'of-the-vendor' } } });
+  const model = 'a"b\\c', openai = new OpenAI({ apiKey: secret, baseURL: `${url}/v1`, maxRetries: 0 });
+  await cluster.apply({ kind: 'route', name: 'omni-moderation-latest', spec: { targets: [{ provider: 'openai', model }] } });
+  await cluster.until('the route is known', async () => (await openai.models.list()).data.some((m) => m.id === 'omni-moderation-latest'));
+  await openai.moderations.create({ input: 'hello' });
+  assert.deepEqual(JSON.parse(asked.at(-1).body), { model, input: 'hello' });
+});
+
 test('images, audio, moderations and rerank are proxied', async (t) => {
   const { asked, url: base } = await vendor(t);
   const { cluster, url, secret } = await world(t, { openai: { dialect: 'openai', base_url: base, prices: 'openai', api_key: { value: 'of-the-vendor' } } });

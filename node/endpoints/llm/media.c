@@ -1,7 +1,7 @@
 #include "node/endpoints/llm/media.h"
 
 #include "base/http/form.h"
-#include "base/json.h"
+#include "base/jsonw.h"
 #include "node/endpoints/jobs/tracker.h"
 #include "node/endpoints/llm/media_bill.h"
 #include "node/pipeline/request/pure_job.h"
@@ -264,13 +264,13 @@ bool media_write_body(struct attempt *a, struct chunkq *out)
     chunkq_init(&rest);
     chunkq_share(&rest, &a->req->body.data);
     if (p->insert) {
-        const char *member =
-            arena_printf(&a->arena, "{\"model\":\"%.*s\",", SLICE_FMT(a->candidate.model));
+        const struct slice model = jsonw_single(&a->arena, "model", a->candidate.model);
         while (rest.n_bytes > 0 && first != '{') {
             (void)chunkq_peek(&rest, 0, &first, 1);
             chunkq_consume(&rest, 1);
         }
-        chunkq_add_copy(out, member, strlen(member));
+        chunkq_add_copy(out, model.p, model.n - 1); /* The other members follow. */
+        chunkq_add_copy(out, ",", 1);
     } else {
         struct buf name;
         struct jsonw w;

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/crypto.h"
-#include "base/json.h"
+#include "base/jsonw.h"
 #include "base/mem.h"
 #include "base/thresholds.h"
 #include "node/filters/responses_body.h"
@@ -107,17 +107,13 @@ static void ws_add_output(struct buf *items, yyjson_val *item)
 /* --- messages --- */
 
 /* Writes the start of an event for @lane. */
-static void ws_open(struct buf *out, const char *lane)
+static void ws_open(struct jsonw *w, struct buf *out, const char *lane, const char *type)
 {
-    struct jsonw w;
-
-    buf_add_u8(out, '{');
+    jsonw_init_obj(w, out);
     if (lane[0] != 0) {
-        buf_add_str(out, "\"stream_id\":");
-        jsonw_init(&w, out);
-        jsonw_str(&w, lane);
-        buf_add_u8(out, ',');
+        jsonw_kstr(w, "stream_id", lane);
     }
+    jsonw_kstr(w, "type", type);
 }
 
 static enum ws_action ws_refuse(struct buf *out, const char *lane, const char *code,
@@ -125,16 +121,16 @@ static enum ws_action ws_refuse(struct buf *out, const char *lane, const char *c
 {
     struct jsonw w;
 
-    ws_open(out, lane);
-    buf_add_str(out, "\"type\":\"error\",\"status\":400,\"error\":");
-    jsonw_init(&w, out);
-    jsonw_obj(&w);
+    ws_open(&w, out, lane, "error");
+    jsonw_ku64(&w, "status", 400);
+    jsonw_kobj(&w, "error");
     jsonw_kstr(&w, "type", "invalid_request_error");
     jsonw_kstr(&w, "code", code);
     jsonw_kstr(&w, "message", message);
     jsonw_kstr(&w, "param", param);
     jsonw_obj_end(&w);
-    buf_add_str(out, "}\n");
+    jsonw_obj_end(&w);
+    buf_add_u8(out, '\n');
     return WS_ACTION_REPLY;
 }
 
@@ -143,10 +139,9 @@ static void ws_empty_response(struct buf *out, const char *lane, const char *eve
 {
     struct jsonw w;
 
-    ws_open(out, lane);
-    buf_printf(out, "\"type\":\"%s\",\"sequence_number\":%d,\"response\":", event, no);
-    jsonw_init(&w, out);
-    jsonw_obj(&w);
+    ws_open(&w, out, lane, event);
+    jsonw_ki64(&w, "sequence_number", no);
+    jsonw_kobj(&w, "response");
     jsonw_kstr(&w, "id", id);
     jsonw_kstr(&w, "object", "response");
     jsonw_ki64(&w, "created_at", at_s);
@@ -159,7 +154,8 @@ static void ws_empty_response(struct buf *out, const char *lane, const char *eve
                         "\"output_tokens\":0,\"output_tokens_details\":{\"reasoning_tokens\":0},"
                         "\"total_tokens\":0}"));
     jsonw_obj_end(&w);
-    buf_add_str(out, "}\n");
+    jsonw_obj_end(&w);
+    buf_add_u8(out, '\n');
 }
 
 /* With `generate: false` no model is called. The input is only remembered for later messages. */
@@ -177,6 +173,8 @@ static enum ws_action ws_warm_up(struct responses_websocket *t, yyjson_val *root
     return WS_ACTION_REPLY;
 }
 
+#define WS_INPUT_EXTRA_BYTES 12 /* The key of `input`, its punctuation, and the closing brace. */
+
 /* Writes the body of the POST, without the fields that only the WebSocket has. */
 static void ws_body(yyjson_val *root, const struct buf *items, bool continues, bool lacks_input,
                     struct buf *out)
@@ -191,7 +189,7 @@ static void ws_body(yyjson_val *root, const struct buf *items, bool continues, b
     jsonw_kbool(&w, "stream", true);
     responses_body_members(&w, root, replaced + (continues ? 0 : lacks_input ? 1 : 2));
     if (continues || lacks_input) {
-        (void)buf_reserve(out, items->n + sizeof ",\"input\":[]}" - 1);
+        (void)buf_reserve(out, items->n + WS_INPUT_EXTRA_BYTES);
         responses_body_list(&w, "input", buf_slice(items));
     }
     jsonw_obj_end(&w);
@@ -334,6 +332,7 @@ static void ws_on_event(void *arg, void *turn_, struct slice name, struct slice 
     struct ws_turn *turn = turn_;
     bool ended = ws_event_is(name, data, "response.completed") ||
                  ws_event_is(name, data, "response.incomplete");
+    struct jsonw w;
 
     if (turn->remembers && (ended || ws_event_is(name, data, "response.output_item.done"))) {
         ws_learn(arg, turn, data, ended);
@@ -342,24 +341,26 @@ static void ws_on_event(void *arg, void *turn_, struct slice name, struct slice 
         buf_add_slice(out, data);
         return;
     }
-    ws_open(out, turn->lane);
-    buf_add_slice(out, slice_of(data.p + 1, data.n - 1));
+    jsonw_init_obj(&w, out);
+    jsonw_kstr(&w, "stream_id", turn->lane);
+    jsonw_items(&w, slice_of(data.p + 1, data.n - 1)); /* They end with the closing brace. */
 }
 
 static void ws_on_response(void *arg, void *turn_, int status, struct slice body, struct buf *out)
 {
     struct ws_turn *turn = turn_;
+    struct jsonw w;
 
     (void)arg;
-    ws_open(out, turn->lane);
+    ws_open(&w, out, turn->lane, status < 400 ? "response.completed" : "error");
     if (status < 400) {
-        buf_add_str(out, "\"type\":\"response.completed\",\"response\":");
-        buf_add_slice(out, body);
-        buf_add_u8(out, '}');
+        jsonw_kraw(&w, "response", body);
     } else {
-        buf_printf(out, "\"type\":\"error\",\"status\":%d,", status);
-        buf_add_slice(out, body.n > 1 ? slice_of(body.p + 1, body.n - 1) : SLICE("\"error\":{}}"));
+        const struct slice error = body.n > 2 ? slice_trim(body) : SLICE("{\"error\":{}}");
+        jsonw_ki64(&w, "status", status);
+        jsonw_items(&w, error.n > 2 ? slice_of(error.p + 1, error.n - 2) : SLICE(""));
     }
+    jsonw_obj_end(&w);
 }
 
 static void ws_on_turn_end(void *arg, void *turn_)

@@ -2,6 +2,7 @@
  * that came. A `cost` that the provider has put there is replaced: a member is there once. */
 #include "base/body/jsonscan.h"
 #include "base/check.h"
+#include "base/jsonw.h"
 #include "node/llm/dialect/answer.h"
 
 /* Where the member @name of the object @json is; false: not an object. */
@@ -37,6 +38,7 @@ static void cost_splice(const struct buf *usage, size_t at, size_t end, struct s
     struct jsonscan_value old;
     struct slice members;
     struct buf text;
+    struct jsonw w;
 
     if (usage->n == 0 || usage->full || end == 0 || !cost_find(buf_slice(usage), "cost", &old)) {
         return; /* `cost` is there twice already. */
@@ -47,7 +49,8 @@ static void cost_splice(const struct buf *usage, size_t at, size_t end, struct s
     }
     members = slice_trim(slice_of(usage->p + 1, usage->n - 2));
     buf_init(&text, 256);
-    buf_printf(&text, "%s\"cost\":%.*s", members.n > 0 ? "," : "", SLICE_FMT(cost));
+    jsonw_resume(&w, &text, members.n > 0);
+    jsonw_kraw(&w, "cost", cost);
     answer_replace(q, end - 1, end - 1, buf_slice(&text)); /* Before the last brace. */
     buf_deinit(&text);
 }

@@ -3,6 +3,7 @@
 
 #include "base/body/bulk.h"
 #include "base/check.h"
+#include "base/jsonw.h"
 #include "node/policy/guardrails/clean_cache.h"
 #include "node/policy/guardrails/doc_fields.h"
 #include "node/policy/guardrails/inspect.h"
@@ -36,6 +37,7 @@ static size_t unseen_count_earlier(struct unseen_walk *w, struct body list)
 
     for (size_t n = 2; last == 0 && from > 0; n *= 2) {
         yyjson_doc *doc = NULL;
+        struct jsonw writer;
         struct buf tail;
         size_t bytes;
         from = end > n ? end - n : 0;
@@ -46,7 +48,8 @@ static size_t unseen_count_earlier(struct unseen_walk *w, struct body list)
         }
         w->bytes_left -= bytes;
         buf_init(&tail, bytes + 1);
-        buf_add_u8(&tail, '[');
+        jsonw_init(&writer, &tail);
+        jsonw_arr(&writer); /* The commas and the closing bracket are copied from the body. */
         for (size_t i = from; i < end; i++) {
             body_add_json(body_part(&w->items, i), &tail);
             body_parts_add_before(&w->items, i + 1, &tail);
