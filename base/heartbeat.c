@@ -13,7 +13,8 @@ static const char *const heartbeat_names[HEARTBEAT_THREAD_N_] = {
     [HEARTBEAT_AUTHORED] = "authored", [HEARTBEAT_RECORDS] = "records",
     [HEARTBEAT_DISK] = "disk",         [HEARTBEAT_CACHE] = "cache",
     [HEARTBEAT_FILES] = "files",       [HEARTBEAT_BACKUP] = "backup",
-    [HEARTBEAT_LOG] = "log"};
+    [HEARTBEAT_LOG] = "log",           [HEARTBEAT_QUERY] = "query",
+    [HEARTBEAT_RECLAIM] = "reclaim"};
 
 static const struct {
     uint64_t us;

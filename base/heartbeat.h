@@ -29,6 +29,8 @@ enum heartbeat_thread {
     HEARTBEAT_FILES, /* Reads secrets, certificates and the configuration. */
     HEARTBEAT_BACKUP,
     HEARTBEAT_LOG,
+    HEARTBEAT_QUERY,
+    HEARTBEAT_RECLAIM,
     HEARTBEAT_THREAD_N_
 };
 

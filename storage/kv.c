@@ -10,11 +10,15 @@
 
 #include "base/check.h"
 #include "base/descriptors.h"
+#include "base/heartbeat.h"
 #include "base/mem.h"
 #include "base/thread.h"
+#include "storage/damage.h"
+#include "storage/files.h"
 
-#define MIB          (1ull << 20)
-#define KV_KEY_BYTES 256
+#define MIB            (1ull << 20)
+#define KV_KEY_BYTES   256
+#define KV_FLUSH_BYTES (48 * MIB) /* The free space for a flush of the write-ahead logs. */
 /* Opening needs almost no space, and the write-ahead log takes only what it holds. */
 #define KV_OPTIONS_TEXT \
     "avoid_flush_during_recovery=true;allow_fallocate=false;max_bgerror_resume_count=0"
@@ -29,6 +33,10 @@ struct kv {
     bool has_reclaimer;
     _Atomic bool reclaiming;
     struct buf from, to; /* The range that is being reclaimed. */
+    char *dir;
+    /* The reclaimer only waits for RocksDB, so its progress is read from the size of the files. */
+    struct heartbeat *reclaim_heartbeat; /* NULL unless it runs. */
+    uint64_t reclaim_bytes;
 };
 
 struct kv_iter {
@@ -39,37 +47,16 @@ struct kv_iter {
     char *why;
 };
 
-static int kv_status(char *why, struct errmsg *err)
-{
-    int rv;
-
-    if (why == NULL) {
-        return 0;
-    }
-    rv = strstr(why, "orruption") != NULL || strstr(why, "No such file") != NULL ? Q_ECORRUPT
-                                                                                 : Q_EIO;
-    errmsg_set(err, "%s", why);
-    rocksdb_free(why);
-    return rv;
-}
-
 /* --- directories --- */
 
 bool kv_exists(const char *dir)
 {
-    struct stat st;
-
-    return stat(dir, &st) == 0;
+    return files_exist(dir);
 }
 
 void kv_destroy(const char *dir)
 {
-    rocksdb_options_t *o = rocksdb_options_create();
-    char *why = NULL;
-
-    rocksdb_destroy_db(o, dir, &why);
-    (void)kv_status(why, NULL);
-    rocksdb_options_destroy(o);
+    files_remove(dir);
 }
 
 int kv_move(const char *dir, const char *to, struct errmsg *err)
@@ -134,21 +121,24 @@ static rocksdb_options_t *kv_options(void)
     return o;
 }
 
-int kv_open(const char *dir, struct kv **ret, struct errmsg *err)
+static int kv_open_with(rocksdb_options_t *options, const char *dir, struct kv **ret,
+                        struct errmsg *err)
 {
-    rocksdb_options_t *options = kv_options();
     char *why = NULL;
     rocksdb_t *rocks;
     struct kv *kv;
 
+    files_begin();
     kv_make_dir(dir);
     rocks = rocksdb_open(options, dir, &why);
+    files_end();
     if (why != NULL) {
         rocksdb_options_destroy(options);
-        return kv_status(why, err);
+        return damage_status(why, err);
     }
     kv = *ret = mem_zalloc(sizeof *kv);
     kv->rocks = rocks;
+    kv->dir = mem_strdup(dir);
     kv->options = options;
     kv->write = rocksdb_writeoptions_create();
     kv->read = rocksdb_readoptions_create();
@@ -156,6 +146,53 @@ int kv_open(const char *dir, struct kv **ret, struct errmsg *err)
     buf_init(&kv->from, KV_KEY_BYTES);
     buf_init(&kv->to, KV_KEY_BYTES);
     return 0;
+}
+
+/* Write-ahead logs would pile up over restarts, and nothing would notice if the oldest of them went
+ * missing. A failure shows at the next commit. */
+static void kv_flush(struct kv *kv)
+{
+    rocksdb_flushoptions_t *o = rocksdb_flushoptions_create();
+    char *why = NULL;
+
+    files_begin();
+    rocksdb_flush(kv->rocks, o, &why);
+    files_end();
+    (void)damage_status(why, NULL);
+    rocksdb_flushoptions_destroy(o);
+}
+
+int kv_open(const char *dir, struct kv **ret, struct errmsg *err)
+{
+    int rv = damage_check(dir, err);
+
+    rv = rv != 0 ? rv : kv_open_with(kv_options(), dir, ret, err);
+    if (rv == 0 && files_space(dir).free_bytes >= KV_FLUSH_BYTES + files_bytes(dir)) {
+        kv_flush(*ret);
+    }
+    return rv;
+}
+
+static rocksdb_options_t *kv_options_damaged(void)
+{
+    rocksdb_options_t *o = kv_options();
+
+    rocksdb_options_set_create_if_missing(o, 0);
+    rocksdb_options_set_disable_auto_compactions(o, 1);
+    rocksdb_options_set_wal_recovery_mode(o, rocksdb_skip_any_corrupted_records_recovery);
+    return o;
+}
+
+int kv_open_damaged(const char *dir, struct kv **ret, struct errmsg *err)
+{
+    rocksdb_options_t *options = kv_options_damaged();
+    int rv = kv_open_with(kv_options_damaged(), dir, ret, err);
+
+    if (rv != 0 && damage_repair(options, dir)) {
+        rv = kv_open_with(kv_options_damaged(), dir, ret, err);
+    }
+    rocksdb_options_destroy(options);
+    return rv;
 }
 
 void kv_close(struct kv *kv)
@@ -167,7 +204,11 @@ void kv_close(struct kv *kv)
         rocksdb_disable_manual_compaction(kv->rocks);
         thread_join(kv->reclaimer);
     }
+    heartbeat_free(kv->reclaim_heartbeat);
+    files_begin();
     rocksdb_close(kv->rocks);
+    files_end();
+    mem_free(kv->dir);
     rocksdb_options_destroy(kv->options);
     rocksdb_writeoptions_destroy(kv->write);
     rocksdb_readoptions_destroy(kv->read);
@@ -199,9 +240,11 @@ int kv_commit(struct kv *kv, bool sync, struct errmsg *err)
     char *why = NULL;
 
     rocksdb_writeoptions_set_sync(kv->write, sync);
+    files_begin();
     rocksdb_write(kv->rocks, kv->write, kv->batch, &why);
+    files_end();
     rocksdb_writebatch_clear(kv->batch);
-    return kv_status(why, err);
+    return damage_status(why, err);
 }
 
 static void kv_reclaim_thread(void *arg)
@@ -228,12 +271,27 @@ void kv_reclaim(struct kv *kv, struct slice from, struct slice to)
     buf_add_slice(&kv->to, to);
     atomic_store(&kv->reclaiming, true);
     kv->has_reclaimer = true;
+    heartbeat_free(kv->reclaim_heartbeat);
+    kv->reclaim_heartbeat = heartbeat_new(HEARTBEAT_RECLAIM, clock_system());
+    heartbeat_begin(kv->reclaim_heartbeat);
     ASSERT(thread_start(&kv->reclaimer, "reclaim", kv_reclaim_thread, kv) == 0);
 }
 
 bool kv_is_reclaiming(struct kv *kv)
 {
-    return atomic_load(&kv->reclaiming);
+    const bool is_running = atomic_load(&kv->reclaiming);
+    const uint64_t bytes = is_running ? files_bytes(kv->dir) : 0;
+
+    if (is_running && bytes != kv->reclaim_bytes) {
+        heartbeat_end(kv->reclaim_heartbeat);
+        heartbeat_begin(kv->reclaim_heartbeat);
+    } else if (!is_running) {
+        heartbeat_end(kv->reclaim_heartbeat);
+        heartbeat_free(kv->reclaim_heartbeat);
+        kv->reclaim_heartbeat = NULL;
+    }
+    kv->reclaim_bytes = bytes;
+    return is_running;
 }
 
 /* --- reading --- */
@@ -255,9 +313,11 @@ int kv_get(struct kv *kv, const struct kv_snapshot *at, struct slice key, struct
     size_t n = 0;
 
     rocksdb_readoptions_set_snapshot(kv->read, (const rocksdb_snapshot_t *)at);
+    files_begin();
     p = rocksdb_get(kv->rocks, kv->read, key.p, key.n, &n, &why);
+    files_end();
     if (p == NULL) {
-        return why != NULL ? kv_status(why, err) : Q_ENOTFOUND;
+        return why != NULL ? damage_status(why, err) : Q_ENOTFOUND;
     }
     buf_add(out, p, n);
     rocksdb_free(p);
@@ -291,13 +351,17 @@ bool kv_iter_seek(struct kv_iter *it, struct slice prefix, struct slice from)
     ASSERT(prefix.n < sizeof it->bound);
     memset(it->bound, 0xff, sizeof it->bound);
     memcpy(it->bound, prefix.p, prefix.n);
+    files_begin();
     rocksdb_iter_seek(it->rocks, from.p, from.n);
+    files_end();
     return kv_iter_is_valid(it);
 }
 
 bool kv_iter_next(struct kv_iter *it)
 {
+    files_begin();
     rocksdb_iter_next(it->rocks);
+    files_end();
     return kv_iter_is_valid(it);
 }
 
@@ -319,7 +383,7 @@ struct slice kv_iter_value(const struct kv_iter *it)
 
 int kv_iter_end(struct kv_iter *it, struct errmsg *err)
 {
-    int rv = kv_status(it->why, err);
+    int rv = damage_status(it->why, err);
 
     rocksdb_iter_destroy(it->rocks);
     rocksdb_readoptions_destroy(it->read);

@@ -18,6 +18,8 @@ int kv_move(const char *dir, const char *to, struct errmsg *err);
 void kv_destroy(const char *dir); /* Deletes a closed store, if there is one. */
 
 int kv_open(const char *dir, struct kv **ret, struct errmsg *err); /* Creates it if necessary. */
+/* Opens a damaged store, to read what is left of it. */
+int kv_open_damaged(const char *dir, struct kv **ret, struct errmsg *err);
 void kv_close(struct kv *kv); /* Free all snapshots and iterators first. NULL is fine. */
 
 /* Staged writes are invisible until kv_commit(). Ranges include @from and exclude @to. */

@@ -5,18 +5,18 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <zstd.h>
 
 #include "base/check.h"
 #include "base/crypto.h"
 #include "base/descriptors.h"
 #include "base/mem.h"
+#include "storage/damage.h"
+#include "storage/files.h"
 
 #define MIB             (1ull << 20)
 #define KEY_BYTES       8
 #define PACK_LEVEL      1             /* Higher levels gain little on rows. */
-#define ROOM_BYTES      (16 * MIB)    /* For RocksDB's own files, and for deleting. */
 #define NOTE_BIT        (1ull << 63)  /* Notes share the tail's column family, above its numbers. */
 #define EXTRA_BITS      (15ull << 60) /* Extras share that of the blocks, above their keys. */
 #define LONG_BYTES      (2 * MIB)
@@ -37,7 +37,11 @@ struct shelf {
     struct buf
         last; /* The last block, if read twice in a row: lookups come in runs, scans do not. */
     uint64_t last_at;
-    bool failed; /* A write has: Debian's RocksDB would abort at a sync. */
+    bool failed;          /* A write has: Debian's RocksDB would abort at a sync. */
+    bool is_aside;        /* It is known to be damaged, and is read for what is left. */
+    struct errmsg damage; /* Empty if none was found. */
+    unsigned scrub_cf;
+    uint64_t scrub_at;
 };
 
 static void shelf_key(uint64_t v, char key[KEY_BYTES])
@@ -84,13 +88,17 @@ static int shelf_show(const struct shelf *s, enum shelf_cf cf, uint64_t at, stru
 }
 
 /* RocksDB's sentence becomes ours. */
-static int shelf_said(char *why, struct errmsg *err)
+static int shelf_said(struct shelf *s, char *why, struct errmsg *err)
 {
-    int rv = why == NULL ? 0 : strstr(why, "orruption") != NULL ? Q_ECORRUPT : Q_EIO;
+    struct errmsg said;
+    int rv = damage_status(why, &said);
 
-    if (why != NULL) {
-        errmsg_set(err, "%s", why);
-        rocksdb_free(why);
+    if (rv != 0) {
+        errmsg_set(err, "%s", said.text);
+    }
+    if (rv == Q_ECORRUPT && !s->is_aside) {
+        s->damage = said;
+        return Q_EIO;
     }
     return rv;
 }
@@ -98,15 +106,14 @@ static int shelf_said(char *why, struct errmsg *err)
 static int shelf_wrote(struct shelf *s, char *why, struct errmsg *err)
 {
     s->failed = s->failed || why != NULL;
-    return shelf_said(why, err);
+    return shelf_said(s, why, err);
 }
 
 bool shelf_has_room(const char *dir, uint64_t bytes)
 {
-    struct statvfs v;
+    const struct files_space v = files_space(dir);
 
-    return statvfs(dir, &v) != 0 || v.f_blocks == 0 ||
-           (uint64_t)v.f_bavail * v.f_frsize >= bytes + ROOM_BYTES;
+    return v.size_bytes == 0 || v.free_bytes >= bytes + SHELF_ROOM_BYTES;
 }
 
 /* Each log file would reserve the size of a write buffer. The C API has no function to stop it. */
@@ -161,10 +168,12 @@ static int shelf_open_once(const char *dir, struct shelf *s, struct errmsg *err)
         errmsg_set(err, "the disk is full");
         return Q_ENOSPC;
     }
+    files_begin();
     s->rocks =
         rocksdb_open_column_families(s->options[0], dir, SHELF_CF_N_, names,
                                      (const rocksdb_options_t *const *)s->options, s->cf, &why);
-    return shelf_said(why, err);
+    files_end();
+    return damage_status(why, err);
 }
 
 static void shelf_free(struct shelf *s)
@@ -183,12 +192,9 @@ static void shelf_free(struct shelf *s)
     mem_free(s);
 }
 
-int shelf_open(const char *dir, const uint8_t key[32], uint64_t unit, struct shelf **ret,
-               bool *ret_lost, struct errmsg *err)
+static struct shelf *shelf_new(const uint8_t key[32], uint64_t unit)
 {
     struct shelf *s = mem_zalloc(sizeof *s);
-    char aside[4096];
-    int rv;
 
     for (unsigned i = 0; i < SHELF_CF_N_; i++) {
         s->options[i] = shelf_options((enum shelf_cf)i, unit);
@@ -204,15 +210,12 @@ int shelf_open(const char *dir, const uint8_t key[32], uint64_t unit, struct she
     s->unpacker = ZSTD_createDCtx();
     ASSERT(s->packer != NULL && s->unpacker != NULL);
     memcpy(s->key, key, sizeof s->key);
-    *ret_lost = false;
-    (void)mkdir(dir, 0700);
-    rv = shelf_open_once(dir, s, err);
-    (void)snprintf(aside, sizeof aside, "%s.damaged", dir);
-    if (rv == Q_ECORRUPT && rename(dir, aside) == 0) {
-        *ret_lost = true;
-        (void)mkdir(dir, 0700);
-        rv = shelf_open_once(dir, s, err);
-    }
+    return s;
+}
+
+static int shelf_opened(const char *dir, struct shelf *s, int rv, struct shelf **ret,
+                        struct errmsg *err)
+{
     if (rv != 0) {
         shelf_free(s);
         errmsg_wrap(err, "%s", dir);
@@ -222,12 +225,135 @@ int shelf_open(const char *dir, const uint8_t key[32], uint64_t unit, struct she
     return 0;
 }
 
+int shelf_open(const char *dir, const uint8_t key[32], uint64_t unit, struct shelf **ret,
+               struct errmsg *err)
+{
+    struct shelf *s = shelf_new(key, unit);
+    int rv = damage_check(dir, err);
+
+    files_begin();
+    (void)mkdir(dir, 0700);
+    files_end();
+    return shelf_opened(dir, s, rv != 0 ? rv : shelf_open_once(dir, s, err), ret, err);
+}
+
+/* --- damage --- */
+
+/* Returns whether it exists. */
+static bool shelf_find_aside(const char *dir, char ret[FILES_PATH_BYTES])
+{
+    (void)snprintf(ret, FILES_PATH_BYTES, "%s/damaged", dir);
+    if (files_exist(ret)) {
+        return true;
+    }
+    ret[strlen(ret) - strlen("/damaged")] = '.';
+    return files_exist(ret);
+}
+
+bool shelf_has_aside(const char *dir)
+{
+    char aside[FILES_PATH_BYTES];
+
+    return shelf_find_aside(dir, aside);
+}
+
+void shelf_drop_aside(const char *dir)
+{
+    char aside[FILES_PATH_BYTES];
+
+    if (shelf_find_aside(dir, aside)) {
+        files_remove(aside);
+    }
+}
+
+int shelf_move_aside(const char *dir, struct errmsg *err)
+{
+    char aside[FILES_PATH_BYTES];
+    int rv;
+
+    if (!files_exist(dir)) {
+        return 0;
+    }
+    shelf_drop_aside(dir);
+    (void)snprintf(aside, sizeof aside, "%s.damaged", dir);
+    files_begin();
+    rv = files_is_volume(dir) ? -1 : rename(dir, aside);
+    files_end();
+    if (rv != 0) {
+        (void)snprintf(aside, sizeof aside, "%s/damaged", dir);
+        rv = files_move(dir, aside);
+    }
+    if (rv != 0) {
+        errmsg_set(err, "the damaged files in %s cannot be moved aside (%s); delete them", dir,
+                   err_str(rv));
+    }
+    return rv;
+}
+
+int shelf_open_aside(const char *dir, const uint8_t key[32], uint64_t unit, struct shelf **ret,
+                     struct errmsg *err)
+{
+    struct shelf *s = shelf_new(key, unit);
+    char aside[FILES_PATH_BYTES];
+    int rv;
+
+    s->is_aside = true;
+    for (unsigned i = 0; i < SHELF_CF_N_; i++) {
+        rocksdb_options_set_disable_auto_compactions(s->options[i], 1);
+        rocksdb_options_set_create_if_missing(s->options[i], 0);
+    }
+    (void)shelf_find_aside(dir, aside);
+    rv = shelf_open_once(aside, s, err);
+    if (rv != 0 && rv != Q_ENOSPC && damage_repair(s->options[SHELF_BLOCKS], aside)) {
+        rv = shelf_open_once(aside, s, err);
+    }
+    return shelf_opened(aside, s, rv, ret, err);
+}
+
+const struct errmsg *shelf_damage(const struct shelf *s)
+{
+    return s->damage.text[0] != 0 ? &s->damage : NULL;
+}
+
+/* RocksDB verifies the checksum of each block that an iterator reads. */
+bool shelf_scrub(struct shelf *s, uint64_t bytes)
+{
+    rocksdb_iterator_t *it = rocksdb_create_iterator_cf(s->rocks, s->read, s->cf[s->scrub_cf]);
+    char key[KEY_BYTES], *why = NULL;
+    size_t n, n_read = 0;
+    bool has_more;
+
+    shelf_key(s->scrub_at, key);
+    files_begin();
+    for (rocksdb_iter_seek(it, key, KEY_BYTES); rocksdb_iter_valid(it) != 0 && n_read < bytes;
+         rocksdb_iter_next(it)) {
+        (void)rocksdb_iter_value(it, &n);
+        n_read += n;
+    }
+    files_end();
+    has_more = rocksdb_iter_valid(it) != 0;
+    if (has_more) {
+        const char *at = rocksdb_iter_key(it, &n);
+        s->scrub_at = shelf_key_read(at, n);
+    } else {
+        s->scrub_at = 0;
+        s->scrub_cf = (s->scrub_cf + 1) % SHELF_CF_N_;
+    }
+    rocksdb_iter_get_error(it, &why);
+    rocksdb_iter_destroy(it);
+    return shelf_said(s, why, NULL) == 0 && (has_more || s->scrub_cf > 0);
+}
+
+/* --- writing and reading --- */
+
 void shelf_close(struct shelf *s)
 {
     for (unsigned i = 0; i < SHELF_CF_N_; i++) {
         rocksdb_column_family_handle_destroy(s->cf[i]);
     }
+    files_begin();
     rocksdb_close(s->rocks);
+    files_end();
     shelf_free(s);
 }
 
@@ -238,8 +364,10 @@ int shelf_add(struct shelf *s, uint64_t no, struct slice bytes, bool sync, struc
 
     shelf_key(no, key);
     shelf_hide(s, SHELF_TAIL, no, bytes, &sealed);
+    files_begin();
     rocksdb_put_cf(s->rocks, sync ? s->sync : s->write, s->cf[SHELF_TAIL], key, KEY_BYTES, sealed.p,
                    sealed.n, &why);
+    files_end();
     buf_deinit(&sealed);
     return shelf_wrote(s, why, err);
 }
@@ -252,7 +380,9 @@ int shelf_sync(struct shelf *s, struct errmsg *err)
         errmsg_set(err, "an earlier write has failed");
         return Q_EIO;
     }
+    files_begin();
     rocksdb_flush_wal(s->rocks, 1, &why);
+    files_end();
     return shelf_wrote(s, why, err);
 }
 
@@ -333,10 +463,45 @@ int shelf_commit(struct shelf *s, struct errmsg *err)
 
     if (rocksdb_writebatch_count(s->changes) > 0) {
         buf_clear(&s->last);
+        files_begin();
         rocksdb_write(s->rocks, s->write, s->changes, &why);
+        files_end();
         rocksdb_writebatch_clear(s->changes);
     }
     return shelf_wrote(s, why, err);
+}
+
+/* Returns false if the iterator has met an error. */
+static bool shelf_seek(rocksdb_iterator_t *it, uint64_t at)
+{
+    char key[KEY_BYTES], *why = NULL;
+
+    shelf_key(at, key);
+    files_begin();
+    rocksdb_iter_seek(it, key, KEY_BYTES);
+    files_end();
+    rocksdb_iter_get_error(it, &why);
+    return damage_status(why, NULL) == 0;
+}
+
+/* Moves to the first readable key from @at on. The steps double, so that one damaged range does not
+ * hide the keys between it and the next. */
+static void shelf_skip_damage(rocksdb_iterator_t *it, uint64_t at)
+{
+    uint64_t bad = at, good = at;
+
+    for (uint64_t step = 1; !shelf_seek(it, good); step *= 2) {
+        if (good == UINT64_MAX) {
+            return;
+        }
+        bad = good;
+        good = step < UINT64_MAX - good ? good + step : UINT64_MAX;
+    }
+    while (good - bad > 1) {
+        const uint64_t middle = bad + (good - bad) / 2;
+        *(shelf_seek(it, middle) ? &good : &bad) = middle;
+    }
+    (void)shelf_seek(it, good);
 }
 
 static int shelf_walk(struct shelf *s, enum shelf_cf cf, uint64_t from, bool back, shelf_each each,
@@ -348,9 +513,11 @@ static int shelf_walk(struct shelf *s, enum shelf_cf cf, uint64_t from, bool bac
 
     shelf_key(from, key);
     if (back) {
+        files_begin();
         rocksdb_iter_seek_for_prev(it, key, KEY_BYTES);
-    } else {
-        rocksdb_iter_seek(it, key, KEY_BYTES);
+        files_end();
+    } else if (!shelf_seek(it, from) && s->is_aside) {
+        shelf_skip_damage(it, from);
     }
     while (rocksdb_iter_valid(it) != 0) {
         size_t n_key, n;
@@ -369,15 +536,20 @@ static int shelf_walk(struct shelf *s, enum shelf_cf cf, uint64_t from, bool bac
         if (!more) {
             break;
         }
+        files_begin();
         if (back) {
             rocksdb_iter_prev(it);
         } else {
             rocksdb_iter_next(it);
         }
+        files_end();
+        if (s->is_aside && !back && rocksdb_iter_valid(it) == 0 && no < UINT64_MAX) {
+            shelf_skip_damage(it, no + 1);
+        }
     }
     rocksdb_iter_get_error(it, &why);
     rocksdb_iter_destroy(it);
-    return shelf_said(why, err);
+    return shelf_said(s, why, err);
 }
 
 int shelf_tail(struct shelf *s, shelf_each each, void *arg, struct errmsg *err)
@@ -408,8 +580,10 @@ static int shelf_get(struct shelf *s, enum shelf_cf cf, uint64_t at, struct buf 
     int rv;
 
     shelf_key(at, key);
+    files_begin();
     p = rocksdb_get_cf(s->rocks, s->read, s->cf[cf], key, KEY_BYTES, &n, &why);
-    rv = shelf_said(why, err);
+    files_end();
+    rv = shelf_said(s, why, err);
     if (rv != 0 || p == NULL) {
         return rv != 0 ? rv : Q_ENOTFOUND;
     }
@@ -462,7 +636,9 @@ void shelf_reclaim(struct shelf *s, uint64_t from, uint64_t to)
     shelf_key(from, first);
     shelf_key(to, last);
     for (unsigned cf = SHELF_HEADS; cf <= SHELF_BLOCKS && !s->failed; cf++) {
+        files_begin();
         rocksdb_compact_range_cf(s->rocks, s->cf[cf], first, KEY_BYTES, last, KEY_BYTES);
+        files_end();
     }
 }
 

@@ -16,15 +16,35 @@
 #include "base/slice.h"
 
 struct shelf;
-/* Everything in it is sealed with @key. Creates the folder. What cannot be opened because it is
- * damaged is put aside (DIR.damaged), once, and a new one begun: *ret_lost. RocksDB's files and
- * logs are sized by @unit: beside the live data, they take at most SHELF_SPARE_UNITS of it. */
+/* Everything in it is sealed with @key. Creates the folder. Returns Q_ECORRUPT if it is damaged.
+ * RocksDB's files and logs are sized by @unit: beside the live data, they take at most
+ * SHELF_SPARE_UNITS of it. */
 #define SHELF_SPARE_UNITS 24
+#define SHELF_ROOM_BYTES  (16ull << 20) /* For RocksDB's own files, and for deleting. */
 int shelf_open(const char *dir, const uint8_t key[32], uint64_t unit, struct shelf **ret,
-               bool *ret_lost, struct errmsg *err);
+               struct errmsg *err);
 void shelf_close(struct shelf *s);
 /* Ask before writing: after a write that has failed, a shelf can only be closed. */
 bool shelf_has_room(const char *dir, uint64_t bytes);
+
+/* --- damage --- */
+
+/* Returns what is damaged, or NULL. The operation that finds it fails with Q_EIO, so that nobody
+ * takes the data for absent. */
+const struct errmsg *shelf_damage(const struct shelf *s);
+/* Checks about @bytes more of the files. Returns false at the end; the next call starts again. */
+bool shelf_scrub(struct shelf *s, uint64_t bytes);
+/* Moves the closed shelf to DIR.damaged, or to DIR/damaged if DIR is a volume. An earlier damaged
+ * one is deleted. */
+int shelf_move_aside(const char *dir, struct errmsg *err);
+bool shelf_has_aside(const char *dir);
+void shelf_drop_aside(const char *dir);
+/* Opens what was moved aside. Walks from old to new skip what cannot be read, and reads of such
+ * values return Q_ECORRUPT. */
+int shelf_open_aside(const char *dir, const uint8_t key[32], uint64_t unit, struct shelf **ret,
+                     struct errmsg *err);
+
+/* --- writing and reading --- */
 
 /* @no grows by one from call to call; the first of a new tail is any. */
 int shelf_add(struct shelf *s, uint64_t no, struct slice bytes, bool sync, struct errmsg *err);

@@ -214,11 +214,70 @@ static void checks_state(struct checks *c, yyjson_val *node)
     }
 }
 
+static void checks_record_store(struct checks *c, yyjson_val *member)
+{
+    const char *name = cli_text(member, "name", "?");
+    long long to_fetch = checks_number(member, "records.to_fetch", 0);
+
+    if (yyjson_is_true(table_at(member, "records.off"))) {
+        checks_report(c, CHECKS_FAILED,
+                      "The record store of %s is off or hangs. Check its disk, and read its log.",
+                      name);
+    } else if (to_fetch > 0) {
+        checks_report(c, CHECKS_WARNING,
+                      "%s is repairing, with %lld records still to fetch. Wait before you stop or "
+                      "replace another server.",
+                      name, to_fetch);
+    }
+}
+
+static void checks_dataset_copy(struct checks *c, yyjson_val *member)
+{
+    if (checks_is(member, "state", "copying")) {
+        checks_report(c, CHECKS_WARNING,
+                      "%s has an incomplete copy of datasets and scores. Wait before you stop or "
+                      "replace another server; records.repair_rate sets the speed.",
+                      cli_text(member, "name", "?"));
+    } else if (checks_is(member, "state", "unknown")) {
+        checks_report(c, CHECKS_WARNING,
+                      "%s does not report on its copy of datasets and scores. Check that it runs.",
+                      cli_text(member, "name", "?"));
+    }
+}
+
+static void checks_dataset_store(struct checks *c, yyjson_val *node)
+{
+    if (checks_number(node, "metrics.quorate_authored_lost", 0) > 0) {
+        checks_report(c, CHECKS_FAILED,
+                      "%s has lost datasets or scores that no other node had. Restore a backup or "
+                      "accept that, and delete authored.lost in its data directory.",
+                      checks_node_name(node));
+    }
+    if (checks_number(node, "metrics.quorate_authored_refusing", 0) > 0) {
+        checks_report(c, CHECKS_WARNING,
+                      "%s refuses dataset rows and scores, because a server has no room for them. "
+                      "Delete a dataset, or enlarge the fullest disk.",
+                      checks_node_name(node));
+    }
+}
+
+static void checks_datasets(struct checks *c, yyjson_val *cluster)
+{
+    if (checks_number(cluster, "data.authored.copies", 1) == 0) {
+        checks_report(c, CHECKS_FAILED,
+                      "No reachable server has all datasets and scores. Start the servers that are "
+                      "down, or restore a backup.");
+    }
+    checks_each(c, table_at(cluster, "data.authored.members"), checks_dataset_copy);
+    checks_each(c, yyjson_obj_get(c->facts, "nodes"), checks_dataset_store);
+}
+
 static void checks_records(struct checks *c, yyjson_val *cluster)
 {
     long long lost = checks_number(cluster, "data.records.lost", 0);
     long long few = checks_number(cluster, "data.records.under_replicated", 0);
 
+    checks_each(c, yyjson_obj_get(cluster, "members"), checks_record_store);
     if (lost > 0) {
         checks_report(c, CHECKS_WARNING, "%lld records were lost with their last copy.", lost);
     }
@@ -434,6 +493,7 @@ static const struct checks_row {
     {"state", "nodes", checks_state, "No endpoint reports a different state."},
     {"clocks", NULL, checks_clocks, "No clock differs from the cluster's time."},
     {"records", NULL, checks_records, "No record lacks a copy."},
+    {"datasets", NULL, checks_datasets, "Every server has all datasets and scores."},
     {"disk", "nodes", checks_disk, "No endpoint is short of disk space."},
     {"readiness", "nodes", checks_ready, "Every endpoint is ready."},
     {"threads", "nodes", checks_threads, "No endpoint has a stalled thread."},

@@ -7,7 +7,8 @@ int authored_hooks_open(struct node *n, const uint8_t master[32], void (*on_fata
                                      .master_key = master,
                                      .loop = n->loop,
                                      .mailbox = n->mailbox,
-                                     .disk_low = &n->disk_low,
+                                     .room_bytes = &n->disk.authored_room_bytes,
+                                     .disk_tight = &n->disk.is_tight,
                                      .copy_bytes_per_s = n->cfg.records_repair_bytes,
                                      .on_fatal = on_fatal};
 

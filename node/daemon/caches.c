@@ -17,7 +17,7 @@ static struct disk_cache *caches_start_disk(struct node *n, const char *name, ui
                                  .bytes_max = bytes_max,
                                  .pause_ms = unmetered ? 0 : CACHES_PAUSE_MS,
                                  .unmetered = unmetered,
-                                 .disk_low = &n->disk_low};
+                                 .room_bytes = &n->disk.cache_room_bytes};
     struct disk_cache *disk;
 
     if (bytes_max == 0) {

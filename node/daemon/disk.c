@@ -8,76 +8,148 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/heartbeat.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/metrics.h"
 #include "base/thread.h"
 #include "node/daemon/node.h"
+#include "storage/files.h"
 #include "storage/mark.h"
 
-#define DISK_LOOK_MS     500
-#define DISK_LOW_DEFAULT (64ull << 20)
-#define DISK_ASIDE       "rejoin-old"
+#define DISK_LOOK_MS        500
+#define DISK_LOW_DEFAULT    (64ull << 20)
+#define DISK_HEADROOM_MAX   (128ull << 20)
+#define DISK_COMPACTION_MAX (384ull << 20) /* The most that one compaction of datasets rewrites. */
+#define DISK_ASIDE          "rejoin-old"
 
 /* --- free space --- */
 
-static uint64_t disk_limit(struct node *n)
-{
-    uint64_t tenth = db_size_bytes(n->db) / 10;
+struct disk_turned {
+    struct letter letter;
+    struct node *node;
+};
 
-    if (n->cfg.disk_low > 0) {
-        return n->cfg.disk_low;
+static uint64_t disk_min(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+static uint64_t disk_above(uint64_t free_bytes, uint64_t threshold)
+{
+    return free_bytes > threshold ? free_bytes - threshold : 0;
+}
+
+/* Thread: raft loop. */
+static void disk_on_turned(struct letter *l)
+{
+    struct disk_turned *m = CONTAINER_OF(l, struct disk_turned, letter);
+
+    if (!m->node->disk.is_stopped) {
+        consensus_unfit(m->node->consensus, atomic_load(&m->node->disk_low));
     }
-    return tenth < DISK_LOW_DEFAULT ? tenth : DISK_LOW_DEFAULT;
+    mem_free(m);
 }
 
 static void disk_turn(struct node *n, bool low, uint64_t free_bytes, uint64_t limit)
 {
+    struct disk_turned *m = mem_alloc(sizeof *m);
+
     atomic_store(&n->disk_low, low);
     metric_add(METRIC_disk_low, low ? 1 : -1);
     if (low) {
-        LOG_WARN("the disk is nearly full: new requests and admin writes are refused",
+        LOG_WARN("the disk is nearly full: new requests and most admin writes are refused",
                  LOG_U64("free_bytes", free_bytes), LOG_U64("limit_bytes", limit));
     } else {
         LOG_INFO("the disk has room again", LOG_U64("free_bytes", free_bytes));
     }
-    if (n->consensus != NULL) {
-        consensus_unfit(n->consensus, low);
-    }
+    *m = (struct disk_turned){.letter.deliver = disk_on_turned, .node = n};
+    mailbox_send(n->mailbox, &m->letter);
+}
+
+/* Datasets and scores cannot be evicted, so the space for compacting them is always kept free. */
+static void disk_divide(struct node *n, struct files_space v, uint64_t limit)
+{
+    const uint64_t headroom = disk_min(v.size_bytes / 10, DISK_HEADROOM_MAX);
+    const uint64_t floor = limit + headroom / 2;
+    struct disk_watch *d = &n->disk;
+    char authored[FILES_PATH_BYTES];
+    uint64_t compaction;
+
+    (void)snprintf(authored, sizeof authored, "%s/authored", n->cfg.data_dir);
+    compaction = disk_min(files_bytes(authored), DISK_COMPACTION_MAX);
+    atomic_store(&d->floor_bytes, floor);
+    atomic_store(&d->reserve_bytes, limit + headroom + compaction);
+    atomic_store(&d->is_tight, v.free_bytes < floor);
+    atomic_store(&d->authored_room_bytes, disk_above(v.free_bytes, floor + compaction));
+    atomic_store(&d->cache_room_bytes, disk_above(v.free_bytes, limit + headroom + compaction));
 }
 
 static void disk_look(struct node *n)
 {
-    uint64_t free_bytes = db_free_bytes(n->db), limit = disk_limit(n);
-    bool low = atomic_load(&n->disk_low);
+    const struct files_space v = files_space(n->cfg.data_dir);
+    const uint64_t limit =
+        n->cfg.disk_low > 0 ? n->cfg.disk_low : disk_min(v.size_bytes / 10, DISK_LOW_DEFAULT);
+    const bool low = atomic_load(&n->disk_low);
 
-    metric_add(METRIC_disk_free_bytes, (int64_t)free_bytes - n->disk_told);
-    n->disk_told = (int64_t)free_bytes;
-    if (low ? free_bytes >= limit + limit / 4 : free_bytes < limit) {
-        disk_turn(n, !low, free_bytes, limit);
+    metric_add(METRIC_disk_free_bytes, (int64_t)v.free_bytes - n->disk.reported_bytes);
+    n->disk.reported_bytes = (int64_t)v.free_bytes;
+    /* A file system that reports no size is taken to have room. */
+    disk_divide(n, v.size_bytes > 0 ? v : (struct files_space){INT64_MAX, INT64_MAX}, limit);
+    if (low ? v.free_bytes >= limit + limit / 4 : v.free_bytes < limit) {
+        disk_turn(n, !low, v.free_bytes, limit);
     }
     if (!atomic_load(&n->disk_low)) {
+        files_begin();
         db_ballast(n->db);
+        files_end();
     }
 }
 
 static void disk_on_timer(struct timer *t)
 {
-    struct node *n = CONTAINER_OF(t, struct node, disk_timer);
-
-    disk_look(n);
+    disk_look(CONTAINER_OF(t, struct node, disk.timer));
     timer_start_on_beat(t, DISK_LOOK_MS);
+}
+
+static void disk_thread(void *arg)
+{
+    struct disk_watch *d = arg;
+
+    files_watch(d->heartbeat);
+    loop_run(d->loop);
+    loop_free(d->loop);
 }
 
 void disk_watch_start(struct node *n)
 {
-    timer_init(&n->disk_timer, n->loop, disk_on_timer);
-    disk_on_timer(&n->disk_timer);
+    struct disk_watch *d = &n->disk;
+
+    d->loop = loop_new(clock_system());
+    d->mailbox = mailbox_new(d->loop);
+    d->heartbeat = heartbeat_new(HEARTBEAT_DISK, clock_system());
+    timer_init(&d->timer, d->loop, disk_on_timer);
+    disk_on_timer(&d->timer);
+    ASSERT(thread_start(&d->thread, "disk", disk_thread, d) == 0);
+}
+
+static void disk_on_stop(struct letter *l)
+{
+    struct disk_watch *d = CONTAINER_OF(l, struct disk_watch, stop);
+
+    timer_stop(&d->timer);
+    mailbox_close(d->mailbox);
 }
 
 void disk_watch_stop(struct node *n)
 {
-    timer_stop(&n->disk_timer);
+    struct disk_watch *d = &n->disk;
+
+    d->is_stopped = true;
+    d->stop.deliver = disk_on_stop;
+    mailbox_send(d->mailbox, &d->stop);
+    thread_join(d->thread);
+    heartbeat_free(d->heartbeat);
 }
 
 /* --- rejoin --- */

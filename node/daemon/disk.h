@@ -1,14 +1,37 @@
 /* The disk under the data folder: watched while the node runs, made empty for --rejoin.
  *
- * When it goes well: free space is looked at twice a second. When less than `limits.disk_low` is
- * left, new requests and admin writes are refused with 503 `disk_low` while there is still room for
- * what is under way to be settled, and leadership is handed over; all of it ends by itself when a
- * quarter more than the limit is free.
+ * A thread of its own looks at the free space twice a second. As it shrinks, things give way in
+ * this order, and all of it ends by itself:
+ *
+ *     below the reserve          the disk caches are empty, and records are evicted
+ *     below the floor            new records, dataset rows and scores are refused
+ *     below `limits.disk_low`    model calls and most admin writes are refused, while there is still
+ *                                room to settle what is in flight, and leadership is handed over
  */
 #ifndef NODE_DISK_H_
 #define NODE_DISK_H_
 
+#include <pthread.h>
+#include <stdatomic.h>
+
 #include "base/err.h"
+#include "base/net/mailbox.h"
+
+struct disk_watch {
+    /* These are for any thread. */
+    _Atomic uint64_t reserve_bytes, floor_bytes;
+    _Atomic uint64_t cache_room_bytes, authored_room_bytes; /* What each may still take. */
+    _Atomic bool is_tight;                                  /* Free space is below the floor. */
+
+    pthread_t thread;
+    struct loop *loop;
+    struct mailbox *mailbox;
+    struct heartbeat *heartbeat;
+    struct timer timer;
+    struct letter stop;
+    int64_t reported_bytes; /* The free bytes that /metrics has. */
+    bool is_stopped;        /* Thread: raft loop. */
+};
 
 struct node;
 

@@ -211,6 +211,7 @@ static void node_on_consensus_stopped(void *arg)
     struct node *n = arg;
 
     disk_watch_stop(n);
+    copies_stop(n);
     quiet_stop(n);
     loop_stop(n->loop);
 }
@@ -415,6 +416,8 @@ static void node_start_records(struct node *n)
                               .keep_ms = n->cfg.records_keep_ms,
                               .bytes_max = n->cfg.records_bytes_max,
                               .disk_low = &n->disk_low,
+                              .reserve_bytes = &n->disk.reserve_bytes,
+                              .floor_bytes = &n->disk.floor_bytes,
                               .archive = n->archive,
                               .erasures = authored_erasures(n->authored),
                               .on_rows = node_on_rows,
@@ -504,6 +507,7 @@ static int node_start(struct node *n, bool rejoin, struct errmsg *err)
     n->bodies.bytes_max = n->cfg.bodies_bytes_max;
     caches_start(n);
     node_start_records(n);
+    copies_start(n);
     pipeline_init(&n->pipeline, endpoints_table, filters_table);
     n->bodies.meters = quota_meters_new();
     n->bodies.parsers = offload_new((n->n_workers + 1) / 2);

@@ -14,6 +14,8 @@
 #include "node/admin/api/events.h"
 #include "node/admin/webhooks/hooks.h"
 #include "node/daemon/config.h"
+#include "node/daemon/copies.h"
+#include "node/daemon/disk.h"
 #include "node/daemon/quiet.h"
 #include "node/gov/confirm.h"
 #include "node/gov/renew.h"
@@ -92,8 +94,8 @@ struct node {
     struct letter records_closed;
     _Atomic bool disk_low;
     _Atomic bool copying; /* This server still fetches data, so no other one should be stopped. */
-    struct timer disk_timer;
-    int64_t disk_told; /* Free bytes, as /metrics has them. */
+    struct copies copies;
+    struct disk_watch disk;
     struct quiet quiet;
     bool rejoining;
     unsigned workers_left;

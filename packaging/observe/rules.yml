@@ -147,6 +147,46 @@ groups:
         annotations:
           summary: Some records have too few copies, and repair is not finishing. Run `quoratectl cluster status`.
           runbook: docs/runbook.md#quoraterecordsunderreplicated
+      - alert: QuorateRecordStoreOff
+        expr: quorate_records_store_off > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The record store of {{ $labels.instance }} cannot be opened, so its copies do not count."
+          runbook: docs/runbook.md#quoraterecordstoreoff
+      - alert: QuorateRecordStoreDamaged
+        expr: quorate_records_damaged_total > 0 unless quorate_records_damaged_total == quorate_records_damaged_total offset 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has replaced a damaged record store. Check its disk."
+          runbook: docs/runbook.md#quoraterecordstoredamaged
+      - alert: QuorateRecordsLost
+        expr: max(quorate_records_lost) > (max(quorate_records_lost offset 1h) or vector(0))
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Records were lost with their last copy."
+          runbook: docs/runbook.md#quoraterecordslost
+      - alert: QuorateDatasetsIncomplete
+        expr: quorate_authored_incomplete > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has an incomplete copy of datasets and scores. Do not replace another server."
+          runbook: docs/runbook.md#quoratedatasetsincomplete
+      - alert: QuorateDatasetsLost
+        expr: quorate_authored_lost > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has lost datasets or scores that no other node had."
+          runbook: docs/runbook.md#quoratedatasetslost
+      - alert: QuorateDatasetsRefused
+        expr: max(quorate_authored_refusing) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Dataset rows and scores are refused, because a server has no room for them."
+          runbook: docs/runbook.md#quoratedatasetsrefused
       - alert: QuorateBackupFailing
         expr: max(quorate_backup_failing) > 0 or max(quorate_backup_overdue) > 0
         for: 15m

@@ -167,6 +167,29 @@ tests:
         eval_time: 18m
         exp_samples:
           - {labels: '{alertname="QuorateClockSkew"}', value: 1}
+  - name: a disk is damaged, and later repaired
+    interval: 1m
+    input_series:
+      - {series: 'up{job="quorate",instance="a"}', values: 1x1600}
+      - {series: 'quorate_records_store_off{job="quorate",instance="a"}', values: 0x9 1x20 0x100}
+      - {series: 'quorate_records_damaged_total{job="quorate",instance="a"}', values: 0x9 1x120}
+      - {series: 'quorate_records_lost{job="quorate",instance="a"}', values: 0x9 50x120}
+      - {series: 'quorate_authored_incomplete{job="quorate",instance="a"}', values: 0x9 1x20 0x100}
+      - {series: 'quorate_authored_lost{job="quorate",instance="a"}', values: 0x9 1x20 0x100}
+      - {series: 'quorate_authored_refusing{job="quorate",instance="a"}', values: 0x9 1x20 0x100}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 25m
+        exp_samples:
+          - {labels: '{alertname="QuorateRecordStoreOff"}', value: 1}
+          - {labels: '{alertname="QuorateRecordStoreDamaged"}', value: 1}
+          - {labels: '{alertname="QuorateRecordsLost"}', value: 1}
+          - {labels: '{alertname="QuorateDatasetsIncomplete"}', value: 1}
+          - {labels: '{alertname="QuorateDatasetsLost"}', value: 1}
+          - {labels: '{alertname="QuorateDatasetsRefused"}', value: 1}
+      - expr: *firing
+        eval_time: 2h
+        exp_samples: []
   - name: a certificate expires in ten days
     interval: 1m
     input_series:

@@ -32,7 +32,7 @@ q_library(node_admin
     preview.c
     providers.c
     quotas.c
-    queries.c requests.c erase.c media.c
+    queries.c relief.c requests.c erase.c media.c
     resources.c
     reword.c
     rotation.c

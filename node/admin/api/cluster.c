@@ -18,7 +18,9 @@ static void cluster_member_records(struct call *c, struct jsonw *w, const struct
     jsonw_key(w, "records");
     jsonw_obj(w);
     jsonw_kbool(w, "reachable", s->is_reachable);
+    jsonw_kbool(w, "off", s->is_off);
     jsonw_ku64(w, "rows", s->rows + s->loose);
+    jsonw_ku64(w, "to_fetch", s->to_fetch);
     jsonw_ku64(w, "last_copies", s->last_copies);
     jsonw_ku64(w, "at_stake", replication_rows_at_stake(n, m));
     jsonw_ku64(w, "to_hand_over", s->is_leaving && s->is_reachable ? s->pending + s->loose : 0);

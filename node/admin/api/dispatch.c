@@ -3,6 +3,7 @@
 #include "node/admin/api/api_i.h"
 #include "node/admin/api/queries.h"
 #include "node/admin/api/quotas.h"
+#include "node/admin/api/relief.h"
 #include "node/admin/describe/forms.h"
 #include "node/admin/describe/openapi.h"
 
@@ -127,18 +128,25 @@ static void dispatch_forbid(struct call *c)
                 c->login_ms > 0 ? "" : "The admin token ", SLICE_FMT(c->who), may, SLICE_FMT(team));
 }
 
+/* Revocations, deletions and membership changes stay possible on a nearly full disk. Changes of
+ * resources are judged later, by what they change. */
+static bool dispatch_needs_disk(const struct call *c, const struct dispatch_row *row)
+{
+    const struct slice path = slice_str(row->path);
+
+    return !slice_eq(c->method, SLICE("GET")) && !slice_eq(c->method, SLICE("DELETE")) &&
+           !slice_ends(path, SLICE("/revoke")) && !slice_eq(path, SLICE("keys/*/rotate")) &&
+           row->rest != members_post && row->one == NULL && row->plain != resources_apply &&
+           row->plain != queries_post && row->plain != tokens_log_out;
+}
+
 static void dispatch_run(struct call *c, const struct dispatch_row *row,
                          const struct dispatch_match *m)
 {
-    /* Membership changes stay possible on a full disk, because they are one way to recover. */
-    bool needs_disk = !slice_eq(c->method, SLICE("GET")) && row->rest != members_post &&
-                      row->plain != queries_post;
-
     if (!dispatch_allows(c, row)) {
         dispatch_forbid(c);
-    } else if (needs_disk && c->api->cfg.is_disk_low(c->api->cfg.arg)) {
-        call_refuse(c, 503, "disk_low",
-                    "The disk of this node is nearly full. Free some space, or use another node.");
+    } else if (dispatch_needs_disk(c, row) && c->api->cfg.is_disk_low(c->api->cfg.arg)) {
+        call_refuse(c, 503, "disk_low", RELIEF_REFUSAL);
     } else if (row->plain != NULL) {
         row->plain(c);
     } else if (row->named != NULL) {

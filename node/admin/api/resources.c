@@ -10,6 +10,7 @@
 #include "node/admin/alerts/alerts.h"
 #include "node/admin/api/api_i.h"
 #include "node/admin/api/quotas.h"
+#include "node/admin/api/relief.h"
 #include "node/admin/webhooks/hooks.h"
 #include "node/resources/prompt_versions.h"
 
@@ -344,6 +345,10 @@ static void resource_run_write(struct call *c)
     }
     if (c->dry_run) {
         preview_run(c);
+        return;
+    }
+    if (c->api->cfg.is_disk_low(c->api->cfg.arg) && !relief_allows(c)) {
+        call_error(c, 503, "disk_low", RELIEF_REFUSAL);
         return;
     }
     call_change(c, resource_written);

@@ -58,6 +58,7 @@ struct disk_cache {
     uint32_t next_no;
     int64_t retry_ms; /* Nothing is written before this time. */
     pthread_t thread;
+    struct heartbeat *heartbeat;
     pthread_mutex_t mutex; /* Protects the queues. */
     pthread_cond_t wake;
     struct disk_queue reads, writes;
@@ -127,6 +128,7 @@ static struct disk_file *disk_new_file(struct disk_cache *k)
     f.no = k->next_no;
 
     disk_name(k, f.no, name);
+    (void)mkdir(k->cfg.dir, 0700); /* It may have been deleted to free space. */
     f.fd = open(name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (f.fd < 0) {
         return NULL;
@@ -137,28 +139,37 @@ static struct disk_file *disk_new_file(struct disk_cache *k)
     return &k->files[k->n_files++];
 }
 
+static uint64_t disk_limit(const struct disk_cache *k)
+{
+    const uint64_t room = k->cfg.room_bytes != NULL ? atomic_load(k->cfg.room_bytes) : UINT64_MAX;
+
+    return room < k->cfg.bytes_max ? room : k->cfg.bytes_max;
+}
+
 /* Returns the newest file with room for @n bytes, or NULL if no file can be created. */
 static struct disk_file *disk_file_for(struct disk_cache *k, uint64_t n)
 {
-    uint64_t file_max = k->cfg.bytes_max / DISK_FILES;
+    const uint64_t limit = disk_limit(k);
+    uint64_t file_max = limit / DISK_FILES;
     struct disk_file *f = k->n_files > 0 ? &k->files[k->n_files - 1] : NULL;
 
     file_max = file_max > DISK_FILE_MIN ? file_max : DISK_FILE_MIN;
-    while (k->n_files > 0 && atomic_load(&k->bytes) + n > k->cfg.bytes_max) {
+    while (k->n_files > 0 && atomic_load(&k->bytes) + n > limit) {
         disk_drop_oldest(k);
         f = k->n_files > 0 ? &k->files[k->n_files - 1] : NULL;
     }
     return f != NULL && f->fd >= 0 && f->n + n <= file_max ? f : disk_new_file(k);
 }
 
-/* Deletes the oldest files once they have expired, and all files if disk space is low. */
+/* Deletes the oldest files once they have expired, or if disk space is short. */
 static void disk_expire(struct disk_cache *k, int64_t now_ms)
 {
-    bool low = k->cfg.disk_low != NULL && atomic_load(k->cfg.disk_low);
-
-    while (k->n_files > 0 && (low || k->files[0].until_ms <= now_ms)) {
+    heartbeat_begin(k->heartbeat);
+    while (k->n_files > 0 &&
+           (atomic_load(&k->bytes) > disk_limit(k) || k->files[0].until_ms <= now_ms)) {
         disk_drop_oldest(k);
     }
+    heartbeat_end(k->heartbeat);
 }
 
 /* --- one entry --- */
@@ -256,12 +267,11 @@ static bool disk_store(struct disk_cache *k, const struct disk_cache_job *j)
     ssize_t n;
     bool ok;
 
-    if ((int64_t)clock_mono_ms(clock_system()) < k->retry_ms ||
-        (k->cfg.disk_low != NULL && atomic_load(k->cfg.disk_low))) {
+    if ((int64_t)clock_mono_ms(clock_system()) < k->retry_ms) {
         return false;
     }
     disk_encode(k, j, &out);
-    if (out.n > k->cfg.bytes_max) {
+    if (out.n > disk_limit(k)) {
         buf_deinit(&out);
         return false;
     }
@@ -334,7 +344,9 @@ static void disk_scan(struct disk_cache *k, struct disk_file *f, char *window)
         struct disk_header head;
         if (f->n < from || f->n + sizeof head > from + (uint64_t)n) {
             from = f->n;
+            heartbeat_begin(k->heartbeat);
             n = pread(f->fd, window, DISK_WINDOW, (off_t)from);
+            heartbeat_end(k->heartbeat);
             if (n < (ssize_t)sizeof head) {
                 break;
             }
@@ -435,7 +447,6 @@ static void disk_pause(struct disk_cache *k)
 static void disk_thread(void *arg)
 {
     struct disk_cache *k = arg;
-    struct heartbeat *heartbeat = heartbeat_new(HEARTBEAT_CACHE, clock_system());
     struct disk_cache_job *j;
     bool reads, ok;
 
@@ -446,13 +457,16 @@ static void disk_thread(void *arg)
     while ((j = disk_next(k, &reads)) != NULL) {
         k->waiting -= reads ? 0 : j->text.n;
         (void)pthread_mutex_unlock(&k->mutex);
-        heartbeat_begin(heartbeat);
+        heartbeat_begin(k->heartbeat);
         ok = reads ? disk_load(k, j) : disk_store(k, j);
-        heartbeat_end(heartbeat);
+        heartbeat_end(k->heartbeat);
         if (!reads) {
             atomic_fetch_add(ok ? &k->written : &k->dropped, 1);
         }
         j->done(j, ok);
+        if (atomic_load(&k->bytes) > disk_limit(k)) { /* A busy thread never gets to its tick. */
+            disk_expire(k, 0);
+        }
         (void)pthread_mutex_lock(&k->mutex);
         if (!reads) {
             disk_pause(k);
@@ -460,7 +474,6 @@ static void disk_thread(void *arg)
     }
     (void)pthread_mutex_unlock(&k->mutex);
     (void)ZSTD_freeCCtx(k->packer);
-    heartbeat_free(heartbeat);
 }
 
 struct disk_cache *disk_cache_start(const struct disk_cache_cfg *cfg)
@@ -470,6 +483,7 @@ struct disk_cache *disk_cache_start(const struct disk_cache_cfg *cfg)
     k->cfg = *cfg;
     crypto_derive(cfg->key, "quorate answers places v1", k->sip);
     k->index = disk_index_new(cfg->bytes_max / DISK_BYTES_PER_SLOT);
+    k->heartbeat = heartbeat_new(HEARTBEAT_CACHE, clock_system());
     queue_init(&k->reads);
     queue_init(&k->writes);
     (void)pthread_mutex_init(&k->mutex, NULL);
@@ -493,6 +507,7 @@ void disk_cache_stop(struct disk_cache *k)
     }
     (void)pthread_cond_destroy(&k->wake);
     (void)pthread_mutex_destroy(&k->mutex);
+    heartbeat_free(k->heartbeat);
     disk_index_free(k->index);
     mem_free(k->files);
     mem_free_secret(k, sizeof *k);
@@ -537,7 +552,8 @@ bool disk_cache_is_slow(const struct disk_cache *k)
 {
     int64_t until_ms = atomic_load_explicit(&k->slow_until_ms, memory_order_relaxed);
 
-    return until_ms != 0 && (int64_t)clock_mono_ms(clock_system()) < until_ms;
+    return (until_ms != 0 && (int64_t)clock_mono_ms(clock_system()) < until_ms) ||
+           heartbeat_is_stalled(k->heartbeat);
 }
 
 void disk_cache_mark_slow(struct disk_cache *k)

@@ -17,7 +17,9 @@ struct disk_cache_cfg {
     /* After a write, later ones wait this long, so that they wake the thread only once. */
     unsigned pause_ms;
     bool unmetered; /* It holds something else, which the cache's metrics leave out. */
-    const _Atomic bool *disk_low; /* While set, all files are deleted and nothing is written. */
+    /* The disk space that is free for caches, or NULL. The cache holds no more than that, so it
+     * takes at most half of what is available, and is empty before the disk is low. */
+    const _Atomic uint64_t *room_bytes;
 };
 
 struct disk_cache;

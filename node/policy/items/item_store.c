@@ -19,6 +19,7 @@
 #define COPIES          2
 /* Beyond this, no further copy is sent, because the links also carry the Raft log. */
 #define SENDING_BYTES_MAX (8u << 20)
+#define DISK_WAIT_MS      2000
 #define EXPIRY_MS         60000
 
 struct item_store {
@@ -232,6 +233,8 @@ struct item_search {
     /* Called once, with NULL if there is no such entry. It is NULL after that. */
     void (*done)(void *owner, const struct item_entry *e);
     void *owner;
+    struct timer disk_timer;
+    bool is_overdue; /* The search has gone on without the disk, which still has the job. */
     size_t pending;
     struct item_ask {
         struct consensus_call call;
@@ -257,6 +260,13 @@ static void search_end(struct item_search *f, const struct item_entry *e)
     mem_free(f);
 }
 
+static void search_release(struct item_search *f)
+{
+    if (f->pending == 0 && !f->is_overdue) {
+        search_end(f, NULL);
+    }
+}
+
 /* Reports the entry in @bytes, and keeps it in memory for the conversation's next turn. */
 static void search_accept(struct item_search *f, struct slice bytes)
 {
@@ -278,7 +288,8 @@ static void search_on_reply(struct consensus_call *k, int status, struct slice r
         search_accept(f, reply);
     }
     if (--f->pending == 0) {
-        search_end(f, NULL);
+        search_report(f, NULL);
+        search_release(f);
     }
 }
 
@@ -291,7 +302,8 @@ static void search_peers(struct item_search *f)
                    : 0;
 
     if (n == 0) {
-        search_end(f, NULL);
+        search_report(f, NULL);
+        search_release(f);
         return;
     }
     f->asks = mem_zalloc(n * sizeof *f->asks);
@@ -313,6 +325,20 @@ static void search_after_disk(struct letter *l)
     if (f->is_loaded) {
         search_accept(f, buf_slice(&f->job.text));
     }
+    timer_stop(&f->disk_timer);
+    if (f->is_overdue) {
+        f->is_overdue = false;
+        search_release(f);
+    } else {
+        search_peers(f);
+    }
+}
+
+static void search_on_disk_timeout(struct timer *t)
+{
+    struct item_search *f = CONTAINER_OF(t, struct item_search, disk_timer);
+
+    f->is_overdue = true;
     search_peers(f);
 }
 
@@ -336,6 +362,8 @@ static void search_deliver(struct letter *l)
     if (e != NULL) {
         search_end(f, e);
     } else if (s->cfg.disk != NULL && disk_cache_has(s->cfg.disk, f->job.key, now_ms)) {
+        timer_init(&f->disk_timer, s->cfg.loop, search_on_disk_timeout);
+        timer_start(&f->disk_timer, DISK_WAIT_MS);
         disk_cache_read(s->cfg.disk, &f->job);
     } else {
         search_peers(f);

@@ -1,17 +1,18 @@
 /* The thread that owns the store, and the flow of changes and jobs to it. The queue of changes
- * needs no limit of its own: the log, which is bounded, is not compacted until the store has
- * them. */
+ * is limited at its source: all nodes refuse new rows while it is long (authored_room()). */
 #include "node/telemetry/authored/authored.h"
 
 #include <stdatomic.h>
 
 #include "base/crypto.h"
+#include "base/heartbeat.h"
 #include "base/mem.h"
 #include "base/metrics.h"
 #include "base/thread.h"
 #include "node/telemetry/authored/authored_i.h"
 #include "node/telemetry/authored/erased.h"
 #include "node/telemetry/store/erasures.h"
+#include "storage/files.h"
 
 #define AUTHORED_PAGE_BYTES (512u << 10)
 #define AUTHORED_WAIT_MS    1000
@@ -48,6 +49,7 @@ static void authored_on_message(struct letter *l)
                                        : rowdb_bind(db, m->uuid, &err);
 
     authored_check(m->a, rv, &err);
+    atomic_fetch_sub(&m->a->queued_bytes, m->change.rows.n);
     mem_free(m);
 }
 
@@ -80,6 +82,7 @@ static void authored_on_store_tick(struct timer *t)
     struct errmsg err = {{0}};
 
     authored_check(a, rowdb_tick(a->db, &err), &err);
+    authored_upkeep(a);
     timer_start_on_beat(t, AUTHORED_TICK_MS);
 }
 
@@ -103,6 +106,7 @@ static void authored_thread(void *arg)
     struct authored *a = arg;
     struct errmsg err = {{0}};
 
+    files_watch(a->heartbeat);
     loop_run(a->loop);
     loop_free(a->loop);
     (void)rowdb_sync(a->db, &err); /* The log has whatever this loses. */
@@ -175,6 +179,7 @@ void authored_on_change(struct authored *a, const struct authored_change *c)
     rowdb_change_copy(&change, &m->change, m->text);
     buf_deinit(&things);
     a->seq = c->seq;
+    atomic_fetch_add(&a->queued_bytes, m->change.rows.n);
     mailbox_send(a->mailbox, &m->letter);
 }
 
@@ -223,11 +228,16 @@ void authored_run(struct authored *a, struct authored_job *j)
 
 void authored_run_at(struct authored *a, struct authored_job *j, uint64_t min_seq)
 {
+    j->a = a;
+    if (authored_is_stalled(a)) {
+        j->status = Q_EAGAIN;
+        j->done(j);
+        return;
+    }
     if (a->seq >= min_seq) {
         authored_run(a, j);
         return;
     }
-    j->a = a;
     j->min_seq = min_seq;
     j->until_ms = loop_now_ms(a->cfg.loop) + AUTHORED_WAIT_MS;
     list_push_back(&a->waiting, &j->link);
@@ -321,6 +331,7 @@ static void authored_on_tick(struct timer *t)
     authored_follow(a);
     authored_release_jobs(a);
     authored_members_poll(a);
+    authored_writes_tick(a);
     authored_catch_up(a);
     authored_migrate(a);
     authored_expire(a);
@@ -333,7 +344,8 @@ void authored_db_cfg(const char *data_dir, const uint8_t master_key[32], struct 
                      struct rowdb_cfg *ret)
 {
     *ret = (struct rowdb_cfg){.dir = arena_printf(arena, "%s/authored", data_dir),
-                              .page_bytes = AUTHORED_PAGE_BYTES};
+                              .page_bytes = AUTHORED_PAGE_BYTES,
+                              .salvage = rowdb_salvage};
     crypto_derive(master_key, "quorate authored seal v1", ret->key);
 }
 
@@ -357,6 +369,7 @@ int authored_new(const struct authored_cfg *cfg, struct authored **ret, struct e
     a->cfg = *cfg;
     a->cfg.master_key = NULL;
     a->db = db;
+    a->heartbeat = heartbeat_new(HEARTBEAT_AUTHORED, clock_system());
     crypto_derive(cfg->master_key, "quorate erasures v1", a->erased_key);
     crypto_derive(cfg->master_key, "quorate pseudonyms v1", a->pseudonym_key);
     a->erasures = erasures_new(FSM_ERASURES_BYTES_MAX);
@@ -408,6 +421,8 @@ void authored_close(struct authored *a)
     mailbox_send(a->mailbox, &a->close);
     thread_join(a->thread);
     rowdb_close(a->db);
+    heartbeat_free(a->heartbeat);
+    a->heartbeat = NULL;
     erasures_free(a->erasures);
     a->erasures = NULL;
     mem_wipe(a->erased_key, sizeof a->erased_key);

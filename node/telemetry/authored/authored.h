@@ -45,6 +45,9 @@ struct authored_status {
  * CMD_LEVEL_AUTHORED every member is complete, with no rows. */
 struct authored_status authored_member_status(struct authored *a, uint64_t raft_id);
 bool authored_is_held(struct authored *a, uint64_t raft_id); /* Whether it counts as a copy. */
+/* Whether this node's copy is incomplete, or not known yet to be complete, while another member may
+ * be able to complete it. */
+bool authored_is_copying(struct authored *a);
 /* Whether @m must stay, because the remaining voters would lack data or a majority with it. */
 bool authored_needs(struct authored *a, const struct member *m);
 /* Writes an object with the rows and bytes, `under_replicated`, and the state of each member. */
@@ -57,9 +60,10 @@ struct authored_cfg {
     const uint8_t *master_key;
     struct loop *loop;
     struct mailbox *mailbox;
-    const _Atomic bool *disk_low;
-    uint64_t copy_bytes_per_s;         /* Above 0. */
-    void (*on_fatal)(const char *why); /* A write has failed. Must not return. Thread: any. */
+    const _Atomic uint64_t *room_bytes; /* The disk space that new rows may take. */
+    const _Atomic bool *disk_tight;     /* While it is set, nothing is copied from other nodes. */
+    uint64_t copy_bytes_per_s;          /* Above 0. */
+    void (*on_fatal)(const char *why);  /* A write has failed. Must not return. Thread: any. */
 };
 /* Call this before consensus starts, because the log is replayed into it. */
 int authored_new(const struct authored_cfg *cfg, struct authored **ret, struct errmsg *err);

@@ -12,7 +12,7 @@
 #define AUTHORED_TICK_MS 1000
 
 /* Values of consensus_call.what. They are part of the wire protocol. */
-#define AUTHORED_CALL_STATUS 20 /* The reply is: incomplete, disk low, change, rows, bytes. */
+#define AUTHORED_CALL_STATUS 20 /* See members.c. */
 #define AUTHORED_CALL_PAGE   21 /* The body is a change and a cursor; the reply is a page. */
 #define AUTHORED_CALL_QUERY  22 /* See read.c. */
 
@@ -42,7 +42,8 @@ struct authored_peer {
     struct authored *a;
     uint64_t raft_id; /* 0 for a free slot. */
     struct consensus_call call;
-    bool asking, disk_low;
+    bool asking;
+    uint64_t room; /* Its authored_room(). */
     uint64_t needs_seq;
     uint32_t inc;      /* Its incarnation. A node that has restarted may have lost its store. */
     uint64_t heard_ms; /* 0 if it has not responded. */
@@ -63,11 +64,15 @@ struct authored {
     struct mailbox *mailbox;
     struct timer store_tick;
     struct letter close;
-    bool closed;
+    bool closed, has_lost;
+    uint64_t scrub_ms; /* When the files are checked next. */
+    struct heartbeat *heartbeat;
+    _Atomic uint64_t queued_bytes; /* Of the changes that it has not applied yet. */
 
     uint64_t seq;        /* The last change that was passed on. */
     uint64_t seq_before; /* The same, a tick ago. A node that has not reached it lags. */
-    bool bound;
+    uint64_t first_seq;  /* The last change when this node first caught up with the log. */
+    bool bound, has_first_seq;
     struct list waiting; /* Jobs whose min_seq has not been reached. */
     struct timer tick;
     struct authored_job sync;
@@ -76,6 +81,9 @@ struct authored {
     struct authored_peer peers[MEMBERS_MAX];
 
     struct list writes;
+    /* The bytes that were admitted, but may not show in the members' room yet, by tick. */
+    uint64_t admitted_bytes[3];
+    bool is_refusing;
     unsigned n_parts;
     size_t parts_bytes;
     uint64_t paid_us; /* When the large writes so far would have ended at their sustained rate. */
@@ -101,7 +109,8 @@ void authored_db_cfg(const char *data_dir, const uint8_t master_key[32], struct 
 bool authored_is_active(struct authored *a);
 uint64_t authored_own_id(struct authored *a);
 void authored_run(struct authored *a, struct authored_job *j);
-/* Waits for change @min_seq first. If it does not come soon, the job ends with Q_EAGAIN. */
+/* Waits for change @min_seq first. If it does not come soon, or the thread hangs, the job ends with
+ * Q_EAGAIN, which may be at once. */
 void authored_run_at(struct authored *a, struct authored_job *j, uint64_t min_seq);
 void authored_check(struct authored *a, int rv, const struct errmsg *err); /* Thread: authored. */
 /* The caller sets s->cb. @c->rows must be encrypted. */
@@ -110,12 +119,15 @@ void authored_submit(struct authored *a, struct submit *s, const struct authored
 /* members.c */
 void authored_members_poll(struct authored *a);
 void authored_members_answer(struct authored *a, const struct consensus_called *q);
-bool authored_members_have_room(struct authored *a);
+/* The bytes of new rows that every member can store. */
+uint64_t authored_members_room(struct authored *a);
+bool authored_is_alone(struct authored *a); /* Whether it is the only member, and leads. */
 /* Lists the linked members that may have a complete copy, those in this region first. */
 size_t authored_sources(struct authored *a, uint64_t ret[MEMBERS_MAX]);
 
 /* write.c */
 void authored_writes_init(struct authored *a);
+void authored_writes_tick(struct authored *a);
 /* Whether a command can hold the row. Thread: any. */
 bool authored_row_fits(const struct row *r, struct slice bytes);
 /* w->rows must be authored rows that fit, and at least one. */
@@ -131,6 +143,12 @@ void authored_catch_up_answer(struct authored *a, const struct consensus_called 
 /* migrate.c */
 void authored_migrate(struct authored *a); /* Starts or resumes, if that is needed. */
 bool authored_migrate_is_reading(const struct authored *a);
+
+/* upkeep.c */
+void authored_upkeep(struct authored *a); /* Call this once a tick. Thread: authored. */
+int authored_accept_loss(struct authored_job *j, struct errmsg *err); /* A job's run(). */
+bool authored_is_stalled(const struct authored *a); /* The store's thread hangs on its disk. */
+uint64_t authored_room(const struct authored *a);   /* The bytes of new rows that fit here. */
 
 /* expire.c */
 void authored_expire(struct authored *a);

@@ -1,5 +1,7 @@
 /* Copies the store from other nodes while this node's copy is incomplete, and serves such
  * copies. */
+#include <stdatomic.h>
+
 #include "base/log.h"
 #include "base/mem.h"
 #include "node/telemetry/authored/authored_i.h"
@@ -72,7 +74,7 @@ static void catch_up_end(struct catch_up *c)
     struct authored *a = c->job.a;
     const struct rowdb_status s = rowdb_status(a->db);
 
-    if (!s.incomplete) {
+    if (!s.incomplete && !authored_is_alone(a)) {
         LOG_INFO("datasets and scores are copied", LOG_U64("rows", s.rows),
                  LOG_U64("ms", loop_now_ms(a->cfg.loop) - c->began_ms));
     }
@@ -159,6 +161,11 @@ static void catch_up_on_begun(struct authored_job *j)
     consensus_call(j->a->consensus, &c->call);
 }
 
+static void catch_up_on_accepted(struct authored_job *j)
+{
+    timer_start(&CONTAINER_OF(j, struct catch_up, job)->pause, AUTHORED_TICK_MS / 4);
+}
+
 static void catch_up_next(struct timer *t)
 {
     struct catch_up *c = CONTAINER_OF(t, struct catch_up, pause);
@@ -167,8 +174,16 @@ static void catch_up_next(struct timer *t)
         catch_up_end(c);
         return;
     }
-    c->job.run = catch_up_begin;
-    c->job.done = catch_up_on_begun;
+    if (authored_is_alone(c->job.a)) {
+        c->job.run = authored_accept_loss;
+        c->job.done = catch_up_on_accepted;
+    } else if (atomic_load(c->job.a->cfg.disk_tight)) {
+        timer_start(t, AUTHORED_TICK_MS);
+        return;
+    } else {
+        c->job.run = catch_up_begin;
+        c->job.done = catch_up_on_begun;
+    }
     authored_run(c->job.a, &c->job);
 }
 

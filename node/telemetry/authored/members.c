@@ -1,10 +1,12 @@
-/* Every node asks the others once a second how complete their copies are. */
+/* Every node asks the others once a second how complete their copies are. The reply is: incomplete,
+ * no room, the last change, rows and bytes, and from feature level 8 on the room in bytes. */
 #include <stdatomic.h>
 
 #include "node/telemetry/authored/authored_i.h"
 
-#define MEMBERS_SILENT_MS 5000
-#define MEMBERS_NUMBERS   5
+#define MEMBERS_SILENT_MS  5000
+#define MEMBERS_NUMBERS    5
+#define MEMBERS_LEVEL_ROOM 8
 
 static struct authored_peer *members_find(struct authored *a, uint64_t raft_id)
 {
@@ -39,18 +41,31 @@ static struct authored_status members_judge(struct rowdb_status s, uint64_t need
         s.incomplete || s.seq < needs_seq ? AUTHORED_COPYING : AUTHORED_COMPLETE, s.rows, s.bytes};
 }
 
+/* A store that hangs cannot be read or copied. */
+static struct rowdb_status members_own_status(struct authored *a)
+{
+    struct rowdb_status s = rowdb_status(a->db);
+
+    s.incomplete = s.incomplete || authored_is_stalled(a);
+    return s;
+}
+
 /* --- asking and answering --- */
 
 void authored_members_answer(struct authored *a, const struct consensus_called *q)
 {
-    const struct rowdb_status s = rowdb_status(a->db);
-    const uint64_t v[MEMBERS_NUMBERS] = {s.incomplete, atomic_load(a->cfg.disk_low),
-                                         a->bound ? s.seq : 0, s.rows, s.bytes};
+    const struct rowdb_status s = members_own_status(a);
+    const uint64_t room = authored_room(a);
+    const uint64_t v[MEMBERS_NUMBERS] = {s.incomplete, room == 0, a->bound ? s.seq : 0, s.rows,
+                                         s.bytes};
     struct buf out;
 
-    buf_init(&out, sizeof v);
+    buf_init(&out, sizeof v + sizeof room);
     for (size_t i = 0; i < ARRAY_LEN(v); i++) {
         buf_add_u64le(&out, v[i]);
+    }
+    if (fsm_level(consensus_fsm(a->consensus)) >= MEMBERS_LEVEL_ROOM) {
+        buf_add_u64le(&out, room);
     }
     consensus_answer(a->consensus, q, 0, buf_slice(&out));
     buf_deinit(&out);
@@ -66,7 +81,9 @@ static void members_on_status(struct consensus_call *k, int status, struct slice
     if (status == 0 && row_numbers(&answer, v, ARRAY_LEN(v))) {
         const struct rowdb_status s = {
             .incomplete = v[0] != 0, .seq = v[2], .rows = v[3], .bytes = v[4]};
-        p->disk_low = v[1] != 0;
+        if (!row_numbers(&answer, &p->room, 1)) {
+            p->room = v[1] != 0 ? 0 : UINT64_MAX;
+        }
         p->status = members_judge(s, p->needs_seq);
         p->heard_ms = loop_now_ms(p->a->cfg.loop);
     }
@@ -117,7 +134,7 @@ struct authored_status authored_member_status(struct authored *a, uint64_t raft_
         return (struct authored_status){.state = AUTHORED_COMPLETE};
     }
     if (raft_id == authored_own_id(a)) {
-        s = members_judge(rowdb_status(a->db), a->seq_before);
+        s = members_judge(members_own_status(a), a->seq_before);
     } else if (members_is_fresh(a, p)) {
         s = p->status;
     }
@@ -155,14 +172,49 @@ bool authored_needs(struct authored *a, const struct member *m)
     return state == AUTHORED_COMPLETE && voters > 0 && copies * 2 <= voters;
 }
 
-bool authored_members_have_room(struct authored *a)
+uint64_t authored_members_room(struct authored *a)
 {
-    bool room = !atomic_load(a->cfg.disk_low);
+    uint64_t room = authored_room(a);
 
-    for (size_t i = 0; i < ARRAY_LEN(a->peers); i++) {
-        room = room && !(members_is_fresh(a, &a->peers[i]) && a->peers[i].disk_low);
+    for (const struct authored_peer *p = a->peers; p < a->peers + ARRAY_LEN(a->peers); p++) {
+        room = members_is_fresh(a, p) && p->room < room ? p->room : room;
     }
     return room;
+}
+
+bool authored_is_alone(struct authored *a)
+{
+    const struct fsm *f = consensus_fsm(a->consensus);
+    const struct member *first = fsm_member_next(f, NULL);
+    struct consensus_status s;
+
+    consensus_status(a->consensus, &s);
+    return s.is_leader && s.applied_index >= s.commit_index && first != NULL &&
+           fsm_member_next(f, first) == NULL;
+}
+
+/* The store learns of a gap only after the state machine has passed it. */
+bool authored_is_copying(struct authored *a)
+{
+    const struct fsm *f = consensus_fsm(a->consensus);
+    const struct rowdb_status own = rowdb_status(a->db);
+    struct consensus_status s;
+
+    consensus_status(a->consensus, &s);
+    if (!a->has_first_seq) {
+        a->first_seq = fsm_authored_seq(f);
+        a->has_first_seq = s.joined && s.leader[0] != 0 && s.applied_index >= s.commit_index;
+    }
+    if (!a->has_first_seq || own.seq < a->first_seq) {
+        return true;
+    }
+    for (const struct member *m = NULL; own.incomplete && (m = fsm_member_next(f, m)) != NULL;) {
+        if (m->raft_id != 0 && m->raft_id != s.raft_id &&
+            authored_member_status(a, m->raft_id).state != AUTHORED_COPYING) {
+            return true;
+        }
+    }
+    return false;
 }
 
 size_t authored_sources(struct authored *a, uint64_t ret[MEMBERS_MAX])

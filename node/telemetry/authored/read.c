@@ -206,7 +206,7 @@ static void read_on_barrier(struct barrier *b, int status)
     struct read_local *s = CONTAINER_OF(b, struct read_local, barrier);
 
     s->r->stale = status != 0;
-    authored_run(s->search.job.a, &s->search.job);
+    authored_run_at(s->search.job.a, &s->search.job, 0);
 }
 
 void authored_read(struct authored *a, struct authored_read *r)

@@ -206,6 +206,30 @@ void authored_write(struct authored *a, struct authored_write *w)
 
 /* --- admission --- */
 
+static bool write_fits_disks(struct authored *a, uint64_t bytes)
+{
+    for (size_t i = 0; i < ARRAY_LEN(a->admitted_bytes); i++) {
+        bytes += a->admitted_bytes[i];
+    }
+    return bytes <= authored_members_room(a);
+}
+
+/* What is still queued counts as admitted in the last tick. */
+void authored_writes_tick(struct authored *a)
+{
+    const bool is_refusing = authored_members_room(a) < WRITE_PART_BYTES;
+    uint64_t queued = 0;
+
+    LIST_EACH (it, &a->writes) {
+        queued += LIST_ENTRY(it, struct authored_write, link)->rows.n;
+    }
+    a->admitted_bytes[2] = a->admitted_bytes[1] > queued ? a->admitted_bytes[1] - queued : 0;
+    a->admitted_bytes[1] = a->admitted_bytes[0] > queued ? a->admitted_bytes[0] : queued;
+    a->admitted_bytes[0] = 0;
+    metric_add(METRIC_authored_refusing, is_refusing - a->is_refusing);
+    a->is_refusing = is_refusing;
+}
+
 bool authored_row_fits(const struct row *r, struct slice bytes)
 {
     return bytes.n + 4 <= WRITE_ROW_BYTES_MAX && r->dataset.n <= NAME_BYTES_MAX;
@@ -250,14 +274,14 @@ static int write_admit(struct authored *a, const struct write_survey *s, struct 
                    WRITE_ROW_BYTES_MAX >> 10);
         return Q_ETOOBIG;
     }
-    if (s->bytes[1] > 0 && !authored_members_have_room(a)) {
-        errmsg_set(err, "Datasets are stored on every node, and one node's disk is nearly full. "
-                        "Retry later, or delete a dataset.");
+    if (authored_is_stalled(a)) {
+        errmsg_set(err, "The disk of this node does not respond. Retry on another node.");
         return Q_ENOSPC;
     }
-    /* What is left of the disk is needed to settle requests, and a failed write stops the node. */
-    if (s->bytes[0] > 0 && atomic_load(a->cfg.disk_low)) {
-        errmsg_set(err, "The disk of this node is nearly full. Retry on another node.");
+    /* What is left of the disks is needed for model calls, and a failed write stops a node. */
+    if (s->bytes[0] + s->bytes[1] > 0 && !write_fits_disks(a, s->bytes[0] + s->bytes[1])) {
+        errmsg_set(err, "Datasets and scores are stored on every server, and the disk of one is "
+                        "nearly full or does not respond. Retry later, or delete a dataset.");
         return Q_ENOSPC;
     }
     for (size_t i = 0; i < ARRAY_LEN(write_quotas) && rv == 0; i++) {
@@ -266,6 +290,7 @@ static int write_admit(struct authored *a, const struct write_survey *s, struct 
                                   used.bytes[i], s->charged[i], err);
         }
     }
+    a->admitted_bytes[0] += rv == 0 ? s->bytes[0] + s->bytes[1] : 0;
     return rv;
 }
 
@@ -401,8 +426,9 @@ static void write_limit_history(struct write_batch *b)
     struct buf kept;
     struct row r;
 
-    if (authored_is_active(b->a) && rowdb_usage(b->a->db, team).bytes[1] + b->survey.bytes[1] <=
-                                        limits.of[QUOTA_dataset_size] / 2) {
+    if (authored_is_active(b->a) && write_fits_disks(b->a, b->survey.bytes[1]) &&
+        rowdb_usage(b->a->db, team).bytes[1] + b->survey.bytes[1] <=
+            limits.of[QUOTA_dataset_size] / 2) {
         return;
     }
     buf_init(&kept, b->k->rows.cap);
@@ -435,7 +461,7 @@ static void write_on_batch(struct letter *l)
         struct records_ingest *k = b->k;
         write_batch_free(b);
         records_ingest(a->records, k);
-    } else if (b->survey.too_big || write_has_room(a, &b->survey)) {
+    } else if (b->survey.too_big || authored_is_stalled(a) || write_has_room(a, &b->survey)) {
         write_batch_begin(b);
     } else {
         b->growth.rows = b->write.rows;

@@ -44,6 +44,20 @@ bool catalog_next(struct slice *entries, struct catalog_entry *ret)
     return true;
 }
 
+bool catalog_find(struct slice entries, uint64_t id, uint64_t flag, struct catalog_entry *ret)
+{
+    struct catalog_entry e;
+    bool is_found = false;
+
+    while (catalog_next(&entries, &e)) {
+        if (e.id == id && (e.flags & flag) != 0 && (!is_found || e.end > ret->end)) {
+            *ret = e;
+            is_found = true;
+        }
+    }
+    return is_found;
+}
+
 bool catalog_read(struct slice bytes, struct catalog *ret)
 {
     uint64_t v[CATALOG_NUMBERS] = {0};

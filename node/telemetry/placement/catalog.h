@@ -33,6 +33,8 @@ void catalog_write_entry(const struct catalog_entry *e, struct buf *out);
 /* Returns false if @bytes are malformed. "" is the catalog of a node that stores nothing. */
 bool catalog_read(struct slice bytes, struct catalog *ret);
 bool catalog_next(struct slice *entries, struct catalog_entry *ret); /* Consumes an entry. */
+/* Finds the longest entry of segment @id that has @flag. */
+bool catalog_find(struct slice entries, uint64_t id, uint64_t flag, struct catalog_entry *ret);
 /* Returns whether @a is a better copy to read than @b. A copy that a retention rule has been
  * applied to beats one that has missed it, so that removed rows do not come back. */
 bool catalog_is_better(const struct catalog_entry *a, const struct catalog_entry *b);

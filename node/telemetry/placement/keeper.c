@@ -171,6 +171,7 @@ static bool keeper_take_catalog(struct keeper *k, struct keeper_peer *p, struct 
     }
     if (p->is_known && p->catalog.store_id != c.store_id) {
         keeper_lose(k, p);
+        k->saved_hash = p->member.is_self ? 0 : k->saved_hash;
     }
     buf_clear(&p->bytes);
     buf_add_slice(&p->bytes, bytes);
@@ -257,6 +258,7 @@ static void keeper_save(struct keeper *k)
     if (s == NULL || !k->is_loaded) {
         return;
     }
+    salvage_save_catalog(k);
     buf_init(&note, KEEPER_MEMORY_BYTES);
     keeper_save_one(0, SLICE(""), buf_slice(&k->losses), &note);
     for (const struct keeper_peer *p = k->peers; p < k->peers + k->n_peers; p++) {
@@ -294,6 +296,7 @@ static void keeper_load(struct keeper *k, struct store *s)
         rest = slice_of(bytes.p + bytes.n, rest.n - v[1] - v[2]);
     }
     buf_deinit(&note);
+    salvage_load_catalog(k, s);
 }
 
 /* --- rounds --- */
@@ -318,8 +321,12 @@ static void keeper_on_catalog(struct keeper_call *c)
     struct keeper *k = c->keeper;
     struct keeper_peer *p = keeper_peer(k, c->to);
 
+    if (p != NULL) {
+        p->was_asked = true;
+    }
     if (p != NULL && c->status == 0 && keeper_take_catalog(k, p, buf_slice(&c->answer))) {
         uint64_t next_ms = keeper_now_ms(k) + c->answer.n / KEEPER_POLL_BYTES;
+        writer_on_catalog(k, p);
         p->is_reachable = true;
         p->is_unfit = (p->catalog.flags & CATALOG_HAS_ROOM) == 0;
         p->avoid_ms = 0;
@@ -348,6 +355,7 @@ static void keeper_begin_round(struct keeper *k)
     if (k->is_current) {
         keeper_forget_former(k);
     }
+    writer_begin_round(k);
     self = keeper_self(k);
     k->was_leaving = self != NULL && self->member.is_leaving;
     k->round_ms =
@@ -377,12 +385,13 @@ uint64_t keeper_tick(struct keeper *k)
     }
     is_busy = repair_tick(k);
     is_busy = adopt_tick(k) || is_busy;
+    is_busy = salvage_tick(k) || is_busy;
     return is_busy ? KEEPER_BUSY_MS : KEEPER_IDLE_MS;
 }
 
 /* --- serving --- */
 
-static int keeper_store_id(struct keeper *k, struct store *s, uint64_t *ret)
+int keeper_store_id(struct keeper *k, struct store *s, uint64_t *ret)
 {
     struct slice bytes;
     struct buf note;

@@ -25,7 +25,11 @@ struct keeper_member_status {
     uint64_t id;
     bool is_reachable; /* Its store responds. */
     bool is_leaving;   /* The survey knew that, so `pending` is valid. */
+    bool is_off;       /* It is linked, but its store does not respond. */
+    uint64_t store_id; /* Of its last catalog. */
+    bool is_known;     /* There is such a catalog. */
     uint64_t rows;
+    uint64_t to_fetch;    /* It should have them, and repair has not brought them yet. */
     uint64_t loose;       /* Not in a segment yet. */
     uint64_t last_copies; /* No other reachable node has them. */
     uint64_t stranded;    /* The last copies that no other node can take. */
@@ -39,6 +43,7 @@ struct keeper_status {
     uint64_t rows;
     uint64_t under_replicated; /* With too few reachable copies, or not where they should be. */
     uint64_t loose, lost;
+    bool is_preliminary; /* A member that may be starting has not been asked yet. */
     struct keeper_member_status members[MEMBERS_MAX];
     size_t n_members;
     struct keeper_loss losses[MEMBERS_MAX]; /* One for each node; the last may stand for several. */
@@ -68,6 +73,10 @@ struct keeper_cfg {
     void (*call)(void *arg, struct keeper_call *c);
     void (*report)(void *arg, const struct keeper_status *s); /* After each survey. */
     void *arg;
+    /* These three may be NULL. */
+    const char *catalog_file;          /* Where the node's own catalog is saved. */
+    struct store *(*aside)(void *arg); /* The damaged store that was moved aside, or NULL. */
+    void (*drop_aside)(void *arg);
 };
 
 struct keeper *keeper_new(const struct keeper_cfg *cfg);

@@ -20,6 +20,7 @@ struct keeper_peer { /* A member, including this node. */
     bool is_known;     /* `catalog` is the last one that it sent. */
     bool is_reachable; /* It sent it in the last round. */
     bool is_unfit;     /* It was linked, but failed to send it or had no room. */
+    bool was_asked;    /* A call for it has ended, in whatever way. */
     struct buf bytes;
     struct catalog catalog; /* Points into `bytes`. */
     uint64_t seen_ms;       /* When it last responded, or when this node started. */
@@ -54,6 +55,14 @@ struct adopt {
     uint64_t retry_ms;
 };
 
+struct salvage {
+    uint64_t saved_hash;  /* Of the catalog file. */
+    bool is_due, is_last; /* Of the current pass. */
+    size_t cursor;
+    struct catalog_entry missing; /* The segment in progress, or id 0, and the rows to come. */
+    uint64_t rows;                /* Salvaged so far. */
+};
+
 struct keeper {
     struct keeper_cfg cfg;
     struct rng rng;
@@ -69,12 +78,14 @@ struct keeper {
     struct writer writer;
     struct repair repair;
     struct adopt adopt;
+    struct salvage salvage;
 };
 
 /* --- keeper.c --- */
 uint64_t keeper_now_ms(const struct keeper *k); /* Monotonic. */
 uint64_t keeper_new_id(struct keeper *k);
 struct store *keeper_store(const struct keeper *k);
+int keeper_store_id(struct keeper *k, struct store *s, uint64_t *ret);
 struct keeper_peer *keeper_peer(struct keeper *k, uint64_t id); /* Or NULL. */
 struct keeper_peer *keeper_self(struct keeper *k);              /* Or NULL. */
 bool keeper_is_leaving(const struct keeper_peer *p);
@@ -96,9 +107,18 @@ void writer_init(struct writer *w);
 void writer_stop(struct keeper *k);
 void writer_deinit(struct writer *w);
 void writer_tick(struct keeper *k);
+void writer_begin_round(struct keeper *k);
+/* Closes the segments of which @p, by its new catalog, has lost rows. */
+void writer_on_catalog(struct keeper *k, const struct keeper_peer *p);
 bool writer_is_open(const struct keeper *k, uint64_t segment);
 /* Writes catalog entries for the open segments of which @s has no copy. */
 void writer_list(const struct keeper *k, const struct store *s, struct buf *out);
+
+/* --- salvage.c --- */
+void salvage_save_catalog(struct keeper *k);
+void salvage_load_catalog(struct keeper *k, const struct store *s); /* Adds to k->losses. */
+void salvage_on_survey(struct keeper *k, const struct keeper_status *status);
+bool salvage_tick(struct keeper *k); /* Returns whether it has more to do. */
 
 /* --- survey.c, repair.c, adopt.c --- */
 void survey_run(struct keeper *k);

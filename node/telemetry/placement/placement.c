@@ -59,19 +59,30 @@ size_t placement_choose(uint64_t segment, const struct placement_candidate *v, s
     return n < PLACEMENT_COPIES ? n : PLACEMENT_COPIES;
 }
 
-/* The writer's own copy is never behind, even if its catalog is a moment older than the others. */
+/* Returns whether @a has evicted rows that @b still has. */
+static bool placement_lacks_rows(const struct catalog_entry *a, const struct catalog_entry *b)
+{
+    return a->purged <= b->purged && a->rows < b->rows && a->end - a->rows > b->end - b->rows;
+}
+
+/* The writer's own copy is never behind, even if its catalog is a moment older than the others. It
+ * is passed over only if it lacks rows for which its disk had no space. */
 const struct listing *placement_reader(const struct listing *v, size_t n)
 {
-    const struct listing *best = NULL;
+    const struct listing *best = NULL, *writer = NULL;
 
     for (const struct listing *l = v; l < v + n; l++) {
         if ((l->entry.flags & CATALOG_HELD) == 0) {
             continue;
         }
         if ((l->entry.flags & CATALOG_OPEN) != 0) {
-            return l;
+            writer = l;
+        } else if (best == NULL || catalog_is_better(&l->entry, &best->entry)) {
+            best = l;
         }
-        best = best == NULL || catalog_is_better(&l->entry, &best->entry) ? l : best;
     }
-    return best;
+    if (writer == NULL || (best != NULL && placement_lacks_rows(&writer->entry, &best->entry))) {
+        return best;
+    }
+    return writer;
 }

@@ -8,6 +8,8 @@
 #include "base/check.h"
 #include "node/telemetry/placement/keeper_i.h"
 
+#define SURVEY_START_MS 5000 /* A member that is up is linked within this time. */
+
 struct survey {
     struct keeper *keeper;
     struct store *store;            /* May be NULL. */
@@ -172,7 +174,27 @@ static void survey_member(struct survey *s, const struct facts *f, size_t i, uin
     }
 }
 
+static void survey_shortfall(struct survey *s, const struct facts *f)
+{
+    for (size_t i = 0; i < f->n_chosen && !f->is_open; i++) {
+        const struct keeper_peer *p = keeper_peer(s->keeper, f->chosen[i]->id);
+        const struct catalog_entry *best = &f->best->entry, *copy = f->chosen[i]->copy;
+        const uint64_t end = copy != NULL ? copy->end : 0;
+        if (p->is_reachable && end < best->end) {
+            s->members[p - s->keeper->peers].to_fetch +=
+                best->end - end < best->rows ? best->end - end : best->rows;
+        }
+    }
+}
+
 /* --- this node's copy --- */
+
+/* The saved catalog must show that the copy is dispensable, or a restart would report it lost. */
+static void survey_drop(struct survey *s, uint64_t id)
+{
+    salvage_save_catalog(s->keeper);
+    (void)segment_drop(s->store, id);
+}
 
 static void survey_own(struct survey *s, const struct facts *f, uint64_t placed_end, size_t wanted)
 {
@@ -193,7 +215,7 @@ static void survey_own(struct survey *s, const struct facts *f, uint64_t placed_
     if (is_chosen || f->n_chosen == 0 || f->n_chosen < wanted) {
         g->dropping = false;
     } else if (g->dropping && placed_end >= g->end) {
-        (void)segment_drop(s->store, f->id);
+        survey_drop(s, f->id);
     } else {
         g->dropping = !s->self->member.is_leaving; /* It stays a spare until the node is gone. */
     }
@@ -212,12 +234,13 @@ static void survey_segment(struct survey *s, const struct listing *v, size_t n)
     if (f.rows == 0) { /* An empty copy was only kept so that no other one would refill it. */
         const struct segment *g = acts && f.id != 0 ? segment_find(s->store, f.id) : NULL;
         if (g != NULL && g->rows == 0 && !f.is_open && f.loss == NULL) {
-            (void)segment_drop(s->store, f.id);
+            survey_drop(s, f.id);
         }
         return;
     }
     if (f.best != NULL) {
         facts_choose(&f, k);
+        survey_shortfall(s, &f);
     }
     placed_end = facts_placed_end(&f, k);
     wanted = keeper_copies_wanted(k, f.regions);
@@ -254,7 +277,13 @@ void survey_run(struct keeper *k)
             .id = p->member.id,
             .is_reachable = p->is_reachable,
             .is_leaving = p == s.self ? k->was_leaving : p->member.is_leaving,
+            .is_off = !p->is_reachable && p->is_unfit && (p->member.is_linked || p == s.self),
+            .store_id = p->catalog.store_id,
+            .is_known = p->is_known,
             .loose = p->catalog.loose};
+        s.status.is_preliminary =
+            s.status.is_preliminary ||
+            (p->is_member && !p->was_asked && keeper_now_ms(k) < p->seen_ms + SURVEY_START_MS);
     }
     catalog_list(&listings, buf_slice(&k->losses), KEEPER_PEERS_MAX);
     v = catalog_sort(&listings, &n);
@@ -274,5 +303,6 @@ void survey_run(struct keeper *k)
     buf_add_slice(&k->losses, buf_slice(&s.losses));
     buf_deinit(&s.losses);
     buf_deinit(&listings);
+    salvage_on_survey(k, &s.status);
     k->cfg.report(k->cfg.arg, &s.status);
 }

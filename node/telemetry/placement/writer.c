@@ -18,6 +18,7 @@
 struct stream {
     struct list link;
     uint64_t id, end, bytes, began_ms;
+    uint64_t settled_end; /* Its targets had acknowledged this much when the round began. */
     char *regions;
     uint64_t targets[PLACEMENT_COPIES];
     size_t n_targets, n_parts;
@@ -142,6 +143,31 @@ static struct stream *stream_for(struct keeper *k, const char *regions)
     s = mem_dup(&fresh, sizeof fresh);
     list_push_back(&k->writer.streams, &s->link);
     return s;
+}
+
+void writer_begin_round(struct keeper *k)
+{
+    LIST_EACH (it, &k->writer.streams) {
+        struct stream *s = LIST_ENTRY(it, struct stream, link);
+        s->settled_end = s->n_parts == 0 ? s->end : s->settled_end;
+    }
+}
+
+/* Repair leaves open segments alone, and without new rows nothing else would close this one. */
+void writer_on_catalog(struct keeper *k, const struct keeper_peer *p)
+{
+    struct catalog_entry e;
+
+    LIST_EACH_SAFE (it, &k->writer.streams) {
+        struct stream *s = LIST_ENTRY(it, struct stream, link);
+        const bool is_target =
+            s->targets[0] == p->member.id || (s->n_targets > 1 && s->targets[1] == p->member.id);
+        if (!s->is_closed && is_target && s->settled_end > 0 &&
+            (!catalog_find(p->catalog.entries, s->id, CATALOG_HELD, &e) ||
+             e.end < s->settled_end)) {
+            stream_close(s);
+        }
+    }
 }
 
 bool writer_is_open(const struct keeper *k, uint64_t segment)

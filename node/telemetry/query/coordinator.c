@@ -1,7 +1,10 @@
 #include "node/telemetry/query/coordinator.h"
 
+#include <stdatomic.h>
+
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/heartbeat.h"
 #include "base/mem.h"
 #include "base/thread.h"
 #include "node/telemetry/query/run_i.h"
@@ -28,9 +31,27 @@ struct query_engine *coordinator_start(void)
     e->loop = loop_new(clock_system());
     e->mailbox = mailbox_new(e->loop);
     list_init(&e->waiting);
+    e->heartbeat = heartbeat_new(HEARTBEAT_QUERY, clock_system());
     reconcile_init(&e->reconciled);
     ASSERT(thread_start(&e->thread, "query", coordinator_thread, e) == 0);
     return e;
+}
+
+static void coordinator_on_ping(struct letter *l)
+{
+    struct query_engine *e = CONTAINER_OF(l, struct query_engine, ping);
+
+    heartbeat_end(e->heartbeat);
+    atomic_store(&e->is_pinged, false);
+}
+
+void coordinator_watch(struct query_engine *e)
+{
+    if (!atomic_exchange(&e->is_pinged, true)) {
+        heartbeat_begin(e->heartbeat);
+        e->ping.deliver = coordinator_on_ping;
+        mailbox_send(e->mailbox, &e->ping);
+    }
 }
 
 static void coordinator_on_stop(struct letter *l)
@@ -44,6 +65,7 @@ void coordinator_free(struct query_engine *e)
         e->stop.deliver = coordinator_on_stop;
         mailbox_send(e->mailbox, &e->stop);
         thread_join(e->thread);
+        heartbeat_free(e->heartbeat);
         reconcile_deinit(&e->reconciled);
         mem_free(e);
     }

@@ -6,6 +6,8 @@
 #include "node/telemetry/query/cluster_query.h"
 
 struct query_engine *coordinator_start(void);
+/* Call this periodically. The heartbeat measures how long the thread takes to respond. */
+void coordinator_watch(struct query_engine *e);
 void coordinator_free(struct query_engine *e); /* After the last query has ended. NULL is fine. */
 /* Returns whether @q is a call for it. Thread: raft. */
 bool coordinator_on_called(const struct cluster_query_env *by, const struct consensus_called *q);

@@ -51,7 +51,9 @@ struct query_engine {
     pthread_t thread;
     struct loop *loop;
     struct mailbox *mailbox;
-    struct letter stop;
+    struct letter stop, ping;
+    struct heartbeat *heartbeat;
+    _Atomic bool is_pinged;
     struct list waiting;
     size_t n_waiting, n_running;
     struct reconciled reconciled;

@@ -5,11 +5,13 @@
 #include "node/telemetry/replication/replication_i.h"
 #include "node/telemetry/store/sums.h"
 
-static bool census_heard(const struct census *c, uint64_t id)
+/* A store that has been replaced since the survey @s does not have what that survey saw. */
+static bool census_heard(const struct census *c, uint64_t id, const struct keeper_member_status *s)
 {
     for (size_t i = 0; i < c->n_nodes; i++) {
         if (c->nodes[i].call.to == id) {
-            return c->nodes[i].responded;
+            return c->nodes[i].responded &&
+                   (s == NULL || !s->is_known || s->store_id == c->nodes[i].catalog.store_id);
         }
     }
     return false;
@@ -24,10 +26,10 @@ static bool census_is_partial(const struct census *c)
 
     for (const struct member *m = fsm_member_next(f, NULL); m != NULL; m = fsm_member_next(f, m)) {
         const struct keeper_member_status *s = replication_member(c->owner, m->raft_id);
-        if (m->raft_id == 0 || census_heard(c, m->raft_id)) {
+        if (m->raft_id == 0 || census_heard(c, m->raft_id, s)) {
             continue;
         }
-        if (s == NULL || s->last_copies > 0) {
+        if (s == NULL || !s->is_known || s->last_copies > 0) {
             return true;
         }
         n_silent++;

@@ -1,5 +1,6 @@
 /* Decides from the keeper's last survey whether a member may leave. */
 #include "base/check.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "base/metrics.h"
 #include "node/telemetry/replication/replication_i.h"
@@ -9,6 +10,10 @@ void handover_on_status(struct replication *n, const struct keeper_status *s)
     metric_add(METRIC_records_under_replicated,
                (int64_t)s->under_replicated - (int64_t)n->status.under_replicated);
     metric_add(METRIC_records_lost, (int64_t)s->lost - (int64_t)n->status.lost);
+    if (s->lost > n->status.lost) {
+        LOG_WARN("records are lost, unless a node that has them returns",
+                 LOG_U64("records", s->lost), LOG_STR("node", s->losses[s->n_losses - 1].node));
+    }
     n->status = *s;
     n->has_status = true;
 }
@@ -21,6 +26,23 @@ const struct keeper_member_status *replication_member(const struct replication *
         }
     }
     return NULL;
+}
+
+bool replication_is_repaired(const struct replication *n)
+{
+    const struct fsm *f = consensus_fsm(n->consensus);
+
+    if (!replication_is_current(n) || fsm_member_next(f, NULL) == NULL) {
+        return false;
+    }
+    for (const struct member *m = NULL;
+         replication_has_segments(n) && (m = fsm_member_next(f, m)) != NULL;) {
+        const struct keeper_member_status *s = replication_member(n, m->raft_id);
+        if (m->raft_id != 0 && (s == NULL || s->to_fetch > 0 || n->status.is_preliminary)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 /* Rows that are not in a segment yet have one other copy, on an unknown node. */

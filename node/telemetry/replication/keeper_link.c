@@ -1,4 +1,5 @@
 /* Runs the keeper on the records thread, and carries its calls to and from the raft loop. */
+#include <stdio.h>
 #include <string.h>
 
 #include "base/check.h"
@@ -7,6 +8,7 @@
 #include "node/telemetry/replication/replication_i.h"
 #include "node/telemetry/store/placer.h"
 #include "raft/command/spec.h"
+#include "storage/files.h"
 
 #define LINK_ANSWER_BYTES (15u << 20)
 
@@ -22,6 +24,7 @@ struct keeper_link { /* Thread: records, except for `owner`. */
     struct list served; /* Calls whose responses wait for the end of the loop turn. */
     struct loop_task respond;
     bool must_sync;
+    char catalog_file[FILES_PATH_BYTES];
 };
 
 struct link_call { /* A call to or from the keeper. */
@@ -117,13 +120,16 @@ void keeper_link_serve(struct replication *n, unsigned what, struct slice body,
     buf_init(&c->incoming.answer, LINK_ANSWER_BYTES);
     buf_add_slice(&c->incoming.body, body);
     c->incoming.request = buf_slice(&c->incoming.body);
-    if (n->records != NULL && !n->closing) {
+    if (n->records != NULL && !n->closing && !records_is_stalled(n->records)) {
         c->letter.deliver = link_on_incoming;
         records_post(n->records, &c->letter);
         return;
     }
-    /* An empty catalog says that this node stores nothing. */
-    c->incoming.status = n->closing ? Q_EDRAINING : what == RECORDS_CALL_CATALOG ? 0 : Q_ENOSPC;
+    if (n->closing) {
+        c->incoming.status = Q_EDRAINING;
+    } else { /* An empty catalog says that this node stores nothing. */
+        c->incoming.status = n->records == NULL && what == RECORDS_CALL_CATALOG ? 0 : Q_ENOSPC;
+    }
     c->letter.deliver = link_on_served;
     mailbox_send(n->mailbox, &c->letter);
 }
@@ -168,6 +174,16 @@ static void link_call(void *arg, struct keeper_call *call)
 static struct store *link_store(void *arg)
 {
     return records_store(((struct keeper_link *)arg)->records);
+}
+
+static struct store *link_aside(void *arg)
+{
+    return records_aside(((struct keeper_link *)arg)->records);
+}
+
+static void link_drop_aside(void *arg)
+{
+    records_drop_aside(((struct keeper_link *)arg)->records);
 }
 
 static bool link_has_room(void *arg, size_t bytes)
@@ -357,6 +373,7 @@ static void link_start(struct records_placer *p, struct records *r, struct loop 
 
     l->records = r;
     l->loop = loop;
+    (void)snprintf(l->catalog_file, sizeof l->catalog_file, "%s.catalog", records_dir(r));
     timer_init(&l->tick, loop, link_on_tick);
     loop_task_init(&l->respond, link_on_turn_end);
 }
@@ -385,6 +402,9 @@ struct records_placer *keeper_link_new(struct replication *n, const struct keepe
     l->cfg.call = link_call;
     l->cfg.report = link_report;
     l->cfg.arg = l;
+    l->cfg.catalog_file = l->catalog_file;
+    l->cfg.aside = link_aside;
+    l->cfg.drop_aside = link_drop_aside;
     crypto_random(&l->cfg.seed, sizeof l->cfg.seed);
     list_init(&l->served);
     n->link = l;

@@ -46,6 +46,8 @@ bool replication_has_segments(const struct replication *n);
 
 /* Returns the last survey's view of a member, or NULL. */
 const struct keeper_member_status *replication_member(const struct replication *n, uint64_t id);
+/* Returns whether this node has caught up with the log, and no member has rows to fetch. */
+bool replication_is_repaired(const struct replication *n);
 /* Returns how many rows would be lost if @m were removed, after any possible hand-over. */
 uint64_t replication_rows_at_stake(const struct replication *n, const struct member *m);
 /* Returns whether @m, which is to leave, must stay until it has handed its rows over. */

@@ -9,7 +9,6 @@
 #include "node/telemetry/rowdb/rowdb_i.h"
 
 #define ROWDB_FORMAT     1
-#define ROWDB_META_BYTES (2 + 8 + ROWDB_KEY_BYTES + 16)
 #define ROWDB_CHANGE_AAD SLICE("change")
 
 struct rowdb_queued {
@@ -153,6 +152,11 @@ static int rowdb_move_aside(struct rowdb *db, const char *why, struct errmsg *er
     return kv_move(db->cfg.dir, rowdb_aside(db, why), err);
 }
 
+static int rowdb_keep_readable(struct rowdb *db, struct errmsg *err)
+{
+    return db->cfg.salvage != NULL ? db->cfg.salvage(db, rowdb_aside(db, "damaged"), err) : 0;
+}
+
 static void rowdb_log_damage(const struct rowdb *db, const struct errmsg *err)
 {
     LOG_ERROR("the store of datasets and scores is damaged; it is moved aside and copied from "
@@ -173,6 +177,7 @@ int rowdb_survive(struct rowdb *db, int rv, struct errmsg *err)
     rowdb_restart_copy(db);
     rv = rv != 0 ? rv : rowdb_create(db, err);
     rv = rv != 0 ? rv : rowdb_commit(db, true, err);
+    rv = rv != 0 ? rv : rowdb_keep_readable(db, err);
     return rv != 0 ? Q_EIO : 0;
 }
 
@@ -197,6 +202,13 @@ int rowdb_bind(struct rowdb *db, const uint8_t uuid[16], struct errmsg *err)
     }
     memcpy(db->uuid, uuid, sizeof db->uuid);
     return db->kv != NULL ? rowdb_survive(db, rowdb_commit(db, true, err), err) : rv;
+}
+
+int rowdb_accept(struct rowdb *db, struct errmsg *err)
+{
+    db->incomplete = false;
+    buf_clear(&db->page.plain);
+    return rowdb_survive(db, rowdb_commit(db, true, err), err);
 }
 
 int rowdb_adopt(struct rowdb *db, uint64_t seq, struct errmsg *err)
@@ -354,6 +366,7 @@ int rowdb_open(const struct rowdb_cfg *cfg, struct rowdb **ret, struct errmsg *e
     if (rv == Q_ECORRUPT) {
         rowdb_log_damage(db, err);
         rv = rowdb_move_aside(db, "damaged", err);
+        rv = rv != 0 ? rv : rowdb_keep_readable(db, err);
     }
     if (rv != 0) {
         errmsg_wrap(err, "%s", cfg->dir);

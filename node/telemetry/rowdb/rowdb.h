@@ -3,7 +3,7 @@
  * the same rows. A copy that has missed a change is incomplete until it has been overwritten, page
  * by page, from a complete one. It does no network I/O and reads no clock. See README.md.
  *
- * Damage makes a copy incomplete and empty. A function that returns Q_EIO has failed to write, and
+ * Damage makes a copy incomplete. A function that returns Q_EIO has failed to write, and
  * only rowdb_close() may follow. Thread: one, the caller's. */
 #ifndef NODE_TELEMETRY_ROWDB_ROWDB_H_
 #define NODE_TELEMETRY_ROWDB_ROWDB_H_
@@ -21,7 +21,11 @@ struct rowdb_cfg {
     const char *dir; /* Created by the first change. */
     uint8_t key[32];
     size_t page_bytes; /* A page ends with the row that reaches this size. */
+    /* rowdb_salvage(), or NULL if the store that replaces a damaged one starts empty. */
+    int (*salvage)(struct rowdb *db, const char *damaged, struct errmsg *err);
 };
+/* Fills the empty store with the rows that can be read in the directory @damaged. */
+int rowdb_salvage(struct rowdb *db, const char *damaged, struct errmsg *err);
 /* Returns Q_EPERM if the store was written with another key. */
 int rowdb_open(const struct rowdb_cfg *cfg, struct rowdb **ret, struct errmsg *err);
 void rowdb_close(struct rowdb *db); /* Does not sync. Release all views and searches first. */
@@ -56,6 +60,10 @@ int rowdb_skip_to(struct rowdb *db, uint64_t seq, struct errmsg *err);
 int rowdb_sync(struct rowdb *db, struct errmsg *err);
 /* Call this about once a second. It syncs, releases idle views and frees disk space. */
 int rowdb_tick(struct rowdb *db, struct errmsg *err);
+/* Checks about @bytes more of the files. Returns 1 if more remain, 0 at the end, or an error. */
+int rowdb_scrub(struct rowdb *db, size_t bytes, struct errmsg *err);
+/* Declares an incomplete store complete, because there is no better one, and syncs. */
+int rowdb_accept(struct rowdb *db, struct errmsg *err);
 /* Declares the rows to be the complete state at @seq of a new cluster, and syncs. */
 int rowdb_adopt(struct rowdb *db, uint64_t seq, struct errmsg *err);
 

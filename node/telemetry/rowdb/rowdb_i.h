@@ -11,6 +11,7 @@
 #include "storage/kv.h"
 
 #define ROWDB_GROUP_BYTES 8
+#define ROWDB_META_BYTES  (2 + 8 + ROWDB_KEY_BYTES + 16)
 #define ROWDB_VALUE_BYTES (2u << 20) /* More than a row with every text at its limit. */
 
 /* The first byte of a key. */
@@ -86,7 +87,8 @@ struct rowdb {
     struct list queue; /* The changes that arrived meanwhile. */
     struct rowdb_page page;
 
-    struct list views; /* Oldest first. */
+    struct rowdb_key scrubbed; /* Where rowdb_scrub() continues. */
+    struct list views;         /* Oldest first. */
     struct {
         uint64_t seq; /* Of the last deletion. Older views keep its rows on disk. */
         bool due;

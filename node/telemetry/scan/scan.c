@@ -322,5 +322,11 @@ void scan_serve(struct records *r, struct slice request, struct mailbox *reply,
     buf_init(&j->request, request.n + 1);
     buf_add_slice(&j->request, request);
     buf_init(&j->response, SCAN_CALL_BYTES);
+    if (records_is_stalled(r)) {
+        j->status = Q_EIO;
+        j->letter.deliver = scan_on_done;
+        mailbox_send(reply, &j->letter);
+        return;
+    }
     walk_send(r, &j->letter);
 }

@@ -301,18 +301,27 @@ static size_t garbage_run(const struct store *s, const struct garbage *v, size_t
     return end;
 }
 
+uint64_t store_working_bytes(const struct store *s)
+{
+    return SHELF_ROOM_BYTES + BLOCKS_RANGE_UNITS * s->unit;
+}
+
+/* This RocksDB aborts if a compaction fills the disk. */
+bool blocks_can_reclaim(const struct store *s)
+{
+    return shelf_has_room(s->cfg.dir, BLOCKS_RANGE_UNITS * s->unit);
+}
+
 /* RocksDB would compact old keys only when their level fills up, which may be never. */
-bool blocks_reclaim(struct store *s)
+static bool blocks_reclaim_above(struct store *s, uint64_t least)
 {
     struct garbage *v = (struct garbage *)(void *)s->garbage.p;
     size_t n = s->garbage.n / sizeof *v, from = 0, to = 0;
-    const uint64_t least = BLOCKS_GARBAGE_UNITS * s->unit;
     const bool has_garbage = s->garbage_bytes >= least && n > 0;
     uint64_t most = 0, bytes;
 
-    /* This RocksDB aborts if a compaction fills the disk. */
     if (s->failed || (!has_garbage && chunks_waste_bytes(s->chunks) <= least) ||
-        !shelf_has_room(s->cfg.dir, BLOCKS_RANGE_UNITS * s->unit)) {
+        !blocks_can_reclaim(s)) {
         return false;
     }
     if (!has_garbage) {
@@ -333,4 +342,15 @@ bool blocks_reclaim(struct store *s)
     s->garbage.n -= (to - from) * sizeof *v;
     s->garbage_bytes = s->garbage.n > 0 ? s->garbage_bytes - most : 0;
     return true;
+}
+
+bool blocks_reclaim(struct store *s)
+{
+    return blocks_reclaim_above(s, BLOCKS_GARBAGE_UNITS * s->unit);
+}
+
+void store_reclaim_all(struct store *s)
+{
+    while (blocks_reclaim_above(s, 1)) {
+    }
 }

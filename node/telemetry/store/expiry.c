@@ -178,7 +178,7 @@ static void expiry_evict(struct store *s)
 
 /* Permanent rows cannot take more than half of the budget from the others. A chunk counts for a
  * team only while the row that brought it exists. */
-static bool expiry_is_full(const struct store *s)
+bool store_is_over(const struct store *s)
 {
     const uint64_t chunks = chunks_bytes(s->chunks);
 
@@ -190,7 +190,7 @@ unsigned expiry_fit(struct store *s, unsigned steps)
 {
     unsigned n = 0;
 
-    for (; n < steps && !s->failed && expiry_is_full(s); n++) {
+    for (; n < steps && !s->failed && store_is_over(s); n++) {
         expiry_evict(s);
     }
     return n;
@@ -198,10 +198,12 @@ unsigned expiry_fit(struct store *s, unsigned steps)
 
 /* --- upkeep --- */
 
+/* Eviction rewrites blocks, so it would only take more space while none can be reclaimed. */
 int store_tidy(struct store *s, struct errmsg *err)
 {
     bool did = !s->failed && (erase_step(s) || blocks_reclaim(s) || expiry_by_age(s) ||
-                              expiry_fit(s, 1) > 0 || rollup_refresh(s));
+                              (store_is_over(s) && blocks_can_reclaim(s) && expiry_fit(s, 1) > 0) ||
+                              rollup_refresh(s));
 
     return store_report(s, did, err);
 }

@@ -20,6 +20,10 @@ bool records_has_room(struct records *r, size_t bytes);
 /* Call this after using records_store(). It has the store synced within a second, or closed if it
  * has failed. */
 void records_wrote(struct records *r);
+/* Returns the damaged store that was moved aside, or NULL. It is valid for this loop turn. */
+struct store *records_aside(struct records *r);
+void records_drop_aside(struct records *r);
+const char *records_dir(const struct records *r);
 /* Between these two calls the thread does not end, so a letter can still be posted to it. */
 void records_hold(struct records *r);
 void records_release(struct records *r);

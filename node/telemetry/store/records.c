@@ -4,12 +4,14 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/heartbeat.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/metrics.h"
 #include "base/thread.h"
 #include "node/telemetry/store/erasures.h"
 #include "node/telemetry/store/records_i.h"
+#include "storage/files.h"
 #include "storage/shelf.h"
 
 #define RECORDS_WAITING_BYTES     (64u << 20) /* The queue from workers; more is dropped. */
@@ -20,6 +22,8 @@
 #define RECORDS_REOPEN_MS         250 /* The first pause before reopening a failed store. */
 #define RECORDS_REOPEN_MS_MAX     30000
 #define RECORDS_PLENTY_BYTES      (2ull << 30)
+#define RECORDS_SCRUB_BYTES       (8u << 20) /* For each RECORDS_EXPIRE_MS. */
+#define RECORDS_SCRUB_MS          86400000
 #define RECORDS_PLENTY_MS         1000
 #define RECORDS_DATASETS_DELAY_MS 600000 /* A rejoining node learns of datasets gradually. */
 
@@ -41,10 +45,17 @@ static void records_drop(struct slice rows)
     metric_add(METRIC_records_dropped_total, records_count(rows));
 }
 
+static void records_set_off(struct records *r, bool is_off)
+{
+    metric_add(METRIC_records_store_off, is_off - r->is_off);
+    r->is_off = is_off;
+}
+
 /* A full disk is watched closely, so that recording resumes as soon as there is room. Other
  * failures are retried less and less often. */
 static void records_pause(struct records *r, const struct errmsg *err)
 {
+    records_set_off(r, true);
     if (r->reopen_ms == 0 || r->reopen_ms >= RECORDS_REOPEN_MS_MAX) {
         LOG_WARN("the record store is unavailable; recording is paused", LOG_STR("why", err->text));
     }
@@ -56,22 +67,83 @@ static void records_pause(struct records *r, const struct errmsg *err)
     }
 }
 
-static void records_open(struct records *r)
+static struct store_cfg records_store_cfg(const struct records *r)
 {
-    const struct store_cfg cfg = {r->cfg.dir, r->cfg.key, r->cfg.keep_ms, r->cfg.bytes_max,
-                                  clock_system()};
+    return (struct store_cfg){r->cfg.dir, r->cfg.key, r->cfg.keep_ms, r->space.limit,
+                              clock_system()};
+}
+
+static void records_close_aside(struct records *r)
+{
+    if (r->aside != NULL) {
+        store_close(r->aside);
+    }
+    r->aside = NULL;
+}
+
+/* A damaged store takes the place of the one that is aside, so that one is closed first. */
+static void records_close_store(struct records *r)
+{
+    timer_stop(&r->sweep);
+    timer_stop(&r->tidy);
+    records_close_aside(r);
+    if (r->store != NULL) {
+        store_close(r->store);
+    }
+    r->store = NULL;
+}
+
+void records_drop_aside(struct records *r)
+{
+    records_close_aside(r);
+    shelf_drop_aside(r->cfg.dir);
+    r->has_aside = false;
+    LOG_INFO("the damaged record store is deleted");
+}
+
+struct store *records_aside(struct records *r)
+{
     struct errmsg err = {{0}};
 
-    if (store_open(&cfg, &r->store, &err) != 0) {
+    if (r->has_aside && r->aside == NULL && records_has_room(r, 0)) {
+        const struct store_cfg cfg = records_store_cfg(r);
+        if (store_open_aside(&cfg, &r->aside, &err) != 0) {
+            LOG_WARN("no records can be salvaged from the damaged store", LOG_STR("why", err.text));
+            records_drop_aside(r);
+        }
+    }
+    return r->aside;
+}
+
+const char *records_dir(const struct records *r)
+{
+    return r->cfg.dir;
+}
+
+static void records_open(struct records *r)
+{
+    const struct store_cfg cfg = records_store_cfg(r);
+    struct errmsg err = {{0}};
+    const int rv = store_open(&cfg, &r->store, &err);
+
+    r->has_aside = shelf_has_aside(r->cfg.dir);
+    if (rv != 0) {
         r->store = NULL;
         records_pause(r, &err);
         return;
     }
     store_set_erasures(r->store, r->cfg.erasures);
-    if (r->reopen_ms > 0) {
+    if (r->is_off) {
         LOG_INFO("the record store is available again");
         r->opened_ms = loop_now_ms(r->loop);
     }
+    records_set_off(r, false);
+}
+
+void records_reopen(struct records *r)
+{
+    records_close_store(r);
+    records_open(r);
 }
 
 static void records_on_reopen(struct timer *t)
@@ -85,10 +157,7 @@ static void records_failed(struct records *r, const struct errmsg *err)
         r->reopen_ms = 0;
     }
     records_pause(r, err);
-    timer_stop(&r->sweep);
-    timer_stop(&r->tidy);
-    store_close(r->store);
-    r->store = NULL;
+    records_close_store(r);
 }
 
 void records_wrote(struct records *r)
@@ -96,6 +165,7 @@ void records_wrote(struct records *r)
     if (r->store != NULL && store_failure(r->store) != NULL) {
         records_failed(r, store_failure(r->store));
     }
+    space_check_aside(r);
     r->dirty = true;
     if (!r->closing && !timer_is_running(&r->sync)) {
         timer_start(&r->sync, RECORDS_SYNC_MS);
@@ -112,7 +182,8 @@ static bool records_has_plenty(struct records *r)
 {
     const uint64_t now_ms = loop_now_ms(r->loop);
 
-    if (now_ms >= r->plenty_until_ms && shelf_has_room(r->cfg.dir, RECORDS_PLENTY_BYTES)) {
+    if (now_ms >= r->plenty_until_ms &&
+        shelf_has_room(r->cfg.dir, r->space.floor_bytes + RECORDS_PLENTY_BYTES)) {
         r->plenty_until_ms = now_ms + RECORDS_PLENTY_MS;
     }
     return now_ms < r->plenty_until_ms;
@@ -122,7 +193,7 @@ bool records_has_room(struct records *r, size_t bytes)
 {
     return r->store != NULL && (r->cfg.disk_low == NULL || !atomic_load(r->cfg.disk_low)) &&
            ((bytes <= RECORDS_PLENTY_BYTES / 2 && records_has_plenty(r)) ||
-            shelf_has_room(r->cfg.dir, bytes));
+            shelf_has_room(r->cfg.dir, r->space.floor_bytes - SHELF_ROOM_BYTES + bytes));
 }
 
 int records_write_block(struct records *r, struct slice block)
@@ -182,16 +253,35 @@ static void records_on_sweep(struct timer *t)
     }
 }
 
-static void records_on_tidy(struct timer *t)
+void records_tidy(struct records *r)
 {
-    struct records *r = CONTAINER_OF(t, struct records, tidy);
+    const uint64_t until_us = clock_mono_us(clock_system()) + RECORDS_STEP_US;
     struct errmsg err = {{0}};
-    int rv = store_tidy(r->store, &err);
+    int rv;
 
+    do {
+        rv = store_tidy(r->store, &err);
+    } while (rv > 0 && clock_mono_us(clock_system()) < until_us);
     if (rv < 0) {
         records_failed(r, &err);
     } else if (rv > 0) {
-        timer_start(t, 1);
+        timer_start(&r->tidy, 1);
+    }
+}
+
+static void records_on_tidy(struct timer *t)
+{
+    records_tidy(CONTAINER_OF(t, struct records, tidy));
+}
+
+/* Damage that nobody reads would otherwise count as a copy until the other one is needed. */
+static void records_scrub(struct records *r)
+{
+    if (loop_now_ms(r->loop) >= r->scrub_ms && !store_scrub(r->store, RECORDS_SCRUB_BYTES)) {
+        r->scrub_ms = loop_now_ms(r->loop) + RECORDS_SCRUB_MS;
+    }
+    if (store_failure(r->store) != NULL) {
+        records_failed(r, store_failure(r->store));
     }
 }
 
@@ -219,6 +309,9 @@ static void records_on_expire(struct timer *t)
     if (r->cfg.tick != NULL) {
         r->cfg.tick(r->cfg.arg);
     }
+    if (r->store != NULL) {
+        records_scrub(r);
+    }
     if (r->store == NULL) {
         return;
     }
@@ -230,7 +323,7 @@ static void records_on_expire(struct timer *t)
         records_failed(r, &err);
         return;
     }
-    records_on_tidy(&r->tidy);
+    records_tidy(r);
     if (r->store == NULL) {
         return;
     }
@@ -347,6 +440,11 @@ static void records_on_ingest(struct letter *l)
 
 void records_ingest(struct records *r, struct records_ingest *k)
 {
+    if (records_is_stalled(r)) {
+        records_drop(k->is_block ? SLICE("") : buf_slice(&k->rows));
+        records_ingest_done(k, Q_ENOSPC);
+        return;
+    }
     k->records = r;
     k->letter.deliver = records_on_ingest;
     mailbox_send(r->mailbox, &k->letter);
@@ -474,12 +572,23 @@ struct erasures *records_erasures(const struct records *r)
     return r->cfg.erasures;
 }
 
+bool records_is_stalled(const struct records *r)
+{
+    return heartbeat_is_stalled(r->heartbeat);
+}
+
+bool records_began_empty(const struct records *r)
+{
+    return r->began_empty;
+}
+
 /* --- lifecycle --- */
 
 static void records_thread(void *arg)
 {
     struct records *r = arg;
 
+    files_watch(r->heartbeat);
     if (r->cfg.archive != NULL) {
         r->cfg.archive->start(r->cfg.archive, r, r->loop);
     }
@@ -487,10 +596,8 @@ static void records_thread(void *arg)
         r->cfg.placer->start(r->cfg.placer, r, r->loop);
     }
     loop_run(r->loop);
+    records_close_store(r);
     loop_free(r->loop);
-    if (r->store != NULL) {
-        store_close(r->store);
-    }
     mailbox_send(r->closed_to, r->closed);
 }
 
@@ -513,7 +620,10 @@ struct records *records_start(const struct records_cfg *cfg)
     timer_init(&r->tidy, r->loop, records_on_tidy);
     timer_init(&r->reopen, r->loop, records_on_reopen);
     timer_init(&r->retry, r->loop, records_copy_again);
+    r->heartbeat = heartbeat_new(HEARTBEAT_RECORDS, clock_system());
+    space_init(r);
     records_open(r);
+    r->began_empty = r->store != NULL && store_bytes(r->store) == 0;
     timer_start(&r->expire, RECORDS_EXPIRE_MS);
     ASSERT(thread_start(&r->thread, "records", records_thread, r) == 0);
     return r;
@@ -528,6 +638,7 @@ static void records_on_close(struct letter *l)
     if (r->cfg.placer != NULL) {
         r->cfg.placer->stop(r->cfg.placer);
     }
+    space_stop(r);
     timer_stop(&r->tidy);
     timer_stop(&r->sync);
     timer_stop(&r->expire);
@@ -562,6 +673,7 @@ void records_free(struct records *r)
         return;
     }
     thread_join(r->thread);
+    heartbeat_free(r->heartbeat);
     retention_free(r->rules);
     buf_deinit(&r->pending);
     buf_deinit(&r->copies);

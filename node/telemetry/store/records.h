@@ -45,6 +45,9 @@ struct records_cfg {
     uint8_t key[32]; /* The encryption key for data on disk. */
     uint64_t keep_ms, bytes_max;
     const _Atomic bool *disk_low;
+    /* Unless @dir is a volume of its own, rows are evicted to keep so much of the disk free, and
+     * refused if less than the floor is. May be NULL. */
+    const _Atomic uint64_t *reserve_bytes, *floor_bytes;
     /* Sends @c->rows to another node, then calls records_copied(). Thread: records. */
     void (*copy)(void *arg, struct records_copy *c);
     /* Called periodically to pass on changes with records_retain(). May be NULL. Thread:
@@ -65,7 +68,11 @@ struct records *records_start(const struct records_cfg *cfg);
 /* Call this after the last row and query. @closed is sent to @to once everything is on disk and no
  * copy is in flight. Then call records_free(). */
 void records_close(struct records *r, struct letter *closed, struct mailbox *to);
-void records_free(struct records *r);                    /* NULL is fine. */
+void records_free(struct records *r); /* NULL is fine. */
+/* Whether the thread hangs on its disk. Batches and queries then fail at once. Thread: any. */
+bool records_is_stalled(const struct records *r);
+/* Whether the store had no rows when the node started. Thread: any. */
+bool records_began_empty(const struct records *r);
 void records_copied(struct records_copy *c, int status); /* Thread: any. */
 
 /* Passes the names of existing datasets, one per line, to store_datasets(). Thread: any. */

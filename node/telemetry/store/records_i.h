@@ -18,12 +18,27 @@ struct gather {
     size_t n_window, window_bytes;
 };
 
+struct space {
+    struct timer timer;
+    uint64_t limit;         /* What the store's files may take now. */
+    uint64_t floor_bytes;   /* Rows are refused if they would leave less of the disk free. */
+    uint64_t ballast_bytes; /* 0 if there is no ballast. */
+    uint64_t samples[6];    /* The latest results for `limit`. */
+    unsigned n_samples;
+};
+
 struct records {
     struct records_cfg cfg;
     pthread_t thread;
     struct loop *loop;
     struct mailbox *mailbox;
     struct store *store; /* NULL while it cannot be opened. */
+    struct store *aside; /* NULL unless has_aside, and until it is needed. */
+    bool has_aside, began_empty, is_off;
+    struct heartbeat *heartbeat;
+    struct space space;
+    uint64_t scrub_ms; /* When the files are checked next. */
+    unsigned n_searches;
     _Atomic uint64_t waiting_bytes;
     struct gather gather;
     uint64_t gap_us;                /* When the disk last rejected rows; 0 if never. */
@@ -61,6 +76,15 @@ void records_flush(struct records *r); /* Writes the pending rows now. */
 void records_copy_more(struct records *r); /* Sends the next of the queued rows and blocks. */
 void records_copy_again(struct timer *t);
 void records_copy_batch(struct records *r, struct records_ingest *k); /* Leads to its done(). */
+
+void records_reopen(struct records *r);
+void records_tidy(struct records *r); /* Starts the store's pending upkeep. */
+
+/* --- space.c --- */
+void space_init(struct records *r); /* Sets r->space.limit, before the store is first opened. */
+void space_stop(struct records *r);
+/* Deletes the damaged store if the new one is about to need its space. */
+void space_check_aside(struct records *r);
 
 void gather_init(struct records *r);
 void gather_add(struct records *r, struct slice rows);

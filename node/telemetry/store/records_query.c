@@ -21,6 +21,7 @@ void records_query_done(struct records_query *a, int status)
             search_result(a->search, &a->result);
         }
         search_free(a->search);
+        a->records->n_searches--;
     }
     a->search = NULL;
     a->letter.deliver = records_query_deliver;
@@ -40,7 +41,7 @@ static void records_on_query(struct letter *l)
     if (a->search == NULL) {
         records_flush(r);
     }
-    if (a->to_archive || r->store == NULL) {
+    if (a->to_archive || records_store(r) == NULL) {
         records_query_done(a, Q_EIO);
         return;
     }
@@ -51,6 +52,7 @@ static void records_on_query(struct letter *l)
             records_query_done(a, Q_EINVAL);
             return;
         }
+        r->n_searches++;
         if (a->sums) {
             search_for_sums(a->search, r->gap_us);
         }
@@ -62,7 +64,7 @@ static void records_on_query(struct letter *l)
     }
     if (search_step(a->search, r->store, clock_mono_us(clock_system()) + RECORDS_STEP_US) ||
         r->closing || loop_now_ms(r->loop) >= a->began_ms + search_time_limit_ms(a->search)) {
-        records_query_done(a, 0);
+        records_query_done(a, records_store(r) != NULL ? 0 : Q_EIO); /* It may have met damage. */
         return;
     }
     mailbox_send(r->mailbox, &a->letter);
@@ -81,6 +83,10 @@ void records_query(struct records *r, struct records_query *a)
 {
     a->records = r;
     a->search = NULL;
+    if (records_is_stalled(r)) {
+        records_query_done(a, Q_EIO);
+        return;
+    }
     a->letter.deliver = records_on_query;
     mailbox_send(r->mailbox, &a->letter);
 }

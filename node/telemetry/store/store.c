@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/metrics.h"
 #include "node/telemetry/store/store_i.h"
 
 #define STORE_OPEN_BYTES (64u << 20) /* Older versions left up to this much in the tail. */
@@ -96,34 +97,43 @@ static bool store_load_head(void *arg, uint64_t at, struct slice bytes)
     return true;
 }
 
-/* The rest of the limit is for RocksDB's logs, for compactions and for what awaits them. */
-static void store_set_budget(struct store *s)
+static uint64_t store_unit_for(uint64_t bytes_max)
 {
-    uint64_t max = s->cfg.bytes_max > 0 ? s->cfg.bytes_max : UINT64_MAX / 2, spare;
+    const uint64_t unit = bytes_max / 64 < STORE_UNIT_MIN ? STORE_UNIT_MIN : bytes_max / 64;
 
-    s->unit = max / 64 < STORE_UNIT_MIN ? STORE_UNIT_MIN : max / 64;
-    s->unit = s->unit < STORE_UNIT_MAX ? s->unit : STORE_UNIT_MAX;
-    spare = SHELF_SPARE_UNITS * s->unit + 2 * STORE_BLOCK_BYTES + max / 32;
+    return bytes_max > 0 && unit < STORE_UNIT_MAX ? unit : STORE_UNIT_MAX;
+}
+
+/* The rest of the limit is for RocksDB's logs, for compactions and for what awaits them. */
+void store_set_limit(struct store *s, uint64_t bytes_max)
+{
+    const uint64_t max = bytes_max > 0 ? bytes_max : UINT64_MAX / 2;
+    const uint64_t spare = SHELF_SPARE_UNITS * s->unit + 2 * STORE_BLOCK_BYTES + max / 32;
+
+    s->cfg.bytes_max = bytes_max;
     s->budget = max - (spare < max / 2 ? spare : max / 2);
 }
 
-int store_open(const struct store_cfg *cfg, struct store **ret, struct errmsg *err)
+bool store_is_missized(const struct store *s)
+{
+    const uint64_t unit = store_unit_for(s->cfg.bytes_max);
+
+    return 3 * unit <= 2 * s->unit || unit >= 3 * s->unit;
+}
+
+static void store_free(struct store *s);
+
+/* Returns Q_ECORRUPT if it is damaged. */
+static int store_load(const struct store_cfg *cfg, struct shelf *shelf, struct store **ret,
+                      struct errmsg *err)
 {
     struct store *s = mem_zalloc(sizeof *s);
-    bool lost;
     int rv;
 
     s->cfg = *cfg;
-    store_set_budget(s);
-    rv = shelf_open(cfg->dir, cfg->key, s->unit, &s->shelf, &lost, err);
-    if (rv != 0) {
-        mem_free(s);
-        return rv;
-    }
-    if (lost) {
-        LOG_WARN("the record store is damaged; moved it aside and started a new one",
-                 LOG_STR("folder", cfg->dir));
-    }
+    s->shelf = shelf;
+    s->unit = store_unit_for(cfg->bytes_max);
+    store_set_limit(s, cfg->bytes_max);
     s->next_no = 1;
     s->generation = clock_mono_us(clock_system()) + 1; /* Differs from a previous store's. */
     s->followed_at = UINT64_MAX;
@@ -141,16 +151,85 @@ int store_open(const struct store_cfg *cfg, struct store **ret, struct errmsg *e
     rv = rv != 0 ? rv : shelf_heads_old(s->shelf, 0, store_load_head, s, err);
     rv = rv != 0 ? rv : shelf_extras(s->shelf, SHELF_REFERENCES, sharing_load, s, err);
     rv = rv != 0 ? rv : shelf_tail(s->shelf, store_replay, s, err);
+    if (rv == 0) {
+        rollup_verify(s);
+    }
+    if (shelf_damage(shelf) != NULL) {
+        errmsg_set(err, "%s", shelf_damage(shelf)->text);
+        rv = Q_ECORRUPT;
+    }
     if (rv != 0) {
-        store_close(s);
+        store_free(s);
         return rv;
     }
-    rollup_verify(s);
     *ret = s;
     return 0;
 }
 
+static int store_move_aside(const char *dir, const struct errmsg *why, struct errmsg *err)
+{
+    LOG_ERROR("the record store is damaged; it is moved aside, and its records are fetched from "
+              "other nodes or salvaged",
+              LOG_STR("directory", dir), LOG_STR("why", why->text));
+    metric_add(METRIC_records_damaged_total, 1);
+    return shelf_move_aside(dir, err);
+}
+
+static int store_open_once(const struct store_cfg *cfg, struct store **ret, struct errmsg *err)
+{
+    struct shelf *shelf;
+    int rv = shelf_open(cfg->dir, cfg->key, store_unit_for(cfg->bytes_max), &shelf, err);
+
+    return rv != 0 ? rv : store_load(cfg, shelf, ret, err);
+}
+
+int store_open(const struct store_cfg *cfg, struct store **ret, struct errmsg *err)
+{
+    struct errmsg why = {{0}};
+    int rv = store_open_once(cfg, ret, &why);
+
+    if (rv == Q_ECORRUPT) {
+        rv = store_move_aside(cfg->dir, &why, err);
+        return rv != 0 ? rv : store_open_once(cfg, ret, err);
+    }
+    if (rv != 0) {
+        errmsg_set(err, "%s", why.text);
+    }
+    return rv;
+}
+
+int store_open_aside(const struct store_cfg *cfg, struct store **ret, struct errmsg *err)
+{
+    struct store_cfg unlimited = *cfg;
+    struct shelf *shelf;
+    int rv = shelf_open_aside(cfg->dir, cfg->key, STORE_UNIT_MAX, &shelf, err);
+
+    unlimited.bytes_max = 0;
+    rv = rv != 0 ? rv : store_load(&unlimited, shelf, ret, err);
+    for (size_t i = 0; rv == 0 && i < (*ret)->n_blocks; i++) {
+        (*ret)->blocks[i].has_refs = true; /* The list that says so may be what is damaged. */
+    }
+    return rv;
+}
+
 void store_close(struct store *s)
+{
+    const struct errmsg *damage = shelf_damage(s->shelf);
+    const struct errmsg why = damage != NULL ? *damage : (struct errmsg){{0}};
+    const char *dir = s->cfg.dir;
+
+    store_free(s);
+    if (why.text[0] != 0) {
+        (void)store_move_aside(dir, &why, NULL); /* Otherwise it is found again. */
+    }
+}
+
+bool store_scrub(struct store *s, uint64_t bytes)
+{
+    return shelf_scrub(s->shelf, bytes);
+}
+
+static void store_free(struct store *s)
 {
     const struct strmap_entry *e;
 
@@ -197,7 +276,7 @@ int store_report(const struct store *s, int rv, struct errmsg *err)
 
 const struct errmsg *store_failure(const struct store *s)
 {
-    return s->failed ? &s->failure : NULL;
+    return s->failed ? &s->failure : shelf_damage(s->shelf);
 }
 
 void store_begin(struct store *s)

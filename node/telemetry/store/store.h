@@ -19,9 +19,13 @@ struct store_cfg {
     uint64_t keep_ms, bytes_max; /* bytes_max covers all files; 0 means no limit. */
     struct clock *clock;         /* Supplies the block keys. */
 };
+/* A damaged store is moved aside, and a new one started. */
 int store_open(const struct store_cfg *cfg, struct store **ret, struct errmsg *err);
+/* Opens what was moved aside, for segment_read() of the rows that are left. */
+int store_open_aside(const struct store_cfg *cfg, struct store **ret, struct errmsg *err);
+/* A store in which damage was found is moved aside. */
 void store_close(struct store *s);
-/* Returns why a write has failed, after which the store can only be closed; or NULL. */
+/* Returns why a write has failed or what is damaged, after which the store can only be closed; or NULL. */
 const struct errmsg *store_failure(const struct store *s);
 /* Adds @rows from row_add() outside any segment (segment.h). With @sync, they are durable when this
  * returns. */
@@ -41,6 +45,19 @@ int store_expire(struct store *s, int64_t now_ms, struct errmsg *err);
 /* Does one step of pending upkeep. Returns 1 if there was one, 0 if not, or an error. */
 int store_tidy(struct store *s, struct errmsg *err);
 uint64_t store_bytes(const struct store *s);
+/* Checks about @bytes more of the files for damage. Returns false after the last of them. */
+bool store_scrub(struct store *s, uint64_t bytes);
+
+/* Changes bytes_max. store_tidy() removes what exceeds it. */
+void store_set_limit(struct store *s, uint64_t bytes_max);
+/* The free disk space without which the store cannot free any. */
+uint64_t store_working_bytes(const struct store *s);
+/* Whether the store has more rows than its limit allows. */
+bool store_is_over(const struct store *s);
+/* Whether its files were sized for a very different limit, so that it should be reopened. */
+bool store_is_missized(const struct store *s);
+/* Frees the space of all removed rows, which a reopened store would not know about. */
+void store_reclaim_all(struct store *s);
 
 /* Starts a sweep, which removes from blocks whatever the teams' retention rules do not allow. */
 int sweep_begin(struct store *s, struct retention *rules, int64_t now_ms, struct errmsg *err);

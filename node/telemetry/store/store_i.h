@@ -129,6 +129,7 @@ void blocks_compact(struct store *s);
 bool blocks_head(struct store *s, uint64_t at, struct buf *bytes, struct head *ret);
 /* Frees the disk space of removed blocks if enough is waiting. Returns whether it did. */
 bool blocks_reclaim(struct store *s);
+bool blocks_can_reclaim(const struct store *s); /* Whether the disk has room for that. */
 
 /* --- segment.c, expiry.c, sweep.c --- */
 void segment_save(struct store *s, const struct copy *c);

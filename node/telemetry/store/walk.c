@@ -167,5 +167,5 @@ struct store *walk_store(struct records *r)
         return NULL;
     }
     records_flush(r);
-    return r->store;
+    return records_store(r);
 }

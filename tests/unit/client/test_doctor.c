@@ -97,6 +97,23 @@ static void test_disks_and_certificates(void **state)
     expect(WITH("peer_certificate_expiry_seconds", 999999), CHECKS_FAILED, "has expired");
 }
 
+static void test_incomplete_copies_name_their_server(void **state)
+{
+#define STORE(records) \
+    FACTS(NODE(LED_BY_A(ALL_UP ",{'name':'d','heard_ms':0,'records':" records "}"), ""))
+#define COPY(copies)                                                             \
+    FACTS(NODE(LED_BY_A(ALL_UP) ",'data':{'authored':{'copies':" #copies         \
+                                ",'members':[{'name':'b','state':'copying'}]}}", \
+               ""))
+    (void)state;
+    expect(STORE("{'off':true}"), CHECKS_FAILED, "record store of d is off");
+    expect(STORE("{'off':false,'to_fetch':7}"), CHECKS_WARNING, "d is repairing, with 7 records");
+    expect(COPY(2), CHECKS_WARNING, "b has an incomplete copy");
+    expect(COPY(0), CHECKS_FAILED, "No reachable server has all datasets");
+    expect(WITH("authored_lost", 1), CHECKS_FAILED, "a has lost datasets");
+    expect(WITH("authored_refusing", 1), CHECKS_WARNING, "a refuses dataset rows");
+}
+
 static void test_stalled_threads(void **state)
 {
 #define STALL(s) "'quorate_thread_stall_seconds{thread=\\'records\\'}':'" #s "'"
@@ -146,6 +163,7 @@ int main(void)
         cmocka_unit_test(test_the_leaders_view_counts),
         cmocka_unit_test(test_states_are_compared_at_the_same_index),
         cmocka_unit_test(test_disks_and_certificates),
+        cmocka_unit_test(test_incomplete_copies_name_their_server),
         cmocka_unit_test(test_nothing_is_called_ok_without_a_node),
         cmocka_unit_test(test_only_known_harmless_fields_are_kept),
     };

@@ -28,7 +28,7 @@ struct fixture {
     struct disk_cache *disk;
     uint64_t bytes_max;
     unsigned pause_ms;
-    _Atomic bool disk_low;
+    _Atomic uint64_t room_bytes;
     _Atomic unsigned open; /* Writes in flight. */
 };
 struct test_job {
@@ -48,14 +48,14 @@ static void fixture_start(struct fixture *d)
                                  .key = {1, 2},
                                  .bytes_max = d->bytes_max,
                                  .pause_ms = d->pause_ms,
-                                 .disk_low = &d->disk_low};
+                                 .room_bytes = &d->room_bytes};
 
     d->disk = disk_cache_start(&cfg);
 }
 
 static void fixture_init(struct fixture *d, uint64_t bytes_max)
 {
-    *d = (struct fixture){.bytes_max = bytes_max};
+    *d = (struct fixture){.bytes_max = bytes_max, .room_bytes = UINT64_MAX};
     assert_true(scratch_create(d->dir));
     fixture_start(d);
 }
@@ -293,7 +293,7 @@ static void test_a_disk_that_fails(void **state)
     assert_int_equal(setrlimit(RLIMIT_FSIZE, &all), 0);
     assert_true(disk_cache_count(d.disk).dropped > 40);
     assert_true(is_cached(&d, 1, 1000)); /* Earlier entries survive. */
-    atomic_store(&d.disk_low, true);
+    atomic_store(&d.room_bytes, 0);
     while (disk_cache_count(d.disk).bytes > 0) { /* Low disk space empties the cache. */
         (void)sched_yield();
     }
@@ -352,7 +352,7 @@ static void test_disk_use_is_bounded(void **state)
 /* The pause is so long that the test would hang if anything waited for its end. */
 static void test_a_pause_delays_only_writes(void **state)
 {
-    struct fixture d = {.bytes_max = 64u << 20, .pause_ms = 3600000};
+    struct fixture d = {.bytes_max = 64u << 20, .pause_ms = 3600000, .room_bytes = UINT64_MAX};
 
     (void)state;
     assert_true(scratch_create(d.dir));

@@ -96,11 +96,10 @@ void memory_disk_erase(unsigned disk)
 }
 
 int shelf_open(const char *dir, const uint8_t key[32], uint64_t unit, struct shelf **ret,
-               bool *ret_lost, struct errmsg *err)
+               struct errmsg *err)
 {
     (void)key, (void)unit, (void)err;
     *ret = &disks[strtoul(dir, NULL, 10)];
-    *ret_lost = false;
     (*ret)->n_applied = 0;
     shelf_apply(*ret);
     return 0;
@@ -112,6 +111,43 @@ void shelf_close(struct shelf *s)
         mem_free(s->live[i].v);
         s->live[i] = (struct changes){0};
     }
+}
+
+/* These disks lose writes, but are never damaged. */
+const struct errmsg *shelf_damage(const struct shelf *s)
+{
+    (void)s;
+    return NULL;
+}
+
+bool shelf_scrub(struct shelf *s, uint64_t bytes)
+{
+    (void)s, (void)bytes;
+    return false;
+}
+
+bool shelf_has_aside(const char *dir)
+{
+    (void)dir;
+    return false;
+}
+
+void shelf_drop_aside(const char *dir)
+{
+    (void)dir;
+}
+
+int shelf_move_aside(const char *dir, struct errmsg *err)
+{
+    (void)dir, (void)err;
+    return Q_ENOTFOUND;
+}
+
+int shelf_open_aside(const char *dir, const uint8_t key[32], uint64_t unit, struct shelf **ret,
+                     struct errmsg *err)
+{
+    (void)dir, (void)key, (void)unit, (void)ret, (void)err;
+    return Q_ENOTFOUND;
 }
 
 bool shelf_has_room(const char *dir, uint64_t bytes)

@@ -176,7 +176,7 @@ void world_start(struct world_node *n)
                                    node_rules,
                                    node_on_call,
                                    node_on_report,
-                                   n};
+                                   .arg = n};
 
     ASSERT(store_open(&(struct store_cfg){n->disk, key, cfg.keep_ms, 0, &world_clock}, &n->store,
                       NULL) == 0);

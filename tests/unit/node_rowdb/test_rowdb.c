@@ -24,7 +24,7 @@ static struct errmsg err;
 
 static int open_with(uint8_t key)
 {
-    return rowdb_open(&(struct rowdb_cfg){dir, {key}, 4096}, &db, &err);
+    return rowdb_open(&(struct rowdb_cfg){dir, {key}, 4096, NULL}, &db, &err);
 }
 
 static void reopen(void)

@@ -44,11 +44,10 @@ static void test_known_texts_take_no_space(void **state)
     struct chunks *chunks;
     struct shelf *shelf;
     struct folder folder;
-    bool lost;
 
     (void)state;
     folder_init(&folder);
-    assert_int_equal(shelf_open(folder.dir, key, 1u << 20, &shelf, &lost, NULL), 0);
+    assert_int_equal(shelf_open(folder.dir, key, 1u << 20, &shelf, NULL), 0);
     assert_int_equal(chunks_open(shelf, key, 1, &chunks, NULL), 0);
     assert_true(put_all(shelf, chunks) >= TEXTS * TEXT_BYTES);
     assert_true(put_all(shelf, chunks) < TEXTS * TEXT_BYTES / 100);

@@ -1,0 +1,16 @@
+/* Keeps node.copying up to date, for readiness, and watches the query thread. Thread: raft loop. */
+#ifndef NODE_DAEMON_COPIES_H_
+#define NODE_DAEMON_COPIES_H_
+
+#include "base/net/loop.h"
+
+struct copies {
+    struct timer timer;
+    bool has_records; /* The records of a previous disk are known to have their copies again. */
+};
+
+struct node;
+void copies_start(struct node *n); /* Before the workers start. */
+void copies_stop(struct node *n);
+
+#endif /* NODE_DAEMON_COPIES_H_ */
