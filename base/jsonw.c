@@ -216,26 +216,33 @@ __attribute__((noinline)) static void jsonw_any_string(struct jsonw *w, struct s
     }
 }
 
+/* Accounts for a string of @n plain bytes, for which there is room. Writes what precedes them, and
+ * returns where they go. */
+static JSONW_INLINE char *jsonw_open_plain(struct jsonw *w, size_t n, bool is_key)
+{
+    const uint64_t bit = 1ull << w->depth;
+    const size_t comma = (w->has_item & bit) != 0;
+    char *to = w->out->p + w->out->n;
+
+    w->out->n += comma + n + 2 + is_key;
+    w->has_item = is_key ? w->has_item & ~bit : w->has_item | bit;
+    to[0] = ',';
+    to[comma] = '"';
+    return to + comma + 1;
+}
+
 /* Most strings are short and plain, and need only one check for room. */
 static inline __attribute__((always_inline)) void jsonw_string(struct jsonw *w, struct slice s,
                                                                bool is_key)
 {
-    struct buf *out = w->out;
-    const uint64_t bit = 1ull << w->depth;
-    const size_t comma = (w->has_item & bit) != 0;
-    char *to;
+    const struct buf *out = w->out;
 
     if (s.n == 0 || s.n > SLICE_VECTOR_BYTES || out->alloc - out->n < SLICE_VECTOR_BYTES + 4 ||
         slice_vector_first(jsonw_stops(slice_vector_of(s))) < SLICE_VECTOR_BYTES) {
         jsonw_any_string(w, s, is_key);
         return;
     }
-    to = out->p + out->n;
-    out->n += comma + s.n + 2 + is_key;
-    w->has_item = is_key ? w->has_item & ~bit : w->has_item | bit;
-    to[0] = ',';
-    to[comma] = '"';
-    (void)slice_put(slice_put(to + comma + 1, s), SLICE("\":"));
+    (void)slice_put(slice_put(jsonw_open_plain(w, s.n, is_key), s), SLICE("\":"));
 }
 
 void jsonw_key_slice(struct jsonw *w, struct slice key)
@@ -258,21 +265,14 @@ __attribute__((noinline)) static void jsonw_word_without_room(struct jsonw *w,
 /* All of @word is copied, so that no branch depends on its length. */
 static JSONW_INLINE void jsonw_word(struct jsonw *w, struct jsonw_word word, size_t n, bool is_key)
 {
-    struct buf *out = w->out;
-    const uint64_t bit = 1ull << w->depth;
-    const size_t comma = (w->has_item & bit) != 0;
+    const struct buf *out = w->out;
     char *to;
 
     if (out->alloc - out->n < sizeof word + 4) {
         jsonw_word_without_room(w, word, n, is_key);
         return;
     }
-    to = out->p + out->n;
-    out->n += comma + n + 2 + is_key;
-    w->has_item = is_key ? w->has_item & ~bit : w->has_item | bit;
-    to[0] = ',';
-    to += comma;
-    *to++ = '"';
+    to = jsonw_open_plain(w, n, is_key);
     memcpy(to, &word.halves[0], sizeof word.halves[0]);
     memcpy(to + sizeof word.halves[0], &word.halves[1], sizeof word.halves[1]);
     (void)slice_put(to + n, SLICE("\":"));

@@ -57,6 +57,9 @@ static inline bool body_is_given(struct body v)
 /* Returns the number of members or elements; 0 for other values. */
 size_t body_count(struct body v);
 
+/* Returns a bound on the values and keys at any depth of @json, for the size of its tree. */
+size_t body_count_all(struct slice json);
+
 /* Whether @v is the string @text, or a string that starts with @prefix. */
 bool body_is(struct body v, struct slice text);
 bool body_starts(struct body v, struct slice prefix);

@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 
+#define SCAN_ESCAPE_BYTES    6
 #define SCAN_LIST_KEPT_BYTES (8u << 10) /* A larger list is freed on reset. */
 
 static void scan_words_init(struct jsonscan_words *w, const char *const *words, size_t n)
@@ -36,7 +37,7 @@ struct jsonscan *jsonscan_new(const char *const *fields, size_t n_fields,
     scan_words_init(&s->deep_keys, deep_keys, n_deep);
     scan_words_init(&s->deep_types, deep_types, n_types);
     s->vec = jsonvec_get(0);
-    buf_init(&s->captures, JSONSCAN_FIELDS_MAX * JSONSCAN_SMALL_BYTES);
+    buf_init(&s->captures, JSONSCAN_FIELDS_MAX * JSONSCAN_SMALL_BYTES * SCAN_ESCAPE_BYTES);
     buf_init(&s->index.members, JSONINDEX_MEMBERS_MAX * sizeof(struct jsonindex_member));
     buf_init(&s->index.items, UINT32_MAX);
     buf_init(&s->index.texts, UINT32_MAX);
@@ -54,6 +55,11 @@ void jsonscan_free(struct jsonscan *s)
         jsonindex_deinit(&s->index);
         mem_free(s);
     }
+}
+
+void jsonscan_ignore_spelling(struct jsonscan *s, uint64_t fields)
+{
+    s->squeezed_fields = fields;
 }
 
 void jsonscan_use(struct jsonscan *s, const struct jsonvec *vec)
@@ -114,17 +120,57 @@ static int scan_open(struct jsonscan *s, bool array)
     return 0;
 }
 
+static void scan_squeeze_add(struct jsonscan *s, struct slice bytes)
+{
+    struct jsonscan_squeeze *q = &s->squeeze;
+
+    for (size_t i = 0; i < bytes.n && q->units <= JSONSCAN_SMALL_BYTES; i++) {
+        const char c = bytes.p[i];
+        if (q->hex_left > 0) {
+            q->hex_left--;
+        } else if (q->is_escaped) {
+            q->is_escaped = false;
+            q->hex_left = c == 'u' ? 4 : 0;
+        } else if (q->in_string || (unsigned char)c > ' ') {
+            q->units++;
+            q->in_string = q->in_string != (c == '"');
+            q->is_escaped = c == '\\';
+        } else {
+            continue;
+        }
+        buf_add_u8(&s->captures, (uint8_t)c);
+    }
+}
+
+/* The first call also squeezes what has been captured as it was written. */
+__attribute__((noinline)) static void scan_squeeze(struct jsonscan *s, struct slice more)
+{
+    if (s->squeeze.units == 0) {
+        char start[JSONSCAN_SMALL_BYTES];
+        const size_t n = s->captures.n - s->value->raw_at;
+        if (n > 0) {
+            memcpy(start, s->captures.p + s->value->raw_at, n);
+        }
+        s->captures.n = s->value->raw_at;
+        s->squeeze = (struct jsonscan_squeeze){0};
+        scan_squeeze_add(s, slice_of(start, n));
+    }
+    scan_squeeze_add(s, more);
+}
+
 /* Keeps the wanted value's bytes in the current piece, up to the offset @to, while it is small. */
 static void scan_capture(struct jsonscan *s, size_t to)
 {
     const struct jsonscan_value *v = s->value;
     const size_t from = v->at > s->piece_at ? v->at : s->piece_at, room = s->captures.alloc;
 
-    if (to - v->at > JSONSCAN_SMALL_BYTES) {
+    if (to - v->at <= JSONSCAN_SMALL_BYTES) {
+        buf_add(&s->captures, s->piece + (from - s->piece_at), to - from);
+    } else if (jsonscan_captures(s, to)) {
+        scan_squeeze(s, slice_of(s->piece + (from - s->piece_at), to - from));
+    } else {
         s->captures.n = v->raw_at;
-        return;
     }
-    buf_add(&s->captures, s->piece + (from - s->piece_at), to - from);
     for (size_t i = 0; s->captures.alloc != room && i < s->fields.n; i++) {
         struct jsonscan_value *moved = &s->values[i];
         moved->raw = moved->captured ? s->captures.p + moved->raw_at : NULL;
@@ -152,7 +198,9 @@ static void scan_member_done(struct jsonscan *s, size_t end)
     if (v != NULL) {
         scan_capture(s, end);
         v->end = end;
-        v->captured = end - v->at <= JSONSCAN_SMALL_BYTES;
+        v->captured = jsonscan_captures(s, end);
+        s->captures.n = v->captured ? s->captures.n : v->raw_at;
+        v->raw_n = (uint16_t)(s->captures.n - v->raw_at);
         v->raw = v->captured ? s->captures.p + v->raw_at : NULL;
         s->value = NULL;
     }
@@ -524,7 +572,7 @@ bool jsonscan_object_empty(const struct jsonscan *s)
 
 int jsonscan_u64(const struct jsonscan_value *v, uint64_t max, uint64_t *ret)
 {
-    struct slice s = slice_of(v->raw, v->end - v->at);
+    struct slice s = slice_of(v->raw, v->raw_n);
 
     if (v->kind != JSONSCAN_NUMBER || !v->captured) {
         return Q_EPROTO;

@@ -16,8 +16,8 @@
 #include "base/slice.h"
 
 #define JSONSCAN_FIELDS_MAX 33
-#define JSONSCAN_SMALL_BYTES \
-    512 /* Values up to this are captured; longer ones have offsets only. */
+/* Values up to this size are captured; longer ones have only offsets. */
+#define JSONSCAN_SMALL_BYTES 512
 
 enum jsonscan_kind {
     JSONSCAN_ABSENT,
@@ -33,11 +33,12 @@ enum jsonscan_kind {
 struct jsonscan_value {
     enum jsonscan_kind kind;
     bool captured;   /* @raw holds the bytes. */
-    uint16_t raw_at; /* Internal. */
+    uint16_t raw_n;  /* Their number. */
+    uint32_t raw_at; /* Internal. */
     size_t key_at;   /* Offset of the key's opening quote. */
     size_t at, end;  /* The raw value is [at, end), quotes and brackets included. */
     size_t n_items;  /* Direct members of an object or array. */
-    const char *raw; /* Raw text (still escaped), n = end - at; valid until the next feed. */
+    const char *raw; /* Still escaped; valid until the next feed. */
 };
 
 struct jsonscan;
@@ -49,6 +50,9 @@ struct jsonscan;
 struct jsonscan *jsonscan_new(const char *const *fields, size_t n_fields,
                               const char *const *deep_keys, size_t n_deep,
                               const char *const *deep_types, size_t n_types);
+/* For the fields whose bits are set in @fields, white space does not count towards the size of a
+ * captured value, and an escape counts as one byte. So their spelling does not matter. */
+void jsonscan_ignore_spelling(struct jsonscan *s, uint64_t fields);
 void jsonscan_free(struct jsonscan *s);
 void jsonscan_reset(struct jsonscan *s); /* For reuse from a free list. */
 /* 0, or Q_EPROTO with jsonscan_error() ("offset 17: expected a comma or }"). */
@@ -79,6 +83,11 @@ void jsonscan_trim(struct jsonscan *s);
 /* Replaces the fastest implementation of the inner loops, so that tests can run all of them. */
 struct jsonvec;
 void jsonscan_use(struct jsonscan *s, const struct jsonvec *vec);
+/* Returns an absent value unless @v is captured. */
+static inline struct body jsonscan_captured(const struct jsonscan_value *v)
+{
+    return v->captured ? body_of_text(slice_of(v->raw, v->raw_n)) : (struct body){0};
+}
 /* Unescapes a captured string into @out (final 0 added); Q_EPROTO when not a string, not captured,
  * or too long for @cap. */
 int jsonscan_string(const struct jsonscan_value *v, char *out, size_t cap, size_t *ret_n);

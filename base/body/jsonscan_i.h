@@ -50,6 +50,13 @@ static inline uint8_t jsonscan_word_hash(struct slice word)
                                            : 0;
 }
 
+/* The capture of a value that is too long as it is written. */
+struct jsonscan_squeeze {
+    size_t units; /* Its size so far, without white space and with one byte for an escape. */
+    unsigned hex_left;
+    bool in_string, is_escaped;
+};
+
 struct jsonscan {
     const struct jsonvec *vec;
     struct jsonscan_words fields, deep_keys, deep_types;
@@ -79,6 +86,8 @@ struct jsonscan {
     size_t object_at;
     bool object_empty;
     char error[96];
+    uint64_t squeezed_fields;
+    struct jsonscan_squeeze squeeze;
     struct buf captures; /* The text of the captured values. */
     struct jsonscan_value values[JSONSCAN_FIELDS_MAX];
 };
@@ -96,6 +105,14 @@ static inline void jsonscan_value_done(struct jsonscan *s, size_t end)
         jsonscan_index_value(s, end);
     }
     s->expect = SCAN_AFTER;
+}
+
+/* Whether the bytes of the wanted value before @to may still be needed. */
+static inline bool jsonscan_captures(const struct jsonscan *s, size_t to)
+{
+    return to - s->value->at <= JSONSCAN_SMALL_BYTES ||
+           ((s->squeezed_fields >> (s->value - s->values) & 1) != 0 &&
+            s->squeeze.units <= JSONSCAN_SMALL_BYTES);
 }
 
 static inline bool jsonscan_in_array(const struct jsonscan *s)

@@ -49,7 +49,8 @@ static int scan_top_key(struct jsonscan *s, struct slice key)
     }
     s->value = &s->values[i];
     s->value->key_at = s->string_at;
-    s->value->raw_at = (uint16_t)s->captures.n;
+    s->value->raw_at = (uint32_t)s->captures.n;
+    s->squeeze.units = 0;
     return 0;
 }
 
@@ -110,7 +111,7 @@ int jsonscan_string_begin(struct jsonscan *s, const char *p, size_t n)
 
 bool jsonscan_skip_text(struct jsonscan *s, size_t n)
 {
-    const bool captures = s->value != NULL && s->at - s->value->at <= JSONSCAN_SMALL_BYTES;
+    const bool captures = s->value != NULL && jsonscan_captures(s, s->at);
     const bool skips = s->expect == SCAN_STRING && s->surrogate == 0 && !s->keep_text && !captures;
 
     s->at += skips ? n : 0;
@@ -236,7 +237,7 @@ int jsonscan_string_some(struct jsonscan *s, const char *p, size_t n)
 
 int jsonscan_string(const struct jsonscan_value *v, char *out, size_t cap, size_t *ret_n)
 {
-    const struct body string = body_of_text(slice_of(v->raw, v->captured ? v->end - v->at : 0));
+    const struct body string = jsonscan_captured(v);
 
     *ret_n = body_string_in(string, out, cap).n;
     return *ret_n > 0 || body_is(string, SLICE("")) ? 0 : Q_EPROTO;

@@ -495,6 +495,24 @@ size_t body_count(struct body v)
     return n;
 }
 
+size_t body_count_all(struct slice json)
+{
+    struct body c = body_of_text(json);
+    size_t n = 1;
+
+    while (c.at_ < c.end_) {
+        const char byte = read_peek(&c);
+        if (byte == '"') {
+            read_skip_string(&c);
+            continue;
+        }
+        body_seek(&c, c.at_ + 1);
+        n += byte == ',' || byte == ':' || (byte == '{' && read_token(&c) != '}') ||
+             (byte == '[' && read_token(&c) != ']');
+    }
+    return n;
+}
+
 struct body body_member(struct body v, struct slice key)
 {
     struct body_iter it;

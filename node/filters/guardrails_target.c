@@ -98,23 +98,31 @@ static bool target_add(const struct req *r, const struct guardrails_state *g,
     return true;
 }
 
+struct target_search {
+    const struct req *req;
+    const struct guardrails_state *state;
+    struct view_way way;
+    struct rule_set *found;
+    bool ok;
+};
+
+static void target_add_other(void *search, const struct chat_other_model *m)
+{
+    struct target_search *s = search;
+
+    s->way.model = m->name;
+    s->ok = s->ok && target_add(s->req, s->state, &s->way, s->found);
+}
+
 static bool target_find(const struct attempt *a, const struct guardrails_state *g,
                         struct rule_set *ret)
 {
-    struct view_way way = target_way(a);
-    char model[CHAT_MODEL_BYTES_MAX + 1];
-    int64_t max;
-    bool ok;
+    struct target_search s = {a->req, g, target_way(a), ret, .ok = false};
 
     ret->n = 0;
-    ok = target_add(a->req, g, &way, ret);
-    for (size_t i = 0; ok && i < attempt_gate_fallbacks(a); i++) {
-        model[0] = 0;
-        (void)chat_fallback(a->call->scan, i, model, &max);
-        way.model = slice_str(model);
-        ok = target_add(a->req, g, &way, ret);
-    }
-    return ok;
+    s.ok = target_add(a->req, g, &s.way, ret);
+    attempt_gate_other_models(a, target_add_other, &s);
+    return s.ok;
 }
 
 uint64_t guardrails_filter_fingerprint(const struct req *r)

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/body/body.h"
 #include "base/check.h"
 #include "base/crypto.h"
 #include "base/mem.h"
@@ -158,21 +159,6 @@ static int message_parse_mended(struct slice text, yyjson_doc **ret, struct errm
     return rv;
 }
 
-/* Counts at least the values of a valid document, without allocating any. */
-static size_t message_count_values(struct slice text)
-{
-    bool quoted = false;
-    size_t n = 0;
-
-    for (size_t i = 0; i < text.n; i++) {
-        char c = text.p[i];
-        i += quoted && c == '\\';
-        quoted = quoted != (c == '"');
-        n += !quoted && (c == ',' || c == ':' || c == '[' || c == '{');
-    }
-    return n;
-}
-
 static void *message_alloc(void *unused, size_t n)
 {
     (void)unused;
@@ -200,7 +186,7 @@ int mcp_message_parse(struct slice text, struct mcp_message *ret, struct errmsg 
     const char *why;
 
     *ret = (struct mcp_message){.text = text, .method = SLICE("")};
-    if (text.n > MCP_MESSAGE_VALUES_MAX && message_count_values(text) > MCP_MESSAGE_VALUES_MAX) {
+    if (text.n > MCP_MESSAGE_VALUES_MAX && body_count_all(text) > MCP_MESSAGE_VALUES_MAX) {
         errmsg_set(err, "it has more than %d values", MCP_MESSAGE_VALUES_MAX);
         return MCP_INVALID_REQUEST;
     }

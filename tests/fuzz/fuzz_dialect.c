@@ -87,9 +87,6 @@ static void fuzz_variant(enum dialect d, struct block *b, size_t n)
         struct body_edit e;
         char *copy;
 
-        for (size_t i = 0; i < facts->n_fallbacks; i++) {
-            (void)chat_fallback(s, i, model, &max_output);
-        }
         (void)body_edit_begin(&e, chat_body(s, &body), BODY_STRUCTURE);
         (void)roles_plain(&e);
         body_edit_deinit(&e);

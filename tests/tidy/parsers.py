@@ -6,7 +6,7 @@ from problem import Problem
 
 LIST = "tests/tidy/parsers.txt"
 # Headers whose ..._parse, _decode and _feed must be listed: the edges where bytes become types.
-EDGES = re.compile(r"^(?:base/http|node/llm/dialect)/[^/]+\.h$|^raft/\w+/(?:wire|cmd|spec)\w*\.h$"
+EDGES = re.compile(r"^(?:base/http|base/body|node/llm/dialect)/[^/]+\.h$|^raft/\w+/(?:wire|cmd|spec)\w*\.h$"
                    r"|^base/(?:json|yaml|spec/\w)\w*\.h$")
 PARSER = re.compile(r"\b(\w+_(?:parse|decode|feed)(?:_\w+)?)\s*\([^;{]*\)\s*;")
 

@@ -51,6 +51,37 @@ class Tree(unittest.TestCase):
         self.assertEqual(self.rules(path, text, **kwargs), [])
 
 
+class Bodies(Tree):
+    def test_private_headers_stay_in_the_module(self):
+        self.fires("body-private", "node/filters/a.c", '#include "base/body/jsonindex.h"\n')
+        self.fires("body-private", "node/filters/b.c", '#include "base/body/jsonscan.h"\n')
+        self.silent("node/filters/c.c", '#include "base/body/body.h"\n')
+        self.silent("base/body/read.c", '#include "base/body/jsonindex.h"\n')
+        self.silent("node/llm/dialect/scan.c", '#include "base/body/jsonscan.h"\n')
+
+    def test_no_header_passes_a_private_one_on(self):
+        self.fires("body-private", "base/body/bulk.h", '#include "base/body/jsongaps.h"\n')
+        self.fires("body-private", "node/llm/dialect/dialect.h", '#include "base/body/jsonscan.h"\n')
+        self.fires("body-private", "node/filters/a.c", '#include "node/llm/dialect/scan.h"\n')
+
+    def in_function(self, statement):
+        return "static void f(void)\n{\n    %s\n}\n" % statement
+
+    def test_members_are_private(self):
+        self.fires("body-private", "node/filters/a.c", self.in_function("g(v.index_);"), line=3)
+
+    def test_only_the_module_looks_for_syntax(self):
+        for statement in (r'g(slice_search(s, SLICE("\"id\"")));', r'g(slice_starts(s, SLICE("{\"id")));',
+                          r'g(strstr(p, "\\u00"));', r'g(slice_eq(s, SLICE("[]")));', "g(p[0] == '\"');",
+                          "g(slice_find(s, '\"'));", r'key = "\"id\":"; g(strstr(p, key));'):
+            self.fires("json-search", "node/filters/a.c", self.in_function(statement), line=3)
+        self.silent("base/body/read.c", self.in_function("g(p[0] == '\"');"))
+
+    def test_other_searches_are_fine(self):
+        for statement in ('g(slice_search(s, SLICE("://")));', "/* p[0] == '\"' */", 'g(body_may_have(v, "id"));'):
+            self.silent("node/filters/a.c", self.in_function(statement))
+
+
 class Layers(Tree):
     def test_an_empty_tree_has_no_problems(self):
         problems, granted, n_files = tidy.check_all(self.root, True)

@@ -14,6 +14,7 @@ import sys
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 sys.dont_write_bytecode = True
 
+import bodies
 import calls
 import comments
 import declarations
@@ -31,7 +32,7 @@ SKIPPED = {"build", "node_modules", "corpus", "__pycache__"}
 RULES = [
     "layer-table", "layer", "declaration", "include", "third-party", "self-contained", "file-size", "folder-size",
     "line-length", "function-size", "banned-call", "world", "goto", "state", "float", "prefix",
-    "dead-code", "todo", "parser", "allow",
+    "dead-code", "todo", "parser", "body-private", "json-search", "allow",
 ]
 
 
@@ -72,6 +73,7 @@ def check_all(root, with_headers=True):
         problems += flow.check(source, product)
         problems += comments.check(source)
         if product:
+            problems += bodies.check(source)
             nouns = {s.stem for s in sources if s.path.endswith(".h") and s.directory == source.directory}
             problems += names.check(source, header.code if header else None, nouns)
     problems += declarations.check([s for s in sources if table.owns(s.path)])

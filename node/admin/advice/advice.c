@@ -1,5 +1,6 @@
 #include "node/admin/advice/advice.h"
 
+#include "base/body/body.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/http/url.h"
@@ -295,11 +296,21 @@ static void advice_asks(struct advice *a, const char *who, struct slice model)
     }
 }
 
+static bool advice_lists(struct body list, struct slice name)
+{
+    struct body_iter it;
+    bool found = false;
+
+    for (body_iter_init(&it, list); !found && body_next(&it);) {
+        found = body_is(it.value, name);
+    }
+    return found;
+}
+
 /* Another prompt of that team (or of none) that is called so, too; "": none. */
 static struct slice advice_namesake(struct advice *a, struct slice prompt, struct slice team,
                                     struct slice alias)
 {
-    struct slice text = slice_str(arena_printf(&a->arena, "\"%.*s\"", SLICE_FMT(alias)));
     struct spec s;
 
     if (!slice_eq(alias, prompt) && advice_read(a, KIND_PROMPT, alias, &s) &&
@@ -307,7 +318,8 @@ static struct slice advice_namesake(struct advice *a, struct slice prompt, struc
         return alias;
     }
     for (struct resource r = {0}; fsm_next(a->f, KIND_PROMPT, &r) && advice_may_look(a);) {
-        if (slice_eq(r.name, prompt) || slice_search(r.spec, text) == r.spec.n ||
+        if (slice_eq(r.name, prompt) ||
+            !advice_lists(body_get(body_of_text(r.spec), "aliases"), alias) ||
             !advice_read(a, KIND_PROMPT, r.name, &s) || !slice_eq(s.prompt.team, team)) {
             continue;
         }

@@ -1,4 +1,5 @@
 /* The handler of /mcp and /mcp/NAME: its steps, and the checks of the transport. */
+#include "base/body/body.h"
 #include "base/jsonw.h"
 #include "base/metrics.h"
 #include "node/endpoints/mcp/mcp_i.h"
@@ -118,7 +119,7 @@ static enum step_result handler_validate(struct req *r)
     if (p == NULL) {
         return STEP_NEXT;
     }
-    if (slice_starts(x->in.text, SLICE("[")) && !exchange_is_subrequest(r->exchange)) {
+    if (body_type(body_of_text(x->in.text)) == BODY_ARRAY && !exchange_is_subrequest(r->exchange)) {
         return mcp_batch_start(x, p->code, &p->err);
     }
     if (x->in.id != NULL && x->in.result == NULL && x->in.error == NULL) {

@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "base/body/body.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/http/gunzip.h"
@@ -158,25 +159,6 @@ static bool intake_inflate(struct intake *in)
     return rv == 0;
 }
 
-/* Returns an upper bound on the number of values and keys in @json. */
-static size_t intake_count_values(struct slice json)
-{
-    bool in_string = false;
-    size_t n = 1;
-
-    for (size_t i = 0; i + 1 < json.n; i++) {
-        const char c = json.p[i], next = json.p[i + 1];
-        if (in_string) {
-            in_string = c != '"';
-            i += c == '\\';
-        } else {
-            in_string = c == '"';
-            n += c == ',' || c == ':' || (c == '{' && next != '}') || (c == '[' && next != ']');
-        }
-    }
-    return n;
-}
-
 /* Reserves @bytes in all, unless they could never fit. */
 static bool intake_reserve_within_limit(struct intake *in, uint64_t bytes)
 {
@@ -207,7 +189,7 @@ static bool intake_reserve_parse(struct intake *in)
         return true;
     }
     if (in->is_json) {
-        bytes += in->text.n + INTAKE_VALUE_BYTES * intake_count_values(in->body);
+        bytes += in->text.n + INTAKE_VALUE_BYTES * body_count_all(in->body);
     }
     return intake_reserve_within_limit(in, bytes);
 }

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/body/body.h"
 #include "base/check.h"
 #include "node/endpoints/observability/name.h"
 #include "node/filters/prompts.h"
@@ -414,7 +415,7 @@ bool prompt_resolve(struct sdk_request *t, struct slice name, struct spec_prompt
 static bool prompt_has_placeholder(struct slice messages)
 {
     yyjson_doc *doc = NULL;
-    bool has = messages.n > 0 && slice_search(messages, SLICE("\"placeholder\"")) < messages.n &&
+    bool has = messages.n > 0 && body_may_have(body_of_text(messages), "placeholder") &&
                json_parse_loose_raw(messages, &doc) == 0 &&
                prompt_level(yyjson_doc_get_root(doc)) > 0;
 

@@ -72,7 +72,7 @@ struct chat_facts {
     bool background; /* Responses API: the provider works on after it has answered. */
     bool thoughts;   /* With signatures, which only one maker's models can read. */
     bool inline_tools;  /* Its messages may declare further tools. */
-    size_t n_fallbacks; /* Models that may be asked after the first: chat_fallback(). */
+    size_t n_fallbacks; /* Models that may be asked after the first. */
 };
 
 struct chat_scan;
@@ -111,11 +111,6 @@ void chat_scan_trim(const struct chat_scan *s);
 struct chat_scan *chat_scan_split(struct chat_scan *s);
 /* Whether chat_scan_split() has left only the facts. */
 bool chat_scan_is_split(const struct chat_scan *s);
-
-/* A model that the provider may ask when the first one refuses, and the bound of its output; -1:
- * the request's. False: the list is too long or odd, nobody knows what it costs. */
-bool chat_fallback(const struct chat_scan *s, size_t i, char model[CHAT_MODEL_BYTES_MAX + 1],
-                   int64_t *ret_max_output);
 
 /* Replaces the role `developer` of messages with `system`. Returns false if there was none. */
 bool roles_plain(struct body_edit *e);

@@ -7,7 +7,6 @@
 #include "node/llm/dialect/scan.h"
 
 #define SPLICES_MAX 10
-#define SPACE_MAX   256 /* Between two members; where there is more, they stay. */
 
 struct splice {
     size_t at, end; /* Bytes [at, end) of the body are replaced. */
@@ -75,7 +74,7 @@ static void rewrite_stream_options(const struct chat_scan *s, struct buf *out)
 
     buf_add_str(out, "{");
     if (v->kind == JSONSCAN_OBJECT && v->captured &&
-        json_parse(slice_of(v->raw, v->end - v->at), &doc, NULL) == 0) {
+        json_parse(slice_of(v->raw, v->raw_n), &doc, NULL) == 0) {
         yyjson_obj_foreach(yyjson_doc_get_root(doc), i, n, key, val)
         {
             size_t len;
@@ -131,81 +130,43 @@ static void rewrite_bound(const struct chat_scan *s, const struct chat_change *c
 
 /* --- members that the provider refuses --- */
 
-/* Past the comma that follows @at, but for white space; 0: there is none. */
-static size_t rewrite_comma_after(const struct chunkq *body, size_t at)
+static bool rewrite_is_dropped(const struct chat_change *c, struct slice key)
 {
-    char text[SPACE_MAX];
-    size_t n = chunkq_peek(body, at, text, sizeof text), i = 0;
-
-    while (i < n && (text[i] == ' ' || text[i] == '\t' || text[i] == '\n' || text[i] == '\r')) {
-        i++;
-    }
-    return i < n && text[i] == ',' ? at + i + 1 : 0;
+    return (c->drop_store && slice_eq(key, SLICE("store"))) ||
+           (c->drop_stream_options && slice_eq(key, SLICE("stream_options"))) ||
+           (c->drop_stream && slice_eq(key, SLICE("stream")));
 }
 
-/* The same, before it. */
-static size_t rewrite_comma_before(const struct chunkq *body, size_t at)
+static bool rewrite_has(const struct chat_scan *s, enum chat_field f)
 {
-    char text[SPACE_MAX];
-    size_t from = at > sizeof text ? at - sizeof text : 0, i;
-
-    i = chunkq_peek(body, from, text, at - from);
-    while (i > 0 && text[i - 1] != ',') {
-        if (text[i - 1] > ' ') {
-            return 0;
-        }
-        i--;
-    }
-    return i > 0 ? from + i - 1 : 0;
+    return jsonscan_get(s->json, f)->kind != JSONSCAN_ABSENT;
 }
 
-/* With the comma before it; what stands first goes with the one after it. */
-static void rewrite_drop(const struct chat_scan *s, const struct chunkq *body, struct splices *out,
-                         enum chat_field f, size_t *first)
-{
-    const struct jsonscan_value *v = jsonscan_get(s->json, f);
-    size_t comma;
-
-    if (v->kind == JSONSCAN_ABSENT) {
-        return;
-    }
-    comma = rewrite_comma_before(body, v->key_at);
-    if (comma >= *first && comma > 0) {
-        (void)rewrite_splice(out, comma, v->end);
-        return;
-    }
-    comma = rewrite_comma_after(body, v->end);
-    if (comma > 0) {
-        (void)rewrite_splice(out, v->key_at, comma);
-        *first = comma;
-    }
-}
-
+/* A member goes with the comma before it, or with the one after it if no member stays before it. */
 static void rewrite_drops(const struct chat_scan *s, const struct chat_change *c,
                           const struct chunkq *body, struct splices *out)
 {
-    enum chat_field fields[3];
-    size_t first = 0, n = 0;
+    size_t kept_end = 0, leading_at = 0;
+    struct body_iter it;
 
-    if (c->drop_store) {
-        fields[n++] = FIELD_STORE;
+    if (!(c->drop_store && rewrite_has(s, FIELD_STORE)) &&
+        !(c->drop_stream_options && rewrite_has(s, FIELD_STREAM_OPTIONS)) &&
+        !(c->drop_stream && rewrite_has(s, FIELD_STREAM))) {
+        return;
     }
-    if (c->drop_stream_options) {
-        fields[n++] = FIELD_STREAM_OPTIONS;
-    }
-    if (c->drop_stream) {
-        fields[n++] = FIELD_STREAM;
-    }
-    for (; n > 0; n--) { /* As they stand in the body. */
-        size_t next = 0;
-        for (size_t i = 1; i < n; i++) {
-            next = jsonscan_get(s->json, fields[i])->key_at <
-                           jsonscan_get(s->json, fields[next])->key_at
-                       ? i
-                       : next;
+    for (body_iter_init(&it, chat_body(s, body)); body_next(&it);) {
+        const bool is_dropped = rewrite_is_dropped(c, it.key);
+        const size_t end = body_offset(it.value) + body_size(it.value);
+        if (kept_end == 0 && is_dropped) {
+            leading_at = leading_at > 0 ? leading_at : body_offset(it.name);
+            continue;
         }
-        rewrite_drop(s, body, out, fields[next], &first);
-        fields[next] = fields[n - 1];
+        if (is_dropped) {
+            (void)rewrite_splice(out, kept_end, end);
+        } else if (kept_end == 0 && leading_at > 0) {
+            (void)rewrite_splice(out, leading_at, body_offset(it.name));
+        }
+        kept_end = end;
     }
 }
 
@@ -218,7 +179,7 @@ static void rewrite_seed(const struct chat_scan *s, const struct chat_change *c,
 
     if (c->seed_field != NULL && v->kind != JSONSCAN_ABSENT && v->captured) {
         buf_printf(rewrite_splice(out, v->key_at, v->end), "\"%s\":%.*s", c->seed_field,
-                   (int)(v->end - v->at), v->raw);
+                   (int)v->raw_n, v->raw);
     }
 }
 

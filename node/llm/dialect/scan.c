@@ -15,6 +15,11 @@ const char *const chat_fields[FIELD_N_] = {
 #undef X
 };
 
+/* No fact depends on the text of these, so the scanner need not try to capture it. */
+#define CHAT_BULKY_FIELDS                                                                        \
+    (1ull << FIELD_MESSAGES | 1ull << FIELD_INPUT | 1ull << FIELD_PROMPT | 1ull << FIELD_TOOLS | \
+     1ull << FIELD_FUNCTIONS | 1ull << FIELD_PREDICTION)
+
 /* Keys and types of parts whose tokens are not bounded by their bytes. */
 static const char *const chat_deep_keys[] = {"image_url",
                                              "file_id",
@@ -90,6 +95,7 @@ struct chat_scan *chat_scan_new(enum dialect d)
     s->n_deep_types = d == DIALECT_ANTHROPIC ? CHAT_DEEP_DEFINITION : types->n;
     s->json = jsonscan_new(chat_fields, FIELD_N_, chat_deep_keys, ARRAY_LEN(chat_deep_keys),
                            types->names, types->n);
+    jsonscan_ignore_spelling(s->json, ~CHAT_BULKY_FIELDS);
     return s;
 }
 
@@ -314,18 +320,12 @@ static int chat_scan_bounds(struct chat_scan *s)
     return rv == 0 && s->legacy ? chat_scan_prompts(s) : rv;
 }
 
-/* Returns an absent value unless @v is short. */
-static struct body chat_captured(const struct jsonscan_value *v)
-{
-    return v->captured ? body_of_text(slice_of(v->raw, v->end - v->at)) : (struct body){0};
-}
-
 /* A count in an object of which everything else is the provider's business; 0: there is none. */
 static int64_t chat_count_in(const struct jsonscan_value *v, const char *name)
 {
     uint64_t n;
 
-    return v->captured && body_u64(body_get(chat_captured(v), name), (1ull << 40) - 1, &n)
+    return v->captured && body_u64(body_get(jsonscan_captured(v), name), (1ull << 40) - 1, &n)
                ? (int64_t)n
                : 0;
 }
@@ -360,7 +360,7 @@ static int chat_scan_stream_options(struct chat_scan *s)
         return 0;
     }
     if (v->kind != JSONSCAN_OBJECT || !v->captured ||
-        json_parse(slice_of(v->raw, v->end - v->at), &doc, NULL) != 0) {
+        json_parse(slice_of(v->raw, v->raw_n), &doc, NULL) != 0) {
         return chat_bad(s, FIELD_STREAM_OPTIONS, "an object of at most 512 bytes");
     }
     s->facts.include_usage =
@@ -378,30 +378,8 @@ static void chat_scan_passes(struct chat_scan *s)
         return;
     }
     s->facts.compacts = scan_given(s, FIELD_CONTEXT_MANAGEMENT) &&
-                        (!edits->captured || body_may_have(chat_captured(edits), "*compact*"));
+                        (!edits->captured || body_may_have(jsonscan_captured(edits), "*compact*"));
     s->facts.n_fallbacks = chat_get(s, FIELD_FALLBACKS)->n_items;
-}
-
-bool chat_fallback(const struct chat_scan *s, size_t i, char model[CHAT_MODEL_BYTES_MAX + 1],
-                   int64_t *ret_max_output)
-{
-    const struct jsonscan_value *v = chat_get(s, FIELD_FALLBACKS);
-    yyjson_doc *doc = NULL;
-    yyjson_val *entry, *max;
-    bool ok = false;
-
-    if (v->kind == JSONSCAN_ARRAY && v->captured &&
-        json_parse(slice_of(v->raw, v->end - v->at), &doc, NULL) == 0) {
-        entry = yyjson_arr_get(yyjson_doc_get_root(doc), i);
-        max = yyjson_obj_get(entry, "max_tokens");
-        ok = slice_copy_str(json_slice(yyjson_obj_get(entry, "model")), model,
-                            CHAT_MODEL_BYTES_MAX + 1) &&
-             model[0] != 0 && (max == NULL || yyjson_is_uint(max)) &&
-             yyjson_obj_get(entry, "speed") == NULL;
-        *ret_max_output = max != NULL ? (int64_t)(yyjson_get_uint(max) & INT64_MAX) : -1;
-        yyjson_doc_free(doc);
-    }
-    return ok;
 }
 
 /* Whether the request spells out the default lifetime of OpenAI's prompt cache. */
@@ -409,7 +387,7 @@ static bool chat_has_default_ttl(const struct chat_scan *s)
 {
     const struct jsonscan_value *v = chat_get(s, FIELD_PROMPT_CACHE_OPTIONS);
 
-    return body_is(body_get(chat_captured(v), "ttl"), SLICE("30m"));
+    return body_is(body_get(jsonscan_captured(v), "ttl"), SLICE("30m"));
 }
 
 static void chat_scan_references(struct chat_scan *s)

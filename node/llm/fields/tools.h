@@ -43,6 +43,10 @@ typedef void (*chat_other_model_cb)(void *arg, const struct chat_other_model *m)
 void tools_fields_each_model(const struct chat_scan *s, const struct chunkq *body,
                              chat_other_model_cb cb, void *arg);
 
+/* The same with those too whose cost is not known. The name is empty if it cannot be read. */
+void tools_fields_each_named(const struct chat_scan *s, const struct chunkq *body,
+                             chat_other_model_cb cb, void *arg);
+
 /* Internal: the part of chat_tools_read() that reads the fields. */
 void tools_fields_read(const struct chat_scan *s, const struct chunkq *body, struct chat_tools *t);
 

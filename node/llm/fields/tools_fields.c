@@ -16,6 +16,7 @@ struct reader {
     struct chat_tools *out;
     chat_other_model_cb on_model; /* May be NULL. */
     void *arg;
+    bool lists_all; /* Also the models whose cost is not known. */
     bool legacy;
     bool nested; /* The scanner has not seen these members. */
     size_t n;
@@ -111,7 +112,9 @@ static void read_models(struct reader *r, yyjson_val *list, bool run_too)
             (has_max && (!yyjson_is_uint(max) || yyjson_get_uint(max) > INT32_MAX)) ||
             (speed != NULL && !yyjson_is_null(speed) && !yyjson_equals_str(speed, "standard"))) {
             read_work(r, -1);
-            continue;
+            if (!r->lists_all) {
+                continue;
+            }
         }
         r->out->other_models = true;
         if (r->on_model != NULL) {
@@ -300,4 +303,13 @@ void tools_fields_each_model(const struct chat_scan *s, const struct chunkq *bod
     struct chat_tools unused = {.hosted = false};
 
     read_body(&(struct reader){.out = &unused, .on_model = cb, .arg = arg}, s, body);
+}
+
+void tools_fields_each_named(const struct chat_scan *s, const struct chunkq *body,
+                             chat_other_model_cb cb, void *arg)
+{
+    struct chat_tools unused = {.hosted = false};
+
+    read_body(&(struct reader){.out = &unused, .on_model = cb, .arg = arg, .lists_all = true}, s,
+              body);
 }

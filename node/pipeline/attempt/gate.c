@@ -1,8 +1,12 @@
 #include "node/pipeline/attempt/gate.h"
 
-size_t attempt_gate_fallbacks(const struct attempt *a)
+#include <stdio.h>
+
+void attempt_gate_other_models(const struct attempt *a, chat_other_model_cb cb, void *arg)
 {
-    return a->dialect == a->req->dialect ? a->call->facts->n_fallbacks : 0;
+    if (a->dialect == a->req->dialect && !call_is_passthrough(a->call)) {
+        tools_fields_each_named(a->call->scan, &a->req->body.data, cb, arg);
+    }
 }
 
 static enum step_result gate_refuse_model(struct attempt *a, struct slice model)
@@ -28,22 +32,35 @@ static bool gate_is_planned(const struct attempt *a, struct slice model)
     return false;
 }
 
-static enum step_result gate_check_fallbacks(struct attempt *a)
-{
-    char text[CHAT_MODEL_BYTES_MAX + 1];
-    int64_t max;
+struct gate_others {
+    struct attempt *attempt;
+    struct slice refused; /* The first model that is not allowed. */
+};
 
-    for (size_t i = 0; i < attempt_gate_fallbacks(a); i++) {
-        struct slice model =
-            chat_fallback(a->call->scan, i, text, &max) ? slice_str(text) : SLICE("(unreadable)");
-        struct slice full = slice_str(arena_printf(
-            &a->arena, "%.*s/%.*s", SLICE_FMT(a->candidate.provider->name), SLICE_FMT(model)));
-        if (!call_allows_model(a->call, full) && !call_allows_model(a->call, model) &&
-            !gate_is_planned(a, model)) {
-            return gate_refuse_model(a, full);
-        }
+static void gate_check_other(void *others, const struct chat_other_model *m)
+{
+    struct gate_others *g = others;
+    struct attempt *a = g->attempt;
+    const bool is_readable = m->name.n > 0 && m->name.n <= CHAT_MODEL_BYTES_MAX;
+    const struct slice model = is_readable ? m->name : SLICE("(unreadable)");
+    char space[2 * CHAT_MODEL_BYTES_MAX];
+    struct slice full;
+
+    (void)snprintf(space, sizeof space, "%.*s/%.*s", SLICE_FMT(a->candidate.provider->name),
+                   SLICE_FMT(model));
+    full = slice_str(space);
+    if (g->refused.n == 0 && !call_allows_model(a->call, full) &&
+        !call_allows_model(a->call, model) && !gate_is_planned(a, model)) {
+        g->refused = arena_slice(&a->arena, full);
     }
-    return STEP_NEXT;
+}
+
+static enum step_result gate_check_others(struct attempt *a)
+{
+    struct gate_others g = {a, SLICE("")};
+
+    attempt_gate_other_models(a, gate_check_other, &g);
+    return g.refused.n > 0 ? gate_refuse_model(a, g.refused) : STEP_NEXT;
 }
 
 /* Reading or deleting what a provider already stores sends it no new data. */
@@ -73,7 +90,7 @@ static enum step_result attempt_gate(struct attempt *a)
     if (c->named.n > 0 && !call_allows_model(a->call, c->named)) {
         return gate_refuse_model(a, c->named);
     }
-    return gate_check_fallbacks(a);
+    return gate_check_others(a);
 }
 
 const struct attempt_step attempt_gate_step = {"gate", .run = attempt_gate};

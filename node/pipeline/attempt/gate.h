@@ -4,12 +4,13 @@
 #ifndef NODE_PIPELINE_ATTEMPT_GATE_H_
 #define NODE_PIPELINE_ATTEMPT_GATE_H_
 
+#include "node/llm/fields/tools.h"
 #include "node/pipeline/attempt/attempt.h"
 
 extern const struct attempt_step attempt_gate_step;
 
-/* Returns how many other models the request asks the provider itself to fall back to, as
- * Anthropic's `fallbacks` does. chat_fallback() names them. */
-size_t attempt_gate_fallbacks(const struct attempt *a);
+/* Passes to @cb each other model that the request asks the provider itself to use, as Anthropic's
+ * `fallbacks` and OpenRouter's `models` do. A translation drops those members. */
+void attempt_gate_other_models(const struct attempt *a, chat_other_model_cb cb, void *arg);
 
 #endif /* NODE_PIPELINE_ATTEMPT_GATE_H_ */

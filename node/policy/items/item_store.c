@@ -2,6 +2,7 @@
  * of its own, and its first byte says whether another one follows. */
 #include "node/policy/items/item_store.h"
 
+#include "base/body/body.h"
 #include "base/check.h"
 #include "base/crypto.h"
 #include "base/mem.h"
@@ -85,7 +86,7 @@ static bool store_allows(const struct item_store *s, struct slice team, struct s
     bool allowed = false;
 
     if (!fsm_get(consensus_fsm(s->cfg.consensus), KIND_TEAM, team, &r) ||
-        slice_search(r.spec, SLICE("\"residency\"")) == r.spec.n) {
+        !body_may_have(body_of_text(r.spec), "residency")) {
         return true;
     }
     arena_init(&arena, NULL);

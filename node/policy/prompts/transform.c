@@ -1,100 +1,9 @@
 #include "node/policy/prompts/transform.h"
 
+#include "base/body/body.h"
 #include "base/check.h"
 #include "base/json.h"
 #include "node/policy/prompts/param.h"
-
-/* --- scanning valid JSON --- */
-
-struct transform_member {
-    struct slice key, value; /* As written; the key is without its quotes. */
-};
-
-static size_t transform_string_end(struct slice s, size_t at)
-{
-    for (at++; at < s.n && s.p[at] != '"'; at++) {
-        at += s.p[at] == '\\';
-    }
-    return at + 1 < s.n ? at + 1 : s.n;
-}
-
-static size_t transform_skip(struct slice s, size_t at)
-{
-    while (at < s.n && strchr(" \t\r\n,:", s.p[at]) != NULL && s.p[at] != 0) {
-        at++;
-    }
-    return at;
-}
-
-static size_t transform_value_end(struct slice s, size_t at)
-{
-    unsigned depth = 0;
-
-    while (at < s.n) {
-        char c = s.p[at];
-        if (c == '"') {
-            at = transform_string_end(s, at);
-        } else if (c == '{' || c == '[') {
-            depth++;
-            at++;
-        } else if ((c == '}' || c == ']') && depth > 0) {
-            depth--;
-            at++;
-        } else if (depth == 0 && (c == ',' || c == '}' || c == ']' || c <= ' ')) {
-            break;
-        } else {
-            at++;
-        }
-        if (depth == 0 && (c == '"' || c == '}' || c == ']')) {
-            break;
-        }
-    }
-    return at;
-}
-
-/* Reads the next member of the object @s. Start with *@at set to 1. */
-static bool transform_next(struct slice s, size_t *at, struct transform_member *m)
-{
-    size_t from = transform_skip(s, *at), end;
-
-    if (from >= s.n || s.p[from] != '"') {
-        return false;
-    }
-    end = transform_string_end(s, from);
-    m->key = slice_of(s.p + from + 1, end - from - 2);
-    from = transform_skip(s, end);
-    *at = transform_value_end(s, from);
-    m->value = slice_of(s.p + from, *at - from);
-    return true;
-}
-
-/* Returns @key without escapes, so that "temp\u0065rature" matches too. The caller frees *@doc. */
-static struct slice transform_unescape(struct slice key, yyjson_doc **doc)
-{
-    if (slice_find(key, '\\') == key.n) {
-        return key;
-    }
-    (void)json_parse_loose(slice_of(key.p - 1, key.n + 2), doc);
-    return json_slice(yyjson_doc_get_root(*doc));
-}
-
-static bool transform_key_is(struct slice key, struct slice name)
-{
-    yyjson_doc *doc = NULL;
-    bool same = slice_eq(transform_unescape(key, &doc), name);
-
-    yyjson_doc_free(doc);
-    return same;
-}
-
-static bool transform_key_means(struct slice key, struct param_key meaning)
-{
-    yyjson_doc *doc = NULL;
-    bool same = param_matches(meaning, transform_unescape(key, &doc));
-
-    yyjson_doc_free(doc);
-    return same;
-}
 
 static bool transform_sets(const struct spec_transform *t, struct param_key meaning)
 {
@@ -108,17 +17,13 @@ static bool transform_sets(const struct spec_transform *t, struct param_key mean
 
 static bool transform_replaces(const struct spec_transform *t, enum dialect d, struct slice key)
 {
-    yyjson_doc *doc = NULL;
-    bool replaces = t->set.n > 0 && transform_sets(t, param_key(d, transform_unescape(key, &doc)));
-
-    yyjson_doc_free(doc);
-    return replaces;
+    return t->set.n > 0 && transform_sets(t, param_key(d, key));
 }
 
 static bool transform_has(const struct spec_members *list, struct slice key)
 {
     for (size_t i = 0; i < list->n; i++) {
-        if (transform_key_is(key, list->of[i].name)) {
+        if (slice_eq(key, list->of[i].name)) {
             return true;
         }
     }
@@ -173,23 +78,24 @@ static void transform_items(const struct spec_said_list *list, enum dialect d, b
     }
 }
 
-/* Writes @original with the transform's messages around it. @original is a list, a single item or
- * "". */
+/* Writes @original with the transform's messages around it. @original is a list, a single item,
+ * null or absent. */
 static void transform_list(const struct spec_transform *t, enum dialect d, bool system,
-                           struct slice original, struct buf *out)
+                           struct body original, struct buf *out)
 {
-    struct slice inner = original;
+    struct slice inner =
+        body_is_given(original) ? body_text(original, BODY_WHOLE, NULL) : SLICE("");
     size_t from;
 
-    if (original.n > 1 && original.p[0] == '[') {
-        inner = slice_trim(slice_of(original.p + 1, original.n - 2));
+    if (body_type(original) == BODY_ARRAY) {
+        inner = slice_trim(slice_of(inner.p + 1, inner.n - 2));
     }
     buf_add_u8(out, '[');
     from = out->n;
     transform_items(&t->prepend, d, system, from, out);
     if (inner.n > 0) {
         buf_add_str(out, out->n > from ? "," : "");
-        if (inner.p[0] == '"' && transform_string_end(inner, 0) == inner.n) { /* A bare string. */
+        if (body_type(original) == BODY_STRING) {
             buf_add_str(out, system ? "{\"type\":\"text\",\"text\":"
                                     : "{\"role\":\"user\",\"content\":");
             buf_add_slice(out, inner);
@@ -202,36 +108,13 @@ static void transform_list(const struct spec_transform *t, enum dialect d, bool 
     buf_add_u8(out, ']');
 }
 
-/* Writes Gemini's system instruction, {"parts": [...]}. */
-static void transform_instruction(const struct spec_transform *t, struct slice original,
-                                  struct buf *out)
+static void transform_copy(const struct body_iter *member, struct buf *out)
 {
-    bool is_object = original.n > 0 && original.p[0] == '{';
-    struct slice parts = is_object ? SLICE("") : original;
-    struct transform_member m;
-    size_t at = 1;
-
-    buf_add_u8(out, '{');
-    while (is_object && transform_next(original, &at, &m)) {
-        if (transform_key_is(m.key, SLICE("parts"))) {
-            parts = m.value;
-            continue;
-        }
-        buf_printf(out, "\"%.*s\":", SLICE_FMT(m.key));
-        buf_add_slice(out, m.value);
-        buf_add_u8(out, ',');
-    }
-    buf_add_str(out, "\"parts\":");
-    transform_list(t, DIALECT_GEMINI, true, parts, out);
-    buf_add_u8(out, '}');
+    buf_add_str(out, out->p[out->n - 1] != '{' ? "," : "");
+    body_add_json(member->name, out);
+    buf_add_u8(out, ':');
+    body_add_json(member->value, out);
 }
-
-/* --- the body --- */
-
-struct transform_names {
-    /* The member for messages, and two spellings of the system prompt's. */
-    const char *list, *system, *system_alias;
-};
 
 static void transform_key(struct buf *out, struct slice name)
 {
@@ -245,8 +128,36 @@ static void transform_key(struct buf *out, struct slice name)
     buf_add_u8(out, ':');
 }
 
+/* Writes Gemini's system instruction, {"parts": [...]}. */
+static void transform_instruction(const struct spec_transform *t, struct body original,
+                                  struct buf *out)
+{
+    const bool is_object = body_type(original) == BODY_OBJECT;
+    struct body parts = is_object ? (struct body){0} : original;
+    struct body_iter it;
+
+    buf_add_u8(out, '{');
+    for (body_iter_init(&it, original); is_object && body_next(&it);) {
+        if (slice_eq(it.key, SLICE("parts"))) {
+            parts = it.value;
+        } else {
+            transform_copy(&it, out);
+        }
+    }
+    transform_key(out, SLICE("parts"));
+    transform_list(t, DIALECT_GEMINI, true, parts, out);
+    buf_add_u8(out, '}');
+}
+
+/* --- the body --- */
+
+struct transform_names {
+    /* The member for messages, and two spellings of the system prompt's. */
+    const char *list, *system, *system_alias;
+};
+
 static void transform_system(const struct spec_transform *t, enum dialect d, const char *name,
-                             struct slice original, struct buf *out)
+                             struct body original, struct buf *out)
 {
     transform_key(out, slice_str(name));
     if (d == DIALECT_GEMINI) {
@@ -266,14 +177,6 @@ static bool transform_has_messages(const struct spec_transform *t, enum dialect 
         any = any || transform_is_system(d, m) == system;
     }
     return any;
-}
-
-static void transform_copy(const struct transform_member *m, struct buf *out)
-{
-    buf_add_str(out, out->p[out->n - 1] != '{' ? ",\"" : "\"");
-    buf_add_slice(out, m->key);
-    buf_add_str(out, "\":");
-    buf_add_slice(out, m->value);
 }
 
 static bool transform_is_native(enum dialect d, struct slice name)
@@ -297,18 +200,18 @@ static bool transform_is_repeated(const struct spec_members *list, size_t i, enu
 }
 
 /* Returns whether the request still has the parameter @name after `set` and `drop`. */
-static bool transform_is_given(const struct spec_transform *t, enum dialect d, struct slice object,
+static bool transform_is_given(const struct spec_transform *t, enum dialect d, struct body object,
                                struct slice name)
 {
     struct param_key meaning = param_key(d, name);
     struct slice own = param_name(d, name);
     bool found = transform_sets(t, meaning);
-    struct transform_member m;
+    struct body_iter it;
 
-    for (size_t at = 1; !found && transform_next(object, &at, &m);) {
-        found = transform_key_is(m.key, own) ||
-                (transform_key_means(m.key, meaning) && !transform_has(&t->drop, m.key) &&
-                 !slice_eq(m.value, SLICE("null")));
+    for (body_iter_init(&it, object); !found && body_next(&it);) {
+        found =
+            slice_eq(it.key, own) || (param_matches(meaning, it.key) &&
+                                      !transform_has(&t->drop, it.key) && body_is_given(it.value));
     }
     return found;
 }
@@ -317,8 +220,8 @@ static void transform_add(const struct spec_member *m, enum dialect d, struct bu
 {
     struct slice name = param_name(d, m->name);
     /* Only OpenAI takes a single stop sequence without a list. */
-    size_t wrap =
-        slice_eq(m->name, SLICE("stop")) && !slice_eq(name, m->name) && m->json.p[0] == '"';
+    size_t wrap = slice_eq(m->name, SLICE("stop")) && !slice_eq(name, m->name) &&
+                  body_type(body_of_text(m->json)) == BODY_STRING;
 
     transform_key(out, name);
     buf_add(out, "[", wrap);
@@ -329,7 +232,7 @@ static void transform_add(const struct spec_member *m, enum dialect d, struct bu
 /* Adds the parameters of `set` and `default` that belong into @object: the body, or with @nested
  * its `generationConfig`. */
 static void transform_parameters(const struct spec_transform *t, enum dialect d, bool nested,
-                                 struct slice object, struct buf *out)
+                                 struct body object, struct buf *out)
 {
     for (size_t i = 0; i < t->set.n; i++) {
         if (param_is_nested(d, t->set.of[i].name) == nested &&
@@ -357,26 +260,26 @@ static bool transform_has_nested(const struct spec_members *list, enum dialect d
 }
 
 /* Copies the Gemini request @body with the parameters applied to its `generationConfig`. */
-static void transform_config(const struct spec_transform *t, struct slice body, struct buf *out)
+static void transform_config(const struct spec_transform *t, struct body body, struct buf *out)
 {
     const enum dialect d = DIALECT_GEMINI;
     const struct param_key name = param_key(d, SLICE("generationConfig"));
-    struct slice config = SLICE("{}");
-    struct transform_member m;
+    struct body config = {0};
+    struct body_iter it;
 
     buf_add_u8(out, '{');
-    for (size_t at = 1; transform_next(body, &at, &m);) {
-        if (!transform_key_means(m.key, name)) {
-            transform_copy(&m, out);
-        } else if (m.value.p[0] == '{') {
-            config = m.value;
+    for (body_iter_init(&it, body); body_next(&it);) {
+        if (!param_matches(name, it.key)) {
+            transform_copy(&it, out);
+        } else if (body_type(it.value) == BODY_OBJECT) {
+            config = it.value;
         }
     }
     transform_key(out, name.name);
     buf_add_u8(out, '{');
-    for (size_t at = 1; transform_next(config, &at, &m);) {
-        if (!transform_replaces(t, d, m.key)) {
-            transform_copy(&m, out);
+    for (body_iter_init(&it, config); body_next(&it);) {
+        if (!transform_replaces(t, d, it.key)) {
+            transform_copy(&it, out);
         }
     }
     transform_parameters(t, d, true, config, out);
@@ -384,7 +287,7 @@ static void transform_config(const struct spec_transform *t, struct slice body, 
 }
 
 static void transform_outer(const struct spec_transform *t, enum dialect d, bool bare,
-                            struct slice body, struct buf *out)
+                            struct body body, struct buf *out)
 {
     static const struct transform_names names[DIALECT_N_] = {
         [DIALECT_OPENAI] = {"messages", "", ""},
@@ -395,31 +298,30 @@ static void transform_outer(const struct spec_transform *t, enum dialect d, bool
     const struct transform_names *n = &names[d];
     bool add_messages = !bare && transform_has_messages(t, d, false);
     bool add_system = !bare && transform_has_messages(t, d, true);
-    struct transform_member m;
-    size_t at = 1;
+    struct body_iter it;
 
-    body = slice_trim(body);
     buf_add_u8(out, '{');
-    while (transform_next(body, &at, &m)) {
-        struct slice original = slice_eq(m.value, SLICE("null")) ? SLICE("") : m.value;
-        if (add_messages && transform_key_is(m.key, slice_str(n->list))) {
+    for (body_iter_init(&it, body); body_next(&it);) {
+        const struct body original = it.value;
+        if (add_messages && slice_eq(it.key, slice_str(n->list))) {
             transform_key(out, slice_str(n->list));
             transform_list(t, d, false, original, out);
             add_messages = false;
-        } else if (add_system && (transform_key_is(m.key, slice_str(n->system)) ||
-                                  transform_key_is(m.key, slice_str(n->system_alias)))) {
+        } else if (add_system && it.key.n > 0 &&
+                   (slice_eq(it.key, slice_str(n->system)) ||
+                    slice_eq(it.key, slice_str(n->system_alias)))) {
             transform_system(t, d, n->system, original, out);
             add_system = false;
-        } else if (!transform_has(&t->drop, m.key) && !transform_replaces(t, d, m.key)) {
-            transform_copy(&m, out);
+        } else if (!transform_has(&t->drop, it.key) && !transform_replaces(t, d, it.key)) {
+            transform_copy(&it, out);
         }
     }
     if (add_messages) {
         transform_key(out, slice_str(n->list));
-        transform_list(t, d, false, SLICE(""), out);
+        transform_list(t, d, false, (struct body){0}, out);
     }
     if (add_system) {
-        transform_system(t, d, n->system, SLICE(""), out);
+        transform_system(t, d, n->system, (struct body){0}, out);
     }
     transform_parameters(t, d, false, body, out);
     buf_add_u8(out, '}');
@@ -431,15 +333,15 @@ void transform_body(const struct spec_transform *t, enum dialect d, bool bare, s
     struct buf outer;
 
     if (!transform_has_nested(&t->set, d) && !transform_has_nested(&t->otherwise, d)) {
-        transform_outer(t, d, bare, body, out);
+        transform_outer(t, d, bare, body_of_text(body), out);
         return;
     }
     buf_init(&outer, out->cap);
-    transform_outer(t, d, bare, body, &outer);
+    transform_outer(t, d, bare, body_of_text(body), &outer);
     if (outer.full) {
         out->full = true;
     } else {
-        transform_config(t, buf_slice(&outer), out);
+        transform_config(t, body_of_text(buf_slice(&outer)), out);
     }
     buf_deinit(&outer);
 }

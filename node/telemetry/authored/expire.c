@@ -1,5 +1,6 @@
 /* The leader deletes the scores that are older than their team's record_keep. Deletions go through
  * the log, so that every copy has the same rows whatever its node's clock says. */
+#include "base/body/body.h"
 #include "base/mem.h"
 #include "node/telemetry/authored/authored_i.h"
 
@@ -29,7 +30,7 @@ static void expire_load(struct expiry *e, const struct fsm *f)
     arena_deinit(&e->arena);
     arena_init(&e->arena, NULL);
     for (struct resource r = {0}; fsm_next(f, KIND_TEAM, &r);) {
-        if (slice_search(r.spec, SLICE("\"record_keep\"")) < r.spec.n &&
+        if (body_may_have(body_of_text(r.spec), "record_keep") &&
             spec_parse(KIND_TEAM, r.name, r.spec, &e->arena, &s, NULL) == 0 &&
             s.team.record_keep_ms > 0) {
             const struct expire_rule rule = {arena_slice(&e->arena, r.name), s.team.record_keep_ms,

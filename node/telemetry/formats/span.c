@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/body/body.h"
 #include "base/check.h"
 #include "base/json.h"
 #include "base/mem.h"
@@ -313,7 +314,7 @@ static void span_set_usage(struct spans *s, const struct span_found *f, const st
         }
         span_usage_settle(&d.tokens);
     }
-    d.states_cost = slice_find(d.cost, ':') < d.cost.n || f->v[SPAN_COST] != NULL;
+    d.states_cost = body_count(body_of_text(d.cost)) > 0 || f->v[SPAN_COST] != NULL;
     r->cost_pusd = d.cost.n > 0 ? span_cost(d.cost) : span_usd(span_text(f, SPAN_COST));
     spans_set_details(s, &d, r);
 }
@@ -382,9 +383,11 @@ static uint64_t span_flags(const struct span_found *f, const struct span *span)
 /* The time may be a JSON string. */
 static uint64_t span_first_byte_us(struct slice time, uint64_t at_us)
 {
+    const struct body json = body_of_text(time);
+    char space[64];
     uint64_t us;
 
-    time = time.n > 2 && time.p[0] == '"' ? slice_of(time.p + 1, time.n - 2) : time;
+    time = body_type(json) == BODY_STRING ? body_string_in(json, space, sizeof space) : time;
     if (time.n == 0 || !url_params_time(NULL, time, NULL, &us) || us == 0) {
         return 0;
     }

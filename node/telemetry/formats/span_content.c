@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "base/body/body.h"
 #include "base/check.h"
 #include "base/jsonw.h"
 
@@ -78,7 +79,7 @@ static void member_write(struct spans *s, struct jsonw *w, const struct member *
     jsonw_key_slice(w, m->key);
     if (m->attr->is_json && !is_cut && first != '{' && first != '[') {
         jsonw_raw(w, value);
-    } else if ((first == '"' || first == '{' || first == '[') &&
+    } else if (body_type(body_of_text(value)) >= BODY_STRING &&
                json_parse_raw_numbers(value, &doc, NULL) == 0) {
         yyjson_doc_free(doc);
         jsonw_raw(w, value);
@@ -371,7 +372,7 @@ void span_content_events(struct spans *s, struct row *r)
     r->events = content_end_list(&s->events);
     r->links = content_end_list(&s->links);
     if ((r->input.n == 0 || r->output.n == 0) &&
-        slice_search(r->events, SLICE("gen_ai.")) < r->events.n &&
+        body_may_have(body_of_text(r->events), "*gen_ai.*") &&
         json_parse_loose_raw(r->events, &doc) == 0) {
         content_read_events(s, yyjson_doc_get_root(doc), r);
         yyjson_doc_free(doc);

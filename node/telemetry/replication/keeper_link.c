@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/body/body.h"
 #include "base/check.h"
 #include "base/crypto.h"
 #include "base/mem.h"
@@ -329,7 +330,7 @@ void keeper_link_update(struct replication *n)
     n->residency_revision = fsm_kind_revision(f, KIND_TEAM) + 1;
     buf_init(&v.residency, 1u << 30);
     for (struct resource r = {0}; v.has_residency && fsm_next(f, KIND_TEAM, &r);) {
-        if (slice_search(r.spec, SLICE("\"residency\"")) < r.spec.n) {
+        if (body_may_have(body_of_text(r.spec), "residency")) {
             link_add_residency(&r, &v.residency);
         }
     }

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/body/body.h"
 #include "base/mem.h"
 #include "node/telemetry/replication/replication_i.h"
 #include "node/telemetry/store/retention.h"
@@ -194,7 +195,7 @@ static void replication_rules(struct letter *l)
     n->rules_revision = fsm_kind_revision(f, KIND_TEAM) + 1;
     rules = retention_new();
     for (struct resource r = {0}; fsm_next(f, KIND_TEAM, &r);) {
-        if (slice_search(r.spec, SLICE("\"record_")) < r.spec.n) { /* Most teams have no rules. */
+        if (body_may_have(body_of_text(r.spec), "record_*")) { /* Most teams have no rules. */
             replication_add_rule(rules, &r);
         }
     }

@@ -103,7 +103,8 @@ static void check(const struct fit_case *c)
     arena_init(&a, NULL);
     buf_init(&out, 1u << 20);
     if (c->from == c->to) {
-        unsigned ids = fit_native_suspects_ids(body_of_text(quoted(&a, c->body)), &to) ? FIT_CALL_IDS : 0;
+        unsigned ids =
+            fit_native_suspects_ids(body_of_text(quoted(&a, c->body)), &to) ? FIT_CALL_IDS : 0;
         ignored = fit_native(&a, quoted(&a, c->body), &to, FIT_SETTINGS | ids, &out);
         assert_int_equal(ignored != NULL, out.n > 0);
         check_sent(&a, c, buf_slice(&out), ignored != NULL ? ignored : "");

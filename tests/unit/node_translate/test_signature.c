@@ -53,7 +53,8 @@ static void check_found(struct slice signature, size_t piece_bytes)
         chunkq_add_copy(&q, body.p + at, n);
     }
     assert_true(jsonscan_feed(json, body.p, body.n) == 0 && jsonscan_end(json) == 0);
-    signature_scan_body(DIALECT_ANTHROPIC, jsonscan_body(json, &q, NULL, NULL), on_signature, &found);
+    signature_scan_body(DIALECT_ANTHROPIC, jsonscan_body(json, &q, NULL, NULL), on_signature,
+                        &found);
     signature_scan_body(DIALECT_ANTHROPIC, body_of_chunks(&q), on_signature, &found);
     assert_int_equal(found.n, sizeof expected);
     assert_memory_equal(found.p, expected, sizeof expected);

@@ -1,5 +1,6 @@
 #include "node/llm/translate/core/assembler.h"
 
+#include "base/body/body.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "node/llm/translate/core/format.h"
@@ -86,7 +87,10 @@ static bool args_are_unfinished(const struct assembler_item *call)
 
 static bool args_are_empty_object(struct slice args)
 {
-    return slice_eq(slice_trim(args), SLICE("{}"));
+    const struct body v = body_of_text(args);
+
+    return body_type(v) == BODY_OBJECT && body_count_all(args) == 1 &&
+           slice_ends(slice_trim(args), SLICE("}"));
 }
 
 /* Whether @args repeats all arguments so far. A nested object can also begin like its parent, so

@@ -3,6 +3,7 @@
  * them, and a line leaves out those that it has no value for. */
 #include "node/telemetry/formats/phoenix/frame.h"
 
+#include "base/body/body.h"
 #include "base/check.h"
 #include "base/mem.h"
 #include "base/strmap.h"
@@ -348,6 +349,7 @@ static struct slice frame_value(struct frame_span *s, struct slice key, unsigned
 /* The first value that a line gives a column stays. */
 static void frame_put(struct frame *f, struct frame_column *c, struct slice json)
 {
+    const enum body_type type = body_type(body_of_text(json));
     int64_t integer;
 
     if (c->line == f->n_lines) {
@@ -356,12 +358,14 @@ static void frame_put(struct frame *f, struct frame_column *c, struct slice json
     c->line = f->n_lines;
     jsonw_key_slice(&f->w, c->key);
     jsonw_raw(&f->w, json);
-    if (json.p[0] != 'n') {
-        c->n++;
-        c->has |= json.p[0] == '"'                                             ? HAS_STRING
-                  : scan_i64(json, -INT64_MAX, INT64_MAX, &integer) == 0       ? HAS_INTEGER
-                  : json.p[0] == '-' || (json.p[0] >= '0' && json.p[0] <= '9') ? HAS_FRACTION
-                                                                               : HAS_OTHER;
+    if (type == BODY_NULL) {
+        return;
+    }
+    c->n++;
+    if (type == BODY_NUMBER) {
+        c->has |= scan_i64(json, -INT64_MAX, INT64_MAX, &integer) == 0 ? HAS_INTEGER : HAS_FRACTION;
+    } else {
+        c->has |= type == BODY_STRING ? HAS_STRING : HAS_OTHER;
     }
 }
 

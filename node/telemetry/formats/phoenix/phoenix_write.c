@@ -1,4 +1,5 @@
 /* Writes rows in the form that Phoenix's client reads. */
+#include "base/body/body.h"
 #include "base/check.h"
 #include "base/crypto.h"
 #include "node/telemetry/formats/phoenix/attrs.h"
@@ -33,13 +34,11 @@ const char *const phoenix_other_kinds[PHOENIX_OTHER_KINDS] = {"RERANKER", "PROMP
 
 static const char *phoenix_other_kind(const struct row *r)
 {
-    const struct slice key = SLICE("\"openinference.span.kind\":\"");
-    const size_t at = slice_search(r->meta, key) + key.n;
+    const struct body kind =
+        body_find(body_of_text(r->meta), "openinference.span.kind", NULL, NULL);
 
-    for (size_t i = 0; at < r->meta.n && i < PHOENIX_OTHER_KINDS; i++) {
-        const struct slice rest = slice_of(r->meta.p + at, r->meta.n - at);
-
-        if (slice_eq(slice_of(rest.p, slice_find(rest, '"')), slice_str(phoenix_other_kinds[i]))) {
+    for (size_t i = 0; i < PHOENIX_OTHER_KINDS; i++) {
+        if (body_is(kind, slice_str(phoenix_other_kinds[i]))) {
             return phoenix_other_kinds[i];
         }
     }
