@@ -49,6 +49,8 @@ int db_open(const struct db_cfg *cfg, struct db **ret, struct errmsg *err)
         db_free(db);
         return rv;
     }
+    db->heartbeat = heartbeat_new(HEARTBEAT_STORAGE, clock_system());
+    probe_open(&db->probe, db->dir);
     ASSERT(thread_start(&db->thread, "storage", db_thread, db) == 0);
     *ret = db;
     return 0;
@@ -61,6 +63,8 @@ void db_close(struct db *db)
     (void)pthread_cond_signal(&db->wake);
     (void)pthread_mutex_unlock(&db->mutex);
     thread_join(db->thread);
+    probe_close(&db->probe);
+    heartbeat_free(db->heartbeat);
     db_free(db);
 }
 
@@ -69,7 +73,34 @@ void db_note(struct db *db, uint64_t note)
     atomic_store(&db->note, note);
 }
 
+uint64_t db_progress(const struct db *db)
+{
+    return atomic_load(&db->probe.progress);
+}
+
+void db_probe(struct db *db)
+{
+    probe_request(&db->probe);
+}
+
+const char *db_dir(const struct db *db)
+{
+    return db->dir;
+}
+
 /* --- the thread --- */
+
+void db_step_begin(struct db *db)
+{
+    probe_step(&db->probe);
+    heartbeat_begin(db->heartbeat);
+}
+
+void db_step_end(struct db *db)
+{
+    heartbeat_end(db->heartbeat);
+    probe_step(&db->probe); /* What follows may touch the disk too. */
+}
 
 static void db_write_deliver(struct letter *l)
 {
@@ -185,8 +216,10 @@ static struct letter *db_write_group(struct db *db, struct letter *first)
     if (rocksdb_writebatch_count(joined) > 0) {
         size_t n;
         (void)rocksdb_writebatch_data(joined, &n);
+        db_step_begin(db);
         ahead_of_write(&db->ahead, db->dir, n, clock_mono_ms(clock_system()));
         rocksdb_write(db->rocks, db->sync, joined, &why);
+        db_step_end(db);
         metric_inc(METRIC_storage_syncs_total);
     }
     rocksdb_writebatch_destroy(joined);
@@ -242,12 +275,14 @@ static void db_thread(void *arg)
         struct letter *l;
         (void)pthread_mutex_lock(&db->mutex);
         while (db->first == NULL && !db->stop) {
+            probe_idle(&db->probe);
             (void)pthread_cond_wait(&db->wake, &db->mutex);
         }
         l = db->first;
         db->first = NULL;
         db->last = &db->first;
         (void)pthread_mutex_unlock(&db->mutex);
+        probe_step(&db->probe);
         if (l == NULL) {
             db_mark(db, true);
             return; /* Stopped, and nothing is left. */
@@ -258,7 +293,9 @@ static void db_thread(void *arg)
             } else {
                 struct db_run *r = CONTAINER_OF(l, struct db_run, letter);
                 l = l->next;
+                db_step_begin(db);
                 r->run(r, db);
+                db_step_end(db);
                 mailbox_send(r->reply, &r->letter);
             }
         }

@@ -83,6 +83,14 @@ uint64_t db_size_bytes(struct db *db);
 /* Makes the ballast again when there is room for it. Thread: any. */
 void db_ballast(struct db *db);
 
+/* 0 while the storage thread has no work. Otherwise a number that changes whenever the disk makes
+ * progress. Never blocks. Thread: any. */
+uint64_t db_progress(const struct db *db);
+/* Tests the disk beside a long write, so that db_progress() changes if the disk is only slow.
+ * Never blocks. Thread: raft. */
+void db_probe(struct db *db);
+const char *db_dir(const struct db *db);
+
 /* A number that can be read when nothing else can: it is part of the mark. Thread: any. */
 void db_note(struct db *db, uint64_t note);
 

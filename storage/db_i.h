@@ -7,9 +7,11 @@
 #include <stdatomic.h>
 
 #include "base/clock.h"
+#include "base/heartbeat.h"
 #include "storage/ahead.h"
 #include "storage/db.h"
 #include "storage/mark.h"
+#include "storage/probe.h"
 
 struct db {
     struct db_cfg cfg;
@@ -24,7 +26,9 @@ struct db {
     rocksdb_readoptions_t *verify;
     struct ahead ahead;
     struct mark mark; /* Thread: storage, once that runs. */
-    uint64_t mark_synced_ms, mark_looked_ms;
+    uint64_t mark_due_ms, mark_looked_ms;
+    struct heartbeat *heartbeat;
+    struct probe probe;
     _Atomic uint64_t note;
     pthread_t thread;
     pthread_mutex_t mutex;
@@ -39,6 +43,9 @@ void db_close_files(struct db *db);
 /* Everything that was written is durable: the mark learns of it. Ends the process when it cannot.
  */
 void db_mark(struct db *db, bool is_last);
+/* Surround each sync or read of the storage thread. */
+void db_step_begin(struct db *db);
+void db_step_end(struct db *db);
 void db_die(struct db *db, const char *what, const char *why) __attribute__((noreturn));
 
 #endif /* STORAGE_DB_I_H_ */

@@ -20,9 +20,11 @@
 #include "storage/db_i.h"
 #include "storage/verify.h"
 
-#define MIB           (1ull << 20)
-#define MARK_LOOK_MS  100 /* How often the MANIFEST is looked at. */
-#define DB_OPEN_BYTES MIB /* What opening writes, with something over. */
+#define MIB               (1ull << 20)
+#define MARK_LOOK_MS      100 /* How often the MANIFEST is looked at. */
+#define MARK_PAUSE_FACTOR 10
+#define MARK_PAUSE_MS_MAX 20000
+#define DB_OPEN_BYTES     MIB /* What opening writes, with something over. */
 
 static const char *const db_cf_names[DB_CF_N_] = {"default", "raft_log", "snapshots", "journal"};
 
@@ -249,6 +251,14 @@ static int db_check_open(struct db *db, bool is_new, struct errmsg *err)
     return rv == Q_ENOTFOUND ? 0 : rv;
 }
 
+static void db_mark_oldest_log(struct db *db)
+{
+    uint64_t keep = 0;
+
+    (void)rocksdb_property_int(db->rocks, "rocksdb.min-log-number-to-keep", &keep);
+    db->mark.oldest_log = verify_first_log(db->dir, keep);
+}
+
 /* From now on a folder without a mark is a damaged one. */
 static int db_begin_mark(struct db *db, struct errmsg *err)
 {
@@ -267,6 +277,7 @@ static int db_begin_mark(struct db *db, struct errmsg *err)
     if (rv == 0) {
         db->mark.seq = rocksdb_get_latest_sequence_number(db->rocks);
         (void)verify_manifest_now(db->dir, &db->mark.manifest, &db->mark.manifest_bytes);
+        db_mark_oldest_log(db);
         mark_write(&db->mark);
         rv = mark_sync(&db->mark);
     }
@@ -352,6 +363,7 @@ static void db_mark_manifest(struct db *db)
     }
     db->mark.manifest = number;
     db->mark.manifest_bytes = bytes;
+    db_mark_oldest_log(db);
 }
 
 void db_mark(struct db *db, bool is_last)
@@ -366,9 +378,15 @@ void db_mark(struct db *db, bool is_last)
     db->mark.seq = rocksdb_get_latest_sequence_number(db->rocks);
     db->mark.note = atomic_load(&db->note);
     mark_write(&db->mark);
-    if (is_last || now - db->mark_synced_ms >= MARK_SYNC_MS) {
-        db->mark_synced_ms = now;
+    if (is_last || now >= db->mark_due_ms) {
+        uint64_t pause_ms;
+        db_step_begin(db);
         rv = mark_sync(&db->mark);
+        db_step_end(db);
+        /* On a slow disk it would otherwise double the time of every commit. */
+        pause_ms = (clock_mono_ms(clock_system()) - now) * MARK_PAUSE_FACTOR;
+        pause_ms = pause_ms < MARK_PAUSE_MS_MAX ? pause_ms : MARK_PAUSE_MS_MAX;
+        db->mark_due_ms = now + (pause_ms > MARK_SYNC_MS ? pause_ms : MARK_SYNC_MS);
     }
     if (rv != 0) {
         db_die(db, "MARK", err_str(rv));

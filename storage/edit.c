@@ -83,7 +83,7 @@ static void edit_set(struct edits *e, uint32_t family, uint64_t log)
 void edit_read(struct edits *e, struct slice record)
 {
     struct edit_reader r = {(const uint8_t *)record.p, (const uint8_t *)record.p + record.n, false};
-    uint64_t family = 0, log = 0;
+    uint64_t family = 0, log = 0, keep;
     bool has_log = false;
 
     while (!r.bad && r.p < r.end) {
@@ -93,13 +93,16 @@ void edit_read(struct edits *e, struct slice record)
             log = edit_varint(&r);
             has_log = true;
             break;
+        case EDIT_OLDEST_LOG:
+            keep = edit_varint(&r);
+            e->keep_log = keep > e->keep_log ? keep : e->keep_log;
+            break;
         case EDIT_FAMILY:
             family = edit_varint(&r);
             break;
         case EDIT_NEXT_FILE:
         case EDIT_LAST_SEQUENCE:
         case EDIT_PREVIOUS_LOG:
-        case EDIT_OLDEST_LOG:
         case EDIT_FAMILY_MAX:
         case EDIT_ATOMIC_GROUP:
             (void)edit_varint(&r);

@@ -16,7 +16,8 @@ struct edits {
         uint64_t log; /* It needs this log and later ones. */
     } v[EDIT_FAMILIES_MAX];
     size_t n;
-    bool unknown; /* Something could not be read: every log is taken for needed. */
+    uint64_t keep_log; /* RocksDB may have deleted the write-ahead logs before this one. */
+    bool unknown;      /* Something could not be read: every log is taken for needed. */
 };
 void edit_read(struct edits *e, struct slice record);
 uint64_t edits_oldest_log(const struct edits *e);

@@ -9,7 +9,7 @@
 
 #include "base/crypto.h"
 
-#define MARK_BYTES 52
+#define MARK_BYTES 64
 #define MARK_SLOT  4096
 #define MARK_MAGIC 0x00314b52414d51ull /* "QMARK1" */
 
@@ -45,6 +45,7 @@ static bool mark_decode(const uint8_t *p, struct mark *m)
     m->manifest = mark_get(p + 24, 8);
     m->manifest_bytes = mark_get(p + 32, 8);
     m->note = mark_get(p + 40, 8);
+    m->oldest_log = mark_get(p + 60, 4) == crypto_crc32c(0, p, 60) ? mark_get(p + 52, 8) : 0;
     return true;
 }
 
@@ -130,6 +131,8 @@ void mark_write(struct mark *m)
     mark_put(slot + 32, m->manifest_bytes, 8);
     mark_put(slot + 40, m->note, 8);
     mark_put(slot + 48, crypto_crc32c(0, slot, 48), 4);
+    mark_put(slot + 52, m->oldest_log, 8);
+    mark_put(slot + 60, crypto_crc32c(0, slot, 60), 4);
     memcpy(m->slots + m->count % 2 * MARK_SLOT, slot, sizeof slot);
 }
 

@@ -7,7 +7,10 @@
  *
  *   MARK, two slots at 0 and 4096, the one with the higher count holds:
  *   0        8        16       24          32              40     48     52
- *   | QMARK1 | count  | seq    | manifest  | manifest len  | note | crc  |   little endian */
+ *   | QMARK1 | count  | seq    | manifest  | manifest len  | note | crc  |   little endian
+ *
+ *   52           60     64
+ *   | oldest log | crc  |   of all 60 bytes, so it is void once an older version has written the slot */
 #ifndef STORAGE_MARK_H_
 #define STORAGE_MARK_H_
 
@@ -25,6 +28,7 @@ struct mark {
     uint64_t seq;            /* RocksDB's number of the last acknowledged operation. */
     uint64_t manifest;       /* Its number and */
     uint64_t manifest_bytes; /* synced length. */
+    uint64_t oldest_log;     /* The first write-ahead log that is needed; 0: not known. */
     uint64_t note;           /* The user's. */
 };
 

@@ -308,6 +308,18 @@ uint64_t verify_newest_log(const char *dir)
     return newest;
 }
 
+uint64_t verify_first_log(const char *dir, uint64_t from)
+{
+    uint64_t *numbers = mem_alloc(VERIFY_LOGS * sizeof *numbers);
+    uint64_t first = 0;
+
+    for (size_t i = verify_list(dir, numbers); i > 0 && numbers[i - 1] >= from; i--) {
+        first = numbers[i - 1];
+    }
+    mem_free(numbers);
+    return first;
+}
+
 static void verify_log_path(struct verify_log *l, const char *dir, uint64_t number)
 {
     (void)snprintf(l->path, sizeof l->path, "%s/%06llu.log", dir, (unsigned long long)number);
@@ -359,10 +371,25 @@ static int verify_wals(const char *dir, const struct mark *m, uint64_t needed, s
     return rv;
 }
 
+/* The loss of any other log leaves a gap in the operations. RocksDB itself tracks only the logs
+ * that it has closed, which excludes the last one of each earlier process. */
+static int verify_oldest_log(const char *dir, const struct mark *m, const struct edits *e,
+                             struct errmsg *err)
+{
+    if (m == NULL || e->unknown || m->oldest_log < e->keep_log ||
+        m->oldest_log < edits_oldest_log(e) || m->oldest_log == 0 ||
+        verify_first_log(dir, m->oldest_log) == m->oldest_log) {
+        return 0;
+    }
+    errmsg_set(err, "file %s/%06llu.log is missing", dir, (unsigned long long)m->oldest_log);
+    return Q_ECORRUPT;
+}
+
 int verify_files(const char *dir, const struct mark *m, struct errmsg *err)
 {
     struct edits edits = {.n = 0};
     int rv = verify_manifest(dir, m, &edits, err);
 
+    rv = rv != 0 ? rv : verify_oldest_log(dir, m, &edits, err);
     return rv != 0 ? rv : verify_wals(dir, m, edits_oldest_log(&edits), err);
 }

@@ -22,5 +22,7 @@ int verify_files(const char *dir, const struct mark *m, struct errmsg *err);
 /* The MANIFEST in use and its length. False: CURRENT cannot be read. */
 uint64_t verify_newest_log(const char *dir); /* Its number; 0: there is none. */
 bool verify_manifest_now(const char *dir, uint64_t *ret_number, uint64_t *ret_bytes);
+/* The number of the first write-ahead log from @from on; 0 if there is none. */
+uint64_t verify_first_log(const char *dir, uint64_t from);
 
 #endif /* STORAGE_VERIFY_H_ */

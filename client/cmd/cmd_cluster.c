@@ -18,6 +18,7 @@ static const struct table_column cluster_columns[] = {
     {"heard_ms", "HEARD MS", true},
     {"incarnation", "INCARNATION", true},
     {"fenced", "FENCED", false},
+    {"health", "HEALTH", false},
 };
 
 static const struct table_column gateway_columns[] = {

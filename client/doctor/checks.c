@@ -102,11 +102,16 @@ static void checks_missing(struct checks *c, yyjson_val *path)
                   SLICE_FMT(json_slice(path)));
 }
 
+static bool checks_disk_is_stalled(yyjson_val *node)
+{
+    return checks_number(node, "metrics.quorate_disk_stalled", 0) > 0;
+}
+
 static void checks_leader(struct checks *c, yyjson_val *node)
 {
     yyjson_val *cluster = yyjson_obj_get(node, "cluster");
 
-    if (cluster != NULL && checks_is(cluster, "leader", "")) {
+    if (cluster != NULL && !checks_disk_is_stalled(node) && checks_is(cluster, "leader", "")) {
         checks_report(c, CHECKS_FAILED,
                       "%s has no leader. Start the voters that are down, and check the peer port.",
                       checks_node_name(node));
@@ -117,7 +122,13 @@ static bool checks_is_up(yyjson_val *member)
 {
     long long heard_ms = checks_number(member, "heard_ms", -1);
 
-    return heard_ms >= 0 && heard_ms < SILENT_MS;
+    return heard_ms >= 0 && heard_ms < SILENT_MS && !checks_is(member, "health", "disk_stalled");
+}
+
+/* Older versions do not report a member's health. */
+static bool checks_is_healthy(yyjson_val *member)
+{
+    return checks_is_up(member) && strcmp(cli_text(member, "health", "healthy"), "healthy") == 0;
 }
 
 /* Returns how many voters are reachable. */
@@ -142,6 +153,17 @@ static void checks_member(struct checks *c, yyjson_val *member)
     unsigned voters;
     const unsigned up = checks_count_voters(c->cluster, &voters);
 
+    if (checks_is(member, "health", "disk_stalled")) {
+        checks_report(c, CHECKS_FAILED, "The disk of %s (%s) is stalled. Check its volume.", name,
+                      role);
+        return;
+    }
+    if (checks_is(member, "health", "behind") && checks_is_up(member)) {
+        checks_report(
+            c, CHECKS_WARNING,
+            "%s (%s) is behind the leader's log. If that lasts, check its disk and its log.", name,
+            role);
+    }
     if (checks_is(member, "role", "gateway") || checks_is_up(member)) {
         return;
     }
@@ -164,9 +186,15 @@ static void checks_warning(struct checks *c, yyjson_val *text)
 
 static void checks_quorum(struct checks *c, yyjson_val *cluster)
 {
-    unsigned voters;
+    unsigned voters, healthy = 0;
     const unsigned up = checks_count_voters(cluster, &voters);
+    yyjson_val *member;
+    size_t i, n;
 
+    yyjson_arr_foreach(yyjson_obj_get(cluster, "members"), i, n, member)
+    {
+        healthy += checks_is(member, "role", "voter") && checks_is_healthy(member);
+    }
     if (up <= voters / 2) {
         checks_report(c, CHECKS_FAILED, "Only %u of %u voters are reachable: there is no quorum.",
                       up, voters);
@@ -174,6 +202,11 @@ static void checks_quorum(struct checks *c, yyjson_val *cluster)
         checks_report(c, CHECKS_WARNING,
                       "%u of %u voters are reachable: one more failure loses the quorum.", up,
                       voters);
+    } else if (healthy <= voters / 2 + 1) {
+        checks_report(c, CHECKS_WARNING,
+                      "Only %u of %u voters have a current and complete copy. Do not stop or "
+                      "replace a server until 'cluster status' shows them all as healthy.",
+                      healthy, voters);
     }
     checks_each(c, yyjson_obj_get(cluster, "warnings"), checks_warning);
 }
@@ -339,7 +372,12 @@ static void checks_disk(struct checks *c, yyjson_val *node)
 {
     long long bytes = checks_number(node, "metrics.quorate_disk_free_bytes", 0);
 
-    if (checks_number(node, "metrics.quorate_disk_low", 0) > 0) {
+    if (checks_disk_is_stalled(node)) {
+        checks_report(c, CHECKS_FAILED,
+                      "%s rejects requests because its disk is stalled. Check the volume of its "
+                      "data directory.",
+                      checks_node_name(node));
+    } else if (checks_number(node, "metrics.quorate_disk_low", 0) > 0) {
         checks_report(c, CHECKS_FAILED, "%s rejects requests because its disk is nearly full.",
                       checks_node_name(node));
     } else if (bytes > 0 && bytes < DISK_WARNING) {
@@ -494,7 +532,7 @@ static const struct checks_row {
     {"clocks", NULL, checks_clocks, "No clock differs from the cluster's time."},
     {"records", NULL, checks_records, "No record lacks a copy."},
     {"datasets", NULL, checks_datasets, "Every server has all datasets and scores."},
-    {"disk", "nodes", checks_disk, "No endpoint is short of disk space."},
+    {"disk", "nodes", checks_disk, "No endpoint's disk is stalled or short of space."},
     {"readiness", "nodes", checks_ready, "Every endpoint is ready."},
     {"threads", "nodes", checks_threads, "No endpoint has a stalled thread."},
     {"certificates", "nodes", checks_certificates, "No endpoint reports an expiry within 21 days."},

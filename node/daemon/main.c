@@ -106,6 +106,11 @@ static void node_on_leader(void *arg, const struct member *leader, bool is_me)
     gov_on_leader(((struct node *)arg)->gov, leader != NULL);
 }
 
+static void node_on_stall(void *arg, bool is_stalled)
+{
+    gov_on_stall(((struct node *)arg)->gov, is_stalled);
+}
+
 static void node_on_sync_reply(void *arg, const struct sync_reply *r)
 {
     gov_on_sync_reply(((struct node *)arg)->gov, r);
@@ -190,6 +195,7 @@ static void node_on_disk_fatal(const char *why)
 
 static const struct consensus_hooks node_hooks = {.applied = node_on_applied,
                                                   .leader = node_on_leader,
+                                                  .stalled = node_on_stall,
                                                   .sync_reply = node_on_sync_reply,
                                                   .recall = node_on_recall,
                                                   .permit_answer = node_on_permit_answer,
@@ -382,7 +388,7 @@ static int node_explain(int rv, struct errmsg *err)
         errmsg_set(err,
                    "%s. This node would lose what it has acknowledged, and does not start. "
                    "Start it once with --rejoin: it comes back as a new member and gets "
-                   "everything from the others",
+                   "everything from the others. If it is the only server, restore a backup",
                    why.text);
     }
     return rv;

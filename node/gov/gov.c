@@ -229,6 +229,19 @@ void gov_on_leader(struct gov *g, bool known)
     register_look(g);
 }
 
+void gov_on_stall(struct gov *g, bool is_stalled)
+{
+    atomic_store(&g->shared.disk_stalled, is_stalled);
+    if (is_stalled) {
+        gov_ping_workers(g, gov_deliver_stall);
+    }
+}
+
+bool gov_is_stalled(const struct gov *g)
+{
+    return atomic_load(&g->shared.disk_stalled);
+}
+
 void gov_on_sync_reply(struct gov *g, const struct sync_reply *r)
 {
     lease_hear(g, r);

@@ -54,6 +54,8 @@ uint64_t gov_view_lag_ms(const struct gov *g);
 /* The journal is that of another cluster: @b deletes it. Only before the first registration. */
 void gov_forget_journal(struct gov *g, struct batch *b);
 void gov_on_leader(struct gov *g, bool known);
+void gov_on_stall(struct gov *g, bool is_stalled);
+bool gov_is_stalled(const struct gov *g); /* Thread: any. */
 void gov_on_sync_reply(struct gov *g, const struct sync_reply *r);
 void gov_on_recall(struct gov *g, const struct sync_recall *r);
 void gov_on_permit_answer(struct gov *g, const struct permit_answer *a);

@@ -22,7 +22,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: The leader cannot reach every server. Run `quoratectl doctor`.
+          summary: A server is unreachable, behind, or still copying data. Run `quoratectl doctor`.
           runbook: docs/runbook.md#quorateserverunreachable
       - alert: QuorateQuorumAtRisk
         expr: min(quorate_cluster_failure_tolerance and quorate_raft_leader == 1 and quorate_cluster_voters > 1) < 1
@@ -92,6 +92,19 @@ groups:
         annotations:
           summary: A node's disk is nearly full, so the node rejects new requests.
           runbook: docs/runbook.md#quoratedisklow
+      - alert: QuorateDiskStalled
+        expr: max_over_time(quorate_disk_stalled[2m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} has stalled, and the node rejects requests until it recovers."
+          runbook: docs/runbook.md#quoratediskstalled
+      - alert: QuorateDiskSlow
+        expr: rate(quorate_thread_latency_seconds_sum{thread="storage"}[5m]) > 0.25 * rate(quorate_thread_latency_seconds_count{thread="storage"}[5m])
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Disk syncs on {{ $labels.instance }} take more than 250 ms on average."
+          runbook: docs/runbook.md#quoratediskslow
       - alert: QuorateDiskFilling
         expr: predict_linear(quorate_disk_free_bytes[6h], 86400) < 0
         for: 1h

@@ -21,10 +21,12 @@ q_library(raft_cluster
           pace.c
           permit_leader.c
           read.c
+          revert.c
           revive.c
           seeds.c
           serve.c
           spread.c
+          stall.c
           standing.c
           submit.c
           take.c

@@ -68,8 +68,14 @@ void consensus_fatal(struct consensus *c, const char *fmt, ...)
 
 void consensus_check(struct consensus *c, int rv)
 {
-    if (rv != 0 && rv != RAFT_NOTLEADER && rv != RAFT_CANTCHANGE && rv != RAFT_NOSPACE &&
-        rv != RAFT_MALFORMED) {
+    if (rv == RAFT_SHUTDOWN) {
+        consensus_fatal(c,
+                        "consensus: %s: the leader's log contradicts what this node has committed, "
+                        "as after a disk was reverted. Start it once with --rejoin, or with an "
+                        "empty data directory",
+                        raft_strerror(rv));
+    } else if (rv != 0 && rv != RAFT_NOTLEADER && rv != RAFT_CANTCHANGE && rv != RAFT_NOSPACE &&
+               rv != RAFT_MALFORMED) {
         consensus_fatal(c, "consensus: %s", raft_strerror(rv));
     }
     consensus_rearm(c);
@@ -174,6 +180,7 @@ static void consensus_on_sweep(struct timer *t)
     struct consensus *c = CONTAINER_OF(t, struct consensus, sweep);
 
     timer_start_on_beat(&c->sweep, CONSENSUS_SWEEP_MS);
+    stall_sweep(c);
     submit_sweep(c);
     read_sweep(c);
     call_sweep(c);

@@ -66,6 +66,8 @@ struct consensus_hooks {
     /* A gateway with the disk of another cluster has been admitted. What is added to @b becomes
      * durable together with its new identity. May be NULL. */
     void (*new_cluster)(void *arg, struct batch *b);
+    /* The disk has stopped making progress, or has recovered. May be NULL. */
+    void (*stalled)(void *arg, bool is_stalled);
     /* The node must stop: says why. Does not return normally into consensus. */
     void (*fatal)(void *arg, const char *why);
     /* The next three connect the store of authored data (fsm_authored.h), and may be NULL. */
@@ -178,6 +180,17 @@ struct consensus_status {
     char warning[CONSENSUS_WARNING_BYTES]; /* "", or what the loss of one region would cost. */
 };
 void consensus_status(struct consensus *c, struct consensus_status *ret);
+enum consensus_health { /* Only a healthy voter counts towards the failure tolerance. */
+                        CONSENSUS_HEALTHY,
+                        CONSENSUS_COPYING, /* Its log is current, but it lacks datasets or scores. */
+                        CONSENSUS_BEHIND, /* It lacks entries that the leader had ten seconds ago. */
+                        CONSENSUS_STALLED, /* Its disk makes no progress. */
+                        CONSENSUS_UNREACHABLE
+};
+enum consensus_health consensus_server_health(struct consensus *c, uint64_t raft_id);
+/* Whether its log is current, so that it can be part of a quorum. */
+bool consensus_keeps_up(struct consensus *c, uint64_t raft_id);
+const char *consensus_health_name(enum consensus_health h);
 struct consensus_peer {
     struct slice name;
     uint64_t raft_id;
@@ -189,7 +202,7 @@ struct consensus_peer {
 };
 /* The servers. */
 size_t consensus_peers(struct consensus *c, struct consensus_peer *out, size_t max);
-struct consensus_census { /* A server is healthy if it is this node or is connected to it. */
+struct consensus_census {
     unsigned servers, servers_healthy, voters, voters_healthy, gateways, gateways_healthy;
     int failure_tolerance; /* Negative if the healthy voters are no majority. */
 };

@@ -9,6 +9,8 @@
  *   pace.c        the commands of many child keys share a round
  *   announce.c    what this node says of itself; feature levels; stepping aside
  *   failover.c    the leader is gone: a new one soon
+ *   stall.c       a node whose disk hangs withdraws until it recovers
+ *   revert.c      a server that was started from an older disk catches up
  *   transfer.c    leadership is handed over
  *   read.c        linearizable reads by read index
  *   leader.c      what only the leader does: members, promotion, ticks, the policy
@@ -53,6 +55,7 @@ struct disk_write { /* What one turn wants persisted. */
     struct db_write write;
     struct consensus *c;
     uint64_t seq; /* engine_durable() up to here; 0: nothing of the engine's log. */
+    uint64_t began_ms;
     bool has_meta, has_snapshot;
     bool last_of_turn; /* Has let the turn's messages go first. */
     struct list link;
@@ -92,6 +95,26 @@ struct pace {
     struct timer timer;
     uint64_t next_ms, busy_until_ms;
     raft_index index; /* The first entry of the last round that had commands of child keys. */
+};
+
+struct stall {
+    uint64_t progress; /* db_progress() at the last sweep, */
+    uint64_t stuck_ms; /* and for how long it has been that. */
+    uint64_t swept_ms;
+    bool is_stalled;
+};
+
+struct revert {
+    raft_index lost_index;   /* This server has acknowledged the log up to here, and lost it. */
+    raft_term lost_term;     /* The term of the leader that reported so. */
+    raft_term transfer_term; /* As the leader, it last tried a transfer in this term. */
+};
+
+#define CONSENSUS_CURRENT_S 10 /* A server is current if it has the entries that are so old. */
+struct log_ends {              /* The end of the leader's log in each of the last seconds. */
+    raft_index at[CONSENSUS_CURRENT_S];
+    unsigned oldest;
+    uint64_t sampled_ms;
 };
 
 struct seeds {
@@ -170,7 +193,9 @@ struct consensus {
     /* disk */
     struct disk_write *open_write; /* Filled in this turn. */
     struct loop_task flush;
-    struct list writes;   /* Under way, oldest first. */
+    struct list writes; /* Under way, oldest first. */
+    struct stall stall;
+    struct revert revert;
     size_t n_meta_writes; /* With a term or vote among them (or in open_write). */
     struct list held;
     uint32_t snapshot_chunks; /* Of the latest snapshot. */
@@ -188,6 +213,7 @@ struct consensus {
     raft_id lost_leader; /* Whose connection broke; 0: none has. */
     raft_term lost_term;
     uint64_t lost_until_ms;
+    uint64_t stand_after_ms;  /* Until then, the votes of an election may wait for slow disks. */
     bool was_late;            /* The timer of elections was, and the sockets are looked at first. */
     uint64_t transfer_at_ms;  /* Not before. */
     uint64_t transfer_led_ms; /* Since when we lead; 0: we do not. */
@@ -236,6 +262,7 @@ struct consensus {
     struct wire_seen seen;  /* What a leader said last of the members, and when. */
     raft_id seen_by;
     uint64_t seen_ms;
+    struct log_ends log_ends;
 
     struct list calls; /* consensus_call.link: not answered yet. */
     uint64_t call_seq;
@@ -330,7 +357,18 @@ void consensus_step_aside(struct consensus *c, const char *fmt, ...)
 /* transfer.c */
 void transfer_sweep(struct consensus *c);
 void transfer_asked(struct consensus *c, raft_id to); /* By another node; 0: to anybody. */
+bool transfer_to_any(struct consensus *c);            /* False if no other voter is fit to lead. */
+/* stall.c */
+void stall_sweep(struct consensus *c);
+void stall_refuse(struct consensus *c, struct inbound *from); /* Answers its hello. */
+void stall_on_told(struct consensus *c, struct peer *by, const struct wire_frame *f);
+/* revert.c */
+void revert_on_seen(struct consensus *c, const struct wire_seen *m);
+bool revert_is_catching_up(const struct consensus *c);
+/* Sees each Raft message before the engine. False: drop it. @from may be NULL. */
+bool revert_admits(struct consensus *c, struct peer *from, const struct raft_message *m);
 /* failover.c */
+void failover_on_vote_stored(struct consensus *c, uint64_t took_ms); /* Or a term. */
 void failover_init(struct consensus *c);
 /* The timer is due. True: nothing is to be done yet, it is set anew. */
 bool failover_waits(struct consensus *c);

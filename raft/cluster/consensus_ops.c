@@ -35,7 +35,10 @@ static void consensus_written(struct db_write *w)
     uint64_t seq = d->seq;
 
     list_remove(&d->link);
-    c->n_meta_writes -= d->has_meta;
+    if (d->has_meta) {
+        c->n_meta_writes--;
+        failover_on_vote_stored(c, loop_now_ms(c->loop) - d->began_ms);
+    }
     mem_free(d);
     consensus_release_held(c);
     if (c->engine != NULL && seq != 0 && !c->stopping) {
@@ -70,6 +73,7 @@ static struct disk_write *consensus_write(struct consensus *c)
     if (c->open_write == NULL) {
         struct disk_write *d = mem_zalloc(sizeof *d);
         d->c = c;
+        d->began_ms = loop_now_ms(c->loop);
         d->write.batch = batch_new();
         d->write.reply = c->mailbox;
         d->write.cb = consensus_written;
@@ -157,6 +161,11 @@ static void consensus_send_message(struct consensus *c, const struct raft_messag
     const struct peer *p = peers_find(&c->peers, m->server_id);
     struct buf b;
 
+    /* A server that is away is offered all that it lacks with every heartbeat. */
+    if (m->type == RAFT_APPEND_ENTRIES && p != NULL &&
+        (!p->open || loop_now_ms(c->loop) < p->stalled_until_ms)) {
+        return;
+    }
     buf_init(&b, WIRE_FRAME_BYTES_MAX + 4096);
     wire_raft(&b, m, entries);
     metric_add(METRIC_raft_sent_bytes_total, p != NULL && !p->is_gateway ? (int64_t)b.n : 0);

@@ -3,7 +3,9 @@
 #include "base/metrics.h"
 #include "raft/cluster/consensus_i.h"
 
-#define STATUS_SEEN_MS    3000 /* What a leader said longer ago is not told any more. */
+#define STATUS_SEEN_MS 3000 /* What a leader said longer ago is not told any more. */
+#define STATUS_LAG_FIRST \
+    1000 /* Entries; the measure until the log has been watched for long enough. */
 #define STATUS_SEEN_BYTES 4096
 
 struct fsm *consensus_fsm(struct consensus *c)
@@ -116,11 +118,16 @@ static void status_as_seen(const struct consensus *c, struct consensus_peer *p)
     }
 }
 
+static bool status_is_told(struct consensus *c)
+{
+    return c->engine != NULL && !engine_is_leader(c->engine) && c->seen.n > 0 &&
+           c->seen_by == consensus_leader_id(c) &&
+           loop_now_ms(c->loop) - c->seen_ms < STATUS_SEEN_MS;
+}
+
 size_t consensus_peers(struct consensus *c, struct consensus_peer *out, size_t max)
 {
-    bool told = c->engine != NULL && !engine_is_leader(c->engine) && c->seen.n > 0 &&
-                c->seen_by == consensus_leader_id(c) &&
-                loop_now_ms(c->loop) - c->seen_ms < STATUS_SEEN_MS;
+    bool told = status_is_told(c);
     size_t n = 0;
 
     for (const struct member *m = fsm_member_next(c->fsm, NULL); m != NULL && n < max;
@@ -185,16 +192,103 @@ void consensus_status_on_seen(struct consensus *c, raft_id from, struct slice bo
     }
     if (c->cfg.gateway) {
         follow_on_seen(c, from, &m);
+    } else {
+        revert_on_seen(c, &m);
     }
 }
 
 /* --- counts --- */
 
+/* How far the leader knows the log of @id to go. False if this node has no such knowledge. */
+static bool status_match(struct consensus *c, raft_id id, raft_index *ret)
+{
+    if (c->engine != NULL && id == c->id) {
+        *ret = engine_last(c->engine);
+        return true;
+    }
+    if (c->engine != NULL && engine_is_leader(c->engine)) {
+        return raft_match_index(engine_raft(c->engine), id, ret) == 0;
+    }
+    for (size_t i = 0; i < c->seen.n; i++) {
+        if (c->seen.members[i].raft_id == id) {
+            *ret = c->seen.members[i].match_index;
+            return status_is_told(c);
+        }
+    }
+    return false;
+}
+
+static void status_sample_log_end(struct consensus *c)
+{
+    struct log_ends *e = &c->log_ends;
+    const uint64_t now = loop_now_ms(c->loop);
+    raft_index end;
+
+    if (now < e->sampled_ms + 1000 || !status_match(c, consensus_leader_id(c), &end)) {
+        return;
+    }
+    for (size_t i = 0; i < ARRAY_LEN(e->at); i++) {
+        if (e->sampled_ms == 0) {
+            e->at[i] = end > STATUS_LAG_FIRST ? end - STATUS_LAG_FIRST : 1;
+        }
+        e->at[i] = e->at[i] < end ? e->at[i] : end; /* A new leader's log may be shorter. */
+    }
+    e->at[e->oldest] = end;
+    e->oldest = (e->oldest + 1) % ARRAY_LEN(e->at);
+    e->sampled_ms = now;
+}
+
+bool consensus_keeps_up(struct consensus *c, uint64_t raft_id)
+{
+    raft_index match;
+
+    if (raft_id == c->id && c->engine != NULL &&
+        (c->stall.is_stalled || revert_is_catching_up(c))) {
+        return false;
+    }
+    if (!status_match(c, raft_id, &match)) {
+        return true;
+    }
+    /* A new leader knows nothing of a server until it has answered. */
+    return match >= c->log_ends.at[c->log_ends.oldest] ||
+           (match == 0 && loop_now_ms(c->loop) < c->leaderless_ms + STATUS_SEEN_MS);
+}
+
+enum consensus_health consensus_server_health(struct consensus *c, uint64_t raft_id)
+{
+    const struct consensus_hooks *h = c->cfg.hooks;
+    const struct peer *p = peers_find(&c->peers, raft_id);
+
+    if (raft_id == c->id ? c->stall.is_stalled
+                         : p != NULL && loop_now_ms(c->loop) < p->stalled_until_ms) {
+        return CONSENSUS_STALLED;
+    }
+    if (raft_id != c->id && (p == NULL || !p->open || !p->welcomed)) {
+        return CONSENSUS_UNREACHABLE;
+    }
+    if (!consensus_keeps_up(c, raft_id)) {
+        return CONSENSUS_BEHIND;
+    }
+    if (h->authored_is_held != NULL && !h->authored_is_held(c->cfg.hooks_arg, raft_id)) {
+        return CONSENSUS_COPYING;
+    }
+    return CONSENSUS_HEALTHY;
+}
+
+const char *consensus_health_name(enum consensus_health h)
+{
+    static const char *const names[] = {[CONSENSUS_HEALTHY] = "healthy",
+                                        [CONSENSUS_COPYING] = "copying",
+                                        [CONSENSUS_BEHIND] = "behind",
+                                        [CONSENSUS_STALLED] = "disk_stalled",
+                                        [CONSENSUS_UNREACHABLE] = "unreachable"};
+
+    return names[h];
+}
+
 static bool status_is_healthy(struct consensus *c, raft_id id)
 {
-    const struct peer *p = peers_find(&c->peers, id);
-
-    return id == c->id || (p != NULL && p->open && p->welcomed);
+    return consensus_server_health(c, id) == CONSENSUS_HEALTHY;
 }
 
 struct consensus_census consensus_census(struct consensus *c)
@@ -243,6 +337,7 @@ void consensus_status_metrics(struct consensus *c)
     };
     static _Thread_local int64_t told[ARRAY_LEN(now)];
 
+    status_sample_log_end(c);
     for (size_t i = 0; i < ARRAY_LEN(now); i++) { /* Cells only add. */
         metric_add(now[i].name, now[i].value - told[i]);
         told[i] = now[i].value;

@@ -14,10 +14,11 @@
 #include "base/rng.h"
 #include "raft/cluster/consensus_i.h"
 
-#define FAILOVER_FIRST_MS 40  /* The first try: at random within. */
-#define FAILOVER_RETRY_MS 30  /* Between tries: so long, and as much again at random. */
-#define FAILOVER_VOTE_MS  200 /* An election under way is given so long before it is disturbed. */
-#define FAILOVER_STANDBY  3   /* Election timeouts; a voter has given up after two. */
+#define FAILOVER_FIRST_MS 40   /* The first try: at random within. */
+#define FAILOVER_RETRY_MS 30   /* Between tries: so long, and as much again at random. */
+#define FAILOVER_VOTE_MS  200  /* An election under way is given so long before it is disturbed. */
+#define FAILOVER_SLOW_MS  3000 /* A longer write is no guide to the other disks. */
+#define FAILOVER_STANDBY  3    /* Election timeouts; a voter has given up after two. */
 
 static bool failover_hears(struct consensus *c, raft_id id)
 {
@@ -43,12 +44,30 @@ static bool failover_is_told(struct consensus *c)
     return false;
 }
 
+/* Votes leave only once they are durable. On slow disks that takes longer than an election timeout,
+ * and each election would be overtaken by the next. Our own write shows how long to wait. */
+void failover_on_vote_stored(struct consensus *c, uint64_t took_ms)
+{
+    const uint64_t ms = took_ms < FAILOVER_SLOW_MS ? took_ms : FAILOVER_SLOW_MS;
+
+    if (ms > c->heartbeat_ms) {
+        c->stand_after_ms = loop_now_ms(c->loop) + 2 * ms + rng_below(&c->peers.rng, ms);
+    }
+}
+
+static bool failover_may_stand(struct consensus *c)
+{
+    return c->n_meta_writes == 0 && loop_now_ms(c->loop) >= c->stand_after_ms &&
+           !c->stall.is_stalled && !revert_is_catching_up(c);
+}
+
 bool failover_waits(struct consensus *c)
 {
+    const enum raft_state state = raft_state(engine_raft(c->engine));
     bool late = consensus_now(c) > engine_timeout_ms(c->engine) + c->heartbeat_ms;
 
-    if (raft_state(engine_raft(c->engine)) == RAFT_FOLLOWER &&
-        (c->install != NULL || failover_is_told(c))) {
+    if ((state == RAFT_FOLLOWER && (c->install != NULL || failover_is_told(c))) ||
+        (state != RAFT_LEADER && !failover_may_stand(c))) {
         timer_start(&c->raft_timer, c->heartbeat_ms);
         return true;
     }
@@ -87,8 +106,8 @@ static void failover_on_timer(struct timer *t)
         c->lost_leader = 0; /* Over: there is one, it is back, or the usual timers take over. */
         return;
     }
-    if (raft_current_term(engine_raft(c->engine)) == c->lost_term ||
-        engine_silent_ms(c->engine) >= FAILOVER_VOTE_MS) {
+    if (failover_may_stand(c) && (raft_current_term(engine_raft(c->engine)) == c->lost_term ||
+                                  engine_silent_ms(c->engine) >= FAILOVER_VOTE_MS)) {
         consensus_check(c, engine_leader_lost(c->engine));
     }
     failover_again(c);

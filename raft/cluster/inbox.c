@@ -28,6 +28,9 @@ static void inbox_raft(struct consensus *c, struct inbound *from, struct slice b
         install_on_message(c, from->id, &m);
         return;
     }
+    if (!revert_admits(c, p, &m)) {
+        return;
+    }
     failover_on_vote_request(c, &m);
     consensus_check(c, engine_receive(c->engine, &m));
 }
@@ -227,6 +230,7 @@ void consensus_on_frame(void *ctx, struct inbound *from, const struct wire_frame
         consensus_status_on_seen(c, from->id, f->body);
         break;
     case WIRE_GONE: /* Answers a hello: peer.c. */
+    case WIRE_STALLED:
     case WIRE_HELLO:
     case WIRE_SNAPSHOT_CHUNK: /* Comes on the link on which it was asked for (install.c). */
     case WIRE_JOIN_REPLY:

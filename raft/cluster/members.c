@@ -363,7 +363,7 @@ static bool members_next(struct consensus *c, struct members_view *v,
            members_readdress(c, v, next);
 }
 
-/* Would the voters of @next that answer be a majority? */
+/* Would the voters of @next that answer and keep up be a majority? */
 static bool members_safe(struct consensus *c, const struct raft_configuration *next)
 {
     unsigned voters = 0, heard = 0;
@@ -371,7 +371,8 @@ static bool members_safe(struct consensus *c, const struct raft_configuration *n
     for (unsigned i = 0; i < next->n; i++) {
         if (next->servers[i].role == RAFT_VOTER) {
             voters++;
-            heard += members_heard(c, next->servers[i].id);
+            heard +=
+                members_heard(c, next->servers[i].id) && consensus_keeps_up(c, next->servers[i].id);
         }
     }
     if (heard * 2 > voters) {

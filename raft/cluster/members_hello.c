@@ -83,6 +83,10 @@ const char *members_on_hello(void *ctx, struct inbound *from, const struct wire_
     if (c->engine == NULL) {
         return ""; /* We are nobody yet: what would we answer? They come again. */
     }
+    if (c->peers.is_suspended) {
+        stall_refuse(c, from);
+        return "";
+    }
     if (members_is_stranger(c, h)) {
         return members_refuse(c, from, members_refuse_stranger(c, h));
     }
@@ -138,6 +142,7 @@ void members_told(struct consensus *c, struct slice by, const char *addr,
 
 void members_on_told(void *ctx, struct peer *by, const struct wire_frame *f)
 {
+    stall_on_told(ctx, by, f);
     members_told(ctx, slice_str(by->name), by->addr, f);
 }
 

@@ -20,6 +20,7 @@ struct serve_read {
     struct wire_snapshot_get get;
     struct buf bytes;
     int rv;
+    struct errmsg err;
     struct db_run run;
 };
 
@@ -36,9 +37,8 @@ static void serve_answer(struct inbound *to, const struct wire_snapshot_chunk *k
 static void serve_run(struct db_run *r, struct db *db)
 {
     struct serve_read *s = CONTAINER_OF(r, struct serve_read, run);
-    struct errmsg err;
 
-    s->rv = rlog_read_chunk(db, s->get.index, s->get.chunk, &s->bytes, &err);
+    s->rv = rlog_read_chunk(db, s->get.index, s->get.chunk, &s->bytes, &s->err);
 }
 
 static void serve_free(struct serve_read *s)
@@ -57,6 +57,10 @@ static void serve_ran(struct db_run *r)
     struct consensus *c = s->c;
     struct inbound *to = inbound_find(&c->peers, s->inbound);
 
+    if (s->rv == Q_ECORRUPT) { /* Otherwise nobody could catch up for as long as we lead. */
+        consensus_fatal(c, "the snapshot is damaged: %s. Start this node once with --rejoin",
+                        s->err.text);
+    }
     if (to != NULL && !c->stopping) {
         serve_answer(to, &(struct wire_snapshot_chunk){.index = s->get.index,
                                                        .chunk = s->get.chunk,

@@ -219,7 +219,7 @@ static void submit_on_pump(struct loop_task *t)
     raft_id leader;
 
     submit_deliver_answered(c);
-    if (c->engine == NULL || c->stopping) {
+    if (c->engine == NULL || c->stopping || c->stall.is_stalled) {
         return;
     }
     leader = consensus_leader_id(c);
@@ -426,7 +426,8 @@ static void submit_move_late(struct consensus *c, struct list *from, struct list
 
     LIST_EACH_SAFE (it, from) {
         struct submit *s = LIST_ENTRY(it, struct submit, link);
-        if (loop_now_ms(c->loop) >= s->deadline_ms || (waits_in_vain && s->needs_leader)) {
+        if (loop_now_ms(c->loop) >= s->deadline_ms || c->stall.is_stalled ||
+            (waits_in_vain && s->needs_leader)) {
             submit_move(s, late, (enum submit_where)s->internal[WHERE]);
         }
     }
@@ -440,6 +441,16 @@ static void submit_give_up(struct submit *s, int status, const char *why)
                s->internal[OPEN] > 0 ? "the leader lost its quorum after accepting the change, "
                                        "which may or may not be applied; check before you retry"
                                      : why);
+}
+
+static void submit_give_up_stalled(struct submit *s)
+{
+    const bool is_open = s->internal[OPEN] > 0;
+
+    s->result.status = is_open ? Q_EUNKNOWN : Q_ENOQUORUM;
+    errmsg_set(&s->result.err, "the disk of this node is stalled; %s",
+               is_open ? "the change may or may not be applied, so check before you retry"
+                       : "nothing is changed, so retry on another node");
 }
 
 void submit_sweep(struct consensus *c)
@@ -457,6 +468,8 @@ void submit_sweep(struct consensus *c)
             errmsg_set(
                 &s->result.err,
                 "the change is in the log, but this node is too far behind to report its result");
+        } else if (c->stall.is_stalled) {
+            submit_give_up_stalled(s);
         } else {
             submit_give_up(s, Q_ENOQUORUM, "there is no leader with a quorum; nothing is changed");
         }

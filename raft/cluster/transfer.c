@@ -32,7 +32,7 @@ static raft_id transfer_pick(struct consensus *c, bool preferred)
         bool prefers = m != NULL && m->prefer_leader;
         raft_index match;
         if (conf->servers[i].role != RAFT_VOTER || id == c->id || p == NULL || !p->open ||
-            now - p->heard_ms > c->election_ms ||
+            p->rejections > 0 || now - p->heard_ms > c->election_ms ||
             raft_match_index(engine_raft(c->engine), id, &match) != 0) {
             continue;
         }
@@ -55,6 +55,16 @@ static void transfer_to(struct consensus *c, raft_id to)
         (void)engine_transfer(c->engine, to);
         consensus_rearm(c);
     }
+}
+
+bool transfer_to_any(struct consensus *c)
+{
+    const raft_id to = transfer_pick(c, false);
+
+    if (to != 0) {
+        transfer_to(c, to);
+    }
+    return to != 0;
 }
 
 static bool transfer_is_voter(struct consensus *c, raft_id id)

@@ -265,6 +265,7 @@ static void engine_send_append_result(struct engine *e, const struct raft_messag
     } else if (e->ack_max > 0 && r->last_log_index > e->ack_max) {
         r->last_log_index = e->ack_max;
     }
+    e->answered_ms = e->ops->now_ms(e->ctx);
     e->ops->send(e->ctx, &whole, NULL);
 }
 

@@ -84,6 +84,8 @@ uint64_t engine_timeout_ms(const struct engine *e); /* Absolute; later than the 
 /* The connection from the leader broke: ask for pre-votes now, or again. Pre-vote protects the
  * others when we alone have lost it. */
 int engine_leader_lost(struct engine *e);
+/* A leader becomes a follower in the next term, as if the server @by had reported that term. */
+int engine_step_down(struct engine *e, raft_id by);
 /* A follower that has reason to believe so has no leader: its vote is free. */
 void engine_leader_forget(struct engine *e);
 /* Since the election timer began: the leader was heard, a vote was given, an election started. */

@@ -33,3 +33,13 @@ void engine_leader_forget(struct engine *e)
         e->raft.follower_state.current_leader.id = 0;
     }
 }
+
+int engine_step_down(struct engine *e, raft_id by)
+{
+    struct raft_message m = {
+        .type = RAFT_APPEND_ENTRIES_RESULT, .server_id = by, .server_address = ""};
+    struct raft_event ev = {.type = RAFT_RECEIVE, .receive.message = &m};
+
+    m.append_entries_result.term = raft_current_term(&e->raft) + 1;
+    return engine_step(e, &ev);
+}

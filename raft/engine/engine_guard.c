@@ -110,6 +110,23 @@ static void engine_append_after_snapshot(struct engine *e, struct raft_append_en
     a->leader_commit = a->leader_commit < e->ack_max ? a->leader_commit : e->ack_max;
 }
 
+/* Guard 9: the library answers new entries only once they are durable, and a busy leader sends no
+ * heartbeats without entries. It would take followers with slow disks for dead and step down. So
+ * @m, which has just been received, is repeated as a heartbeat, and that is answered at once with
+ * what is durable so far. */
+static int engine_answer_early(struct engine *e, struct raft_message *m)
+{
+    struct raft_append_entries *a = &m->append_entries;
+
+    if (e->ops->now_ms(e->ctx) < e->answered_ms + 2 * (uint64_t)e->raft.heartbeat_timeout ||
+        e->installing || PLANTED(slow_disk_silent)) {
+        return 0;
+    }
+    a->n_entries = 0;
+    a->leader_commit = a->leader_commit < a->prev_log_index ? a->leader_commit : a->prev_log_index;
+    return engine_receive_one(e, m);
+}
+
 static int engine_receive_append(struct engine *e, struct raft_message *m)
 {
     struct raft_append_entries *a = &m->append_entries;
@@ -133,7 +150,7 @@ static int engine_receive_append(struct engine *e, struct raft_message *m)
     rv = split ? engine_receive_split(e, m) : engine_receive_one(e, m);
     mem_free(a->entries);
     a->entries = NULL;
-    return rv;
+    return rv != 0 ? rv : engine_answer_early(e, m);
 }
 
 /* Guard 5: who is no voter by its own configuration votes too when it is asked. Whoever asks may

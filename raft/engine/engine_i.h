@@ -36,6 +36,7 @@ struct engine {
     size_t log_bytes_max;
     size_t held_bytes; /* What the log may take as long as it is held, and until it is trimmed. */
     uint64_t ticked_ms;
+    uint64_t answered_ms; /* When a leader was last sent the result of an append. */
     char address[256];
 };
 

@@ -103,7 +103,8 @@ static void peer_on_frame(struct peer *p, const struct wire_frame *f)
 
     if (f->type == WIRE_HELLO) {
         peer_on_welcome(p);
-    } else if (all->is_gateway && f->type != WIRE_GONE && f->type != WIRE_JOIN_REPLY) {
+    } else if (all->is_gateway && f->type != WIRE_GONE && f->type != WIRE_JOIN_REPLY &&
+               f->type != WIRE_STALLED) {
         struct inbound from = {.peers = all, .stream = p->stream, .id = p->id};
         memcpy(from.name, p->name, sizeof from.name);
         p->heard_ms = loop_now_ms(all->loop);
@@ -220,7 +221,7 @@ static void peer_dial(struct peer *p)
     struct stream_dial d = {
         .host = host, .tls = p->peers->client, .verify_name = p->name, .timeout_ms = PEER_DIAL_MS};
 
-    if (p->stream != NULL || p->peers->closing || p->name[0] == 0 ||
+    if (p->stream != NULL || p->peers->closing || p->peers->is_suspended || p->name[0] == 0 ||
         addr_split(p->addr, host, sizeof host, &d.port) != 0) {
         return;
     }
@@ -475,15 +476,8 @@ void peers_forget(struct peers *all, raft_id id)
     peer_maybe_free(p);
 }
 
-void peers_close(struct peers *p, void (*done)(void *arg), void *arg)
+static void peers_close_streams(struct peers *p)
 {
-    p->closing = true;
-    p->close_cb = done;
-    p->close_arg = arg;
-    if (p->listener != NULL) {
-        listener_close(p->listener);
-        p->listener = NULL;
-    }
     LIST_EACH (it, &p->all) {
         struct peer *peer = LIST_ENTRY(it, struct peer, link);
         timer_stop(&peer->retry);
@@ -498,5 +492,32 @@ void peers_close(struct peers *p, void (*done)(void *arg), void *arg)
     LIST_EACH (it, &p->inbounds) {
         stream_close(LIST_ENTRY(it, struct inbound, link)->stream);
     }
+}
+
+void peers_suspend(struct peers *all, bool is_suspended)
+{
+    all->is_suspended = is_suspended;
+    if (is_suspended) {
+        peers_close_streams(all);
+        return;
+    }
+    LIST_EACH (it, &all->all) {
+        struct peer *p = LIST_ENTRY(it, struct peer, link);
+        if (!p->forgotten) {
+            peer_dial_now(p);
+        }
+    }
+}
+
+void peers_close(struct peers *p, void (*done)(void *arg), void *arg)
+{
+    p->closing = true;
+    p->close_cb = done;
+    p->close_arg = arg;
+    if (p->listener != NULL) {
+        listener_close(p->listener);
+        p->listener = NULL;
+    }
+    peers_close_streams(p);
     peers_maybe_closed(p);
 }

@@ -51,11 +51,14 @@ struct peer { /* Somebody we send to. */
     struct stream *next; /* Takes the place of @stream when it is open. */
     struct timer renew;
     uint64_t backoff_ms;
-    uint64_t heard_ms;     /* When a frame of it came last; 0: never. */
-    uint64_t caught_up_ms; /* Since when it has what we have, and answers (members.c). */
-    bool awaits_commit;    /* We have applied what this server submitted (submit.c). */
-    int64_t wall_ahead_ms; /* Its wall clock minus our monotonic one, at its last hello. */
-    uint64_t wall_at_ms;   /* When that came; 0: never. */
+    uint64_t heard_ms;         /* When a frame of it came last; 0: never. */
+    uint64_t caught_up_ms;     /* Since when it has what we have, and answers (members.c). */
+    bool awaits_commit;        /* We have applied what this server submitted (submit.c). */
+    int64_t wall_ahead_ms;     /* Its wall clock minus our monotonic one, at its last hello. */
+    uint64_t wall_at_ms;       /* When that came; 0: never. */
+    uint64_t stalled_until_ms; /* Its report of a stalled disk holds until then (stall.c). */
+    unsigned rejections;       /* In a row, of entries that it has acknowledged (revert.c), */
+    uint64_t rejecting_ms;     /* and since when. */
 };
 struct inbound { /* Somebody who sends to us. */
     struct list link;
@@ -97,6 +100,7 @@ struct peers {
     size_t n_streams;
     uint64_t inbound_no;
     bool closing;
+    bool is_suspended;
     void (*close_cb)(void *arg);
     void *close_arg;
     /* Our own hello. */
@@ -110,6 +114,8 @@ struct peers {
 int peers_start(struct peers *p, struct loop *l, const char *listen, const struct peers_ops *ops,
                 void *ctx, struct errmsg *err);
 void peers_close(struct peers *p, void (*done)(void *arg), void *arg);
+/* Closes all links and dials nobody, or dials everybody again. ops->hello must refuse meanwhile. */
+void peers_suspend(struct peers *all, bool is_suspended);
 /* Finds or makes; changes the address or name when they differ. Dials by itself once the name is
  * known. */
 struct peer *peers_get(struct peers *p, raft_id id, struct slice name, struct slice addr);

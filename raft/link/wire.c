@@ -77,6 +77,14 @@ int wire_read_result(struct slice body, struct arena *a, struct wire_result *ret
     return frame_close(&f) != 0 || ret->status > 0 || ret->status < -2000 ? Q_EPROTO : 0;
 }
 
+void wire_stalled(struct buf *out)
+{
+    struct packer k;
+
+    pack_begin(&k, out, WIRE_STALLED, 0);
+    pack_end(&k);
+}
+
 void wire_transfer(struct buf *out, const struct wire_transfer *m)
 {
     struct packer k;

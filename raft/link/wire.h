@@ -55,7 +55,8 @@ enum wire_type {
     /* WIRE_JOIN of a gateway or a forgotten member, which an older leader would misread. */
     WIRE_ADMIT = 25,
     WIRE_FOLLOW = 26, /* A gateway to a server: send me the log from `index` on; 0: stop. */
-    WIRE_RELAY = 27   /* A call or an answer between two gateways, by way of a server. */
+    WIRE_RELAY = 27,  /* A call or an answer between two gateways, by way of a server. */
+    WIRE_STALLED = 29 /* Answers a hello: our disk is stalled. It has no fields. Level 8. */
 };
 
 enum wire_sender {
@@ -162,6 +163,7 @@ void wire_recall(struct buf *out, const struct sync_recall *m);
 void wire_snapshot_get(struct buf *out, const struct wire_snapshot_get *m);
 void wire_snapshot_chunk(struct buf *out, const struct wire_snapshot_chunk *m);
 void wire_gone(struct buf *out, const struct wire_gone *m);
+void wire_stalled(struct buf *out);
 void wire_relay(struct buf *out, const struct wire_relay *m);
 void wire_transfer(struct buf *out, const struct wire_transfer *m);
 void wire_join(struct buf *out, const struct wire_join *m);

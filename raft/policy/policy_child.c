@@ -50,7 +50,7 @@ void policy_add_proposed(struct policy *p, struct policy_acct *a, i128 more, uin
     for (;;) {
         a->proposed = now_ms - a->proposed_ms > POLICY_PROPOSED_MS ? 0 : a->proposed;
         a->proposed = i128_max(0, a->proposed + more);
-        a->proposed_ms = more >= 0 ? now_ms : a->proposed_ms;
+        a->proposed_ms = more > 0 ? now_ms : a->proposed_ms;
         if (!is_child || !child_tree_up(tree, &n)) {
             return;
         }

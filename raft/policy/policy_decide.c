@@ -138,6 +138,9 @@ struct policy_demand *policy_demand(struct policy *p, struct policy_acct *a, str
         d->R_seen = 0;
         d->G_seen = policy_lease_G(p, a, d);
     }
+    if (now_ms - d->proposed_ms > POLICY_PROPOSED_MS) { /* Its batch never reached the log. */
+        d->proposed = d->need_sent = 0;
+    }
     return d;
 }
 
@@ -286,6 +289,7 @@ void policy_propose(struct policy *p, struct policy_acct *a, struct policy_deman
                     uint64_t now_ms)
 {
     d->proposed += g;
+    d->proposed_ms = g > 0 ? now_ms : d->proposed_ms;
     d->need_sent += i128_min(g, d->need_left);
     d->need_left = i128_max(0, d->need_left - g);
     policy_add_proposed(p, a, g, now_ms);

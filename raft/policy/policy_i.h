@@ -33,12 +33,13 @@ struct policy_demand {
     i128 need_left; /* What its parked requests still lack, */
     i128 need_sent; /* and what of it is in batches that have not been applied yet. */
     uint64_t wait_until_ms;
-    uint32_t wid;     /* The window that G_seen is of. */
-    i128 G_seen;      /* Granted as of the last batch that was applied. */
-    i128 proposed;    /* In batches that have not been applied yet. */
-    i128 R_seen;      /* Returned, as of the newest SYNC that is in a batch. */
-    uint64_t less_ms; /* It gave something back then, or got less than was proposed. */
-    i128 claimed;     /* Of what it has, by its older tickets, in the round of that number. */
+    uint32_t wid;         /* The window that G_seen is of. */
+    i128 G_seen;          /* Granted as of the last batch that was applied. */
+    i128 proposed;        /* In batches that have not been applied yet. */
+    uint64_t proposed_ms; /* When it last grew. */
+    i128 R_seen;          /* Returned, as of the newest SYNC that is in a batch. */
+    uint64_t less_ms;     /* It gave something back then, or got less than was proposed. */
+    i128 claimed;         /* Of what it has, by its older tickets, in the round of that number. */
     uint64_t claim_round;
     uint64_t short_round; /* The last round in which one of its tickets was short of it. */
 };

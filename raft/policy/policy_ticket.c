@@ -210,6 +210,7 @@ static void policy_ticket_grant(struct policy *p, struct policy_ticket *t, struc
             s->items[s->n_items++] =
                 (struct cmd_sync_item){.acct = part->acct, .wid = part->d->wid, .g = part->lacks};
             part->d->proposed += part->lacks;
+            part->d->proposed_ms = part->lacks > 0 ? now_ms : part->d->proposed_ms;
             policy_add_proposed(p, a, part->lacks, now_ms);
             a->waiters_turn = !list_empty(&a->waiters);
         }

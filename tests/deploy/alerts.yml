@@ -190,6 +190,24 @@ tests:
       - expr: *firing
         eval_time: 2h
         exp_samples: []
+  - name: one disk stalls for a minute, one is slow, and one is fast
+    interval: 1m
+    input_series:
+      - {series: 'up{job="quorate",instance="a"}', values: 1x1600}
+      - {series: 'quorate_disk_stalled{job="quorate",instance="a"}', values: 0 0 1 0x30}
+      - {series: 'quorate_thread_latency_seconds_sum{job="quorate",instance="b",thread="storage"}', values: 0+60x30}
+      - {series: 'quorate_thread_latency_seconds_count{job="quorate",instance="b",thread="storage"}', values: 0+30x30}
+      - {series: 'quorate_thread_latency_seconds_sum{job="quorate",instance="c",thread="storage"}', values: 0+50x30}
+      - {series: 'quorate_thread_latency_seconds_count{job="quorate",instance="c",thread="storage"}', values: 0+9000x30}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 3m
+        exp_samples:
+          - {labels: '{alertname="QuorateDiskStalled"}', value: 1}
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="QuorateDiskSlow"}', value: 1}
   - name: a certificate expires in ten days
     interval: 1m
     input_series:

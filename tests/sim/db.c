@@ -17,6 +17,7 @@ struct db {
     struct letter *first, **last; /* Waiting. */
     struct letter *group;
     struct sim_event done;
+    uint64_t n_groups;
 };
 
 static void db_write_deliver(struct letter *l)
@@ -59,6 +60,7 @@ static void db_next(struct db *db)
         at = &(*at)->next;
     }
     db->group = l;
+    db->n_groups++;
     db->first = *at;
     *at = NULL;
     if (db->first == NULL) {
@@ -240,6 +242,21 @@ int db_scan(struct db *db, enum db_cf cf, struct slice from,
         more = rv == 0 && each(arg, disk_key(t->v[i]), disk_value(t->v[i]));
     }
     return rv;
+}
+
+uint64_t db_progress(const struct db *db)
+{
+    return db->group != NULL ? db->n_groups : 0;
+}
+
+void db_probe(struct db *db)
+{
+    (void)db; /* A simulated write is a single sync, so a probe would not finish any sooner. */
+}
+
+const char *db_dir(const struct db *db)
+{
+    return db->cfg.dir;
 }
 
 void db_note(struct db *db, uint64_t note)

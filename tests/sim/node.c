@@ -66,6 +66,11 @@ static void node_on_leader(void *arg, const struct member *leader, bool is_me)
     gov_on_leader(((struct sim_node *)arg)->gov, leader != NULL);
 }
 
+static void node_on_stall(void *arg, bool is_stalled)
+{
+    gov_on_stall(((struct sim_node *)arg)->gov, is_stalled);
+}
+
 static void node_on_sync_reply(void *arg, const struct sync_reply *r)
 {
     gov_on_sync_reply(((struct sim_node *)arg)->gov, r);
@@ -115,6 +120,7 @@ static void node_on_disk_fatal(const char *why)
 
 static const struct consensus_hooks node_hooks = {.applied = node_on_applied,
                                                   .leader = node_on_leader,
+                                                  .stalled = node_on_stall,
                                                   .sync_reply = node_on_sync_reply,
                                                   .permit_answer = node_on_permit_answer,
                                                   .health = node_on_health,

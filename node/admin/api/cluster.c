@@ -76,6 +76,8 @@ static void cluster_member(struct call *c, struct jsonw *w, const struct consens
     if (consensus_skew_of(c->api->cfg.consensus, p->raft_id, &skew_ms)) {
         jsonw_ki64(w, "clock_skew_seconds", skew_ms / 1000);
     }
+    jsonw_kstr(w, "health",
+               consensus_health_name(consensus_server_health(c->api->cfg.consensus, p->raft_id)));
     jsonw_obj_end(w);
 }
 

@@ -145,6 +145,8 @@ static void dispatch_run(struct call *c, const struct dispatch_row *row,
 {
     if (!dispatch_allows(c, row)) {
         dispatch_forbid(c);
+    } else if (gov_is_stalled(c->api->cfg.gov) && !slice_eq(c->method, SLICE("GET"))) {
+        call_refuse(c, 503, "disk_stalled", "The disk of this node is stalled. Use another node.");
     } else if (dispatch_needs_disk(c, row) && c->api->cfg.is_disk_low(c->api->cfg.arg)) {
         call_refuse(c, 503, "disk_low", RELIEF_REFUSAL);
     } else if (row->plain != NULL) {

@@ -55,7 +55,8 @@ static void members_submit(struct call *c)
 }
 
 /* Without this voter, would those that are left and answer us be a majority? The leader looks again
- * and waits; here it is said at once. */
+ * and waits; here it is said at once. A voter that is copying datasets needs only time, so the
+ * request is accepted, and the leader waits for the copy. */
 static bool members_is_needed(struct call *c)
 {
     struct consensus_peer peers[MEMBERS_MAX];
@@ -69,7 +70,9 @@ static bool members_is_needed(struct call *c)
             votes = voter;
         } else if (voter) {
             voters++;
-            reachable += peers[i].connected;
+            reachable += peers[i].connected &&
+                         consensus_server_health(c->api->cfg.consensus, peers[i].raft_id) <=
+                             CONSENSUS_COPYING;
         }
     }
     if (!votes || reachable * 2 > voters) {
@@ -79,10 +82,11 @@ static bool members_is_needed(struct call *c)
         call_error(c, 409, "conflict", "%.*s is the only voter: promote another member first.",
                    SLICE_FMT(c->member));
     } else {
-        call_error(c, 409, "conflict",
-                   "Without %.*s, %u of %u voters would be reachable: no majority. First restore "
-                   "the unreachable voters, or remove those that are lost.",
-                   SLICE_FMT(c->member), reachable, voters);
+        call_error(
+            c, 409, "conflict",
+            "Without %.*s, %u of %u voters would be reachable and current: no majority. First "
+            "restore the other voters, or remove those that are lost.",
+            SLICE_FMT(c->member), reachable, voters);
     }
     return true;
 }

@@ -24,6 +24,7 @@ struct permit_manager *gov_permits_of(struct gov *g);
 /* Delivered on a worker. */
 void gov_deliver_view(struct letter *l);
 void gov_deliver_retry(struct letter *l);
+void gov_deliver_stall(struct letter *l);
 void gov_deliver_ping(struct letter *l);
 void gov_deliver_bye(struct letter *l);
 /* Delivered on the raft loop. */

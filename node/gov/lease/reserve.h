@@ -34,7 +34,8 @@ struct view *gov_view(
 /* The incarnation is registered with the ledger (hard budgets can be used) and a configuration has
  * been seen. */
 bool gov_ready(const struct gov_worker *w);
-bool gov_has_leader(const struct gov_worker *w); /* One is known, as far as we have heard. */
+bool gov_has_leader(const struct gov_worker *w);   /* One is known, as far as we have heard. */
+bool gov_disk_stalled(const struct gov_worker *w); /* Then the node serves no requests. */
 
 #define GOV_SCOPE_BYTES (NAME_BYTES_MAX + 16)
 enum gov_refusal_code { GOV_EXCEEDED, GOV_RESERVED, GOV_UNAVAILABLE };

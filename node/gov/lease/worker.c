@@ -198,6 +198,7 @@ static bool worker_try(struct gov_worker *w, struct reservation *r)
     uint64_t now_us = clock_mono_us(w->shared->clock);
     uint32_t inc = atomic_load(&w->shared->inc);
     bool may = inc != GOV_NO_INC &&
+               !atomic_load_explicit(&w->shared->disk_stalled, memory_order_relaxed) &&
                now_us < atomic_load_explicit(&w->shared->fresh_until_us, memory_order_relaxed);
 
     ASSERT(r->n_slots == 0);
@@ -285,7 +286,8 @@ static bool worker_is_alone(struct gov_worker *w, const struct reservation *r)
 
 static bool worker_waits_in_vain(struct gov_worker *w, const struct reservation *r)
 {
-    return worker_spent(w, r) != NULL || w->n_parked >= PARKED_MAX || worker_is_alone(w, r);
+    return worker_spent(w, r) != NULL || w->n_parked >= PARKED_MAX || worker_is_alone(w, r) ||
+           gov_disk_stalled(w);
 }
 
 /* --- parking --- */

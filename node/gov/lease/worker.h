@@ -26,6 +26,7 @@ struct gov_shared {
     _Atomic uint64_t
         fresh_until_us;             /* Escrow may be spent until then (last SYNC answer + stale). */
     _Atomic uint64_t leaderless_us; /* Since when; 0: a leader is known. */
+    _Atomic bool disk_stalled;
     struct permit_contact permits;
     struct health *health;
     bool watermark; /* The journal's mode; fixed. */
@@ -147,9 +148,10 @@ struct gov_spend {
 struct gov_write { /* One journal write of a turn. */
     struct db_write write;
     struct gov_worker *worker;
-    struct list waiting; /* Reservations whose RES is in it. */
-    struct list spends;  /* struct gov_spend: their usage is in it. */
-    struct list cells;   /* struct gov_cells: told to the manager when it is durable. */
+    struct gov_write *older, *newer; /* Among those that are not durable yet. */
+    struct list waiting;             /* Reservations whose RES is in it. */
+    struct list spends;              /* struct gov_spend: their usage is in it. */
+    struct list cells;               /* struct gov_cells: told to the manager when it is durable. */
     size_t n_ops;
 };
 

@@ -49,6 +49,11 @@ bool gov_has_leader(const struct gov_worker *w)
     return atomic_load(&w->shared->leaderless_us) == 0;
 }
 
+bool gov_disk_stalled(const struct gov_worker *w)
+{
+    return atomic_load_explicit(&w->shared->disk_stalled, memory_order_relaxed);
+}
+
 bool gov_usd_left(struct gov_worker *w, const struct view_path *p, i128 *ret)
 {
     bool found = false;

@@ -36,6 +36,9 @@ static void worker_written(struct db_write *write)
     worker_report(w, &gw->spends);
     worker_cells_written(w, &gw->cells);
     w->last_write = w->last_write == gw ? NULL : w->last_write;
+    if (gw->newer != NULL) {
+        gw->newer->older = NULL;
+    }
     mem_free(gw);
     w->n_writes--;
     worker_maybe_closed(w);
@@ -53,6 +56,10 @@ static struct gov_write *worker_write_open(struct gov_worker *w)
         list_init(&gw->spends);
         list_init(&gw->cells);
         w->open_write = gw;
+        gw->older = w->last_write;
+        if (gw->older != NULL) {
+            gw->older->newer = gw;
+        }
         w->last_write = gw;
         w->n_writes++;
     }
@@ -156,6 +163,29 @@ static void worker_flush(struct loop_task *t)
 static void worker_settled_due(struct timer *t)
 {
     (void)worker_write(CONTAINER_OF(t, struct gov_worker, settled.due));
+}
+
+/* Requests whose reservation waits for the disk are refused. Each reservation stays in its write,
+ * and is settled with nothing once that is durable. */
+void gov_deliver_stall(struct letter *l)
+{
+    struct gov_ping *p = CONTAINER_OF(l, struct gov_ping, letter);
+    struct gov_worker *w = p->worker;
+
+    mem_free(p);
+    for (struct gov_write *gw = w->last_write; gw != NULL; gw = gw->older) {
+        LIST_EACH (it, &gw->waiting) {
+            struct reservation *r = LIST_ENTRY(it, struct reservation, link);
+            struct gov_refusal why;
+            if (r->step == RESERVATION_WRITING && !r->canceled) {
+                r->canceled = true;
+                r->short_of = r->path.budgets[0];
+                worker_refusal(r, GOV_UNAVAILABLE, &why);
+                worker_count_refusal(GOV_UNAVAILABLE);
+                r->cb(r->owner, NULL, &why);
+            }
+        }
+    }
 }
 
 void worker_write_init(struct gov_worker *w)

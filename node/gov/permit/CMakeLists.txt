@@ -2,7 +2,7 @@ q_library(node_gov_permit
   SOURCES permit.c
           permit_line.c
           permit_manager.c
-          permit_store.c
+          permit_file.c permit_store.c
           permit_takeover.c
           permit_told.c
           permit_turn.c

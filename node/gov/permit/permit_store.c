@@ -1,6 +1,7 @@
 /* PERMITS in the data folder, in this machine's byte order:
  *
  *   0     two anchors, 512 bytes each; of those that have their checksum the younger one holds
+ *   1024  the name of the image in memory (permit_file.h)
  *   4096  slots of 1 KiB: a permit's key with its checksum, and at 512 its ring
  *
  * The rings' time goes on while no process runs, also when the machine starts again: an anchor says
@@ -24,6 +25,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/strmap.h"
+#include "node/gov/permit/permit_file.h"
 
 #define STORE_MAGIC   0x0031544d52455051ull /* "QPERMT1" */
 #define STORE_ANCHORS 4096
@@ -49,7 +51,8 @@ static_assert(sizeof(struct store_slot) == 1024, "slots lie on pages");
 
 struct permit_store {
     struct clock *clock;
-    int fd; /* -1: in memory. */
+    struct permit_file *file; /* NULL: in memory alone. */
+    int fd;                   /* Of its image, or -1. */
     char *anchors;
     struct store_slot **chunks;
     size_t n_chunks, n_used; /* Slots below @n_used have been given away or looked at. */
@@ -60,21 +63,14 @@ struct permit_store {
 
 /* --- the file --- */
 
-/* So many bytes at @at, which are zeros if the file ends before. A page that has no block on the
- * disk cannot be written when the disk is full, so all are. */
+/* So many bytes at @at, which are zeros if the file ends before. A page that is not allocated
+ * cannot be written when the file system is full, so all are. */
 static void *store_map(struct permit_store *s, size_t at, size_t n)
 {
-    struct stat st;
     void *p;
 
-    if (s->fd >= 0) {
-        static const char zeros[CHUNK_BYTES];
-        ASSERT(n <= sizeof zeros);
-        if (fstat(s->fd, &st) != 0 ||
-            ((size_t)st.st_size < at + n &&
-             pwrite(s->fd, zeros, n, (off_t)at) != (ssize_t)n)) { /* Whole chunks, or none. */
-            return NULL;
-        }
+    if (s->fd >= 0 && posix_fallocate(s->fd, (off_t)at, (off_t)n) != 0) {
+        return NULL;
     }
     p = mmap(NULL, n, PROT_READ | PROT_WRITE, s->fd >= 0 ? MAP_SHARED : MAP_PRIVATE | MAP_ANONYMOUS,
              s->fd, s->fd >= 0 ? (off_t)at : 0);
@@ -92,6 +88,9 @@ static bool store_add_chunk(struct permit_store *s)
     }
     s->chunks = mem_realloc(s->chunks, (s->n_chunks + 1) * sizeof *s->chunks);
     s->chunks[s->n_chunks++] = p;
+    if (s->file != NULL) {
+        permit_file_keep(s->file);
+    }
     return true;
 }
 
@@ -119,6 +118,28 @@ static void store_anchor_put(struct permit_store *s)
     a.crc = store_anchor_crc(&a);
     memcpy(s->anchors + a.count % 2 * 512, &a, sizeof a);
     s->last = a;
+    if (s->file != NULL) {
+        permit_file_save_soon(s->file);
+    }
+}
+
+static bool store_anchor_is_valid(const struct store_anchor *a)
+{
+    return a->magic == STORE_MAGIC && a->crc == store_anchor_crc(a);
+}
+
+static uint64_t store_version_of(int fd)
+{
+    uint64_t count = 0;
+
+    for (off_t i = 0; i < 2; i++) {
+        struct store_anchor a;
+        if (pread(fd, &a, sizeof a, i * 512) == (ssize_t)sizeof a && store_anchor_is_valid(&a) &&
+            a.count > count) {
+            count = a.count;
+        }
+    }
+    return count;
 }
 
 static void store_anchor_read(struct permit_store *s)
@@ -129,7 +150,7 @@ static void store_anchor_read(struct permit_store *s)
     for (size_t i = 0; i < 2; i++) {
         struct store_anchor a;
         memcpy(&a, s->anchors + i * 512, sizeof a);
-        if (a.magic == STORE_MAGIC && a.crc == store_anchor_crc(&a) && a.count >= s->last.count) {
+        if (store_anchor_is_valid(&a) && a.count >= s->last.count) {
             s->last = a;
         }
     }
@@ -266,9 +287,6 @@ void permit_store_doubt(struct permit_store *s)
 void permit_store_save(struct permit_store *s)
 {
     store_anchor_put(s);
-    if (s->fd >= 0) {
-        (void)sync_file_range(s->fd, 0, 0, SYNC_FILE_RANGE_WRITE);
-    }
 }
 
 struct permit_store *permit_store_new(const char *dir, struct clock *clock)
@@ -281,13 +299,15 @@ struct permit_store *permit_store_new(const char *dir, struct clock *clock)
     strmap_init(&s->slots);
     if (dir != NULL) {
         (void)snprintf(path, sizeof path, "%s/PERMITS", dir);
-        s->fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+        s->file = permit_file_open(path, store_version_of);
+        s->fd = s->file != NULL ? permit_file_image(s->file) : -1;
         s->anchors = s->fd >= 0 ? store_map(s, 0, STORE_ANCHORS) : NULL;
         if (s->anchors == NULL) {
             LOG_WARN("rate limit usage cannot be saved and will be lost at the next start",
                      LOG_STR("file", path), LOG_STR("why", strerror(errno)));
-            if (s->fd >= 0) {
-                (void)close(s->fd);
+            if (s->file != NULL) {
+                permit_file_close(s->file);
+                s->file = NULL;
                 s->fd = -1;
             }
         }
@@ -307,9 +327,8 @@ void permit_store_free(struct permit_store *s)
         return;
     }
     store_anchor_put(s);
-    if (s->fd >= 0) {
-        (void)fdatasync(s->fd);
-        (void)close(s->fd);
+    if (s->file != NULL) {
+        permit_file_close(s->file);
     }
     for (size_t i = 0; i < s->n_chunks; i++) {
         (void)munmap(s->chunks[i], CHUNK_BYTES);

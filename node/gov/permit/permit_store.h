@@ -1,7 +1,7 @@
 /* What was used lately of each rate limit, where it survives this process: the next life of the
  * node takes over with it what this one held (permit_takeover.c).
  *
- * The rings of permits lie in a file that is mapped, so that counting there is no system call, and
+ * The rings of permits lie in shared memory (permit_file.h), so that counting there is no system call, and
  * what a killed process has counted is all there. Power cuts may take the last PERMIT_SAVE_MS of
  * it. Thread: raft, but for the rings. */
 #ifndef NODE_GOV_PERMIT_STORE_H_

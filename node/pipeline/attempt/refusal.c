@@ -158,10 +158,14 @@ struct req_error refusal_of_budget(struct req *r, const struct gov_refusal *why,
         e.retry_after_s = attempt_reserved_s(r, why);
         break;
     case GOV_UNAVAILABLE:
-        e = refusal_error(r, 503, "budget_unavailable",
-                          "The budget %s (%s) cannot be checked: this node has no contact with "
-                          "a quorum. Retry, if possible on another node.",
-                          why->budget, why->scope);
+        e = gov_disk_stalled(r->worker->gov)
+                ? refusal_error(r, 503, "disk_stalled",
+                                "The disk of this node is stalled. Retry on another node.")
+                : refusal_error(
+                      r, 503, "budget_unavailable",
+                      "The budget %s (%s) cannot be checked: this node has no contact with "
+                      "a quorum. Retry, if possible on another node.",
+                      why->budget, why->scope);
         e.should_retry = 1;
         e.retry_after_s = 1;
         e.is_final = true; /* Each further target would wait as long for the quorum. */

@@ -334,6 +334,13 @@ static enum step_result req_auth(struct req *r)
     const int stale = atomic_load_explicit(r->worker->stale, memory_order_relaxed);
     enum key_verdict v;
 
+    if (gov_disk_stalled(r->worker->gov)) { /* It would not learn that a key has been revoked. */
+        (void)req_fail(r, 503, "disk_stalled",
+                       "The disk of this node is stalled. Retry on another node.");
+        r->error.retry_after_s = 1;
+        r->error.should_retry = 1;
+        return STEP_REFUSED;
+    }
     if (view == NULL) {
         return req_join_wait(r);
     }

@@ -10,6 +10,7 @@ static const struct {
     [READINESS_DRAINING] = {"draining", "This node is shutting down."},
     [READINESS_JOINING] = {"joining", "This node has not joined its cluster yet."},
     [READINESS_DISK_LOW] = {"disk low", "The disk of this node is nearly full."},
+    [READINESS_DISK_STALLED] = {"disk stalled", "The disk of this node is stalled."},
     [READINESS_NO_LEADER] = {"no leader", "This node has no contact with a leader."},
     [READINESS_COPYING] = {"copying", "This node is still copying data from the other servers."},
     [READINESS_STALLED] = {"stalled", "The Raft thread of this node is stalled."},
@@ -27,6 +28,9 @@ enum readiness readiness_of(const struct req_worker *w, bool needs_quorum)
 {
     const enum readiness stale = (enum readiness)atomic_load(w->stale);
 
+    if (gov_disk_stalled(w->gov)) {
+        return READINESS_DISK_STALLED;
+    }
     if (stale != READINESS_READY) {
         return stale;
     }

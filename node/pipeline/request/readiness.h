@@ -14,6 +14,7 @@ enum readiness {
     READINESS_DRAINING,
     READINESS_JOINING,
     READINESS_DISK_LOW,
+    READINESS_DISK_STALLED,
     /* Only for a probe that asks for a quorum. */
     READINESS_NO_LEADER,
     READINESS_COPYING,

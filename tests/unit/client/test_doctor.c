@@ -68,6 +68,22 @@ static void test_quorum(void **state)
     assert_null(strstr(written, "cluster remove")); /* It needs a quorum. */
 }
 
+static void test_only_healthy_voters_count(void **state)
+{
+#define THIRD(health)                                                                            \
+    FACTS(NODE(                                                                                  \
+        LED_BY_A(VOTER("a", 0) "," VOTER(                                                        \
+            "b", 10) ",{'name':'c','role':'voter','version':'1','heard_ms':10,'health':'" health \
+                     "'}"),                                                                      \
+        ""))
+    (void)state;
+    expect(THIRD("healthy"), CHECKS_OK, "survives the loss of a voter");
+    expect(THIRD("copying"), CHECKS_WARNING, "Only 2 of 3 voters have a current and complete copy");
+    expect(THIRD("behind"), CHECKS_WARNING, "c (voter) is behind");
+    expect(THIRD("disk_stalled"), CHECKS_FAILED, "The disk of c (voter) is stalled");
+    assert_non_null(strstr(written, "one more failure loses the quorum"));
+}
+
 /* A node that is cut off must not make the others look dead. */
 static void test_the_leaders_view_counts(void **state)
 {
@@ -90,6 +106,7 @@ static void test_disks_and_certificates(void **state)
 {
 #define WITH(metric, value) FACTS(NODE(LED_BY_A(ALL_UP), "'quorate_" metric "':'" #value "'"))
     (void)state;
+    expect(WITH("disk_stalled", 1), CHECKS_FAILED, "its disk is stalled");
     expect(WITH("disk_low", 1), CHECKS_FAILED, "disk is nearly full");
     expect(WITH("disk_free_bytes", 104857600), CHECKS_WARNING, "only 100 MiB");
     expect(WITH("tls_certificate_expiry_seconds", 0), CHECKS_OK, "No endpoint reports an expiry");
@@ -159,6 +176,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_quorum),
+        cmocka_unit_test(test_only_healthy_voters_count),
         cmocka_unit_test(test_stalled_threads),
         cmocka_unit_test(test_the_leaders_view_counts),
         cmocka_unit_test(test_states_are_compared_at_the_same_index),

@@ -63,6 +63,24 @@ static void test_a_change_by_hand_is_told_at_once(void **state)
     assert_true(kit_view(&b->k, "b").held == 10);
 }
 
+/* A batch is dropped if it waits too long for room in the log, or for a transfer of leadership. */
+static void test_a_lost_batch_does_not_stall_the_budget(void **state)
+{
+    struct bench *b = *state;
+
+    bench_commit(b);
+    bench_send(b, "n1", 1, bench_item(b, 0, 0, 1000, 1000));
+    policy_flush(b->p, b->now_ms += 10);
+    assert_int_equal(b->n_queued, 1);
+    buf_deinit(&b->queue[--b->n_queued]);
+    for (uint64_t seq = 2; seq < 10 && kit_view(&b->k, "b").held == 0; seq++) {
+        policy_tick(b->p, b->now_ms += 1000);
+        bench_send(b, "n1", seq, bench_item(b, 0, 0, 1000, 1000));
+        bench_turn(b);
+    }
+    assert_true(kit_view(&b->k, "b").held == 1000);
+}
+
 static void test_nothing_is_granted_before_the_leader_is_ready(void **state)
 {
     struct bench *b = *state;
@@ -374,6 +392,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         T(test_the_leader_gives_calendars),
         T(test_a_change_by_hand_is_told_at_once),
+        T(test_a_lost_batch_does_not_stall_the_budget),
         T(test_nothing_is_granted_before_the_leader_is_ready),
         T(test_a_need_is_answered_by_the_next_batch),
         T(test_a_repeated_sync_is_not_granted_twice),

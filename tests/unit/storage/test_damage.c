@@ -251,6 +251,67 @@ static void a_torn_end_beyond_what_was_acknowledged_is_no_damage(void **state)
     folder_close(&t.f);
 }
 
+/* --- logs of several processes --- */
+
+static void remove_log(void *arg, const char *name)
+{
+    struct errmsg err = {{0}};
+    char path[1024];
+
+    ++*(unsigned *)arg;
+    folder_copy(t.from, t.f.dir);
+    (void)snprintf(path, sizeof path, "%s/%s", t.f.dir, name);
+    assert_int_equal(unlink(path), 0);
+    assert_int_equal(folder_open(&t.f, &err), Q_ECORRUPT);
+    assert_non_null(strstr(err.text, t.f.dir));
+}
+
+/* Nothing is flushed, so each process leaves a log that is still needed. */
+static void no_missing_log_goes_unnoticed(void **state)
+{
+    struct errmsg err = {{0}};
+    unsigned logs = 0;
+    struct folder f;
+    struct rng rng;
+
+    (void)state;
+    rng_init_seed(&rng, 7);
+    folder_init(&f);
+    for (unsigned life = 0; life < 3; life++) {
+        assert_int_equal(folder_open(&f, &err), 0);
+        put_rows(&f, &rng, 2);
+        folder_close(&f);
+    }
+    t.from = f.dir;
+    folder_each(f.dir, "", ".log", remove_log, &logs);
+    assert_int_equal(logs, 3);
+    folder_deinit(&f);
+}
+
+/* With idle column families, RocksDB deletes logs that the MANIFEST still lists for them. */
+static void logs_that_rocksdb_deletes_are_not_missed(void **state)
+{
+    static const char value[16384];
+    struct errmsg err = {{0}};
+    struct folder f;
+
+    (void)state;
+    folder_init(&f);
+    for (unsigned life = 0; life < 12; life++) {
+        if (folder_open(&f, &err) != 0) {
+            fail_msg("process %u: %s", life, err.text);
+        }
+        for (unsigned i = 0; i < life % 3 * 15; i++) {
+            struct batch *b = batch_new();
+            batch_put(b, DB_CF_META, slice_of((const char *)&i, sizeof i),
+                      slice_of(value, sizeof value));
+            folder_write(&f, b);
+        }
+        folder_close(&f);
+    }
+    folder_deinit(&f);
+}
+
 /* --- a record that a power cut tore, where zeros were --- */
 
 static void newest_log(void *arg, const char *name)
@@ -346,6 +407,8 @@ int main(void)
         cmocka_unit_test(damage_after_a_clean_stop_is_never_silent),
         cmocka_unit_test(damage_after_a_kill_is_never_silent),
         cmocka_unit_test(a_torn_end_beyond_what_was_acknowledged_is_no_damage),
+        cmocka_unit_test(no_missing_log_goes_unnoticed),
+        cmocka_unit_test(logs_that_rocksdb_deletes_are_not_missed),
         cmocka_unit_test(a_record_torn_among_zeros_is_no_damage),
         cmocka_unit_test(a_record_behind_a_torn_one_is_damage),
     };
