@@ -44,7 +44,10 @@ static uint64_t db_sync_us(struct db *db)
     if (db->node->disk.slow_until_us > sim.now_us) {
         us += sim_between(&sim.rng_disk, 20000, 800000);
     }
-    return us;
+    if (db->node->disk.stalled_until_us > sim.now_us) {
+        us += db->node->disk.stalled_until_us - sim.now_us;
+    }
+    return us + db->node->disk.sync_us;
 }
 
 /* Takes the writes at the head, or one run. */

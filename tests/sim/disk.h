@@ -22,7 +22,8 @@ struct disk {
     struct disk_table tables[DB_CF_N_];
     bool full, write_error;
     unsigned read_error_per_mille;
-    uint64_t slow_until_us;
+    uint64_t slow_until_us, stalled_until_us;
+    uint64_t sync_us; /* Added to every sync. */
 };
 
 void disk_apply(struct disk *d, const struct batch *b);

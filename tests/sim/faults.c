@@ -221,30 +221,29 @@ static uint64_t faults_conf(const struct sim_node *n)
                : 0;
 }
 
-/* A copy of a disk is put back: the machine was restored from a snapshot. The leader goes too: what
- * it knows of that node's log is no longer true. */
-static void faults_disk_old(void)
+bool faults_copy_disk(struct sim_node *n)
 {
-    struct sim_node *n = faults_any(), *leader = node_leader();
-
-    if (disk_is_empty(&n->old)) {
-        if (n->fate == NODE_UP && n->consensus->engine != NULL && faults_conf(n) != 0) {
-            disk_copy(&n->disk, &n->old);
-            n->old_conf = faults_conf(n);
-            n->old_meta = n->gov->meta;
-        }
-        return;
+    if (n->fate != NODE_UP || n->consensus->engine == NULL || faults_conf(n) == 0) {
+        return false;
     }
+    disk_copy(&n->disk, &n->old);
+    n->old_conf = faults_conf(n);
+    n->old_meta = n->gov->meta;
+    return true;
+}
+
+bool faults_revert_disk(struct sim_node *n)
+{
     /* Of another membership it would count to another majority. */
     if (!faults_may_forget(n) || n->old_conf != faults_conf(n)) {
         if (n->fate == NODE_UP && n->consensus->engine != NULL && faults_conf(n) != 0 &&
             n->old_conf != faults_conf(n)) {
             disk_clear(&n->old);
         }
-        return;
+        return false;
     }
     if (!faults_is_provably_old(n)) {
-        return; /* By and by it is. */
+        return false; /* By and by it is. */
     }
     sim_count(SIM_disk_old);
     sim_say("%s gets an old copy of its disk", n->name);
@@ -253,9 +252,21 @@ static void faults_disk_old(void)
     disk_clear(&n->disk);
     disk_copy(&n->old, &n->disk);
     disk_clear(&n->old);
-    node_crash(leader, true, "power");
     node_start_in(n, faults_down_us());
-    node_start_in(leader, faults_down_us());
+    return true;
+}
+
+/* The machine was restored from a snapshot. A leader that stays believes that it has more. */
+static void faults_disk_old(void)
+{
+    struct sim_node *n = faults_any(), *leader = node_leader();
+
+    if (disk_is_empty(&n->old)) {
+        (void)faults_copy_disk(n);
+    } else if (faults_revert_disk(n) && sim_chance(&sim.rng_fault, 500)) {
+        node_crash(leader, true, "power");
+        node_start_in(leader, faults_down_us());
+    }
 }
 
 static void faults_write_error(void)
@@ -272,6 +283,15 @@ static void faults_disk_slow(void)
 
     sim_count(SIM_disk_slow);
     n->disk.slow_until_us = faults_for(2 * SIM_S);
+}
+
+/* Some stalls end before they are noticed. */
+static void faults_disk_stall(void)
+{
+    struct sim_node *n = faults_victim();
+
+    sim_count(SIM_disk_stall);
+    n->disk.stalled_until_us = faults_for(5 * SIM_S);
 }
 
 /* --- network --- */
@@ -460,6 +480,7 @@ static const struct {
     {{4, 6, 2, 1, 4, 3, 2, 2}, faults_disk_full},
     {{4, 8, 1, 0, 3, 3, 2, 2}, faults_write_error},
     {{5, 14, 3, 2, 5, 10, 6, 6}, faults_disk_slow},
+    {{2, 3, 1, 0, 1, 2, 1, 2}, faults_disk_stall},
     {{6, 1, 1, 2, 8, 6, 20, 4}, faults_cut_both},
     {{8, 1, 3, 3, 10, 6, 14, 6}, faults_cut_one_way},
     {{6, 1, 1, 2, 8, 6, 14, 4}, faults_cut_halves},

@@ -17,6 +17,7 @@
 #include "tests/sim/net.h"
 #include "tests/sim/node.h"
 #include "tests/sim/operator.h"
+#include "tests/sim/progress.h"
 
 #define RUN_FAULTS_US  (45 * SIM_S)
 #define RUN_WRITE_US   (30 * SIM_S)  /* A healed cluster takes a write within. */
@@ -261,6 +262,9 @@ void run_seed(uint64_t seed, bool verbose)
     }
     if (sim.shape.each_first && !run_until(each_are_there, RUN_SET_UP_US)) {
         sim_fail("no node by node upgrade comes to its end");
+        return;
+    }
+    if (sim.shape.profile == SIM_PROFILE_disks && !sim.shape.children_only && !progress_run()) {
         return;
     }
     sim.shape.until_us = sim.now_us + sim.shape.faults_us;

@@ -42,7 +42,8 @@
     X(read_error, "EIO on read")                               \
     X(write_error, "EIO on write or sync")                     \
     X(disk_full, "disk full")                                  \
-    X(disk_slow, "disk stalls")                                \
+    X(disk_slow, "disk slow")                                  \
+    X(disk_stall, "disk stalled")                              \
     X(disk_old, "restart with an old copy of the disk")        \
     X(cut_both, "node isolated")                               \
     X(cut_one_way, "one direction of one link cut")            \

@@ -1,5 +1,6 @@
 #include "node/gov/permit/permit_file.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <semaphore.h>
