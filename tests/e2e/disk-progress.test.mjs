@@ -98,7 +98,8 @@ describe('disks', { concurrency: 2, timeout: 300000 }, () => {
 
   for (const voters of [3, 1]) {
     test(`a server with an older disk catches up (${voters} voting)`, async (t) => {
-      const c = await start(t, voters === 3 ? {} : { nodes: 1, cluster: 'voters: 1' });
+      const c = await start(t, { nodes: voters });
+      if (voters === 1) await c.admin('POST', 'cluster/add', { name: 'n2', role: 'standby' });
       const leader = await c.leader();
       const n = c.nodes.find((x) => x !== leader) ?? await c.add('n2');
       const data = path.join(c.dir, `${n.name}-data`);
