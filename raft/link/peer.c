@@ -3,13 +3,12 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/backoff.h"
 #include "base/check.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/metrics.h"
 
-#define PEER_RETRY_MS_MIN   50
-#define PEER_RETRY_MS_MAX   1000
 #define PEER_DIAL_MS        3000
 #define PEER_RENEW_MS       3600000 /* The age of a link; and up to as much again. */
 #define PEER_RENEW_RETRY_MS 60000
@@ -87,8 +86,7 @@ static void peer_on_open(struct stream *s)
 
 static void peer_on_welcome(struct peer *p)
 {
-    p->backoff_ms =
-        PEER_RETRY_MS_MIN; /* Who refuses us answers nothing: we come back less often. */
+    p->retries = 0; /* A peer that refuses us sends no welcome, so it is dialed less often. */
     p->welcomed = true;
     p->distrusts_us = false;
     p->rtt_ms = loop_now_ms(p->peers->loop) - p->hello_ms;
@@ -168,6 +166,7 @@ static void peer_turn_addr(struct peer *p)
 
 static void peer_on_close(struct stream *s, int status)
 {
+    static const struct backoff backoff = {.first_ms = 50, .max_ms = 1000, .jitter_percent = 100};
     struct peer *p = stream_owner(s);
     struct peers *all = p->peers;
     bool was_open = p->open;
@@ -198,8 +197,7 @@ static void peer_on_close(struct stream *s, int status)
         peer_maybe_free(p);
         return;
     }
-    timer_start(&p->retry, p->backoff_ms + rng_below(&all->rng, p->backoff_ms));
-    p->backoff_ms = p->backoff_ms * 2 < PEER_RETRY_MS_MAX ? p->backoff_ms * 2 : PEER_RETRY_MS_MAX;
+    timer_start(&p->retry, backoff_ms(&backoff, p->retries++, &all->rng));
     if (was_open) {
         all->ops->down(all->ctx, p);
     }
@@ -233,7 +231,7 @@ static void peer_dial(struct peer *p)
 void peer_dial_now(struct peer *p)
 {
     if (p->stream == NULL) {
-        p->backoff_ms = PEER_RETRY_MS_MIN;
+        p->retries = 0;
         peer_dial(p);
     }
 }
@@ -363,7 +361,6 @@ static struct peer *peers_add(struct peers *all, raft_id id, struct slice name)
         p = mem_zalloc(sizeof *p);
         p->peers = all;
         p->id = id;
-        p->backoff_ms = PEER_RETRY_MS_MIN;
         p->known_ms = loop_now_ms(all->loop);
         buf_init(&p->in, all->is_gateway ? 2 * WIRE_FRAME_BYTES_MAX : PEER_ANSWER_BYTES_MAX);
         timer_init(&p->retry, all->loop, peer_on_retry);

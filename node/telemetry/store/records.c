@@ -3,6 +3,7 @@
 #include <stdatomic.h>
 #include <string.h>
 
+#include "base/backoff.h"
 #include "base/check.h"
 #include "base/heartbeat.h"
 #include "base/log.h"
@@ -55,15 +56,18 @@ static void records_set_off(struct records *r, bool is_off)
  * failures are retried less and less often. */
 static void records_pause(struct records *r, const struct errmsg *err)
 {
+    static const struct backoff backoff = {RECORDS_REOPEN_MS, RECORDS_REOPEN_MS_MAX,
+                                           BACKOFF_JITTER_PERCENT};
+    const uint64_t retries = shelf_has_room(r->cfg.dir, 0) ? r->n_pauses : 0;
+    const uint64_t wait_ms = backoff_ms(&backoff, retries, NULL);
+
     records_set_off(r, true);
-    if (r->reopen_ms == 0 || r->reopen_ms >= RECORDS_REOPEN_MS_MAX) {
+    if (r->n_pauses == 0 || wait_ms >= RECORDS_REOPEN_MS_MAX) {
         LOG_WARN("the record store is unavailable; recording is paused", LOG_STR("why", err->text));
     }
-    r->reopen_ms =
-        r->reopen_ms == 0 || !shelf_has_room(r->cfg.dir, 0) ? RECORDS_REOPEN_MS : 2 * r->reopen_ms;
-    r->reopen_ms = r->reopen_ms < RECORDS_REOPEN_MS_MAX ? r->reopen_ms : RECORDS_REOPEN_MS_MAX;
+    r->n_pauses = retries + 1;
     if (!r->closing) {
-        timer_start(&r->reopen, r->reopen_ms);
+        timer_start(&r->reopen, wait_ms);
     }
 }
 
@@ -154,7 +158,7 @@ static void records_on_reopen(struct timer *t)
 static void records_failed(struct records *r, const struct errmsg *err)
 {
     if (loop_now_ms(r->loop) > r->opened_ms + RECORDS_REOPEN_MS_MAX) {
-        r->reopen_ms = 0;
+        r->n_pauses = 0;
     }
     records_pause(r, err);
     records_close_store(r);

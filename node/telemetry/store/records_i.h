@@ -47,7 +47,7 @@ struct records {
     struct records_ingest *waiters; /* Callers that wait for them to be synced. */
     struct loop_task flush;
     struct timer sync, expire, reopen, retry, sweep, tidy;
-    uint64_t reopen_ms;      /* The last pause before reopening the store; 0 if there was none. */
+    uint64_t n_pauses;       /* Recent ones, before reopening the store. */
     uint64_t opened_ms;      /* When that succeeded. */
     struct retention *rules; /* NULL until they are known. */
     uint64_t sweep_ms;       /* When the next sweep is due. */
