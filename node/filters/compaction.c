@@ -303,8 +303,7 @@ static bool compaction_is_native(const struct attempt *a, const struct compactio
 {
     const struct vendor *v = a->candidate.provider->vendor;
 
-    return a->provider != NULL && a->dialect == DIALECT_RESPONSES &&
-           (v == NULL || strcmp(v->name, "openai") == 0 || strcmp(v->name, "azure") == 0) &&
+    return a->provider != NULL && a->dialect == DIALECT_RESPONSES && vendor_may_be_openai(v) &&
            (!c->is_endpoint || a->req->caller.key->spec.max_output_tokens == 0);
 }
 

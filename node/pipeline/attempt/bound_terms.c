@@ -8,7 +8,7 @@ static bool bound_has_default_tier(const struct attempt *a)
     const struct vendor *v = a->candidate.provider->biller;
 
     return (a->dialect == DIALECT_OPENAI || a->dialect == DIALECT_RESPONSES) &&
-           (v == NULL || strcmp(v->name, "openai") == 0 || strcmp(v->name, "azure") == 0);
+           vendor_may_be_openai(v);
 }
 
 /* Vertex AI and Bedrock take the tier in a header, which only the operator can set. */

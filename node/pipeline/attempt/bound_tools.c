@@ -208,7 +208,7 @@ static bool bound_tools_are_limited(const struct attempt *a, const struct chat_t
         return profile.search_per_prompt;
     }
     return a->dialect != DIALECT_RESPONSES || tools->searches + tools->file_searches == 0 ||
-           v == NULL || strcmp(v->name, "openai") == 0 || strcmp(v->name, "azure") == 0;
+           vendor_may_be_openai(v);
 }
 
 /* No request limits the size of a tool's results, so each further run may fill the context. */
