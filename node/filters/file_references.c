@@ -8,6 +8,7 @@
 
 #include "base/http/form.h"
 #include "base/json.h"
+#include "base/split.h"
 #include "node/filters/filters.h"
 #include "node/pipeline/call/call.h"
 #include "node/pipeline/request/pure_job.h"
@@ -88,9 +89,10 @@ static bool references_find_in_batch(struct references *f, struct slice file)
     bool good = true;
 
     while (good && file.n > 0) {
-        size_t end = slice_find(file, '\n'), from = slice_find(slice_of(file.p, end), '{');
+        const struct slice line = split_next(&file, '\n');
+        const size_t from = slice_find(line, '{');
         yyjson_doc *doc = NULL;
-        if (from < end && json_parse_loose(slice_of(file.p + from, end - from), &doc) == 0) {
+        if (from < line.n && json_parse_loose(slice_of(line.p + from, line.n - from), &doc) == 0) {
             yyjson_val *key, *member;
             size_t i, n;
             yyjson_obj_foreach(yyjson_doc_get_root(doc), i, n, key, member)
@@ -99,8 +101,6 @@ static bool references_find_in_batch(struct references *f, struct slice file)
             }
         }
         yyjson_doc_free(doc);
-        end += end < file.n;
-        file = slice_of(file.p + end, file.n - end);
     }
     return good;
 }

@@ -3,6 +3,7 @@
  * and tool calls. So every input item's id is checked, and another team's is not found. */
 #include "base/http/form.h"
 #include "base/json.h"
+#include "base/split.h"
 #include "node/filters/filters.h"
 #include "node/gov/lease/owners.h"
 #include "node/pipeline/call/call.h"
@@ -78,18 +79,17 @@ static void item_refs_find(struct item_refs *f, yyjson_val *body)
 static void item_refs_find_in_batch(struct item_refs *f, struct slice file)
 {
     while (file.n > 0) {
-        size_t end = slice_find(file, '\n'), from = slice_find(slice_of(file.p, end), '{'), i, n;
+        const struct slice line = split_next(&file, '\n');
+        size_t from = slice_find(line, '{'), i, n;
         yyjson_val *key, *member;
         yyjson_doc *doc = NULL;
-        if (from < end && json_parse_loose(slice_of(file.p + from, end - from), &doc) == 0) {
+        if (from < line.n && json_parse_loose(slice_of(line.p + from, line.n - from), &doc) == 0) {
             yyjson_obj_foreach(yyjson_doc_get_root(doc), i, n, key, member)
             {
                 item_refs_find(f, member);
             }
         }
         yyjson_doc_free(doc);
-        end += end < file.n;
-        file = slice_of(file.p + end, file.n - end);
     }
 }
 
