@@ -53,7 +53,7 @@ int csv_next(struct slice *rest, struct buf *out, bool *ret_last)
         return 0;
     }
     *ret_last = true;
-    n = slice_starts(*rest, SLICE("\r\n")) ? 2 : rest->n > 0 ? 1 : 0;
+    n = slice_starts(*rest, SLICE("\r\n")) ? 2 : (size_t)(rest->n > 0);
     if (n == 1 && rest->p[0] != '\n' && rest->p[0] != '\r') {
         return Q_EPROTO;
     }

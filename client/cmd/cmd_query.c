@@ -103,13 +103,20 @@ static void query_write(const struct cli *cli, struct buf *body)
     jsonw_obj_end(&w);
 }
 
+static unsigned query_source(const char *from)
+{
+    if (strcmp(from, "traces") == 0) {
+        return TRACES;
+    }
+    if (strcmp(from, "sessions") == 0 || strcmp(from, "users") == 0) {
+        return OWNERS;
+    }
+    return strcmp(from, "records") == 0 || strcmp(from, "requests") == 0 ? RECORDS : SCORES;
+}
+
 static size_t query_item_columns(const char *from, struct table_column *ret)
 {
-    const unsigned source = strcmp(from, "traces") == 0                                   ? TRACES
-                            : strcmp(from, "sessions") == 0 || strcmp(from, "users") == 0 ? OWNERS
-                            : strcmp(from, "records") == 0 || strcmp(from, "requests") == 0
-                                ? RECORDS
-                                : SCORES;
+    const unsigned source = query_source(from);
     size_t n = 0;
 
     for (size_t i = 0; i < ARRAY_LEN(query_columns); i++) {

@@ -255,7 +255,10 @@ static uint64_t run_renew_ms(const struct run *r)
     const bool is_cut = token_ms > 0 && (uint64_t)token_ms < r->expires_ms;
     const uint64_t ms = (is_cut ? (uint64_t)token_ms : r->expires_ms) / 3;
 
-    return ms < RENEW_MS_MIN ? RENEW_MS_MIN : ms < RENEW_MS_MAX ? ms : RENEW_MS_MAX;
+    if (ms < RENEW_MS_MIN) {
+        return RENEW_MS_MIN;
+    }
+    return ms < RENEW_MS_MAX ? ms : RENEW_MS_MAX;
 }
 
 /* The wall clock counts the time for which the machine has slept, as the key's expiry does. */
@@ -273,9 +276,11 @@ static void run_watch(struct run *r)
         if (now_ms >= due_ms) {
             const int rc = run_renew(r);
             renew_ms = run_renew_ms(r);
-            due_ms = rc == CLI_OK            ? now_ms + (int64_t)renew_ms
-                     : rc == CLI_UNREACHABLE ? due_ms
-                                             : INT64_MAX;
+            if (rc == CLI_OK) {
+                due_ms = now_ms + (int64_t)renew_ms;
+            } else if (rc != CLI_UNREACHABLE) {
+                due_ms = INT64_MAX;
+            }
         }
         (void)run_report(r, &call);
     }

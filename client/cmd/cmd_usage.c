@@ -223,8 +223,11 @@ static int usage_show_empty_focus(struct cli *cli)
     int rc;
 
     rc = http_call(&cli->http, &c, &err);
-    rc = rc != 0 ? cli_fail_err(rc, &err) : c.status != 200 ? cli_fail_reply(cli, &c) : CLI_OK;
-    if (rc == CLI_OK) {
+    if (rc != 0) {
+        rc = cli_fail_err(rc, &err);
+    } else if (c.status != 200) {
+        rc = cli_fail_reply(cli, &c);
+    } else {
         output_flush(&c.reply);
     }
     http_call_deinit(&c);

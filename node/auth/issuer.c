@@ -174,10 +174,11 @@ static const char *issuer_read_discovery(struct issuer *o, struct slice json)
 
 static void issuer_on_discovery(struct issuer_call *c)
 {
-    const char *why = c->status == 0     ? c->why
-                      : c->status == 200 ? issuer_read_discovery(c->issuer, buf_slice(&c->body))
-                                         : "its discovery endpoint returned an error";
+    const char *why = c->status == 0 ? c->why : "its discovery endpoint returned an error";
 
+    if (c->status == 200) {
+        why = issuer_read_discovery(c->issuer, buf_slice(&c->body));
+    }
     if (why[0] == 0 &&
         issuer_send(c->issuer, c->issuer->jwks_uri, NULL, SLICE(""), issuer_on_keys, NULL) != 0) {
         why = "its jwks_uri is not a valid URL";

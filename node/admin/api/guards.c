@@ -134,6 +134,17 @@ static void trial_write_findings(const struct trial *t, struct jsonw *w)
     jsonw_arr_end(w);
 }
 
+static const char *trial_result(const struct trial *t, enum review_verdict verdict)
+{
+    if (verdict == REVIEW_FAILED) {
+        return "failed";
+    }
+    if (verdict == REVIEW_REFUSED) {
+        return "blocked";
+    }
+    return verdict == REVIEW_REWRITTEN || t->guard.n_redacted > 0 ? "redacted" : "passed";
+}
+
 static void trial_reply(struct trial *t, enum review_verdict verdict)
 {
     struct call *c = t->call;
@@ -143,11 +154,7 @@ static void trial_reply(struct trial *t, enum review_verdict verdict)
     t->waiting = false;
     jsonw_init(&w, &c->out);
     jsonw_obj(&w);
-    jsonw_kstr(&w, "result",
-               verdict == REVIEW_FAILED                                 ? "failed"
-               : verdict == REVIEW_REFUSED                              ? "blocked"
-               : verdict == REVIEW_REWRITTEN || t->guard.n_redacted > 0 ? "redacted"
-                                                                        : "passed");
+    jsonw_kstr(&w, "result", trial_result(t, verdict));
     trial_write_findings(t, &w);
     if (verdict < REVIEW_REFUSED &&
         guard_texts_read(t->kind, buf_slice(&t->doc), &c->arena, &texts)) {

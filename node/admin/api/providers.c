@@ -168,9 +168,10 @@ static struct slice providers_id(yyjson_val *item)
     struct slice id = json_slice(yyjson_obj_get(item, "id"));
     struct slice name = json_slice(yyjson_obj_get(item, "name")); /* "models/gemini-2.5-flash" */
 
-    return id.n > 0                               ? id
-           : slice_starts(name, SLICE("models/")) ? slice_of(name.p + 7, name.n - 7)
-                                                  : name;
+    if (id.n > 0) {
+        return id;
+    }
+    return slice_starts(name, SLICE("models/")) ? slice_of(name.p + 7, name.n - 7) : name;
 }
 
 /* Returns the number of models. *@ret_found is false only if a non-empty list lacks @model. */
@@ -238,13 +239,21 @@ static const char *providers_listed(struct call *c, const struct post *p, struct
                                  n == 1 ? "" : "s");
 }
 
+static enum dialect providers_dialect(const struct view_provider *v)
+{
+    if (v->spec.dialect == SPEC_DIALECT_GEMINI) {
+        return DIALECT_GEMINI;
+    }
+    if (v->spec.dialect == SPEC_DIALECT_ANTHROPIC) {
+        return DIALECT_ANTHROPIC;
+    }
+    return v->spec.dialect == SPEC_DIALECT_BEDROCK ? DIALECT_BEDROCK : DIALECT_OPENAI;
+}
+
 static const char *providers_verdict(struct call *c, const struct view_provider *v,
                                      const struct post *p, struct slice model, bool *ret_good)
 {
-    enum dialect d = v->spec.dialect == SPEC_DIALECT_GEMINI      ? DIALECT_GEMINI
-                     : v->spec.dialect == SPEC_DIALECT_ANTHROPIC ? DIALECT_ANTHROPIC
-                     : v->spec.dialect == SPEC_DIALECT_BEDROCK   ? DIALECT_BEDROCK
-                                                                 : DIALECT_OPENAI;
+    enum dialect d = providers_dialect(v);
     bool lists = strcmp(p->method, "GET") == 0;
     struct headers none;
 
@@ -330,11 +339,7 @@ static void providers_on_response(struct post *p)
 static void providers_send_probe(struct call *c, const struct view_provider *v,
                                  struct credential *pass, const struct cred_grant *g)
 {
-    const struct provider *dialect =
-        provider_by_dialect(v->spec.dialect == SPEC_DIALECT_GEMINI      ? DIALECT_GEMINI
-                            : v->spec.dialect == SPEC_DIALECT_ANTHROPIC ? DIALECT_ANTHROPIC
-                            : v->spec.dialect == SPEC_DIALECT_BEDROCK   ? DIALECT_BEDROCK
-                                                                        : DIALECT_OPENAI);
+    const struct provider *dialect = provider_by_dialect(providers_dialect(v));
     struct post *p = post_new(c->api->cfg.poster, providers_on_response, c);
     struct providers_probe q = providers_probe(v, call_param(c, "model"), &p->arena);
     bool plain = pass != NULL && view_pass_is_plain(v, pass);

@@ -509,7 +509,9 @@ static const char *usage_parse(struct call *c, struct usage_query *q)
     if (q->is_focus && by.n > 0) {
         return "A FOCUS export has a fixed grouping. Remove group_by.";
     }
-    by = q->is_focus ? SLICE(FOCUS_GROUP_BY) : by.n > 0 ? by : SLICE("team,model");
+    if (by.n == 0) {
+        by = q->is_focus ? SLICE(FOCUS_GROUP_BY) : SLICE("team,model");
+    }
     if (!usage_parse_by(q, by)) {
         return "Invalid grouping: expected up to 8 of org, team, key, user, model, provider, "
                "tag.NAME, node, hour, day, month, tier.";

@@ -56,10 +56,13 @@ static enum step_result route_not_found(struct mcp_exchange *x, const char *what
 
 static void route_classify(struct mcp_exchange *x)
 {
-    x->purpose = mcp_is_get(x)                ? MCP_FOR_LISTEN
-                 : x->in.kind == MCP_RESPONSE ? MCP_FOR_REPLY
-                 : x->in.kind == MCP_REQUEST  ? MCP_FOR_UNKNOWN
-                                              : MCP_FOR_EVERYONE;
+    if (mcp_is_get(x)) {
+        x->purpose = MCP_FOR_LISTEN;
+    } else if (x->in.kind == MCP_RESPONSE) {
+        x->purpose = MCP_FOR_REPLY;
+    } else {
+        x->purpose = x->in.kind == MCP_REQUEST ? MCP_FOR_UNKNOWN : MCP_FOR_EVERYONE;
+    }
     for (size_t i = 0; x->purpose == MCP_FOR_UNKNOWN && i < ARRAY_LEN(route_methods); i++) {
         const enum route_era other = x->stateless ? ERA_SESSIONS : ERA_STATELESS;
         if (slice_eq(x->in.method, slice_str(route_methods[i].name)) &&

@@ -90,10 +90,13 @@ static int cred_read_google(yyjson_val *obj, struct slice type, struct arena *a,
         ret->url = SLICE("https://oauth2.googleapis.com/token");
     }
     if (ret->id.n == 0 || ret->secret.n == 0 || (!account && ret->refresh.n == 0)) {
-        errmsg_set(err, "the Google credential is incomplete: %s is missing",
-                   ret->id.n == 0       ? account ? "client_email" : "client_id"
-                   : ret->secret.n == 0 ? account ? "private_key" : "client_secret"
-                                        : "refresh_token");
+        const char *missing = "refresh_token";
+        if (ret->id.n == 0) {
+            missing = account ? "client_email" : "client_id";
+        } else if (ret->secret.n == 0) {
+            missing = account ? "private_key" : "client_secret";
+        }
+        errmsg_set(err, "the Google credential is incomplete: %s is missing", missing);
         return Q_EINVAL;
     }
     return 0;

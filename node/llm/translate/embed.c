@@ -371,10 +371,14 @@ static void embed_choose_form(struct translate *t, const struct translate_target
         profile_find(NULL, to->dialect, to->model, &builtin);
         p = &builtin;
     }
-    t->embed_form = !to->vertex ? &embed_batch : p->embed_content ? &embed_content : &embed_predict;
-    t->batch_max = t->embed_form->inputs == NULL ? 1
-                   : p->embed_batch_max > 0      ? (size_t)p->embed_batch_max
-                                                 : EMBED_INPUTS_MAX;
+    t->embed_form = &embed_batch;
+    if (to->vertex) {
+        t->embed_form = p->embed_content ? &embed_content : &embed_predict;
+    }
+    t->batch_max = 1;
+    if (t->embed_form->inputs != NULL) {
+        t->batch_max = p->embed_batch_max > 0 ? (size_t)p->embed_batch_max : EMBED_INPUTS_MAX;
+    }
 }
 
 struct translate *translate_embed(struct arena *a, enum dialect from, struct slice body,

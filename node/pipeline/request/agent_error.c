@@ -172,7 +172,10 @@ static const char *agent_error_type(const struct req *r, const char *code)
     const bool is_budget = agent_has_code(code, "budget_exceeded");
 
     if (agent_is(r, AGENT_CLAUDE_CODE)) {
-        return is_budget ? "billing_error" : agent_is_policy(code) ? "policy_blocked" : NULL;
+        if (is_budget) {
+            return "billing_error";
+        }
+        return agent_is_policy(code) ? "policy_blocked" : NULL;
     }
     return is_budget && agent_is(r, AGENT_CODEX) ? "usage_limit_reached" : NULL;
 }

@@ -16,9 +16,13 @@ static void call_on_response(struct review_call *call, struct slice response)
     } else if (!call->unread && call->status == 200) {
         call->verdict = adapter_read(call->part, response, a);
     }
-    call->failure = call->status == 200 ? "its response has no verdict"
-                    : call->status == 0 ? "the connection failed"
-                                        : arena_printf(a, "it returned status %d", call->status);
+    if (call->status == 200) {
+        call->failure = "its response has no verdict";
+    } else if (call->status == 0) {
+        call->failure = "the connection failed";
+    } else {
+        call->failure = arena_printf(a, "it returned status %d", call->status);
+    }
     if (!call->unread) {
         buf_deinit(&call->response);
     }

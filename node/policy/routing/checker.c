@@ -39,7 +39,11 @@ static void checker_record(struct checker_check *k, const char *why)
 
     k->fails = why != NULL ? k->fails + 1 : 0;
     k->turn += why != NULL; /* Try the next credential; this one may be at fault. */
-    after = why == NULL ? HEALTH_UP : k->fails >= CHECKER_FAILS ? HEALTH_DOWN : before;
+    if (why == NULL) {
+        after = HEALTH_UP;
+    } else {
+        after = k->fails >= CHECKER_FAILS ? HEALTH_DOWN : before;
+    }
     if (after == before) {
         return;
     }

@@ -102,7 +102,9 @@ bool url_params_time(struct arena *a, struct slice text, struct slice *ret_text,
     }
     /* A space is the separator that Python prints, or the '+' of an offset that was not escaped. */
     for (size_t i = TIME_DATE_CHARS; i < text.n; i++) {
-        fixed[i] = fixed[i] != ' ' ? fixed[i] : i == TIME_DATE_CHARS ? 'T' : '+';
+        if (fixed[i] == ' ') {
+            fixed[i] = i == TIME_DATE_CHARS ? 'T' : '+';
+        }
     }
     if (civil_parse_any(fixed, &ms) != 0) {
         fixed[text.n] = 'Z';

@@ -81,9 +81,10 @@ static void native_fit_limit(struct native *n)
 /* Returns the name of the object that holds `effort`, or NULL for Chat Completions. */
 static const char *native_effort_parent(const struct native *n)
 {
-    return n->f.dialect == DIALECT_ANTHROPIC   ? "output_config"
-           : n->f.dialect == DIALECT_RESPONSES ? "reasoning"
-                                               : NULL;
+    if (n->f.dialect == DIALECT_ANTHROPIC) {
+        return "output_config";
+    }
+    return n->f.dialect == DIALECT_RESPONSES ? "reasoning" : NULL;
 }
 
 /* Reads the role of each message and the kind of its first block, which decide whether a thinking
@@ -380,9 +381,10 @@ static void native_fit_gemini(struct native *n)
 /* Returns the member by which a result names its call. */
 static const char *native_result_key(enum dialect d)
 {
-    return d == DIALECT_ANTHROPIC   ? "tool_use_id"
-           : d == DIALECT_RESPONSES ? "call_id"
-                                    : "tool_call_id";
+    if (d == DIALECT_ANTHROPIC) {
+        return "tool_use_id";
+    }
+    return d == DIALECT_RESPONSES ? "call_id" : "tool_call_id";
 }
 
 static bool native_accepts_id(const struct model_profile *p, struct slice id)

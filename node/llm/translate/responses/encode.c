@@ -57,7 +57,11 @@ static void responses_response(const struct translate *t, struct jsonw *w, bool 
     jsonw_kstr(w, "id", arena_join(t->arena, SLICE("resp_"), slice_str(t->id)));
     jsonw_kstr(w, "object", "response");
     jsonw_ki64(w, "created_at", t->now_s);
-    jsonw_kstr(w, "status", !done ? "in_progress" : why != NULL ? "incomplete" : "completed");
+    if (done) {
+        jsonw_kstr(w, "status", why != NULL ? "incomplete" : "completed");
+    } else {
+        jsonw_kstr(w, "status", "in_progress");
+    }
     jsonw_kbool(w, "background", false);
     jsonw_key(w, "error");
     jsonw_null(w);
@@ -174,10 +178,13 @@ static const struct responses_part_names *responses_part_names_of(const struct o
         custom = {"response.custom_tool_call_input.delta", "response.custom_tool_call_input.done",
                   "input", NULL};
 
-    return p->kind == CONV_CALL       ? p->custom ? &custom : &call
-           : p->kind == CONV_THINKING ? &reasoning
-           : p->kind == CONV_REFUSAL  ? &refusal
-                                      : &text;
+    if (p->kind == CONV_CALL) {
+        return p->custom ? &custom : &call;
+    }
+    if (p->kind == CONV_THINKING) {
+        return &reasoning;
+    }
+    return p->kind == CONV_REFUSAL ? &refusal : &text;
 }
 
 static void responses_encode_open(struct translate *t, const struct emit_event *s)

@@ -39,9 +39,8 @@ static void sheet_read(struct sheet *s, struct slice prefix, yyjson_val *object)
                 (void)strmap_put(&s->columns, name, cell);
             }
             cell->is_text = yyjson_is_str(v);
-            cell->text = cell->is_text       ? json_slice(v)
-                         : yyjson_is_null(v) ? SLICE("")
-                                             : attrs_text(v, &s->line);
+            cell->text =
+                cell->is_text || yyjson_is_null(v) ? json_slice(v) : attrs_text(v, &s->line);
         }
     }
 }
