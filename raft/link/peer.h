@@ -50,7 +50,7 @@ struct peer { /* Somebody we send to. */
     struct timer retry;
     struct stream *next; /* Takes the place of @stream when it is open. */
     struct timer renew;
-    uint64_t retries; /* Since the last welcome. */
+    uint64_t retries;          /* Since the last welcome. */
     uint64_t heard_ms;         /* When a frame of it came last; 0: never. */
     uint64_t caught_up_ms;     /* Since when it has what we have, and answers (members.c). */
     bool awaits_commit;        /* We have applied what this server submitted (submit.c). */

@@ -1,9 +1,9 @@
 /* The few bytes that change in a same-dialect request: spliced between slices of the blocks it
  * arrived in. */
-#include <stdlib.h>
 
 #include "base/check.h"
-#include "base/json.h"
+#include "base/jsonw.h"
+#include "base/split.h"
 #include "node/llm/dialect/scan.h"
 
 #define SPLICES_MAX 10
@@ -15,9 +15,12 @@ struct splice {
 struct splices {
     struct splice v[SPLICES_MAX]; /* In the order of `at`. */
     size_t n;
+    struct jsonw writer; /* Of the latest splice. */
+    struct jsonw fresh;  /* Of the members that are new. */
 };
 
-static struct buf *rewrite_splice(struct splices *s, size_t at, size_t end)
+/* Returns a writer for the new text, which is valid until the next splice. */
+static struct jsonw *rewrite_splice(struct splices *s, size_t at, size_t end)
 {
     size_t i = s->n++;
 
@@ -29,29 +32,22 @@ static struct buf *rewrite_splice(struct splices *s, size_t at, size_t end)
     s->v[i].at = at;
     s->v[i].end = end;
     buf_init(&s->v[i].text, 8192);
-    return &s->v[i].text;
-}
-
-static void rewrite_key(struct buf *out, enum chat_field f)
-{
-    buf_add_u8(out, '"');
-    buf_add_str(out, chat_fields[f]);
-    buf_add_str(out, "\":");
+    jsonw_init(&s->writer, &s->v[i].text);
+    return &s->writer;
 }
 
 /* The value of a field: replaced where it stands, else a first member of the object. All new
  * members share one splice. */
-static struct buf *rewrite_value(const struct chat_scan *s, struct splices *out, enum chat_field f,
-                                 struct buf *fresh, bool *ret_is_new)
+static struct jsonw *rewrite_value(const struct chat_scan *s, struct splices *out,
+                                   enum chat_field f)
 {
     const struct jsonscan_value *v = jsonscan_get(s->json, f);
 
-    *ret_is_new = v->kind == JSONSCAN_ABSENT;
-    if (!*ret_is_new) {
+    if (v->kind != JSONSCAN_ABSENT) {
         return rewrite_splice(out, v->at, v->end);
     }
-    rewrite_key(fresh, f);
-    return fresh;
+    jsonw_key_slice(&out->fresh, slice_str(chat_fields[f]));
+    return &out->fresh;
 }
 
 /* A value that is @n already stays as the client wrote it. */
@@ -60,44 +56,38 @@ static void rewrite_number(struct splices *out, const struct jsonscan_value *v, 
     uint64_t old;
 
     if (jsonscan_u64(v, INT64_MAX, &old) != 0 || old != (uint64_t)n) {
-        buf_add_decimal(rewrite_splice(out, v->at, v->end), (uint64_t)n);
+        jsonw_i64(rewrite_splice(out, v->at, v->end), n);
     }
 }
 
 /* All members but include_usage as they are, then include_usage. */
-static void rewrite_stream_options(const struct chat_scan *s, struct buf *out)
+static void rewrite_stream_options(const struct chat_scan *s, struct jsonw *w)
 {
     const struct jsonscan_value *v = jsonscan_get(s->json, FIELD_STREAM_OPTIONS);
     yyjson_doc *doc = NULL;
     yyjson_val *key, *val;
     size_t i, n;
 
-    buf_add_str(out, "{");
+    jsonw_obj(w);
     if (v->kind == JSONSCAN_OBJECT && v->captured &&
         json_parse(slice_of(v->raw, v->raw_n), &doc, NULL) == 0) {
         yyjson_obj_foreach(yyjson_doc_get_root(doc), i, n, key, val)
         {
-            size_t len;
-            char *text = yyjson_val_write(val, 0, &len);
-            struct jsonw w;
-            if (!yyjson_equals_str(key, "include_usage") && text != NULL) {
-                jsonw_init(&w, out);
-                jsonw_slice(&w, json_slice(key));
-                buf_add_str(out, ":");
-                buf_add(out, text, len);
-                buf_add_str(out, ",");
+            if (!yyjson_equals_str(key, "include_usage")) {
+                jsonw_key_slice(w, json_slice(key));
+                jsonw_val(w, val);
             }
-            free(text);
         }
         yyjson_doc_free(doc);
     }
-    buf_add_str(out, "\"include_usage\":true}");
+    jsonw_kbool(w, "include_usage", true);
+    jsonw_obj_end(w);
 }
 
 /* The bound stands in the field that the client has sent, or else in the provider's. Who sends both
  * is bound by both: servers differ in which one they take. */
 static void rewrite_bound(const struct chat_scan *s, const struct chat_change *c,
-                          struct splices *out, struct buf *fresh)
+                          struct splices *out)
 {
     bool responses = s->dialect == DIALECT_RESPONSES;
     bool is_old = slice_eq(slice_str(c->max_output_field), SLICE("max_tokens"));
@@ -107,12 +97,10 @@ static void rewrite_bound(const struct chat_scan *s, const struct chat_change *c
     enum chat_field other = is_old ? FIELD_MAX_COMPLETION_TOKENS : FIELD_MAX_TOKENS;
     const struct jsonscan_value *v = jsonscan_get(s->json, field);
     const struct jsonscan_value *w = jsonscan_get(s->json, other);
-    bool is_new, is_other = s->dialect == DIALECT_OPENAI && w->kind == JSONSCAN_NUMBER;
+    bool is_other = s->dialect == DIALECT_OPENAI && w->kind == JSONSCAN_NUMBER;
 
     if (is_other && c->max_output_field_only && v->kind == JSONSCAN_ABSENT) {
-        struct buf *member = rewrite_splice(out, w->key_at, w->end);
-        rewrite_key(member, field);
-        buf_add_decimal(member, (uint64_t)c->max_output);
+        jsonw_ki64(rewrite_splice(out, w->key_at, w->end), chat_fields[field], c->max_output);
         return;
     }
     if (is_other) {
@@ -121,10 +109,7 @@ static void rewrite_bound(const struct chat_scan *s, const struct chat_change *c
     if (v->kind == JSONSCAN_NUMBER || (is_other && c->max_output_field_only)) {
         rewrite_number(out, v, c->max_output);
     } else if (!is_other) {
-        buf_add_decimal(rewrite_value(s, out, field, fresh, &is_new), (uint64_t)c->max_output);
-        if (is_new) {
-            buf_add_str(fresh, ",");
-        }
+        jsonw_i64(rewrite_value(s, out, field), c->max_output);
     }
 }
 
@@ -178,42 +163,32 @@ static void rewrite_seed(const struct chat_scan *s, const struct chat_change *c,
     const struct jsonscan_value *v = jsonscan_get(s->json, FIELD_SEED);
 
     if (c->seed_field != NULL && v->kind != JSONSCAN_ABSENT && v->captured) {
-        buf_printf(rewrite_splice(out, v->key_at, v->end), "\"%s\":%.*s", c->seed_field,
-                   (int)v->raw_n, v->raw);
+        jsonw_kraw(rewrite_splice(out, v->key_at, v->end), c->seed_field,
+                   slice_of(v->raw, v->raw_n));
     }
 }
 
-/* "a,b" -> "anthropic_beta":["a","b"], */
-static void rewrite_beta(struct slice beta, struct buf *fresh)
+static void rewrite_beta(struct slice beta, struct jsonw *w)
 {
-    struct jsonw w;
-
-    buf_add_str(fresh, "\"anthropic_beta\":");
-    jsonw_init(&w, fresh);
-    jsonw_arr(&w);
+    jsonw_karr(w, "anthropic_beta");
     while (beta.n > 0) {
-        size_t end = slice_find(beta, ',');
-        jsonw_slice(&w, slice_trim(slice_of(beta.p, end)));
-        end += end < beta.n;
-        beta = slice_of(beta.p + end, beta.n - end);
+        jsonw_slice(w, slice_trim(split_next(&beta, ',')));
     }
-    jsonw_arr_end(&w);
-    buf_add_str(fresh, ",");
+    jsonw_arr_end(w);
 }
 
 static void rewrite_version(const struct chat_scan *s, const struct chat_change *c,
-                            struct splices *out, struct buf *fresh)
+                            struct splices *out)
 {
     const struct jsonscan_value *v = jsonscan_get(s->json, FIELD_MODEL);
 
     if (c->keep_model || v->kind == JSONSCAN_ABSENT) {
-        buf_printf(fresh, "\"anthropic_version\":\"%s\",", c->version);
+        jsonw_kstr(&out->fresh, "anthropic_version", c->version);
     } else {
-        buf_printf(rewrite_splice(out, v->key_at, v->end), "\"anthropic_version\":\"%s\"",
-                   c->version);
+        jsonw_kstr(rewrite_splice(out, v->key_at, v->end), "anthropic_version", c->version);
     }
     if (c->beta.n > 0) {
-        rewrite_beta(c->beta, fresh);
+        rewrite_beta(c->beta, &out->fresh);
     }
 }
 
@@ -241,8 +216,6 @@ void chat_rewrite(const struct chat_scan *s, const struct chat_change *c, const 
 {
     struct splices splices;
     struct buf fresh;
-    struct jsonw w;
-    bool is_new;
 
     if (s->path != NULL) {
         chunkq_share(out, body);
@@ -251,36 +224,27 @@ void chat_rewrite(const struct chat_scan *s, const struct chat_change *c, const 
     }
     splices.n = 0;
     buf_init(&fresh, 8192);
+    jsonw_init(&splices.fresh, &fresh);
     if (c->version != NULL) {
-        rewrite_version(s, c, &splices, &fresh);
+        rewrite_version(s, c, &splices);
     }
     if (c->model.n > 0 && (c->version == NULL || c->keep_model)) {
-        jsonw_init(&w, rewrite_value(s, &splices, FIELD_MODEL, &fresh, &is_new));
-        jsonw_slice(&w, c->model);
-        if (is_new) {
-            buf_add_str(&fresh, ",");
-        }
+        jsonw_slice(rewrite_value(s, &splices, FIELD_MODEL), c->model);
     }
     if (c->include_usage && !s->facts.include_usage) {
-        rewrite_stream_options(s,
-                               rewrite_value(s, &splices, FIELD_STREAM_OPTIONS, &fresh, &is_new));
-        if (is_new) {
-            buf_add_str(&fresh, ",");
-        }
+        rewrite_stream_options(s, rewrite_value(s, &splices, FIELD_STREAM_OPTIONS));
     }
     if (c->max_output >= 0) {
-        rewrite_bound(s, c, &splices, &fresh);
+        rewrite_bound(s, c, &splices);
     }
     if (c->standard_tier) {
-        buf_add_str(rewrite_value(s, &splices, FIELD_SERVICE_TIER, &fresh, &is_new), "\"default\"");
-        if (is_new) {
-            buf_add_str(&fresh, ",");
-        }
+        jsonw_str(rewrite_value(s, &splices, FIELD_SERVICE_TIER), "default");
     }
     rewrite_seed(s, c, &splices);
     if (fresh.n > 0) { /* The object is not empty: the comma is right. */
         size_t at = jsonscan_object_at(s->json) + 1;
-        buf_add_slice(rewrite_splice(&splices, at, at), buf_slice(&fresh));
+        buf_add_u8(&fresh, ',');
+        jsonw_items(rewrite_splice(&splices, at, at), buf_slice(&fresh));
     }
     buf_deinit(&fresh);
     rewrite_drops(s, c, body, &splices); /* Last: what is fresh stands before the first member. */

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/json.h"
+#include "base/jsonw.h"
 #include "node/llm/dialect/answer.h"
 #include "node/llm/dialect/scan.h"
 
@@ -165,45 +165,43 @@ int scan_path_end(struct chat_scan *s)
 
 /* --- rewriting --- */
 
-/* Inserts a member at the start of the object whose opening brace is at @at. */
-static void path_insert(struct chunkq *out, size_t at, bool empty, const char *text)
-{
-    char member[128];
-
-    (void)snprintf(member, sizeof member, "%s%s", text, empty ? "" : ",");
-    answer_replace(out, at + 1, at + 1, slice_str(member));
-}
-
 void scan_path_rewrite(const struct chat_scan *s, int64_t max_output, struct chunkq *out)
 {
     const struct jsonscan_value *config = path_either(s->json, PATH_CONFIG);
     const struct jsonscan_value *v = path_either(s->config, CONFIG_MAX_OUTPUT);
-    char text[64], inner[96];
+    const char *key = s->path->config[CONFIG_MAX_OUTPUT];
+    size_t at = config->at, end = config->end;
+    struct buf text;
+    struct jsonw w;
     uint64_t old;
 
     if (s->plain || max_output < 0 ||
         (jsonscan_u64(v, INT64_MAX, &old) == 0 && old == (uint64_t)max_output)) {
         return;
     }
+    buf_init(&text, 128);
+    jsonw_init(&w, &text);
     if (config->kind == JSONSCAN_OBJECT && v->kind != JSONSCAN_ABSENT) {
-        (void)snprintf(text, sizeof text, "%" PRId64, max_output);
-        answer_replace(out, config->at + v->at, config->at + v->end, slice_str(text));
-        return;
+        jsonw_i64(&w, max_output);
+        at = config->at + v->at;
+        end = config->at + v->end;
+    } else if (config->kind == JSONSCAN_OBJECT) {
+        jsonw_ki64(&w, key, max_output);
+        buf_add_str(&text, config->n_items > 0 ? "," : "");
+        at = end = config->at + 1;
+    } else if (config->kind != JSONSCAN_ABSENT) { /* The value is null. */
+        jsonw_obj(&w);
+        jsonw_ki64(&w, key, max_output);
+        jsonw_obj_end(&w);
+    } else {
+        jsonw_kobj(&w, s->path->fields[PATH_CONFIG]);
+        jsonw_ki64(&w, key, max_output);
+        jsonw_obj_end(&w);
+        buf_add_u8(&text, ','); /* The request is never empty: it has messages. */
+        at = end = jsonscan_object_at(s->json) + 1;
     }
-    (void)snprintf(text, sizeof text, "\"%s\":%" PRId64, s->path->config[CONFIG_MAX_OUTPUT],
-                   max_output);
-    if (config->kind == JSONSCAN_OBJECT) {
-        path_insert(out, config->at, config->n_items == 0, text);
-        return;
-    }
-    (void)snprintf(inner, sizeof inner, "{%s}", text);
-    if (config->kind != JSONSCAN_ABSENT) { /* The value is null. */
-        answer_replace(out, config->at, config->end, slice_str(inner));
-        return;
-    }
-    (void)snprintf(inner, sizeof inner, "\"%s\":{%s}", s->path->fields[PATH_CONFIG], text);
-    /* The request is never empty: it has messages. */
-    path_insert(out, jsonscan_object_at(s->json), false, inner);
+    answer_replace(out, at, end, buf_slice(&text));
+    buf_deinit(&text);
 }
 
 const struct jsonscan_value *scan_path_turns(const struct chat_scan *s)

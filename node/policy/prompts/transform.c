@@ -2,7 +2,7 @@
 
 #include "base/body/body.h"
 #include "base/check.h"
-#include "base/json.h"
+#include "base/jsonw.h"
 #include "node/policy/prompts/param.h"
 
 static bool transform_sets(const struct spec_transform *t, struct param_key meaning)
@@ -38,42 +38,36 @@ static bool transform_is_system(enum dialect d, const struct spec_said *m)
 }
 
 /* Writes one message, or with @system one item of the dialect's separate system prompt. */
-static void transform_item(enum dialect d, const struct spec_said *m, bool system, struct buf *out)
+static void transform_item(enum dialect d, const struct spec_said *m, bool system, struct jsonw *w)
 {
     static const char *const roles[] = {"system", "user", "assistant"};
-    struct jsonw w;
-
-    jsonw_init(&w, out);
-    jsonw_obj(&w);
+    jsonw_obj(w);
     if (d == DIALECT_GEMINI && !system) {
-        jsonw_kstr(&w, "role", m->role == TRANSFORM_USER ? "user" : "model");
-        jsonw_key(&w, "parts");
-        jsonw_arr(&w);
-        jsonw_obj(&w);
-        jsonw_kslice(&w, "text", m->content);
-        jsonw_obj_end(&w);
-        jsonw_arr_end(&w);
+        jsonw_kstr(w, "role", m->role == TRANSFORM_USER ? "user" : "model");
+        jsonw_key(w, "parts");
+        jsonw_arr(w);
+        jsonw_obj(w);
+        jsonw_kslice(w, "text", m->content);
+        jsonw_obj_end(w);
+        jsonw_arr_end(w);
     } else if (system) {
         if (d == DIALECT_ANTHROPIC) {
-            jsonw_kstr(&w, "type", "text");
+            jsonw_kstr(w, "type", "text");
         }
-        jsonw_kslice(&w, "text", m->content);
+        jsonw_kslice(w, "text", m->content);
     } else {
-        jsonw_kstr(&w, "role", roles[m->role]);
-        jsonw_kslice(&w, "content", m->content);
+        jsonw_kstr(w, "role", roles[m->role]);
+        jsonw_kslice(w, "content", m->content);
     }
-    jsonw_obj_end(&w);
+    jsonw_obj_end(w);
 }
 
 static void transform_items(const struct spec_said_list *list, enum dialect d, bool system,
-                            size_t from, struct buf *out)
+                            struct jsonw *w)
 {
     for (size_t i = 0; i < list->n; i++) {
         if (transform_is_system(d, &list->of[i]) == system) {
-            if (out->n > from) {
-                buf_add_u8(out, ',');
-            }
-            transform_item(d, &list->of[i], system, out);
+            transform_item(d, &list->of[i], system, w);
         }
     }
 }
@@ -81,72 +75,53 @@ static void transform_items(const struct spec_said_list *list, enum dialect d, b
 /* Writes @original with the transform's messages around it. @original is a list, a single item,
  * null or absent. */
 static void transform_list(const struct spec_transform *t, enum dialect d, bool system,
-                           struct body original, struct buf *out)
+                           struct body original, struct jsonw *w)
 {
     struct slice inner =
         body_is_given(original) ? body_text(original, BODY_WHOLE, NULL) : SLICE("");
-    size_t from;
 
     if (body_type(original) == BODY_ARRAY) {
         inner = slice_trim(slice_of(inner.p + 1, inner.n - 2));
     }
-    buf_add_u8(out, '[');
-    from = out->n;
-    transform_items(&t->prepend, d, system, from, out);
-    if (inner.n > 0) {
-        buf_add_str(out, out->n > from ? "," : "");
-        if (body_type(original) == BODY_STRING) {
-            buf_add_str(out, system ? "{\"type\":\"text\",\"text\":"
-                                    : "{\"role\":\"user\",\"content\":");
-            buf_add_slice(out, inner);
-            buf_add_u8(out, '}');
-        } else {
-            buf_add_slice(out, inner);
-        }
+    jsonw_arr(w);
+    transform_items(&t->prepend, d, system, w);
+    if (body_type(original) == BODY_STRING) {
+        jsonw_obj(w);
+        jsonw_kstr(w, system ? "type" : "role", system ? "text" : "user");
+        jsonw_kraw(w, system ? "text" : "content", inner);
+        jsonw_obj_end(w);
+    } else {
+        jsonw_items(w, inner);
     }
-    transform_items(&t->append, d, system, from, out);
-    buf_add_u8(out, ']');
+    transform_items(&t->append, d, system, w);
+    jsonw_arr_end(w);
 }
 
-static void transform_copy(const struct body_iter *member, struct buf *out)
+static void transform_copy(const struct body_iter *member, struct jsonw *w)
 {
-    buf_add_str(out, out->p[out->n - 1] != '{' ? "," : "");
-    body_add_json(member->name, out);
-    buf_add_u8(out, ':');
-    body_add_json(member->value, out);
-}
-
-static void transform_key(struct buf *out, struct slice name)
-{
-    struct jsonw w;
-
-    if (out->p[out->n - 1] != '{') {
-        buf_add_u8(out, ',');
-    }
-    jsonw_init(&w, out);
-    jsonw_slice(&w, name);
-    buf_add_u8(out, ':');
+    jsonw_key_raw(w, body_text(member->name, BODY_WHOLE, NULL));
+    jsonw_raw(w, body_text(member->value, BODY_WHOLE, NULL));
 }
 
 /* Writes Gemini's system instruction, {"parts": [...]}. */
 static void transform_instruction(const struct spec_transform *t, struct body original,
-                                  struct buf *out)
+                                  struct jsonw *w)
 {
     const bool is_object = body_type(original) == BODY_OBJECT;
     struct body parts = is_object ? (struct body){0} : original;
     struct body_iter it;
 
-    buf_add_u8(out, '{');
+    jsonw_obj(w);
     for (body_iter_init(&it, original); is_object && body_next(&it);) {
         if (slice_eq(it.key, SLICE("parts"))) {
             parts = it.value;
         } else {
-            transform_copy(&it, out);
+            transform_copy(&it, w);
         }
     }
-    transform_key(out, SLICE("parts"));
-    transform_list(t, DIALECT_GEMINI, true, parts, out);
-    buf_add_u8(out, '}');
+    jsonw_key_slice(w, SLICE("parts"));
+    transform_list(t, DIALECT_GEMINI, true, parts, w);
+    jsonw_obj_end(w);
 }
 
 /* --- the body --- */
@@ -157,13 +132,13 @@ struct transform_names {
 };
 
 static void transform_system(const struct spec_transform *t, enum dialect d, const char *name,
-                             struct body original, struct buf *out)
+                             struct body original, struct jsonw *w)
 {
-    transform_key(out, slice_str(name));
+    jsonw_key_slice(w, slice_str(name));
     if (d == DIALECT_GEMINI) {
-        transform_instruction(t, original, out);
+        transform_instruction(t, original, w);
     } else {
-        transform_list(t, d, true, original, out);
+        transform_list(t, d, true, original, w);
     }
 }
 
@@ -216,35 +191,39 @@ static bool transform_is_given(const struct spec_transform *t, enum dialect d, s
     return found;
 }
 
-static void transform_add(const struct spec_member *m, enum dialect d, struct buf *out)
+static void transform_add(const struct spec_member *m, enum dialect d, struct jsonw *w)
 {
     struct slice name = param_name(d, m->name);
     /* Only OpenAI takes a single stop sequence without a list. */
-    size_t wrap = slice_eq(m->name, SLICE("stop")) && !slice_eq(name, m->name) &&
-                  body_type(body_of_text(m->json)) == BODY_STRING;
+    const bool wrap = slice_eq(m->name, SLICE("stop")) && !slice_eq(name, m->name) &&
+                      body_type(body_of_text(m->json)) == BODY_STRING;
 
-    transform_key(out, name);
-    buf_add(out, "[", wrap);
-    buf_add_slice(out, m->json);
-    buf_add(out, "]", wrap);
+    jsonw_key_slice(w, name);
+    if (wrap) {
+        jsonw_arr(w);
+    }
+    jsonw_raw(w, m->json);
+    if (wrap) {
+        jsonw_arr_end(w);
+    }
 }
 
 /* Adds the parameters of `set` and `default` that belong into @object: the body, or with @nested
  * its `generationConfig`. */
 static void transform_parameters(const struct spec_transform *t, enum dialect d, bool nested,
-                                 struct body object, struct buf *out)
+                                 struct body object, struct jsonw *w)
 {
     for (size_t i = 0; i < t->set.n; i++) {
         if (param_is_nested(d, t->set.of[i].name) == nested &&
             !transform_is_repeated(&t->set, i, d)) {
-            transform_add(&t->set.of[i], d, out);
+            transform_add(&t->set.of[i], d, w);
         }
     }
     for (size_t i = 0; i < t->otherwise.n; i++) {
         const struct spec_member *m = &t->otherwise.of[i];
         if (param_is_nested(d, m->name) == nested && !transform_is_repeated(&t->otherwise, i, d) &&
             !transform_is_given(t, d, object, m->name)) {
-            transform_add(m, d, out);
+            transform_add(m, d, w);
         }
     }
 }
@@ -260,34 +239,35 @@ static bool transform_has_nested(const struct spec_members *list, enum dialect d
 }
 
 /* Copies the Gemini request @body with the parameters applied to its `generationConfig`. */
-static void transform_config(const struct spec_transform *t, struct body body, struct buf *out)
+static void transform_config(const struct spec_transform *t, struct body body, struct jsonw *w)
 {
     const enum dialect d = DIALECT_GEMINI;
     const struct param_key name = param_key(d, SLICE("generationConfig"));
     struct body config = {0};
     struct body_iter it;
 
-    buf_add_u8(out, '{');
+    jsonw_obj(w);
     for (body_iter_init(&it, body); body_next(&it);) {
         if (!param_matches(name, it.key)) {
-            transform_copy(&it, out);
+            transform_copy(&it, w);
         } else if (body_type(it.value) == BODY_OBJECT) {
             config = it.value;
         }
     }
-    transform_key(out, name.name);
-    buf_add_u8(out, '{');
+    jsonw_key_slice(w, name.name);
+    jsonw_obj(w);
     for (body_iter_init(&it, config); body_next(&it);) {
         if (!transform_replaces(t, d, it.key)) {
-            transform_copy(&it, out);
+            transform_copy(&it, w);
         }
     }
-    transform_parameters(t, d, true, config, out);
-    buf_add_str(out, "}}");
+    transform_parameters(t, d, true, config, w);
+    jsonw_obj_end(w);
+    jsonw_obj_end(w);
 }
 
 static void transform_outer(const struct spec_transform *t, enum dialect d, bool bare,
-                            struct body body, struct buf *out)
+                            struct body body, struct jsonw *w)
 {
     static const struct transform_names names[DIALECT_N_] = {
         [DIALECT_OPENAI] = {"messages", "", ""},
@@ -300,48 +280,51 @@ static void transform_outer(const struct spec_transform *t, enum dialect d, bool
     bool add_system = !bare && transform_has_messages(t, d, true);
     struct body_iter it;
 
-    buf_add_u8(out, '{');
+    jsonw_obj(w);
     for (body_iter_init(&it, body); body_next(&it);) {
         const struct body original = it.value;
         if (add_messages && slice_eq(it.key, slice_str(n->list))) {
-            transform_key(out, slice_str(n->list));
-            transform_list(t, d, false, original, out);
+            jsonw_key_slice(w, slice_str(n->list));
+            transform_list(t, d, false, original, w);
             add_messages = false;
         } else if (add_system && it.key.n > 0 &&
                    (slice_eq(it.key, slice_str(n->system)) ||
                     slice_eq(it.key, slice_str(n->system_alias)))) {
-            transform_system(t, d, n->system, original, out);
+            transform_system(t, d, n->system, original, w);
             add_system = false;
         } else if (!transform_has(&t->drop, it.key) && !transform_replaces(t, d, it.key)) {
-            transform_copy(&it, out);
+            transform_copy(&it, w);
         }
     }
     if (add_messages) {
-        transform_key(out, slice_str(n->list));
-        transform_list(t, d, false, (struct body){0}, out);
+        jsonw_key_slice(w, slice_str(n->list));
+        transform_list(t, d, false, (struct body){0}, w);
     }
     if (add_system) {
-        transform_system(t, d, n->system, (struct body){0}, out);
+        transform_system(t, d, n->system, (struct body){0}, w);
     }
-    transform_parameters(t, d, false, body, out);
-    buf_add_u8(out, '}');
+    transform_parameters(t, d, false, body, w);
+    jsonw_obj_end(w);
 }
 
 void transform_body(const struct spec_transform *t, enum dialect d, bool bare, struct slice body,
                     struct buf *out)
 {
+    struct jsonw w, outer_w;
     struct buf outer;
 
+    jsonw_init(&w, out);
     if (!transform_has_nested(&t->set, d) && !transform_has_nested(&t->otherwise, d)) {
-        transform_outer(t, d, bare, body_of_text(body), out);
+        transform_outer(t, d, bare, body_of_text(body), &w);
         return;
     }
     buf_init(&outer, out->cap);
-    transform_outer(t, d, bare, body_of_text(body), &outer);
+    jsonw_init(&outer_w, &outer);
+    transform_outer(t, d, bare, body_of_text(body), &outer_w);
     if (outer.full) {
         out->full = true;
     } else {
-        transform_config(t, body_of_text(buf_slice(&outer)), out);
+        transform_config(t, body_of_text(buf_slice(&outer)), &w);
     }
     buf_deinit(&outer);
 }
