@@ -133,5 +133,5 @@ test('connections cannot take the descriptors of files, the admin port or health
   await c.until('all are held', async () => held.length === responses.length - 1);
   held.forEach((respond) => respond());
   assert.deepEqual(new Set((await Promise.all(responses.slice(0, -1))).map((r) => r.status)), new Set([200]));
-  assert.match(c.log('n1'), /file descriptors are short/);
+  await c.until('it is logged', async () => c.log('n1').includes('file descriptors are short'));
 });

@@ -60,7 +60,8 @@ test.after(() => c.stop());
 test('QuorateCertificateExpiring: a certificate and the CA are renewed without a restart', { timeout: 120000 }, async () => {
   const names = () => openssl('x509', '-in', 'n1.pem', '-noout', '-ext', 'subjectAltName'), before = names();
   openssl('x509', '-in', 'ca.pem', '-signkey', 'ca.key', '-days', '15', '-out', 'ca.soon');
-  openssl('x509', '-in', 'n1.pem', '-CA', 'ca.pem', '-CAkey', 'ca.key', '-days', '10', '-out', 'n1.soon');
+  openssl('req', '-x509', '-key', 'n1.key', '-subj', '/CN=n1', '-CA', 'ca.pem', '-CAkey', 'ca.key', '-days', '10', '-out', 'n1.soon',
+    '-addext', 'subjectAltName=DNS:n1,DNS:localhost,IP:127.0.0.1', '-addext', 'basicConstraints=CA:FALSE');
   fs.mkdirSync(path.join(c.dir, 'cluster'));
   for (const name of ['ca', 'n1']) {
     fs.renameSync(path.join(c.dir, `${name}.soon`), path.join(c.dir, `${name}.pem`));
@@ -87,7 +88,7 @@ test('QuorateNoLeader: after disaster recovery, a running gateway follows it', {
   assert.match(await follow('changes nothing', n1), /n2 \(voter, raft id \d+\) is dropped/);
   await follow('cluster recover --config /etc/quorate/quorated.yaml --i-know', n1);
   await c.ready([n1]);
-  await c.admin('POST', `keys/${old.name}/revoke`, {});
+  await c.admin('POST', `keys/${old.id}/revoke`, {});
   const fresh = await c.key({ team: 'a' }), pid = gateway.process.pid;
   await c.until('the gateway knows the new key', async () => await chat(gateway, fresh) === 200);
   assert.equal(gateway.process.pid, pid);
@@ -130,6 +131,6 @@ test('Restore: root restores for the service user, and a gateway rejoins with it
 
   await c.until('the forgotten server notices', async () => await readyz(n3) === 'superseded');
   assert.equal(await chat(n3, lost), 'not_ready');
-  assert.match(c.log('n3'), /restored or recovered without this node/);
+  await c.until('it is logged', async () => c.log('n3').includes('restored or recovered without this node'));
   assert.deepEqual([...unused], [], 'every block of the manual was run');
 });
