@@ -4,7 +4,8 @@
 
 #include "base/rng.h"
 
-#define BACKOFF_JITTER_PERCENT 25 /* Enough to keep nodes that fail together from retrying together. */
+/* Enough to keep nodes that fail together from retrying together. */
+#define BACKOFF_JITTER_PERCENT 25
 
 struct backoff {
     uint64_t first_ms, max_ms; /* The delay doubles from the one up to the other. */
