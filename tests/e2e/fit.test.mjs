@@ -23,6 +23,7 @@ test('requests are fitted to the model that an attempt calls', { timeout: 120000
     gpt: { dialect: 'openai', base_url: `${mock.url}/v1`, prices: 'openai', responses: true },
     google: { dialect: 'openai', base_url: `${mock.url}/v1`, prices: 'gemini' },
     deepseek: { dialect: 'openai', base_url: `${mock.url}/v1`, prices: 'deepseek' },
+    generic: { dialect: 'openai', base_url: `${mock.url}/v1` },
     claude: { dialect: 'anthropic', base_url: mock.url },
     vertex: { dialect: 'gemini', base_url: `${mock.url}/v1/projects/p/locations/global/publishers/google` },
   });
@@ -56,6 +57,11 @@ test('requests are fitted to the model that an attempt calls', { timeout: 120000
     assert.equal(await path('gpt-5.4', { reasoning_effort: 'low' }), '/v1/chat/completions');
     const sent = await ask('/v1/messages', { ...agent, model: 'gpt/gpt-5.4', tools: [{ name: 'f', input_schema: { type: 'object' } }] });
     assert.deepEqual([sent.url, sent.body.reasoning.effort, sent.ignored], ['/v1/responses', 'high', null]);
+  });
+
+  await t.test('an unknown model gets only tool names that the Chat Completions API allows', async () => {
+    const { body } = await ask('/v1/messages', { model: 'generic/own', max_tokens: 10, messages, tools: [{ name: 'fs.read', input_schema: { type: 'object' } }] });
+    assert.match(body.tools[0].function.name, /^fs_read_[0-9a-f]{10}$/);
   });
 
   await t.test('a request in the same dialect is changed only for a route, and only if necessary', async () => {
