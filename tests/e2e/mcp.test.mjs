@@ -231,6 +231,17 @@ test('rate limits apply, also inside a batch', async (t) => {
   assert.equal(server.calls().length, 1);
 });
 
+test('the request ID of a batch leads to the records of its calls', async (t) => {
+  await serve(t, 'batched');
+  const client = await open(await grant(cluster, 'batched', { tools: ['batched'] }), '/mcp', '2025-03-26');
+  const call = (id) => ({ jsonrpc: '2.0', id, method: 'tools/call', params: { name: 'batched__echo', arguments: { text: 'x' } } });
+  const response = await client.fetch('POST', JSON.stringify([call(1), { jsonrpc: '2.0', id: 2, method: 'ping' }, call(3)]));
+  const record = (id) => cluster.until('the record', async () => (await cluster.admin('GET', `requests?id=${id}`)).items[0]);
+  const batch = await record(response.headers.get('x-request-id'));
+  const calls = await Promise.all(batch.why.match(/req_\w+/g).map(record));
+  assert.deepEqual(calls.map((r) => r.model), ['batched__echo', 'batched__echo']);
+});
+
 test('guardrails check arguments, headers, results, resumed streams and tasks', async (t) => {
   const server = await serve(t, 'guarded'), guardrail = (name, on, check) => ({ kind: 'guardrail', name, spec: { match: { team: 'guarded' }, on, checks: [check] } });
   const judge = http.createServer(async (req, res) => res.end(JSON.stringify({ action: /forbidden/.test(Buffer.concat(await Array.fromAsync(req))) ? 'BLOCKED' : 'NONE' })));

@@ -10,11 +10,37 @@ struct mcp_batch {
     size_t n, at;
     struct headers headers;
     struct subrequest *inner;
+    char inner_id[RECORD_ID_BYTES];
     struct chunkq response; /* Of @inner. */
     struct chunkq out;
 };
 
 static void batch_on_response(void *owner, int status, struct slice unused);
+
+static void batch_on_head(void *owner, int status, const struct headers *h)
+{
+    struct mcp_batch *b = ((struct mcp_exchange *)owner)->batch;
+
+    (void)status;
+    (void)slice_copy_str(headers_get(h, "x-request-id"), b->inner_id, sizeof b->inner_id);
+}
+
+/* The client knows only the ID of the batch, so that must lead to the records of its messages. */
+static void batch_name_record(struct req *r, const struct mcp_batch *b)
+{
+    struct record inner;
+
+    if (!record_ring_find(&r->worker->records, slice_str(b->inner_id), &inner)) {
+        return;
+    }
+    if (r->log.only_errors) {
+        r->log.only_errors = false;
+        r->log.rpc_method = SLICE("batch");
+        memcpy(r->record->provider, inner.provider, sizeof inner.provider);
+        record_why(r->record, "The calls of this batch have their own records:");
+    }
+    record_why(r->record, "%s", b->inner_id);
+}
 
 static void batch_send(void *owner)
 {
@@ -22,8 +48,10 @@ static void batch_send(void *owner)
     struct mcp_batch *b = x->batch;
     struct exchange *e = x->req->exchange;
 
-    b->inner = subrequest_start_into(e, exchange_request(e)->path, &b->headers,
-                                     b->messages[b->at++], &b->response, batch_on_response, x);
+    b->inner_id[0] = 0;
+    b->inner =
+        subrequest_start_into(e, exchange_request(e)->path, &b->headers, b->messages[b->at++],
+                              &b->response, batch_on_head, batch_on_response, x);
 }
 
 static void batch_on_response(void *owner, int status, struct slice unused)
@@ -33,6 +61,7 @@ static void batch_on_response(void *owner, int status, struct slice unused)
 
     (void)unused;
     b->inner = NULL;
+    batch_name_record(x->req, b);
     if (status == 401 || status == 404) { /* These concern the whole batch. */
         req_resume(x->req, mcp_respond_take(x, status, &b->response));
         return;

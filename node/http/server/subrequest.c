@@ -142,7 +142,7 @@ static struct subrequest *subrequest_new(struct exchange *as, const struct subre
     i->owner = r->owner;
     i->on_head = r->on_head;
     i->into = into;
-    i->client = r->on_head != NULL ? as : NULL;
+    i->client = r->on_head != NULL && into == NULL ? as : NULL;
     buf_init(&i->response, UPSTREAM_JSON_BYTES_MAX);
     loop_task_init(&i->drain, subrequest_on_drain);
     loop_task_init(&i->done, subrequest_on_done);
@@ -198,10 +198,11 @@ struct subrequest *subrequest_start(struct exchange *as, struct slice path, cons
 
 struct subrequest *subrequest_start_into(struct exchange *as, struct slice path,
                                          const struct headers *h, struct slice body,
-                                         struct chunkq *into, subrequest_cb cb, void *owner)
+                                         struct chunkq *into, subrequest_head_cb on_head,
+                                         subrequest_cb cb, void *owner)
 {
     const struct subrequest_relay r = {
-        as->session->serve, subrequest_key(as), path, body, h, NULL, cb, owner};
+        as->session->serve, subrequest_key(as), path, body, h, on_head, cb, owner};
 
     return subrequest_new(as, &r, into);
 }

@@ -8,15 +8,18 @@
 struct subrequest;
 /* @status is 0 if the subrequest was aborted. The subrequest is freed when this returns. */
 typedef void (*subrequest_cb)(void *owner, int status, struct slice response);
+/* Receives the head of a response, possibly from within the call that starts the subrequest. */
+typedef void (*subrequest_head_cb)(void *owner, int status, const struct headers *h);
 /* POSTs @body to @path with headers @h on behalf of @as. @cb is called once, never from within this
  * call, unless subrequest_cancel() comes first. The caller must cancel before @as ends. */
 struct subrequest *subrequest_start(struct exchange *as, struct slice path, const struct headers *h,
                                     struct slice body, subrequest_cb cb, void *owner);
 /* Like subrequest_start(), but the response is appended to @into without a copy or a limit, and @cb
- * gets none. */
+ * gets none. @on_head only observes the head. */
 struct subrequest *subrequest_start_into(struct exchange *as, struct slice path,
                                          const struct headers *h, struct slice body,
-                                         struct chunkq *into, subrequest_cb cb, void *owner);
+                                         struct chunkq *into, subrequest_head_cb on_head,
+                                         subrequest_cb cb, void *owner);
 /* Like subrequest_start(), but sends to @to, another listener on this loop, which treats the
  * request as external. */
 struct serve;
@@ -27,16 +30,13 @@ struct subrequest *subrequest_forward(struct serve *to, struct exchange *as, str
 struct subrequest *subrequest_start_as_key(struct serve *to, struct slice key, struct slice path,
                                            const struct headers *h, struct slice body,
                                            subrequest_cb cb, void *owner);
-/* Receives the head of a relayed response, possibly from within subrequest_relay(), and must pass
- * one on with exchange_respond(). */
-typedef void (*subrequest_head_cb)(void *owner, int status, const struct headers *h);
 struct subrequest_relay {
     struct serve *to;
     struct slice key; /* The ID of the API key to run as, or empty if the headers have a key. */
     struct slice path, body;
     const struct headers *headers;
-    subrequest_head_cb on_head;
-    subrequest_cb on_end; /* It gets no response, and ends the client's exchange. */
+    subrequest_head_cb on_head; /* It must pass a head on with exchange_respond(). */
+    subrequest_cb on_end;       /* It gets no response, and ends the client's exchange. */
     void *owner;
 };
 /* Like subrequest_forward(), but the response's body goes to @client as it arrives. */
