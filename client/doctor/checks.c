@@ -281,10 +281,11 @@ static void checks_dataset_copy(struct checks *c, yyjson_val *member)
 static void checks_dataset_store(struct checks *c, yyjson_val *node)
 {
     if (checks_number(node, "metrics.quorate_authored_lost", 0) > 0) {
-        checks_report(c, CHECKS_FAILED,
-                      "%s has lost datasets or scores that no other node had. Restore a backup or "
-                      "accept that, and delete authored.lost in its data directory.",
-                      checks_node_name(node));
+        checks_report(
+            c, CHECKS_FAILED,
+            "%s may have lost datasets or scores that no other node had. Restore a backup "
+            "or accept that, and delete authored.lost in its data directory.",
+            checks_node_name(node));
     }
     if (checks_number(node, "metrics.quorate_authored_refusing", 0) > 0) {
         checks_report(c, CHECKS_WARNING,

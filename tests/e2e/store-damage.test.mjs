@@ -100,7 +100,7 @@ for (const [name, share] of [['a damaged table', 0.5], ['a damaged manifest', 1]
     assert.ok(count >= share * SPANS, `${count} spans are left`);
     assert.deepEqual(missing, count < SPANS ? [n.name] : []);
 
-    await c.until('doctor reports the loss', async () => /failed .*n1 has lost datasets/.test(await doctor(c, 'datasets')));
+    await c.until('doctor reports the loss', async () => /failed .*n1 may have lost datasets/.test(await doctor(c, 'datasets')));
     const items = await countItems(c, n, key);
     assert.ok(items >= share * ITEMS, `${items} items are left`);
     t.diagnostic(`${count} of ${SPANS} spans and ${items} of ${ITEMS} items are left`);

@@ -32,7 +32,7 @@ test('revocations and changes that free space go through on a leader whose disk 
   await c.admin('DELETE', 'teams/unused');
   await c.admin('DELETE', 'requests?team=a&user=someone');
   assert.equal((await call(c, n, own.secret, '/api/public/dataset-items/one', undefined, 'DELETE')).status, 200);
-  await c.admin('DELETE', 'datasets/gold');
+  await c.admin('DELETE', `datasets/${(await c.admin('GET', 'datasets')).items[0].name}`);
 });
 
 test('a record store that hangs is passed over, and doctor names it', { timeout: 120000 }, async (t) => {

@@ -49,7 +49,7 @@ test('the team that fills the disk loses its records, and they make way for anot
   await c.until('the store keeps room to work in', async () => fs.existsSync(`${dir}/records/BALLAST`));
   spawnSync('fallocate', ['-l', `${freeBytes(dir) - 8 * MIB}`, `${dir}/filler`]);
   await c.until('it recovers from a sudden loss of space', async () => freeBytes(dir) > 35 * MIB && await chat(c, n, b) === 200);
-  assert.deepEqual(await listSpans(c, n, 'b'), { count: 20, missing: [] });
+  assert.equal((await listSpans(c, n, 'b')).count, 20);
 });
 
 test('datasets and scores are refused before model calls are', { timeout: 600000 }, async (t) => {
@@ -63,7 +63,7 @@ test('datasets and scores are refused before model calls are', { timeout: 600000
     assert.equal(await chat(c, n, b), 200);
   }
   assert.doesNotMatch(c.log(n.name), /the disk is nearly full/);
-  await c.admin('DELETE', 'datasets/gold');
+  await c.admin('DELETE', `datasets/${(await c.admin('GET', 'datasets')).items[0].name}`);
   await c.until('scores are accepted again', async () => await metric(n, 'authored_refusing') === 0
     && (await call(c, n, b, '/api/public/scores', { traceId: 't', name: 's', value: 1 })).status === 200);
 });

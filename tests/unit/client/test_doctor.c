@@ -127,7 +127,7 @@ static void test_incomplete_copies_name_their_server(void **state)
     expect(STORE("{'off':false,'to_fetch':7}"), CHECKS_WARNING, "d is repairing, with 7 records");
     expect(COPY(2), CHECKS_WARNING, "b has an incomplete copy");
     expect(COPY(0), CHECKS_FAILED, "No reachable server has all datasets");
-    expect(WITH("authored_lost", 1), CHECKS_FAILED, "a has lost datasets");
+    expect(WITH("authored_lost", 1), CHECKS_FAILED, "a may have lost datasets");
     expect(WITH("authored_refusing", 1), CHECKS_WARNING, "a refuses dataset rows");
 }
 
