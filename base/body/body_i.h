@@ -1,6 +1,6 @@
-/* Inside the module, a struct body also serves as a cursor over the bytes [at_, end_). Of those,
- * here_ are contiguous at p_, or more if the value ends within its chunk. Until is_measured_ is set,
- * end_ is only a limit. */
+/* Inside the module, a struct body also serves as a cursor over the bytes [at_, end_). The here_
+ * bytes at p_ are contiguous, and may extend beyond end_. Until is_measured_ is set, end_ is only a
+ * limit. */
 #ifndef BASE_BODY_BODY_I_H_
 #define BASE_BODY_BODY_I_H_
 

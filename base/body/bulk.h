@@ -1,5 +1,6 @@
 /* For the few algorithms that must not read the bulk of a long conversation on each turn:
- * translation, the prompt bound, guardrails and the cache key. All other code needs only body.h. */
+ * translation, the prompt bound, guardrails and the cache key; and for those that follow a large
+ * response. All other code needs only body.h. */
 #ifndef BASE_BODY_BULK_H_
 #define BASE_BODY_BULK_H_
 
@@ -109,5 +110,24 @@ void body_edit_feed(const struct body_edit *e, const struct chunkq *body, body_p
 /* After body_edit_is_intact(): does the same before body_edit_finish(), and leaves that next to no
  * work. */
 void body_edit_seal(struct body_edit *e, body_piece_cb cb, void *arg);
+
+/* --- a response that is not held ---
+ * Collects the JSON of a response as it arrives, with long strings such as images empty. It is for
+ * code that needs only IDs and a status. */
+
+#define BODY_INCOMING_STRING_BYTES_MAX 4096
+
+struct body_incoming {
+    struct buf text; /* The owner initializes and frees it. The rest starts zeroed. */
+
+    size_t string_at_; /* Where the unfinished string begins in `text`; 0 if there is none. */
+    size_t string_bytes_, taken_;
+    bool escaped_;
+};
+
+void body_incoming_add(struct body_incoming *a, struct slice more);
+/* The same for a stream, whose text is not kept. Returns what has become final, which is valid
+ * until the next call. */
+struct slice body_incoming_pass(struct body_incoming *a, struct slice more);
 
 #endif /* BASE_BODY_BULK_H_ */

@@ -71,7 +71,7 @@ size_t jsonscan_object_at(
         *s); /* Offset of the opening brace: where a first member can be spliced in, after it. */
 bool jsonscan_object_empty(const struct jsonscan *s);
 /* Returns @bytes as a body. If they are what @s has accepted, the body uses its index, and is valid
- * until the next reset. @messages and @tools are what BODY_SETTINGS leaves out; they may be NULL. */
+ * until the next reset. BODY_SETTINGS leaves out @messages and @tools, which may be NULL. */
 struct body jsonscan_body(struct jsonscan *s, const struct chunkq *bytes,
                           const struct jsonscan_value *messages,
                           const struct jsonscan_value *tools);

@@ -1,5 +1,5 @@
-/* Searches at any depth. Encoders do not escape letters, so a substring search finds the candidates.
- * Only in a text that does have such an escape is every string a candidate. */
+/* Searches at any depth. Encoders do not escape letters, so a substring search finds the
+ * candidates. Only in a text that does have such an escape is every string a candidate. */
 #include <ctype.h>
 
 #include "base/body/body_i.h"

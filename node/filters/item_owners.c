@@ -1,11 +1,11 @@
 /* Records which team is given the items of a stored response, so that item_references.c can refuse
  * them to other teams. They come from the provider, or from a cache that several teams share. */
+#include "base/body/bulk.h"
 #include "base/http/sse.h"
 #include "base/json.h"
 #include "node/filters/filters.h"
 #include "node/gov/lease/owners.h"
 #include "node/pipeline/attempt/attempt.h"
-#include "node/pipeline/call/abridged.h"
 #include "node/pipeline/call/call.h"
 #include "node/policy/items/stored_id.h"
 
@@ -19,8 +19,8 @@ struct items_found {
 
 struct items_reader {
     struct gov_worker *gov;
-    struct slice owner;       /* A copy, because an attempt can outlive its request. */
-    struct abridged document; /* Of a stream, it keeps only an unfinished string. */
+    struct slice owner;            /* A copy, because an attempt can outlive its request. */
+    struct body_incoming document; /* Of a stream, it keeps only an unfinished string. */
     struct sse events;
     bool is_stream;
     bool is_off; /* Nothing more is recorded. */
@@ -102,9 +102,10 @@ static void items_feed(void *state, const char *p, size_t n)
     struct items_reader *t = state;
 
     if (!t->is_off && t->is_stream) {
-        abridged_add_events(&t->document, slice_of(p, n), &t->events, items_on_event, t);
+        const struct slice text = body_incoming_pass(&t->document, slice_of(p, n));
+        (void)sse_feed(&t->events, text.p, text.n, items_on_event, t);
     } else if (!t->is_off) {
-        abridged_add(&t->document, slice_of(p, n));
+        body_incoming_add(&t->document, slice_of(p, n));
     }
 }
 

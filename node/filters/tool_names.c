@@ -3,10 +3,10 @@
 #include <ctype.h>
 #include <string.h>
 
+#include "base/body/bulk.h"
 #include "base/thresholds.h"
 #include "node/filters/filters.h"
 #include "node/pipeline/attempt/attempt.h"
-#include "node/pipeline/call/abridged.h"
 
 #define TOOL_NAMES_MAX   32
 #define TOOL_NAMES_DEPTH 8
@@ -15,7 +15,7 @@ struct tool_names {
     struct req *req;
     bool is_stream;
     /* The unfinished line of a stream, or the whole of another response. */
-    struct abridged pending;
+    struct body_incoming pending;
     bool is_long; /* Only then is @pending abridged. */
     struct slice names[TOOL_NAMES_MAX];
     size_t n;
@@ -92,13 +92,13 @@ static void tool_names_append(struct tool_names *t, struct slice more)
     if (!t->is_long && t->pending.text.n + more.n > THRESHOLD_PARSE_BYTES) {
         struct buf plain = t->pending.text;
         t->is_long = true;
-        t->pending = (struct abridged){0};
+        t->pending = (struct body_incoming){0};
         buf_init(&t->pending.text, plain.cap);
-        abridged_add(&t->pending, buf_slice(&plain));
+        body_incoming_add(&t->pending, buf_slice(&plain));
         buf_deinit(&plain);
     }
     if (t->is_long) {
-        abridged_add(&t->pending, more);
+        body_incoming_add(&t->pending, more);
     } else {
         buf_add_slice(&t->pending.text, more);
     }

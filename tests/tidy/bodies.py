@@ -19,7 +19,7 @@ STRING = re.compile(r'"(?:\\.|[^"\\\n])*"')
 SYNTAX = re.compile(r'\\"|^"(?:\{\}|\[\]|\\\\u[0-9a-fA-F]*)"$')
 QUOTED_NAME = re.compile(r'^"\\"[\w.$]+(?:\\":?)?"$')
 QUOTE_TEST = re.compile(r"""[=!]=\s*'"'|'"'\s*[=!]=|case\s+'"'|(?:slice_find|memr?chr|strr?chr)\s*\([^;]*'"'""")
-PRIVATE_MEMBER = re.compile(r"(?:\.|->)(?:p|here|at|end|chunks?|index|draft|copied|rest|member|cursor)_\b")
+PRIVATE_MEMBER = re.compile(r"(?:\.|->)(?:p|here|at|end|chunks?|index|draft|copied|rest|member|cursor|string_at)_\b")
 
 
 def is_public(header: str) -> bool:

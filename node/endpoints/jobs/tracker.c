@@ -1,19 +1,19 @@
 #include "node/endpoints/jobs/tracker.h"
 
+#include "base/body/bulk.h"
 #include "base/check.h"
 #include "base/http/form.h"
 #include "base/http/sse.h"
 #include "node/endpoints/jobs/batch.h"
 #include "node/endpoints/jobs/bill.h"
 #include "node/gov/view/view_output.h"
-#include "node/pipeline/call/abridged.h"
 
 struct tracker {
     struct attempt *attempt;
     struct spec_object object;
-    struct abridged document; /* The response, if it is not a stream. */
-    struct sse events;        /* Otherwise its events, until one has the object. */
-    bool named;               /* The provider's object has been read. */
+    struct body_incoming document; /* The response, if it is not a stream. */
+    struct sse events;             /* Otherwise its events, until one has the object. */
+    bool named;                    /* The provider's object has been read. */
     bool synchronous;         /* The work was done while the client waited, so there is no job. */
     struct gov_kept *writing; /* The object is being written to the log; NULL otherwise. */
     bool delays_response;     /* The response is waiting for that write. */
@@ -121,9 +121,10 @@ static void tracker_on_upstream(void *state, const char *p, size_t n)
     struct tracker *j = state;
 
     if (!j->attempt->stream) {
-        abridged_add(&j->document, slice_of(p, n));
+        body_incoming_add(&j->document, slice_of(p, n));
     } else if (!j->named) {
-        abridged_add_events(&j->document, slice_of(p, n), &j->events, tracker_on_event, j);
+        const struct slice text = body_incoming_pass(&j->document, slice_of(p, n));
+        (void)sse_feed(&j->events, text.p, text.n, tracker_on_event, j);
     }
 }
 

@@ -49,7 +49,7 @@ static bool spliced_pass(struct spliced_request *s, struct arena *a, enum dialec
         s->edit.out.cap / 2) { /* Most translations are a little longer than the original. */
         (void)buf_reserve(&s->edit.out, text.n + text.n / 4);
     }
-    /* A placeholder may be the cause of an error, and it shifts the position that the error reports. */
+    /* A placeholder may cause an error, and it shifts the position that the error reports. */
     done = rv == 0 ? splice_confirm(&c) : !splice_give_up(&s->edit);
     s->translator = rv == 0 && done ? translate_write(&c, from, *to, &s->edit.out) : NULL;
     translate_fault(&c, &s->error);

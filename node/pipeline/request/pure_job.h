@@ -80,8 +80,8 @@ struct pure_read {
 /* Returns true if the state has the result. Otherwise q->done() follows when it has. A request has
  * at most one such job, which is released if the step that waits for it is cancelled. */
 bool pure_job_read(struct req *r, const struct pure_read *q);
-/* The same for the request's own body. The text may have only BODY_STRUCTURE, without spare bytes. The
- * argument is the boundary of a form. */
+/* The same for the request's own body. The text may have only BODY_STRUCTURE, and no spare bytes.
+ * The argument is the boundary of a form. */
 bool pure_job_read_structure(struct req *r, void (*run)(void *state, const struct pure_input *from),
                              void *state, size_t state_bytes, void (*done)(void *state));
 /* Does nothing if no read is pending. */

@@ -27,8 +27,9 @@ struct inspect_unseen {
     struct buf runs;       /* Of struct doc_gap: adjacent clean messages share a placeholder. */
     struct buf pending;    /* The messages to remember if they turn out to be clean. */
 };
-/* @request must have been hashed. Returns how many bytes inspect_unseen_run() will parse. If finding that
- * out takes parsing more than @bytes_max, it returns SIZE_MAX, and @u may only be deinitialized. */
+/* @request must have been hashed. Returns how many bytes inspect_unseen_run() will parse. If
+ * finding that out takes parsing more than @bytes_max, it returns SIZE_MAX, and @u may only be
+ * deinitialized. */
 size_t inspect_unseen_init(struct inspect_unseen *u, struct guard_context *c, struct body request,
                            size_t bytes_max);
 /* Gives the same results as inspect_request(), once u->edit has restored @out. @c must have the

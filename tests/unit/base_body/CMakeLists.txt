@@ -1,1 +1,2 @@
 q_test(body SOURCES test_body.c body_kit.c LINKS base_body)
+q_test(body_incoming SOURCES test_incoming.c LINKS base_body base_http)

@@ -6,7 +6,8 @@
 
 #include <cmocka.h>
 
-#include "node/pipeline/call/abridged.h"
+#include "base/body/bulk.h"
+#include "base/http/sse.h"
 
 static void only_long_strings_become_empty(void **state)
 {
@@ -15,15 +16,15 @@ static void only_long_strings_become_empty(void **state)
     (void)state;
     buf_init(&in, 1u << 20);
     buf_add_str(&in, "{\"a\":\"\\\"\\\\\",\"image\":[\"");
-    while (in.n < 2 * ABRIDGED_STRING_BYTES_MAX) {
+    while (in.n < 2 * BODY_INCOMING_STRING_BYTES_MAX) {
         buf_add_str(&in, "x\\\"\\\\");
     }
     buf_add_str(&in, "\",\"\",1],\"id\":\"b\"}");
     for (size_t step = 1; step < 2 * in.n; step += step / 4 + 1) {
-        struct abridged a = {.string_at = 0};
+        struct body_incoming a = {0};
         buf_init(&a.text, in.n);
         for (size_t at = 0; at < in.n; at += step) {
-            abridged_add(&a, slice_of(in.p + at, step < in.n - at ? step : in.n - at));
+            body_incoming_add(&a, slice_of(in.p + at, step < in.n - at ? step : in.n - at));
         }
         buf_add_u8(&a.text, 0);
         assert_string_equal(a.text.p, "{\"a\":\"\\\"\\\\\",\"image\":[\"\",\"\",1],\"id\":\"b\"}");
@@ -45,20 +46,21 @@ static void a_stream_gives_the_same_events_in_any_pieces(void **state)
     (void)state;
     buf_init(&in, 1u << 20);
     buf_add_str(&in, ": \"odd\\\r\ndata: {\"id\":\"a\",\"image\":\"");
-    while (in.n < 2 * ABRIDGED_STRING_BYTES_MAX) {
+    while (in.n < 2 * BODY_INCOMING_STRING_BYTES_MAX) {
         buf_add_str(&in, "x\\\"\\\\");
     }
     buf_add_str(&in, "\"}\n\n: \"\ndata: {\"id\":\"b\"}\n\n");
     for (size_t step = 1; step < 2 * in.n; step += step / 4 + 1) {
-        struct abridged a = {.string_at = 0};
+        struct body_incoming a = {0};
         struct sse events;
         struct buf all;
         buf_init(&a.text, in.n);
         buf_init(&all, in.n);
         sse_init(&events, 64);
         for (size_t at = 0; at < in.n; at += step) {
-            abridged_add_events(&a, slice_of(in.p + at, step < in.n - at ? step : in.n - at),
-                                &events, keep_event, &all);
+            const struct slice text =
+                body_incoming_pass(&a, slice_of(in.p + at, step < in.n - at ? step : in.n - at));
+            (void)sse_feed(&events, text.p, text.n, keep_event, &all);
         }
         buf_add_u8(&all, 0);
         assert_string_equal(all.p, " \"odd\\|{\"id\":\"a\",\"image\":\"\"}| \"|{\"id\":\"b\"}|");
@@ -76,5 +78,5 @@ int main(void)
         cmocka_unit_test(a_stream_gives_the_same_events_in_any_pieces),
     };
 
-    return cmocka_run_group_tests_name("abridged", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("incoming", tests, NULL, NULL);
 }
