@@ -11,6 +11,10 @@
 bool body_is_bulky(struct body whole);
 bool body_is_scanned(struct body whole);
 
+/* Like body_member(), but in the same pass it validates @json and finds where the value ends. The
+ * result is absent if @json is not a valid object, or has @key twice. */
+struct body body_validated_member(struct slice json, const char *key);
+
 /* Returns a body for another thread that outlives @whole. It shares the bytes through @bytes, an
  * empty queue that the caller frees after the clone.
  * Thread: the one that owns @whole, also for freeing. */

@@ -499,6 +499,18 @@ bool body_is_valid(struct slice json)
     return is_valid;
 }
 
+struct body body_validated_member(struct slice json, const char *key)
+{
+    struct jsonscan *s = jsonscan_new(&key, 1, NULL, 0, NULL, 0);
+    struct body value = {0};
+
+    if (jsonscan_feed(s, json.p, json.n) == 0 && jsonscan_end(s) == 0) {
+        value = jsonscan_value(body_of_text(json), jsonscan_get(s, 0));
+    }
+    jsonscan_free(s);
+    return value;
+}
+
 static struct jsonindex_range scan_range(const struct jsonscan_value *v)
 {
     return v != NULL ? (struct jsonindex_range){(uint32_t)v->at, (uint32_t)v->end}

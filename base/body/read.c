@@ -36,7 +36,11 @@ static void read_skip_string(struct body *c)
     body_seek(c, c->at_ + 1);
     while (c->at_ < c->end_) {
         const struct slice piece = body_piece(c);
-        const size_t plain = scan_plain_run(piece.p, piece.n);
+        size_t plain = scan_plain_run(piece.p, piece.n);
+        if (plain < piece.n && piece.p[plain] == '\\') { /* The scanner's loop passes escapes. */
+            plain += jsonvec_get(0)->text(piece.p + plain, piece.n - plain).n;
+            plain += scan_plain_run(piece.p + plain, piece.n - plain);
+        }
         body_seek(c, c->at_ + plain + (plain < piece.n));
         if (plain < piece.n && piece.p[plain] == '"') {
             return;

@@ -36,7 +36,7 @@ struct guardrails_round {
     struct arena texts; /* The document and all copies of its texts. */
     uint64_t checks;    /* review_checks_id(), or 0 if nothing is left out. */
     struct inspect_unseen unseen;
-    struct buf edited; /* The rewritten outline. */
+    struct buf edited; /* The rewritten text of `unseen`. */
     struct review_document document;
     struct review *review;
 };

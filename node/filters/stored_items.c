@@ -51,7 +51,7 @@ struct stored_items {
 
     /* The state of the expansion. */
     struct body_edit *edit;
-    yyjson_doc *request;  /* Its outline. */
+    yyjson_doc *request;  /* Its text. */
     struct strmap values; /* Maps the names that have been read to a stored_value. */
     uint64_t bytes;       /* The size of those values. */
     size_t n_reads;

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/body/bulk.h"
 #include "base/crypto.h"
 #include "base/jsonw.h"
 #include "base/mem.h"
@@ -248,10 +249,10 @@ static struct slice ws_large_input(struct slice text)
     struct body_iter it;
     struct body list;
 
-    if (text.n < THRESHOLD_INDEX_BYTES || !body_is_valid(text)) {
+    if (text.n < THRESHOLD_INDEX_BYTES) {
         return slice_of(text.p, 0);
     }
-    list = body_get(body_of_text(text), "input");
+    list = body_validated_member(text, "input");
     body_iter_init(&it, list);
     return body_type(list) == BODY_ARRAY && body_next(&it)
                ? slice_of(text.p + body_offset(list) + 1, body_size(list) - 2)

@@ -8,7 +8,7 @@
 
 #define INSPECT_BYTES_MAX (64u << 20)
 
-/* What inspect_request_traced() needs and reports for an outline. */
+/* What inspect_request_traced() needs and reports for a text with placeholders. */
 struct inspect_trace {
     struct slice gaps;   /* Of struct doc_gap. */
     struct buf found_at; /* Of size_t: the offsets of the texts in which something was found. */
