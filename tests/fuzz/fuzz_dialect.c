@@ -67,10 +67,8 @@ static void fuzz_variant(enum dialect d, struct block *b, size_t n)
     const struct chat_change anthropic = {
         .max_output = -1, .version = "v", .drop_stream = true, .beta = SLICE("a,b")};
     struct chat_scan *s = chat_scan_new(d);
-    char model[CHAT_MODEL_BYTES_MAX + 1];
     const struct chat_facts *facts;
     struct chunkq body, out;
-    int64_t max_output;
 
     chunkq_init(&body);
     chunkq_init(&out);

@@ -103,7 +103,7 @@ static void compare_with_yyjson(struct jsonscan *s, struct slice text, bool is_u
     if (strstr(error, "less nesting") == NULL && strstr(error, "given twice") == NULL) {
         ASSERT(yyjson_is_obj(yyjson_doc_get_root(doc)) == (error[0] == 0 && is_utf8));
     }
-    if (doc != NULL && error[0] == 0 && !&s->index->members.full) {
+    if (doc != NULL && error[0] == 0 && !s->index.members.full) {
         ASSERT(text.p[jsonscan_object_at(s)] == '{');
         check_members(&s->index, text, yyjson_doc_get_root(doc));
     }

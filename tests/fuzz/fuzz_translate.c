@@ -255,7 +255,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     struct buf own;
 
     buf_init(&own, 64u << 20);
-    fuzz_base64(body_of_text(body));
+    fuzz_base64(body);
     fuzz_embed(DIALECT_OPENAI, DIALECT_GEMINI, body);
     fuzz_embed(DIALECT_GEMINI, DIALECT_OPENAI, body);
     for (int pair = 0; pair < DIALECT_BEDROCK * DIALECT_N_; pair++) {

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/body/jsonscan_i.h"
 #include "base/body/jsonscan.h"
+#include "base/body/jsonscan_i.h"
 #include "base/body/jsonvec.h"
 
 #define TEXT_BYTES_MAX 400
@@ -238,7 +238,7 @@ static bool check_ascii_flag(const struct jsonvec *vec)
         text[AT + wide] = wide < BYTES ? (char)(0x80 + wide % 0x80) : '"';
         jsonscan_reset(s);
         ok = jsonscan_feed(s, text, cut) == 0 && jsonscan_feed(s, text + cut, n - cut) == 0 &&
-             jsonscan_end(s) == 0 && &s->index->texts.n > 0 &&
+             jsonscan_end(s) == 0 && s->index.texts.n > 0 &&
              jsonindex_texts(&s->index, &n_texts)->is_ascii == (wide == BYTES);
         if (!ok) {
             printf("%s: the ASCII flag is wrong for byte %zu and a cut at %zu\n", vec->name, wide,

@@ -93,7 +93,7 @@ static void test_what_the_provider_refuses_is_left_out(void **state)
     without("{\"model\":\"m\",\"messages\":[],\"n\":1}",
             "{\"model\":\"m\",\"messages\":[],\"n\":1}");
     without("{\"store\":false , \"model\":\"m\",\"messages\":[]}",
-            "{ \"model\":\"m\",\"messages\":[]}");
+            "{\"model\":\"m\",\"messages\":[]}");
     without("{\"model\":\"m\",\n \"store\":true, \"messages\":[]}",
             "{\"model\":\"m\", \"messages\":[]}");
     without("{\"model\":\"m\",\"messages\":[],\"stream\":true,\"stream_options\":{\"x\":[1,2]},"

@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include "base/check.h"
+#include "node/llm/dialect/dialect.h"
 
 #define TURNS "\"contents\":[{\"parts\":[{\"text\":\"hi\"}]}]"
 
