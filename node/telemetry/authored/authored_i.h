@@ -67,7 +67,8 @@ struct authored {
     bool closed, has_lost;
     uint64_t scrub_ms; /* When the files are checked next. */
     struct heartbeat *heartbeat;
-    _Atomic uint64_t queued_bytes; /* Of the changes that it has not applied yet. */
+    _Atomic bool is_held_elsewhere; /* Another member has a complete copy. */
+    _Atomic uint64_t queued_bytes;  /* Of the changes that it has not applied yet. */
 
     uint64_t seq;        /* The last change that was passed on. */
     uint64_t seq_before; /* The same, a tick ago. A node that has not reached it lags. */

@@ -94,7 +94,12 @@ void authored_members_poll(struct authored *a)
     const struct fsm *f = consensus_fsm(a->consensus);
     uint64_t others[MEMBERS_MAX];
     size_t n = members_are_watched(f) ? consensus_others(a->consensus, others, MEMBERS_MAX) : 0;
+    bool is_held = false;
 
+    for (size_t i = 0; i < n; i++) {
+        is_held = is_held || authored_member_status(a, others[i]).state == AUTHORED_COMPLETE;
+    }
+    atomic_store(&a->is_held_elsewhere, is_held);
     for (size_t i = 0; i < ARRAY_LEN(a->peers); i++) {
         bool linked = false;
         for (size_t k = 0; k < n; k++) {

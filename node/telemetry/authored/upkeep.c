@@ -12,6 +12,7 @@
 #define UPKEEP_SCRUB_BYTES (2u << 20) /* For each tick. */
 #define UPKEEP_SCRUB_MS    86400000
 #define UPKEEP_QUEUE_BYTES (32u << 20)
+#define UPKEEP_ASIDE_BYTES (1u << 30) /* With less room, a damaged store is not kept. */
 /* A row is written to the Raft log and to the store, each with a write-ahead log. */
 #define UPKEEP_AMPLIFICATION 4
 
@@ -38,7 +39,7 @@ void authored_upkeep(struct authored *a)
         authored_check(a, rv < 0 ? rv : 0, &err);
         a->scrub_ms = rv == 0 ? loop_now_ms(a->loop) + UPKEEP_SCRUB_MS : 0;
     }
-    if (atomic_load(a->cfg.disk_tight)) { /* The rows that could be read have been salvaged. */
+    if (atomic_load(&a->is_held_elsewhere) && atomic_load(a->cfg.room_bytes) < UPKEEP_ASIDE_BYTES) {
         upkeep_path(a, "damaged", path);
         files_remove(path);
     }

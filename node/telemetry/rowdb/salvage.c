@@ -9,8 +9,10 @@
 #include "storage/files.h"
 
 #define SALVAGE_BATCH_BYTES (1u << 20)
-#define SALVAGE_ROOM_BYTES  (48u << 20) /* For the write-ahead log and a flush of it. */
-#define SALVAGE_KEY_BYTES   (1 + ROWDB_GROUP_BYTES + 8)
+/* A fifth of the disk stays free for the rest of the node, but no more than this. */
+#define SALVAGE_ROOM_BYTES (192u << 20)
+#define SALVAGE_ROOM_SHARE 5
+#define SALVAGE_KEY_BYTES  (1 + ROWDB_GROUP_BYTES + 8)
 
 int rowdb_scrub(struct rowdb *db, size_t bytes, struct errmsg *err)
 {
@@ -91,11 +93,11 @@ static bool salvage_skip(struct kv *from, struct rowdb_key *at)
     return true;
 }
 
-static bool salvage_has_room(const struct rowdb *db)
+static bool salvage_has_room(const char *dir)
 {
-    const struct files_space v = files_space(db->cfg.dir);
+    const struct files_space v = files_space(dir);
 
-    return v.size_bytes == 0 || v.free_bytes > SALVAGE_ROOM_BYTES;
+    return v.free_bytes >= SALVAGE_ROOM_BYTES || v.free_bytes >= v.size_bytes / SALVAGE_ROOM_SHARE;
 }
 
 /* Returns 1 if it has met damage after @at, 0 at the end, or an error. */
@@ -123,7 +125,7 @@ static int salvage_run(struct rowdb *db, struct kv *from, struct rowdb_key *at, 
         if (staged >= SALVAGE_BATCH_BYTES) {
             staged = 0;
             rv = rowdb_commit(db, false, err);
-            rv = rv == 0 && !salvage_has_room(db) ? Q_ENOSPC : rv;
+            rv = rv == 0 && !salvage_has_room(db->cfg.dir) ? Q_ENOSPC : rv;
         }
     }
     return kv_iter_end(it, NULL) != 0 && rv == 0 ? 1 : rv;
@@ -152,8 +154,7 @@ int rowdb_salvage(struct rowdb *db, const char *damaged, struct errmsg *err)
     struct kv *from;
     int rv;
 
-    if (files_space(damaged).free_bytes < SALVAGE_ROOM_BYTES ||
-        kv_open_damaged(damaged, &from, NULL) != 0) {
+    if (!salvage_has_room(damaged) || kv_open_damaged(damaged, &from, NULL) != 0) {
         return 0;
     }
     buf_init(&plain, ROWDB_VALUE_BYTES);

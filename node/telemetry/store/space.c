@@ -148,5 +148,9 @@ void space_init(struct records *r)
 
 void space_stop(struct records *r)
 {
+    char path[FILES_PATH_BYTES];
+
     timer_stop(&r->space.timer);
+    space_ballast_path(r, path);
+    files_remove(path);
 }
