@@ -53,7 +53,6 @@ static uint64_t hash_request(struct exchange *e)
 static void free_kept(void)
 {
     if (kept != NULL) {
-        arena_pool_deinit(loop_arena_pool(loop)); /* The sanitizer does not see into the pool. */
         ASSERT(hash_request(kept) == kept_hash);
         exchange_free(kept);
         kept = NULL;

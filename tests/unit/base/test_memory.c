@@ -11,6 +11,7 @@
 #include "base/buf.h"
 #include "base/chunkq.h"
 #include "base/mem.h"
+#include "base/pool.h"
 #include "base/reclaim/reclaim.h"
 #include "base/rng.h"
 #include "base/strmap.h"
@@ -138,7 +139,7 @@ static void an_arena_aligns_and_keeps(void **state)
         }
         assert_true(a.used_bytes > 10 * (4000 + 8192 + 8193 + 100000));
         arena_deinit(&a);
-        assert_true(pool.n_free > 0);
+        assert_int_equal(pool.n_free > 0, POOL_REUSES);
     }
     arena_pool_deinit(&pool);
     arena_pool_deinit(&pool);
@@ -221,6 +222,38 @@ static void a_chunk_queue_is_a_string(void **state)
     chunkq_deinit(&a);
     chunkq_deinit(&b);
     block_pool_release();
+}
+
+static void the_sanitizer_sees_into_arenas_and_pools(void **state)
+{
+    (void)state;
+#ifdef POOL_UNDER_ASAN
+    struct block *block = block_new(16384);
+    struct arena_pool pool;
+    const void *chunk;
+    struct chunkq q;
+    struct arena a;
+    char *p;
+
+    arena_pool_init(&pool);
+    arena_init(&a, &pool);
+    p = arena_alloc(&a, 32);
+    (void)arena_alloc(&a, 32);
+    assert_false(__asan_address_is_poisoned(p + 31));
+    assert_true(__asan_address_is_poisoned(p + 32));
+    arena_deinit(&a);
+    assert_true(__asan_address_is_poisoned(p));
+
+    chunkq_init(&q);
+    chunkq_add(&q, block, p = block->data, 1);
+    chunk = q.first;
+    block_unref(block);
+    chunkq_deinit(&q);
+    assert_true(__asan_address_is_poisoned(chunk));
+    assert_true(__asan_address_is_poisoned(p + 64));
+#else
+    skip();
+#endif
 }
 
 static void shared_bytes_live_until_the_last_reader(void **state)
@@ -425,6 +458,7 @@ int main(void)
         cmocka_unit_test(an_arena_joins_and_writes_numbers),
         cmocka_unit_test(a_helper_frees_only_large_blocks),
         cmocka_unit_test(a_chunk_queue_is_a_string),
+        cmocka_unit_test(the_sanitizer_sees_into_arenas_and_pools),
         cmocka_unit_test(shared_bytes_live_until_the_last_reader),
         cmocka_unit_test(a_block_takes_over_a_buffer),
         cmocka_unit_test(two_threads_may_share_a_lent_block),
