@@ -2,7 +2,7 @@
  * tell positions, so the scanner here relies on a valid text. */
 #include <string.h>
 
-#include "base/json.h"
+#include "base/jsonw.h"
 #include "client/connect/settings.h"
 
 #define JSON_FLAGS (YYJSON_READ_ALLOW_COMMENTS | YYJSON_READ_ALLOW_TRAILING_COMMAS)
@@ -109,7 +109,12 @@ static struct slice json_indent_of(struct slice t, size_t at)
 static void json_add_member(struct buf *out, struct slice indent, int extra,
                             const char *const *path, const char *value)
 {
-    buf_printf(out, "\n%.*s%*s\"%s\": ", SLICE_FMT(indent), extra, "", path[0]);
+    struct jsonw w;
+
+    buf_printf(out, "\n%.*s%*s", SLICE_FMT(indent), extra, "");
+    jsonw_init(&w, out);
+    jsonw_key(&w, path[0]);
+    buf_add_u8(out, ' ');
     if (path[1] == NULL) {
         buf_add_str(out, value);
     } else {

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/jsonw.h"
 #include "base/thresholds.h"
 #include "node/gov/view/view_profile.h"
 #include "node/llm/provider/cohere.h"
@@ -387,7 +388,8 @@ int attempt_unpack_end(struct attempt *a, struct chunkq *out)
     if (a->translation.cohere != NULL) {
         buf_init(&text, TRANSLATION_BYTES_MAX);
         if (cohere_end(a->translation.cohere, &text) != 0 && a->translation.cohere->whole.n > 0) {
-            buf_add_u8(&text, '{'); /* Make it parse, and be charged, as a truncated response. */
+            /* An object that stays open is parsed, and charged, as a truncated response. */
+            jsonw_init_obj(&(struct jsonw){0}, &text);
         }
         rv = translate_unpacked(a, 0, &text, out);
     }
