@@ -1,6 +1,6 @@
 /* FSM_T_TIME, from CMD_LEVEL_SET_TIME on:
  *
- *   "r"                        -> by how much the time has been set back in all
+ *   "r"                        -> by how much the time has been set back in all, and to when the last time
  *   "j", the time after a jump -> the time before it
  *   "b", when it left, budget  -> unit, posted and overrun of a bucket that a jump has ended */
 #include "raft/state/fsm_time.h"
@@ -16,6 +16,7 @@
 #define TIME_BUCKET         'b'
 #define TIME_JUMPS_MAX      16
 #define TIME_UNDO_MS        (7ll * 24 * 3600 * 1000)
+#define TIME_SETTLE_MS      20000
 #define TIME_SWEEP_MAX      1024
 #define TIME_REWOUND_MS_MAX (INT64_MAX / 4)
 
@@ -45,9 +46,11 @@ static int time_read(struct slice key, struct slice value, struct time_record *r
             unit < UNIT_N_ && ret->bucket.over <= ret->bucket.posted && k.rest.n <= NAME_BYTES_MAX;
     } else {
         ret->number = record_i64(&v);
+        ret->at_ms = ret->sort == TIME_REWOUND ? record_i64(&v) : ret->at_ms;
         is_valid = k.rest.n == 0 && ret->number >= 0 &&
                    ((ret->sort == TIME_JUMP && ret->number < ret->at_ms) ||
                     (ret->sort == TIME_REWOUND && ret->number <= TIME_REWOUND_MS_MAX));
+        buf_add_u64le(&f->value, (uint64_t)r.to_ms);
     }
     if (!is_valid || k.bad || ret->at_ms < 0 || ret->at_ms > FSM_TIME_MS_MAX) {
         return Q_EPROTO;
@@ -99,6 +102,13 @@ int64_t fsm_rewound_ms(const struct fsm *f)
     return time_next(f, TIME_REWOUND, NULL, &r) != NULL ? r.number : 0;
 }
 
+int64_t fsm_time_rewound_to_ms(const struct fsm *f)
+{
+    struct time_record r;
+
+    return time_next(f, TIME_REWOUND, NULL, &r) != NULL ? r.at_ms : 0;
+}
+
 /* --- forward --- */
 
 static void time_note_jump(struct fsm *f, int64_t to_ms)
@@ -146,6 +156,17 @@ bool fsm_time_has_skipped(const struct fsm *f, int64_t end_ms)
         now_ms -= r.at_ms >= end_ms ? r.at_ms - r.number : 0;
     }
     return now_ms < end_ms;
+}
+
+int64_t fsm_time_settled_ms(const struct fsm *f)
+{
+    int64_t now_ms = f->s.now_ms;
+    struct time_record r;
+
+    for (const struct table_rec *rec = NULL; (rec = time_next(f, TIME_JUMP, rec, &r)) != NULL;) {
+        now_ms -= r.at_ms + TIME_SETTLE_MS > f->s.now_ms ? r.at_ms - r.number : 0;
+    }
+    return now_ms;
 }
 
 void fsm_time_keep_bucket(struct fsm *f, const struct ledger_account *a,

@@ -76,7 +76,18 @@ static bool usage_hour_ok(const struct fsm *f, uint32_t hour)
 {
     int64_t now = f->s.now_ms / 3600000;
 
-    return (int64_t)hour >= now - USAGE_HOURS_LATE && (int64_t)hour <= now + USAGE_HOURS_EARLY;
+    return (int64_t)hour <= now + USAGE_HOURS_EARLY &&
+           ((int64_t)hour >= now - USAGE_HOURS_LATE ||
+            (int64_t)hour >= fsm_time_settled_ms(f) / 3600000 - USAGE_HOURS_LATE);
+}
+
+/* Moves a cell from the wrong future to the hour to which the time was set back. Its former hour
+ * keeps it apart from the worker's other cells, so a late report still finds it. */
+static void usage_redate(const struct fsm *f, struct usage_cell *c)
+{
+    c->worker = c->hour << 16 | (c->worker & 0xffff);
+    c->hour = (uint32_t)(fsm_time_rewound_to_ms(f) / 3600000);
+    c->dims.at[USAGE_DAY] = SLICE("");
 }
 
 static i128 usage_merge_cell(struct fsm *f, struct usage_cell *c)
@@ -117,6 +128,9 @@ i128 usage_merge(struct fsm *f, uint32_t node, uint32_t inc, const struct sync_c
                                .worker = cells[i].worker,
                                .dims = cells[i].dims,
                                .sums = cells[i].sums};
+        if (c.hour > f->s.now_ms / 3600000 + USAGE_HOURS_EARLY && fsm_rewound_ms(f) > 0) {
+            usage_redate(f, &c);
+        }
         if (usage_hour_ok(f, c.hour)) {
             grown += usage_merge_cell(f, &c);
         }
@@ -389,7 +403,7 @@ static bool usage_fold(struct fsm *f, enum fsm_table t)
 
 void usage_sweep(struct fsm *f)
 {
-    int64_t hour = f->s.now_ms / 3600000, kept = hour - USAGE_HOURS_KEPT;
+    int64_t hour = fsm_time_settled_ms(f) / 3600000, kept = hour - USAGE_HOURS_KEPT;
     int n = 0;
 
     if (hour <= (int64_t)f->s.usage_hour_swept) {
@@ -425,13 +439,21 @@ static bool usage_rewind_row(struct fsm *f, enum fsm_table t, uint32_t first)
     }
     usage_key(fsm_key(f), &row);
     (void)table_remove(&f->tables[t], buf_slice(&f->key));
-    row.hour = (uint32_t)(f->s.now_ms / 3600000);
-    row.dims.at[USAGE_DAY] = SLICE("");
-    usage_rest(f, FSM_T_USAGE_HOUR, &row);
+    usage_redate(f, &row);
+    if (t != FSM_T_USAGE) {
+        usage_rest(f, FSM_T_USAGE_HOUR, &row);
+        return true;
+    }
+    usage_key(fsm_key(f), &row);
+    c = table_head(table_get(&f->tables[t], buf_slice(&f->key)));
+    if (c != NULL) {
+        usage_sums_add(&row.sums, &c->sums);
+    }
+    usage_put(f, t, &row);
     return true;
 }
 
-/* Open cells that a node may still report again must stay where that report finds them. */
+/* Open cells of the next hours stay, because a report of them would not be moved either. */
 void usage_rewind(struct fsm *f)
 {
     const uint32_t hour = (uint32_t)(f->s.now_ms / 3600000);

@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/plant.h"
 #include "base/slice.h"
+#include "tests/sim/clocks.h"
 #include "tests/sim/fleet/fleet.h"
 #include "tests/sim/run.h"
 #include "tests/sim/sim.h"
@@ -35,7 +36,7 @@ static struct {
     uint64_t from, to, minutes, at_least, each, fleet, churn;
     unsigned jobs;
     const char *plant;
-    bool verbose, quiet, traces;
+    bool verbose, quiet, clocks, traces;
     uint64_t n_passed, n_failed, first_failed;
     struct main_result sum;
 } opt = {.from = 1, .to = 1, .jobs = 2};
@@ -52,7 +53,7 @@ static void main_child(uint64_t seed, int fd)
         fleet_run(seed, (unsigned)opt.fleet, (unsigned)opt.churn, opt.verbose);
     } else {
         (void)setrlimit(RLIMIT_CPU, &cpu);
-        run_seed(seed, opt.verbose);
+        (opt.clocks ? clocks_run : run_seed)(seed, opt.verbose);
     }
     memset(&r, 0, sizeof r);
     r.trace = sim.trace;
@@ -135,10 +136,11 @@ static void main_ended(struct main_job *j, int status)
     if (opt.first_failed == 0 || j->seed < opt.first_failed) {
         opt.first_failed = j->seed;
     }
-    (void)printf("seed %llu FAILED at %.6f s: %s\n    replay: script/sim --seed %llu --log%s%s%s\n",
-                 (unsigned long long)j->seed, (double)r.end_us / 1e6, r.failure,
-                 (unsigned long long)j->seed, run_all_have_children ? " --children" : "",
-                 opt.plant != NULL ? " --plant " : "", opt.plant != NULL ? opt.plant : "");
+    (void)printf(
+        "seed %llu FAILED at %.6f s: %s\n    replay: script/sim --seed %llu --log%s%s%s%s\n",
+        (unsigned long long)j->seed, (double)r.end_us / 1e6, r.failure, (unsigned long long)j->seed,
+        run_all_have_children ? " --children" : "", opt.clocks ? " --clocks" : "",
+        opt.plant != NULL ? " --plant " : "", opt.plant != NULL ? opt.plant : "");
     (void)fflush(stdout);
 }
 
@@ -221,6 +223,7 @@ static int main_usage(FILE *out, int code)
                        "  --at-least N   with --minutes: this many in any case\n"
                        "  --each N       fails when a kind of fault was injected fewer times\n"
                        "  --children     short runs whose load is that of child keys\n"
+                       "  --clocks       runs whose faults are wrong wall clocks\n"
                        "  --fleet N      instead of faults, measure a run with N gateways\n"
                        "  --churn N      with --fleet: replace so many gateways meanwhile\n"
                        "  --jobs J       processes at a time (2)\n"
@@ -287,6 +290,9 @@ static bool main_option(int o)
     case 'k':
         run_all_have_children = true;
         return true;
+    case 'w':
+        opt.clocks = true;
+        return true;
     case 'l':
         opt.verbose = true;
         return true;
@@ -303,21 +309,15 @@ static bool main_option(int o)
 
 int main(int argc, char **argv)
 {
-    static const struct option options[] = {{"seed", required_argument, NULL, 's'},
-                                            {"seeds", required_argument, NULL, 'r'},
-                                            {"minutes", required_argument, NULL, 'm'},
-                                            {"jobs", required_argument, NULL, 'j'},
-                                            {"plant", required_argument, NULL, 'p'},
-                                            {"log", no_argument, NULL, 'l'},
-                                            {"at-least", required_argument, NULL, 'a'},
-                                            {"each", required_argument, NULL, 'e'},
-                                            {"traces", no_argument, NULL, 't'},
-                                            {"quiet", no_argument, NULL, 'q'},
-                                            {"fleet", required_argument, NULL, 'f'},
-                                            {"churn", required_argument, NULL, 'c'},
-                                            {"children", no_argument, NULL, 'k'},
-                                            {"help", no_argument, NULL, 'h'},
-                                            {NULL, 0, NULL, 0}};
+    static const struct option options[] = {
+        {"seed", required_argument, NULL, 's'},     {"seeds", required_argument, NULL, 'r'},
+        {"minutes", required_argument, NULL, 'm'},  {"jobs", required_argument, NULL, 'j'},
+        {"plant", required_argument, NULL, 'p'},    {"log", no_argument, NULL, 'l'},
+        {"at-least", required_argument, NULL, 'a'}, {"each", required_argument, NULL, 'e'},
+        {"traces", no_argument, NULL, 't'},         {"quiet", no_argument, NULL, 'q'},
+        {"fleet", required_argument, NULL, 'f'},    {"churn", required_argument, NULL, 'c'},
+        {"children", no_argument, NULL, 'k'},       {"clocks", no_argument, NULL, 'w'},
+        {"help", no_argument, NULL, 'h'},           {NULL, 0, NULL, 0}};
     uint64_t started_ms = clock_mono_ms(clock_system());
     int o;
 

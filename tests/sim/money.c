@@ -108,7 +108,14 @@ static void money_check(const struct fsm *f, struct money_book *b)
     struct ledger_window cur;
     const struct ledger_window *w = money_window(f, b->acct, b->wid, &cur);
     char truth[48], cover[48];
+    struct ledger_account a;
 
+    /* Spending leaves a rolling window, and an earlier one when the time is set back. clocks.c
+     * checks both. */
+    if ((w != &cur && fsm_rewound_ms(f) > 0) ||
+        (!sim.shape.children && ledger_account(f, b->acct, &a) && a.every == WINDOW_ROLLING)) {
+        return;
+    }
     if (w != NULL) {
         b->cover = w->posted - w->overrun + w->held + w->presumed;
         money.presumed = money.presumed || w->presumed != 0;

@@ -231,6 +231,7 @@ static void node_on_start(struct sim_event *e)
         sim_count(SIM_address_change);
         (void)snprintf(n->addr, sizeof n->addr, "%s:%u", n->name, 9000 + n->life);
     }
+    clock_publish(&n->clock.clock, &(struct clock_report){0}); /* It is a new process. */
     check_starting(n);
     sim_say("starts");
     rv = node_start_parts(n, &err);

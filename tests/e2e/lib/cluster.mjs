@@ -157,8 +157,9 @@ ${this.settings.more}
   }
 
   run(n) {
+    const env = n.env ?? this.settings?.env;
     const log = fs.openSync(path.join(this.dir, `${n.name}.log`), 'a');
-    n.process = spawn(n.program ?? this.settings?.program ?? binary, ['--config', path.join(this.dir, `${n.name}.yaml`), ...(n.args ?? [])], { stdio: ['ignore', log, log], env: { ...identities, ...process.env, ...(n.env ?? this.settings?.env) } });
+    n.process = spawn(n.program ?? this.settings?.program ?? binary, ['--config', path.join(this.dir, `${n.name}.yaml`), ...(n.args ?? [])], { stdio: ['ignore', log, log], env: { ...identities, ...process.env, ...(typeof env === 'function' ? env(n) : env) } });
     fs.closeSync(log);
     n.gone = new Promise((ok) => n.process.once('exit', (code, signal) => { n.process = null; ok({ code, signal }); }));
   }
