@@ -50,7 +50,6 @@ static int time_read(struct slice key, struct slice value, struct time_record *r
         is_valid = k.rest.n == 0 && ret->number >= 0 &&
                    ((ret->sort == TIME_JUMP && ret->number < ret->at_ms) ||
                     (ret->sort == TIME_REWOUND && ret->number <= TIME_REWOUND_MS_MAX));
-        buf_add_u64le(&f->value, (uint64_t)r.to_ms);
     }
     if (!is_valid || k.bad || ret->at_ms < 0 || ret->at_ms > FSM_TIME_MS_MAX) {
         return Q_EPROTO;
@@ -255,6 +254,7 @@ static void time_rewind(struct fsm *f, const struct cmd *c)
     f->s.now_ms = r.to_ms;
     buf_add_u8(fsm_key(f), TIME_REWOUND);
     buf_add_u64le(fsm_value(f), (uint64_t)i128_min(rewound_ms, TIME_REWOUND_MS_MAX));
+    buf_add_u64le(&f->value, (uint64_t)r.to_ms);
     fsm_put(f, FSM_T_TIME);
     time_undo_jumps(f, &r);
     ledger_rewind(f, &r);

@@ -7,6 +7,8 @@
 #include "base/plant.h"
 #include "raft/state/fsm_time.h"
 
+#define USAGE_REPORTS_MS (10 * 60 * 1000)
+
 int usage_cell_bind(void *head, struct slice key, struct slice value)
 {
     struct record_reader k = {key, false}, v = {value, false};
@@ -72,13 +74,17 @@ static uint64_t usage_max(uint64_t a, uint64_t b)
     return a > b ? a : b;
 }
 
+bool usage_is_late(const struct fsm *f, uint32_t hour)
+{
+    return (int64_t)hour < f->s.now_ms / 3600000 - USAGE_HOURS_LATE &&
+           (int64_t)hour < fsm_time_settled_ms(f) / 3600000 - USAGE_HOURS_LATE;
+}
+
 static bool usage_hour_ok(const struct fsm *f, uint32_t hour)
 {
     int64_t now = f->s.now_ms / 3600000;
 
-    return (int64_t)hour <= now + USAGE_HOURS_EARLY &&
-           ((int64_t)hour >= now - USAGE_HOURS_LATE ||
-            (int64_t)hour >= fsm_time_settled_ms(f) / 3600000 - USAGE_HOURS_LATE);
+    return (int64_t)hour <= now + USAGE_HOURS_EARLY && !usage_is_late(f, hour);
 }
 
 /* Moves a cell from the wrong future to the hour to which the time was set back. Its former hour
@@ -88,6 +94,22 @@ static void usage_redate(const struct fsm *f, struct usage_cell *c)
     c->worker = c->hour << 16 | (c->worker & 0xffff);
     c->hour = (uint32_t)(fsm_time_rewound_to_ms(f) / 3600000);
     c->dims.at[USAGE_DAY] = SLICE("");
+}
+
+/* The hour may turn while the nodes are making their last reports from the wrong future. */
+static void usage_redate_report(const struct fsm *f, struct usage_cell *c)
+{
+    int64_t to_ms;
+
+    if (c->hour < f->s.now_ms / 3600000 + USAGE_HOURS_EARLY) {
+        return;
+    }
+    to_ms = fsm_time_rewound_to_ms(f);
+    if (to_ms > 0 &&
+        c->hour > (f->s.now_ms < to_ms + USAGE_REPORTS_MS ? to_ms : f->s.now_ms) / 3600000 +
+                      USAGE_HOURS_EARLY) {
+        usage_redate(f, c);
+    }
 }
 
 static i128 usage_merge_cell(struct fsm *f, struct usage_cell *c)
@@ -128,9 +150,7 @@ i128 usage_merge(struct fsm *f, uint32_t node, uint32_t inc, const struct sync_c
                                .worker = cells[i].worker,
                                .dims = cells[i].dims,
                                .sums = cells[i].sums};
-        if (c.hour > f->s.now_ms / 3600000 + USAGE_HOURS_EARLY && fsm_rewound_ms(f) > 0) {
-            usage_redate(f, &c);
-        }
+        usage_redate_report(f, &c);
         if (usage_hour_ok(f, c.hour)) {
             grown += usage_merge_cell(f, &c);
         }
@@ -155,6 +175,7 @@ bool usage_known(const struct fsm *f, struct slice node, uint32_t inc, const str
     const struct usage_cell *known;
     struct buf k;
 
+    usage_redate_report(f, &key);
     buf_init(&k, 4096);
     usage_key(&k, &key);
     known = table_head(table_get(&f->tables[FSM_T_USAGE], buf_slice(&k)));

@@ -34,7 +34,8 @@ int usage_cell_bind(void *head, struct slice key, struct slice value);
 /* Merges the cells of a node's incarnation; gives by how much their cost has grown. */
 i128 usage_merge(struct fsm *f, uint32_t node, uint32_t inc, const struct sync_cell *cells,
                  size_t n);
-size_t usage_n_open(const struct fsm *f); /* Cells that are not at rest. */
+bool usage_is_late(const struct fsm *f, uint32_t hour); /* Its reports are no longer taken. */
+size_t usage_n_open(const struct fsm *f);               /* Cells that are not at rest. */
 /* What has been merged of that cell; false: nothing. */
 bool usage_known(const struct fsm *f, struct slice node, uint32_t inc, const struct sync_cell *c,
                  struct usage_sums *ret);

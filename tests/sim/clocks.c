@@ -68,7 +68,8 @@ static bool clocks_check(void)
     const int64_t lead_ms = fsm_now_ms(check_reference()) - clocks_true_ms();
 
     if (!clocks.may_be_ahead && lead_ms > CLOCKS_NEAR_MS) {
-        sim_fail("the ledger is %lld ms ahead, which no majority has confirmed", (long long)lead_ms);
+        sim_fail("the ledger is %lld ms ahead, which no majority has confirmed",
+                 (long long)lead_ms);
     }
     for (unsigned i = 0; i < sim.n_nodes; i++) {
         if (node_is_up(sim.nodes[i])) {
@@ -273,7 +274,10 @@ static void clocks_round(void)
 /* --- money --- */
 
 static const struct cmd_resource_op clocks_budgets[] = {
-#define X(id, window) {false, KIND_BUDGET, SLICE_INIT(id), SLICE_INIT(CLOCKS_SPEC(window)), -1}
+#define X(id, window)                                                           \
+    {                                                                           \
+        false, KIND_BUDGET, SLICE_INIT(id), SLICE_INIT(CLOCKS_SPEC(window)), -1 \
+    }
     X("c-once", "{\"every\":\"once\"}"),
     X("c-day", "{\"every\":\"day\"}"),
     X("c-month", "{\"every\":\"month\"}"),
@@ -341,8 +345,9 @@ void clocks_run(uint64_t seed, bool verbose)
     sim.shape = (struct sim_shape){.n_nodes = servers[seed % ARRAY_LEN(servers)],
                                    .n_gateways = seed % 3 == 0,
                                    .fleet_usd = 1000000, /* No budget runs out, and all vote. */
+                                   .clocks = true,
                                    .preset = CONSENSUS_LAN,
-                                                                      .latency_us = SIM_MS,
+                                   .latency_us = SIM_MS,
                                    .until_us = UINT64_MAX,
                                    .snapshot_entries = 200,
                                    .trailing = 40,

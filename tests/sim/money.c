@@ -113,7 +113,7 @@ static void money_check(const struct fsm *f, struct money_book *b)
     /* Spending leaves a rolling window, and an earlier one when the time is set back. clocks.c
      * checks both. */
     if ((w != &cur && fsm_rewound_ms(f) > 0) ||
-        (!sim.shape.children && ledger_account(f, b->acct, &a) && a.every == WINDOW_ROLLING)) {
+        (sim.shape.clocks && ledger_account(f, b->acct, &a) && a.every == WINDOW_ROLLING)) {
         return;
     }
     if (w != NULL) {

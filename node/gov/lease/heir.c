@@ -17,7 +17,7 @@ static bool heir_lacks(const struct gov *g, const struct sync_cell *c, struct us
     const struct fsm *f = consensus_fsm(g->consensus);
     struct usage_sums known = {0};
 
-    if ((int64_t)c->hour < fsm_now_ms(f) / 3600000 - USAGE_HOURS_LATE) {
+    if (usage_is_late(f, c->hour)) {
         return false;
     }
     (void)usage_known(f, slice_str(g->name), g->past.meta.registered, c, &known);

@@ -33,6 +33,7 @@ void gov_deliver_leave(struct letter *l);
 void gov_deliver_pong(struct letter *l);
 void gov_deliver_need(struct letter *l);
 void gov_deliver_ticket(struct letter *l);
+void gov_deliver_flush(struct letter *l); /* A gov_ping: the worker sends its usage now. */
 void gov_deliver_cells(struct letter *l);
 void gov_deliver_health(struct letter *l);
 

@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/plant.h"
+#include "node/gov/lease/mail.h"
 #include "node/gov/lease/manager.h"
 #include "raft/state/ledger.h"
 
@@ -247,6 +248,17 @@ static void register_submit(struct gov *g)
     arena_deinit(&arena);
 }
 
+/* Workers hold their latest usage back for a moment, and it cannot be reported after REGISTER. */
+static bool register_has_usage(struct gov *g)
+{
+    if (!g->usage_asked) {
+        g->usage_asked = true;
+        gov_ping_workers(g, gov_deliver_flush);
+        timer_start(&g->register_timer, REGISTER_LOOK_MS);
+    }
+    return !timer_is_running(&g->register_timer);
+}
+
 void register_look(struct gov *g)
 {
     bool journal_ok;
@@ -258,6 +270,9 @@ void register_look(struct gov *g)
     if (g->sm.state == GOV_STATE_FENCED) {
         if (!lease_idle(g) && loop_now_ms(g->loop) - g->fenced_ms < REGISTER_DRAIN_MS) {
             timer_start(&g->register_timer, REGISTER_LOOK_MS);
+            return;
+        }
+        if (!register_has_usage(g)) {
             return;
         }
     } else if (g->sm.state != GOV_STATE_WAITING || timer_is_running(&g->register_timer)) {
@@ -283,6 +298,7 @@ void register_fenced(struct gov *g, uint32_t ledger_inc)
     sm_move(&g->sm, GOV_STATE_FENCED);
     g->ledger_inc = ledger_inc;
     g->fenced_ms = loop_now_ms(g->loop);
+    g->usage_asked = false;
     g->past_used = true;
     g->past.found = true;
     g->past.meta = g->meta;

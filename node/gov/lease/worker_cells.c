@@ -426,3 +426,13 @@ void worker_cells_send(struct gov_worker *w)
     }
     worker_cells_written(w, &written);
 }
+
+void gov_deliver_flush(struct letter *l)
+{
+    struct gov_ping *p = CONTAINER_OF(l, struct gov_ping, letter);
+
+    if (!p->worker->closing) {
+        worker_cells_send(p->worker);
+    }
+    mem_free(p);
+}
