@@ -126,4 +126,16 @@ for (const format of formats.filter((f) => Number(f) >= 7)) {
   });
 }
 
+test('format 8 remembers what a jump of the time has ended', { timeout: 120000, skip: !FAKETIME && 'it needs libfaketime' }, async (t) => {
+  const { stored, said } = unpack(t, 8);
+  const clock = new FakeClock(Date.parse(said.spentAt) + 120000);
+  const c = await clock.lend(() => Cluster.start({ nodes: 1, stored, env: clock.env }));
+  t.after(() => c.stop());
+  const spent = async () => (await c.admin('GET', 'budgets/undone/status')).spent;
+
+  assert.equal(await spent(), '0');
+  await c.admin('POST', 'cluster/set-time', {});
+  assert.equal(await spent(), '1');
+});
+
 test('there is a stored folder', () => assert.ok(formats.includes('1')));
