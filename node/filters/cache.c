@@ -77,7 +77,13 @@ static void cache_respond(struct cache_state *c, int64_t length)
 
 static int cache_edit_last(struct attempt *a)
 {
-    call_filter_output(a->call, &a->relay.piece, a->stream ? OUTPUT_LAST : OUTPUT_DOCUMENT);
+    struct body_document doc = body_document_of(&a->relay.piece);
+
+    if (a->stream) {
+        call_filter_output(a->call, &a->relay.piece, OUTPUT_LAST);
+    } else {
+        call_filter_document(a->call, &doc);
+    }
     return 0;
 }
 

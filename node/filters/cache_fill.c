@@ -8,7 +8,6 @@
 #include "node/llm/translate/response.h"
 #include "node/pipeline/request/borrow.h"
 #include "node/policy/cache/content.h"
-#include "node/policy/cache/key.h"
 
 struct cache_filler {
     struct attempt *attempt;
@@ -44,21 +43,38 @@ static void fill_on_output(void *state, const struct chunkq *q)
     }
 }
 
+static bool fill_has_content(struct attempt *a, struct slice response)
+{
+    struct body_tree *tree;
+    bool has;
+
+    if (a->stream) {
+        return cache_stream_has_content(response);
+    }
+    if (a->relay.document.bytes != NULL) {
+        return cache_document_has_content(body_document_root(&a->relay.document));
+    }
+    tree = body_tree_parse(response); /* It was too large to be held. */
+    has = cache_document_has_content(body_tree_root(tree));
+    body_tree_free(tree);
+    return has;
+}
+
 /* A response is not stored if it failed, was filtered or is empty, if a budget shortened it, or, by
  * default, if it calls tools. */
 static bool fill_is_worth_storing(const struct cache_filler *f, struct slice response)
 {
-    const struct attempt *a = f->attempt;
+    struct attempt *a = f->attempt;
 
-    if (a->reservation.clamps > 0 || cache_has_failed(response) ||
+    if (a->reservation.clamps > 0 || cache_has_failed(body_of_text(response)) ||
         finish_is_filtered_in(response) || translate_is_uncertain(a->translation.translator)) {
         return false;
     }
-    if (cache_calls_tools(response)) {
+    if (cache_calls_tools(body_of_text(response))) {
         return f->allows_tools;
     }
     return (a->api->output != CALL_OUTPUT_TEXT && a->api->output != CALL_OUTPUT_EMBEDDINGS) ||
-           cache_has_content(response, a->stream);
+           fill_has_content(a, response);
 }
 
 /* Thread: any. */

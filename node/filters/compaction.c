@@ -4,6 +4,7 @@
 #include "node/filters/compaction.h"
 #include "base/body/bulk.h"
 
+#include "base/body/body.h"
 #include "base/crypto.h"
 #include "base/http/sse.h"
 #include "base/jsonw.h"
@@ -269,28 +270,16 @@ static void compaction_read_summary(yyjson_val *response, struct buf *ret)
     }
 }
 
-static yyjson_doc *compaction_parse(const struct chunkq *q)
-{
-    char *text = mem_alloc(q->n_bytes + 1);
-    yyjson_doc *doc = NULL;
-
-    (void)json_parse_loose_raw(slice_of(text, chunkq_peek(q, 0, text, q->n_bytes)), &doc);
-    mem_free(text);
-    return doc;
-}
-
 /* The client discards its conversation after a success, so half a summary must be an error. */
-static int compaction_check(void *state, struct chunkq *response)
+static int compaction_check(void *state, struct body_document *response)
 {
     struct attempt *a = *(struct attempt **)state;
-    yyjson_doc *doc = compaction_parse(response);
     struct buf summary;
     bool is_whole;
 
-    compaction_read_summary(yyjson_doc_get_root(doc), &summary);
+    compaction_read_summary(body_document_root(response), &summary);
     is_whole = summary.n > 0;
     buf_deinit(&summary);
-    yyjson_doc_free(doc);
     return is_whole ? 0
                     : attempt_stop_response(a, 502, "upstream_bad_response",
                                             "The model did not write a complete summary.");
@@ -443,36 +432,41 @@ static void compaction_write_events(const struct compaction *c, yyjson_val *resp
     compaction_close_event(&w);
 }
 
-/* Replaces @q if @response holds a summary. */
-static void compaction_convert(const struct compaction *c, yyjson_val *response, struct chunkq *q)
+/* Initializes @out with what the client gets for @response. It stays empty without a summary. */
+static void compaction_convert(const struct compaction *c, yyjson_val *response, struct buf *out)
 {
-    struct buf item, out;
+    struct buf item;
 
     buf_init(&item, INT32_MAX);
-    buf_init(&out, INT32_MAX);
+    buf_init(out, INT32_MAX);
     if (compaction_write_item(c, response, &item)) {
         if (call_of(c->req)->facts->stream) {
-            compaction_write_events(c, response, buf_slice(&item), &out);
+            compaction_write_events(c, response, buf_slice(&item), out);
         } else {
-            compaction_write_response(c, response, buf_slice(&item), &out);
+            compaction_write_response(c, response, buf_slice(&item), out);
         }
-        chunkq_consume(q, q->n_bytes);
-        chunkq_add_copy(q, out.p, out.n);
     }
     buf_deinit(&item);
+}
+
+static void compaction_on_document(void *state, struct body_document *doc)
+{
+    struct buf out;
+
+    compaction_convert(state, body_document_root(doc), &out);
+    if (out.n > 0) {
+        body_document_replace(doc, buf_slice(&out));
+    }
     buf_deinit(&out);
 }
 
 static void compaction_on_event(void *arg, const struct sse_event *e)
 {
-    yyjson_doc **final = arg, *doc = NULL;
+    yyjson_doc **final = arg;
 
-    if (*final == NULL && slice_search(e->data, SLICE("\"response.completed\"")) < e->data.n &&
-        json_parse_loose_raw(e->data, &doc) == 0 &&
-        responses_body_final(yyjson_doc_get_root(doc)) != NULL) {
-        *final = doc;
-    } else {
-        yyjson_doc_free(doc);
+    if (*final == NULL &&
+        body_is(body_get(body_of_text(e->data), "type"), SLICE("response.completed"))) {
+        (void)json_parse_loose_raw(e->data, final);
     }
 }
 
@@ -481,26 +475,31 @@ static void compaction_on_output(void *state, struct chunkq *q, enum filter_outp
     struct compaction *c = state;
     yyjson_doc *doc = NULL;
     struct sse events;
+    struct buf out;
 
-    if (part == OUTPUT_DOCUMENT) {
-        doc = compaction_parse(q);
-        compaction_convert(c, yyjson_doc_get_root(doc), q);
-    } else if (call_of(c->req)->facts->stream) {
-        /* A copy keeps small events from pinning the blocks that they were read into. */
-        for (const struct chunk *k = q->first; k != NULL; k = k->next) {
-            chunkq_add_copy(&c->held, k->p, k->n);
-        }
-        chunkq_deinit(q);
+    if (!call_of(c->req)->facts->stream) {
+        return;
     }
-    if (part == OUTPUT_LAST && c->held.n_bytes > 0) {
-        chunkq_move(q, &c->held);
-        sse_init(&events, UPSTREAM_JSON_BYTES_MAX);
-        for (const struct chunk *k = q->first; k != NULL; k = k->next) {
-            (void)sse_feed(&events, k->p, k->n, compaction_on_event, &doc);
-        }
-        sse_deinit(&events);
-        compaction_convert(c, responses_body_final(yyjson_doc_get_root(doc)), q);
+    /* A copy keeps small events from pinning the blocks that they were read into. */
+    for (const struct chunk *k = q->first; k != NULL; k = k->next) {
+        chunkq_add_copy(&c->held, k->p, k->n);
     }
+    chunkq_deinit(q);
+    if (part != OUTPUT_LAST || c->held.n_bytes == 0) {
+        return;
+    }
+    chunkq_move(q, &c->held);
+    sse_init(&events, UPSTREAM_JSON_BYTES_MAX);
+    for (const struct chunk *k = q->first; k != NULL; k = k->next) {
+        (void)sse_feed(&events, k->p, k->n, compaction_on_event, &doc);
+    }
+    sse_deinit(&events);
+    compaction_convert(c, responses_body_final(yyjson_doc_get_root(doc)), &out);
+    if (out.n > 0) {
+        chunkq_consume(q, q->n_bytes);
+        chunkq_add_copy(q, out.p, out.n);
+    }
+    buf_deinit(&out);
     yyjson_doc_free(doc);
 }
 
@@ -510,4 +509,5 @@ static void compaction_end(void *state)
 }
 
 const struct filter compaction_filter = {"compaction", .rewrite.run = compaction_run,
-                                         .output = compaction_on_output, .end = compaction_end};
+                                         .output = compaction_on_output,
+                                         .document = compaction_on_document, .end = compaction_end};

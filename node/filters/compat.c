@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/body/document.h"
 #include "node/filters/filters.h"
 #include "node/pipeline/request/borrow.h"
 
@@ -227,7 +228,7 @@ static void compat_cost_headers(void *state, const char *usd, struct headers *h)
 }
 
 /* OpenRouter's SDK rejects a response that lacks these members, although they may be null. */
-static void compat_output(void *state, struct chunkq *doc, enum filter_output part)
+static void compat_on_document(void *state, struct body_document *doc)
 {
     static const char *const chat[] = {"system_fingerprint", NULL};
     static const char *const responses[] = {
@@ -236,32 +237,20 @@ static void compat_output(void *state, struct chunkq *doc, enum filter_output pa
         "top_p",        NULL};
     const struct compat_state *s = state;
     const struct req *r = s->req;
-    size_t n = doc->n_bytes, at;
-    yyjson_doc *json = NULL;
-    char *flat;
+    yyjson_val *root;
 
-    if (part != OUTPUT_DOCUMENT || s->options->gateway != COMPAT_OPENROUTER ||
+    if (s->options->gateway != COMPAT_OPENROUTER ||
         (r->dialect != DIALECT_OPENAI && r->dialect != DIALECT_RESPONSES) ||
         !call_is_chat(call_of(r))) {
         return;
     }
-    flat = arena_alloc(r->arena, n + 1);
-    (void)chunkq_peek(doc, 0, flat, n);
-    if (json_parse_loose_raw(slice_of(flat, n), &json) == 0 &&
-        yyjson_obj_size(yyjson_doc_get_root(json)) > 0) {
-        at = slice_find(slice_of(flat, n), '{') + 1;
-        chunkq_consume(doc, n);
-        chunkq_add_copy(doc, flat, at);
-        for (const char *const *name = r->dialect == DIALECT_OPENAI ? chat : responses;
-             *name != NULL; name++) {
-            if (yyjson_obj_get(yyjson_doc_get_root(json), *name) == NULL) {
-                struct slice member = slice_str(arena_printf(r->arena, "\"%s\":null,", *name));
-                chunkq_add_copy(doc, member.p, member.n);
-            }
+    root = body_document_root(doc);
+    for (const char *const *name = r->dialect == DIALECT_OPENAI ? chat : responses;
+         *name != NULL && yyjson_obj_size(root) > 0; name++) {
+        if (yyjson_obj_get(root, *name) == NULL) {
+            body_tree_add_null(body_document_tree(doc), *name);
         }
-        chunkq_add_copy(doc, flat + at, n - at);
     }
-    yyjson_doc_free(json);
 }
 
 static void compat_end(void *state)
@@ -276,5 +265,5 @@ const struct filter compat_filter = {"compat",
                                      .plan = compat_filter_plan,
                                      .headers = compat_response_headers,
                                      .cost_headers = compat_cost_headers,
-                                     .output = compat_output,
+                                     .document = compat_on_document,
                                      .end = compat_end};

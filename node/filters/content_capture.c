@@ -1,21 +1,31 @@
 /* Captures the text of a response for teams that record content, up to just over the size that a
- * row holds, so that the row is marked as cut. It sees the provider's own output, before
- * guardrails restore redacted values. */
+ * row holds, so that the row is marked as cut.
+ *
+ * If a guardrail can redact the response, it captures what the guardrails have let through, before
+ * they restore values. Otherwise it observes the provider's events, which is cheaper: most of them
+ * repeat the shape of the one before, and need not be read. */
 #include <stdlib.h>
-#include <string.h>
 
+#include "base/body/body.h"
 #include "base/check.h"
+#include "base/http/sse.h"
 #include "node/filters/filters.h"
+#include "node/filters/guardrails.h"
 #include "node/pipeline/attempt/attempt.h"
 
-#define CAPTURE_AROUND_BYTES 256
 #define CAPTURE_ESCAPE_BYTES 6 /* The most that one byte takes in a JSON string. */
+
+/* What an event has added to the record. */
+enum capture_added { CAPTURE_NOTHING, CAPTURE_ONE_TEXT, CAPTURE_MORE };
 
 struct capture {
     struct attempt *attempt;
     struct chat_observer observer;
     struct req_output output; /* The joined texts of a stream, or else the document's blocks. */
     size_t whole_bytes_max;
+    struct sse events;
+    enum capture_added added; /* By the last event that was read. */
+    unsigned n_parsed;        /* The parser's count at that event. */
 };
 
 static void capture_add(struct buf *to, const struct chunkq *from, size_t at, size_t end)
@@ -28,142 +38,241 @@ static void capture_add(struct buf *to, const struct chunkq *from, size_t at, si
     }
 }
 
-/* Whether the event's text is reasoning, a stop reason or part of a tool call, judging by its key
- * and its surroundings. */
-static bool capture_is_aside(const struct chat_event *e)
-{
-    static const char *const keys[] = {
-        "\"stop_reason\":", "\"thinking\":", "\"reasoning\":", "\"reasoning_content\":"};
-    static const char *const marks[] = {"\"response.reasoning",  "\"reasoningContent\"",
-                                        "\"redacted_thinking\"", "\"thought\":true",
-                                        "\"thought\": true",     "\"functionCall\""};
-    size_t before = e->text_at < CAPTURE_AROUND_BYTES ? e->text_at : CAPTURE_AROUND_BYTES;
-    char around[2 * CAPTURE_AROUND_BYTES];
-    size_t n = chunkq_peek(e->bytes, e->text_at - before, around, before);
-    struct slice key = slice_trim(slice_of(around, n > 0 ? n - 1 : 0));
-    bool aside = false;
+/* --- the texts of an event, without reasoning --- */
 
-    n += chunkq_peek(e->bytes, e->text_end, around + n, CAPTURE_AROUND_BYTES);
-    for (size_t i = 0; i < ARRAY_LEN(keys) && !aside; i++) {
-        aside = slice_ends(key, slice_str(keys[i]));
+/* A text keeps its escapes, because a surrogate pair can be split between events. */
+static void capture_add_escaped(struct capture *c, struct slice string)
+{
+    struct buf *to = &c->output.escaped;
+    const size_t room = to->cap - to->n;
+
+    if (string.n > 2) {
+        buf_add(to, string.p + 1, string.n - 2 < room ? string.n - 2 : room);
+        c->added = c->added == CAPTURE_NOTHING ? CAPTURE_ONE_TEXT : CAPTURE_MORE;
     }
-    for (size_t i = 0; i < ARRAY_LEN(marks) && !aside; i++) {
-        aside = slice_search(slice_of(around, n), slice_str(marks[i])) < n;
-    }
-    return aside;
 }
 
-/* Adds a string, or the JSON of any other value. */
-static void capture_add_value(struct buf *to, yyjson_val *v)
+/* @v is a value of the event @data. */
+static void capture_add_text(struct capture *c, struct slice data, struct body v)
 {
-    char *json = yyjson_is_ctn(v) ? yyjson_val_write(v, 0, NULL) : NULL;
-    size_t room = to->cap - to->n;
+    if (body_type(v) == BODY_STRING) {
+        capture_add_escaped(c, slice_of(data.p + body_offset(v), body_size(v)));
+    }
+}
+
+/* Adds arguments that are an object, as compact JSON. */
+static void capture_add_object(struct capture *c, struct slice json)
+{
+    yyjson_doc *doc = NULL;
     struct buf quoted;
     struct jsonw w;
+    char *compact;
 
-    buf_init(&quoted, 8 * SSE_EVENT_BYTES_MAX);
+    (void)json_parse_loose_raw(json, &doc);
+    compact = yyjson_write(doc, YYJSON_WRITE_ALLOW_INVALID_UNICODE, NULL);
+    buf_init(&quoted, INT32_MAX);
     jsonw_init(&w, &quoted);
-    jsonw_slice(&w, json != NULL ? slice_str(json) : json_slice(v));
-    buf_add(to, quoted.p + 1, quoted.n - 2 < room ? quoted.n - 2 : room);
+    jsonw_str(&w, compact != NULL ? compact : "");
+    capture_add_escaped(c, buf_slice(&quoted));
+    c->added = CAPTURE_MORE;
     buf_deinit(&quoted);
-    free(json);
+    free(compact);
+    yyjson_doc_free(doc);
 }
 
-static void capture_add_call(struct buf *to, yyjson_val *tool, const char *arguments)
+static void capture_add_name(struct capture *c, struct slice data, struct body tool)
 {
-    yyjson_val *name = yyjson_obj_get(tool, "name");
+    const struct body name = body_get(tool, "name");
+    struct buf *to = &c->output.escaped;
 
-    if (yyjson_get_len(name) > 0) { /* Each tool call gets its own line. */
-        buf_add_str(to, to->n > 0 ? "\\n" : "");
-        capture_add_value(to, name);
+    if (body_type(name) == BODY_STRING && !body_is(name, SLICE(""))) {
+        buf_add_str(to, to->n > 0 ? "\\n" : ""); /* Each tool call gets its own line. */
+        capture_add_text(c, data, name);
         buf_add_str(to, ": ");
+        c->added = CAPTURE_MORE;
     }
-    capture_add_value(to, yyjson_obj_get(tool, arguments));
 }
 
-static void capture_add_parts(struct buf *to, yyjson_val *event)
+static void capture_add_call(struct capture *c, struct slice data, struct body tool,
+                             const char *member)
 {
-    yyjson_val *delta = yyjson_ptr_get(event, "/choices/0/delta"), *one;
-    yyjson_val *calls = yyjson_obj_get(delta, "tool_calls");
-    yyjson_val *parts = yyjson_ptr_get(event, "/candidates/0/content/parts");
-    size_t i, n;
+    const struct body arguments = body_get(tool, member);
 
-    capture_add_value(to, yyjson_obj_get(delta, "content"));
-    yyjson_arr_foreach(calls, i, n, one)
-    {
-        capture_add_call(to, yyjson_obj_get(one, "function"), "arguments");
+    capture_add_name(c, data, tool);
+    if (body_type(arguments) == BODY_OBJECT) {
+        capture_add_object(c, slice_of(data.p + body_offset(arguments), body_size(arguments)));
+    } else {
+        capture_add_text(c, data, arguments);
     }
-    yyjson_arr_foreach(parts, i, n, one)
-    {
-        if (!yyjson_is_true(yyjson_obj_get(one, "thought"))) {
-            capture_add_value(to, yyjson_obj_get(one, "text"));
-            capture_add_call(to, yyjson_obj_get(one, "functionCall"), "args");
+}
+
+static void capture_add_choice(struct capture *c, struct slice data, struct body choice)
+{
+    struct body content = {0}, calls = {0};
+    struct body_iter it;
+
+    capture_add_text(c, data, body_get(choice, "text"));
+    for (body_iter_init(&it, body_get(choice, "delta")); body_next(&it);) {
+        if (slice_eq(it.key, SLICE("content"))) {
+            content = it.value;
+        } else if (slice_eq(it.key, SLICE("tool_calls"))) {
+            calls = it.value;
+        } else if (slice_eq(it.key, SLICE("refusal"))) {
+            capture_add_text(c, data, it.value);
+        } else if (slice_eq(it.key, SLICE("audio"))) {
+            capture_add_text(c, data, body_get(it.value, "transcript"));
+        } else if (slice_eq(it.key, SLICE("function_call"))) {
+            capture_add_call(c, data, it.value, "arguments");
+        }
+    }
+    capture_add_text(c, data, content);
+    for (body_iter_init(&it, content); body_next(&it);) {
+        capture_add_text(c, data, body_get(it.value, "text"));
+    }
+    for (body_iter_init(&it, calls); body_next(&it);) {
+        capture_add_call(c, data, body_get(it.value, "function"), "arguments");
+        capture_add_call(c, data, body_get(it.value, "custom"), "input");
+    }
+}
+
+static void capture_add_candidate(struct capture *c, struct slice data, struct body candidate)
+{
+    struct body_iter it;
+
+    for (body_iter_init(&it, body_get(candidate, "content.parts")); body_next(&it);) {
+        if (body_type(body_get(it.value, "thought")) != BODY_TRUE) {
+            capture_add_text(c, data, body_get(it.value, "text"));
+            capture_add_call(c, data, body_get(it.value, "functionCall"), "args");
         }
     }
 }
 
-/* An OpenAI or Gemini event can hold several texts. */
-static void capture_add_event(struct buf *to, const struct chunkq *bytes)
+/* The `delta` of the Responses API is a string, and that of Anthropic and Bedrock an object. */
+static void capture_add_delta(struct capture *c, struct slice data, struct body delta)
 {
-    struct buf event;
-    yyjson_doc *doc;
-    size_t at;
-
-    buf_init(&event, SSE_EVENT_BYTES_MAX);
-    capture_add(&event, bytes, 0, bytes->n_bytes);
-    at = slice_find(buf_slice(&event), '{');
-    if (at < event.n && json_parse_loose(slice_of(event.p + at, event.n - at), &doc) == 0) {
-        capture_add_parts(to, yyjson_doc_get_root(doc));
-        yyjson_doc_free(doc);
+    if (body_type(delta) == BODY_OBJECT) {
+        capture_add_text(c, data, body_get(delta, "text"));
+        capture_add_text(c, data, body_get(delta, "partial_json"));
+        capture_add_text(c, data, body_get(delta, "toolUse.input"));
+    } else if (!body_starts(body_get(body_of_text(data), "type"), SLICE("response.reasoning"))) {
+        capture_add_text(c, data, delta);
     }
-    buf_deinit(&event);
 }
 
-static void capture_add_text(struct buf *to, const struct chat_event *e)
+static void capture_read_event(void *arg, const struct sse_event *e)
 {
-    char key[sizeof "\"name\": " - 1];
-    size_t n = e->text_at > sizeof key
-                   ? chunkq_peek(e->bytes, e->text_at - sizeof key - 1, key, sizeof key)
-                   : 0;
-    bool names_tool = slice_ends(slice_trim(slice_of(key, n)), SLICE("\"name\":"));
+    struct capture *c = arg;
+    struct body_iter it, list;
 
-    buf_add_str(to, names_tool && to->n > 0 ? "\\n" : "");
-    capture_add(to, e->bytes, e->text_at, e->text_end);
-    buf_add_str(to, names_tool ? ": " : "");
+    if (e->is_comment || c->output.escaped.n == c->output.escaped.cap) {
+        return;
+    }
+    for (body_iter_init(&it, body_of_text(e->data)); body_next(&it);) {
+        if (slice_eq(it.key, SLICE("delta"))) {
+            capture_add_delta(c, e->data, it.value);
+        } else if (slice_eq(it.key, SLICE("content_block"))) {
+            capture_add_text(c, e->data, body_get(it.value, "text"));
+            capture_add_name(c, e->data, it.value); /* Its input follows in deltas. */
+        } else if (slice_eq(it.key, SLICE("choices"))) {
+            for (body_iter_init(&list, it.value); body_next(&list);) {
+                capture_add_choice(c, e->data, list.value);
+            }
+        } else if (slice_eq(it.key, SLICE("candidates"))) {
+            for (body_iter_init(&list, it.value); body_next(&list);) {
+                capture_add_candidate(c, e->data, list.value);
+            }
+        }
+    }
 }
 
-static void capture_document(struct capture *l, const struct chunkq *doc)
+static void capture_read_events(struct capture *c, const struct chunkq *q)
 {
-    const size_t n = doc->n_bytes < l->whole_bytes_max ? doc->n_bytes : l->whole_bytes_max;
-
-    chunkq_deinit(&l->output.plain);
-    chunkq_share_range(&l->output.plain, doc, 0, n);
+    for (const struct chunk *k = q->first; k != NULL; k = k->next) {
+        (void)sse_feed(&c->events, k->p, k->n, capture_read_event, c);
+    }
 }
+
+static void capture_init(struct capture *c, struct attempt *a)
+{
+    const size_t limit = view_feature_level(a->req->view) >= ROW_LEVEL_LONG
+                             ? ROW_LONG_TEXT_BYTES_MAX
+                             : ROW_TEXT_BYTES_MAX;
+
+    c->attempt = a;
+    buf_init_incoming(&c->output.escaped, CAPTURE_ESCAPE_BYTES * (limit + 2));
+    c->whole_bytes_max = limit + 1;
+    sse_init(&c->events, UPSTREAM_JSON_BYTES_MAX);
+}
+
+static size_t capture_document_bytes(const struct capture *c, const struct chunkq *doc)
+{
+    return doc->n_bytes < c->whole_bytes_max ? doc->n_bytes : c->whole_bytes_max;
+}
+
+/* --- what the provider sends --- */
 
 static int capture_on_event(struct chat_observer *o, struct chat_event *e)
 {
-    struct capture *l = CONTAINER_OF(o, struct capture, observer);
+    struct capture *c = CONTAINER_OF(o, struct capture, observer);
+    const unsigned n_parsed = chat_answer_parsed_events(c->attempt->relay.parser);
 
-    if (e->text_end > e->text_at && !capture_is_aside(e)) {
-        capture_add_text(&l->output.escaped, e);
-    } else if ((e->found & CHAT_WHOLE) != 0) {
-        capture_document(l, e->bytes);
-    } else if (l->output.escaped.n < l->output.escaped.cap) {
-        capture_add_event(&l->output.escaped, e->bytes);
+    if ((e->found & CHAT_WHOLE) != 0) {
+        chunkq_deinit(&c->output.plain);
+        chunkq_share_range(&c->output.plain, e->bytes, 0, capture_document_bytes(c, e->bytes));
+    } else if (n_parsed != c->n_parsed || c->added == CAPTURE_MORE) {
+        c->n_parsed = n_parsed;
+        c->added = CAPTURE_NOTHING;
+        capture_read_events(c, e->bytes);
+    } else if (c->added == CAPTURE_ONE_TEXT) { /* Only that text differs from the last event. */
+        capture_add(&c->output.escaped, e->bytes, e->text_at, e->text_end);
     }
     return 0;
 }
 
+/* --- what guardrails let through: the hooks may run on another thread --- */
+
+/* The state of the request's filter. */
+struct capture_link {
+    struct capture *current; /* NULL unless an attempt needs these hooks. */
+};
+
+static void capture_on_output(void *state, struct chunkq *q, enum filter_output part)
+{
+    struct capture *c = ((struct capture_link *)state)->current;
+
+    (void)part;
+    if (c != NULL && c->attempt->stream) {
+        capture_read_events(c, q);
+    }
+}
+
+static void capture_on_document(void *state, struct body_document *doc)
+{
+    struct capture *c = ((struct capture_link *)state)->current;
+
+    if (c != NULL) {
+        chunkq_deinit(&c->output.plain);
+        chunkq_share_range(&c->output.plain, doc->bytes, 0, capture_document_bytes(c, doc->bytes));
+    }
+}
+
+/* --- the filter --- */
+
 static void capture_end(void *state)
 {
-    struct capture *l = state;
-    struct req *r = l->attempt->req;
+    struct capture *c = state;
+    struct req *r = c->attempt->req;
+    struct capture_link *link = r != NULL ? filter_state(r, &content_capture_filter) : NULL;
 
+    sse_deinit(&c->events);
+    if (link != NULL) {
+        link->current = NULL;
+    }
     if (r == NULL) { /* The log entry has already been written. */
-        req_output_deinit(&l->output);
+        req_output_deinit(&c->output);
     } else {
         req_output_deinit(&r->log.output);
-        r->log.output = l->output;
+        r->log.output = c->output;
     }
 }
 
@@ -172,8 +281,8 @@ static const struct response_filter capture_response_filter = {.end = capture_en
 static void capture_begin(struct attempt *a)
 {
     const struct view_team *team;
-    struct capture *l;
-    size_t limit;
+    struct capture_link *link;
+    struct capture *c;
 
     if (a->worker->rows.to == NULL) {
         return;
@@ -183,15 +292,19 @@ static void capture_begin(struct attempt *a)
         return;
     }
     a->req->log.with_content = true;
-    l = response_filter_add(a, &capture_response_filter, sizeof *l);
-    l->attempt = a;
-    limit = view_feature_level(a->req->view) >= ROW_LEVEL_LONG ? ROW_LONG_TEXT_BYTES_MAX
-                                                               : ROW_TEXT_BYTES_MAX;
-    buf_init_incoming(&l->output.escaped, CAPTURE_ESCAPE_BYTES * (limit + 2));
-    l->whole_bytes_max = limit + 1;
-    l->observer =
+    c = response_filter_add(a, &capture_response_filter, sizeof *c);
+    capture_init(c, a);
+    if (guardrails_filter_redacts_output(a)) {
+        link = filter_state(a->req, &content_capture_filter);
+        link = link != NULL ? link : filter_attach(a->req, &content_capture_filter, sizeof *link);
+        link->current = c;
+        return;
+    }
+    c->observer =
         (struct chat_observer){.wants = CHAT_OUTPUT | CHAT_WHOLE, .on_event = capture_on_event};
-    chat_answer_observe(a->relay.parser, &l->observer);
+    chat_answer_observe(a->relay.parser, &c->observer);
 }
 
-const struct filter content_capture_filter = {"content_capture", .send = capture_begin};
+const struct filter content_capture_filter = {"content_capture", .send = capture_begin,
+                                              .output = capture_on_output,
+                                              .document = capture_on_document, .only_reads = true};

@@ -262,8 +262,11 @@ static void guard_on_scanned(struct req *r, enum step_result next)
 {
     struct guardrails_state *g = filter_state(r, &guardrails_filter);
 
-    g->passed_local = next == STEP_NEXT;
-    guardrails_resume(g, g->passed_local ? STEP_AGAIN : next);
+    if (g->attempt != NULL) {
+        guardrails_target_resume_local(g, next);
+    } else {
+        req_resume(r, next);
+    }
 }
 
 static enum step_result guard_check_body(struct guardrails_state *g)
@@ -308,10 +311,6 @@ enum step_result guardrails_check_local(struct guardrails_state *g)
 {
     struct req *r = g->call->req;
 
-    if (g->passed_local) {
-        g->passed_local = false;
-        return STEP_NEXT;
-    }
     for (size_t i = 0; i < g->c.n_rules && g->job == NULL; i++) {
         enum guard_ready ready = guard_rules_ready(g->c.rules[i]);
         if (guard_check_api(g->call, g->c.rules[i]) != STEP_NEXT) {
@@ -348,20 +347,30 @@ static void guard_cancel(struct req *r)
 
 /* --- restoring redacted values --- */
 
-static void guard_restore(void *state, struct chunkq *q, enum filter_output part)
+/* Returns NULL if there is nothing to restore. */
+static struct guard_inspector *guard_restorer(struct guardrails_state *g)
+{
+    if (g->restore == NULL && g->c.placeholders != NULL) {
+        g->restore = guard_inspector_new(&g->c, g->call->req->dialect, true);
+    }
+    return g->restore;
+}
+
+static void guard_restore_events(void *state, struct chunkq *q, enum filter_output part)
 {
     struct guardrails_state *g = state;
 
-    if (g->c.placeholders == NULL) {
-        return;
+    if (g->call->facts->stream && guard_restorer(g) != NULL) {
+        (void)guard_inspector_feed(g->restore, q, part == OUTPUT_LAST);
     }
-    if (g->restore == NULL) {
-        g->restore = guard_inspector_new(&g->c, g->call->req->dialect, true);
-    }
-    if (g->call->facts->stream) {
-        (void)guard_inspector_feed(g->restore, q, part != OUTPUT_PART);
-    } else {
-        (void)guard_inspector_document(g->restore, q);
+}
+
+static void guard_restore_document(void *state, struct body_document *doc)
+{
+    struct guard_inspector *restorer = guard_restorer(state);
+
+    if (restorer != NULL) {
+        (void)guard_inspector_tree(restorer, body_document_tree(doc));
     }
 }
 
@@ -381,6 +390,7 @@ const struct filter guardrails_filter = {
     .access = {.run = guard_run, .cancel = guard_cancel},
     .target = {.run = guardrails_target_run, .cancel = guardrails_target_cancel},
     .send = guardrails_check_response,
-    .output = guard_restore,
+    .output = guard_restore_events,
+    .document = guard_restore_document,
     .error_body = guard_error_body,
     .end = guard_end};

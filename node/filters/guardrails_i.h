@@ -20,6 +20,7 @@ struct guardrails_round {
     size_t bytes_max; /* The most that it may have once it is rewritten. */
     /* Set if the document is a request. Messages that have passed before are left out of it. */
     struct body request;
+    struct body_document *held; /* The response, if it is one JSON document; else NULL. */
     struct slice (*write)(void *owner, struct arena *a);
     /* Takes the rewritten document, which otherwise goes to @rewritten. False refuses it. */
     bool (*apply)(void *owner, struct slice doc);
@@ -52,7 +53,6 @@ struct guardrails_state {
     struct timer timer; /* Polls while patterns are being compiled. */
     uint64_t until_ms;
     struct guardrails_job *job; /* Local checks on another thread, or NULL. */
-    bool passed_local;          /* They have passed, and only waited for a scan of their result. */
     struct chunkq request;      /* The body before any guardrail changed it. */
     const char *by, *what;      /* The guardrail that refused, and what it found. */
     bool in_response;           /* It refused the response, not the request. */
@@ -109,6 +109,8 @@ enum step_result guardrails_target_run(struct attempt *a);
 void guardrails_target_cancel(struct attempt *a);
 void guardrails_target_free(struct guard_target *t); /* Accepts NULL. */
 void guardrails_target_resume(struct guardrails_state *g, enum step_result next);
+/* The local checks of the target have ended with @next, after a wait. */
+void guardrails_target_resume_local(struct guardrails_state *g, enum step_result next);
 /* Whether a blocked request may get the guardrail's `answer`: no other target is left for it. */
 bool guardrails_target_may_reply(const struct guardrails_state *g);
 

@@ -121,6 +121,19 @@ static bool reply_translate(struct req *r, struct chunkq *q)
     return rv == 0;
 }
 
+static void reply_store(struct req *r, struct chunkq *q)
+{
+    void *state = filter_state(r, &stored_items_filter);
+    struct body_document doc = body_document_of(q);
+
+    if (call_of(r)->facts->stream) {
+        stored_items_filter.output(state, q, OUTPUT_LAST);
+    } else {
+        stored_items_filter.document(state, &doc);
+    }
+    body_document_reset(&doc);
+}
+
 enum step_result guardrails_reply(struct call *call, struct slice text)
 {
     struct req *r = call->req;
@@ -138,8 +151,7 @@ enum step_result guardrails_reply(struct call *call, struct slice text)
         return req_fail(r, 403, "guardrail_blocked", "%.*s", SLICE_FMT(text));
     }
     if (call->stores_items) { /* The client's next request may refer to the reply. */
-        stored_items_filter.output(filter_state(r, &stored_items_filter), &q,
-                                   call->facts->stream ? OUTPUT_LAST : OUTPUT_DOCUMENT);
+        reply_store(r, &q);
     }
     call_encode_stream(call, &q, true);
     headers_init(&h, r->arena);

@@ -5,6 +5,7 @@
  * relayed and only its end waits. */
 #include "base/metrics.h"
 #include "node/filters/filters.h"
+#include "node/filters/guardrails.h"
 #include "node/filters/guardrails_i.h"
 #include "node/pipeline/request/borrow.h"
 #include "node/policy/guardrails/placeholder.h"
@@ -14,6 +15,7 @@
 struct guard_response {
     struct attempt *attempt;
     struct guard_context c;       /* A copy, because the attempt can outlive the request. */
+    struct chunkq request;        /* The checks need the request's body for as long. */
     struct hs_scratch *scratch;   /* Its own, once another thread has run the checks. */
     struct guard_inspector *flow; /* NULL if no local check applies to output. */
     bool only_logs;               /* @flow reads a copy, so that it changes nothing. */
@@ -47,12 +49,6 @@ static int guard_stop(struct guard_response *g, int rv)
                            SLICE_FMT(guard_rules_name(c->blocked_by)), c->what));
 }
 
-/* The request's body is gone once the client has left. */
-static void guard_follow_request(struct guard_response *g)
-{
-    g->c.request = g->attempt->req != NULL ? g->c.request : NULL;
-}
-
 static void guard_record(struct guard_response *g)
 {
     if (g->attempt->req != NULL) {
@@ -71,23 +67,9 @@ static void guard_follow_thread(struct guard_response *g)
     }
 }
 
-static int guard_inspect(struct guard_response *g, struct chunkq *q, bool is_stream, bool end)
+/* Acts on @rv, the result of the local checks. */
+static int guard_on_inspected(struct guard_response *g, int rv, bool end)
 {
-    struct chunkq copy, *read = g->only_logs ? &copy : q;
-    int rv;
-
-    if (g->flow == NULL) {
-        return 0;
-    }
-    guard_follow_request(g);
-    guard_follow_thread(g);
-    chunkq_init(&copy);
-    if (g->only_logs) {
-        chunkq_share(&copy, q);
-    }
-    rv = is_stream ? guard_inspector_feed(g->flow, read, end)
-                   : guard_inspector_document(g->flow, read);
-    chunkq_deinit(&copy);
     if (rv != 0 || end) {
         guard_record(g);
     }
@@ -101,12 +83,32 @@ static int guard_inspect(struct guard_response *g, struct chunkq *q, bool is_str
 
 static int guard_on_events(void *state, struct chunkq *events, bool end)
 {
-    return guard_inspect(state, events, true, end);
+    struct guard_response *g = state;
+    struct chunkq copy;
+    int rv;
+
+    if (g->flow == NULL) {
+        return 0;
+    }
+    guard_follow_thread(g);
+    chunkq_init(&copy);
+    if (g->only_logs) {
+        chunkq_share(&copy, events);
+    }
+    rv = guard_inspector_feed(g->flow, g->only_logs ? &copy : events, end);
+    chunkq_deinit(&copy);
+    return guard_on_inspected(g, rv, end);
 }
 
-static int guard_on_document(void *state, struct chunkq *doc)
+static int guard_on_document(void *state, struct body_document *doc)
 {
-    return guard_inspect(state, doc, false, true);
+    struct guard_response *g = state;
+
+    if (g->flow == NULL) {
+        return 0;
+    }
+    guard_follow_thread(g);
+    return guard_on_inspected(g, guard_inspector_tree(g->flow, body_document_tree(doc)), true);
 }
 
 /* --- external checks --- */
@@ -181,6 +183,8 @@ static bool guard_review_start(struct guard_response *g, enum review_scope scope
                                        .kind = a->stream ? DOC_EVENT : DOC_RESPONSE,
                                        .bytes = g->relayed.n_bytes + g->rest->n_bytes,
                                        .bytes_max = REVIEW_BYTES_MAX,
+                                       .held =
+                                           attempt_holds_document(a) ? &a->relay.document : NULL,
                                        .write = guard_write_response,
                                        .done = guard_on_reviewed,
                                        .owner = g};
@@ -224,6 +228,7 @@ static void guard_response_end(void *state)
 
     guardrails_round_end(g->external);
     chunkq_deinit(&g->relayed);
+    chunkq_deinit(&g->request);
     guard_record(g);
     if (g->c.n_found > 0) {
         metric_inc(METRIC_guard_found_total);
@@ -254,11 +259,33 @@ void guardrails_check_response(struct attempt *a)
     g->c.placeholders = NULL;
     g->c.n_found = 0;
     g->c.own = NULL;
-    g->c.request = &request->request;
+    g->c.request = &g->request;
+    chunkq_init(&g->request);
     chunkq_init(&g->relayed);
     g->flow = guard_inspector_new(&g->c, a->req->dialect, false);
     g->only_logs = g->flow != NULL && guard_inspector_only_logs(g->flow);
     g->has_external = review_is_needed(&g->c, SPEC_ON_OUTPUT);
+    if (g->flow != NULL || g->has_external) {
+        chunkq_share(&g->request, &request->request);
+    }
     a->relay.hold_stream = g->has_external && review_may_refuse(&g->c, SPEC_ON_OUTPUT);
     a->relay.hold_document = a->relay.hold_document || g->flow != NULL || a->relay.hold_stream;
+}
+
+bool guardrails_filter_redacts_output(const struct attempt *a)
+{
+    const struct guard_response *g = response_filter_state(a, &guard_response_filter);
+
+    for (size_t i = 0; g != NULL && i < g->c.n_rules; i++) {
+        const struct spec_guardrail *spec = guard_rules_spec(g->c.rules[i]);
+        for (size_t k = 0; (spec->on & SPEC_ON_OUTPUT) != 0 && k < spec->n_checks; k++) {
+            const struct spec_check *check = &spec->checks[k];
+            /* A service's own rewrite is applied unless the check only logs. */
+            if (check->action == SPEC_GUARD_REDACT ||
+                (check->type == SPEC_CHECK_WEBHOOK && check->action != SPEC_GUARD_LOG)) {
+                return true;
+            }
+        }
+    }
+    return false;
 }

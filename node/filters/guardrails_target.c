@@ -184,14 +184,15 @@ static enum step_result target_finish(struct guardrails_state *g, enum step_resu
     return next;
 }
 
+/* Goes on from the local checks, whose result is @next. */
+static enum step_result target_check_external(struct guardrails_state *g, enum step_result next)
+{
+    return target_finish(g, next == STEP_NEXT ? guardrails_check_external(g) : next);
+}
+
 static enum step_result target_check(struct guardrails_state *g)
 {
-    enum step_result next = guardrails_check_local(g);
-
-    if (next == STEP_NEXT) {
-        next = guardrails_check_external(g);
-    }
-    return target_finish(g, next);
+    return target_check_external(g, guardrails_check_local(g));
 }
 
 static enum step_result target_block_again(struct guardrails_state *g)
@@ -300,6 +301,16 @@ void guardrails_target_resume(struct guardrails_state *g, enum step_result next)
     struct attempt *a = g->attempt;
 
     next = next == STEP_AGAIN ? target_check(g) : target_finish(g, next);
+    if (next != STEP_WAIT) {
+        attempt_resume(a, next);
+    }
+}
+
+void guardrails_target_resume_local(struct guardrails_state *g, enum step_result next)
+{
+    struct attempt *a = g->attempt;
+
+    next = target_check_external(g, next);
     if (next != STEP_WAIT) {
         attempt_resume(a, next);
     }

@@ -21,6 +21,7 @@ struct items_reader {
     struct gov_worker *gov;
     struct slice owner;            /* A copy, because an attempt can outlive its request. */
     struct body_incoming document; /* Of a stream, it keeps only an unfinished string. */
+    const struct attempt *attempt; /* NULL for the cache's response. */
     struct sse events;
     bool is_stream;
     bool is_off; /* Nothing more is recorded. */
@@ -51,22 +52,14 @@ static void items_add(struct items_found *f, yyjson_val *item)
     }
 }
 
-/* @text is a response, a page of its input items, or an event of its stream. */
-static void items_read(struct items_reader *t, struct slice text)
+/* @root is a response, a page of its input items, or an event of its stream. */
+static void items_read_tree(struct items_reader *t, yyjson_val *root)
 {
     struct items_found f = {.reader = t};
-    yyjson_val *root, *response, *list, *item;
-    yyjson_doc *doc = NULL;
+    yyjson_val *response = t->is_stream ? yyjson_obj_get(root, "response") : root;
+    yyjson_val *list = yyjson_obj_get(response, "output"), *item;
     size_t i, n;
 
-    /* Deltas, which are most of a stream, have no member with this name. */
-    if (t->is_off || slice_search(text, SLICE("\"id\"")) == text.n ||
-        json_parse_loose(text, &doc) != 0) {
-        return;
-    }
-    root = yyjson_doc_get_root(doc);
-    response = t->is_stream ? yyjson_obj_get(root, "response") : root;
-    list = yyjson_obj_get(response, "output");
     list = list != NULL ? list : yyjson_obj_get(root, "data");
     t->is_off = yyjson_is_false(yyjson_obj_get(response, "store"));
     if (!t->is_off) {
@@ -76,6 +69,17 @@ static void items_read(struct items_reader *t, struct slice text)
         }
         items_add(&f, yyjson_obj_get(root, "item")); /* The stream may never get to its end. */
         items_flush(&f);
+    }
+}
+
+static void items_read(struct items_reader *t, struct slice text)
+{
+    yyjson_doc *doc = NULL;
+
+    /* Deltas, which are most of a stream, have no member with this name. */
+    if (!t->is_off && body_may_have(body_of_text(text), "id") &&
+        json_parse_loose(text, &doc) == 0) {
+        items_read_tree(t, yyjson_doc_get_root(doc));
     }
     yyjson_doc_free(doc);
 }
@@ -109,13 +113,6 @@ static void items_feed(void *state, const char *p, size_t n)
     }
 }
 
-static void items_finish(struct items_reader *t)
-{
-    if (!t->is_stream && t->document.text.n > 0) {
-        items_read(t, buf_slice(&t->document.text));
-    }
-}
-
 static void items_end(void *state)
 {
     struct items_reader *t = state;
@@ -126,15 +123,28 @@ static void items_end(void *state)
 
 /* --- from the provider --- */
 
+/* A held response is read by items_on_held(), from the tree that all filters share. */
 static bool items_on_settle(void *state, enum attempt_charge *charge)
 {
+    struct items_reader *t = state;
+
     (void)charge;
-    items_finish(state);
+    if (!t->is_stream && t->document.text.n > 0 && !attempt_holds_document(t->attempt)) {
+        items_read(t, buf_slice(&t->document.text));
+    }
     return false;
 }
 
-static const struct response_filter items_response_filter = {
-    .on_upstream = items_feed, .on_settle = items_on_settle, .end = items_end};
+static int items_on_held(void *state, struct body_document *doc)
+{
+    items_read_tree(state, body_document_root(doc));
+    return 0;
+}
+
+static const struct response_filter items_response_filter = {.on_upstream = items_feed,
+                                                             .on_document = items_on_held,
+                                                             .on_settle = items_on_settle,
+                                                             .end = items_end};
 
 static void items_on_send(struct attempt *a)
 {
@@ -151,8 +161,9 @@ static void items_on_send(struct attempt *a)
     /* The second kind retrieves a response or its input items. */
     if ((cached != NULL && a->dialect == DIALECT_RESPONSES) ||
         (operation != NULL && slice_starts(slice_str(operation), SLICE("responses/")))) {
-        items_begin(response_filter_add(a, &items_response_filter, sizeof *cached), r, &a->arena,
-                    a->stream);
+        struct items_reader *t = response_filter_add(a, &items_response_filter, sizeof *t);
+        items_begin(t, r, &a->arena, a->stream);
+        t->attempt = a;
     }
 }
 
@@ -169,14 +180,25 @@ static enum step_result items_attach(struct req *r)
 
 static void items_on_output(void *state, struct chunkq *q, enum filter_output part)
 {
+    (void)part;
     for (const struct chunk *c = q->first; c != NULL; c = c->next) {
         items_feed(state, c->p, c->n);
     }
-    if (part == OUTPUT_DOCUMENT) {
-        items_finish(state);
+}
+
+static void items_on_document(void *state, struct body_document *doc)
+{
+    struct items_reader *t = state;
+
+    if (!t->is_off) {
+        items_read_tree(t, body_document_root(doc));
     }
 }
 
-const struct filter item_owners_filter = {"item_owners", .resolve.run = items_attach,
-                                          .send = items_on_send, .output = items_on_output,
+const struct filter item_owners_filter = {"item_owners",
+                                          .resolve.run = items_attach,
+                                          .send = items_on_send,
+                                          .output = items_on_output,
+                                          .document = items_on_document,
+                                          .only_reads = true,
                                           .end = items_end};

@@ -1,5 +1,5 @@
 /* Gives models without the Responses API its stored conversations. A translated response is stored
- * as the client received it, and `previous_response_id` and references to its items are replaced
+ * as guardrails left it, before they restore values, and `previous_response_id` and references to its items are replaced
  * with their content. That happens before any other policy, so guardrails, the cache and budgets
  * treat the request as if the client had sent the whole conversation.
  *
@@ -9,7 +9,9 @@
  *   ID/input    {"previous": ID or "", "input": [ITEM, ...]}
  *
  * Each begins with its origin, so that it is not found once its user or trace has been erased. */
+#include "base/body/body.h"
 #include "base/body/bulk.h"
+#include "base/body/document.h"
 #include "base/http/sse.h"
 #include "base/limits.h"
 #include "base/mem.h"
@@ -21,10 +23,8 @@
 #include "node/policy/items/item_store.h"
 #include "node/policy/items/stored_id.h"
 
-#define READS_MAX   20000 /* The most values that one request may need. */
-#define PREVIOUS    "previous_response_id"
-#define INPUT_START "{\"previous\":"
-#define INPUT_LIST  ",\"input\":["
+#define READS_MAX 20000 /* The most values that one request may need. */
+#define PREVIOUS  "previous_response_id"
 
 /* A read can outlive its request, so it is on the heap. */
 struct stored_read {
@@ -273,20 +273,22 @@ static enum step_result stored_continue(struct stored_items *s)
 /* The document of an input is only its previous id. The scan of the new body checks its items. */
 static bool stored_split(struct slice name, struct slice text, struct stored_value *ret)
 {
-    const size_t from = sizeof INPUT_START - 1;
-    size_t to;
+    const struct body previous = body_get(body_of_text(text), "previous");
+    struct body input;
 
     chunkq_init(&ret->items);
     if (!slice_ends(name, SLICE("/input"))) {
         return json_parse_loose_raw(text, &ret->doc) == 0;
     }
-    to = slice_search(text, SLICE(INPUT_LIST));
-    if (!slice_starts(text, SLICE(INPUT_START)) || to == text.n || !slice_ends(text, SLICE("]}")) ||
-        json_parse_loose_raw(slice_of(text.p + from, to - from), &ret->doc) != 0) {
+    input = body_get(body_of_text(text), "input");
+    /* The list is the last member, which saves measuring it. */
+    if (body_type(previous) != BODY_STRING || body_type(input) != BODY_ARRAY ||
+        text.n - body_offset(input) < 3 ||
+        json_parse_loose_raw(slice_of(text.p + body_offset(previous), body_size(previous)),
+                             &ret->doc) != 0) {
         return false;
     }
-    to += sizeof INPUT_LIST - 1;
-    chunkq_add_copy(&ret->items, text.p + to, text.n - to - 2);
+    chunkq_add_copy(&ret->items, text.p + body_offset(input) + 1, text.n - body_offset(input) - 3);
     return true;
 }
 
@@ -446,16 +448,18 @@ static void stored_put_input(struct stored_items *s)
     }
     buf_init(&value, ITEM_VALUE_BYTES_MAX);
     origin_write(s->req, &value);
-    buf_add_str(&value, INPUT_START);
     jsonw_init(&w, &value);
-    jsonw_slice(&w, s->previous);
-    buf_add_str(&value, INPUT_LIST);
+    jsonw_obj(&w);
+    jsonw_kslice(&w, "previous", s->previous);
+    jsonw_key(&w, "input");
+    jsonw_arr(&w);
     (void)buf_reserve(&value, items.n + s->input.n_bytes + 2);
     buf_add_slice(&value, buf_slice(&items));
     for (const struct chunk *c = s->input.first; c != NULL && !value.full; c = c->next) {
         buf_add(&value, c->p, c->n);
     }
-    buf_add_str(&value, "]}");
+    jsonw_arr_end(&w);
+    jsonw_obj_end(&w);
     value.full = value.full || items.full;
     stored_put(s, "/input", &value);
     buf_deinit(&items);
@@ -474,7 +478,11 @@ static void stored_finish(struct stored_items *s, yyjson_val *output)
     if (output != NULL) {
         responses_body_value(&value, output);
     } else {
-        buf_printf(&value, "[%.*s]", SLICE_FMT(buf_slice(&s->output)));
+        struct jsonw w;
+        jsonw_init(&w, &value);
+        jsonw_arr(&w);
+        buf_add_slice(&value, buf_slice(&s->output));
+        jsonw_arr_end(&w);
         value.full = value.full || s->output.full;
     }
     stored_put(s, "/output", &value);
@@ -501,7 +509,7 @@ static void stored_on_event(void *arg, const struct sse_event *e)
     if (s->is_over || e->is_comment || (s->id.n > 0 && !is_item && !is_last)) {
         return;
     }
-    if (slice_search(e->data, SLICE(STORED_ID_MARK)) < e->data.n) {
+    if (body_may_have(body_of_text(e->data), "*" STORED_ID_MARK "*")) {
         (void)json_parse_loose_raw(e->data, &doc);
     }
     event = yyjson_doc_get_root(doc);
@@ -515,33 +523,29 @@ static void stored_on_event(void *arg, const struct sse_event *e)
     yyjson_doc_free(doc);
 }
 
-static void stored_on_document(struct stored_items *s, const struct chunkq *q)
+/* Both hooks run before the bytes are sent, so the client's next request finds the response. */
+static void stored_on_document(void *state, struct body_document *doc)
 {
-    static const char start[] = "{\"id\":\"resp" STORED_ID_MARK;
-    char head[sizeof start - 1], *text;
-    yyjson_doc *doc = NULL;
+    struct stored_items *s = state;
+    yyjson_val *response;
 
-    if (!slice_eq(slice_of(head, chunkq_peek(q, 0, head, sizeof head)), SLICE(start))) {
+    /* A provider's own response is not worth a tree. */
+    if (!body_starts(body_get(body_of_chunks(doc->bytes), "id"), SLICE("resp" STORED_ID_MARK))) {
         return;
     }
-    text = mem_alloc(q->n_bytes);
-    (void)json_parse_loose_raw(slice_of(text, chunkq_peek(q, 0, text, q->n_bytes)), &doc);
-    stored_see_response(s, yyjson_doc_get_root(doc));
+    response = body_document_root(doc);
+    stored_see_response(s, response);
     if (!s->is_over) {
-        stored_finish(s, yyjson_obj_get(yyjson_doc_get_root(doc), "output"));
+        stored_finish(s, yyjson_obj_get(response, "output"));
     }
-    yyjson_doc_free(doc);
-    mem_free(text);
 }
 
-/* This runs before the bytes are sent, so the client's next request finds the response. */
 static void stored_on_output(void *state, struct chunkq *q, enum filter_output part)
 {
     struct stored_items *s = state;
 
-    if (part == OUTPUT_DOCUMENT) {
-        stored_on_document(s, q);
-    } else if (call_of(s->req)->facts->stream) {
+    (void)part;
+    if (call_of(s->req)->facts->stream) {
         for (const struct chunk *c = q->first; c != NULL && !s->is_over; c = c->next) {
             (void)sse_feed(&s->events, c->p, c->n, stored_on_event, s);
         }
@@ -566,4 +570,7 @@ static void stored_end(void *state)
 
 const struct filter stored_items_filter = {"stored_items",
                                            .rewrite = {.run = stored_run, .cancel = stored_cancel},
-                                           .output = stored_on_output, .end = stored_end};
+                                           .output = stored_on_output,
+                                           .document = stored_on_document,
+                                           .only_reads = true,
+                                           .end = stored_end};

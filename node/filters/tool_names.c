@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/body/bulk.h"
+#include "base/http/sse.h"
 #include "base/thresholds.h"
 #include "node/filters/filters.h"
 #include "node/pipeline/attempt/attempt.h"
@@ -16,6 +17,7 @@ struct tool_names {
     bool is_stream;
     /* The unfinished line of a stream, or the whole of another response. */
     struct body_incoming pending;
+    struct sse events;
     bool is_long; /* Only then is @pending abridged. */
     struct slice names[TOOL_NAMES_MAX];
     size_t n;
@@ -32,12 +34,7 @@ static void tool_names_add(struct tool_names *t, struct slice name)
         is_new = !slice_eq(t->names[i], name);
     }
     if (is_new) {
-        struct req *r = t->req;
-        const struct slice before = t->n > 0 ? r->log.tools : SLICE("[]");
-        t->names[t->n] = arena_slice(r->arena, name);
-        r->log.tools = slice_str(arena_printf(r->arena, "%.*s%s\"%.*s\"]", (int)before.n - 1,
-                                              before.p, t->n > 0 ? "," : "", SLICE_FMT(name)));
-        t->n++;
+        t->names[t->n++] = arena_slice(t->req->arena, name);
     }
 }
 
@@ -71,18 +68,35 @@ static void tool_names_find(struct tool_names *t, yyjson_val *v, unsigned depth)
     }
 }
 
-static void tool_names_flush(struct tool_names *t)
+static void tool_names_read(struct tool_names *t, struct slice json)
 {
-    const struct slice text = t->pending.text.n > 0 ? buf_slice(&t->pending.text) : SLICE("");
-    const size_t at = slice_find(text, '{');
     yyjson_doc *doc = NULL;
 
-    if (slice_search(text, SLICE("\"name\"")) < text.n &&
-        json_parse_loose_raw(slice_of(text.p + at, text.n - at), &doc) == 0) {
+    if (body_may_have(body_of_text(json), "name") && json_parse_loose_raw(json, &doc) == 0) {
         tool_names_find(t, yyjson_doc_get_root(doc), 0);
     }
     yyjson_doc_free(doc);
-    buf_clear(&t->pending.text);
+}
+
+static void tool_names_on_event(void *arg, const struct sse_event *e)
+{
+    if (!e->is_comment) {
+        tool_names_read(arg, e->data);
+    }
+}
+
+/* Passes on the pending line of a stream, or reads the whole of another response. */
+static void tool_names_flush(struct tool_names *t)
+{
+    struct buf *text = &t->pending.text;
+
+    if (t->is_stream) {
+        buf_add_u8(text, '\n');
+        (void)sse_feed(&t->events, text->p, text->n, tool_names_on_event, t);
+    } else if (text->n > 0) {
+        tool_names_read(t, buf_slice(text));
+    }
+    buf_clear(text);
     t->is_long = false;
 }
 
@@ -124,11 +138,33 @@ static void tool_names_output(void *state, struct chunkq *q, enum filter_output 
     }
 }
 
+static void tool_names_document(void *state, struct body_document *doc)
+{
+    if (body_document_is_parsed(doc) || body_may_have(body_of_chunks(doc->bytes), "name")) {
+        tool_names_find(state, body_document_root(doc), 0);
+    }
+}
+
 static void tool_names_end(void *state)
 {
     struct tool_names *t = state;
+    struct jsonw w;
+    struct buf list;
 
     buf_deinit(&t->pending.text);
+    sse_deinit(&t->events);
+    if (t->n == 0) {
+        return;
+    }
+    buf_init(&list, TOOL_NAMES_MAX * (NAME_BYTES_MAX + 4));
+    jsonw_init(&w, &list);
+    jsonw_arr(&w);
+    for (size_t i = 0; i < t->n; i++) {
+        jsonw_slice(&w, t->names[i]);
+    }
+    jsonw_arr_end(&w);
+    t->req->log.tools = arena_slice(t->req->arena, buf_slice(&list));
+    buf_deinit(&list);
 }
 
 static void tool_names_begin(struct attempt *a)
@@ -143,7 +179,12 @@ static void tool_names_begin(struct attempt *a)
     t->req = a->req;
     t->is_stream = a->stream;
     buf_init(&t->pending.text, SSE_EVENT_BYTES_MAX);
+    sse_init(&t->events, UPSTREAM_JSON_BYTES_MAX);
 }
 
-const struct filter tool_names_filter = {"tool_names", .send = tool_names_begin,
-                                         .output = tool_names_output, .end = tool_names_end};
+const struct filter tool_names_filter = {"tool_names",
+                                         .send = tool_names_begin,
+                                         .output = tool_names_output,
+                                         .document = tool_names_document,
+                                         .only_reads = true,
+                                         .end = tool_names_end};

@@ -10,6 +10,7 @@
 #include "base/body/bulk.h"
 #include "base/body/jsonscan.h"
 #include "base/check.h"
+#include "node/policy/cache/content.h"
 #include "node/policy/cache/key.h"
 #include "node/policy/guardrails/adapters/content.h"
 #include "node/policy/guardrails/clean_cache.h"
@@ -90,8 +91,8 @@ static void fuzz_cache(struct slice s)
 
     buf_init(&b, 64u << 20);
     (void)cache_key_body(&b, s);
-    (void)cache_calls_tools(s);
-    (void)cache_has_failed(s);
+    (void)cache_calls_tools(body_of_text(s));
+    (void)cache_has_failed(body_of_text(s));
     buf_deinit(&b);
 }
 

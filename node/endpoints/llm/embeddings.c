@@ -144,7 +144,7 @@ static void packing_on_upstream(void *state, const char *p, size_t n)
     k->a->relay.hold_document = k->a->relay.hold_document || k->needed;
 }
 
-static int packing_on_document(void *state, struct chunkq *doc)
+static int packing_on_document(void *state, struct body_document *doc)
 {
     const struct packing *k = state;
     struct buf space, out;
@@ -154,10 +154,9 @@ static int packing_on_document(void *state, struct chunkq *doc)
         return 0;
     }
     buf_init(&out, EMBEDDINGS_BYTES_MAX);
-    rv = embed_to_base64(embeddings_flat(doc, &space), &out);
+    rv = embed_to_base64(embeddings_flat(doc->bytes, &space), &out);
     if (rv == 0) {
-        chunkq_consume(doc, doc->n_bytes);
-        chunkq_add_copy(doc, out.p, out.n);
+        body_document_replace(doc, buf_slice(&out));
     }
     buf_deinit(&space);
     buf_deinit(&out);

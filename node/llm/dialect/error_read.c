@@ -3,6 +3,8 @@
 
 #include <ctype.h>
 
+#include "base/body/body.h"
+#include "base/body/plain.h"
 #include "base/check.h"
 #include "base/json.h"
 #include "base/mem.h"
@@ -21,15 +23,22 @@ static bool error_contains(struct slice text, const char *words)
     return slice_search(text, slice_str(words)) < text.n;
 }
 
+static struct slice error_lower(struct slice body, char space[SEARCHED_BYTES])
+{
+    const struct slice text = body_plain_ascii(body, space, SEARCHED_BYTES);
+
+    for (size_t i = 0; i < text.n; i++) {
+        space[i] = (char)tolower((unsigned char)space[i]);
+    }
+    return text;
+}
+
 /* @words are in lower case. */
 static bool error_says(struct slice body, const char *const *words, size_t n)
 {
-    char lower[SEARCHED_BYTES];
-    struct slice text = slice_of(lower, body.n < sizeof lower ? body.n : sizeof lower);
+    char space[SEARCHED_BYTES];
+    const struct slice text = error_lower(body, space);
 
-    for (size_t i = 0; i < text.n; i++) {
-        lower[i] = (char)tolower((unsigned char)body.p[i]);
-    }
     for (size_t i = 0; i < n; i++) {
         if (error_contains(text, words[i])) {
             return true;
@@ -85,7 +94,6 @@ bool error_is_too_long(struct slice body)
 bool error_is_filtered(struct slice body)
 {
     static const char *const words[] = {
-        "\"content_filter\"",
         "content_policy_violation",
         "responsibleaipolicyviolation", /* Azure */
         "moderation_blocked",
@@ -94,8 +102,11 @@ bool error_is_filtered(struct slice body)
         "data_inspection_failed",                 /* Alibaba */
         "content exists risk"                     /* DeepSeek */
     };
+    char space[SEARCHED_BYTES];
 
-    return error_says(body, words, ARRAY_LEN(words));
+    /* The answer is exact, because the text has no needless escapes. */
+    return body_may_have(body_of_text(error_lower(body, space)), "content_filter") ||
+           error_says(body, words, ARRAY_LEN(words));
 }
 
 bool error_is_about_reasoning(struct slice body)

@@ -82,41 +82,49 @@ enum finish_kind finish_classify(struct slice reason)
                : FINISH_UNKNOWN;
 }
 
-/* Returns the string value that follows a member's name, or an empty slice. */
-static struct slice finish_value(struct slice text)
+enum finish_kind finish_classify_value(struct body reason)
 {
-    text = slice_trim(slice_of(text.p, text.n < REASON_BYTES_MAX ? text.n : REASON_BYTES_MAX));
-    if (!slice_starts(text, SLICE(":"))) {
-        return SLICE("");
+    char space[REASON_BYTES_MAX];
+    const struct slice text = body_string_in(reason, space, sizeof space);
+
+    if (text.n == 0 && body_type(reason) == BODY_STRING && !body_is(reason, SLICE(""))) {
+        return FINISH_UNKNOWN; /* It is too long. */
     }
-    text = slice_trim(slice_of(text.p + 1, text.n - 1));
-    if (!slice_starts(text, SLICE("\""))) {
-        return SLICE("");
-    }
-    text = slice_of(text.p + 1, text.n - 1);
-    return slice_of(text.p, slice_find(text, '"'));
+    return finish_classify(text);
+}
+
+static bool finish_is_filtered(void *arg, struct body reason)
+{
+    (void)arg;
+    return finish_classify_value(reason) == FINISH_FILTERED;
+}
+
+static bool finish_is_block_reason(void *arg, struct body reason)
+{
+    (void)arg;
+    return finish_classify_value(reason) != FINISH_NONE;
+}
+
+/* A bare `reason` is also a common argument of tool calls. */
+static bool finish_is_content_filter(void *arg, struct body reason)
+{
+    (void)arg;
+    return body_is(reason, SLICE("content_filter"));
 }
 
 bool finish_is_filtered_in(struct slice text)
 {
-    static const char *const members[] = {"\"finish_reason\"", "\"finishReason\"",
-                                          "\"stop_reason\"",   "\"stopReason\"",
-                                          "\"blockReason\"",   "\"reason\""};
+    static const struct {
+        const char *key;
+        bool (*accepts)(void *arg, struct body value);
+    } members[] = {{"finish_reason", finish_is_filtered},   {"finishReason", finish_is_filtered},
+                   {"stop_reason", finish_is_filtered},     {"stopReason", finish_is_filtered},
+                   {"blockReason", finish_is_block_reason}, {"reason", finish_is_content_filter}};
 
     for (size_t i = 0; i < ARRAY_LEN(members); i++) {
-        struct slice name = slice_str(members[i]), rest = text;
-        size_t at;
-        while ((at = slice_search(rest, name)) < rest.n) {
-            struct slice value;
-            rest = slice_of(rest.p + at + name.n, rest.n - at - name.n);
-            value = finish_value(rest);
-            /* A bare `reason` is also a common argument of tool calls. */
-            if (slice_eq(name, SLICE("\"reason\"")) ? slice_eq(value, SLICE("content_filter"))
-                : slice_eq(name, SLICE("\"blockReason\""))
-                    ? value.n > 0
-                    : finish_classify(value) == FINISH_FILTERED) {
-                return true;
-            }
+        if (body_is_given(
+                body_find(body_of_text(text), members[i].key, members[i].accepts, NULL))) {
+            return true;
         }
     }
     return false;

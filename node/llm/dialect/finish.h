@@ -3,7 +3,7 @@
 #ifndef NODE_LLM_DIALECT_FINISH_H_
 #define NODE_LLM_DIALECT_FINISH_H_
 
-#include "base/slice.h"
+#include "base/body/body.h"
 
 enum finish_kind {
     FINISH_NONE, /* The reason is empty: generation has not finished. */
@@ -20,6 +20,7 @@ enum finish_kind {
 /* Compatible servers pass on the names of other dialects, so any dialect's name is accepted, in
  * either case. */
 enum finish_kind finish_classify(struct slice reason);
+enum finish_kind finish_classify_value(struct body reason);
 /* Whether the JSON or the events in @text, which may be cut off, report a refusal. */
 bool finish_is_filtered_in(struct slice text);
 

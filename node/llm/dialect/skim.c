@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "base/body/body.h"
 #include "base/body/jsonscan.h"
 #include "base/check.h"
 #include "node/llm/dialect/hosted.h"
@@ -418,6 +419,22 @@ static void skim_string_end(struct skim *s, struct slice text, size_t n, size_t 
     }
 }
 
+/* The same for a string that may have escapes. Those of keys and names are decoded. */
+static void skim_escaped_string_end(struct skim *s, struct slice text, size_t n, size_t end)
+{
+    const bool is_read =
+        s->is_key || (s->next != SKIM_OTHER && s->next != SKIM_OUTPUT && s->next != SKIM_VARIES);
+    char quoted[2 * SKIM_PIECES_BYTES], plain[2 * SKIM_PIECES_BYTES];
+
+    if (is_read && text.n == n && n + 2 <= sizeof quoted && slice_find(text, '\\') < n) {
+        quoted[0] = '"';
+        *slice_put(quoted + 1, text) = '"';
+        text = body_string_in(body_of_text(slice_of(quoted, n + 2)), plain, sizeof plain);
+        n = text.n;
+    }
+    skim_string_end(s, text, n, end);
+}
+
 /* The string is cut here. */
 static void skim_string_part(struct skim *s, const char *p, size_t n)
 {
@@ -444,9 +461,9 @@ static size_t skim_string(struct skim *s, const char *p, size_t from, size_t i, 
                 s->gaps.n = SHAPE_GAPS_MAX + 1; /* Its offsets may span lines. */
                 skim_string_part(s, text.p, text.n);
                 text = slice_of(s->word, s->word_n < sizeof s->word ? s->word_n : sizeof s->word);
-                skim_string_end(s, text, s->word_n, at + i);
+                skim_escaped_string_end(s, text, s->word_n, at + i);
             } else {
-                skim_string_end(s, text, text.n, at + i);
+                skim_escaped_string_end(s, text, text.n, at + i);
             }
             return i + 1;
         }

@@ -12,8 +12,10 @@
 #include "node/llm/dialect/shape.h"
 #include "node/llm/dialect/usage.h"
 
-#define SKIM_DEPTH_MAX   63           /* Deeper containers are counted, not told apart. */
-#define SKIM_WORD_BYTES  32           /* Longer keys are none that we know. */
+#define SKIM_DEPTH_MAX  63 /* Deeper containers are counted, not told apart. */
+#define SKIM_WORD_BYTES 32 /* Longer keys are none that we know. */
+#define SKIM_PIECES_BYTES \
+    384 /* Enough for a key or a model's name in which every byte is escaped. */
 #define SKIM_VALUE_BYTES (256u << 10) /* Of a `usage` or an `error`; over it `text.full` is set. */
 
 /* An object of which the text is kept. text.n == 0: there is none. */
@@ -50,7 +52,7 @@ struct skim {
     bool finish; /* The open choice has a reason to end. */
     bool whole;  /* The outermost container has been closed. */
     uint64_t index;
-    char word[USAGE_MODEL_BYTES]; /* The beginning of a string that came in pieces. */
+    char word[SKIM_PIECES_BYTES]; /* The beginning of a string that came in pieces. */
     size_t word_n;                /* All of its bytes so far. */
     struct skim_value *kept;      /* Being kept; it was opened at kept_depth. */
     unsigned kept_depth;

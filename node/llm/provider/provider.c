@@ -3,8 +3,11 @@
 
 #include <string.h>
 
+#include "base/body/body.h"
+#include "base/body/plain.h"
 #include "base/check.h"
 #include "base/http/date.h"
+#include "base/mem.h"
 #include "node/llm/dialect/error_read.h"
 #include "node/llm/provider/provider_util.h"
 
@@ -123,12 +126,15 @@ bool provider_content_ok(const struct headers *h)
 
 static bool provider_says(struct slice body, const char *const *words, size_t n)
 {
-    for (size_t i = 0; i < n; i++) {
-        if (slice_search(body, slice_str(words[i])) < body.n) {
-            return true;
-        }
+    char *space = mem_alloc(body.n + 1);
+    const struct slice text = body_plain_ascii(body, space, body.n);
+    bool says = false;
+
+    for (size_t i = 0; i < n && !says; i++) {
+        says = slice_search(text, slice_str(words[i])) < text.n;
     }
-    return false;
+    mem_free(space);
+    return says;
 }
 
 /* Words by which vendors say that the account, not the moment, is the trouble. */
@@ -148,24 +154,30 @@ static bool provider_says_quota(struct slice body)
     return provider_says(body, words, ARRAY_LEN(words));
 }
 
-/* The text of the first member @quoted, up to a quote. @body may be cut: it is not parsed. */
-static struct slice provider_member(struct slice body, const char *quoted)
-{
-    size_t at = slice_search(body, slice_str(quoted)), n = strlen(quoted);
+#define PROVIDER_WORDS_BYTES 128
 
-    if (at == body.n) {
-        return SLICE("");
+static void provider_add_words(void *words, struct slice piece)
+{
+    struct buf *b = words;
+
+    buf_add(b, piece.p, piece.n < b->cap - b->n ? piece.n : b->cap - b->n);
+}
+
+/* Returns the start of the first member @key, if that is a string. @body may be cut. */
+static struct slice provider_member(struct slice body, const char *key,
+                                    char space[PROVIDER_WORDS_BYTES])
+{
+    struct buf words;
+    size_t n;
+
+    buf_init(&words, PROVIDER_WORDS_BYTES);
+    body_string_each(body_find(body_of_text(body), key, NULL, NULL), provider_add_words, &words);
+    n = words.n;
+    if (n > 0) {
+        memcpy(space, words.p, n);
     }
-    body = slice_trim(slice_of(body.p + at + n, body.n - at - n));
-    if (!slice_starts(body, SLICE(":"))) {
-        return SLICE("");
-    }
-    body = slice_trim(slice_of(body.p + 1, body.n - 1));
-    if (!slice_starts(body, SLICE("\""))) {
-        return SLICE("");
-    }
-    body = slice_of(body.p + 1, body.n - 1);
-    return slice_of(body.p, slice_find(body, '"'));
+    buf_deinit(&words);
+    return slice_of(space, n);
 }
 
 /* A 400 repeats what the client sent ("Unknown parameter: spend_limit"), and no client may make a
@@ -183,17 +195,19 @@ static enum provider_verdict provider_blames_account(struct slice body)
         {"Incorrect API key provided", PROVIDER_AUTH}, /* xAI */
         {"API key not valid", PROVIDER_AUTH},          /* Gemini, also in OpenAI's format. */
     };
-    struct slice said = provider_member(body, "\"message\"");
+    char space[PROVIDER_WORDS_BYTES];
+    struct slice said;
 
-    if (slice_eq(provider_member(body, "\"reason\""), SLICE("API_KEY_INVALID"))) {
+    if (slice_eq(provider_member(body, "reason", space), SLICE("API_KEY_INVALID"))) {
         return PROVIDER_AUTH;
     }
-    if (provider_says_quota(provider_member(body, "\"code\"")) ||
-        provider_says_quota(provider_member(body, "\"type\""))) {
+    if (provider_says_quota(provider_member(body, "code", space)) ||
+        provider_says_quota(provider_member(body, "type", space))) {
         return PROVIDER_QUOTA;
     }
-    said = said.n > 0 ? said : provider_member(body, "\"error\"");
-    if (slice_search(body, SLICE(": Extra inputs")) < body.n) {
+    said = provider_member(body, "message", space);
+    said = said.n > 0 ? said : provider_member(body, "error", space);
+    if (provider_says(body, (const char *const[]){": Extra inputs"}, 1)) {
         return PROVIDER_CLIENT_ERROR; /* Anthropic begins this one with the client's field. */
     }
     for (size_t i = 0; i < ARRAY_LEN(sentences); i++) {

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/body/body.h"
 #include "base/crypto.h"
 #include "base/limits.h"
 #include "node/llm/translate/embed.h"
@@ -37,27 +38,14 @@ bool embed_write_base64(struct jsonw *w, yyjson_val *values)
     return ok;
 }
 
-static struct slice embed_skip_space(struct slice s)
-{
-    while (s.n > 0 && (unsigned char)s.p[0] <= ' ') {
-        s = slice_of(s.p + 1, s.n - 1);
-    }
-    return s;
-}
-
 enum embed_encoding embed_encoding_of(struct slice head)
 {
-    const struct slice key = SLICE("\"embedding\"");
-    size_t at;
+    const enum body_type type = body_type(body_find(body_of_text(head), "embedding", NULL, NULL));
 
-    while ((at = slice_search(head, key)) < head.n) {
-        head = embed_skip_space(slice_of(head.p + at + key.n, head.n - at - key.n));
-        if (slice_starts(head, SLICE(":"))) { /* Otherwise it is the value of `object`. */
-            head = embed_skip_space(slice_of(head.p + 1, head.n - 1));
-            return head.n == 0 ? EMBED_UNKNOWN : head.p[0] == '[' ? EMBED_FLOATS : EMBED_BASE64;
-        }
+    if (type == BODY_ABSENT) {
+        return EMBED_UNKNOWN;
     }
-    return EMBED_UNKNOWN;
+    return type == BODY_ARRAY ? EMBED_FLOATS : EMBED_BASE64;
 }
 
 bool embed_asks_for_base64(struct body request)

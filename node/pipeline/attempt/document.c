@@ -2,7 +2,8 @@
  *
  *   page -> settle -> translate, filter -> review (relay.c) -> edit for this client -> send
  *
- * The steps work on a->relay.hold, and run on another thread if that is large. */
+ * The steps work on a->relay.hold, and run on another thread if that is large. From the filters on
+ * they share one tree of it, a->relay.document. */
 #include "node/llm/translate/response.h"
 #include "node/pipeline/attempt/attempt.h"
 
@@ -10,7 +11,7 @@
 
 static int document_edit_for_client(struct attempt *a)
 {
-    call_filter_output(a->call, &a->relay.hold, OUTPUT_DOCUMENT);
+    call_filter_document(a->call, &a->relay.document);
     return 0;
 }
 
@@ -28,13 +29,16 @@ void attempt_send_document(struct attempt *a)
 {
     static const struct relay_step step = {.run = document_edit_for_client,
                                            .next = document_on_edited};
+    bool has_work;
 
     if (a->api->finish_document != NULL) {
         a->api->finish_document(a, &a->relay.hold);
+        body_document_reset(&a->relay.document);
     }
     attempt_show_last_output(a, &a->relay.hold);
-    relay_borrow_run(a, &step, &a->relay.hold,
-                     call_filters_output(a->call) ? a->relay.hold.n_bytes : 0);
+    /* Even freeing a large tree is too much for the worker. */
+    has_work = call_filters_output(a->call) || body_document_is_parsed(&a->relay.document);
+    relay_borrow_run(a, &step, &a->relay.hold, has_work ? a->relay.hold.n_bytes : 0);
 }
 
 /* --- translating and filtering --- */
@@ -47,10 +51,11 @@ static int document_convert(struct attempt *a)
         return Q_EPROTO;
     }
     RESPONSE_FILTER_EACH (it, a, on_document) {
-        if (it->filter->on_document(it->state, &a->relay.hold) != 0) {
+        if (it->filter->on_document(it->state, &a->relay.document) != 0) {
             return Q_EPERM;
         }
     }
+    body_document_write(&a->relay.document);
     return 0;
 }
 
@@ -95,6 +100,7 @@ static void document_settle(struct attempt *a)
 
     attempt_settle(a, attempt_end_charge(a), false);
     document_add_cost(a);
+    a->relay.document = body_document_of(&a->relay.hold);
     if (chat_answer_show(a->relay.parser, &a->relay.hold) != 0) {
         attempt_on_stopped(a);
     } else {

@@ -8,6 +8,7 @@
 #ifndef NODE_PIPELINE_ATTEMPT_RELAY_H_
 #define NODE_PIPELINE_ATTEMPT_RELAY_H_
 
+#include "base/body/document.h"
 #include "base/buf.h"
 #include "base/chunkq.h"
 #include "node/http/client/fetch.h"
@@ -25,11 +26,12 @@ struct attempt_relay {
     struct chunkq piece;        /* What has just been parsed, on its way to @hold or the client. */
     size_t completed_bytes;     /* The size of the events that end in @piece. */
     struct chunkq hold;         /* The response before the commit point, or an error body. */
-    bool truncated;             /* @hold lacks some of the body. */
-    struct chunkq last;         /* The end of a relayed response, while filters review it. */
-    bool offloaded;             /* Another thread is working on the response (relay_borrow.c). */
-    bool paused;                /* The client is slow, so the provider is not being read. */
-    struct relay_borrow *work;  /* NULL until something is offloaded. */
+    struct body_document document; /* @hold, once it is a complete JSON response. */
+    bool truncated;                /* @hold lacks some of the body. */
+    struct chunkq last;            /* The end of a relayed response, while filters review it. */
+    bool offloaded;                /* Another thread is working on the response (relay_borrow.c). */
+    bool paused;                   /* The client is slow, so the provider is not being read. */
+    struct relay_borrow *work;     /* NULL until something is offloaded. */
 
     /* Response filters may set these two before the response arrives. */
     bool hold_document; /* A JSON response is held until it is complete, however large. */

@@ -1,4 +1,5 @@
 /* The first half of the relay: from the provider's bytes to events in the client's dialect. */
+#include "base/body/body.h"
 #include "node/llm/provider/cohere.h"
 #include "node/pipeline/attempt/attempt.h"
 
@@ -26,6 +27,9 @@ void attempt_relay_end(struct attempt *a)
     relay_borrow_end(a);
     chunkq_deinit(&a->relay.piece);
     chunkq_deinit(&a->relay.hold);
+    if (body_document_is_parsed(&a->relay.document)) {
+        body_document_reset(&a->relay.document);
+    }
     chunkq_deinit(&a->relay.last);
     if (attempt_is_passthrough(a)) {
         buf_deinit(&a->relay.tail);
@@ -57,23 +61,24 @@ static int attempt_raw_feed(struct attempt *a, struct block *block, const char *
     return 0;
 }
 
-/* Reads the last `"usage":{...}` in the tail, which a stream has in its final event. */
+/* Accepts nothing, so that the search goes on to the last one. */
+static bool attempt_on_raw_usage(void *last, struct body usage)
+{
+    if (body_type(usage) == BODY_OBJECT) {
+        *(struct body *)last = usage;
+    }
+    return false;
+}
+
+/* Reads the last `usage` in the tail, which a stream has in its final event. */
 static int attempt_raw_end(struct attempt *a)
 {
-    struct slice tail = buf_slice(&a->relay.tail), found = SLICE("");
-    size_t at;
+    const struct slice tail = buf_slice(&a->relay.tail);
+    struct body usage = {0};
 
-    while ((at = slice_search(tail, SLICE("\"usage\":"))) < tail.n) {
-        tail = slice_of(tail.p + at + 8, tail.n - at - 8);
-        found = tail;
-    }
-    for (size_t i = 0, depth = 0; i < found.n; i++) {
-        depth += found.p[i] == '{';
-        depth -= found.p[i] == '}' && depth > 0;
-        if (depth == 0 && found.p[i] == '}') {
-            answer_usage_told(a->relay.parser, slice_of(found.p, i + 1));
-            break;
-        }
+    (void)body_find(body_of_text(tail), "usage", attempt_on_raw_usage, &usage);
+    if (body_is_given(usage)) {
+        answer_usage_told(a->relay.parser, slice_of(tail.p + body_offset(usage), body_size(usage)));
     }
     buf_deinit(&a->relay.tail);
     return 0;

@@ -22,8 +22,9 @@ struct response_filter {
     int (*on_events)(void *state, struct chunkq *events, bool end);
     /* Reads a complete JSON response as the provider sent it, before the API's next_page(). */
     void (*on_page)(void *state, const struct chunkq *doc);
-    /* Edits a complete JSON response. Returns 0 or the result of attempt_stop_response(). */
-    int (*on_document)(void *state, struct chunkq *doc);
+    /* Edits a complete JSON response, whose tree all filters share. Returns 0 or the result of
+     * attempt_stop_response(). */
+    int (*on_document)(void *state, struct body_document *doc);
     /* The response is complete, and @rest is what the client has not received. Returns true to
      * delay it; the filter then calls attempt_review_done() or attempt_on_stopped(), unless end()
      * comes first. */

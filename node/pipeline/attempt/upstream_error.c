@@ -1,5 +1,6 @@
 /* Turns a provider's failure into the gateway's error, and decides whether the client may see the
  * provider's own error instead. */
+#include "base/body/body.h"
 #include "base/check.h"
 #include "base/json.h"
 #include "base/mem.h"
@@ -92,7 +93,7 @@ static struct slice attempt_held_error_event(struct attempt *a)
     struct slice rest = attempt_held(a, EVENT_BYTES_MAX), line;
 
     while (scan_token(&rest, '\n', rest.n, &line) == 0) {
-        if (slice_starts(line, SLICE("data:")) && slice_search(line, SLICE("\"error\"")) < line.n) {
+        if (slice_starts(line, SLICE("data:")) && body_may_have(body_of_text(line), "error")) {
             return slice_of(line.p + 5, line.n - 5);
         }
     }

@@ -170,7 +170,9 @@ void call_pin_target(struct call *call, struct candidate c);
 
 /* Runs the filters' output() hooks and the API's stream encoding on bytes for the client. */
 void call_filter_output(struct call *call, struct chunkq *q, enum filter_output part);
-/* Whether call_filter_output() has anything to do. */
+/* The same for a complete JSON response. It frees the tree of @doc. */
+void call_filter_document(struct call *call, struct body_document *doc);
+/* Whether those two have anything to do. */
 bool call_filters_output(const struct call *call);
 /* Runs only the API's stream encoding. */
 void call_encode_stream(struct call *call, struct chunkq *piece, bool end);

@@ -1,5 +1,6 @@
 /* What a model call sends to its client, whether it comes from a provider, the cache or the gateway
  * itself. */
+#include "base/body/document.h"
 #include "node/pipeline/call/call.h"
 #include "node/pipeline/request/agent.h"
 
@@ -42,19 +43,49 @@ void call_encode_stream(struct call *call, struct chunkq *piece, bool end)
     }
 }
 
+static void output_run(struct req *r, bool only_reads, struct chunkq *q, enum filter_output part)
+{
+    FILTER_EACH (it, r, output) {
+        if (it->filter->only_reads == only_reads) {
+            it->filter->output(it->state, q, part);
+        }
+    }
+}
+
 void call_filter_output(struct call *call, struct chunkq *q, enum filter_output part)
 {
-    FILTER_EACH (it, call->req, output) {
-        it->filter->output(it->state, q, part);
+    if (call->req->filters != NULL) {
+        output_run(call->req, true, q, part);
+        output_run(call->req, false, q, part);
     }
-    if (part != OUTPUT_DOCUMENT) {
-        call_encode_stream(call, q, part == OUTPUT_LAST);
+    call_encode_stream(call, q, part == OUTPUT_LAST);
+}
+
+static void output_run_document(struct req *r, bool only_reads, struct body_document *doc)
+{
+    FILTER_EACH (it, r, document) {
+        if (it->filter->only_reads == only_reads) {
+            it->filter->document(it->state, doc);
+        }
+    }
+}
+
+void call_filter_document(struct call *call, struct body_document *doc)
+{
+    output_run_document(call->req, true, doc);
+    output_run_document(call->req, false, doc);
+    if (body_document_is_parsed(doc)) {
+        body_document_write(doc);
+        body_document_reset(doc);
     }
 }
 
 bool call_filters_output(const struct call *call)
 {
     FILTER_EACH (it, call->req, output) {
+        return true;
+    }
+    FILTER_EACH (it, call->req, document) {
         return true;
     }
     return call->api->encode_stream != NULL;

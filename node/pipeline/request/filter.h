@@ -16,13 +16,13 @@
 #include "base/http/headers.h"
 #include "node/pipeline/request/step.h"
 
+struct body_document;
 struct route_request;
 
 /* Which part of a model's response an output() hook receives. */
 enum filter_output {
-    OUTPUT_PART,    /* Some of a response that is relayed as it arrives. */
-    OUTPUT_LAST,    /* The end of such a response. */
-    OUTPUT_DOCUMENT /* A complete JSON response. */
+    OUTPUT_PART, /* Some of a response that is relayed as it arrives. */
+    OUTPUT_LAST  /* The end of such a response. */
 };
 
 struct filter {
@@ -74,6 +74,12 @@ struct filter {
      * A large response or event comes on another thread, which may use the request but not the
      * worker. That thread must not release blocks that it was given on the worker. */
     void (*output)(void *state, struct chunkq *q, enum filter_output part);
+    /* The same for a JSON response that has been held until it was complete. All filters share its
+     * tree, and the bytes are written when the last one has run. */
+    void (*document)(void *state, struct body_document *doc);
+    /* These two hooks only read. They run before all that edit, so they see redacted values as
+     * placeholders, and nothing that is added for this client. */
+    bool only_reads;
     /* Writes the body for r->error and returns true, or returns false to get the default. */
     bool (*error_body)(void *state, struct buf *out);
     /* The request is over, and its log entry is about to be written. */

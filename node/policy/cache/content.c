@@ -1,9 +1,12 @@
 #include "node/policy/cache/content.h"
 
 #include "base/check.h"
-#include "base/json.h"
+#include "base/http/sse.h"
+#include "node/llm/dialect/finish.h"
 
-#define CONTENT_DEPTH_MAX 12
+#define CONTENT_DEPTH_MAX   12
+#define CONTENT_WORD_BYTES  64
+#define CONTENT_PIECE_BYTES 1024
 
 /* Output is found only below these members. Others may echo the request. */
 static const char *const content_holders[] = {"choices", "message",       "delta",    "content",
@@ -60,27 +63,98 @@ static bool content_in(yyjson_val *v, unsigned depth)
     return !content_is_blank(json_slice(v));
 }
 
-static bool content_in_json(struct slice text)
+bool cache_document_has_content(yyjson_val *document)
+{
+    return content_in(document, 0);
+}
+
+static void content_on_event(void *arg, const struct sse_event *e)
 {
     yyjson_doc *doc = NULL;
-    bool found = json_parse_loose(text, &doc) == 0 && content_in(yyjson_doc_get_root(doc), 0);
+    bool *found = arg;
 
+    if (!*found && !e->is_comment && json_parse_loose(e->data, &doc) == 0) {
+        *found = content_in(yyjson_doc_get_root(doc), 0);
+    }
     yyjson_doc_free(doc);
+}
+
+/* The stream is fed in pieces, so that the search stops soon after the first content. */
+bool cache_stream_has_content(struct slice events)
+{
+    bool found = false;
+    struct sse s;
+
+    sse_init(&s, events.n);
+    for (size_t at = 0, n; at < events.n && !found; at += n) {
+        n = events.n - at < CONTENT_PIECE_BYTES ? events.n - at : CONTENT_PIECE_BYTES;
+        (void)sse_feed(&s, events.p + at, n, content_on_event, &found);
+    }
+    sse_deinit(&s);
     return found;
 }
 
-bool cache_has_content(struct slice response, bool stream)
-{
-    struct slice line;
+/* --- tool calls and failures --- */
 
-    if (!stream) {
-        return content_in_json(response);
-    }
-    while (scan_token(&response, '\n', response.n, &line) == 0) {
-        if (slice_starts(line, SLICE("data:")) &&
-            content_in_json(slice_of(line.p + 5, line.n - 5))) {
+static bool content_has(struct body response, const char *key,
+                        bool (*accepts)(void *arg, struct body value))
+{
+    return body_type(body_find(response, key, accepts, NULL)) != BODY_ABSENT;
+}
+
+static bool content_is_call_type(void *arg, struct body value)
+{
+    static const char *const types[] = {
+        "tool_use",         "function_call",    "server_tool_use",
+        "custom_tool_call", "local_shell_call", "computer_call",
+        "apply_patch_call", "shell_call",       "mcp_approval_request"};
+    char space[CONTENT_WORD_BYTES];
+    const struct slice type = body_string_in(value, space, sizeof space);
+
+    (void)arg;
+    for (size_t i = 0; i < ARRAY_LEN(types); i++) {
+        if (slice_eq(type, slice_str(types[i]))) {
             return true;
         }
     }
     return false;
+}
+
+/* Accepts an object, or a list of them. */
+static bool content_is_call(void *arg, struct body value)
+{
+    (void)arg;
+    return body_type(body_type(value) == BODY_ARRAY ? body_get(value, "0") : value) == BODY_OBJECT;
+}
+
+bool cache_calls_tools(struct body response)
+{
+    return content_has(response, "tool_calls", content_is_call) ||
+           content_has(response, "function_call", content_is_call) ||
+           content_has(response, "functionCall", content_is_call) ||
+           content_has(response, "type", content_is_call_type) ||
+           content_has(response, "stop_reason", content_is_call_type);
+}
+
+static bool content_is_failure(void *arg, struct body reason)
+{
+    const enum finish_kind kind = finish_classify_value(reason);
+
+    (void)arg;
+    return kind == FINISH_FAILED || kind == FINISH_UNKNOWN;
+}
+
+/* Translation reports a failed generation with this error code. */
+static bool content_is_translated_failure(void *arg, struct body code)
+{
+    (void)arg;
+    return body_is(code, SLICE("upstream_bad_response"));
+}
+
+bool cache_has_failed(struct body response)
+{
+    return content_has(response, "finish_reason", content_is_failure) ||
+           content_has(response, "finishReason", content_is_failure) ||
+           content_has(response, "code", content_is_translated_failure) ||
+           content_has(response, "reason", content_is_translated_failure);
 }

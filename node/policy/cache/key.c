@@ -5,7 +5,6 @@
 
 #include "base/body/bulk.h"
 #include "base/check.h"
-#include "node/llm/dialect/finish.h"
 
 #define KEY_MEMBERS_MAX 128
 
@@ -31,23 +30,6 @@ void cache_key_part(struct buf *b, struct slice part)
 }
 
 /* --- the body --- */
-
-static size_t key_spaces(struct slice s, size_t i)
-{
-    while (i < s.n && strchr(" \t\r\n", s.p[i]) != NULL && s.p[i] != 0) {
-        i++;
-    }
-    return i;
-}
-
-/* @i is just after an opening quote. Returns the offset of the closing quote, or s.n. */
-static size_t key_string(struct slice s, size_t i)
-{
-    while (i < s.n && s.p[i] != '"') {
-        i += s.p[i] == '\\' ? 2 : 1;
-    }
-    return i < s.n ? i : s.n;
-}
 
 /* Attribution fields, which the model never sees. */
 static const char *const key_ignored[] = {"user",  "metadata",          "session_id",
@@ -167,91 +149,4 @@ void cache_key_headers(struct buf *b, const struct headers *h)
             cache_key_part(b, h->v[i].value);
         }
     }
-}
-
-/* --- the response --- */
-
-/* Returns whether @member holds an object or a list of objects. It cannot match inside a string,
- * where its quotes would be escaped. */
-static bool key_has_object(struct slice s, struct slice member)
-{
-    size_t at;
-
-    while ((at = slice_search(s, member)) < s.n) {
-        size_t i = key_spaces(s, at + member.n);
-        if (i < s.n && s.p[i] == ':') {
-            i = key_spaces(s, i + 1);
-            if (i < s.n && s.p[i] == '[') {
-                i = key_spaces(s, i + 1);
-            }
-            if (i < s.n && s.p[i] == '{') {
-                return true;
-            }
-        }
-        s = slice_of(s.p + at + member.n, s.n - at - member.n);
-    }
-    return false;
-}
-
-bool cache_calls_tools(struct slice response)
-{
-    static const char *const types[] = {
-        "\"tool_use\"",         "\"function_call\"",    "\"server_tool_use\"",
-        "\"custom_tool_call\"", "\"local_shell_call\"", "\"computer_call\"",
-        "\"apply_patch_call\"", "\"shell_call\"",       "\"mcp_approval_request\""};
-
-    for (size_t i = 0; i < ARRAY_LEN(types); i++) {
-        struct slice type = slice_str(types[i]);
-        size_t at = slice_search(response, type);
-        if (at < response.n) {
-            size_t next = key_spaces(response, at + type.n);
-            if (next == response.n || response.p[next] != ':') {
-                /* It is a value, not a member name. */
-                return true;
-            }
-        }
-    }
-    return key_has_object(response, SLICE("\"tool_calls\"")) ||
-           key_has_object(response, SLICE("\"function_call\"")) ||
-           key_has_object(response, SLICE("\"functionCall\""));
-}
-
-/* Returns true if any @member in the JSON text @s has a string value that satisfies @matches. */
-static bool key_any_string(struct slice s, struct slice member, bool (*matches)(struct slice))
-{
-    size_t at;
-
-    while ((at = slice_search(s, member)) < s.n) {
-        size_t i = key_spaces(s, at + member.n);
-        if (i < s.n && s.p[i] == ':') {
-            i = key_spaces(s, i + 1);
-            if (i < s.n && s.p[i] == '"' &&
-                matches(slice_of(s.p + i + 1, key_string(s, i + 1) - i - 1))) {
-                return true;
-            }
-        }
-        s = slice_of(s.p + at + member.n, s.n - at - member.n);
-    }
-    return false;
-}
-
-static bool key_is_failure(struct slice reason)
-{
-    enum finish_kind kind = finish_classify(reason);
-
-    return kind == FINISH_FAILED || kind == FINISH_UNKNOWN;
-}
-
-/* Translation reports a failed generation with this error code. */
-static bool key_is_translated_failure(struct slice code)
-{
-    return slice_eq(code, SLICE("upstream_bad_response"));
-}
-
-bool cache_has_failed(struct slice response)
-{
-    return key_any_string(response, SLICE("\"finish_reason\""), key_is_failure) ||
-           key_any_string(response, SLICE("\"finishReason\""), key_is_failure) ||
-           key_any_string(response, SLICE("\"code\""), key_is_translated_failure) ||
-           key_any_string(response, SLICE("\"reason\""), key_is_translated_failure);
 }

@@ -24,9 +24,4 @@ bool cache_key_members(struct buf *b, struct body body);
 /* Appends the relevant headers among those forwarded to the provider. */
 void cache_key_headers(struct buf *b, const struct headers *h);
 
-/* Returns whether the response contains a tool call. False positives are possible. */
-bool cache_calls_tools(struct slice response);
-/* Returns whether a response with status 200 has a finish reason that means failure. */
-bool cache_has_failed(struct slice response);
-
 #endif /* NODE_POLICY_CACHE_KEY_H_ */

@@ -1,10 +1,8 @@
 #include "node/policy/guardrails/doc.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "base/check.h"
-#include "base/mem.h"
 #include "node/policy/guardrails/blocks.h"
 #include "node/policy/guardrails/doc_fields.h"
 #include "node/policy/guardrails/empty_response.h"
@@ -25,18 +23,18 @@ struct doc_context {
     struct slice key;
     struct doc_text text; /* The template for what the callback receives. */
     struct doc_run *run;  /* Set for a part of a run, and for its text. */
-    bool hidden, in_delta;
+    size_t path_n;        /* How much of the walk's path leads to the value. */
     bool loose; /* An object here is the client's own data, unless it is a content block. */
     unsigned depth;
 };
 struct doc_walk {
     struct doc_edit *edit;
-    struct slice json;
-    const char *copy;
-    size_t done; /* Bytes of @json already handled in @out. */
-    size_t gap;  /* The next of edit->gaps. */
-    struct buf *out, piece;
-    bool changed, refused;
+    struct body_tree *tree;
+    size_t gap; /* The next of edit->gaps. */
+    struct buf piece;
+    struct buf logprobs; /* Of yyjson_val *: the values of all such members. */
+    char path[DOC_PATH_BYTES];
+    bool refused;
 };
 
 /* Returns whether a member of a response is not model output: padding, the provider's name, or an
@@ -55,35 +53,32 @@ static bool doc_is_metadata(const struct doc_walk *w, yyjson_val *o, struct slic
             slice_eq(key, SLICE("text")));
 }
 
-/* Replaces [@from, @to) of the document with @text. */
-static void doc_put(struct doc_walk *w, size_t from, size_t to, struct slice text)
+static void doc_replace(struct doc_walk *w, yyjson_val *v, struct slice text)
 {
-    buf_add(w->out, w->json.p + w->done, from - w->done);
-    buf_add_slice(w->out, text);
-    w->done = to;
-    w->changed = true;
-}
-
-static size_t doc_string_end(struct slice s, size_t i)
-{
-    while (i < s.n && s.p[i] != '"') {
-        i += s.p[i] == '\\' ? 2 : 1;
+    if (!w->edit->only_reads) {
+        body_tree_set_string(w->tree, v, text);
     }
-    return i;
 }
 
-/* Replaces [@from, @to) with @text encoded as a JSON string. */
-static void doc_replace(struct doc_walk *w, size_t from, size_t to, struct slice text)
+/* Empties all strings in @v, and sets its numbers to 0. */
+static void doc_blank(struct body_tree *tree, yyjson_val *v)
 {
-    struct jsonw j;
-    struct buf b;
+    yyjson_val *key, *value;
+    size_t i, n;
 
-    buf_init(&b, DOC_BYTES_MAX);
-    jsonw_init(&j, &b);
-    jsonw_slice(&j, text);
-    w->refused = w->refused || b.full;
-    doc_put(w, from, to, buf_slice(&b));
-    buf_deinit(&b);
+    if (json_slice(v).n > 0) {
+        body_tree_set_string(tree, v, SLICE(""));
+    } else if (yyjson_is_raw(v)) {
+        body_tree_set_number(tree, v, 0);
+    }
+    yyjson_arr_foreach(v, i, n, value)
+    {
+        doc_blank(tree, value);
+    }
+    yyjson_obj_foreach(v, i, n, key, value)
+    {
+        doc_blank(tree, value);
+    }
 }
 
 /* --- a text split across parts --- */
@@ -155,59 +150,22 @@ static bool doc_visit(struct doc_walk *w, struct doc_run *r, const struct doc_te
     return true;
 }
 
-/* --- values --- */
-
-static void doc_text(struct doc_walk *w, yyjson_val *v, const struct doc_context *p)
-{
-    struct doc_text t = p->text;
-
-    t.text = doc_raw(v);
-    t.at = (size_t)(t.text.p - w->copy);
-    if (p->hidden) {
-        doc_put(w, t.at, doc_string_end(w->json, t.at), SLICE(""));
-        return;
-    }
-    if (!t.data && !t.part && p->run == NULL &&
-        (doc_is_name(p->key) || doc_is_file(p->key, t.text))) {
-        return;
-    }
-    if (!doc_visit(w, p->run, &t)) {
-        w->refused = true;
-    } else if (!slice_eq(buf_slice(&w->piece), t.text)) {
-        bool number = yyjson_is_raw(v);
-        doc_replace(w, number ? t.at : t.at - 1,
-                    number ? t.at + t.text.n : doc_string_end(w->json, t.at) + 1,
-                    buf_slice(&w->piece));
-    }
-}
-
-static void doc_number(struct doc_walk *w, yyjson_val *v, const struct doc_context *p)
-{
-    struct slice raw = slice_of(yyjson_get_raw(v), yyjson_get_len(v));
-    size_t at = (size_t)(raw.p - w->copy);
-    char space[SLICE_U64_BYTES];
-    uint64_t n;
-
-    if (p->hidden) {
-        doc_put(w, at, at + raw.n, SLICE("0"));
-    } else if (p->text.data && w->edit->members) {
-        doc_text(w, v, p);
-    } else if (w->edit->number != 0 && slice_eq(p->key, SLICE("sequence_number")) &&
-               scan_u64(raw, INT64_MAX, &n) == 0) {
-        doc_put(w, at, at + raw.n, slice_u64(n + (uint64_t)w->edit->number, space));
-    }
-}
-
 /* --- assigning fragments to texts --- */
-
-static uint64_t doc_mix(uint64_t text_id, struct slice s)
-{
-    return slice_hash(s, text_id);
-}
 
 struct slice doc_raw(yyjson_val *v)
 {
     return yyjson_is_raw(v) ? slice_of(yyjson_get_raw(v), yyjson_get_len(v)) : json_slice(v);
+}
+
+/* Extends the path of an event's value. One that grows too long matches nothing. */
+static void doc_path_add(struct doc_walk *w, struct doc_context *p, struct slice more)
+{
+    if (more.n > sizeof w->path - p->path_n) {
+        p->path_n = sizeof w->path;
+        return;
+    }
+    memcpy(w->path + p->path_n, more.p, more.n);
+    p->path_n += more.n;
 }
 
 /* Some providers send an empty finish reason in every event. */
@@ -219,18 +177,53 @@ static bool doc_ends(yyjson_val *o)
            (google.n > 0 && !slice_eq(google, SLICE("FINISH_REASON_UNSPECIFIED")));
 }
 
+/* Identifies the text of a Responses event. Some servers change `item_id` in every event, so it
+ * counts only if there is no index. */
+static uint64_t doc_responses_text_id(yyjson_val *event, struct slice type)
+{
+    static const char *const indexes[] = {"content_index", "summary_index", "command_index"};
+    yyjson_val *item = yyjson_obj_get(event, "output_index");
+    uint64_t id = slice_hash(type, 0);
+
+    id = slice_hash(doc_raw(item != NULL ? item : yyjson_obj_get(event, "item_id")), id);
+    for (size_t i = 0; i < ARRAY_LEN(indexes); i++) {
+        id = slice_hash(doc_raw(yyjson_obj_get(event, indexes[i])), id);
+    }
+    return id;
+}
+
+/* Records which choice, block, item or tool call the object @o of an event is. */
+static void doc_event_object(const struct doc_walk *w, yyjson_val *o, struct slice type,
+                             struct doc_context *p)
+{
+    const struct slice path = slice_of(w->path, p->path_n < sizeof w->path ? p->path_n : 0);
+    const bool is_choice =
+        slice_eq(path, SLICE("choices[]")) || slice_eq(path, SLICE("candidates[]"));
+    const struct slice index = doc_raw(yyjson_obj_get(o, "index"));
+    struct doc_text *t = &p->text;
+
+    if (p->depth == 1 || is_choice) { /* Gemini omits an index of 0. */
+        (void)slice_copy_str(index.n > 0 ? index : SLICE("0"), t->index, sizeof t->index);
+    } else if (index.n > 0) {
+        (void)slice_copy_str(index, t->tool, sizeof t->tool);
+    }
+    if (p->depth == 1 && slice_starts(type, SLICE("response."))) {
+        t->text_id = doc_responses_text_id(o, type);
+    }
+    if (is_choice && doc_ends(o)) {
+        t->ends = true;
+        if (w->edit->on_end != NULL) {
+            w->edit->on_end(w->edit->arg, t->index);
+        }
+    }
+}
+
 /* Records the fields of @o that apply to everything inside it. */
 static void doc_object(const struct doc_walk *w, yyjson_val *o, struct doc_context *p)
 {
-    static const char *const id_fields[] = {"index", "output_index", "content_index",
-                                            "summary_index", "item_id"};
     struct doc_text *t = &p->text;
     struct slice type = json_slice(yyjson_obj_get(o, "type"));
-    yyjson_val *index = yyjson_obj_get(o, "index");
 
-    for (size_t i = 0; i < ARRAY_LEN(id_fields); i++) {
-        t->text_id = doc_mix(t->text_id, doc_raw(yyjson_obj_get(o, id_fields[i])));
-    }
     if (w->edit->empty != NULL) {
         empty_response_observe(w->edit->empty, o);
     }
@@ -240,59 +233,57 @@ static void doc_object(const struct doc_walk *w, yyjson_val *o, struct doc_conte
     if (t->place.role == SPEC_ROLE_USER && turns_is_result(o)) {
         t->place.role = SPEC_ROLE_TOOL;
     }
-    if (w->edit->kind != DOC_EVENT) {
-        t->reasoning = t->reasoning || doc_is_reasoning(o);
+    t->reasoning = t->reasoning || doc_is_reasoning(o);
+    if (w->edit->kind == DOC_EVENT) {
+        doc_event_object(w, o, type, p);
+    }
+}
+
+/* Marks @t as a fragment of a streamed text if its path says so. */
+static void doc_find_fragment(const struct doc_walk *w, const struct doc_context *p,
+                              struct doc_text *t)
+{
+    if (p->path_n == sizeof w->path || t->data) {
         return;
     }
-    if (slice_eq(p->key, SLICE("tool_calls")) || slice_eq(p->key, SLICE("reasoning_details"))) {
-        (void)slice_copy_str(doc_raw(index), t->tool, sizeof t->tool);
-    } else if (index != NULL) {
-        (void)slice_copy_str(doc_raw(index), t->index, sizeof t->index);
-    }
-    if (doc_is_reasoning(o)) {
-        t->reasoning = true;
-        t->text_id++;
-    }
-    if (doc_ends(o)) {
-        t->ends = true;
-        if (w->edit->on_end != NULL) {
-            w->edit->on_end(w->edit->arg, t->index);
-        }
+    t->path = doc_path_find(w->edit->dialect, slice_of(w->path, p->path_n));
+    t->part = t->path != NULL;
+    if (t->part) {
+        t->text_id = slice_hash(t->path->text, t->text_id + t->reasoning);
+        t->text_id = slice_hash(slice_str(t->tool), slice_hash(slice_str(t->index), t->text_id));
     }
 }
 
-static bool doc_opens(struct slice key)
+/* --- values --- */
+
+static void doc_text(struct doc_walk *w, yyjson_val *v, const struct doc_context *p)
 {
-    return slice_eq(key, SLICE("content_block"));
-}
+    struct doc_text t = p->text;
 
-/* Returns whether @key holds a fragment of a streamed text. */
-static bool doc_is_part(const struct doc_context *p, struct slice key)
-{
-    static const char *const parts[] = {"content", "text",      "reasoning_content", "reasoning",
-                                        "refusal", "arguments", "thinking",          "partial_json",
-                                        "input",   "summary",   "transcript"};
-
-    return slice_eq(key, SLICE("delta")) || (p->in_delta && doc_in(key, parts, ARRAY_LEN(parts))) ||
-           (doc_opens(p->key) &&
-            (slice_eq(key, SLICE("text")) || slice_eq(key, SLICE("thinking")))) ||
-           (slice_eq(key, SLICE("text")) &&
-            (slice_eq(p->key, SLICE("parts")) || slice_eq(p->key, SLICE("choices"))));
-}
-
-/* Returns @key as a static string, because it must outlive the event. */
-static const char *doc_parent_name(struct slice key)
-{
-    static const char *const parents[] = {
-        "delta", "choices",           "function", "custom",  "function_call",
-        "audio", "reasoning_details", "content",  "thinking"};
-
-    for (size_t i = 0; i < ARRAY_LEN(parents); i++) {
-        if (slice_eq(key, slice_str(parents[i]))) {
-            return parents[i];
-        }
+    t.text = doc_raw(v);
+    doc_find_fragment(w, p, &t);
+    if (!t.data && !t.part && p->run == NULL &&
+        (doc_is_name(p->key) || doc_is_file(p->key, t.text))) {
+        return;
     }
-    return "";
+    t.at = body_tree_offset(w->tree, v);
+    if (!doc_visit(w, p->run, &t) || w->piece.full) {
+        w->refused = true;
+    } else if (!slice_eq(buf_slice(&w->piece), t.text)) {
+        doc_replace(w, v, buf_slice(&w->piece));
+    }
+}
+
+static void doc_number(struct doc_walk *w, yyjson_val *v, const struct doc_context *p)
+{
+    uint64_t n;
+
+    if (p->text.data && w->edit->members) {
+        doc_text(w, v, p);
+    } else if (w->edit->number != 0 && slice_eq(p->key, SLICE("sequence_number")) &&
+               scan_u64(doc_raw(v), INT64_MAX, &n) == 0) {
+        body_tree_set_number(w->tree, v, n + (uint64_t)w->edit->number);
+    }
 }
 
 /* --- traversal --- */
@@ -349,17 +340,17 @@ static void doc_member(struct doc_walk *w, yyjson_val *o, struct slice key, yyjs
     if (slice_eq(key, SLICE("data")) && !child.text.data && !slice_eq(type, SLICE("text"))) {
         return;
     }
-    if (slice_eq(key, SLICE("logprobs")) && w->edit->kind != DOC_REQUEST) {
-        if (!w->edit->hide_logprobs) {
-            return;
+    if (w->edit->kind != DOC_REQUEST &&
+        (slice_eq(key, SLICE("logprobs")) || slice_eq(key, SLICE("logprobsResult")))) {
+        if (w->edit->logprobs != DOC_LOGPROBS_KEEP && yyjson_is_ctn(value)) {
+            buf_add(&w->logprobs, &value, sizeof value);
         }
-        child.hidden = true;
+        return;
     }
-    child.text.part = w->edit->kind == DOC_EVENT && yyjson_is_str(value) && doc_is_part(p, key);
-    child.text.parent = child.text.part ? doc_parent_name(p->key) : "";
-    child.in_delta = p->in_delta || slice_eq(key, SLICE("delta"));
-    /* Anthropic's deltas continue the text that their block started with. */
-    child.text.text_id = doc_mix(p->text.text_id, doc_opens(key) ? SLICE("delta") : key);
+    if (p->path_n < sizeof w->path) {
+        doc_path_add(w, &child, p->depth > 1 ? SLICE(".") : SLICE(""));
+        doc_path_add(w, &child, key);
+    }
     child.run = p->run != NULL && value == yyjson_obj_get(o, "text") ? p->run : NULL;
     (void)slice_copy_str(key, child.text.key, sizeof child.text.key);
     child.key = key;
@@ -406,7 +397,7 @@ static void doc_where(struct doc_walk *w, struct slice key, size_t index)
 /* Returns how many elements of its list the number @v stands for. */
 static size_t doc_count_elements(struct doc_walk *w, yyjson_val *v)
 {
-    const size_t at = (size_t)(yyjson_get_raw(v) - w->copy);
+    const size_t at = body_tree_offset(w->tree, v);
     const struct doc_edit *e = w->edit;
 
     while (w->gap < e->n_gaps && e->gaps[w->gap].at < at) {
@@ -442,26 +433,12 @@ static void doc_array(struct doc_walk *w, yyjson_val *v, const struct doc_contex
     }
 }
 
-/* Writes @text in place of the signature at @at, which is or will be at @out_at in the output. */
-static void doc_void_signature(struct doc_walk *w, size_t at, size_t out_at, struct slice text)
-{
-    size_t n = doc_string_end(w->json, at) - at, tail;
-
-    if (at >= w->done) {
-        doc_put(w, at, at + n, text);
-    } else if (!w->out->full && buf_reserve(w->out, text.n) != NULL) {
-        tail = w->out->n - out_at - n;
-        memmove(w->out->p + out_at + text.n, w->out->p + out_at + n, tail);
-        memcpy(w->out->p + out_at, text.p, text.n);
-        w->out->n = out_at + text.n + tail;
-    }
-}
-
 static void doc_members(struct doc_walk *w, yyjson_val *o, struct doc_context *p)
 {
     struct slice void_text;
     yyjson_val *signature = blocks_signature(o, &void_text), *key, *value;
-    size_t i, n, done = w->done, at = 0, out_at = 0;
+    const size_t edits = body_tree_edits(w->tree);
+    size_t i, n;
     bool altered;
 
     /* A message is remembered as clean by its own bytes, so the request around it has no say. */
@@ -469,14 +446,11 @@ static void doc_members(struct doc_walk *w, yyjson_val *o, struct doc_context *p
         doc_object(w, o, p);
     }
     if (signature != NULL) {
-        at = (size_t)(yyjson_get_str(signature) - w->copy);
         p->text.is_signed = p->text.ends = true;
     }
     yyjson_obj_foreach(o, i, n, key, value)
     {
-        if (value == signature) {
-            out_at = w->out->n + at - w->done;
-        } else {
+        if (value != signature) {
             doc_member(w, o, json_slice(key), value, p);
         }
     }
@@ -484,8 +458,8 @@ static void doc_members(struct doc_walk *w, yyjson_val *o, struct doc_context *p
         return;
     }
     altered = w->edit->on_signature != NULL && w->edit->on_signature(w->edit->arg);
-    if (altered || w->done != done) {
-        doc_void_signature(w, at, out_at, void_text);
+    if (altered || (!w->edit->holds_back && body_tree_edits(w->tree) != edits)) {
+        doc_replace(w, signature, void_text);
     }
 }
 
@@ -504,6 +478,9 @@ static void doc_value(struct doc_walk *w, yyjson_val *v, struct doc_context *p)
         (void)slice_copy_str(p->key, w->edit->where, sizeof w->edit->where);
     }
     p->text.data = p->text.data || (p->loose && yyjson_is_obj(v) && !doc_is_block(v));
+    if (yyjson_is_arr(v)) {
+        doc_path_add(w, p, SLICE("[]"));
+    }
     if (yyjson_is_str(v)) {
         doc_text(w, v, p);
     } else if (yyjson_is_raw(v)) {
@@ -523,31 +500,55 @@ static void doc_value(struct doc_walk *w, yyjson_val *v, struct doc_context *p)
     }
 }
 
-enum doc_result doc_edit(struct doc_edit *e, struct slice json, struct buf *out)
+static void doc_hide_logprobs(struct doc_walk *w)
 {
-    struct doc_walk w = {.edit = e, .json = json, .out = out};
-    struct doc_context top = {.depth = 0};
-    char *copy = mem_alloc(json.n + JSON_ROOM);
-    size_t before = out->n;
-    yyjson_doc *doc;
+    const size_t edits = body_tree_edits(w->tree);
+    yyjson_val *v;
 
-    memcpy(copy, json.p, json.n);
-    if (json_parse_in_place(copy, json.n, &doc) != 0) {
-        mem_free(copy);
+    for (size_t at = 0; at < w->logprobs.n; at += sizeof v) {
+        memcpy(&v, w->logprobs.p + at, sizeof v);
+        doc_blank(w->tree, v);
+    }
+    w->edit->hid_logprobs = body_tree_edits(w->tree) != edits;
+}
+
+enum doc_result doc_edit_tree(struct doc_edit *e, struct body_tree *tree)
+{
+    struct doc_walk w = {.edit = e, .tree = tree};
+    struct doc_context top = {.path_n = e->kind == DOC_EVENT ? 0 : sizeof w.path};
+    size_t edits;
+
+    if (tree == NULL) {
         return DOC_INVALID;
     }
-    w.copy = copy;
+    edits = body_tree_edits(tree);
     buf_init(&w.piece, DOC_BYTES_MAX);
-    doc_value(&w, yyjson_doc_get_root(doc), &top);
-    if (w.changed && !w.refused) {
-        buf_add(out, json.p + w.done, json.n - w.done);
+    buf_init(&w.logprobs, DOC_BYTES_MAX);
+    doc_value(&w, body_tree_root(tree), &top);
+    if (!e->only_reads && (e->logprobs == DOC_LOGPROBS_HIDE || body_tree_edits(tree) != edits)) {
+        doc_hide_logprobs(&w);
     }
-    yyjson_doc_free(doc);
-    mem_free(copy);
     buf_deinit(&w.piece);
-    if (w.refused || out->full) {
+    buf_deinit(&w.logprobs);
+    if (w.refused) {
+        return DOC_BLOCKED;
+    }
+    return body_tree_edits(tree) != edits ? DOC_CHANGED : DOC_UNCHANGED;
+}
+
+enum doc_result doc_edit(struct doc_edit *e, struct slice json, struct buf *out)
+{
+    struct body_tree *tree = body_tree_parse(json);
+    enum doc_result result = doc_edit_tree(e, tree);
+    const size_t before = out->n;
+
+    if (result == DOC_CHANGED) {
+        body_tree_write(tree, out);
+    }
+    body_tree_free(tree);
+    if (out->full) {
         out->n = before;
         return DOC_BLOCKED;
     }
-    return w.changed ? DOC_CHANGED : DOC_UNCHANGED;
+    return result;
 }

@@ -4,8 +4,8 @@
 #ifndef NODE_POLICY_GUARDRAILS_DOC_H_
 #define NODE_POLICY_GUARDRAILS_DOC_H_
 
-#include "base/buf.h"
-#include "base/json.h"
+#include "base/body/tree.h"
+#include "node/policy/guardrails/doc_paths.h"
 #include "node/policy/guardrails/turns.h"
 
 struct empty_response;
@@ -26,7 +26,7 @@ struct doc_text {
     char key[DOC_WORD_BYTES], type[DOC_WORD_BYTES]; /* For example "arguments", and "text_delta". */
     /* The choice or block, and the tool call or reasoning item ("" if none). */
     char index[8], tool[8];
-    const char *parent; /* The enclosing member, such as "delta" or "function"; "" if unknown. */
+    const struct doc_path *path; /* NULL unless it is a fragment. */
     bool reasoning;
     bool data;                /* Inside tool arguments or a tool result that is a JSON object. */
     struct slice name;        /* The member name, if `data` is set and this is a value. */
@@ -40,11 +40,18 @@ struct doc_gap {
     size_t at, n;
 };
 
+/* When to blank the log probabilities, whose tokens would leak redacted text. */
+enum doc_logprobs { DOC_LOGPROBS_KEEP, DOC_LOGPROBS_HIDE_IF_EDITED, DOC_LOGPROBS_HIDE };
+
 struct doc_edit {
     enum doc_kind kind;
-    bool hide_logprobs; /* Blank the log probabilities, whose tokens would leak redacted text. */
-    bool members;       /* In tool data, also visit member names and numbers. */
-    bool echoes;        /* Also visit what a response repeats from its request. */
+    enum dialect dialect; /* Of an event; it may be DOC_ANY_DIALECT. */
+    enum doc_logprobs logprobs;
+    bool only_reads; /* Ignore the replacements. */
+    bool
+        holds_back; /* A fragment can differ only by what waits, so on_signature() alone decides. */
+    bool members;   /* In tool data, also visit member names and numbers. */
+    bool echoes;    /* Also visit what a response repeats from its request. */
     bool places, seams; /* Set doc_text.place and doc_text.after. */
     int64_t number;     /* Added to each `sequence_number`. */
     /* Appends the replacement for @t to @out. Returns false to block the document. */
@@ -60,6 +67,7 @@ struct doc_edit {
     void *arg;
     /* Set to where the document was blocked, such as "messages.3". */
     char where[64];
+    bool hid_logprobs; /* Set if there were some to blank. */
 };
 
 struct slice doc_raw(yyjson_val *v); /* A string, or a number as it was written. */
@@ -71,5 +79,7 @@ bool doc_is_prose(const struct doc_text *t);
 enum doc_result { DOC_UNCHANGED, DOC_CHANGED, DOC_BLOCKED, DOC_INVALID };
 /* Appends the edited document to @out if the result is DOC_CHANGED, and nothing otherwise. */
 enum doc_result doc_edit(struct doc_edit *e, struct slice json, struct buf *out);
+/* The same in place. @tree is NULL for invalid JSON. A blocked one may be partly edited. */
+enum doc_result doc_edit_tree(struct doc_edit *e, struct body_tree *tree);
 
 #endif /* NODE_POLICY_GUARDRAILS_DOC_H_ */

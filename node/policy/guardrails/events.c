@@ -2,6 +2,9 @@
 
 #include <string.h>
 
+#include "base/body/body.h"
+#include "base/mem.h"
+
 void events_normalize_newlines(char *p, size_t n, bool end)
 {
     for (size_t i = 0; i < n; i++) {
@@ -53,4 +56,29 @@ struct slice events_data(char *event, size_t n, unsigned *ret_lines)
         i = end + 1;
     }
     return at != NULL ? slice_trim(slice_of(at, (size_t)(to - at))) : SLICE("");
+}
+
+static struct slice events_type_in(struct slice data, char space[EVENTS_TYPE_BYTES])
+{
+    return body_string_in(body_get(body_of_text(data), "type"), space, EVENTS_TYPE_BYTES);
+}
+
+struct slice events_type(struct slice event, char space[EVENTS_TYPE_BYTES])
+{
+    struct slice rest = event, line, name = SLICE(""), type = SLICE("");
+    unsigned lines = 0;
+
+    while (type.n == 0 && scan_token(&rest, '\n', rest.n, &line) == 0) {
+        if (slice_starts(line, SLICE("event:"))) {
+            name = slice_trim(slice_of(line.p + 6, line.n - 6));
+        } else if (slice_starts(line, SLICE("data:")) && lines++ == 0) {
+            type = events_type_in(slice_of(line.p + 5, line.n - 5), space);
+        }
+    }
+    if (type.n == 0 && lines > 1) { /* Joining the lines changes the event. */
+        char *copy = mem_dup(event.p, event.n);
+        type = events_type_in(events_data(copy, event.n, &lines), space);
+        mem_free(copy);
+    }
+    return type.n > 0 ? type : name;
 }

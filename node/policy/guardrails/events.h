@@ -17,4 +17,8 @@ size_t events_end(const char *p, size_t n);
  * counted in @ret_lines. */
 struct slice events_data(char *event, size_t n, unsigned *ret_lines);
 
+#define EVENTS_TYPE_BYTES 96
+/* Returns the `type` in the data of a whole @event, or else the event's name. */
+struct slice events_type(struct slice event, char space[EVENTS_TYPE_BYTES]);
+
 #endif /* NODE_POLICY_GUARDRAILS_EVENTS_H_ */

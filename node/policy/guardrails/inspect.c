@@ -1,8 +1,8 @@
 #include "node/policy/guardrails/inspect.h"
 
-#include <stdio.h>
 #include <string.h>
 
+#include "base/body/body.h"
 #include "base/check.h"
 #include "base/list.h"
 #include "base/mem.h"
@@ -10,6 +10,7 @@
 #include "node/policy/guardrails/empty_response.h"
 #include "node/policy/guardrails/events.h"
 #include "node/policy/guardrails/inspect_i.h"
+#include "node/policy/guardrails/logprobs.h"
 #include "node/policy/guardrails/seam_stream.h"
 
 #define INSPECT_TEXTS_MAX 4096 /* The most streamed texts in one response. */
@@ -20,7 +21,8 @@ struct streamed_text {
     struct streamed_text *next;
     struct doc_text last; /* The last fragment; its text is not valid. */
     struct guard_text *text;
-    struct buf event; /* Responses API: the last event with a fragment of this text. */
+    struct buf event;  /* Responses API: the last event with a fragment of this text. */
+    uint64_t event_no; /* Of the event with the last fragment. */
     bool held, ends;
 };
 struct guard_inspector {
@@ -33,8 +35,12 @@ struct guard_inspector {
     struct buf in, out;
     struct slice event; /* The JSON of the current event. */
     int64_t added;      /* Synthesized events, to renumber a numbered stream. */
-    char head[512];     /* OpenAI: the id, model and created members. */
-    bool opened;
+    uint64_t number;    /* The provider's `sequence_number` of the last event. */
+    uint64_t event_no;
+    struct inspect_head head;
+    struct logprobs_hold logprobs;
+    size_t undecided; /* The bytes of text that are held back, as long as nothing is redacted. */
+    unsigned n_redacted_before; /* The owner's count when the response began. */
     struct seam_stream seams;
     struct streamed_text *content; /* The latest message content, if blocks can split it. */
     unsigned n_redacted;           /* The owner's count when the current reasoning began. */
@@ -62,7 +68,8 @@ struct guard_inspector *guard_inspector_new(struct guard_context *c, enum dialec
         return NULL;
     }
     f->empty.has_output = !guard_text_has_schema(f->whole);
-    f->n_redacted = c->n_redacted;
+    f->n_redacted = f->n_redacted_before = c->n_redacted;
+    logprobs_init(&f->logprobs);
     seam_stream_init(&f->seams, c, f->whole);
     buf_init_incoming(&f->in, INSPECT_BYTES_MAX);
     buf_init(&f->out, INSPECT_BYTES_MAX);
@@ -89,6 +96,7 @@ void guard_inspector_free(struct guard_inspector *f)
     }
     guard_text_free(f->whole);
     seam_stream_deinit(&f->seams);
+    logprobs_deinit(&f->logprobs);
     buf_deinit(&f->in);
     buf_deinit(&f->out);
     mem_free(f);
@@ -179,11 +187,9 @@ static bool inspect_whole_text(struct guard_inspector *f, const struct doc_text 
 
 /* Signed reasoning keeps its placeholders, so that the client can send it back unchanged. In a
  * stream the signature comes after the text. */
-static bool inspect_may_be_signed(const struct guard_inspector *f, const struct doc_text *t)
+static bool inspect_may_be_signed(const struct doc_text *t)
 {
-    return t->is_signed || (t->part && (f->dialect == DIALECT_ANTHROPIC
-                                            ? strcmp(t->key, "thinking") == 0
-                                            : strcmp(t->parent, "reasoning_details") == 0));
+    return t->is_signed || (t->part && t->path->may_be_signed);
 }
 
 /* Returns the fragment without the rest of a value that began in an earlier block. */
@@ -207,7 +213,7 @@ static bool inspect_on_text(void *arg, const struct doc_text *t, struct buf *out
     size_t start = out->n;
 
     f->empty.has_output = f->empty.has_output || (t->text.n > 0 && doc_is_content(t));
-    if (f->restore && inspect_may_be_signed(f, t)) {
+    if (f->restore && inspect_may_be_signed(t)) {
         buf_add_slice(out, t->text);
         return true;
     }
@@ -223,6 +229,9 @@ static bool inspect_on_text(void *arg, const struct doc_text *t, struct buf *out
         return false;
     }
     l->last = *t;
+    l->event_no = f->event_no;
+    l->ends = false;
+    f->undecided += t->text.n - (out->n - start);
     /* Compare the bytes too: a replacement may add exactly as many as are held back. */
     l->held = !t->ends && (l->held || out->n - start != t->text.n ||
                            (out->n > start && memcmp(out->p + start, t->text.p, t->text.n) != 0));
@@ -243,13 +252,8 @@ static void inspect_on_end(void *arg, const char *index)
 }
 
 /* Blocks an empty response before the client sees a successful finish. */
-static enum doc_result inspect_edit(struct guard_inspector *f, struct doc_edit *e,
-                                    struct slice json, struct buf *out)
+static enum doc_result inspect_check_empty(struct guard_inspector *f, enum doc_result result)
 {
-    enum doc_result result;
-
-    e->empty = f->empty.has_output ? NULL : &f->empty;
-    result = doc_edit(e, json, out);
     if ((result == DOC_UNCHANGED || result == DOC_CHANGED) && f->empty.finished &&
         !f->empty.has_output) {
         f->empty.has_output = true; /* Count it only once. */
@@ -270,20 +274,37 @@ static bool inspect_on_replay(void *arg, const struct doc_text *t, struct buf *o
 {
     const struct replay *a = arg;
 
-    buf_add_slice(out, t->at == a->at ? a->rest : t->text);
+    if (t->at == a->at) {
+        buf_add_slice(out, a->rest);
+    } else if (!t->part) {
+        buf_add_slice(out, t->text);
+    }
     return true;
 }
 
 static void inspect_write_replay(struct guard_inspector *f, struct streamed_text *l,
                                  struct slice rest)
 {
+    const struct slice event = buf_slice(&l->event);
     struct replay replay = {l->last.at, rest};
-    struct doc_edit e = {
-        .kind = DOC_EVENT, .number = f->added + 1, .on_text = inspect_on_replay, .arg = &replay};
+    struct doc_edit e = {.kind = DOC_EVENT,
+                         .dialect = f->dialect,
+                         .logprobs = DOC_LOGPROBS_HIDE,
+                         .number = f->added + 1,
+                         .on_text = inspect_on_replay,
+                         .arg = &replay};
+    char space[EVENTS_TYPE_BYTES];
+    uint64_t number;
 
-    buf_printf(&f->out, "event: %s\ndata: ", l->last.type);
-    if (doc_edit(&e, buf_slice(&l->event), &f->out) != DOC_CHANGED) {
-        buf_add_slice(&f->out, buf_slice(&l->event));
+    if (body_u64(body_get(body_of_text(event), "sequence_number"), f->number, &number)) {
+        e.number += (int64_t)(f->number - number); /* Other events have come since. */
+    }
+    buf_add_str(&f->out, "event: ");
+    buf_add_slice(&f->out,
+                  body_string_in(body_get(body_of_text(event), "type"), space, sizeof space));
+    buf_add_str(&f->out, "\ndata: ");
+    if (doc_edit(&e, event, &f->out) != DOC_CHANGED) {
+        buf_add_slice(&f->out, event);
     }
     buf_add_str(&f->out, "\n\n");
     f->added++;
@@ -303,13 +324,14 @@ static int inspect_flush_texts(struct guard_inspector *f, bool all)
         buf_clear(&rest);
         ok = guard_text_feed(l->text, SLICE(""), true, &rest);
         l->held = false;
+        f->undecided -= rest.n;
         if (l == f->content) {
             seam_stream_end(&f->seams, &rest);
         }
         if (ok && rest.n > 0 && f->dialect == DIALECT_RESPONSES) {
             inspect_write_replay(f, l, buf_slice(&rest));
         } else if (ok && rest.n > 0) {
-            inspect_write_delta(f->dialect, f->head, &l->last, buf_slice(&rest), &f->out);
+            inspect_write_delta(&f->head, &l->last, buf_slice(&rest), &f->out);
         }
     }
     buf_deinit(&rest);
@@ -318,13 +340,15 @@ static int inspect_flush_texts(struct guard_inspector *f, bool all)
 
 /* --- events --- */
 
-/* A signature ends its reasoning, whose held end may still be redacted. */
+/* A signature ends its reasoning, whose held end may still be redacted. That end goes before this
+ * event, so a text that continues in this event must wait. */
 static bool inspect_on_signature(void *arg)
 {
     struct guard_inspector *f = arg;
 
     for (struct streamed_text *l = f->texts; l != NULL; l = l->next) {
-        l->ends = l->ends || (!doc_is_content(&l->last) && !inspect_is_json(&l->last));
+        l->ends = l->ends || (l->event_no != f->event_no && !doc_is_content(&l->last) &&
+                              !inspect_is_json(&l->last));
     }
     f->flushed = f->flushed != 0 ? f->flushed : inspect_flush_texts(f, false);
     f->after_signature = true;
@@ -333,113 +357,150 @@ static bool inspect_on_signature(void *arg)
 
 static bool inspect_closes(const struct guard_inspector *f, struct slice event)
 {
-    struct slice type = slice_of(event.p, event.n < 80 ? event.n : 80);
+    char space[EVENTS_TYPE_BYTES];
+    struct slice type;
 
-    type.n = slice_find(type, '\n');
-    switch (f->dialect) {
-    case DIALECT_ANTHROPIC:
-        return slice_search(type, SLICE("content_block_stop")) < type.n ||
-               slice_search(type, SLICE("message_")) < type.n;
-    case DIALECT_RESPONSES:
-        return slice_search(type, SLICE(".done")) < type.n ||
-               slice_search(type, SLICE("response.completed")) < type.n ||
-               slice_search(type, SLICE("response.incomplete")) < type.n ||
-               slice_search(type, SLICE("response.failed")) < type.n;
-    case DIALECT_OPENAI:
-    case DIALECT_GEMINI:
-    case DIALECT_BEDROCK:
-    case DIALECT_N_:
-        break;
+    if (f->dialect != DIALECT_ANTHROPIC && f->dialect != DIALECT_RESPONSES) {
+        return false;
     }
-    return false;
+    type = events_type(event, space);
+    if (f->dialect == DIALECT_ANTHROPIC) {
+        return slice_eq(type, SLICE("content_block_stop")) || slice_starts(type, SLICE("message_"));
+    }
+    return slice_ends(type, SLICE(".done")) || slice_eq(type, SLICE("response.completed")) ||
+           slice_eq(type, SLICE("response.incomplete")) || slice_eq(type, SLICE("response.failed"));
 }
 
-/* Saves the members that every OpenAI chunk repeats, for synthesized events. */
-static void inspect_open(struct guard_inspector *f, struct slice json)
+/* Azure's first chunk has an empty id, so this is repeated until there is one. */
+static void inspect_read_head(struct inspect_head *head, yyjson_val *chunk)
 {
-    yyjson_doc *doc;
-    yyjson_val *root;
-    struct jsonw w;
-    struct buf b;
-
-    f->opened = true;
-    if (f->dialect != DIALECT_OPENAI || json_parse_loose_raw(json, &doc) != 0) {
-        return;
-    }
-    root = yyjson_doc_get_root(doc);
-    buf_init(&b, sizeof f->head - 1);
-    jsonw_init(&w, &b);
-    jsonw_obj(&w);
-    jsonw_kslice(&w, "id", json_slice(yyjson_obj_get(root, "id")));
-    jsonw_kslice(&w, "model", json_slice(yyjson_obj_get(root, "model")));
-    if (yyjson_is_raw(yyjson_obj_get(root, "created"))) {
-        jsonw_key(&w, "created");
-        jsonw_raw(&w, doc_raw(yyjson_obj_get(root, "created")));
-    }
-    buf_add_str(&b, ",");
-    if (!b.full) {
-        (void)slice_copy_str(slice_of(b.p + 1, b.n - 1), f->head, sizeof f->head);
-    }
-    buf_deinit(&b);
-    yyjson_doc_free(doc);
+    (void)slice_copy_str(json_slice(yyjson_obj_get(chunk, "id")), head->id, sizeof head->id);
+    (void)slice_copy_str(json_slice(yyjson_obj_get(chunk, "model")), head->model,
+                         sizeof head->model);
+    head->has_created =
+        scan_u64(doc_raw(yyjson_obj_get(chunk, "created")), INT64_MAX, &head->created) == 0;
 }
 
-/* Processes one event. @n includes the blank line. */
-static int inspect_event(struct guard_inspector *f, char *event, size_t n)
+static enum logprobs_verdict inspect_logprobs_verdict(const struct guard_inspector *f)
+{
+    if (f->owner->n_redacted != f->n_redacted_before) {
+        return LOGPROBS_REDACTED;
+    }
+    return f->undecided == 0 ? LOGPROBS_CLEAN : LOGPROBS_UNDECIDED;
+}
+
+/* What f->out has from @start on may have to wait. */
+static void inspect_settle_logprobs(struct guard_inspector *f, enum logprobs_verdict verdict,
+                                    size_t start)
+{
+    if (logprobs_settle(&f->logprobs, verdict, &f->out, start)) {
+        f->added = f->logprobs.added;
+    }
+}
+
+static bool inspect_on_copy(void *arg, const struct doc_text *t, struct buf *out)
+{
+    (void)arg;
+    buf_add_slice(out, t->text);
+    return true;
+}
+
+/* Keeps the current event, which starts at @event, with no change but to its number. */
+static void inspect_keep_intact(struct guard_inspector *f, const char *event)
+{
+    struct buf *out = &f->logprobs.intact;
+    struct doc_edit e = {.kind = DOC_EVENT,
+                         .dialect = f->dialect,
+                         .number = f->logprobs.added,
+                         .on_text = inspect_on_copy};
+
+    buf_add(out, event, (size_t)(f->event.p - event));
+    if (e.number == 0 || doc_edit(&e, f->event, out) != DOC_CHANGED) {
+        buf_add_slice(out, f->event);
+    }
+    buf_add_str(out, "\n\n");
+}
+
+/* Checks f->event, the data of @all, and forwards the result. Returns whether it had log
+ * probabilities in @ret_logprobs. */
+static int inspect_json_event(struct guard_inspector *f, struct slice all, unsigned lines,
+                              bool *ret_logprobs)
 {
     struct doc_edit e = {.kind = DOC_EVENT,
-                         .hide_logprobs = !f->restore,
+                         .dialect = f->dialect,
+                         .logprobs = f->restore ? DOC_LOGPROBS_KEEP : DOC_LOGPROBS_HIDE,
                          .members = true,
                          .echoes = f->restore,
                          .number = f->added,
                          .on_text = inspect_on_text,
+                         .holds_back = !f->restore,
                          .on_end = inspect_on_end,
                          .on_signature = f->restore ? NULL : inspect_on_signature,
+                         .empty = f->empty.has_output ? NULL : &f->empty,
                          .arg = f};
-    struct slice all = slice_of(event, n);
+    struct body_tree *tree = body_tree_parse(f->event);
+    uint64_t number = f->number;
     enum doc_result result;
-    unsigned lines = 0;
-    struct buf json;
-    int rv = 0;
+    int rv;
 
-    if (inspect_closes(f, all)) {
-        rv = inspect_flush_texts(f, true);
-        e.number = f->added;
+    if (f->dialect == DIALECT_OPENAI && f->head.id[0] == 0) {
+        inspect_read_head(&f->head, body_tree_root(tree));
     }
-    f->event = events_data(event, n, &lines);
-    if (rv != 0 || f->event.n == 0 || f->event.p[0] != '{') {
-        rv = rv != 0 || f->event.n == 0 ? rv : inspect_flush_texts(f, true); /* [DONE] */
-        buf_add_slice(&f->out, all);
-        return rv;
+    if (f->dialect == DIALECT_RESPONSES) {
+        (void)scan_u64(doc_raw(yyjson_obj_get(body_tree_root(tree), "sequence_number")), INT32_MAX,
+                       &number);
     }
-    if (!f->opened) {
-        inspect_open(f, f->event);
-    }
-    buf_init(&json, INSPECT_BYTES_MAX);
-    result = inspect_edit(f, &e, f->event, &json);
-    if (result == DOC_UNCHANGED && lines > 1) {
-        buf_add_slice(&json, f->event);
-        result = DOC_CHANGED;
-    }
-    switch (f->flushed != 0 ? DOC_BLOCKED : result) {
-    case DOC_UNCHANGED:
-        rv = inspect_flush_texts(f, false);
-        buf_add_slice(&f->out, all);
-        break;
-    case DOC_CHANGED:
-        rv = inspect_flush_texts(f, false);
-        buf_add(&f->out, event, (size_t)(f->event.p - event));
-        buf_add_slice(&f->out, buf_slice(&json));
-        buf_add_str(&f->out, "\n\n");
-        break;
-    case DOC_BLOCKED:
+    f->event_no++;
+    result = inspect_check_empty(f, doc_edit_tree(&e, tree));
+    *ret_logprobs = e.hid_logprobs;
+    if (f->flushed != 0 || result == DOC_BLOCKED) {
         rv = Q_EPERM;
-        break;
-    case DOC_INVALID:
-        rv = Q_EPROTO;
-        break;
+    } else {
+        rv = result == DOC_INVALID ? Q_EPROTO : inspect_flush_texts(f, false);
     }
-    buf_deinit(&json);
+    if (rv == 0 && result == DOC_UNCHANGED && lines == 1) {
+        buf_add_slice(&f->out, all);
+    } else if (rv == 0) {
+        buf_add(&f->out, all.p, (size_t)(f->event.p - all.p));
+        body_tree_write(tree, &f->out);
+        buf_add_str(&f->out, "\n\n");
+    }
+    body_tree_free(tree);
+    f->number = number;
+    return rv == 0 && f->out.full ? Q_EPERM : rv;
+}
+
+/* Processes one event. @n includes the blank line. */
+static int inspect_event(struct guard_inspector *f, char *event, size_t n, bool closes)
+{
+    const struct slice all = slice_of(event, n);
+    const bool was_clean = inspect_logprobs_verdict(f) == LOGPROBS_CLEAN;
+    const size_t start = f->out.n;
+    const int64_t added = f->added;
+    bool has_logprobs = false;
+    unsigned lines = 0;
+    int rv = closes ? inspect_flush_texts(f, true) : 0;
+
+    f->event = events_data(event, n, &lines);
+    if (rv == 0 && body_type(body_of_text(f->event)) == BODY_OBJECT) {
+        rv = inspect_json_event(f, all, lines, &has_logprobs);
+        if (has_logprobs && was_clean && !f->logprobs.is_waiting) {
+            f->logprobs.is_waiting = true;
+            f->logprobs.added = added;
+        }
+        if (f->logprobs.is_waiting) {
+            inspect_keep_intact(f, event);
+        }
+    } else if (rv == 0) {
+        rv = f->event.n > 0 ? inspect_flush_texts(f, true) : 0; /* [DONE] */
+        buf_add_slice(&f->out, all);
+        if (f->logprobs.is_waiting) {
+            buf_add_slice(&f->logprobs.intact, all);
+        }
+    }
+    if (rv == 0) {
+        inspect_settle_logprobs(f, inspect_logprobs_verdict(f), start);
+    }
     return rv;
 }
 
@@ -452,13 +513,14 @@ static int inspect_events(struct guard_inspector *f, bool end)
     while (rv == 0 && (n = events_end(f->in.p + at, f->in.n - at)) > 0) {
         char space[BLOCKS_AFTER_BYTES];
         struct slice after;
-        if (f->seams.tail.n > 0 && inspect_closes(f, slice_of(f->in.p + at, n))) {
+        const bool closes = inspect_closes(f, slice_of(f->in.p + at, n));
+        if (f->seams.tail.n > 0 && closes) {
             if (!blocks_after_events(slice_of(f->in.p + at, f->in.n - at), space, &after) && !end) {
                 break;
             }
             rv = seam_stream_close(&f->seams, after) ? 0 : Q_EPERM;
         }
-        rv = rv != 0 ? rv : inspect_event(f, f->in.p + at, n);
+        rv = rv != 0 ? rv : inspect_event(f, f->in.p + at, n, closes);
         at += n;
     }
     buf_consume(&f->in, at);
@@ -490,7 +552,11 @@ int guard_inspector_feed(struct guard_inspector *f, struct chunkq *q, bool end)
     rv = rv != 0 ? rv : inspect_events(f, end);
     rv = rv != 0 || !end ? rv : inspect_last_event(f);
     if (rv == 0 && end) {
+        const size_t start = f->out.n;
         rv = inspect_flush_texts(f, true);
+        inspect_settle_logprobs(
+            f, inspect_logprobs_verdict(f) == LOGPROBS_CLEAN ? LOGPROBS_CLEAN : LOGPROBS_REDACTED,
+            start);
         buf_add_slice(&f->out, buf_slice(&f->in));
         buf_clear(&f->in);
     }
@@ -500,26 +566,39 @@ int guard_inspector_feed(struct guard_inspector *f, struct chunkq *q, bool end)
     return rv;
 }
 
-int guard_inspector_document(struct guard_inspector *f, struct chunkq *doc)
+int guard_inspector_tree(struct guard_inspector *f, struct body_tree *tree)
 {
     struct doc_edit e = {.kind = DOC_RESPONSE,
                          .seams = !f->restore,
-                         .hide_logprobs = !f->restore,
+                         .logprobs = f->restore ? DOC_LOGPROBS_KEEP : DOC_LOGPROBS_HIDE_IF_EDITED,
+                         .only_reads = !f->restore && guard_inspector_only_logs(f),
                          .members = true,
                          .echoes = f->restore,
                          .on_text = inspect_on_text,
+                         .empty = f->empty.has_output ? NULL : &f->empty,
                          .arg = f};
-    size_t n = doc->n_bytes;
-    char *text = mem_alloc(n + 1);
-    enum doc_result result;
+    const enum doc_result result = inspect_check_empty(f, doc_edit_tree(&e, tree));
 
-    (void)chunkq_peek(doc, 0, text, n);
+    if (result == DOC_INVALID) {
+        return Q_EPROTO;
+    }
+    return result == DOC_BLOCKED ? Q_EPERM : 0;
+}
+
+int guard_inspector_document(struct guard_inspector *f, struct chunkq *doc)
+{
+    struct body_tree *tree = body_tree_parse_chunks(doc);
+    int rv = guard_inspector_tree(f, tree);
+
     buf_clear(&f->out);
-    result = inspect_edit(f, &e, slice_of(text, n), &f->out);
-    mem_free(text);
-    if (result == DOC_CHANGED) {
-        chunkq_consume(doc, n);
+    if (rv == 0 && body_tree_is_dirty(tree)) {
+        body_tree_write(tree, &f->out);
+        rv = f->out.full ? Q_EPERM : 0;
+    }
+    if (rv == 0 && f->out.n > 0) {
+        chunkq_consume(doc, doc->n_bytes);
         chunkq_add_copy(doc, f->out.p, f->out.n);
     }
-    return result == DOC_BLOCKED ? Q_EPERM : result == DOC_INVALID ? Q_EPROTO : 0;
+    body_tree_free(tree);
+    return rv;
 }

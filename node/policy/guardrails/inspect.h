@@ -6,6 +6,7 @@
 #define NODE_POLICY_GUARDRAILS_INSPECT_H_
 
 #include "base/body/bulk.h"
+#include "base/body/tree.h"
 #include "base/chunkq.h"
 #include "node/llm/dialect/dialect.h"
 #include "node/policy/guardrails/text.h"
@@ -54,7 +55,9 @@ void guard_inspector_free(struct guard_inspector *f); /* NULL is fine. */
 /* Replaces the stream bytes in @q with those that may be forwarded. Returns Q_EPERM if the response
  * is blocked, or Q_EPROTO if it is not a valid event stream. */
 int guard_inspector_feed(struct guard_inspector *f, struct chunkq *q, bool end);
-/* Does the same for a complete JSON document. */
+/* Does the same for the tree of a complete JSON document. If @f only logs, it changes nothing. */
+int guard_inspector_tree(struct guard_inspector *f, struct body_tree *tree);
+/* The same for a document that nothing else reads. */
 int guard_inspector_document(struct guard_inspector *f, struct chunkq *doc);
 
 #endif /* NODE_POLICY_GUARDRAILS_INSPECT_H_ */

@@ -1,87 +1,125 @@
-/* Writes the event that releases the held end of a streamed text. */
+/* Writes the event that releases the held end of a streamed text, at the path of its last
+ * fragment. */
 #include "base/check.h"
 #include "node/policy/guardrails/inspect_i.h"
 
-/* Opens the objects between a choice and the text. Returns the string that closes them. */
-static const char *inspect_write_parents(const struct doc_text *t, struct buf *out)
+static void delta_write_index(struct jsonw *w, const char *index)
 {
-    if (strcmp(t->parent, "choices") == 0) {
-        return "";
-    }
-    buf_add_str(out, "\"delta\":{");
-    if (strcmp(t->parent, "function") == 0 || strcmp(t->parent, "custom") == 0) {
-        buf_printf(out, "\"tool_calls\":[{\"index\":%s,\"%s\":{", t->tool[0] != 0 ? t->tool : "0",
-                   t->parent);
-        return "}}]}";
-    }
-    if (strcmp(t->parent, "function_call") == 0 || strcmp(t->parent, "audio") == 0) {
-        buf_printf(out, "\"%s\":{", t->parent);
-        return "}}";
-    }
-    if (strcmp(t->parent, "reasoning_details") == 0) {
-        buf_printf(out, "\"reasoning_details\":[{\"type\":\"reasoning.%s\",", t->key);
+    uint64_t n = 0;
+
+    (void)scan_u64(slice_str(index), UINT32_MAX, &n);
+    jsonw_ku64(w, "index", n);
+}
+
+/* Takes the first key of @path, with the [] of an array. */
+static struct slice delta_next_key(struct slice *path)
+{
+    const struct slice key = slice_of(path->p, slice_find(*path, '.'));
+    const size_t n = key.n < path->n ? key.n + 1 : key.n;
+
+    *path = slice_of(path->p + n, path->n - n);
+    return key;
+}
+
+static struct slice delta_name(struct slice key)
+{
+    return slice_of(key.p, slice_find(key, '['));
+}
+
+/* Writes the members by which a client recognizes the object at @key. It has the member @inner. */
+static void delta_write_labels(struct jsonw *w, const struct doc_text *t, struct slice key,
+                               struct slice inner)
+{
+    const bool is_text = slice_eq(inner, SLICE("text"));
+
+    if (t->path->dialect == DIALECT_ANTHROPIC) {
+        const char *type = is_text ? "text_delta" : "thinking_delta";
+        jsonw_kstr(w, "type", inspect_is_json(t) ? "input_json_delta" : type);
+    } else if (slice_eq(key, SLICE("choices[]"))) {
+        delta_write_index(w, t->index);
+        jsonw_key(w, "finish_reason");
+        jsonw_null(w);
+    } else if (slice_eq(key, SLICE("candidates[]"))) {
+        delta_write_index(w, t->index);
+    } else if (slice_eq(key, SLICE("tool_calls[]"))) {
+        delta_write_index(w, t->tool);
+    } else if (slice_eq(key, SLICE("reasoning_details[]"))) {
+        jsonw_kstr(w, "type", is_text ? "reasoning.text" : "reasoning.summary");
         if (t->tool[0] != 0) {
-            buf_printf(out, "\"index\":%s,", t->tool);
+            delta_write_index(w, t->tool);
         }
-        return "}]}";
+    } else if (slice_eq(key, SLICE("content"))) {
+        jsonw_kstr(w, "role", "model");
+    } else if (slice_eq(key, SLICE("parts[]"))) {
+        if (t->reasoning) {
+            jsonw_kbool(w, "thought", true);
+        }
+    } else if (slice_ends(key, SLICE("[]"))) {
+        jsonw_kslice(w, "type", inner);
     }
-    if (strcmp(t->parent, "content") == 0) {
-        buf_printf(out, "\"content\":[{\"type\":\"%s\",", t->key);
-        return "}]}";
-    }
-    if (strcmp(t->parent, "thinking") == 0) { /* Mistral's format. */
-        buf_add_str(out, "\"content\":[{\"type\":\"thinking\",\"thinking\":[{\"type\":\"text\",");
-        return "}]}]}";
-    }
-    return "}";
 }
 
-static void inspect_write_openai(const char *head, const struct doc_text *t, struct jsonw *w,
-                                 struct slice rest)
+/* Writes @rest at @path within the open object. */
+static void delta_write_path(struct jsonw *w, const struct doc_text *t, struct slice path,
+                             struct slice rest)
 {
-    const char *close;
+    const struct slice key = delta_next_key(&path);
+    const bool is_array = delta_name(key).n < key.n;
+    struct slice ahead = path;
 
-    buf_printf(w->out, "data: {%s\"object\":\"%s\",\"choices\":[{\"index\":%s,", head,
-               strcmp(t->parent, "choices") == 0 ? "text_completion" : "chat.completion.chunk",
-               t->index[0] != 0 ? t->index : "0");
-    close = inspect_write_parents(t, w->out);
-    buf_printf(w->out, "\"%s\":", t->key);
-    jsonw_slice(w, rest);
-    buf_printf(w->out, "%s,\"finish_reason\":null}]}\n\n", close);
+    jsonw_key_slice(w, delta_name(key));
+    if (path.n == 0) {
+        jsonw_slice(w, rest);
+        return;
+    }
+    if (is_array) {
+        jsonw_arr(w);
+    }
+    jsonw_obj(w);
+    delta_write_labels(w, t, key, delta_name(delta_next_key(&ahead)));
+    delta_write_path(w, t, path, rest);
+    jsonw_obj_end(w);
+    if (is_array) {
+        jsonw_arr_end(w);
+    }
 }
 
-void inspect_write_delta(enum dialect d, const char *head, const struct doc_text *t,
+static void delta_write_head(struct jsonw *w, const struct inspect_head *head, struct slice path)
+{
+    const bool is_legacy = slice_eq(path, SLICE("choices[].text"));
+
+    jsonw_kstr(w, "id", head->id);
+    jsonw_kstr(w, "model", head->model);
+    if (head->has_created) {
+        jsonw_ku64(w, "created", head->created);
+    }
+    jsonw_kstr(w, "object", is_legacy ? "text_completion" : "chat.completion.chunk");
+}
+
+void inspect_write_delta(const struct inspect_head *head, const struct doc_text *t,
                          struct slice rest, struct buf *out)
 {
+    const enum dialect d = t->path->dialect;
     struct jsonw w;
 
+    ASSERT(d != DIALECT_RESPONSES);
+    buf_add_str(out, d == DIALECT_ANTHROPIC ? "event: content_block_delta\ndata: " : "data: ");
     jsonw_init(&w, out);
-    switch (d) {
-    case DIALECT_OPENAI:
-        inspect_write_openai(head, t, &w, rest);
-        return;
-    case DIALECT_ANTHROPIC:
-        buf_printf(out,
-                   "event: content_block_delta\ndata: {\"type\":\"content_block_delta\","
-                   "\"index\":%s,\"delta\":{\"type\":\"%s%s\",\"%s\":",
-                   t->index[0] != 0 ? t->index : "0", t->type,
-                   /* The block has had no delta yet. */
-                   strcmp(t->type, t->key) == 0 ? "_delta" : "", t->key);
-        jsonw_slice(&w, rest);
-        buf_add_str(out, "}}\n\n");
-        return;
-    case DIALECT_GEMINI:
-        buf_printf(out,
-                   "data: {\"candidates\":[{\"index\":%s,\"content\":{\"role\":\"model\","
-                   "\"parts\":[{%s\"text\":",
-                   t->index[0] != 0 ? t->index : "0", t->reasoning ? "\"thought\":true," : "");
-        jsonw_slice(&w, rest);
-        buf_add_str(out, "}]}}]}\r\n\r\n");
-        return;
-    case DIALECT_RESPONSES:
-    case DIALECT_BEDROCK:
-    case DIALECT_N_:
-        break;
+    jsonw_obj(&w);
+    if (d == DIALECT_OPENAI) {
+        delta_write_head(&w, head, t->path->path);
     }
-    UNREACHABLE();
+    if (d == DIALECT_ANTHROPIC) { /* Even the text that a block starts with continues in a delta. */
+        jsonw_kstr(&w, "type", "content_block_delta");
+        delta_write_index(&w, t->index);
+        jsonw_key(&w, "delta");
+        jsonw_obj(&w);
+        delta_write_labels(&w, t, SLICE("delta"), slice_str(t->key));
+        jsonw_kslice(&w, t->key, rest);
+        jsonw_obj_end(&w);
+    } else {
+        delta_write_path(&w, t, t->path->path, rest);
+    }
+    jsonw_obj_end(&w);
+    buf_add_str(out, d == DIALECT_GEMINI ? "\r\n\r\n" : "\n\n");
 }

@@ -25,9 +25,17 @@ bool inspect_is_json(const struct doc_text *t);
  * its own, and is now at the end of @out, is checked again with its name in front. */
 bool inspect_with_name(struct guard_context *c, struct guard_text *text, const struct doc_text *t,
                        struct buf *out);
+
+#define INSPECT_HEAD_TEXT_BYTES 256
+/* The members that every OpenAI chunk repeats. */
+struct inspect_head {
+    char id[INSPECT_HEAD_TEXT_BYTES], model[INSPECT_HEAD_TEXT_BYTES];
+    uint64_t created;
+    bool has_created;
+};
 /* inspect_delta.c: appends an event in which @rest continues the text whose last fragment was @t.
- * @head are the members that every OpenAI chunk repeats. It is not for the Responses API. */
-void inspect_write_delta(enum dialect d, const char *head, const struct doc_text *t,
+ * It is not for the Responses API. */
+void inspect_write_delta(const struct inspect_head *head, const struct doc_text *t,
                          struct slice rest, struct buf *out);
 
 #endif /* NODE_POLICY_GUARDRAILS_INSPECT_I_H_ */

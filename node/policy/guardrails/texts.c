@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/body/body.h"
 #include "base/check.h"
 #include "base/mem.h"
 #include "node/policy/guardrails/escapes.h"
@@ -132,7 +133,7 @@ static enum doc_result texts_event(struct doc_edit *e, char *event, size_t n, st
     enum doc_result result;
     struct buf b;
 
-    if (json.n == 0 || json.p[0] != '{') {
+    if (body_type(body_of_text(json)) != BODY_OBJECT) {
         buf_add(out, event, n);
         return DOC_UNCHANGED;
     }
@@ -147,11 +148,21 @@ static enum doc_result texts_event(struct doc_edit *e, char *event, size_t n, st
     return result;
 }
 
-static enum doc_result texts_edit(struct doc_edit *e, struct slice doc, struct buf *out)
+/* @tree stands for @doc unless it is NULL. */
+static enum doc_result texts_edit(struct doc_edit *e, struct slice doc, struct body_tree *tree,
+                                  struct buf *out)
 {
     enum doc_result result, all = DOC_UNCHANGED;
     char *copy;
 
+    e->dialect = DOC_ANY_DIALECT;
+    if (tree != NULL) {
+        result = doc_edit_tree(e, tree);
+        if (result == DOC_CHANGED) {
+            body_tree_write(tree, out);
+        }
+        return result;
+    }
     if (e->kind != DOC_EVENT) {
         return doc_edit(e, doc, out);
     }
@@ -192,8 +203,8 @@ static struct slice texts_decoded(struct slice text, struct arena *a)
     return text;
 }
 
-bool guard_texts_read(enum doc_kind kind, struct slice doc, struct arena *a,
-                      struct guard_texts *ret)
+static bool texts_read(enum doc_kind kind, struct slice doc, struct body_tree *tree,
+                       struct arena *a, struct guard_texts *ret)
 {
     struct texts_walk w = {.events = kind == DOC_EVENT};
     struct doc_edit e = {
@@ -202,13 +213,14 @@ bool guard_texts_read(enum doc_kind kind, struct slice doc, struct arena *a,
     struct buf unused;
 
     buf_init(&unused, TEXTS_BYTES_MAX);
-    result = texts_edit(&e, doc, &unused);
+    result = texts_edit(&e, doc, tree, &unused);
     buf_deinit(&unused);
     ret->of = arena_zalloc(a, (w.n + 1) * sizeof *ret->of);
     ret->raw = arena_zalloc(a, (w.n + 1) * sizeof *ret->raw);
     ret->text_ids = arena_zalloc(a, (w.n + 1) * sizeof *ret->text_ids);
     ret->info = arena_zalloc(a, (w.n + 1) * sizeof *ret->info);
     ret->n = w.n;
+    ret->tree = tree;
     for (size_t i = 0; i < w.n; i++) {
         ret->raw[i] = arena_slice(a, buf_slice(&w.v[i].text));
         ret->of[i] = texts_decoded(ret->raw[i], a);
@@ -219,6 +231,18 @@ bool guard_texts_read(enum doc_kind kind, struct slice doc, struct arena *a,
     return result != DOC_BLOCKED && result != DOC_INVALID;
 }
 
+bool guard_texts_read(enum doc_kind kind, struct slice doc, struct arena *a,
+                      struct guard_texts *ret)
+{
+    return texts_read(kind, doc, NULL, a, ret);
+}
+
+bool guard_texts_read_tree(enum doc_kind kind, struct body_tree *tree, struct arena *a,
+                           struct guard_texts *ret)
+{
+    return texts_read(kind, SLICE(""), tree, a, ret);
+}
+
 bool guard_texts_write(enum doc_kind kind, struct slice doc, const struct guard_texts *was,
                        const struct slice *now, struct buf *out)
 {
@@ -227,8 +251,11 @@ bool guard_texts_write(enum doc_kind kind, struct slice doc, const struct guard_
         .kind = kind, .on_text = texts_on_write, .on_signature = texts_on_signature, .arg = &w};
     enum doc_result result;
 
+    for (size_t i = 0; i < was->n; i++) {
+        e.logprobs = slice_eq(now[i], was->of[i]) ? e.logprobs : DOC_LOGPROBS_HIDE;
+    }
     w.v = mem_zalloc((was->n + 1) * sizeof *w.v);
-    result = texts_edit(&e, doc, out);
+    result = texts_edit(&e, doc, was->tree, out);
     mem_free(w.v);
     return result == DOC_CHANGED && !out->full;
 }

@@ -366,12 +366,12 @@ static void review_add(struct review *r, const struct guard_rules *rules,
     }
 }
 
-void review_read(enum doc_kind kind, struct slice doc, const struct clean_cache *clean,
-                 struct arena *a, struct review_document *ret)
+void review_read(enum doc_kind kind, struct slice doc, struct body_tree *tree,
+                 const struct clean_cache *clean, struct arena *a, struct review_document *ret)
 {
     const struct content *all = &ret->content;
 
-    ret->is_valid = content_read(kind, doc, a, &ret->content);
+    ret->is_valid = content_read_tree(kind, doc, tree, a, &ret->content);
     ret->n_messages = all->n > 0 ? all->items[all->n - 1].place.message : 0;
     ret->n_open = arena_zalloc(a, (ret->n_messages + 1) * sizeof *ret->n_open);
     for (size_t i = 0; ret->is_valid && clean != NULL && i < ret->content.n; i++) {
@@ -395,7 +395,7 @@ struct review *review_start(const struct review_query *q)
     if (q->read != NULL) {
         read = *q->read;
     } else {
-        review_read(q->kind, q->doc, guard->clean, q->texts, &read);
+        review_read(q->kind, q->doc, NULL, guard->clean, q->texts, &read);
     }
     r->content = read.content;
     r->n_open_items = read.n_open;

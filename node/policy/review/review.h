@@ -24,9 +24,10 @@ struct review_document {
     size_t n_messages;
 };
 
-/* @clean may be NULL. Thread: any. */
-void review_read(enum doc_kind kind, struct slice doc, const struct clean_cache *clean,
-                 struct arena *a, struct review_document *ret);
+/* @tree is @doc if that is parsed already, and receives the edits too. It and @clean may be NULL.
+ * Thread: any. */
+void review_read(enum doc_kind kind, struct slice doc, struct body_tree *tree,
+                 const struct clean_cache *clean, struct arena *a, struct review_document *ret);
 
 /* Everything in it must outlive the review. */
 struct review_query {

@@ -12,6 +12,7 @@
 #include "base/body/jsonscan.h"
 #include "base/check.h"
 #include "base/rng.h"
+#include "node/policy/cache/content.h"
 #include "node/policy/cache/key.h"
 
 #define PAIRS 20000
@@ -135,10 +136,10 @@ static void test_tool_calls_are_detected(void **state)
 
     (void)state;
     for (size_t i = 0; i < ARRAY_LEN(calls); i++) {
-        assert_true(cache_calls_tools(slice_str(calls[i])));
+        assert_true(cache_calls_tools(body_of_text(slice_str(calls[i]))));
     }
     for (size_t i = 0; i < ARRAY_LEN(others); i++) {
-        assert_false(cache_calls_tools(slice_str(others[i])));
+        assert_false(cache_calls_tools(body_of_text(slice_str(others[i]))));
     }
 }
 

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "node/llm/dialect/finish.h"
-#include "node/policy/cache/key.h"
+#include "node/policy/cache/content.h"
 
 static const struct finish_case {
     const char *reason;
@@ -55,7 +55,7 @@ static void test_cache_and_failover_use_the_list(void **state)
 
         snprintf(body, sizeof body, "{\"%s\": \"%s\"}", i % 2 ? "finish_reason" : "finishReason",
                  c->reason);
-        assert_int_equal(cache_has_failed(slice_str(body)),
+        assert_int_equal(cache_has_failed(body_of_text(slice_str(body))),
                          c->kind == FINISH_FAILED || c->kind == FINISH_UNKNOWN);
         assert_int_equal(finish_is_filtered_in(slice_str(body)), c->kind == FINISH_FILTERED);
     }

@@ -277,17 +277,23 @@ static void content_request(struct content_walk *w, yyjson_val *root, struct con
     ret->tools = content_tools(w->arena, content_either(root, "tools", "functions"));
 }
 
-static void content_document(struct content_walk *w, struct slice json, struct content *ret)
+static void content_root(struct content_walk *w, yyjson_val *root, struct content *ret)
 {
     const struct turns_place model = {.role = SPEC_ROLE_ASSISTANT};
+
+    if (ret->kind == DOC_REQUEST) {
+        content_request(w, root, ret);
+    } else {
+        content_value(w, root, SLICE(""), model, 0, 0);
+    }
+}
+
+static void content_document(struct content_walk *w, struct slice json, struct content *ret)
+{
     yyjson_doc *doc = NULL;
 
     (void)json_parse_loose_raw(json, &doc);
-    if (ret->kind == DOC_REQUEST) {
-        content_request(w, yyjson_doc_get_root(doc), ret);
-    } else {
-        content_value(w, yyjson_doc_get_root(doc), SLICE(""), model, 0, 0);
-    }
+    content_root(w, yyjson_doc_get_root(doc), ret);
     yyjson_doc_free(doc);
 }
 
@@ -319,10 +325,17 @@ static int content_order(const void *a, const void *b)
 
 bool content_read(enum doc_kind kind, struct slice doc, struct arena *a, struct content *ret)
 {
+    return content_read_tree(kind, doc, NULL, a, ret);
+}
+
+bool content_read_tree(enum doc_kind kind, struct slice doc, struct body_tree *tree,
+                       struct arena *a, struct content *ret)
+{
     struct content_walk w = {.arena = a, .events = kind == DOC_EVENT};
 
     *ret = (struct content){.kind = kind, .doc = doc, .tools = SLICE("[]")};
-    if (!guard_texts_read(kind, doc, a, &ret->texts)) {
+    if (tree != NULL ? !guard_texts_read_tree(kind, tree, a, &ret->texts)
+                     : !guard_texts_read(kind, doc, a, &ret->texts)) {
         return false;
     }
     for (size_t i = 0; i < ret->texts.n; i++) {
@@ -333,6 +346,8 @@ bool content_read(enum doc_kind kind, struct slice doc, struct arena *a, struct 
     }
     if (kind == DOC_EVENT) {
         content_events(&w, ret);
+    } else if (tree != NULL) {
+        content_root(&w, body_tree_root(tree), ret);
     } else {
         content_document(&w, doc, ret);
     }
