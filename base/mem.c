@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/pool.h"
 #include "base/reclaim/reclaim.h"
 
 void *mem_alloc(size_t n)
@@ -58,7 +59,7 @@ char *mem_strndup(const char *p, size_t n)
 
 void mem_free(void *p)
 {
-    if (!reclaim_take(p)) {
+    if (!POOL_REUSES || !reclaim_take(p)) {
         free(p);
     }
 }

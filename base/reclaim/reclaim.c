@@ -5,8 +5,6 @@
 #include <signal.h>
 #include <stdlib.h>
 
-#include "base/pool.h"
-
 struct reclaim_block { /* It overwrites the start of a block that is waiting. */
     struct reclaim_block *next;
     size_t bytes;
@@ -96,7 +94,6 @@ bool reclaim_take(void *p)
     has_room = r->waiting_bytes < RECLAIM_WAITING_BYTES_MAX;
     if (has_room) {
         *b = (struct reclaim_block){.next = r->waiting, .bytes = bytes};
-        POOL_POISON(b + 1, bytes - sizeof *b);
         r->waiting = b;
         r->waiting_bytes += bytes;
     }

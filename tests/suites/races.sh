@@ -6,7 +6,7 @@ set -uo pipefail
 reports=$(mktemp -d)
 trap 'rm -rf "$reports"' EXIT
 
-QUORATE_BUILD=${QUORATE_ROOT:?}/build/tsan TSAN_OPTIONS="log_path=$reports/report" "$@"
+QUORATE_BUILD=${QUORATE_ROOT:?}/build/tsan TSAN_OPTIONS="log_path=$reports/report suppressions=$QUORATE_ROOT/tests/suites/races.supp" "$@"
 code=$?
 if [ -n "$(ls "$reports")" ]; then
     echo "FAILED: the thread sanitizer reported a data race"

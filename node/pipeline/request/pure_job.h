@@ -1,5 +1,5 @@
-/* The first of two ways to leave the worker (borrow.h has the other): a job that uses nothing of its
- * request. It has its own memory and its own references to a body and the view, so it can be
+/* The first of two ways to leave the worker (borrow.h has the other): a job that uses nothing of
+ * its request. It has its own memory and its own references to a body and the view, so it can be
  * abandoned at any moment, and it can outlive the request.
  * Thread: worker, except for run(). */
 #ifndef NODE_PIPELINE_REQUEST_PURE_JOB_H_
