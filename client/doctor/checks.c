@@ -411,7 +411,7 @@ static void checks_threads(struct checks *c, yyjson_val *node)
         }
         name = slice_of(name.p + prefix.n, name.n - prefix.n);
         name.n = slice_find(name, '"');
-        /* One write can take several syncs of a busy disk. The check `disk` knows the difference. */
+        /* One write can take several syncs of a busy disk. The check `disk` judges that. */
         checks_report(c, slice_eq(name, SLICE("storage")) ? CHECKS_WARNING : CHECKS_FAILED,
                       "The %.*s thread of %s has been stalled for %lld s. See "
                       "QuorateThreadStalled in the runbook.",

@@ -67,7 +67,7 @@
 
 #define RELEASE_MS             3000
 #define LEAVE_RELEASE_MS       30000 /* Who leaves for good does not come back to settle. */
-#define RESTART_DRAIN_MS       10000 /* All gateways restart at once, so streams cannot hold them. */
+#define RESTART_DRAIN_MS       10000 /* Short, because all gateways restart at once. */
 #define NODE_BALLAST_BYTES     (8u << 20)
 #define NODE_TEST_BUFFER_BYTES (128u << 10) /* Tables and compactions within seconds. */
 
@@ -161,7 +161,7 @@ static void node_on_removed(void *arg, const char *why)
 }
 
 /* A gateway's state is in memory, in every part of the process. Starting again is the one way to be
- * sure that nothing of the old cluster, and above all none of its credit, is used in the new one. */
+ * sure that nothing of the old cluster, above all its credit, is used in the new one. */
 static void node_on_superseded(struct node *n)
 {
     if (n->stopping || n->cfg.role != CONFIG_ROLE_GATEWAY) {

@@ -73,7 +73,7 @@ test('metrics cover the Grafana dashboard and alert rules, and traces are export
   const dashboard = JSON.parse(fs.readFileSync(path.join(root, 'packaging/observe/grafana.json'), 'utf8'));
   const exprs = [...dashboard.panels.flatMap((p) => p.targets.map((x) => x.expr)), ...[...rules.matchAll(/expr: (.*)/g)].map((m) => m[1])];
   assert.ok(exprs.length > 20);
-  for (const e of exprs) for (const [name] of e.matchAll(/quorate_\w+/g)) assert.ok(found.types.has(name.replace(/_bucket$/, '')), `${name} in ${e}`);
+  for (const e of exprs) for (const [name] of e.matchAll(/quorate_\w+/g)) assert.ok(found.types.has(name.replace(/_(bucket|sum|count)$/, '')), `${name} in ${e}`);
   if (spawnSync('promtool', ['--version']).status === 0) {
     assert.equal(spawnSync('promtool', ['check', 'rules', path.join(root, 'packaging/observe/rules.yml')]).status, 0);
     assert.equal(spawnSync('promtool', ['check', 'metrics'], { input: await all() }).status, 0);

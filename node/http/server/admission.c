@@ -12,7 +12,8 @@
 
 static bool admission_may_close(struct session *s, uint64_t now_ms)
 {
-    if (s->closing || s->slot != SESSION_SLOT_HELD || now_ms < s->accepted_ms + ADMISSION_GRACE_MS) {
+    if (s->closing || s->slot != SESSION_SLOT_HELD ||
+        now_ms < s->accepted_ms + ADMISSION_GRACE_MS) {
         return false;
     }
     return s->ops == NULL ||
@@ -97,9 +98,9 @@ bool admission_refuses(struct exchange *e)
     serve_refusal_headers(&h);
     headers_add_str(&h, "retry-after", "1");
     exchange_reply(e, 503, NULL,
-                   SLICE("{\"error\":{\"message\":\"This node has too many open connections. Retry, "
-                         "if possible on another node.\",\"type\":\"server_error\",\"param\":null,"
-                         "\"code\":\"overloaded\"}}"),
+                   SLICE("{\"error\":{\"message\":\"This node has too many open connections. "
+                         "Retry, if possible on another node.\",\"type\":\"server_error\","
+                         "\"param\":null,\"code\":\"overloaded\"}}"),
                    &h);
     return true;
 }
