@@ -239,6 +239,29 @@ class Comments(Tree):
         self.silent("base/buf.c", "/* TODO(#12): later */\n")
 
 
+class JsonText(Tree):
+    def rules_of(self, statement: str, path: str = "node/filters/a.c") -> list[tuple[str, int]]:
+        return self.rules(path, "static void f(void)\n{\n    %s\n}\n" % statement)
+
+    def test_format_strings_and_fragments_are_refused(self) -> None:
+        for statement in (r'buf_printf(b, "{\"id\":\"%s\"}", id);', r'arena_printf(a, "{\"n\":" "%d}", n);',
+                          r'buf_printf(b, "event: e\ndata: {\"n\":%d}\n\n", n);', 'arena_printf(a, "[%.*s]", n, p);',
+                          r'buf_add_str(b, ",\"id\":");', 'buf_add_str(b, x ? "]}" : "");', "buf_add_u8(b, '{');",
+                          'buf_add_slice(b, SLICE("]"));', r'start = "{\"input\":[";'):
+            self.assertEqual(self.rules_of(statement), [("json-text", 3)], statement)
+
+    def test_constants_and_prose_are_fine(self) -> None:
+        for statement in (r'buf_add_str(b, "{\"id\":" "1}");', r'g("{\"version\":\"" VERSION "\"}");',
+                          r'buf_add_str(b, "event: ping\ndata: {\"type\":\"ping\"}\n\n");',
+                          r'buf_printf(b, "Expected {\"n\": %d}.", n);', 'buf_printf(b, "[%s]:%u", host, port);',
+                          r'/* It starts with "{\"id\":" and a number. */', "g(c == '{');"):
+            self.assertEqual(self.rules_of(statement), [], statement)
+
+    def test_the_writer_and_tests_are_exempt(self) -> None:
+        for path in ("base/jsonw.c", "tests/unit/base/test_a.c"):
+            self.assertEqual(self.rules_of("buf_add_u8(b, '{');", path), [])
+
+
 class Parsers(Tree):
     def test_a_listed_parser_has_a_fuzzer(self):
         self.write("tests/tidy/parsers.txt", "url_parse url\n")
@@ -296,7 +319,7 @@ class Exceptions(Tree):
         lines = run.stdout.strip().split("\n")
         self.assertEqual(run.returncode, 1)
         self.assertTrue(lines[0].startswith("base/buf.c:1: prefix: take() is exported"))
-        self.assertEqual(lines[-1], f"{len(tidy.RULES) - 1} passed, 1 failed")
+        self.assertEqual(lines[-1], f"{len(set(tidy.RULES) - tidy.sizes.ADVICE) - 1} passed, 1 failed")
 
 
 class Symbols(Tree):

@@ -20,6 +20,7 @@ import comments
 import declarations
 import flow
 import headers
+import json_text
 import layers
 import names
 import parsers
@@ -32,7 +33,7 @@ SKIPPED = {"build", "node_modules", "corpus", "__pycache__"}
 RULES = [
     "layer-table", "layer", "declaration", "include", "third-party", "self-contained", "file-size", "folder-size",
     "line-length", "function-size", "banned-call", "world", "goto", "state", "float", "prefix",
-    "dead-code", "todo", "parser", "body-private", "json-search", "allow",
+    "dead-code", "todo", "parser", "body-private", "json-search", "json-text", "allow",
 ]
 
 
@@ -74,6 +75,7 @@ def check_all(root, with_headers=True):
         problems += comments.check(source)
         if product:
             problems += bodies.check(source)
+            problems += json_text.check(source)
             nouns = {s.stem for s in sources if s.path.endswith(".h") and s.directory == source.directory}
             problems += names.check(source, header.code if header else None, nouns)
     problems += declarations.check([s for s in sources if table.owns(s.path)])
