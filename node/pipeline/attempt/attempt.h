@@ -104,8 +104,8 @@ extern const struct attempt_step attempt_yield_step;
 /* Returns STEP_WAIT, and continues as attempt_borrow() does for a large body. */
 enum step_result attempt_borrow_start(struct attempt *a, attempt_fn run, attempt_fn then);
 
-/* The attempt's borrow_step(). If @run returns STEP_NEXT, @then follows on the worker, unless it is NULL. The step must return the
- * result. */
+/* The attempt's borrow_step(). If @run returns STEP_NEXT, @then follows on the worker, unless it is
+ * NULL. The step must return the result. */
 static inline enum step_result attempt_borrow(struct attempt *a, attempt_fn run, attempt_fn then)
 {
     enum step_result next;

@@ -1,5 +1,5 @@
 /* Ties what a request leaves behind, outside the record store, to the erasures of its user, session
- * and trace (node/telemetry/store/erasures.h). Thread: worker, or one that has borrowed the request. */
+ * and trace (node/telemetry/store/erasures.h). Thread: worker, or a borrower. */
 #ifndef NODE_PIPELINE_REQUEST_ORIGIN_H_
 #define NODE_PIPELINE_REQUEST_ORIGIN_H_
 
