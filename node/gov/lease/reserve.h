@@ -38,7 +38,14 @@ bool gov_has_leader(const struct gov_worker *w);   /* One is known, as far as we
 bool gov_disk_stalled(const struct gov_worker *w); /* Then the node serves no requests. */
 
 #define GOV_SCOPE_BYTES (NAME_BYTES_MAX + 16)
-enum gov_refusal_code { GOV_EXCEEDED, GOV_RESERVED, GOV_UNAVAILABLE };
+enum gov_refusal_code {
+    GOV_EXCEEDED,
+    GOV_RESERVED,
+    GOV_UNAVAILABLE,
+    /* The request's instance of an `each` budget has ended, and cannot be created again, because */
+    GOV_NO_ROOM, /* the budget or the team has too many instances, */
+    GOV_CHANGED  /* or because the budget no longer gives this request that instance. */
+};
 struct gov_refusal {
     enum gov_refusal_code code;
     char budget[NAME_BYTES_MAX + 1];
@@ -59,7 +66,14 @@ struct gov_refusal {
     /* GOV_RESERVED: whole seconds until settlements on this node give back what is lacking, at the
      * rate of late; 0: they give back nothing. */
     int64_t back_s;
+    const char *no_room; /* GOV_NO_ROOM: the cluster's message, valid during the callback. */
 };
+
+/* Whether a smaller request might have been admitted. */
+static inline bool gov_refusal_is_for_credit(const struct gov_refusal *why)
+{
+    return why->code == GOV_EXCEEDED || why->code == GOV_RESERVED;
+}
 
 struct reservation; /* Owned by gov from gov_reserve() until gov_settle()/gov_cancel(). */
 struct gov_reserve {

@@ -213,9 +213,12 @@ static bool worker_try(struct gov_worker *w, struct reservation *r)
         i128 need = hard ? worker_need(r, b) : 0;
         int64_t amount = i128_to_i64_sat(need);
         bool too_large = hard && need > worker_share(b);
-        struct slot *s = !hard               ? worker_enter_soft(w, a, inc)
-                         : may && !too_large ? worker_take(w, a, inc, amount)
-                                             : NULL;
+        struct slot *s = NULL;
+        if (!hard) {
+            s = worker_enter_soft(w, a, inc);
+        } else if (may && !too_large) {
+            s = worker_take(w, a, inc, amount);
+        }
         if (hard && s == NULL) {
             r->short_of = b;
             r->short_by = amount;
@@ -347,7 +350,7 @@ static void worker_tell_refused(struct gov_worker *w, struct gacct *a)
     }
 }
 
-static void worker_refuse(struct reservation *r, enum gov_refusal_code code)
+static void worker_refuse(struct reservation *r, enum gov_refusal_code code, const char *no_room)
 {
     struct gov_refusal why;
     void (*cb)(void *, struct reservation *, const struct gov_refusal *) = r->cb;
@@ -357,6 +360,7 @@ static void worker_refuse(struct reservation *r, enum gov_refusal_code code)
         worker_tell_refused(r->worker, view_budget_acct(r->short_of));
     }
     worker_refusal(r, code, &why);
+    why.no_room = no_room;
     worker_count_refusal(code);
     worker_free_reservation(r);
     cb(owner, NULL, &why);
@@ -377,10 +381,23 @@ static void worker_park_expired(struct timer *t)
     worker_let_next(r->worker, a);
     if (spent != NULL) {
         worker_is_short_of(r, spent);
-        worker_refuse(r, GOV_EXCEEDED);
+        worker_refuse(r, GOV_EXCEEDED, NULL);
+    } else if (r->changed == r->short_of) {
+        worker_refuse(r, GOV_CHANGED, NULL);
     } else {
-        worker_refuse(r, answered ? GOV_RESERVED : GOV_UNAVAILABLE);
+        /* A reply about the old account of a missing child says nothing about its credit. */
+        worker_refuse(r, answered && r->missing == NULL ? GOV_RESERVED : GOV_UNAVAILABLE, NULL);
     }
+}
+
+void worker_refuse_no_room(struct reservation *r, const struct view_budget *b, const char *why)
+{
+    struct gacct *a = view_budget_acct(r->short_of);
+
+    worker_unpark(r);
+    worker_let_next(r->worker, a);
+    worker_is_short_of(r, b);
+    worker_refuse(r, GOV_NO_ROOM, why);
 }
 
 static void worker_enqueue(struct gov_worker *w, struct reservation *r)
@@ -511,7 +528,7 @@ void worker_retry_parked(struct gov_worker *w)
         if (r->step == RESERVATION_OPEN) {
             r->cb(r->owner, r, NULL);
         } else {
-            worker_refuse(r, GOV_EXCEEDED);
+            worker_refuse(r, GOV_EXCEEDED, NULL);
         }
     }
 }

@@ -123,6 +123,13 @@ struct reservation {
     size_t n_revived;
     uint64_t awaited; /* The sum of the accounts whose children it has asked for, */
     const struct view_budget *missing; /* and one of those children, or NULL. */
+    const struct view_budget *changed; /* A child that its parent would not create again. */
+    struct revive_request {
+        struct reservation *reservation;
+        const struct view_budget *budget;
+        struct gov_each *pending; /* NULL if this entry is free. */
+    } requests[VIEW_EACH_MAX];
+    size_t n_requests;
 };
 
 static inline i128 worker_surplus(const struct reservation *r, const struct view_budget *b)
@@ -196,6 +203,7 @@ struct gov_worker {
     struct gov_settled settled;
     size_t n_writes;         /* Under way. */
     _Atomic size_t n_eaches; /* Questions without an answer. owners_record() adds on any thread. */
+    struct list deferred;    /* worker_revive.c: costs that wait for their account. */
     uint64_t rid_next;
     struct strmap cells;   /* inc|hour|dims -> struct worker_cell */
     struct strmap tallies; /* inc|hour|team -> how many of them */
@@ -247,8 +255,13 @@ i128 worker_share(const struct view_budget *b);
  * has ended or come back since the last call. */
 bool worker_revive(struct reservation *r);
 /* Before settling. A soft budget holds no credit, so its child can end while the request runs. */
-void worker_revive_soft(struct reservation *r);
+void worker_revive_soft(struct reservation *r, const struct gov_actual *a);
+/* Charges the deferred costs whose child is in the worker's view, or with @all every one. */
+void worker_revive_charge(struct gov_worker *w, bool all);
 void worker_revive_release(struct reservation *r);
+
+/* Refuses @r, which is parked, because there is no room for its instance of budget @b. */
+void worker_refuse_no_room(struct reservation *r, const struct view_budget *b, const char *why);
 
 /* ticket.c; thread: the worker's. */
 void ticket_open(struct gov_worker *w, struct reservation *r);

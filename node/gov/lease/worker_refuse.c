@@ -90,12 +90,14 @@ void worker_count_refusal(enum gov_refusal_code code)
 {
     switch (code) {
     case GOV_EXCEEDED:
+    case GOV_NO_ROOM:
         metric_inc(METRIC_budget_refused_total);
         break;
     case GOV_RESERVED:
         metric_inc(METRIC_budget_reserved_total);
         break;
     case GOV_UNAVAILABLE:
+    case GOV_CHANGED:
         metric_inc(METRIC_budget_unavailable_total);
         break;
     }

@@ -140,7 +140,7 @@ void gov_settle(struct gov_worker *w, struct reservation *r, const struct gov_ac
     ASSERT(r->step == RESERVATION_OPEN || r->step == RESERVATION_RAISING);
     ASSERT(r->worker == w);
     list_remove(&r->link); /* Of a write that is under way: what comes after it counts. */
-    worker_revive_soft(r);
+    worker_revive_soft(r, a);
     for (size_t i = 0; i < r->n_slots; i++) {
         overrun = worker_settle_one(w, r, i, a) || overrun;
     }

@@ -124,6 +124,7 @@ void gov_deliver_view(struct letter *l)
     if (first && w->on_ready != NULL) {
         w->on_ready(w, w->on_ready_arg);
     }
+    worker_revive_charge(w, false);
     worker_retry_parked(w); /* Perhaps their budget is gone. */
 }
 
@@ -164,6 +165,7 @@ struct gov_worker *gov_worker_new(struct gov *g, struct loop *l, unsigned no,
         list_init(&w->queues[i]);
     }
     permit_desk_init(&w->permits, l, gov_permits_of(g));
+    list_init(&w->deferred);
     list_init(&w->free);
     list_init(&w->spends);
     list_init(&w->free_spends);
@@ -219,6 +221,7 @@ void worker_maybe_closed(struct gov_worker *w)
 void gov_worker_close(struct gov_worker *w, void (*done)(void *arg), void *arg)
 {
     ASSERT(w->n_parked == 0);
+    worker_revive_charge(w, true);
     w->closing = true;
     w->close_cb = done;
     w->close_arg = arg;

@@ -87,7 +87,7 @@ bool attempt_clamp(struct attempt *a, const struct gov_refusal *why)
     if (why->code == GOV_RESERVED) {
         output = clamp_min(output, a->reservation.output_bound / 2);
     }
-    if (!(why->clamp || a->reservation.clamps_all) || why->code == GOV_UNAVAILABLE ||
+    if (!(why->clamp || a->reservation.clamps_all) || !gov_refusal_is_for_credit(why) ||
         a->reservation.clamps >= CLAMPS_MAX || output < clamp_useful(a) ||
         output >= a->reservation.output_bound) {
         return false;

@@ -157,6 +157,16 @@ struct req_error refusal_of_budget(struct req *r, const struct gov_refusal *why,
         e.should_retry = 1;
         e.retry_after_s = attempt_reserved_s(r, why);
         break;
+    case GOV_NO_ROOM:
+        e = refusal_error(r, 429, "budget_exceeded", "%s", why->no_room);
+        e.should_retry = 0;
+        break;
+    case GOV_CHANGED:
+        e = refusal_error(r, 503, "budget_unavailable",
+                          "The budget %s (%s) was changed while this request was waiting. Retry.",
+                          why->budget, why->scope);
+        e.should_retry = 1;
+        break;
     case GOV_UNAVAILABLE:
         e = gov_disk_stalled(r->worker->gov)
                 ? refusal_error(r, 503, "disk_stalled",

@@ -353,7 +353,7 @@ bool sizing_after_refusal(struct attempt *a, const struct gov_refusal *why)
     while (i < path->n && !slice_eq(path->budgets[i]->name, slice_str(why->budget))) {
         i++;
     }
-    if (why->code == GOV_UNAVAILABLE || i == path->n || !sizing_can_help(a, path->budgets[i])) {
+    if (!gov_refusal_is_for_credit(why) || i == path->n || !sizing_can_help(a, path->budgets[i])) {
         return false;
     }
     s = sizing_of(a);

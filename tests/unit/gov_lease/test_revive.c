@@ -192,7 +192,8 @@ static void test_the_leader_gets_a_new_ticket(void **state)
 
 static bool cost_is_posted(struct lone *l)
 {
-    return kit_view(&l->kit, child).posted > 0;
+    return fsm_get(l->kit.f, KIND_BUDGET, slice_str(child), NULL) &&
+           kit_view(&l->kit, child).posted > 0;
 }
 
 static void test_a_soft_budget_counts_the_request(void **state)
@@ -237,7 +238,46 @@ static void test_a_parent_that_has_changed_makes_no_child(void **state)
     (void)lone_reserve(&n, 0, LONE_USD / 8, PARK_MS);
     lone_run(&n, has_response);
     assert_int_equal(n.n_refused, 1);
+    assert_int_equal(n.refusal.code, GOV_CHANGED);
     assert_false(fsm_get(n.kit.f, KIND_BUDGET, slice_str(child), NULL));
+    view_unref(n.view);
+    lone_stop(&n, true);
+}
+
+static void test_a_soft_child_that_has_ended_is_created_again_for_the_cost(void **state)
+{
+    struct reservation *r;
+
+    (void)state;
+    mode = "soft";
+    n.facts.user = SLICE("alice");
+    start("user", "alice");
+    r = lone_admit(&n, 0, LONE_USD / 8);
+    let_child_end();
+    show_changes();
+    lone_settle(&n, 0, r, LONE_USD / 16);
+    lone_run(&n, cost_is_posted);
+    stop_with_posted(LONE_USD / 16);
+}
+
+static void test_a_full_quota_is_refused_at_once(void **state)
+{
+    assert_int_equal(kit_apply(&kit, &(struct cmd){.type = CMD_QUOTAS, .quotas = {true}}), 0);
+    struct cmd bob = {
+        .type = CMD_EACH, .team = SLICE("t"), .each = {KIND_BUDGET, SLICE("devs"), SLICE("bob")}};
+
+    (void)state;
+    assert_int_equal(kit_apply(&n.kit, &enforce), 0);
+    assert_int_equal(kit_put(&n.kit, KIND_TEAM, "t", "{\"quotas\":{\"each_values\":1}}"), 0);
+    n.facts.user = SLICE("alice");
+    start("user", "alice");
+    let_child_end();
+    assert_int_equal(kit_apply(&n.kit, &bob), 0);
+    show_changes();
+    (void)lone_reserve(&n, 0, LONE_USD / 8, LONE_PARK_MS);
+    lone_run(&n, has_response);
+    assert_int_equal(n.n_refused, 1);
+    assert_int_equal(n.refusal.code, GOV_NO_ROOM);
     view_unref(n.view);
     lone_stop(&n, true);
 }
@@ -255,6 +295,8 @@ int main(void)
         T(test_the_leader_gets_a_new_ticket),
         T(test_a_soft_budget_counts_the_request),
         T(test_a_soft_child_ends_and_returns_during_the_request),
+        T(test_a_soft_child_that_has_ended_is_created_again_for_the_cost),
+        T(test_a_full_quota_is_refused_at_once),
         T(test_a_parent_that_has_changed_makes_no_child),
     };
 
