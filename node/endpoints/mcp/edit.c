@@ -34,7 +34,7 @@ bool mcp_edit_open(struct mcp_exchange *x, enum mcp_handle_kind kind, yyjson_mut
 
 static void edit_uri(const struct edit *e, yyjson_mut_val *v)
 {
-    if (e->leg->x->prefixed && yyjson_mut_is_str(v)) {
+    if (mcp_is_prefixed(e->leg->x) && yyjson_mut_is_str(v)) {
         mcp_set_text(e->m, v, mcp_join_uri(mcp_leg_name(e->leg), mcp_text(v), e->arena));
     }
 }
@@ -42,7 +42,7 @@ static void edit_uri(const struct edit *e, yyjson_mut_val *v)
 /* Two servers may ask with the same id, and the client's response must find its way back. */
 static void edit_request_id(const struct edit *e, yyjson_mut_val *v)
 {
-    if (e->leg->x->prefixed && !e->leg->x->stateless && v != NULL) {
+    if (mcp_is_prefixed(e->leg->x) && !e->leg->x->stateless && v != NULL) {
         mcp_set_text(e->m, v, mcp_join(mcp_leg_name(e->leg), mcp_json_text(v, e->arena), e->arena));
     }
 }
@@ -113,7 +113,7 @@ static void edit_result(const struct edit *e, yyjson_mut_val *result)
     edit_sign(e, MCP_HANDLE_STATE, mcp_get(result, "requestState"));
     edit_sign(e, MCP_HANDLE_TASK, mcp_get(result, "taskId"));
     edit_sign(e, MCP_HANDLE_TASK, mcp_get(mcp_get(result, "task"), "taskId"));
-    if (x->prefixed) {
+    if (mcp_is_prefixed(x)) {
         edit_result_uris(e, result);
         edit_result_uris(e, mcp_get(result, "result")); /* That of a completed task. */
     }
@@ -168,7 +168,7 @@ static void edit_error(const struct edit *e)
     struct mcp_message *m = e->m;
 
     edit_uri(e, mcp_get(mcp_get(m->error, "data"), "uri"));
-    if (m->id == NULL && x->in.kind == MCP_REQUEST && (x->prefixed || x->req->head_sent)) {
+    if (m->id == NULL && x->in.kind == MCP_REQUEST && (mcp_is_prefixed(x) || x->req->head_sent)) {
         m->id = yyjson_mut_val_mut_copy(m->doc, x->in.id);
         mcp_put(m, yyjson_mut_doc_get_root(m->doc), "id", m->id);
     }
@@ -224,7 +224,7 @@ struct slice mcp_edit_subscription(struct mcp_leg *leg)
         mcp_remove(&copy, wanted, "resourcesListChanged");
         mcp_remove(&copy, wanted, "resourceSubscriptions");
     }
-    if (x->prefixed) {
+    if (mcp_is_prefixed(x)) {
         edit_own_uris(&e, mcp_get(wanted, "resourceSubscriptions"));
     }
     text = mcp_json_text(root, e.arena);

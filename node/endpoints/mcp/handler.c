@@ -65,7 +65,8 @@ static enum step_result handler_check_message(struct mcp_exchange *x)
         mcp_text(mcp_get(meta, "sessionId")).n <= NAME_BYTES_MAX) {
         r->caller.attribution.session = arena_slice(r->arena, mcp_text(mcp_get(meta, "sessionId")));
     }
-    return x->stateless && is_request && !x->proxied ? handler_check_stateless(x) : STEP_NEXT;
+    return x->stateless && is_request && !mcp_is_proxied(x) ? handler_check_stateless(x)
+                                                            : STEP_NEXT;
 }
 
 struct mcp_parsed {
@@ -283,8 +284,9 @@ static enum step_result handler_send(struct req *r)
     if (x->purpose == MCP_FOR_TOOL && x->n_legs == 0) {
         return mcp_own_start(x);
     }
-    return (x->proxied && x->n_legs > 0) || x->purpose >= MCP_FOR_LISTEN ? mcp_relay_start(x)
-                                                                         : mcp_joined_start(x);
+    return (mcp_is_proxied(x) && x->n_legs > 0) || x->purpose >= MCP_FOR_LISTEN
+               ? mcp_relay_start(x)
+               : mcp_joined_start(x);
 }
 
 static void handler_on_writable(struct req *r)
@@ -381,8 +383,13 @@ static enum step_result handler_run(struct req *r)
     x->req = r;
     x->http = endpoint_method(exchange_request(r->exchange)->method);
     x->endpoint = r->params[0];
-    x->prefixed = x->endpoint.n == 0;
-    x->proxied = !x->prefixed && !slice_eq(x->endpoint, SLICE(MCP_OWN_SERVER));
+    if (x->endpoint.n == 0) {
+        x->mount = MCP_MOUNT_ALL;
+    } else if (slice_eq(x->endpoint, SLICE(MCP_OWN_SERVER))) {
+        x->mount = MCP_MOUNT_OWN;
+    } else {
+        x->mount = MCP_MOUNT_SERVER;
+    }
     x->sealer = (struct mcp_sealer){view_mcp_key(r->view), handler_caller(x)};
     x->charge = (struct fixed_charge){.req = r, .provider = SLICE(MCP_PROVIDER)};
     x->subject = SLICE("");

@@ -138,7 +138,7 @@ void mcp_login_write_tool(struct mcp_leg *leg, struct jsonw *w)
     const struct slice name = SLICE(MCP_LOGIN_TOOL);
 
     jsonw_obj(w);
-    jsonw_kslice(w, "name", leg->x->prefixed ? mcp_join(mcp_leg_name(leg), name, a) : name);
+    jsonw_kslice(w, "name", mcp_is_prefixed(leg->x) ? mcp_join(mcp_leg_name(leg), name, a) : name);
     jsonw_kstr(w, "description",
                arena_printf(a,
                             "The tools of %.*s are hidden until the user logs in there. Call this "

@@ -28,6 +28,20 @@ enum mcp_purpose {
     MCP_FOR_UNKNOWN
 };
 
+/* What the client's URL stands for. */
+enum mcp_mount {
+    MCP_MOUNT_ALL,    /* /mcp: the gateway responds, and names and URIs carry their server. */
+    MCP_MOUNT_SERVER, /* /mcp/NAME: that server responds for itself. */
+    MCP_MOUNT_OWN     /* The gateway's own tools alone. */
+};
+
+/* How far the response on a stream has got. It only moves forward. */
+enum mcp_delivery {
+    MCP_DELIVERY_PENDING,
+    MCP_DELIVERY_RESUMABLE, /* The client has an event ID with which it can fetch the rest. */
+    MCP_DELIVERY_COMPLETE   /* The final message has been sent, and the stream only lingers. */
+};
+
 /* A server that takes part in the exchange. */
 struct mcp_leg {
     struct mcp_exchange *x;
@@ -46,9 +60,8 @@ struct mcp_exchange {
     struct req *req;
     enum endpoint_method http;
     struct slice endpoint; /* The NAME of /mcp/NAME, or empty. */
-    bool prefixed;         /* At /mcp, names and URIs carry their server. */
-    bool proxied;          /* One server answers for itself. Otherwise the gateway answers. */
-    bool buffered;         /* The client cannot be given a stream. */
+    enum mcp_mount mount;
+    bool buffered; /* The client cannot be given a stream. */
     struct mcp_sealer sealer;
 
     struct mcp_message in;
@@ -86,9 +99,8 @@ struct mcp_exchange {
     struct timer tick;
     bool tick_due; /* It has fired during work on another thread. */
     uint64_t sent_us, output_ms;
-    bool blocked;   /* The client is not reading. */
-    bool answered;  /* The response has been sent on the stream. */
-    bool resumable; /* The client has an event id with which it can fetch the rest. */
+    bool blocked; /* The client is not reading. */
+    enum mcp_delivery delivery;
 
     /* login.c */
     bool logs_in;       /* The call is for MCP_LOGIN_TOOL. */
@@ -109,10 +121,25 @@ static inline bool mcp_is_get(const struct mcp_exchange *x)
     return x->http == METHOD_GET;
 }
 
+static inline bool mcp_is_prefixed(const struct mcp_exchange *x)
+{
+    return x->mount == MCP_MOUNT_ALL;
+}
+
+static inline bool mcp_is_proxied(const struct mcp_exchange *x)
+{
+    return x->mount == MCP_MOUNT_SERVER;
+}
+
+static inline bool mcp_is_complete(const struct mcp_exchange *x)
+{
+    return x->delivery == MCP_DELIVERY_COMPLETE;
+}
+
 /* Several servers share the stream, so one that has nothing to offer is just left out. */
 static inline bool mcp_is_merged(const struct mcp_exchange *x)
 {
-    return x->purpose == MCP_FOR_LISTEN && !x->proxied && x->subject.n == 0;
+    return x->purpose == MCP_FOR_LISTEN && !mcp_is_proxied(x) && x->subject.n == 0;
 }
 
 static inline struct slice mcp_leg_name(const struct mcp_leg *leg)

@@ -363,7 +363,7 @@ void mcp_own_write_tools(const struct mcp_exchange *x, struct jsonw *w)
 {
     for (const struct own_tool *t = own_tools; t < own_tools + ARRAY_LEN(own_tools); t++) {
         if (mcp_own_has_tool(x, slice_str(t->name))) {
-            const char *prefix = x->prefixed ? MCP_OWN_SERVER "__" : "";
+            const char *prefix = mcp_is_prefixed(x) ? MCP_OWN_SERVER "__" : "";
             jsonw_obj(w);
             jsonw_kstr(w, "name", arena_printf(x->req->arena, "%s%s", prefix, t->name));
             jsonw_kstr(w, "description", t->description);

@@ -98,7 +98,9 @@ static void relay_write_head(struct mcp_exchange *x, const struct mcp_event *e, 
         buf_add_slice(out, mcp_handle_sign(&x->sealer, MCP_HANDLE_EVENT, &id, &arena));
         buf_add_u8(out, '\n');
         arena_deinit(&arena);
-        x->resumable = true;
+        if (x->delivery == MCP_DELIVERY_PENDING) {
+            x->delivery = MCP_DELIVERY_RESUMABLE;
+        }
     }
     if (e->retry_ms > 0) {
         buf_printf(out, "retry: %llu\n", (unsigned long long)e->retry_ms);
@@ -112,7 +114,7 @@ static int relay_status(const struct mcp_exchange *x, int status)
 {
     const bool prescribed = x->stateless && (status == 400 || status == 404);
 
-    return x->prefixed && x->id.n > 0 && !prescribed ? 200 : status;
+    return mcp_is_prefixed(x) && x->id.n > 0 && !prescribed ? 200 : status;
 }
 
 static bool relay_streams(const struct mcp_exchange *x)
@@ -166,7 +168,7 @@ static enum step_result relay_send_event(struct mcp_exchange *x)
         result = mcp_respond_take(x, m != NULL ? relay_status(x, m->status) : 200, &x->out);
     }
     if (streams && final) {
-        x->answered = true;
+        x->delivery = MCP_DELIVERY_COMPLETE;
         timer_start(&x->tick, LINGER_MS);
     }
     chunkq_deinit(&x->out);
@@ -215,7 +217,7 @@ static enum step_result relay_event(struct mcp_exchange *x, struct mcp_leg *from
                                     struct mcp_event *e)
 {
     struct mcp_message *m = &e->message;
-    bool wanted = !x->answered;
+    bool wanted = !mcp_is_complete(x);
     enum step_result result;
     struct arena arena;
 
@@ -282,7 +284,8 @@ static enum step_result relay_on_end(struct mcp_leg *leg)
     const bool is_routine =
         m->status == 405 || (m->status >= 400 && x->purpose == MCP_FOR_DISCOVER);
 
-    if (x->answered || (m->is_stream && x->req->head_sent && (mcp_is_get(x) || x->resumable))) {
+    if (mcp_is_complete(x) || (m->is_stream && x->req->head_sent &&
+                               (mcp_is_get(x) || x->delivery == MCP_DELIVERY_RESUMABLE))) {
         return relay_end(x, 200);
     }
     if (m->failure.kind == MCP_FAILURE_LOGIN && mcp_is_get(x)) {
@@ -291,13 +294,14 @@ static enum step_result relay_on_end(struct mcp_leg *leg)
     if (m->failure.kind == MCP_FAILURE_LOGIN && x->purpose < MCP_FOR_LISTEN) {
         return mcp_joined_stand_in(leg, &m->failure);
     }
-    if (m->failure.kind == MCP_FAILURE_NONE && x->proxied && m->status >= 400 && !is_routine) {
+    if (m->failure.kind == MCP_FAILURE_NONE && mcp_is_proxied(x) && m->status >= 400 &&
+        !is_routine) {
         return req_fail(x->req, m->status, "upstream_error",
                         "The MCP server %.*s returned status %d.", SLICE_FMT(mcp_leg_name(leg)),
                         m->status);
     }
     if (m->failure.kind == MCP_FAILURE_NONE && !x->req->head_sent &&
-        (is_routine ? x->proxied : x->id.n == 0 && m->status < 300)) {
+        (is_routine ? mcp_is_proxied(x) : x->id.n == 0 && m->status < 300)) {
         return relay_end(x, m->status);
     }
     mcp_failure_set(&m->failure, MCP_FAILURE_BAD_RESPONSE,
@@ -463,7 +467,7 @@ static void relay_on_tick(struct timer *t)
     if (x->tick_due) { /* The exchange cannot end meanwhile. */
         return;
     }
-    if (x->answered ||
+    if (mcp_is_complete(x) ||
         (x->purpose == MCP_FOR_LISTEN && x->req->head_sent && !relay_may_listen(x))) {
         guardrails_data_cancel(x->guard);
         relay_finish(x, relay_end(x, 200));

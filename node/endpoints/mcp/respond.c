@@ -214,7 +214,7 @@ enum step_result mcp_refuse_failure(struct mcp_leg *leg, const struct mcp_failur
         return mcp_login_require(leg);
     }
     /* Some clients give up a whole session after an HTTP error, and with it the other servers. */
-    x->in_band = !x->proxied;
+    x->in_band = !mcp_is_proxied(x);
     if (f->kind == MCP_FAILURE_TIMEOUT) {
         return req_fail(x->req, 504, "upstream_timeout", "%s", text);
     }
@@ -272,7 +272,7 @@ bool mcp_send_error(struct req *r)
         headers_add_str(&h, "allow", e->allow);
     }
     buf_init(&body, ERROR_BYTES_MAX);
-    if (!r->head_sent || (x->id.n > 0 && !x->answered)) {
+    if (!r->head_sent || (x->id.n > 0 && !mcp_is_complete(x))) {
         respond_write_error(x, &body);
     }
     r->responded = false; /* The close step has set it ahead of this response. */

@@ -66,7 +66,7 @@ static void route_classify(struct mcp_exchange *x)
     for (size_t i = 0; x->purpose == MCP_FOR_UNKNOWN && i < ARRAY_LEN(route_methods); i++) {
         const enum route_era other = x->stateless ? ERA_SESSIONS : ERA_STATELESS;
         if (slice_eq(x->in.method, slice_str(route_methods[i].name)) &&
-            (x->proxied || route_methods[i].era != other)) {
+            (mcp_is_proxied(x) || route_methods[i].era != other)) {
             x->purpose = route_methods[i].purpose;
             x->member = route_methods[i].member;
         }
@@ -93,7 +93,7 @@ static enum step_result route_open_session(struct mcp_exchange *x)
     struct req *r = x->req;
     struct slice id = headers_get(&exchange_request(r->exchange)->headers, "mcp-session-id");
 
-    if (x->stateless || x->purpose == MCP_FOR_INITIALIZE || (id.n == 0 && x->proxied)) {
+    if (x->stateless || x->purpose == MCP_FOR_INITIALIZE || (id.n == 0 && mcp_is_proxied(x))) {
         return STEP_NEXT;
     }
     if (id.n == 0) {
@@ -112,7 +112,7 @@ static enum step_result route_open_session(struct mcp_exchange *x)
 static enum mcp_access route_access(const struct mcp_exchange *x, struct slice server,
                                     struct slice tool)
 {
-    return x->prefixed || slice_eq(server, x->endpoint)
+    return mcp_is_prefixed(x) || slice_eq(server, x->endpoint)
                ? mcp_key_access(x->req->view, x->req->caller.key, server, tool)
                : MCP_ACCESS_NONE;
 }
@@ -125,12 +125,12 @@ static bool route_leg(struct mcp_exchange *x, struct slice name, struct mcp_leg 
     const enum mcp_access access =
         server != NULL ? route_access(x, name, SLICE("")) : MCP_ACCESS_NONE;
     struct mcp_binding binding = {.server = name, .version = x->version};
-    bool bound = x->proxied || x->stateless || x->purpose == MCP_FOR_INITIALIZE;
+    bool bound = mcp_is_proxied(x) || x->stateless || x->purpose == MCP_FOR_INITIALIZE;
 
     for (size_t i = 0; i < x->session.n; i++) {
         if (slice_eq(x->session.bindings[i].server, name)) {
             binding = x->session.bindings[i];
-            binding.version = x->proxied ? x->version : binding.version;
+            binding.version = mcp_is_proxied(x) ? x->version : binding.version;
             bound = true;
         }
     }
@@ -186,7 +186,7 @@ static bool route_unprefix(struct mcp_exchange *x, yyjson_mut_val *v, bool is_ur
     struct slice rest;
 
     *ret_server = x->endpoint;
-    if (!x->prefixed) {
+    if (!mcp_is_prefixed(x)) {
         return true;
     }
     if (!(is_uri ? mcp_split_uri : mcp_split)(mcp_text(v), ret_server, &rest)) {
@@ -267,7 +267,7 @@ static enum step_result route_reply(struct mcp_exchange *x)
     yyjson_doc *doc = NULL;
     bool ok = true;
 
-    if (x->prefixed) {
+    if (mcp_is_prefixed(x)) {
         ok = mcp_split(mcp_text(x->in.id), &server, &own) &&
              json_parse_raw_numbers(own, &doc, NULL) == 0 &&
              !yyjson_is_ctn(yyjson_doc_get_root(doc));
@@ -350,8 +350,8 @@ static enum step_result route_by_purpose(struct mcp_exchange *x)
     case MCP_FOR_LISTEN:
         return route_listen(x);
     case MCP_FOR_UNKNOWN:
-        return x->proxied && !route_is_governed(x->in.method) && route_to_one(x, x->endpoint) &&
-                       x->legs->access == MCP_ACCESS_ALL
+        return mcp_is_proxied(x) && !route_is_governed(x->in.method) &&
+                       route_to_one(x, x->endpoint) && x->legs->access == MCP_ACCESS_ALL
                    ? STEP_NEXT
                    : route_unknown_method(x);
     case MCP_FOR_LIST:
@@ -369,8 +369,9 @@ enum step_result mcp_route(struct mcp_exchange *x)
 {
     struct req *r = x->req;
 
-    if (!x->prefixed && (route_access(x, x->endpoint, SLICE("")) == MCP_ACCESS_NONE ||
-                         (x->proxied && view_mcp_find(r->view, x->endpoint) == NULL))) {
+    if (!mcp_is_prefixed(x) &&
+        (route_access(x, x->endpoint, SLICE("")) == MCP_ACCESS_NONE ||
+         (mcp_is_proxied(x) && view_mcp_find(r->view, x->endpoint) == NULL))) {
         return req_fail(r, 404, "not_found",
                         "MCP server %.*s not found, or not among the tools of this key.",
                         SLICE_FMT(x->endpoint));
@@ -489,7 +490,7 @@ struct slice mcp_list_request(struct mcp_exchange *x, struct slice method)
 /* At /mcp the name in the call may have been shortened. */
 static enum step_result route_accept_tool(struct mcp_exchange *x, const struct view_mcp_tool *tool)
 {
-    if (x->prefixed && !slice_eq(x->subject, slice_str(tool->name))) {
+    if (mcp_is_prefixed(x) && !slice_eq(x->subject, slice_str(tool->name))) {
         mcp_set_text(&x->in, mcp_message_name(&x->in), slice_str(tool->name));
         x->subject = mcp_text(mcp_message_name(&x->in));
     }
@@ -549,7 +550,7 @@ enum step_result mcp_lookup_tool(struct mcp_exchange *x)
 {
     const struct view_mcp_server *s = x->n_legs > 0 ? x->legs->link.server : NULL;
     const uint64_t now_ms = loop_now_ms(x->req->worker->loop);
-    const bool may_be_cut = x->prefixed && x->asked.n + 4 > MCP_ALIAS_BYTES_MAX;
+    const bool may_be_cut = mcp_is_prefixed(x) && x->asked.n + 4 > MCP_ALIAS_BYTES_MAX;
     struct view_mcp_tool tool;
     uint64_t fresh_ms;
 
@@ -560,7 +561,7 @@ enum step_result mcp_lookup_tool(struct mcp_exchange *x)
         return route_not_found(x, "Tool", x->asked);
     }
     /* The server reports an unknown tool itself, but some do so in a result, which is charged. */
-    if (x->proxied && !s->spec.pinned && mcp_tool_price(&s->spec, x->subject) == 0) {
+    if (mcp_is_proxied(x) && !s->spec.pinned && mcp_tool_price(&s->spec, x->subject) == 0) {
         return STEP_NEXT;
     }
     fresh_ms = s->spec.pinned ? PINNED_TOOL_FRESH_MS : TOOL_FRESH_MS;

@@ -94,6 +94,9 @@ struct translate_alias {
     bool wrapped; /* Its arguments are the member SCHEMA_MEMBER of an object. */
 };
 
+/* Once a response has ended or failed, later input produces no output. */
+enum translate_state { TRANSLATE_OPEN, TRANSLATE_ENDED, TRANSLATE_FAILED };
+
 struct translate {
     struct arena *arena;
     const struct format *from, *to; /* `from` is the provider's format, `to` the client's. */
@@ -126,9 +129,10 @@ struct translate {
     struct slice cost; /* The cost in the provider's usage as a JSON number, or empty. */
     struct sse sse;
     struct buf out;
-    bool started, finished, ended, failed;
+    bool started;
+    enum translate_state state;
     int status;
-    struct error_report failure; /* Set if `failed` is. */
+    struct error_report failure; /* Set in TRANSLATE_FAILED. */
     char left_out[LEFT_OUT_BYTES];
     uint64_t early_input, early_cached; /* The prompt's tokens, if the first event reports them. */
     size_t assembled_bytes;
