@@ -2,6 +2,7 @@
 
 #include "node/gov/lease/manager.h"
 #include "raft/cluster/consensus_i.h"
+#include "raft/engine/engine_i.h"
 #include "tests/sim/check.h"
 #include "tests/sim/faults.h"
 #include "tests/sim/node.h"
@@ -186,16 +187,20 @@ static bool progress_has_caught_up(void)
 
 static bool progress_revert(void)
 {
+    struct engine *leader = node_leader()->consensus->engine;
+    const unsigned snapshot_entries = leader->snapshot_entries;
+
     progress.victim = progress_follower();
+    leader->snapshot_entries = 0; /* The leader's next snapshot would hide the fault. */
     /* Under load, the moment in which a disk may be reverted does not always come. */
-    if (!run_until(progress_has_copy, SIM_S) || !sim_run(sim.now_us + SIM_S) ||
-        !run_until(progress_is_reverted, 5 * SIM_S)) {
-        return sim.failure[0] == 0;
+    if (run_until(progress_has_copy, SIM_S) && sim_run(sim.now_us + SIM_S) &&
+        run_until(progress_is_reverted, 5 * SIM_S)) {
+        progress.index = check_reference_index();
+        (void)progress_await(progress_has_caught_up, 2 * PROGRESS_FAILOVER_US,
+                             "a server with an older disk does not catch up");
     }
-    progress.index = check_reference_index();
-    return progress_await(progress_has_caught_up, 2 * PROGRESS_FAILOVER_US,
-                          "a server with an older disk does not catch up") &&
-           progress_settle();
+    leader->snapshot_entries = snapshot_entries;
+    return sim.failure[0] == 0 && progress_settle();
 }
 
 bool progress_run(void)

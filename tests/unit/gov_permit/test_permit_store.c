@@ -1,12 +1,14 @@
 /* Tests that rate limit usage survives a stop, a kill and a reboot, and that a corrupt file is
  * handled safely. */
 #include <setjmp.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -67,7 +69,6 @@ static void use(struct permit *p, int64_t n)
     (void)permit_send(p, n, mono_us);
 }
 
-/* Reads the file as a kill at this moment would leave it. */
 static void file_read(char *out, size_t n)
 {
     FILE *f = fopen(path, "rb");
@@ -125,21 +126,26 @@ static void test_limit_holds_across_kills_and_reboots(void **state)
 
 static void test_usage_before_a_kill_expires_on_time(void **state)
 {
-    static char bytes[4096 + 64 * 1024];
-    struct permit_store *s = permit_store_new(dir, &store_clock);
-    struct permit *p = permit_of(s, "l"), *other = permit_of(s, "other");
+    const pid_t child = fork();
+    struct permit *p, *other;
+    struct permit_store *s;
+    int status;
 
     (void)state;
-    permit_store_live(s, 1);
-    permit_learn(p, 1, 1, LIMIT, 0);
-    use(p, 20);
+    if (child == 0) {
+        s = permit_store_new(dir, &store_clock);
+        p = permit_of(s, "l");
+        (void)permit_of(s, "other");
+        permit_store_live(s, 1);
+        permit_learn(p, 1, 1, LIMIT, 0);
+        use(p, 20);
+        pass(WINDOW_US / 2);
+        use(p, 5);
+        (void)raise(SIGKILL);
+    }
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_true(WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL);
     pass(WINDOW_US / 2);
-    use(p, 5);
-    file_read(bytes, sizeof bytes); /* The process is killed here. */
-    permit_unref(p);
-    permit_unref(other);
-    permit_store_free(s);
-    file_write(bytes, sizeof bytes);
 
     s = permit_store_new(dir, &store_clock);
     p = permit_of(s, "l");
@@ -210,7 +216,7 @@ static void test_forgotten_limits_free_their_slots(void **state)
 {
     struct permit_store *s = permit_store_new(dir, &store_clock);
     char bytes[PERMIT_KEY_BYTES], name[16];
-    struct stat first, now;
+    struct stat st;
 
     (void)state;
     for (int i = 0; i < 1000; i++) { /* Values of an `each` limit that occur once. */
@@ -218,10 +224,10 @@ static void test_forgotten_limits_free_their_slots(void **state)
         permit_unref(permit_of(s, name));
         permit_store_forget(s,
                             permit_key(bytes, KIND_LIMIT, METER_REQUESTS_MINUTE, slice_str(name)));
-        assert_int_equal(stat(path, i == 0 ? &first : &now), 0);
     }
-    assert_int_equal(now.st_size, first.st_size);
     permit_store_free(s);
+    assert_int_equal(stat(path, &st), 0);
+    assert_int_equal(st.st_size, 4096 + 64 * 1024);
 }
 
 static void test_corrupt_file_opens_and_expires(void **state)

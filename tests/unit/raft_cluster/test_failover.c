@@ -53,6 +53,12 @@ void engine_leader_forget(struct engine *e)
     e->n_forgotten++;
 }
 
+bool revert_is_catching_up(const struct consensus *c)
+{
+    (void)c;
+    return false;
+}
+
 raft_id consensus_leader_id(struct consensus *c)
 {
     (void)c;

@@ -26,6 +26,7 @@ static int make(void **state)
     list_init(&c.writes);
     list_init(&c.peers.all);
     c.peers.loop = f.loop;
+    rng_init_seed(&c.peers.rng, 1);
     /* Not connected: what is sent to it is dropped. */
     (void)peers_get(&c.peers, 2, SLICE(""), SLICE(""));
     loop_task_init(&c.flush, consensus_on_flush);

@@ -123,6 +123,13 @@ void inbound_close(struct inbound *i, const char *why)
     (void)why;
 }
 
+static bool keeps_up; /* Whether the second server has recent entries. */
+
+bool consensus_keeps_up(struct consensus *c, uint64_t raft_id)
+{
+    return raft_id == c->id || keeps_up;
+}
+
 static bool has_copy; /* Whether the second server has all authored data. */
 
 static bool is_held(void *arg, uint64_t raft_id)
@@ -147,7 +154,7 @@ static int set_up(void **state)
     node = (struct consensus){.loop = loop_new(&play_clock), .id = 1, .fsm = kit.f};
     node.engine = &engine;
     node.cfg.hooks = &hooks;
-    has_copy = true;
+    has_copy = keeps_up = true;
     node.election_ms = ELECTION_MS;
     node.heartbeat_ms = ELECTION_MS / 10;
     list_init(&node.peers.inbounds);
@@ -227,6 +234,18 @@ static void a_second_voter_needs_a_copy_of_the_authored_data(void **state)
     assert_int_equal(promoted, RAFT_VOTER);
 }
 
+/* It answers, but its disk has stored nothing for a while. */
+static void no_change_makes_the_quorum_depend_on_a_server_that_is_behind(void **state)
+{
+    (void)state;
+    keeps_up = false;
+    pass(3 * ELECTION_MS, true);
+    assert_int_equal(promoted, -1);
+    keeps_up = true;
+    pass(TURN_MS, true);
+    assert_int_equal(promoted, RAFT_VOTER);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -235,6 +254,7 @@ int main(void)
         TEST(who_falls_silent_begins_anew),
         TEST(who_lags_begins_anew),
         TEST(a_second_voter_needs_a_copy_of_the_authored_data),
+        TEST(no_change_makes_the_quorum_depend_on_a_server_that_is_behind),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
