@@ -262,7 +262,7 @@ static void test_a_soft_child_that_has_ended_is_created_again_for_the_cost(void 
 
 static void test_a_full_quota_is_refused_at_once(void **state)
 {
-    assert_int_equal(kit_apply(&kit, &(struct cmd){.type = CMD_QUOTAS, .quotas = {true}}), 0);
+    struct cmd enforce = {.type = CMD_QUOTAS, .quotas = {true}};
     struct cmd bob = {
         .type = CMD_EACH, .team = SLICE("t"), .each = {KIND_BUDGET, SLICE("devs"), SLICE("bob")}};
 
