@@ -1,7 +1,7 @@
 /* Gives models without the Responses API its stored conversations. A translated response is stored
- * as guardrails left it, before they restore values, and `previous_response_id` and references to its items are replaced
- * with their content. That happens before any other policy, so guardrails, the cache and budgets
- * treat the request as if the client had sent the whole conversation.
+ * as guardrails left it, before they restore values, and `previous_response_id` and references to
+ * its items are replaced with their content. That happens before any other policy, so guardrails,
+ * the cache and budgets treat the request as if the client had sent the whole conversation.
  *
  * A response is stored as two values, because a reference needs only the first:
  *

@@ -9,6 +9,7 @@
 
 #include "base/body/bulk.h"
 #include "base/body/jsonscan.h"
+#include "base/body/plain.h"
 #include "base/check.h"
 #include "node/policy/cache/content.h"
 #include "node/policy/cache/key.h"
@@ -85,6 +86,52 @@ static void fuzz_streams(struct guard_context *c, enum dialect d, struct slice s
     buf_deinit(&pieces);
 }
 
+/* Sets each string to its own text. */
+static void fuzz_touch(struct body_tree *t, yyjson_val *v)
+{
+    yyjson_val *key, *item;
+    size_t i, n;
+
+    if (yyjson_is_str(v)) {
+        body_tree_set_string(t, v, json_slice(v));
+    }
+    yyjson_arr_foreach(v, i, n, item)
+    {
+        fuzz_touch(t, item);
+    }
+    yyjson_obj_foreach(v, i, n, key, item)
+    {
+        fuzz_touch(t, key);
+        fuzz_touch(t, item);
+    }
+}
+
+/* JSON stays valid when its escapes are decoded, and when it is edited. */
+static void fuzz_tree(struct slice s, struct arena *a)
+{
+    struct body_tree *t = body_tree_parse(s), *again;
+    struct chunkq q;
+    struct buf out;
+
+    again = body_tree_parse(body_plain_ascii(s, arena_alloc(a, s.n + 1), s.n));
+    ASSERT(t == NULL || again != NULL);
+    body_tree_free(again);
+    if (t == NULL) {
+        return;
+    }
+    buf_init(&out, 64u << 20);
+    fuzz_touch(t, body_tree_root(t));
+    body_tree_write(t, &out);
+    chunkq_init(&q);
+    chunkq_add_copy(&q, out.p, out.n);
+    again = body_tree_parse_chunks(&q);
+    ASSERT(yyjson_get_type(body_tree_root(again)) == yyjson_get_type(body_tree_root(t)));
+    body_tree_free(again);
+    body_tree_free(t);
+    chunkq_deinit(&q);
+    buf_deinit(&out);
+}
+
 static void fuzz_cache(struct slice s)
 {
     struct buf b;
@@ -93,6 +140,7 @@ static void fuzz_cache(struct slice s)
     (void)cache_key_body(&b, s);
     (void)cache_calls_tools(body_of_text(s));
     (void)cache_has_failed(body_of_text(s));
+    (void)cache_stream_has_content(s);
     buf_deinit(&b);
 }
 
@@ -182,6 +230,7 @@ static void fuzz_document(struct guard_context *c, struct slice body)
     struct buf redacted;
 
     fuzz_cache(body);
+    fuzz_tree(body, c->arena);
     fuzz_texts(DOC_REQUEST, body, c->arena);
     buf_init(&redacted, 64u << 20);
     (void)history_remove_refused(body, &SLICE("No."), 1, &redacted);

@@ -54,7 +54,7 @@ static void delta_write_labels(struct jsonw *w, const struct doc_text *t, struct
         if (t->reasoning) {
             jsonw_kbool(w, "thought", true);
         }
-    } else if (slice_ends(key, SLICE("[]"))) {
+    } else if (delta_name(key).n < key.n) {
         jsonw_kslice(w, "type", inner);
     }
 }

@@ -18,8 +18,8 @@ enum logprobs_verdict { LOGPROBS_UNDECIDED, LOGPROBS_CLEAN, LOGPROBS_REDACTED };
 
 void logprobs_init(struct logprobs_hold *h);
 void logprobs_deinit(struct logprobs_hold *h);
-/* While waiting, takes the checked events that @out has from @start on. Once @verdict ends the wait,
- * it appends all events in one version. Returns true if that is the intact one. */
+/* While waiting, takes the checked events that @out has from @start on. Once @verdict ends the
+ * wait, it appends all events in one version. Returns true if that is the intact one. */
 bool logprobs_settle(struct logprobs_hold *h, enum logprobs_verdict verdict, struct buf *out,
                      size_t start);
 
