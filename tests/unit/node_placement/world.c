@@ -99,6 +99,7 @@ static void message_end(struct message *m)
 void world_step(void)
 {
     world.now_ms += WORLD_STEP_MS;
+    clock_publish(&world_clock, &(struct clock_report){.confirmed_ms = world_wall_ms()});
     LIST_EACH (it, &world.messages) {
         struct message *m = LIST_ENTRY(it, struct message, link);
         if (!m->is_served) {

@@ -89,9 +89,15 @@ static struct seen look(const struct kit *k, uint32_t from, uint32_t to, const c
 /* @hours later; as many commands as it takes until nothing moves any more. */
 static void pass(struct kit *k, int64_t hours)
 {
+    const int64_t end_ms = k->t_ms + hours * HOUR_MS;
     struct cmd tick = {.type = CMD_TICK, .jump_ok = true};
 
-    k->t_ms += hours * HOUR_MS;
+    /* At this level, what a jump ends is kept for a while. */
+    while (fsm_level(k->f) >= CMD_LEVEL_SET_TIME && k->t_ms + CMD_JUMP_MS_MAX < end_ms) {
+        k->t_ms += CMD_JUMP_MS_MAX;
+        assert_int_equal(kit_apply(k, &tick), 0);
+    }
+    k->t_ms = end_ms;
     do {
         assert_int_equal(kit_apply(k, &tick), 0);
     } while ((int64_t)k->f->s.usage_hour_swept < k->t_ms / HOUR_MS);
