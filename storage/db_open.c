@@ -20,11 +20,12 @@
 #include "storage/db_i.h"
 #include "storage/verify.h"
 
-#define MIB               (1ull << 20)
-#define MARK_LOOK_MS      100 /* How often the MANIFEST is looked at. */
-#define MARK_PAUSE_FACTOR 10
-#define MARK_PAUSE_MS_MAX 20000
-#define DB_OPEN_BYTES     MIB /* What opening writes, with something over. */
+#define MIB                  (1ull << 20)
+#define MARK_LOOK_MS         100 /* How often the MANIFEST is looked at. */
+#define MARK_PAUSE_FACTOR    10
+#define MARK_PAUSE_MS_MAX    20000
+#define DB_PREALLOCATE_BYTES (32 * MIB)
+#define DB_OPEN_BYTES        MIB /* What opening writes, with something over. */
 
 static const char *const db_cf_names[DB_CF_N_] = {"default", "raft_log", "snapshots", "journal"};
 
@@ -86,7 +87,12 @@ static int db_options(struct db *db, struct errmsg *err)
     char *why = NULL;
 
     db->options = rocksdb_options_create();
-    rocksdb_get_options_from_string(plain, DB_OPTIONS_TEXT, db->options, &why);
+    /* A preallocation that does not fit takes all the free space, which the other stores need. */
+    rocksdb_get_options_from_string(plain,
+                                    db_free_bytes(db) < DB_PREALLOCATE_BYTES ? DB_OPTIONS_TEXT
+                                        ";allow_fallocate=false"
+                                                                             : DB_OPTIONS_TEXT,
+                                    db->options, &why);
     rocksdb_options_destroy(plain);
     db_options_files(db->options);
     db->cache = rocksdb_cache_create_lru(32 * MIB);

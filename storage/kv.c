@@ -17,6 +17,7 @@
 #include "storage/files.h"
 
 #define MIB            (1ull << 20)
+#define KV_OPEN_BYTES  (256u << 10) /* With less free space, RocksDB may abort while it opens. */
 #define KV_KEY_BYTES   256
 #define KV_FLUSH_BYTES (48 * MIB) /* The free space for a flush of the write-ahead logs. */
 /* Opening needs almost no space, and the write-ahead log takes only what it holds. */
@@ -130,6 +131,13 @@ static int kv_open_with(rocksdb_options_t *options, const char *dir, struct kv *
 
     files_begin();
     kv_make_dir(dir);
+    files_end();
+    if (files_space(dir).size_bytes > 0 && files_space(dir).free_bytes < KV_OPEN_BYTES) {
+        errmsg_set(err, "%s: the disk is full; free some space, and start again", dir);
+        rocksdb_options_destroy(options);
+        return Q_EIO;
+    }
+    files_begin();
     rocks = rocksdb_open(options, dir, &why);
     files_end();
     if (why != NULL) {
