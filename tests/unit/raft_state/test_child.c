@@ -465,7 +465,9 @@ static void test_random_trees_leave_nothing_behind(void **state)
             fsm_free(copy);
         }
     }
-    pass(24 * 3600 * 1000);
+    for (int64_t ms = 0; ms < 24ll * 3600 * 1000; ms += CMD_JUMP_MS_MAX) {
+        pass(CMD_JUMP_MS_MAX); /* A jump would be remembered. */
+    }
     pass(LINGER_MS);
     assert_int_equal(snapshot_bytes(), bytes);
     for (int t = FSM_T_N_; t < FSM_ALL_N_; t++) {

@@ -204,6 +204,7 @@ static void departed_gateways_share_their_usage_at_rest(void **state)
     }
     k->t_ms += (USAGE_HOURS_LATE + 1) * HOUR_MS;
     while (usage_n_open(k->f) > 0) {
+        k->t_ms += 1000; /* Reports are taken for some seconds after a jump. */
         assert_int_equal(kit_apply(k, &(struct cmd){.type = CMD_TICK, .jump_ok = true}), 0);
     }
     scan = usage_scan_new(k->f, 0, UINT32_MAX);
