@@ -1,3 +1,3 @@
 q_library(node_placement
   SOURCES adopt.c catalog.c keeper.c placement.c repair.c salvage.c survey.c writer.c
-  LINKS base storage node_store)
+  LINKS base node_store)

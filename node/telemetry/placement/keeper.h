@@ -73,8 +73,9 @@ struct keeper_cfg {
     void (*call)(void *arg, struct keeper_call *c);
     void (*report)(void *arg, const struct keeper_status *s); /* After each survey. */
     void *arg;
-    /* These three may be NULL. */
-    const char *catalog_file;          /* Where the node's own catalog is saved. */
+    /* These four may be NULL. The first two keep the node's own catalog outside its store. */
+    int (*save_catalog)(void *arg, struct slice bytes);
+    int (*load_catalog)(void *arg, struct buf *out);
     struct store *(*aside)(void *arg); /* The damaged store that was moved aside, or NULL. */
     void (*drop_aside)(void *arg);
 };

@@ -6,7 +6,6 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "node/telemetry/placement/keeper_i.h"
-#include "storage/files.h"
 
 #define SALVAGE_STEP_BYTES (2u << 20)
 
@@ -18,14 +17,14 @@ void salvage_save_catalog(struct keeper *k)
     struct buf text;
     uint64_t hash;
 
-    if (k->cfg.catalog_file == NULL || !k->is_loaded || self == NULL || !self->is_reachable) {
+    if (k->cfg.save_catalog == NULL || !k->is_loaded || self == NULL || !self->is_reachable) {
         return;
     }
     buf_init(&text, 2 * CATALOG_BYTES_MAX);
     buf_printf(&text, "%s\n", self->member.name);
     buf_add_slice(&text, self->catalog.entries);
     hash = slice_hash(buf_slice(&text), 0);
-    if (hash != k->salvage.saved_hash && files_save(k->cfg.catalog_file, buf_slice(&text)) == 0) {
+    if (hash != k->salvage.saved_hash && k->cfg.save_catalog(k->cfg.arg, buf_slice(&text)) == 0) {
         k->salvage.saved_hash = hash;
     }
     buf_deinit(&text);
@@ -38,11 +37,11 @@ void salvage_load_catalog(struct keeper *k, const struct store *s)
     struct catalog_entry e;
     struct buf text;
 
-    if (k->cfg.catalog_file == NULL) {
+    if (k->cfg.load_catalog == NULL) {
         return;
     }
     buf_init(&text, 2 * CATALOG_BYTES_MAX);
-    rest = files_load(k->cfg.catalog_file, &text) == 0 ? buf_slice(&text) : SLICE("");
+    rest = k->cfg.load_catalog(k->cfg.arg, &text) == 0 ? buf_slice(&text) : SLICE("");
     if (scan_token(&rest, '\n', KEEPER_NAME_BYTES, &name) != 0) {
         rest = SLICE("");
     }

@@ -1,5 +1,4 @@
 /* Runs the keeper on the records thread, and carries its calls to and from the raft loop. */
-#include <stdio.h>
 #include <string.h>
 
 #include "base/body/body.h"
@@ -9,7 +8,6 @@
 #include "node/telemetry/replication/replication_i.h"
 #include "node/telemetry/store/placer.h"
 #include "raft/command/spec.h"
-#include "storage/files.h"
 
 #define LINK_ANSWER_BYTES (15u << 20)
 
@@ -25,7 +23,6 @@ struct keeper_link { /* Thread: records, except for `owner`. */
     struct list served; /* Calls whose responses wait for the end of the loop turn. */
     struct loop_task respond;
     bool must_sync;
-    char catalog_file[FILES_PATH_BYTES];
 };
 
 struct link_call { /* A call to or from the keeper. */
@@ -175,6 +172,16 @@ static void link_call(void *arg, struct keeper_call *call)
 static struct store *link_store(void *arg)
 {
     return records_store(((struct keeper_link *)arg)->records);
+}
+
+static int link_save_catalog(void *arg, struct slice bytes)
+{
+    return records_save_catalog(((struct keeper_link *)arg)->records, bytes);
+}
+
+static int link_load_catalog(void *arg, struct buf *out)
+{
+    return records_load_catalog(((struct keeper_link *)arg)->records, out);
 }
 
 static struct store *link_aside(void *arg)
@@ -374,7 +381,6 @@ static void link_start(struct records_placer *p, struct records *r, struct loop 
 
     l->records = r;
     l->loop = loop;
-    (void)snprintf(l->catalog_file, sizeof l->catalog_file, "%s.catalog", records_dir(r));
     timer_init(&l->tick, loop, link_on_tick);
     loop_task_init(&l->respond, link_on_turn_end);
 }
@@ -403,7 +409,8 @@ struct records_placer *keeper_link_new(struct replication *n, const struct keepe
     l->cfg.call = link_call;
     l->cfg.report = link_report;
     l->cfg.arg = l;
-    l->cfg.catalog_file = l->catalog_file;
+    l->cfg.save_catalog = link_save_catalog;
+    l->cfg.load_catalog = link_load_catalog;
     l->cfg.aside = link_aside;
     l->cfg.drop_aside = link_drop_aside;
     crypto_random(&l->cfg.seed, sizeof l->cfg.seed);

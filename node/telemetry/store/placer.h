@@ -23,7 +23,9 @@ void records_wrote(struct records *r);
 /* Returns the damaged store that was moved aside, or NULL. It is valid for this loop turn. */
 struct store *records_aside(struct records *r);
 void records_drop_aside(struct records *r);
-const char *records_dir(const struct records *r);
+/* These write and read the file DIR.catalog, which outlives the store. */
+int records_save_catalog(const struct records *r, struct slice bytes);
+int records_load_catalog(const struct records *r, struct buf *out);
 /* Between these two calls the thread does not end, so a letter can still be posted to it. */
 void records_hold(struct records *r);
 void records_release(struct records *r);

@@ -1,6 +1,7 @@
 #include "node/telemetry/store/records.h"
 
 #include <stdatomic.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "base/backoff.h"
@@ -119,9 +120,20 @@ struct store *records_aside(struct records *r)
     return r->aside;
 }
 
-const char *records_dir(const struct records *r)
+int records_save_catalog(const struct records *r, struct slice bytes)
 {
-    return r->cfg.dir;
+    char path[FILES_PATH_BYTES];
+
+    (void)snprintf(path, sizeof path, "%s.catalog", r->cfg.dir);
+    return files_save(path, bytes);
+}
+
+int records_load_catalog(const struct records *r, struct buf *out)
+{
+    char path[FILES_PATH_BYTES];
+
+    (void)snprintf(path, sizeof path, "%s.catalog", r->cfg.dir);
+    return files_load(path, out);
 }
 
 static void records_open(struct records *r)

@@ -25,7 +25,7 @@ int store_open(const struct store_cfg *cfg, struct store **ret, struct errmsg *e
 int store_open_aside(const struct store_cfg *cfg, struct store **ret, struct errmsg *err);
 /* A store in which damage was found is moved aside. */
 void store_close(struct store *s);
-/* Returns why a write has failed or what is damaged, after which the store can only be closed; or NULL. */
+/* Returns why a write failed or what is damaged, or NULL. The store can then only be closed. */
 const struct errmsg *store_failure(const struct store *s);
 /* Adds @rows from row_add() outside any segment (segment.h). With @sync, they are durable when this
  * returns. */
