@@ -18,14 +18,25 @@ struct search {
     struct buf copy;
 };
 
-/* Whether @text may escape a character that a pattern can have. */
+static bool search_is_escaped(struct slice text, size_t at)
+{
+    size_t n = 0;
+
+    while (n < at && text.p[at - n - 1] == '\\') {
+        n++;
+    }
+    return n % 2 == 1;
+}
+
+/* Whether @text escapes a character that a pattern can have. */
 static bool search_is_respelled(struct slice text)
 {
     size_t at;
 
     while ((at = slice_search(text, SLICE("\\u00"))) + SEARCH_ESCAPE_BYTES <= text.n) {
         const uint32_t c = scan_hex_digit(text.p[at + 4]) << 4 | scan_hex_digit(text.p[at + 5]);
-        if (c > ' ' && c < 0x7f && (isalnum((int)c) || strchr("_-.:@$/", (int)c) != NULL)) {
+        if (c > ' ' && c < 0x7f && (isalnum((int)c) || strchr("_-.:@$/", (int)c) != NULL) &&
+            !search_is_escaped(text, at)) {
             return true;
         }
         text = slice_of(text.p + at + 4, text.n - at - 4);
@@ -87,16 +98,6 @@ bool body_may_have(struct body v, const char *pattern)
     may = s.is_respelled || search_word(&s, 0) != SIZE_MAX;
     buf_deinit(&s.copy);
     return may;
-}
-
-static bool search_is_escaped(struct slice text, size_t at)
-{
-    size_t n = 0;
-
-    while (n < at && text.p[at - n - 1] == '\\') {
-        n++;
-    }
-    return n % 2 == 1;
 }
 
 /* Returns the next quote from @at on that may end a matching key, or s->text.n. */

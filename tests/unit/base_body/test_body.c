@@ -137,12 +137,22 @@ static void test_the_check_rules_out_ordinary_bodies(void **state)
     assert_true(body_may_have(v, "*developer*"));
 }
 
+/* An error that quotes such a text must not count as having any word at all. */
+static void test_an_escaped_backslash_starts_no_escape(void **state)
+{
+    (void)state;
+    assert_false(body_may_have(body_of_text(SLICE("{\"a\":\"\\\\u0069d\"}")), "id"));
+    assert_true(body_may_have(body_of_text(SLICE("{\"a\":\"\\\\\\u0069d\"}")), "*id"));
+    assert_true(body_may_have(body_of_text(SLICE("{\"\\\\u0041\":\"\\u0069d\"}")), "id"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_random_documents_read_as_with_yyjson),
         cmocka_unit_test(test_a_path_has_keys_and_positions),
         cmocka_unit_test(test_a_search_reads_events_and_fragments),
+        cmocka_unit_test(test_an_escaped_backslash_starts_no_escape),
         cmocka_unit_test(test_the_check_rules_out_ordinary_bodies),
     };
 
