@@ -43,12 +43,16 @@ static void settings_write_object(yyjson_val *object, struct jsonw *w)
     mem_free(members);
 }
 
-/* The checksum covers this form: sorted keys and no spaces. The parser has limited the depth. */
-static void settings_write(yyjson_val *v, struct jsonw *w)
+/* The checksum covers this form: sorted keys and no spaces. The parser has limited the depth,
+ * but to more than one writer can hold, so each value gets its own. */
+static void settings_write(yyjson_val *v, struct jsonw *parent)
 {
+    struct jsonw own, *w = &own;
     yyjson_val *item;
     size_t i, n;
 
+    jsonw_raw(parent, SLICE("")); /* This writes the comma. */
+    jsonw_init(w, parent->out);
     if (yyjson_is_obj(v)) {
         settings_write_object(v, w);
     } else if (yyjson_is_arr(v)) {
