@@ -39,6 +39,8 @@ const streams = {
   'thinking blocks': ['chat', (p) => chatStream(p.map((thinking) => ({ reasoning_text: thinking, thinking_blocks: [{ type: 'thinking', thinking }] })))],
   'two tool calls at once': ['chat', (p) => chatStream(p.flatMap((text) => [0, 1].map((index) => ({ tool_calls: [{ index, function: { arguments: text } }] }))))],
   'log probabilities': ['chat', (p) => chatStream(p.map((content) => ({ content })), (d) => ({ logprobs: { content: [{ token: d.content, logprob: -0.5 }] } }))],
+  'log probabilities after reasoning without them': ['chat', (p) => chatStream([{ reasoning_content: 'So answer' }, ...p.map((content) => ({ content }))],
+    (d) => ({ logprobs: d.content ? { content: [{ token: d.content, logprob: -0.5 }] } : null }))],
   'a new item_id in every event': ['responses', (p) => responsesStream(p.map((delta, i) => ({ type: 'response.output_text.delta', ...textAt, item_id: `msg_${i}`, delta })))],
   'calls that have only an item_id': ['responses', (p) => responsesStream(p.flatMap((delta) =>
     ['a', 'b'].map((id) => ({ type: `response.${id === 'a' ? 'function' : 'mcp'}_call_arguments.delta`, item_id: id, delta }))))],
@@ -105,6 +107,12 @@ test('filters on responses', { timeout: 300000 }, async (t) => {
       assert.doesNotMatch(values.join(), /anna|berg|mail\./);
     });
   }
+
+  await t.test('log probabilities that follow their text do not reveal it', async () => {
+    const fragments = pieces(mail);
+    script.next = chatStream(fragments.flatMap((content) => [{ content }, {}]), (d) => (d.content ? {} : { logprobs: { content: [{ token: fragments.shift() }] } }));
+    assert.doesNotMatch((await ask('guarded', 'chat', 'chat/m', true)).text, /"token":"[^"]/);
+  });
 
   await t.test('a text at an unknown path is checked as a whole value', async () => {
     script.next = chatStream([{ content: 'Hi', annotations: [{ url_citation: { content: `Ask ${mail}` } }] }]);

@@ -21,8 +21,10 @@ struct streamed_text {
     struct streamed_text *next;
     struct doc_text last; /* The last fragment; its text is not valid. */
     struct guard_text *text;
-    struct buf event;  /* Responses API: the last event with a fragment of this text. */
-    uint64_t event_no; /* Of the event with the last fragment. */
+    struct buf event;    /* Responses API: the last event with a fragment of this text. */
+    uint64_t event_no;   /* Of the event with the last fragment. */
+    uint64_t counted_no; /* Of the last event that changed @undecided. */
+    size_t undecided;    /* The bytes that are held back, as long as nothing is redacted. */
     bool held, ends;
 };
 struct guard_inspector {
@@ -39,7 +41,6 @@ struct guard_inspector {
     uint64_t event_no;
     struct inspect_head head;
     struct logprobs_hold logprobs;
-    size_t undecided; /* The bytes of text that are held back, as long as nothing is redacted. */
     unsigned n_redacted_before; /* The owner's count when the response began. */
     struct seam_stream seams;
     struct streamed_text *content; /* The latest message content, if blocks can split it. */
@@ -206,6 +207,21 @@ static struct slice inspect_fragment(struct guard_inspector *f, struct streamed_
     return seam_stream_fragment(&f->seams, t->text, begins);
 }
 
+static void inspect_count_undecided(struct guard_inspector *f, struct streamed_text *l, size_t fed,
+                                    size_t released)
+{
+    struct logprobs_hold *h = &f->logprobs;
+
+    if (fed == 0 && released == 0) {
+        return;
+    }
+    h->is_mixed = h->is_mixed || (l->counted_no < h->first_event && l->undecided > 0);
+    h->has_text = true;
+    h->undecided += fed - released;
+    l->undecided += fed - released;
+    l->counted_no = f->event_no;
+}
+
 static bool inspect_on_text(void *arg, const struct doc_text *t, struct buf *out)
 {
     struct guard_inspector *f = arg;
@@ -228,10 +244,10 @@ static bool inspect_on_text(void *arg, const struct doc_text *t, struct buf *out
     if (l == NULL || !guard_text_feed(l->text, inspect_fragment(f, l, t), t->ends, out)) {
         return false;
     }
+    inspect_count_undecided(f, l, t->text.n, out->n - start);
     l->last = *t;
     l->event_no = f->event_no;
     l->ends = false;
-    f->undecided += t->text.n - (out->n - start);
     /* Compare the bytes too: a replacement may add exactly as many as are held back. */
     l->held = !t->ends && (l->held || out->n - start != t->text.n ||
                            (out->n > start && memcmp(out->p + start, t->text.p, t->text.n) != 0));
@@ -310,6 +326,17 @@ static void inspect_write_replay(struct guard_inspector *f, struct streamed_text
     f->added++;
 }
 
+/* The event at @start in f->out ends a text from before the wait for log probabilities, such as
+ * the reasoning, so both versions need it. */
+static void inspect_keep_earlier_end(struct guard_inspector *f, size_t start)
+{
+    struct logprobs_hold *h = &f->logprobs;
+
+    buf_add(&h->intact, f->out.p + start, f->out.n - start);
+    h->added += f->dialect == DIALECT_RESPONSES;
+    h->is_mixed = h->is_mixed || h->added != f->added;
+}
+
 /* Flushes the held bytes of the texts that have ended, or of @all texts. */
 static int inspect_flush_texts(struct guard_inspector *f, bool all)
 {
@@ -318,13 +345,17 @@ static int inspect_flush_texts(struct guard_inspector *f, bool all)
 
     buf_init(&rest, INSPECT_BYTES_MAX);
     for (struct streamed_text *l = f->texts; l != NULL && ok; l = l->next) {
+        const size_t start = f->out.n;
         if (!l->held || (!all && !l->ends)) {
             continue;
         }
         buf_clear(&rest);
         ok = guard_text_feed(l->text, SLICE(""), true, &rest);
         l->held = false;
-        f->undecided -= rest.n;
+        if (l->counted_no >= f->logprobs.first_event) {
+            f->logprobs.undecided -= rest.n;
+        }
+        l->undecided = 0;
         if (l == f->content) {
             seam_stream_end(&f->seams, &rest);
         }
@@ -332,6 +363,9 @@ static int inspect_flush_texts(struct guard_inspector *f, bool all)
             inspect_write_replay(f, l, buf_slice(&rest));
         } else if (ok && rest.n > 0) {
             inspect_write_delta(&f->head, &l->last, buf_slice(&rest), &f->out);
+        }
+        if (l->counted_no < f->logprobs.first_event && f->out.n > start) {
+            inspect_keep_earlier_end(f, start);
         }
     }
     buf_deinit(&rest);
@@ -383,10 +417,21 @@ static void inspect_read_head(struct inspect_head *head, yyjson_val *chunk)
 
 static enum logprobs_verdict inspect_logprobs_verdict(const struct guard_inspector *f)
 {
-    if (f->owner->n_redacted != f->n_redacted_before) {
+    if (f->owner->n_redacted != f->n_redacted_before || f->logprobs.is_mixed) {
         return LOGPROBS_REDACTED;
     }
-    return f->undecided == 0 ? LOGPROBS_CLEAN : LOGPROBS_UNDECIDED;
+    return f->logprobs.undecided == 0 ? LOGPROBS_CLEAN : LOGPROBS_UNDECIDED;
+}
+
+/* Log probabilities that come without a text may spell one that is still held back. */
+static bool inspect_may_keep_logprobs(const struct guard_inspector *f)
+{
+    for (const struct streamed_text *l = f->texts; l != NULL; l = l->next) {
+        if (l->undecided > 0 && !f->logprobs.has_text) {
+            return false;
+        }
+    }
+    return true;
 }
 
 /* What f->out has from @start on may have to wait. */
@@ -450,7 +495,6 @@ static int inspect_json_event(struct guard_inspector *f, struct slice all, unsig
         (void)scan_u64(doc_raw(yyjson_obj_get(body_tree_root(tree), "sequence_number")), INT32_MAX,
                        &number);
     }
-    f->event_no++;
     result = inspect_check_empty(f, doc_edit_tree(&e, tree));
     *ret_logprobs = e.hid_logprobs;
     if (f->flushed != 0 || result == DOC_BLOCKED) {
@@ -474,19 +518,18 @@ static int inspect_json_event(struct guard_inspector *f, struct slice all, unsig
 static int inspect_event(struct guard_inspector *f, char *event, size_t n, bool closes)
 {
     const struct slice all = slice_of(event, n);
-    const bool was_clean = inspect_logprobs_verdict(f) == LOGPROBS_CLEAN;
     const size_t start = f->out.n;
-    const int64_t added = f->added;
     bool has_logprobs = false;
     unsigned lines = 0;
-    int rv = closes ? inspect_flush_texts(f, true) : 0;
+    int rv;
 
+    logprobs_begin(&f->logprobs, ++f->event_no, f->added);
+    rv = closes ? inspect_flush_texts(f, true) : 0;
     f->event = events_data(event, n, &lines);
     if (rv == 0 && body_type(body_of_text(f->event)) == BODY_OBJECT) {
         rv = inspect_json_event(f, all, lines, &has_logprobs);
-        if (has_logprobs && was_clean && !f->logprobs.is_waiting) {
+        if (has_logprobs && inspect_may_keep_logprobs(f)) {
             f->logprobs.is_waiting = true;
-            f->logprobs.added = added;
         }
         if (f->logprobs.is_waiting) {
             inspect_keep_intact(f, event);

@@ -15,6 +15,17 @@ void logprobs_deinit(struct logprobs_hold *h)
     buf_deinit(&h->intact);
 }
 
+void logprobs_begin(struct logprobs_hold *h, uint64_t event_no, int64_t added)
+{
+    if (!h->is_waiting) {
+        buf_clear(&h->intact);
+        h->first_event = event_no;
+        h->added = added;
+        h->undecided = 0;
+        h->has_text = h->is_mixed = false;
+    }
+}
+
 bool logprobs_settle(struct logprobs_hold *h, enum logprobs_verdict verdict, struct buf *out,
                      size_t start)
 {
