@@ -114,14 +114,23 @@ static void target_add_other(void *search, const struct chat_other_model *m)
     s->ok = s->ok && target_add(s->req, s->state, &s->way, s->found);
 }
 
-static bool target_find(const struct attempt *a, const struct guardrails_state *g,
-                        struct rule_set *ret)
+/* Returns false with the error set. */
+static bool target_find(struct attempt *a, const struct guardrails_state *g, struct rule_set *ret)
 {
     struct target_search s = {a->req, g, target_way(a), ret, .ok = false};
 
     ret->n = 0;
     s.ok = target_add(a->req, g, &s.way, ret);
-    attempt_gate_other_models(a, target_add_other, &s);
+    if (!attempt_gate_other_models(a, target_add_other, &s)) {
+        return false;
+    }
+    if (!s.ok) {
+        attempt_error(a, 400, "invalid_request",
+                      "More than %d guardrails match this request. Ask your operator to merge "
+                      "some.",
+                      GUARD_RULES_MAX);
+        a->call->last_error.try_next = true;
+    }
     return s.ok;
 }
 
@@ -283,11 +292,6 @@ enum step_result guardrails_target_run(struct attempt *a)
     }
     g = filter_state(a->req, &guardrails_filter);
     if (!target_find(a, g, &own)) {
-        attempt_error(a, 400, "invalid_request",
-                      "More than %d guardrails match this request. Ask your operator to merge "
-                      "some.",
-                      GUARD_RULES_MAX);
-        a->call->last_error.try_next = true;
         return STEP_REFUSED;
     }
     if (own.n == 0 && (g == NULL || g->target == NULL)) {

@@ -54,6 +54,8 @@ const CASES = {
   'an allowed alternative model': { request: chat({ model: 'chat/cheap', models: ['cheap'] }), team: 'limited', has: '"models"' },
   'an alternative model that is not allowed': { request: chat({ model: 'chat/cheap', models: ['cheap', 'dear'] }), team: 'limited', status: 403 },
   'an alternative with unknown costs': { request: chat({ model: 'chat/cheap', models: [{ model: 'dear', speed: 'fast' }] }), team: 'limited', status: 403 },
+  'an alternative in a nested member': { request: chat({ model: 'chat/cheap', extra_body: { providerOptions: { gateway: { models: ['dear'] } } } }), team: 'limited', status: 403 },
+  'too many alternatives': { request: chat({ model: 'chat/cheap', models: Array(65).fill('cheap') }), team: 'limited', status: 400 },
   'an allowed fallback': { request: claude({ model: 'claude/cheap', fallbacks: [{ model: 'cheap' }] }), team: 'limited', has: 'fallbacks' },
   'a fallback that is not allowed': { request: claude({ model: 'claude/cheap', fallbacks: [{ model: 'dear' }] }), team: 'limited', status: 403 },
 };

@@ -53,6 +53,12 @@ static void fuzz_request(enum dialect d, struct block *b, size_t n)
     chat_scan_free(s);
 }
 
+static void fuzz_on_name(void *unused, const struct chat_other_model *m)
+{
+    (void)unused;
+    ASSERT(m->name.n <= CHAT_MODEL_BYTES_MAX);
+}
+
 /* The same request for the other endpoints, and for a provider that needs every change. */
 static void fuzz_variant(enum dialect d, struct block *b, size_t n)
 {
@@ -85,6 +91,7 @@ static void fuzz_variant(enum dialect d, struct block *b, size_t n)
         struct body_edit e;
         char *copy;
 
+        (void)tools_models_each(s, &body, fuzz_on_name, NULL);
         (void)body_edit_begin(&e, chat_body(s, &body), BODY_STRUCTURE);
         (void)roles_plain(&e);
         body_edit_deinit(&e);

@@ -43,10 +43,15 @@ typedef void (*chat_other_model_cb)(void *arg, const struct chat_other_model *m)
 void tools_fields_each_model(const struct chat_scan *s, const struct chunkq *body,
                              chat_other_model_cb cb, void *arg);
 
-/* The same with those too whose cost is not known. The name is empty if it cannot be read. */
-void tools_fields_each_named(const struct chat_scan *s, const struct chunkq *body,
-                             chat_other_model_cb cb, void *arg);
+/* Gives only the names, but also of models whose cost is not known. A name is empty if it cannot be
+ * read. Returns false if there are too many, or the members that may hold them are too large. */
+#define TOOLS_MODELS_MAX       64
+#define TOOLS_MODELS_BYTES_MAX (512u << 10)
+bool tools_models_each(const struct chat_scan *s, const struct chunkq *body, chat_other_model_cb cb,
+                       void *arg);
 
+/* Internal: whether all @n members of the request are common ones that need not be read. */
+bool tools_fields_are_ordinary(const struct chat_scan *s, size_t n);
 /* Internal: the part of chat_tools_read() that reads the fields. */
 void tools_fields_read(const struct chat_scan *s, const struct chunkq *body, struct chat_tools *t);
 

@@ -16,7 +16,6 @@ struct reader {
     struct chat_tools *out;
     chat_other_model_cb on_model; /* May be NULL. */
     void *arg;
-    bool lists_all; /* Also the models whose cost is not known. */
     bool legacy;
     bool nested; /* The scanner has not seen these members. */
     size_t n;
@@ -112,9 +111,7 @@ static void read_models(struct reader *r, yyjson_val *list, bool run_too)
             (has_max && (!yyjson_is_uint(max) || yyjson_get_uint(max) > INT32_MAX)) ||
             (speed != NULL && !yyjson_is_null(speed) && !yyjson_equals_str(speed, "standard"))) {
             read_work(r, -1);
-            if (!r->lists_all) {
-                continue;
-            }
+            continue;
         }
         r->out->other_models = true;
         if (r->on_model != NULL) {
@@ -257,7 +254,7 @@ static void read_member(struct reader *r, struct slice name, struct body value)
 
 /* Whether the scanner has found all @n members among the commonest ones, none of which has to be
  * read. That saves looking them up. */
-static bool read_is_ordinary(const struct chat_scan *s, size_t n)
+bool tools_fields_are_ordinary(const struct chat_scan *s, size_t n)
 {
     static const enum chat_field common[] = {FIELD_MODEL,
                                              FIELD_MESSAGES,
@@ -283,7 +280,7 @@ static void read_body(struct reader *r, const struct chat_scan *s, const struct 
     struct body_iter it;
 
     r->legacy = s->legacy;
-    if (!read_is_ordinary(s, body_count(request))) {
+    if (!tools_fields_are_ordinary(s, body_count(request))) {
         for (body_iter_init(&it, request); body_next(&it);) {
             read_member(r, it.key, it.value);
         }
@@ -303,13 +300,4 @@ void tools_fields_each_model(const struct chat_scan *s, const struct chunkq *bod
     struct chat_tools unused = {.hosted = false};
 
     read_body(&(struct reader){.out = &unused, .on_model = cb, .arg = arg}, s, body);
-}
-
-void tools_fields_each_named(const struct chat_scan *s, const struct chunkq *body,
-                             chat_other_model_cb cb, void *arg)
-{
-    struct chat_tools unused = {.hosted = false};
-
-    read_body(&(struct reader){.out = &unused, .on_model = cb, .arg = arg, .lists_all = true}, s,
-              body);
 }

@@ -2,11 +2,17 @@
 
 #include <stdio.h>
 
-void attempt_gate_other_models(const struct attempt *a, chat_other_model_cb cb, void *arg)
+bool attempt_gate_other_models(struct attempt *a, chat_other_model_cb cb, void *arg)
 {
-    if (a->dialect == a->req->dialect && !call_is_passthrough(a->call)) {
-        tools_fields_each_named(a->call->scan, &a->req->body.data, cb, arg);
+    if (a->dialect != a->req->dialect || call_is_passthrough(a->call) ||
+        tools_models_each(a->call->scan, &a->req->body.data, cb, arg)) {
+        return true;
     }
+    attempt_error(a, 400, "invalid_request",
+                  "The request names more than %d alternative models, or has more than %u KiB of "
+                  "members that can name them, such as `models` and `extra_body`.",
+                  TOOLS_MODELS_MAX, TOOLS_MODELS_BYTES_MAX >> 10);
+    return false;
 }
 
 static enum step_result gate_refuse_model(struct attempt *a, struct slice model)
@@ -41,8 +47,7 @@ static void gate_check_other(void *others, const struct chat_other_model *m)
 {
     struct gate_others *g = others;
     struct attempt *a = g->attempt;
-    const bool is_readable = m->name.n > 0 && m->name.n <= CHAT_MODEL_BYTES_MAX;
-    const struct slice model = is_readable ? m->name : SLICE("(unreadable)");
+    const struct slice model = m->name.n > 0 ? m->name : SLICE("(unreadable)");
     char space[2 * CHAT_MODEL_BYTES_MAX];
     struct slice full;
 
@@ -59,7 +64,9 @@ static enum step_result gate_check_others(struct attempt *a)
 {
     struct gate_others g = {a, SLICE("")};
 
-    attempt_gate_other_models(a, gate_check_other, &g);
+    if (!attempt_gate_other_models(a, gate_check_other, &g)) {
+        return STEP_REFUSED;
+    }
     return g.refused.n > 0 ? gate_refuse_model(a, g.refused) : STEP_NEXT;
 }
 

@@ -10,7 +10,8 @@
 extern const struct attempt_step attempt_gate_step;
 
 /* Passes to @cb each other model that the request asks the provider itself to use, as Anthropic's
- * `fallbacks` and OpenRouter's `models` do. A translation drops those members. */
-void attempt_gate_other_models(const struct attempt *a, chat_other_model_cb cb, void *arg);
+ * `fallbacks` and OpenRouter's `models` do. A translation drops those members. Returns false,
+ * with the error set, if there is too much to check. */
+bool attempt_gate_other_models(struct attempt *a, chat_other_model_cb cb, void *arg);
 
 #endif /* NODE_PIPELINE_ATTEMPT_GATE_H_ */
