@@ -190,6 +190,7 @@ bool cache_request_key(struct attempt *a, const struct slice *part, struct slice
     const struct view_route *route = call->plan.route;
     const struct exchange_request *q = exchange_request(r->exchange);
     const struct compat_options *compat = compat_filter_options(r);
+    const int64_t rewound_ms = clock_rewound_ms(loop_clock(r->worker->loop));
     struct headers h;
     uint64_t epoch;
     struct buf b;
@@ -204,6 +205,9 @@ bool cache_request_key(struct attempt *a, const struct slice *part, struct slice
     epoch = origin_epoch(r, route->spec.cache.scope == SPEC_SCOPE_ORG);
     if (epoch > 0) { /* Entries do not say whose they are, so an erasure retires them all. */
         buf_add_u64le(&b, epoch);
+    }
+    if (rewound_ms > 0) { /* Earlier entries expire by a time that has been set back. */
+        buf_add_u64le(&b, (uint64_t)rewound_ms);
     }
     buf_add_u64le(&b, route->revision);
     buf_add_u64le(&b, cache_key_plan(&call->plan));

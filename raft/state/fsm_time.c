@@ -2,6 +2,7 @@
  *
  *   "r"                        -> by how much the time has been set back in all, and to when the last time
  *   "j", the time after a jump -> the time before it
+ *   "f", the former time       -> the time to which it was set back, if that undid no jump
  *   "b", when it left, budget  -> unit, posted and overrun of a bucket that a jump has ended */
 #include "raft/state/fsm_time.h"
 
@@ -13,6 +14,7 @@
 
 #define TIME_REWOUND        'r'
 #define TIME_JUMP           'j'
+#define TIME_FORMER         'f'
 #define TIME_BUCKET         'b'
 #define TIME_JUMPS_MAX      16
 #define TIME_UNDO_MS        (7ll * 24 * 3600 * 1000)
@@ -23,7 +25,7 @@
 struct time_record {
     char sort;
     int64_t at_ms;
-    int64_t number; /* The value of "r" and "j". */
+    int64_t number; /* The value of "r", "j" and "f". */
     struct slice budget;
     enum unit unit;
     struct ledger_bucket bucket;
@@ -47,9 +49,10 @@ static int time_read(struct slice key, struct slice value, struct time_record *r
     } else {
         ret->number = record_i64(&v);
         ret->at_ms = ret->sort == TIME_REWOUND ? record_i64(&v) : ret->at_ms;
-        is_valid = k.rest.n == 0 && ret->number >= 0 &&
-                   ((ret->sort == TIME_JUMP && ret->number < ret->at_ms) ||
-                    (ret->sort == TIME_REWOUND && ret->number <= TIME_REWOUND_MS_MAX));
+        is_valid =
+            k.rest.n == 0 && ret->number >= 0 &&
+            (((ret->sort == TIME_JUMP || ret->sort == TIME_FORMER) && ret->number < ret->at_ms) ||
+             (ret->sort == TIME_REWOUND && ret->number <= TIME_REWOUND_MS_MAX));
     }
     if (!is_valid || k.bad || ret->at_ms < 0 || ret->at_ms > FSM_TIME_MS_MAX) {
         return Q_EPROTO;
@@ -126,10 +129,23 @@ static void time_note_jump(struct fsm *f, int64_t to_ms)
     fsm_put(f, FSM_T_TIME);
 }
 
+/* If the time was set back by clocks that were behind, their correction is a jump to the former
+ * time. That jump must not end the windows, which hold the spending of the former time. */
+static void time_return(struct fsm *f, int64_t before_ms)
+{
+    struct time_record r;
+
+    if (time_next(f, TIME_FORMER, NULL, &r) != NULL && f->s.now_ms >= r.at_ms - CMD_JUMP_MS_MAX) {
+        time_remove(f, &r);
+        ledger_return(f, r.at_ms + (before_ms - r.number));
+    }
+}
+
 /* A leader with a wild clock cannot roll every window: its command is refused. */
 bool fsm_time_advance(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
 {
-    const bool jumps = f->s.now_ms != 0 && c->t_ms > f->s.now_ms + CMD_JUMP_MS_MAX;
+    const int64_t before_ms = f->s.now_ms;
+    const bool jumps = before_ms != 0 && c->t_ms > before_ms + CMD_JUMP_MS_MAX;
 
     if (c->t_ms > FSM_TIME_MS_MAX || (jumps && !c->jump_ok)) {
         fsm_result_fail(ret, Q_EINVAL, "stamped %lld ms ahead of the ledger's time",
@@ -138,6 +154,8 @@ bool fsm_time_advance(struct fsm *f, const struct cmd *c, struct fsm_result *ret
     }
     if (jumps && f->s.level >= CMD_LEVEL_SET_TIME) {
         time_note_jump(f, c->t_ms);
+        f->s.now_ms = c->t_ms;
+        time_return(f, before_ms);
     }
     f->s.now_ms = c->t_ms > f->s.now_ms ? c->t_ms : f->s.now_ms;
     return true;
@@ -198,6 +216,10 @@ void fsm_time_sweep(struct fsm *f)
         time_remove(f, &r);
         f->s.usage_hour_swept = 0;
     }
+    if (time_next(f, TIME_FORMER, NULL, &r) != NULL &&
+        f->s.now_ms >= i128_min(r.at_ms, r.number + TIME_UNDO_MS)) {
+        time_remove(f, &r);
+    }
     for (size_t i = 0; i < TIME_SWEEP_MAX && time_next(f, TIME_BUCKET, NULL, &r) != NULL &&
                        !fsm_time_has_skipped(f, r.at_ms);
          i++) {
@@ -206,6 +228,37 @@ void fsm_time_sweep(struct fsm *f)
 }
 
 /* --- back --- */
+
+static bool time_is_in_jump(const struct fsm *f, int64_t ms)
+{
+    struct time_record t;
+
+    for (const struct table_rec *rec = NULL; (rec = time_next(f, TIME_JUMP, rec, &t)) != NULL;) {
+        if (t.number <= ms + CMD_JUMP_MS_MAX && t.at_ms > ms) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Unless this undoes a jump, the clocks may be what is wrong: see time_return(). */
+static void time_note_former(struct fsm *f, const struct rewind *r)
+{
+    int64_t former_ms = r->from_ms;
+    struct time_record t;
+
+    if (time_next(f, TIME_FORMER, NULL, &t) != NULL) {
+        time_remove(f, &t);
+        former_ms = t.at_ms + (r->from_ms - t.number);
+    } else if (time_is_in_jump(f, r->to_ms)) {
+        return;
+    }
+    if (former_ms > r->to_ms + CMD_JUMP_MS_MAX && former_ms <= FSM_TIME_MS_MAX) {
+        (void)time_key(f, TIME_FORMER, former_ms, SLICE(""));
+        buf_add_u64le(fsm_value(f), (uint64_t)r->to_ms);
+        fsm_put(f, FSM_T_TIME);
+    }
+}
 
 /* Jumps and buckets from before the new time stay, because those jumps may prove wrong too. */
 static void time_undo_jumps(struct fsm *f, const struct rewind *r)
@@ -256,6 +309,7 @@ static void time_rewind(struct fsm *f, const struct cmd *c)
     buf_add_u64le(fsm_value(f), (uint64_t)i128_min(rewound_ms, TIME_REWOUND_MS_MAX));
     buf_add_u64le(&f->value, (uint64_t)r.to_ms);
     fsm_put(f, FSM_T_TIME);
+    time_note_former(f, &r);
     time_undo_jumps(f, &r);
     ledger_rewind(f, &r);
     usage_rewind(f);

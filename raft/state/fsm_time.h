@@ -51,6 +51,7 @@ static inline int64_t rewind_expiry(const struct rewind *r, int64_t ms, int64_t 
 void ledger_rewind(struct fsm *f, const struct rewind *r);
 void ledger_calendar_rewind(struct fsm *f);
 void ledger_bucket_rewind(struct fsm *f, const struct ledger_account *a);
+void ledger_bucket_gather(struct fsm *f, const struct ledger_account *a, int64_t at_ms);
 /* Returns a remembered bucket to the window of @a, which the caller stores. */
 void ledger_bucket_restore(struct fsm *f, struct ledger_account *a, struct ledger_bucket b,
                            int64_t gone_ms);
@@ -64,6 +65,8 @@ void usage_rewind(struct fsm *f);
 
 /* --- ledger_rewind.c --- */
 
+/* The time has jumped forward, and what the accounts have open was really spent by @spent_ms. */
+void ledger_return(struct fsm *f, int64_t spent_ms);
 /* Whether a window of @a has ended only because of a jump, so that the account must be kept. */
 bool ledger_has_skipped(const struct fsm *f, const struct ledger_account *a);
 /* Moves what is posted in the earlier window @w to the present one. The caller stores both. */

@@ -238,14 +238,16 @@ static void token_remove(struct fsm *f, struct token_view *t, char name[NAME_BYT
     (void)table_remove(&f->tables[FSM_T_TOKEN], t->name);
 }
 
-/* Forgets the logouts whose logins have expired; gives how many are left. */
+/* Forgets the logouts whose logins have expired; gives how many are left. A jump of the time does
+ * not count, because those logins are valid again if it is undone. */
 static size_t token_sweep(struct fsm *f)
 {
     char name[NAME_BYTES_MAX];
     size_t left = 0;
 
     for (struct token_view t = {.role = TOKEN_ADMIN}; token_next(f, &t);) {
-        if (t.role == TOKEN_LOGOUT && t.expires_ms <= f->s.now_ms) {
+        if (t.role == TOKEN_LOGOUT && t.expires_ms <= f->s.now_ms &&
+            !fsm_time_has_skipped(f, t.expires_ms)) {
             token_remove(f, &t, name);
         } else if (t.role == TOKEN_LOGOUT) {
             left++;

@@ -140,3 +140,26 @@ void ledger_rewind(struct fsm *f, const struct rewind *r)
         rewind_account(f, &a, r);
     }
 }
+
+/* The former boundaries of a calendar are gone, so its window is taken to have begun just then. */
+static int64_t return_end_ms(const struct ledger_account *a, int64_t spent_ms)
+{
+    int64_t start_ms, end_ms;
+
+    window_bounds(a->every, spent_ms, &start_ms, &end_ms);
+    return a->cal == 0 ? end_ms : spent_ms + (end_ms - start_ms);
+}
+
+void ledger_return(struct fsm *f, int64_t spent_ms)
+{
+    spent_ms = spent_ms < f->s.now_ms ? spent_ms : f->s.now_ms;
+    for (struct ledger_account a = {0}; ledger_account_next(f, &a);) {
+        if (a.every == WINDOW_ROLLING) {
+            ledger_bucket_gather(f, &a, spent_ms);
+        } else if (a.every != WINDOW_ONCE && a.cur.posted + a.cur.held + a.cur.presumed > 0 &&
+                   f->s.now_ms < return_end_ms(&a, spent_ms)) {
+            rewind_present_window(f, &a);
+            ledger_account_put(f, &a);
+        }
+    }
+}

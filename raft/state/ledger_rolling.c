@@ -223,6 +223,18 @@ void ledger_bucket_rewind(struct fsm *f, const struct ledger_account *a)
     }
 }
 
+void ledger_bucket_gather(struct fsm *f, const struct ledger_account *a, int64_t at_ms)
+{
+    struct ledger_bucket all;
+
+    ledger_bucket_sums(f, a->id, &all);
+    if (all.posted > 0) {
+        ledger_bucket_drop(f, a->id);
+        all.no = at_ms / bucket_ms(a);
+        bucket_put(f, &all);
+    }
+}
+
 void ledger_bucket_restore(struct fsm *f, struct ledger_account *a, struct ledger_bucket b,
                            int64_t gone_ms)
 {

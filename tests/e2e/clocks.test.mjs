@@ -105,9 +105,16 @@ test('a single node', options, async (t) => {
   };
   const child = async (parent, seconds) => (await (await fetch(`${c.gatewayUrl(node)}/v1/quorate/keys`, { method: 'POST',
     headers: { authorization: `Bearer ${parent.secret}` }, body: JSON.stringify({ amount: '1usd', expires_in: seconds }) })).json());
+  const cached = (key) => c.until('the cached route responds', async () => {
+    const r = await fetch(`${c.gatewayUrl(node)}/v1/chat/completions`, { method: 'POST', headers: { authorization: `Bearer ${key.secret}` },
+      body: JSON.stringify({ model: 'cached', messages: [{ role: 'user', content: 'hi' }] }) });
+    await r.text();
+    return r.status === 200 && r.headers.get('x-quorate-cache');
+  });
   fs.mkdirSync(backups);
   await c.apply(budget('yearly', { every: 'year' }), budget('tokyo', { every: 'year', tz: 'Asia/Tokyo' }), budget('rolling', { every: 'rolling 24h' }),
     budget('users', { every: 'year' }, { each: 'user' }), { kind: 'team', name: 'b', spec: {} },
+    { kind: 'route', name: 'cached', spec: { targets: [{ provider: 'sim', model: 'echo' }], cache: {} } },
     { kind: 'backup', name: 'b', spec: { every: '2s', keep: 1000, directory: backups } });
   const parent = await c.key({ team: 'b', can: ['delegate'] }), brief = await c.key({ team: 'b', expires: '1d' });
   const early = await child(parent, DAY), token = await c.admin('POST', 'tokens', { name: 'brief', role: 'read', expires: '1d' });
@@ -134,6 +141,7 @@ test('a single node', options, async (t) => {
     const late = await child(parent, 600);
     await backupFollows();
     await restart(0);
+    assert.deepEqual([await cached(parent), await cached(parent)], ['miss', 'hit']);
     await assert.rejects(c.admin('POST', 'cluster/set-time', { to: '2030-01-01' }), /400.*servers' clocks/);
     assert.match((await c.ctl('cluster', 'set-time')).out, /^the cluster's time was 2\d+.*, and is now 2/);
     await follows(c, 0);
@@ -142,6 +150,7 @@ test('a single node', options, async (t) => {
     await c.until('the budgets are exhausted', async () => await call(node, secret) === 429);
     await spent(4);
 
+    assert.equal(await cached(parent), 'miss');
     await served(c, node, late.key);
     const { expires_at: expires } = await (await fetch(`${c.gatewayUrl(node)}/v1/quorate/keys/${late.id}`,
       { headers: { authorization: `Bearer ${parent.secret}` } })).json();

@@ -280,8 +280,9 @@ static void row_write(struct req *r)
 void req_write_log(struct req *r)
 {
     struct record *rec = r->record;
+    const int64_t total_ms = loop_cluster_ms(r->worker->loop) - rec->at_ms;
 
-    rec->total_us = (uint64_t)(loop_cluster_ms(r->worker->loop) - rec->at_ms) * 1000;
+    rec->total_us = total_ms > 0 ? (uint64_t)total_ms * 1000 : 0; /* The time may be set back. */
     if (r->error.http != 0) {
         rec->status = r->error.http;
         (void)slice_copy_str(slice_str(r->error.code), rec->code, sizeof rec->code);

@@ -104,6 +104,31 @@ static void test_spending_of_both_times_counts_until_the_true_window_ends(void *
     }
 }
 
+static void test_setting_it_by_a_clock_that_is_behind_frees_nothing(void **state)
+{
+    int64_t resets_ms[ARRAY_LEN(names)];
+
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        budget(names[i], windows[i]);
+        spend(names[i], 7);
+        resets_ms[i] = kit_view(&kit, names[i]).resets_at_ms;
+    }
+    set_time(KIT_T0 - 400 * DAY_MS);
+    set_time(KIT_T0 - 800 * DAY_MS);
+    jump_to(KIT_T0 + 1000);
+    fsm_free(kit_copy(kit.f));
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        assert_int_equal(kit_view(&kit, names[i]).posted, 7);
+        assert_int_equal(kit_view(&kit, names[i]).resets_at_ms, resets_ms[i]);
+    }
+    set_time(KIT_T0 - 900 * DAY_MS);
+    jump_to(KIT_T0 + 32 * DAY_MS); /* The true windows have ended meanwhile. */
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        assert_int_equal(kit_view(&kit, names[i]).posted, 0);
+    }
+}
+
 /* The account of a deleted budget is kept as that of an idle value of `each` is. */
 static void test_frozen_accounts_outlast_a_jump_but_not_their_true_windows(void **state)
 {
@@ -190,6 +215,27 @@ static void test_keys_are_neither_revived_nor_prolonged(void **state)
     assert_int_equal(fsm_rewound_ms(kit.f), 10 * DAY_MS);
 }
 
+static void log_out(const char *person)
+{
+    struct cmd c = {.type = CMD_TOKEN,
+                    .who = SLICE("admin"),
+                    .token = {.name = slice_str(person),
+                              .role = TOKEN_LOGOUT,
+                              .expires_ms = kit.t_ms + DAY_MS}};
+
+    assert_int_equal(kit_apply(&kit, &c), 0);
+}
+
+static void test_a_logout_outlasts_a_jump(void **state)
+{
+    (void)state;
+    log_out("ann@example.com");
+    jump_to(KIT_T0 + 10 * DAY_MS);
+    log_out("bob@example.com"); /* Each such command drops the logouts that have expired. */
+    set_time(KIT_T0 + 1000);
+    assert_true(fsm_token_logout_ms(kit.f, SLICE("ann@example.com")) >= KIT_T0 + DAY_MS);
+}
+
 static void test_an_override_that_had_ended_stays_ended(void **state)
 {
     (void)state;
@@ -234,9 +280,11 @@ int main(void)
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
     const struct CMUnitTest tests[] = {
         TEST(test_spending_of_both_times_counts_until_the_true_window_ends),
+        TEST(test_setting_it_by_a_clock_that_is_behind_frees_nothing),
         TEST(test_frozen_accounts_outlast_a_jump_but_not_their_true_windows),
         TEST(test_credit_that_was_out_is_carried_when_it_is_reported),
         TEST(test_keys_are_neither_revived_nor_prolonged),
+        TEST(test_a_logout_outlasts_a_jump),
         TEST(test_an_override_that_had_ended_stays_ended),
         TEST(test_it_needs_the_clocks_of_a_majority),
         cmocka_unit_test(test_level_7_stores_nothing_new),
