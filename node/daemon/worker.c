@@ -129,6 +129,13 @@ static bool worker_is_disk_low(void *arg)
     return atomic_load(&n->disk_low);
 }
 
+static bool worker_is_stale(void *arg)
+{
+    struct node *n = arg;
+
+    return readiness_is_stale(&n->workers[0].req);
+}
+
 static bool worker_is_ready(void *arg, bool needs_quorum, struct buf *out)
 {
     struct node *n = arg;
@@ -176,6 +183,7 @@ static int worker_start_admin(struct worker *w, struct errmsg *err)
                           .version = QUORATE_VERSION,
                           .is_draining = worker_is_draining,
                           .is_disk_low = worker_is_disk_low,
+                          .is_stale = worker_is_stale,
                           .is_ready = worker_is_ready,
                           .finder = &n->finder,
                           .tally = n->tally,

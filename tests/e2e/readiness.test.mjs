@@ -25,6 +25,11 @@ test.after(() => c.stop());
 test('a gateway whose certificate the cluster rejects refuses keys until it is trusted again', { timeout: 120000 }, async () => {
   const [server] = c.nodes, gateway = await c.addGateway('g1');
   const shell = (command) => execFileSync('sh', ['-ec', command], { cwd: c.dir, stdio: 'pipe' });
+  const token = await c.admin('POST', 'tokens', { name: 'ops', role: 'admin' });
+  const admin = async (method, secret) => {
+    const r = await fetch(`http://127.0.0.1:${gateway.admin}/admin/v1/teams/a?stale=true`, { method, headers: { authorization: `Bearer ${secret}` } });
+    return (await r.json()).error?.code ?? r.status;
+  };
   await c.ready();
   await c.kill(gateway);
   // Only the gateway's own CA file is replaced, so that it accepts a certificate that the server does not.
@@ -42,6 +47,8 @@ test('a gateway whose certificate the cluster rejects refuses keys until it is t
 
   await becomes(gateway, 'refused');
   assert.equal(await models(gateway), 'not_ready');
+  assert.deepEqual([await admin('GET', key.secret), await admin('DELETE', token.secret), await admin('GET', token.secret)],
+    ['not_ready', 'not_ready', 200]);
   shell('cp trusted.pem quorate-gateway.pem');
   await becomes(gateway, 'ready');
   assert.equal(await models(gateway), 200);

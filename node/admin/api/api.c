@@ -519,6 +519,17 @@ void api_on_metrics_request(struct exchange *e, void *arg)
     }
 }
 
+/* The token of the configuration file cannot be revoked. Other tokens and sessions may still read,
+ * so that the node can be diagnosed. */
+static bool api_may_be_revoked(const struct api *a, const struct exchange_request *q,
+                               enum auth_who who)
+{
+    const bool only_reads = who != AUTH_KEY && slice_eq(q->method, SLICE("GET"));
+
+    return who != AUTH_ADMIN && !only_reads && !login_is_path(q->path) &&
+           a->cfg.is_stale(a->cfg.arg);
+}
+
 void api_on_request(struct exchange *e, void *arg)
 {
     static const char prefix[] = "/admin/v1/";
@@ -544,6 +555,13 @@ void api_on_request(struct exchange *e, void *arg)
             e, 401, "application/json",
             SLICE("{\"error\":{\"code\":\"unauthorized\",\"message\":\"" AUTH_EXPECTED "\"}}\n"),
             NULL);
+        return;
+    }
+    if (api_may_be_revoked(a, q, who)) {
+        exchange_reply(e, 503, "application/json",
+                       SLICE("{\"error\":{\"code\":\"not_ready\",\"message\":\"This node may have "
+                             "missed revocations. Retry on another node.\"}}\n"),
+                       NULL);
         return;
     }
     c = call_new(a, e);

@@ -45,6 +45,7 @@ struct api_cfg {
     const char *version;
     bool (*is_draining)(void *arg);
     bool (*is_disk_low)(void *arg);
+    bool (*is_stale)(void *arg); /* The node may have missed revocations. */
     /* Also appends the body of /readyz to @out. */
     bool (*is_ready)(void *arg, bool needs_quorum, struct buf *out);
     const struct cluster_query_env *finder;

@@ -6,6 +6,7 @@
 #include "base/jsonw.h"
 #include "node/endpoints/mcp/mcp_i.h"
 #include "node/pipeline/request/auth.h"
+#include "node/pipeline/request/readiness.h"
 
 #define LISTEN_SILENCE_MS 86400000
 #define LISTEN_TICK_MS    1000
@@ -436,7 +437,8 @@ static bool relay_may_listen(const struct mcp_exchange *x)
     const struct req *r = x->req;
     const struct view *now = gov_view(r->worker->gov);
     const struct view_key *key = NULL;
-    bool may = !r->worker->leaving && r->worker->idle_cb == NULL && auth_left_ms(r, now) > 0 &&
+    bool may = !r->worker->leaving && r->worker->idle_cb == NULL &&
+               !readiness_is_stale(r->worker) && auth_left_ms(r, now) > 0 &&
                view_key_again(now, r->caller.key, loop_expiry_ms(r->worker->loop), &key) == KEY_OK;
 
     for (const struct mcp_leg *leg = x->legs; may && leg < x->legs + x->n_legs; leg++) {

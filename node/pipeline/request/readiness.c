@@ -52,6 +52,11 @@ enum readiness readiness_of(const struct req_worker *w, bool needs_quorum)
     return READINESS_READY;
 }
 
+bool readiness_is_stale(const struct req_worker *w)
+{
+    return gov_disk_stalled(w->gov) || atomic_load(w->stale) != READINESS_READY;
+}
+
 const char *readiness_status(enum readiness r)
 {
     return readiness_texts[r].status;

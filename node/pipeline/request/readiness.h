@@ -31,8 +31,9 @@ enum readiness {
 struct req_worker;
 /* @needs_quorum: the node must also have a leader and a complete copy of the data. */
 enum readiness readiness_of(const struct req_worker *w, bool needs_quorum);
-const char *readiness_status(enum readiness r); /* A word or two. */
-const char *readiness_reason(enum readiness r); /* Sentences that say why, and what to do. */
+bool readiness_is_stale(const struct req_worker *w); /* It may have missed revocations. */
+const char *readiness_status(enum readiness r);      /* A word or two. */
+const char *readiness_reason(enum readiness r);      /* Sentences that say why, and what to do. */
 /* Appends the body of /readyz. */
 void readiness_write(struct buf *out, const char *status, enum readiness r);
 
