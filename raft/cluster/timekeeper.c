@@ -16,11 +16,11 @@
 #include "raft/cluster/consensus_i.h"
 #include "raft/command/cmd_peek.h"
 
-#define TIME_REPORT_MS  5000 /* Servers report their clocks so often, */
-#define TIME_STEP_MS    250  /* and at once after a step of this size. */
-#define TIME_STALE_MS   12000 /* The clock of a server that has been silent for so long is unknown. */
-#define TIME_LATENCY_MS 2000 /* Reports arrive late, so our clock stands for one this close. */
-#define TIME_SETTLE_MS  3000 /* A surprise is believed when it has lasted so long. */
+#define TIME_REPORT_MS  5000  /* Servers report their clocks so often, */
+#define TIME_STEP_MS    250   /* and at once after a step of this size. */
+#define TIME_STALE_MS   12000 /* After so long a silence, its clock is unknown. */
+#define TIME_LATENCY_MS 2000  /* Reports arrive late, so our clock stands for one this close. */
+#define TIME_SETTLE_MS  3000  /* A surprise is believed when it has lasted so long. */
 #define TIME_SLEW       10
 
 struct reading { /* Now, on this node. Clocks are compared by their offsets from `mono_ms`. */

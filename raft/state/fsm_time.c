@@ -1,6 +1,6 @@
 /* FSM_T_TIME, from CMD_LEVEL_SET_TIME on:
  *
- *   "r"                        -> by how much the time has been set back in all, and to when the last time
+ *   "r"                        -> the sum of all steps back, and where the last one led
  *   "j", the time after a jump -> the time before it
  *   "f", the former time       -> the time to which it was set back, if that undid no jump
  *   "b", when it left, budget  -> unit, posted and overrun of a bucket that a jump has ended */
