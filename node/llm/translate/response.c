@@ -19,7 +19,7 @@ static void translate_event(void *arg, const struct sse_event *ev)
     struct translate *t = arg;
     yyjson_doc *doc;
 
-    if (ev->is_comment || t->status != 0 || t->state != TRANSLATE_OPEN) {
+    if (ev->is_comment || t->status != 0 || t->progress != TRANSLATE_OPEN) {
         return;
     }
     if (slice_eq(slice_trim(ev->data), SLICE("[DONE]"))) {
@@ -86,7 +86,7 @@ int translate_document(struct translate *t, struct chunkq *doc)
     }
     if (t->status == 0 && t->convert != NULL) {
         chunkq_consume(doc, n);
-    } else if (t->status == 0 && t->state != TRANSLATE_FAILED) {
+    } else if (t->status == 0 && t->progress != TRANSLATE_FAILED) {
         jsonw_init(&w, &t->out);
         t->to->encode_document(t, &w);
         chunkq_consume(doc, n);
@@ -100,7 +100,7 @@ int translate_document(struct translate *t, struct chunkq *doc)
 
 const struct error_report *translate_failure(const struct translate *t)
 {
-    return t != NULL && t->state == TRANSLATE_FAILED ? &t->failure : NULL;
+    return t != NULL && t->progress == TRANSLATE_FAILED ? &t->failure : NULL;
 }
 
 bool translate_is_filtered(const struct translate *t)

@@ -43,7 +43,7 @@ static bool assembler_may_hold(struct translate *t, size_t n)
     if (t->assembled_bytes > UPSTREAM_JSON_BYTES_MAX) {
         assembler_fail(t, "its tool calls are too large");
     }
-    return t->state != TRANSLATE_FAILED;
+    return t->progress != TRANSLATE_FAILED;
 }
 
 static struct slice assembler_keep(struct translate *t, struct slice text)
@@ -344,7 +344,7 @@ static void assembler_drain(struct translate *t, unsigned choice, bool more_foll
     struct assembler *s = &t->choices[choice].calls;
 
     s->draining = true;
-    while (s->head != NULL && t->state != TRANSLATE_FAILED) {
+    while (s->head != NULL && t->progress != TRANSLATE_FAILED) {
         struct assembler_item *item = s->head;
         if (!item->is_call) {
             assembler_emit_output(t, choice, item);
@@ -387,7 +387,7 @@ void assembler_add(struct translate *t, unsigned choice, const struct call_piece
     char *written = NULL;
 
     emit_start(t, SLICE(""));
-    if (choice >= CONV_CHOICES_MAX || t->state != TRANSLATE_OPEN) {
+    if (choice >= CONV_CHOICES_MAX || t->progress != TRANSLATE_OPEN) {
         return;
     }
     if (yyjson_is_str(p.json)) {

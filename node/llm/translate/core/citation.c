@@ -21,7 +21,7 @@ size_t citation_count_chars(struct slice text)
 
 static struct choice_state *citation_choice(struct translate *t, unsigned choice)
 {
-    return choice < CONV_CHOICES_MAX && t->state == TRANSLATE_OPEN ? &t->choices[choice] : NULL;
+    return choice < CONV_CHOICES_MAX && t->progress == TRANSLATE_OPEN ? &t->choices[choice] : NULL;
 }
 
 /* Attaches a citation to the open text part, or reports it as left out if there is none. */

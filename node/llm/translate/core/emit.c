@@ -40,7 +40,7 @@ void emit_deinit(struct translate *t)
 
 static void emit_to_client(struct translate *t, const struct emit_event *s)
 {
-    if (t->stream && t->state != TRANSLATE_FAILED) {
+    if (t->stream && t->progress != TRANSLATE_FAILED) {
         t->to->encode(t, s);
     }
 }
@@ -65,7 +65,7 @@ void emit_start(struct translate *t, struct slice model)
 static struct choice_state *emit_choice(struct translate *t, unsigned choice)
 {
     emit_start(t, SLICE(""));
-    return choice < CONV_CHOICES_MAX && t->state == TRANSLATE_OPEN ? &t->choices[choice] : NULL;
+    return choice < CONV_CHOICES_MAX && t->progress == TRANSLATE_OPEN ? &t->choices[choice] : NULL;
 }
 
 /* --- parts --- */
@@ -406,7 +406,7 @@ void emit_finish(struct translate *t, unsigned choice, enum stop_reason end, str
     }
     assembler_flush(t, choice, end == STOP_REASON_LENGTH);
     emit_close_part(t, choice);
-    if (c->finished || t->state == TRANSLATE_FAILED) {
+    if (c->finished || t->progress == TRANSLATE_FAILED) {
         return;
     }
     /* Providers report "stop" after calls, and "tool_calls" after one that was cut off. */
@@ -456,7 +456,7 @@ int emit_stop(struct translate *t, unsigned choice, struct slice reason, struct 
             emit_error(t, detail.n > 0 ? detail : reason);
             break;
         }
-        t->state = TRANSLATE_FAILED;
+        t->progress = TRANSLATE_FAILED;
         t->failure = (struct error_report){
             .message = arena_slice(t->arena, detail.n > 0 ? detail : reason), .retry_after_s = -1};
         return Q_EPROTO;
@@ -471,10 +471,10 @@ static void emit_failure(struct translate *t, const struct error_report *report)
                               .request_id = t->id,
                               .n_events = t->n_events};
 
-    if (t->state != TRANSLATE_OPEN) {
+    if (t->progress != TRANSLATE_OPEN) {
         return;
     }
-    t->state = TRANSLATE_FAILED;
+    t->progress = TRANSLATE_FAILED;
     t->failure = *report;
     if (!error_for_client(t->arena, t->client, report, &e)) {
         e.message = arena_join(t->arena, SLICE("The provider failed: "), report->message);
@@ -513,10 +513,10 @@ void emit_end(struct translate *t)
             emit_finish(t, i, c->end, c->end_text);
         }
     }
-    if (t->state == TRANSLATE_OPEN) {
+    if (t->progress == TRANSLATE_OPEN) {
         emit_to_client(t, &s);
     }
-    if (t->state == TRANSLATE_OPEN) { /* Encoding the end may have failed. */
-        t->state = TRANSLATE_ENDED;
+    if (t->progress == TRANSLATE_OPEN) { /* Encoding the end may have failed. */
+        t->progress = TRANSLATE_ENDED;
     }
 }

@@ -95,7 +95,7 @@ struct translate_alias {
 };
 
 /* Once a response has ended or failed, later input produces no output. */
-enum translate_state { TRANSLATE_OPEN, TRANSLATE_ENDED, TRANSLATE_FAILED };
+enum translate_progress { TRANSLATE_OPEN, TRANSLATE_ENDED, TRANSLATE_FAILED };
 
 struct translate {
     struct arena *arena;
@@ -130,7 +130,7 @@ struct translate {
     struct sse sse;
     struct buf out;
     bool started;
-    enum translate_state state;
+    enum translate_progress progress;
     int status;
     struct error_report failure; /* Set in TRANSLATE_FAILED. */
     char left_out[LEFT_OUT_BYTES];

@@ -319,7 +319,7 @@ int responses_decode_document(struct translate *t, yyjson_val *doc)
     if (yyjson_is_obj(error)) {
         emit_provider_error(t, SLICE(""), error);
     }
-    if (!yyjson_is_arr(yyjson_obj_get(doc, "output")) || t->state == TRANSLATE_FAILED) {
+    if (!yyjson_is_arr(yyjson_obj_get(doc, "output")) || t->progress == TRANSLATE_FAILED) {
         return Q_EPROTO;
     }
     emit_start(t, json_slice(yyjson_obj_get(doc, "model")));
