@@ -10,7 +10,7 @@
  *   | QMARK1 | count  | seq    | manifest  | manifest len  | note | crc  |   little endian
  *
  *   52           60     64
- *   | oldest log | crc  |   of all 60 bytes, so it is void once an older version has written the slot */
+ *   | oldest log | crc  |   of all 60 bytes, so void once an older version has written the slot */
 #ifndef STORAGE_MARK_H_
 #define STORAGE_MARK_H_
 

@@ -180,12 +180,13 @@ struct consensus_status {
     char warning[CONSENSUS_WARNING_BYTES]; /* "", or what the loss of one region would cost. */
 };
 void consensus_status(struct consensus *c, struct consensus_status *ret);
-enum consensus_health { /* Only a healthy voter counts towards the failure tolerance. */
-                        CONSENSUS_HEALTHY,
-                        CONSENSUS_COPYING, /* Its log is current, but it lacks datasets or scores. */
-                        CONSENSUS_BEHIND, /* It lacks entries that the leader had ten seconds ago. */
-                        CONSENSUS_STALLED, /* Its disk makes no progress. */
-                        CONSENSUS_UNREACHABLE
+/* Only a healthy voter counts towards the failure tolerance. */
+enum consensus_health {
+    CONSENSUS_HEALTHY,
+    CONSENSUS_COPYING, /* Its log is current, but it lacks datasets or scores. */
+    CONSENSUS_BEHIND,  /* It lacks entries that the leader had ten seconds ago. */
+    CONSENSUS_STALLED, /* Its disk makes no progress. */
+    CONSENSUS_UNREACHABLE
 };
 enum consensus_health consensus_server_health(struct consensus *c, uint64_t raft_id);
 /* Whether its log is current, so that it can be part of a quorum. */

@@ -1,8 +1,8 @@
 /* The file PERMITS, and the image of it that the node works on.
  *
  * Workers write to the image for every request under a rate limit, so it must not be on a disk,
- * which can hang. It is in /dev/shm, where it also outlives a killed process, and a thread copies it
- * to the data directory. Without /dev/shm, a kill loses what a power cut would.
+ * which can hang. It is in /dev/shm, where it also outlives a killed process, and a thread copies
+ * it to the data directory. Without /dev/shm, a kill loses what a power cut would.
  * Thread: raft. */
 #ifndef NODE_GOV_PERMIT_FILE_H_
 #define NODE_GOV_PERMIT_FILE_H_

@@ -1,9 +1,9 @@
 /* What was used lately of each rate limit, where it survives this process: the next life of the
  * node takes over with it what this one held (permit_takeover.c).
  *
- * The rings of permits lie in shared memory (permit_file.h), so that counting there is no system call, and
- * what a killed process has counted is all there. Power cuts may take the last PERMIT_SAVE_MS of
- * it. Thread: raft, but for the rings. */
+ * The rings of permits lie in shared memory (permit_file.h), so that counting there is no system
+ * call, and what a killed process has counted is all there. Power cuts may take the last
+ * PERMIT_SAVE_MS of it. Thread: raft, but for the rings. */
 #ifndef NODE_GOV_PERMIT_STORE_H_
 #define NODE_GOV_PERMIT_STORE_H_
 

@@ -3,6 +3,7 @@
  * writes to files, as a frozen file system does. */
 #define _GNU_SOURCE
 #include <fcntl.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -21,7 +22,7 @@ static int is_set(const char *fault)
 static void wait_while(const char *fault, long max_ms)
 {
     for (long ms = 0; ms != max_ms && is_set(fault); ms += 50) {
-        usleep(50000);
+        (void)poll(NULL, 0, 50);
     }
 }
 
