@@ -13,7 +13,7 @@
 #include "base/prompt.h"
 #include "base/thread.h"
 
-#define QUEUE_BYTES   (1u << 20)
+#define QUEUE_BYTES    (1u << 20)
 #define QUEUE_FLUSH_MS 2000
 
 static char queue_ring[QUEUE_BYTES]; /* Whole lines. */
@@ -27,7 +27,8 @@ static struct {
     struct heartbeat *heartbeat;
     bool is_torn; /* A write has failed in the middle of a line. */
 } queue = {.mutex = PTHREAD_MUTEX_INITIALIZER,
-           .has_lines = PTHREAD_COND_INITIALIZER, .is_empty = PTHREAD_COND_INITIALIZER};
+           .has_lines = PTHREAD_COND_INITIALIZER,
+           .is_empty = PTHREAD_COND_INITIALIZER};
 
 static size_t queue_first_line_bytes(void)
 {

@@ -29,8 +29,10 @@ int owner_adopt(const char *dir, struct errmsg *err)
             return 0;
         }
     }
-    errmsg_set(err, "%s belongs to the user %u, and root cannot act as that user here; run this "
-               "command as that user", dir, (unsigned)st.st_uid);
+    errmsg_set(err,
+               "%s belongs to the user %u, and root cannot act as that user here; run this "
+               "command as that user",
+               dir, (unsigned)st.st_uid);
     return Q_EPERM;
 }
 
@@ -40,7 +42,8 @@ void owner_advise(const char *dir)
 
     if (stat(dir, &st) == 0 && st.st_uid == 0) {
         (void)printf("The files belong to root. If quorated runs as another user, first run:\n"
-                     "  chown -R USER: %s\n", dir);
+                     "  chown -R USER: %s\n",
+                     dir);
     }
 }
 
@@ -69,7 +72,9 @@ int owner_check(const char *dir, struct errmsg *err)
     if (!is_denied) {
         return 0;
     }
-    errmsg_set(err, "%s or files in it belong to another user: permission denied. As root, run: "
-               "chown -R %u:%u %s", dir, (unsigned)geteuid(), (unsigned)getegid(), dir);
+    errmsg_set(err,
+               "%s or files in it belong to another user: permission denied. As root, run: "
+               "chown -R %u:%u %s",
+               dir, (unsigned)geteuid(), (unsigned)getegid(), dir);
     return Q_EPERM;
 }

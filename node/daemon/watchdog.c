@@ -29,13 +29,12 @@ struct watchdog {
 /* Thread: raft. */
 static void watchdog_on_letter(struct letter *l)
 {
-    static const enum readiness by_standing[] = {
-        [STANDING_GOOD] = READINESS_READY,
-        [STANDING_BEHIND] = READINESS_BEHIND,
-        [STANDING_REMOVED] = READINESS_REMOVED,
-        [STANDING_REFUSED] = READINESS_REFUSED,
-        [STANDING_SUPERSEDED] = READINESS_SUPERSEDED,
-        [STANDING_OUTDATED] = READINESS_OUTDATED};
+    static const enum readiness by_standing[] = {[STANDING_GOOD] = READINESS_READY,
+                                                 [STANDING_BEHIND] = READINESS_BEHIND,
+                                                 [STANDING_REMOVED] = READINESS_REMOVED,
+                                                 [STANDING_REFUSED] = READINESS_REFUSED,
+                                                 [STANDING_SUPERSEDED] = READINESS_SUPERSEDED,
+                                                 [STANDING_OUTDATED] = READINESS_OUTDATED};
     struct watchdog *d = CONTAINER_OF(l, struct watchdog, letter);
     struct node *n = d->node;
     enum readiness stale = by_standing[standing_of(n->consensus)];

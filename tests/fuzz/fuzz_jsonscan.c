@@ -3,8 +3,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/body/jsonscan_i.h"
 #include "base/body/jsonscan.h"
+#include "base/body/jsonscan_i.h"
 #include "base/body/jsonvec.h"
 #include "base/check.h"
 #include "base/json.h"

@@ -18,8 +18,7 @@ static inline void prefix_kit_add_memo(struct prefix_request *q)
 }
 
 /* Parses @q without a memo, while the memo learns it, and once more. */
-static inline void prefix_kit_check(struct prefix_request q,
-                                    struct prefixes *ret)
+static inline void prefix_kit_check(struct prefix_request q, struct prefixes *ret)
 {
     ASSERT(prefixes_parse(&q, SIZE_MAX, ret));
     prefix_kit_add_memo(&q);
