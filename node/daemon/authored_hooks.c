@@ -9,6 +9,7 @@ int authored_hooks_open(struct node *n, const uint8_t master[32], void (*on_fata
                                      .mailbox = n->mailbox,
                                      .room_bytes = &n->disk.authored_room_bytes,
                                      .disk_tight = &n->disk.is_tight,
+                                     .is_gateway = n->cfg.role == CONFIG_ROLE_GATEWAY,
                                      .copy_bytes_per_s = n->cfg.records_repair_bytes,
                                      .on_fatal = on_fatal};
 

@@ -5,8 +5,8 @@
  *
  *     below the reserve          the disk caches are empty, and records are evicted
  *     below the floor            new records, dataset rows and scores are refused
- *     below `limits.disk_low`    model calls and most admin writes are refused, while there is still
- *                                room to settle what is in flight, and leadership is handed over
+ *     below `limits.disk_low`    model calls and most admin writes are refused, while there is
+ *                                room to settle what is in flight; leadership is handed over
  */
 #ifndef NODE_DISK_H_
 #define NODE_DISK_H_

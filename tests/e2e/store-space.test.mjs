@@ -67,3 +67,27 @@ test('datasets and scores are refused before model calls are', { timeout: 600000
   await c.until('scores are accepted again', async () => await metric(n, 'authored_refusing') === 0
     && (await call(c, n, b, '/api/public/scores', { traceId: 't', name: 's', value: 1 })).status === 200);
 });
+
+test('a gateway gives up its copy of datasets before its disk is low', { timeout: 600000 }, async (t) => {
+  const c = await Cluster.start({ nodes: 1, preset: 'lan' }), [server] = c.nodes, gateway = await c.addGateway('g1');
+  t.after(async () => {
+    if (gateway.process) await c.kill(gateway);
+    spawnSync('umount', [dataDir(c, gateway)]);
+    await c.stop();
+  });
+  await c.ready();
+  if (!await useVolume(c, gateway, '100m')) return t.skip('a small file system cannot be mounted here');
+  await c.apply({ kind: 'team', name: 'a', spec: {} });
+  const key = (await c.key({ team: 'a', can: ['read', 'prompts'] })).secret;
+  assert.equal((await call(c, server, key, '/api/public/v2/datasets', { name: 'gold' })).status, 200);
+  let count = 0;
+  while (!/do not fit this gateway/.test(c.log('g1'))) {
+    const statuses = await Promise.all([0, 1, 2, 3].map(() => addItem(c, server, key, `item-${count++}`, 60000)));
+    assert.deepEqual(statuses, [200, 200, 200, 200]);
+  }
+  await c.until('the copy is deleted', async () => await metric(gateway, 'authored_bytes') === 0);
+  assert.equal(await addItem(c, server, key, 'last', 60000), 200);
+  assert.equal((await call(c, gateway, key, '/api/public/dataset-items/last')).status, 200);
+  assert.equal(await chat(c, gateway, key), 200);
+  assert.doesNotMatch(c.log('g1'), /the disk is nearly full/);
+});

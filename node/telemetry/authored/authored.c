@@ -178,6 +178,7 @@ void authored_on_change(struct authored *a, const struct authored_change *c)
     }
     rowdb_change_copy(&change, &m->change, m->text);
     buf_deinit(&things);
+    m->what = a->is_given_up ? MESSAGE_SKIP : MESSAGE_CHANGE;
     a->seq = c->seq;
     atomic_fetch_add(&a->queued_bytes, m->change.rows.n);
     mailbox_send(a->mailbox, &m->letter);
@@ -332,6 +333,7 @@ static void authored_on_tick(struct timer *t)
     authored_release_jobs(a);
     authored_members_poll(a);
     authored_writes_tick(a);
+    authored_fit_gateway(a);
     authored_catch_up(a);
     authored_migrate(a);
     authored_expire(a);

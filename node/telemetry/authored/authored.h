@@ -62,6 +62,7 @@ struct authored_cfg {
     struct mailbox *mailbox;
     const _Atomic uint64_t *room_bytes; /* The disk space that new rows may take. */
     const _Atomic bool *disk_tight;     /* While it is set, nothing is copied from other nodes. */
+    bool is_gateway;                    /* Its copy is given up when it does not fit. */
     uint64_t copy_bytes_per_s;          /* Above 0. */
     void (*on_fatal)(const char *why);  /* A write has failed. Must not return. Thread: any. */
 };

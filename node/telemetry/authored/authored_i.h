@@ -78,6 +78,7 @@ struct authored {
     struct timer tick;
     struct authored_job sync;
     bool syncing;
+    bool is_given_up; /* This gateway stores no rows, for lack of space. */
     struct rowdb_status reported;
     struct authored_peer peers[MEMBERS_MAX];
 
@@ -146,7 +147,8 @@ void authored_migrate(struct authored *a); /* Starts or resumes, if that is need
 bool authored_migrate_is_reading(const struct authored *a);
 
 /* upkeep.c */
-void authored_upkeep(struct authored *a); /* Call this once a tick. Thread: authored. */
+void authored_upkeep(struct authored *a);      /* Call this once a tick. Thread: authored. */
+void authored_fit_gateway(struct authored *a); /* Call this once a tick. */
 int authored_accept_loss(struct authored_job *j, struct errmsg *err); /* A job's run(). */
 bool authored_is_stalled(const struct authored *a); /* The store's thread hangs on its disk. */
 uint64_t authored_room(const struct authored *a);   /* The bytes of new rows that fit here. */

@@ -177,7 +177,7 @@ static void catch_up_next(struct timer *t)
     if (authored_is_alone(c->job.a)) {
         c->job.run = authored_accept_loss;
         c->job.done = catch_up_on_accepted;
-    } else if (atomic_load(c->job.a->cfg.disk_tight)) {
+    } else if (c->job.a->is_given_up || atomic_load(c->job.a->cfg.disk_tight)) {
         timer_start(t, AUTHORED_TICK_MS);
         return;
     } else {

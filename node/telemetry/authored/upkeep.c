@@ -5,6 +5,7 @@
 
 #include "base/heartbeat.h"
 #include "base/log.h"
+#include "base/mem.h"
 #include "base/metrics.h"
 #include "node/telemetry/authored/authored_i.h"
 #include "storage/files.h"
@@ -13,6 +14,8 @@
 #define UPKEEP_SCRUB_MS    86400000
 #define UPKEEP_QUEUE_BYTES (32u << 20)
 #define UPKEEP_ASIDE_BYTES (1u << 30) /* With less room, a damaged store is not kept. */
+/* The least room with which a gateway keeps its copy: what may arrive between two ticks. */
+#define UPKEEP_GATEWAY_BYTES (6u << 20)
 /* A row is written to the Raft log and to the store, each with a write-ahead log. */
 #define UPKEEP_AMPLIFICATION 4
 
@@ -64,7 +67,39 @@ int authored_accept_loss(struct authored_job *j, struct errmsg *err)
     return 0;
 }
 
+static int upkeep_discard(struct authored_job *j, struct errmsg *err)
+{
+    authored_check(j->a, rowdb_discard(j->a->db, err), err);
+    return 0;
+}
+
 /* --- Thread: raft --- */
+
+static void upkeep_on_discarded(struct authored_job *j)
+{
+    mem_free(j);
+}
+
+/* No write waits for a gateway's disk, and a gateway can read from the servers. It copies again
+ * only if all rows fit with room to spare, so that it does not start over and over. */
+void authored_fit_gateway(struct authored *a)
+{
+    const struct authored_job discard = {.run = upkeep_discard, .done = upkeep_on_discarded};
+    const uint64_t room = authored_room(a);
+
+    if (a->cfg.is_gateway && !a->is_given_up && room < UPKEEP_GATEWAY_BYTES &&
+        rowdb_status(a->db).bytes > 0) {
+        LOG_WARN("datasets and scores do not fit this gateway's disk; it reads them from servers");
+        a->is_given_up = true;
+        authored_run(a, mem_dup(&discard, sizeof discard));
+        return;
+    }
+    for (size_t i = 0; a->is_given_up && i < ARRAY_LEN(a->peers); i++) {
+        const struct authored_peer *p = &a->peers[i];
+        a->is_given_up = p->heard_ms == 0 || p->status.state != AUTHORED_COMPLETE ||
+                         room < p->status.bytes + UPKEEP_GATEWAY_BYTES;
+    }
+}
 
 bool authored_is_stalled(const struct authored *a)
 {

@@ -181,6 +181,22 @@ int rowdb_survive(struct rowdb *db, int rv, struct errmsg *err)
     return rv != 0 ? Q_EIO : 0;
 }
 
+int rowdb_discard(struct rowdb *db, struct errmsg *err)
+{
+    const uint64_t seq = db->seq;
+    int rv;
+
+    if (db->kv == NULL) {
+        return 0;
+    }
+    rv = rowdb_move_aside(db, "damaged", err);
+    kv_destroy(rowdb_aside(db, "damaged"));
+    db->seq = seq;
+    rowdb_restart_copy(db);
+    rv = rv != 0 ? rv : rowdb_create(db, err);
+    return rv != 0 ? rv : rowdb_commit(db, true, err);
+}
+
 void rowdb_completed(struct rowdb *db)
 {
     kv_destroy(rowdb_aside(db, "damaged"));

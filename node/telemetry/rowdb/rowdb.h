@@ -62,6 +62,8 @@ int rowdb_sync(struct rowdb *db, struct errmsg *err);
 int rowdb_tick(struct rowdb *db, struct errmsg *err);
 /* Checks about @bytes more of the files. Returns 1 if more remain, 0 at the end, or an error. */
 int rowdb_scrub(struct rowdb *db, size_t bytes, struct errmsg *err);
+/* Deletes all files, and goes on as an empty, incomplete store. */
+int rowdb_discard(struct rowdb *db, struct errmsg *err);
 /* Declares an incomplete store complete, because there is no better one, and syncs. */
 int rowdb_accept(struct rowdb *db, struct errmsg *err);
 /* Declares the rows to be the complete state at @seq of a new cluster, and syncs. */
