@@ -453,6 +453,11 @@ static void compaction_on_document(void *state, struct body_document *doc)
 {
     struct buf out;
 
+    /* Members that another filter has added appear only in the written text. */
+    if (body_document_tree(doc) != NULL && body_tree_is_dirty(body_document_tree(doc))) {
+        body_document_write(doc);
+        body_document_reset(doc);
+    }
     compaction_convert(state, body_document_root(doc), &out);
     if (out.n > 0) {
         body_document_replace(doc, buf_slice(&out));
