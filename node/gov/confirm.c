@@ -5,7 +5,8 @@
 #include "base/mem.h"
 #include "node/gov/lease/manager.h"
 
-#define CONFIRM_LOOK_MS 10 /* A large view is built in slices, and nobody tells of their end. */
+#define CONFIRM_LOOK_MS \
+    10 /* A large view is built in slices, and its completion is not signalled. */
 
 struct confirm_member {
     struct confirm *all;

@@ -1,4 +1,4 @@
-/* What the daemon tells consensus about feature levels. Thread: raft. */
+/* What the daemon reports to consensus about feature levels. Thread: raft. */
 #ifndef RAFT_ANNOUNCE_H_
 #define RAFT_ANNOUNCE_H_
 

@@ -39,7 +39,7 @@ void consensus_call(struct consensus *c, struct consensus_call *k)
         wire_call(&b, WIRE_CALL, &m);
     }
     if (b.n == 0 || c->stopping || !call_send(c, k->to, buf_slice(&b))) {
-        k->until_ms = 0; /* Told at the next sweep: never before this returns. */
+        k->until_ms = 0; /* The callback runs at the next sweep, never inside this call. */
     }
     buf_deinit(&b);
 }
@@ -51,7 +51,7 @@ void consensus_answer(struct consensus *c, const struct consensus_called *q, int
     struct buf b;
 
     if (c->stopping || answer.n > WIRE_CALL_BYTES_MAX) {
-        return; /* It is not heard any more, or finds that nothing came. */
+        return; /* The caller has gone, or will time out. */
     }
     buf_init(&b, WIRE_CALL_BYTES_MAX + 4096);
     wire_call(&b, WIRE_CALL_ANSWER, &m);

@@ -248,7 +248,7 @@ static void consensus_inbound_lost(void *ctx, raft_id id)
 static const struct peers_ops consensus_peers_ops = {
     .hello = members_on_hello,
     .frame = consensus_on_frame,
-    .told = members_on_told,
+    .told = members_on_notice,
     .up = consensus_peer_up,
     .down = consensus_peer_down,
     .inbound_lost = consensus_inbound_lost,

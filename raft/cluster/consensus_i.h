@@ -143,7 +143,7 @@ struct follow { /* Of a gateway. */
 
 struct standing_facts {
     raft_index committed; /* The highest index that this node has heard to be committed, */
-    uint64_t heard_ms;    /* and when it last heard one. */
+    uint64_t contact_ms;    /* and when it last heard one. */
     raft_index target;    /* What was committed at @target_ms. */
     uint64_t target_ms;
     bool is_behind;
@@ -361,7 +361,7 @@ bool transfer_to_any(struct consensus *c);            /* False if no other voter
 /* stall.c */
 void stall_sweep(struct consensus *c);
 void stall_refuse(struct consensus *c, struct inbound *from); /* Answers its hello. */
-void stall_on_told(struct consensus *c, struct peer *by, const struct wire_frame *f);
+void stall_on_notice(struct consensus *c, struct peer *by, const struct wire_frame *f);
 /* revert.c */
 void revert_on_seen(struct consensus *c, const struct wire_seen *m);
 bool revert_is_catching_up(const struct consensus *c);
@@ -461,10 +461,10 @@ bool members_heard(struct consensus *c, raft_id id);  /* Leader: it answers us. 
 bool members_is_dead(struct consensus *c, raft_id id, uint64_t ms);
 /* members_hello.c */
 const char *members_on_hello(void *ctx, struct inbound *from, const struct wire_hello *h);
-void members_on_told(void *ctx, struct peer *by, const struct wire_frame *f);
+void members_on_notice(void *ctx, struct peer *by, const struct wire_frame *f);
 /* @addr is that of the member named @by, or "". */
-void members_told(struct consensus *c, struct slice by, const char *addr,
-                  const struct wire_frame *f);
+void members_take_notice(struct consensus *c, struct slice by, const char *addr,
+                         const struct wire_frame *f);
 void members_forget(struct consensus *c);
 /* autopilot.c */
 void autopilot_duty(struct consensus *c);

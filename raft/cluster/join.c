@@ -162,7 +162,7 @@ static void join_on_frame(struct peer_call *k, const struct wire_frame *f)
     if (f->type == WIRE_HELLO && c->join_hello) {
         join_on_hello(c, k->stream, f->body);
     } else if (c->join_hello) {
-        members_told(c, stream_peer_name(k->stream), "", f);
+        members_take_notice(c, stream_peer_name(k->stream), "", f);
     } else if (f->type == WIRE_JOIN_REPLY && wire_read_join_reply(f->body, NULL, &r) == 0) {
         join_on_reply(c, &r);
     }

@@ -1,4 +1,4 @@
-/* Who is let in when it says hello, and who is told that it is no member any more. */
+/* Decides which nodes are admitted at their hello, and which are notified of their removal. */
 #include <stdio.h>
 #include <string.h>
 
@@ -38,8 +38,8 @@ static bool members_may_stay(struct consensus *c, const struct inbound *i, raft_
     return !i->is_gateway && fsm_member_forgotten(c->fsm, slice_str(i->name), id);
 }
 
-/* A cluster that has just begun has no identity for a moment, and nobody else is in it: whoever
- * has one is of another, and may know us under a raft id that we have again. */
+/* A cluster that has just begun has no identity for a moment, and nobody else is in it: any node
+ * that has one is of another, and may know us under a raft id that we have again. */
 static bool members_is_stranger(const struct consensus *c, const struct wire_hello *h)
 {
     return h->uuid.n == 16 && (!c->has_uuid || memcmp(h->uuid.p, c->uuid, 16) != 0);
@@ -105,10 +105,10 @@ const char *members_on_hello(void *ctx, struct inbound *from, const struct wire_
     return m == NULL && h->sender != WIRE_SERVER ? "" : NULL;
 }
 
-/* The link's certificate says who told us: a member. What is gone never comes back, so nothing that
- * is late or old can be wrong about it. What is only forgotten asks the leader. */
-void members_told(struct consensus *c, struct slice by, const char *addr,
-                  const struct wire_frame *f)
+/* The link's certificate shows that the notice is from a member. What is gone never comes back, so
+ * nothing that is late or old can be wrong about it. What is only forgotten asks the leader. */
+void members_take_notice(struct consensus *c, struct slice by, const char *addr,
+                         const struct wire_frame *f)
 {
     struct wire_join_reply refusal;
     struct wire_gone gone;
@@ -140,10 +140,10 @@ void members_told(struct consensus *c, struct slice by, const char *addr,
     members_leave(c, why);
 }
 
-void members_on_told(void *ctx, struct peer *by, const struct wire_frame *f)
+void members_on_notice(void *ctx, struct peer *by, const struct wire_frame *f)
 {
-    stall_on_told(ctx, by, f);
-    members_told(ctx, slice_str(by->name), by->addr, f);
+    stall_on_notice(ctx, by, f);
+    members_take_notice(ctx, slice_str(by->name), by->addr, f);
 }
 
 static bool members_has_gone(struct consensus *c, const char *name, raft_id id)
@@ -159,7 +159,7 @@ static bool members_is_awaited(struct consensus *c, const struct peer *p)
            (members_linked(c, p->id) || p->id == c->follow.leader);
 }
 
-/* Links to those who are gone end; those that they have to us too, when they have been told. */
+/* Closes the links to removed members, and their links to this node once they are notified. */
 void members_forget(struct consensus *c)
 {
     LIST_EACH_SAFE (it, &c->peers.inbounds) {

@@ -1,4 +1,4 @@
-/* Walks through the addresses of cluster.join. A name is resolved anew in every round, and each of
+/* Walks through the addresses of cluster.join. A name is resolved again in every round, and each of
  * its addresses gets a turn: a headless service lists all servers, often this one first. */
 #include <stdio.h>
 

@@ -12,10 +12,10 @@
 #include "base/plant.h"
 #include "raft/cluster/consensus_i.h"
 
-#define STALL_LEVEL    8
-#define STALL_PROBE_MS 300
-#define STALL_GAP_MS   500  /* A longer gap between two sweeps was a pause of this process. */
-#define STALL_TOLD_MS  5000 /* Peers dial, and are refused, at least every two seconds. */
+#define STALL_LEVEL     8
+#define STALL_PROBE_MS  300
+#define STALL_GAP_MS    500  /* A longer gap between two sweeps was a pause of this process. */
+#define STALL_NOTICE_MS 5000 /* Peers dial, and are refused, at least every two seconds. */
 
 /* The only voter goes on leading, so that it can still answer reads. */
 static void stall_step_down(struct consensus *c)
@@ -91,7 +91,7 @@ void stall_refuse(struct consensus *c, struct inbound *from)
     }
 }
 
-void stall_on_told(struct consensus *c, struct peer *by, const struct wire_frame *f)
+void stall_on_notice(struct consensus *c, struct peer *by, const struct wire_frame *f)
 {
-    by->stalled_until_ms = f->type == WIRE_STALLED ? loop_now_ms(c->loop) + STALL_TOLD_MS : 0;
+    by->stalled_until_ms = f->type == WIRE_STALLED ? loop_now_ms(c->loop) + STALL_NOTICE_MS : 0;
 }

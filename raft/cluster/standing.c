@@ -5,8 +5,8 @@
 #include "base/log.h"
 #include "raft/cluster/consensus_i.h"
 
-#define STANDING_BEHIND_MS 10000 /* Several syncs of a busy disk fit in. */
-#define STANDING_HEARD_MS  3000
+#define STANDING_BEHIND_MS  10000 /* Several syncs of a busy disk fit in. */
+#define STANDING_CONTACT_MS 3000
 /* A refusal must last this long. A cluster that a server has founded by mistake ends sooner, and a
  * forgotten member is admitted again sooner. */
 #define STANDING_DOUBT_MS 3000
@@ -24,7 +24,7 @@ void standing_on_message(struct consensus *c, const struct raft_message *m)
         return;
     }
     s->committed = committed > s->committed ? committed : s->committed;
-    s->heard_ms = loop_now_ms(c->loop);
+    s->contact_ms = loop_now_ms(c->loop);
 }
 
 void standing_on_refusal(struct consensus *c, struct slice by, const struct wire_join_reply *r)
@@ -58,14 +58,14 @@ void standing_on_refusal(struct consensus *c, struct slice by, const struct wire
 static void standing_measure_lag(struct consensus *c, uint64_t now)
 {
     struct standing_facts *s = &c->standing;
-    const bool hears = c->install != NULL || now < s->heard_ms + STANDING_HEARD_MS;
+    const bool has_contact = c->install != NULL || now < s->contact_ms + STANDING_CONTACT_MS;
 
     if (engine_applied(c->engine) >= s->target) {
         s->is_behind = s->is_behind && now >= s->target_ms + STANDING_BEHIND_MS &&
                        engine_applied(c->engine) < s->committed;
         s->target = s->committed;
         s->target_ms = now;
-    } else if (!hears && !s->is_behind) {
+    } else if (!has_contact && !s->is_behind) {
         s->target_ms = now;
     } else if (now >= s->target_ms + STANDING_BEHIND_MS) {
         s->is_behind = true;

@@ -1,4 +1,4 @@
-/* Tells whether this node's copy of the state is stale for a reason of its own, as opposed to a
+/* Decides whether this node's copy of the state is stale for a reason of its own, as opposed to a
  * missing leader. Thread: raft. */
 #ifndef RAFT_CLUSTER_STANDING_H_
 #define RAFT_CLUSTER_STANDING_H_
@@ -7,7 +7,7 @@ struct consensus;
 
 enum standing {
     STANDING_GOOD,
-    STANDING_BEHIND,     /* It hears of committed entries, and does not apply them in time. */
+    STANDING_BEHIND,     /* It knows of committed entries, but does not apply them in time. */
     STANDING_REMOVED,    /* It is no member any more. */
     STANDING_REFUSED,    /* Its own cluster refuses its links. */
     STANDING_SUPERSEDED, /* A cluster with another identity has taken the place of its own. */

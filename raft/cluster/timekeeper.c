@@ -289,7 +289,8 @@ static void timekeeper_report(struct consensus *c, const struct reading *r)
     buf_deinit(&hello);
 }
 
-/* Until a leader is heard, the cluster's time is only known to be no earlier than the ledger's. */
+/* Until a leader is in contact, the cluster's time is only known to be no earlier than the
+ * ledger's. */
 static int64_t timekeeper_offset(const struct timekeeper *k, const struct reading *r)
 {
     return k->ledger_ms != 0 && (k->is_synced || k->offset_ms > r->own) ? k->offset_ms : r->own;

@@ -12,10 +12,10 @@
 /* --- operations: the body of CMD_PERMITS --- */
 enum permit_what {
     PERMIT_SHARE = 1, /* A node reports R; @g more are granted as far as there are any. */
-    PERMIT_CUT = 2,   /* Unheard for too long: down to its floor, if it is still as @ver. */
-    PERMIT_CLOSE = 3, /* Of a life that is over, and its last use has cooled: gone. */
+    PERMIT_CUT = 2,   /* Silent for too long: down to its floor, if it is still as @ver. */
+    PERMIT_CLOSE = 3, /* Of an incarnation that has ended, and its last use has cooled: gone. */
     PERMIT_LEARN = 4, /* A provider takes @g of a model: @pool is a KIND_MODEL's. */
-    /* The node's present life takes over what its lives from number @epoch on hold, @g of it at
+    /* The node's current incarnation takes over what those from number @epoch on hold, @g of it at
      * most: so much was used. The rest is everybody's. From CMD_LEVEL_MOVE on. */
     PERMIT_MOVE = 5
 };
@@ -34,8 +34,8 @@ struct permit_op {
 /* --- operations: the body of CMD_BREAKERS --- */
 enum breaker_what {
     BREAKER_TRIP = 1,
-    BREAKER_PROBE = 2, /* @node gets a token, when it is time; with @good it is urgent. */
-    BREAKER_TOLD = 3,  /* How the probe with @token went. */
+    BREAKER_PROBE = 2,  /* @node gets a token, when it is time; with @good it is urgent. */
+    BREAKER_PROBED = 3, /* How the probe with @token went. */
     BREAKER_CLOSE = 4
 };
 struct breaker_op {

@@ -234,8 +234,8 @@ static const struct stream_ops inbound_stream_ops = {.on_open = inbound_on_open,
                                                      .on_eof = peer_on_eof,
                                                      .on_close = inbound_on_close};
 
-/* The oldest connection that has not said who it is makes room, so that strangers cannot keep the
- * members out. */
+/* The oldest connection that has not identified itself makes room, so that strangers cannot keep
+ * the members out. */
 static bool inbound_take_descriptor(struct peers *all)
 {
     if (descriptors_take(DESCRIPTORS_PEER)) {

@@ -1,5 +1,5 @@
-/* The frames by which nodes introduce themselves, join and are told to go. Older programs send
- * fewer fields. */
+/* The frames by which nodes introduce themselves, join and learn of their removal. Older programs
+ * send fewer fields. */
 #include "raft/link/wire.h"
 #include "raft/link/wire_i.h"
 

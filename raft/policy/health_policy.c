@@ -518,9 +518,10 @@ static void health_hear_cell(struct health_policy *p, const struct member *m,
     }
     b = c->token != 0 ? breaker_get(p->f, breaker_key(key, c->cell, m->region)) : NULL;
     if (b != NULL && b->token == c->token) {
-        health_propose(
-            p, (struct breaker_op){
-                   .what = BREAKER_TOLD, .key = b->key, .token = c->token, .good = c->token_good});
+        health_propose(p, (struct breaker_op){.what = BREAKER_PROBED,
+                                              .key = b->key,
+                                              .token = c->token,
+                                              .good = c->token_good});
     }
 }
 

@@ -195,7 +195,7 @@ static void permit_tell(struct permit_policy *p, struct permit_demand_pool *dp,
     const struct permit_answer a = {.inc = d->inc, .grants = &g, .n = 1};
 
     g.due = d->is_short ? d->target : PERMIT_MAX; /* It may want more by now: that is still open. */
-    d->told_ms = now_ms;
+    d->reported_ms = now_ms;
     p->ops->answer(p->arg, d->node, &a);
 }
 
@@ -308,7 +308,7 @@ static void permit_caps(struct permit_policy *p, struct permit_demand_pool *dp,
         int64_t cap = lack && has > all[i]->target ? all[i]->target : -1;
         bool dry = all[i]->want > has && all[i]->target <= has; /* Told, so that nobody waits. */
         all[i]->cap = cap;
-        if ((cap >= 0 || dry) && now_ms - all[i]->told_ms >= PERMIT_TELL_MS) {
+        if ((cap >= 0 || dry) && now_ms - all[i]->reported_ms >= PERMIT_TELL_MS) {
             permit_tell(p, dp, all[i], now_ms);
         }
     }

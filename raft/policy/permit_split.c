@@ -2,7 +2,7 @@
 
 #include "base/money.h"
 
-#define PERMIT_AMPLE_MS 60000 /* Spare permits of windows up to that are lent without need. */
+#define PERMIT_SPARE_MS 60000 /* Spare permits of windows up to that are lent without need. */
 #define PERMIT_STILL    8     /* A part that differs by less than an eighth stays where it is. */
 
 /* Each its floor as far as it wants it; what is left by what they want beyond that, so that a
@@ -53,15 +53,15 @@ static void permit_settle_down(struct permit_demand **all, size_t n)
 }
 
 /* What nobody wants now, where it is soon free again: half of it goes to those who want some. */
-static void permit_ample(const struct permit_pool *pool, struct permit_demand **all, size_t n,
-                         int64_t left)
+static void permit_lend_spare(const struct permit_pool *pool, struct permit_demand **all, size_t n,
+                              int64_t left)
 {
     size_t wanting = 0;
 
     for (size_t i = 0; i < n; i++) {
         wanting += all[i]->want > 0;
     }
-    if (wanting == 0 || permit_window_ms(pool->meter) > PERMIT_AMPLE_MS) {
+    if (wanting == 0 || permit_window_ms(pool->meter) > PERMIT_SPARE_MS) {
         return;
     }
     for (size_t i = 0; i < n; i++) {
@@ -85,5 +85,5 @@ void permit_split(const struct permit_pool *pool, struct permit_demand **all, si
     if (short_of) {
         permit_settle_down(all, n);
     }
-    permit_ample(pool, all, n, usable - wanted);
+    permit_lend_spare(pool, all, n, usable - wanted);
 }

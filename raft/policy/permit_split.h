@@ -11,7 +11,7 @@ struct permit_demand { /* What one node wants of one pool. */
     uint32_t inc;
     uint64_t epoch;
     int64_t R, want;
-    uint64_t told_ms;
+    uint64_t reported_ms;
     const struct permit_share *share; /* During a decision; NULL if it has none. */
     int64_t target, cap;
     bool is_short; /* The target is less than it wanted when that was decided. */

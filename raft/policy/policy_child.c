@@ -7,7 +7,7 @@
 #include "raft/policy/policy_i.h"
 #include "raft/state/child/child_tree.h"
 
-#define CHILD_AMPLE_PERCENT 5 /* Of what is left in a tree, its nodes may hold so much unused. */
+#define CHILD_SPARE_PERCENT 5 /* Of what is left in a tree, its nodes may hold so much unused. */
 #define CHILD_PRESSED_MS    (2 * POLICY_RECALL_MS)
 
 bool policy_is_child(const struct account_view *v)
@@ -75,7 +75,7 @@ bool policy_is_pressed(struct policy *p, const struct policy_acct *a, uint64_t n
     return false;
 }
 
-i128 policy_child_ample(struct policy *p, uint64_t no)
+i128 policy_child_spare(struct policy *p, uint64_t no)
 {
     const struct child_tree tree = fsm_children(p->f);
     i128 share = CHILD_AMOUNT_MAX;
@@ -85,7 +85,7 @@ i128 policy_child_ample(struct policy *p, uint64_t no)
         const struct child_sums total = child_tree_total(&n);
         share = i128_min(share, (n.own.amount - total.firm) / i128_max(1, total.keys));
     }
-    return i128_max(0, share) * CHILD_AMPLE_PERCENT / 100 / policy_members(p);
+    return i128_max(0, share) * CHILD_SPARE_PERCENT / 100 / policy_members(p);
 }
 
 /* Calls @each for the account of the child @no, and for those below it. */
@@ -108,7 +108,7 @@ static void policy_child_recall_one(struct policy *p, uint64_t acct, uint64_t no
     policy_recall_holders(p, acct, slice_of(NULL, 0), now_ms);
 }
 
-static void policy_child_tell_one(struct policy *p, uint64_t acct, uint64_t now_ms)
+static void policy_child_notify_one(struct policy *p, uint64_t acct, uint64_t now_ms)
 {
     (void)now_ms;
     policy_tell_account(p, acct);
@@ -159,6 +159,6 @@ void policy_child_applied(struct policy *p, const struct cmd *c, const struct fs
             policy_press(p, r->revision, now_ms);
         }
     } else if (r->status == 0 && cmd.op == CHILD_TOP_UP && cmd.amount > 0) {
-        policy_child_each(p, r->revision, now_ms, policy_child_tell_one);
+        policy_child_each(p, r->revision, now_ms, policy_child_notify_one);
     }
 }

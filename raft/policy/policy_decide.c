@@ -234,7 +234,7 @@ static i128 policy_left(const struct account_view *v)
 i128 policy_ample(struct policy *p, const struct account_view *v)
 {
     if (policy_is_child(v)) {
-        return policy_child_ample(p, v->acct);
+        return policy_child_spare(p, v->acct);
     }
     return policy_left(v) * POLICY_AMPLE_PERCENT / 100 / policy_members(p);
 }
@@ -271,7 +271,7 @@ static i128 policy_size(struct policy *p, const struct policy_acct *a,
         return 0;
     }
     if (a->of_child_key) {
-        want = i128_min(ask, i128_max(0, policy_child_ample(p, a->id) - d->free - d->proposed));
+        want = i128_min(ask, i128_max(0, policy_child_spare(p, a->id) - d->free - d->proposed));
         return want > need && want <= avail ? want : policy_exact(d, need, avail);
     }
     if (cap < d->wmax) {

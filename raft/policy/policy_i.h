@@ -127,7 +127,7 @@ void policy_tell_account(struct policy *p, uint64_t acct);
 /* policy_child.c */
 bool policy_is_child(const struct account_view *v);
 i128 policy_child_avail(struct policy *p, const struct policy_acct *a, uint64_t now_ms);
-i128 policy_child_ample(struct policy *p, uint64_t no); /* What one node may hold unused. */
+i128 policy_child_spare(struct policy *p, uint64_t no); /* What one node may hold unused. */
 /* Presses the highest account that lacks @need while others hold its credit. False if none does. */
 bool policy_child_press(struct policy *p, uint64_t no, i128 need, uint64_t now_ms);
 /* These two take any account. */

@@ -1,4 +1,4 @@
-/* When the leader last heard of each node, and the fences that follow from silence. */
+/* The leader's last contact with each node, and the fences that follow from silence. */
 #include "base/mem.h"
 #include "raft/policy/policy_i.h"
 

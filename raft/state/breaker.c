@@ -180,7 +180,7 @@ static void breaker_apply_op(struct fsm *f, const struct breaker_op *op)
     case BREAKER_PROBE:
         changed = old != NULL && breaker_probe(f, &b, op);
         break;
-    case BREAKER_TOLD:
+    case BREAKER_PROBED:
         changed = old != NULL && b.token != 0 && b.token == op->token;
         if (changed) {
             breaker_tell(f, &b, op->good);

@@ -13,10 +13,10 @@
 #include "raft/state/ledger.h"
 
 #define CHILD_LINGER_MS   10000           /* Its bill can be read for so long after its end. */
-#define CHILD_PRESUMED_MS (3600ll * 1000) /* A lost node has so long to tell what it spent. */
+#define CHILD_PRESUMED_MS (3600ll * 1000) /* A lost node has this long to report what it spent. */
 #define CHILD_RETRY_MS    2000
 #define CHILD_SWEEP_MAX   1024 /* For each command. */
-#define CHILD_LIFE_MS     (24ll * 3600 * 1000)
+#define CHILD_LIFETIME_MS (24ll * 3600 * 1000)
 
 static_assert(CHILD_DEPTH_MAX == KEY_DEPTH_MAX, "a key's delegate_depth fits into a path");
 
@@ -210,17 +210,17 @@ void fsm_child_follow_root(struct fsm *f, struct slice name, const struct spec_k
 
 /* --- commands --- */
 
-/* Sets the expiry of @c to @life_ms from now, within what its root or its login allows. */
+/* Sets the expiry of @c to @lifetime_ms from now, within what its root or its login allows. */
 static void child_set_expiry(const struct fsm *f, struct child *c, const struct spec_key *root,
-                             int64_t life_ms)
+                             int64_t lifetime_ms)
 {
     const bool is_top = c->n_path == 1;
     const int64_t until_ms = is_top ? fsm_child_root_until(root, c->marks.root_mac) : INT64_MAX;
 
-    if (is_top && c->person.n > 0 && life_ms > CHILD_LOGIN_LIFE_MS_MAX) {
-        life_ms = CHILD_LOGIN_LIFE_MS_MAX;
+    if (is_top && c->person.n > 0 && lifetime_ms > CHILD_LOGIN_LIFETIME_MS_MAX) {
+        lifetime_ms = CHILD_LOGIN_LIFETIME_MS_MAX;
     }
-    c->expires_ms = f->s.now_ms + life_ms < until_ms ? f->s.now_ms + life_ms : until_ms;
+    c->expires_ms = f->s.now_ms + lifetime_ms < until_ms ? f->s.now_ms + lifetime_ms : until_ms;
 }
 
 /* Finds the caller's root, and its own record if it is a child. Fails unless it may delegate. */
@@ -300,8 +300,8 @@ static struct child child_draft(struct fsm *f, const struct child_cmd *cmd,
     c.team = root->team;
     c.created_ms = f->s.now_ms;
     c.expires_ms = 0;
-    if (c.n_path == 1 || cmd->life_ms != 0) {
-        child_set_expiry(f, &c, root, cmd->life_ms != 0 ? cmd->life_ms : CHILD_LIFE_MS);
+    if (c.n_path == 1 || cmd->lifetime_ms != 0) {
+        child_set_expiry(f, &c, root, cmd->lifetime_ms != 0 ? cmd->lifetime_ms : CHILD_LIFETIME_MS);
     }
     c.top_ups = SLICE("");
     c.paid = 0;
@@ -403,8 +403,8 @@ static void child_top_up(struct fsm *f, const struct child_cmd *cmd, struct fsm_
         at.a.base = at.w.limit = at.a.base + cmd->amount;
         ledger_save(f, &at);
         fsm_child_pay(f, &c, cmd->amount);
-        if (cmd->life_ms != 0) {
-            child_set_expiry(f, &c, &root.key, cmd->life_ms);
+        if (cmd->lifetime_ms != 0) {
+            child_set_expiry(f, &c, &root.key, cmd->lifetime_ms);
         }
         child_update(f, &c);
     }

@@ -331,7 +331,7 @@ void fsm_margin_sweep(struct fsm *f)
         return;
     }
     for (struct condition c = {0}; margin_next_condition(f, &provider, &c);) {
-        if (f->s.now_ms - c.since_ms >= MARGIN_LIFE_MS) {
+        if (f->s.now_ms - c.since_ms >= MARGIN_LIFETIME_MS) {
             c.key = arena_slice(&f->arena, c.key); /* It must outlive its record. */
             margin_end(f, provider, c.key);
         }

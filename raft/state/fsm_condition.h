@@ -9,7 +9,7 @@
 #define CONDITIONS_MAX 1000 /* Active conditions of one resource. Further ones are refused. */
 
 struct condition {
-    struct slice key;     /* Tells the conditions of one resource apart. It may be "". */
+    struct slice key;     /* Distinguishes the conditions of one resource. It may be "". */
     struct slice details; /* A JSON object, as it was when the condition began. */
     int64_t since_ms;
 };
@@ -33,10 +33,10 @@ void fsm_condition_drop(struct fsm *f, enum kind kind, struct slice name);
  *
  *   {"provider": "p", "model": "m", "key": "ID", "margin": {"usd": "0.02", "tokens": "300"}}
  *
- * The command that raises it also names the `account` and the `overrun`, for the event.
- * It only grows, and ends MARGIN_LIFE_MS after it last did, with its provider, or by a reset. */
-#define MARGIN_LIFE_MS    (24ll * 3600 * 1000)
-#define MARGIN_AMOUNT_MAX ((i128)1000 * PUSD_PER_USD)
+ * The command that raises it also names the `account` and the `overrun`, for the event. It only
+ * grows, and ends MARGIN_LIFETIME_MS after it last did, with its provider, or by a reset. */
+#define MARGIN_LIFETIME_MS (24ll * 3600 * 1000)
+#define MARGIN_AMOUNT_MAX  ((i128)1000 * PUSD_PER_USD)
 
 struct margin {
     struct slice provider, model;

@@ -3,9 +3,9 @@
  *   devs        {match: {team: dev}, each: user, limit: 20}     holds nothing itself
  *   devs/alice  {match: {team: dev, user: alice}, limit: 20, of: devs}     an ordinary one
  *
- * A node that meets a new value asks for its child (CMD_EACH) and lets the request wait. Whoever
- * asks second finds it. The child is made of the other as that stands when the command is applied,
- * and follows it: a change, and its end, go over all children in the same command.
+ * A node that meets a new value asks for its child (CMD_EACH) and lets the request wait. A second
+ * node finds it already there. The child is made of the other as that stands when the command is
+ * applied, and follows it: a change, and its end, go over all children in the same command.
  *
  * A child that is idle ends. Its account is frozen like that of a budget which was deleted: credit
  * comes back, the sum counts on until the window is over, and the nodes forget it. When the value
@@ -479,8 +479,8 @@ int ledger_each_check(const struct fsm *f, struct slice name, const struct spec_
     return 0;
 }
 
-/* An overrun is told again by the REGISTER that ends its life: unless the account has gone (@all)
- * its lease must be there to tell that it is posted. */
+/* An overrun is reported again by the REGISTER that closes its incarnation: unless the account has
+ * gone (@all) its lease must be there to show that it is posted. */
 static void each_drop_leases(struct fsm *f, const struct ledger_account *a, bool all)
 {
     uint32_t wid = a->cur.wid;

@@ -1,5 +1,6 @@
 /* What a change means to the ways of requests: routes lead to routes, and teams and keys require
- * labels of whoever answers. What could never work is refused, with the field and the reason. */
+ * labels of the provider that responds. What could never work is refused, with the field and the
+ * reason. */
 #include <stdio.h>
 
 #include "raft/state/fsm_i.h"

@@ -2,7 +2,7 @@
  *
  *   hash(no) = SHA-256(hash(before no) | text(no))
  *
- * so that one that was changed, left out or put in is found by whoever has the texts and the hashes
+ * so that one that was changed, left out or put in is found by anyone with the texts and the hashes
  * (`quoratectl audit verify`). It is bounded: the oldest go, and what the chain begins with then is
  * the hash of the last that went.
  *
@@ -33,7 +33,7 @@ bool chain_next(const struct table *t, uint64_t after, struct chain_link *ret);
 /* The last that went: 0, and a hash of zeros, while none has. */
 uint64_t chain_start(const struct table *t, uint8_t ret_hash[CHAIN_HASH_BYTES]);
 /* Of a table that was restored: Q_EPROTO when the book is not that of its links, or one is above
- * @no_max. The hashes are not looked at: who verifies them tells people. */
+ * @no_max. The hashes are not checked here; `audit verify` does that. */
 int chain_check(const struct table *t, uint64_t no_max);
 
 #endif /* RAFT_CHAIN_H_ */

@@ -468,7 +468,7 @@ static void margins_run_list(struct call *c)
         jsonw_obj(&w);
         fsm_margin_write(&w, &m);
         margins_write_time(&w, "raised_at", m.since_ms);
-        margins_write_time(&w, "expires_at", m.since_ms + MARGIN_LIFE_MS);
+        margins_write_time(&w, "expires_at", m.since_ms + MARGIN_LIFETIME_MS);
         jsonw_obj_end(&w);
     }
     jsonw_arr_end(&w);

@@ -86,13 +86,13 @@ static enum step_result keys_send_terms(struct req *r)
 {
     struct child_cmd *cmd = &((struct keys_request *)r->ctx)->cmd;
     const int64_t left_ms = auth_left_ms(r, gov_view(r->worker->gov));
-    const bool wants_default = cmd->op == CHILD_CREATE && cmd->life_ms == 0;
+    const bool wants_default = cmd->op == CHILD_CREATE && cmd->lifetime_ms == 0;
 
     if (left_ms == 0) {
         return req_fail(r, 401, "key_expired", "This token or key has expired. Use a fresh one.");
     }
-    if (wants_default ? left_ms < CHILD_LOGIN_LIFE_MS_MAX : left_ms < cmd->life_ms) {
-        cmd->life_ms = left_ms;
+    if (wants_default ? left_ms < CHILD_LOGIN_LIFETIME_MS_MAX : left_ms < cmd->lifetime_ms) {
+        cmd->lifetime_ms = left_ms;
     }
     return keys_send(r, CHILD_CALL_CHANGE);
 }
@@ -146,7 +146,7 @@ static void keys_mark(struct keys_request *q, struct slice request_id)
 
     buf_init(&text, CMD_CHILD_BYTES_MAX);
     child_cmd_add(&text, &(struct child_cmd){.amount = q->asked.amount,
-                                             .life_ms = q->asked.life_ms,
+                                             .lifetime_ms = q->asked.lifetime_ms,
                                              .terms = q->asked.terms});
     buf_printf(&text, "%d%d", q->asked.has_can, q->asked.has_depth); /* None is not the default. */
     keys_digest(&text, m->body, sizeof m->body);
@@ -176,7 +176,7 @@ static bool keys_read_body(struct req *r, struct keys_request *q)
         return false;
     }
     q->cmd.amount = q->asked.amount;
-    q->cmd.life_ms = q->asked.life_ms;
+    q->cmd.lifetime_ms = q->asked.lifetime_ms;
     q->cmd.terms = q->asked.terms;
     keys_mark(q, q->asked.request_id.n > 0 ? q->asked.request_id : header);
     return true;

@@ -65,9 +65,10 @@ static bool read_amount(struct reader *r, yyjson_val *v)
 static bool read_expires_in(struct reader *r, yyjson_val *v)
 {
     uint64_t seconds = 0;
-    const bool ok = scan_u64(raw_text(v), CHILD_LIFE_MS_MAX / 1000, &seconds) == 0 && seconds > 0;
+    const bool ok =
+        scan_u64(raw_text(v), CHILD_LIFETIME_MS_MAX / 1000, &seconds) == 0 && seconds > 0;
 
-    r->request->life_ms = ok ? (int64_t)seconds * 1000 : 0;
+    r->request->lifetime_ms = ok ? (int64_t)seconds * 1000 : 0;
     return ok;
 }
 
@@ -219,7 +220,7 @@ int child_request_parse(struct slice body, enum child_op op, struct arena *a,
         rv = rv != 0 ? rv : read_member(&r, op, json_slice(name), value, err);
     }
     yyjson_doc_free(doc);
-    if (rv == 0 && ret->amount == 0 && (op == CHILD_CREATE || ret->life_ms == 0)) {
+    if (rv == 0 && ret->amount == 0 && (op == CHILD_CREATE || ret->lifetime_ms == 0)) {
         ret->param = "amount";
         errmsg_set(err, "%s is required.", op == CHILD_CREATE ? "amount" : "amount or expires_in");
         rv = Q_EINVAL;

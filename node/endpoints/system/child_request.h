@@ -10,7 +10,7 @@
 
 struct child_request {
     i128 amount;
-    int64_t life_ms; /* 0 if absent. */
+    int64_t lifetime_ms; /* 0 if absent. */
     struct child_terms terms;
     i128 own_tool_allowance; /* It needs none of the budgets that each request reserves on. */
     bool has_can, has_depth;

@@ -3,7 +3,7 @@ q_library(node_gov_lease
           each.c
           forget.c
           gauge.c
-          heir.c
+          carryover.c
           journal.c
           kept.c
           learn.c

@@ -1,5 +1,5 @@
 /* A worker has met a value for which a budget or limit has none of its own: one letter to the raft
- * loop, which asks the leader for it (CMD_EACH), and back. The asker may be gone by then; its
+ * loop, which asks the leader for it (CMD_EACH), and back. The request may be gone by then; its
  * worker stays until the answer has come. */
 #include "base/check.h"
 #include "base/mem.h"

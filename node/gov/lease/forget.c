@@ -10,7 +10,7 @@
 
 #define FORGET_A_TICK 1024
 
-/* The ledger has heard that all of the slot's credit was spent or returned. */
+/* The ledger has recorded that all of the slot's credit was spent or returned. */
 static bool forget_is_closed(const struct gacct *a, const struct slot *s)
 {
     return s->G == s->S + s->R && standing_has_no_news(a, s);
@@ -23,7 +23,7 @@ static void forget_step(struct gov *g, struct gacct *a)
     if (s != NULL) {
         atomic_store_explicit(&a->cur, NULL, memory_order_release);
         if (a->of_child_key && forget_is_closed(a, s)) {
-            retire_told_slot(g, a, s);
+            retire_reported_slot(g, a, s);
         } else {
             retire_slot(g, a, s);
         }

@@ -9,7 +9,7 @@ struct gov_gauge {
     int64_t resets_at_ms; /* 0 if never. */
 };
 /* Reads the hard budget of @p that is used the most, as far as this node knows. Returns false if it
- * has heard of none. */
+ * knows of none. */
 bool gov_gauge_read(struct gov_worker *w, const struct view_path *p, struct gov_gauge *ret);
 
 #endif /* NODE_GOV_LEASE_GAUGE_H_ */

@@ -53,7 +53,7 @@ void journal_put_over(struct batch *b, uint32_t inc, unsigned worker, uint64_t a
 void journal_del_total(struct batch *b, char type, uint32_t inc, unsigned worker, uint64_t acct,
                        uint32_t wid);
 #define JOURNAL_NO_WORKER 0xffff
-#define JOURNAL_HEIR      0xfffe /* Of cells: from lives before (heir.c). */
+#define JOURNAL_CARRIED   0xfffe /* Of cells: from lives before (carryover.c). */
 void journal_put_mark(struct batch *b, uint32_t inc, uint64_t acct, uint32_t wid, i128 mark);
 void journal_drop_marks(struct batch *b, uint32_t inc);
 void journal_put_cell(struct batch *b, uint32_t inc, const struct sync_cell *c);

@@ -253,7 +253,7 @@ static void kept_deliver_ask(struct letter *l)
     } else if (k->what == GOV_KEPT_WHOSE || k->what == GOV_KEPT_LIST) {
         kept_answer(k, kept_read(k, f));
     } else if (k->what == GOV_KEPT_NEW && kept_find(k, f, &ignored)) {
-        kept_answer(k, 0); /* Known: a batch tells its files again and again. */
+        kept_answer(k, 0); /* It is known: a batch reports its files repeatedly. */
     } else if (k->grouped) {
         kept_group_add(k);
     } else {

@@ -113,7 +113,7 @@ static i128 learn_posted(const struct learn *l)
                                                                                       : -1;
 }
 
-/* Whoever hears the event must find the cost in the budget's status. */
+/* A receiver of the event must find the cost in the budget's status. */
 static void learn_poll(struct timer *t)
 {
     struct learn *l = CONTAINER_OF(t, struct learn, wait.timer);

@@ -211,7 +211,7 @@ void sizes_deinit(struct gov *g);
 /* retire.c */
 void retire_slot(struct gov *g, struct gacct *a, struct slot *s);
 /* The same for a slot whose last numbers the ledger has already. */
-void retire_told_slot(struct gov *g, struct gacct *a, struct slot *s);
+void retire_reported_slot(struct gov *g, struct gacct *a, struct slot *s);
 /* Its last numbers are on their way: need not be said again yet. */
 bool retire_is_said(struct gov *g, const struct slot *s);
 void retire_told(struct gov *g, uint64_t seq); /* That SYNC has been applied. */
@@ -244,11 +244,12 @@ void parts_begin(struct gov *g, uint32_t inc, const struct cmd *c, void (*done)(
 i128 parts_open(const struct gov *g); /* What they charge and no usage tells, in dollars. */
 void parts_forget(struct gov *g);
 
-/* heir.c: usage of the life before, which is g->past. */
-void heir_remember(struct gov *g); /* It was lived here: what is not confirmed is the past now. */
+/* carryover.c: usage of the life before, which is g->past. */
+void carryover_remember(
+    struct gov *g); /* It was lived here: what is not confirmed is the past now. */
 /* Puts at most @max cells into a REGISTER. */
-void heir_tell(const struct gov *g, struct arena *a, struct cmd *c, size_t max);
-void heir_take(struct gov *g); /* That was applied: what the ledger lacks is ours to tell. */
+void carryover_report(const struct gov *g, struct arena *a, struct cmd *c, size_t max);
+void carryover_adopt(struct gov *g); /* That was applied: what the ledger lacks is ours to tell. */
 
 /* lease_answer.c */
 void lease_hear(struct gov *g, const struct sync_reply *r);

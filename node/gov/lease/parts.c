@@ -1,4 +1,4 @@
-/* What a life has used, of more accounts than one command holds.
+/* Reports an incarnation's spending in parts, if it has more accounts than fit one command.
  *
  *   part 1 ... part n   each closes the leases that it names, at what was used of them
  *   REGISTER, RELEASE   then has no finals: what no part has named was never used
@@ -102,7 +102,7 @@ i128 parts_open(const struct gov *g)
     }
     for (size_t i = 0; i < g->past.n_cells; i++) {
         const struct sync_cell *s = &g->past.cells[i];
-        largest -= s->worker != JOURNAL_HEIR ? s->sums.cost_pusd : 0;
+        largest -= s->worker != JOURNAL_CARRIED ? s->sums.cost_pusd : 0;
     }
     return i128_max(0, largest);
 }

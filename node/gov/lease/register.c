@@ -98,7 +98,7 @@ static void register_inherit(struct gov *g, bool believed)
 {
     mcells_forget(g);
     if (g->past_told && (believed || fsm_level(consensus_fsm(g->consensus)) < CMD_LEVEL_MOVE)) {
-        heir_take(g);
+        carryover_adopt(g);
     }
     g->past.n_finals = 0;
     g->past.n_cells = 0;
@@ -154,14 +154,14 @@ static int register_encode(struct gov *g, struct cmd *c)
     return cmd_encode(c, &g->submit_cmd);
 }
 
-/* Cells that make it too large are told afterwards (heir.c). */
+/* Cells that make it too large are told afterwards (carryover.c). */
 static int register_encode_some(struct gov *g, struct arena *arena, struct cmd *c)
 {
     int rv = Q_ETOOBIG;
 
     for (size_t cells = SYNC_CELLS_MAX; rv == Q_ETOOBIG && cells > 0; cells /= 2) {
         if (g->past_told) {
-            heir_tell(g, arena, c, cells);
+            carryover_report(g, arena, c, cells);
         }
         rv = register_encode(g, c);
     }
@@ -177,7 +177,7 @@ static void register_past(struct gov *g, struct arena *arena, struct cmd *c)
     if (c->reg.journal_ok && g->past_used) { /* Fenced while alive: memory knows better. */
         lease_finals(g, arena, c);
         if (!g->past_kept) {
-            heir_remember(g);
+            carryover_remember(g);
         }
     } else if (g->past_told) {
         c->reg.finals = g->past.finals;
@@ -213,7 +213,7 @@ static void register_submit(struct gov *g)
     int rv;
 
     arena_init(&arena, NULL);
-    permit_store_live(g->permits.store, g->meta.inc);
+    permit_store_begin(g->permits.store, g->meta.inc);
     (void)register_choose(g, &c.reg.journal_ok);
     c.reg.node = slice_str(g->name);
     c.reg.inc = g->meta.inc;

@@ -31,7 +31,7 @@ void retire_slot(struct gov *g, struct gacct *a, struct slot *s)
     list_push_back(&g->retired, &r->link);
 }
 
-void retire_told_slot(struct gov *g, struct gacct *a, struct slot *s)
+void retire_reported_slot(struct gov *g, struct gacct *a, struct slot *s)
 {
     retire_slot(g, a, s);
     LIST_ENTRY(g->retired.prev, struct retired_slot, link)->told = true;

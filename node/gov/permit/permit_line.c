@@ -181,7 +181,7 @@ static void line_go(struct permit_line *line, struct permit_hold *h)
     h->cb(h->owner, NULL);
 }
 
-/* Without a leader a part of what is free is not ours to take; only taking tells. */
+/* Without a leader a part of what is free is not ours to take; only an attempt shows that. */
 static bool line_has_enough(struct permit_hold *h, size_t i)
 {
     uint64_t now_us = permit_hold_now_us(h->desk);

@@ -9,7 +9,7 @@
  * that tells less. So what was used may cool too late where a clock was set, never too early.
  *
  * When it does not go well: without its file, or beyond SLOTS_MAX, a permit counts in memory, and
- * what this life held of it is free a window after its end (raft/policy/permit_policy.c). */
+ * what this incarnation held of it is free a window after its end (raft/policy/permit_policy.c). */
 #include "node/gov/permit/permit_store.h"
 
 #include <errno.h>
@@ -35,9 +35,9 @@
 struct store_anchor {
     uint64_t magic, count;
     uint64_t time_us; /* Of the rings, */
-    uint64_t mono_us; /* when the clocks said this. */
+    uint64_t mono_us; /* when the clocks were read. */
     int64_t wall_ms;
-    uint32_t from, inc; /* Lives whose use is counted here. */
+    uint32_t from, inc; /* Incarnations whose use is counted here. */
     uint32_t crc;
 };
 struct store_slot {
@@ -261,11 +261,11 @@ void permit_store_forget(struct permit_store *s, struct slice key)
     }
 }
 
-/* --- lives --- */
+/* --- incarnations --- */
 
-void permit_store_live(struct permit_store *s, uint32_t inc)
+void permit_store_begin(struct permit_store *s, uint32_t inc)
 {
-    /* After a life that was not counted here those before it are not known well enough either. */
+    /* After an incarnation that was not counted here, the earlier ones are unknown too. */
     if (inc != s->last.inc && inc != s->last.inc + 1) {
         s->last.from = inc;
     }

@@ -1,5 +1,5 @@
-/* What was used lately of each rate limit, where it survives this process: the next life of the
- * node takes over with it what this one held (permit_takeover.c).
+/* The recent use of each rate limit, stored so that the next incarnation of the node can take over
+ * the shares of this one (permit_takeover.c).
  *
  * The rings of permits lie in shared memory (permit_file.h), so that counting there is no system
  * call, and what a killed process has counted is all there. Power cuts may take the last
@@ -13,8 +13,8 @@
 #define PERMIT_SAVE_MS 1000
 
 struct permit_store;
-/* @dir NULL: in memory alone. A file that cannot be used is said in the log and does as well; one
- * that is damaged loses what is damaged. */
+/* @dir NULL: in memory alone. A file that cannot be used is logged, and memory is used instead. A
+ * damaged file loses only its damaged part. */
 struct permit_store *permit_store_new(const char *dir, struct clock *clock);
 void permit_store_free(struct permit_store *s); /* No permit on it is left. */
 
@@ -23,11 +23,11 @@ struct permit *permit_store_permit(struct permit_store *s, struct slice key, enu
                                    int64_t limit, enum spec_quorum_loss loss);
 /* That permit is gone and nothing of it cools: its place is free. */
 void permit_store_forget(struct permit_store *s, struct slice key);
-/* This life counts here from now on. */
-void permit_store_live(struct permit_store *s, uint32_t inc);
-/* What this node's lives from that one on have used is counted here. */
+/* Counts the use of incarnation @inc from now on. */
+void permit_store_begin(struct permit_store *s, uint32_t inc);
+/* Returns the first incarnation whose use is counted here. */
 uint32_t permit_store_since(const struct permit_store *s);
-/* Nothing is known of former lives after all: this is an old copy of the file. */
+/* Forgets the earlier incarnations, because the file has turned out to be an old copy. */
 void permit_store_doubt(struct permit_store *s);
 /* On its way to the disk; waits for nothing. */
 void permit_store_save(struct permit_store *s);

@@ -1,14 +1,12 @@
-/* What the former lives of this node held of rate limits goes to its present one.
+/* Moves the rate limit shares of this node's earlier incarnations to the current one, so that the
+ * first request is served after a restart of the whole cluster.
  *
- *   registered, its view is built -> PERMIT_MOVE: what was used within the window is this life's,
- *       the rest is everybody's -> applied: learnt -> the leader is asked as ever
+ * Once the node is registered and has a view, it proposes PERMIT_MOVE. What was used within the
+ * window becomes its share, and the rest is freed. It requests nothing from the leader before that,
+ * so `free` is short by exactly what was used. Without a quorum the command is retried.
  *
- * So after a stop of the whole cluster the first request is served. The leader is asked for nothing
- * before: this life has no share yet, and what is used is all that `free` lacks.
- *
- * When it does not go well: without a quorum it is tried again. Lives whose use is not counted here
- * (permit_store_since) keep their shares until the leader sees that all has cooled; so do all
- * while a member does not know the command. */
+ * An incarnation whose use is not counted here (permit_store_since) keeps its share until the
+ * leader sees that the window has passed. So do all while a member does not support the command. */
 #include <string.h>
 
 #include "base/check.h"
@@ -24,12 +22,13 @@ struct takeover_ops {
 
 static bool takeover_is_ours(const struct permit_manager *m, const struct permit_share *s)
 {
-    bool lives;
+    bool is_current;
 
-    return slice_eq(permit_share_owner(consensus_fsm(m->consensus), s, &lives), slice_str(m->name));
+    return slice_eq(permit_share_owner(consensus_fsm(m->consensus), s, &is_current),
+                    slice_str(m->name));
 }
 
-/* Does a former life hold some of it whose use is counted here? */
+/* Whether an earlier incarnation whose use is counted here has a share of @pool. */
 static bool takeover_is_due(const struct permit_manager *m, const struct permit_pool *pool,
                             uint32_t inc)
 {
@@ -65,7 +64,7 @@ static void takeover_pool(struct permit_manager *m, const struct permit_pool *po
     ops->bytes += cmd_permit_bytes(&ops->v[ops->n - 1]);
 }
 
-/* What this life holds by now. */
+/* Loads the shares that this incarnation now has. */
 static void takeover_learn(struct permit_manager *m, uint32_t inc)
 {
     const struct fsm *f = consensus_fsm(m->consensus);
@@ -80,7 +79,7 @@ static void takeover_learn(struct permit_manager *m, uint32_t inc)
         }
     }
     m->takeover.due = false;
-    m->heard_us = loop_now_us(m->loop); /* Nobody was asked until now. */
+    m->heard_us = loop_now_us(m->loop); /* Nothing was requested until now. */
     atomic_store(&m->contact->lost, false);
     if (!list_empty(&m->permits)) {
         permit_manager_soon(m);

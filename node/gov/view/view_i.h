@@ -250,7 +250,7 @@ struct view_table *view_build_members(const struct fsm *f, uint64_t stamp);
 void view_prompts_change(struct view_follow *s, const struct resource *was,
                          const struct resource *is);
 void view_prompts_commit(struct view_follow *s);
-void view_prompts_shelf_free(struct pmap_entry *e);
+void view_prompts_set_free(struct pmap_entry *e);
 /* A reference to the node's object of that account, made if need be. */
 struct gacct *view_builder_acct_ref(struct view_builder *b, const struct account_view *a);
 void view_builder_set_ended(struct view_builder *b, struct gacct *a, bool ended);

@@ -14,7 +14,7 @@ struct view_person {
     struct slice aliases[VIEW_ALIASES_MAX + CMD_PERSON_ALIASES];
     size_t n_aliases;
     int64_t logout_ms; /* The latest fsm_token_logout_ms() of all these names. */
-    bool has_news;     /* The token tells something that the state lacks: */
+    bool has_news;     /* The token has something that the state lacks: */
     struct cmd_person news;
 };
 

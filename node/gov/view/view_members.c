@@ -5,7 +5,7 @@
 #include "base/crypto.h"
 #include "node/gov/view/view_i.h"
 
-/* Members have no revision: what is told of them stands for one. */
+/* Members have no revision: their reported fields take its place. */
 uint64_t view_members_stamp(const struct fsm *f)
 {
     uint64_t stamp = 0;

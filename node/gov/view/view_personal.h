@@ -11,9 +11,9 @@ static inline struct slice view_personal_user(const struct view_key *k)
     return k->user.n > 0 ? k->user : k->spec.pin_user;
 }
 
-/* A personal key that was created with an API key has that key's user as its person. Whoever made
- * the key chose that name, and no identity provider has confirmed it. Its child keys remember this
- * by having the person as their only alias, because their root's user can change. */
+/* A personal key that was created with an API key has that key's user as its person. The person who
+ * made the key chose that name, and no identity provider has confirmed it. Its child keys remember
+ * this by having the person as their only alias, because their root's user can change. */
 static inline bool view_personal_marks_child(const struct view_child *c)
 {
     return c->n_aliases == 1 && slice_eq(c->aliases[0], c->person);

@@ -1,7 +1,7 @@
 /* Prompts of a view: one that is changed is seen whole, as it was or as it is. Every team has names
  * of its own, and the shared prompts have theirs.
  *
- * A change parses that one prompt and makes a new shelf for its team, which shares the team's other
+ * A change parses that one prompt and makes a new set for its team, which shares the team's other
  * prompts with the old one. It costs nothing for the prompts of other teams. */
 #include <stdlib.h>
 
@@ -15,7 +15,7 @@ struct prompt_entry {
     struct arena arena;
 };
 
-struct prompt_shelf { /* The prompts of one team, or the shared ones. */
+struct prompt_set { /* The prompts of one team, or the shared ones. */
     struct pmap_entry e;
     char key[1 + NAME_BYTES_MAX];
     struct strmap names; /* Names and aliases -> struct prompt_entry. */
@@ -31,19 +31,19 @@ static void prompt_unref(struct prompt_entry *p)
     }
 }
 
-void view_prompts_shelf_free(struct pmap_entry *e)
+void view_prompts_set_free(struct pmap_entry *e)
 {
-    struct prompt_shelf *shelf = CONTAINER_OF(e, struct prompt_shelf, e);
+    struct prompt_set *set = CONTAINER_OF(e, struct prompt_set, e);
 
-    for (size_t i = 0; i < shelf->n; i++) {
-        prompt_unref(shelf->prompts[i]);
+    for (size_t i = 0; i < set->n; i++) {
+        prompt_unref(set->prompts[i]);
     }
-    strmap_deinit(&shelf->names);
-    mem_free(shelf);
+    strmap_deinit(&set->names);
+    mem_free(set);
 }
 
 /* The key is never empty, although the team of the shared prompts is. */
-static struct slice prompt_shelf_key(struct slice team, char key[1 + NAME_BYTES_MAX])
+static struct slice prompt_set_key(struct slice team, char key[1 + NAME_BYTES_MAX])
 {
     key[0] = '/';
     if (team.n > 0) {
@@ -52,11 +52,11 @@ static struct slice prompt_shelf_key(struct slice team, char key[1 + NAME_BYTES_
     return slice_of(key, 1 + team.n);
 }
 
-static const struct prompt_shelf *prompt_shelf_find(const struct pmap *shelves, struct slice team)
+static const struct prompt_set *prompt_set_find(const struct pmap *sets, struct slice team)
 {
     char key[1 + NAME_BYTES_MAX];
 
-    return shelves->n > 0 ? (const void *)pmap_get(shelves, prompt_shelf_key(team, key)) : NULL;
+    return sets->n > 0 ? (const void *)pmap_get(sets, prompt_set_key(team, key)) : NULL;
 }
 
 /* --- building --- */
@@ -77,12 +77,12 @@ static struct prompt_entry *prompt_new(const struct resource *r)
     return p;
 }
 
-/* Returns the next shelf of @team as a map from names to prompts, with a reference to each. */
+/* Returns the next set of @team as a map from names to prompts, with a reference to each. */
 static struct strmap *prompt_draft_of(struct view_follow *s, struct slice team)
 {
     char key[1 + NAME_BYTES_MAX];
-    struct strmap *draft = strmap_get(&s->prompt_drafts, prompt_shelf_key(team, key));
-    const struct prompt_shelf *old = prompt_shelf_find(&s->now.prompts, team);
+    struct strmap *draft = strmap_get(&s->prompt_drafts, prompt_set_key(team, key));
+    const struct prompt_set *old = prompt_set_find(&s->now.prompts, team);
 
     if (draft != NULL) {
         return draft;
@@ -93,7 +93,7 @@ static struct strmap *prompt_draft_of(struct view_follow *s, struct slice team)
         atomic_fetch_add_explicit(&old->prompts[i]->refs, 1, memory_order_relaxed);
         (void)strmap_put(draft, old->prompts[i]->pub.name, old->prompts[i]);
     }
-    (void)strmap_put(&s->prompt_drafts, prompt_shelf_key(team, key), draft);
+    (void)strmap_put(&s->prompt_drafts, prompt_set_key(team, key), draft);
     return draft;
 }
 
@@ -120,27 +120,27 @@ static int prompt_order(const void *a, const void *b)
 }
 
 /* Takes over @draft. A name wins over an alias, and of two aliases the first prompt's. */
-static struct prompt_shelf *prompt_shelf_new(struct slice key, struct strmap *draft)
+static struct prompt_set *prompt_set_new(struct slice key, struct strmap *draft)
 {
-    struct prompt_shelf *shelf = mem_zalloc(sizeof *shelf + draft->n_live * sizeof(void *));
+    struct prompt_set *set = mem_zalloc(sizeof *set + draft->n_live * sizeof(void *));
     struct strmap_entry *e;
 
-    pmap_entry_init(&shelf->e, slice_of(memcpy(shelf->key, key.p, key.n), key.n));
-    shelf->names = *draft;
+    pmap_entry_init(&set->e, slice_of(memcpy(set->key, key.p, key.n), key.n));
+    set->names = *draft;
     mem_free(draft);
-    for (size_t i = 0; (e = strmap_next(&shelf->names, &i)) != NULL;) {
-        shelf->prompts[shelf->n++] = e->value;
+    for (size_t i = 0; (e = strmap_next(&set->names, &i)) != NULL;) {
+        set->prompts[set->n++] = e->value;
     }
-    qsort(shelf->prompts, shelf->n, sizeof(void *), prompt_order);
-    for (size_t i = 0; i < shelf->n; i++) {
-        const struct spec_prompt *spec = &shelf->prompts[i]->pub.spec;
+    qsort(set->prompts, set->n, sizeof(void *), prompt_order);
+    for (size_t i = 0; i < set->n; i++) {
+        const struct spec_prompt *spec = &set->prompts[i]->pub.spec;
         for (size_t k = 0; k < spec->n_aliases; k++) {
-            if (spec->aliases[k].n > 0 && strmap_get(&shelf->names, spec->aliases[k]) == NULL) {
-                (void)strmap_put(&shelf->names, spec->aliases[k], shelf->prompts[i]);
+            if (spec->aliases[k].n > 0 && strmap_get(&set->names, spec->aliases[k]) == NULL) {
+                (void)strmap_put(&set->names, spec->aliases[k], set->prompts[i]);
             }
         }
     }
-    return shelf;
+    return set;
 }
 
 void view_prompts_commit(struct view_follow *s)
@@ -149,9 +149,9 @@ void view_prompts_commit(struct view_follow *s)
 
     for (size_t i = 0; (e = strmap_next(&s->prompt_drafts, &i)) != NULL;) {
         struct slice key = slice_of(e->key, e->key_n);
-        struct prompt_shelf *shelf = prompt_shelf_new(key, e->value);
-        bool is_empty = shelf->n == 0;
-        pmap_put(&s->now.prompts, &shelf->e);
+        struct prompt_set *set = prompt_set_new(key, e->value);
+        bool is_empty = set->n == 0;
+        pmap_put(&s->now.prompts, &set->e);
         if (is_empty) {
             (void)pmap_remove(&s->now.prompts, key);
         }
@@ -163,9 +163,9 @@ void view_prompts_commit(struct view_follow *s)
 
 /* --- reading --- */
 
-static const struct view_prompt *prompt_on(const struct prompt_shelf *shelf, struct slice name)
+static const struct view_prompt *prompt_in(const struct prompt_set *set, struct slice name)
 {
-    const struct prompt_entry *p = shelf != NULL ? strmap_get(&shelf->names, name) : NULL;
+    const struct prompt_entry *p = set != NULL ? strmap_get(&set->names, name) : NULL;
 
     return p != NULL ? &p->pub : NULL;
 }
@@ -173,29 +173,29 @@ static const struct view_prompt *prompt_on(const struct prompt_shelf *shelf, str
 const struct view_prompt *view_prompt_find(const struct view *v, const struct view_key *k,
                                            struct slice name)
 {
-    const struct pmap *shelves = &v->scope.prompts;
+    const struct pmap *sets = &v->scope.prompts;
     const struct view_prompt *own;
 
-    if (shelves->n == 0 || name.n == 0) {
+    if (sets->n == 0 || name.n == 0) {
         return NULL;
     }
-    own = prompt_on(prompt_shelf_find(shelves, k->spec.team), name);
-    return own != NULL ? own : prompt_on(prompt_shelf_find(shelves, SLICE("")), name);
+    own = prompt_in(prompt_set_find(sets, k->spec.team), name);
+    return own != NULL ? own : prompt_in(prompt_set_find(sets, SLICE("")), name);
 }
 
-static const struct view_prompt *prompt_at(const struct prompt_shelf *shelf, size_t i)
+static const struct view_prompt *prompt_at(const struct prompt_set *set, size_t i)
 {
-    return shelf != NULL && i < shelf->n ? &shelf->prompts[i]->pub : NULL;
+    return set != NULL && i < set->n ? &set->prompts[i]->pub : NULL;
 }
 
-/* Merges two shelves by name. Each half of @at is the position on one of them. */
+/* Merges two sets by name. Each half of @at is the position on one of them. */
 const struct view_prompt *view_prompt_next(const struct view *v, const struct view_key *k,
                                            size_t *at)
 {
     const unsigned half = 4 * sizeof *at;
-    const struct prompt_shelf *shared = prompt_shelf_find(&v->scope.prompts, SLICE(""));
-    const struct prompt_shelf *own =
-        k->spec.team.n > 0 ? prompt_shelf_find(&v->scope.prompts, k->spec.team) : NULL;
+    const struct prompt_set *shared = prompt_set_find(&v->scope.prompts, SLICE(""));
+    const struct prompt_set *own =
+        k->spec.team.n > 0 ? prompt_set_find(&v->scope.prompts, k->spec.team) : NULL;
 
     for (;;) {
         const struct view_prompt *ours = prompt_at(own, *at & (((size_t)1 << half) - 1));
@@ -205,7 +205,7 @@ const struct view_prompt *view_prompt_next(const struct view *v, const struct vi
             return ours;
         }
         *at += (size_t)1 << half;
-        if (prompt_on(own, theirs->name) == NULL) {
+        if (prompt_in(own, theirs->name) == NULL) {
             return theirs;
         }
     }

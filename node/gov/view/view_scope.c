@@ -81,7 +81,7 @@ void view_follow_init(struct view_follow *s, struct view_builder *b)
     pmap_init(&s->now.macs, scope_entry_free);
     pmap_init(&s->now.teams, scope_entry_free);
     view_lists_init(&s->now.budgets, view_budget_ref, scope_list_free);
-    pmap_init(&s->now.prompts, view_prompts_shelf_free);
+    pmap_init(&s->now.prompts, view_prompts_set_free);
     strmap_init(&s->prompt_drafts);
     strmap_init(&s->orgs);
     list_init(&s->touched);

@@ -62,18 +62,18 @@ static void show_signed(const struct view_provider *p, const struct cred_grant *
                       .target = target,
                       .content_type = headers_get(h, "content-type"),
                       .now_ms = now_ms};
-    struct sigv4_headers said;
+    struct sigv4_headers signature;
 
     show_place(p, &q);
     q.host = url_host_text(p->url.https, p->url.host, p->url.port, h->arena);
     memcpy(q.body, body_hash, sizeof q.body);
-    sigv4_sign(&q, &g->aws, h->arena, &said);
-    headers_set(h, "x-amz-date", slice_str(said.date));
-    headers_set(h, "x-amz-content-sha256", slice_str(said.body));
+    sigv4_sign(&q, &g->aws, h->arena, &signature);
+    headers_set(h, "x-amz-date", slice_str(signature.date));
+    headers_set(h, "x-amz-content-sha256", slice_str(signature.body));
     if (g->aws.session.n > 0) {
         headers_set(h, "x-amz-security-token", g->aws.session);
     }
-    headers_set(h, "authorization", slice_str(said.authorization));
+    headers_set(h, "authorization", slice_str(signature.authorization));
 }
 
 void view_pass_show(const struct view_provider *p, const struct credential *pass,

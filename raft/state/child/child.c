@@ -282,7 +282,7 @@ void child_cmd_add(struct buf *out, const struct child_cmd *c)
     record_add_text(out, c->caller.person);
     record_add_text(out, c->id);
     record_add_var(out, (unsigned __int128)c->amount);
-    record_add_var(out, (uint64_t)c->life_ms);
+    record_add_var(out, (uint64_t)c->lifetime_ms);
     add_terms(out, &c->terms, &c->marks);
     record_add_text(out, c->aliases);
     record_add_text(out, c->budgets);
@@ -298,7 +298,7 @@ int child_cmd_read(struct slice bytes, struct child_cmd *ret)
     ret->caller.person = read_text(&r, NAME_BYTES_MAX);
     ret->id = read_text(&r, CHILD_ID_BYTES - 1);
     ret->amount = read_amount(&r);
-    ret->life_ms = (int64_t)read_number(&r, CHILD_LIFE_MS_MAX);
+    ret->lifetime_ms = (int64_t)read_number(&r, CHILD_LIFETIME_MS_MAX);
     read_terms(&r, &ret->terms, &ret->marks);
     ret->aliases = read_text(&r, CHILD_LIST_BYTES_MAX);
     ret->budgets = read_text(&r, BUDGETS_BYTES_MAX);

@@ -10,17 +10,17 @@
 #include "raft/table/record.h"
 #include "raft/table/table.h"
 
-#define CHILD_DEPTH_MAX      8
-#define CHILD_ID_PREFIX      "ck_"
-#define CHILD_ID_BYTES       28 /* With the final zero. */
-#define CHILD_NAME_BYTES_MAX 40
-#define CHILD_LIST_BYTES_MAX 2048
-#define CHILD_TOP_UPS_KEPT   16 /* So many request ids of top-ups are remembered. */
-#define CHILD_AMOUNT_MAX     ((i128)1000000 * PUSD_PER_USD)
-#define CHILD_LIFE_MS_MAX    (30ll * 24 * 3600 * 1000)
+#define CHILD_DEPTH_MAX       8
+#define CHILD_ID_PREFIX       "ck_"
+#define CHILD_ID_BYTES        28 /* With the final zero. */
+#define CHILD_NAME_BYTES_MAX  40
+#define CHILD_LIST_BYTES_MAX  2048
+#define CHILD_TOP_UPS_KEPT    16 /* So many request ids of top-ups are remembered. */
+#define CHILD_AMOUNT_MAX      ((i128)1000000 * PUSD_PER_USD)
+#define CHILD_LIFETIME_MS_MAX (30ll * 24 * 3600 * 1000)
 /* A child of a login must not outlast the person's access by much, so it has to be renewed. */
-#define CHILD_LOGIN_LIFE_MS_MAX (3600ll * 1000)
-#define CHILD_ACCOUNT_MARK      '@' /* An account's name is this and the id. No budget's can be. */
+#define CHILD_LOGIN_LIFETIME_MS_MAX (3600ll * 1000)
+#define CHILD_ACCOUNT_MARK          '@' /* An account's name is this and the id. No budget's can be. */
 
 enum child_right {
     CHILD_CAN_READ = 1,
@@ -141,7 +141,7 @@ struct child_cmd {
     struct child_caller caller;
     struct slice id; /* Of the child that is topped up or revoked. */
     i128 amount;
-    int64_t life_ms; /* From now on; 0 keeps the expiry, or follows the parent's. */
+    int64_t lifetime_ms; /* From now on; 0 keeps the expiry, or follows the parent's. */
     struct child_terms terms;
     struct child_marks marks;
     struct slice aliases;

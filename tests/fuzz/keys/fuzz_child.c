@@ -124,9 +124,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
             ASSERT(err.text[0] != 0);
             continue;
         }
-        ASSERT(r.amount > 0 || (op == CHILD_TOP_UP && r.life_ms > 0));
+        ASSERT(r.amount > 0 || (op == CHILD_TOP_UP && r.lifetime_ms > 0));
         round_trip(&(struct child_cmd){
-            .op = op, .amount = r.amount, .life_ms = r.life_ms, .terms = r.terms});
+            .op = op, .amount = r.amount, .lifetime_ms = r.lifetime_ms, .terms = r.terms});
     }
     if (child_cmd_read(input, &cmd) == 0) {
         round_trip(&cmd);

@@ -120,9 +120,9 @@ static void children_draft(struct child_cmd *cmd, size_t index)
     }
     cmd->caller.no = x < 85 ? other : 0;
     cmd->amount = (i128)sim_between(r, 20, cmd->caller.no != 0 ? 400 : 800) * MILLI_USD;
-    cmd->life_ms = cmd->caller.no == 0 || x % 2 == 0
-                       ? (int64_t)sim_between(r, 3000, sim.shape.children_only ? 8000 : 30000)
-                       : 0;
+    cmd->lifetime_ms = cmd->caller.no == 0 || x % 2 == 0
+                           ? (int64_t)sim_between(r, 3000, sim.shape.children_only ? 8000 : 30000)
+                           : 0;
     cmd->terms = (struct child_terms){
         .can = CHILD_CAN_DELEGATE, .depth = CHILD_DEPTH_MAX, .set_aside = sim_chance(r, 400)};
     cmd->budgets = SLICE("\6\0" ROOT_BUDGET "\6\0" ROLLING_BUDGET);

@@ -136,7 +136,7 @@ static void test_usage_before_a_kill_expires_on_time(void **state)
         s = permit_store_new(dir, &store_clock);
         p = permit_of(s, "l");
         (void)permit_of(s, "other");
-        permit_store_live(s, 1);
+        permit_store_begin(s, 1);
         permit_learn(p, 1, 1, LIMIT, 0);
         use(p, 20);
         pass(WINDOW_US / 2);
@@ -169,15 +169,15 @@ static void test_reports_covered_incarnations(void **state)
     struct permit_store *s = permit_store_new(dir, &store_clock);
 
     (void)state;
-    permit_store_live(s, 7);
-    permit_store_live(s, 8);
+    permit_store_begin(s, 7);
+    permit_store_begin(s, 8);
     permit_store_free(s);
     s = permit_store_new(dir, &store_clock);
-    permit_store_live(s, 9);
+    permit_store_begin(s, 9);
     assert_int_equal(permit_store_since(s), 7);
-    permit_store_live(s, 11); /* Incarnation 10 did not use this file. */
+    permit_store_begin(s, 11); /* Incarnation 10 did not use this file. */
     assert_int_equal(permit_store_since(s), 11);
-    permit_store_live(s, 12);
+    permit_store_begin(s, 12);
     assert_int_equal(permit_store_since(s), 11);
     permit_store_doubt(s);
     assert_int_equal(permit_store_since(s), 12);

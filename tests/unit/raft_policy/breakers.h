@@ -77,7 +77,7 @@ static inline void probe(struct kit *k, const char *node)
 static inline void probe_result(struct kit *k, uint64_t token, bool good)
 {
     op(k, (struct breaker_op){
-              .what = BREAKER_TOLD, .key = key_in("eu"), .token = token, .good = good});
+              .what = BREAKER_PROBED, .key = key_in("eu"), .token = token, .good = good});
 }
 
 static inline const struct breaker *eu(struct kit *k)

@@ -89,7 +89,7 @@ static void turn(struct desk *d, struct health_policy *p, uint64_t *now_ms, uint
 {
     *now_ms += ms;
     d->k->t_ms += (int64_t)ms;
-    op(d->k, (struct breaker_op){.what = BREAKER_TOLD, .key = SLICE("x\0y")}); /* Time goes on. */
+    op(d->k, (struct breaker_op){.what = BREAKER_PROBED, .key = SLICE("x\0y")}); /* Time goes on. */
     health_policy_tick(p, *now_ms);
     desk_apply(d);
 }

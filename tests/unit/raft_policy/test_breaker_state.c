@@ -103,7 +103,7 @@ static void test_there_is_one_token_at_most(void **state)
         op(&k, o);
         b = eu(&k);
         if (was.token != 0 && k.t_ms < was.until_ms && o.what != BREAKER_CLOSE &&
-            !(o.what == BREAKER_TOLD && o.token == was.token)) {
+            !(o.what == BREAKER_PROBED && o.token == was.token)) {
             assert_int_equal(b->token, was.token);
         }
         if (b != NULL) {

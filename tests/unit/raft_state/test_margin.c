@@ -94,12 +94,12 @@ static void test_a_margin_expires_after_it_last_grew(void **state)
     learn("p", "b", UNIT_USD, 1);
     learn("p", "c", UNIT_USD, 1);
     learn("q", "a", UNIT_USD, 1);
-    pass(MARGIN_LIFE_MS - 1000);
+    pass(MARGIN_LIFETIME_MS - 1000);
     learn("p", "b", UNIT_USD, 2);
     assert_int_equal(count(), 4);
     pass(1000);
     assert_int_equal(count(), 1);
-    pass(MARGIN_LIFE_MS);
+    pass(MARGIN_LIFETIME_MS);
     assert_int_equal(count(), 0);
 }
 

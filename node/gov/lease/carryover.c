@@ -1,18 +1,19 @@
-/* Usage that a life leaves to the next one.
+/* Usage that one incarnation leaves for the next to report.
  *
- *   REGISTER   has the cells that the ledger lacks, as many as fit, and what the others have cost
- *   applied    what the ledger lacks even so becomes cells of the new life: they are written to its
- *              journal by the batch that drops the old one, and leave by SYNC
+ * REGISTER carries as many of the cells that the ledger lacks as fit, and the cost of the others.
+ * Once it is applied, what the ledger still lacks becomes cells of the new incarnation. The batch
+ * that drops the old journal writes them to the new one, and SYNC reports them.
  *
- * So a node is ready as soon however much it has to tell, and a crash at any point loses nothing:
- * either journal has it. An inherited cell is told but was never charged to the life that tells it,
- * so a REGISTER does not count it among what that life has used; it is inherited anew. */
+ * So readiness does not depend on how much there is to report, and a crash at any point loses
+ * nothing, because one of the journals has it. A carried cell was never charged to the incarnation
+ * that reports it. The next REGISTER therefore does not count it as used, and carries it again. */
 #include "base/mem.h"
 #include "node/gov/lease/manager.h"
 #include "raft/state/usage.h"
 
-/* What the ledger lacks of a cell of the life that ends; false: nothing, or it is too late. */
-static bool heir_lacks(const struct gov *g, const struct sync_cell *c, struct usage_sums *ret)
+/* Gets what the ledger lacks of an old cell. Returns false if nothing, or if it is too late. */
+static bool carryover_is_missing(const struct gov *g, const struct sync_cell *c,
+                                 struct usage_sums *ret)
 {
     const struct fsm *f = consensus_fsm(g->consensus);
     struct usage_sums known = {0};
@@ -24,17 +25,17 @@ static bool heir_lacks(const struct gov *g, const struct sync_cell *c, struct us
     return usage_sums_beyond(&c->sums, &known, ret);
 }
 
-void heir_remember(struct gov *g)
+void carryover_remember(struct gov *g)
 {
     struct journal_past *p = &g->past;
 
-    arena_deinit(&g->past_arena); /* What the journal said of an even earlier life. */
+    arena_deinit(&g->past_arena); /* It has the journal of an even earlier incarnation. */
     arena_init(&g->past_arena, NULL);
     p->n_finals = 0;
     p->cells = mcells_all(g, &g->past_arena, &p->n_cells);
 }
 
-void heir_tell(const struct gov *g, struct arena *a, struct cmd *c, size_t max)
+void carryover_report(const struct gov *g, struct arena *a, struct cmd *c, size_t max)
 {
     const struct journal_past *p = &g->past;
     struct sync_cell rest = {.hour = SYNC_HOUR_REST};
@@ -43,16 +44,16 @@ void heir_tell(const struct gov *g, struct arena *a, struct cmd *c, size_t max)
     bool all;
 
     for (size_t i = 0; i < p->n_cells; i++) {
-        own += p->cells[i].worker != JOURNAL_HEIR;
+        own += p->cells[i].worker != JOURNAL_CARRIED;
     }
     all = own <= max;
     c->reg.cells = arena_alloc(a, ((all ? own : max) + 1) * sizeof *c->reg.cells);
     for (size_t i = 0; i < p->n_cells; i++) {
         const struct sync_cell *s = &p->cells[i];
-        if (s->worker == JOURNAL_HEIR) {
+        if (s->worker == JOURNAL_CARRIED) {
             continue;
         }
-        if (all || (n + 1 < max && heir_lacks(g, s, &more))) {
+        if (all || (n + 1 < max && carryover_is_missing(g, s, &more))) {
             c->reg.cells[n++] = *s;
         } else {
             usage_sums_add(&rest.sums, &s->sums);
@@ -67,14 +68,14 @@ void heir_tell(const struct gov *g, struct arena *a, struct cmd *c, size_t max)
     c->reg.n_cells = n;
 }
 
-void heir_take(struct gov *g)
+void carryover_adopt(struct gov *g)
 {
     const struct journal_past *p = &g->past;
 
     for (size_t i = 0; i < p->n_cells; i++) {
         struct sync_cell c = p->cells[i];
-        if (heir_lacks(g, &p->cells[i], &c.sums)) {
-            c.worker = JOURNAL_HEIR;
+        if (carryover_is_missing(g, &p->cells[i], &c.sums)) {
+            c.worker = JOURNAL_CARRIED;
             mcells_add(g, &c);
         }
     }
