@@ -1,7 +1,7 @@
 /* The master key file: one key of 32 raw bytes, or keys of 64 hexadecimal digits, one per line and
  * oldest first. Thread: any. */
-#ifndef BASE_KEYS_MASTER_KEYS_H_
-#define BASE_KEYS_MASTER_KEYS_H_
+#ifndef BASE_MASTER_KEYS_H_
+#define BASE_MASTER_KEYS_H_
 
 #include "base/buf.h"
 #include "base/crypto.h"
@@ -20,4 +20,4 @@ int master_keys_read(const char *file, struct master_keys *ret, struct errmsg *e
 /* Appends the keys in hexadecimal, one per line. */
 void master_keys_write(const struct master_keys *keys, struct buf *out);
 
-#endif /* BASE_KEYS_MASTER_KEYS_H_ */
+#endif /* BASE_MASTER_KEYS_H_ */

@@ -2,8 +2,8 @@
  * Under a secret random key, two blocks of the same length have the same four sums with a
  * probability of at most 2^-128. The sums reveal the key, so use it through crypto_bulk_hash_new()
  * in base/crypto.h. */
-#ifndef BASE_NH_NH_H_
-#define BASE_NH_NH_H_
+#ifndef BASE_NH_H_
+#define BASE_NH_H_
 
 #include <stddef.h>
 #include <stdint.h>
@@ -34,4 +34,4 @@ size_t nh_block_add(struct nh_block *b, const char *p, size_t n);
 /* Gives the sums of the block, with zeros up to the end of its last unit, and begins the next. */
 void nh_block_end(struct nh_block *b, uint64_t sums[NH_PASSES]);
 
-#endif /* BASE_NH_NH_H_ */
+#endif /* BASE_NH_H_ */

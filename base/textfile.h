@@ -1,7 +1,7 @@
 /* Reads small text files that people write by hand, such as tokens and passwords, in the encodings
  * that Windows tools produce as well as in plain UTF-8. Thread: any. */
-#ifndef BASE_FILE_TEXTFILE_H_
-#define BASE_FILE_TEXTFILE_H_
+#ifndef BASE_TEXTFILE_H_
+#define BASE_TEXTFILE_H_
 
 #include <stddef.h>
 
@@ -16,4 +16,4 @@ void textfile_mend(struct buf *file);
  * or more. On failure @ret is "". */
 int textfile_read(const char *name, char *space, size_t size, struct slice *ret);
 
-#endif /* BASE_FILE_TEXTFILE_H_ */
+#endif /* BASE_TEXTFILE_H_ */

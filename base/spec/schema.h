@@ -1,6 +1,6 @@
 /* The tables of base/spec as JSON Schema (draft 7), by which editors complete and check a file. */
-#ifndef BASE_SPEC_JSONSCHEMA_SCHEMA_H_
-#define BASE_SPEC_JSONSCHEMA_SCHEMA_H_
+#ifndef BASE_SPEC_SCHEMA_H_
+#define BASE_SPEC_SCHEMA_H_
 
 #include "base/buf.h"
 #include "base/spec/field.h"
@@ -12,4 +12,4 @@ void schema_add_node(struct buf *out);
 /* Writes the schema of an object with the fields of @t, and @extra unless it is NULL. */
 void schema_write(struct jsonw *w, const struct field_table *t, const struct field *extra);
 
-#endif /* BASE_SPEC_JSONSCHEMA_SCHEMA_H_ */
+#endif /* BASE_SPEC_SCHEMA_H_ */

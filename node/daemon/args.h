@@ -1,6 +1,6 @@
 /* The command line of the daemon. */
-#ifndef NODE_ARGS_H_
-#define NODE_ARGS_H_
+#ifndef NODE_DAEMON_ARGS_H_
+#define NODE_DAEMON_ARGS_H_
 
 #include <stdbool.h>
 
@@ -13,4 +13,4 @@ struct node_args {
 /* -1: go on; else the exit code, and what had to be said is said. */
 int args_read(int argc, char **argv, struct node_args *ret);
 
-#endif /* NODE_ARGS_H_ */
+#endif /* NODE_DAEMON_ARGS_H_ */

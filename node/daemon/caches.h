@@ -1,11 +1,11 @@
 /* Starts the response cache and the store of response items from the node's configuration. Both
  * have an encrypted copy on disk. */
-#ifndef NODE_CACHES_H_
-#define NODE_CACHES_H_
+#ifndef NODE_DAEMON_CACHES_H_
+#define NODE_DAEMON_CACHES_H_
 
 #include "node/daemon/node.h"
 #include "node/policy/items/item_store.h"
 
 void caches_start(struct node *n);
 
-#endif /* NODE_CACHES_H_ */
+#endif /* NODE_DAEMON_CACHES_H_ */

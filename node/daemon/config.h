@@ -1,8 +1,8 @@
 /* A node's configuration: YAML, checked as a whole before anything is opened. Its fields are
  * those of base/spec/node.c. Unknown ones, bad values and unreadable files are refused
  * with file, line and what was expected. */
-#ifndef NODE_CONFIG_H_
-#define NODE_CONFIG_H_
+#ifndef NODE_DAEMON_CONFIG_H_
+#define NODE_DAEMON_CONFIG_H_
 
 #include <stdint.h>
 
@@ -21,4 +21,4 @@ int config_hold_level(uint32_t *ret, struct errmsg *err);
 struct tls_ctx;
 int config_tls(const struct config *c, struct tls_ctx **ret, struct errmsg *err);
 
-#endif /* NODE_CONFIG_H_ */
+#endif /* NODE_DAEMON_CONFIG_H_ */

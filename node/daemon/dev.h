@@ -5,8 +5,8 @@
  *
  *   every worker is ready -> the key of the last start is known to all -> where things are is said
  *                            there is none, or it is no good any more: one is made first */
-#ifndef NODE_DEV_H_
-#define NODE_DEV_H_
+#ifndef NODE_DAEMON_DEV_H_
+#define NODE_DAEMON_DEV_H_
 
 #include "base/err.h"
 #include "node/daemon/config.h"
@@ -26,4 +26,4 @@ int dev_check(const struct dev *d, const struct config *c, struct errmsg *err);
 void dev_start(struct dev *d, struct node *n);
 void dev_free(struct dev *d);
 
-#endif /* NODE_DEV_H_ */
+#endif /* NODE_DAEMON_DEV_H_ */

@@ -4,8 +4,8 @@
  *
  * `env` is for the shell, and written last: before it is there no start has succeeded, and the
  * settings are written anew. Readable by their owner only. */
-#ifndef NODE_DEV_FILES_H_
-#define NODE_DEV_FILES_H_
+#ifndef NODE_DAEMON_DEV_FILES_H_
+#define NODE_DAEMON_DEV_FILES_H_
 
 #include "base/err.h"
 
@@ -22,4 +22,4 @@ void dev_files_key(const char *dir, char ret[DEV_KEY_BYTES]);
 int dev_files_write_env(const char *dir, const char *gateway, const char *admin, const char *key,
                         struct errmsg *err);
 
-#endif /* NODE_DEV_FILES_H_ */
+#endif /* NODE_DAEMON_DEV_FILES_H_ */

@@ -1,6 +1,6 @@
 /* The providers that `quorated --dev` creates from the vendors' key variables. Thread: raft. */
-#ifndef NODE_DEV_PROVIDERS_H_
-#define NODE_DEV_PROVIDERS_H_
+#ifndef NODE_DAEMON_DEV_PROVIDERS_H_
+#define NODE_DAEMON_DEV_PROVIDERS_H_
 
 #include "base/arena.h"
 #include "raft/command/cmd.h"
@@ -15,4 +15,4 @@ struct dev_providers {
 
 void dev_providers_find(struct node *n, struct arena *a, struct dev_providers *ret);
 
-#endif /* NODE_DEV_PROVIDERS_H_ */
+#endif /* NODE_DAEMON_DEV_PROVIDERS_H_ */

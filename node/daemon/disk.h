@@ -8,8 +8,8 @@
  *     below `limits.disk_low`    model calls and most admin writes are refused, while there is
  *                                room to settle what is in flight; leadership is handed over
  */
-#ifndef NODE_DISK_H_
-#define NODE_DISK_H_
+#ifndef NODE_DAEMON_DISK_H_
+#define NODE_DAEMON_DISK_H_
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -47,4 +47,4 @@ void disk_rejoin_look(struct node *n);
 /* Raft loop, after entries were applied: deletes what was put aside when it is no longer needed. */
 void disk_rejoin_done(struct node *n);
 
-#endif /* NODE_DISK_H_ */
+#endif /* NODE_DAEMON_DISK_H_ */

@@ -1,6 +1,6 @@
 /* Connects the node's settings and stores to the cluster's membership. */
-#ifndef NODE_MEMBERSHIP_H_
-#define NODE_MEMBERSHIP_H_
+#ifndef NODE_DAEMON_MEMBERSHIP_H_
+#define NODE_DAEMON_MEMBERSHIP_H_
 
 #include "node/daemon/node.h"
 
@@ -10,4 +10,4 @@ void membership_configure(const struct config *c, struct consensus_cfg *ret);
 bool membership_holds_data(void *arg, const struct member *m);
 bool membership_has_last_copy(void *arg, const struct member *m);
 
-#endif /* NODE_MEMBERSHIP_H_ */
+#endif /* NODE_DAEMON_MEMBERSHIP_H_ */

@@ -3,8 +3,8 @@
  *   main thread = raft loop: consensus, state machine, lease manager; signals
  *   worker i:   its own loop: gateway listener (SO_REUSEPORT), pools, pipeline; worker 0 also
  *   serves the admin listener */
-#ifndef NODE_NODE_H_
-#define NODE_NODE_H_
+#ifndef NODE_DAEMON_NODE_H_
+#define NODE_DAEMON_NODE_H_
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -118,4 +118,4 @@ void node_worker_done(struct node *n);
 void node_on_rows(void *arg, struct slice rows);
 void node_on_spans(void *arg, struct slice rows);
 
-#endif /* NODE_NODE_H_ */
+#endif /* NODE_DAEMON_NODE_H_ */

@@ -1,6 +1,6 @@
 /* Turns the node's proxy settings into the rules of its HTTP client. */
-#ifndef NODE_PROXY_CONFIG_H_
-#define NODE_PROXY_CONFIG_H_
+#ifndef NODE_DAEMON_PROXY_CONFIG_H_
+#define NODE_DAEMON_PROXY_CONFIG_H_
 
 #include "base/spec/node.h"
 
@@ -8,4 +8,4 @@
  * warning if the environment names a proxy that is not used. */
 int proxy_config_apply(const struct config *c, struct errmsg *err);
 
-#endif /* NODE_PROXY_CONFIG_H_ */
+#endif /* NODE_DAEMON_PROXY_CONFIG_H_ */

@@ -2,8 +2,8 @@
  *
  * The Raft log, the storage's write buffers and the allocator's free lists are all bounded, but
  * only further changes would empty them. Thread: raft loop. */
-#ifndef NODE_QUIET_H_
-#define NODE_QUIET_H_
+#ifndef NODE_DAEMON_QUIET_H_
+#define NODE_DAEMON_QUIET_H_
 
 #include "base/net/loop.h"
 #include "storage/db.h"
@@ -21,4 +21,4 @@ struct quiet {
 void quiet_start(struct node *n);
 void quiet_stop(struct node *n);
 
-#endif /* NODE_QUIET_H_ */
+#endif /* NODE_DAEMON_QUIET_H_ */

@@ -1,7 +1,7 @@
 /* Follows what can be replaced while the node runs: the master key, certificates, and secrets in
  * files or in Vault. Thread: raft. */
-#ifndef NODE_ROTATION_H_
-#define NODE_ROTATION_H_
+#ifndef NODE_DAEMON_ROTATION_H_
+#define NODE_DAEMON_ROTATION_H_
 
 #include "node/daemon/node.h"
 
@@ -19,4 +19,4 @@ void rotation_reload(struct rotation *r);
 void rotation_stop(struct rotation *r);
 void rotation_free(struct rotation *r);
 
-#endif /* NODE_ROTATION_H_ */
+#endif /* NODE_DAEMON_ROTATION_H_ */

@@ -1,6 +1,6 @@
 /* What the files of the cache filter share. The cache itself is in node/policy/cache. */
-#ifndef NODE_POLICY_FILTERS_CACHE_I_H_
-#define NODE_POLICY_FILTERS_CACHE_I_H_
+#ifndef NODE_FILTERS_CACHE_I_H_
+#define NODE_FILTERS_CACHE_I_H_
 
 #include "node/pipeline/attempt/attempt.h"
 #include "node/policy/cache/cache.h"
@@ -60,4 +60,4 @@ struct cache_semantic *cache_semantic_copy(struct attempt *a, const struct cache
 void cache_semantic_add(struct attempt *a, struct cache_semantic *s, const struct chunkq *response,
                         int64_t until_ms);
 
-#endif /* NODE_POLICY_FILTERS_CACHE_I_H_ */
+#endif /* NODE_FILTERS_CACHE_I_H_ */

@@ -1,7 +1,7 @@
 /* Compaction of Responses API conversations: POST /v1/responses/compact, or a request whose input
  * has a `compaction_trigger`. Thread: worker. */
-#ifndef NODE_POLICY_FILTERS_COMPACTION_H_
-#define NODE_POLICY_FILTERS_COMPACTION_H_
+#ifndef NODE_FILTERS_COMPACTION_H_
+#define NODE_FILTERS_COMPACTION_H_
 
 #include "node/pipeline/attempt/attempt.h"
 
@@ -11,4 +11,4 @@
  * none, the model is asked for a summary instead. */
 enum step_result compaction_prepare(struct attempt *a);
 
-#endif /* NODE_POLICY_FILTERS_COMPACTION_H_ */
+#endif /* NODE_FILTERS_COMPACTION_H_ */

@@ -2,8 +2,8 @@
  * node/policy/compat parses into options. compat_detect.c attaches the filter, compat.c applies the
  * options, and compat_routing.c builds the plan that they ask for. Other clients pay nothing for
  * this. */
-#ifndef NODE_POLICY_FILTERS_COMPAT_H_
-#define NODE_POLICY_FILTERS_COMPAT_H_
+#ifndef NODE_FILTERS_COMPAT_H_
+#define NODE_FILTERS_COMPAT_H_
 
 #include "node/pipeline/call/call.h"
 #include "node/policy/compat/compat.h"
@@ -23,4 +23,4 @@ struct compat_options *compat_filter_attach(struct req *r, enum compat_gateway o
 /* The filter's plan() hook. */
 int compat_filter_plan(void *state, const struct route_request *q, bool near_end);
 
-#endif /* NODE_POLICY_FILTERS_COMPAT_H_ */
+#endif /* NODE_FILTERS_COMPAT_H_ */

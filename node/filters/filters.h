@@ -1,6 +1,6 @@
 /* The filters of the gateway, as listed in filters.def. */
-#ifndef NODE_POLICY_FILTERS_FILTERS_H_
-#define NODE_POLICY_FILTERS_FILTERS_H_
+#ifndef NODE_FILTERS_FILTERS_H_
+#define NODE_FILTERS_FILTERS_H_
 
 #include "node/pipeline/request/filter.h"
 
@@ -11,4 +11,4 @@
 /* The table for pipeline_init(). */
 extern const struct filter *const filters_table[];
 
-#endif /* NODE_POLICY_FILTERS_FILTERS_H_ */
+#endif /* NODE_FILTERS_FILTERS_H_ */

@@ -4,8 +4,8 @@
  * tried (guardrails_target.c). The response is checked after it is translated. A cached
  * response has passed the checks but still holds placeholders, so each client gets its own redacted
  * values back. */
-#ifndef NODE_POLICY_FILTERS_GUARDRAILS_H_
-#define NODE_POLICY_FILTERS_GUARDRAILS_H_
+#ifndef NODE_FILTERS_GUARDRAILS_H_
+#define NODE_FILTERS_GUARDRAILS_H_
 
 #include "node/pipeline/call/call.h"
 
@@ -19,4 +19,4 @@ bool guardrails_filter_redacts_output(const struct attempt *a);
 enum step_result guardrails_filter_check_deferred(struct req *r, const struct spec_guardrail *g,
                                                   struct slice name);
 
-#endif /* NODE_POLICY_FILTERS_GUARDRAILS_H_ */
+#endif /* NODE_FILTERS_GUARDRAILS_H_ */

@@ -1,7 +1,7 @@
 /* Guardrails on JSON values that are not part of a model call, such as the arguments and the result
  * of a tool. Thread: worker. */
-#ifndef NODE_POLICY_FILTERS_GUARDRAILS_DATA_H_
-#define NODE_POLICY_FILTERS_GUARDRAILS_DATA_H_
+#ifndef NODE_FILTERS_GUARDRAILS_DATA_H_
+#define NODE_FILTERS_GUARDRAILS_DATA_H_
 
 #include "base/json.h"
 #include "node/pipeline/request/req.h"
@@ -33,4 +33,4 @@ enum step_result guardrails_data_check(struct guardrails_data *g,
 /* Ends a check that is waiting, without calling done(). NULL is fine. */
 void guardrails_data_cancel(struct guardrails_data *g);
 
-#endif /* NODE_POLICY_FILTERS_GUARDRAILS_DATA_H_ */
+#endif /* NODE_FILTERS_GUARDRAILS_DATA_H_ */

@@ -1,6 +1,6 @@
 /* What the files of the guardrails filter share. */
-#ifndef NODE_POLICY_FILTERS_GUARDRAILS_I_H_
-#define NODE_POLICY_FILTERS_GUARDRAILS_I_H_
+#ifndef NODE_FILTERS_GUARDRAILS_I_H_
+#define NODE_FILTERS_GUARDRAILS_I_H_
 
 #include "node/pipeline/attempt/attempt.h"
 #include "node/policy/guardrails/inspect.h"
@@ -132,4 +132,4 @@ void guardrails_round_end(struct guardrails_round *x);
 /* Moves the findings of @c into the record. @document is "request" or "response". */
 void guardrails_record_findings(struct req *r, struct guard_context *c, const char *document);
 
-#endif /* NODE_POLICY_FILTERS_GUARDRAILS_I_H_ */
+#endif /* NODE_FILTERS_GUARDRAILS_I_H_ */

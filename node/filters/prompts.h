@@ -8,8 +8,8 @@
  *
  * The client's own fields override the prompt's, and its messages follow the prompt's. In the
  * Responses API an unknown id is left for the provider to resolve. */
-#ifndef NODE_POLICY_FILTERS_PROMPTS_H_
-#define NODE_POLICY_FILTERS_PROMPTS_H_
+#ifndef NODE_FILTERS_PROMPTS_H_
+#define NODE_FILTERS_PROMPTS_H_
 
 #include "node/pipeline/call/call.h"
 
@@ -21,4 +21,4 @@ bool prompts_filter_expand(struct req *r, struct slice name, struct buf *ret);
 int prompts_filter_include(struct req *r, struct slice name, struct spec_prompt_text *text,
                            struct errmsg *err);
 
-#endif /* NODE_POLICY_FILTERS_PROMPTS_H_ */
+#endif /* NODE_FILTERS_PROMPTS_H_ */

@@ -1,6 +1,6 @@
 /* What the filters that edit Responses API requests share. Thread: worker. */
-#ifndef NODE_POLICY_FILTERS_RESPONSES_BODY_H_
-#define NODE_POLICY_FILTERS_RESPONSES_BODY_H_
+#ifndef NODE_FILTERS_RESPONSES_BODY_H_
+#define NODE_FILTERS_RESPONSES_BODY_H_
 
 #include "base/json.h"
 #include "node/pipeline/call/call.h"
@@ -29,4 +29,4 @@ void responses_body_list(struct jsonw *w, const char *key, struct slice items);
 enum step_result responses_body_replace(struct req *r, struct body_edit *e, yyjson_val *request,
                                         const char *const *skipped, struct chunkq *items);
 
-#endif /* NODE_POLICY_FILTERS_RESPONSES_BODY_H_ */
+#endif /* NODE_FILTERS_RESPONSES_BODY_H_ */

@@ -1,6 +1,6 @@
 /* The records of requests for more budget, and the bounds on their number. Pure. */
-#ifndef RAFT_STATE_BUDGET_REQUEST_BUDGET_REQUEST_H_
-#define RAFT_STATE_BUDGET_REQUEST_BUDGET_REQUEST_H_
+#ifndef RAFT_STATE_BUDGET_REQUEST_H_
+#define RAFT_STATE_BUDGET_REQUEST_H_
 
 #include "base/json.h"
 #include "base/spec/spec.h"
@@ -60,4 +60,4 @@ void budget_request_write(const struct budget_request *r, struct jsonw *w);
 /* The time is set back. Requests that had expired are removed. */
 void budget_request_rewind(struct table *t, int64_t from_ms, int64_t to_ms);
 
-#endif /* RAFT_STATE_BUDGET_REQUEST_BUDGET_REQUEST_H_ */
+#endif /* RAFT_STATE_BUDGET_REQUEST_H_ */

@@ -2,8 +2,8 @@
  * frame looks one up, and a cluster that autoscales has a thousand records.
  *
  * Names are valid until the index changes, and are "" if there is no such member. */
-#ifndef RAFT_STATE_ROSTER_ROSTER_H_
-#define RAFT_STATE_ROSTER_ROSTER_H_
+#ifndef RAFT_STATE_ROSTER_H_
+#define RAFT_STATE_ROSTER_H_
 
 #include "raft/table/table.h"
 
@@ -24,4 +24,4 @@ struct slice roster_next(const struct table *index, bool gateways, struct slice 
  * before, or 0. */
 struct slice roster_next_forgotten(const struct table *index, uint64_t forgotten_at, uint32_t node);
 
-#endif /* RAFT_STATE_ROSTER_ROSTER_H_ */
+#endif /* RAFT_STATE_ROSTER_H_ */

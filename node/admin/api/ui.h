@@ -1,7 +1,7 @@
 /* Serves the dashboard at /ui/ from files that were built from ui/, compressed and linked into the
  * binary. */
-#ifndef NODE_ADMIN_UI_UI_H_
-#define NODE_ADMIN_UI_UI_H_
+#ifndef NODE_ADMIN_API_UI_H_
+#define NODE_ADMIN_API_UI_H_
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -21,4 +21,4 @@ extern const size_t ui_files_n;
  * cluster data, so no token is needed. */
 bool ui_serve(struct exchange *e);
 
-#endif /* NODE_ADMIN_UI_UI_H_ */
+#endif /* NODE_ADMIN_API_UI_H_ */

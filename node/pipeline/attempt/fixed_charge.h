@@ -5,8 +5,8 @@
  *
  * The first two are steps of the request. They refuse by setting r->error, and resume the request
  * after they have waited. Thread: worker. */
-#ifndef NODE_PIPELINE_CHARGE_FIXED_CHARGE_H_
-#define NODE_PIPELINE_CHARGE_FIXED_CHARGE_H_
+#ifndef NODE_PIPELINE_ATTEMPT_FIXED_CHARGE_H_
+#define NODE_PIPELINE_ATTEMPT_FIXED_CHARGE_H_
 
 #include "node/pipeline/request/req.h"
 
@@ -33,4 +33,4 @@ enum step_result fixed_charge_reserve(struct fixed_charge *c);
 /* Ends whatever is held or awaited. It does nothing the second time, so every path may call it. */
 void fixed_charge_settle(struct fixed_charge *c, enum fixed_outcome outcome);
 
-#endif /* NODE_PIPELINE_CHARGE_FIXED_CHARGE_H_ */
+#endif /* NODE_PIPELINE_ATTEMPT_FIXED_CHARGE_H_ */

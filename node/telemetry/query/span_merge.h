@@ -8,8 +8,8 @@
  *     SPAN_MERGE_SCORES    evaluator scores of the requests that joined a trace
  *
  * Each reads one page. A row whose partner is not found is shown on its own. */
-#ifndef NODE_TELEMETRY_MERGE_SPAN_MERGE_H_
-#define NODE_TELEMETRY_MERGE_SPAN_MERGE_H_
+#ifndef NODE_TELEMETRY_QUERY_SPAN_MERGE_H_
+#define NODE_TELEMETRY_QUERY_SPAN_MERGE_H_
 
 #include "node/telemetry/formats/pairing.h"
 #include "node/telemetry/query/paged_query.h"
@@ -47,4 +47,4 @@ struct span_merge {
 void span_merge_begin(struct span_merge *j, struct slice query);
 void span_merge_end(struct span_merge *j);
 
-#endif /* NODE_TELEMETRY_MERGE_SPAN_MERGE_H_ */
+#endif /* NODE_TELEMETRY_QUERY_SPAN_MERGE_H_ */
