@@ -20,7 +20,7 @@
 #define CHILD_LIFETIME_MS_MAX (30ll * 24 * 3600 * 1000)
 /* A child of a login must not outlast the person's access by much, so it has to be renewed. */
 #define CHILD_LOGIN_LIFETIME_MS_MAX (3600ll * 1000)
-#define CHILD_ACCOUNT_MARK          '@' /* An account's name is this and the id. No budget's can be. */
+#define CHILD_ACCOUNT_MARK          '@' /* Begins an account's name, and never a budget's. */
 
 enum child_right {
     CHILD_CAN_READ = 1,
