@@ -38,6 +38,7 @@ struct read_job {
     struct list link;
     struct known_file *file;
     uint64_t number;
+    struct heartbeat *heartbeat;
 };
 
 static struct {
@@ -101,12 +102,13 @@ static int fileread_stamp(const char *path, struct buf *out)
 }
 
 /* Initializes @ret. */
-static int fileread_now(enum fileread_kind kind, const char *path, struct buf *ret)
+static int fileread_now(enum fileread_kind kind, const char *path, struct heartbeat *h,
+                        struct buf *ret)
 {
-    struct heartbeat *h = heartbeat_new(HEARTBEAT_FILES, clock_system());
     int error;
 
     buf_init(ret, FILEREAD_BYTES_MAX);
+    heartbeat_set_file(h, path);
     heartbeat_begin(h);
     if (kind == FILEREAD_NAMES) {
         error = fileread_names(path, ret);
@@ -116,7 +118,6 @@ static int fileread_now(enum fileread_kind kind, const char *path, struct buf *r
         error = fileread_contents(path, ret);
     }
     heartbeat_end(h);
-    heartbeat_free(h);
     return error;
 }
 
@@ -185,6 +186,17 @@ static bool fileread_differs(const struct known_file *f, int error, const struct
     return !slice_eq(buf_slice(bytes), buf_slice(&f->copy));
 }
 
+/* A read of a file that has since been replaced may never return, but nobody needs it any more. */
+static void fileread_end_older_stalls(const struct read_job *newer)
+{
+    LIST_EACH (it, &reads.jobs) {
+        struct read_job *job = LIST_ENTRY(it, struct read_job, link);
+        if (job->file == newer->file && job->number < newer->number) {
+            heartbeat_end(job->heartbeat);
+        }
+    }
+}
+
 static void fileread_run(void *arg)
 {
     struct read_job *job = arg;
@@ -198,7 +210,7 @@ static void fileread_run(void *arg)
     f->begun = job->number > f->begun ? job->number : f->begun;
     (void)pthread_mutex_unlock(&reads.mutex);
     began_ms = clock_mono_ms(clock_system());
-    error = fileread_now(f->kind, f->key + 1, &bytes);
+    error = fileread_now(f->kind, f->key + 1, job->heartbeat, &bytes);
     (void)pthread_mutex_lock(&reads.mutex);
     if (job->number > f->finished) {
         reads.late_changes += f->abandoned > f->finished && fileread_differs(f, error, &bytes);
@@ -208,7 +220,9 @@ static void fileread_run(void *arg)
     } else {
         fileread_wipe(&bytes);
     }
+    fileread_end_older_stalls(job);
     list_remove(&job->link);
+    heartbeat_free(job->heartbeat);
     reads.n_jobs--;
     f->jobs--;
     fileread_release(f);
@@ -226,8 +240,11 @@ static void fileread_begin(struct known_file *f, uint64_t now_ms)
         return;
     }
     job = mem_alloc(sizeof *job);
-    *job = (struct read_job){.file = f, .number = f->started + 1};
+    *job = (struct read_job){.file = f,
+                             .number = f->started + 1,
+                             .heartbeat = heartbeat_new(HEARTBEAT_FILES, clock_system())};
     if (thread_run_detached("files", fileread_run, job) != 0) {
+        heartbeat_free(job->heartbeat);
         mem_free(job);
         return;
     }
@@ -308,10 +325,12 @@ static int fileread_by_helper(enum fileread_kind kind, const char *path, struct 
 
 static int fileread_directly(enum fileread_kind kind, const char *path, struct buf *out)
 {
+    struct heartbeat *h = heartbeat_new(HEARTBEAT_FILES, clock_system());
     struct known_file *f;
     struct buf bytes;
-    const int error = fileread_now(kind, path, &bytes);
+    const int error = fileread_now(kind, path, h, &bytes);
 
+    heartbeat_free(h);
     if (error == 0) {
         fileread_append(out, &bytes);
     }

@@ -26,6 +26,7 @@ struct heartbeat {
     struct list link;
     enum heartbeat_thread thread;
     struct clock *clock;
+    const char *_Atomic file;
     _Atomic uint64_t began;  /* The start of the work in microseconds, plus 1; 0 while idle. */
     _Atomic uint64_t logged; /* The value of @began whose stall has been logged. */
 };
@@ -60,6 +61,11 @@ void heartbeat_free(struct heartbeat *h)
     list_remove(&h->link);
     (void)pthread_mutex_unlock(&heartbeat_mutex);
     mem_free(h);
+}
+
+void heartbeat_set_file(struct heartbeat *h, const char *path)
+{
+    atomic_store(&h->file, path);
 }
 
 static uint64_t heartbeat_since_us(const struct heartbeat *h, uint64_t began)
@@ -116,6 +122,18 @@ uint64_t heartbeat_longest_ms(enum heartbeat_thread thread)
     return longest;
 }
 
+static void heartbeat_log_stall(const struct heartbeat *h, uint64_t ms)
+{
+    const char *thread = heartbeat_names[h->thread], *file = atomic_load(&h->file);
+
+    if (file != NULL) {
+        LOG_WARN("a thread is stalled", LOG_STR("thread", thread), LOG_U64("stalled_ms", ms),
+                 LOG_STR("file", file));
+    } else {
+        LOG_WARN("a thread is stalled", LOG_STR("thread", thread), LOG_U64("stalled_ms", ms));
+    }
+}
+
 void heartbeat_watch(void)
 {
     (void)pthread_mutex_lock(&heartbeat_mutex);
@@ -123,8 +141,7 @@ void heartbeat_watch(void)
         struct heartbeat *h = CONTAINER_OF(l, struct heartbeat, link);
         const uint64_t began = atomic_load(&h->began), ms = heartbeat_since_us(h, began) / 1000;
         if (ms >= HEARTBEAT_STALL_MS && atomic_exchange(&h->logged, began) != began) {
-            LOG_WARN("a thread is stalled", LOG_STR("thread", heartbeat_names[h->thread]),
-                     LOG_U64("stalled_ms", ms));
+            heartbeat_log_stall(h, ms);
         }
     }
     (void)pthread_mutex_unlock(&heartbeat_mutex);

@@ -39,6 +39,8 @@ struct heartbeat;
 /* @clock is borrowed for life, and is read by every thread that uses the heartbeat. */
 struct heartbeat *heartbeat_new(enum heartbeat_thread thread, struct clock *clock);
 void heartbeat_free(struct heartbeat *h); /* NULL is fine. */
+/* The log line of a stall names @path, which is borrowed for life. */
+void heartbeat_set_file(struct heartbeat *h, const char *path);
 
 /* Calls alternate, and do not nest. With NULL they do nothing. */
 void heartbeat_begin(struct heartbeat *h);

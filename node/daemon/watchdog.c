@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/metrics.h"
+#include "base/thread.h"
 #include "node/daemon/node.h"
 #include "node/pipeline/request/readiness.h"
 #include "raft/cluster/standing.h"
@@ -25,6 +26,43 @@ struct watchdog {
     unsigned unanswered; /* Ticks, so that a pause of the whole process is no stall. */
     enum readiness logged;
 };
+
+static struct {
+    pthread_mutex_t mutex;
+    pthread_cond_t has_ended;
+    const char *data_dir; /* NULL after the startup. */
+} startup = {.mutex = PTHREAD_MUTEX_INITIALIZER, .has_ended = PTHREAD_COND_INITIALIZER};
+
+static void watchdog_watch_startup(void *arg)
+{
+    unsigned ticks = 0;
+
+    (void)arg;
+    (void)pthread_mutex_lock(&startup.mutex);
+    while (startup.data_dir != NULL) {
+        if (ticks++ == HEARTBEAT_STALL_MS / WATCHDOG_MS) {
+            LOG_WARN("this node has not started yet: if that lasts, check that its disk responds",
+                     LOG_STR("data_dir", startup.data_dir));
+        }
+        heartbeat_watch();
+        (void)thread_cond_wait_ms(&startup.has_ended, &startup.mutex, WATCHDOG_MS);
+    }
+    (void)pthread_mutex_unlock(&startup.mutex);
+}
+
+void watchdog_begin_startup(const char *data_dir)
+{
+    startup.data_dir = data_dir;
+    ASSERT(thread_run_detached("startup", watchdog_watch_startup, NULL) == 0);
+}
+
+void watchdog_end_startup(void)
+{
+    (void)pthread_mutex_lock(&startup.mutex);
+    startup.data_dir = NULL;
+    (void)pthread_cond_signal(&startup.has_ended);
+    (void)pthread_mutex_unlock(&startup.mutex);
+}
 
 /* Thread: raft. */
 static void watchdog_on_letter(struct letter *l)

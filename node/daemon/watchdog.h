@@ -6,6 +6,11 @@
 struct node;
 struct watchdog;
 
+/* No worker watches yet between these two calls, so a thread of its own reports a start that
+ * hangs. Thread: main. */
+void watchdog_begin_startup(const char *data_dir);
+void watchdog_end_startup(void);
+
 /* @on_superseded runs on the raft loop, repeatedly, once another cluster has replaced the node's.
  * Thread: main, before the workers start. */
 struct watchdog *watchdog_new(struct node *n, void (*on_superseded)(struct node *n));

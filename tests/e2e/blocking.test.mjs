@@ -66,17 +66,31 @@ test('a secret file that hangs keeps its last value, is reported, and is followe
 
   execFileSync('mkfifo', [`${file}.new`]); // Opening it blocks until there is a writer.
   fs.renameSync(`${file}.new`, file);
-  await c.until('the stall is logged', async () => /a thread is stalled.*"files"/.test(c.log('n1')));
+  await c.until('the stall is logged', async () => /a thread is stalled.*"files".*"file":"[^"]*secret"/.test(c.log('n1')));
   assert.match((await c.ctl('doctor')).out, /The files thread of n1 has been stalled/);
   assert.equal(await credential(), 'Bearer first');
   await c.apply({ kind: 'team', name: 'b', spec: {} });
 
-  const writer = fs.openSync(file, 'w');
   fs.writeFileSync(`${file}.new`, 'second');
-  fs.renameSync(`${file}.new`, file);
-  fs.closeSync(writer);
+  fs.renameSync(`${file}.new`, file); // The reads of the pipe never return.
   await c.until('the new value is used', async () => await credential() === 'Bearer second');
   await c.until('the end is logged', async () => /a stalled thread has resumed.*"files"/.test(c.log('n1')));
+  assert.doesNotMatch((await c.ctl('doctor')).out, /has been stalled/);
+});
+
+test('a start that hangs says so', { timeout: 120000 }, async () => {
+  const file = path.join(c.dir, 'master.key');
+  await c.kill(n);
+  fs.renameSync(file, `${file}.kept`);
+  execFileSync('mkfifo', [file]);
+  c.run(n);
+  try {
+    await c.until('the file is named', async () => /a thread is stalled.*master\.key/.test(c.log('n1')));
+    await c.until('the disk is named', async () => /this node has not started yet.*data_dir/.test(c.log('n1')));
+  } finally {
+    await c.kill(n);
+    fs.renameSync(`${file}.kept`, file);
+  }
 });
 
 test('log lines are dropped and reported while standard error is not read, and the exit does not hang', { timeout: 120000 }, async () => {
