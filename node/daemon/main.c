@@ -434,7 +434,8 @@ static void node_start_records(struct node *n)
     eval_reload(n->eval, consensus_fsm(n->consensus));
     n->tally = cfg.bytes_max > 0 ? request_metrics_new() : NULL;
     crypto_derive(gov_seal_key(n->gov), KEY_LABEL_RECORDS, cfg.key);
-    n->replication = (struct replication){.mailbox = n->mailbox, .consensus = n->consensus};
+    n->replication =
+        (struct replication){.mailbox = n->mailbox, .consensus = n->consensus, .name = n->cfg.name};
     replication_init(&n->replication, &cfg, n->cfg.records_repair_delay_ms,
                      n->cfg.records_repair_bytes);
     n->records = cfg.bytes_max > 0 ? records_start(&cfg) : NULL;
@@ -547,7 +548,9 @@ static int node_run(struct node *n, bool rejoin, struct dev *dev)
     n->n_workers =
         n->cfg.workers > 0 ? (unsigned)n->cfg.workers : (unsigned)sysconf(_SC_NPROCESSORS_ONLN);
     descriptors_plan(descriptors_raise_limit(), n->n_workers);
+    watchdog_begin_startup(n->cfg.data_dir);
     rv = node_start(n, rejoin, &err);
+    watchdog_end_startup();
     if (rv != 0) {
         LOG_ERROR("cannot start", LOG_STR("why", err.text));
         log_plain("quorated: %s%s", err.text,

@@ -261,8 +261,9 @@ static void keeper_save(struct keeper *k)
     salvage_save_catalog(k);
     buf_init(&note, KEEPER_MEMORY_BYTES);
     keeper_save_one(0, SLICE(""), buf_slice(&k->losses), &note);
+    /* A gateway's disk can outlive the cluster, and the servers tell it what they have lost. */
     for (const struct keeper_peer *p = k->peers; p < k->peers + k->n_peers; p++) {
-        if (p->is_known && !p->member.is_self) {
+        if (p->is_known && !p->member.is_self && k->cfg.gateway == NULL) {
             keeper_save_one(p->member.id, slice_str(p->member.name), buf_slice(&p->bytes), &note);
         }
     }

@@ -78,6 +78,7 @@ struct keeper_cfg {
     int (*load_catalog)(void *arg, struct buf *out);
     struct store *(*aside)(void *arg); /* The damaged store that was moved aside, or NULL. */
     void (*drop_aside)(void *arg);
+    const char *gateway; /* This node's name if it is a gateway, otherwise NULL. */
 };
 
 struct keeper *keeper_new(const struct keeper_cfg *cfg);

@@ -252,6 +252,7 @@ static void part_drop(struct part *p)
     struct keeper *k = p->keeper;
     struct catalog_entry *e = &k->writer.dropped;
     const struct keeper_peer *self = keeper_self(k);
+    const char *name = self != NULL ? self->member.name : k->cfg.gateway;
     struct slice rest = p->rows, bytes;
     struct row r;
 
@@ -263,7 +264,7 @@ static void part_drop(struct part *p)
         e->oldest_us = r.seen_us < e->oldest_us ? r.seen_us : e->oldest_us;
         e->newest_us = r.seen_us > e->newest_us ? r.seen_us : e->newest_us;
     }
-    e->text = slice_str(self != NULL ? self->member.name : "");
+    e->text = slice_str(name != NULL ? name : "");
     catalog_write_entry(e, &k->losses);
     k->round_ms = 0;
     metric_add(METRIC_records_dropped_total, (int64_t)p->n);

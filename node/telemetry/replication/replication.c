@@ -327,8 +327,11 @@ void replication_call(struct replication *n, struct consensus_call *k)
 void replication_init(struct replication *n, struct records_cfg *cfg, uint64_t repair_delay_ms,
                       uint64_t repair_bytes)
 {
-    const struct keeper_cfg limits = {
-        .keep_ms = cfg->keep_ms, .repair_delay_ms = repair_delay_ms, .repair_bytes = repair_bytes};
+    const struct keeper_cfg limits = {.keep_ms = cfg->keep_ms,
+                                      .repair_delay_ms = repair_delay_ms,
+                                      .repair_bytes = repair_bytes,
+                                      .gateway =
+                                          consensus_is_gateway(n->consensus) ? n->name : NULL};
 
     memcpy(n->key, cfg->key, sizeof n->key);
     cfg->copy = replication_copy;

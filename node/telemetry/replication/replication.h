@@ -13,6 +13,7 @@ struct keeper_link;
 struct replication {
     struct mailbox *mailbox; /* The raft loop's. */
     struct consensus *consensus;
+    const char *name;
     struct records *records;    /* NULL if the node has no store. */
     bool closing;               /* The store takes no more work. */
     uint64_t datasets_revision; /* The revision of datasets that the store has. */

@@ -493,6 +493,33 @@ static void test_a_gateway_reads_long_catalogs_less_often(void **state)
     world_end();
 }
 
+static void test_a_gateway_reports_no_losses_of_a_replaced_cluster(void **state)
+{
+    struct world_node *gateway = &world.nodes[3];
+
+    (void)state;
+    begin_quiet(3);
+    *gateway = (struct world_node){.disk = "3"};
+    world_start(gateway);
+    world_write(gateway, 'a', true, 10);
+    while (gateway->status.rows < 10) {
+        world_step();
+    }
+    assert_int_equal(store_sync(gateway->store, NULL), 0);
+    world_crash(gateway);
+    for (unsigned i = 0; i < 3; i++) {
+        world_remove(&world.nodes[i]);
+    }
+    (void)world_add(0);
+    world_start(gateway);
+    while (gateway->status_ms == 0) {
+        world_step();
+    }
+    assert_int_equal(gateway->status.lost, 0);
+    world_remove(gateway);
+    world_end();
+}
+
 static void test_region_patterns(void **state)
 {
     (void)state;
@@ -511,6 +538,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_a_loss_outlives_all_who_saw_it),
         cmocka_unit_test(test_rows_wait_for_their_region),
         cmocka_unit_test(test_a_gateway_reads_long_catalogs_less_often),
+        cmocka_unit_test(test_a_gateway_reports_no_losses_of_a_replaced_cluster),
         cmocka_unit_test(test_no_row_is_lost_or_comes_back),
     };
 

@@ -167,10 +167,12 @@ void world_tell_members(void)
 void world_start(struct world_node *n)
 {
     static const uint8_t key[32];
-    const struct keeper_cfg cfg = {
-        &world_clock, rng_u64(&world.rng), WORLD_EPOCH_MS / 2, WORLD_DELAY_MS, 1u << 20,
-        node_store,   node_has_room,       node_rules,         node_on_call,   node_on_report,
-        .arg = n};
+    const struct keeper_cfg cfg = {&world_clock,       rng_u64(&world.rng),
+                                   WORLD_EPOCH_MS / 2, WORLD_DELAY_MS,
+                                   1u << 20,           node_store,
+                                   node_has_room,      node_rules,
+                                   node_on_call,       node_on_report,
+                                   .arg = n,           .gateway = n->member.id == 0 ? "g" : NULL};
 
     ASSERT(store_open(&(struct store_cfg){n->disk, key, cfg.keep_ms, 0, &world_clock}, &n->store,
                       NULL) == 0);
