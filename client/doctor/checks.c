@@ -14,6 +14,7 @@
 #define DAY_S              86400
 #define EXPIRY_WARNING_S   (21 * DAY_S)
 #define DISK_WARNING       (INT64_C(1) << 30)
+#define DISK_HEADROOM      (INT64_C(128) << 20) /* Eviction keeps more than this free. */
 #define FINDINGS_PER_CHECK 20
 
 struct checks {
@@ -306,6 +307,18 @@ static void checks_datasets(struct checks *c, yyjson_val *cluster)
     checks_each(c, yyjson_obj_get(c->facts, "nodes"), checks_dataset_store);
 }
 
+/* The servers do not learn of the records that a gateway could not deliver. */
+static void checks_gateway_records(struct checks *c, yyjson_val *node)
+{
+    const long long own = checks_number(node, "metrics.quorate_records_lost", 0) -
+                          checks_number(c->cluster, "data.records.lost", 0);
+
+    if (table_at(node, "cluster.upstream") != NULL && own > 0) {
+        checks_report(c, CHECKS_WARNING, "%s has lost %lld records that no server could store.",
+                      checks_node_name(node), own);
+    }
+}
+
 static void checks_records(struct checks *c, yyjson_val *cluster)
 {
     long long lost = checks_number(cluster, "data.records.lost", 0);
@@ -315,6 +328,7 @@ static void checks_records(struct checks *c, yyjson_val *cluster)
     if (lost > 0) {
         checks_report(c, CHECKS_WARNING, "%lld records were lost with their last copy.", lost);
     }
+    checks_each(c, yyjson_obj_get(c->facts, "nodes"), checks_gateway_records);
     if (few > 0) {
         checks_report(c, CHECKS_WARNING, "%lld records have too few copies.", few);
     }
@@ -372,6 +386,9 @@ static void checks_clocks(struct checks *c, yyjson_val *cluster)
 static void checks_disk(struct checks *c, yyjson_val *node)
 {
     long long bytes = checks_number(node, "metrics.quorate_disk_free_bytes", 0);
+    /* These fill a healthy disk, and make way by themselves. */
+    long long evictable = checks_number(node, "metrics.quorate_records_bytes", 0) +
+                          checks_number(node, "metrics.quorate_cache_disk_bytes", 0);
 
     if (checks_disk_is_stalled(node)) {
         checks_report(c, CHECKS_FAILED,
@@ -379,9 +396,11 @@ static void checks_disk(struct checks *c, yyjson_val *node)
                       "data directory.",
                       checks_node_name(node));
     } else if (checks_number(node, "metrics.quorate_disk_low", 0) > 0) {
-        checks_report(c, CHECKS_FAILED, "%s rejects requests because its disk is nearly full.",
+        checks_report(c, CHECKS_FAILED,
+                      "%s rejects requests because its disk is nearly full. See QuorateDiskLow in "
+                      "the runbook.",
                       checks_node_name(node));
-    } else if (bytes > 0 && bytes < DISK_WARNING) {
+    } else if (bytes > 0 && (bytes < DISK_HEADROOM || bytes + evictable < DISK_WARNING)) {
         checks_report(c, CHECKS_WARNING, "%s has only %lld MiB of free disk space.",
                       checks_node_name(node), bytes >> 20);
     }

@@ -109,6 +109,12 @@ static void test_disks_and_certificates(void **state)
     expect(WITH("disk_stalled", 1), CHECKS_FAILED, "its disk is stalled");
     expect(WITH("disk_low", 1), CHECKS_FAILED, "disk is nearly full");
     expect(WITH("disk_free_bytes", 104857600), CHECKS_WARNING, "only 100 MiB");
+#define FREE_AND_RECORDS(free, records) \
+    FACTS(NODE(LED_BY_A(ALL_UP),        \
+               "'quorate_disk_free_bytes':'" #free "','quorate_records_bytes':'" #records "'"))
+    expect(FREE_AND_RECORDS(209715200, 1800000000), CHECKS_OK, "survives the loss of a voter");
+    expect(FREE_AND_RECORDS(209715200, 100000000), CHECKS_WARNING, "only 200 MiB");
+    expect(FREE_AND_RECORDS(104857600, 1800000000), CHECKS_WARNING, "only 100 MiB");
     expect(WITH("tls_certificate_expiry_seconds", 0), CHECKS_OK, "No endpoint reports an expiry");
     expect(WITH("peer_ca_expiry_seconds", 1259200), CHECKS_WARNING, "ca of a expires in 3 days");
     expect(WITH("peer_certificate_expiry_seconds", 999999), CHECKS_FAILED, "has expired");
@@ -125,6 +131,9 @@ static void test_incomplete_copies_name_their_server(void **state)
     (void)state;
     expect(STORE("{'off':true}"), CHECKS_FAILED, "record store of d is off");
     expect(STORE("{'off':false,'to_fetch':7}"), CHECKS_WARNING, "d is repairing, with 7 records");
+    expect(FACTS(NODE(LED_BY_A(ALL_UP), "") "," NODE("'node':'g','leader':'a','upstream':'a'",
+                                                     "'quorate_records_lost':'24'")),
+           CHECKS_WARNING, "g has lost 24 records");
     expect(COPY(2), CHECKS_WARNING, "b has an incomplete copy");
     expect(COPY(0), CHECKS_FAILED, "No reachable server has all datasets");
     expect(WITH("authored_lost", 1), CHECKS_FAILED, "a may have lost datasets");
