@@ -69,7 +69,6 @@ struct slice body_string(struct body v, struct arena *a);
 struct slice body_string_in(struct body v, char *space, size_t cap);
 /* Passes a string's text to @cb in pieces. */
 void body_string_each(struct body v, void (*cb)(void *arg, struct slice piece), void *arg);
-void body_add_string(struct body v, struct buf *out);
 /* Returns false unless @v is a whole number from 0 to @max, in digits alone. */
 bool body_u64(struct body v, uint64_t max, uint64_t *ret);
 

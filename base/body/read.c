@@ -306,13 +306,6 @@ void body_add_unescaped(struct body c, struct buf *out)
     }
 }
 
-void body_add_string(struct body v, struct buf *out)
-{
-    if (read_open_string(&v)) {
-        body_add_unescaped(v, out);
-    }
-}
-
 struct slice body_string_in(struct body v, char *space, size_t cap)
 {
     char rune[READ_RUNE_BYTES];
