@@ -143,7 +143,7 @@ struct follow { /* Of a gateway. */
 
 struct standing_facts {
     raft_index committed; /* The highest index that this node has heard to be committed, */
-    uint64_t contact_ms;    /* and when the last one arrived. */
+    uint64_t contact_ms;  /* and when the last one arrived. */
     raft_index target;    /* What was committed at @target_ms. */
     uint64_t target_ms;
     bool is_behind;

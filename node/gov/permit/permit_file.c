@@ -15,7 +15,9 @@
 #include "base/check.h"
 #include "base/crypto.h"
 #include "base/heartbeat.h"
+#include "base/log.h"
 #include "base/mem.h"
+#include "base/plant.h"
 #include "base/thread.h"
 
 #define FILE_SHM        "/dev/shm"
@@ -23,7 +25,7 @@
 #define FILE_PAGE_BYTES 4096
 
 struct permit_file {
-    int disk, image;
+    int disk, image; /* They are the same descriptor if there is no shared memory. */
     char name[FILE_NAME_BYTES];
     bool is_kept;
     struct heartbeat *heartbeat;
@@ -44,7 +46,7 @@ static bool file_copy(int from, int to)
     char page[FILE_PAGE_BYTES], old[FILE_PAGE_BYTES];
     ssize_t n;
 
-    for (off_t at = 0; (n = pread(from, page, sizeof page, at)) > 0; at += n) {
+    for (off_t at = 0; from != to && (n = pread(from, page, sizeof page, at)) > 0; at += n) {
         if ((pread(to, old, (size_t)n, at) != n || memcmp(page, old, (size_t)n) != 0) &&
             pwrite(to, page, (size_t)n, at) != n) {
             return false;
@@ -99,12 +101,12 @@ static bool file_begin_image(struct permit_file *f)
     static_assert(sizeof token == PERMIT_FILE_TOKEN_BYTES, "the token has its place");
     crypto_random(&token, sizeof token);
     file_name(token, f->name);
-    f->image = open(FILE_SHM, O_RDWR | O_TMPFILE | O_CLOEXEC, 0600);
+    f->image = PLANTED(no_shm) ? -1 : open(FILE_SHM, O_RDWR | O_TMPFILE | O_CLOEXEC, 0600);
     if (f->image < 0) {
-        f->image = memfd_create("permits", MFD_CLOEXEC);
+        LOG_INFO("rate limit usage is counted on the disk, because " FILE_SHM " is not writable");
+        f->image = f->disk;
     }
-    return f->image >= 0 &&
-           pwrite(f->disk, &token, sizeof token, PERMIT_FILE_TOKEN_AT) == (ssize_t)sizeof token &&
+    return pwrite(f->disk, &token, sizeof token, PERMIT_FILE_TOKEN_AT) == (ssize_t)sizeof token &&
            file_copy(f->disk, f->image);
 }
 
@@ -115,7 +117,7 @@ static void file_free(struct permit_file *f)
     if (f->disk >= 0) {
         (void)close(f->disk);
     }
-    if (f->image >= 0) {
+    if (f->image >= 0 && f->image != f->disk) {
         (void)close(f->image);
     }
     mem_free(f);
@@ -150,9 +152,14 @@ void permit_file_keep(struct permit_file *f)
 {
     char self[FILE_NAME_BYTES];
 
+    if (f->is_kept || f->image == f->disk) {
+        return;
+    }
+    (void)snprintf(self, sizeof self, "/proc/self/fd/%d", f->image);
+    f->is_kept = linkat(AT_FDCWD, self, AT_FDCWD, f->name, AT_SYMLINK_FOLLOW) == 0;
     if (!f->is_kept) {
-        (void)snprintf(self, sizeof self, "/proc/self/fd/%d", f->image);
-        f->is_kept = linkat(AT_FDCWD, self, AT_FDCWD, f->name, AT_SYMLINK_FOLLOW) == 0;
+        LOG_WARN("a crash would lose the last second of rate limit usage", LOG_STR("file", f->name),
+                 LOG_STR("why", strerror(errno)));
     }
 }
 

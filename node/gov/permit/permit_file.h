@@ -2,7 +2,8 @@
  *
  * Workers write to the image for every request under a rate limit, so it must not be on a disk,
  * which can hang. It is in /dev/shm, where it also outlives a killed process, and a thread copies
- * it to the data directory. Without /dev/shm, a kill loses what a power cut would.
+ * it to the data directory. Without a writable /dev/shm the image is the file itself, because a
+ * limit that survives a kill matters more than a worker whose node is stalled anyway.
  * Thread: raft. */
 #ifndef NODE_GOV_PERMIT_FILE_H_
 #define NODE_GOV_PERMIT_FILE_H_

@@ -13,6 +13,7 @@
 
 #include <cmocka.h>
 
+#include "base/plant.h"
 #include "base/rng.h"
 #include "node/gov/permit/permit_store.h"
 #include "tests/unit/gov_permit/permit_oracle.h"
@@ -163,6 +164,13 @@ static void test_usage_before_a_kill_expires_on_time(void **state)
     permit_store_free(s);
 }
 
+static void test_usage_survives_a_kill_without_shared_memory(void **state)
+{
+    plant_set("no_shm");
+    test_usage_before_a_kill_expires_on_time(state);
+    plant_set(NULL);
+}
+
 /* The store reports the first incarnation since which it has recorded usage without a gap. */
 static void test_reports_covered_incarnations(void **state)
 {
@@ -271,6 +279,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(test_limit_holds_across_kills_and_reboots, begin),
         cmocka_unit_test_setup(test_usage_before_a_kill_expires_on_time, begin),
+        cmocka_unit_test_setup(test_usage_survives_a_kill_without_shared_memory, begin),
         cmocka_unit_test_setup(test_reports_covered_incarnations, begin),
         cmocka_unit_test_setup(test_file_grows_and_reuses_slots, begin),
         cmocka_unit_test_setup(test_forgotten_limits_free_their_slots, begin),
