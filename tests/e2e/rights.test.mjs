@@ -166,7 +166,7 @@ test("reusing the name of another team's deleted key or budget reveals none of i
 });
 
 test('an operator can manage the cluster and revoke keys, but cannot change configuration', async () => {
-  const never = /^(PUT|PATCH|DELETE) (?!child-keys|agent-logins)[^/]+\/\*$|^POST (apply|tokens|keys|keys\/\*\/rotate|datasets\/\*\/\w+)$|snapshot/;
+  const never = /^(PUT|PATCH|DELETE) (?!child-keys|agent-logins)[^/]+\/\*$|^POST (apply|cluster\/set-time|tokens|keys|keys\/\*\/rotate|datasets\/\*\/\w+)$|snapshot/;
   const always = /^GET|^POST (cluster|budgets|providers)|revoke|^DELETE (child-keys|agent-logins)/;
   const made = await walk(operator, (call, status) => (never.test(call) ? status === 403 : !always.test(call) || status !== 403));
   assert.deepEqual(made.filter((c) => c.kind === 'key').map((c) => [c.who, c.name]), [['oncall', 'theirs']]);

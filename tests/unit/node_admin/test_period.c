@@ -149,8 +149,10 @@ static void test_usage_without_a_zone_is_archived_in_utc(void **state)
     kit.t_ms += 2 * HOUR_MS; /* 16:13 in UTC is the next day in Tokyo. */
     spend(NULL, 0, 5);
     assert_true(total_of_day("Asia/Tokyo", day + 1, &notes) == 5 && notes == 0);
-    kit.t_ms += HOUR_MS * 24 * 40;
-    spend(NULL, 0, 0);
+    for (int i = 0; i < 40 * 24 * 6; i++) { /* After a jump, usage would be archived later. */
+        kit.t_ms += HOUR_MS / 6;
+        assert_int_equal(kit_apply(&kit, &(struct cmd){.type = CMD_TICK}), 0);
+    }
     assert_true(total_of_day("Asia/Tokyo", day, &notes) == 5 && notes == PERIOD_OTHER_DAYS);
 }
 

@@ -2,6 +2,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -13,13 +14,15 @@
 
 static void assert_served_as(struct slice file, struct slice expected)
 {
-    char path[] = "/tmp/quorate-settings-XXXXXX";
-    const int fd = mkstemp(path);
+    char path[4096];
     struct errmsg err;
     struct slice served;
     struct buf out;
-    int rv;
+    int fd, rv;
 
+    (void)snprintf(path, sizeof path, "%s/settings-XXXXXX",
+                   getenv("TMPDIR") != NULL ? getenv("TMPDIR") : "/tmp");
+    fd = mkstemp(path);
     assert_int_equal(write(fd, file.p, file.n), file.n);
     assert_int_equal(close(fd), 0);
     rv = claude_settings_read(path, &out, &err);
