@@ -14,6 +14,8 @@
 #include "base/chunkq.h"
 #include "node/pipeline/attempt/reservation.h"
 
+struct body_document;
+
 struct response_filter {
     /* Sees the body of a successful response exactly as the provider sent it. */
     void (*on_upstream)(void *state, const char *p, size_t n);
