@@ -65,7 +65,8 @@ def syntax_lines(source: Source) -> Iterator[int]:
     if SEARCH.search(code):  # A needle may also come from a table or a variable.
         for literal in STRING.finditer(code):
             statement = code[code.rfind(";", 0, literal.start()) + 1:literal.start()]
-            if QUOTED_NAME.match(text[literal.start():literal.end()]) and not re.search(r"\b(?:buf_add|jsonw_|body_edit_)", statement):
+            is_name = QUOTED_NAME.match(text[literal.start():literal.end()])
+            if is_name and not re.search(r"\b(?:buf_add|jsonw_|body_edit_)", statement):
                 yield line_of(literal.start())
     for test in QUOTE_TEST.finditer(text):
         if code[test.start()] == text[test.start()]:

@@ -1,7 +1,6 @@
 /* Preloaded into a node by slow-disk.mjs. While the link $SLOW_DISK exists, it says what is wrong
  * with the disk: "slow" delays each sync by two seconds, "syncs" blocks them, and "writes" blocks
  * writes to files, as a frozen file system does. */
-#define _GNU_SOURCE
 #include <fcntl.h>
 #include <poll.h>
 #include <stdlib.h>

@@ -9,7 +9,7 @@ export class SlowDisks {
   #library = path.join(this.#dir, 'slow-disk.so');
 
   constructor() {
-    execFileSync('cc', ['-shared', '-fPIC', '-o', this.#library, path.join(import.meta.dirname, 'slow-disk.c')]);
+    execFileSync('cc', ['-shared', '-fPIC', '-D_GNU_SOURCE', '-o', this.#library, path.join(import.meta.dirname, 'slow-disk.c')]);
   }
 
   // Call it for each node before it starts.
