@@ -49,7 +49,8 @@ static uint32_t register_choose(struct gov *g, bool *ret_journal_ok)
     }
     /* Equal: an earlier REGISTER was applied but its answer never reached this disk. */
     if (!g->past_refused && (ours == ledger + 1 || (ours == ledger && g->meta.inc == ours))) {
-        *ret_journal_ok = true;
+        /* After a gap, this disk has only begun to register, and knows nothing of that spending. */
+        *ret_journal_ok = ours == m->registered + 1;
         return ours;
     }
     *ret_journal_ok = false;
@@ -171,8 +172,6 @@ static int register_encode_some(struct gov *g, struct arena *arena, struct cmd *
 /* What the life before has used, which a REGISTER tells. */
 static void register_past(struct gov *g, struct arena *arena, struct cmd *c)
 {
-    /* Else a REGISTER of ours has closed that life, and its answer never reached this disk: the
-     * life that is closed now was never lived. */
     g->past_told = c->reg.journal_ok && c->reg.inc == g->past.meta.registered + 1;
     if (c->reg.journal_ok && g->past_used) { /* Fenced while alive: memory knows better. */
         lease_finals(g, arena, c);

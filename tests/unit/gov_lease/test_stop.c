@@ -115,12 +115,34 @@ static void test_a_copy_of_a_cleanly_stopped_disk_frees_no_later_credit(void **s
     lone_deinit(&n);
 }
 
+static void test_a_new_disk_that_restarts_before_it_registers_frees_no_credit(void **state)
+{
+    (void)state;
+    lone_init(&n);
+    n.watermark = true;
+    lone_start(&n);
+    spend_unheard();
+    lone_stop(&n, false);
+    n.deaf = false;
+    disk_truncate(0);
+    n.no_quorum = true;
+    n.n_registers = 0;
+    lone_begin(&n);
+    lone_run(&n, it_registers_again);
+    stop_without_quorum();
+    lone_start(&n);
+    assert_true(kit_view(&n.kit, "b").presumed >= LONE_USD / 2);
+    lone_stop(&n, true);
+    lone_deinit(&n);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_clean_stop_without_a_quorum_costs_nothing),
         cmocka_unit_test(test_a_crash_after_a_clean_stop_is_charged_its_marks),
         cmocka_unit_test(test_a_copy_of_a_cleanly_stopped_disk_frees_no_later_credit),
+        cmocka_unit_test(test_a_new_disk_that_restarts_before_it_registers_frees_no_credit),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
