@@ -16,7 +16,8 @@ static struct {
         i128 amount;
     } payments[PAYMENTS_MAX];
     size_t n;
-    uint64_t removed; /* By the current entry; 0 if none was. */
+    uint64_t removed[PAYMENTS_MAX]; /* By the current entry. */
+    size_t n_removed;
     bool has_changed;
     bool is_undated; /* A child has paid before refunds had dates. */
 } rolling;
@@ -24,7 +25,7 @@ static struct {
 void rolling_start(void)
 {
     rolling.n = 0;
-    rolling.removed = 0;
+    rolling.n_removed = 0;
     rolling.has_changed = rolling.is_undated = false;
 }
 
@@ -55,17 +56,17 @@ void rolling_paid(const struct fsm *f, uint64_t no, i128 more)
 
 void rolling_removed(uint64_t no)
 {
-    rolling.removed = no;
+    ASSERT(rolling.n_removed < PAYMENTS_MAX);
+    rolling.removed[rolling.n_removed++] = no;
     rolling.has_changed = true;
 }
 
-/* Stores by how much each bucket exceeds its payments, and returns the sum. */
-static i128 rolling_excess(const struct fsm *f, i128 excess[WINDOW_S + 1])
+/* Stores by how much each bucket exceeds its payments. */
+static void rolling_excess(const struct fsm *f, i128 excess[WINDOW_S + 1])
 {
     const uint64_t acct = ledger_budget_account(f, SLICE(ROLLING_BUDGET));
     const struct table *buckets = &f->tables[FSM_T_BUCKET];
     const int64_t first = fsm_now_ms(f) / 1000 - WINDOW_S;
-    i128 sum = 0;
 
     memset(excess, 0, (WINDOW_S + 1) * sizeof *excess);
     for (const struct table_rec *rec = table_next(buckets, SLICE(""), true); rec != NULL;
@@ -80,25 +81,43 @@ static i128 rolling_excess(const struct fsm *f, i128 excess[WINDOW_S + 1])
             excess[p->second - first] -= p->amount;
         }
     }
-    for (int i = 0; i <= WINDOW_S; i++) {
-        sum += excess[i];
+}
+
+/* The last bill of a removed child is not visible. It may charge more now, or refund the child's
+ * payments from the latest backwards. Takes what that explains out of @excess. */
+static void rolling_explain(const struct fsm *f, uint64_t no, i128 excess[WINDOW_S + 1])
+{
+    const int64_t first = fsm_now_ms(f) / 1000 - WINDOW_S;
+
+    if (excess[WINDOW_S] > 0) {
+        rolling_paid(f, no, excess[WINDOW_S]);
+        excess[WINDOW_S] = 0;
     }
-    return sum;
+    for (size_t i = rolling.n; i > 0 && rolling.payments[i - 1].second >= first; i--) {
+        struct payment *p = &rolling.payments[i - 1];
+        if (p->child == no) {
+            const i128 back = i128_min(p->amount, i128_max(0, -excess[p->second - first]));
+            p->amount -= back;
+            excess[p->second - first] += back;
+            if (p->amount > 0) {
+                return;
+            }
+        }
+    }
 }
 
 void rolling_check(const struct fsm *f)
 {
-    const uint64_t removed = rolling.removed;
-    i128 excess[WINDOW_S + 1], sum;
+    const size_t n_removed = rolling.n_removed;
+    i128 excess[WINDOW_S + 1];
 
-    rolling.removed = 0;
+    rolling.n_removed = 0;
     if (!rolling.has_changed || rolling.is_undated) {
         return;
     }
-    sum = rolling_excess(f, excess);
-    if (removed != 0 && sum != 0) {
-        rolling_paid(f, removed, sum);
-        (void)rolling_excess(f, excess);
+    rolling_excess(f, excess);
+    for (size_t i = 0; i < n_removed; i++) {
+        rolling_explain(f, rolling.removed[i], excess);
     }
     rolling.has_changed = false;
     for (int i = 0; i <= WINDOW_S; i++) {
