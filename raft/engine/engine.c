@@ -247,6 +247,7 @@ static void engine_send_install(struct engine *e, const struct raft_message *m)
     s->conf = e->snapshot.conf;
     s->conf_index = e->snapshot.conf_index;
     s->data = (struct raft_buffer){NULL, 0};
+    engine_note_offer(e, m->server_id);
     e->ops->send(e->ctx, &whole, NULL);
 }
 

@@ -18,6 +18,44 @@ static int engine_receive_one(struct engine *e, struct raft_message *m)
     return engine_step(e, &ev);
 }
 
+/* The offer to @id, or else the oldest one, whose place can be reused. */
+static struct engine_offer *engine_find_offer(struct engine *e, raft_id id)
+{
+    struct engine_offer *oldest = e->offers;
+
+    for (struct engine_offer *o = e->offers; o < e->offers + MEMBERS_MAX; o++) {
+        if (o->to == id) {
+            return o;
+        }
+        oldest = o->index < oldest->index ? o : oldest;
+    }
+    return oldest;
+}
+
+void engine_note_offer(struct engine *e, raft_id to)
+{
+    *engine_find_offer(e, to) = (struct engine_offer){.to = to, .index = e->snapshot.index};
+}
+
+/* Guard 10: after offering a snapshot, the library ignores rejections of any other index for two
+ * minutes. Its heartbeats name that index only while the log has it, so a server that missed the
+ * offer, or was busy with another snapshot, would get nothing. Nobody can fetch a snapshot that has
+ * been replaced, so the server's next rejection counts as a rejection of that snapshot. */
+static void engine_end_replaced_offer(struct engine *e, struct raft_message *m, raft_index match)
+{
+    struct raft_append_entries_result *r = &m->append_entries_result;
+    struct engine_offer *o = engine_find_offer(e, m->server_id);
+
+    if (o->to != m->server_id || o->index == e->snapshot.index) {
+        return;
+    }
+    if (o->index > match) {
+        r->rejected = o->index;
+        r->last_log_index = r->last_log_index < o->index ? r->last_log_index : o->index - 1;
+    }
+    *o = (struct engine_offer){0};
+}
+
 /* Guard 2: a rejection that is older than what we know would wedge the follower. True: drop it. */
 static bool engine_rejection_is_stale(struct engine *e, struct raft_message *m)
 {
@@ -35,6 +73,7 @@ static bool engine_rejection_is_stale(struct engine *e, struct raft_message *m)
     if (r->last_log_index < match) {
         r->last_log_index = match;
     }
+    engine_end_replaced_offer(e, m, match);
     return false;
 }
 

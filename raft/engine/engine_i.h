@@ -3,6 +3,7 @@
 #ifndef RAFT_ENGINE_I_H_
 #define RAFT_ENGINE_I_H_
 
+#include "base/limits.h"
 #include "raft/engine/engine.h"
 #include "raft/engine/engine_log.h"
 
@@ -14,6 +15,11 @@ struct pending { /* On its way to the disk, in order. */
     enum pending_kind kind;
     raft_index first, last; /* Of an append. */
     struct snapshot_meta meta;
+};
+
+struct engine_offer { /* The snapshot that a server was last offered. */
+    raft_id to;
+    raft_index index; /* 0: there is none. */
 };
 
 struct engine {
@@ -37,12 +43,14 @@ struct engine {
     size_t held_bytes; /* What the log may take as long as it is held, and until it is trimmed. */
     uint64_t ticked_ms;
     uint64_t answered_ms; /* When a leader was last sent the result of an append. */
+    struct engine_offer offers[MEMBERS_MAX];
     char address[256];
 };
 
 /* One event in, everything that follows from it done. Errors are the library's. */
 int engine_step(struct engine *e, struct raft_event *ev);
 void engine_follow_receive(struct engine *e, struct raft_message *m);
+void engine_note_offer(struct engine *e, raft_id to); /* Of the present snapshot. */
 void engine_meta_close(struct snapshot_meta *m);
 /* Somebody fetches our snapshot, and memory allows to wait for it. */
 bool engine_is_held(const struct engine *e);

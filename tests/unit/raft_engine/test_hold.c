@@ -6,6 +6,7 @@
 #include <cmocka.h>
 
 #include "raft/engine/engine_i.h"
+#include "raft/link/wire.h"
 #include "tests/unit/raft_engine/group.h"
 
 #define EVERY 100 /* Entries between two snapshots. */
@@ -105,6 +106,55 @@ static void a_hold_ends_when_the_log_is_too_long(void **state)
     group_free(g);
 }
 
+static void write_without_the_third(struct group *g, unsigned n)
+{
+    for (unsigned i = 0; i < n; i += 10) {
+        assert_int_equal(group_submit(g, 1, 10, 8), 0);
+        group_settle(g, 3);
+    }
+}
+
+static bool is_offer_in_flight(const struct group *g)
+{
+    for (size_t i = 0; i < g->n_frames; i++) {
+        struct wire_frame f;
+        size_t n;
+        assert_int_equal(wire_next(slice_of(g->frames[i].p, g->frames[i].n), &f, &n), 1);
+        if (f.body.p[1] == RAFT_INSTALL_SNAPSHOT) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A server ignores offers while it fetches another snapshot, and a link may lose one. */
+static void a_missed_offer_ends_when_its_snapshot_is_replaced(void **state)
+{
+    struct group *g = group_new(3, 3);
+    struct engine *e = group_engine(g, 1);
+    raft_index offered;
+
+    (void)state;
+    engine_tune(e, GROUP_ELECTION, GROUP_HEARTBEAT, EVERY, 10, 1);
+    group_elect(g, 1);
+    write_without_the_third(g, 2 * EVERY);
+    group_tick(g, 1, GROUP_HEARTBEAT);
+    while (!is_offer_in_flight(g)) {
+        assert_true(group_deliver(g, 0));
+    }
+    offered = engine_snapshot(e)->index;
+    write_without_the_third(g, 2 * EVERY);
+    assert_true(e->log.start > offered + 1);
+    assert_int_equal(g->nodes[2].n_restored, 0);
+    for (unsigned i = 0; i < 10; i++) {
+        group_tick(g, 1, GROUP_HEARTBEAT);
+        group_settle(g, 0);
+    }
+    assert_int_equal(g->nodes[2].n_restored, 1);
+    assert_int_equal(g->nodes[2].applied, engine_last(e));
+    group_free(g);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -112,6 +162,7 @@ int main(void)
         cmocka_unit_test(one_that_is_under_way_is_given_up),
         cmocka_unit_test(a_hold_for_a_large_state_lets_the_log_grow),
         cmocka_unit_test(a_hold_ends_when_the_log_is_too_long),
+        cmocka_unit_test(a_missed_offer_ends_when_its_snapshot_is_replaced),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
