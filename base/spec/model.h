@@ -264,7 +264,7 @@ static const struct field model_rows[] = {
     {"long_context", FIELD_OBJECT, .table = &model_long_table,
      .doc = "Long-context pricing: the prices for prompts above a certain length."},
     {"profile", FIELD_OBJECT, FIELD_AT(spec_model, profile), .level = 7,
-     .table = &model_profile_table, .read = model_read_profile,
+     .table = &model_profile_table, .read = model_read_profile, .level_of = model_profile_level,
      .doc = "Which requests the model accepts. Each field overrides the built-in profile."},
     FIELD_INSTEAD("batch_discount", "use batch_multiplier"),
     FIELD_NOT_YET("allowances"),

@@ -50,6 +50,19 @@ static const struct field_table model_profile_table = {
     .doc = "Which requests the model accepts. Each field overrides the built-in profile.",
     FIELD_ROWS(model_profile_rows)};
 
+/* Returns the feature level that the settings in @obj need. */
+static int model_profile_level(yyjson_val *obj)
+{
+    static const char *const level_8[] = {"tool_types"};
+
+    for (size_t i = 0; i < sizeof level_8 / sizeof *level_8; i++) {
+        if (yyjson_obj_get(obj, level_8[i]) != NULL) {
+            return 8;
+        }
+    }
+    return 7;
+}
+
 static void model_add_setting(struct buf *out, struct slice name, yyjson_val *v)
 {
     yyjson_val *word;

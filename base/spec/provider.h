@@ -44,6 +44,7 @@ struct spec_provider {
     struct slice proxy_credentials_file;
     struct spec_kv *headers; /* Extra request headers. */
     size_t n_headers;
+    struct spec_labels beta_flags; /* Patterns of Anthropic's flags that pass in any case. */
     struct spec_rates rates;       /* What it takes of this cluster. */
     bool learn_limits;             /* What its answers say that it takes holds too. */
     struct slice max_tokens_field; /* "" = by dialect; "max_tokens" | "max_completion_tokens". */
@@ -281,6 +282,9 @@ static const struct field provider_key = {.type = FIELD_OBJECT, .table = &secret
 static const struct field provider_path = {
     "", FIELD_TEXT, FIELD_FILLED, 0, 256, .values = "a path such as \"/v1/vector_stores*\""};
 
+static const struct field provider_beta_flag = {
+    "", FIELD_TEXT, FIELD_FILLED, 0, NAME_BYTES_MAX, .values = "a flag such as \"compact-*\""};
+
 static const struct field provider_rows[] = {
     {"vendor", FIELD_WORD, .read = provider_read_vendor, .values = &provider_vendors[1],
      .doc = "A known vendor. It supplies the defaults for dialect and base_url."},
@@ -339,6 +343,11 @@ static const struct field provider_rows[] = {
     {"headers", FIELD_MAP, .read = provider_read_headers, PROVIDER_OUTSIDE,
      .values = "header names and their texts",
      .doc = "Extra HTTP headers sent with every request to the provider."},
+    {"beta_flags", FIELD_LIST, .read = labels_read_wanted, FIELD_AT(spec_provider, beta_flags),
+     .item = &provider_beta_flag, .level = 8, PROVIDER_OUTSIDE,
+     .values = "a list of at most 16 beta flags or patterns",
+     .doc = "Flags of the anthropic-beta header that this provider accepts, in addition to those "
+            "that Bedrock or Vertex AI is known to accept. * passes all flags."},
     {"max_tokens_field", FIELD_WORD, .read = provider_read_bound,
      .values = "max_tokens max_completion_tokens", PROVIDER_OPENAI,
      .doc = "The request field in which the provider expects the output token limit."},

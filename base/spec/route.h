@@ -2,6 +2,7 @@
 #define BASE_SPEC_ROUTE_H_
 
 #include "base/spec/cache.h"
+#include "base/spec/failover_on.h"
 #include "base/spec/labels.h"
 #include "base/spec/transform.h"
 #include "base/spec/when.h"
@@ -37,6 +38,7 @@ struct spec_route {
     int64_t retries_max, attempts_max;                     /* attempts_max 0: no limit */
     enum { SPEC_UNSUPPORTED_REFUSE, SPEC_UNSUPPORTED_DROP } unsupported;
     enum { SPEC_FILTERED_REFUSE, SPEC_FILTERED_NEXT } filtered;
+    struct spec_failover_on failover_on;
     struct spec_cache cache;
     struct spec_transform transform;
 };
@@ -198,6 +200,10 @@ static const struct field route_rows[] = {
      .otherwise = "refuse", .level = ROUTE_LEVEL,
      .doc = "What happens when a provider's content filter rejects a request: refuse returns the "
             "error, and next fails over to another target."},
+    {"failover_on", FIELD_OBJECT, FIELD_AT(spec_route, failover_on), .table = &failover_on_table,
+     .level = 8,
+     .doc = "Further errors that mean that a target cannot serve the request, in addition to the "
+            "built-in ones. After one of them, the request fails over."},
     {"timeouts", FIELD_OBJECT, .table = &route_timeout_table,
      .doc = "Timeouts for calls to a provider. After a timeout, the request fails over to the next "
             "target."},

@@ -59,6 +59,11 @@ enum profile_chars {
     PROFILE_CHARS_DOTTED, /* The same, `.` and `:`. */
     PROFILE_CHARS_NINE    /* Exactly nine letters or digits. */
 };
+enum { /* The Responses API's kinds of client tools, apart from functions. */
+       PROFILE_TOOL_CUSTOM = 1,
+       PROFILE_TOOL_NAMESPACE = 2,
+       PROFILE_TOOL_SEARCH = 4
+};
 enum profile_search { PROFILE_SEARCH_NONE, PROFILE_SEARCH_ALONE, PROFILE_SEARCH_WITH_TOOLS };
 /* The subset of JSON Schema that structured output and strict tools accept. */
 enum profile_schema {
@@ -108,7 +113,8 @@ struct model_profile {
     bool forced_tool_use;       /* tool_choice may require a call. */
     bool forced_with_reasoning; /* It may do so while reasoning is on. */
     bool strict_tools;
-    bool result_images; /* A tool result may contain images. */
+    bool result_images;  /* A tool result may contain images. */
+    unsigned tool_types; /* PROFILE_TOOL_* */
     int64_t tools_max, tool_name_max, call_id_max;
     enum profile_chars tool_name_chars, call_id_chars;
     enum profile_search web_search;
