@@ -48,6 +48,7 @@ enum spec_guard_action { SPEC_GUARD_BLOCK, SPEC_GUARD_REDACT, SPEC_GUARD_LOG };
 enum { SPEC_ON_INPUT = 1, SPEC_ON_OUTPUT = 2 };
 enum { SPEC_ROLE_SYSTEM = 1, SPEC_ROLE_USER = 2, SPEC_ROLE_ASSISTANT = 4, SPEC_ROLE_TOOL = 8 };
 enum spec_guard_turns { SPEC_TURNS_ALL, SPEC_TURNS_LAST };
+enum spec_guard_files { SPEC_FILES_ALLOW, SPEC_FILES_BLOCK };
 enum spec_guard_images { SPEC_IMAGES_AUTO, SPEC_IMAGES_REQUIRE, SPEC_IMAGES_SKIP };
 /* A judge without a format has the first, and is asked its question. */
 enum spec_guard_format {
@@ -107,6 +108,7 @@ struct spec_guardrail {
     bool asked;          /* Only for requests that name it. */
     unsigned roles;      /* SPEC_ROLE_...; 0: the default of each check. */
     enum spec_guard_turns turns;
+    enum spec_guard_files uninspectable_files;
     bool only_logs; /* Every check has the action log. */
 };
 
@@ -576,6 +578,10 @@ static const struct field guardrail_rows[] = {
      .values = "all last", .otherwise = "all",
      .doc = "With last, only what follows the model's latest response is checked, and the system "
             "prompt only if roles names it."},
+    {"uninspectable_files", FIELD_WORD, FIELD_AT(spec_guardrail, uninspectable_files), .level = 8,
+     .values = "allow block", .otherwise = "allow",
+     .doc = "With block, a request is refused if it has a file that the checks cannot read, such "
+            "as a PDF or a file given by URL or id. Text files are always checked."},
     {"checks", FIELD_LIST, FIELD_REQUIRED, .read = guardrail_read_checks, .item = &guard_check,
      .values = "a list of 1 to 32 checks",
      .doc = "The checks, run in order. Each sees the text as redacted by the previous ones."},

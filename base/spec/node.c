@@ -317,6 +317,25 @@ static const struct field node_secrets_rows[] = {
                  "{vault: ...}."),
 };
 NODE_TABLE(secrets);
+static const struct field node_confinement_rows[] = {
+    {"enabled", FIELD_BOOL, FIELD_AT(config, confinement.enabled), .otherwise = "true",
+     .doc = "Gives up new privileges, and installs a seccomp filter that forbids starting and "
+            "debugging programs. false turns off everything in this section."},
+    {"required", FIELD_BOOL, FIELD_AT(config, confinement.required), .otherwise = "false",
+     .doc = "Refuses to start if the kernel lacks or refuses a mechanism. By default that is "
+            "logged."},
+    {"landlock", FIELD_BOOL, FIELD_AT(config, confinement.landlock), .otherwise = "false",
+     .doc = "Restricts file access to the paths that this file names and to system files. It needs "
+            "Linux 5.19 or later."},
+    {"read_paths", FIELD_LIST, FIELD_AT(config, confinement.read_paths), .read = node_read_texts,
+     .item = &node_text_item, .values = "a list of at most 256 files or directories",
+     .doc = "Further paths that the node may read under landlock."},
+    {"write_paths", FIELD_LIST, FIELD_AT(config, confinement.write_paths), .read = node_read_texts,
+     .item = &node_text_item, .values = "a list of at most 256 files or directories",
+     .doc = "Further paths that the node may write under landlock, such as the directory of a "
+            "backup resource."},
+};
+NODE_TABLE(confinement);
 static const struct field node_raft_rows[] = {
     {"preset", FIELD_WORD, FIELD_AT(config, preset), .values = "lan wan test", .otherwise = "lan",
      .doc = "A preset for Raft's timeouts. Use wan for a multi-region cluster."},
@@ -487,6 +506,8 @@ static const struct field node_rows[] = {
     NODE_SECTION(
         "secrets", 0, secrets,
         "Restricts which environment variables and files resources may read secrets from."),
+    NODE_SECTION("confinement", 0, confinement,
+                 "Limits what the daemon can do if an attacker takes control of it."),
     {"workers", FIELD_COUNT, FIELD_AT(config, workers), 64, .otherwise = "0",
      .doc = "The number of worker threads. 0 starts one per CPU core."},
     {"journal", FIELD_WORD, FIELD_AT(config, journal), .values = "strict watermark",

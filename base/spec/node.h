@@ -40,6 +40,11 @@ struct config_vault {
     uint64_t refresh_ms;
 };
 
+struct config_confinement {
+    bool enabled, required, landlock;
+    struct config_texts read_paths, write_paths;
+};
+
 struct config {
     struct arena arena; /* Of all strings. */
     const char *name, *region, *data_dir;
@@ -75,6 +80,7 @@ struct config {
     struct config_texts no_proxy;
     bool proxy_from_env;
     struct config_vault vault;
+    struct config_confinement confinement;
     const char *secrets_env_prefix, *secrets_dir; /* NULL: defaults. */
     int64_t workers;                              /* 0: one a core. */
     int preset;                                   /* enum consensus_preset */
