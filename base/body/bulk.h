@@ -21,6 +21,11 @@ struct body body_validated_member(struct slice json, const char *key);
 struct body body_clone(struct body whole, struct chunkq *bytes);
 void body_clone_free(struct body clone); /* Accepts an absent body. */
 
+/* Returns the first @bytes of @v's JSON text, as a truncated value. */
+struct body body_head(struct body v, size_t bytes);
+/* Like body_string_each(), but it stops when @cb returns false. */
+void body_string_while(struct body v, bool (*cb)(void *arg, struct slice piece), void *arg);
+
 /* --- parts ---
  * The parts of a top-level member of a scanned body are the elements of its list, such as messages,
  * or the member itself if it is a string. Those of only a few bytes are not parts. */

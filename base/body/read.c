@@ -169,6 +169,15 @@ size_t body_size(struct body v)
     return read_measure(v).end_ - v.at_;
 }
 
+struct body body_head(struct body v, size_t bytes)
+{
+    if (v.end_ - v.at_ > bytes) {
+        v.end_ = v.at_ + bytes;
+        v.index_ = NULL; /* It would lead beyond the cut. */
+    }
+    return v;
+}
+
 void body_add_json(struct body v, struct buf *out)
 {
     for (v = read_measure(v); v.at_ < v.end_; body_seek(&v, v.at_ + body_piece(&v).n)) {
@@ -292,6 +301,17 @@ void body_string_each(struct body v, void (*cb)(void *arg, struct slice piece), 
     if (read_open_string(&v)) {
         while ((text = read_text(&v, space)).n > 0) {
             cb(arg, text);
+        }
+    }
+}
+
+void body_string_while(struct body v, bool (*cb)(void *arg, struct slice piece), void *arg)
+{
+    char space[READ_RUNE_BYTES];
+    struct slice text;
+
+    if (read_open_string(&v)) {
+        while ((text = read_text(&v, space)).n > 0 && cb(arg, text)) {
         }
     }
 }

@@ -17,6 +17,9 @@ struct spec_target {
     struct slice region;
     struct spec_labels labels;
     struct spec_when when;
+    struct spec_members set;
+    /* What follows the model in the name of its health record: "" without `set`. */
+    struct slice variant;
 };
 struct spec_targets {
     struct spec_target *of;
@@ -50,6 +53,8 @@ static inline bool spec_is_pattern(struct slice name)
 }
 
 #ifdef SPEC_TABLES
+#define ROUTE_VARIANT_TIER_BYTES 16
+
 static const struct field route_target_rows[] = {
     {"provider", FIELD_NAME, FIELD_AT(spec_target, provider), .of = KIND_PROVIDER,
      .doc = "The provider to call. Required unless route is set."},
@@ -67,6 +72,11 @@ static const struct field route_target_rows[] = {
     {"region", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_target, region), 64, .level = ROUTE_LEVEL,
      .doc = "The target's region, if it differs from its provider's. Targets in the node's own "
             "region are preferred."},
+    {"set", FIELD_MAP, FIELD_AT(spec_target, set), .read = transform_read_members,
+     .values = TRANSFORM_FIELDS, .level = 8,
+     .doc = "Request fields to set for this target, such as service_tier: flex. They are named as "
+            "in the provider's API, and override the client's values. The target gets its own "
+            "circuit breaker."},
     LABELS_ROW(spec_target, "Labels of the target, in addition to those of its provider."),
 };
 
@@ -80,6 +90,47 @@ static const struct field *route_row(const char *name)
     return f;
 }
 
+/* The gateway has acted on these fields before it chooses a target. */
+static bool route_may_set(struct slice name)
+{
+    return !slice_eq(name, SLICE("background")) && !slice_eq(name, SLICE("stream_options")) &&
+           !slice_eq(name, SLICE("previous_response_id")) && !slice_eq(name, SLICE("models")) &&
+           !slice_eq(name, SLICE("fallbacks"));
+}
+
+/* A lone service tier is shown by its name, and other fields by a hash that ignores their order. */
+static struct slice route_variant(struct arena *a, const struct spec_members *set)
+{
+    const struct slice json = set->of[0].json;
+    uint64_t hash = 0;
+
+    if (set->n == 1 && slice_eq(set->of[0].name, SLICE("service_tier")) && json.n > 2 &&
+        json.n <= ROUTE_VARIANT_TIER_BYTES && json.p[0] == '"') {
+        return slice_str(arena_printf(a, "#%.*s", (int)json.n - 2, json.p + 1));
+    }
+    for (size_t i = 0; i < set->n; i++) {
+        hash += slice_hash(set->of[i].json, slice_hash(set->of[i].name, 0));
+    }
+    return slice_str(arena_printf(a, "#%08x", (unsigned)(hash >> 32)));
+}
+
+static void route_check_set(struct field_reader *r, const struct field_at *at,
+                            struct spec_target *t)
+{
+    const struct field_at set = {at, "set", 0};
+
+    if (t->route.n > 0) {
+        field_fail(r, &set, "cannot be combined with route; set it on the targets of that route");
+    }
+    for (size_t i = 0; i < t->set.n; i++) {
+        if (!route_may_set(t->set.of[i].name)) {
+            field_fail(r, &set, "%.*s cannot be set for one target; use the route's transform",
+                       SLICE_FMT(t->set.of[i].name));
+        }
+    }
+    t->variant = route_variant(r->arena, &t->set);
+}
+
 /* A provider and its model, or a route. */
 static void route_check_target(struct field_reader *r, const struct field_at *at, yyjson_val *obj,
                                void *to)
@@ -88,6 +139,9 @@ static void route_check_target(struct field_reader *r, const struct field_at *at
     struct spec_target *t = to;
 
     (void)obj;
+    if (t->set.n > 0) {
+        route_check_set(r, at, t);
+    }
     if (t->route.n == 0 && t->provider.n == 0) {
         field_refuse(r, &provider, route_row("provider"), NULL);
     } else if (spec_is_pattern(t->route)) {
@@ -179,7 +233,8 @@ static const struct field route_rows[] = {
      .newer = "latency cost least_busy headroom", .newer_level = ROUTE_LEVEL,
      .otherwise = "weighted",
      .doc = "The load balancing strategy. weighted splits traffic by weight, priority picks the "
-            "first healthy target, latency the fastest, cost the cheapest for the request, "
+            "first healthy target, latency the fastest, cost the cheapest for the request and its "
+            "prompt cache, "
             "least_busy the one with the fewest requests in flight, and headroom the one furthest "
             "from its rate limits."},
     {"fallbacks", FIELD_LIST, FIELD_AT(spec_route, fallbacks), .read = route_read_targets,
@@ -190,8 +245,9 @@ static const struct field route_rows[] = {
      .when = "strategy=weighted", .effect = "only for strategy weighted", .level = ROUTE_LEVEL,
      .otherwise = "none",
      .doc =
-         "Session affinity: keeps a user or session on the same target while it is healthy. prefix "
-         "does so for prompts with the same beginning, to hit the provider's prompt cache."},
+         "Session affinity: keeps a user or session on the same target and API key while they are "
+         "healthy. prefix does so for each conversation, with or without a session header, to hit "
+         "the provider's prompt cache."},
     {"unsupported", FIELD_WORD, FIELD_AT(spec_route, unsupported), .values = "refuse drop",
      .otherwise = "refuse", .level = 5,
      .doc = "What happens when a request uses a parameter that the model does not support: refuse "

@@ -70,6 +70,7 @@ struct health {
     _Atomic uint32_t n;
     _Atomic bool led; /* A leader is known: it gives probes. */
     struct distances distances;
+    struct placements *placements; /* See placement.h. */
 };
 struct health *health_new(void);
 void health_free(struct health *h);

@@ -9,6 +9,7 @@
 #define NODE_PIPELINE_CALL_CALL_H_
 
 #include "base/body/body.h"
+#include "node/llm/bound/conversation.h"
 #include "node/pipeline/call/api.h"
 #include "node/pipeline/request/req.h"
 #include "node/policy/routing/route.h"
@@ -47,6 +48,8 @@ struct call {
     /* The gateway stores a translated response unless the request has `store: false`. */
     bool stores_items;
     struct slice previous_response; /* The id that was replaced by its conversation, if any. */
+
+    struct conversation *conversation; /* See call_conversation(). */
 
     struct route_plan plan;  /* The candidates, in the order in which they are tried. */
     const char *route_trace; /* The x-quorate-route-trace header; NULL unless requested. */
@@ -163,6 +166,9 @@ void call_cancel_decompress(struct req *r);
 
 /* Fills call->plan from the model's name, unless a target is pinned. */
 extern const struct req_step call_route_step;
+/* Identifies the conversation, with at least its first step. The request is read when this is first
+ * called, so call it only if the result is needed. */
+const struct conversation *call_conversation(struct call *call);
 /* Makes @c the only candidate. */
 void call_pin_target(struct call *call, struct candidate c);
 

@@ -12,6 +12,29 @@ void call_pin_target(struct call *call, struct candidate c)
         .candidates = arena_dup(call->req->arena, &c, sizeof c), .n = 1, .n_all = 1};
 }
 
+static const struct conversation *route_read_conversation(struct call *call, size_t steps_max)
+{
+    struct req *r = call->req;
+    uint8_t key[32];
+
+    view_mark_key(r->view, r->caller.key, key);
+    call->conversation = arena_zalloc(r->arena, sizeof *call->conversation);
+    if (call_has_prompt(call)) {
+        conversation_read(&(struct conversation_request){.dialect = r->dialect,
+                                                         .body = req_body(r),
+                                                         .key = key,
+                                                         .owner = r->caller.key->spec.team,
+                                                         .steps_max = steps_max},
+                          call->conversation);
+    }
+    return call->conversation;
+}
+
+const struct conversation *call_conversation(struct call *call)
+{
+    return call->conversation != NULL ? call->conversation : route_read_conversation(call, 1);
+}
+
 /* Explains the routing decision in one line. */
 static const char *route_trace_line(struct req *r, struct route_notes *n)
 {

@@ -48,6 +48,7 @@ struct candidate {
     bool tight;           /* The prompt seems to exceed the model's context window. */
     bool lenient;         /* Unsupported features are dropped instead of rejected. */
     bool continues;       /* It serves a session that has already been admitted at this target. */
+    bool is_home;         /* Affinity expects the conversation's prompt cache here. */
     /* Candidates of one group share their retries. Group 0 holds the targets of the requested
      * model, and each fallback is another group. */
     uint16_t group;
@@ -59,6 +60,21 @@ struct candidate {
     enum health_way way;
     uint64_t token; /* For HEALTH_PROBE: the cluster's probe token, or 0 for a local probe. */
 };
+
+/* What keeps the requests of one conversation, session or user together. */
+struct route_affinity {
+    uint64_t key;     /* The same on every node; 0 if affinity is not in use. */
+    uint64_t first;   /* The place that gets this key unless it has moved; 0 if there is none. */
+    uint64_t moved;   /* The place to which it has moved, or 0. */
+    bool is_new;      /* It has no prompt cache to lose yet. */
+    bool is_repeated; /* Many requests have been exactly like this one. */
+};
+
+/* Returns what follows the model in the name of the health record of @c. */
+static inline struct slice route_variant_of(const struct candidate *c)
+{
+    return c->target != NULL ? c->target->spec->variant : SLICE("");
+}
 
 struct route_plan {
     struct candidate *candidates; /* In the order to try. */
@@ -74,12 +90,14 @@ struct route_plan {
     const uint16_t *statuses;
     size_t n_statuses;
     struct fetch_timeouts timeouts;
+    struct route_affinity affinity;
     uint64_t cool_us;   /* If all candidates are rate limited, the time until one recovers. */
     struct slice unmet; /* A required label that excluded a target, or "". */
 };
 
 #define ROUTE_RETRIES_DEFAULT 2
 
+struct conversation;
 struct gov_worker;
 struct route_notes;
 struct route_request {
@@ -89,7 +107,10 @@ struct route_request {
     const struct view_key *key;
     const struct view_facts *facts;
     const struct chat_facts *chat;
-    const struct chunkq *body;       /* NULL if unavailable. */
+    const struct chunkq *body; /* NULL if unavailable. */
+    /* Reads all steps of the conversation. It is NULL if the request has no prompt. */
+    const struct conversation *(*conversation)(void *arg);
+    void *conversation_arg;
     const struct spec_labels *wants; /* Labels that the request requires, or NULL. */
     enum {
         ROUTE_AS_CONFIGURED,

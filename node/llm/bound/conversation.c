@@ -1,0 +1,148 @@
+#include "node/llm/bound/conversation.h"
+
+#include "base/body/bulk.h"
+#include "base/check.h"
+#include "node/llm/bound/members.h"
+
+/* These limits are part of the identity, so they are not thresholds that a test may change. */
+#define CONVERSATION_TEXT_BYTES    (32u << 10)
+#define CONVERSATION_MESSAGE_BYTES (256u << 10) /* Of the JSON of one message. */
+#define CONVERSATION_JSON_BYTES    (512u << 10) /* No further message is read after so much. */
+#define CONVERSATION_VALUES_MAX    1024
+#define CONVERSATION_DEPTH_MAX     6
+
+enum conversation_role { CONVERSATION_SYSTEM, CONVERSATION_USER, CONVERSATION_REPLY };
+
+struct conversation_reader {
+    const struct conversation_request *q;
+    struct conversation *out;
+    size_t text_bytes, values; /* How much has been read. */
+    size_t n;                  /* The bytes of the unfinished step. */
+    char step[CONVERSATION_STEP_BYTES];
+};
+
+static bool conversation_wants_text(const struct conversation_reader *r)
+{
+    return r->out->n < r->q->steps_max && r->text_bytes < CONVERSATION_TEXT_BYTES &&
+           r->values < CONVERSATION_VALUES_MAX;
+}
+
+static void conversation_end_step(struct conversation_reader *r)
+{
+    const struct slice text = slice_of(r->step, r->n);
+    struct conversation *c = r->out;
+
+    if (text.n == 0) {
+        return;
+    }
+    if (c->n == 0) {
+        const uint64_t owner[2] = {slice_hash(r->q->owner, 0), r->q->owner.n};
+        c->opening = crypto_sip_id(r->q->key, owner, text);
+        c->steps[0] = c->opening.v[0];
+    } else {
+        c->steps[c->n] = slice_hash(text, c->steps[c->n - 1]);
+    }
+    c->n++;
+    r->text_bytes += r->n;
+    r->n = 0;
+}
+
+static bool conversation_add_text(void *reader, struct slice text)
+{
+    struct conversation_reader *r = reader;
+
+    while (text.n > 0 && conversation_wants_text(r)) {
+        const size_t room = sizeof r->step - r->n, n = text.n < room ? text.n : room;
+        memcpy(r->step + r->n, text.p, n);
+        r->n += n;
+        text = slice_of(text.p + n, text.n - n);
+        if (n == room) {
+            conversation_end_step(r);
+        }
+    }
+    return conversation_wants_text(r);
+}
+
+/* These members differ between APIs, or between the turns of one conversation. */
+static bool conversation_is_framing(struct slice key)
+{
+    return slice_eq(key, SLICE("role")) || slice_eq(key, SLICE("type")) ||
+           slice_eq(key, SLICE("id")) || slice_eq(key, SLICE("status")) ||
+           slice_eq(key, SLICE("cache_control")) || slice_eq(key, SLICE("cachePoint")) ||
+           slice_eq(key, SLICE("prompt_cache_breakpoint"));
+}
+
+static void conversation_add_value(struct conversation_reader *r, struct body v, unsigned depth)
+{
+    struct body_iter it;
+
+    r->values++;
+    if (body_type(v) == BODY_STRING) {
+        if (!body_starts(v, SLICE("x-anthropic-billing-header:"))) {
+            body_string_while(v, conversation_add_text, r);
+        }
+        return;
+    }
+    body_iter_init(&it, v);
+    while (depth < CONVERSATION_DEPTH_MAX && conversation_wants_text(r) && body_next(&it)) {
+        if (!conversation_is_framing(it.key)) {
+            conversation_add_value(r, it.value, depth + 1);
+        }
+    }
+}
+
+static enum conversation_role conversation_role_of(enum dialect d, struct body message)
+{
+    const struct body role = body_member(message, SLICE("role"));
+
+    if (!body_is_given(role)) { /* In the Responses API, that is a tool call or its result. */
+        return d == DIALECT_RESPONSES ? CONVERSATION_REPLY : CONVERSATION_USER;
+    }
+    if (body_is(role, SLICE("user"))) {
+        return CONVERSATION_USER;
+    }
+    return body_is(role, SLICE("system")) || body_is(role, SLICE("developer")) ? CONVERSATION_SYSTEM
+                                                                               : CONVERSATION_REPLY;
+}
+
+static void conversation_add_messages(struct conversation_reader *r, struct body list)
+{
+    struct conversation *c = r->out;
+    struct body_iter it;
+    size_t bytes = 0;
+
+    body_iter_init(&it, list);
+    while (bytes < CONVERSATION_JSON_BYTES && r->values++ < CONVERSATION_VALUES_MAX &&
+           (conversation_wants_text(r) || !c->has_replies) && body_next(&it)) {
+        const struct body message = body_head(it.value, CONVERSATION_MESSAGE_BYTES);
+        const enum conversation_role role = conversation_role_of(r->q->dialect, message);
+        bytes += body_size(message);
+        if (role == CONVERSATION_REPLY) {
+            conversation_end_step(r);
+            c->has_replies = c->n > 0;
+        } else if (role == CONVERSATION_USER) {
+            conversation_add_value(r, message, 0);
+        }
+    }
+}
+
+void conversation_read(const struct conversation_request *q, struct conversation *ret)
+{
+    struct body turns = body_member(q->body, slice_str(members_turns(q->dialect)));
+    struct conversation_reader r;
+
+    ASSERT(q->steps_max >= 1 && q->steps_max <= CONVERSATION_STEPS_MAX);
+    *ret = (struct conversation){0};
+    r.q = q;
+    r.out = ret;
+    r.text_bytes = r.values = r.n = 0;
+    if (body_type(turns) == BODY_ARRAY) {
+        conversation_add_messages(&r, turns);
+    } else {
+        if (!body_is_given(turns) && q->dialect == DIALECT_OPENAI) {
+            turns = body_member(q->body, SLICE("prompt"));
+        }
+        conversation_add_value(&r, body_head(turns, CONVERSATION_MESSAGE_BYTES), 0);
+    }
+    conversation_end_step(&r);
+}
