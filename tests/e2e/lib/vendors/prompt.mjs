@@ -46,7 +46,7 @@ export function countPrompt(parts, model) {
     const marker = node.cache_control ?? node.cachePoint, media = mediaOf(node);
     if (marker && count.cache !== 'long') count.cache = marker.ttl === '1h' ? 'long' : 'short';
     if (media) addMedia(media);
-    else for (const [key, value] of Object.entries(node)) if (key !== 'cache_control' && key !== 'cachePoint') visit(value);
+    else for (const [key, value] of Object.entries(node)) if (!['cache_control', 'cachePoint', 'prompt_cache_breakpoint'].includes(key)) visit(value);
   };
   visit(parts);
   return count;

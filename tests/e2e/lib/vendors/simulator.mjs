@@ -10,6 +10,7 @@ import { messages } from './apis/messages.mjs';
 import { responses } from './apis/responses.mjs';
 import * as tasks from './apis/tasks.mjs';
 import { noUsage, priceOf } from './bill.mjs';
+import { checkMarks, PromptCaches } from './cache.mjs';
 import { Refusal, REGIONAL_HOSTS, rulesOf } from './rules.mjs';
 import { chooseModel, promptOf, spend } from './spend.mjs';
 
@@ -30,7 +31,8 @@ const ROUTES = [
 ];
 const COUNTER = /(input_tokens|count[-_]?tokens)(:rawPredict)?$/i;
 
-const keyOf = (vendor) => `key-of-${vendor}`;
+// Each account has its own prompt caches.
+export const keyOf = (vendor, account) => `key-of-${vendor}${account ? `.${account}` : ''}`;
 
 async function readBody(req) {
   const bytes = Buffer.concat(await req.toArray()), type = req.headers['content-type'] ?? '';
@@ -40,9 +42,12 @@ async function readBody(req) {
   return { ...form, file: Buffer.from(form.file, 'latin1') };
 }
 
+// Returns the key's account.
 function checkKey({ headers, rules }, api) {
-  const has = (name) => headers[name] === (name === 'authorization' ? 'Bearer ' : '') + keyOf(rules.vendor);
-  if (!(rules.keyHeaders ?? [api.keyHeader ?? 'authorization']).some(has)) throw new Refusal(401, 'The API key is missing or incorrect.');
+  const match = (name) => new RegExp(`^${name === 'authorization' ? 'Bearer ' : ''}${keyOf(rules.vendor)}(?:\\.(.+))?$`).exec(headers[name]);
+  const found = (rules.keyHeaders ?? [api.keyHeader ?? 'authorization']).map(match).find(Boolean);
+  if (!found) throw new Refusal(401, 'The API key is missing or incorrect.');
+  return found[1];
 }
 
 function send(res, status, value) {
@@ -51,10 +56,12 @@ function send(res, status, value) {
 }
 
 export class Simulator {
-  // An entry for each request but those to token counters: {vendor, region, api, body, requested, model, tier, usage, usd, reported, refusal}.
+  // An entry for each request but those to token counters: {vendor, account, region, api, body, requested, model, tier, usage, usd, reported, refusal}.
   log = [];
   // Takes {vendor, api, body, headers, model, promptTokens, limit} and returns a script for the response; see README.md.
   respond = () => ({});
+  // The prompt caches, after startCaching().
+  caches;
   #serving = new Set();
 
   static async start(port = 0) {
@@ -68,11 +75,14 @@ export class Simulator {
     return simulator;
   }
 
+  // From now on, prompts are cached and billed by each vendor's rules. Every call starts with empty caches.
+  startCaching() { this.caches = new PromptCaches(); }
+
   // Returns the spec of a provider. It has a `dialect` only if that is not the vendor's default.
-  provider(vendor, { dialect, region } = {}) {
+  provider(vendor, { dialect, region, account } = {}) {
     const { paths } = rulesOf(vendor), usual = Object.keys(paths)[0];
     return {
-      behaves_as: region ? REGIONAL_HOSTS[vendor](region) : vendor, api_key: { value: keyOf(vendor) }, ...(dialect && dialect !== usual && { dialect }),
+      behaves_as: region ? REGIONAL_HOSTS[vendor](region) : vendor, api_key: { value: keyOf(vendor, account) }, ...(dialect && dialect !== usual && { dialect }),
       base_url: `${this.url}/${vendor}/${region ?? 'global'}${paths[dialect ?? usual].replace('REGION', region ?? 'global')}`,
     };
   }
@@ -95,15 +105,17 @@ export class Simulator {
     try {
       if (!name || (OPTIONAL_APIS.includes(name) && !rules.apis.includes(name))) throw new Refusal(404, `Unknown path ${path}.`);
       const body = entry.body = request.body = await readBody(req).catch(() => { throw new Refusal(400, 'The body cannot be parsed.'); });
-      checkKey(request, api);
+      entry.account = checkKey(request, api);
       Object.assign(entry, { requested: pattern.exec(path).groups?.model ?? body.model, region: place === 'global' ? undefined : place });
       const chosen = chooseModel(vendor, entry.requested, entry.region, body);
       request.model = chosen.model;
       const ask = { body, ...api.read?.(body, request) }, promptTokens = promptOf(ask, chosen.model).total;
       if (request.counts) return send(res, 200, api.count(promptTokens));
+      checkMarks(name, body, chosen.model);
+      const useCache = this.caches && (() => this.caches.use({ ...entry, model: chosen.model, rules }));
       const script = await this.respond({ vendor, api: name, body, headers: req.headers, model: chosen.model.name, promptTokens, limit: ask.limit }) ?? {};
       if (script.status) throw new Refusal(script.status, 'The script refused the request.');
-      const turn = api.use ? { ...chosen, usage: { ...noUsage(), ...api.use(body, request) } } : spend(ask, chosen, rules, script);
+      const turn = api.use ? { ...chosen, usage: { ...noUsage(), ...api.use(body, request) } } : spend(ask, chosen, rules, script, useCache);
       Object.assign(turn, { id: this.log.length, usd: priceOf(turn) });
       this.log.push(Object.assign(entry, { model: turn.model.name, tier: turn.tier, usage: turn.usage, usd: turn.usd }));
       const delivered = await (ask.stream ? stream : deliver)(res, api, turn, request, script, entry);

@@ -36,9 +36,14 @@ export function chooseModel(vendor, name, region, body) {
   return { model, router: named[0] };
 }
 
+function toolFraming(ask, model) {
+  if (!ask.hasTools) return 0;
+  return /claude/.test(model.name) ? CLAUDE_TOOL_PROMPT : model.facts.token_count_tool_framing ?? 0;
+}
+
 export function promptOf(ask, model) {
   const prompt = countPrompt(ask.prompt, model);
-  if (ask.hasTools) prompt.text += /claude/.test(model.name) ? CLAUDE_TOOL_PROMPT : model.facts.token_count_tool_framing ?? 0;
+  prompt.text += toolFraming(ask, model);
   return { ...prompt, total: prompt.text + prompt.image + prompt.audio };
 }
 
@@ -57,6 +62,17 @@ function spendPrompt(usage, ask, model, rules, prompt, cached) {
   const image = ask.reportsImages ? prompt.image : 0;
   usage.cacheRead = listed(model, 'cacheRead') ? Math.min(cached, prompt.text) : 0;
   Object.assign(usage, { [kind]: prompt.text + prompt.image - image - usage.cacheRead, imageIn: image, audioIn: prompt.audio });
+}
+
+// `cache` is what cache.mjs found. It does not count what the vendor adds for tools, which is at the start of the prompt.
+function spendCachedPrompt(usage, ask, model, prompt, cache) {
+  const image = ask.reportsImages ? prompt.image : 0, found = { cacheRead: listed(model, 'cacheRead') ? cache.read : 0, cacheWriteLong: cache.writeLong, cacheWrite: cache.write };
+  let rest = prompt.text + prompt.image - image, framing = toolFraming(ask, model);
+  for (const kind of Object.keys(found).filter((name) => found[name] > 0)) {
+    rest -= usage[kind] = Math.min(found[kind] + framing, rest);
+    framing = 0;
+  }
+  Object.assign(usage, { input: rest, imageIn: image, audioIn: prompt.audio });
 }
 
 // Each search adds results to the prompt, and the model then reads all of it again.
@@ -90,8 +106,8 @@ function spendOutput(usage, ask, model, rules, room) {
   return total;
 }
 
-// `script` is what the `respond` hook returned.
-export function spend(ask, { model, router }, rules, script) {
+// `script` is what the `respond` hook returned. `useCache` is absent unless the simulator has prompt caches.
+export function spend(ask, { model, router }, rules, script, useCache) {
   const prompt = promptOf(ask, model), usage = { ...noUsage(), requests: 1 };
   if (prompt.total >= model.context) throw new Refusal(400, `The prompt is too long: ${prompt.total} tokens > ${model.context} maximum.`);
   if (ask.limit !== undefined && !(ask.limit >= 1)) throw new Refusal(400, 'The output limit must be at least 1.');
@@ -99,7 +115,8 @@ export function spend(ask, { model, router }, rules, script) {
   // A workspace can make inference in the US its default.
   const geo = model.vendor === 'anthropic' && model.facts.provider_specific_entry?.us ? ask.geo ?? 'us' : undefined;
   const turn = { model, router, usage, geo, marked: Boolean(prompt.cache), tier: chooseTier(ask, model, rules), text: script.text, calls: script.calls ?? [], truncated: true };
-  spendPrompt(usage, ask, model, rules, prompt, script.cachedTokens ?? 0);
+  if (useCache && script.cachedTokens === undefined) spendCachedPrompt(usage, ask, model, prompt, useCache());
+  else spendPrompt(usage, ask, model, rules, prompt, script.cachedTokens ?? 0);
   spendSearches(turn, script.searches === undefined ? ask : { ...ask, searches: Math.min(script.searches, ask.searches ?? 0) }, prompt);
   const allowed = spendOutput(usage, ask, model, rules, (model.context ?? Infinity) - prompt.total);
   if (script.text === undefined && !script.calls && script.outputTokens === undefined) {
