@@ -25,6 +25,10 @@ struct spec_targets {
     struct spec_target *of;
     size_t n;
 };
+struct spec_prompt_cache { /* Zero leaves the choice to an outer route or to the default. */
+    enum { SPEC_MARKS_INHERIT, SPEC_MARKS_TRANSLATED, SPEC_MARKS_ALWAYS, SPEC_MARKS_NEVER } marks;
+    enum { SPEC_TTL_INHERIT, SPEC_TTL_5M, SPEC_TTL_1H } ttl;
+};
 struct spec_route {
     struct spec_targets targets, fallbacks;
     enum {
@@ -43,6 +47,7 @@ struct spec_route {
     enum { SPEC_FILTERED_REFUSE, SPEC_FILTERED_NEXT } filtered;
     struct spec_failover_on failover_on;
     struct spec_cache cache;
+    struct spec_prompt_cache prompt_cache;
     struct spec_transform transform;
 };
 
@@ -224,6 +229,21 @@ static const struct field route_retry_rows[] = {
 static const struct field_table route_retry_table = {
     .doc = "How often a failed request is retried.", FIELD_ROWS(route_retry_rows)};
 
+static const struct field route_prompt_cache_rows[] = {
+    {"marks", FIELD_WORD, FIELD_AT(spec_route, prompt_cache.marks),
+     .values = "inherit translated always never", .otherwise = "inherit",
+     .doc = "Which requests get cache marks and a prompt_cache_key if they have none: translated "
+            "ones, all or none. inherit follows an outer route, and otherwise means translated."},
+    {"ttl", FIELD_WORD, FIELD_AT(spec_route, prompt_cache.ttl), .values = "inherit 5m 1h",
+     .otherwise = "inherit",
+     .doc =
+         "The lifetime of added marks, where the model offers a choice. inherit follows an outer "
+         "route, and otherwise means 5m."},
+};
+static const struct field_table route_prompt_cache_table = {
+    .doc = "How the gateway uses the provider's prompt cache. A client's own marks always win.",
+    FIELD_ROWS(route_prompt_cache_rows)};
+
 static const struct field route_rows[] = {
     {"targets", FIELD_LIST, FIELD_REQUIRED, FIELD_AT(spec_route, targets),
      .read = route_read_targets, .item = &route_target, .values = "a list of 1 to 64 targets",
@@ -267,6 +287,8 @@ static const struct field route_rows[] = {
      .doc = "How often a failed request is retried."},
     {"cache", FIELD_OBJECT, FIELD_AT(spec_route, cache), .read = cache_read, .table = &cache_table,
      .level = 6, .doc = "Turns on response caching. Without it, every request goes to a provider."},
+    {"prompt_cache", FIELD_OBJECT, .table = &route_prompt_cache_table, .level = 8,
+     .doc = "How the gateway uses the provider's prompt cache. A client's own marks always win."},
     {"transform", FIELD_OBJECT, FIELD_AT(spec_route, transform), .read = transform_read,
      .table = &transform_table, .level = ROUTE_LEVEL,
      .doc =

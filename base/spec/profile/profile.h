@@ -128,6 +128,10 @@ struct model_profile {
     bool cache_hour;  /* A mark may ask for a lifetime of one hour. */
     bool cache_tools; /* A tool definition may carry a mark. */
     int64_t cache_min_tokens, cache_marks_max;
+    /* These are not settings; see node/llm/profile/caching.h. */
+    bool cache_breakpoints; /* The model takes OpenAI's `prompt_cache_breakpoint`. */
+    bool cache_takes_marks; /* Its cache is automatic, but it also obeys `cache_control`. */
+    uint32_t cache_ttl_s;   /* The lifetime of an automatic cache. */
 
     bool late_system;       /* A system message may follow other messages. */
     bool user_first;        /* The first message after the system prompt must be the user's. */

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/spec/vendor/vendor.h"
+#include "node/llm/profile/caching.h"
 
 #define PROFILE_NEWEST 9999 /* The version of a name such as "gemini-flash-latest". */
 
@@ -273,6 +274,7 @@ void profile_find(const struct vendor *vendor, enum dialect dialect, struct slic
     if (vendor != NULL) {
         profile_add_vendor(ret, vendor);
     }
+    profile_add_caching(ret, vendor, dialect, name.version);
     ret->work = profile_work_of(vendor, dialect, model, &name);
     ret->preamble_tokens = profile_preamble(vendor, &name);
     /* Bedrock counts tokens only for a foundation model, not for an inference profile. */

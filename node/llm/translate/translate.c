@@ -113,6 +113,7 @@ struct translate *translate_write(struct conv *c, enum dialect from, struct tran
     }
     t = translate_new(c, from, to.dialect);
     t->convert = to.counts ? count_response : NULL;
+    t->billing = fitted.billing;
     translate_keep_tools(t, c, &fitted);
     return t;
 }
@@ -150,6 +151,11 @@ struct translate *translate_request(struct arena *a, enum dialect from, struct s
     translate_fault(&c, err);
     yyjson_doc_free(doc);
     return t;
+}
+
+struct translate_billing translate_billing(const struct translate *t)
+{
+    return t != NULL ? t->billing : (struct translate_billing){0};
 }
 
 unsigned translate_events(const struct translate *t)

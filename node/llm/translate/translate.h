@@ -37,6 +37,8 @@ void translate_encode_count(enum dialect client, uint64_t tokens, struct buf *ou
 void translate_free(struct translate *t); /* Accepts NULL. */
 /* Returns the dropped request fields, such as "seed, logit_bias", or an empty string. */
 const char *translate_ignored(const struct translate *t);
+/* Returns zeros if @t is NULL. */
+struct translate_billing translate_billing(const struct translate *t);
 /* Returns how many numbered events the client has been sent, or 0 if @t is NULL. */
 unsigned translate_events(const struct translate *t);
 

@@ -23,6 +23,8 @@ struct attempt_translation {
     struct chat_scan *own_scan;
     const char *fitted;     /* The fields that were changed without a translation, or NULL. */
     bool reasoning_removed; /* Signed reasoning was left out of the body. */
+    /* The lifetime of the cache marks that the gateway added, or 0 if it added none. */
+    uint32_t added_marks_ttl_s;
 
     bool framed;           /* The response must be unpacked before it can be parsed. */
     struct cohere *cohere; /* Unpacks Cohere's format; NULL for other providers. */

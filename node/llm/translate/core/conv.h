@@ -112,6 +112,19 @@ enum conv_effort {
 #undef X
 };
 
+/* The options that decide the price. After fitting, they are exactly what is to be sent. */
+struct conv_billing {
+    struct slice tier;
+    const char *tier_field; /* The client's name for it. */
+    struct slice cache_key, cache_retention;
+    struct slice cache_mode, cache_ttl; /* OpenAI's `prompt_cache_options`. */
+    /* Marks have OpenAI's form, in which the long lifetime is 12 hours. */
+    bool breakpoints;
+    /* A Chat Completions request asks the provider to store the response, with these labels. */
+    bool store;
+    yyjson_val *metadata;
+};
+
 #define TOOL_SEARCH "tool_search" /* The function that stands for the client's tool search. */
 
 #define CONV_IGNORED_BYTES 1024
@@ -155,6 +168,7 @@ struct conv {
     struct slice user; /* The end user's identifier. */
     /* The client wants the whole prompt cached; `cache_long` asks for the one-hour TTL. */
     bool cache_breakpoint, cache_long;
+    struct conv_billing billing;
     /* Safety settings in their vendors' forms, or NULL: Gemini's `safetySettings`, Converse's
      * `guardrailConfig` and OpenAI's `moderation`. A writer passes them on or refuses. */
     yyjson_val *safety_settings, *guardrail_config, *moderation;

@@ -113,6 +113,7 @@ struct translate {
     const struct translate_alias *aliases; /* Sorted by the provider's name. */
     size_t n_aliases;
     bool schema_wrapped; /* The structured output needs conv_unwrap(). */
+    struct translate_billing billing;
 
     /* Converts an embedding or token count response. It is NULL for chat. */
     int (*convert)(struct translate *t, yyjson_val *doc);

@@ -4,6 +4,28 @@
 
 #include "node/llm/profile/profile.h"
 
+/* The places at which the gateway adds a prompt cache mark, unless the client has its own. */
+enum {
+    CACHE_AT_TOOLS = 1,
+    CACHE_AT_SYSTEM = 2,
+    CACHE_AT_PREVIOUS = 4, /* Where the conversation's previous request ended. */
+    CACHE_AT_END = 8
+};
+
+#define PROMPT_CACHE_KEY_BYTES 33
+
+struct cache_plan {
+    unsigned marks;                   /* CACHE_AT_* */
+    bool hour;                        /* The marks ask for a lifetime of one hour. */
+    char key[PROMPT_CACHE_KEY_BYTES]; /* The `prompt_cache_key` if the client has none, or "". */
+};
+
+/* What a translation did that affects the price, beside what the new body says. */
+struct translate_billing {
+    uint32_t added_marks_ttl_s; /* The lifetime of the marks that it added, or 0. */
+    const char *vertex_tier;    /* The service tier, which Vertex AI takes in a header, or NULL. */
+};
+
 /* What fitting and the request writer need to know about the target. */
 struct translate_target {
     enum dialect dialect;
@@ -19,6 +41,9 @@ struct translate_target {
     bool no_user; /* The vendor rejects the end user's ID. */
     /* The response will not be translated back, so tools cannot be renamed or output wrapped. */
     bool one_way;
+    const struct vendor *vendor;     /* Who bills the request; NULL for an unknown server. */
+    bool lacks_flex, lacks_priority; /* These service tiers must not be requested. */
+    struct cache_plan cache;
     bool stores;                    /* The gateway stores responses, so `store` is honored. */
     struct slice previous_response; /* The response repeats this as `previous_response_id`. */
 };

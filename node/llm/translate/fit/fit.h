@@ -15,6 +15,7 @@ struct fit_result {
     struct translate_alias *aliases; /* Sorted by the provider's name. */
     size_t n_aliases;
     bool schema_wrapped; /* The structured output is the member SCHEMA_MEMBER of an object. */
+    struct translate_billing billing;
 };
 
 /* @to must have a profile. On Q_EINVAL, c->error has the reason. */
