@@ -54,6 +54,8 @@ void body_parts_add_before(struct body_parts *p, size_t i, struct buf *out);
  * second half of @key, so that the first half can serve another purpose. */
 void body_hash(struct body whole, const uint8_t key[BODY_DIGEST_KEY_BYTES]);
 bool body_is_hashed(struct body whole);
+/* Returns a hash with the key of those digests. Changing between two keys is slow. */
+struct bulk_hash *body_hash_new(const uint8_t key[BODY_DIGEST_KEY_BYTES]);
 /* Saves hashing @whole again after its @clone has been hashed. */
 void body_adopt_hashes(struct body whole, struct body clone);
 /* Returns the BODY_DIGEST_BYTES of each part, one after another. */

@@ -119,6 +119,12 @@ void body_parts_add_before(struct body_parts *p, size_t i, struct buf *out)
 
 /* --- digests --- */
 
+struct bulk_hash *body_hash_new(const uint8_t key[BODY_DIGEST_KEY_BYTES])
+{
+    return crypto_bulk_hash_new(
+        crypto_sip_id(key + SIP_KEY_BYTES, (const uint64_t[2]){0}, SLICE("message digests")));
+}
+
 void body_hash(struct body whole, const uint8_t key[BODY_DIGEST_KEY_BYTES])
 {
     struct jsonindex *x = whole.index_;
@@ -130,8 +136,7 @@ void body_hash(struct body whole, const uint8_t key[BODY_DIGEST_KEY_BYTES])
     if (x->digests.n == n * BODY_DIGEST_BYTES) {
         return;
     }
-    g = crypto_bulk_hash_new(
-        crypto_sip_id(key + SIP_KEY_BYTES, (const uint64_t[2]){0}, SLICE("message digests")));
+    g = body_hash_new(key);
     for (size_t i = 0; i < n; i++) {
         body_seek(&whole, items[i].at);
         for (whole.end_ = items[i].end; whole.at_ < whole.end_;) {

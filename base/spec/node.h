@@ -76,6 +76,7 @@ struct config {
     struct ip_ranges trusted_proxies;
     const char *client_ip_header;
     bool records_client_ip;
+    bool records_cache_misses;
     const char *proxy_url, *proxy_credentials_file;
     struct config_texts no_proxy;
     bool proxy_from_env;

@@ -186,6 +186,7 @@ static void usage_openai_details(struct chat_usage *u, yyjson_val *obj, bool nes
         uint64_t count;
         if (!yyjson_is_obj(v)) {
             const enum usage_detail detail = usage_detail_of(name);
+            u->read_told = u->read_told || (detail == DETAIL_READ && !yyjson_is_null(v));
             if (detail < (nested ? DETAIL_N_ : DETAIL_WRITE + 1) && usage_number(u, v, &count) &&
                 count > d->of[detail]) {
                 d->of[detail] = count;
@@ -394,6 +395,7 @@ static bool usage_anthropic_counts(struct chat_usage *u, yyjson_val *usage, cons
     t->told[BUCKET_INPUT] = usage_count(u, usage, "input_tokens", &t->tokens[BUCKET_INPUT]);
     t->told[BUCKET_CACHE_READ] =
         usage_count(u, usage, "cache_read_input_tokens", &t->tokens[BUCKET_CACHE_READ]);
+    u->read_told = u->read_told || t->told[BUCKET_CACHE_READ];
     usage_anthropic_writes(u, usage, old, t);
     (void)usage_count(u, yyjson_obj_get(usage, "output_tokens_details"), "thinking_tokens",
                       &thinking);

@@ -73,6 +73,7 @@ struct chat_usage {
     bool known;      /* A usage object with numbers was seen (explicit zeros count). */
     bool odd;        /* Negative, fractional or absurd numbers were seen: do not trust. */
     bool write_told; /* For how long caches were written; else it was not said. */
+    bool read_told;  /* It has a count of cached tokens, even if that is 0. */
     bool total_only; /* Only a total was reported; it is counted as input. */
     bool estimated;  /* The gateway has supplied counts that it does not know exactly. */
     char model[USAGE_MODEL_BYTES]; /* The model that the response names, as JSON text; or "". */

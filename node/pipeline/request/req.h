@@ -93,6 +93,7 @@ static inline void req_output_deinit(struct req_output *o)
 /* What the request log stores beyond the fixed-size record. Slices are empty when not known. */
 struct req_log {
     struct req_late_cost *late; /* Set if an attempt has outlived the client. */
+    struct miss_watch *watch;   /* Set if a prompt cache miss would be explained. */
     struct slice traceparent;   /* The W3C header as the client sent it. */
     struct slice trace;         /* The trace id to use if there is no such header. */
     struct slice prompt;        /* The stored prompt that was expanded into the request. */

@@ -95,6 +95,7 @@ struct req_worker {
     struct singleflight_worker flights;     /* Cache lookups at other nodes. */
     struct clean_cache *seen;               /* Texts that have already passed a guardrail. */
     struct prefix_memo *prefixes;           /* What is known about the size of earlier messages. */
+    struct misses *misses;                  /* Explains prompt cache misses. */
     struct hs_scratch *scratch;             /* Work space for matching guardrail patterns. */
     struct mcp_host *mcp_host;              /* Runs the work on users' logins at MCP servers. */
     struct req_bodies *bodies;
@@ -112,6 +113,7 @@ struct req_worker {
     struct list drains; /* Attempts whose client has disconnected, oldest first. */
     size_t n_open, n_drains;
     size_t late_bytes;   /* Of the rows that wait for the cost of those attempts. */
+    size_t watch_bytes;  /* Of the bodies that wait for their fingerprint; see miss_watch.h. */
     size_t n_background; /* Sessions and calls to other threads, which can outlive a request. */
     size_t n_callbacks;  /* Those of them that redeem a code at the identity provider. */
     void (*idle_cb)(void *arg);
