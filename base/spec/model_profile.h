@@ -35,6 +35,11 @@ static void model_read_set(struct field_reader *r, const struct field_at *at, co
 #define MODEL_WORD(words)    FIELD_WORD, .values = words
 #define MODEL_DATE(words)    FIELD_DATE
 #define MODEL_TEXT(words)    FIELD_TEXT, .max = NAME_BYTES_MAX
+#define MODEL_PATH(words) \
+    MODEL_TEXT(words), .values = "a field of the provider's own, such as reasoning.effort"
+#define MODEL_MEMBER(words) \
+    MODEL_TEXT(words),      \
+        .values = "a field of the provider's own and its value, such as thinking.type=enabled"
 #define MODEL_SET(words)                                               \
     FIELD_LIST, .read = model_read_set, .values = "a list of: " words, \
                 .item = &(const struct field)                          \
@@ -53,7 +58,9 @@ static const struct field_table model_profile_table = {
 /* Returns the feature level that the settings in @obj need. */
 static int model_profile_level(yyjson_val *obj)
 {
-    static const char *const level_8[] = {"tool_types"};
+    static const char *const level_8[] = {
+        "reasoning_on",          "reasoning_off",     "effort_field",   "budget_field",
+        "efforts_without_limit", "reasoning_details", "message_phases", "tool_types"};
 
     for (size_t i = 0; i < sizeof level_8 / sizeof *level_8; i++) {
         if (yyjson_obj_get(obj, level_8[i]) != NULL) {

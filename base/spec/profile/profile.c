@@ -1,5 +1,6 @@
 #include "base/spec/profile/profile.h"
 
+#include <ctype.h>
 #include <stddef.h>
 
 #include "base/check.h"
@@ -7,7 +8,12 @@
 #include "base/money.h"
 #include "base/split.h"
 
-#define PROFILE_DECIMALS 3
+#define PROFILE_DECIMALS   3
+#define PROFILE_PATH_DEPTH 4
+/* The gateway writes these fields itself, and reservations depend on some of them. */
+#define PROFILE_TAKEN_FIELDS                                                                     \
+    "model messages stream stream_options n max_tokens max_completion_tokens tools tool_choice " \
+    "response_format service_tier temperature top_p top_k stop"
 
 enum profile_type {
     PROFILE_BOOL,
@@ -16,7 +22,9 @@ enum profile_type {
     PROFILE_WORD,
     PROFILE_SET,
     PROFILE_DATE,
-    PROFILE_TEXT
+    PROFILE_TEXT,
+    PROFILE_PATH,
+    PROFILE_MEMBER
 };
 
 static const struct profile_setting {
@@ -62,6 +70,35 @@ static bool profile_set_bits(const char *words, struct slice value, unsigned *se
     return true;
 }
 
+static bool profile_is_word(struct slice word)
+{
+    for (size_t i = 0; i < word.n; i++) {
+        if (!isalnum((unsigned char)word.p[i]) && word.p[i] != '_' && word.p[i] != '-') {
+            return false;
+        }
+    }
+    return word.n > 0;
+}
+
+static bool profile_is_path(struct slice path)
+{
+    bool valid = path.n > 0 && !slice_ends(path, SLICE("."));
+
+    for (int depth = 0; valid && path.n > 0; depth++) {
+        const struct slice name = split_next(&path, '.');
+        valid = depth < PROFILE_PATH_DEPTH && profile_is_word(name) &&
+                (depth > 0 || profile_position(PROFILE_TAKEN_FIELDS, name) < 0);
+    }
+    return valid;
+}
+
+static bool profile_is_member(struct slice member)
+{
+    const struct slice path = split_next(&member, '=');
+
+    return profile_is_path(path) && profile_is_word(member);
+}
+
 static bool profile_set(const struct profile_setting *s, struct slice value, void *to)
 {
     char day[16];
@@ -92,6 +129,12 @@ static bool profile_set(const struct profile_setting *s, struct slice value, voi
     case PROFILE_TEXT:
         *(struct slice *)to = value;
         return true;
+    case PROFILE_PATH:
+        *(struct slice *)to = value;
+        return value.n == 0 || profile_is_path(value);
+    case PROFILE_MEMBER:
+        *(struct slice *)to = value;
+        return value.n == 0 || profile_is_member(value);
     }
     return false;
 }
@@ -161,6 +204,8 @@ void profile_add_value(const struct model_profile *p, size_t i, struct buf *out)
         }
         break;
     case PROFILE_TEXT:
+    case PROFILE_PATH:
+    case PROFILE_MEMBER:
         buf_add_slice(out, *(const struct slice *)member);
         break;
     }

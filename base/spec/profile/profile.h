@@ -98,6 +98,12 @@ struct model_profile {
     unsigned efforts;               /* PROFILE_EFFORT_* */
     int64_t budget_min, budget_max; /* The range of a thinking budget other than 0. */
     enum profile_thinking thinking;
+    /* The provider's own reasoning fields in Chat Completions, or within Converse's
+     * `additionalModelRequestFields`. The first two are "path=value", and the others a path. */
+    struct slice reasoning_on, reasoning_off, effort_field, budget_field;
+    unsigned efforts_without_limit; /* These rule out an output limit and sampling parameters. */
+    bool reasoning_details;         /* Signed reasoning is sent back as `reasoning_details`. */
+    bool message_phases;            /* Assistant messages are sent back with their `phase`. */
     bool thinking_display;  /* Reasoning text is returned only with `display: summarized`. */
     bool effort_with_tools; /* Function tools may be combined with an effort other than none. */
     bool replays_reasoning; /* Earlier reasoning must be sent back as `reasoning_content`. */
@@ -153,6 +159,11 @@ struct model_profile {
     int64_t retires_ms;     /* When the provider stops serving the model; 0 if not announced. */
     struct slice successor; /* The model that the vendor recommends instead. */
 };
+
+static inline bool profile_has_reasoning_fields(const struct model_profile *p)
+{
+    return p->reasoning_on.n + p->reasoning_off.n + p->effort_field.n + p->budget_field.n > 0;
+}
 
 /* Applies a line of settings to @p. Returns false at the first one that is not valid. */
 bool profile_apply(struct model_profile *p, struct slice settings);

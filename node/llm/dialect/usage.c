@@ -244,7 +244,11 @@ static void usage_openai_input(struct chat_usage *u, yyjson_val *usage, uint64_t
 
     usage_openai_details(u, usage, false, &d);
     cached = d.of[DETAIL_READ] + d.of[DETAIL_WRITE];
-    if (cached > 0 && (cached > prompt || cached == *extra || usage_is_anthropic(usage))) {
+    if (cached > prompt && d.of[DETAIL_READ] == d.of[DETAIL_WRITE] && d.of[DETAIL_READ] <= prompt &&
+        cached != *extra && !usage_is_anthropic(usage)) {
+        /* OpenRouter creates a Gemini cache and reads it at once, and counts its tokens as both. */
+        d.of[DETAIL_WRITE] = 0;
+    } else if (cached > 0 && (cached > prompt || cached == *extra || usage_is_anthropic(usage))) {
         *extra -= usage_min(*extra, cached);
         prompt += cached;
     }

@@ -53,10 +53,10 @@ enum {
 static const struct profile_rule {
     unsigned dialects;
     const char *settings;
-    const char *vendor, *family;
-    int from, below;         /* A name without a version is in no range. */
-    const char *has, *lacks; /* Parts of the name. */
-    const char *is;          /* Patterns for the whole name. */
+    const char *vendor, *family; /* The vendor "unknown" is a server of no known vendor. */
+    int from, below;             /* A name without a version is in no range. */
+    const char *has, *lacks;     /* Parts of the name. */
+    const char *is;              /* Patterns for the whole name. */
 } profile_rules[] = {
 #define X(dialects_, ...) {.dialects = dialects_, .settings = __VA_ARGS__},
 #include "node/llm/profile/rules.def"
@@ -198,7 +198,7 @@ static bool profile_matches(const struct profile_rule *r, const struct vendor *v
            (r->below == 0 || (name->version > 0 && name->version < r->below)) &&
            (r->family == NULL || profile_any(r->family, slice_str(name->family), false)) &&
            (r->vendor == NULL ||
-            (vendor != NULL && profile_any(r->vendor, slice_str(vendor->name), false))) &&
+            profile_any(r->vendor, slice_str(vendor != NULL ? vendor->name : "unknown"), false)) &&
            (r->has == NULL || profile_any(r->has, name->text, true)) &&
            (r->is == NULL || profile_is(r->is, name->text)) &&
            (r->lacks == NULL || !profile_any(r->lacks, name->text, true));

@@ -99,6 +99,7 @@ struct translate *translate_write(struct conv *c, enum dialect from, struct tran
     struct fit_result fitted;
     struct translate *t;
     struct jsonw w;
+    const bool wants_json = c->output_format != CONV_OUTPUT_TEXT; /* Fitting may emulate it. */
 
     if (to.profile == NULL) {
         profile_find(NULL, to.dialect, to.model, &builtin);
@@ -114,6 +115,8 @@ struct translate *translate_write(struct conv *c, enum dialect from, struct tran
     t = translate_new(c, from, to.dialect);
     t->convert = to.counts ? count_response : NULL;
     t->billing = fitted.billing;
+    t->wants_json = wants_json;
+    t->issuer = reasoning_issuer(t->arena, &to);
     translate_keep_tools(t, c, &fitted);
     return t;
 }

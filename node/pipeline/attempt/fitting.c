@@ -155,8 +155,11 @@ enum step_result attempt_fit_native(struct attempt *a)
     if (what != 0) {
         struct body_edit e;
         const struct slice body = attempt_edit_signed(a, &e);
-        a->translation.fitted = fit_native(&a->arena, body, &to, what, &e.out);
-        next = attempt_edit_end(a, &e, a->translation.fitted != NULL);
+        const char *fitted = fit_native(&a->arena, body, &to, what, &e.out);
+        if (fitted != NULL) {
+            fitting_report(a, fitted);
+        }
+        next = attempt_edit_end(a, &e, fitted != NULL);
     }
     return next == STEP_NEXT && history && p.call_signatures == PROFILE_SIGNATURES_REQUIRED
                ? fitting_sign_calls(a, routed)

@@ -1,6 +1,8 @@
 #include "node/pipeline/attempt/reasoning.h"
 
+#include "node/gov/view/view_profile.h"
 #include "node/llm/dialect/signature.h"
+#include "node/llm/translate/fit/reasoning_native.h"
 #include "node/llm/translate/strip.h"
 #include "node/pipeline/attempt/attempt.h"
 
@@ -230,6 +232,34 @@ void attempt_reasoning_accepted(struct attempt *a)
     for (const struct reasoning_list *e = a->reasoning.removed; e != NULL; e = e->next) {
         reasoning_put(reasoning_key(e->fingerprint, c.rejection_seed), c.account);
     }
+}
+
+/* --- reasoning controls --- */
+
+enum step_result attempt_reasoning_controls(struct attempt *a)
+{
+    const char *before = a->translation.fitted, *ignored;
+    struct model_profile p;
+    struct body_edit e;
+
+    if (a->dialect != DIALECT_OPENAI || !reasoning_applies(a)) {
+        return STEP_NEXT;
+    }
+    view_profile(a->view, a->candidate.provider, a->dialect, a->candidate.model, &p);
+    if (!fit_has_own_reasoning(&p)) {
+        return STEP_NEXT;
+    }
+    const struct translate_target to = {
+        .dialect = a->dialect, .model = a->candidate.model, .profile = &p};
+    const bool routed = a->candidate.route != NULL &&
+                        !slice_eq(a->candidate.model, slice_str(a->call->facts->model));
+    ignored = fit_native_reasoning(&a->arena, body_edit_begin(&e, attempt_body(a), BODY_SETTINGS),
+                                   &to, routed, &e.out);
+    if (ignored != NULL && ignored[0] != 0) {
+        a->translation.fitted =
+            before != NULL ? arena_printf(&a->arena, "%s, %s", before, ignored) : ignored;
+    }
+    return attempt_edit_end(a, &e, ignored != NULL);
 }
 
 /* --- the signatures of a response --- */

@@ -127,6 +127,14 @@ static bool translate_refuses_signs(const struct attempt *a)
     return p.call_signatures == PROFILE_SIGNATURES_REFUSED;
 }
 
+static bool translate_keeps_details(const struct attempt *a)
+{
+    struct model_profile p;
+
+    translate_profile(a, a->dialect, &p);
+    return a->dialect == DIALECT_OPENAI && p.reasoning_details;
+}
+
 static bool translate_may_strip(struct attempt *a)
 {
     const struct body request = attempt_body(a);
@@ -141,13 +149,11 @@ static bool translate_may_strip(struct attempt *a)
 /* Even within one dialect, a conversation may hold reasoning signed by another vendor's model. */
 static enum step_result translate_strip_body(struct attempt *a)
 {
-    const struct vendor *v = a->candidate.provider->vendor;
     struct body_edit e;
     struct slice body;
     bool removed;
 
-    if (a->provider == NULL || (a->dialect == DIALECT_OPENAI && v != NULL && v->shares_thoughts) ||
-        !translate_may_strip(a)) {
+    if (a->provider == NULL || translate_keeps_details(a) || !translate_may_strip(a)) {
         return STEP_NEXT;
     }
     body = attempt_edit_signed(a, &e);
@@ -216,8 +222,9 @@ static enum step_result translate_finish(struct attempt *a)
 
 static enum step_result translate_native(struct attempt *a)
 {
-    const enum step_result next = a->call->facts->thoughts ? translate_strip_body(a) : STEP_NEXT;
+    enum step_result next = a->call->facts->thoughts ? translate_strip_body(a) : STEP_NEXT;
 
+    next = next == STEP_NEXT ? attempt_reasoning_controls(a) : next;
     return next == STEP_NEXT ? attempt_fit_native(a) : next;
 }
 
@@ -328,6 +335,7 @@ static enum step_result translate_body(struct attempt *a)
     }
     to.counts = counts;
     to.max_output = translate_bound(a);
+    to.limited = r->budgets.hard_bounds || r->caller.key->spec.max_output_tokens > 0;
     to.lenient = a->candidate.lenient;
     to.profile = &profile;
     to.stores = call->stores_items;

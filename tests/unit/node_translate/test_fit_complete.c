@@ -101,7 +101,7 @@ static const char *const others[] = {
     /* Gemini and Claude always enforce a schema; test_fit.c has the other providers. */
     " schema_strict ",
     /* Signed reasoning has tests of its own. */
-    " signature vendor redacted "};
+    " signature vendor redacted issuer phase "};
 
 #define X(name, needs, change)                           \
     static void change_##name(struct sample *s, bool on) \

@@ -76,6 +76,18 @@ static void anthropic_image(struct jsonw *w, struct slice mime, struct slice bas
     jsonw_obj_end(w);
 }
 
+/* Claude accepts its redacted reasoning back only in a block of this type. */
+static bool anthropic_is_redacted(bool redacted, enum conv_vendor vendor)
+{
+    return redacted && vendor == CONV_VENDOR_ANTHROPIC;
+}
+
+static void anthropic_redacted(struct jsonw *w, struct slice data)
+{
+    jsonw_kstr(w, "type", "redacted_thinking");
+    jsonw_kslice(w, "data", data);
+}
+
 /* --- streams --- */
 
 static void anthropic_event(struct translate *t, struct jsonw *w, const char *type)
@@ -121,7 +133,7 @@ static void anthropic_encode_open(struct translate *t, const struct emit_event *
     struct jsonw w;
 
     anthropic_event(t, &w, "content_block_start");
-    jsonw_ku64(&w, "index", t->n_parts - (s->part == CONV_IMAGE));
+    jsonw_ku64(&w, "index", t->n_parts - (s->kind != EMIT_OPEN));
     jsonw_key(&w, "content_block");
     jsonw_obj(&w);
     if (s->part == CONV_IMAGE) {
@@ -133,6 +145,8 @@ static void anthropic_encode_open(struct translate *t, const struct emit_event *
         jsonw_key(&w, "input");
         jsonw_obj(&w);
         jsonw_obj_end(&w);
+    } else if (anthropic_is_redacted(s->redacted, s->vendor)) {
+        anthropic_redacted(&w, s->signature);
     } else if (s->part == CONV_THINKING) {
         jsonw_kstr(&w, "type", "thinking");
         jsonw_kstr(&w, "thinking", "");
@@ -221,7 +235,10 @@ static void anthropic_encode_close(struct translate *t, const struct emit_event 
 {
     struct jsonw w;
 
-    if (s->part == CONV_THINKING) {
+    if (s->redacted) { /* The type of the block depends on the vendor, which is known only now. */
+        anthropic_encode_open(t, s);
+    }
+    if (s->part == CONV_THINKING && !anthropic_is_redacted(s->redacted, s->vendor)) {
         anthropic_delta(t, "signature_delta", "signature",
                         anthropic_signature(t->arena, s->vendor, s->signature));
     }
@@ -237,7 +254,7 @@ static void anthropic_encode_end(struct translate *t)
     anthropic_event(t, &w, "message_delta");
     jsonw_key(&w, "delta");
     jsonw_obj(&w);
-    anthropic_stop(&w, t->choices[0].end, t->choices[0].end_text);
+    anthropic_stop(&w, emit_end_with_refusal(&t->choices[0]), t->choices[0].end_text);
     jsonw_obj_end(&w);
     anthropic_usage(&w, t->usage, t->cost);
     anthropic_event_end(t, &w);
@@ -255,7 +272,7 @@ void anthropic_encode(struct translate *t, const struct emit_event *s)
         anthropic_encode_start(t);
         return;
     case EMIT_OPEN:
-        if (s->part != CONV_IMAGE) {
+        if (s->part != CONV_IMAGE && !s->redacted) {
             anthropic_encode_open(t, s);
         }
         return;
@@ -290,6 +307,10 @@ static void anthropic_whole_part(const struct translate *t, struct jsonw *w,
         conv_write_args(w, "input", buf_slice(&p->text));
         break;
     case CONV_THINKING:
+        if (anthropic_is_redacted(p->redacted, p->vendor)) {
+            anthropic_redacted(w, p->signature);
+            break;
+        }
         jsonw_kstr(w, "type", "thinking");
         jsonw_kslice(w, "thinking", buf_slice(&p->text));
         jsonw_kslice(w, "signature", anthropic_signature(t->arena, p->vendor, p->signature));
@@ -329,7 +350,7 @@ void anthropic_encode_document(struct translate *t, struct jsonw *w)
         }
     }
     jsonw_arr_end(w);
-    anthropic_stop(w, t->choices[0].end, t->choices[0].end_text);
+    anthropic_stop(w, emit_end_with_refusal(&t->choices[0]), t->choices[0].end_text);
     anthropic_usage(w, t->usage, t->cost);
     jsonw_obj_end(w);
 }

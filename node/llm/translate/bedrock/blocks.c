@@ -125,7 +125,9 @@ static void write_reasoning(struct jsonw *w, const struct conv_part *p)
         jsonw_key(w, "reasoningText");
         jsonw_obj(w);
         jsonw_kslice(w, "text", p->text);
-        jsonw_kslice(w, "signature", p->signature);
+        if (p->signature.n > 0) {
+            jsonw_kslice(w, "signature", p->signature);
+        }
         jsonw_obj_end(w);
     }
     jsonw_obj_end(w);

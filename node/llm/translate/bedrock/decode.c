@@ -1,5 +1,45 @@
 /* Decodes responses from Bedrock's Converse API. */
+#include "base/crypto.h"
+#include "base/limits.h"
 #include "node/llm/translate/bedrock/bedrock.h"
+
+/* Signatures of other models than Claude get an envelope that names t->issuer. */
+static enum conv_vendor bedrock_signer(const struct translate *t)
+{
+    return t->issuer.n > 0 ? CONV_VENDOR_NONE : CONV_VENDOR_ANTHROPIC;
+}
+
+static void bedrock_flush_redacted(struct translate *t)
+{
+    struct buf *bytes = &t->choices[0].encrypted, text;
+
+    if (bytes->n == 0) {
+        return;
+    }
+    buf_init(&text, 2 * UPSTREAM_JSON_BYTES_MAX);
+    base64_encode(buf_slice(bytes), &text);
+    if (bytes->full) {
+        emit_error(t, SLICE("its encrypted reasoning is too large"));
+    }
+    emit_redacted(t, 0, bedrock_signer(t), buf_slice(&text));
+    buf_deinit(&text);
+    buf_clear(bytes);
+}
+
+/* A stream may split the bytes of one block, and each delta is encoded on its own. */
+static void bedrock_decode_redacted(struct translate *t, struct slice base64)
+{
+    struct buf bytes;
+
+    buf_init(&bytes, UPSTREAM_JSON_BYTES_MAX);
+    if (t->stream && base64_decode(base64, &bytes) == 0) {
+        buf_add_slice(&t->choices[0].encrypted, buf_slice(&bytes));
+    } else {
+        bedrock_flush_redacted(t);
+        emit_redacted(t, 0, bedrock_signer(t), base64);
+    }
+    buf_deinit(&bytes);
+}
 
 static int bedrock_decode_end(struct translate *t, yyjson_val *v)
 {
@@ -47,11 +87,14 @@ static void bedrock_decode_other(struct translate *t, yyjson_val *block)
 static void bedrock_decode_reasoning(struct translate *t, yyjson_val *v, int64_t index)
 {
     yyjson_val *text = yyjson_obj_get(v, "reasoningText");
+    const struct slice redacted = json_slice(yyjson_obj_get(v, "redactedContent"));
 
     text = text != NULL ? text : v;
     emit_text(t, 0, CONV_THINKING, index, json_slice(yyjson_obj_get(text, "text")));
-    emit_signature(t, 0, CONV_VENDOR_ANTHROPIC, json_slice(yyjson_obj_get(text, "signature")));
-    emit_redacted(t, 0, CONV_VENDOR_ANTHROPIC, json_slice(yyjson_obj_get(v, "redactedContent")));
+    emit_signature(t, 0, bedrock_signer(t), json_slice(yyjson_obj_get(text, "signature")));
+    if (redacted.n > 0) {
+        bedrock_decode_redacted(t, redacted);
+    }
 }
 
 /* Decodes {"title", "source", "sourceContent": [{"text"}], "location"}. The location is {"web":
@@ -136,6 +179,10 @@ int bedrock_decode(struct translate *t, struct slice event, yyjson_val *data)
     yyjson_val *error = yyjson_obj_get(data, "error");
 
     emit_start(t, SLICE(""));
+    if (t->choices[0].encrypted.n > 0 &&
+        yyjson_ptr_get(data, "/delta/reasoningContent/redactedContent") == NULL) {
+        bedrock_flush_redacted(t);
+    }
     if (error != NULL) {
         emit_provider_error(t, event, data);
     } else if (slice_eq(event, SLICE("contentBlockStart"))) {

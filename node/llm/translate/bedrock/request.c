@@ -107,13 +107,21 @@ static void bedrock_write_config(const struct conv *c, struct jsonw *w)
 static void bedrock_write_model_fields(const struct conv *c, const struct model_profile *p,
                                        struct jsonw *w)
 {
-    if (c->top_k.n == 0 && c->thinking <= 0 && !c->thinking_auto && c->effort != CONV_EFFORT_NONE) {
+    const bool own_fields = profile_has_reasoning_fields(p);
+    const bool has_effort =
+        own_fields ? c->effort != CONV_EFFORT_UNSET : c->effort == CONV_EFFORT_NONE;
+
+    if (c->top_k.n == 0 && c->thinking <= 0 && !c->thinking_auto && !has_effort) {
         return;
     }
     jsonw_key(w, "additionalModelRequestFields");
     jsonw_obj(w);
     conv_write_number(w, "top_k", c->top_k);
-    anthropic_write_thinking(c, p, w);
+    if (own_fields) {
+        reasoning_write_fields(c, p, w);
+    } else {
+        anthropic_write_thinking(c, p, w);
+    }
     jsonw_obj_end(w);
 }
 
@@ -133,14 +141,17 @@ static void bedrock_write_format(const struct conv *c, struct jsonw *w)
     jsonw_obj_end(w);
 }
 
-static void bedrock_write_output(const struct conv *c, struct jsonw *w)
+static void bedrock_write_output(const struct conv *c, const struct model_profile *p,
+                                 struct jsonw *w)
 {
-    if (c->output_format != CONV_OUTPUT_SCHEMA && c->effort <= CONV_EFFORT_NONE) {
+    const bool has_effort = c->effort > CONV_EFFORT_NONE && !profile_has_reasoning_fields(p);
+
+    if (c->output_format != CONV_OUTPUT_SCHEMA && !has_effort) {
         return;
     }
     jsonw_key(w, "outputConfig");
     jsonw_obj(w);
-    if (c->effort > CONV_EFFORT_NONE) {
+    if (has_effort) {
         jsonw_kstr(w, "effort", conv_effort_name(c->effort));
     }
     if (c->output_format == CONV_OUTPUT_SCHEMA) {
@@ -170,7 +181,7 @@ int bedrock_write(struct conv *c, const struct translate_target *to, struct json
     bedrock_write_config(c, w);
     bedrock_write_tools(c, w);
     bedrock_write_model_fields(c, to->profile, w);
-    bedrock_write_output(c, w);
+    bedrock_write_output(c, to->profile, w);
     if (c->guardrail_config != NULL) {
         conv_write(w, "guardrailConfig", c->guardrail_config);
     }

@@ -93,6 +93,17 @@ static bool args_are_empty_object(struct slice args)
            slice_ends(slice_trim(args), SLICE("}"));
 }
 
+/* Groq and others write `null` for a tool without parameters. */
+static bool args_may_be_null(const struct assembler_item *call)
+{
+    return !call->plain_text && slice_starts(SLICE("null"), buf_slice(&call->text));
+}
+
+static bool args_are_null(const struct assembler_item *call)
+{
+    return call->text.n == strlen("null") && args_may_be_null(call);
+}
+
 /* Whether @args repeats all arguments so far. A nested object can also begin like its parent, so
  * without earlier evidence this holds only where no value may start. */
 static bool args_are_repeated(const struct assembler_item *call, struct slice args)
@@ -112,7 +123,7 @@ static void args_add(struct translate *t, struct assembler_item *call, struct sl
         (args_are_complete(call) && (slice_trim(args).n == 0 || args_are_empty_object(args)))) {
         return;
     }
-    if (call->provisional || (snapshot && call->sent == 0)) {
+    if (call->provisional || args_are_null(call) || (snapshot && call->sent == 0)) {
         buf_clear(&call->text);
         call->scan = (struct args_scan){0};
     } else if (snapshot && !slice_starts(args, buf_slice(&call->text))) {
@@ -304,7 +315,8 @@ static bool assembler_emit_call(struct translate *t, unsigned choice, struct ass
         emit_call_open(t, choice, assembler_client_id(call), call->name, call->signature);
         call->opened = true;
     }
-    if (call->opened && (over || !call->provisional) && call->sent < call->text.n) {
+    if (call->opened && call->sent < call->text.n &&
+        (over ? !args_are_null(call) : !call->provisional && !args_may_be_null(call))) {
         emit_call_args(t, choice, slice_of(call->text.p + call->sent, call->text.n - call->sent));
         call->sent = call->text.n;
         call->provisional = false;

@@ -34,6 +34,9 @@ enum conv_vendor {
     CONV_VENDOR_GOOGLE
 };
 
+/* GPT labels its text as a remark made while it works, or as its answer. */
+enum conv_phase { CONV_PHASE_NONE, CONV_PHASE_COMMENTARY, CONV_PHASE_FINAL };
+
 /* Fitting walks all parts many times, so what it tests in each one shares the first cache line. */
 struct conv_part {
     struct conv_part *next;
@@ -44,7 +47,7 @@ struct conv_part {
     bool cache_breakpoint, cache_long;
     /* Set for TEXT, REFUSAL, THINKING and a plain-text FILE. It may be abridged; see splice.h. */
     struct slice text;
-    struct slice id;   /* The tool call's ID, for CALL and RESULT. */
+    struct slice id;   /* The tool call's ID for CALL and RESULT, or the issuer's for THINKING. */
     struct slice tool; /* The tool's name. It is empty for a RESULT in dialects that match by ID. */
     /* The arguments of a CALL: a JSON object, or plain text for a custom tool. */
     struct slice args;
@@ -55,6 +58,8 @@ struct conv_part {
     /* The message and part index in the client's request, for error messages. */
     unsigned turn_at, at;
     enum conv_vendor vendor;
+    struct slice issuer; /* Who signed a THINKING, in more detail than `vendor`; may be empty. */
+    enum conv_phase phase;
     bool redacted; /* The THINKING is redacted: only its signature is known. */
     bool cites;    /* The client wants citations from this FILE. */
     /* Set for IMAGE, FILE and AUDIO. The content is either base64 in `data`, which may be

@@ -17,6 +17,7 @@ void emit_init(struct translate *t)
         buf_init(&t->choices[i].signature, UPSTREAM_JSON_BYTES_MAX);
         buf_init(&t->choices[i].token_logprobs, UPSTREAM_JSON_BYTES_MAX);
         buf_init(&t->choices[i].all_text, UPSTREAM_JSON_BYTES_MAX);
+        buf_init(&t->choices[i].encrypted, UPSTREAM_JSON_BYTES_MAX);
         t->choices[i].last_waiting = &t->choices[i].waiting;
     }
 }
@@ -33,6 +34,7 @@ void emit_deinit(struct translate *t)
         buf_deinit(&t->choices[i].signature);
         buf_deinit(&t->choices[i].token_logprobs);
         buf_deinit(&t->choices[i].all_text);
+        buf_deinit(&t->choices[i].encrypted);
     }
     buf_deinit(&t->out);
     sse_deinit(&t->sse);
@@ -83,6 +85,7 @@ static void emit_open(struct translate *t, struct choice_state *c, struct emit_e
     c->redacted = s->redacted;
     c->mime = s->mime;
     c->n_calls += s->part == CONV_CALL;
+    c->refused = c->refused || s->part == CONV_REFUSAL;
     buf_clear(&c->signature);
     buf_clear(&c->text);
     c->vendor = CONV_VENDOR_NONE;
@@ -94,6 +97,7 @@ static void emit_open(struct translate *t, struct choice_state *c, struct emit_e
         part->id = s->id;
         part->name = s->name;
         part->mime = s->mime;
+        part->phase = c->phase;
         part->custom = s->custom;
         part->redacted = s->redacted;
         part->from = c->chars;
@@ -351,6 +355,10 @@ void emit_signature(struct translate *t, unsigned choice, enum conv_vendor vendo
     if (!c->open) { /* This is reasoning without visible text. */
         emit_open(t, c, &s, 0);
     }
+    if (t->issuer.n > 0 && vendor == CONV_VENDOR_NONE && c->signature.n == 0) {
+        const struct reasoning_envelope e = {.issuer = t->issuer, .redacted = c->redacted};
+        buf_add_slice(&c->signature, reasoning_seal(t->arena, &e));
+    }
     buf_add_slice(&c->signature, signature); /* A signature may arrive in fragments. */
     c->vendor = vendor;
 }
@@ -462,6 +470,11 @@ int emit_stop(struct translate *t, unsigned choice, struct slice reason, struct 
         return Q_EPROTO;
     }
     return 0;
+}
+
+enum stop_reason emit_end_with_refusal(const struct choice_state *c)
+{
+    return c->refused && c->end == STOP_REASON_STOP ? STOP_REASON_REFUSED : c->end;
 }
 
 static void emit_failure(struct translate *t, const struct error_report *report)

@@ -38,6 +38,7 @@ struct output_part {
     enum conv_kind kind;
     struct slice id, name, mime, signature;
     enum conv_vendor vendor;
+    enum conv_phase phase;
     bool custom, redacted;
     struct buf text, token_logprobs;
     int64_t from; /* The number of characters in the choice before this part. */
@@ -49,6 +50,7 @@ struct choice_state {
     bool open, finished;
     bool ending;     /* `end` has been reported, but more output may follow. */
     bool called;     /* The model has called one of the client's tools. */
+    bool refused;    /* The model has declined in a part of its own. */
     bool has_output; /* The open part has produced a delta. */
     bool custom;     /* The open tool call takes plain text. */
     bool redacted;   /* The open reasoning part is redacted. */
@@ -76,6 +78,10 @@ struct choice_state {
     int64_t part_from, block_from;
     /* Citations that wait for the current block to end. */
     struct citation *waiting, **last_waiting;
+    /* Citations that a Chat Completions stream sends together at its end, newest first. */
+    struct citation *unsent;
+    enum conv_phase phase; /* Of the provider's current message. */
+    struct buf encrypted;  /* The bytes of redacted reasoning that Converse has streamed so far. */
     struct buf token_logprobs;         /* Log probabilities for the next text delta. */
     struct buf all_text;               /* All text so far, if the provider cites by byte offset. */
     struct gemini_fragment *fragments; /* Fragments of Gemini's streamed tool arguments. */
@@ -113,6 +119,8 @@ struct translate {
     const struct translate_alias *aliases; /* Sorted by the provider's name. */
     size_t n_aliases;
     bool schema_wrapped; /* The structured output needs conv_unwrap(). */
+    bool wants_json;     /* The client has asked for structured output or JSON mode. */
+    struct slice issuer; /* See reasoning_issuer(). */
     struct translate_billing billing;
 
     /* Converts an embedding or token count response. It is NULL for chat. */
@@ -173,11 +181,37 @@ void conv_load_tools(struct conv *c);
 /* The Messages API has no field for a tool call's signature, so a thinking block carries it as
  * "call:ID:SIGNATURE". */
 struct slice reasoning_wrap_call(struct arena *a, struct slice id, struct slice signature);
-bool reasoning_is_wrapped(const struct conv_part *p); /* Whether @p carries such a signature. */
-/* Returns such signatures to their calls. Call it before fitting rewrites the IDs. */
+bool reasoning_is_wrapped(const struct conv_part *p); /* Whether @p has that or an envelope. */
+/* Returns such signatures to their calls, and opens envelopes. Call it before fitting rewrites the IDs. */
 void conv_restore_signatures(struct conv *c);
-/* Removes reasoning and signatures that @vendor did not issue, and reports signed ones. */
-void conv_filter_reasoning(struct conv *c, enum conv_vendor vendor);
+
+/* Reasoning that only its issuer can read, and that may be known by an ID there. It has no vendor,
+ * and the signature that clients get also holds the other members. */
+struct reasoning_envelope {
+    struct slice issuer, id, signature;
+    bool redacted;
+};
+struct slice reasoning_seal(struct arena *a, const struct reasoning_envelope *e);
+bool reasoning_unseal(struct slice signature, struct reasoning_envelope *ret);
+/* Returns the issuer of the signatures of a Converse model other than Claude, or an empty slice. */
+struct slice reasoning_issuer(struct arena *a, const struct translate_target *to);
+#define REASONING_BEDROCK "bedrock." /* How those issuers begin. */
+/* These map vendors to and from the `format` of OpenRouter's `reasoning_details`. */
+const char *reasoning_format_name(enum conv_vendor vendor);
+enum conv_vendor reasoning_format_vendor(struct slice format);
+
+/* --- reasoning_fields.c: reasoning controls in the fields that a profile names --- */
+
+#define REASONING_FIELDS_MAX 3
+
+struct reasoning_field {
+    struct slice path, json;
+};
+/* Returns how many fields express the fitted controls of @c. */
+size_t reasoning_fields(const struct conv *c, const struct model_profile *p,
+                        struct reasoning_field ret[REASONING_FIELDS_MAX]);
+/* Writes them into the open object. */
+void reasoning_write_fields(const struct conv *c, const struct model_profile *p, struct jsonw *w);
 
 /* --- emit.c: called by the decoders --- */
 
@@ -213,6 +247,8 @@ void emit_finish(struct translate *t, unsigned choice, enum stop_reason end, str
  * an explanation. Returns Q_EPROTO if generation failed before any output, so that failover is
  * still possible. */
 int emit_stop(struct translate *t, unsigned choice, struct slice reason, struct slice detail);
+/* Returns how a choice has ended, for a client whose API has no part for a refusal. */
+enum stop_reason emit_end_with_refusal(const struct choice_state *c);
 /* Ends the response with an error event in the client's dialect. */
 void emit_error(struct translate *t, struct slice message);
 /* The same for the provider's own @error, which arrived in the event named @event. */

@@ -1,7 +1,9 @@
 /* Prepares the signed reasoning of earlier turns for the provider that a request goes to. */
+#include "base/split.h"
 #include "node/llm/translate/core/format.h"
 
 #define CALL_PREFIX      "call:"
+#define ENVELOPE_PREFIX  "via:"
 #define TURN_WRAPPED_MAX 256 /* Each costs a search of its turn. Gemini signs one call per turn. */
 
 struct slice reasoning_wrap_call(struct arena *a, struct slice id, struct slice signature)
@@ -11,8 +13,104 @@ struct slice reasoning_wrap_call(struct arena *a, struct slice id, struct slice 
 
 bool reasoning_is_wrapped(const struct conv_part *p)
 {
-    return p->kind == CONV_THINKING && p->vendor == CONV_VENDOR_GOOGLE &&
-           slice_starts(p->signature, SLICE(CALL_PREFIX));
+    return p->kind == CONV_THINKING &&
+           ((p->vendor == CONV_VENDOR_GOOGLE && slice_starts(p->signature, SLICE(CALL_PREFIX))) ||
+            (p->vendor == CONV_VENDOR_NONE && slice_starts(p->signature, SLICE(ENVELOPE_PREFIX))));
+}
+
+/* The form is "via:KIND:ISSUER_LENGTH:ID_LENGTH:ISSUER:ID:SIGNATURE", as each may have colons. */
+struct slice reasoning_seal(struct arena *a, const struct reasoning_envelope *e)
+{
+    const char *head = arena_printf(a, ENVELOPE_PREFIX "%s:%zu:%zu:", e->redacted ? "data" : "text",
+                                    e->issuer.n, e->id.n);
+    const struct slice pieces[] = {slice_str(head), e->issuer,  SLICE(":"),
+                                   e->id,           SLICE(":"), e->signature};
+    char *text = arena_alloc(a, pieces[0].n + e->issuer.n + e->id.n + e->signature.n + 2);
+    size_t n = 0;
+
+    for (size_t i = 0; i < sizeof pieces / sizeof pieces[0]; i++) {
+        if (pieces[i].n > 0) {
+            memcpy(text + n, pieces[i].p, pieces[i].n);
+            n += pieces[i].n;
+        }
+    }
+    return slice_of(text, n);
+}
+
+bool reasoning_unseal(struct slice signature, struct reasoning_envelope *ret)
+{
+    int64_t issuer, id;
+    size_t head;
+    bool redacted;
+
+    if (!slice_starts(signature, SLICE(ENVELOPE_PREFIX))) {
+        return false;
+    }
+    (void)split_next(&signature, ':');
+    redacted = slice_eq(split_next(&signature, ':'), SLICE("data"));
+    if (scan_i64(split_next(&signature, ':'), 0, INT32_MAX, &issuer) != 0 ||
+        scan_i64(split_next(&signature, ':'), 0, INT32_MAX, &id) != 0) {
+        return false;
+    }
+    head = (size_t)(issuer + id) + 2;
+    if (head >= signature.n) {
+        return false;
+    }
+    *ret =
+        (struct reasoning_envelope){.issuer = slice_of(signature.p, (size_t)issuer),
+                                    .id = slice_of(signature.p + issuer + 1, (size_t)id),
+                                    .signature = slice_of(signature.p + head, signature.n - head),
+                                    .redacted = redacted};
+    return true;
+}
+
+/* A family reads its own reasoning in every region. A model of no known family stands alone. */
+struct slice reasoning_issuer(struct arena *a, const struct translate_target *to)
+{
+    const char *family = to->profile->family;
+
+    if (to->dialect != DIALECT_BEDROCK || to->profile->maker == PROFILE_ANTHROPIC) {
+        return SLICE("");
+    }
+    if (family[0] != 0 && strcmp(family, "custom") != 0) {
+        return slice_str(arena_printf(a, REASONING_BEDROCK "%s", family));
+    }
+    return slice_str(arena_printf(a, REASONING_BEDROCK "%08x",
+                                  (unsigned)slice_hash(profile_bedrock_id(to->model), 0)));
+}
+
+static const char *const reasoning_formats[] = {
+    [CONV_VENDOR_NONE] = "unknown",
+    [CONV_VENDOR_OPENAI] = "openai-responses-v1",
+    [CONV_VENDOR_ANTHROPIC] = "anthropic-claude-v1",
+    [CONV_VENDOR_GOOGLE] = "google-gemini-v1",
+};
+
+const char *reasoning_format_name(enum conv_vendor vendor)
+{
+    return reasoning_formats[vendor];
+}
+
+enum conv_vendor reasoning_format_vendor(struct slice format)
+{
+    for (int m = CONV_VENDOR_OPENAI; m <= CONV_VENDOR_GOOGLE; m++) {
+        if (slice_eq(format, slice_str(reasoning_formats[m]))) {
+            return (enum conv_vendor)m;
+        }
+    }
+    return CONV_VENDOR_NONE;
+}
+
+static void reasoning_open_envelope(struct conv_part *p)
+{
+    struct reasoning_envelope e;
+
+    if (reasoning_unseal(p->signature, &e)) {
+        p->issuer = e.issuer;
+        p->id = e.id;
+        p->signature = e.signature;
+        p->redacted = e.redacted;
+    }
 }
 
 /* An ID may contain colons, but a signature is base64. */
@@ -39,35 +137,15 @@ void conv_restore_signatures(struct conv *c)
 {
     for (struct conv_turn *t = c->turns; t != NULL; t = t->next) {
         unsigned n = 0;
-        for (struct conv_part *p = t->parts; p != NULL && n < TURN_WRAPPED_MAX; p = p->next) {
-            if (reasoning_is_wrapped(p)) {
+        for (struct conv_part *p = t->parts; p != NULL; p = p->next) {
+            if (!reasoning_is_wrapped(p)) {
+                continue;
+            }
+            if (p->vendor == CONV_VENDOR_NONE) {
+                reasoning_open_envelope(p);
+            } else if (n++ < TURN_WRAPPED_MAX) {
                 reasoning_unwrap_call(t, p);
-                n++;
             }
         }
-    }
-}
-
-void conv_filter_reasoning(struct conv *c, enum conv_vendor vendor)
-{
-    for (struct conv_turn *t = c->turns; t != NULL; t = t->next) {
-        struct conv_part **at = &t->parts;
-        while (*at != NULL) {
-            struct conv_part *p = *at;
-            /* A guardrail voids the signature of reasoning that it has changed. */
-            if ((p->vendor != vendor && p->signature.n > 0) ||
-                slice_starts(p->signature, SLICE("quorate-redacted"))) {
-                if (p->kind == CONV_THINKING) {
-                    conv_ignore(c, "signed_reasoning");
-                }
-                p->signature = SLICE("");
-            }
-            if (p->kind == CONV_THINKING && p->signature.n == 0) {
-                *at = p->next;
-            } else {
-                at = &p->next;
-            }
-        }
-        t->last = at;
     }
 }

@@ -37,6 +37,7 @@ struct translate_target {
     bool stream;  /* The client asked for a stream in its URL path. */
     bool lenient; /* Drop unsupported fields instead of rejecting the request. */
     bool counts;  /* The request counts prompt tokens instead of generating. */
+    bool limited; /* A budget or the key adds an output limit to a request that has none. */
     bool vertex;  /* Gemini is served by Vertex AI, whose methods and bodies differ a little. */
     bool no_user; /* The vendor rejects the end user's ID. */
     /* The response will not be translated back, so tools cannot be renamed or output wrapped. */

@@ -36,6 +36,8 @@ int fit_output(struct fit *f);
 int fit_tool_schemas(struct fit *f);
 /* reasoning.c: the output limit and the reasoning controls. */
 int fit_reasoning(struct fit *f);
+/* reasoning_history.c */
+int fit_phases(struct fit *f);
 /* sampling.c */
 int fit_sampling(struct fit *f);
 /* names.c: tool names and the end user's ID. */
@@ -54,6 +56,8 @@ void fit_sort_results(struct conv *c);
 bool fit_is_name(struct slice name, enum profile_chars chars, int64_t max);
 /* Returns the first hexadecimal @digits of the SHA-256 of @text. */
 struct slice fit_hash(struct arena *a, struct slice text, size_t digits);
+/* reasoning_history.c: removes the reasoning and signatures that the model cannot read. */
+void fit_earlier_reasoning(struct fit *f);
 /* reasoning.c: @effort may be any number. */
 bool fit_accepts_effort(const struct model_profile *p, int effort);
 /* tools.c: returns the strict form of @schema, or NULL if the provider cannot enforce it. */

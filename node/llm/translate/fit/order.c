@@ -189,28 +189,6 @@ static int order_merge(struct fit *f)
     return 0;
 }
 
-static void order_filter_reasoning(struct fit *f)
-{
-    switch (f->dialect) {
-    case DIALECT_ANTHROPIC:
-        conv_filter_reasoning(f->c, CONV_VENDOR_ANTHROPIC);
-        break;
-    case DIALECT_BEDROCK:
-        conv_filter_reasoning(f->c, f->p->maker == PROFILE_ANTHROPIC ? CONV_VENDOR_ANTHROPIC
-                                                                     : CONV_VENDOR_NONE);
-        break;
-    case DIALECT_GEMINI:
-        conv_filter_reasoning(f->c, CONV_VENDOR_GOOGLE);
-        break;
-    case DIALECT_RESPONSES:
-        conv_filter_reasoning(f->c, CONV_VENDOR_OPENAI);
-        break;
-    case DIALECT_OPENAI: /* Its writer sends reasoning as plain text, if the model wants it. */
-    case DIALECT_N_:
-        break;
-    }
-}
-
 /* Claude Code starts its system prompt with a line for Anthropic's API, which removes it. Bedrock
  * rejects the line, and elsewhere it would defeat the prompt cache, as it changes often. */
 static void order_drop_billing_line(struct fit *f)
@@ -239,7 +217,7 @@ int fit_order(struct fit *f)
     order_drop_billing_line(f);
     conv_restore_signatures(c);
     fit_pair_calls(f);
-    order_filter_reasoning(f);
+    fit_earlier_reasoning(f);
     rv = order_merge(f);
     for (struct conv_turn *t = c->turns; t != NULL && rv == 0; t = t->next) {
         if (t->role == CONV_USER) {

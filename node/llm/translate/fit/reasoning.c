@@ -45,12 +45,30 @@ static void reasoning_report(struct fit *f, const struct wish *w)
     }
 }
 
+/* Whether the controls go into fields that the profile names, and not into those of the API. */
+static bool reasoning_has_own_fields(const struct fit *f)
+{
+    return (f->dialect == DIALECT_OPENAI || f->dialect == DIALECT_BEDROCK) &&
+           profile_has_reasoning_fields(f->p);
+}
+
 /* --- effort levels --- */
 
 bool fit_accepts_effort(const struct model_profile *p, int effort)
 {
     return effort >= CONV_EFFORT_NONE && effort <= CONV_EFFORT_MAX &&
            (p->efforts & 1u << (effort - CONV_EFFORT_NONE)) != 0;
+}
+
+/* An output limit is never given up for an effort level, because a reservation may rely on it. */
+static bool reasoning_allows(const struct fit *f, int effort)
+{
+    const struct conv *c = f->c;
+
+    return fit_accepts_effort(f->p, effort) &&
+           (!(f->p->efforts_without_limit & 1u << (effort - CONV_EFFORT_NONE)) ||
+            (c->max_output < 0 && !f->to->limited &&
+             c->temperature.n + c->top_p.n + c->top_k.n == 0));
 }
 
 /* Returns the accepted level that is closest to @effort, but never `none`. Of two, the one toward
@@ -62,7 +80,7 @@ static enum conv_effort reasoning_nearest(const struct fit *f, enum conv_effort 
     for (int step = 0; step < CONV_EFFORT_MAX; step++) {
         for (int side = 1; side >= -1; side -= 2) {
             int level = (int)effort + side * toward * step;
-            if (level != CONV_EFFORT_NONE && fit_accepts_effort(f->p, level)) {
+            if (level != CONV_EFFORT_NONE && reasoning_allows(f, level)) {
                 return (enum conv_effort)level;
             }
         }
@@ -74,12 +92,13 @@ static void reasoning_by_effort(struct fit *f, const struct wish *w)
 {
     struct conv *c = f->c;
     enum conv_effort effort = w->effort;
+    const bool only_effort = fit_is_openai(f) || reasoning_has_own_fields(f);
 
     if (effort == CONV_EFFORT_UNSET && w->budget > 0) {
         effort = w->budget < 2048   ? CONV_EFFORT_LOW
                  : w->budget < 8192 ? CONV_EFFORT_MEDIUM
                                     : CONV_EFFORT_HIGH;
-    } else if (effort == CONV_EFFORT_UNSET && fit_is_openai(f)) {
+    } else if (effort == CONV_EFFORT_UNSET && only_effort) {
         effort = CONV_EFFORT_MEDIUM; /* These APIs have no other way to turn reasoning on. */
     } else if (w->budget > 0) {
         conv_ignore(c, "thinking.budget_tokens");
@@ -91,8 +110,8 @@ static void reasoning_by_effort(struct fit *f, const struct wish *w)
         conv_ignore(c, "reasoning_effort");
     }
     /* In the Messages API, an effort alone does not turn thinking on. */
-    c->thinking_auto = !fit_is_openai(f) && (f->client != DIALECT_ANTHROPIC || w->automatic ||
-                                             w->budget > 0 || !fit_is_claude_api(f));
+    c->thinking_auto = !only_effort && (f->client != DIALECT_ANTHROPIC || w->automatic ||
+                                        w->budget > 0 || !fit_is_claude_api(f));
 }
 
 /* --- budgets --- */
@@ -124,7 +143,8 @@ static int64_t reasoning_budget(const struct fit *f, const struct wish *w)
         [CONV_EFFORT_MAX] = {24576, 16384}};
     /* clang-format on */
     const struct model_profile *p = f->p;
-    bool claude = fit_is_claude_api(f);
+    bool claude =
+        reasoning_has_own_fields(f) ? p->maker == PROFILE_ANTHROPIC : fit_is_claude_api(f);
     int64_t budget = w->budget > 0 ? w->budget : by_effort[w->effort][claude];
     int64_t limit = f->c->max_output;
 
@@ -171,12 +191,46 @@ static unsigned reasoning_controls(const struct fit *f)
 {
     unsigned controls = f->p->reasoning;
 
+    if (reasoning_has_own_fields(f)) {
+        const bool has_effort = f->dialect == DIALECT_OPENAI || f->p->effort_field.n > 0;
+        return controls & ((has_effort ? PROFILE_BY_EFFORT : 0u) |
+                           (f->p->budget_field.n > 0 ? PROFILE_BY_BUDGET : 0u) |
+                           (f->p->reasoning_on.n > 0 ? PROFILE_BY_ADAPTIVE : 0u));
+    }
     if (fit_is_openai(f)) {
         return controls & PROFILE_BY_EFFORT;
     }
     /* Claude's effort alone does not control thinking. */
     return fit_is_claude_api(f) && !(controls & PROFILE_BY_ADAPTIVE) ? controls & PROFILE_BY_BUDGET
                                                                      : controls;
+}
+
+/* Providers reject an effort beside a budget, so one is chosen: the kind that the client gave.
+ * @budget is -1 if none can be sent. */
+static bool reasoning_by_own_fields(struct fit *f, const struct wish *w, unsigned controls,
+                                    int64_t budget)
+{
+    const bool has_effort = w->effort != CONV_EFFORT_UNSET;
+    const bool by_effort = (controls & PROFILE_BY_EFFORT) != 0;
+    const bool needs_amount = has_effort || w->budget > 0 || !(controls & PROFILE_BY_ADAPTIVE);
+    struct conv *c = f->c;
+
+    if (needs_amount && budget >= 0 && (!by_effort || (w->budget > 0 && !has_effort))) {
+        reasoning_by_budget(f, w, budget);
+        return true;
+    }
+    if (needs_amount && by_effort) {
+        reasoning_by_effort(f, w);
+        return true;
+    }
+    c->thinking_auto = (controls & PROFILE_BY_ADAPTIVE) != 0;
+    if (c->thinking_auto && has_effort) {
+        conv_ignore(c, "reasoning_effort");
+    }
+    if (c->thinking_auto && w->budget > 0) {
+        conv_ignore(c, "thinking.budget_tokens");
+    }
+    return c->thinking_auto;
 }
 
 /* Returns false if the model cannot be asked to reason in this request. */
@@ -191,9 +245,12 @@ static bool reasoning_turn_on(struct fit *f, const struct wish *w)
         (c->tools != NULL && !f->p->effort_with_tools)) {
         return false;
     }
-    /* An unknown server may reject an effort, so none is made up for it. */
-    if (f->dialect == DIALECT_OPENAI && f->p->maker == PROFILE_OTHER && w->budget < 0 &&
-        w->effort == CONV_EFFORT_UNSET) {
+    if (reasoning_has_own_fields(f)) {
+        return reasoning_by_own_fields(f, w, controls, budget);
+    }
+    /* An unknown server may reject an effort, so none is made up for it. A router adapts it. */
+    if (f->dialect == DIALECT_OPENAI && f->p->maker == PROFILE_OTHER && !f->p->reasoning_details &&
+        w->budget < 0 && w->effort == CONV_EFFORT_UNSET) {
         return false;
     }
     if (budget >= 0 && (w->budget > 0 || !by_level)) {
@@ -204,6 +261,15 @@ static bool reasoning_turn_on(struct fit *f, const struct wish *w)
     return budget >= 0 || by_level;
 }
 
+static bool reasoning_has_off_switch(const struct fit *f)
+{
+    if (reasoning_has_own_fields(f)) {
+        return f->p->reasoning_off.n > 0 || ((reasoning_controls(f) & PROFILE_BY_EFFORT) &&
+                                             fit_accepts_effort(f->p, CONV_EFFORT_NONE));
+    }
+    return !fit_is_openai(f) || fit_accepts_effort(f->p, CONV_EFFORT_NONE);
+}
+
 /* Returns false if the model keeps reasoning. It is then asked for as little as possible. */
 static bool reasoning_turn_off(struct fit *f)
 {
@@ -211,16 +277,17 @@ static bool reasoning_turn_off(struct fit *f)
     unsigned controls = reasoning_controls(f);
     struct conv *c = f->c;
 
-    if (controls == 0) {
+    if (controls == 0 && !(reasoning_has_own_fields(f) && f->p->reasoning != 0)) {
         return f->p->thinking == PROFILE_THINKING_OFF;
     }
-    if (!always && (!fit_is_openai(f) || fit_accepts_effort(f->p, CONV_EFFORT_NONE))) {
+    if (!always && reasoning_has_off_switch(f)) {
         c->effort = CONV_EFFORT_NONE;
         return true;
     }
     if (controls == PROFILE_BY_BUDGET) {
         c->thinking = f->p->budget_min;
-    } else if (always && (c->tools == NULL || f->p->effort_with_tools)) {
+    } else if (always && (!reasoning_has_own_fields(f) || (controls & PROFILE_BY_EFFORT)) &&
+               (c->tools == NULL || f->p->effort_with_tools)) {
         c->effort = reasoning_nearest(f, CONV_EFFORT_MINIMAL);
     }
     return f->p->thinking == PROFILE_THINKING_OFF;
@@ -247,6 +314,13 @@ int fit_reasoning(struct fit *f)
         c->effort = CONV_EFFORT_NONE;
         f->reasons = false;
         conv_ignore(c, "reasoning_effort");
+    } else if (f->p->thinking == PROFILE_THINKING_ON && c->choice >= CONV_CHOICE_ANY &&
+               !f->p->forced_with_reasoning && reasoning_turn_off(f)) {
+        /* The provider rejects a forced tool call even if the model reasons only by default. */
+        f->reasons = false;
+        if (!on) {
+            conv_ignore(c, "thinking");
+        }
     }
     if ((off && f->reasons) ||
         (on && c->effort <= CONV_EFFORT_NONE && c->thinking < 0 && !c->thinking_auto)) {

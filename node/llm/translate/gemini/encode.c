@@ -22,7 +22,7 @@ static const char *gemini_reason(enum stop_reason end)
 
 static void gemini_finish(struct jsonw *w, const struct choice_state *c)
 {
-    jsonw_kstr(w, "finishReason", gemini_reason(c->end));
+    jsonw_kstr(w, "finishReason", gemini_reason(emit_end_with_refusal(c)));
     if (c->end_text.n > 0 && (c->end == STOP_REASON_REFUSED || c->end == STOP_REASON_UNKNOWN)) {
         jsonw_kslice(w, "finishMessage", c->end_text);
     }

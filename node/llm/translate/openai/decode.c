@@ -4,6 +4,45 @@
 
 /* --- reasoning --- */
 
+/* The provider needs an entry back with its type, ID and format. An envelope keeps them where the
+ * vendor alone does not tell them. Claude's entries have none, so that Anthropic can read them. */
+static void openai_decode_signature(struct translate *t, unsigned choice, yyjson_val *entry,
+                                    bool redacted)
+{
+    const struct reasoning_envelope e = {
+        .issuer = json_slice(yyjson_obj_get(entry, "format")),
+        .id = json_slice(yyjson_obj_get(entry, "id")),
+        .signature = json_slice(yyjson_obj_get(entry, redacted ? "data" : "signature")),
+        .redacted = redacted};
+    enum conv_vendor vendor = reasoning_format_vendor(e.issuer);
+    struct slice signature = e.signature;
+
+    if (signature.n == 0) {
+        return;
+    }
+    if (vendor != CONV_VENDOR_ANTHROPIC &&
+        (vendor == CONV_VENDOR_NONE || e.id.n > 0 || redacted != (vendor == CONV_VENDOR_OPENAI))) {
+        signature = reasoning_seal(t->arena, &e);
+        vendor = CONV_VENDOR_NONE;
+    }
+    if (redacted) {
+        emit_redacted(t, choice, vendor, signature);
+    } else {
+        emit_signature(t, choice, vendor, signature);
+        emit_close(t, choice); /* The next entry has a signature of its own. */
+    }
+}
+
+/* A gateway may stream the text as `reasoning_content`, and repeat it beside the signature. */
+static bool openai_repeats_reasoning(const struct translate *t, unsigned choice, yyjson_val *entry,
+                                     struct slice text)
+{
+    const struct choice_state *c = &t->choices[choice];
+
+    return c->open && c->kind == CONV_THINKING && slice_eq(buf_slice(&c->text), text) &&
+           json_slice(yyjson_obj_get(entry, "signature")).n > 0;
+}
+
 static void openai_decode_details(struct translate *t, unsigned choice, yyjson_val *details)
 {
     yyjson_val *one;
@@ -11,12 +50,14 @@ static void openai_decode_details(struct translate *t, unsigned choice, yyjson_v
 
     yyjson_arr_foreach(details, i, n, one)
     {
-        enum conv_vendor vendor = openai_vendor_of(json_slice(yyjson_obj_get(one, "format")));
-        yyjson_val *text = yyjson_obj_get(one, "text");
-        emit_text(t, choice, CONV_THINKING, 0,
-                  json_slice(text != NULL ? text : yyjson_obj_get(one, "summary")));
-        emit_signature(t, choice, vendor, json_slice(yyjson_obj_get(one, "signature")));
-        emit_redacted(t, choice, vendor, json_slice(yyjson_obj_get(one, "data")));
+        yyjson_val *member = yyjson_obj_get(one, "text");
+        const struct slice text =
+            json_slice(member != NULL ? member : yyjson_obj_get(one, "summary"));
+        if (!openai_repeats_reasoning(t, choice, one, text)) {
+            emit_text(t, choice, CONV_THINKING, 0, text);
+        }
+        openai_decode_signature(t, choice, one, false);
+        openai_decode_signature(t, choice, one, true);
     }
 }
 

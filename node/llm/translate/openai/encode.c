@@ -246,35 +246,56 @@ static void openai_encode_delta(struct translate *t, const struct emit_event *s)
     openai_chunk_end(t, &w, NULL);
 }
 
-static void openai_encode_citation(struct translate *t, const struct emit_event *s)
+static void openai_hold_citation(struct translate *t, const struct emit_event *s)
 {
+    struct choice_state *c = &t->choices[s->choice];
+    struct citation *copy;
+
+    if (s->citation->url.n > 0) { /* This dialect has only web citations. */
+        copy = arena_dup(t->arena, s->citation, sizeof *copy);
+        copy->next = c->unsent;
+        c->unsent = copy;
+    }
+}
+
+/* OpenAI sends all citations in one chunk, and its SDKs cannot merge several lists. */
+static void openai_encode_citations(struct translate *t, unsigned choice)
+{
+    struct citation **unsent = &t->choices[choice].unsent, *first = NULL;
     struct jsonw w;
 
-    if (s->citation->url.n == 0) {
-        return; /* This dialect has only web citations. */
+    if (*unsent == NULL) {
+        return;
     }
-    openai_chunk(t, &w, s->choice);
+    while (*unsent != NULL) {
+        struct citation *s = *unsent;
+        *unsent = s->next;
+        s->next = first;
+        first = s;
+    }
+    openai_chunk(t, &w, choice);
     jsonw_key(&w, "annotations");
     jsonw_arr(&w);
-    openai_write_citation(&w, s->citation, false, 0);
+    for (const struct citation *s = first; s != NULL; s = s->next) {
+        openai_write_citation(&w, s, false, 0);
+    }
     jsonw_arr_end(&w);
     openai_chunk_end(t, &w, NULL);
 }
 
-/* Writes an entry of OpenRouter's `reasoning_details`, which clients send back unchanged. SDKs
- * merge entries with the same @index. */
-static void openai_detail(struct jsonw *w, unsigned index, bool redacted, struct slice text,
-                          struct slice signature, enum conv_vendor vendor)
+/* Clients send the entry back unchanged. One from another API keeps its envelope, because routers
+ * know only their own formats. */
+static void openai_detail(const struct translate *t, struct jsonw *w, unsigned index, bool redacted,
+                          struct slice text, struct slice signature, enum conv_vendor vendor)
 {
-    jsonw_obj(w);
-    jsonw_kstr(w, "type", redacted ? "reasoning.encrypted" : "reasoning.text");
-    if (!redacted) {
-        jsonw_kslice(w, "text", text);
+    struct reasoning_envelope e = {.issuer = slice_str(reasoning_format_name(vendor)),
+                                   .signature = signature,
+                                   .redacted = redacted};
+
+    if (t->from == &format_openai) {
+        (void)reasoning_unseal(signature, &e);
     }
-    jsonw_kslice(w, redacted ? "data" : "signature", signature);
-    jsonw_kstr(w, "format", openai_vendor_name(vendor));
-    jsonw_ku64(w, "index", index);
-    jsonw_obj_end(w);
+    openai_write_detail(w, &e, text, index);
 }
 
 static void openai_google(struct jsonw *w, struct slice signature)
@@ -307,7 +328,7 @@ static void openai_encode_signature(struct translate *t, const struct emit_event
     } else {
         jsonw_key(&w, "reasoning_details");
         jsonw_arr(&w);
-        openai_detail(&w, t->choices[s->choice].n_details++, s->redacted, s->text, s->signature,
+        openai_detail(t, &w, t->choices[s->choice].n_details++, s->redacted, s->text, s->signature,
                       s->vendor);
         jsonw_arr_end(&w);
     }
@@ -318,6 +339,7 @@ static void openai_encode_finish(struct translate *t, const struct emit_event *s
 {
     struct jsonw w;
 
+    openai_encode_citations(t, s->choice);
     openai_chunk(t, &w, s->choice);
     openai_chunk_end(t, &w, openai_reason(t, s->end));
 }
@@ -326,6 +348,9 @@ static void openai_encode_end(struct translate *t)
 {
     struct jsonw w;
 
+    for (unsigned i = 0; i < CONV_CHOICES_MAX; i++) {
+        openai_encode_citations(t, i); /* Some may have followed the finish reason. */
+    }
     if (t->include_usage || t->cost.n > 0) {
         buf_add_str(&t->out, "data: ");
         jsonw_init(&w, &t->out);
@@ -359,7 +384,7 @@ void openai_encode(struct translate *t, const struct emit_event *s)
         openai_encode_delta(t, s);
         return;
     case EMIT_CITATION:
-        openai_encode_citation(t, s);
+        openai_hold_citation(t, s);
         return;
     case EMIT_CLOSE:
         openai_encode_signature(t, s);
@@ -437,7 +462,7 @@ static void openai_listed(const struct translate *t, struct jsonw *w, unsigned c
         } else if (kind == CONV_IMAGE) {
             openai_image(w, p->mime, buf_slice(&p->text));
         } else {
-            openai_detail(w, n_details++, p->redacted, buf_slice(&p->text), p->signature,
+            openai_detail(t, w, n_details++, p->redacted, buf_slice(&p->text), p->signature,
                           p->vendor);
         }
     }

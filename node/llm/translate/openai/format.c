@@ -41,24 +41,21 @@ bool openai_read_citation(yyjson_val *annotation, struct citation *ret)
     return ret->url.n > 0;
 }
 
-static const char *const openai_vendors[] = {
-    [CONV_VENDOR_NONE] = "unknown",
-    [CONV_VENDOR_OPENAI] = "openai-responses-v1",
-    [CONV_VENDOR_ANTHROPIC] = "anthropic-claude-v1",
-    [CONV_VENDOR_GOOGLE] = "google-gemini-v1",
-};
-
-const char *openai_vendor_name(enum conv_vendor m)
+void openai_write_detail(struct jsonw *w, const struct reasoning_envelope *e, struct slice text,
+                         unsigned index)
 {
-    return openai_vendors[m];
-}
-
-enum conv_vendor openai_vendor_of(struct slice format)
-{
-    for (int m = CONV_VENDOR_OPENAI; m <= CONV_VENDOR_GOOGLE; m++) {
-        if (slice_eq(format, slice_str(openai_vendors[m]))) {
-            return (enum conv_vendor)m;
-        }
+    jsonw_obj(w);
+    jsonw_kstr(w, "type", e->redacted ? "reasoning.encrypted" : "reasoning.text");
+    if (!e->redacted) {
+        jsonw_kslice(w, "text", text);
     }
-    return CONV_VENDOR_NONE;
+    if (e->signature.n > 0) {
+        jsonw_kslice(w, e->redacted ? "data" : "signature", e->signature);
+    }
+    if (e->id.n > 0) {
+        jsonw_kslice(w, "id", e->id);
+    }
+    jsonw_kslice(w, "format", e->issuer);
+    jsonw_ku64(w, "index", index);
+    jsonw_obj_end(w);
 }

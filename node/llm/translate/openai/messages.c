@@ -82,6 +82,21 @@ static const struct openai_part {
     {"input_audio", "input_audio", CONV_AUDIO, openai_read_audio},
 };
 
+/* Mistral keeps reasoning in the content, as a list of texts. */
+static int openai_read_thinking(struct conv *c, struct conv_turn *t, yyjson_val *part)
+{
+    yyjson_val *one;
+    size_t i, n;
+
+    (void)take_bool(c, part, "closed", true);
+    yyjson_arr_foreach(take_peek(c, part, "thinking"), i, n, one)
+    {
+        (void)take_word(c, one, "type", "text");
+        (void)take_text(c, conv_add(c, t, CONV_THINKING), take_peek(c, one, "text"));
+    }
+    return 0;
+}
+
 static int openai_read_part(struct conv *c, struct conv_turn *t, struct conv_part *within,
                             yyjson_val *part, size_t at)
 {
@@ -104,6 +119,10 @@ static int openai_read_part(struct conv *c, struct conv_turn *t, struct conv_par
         return take_text(c, p, value) ? 0
                                       : conv_invalid(c, "a string", "messages[%u].content[%zu].%s",
                                                      t->at, at, row->value);
+    }
+    if (t->role == CONV_ASSISTANT && slice_eq(type, SLICE("thinking")) &&
+        yyjson_is_arr(take_peek(c, part, "thinking"))) {
+        return openai_read_thinking(c, t, part);
     }
     return conv_invalid(c, "text, image_url, file, input_audio or refusal",
                         "messages[%u].content[%zu].type", t->at, at);
@@ -147,11 +166,12 @@ static bool openai_read_details(struct conv *c, struct conv_turn *t, yyjson_val 
         bool summary = take_word(c, one, "type", "reasoning.summary");
         p->redacted = take_word(c, one, "type", "reasoning.encrypted");
         (void)take_word(c, one, "type", "reasoning.text");
-        (void)take_any(c, one, "index"); /* These two only identify the entry. */
-        (void)take_any(c, one, "id");
+        (void)take_any(c, one, "index"); /* The order of the list says the same. */
+        p->id = json_slice(take_any(c, one, "id"));
         (void)take_text(c, p, take_peek(c, one, summary ? "summary" : "text"));
         p->signature = take_str(c, one, p->redacted ? "data" : "signature");
-        p->vendor = openai_vendor_of(take_str(c, one, "format"));
+        p->issuer = take_str(c, one, "format");
+        p->vendor = reasoning_format_vendor(p->issuer);
     }
     return yyjson_arr_size(details) > 0;
 }
@@ -200,7 +220,7 @@ struct slice openai_read_args(struct conv *c, yyjson_val *call)
     struct jsonw w;
     struct buf b;
 
-    if (slice_trim(text).n == 0) {
+    if (slice_trim(text).n == 0 || slice_eq(text, SLICE("null"))) {
         return SLICE("{}");
     }
     ok = json_parse(text, &doc, NULL) == 0 && yyjson_is_obj(yyjson_doc_get_root(doc));

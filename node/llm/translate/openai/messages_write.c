@@ -230,6 +230,36 @@ static void openai_write_reasoning(struct jsonw *w, const struct conv_turn *t)
     buf_deinit(&b);
 }
 
+/* OpenAI's reasoning is encrypted even if a summary comes with it. */
+static void openai_write_details(const struct model_profile *profile, struct jsonw *w,
+                                 const struct conv_turn *t)
+{
+    unsigned n = 0;
+
+    for (const struct conv_part *p = t->parts; p != NULL; p = p->next) {
+        if (p->kind != CONV_THINKING || (p->signature.n == 0 && profile->replays_reasoning)) {
+            continue;
+        }
+        const bool is_signed = p->signature.n > 0;
+        struct reasoning_envelope e = {
+            .issuer = slice_str(reasoning_format_name(is_signed ? p->vendor : CONV_VENDOR_NONE)),
+            .signature = p->signature,
+            .redacted = is_signed && (p->redacted || p->vendor == CONV_VENDOR_OPENAI)};
+        if (is_signed && p->issuer.n > 0) {
+            e.issuer = p->issuer;
+        }
+        e.id = is_signed ? p->id : SLICE("");
+        if (n == 0) {
+            jsonw_key(w, "reasoning_details");
+            jsonw_arr(w);
+        }
+        openai_write_detail(w, &e, p->text, n++);
+    }
+    if (n > 0) {
+        jsonw_arr_end(w);
+    }
+}
+
 static void openai_write_answer(struct jsonw *w, const struct conv_turn *t)
 {
     const struct conv_part *marked = NULL;
@@ -266,6 +296,9 @@ static void openai_write_assistant(const struct translate_target *to, struct jso
     jsonw_kstr(w, "role", "assistant");
     if (to->profile->replays_reasoning) {
         openai_write_reasoning(w, t);
+    }
+    if (to->profile->reasoning_details) {
+        openai_write_details(to->profile, w, t);
     }
     openai_write_answer(w, t);
     for (const struct conv_part *p = t->parts; p != NULL; p = p->next) {

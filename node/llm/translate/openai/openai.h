@@ -45,8 +45,8 @@ void openai_write_citation(struct jsonw *w, const struct citation *s, bool flat,
 /* Returns false if the annotation has no URL. */
 bool openai_read_citation(yyjson_val *annotation, struct citation *ret);
 
-/* These map vendors to and from the `format` of OpenRouter's `reasoning_details`. */
-const char *openai_vendor_name(enum conv_vendor m);
-enum conv_vendor openai_vendor_of(struct slice format);
+/* Writes an entry of OpenRouter's `reasoning_details`. SDKs merge entries with the same @index. */
+void openai_write_detail(struct jsonw *w, const struct reasoning_envelope *e, struct slice text,
+                         unsigned index);
 
 #endif /* NODE_LLM_TRANSLATE_OPENAI_OPENAI_H_ */

@@ -59,6 +59,11 @@ int openai_read_effort(struct conv *c, yyjson_val *v, const char *field)
 }
 static int openai_read_reasoning_effort(struct conv *c, yyjson_val *v)
 {
+    if (yyjson_equals_str(v, "default")) { /* This is how Groq turns reasoning on. */
+        (void)take_value(c, v);
+        c->thinking_auto = true;
+        return 0;
+    }
     return openai_read_effort(c, v, "reasoning_effort");
 }
 

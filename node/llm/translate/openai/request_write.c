@@ -144,9 +144,7 @@ int openai_write(struct conv *c, const struct translate_target *to, struct jsonw
         jsonw_kslice(w, "user", c->user);
     }
     openai_write_tools(c, w);
-    if (c->effort != CONV_EFFORT_UNSET) {
-        jsonw_kstr(w, "reasoning_effort", conv_effort_name(c->effort));
-    }
+    reasoning_write_fields(c, to->profile, w);
     if (c->verbosity.n > 0) {
         jsonw_kslice(w, "verbosity", c->verbosity);
     }

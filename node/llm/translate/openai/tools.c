@@ -41,7 +41,8 @@ static int openai_read_tool(struct conv *c, yyjson_val *tool, size_t at)
     struct slice name = take_str(c, body, "name");
     struct conv_tool *t;
 
-    if (!take_word(c, tool, "type", kind)) {
+    /* Mistral's SDK leaves the type out. */
+    if (!take_word(c, tool, "type", kind) && (body == NULL || take_peek(c, tool, "type") != NULL)) {
         return conv_invalid(c, "function or custom", "tools[%zu].type", at);
     }
     if (name.n == 0) {

@@ -36,10 +36,26 @@ static struct call_piece responses_call(yyjson_val *item, yyjson_val *index, enu
         .plain_text = yyjson_equals_str(yyjson_obj_get(item, "type"), "custom_tool_call")};
 }
 
+static void responses_decode_phase(struct translate *t, yyjson_val *item)
+{
+    t->choices[0].phase = responses_phase_of(json_slice(yyjson_obj_get(item, "phase")));
+}
+
+/* Other APIs have no phases, and their clients parse all text as the JSON that they asked for. They
+ * get commentary as reasoning then. */
+static enum conv_kind responses_text_kind(const struct translate *t)
+{
+    return t->choices[0].phase == CONV_PHASE_COMMENTARY && t->wants_json &&
+                   t->client != DIALECT_RESPONSES
+               ? CONV_THINKING
+               : CONV_TEXT;
+}
+
 static int responses_decode_added(struct translate *t, yyjson_val *data)
 {
     yyjson_val *item = yyjson_obj_get(data, "item");
 
+    responses_decode_phase(t, item);
     if (responses_is_call(json_slice(yyjson_obj_get(item, "type")))) {
         const struct call_piece piece =
             responses_call(item, yyjson_obj_get(data, "output_index"), CALL_STARTS);
@@ -86,10 +102,12 @@ static int responses_decode_added_citation(struct translate *t, yyjson_val *data
 
 static int responses_decode_text(struct translate *t, yyjson_val *data)
 {
-    if (t->logprobs) {
+    const enum conv_kind kind = responses_text_kind(t);
+
+    if (t->logprobs && kind == CONV_TEXT) {
         emit_logprobs(t, 0, yyjson_obj_get(data, "logprobs"));
     }
-    emit_text(t, 0, CONV_TEXT, responses_key(data), json_slice(yyjson_obj_get(data, "delta")));
+    emit_text(t, 0, kind, responses_key(data), json_slice(yyjson_obj_get(data, "delta")));
     return 0;
 }
 static int responses_decode_refusal(struct translate *t, yyjson_val *data)
@@ -141,6 +159,7 @@ static int responses_decode_done(struct translate *t, yyjson_val *data)
     struct slice signature = json_slice(yyjson_obj_get(item, "encrypted_content"));
     const struct choice_state *c = &t->choices[0];
 
+    emit_left_out_member(t, item, "signature"); /* OpenRouter adds it for Claude. */
     if (responses_is_call(type)) {
         struct call_piece piece =
             responses_call(item, yyjson_obj_get(data, "output_index"), CALL_CONTINUES);
@@ -258,15 +277,16 @@ int responses_decode(struct translate *t, struct slice event, yyjson_val *data)
 
 static void responses_decode_parts(struct translate *t, yyjson_val *parts, int64_t key)
 {
+    const enum conv_kind kind = responses_text_kind(t);
     yyjson_val *part, *source;
     size_t i, n, k, m;
 
     yyjson_arr_foreach(parts, i, n, part)
     {
-        if (t->logprobs) {
+        if (t->logprobs && kind == CONV_TEXT) {
             emit_logprobs(t, 0, yyjson_obj_get(part, "logprobs"));
         }
-        emit_text(t, 0, CONV_TEXT, key + (int64_t)i, json_slice(yyjson_obj_get(part, "text")));
+        emit_text(t, 0, kind, key + (int64_t)i, json_slice(yyjson_obj_get(part, "text")));
         yyjson_arr_foreach(yyjson_obj_get(part, "annotations"), k, m, source)
         {
             responses_decode_citation(t, source, t->choices[0].part_from);
@@ -282,6 +302,7 @@ static void responses_decode_reasoning(struct translate *t, yyjson_val *item, in
     struct slice signature = json_slice(yyjson_obj_get(item, "encrypted_content"));
     size_t i, n;
 
+    emit_left_out_member(t, item, "signature");
     summary = yyjson_arr_size(summary) > 0 ? summary : yyjson_obj_get(item, "content");
     yyjson_arr_foreach(summary, i, n, part)
     {
@@ -306,6 +327,7 @@ static void responses_decode_item(struct translate *t, yyjson_val *item, int64_t
     } else if (slice_eq(type, SLICE("reasoning"))) {
         responses_decode_reasoning(t, item, key / 4096);
     } else if (slice_eq(type, SLICE("message")) || type.n == 0) {
+        responses_decode_phase(t, item);
         responses_decode_parts(t, yyjson_obj_get(item, "content"), key);
     } else {
         responses_decode_other(t, item);

@@ -39,6 +39,7 @@ void responses_text_metadata(struct jsonw *w, const struct output_part *p, bool 
 static void responses_message(struct jsonw *w, const struct output_part *p, bool done)
 {
     jsonw_kstr(w, "role", "assistant");
+    responses_write_phase(w, p->phase);
     jsonw_key(w, "content");
     jsonw_arr(w);
     if (done) {

@@ -10,6 +10,26 @@ const struct format format_responses = {.read = responses_read,
                                         .encode_document = responses_encode_document,
                                         .needs_whole_parts = true};
 
+static const char *const responses_phases[] = {
+    [CONV_PHASE_COMMENTARY] = "commentary", [CONV_PHASE_FINAL] = "final_answer"};
+
+enum conv_phase responses_phase_of(struct slice name)
+{
+    for (int phase = CONV_PHASE_COMMENTARY; phase <= CONV_PHASE_FINAL; phase++) {
+        if (slice_eq(name, slice_str(responses_phases[phase]))) {
+            return (enum conv_phase)phase;
+        }
+    }
+    return CONV_PHASE_NONE;
+}
+
+void responses_write_phase(struct jsonw *w, enum conv_phase phase)
+{
+    if (phase != CONV_PHASE_NONE) {
+        jsonw_kstr(w, "phase", responses_phases[phase]);
+    }
+}
+
 static const char *const responses_vendors[] = {[CONV_VENDOR_NONE] = "other",
                                                 [CONV_VENDOR_OPENAI] = "openai",
                                                 [CONV_VENDOR_ANTHROPIC] = "anthropic",

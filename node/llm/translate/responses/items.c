@@ -127,6 +127,18 @@ static int responses_read_content(struct conv *c, struct conv_turn *t, struct co
 
 /* --- items --- */
 
+static void responses_read_phase(struct conv *c, struct conv_turn *t, yyjson_val *item)
+{
+    const enum conv_phase phase = responses_phase_of(json_slice(take_peek(c, item, "phase")));
+
+    if (phase != CONV_PHASE_NONE) {
+        (void)take_str(c, item, "phase");
+        for (struct conv_part *p = t->parts; p != NULL; p = p->next) {
+            p->phase = phase;
+        }
+    }
+}
+
 static int responses_read_message(struct conv *c, yyjson_val *item, size_t at)
 {
     static const struct {
@@ -140,8 +152,12 @@ static int responses_read_message(struct conv *c, yyjson_val *item, size_t at)
 
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         if (slice_eq(role, slice_str(rows[i].name))) {
-            return responses_read_content(c, conv_add_turn(c, rows[i].role, at), NULL,
-                                          take_peek(c, item, "content"));
+            struct conv_turn *t = conv_add_turn(c, rows[i].role, at);
+            const int rv = responses_read_content(c, t, NULL, take_peek(c, item, "content"));
+            if (t->role == CONV_ASSISTANT) {
+                responses_read_phase(c, t, item);
+            }
+            return rv;
         }
     }
     return conv_invalid(c, "user, assistant, system or developer", "input[%zu].role", at);

@@ -60,7 +60,7 @@ static bool responses_is_item(const struct conv_part *p)
     return p->kind == CONV_CALL || p->kind == CONV_RESULT || p->kind == CONV_THINKING;
 }
 
-/* Writes the consecutive content parts at *@at as one message, and advances *@at past them. */
+/* Writes the consecutive content parts of one phase at *@at as a message, and advances *@at past them. */
 static int responses_write_message(struct conv *c, struct jsonw *w, const struct conv_turn *t,
                                    const struct conv_part **at)
 {
@@ -72,9 +72,10 @@ static int responses_write_message(struct conv *c, struct jsonw *w, const struct
     jsonw_obj(w);
     jsonw_kstr(w, "type", "message");
     jsonw_kstr(w, "role", roles[t->role]);
+    responses_write_phase(w, p->phase);
     jsonw_key(w, "content");
     jsonw_arr(w);
-    for (; p != NULL && !responses_is_item(p) && rv == 0; p = p->next) {
+    for (; p != NULL && !responses_is_item(p) && p->phase == (*at)->phase && rv == 0; p = p->next) {
         rv = responses_write_part(c, w, p, t->role);
     }
     jsonw_arr_end(w);
@@ -123,6 +124,16 @@ static void responses_write_reasoning(struct jsonw *w, const struct conv_part *p
 {
     jsonw_obj(w);
     jsonw_kstr(w, "type", "reasoning");
+    if (p->signature.n == 0) { /* The model reads its reasoning as plain text. */
+        jsonw_key(w, "summary");
+        jsonw_raw(w, SLICE("[]"));
+        jsonw_key(w, "content");
+        jsonw_arr(w);
+        responses_write_text(w, "reasoning_text", p->text);
+        jsonw_arr_end(w);
+        jsonw_obj_end(w);
+        return;
+    }
     jsonw_key(w, "summary");
     jsonw_arr(w);
     if (p->text.n > 0) {

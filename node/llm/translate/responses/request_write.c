@@ -125,7 +125,7 @@ static void responses_write_include(const struct conv *c, const struct model_pro
     jsonw_kbool(w, "store", false);
     jsonw_key(w, "include");
     jsonw_arr(w);
-    if (p->reasoning != 0) {
+    if (p->reasoning != 0 || p->thinking != PROFILE_THINKING_OFF) {
         jsonw_str(w, "reasoning.encrypted_content");
     }
     if (c->logprobs) {

@@ -44,6 +44,9 @@ const char *responses_part_type(enum conv_kind kind); /* Returns "output_text" o
 /* Writes the `annotations` and `logprobs` of a text part. */
 void responses_text_metadata(struct jsonw *w, const struct output_part *p, bool done);
 
+enum conv_phase responses_phase_of(struct slice name); /* Returns NONE for an unknown name. */
+void responses_write_phase(struct jsonw *w, enum conv_phase phase); /* Skips NONE. */
+
 /* Other vendors' signatures travel in `encrypted_content` with a prefix such as "quorate-google:",
  * so that they are sent back only to their issuer. */
 enum responses_signature {
