@@ -35,9 +35,10 @@ static bool history_reads_signature(const struct fit *f, const struct conv_part 
         return p->vendor == CONV_VENDOR_OPENAI;
     case DIALECT_OPENAI:
         return p->kind != CONV_THINKING || history_router_reads(f->p, p);
-    default:
-        return false;
+    case DIALECT_N_:
+        break;
     }
+    return false;
 }
 
 /* Models with open weights read their earlier reasoning as plain text. */

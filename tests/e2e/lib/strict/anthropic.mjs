@@ -3,7 +3,7 @@ import { blocks, checkObjectRoot, checkSchema, conform, event, halves, isObject,
 
 export const THOUGHT = 'Let me see.';
 export const SIGNATURE = sign('claude', THOUGHT); // Anthropic documents that signatures are valid on Bedrock too.
-const SAMPLING = shape({ 'temperature?': Number, 'top_p?': Number, 'top_k?': Number });
+export const SAMPLING = shape({ 'temperature?': Number, 'top_p?': Number, 'top_k?': Number });
 
 function checkStrictSchema(root, model) {
   need(model.schemas, 'the model does not support strict tools or structured output');

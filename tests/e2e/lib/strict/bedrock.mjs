@@ -6,7 +6,7 @@ import { conform, halves, need, oneOf, shape, unique } from './check.mjs';
 const cachePoint = { type: 'default', 'ttl?': '5m|1h' };
 const image = { format: 'png|jpeg|gif|webp', source: { bytes: String } };
 const document = { 'format?': 'pdf|csv|doc|docx|xls|xlsx|html|txt|md', name: String, source: oneOf({ bytes: String, text: String }), 'context?': String, 'citations?': { enabled: Boolean } };
-const REQUEST = shape({
+export const REQUEST = shape({
   messages: [{ role: 'user|assistant', content: [oneOf({
     text: String, image, document, cachePoint,
     toolUse: { toolUseId: String, name: String, input: Object },

@@ -10,7 +10,7 @@ import { models } from './models.mjs';
 import { chat, responses } from './openai.mjs';
 
 const APIS = { '/chat/completions': ['chat', chat], '/responses': ['responses', responses], '/messages': ['messages', messages], '/converse': ['converse', converse], 'enerateContent': ['gemini', gemini] };
-const TYPES = {
+export const TYPES = {
   chat: ['openai/resources/chat/completions', 'ChatCompletionCreateParams'],
   responses: ['openai/resources/responses/responses', 'ResponseCreateParams'],
   messages: ['@anthropic-ai/sdk/resources/messages/messages', 'MessageCreateParamsBase'],
