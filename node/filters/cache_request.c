@@ -235,7 +235,7 @@ bool cache_request_is_cacheable(const struct call *call)
 {
     const struct chat_facts *f = call->facts;
 
-    return !call_is_passthrough(call) && !call->include_cost && call->api->encode_stream == NULL &&
+    return !call_is_passthrough(call) && !call->include_cost && call->api->stream_type == NULL &&
            !f->refers && !f->state && !f->hosted_tools && !f->media &&
            !chat_tools_hosted(call->scan, &call->req->body.data);
 }

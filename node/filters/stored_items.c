@@ -8,7 +8,10 @@
  *   ID/output   [ITEM, ...]
  *   ID/input    {"previous": ID or "", "input": [ITEM, ...]}
  *
+ * An interaction also has ID/summary, the members that it has apart from its steps.
  * Each begins with its origin, so that it is not found once its user or trace has been erased. */
+#include "node/filters/stored_items.h"
+
 #include "base/body/body.h"
 #include "base/body/bulk.h"
 #include "base/body/document.h"
@@ -68,6 +71,7 @@ struct stored_items {
     struct buf output; /* The finished items of a stream. */
     struct slice id;   /* The request id within the response's id, once it is known to be stored. */
     bool is_over;      /* The response has been stored, or is not to be. */
+    bool is_stored;
 };
 
 /* --- reading --- */
@@ -93,7 +97,7 @@ static const struct stored_value *stored_value(struct stored_items *s, struct sl
 
 static yyjson_val *stored_output(struct stored_items *s, struct slice id)
 {
-    const struct stored_value *value = stored_value(s, id, "/output");
+    const struct stored_value *value = stored_value(s, id, STORED_ITEMS_OUTPUT);
 
     return value != NULL ? yyjson_doc_get_root(value->doc) : NULL;
 }
@@ -251,7 +255,7 @@ static enum step_result stored_continue(struct stored_items *s)
     while (s->wanted.n > 0) {
         yyjson_val *output = stored_output(s, s->wanted);
         const struct stored_value *turn =
-            output != NULL ? stored_value(s, s->wanted, "/input") : NULL;
+            output != NULL ? stored_value(s, s->wanted, STORED_ITEMS_INPUT) : NULL;
         if (turn == NULL) {
             return STEP_WAIT;
         }
@@ -277,7 +281,7 @@ static bool stored_split(struct slice name, struct slice text, struct stored_val
     struct body input;
 
     chunkq_init(&ret->items);
-    if (!slice_ends(name, SLICE("/input"))) {
+    if (!slice_ends(name, SLICE(STORED_ITEMS_INPUT))) {
         return json_parse_loose_raw(text, &ret->doc) == 0;
     }
     input = body_get(body_of_text(text), "input");
@@ -388,26 +392,36 @@ static void stored_keep_input(struct stored_items *s)
     }
 }
 
-static enum step_result stored_run(struct req *r)
+uint64_t stored_items_keep_ms(const struct req *r)
 {
     const struct view_team *team;
-    struct stored_items *s;
 
-    if (!responses_body_applies(r) || r->worker->items == NULL ||
-        view_feature_level(r->view) < ITEM_STORE_LEVEL) {
+    if (r->worker->items == NULL || view_feature_level(r->view) < ITEM_STORE_LEVEL) {
+        return 0;
+    }
+    team = view_team_find(r->view, r->caller.key);
+    return team != NULL ? team->responses_keep_ms : TEAM_RESPONSES_KEEP_MS;
+}
+
+static enum step_result stored_run(struct req *r)
+{
+    struct stored_items *s;
+    uint64_t keep_ms;
+
+    if (!responses_body_applies(r)) {
         return STEP_NEXT;
     }
     s = filter_state(r, &stored_items_filter);
     if (s != NULL) {
         return stored_continue(s); /* stored_begin() has found references. */
     }
-    team = view_team_find(r->view, r->caller.key);
-    if (team != NULL && team->responses_keep_ms == 0) {
+    keep_ms = stored_items_keep_ms(r);
+    if (keep_ms == 0) {
         return STEP_NEXT;
     }
     s = filter_attach(r, &stored_items_filter, sizeof *s);
     s->req = r;
-    s->keep_ms = team != NULL ? team->responses_keep_ms : TEAM_RESPONSES_KEEP_MS;
+    s->keep_ms = keep_ms;
     stored_keep_input(s);
     s->previous = SLICE("");
     strmap_init(&s->values);
@@ -461,7 +475,7 @@ static void stored_put_input(struct stored_items *s)
     jsonw_arr_end(&w);
     jsonw_obj_end(&w);
     value.full = value.full || items.full;
-    stored_put(s, "/input", &value);
+    stored_put(s, STORED_ITEMS_INPUT, &value);
     buf_deinit(&items);
     yyjson_doc_free(doc);
     mem_free(body);
@@ -472,7 +486,7 @@ static void stored_finish(struct stored_items *s, yyjson_val *output)
 {
     struct buf value;
 
-    s->is_over = true;
+    s->is_over = s->is_stored = true;
     buf_init(&value, ITEM_VALUE_BYTES_MAX);
     origin_write(s->req, &value);
     if (output != NULL) {
@@ -485,8 +499,35 @@ static void stored_finish(struct stored_items *s, yyjson_val *output)
         jsonw_arr_end(&w);
         value.full = value.full || s->output.full;
     }
-    stored_put(s, "/output", &value);
+    stored_put(s, STORED_ITEMS_OUTPUT, &value);
     stored_put_input(s);
+}
+
+void stored_items_put_summary(struct req *r, struct slice json)
+{
+    struct stored_items *s = filter_state(r, &stored_items_filter);
+    struct buf value;
+
+    if (s != NULL && s->is_stored) {
+        buf_init(&value, ITEM_VALUE_BYTES_MAX);
+        origin_write(r, &value);
+        buf_add_slice(&value, json);
+        stored_put(s, STORED_ITEMS_SUMMARY, &value);
+    }
+}
+
+/* The team may have kept responses for longer when this one was stored. */
+void stored_items_delete(struct req *r, struct slice id)
+{
+    static const char *const parts[] = {STORED_ITEMS_SUMMARY, STORED_ITEMS_OUTPUT,
+                                        STORED_ITEMS_INPUT};
+    const uint64_t keep_ms = stored_items_keep_ms(r);
+
+    for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
+        item_store_delete(r->worker->items, req_owner(r),
+                          slice_str(arena_join(r->arena, id, slice_str(parts[i]))),
+                          keep_ms > TEAM_RESPONSES_KEEP_MS ? keep_ms : TEAM_RESPONSES_KEEP_MS);
+    }
 }
 
 /* The translator has set `store`. A response from the cache has the id of the first request. */

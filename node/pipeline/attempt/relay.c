@@ -448,7 +448,8 @@ static void attempt_end_stream(struct attempt *a, int status)
     (void)exchange_send(a->req->exchange, &a->relay.last);
     /* The provider's error event has been relayed. Only in the Responses API is that a proper end
      * of a stream. */
-    if (attempt_stream_has_failed(a) && a->req->dialect != DIALECT_RESPONSES) {
+    if (attempt_stream_has_failed(a) &&
+        (a->req->dialect != DIALECT_RESPONSES || a->api->encode_stream != NULL)) {
         exchange_abort(a->req->exchange);
     } else {
         headers_init(&trailers, a->req->arena);

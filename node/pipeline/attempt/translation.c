@@ -327,7 +327,7 @@ static enum step_result translate_body(struct attempt *a)
         call->last_error.try_next = true;
         return STEP_REFUSED;
     }
-    if (a->dialect == r->dialect) {
+    if (a->dialect == r->dialect && !a->api->always_translates) {
         return attempt_borrow(a, translate_native, translate_finish);
     }
     if (counts && !attempt_can_count(a)) {

@@ -54,6 +54,8 @@ struct call_api {
     /* write_body() edits the whole body and changes nothing else, so it may run before the send
      * step and on another thread. */
     bool writes_early;
+    /* The body goes through the translator even if the provider speaks its dialect. */
+    bool always_translates;
 
     /* --- the request --- */
 
@@ -96,7 +98,8 @@ struct call_api {
 
     /* --- the response --- */
 
-    /* Converts an event stream, piece by piece, to a format with the type @stream_type. */
+    /* Converts an event stream, piece by piece, to another format. That has the type @stream_type,
+     * or is an event stream too if this is NULL. A JSON response comes as a single piece. */
     void (*encode_stream)(struct call *call, struct chunkq *piece, bool end);
     const char *stream_type;
 };

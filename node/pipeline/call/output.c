@@ -78,6 +78,7 @@ void call_filter_document(struct call *call, struct body_document *doc)
         body_document_write(doc);
         body_document_reset(doc);
     }
+    call_encode_stream(call, doc->bytes, true);
 }
 
 bool call_filters_output(const struct call *call)

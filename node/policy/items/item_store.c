@@ -211,15 +211,52 @@ static void put_deliver(struct letter *l)
     mem_free(p);
 }
 
-void item_store_put(struct item_store *s, struct slice team, struct slice name, uint64_t keep_ms,
-                    struct buf *value)
+static struct item_put *put_new(struct item_store *s, struct slice team, struct slice name,
+                                uint64_t keep_ms)
 {
     struct item_put *p = mem_zalloc(sizeof *p);
 
-    p->letter.deliver = put_deliver;
     p->store = s;
     name_init(&p->name, team, name);
     p->keep_ms = keep_ms;
+    return p;
+}
+
+/* Any node that has read the value may have a copy. Without its first piece, the others are not
+ * found. */
+static void delete_deliver(struct letter *l)
+{
+    struct item_put *p = CONTAINER_OF(l, struct item_put, letter);
+    struct item_store *s = p->store;
+    struct item_entry e = {.team = slice_str(p->name.team),
+                           .until_ms = loop_cluster_ms(s->cfg.loop) + (int64_t)p->keep_ms,
+                           .value = slice_of("", 1)};
+    const struct fsm *f = consensus_fsm(s->cfg.consensus);
+
+    name_key(&p->name, 0, e.key);
+    (void)store_keep(s, &e, true);
+    for (const struct member *m = NULL; (m = fsm_node_next(f, m)) != NULL;) {
+        if (consensus_can_call(s->cfg.consensus, m)) {
+            store_send(s, &e, m->raft_id);
+        }
+    }
+    mem_free(p);
+}
+
+void item_store_delete(struct item_store *s, struct slice team, struct slice name, uint64_t keep_ms)
+{
+    struct item_put *p = put_new(s, team, name, keep_ms);
+
+    p->letter.deliver = delete_deliver;
+    mailbox_send(s->cfg.mailbox, &p->letter);
+}
+
+void item_store_put(struct item_store *s, struct slice team, struct slice name, uint64_t keep_ms,
+                    struct buf *value)
+{
+    struct item_put *p = put_new(s, team, name, keep_ms);
+
+    p->letter.deliver = put_deliver;
     p->value = buf_take(value, &p->n);
     mailbox_send(s->cfg.mailbox, &p->letter);
 }

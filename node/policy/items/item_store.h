@@ -34,6 +34,11 @@ bool item_store_on_called(struct item_store *s, const struct consensus_called *q
 void item_store_put(struct item_store *s, struct slice team, struct slice name, uint64_t keep_ms,
                     struct buf *value);
 
+/* Replaces the value with an empty one on every node that can be reached, for @keep_ms. Thread:
+ * any. */
+void item_store_delete(struct item_store *s, struct slice team, struct slice name,
+                       uint64_t keep_ms);
+
 /* @value is empty if nothing was found. It is valid during the call. */
 typedef void (*item_store_cb)(void *owner, struct slice value);
 /* Calls @cb once, through @reply, which must stay open until then. Thread: any. */

@@ -99,6 +99,7 @@ struct conv_search {
 };
 
 enum conv_choice { CONV_CHOICE_AUTO, CONV_CHOICE_NONE, CONV_CHOICE_ANY, CONV_CHOICE_ONE };
+enum conv_modalities { CONV_MODALITIES_TEXT, CONV_MODALITIES_IMAGE, CONV_MODALITIES_BOTH };
 enum conv_output_format { CONV_OUTPUT_TEXT, CONV_OUTPUT_JSON, CONV_OUTPUT_SCHEMA };
 
 /* Reasoning effort levels, in increasing order. */
@@ -170,7 +171,10 @@ struct conv {
     bool schema_strict;
     /* Set if fitting emulates structured output with a call of SCHEMA_TOOL. */
     bool schema_as_tool;
-    struct slice user; /* The end user's identifier. */
+    enum conv_modalities modalities;
+    const char *modalities_field;          /* The request field that asked for images. */
+    struct slice aspect_ratio, image_size; /* Of generated images, such as "16:9" and "2K". */
+    struct slice user;                     /* The end user's identifier. */
     /* The client wants the whole prompt cached; `cache_long` asks for the one-hour TTL. */
     bool cache_breakpoint, cache_long;
     struct conv_billing billing;
@@ -247,6 +251,8 @@ int conv_refuse_part(struct conv *c, const struct conv_part *p, const char *why)
 /* --- for writers --- */
 
 const char *conv_effort_name(enum conv_effort e);
+/* Returns the MIME type of an image in base64, or an empty slice for an unknown format. */
+struct slice conv_image_kind(struct slice data);
 /* Sets an inline image's MIME type from its magic bytes, and rejects unknown formats. */
 #define CONV_IMAGE_MAGIC_BYTES 16 /* How much of the base64 text it reads. */
 int conv_check_image(struct conv *c, struct conv_part *p);

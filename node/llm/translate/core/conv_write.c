@@ -24,7 +24,7 @@ const struct conv_part *conv_find(const struct conv_turn *t, const struct conv_p
 
 /* Returns the MIME type that the magic bytes indicate, or an empty slice for an unsupported
  * format. */
-static struct slice conv_image_kind(struct slice base64)
+struct slice conv_image_kind(struct slice base64)
 {
     struct slice kind = SLICE(""), head;
     struct buf b;

@@ -68,6 +68,39 @@ int settings_thinking(struct conv *c, yyjson_val *v)
     return 0;
 }
 
+int settings_modalities(struct conv *c, yyjson_val *list, const char *field)
+{
+    bool text = false, image = false;
+    yyjson_val *one;
+    size_t i, n;
+
+    if (!yyjson_is_arr(take_value(c, list))) {
+        return conv_invalid(c, "a list", "%s", field);
+    }
+    yyjson_arr_foreach(list, i, n, one)
+    {
+        if (slice_ieq(json_slice(one), SLICE("text"))) {
+            text = true;
+        } else if (slice_ieq(json_slice(one), SLICE("image"))) {
+            image = true;
+        } else {
+            return conv_refuse(c, field, "only text and images are translated from its API");
+        }
+    }
+    if (image) {
+        c->modalities = text ? CONV_MODALITIES_BOTH : CONV_MODALITIES_IMAGE;
+        c->modalities_field = field;
+    }
+    return 0;
+}
+
+int settings_image_config(struct conv *c, yyjson_val *config)
+{
+    c->aspect_ratio = take_str(c, config, "aspect_ratio");
+    c->image_size = take_str(c, config, "image_size");
+    return 0;
+}
+
 void settings_safety(struct conv *c, yyjson_val *request)
 {
     /* This is where Google's own OpenAI-compatible endpoint expects its settings. */

@@ -105,6 +105,10 @@ int take_members(struct conv *c, yyjson_val *obj, const struct take_member *rows
 int settings_number(struct conv *c, yyjson_val *v, const char *field, struct slice *ret);
 int settings_count(struct conv *c, yyjson_val *v, const char *field, int64_t *ret);
 int settings_stops(struct conv *c, yyjson_val *list, const char *field);
+/* Reads a list of output modalities, in any case. */
+int settings_modalities(struct conv *c, yyjson_val *list, const char *field);
+/* Reads OpenRouter's `image_config`. */
+int settings_image_config(struct conv *c, yyjson_val *config);
 /* Reads `cache_control` or `prompt_cache_breakpoint` of @obj. It never clears the flags. */
 void settings_cache(struct conv *c, yyjson_val *obj, bool *breakpoint, bool *is_long);
 /* Reads Anthropic's `thinking`, which clients of other dialects send too. */

@@ -188,10 +188,26 @@ static int media_check_role(struct fit *f, struct conv_turn *t)
     return 0;
 }
 
+static int media_check_output(struct fit *f)
+{
+    struct conv *c = f->c;
+
+    if (f->dialect == DIALECT_GEMINI) {
+        return 0;
+    }
+    if (c->aspect_ratio.n > 0 || c->image_size.n > 0) {
+        conv_ignore(c, "image_config");
+    }
+    return c->modalities == CONV_MODALITIES_TEXT
+               ? 0
+               : conv_refuse(c, c->modalities_field,
+                             "a translated request can ask only Gemini's API for images");
+}
+
 int fit_media(struct fit *f)
 {
     struct media m = {.f = f};
-    int rv = 0;
+    int rv = media_check_output(f);
 
     if (f->c->cites && !fit_is_claude_api(f)) {
         conv_ignore(f->c, "citations");

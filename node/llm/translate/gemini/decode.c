@@ -33,7 +33,7 @@ static void decode_part(struct translate *t, unsigned choice, yyjson_val *part)
 
     if (yyjson_is_obj(call)) {
         gemini_decode_call(t, choice, call, signature);
-    } else if (slice_starts(mime, SLICE("image/"))) {
+    } else if (slice_starts(mime, SLICE("image/")) && !thought) { /* Not a draft. */
         emit_image(t, choice, mime, json_slice(yyjson_obj_get(data, "data")));
     } else {
         emit_text(t, choice, thought ? CONV_THINKING : CONV_TEXT, 0,

@@ -76,12 +76,7 @@ static int gemini_read_json_schema(struct conv *c, yyjson_val *v)
 
 static int gemini_read_modalities(struct conv *c, yyjson_val *v)
 {
-    bool text =
-        yyjson_arr_size(v) == 1 && slice_ieq(json_slice(yyjson_arr_get_first(v)), SLICE("text"));
-
-    (void)take_value(c, v);
-    return text ? 0
-                : conv_refuse(c, "generationConfig.responseModalities", "it can return only text");
+    return settings_modalities(c, v, "generationConfig.responseModalities");
 }
 
 /* Reads `thinkingBudget` (0 is off, -1 lets the model decide) or `thinkingLevel`. */

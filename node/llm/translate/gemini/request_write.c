@@ -115,6 +115,26 @@ static void gemini_write_thinking(const struct conv *c, const struct model_profi
     jsonw_obj_end(w);
 }
 
+static void gemini_write_images(const struct conv *c, struct jsonw *w)
+{
+    if (c->modalities != CONV_MODALITIES_TEXT) {
+        jsonw_key(w, "responseModalities");
+        jsonw_raw(w, c->modalities == CONV_MODALITIES_BOTH ? SLICE("[\"TEXT\",\"IMAGE\"]")
+                                                           : SLICE("[\"IMAGE\"]"));
+    }
+    if (c->aspect_ratio.n > 0 || c->image_size.n > 0) {
+        jsonw_key(w, "imageConfig");
+        jsonw_obj(w);
+        if (c->aspect_ratio.n > 0) {
+            jsonw_kslice(w, "aspectRatio", c->aspect_ratio);
+        }
+        if (c->image_size.n > 0) {
+            jsonw_kslice(w, "imageSize", c->image_size);
+        }
+        jsonw_obj_end(w);
+    }
+}
+
 static void gemini_write_config(const struct conv *c, const struct model_profile *p,
                                 struct jsonw *w)
 {
@@ -140,6 +160,7 @@ static void gemini_write_config(const struct conv *c, const struct model_profile
         }
     }
     gemini_write_thinking(c, p, w);
+    gemini_write_images(c, w);
     if (c->logprobs) {
         jsonw_kbool(w, "responseLogprobs", true);
         if (c->top_logprobs >= 0) {

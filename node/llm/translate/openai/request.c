@@ -108,10 +108,7 @@ static int openai_read_response_format(struct conv *c, yyjson_val *v)
 
 static int openai_read_modalities(struct conv *c, yyjson_val *v)
 {
-    bool text = yyjson_arr_size(v) == 1 && yyjson_equals_str(yyjson_arr_get_first(v), "text");
-
-    (void)take_value(c, v);
-    return text ? 0 : conv_refuse(c, "modalities", "it can return only text");
+    return settings_modalities(c, v, "modalities");
 }
 
 void openai_read_search(struct conv *c, yyjson_val *options, const char *field)
@@ -173,6 +170,7 @@ static const struct take_member openai_members[] = {
     {"reasoning_effort", openai_read_reasoning_effort},
     {"response_format", openai_read_response_format},
     {"modalities", openai_read_modalities},
+    {"image_config", settings_image_config},
     {"web_search_options", openai_read_search_options},
 };
 

@@ -27,6 +27,7 @@ static int responses_read_text(struct conv *c, struct conv_part *p, yyjson_val *
 static int responses_read_image(struct conv *c, struct conv_part *p, yyjson_val *part)
 {
     openai_read_detail(c, p, part);
+    p->mime = take_str(c, part, "mime_type");
     if (take_str(c, part, "file_id").n > 0) {
         return settings_refuse_file_id(c, p);
     }
@@ -43,6 +44,7 @@ static int responses_read_file(struct conv *c, struct conv_part *p, yyjson_val *
     struct slice url = take_str(c, part, "file_url");
 
     p->name = take_str(c, part, "filename");
+    p->mime = take_str(c, part, "mime_type"); /* Google's interactions give it with a URL. */
     (void)take_word(c, part, "detail", "auto");
     if (take_str(c, part, "file_id").n > 0) {
         return settings_refuse_file_id(c, p);

@@ -84,6 +84,20 @@ static int responses_read_prompt(struct conv *c, yyjson_val *v)
     return conv_refuse(c, "prompt", "it cannot read prompts stored in another provider's account");
 }
 
+/* OpenAI's API lacks these. Requests that came as Google's interactions have them. */
+static int responses_read_seed(struct conv *c, yyjson_val *v)
+{
+    return settings_number(c, v, "seed", &c->seed);
+}
+static int responses_read_stop(struct conv *c, yyjson_val *v)
+{
+    return settings_stops(c, v, "stop_sequences");
+}
+static int responses_read_modalities(struct conv *c, yyjson_val *v)
+{
+    return settings_modalities(c, v, "modalities");
+}
+
 /* The order matters: `input` can add to `tools`, and `tool_choice` refers to them. */
 static const struct take_member responses_members[] = {
     {"previous_response_id", responses_read_previous},
@@ -97,6 +111,11 @@ static const struct take_member responses_members[] = {
     {"top_p", responses_read_top_p},
     {"top_logprobs", responses_read_logprobs},
     {"tool_choice", responses_read_choice},
+    {"seed", responses_read_seed},
+    {"stop_sequences", responses_read_stop},
+    {"modalities", responses_read_modalities},
+    {"image_config", settings_image_config},
+    {"thinking", settings_thinking},
     {"reasoning", responses_read_thinking},
     {"text", responses_read_format},
     {"include", responses_read_include},
