@@ -102,3 +102,24 @@ int http_date_parse(struct slice text, int64_t now_ms, int64_t *ret_unix_ms)
     *ret_unix_ms = civil_to_ms(&c);
     return 0;
 }
+
+int64_t http_delay_ms(struct slice text, uint64_t unit_ms)
+{
+    const size_t dot = slice_find(text, '.');
+    uint64_t ms;
+    bool has_rest = false;
+
+    if (scan_u64(slice_of(text.p, dot), 1ull << 40, &ms) != 0 || dot + 1 == text.n) {
+        return -1;
+    }
+    ms *= unit_ms;
+    for (size_t i = dot + 1; i < text.n; i++) {
+        if (text.p[i] < '0' || text.p[i] > '9') {
+            return -1;
+        }
+        unit_ms /= 10;
+        ms += unit_ms * (uint64_t)(text.p[i] - '0');
+        has_rest = has_rest || (unit_ms == 0 && text.p[i] != '0');
+    }
+    return (int64_t)ms + has_rest;
+}

@@ -69,6 +69,26 @@ static yyjson_val *rules_setting(struct litellm *l, struct slice name, const cha
     return v != NULL ? v : litellm_setting(l, key);
 }
 
+/* `prefix` also keeps a session together, so it covers both of LiteLLM's checks. */
+static void rules_sticky(struct litellm *l)
+{
+    yyjson_val *checks = litellm_setting(l, "optional_pre_call_checks"), *check;
+    const char *ours = "";
+    size_t i, n;
+
+    yyjson_arr_foreach(checks, i, n, check)
+    {
+        if (yyjson_equals_str(check, "prompt_caching")) {
+            (void)litellm_take(l, check);
+            ours = "prefix";
+        } else if (yyjson_equals_str(check, "session_affinity")) {
+            (void)litellm_take(l, check);
+            ours = ours[0] != 0 ? ours : "session";
+        }
+    }
+    litellm_put(&l->out, "sticky", slice_str(ours));
+}
+
 static void rules_strategy(struct litellm *l, struct slice name)
 {
     static const char *const strategies[][2] = {{"simple-shuffle", ""},
@@ -90,6 +110,9 @@ static void rules_strategy(struct litellm *l, struct slice name)
         ours = litellm_text(d->params, "order").n > 0 ? "priority" : ours;
     }
     litellm_put(&l->out, "strategy", slice_str(ours));
+    if (ours[0] == 0) {
+        rules_sticky(l);
+    }
 }
 
 /* Nodes of earlier versions count attempts at fallbacks as retries, which LiteLLM does not. */

@@ -46,6 +46,8 @@
 #include "node/endpoints/endpoints.h"
 #include "node/endpoints/jobs/poller.h"
 #include "node/filters/filters.h"
+#include "node/gov/health/health.h"
+#include "node/gov/health/placement.h"
 #include "node/gov/key_labels.h"
 #include "node/gov/lease/survey.h"
 #include "node/gov/permit/permit_store.h"
@@ -140,6 +142,9 @@ static void node_on_called(void *arg, const struct consensus_called *q)
     } else if (q->what == ASK_MASTER_KEY) {
         struct node *n = arg;
         master_key_survey_answer(rotation_master_key(n->rotation), n->consensus, q);
+    } else if (q->what == ASK_PLACEMENTS) {
+        struct node *n = arg;
+        placements_called(gov_health_of(n->gov)->placements, n->consensus, q, loop_now_ms(n->loop));
     } else if (q->what == ASK_CONFIRM) {
         confirmer_called(&((struct node *)arg)->confirmer, q);
     } else if (!item_store_on_called(((struct node *)arg)->items, q) &&

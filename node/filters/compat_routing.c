@@ -120,6 +120,7 @@ static void routing_add(struct req *r, struct compat_options *h, const struct ro
     all->n_groups = group + one.n_groups;
     all->route = all->route != NULL ? all->route : one.route;
     if (first) {
+        all->affinity = one.affinity;
         all->retries_max = one.retries_max;
         all->attempts_max = one.attempts_max;
         all->timeouts = one.timeouts;

@@ -7,6 +7,7 @@
 #include "node/pipeline/attempt/failover.h"
 #include "node/pipeline/attempt/gate.h"
 #include "node/pipeline/attempt/memory.h"
+#include "node/pipeline/attempt/parameters.h"
 #include "node/pipeline/attempt/rate_limit.h"
 #include "node/pipeline/request/borrow.h"
 
@@ -71,6 +72,7 @@ static void pipeline_build_attempt(struct pipeline *p)
     PHASE(p->attempt_steps, target);
     STEP(p->attempt_steps, attempt_prepare_step);
     STEP(p->attempt_steps, attempt_translate_step);
+    STEP(p->attempt_steps, attempt_parameters_step);
     STEP(p->attempt_steps, attempt_memory_step);
     STEP(p->attempt_steps, attempt_yield_step);
     STEP(p->attempt_steps, attempt_credential_step);

@@ -511,7 +511,8 @@ static void health_hear_cell(struct health_policy *p, const struct member *m,
     }
     k->free_ms = c->cool_over ? now_ms + HEALTH_FREE_MS : k->free_ms;
     if (c->cool_over || /* A repeated one says the same as the first. */
-        (c->cool_ms > 0 && now_ms >= k->free_ms && now_ms + c->cool_ms > k->cool_until_ms + 1000)) {
+        (c->cool_ms > 0 && now_ms >= k->free_ms &&
+         now_ms + c->cool_ms > k->cool_until_ms + HEALTH_JITTER_MS)) {
         k->cool_until_ms = c->cool_over ? 0 : now_ms + c->cool_ms;
         cool->cells[cool->n++] = (struct health_cell){
             .cell = c->cell, .cool_ms = c->cool_ms, .cool_over = c->cool_over, .is_news = true};

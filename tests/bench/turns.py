@@ -119,11 +119,12 @@ class Turn:
 
 
 def features(same: str, other: str) -> list[dict[str, Any]]:
-    """The teams `guarded`, `all` and `modest`, and cached routes to the model m of the providers @same and @other."""
+    """The teams `guarded`, `all` and `modest`, and cached and sticky routes to the model m of the providers @same and @other."""
     checks = [{"type": "pii", "action": "redact", "restore": True}, {"type": "secrets", "action": "block"}]
     made: list[tuple[str, str, dict[str, Any]]] = [
         ("route", name, {"targets": [{"provider": provider, "model": "m"}], "cache": {}})
         for name, provider in (("cached", same), ("cached-other", other))]
+    made += [("route", "sticky", {"targets": [{"provider": same, "model": "m"}] * 2, "sticky": "prefix"})]
     # With room for fewer than a thousand turns, the gateway remembers the token count of each one.
     made += [("team", "modest", {}),
              ("budget", "modest", {"match": {"team": "modest"}, "unit": "usd", "limit": 100, "window": {"every": "once"}})]

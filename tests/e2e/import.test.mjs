@@ -225,6 +225,18 @@ test('every value of a configuration is imported or reported', (t) => {
   }
 });
 
+test("LiteLLM's affinity checks make routes sticky", (t) => {
+  const imported = (router) => runImport(t, JSON.stringify({ router_settings: router,
+    model_list: [{ model_name: 'a', litellm_params: { model: 'openai/gpt-4o', api_key: 'k' } }] }));
+  const both = imported({ optional_pre_call_checks: ['prompt_caching', 'session_affinity'] });
+  assert.match(both.spec('route', 'a'), /sticky: prefix/);
+  assert.doesNotMatch(both.err, /optional_pre_call_checks/);
+  assert.match(imported({ optional_pre_call_checks: ['session_affinity'] }).spec('route', 'a'), /sticky: session/);
+  const other = imported({ optional_pre_call_checks: ['prompt_caching'], routing_strategy: 'least-busy' });
+  assert.doesNotMatch(other.spec('route', 'a'), /sticky/);
+  assert.match(other.err, /optional_pre_call_checks/);
+});
+
 test('the imported file can be applied, and Bedrock models are priced', async (t) => {
   const vendor = await provider(t, { '/chat/completions': chat, '/converse': () => ({ output: { message: { role: 'assistant', content: [{ text: 'ok' }] } }, stopReason: 'end_turn', usage: { inputTokens: 1000, outputTokens: 0, totalTokens: 1000 } }) });
   const own = (model, more) => ({ model: `hosted_vllm/${model}`, api_base: `${vendor.url}/v1`, ...more });

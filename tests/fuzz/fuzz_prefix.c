@@ -5,11 +5,27 @@
 
 #include "base/check.h"
 #include "base/json.h"
+#include "node/llm/bound/conversation.h"
 #include "node/llm/bound/count_request.h"
 #include "node/llm/bound/prefix.h"
 #include "tests/unit/node_bound/prefix_kit.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
+
+/* The opening depends neither on the index nor on how many steps are read. */
+static void check_conversation(const struct prefix_request *q, struct slice text)
+{
+    struct conversation all, first;
+
+    conversation_read(&(struct conversation_request){q->dialect, q->body, q->key, SLICE(""),
+                                                     CONVERSATION_STEPS_MAX},
+                      &all);
+    conversation_read(
+        &(struct conversation_request){q->dialect, body_of_text(text), q->key, SLICE(""), 1},
+        &first);
+    ASSERT(all.n <= CONVERSATION_STEPS_MAX && first.n == (all.n > 0));
+    ASSERT(all.steps[0] == first.steps[0]);
+}
 
 static void check(struct prefix_request q, struct slice body)
 {
@@ -50,6 +66,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
         if (chat_scan_feed(s, text.p, n) == 0 && chat_scan_end(s, &q.facts) == 0) {
             q.body = chat_body(s, &body);
             check(q, text);
+            check_conversation(&q, text);
         }
         chat_scan_free(s);
     }

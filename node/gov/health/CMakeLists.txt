@@ -2,4 +2,6 @@ q_library(node_gov_health
   SOURCES distance.c
           health.c
           health_manager.c
+          placement.c
+          placement_sender.c
   LINKS base base_net raft_core)

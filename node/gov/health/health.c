@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "node/gov/health/placement.h"
 
 #define HEALTH_OWN_US 2000000 /* An older latency of our own gives way to that of others. */
 
@@ -13,6 +14,7 @@ struct health *health_new(void)
     struct health *h = mem_zalloc(sizeof *h);
 
     static_assert(HEALTH_SLOTS >= 2 * HEALTH_CELLS_MAX, "a search ends");
+    h->placements = placements_new();
     return h;
 }
 
@@ -21,6 +23,7 @@ void health_free(struct health *h)
     for (size_t i = 0; i < HEALTH_SLOTS; i++) {
         mem_free(atomic_load(&h->slots[i]));
     }
+    placements_free(h->placements);
     mem_free(h);
 }
 
@@ -59,11 +62,11 @@ struct health_record *health_find_cell(struct health *h, struct slice cell, bool
     return make ? health_make(h, at, cell) : NULL;
 }
 
-struct health_record *health_find(struct health *h, struct slice provider, struct slice model,
-                                  bool make)
+struct health_record *health_find_variant(struct health *h, struct slice provider,
+                                          struct slice model, struct slice variant, bool make)
 {
     char cell[NAME_BYTES_MAX];
-    size_t n = provider.n + 1 + model.n;
+    size_t n = provider.n + 1 + model.n + variant.n;
 
     if (n > sizeof cell || (!make && atomic_load_explicit(&h->n, memory_order_relaxed) == 0)) {
         return NULL;
@@ -71,7 +74,16 @@ struct health_record *health_find(struct health *h, struct slice provider, struc
     memcpy(cell, provider.p, provider.n);
     cell[provider.n] = '/';
     memcpy(cell + provider.n + 1, model.p, model.n);
+    if (variant.n > 0) {
+        memcpy(cell + n - variant.n, variant.p, variant.n);
+    }
     return health_find_cell(h, slice_of(cell, n), make);
+}
+
+struct health_record *health_find(struct health *h, struct slice provider, struct slice model,
+                                  bool make)
+{
+    return health_find_variant(h, provider, model, SLICE(""), make);
 }
 
 bool health_has_room(const struct health *h)
@@ -238,6 +250,7 @@ void health_cool_over(struct health_record *r, uint64_t now_us)
 {
     atomic_store(&r->free_us, now_us + HEALTH_FREE_MS * 1000);
     atomic_store(&r->cool_until_us, 0);
+    atomic_store(&r->own_cool_us, 0);
 }
 
 void health_cool(struct health_record *r, uint64_t token, uint64_t ms, uint64_t now_us)
@@ -255,6 +268,7 @@ void health_cool(struct health_record *r, uint64_t token, uint64_t ms, uint64_t 
         atomic_store(&r->feel_us, now_us + HEALTH_FEEL_US);
         atomic_store(&r->news, true);
     }
+    atomic_store(&r->own_cool_us, until_us);
     atomic_store(&r->cool_until_us, until_us);
 }
 

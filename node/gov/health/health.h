@@ -36,25 +36,26 @@ struct health_record {
     _Atomic uint32_t row, trips;             /* Failures in a row; times tripped here. */
     _Atomic uint64_t ill_until_us, trial_us; /* Tripped here; the next trial. */
     _Atomic uint64_t cool_until_us, feel_us; /* The same for "too many requests". */
-    _Atomic uint64_t free_us;                /* A pause was over too soon: see health_cool(). */
-    _Atomic uint32_t busy;                   /* "Too many requests" in a row. */
-    _Atomic bool cool_over;                  /* To be told: it takes requests again. */
-    _Atomic bool news;                       /* The leader should hear of it at once. */
-    _Atomic bool unpriced;                   /* The log knows that the model has no price. */
-    _Atomic int32_t open;                    /* Requests that wait for it, or read its answer. */
-    _Atomic uint32_t first_us, token_us;     /* Until its first words, and for each; of late. */
-    _Atomic uint64_t heard_us;               /* When that was. */
-    _Atomic bool ranked;                     /* A route goes by them: they are shared. */
-    _Atomic bool down;                       /* Its provider fails active checks. */
-    _Atomic int gate;                        /* enum health_gate */
-    _Atomic uint64_t ramp_us;                /* RAMP: since when. */
-    _Atomic uint64_t token;                  /* A probe that this node may send. */
-    _Atomic uint64_t told;                   /* How one went: token * 2 + good. */
-    _Atomic uint32_t all_good, all_bad;      /* Of all nodes, in ten seconds, */
-    _Atomic uint64_t all_us;                 /* as the leader said then. */
-    _Atomic uint64_t token_seen;             /* The last one; 0 when it is not ours any more. */
-    uint64_t shared_us;                      /* heard_us when the leader was told. Thread: raft. */
-    bool was_busy;                           /* When it tripped here. Thread: raft. */
+    _Atomic uint64_t own_cool_us;        /* The end of the pause that this node was told itself. */
+    _Atomic uint64_t free_us;            /* A pause was over too soon: see health_cool(). */
+    _Atomic uint32_t busy;               /* "Too many requests" in a row. */
+    _Atomic bool cool_over;              /* To be told: it takes requests again. */
+    _Atomic bool news;                   /* The leader should hear of it at once. */
+    _Atomic bool unpriced;               /* The log knows that the model has no price. */
+    _Atomic int32_t open;                /* Requests that wait for it, or read its answer. */
+    _Atomic uint32_t first_us, token_us; /* Until its first words, and for each; of late. */
+    _Atomic uint64_t heard_us;           /* When that was. */
+    _Atomic bool ranked;                 /* A route goes by them: they are shared. */
+    _Atomic bool down;                   /* Its provider fails active checks. */
+    _Atomic int gate;                    /* enum health_gate */
+    _Atomic uint64_t ramp_us;            /* RAMP: since when. */
+    _Atomic uint64_t token;              /* A probe that this node may send. */
+    _Atomic uint64_t told;               /* How one went: token * 2 + good. */
+    _Atomic uint32_t all_good, all_bad;  /* Of all nodes, in ten seconds, */
+    _Atomic uint64_t all_us;             /* as the leader said then. */
+    _Atomic uint64_t token_seen;         /* The last one; 0 when it is not ours any more. */
+    uint64_t shared_us;                  /* heard_us when the leader was told. Thread: raft. */
+    bool was_busy;                       /* When it tripped here. Thread: raft. */
     /* Active checks, in a provider's own record, whose name has no model. */
     struct {
         _Atomic uint64_t offer_us; /* Until then this node can run them, */
@@ -77,6 +78,9 @@ void health_free(struct health *h);
 /* NULL: nothing is known of it. @make: then it is made, if there is room. */
 struct health_record *health_find(struct health *h, struct slice provider, struct slice model,
                                   bool make);
+/* The same for a target that sets request fields. @variant follows the model in the name. */
+struct health_record *health_find_variant(struct health *h, struct slice provider,
+                                          struct slice model, struct slice variant, bool make);
 struct health_record *health_find_cell(struct health *h, struct slice cell, bool make);
 /* For one that the configuration does not name. */
 bool health_has_room(const struct health *h);

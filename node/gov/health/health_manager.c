@@ -9,6 +9,8 @@
 #include "base/mem.h"
 #include "base/metrics.h"
 #include "base/plant.h"
+#include "node/gov/health/placement.h"
+#include "raft/policy/health_policy.h"
 
 #define HEALTH_TICK_MS 1000
 #define HEALTH_SOON_MS 5
@@ -68,17 +70,18 @@ static void health_say_more(struct health_record *r, uint64_t now_us, struct hea
 static bool health_say(const struct health_manager *m, struct health_record *r, uint64_t now_us,
                        struct health_cell *ret)
 {
-    uint64_t cool_us = atomic_load(&r->cool_until_us), told = health_probed(m, r);
+    /* A pause that was only heard of is not repeated, because each echo would prolong it. */
+    uint64_t cool_us = atomic_load(&r->own_cool_us), told = health_probed(m, r);
 
-    *ret = (struct health_cell){.cell = slice_of(r->name, r->name_n),
-                                .good = health_take(&r->good),
-                                .bad = health_take(&r->bad),
-                                .wanted = health_take(&r->wanted),
-                                .cool_ms =
-                                    cool_us > now_us ? (uint32_t)((cool_us - now_us) / 1000) : 0,
-                                .cool_over = atomic_exchange(&r->cool_over, false),
-                                .token = told / 2,
-                                .token_good = told % 2 == 1};
+    *ret = (struct health_cell){
+        .cell = slice_of(r->name, r->name_n),
+        .good = health_take(&r->good),
+        .bad = health_take(&r->bad),
+        .wanted = health_take(&r->wanted),
+        .cool_ms = cool_us > now_us ? (uint32_t)((cool_us - now_us + 999) / 1000) : 0,
+        .cool_over = atomic_exchange(&r->cool_over, false),
+        .token = told / 2,
+        .token_good = told % 2 == 1};
     health_say_more(r, now_us, ret);
     return ret->good > 0 || ret->bad > 0 || ret->wanted > 0 || ret->cool_ms > 0 || ret->cool_over ||
            ret->token != 0 || ret->first_us > 0 || ret->checks;
@@ -135,6 +138,7 @@ static void health_on_timer(struct timer *t)
 
 void health_manager_soon(struct health_manager *m)
 {
+    placement_sender_wake(m->sender, m->consensus);
     if (m->timer.at_ms > loop_now_ms(m->loop) + HEALTH_SOON_MS) {
         timer_start(&m->timer, HEALTH_SOON_MS);
     }
@@ -168,7 +172,7 @@ void health_manager_hear(struct health_manager *m, const struct health_report *r
         if (c->cool_over) {
             health_cool_over(r, now_us);
         } else if (c->cool_ms > 0 && now_us >= atomic_load(&r->free_us) &&
-                   until_us > atomic_load(&r->cool_until_us) + 1000000) {
+                   until_us > atomic_load(&r->cool_until_us) + HEALTH_JITTER_MS * 1000) {
             atomic_store(&r->cool_until_us, until_us); /* Not news: it came from there. */
         }
         if (!c->is_news) {
@@ -240,6 +244,7 @@ void health_manager_init(struct health_manager *m, struct loop *l, const char *n
 {
     *m = (struct health_manager){.loop = l, .name = name, .health = health_new()};
     m->meter = distance_meter_new(l, &m->health->distances);
+    m->sender = placement_sender_new(l, m->health->placements);
     timer_init(&m->timer, l, health_on_timer);
     timer_start(&m->timer, HEALTH_TICK_MS);
 }
@@ -247,6 +252,7 @@ void health_manager_init(struct health_manager *m, struct loop *l, const char *n
 void health_manager_deinit(struct health_manager *m)
 {
     timer_stop(&m->timer);
+    placement_sender_free(m->sender);
     distance_meter_free(m->meter);
     health_free(m->health);
 }

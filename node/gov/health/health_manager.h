@@ -13,6 +13,7 @@ struct health_manager {
     struct consensus *consensus; /* NULL: not yet. */
     struct health *health;       /* The records. */
     struct distance_meter *meter;
+    struct placement_sender *sender;
     struct timer timer;
     uint64_t version;  /* Of the breakers, when they were last looked at. */
     int64_t gauges[3]; /* As they were last told. */

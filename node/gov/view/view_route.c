@@ -47,6 +47,9 @@ static void view_link_target(struct view_routes *b, struct view_route *r,
 
     t->spec = spec;
     t->hash = slice_hash(spec->route, slice_hash(spec->model, slice_hash(spec->provider, 0)));
+    if (spec->variant.n > 0) {
+        t->hash = slice_hash(spec->variant, t->hash);
+    }
     t->zone = view_zone(b, &spec->when);
     if (spec->route.n > 0) {
         t->route = strmap_get(&b->table->map, spec->route);

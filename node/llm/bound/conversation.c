@@ -11,20 +11,28 @@
 #define CONVERSATION_VALUES_MAX    1024
 #define CONVERSATION_DEPTH_MAX     6
 
-enum conversation_role { CONVERSATION_SYSTEM, CONVERSATION_USER, CONVERSATION_REPLY };
+enum conversation_role {
+    CONVERSATION_SYSTEM,
+    CONVERSATION_USER,
+    CONVERSATION_REPLY,
+    CONVERSATION_TOOL
+};
 
 struct conversation_reader {
     const struct conversation_request *q;
     struct conversation *out;
     size_t text_bytes, values; /* How much has been read. */
     size_t n;                  /* The bytes of the unfinished step. */
+    bool is_within_turn;       /* The latest step has ended by its size. */
+    /* Nothing is read from the first tool result on: they are long, and agents clear old ones. */
+    bool has_tool_result;
     char step[CONVERSATION_STEP_BYTES];
 };
 
 static bool conversation_wants_text(const struct conversation_reader *r)
 {
     return r->out->n < r->q->steps_max && r->text_bytes < CONVERSATION_TEXT_BYTES &&
-           r->values < CONVERSATION_VALUES_MAX;
+           r->values < CONVERSATION_VALUES_MAX && !r->has_tool_result;
 }
 
 static void conversation_end_step(struct conversation_reader *r)
@@ -58,6 +66,7 @@ static bool conversation_add_text(void *reader, struct slice text)
         text = slice_of(text.p + n, text.n - n);
         if (n == room) {
             conversation_end_step(r);
+            r->is_within_turn = true;
         }
     }
     return conversation_wants_text(r);
@@ -70,6 +79,12 @@ static bool conversation_is_framing(struct slice key)
            slice_eq(key, SLICE("id")) || slice_eq(key, SLICE("status")) ||
            slice_eq(key, SLICE("cache_control")) || slice_eq(key, SLICE("cachePoint")) ||
            slice_eq(key, SLICE("prompt_cache_breakpoint"));
+}
+
+static bool conversation_is_tool_result(struct slice key)
+{
+    return slice_eq(key, SLICE("tool_use_id")) || slice_eq(key, SLICE("toolResult")) ||
+           slice_eq(key, SLICE("functionResponse")) || slice_eq(key, SLICE("function_response"));
 }
 
 static void conversation_add_value(struct conversation_reader *r, struct body v, unsigned depth)
@@ -85,7 +100,10 @@ static void conversation_add_value(struct conversation_reader *r, struct body v,
     }
     body_iter_init(&it, v);
     while (depth < CONVERSATION_DEPTH_MAX && conversation_wants_text(r) && body_next(&it)) {
-        if (!conversation_is_framing(it.key)) {
+        if (r->out->has_replies && conversation_is_tool_result(it.key)) {
+            r->has_tool_result = true;
+            r->n = 0;
+        } else if (!conversation_is_framing(it.key)) {
             conversation_add_value(r, it.value, depth + 1);
         }
     }
@@ -95,11 +113,15 @@ static enum conversation_role conversation_role_of(enum dialect d, struct body m
 {
     const struct body role = body_member(message, SLICE("role"));
 
-    if (!body_is_given(role)) { /* In the Responses API, that is a tool call or its result. */
-        return d == DIALECT_RESPONSES ? CONVERSATION_REPLY : CONVERSATION_USER;
+    if (!body_is_given(role) && d == DIALECT_RESPONSES) {
+        return body_is_given(body_member(message, SLICE("call_id"))) ? CONVERSATION_TOOL
+                                                                     : CONVERSATION_REPLY;
     }
-    if (body_is(role, SLICE("user"))) {
+    if (!body_is_given(role) || body_is(role, SLICE("user"))) {
         return CONVERSATION_USER;
+    }
+    if (body_is(role, SLICE("tool"))) {
+        return CONVERSATION_TOOL;
     }
     return body_is(role, SLICE("system")) || body_is(role, SLICE("developer")) ? CONVERSATION_SYSTEM
                                                                                : CONVERSATION_REPLY;
@@ -117,9 +139,11 @@ static void conversation_add_messages(struct conversation_reader *r, struct body
         const struct body message = body_head(it.value, CONVERSATION_MESSAGE_BYTES);
         const enum conversation_role role = conversation_role_of(r->q->dialect, message);
         bytes += body_size(message);
-        if (role == CONVERSATION_REPLY) {
+        if (role == CONVERSATION_REPLY || role == CONVERSATION_TOOL) {
             conversation_end_step(r);
+            r->is_within_turn = false;
             c->has_replies = c->n > 0;
+            r->has_tool_result = c->has_replies && role == CONVERSATION_TOOL;
         } else if (role == CONVERSATION_USER) {
             conversation_add_value(r, message, 0);
         }
@@ -136,6 +160,7 @@ void conversation_read(const struct conversation_request *q, struct conversation
     r.q = q;
     r.out = ret;
     r.text_bytes = r.values = r.n = 0;
+    r.is_within_turn = r.has_tool_result = false;
     if (body_type(turns) == BODY_ARRAY) {
         conversation_add_messages(&r, turns);
     } else {
@@ -144,5 +169,6 @@ void conversation_read(const struct conversation_request *q, struct conversation
         }
         conversation_add_value(&r, body_head(turns, CONVERSATION_MESSAGE_BYTES), 0);
     }
+    ret->ends_within_turn = r.is_within_turn && r.n > 0;
     conversation_end_step(&r);
 }

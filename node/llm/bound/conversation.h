@@ -20,6 +20,7 @@ struct conversation {
     struct sip_id opening; /* Of the first step. It reveals nothing to those without the key. */
     uint64_t steps[CONVERSATION_STEPS_MAX]; /* Each is a hash of all text up to its end. */
     bool has_replies;                       /* A reply follows the opening. */
+    bool ends_within_turn; /* The last step is the unfinished rest of a long turn. */
 };
 
 struct conversation_request {

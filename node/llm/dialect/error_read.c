@@ -6,6 +6,7 @@
 #include "base/body/body.h"
 #include "base/body/plain.h"
 #include "base/check.h"
+#include "base/http/date.h"
 #include "base/json.h"
 #include "base/mem.h"
 
@@ -153,20 +154,19 @@ static struct slice error_message(yyjson_val *v, unsigned depth)
 }
 
 /* Reads {"@type": "...RetryInfo", "retryDelay": "26.2s"} and rounds up. */
-static int64_t error_retry_delay_s(yyjson_val *error)
+static int64_t error_retry_delay_ms(yyjson_val *error)
 {
     yyjson_val *detail;
     size_t i, n;
 
     yyjson_arr_foreach(yyjson_obj_get(error, "details"), i, n, detail)
     {
-        struct slice delay = json_slice(yyjson_obj_get(detail, "retryDelay"));
-        size_t dot = slice_find(delay, '.');
-        uint64_t s;
-        if (slice_ends(delay, SLICE("s")) &&
-            scan_u64(slice_of(delay.p, dot < delay.n ? dot : delay.n - 1), 1ull << 40, &s) == 0) {
-            s += dot < delay.n;
-            return s < RETRY_DELAY_MAX_S ? (int64_t)s : RETRY_DELAY_MAX_S;
+        const struct slice delay = json_slice(yyjson_obj_get(detail, "retryDelay"));
+        const int64_t ms = slice_ends(delay, SLICE("s"))
+                               ? http_delay_ms(slice_of(delay.p, delay.n - 1), 1000)
+                               : -1;
+        if (ms >= 0) {
+            return ms < RETRY_DELAY_MAX_S * 1000 ? ms : RETRY_DELAY_MAX_S * 1000;
         }
     }
     return -1;
@@ -212,7 +212,7 @@ void error_read(struct arena *a, struct slice body, struct slice event, struct e
         .cause = error_cause_of_type(error, event),
         .message = arena_slice(a, error_message(error, 0)),
         .policy_code = yyjson_equals_str(yyjson_obj_get(error, "code"), "content_policy_violation"),
-        .retry_after_s = error_retry_delay_s(error)};
+        .retry_after_ms = error_retry_delay_ms(error)};
     yyjson_doc_free(doc);
     if (ret->cause == ERROR_OTHER) { /* JSON may escape the wording, so both are searched. */
         ret->cause = error_is_too_long(body) || error_is_too_long(ret->message) ? ERROR_TOO_LONG

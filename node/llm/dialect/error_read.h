@@ -18,9 +18,9 @@ enum error_cause {
 
 struct error_report {
     enum error_cause cause;
-    struct slice message;  /* The provider's own text, or empty. */
-    bool policy_code;      /* The provider's code is `content_policy_violation`. */
-    int64_t retry_after_s; /* The delay that Google names in the body, or -1. */
+    struct slice message;   /* The provider's own text, or empty. */
+    bool policy_code;       /* The provider's code is `content_policy_violation`. */
+    int64_t retry_after_ms; /* The delay that Google names in the body, or -1. */
 };
 
 /* @body is an error response, an error event or its `error` member. @event is the event's name,

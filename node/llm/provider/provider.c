@@ -283,23 +283,23 @@ enum provider_verdict provider_classify(const struct provider *p, int status,
     return status < 500 ? PROVIDER_CLIENT_ERROR : PROVIDER_FAILED;
 }
 
-static int64_t provider_clamp_s(int64_t s)
+static int64_t provider_clamp_ms(int64_t ms)
 {
-    return s < 0 ? 0 : s > RETRY_AFTER_MAX_S ? RETRY_AFTER_MAX_S : s;
+    if (ms < 0) {
+        return 0;
+    }
+    return ms < RETRY_AFTER_MAX_S * 1000 ? ms : RETRY_AFTER_MAX_S * 1000;
 }
 
-int64_t provider_retry_after_s(const struct headers *h, int64_t now_ms)
+int64_t provider_retry_after_ms(const struct headers *h, int64_t now_ms)
 {
-    struct slice ms = slice_trim(headers_get(h, "retry-after-ms"));
     struct slice s = slice_trim(headers_get(h, "retry-after"));
+    int64_t ms = http_delay_ms(slice_trim(headers_get(h, "retry-after-ms")), 1);
     int64_t at_ms, base_ms;
-    uint64_t v;
 
-    if (scan_u64(ms, 1ull << 40, &v) == 0) {
-        return provider_clamp_s((int64_t)((v + 999) / 1000));
-    }
-    if (scan_u64(s, 1ull << 40, &v) == 0) {
-        return provider_clamp_s((int64_t)v);
+    ms = ms >= 0 ? ms : http_delay_ms(s, 1000);
+    if (ms >= 0) {
+        return provider_clamp_ms(ms);
     }
     if (http_date_parse(s, now_ms, &at_ms) != 0) {
         return -1;
@@ -307,5 +307,5 @@ int64_t provider_retry_after_s(const struct headers *h, int64_t now_ms)
     if (http_date_parse(slice_trim(headers_get(h, "date")), now_ms, &base_ms) != 0) {
         base_ms = now_ms;
     }
-    return provider_clamp_s((at_ms - base_ms + 999) / 1000);
+    return provider_clamp_ms(at_ms - base_ms);
 }

@@ -67,9 +67,9 @@ struct provider_limit {
 #define PROVIDER_LIMITS_MAX 4
 /* Gives how many; those whose window cannot be told are left out. */
 size_t provider_limits(const struct headers *h, struct provider_limit *out);
-/* Seconds to wait from retry-after / retry-after-ms / x-ratelimit-reset; -1 none. Clamped to
+/* Milliseconds to wait, from retry-after-ms or retry-after; -1 none. Clamped to
  * 0..300. @now_ms for HTTP dates when the answer has no Date. */
-int64_t provider_retry_after_s(const struct headers *h, int64_t now_ms);
+int64_t provider_retry_after_ms(const struct headers *h, int64_t now_ms);
 /* Response headers that may go back to the client: no set-cookie, no upstream rate headers, no
  * hop-by-hop, no framing, nothing that holds @secret (our credential); request ids become
  * x-quorate-upstream-request-id. Appended to @out, which borrows them from @upstream. */

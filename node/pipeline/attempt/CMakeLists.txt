@@ -1,5 +1,6 @@
 q_library(node_attempt
   SOURCES
+    affinity.c
     attempt.c
     bound.c
     bound_terms.c
@@ -18,6 +19,7 @@ q_library(node_attempt
     margin.c
     memory.c
     meter.c
+    parameters.c
     price.c
     rate_limit.c
     reasoning.c
@@ -38,4 +40,4 @@ q_library(node_attempt
     upstream_platform.c
     upstream_wait.c
   LINKS base base_spec base_net base_http node_http_server node_http_client node_bound node_dialect node_fields node_translate node_provider
-        node_credentials node_gov node_routing node_recent node_request node_call)
+        node_credentials node_gov node_prompts node_routing node_recent node_request node_call)

@@ -4,23 +4,42 @@
 
 #include "base/check.h"
 #include "base/http/date.h"
-#include "node/pipeline/attempt/attempt.h"
+#include "node/pipeline/attempt/affinity.h"
 
-#define TOKEN_WAIT_MS           5000 /* For the first token of a new credential. */
-#define TOKEN_POLL_MS           20
-#define RATE_LIMITED_COOLDOWN_S 5 /* For a 429 without Retry-After. */
-#define CLOCK_SKEW_MS           120000
+#define TOKEN_WAIT_MS            5000 /* For the first token of a new credential. */
+#define TOKEN_POLL_MS            20
+#define RATE_LIMITED_COOLDOWN_MS 5000 /* For a 429 without Retry-After. */
+#define CLOCK_SKEW_MS            120000
+
+/* Returns the position from which to search for a usable credential. */
+static size_t credential_first(struct attempt *a, uint64_t now_us)
+{
+    const struct view_provider *p = a->candidate.provider;
+    uint32_t excluded = a->credential.tried;
+    int best;
+
+    if (a->credential.tried == 0 && a->credential.issuer >= 0) {
+        return (size_t)a->credential.issuer;
+    }
+    /* Stored objects stay in one account for as long as it works, so that lists are complete. */
+    if (attempt_is_free(a) || a->call->first_account) {
+        return 0;
+    }
+    for (size_t i = 0; i < p->n_passes; i++) {
+        if (p->passes[i]->broken != NULL || credential_in_cooldown(p->passes[i], now_us)) {
+            excluded |= 1u << i;
+        }
+    }
+    best = attempt_affinity_credential(a, excluded);
+    return best >= 0 ? (size_t)best : a->worker->credential_turn++;
+}
 
 static void credential_pick(struct attempt *a)
 {
     const struct view_provider *p = a->candidate.provider;
     uint64_t now_us = loop_now_us(a->worker->loop);
-    /* Stored objects stay in one account for as long as it works, so that lists are complete. */
-    size_t from = attempt_is_free(a) || a->call->first_account ? 0 : a->worker->credential_turn++,
-           best = p->n_passes;
-    int issuer = a->credential.tried == 0 ? a->credential.issuer : -1;
+    size_t from = credential_first(a, now_us), best = p->n_passes;
 
-    from = issuer >= 0 ? (size_t)issuer : from;
     a->credential.current = NULL;
     /* Other credentials may not see it. */
     if (a->call->object != NULL && a->credential.tried == 0) {
@@ -159,6 +178,9 @@ void attempt_credential_on_head(struct attempt *a)
     if (a->upstream.verdict != PROVIDER_OK) {
         return;
     }
+    if (a->call != NULL && (a->call->plan.affinity.key | a->call->plan.affinity.sticky) != 0) {
+        attempt_affinity_remember(a);
+    }
     if (a->credential.suspect != NULL) {
         credential_reject(a->credential.suspect, 403, loop_now_us(a->worker->loop),
                           CREDENTIAL_COOLDOWN_US);
@@ -192,7 +214,7 @@ static bool credential_fix_skew(struct attempt *a)
 
 static void credential_on_rejected(struct attempt *a)
 {
-    int64_t s = provider_retry_after_s(&a->upstream.headers, loop_wall_ms(a->worker->loop));
+    int64_t ms = provider_retry_after_ms(&a->upstream.headers, loop_wall_ms(a->worker->loop));
     uint64_t cooldown_us = CREDENTIAL_COOLDOWN_US;
 
     if (credential_needs_refresh(a->credential.current) &&
@@ -204,7 +226,10 @@ static void credential_on_rejected(struct attempt *a)
         return;
     }
     if (a->upstream.verdict == PROVIDER_RATE_LIMITED) {
-        cooldown_us = (uint64_t)(s > 0 ? s : RATE_LIMITED_COOLDOWN_S) * 1000000;
+        if (route_variant_of(&a->candidate).n > 0) {
+            return; /* One service tier may be full while the account serves the others. */
+        }
+        cooldown_us = (uint64_t)(ms > 0 ? ms : RATE_LIMITED_COOLDOWN_MS) * 1000;
     }
     credential_reject(a->credential.current, a->upstream.status, loop_now_us(a->worker->loop),
                       cooldown_us);

@@ -1,6 +1,6 @@
 /* The provider credential that an attempt uses.
  *
- * Requests rotate through a provider's credentials. One that gets a 401, is out of credit or is
+ * Requests rotate through a provider's credentials, but a conversation keeps the one that holds its prompt cache. One that gets a 401, is out of credit or is
  * rate limited cools down while the others serve. A 403 is blamed on the credential only if another
  * one then succeeds. Until the client has seen anything, the same attempt retries with the next
  * credential.
@@ -20,6 +20,7 @@ struct attempt_secret {
     struct credential *suspect; /* It got a 403, which may have been about the request instead. */
     uint32_t tried;             /* One bit for each of the provider's credentials. */
     int issuer;        /* The result of attempt_reasoning_credential(), for the first pick. */
+    uint64_t moved;    /* The account to which the conversation has moved, or 0; see affinity.c. */
     bool signed_again; /* The request was signed again using the provider's clock. */
     uint64_t until_ms; /* When to stop waiting for a token. */
     struct timer timer;

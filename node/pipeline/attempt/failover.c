@@ -31,7 +31,10 @@ static struct failover_tally failover_tally(const struct route_plan *p, const st
         if (was->standing == CANDIDATE_TRIED && was != without) {
             t.all++;
             t.in_group += was->group == c->group;
-            t.same_provider = t.same_provider || was->provider == c->provider;
+            /* Another service tier has capacity of its own. */
+            t.same_provider =
+                t.same_provider || (was->provider == c->provider &&
+                                    slice_eq(route_variant_of(was), route_variant_of(c)));
         }
     }
     return t;

@@ -49,6 +49,8 @@ static struct chat_scan *translate_begin_scan(struct attempt *a)
     if (a->api->output == CALL_OUTPUT_EMBEDDINGS ||
         (a->api->output == CALL_OUTPUT_TOKEN_COUNT && a->provider->target != NULL)) {
         chat_scan_plain(scan);
+    } else if (a->api->input == CALL_INPUT_PROMPT && a->dialect == a->req->dialect) {
+        chat_scan_legacy(scan);
     }
     return scan;
 }

@@ -45,9 +45,11 @@ static void attempt_keep_error(struct attempt *a, const struct error_report *rep
     }
     e->message = attempt_shorten(e->message, MESSAGE_BYTES_MAX);
     /* Google names the delay only in the body. */
-    if (e->retry_after_s >= 0 && !headers_has(&a->upstream.headers, "retry-after")) {
+    if (e->retry_after_ms >= 0 && !headers_has(&a->upstream.headers, "retry-after")) {
+        const uint64_t ms = (uint64_t)e->retry_after_ms;
         headers_add_str(&a->upstream.headers, "retry-after",
-                        arena_u64(&a->arena, (uint64_t)e->retry_after_s));
+                        arena_u64(&a->arena, (ms + 999) / 1000));
+        headers_add_str(&a->upstream.headers, "retry-after-ms", arena_u64(&a->arena, ms));
     }
 }
 
@@ -81,7 +83,7 @@ struct slice attempt_read_error(struct attempt *a)
                    : *verdict == PROVIDER_RATE_LIMITED ? ERROR_RATE_LIMITED
                                                        : ERROR_OTHER;
     if (*verdict != PROVIDER_RATE_LIMITED) {
-        report.retry_after_s = -1;
+        report.retry_after_ms = -1;
     }
     attempt_keep_error(a, &report);
     return body;
@@ -260,7 +262,7 @@ static void attempt_request_error(struct attempt *a, const char *why)
 
 static void attempt_rate_limit_error(struct attempt *a)
 {
-    int64_t s = provider_retry_after_s(&a->upstream.headers, loop_wall_ms(a->worker->loop));
+    int64_t ms = provider_retry_after_ms(&a->upstream.headers, loop_wall_ms(a->worker->loop));
 
     if (a->req == NULL) {
         return;
@@ -271,7 +273,10 @@ static void attempt_rate_limit_error(struct attempt *a)
     a->call->last_error.message =
         arena_printf(a->req->arena, "The provider %.*s failed: it is rate limited%s.",
                      SLICE_FMT(a->candidate.provider->name), attempt_quote(a, MESSAGE_BYTES_MAX));
-    a->call->last_error.retry_after_s = s >= 0 ? s : 1;
+    a->call->last_error.retry_after_s = ms >= 0 ? (ms + 999) / 1000 : 1;
+    if (ms > 0 && (a->call->retry_after_ms == 0 || ms < a->call->retry_after_ms)) {
+        a->call->retry_after_ms = ms;
+    }
     a->call->last_error.should_retry = 1;
 }
 

@@ -22,9 +22,10 @@ static struct health_record *attempt_health_record(struct attempt *a)
     if (c->provider->spec.dialect == SPEC_DIALECT_SIM) {
         return NULL;
     }
-    if (c->health == NULL) {
-        c->health = health_find(h, c->provider->name, c->model,
-                                attempt_is_configured(a) || health_has_room(h));
+    /* The target of a pattern lives only as long as the request. */
+    if (c->health == NULL && (a->req != NULL || c->target == NULL)) {
+        c->health = health_find_variant(h, c->provider->name, c->model, route_variant_of(c),
+                                        attempt_is_configured(a) || health_has_room(h));
     }
     return c->health;
 }
@@ -64,7 +65,7 @@ void attempt_health_failure(struct attempt *a)
 
 void attempt_health_error(struct attempt *a)
 {
-    int64_t s = provider_retry_after_s(&a->upstream.headers, loop_wall_ms(a->worker->loop));
+    int64_t ms = provider_retry_after_ms(&a->upstream.headers, loop_wall_ms(a->worker->loop));
     struct health_record *r;
 
     if (a->byok && a->upstream.status > 0 && a->upstream.status < 500) {
@@ -81,9 +82,9 @@ void attempt_health_error(struct attempt *a)
     case PROVIDER_AUTH:
         break;
     case PROVIDER_RATE_LIMITED:
-        r = s > 0 ? attempt_health_record(a) : NULL;
+        r = ms > 0 ? attempt_health_record(a) : NULL;
         if (r != NULL) {
-            health_cool(r, a->candidate.token, (uint64_t)s * 1000, loop_now_us(a->worker->loop));
+            health_cool(r, a->candidate.token, (uint64_t)ms, loop_now_us(a->worker->loop));
             attempt_health_reported(a);
             return;
         }

@@ -61,6 +61,7 @@ struct call {
     struct req_error last_error;    /* Why the latest attempt failed. */
     struct req_error earlier_error; /* The latest error before that one from a usable target. */
     int64_t retry_after_min_s;      /* The shortest Retry-After of all attempts; -1 if none. */
+    int64_t retry_after_ms;         /* The shortest pause that a provider has named; 0 if none. */
 
     struct call_keepalive keepalive;
 };
@@ -169,6 +170,8 @@ extern const struct req_step call_route_step;
 /* Identifies the conversation, with at least its first step. The request is read when this is first
  * called, so call it only if the result is needed. */
 const struct conversation *call_conversation(struct call *call);
+/* Completes call->plan.affinity, if routing has not needed it. */
+void call_identify(struct call *call);
 /* Makes @c the only candidate. */
 void call_pin_target(struct call *call, struct candidate c);
 

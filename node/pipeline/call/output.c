@@ -11,6 +11,14 @@ void call_headers(struct req *r, struct headers *h)
     if (call->route_trace != NULL) {
         headers_add_static(h, SLICE("x-quorate-route-trace"), slice_str(call->route_trace));
     }
+    /* The SDKs prefer this to Retry-After, which is the same time rounded up. */
+    if (call->retry_after_ms > 0 && r->error.http == 429 &&
+        strcmp(r->error.code, "upstream_rate_limited") == 0 &&
+        r->error.retry_after_s == (call->retry_after_ms + 999) / 1000 &&
+        r->error.retry_after_s <= RETRY_AFTER_S_MAX) {
+        headers_set(h, "retry-after-ms",
+                    slice_str(arena_u64(r->arena, (uint64_t)call->retry_after_ms)));
+    }
 }
 
 struct slice call_stream_type(const struct call *call)

@@ -12,11 +12,15 @@ void call_pin_target(struct call *call, struct candidate c)
         .candidates = arena_dup(call->req->arena, &c, sizeof c), .n = 1, .n_all = 1};
 }
 
-static const struct conversation *route_read_conversation(struct call *call, size_t steps_max)
+static const struct conversation *route_read_conversation(void *arg, size_t steps_max)
 {
+    struct call *call = arg;
     struct req *r = call->req;
     uint8_t key[32];
 
+    if (call->conversation != NULL && steps_max == 1) {
+        return call->conversation;
+    }
     view_mark_key(r->view, r->caller.key, key);
     call->conversation = arena_zalloc(r->arena, sizeof *call->conversation);
     if (call_has_prompt(call)) {
@@ -32,7 +36,22 @@ static const struct conversation *route_read_conversation(struct call *call, siz
 
 const struct conversation *call_conversation(struct call *call)
 {
-    return call->conversation != NULL ? call->conversation : route_read_conversation(call, 1);
+    return route_read_conversation(call, 1);
+}
+
+void call_identify(struct call *call)
+{
+    const struct req *r = call->req;
+
+    if (!call->plan.affinity.is_identified && call_has_prompt(call)) {
+        route_identify(&(struct route_request){.key = r->caller.key,
+                                               .facts = &r->caller.attribution,
+                                               .chat = call->facts,
+                                               .conversation = route_read_conversation,
+                                               .conversation_arg = call,
+                                               .gov = r->worker->gov},
+                       &call->plan.affinity);
+    }
 }
 
 /* Explains the routing decision in one line. */
@@ -77,7 +96,8 @@ static enum step_result route_paused(struct req *r, struct slice model)
                    "Every provider of %.*s is cooling down after a rate limit. Retry "
                    "later.",
                    SLICE_FMT(model));
-    r->error.retry_after_s = (int64_t)((call->plan.cool_us + 999999) / 1000000);
+    call->retry_after_ms = (int64_t)((call->plan.cool_us + 999) / 1000);
+    r->error.retry_after_s = (call->retry_after_ms + 999) / 1000;
     r->error.should_retry = 1;
     return STEP_REFUSED;
 }
@@ -207,7 +227,8 @@ static enum step_result call_route(struct req *r)
         .key = r->caller.key,
         .facts = &r->caller.attribution,
         .chat = call->facts,
-        .body = &r->body.data,
+        .conversation = call_has_prompt(call) ? route_read_conversation : NULL,
+        .conversation_arg = call,
         .region = r->worker->region,
         .gov = r->worker->gov,
         .wall_ms = loop_cluster_ms(r->worker->loop),

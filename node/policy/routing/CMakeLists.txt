@@ -1,2 +1,2 @@
-q_library(node_routing SOURCES checker.c route.c route_health.c route_order.c route_explain.c route_when.c
-  LINKS base node_dialect node_gov node_provider node_http_client m)
+q_library(node_routing SOURCES checker.c route.c route_affinity.c route_health.c route_order.c route_explain.c route_when.c
+  LINKS base node_bound node_dialect node_gov node_provider node_http_client m)

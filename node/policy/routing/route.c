@@ -211,6 +211,9 @@ int route_plan(const struct route_request *q, struct arena *a, struct route_plan
         if (q->chat->body_bytes > ROUTE_SHORT_BYTES) {
             route_demote_too_small(ret);
         }
+        if (ret->affinity.placement != 0) {
+            route_find_home(&w);
+        }
         return 0;
     }
     view_offers_find(q->view, q->key, q->model, &offers);

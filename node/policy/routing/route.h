@@ -4,6 +4,7 @@
  *
  *     route.c          walks the route tree and builds the plan
  *     route_order.c    load-balancing strategies
+ *     route_affinity.c keeps a conversation with its prompt cache
  *     route_when.c     target conditions and required labels
  *     route_health.c   reorders the plan by health
  *     route_explain.c  describes the decision for people */
@@ -61,14 +62,23 @@ struct candidate {
     uint64_t token; /* For HEALTH_PROBE: the cluster's probe token, or 0 for a local probe. */
 };
 
-/* What keeps the requests of one conversation, session or user together. */
+/* What keeps the requests of one conversation together. Each key is the same on every node, and is
+ * 0 if it is not in use. */
 struct route_affinity {
-    uint64_t key;     /* The same on every node; 0 if affinity is not in use. */
-    uint64_t first;   /* The place that gets this key unless it has moved; 0 if there is none. */
-    uint64_t moved;   /* The place to which it has moved, or 0. */
-    bool is_new;      /* It has no prompt cache to lose yet. */
-    bool is_repeated; /* Many requests have been exactly like this one. */
+    uint64_t key;    /* Of a conversation that is long enough to be cached. */
+    uint64_t sticky; /* Of the user, session or conversation by which a sticky route has hashed. */
+    uint64_t placement; /* Under which the conversation's target is remembered. */
+    bool is_identified; /* route_identify() has run. */
+    bool is_warm;       /* The conversation continues, so it has a cache to lose. */
+    bool is_placed;     /* Its target is remembered even if it has not moved. */
+    bool is_repeated;   /* This node has had many single questions exactly like this one. */
 };
+
+/* Identifies a target in the table of placements. */
+static inline uint64_t route_place_of(const struct view_target *t)
+{
+    return t->hash | 1;
+}
 
 /* Returns what follows the model in the name of the health record of @c. */
 static inline struct slice route_variant_of(const struct candidate *c)
@@ -107,9 +117,8 @@ struct route_request {
     const struct view_key *key;
     const struct view_facts *facts;
     const struct chat_facts *chat;
-    const struct chunkq *body; /* NULL if unavailable. */
-    /* Reads all steps of the conversation. It is NULL if the request has no prompt. */
-    const struct conversation *(*conversation)(void *arg);
+    /* Reads the request's messages. It is NULL if there is no prompt. */
+    const struct conversation *(*conversation)(void *arg, size_t steps_max);
     void *conversation_arg;
     const struct spec_labels *wants; /* Labels that the request requires, or NULL. */
     enum {
@@ -129,6 +138,9 @@ struct route_request {
 /* Returns Q_ENOTFOUND unless the name is a route or `provider/model` with a known provider. An
  * empty plan means that no target is eligible for this request. */
 int route_plan(const struct route_request *q, struct arena *a, struct route_plan *ret);
+
+/* Sets the conversation's key. route_plan() does this only for routes that need it. */
+void route_identify(const struct route_request *q, struct route_affinity *ret);
 
 /* Moves healthy candidates to the front and omits those that are cooling down. If all are, and
  * other requests are already probing them, @p becomes empty and cool_us is set. */

@@ -1,7 +1,7 @@
 /* Candidates that answer come first; one that is asked to show whether it does again goes before
  * them: should it fail, the next is there. */
 #include "base/check.h"
-#include "node/policy/routing/route.h"
+#include "node/policy/routing/route_i.h"
 
 enum route_rank { RANK_TRIED, RANK_FINE, RANK_ILL, RANK_COOLING };
 
@@ -34,18 +34,35 @@ static void route_sort(struct route_plan *p)
 }
 
 /* Looked up once for a target of a view. */
-static struct health_record *route_record(struct health *h, const struct candidate *c)
+struct health_record *route_record(struct health *h, const struct candidate *c)
 {
     _Atomic(struct health_record *) *at = c->target != NULL ? &c->target->health : NULL;
     struct health_record *r = at != NULL ? atomic_load_explicit(at, memory_order_acquire) : NULL;
 
     if (r == NULL) {
-        r = health_find(h, c->provider->name, c->model, false);
+        r = health_find_variant(h, c->provider->name, c->model, route_variant_of(c), false);
         if (r != NULL && at != NULL) {
             atomic_store_explicit(at, r, memory_order_release);
         }
     }
     return r;
+}
+
+/* A recovering target takes back whole conversations, not single turns. */
+static unsigned route_dice(const struct route_plan *p, struct rng *rng)
+{
+    const uint64_t key = p->affinity.sticky;
+
+    return (unsigned)(key != 0 ? (key >> 8) % 100 : rng_below(rng, 100));
+}
+
+/* A conversation does not leave its prompt cache only to probe another target. */
+static bool route_may_probe(const struct route_plan *p, const struct candidate *c, uint64_t now_us)
+{
+    const struct candidate *first = p->candidates;
+
+    return c == first || !p->affinity.is_warm || !first->is_home ||
+           (first->health != NULL && !health_is_fine(first->health, now_us));
 }
 
 /* One of those that are due, at most, is tried by this request. False: all are fine. */
@@ -64,9 +81,9 @@ static bool route_ask_ways(struct route_plan *p, struct health *h, uint64_t now_
         }
         troubled = true;
         ramps = atomic_load(&c->health->gate) == HEALTH_RAMP;
-        c->way = health_way(h, c->health, now_us, ramps ? (unsigned)rng_below(rng, 100) : 99);
-        if (c->way == HEALTH_PROBE &&
-            (tries || !health_claim(h, c->health, c->way, now_us, &c->token))) {
+        c->way = health_way(h, c->health, now_us, ramps ? route_dice(p, rng) : 99);
+        if (c->way == HEALTH_PROBE && (tries || !route_may_probe(p, c, now_us) ||
+                                       !health_claim(h, c->health, c->way, now_us, &c->token))) {
             c->way = HEALTH_ILL;
         }
         tries = tries || c->way == HEALTH_PROBE;
@@ -96,11 +113,17 @@ static void route_all_cool(struct route_plan *p, struct health *h, uint64_t now_
 
 void route_by_health(struct route_plan *p, struct health *h, uint64_t now_us, struct rng *rng)
 {
+    bool was_home;
+
     p->n_all = p->n;
     if (!route_ask_ways(p, h, now_us, rng)) {
         return;
     }
+    was_home = p->candidates[0].is_home && p->candidates[0].way != HEALTH_FINE;
     route_sort(p);
+    if (was_home && !p->candidates[0].is_home) {
+        p->candidates[0].why = "because the conversation's target is failing or paused";
+    }
     if (p->n > 0 && p->candidates[0].way == HEALTH_COOLING) {
         route_all_cool(p, h, now_us);
         return;

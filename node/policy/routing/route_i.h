@@ -1,6 +1,7 @@
 #ifndef NODE_POLICY_ROUTING_ROUTE_I_H_
 #define NODE_POLICY_ROUTING_ROUTE_I_H_
 
+#include "node/gov/health/placement.h"
 #include "node/policy/routing/route.h"
 
 struct route_walk {
@@ -12,8 +13,8 @@ struct route_walk {
     struct arena *arena;
     uint16_t group; /* The group and the retries of the candidates being added. */
     uint8_t retries;
-    uint64_t output; /* Expected output tokens; 0 until looked up. */
-    uint64_t prefix; /* A hash of the start of the body; 0 until computed. */
+    uint64_t output;            /* Expected output tokens; 0 until looked up. */
+    struct placement placement; /* See route_placement(). */
 };
 
 /* Orders the targets of @r, without its fallbacks, by its strategy. */
@@ -21,6 +22,16 @@ void route_order(struct route_walk *w, const struct view_route *r,
                  uint8_t order[ROUTE_TARGETS_MAX]);
 /* Describes that strategy, such as "by weight". */
 const char *route_order_name(struct route_walk *w, const struct view_route *r);
+
+struct health *route_health_of(const struct route_request *q);
+/* Returns NULL if nothing is known of @c. */
+struct health_record *route_record(struct health *h, const struct candidate *c);
+
+/* Identifies the conversation, and returns where it was last served, if that is remembered. */
+const struct placement *route_placement(struct route_walk *w);
+/* After route_placement() has found a key: marks the conversation's home in the finished plan, and
+ * puts it first unless it is overloaded. */
+void route_find_home(struct route_walk *w);
 
 /* Returns the first `when` condition that the request fails, or NULL if the target applies. */
 const char *route_when(const struct route_request *q, const struct view_target *t);

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "node/gov/lease/reserve.h"
 #include "node/gov/permit/permit_hold.h"
+#include "node/llm/bound/conversation.h"
 #include "node/policy/routing/route_i.h"
 
 #define ORDER_OUTPUT_DEFAULT 256      /* Output tokens assumed without history. */
@@ -14,7 +15,7 @@
 #define ORDER_LAST           INFINITY /* Sorts after every other score. */
 #define ORDER_BLOCK          16       /* As many counters as fit in registers. */
 #define ORDER_FEW            8        /* Longer lists are presorted without branches. */
-#define ORDER_PREFIX         4096 /* Roughly the shortest prompt that providers cache, in bytes. */
+#define ORDER_WARM_MS        300000   /* The shortest usual lifetime of a prompt cache. */
 
 static const struct spec_target *order_spec(const struct view_route *r, size_t i)
 {
@@ -89,9 +90,9 @@ static inline uint64_t order_output(struct route_walk *w, const struct view_targ
     return w->output;
 }
 
-static struct health *order_health(const struct route_walk *w)
+struct health *route_health_of(const struct route_request *q)
 {
-    return w->q->health != NULL ? w->q->health : gov_health(w->q->gov);
+    return q->health != NULL ? q->health : gov_health(q->gov);
 }
 
 /* Scores the expected response time multiplied by the requests in flight. A target that slows down
@@ -103,7 +104,8 @@ static double order_latency(struct route_walk *w, const struct view_target *t)
     double open;
 
     if (r == NULL) { /* This node has not called it yet, but others may have reported on it. */
-        r = health_find(order_health(w), t->spec->provider, t->spec->model, false);
+        r = health_find_variant(route_health_of(w->q), t->spec->provider, t->spec->model,
+                                t->spec->variant, false);
     }
     if (r == NULL) {
         return 0;
@@ -118,18 +120,53 @@ static double order_latency(struct route_walk *w, const struct view_target *t)
                                          (double)(order_output(w, t) * atomic_load(&r->token_us)));
 }
 
+/* Returns the tokens of the prompt that @t has in its cache. */
+static double order_warm_tokens(struct route_walk *w, const struct view_target *t)
+{
+    const uint64_t bytes = w->q->chat->body_bytes;
+    const struct placement *p;
+
+    if (!conversation_is_cacheable(w->q->chat)) {
+        return 0;
+    }
+    p = route_placement(w);
+    w->plan->affinity.is_placed = true; /* The cheapest target can change as the prompt grows. */
+    if (p->place != route_place_of(t) || w->q->now_us / 1000 > p->used_ms + ORDER_WARM_MS) {
+        return 0;
+    }
+    return (double)(p->bytes < bytes ? p->bytes : bytes) / 4;
+}
+
+/* Returns the factor for the service tier that the target sets. */
+static double order_tier(const struct spec_model *m, const struct spec_members *set)
+{
+    int64_t times = 0;
+
+    for (const struct spec_member *it = set->of; it != NULL && it < set->of + set->n; it++) {
+        const struct body tier = body_of_text(it->json);
+        if (slice_eq(it->name, SLICE("service_tier")) && body_is(tier, SLICE("flex"))) {
+            times = m->flex_times;
+        } else if (slice_eq(it->name, SLICE("service_tier")) && body_is(tier, SLICE("priority"))) {
+            times = m->priority_times;
+        }
+    }
+    return times > 0 ? (double)times / SPEC_TIMES_ONE : 1;
+}
+
 static double order_cost(struct route_walk *w, const struct view_target *t)
 {
     const struct spec_model *m = view_model_now(t->price, w->q->wall_ms);
-    double input = (double)w->q->chat->body_bytes / 4;
+    double input = (double)w->q->chat->body_bytes / 4, warm, tokens_pusd;
     const struct spec_price *p;
 
     if (m == NULL) {
         return ORDER_LAST; /* Its price is unknown. */
     }
     p = m->long_above > 0 && input > (double)m->long_above ? &m->long_price : &m->price;
-    return input * (double)p->input_pusd + (double)order_output(w, t) * (double)p->output_pusd +
-           (double)m->request_pusd;
+    warm = p->cache_read_pusd >= 0 ? order_warm_tokens(w, t) : 0;
+    tokens_pusd = (input - warm) * (double)p->input_pusd + warm * (double)p->cache_read_pusd +
+                  (double)order_output(w, t) * (double)p->output_pusd;
+    return tokens_pusd * order_tier(m, &t->spec->set) + (double)m->request_pusd;
 }
 
 /* Returns a random number in [0, 1). */
@@ -262,18 +299,12 @@ static void order_explore(const struct view_route *r, uint64_t now_us, double *s
     }
 }
 
-static struct slice order_prefix(struct route_walk *w)
+static struct slice order_conversation(struct route_walk *w)
 {
-    const struct chunkq *body = w->q->body;
-    char head[ORDER_PREFIX];
+    const uint64_t *key = &w->plan->affinity.key;
 
-    if (body == NULL || body->n_bytes < sizeof head) {
-        return SLICE("");
-    }
-    if (w->prefix == 0) {
-        w->prefix = slice_hash(slice_of(head, chunkq_peek(body, 0, head, sizeof head)), 0) | 1;
-    }
-    return slice_of((const char *)&w->prefix, sizeof w->prefix);
+    (void)route_placement(w);
+    return slice_of((const char *)key, *key != 0 ? sizeof *key : 0);
 }
 
 static struct slice order_sticky_key(struct route_walk *w, const struct view_route *r)
@@ -282,9 +313,12 @@ static struct slice order_sticky_key(struct route_walk *w, const struct view_rou
     case SPEC_STICKY_USER:
         return w->q->facts->user;
     case SPEC_STICKY_SESSION:
+        if (w->q->facts->session.n > 0) {
+            (void)route_placement(w);
+        }
         return w->q->facts->session;
     case SPEC_STICKY_PREFIX:
-        return order_prefix(w);
+        return order_conversation(w);
     case SPEC_STICKY_NONE:
         break;
     }
@@ -305,7 +339,7 @@ static void order_by_region(const struct route_walk *w, const struct view_route 
         }
         score[i] = shares && t->spec->weight == 0 ? ORDER_LAST
                    : region.n > 0 && !slice_eq(region, w->q->region)
-                       ? (double)distance_to(&order_health(w)->distances, region)
+                       ? (double)distance_to(&route_health_of(w->q)->distances, region)
                        : 0;
     }
     order_sort(score, r->spec.targets.n, order);
@@ -321,6 +355,9 @@ void route_order(struct route_walk *w, const struct view_route *r, uint8_t order
 
     for (size_t i = 0; i < n; i++) {
         order[i] = (uint8_t)i;
+    }
+    if (sticky_key.n > 0 && w->plan->affinity.sticky == 0) {
+        w->plan->affinity.sticky = slice_hash(sticky_key, 0) | 1;
     }
     if (n > ORDER_FEW && sticky_key.n == 0 && strategy == SPEC_ROUTE_WEIGHTED) {
         random_key = rng_u64(w->q->rng); /* Drawing is quadratic, so hash a random key. */

@@ -162,31 +162,6 @@ static void a_long_prompt_goes_where_it_fits(void **state)
     assert_string_equal(fixture_plan(&w, "r"), "abc");
 }
 
-static void a_shared_prefix_sticks_to_one_target(void **state)
-{
-    char text[6000], first[2] = {0};
-    unsigned to_a = 0;
-
-    (void)state;
-    fixture_put(&w, KIND_ROUTE, "r", "{\"sticky\":\"prefix\",\"targets\":[" T("a") "," T("b") "]}");
-    for (int i = 0; i < 400; i++) { /* 40 prefixes with 10 endings each. */
-        struct chunkq body;
-        memset(text, 'x', sizeof text);
-        text[100] = (char)(i / 10);
-        text[5999] = (char)i;
-        chunkq_init(&body);
-        chunkq_add_copy(&body, text, sizeof text);
-        w.request.body = &body;
-        first[1] = fixture_plan(&w, "r")[0];
-        first[0] = i % 10 == 0 ? first[1] : first[0];
-        assert_int_equal(first[0], first[1]);
-        to_a += first[1] == 'a';
-        chunkq_deinit(&body);
-    }
-    w.request.body = NULL;
-    assert_in_range(to_a, 80, 320);
-}
-
 static void the_decision_is_explained(void **state)
 {
     struct route_notes notes = {.arena = &w.arena};
@@ -214,7 +189,6 @@ int main(void)
         TEST(the_local_region_is_first_while_healthy),
         TEST(required_labels_apply_to_all_targets),
         TEST(a_long_prompt_goes_where_it_fits),
-        TEST(a_shared_prefix_sticks_to_one_target),
         TEST(the_decision_is_explained),
     };
 

@@ -466,7 +466,7 @@ int emit_stop(struct translate *t, unsigned choice, struct slice reason, struct 
         }
         t->progress = TRANSLATE_FAILED;
         t->failure = (struct error_report){
-            .message = arena_slice(t->arena, detail.n > 0 ? detail : reason), .retry_after_s = -1};
+            .message = arena_slice(t->arena, detail.n > 0 ? detail : reason), .retry_after_ms = -1};
         return Q_EPROTO;
     }
     return 0;
@@ -500,7 +500,7 @@ static void emit_failure(struct translate *t, const struct error_report *report)
 void emit_error(struct translate *t, struct slice message)
 {
     const struct error_report report = {.message = arena_slice(t->arena, message),
-                                        .retry_after_s = -1};
+                                        .retry_after_ms = -1};
 
     emit_failure(t, &report);
 }

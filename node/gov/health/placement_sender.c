@@ -1,0 +1,84 @@
+/* Passes placements to the other nodes directly, in batches. Nothing is sent twice. */
+#include "base/check.h"
+#include "base/mem.h"
+#include "node/gov/health/placement.h"
+#include "raft/cluster/consensus.h"
+
+#define SENDER_EVERY_MS  20
+#define SENDER_QUIET_MAX 50 /* It sleeps after so many rounds without news. */
+
+struct placement_sender {
+    struct placements *table;
+    struct consensus *consensus;
+    struct timer timer;
+    unsigned quiet;
+};
+
+static void sender_on_reply(struct consensus_call *k, int status, struct slice reply)
+{
+    (void)status;
+    (void)reply;
+    mem_free(k);
+}
+
+static void sender_send(struct consensus *c, struct slice news)
+{
+    const struct fsm *f = consensus_fsm(c);
+
+    for (const struct member *m = NULL; (m = fsm_node_next(f, m)) != NULL;) {
+        if (consensus_can_call(c, m)) {
+            const struct consensus_call k = {
+                .to = m->raft_id, .what = ASK_PLACEMENTS, .body = news, .cb = sender_on_reply};
+            consensus_call(c, mem_dup(&k, sizeof k));
+        }
+    }
+}
+
+static void sender_on_timer(struct timer *t)
+{
+    struct placement_sender *s = CONTAINER_OF(t, struct placement_sender, timer);
+    const bool may_sleep = s->quiet >= SENDER_QUIET_MAX;
+    struct buf news;
+
+    buf_init(&news, SIZE_MAX / 2);
+    placements_take_news(s->table, may_sleep, &news);
+    if (news.n > 0 && s->consensus != NULL &&
+        fsm_level(consensus_fsm(s->consensus)) >= PLACEMENT_LEVEL) {
+        sender_send(s->consensus, buf_slice(&news));
+    }
+    s->quiet = news.n > 0 ? 0 : s->quiet + 1;
+    if (news.n > 0 || !may_sleep) {
+        timer_start(&s->timer, SENDER_EVERY_MS);
+    }
+    buf_deinit(&news);
+}
+
+struct placement_sender *placement_sender_new(struct loop *l, struct placements *t)
+{
+    struct placement_sender *s = mem_zalloc(sizeof *s);
+
+    s->table = t;
+    s->quiet = SENDER_QUIET_MAX;
+    timer_init(&s->timer, l, sender_on_timer);
+    return s;
+}
+
+void placement_sender_free(struct placement_sender *s)
+{
+    timer_stop(&s->timer);
+    mem_free(s);
+}
+
+void placement_sender_wake(struct placement_sender *s, struct consensus *c)
+{
+    s->consensus = c;
+    if (!timer_is_running(&s->timer)) {
+        sender_on_timer(&s->timer);
+    }
+}
+
+void placements_called(struct placements *t, struct consensus *c, const struct consensus_called *q,
+                       uint64_t now_ms)
+{
+    consensus_answer(c, q, placements_hear(t, q->body, now_ms), SLICE(""));
+}
