@@ -22,8 +22,8 @@ static const char *const gemini_fields[] = {
 static const char *const gemini_config[] = {"maxOutputTokens", "max_output_tokens",
                                             "candidateCount", "candidate_count"};
 /* Fields that Bedrock lacks get names that no request contains. */
-static const char *const bedrock_fields[] = {"inferenceConfig", "\1",        "\2", "\3", "\4", "\5",
-                                             "messages",        "toolConfig"};
+static const char *const bedrock_fields[] = {"inferenceConfig", "\1", "\2",       "\3",
+                                             "serviceTier",     "\5", "messages", "toolConfig"};
 static const char *const bedrock_config[] = {"maxTokens", "\1", "\2", "\3"};
 static const struct path_names path_gemini = {gemini_fields, gemini_config,
                                               ARRAY_LEN(gemini_fields), ARRAY_LEN(gemini_config)};
@@ -122,6 +122,19 @@ static int path_count(struct chat_scan *s, unsigned field, int64_t *ret)
     return 0;
 }
 
+/* Of the types default, flex, reserved and priority, only the last costs more for each token. */
+static void path_bedrock_tier(struct chat_facts *f, const struct jsonscan_value *tier)
+{
+    f->tier_open = tier->kind == JSONSCAN_ABSENT || tier->kind == JSONSCAN_NULL;
+    if (f->tier_open) {
+        return;
+    }
+    f->tier_odd = !tier->captured;
+    if (tier->captured && body_may_have(jsonscan_captured(tier), "priority")) {
+        f->tier = USAGE_TIER_PRIORITY;
+    }
+}
+
 int scan_path_end(struct chat_scan *s)
 {
     struct chat_facts *f = &s->facts;
@@ -159,7 +172,11 @@ int scan_path_end(struct chat_scan *s)
     f->media = f->refers;
     f->thoughts = jsonscan_deep(s->json, PATH_SIGNATURE) > 0;
     f->long_cache = jsonscan_deep(s->json, PATH_TTL) > 0;
-    scan_tier_name(f, path_either(s->json, PATH_TIER));
+    if (s->dialect == DIALECT_BEDROCK) {
+        path_bedrock_tier(f, jsonscan_get(s->json, PATH_TIER));
+    } else {
+        scan_tier_name(f, path_either(s->json, PATH_TIER));
+    }
     return rv;
 }
 

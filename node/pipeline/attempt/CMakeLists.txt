@@ -21,6 +21,7 @@ q_library(node_attempt
     meter.c
     parameters.c
     price.c
+    prompt_cache.c
     rate_limit.c
     reasoning.c
     refusal.c

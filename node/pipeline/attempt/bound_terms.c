@@ -1,4 +1,6 @@
 /* The most expensive prices at which a request may be served. */
+#include <string.h>
+
 #include "node/pipeline/attempt/bound.h"
 
 /* Whether the owner of an account can make priority processing its default. OpenAI's projects and
@@ -11,9 +13,15 @@ static bool bound_has_default_tier(const struct attempt *a)
            vendor_may_be_openai(v);
 }
 
-/* Vertex AI and Bedrock take the tier in a header, which only the operator can set. */
-static bool bound_has_priority_header(const struct spec_provider *p)
+/* Vertex AI and Bedrock take the tier in a header, which the operator or a translation sets. */
+static bool bound_has_priority_header(const struct attempt *a)
 {
+    const struct spec_provider *p = &a->candidate.provider->spec;
+    const char *tier = translate_billing(a->translation.translator).vertex_tier;
+
+    if (tier != NULL && strcmp(tier, "priority") == 0) {
+        return true;
+    }
     for (size_t i = 0; i < p->n_headers; i++) {
         if (slice_ieq(p->headers[i].value, SLICE("priority"))) {
             return true;
@@ -30,7 +38,7 @@ static enum usage_tier bound_tier(const struct attempt *a, const struct spec_mod
         return f->tier;
     }
     if ((f->tier_open && !a->reservation.tier_pinned && bound_has_default_tier(a)) ||
-        bound_has_priority_header(&a->candidate.provider->spec)) {
+        bound_has_priority_header(a)) {
         return USAGE_TIER_PRIORITY;
     }
     return USAGE_TIER_STANDARD;

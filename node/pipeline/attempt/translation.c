@@ -11,6 +11,7 @@
 #include "node/llm/translate/strip.h"
 #include "node/pipeline/attempt/fitting.h"
 #include "node/pipeline/attempt/memory.h"
+#include "node/pipeline/attempt/prompt_cache.h"
 #include "node/pipeline/call/translation_job.h"
 
 /* --- the request --- */
@@ -345,6 +346,7 @@ static enum step_result translate_body(struct attempt *a)
     to.vertex = attempt_is_vertex(a);
     to.no_user = vendor_refuses(a->candidate.provider->biller, SLICE("user"));
     translate_profile(a, a->dialect, &profile);
+    attempt_plan_billing(a, &to);
     return translate_to(a, &to);
 }
 

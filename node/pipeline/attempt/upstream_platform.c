@@ -8,6 +8,7 @@
 #include "node/pipeline/attempt/attempt.h"
 
 #define VERTEX_VERSION          "vertex-2023-10-16"
+#define VERTEX_TIER_HEADER      "x-vertex-ai-llm-shared-request-type"
 #define BEDROCK_VERSION         "bedrock-2023-05-31"
 #define ANTHROPIC_FIRST_VERSION "2023-06-01"
 
@@ -147,10 +148,23 @@ void attempt_platform_rewrite(struct attempt *a, struct chat_change *c)
     }
 }
 
+/* A tier that the operator has set for the provider stays. */
+static void platform_vertex_tier(const struct attempt *a, struct headers *h)
+{
+    const char *tier = translate_billing(a->translation.translator).vertex_tier;
+
+    if (tier != NULL && headers_get(h, VERTEX_TIER_HEADER).n == 0) {
+        headers_set(h, VERTEX_TIER_HEADER, slice_str(tier));
+    }
+}
+
 void attempt_platform_headers(struct attempt *a, struct headers *h)
 {
     enum view_form form = a->candidate.provider->form;
 
+    if (a->dialect == DIALECT_GEMINI) {
+        platform_vertex_tier(a, h);
+    }
     if (form != VIEW_FORM_VERTEX && form != VIEW_FORM_INVOKE) {
         return;
     }

@@ -252,7 +252,7 @@ static struct fit_case media[] = {
 #define POINT  "{'cachePoint':{'type':'default'}}"
 #define POINT_HOUR "{'cachePoint':{'type':'default','ttl':'1h'}}"
 static struct fit_case caching[] = {
-    {CHAT, CONVERSE, CLAUDE, ASK("'n':1"), .sent = {"{'text':'hi'}," POINT}},
+    {CHAT, CONVERSE, CLAUDE, ASK("'n':1"), .not_sent = "cachePoint"},
     {MESSAGES, CONVERSE, CLAUDE, ASK("'tools':[" TOOL("f", HOUR) "]"), .sent = {"toolSpec",
      POINT_HOUR}},
     {MESSAGES, CONVERSE, CLAUDE, ASK("'max_tokens':9" HOUR), .sent = {"{'text':'hi'}," POINT_HOUR}},

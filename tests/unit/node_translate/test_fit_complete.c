@@ -53,6 +53,12 @@ static yyjson_val *list, *object, *place;
     X(tool_mark_long, s->tool->cache_breakpoint = true, s->tool->cache_long = true)              \
     X(request_mark, MARKED, c->cache_breakpoint = true)                                          \
     X(request_mark_long, c->cache_breakpoint = true, c->cache_long = true)                       \
+    X(tier, c->billing.tier_field = "service_tier", c->billing.tier = S("flex"))                 \
+    X(cache_key, 0, c->billing.cache_key = S("k"))                                               \
+    X(cache_retention, 0, c->billing.cache_retention = S("24h"))                                 \
+    X(cache_ttl, 0, c->billing.cache_ttl = S("12h"))                                             \
+    X(store, 0, c->billing.store = true)                                                         \
+    X(metadata, 0, c->billing.metadata = place)                                                  \
     X(field, 0, SEARCH)                                                                          \
     X(max_uses, SEARCH, c->search.max_uses = S("2"))                                             \
     X(allowed, SEARCH, c->search.allowed = list)                                                 \
@@ -100,6 +106,8 @@ static const char *const others[] = {
     " id schema_name ",
     /* Gemini and Claude always enforce a schema; test_fit.c has the other providers. */
     " schema_strict ",
+    /* They say how to read other members; prompt-caching.test.mjs checks the bill. */
+    " billing tier_field breakpoints cache_mode ",
     /* Signed reasoning has tests of its own. */
     " signature vendor redacted issuer phase "};
 

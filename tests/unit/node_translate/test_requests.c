@@ -93,7 +93,8 @@ static const struct request_case cases[] = {
     {"a late system message becomes user text", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5",
      O(HI ",{\"role\":\"system\",\"content\":\"now brief\"}"), "messages.0.content.1.text",
      "\"now brief\""},
-    {"a cache breakpoint is added", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5", O(HI),
+    {"a cache mark is kept", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5",
+     O("{\"role\":\"user\",\"content\":\"hi\",\"cache_control\":{\"type\":\"ephemeral\"}}"),
      "messages.0.content.0.cache_control", "{\"type\":\"ephemeral\"}"},
     {"the image type comes from its bytes", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5",
      O("{\"role\":\"user\",\"content\":[{\"type\":\"image_url\",\"image_url\":{\"url\":"
@@ -222,7 +223,7 @@ static void test_ignored(void **state)
     arena_init(&a, NULL);
     t = translate_case(&a, &c, &out, &err);
     assert_non_null(t);
-    assert_string_equal(translate_ignored(t), "logit_bias, other, store, seed");
+    assert_string_equal(translate_ignored(t), "logit_bias, other, seed, store");
     translate_free(t);
     buf_deinit(&out);
     arena_deinit(&a);

@@ -1,6 +1,7 @@
 /* Reads a Messages request. A table maps each top-level member to its reader. */
 #include "base/check.h"
 #include "node/llm/translate/anthropic/anthropic.h"
+#include "node/llm/translate/core/billing.h"
 #include "node/llm/translate/core/take.h"
 
 static int anthropic_read_max(struct conv *c, yyjson_val *v)
@@ -170,7 +171,12 @@ static int anthropic_read_request(struct conv *c, yyjson_val *request)
     int rv;
 
     (void)take_any(c, request, "model");
-    (void)take_word(c, request, "service_tier", "auto");
+    if (yyjson_equals_str(take_peek(c, request, "speed"), "fast")) {
+        (void)take_word(c, request, "service_tier", "auto");
+        billing_read_tier(c, request, "speed");
+    } else {
+        billing_read_tier(c, request, "service_tier");
+    }
     (void)take_word(c, request, "inference_geo", "global");
     c->include_usage = true;
     c->stream = take_flag(c, request, "stream");

@@ -1,5 +1,6 @@
 /* Writes a request for a provider of Anthropic's Messages API. */
 #include "node/llm/translate/anthropic/anthropic.h"
+#include "node/llm/translate/core/billing.h"
 
 void anthropic_write_thinking(const struct conv *c, const struct model_profile *p, struct jsonw *w)
 {
@@ -136,6 +137,7 @@ int anthropic_write(struct conv *c, const struct translate_target *to, struct js
     if (c->stream) {
         jsonw_kbool(w, "stream", true);
     }
+    billing_write_tier(c, w, "service_tier");
     conv_write_stops(c, w, "stop_sequences");
     conv_write_number(w, "temperature", c->temperature);
     conv_write_number(w, "top_p", c->top_p);

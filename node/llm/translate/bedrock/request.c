@@ -1,6 +1,7 @@
 /* Writes a request for Bedrock's Converse API. */
 #include "node/llm/translate/anthropic/anthropic.h"
 #include "node/llm/translate/bedrock/bedrock.h"
+#include "node/llm/translate/core/billing.h"
 
 const struct format format_bedrock = {
     .write = bedrock_write, .decode = bedrock_decode, .decode_document = bedrock_decode_document};
@@ -182,6 +183,12 @@ int bedrock_write(struct conv *c, const struct translate_target *to, struct json
     bedrock_write_tools(c, w);
     bedrock_write_model_fields(c, to->profile, w);
     bedrock_write_output(c, to->profile, w);
+    if (c->billing.tier.n > 0) {
+        jsonw_key(w, "serviceTier");
+        jsonw_obj(w);
+        billing_write_tier(c, w, "type");
+        jsonw_obj_end(w);
+    }
     if (c->guardrail_config != NULL) {
         conv_write(w, "guardrailConfig", c->guardrail_config);
     }

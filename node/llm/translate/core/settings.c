@@ -50,6 +50,9 @@ void settings_cache(struct conv *c, yyjson_val *obj, bool *breakpoint, bool *is_
     }
     if (yyjson_is_obj(openai)) {
         *breakpoint = true;
+        c->billing.breakpoints = true;
+        *is_long = take_word(c, openai, "ttl", "12h") || *is_long;
+        (void)take_word(c, openai, "ttl", "30m");
         (void)take_word(c, openai, "mode", "explicit");
     }
 }

@@ -44,6 +44,8 @@ struct translate_target {
     bool one_way;
     const struct vendor *vendor;     /* Who bills the request; NULL for an unknown server. */
     bool lacks_flex, lacks_priority; /* These service tiers must not be requested. */
+    /* A platform hosts the API in a form that has no fields for tiers and cache options. */
+    bool lacks_options;
     struct cache_plan cache;
     bool stores;                    /* The gateway stores responses, so `store` is honored. */
     struct slice previous_response; /* The response repeats this as `previous_response_id`. */

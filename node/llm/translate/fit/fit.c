@@ -7,7 +7,7 @@
 static int (*const fit_steps[])(struct fit *f) = {
     fit_safety, fit_search,     fit_tool_choice, fit_cache_places, fit_order,
     fit_media,  fit_fill_turns, fit_output,      fit_tool_schemas, fit_reasoning,
-    fit_phases, fit_sampling,   fit_names,       fit_cache_marks};
+    fit_phases, fit_sampling,   fit_names,       fit_cache_marks,  fit_billing};
 
 int fit_request(struct conv *c, enum dialect client, const struct translate_target *to,
                 struct fit_result *ret)

@@ -44,6 +44,8 @@ int fit_sampling(struct fit *f);
 int fit_names(struct fit *f);
 /* cache.c: the number and lifetimes of cache marks. */
 int fit_cache_marks(struct fit *f);
+/* billing.c: the service tier and the options of the prompt cache. */
+int fit_billing(struct fit *f);
 
 /* --- helpers --- */
 
@@ -73,6 +75,12 @@ yyjson_val *fit_parse(struct fit *f, const char *json);
 static inline bool fit_is_openai(const struct fit *f)
 {
     return f->dialect == DIALECT_OPENAI || f->dialect == DIALECT_RESPONSES;
+}
+
+/* Whether the provider has the client's API too, and so takes the fields that both APIs have. */
+static inline bool fit_is_moved(const struct fit *f)
+{
+    return f->client == DIALECT_OPENAI && f->dialect == DIALECT_RESPONSES && !f->to->counts;
 }
 
 /* Whether the request has the form that Claude takes: Messages or Converse. */

@@ -1,4 +1,5 @@
 /* Writes a request for a provider of Gemini's generateContent API. */
+#include "node/llm/translate/core/billing.h"
 #include "node/llm/translate/gemini/gemini.h"
 
 /* --- tools --- */
@@ -187,6 +188,7 @@ int gemini_write(struct conv *c, const struct translate_target *to, struct jsonw
         gemini_write_tool_config(c, to->vertex, w);
     }
     gemini_write_config(c, to->profile, w);
+    billing_write_tier(c, w, "serviceTier");
     if (c->safety_settings != NULL && !to->counts) {
         conv_write(w, "safetySettings", c->safety_settings);
     }

@@ -1,4 +1,5 @@
 /* Writes `messages` for a Chat Completions request. */
+#include "node/llm/translate/core/billing.h"
 #include "node/llm/translate/openai/openai.h"
 
 #define MESSAGE_BYTES_MAX (64u << 20)
@@ -18,21 +19,20 @@ static void openai_write_url(struct jsonw *w, const char *key, const struct conv
     buf_deinit(&b);
 }
 
-/* @marked is the part whose cache mark follows the text, or NULL. Routers such as OpenRouter pass
- * the mark on to Claude. */
-static void openai_write_text(struct jsonw *w, struct slice text, const struct conv_part *marked)
+/* @marked is the part whose cache mark follows the text, or NULL. */
+static void openai_write_text(const struct conv *c, struct jsonw *w, struct slice text,
+                              const struct conv_part *marked)
 {
     jsonw_obj(w);
     jsonw_kstr(w, "type", "text");
     jsonw_kslice(w, "text", text);
-    if (marked != NULL) {
-        conv_write_mark(w, marked->cache_breakpoint, marked->cache_long);
-    }
+    billing_write_mark(c, w, marked);
     jsonw_obj_end(w);
 }
 
 /* Writes `content` as a string, unless it needs a list to carry a cache mark. */
-static void openai_write_content(struct jsonw *w, struct slice text, const struct conv_part *marked)
+static void openai_write_content(const struct conv *c, struct jsonw *w, struct slice text,
+                                 const struct conv_part *marked)
 {
     jsonw_key(w, "content");
     if (marked == NULL || !marked->cache_breakpoint || text.n == 0) {
@@ -40,11 +40,11 @@ static void openai_write_content(struct jsonw *w, struct slice text, const struc
         return;
     }
     jsonw_arr(w);
-    openai_write_text(w, text, marked);
+    openai_write_text(c, w, text, marked);
     jsonw_arr_end(w);
 }
 
-static void openai_write_image(struct jsonw *w, const struct conv_part *p)
+static void openai_write_image(const struct conv *c, struct jsonw *w, const struct conv_part *p)
 {
     jsonw_obj(w);
     jsonw_kstr(w, "type", "image_url");
@@ -55,6 +55,7 @@ static void openai_write_image(struct jsonw *w, const struct conv_part *p)
         jsonw_kslice(w, "detail", p->detail);
     }
     jsonw_obj_end(w);
+    billing_write_mark(c, w, p);
     jsonw_obj_end(w);
 }
 
@@ -70,6 +71,7 @@ static int openai_write_file(struct conv *c, struct jsonw *w, const struct conv_
     jsonw_kslice(w, "filename", p->name.n > 0 ? p->name : SLICE("document.pdf"));
     openai_write_url(w, "file_data", p);
     jsonw_obj_end(w);
+    billing_write_mark(c, w, p);
     jsonw_obj_end(w);
     return 0;
 }
@@ -99,10 +101,10 @@ static int openai_write_part(struct conv *c, struct jsonw *w, const struct conv_
     switch (p->kind) {
     case CONV_TEXT:
     case CONV_REFUSAL:
-        openai_write_text(w, p->text, p);
+        openai_write_text(c, w, p->text, p);
         return 0;
     case CONV_IMAGE:
-        openai_write_image(w, p);
+        openai_write_image(c, w, p);
         return 0;
     case CONV_FILE:
         return openai_write_file(c, w, p);
@@ -118,7 +120,7 @@ static int openai_write_part(struct conv *c, struct jsonw *w, const struct conv_
 
 /* --- tool results --- */
 
-static void openai_write_result(struct jsonw *w, const struct conv_part *p)
+static void openai_write_result(const struct conv *c, struct jsonw *w, const struct conv_part *p)
 {
     const struct conv_part *first = p->parts;
     const bool is_one_text =
@@ -133,7 +135,7 @@ static void openai_write_result(struct jsonw *w, const struct conv_part *p)
     jsonw_obj(w);
     jsonw_kstr(w, "role", "tool");
     jsonw_kslice(w, "tool_call_id", p->id);
-    openai_write_content(w, is_one_text ? first->text : buf_slice(&b), p);
+    openai_write_content(c, w, is_one_text ? first->text : buf_slice(&b), p);
     jsonw_obj_end(w);
     buf_deinit(&b);
 }
@@ -147,7 +149,7 @@ static int openai_write_user(struct conv *c, struct jsonw *w, const struct conv_
     int rv = 0;
 
     for (; p != NULL && p->kind == CONV_RESULT; p = p->next) {
-        openai_write_result(w, p);
+        openai_write_result(c, w, p);
     }
     if (p == NULL) {
         return 0;
@@ -155,7 +157,7 @@ static int openai_write_user(struct conv *c, struct jsonw *w, const struct conv_
     jsonw_obj(w);
     jsonw_kstr(w, "role", t->role == CONV_SYSTEM ? "system" : "user");
     if (p->next == NULL && p->kind == CONV_TEXT) {
-        openai_write_content(w, p->text, p);
+        openai_write_content(c, w, p->text, p);
         jsonw_obj_end(w);
         return 0;
     }
@@ -260,7 +262,7 @@ static void openai_write_details(const struct model_profile *profile, struct jso
     }
 }
 
-static void openai_write_answer(struct jsonw *w, const struct conv_turn *t)
+static void openai_write_answer(const struct conv *c, struct jsonw *w, const struct conv_turn *t)
 {
     const struct conv_part *marked = NULL;
     struct slice text = SLICE("");
@@ -279,7 +281,7 @@ static void openai_write_answer(struct jsonw *w, const struct conv_turn *t)
         marked = p->cache_breakpoint ? p : marked;
     }
     if (text.n > 0) {
-        openai_write_content(w, text, marked);
+        openai_write_content(c, w, text, marked);
     } else {
         jsonw_key(w, "content");
         jsonw_null(w);
@@ -287,8 +289,8 @@ static void openai_write_answer(struct jsonw *w, const struct conv_turn *t)
     buf_deinit(&b);
 }
 
-static void openai_write_assistant(const struct translate_target *to, struct jsonw *w,
-                                   const struct conv_turn *t)
+static void openai_write_assistant(const struct conv *c, const struct translate_target *to,
+                                   struct jsonw *w, const struct conv_turn *t)
 {
     bool calls = false;
 
@@ -300,7 +302,7 @@ static void openai_write_assistant(const struct translate_target *to, struct jso
     if (to->profile->reasoning_details) {
         openai_write_details(to->profile, w, t);
     }
-    openai_write_answer(w, t);
+    openai_write_answer(c, w, t);
     for (const struct conv_part *p = t->parts; p != NULL; p = p->next) {
         if (p->kind != CONV_CALL) {
             continue;
@@ -328,7 +330,7 @@ int openai_write_messages(struct conv *c, const struct translate_target *to, str
         if (t->role != CONV_ASSISTANT) {
             rv = openai_write_user(c, w, t);
         } else {
-            openai_write_assistant(to, w, t);
+            openai_write_assistant(c, to, w, t);
         }
     }
     jsonw_arr_end(w);

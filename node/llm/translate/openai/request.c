@@ -1,5 +1,6 @@
 /* Reads a Chat Completions request. A table maps each top-level member to its reader. */
 #include "base/check.h"
+#include "node/llm/translate/core/billing.h"
 #include "node/llm/translate/core/take.h"
 #include "node/llm/translate/openai/openai.h"
 
@@ -143,10 +144,10 @@ void openai_read_common(struct conv *c, yyjson_val *request)
     if (c->user.n == 0 || slice_eq(c->user, json_slice(take_peek(c, request, "user")))) {
         c->user = take_str(c, request, "user");
     }
-    /* Providers do not store translated requests, and translated streams are never padded. */
+    /* Providers store translated requests only if asked, and translated streams are never padded. */
     (void)take_bool(c, request, "store", false);
     (void)take_bool(c, take_peek(c, request, "stream_options"), "include_obfuscation", false);
-    (void)take_word(c, request, "service_tier", "auto");
+    billing_read_openai(c, request);
     settings_cache(c, request, &c->cache_breakpoint, &c->cache_long);
     settings_safety(c, request);
 }
@@ -178,6 +179,8 @@ static int openai_read_request(struct conv *c, yyjson_val *request)
 {
     openai_read_common(c, request);
     c->include_usage = take_flag(c, take_peek(c, request, "stream_options"), "include_usage");
+    c->billing.store = take_flag(c, request, "store");
+    c->billing.metadata = take_object(c, request, "metadata");
     c->logprobs = take_flag(c, request, "logprobs");
     c->top_logprobs = c->logprobs ? take_count(c, request, "top_logprobs") : -1;
     c->verbosity = settings_level(c, request, "verbosity");

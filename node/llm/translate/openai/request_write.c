@@ -1,4 +1,5 @@
 /* Writes a Chat Completions request. */
+#include "node/llm/translate/core/billing.h"
 #include "node/llm/translate/openai/openai.h"
 
 /* Most compatible providers support only functions, so a custom tool is written as one. */
@@ -143,6 +144,7 @@ int openai_write(struct conv *c, const struct translate_target *to, struct jsonw
     if (c->user.n > 0) {
         jsonw_kslice(w, "user", c->user);
     }
+    billing_write_openai(c, w);
     openai_write_tools(c, w);
     reasoning_write_fields(c, to->profile, w);
     if (c->verbosity.n > 0) {

@@ -1,4 +1,5 @@
 /* Writes `input` for a Responses request. */
+#include "node/llm/translate/core/billing.h"
 #include "node/llm/translate/responses/responses.h"
 
 #define ITEM_BYTES_MAX (64u << 20)
@@ -26,7 +27,6 @@ static void responses_write_media(struct jsonw *w, const struct conv_part *p)
 {
     bool image = p->kind == CONV_IMAGE;
 
-    jsonw_obj(w);
     jsonw_kstr(w, "type", image ? "input_image" : "input_file");
     if (p->data.n > 0) {
         responses_write_data(w, image ? "image_url" : "file_data", p);
@@ -38,20 +38,24 @@ static void responses_write_media(struct jsonw *w, const struct conv_part *p)
     } else if (p->data.n > 0) {
         jsonw_kslice(w, "filename", p->name.n > 0 ? p->name : SLICE("document.pdf"));
     }
-    jsonw_obj_end(w);
 }
 
+/* @marked is the part whose cache mark follows @p, or NULL. */
 static int responses_write_part(struct conv *c, struct jsonw *w, const struct conv_part *p,
-                                enum conv_role role)
+                                enum conv_role role, const struct conv_part *marked)
 {
     if (p->kind == CONV_AUDIO) {
         return conv_refuse_part(c, p, "it does not accept audio");
     }
+    jsonw_obj(w);
     if (p->kind == CONV_IMAGE || p->kind == CONV_FILE) {
         responses_write_media(w, p);
     } else {
-        responses_write_text(w, role == CONV_ASSISTANT ? "output_text" : "input_text", p->text);
+        jsonw_kstr(w, "type", role == CONV_ASSISTANT ? "output_text" : "input_text");
+        jsonw_kslice(w, "text", p->text);
     }
+    billing_write_mark(c, w, marked);
+    jsonw_obj_end(w);
     return 0;
 }
 
@@ -76,7 +80,7 @@ static int responses_write_message(struct conv *c, struct jsonw *w, const struct
     jsonw_key(w, "content");
     jsonw_arr(w);
     for (; p != NULL && !responses_is_item(p) && p->phase == (*at)->phase && rv == 0; p = p->next) {
-        rv = responses_write_part(c, w, p, t->role);
+        rv = responses_write_part(c, w, p, t->role, p);
     }
     jsonw_arr_end(w);
     jsonw_obj_end(w);
@@ -113,7 +117,7 @@ static int responses_write_result(struct conv *c, struct jsonw *w, const struct 
         responses_write_text(w, "input_text", SLICE("Error:"));
     }
     for (const struct conv_part *q = p->parts; q != NULL && rv == 0; q = q->next) {
-        rv = responses_write_part(c, w, q, CONV_USER);
+        rv = responses_write_part(c, w, q, CONV_USER, q->next == NULL ? p : NULL);
     }
     jsonw_arr_end(w);
     jsonw_obj_end(w);

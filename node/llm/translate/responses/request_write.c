@@ -1,4 +1,5 @@
 /* Writes a Responses API request. */
+#include "node/llm/translate/core/billing.h"
 #include "node/llm/translate/responses/responses.h"
 
 static void responses_write_choice(const struct conv *c, struct jsonw *w)
@@ -122,7 +123,7 @@ static void responses_write_thinking(const struct conv *c, struct jsonw *w)
 static void responses_write_include(const struct conv *c, const struct model_profile *p,
                                     struct jsonw *w)
 {
-    jsonw_kbool(w, "store", false);
+    jsonw_kbool(w, "store", c->billing.store);
     jsonw_key(w, "include");
     jsonw_arr(w);
     if (p->reasoning != 0 || p->thinking != PROFILE_THINKING_OFF) {
@@ -167,6 +168,7 @@ int responses_write(struct conv *c, const struct translate_target *to, struct js
     if (c->moderation != NULL) {
         conv_write(w, "moderation", c->moderation);
     }
+    billing_write_openai(c, w);
     responses_write_include(c, to->profile, w);
     jsonw_obj_end(w);
     return rv;

@@ -1,0 +1,71 @@
+#include "node/llm/translate/fit/cache_history.h"
+
+#include "node/llm/profile/caching.h"
+
+#define HISTORY_HALF_LIFE 128 /* In first turns. */
+
+static struct cache_client *history_client(struct cache_history *h, const struct cache_request *q)
+{
+    struct cache_client *c = &h->clients[q->client % CACHE_HISTORY_CLIENTS];
+
+    if (c->id != q->client) {
+        *c = (struct cache_client){.id = q->client};
+    }
+    return c;
+}
+
+bool cache_history_continues(struct cache_history *h, const struct cache_request *q,
+                             const struct cache_shape *s)
+{
+    /* A request with tools usually comes back with their results, so it starts with credit. */
+    const uint64_t credit = s->tools_bytes > 0 ? 2 * (uint64_t)s->opening_bytes : 0;
+    const uint64_t odds = q->ttl_s > CACHING_SHORT_TTL_S ? 2 : 4;
+    struct cache_client *c = history_client(h, q);
+
+    if (s->turn != CACHE_TURN_FIRST) {
+        c->continued_bytes += s->turn == CACHE_TURN_SECOND ? s->opening_bytes : 0;
+        return true;
+    }
+    if (++c->n_opened % HISTORY_HALF_LIFE == 0) {
+        c->opened_bytes /= 2;
+        c->continued_bytes /= 2;
+    }
+    c->opened_bytes += s->opening_bytes;
+    /* Prompts with an example look like second turns, and must not build up a large reserve. */
+    if (c->continued_bytes > c->opened_bytes) {
+        c->continued_bytes = c->opened_bytes;
+    }
+    return (c->continued_bytes + credit) * odds > c->opened_bytes;
+}
+
+void cache_history_on_usage(struct cache_history *h, const struct cache_request *q,
+                            uint64_t read_tokens, uint64_t write_tokens)
+{
+    struct cache_client *c = history_client(h, q);
+
+    if (read_tokens > 0) {
+        c->n_unread = 0;
+    } else if (write_tokens > 0 && c->n_unread < CACHE_UNREAD_MAX) {
+        c->unread_since_ms = c->n_unread++ == 0 ? q->now_ms : c->unread_since_ms;
+    }
+}
+
+/* Many conversations may start at once, so a write counts as unread only when it has expired. */
+bool cache_history_is_wasteful(struct cache_history *h, const struct cache_request *q)
+{
+    const struct cache_client *c = history_client(h, q);
+
+    return c->n_unread == CACHE_UNREAD_MAX && q->now_ms > c->unread_since_ms + q->ttl_s * 1000ull;
+}
+
+bool cache_history_repeats(struct cache_history *h, const struct cache_request *q, uint64_t prompt)
+{
+    struct cache_prompt *p = &h->prompts[prompt % CACHE_HISTORY_PROMPTS];
+    const bool repeats = p->id == prompt && q->now_ms < p->until_ms;
+
+    *p = (struct cache_prompt){prompt, q->now_ms + q->ttl_s * 1000ull};
+    if (repeats) {
+        history_client(h, q)->n_unread = 0;
+    }
+    return repeats;
+}

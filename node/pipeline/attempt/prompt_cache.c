@@ -1,0 +1,303 @@
+#include "node/pipeline/attempt/prompt_cache.h"
+
+#include <pthread.h>
+#include <string.h>
+
+#include "base/body/bulk.h"
+#include "node/gov/lease/counts.h"
+#include "node/gov/lease/survey.h"
+#include "node/gov/view/view_profile.h"
+#include "node/llm/profile/caching.h"
+#include "node/llm/translate/fit/cache_history.h"
+#include "node/pipeline/request/agent.h"
+
+#define PROMPT_HASH_BYTES_MAX (128u << 10) /* Of each part of a prompt. */
+
+/* They keep the uses of one hash key apart. */
+enum { PROMPT_HASH_CLIENT = 0x70630001, PROMPT_HASH_SESSION, PROMPT_HASH_START };
+
+/* All workers share the history. */
+static pthread_mutex_t prompt_cache_lock = PTHREAD_MUTEX_INITIALIZER;
+static struct cache_history prompt_cache_history;
+
+/* The state of an attempt that may get marks. */
+struct prompt_cache {
+    struct attempt *attempt;
+    struct cache_request request; /* Its `ttl_s` is 0 if the history does not follow it. */
+    struct translate_target *native;
+};
+
+/* The innermost route that has a setting decides. */
+static struct spec_prompt_cache prompt_cache_settings(const struct attempt *a)
+{
+    struct spec_prompt_cache s = {0};
+
+    if (a->candidate.route != NULL) {
+        s = a->candidate.route->spec.prompt_cache;
+    }
+    for (const struct route_chain *c = a->candidate.outer; c != NULL; c = c->outer) {
+        s.marks = s.marks != SPEC_MARKS_INHERIT ? s.marks : c->route->spec.prompt_cache.marks;
+        s.ttl = s.ttl != SPEC_TTL_INHERIT ? s.ttl : c->route->spec.prompt_cache.ttl;
+    }
+    return s;
+}
+
+static struct sip_id prompt_cache_hash(const struct attempt *a, struct sip_id id, struct slice part)
+{
+    return crypto_sip_id(survey_counts(a->worker->gov)->key, id.v, part);
+}
+
+/* --- marks --- */
+
+static bool prompt_cache_on_settle(void *state, enum attempt_charge *charge)
+{
+    struct prompt_cache *p = state;
+    const struct attempt *a = p->attempt;
+
+    (void)charge;
+    if (p->request.ttl_s > 0 && a->translation.added_marks_ttl_s > 0 && a->relay.parser != NULL) {
+        const struct chat_usage *u = chat_answer_usage(a->relay.parser);
+        pthread_mutex_lock(&prompt_cache_lock);
+        cache_history_on_usage(&prompt_cache_history, &p->request, u->cache_read_tokens,
+                               u->cache_write_tokens);
+        pthread_mutex_unlock(&prompt_cache_lock);
+    }
+    return false;
+}
+
+static const struct response_filter prompt_cache_filter = {.on_settle = prompt_cache_on_settle};
+
+static struct prompt_cache *prompt_cache_of(struct attempt *a)
+{
+    struct prompt_cache *p = response_filter_state(a, &prompt_cache_filter);
+
+    if (p == NULL) {
+        p = response_filter_add(a, &prompt_cache_filter, sizeof *p);
+        p->attempt = a;
+    }
+    return p;
+}
+
+/* Whether the shortest prefix that would get a mark was also sent a moment ago. */
+static bool prompt_cache_repeats(struct attempt *a, const struct cache_request *q,
+                                 const struct cache_shape *s, unsigned marks)
+{
+    const struct body parts[] = {s->tools, s->system, s->first};
+    struct sip_id id = {{q->client, 0}};
+    struct buf text;
+    bool repeats;
+
+    buf_init(&text, SIZE_MAX / 2);
+    for (unsigned i = 0; i < ARRAY_LEN(parts); i++) {
+        if (body_is_given(parts[i])) {
+            body_add_json(body_head(parts[i], PROMPT_HASH_BYTES_MAX), &text);
+        }
+        if (marks & (CACHE_AT_TOOLS << i)) {
+            break;
+        }
+    }
+    id = prompt_cache_hash(a, id, buf_slice(&text));
+    buf_deinit(&text);
+    pthread_mutex_lock(&prompt_cache_lock);
+    repeats = cache_history_repeats(&prompt_cache_history, q, id.v[0]);
+    pthread_mutex_unlock(&prompt_cache_lock);
+    return repeats;
+}
+
+/* Plans for a model that caches nothing without marks, and bills more for what they write. */
+static void prompt_cache_plan_writes(struct attempt *a, const struct cache_shape *s,
+                                     struct cache_plan *plan)
+{
+    struct cache_request *q = &prompt_cache_of(a)->request;
+    struct sip_id id = {{PROMPT_HASH_CLIENT, s->tools_bytes > 0}};
+    bool continues, is_wasteful;
+
+    id = prompt_cache_hash(a, id, a->req->caller.key->id);
+    id = prompt_cache_hash(a, id, a->candidate.provider->name);
+    q->client = prompt_cache_hash(a, id, a->candidate.model).v[0];
+    q->now_ms = loop_now_us(a->worker->loop) / 1000;
+    q->ttl_s = plan->hour ? CACHING_HOUR_TTL_S : CACHING_SHORT_TTL_S;
+    pthread_mutex_lock(&prompt_cache_lock);
+    continues = cache_history_continues(&prompt_cache_history, q, s);
+    is_wasteful = cache_history_is_wasteful(&prompt_cache_history, q);
+    pthread_mutex_unlock(&prompt_cache_lock);
+    plan->marks |= continues ? CACHE_AT_PREVIOUS | CACHE_AT_END : 0;
+    if (is_wasteful && plan->marks != 0 && !prompt_cache_repeats(a, q, s, plan->marks)) {
+        plan->marks = 0;
+    }
+}
+
+/* --- the key --- */
+
+/* Requests with different keys do not share a cache. So the key follows the start of the prompt,
+ * except in a coding agent's session, which is long and busy enough for a server of its own. From
+ * GPT-5.6 on, a key no longer selects a server. */
+static void prompt_cache_plan_key(struct attempt *a, const struct cache_shape *s,
+                                  struct translate_target *to)
+{
+    const bool by_session = a->req->caller.agent != NULL && !to->profile->cache_breakpoints;
+    const struct slice session = by_session ? agent_session(a->req) : SLICE("");
+    struct sip_id id = {{session.n > 0 ? PROMPT_HASH_SESSION : PROMPT_HASH_START, 0}};
+    struct buf start;
+
+    buf_init(&start, SIZE_MAX / 2);
+    if (session.n > 0) {
+        buf_add_slice(&start, session);
+    } else {
+        cache_shape_add_start(s, &start);
+    }
+    id = prompt_cache_hash(a, id, a->req->caller.key->spec.team);
+    id = prompt_cache_hash(a, id, buf_slice(&start));
+    buf_deinit(&start);
+    static_assert(2 * sizeof id + 1 == PROMPT_CACHE_KEY_BYTES, "the key is the hash in hex");
+    hex_encode(&id, sizeof id, to->cache.key);
+}
+
+/* --- the plan --- */
+
+static bool prompt_cache_applies(const struct attempt *a)
+{
+    return a->provider != NULL && a->api->input == CALL_INPUT_CHAT &&
+           a->api->output != CALL_OUTPUT_TOKEN_COUNT;
+}
+
+/* A token has at least one byte, so no mark is left out that the provider would have honored. */
+static void prompt_cache_plan(struct attempt *a, struct spec_prompt_cache settings,
+                              struct translate_target *to)
+{
+    const struct caching caching = profile_caching(to->profile);
+    const struct chat_facts *facts = a->translation.facts;
+    const size_t min_bytes = (size_t)caching.min_tokens;
+    bool writes, takes_key;
+    struct cache_shape s;
+
+    if (facts->body_bytes < min_bytes && !facts->refers) {
+        return;
+    }
+    writes = caching.kind == PROFILE_CACHE_MARKS && fit_cache_form(to) == CACHE_FORM_CONTROL;
+    takes_key = fit_takes_cache_key(to);
+    if (!writes && !takes_key) {
+        return;
+    }
+    cache_shape_read(a->req->dialect, attempt_body(a), &s);
+    if (takes_key) {
+        prompt_cache_plan_key(a, &s, to);
+    }
+    /* With breakpoints, the end is written anyway, so this mark is free. */
+    if ((writes || fit_takes_breakpoints(to)) && s.system_bytes > 0 &&
+        s.tools_bytes + s.system_bytes >= min_bytes) {
+        to->cache.marks = CACHE_AT_SYSTEM;
+    }
+    if (writes) {
+        to->cache.marks |= s.tools_bytes >= min_bytes ? CACHE_AT_TOOLS : 0;
+        to->cache.hour = settings.ttl == SPEC_TTL_1H && to->profile->cache_hour;
+        prompt_cache_plan_writes(a, &s, &to->cache);
+    }
+}
+
+static void prompt_cache_describe_host(const struct attempt *a, struct translate_target *to)
+{
+    to->vendor = a->candidate.provider->biller;
+    to->lacks_options =
+        a->candidate.provider->form != VIEW_FORM_OWN && a->dialect != DIALECT_RESPONSES;
+}
+
+/* A provider rejects a tier that the model lacks, and a hard budget one that has no price. */
+static void prompt_cache_describe_tiers(const struct attempt *a, struct translate_target *to)
+{
+    const struct view_provider *p = a->candidate.provider;
+    const struct spec_model *m = a->price;
+    const bool is_claude = to->profile->maker == PROFILE_ANTHROPIC;
+    /* For the other vendors, the price lists omit tiers that exist. */
+    const bool is_listed =
+        m != NULL && m->source.n > 0 && p->biller != NULL &&
+        (to->vertex || a->dialect == DIALECT_BEDROCK || vendor_may_be_openai(p->biller));
+
+    to->lacks_flex = is_claude || (is_listed && m->flex_times == 0) ||
+                     (to->vertex && p->biller != NULL &&
+                      vendor_is_regional(p->biller, p->vendor_host, slice_str(p->url.path)));
+    to->lacks_priority = is_claude || (m != NULL && m->priority_times == 0 &&
+                                       (is_listed || a->req->budgets.hard_usd));
+}
+
+void attempt_plan_billing(struct attempt *a, struct translate_target *to)
+{
+    struct spec_prompt_cache settings;
+    bool is_moved;
+
+    prompt_cache_describe_host(a, to);
+    if (!prompt_cache_applies(a)) {
+        return;
+    }
+    if (!a->translation.facts->tier_open || a->translation.facts->tier != USAGE_TIER_STANDARD) {
+        prompt_cache_describe_tiers(a, to);
+    }
+    settings = prompt_cache_settings(a);
+    /* A request that moves to the provider's other API is cached as if it had not moved. */
+    is_moved = a->req->dialect == DIALECT_OPENAI && a->dialect == DIALECT_RESPONSES;
+    if (settings.marks == SPEC_MARKS_ALWAYS || (settings.marks != SPEC_MARKS_NEVER && !is_moved)) {
+        prompt_cache_plan(a, settings, to);
+    }
+}
+
+/* --- requests that are not translated --- */
+
+static enum step_result prompt_cache_edit(struct attempt *a)
+{
+    const struct translate_target *to = prompt_cache_of(a)->native;
+    enum step_result next = STEP_NEXT;
+    struct body_edit e;
+
+    if (cache_native_is_marked(attempt_body(a))) {
+        return STEP_NEXT;
+    }
+    if (to->cache.marks != 0) {
+        bool marked;
+        (void)body_edit_begin(&e, attempt_body(a), BODY_STRUCTURE);
+        marked = cache_native_mark(&e, to);
+        next = attempt_edit_end(a, &e, marked);
+        a->translation.added_marks_ttl_s = marked ? cache_added_ttl_s(to) : 0;
+        a->reservation.long_cache = a->translation.facts->long_cache;
+    }
+    if (next == STEP_NEXT && to->cache.key[0] != 0 &&
+        body_type(body_get(attempt_body(a), "prompt_cache_key")) == BODY_ABSENT) {
+        (void)body_edit_begin(&e, attempt_body(a), BODY_SETTINGS);
+        cache_native_add_key(&e, to);
+        next = attempt_edit_end(a, &e, true);
+    }
+    return next;
+}
+
+static enum step_result prompt_cache_native(struct attempt *a, struct spec_prompt_cache settings)
+{
+    struct translate_target *to = arena_zalloc(&a->arena, sizeof *to);
+    struct model_profile *profile = arena_alloc(&a->arena, sizeof *profile);
+
+    view_profile(a->view, a->candidate.provider, a->dialect, a->candidate.model, profile);
+    to->dialect = a->dialect;
+    to->profile = profile;
+    prompt_cache_describe_host(a, to);
+    prompt_cache_plan(a, settings, to);
+    if (to->cache.marks == 0 && to->cache.key[0] == 0) {
+        return STEP_NEXT;
+    }
+    prompt_cache_of(a)->native = to;
+    return attempt_borrow(a, prompt_cache_edit, NULL);
+}
+
+static enum step_result prompt_cache_run(struct attempt *a)
+{
+    struct spec_prompt_cache settings;
+
+    if (a->dialect != a->req->dialect) {
+        a->translation.added_marks_ttl_s =
+            translate_billing(a->translation.translator).added_marks_ttl_s;
+        return STEP_NEXT;
+    }
+    settings = prompt_cache_settings(a);
+    return settings.marks == SPEC_MARKS_ALWAYS && prompt_cache_applies(a)
+               ? prompt_cache_native(a, settings)
+               : STEP_NEXT;
+}
+
+const struct attempt_step attempt_prompt_cache_step = {"prompt cache", .run = prompt_cache_run};

@@ -1,0 +1,138 @@
+/* Tests how the gateway decides whether cache marks pay. */
+#include <stdlib.h>
+
+#include "node/llm/translate/fit/cache_history.h"
+#include "tests/unit/node_translate/kit.h"
+
+#define USER    "{\"role\":\"user\",\"content\":\"Hello\"}"
+#define REPLY   "{\"role\":\"assistant\",\"content\":\"Hi\"}"
+#define SYSTEM  "{\"role\":\"developer\",\"content\":[{\"type\":\"text\",\"text\":\"Brief\"}]}"
+#define CALL    "{\"type\":\"reasoning\"},{\"type\":\"function_call\"}"
+#define OUTPUT  "{\"type\":\"function_call_output\"}"
+#define MINUTE  60000ull
+#define SHORT_S 300
+
+static void test_shape(void **state)
+{
+    static const struct {
+        enum dialect dialect;
+        const char *body, *start;
+        enum cache_turn turn;
+    } rows[] = {
+        {DIALECT_OPENAI, "{\"messages\":[" SYSTEM "," USER "],\"tools\":[]}", "Brief",
+         CACHE_TURN_FIRST},
+        {DIALECT_OPENAI, "{\"messages\":[" USER "," REPLY "," USER "]}", "Hello",
+         CACHE_TURN_SECOND},
+        {DIALECT_OPENAI, "{\"messages\":[" USER "],\"tools\":[{}]}", "[{}]", CACHE_TURN_FIRST},
+        {DIALECT_ANTHROPIC,
+         "{\"system\":[{\"text\":\"x-anthropic-billing-header: 1\"},{\"text\":\"\\u0042rief\"}],"
+         "\"messages\":[" USER "," REPLY "," USER "," REPLY "," USER "]}",
+         "Brief", CACHE_TURN_LATER},
+        {DIALECT_RESPONSES, "{\"input\":\"Hello\",\"instructions\":null}", "Hello",
+         CACHE_TURN_FIRST},
+        {DIALECT_RESPONSES, "{\"input\":[" USER "," CALL "," OUTPUT "]}", "Hello",
+         CACHE_TURN_SECOND},
+        {DIALECT_RESPONSES, "{\"input\":[" USER "," CALL "," OUTPUT "," CALL "," OUTPUT "]}",
+         "Hello", CACHE_TURN_LATER},
+        {DIALECT_GEMINI,
+         "{\"system_instruction\":{\"parts\":[{\"text\":\"Brief\"}]},\"contents\":[{},{\"role\":"
+         "\"model\"},{}]}",
+         "Brief", CACHE_TURN_SECOND}};
+    struct cache_shape s;
+    struct buf start;
+
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        buf_init(&start, 1024);
+        cache_shape_read(rows[i].dialect, body_of_text(slice_str(rows[i].body)), &s);
+        cache_shape_add_start(&s, &start);
+        assert_int_equal(s.turn, rows[i].turn);
+        assert_true(slice_eq(buf_slice(&start), slice_str(rows[i].start)));
+        buf_deinit(&start);
+    }
+}
+
+static int history_new(void **state)
+{
+    *state = calloc(1, sizeof(struct cache_history));
+    return *state == NULL;
+}
+
+static int history_free(void **state)
+{
+    free(*state);
+    return 0;
+}
+
+/* Returns how many of 400 first turns are marked, if @percent of them continue. */
+static unsigned marked_openings(struct cache_history *h, struct cache_request q, size_t tools_bytes,
+                                unsigned percent)
+{
+    struct cache_shape s = {.opening_bytes = 5000, .tools_bytes = tools_bytes};
+    unsigned marked = 0;
+
+    for (unsigned i = 0; i < 400; i++) {
+        s.turn = CACHE_TURN_FIRST;
+        marked += cache_history_continues(h, &q, &s);
+        s.turn = CACHE_TURN_SECOND;
+        if ((i + 1) * percent / 100 > i * percent / 100) {
+            assert_true(cache_history_continues(h, &q, &s));
+        }
+    }
+    return marked;
+}
+
+static void test_first_turns_are_marked_if_enough_continue(void **state)
+{
+    assert_int_equal(marked_openings(*state, (struct cache_request){1, 0, SHORT_S}, 0, 10), 0);
+    assert_in_range(marked_openings(*state, (struct cache_request){2, 0, SHORT_S}, 0, 40), 390,
+                    399);
+    assert_int_equal(marked_openings(*state, (struct cache_request){3, 0, 3600}, 0, 40), 0);
+    assert_in_range(marked_openings(*state, (struct cache_request){4, 0, SHORT_S}, 99, 0), 1, 8);
+    assert_int_equal(marked_openings(*state, (struct cache_request){5, 0, SHORT_S}, 99, 100), 400);
+    /* The client changes its habits. */
+    (void)marked_openings(*state, (struct cache_request){2, 0, SHORT_S}, 0, 0);
+    assert_int_equal(marked_openings(*state, (struct cache_request){2, 0, SHORT_S}, 0, 0), 0);
+}
+
+static void test_marks_stop_while_they_expire_unread(void **state)
+{
+    struct cache_request q = {1, 0, SHORT_S};
+
+    for (unsigned i = 0; i < 100; i++) { /* A burst of new conversations proves nothing yet. */
+        cache_history_on_usage(*state, &q, 0, 2000);
+    }
+    q.now_ms += 4 * MINUTE;
+    assert_false(cache_history_is_wasteful(*state, &q));
+    q.now_ms += 2 * MINUTE;
+    assert_true(cache_history_is_wasteful(*state, &q));
+    assert_false(cache_history_repeats(*state, &q, 77));
+    q.now_ms += 6 * MINUTE;
+    assert_false(cache_history_repeats(*state, &q, 77));
+    assert_false(cache_history_repeats(*state, &q, 78));
+    assert_true(cache_history_is_wasteful(*state, &q));
+    assert_true(cache_history_repeats(*state, &q, 77));
+    assert_false(cache_history_is_wasteful(*state, &q));
+}
+
+static void test_an_occasional_read_keeps_the_marks(void **state)
+{
+    struct cache_request q = {1, 0, SHORT_S};
+
+    for (unsigned i = 0; i < 100; i++, q.now_ms += 10 * MINUTE) {
+        cache_history_on_usage(*state, &q, i % 4 == 0 ? 2000 : 0, 2000);
+        assert_false(cache_history_is_wasteful(*state, &q));
+    }
+}
+
+#define WITH_HISTORY(test) cmocka_unit_test_setup_teardown(test, history_new, history_free)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_shape),
+                                       WITH_HISTORY(test_first_turns_are_marked_if_enough_continue),
+                                       WITH_HISTORY(test_marks_stop_while_they_expire_unread),
+                                       WITH_HISTORY(test_an_occasional_read_keeps_the_marks)};
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
