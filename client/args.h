@@ -71,6 +71,10 @@
     X(WRITE, "--write", false)              \
     X(AS_VENDOR, "--as-vendor", false)      \
     X(HOSTED_TOOLS, "--hosted-tools", true) \
+    X(PRUNE, "--prune", false)              \
+    X(OWNER, "--owner", true)               \
+    X(FULL, "--full", false)                \
+    X(SAVE, "--save", true)                 \
     X(DB, "--db", true)
 
 enum args_option {

@@ -1,32 +1,38 @@
 #include "client/file.h"
 
+#include <dirent.h>
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
+#include "base/jsonw.h"
 #include "base/limits.h"
 #include "base/mem.h"
-#include "base/spec/spec.h"
 #include "base/yaml.h"
 #include "client/suggest.h"
 
+#define FILE_DEPTH_MAX 16 /* Of directories; it also ends a loop of symbolic links. */
+
 struct file_reader {
     struct file *f;
+    const struct file_source *source;
     struct errmsg *err;
-    unsigned line; /* Of the document. */
+    unsigned doc, line; /* Of the document. */
 };
 
 /* Of the value at @member of @r, or of the resource. Reads the whole text: only for messages. */
-static unsigned file_line(const struct file *f, const struct file_resource *r, const char *member)
+static unsigned file_line(const struct file_resource *r, const char *member)
 {
     char at[ERRMSG_BYTES_MAX + 64];
     unsigned line;
 
     (void)snprintf(at, sizeof at, "%s%s", r->path, member);
-    line = yaml_line_of(buf_slice(&f->text), r->doc, at);
+    line = yaml_line_of(r->source->text, r->doc, at);
     if (line == 0 && r->path[0] != 0) {
         (void)snprintf(at, sizeof at, "%skind", r->path);
-        line = yaml_line_of(buf_slice(&f->text), r->doc, at);
+        line = yaml_line_of(r->source->text, r->doc, at);
     }
     return line ? line : r->line;
 }
@@ -35,9 +41,10 @@ static unsigned file_line(const struct file *f, const struct file_resource *r, c
 static int file_mistake(struct file_reader *r, const char *path, const char *member,
                         const char *what)
 {
-    const struct file_resource here = {NULL, path, r->f->n_docs, r->line};
+    const struct file_resource here = {
+        .source = r->source, .path = path, .doc = r->doc, .line = r->line};
 
-    errmsg_set(r->err, "%s:%u: %s", r->f->name, file_line(r->f, &here, member), what);
+    errmsg_set(r->err, "%s:%u: %s", r->source->name, file_line(&here, member), what);
     return Q_EINVAL;
 }
 
@@ -127,28 +134,39 @@ static enum kind file_kind(yyjson_val *val)
     return kind;
 }
 
+static struct slice file_key(struct arena *a, enum kind kind, struct slice name)
+{
+    char *key = arena_alloc(a, name.n + 1);
+
+    key[0] = (char)kind;
+    memcpy(key + 1, name.p, name.n);
+    return slice_of(key, name.n + 1);
+}
+
+bool file_has(struct file *f, enum kind kind, struct slice name)
+{
+    return strmap_get(&f->names, file_key(&f->arena, kind, name)) != NULL;
+}
+
 static int file_check_twice(struct file_reader *r, const char *path, yyjson_val *val)
 {
-    struct slice name = json_slice(yyjson_obj_get(val, "name"));
-    const yyjson_val *first;
-    struct buf key;
-    char what[128];
-    unsigned i = 0;
+    struct file *f = r->f;
+    const struct slice key =
+        file_key(&f->arena, file_kind(val), json_slice(yyjson_obj_get(val, "name")));
+    const yyjson_val *first = strmap_put(&f->names, key, val);
+    const struct file_resource *other = f->resources;
 
-    buf_init(&key, name.n + 1);
-    buf_add_u8(&key, (uint8_t)file_kind(val));
-    buf_add_slice(&key, name);
-    first = strmap_put(&r->f->names, buf_slice(&key), val);
-    buf_deinit(&key);
     if (first == NULL) {
         return 0;
     }
-    while (r->f->resources[i].val != first) {
-        i++;
+    while (other->val != first) {
+        other++;
     }
-    (void)snprintf(what, sizeof what, "duplicate resource: it is already defined on line %u",
-                   file_line(r->f, &r->f->resources[i], "kind"));
-    return file_mistake(r, path, "name", what);
+    return file_mistake(
+        r, path, "name",
+        arena_printf(&f->arena, "duplicate resource: it is already defined on line %u%s%s",
+                     file_line(other, "kind"), other->source != r->source ? " of " : "",
+                     other->source != r->source ? other->source->name : ""));
 }
 
 static int file_take(struct file_reader *r, const char *path, yyjson_val *val)
@@ -177,7 +195,8 @@ static int file_take(struct file_reader *r, const char *path, yyjson_val *val)
         f->alloc = f->alloc > 0 ? 2 * f->alloc : 64;
         f->resources = mem_realloc(f->resources, f->alloc * sizeof *f->resources);
     }
-    f->resources[f->n++] = (struct file_resource){val, path, f->n_docs, r->line};
+    f->resources[f->n] = (struct file_resource){val, r->source, path, r->doc, r->line, f->n};
+    f->n++;
     return 0;
 }
 
@@ -207,7 +226,7 @@ static int file_on_doc(void *arg, struct slice json, unsigned line, struct errms
     int rv;
 
     if (json_parse_raw_numbers(json, &doc, err) != 0) {
-        errmsg_wrap(err, "%s:%u", f->name, line);
+        errmsg_wrap(err, "%s:%u", r->source->name, line);
         return Q_EINVAL;
     }
     if (f->n_docs == f->docs_alloc) {
@@ -223,6 +242,7 @@ static int file_on_doc(void *arg, struct slice json, unsigned line, struct errms
          : yyjson_is_arr(items) ? file_take_list(r, "items.", items)
                                 : file_take(r, "", root);
     f->n_docs++;
+    r->doc++;
     return rv;
 }
 
@@ -261,7 +281,7 @@ static void file_place(void *arg, const char *message, char *out, size_t cap)
             continue;
         }
         (void)slice_copy_str(slice_of(message + n, strcspn(message + n, ":")), text, sizeof text);
-        (void)snprintf(out, cap, "%s:%u: ", f->name, file_line(f, r, text));
+        (void)snprintf(out, cap, "%s:%u: ", r->source->name, file_line(r, text));
         return;
     }
 }
@@ -275,8 +295,7 @@ static int file_order(const void *a, const void *b)
     if (kp != kq) {
         return kp < kq ? -1 : 1;
     }
-    /* As they stand in the file: a document's values lie in one piece. */
-    return p->doc != q->doc ? (p->doc < q->doc ? -1 : 1) : (p->val > q->val) - (p->val < q->val);
+    return (p->place > q->place) - (p->place < q->place);
 }
 
 void file_sort(struct file *f)
@@ -285,19 +304,27 @@ void file_sort(struct file *f)
 }
 
 /* {"kind":...,"name":...,"spec":{...}} */
-static void file_write_one(struct jsonw *w, yyjson_val *val)
+static void file_write_one(struct jsonw *w, yyjson_val *val, struct slice owner)
 {
-    yyjson_val *spec = yyjson_obj_get(val, "spec");
+    yyjson_val *key, *value;
+    size_t i, n;
 
     jsonw_obj(w);
     jsonw_kstr(w, "kind", cli_text(val, "kind", ""));
     jsonw_kslice(w, "name", json_slice(yyjson_obj_get(val, "name")));
-    jsonw_key(w, "spec");
-    if (yyjson_is_obj(spec)) {
-        cli_add_json(w->out, spec);
-    } else {
-        buf_add_str(w->out, "{}"); /* An organisation has nothing but its name. */
+    jsonw_kobj(w, "spec");
+    yyjson_obj_foreach(yyjson_obj_get(val, "spec"), i, n, key, value)
+    {
+        /* An exported file names the owner that the resource had then. */
+        if (owner.n == 0 || !slice_eq(json_slice(key), SLICE(MANAGED_BY))) {
+            jsonw_key_slice(w, json_slice(key));
+            jsonw_val(w, value);
+        }
     }
+    if (owner.n > 0) {
+        jsonw_kslice(w, MANAGED_BY, owner);
+    }
+    jsonw_obj_end(w);
     jsonw_obj_end(w);
 }
 
@@ -313,7 +340,7 @@ unsigned file_write_body(struct file *f, unsigned at, size_t max)
     jsonw_arr(&w);
     while (i < f->n) {
         size_t before = f->body.n;
-        file_write_one(&w, f->resources[i].val);
+        file_write_one(&w, f->resources[i].val, f->owner);
         if (i > at && f->body.n + 2 > max) {
             f->body.n = before;
             break;
@@ -321,6 +348,9 @@ unsigned file_write_body(struct file *f, unsigned at, size_t max)
         i++;
     }
     jsonw_arr_end(&w);
+    if (i == f->n && f->n_deletions > 0) {
+        jsonw_kraw(&w, "delete", f->deletions);
+    }
     jsonw_obj_end(&w);
     return i;
 }
@@ -333,27 +363,103 @@ static void file_init(struct file *f, const char *name)
     buf_init(&f->body, FILE_BODY_BYTES_MAX);
 }
 
-static int file_take_text(struct cli *cli, struct file *f)
+static int file_add_text(struct file *f, const char *name, struct slice text)
 {
-    struct file_reader r = {.f = f};
+    struct file_source *source = arena_alloc(&f->arena, sizeof *source);
+    struct file_reader r = {.f = f, .source = source};
     struct errmsg err = {0};
 
-    if (yaml_to_json(buf_slice(&f->text), file_on_doc, &r, &err) != 0) {
-        file_name_line(f->name, &err);
+    *source = (struct file_source){name, arena_slice(&f->arena, text)};
+    if (yaml_to_json(source->text, file_on_doc, &r, &err) != 0) {
+        file_name_line(name, &err);
         return cli_fail(CLI_REFUSED, "%s", err.text);
     }
+    return CLI_OK;
+}
+
+static int file_add(struct file *f, const char *name)
+{
+    struct buf text;
+    int rc = cli_read_file(name, CLI_FILE_BYTES_MAX, &text);
+
+    f->text_bytes += text.n;
+    if (rc == CLI_OK && f->text_bytes > YAML_FILE_BYTES_MAX) {
+        rc = cli_fail(CLI_REFUSED, "%s: the %s %zu bytes, but the limit is %u MiB; split it",
+                      f->name, name == f->name ? "file has" : "files have at least", f->text_bytes,
+                      YAML_FILE_BYTES_MAX >> 20);
+    }
+    rc = rc ? rc : file_add_text(f, name, buf_slice(&text));
+    buf_deinit(&text);
+    return rc;
+}
+
+static bool file_is_directory(const char *path)
+{
+    struct stat st;
+
+    return strcmp(path, "-") != 0 && stat(path, &st) == 0 && S_ISDIR(st.st_mode);
+}
+
+/* Hidden entries belong to tools: .git, .github, and the ..data of a Kubernetes volume. */
+static int file_is_visible(const struct dirent *entry)
+{
+    return entry->d_name[0] != '.';
+}
+
+static bool file_has_suffix(const char *name)
+{
+    const char *dot = strrchr(name, '.');
+    const struct slice suffix = slice_str(dot != NULL ? dot : "");
+
+    return slice_ieq(suffix, SLICE(".yaml")) || slice_ieq(suffix, SLICE(".yml")) ||
+           slice_ieq(suffix, SLICE(".json"));
+}
+
+static int file_add_directory(struct file *f, const char *directory, unsigned depth)
+{
+    const bool has_slash = directory[strlen(directory) - 1] == '/';
+    struct dirent **entries = NULL;
+    int n, rc = CLI_OK;
+
+    if (depth == FILE_DEPTH_MAX) {
+        return cli_fail(CLI_REFUSED, "%s: directories are nested more than %d deep", directory,
+                        FILE_DEPTH_MAX);
+    }
+    n = scandir(directory, &entries, file_is_visible, alphasort);
+    if (n < 0) {
+        return cli_fail(CLI_REFUSED, "%s: %s", directory, strerror(errno));
+    }
+    for (int i = 0; i < n; i++) {
+        const char *path =
+            arena_printf(&f->arena, "%s%s%s", directory, has_slash ? "" : "/", entries[i]->d_name);
+        if (rc == CLI_OK && file_is_directory(path)) {
+            rc = file_add_directory(f, path, depth + 1);
+        } else if (rc == CLI_OK && file_has_suffix(entries[i]->d_name)) {
+            rc = file_add(f, path);
+        }
+        free(entries[i]);
+    }
+    free(entries);
+    return rc;
+}
+
+static int file_finish(struct cli *cli, struct file *f)
+{
     (void)file_write_body(f, 0, FILE_BODY_BYTES_MAX);
     cli->place = file_place;
     cli->place_arg = f;
-    return f->n ? CLI_OK : cli_fail(CLI_REFUSED, "%s: the file contains no resources", f->name);
+    return f->n ? CLI_OK
+                : cli_fail(CLI_REFUSED, "%s: the %s contains no resources", f->name,
+                           file_is_directory(f->name) ? "directory" : "file");
 }
 
 int file_read(struct cli *cli, struct file *f, const char *name, struct slice text)
 {
+    int rc;
+
     file_init(f, name);
-    buf_init(&f->text, text.n);
-    buf_add_slice(&f->text, text);
-    return file_take_text(cli, f);
+    rc = file_add_text(f, name, text);
+    return rc ? rc : file_finish(cli, f);
 }
 
 int file_load(struct cli *cli, struct file *f)
@@ -364,12 +470,8 @@ int file_load(struct cli *cli, struct file *f)
     if (!f->name) {
         return cli_fail(CLI_USAGE, "-f is required: pass -f FILE, or -f - for stdin");
     }
-    rc = cli_read_file(f->name, CLI_FILE_BYTES_MAX, &f->text);
-    if (rc == CLI_OK && f->text.n > YAML_FILE_BYTES_MAX) {
-        rc = cli_fail(CLI_REFUSED, "%s: the file has %zu bytes, but the limit is %u MiB; split it",
-                      f->name, f->text.n, YAML_FILE_BYTES_MAX >> 20);
-    }
-    return rc ? rc : file_take_text(cli, f);
+    rc = file_is_directory(f->name) ? file_add_directory(f, f->name, 0) : file_add(f, f->name);
+    return rc ? rc : file_finish(cli, f);
 }
 
 void file_deinit(struct cli *cli, struct file *f)
@@ -380,7 +482,6 @@ void file_deinit(struct cli *cli, struct file *f)
     strmap_deinit(&f->names);
     mem_free(f->docs);
     mem_free(f->resources);
-    buf_deinit(&f->text);
     buf_deinit(&f->body);
     arena_deinit(&f->arena);
     cli->place = NULL;

@@ -67,6 +67,7 @@ static const struct field alert_rows[] = {
      .doc = "The alert does not fire for a group that has fewer rows in the window."},
     {"description", FIELD_TEXT, FIELD_AT(spec_alert, description), 1024,
      .doc = "A text that is sent with the alert, such as a link to a runbook."},
+    MANAGED_BY_ROW,
 };
 static const struct field_table alert_table = {
     .doc = "A query with a threshold. Crossing it emits an event, which webhooks deliver.",

@@ -104,6 +104,7 @@ static const struct field backup_rows[] = {
     {"ca", FIELD_TEXT, FIELD_AT(spec_backup, ca), .when = "url=https://",
      .effect = "only for an https url",
      .doc = "A custom CA certificate for verifying the server: the path of a file on each node."},
+    MANAGED_BY_ROW,
 };
 static const struct field_table backup_table = {
     .doc = "A schedule of backups to a directory or an S3-compatible bucket.",

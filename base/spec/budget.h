@@ -187,6 +187,7 @@ static const struct field budget_rows[] = {
          "Sends requests to another, usually cheaper, route when the budget is nearly exhausted."},
     FIELD_NOT_YET("overrun_margin"),
     FIELD_INSTEAD("stale", "set limits.stale in the configuration of each node"),
+    MANAGED_BY_ROW,
 };
 static const struct field_table budget_table = {
     .doc = "A spend limit (quota) for a period of time, enforced across all nodes.",

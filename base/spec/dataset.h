@@ -45,6 +45,7 @@ static const struct field dataset_rows[] = {
      .doc = "The schema of the items' expected outputs, as declared by clients."},
     {"created", FIELD_TIME, FIELD_AT(spec_dataset, created_ms),
      .doc = "When the dataset was created."},
+    MANAGED_BY_ROW,
 };
 static const struct field_table dataset_table = {
     .doc = "A set of examples for experiments. Applications create datasets through their SDKs.",

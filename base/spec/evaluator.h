@@ -134,6 +134,7 @@ static const struct field evaluator_rows[] = {
     {"schema", FIELD_MAP, .read = evaluator_read_schema, .values = "a JSON Schema", .level = 7,
      .when = "type=json_schema", .effect = "only for type json_schema",
      .doc = "The JSON Schema that the response must satisfy."},
+    MANAGED_BY_ROW,
 };
 static const struct field_table evaluator_table = {
     .doc = "Scores a sample of a team's requests, spans or traces, or experiment runs, with an LLM "

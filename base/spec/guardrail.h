@@ -591,6 +591,7 @@ static const struct field guardrail_rows[] = {
     {"asked", FIELD_BOOL, FIELD_AT(spec_guardrail, asked), .otherwise = "false",
      .doc = "Makes the guardrail opt-in: it applies only to requests that name it in "
             "x-quorate-guardrails, or as LiteLLM and Portkey clients do."},
+    MANAGED_BY_ROW,
 };
 static const struct field_table guardrail_table = {
     .doc = "Checks that block, redact or log content, such as PII and secrets, in requests and "

@@ -282,6 +282,7 @@ static const struct field key_rows[] = {
     {"old_until", FIELD_TIME, FIELD_HIDDEN, FIELD_AT(spec_key, old_until_ms)},
     FIELD_NOT_YET("priority"),
     FIELD_INSTEAD("org", "set org on the key's team instead"),
+    MANAGED_BY_ROW,
 };
 static const struct field_table key_table = {
     .doc = "A virtual API key for clients, named by its public id. Its secret is shown once, when "

@@ -45,6 +45,7 @@ static const struct field limit_rows[] = {
                 "(static), nothing (closed) or everything (open)."},
     FIELD_NOT_YET("priority"),
     FIELD_NOT_YET("burst"),
+    MANAGED_BY_ROW,
 };
 static const struct field_table limit_table = {
     .doc = "A rate limit (RPM, TPM) or concurrency limit, enforced across all nodes.",

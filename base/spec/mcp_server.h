@@ -322,6 +322,7 @@ static const struct field mcp_server_rows[] = {
     {"pins", FIELD_MAP, .read = mcp_read_pins, .values = "tool names and their digests",
      .doc = "The digests of the approved tool definitions, which `quoratectl mcp approve` writes. "
             "A pinned server keeps its pins if this is omitted."},
+    MANAGED_BY_ROW,
 };
 static const struct field_table mcp_server_table = {
     .doc = "An MCP server whose tools, prompts and resources the gateway offers at /mcp.",

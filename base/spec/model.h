@@ -270,6 +270,7 @@ static const struct field model_rows[] = {
     FIELD_NOT_YET("allowances"),
     FIELD_INSTEAD("aliases", "use a route to give a model another name"),
     FIELD_NOT_YET("tokenizer"),
+    MANAGED_BY_ROW,
 };
 static const struct field_table model_table = {
     .doc = "Custom prices, token limits and profile for provider/model. They override the built-in "

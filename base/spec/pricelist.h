@@ -62,6 +62,7 @@ static const struct field pricelist_rows[] = {
     {"profiles", FIELD_TEXT, FIELD_AT(spec_pricelist, profiles), SPEC_BYTES_MAX, .level = 7,
      .values = "rows that `quoratectl prices import` writes",
      .doc = "What the list states about the models' profiles, one row per model."},
+    MANAGED_BY_ROW,
 };
 static const struct field_table pricelist_table = {
     .doc = "The prices of a vendor's models, created by `quoratectl prices import`.",
@@ -93,6 +94,7 @@ static const struct field pricefeed_rows[] = {
     {"ca", FIELD_TEXT, FIELD_AT(spec_pricefeed, ca), .when = "url=https://",
      .effect = "only for an https url",
      .doc = "A custom CA certificate for verifying the server: the path of a file on each node."},
+    MANAGED_BY_ROW,
 };
 static const struct field_table pricefeed_table = {
     .doc = "A published price list that the cluster imports on a schedule.",

@@ -282,6 +282,7 @@ static const struct field prompt_rows[] = {
      .otherwise = "1", .doc = "The number of the current version. The cluster assigns it."},
     {"versions", FIELD_MAP, .read = prompt_read_versions, .values = "older versions",
      .level_of = prompt_level, .doc = "The older versions, by number. The cluster maintains them."},
+    MANAGED_BY_ROW,
 };
 static const struct field_table prompt_table = {
     .doc = "A versioned prompt template that applications request by name.",

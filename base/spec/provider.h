@@ -404,6 +404,7 @@ static const struct field provider_rows[] = {
      .level = LABELS_LEVEL,
      .doc = "Temporary fault injection, for testing failover. `quoratectl drill` sets it."},
     FIELD_INSTEAD("timeouts", "set timeouts on a route instead"),
+    MANAGED_BY_ROW,
 };
 static const struct field_table provider_table = {
     .doc = "An upstream LLM API: an account with a vendor, or a self-hosted server.",

@@ -296,6 +296,7 @@ static const struct field route_rows[] = {
     FIELD_NOT_YET("guardrails"),
     FIELD_NOT_YET("hedge"),
     FIELD_INSTEAD("regions", "set `region` on each target instead"),
+    MANAGED_BY_ROW,
 };
 static const struct field_table route_table = {
     .doc = "A model alias that clients request, with load balancing, retries and failover across "

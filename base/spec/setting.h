@@ -50,6 +50,7 @@ static const struct field setting_rows[] = {
     {"key_lifetime", FIELD_DURATION, FIELD_FILLED, FIELD_AT(spec_setting, key_lifetime_ms),
      366 * 86400000ll, .otherwise = "30d",
      .doc = "For self_service: the longest time for which a new personal key is valid."},
+    MANAGED_BY_ROW,
 };
 static const struct field_table setting_table = {
     .doc = "A setting of the whole cluster. Its name is reporting or self_service.",

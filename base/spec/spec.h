@@ -13,6 +13,7 @@
 #include "base/json.h"
 #include "base/limits.h"
 #include "base/spec/field.h"
+#include "base/spec/managed_by.h"
 
 /* In the order in which they refer to each other. The state holds their numbers: add at the end. */
 #define KINDS(X)              \

@@ -77,6 +77,7 @@ static const struct field team_rows[] = {
     {"quotas", FIELD_OBJECT, FIELD_AT(spec_team, quotas), .table = &team_quota_table,
      .level = QUOTA_LEVEL,
      .doc = "Limits what the team may store and send, so that it cannot harm other teams."},
+    MANAGED_BY_ROW,
 };
 static const struct field_table team_table = {
     .doc =

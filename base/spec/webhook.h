@@ -87,6 +87,7 @@ static const struct field webhook_rows[] = {
      .doc = "A custom CA certificate for verifying the receiver: the path of a file on each node."},
     FIELD_NOT_YET("headers"),
     FIELD_NOT_YET("timeout"),
+    MANAGED_BY_ROW,
 };
 static const struct field_table webhook_table = {
     .doc = "An HTTP endpoint that receives alerts, such as when a budget is nearly exhausted.",

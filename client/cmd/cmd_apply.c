@@ -1,6 +1,6 @@
 /* apply, export: a cluster as a file. The node takes all of it in one revision or nothing; what one
  * change does not hold goes in several, what others refer to first. What is not in the file stays
- * as it is. */
+ * as it is, unless it is pruned. */
 #include <stdio.h>
 #include <string.h>
 
@@ -9,6 +9,7 @@
 #include "client/cmd/cmd.h"
 #include "client/cmd/cmd_apply.h"
 #include "client/output.h"
+#include "client/prune.h"
 
 /* Sealed secrets and the hashes of new keys make a command larger than its JSON. */
 #define APPLY_PART_BYTES (512u << 10)
@@ -28,13 +29,36 @@ static void apply_show_keys(yyjson_val *keys)
     }
 }
 
-static void apply_show(struct cli *cli, yyjson_val *answer, unsigned n)
+static void apply_show_pruned(const struct file *f)
 {
+    yyjson_doc *doc = NULL;
+    yyjson_val *item;
+    size_t i, n;
+
+    (void)json_parse_raw_numbers(f->deletions, &doc, NULL);
+    yyjson_arr_foreach(yyjson_doc_get_root(doc), i, n, item)
+    {
+        (void)printf("%s %s: deleted\n", cli_text(item, "kind", ""), cli_text(item, "name", ""));
+    }
+    yyjson_doc_free(doc);
+    (void)printf("pruned: %u resource%s of the owner %.*s\n", f->n_deletions,
+                 f->n_deletions == 1 ? "" : "s", SLICE_FMT(f->owner));
+}
+
+/* Of the resources from @at up to @next. */
+static void apply_show(struct cli *cli, yyjson_val *answer, const struct file *f, unsigned at,
+                       unsigned next)
+{
+    const unsigned n = next - at;
+
     if (cli->args.output != OUTPUT_TABLE) {
         output_print(cli->args.output, answer);
     } else {
         (void)printf("applied: %u resource%s, revision %s\n", n, n == 1 ? "" : "s",
                      cli_text(answer, "revision", "-"));
+        if (next == f->n && f->owner.n > 0) {
+            apply_show_pruned(f);
+        }
         apply_show_keys(yyjson_obj_get(answer, "keys"));
     }
     cli_warn(answer);
@@ -53,7 +77,7 @@ static int apply_parts(struct cli *cli, struct file *f)
         yyjson_doc *doc = NULL;
         rc = cli_call(cli, "POST", "/admin/v1/apply", &f->body, &doc);
         if (rc == CLI_OK) {
-            apply_show(cli, yyjson_doc_get_root(doc), next - at);
+            apply_show(cli, yyjson_doc_get_root(doc), f, at, next);
             at = next;
         }
         yyjson_doc_free(doc);
@@ -76,7 +100,7 @@ int cmd_apply_file(struct cli *cli, struct file *f)
     rc = cli_call(cli, "POST", "/admin/v1/apply", &f->body, &doc);
     cli->splits = false;
     if (rc == CLI_OK) {
-        apply_show(cli, yyjson_doc_get_root(doc), f->n);
+        apply_show(cli, yyjson_doc_get_root(doc), f, 0, f->n);
     } else if (rc == CLI_TOO_LARGE) {
         rc = apply_parts(cli, f);
     }
@@ -89,6 +113,7 @@ int cmd_apply(struct cli *cli)
     struct file f;
     int rc = file_load(cli, &f);
 
+    rc = rc ? rc : prune_plan(cli, &f, PRUNE_APPLY);
     rc = rc ? rc : cmd_apply_file(cli, &f);
     file_deinit(cli, &f);
     return rc;

@@ -10,6 +10,7 @@
 #include "client/cmd/cmd.h"
 #include "client/file.h"
 #include "client/output.h"
+#include "client/prune.h"
 
 #define DIFF_FACTS_MAX 65536
 
@@ -156,10 +157,12 @@ static void diff_merge(struct buf *out, const struct diff_facts *was, const stru
     }
 }
 
-/* @item: {"kind", "name", "was": its spec or null, "spec": what apply would make of it} */
+/* @item: {"kind", "name", "was": its spec or null, "spec": what apply would make of it, or null} */
 static bool diff_resource(struct buf *out, yyjson_val *item)
 {
-    bool is_new = yyjson_is_null(yyjson_obj_get(item, "was"));
+    const bool is_new = yyjson_is_null(yyjson_obj_get(item, "was"));
+    const bool is_deleted = yyjson_is_null(yyjson_obj_get(item, "spec"));
+    const char *change = is_new ? "new" : "changed";
     const struct field_table *t = NULL;
     struct diff_facts was, is;
     struct buf lines;
@@ -176,7 +179,7 @@ static bool diff_resource(struct buf *out, yyjson_val *item)
     differs = lines.n > 0 || is_new;
     if (differs) {
         buf_printf(out, "%s %s: %s\n", cli_text(item, "kind", ""), cli_text(item, "name", ""),
-                   is_new ? "new" : "changed");
+                   is_deleted ? "deleted" : change);
         buf_add_slice(out, buf_slice(&lines));
     }
     diff_facts_deinit(&was);
@@ -217,6 +220,7 @@ int cmd_diff(struct cli *cli)
     struct file f;
     int rc = file_load(cli, &f);
 
+    rc = rc ? rc : prune_plan(cli, &f, PRUNE_PREVIEW);
     if (rc == CLI_OK) {
         rc = cli_call(cli, "POST", "/admin/v1/apply?dry_run=true&parts=true", &f.body, &doc);
     }

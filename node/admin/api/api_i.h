@@ -84,6 +84,7 @@ struct call {
     void (*then)(struct call *c);   /* guards.c */
     const char *trouble;
     bool dry_run;
+    bool is_patch;
     bool is_own_change; /* self.c: it has checked c->ops, which subtree.c would refuse. */
     /* The dry run may exceed the size of one change, since it will be applied in parts. */
     bool parts;

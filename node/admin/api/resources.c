@@ -326,10 +326,41 @@ static void resource_written(struct call *c)
     call_answer(c, 200);
 }
 
+/* A write that does not mention the owner keeps it. Otherwise one change by hand would hide the
+ * resource from `apply --prune`. */
+static void resource_keep_owner(struct call *c, struct cmd_resource_op *op)
+{
+    yyjson_doc *stored = NULL, *written = NULL;
+    yyjson_val *owner = NULL;
+    struct resource old;
+
+    if (fsm_get(consensus_fsm(c->api->cfg.consensus), op->kind, op->name, &old) &&
+        json_parse_raw_numbers(old.spec, &stored, NULL) == 0) {
+        owner = yyjson_obj_get(yyjson_doc_get_root(stored), MANAGED_BY);
+    }
+    if (owner != NULL && json_parse_raw_numbers(op->spec, &written, NULL) == 0 &&
+        yyjson_obj_get(yyjson_doc_get_root(written), MANAGED_BY) == NULL) {
+        yyjson_mut_doc *doc = yyjson_doc_mut_copy(written, NULL);
+        char *text;
+        size_t n;
+        (void)yyjson_mut_obj_add_val(doc, yyjson_mut_doc_get_root(doc), MANAGED_BY,
+                                     yyjson_val_mut_copy(doc, owner));
+        text = yyjson_mut_write(doc, 0, &n);
+        op->spec = text != NULL ? arena_slice(&c->arena, slice_of(text, n)) : op->spec;
+        free(text);
+        yyjson_mut_doc_free(doc);
+    }
+    yyjson_doc_free(stored);
+    yyjson_doc_free(written);
+}
+
 static void resource_run_write(struct call *c)
 {
     for (size_t i = 0; i < c->n_ops; i++) {
         struct cmd_resource_op *op = &c->ops[i];
+        if (!op->is_delete && !c->is_patch) {
+            resource_keep_owner(c, op);
+        }
         op->spec = op->is_delete ? op->spec : resources_mend(c, op->kind, op->spec);
     }
     if (level_is_lacking(consensus_fsm(c->api->cfg.consensus), c->ops, c->n_ops) &&
@@ -420,6 +451,7 @@ void resources_run_patch(struct call *c)
     struct cmd_resource_op *op = &c->ops[0];
     struct resource r;
 
+    c->is_patch = true;
     if (!subtree_may_touch(c, op->kind, op->name)) {
         return;
     }
@@ -507,11 +539,29 @@ static bool resource_read_one(struct call *c, yyjson_val *v, struct cmd_resource
     return true;
 }
 
+/* {"kind":...,"name":...,"revision":...}, of which the revision is optional. */
+static bool resource_read_deletion(struct call *c, yyjson_val *v, struct cmd_resource_op *op)
+{
+    yyjson_val *revision = yyjson_obj_get(v, "revision");
+
+    if (!resource_read_one(c, v, op)) {
+        return false;
+    }
+    op->is_delete = true;
+    op->spec = SLICE("");
+    if (revision != NULL &&
+        scan_i64(field_text(revision), 1, INT64_MAX, &op->expect_revision) != 0) {
+        call_refuse(c, 400, "invalid_request", "delete: a revision is a whole number above 0.");
+        return false;
+    }
+    return true;
+}
+
 void resources_apply(struct call *c)
 {
     struct errmsg err = {{0}};
     yyjson_doc *doc;
-    yyjson_val *list, *v;
+    yyjson_val *list, *deletions, *v;
     bool good = true;
     size_t i, n;
 
@@ -520,15 +570,22 @@ void resources_apply(struct call *c)
         return;
     }
     list = yyjson_obj_get(yyjson_doc_get_root(doc), "resources");
-    if (!yyjson_is_arr(list) || yyjson_arr_size(list) == 0) {
+    deletions = yyjson_obj_get(yyjson_doc_get_root(doc), "delete");
+    n = yyjson_arr_size(list) + yyjson_arr_size(deletions);
+    if (!yyjson_is_arr(list) || (deletions != NULL && !yyjson_is_arr(deletions)) || n == 0) {
         yyjson_doc_free(doc);
-        call_refuse(c, 400, "invalid_request", "Expected {\"resources\": [...]}.");
+        call_refuse(c, 400, "invalid_request",
+                    "Expected {\"resources\": [...]}, optionally with \"delete\": [...].");
         return;
     }
-    c->ops = arena_zalloc(&c->arena, yyjson_arr_size(list) * sizeof *c->ops);
+    c->ops = arena_zalloc(&c->arena, n * sizeof *c->ops);
     yyjson_arr_foreach(list, i, n, v)
     {
         good = good && resource_read_one(c, v, &c->ops[c->n_ops++]);
+    }
+    yyjson_arr_foreach(deletions, i, n, v)
+    {
+        good = good && resource_read_deletion(c, v, &c->ops[c->n_ops++]);
     }
     yyjson_doc_free(doc);
     if (good) {

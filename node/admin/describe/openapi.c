@@ -158,6 +158,10 @@ static void openapi_schemas(struct openapi *o)
     openapi_object(o, "error:Problem!");
     openapi_raw(o, "Resources",
                 "{\"type\":\"array\",\"items\":{\"$ref\":\"#/components/schemas/Resource\"}}");
+    jsonw_key(&o->w, "Deletion");
+    openapi_object(o, "kind! name! revision:integer");
+    openapi_raw(o, "Deletions",
+                "{\"type\":\"array\",\"items\":{\"$ref\":\"#/components/schemas/Deletion\"}}");
     openapi_raw(o, "Objects", "{\"type\":\"array\",\"items\":{\"type\":\"object\"}}");
     openapi_raw(o, "Strings", "{\"type\":\"array\",\"items\":{\"type\":\"string\"}}");
     openapi_raw(o, "PageSize", "{\"type\":\"integer\",\"minimum\":1,\"maximum\":10000}");
