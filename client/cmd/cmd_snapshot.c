@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "base/thread.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
 #include "raft/backup/report.h"
@@ -20,36 +21,42 @@ static void snapshot_release(struct backup_contents *c)
     }
 }
 
-/* Downloads into @f, which is the file @part, and verifies it. */
-static int snapshot_fetch(struct cli *cli, FILE *f, const char *part, struct backup_contents *ret)
-{
-    const bool telemetry = cli_opt(cli, OPT_TELEMETRY) != NULL;
-    struct http_call c = {.method = "GET",
-                          .path = telemetry ? "/admin/v1/snapshot?telemetry=true"
-                                            : "/admin/v1/snapshot",
-                          .sink = f};
-    struct errmsg err = {{0}}, damage = {{0}};
-    const int called = http_call(&cli->http, &c, &err);
-    int rc = CLI_OK, verified;
+/* A download, and what reading it has found. */
+struct snapshot_download {
+    struct http_call call;
+    struct errmsg failure, damage;
+    int called, verified;
+    struct backup_contents contents;
+    /* For standard output, which cannot be read back: a thread verifies a copy as it passes. */
+    FILE *out, *to_verifier, *from_download;
+};
 
-    if (called == 0 && c.status != 200) {
-        rc = cli_fail_reply(cli, &c);
-    } else if (fflush(f) != 0 || fsync(fileno(f)) != 0) {
-        rc = cli_fail(CLI_REFUSED, "%s: %s", part, strerror(errno));
+static int snapshot_request(struct cli *cli, struct snapshot_download *d)
+{
+    int rc = CLI_OK;
+
+    d->call.method = "GET";
+    d->call.path =
+        cli_opt(cli, OPT_TELEMETRY) ? "/admin/v1/snapshot?telemetry=true" : "/admin/v1/snapshot";
+    d->called = http_call(&cli->http, &d->call, &d->failure);
+    if (d->called == 0 && d->call.status != 200) {
+        rc = cli_fail_reply(cli, &d->call);
     }
-    http_call_deinit(&c);
-    if (rc != CLI_OK) {
-        return rc;
-    }
+    http_call_deinit(&d->call);
+    return rc;
+}
+
+/* @advice says what became of a damaged download. */
+static int snapshot_judge(struct cli *cli, const struct snapshot_download *d, const char *advice)
+{
     /* A node that aborts the download has written the cause into the file. */
-    verified = backup_file_read(part, ret, &damage);
-    if (called != 0 && verified != Q_ECANCELED) {
-        return cli_fail_err(called, &err);
+    if (d->called != 0 && d->verified != Q_ECANCELED) {
+        return cli_fail_err(d->called, &d->failure);
     }
-    if (verified != 0) {
-        return cli_fail(CLI_REFUSED, "%s. The download was discarded", damage.text);
+    if (d->verified != 0) {
+        return cli_fail(CLI_REFUSED, "%s. %s", d->damage.text, advice);
     }
-    if (telemetry && !ret->has_telemetry) {
+    if (cli_opt(cli, OPT_TELEMETRY) != NULL && !d->contents.has_telemetry) {
         return cli_fail(CLI_REFUSED, "the node's version cannot save records and spans; upgrade "
                                      "it, or leave out --telemetry");
     }
@@ -69,11 +76,9 @@ static void snapshot_sync_directory(const char *file)
     mem_free(copy);
 }
 
-/* The download has a name of its own, so that FILE is either a whole backup or unchanged. */
-int cmd_snapshot_save(struct cli *cli)
+/* The download has a name of its own, so that @name is either a whole backup or unchanged. */
+static int snapshot_save_file(struct cli *cli, const char *name, struct snapshot_download *d)
 {
-    const char *name = cli->args.words[0];
-    struct backup_contents contents = {.fsm = NULL};
     char part[CLI_PATH_BYTES_MAX];
     FILE *f;
     int fd, rc;
@@ -87,8 +92,16 @@ int cmd_snapshot_save(struct cli *cli)
     if (f == NULL) {
         return cli_fail(CLI_REFUSED, "%s: %s", part, strerror(errno));
     }
-    rc = snapshot_fetch(cli, f, part, &contents);
+    d->call.sink = f;
+    rc = snapshot_request(cli, d);
+    if (rc == CLI_OK && (fflush(f) != 0 || fsync(fd) != 0)) {
+        rc = cli_fail(CLI_REFUSED, "%s: %s", part, strerror(errno));
+    }
     (void)fclose(f);
+    if (rc == CLI_OK) {
+        d->verified = backup_file_read(part, &d->contents, &d->damage);
+        rc = snapshot_judge(cli, d, "The download was discarded");
+    }
     if (rc == CLI_OK && rename(part, name) != 0) {
         rc = cli_fail(CLI_REFUSED, "%s: %s", name, strerror(errno));
     }
@@ -96,16 +109,79 @@ int cmd_snapshot_save(struct cli *cli)
         (void)unlink(part);
     } else {
         snapshot_sync_directory(name);
-        (void)printf("%s: saved, %llu bytes\n", name, (unsigned long long)contents.bytes);
-        if (contents.fsm != NULL) {
-            backup_report_print(&contents);
-        } else {
-            (void)printf("Its checksum is correct, but this quoratectl cannot list its contents "
-                         "(%s). Use the cluster's version.\n",
-                         contents.state_error.text);
-        }
     }
-    snapshot_release(&contents);
+    return rc;
+}
+
+static bool snapshot_on_bytes(void *arg, const char *p, size_t n)
+{
+    struct snapshot_download *d = arg;
+
+    return fwrite(p, 1, n, d->out) == n && fwrite(p, 1, n, d->to_verifier) == n;
+}
+
+static void snapshot_verify(void *arg)
+{
+    struct snapshot_download *d = arg;
+    char rest[4096];
+
+    d->verified = backup_file_read_stream(d->from_download, "the backup", &d->contents, &d->damage);
+    /* The download would block if nobody read on after a damaged part. */
+    while (fread(rest, 1, sizeof rest, d->from_download) == sizeof rest) {
+    }
+}
+
+/* It needs no temporary file, for which a container may have no place. Afterwards, stdout is
+ * standard error. */
+static int snapshot_save_stream(struct cli *cli, struct snapshot_download *d)
+{
+    pthread_t verifier;
+    int ends[2], rc;
+
+    if (isatty(STDOUT_FILENO)) {
+        return cli_fail(
+            CLI_USAGE,
+            "a backup is binary, so it is not written to a terminal; redirect it to a file, "
+            "and run kubectl exec or docker exec without -t");
+    }
+    if ((d->out = fdopen(dup(STDOUT_FILENO), "w")) == NULL ||
+        dup2(STDERR_FILENO, STDOUT_FILENO) < 0 || pipe(ends) != 0 ||
+        (d->from_download = fdopen(ends[0], "r")) == NULL ||
+        (d->to_verifier = fdopen(ends[1], "w")) == NULL ||
+        thread_start(&verifier, "verify", snapshot_verify, d) != 0) {
+        return cli_fail(CLI_REFUSED, "standard output: %s", strerror(errno));
+    }
+    d->call.on_bytes = snapshot_on_bytes;
+    d->call.arg = d;
+    rc = snapshot_request(cli, d);
+    (void)fclose(d->to_verifier);
+    thread_join(verifier);
+    (void)fclose(d->from_download);
+    if (fclose(d->out) != 0 && rc == CLI_OK) {
+        rc = cli_fail(CLI_REFUSED, "standard output: %s", strerror(errno));
+    }
+    return rc != CLI_OK ? rc : snapshot_judge(cli, d, "Discard the output");
+}
+
+int cmd_snapshot_save(struct cli *cli)
+{
+    const char *name = cli->args.words[0];
+    const bool is_stream = strcmp(name, "-") == 0;
+    struct snapshot_download d = {.called = 0};
+    const int rc = is_stream ? snapshot_save_stream(cli, &d) : snapshot_save_file(cli, name, &d);
+
+    if (rc == CLI_OK) {
+        (void)printf("%s: saved, %llu bytes\n", is_stream ? "standard output" : name,
+                     (unsigned long long)d.contents.bytes);
+    }
+    if (rc == CLI_OK && d.contents.fsm != NULL) {
+        backup_report_print(&d.contents);
+    } else if (rc == CLI_OK) {
+        (void)printf("Its checksum is correct, but this quoratectl cannot list its contents "
+                     "(%s). Use the cluster's version.\n",
+                     d.contents.state_error.text);
+    }
+    snapshot_release(&d.contents);
     return rc;
 }
 
@@ -126,11 +202,13 @@ static void snapshot_print_data(enum output how, const struct backup_contents *c
 
 int cmd_snapshot_inspect(struct cli *cli)
 {
-    const char *name = cli->args.words[0];
+    const bool is_stream = strcmp(cli->args.words[0], "-") == 0;
+    const char *name = is_stream ? "standard input" : cli->args.words[0];
     struct backup_contents contents;
     struct errmsg err = {{0}};
 
-    if (backup_file_read(name, &contents, &err) != 0) {
+    if ((is_stream ? backup_file_read_stream(stdin, name, &contents, &err)
+                   : backup_file_read(name, &contents, &err)) != 0) {
         return cli_fail(CLI_REFUSED, "%s", err.text);
     }
     if (contents.fsm == NULL) {

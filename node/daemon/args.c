@@ -14,7 +14,7 @@ static void args_help(void)
                 "\n"
                 "Usage:\n"
                 "  quorated --config FILE [--check | --rejoin | --restore FILE |\n"
-                "                          --recover [--i-know]]\n"
+                "                          --recover [--i-know] | --pause]\n"
                 "  quorated --dev [--dir DIR] [--base-port P]\n"
                 "\n"
                 "Running a node:\n"
@@ -40,10 +40,12 @@ static void args_help(void)
                 "                  nothing is changed if cluster.join is empty, if this\n"
                 "                  node was the only voter, or if the directory is in use.\n"
                 "  --restore FILE  Start a new cluster from a saved snapshot. The data\n"
-                "                  directory must be empty.\n"
+                "                  directory must be empty. FILE may be - for stdin.\n"
                 "  --recover       After quorum is permanently lost, report what a new\n"
                 "                  cluster created from this node's disk would lose.\n"
                 "  --i-know        With --recover, create that cluster.\n"
+                "  --pause         Do nothing until SIGTERM or SIGINT. It keeps a container\n"
+                "                  running, so that these commands can be run in it.\n"
                 "\n"
                 "Environment:\n"
                 "  QUORATE_HOLD_LEVEL=N\n"
@@ -71,7 +73,7 @@ static int args_fail(const char *problem)
 /* Returns why the flags cannot be combined, or NULL if they can. */
 static const char *args_conflict(const struct node_args *a)
 {
-    int n = a->check + a->rejoin + (a->restore != NULL) + a->recover;
+    int n = a->check + a->rejoin + (a->restore != NULL) + a->recover + a->pause;
 
     if (a->dev) {
         return n == 0 && a->file == NULL && !a->i_know
@@ -85,7 +87,7 @@ static const char *args_conflict(const struct node_args *a)
         return "pass --config FILE, or --dev for a development node";
     }
     if (n > 1) {
-        return "use only one of --check, --rejoin, --restore and --recover";
+        return "use only one of --check, --rejoin, --restore, --recover and --pause";
     }
     return a->i_know && !a->recover ? "--i-know needs --recover" : NULL;
 }
@@ -97,6 +99,7 @@ int args_read(int argc, char **argv, struct node_args *ret)
                                             {"rejoin", no_argument, NULL, 'j'},
                                             {"restore", required_argument, NULL, 'r'},
                                             {"recover", no_argument, NULL, 'q'},
+                                            {"pause", no_argument, NULL, 'z'},
                                             {"i-know", no_argument, NULL, 'i'},
                                             {"dev", no_argument, NULL, 'd'},
                                             {"dir", required_argument, NULL, 'f'},
@@ -120,6 +123,9 @@ int args_read(int argc, char **argv, struct node_args *ret)
             break;
         case 'q':
             ret->recover = true;
+            break;
+        case 'z':
+            ret->pause = true;
             break;
         case 'i':
             ret->i_know = true;

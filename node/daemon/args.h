@@ -7,7 +7,7 @@
 struct node_args {
     const char *file, *restore, *dir;
     unsigned port; /* 0: none given. */
-    bool check, rejoin, recover, i_know, dev;
+    bool check, rejoin, recover, pause, i_know, dev;
 };
 
 /* -1: go on; else the exit code, and what had to be said is said. */

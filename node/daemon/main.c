@@ -661,6 +661,9 @@ int main(int argc, char **argv)
     if (args.restore != NULL) {
         return recover_from_file(&the_node.cfg, args.restore);
     }
+    if (args.pause) {
+        return recover_pause();
+    }
     if (args.recover) {
         return recover_from_disk(&the_node.cfg, args.i_know);
     }

@@ -1,9 +1,12 @@
 #include "node/daemon/recover.h"
 
 #include <errno.h>
+#include <limits.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -188,11 +191,39 @@ static int recover_read(struct revive *r, const char *file, struct backup_conten
         return Q_EPROTO;
     }
     revive_adopt(r, ret->fsm);
-    if (ret->has_authored && ret->bytes == 0) {
-        errmsg_set(err, "%s is a pipe, but a backup is read twice; copy it to a file", file);
-        return Q_EINVAL;
-    }
     return 0;
+}
+
+/* A backup is read twice, so one from a pipe or from standard input is first copied to @copy. */
+static int recover_copy(const char *file, const char *copy, struct errmsg *err)
+{
+    FILE *in = strcmp(file, "-") == 0 ? stdin : fopen(file, "re");
+    FILE *out = in != NULL ? fopen(copy, "we") : NULL;
+    bool is_good = out != NULL;
+    char block[65536];
+    size_t n;
+
+    while (is_good && (n = fread(block, 1, sizeof block, in)) > 0) {
+        is_good = fwrite(block, 1, n, out) == n;
+    }
+    is_good = is_good && ferror(in) == 0 && fflush(out) == 0;
+    if (!is_good) {
+        errmsg_set(err, "cannot copy the backup to %s: %s", copy, strerror(errno));
+    }
+    if (out != NULL) {
+        (void)fclose(out);
+    }
+    if (in != NULL && in != stdin) {
+        (void)fclose(in);
+    }
+    return is_good ? 0 : Q_EIO;
+}
+
+static bool recover_is_stream(const char *file)
+{
+    struct stat st;
+
+    return strcmp(file, "-") == 0 || (stat(file, &st) == 0 && S_ISFIFO(st.st_mode));
 }
 
 static void recover_say_next(const struct config *c)
@@ -225,6 +256,7 @@ int recover_from_file(const struct config *c, const char *file)
 {
     struct backup_contents contents = {.fsm = NULL};
     struct errmsg err = {{0}};
+    char copy[PATH_MAX];
     struct revive r;
     int rv = recover_open(c, &r, &err);
 
@@ -237,9 +269,17 @@ int recover_from_file(const struct config *c, const char *file)
                    c->data_dir);
         rv = Q_EEXIST;
     }
+    (void)snprintf(copy, sizeof copy, "%s/piped.snapshot", c->data_dir);
+    if (rv == 0 && recover_is_stream(file)) {
+        rv = recover_copy(file, copy, &err);
+        file = copy;
+    }
     rv = rv != 0 ? rv : recover_read(&r, file, &contents, &err);
     rv = rv != 0 ? rv : recover_check_key(c, r.fsm, &err);
     rv = rv != 0 ? rv : recover_rows(c, file, &contents, &err);
+    if (file == copy) {
+        (void)unlink(copy);
+    }
     if (rv == 0) {
         backup_report_print(&contents);
     }
@@ -303,4 +343,18 @@ int recover_from_disk(const struct config *c, bool i_know)
         recover_say_next(c);
     }
     return recover_end(&r, rv, &err);
+}
+
+int recover_pause(void)
+{
+    sigset_t stop;
+    int received;
+
+    /* The first process of a container gets only the signals that it asks for. */
+    (void)sigemptyset(&stop);
+    (void)sigaddset(&stop, SIGTERM);
+    (void)sigaddset(&stop, SIGINT);
+    (void)sigprocmask(SIG_BLOCK, &stop, NULL);
+    (void)fputs("quorated: paused for maintenance; this node serves nothing\n", stderr);
+    return sigwait(&stop, &received) != 0;
 }

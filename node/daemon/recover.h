@@ -10,5 +10,7 @@
 int recover_from_file(const struct config *c, const char *file);
 /* Without @i_know nothing is changed: it says what would be lost. */
 int recover_from_disk(const struct config *c, bool i_know);
+/* Waits for SIGTERM or SIGINT, and opens no data. */
+int recover_pause(void);
 
 #endif /* NODE_DAEMON_RECOVER_H_ */

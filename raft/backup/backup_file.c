@@ -110,6 +110,7 @@ static int file_take(struct file_reader *r, size_t n, struct record_reader *ret,
         return failed ? Q_EIO : Q_EPROTO;
     }
     r->crc = crypto_crc32c(r->crc, r->bytes.p, n);
+    r->found.bytes += n;
     ret->rest = slice_of(r->bytes.p, n);
     return 0;
 }
@@ -219,35 +220,41 @@ static int file_read_all(struct file_reader *r, struct errmsg *err)
     return file_read_frames(r, err);
 }
 
-static int file_read(const char *file, struct file_reader *r, struct errmsg *err)
+static int file_read(const char *name, struct file_reader *r, struct errmsg *err)
 {
     off_t end;
     int rv;
 
-    r->f = fopen(file, "re");
-    if (r->f == NULL) {
-        rv = err_from_errno(errno);
-        errmsg_set(err, "%s: %s", file, strerror(errno));
-        return rv;
-    }
     buf_init(&r->bytes, BACKUP_FRAME_BYTES_MAX);
     buf_init(&r->plain, SNAPSHOT_CHUNK_BYTES);
     rv = file_read_all(r, err);
     if (rv != 0) {
-        errmsg_wrap(err, "%s", file);
+        errmsg_wrap(err, "%s", name);
     }
     end = ftello(r->f);
-    r->found.bytes = end > 0 ? (uint64_t)end : 0;
+    r->found.bytes = end > 0 ? (uint64_t)end : r->found.bytes;
     buf_deinit(&r->bytes);
     buf_deinit(&r->plain);
-    (void)fclose(r->f);
     return rv;
 }
 
-int backup_file_read(const char *file, struct backup_contents *ret, struct errmsg *err)
+static int file_open(const char *file, FILE **ret, struct errmsg *err)
 {
-    struct file_reader r = {.found.fsm = fsm_new()};
-    const int rv = file_read(file, &r, err);
+    int rv = 0;
+
+    *ret = fopen(file, "re");
+    if (*ret == NULL) {
+        rv = err_from_errno(errno);
+        errmsg_set(err, "%s: %s", file, strerror(errno));
+    }
+    return rv;
+}
+
+int backup_file_read_stream(FILE *f, const char *name, struct backup_contents *ret,
+                            struct errmsg *err)
+{
+    struct file_reader r = {.f = f, .found.fsm = fsm_new()};
+    const int rv = file_read(name, &r, err);
 
     if (rv != 0 && r.found.fsm != NULL) {
         fsm_free(r.found.fsm);
@@ -257,9 +264,27 @@ int backup_file_read(const char *file, struct backup_contents *ret, struct errms
     return rv;
 }
 
+int backup_file_read(const char *file, struct backup_contents *ret, struct errmsg *err)
+{
+    FILE *f;
+    int rv = file_open(file, &f, err);
+
+    *ret = (struct backup_contents){.fsm = NULL};
+    if (f != NULL) {
+        rv = backup_file_read_stream(f, file, ret, err);
+        (void)fclose(f);
+    }
+    return rv;
+}
+
 int backup_file_each(const char *file, backup_rows_cb cb, void *arg, struct errmsg *err)
 {
     struct file_reader r = {.cb = cb, .arg = arg};
+    int rv = file_open(file, &r.f, err);
 
-    return file_read(file, &r, err);
+    if (r.f != NULL) {
+        rv = file_read(file, &r, err);
+        (void)fclose(r.f);
+    }
+    return rv;
 }

@@ -2,6 +2,8 @@
 #ifndef RAFT_BACKUP_BACKUP_FILE_H_
 #define RAFT_BACKUP_BACKUP_FILE_H_
 
+#include <stdio.h>
+
 #include "base/buf.h"
 #include "base/err.h"
 
@@ -36,7 +38,7 @@ void backup_file_fail(struct backup_file_writer *w, const char *why, struct buf 
 struct fsm;
 struct backup_contents {
     uint32_t format;
-    uint64_t bytes; /* 0 if the file is a pipe. */
+    uint64_t bytes;
     /* The caller frees it. It is NULL if the file is intact but this version cannot decode the
      * state; `state_error` then says why. */
     struct fsm *fsm;
@@ -48,6 +50,9 @@ struct backup_contents {
  * Q_EPROTO if it is damaged or cut short, Q_EVERSION for an unknown format, and Q_ECANCELED if the
  * node failed while writing it. */
 int backup_file_read(const char *file, struct backup_contents *ret, struct errmsg *err);
+/* The same for an open file, which messages call @name. */
+int backup_file_read_stream(FILE *f, const char *name, struct backup_contents *ret,
+                            struct errmsg *err);
 
 /* A result other than 0 ends the reading. */
 typedef int (*backup_rows_cb)(void *arg, enum backup_frame type, struct slice chunk,
