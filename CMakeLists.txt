@@ -95,6 +95,7 @@ set(Q_FOLDERS
     node/endpoints
     ui
     node/admin/describe
+    node/sandbox
     node/secrets
     node/admin/alerts
     node/admin/self

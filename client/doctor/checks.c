@@ -438,6 +438,31 @@ static void checks_threads(struct checks *c, yyjson_val *node)
     }
 }
 
+/* Unlike other checks, it also says what is in force if all is well. */
+static void checks_confinement(struct checks *c, yyjson_val *node)
+{
+    const long long enabled = checks_number(node, "metrics.quorate_confinement_enabled", -1);
+    const bool seccomp = checks_number(node, "metrics.quorate_confinement_seccomp", 0) > 0;
+    const bool landlock = checks_number(node, "metrics.quorate_confinement_landlock", 0) > 0;
+    const bool lacks = checks_number(node, "metrics.quorate_confinement_unavailable", 0) > 0;
+
+    if (enabled == 0) {
+        checks_report(c, CHECKS_WARNING, "%s is not confined: confinement.enabled is false.",
+                      checks_node_name(node));
+    } else if (enabled > 0) {
+        checks_report(c, lacks ? CHECKS_WARNING : CHECKS_OK,
+                      "%s runs %s seccomp and %s Landlock.%s", checks_node_name(node),
+                      seccomp ? "with" : "without", landlock ? "with" : "without",
+                      lacks ? " Its system lacks or refuses a mechanism. Read its log." : "");
+    }
+    if (checks_number(node, "metrics.quorate_helper_supervisor_up", 1) == 0) {
+        checks_report(c, CHECKS_FAILED,
+                      "%s cannot measure PDFs, because its helpers' supervisor has died. Restart "
+                      "the node.",
+                      checks_node_name(node));
+    }
+}
+
 static void checks_certificates(struct checks *c, yyjson_val *node)
 {
     static const char *const certificates[][2] = {
@@ -555,6 +580,7 @@ static const struct checks_row {
     {"disk", "nodes", checks_disk, "No endpoint's disk is stalled or short of space."},
     {"readiness", "nodes", checks_ready, "Every endpoint is ready."},
     {"threads", "nodes", checks_threads, "No endpoint has a stalled thread."},
+    {"confinement", "nodes", checks_confinement, "No endpoint reports its confinement."},
     {"certificates", "nodes", checks_certificates, "No endpoint reports an expiry within 21 days."},
     {"credentials", "nodes", checks_credentials, "No provider credential is failing."},
     {"providers", "health", checks_provider, "No circuit breaker is open."},

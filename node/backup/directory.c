@@ -9,6 +9,7 @@
 
 #include "base/heartbeat.h"
 #include "base/mem.h"
+#include "base/metrics.h"
 #include "node/backup/target.h"
 
 struct directory {
@@ -26,12 +27,21 @@ static struct directory *directory_of(struct backup_target *t)
     return CONTAINER_OF(t, struct directory, target);
 }
 
+/* Landlock's rules are fixed at the start, before the node knows any backup resource. */
+static const char *directory_hint(int error)
+{
+    return error == EACCES && metric_read(METRIC_confinement_landlock) > 0
+               ? " (under Landlock, add the directory to confinement.write_paths and restart)"
+               : "";
+}
+
 /* Ends the heartbeat of an action. If it has failed, errno says why. */
 static int directory_done(const struct directory *d, bool ok, const char *action, const char *name,
                           struct errmsg *err)
 {
     if (!ok) {
-        errmsg_set(err, "cannot %s %s/%s: %s", action, d->path, name, strerror(errno));
+        errmsg_set(err, "cannot %s %s/%s: %s%s", action, d->path, name, strerror(errno),
+                   directory_hint(errno));
     }
     heartbeat_end(d->heartbeat);
     return ok ? 0 : Q_EIO;
@@ -142,8 +152,8 @@ int backup_directory_open(const struct spec_backup *spec, struct backup_target *
     error = errno;
     heartbeat_end(heartbeat);
     if (dir == NULL) {
-        errmsg_set(err, "cannot open the directory %s: %s; it must exist on every voter", path,
-                   strerror(error));
+        errmsg_set(err, "cannot open the directory %s: %s; it must exist on every voter%s", path,
+                   strerror(error), directory_hint(error));
         heartbeat_free(heartbeat);
         mem_free(path);
         return Q_EIO;

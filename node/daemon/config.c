@@ -119,6 +119,34 @@ static int config_files(struct config_reader *r, const struct field_table *t, co
     return rv;
 }
 
+static int config_check_paths(struct config_reader *r, const char *name, struct config_texts *paths)
+{
+    if (paths->n > 0 && !r->c->confinement.landlock) {
+        return config_refuse(r, name, "has no effect without confinement.landlock: true");
+    }
+    for (size_t i = 0; i < paths->n; i++) {
+        if (paths->v[i][0] != '/') {
+            paths->v[i] = arena_printf(&r->c->arena, "%s/%s", r->dir, paths->v[i]);
+        }
+        if (config_readable(r, name, paths->v[i]) != 0) {
+            return Q_EINVAL;
+        }
+    }
+    return 0;
+}
+
+static int config_check_confinement(struct config_reader *r)
+{
+    struct config_confinement *c = &r->c->confinement;
+    int rv;
+
+    if (!c->enabled) {
+        return 0;
+    }
+    rv = config_check_paths(r, "confinement.read_paths", &c->read_paths);
+    return rv != 0 ? rv : config_check_paths(r, "confinement.write_paths", &c->write_paths);
+}
+
 /* A gateway needs no name of its own, so that one file serves any number of them. */
 static int config_check_gateway(struct config_reader *r)
 {
@@ -202,7 +230,8 @@ static int config_check(struct config_reader *r)
     if (!r->seen) { /* An empty file: says what it lacks first. */
         return config_document(r, SLICE("{}"), 0, r->err);
     }
-    if (config_check_cluster(r) != 0 || config_check_public_url(r) != 0) {
+    if (config_check_cluster(r) != 0 || config_check_public_url(r) != 0 ||
+        config_check_confinement(r) != 0) {
         return Q_EINVAL;
     }
     if ((c->tls_cert == NULL) != (c->tls_key == NULL)) {

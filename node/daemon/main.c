@@ -33,6 +33,7 @@
 #include "node/daemon/args.h"
 #include "node/daemon/authored_hooks.h"
 #include "node/daemon/caches.h"
+#include "node/daemon/confine.h"
 #include "node/daemon/dev.h"
 #include "node/daemon/disk.h"
 #include "node/daemon/membership.h"
@@ -53,6 +54,7 @@
 #include "node/gov/permit/permit_store.h"
 #include "node/gov/quota/quota_meter.h"
 #include "node/http/server/trim.h"
+#include "node/llm/bound/pdf_helper.h"
 #include "node/llm/bound/prefix_memo.h"
 #include "node/pipeline/pipeline.h"
 #include "node/pipeline/request/offload.h"
@@ -342,6 +344,8 @@ static void node_on_signal(void *arg, int signo)
             LOG_ERROR("reload: the old log level stays", LOG_STR("why", "no thread is available"));
         }
         rotation_reload(n->rotation);
+    } else if (signo == SIGCHLD) {
+        (void)helper_check_supervisor();
     } else if (n->restarts) {
         n->restarts = false; /* It is draining already. */
     } else {
@@ -542,12 +546,16 @@ static int node_start(struct node *n, bool rejoin, struct errmsg *err)
 static int node_run(struct node *n, bool rejoin, struct dev *dev)
 {
     struct errmsg err = {{0}};
-    static const int signals[] = {SIGTERM, SIGINT, SIGHUP, 0};
+    static const int signals[] = {SIGTERM, SIGINT, SIGHUP, SIGCHLD, 0};
     int rv;
 
     (void)prctl(PR_SET_DUMPABLE, 0); /* Credentials are in memory: no core files. */
     (void)signal(SIGPIPE, SIG_IGN);
     log_setup((enum log_level)n->cfg.log_level, n->cfg.name);
+    if (confine_apply(&n->cfg, n->config_file, &err) != 0) {
+        (void)fprintf(stderr, "quorated: %s\n", err.text);
+        return 1;
+    }
     log_queue_start();
     fileread_start();
     n->n_workers =
@@ -565,6 +573,8 @@ static int node_run(struct node *n, bool rejoin, struct dev *dev)
     }
     trim_init();
     signals_start(n->loop, signals, node_on_signal, n);
+    (void)helper_check_supervisor(); /* It may have died before there was a handler. */
+    confine_report();
     if (dev != NULL) {
         dev_start(dev, n);
     }
@@ -626,10 +636,39 @@ static int node_run_dev(struct node *n, const struct node_args *args)
 static int node_restart(const char *program, char **argv)
 {
     log_flush();
-    (void)execv(program, argv);
+    confine_restart(program, argv);
     LOG_ERROR("cannot restart: start this node again", LOG_STR("program", program),
               LOG_STR("why", strerror(errno)));
     return 1;
+}
+
+static int node_run_command(struct node *n, const struct node_args *args)
+{
+    struct errmsg err = {{0}};
+
+    if (args->dev) {
+        return node_run_dev(n, args);
+    }
+    n->config_file = args->file;
+    if (config_load(args->file, &n->cfg, &err) != 0 ||
+        (args->check && preflight_check(&n->cfg, &err) != 0)) {
+        (void)fprintf(stderr, "quorated: %s\n", err.text);
+        return 1;
+    }
+    if (args->check) {
+        (void)printf("%s: ok\n", args->file);
+        return 0;
+    }
+    if (args->restore != NULL) {
+        return recover_from_file(&n->cfg, args->restore);
+    }
+    if (args->pause) {
+        return recover_pause();
+    }
+    if (args->recover) {
+        return recover_from_disk(&n->cfg, args->i_know);
+    }
+    return node_run(n, args->rejoin, NULL);
 }
 
 int main(int argc, char **argv)
@@ -645,32 +684,17 @@ int main(int argc, char **argv)
 #ifdef Q_PLANT
     plant_set(getenv("QUORATE_PLANT"));
 #endif
-    if (args.dev) {
-        return node_run_dev(&the_node, &args);
-    }
-    the_node.config_file = args.file;
-    if (config_load(args.file, &the_node.cfg, &err) != 0 ||
-        (args.check && preflight_check(&the_node.cfg, &err) != 0)) {
+    /* No file has been read yet, so the supervisor inherits no key. */
+    if (!args.check && args.restore == NULL && !args.pause && !args.recover &&
+        helper_start_supervisor(argv, pdf_helper_serve, &err) != 0) {
         (void)fprintf(stderr, "quorated: %s\n", err.text);
         return 1;
-    }
-    if (args.check) {
-        (void)printf("%s: ok\n", args.file);
-        return 0;
-    }
-    if (args.restore != NULL) {
-        return recover_from_file(&the_node.cfg, args.restore);
-    }
-    if (args.pause) {
-        return recover_pause();
-    }
-    if (args.recover) {
-        return recover_from_disk(&the_node.cfg, args.i_know);
     }
     /* After a package upgrade the link would name a deleted file. */
     if (readlink("/proc/self/exe", program, sizeof program - 1) < 0) {
         (void)slice_copy_str(slice_str(argv[0]), program, sizeof program);
     }
-    rv = node_run(&the_node, args.rejoin, NULL);
+    rv = node_run_command(&the_node, &args);
+    helper_stop_supervisor();
     return rv == 0 && the_node.restarts ? node_restart(program, argv) : rv;
 }

@@ -282,7 +282,7 @@ bool prefixes_parse(const struct prefix_request *q, size_t bytes_max, struct pre
     body_edit_init(&r.edit, q->body);
     buf_init(&r.keys, SIZE_MAX / 2);
     buf_init(&r.names, SIZE_MAX / 2);
-    bytes = q->memo != NULL && body_is_hashed(q->body) && !q->reads_pdfs ? prefix_recall(&r) : 0;
+    bytes = q->memo != NULL && body_is_hashed(q->body) && q->pdfs == NULL ? prefix_recall(&r) : 0;
     bytes += body_edit_size(&r.edit);
     doc = bytes <= bytes_max ? prefix_parse(&r) : NULL;
     if (doc != NULL) {

@@ -22,9 +22,9 @@ struct prefix_request {
     struct body body;
     /* With this, and if the body has been hashed, only new messages are parsed. */
     struct prefix_memo *memo;
-    const uint8_t *key;   /* SIP_KEY_BYTES that no client knows. */
-    struct sip_id target; /* All else that a count depends on, such as the model. */
-    bool reads_pdfs;      /* Otherwise a PDF has no bound. */
+    const uint8_t *key;      /* SIP_KEY_BYTES that no client knows. */
+    struct sip_id target;    /* All else that a count depends on, such as the model. */
+    struct pdf_helper *pdfs; /* Without it, a PDF has no bound. With it, the caller blocks. */
 };
 
 struct prefixes {

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "node/llm/bound/members.h"
-#include "node/llm/bound/pdf.h"
+#include "node/llm/bound/pdf_helper.h"
 #include "node/llm/dialect/media.h"
 
 #define PREFIX_TEXT_BYTES_MAX (1u << 30)
@@ -107,8 +107,8 @@ static int64_t prefix_pdf(struct prompt *p, struct slice base64)
 
     r->has_pdfs = true;
     buf_init(&bytes, base64.n);
-    ok = r->q->reads_pdfs && base64_decode(base64, &bytes) == 0 &&
-         pdf_parse(buf_slice(&bytes), &r->pdf_work, &size);
+    ok = r->q->pdfs != NULL && base64_decode(base64, &bytes) == 0 &&
+         pdf_helper_measure(r->q->pdfs, buf_slice(&bytes), &size);
     buf_deinit(&bytes);
     return ok ? size.text_bytes + size.pages * media_page_tokens(p->dialect, p->images) : -1;
 }
@@ -138,7 +138,7 @@ static bool prefix_is_reply(yyjson_val *message)
 
 void prefix_part_reader_init(struct prefix_part_reader *r, const struct prefix_request *q)
 {
-    *r = (struct prefix_part_reader){.q = q, .pdf_work = PDF_WORK_BYTES};
+    *r = (struct prefix_part_reader){.q = q};
     buf_init(&r->text, PREFIX_TEXT_BYTES_MAX);
     buf_init(&r->skipped, PREFIX_TEXT_BYTES_MAX);
 }

@@ -21,7 +21,6 @@ struct prefix_part {
 /* Work space for the parts of one request. */
 struct prefix_part_reader {
     const struct prefix_request *q;
-    size_t pdf_work;
     struct prompt media;
     struct buf text, skipped;
     uint32_t references, signature_bytes;

@@ -3,8 +3,10 @@
 #include "base/body/bulk.h"
 #include "base/check.h"
 #include "base/log.h"
+#include "base/metrics.h"
 #include "node/gov/view/view_profile.h"
 #include "node/llm/bound/count_request.h"
+#include "node/llm/bound/pdf_helper.h"
 #include "node/pipeline/attempt/sizing.h"
 #include "node/pipeline/request/pure_job.h"
 
@@ -61,6 +63,9 @@ struct sizing_read {
     struct chat_facts facts;
     uint8_t digest_key[BODY_DIGEST_KEY_BYTES];
     struct prefixes prefixes;
+    bool reads_pdfs;
+    struct pdf_helper pdfs;
+    struct attempt *attempt; /* Only for the worker. */
 };
 
 static bool sizing_parse_within(struct sizing_read *x, struct body body, size_t bytes_max)
@@ -69,7 +74,9 @@ static bool sizing_parse_within(struct sizing_read *x, struct body body, size_t 
 
     q.facts = &x->facts;
     q.body = body;
-    if (!q.reads_pdfs && body_is_bulky(body)) {
+    /* If the parser threads' queue is full, this is the worker, which must not wait. */
+    q.pdfs = x->reads_pdfs && offload_is_this_thread() ? &x->pdfs : NULL;
+    if (!x->reads_pdfs && body_is_bulky(body)) {
         body_hash(body, x->digest_key);
     }
     return prefixes_parse(&q, bytes_max, &x->prefixes);
@@ -77,12 +84,30 @@ static bool sizing_parse_within(struct sizing_read *x, struct body body, size_t 
 
 static void sizing_parse_all(void *state, const struct pure_input *from)
 {
-    (void)sizing_parse_within(state, from->body, SIZE_MAX);
+    struct sizing_read *x = state;
+
+    (void)sizing_parse_within(x, from->body, SIZE_MAX);
+    pdf_helper_close(&x->pdfs);
 }
 
-static void sizing_on_parsed(void *attempt)
+static void sizing_on_parsed(void *state)
 {
-    attempt_resume(attempt, STEP_AGAIN);
+    const struct sizing_read *x = state;
+    const char *why =
+        x->pdfs.error == Q_ETIMEDOUT ? "took too long" : "crashed or ran out of memory";
+
+    if (x->pdfs.error == 0) {
+        attempt_resume(x->attempt, STEP_AGAIN);
+        return;
+    }
+    metric_inc(METRIC_helper_failures_total);
+    LOG_WARN("a PDF helper failed, and its request with it", LOG_STR("why", why));
+    attempt_error(x->attempt, 500, "pdf_parser_failed",
+                  "The process that measures this request's PDF files for its budget %s. Try "
+                  "again. If that fails too, send the document in another form.",
+                  why);
+    x->attempt->call->last_error.is_final = true; /* Another target would read the same file. */
+    attempt_resume(x->attempt, STEP_REFUSED);
 }
 
 /* Points *@ret at the prefixes. Returns false if they are not there until the step runs again. */
@@ -100,8 +125,9 @@ static bool sizing_parse(struct attempt *a, struct sip_id target, bool reads_pdf
                                          .images = profile.image_tokens,
                                          .memo = a->worker->prefixes,
                                          .key = sizing_counts(a)->key,
-                                         .target = target,
-                                         .reads_pdfs = reads_pdfs};
+                                         .target = target};
+    x->reads_pdfs = reads_pdfs;
+    x->attempt = a;
     *ret = &x->prefixes;
     /* Even a small PDF can inflate to many megabytes. */
     if (!reads_pdfs && body_size(body) <= THRESHOLD_SCAN_BYTES &&
@@ -113,7 +139,7 @@ static bool sizing_parse(struct attempt *a, struct sip_id target, bool reads_pdf
                                                      .state_bytes = sizeof *x,
                                                      .body = body,
                                                      .done = sizing_on_parsed,
-                                                     .owner = a});
+                                                     .owner = x});
 }
 
 bool sizing_prompt_read(struct attempt_sizing *s)
