@@ -6,6 +6,7 @@ q_library(node_dialect
     answer_openai.c
     answer_path.c
     answer_responses.c
+    attachment.c
     chat_answer.c
     duration.c
     error.c

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "node/policy/guardrails/blocks.h"
 #include "node/policy/guardrails/doc_fields.h"
+#include "node/policy/guardrails/doc_files.h"
 #include "node/policy/guardrails/empty_response.h"
 
 #define DOC_DEPTH_MAX 256
@@ -21,10 +22,13 @@ struct doc_run {
 /* What a value's position in the document says about it. */
 struct doc_context {
     struct slice key;
+    yyjson_val *holder; /* The object that has the member @key, and that object's own key. */
+    struct slice outer;
     struct doc_text text; /* The template for what the callback receives. */
     struct doc_run *run;  /* Set for a part of a run, and for its text. */
     size_t path_n;        /* How much of the walk's path leads to the value. */
-    bool loose; /* An object here is the client's own data, unless it is a content block. */
+    bool loose;     /* An object here is the client's own data, unless it is a content block. */
+    bool is_opaque; /* A string here is checked only if it is a file. */
     unsigned depth;
 };
 struct doc_walk {
@@ -256,14 +260,68 @@ static void doc_find_fragment(const struct doc_walk *w, const struct doc_context
 
 /* --- values --- */
 
+/* Visits the text of a file, and writes the file again if that changes. */
+static enum attachment_result doc_attachment(struct doc_walk *w, yyjson_val *v, struct doc_text t,
+                                             const struct doc_file *file)
+{
+    struct attachment_encoding encoding;
+    enum attachment_result result;
+    struct buf text;
+
+    buf_init(&text, DOC_BYTES_MAX);
+    result = attachment_decode(file->content, &text, &encoding);
+    t.text = text.n > 0 ? buf_slice(&text) : SLICE("");
+    t.is_attached = true;
+    if (result == ATTACHMENT_TEXT) {
+        w->refused = text.full || !doc_visit(w, NULL, &t) || w->piece.full;
+    }
+    if (result == ATTACHMENT_TEXT && !w->refused && !slice_eq(buf_slice(&w->piece), t.text)) {
+        buf_clear(&text);
+        doc_files_write(file, buf_slice(&w->piece), encoding, &text);
+        w->refused = text.full;
+        doc_replace(w, v, buf_slice(&text));
+    }
+    buf_deinit(&text);
+    return result;
+}
+
+/* Returns whether the string @v of a request is a file that needs no other check. Its URL does,
+ * and so does data that turns out not to be base64. */
+static bool doc_file(struct doc_walk *w, yyjson_val *v, const struct doc_context *p, bool *ret_is)
+{
+    enum attachment_result result = ATTACHMENT_INVALID;
+    struct doc_file file;
+    struct doc_text t;
+
+    *ret_is = doc_files_find(p->outer, p->holder, p->key, json_slice(v), &file);
+    if (!*ret_is) {
+        return false;
+    }
+    t = p->text;
+    t.at = body_tree_offset(w->tree, v);
+    t.after.n = 0;
+    if (file.is_inline) {
+        result = doc_attachment(w, v, t, &file);
+    }
+    if (result != ATTACHMENT_TEXT && w->edit->on_file != NULL &&
+        !w->edit->on_file(w->edit->arg, &t, file.is_image)) {
+        w->refused = true;
+    }
+    return w->refused || result != ATTACHMENT_INVALID;
+}
+
 static void doc_text(struct doc_walk *w, yyjson_val *v, const struct doc_context *p)
 {
     struct doc_text t = p->text;
+    bool is_file = false;
 
+    if (w->edit->kind == DOC_REQUEST && !t.data && doc_file(w, v, p, &is_file)) {
+        return;
+    }
     t.text = doc_raw(v);
     doc_find_fragment(w, p, &t);
     if (!t.data && !t.part && p->run == NULL &&
-        (doc_is_name(p->key) || doc_is_file(p->key, t.text))) {
+        (doc_is_name(p->key) || (!is_file && (p->is_opaque || doc_is_file(p->key, t.text))))) {
         return;
     }
     t.at = body_tree_offset(w->tree, v);
@@ -336,8 +394,10 @@ static void doc_member(struct doc_walk *w, yyjson_val *o, struct slice key, yyjs
     }
     child.text.data = doc_is_data(p, type, key, value);
     child.loose = w->edit->kind == DOC_REQUEST && doc_holds_loose_data(o, key);
-    /* Skip image and audio bytes, but not a plain-text document. */
-    if (slice_eq(key, SLICE("data")) && !child.text.data && !slice_eq(type, SLICE("text"))) {
+    /* Media and encrypted reasoning are no text, unlike a plain-text document. */
+    child.is_opaque =
+        slice_eq(key, SLICE("data")) && !child.text.data && !slice_eq(type, SLICE("text"));
+    if (child.is_opaque && (w->edit->kind != DOC_REQUEST || !yyjson_is_str(value))) {
         return;
     }
     if (w->edit->kind != DOC_REQUEST &&
@@ -354,6 +414,8 @@ static void doc_member(struct doc_walk *w, yyjson_val *o, struct slice key, yyjs
     child.run = p->run != NULL && value == yyjson_obj_get(o, "text") ? p->run : NULL;
     (void)slice_copy_str(key, child.text.key, sizeof child.text.key);
     child.key = key;
+    child.holder = o;
+    child.outer = p->key;
     doc_value(w, value, &child);
 }
 

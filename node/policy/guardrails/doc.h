@@ -1,6 +1,6 @@
 /* Visits the texts of a JSON request, response or event in order, and lets a callback replace each
  * one. All other bytes stay unchanged. It works for every dialect, because any string that is not
- * known to be an identifier or a setting counts as text. */
+ * known to be an identifier or a setting counts as text. So does a request's text file, decoded. */
 #ifndef NODE_POLICY_GUARDRAILS_DOC_H_
 #define NODE_POLICY_GUARDRAILS_DOC_H_
 
@@ -28,6 +28,7 @@ struct doc_text {
     char index[8], tool[8];
     const struct doc_path *path; /* NULL unless it is a fragment. */
     bool reasoning;
+    bool is_attached;         /* It is the decoded content of a file. */
     bool data;                /* Inside tool arguments or a tool result that is a JSON object. */
     struct slice name;        /* The member name, if `data` is set and this is a value. */
     size_t at;                /* The byte offset in the document. */
@@ -56,6 +57,9 @@ struct doc_edit {
     int64_t number;     /* Added to each `sequence_number`. */
     /* Appends the replacement for @t to @out. Returns false to block the document. */
     bool (*on_text)(void *arg, const struct doc_text *t, struct buf *out);
+    /* Called for a file of a request that is not text, or not inline. Only the position is set in
+     * @t. Returns false to block the document. May be NULL. */
+    bool (*on_file)(void *arg, const struct doc_text *t, bool is_image);
     /* Called when choice @index has a finish reason, before its texts are visited. May be NULL. */
     void (*on_end)(void *arg, const char *index);
     /* Called for a signature in an event. Returns whether text that it covers was changed in

@@ -4,10 +4,11 @@
 #include "node/policy/guardrails/inspect.h"
 #include "node/policy/guardrails/inspect_i.h"
 #include "node/policy/guardrails/seam.h"
+#include "node/policy/guardrails/uninspectable.h"
 
 struct request_scan {
     struct guard_context *owner;
-    struct guard_text *text;
+    struct guard_text *text; /* NULL if there is no local check. */
     struct seam seam;
     struct buf edited;
     struct inspect_trace *trace; /* It may be NULL. */
@@ -42,6 +43,10 @@ static bool request_on_text(void *arg, const struct doc_text *t, struct buf *out
     const unsigned found = c->n_found;
     bool is_json = inspect_is_json(t), passed;
 
+    if (s->text == NULL) {
+        buf_add_slice(out, t->text);
+        return true;
+    }
     guard_text_set_json(s->text, is_json);
     guard_text_select(s->text, t);
     passed = request_check(s, t, out);
@@ -58,14 +63,28 @@ static bool request_on_text(void *arg, const struct doc_text *t, struct buf *out
     return true;
 }
 
-/* An external check does not say which text it refused, and a length limit does not know. */
+static bool request_on_file(void *arg, const struct doc_text *t, bool is_image)
+{
+    struct request_scan *s = arg;
+    const unsigned found = s->owner->n_found;
+    const bool passed = uninspectable_report(s->owner, t->place, is_image);
+
+    if (s->trace != NULL && s->owner->n_found != found) {
+        buf_add(&s->trace->found_at, &t->at, sizeof t->at);
+    }
+    return passed;
+}
+
+/* An external check does not say which text it refused, a length limit does not know, and a note
+ * cannot take the place of a file. */
 static size_t request_answers(const struct guard_context *c, struct slice answers[GUARD_RULES_MAX])
 {
     size_t n = 0;
 
     for (size_t i = 0; i < c->n_rules; i++) {
         const struct spec_guardrail *g = guard_rules_spec(c->rules[i]);
-        bool needed = false;
+        bool needed =
+            g->answer.n > 0 && g->uninspectable_files == SPEC_FILES_BLOCK && !g->only_logs;
         for (size_t k = 0; g->answer.n > 0 && (g->on & SPEC_ON_INPUT) != 0 && k < g->n_checks;
              k++) {
             const struct spec_check *check = &g->checks[k];
@@ -110,19 +129,21 @@ static int request_inspect(struct guard_context *c, struct slice body, struct bu
                          .members = true,
                          .seams = true,
                          .on_text = request_on_text,
+                         .on_file = request_on_file,
                          .arg = &scan};
+    const struct uninspectable files = uninspectable_of(c);
     enum doc_result result;
     bool only_logs;
 
-    if (scan.text == NULL) {
+    if (scan.text == NULL && files.rules == 0) {
         return 0;
     }
     if (trace != NULL) {
         e.gaps = (const struct doc_gap *)(const void *)trace->gaps.p;
         e.n_gaps = trace->gaps.n / sizeof *e.gaps;
     }
-    e.places = guard_text_needs_places(scan.text);
-    only_logs = guard_text_only_logs(scan.text);
+    e.places = files.needs_places || (scan.text != NULL && guard_text_needs_places(scan.text));
+    only_logs = !files.blocks && (scan.text == NULL || guard_text_only_logs(scan.text));
     buf_init(&scan.edited, out->cap);
     c->where = e.where;
     result = doc_edit(&e, body, out);

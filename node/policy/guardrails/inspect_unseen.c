@@ -9,6 +9,7 @@
 #include "node/policy/guardrails/inspect.h"
 #include "node/policy/guardrails/inspect_i.h"
 #include "node/policy/guardrails/turns.h"
+#include "node/policy/guardrails/uninspectable.h"
 
 struct unseen_message {
     size_t at, end; /* In the edit's text. */
@@ -159,12 +160,13 @@ size_t inspect_unseen_init(struct inspect_unseen *u, struct guard_context *c, st
     struct guard_text *text = guard_text_new(c, SPEC_ON_INPUT);
     struct unseen_walk w = unseen_begin(u, c, request);
     const bool needs_whole = inspect_needs_whole(c);
+    const struct uninspectable files = uninspectable_of(c);
 
-    u->has_checks = text != NULL || needs_whole;
+    u->has_checks = text != NULL || needs_whole || files.rules != 0;
     w.bytes_left = bytes_max;
-    if (text != NULL && !needs_whole && c->clean != NULL) {
-        w.rules = guard_text_rules_id(text);
-        w.needs_turns = guard_text_needs_places(text);
+    if (u->has_checks && !needs_whole && c->clean != NULL) {
+        w.rules = files.rules ^ (text != NULL ? guard_text_rules_id(text) << 1 : 0);
+        w.needs_turns = files.needs_places || (text != NULL && guard_text_needs_places(text));
         unseen_members(&w, request);
     }
     guard_text_free(text);

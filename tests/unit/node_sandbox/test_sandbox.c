@@ -176,8 +176,7 @@ static const char *secret; /* Points into the environment. */
 
 static bool is_isolated(int fd)
 {
-    bool ok = *secret == 0 && getenv("PATH") == NULL &&
-              FAILS(open("/dev/null", O_RDONLY), EPERM) &&
+    bool ok = *secret == 0 && getenv("PATH") == NULL && FAILS(open("/dev/null", O_RDONLY), EPERM) &&
               FAILS(socket(AF_INET, SOCK_STREAM, 0), EPERM) && FAILS(kill(0, 0), EPERM) &&
               FAILS(execv("/bin/sh", exit_3), EPERM) && FAILS(write(STDERR_FILENO, "", 1), EBADF);
 

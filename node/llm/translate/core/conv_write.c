@@ -3,9 +3,10 @@
 
 #include "base/crypto.h"
 #include "base/mem.h"
+#include "node/llm/dialect/attachment.h"
 #include "node/llm/translate/core/conv.h"
 
-#define CONV_FILE_TEXT_MAX (8u << 20)
+#define CONV_FILE_TEXT_MAX (SIZE_MAX / 2) /* The limit on the body bounds it. */
 
 const struct conv_part *conv_find(const struct conv_turn *t, const struct conv_part *from,
                                   enum conv_kind kind, struct slice id)
@@ -87,8 +88,9 @@ struct slice conv_file_text(const struct conv *c, const struct conv_part *p)
     }
     buf_init(&b, CONV_FILE_TEXT_MAX);
     conv_add_texts(&b, p);
-    if (slice_starts(p->mime, SLICE("text/")) && base64_decode(p->data, &b) != 0) {
-        buf_clear(&b);
+    if (p->data.n > 0) {
+        (void)attachment_decode((struct attachment){p->mime, p->data, false}, &b,
+                                &(struct attachment_encoding){0});
     }
     text = arena_slice(c->arena, buf_slice(&b));
     buf_deinit(&b);

@@ -1,6 +1,7 @@
 #include "node/llm/translate/core/splice.h"
 
 #include "base/check.h"
+#include "node/llm/dialect/attachment.h"
 #include "node/llm/translate/core/format.h"
 
 /* The arguments of a tool_use block lie here. Agents write files with one called `content`. */
@@ -91,11 +92,13 @@ static void splice_mark(const struct splice_marks *m, struct slice text)
  * magic bytes from the reader. */
 static void splice_mark_media(const struct splice_marks *m, const struct conv_part *p)
 {
+    _Static_assert(ATTACHMENT_HEAD_BYTES <= CONV_IMAGE_MAGIC_BYTES, "one head serves both");
     struct slice rest = p->data, before;
 
-    if (!slice_starts(p->mime, SLICE("text/")) && !slice_starts(rest, SLICE(SPLICE_DATA_URL)) &&
+    if (!slice_starts(rest, SLICE(SPLICE_DATA_URL)) &&
         body_edit_next(m->edit, &rest, &before) != BODY_NO_PLACEHOLDER &&
-        before.n >= CONV_IMAGE_MAGIC_BYTES) {
+        before.n >= CONV_IMAGE_MAGIC_BYTES &&
+        !attachment_may_be_text((struct attachment){p->mime, before, false})) {
         splice_mark(m, p->data);
     }
 }

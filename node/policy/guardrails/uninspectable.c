@@ -1,0 +1,57 @@
+#include "node/policy/guardrails/uninspectable.h"
+
+#include "node/policy/guardrails/finding.h"
+
+struct uninspectable uninspectable_of(const struct guard_context *c)
+{
+    struct uninspectable u = {0, false, false};
+
+    for (size_t i = 0; i < c->n_rules; i++) {
+        const struct spec_guardrail *g = guard_rules_spec(c->rules[i]);
+        if (g->uninspectable_files == SPEC_FILES_BLOCK) {
+            u.rules = slice_hash(SLICE(""), u.rules ^ guard_rules_id(c->rules[i])) | 1;
+            u.blocks = u.blocks || !g->only_logs;
+            u.needs_places = u.needs_places || g->roles != 0 || g->turns != SPEC_TURNS_ALL;
+        }
+    }
+    return u;
+}
+
+/* Returns a check that would have read the file, or NULL if the file may pass. A check with
+ * `images: require` either reads an image or blocks it. */
+static const struct spec_check *uninspectable_check(const struct spec_guardrail *g,
+                                                    struct turns_place place, bool is_image)
+{
+    const bool is_selective = g->roles != 0 || g->turns != SPEC_TURNS_ALL;
+    const struct spec_check *found = NULL;
+
+    for (const struct spec_check *c = g->checks; c < g->checks + g->n_checks; c++) {
+        if (is_selective && !spec_check_reads(g, c, place.role, place.earlier)) {
+            continue;
+        }
+        if (is_image && c->images == SPEC_IMAGES_REQUIRE && (g->on & SPEC_ON_INPUT) != 0) {
+            return NULL;
+        }
+        found = c;
+    }
+    return found;
+}
+
+bool uninspectable_report(struct guard_context *c, struct turns_place place, bool is_image)
+{
+    for (size_t i = 0; i < c->n_rules; i++) {
+        const struct spec_guardrail *g = guard_rules_spec(c->rules[i]);
+        const struct guard_match m = {.rules = c->rules[i],
+                                      .check = g->uninspectable_files == SPEC_FILES_BLOCK
+                                                   ? uninspectable_check(g, place, is_image)
+                                                   : NULL,
+                                      .action = g->only_logs ? SPEC_GUARD_LOG : SPEC_GUARD_BLOCK,
+                                      .side = SPEC_ON_INPUT,
+                                      .what = is_image ? "an image that cannot be inspected"
+                                                       : "a file that cannot be inspected"};
+        if (m.check != NULL && !finding_add(c, &m)) {
+            return false;
+        }
+    }
+    return true;
+}
