@@ -16,7 +16,7 @@ const CLAUDE = 'claude-sonnet-4-6', ROUTED = 'anthropic/claude-sonnet-4.6';
 // `direct` is the vendor, the path of the agent's base URL and the model. `through` lists providers and their names for that model.
 const AGENTS = {
   'Claude Code': { read: (file) => ({ name: 'Read', input: { file_path: file } }), direct: ['anthropic', '', CLAUDE],
-    through: [['anthropic', CLAUDE], ['bedrock', `global.anthropic.${CLAUDE}`], ['openrouter', ROUTED]] },
+    through: [['anthropic', CLAUDE], ['bedrock', `global.anthropic.${CLAUDE}`], ['openrouter', ROUTED], ['vertex', CLAUDE]] },
   'Codex over HTTP': { read: (file) => ({ name: 'exec_command', input: { cmd: `cat ${file}` } }), direct: ['openai', '', 'gpt-5.2'],
     through: [['openai', 'gpt-5.2'], ['openai-chat', 'gpt-5.2']] },
   'OpenCode': { read: (file) => ({ name: 'read', input: { filePath: file } }), direct: ['openrouter', '/api', ROUTED],
@@ -34,6 +34,7 @@ test('coding agents pay no more through the gateway', { timeout: 3600000, skip: 
   await allFeatures(cluster);
   const providers = {
     ...Object.fromEntries(['anthropic', 'bedrock', 'openrouter', 'openai'].map((name) => [name, simulator.provider(name)])),
+    'vertex': simulator.provider('vertex', { dialect: 'anthropic' }),
     'openai-chat': { ...simulator.provider('openai'), responses: false },
     'gemini': simulator.provider('gemini', { dialect: 'gemini' }), 'gemini-chat': simulator.provider('gemini'),
   };

@@ -33,6 +33,7 @@ test('prompt caching', { skip: listsMissing, timeout: 600000 }, async (t) => {
   await cluster.apply(...Object.entries(providers).map(([name, spec]) => ({ kind: 'provider', name, spec })),
     route('always', CLAUDE, { marks: 'always' }), route('never', CLAUDE, { marks: 'never' }), route('plain', CLAUDE), route('hour', 'plain', { marks: 'always', ttl: '1h' }),
     route('outer', 'never', { marks: 'always' }), route('routed', ROUTED, { marks: 'always' }), route('gpt', 'openai/gpt-5.6-sol', { marks: 'always' }),
+    { kind: 'route', name: 'preset', spec: { targets: [{ ...target(CLAUDE), set: { cache_control: { type: 'ephemeral', ttl: '1h' } } }] } },
     route('keyless', 'openai/gpt-4o', { marks: 'never' }));
   let headers, teams = 0;
   simulator.respond = (request) => { ({ headers } = request); return { text: 'Yes.' }; };
@@ -109,6 +110,7 @@ test('prompt caching', { skip: listsMissing, timeout: 600000 }, async (t) => {
     const all = ['messages.2.content.0', 'messages.4.content.0', 'system.0', 'tools.4'];
     assert.deepEqual(await marked('chat', 'plain'), all);
     assert.deepEqual(await marked('chat', 'plain', HELLO), []);
+    assert.deepEqual(await marked('chat', 'preset'), [' 1h']);
     assert.deepEqual(await marked('messages', 'plain'), []);
     assert.deepEqual(await marked('messages', 'always'), all);
     for (const form of ['chat', 'messages']) {

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { post } from './lib/vendors/client.mjs';
+import { conversation, forms, text as words } from './lib/vendors/sessions.mjs';
 import { listsMissing, Simulator } from './lib/vendors/simulator.mjs';
 
 // A prompt of 2,000 tokens, with the three that frame it and one for the role.
@@ -72,5 +73,42 @@ describe('the vendor simulator', { skip: listsMissing }, () => {
       await call('openai', '/chat/completions', chat('gpt-4o', { max_tokens: 1e6 })),
       await call('groq', '/chat/completions', chat('gpt-5.4'))];
     assert.deepEqual(refusals.map(({ status, usd }) => [status, usd]), [[401, 0], [422, 0], [400, 0], [400, 0], [404, 0]]);
+  });
+
+  // Returns what a request did with the cache, in thousands of tokens: read, written and written for long.
+  async function cached(vendor, form, model, request, marking, { more, ...place } = {}) {
+    const [path, body] = forms[form](model, request, marking), isClaude = vendor === 'anthropic';
+    const { usage, status } = await call(vendor, isClaude ? path : path.replace('/v1', ''), { ...body, ...more }, { ...place, header: isClaude ? 'x-api-key' : undefined });
+    return usage ? [usage.cacheRead, usage.cacheWrite, usage.cacheWriteLong].map((tokens) => Math.round(tokens / 1000)) : status;
+  }
+  const question = (name) => ({ system: words('System', 2000), turns: [words(name, 1000)] });
+
+  test("Claude reads only what a mark has written, in the same account and within the mark's lifetime and lookback", async () => {
+    const ask = (...args) => cached('anthropic', 'messages', 'claude-sonnet-4-6', ...args), end = { marks: ['end'] }, system = { marks: ['system'] };
+    simulator.startCaching();
+    assert.deepEqual([await ask(question('a'), end), await ask(question('b'), end), await ask(question('b'))], [[0, 3, 0], [0, 3, 0], [0, 0, 0]]);
+    assert.deepEqual([await ask(question('c'), system), await ask(question('d'), end)], [[0, 2, 0], [2, 1, 0]]);
+    assert.deepEqual(await ask(question('c'), { ...system, ttl: '1h' }, { account: 'other' }), [0, 0, 2]);
+    simulator.caches.now += 301_000;
+    assert.deepEqual([await ask(question('c'), system), await ask(question('c'), system, { account: 'other' })], [[0, 2, 0], [2, 0, 0]]);
+    const turns = conversation('long', 11, { system: words('System', 2000) });
+    assert.deepEqual([(await ask(turns[10], end))[0], (await ask(turns[9], end))[0]], [0, 2]);
+    assert.deepEqual(await ask({ turns: [words('Short', 900)] }, end), [0, 0, 0]);
+  });
+
+  test('Claude refuses five marks, and a long lifetime after a short one', async () => {
+    const marked = (...ttls) => ({ more: { system: ttls.map((ttl) => ({ type: 'text', text: 'x', cache_control: { type: 'ephemeral', ttl } })) } });
+    for (const options of [marked('5m', '5m', '5m', '5m', '5m'), marked('5m', '1h')]) {
+      assert.equal(await cached('anthropic', 'messages', 'claude-sonnet-4-6', question('a'), {}, options), 400);
+    }
+  });
+
+  test('OpenAI shares any prefix under one key, but from GPT-5.6 on only up to a breakpoint', async () => {
+    const ask = (model, name, ...args) => cached('openai', 'responses', model, question(name), ...args), system = { marks: ['system'] };
+    simulator.startCaching();
+    assert.deepEqual([await ask('gpt-4o', 'a'), await ask('gpt-4o', 'b'), await ask('gpt-4o', 'b', {}, { more: { prompt_cache_key: 'k' } }), await ask('gpt-4o', 'a', system)],
+      [[0, 0, 0], [2, 0, 0], [0, 0, 0], 400]);
+    assert.deepEqual([await ask('gpt-5.6-sol', 'a'), await ask('gpt-5.6-sol', 'b', system), await ask('gpt-5.6-sol', 'c', system)], [[0, 3, 0], [0, 3, 0], [2, 1, 0]]);
+    assert.deepEqual(await ask('gpt-5.6-sol', 'd', system, { more: { prompt_cache_options: { mode: 'explicit' } } }), [2, 0, 0]);
   });
 });

@@ -11,6 +11,7 @@
 #include "node/llm/dialect/signature.h"
 #include "node/llm/profile/profile.h"
 #include "node/llm/translate/embed.h"
+#include "node/llm/translate/fit/cache.h"
 #include "node/llm/translate/fit/native.h"
 #include "node/llm/translate/response.h"
 #include "node/llm/translate/strip.h"
@@ -28,6 +29,7 @@ static struct translate *fuzz_request(struct arena *a, enum dialect from, enum d
                                         .model = slice_str(models[body.n / 2 % ARRAY_LEN(models)]),
                                         .max_output = 9000,
                                         .stream = stream,
+                                        .cache = {.marks = (unsigned)(body.n / 16 % 16)},
                                         .lenient = (body.n & 1) != 0};
     struct translate_error err = {0};
     struct translate *t;
@@ -103,6 +105,47 @@ static void fuzz_response(enum dialect client, enum dialect provider, bool strea
     chunkq_deinit(&in);
     chunkq_deinit(&out);
     arena_deinit(&a);
+}
+
+static void fuzz_check_edit(struct body_edit *e, bool changed)
+{
+    struct chunkq edited;
+    struct arena a;
+
+    if (changed) {
+        arena_init(&a, NULL);
+        body_edit_finish(e, &edited);
+        ASSERT(body_is_valid(body_text(body_of_chunks(&edited), BODY_WHOLE, &a)));
+        chunkq_deinit(&edited);
+        arena_deinit(&a);
+    }
+    body_edit_deinit(e);
+}
+
+/* Marks and a key leave any valid request valid. */
+static void fuzz_cache(enum dialect d, struct slice text)
+{
+    const struct body request = body_of_text(text);
+    struct model_profile profile;
+    const struct translate_target to = {
+        .dialect = d, .profile = &profile, .cache = {15, text.n % 2 == 0, "key"}};
+    struct cache_shape shape;
+    struct body_edit e;
+    struct buf start;
+
+    buf_init(&start, 1u << 20);
+    cache_shape_read(d, request, &shape);
+    cache_shape_add_start(&shape, &start);
+    buf_deinit(&start);
+    if (!body_is_valid(text) || cache_native_is_marked(request)) {
+        return;
+    }
+    profile_find(NULL, d, SLICE("claude-opus-5"), &profile);
+    (void)body_edit_begin(&e, request, BODY_STRUCTURE);
+    fuzz_check_edit(&e, cache_native_mark(&e, &to));
+    (void)body_edit_begin(&e, request, BODY_SETTINGS);
+    cache_native_add_key(&e, &to);
+    fuzz_check_edit(&e, true);
 }
 
 static void fuzz_base64(struct slice body)
@@ -266,6 +309,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
             buf_clear(&own);
             (void)translate_strip(from, body, n % 2 == 0, &own);
             fuzz_reasoning(from, body);
+            fuzz_cache(from, body);
             continue;
         }
         if (!slice_starts(body, SLICE("{"))) { /* Nothing is both a stream and a document. */

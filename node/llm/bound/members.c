@@ -18,6 +18,7 @@ bool members_is_setting(struct slice name)
                        "stream_options temperature top_p top_k seed stop stop_sequences metadata "
                        "client_metadata user safety_identifier prompt_cache_key "
                        "prompt_cache_retention cache_control store include service_tier "
+                       "prompt_cache_options serviceTier "
                        "inference_geo inferenceConfig requestMetadata safetySettings labels",
                        name);
 }

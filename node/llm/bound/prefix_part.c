@@ -36,7 +36,9 @@ static yyjson_val *prefix_plain_content(yyjson_val *content)
 {
     yyjson_val *block = yyjson_arr_size(content) == 1 ? yyjson_arr_get_first(content) : NULL;
     yyjson_val *text = yyjson_obj_get(block, "text");
-    size_t members = yyjson_obj_get(block, "cache_control") != NULL ? 3 : 2;
+    const bool is_marked = yyjson_obj_get(block, "cache_control") != NULL ||
+                           yyjson_obj_get(block, "prompt_cache_breakpoint") != NULL;
+    size_t members = is_marked ? 3 : 2;
 
     return yyjson_equals_str(yyjson_obj_get(block, "type"), "text") && yyjson_is_str(text) &&
                    yyjson_obj_size(block) == members
@@ -55,7 +57,9 @@ static void prefix_write_object(struct prefix_part_reader *r, yyjson_val *obj, b
     buf_add_u8(out, '{');
     yyjson_obj_foreach(obj, i, n, key, val)
     {
-        struct buf *to = yyjson_equals_str(key, "cache_control") ? &r->skipped : out;
+        const bool is_mark = yyjson_equals_str(key, "cache_control") ||
+                             yyjson_equals_str(key, "prompt_cache_breakpoint");
+        struct buf *to = is_mark ? &r->skipped : out;
         if (yyjson_equals_str(key, "thoughtSignature") ||
             yyjson_equals_str(key, "thought_signature")) {
             r->signature_bytes += (uint32_t)json_slice(val).n;

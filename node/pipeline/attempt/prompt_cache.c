@@ -161,6 +161,20 @@ static bool prompt_cache_applies(const struct attempt *a)
            a->api->output != CALL_OUTPUT_TOKEN_COUNT;
 }
 
+/* Whether the route's target sets fields that place marks. They count as the client's own. */
+static bool prompt_cache_is_set(const struct attempt *a)
+{
+    const struct view_target *t = a->candidate.target;
+
+    for (size_t i = 0; t != NULL && i < t->spec->set.n; i++) {
+        if (slice_eq(t->spec->set.of[i].name, SLICE("cache_control")) ||
+            slice_eq(t->spec->set.of[i].name, SLICE("prompt_cache_options"))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* A token has at least one byte, so no mark is left out that the provider would have honored. */
 static void prompt_cache_plan(struct attempt *a, struct spec_prompt_cache settings,
                               struct translate_target *to)
@@ -171,7 +185,7 @@ static void prompt_cache_plan(struct attempt *a, struct spec_prompt_cache settin
     bool writes, takes_key;
     struct cache_shape s;
 
-    if (facts->body_bytes < min_bytes && !facts->refers) {
+    if ((facts->body_bytes < min_bytes && !facts->refers) || prompt_cache_is_set(a)) {
         return;
     }
     writes = caching.kind == PROFILE_CACHE_MARKS && fit_cache_form(to) == CACHE_FORM_CONTROL;

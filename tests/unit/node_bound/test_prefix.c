@@ -21,8 +21,10 @@
 #define USER(content)    "{'role':'user','content':" content "}"
 #define HI               USER("'Hi'")
 #define MARKED           USER("[{'type':'text','text':'Hi','cache_control':{'type':'ephemeral'}}]")
-#define BILLING(id)      "'system':[{'type':'text','text':'x-anthropic-billing-header: " id "'}],"
-#define SOURCE(type, s)  USER("[{'type':'" type "','source':{" s "}}]")
+#define BREAKPOINT \
+    USER("[{'type':'text','text':'Hi','prompt_cache_breakpoint':{'mode':'explicit'}}]")
+#define BILLING(id)     "'system':[{'type':'text','text':'x-anthropic-billing-header: " id "'}],"
+#define SOURCE(type, s) USER("[{'type':'" type "','source':{" s "}}]")
 
 static void unquote(const char *text, struct buf *out)
 {
@@ -87,6 +89,7 @@ static void a_count_holds_only_for_the_same_beginning(void **state)
     } cases[] = {
         {ASK("", HI), ASK("'max_tokens':5,'stream':true,", HI "," HI), PREFIX_MARGIN_TOKENS},
         {ASK("", MARKED), ASK("", HI "," MARKED), PREFIX_MARGIN_TOKENS},
+        {ASK("", BREAKPOINT), ASK("", HI "," BREAKPOINT), PREFIX_MARGIN_TOKENS},
         {ASK(BILLING("1"), HI), ASK(BILLING("2"), HI "," HI), PREFIX_MARGIN_TOKENS},
         {ASK("", HI), ASK("", USER("'Ho'") "," HI), NONE},
         {ASK("", HI), ASK("'system':'s',", HI "," HI), NONE},

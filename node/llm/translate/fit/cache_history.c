@@ -23,7 +23,10 @@ bool cache_history_continues(struct cache_history *h, const struct cache_request
     struct cache_client *c = history_client(h, q);
 
     if (s->turn != CACHE_TURN_FIRST) {
-        c->continued_bytes += s->turn == CACHE_TURN_SECOND ? s->opening_bytes : 0;
+        /* The second turn may have gone to another node, and the first evidence counts most. */
+        if (s->turn == CACHE_TURN_SECOND || c->continued_bytes == 0) {
+            c->continued_bytes += s->opening_bytes;
+        }
         return true;
     }
     if (++c->n_opened % HISTORY_HALF_LIFE == 0) {

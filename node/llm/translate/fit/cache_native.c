@@ -118,13 +118,13 @@ static void native_write_mark(const struct translate_target *to, struct jsonw *w
     jsonw_obj_end(w);
 }
 
-/* Copies @object, which has members, to @out, and lets @w add further ones. */
+/* Copies @object to @out, and lets @w add members to it. */
 static void native_reopen(struct slice text, struct body object, struct buf *out, struct jsonw *w)
 {
     const struct slice json = slice_trim(slice_of(text.p + body_offset(object), body_size(object)));
 
     buf_add_slice(out, slice_of(json.p, json.n - 1));
-    jsonw_resume(w, out, true);
+    jsonw_resume(w, out, body_count(object) > 0);
 }
 
 /* A string becomes a list of one block, which providers treat alike. */

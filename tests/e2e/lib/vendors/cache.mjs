@@ -27,7 +27,7 @@ const withoutMarks = (key, value) => (MARK_FIELDS.includes(key) ? undefined : va
 const hasBreakpoints = (model) => Number(/gpt-(\d+(\.\d)?)(?!\d)/.exec(model.name)?.[1]) >= 5.6 && !/gpt-35/.test(model.name);
 
 // Returns the prompt as blocks, in the order in which it is cached: {role, value, mark, breakpoint, starts, ends}.
-function blocksOf(api, body) {
+function blocksOf(body, vendor) {
   const blocks = [];
   const add = (role, values) => {
     const first = blocks.length;
@@ -41,7 +41,7 @@ function blocksOf(api, body) {
   add('tools', body.tools ?? body.toolConfig?.tools ?? []);
   // Anthropic's API removes Claude Code's billing line.
   add('system', listOf(body.system ?? body.instructions ?? body.systemInstruction?.parts)
-    .filter((block) => api !== 'messages' || !block.text?.startsWith('x-anthropic-billing-header:')));
+    .filter((block) => vendor !== 'anthropic' || !block.text?.startsWith('x-anthropic-billing-header:')));
   const input = typeof body.input === 'string' ? [{ role: 'user', content: body.input }] : body.input;
   for (const item of body.messages ?? body.contents ?? input ?? []) {
     if (item.role) add(item.role === 'developer' ? 'system' : item.role, [...listOf(item.content ?? item.parts), ...item.tool_calls ?? []]);
@@ -74,7 +74,7 @@ function chain(blocks, scope, model, settings = '') {
 // Refuses marks as Anthropic, Bedrock and OpenAI do.
 export function checkMarks(api, body, model) {
   if (!['chat', 'responses', 'messages', 'converse'].includes(api)) return;
-  const blocks = blocksOf(api, body), marked = blocks.filter((block) => block.mark);
+  const blocks = blocksOf(body, model.vendor), marked = blocks.filter((block) => block.mark);
   if (['openai', 'azure'].includes(model.vendor) && blocks.some((block) => block.breakpoint)) {
     if (!hasBreakpoints(model)) throw new Refusal(400, 'prompt_cache_breakpoint is not supported on this model.');
     if (blocks.some((block) => block.breakpoint && block.value.type === 'output_text')) throw new Refusal(400, "Unknown parameter: 'prompt_cache_breakpoint'.");
@@ -102,7 +102,7 @@ export class PromptCaches {
 
   // Returns the tokens that the request reads and writes: {read, write, writeLong}.
   use({ api, body, model, rules, account, region }) {
-    const blocks = blocksOf(api, body), scope = [rules.vendor, account, region, model.name].join();
+    const blocks = blocksOf(body, rules.vendor), scope = [rules.vendor, account, region, model.name].join();
     const minimum = model.facts.prompt_cache_min_tokens;
     if (/claude/.test(model.name) || (api === 'converse' && /nova/.test(model.name)) || (rules.explicitCache && /qwen/.test(model.name) && blocks.some((block) => block.mark))) {
       const settings = JSON.stringify([body.tool_choice ?? body.toolConfig?.toolChoice, (body.additionalModelRequestFields ?? body).thinking]);
