@@ -58,9 +58,15 @@ static const struct field_table model_profile_table = {
 /* Returns the feature level that the settings in @obj need. */
 static int model_profile_level(yyjson_val *obj)
 {
-    static const char *const level_8[] = {
-        "reasoning_on",          "reasoning_off",     "effort_field",   "budget_field",
-        "efforts_without_limit", "reasoning_details", "message_phases", "tool_types"};
+    static const char *const level_8[] = {"reasoning_on",
+                                          "reasoning_off",
+                                          "effort_field",
+                                          "budget_field",
+                                          "efforts_without_limit",
+                                          "reasoning_details",
+                                          "message_phases",
+                                          "tool_types",
+                                          "tolerates_late_system_messages"};
 
     for (size_t i = 0; i < sizeof level_8 / sizeof *level_8; i++) {
         if (yyjson_obj_get(obj, level_8[i]) != NULL) {

@@ -7,12 +7,15 @@
 
 #include "base/check.h"
 #include "base/json.h"
+#include "node/llm/dialect/error_class.h"
 #include "node/llm/dialect/finish.h"
 #include "node/llm/dialect/signature.h"
 #include "node/llm/profile/profile.h"
 #include "node/llm/translate/embed.h"
+#include "node/llm/translate/fit/beta.h"
 #include "node/llm/translate/fit/cache.h"
 #include "node/llm/translate/fit/native.h"
+#include "node/llm/translate/fit/rejects.h"
 #include "node/llm/translate/response.h"
 #include "node/llm/translate/strip.h"
 
@@ -29,6 +32,7 @@ static struct translate *fuzz_request(struct arena *a, enum dialect from, enum d
                                         .model = slice_str(models[body.n / 2 % ARRAY_LEN(models)]),
                                         .max_output = 9000,
                                         .stream = stream,
+                                        .repairs = from == provider,
                                         .cache = {.marks = (unsigned)(body.n / 16 % 16)},
                                         .lenient = (body.n & 1) != 0};
     struct translate_error err = {0};
@@ -201,6 +205,8 @@ static void fuzz_error(struct arena *a, struct slice body)
 
     error_read(a, body, SLICE(""), &report);
     (void)error_is_about_reasoning(body);
+    (void)error_classify("bedrock", 400, body);
+    (void)error_matches(body, slice_of(body.p, body.n / 2));
     (void)finish_is_filtered_in(body);
     for (enum dialect d = 0; d < DIALECT_BEDROCK; d++) {
         ASSERT(!error_for_client(a, d, &report, &e) || e.http == 400 || e.http == 429);
@@ -284,11 +290,34 @@ static void fuzz_native(enum dialect d, struct slice body, struct buf *out)
     arena_init(&a, NULL);
     buf_clear(out);
     (void)fit_native_suspects_ids(body_of_text(body), &to);
+    (void)fit_rejects_history(body_of_text(body), &to);
+    (void)fit_rejects_tool_types(body_of_text(body), &to);
+    (void)fit_rejects_options(body_of_text(body), &to);
+    translate_free(fuzz_request(&a, d, d, false, body));
     if (fit_native(&a, body, &to, FIT_SETTINGS | FIT_CALL_IDS, out) != NULL) {
         ASSERT(json_parse_loose_raw(buf_slice(out), &doc) == 0);
     }
     yyjson_doc_free(doc);
     arena_deinit(&a);
+}
+
+/* Reads @body as a header of flags, and then as a request whose flags are dropped. */
+static void fuzz_beta(struct arena *a, struct slice body, struct buf *out)
+{
+    struct beta_request q = {.host = BETA_VERTEX, .sent = body};
+    yyjson_doc *doc = NULL;
+    struct beta_flags flags;
+
+    beta_fit_flags(a, &q, &flags);
+    q.sent = SLICE("new,advisor-tool-1,inline-tools-1,prompt-caching-scope-2026-01-05");
+    beta_fit_flags(a, &q, &flags);
+    (void)beta_may_have_fields(&flags, body_of_text(body));
+    (void)beta_refused_field(a, &flags, body_of_text(body));
+    buf_clear(out);
+    if (beta_fit_fields(a, &flags, body, out) != NULL) {
+        ASSERT(json_parse_loose_raw(buf_slice(out), &doc) == 0);
+    }
+    yyjson_doc_free(doc);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
@@ -323,6 +352,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     }
     arena_init(&a, NULL);
     fuzz_error(&a, body);
+    fuzz_beta(&a, body, &own);
     fuzz_reasoning(DIALECT_BEDROCK, body);
     fuzz_calls(body);
     arena_deinit(&a);

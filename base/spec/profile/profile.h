@@ -139,11 +139,12 @@ struct model_profile {
     bool cache_takes_marks; /* Its cache is automatic, but it also obeys `cache_control`. */
     uint32_t cache_ttl_s;   /* The lifetime of an automatic cache. */
 
-    bool late_system;       /* A system message may follow other messages. */
-    bool user_first;        /* The first message after the system prompt must be the user's. */
-    bool alternate;         /* User and assistant messages must alternate. */
-    bool prefill;           /* The last message may be the assistant's. */
-    bool user_after_result; /* A user message may directly follow a tool result. */
+    bool late_system;           /* A system message may follow other messages. */
+    bool tolerates_late_system; /* Otherwise the provider rejects it, unless `late_system`. */
+    bool user_first;            /* The first message after the system prompt must be the user's. */
+    bool alternate;             /* User and assistant messages must alternate. */
+    bool prefill;               /* The last message may be the assistant's. */
+    bool user_after_result;     /* A user message may directly follow a tool result. */
 
     unsigned image_tokens; /* An enum media_images; reservations depend on it. */
     int64_t user_id_max;

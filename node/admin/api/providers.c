@@ -283,6 +283,7 @@ static const char *providers_verdict(struct call *c, const struct view_provider 
                                            SLICE_FMT(model));
     case PROVIDER_TOO_LONG:
     case PROVIDER_FILTERED:
+    case PROVIDER_UNSUPPORTED:
     case PROVIDER_CLIENT_ERROR:
         *ret_good = !lists;
         return !lists ? "it is reachable and accepts the credential"

@@ -10,6 +10,7 @@ q_library(node_dialect
     chat_answer.c
     duration.c
     error.c
+    error_class.c
     error_read.c
     finish.c
     hosted.c

@@ -1,16 +1,11 @@
-/* Few providers give their errors a code, so most causes are recognized by their wording. */
 #include "node/llm/dialect/error_read.h"
 
-#include <ctype.h>
-
-#include "base/body/body.h"
-#include "base/body/plain.h"
 #include "base/check.h"
 #include "base/http/date.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "node/llm/dialect/error_class.h"
 
-#define SEARCHED_BYTES    4096
 #define RETRY_DELAY_MAX_S 300
 
 /* Clients of these two dialects have no code to go by, and look for these words. */
@@ -22,107 +17,6 @@
 static bool error_contains(struct slice text, const char *words)
 {
     return slice_search(text, slice_str(words)) < text.n;
-}
-
-static struct slice error_lower(struct slice body, char space[SEARCHED_BYTES])
-{
-    const struct slice text = body_plain_ascii(body, space, SEARCHED_BYTES);
-
-    for (size_t i = 0; i < text.n; i++) {
-        space[i] = (char)tolower((unsigned char)space[i]);
-    }
-    return text;
-}
-
-/* @words are in lower case. */
-static bool error_says(struct slice body, const char *const *words, size_t n)
-{
-    char space[SEARCHED_BYTES];
-    const struct slice text = error_lower(body, space);
-
-    for (size_t i = 0; i < n; i++) {
-        if (error_contains(text, words[i])) {
-            return true;
-        }
-    }
-    return false;
-}
-
-bool error_is_too_long(struct slice body)
-{
-    static const char *const words[] = {
-        "context_length_exceeded", /* OpenAI and most compatible servers */
-        "context length exceeded",
-        "context_window_exceeded",
-        "contextwindowexceeded", /* LiteLLM */
-        "exceeds the context window",
-        "input tokens exceed the configured limit",
-        TOO_LONG_ANTHROPIC,
-        TOO_LONG_OUTPUT,
-        "maximum number of tokens allowed",        /* Gemini */
-        "but the model only supports up to",       /* Vertex AI */
-        "input is too long",                       /* Bedrock */
-        "too many input tokens",                   /* Bedrock */
-        "too many total text bytes",               /* Bedrock */
-        "maximum context length",                  /* vLLM, Mistral, OpenRouter, DeepSeek */
-        "longer than the maximum model length",    /* vLLM */
-        "model's context length",                  /* SGLang, vLLM */
-        "exceeds the maximum allowed length",      /* SGLang */
-        "exceed_context_size_error",               /* llama.cpp */
-        "exceeds the available context size",      /* llama.cpp */
-        "context size has been exceeded",          /* llama.cpp */
-        "exceed context window",                   /* llama-cpp-python */
-        "greater than the context length",         /* LM Studio */
-        "when context the overflows",              /* LM Studio */
-        "exceeds the context length",              /* Ollama */
-        "prompt too long",                         /* Ollama */
-        "`inputs` tokens + `max_new_tokens`",      /* Text Generation Inference, Together */
-        "`inputs` must have less than",            /* Text Generation Inference */
-        "maximum prompt length",                   /* xAI */
-        "reduce the length of the messages",       /* Groq, Cerebras */
-        "too many tokens:",                        /* Cohere */
-        "exceeded model token limit",              /* Moonshot */
-        "context window exceeds limit",            /* MiniMax */
-        "range of input length should be",         /* Alibaba */
-        "prompt exceeds max length",               /* Z.ai */
-        "model_max_prompt_tokens_exceeded",        /* GitHub Copilot */
-        "exceeded this model context window limit" /* Cloudflare */
-    };
-
-    return error_says(body, words, ARRAY_LEN(words));
-}
-
-bool error_is_filtered(struct slice body)
-{
-    static const char *const words[] = {
-        "content_policy_violation",
-        "responsibleaipolicyviolation", /* Azure */
-        "moderation_blocked",
-        "potentially violating our usage policy", /* OpenAI's reasoning models */
-        "blocked by content filtering policy",    /* Anthropic */
-        "data_inspection_failed",                 /* Alibaba */
-        "content exists risk"                     /* DeepSeek */
-    };
-    char space[SEARCHED_BYTES];
-
-    /* The answer is exact, because the text has no needless escapes. */
-    return body_may_have(body_of_text(error_lower(body, space)), "content_filter") ||
-           error_says(body, words, ARRAY_LEN(words));
-}
-
-bool error_is_about_reasoning(struct slice body)
-{
-    static const char *const signed_words[] = {"signature", "bound to a different",
-                                               "encrypted_content", "encrypted content", "decrypt"};
-    static const char *const blocks[] = {
-        "thinking` block",  "thinking block",      "redacted_thinking", "reasoning item",
-        "'reasoning' item", "of type 'reasoning'", "with id 'rs_"};
-    /* Leaving out more would not help a request that lacks something. */
-    static const char *const lacks[] = {"missing a thought_signature", "expected `thinking`"};
-
-    return (error_says(body, signed_words, ARRAY_LEN(signed_words)) ||
-            error_says(body, blocks, ARRAY_LEN(blocks))) &&
-           !error_says(body, lacks, ARRAY_LEN(lacks));
 }
 
 /* --- the error object --- */
@@ -174,14 +68,10 @@ static int64_t error_retry_delay_ms(yyjson_val *error)
 
 static enum error_cause error_cause_of_name(struct slice name)
 {
-    static const char *const limited[] = {"rate_limit", "resource_exhausted", "throttling",
-                                          "too_many_requests"};
-    static const char *const overloaded[] = {"overloaded", "unavailable", "slow_down"};
-
-    return slice_eq(name, SLICE("429")) || error_says(name, limited, ARRAY_LEN(limited))
-               ? ERROR_RATE_LIMITED
-           : error_says(name, overloaded, ARRAY_LEN(overloaded)) ? ERROR_OVERLOADED
-                                                                 : ERROR_OTHER;
+    if (slice_eq(name, SLICE("429")) || error_says(name, ERROR_KIND_RATE_LIMITED)) {
+        return ERROR_RATE_LIMITED;
+    }
+    return error_says(name, ERROR_KIND_OVERLOADED) ? ERROR_OVERLOADED : ERROR_OTHER;
 }
 
 /* An event has no HTTP status, so its type or code stands in for it. */
@@ -214,10 +104,14 @@ void error_read(struct arena *a, struct slice body, struct slice event, struct e
         .policy_code = yyjson_equals_str(yyjson_obj_get(error, "code"), "content_policy_violation"),
         .retry_after_ms = error_retry_delay_ms(error)};
     yyjson_doc_free(doc);
-    if (ret->cause == ERROR_OTHER) { /* JSON may escape the wording, so both are searched. */
-        ret->cause = error_is_too_long(body) || error_is_too_long(ret->message) ? ERROR_TOO_LONG
-                     : error_is_filtered(body)                                  ? ERROR_FILTERED
-                                                                                : ERROR_OTHER;
+    if (ret->cause != ERROR_OTHER) {
+        return;
+    }
+    /* JSON may escape the wording, so both are searched. */
+    if (error_says(body, ERROR_KIND_TOO_LONG) || error_says(ret->message, ERROR_KIND_TOO_LONG)) {
+        ret->cause = ERROR_TOO_LONG;
+    } else if (error_says(body, ERROR_KIND_FILTERED)) {
+        ret->cause = ERROR_FILTERED;
     }
 }
 

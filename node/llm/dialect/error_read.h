@@ -27,12 +27,6 @@ struct error_report {
  * which is where Bedrock puts the error's type. The message is allocated in @a. */
 void error_read(struct arena *a, struct slice body, struct slice event, struct error_report *ret);
 
-/* These search the start of an error body for the vendors' wording. The body may be cut off. */
-bool error_is_too_long(struct slice body);
-bool error_is_filtered(struct slice body);
-/* The provider cannot verify the signed or encrypted reasoning of an earlier turn. */
-bool error_is_about_reasoning(struct slice body);
-
 /* Sets the status, code and message by which clients of dialect @d recognize the cause. For other
  * causes it leaves @e unchanged and returns false. */
 bool error_for_client(struct arena *a, enum dialect d, const struct error_report *r,

@@ -3,12 +3,8 @@
 
 #include <string.h>
 
-#include "base/body/body.h"
-#include "base/body/plain.h"
 #include "base/check.h"
 #include "base/http/date.h"
-#include "base/mem.h"
-#include "node/llm/dialect/error_read.h"
 #include "node/llm/provider/provider_util.h"
 
 #define RETRY_AFTER_MAX_S 300
@@ -124,115 +120,28 @@ bool provider_content_ok(const struct headers *h)
     return encoding.n == 0 || slice_ieq(encoding, SLICE("identity"));
 }
 
-static bool provider_says(struct slice body, const char *const *words, size_t n)
+enum provider_verdict provider_verdict_of(enum error_kind kind)
 {
-    char *space = mem_alloc(body.n + 1);
-    const struct slice text = body_plain_ascii(body, space, body.n);
-    bool says = false;
+    static const enum provider_verdict verdicts[] = {
+        [ERROR_KIND_INVALID] = PROVIDER_CLIENT_ERROR,
+        [ERROR_KIND_NO_MODEL] = PROVIDER_NO_MODEL,
+        [ERROR_KIND_UNSUPPORTED] = PROVIDER_UNSUPPORTED,
+        [ERROR_KIND_TOO_LONG] = PROVIDER_TOO_LONG,
+        [ERROR_KIND_FILTERED] = PROVIDER_FILTERED,
+        [ERROR_KIND_AUTH] = PROVIDER_AUTH,
+        [ERROR_KIND_FORBIDDEN] = PROVIDER_FORBIDDEN,
+        [ERROR_KIND_QUOTA] = PROVIDER_QUOTA,
+        [ERROR_KIND_RATE_LIMITED] = PROVIDER_RATE_LIMITED,
+        [ERROR_KIND_OVERLOADED] = PROVIDER_OVERLOADED,
+        [ERROR_KIND_FAILED] = PROVIDER_FAILED};
 
-    for (size_t i = 0; i < n && !says; i++) {
-        says = slice_search(text, slice_str(words[i])) < text.n;
-    }
-    mem_free(space);
-    return says;
-}
-
-/* Words by which vendors say that the account, not the moment, is the trouble. */
-static bool provider_says_quota(struct slice body)
-{
-    static const char *const words[] = {
-        "insufficient_quota",
-        "credit_balance_exhausted",
-        "spend_limit",
-        "billing_hard_limit_reached",
-        "billing_not_active",
-        "credit balance is too low",
-        "exceeded your current quota",
-        "reached your specified API usage limits", /* Anthropic, as a 400. */
-        "reached your specified workspace API usage limits"};
-
-    return provider_says(body, words, ARRAY_LEN(words));
-}
-
-#define PROVIDER_WORDS_BYTES 128
-
-static void provider_add_words(void *words, struct slice piece)
-{
-    struct buf *b = words;
-
-    buf_add(b, piece.p, piece.n < b->cap - b->n ? piece.n : b->cap - b->n);
-}
-
-/* Returns the start of the first member @key, if that is a string. @body may be cut. */
-static struct slice provider_member(struct slice body, const char *key,
-                                    char space[PROVIDER_WORDS_BYTES])
-{
-    struct buf words;
-    size_t n;
-
-    buf_init(&words, PROVIDER_WORDS_BYTES);
-    body_string_each(body_find(body_of_text(body), key, NULL, NULL), provider_add_words, &words);
-    n = words.n;
-    if (n > 0) {
-        memcpy(space, words.p, n);
-    }
-    buf_deinit(&words);
-    return slice_of(space, n);
-}
-
-/* A 400 repeats what the client sent ("Unknown parameter: spend_limit"), and no client may make a
- * key rest: only codes count, and how the vendor's own sentence begins. */
-static enum provider_verdict provider_blames_account(struct slice body)
-{
-    static const struct {
-        const char *begins;
-        enum provider_verdict verdict;
-    } sentences[] = {
-        {"Your credit balance is too low", PROVIDER_QUOTA},
-        {"You have reached your specified API usage limits", PROVIDER_QUOTA},
-        {"You have reached your specified workspace API usage limits", PROVIDER_QUOTA},
-        {"You exceeded your current quota", PROVIDER_QUOTA},
-        {"Incorrect API key provided", PROVIDER_AUTH}, /* xAI */
-        {"API key not valid", PROVIDER_AUTH},          /* Gemini, also in OpenAI's format. */
-    };
-    char space[PROVIDER_WORDS_BYTES];
-    struct slice said;
-
-    if (slice_eq(provider_member(body, "reason", space), SLICE("API_KEY_INVALID"))) {
-        return PROVIDER_AUTH;
-    }
-    if (provider_says_quota(provider_member(body, "code", space)) ||
-        provider_says_quota(provider_member(body, "type", space))) {
-        return PROVIDER_QUOTA;
-    }
-    said = provider_member(body, "message", space);
-    said = said.n > 0 ? said : provider_member(body, "error", space);
-    if (provider_says(body, (const char *const[]){": Extra inputs"}, 1)) {
-        return PROVIDER_CLIENT_ERROR; /* Anthropic begins this one with the client's field. */
-    }
-    for (size_t i = 0; i < ARRAY_LEN(sentences); i++) {
-        if (slice_starts(said, slice_str(sentences[i].begins))) {
-            return sentences[i].verdict;
-        }
-    }
-    return PROVIDER_CLIENT_ERROR;
-}
-
-/* Words by which they say that they have no such model, where they do not answer 404; or that what
- * the request goes on from lies with another account. */
-static bool provider_says_no_model(struct slice body)
-{
-    static const char *const words[] = {"model_not_found", "invalid_model", "Model Not Exist",
-                                        "previous_response_not_found"};
-
-    return provider_says(body, words, ARRAY_LEN(words));
+    ASSERT(kind < ARRAY_LEN(verdicts));
+    return verdicts[kind];
 }
 
 enum provider_verdict provider_classify(const struct provider *p, int status,
                                         const struct headers *h, struct slice body)
 {
-    enum provider_verdict blamed;
-
     (void)h;
     if (status >= 200 && status < 300) {
         return PROVIDER_OK;
@@ -240,47 +149,7 @@ enum provider_verdict provider_classify(const struct provider *p, int status,
     if (status < 400) {
         return PROVIDER_BAD; /* Redirects are not followed. */
     }
-    switch (status) {
-    case 401:
-        return PROVIDER_AUTH;
-    case 403:
-        return provider_says_quota(body) ? PROVIDER_QUOTA : PROVIDER_FORBIDDEN;
-    case 402:
-        return PROVIDER_QUOTA;
-    case 429:
-        /* Google calls each of its rates a quota, in OpenAI's format too. */
-        return p->dialect != DIALECT_GEMINI && provider_says_quota(body) &&
-                       slice_search(body, SLICE("RESOURCE_EXHAUSTED")) == body.n
-                   ? PROVIDER_QUOTA
-                   : PROVIDER_RATE_LIMITED;
-    case 407: /* A proxy on the way; the request itself is fine. */
-    case 408:
-    case 409:
-    case 424: /* Bedrock, of a model that failed. */
-    case 425:
-        return PROVIDER_FAILED;
-    case 503:
-    case 529:
-        return PROVIDER_OVERLOADED;
-    case 404:
-        return PROVIDER_NO_MODEL;
-    default:
-        break;
-    }
-    blamed = status == 400 ? provider_blames_account(body) : PROVIDER_CLIENT_ERROR;
-    if (blamed != PROVIDER_CLIENT_ERROR) {
-        return blamed;
-    }
-    if (status == 400 && provider_says_no_model(body)) {
-        return PROVIDER_NO_MODEL;
-    }
-    if (status <= 500 && error_is_too_long(body)) { /* llama.cpp and Ollama also use 500. */
-        return PROVIDER_TOO_LONG;
-    }
-    if (status < 500 && error_is_filtered(body)) {
-        return PROVIDER_FILTERED;
-    }
-    return status < 500 ? PROVIDER_CLIENT_ERROR : PROVIDER_FAILED;
+    return provider_verdict_of(error_classify(p->name, status, body).kind);
 }
 
 static int64_t provider_clamp_ms(int64_t ms)

@@ -6,6 +6,7 @@ q_library(node_translate
           fit/cache.c fit/calls.c fit/fit.c fit/media.c fit/names.c fit/order.c fit/output.c fit/reasoning.c fit/safety.c fit/sampling.c
           fit/native.c fit/schema.c fit/schema_root.c fit/schema_strict.c fit/tools.c
           core/reasoning_fields.c fit/reasoning_history.c fit/reasoning_native.c
+          fit/beta.c fit/rejects.c
           openai/decode.c openai/format.c openai/messages.c openai/messages_write.c openai/request.c openai/request_write.c openai/encode.c openai/tools.c
           anthropic/decode.c anthropic/blocks.c anthropic/blocks_write.c anthropic/format.c anthropic/request.c anthropic/request_write.c anthropic/encode.c
           responses/decode.c responses/format.c responses/items.c responses/items_write.c responses/request.c responses/request_write.c responses/encode.c responses/encode_items.c responses/tools.c

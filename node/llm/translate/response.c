@@ -14,6 +14,11 @@ void translate_begin_response(struct translate *t, const char *id, const struct 
     t->keep = !t->stream || t->to->needs_whole_parts;
 }
 
+void translate_expect_input(struct translate *t, uint64_t tokens)
+{
+    t->early_input = tokens;
+}
+
 static void translate_event(void *arg, const struct sse_event *ev)
 {
     struct translate *t = arg;

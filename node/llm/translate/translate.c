@@ -7,6 +7,7 @@
 #include "node/llm/profile/profile.h"
 #include "node/llm/translate/anthropic/anthropic.h"
 #include "node/llm/translate/bedrock/bedrock.h"
+#include "node/llm/translate/core/take.h"
 #include "node/llm/translate/fit/fit.h"
 #include "node/llm/translate/gemini/gemini.h"
 #include "node/llm/translate/openai/openai.h"
@@ -112,6 +113,9 @@ struct translate *translate_write(struct conv *c, enum dialect from, struct tran
         translate_format(to.dialect)->write(c, &to, &w) != 0 || c->error.text[0] != 0) {
         return NULL;
     }
+    if (c->same_dialect) {
+        take_pass_on(c, &w);
+    }
     t = translate_new(c, from, to.dialect);
     t->convert = to.counts ? count_response : NULL;
     t->billing = fitted.billing;
@@ -133,6 +137,7 @@ int translate_parse(struct conv *c, struct slice body, yyjson_doc **ret_doc)
 int translate_read(struct conv *c, enum dialect from, yyjson_doc *doc,
                    const struct translate_target *to)
 {
+    c->same_dialect = to->repairs;
     c->lenient = to->lenient;
     c->stores = to->stores;
     c->previous_response = to->previous_response;
@@ -159,6 +164,13 @@ struct translate *translate_request(struct arena *a, enum dialect from, struct s
 struct translate_billing translate_billing(const struct translate *t)
 {
     return t != NULL ? t->billing : (struct translate_billing){0};
+}
+
+/* A Responses request is sent with `store: false`, so the gateway must give the response its id. */
+bool translate_changes_response(const struct translate *t)
+{
+    return t->client == DIALECT_RESPONSES || t->n_aliases > 0 || t->custom != NULL ||
+           t->functions || t->schema_as_tool || t->schema_wrapped;
 }
 
 unsigned translate_events(const struct translate *t)

@@ -39,6 +39,8 @@ void translate_free(struct translate *t); /* Accepts NULL. */
 const char *translate_ignored(const struct translate *t);
 /* Returns zeros if @t is NULL. */
 struct translate_billing translate_billing(const struct translate *t);
+/* For a request that was translated within one dialect: whether the response must be too. */
+bool translate_changes_response(const struct translate *t);
 /* Returns how many numbered events the client has been sent, or 0 if @t is NULL. */
 unsigned translate_events(const struct translate *t);
 
@@ -46,6 +48,8 @@ unsigned translate_events(const struct translate *t);
  * client's response. The caller keeps @usage up to date; it is read when the response ends. */
 void translate_begin_response(struct translate *t, const char *id, const struct chat_usage *usage,
                               int64_t now_s);
+/* Sets the prompt tokens that a stream's first event reports if the provider's does not. */
+void translate_expect_input(struct translate *t, uint64_t tokens);
 /* Consumes @in and appends complete events to @out. Returns Q_EPROTO for an unusable response. */
 int translate_feed(struct translate *t, struct chunkq *in, struct chunkq *out);
 /* Call this when the provider's stream has ended normally. */

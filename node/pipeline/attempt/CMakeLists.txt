@@ -2,6 +2,7 @@ q_library(node_attempt
   SOURCES
     affinity.c
     attempt.c
+    betas.c
     bound.c
     bound_terms.c
     bound_tools.c

@@ -131,6 +131,32 @@ static bool failover_allows_filtered(const struct attempt *a)
     return route != NULL && route->spec.filtered == SPEC_FILTERED_NEXT;
 }
 
+static bool failover_route_lists(const struct view_route *route, int status, struct slice body)
+{
+    const struct spec_failover_on *on = &route->spec.failover_on;
+    bool listed = false;
+
+    for (size_t i = 0; i < on->n_statuses && !listed; i++) {
+        listed = on->statuses[i] == status;
+    }
+    for (size_t i = 0; i < on->n_patterns && !listed; i++) {
+        listed = error_matches(body, on->patterns[i]);
+    }
+    return listed;
+}
+
+bool failover_is_listed(const struct attempt *a, struct slice body)
+{
+    const struct route_chain own = {a->candidate.route, a->candidate.outer};
+
+    for (const struct route_chain *r = &own; a->req != NULL && r != NULL; r = r->outer) {
+        if (r->route != NULL && failover_route_lists(r->route, a->upstream.status, body)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Whether @c may serve the request that the provider of @a has refused. */
 static bool failover_may_help(const struct attempt *a, const struct candidate *c)
 {
@@ -139,9 +165,25 @@ static bool failover_may_help(const struct attempt *a, const struct candidate *c
     if (a->call->plan.any_error && c->entry != a->candidate.entry) {
         return true;
     }
-    return verdict == PROVIDER_TOO_LONG   ? failover_is_larger(a, c)
-           : verdict == PROVIDER_FILTERED ? failover_allows_filtered(a)
-                                          : verdict != PROVIDER_CLIENT_ERROR;
+    if (verdict == PROVIDER_FILTERED) {
+        return failover_allows_filtered(a);
+    }
+    if (a->upstream.listed_error) {
+        return true;
+    }
+    return verdict == PROVIDER_TOO_LONG ? failover_is_larger(a, c)
+                                        : verdict != PROVIDER_CLIENT_ERROR;
+}
+
+bool failover_wants_repair(struct attempt *a)
+{
+    if (!a->upstream.repairable || a->req == NULL || a->provider == NULL ||
+        a->translation.repair != REPAIR_NONE || a->dialect != a->req->dialect ||
+        a->api->always_translates || !call_is_chat(a->call)) {
+        return false;
+    }
+    a->call->repairs = true;
+    return true;
 }
 
 /* A client that lists statuses wants its other models only after one of them. Candidates behind one
@@ -269,6 +311,11 @@ static void failover_next(struct call *call)
     bool skipped = call->plan.candidates[call->candidate_index].standing == CANDIDATE_SKIPPED;
     const struct candidate *next;
 
+    if (call->repairs) { /* This is no retry: the same target gets a different request. */
+        call->plan.candidates[call->candidate_index].standing = CANDIDATE_OPEN;
+        req_resume(r, STEP_AGAIN);
+        return;
+    }
     if (call->last_error.code != NULL && call->last_error.retry_after_s >= 0 &&
         (call->retry_after_min_s < 0 || call->last_error.retry_after_s < call->retry_after_min_s)) {
         call->retry_after_min_s = call->last_error.retry_after_s;

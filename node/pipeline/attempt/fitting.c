@@ -6,6 +6,7 @@
 #include "node/gov/view/view_profile.h"
 #include "node/llm/fields/tools.h"
 #include "node/llm/translate/fit/native.h"
+#include "node/llm/translate/fit/rejects.h"
 #include "node/llm/translate/strip.h"
 
 /* Returns the part of the request that has its settings, which is cheap to parse. */
@@ -84,12 +85,14 @@ static bool fitting_suspects_ids(struct attempt *a, const struct translate_targe
            fit_native_suspects_ids(attempt_body(a), to);
 }
 
-static void fitting_report(struct attempt *a, const char *field)
+void attempt_report_fitted(struct attempt *a, const char *fields)
 {
     const char *fitted = a->translation.fitted;
 
-    a->translation.fitted =
-        fitted != NULL ? arena_printf(&a->arena, "%s, %s", fitted, field) : field;
+    if (fields != NULL && fields[0] != 0) {
+        a->translation.fitted = arena_printf(&a->arena, "%s%s%s", fitted != NULL ? fitted : "",
+                                             fitted != NULL ? ", " : "", fields);
+    }
 }
 
 bool attempt_drop_cached_search(struct attempt *a)
@@ -103,7 +106,7 @@ bool attempt_drop_cached_search(struct attempt *a)
     dropped = strip_cached_search(body_edit_begin(&e, attempt_body(a), BODY_SETTINGS), &e.out);
     dropped = attempt_edit_end(a, &e, dropped) == STEP_NEXT && dropped;
     if (dropped) {
-        fitting_report(a, "tools.web_search");
+        attempt_report_fitted(a, "tools.web_search");
     }
     return dropped;
 }
@@ -122,9 +125,28 @@ static enum step_result fitting_sign_calls(struct attempt *a, bool routed)
     }
     changed = strip_sign_calls(a->dialect, attempt_edit_signed(a, &e), &e.out);
     if (changed) {
-        fitting_report(a, "thought_signature");
+        attempt_report_fitted(a, "thought_signature");
     }
     return attempt_edit_end(a, &e, changed);
+}
+
+/* Nothing is predicted from the profile of an unknown model, which is a guess. */
+static bool fitting_is_rejected(struct attempt *a, const struct translate_target *to, bool routed)
+{
+    const struct body request = attempt_body(a);
+
+    return to->profile->family[0] != 0 && call_generates_text(a->call) &&
+           (fit_rejects_tool_types(request, to) ||
+            (a->translation.facts->n_messages > 1 && fit_rejects_history(request, to)) ||
+            (routed && fit_rejects_options(request, to)));
+}
+
+/* Whether a request is fitted although the client knows its model. */
+static bool fitting_needs_profile(const struct attempt *a, bool history)
+{
+    return (history && (a->dialect == DIALECT_OPENAI ||
+                        (a->dialect != DIALECT_GEMINI && a->candidate.route != NULL))) ||
+           (a->dialect == DIALECT_RESPONSES && a->translation.facts->n_tools > 0);
 }
 
 /* A client that names a model gets that model's own verdict on its settings. One that names a route
@@ -139,7 +161,7 @@ enum step_result attempt_fit_native(struct attempt *a)
     struct model_profile p;
     unsigned what = 0;
 
-    if ((!routed && !(history && a->dialect == DIALECT_OPENAI)) || a->provider == NULL ||
+    if ((!routed && !fitting_needs_profile(a, history)) || a->provider == NULL ||
         a->api->input != CALL_INPUT_CHAT) {
         return STEP_NEXT;
     }
@@ -156,10 +178,12 @@ enum step_result attempt_fit_native(struct attempt *a)
         struct body_edit e;
         const struct slice body = attempt_edit_signed(a, &e);
         const char *fitted = fit_native(&a->arena, body, &to, what, &e.out);
-        if (fitted != NULL) {
-            fitting_report(a, fitted);
-        }
+        attempt_report_fitted(a, fitted);
         next = attempt_edit_end(a, &e, fitted != NULL);
+    }
+    if (next == STEP_NEXT && a->translation.repair == REPAIR_NONE &&
+        fitting_is_rejected(a, &to, routed)) {
+        a->translation.repair = REPAIR_PREDICTED;
     }
     return next == STEP_NEXT && history && p.call_signatures == PROFILE_SIGNATURES_REQUIRED
                ? fitting_sign_calls(a, routed)

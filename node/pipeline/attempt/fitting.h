@@ -8,8 +8,11 @@
 
 /* For a conversation and a provider that has both Chat Completions and Responses. */
 void attempt_choose_api(struct attempt *a);
-/* For a conversation that is not translated. It may replace the body. */
+/* For a conversation in the provider's own API. It may replace the body, and sets
+ * translation.repair if the model would reject even that. */
 enum step_result attempt_fit_native(struct attempt *a);
+/* Adds @fields, which may be NULL or empty, to what x-quorate-ignored reports. */
+void attempt_report_fitted(struct attempt *a, const char *fields);
 /* Codex offers a search of OpenAI's cached index in every request, without a limit. Where a hard
  * budget cannot allow that, this removes and reports it. Returns false if there is none. */
 bool attempt_drop_cached_search(struct attempt *a);

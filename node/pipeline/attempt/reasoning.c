@@ -1,10 +1,12 @@
 #include "node/pipeline/attempt/reasoning.h"
 
 #include "node/gov/view/view_profile.h"
+#include "node/llm/dialect/error_class.h"
 #include "node/llm/dialect/signature.h"
 #include "node/llm/translate/fit/reasoning_native.h"
 #include "node/llm/translate/strip.h"
 #include "node/pipeline/attempt/attempt.h"
+#include "node/pipeline/attempt/fitting.h"
 
 #define TABLE_SLOTS    (1u << 17)
 #define ACCOUNT_MASK   0xffffffu
@@ -196,7 +198,7 @@ bool attempt_reasoning_retry(struct attempt *a, struct slice body)
 
     if (a->req == NULL || a->sm.state != ATTEMPT_PEEKING || !reasoning_applies(a) ||
         (a->upstream.verdict != PROVIDER_CLIENT_ERROR &&
-         a->upstream.verdict != PROVIDER_NO_MODEL) ||
+         a->upstream.verdict != PROVIDER_UNSUPPORTED && a->upstream.verdict != PROVIDER_NO_MODEL) ||
         !error_is_about_reasoning(body)) {
         return false;
     }
@@ -238,7 +240,7 @@ void attempt_reasoning_accepted(struct attempt *a)
 
 enum step_result attempt_reasoning_controls(struct attempt *a)
 {
-    const char *before = a->translation.fitted, *ignored;
+    const char *ignored;
     struct model_profile p;
     struct body_edit e;
 
@@ -255,10 +257,7 @@ enum step_result attempt_reasoning_controls(struct attempt *a)
                         !slice_eq(a->candidate.model, slice_str(a->call->facts->model));
     ignored = fit_native_reasoning(&a->arena, body_edit_begin(&e, attempt_body(a), BODY_SETTINGS),
                                    &to, routed, &e.out);
-    if (ignored != NULL && ignored[0] != 0) {
-        a->translation.fitted =
-            before != NULL ? arena_printf(&a->arena, "%s, %s", before, ignored) : ignored;
-    }
+    attempt_report_fitted(a, ignored);
     return attempt_edit_end(a, &e, ignored != NULL);
 }
 

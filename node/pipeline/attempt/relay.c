@@ -31,7 +31,7 @@ static void attempt_report_ignored(struct attempt *a, struct headers *h)
 {
     const struct translate *t = a->translation.translator;
     const char *fitted = a->translation.fitted != NULL ? a->translation.fitted : "";
-    const char *lists[] = {t != NULL ? translate_ignored(t) : fitted,
+    const char *lists[] = {t != NULL ? translate_ignored(t) : "", fitted,
                            a->translation.reasoning_removed ? "signed_reasoning" : "",
                            t != NULL ? translate_left_out(t) : ""};
     const char *all = "";
@@ -45,8 +45,10 @@ static void attempt_report_ignored(struct attempt *a, struct headers *h)
         headers_add_str(h, "x-quorate-ignored", all);
     }
     if (lists[0][0] != 0) {
-        record_why(a->req->record, "%s: %s.",
-                   t != NULL ? "Ignored in translation" : "Adjusted for the model", lists[0]);
+        record_why(a->req->record, "Ignored in translation: %s.", lists[0]);
+    }
+    if (fitted[0] != 0) {
+        record_why(a->req->record, "Adjusted for the model: %s.", fitted);
     }
     if (a->translation.reasoning_removed) {
         record_why(a->req->record, "Left out signed reasoning that this account cannot verify.");

@@ -50,11 +50,11 @@ void attempt_on_error_end(struct attempt *a)
     }
     attempt_health_error(a);
     may_forward =
-        !failover_after_error(a) &&
+        !failover_wants_repair(a) && !failover_after_error(a) &&
         (a->upstream.verdict == PROVIDER_CLIENT_ERROR || a->upstream.verdict == PROVIDER_TOO_LONG ||
          a->upstream.verdict == PROVIDER_FILTERED || a->upstream.verdict == PROVIDER_FAILED ||
          a->upstream.verdict == PROVIDER_OVERLOADED || a->upstream.verdict == PROVIDER_FORBIDDEN ||
-         a->upstream.verdict == PROVIDER_NO_MODEL ||
+         a->upstream.verdict == PROVIDER_NO_MODEL || a->upstream.verdict == PROVIDER_UNSUPPORTED ||
          (a->byok && a->upstream.verdict != PROVIDER_BAD));
     if (a->req != NULL && may_forward && attempt_error_for_client(a, &body)) {
         attempt_forward_error(a, status, body);

@@ -9,10 +9,14 @@
 #include "node/llm/provider/cohere.h"
 #include "node/llm/translate/core/splice.h"
 #include "node/llm/translate/strip.h"
+#include "node/pipeline/attempt/betas.h"
 #include "node/pipeline/attempt/fitting.h"
 #include "node/pipeline/attempt/memory.h"
 #include "node/pipeline/attempt/prompt_cache.h"
 #include "node/pipeline/call/translation_job.h"
+
+#define BYTES_PER_TOKEN  4
+#define TOKENS_PER_IMAGE 1600
 
 /* --- the request --- */
 
@@ -184,6 +188,7 @@ static bool translate_lacks_thread(const struct attempt *a)
     const struct vendor *v = a->candidate.provider != NULL ? a->candidate.provider->vendor : NULL;
 
     return a->call->facts->thread && (a->provider == NULL || a->dialect != DIALECT_ANTHROPIC ||
+                                      a->candidate.provider->form != VIEW_FORM_OWN ||
                                       (v != NULL && strcmp(v->name, "anthropic") != 0));
 }
 
@@ -216,6 +221,9 @@ static enum step_result translate_finish(struct attempt *a)
 {
     const struct vendor *v = a->candidate.provider->vendor;
 
+    if (a->translation.betas != NULL && a->dialect == DIALECT_ANTHROPIC) {
+        return attempt_borrow(a, attempt_betas_fit_body, translate_respond_locally);
+    }
     if (a->provider != NULL && a->api->input == CALL_INPUT_CHAT && v != NULL && !v->developer &&
         a->dialect == DIALECT_OPENAI) {
         return attempt_borrow(a, translate_roles, translate_respond_locally);
@@ -231,12 +239,36 @@ static enum step_result translate_native(struct attempt *a)
     return next == STEP_NEXT ? attempt_fit_native(a) : next;
 }
 
+/* The response to a repaired request is relayed as it is, unless it has something to undo. */
+static void translate_end_repair(struct attempt *a)
+{
+    struct attempt_translation *t = &a->translation;
+
+    record_why(a->req->record, "The request was rewritten, because the model %s it.",
+               t->repair == REPAIR_REJECTED ? "rejected" : "would reject");
+    if (translate_changes_response(t->translator)) {
+        a->relay.hide_usage = false; /* The translator leaves out usage that is not wanted. */
+        return;
+    }
+    attempt_report_fitted(a, translate_ignored(t->translator));
+    translate_free(t->translator);
+    t->translator = NULL;
+}
+
 static enum step_result translate_on_result(struct attempt *a, const struct translate_error *err)
 {
-    enum step_result next = err != NULL ? translate_refuse(a, err) : translate_end_scan(a);
+    enum step_result next;
+
+    if (err != NULL && a->translation.repair != REPAIR_NONE) {
+        return translate_finish(a); /* The provider knows its own API better. */
+    }
+    next = err != NULL ? translate_refuse(a, err) : translate_end_scan(a);
 
     a->reservation.long_cache = a->translation.facts->long_cache;
     a->reservation.searches = a->dialect == DIALECT_OPENAI && a->translation.facts->hosted_tools;
+    if (a->translation.repair != REPAIR_NONE) {
+        translate_end_repair(a);
+    }
     return next == STEP_NEXT ? translate_finish(a) : next;
 }
 
@@ -309,14 +341,69 @@ static enum step_result translate_to(struct attempt *a, const struct translate_t
     return translate_on_result(a, a->translation.translator != NULL ? NULL : &err);
 }
 
-static enum step_result translate_body(struct attempt *a)
+static enum step_result translate_start(struct attempt *a)
 {
     struct call *call = a->call;
     struct model_profile profile;
-    struct req *r = a->req;
     struct translate_target to = {
         .dialect = a->dialect, .model = a->candidate.model, .stream = a->call->facts->stream};
-    bool counts = a->api->output == CALL_OUTPUT_TOKEN_COUNT;
+
+    to.counts = a->api->output == CALL_OUTPUT_TOKEN_COUNT;
+    to.beta_flags = attempt_betas_in_body(a);
+    to.max_output = translate_bound(a);
+    to.limited = a->req->budgets.hard_bounds || a->req->caller.key->spec.max_output_tokens > 0;
+    to.repairs = a->translation.repair != REPAIR_NONE;
+    to.lenient = a->candidate.lenient;
+    to.profile = &profile;
+    to.stores = call->stores_items;
+    to.previous_response = call->previous_response;
+    to.vertex = attempt_is_vertex(a);
+    to.no_user = vendor_refuses(a->candidate.provider->biller, SLICE("user"));
+    translate_profile(a, a->dialect, &profile);
+    attempt_plan_billing(a, &to);
+    return translate_to(a, &to);
+}
+
+static enum step_result translate_after_native(struct attempt *a)
+{
+    return a->translation.repair != REPAIR_NONE ? translate_start(a) : translate_finish(a);
+}
+
+struct media_sizes {
+    uint64_t n, bytes;
+};
+
+static bool translate_add_media(void *sizes, struct body source)
+{
+    struct media_sizes *s = sizes;
+
+    if (body_is(body_get(source, "type"), SLICE("base64"))) {
+        s->n++;
+        s->bytes += body_size(source);
+    }
+    return false;
+}
+
+/* Clients of the Messages API read the size of the context from a stream's first event, but most
+ * other APIs report it only in the last. */
+static enum step_result translate_estimate_input(struct attempt *a)
+{
+    const uint64_t bytes = a->translation.body->n_bytes;
+    struct media_sizes media = {0};
+
+    if (a->call->facts->refers) {
+        (void)body_find(attempt_body(a), "source", translate_add_media, &media);
+    }
+    a->translation.input_estimate =
+        (bytes > media.bytes ? bytes - media.bytes : 0) / BYTES_PER_TOKEN +
+        media.n * TOKENS_PER_IMAGE;
+    return STEP_NEXT;
+}
+
+static enum step_result translate_body(struct attempt *a)
+{
+    struct call *call = a->call;
+    struct req *r = a->req;
 
     if (!call_has_prompt(call) &&
         (a->dialect == r->dialect || a->provider == NULL || call_is_passthrough(call))) {
@@ -330,24 +417,17 @@ static enum step_result translate_body(struct attempt *a)
         call->last_error.try_next = true;
         return STEP_REFUSED;
     }
+    attempt_betas_choose(a);
     if (a->dialect == r->dialect && !a->api->always_translates) {
-        return attempt_borrow(a, translate_native, translate_finish);
+        return attempt_borrow(a, translate_native, translate_after_native);
     }
-    if (counts && !attempt_can_count(a)) {
+    if (a->api->output == CALL_OUTPUT_TOKEN_COUNT && !attempt_can_count(a)) {
         return translate_finish(a); /* The count is estimated locally. */
     }
-    to.counts = counts;
-    to.max_output = translate_bound(a);
-    to.limited = r->budgets.hard_bounds || r->caller.key->spec.max_output_tokens > 0;
-    to.lenient = a->candidate.lenient;
-    to.profile = &profile;
-    to.stores = call->stores_items;
-    to.previous_response = call->previous_response;
-    to.vertex = attempt_is_vertex(a);
-    to.no_user = vendor_refuses(a->candidate.provider->biller, SLICE("user"));
-    translate_profile(a, a->dialect, &profile);
-    attempt_plan_billing(a, &to);
-    return translate_to(a, &to);
+    if (r->dialect == DIALECT_ANTHROPIC && a->stream) {
+        return attempt_borrow(a, translate_estimate_input, translate_start);
+    }
+    return translate_start(a);
 }
 
 const struct attempt_step attempt_translate_step = {"translate", .run = translate_body};
@@ -414,6 +494,7 @@ void attempt_translate_begin(struct attempt *a)
         translate_begin_response(
             a->translation.translator, arena_strdup(&a->arena, slice_str(a->req->id)),
             chat_answer_usage(a->relay.parser), loop_wall_ms(a->worker->loop) / 1000);
+        translate_expect_input(a->translation.translator, a->translation.input_estimate);
     }
 }
 

@@ -13,16 +13,26 @@
 #include "node/llm/translate/translate.h"
 #include "node/pipeline/request/step.h"
 
+/* Why a request in the provider's own API goes through the translator. */
+enum attempt_repair {
+    REPAIR_NONE,
+    REPAIR_PREDICTED, /* The model's profile says that it would be rejected. */
+    REPAIR_REJECTED   /* The provider has rejected it. */
+};
+
 struct attempt_translation {
     /* The body, its scan and its facts: the client's own, or those of the translation. */
     const struct chunkq *body;
     const struct chat_scan *scan;
     const struct chat_facts *facts;
-    struct translate *translator; /* NULL if both sides speak the same dialect. */
+    struct translate *translator; /* NULL if the response needs no translation. */
     struct chunkq own_body;       /* Storage for a body that differs from the client's. */
     struct chat_scan *own_scan;
-    const char *fitted;     /* The fields that were changed without a translation, or NULL. */
-    bool reasoning_removed; /* Signed reasoning was left out of the body. */
+    const char *fitted; /* The fields that were changed without a translation, or NULL. */
+    enum attempt_repair repair;
+    const struct attempt_betas *betas; /* See betas.h; NULL if the headers pass unchanged. */
+    uint64_t input_estimate; /* The tokens that a stream's first event reports by default. */
+    bool reasoning_removed;  /* Signed reasoning was left out of the body. */
     /* The lifetime of the cache marks that the gateway added, or 0 if it added none. */
     uint32_t added_marks_ttl_s;
 

@@ -34,6 +34,8 @@ struct attempt_upstream {
     uint64_t first_us; /* When the first content of a stream arrived; 0 until then. */
     int status;        /* The provider's HTTP status; 0 until the head arrives. */
     enum provider_verdict verdict;
+    bool repairable;           /* The translator repairs what the error complains of. */
+    bool listed_error;         /* A route has the error in its `failover_on`. */
     struct error_report error; /* Its message is empty if it would reveal the credential. */
     struct headers headers;    /* A copy, because they are needed after the fetch has ended. */
 

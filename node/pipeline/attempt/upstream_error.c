@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "node/llm/translate/response.h"
 #include "node/pipeline/attempt/attempt.h"
+#include "node/pipeline/attempt/failover.h"
 #include "node/pipeline/request/borrow.h"
 
 #define SECRET_PART_BYTES 12  /* Even a prefix of this length must not reach a client. */
@@ -62,19 +63,33 @@ static struct slice attempt_held(struct attempt *a, size_t max)
     return slice_of(flat, chunkq_peek(&a->relay.hold, all - n, flat, n));
 }
 
+/* Returns the name by which errors.def knows the target's host. */
+static const char *attempt_error_vendor(const struct attempt *a)
+{
+    const enum view_form form = a->candidate.provider->form;
+
+    if (form == VIEW_FORM_VERTEX || form == VIEW_FORM_INVOKE) {
+        return form == VIEW_FORM_VERTEX ? "vertex" : "bedrock";
+    }
+    return provider_by_dialect(a->dialect)->name;
+}
+
 struct slice attempt_read_error(struct attempt *a)
 {
-    const struct provider *p = a->provider != NULL ? a->provider : provider_by_dialect(a->dialect);
     struct slice body = attempt_held(a, SIZE_MAX);
     enum provider_verdict *verdict = &a->upstream.verdict;
     struct error_report report;
 
     error_read(&a->arena, body, SLICE(""), &report);
-    if (a->upstream.status >= 300 && *verdict != PROVIDER_BAD) {
-        *verdict = provider_classify(p, a->upstream.status, &a->upstream.headers,
-                                     attempt_shorten(body, 4096));
+    if (a->upstream.status >= 400 && *verdict != PROVIDER_BAD) {
+        const struct error_class class =
+            error_classify(attempt_error_vendor(a), a->upstream.status, body);
+        *verdict = provider_verdict_of(class.kind);
+        a->upstream.repairable = class.repairable;
+        a->upstream.listed_error = failover_is_listed(a, body);
     }
-    if (*verdict == PROVIDER_CLIENT_ERROR && report.cause == ERROR_TOO_LONG) {
+    if ((*verdict == PROVIDER_CLIENT_ERROR || *verdict == PROVIDER_UNSUPPORTED) &&
+        report.cause == ERROR_TOO_LONG) {
         *verdict = PROVIDER_TOO_LONG;
     }
     /* A status is more reliable than the type that a body names. */
@@ -319,6 +334,7 @@ void attempt_verdict_error(struct attempt *a)
     case PROVIDER_FAILED:
     case PROVIDER_CLIENT_ERROR:
     case PROVIDER_NO_MODEL:
+    case PROVIDER_UNSUPPORTED:
         attempt_upstream_error(a, 502, "no_healthy_upstream", "it returned status %d%s",
                                a->upstream.status, attempt_error_quote(a));
         break;

@@ -76,6 +76,7 @@ void attempt_health_error(struct attempt *a)
     case PROVIDER_CLIENT_ERROR:
     case PROVIDER_TOO_LONG:
     case PROVIDER_FILTERED:
+    case PROVIDER_UNSUPPORTED:
     case PROVIDER_NO_MODEL:  /* Clients can send any name. */
     case PROVIDER_FORBIDDEN: /* Other requests may still be allowed. */
         return;

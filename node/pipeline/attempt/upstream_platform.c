@@ -5,7 +5,7 @@
 #include "base/percent.h"
 #include "node/llm/provider/cohere.h"
 #include "node/llm/provider/provider_util.h"
-#include "node/pipeline/attempt/attempt.h"
+#include "node/pipeline/attempt/betas.h"
 
 #define VERTEX_VERSION          "vertex-2023-10-16"
 #define VERTEX_TIER_HEADER      "x-vertex-ai-llm-shared-request-type"
@@ -144,7 +144,7 @@ void attempt_platform_rewrite(struct attempt *a, struct chat_change *c)
     c->keep_model = a->api->output == CALL_OUTPUT_TOKEN_COUNT;
     if (form == VIEW_FORM_INVOKE) {
         c->drop_stream = true;
-        c->beta = headers_get(client, "anthropic-beta");
+        c->beta = attempt_betas_in_body(a);
     }
 }
 
@@ -164,6 +164,9 @@ void attempt_platform_headers(struct attempt *a, struct headers *h)
 
     if (a->dialect == DIALECT_GEMINI) {
         platform_vertex_tier(a, h);
+    }
+    if (a->translation.betas != NULL) {
+        attempt_betas_headers(a, h);
     }
     if (form != VIEW_FORM_VERTEX && form != VIEW_FORM_INVOKE) {
         return;

@@ -87,6 +87,7 @@ struct translation_job *translation_job_new(struct req *r, struct body body,
     j->to = *to;
     j->to.profile = &j->profile;
     j->to.model = arena_slice(&j->job.arena, to->model);
+    j->to.beta_flags = arena_slice(&j->job.arena, to->beta_flags);
     j->to.previous_response = arena_slice(&j->job.arena, to->previous_response);
     return j;
 }

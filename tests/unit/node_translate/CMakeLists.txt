@@ -7,6 +7,7 @@ q_test(translate_tool_search SOURCES test_tool_search.c kit.c LINKS node_transla
 q_test(translate_gemini SOURCES test_gemini.c kit.c LINKS node_translate)
 q_test(translate_assembler SOURCES test_assembler.c kit.c LINKS node_translate)
 q_test(translate_bedrock SOURCES test_bedrock.c kit.c LINKS node_translate)
+q_test(translate_beta SOURCES test_beta.c LINKS node_translate)
 q_test(translate_finish SOURCES test_finish.c LINKS node_cache node_dialect)
 q_test(translate_take SOURCES test_take.c kit.c LINKS node_translate)
 q_test(translate_cache SOURCES test_cache.c LINKS node_translate)

@@ -164,10 +164,10 @@ static void test_requests(void **state)
 static void test_refused(void **state)
 {
     static const struct request_case bad[] = {
-        {"a result without its call", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5",
-         O(HI "," DONE), "messages[1]", "the result of a tool call"},
-        {"a call without its result", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5",
-         O(CALL("") HI), "messages[1]", "followed by the result"},
+        {"a last call without its result", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5",
+         O(HI ",{\"role\":\"assistant\",\"tool_calls\":[{\"id\":\"c\",\"type\":\"function\","
+              "\"function\":{\"name\":\"f\",\"arguments\":\"{}\"}}]}"),
+         "messages[1]", "followed by the result"},
         {"an unknown role", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5",
          O("{\"role\":\"robot\",\"content\":\"hi\"}"), "messages[0].role", "system, developer"},
         {"blank content", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5",

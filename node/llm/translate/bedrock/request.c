@@ -1,4 +1,6 @@
 /* Writes a request for Bedrock's Converse API. */
+#include "base/jsonw.h"
+#include "base/split.h"
 #include "node/llm/translate/anthropic/anthropic.h"
 #include "node/llm/translate/bedrock/bedrock.h"
 #include "node/llm/translate/core/billing.h"
@@ -104,19 +106,33 @@ static void bedrock_write_config(const struct conv *c, struct jsonw *w)
     jsonw_obj_end(w);
 }
 
+static void bedrock_write_beta(struct slice flags, struct jsonw *w)
+{
+    if (flags.n > 0) {
+        jsonw_karr(w, "anthropic_beta");
+        while (flags.n > 0) {
+            jsonw_slice(w, split_next(&flags, ','));
+        }
+        jsonw_arr_end(w);
+    }
+}
+
 /* Converse passes these to the model as they are. */
-static void bedrock_write_model_fields(const struct conv *c, const struct model_profile *p,
+static void bedrock_write_model_fields(const struct conv *c, const struct translate_target *to,
                                        struct jsonw *w)
 {
+    const struct model_profile *p = to->profile;
     const bool own_fields = profile_has_reasoning_fields(p);
     const bool has_effort =
         own_fields ? c->effort != CONV_EFFORT_UNSET : c->effort == CONV_EFFORT_NONE;
 
-    if (c->top_k.n == 0 && c->thinking <= 0 && !c->thinking_auto && !has_effort) {
+    if (to->beta_flags.n == 0 && c->top_k.n == 0 && c->thinking <= 0 && !c->thinking_auto &&
+        !has_effort) {
         return;
     }
     jsonw_key(w, "additionalModelRequestFields");
     jsonw_obj(w);
+    bedrock_write_beta(to->beta_flags, w);
     conv_write_number(w, "top_k", c->top_k);
     if (own_fields) {
         reasoning_write_fields(c, p, w);
@@ -181,7 +197,7 @@ int bedrock_write(struct conv *c, const struct translate_target *to, struct json
     rv = bedrock_write_turns(c, w);
     bedrock_write_config(c, w);
     bedrock_write_tools(c, w);
-    bedrock_write_model_fields(c, to->profile, w);
+    bedrock_write_model_fields(c, to, w);
     bedrock_write_output(c, to->profile, w);
     if (c->billing.tier.n > 0) {
         jsonw_key(w, "serviceTier");

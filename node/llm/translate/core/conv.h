@@ -199,7 +199,8 @@ struct conv {
     const yyjson_val *request;
     uint8_t *marks;
     size_t n_marks;
-    bool snake_case; /* A camelCase member may also be spelled in snake_case. */
+    bool same_dialect; /* The provider has the client's API, so it gets the unread fields. */
+    bool snake_case;   /* A camelCase member may also be spelled in snake_case. */
 
     /* These fields report what could not be translated. */
     bool lenient; /* The route has `unsupported: drop`, so unsupported fields are dropped. */

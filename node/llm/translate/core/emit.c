@@ -49,7 +49,7 @@ static void emit_to_client(struct translate *t, const struct emit_event *s)
 
 void emit_early_usage(struct translate *t, yyjson_val *input, yyjson_val *cached)
 {
-    t->early_input = conv_count(input) > 0 ? (uint64_t)conv_count(input) : 0;
+    t->early_input = conv_count(input) > 0 ? (uint64_t)conv_count(input) : t->early_input;
     t->early_cached = conv_count(cached) > 0 ? (uint64_t)conv_count(cached) : 0;
 }
 

@@ -4,10 +4,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/body/body.h"
 #include "base/check.h"
+#include "base/jsonw.h"
 
-#define TAKE_PATH_BYTES 160
-#define TAKE_KEY_MAX    64
+#define TAKE_PATH_BYTES  160
+#define TAKE_KEY_MAX     64
+#define TAKE_WRITTEN_MAX 64
 
 /* --- reading --- */
 
@@ -147,6 +150,9 @@ static int take_left(struct conv *c, const struct take_step *s, yyjson_val *v)
     const struct take_rule *rule = yyjson_is_false(v) ? NULL : take_rule_of(json_slice(s->key));
     char path[TAKE_PATH_BYTES];
 
+    if (c->same_dialect && s->parent == NULL) {
+        return 0; /* take_pass_on() writes it. */
+    }
     (void)take_path(s, path);
     if (rule != NULL && rule->safety) {
         return conv_refuse_always(c, path, rule->why);
@@ -199,6 +205,43 @@ static int take_rest(struct conv *c, const struct take_step *at, yyjson_val *v)
         rv = rv != 0 || take_is_done(c, child) ? rv : take_rest(c, &step, child);
     }
     return rv;
+}
+
+void take_pass_on(struct conv *c, struct jsonw *w)
+{
+    struct slice written[TAKE_WRITTEN_MAX][2]; /* The writer's own keys and values. */
+    size_t i, n, n_written = 0;
+    yyjson_val *key, *v;
+    struct body_iter it;
+
+    if (w->out->full) {
+        return;
+    }
+    for (body_iter_init(&it, body_of_text(buf_slice(w->out))); body_next(&it); n_written++) {
+        const size_t size = body_size(it.value);
+        ASSERT(n_written < TAKE_WRITTEN_MAX);
+        written[n_written][0] = arena_slice(c->arena, it.key);
+        written[n_written][1] = arena_slice(
+            c->arena, slice_of(w->out->p + body_offset(it.value), size <= TAKE_KEY_MAX ? size : 0));
+    }
+    jsonw_reopen(w);
+    yyjson_obj_foreach((yyjson_val *)(uintptr_t)c->request, i, n, key, v)
+    {
+        size_t k = 0;
+        if (take_is_done(c, v) || take_is_opened(c, v)) {
+            continue;
+        }
+        while (k < n_written && !slice_eq(written[k][0], json_slice(key))) {
+            k++;
+        }
+        if (k == n_written) {
+            jsonw_key_slice(w, json_slice(key));
+            jsonw_raw(w, conv_json(c, v));
+        } else if (!slice_eq(written[k][1], conv_json(c, v))) {
+            conv_ignore(c, yyjson_get_str(key));
+        }
+    }
+    jsonw_obj_end(w);
 }
 
 int take_request(struct conv *c, yyjson_val *request, int (*read)(struct conv *c, yyjson_val *v))

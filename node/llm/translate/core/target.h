@@ -42,11 +42,14 @@ struct translate_target {
     bool no_user; /* The vendor rejects the end user's ID. */
     /* The response will not be translated back, so tools cannot be renamed or output wrapped. */
     bool one_way;
+    /* The client wrote the request for this API, so fields without a translation are passed on. */
+    bool repairs;
     const struct vendor *vendor;     /* Who bills the request; NULL for an unknown server. */
     bool lacks_flex, lacks_priority; /* These service tiers must not be requested. */
     /* A platform hosts the API in a form that has no fields for tiers and cache options. */
     bool lacks_options;
     struct cache_plan cache;
+    struct slice beta_flags;        /* Anthropic's flags for Converse, separated by commas. */
     bool stores;                    /* The gateway stores responses, so `store` is honored. */
     struct slice previous_response; /* The response repeats this as `previous_response_id`. */
 };

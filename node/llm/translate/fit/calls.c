@@ -69,7 +69,7 @@ static void calls_call(struct calls *all, struct conv_part *p)
     }
 }
 
-/* A result without a call is left for fit_order() to reject. */
+/* A result without a call is left for fit_order() to repair. */
 static void calls_result(const struct calls *all, struct conv_part *p)
 {
     struct calls_slot *slot = calls_find(all, p->id);

@@ -1,5 +1,5 @@
 /* Reshapes the turns for strict providers. Adjacent turns of one role are merged, blank text is
- * removed, and tool calls and results must pair up. */
+ * removed, and tool calls and results are made to pair up. */
 #include "node/llm/translate/core/splice.h"
 #include "node/llm/translate/fit/fit_i.h"
 
@@ -94,41 +94,76 @@ static void order_join_chunks(struct conv_turn *t)
     }
 }
 
-/* Checks that the calls in @t and the results in the next turn match. NULL checks the first
- * turn. */
-static int order_check_calls(struct conv *c, const struct conv_turn *t)
+/* This saves a search that would fail. */
+static bool order_may_pair(const struct conv_part *p)
 {
-    static const struct conv_turn nothing;
-    const struct conv_turn *next = t != NULL ? t->next : c->turns;
-    const struct conv_part *at, *found;
+    return p->pair != NULL || p->id.n == 0;
+}
 
-    t = t != NULL ? t : &nothing;
-    next = next != NULL ? next : &nothing;
-    at = next->parts;
-    for (const struct conv_part *p = t->parts; p != NULL; p = p->next) {
+/* Gives each call in @t that the next turn does not answer a result that says so. An interrupted
+ * agent leaves such calls. A conversation cannot end with one. */
+static int order_answer_calls(struct fit *f, const struct conv_turn *t)
+{
+    struct conv *c = f->c;
+    struct conv_turn *next = t->next;
+    const struct conv_part *at = next != NULL ? next->parts : NULL;
+
+    for (struct conv_part *p = t->parts; p != NULL; p = p->next) {
+        const struct conv_part *found;
+        struct conv_part *result;
         if (p->kind != CONV_CALL) {
             continue;
         }
-        found = conv_find(next, at, CONV_RESULT, p->id);
-        if (found == NULL) {
+        if (next == NULL || next->role != CONV_USER) {
             return conv_invalid(c, "followed by the result of each of its tool calls", "%s[%u]",
                                 c->turns_name, p->turn_at);
         }
-        at = found->next;
+        found = order_may_pair(p) ? conv_find(next, at, CONV_RESULT, p->id) : NULL;
+        if (found != NULL) {
+            at = found->next;
+            continue;
+        }
+        result = fit_insert_text(f, &next->parts, SLICE(""));
+        *result = (struct conv_part){.next = result->next,
+                                     .kind = CONV_RESULT,
+                                     .failed = true,
+                                     .id = p->id,
+                                     .tool = p->tool,
+                                     .pair = p,
+                                     .turn_at = next->at};
+        (void)fit_insert_text(f, &result->parts, SLICE("The tool call has no result."));
+        p->pair = result;
+        fit_report_member(f, "unanswered_tool_call");
     }
-    at = t->parts;
-    for (const struct conv_part *p = next->parts; p != NULL; p = p->next) {
+    return 0;
+}
+
+/* Turns each result in @t whose call is not in the turn @before into the user's content. A client
+ * that shortens its history leaves such results. */
+static void order_unwrap_results(struct fit *f, const struct conv_turn *before, struct conv_turn *t)
+{
+    const struct conv_part *from = before != NULL ? before->parts : NULL;
+
+    for (struct conv_part *p = t->parts; p != NULL; p = p->next) {
+        const struct conv_part *found = NULL;
         if (p->kind != CONV_RESULT) {
             continue;
         }
-        found = conv_find(t, at, CONV_CALL, p->id);
-        if (found == NULL) {
-            return conv_invalid(c, "the result of a tool call in the preceding assistant message",
-                                "%s[%u]", c->turns_name, p->turn_at);
+        if (before != NULL && order_may_pair(p)) {
+            found = conv_find(before, from, CONV_CALL, p->id);
         }
-        at = found->next;
+        if (found != NULL) {
+            from = found->next;
+            continue;
+        }
+        *fit_end_of(&p->parts) = p->next;
+        *p = (struct conv_part){.next = p->parts,
+                                .kind = CONV_TEXT,
+                                .text = SLICE("The result of an earlier tool call:"),
+                                .turn_at = p->turn_at,
+                                .at = p->at};
+        fit_report_member(f, "unmatched_tool_result");
     }
-    return 0;
 }
 
 /* A response that was cut off during reasoning leaves such a turn, and providers reject it. */
@@ -219,17 +254,18 @@ int fit_order(struct fit *f)
     fit_pair_calls(f);
     fit_earlier_reasoning(f);
     rv = order_merge(f);
-    for (struct conv_turn *t = c->turns; t != NULL && rv == 0; t = t->next) {
+    for (struct conv_turn *t = c->turns, *before = NULL; t != NULL && rv == 0;
+         before = t, t = t->next) {
         if (t->role == CONV_USER) {
+            order_unwrap_results(f, before, t);
             order_gather(t, CONV_RESULT, true);
-        } else if (fit_is_claude_api(f) && !fit_has_part(t, CONV_THINKING)) {
-            /* Claude rejects text after a call, but signed reasoning must keep its place. */
+        } else if ((fit_is_claude_api(f) || c->same_dialect) && !fit_has_part(t, CONV_THINKING)) {
+            /* Claude and DeepSeek reject text after a call, but signed reasoning must keep its place. */
             order_gather(t, CONV_CALL, false);
         }
     }
-    rv = rv == 0 ? order_check_calls(c, NULL) : rv;
     for (struct conv_turn *t = c->turns; t != NULL && rv == 0; t = t->next) {
-        rv = order_check_calls(c, t);
+        rv = order_answer_calls(f, t);
     }
     if (rv == 0 && f->dialect == DIALECT_GEMINI) {
         fit_sort_results(c);

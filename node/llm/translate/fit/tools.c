@@ -1,4 +1,5 @@
 /* Fits tool definitions: their number, the choice among them, and their schemas. */
+#include "base/jsonw.h"
 #include "base/strmap.h"
 #include "node/llm/translate/fit/fit_i.h"
 
@@ -136,12 +137,39 @@ static void tools_fit_strict(struct fit *f, struct conv_tool *t, unsigned *n_str
     (*n_strict)++;
 }
 
+/* The other dialects' writers always send a custom tool as a function. */
+static void tools_custom_as_functions(struct fit *f)
+{
+    struct conv *c = f->c;
+
+    for (struct conv_tool *t = c->tools; t != NULL; t = t->next) {
+        if (t->custom) {
+            t->schema = fit_parse(f, CONV_TEXT_SCHEMA);
+            t->strict = false;
+        }
+    }
+    for (struct conv_turn *t = c->turns; t != NULL; t = t->next) {
+        for (struct conv_part *p = t->parts; p != NULL; p = p->next) {
+            if (p->kind == CONV_CALL && p->custom) {
+                struct jsonw_object o;
+                jsonw_kslice(jsonw_begin(&o), "input", p->args);
+                p->args = jsonw_finish(&o, c->arena);
+                p->custom = false;
+            }
+        }
+    }
+}
+
 int fit_tool_schemas(struct fit *f)
 {
     bool gemini = f->dialect == DIALECT_GEMINI, loosened = false;
     struct arena *a = f->c->arena;
     unsigned n_strict = 0;
 
+    if (f->dialect == DIALECT_RESPONSES && !(f->p->tool_types & PROFILE_TOOL_CUSTOM) &&
+        f->p->family[0] != 0) {
+        tools_custom_as_functions(f);
+    }
     for (struct conv_tool *t = f->c->tools; t != NULL; t = t->next) {
         if (t->custom) {
             continue;

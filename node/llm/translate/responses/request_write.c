@@ -2,6 +2,12 @@
 #include "node/llm/translate/core/billing.h"
 #include "node/llm/translate/responses/responses.h"
 
+/* Fitting gives a custom tool a schema if the provider has only functions. */
+static bool responses_is_custom(const struct conv_tool *t)
+{
+    return t != NULL && t->custom && t->schema == NULL;
+}
+
 static void responses_write_choice(const struct conv *c, struct jsonw *w)
 {
     static const char *const words[] = {[CONV_CHOICE_AUTO] = "auto",
@@ -19,7 +25,7 @@ static void responses_write_choice(const struct conv *c, struct jsonw *w)
     }
     jsonw_key(w, "tool_choice");
     jsonw_obj(w);
-    jsonw_kstr(w, "type", t != NULL && t->custom ? "custom" : "function");
+    jsonw_kstr(w, "type", responses_is_custom(t) ? "custom" : "function");
     jsonw_kslice(w, "name", c->choice_name);
     jsonw_obj_end(w);
 }
@@ -50,12 +56,12 @@ static void responses_write_tools(const struct conv *c, struct jsonw *w)
     jsonw_arr(w);
     for (const struct conv_tool *t = c->tools; t != NULL; t = t->next) {
         jsonw_obj(w);
-        jsonw_kstr(w, "type", t->custom ? "custom" : "function");
+        jsonw_kstr(w, "type", responses_is_custom(t) ? "custom" : "function");
         jsonw_kslice(w, "name", t->name);
         if (t->description.n > 0) {
             jsonw_kslice(w, "description", t->description);
         }
-        if (!t->custom) {
+        if (!responses_is_custom(t)) {
             conv_write_schema(w, "parameters", t->schema);
             jsonw_kbool(w, "strict", t->strict); /* This dialect defaults to true. */
         }
