@@ -160,7 +160,6 @@ static void test_refusals(void **state)
         {R(HI ",{\"type\":\"mcp_call\"}"), "input[1]", true},
         {R("{\"role\":\"user\",\"content\":[{\"type\":\"input_image\",\"file_id\":\"f\"}]}"),
          "input[0].content[0]", true},
-        {R(HI "," DONE("a")), "input[1]", false},
         {R("{\"role\":\"user\",\"content\":7}"), "input[0].content", false},
         {R("{\"role\":\"nobody\",\"content\":\"hi\"}"), "input[0].role", false},
         {R("7"), "input[0]", false},

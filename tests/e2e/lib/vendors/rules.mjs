@@ -36,8 +36,10 @@ const upstream = (model) => Object.keys(UPSTREAMS).find((name) => UPSTREAMS[name
 
 const VENDORS = {
   openai: { apis: ['responses'], checksLimit: true, defaultTier: 'priority', searchUsd: 0.01, rejects: (field, model) => field === 'max_tokens' && model.reasons },
-  azure: { paths: { openai: '/openai/v1' }, apis: ['responses'], keyHeaders: ['api-key', 'authorization'], defaultTier: 'priority', extraReasoning: grok,
-    rejects: (field, model) => field.startsWith('prompt_cache_') && /grok|deepseek|llama|mistral/i.test(model.name) },
+  azure: {
+    paths: { openai: '/openai/v1', anthropic: '/anthropic' }, apis: ['responses', 'messages'], keyHeaders: ['api-key', 'authorization'],
+    defaultTier: 'priority', extraReasoning: grok, rejects: (field, model) => field.startsWith('prompt_cache_') && /grok|deepseek|llama|mistral/i.test(model.name),
+  },
   anthropic: { paths: { anthropic: '' }, apis: ['messages'], checksLimit: true, searchUsd: 0.01 },
   gemini: {
     paths: { openai: '/v1beta/openai', gemini: '' }, apis: ['gemini'], rejects: rejectsStore, searchUsd: 0.035,

@@ -11,6 +11,7 @@ import { responses } from './apis/responses.mjs';
 import * as tasks from './apis/tasks.mjs';
 import { noUsage, priceOf } from './bill.mjs';
 import { checkMarks, PromptCaches } from './cache.mjs';
+import { checkHost, signatureOf } from './hosts.mjs';
 import { Refusal, REGIONAL_HOSTS, rulesOf } from './rules.mjs';
 import { chooseModel, promptOf, spend } from './spend.mjs';
 
@@ -63,6 +64,7 @@ export class Simulator {
   // The prompt caches, after startCaching().
   caches;
   #serving = new Set();
+  #signatures = 0;
 
   static async start(port = 0) {
     const simulator = new Simulator();
@@ -111,12 +113,14 @@ export class Simulator {
       request.model = chosen.model;
       const ask = { body, ...api.read?.(body, request) }, promptTokens = promptOf(ask, chosen.model).total;
       if (request.counts) return send(res, 200, api.count(promptTokens));
+      checkHost(entry, req.headers);
       checkMarks(name, body, chosen.model);
       const useCache = this.caches && (() => this.caches.use({ ...entry, model: chosen.model, rules }));
       const script = await this.respond({ vendor, api: name, body, headers: req.headers, model: chosen.model.name, promptTokens, limit: ask.limit }) ?? {};
       if (script.status) throw new Refusal(script.status, 'The script refused the request.');
       const turn = api.use ? { ...chosen, usage: { ...noUsage(), ...api.use(body, request) } } : spend(ask, chosen, rules, script, useCache);
       Object.assign(turn, { id: this.log.length, usd: priceOf(turn) });
+      if (script.reasons) turn.signature = entry.signature = signatureOf(entry, ++this.#signatures);
       this.log.push(Object.assign(entry, { model: turn.model.name, tier: turn.tier, usage: turn.usage, usd: turn.usd }));
       const delivered = await (ask.stream ? stream : deliver)(res, api, turn, request, script, entry);
       entry.reported = delivered && !api.hidesUsage?.(turn, ask);

@@ -17,7 +17,8 @@ function read(outer, { path }) {
 function whole(turn) {
   const u = turn.usage;
   const cacheDetails = [{ inputTokens: u.cacheWriteLong, ttl: '1h' }, { inputTokens: u.cacheWrite, ttl: '5m' }].filter((detail) => detail.inputTokens);
-  const content = [...(turn.text ? [{ text: turn.text }] : []), ...turn.calls.map((call, i) => ({ toolUse: { toolUseId: `tooluse_${turn.id}_${i}`, ...call } }))];
+  const content = [...(turn.signature ? [{ reasoningContent: { reasoningText: { text: 'Let me see.', signature: turn.signature } } }] : []),
+    ...(turn.text ? [{ text: turn.text }] : []), ...turn.calls.map((call, i) => ({ toolUse: { toolUseId: `tooluse_${turn.id}_${i}`, ...call } }))];
   return {
     output: { message: { role: 'assistant', content } }, stopReason: turn.truncated ? 'max_tokens' : turn.calls.length ? 'tool_use' : 'end_turn',
     usage: {
@@ -28,10 +29,12 @@ function whole(turn) {
   };
 }
 
-function blockEvents({ text, toolUse }, contentBlockIndex) {
+function blockEvents({ text, toolUse, reasoningContent }, contentBlockIndex) {
+  const deltas = reasoningContent ? Object.entries(reasoningContent.reasoningText).map(([key, value]) => ({ reasoningContent: { [key]: value } }))
+    : pieces(text ?? '').map((piece) => ({ text: piece }));
   const events = toolUse
     ? [['contentBlockStart', { start: { toolUse: { ...toolUse, input: undefined } } }], ['contentBlockDelta', { delta: { toolUse: { input: JSON.stringify(toolUse.input) } } }]]
-    : pieces(text).map((piece) => ['contentBlockDelta', { delta: { text: piece } }]);
+    : deltas.map((delta) => ['contentBlockDelta', { delta }]);
   return [...events, ['contentBlockStop', {}]].map(([type, value]) => [type, { ...value, contentBlockIndex }]);
 }
 

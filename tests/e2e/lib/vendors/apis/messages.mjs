@@ -32,12 +32,20 @@ function whole(turn, { rules }) {
   };
   return {
     id: `msg_${turn.id}`, type: 'message', role: 'assistant', model: turn.model.name, stop_sequence: null,
-    content: [...(turn.text ? [{ type: 'text', text: turn.text }] : []), ...turn.calls.map((call, i) => ({ type: 'tool_use', id: `toolu_${turn.id}_${i}`, ...call }))],
+    content: [...(turn.signature ? [{ type: 'thinking', thinking: 'Let me see.', signature: turn.signature }] : []),
+      ...(turn.text ? [{ type: 'text', text: turn.text }] : []), ...turn.calls.map((call, i) => ({ type: 'tool_use', id: `toolu_${turn.id}_${i}`, ...call }))],
     stop_reason: turn.truncated ? 'max_tokens' : turn.calls.length ? 'tool_use' : 'end_turn', usage: rules.vendor === 'openrouter' ? rules.usage(usage, turn) : usage,
   };
 }
 
+function thinkingEvents({ thinking, signature }, index) {
+  return [{ type: 'content_block_start', index, content_block: { type: 'thinking', thinking: '', signature: '' } },
+    ...[{ type: 'thinking_delta', thinking }, { type: 'signature_delta', signature }].map((delta) => ({ type: 'content_block_delta', index, delta })),
+    { type: 'content_block_stop', index }];
+}
+
 function blockEvents(block, index) {
+  if (block.type === 'thinking') return thinkingEvents(block, index);
   const isText = block.type === 'text';
   const deltas = isText ? pieces(block.text).map((text) => ({ type: 'text_delta', text })) : [{ type: 'input_json_delta', partial_json: JSON.stringify(block.input) }];
   return [{ type: 'content_block_start', index, content_block: { ...block, ...(isText ? { text: '' } : { input: {} }) } },

@@ -14,8 +14,9 @@ function read(body, { rules }) {
   };
 }
 
-function items({ id, queries = 0, text, calls }) {
+function items({ id, queries = 0, text, calls, signature }) {
   return [
+    ...(signature ? [{ type: 'reasoning', id: `rs_${id}`, summary: [], encrypted_content: signature }] : []),
     ...Array.from({ length: queries }, (_, i) => ({ type: 'web_search_call', id: `ws_${id}_${i}`, status: 'completed', action: { type: 'search', query: `query ${i}` } })),
     ...(text ? [{ type: 'message', id: `msg_${id}`, role: 'assistant', status: 'completed', content: [{ type: 'output_text', text, annotations: [] }] }] : []),
     ...calls.map((call, i) => ({
