@@ -82,6 +82,7 @@ set(Q_FOLDERS
     node/telemetry/export
     node/telemetry/placement
     node/telemetry/replication
+    node/telemetry/misses
     node/backup
     node/prices
     node/auth

@@ -32,6 +32,7 @@ int cmd_key_rotate(struct cli *cli);
 int cmd_key_revoke(struct cli *cli);
 int cmd_budget_status(struct cli *cli);
 int cmd_cache_purge(struct cli *cli);
+int cmd_cache_misses(struct cli *cli);
 int cmd_prompt_label(struct cli *cli);
 int cmd_health(struct cli *cli);
 int cmd_top(struct cli *cli);

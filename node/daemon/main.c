@@ -64,6 +64,7 @@
 #include "node/secrets/master_key_survey.h"
 #include "node/telemetry/clickhouse/clickhouse.h"
 #include "node/telemetry/export/exporter.h"
+#include "node/telemetry/misses/misses.h"
 #include "node/telemetry/query/coordinator.h"
 #include "node/telemetry/query/warmup.h"
 #include "node/telemetry/store/request_metrics.h"
@@ -150,6 +151,7 @@ static void node_on_called(void *arg, const struct consensus_called *q)
     } else if (q->what == ASK_CONFIRM) {
         confirmer_called(&((struct node *)arg)->confirmer, q);
     } else if (!item_store_on_called(((struct node *)arg)->items, q) &&
+               !misses_on_called(((struct node *)arg)->misses, q) &&
                !coordinator_on_called(&((struct node *)arg)->finder, q) &&
                !authored_on_called(((struct node *)arg)->authored, q)) {
         replication_on_called(&((struct node *)arg)->replication, q);
@@ -261,6 +263,7 @@ void node_worker_done(struct node *n)
     if (--n->workers_left == 0) {
         confirmer_stop(&n->confirmer);
         item_store_stop(n->items);
+        misses_stop(n->misses);
         gov_release(n->gov, n->leaves ? LEAVE_RELEASE_MS : RELEASE_MS, node_on_released, n);
     }
 }
@@ -449,6 +452,11 @@ static void node_start_records(struct node *n)
                      n->cfg.records_repair_bytes);
     n->records = cfg.bytes_max > 0 ? records_start(&cfg) : NULL;
     replication_start(&n->replication, n->loop, n->records);
+    n->misses = misses_new(&(struct misses_cfg){.loop = n->loop,
+                                                .mailbox = n->mailbox,
+                                                .consensus = n->consensus,
+                                                .name = slice_str(n->cfg.name),
+                                                .records = n->records});
     n->finder = (struct cluster_query_env){.raft_mailbox = n->mailbox,
                                            .consensus = n->consensus,
                                            .records = n->records,
@@ -592,6 +600,7 @@ static int node_run(struct node *n, bool rejoin, struct dev *dev)
     hooks_free(n->hooks);
     cache_free(n->cache);
     item_store_free(n->items);
+    misses_free(n->misses);
     clean_cache_free(n->seen);
     prefix_memo_free(n->prefixes);
     coordinator_free(n->finder.engine);

@@ -81,6 +81,7 @@ struct node {
     struct semantic_index *nearby; /* Questions that were answered. */
     struct cache *cache;
     struct item_store *items;
+    struct misses *misses;
     struct clean_cache *seen; /* Texts that guardrails need not look at again. */
     struct prefix_memo *prefixes;
     struct records *records; /* NULL: none are kept. */

@@ -286,6 +286,7 @@ int worker_start(struct worker *w, struct node *n, unsigned no, struct errmsg *e
     w->req.items = n->items;
     w->req.seen = n->seen;
     w->req.prefixes = n->prefixes;
+    w->req.misses = n->cfg.records_cache_misses && n->records != NULL ? n->misses : NULL;
     w->req.mailbox = w->mailbox;
     w->req.nearby = n->nearby;
     w->req.rows.to = n->records;

@@ -138,14 +138,17 @@ def arrivals(kind: Kind) -> list[bytes]:
 def pieces(kind: Kind) -> list[bytes]:
     """The body of the provider's answer, as it is sent."""
     words = texts(kind)
+    # A turn's usage mentions the prompt cache, as a vendor's does, so that the gateway looks for a miss.
+    read = {"cache_read_input_tokens": 0} if kind.language else {}
     if kind.path == "/v1/responses":
         output = {"type": "message", "role": "assistant", "content": [{"type": "output_text", "text": WORDS}]}
         return [json.dumps({"id": "resp_1", "object": "response", "status": "completed", "store": False, "output": [output],
-                            "usage": {"input_tokens": 20, "output_tokens": 16}}).encode()]
+                            "usage": {"input_tokens": 20, "output_tokens": 16,
+                                      "input_tokens_details": {"cached_tokens": 0}}}).encode()]
     if dialect(kind) == "anthropic" and not kind.stream:
         return [json.dumps({"id": "msg_1", "type": "message", "role": "assistant", "model": "m", "stop_reason": "end_turn",
                             "stop_sequence": None, "content": [{"type": "text", "text": WORDS}],
-                            "usage": {"input_tokens": 20, "output_tokens": 16}}).encode()]
+                            "usage": {"input_tokens": 20, "output_tokens": 16, **read}}).encode()]
     if dialect(kind) == "anthropic":
         message: dict[str, Any] = {"id": "msg_1", "type": "message", "role": "assistant", "model": "m", "content": [],
                    "stop_reason": None, "stop_sequence": None, "usage": {"input_tokens": 20, "output_tokens": 1}}
@@ -164,7 +167,7 @@ def pieces(kind: Kind) -> list[bytes]:
                 openai_event([], usage=USAGE) + b"data: [DONE]\n\n"]
     choice = {"index": 0, "message": {"role": "assistant", "content": WORDS}, "finish_reason": "stop"}
     whole = {"id": "chatcmpl-1", "object": "chat.completion", "created": 1700000000, "model": "m", "choices": [choice],
-             "usage": USAGE}
+             "usage": {**USAGE, **read}}
     if kind.sdk:
         choice |= {"message": {"role": "assistant", "content": WORDS, "refusal": None, "annotations": []}, "logprobs": None}
         whole |= {"usage": VENDOR_USAGE, "service_tier": "default", "system_fingerprint": "fp_0123456789"}

@@ -4,6 +4,7 @@
 #include "base/metrics.h"
 #include "node/llm/translate/response.h"
 #include "node/pipeline/attempt/attempt.h"
+#include "node/pipeline/attempt/cache_facts.h"
 #include "node/pipeline/attempt/cost.h"
 #include "node/pipeline/attempt/failover.h"
 #include "node/pipeline/attempt/rate_limit.h"
@@ -232,6 +233,7 @@ void attempt_on_head(struct attempt *a, int status, const struct headers *h)
     a->translation.framed = a->translation.framed || (a->stream && a->dialect == DIALECT_BEDROCK);
     attempt_limits_learn(a);
     cost_on_head(a);
+    cache_facts_on_head(a);
     if (a->sm.state == ATTEMPT_SENDING) {
         sm_move(&a->sm, ATTEMPT_PEEKING);
     }

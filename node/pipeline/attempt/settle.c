@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/metrics.h"
 #include "node/gov/view/view_profile.h"
+#include "node/pipeline/attempt/cache_facts.h"
 #include "node/pipeline/attempt/closing.h"
 #include "node/pipeline/attempt/cost.h"
 #include "node/pipeline/attempt/margin.h"
@@ -287,6 +288,9 @@ void attempt_settle(struct attempt *a, enum attempt_charge charge, bool error)
     }
     if (charge == CHARGE_USAGE && !actual.is_bound) {
         margin_learn(a, &actual.cost);
+    }
+    if (a->req != NULL && a->req->log.watch != NULL && charge == CHARGE_USAGE && !error) {
+        cache_facts_on_usage(a, u);
     }
     a->reservation.open = NULL;
     permit_hold_end(&a->permits, &actual.cost);

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "node/gov/view/view_child.h"
 #include "node/pipeline/request/agent.h"
+#include "node/pipeline/request/miss_watch.h"
 #include "node/pipeline/request/origin.h"
 #include "node/pipeline/request/pure_job.h"
 #include "node/telemetry/formats/export.h"
@@ -97,6 +98,7 @@ struct row_job {
     struct req_output output;
     struct buf bare; /* The row without its content. */
     struct buf row;
+    struct miss_watch *watch; /* It gets the row, unless it is NULL. */
 };
 
 static bool row_decode(const struct buf *encoded, struct row *ret)
@@ -127,7 +129,11 @@ static void row_job_done(void *owner)
     struct row_job *j = owner;
     struct pure_job *job = &j->job;
 
-    records_out_take_long(&job->worker->rows, &j->row);
+    if (j->watch != NULL) {
+        miss_watch_add_row(j->watch, &j->row);
+    } else {
+        records_out_take_long(&job->worker->rows, &j->row);
+    }
     job->worker->late_bytes -= job->body.n_bytes + row_output_bytes(&j->output);
     req_output_deinit(&j->output);
     buf_deinit(&j->bare);
@@ -140,6 +146,10 @@ static void row_job_start(struct req *r, struct row *row)
     const struct body bytes = body_of_chunks(&r->body.data);
     struct row_job *j = pure_job_new(&ops, sizeof *j, r, &bytes);
 
+    if (miss_watch_wants_row(r->log.watch)) {
+        j->watch = r->log.watch;
+        miss_watch_expect_row(j->watch);
+    }
     j->output = r->log.output;
     r->log.output = (struct req_output){0};
     row->flags |= ROW_LONG;
@@ -161,6 +171,20 @@ static bool row_needs_job(const struct req *r)
            r->worker->late_bytes + input + output <= LATE_BYTES / 2;
 }
 
+static void row_send_to_watch(struct req *r, struct row *row)
+{
+    struct buf out;
+
+    records_out_init_long(&out);
+    if (r->log.with_content && row_content(r, row)) {
+        row_add_with_body(&out, row, &r->body.data);
+    } else {
+        row_add(&out, row);
+    }
+    miss_watch_expect_row(r->log.watch);
+    miss_watch_add_row(r->log.watch, &out);
+}
+
 static void row_send(struct req *r, struct row *row)
 {
     struct records_out *out = &r->worker->rows;
@@ -169,6 +193,8 @@ static void row_send(struct req *r, struct row *row)
         row_hold(r, row, &r->log.late->row);
     } else if (r->log.with_content && row_needs_job(r)) {
         row_job_start(r, row);
+    } else if (r->log.watch != NULL && miss_watch_wants_row(r->log.watch)) {
+        row_send_to_watch(r, row);
     } else if (r->log.with_content && row_content(r, row)) {
         records_out_add_with_body(out, row, &r->body.data);
     } else {

@@ -15,6 +15,7 @@
 #include "node/pipeline/request/agent.h"
 #include "node/pipeline/request/body_memory.h"
 #include "node/pipeline/request/borrow.h"
+#include "node/pipeline/request/miss_watch.h"
 #include "node/pipeline/request/pure_job.h"
 
 #define REQ_ID_CHARS 20
@@ -62,6 +63,9 @@ static void req_finish(struct req *r)
         it->filter->end(it->state);
     }
     req_write_log(r);
+    if (r->log.watch != NULL) {
+        miss_watch_end(r);
+    }
     if (r->ctx != NULL && r->endpoint->handler->end != NULL) {
         r->endpoint->handler->end(r);
     }

@@ -219,6 +219,21 @@ void row_add_with_body(struct buf *out, const struct row *r, const struct chunkq
     memcpy(out->p + at, &length, sizeof length);
 }
 
+void row_extend(struct buf *out, size_t at, const struct row *more)
+{
+    struct buf fields;
+    uint32_t length;
+
+    buf_init(&fields, ROW_BYTES_MAX);
+    row_add(&fields, more);
+    if (!fields.full && out->n - at + fields.n <= ROW_LONG_BYTES_MAX) {
+        buf_add(out, fields.p + sizeof length, fields.n - sizeof length);
+        length = htole32((uint32_t)(out->n - at - sizeof length));
+        memcpy(out->p + at, &length, sizeof length);
+    }
+    buf_deinit(&fields);
+}
+
 bool row_is_long(const struct row *r)
 {
     size_t longest;
@@ -516,6 +531,12 @@ void row_json(struct jsonw *w, const struct row *r, bool content)
     }
     if (r->saved_pusd > 0) {
         jsonw_kstr(w, "cache_savings_usd", amount_text((i128)r->saved_pusd, 12, cost));
+    }
+    if (row_has_miss(r)) {
+        jsonw_kslice(w, "cache_miss", r->ROW_MISS_CAUSE);
+        row_json_text(w, "cache_miss_detail", r->ROW_MISS_DETAIL);
+        row_json_text(w, "cache_miss_earlier", r->ROW_MISS_EARLIER);
+        jsonw_kstr(w, "cache_loss_usd", amount_text((i128)r->ROW_MISS_PUSD, 12, cost));
     }
     row_json_text(w, "budget", r->budget);
     jsonw_ku64(w, "total_us", r->total_us);

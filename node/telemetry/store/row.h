@@ -92,6 +92,17 @@ struct row { /* Unknown fields are "" or 0. */
 #undef X
 };
 
+/* All 63 tags that queries can use are taken. So the explanation of a prompt cache miss lies in
+ * fields that otherwise only annotations have, where older nodes and the archive keep it too. */
+#define ROW_MISS_CAUSE   config
+#define ROW_MISS_DETAIL  identifier
+#define ROW_MISS_EARLIER queue /* The request whose cache was missed. */
+#define ROW_MISS_PUSD    position
+static inline bool row_has_miss(const struct row *r)
+{
+    return r->kind < ROW_TRACE && r->ROW_MISS_CAUSE.n > 0;
+}
+
 /* What a call cost: as charged or reported, or else by the price catalogue. */
 static inline uint64_t row_cost(const struct row *r)
 {
@@ -118,6 +129,8 @@ bool row_is_long(const struct row *r); /* Whether row_add() would truncate a tex
 struct slice row_cut(struct slice text, size_t limit, struct arena *a);
 /* Appends the row, prefixed with its length. */
 void row_add(struct buf *out, const struct row *r);
+/* Adds the fields of @more to the row that begins at the offset @at of @out, and ends it. */
+void row_extend(struct buf *out, size_t at, const struct row *more);
 /* Appends a grouping key, without a length: the fields whose tags are set in @tags, and
  * @seen_us. */
 void row_add_key(struct buf *out, const struct row *r, uint64_t tags, uint64_t seen_us);

@@ -9,6 +9,7 @@ export { DatasetPage } from '../features/evaluation/datasets/DatasetPage';
 export { QueueList } from '../features/evaluation/review/QueueList';
 export { QueuePage } from '../features/evaluation/review/QueuePage';
 export { ScoresPage } from '../features/evaluation/scores/ScoresPage';
+export { MissesScreen } from '../features/misses/MissesScreen';
 export { Opener as Playground } from '../features/playground/Opener';
 export { PromptList } from '../features/prompts/PromptList';
 export { PromptPage } from '../features/prompts/PromptPage';

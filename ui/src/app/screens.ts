@@ -2,6 +2,7 @@
 import { hasRole } from '../api';
 import { screens as budgets } from '../features/budgets/screens';
 import { screens as evaluation } from '../features/evaluation/screens';
+import { screens as misses } from '../features/misses/screens';
 import { screens as overview } from '../features/overview/screens';
 import { screens as playground } from '../features/playground/screens';
 import { screens as prompts } from '../features/prompts/screens';
@@ -14,7 +15,7 @@ import { screens as usage } from '../features/usage/screens';
 import { Screen } from './screen';
 
 const SCREENS = [
-  overview, self, traces, runs, usage, budgets, playground, prompts, evaluation, resources, setup,
+  overview, self, traces, runs, usage, misses, budgets, playground, prompts, evaluation, resources, setup,
 ].flat();
 
 // The first of them is the role's start page.

@@ -68,6 +68,10 @@ export interface Row {
   cache_hit?: boolean;
   unpriced?: boolean;
   cache_savings_usd?: string;
+  cache_miss?: string;
+  cache_miss_detail?: string;
+  cache_miss_earlier?: string;
+  cache_loss_usd?: string;
   budget?: string;
   cut?: boolean;
   content_hidden?: boolean;

@@ -2,6 +2,7 @@
 import { hasRole, term, useItems } from '../../../api';
 import { Loaded, Loading, Money, Tabs, Time } from '../../../design';
 import { count, duration, setParams, useParam } from '../../../lib';
+import { MissNotice } from '../../misses';
 import { linkTo } from '../badges';
 import { costOf, isRequest, servedBy, tokensOf } from '../record';
 import { Row } from '../types';
@@ -57,6 +58,7 @@ export function RecordDetails(props: RecordDetailsProps): JSX.Element {
     <div className="stack record-details">
       <CallFigures row={row} showsCaller={!inTrace} />
       <Problems row={row} />
+      <MissNotice row={row} />
       <Tabs label="Record" options={options} value={tab} onChange={(to) => setParams({ tab: to })} />
       {tab === 'content' && (isLoading ? <Loading /> : <ContentTab row={row} />)}
       {tab === 'details' && <DetailsTab row={row} />}

@@ -1,0 +1,39 @@
+/* Collects what is needed to explain a request's prompt cache miss: the fingerprint of its body,
+ * the facts of its attempt and its row. Once it has all three, it passes them to
+ * node/telemetry/misses. The client waits for none of this. Thread: worker. */
+#ifndef NODE_PIPELINE_REQUEST_MISS_WATCH_H_
+#define NODE_PIPELINE_REQUEST_MISS_WATCH_H_
+
+#include "node/pipeline/request/req.h"
+#include "node/telemetry/misses/fingerprint.h"
+#include "node/telemetry/misses/misses.h"
+
+struct miss_watch {
+    /* The attempt fills these in, and sets @is_settled if it has succeeded. */
+    struct turn_facts facts;
+    struct misses_prices prices;
+    bool is_settled;
+
+    /* The rest is internal. */
+    struct req_worker *worker;
+    struct fingerprint_request request;
+    bool is_hashed_late;
+    struct turn *turn;
+    struct buf row;
+    unsigned holds;
+};
+
+/* Sets r->log.watch, unless the worker has too much to hash. The body must still have its index. */
+void miss_watch_start(struct req *r);
+/* Returns a hash of @text that only requests of the same team share. */
+uint64_t miss_watch_hash(const struct miss_watch *w, struct slice text, uint64_t before);
+
+/* Whether the request may have missed the cache, so that its row must wait for the verdict. */
+bool miss_watch_wants_row(const struct miss_watch *w);
+/* Promises one call of miss_watch_add_row(), which may come after the request has ended. */
+void miss_watch_expect_row(struct miss_watch *w);
+void miss_watch_add_row(struct miss_watch *w, struct buf *row); /* From records_out_init_long(). */
+/* The request has ended, and its response has been sent. */
+void miss_watch_end(struct req *r);
+
+#endif /* NODE_PIPELINE_REQUEST_MISS_WATCH_H_ */

@@ -1,0 +1,366 @@
+#include "node/telemetry/misses/fingerprint.h"
+
+#include <endian.h>
+#include <stdatomic.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/mem.h"
+#include "node/llm/bound/members.h"
+
+#define MEMO_SLOTS (1u << 18) /* 2 MiB; untouched pages are not resident. */
+#define EDGE_BYTES 48
+/* Marks lie no deeper than this. The rest is hashed as it is spelled, in one pass. */
+#define DEPTH_MAX 5
+
+/* A summary of a block is its id in the low half, these two flags, and in the memo a check. */
+#define SUMMARY_MARKED  (1ull << 32)
+#define SUMMARY_SKIPPED (1ull << 33) /* The block is no part of the prompt. */
+#define SUMMARY_CHECK   (UINT64_MAX << 34)
+
+struct fingerprint_memo {
+    _Atomic uint64_t slots[MEMO_SLOTS];
+};
+
+struct fingerprint_memo *fingerprint_memo_new(void)
+{
+    return mem_zalloc(sizeof(struct fingerprint_memo));
+}
+
+void fingerprint_memo_free(struct fingerprint_memo *m)
+{
+    mem_free(m);
+}
+
+enum fingerprint_section { SECTION_TOOLS, SECTION_SYSTEM, SECTION_MESSAGES };
+
+struct fingerprint {
+    const struct fingerprint_request *q;
+    bool has_digests;
+    struct bulk_hash *hash;
+    struct buf scratch;
+    bool saw_mark;
+    struct buf out; /* The turn. Its head is written last. */
+    size_t n[SECTION_MESSAGES + 1], n_marked;
+    struct body longest_system;
+    size_t longest_system_bytes;
+};
+
+/* --- one value --- */
+
+/* Returns the hash of the scratch buffer, and empties it. */
+static uint64_t fingerprint_end(struct fingerprint *f)
+{
+    uint64_t digest[BULK_HASH_BYTES / sizeof(uint64_t)];
+
+    crypto_bulk_hash_add(f->hash, buf_slice(&f->scratch));
+    crypto_bulk_hash_end(f->hash, (uint8_t *)digest);
+    buf_clear(&f->scratch);
+    return le64toh(digest[0]);
+}
+
+/* A text needs a block of its own to carry a mark, and is a plain string again when the mark has
+ * moved on. Returns that text, or @content. */
+static struct body fingerprint_plain(struct fingerprint *f, struct body content)
+{
+    const struct body block = body_get(content, "0");
+    struct body text = content;
+    struct body_iter it;
+
+    if (body_type(content) != BODY_ARRAY || !body_is(body_get(block, "type"), SLICE("text")) ||
+        body_is_given(body_get(content, "1"))) {
+        return content;
+    }
+    for (body_iter_init(&it, block); body_next(&it);) {
+        if (slice_eq(it.key, SLICE("text"))) {
+            text = it.value;
+        } else if (slice_eq(it.key, SLICE("cache_control"))) {
+            f->saw_mark = f->saw_mark || body_is_given(it.value);
+        }
+    }
+    return text;
+}
+
+/* Bedrock's mark is a block of its own, whose only member is this. */
+static bool fingerprint_is_cache_point(struct body v)
+{
+    struct body_iter it;
+
+    body_iter_init(&it, v);
+    return body_type(v) == BODY_OBJECT && body_next(&it) && slice_eq(it.key, SLICE("cachePoint"));
+}
+
+static bool fingerprint_is_mark(const struct body_iter *it)
+{
+    return slice_eq(it->key, SLICE("cache_control")) ||
+           slice_eq(it->key, SLICE("prompt_cache_breakpoint")) ||
+           (it->key.n == 0 && fingerprint_is_cache_point(it->value));
+}
+
+/* Appends @v without marks to the scratch buffer. The separators are bytes that UTF-8 does not use.
+ * Strings keep their escapes: a client does not change those, and decoding would triple the cost. */
+static void fingerprint_add(struct fingerprint *f, struct body v, unsigned depth)
+{
+    struct body_iter it;
+
+    if (body_type(v) < BODY_OBJECT || depth == DEPTH_MAX) {
+        body_add_json(v, &f->scratch);
+    } else {
+        buf_add_u8(&f->scratch, 0xfe);
+        for (body_iter_init(&it, v); body_next(&it);) {
+            if (fingerprint_is_mark(&it)) {
+                f->saw_mark = f->saw_mark || body_is_given(it.value);
+                continue;
+            }
+            buf_add_slice(&f->scratch, it.key);
+            fingerprint_add(
+                f, slice_eq(it.key, SLICE("content")) ? fingerprint_plain(f, it.value) : it.value,
+                depth + 1);
+        }
+    }
+    buf_add_u8(&f->scratch, 0xff);
+}
+
+/* --- blocks --- */
+
+/* Returns the first text of a system block, in any dialect. */
+static struct body fingerprint_system_text(struct body block)
+{
+    static const char *const paths[] = {"text", "content", "content.0.text"};
+
+    for (size_t i = 0; i < ARRAY_LEN(paths) && body_type(block) != BODY_STRING; i++) {
+        const struct body text = body_get(block, paths[i]);
+        if (body_type(text) == BODY_STRING) {
+            return text;
+        }
+    }
+    return block;
+}
+
+static uint64_t fingerprint_summarize(struct fingerprint *f, struct body block,
+                                      enum fingerprint_section section)
+{
+    struct body text = {0};
+
+    if (fingerprint_is_cache_point(block)) {
+        return SUMMARY_SKIPPED | SUMMARY_MARKED;
+    }
+    if (section == SECTION_SYSTEM) {
+        text = body_type(block) == BODY_STRING ? block : body_get(block, "text");
+    }
+    if (body_type(block) == BODY_OBJECT &&
+        body_starts(text, SLICE("x-anthropic-billing-header:"))) {
+        return SUMMARY_SKIPPED;
+    }
+    f->saw_mark = body_is_given(text) && body_is_given(body_get(block, "cache_control"));
+    fingerprint_add(f, body_is_given(text) ? text : block, 0);
+    return (uint32_t)fingerprint_end(f) | (f->saw_mark ? SUMMARY_MARKED : 0);
+}
+
+/* Returns the summary of the part @i, which is read only if its digest is new. */
+static uint64_t fingerprint_recall(struct fingerprint *f, struct body_parts *parts, size_t i,
+                                   const char *digest, enum fingerprint_section section)
+{
+    _Atomic uint64_t *slot;
+    uint64_t words[2], summary;
+
+    memcpy(words, digest, sizeof words);
+    words[1] |= 1ull << 63; /* An empty slot then matches no digest. */
+    slot = &f->q->memo->slots[(words[0] + section) % MEMO_SLOTS];
+    summary = atomic_load_explicit(slot, memory_order_relaxed);
+    if (((summary ^ words[1]) & SUMMARY_CHECK) != 0) {
+        summary =
+            fingerprint_summarize(f, body_part(parts, i), section) | (words[1] & SUMMARY_CHECK);
+        atomic_store_explicit(slot, summary, memory_order_relaxed);
+    }
+    return summary;
+}
+
+static bool fingerprint_is_system_message(struct body message)
+{
+    const struct body role = body_get(message, "role");
+
+    return body_is(role, SLICE("system")) || body_is(role, SLICE("developer"));
+}
+
+static void fingerprint_append(struct fingerprint *f, uint64_t summary, size_t bytes,
+                               enum fingerprint_section section)
+{
+    if ((summary & SUMMARY_SKIPPED) == 0) {
+        const struct turn_block b = {(uint32_t)turn_mix(f->q->team, (uint32_t)summary),
+                                     (uint32_t)bytes};
+        buf_add(&f->out, &b, sizeof b);
+        f->n[section]++;
+    }
+    if ((summary & SUMMARY_MARKED) != 0) {
+        f->n_marked = f->n[SECTION_TOOLS] + f->n[SECTION_SYSTEM] + f->n[SECTION_MESSAGES];
+    }
+}
+
+/* Returns the section of @block, which lies in the member for @section. System messages count as
+ * the system prompt until another message comes. */
+static enum fingerprint_section fingerprint_place(struct fingerprint *f, struct body block,
+                                                  enum fingerprint_section section)
+{
+    if (section == SECTION_MESSAGES && f->n[section] == 0 && fingerprint_is_system_message(block)) {
+        section = SECTION_SYSTEM;
+    }
+    if (section == SECTION_SYSTEM && body_size(block) > f->longest_system_bytes) {
+        f->longest_system = block;
+        f->longest_system_bytes = body_size(block);
+    }
+    return section;
+}
+
+static void fingerprint_add_block(struct fingerprint *f, struct body block,
+                                  enum fingerprint_section section)
+{
+    section = fingerprint_place(f, block, section);
+    fingerprint_append(f, fingerprint_summarize(f, block, section), body_size(block), section);
+}
+
+/* Adds the elements of a list, or any other value as one block. */
+static void fingerprint_add_blocks(struct fingerprint *f, struct body v,
+                                   enum fingerprint_section section)
+{
+    struct body_iter it;
+
+    if (body_type(v) == BODY_ARRAY) {
+        for (body_iter_init(&it, v); !f->out.full && body_next(&it);) {
+            fingerprint_add_block(f, it.value, section);
+        }
+    } else if (body_is_given(v)) {
+        fingerprint_add_block(f, v, section);
+    }
+}
+
+/* The index leaves out tiny elements. One at the end needs at least ",0]". */
+static bool fingerprint_has_all_parts(struct body member, struct body_parts *parts)
+{
+    const size_t last = parts->n - 1;
+
+    return parts->n > 0 && body_part_no(parts, last) == last &&
+           body_offset(member) + body_size(member) <
+               body_offset(body_part(parts, last)) + body_part_size(parts, last) + strlen(",0]");
+}
+
+/* The same for a top-level member, whose elements may have digests. */
+static void fingerprint_add_member(struct fingerprint *f, struct body member,
+                                   enum fingerprint_section section)
+{
+    struct body_parts parts = {.n = 0};
+    const char *digest;
+
+    if (f->has_digests && body_is_given(member)) {
+        body_parts_init(&parts, member);
+    }
+    if (!fingerprint_has_all_parts(member, &parts)) {
+        fingerprint_add_blocks(f, member, section);
+        return;
+    }
+    digest = body_parts_digests(&parts);
+    for (size_t i = 0; i < parts.n && !f->out.full; i++, digest += BODY_DIGEST_BYTES) {
+        const enum fingerprint_section own =
+            section != SECTION_TOOLS && f->n[SECTION_MESSAGES] == 0
+                ? fingerprint_place(f, body_part(&parts, i), section)
+                : section;
+        fingerprint_append(f, fingerprint_recall(f, &parts, i, digest, own),
+                           body_part_size(&parts, i), own);
+    }
+}
+
+/* --- the request --- */
+
+static void fingerprint_edges(struct fingerprint *f, struct turn *t)
+{
+    char end[EDGE_BYTES];
+    size_t n;
+
+    if (f->longest_system_bytes == 0) {
+        return;
+    }
+    body_add_json(fingerprint_system_text(f->longest_system), &f->scratch);
+    n = f->scratch.n / 2 < EDGE_BYTES ? f->scratch.n / 2 : EDGE_BYTES;
+    memcpy(end, f->scratch.p + f->scratch.n - n, n);
+    f->scratch.n = n;
+    t->system_start = turn_mix(f->q->team, fingerprint_end(f));
+    buf_add(&f->scratch, end, n);
+    t->system_end = turn_mix(f->q->team, fingerprint_end(f));
+}
+
+/* The top-level members that a fingerprint reads. */
+struct fingerprint_members {
+    struct body tools, system, messages;
+    struct body tool_config, system_instruction; /* Bedrock's and Gemini's. */
+    uint64_t parameters;
+    bool marks_all;
+};
+
+static void fingerprint_find(struct fingerprint *f, struct body body, struct fingerprint_members *m)
+{
+    static const struct slice parameters[] = {
+        SLICE_INIT("tool_choice"),      SLICE_INIT("thinking"),
+        SLICE_INIT("reasoning"),        SLICE_INIT("reasoning_effort"),
+        SLICE_INIT("response_format"),  SLICE_INIT("text"),
+        SLICE_INIT("output_config"),    SLICE_INIT("speed"),
+        SLICE_INIT("prompt_cache_key"), SLICE_INIT("additionalModelRequestFields")};
+    const struct slice messages = slice_str(members_turns(f->q->dialect));
+    struct body_iter it;
+
+    for (body_iter_init(&it, body); body_next(&it);) {
+        if (slice_eq(it.key, messages)) {
+            m->messages = it.value;
+        } else if (slice_eq(it.key, SLICE("tools"))) {
+            m->tools = it.value;
+        } else if (slice_eq(it.key, SLICE("system")) || slice_eq(it.key, SLICE("instructions"))) {
+            m->system = it.value;
+        } else if (slice_eq(it.key, SLICE("toolConfig"))) {
+            m->tool_config = it.value;
+        } else if (slice_eq(it.key, SLICE("systemInstruction")) ||
+                   slice_eq(it.key, SLICE("system_instruction"))) {
+            m->system_instruction = it.value;
+        } else if (slice_eq(it.key, SLICE("cache_control"))) {
+            m->marks_all = body_is_given(it.value);
+        } else if (slice_is_among(it.key, parameters, ARRAY_LEN(parameters)) &&
+                   body_is_given(it.value)) {
+            buf_add_slice(&f->scratch, it.key);
+            fingerprint_add(f, it.value, 0);
+            m->parameters += turn_mix(f->q->team, fingerprint_end(f));
+        }
+    }
+}
+
+struct turn *fingerprint_make(const struct fingerprint_request *q, struct body body)
+{
+    struct fingerprint f = {.q = q, .has_digests = body_is_bulky(body)};
+    struct fingerprint_members m = {.parameters = 0};
+    struct turn head = {.n_marked = 0}, *t = NULL;
+
+    if (f.has_digests) {
+        body_hash(body, q->key);
+    }
+    f.hash = body_hash_new(q->key);
+    buf_init(&f.scratch, SIZE_MAX / 2);
+    buf_init(&f.out, sizeof head + TURN_BLOCKS_MAX * sizeof *head.blocks);
+    buf_add(&f.out, &head, sizeof head);
+    fingerprint_find(&f, body, &m);
+    fingerprint_add_member(&f, m.tools, SECTION_TOOLS);
+    fingerprint_add_blocks(&f, body_get(m.tool_config, "tools"), SECTION_TOOLS);
+    fingerprint_add_member(&f, m.system, SECTION_SYSTEM);
+    fingerprint_add_blocks(&f, body_get(m.system_instruction, "parts"), SECTION_SYSTEM);
+    fingerprint_add_member(&f, m.messages, SECTION_MESSAGES);
+    if (!f.out.full && f.n[SECTION_MESSAGES] > 0) {
+        size_t bytes;
+        t = (void *)buf_take(&f.out, &bytes);
+        t->n_tools = f.n[SECTION_TOOLS];
+        t->n_system = f.n[SECTION_SYSTEM];
+        t->n_messages = f.n[SECTION_MESSAGES];
+        t->n_marked = m.marks_all ? turn_n_blocks(t) : f.n_marked;
+        t->parameters = m.parameters;
+        fingerprint_edges(&f, t);
+    }
+    buf_deinit(&f.out);
+    buf_deinit(&f.scratch);
+    crypto_bulk_hash_free(f.hash);
+    return t;
+}

@@ -1,0 +1,50 @@
+/* Explains this node's prompt cache misses. It asks the server that has the team's history, adds
+ * the verdict to the request's row, and records writes that were never read.
+ * Thread: raft, unless noted. */
+#ifndef NODE_TELEMETRY_MISSES_MISSES_H_
+#define NODE_TELEMETRY_MISSES_MISSES_H_
+
+#include "node/telemetry/misses/turn.h"
+#include "node/telemetry/store/records.h"
+
+#define MISSES_LEVEL 8
+#define MISSES_CALL  80 /* As consensus_call.what. */
+
+struct consensus;
+struct consensus_called;
+
+struct misses_cfg {
+    struct loop *loop;
+    struct mailbox *mailbox;
+    struct consensus *consensus;
+    struct slice name;       /* This node's. */
+    struct records *records; /* NULL if the node only answers others. */
+};
+
+struct misses;
+struct misses *misses_new(const struct misses_cfg *cfg);
+/* Passes on all rows that wait. Call this when the workers have stopped. */
+void misses_stop(struct misses *m);
+void misses_free(struct misses *m); /* Call this when consensus has stopped. */
+/* Serves another node's call. Returns false if the call is for somebody else. */
+bool misses_on_called(struct misses *m, const struct consensus_called *q);
+struct fingerprint_memo *misses_memo(struct misses *m); /* Thread: any. */
+
+/* What a request has paid for the tokens that it did not read from the cache. */
+struct misses_prices {
+    /* In the order in which they lie in a prompt: long-lived writes, other writes, plain input. */
+    struct misses_price {
+        uint64_t tokens;
+        uint64_t extra_pusd; /* How much more they have cost than reading them. */
+    } of[3];
+    uint64_t write_premium_pusd; /* How much more the writes have cost than plain input. */
+};
+/* Returns the cost of not reading the first @tokens of those. */
+uint64_t misses_loss(const struct misses_prices *p, uint64_t tokens);
+
+/* Takes @turn, and takes @row, which is empty or from records_out_init_long(). The row is stored
+ * once it has its verdict. Thread: any. */
+void misses_ask(struct misses *m, struct turn *turn, const struct misses_prices *prices,
+                struct buf *row);
+
+#endif /* NODE_TELEMETRY_MISSES_MISSES_H_ */

@@ -1,0 +1,1 @@
+export { MissNotice } from './MissNotice';
