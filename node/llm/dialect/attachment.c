@@ -246,7 +246,7 @@ static void attachment_add(struct buf *out, uint32_t c, struct attachment_encodi
 /* --- encodings --- */
 
 /* UTF-16 without a byte order mark shows itself by the zeros in its spaces, digits and Latin
- * letters, which are all on one side. */
+ * letters, which are on one side. */
 static struct attachment_encoding attachment_guess(struct slice s)
 {
     size_t zeros[2] = {0, 0}, valid = 0, stray = 0;
@@ -259,7 +259,7 @@ static struct attachment_encoding attachment_guess(struct slice s)
         valid += at - from > 1;
     }
     for (size_t side = 0; side < 2; side++) {
-        if (zeros[side] > 1 + s.n / 32 && zeros[side] > 4 * zeros[1 - side]) {
+        if (zeros[side] > 1 + s.n / 32 && zeros[side] > 2 * zeros[1 - side]) {
             return (struct attachment_encoding){.unit_bytes = 2, .is_big_endian = side == 0};
         }
     }

@@ -18,7 +18,7 @@ enum password_name {
     NAME_PWD,
     NAME_HEADER,
     NAME_KEY, /* Many keys are no secrets, so the value must look random. */
-    NAME_AUTH /* The value is "user:password" in base64. */
+    NAME_AUTH /* The value is "user:password" in base64, or looks random. */
 };
 
 /* Rules out most names by the last three letters of those below. */
@@ -258,13 +258,16 @@ static bool password_value(struct detector *f, size_t at, enum password_name nam
     if ((name == NAME_AUTH || name == NAME_HEADER) && password_is_basic(value)) {
         return password_match(f, value);
     }
+    if (name == NAME_AUTH) {
+        return password_is_random(value) && password_match(f, value);
+    }
     while (detect_one_of(detect_peek(f, end), ",;.)")) {
         end++;
     }
     literal = quoted && detect_is(f, at, DETECT_ALNUM) && f->text.p[end - 1] != ')' &&
               detect_peek(f, end) == f->text.p[at - 1];
-    return name != NAME_AUTH && password_is_plausible(value, literal) &&
-           (quoted || !password_is_code(value)) && password_match(f, value);
+    return password_is_plausible(value, literal) && (quoted || !password_is_code(value)) &&
+           password_match(f, value);
 }
 
 /* --- URLs --- */
