@@ -259,6 +259,18 @@ const char *dev_config_file(const struct dev *d)
     return d->file;
 }
 
+void dev_allow_folder(const struct dev *d, struct config *c)
+{
+    struct config_texts *paths = &c->confinement.write_paths;
+    const char **all = arena_alloc(&c->arena, (paths->n + 1) * sizeof *all);
+
+    for (size_t i = 0; i < paths->n; i++) {
+        all[i] = paths->v[i];
+    }
+    all[paths->n] = d->dir;
+    *paths = (struct config_texts){all, paths->n + 1};
+}
+
 int dev_check(const struct dev *d, const struct config *c, struct errmsg *err)
 {
     char host[256];

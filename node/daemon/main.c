@@ -635,6 +635,8 @@ static int node_run_dev(struct node *n, const struct node_args *args)
     rv = rv != 0 ? rv : dev_check(dev, &n->cfg, &err);
     if (rv != 0) {
         (void)fprintf(stderr, "quorated: %s\n", err.text);
+    } else {
+        dev_allow_folder(dev, &n->cfg);
     }
     rv = rv != 0 ? 1 : node_run(n, false, dev);
     dev_free(dev);

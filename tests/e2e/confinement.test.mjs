@@ -39,10 +39,10 @@ test('by default', { timeout: 120000 }, async (t) => {
 
   await t.test('every thread has the filter, and the log and doctor say so', async () => {
     for (const thread of fs.readdirSync(`/proc/${daemon}/task`)) {
-      const status = hasEnded(thread) ? null : proc(daemon, `task/${thread}/status`);
+      const status = await fs.promises.readFile(`/proc/${daemon}/task/${thread}/status`, 'utf8').catch(() => null); // It may have ended.
       if (status) assert.match(status, new RegExp(`NoNewPrivs:\\s+1\\nSeccomp:\\s+2\\nSeccomp_filters:\\s+${filtersOf('self') + 1}\\n`));
     }
-    const [{ no_new_privs: noNewPrivs, seccomp, landlock }] = reported(cluster);
+    const [{ no_new_privs: noNewPrivs, seccomp, landlock }] = await cluster.until('it has reported', async () => reported(cluster).length > 0 && reported(cluster));
     assert.deepEqual([noNewPrivs, seccomp, landlock], [true, true, false]);
     assert.match(await doctor(cluster), /\bok\b.*n1 runs with seccomp and without Landlock/);
   });
@@ -105,7 +105,7 @@ test('a missing mechanism is fatal only if it is required, and one setting turns
     cluster.edit(node, (text) => text.replace(/^confinement: .*/m, `confinement: {${settings}}`));
     cluster.run(node);
   };
-  assert.match(cluster.log('n1'), /"warn".*lacks or refuses.*seccomp: /);
+  await cluster.until('it warns', async () => /"warn".*lacks or refuses.*seccomp: /.test(cluster.log('n1')));
   assert.match(await doctor(cluster), /warning.*n1 runs without seccomp/);
   await cluster.kill(node);
   for (const [settings, why] of [['required: true', /confinement.required is set, but this system lacks or refuses seccomp/],
@@ -137,9 +137,10 @@ test('under Landlock, secrets rotate, and backups go only where they may', { tim
   const w = await world(t, { p: { dialect: 'anthropic', base_url: mock.url.replace('127.0.0.1', 'localhost'), api_key: { file: 'key' } } },
     { more: `secrets: {dir: ${at('secrets')}}\nconfinement: {landlock: true, write_paths: [${at('listed')}]}\nlog: {level: info}` });
   const { cluster } = w, [node] = cluster.nodes;
-  if (!reported(cluster)[0].landlock) return t.skip('this kernel has no Landlock');
+  if (!(await cluster.until('it has reported', async () => reported(cluster)[0])).landlock) return t.skip('this kernel has no Landlock');
   const uses = (key) => cluster.until(`the key is ${key}`, async () => (await ask(w, 'Hello')).status === 200 && mock.asked.at(-1).headers['x-api-key'] === key);
 
+  await cluster.apply({ kind: 'limit', name: 'a', spec: { match: { team: 'a' }, requests_per_day: 100000 } }); // Its usage is kept in /dev/shm.
   await uses('first');
   publish('second');
   await uses('second');
@@ -156,5 +157,5 @@ test('under Landlock, secrets rotate, and backups go only where they may', { tim
   assert.deepEqual(fs.readdirSync(at('unlisted')), []);
   assert.match(await doctor(cluster), /n1 runs with seccomp and with Landlock/);
   assert.equal((await cluster.kill(node, 'SIGTERM')).code, 0);
-  return assert.equal(cluster.log('n1').split('\n').filter((l) => /Permission denied|not writable/.test(l) && !l.includes('unlisted')).join('\n'), '');
+  return assert.equal(cluster.log('n1').split('\n').filter((l) => /Permission denied|not writable|a crash would lose/.test(l) && !l.includes('unlisted')).join('\n'), '');
 });

@@ -48,7 +48,7 @@ async function chat(n, key) {
 }
 
 test.before(async () => {
-  c = await Cluster.start();
+  c = await Cluster.start({ more: 'confinement: {landlock: true}' }); // The procedures must work under the strictest setting.
   [n1, n2, n3] = c.nodes;
   gateway = await c.addGateway('g1');
   await c.ready();
