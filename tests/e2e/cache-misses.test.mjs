@@ -82,11 +82,14 @@ describe('prompt cache misses', { skip: listsMissing }, () => {
     await awaitKey(cluster, green);
     const [shared, lonely] = [start({ secret: green }), start({ secret: green })];
     for (const c of [shared, { ...shared, messages: ['Another question?'] }]) await send(cluster, green, c);
+    await ask(start({ headers: { 'x-quorate-user': 'ada' } }));
+    assert.equal((await cluster.ctl('erase', 'user', 'ada', '--team', 'red', '--yes')).code, 0);
     const [request] = await ask(lonely), written = simulator.log.at(-1).usage.cacheWrite;
     const event = await cluster.until('the write is reported', async () => (
       await cluster.admin('POST', 'query', { from: 'records', filter: `cache_miss=never_read parent=${request.id}` })).items[0]);
     assert.deepEqual([Number(event.cache_loss_usd), event.team, event.model], [usd(written, 375 - 300), 'green', CLAUDE]);
     assert.equal((await cluster.admin('POST', 'query', { from: 'requests', filter: 'team=green type=generation', total: true })).total, 3);
+    assert.deepEqual((await cluster.admin('POST', 'query', { from: 'records', filter: 'user=ada' })).items, [], 'an erased user stays erased');
 
     simulator.caches.now += 6 * 60_000;
     assert.deepEqual(causes(await ask(goOn(lonely))), ['expired: idle for under an hour']);

@@ -84,7 +84,8 @@ static void watch_job_start(struct miss_watch *w, struct req *r, struct body bod
 static uint64_t watch_rules(const struct miss_watch *w, const struct req *r)
 {
     struct guard_rules *guards[WATCH_GUARDS_MAX];
-    uint64_t hash = r->log.prompt.n > 0 ? miss_watch_hash(w, r->log.prompt, r->log.prompt_version) : 0;
+    uint64_t hash =
+        r->log.prompt.n > 0 ? miss_watch_hash(w, r->log.prompt, r->log.prompt_version) : 0;
     size_t n = 0;
 
     if (view_has_guards(r->view) && view_guards_find(r->view, r->caller.key, &r->caller.attribution,

@@ -98,7 +98,7 @@ static bool fingerprint_is_mark(const struct body_iter *it)
 }
 
 /* Appends @v without marks to the scratch buffer. The separators are bytes that UTF-8 does not use.
- * Strings keep their escapes: a client does not change those, and decoding would triple the cost. */
+ * Strings keep their escapes: a client does not change those, and decoding is slow. */
 static void fingerprint_add(struct fingerprint *f, struct body v, unsigned depth)
 {
     struct body_iter it;

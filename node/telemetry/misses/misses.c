@@ -9,6 +9,7 @@
 #include "base/plant.h"
 #include "node/telemetry/misses/fingerprint.h"
 #include "node/telemetry/misses/judge.h"
+#include "node/telemetry/store/erasures.h"
 #include "raft/cluster/consensus.h"
 #include "raft/state/fsm.h"
 
@@ -131,6 +132,7 @@ static void misses_write_event(const struct misses_question *of, const struct ro
         .trace = r->trace.n > 0 ? r->trace : r->id,
         .parent = r->id,
         .at_us = r->at_us,
+        .seen_us = r->seen_us,
         .node = r->node,
         .team = r->team,
         .key = r->key,
@@ -187,7 +189,9 @@ static void misses_record_unread(struct misses *m, const struct misses_question 
     struct row event;
     struct buf out;
 
-    if (!misses_read_row(&q->row, 0, &event)) {
+    /* Its user may have been erased meanwhile, and an erasure covers only what arrived before. */
+    if (!misses_read_row(&q->row, 0, &event) ||
+        erasures_cover(records_erasures(m->cfg.records), &event)) {
         return;
     }
     event.seen_us = (uint64_t)loop_cluster_ms(m->cfg.loop) * 1000;

@@ -13,7 +13,7 @@
 #define TURN_NEEDS_MARKS 1u /* The provider caches only what a request marks. */
 #define TURN_KNOWN_CACHE \
     2u                   /* The model is known to have a cache, from its profile or its prices. */
-#define TURN_DIVERTED 4u /* A target had failed or was unhealthy. */
+#define TURN_DIVERTED 4u /* A target had failed, or was unhealthy or overloaded. */
 #define TURN_EDITED   8u /* The gateway edited the body before it was hashed. */
 
 /* The order is part of the wire format. */

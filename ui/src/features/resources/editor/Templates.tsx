@@ -24,8 +24,10 @@ const TEMPLATES: Record<string, (Draft & { title: string })[]> = {
     { title: 'Contains the expected output', name: 'contains-expected', spec: { type: 'contains' } },
   ],
   guardrail: [
-    { title: 'Redact personal data', name: 'redact-pii', spec: { checks: [{ type: 'pii', action: 'redact' }] } },
-    { title: 'Block secrets', name: 'block-secrets', spec: { checks: [{ type: 'secrets', action: 'block' }] } },
+    { title: 'Redact personal data', name: 'redact-pii',
+      spec: { checks: [{ type: 'pii', action: 'redact' }], uninspectable_files: 'block' } },
+    { title: 'Block secrets', name: 'block-secrets',
+      spec: { checks: [{ type: 'secrets', action: 'block' }], uninspectable_files: 'block' } },
   ],
 };
 
