@@ -55,7 +55,7 @@ test("OpenAI and Google clients can use each other's embedding models", { timeou
   assert.deepEqual(p.asked.at(-1).body.requests[1], { model: 'models/gemini-embedding-001', content: { parts: [{ text: 'b' }] }, outputDimensionality: 3 });
   near((await openai.embeddings.create({ model: 'g/gemini-embedding-001', input: 'a', encoding_format: 'float' })).data[0].embedding);
   await assert.rejects(openai.embeddings.create({ model: 'g/gemini-embedding-001', input: [1, 2] }), (e) => e.status === 400 && e.param === 'input' && /strings, not token arrays/.test(e.message));
-  await assert.rejects(openai.embeddings.create({ model: 'a/claude', input: 'a' }), /dialect openai or gemini/);
+  await assert.rejects(openai.embeddings.create({ model: 'a/claude', input: 'a' }), /dialect openai, gemini or bedrock/);
 
   const both = (await google.models.embedContent({ model: 'o/text-embedding-3-small', contents: ['a', 'b'], config: { outputDimensionality: 3 } })).embeddings;
   assert.equal(both.length, 2);

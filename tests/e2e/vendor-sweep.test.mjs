@@ -20,7 +20,7 @@ const TEXT_MODES = ['chat', 'responses', 'completion'];
 
 // Why a current model of those vendors may be refused, as patterns of "VENDOR/MODEL: ERROR". They count against the 95 %.
 const EXCUSES = [
-  /requires a provider with the dialect|Only the rawPredict method/, // The gateway lacks the vendor's API for it, with or without a budget.
+  /^(?!bedrock\/.*(titan-embed|cohere\.embed)).*(requires a provider with the dialect|only the embedding formats)|Only the rawPredict method/, // The gateway lacks the vendor's API for it, with or without a budget.
   /hosted_tool_allowance/, // It does work that no request can limit.
   /^(bedrock\/.*pegasus|gemini\/lyria|vertex\/medlm|fireworks\/.*(flux|diffusion|playground|SSD)).*no price/, // It is billed by a unit that responses do not report.
 ];
@@ -82,7 +82,7 @@ describe('every priced model under a hard budget of 1,000 USD', { skip: listsMis
 
   async function ask(model, key, session, options) {
     const { limit, stream } = options;
-    const mode = isGeminiMedia(model) ? 'geminiMedia' : model.mode;
+    const mode = isGeminiMedia(model) && (limit || model.mode === 'audio_speech') ? 'geminiMedia' : model.mode;
     const [path, body] = REQUESTS[mode]({ model: `${providerName(model)}/${model.name}`, ...options, modality: model.mode === 'audio_speech' ? 'AUDIO' : 'IMAGE' });
     const headers = { authorization: `Bearer ${key}`, 'x-quorate-session': session, ...(stream && { 'x-quorate-include-cost': '1' }),
       ...(Buffer.isBuffer(body) && { 'content-type': 'multipart/form-data; boundary=b' }) };

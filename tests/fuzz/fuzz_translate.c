@@ -16,6 +16,8 @@
 #include "node/llm/translate/fit/cache.h"
 #include "node/llm/translate/fit/native.h"
 #include "node/llm/translate/fit/rejects.h"
+#include "node/llm/translate/images.h"
+#include "node/llm/translate/interactions/interactions.h"
 #include "node/llm/translate/response.h"
 #include "node/llm/translate/strip.h"
 
@@ -164,11 +166,63 @@ static void fuzz_base64(struct slice body)
 }
 
 /* Reads @body as an embeddings request, and then as the response to a valid one. */
+static void fuzz_interactions(struct slice body)
+{
+    struct interactions_stream stream = {0};
+    struct interactions_request read;
+    yyjson_doc *doc = NULL;
+    struct arena a;
+    struct jsonw w;
+    struct buf out;
+
+    arena_init(&a, NULL);
+    buf_init(&out, 64u << 20);
+    ASSERT(interactions_read(&a, body, &out, &read) == 0 ? body_is_valid(buf_slice(&out))
+                                                         : read.error.text[0] != 0);
+    if (json_parse_raw_numbers(body, &doc, NULL) == 0) {
+        yyjson_val *root = yyjson_doc_get_root(doc);
+        buf_clear(&out);
+        jsonw_init(&w, &out);
+        jsonw_obj(&w);
+        interactions_write_summary(&w, root);
+        interactions_write_steps(&w, yyjson_obj_get(root, "output"));
+        jsonw_obj_end(&w);
+        interactions_write_event(&stream, root, &out);
+    }
+    yyjson_doc_free(doc);
+    buf_deinit(&out);
+    arena_deinit(&a);
+}
+
+static void fuzz_images(struct slice body)
+{
+    struct images_request q = {
+        .body = body, .boundary = slice_starts(body, SLICE("--b")) ? SLICE("b") : SLICE("")};
+    const struct chat_usage usage = {.known = true};
+    struct translate_error err = {0};
+    yyjson_doc *doc = NULL;
+    struct arena a;
+    struct buf out;
+
+    arena_init(&a, NULL);
+    buf_init(&out, 64u << 20);
+    ASSERT(images_translate_request(&a, &q, &out, &err) == 0 ? body_is_valid(buf_slice(&out))
+                                                             : err.text.text[0] != 0);
+    if (json_parse_raw_numbers(body, &doc, NULL) == 0) {
+        (void)images_translate_response(yyjson_doc_get_root(doc), &usage, 1, &out, &err.text);
+    }
+    yyjson_doc_free(doc);
+    buf_deinit(&out);
+    arena_deinit(&a);
+}
+
 static void fuzz_embed(enum dialect client, enum dialect provider, struct slice body)
 {
+    static const char *const models[] = {"cohere.embed-v4:0", "amazon.titan-embed-text-v2:0",
+                                         "gemini-embedding-2"};
+    const size_t n_models = provider == DIALECT_BEDROCK ? 2 : 3;
     const struct translate_target to = {.dialect = provider,
-                                        .model = body.n % 4 < 2 ? SLICE("m")
-                                                                : SLICE("gemini-embedding-2"),
+                                        .model = slice_str(models[body.n / 2 % n_models]),
                                         .vertex = body.n % 2 == 0};
     const struct chat_usage usage = {.known = true};
     struct slice good = client == DIALECT_OPENAI
@@ -330,6 +384,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     fuzz_base64(body);
     fuzz_embed(DIALECT_OPENAI, DIALECT_GEMINI, body);
     fuzz_embed(DIALECT_GEMINI, DIALECT_OPENAI, body);
+    fuzz_embed(DIALECT_OPENAI, DIALECT_BEDROCK, body);
+    fuzz_embed(DIALECT_GEMINI, DIALECT_BEDROCK, body);
+    fuzz_interactions(body);
+    fuzz_images(body);
     for (int pair = 0; pair < DIALECT_BEDROCK * DIALECT_N_; pair++) {
         enum dialect from = (enum dialect)(pair / DIALECT_N_),
                      to = (enum dialect)(pair % DIALECT_N_);

@@ -160,8 +160,8 @@ static enum step_result gemini_embed_prepare(struct attempt *a)
         return STEP_NEXT;
     }
     attempt_error(a, 400, "unsupported_parameter",
-                  "%s requires a provider with the dialect gemini or openai, but %.*s "
-                  "has a different dialect.",
+                  "%s requires a provider with the dialect gemini, openai or bedrock, but "
+                  "%.*s has a different dialect.",
                   a->call->operation, SLICE_FMT(a->candidate.provider->name));
     a->call->last_error.try_next = true;
     return STEP_REFUSED;
@@ -195,7 +195,7 @@ static bool gemini_write_body(struct attempt *a, struct chunkq *out)
     char *text;
 
     if (a->dialect != DIALECT_GEMINI) {
-        return false; /* The body has been translated. */
+        return llm_embeddings_write_body(a, out); /* The body has been translated. */
     }
     name = arena_join(&a->arena, SLICE("models/"), a->candidate.model);
     (void)json_parse_loose_raw(body_edit_begin(&e, attempt_body(a), BODY_STRUCTURE), &doc);
@@ -229,7 +229,8 @@ static const struct call_api embed_api = {
     .prepare = gemini_embed_prepare};
 static const struct call_api embed_batch_api = {
     GEMINI_JSON_API("batchEmbedContents"), .output = CALL_OUTPUT_EMBEDDINGS,
-    .billing = BILLING_ESTIMATE, .prepare = gemini_embed_prepare};
+    .billing = BILLING_ESTIMATE, .prepare = gemini_embed_prepare,
+    .next_page = llm_embeddings_next_page};
 
 const struct handler gemini_count_handler = CALL_HANDLER(DIALECT_GEMINI, &count_api);
 const struct handler gemini_embed_handler = CALL_HANDLER(DIALECT_GEMINI, &embed_api);

@@ -4,6 +4,7 @@
 #include "base/jsonw.h"
 #include "node/endpoints/jobs/tracker.h"
 #include "node/endpoints/llm/media_bill.h"
+#include "node/endpoints/llm/media_gemini.h"
 #include "node/pipeline/request/pure_job.h"
 #include "node/policy/guardrails/doc.h"
 
@@ -261,6 +262,10 @@ bool media_write_body(struct attempt *a, struct chunkq *out)
     struct chunkq rest;
     char first = 0;
 
+    if (media_gemini_serves(a)) {
+        chunkq_share(out, &a->translation.own_body);
+        return true;
+    }
     chunkq_init(&rest);
     chunkq_share(&rest, &a->req->body.data);
     if (p->insert) {
@@ -446,6 +451,21 @@ static enum step_result media_prepare_billed(struct attempt *a)
     return next;
 }
 
+/* An earlier attempt may have gone to the other kind of provider. */
+static enum step_result media_prepare_image(struct attempt *a)
+{
+    const struct media_call *p = a->call->api_state;
+
+    a->call->operation = a->api->operation;
+    a->call->forwards_type = p->is_form;
+    return media_gemini_serves(a) ? media_gemini_prepare(a) : media_prepare_billed(a);
+}
+
+static bool media_bound_image(struct attempt *a)
+{
+    return media_gemini_serves(a) ? media_gemini_bound(a) : media_bill_bound(a);
+}
+
 #define MEDIA_API(path, parse_, check_)                                                        \
     .input = CALL_INPUT_PASSTHROUGH, .output = CALL_OUTPUT_OTHER, .billing = BILLING_ESTIMATE, \
     .operation = (path), .parse = (parse_), .check_guardrail = (check_),                       \
@@ -455,11 +475,13 @@ static enum step_result media_prepare_billed(struct attempt *a)
     const struct handler name##_handler = CALL_HANDLER(DIALECT_OPENAI, &name##_api)
 #define MEDIA_BILLED(...) \
     MEDIA_HANDLER(__VA_ARGS__, .prepare = media_prepare_billed, .bound = media_bill_bound)
+#define MEDIA_IMAGES(...) \
+    MEDIA_HANDLER(__VA_ARGS__, .prepare = media_prepare_image, .bound = media_bound_image)
 #define MEDIA_SCORING(...) \
     MEDIA_HANDLER(__VA_ARGS__, media_check_input, .prepare = passthrough_prepare)
 
-MEDIA_BILLED(image_generations, "images/generations", media_parse_image, media_check_both);
-MEDIA_BILLED(image_edits, "images/edits", media_parse_image_edit, media_check_both);
+MEDIA_IMAGES(image_generations, "images/generations", media_parse_image, media_check_both);
+MEDIA_IMAGES(image_edits, "images/edits", media_parse_image_edit, media_check_both);
 MEDIA_BILLED(image_variations, "images/variations", media_parse_image, media_check_both);
 MEDIA_BILLED(speech, "audio/speech", media_parse_speech, media_check_both);
 MEDIA_BILLED(transcriptions, "audio/transcriptions", media_parse_transcription, media_check_input);

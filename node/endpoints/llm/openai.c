@@ -63,8 +63,8 @@ static enum step_result embeddings_prepare(struct attempt *a)
         return STEP_NEXT;
     }
     attempt_error(a, 400, "unsupported_parameter",
-                  "/v1/embeddings requires a provider with the dialect openai or "
-                  "gemini, but %.*s has a different dialect.",
+                  "/v1/embeddings requires a provider with the dialect openai, gemini "
+                  "or bedrock, but %.*s has a different dialect.",
                   SLICE_FMT(a->candidate.provider->name));
     a->call->last_error.try_next = true;
     return STEP_REFUSED;

@@ -130,6 +130,8 @@ static enum skim_place skim_root_member(struct slice key)
         return slice_eq(key, SLICE("promptFeedback")) ? SKIM_FEEDBACK : SKIM_OTHER;
     case 15:
         return slice_eq(key, SLICE("sequence_number")) ? SKIM_VARIES : SKIM_OTHER;
+    case 19:
+        return slice_eq(key, SLICE("inputTextTokenCount")) ? SKIM_COUNT : SKIM_OTHER;
     default:
         return SKIM_OTHER;
     }

@@ -35,9 +35,9 @@ struct skim {
     uint64_t output_bytes;    /* Of strings that the model has made: at least as many as tokens. */
     size_t text_at, text_end; /* Where the first of them that says something stands, */
     unsigned n_texts;         /* and how many do. */
-    uint64_t counted;         /* The sum of the token counts of Vertex AI's embeddings. */
-    bool has_choices;         /* OpenAI: `choices` is there, if only an empty array. */
-    bool is_text;             /* Anthropic: the `type` of its content block is "text". */
+    uint64_t counted; /* The sum of the token counts of Vertex AI's or Titan's embeddings. */
+    bool has_choices; /* OpenAI: `choices` is there, if only an empty array. */
+    bool is_text;     /* Anthropic: the `type` of its content block is "text". */
     unsigned n_choices;
     uint64_t choices, finished; /* A bit for each index (modulo 64). */
     bool has_tools;             /* Something in it was passed to @hosted. */

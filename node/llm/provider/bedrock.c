@@ -104,6 +104,7 @@ const struct provider provider_bedrock = {
     .dialect = DIALECT_BEDROCK,
     .target = provider_bedrock_target,
     .count_path = "count-tokens",
+    .embed_path = "invoke",
     .max_output_field = "maxTokens",
     .headers = provider_bedrock_headers,
 };

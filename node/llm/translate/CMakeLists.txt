@@ -1,5 +1,5 @@
 q_library(node_translate
-  SOURCES count.c embed.c embed_base64.c response.c spliced.c strip.c translate.c
+  SOURCES count.c embed.c embed_base64.c images.c response.c spliced.c strip.c translate.c
           core/assembler.c core/billing.c core/citation.c core/conv.c core/conv_write.c core/emit.c core/logprobs.c core/reasoning.c core/tools.c
           core/deferred.c core/report.c core/settings.c core/splice.c core/take.c
           fit/billing.c fit/cache_history.c fit/cache_native.c fit/cache_shape.c

@@ -200,6 +200,15 @@ void cost_on_head(struct attempt *a)
         usage_read_tier(answer_amend_usage(a->relay.parser),
                         headers_get(&a->upstream.headers, "x-amzn-bedrock-service-tier"));
     }
+    /* Cohere's embeddings report their usage nowhere else. */
+    if (a->dialect == DIALECT_BEDROCK && a->api->output == CALL_OUTPUT_EMBEDDINGS &&
+        a->upstream.verdict == PROVIDER_OK) {
+        uint64_t tokens[BUCKET_N_] = {0};
+        if (scan_u64(headers_get(&a->upstream.headers, "x-amzn-bedrock-input-token-count"),
+                     UINT32_MAX, &tokens[BUCKET_INPUT]) == 0) {
+            usage_supply(answer_amend_usage(a->relay.parser), tokens);
+        }
+    }
 }
 
 void attempt_cost_observe(struct attempt *a)

@@ -23,6 +23,7 @@ const REASONING_TOKENS_PER_SECOND = 200;
 
 // The end of a path, with the model if the path names it, and its API.
 const ROUTES = [
+  [/\/model\/(?<model>.*embed.*)\/invoke$/, 'invokeEmbed'],
   [/\/chat\/completions$/, 'chat'], [/\/completions$/, 'completions'], [/\/responses(\/input_tokens)?$/, 'responses'], [/\/v2\/chat$/, 'cohere'],
   [/\/v1\/messages(\/count_tokens)?$|\/count-tokens:rawPredict$/, 'messages'], [/\/models\/(?<model>.+):(streamR|r)awPredict$/, 'messages'],
   [/\/model\/(?<model>.+)\/invoke(-with-response-stream)?$/, 'messages'], [/\/model\/(?<model>.+)\/(converse(-stream)?|count-tokens)$/, 'converse'],
@@ -137,6 +138,7 @@ async function deliver(res, api, turn, request, { pauseMs, drop }) {
   if (pauseMs) await sleep(pauseMs);
   if (drop) res.destroy();
   if (res.destroyed) return false;
+  for (const header of Object.entries(api.headers?.(turn) ?? {})) res.setHeader(...header);
   send(res, 200, api.whole(turn, request));
   return true;
 }

@@ -1,6 +1,7 @@
 // The APIs that do not generate text. Each has use(body, request), which returns what the request is billed for.
 import { listed } from '../bill.mjs';
 import { countPrompt, textTokens, wavSeconds } from '../prompt.mjs';
+import { Refusal } from '../rules.mjs';
 import { gemini } from './gemini.mjs';
 import { data, openaiError, PIXEL } from './wire.mjs';
 
@@ -24,6 +25,33 @@ export const embedContent = task((body, { model }) => ({ input: tokensOf((body.r
   ...(body.requests ? { embeddings: body.requests.map(() => ({ values: VECTOR })) } : { embedding: { values: VECTOR } }),
   usageMetadata: { promptTokenCount: turn.usage.input },
 }), { error: gemini.error, keyHeader: gemini.keyHeader });
+
+// Bedrock's InvokeModel. Each model rejects members that it does not know.
+const TITAN_MEMBERS = [[/image/, ['inputText', 'embeddingConfig']], [/v2/, ['inputText', 'dimensions', 'normalize']], [/./, ['inputText']]];
+const COHERE_TYPES = ['search_document', 'search_query', 'classification', 'clustering'];
+
+function invokedTexts(body, { name }) {
+  const need = (ok, why) => { if (!ok) throw new Refusal(400, `Malformed input request: ${why}.`); };
+  const only = (keys) => need(Object.keys(body).every((key) => keys.includes(key)), 'extraneous key');
+  if (/titan/.test(name)) {
+    only(TITAN_MEMBERS.find(([model]) => model.test(name))[1]);
+    need(typeof body.inputText === 'string' && body.inputText !== '', 'inputText must be a string');
+    need([undefined, 256, 512, 1024].includes(body.dimensions), 'dimensions');
+    return [body.inputText];
+  }
+  const isV4 = /v4/.test(name);
+  need(/cohere/.test(name), 'this model has another format');
+  only(['texts', 'input_type', 'truncate', 'embedding_types', ...(isV4 ? ['output_dimension'] : [])]);
+  need(COHERE_TYPES.includes(body.input_type), 'input_type');
+  need(body.texts?.length <= 96 && body.texts.every((text) => typeof text === 'string' && (isV4 || text.length <= 2048)), 'texts');
+  return body.texts;
+}
+
+export const invokeEmbed = task((body, { model }) => ({ input: tokensOf(invokedTexts(body, model), model) }), (turn, { body }) => {
+  if (!body.texts) return { embedding: VECTOR, inputTextTokenCount: turn.usage.input };
+  const vectors = body.texts.map(() => VECTOR), types = body.embedding_types;
+  return { id: `e${turn.id}`, texts: body.texts, response_type: types ? 'embeddings_by_type' : 'embeddings_floats', embeddings: types ? { [types[0]]: vectors } : vectors };
+}, { error: (status, message) => ({ message }), headers: (turn) => ({ 'x-amzn-bedrock-input-token-count': turn.usage.input }) });
 
 // One search unit covers 100 documents.
 export const rerank = task(
