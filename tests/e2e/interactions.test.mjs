@@ -69,12 +69,13 @@ test('the Interactions API', { timeout: 300000 }, async (t) => {
         const second = await create({ ...settings, ...(store ? { previous_interaction_id: first.id, input: [result] } : { input: [say('Rain?'), ...first.steps, result] }) }, 'a', 1);
         assert.deepEqual([second.status, textOf(second.steps)], ['completed', 'It is dry.']);
         assert.equal(last().prompt.signed > 0, SIGNING.includes(model), JSON.stringify(last().body));
+        assert.ok(!last().body.store, 'only the gateway stores the conversation');
         assert.ok(second.usage.total_input_tokens > 0);
       }
     });
   }
 
-  await t.test("Google's Python SDK does the same", { skip: !python('clients') && 'run the step pip-clients' }, async () => {
+  await t.test("Google's Python SDK does the same", { skip: !process.env.WITH_PYTHON && 'it runs in the step google-sdks' }, async () => {
     vendors.play = forecast;
     const { stdout } = await promisify(execFile)(python('clients'), [`${import.meta.dirname}/lib/interactions.py`, url, secret, ...MODELS]);
     assert.deepEqual(JSON.parse(stdout), Object.fromEntries(MODELS.map((model) => [model, Array(4).fill('It is dry.')])));

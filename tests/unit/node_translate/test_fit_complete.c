@@ -85,6 +85,9 @@ static yyjson_val *list, *object, *place;
     X(output_format, 0, c->output_format = CONV_OUTPUT_JSON)                                     \
     X(response_schema, c->output_format = CONV_OUTPUT_JSON, (SCHEMA))                            \
     X(schema_description, (SCHEMA), c->schema_description = S("A place."))                       \
+    X(modalities, c->modalities_field = "modalities", c->modalities = CONV_MODALITIES_BOTH)      \
+    X(aspect_ratio, 0, c->aspect_ratio = S("16:9"))                                              \
+    X(image_size, 0, c->image_size = S("2K"))                                                    \
     X(user, 0, c->user = S("u1"))                                                                \
     X(safety_settings, 0, c->safety_settings = list)                                             \
     X(guardrail_config, 0, c->guardrail_config = place)                                          \
@@ -107,7 +110,7 @@ static const char *const others[] = {
     /* Gemini and Claude always enforce a schema; test_fit.c has the other providers. */
     " schema_strict ",
     /* They say how to read other members; prompt-caching.test.mjs checks the bill. */
-    " billing tier_field breakpoints cache_mode ",
+    " modalities_field billing tier_field breakpoints cache_mode ",
     /* Signed reasoning has tests of its own. */
     " signature vendor redacted issuer phase "};
 
