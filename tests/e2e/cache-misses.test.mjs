@@ -83,7 +83,7 @@ describe('prompt cache misses', { skip: listsMissing }, () => {
     const [shared, lonely] = [start({ secret: green }), start({ secret: green })];
     for (const c of [shared, { ...shared, messages: ['Another question?'] }]) await send(cluster, green, c);
     await ask(start({ headers: { 'x-quorate-user': 'ada' } }));
-    assert.equal((await cluster.ctl('erase', 'user', 'ada', '--team', 'red', '--yes')).code, 0);
+    assert.equal((await cluster.ctl('erase', 'user', 'ada', '--team', 'red')).code, 0);
     const [request] = await ask(lonely), written = simulator.log.at(-1).usage.cacheWrite;
     const event = await cluster.until('the write is reported', async () => (
       await cluster.admin('POST', 'query', { from: 'records', filter: `cache_miss=never_read parent=${request.id}` })).items[0]);

@@ -91,7 +91,7 @@ static bool cache_facts_is_diverted(const struct attempt *a)
 {
     const struct route_plan *p = &a->call->plan;
     bool is = a->call->candidate_index > 0 || p->n < p->n_all ||
-              (p->affinity.placement != 0 && !p->affinity.is_new && !a->candidate.is_home);
+              (p->affinity.placement != 0 && p->affinity.is_warm && !a->candidate.is_home);
 
     for (size_t i = 0; i < p->n && !is; i++) {
         is = p->candidates[i].way != HEALTH_FINE;
