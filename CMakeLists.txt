@@ -11,6 +11,12 @@ option(Q_STRICT "a target that links to a missing one is an error" OFF)
 set(Q_FUZZ_RUNS 20000 CACHE STRING "inputs per fuzzer when ctest runs the fuzz preset")
 option(BUILD_TESTING "build the tests" ON)
 option(Q_BENCH "build what script/bench measures with" OFF)
+if(CMAKE_SYSTEM_NAME STREQUAL "Linux")
+    option(Q_CLIENT_ONLY "build only quoratectl" OFF)
+else()
+    set(Q_CLIENT_ONLY ON) # quorated needs Linux.
+endif()
+set(Q_PORTABLE "" CACHE PATH "link statically, with the libraries in this folder; set by script/portable")
 
 set(CMAKE_C_STANDARD 11)
 set(CMAKE_C_STANDARD_REQUIRED ON)
@@ -22,6 +28,12 @@ check_pie_supported(LANGUAGES C)
 
 include(cmake/Libraries.cmake)
 include(cmake/Quorate.cmake)
+if(Q_PORTABLE)
+    include(cmake/Portable.cmake)
+elseif(Q_CLIENT_ONLY)
+    include(cmake/ClientOnly.cmake)
+    return()
+endif()
 
 # Our folders, from the bottom up (tests/tidy/layers.txt), programs last.
 set(Q_FOLDERS

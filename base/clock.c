@@ -8,6 +8,10 @@
 #include "base/plant.h"
 #include "base/slice.h"
 
+#ifndef CLOCK_BOOTTIME
+#define CLOCK_BOOTTIME CLOCK_MONOTONIC /* On macOS this one includes sleep. */
+#endif
+
 static uint64_t clock_system_mono_us(struct clock *c)
 {
     struct timespec t;

@@ -1,7 +1,6 @@
 /* Hashes, MACs and sealing by OpenSSL's EVP. */
 #include "base/crypto.h"
 
-#include <errno.h>
 #include <openssl/core_names.h>
 #include <openssl/crypto.h>
 #include <openssl/err.h>
@@ -13,6 +12,7 @@
 #include <stdatomic.h>
 #include <string.h>
 #include <sys/random.h>
+#include <unistd.h>
 
 #include "base/check.h"
 #include "base/chunkq.h"
@@ -61,13 +61,11 @@ void crypto_random(void *out, size_t n)
     char *p = out;
 
     while (n > 0) {
-        ssize_t got = getrandom(p, n, 0);
-        if (got < 0 && errno == EINTR) {
-            continue;
-        }
-        ASSERT(got > 0);
-        p += got;
-        n -= (size_t)got;
+        const size_t part = n < 256 ? n : 256; /* The most that one call gives. */
+        const int rv = getentropy(p, part);
+        ASSERT(rv == 0);
+        p += part;
+        n -= part;
     }
 }
 

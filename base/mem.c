@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/os/os.h"
 #include "base/pool.h"
 #include "base/reclaim/reclaim.h"
 
@@ -67,7 +68,7 @@ void mem_free(void *p)
 void mem_wipe(void *p, size_t n)
 {
     if (n > 0) {
-        explicit_bzero(p, n);
+        os_wipe(p, n);
     }
 }
 

@@ -1,5 +1,6 @@
 #include "base/prompt.h"
 
+#ifdef __linux__
 #include <sched.h>
 #include <stdint.h>
 #include <sys/syscall.h>
@@ -28,3 +29,4 @@ void prompt_thread(void)
     a.runtime_ns = PROMPT_SLICE_NS;
     (void)syscall(SYS_sched_setattr, 0, &a, 0);
 }
+#endif

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/chunkq.h"
 #include "base/mem.h"
+#include "base/os/os.h"
 
 struct thread_job {
     char name[16];
@@ -19,7 +20,7 @@ static void *thread_main(void *arg)
     const struct thread_job job = *(struct thread_job *)arg;
 
     mem_free(arg);
-    (void)pthread_setname_np(pthread_self(), job.name);
+    os_name_thread(job.name);
     job.run(job.arg);
     block_pool_release();
     return NULL;
@@ -77,9 +78,17 @@ bool thread_cond_wait_ms(pthread_cond_t *cond, pthread_mutex_t *mutex, unsigned 
 {
     struct timespec until;
 
+#ifdef __GLIBC__
     (void)clock_gettime(CLOCK_MONOTONIC, &until);
+#else
+    (void)clock_gettime(CLOCK_REALTIME, &until);
+#endif
     until.tv_nsec += (long)(ms % 1000) * 1000000;
     until.tv_sec += ms / 1000 + until.tv_nsec / 1000000000;
     until.tv_nsec %= 1000000000;
+#ifdef __GLIBC__
     return pthread_cond_clockwait(cond, mutex, CLOCK_MONOTONIC, &until) == 0;
+#else
+    return pthread_cond_timedwait(cond, mutex, &until) == 0;
+#endif
 }

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bundled/bundled.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/fileread.h"
@@ -352,9 +353,34 @@ int tz_parse(struct slice file, struct arena *arena, struct tz *ret, struct errm
     return 0;
 }
 
+/* Ignores case, and takes ' ' for '_'. */
+static bool tz_name_matches(struct slice typed, struct slice name)
+{
+    size_t same = 0;
+
+    while (name.n == typed.n && same < name.n &&
+           (tolower((unsigned char)typed.p[same]) == tolower((unsigned char)name.p[same]) ||
+            (typed.p[same] == ' ' && name.p[same] == '_'))) {
+        same++;
+    }
+    return typed.n > 0 && same == typed.n;
+}
+
+/* NULL if there is none, or if $TZDIR says where the zones are. */
+static const struct bundled_zone *tz_bundled(struct slice typed)
+{
+    for (const struct bundled_zone *z = bundled_zones; z->name != NULL; z++) {
+        if (tz_name_matches(typed, slice_str(z->name))) {
+            return getenv("TZDIR") == NULL ? z : NULL;
+        }
+    }
+    return NULL;
+}
+
 int tz_load(struct slice name, struct arena *arena, struct tz *ret, struct errmsg *err)
 {
     const char *dir = getenv("TZDIR");
+    const struct bundled_zone *bundled = tz_bundled(name);
     char path[512];
     struct buf bytes;
     int rv;
@@ -372,6 +398,8 @@ int tz_load(struct slice name, struct arena *arena, struct tz *ret, struct errms
     buf_init(&bytes, TZ_FILE_BYTES_MAX);
     if (fileread_get(FILEREAD_STATIC, path, &bytes) == 0) {
         rv = tz_parse(buf_slice(&bytes), arena, ret, err);
+    } else if (errno == ENOENT && bundled != NULL && slice_eq(name, slice_str(bundled->name))) {
+        rv = tz_parse(slice_of(bundled->file.p, bundled->file.n), arena, ret, err);
     } else if (errno == ENOENT || errno == ENOTDIR || errno == EISDIR) {
         errmsg_set(
             err,
@@ -396,13 +424,8 @@ static bool tz_find_part(char *path, size_t cap, struct slice part)
     (void)fileread_get(FILEREAD_NAMES, path, &names);
     for (size_t at = 0; !found && at < names.n; at += strlen(names.p + at) + 1) {
         struct slice name = slice_str(names.p + at);
-        size_t n = strlen(path), same = 0;
-        while (name.n == part.n && same < part.n &&
-               (tolower((unsigned char)part.p[same]) == tolower((unsigned char)name.p[same]) ||
-                (part.p[same] == ' ' && name.p[same] == '_'))) {
-            same++;
-        }
-        found = part.n > 0 && same == name.n && n + 1 + name.n < cap;
+        size_t n = strlen(path);
+        found = tz_name_matches(part, name) && n + 1 + name.n < cap;
         if (found) {
             path[n] = '/';
             memcpy(path + n + 1, name.p, name.n + 1);
@@ -412,7 +435,7 @@ static bool tz_find_part(char *path, size_t cap, struct slice part)
     return found;
 }
 
-bool tz_find(struct slice name, char out[TZ_NAME_BYTES_MAX + 1])
+static bool tz_find_installed(struct slice name, char out[TZ_NAME_BYTES_MAX + 1])
 {
     const char *dir = getenv("TZDIR");
     char path[512];
@@ -431,6 +454,15 @@ bool tz_find(struct slice name, char out[TZ_NAME_BYTES_MAX + 1])
     }
     return path[root] == '/' &&
            slice_copy_str(slice_str(path + root + 1), out, TZ_NAME_BYTES_MAX + 1);
+}
+
+bool tz_find(struct slice name, char out[TZ_NAME_BYTES_MAX + 1])
+{
+    const struct bundled_zone *bundled = tz_bundled(name);
+
+    return tz_find_installed(name, out) ||
+           (bundled != NULL &&
+            slice_copy_str(slice_str(bundled->name), out, TZ_NAME_BYTES_MAX + 1));
 }
 
 /* --- asking --- */

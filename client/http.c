@@ -4,9 +4,11 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "base/bundled/bundled.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/percent.h"
@@ -57,6 +59,31 @@ static int http_read_token(struct http *h, const char *file, struct errmsg *err)
     return rc;
 }
 
+/* The portable build's libcurl knows no root certificates of its own. */
+static void http_trust_host(struct http *h, bool for_servers)
+{
+    struct curl_blob roots = {(void *)(uintptr_t)bundled_ca_roots.p, bundled_ca_roots.n,
+                              CURL_BLOB_NOCOPY};
+    const char *dir = getenv("SSL_CERT_DIR"), *file;
+    size_t i = 0;
+
+    while ((file = bundled_host_roots_file(i)) != NULL && access(file, F_OK) != 0) {
+        i++;
+    }
+    (void)curl_easy_setopt(h->curl, CURLOPT_PROXY_CAINFO, file);
+    (void)curl_easy_setopt(h->curl, CURLOPT_PROXY_CAPATH, dir);
+    if (for_servers) {
+        (void)curl_easy_setopt(h->curl, CURLOPT_CAINFO, file);
+        (void)curl_easy_setopt(h->curl, CURLOPT_CAPATH, dir);
+    }
+    if (file == NULL && bundled_roots_apply()) {
+        (void)curl_easy_setopt(h->curl, CURLOPT_PROXY_CAINFO_BLOB, &roots);
+        if (for_servers) {
+            (void)curl_easy_setopt(h->curl, CURLOPT_CAINFO_BLOB, &roots);
+        }
+    }
+}
+
 static int http_open(struct http *h, const char *cacert, const char *proxy, struct errmsg *err)
 {
     (void)curl_global_init(CURL_GLOBAL_DEFAULT);
@@ -64,6 +91,9 @@ static int http_open(struct http *h, const char *cacert, const char *proxy, stru
     if (!h->curl) {
         errmsg_set(err, "cannot initialize libcurl");
         return Q_EIO;
+    }
+    if (bundled_ca_roots.n > 0) {
+        http_trust_host(h, cacert == NULL);
     }
     if (cacert) {
         (void)curl_easy_setopt(h->curl, CURLOPT_CAINFO, cacert);

@@ -9,7 +9,7 @@ set(Q_CODENAME "")
 if(EXISTS /etc/os-release)
     file(STRINGS /etc/os-release Q_CODENAME REGEX "^VERSION_CODENAME=")
 endif()
-if(Q_CODENAME MATCHES "bookworm")
+if(Q_CODENAME MATCHES "bookworm" AND NOT CMAKE_CROSSCOMPILING)
     set(Q_CARRY_DEFAULT ON)
 else()
     set(Q_CARRY_DEFAULT OFF)
@@ -32,12 +32,16 @@ endif()
 
 # The pages end with what the program itself says of its options: they cannot fall behind.
 set(pages "")
+set(emulator "")
+foreach(word IN LISTS CMAKE_CROSSCOMPILING_EMULATOR)
+    string(APPEND emulator "${word}$<SEMICOLON>")
+endforeach()
 foreach(page quorated.8 quoratectl.1)
     string(REGEX REPLACE "[.].*" "" program ${page})
     set(source ${PROJECT_SOURCE_DIR}/packaging/man/${page}.in)
     add_custom_command(
         OUTPUT ${PROJECT_BINARY_DIR}/man/${page}
-        COMMAND ${CMAKE_COMMAND} -D PROGRAM=$<TARGET_FILE:${program}> -D VERSION=${Q_VERSION}
+        COMMAND ${CMAKE_COMMAND} -D "PROGRAM=${emulator}$<TARGET_FILE:${program}>" -D VERSION=${Q_VERSION}
                 -D SOURCE=${source} -D TO=${PROJECT_BINARY_DIR}/man/${page}
                 -P ${PROJECT_SOURCE_DIR}/cmake/ManPage.cmake
         DEPENDS ${program} ${source} ${PROJECT_SOURCE_DIR}/cmake/ManPage.cmake
@@ -56,7 +60,7 @@ foreach(shell IN ITEMS bash zsh fish)
     cmake_path(GET ${shell}_file PARENT_PATH folder)
     cmake_path(GET ${shell}_file FILENAME file)
     install(CODE "
-        execute_process(COMMAND $<TARGET_FILE:quoratectl> completion ${shell} RESULT_VARIABLE result
+        execute_process(COMMAND ${emulator}$<TARGET_FILE:quoratectl> completion ${shell} RESULT_VARIABLE result
                         OUTPUT_FILE ${PROJECT_BINARY_DIR}/${file} ERROR_QUIET)
         if(result EQUAL 0)
             file(INSTALL ${PROJECT_BINARY_DIR}/${file}
@@ -66,7 +70,13 @@ endforeach()
 
 install(PROGRAMS packaging/certify DESTINATION ${CMAKE_INSTALL_DATADIR}/quorate)
 install(FILES packaging/quorated.yaml DESTINATION ${CMAKE_INSTALL_DATADIR}/quorate)
+install(FILES packaging/observe/rules.yml packaging/observe/grafana.json
+        DESTINATION ${CMAKE_INSTALL_DATADIR}/quorate/observe)
 install(FILES README.md CHANGELOG.md LICENSE NOTICE DESTINATION ${CMAKE_INSTALL_DOCDIR})
+if(Q_PORTABLE)
+    install(FILES ${PROJECT_BINARY_DIR}/THIRD-PARTY-LICENSES ${PROJECT_BINARY_DIR}/sbom.cdx.json
+            DESTINATION ${CMAKE_INSTALL_DOCDIR})
+endif()
 install(DIRECTORY docs DESTINATION ${CMAKE_INSTALL_DOCDIR} FILES_MATCHING PATTERN "*.md" PATTERN "*.png")
 install(FILES packaging/sysusers.conf DESTINATION lib/sysusers.d RENAME quorate.conf)
 # Its path is known when it is installed, not before: --prefix may say another one.

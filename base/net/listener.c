@@ -10,6 +10,7 @@
 #include <fcntl.h>
 #include <linux/filter.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include "base/check.h"
@@ -48,7 +49,7 @@ static void listener_update(struct listener *l)
 
 static int listener_reserve(void)
 {
-    return open("/dev/null", O_RDONLY | O_CLOEXEC);
+    return eventfd(0, EFD_CLOEXEC); /* It needs no /dev. */
 }
 
 static void listener_back_off(struct listener *l)

@@ -1,4 +1,5 @@
 #include "base/net/tls.h"
+#include "base/bundled/bundled.h"
 
 #include <errno.h>
 #include <openssl/err.h>
@@ -162,17 +163,30 @@ static bool tls_add_anchors(SSL_CTX *ssl, BIO *in, bool is_server)
     return n_added > 0;
 }
 
-/* What SSL_CTX_set_default_verify_paths() does. As there, the file need not exist. */
+/* What SSL_CTX_set_default_verify_paths() does, with the portable build's further places. As there,
+ * no file need exist. */
 static bool tls_add_system_anchors(SSL_CTX *ssl)
 {
-    const char *file = getenv(X509_get_default_cert_file_env());
+    const char *file;
+    bool exists = false;
 
-    if (!tls_add_anchors(ssl, tls_read_file(file != NULL ? file : X509_get_default_cert_file()),
-                         false) &&
-        ERR_SYSTEM_ERROR(ERR_peek_error()) && ERR_GET_REASON(ERR_peek_error()) == ETIMEDOUT) {
+    for (size_t i = 0; !exists && (file = bundled_host_roots_file(i)) != NULL; i++) {
+        int why = 0;
+        if (!tls_add_anchors(ssl, tls_read_file(file), false) &&
+            ERR_SYSTEM_ERROR(ERR_peek_error())) {
+            why = ERR_GET_REASON(ERR_peek_error());
+        }
+        if (why == ETIMEDOUT) {
+            return false;
+        }
+        exists = why != ENOENT && why != ENOTDIR;
+        ERR_clear_error();
+    }
+    if (!exists && bundled_roots_apply() &&
+        !tls_add_anchors(ssl, BIO_new_mem_buf(bundled_ca_roots.p, (int)bundled_ca_roots.n),
+                         false)) {
         return false;
     }
-    ERR_clear_error();
     return SSL_CTX_set_default_verify_dir(ssl) == 1 && SSL_CTX_set_default_verify_store(ssl) == 1;
 }
 

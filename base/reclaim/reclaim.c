@@ -1,9 +1,10 @@
 #include "base/reclaim/reclaim.h"
 
-#include <malloc.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdlib.h>
+
+#include "base/os/os.h"
 
 struct reclaim_block { /* It overwrites the start of a block that is waiting. */
     struct reclaim_block *next;
@@ -26,7 +27,7 @@ static void *reclaim_thread(void *arg)
 {
     struct reclaim *r = arg;
 
-    (void)pthread_setname_np(pthread_self(), "reclaim");
+    os_name_thread("reclaim");
     (void)pthread_mutex_lock(&r->lock);
     while (r->waiting != NULL || !r->closing) {
         struct reclaim_block *b = r->waiting;
@@ -83,7 +84,7 @@ void reclaim_deinit(void)
 bool reclaim_take(void *p)
 {
     struct reclaim *r = &reclaim_own;
-    const size_t bytes = r->is_on && p != NULL ? malloc_usable_size(p) : 0;
+    const size_t bytes = r->is_on && p != NULL ? os_allocated_bytes(p) : 0;
     struct reclaim_block *b = p;
     bool has_room;
 

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/os/os.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
 
@@ -103,10 +104,9 @@ int cmd_cluster_key(struct cli *cli)
 static int cluster_offline(struct cli *cli, const char *how, const char *value)
 {
     const char *config = cli_opt(cli, OPT_CONFIG);
-    char path[CLI_PATH_BYTES_MAX];
+    char path[PATH_MAX];
     const char *argv[8] = {"quorated", "--config", config, how};
     unsigned n = 4;
-    ssize_t len;
     char *slash;
 
     if (!config) {
@@ -119,9 +119,7 @@ static int cluster_offline(struct cli *cli, const char *how, const char *value)
     if (cli_opt(cli, OPT_I_KNOW)) {
         argv[n++] = "--i-know";
     }
-    len = readlink("/proc/self/exe", path, sizeof(path) - sizeof("quorated"));
-    if (len > 0) {
-        path[len] = 0;
+    if (os_program_path(path) && strlen(path) + sizeof("quorated") < sizeof path) {
         slash = strrchr(path, '/');
         memcpy(slash + 1, "quorated", sizeof("quorated"));
         (void)execv(path, (char *const *)(uintptr_t)argv);

@@ -21,9 +21,24 @@ struct diff_facts {
     unsigned n, alloc;
 };
 
-static int diff_compare(const void *a, const void *b, void *text)
+static int diff_compare(const void *a, const void *b)
 {
-    return strcmp((const char *)text + *(const size_t *)a, (const char *)text + *(const size_t *)b);
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+/* Through pointers, because qsort_r() differs between systems. */
+static void diff_sort(struct diff_facts *d)
+{
+    const char **lines = mem_zalloc(d->n * sizeof *lines);
+
+    for (unsigned i = 0; i < d->n; i++) {
+        lines[i] = d->text.p + d->at[i];
+    }
+    qsort(lines, d->n, sizeof *lines, diff_compare);
+    for (unsigned i = 0; i < d->n; i++) {
+        d->at[i] = (size_t)(lines[i] - d->text.p);
+    }
+    mem_free(lines);
 }
 
 /* 5.00, "5" and 5usd are the same amount. */
@@ -103,7 +118,7 @@ static void diff_facts_init(struct diff_facts *d, const struct field_table *t, y
     buf_init(&path, CLI_PATH_BYTES_MAX);
     diff_add(d, &path, NULL, t, spec);
     if (d->n > 0) {
-        qsort_r(d->at, d->n, sizeof(d->at[0]), diff_compare, d->text.p);
+        diff_sort(d);
     }
     buf_deinit(&path);
 }

@@ -4,12 +4,13 @@
 #include <spawn.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/prctl.h>
+#include <sys/select.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/os/os.h"
 #include "client/cli.h"
 
 #define EXIT_NOT_EXECUTABLE 126
@@ -18,6 +19,10 @@
 
 static const int process_forwarded[] = {SIGHUP,  SIGINT,  SIGQUIT, SIGTERM,
                                         SIGUSR1, SIGUSR2, SIGALRM, SIGWINCH};
+
+static volatile struct {
+    sig_atomic_t signo, sender, is_from_terminal;
+} process_taken;
 
 void process_hold_signals(struct process *p)
 {
@@ -55,7 +60,7 @@ bool process_start(struct process *p, char *const *argv, char *const *variables)
         return false;
     }
     /* The program could otherwise read the parent's key from /proc. */
-    (void)prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
+    os_deny_inspection();
     (void)sigemptyset(&signals);
     (void)sigaddset(&signals, SIGPIPE); /* quoratectl ignores it. */
     (void)posix_spawnattr_init(&attributes);
@@ -70,9 +75,42 @@ bool process_start(struct process *p, char *const *argv, char *const *variables)
     return rv == 0;
 }
 
-static struct timespec process_span(uint64_t us)
+static void process_on_signal(int signo, siginfo_t *info, void *context)
 {
-    return (struct timespec){(time_t)(us / 1000000), (long)(us % 1000000) * 1000};
+    (void)context;
+#ifdef __linux__
+    process_taken.is_from_terminal = info->si_code == SI_KERNEL;
+#else
+    process_taken.is_from_terminal = info->si_pid == 0;
+#endif
+    process_taken.sender = info->si_pid;
+    process_taken.signo = signo;
+}
+
+/* Only once the program has been started, which must inherit what quoratectl's caller ignores.
+ * Returns in @ret_mask the signal mask under which @signals arrive. */
+static void process_catch(const sigset_t *signals, sigset_t *ret_mask)
+{
+    struct sigaction action = {.sa_sigaction = process_on_signal, .sa_flags = SA_SIGINFO};
+
+    (void)sigfillset(&action.sa_mask);
+    (void)sigprocmask(SIG_BLOCK, NULL, ret_mask);
+    for (int signo = 1; signo < NSIG; signo++) {
+        if (sigismember(signals, signo) == 1) {
+            (void)sigaction(signo, &action, NULL);
+            (void)sigdelset(ret_mask, signo);
+        }
+    }
+}
+
+/* Takes one signal, like sigtimedwait(), which macOS lacks. */
+static bool process_take(const sigset_t *mask, uint64_t us)
+{
+    const struct timespec span = {(time_t)(us / 1000000), (long)(us % 1000000) * 1000};
+
+    process_taken.signo = 0;
+    (void)pselect(0, NULL, NULL, NULL, &span, mask);
+    return process_taken.signo != 0;
 }
 
 /* A program that reads Ctrl-Z as a key may stop only itself. The shell watches quoratectl, and
@@ -105,26 +143,28 @@ static bool process_has_ended(struct process *p)
 
 /* The terminal signals the whole group, and a second Ctrl-C makes agents quit. A hangup goes only
  * to the leader of the session. */
-static bool process_lacks(const struct process *p, const siginfo_t *info)
+static bool process_lacks_taken(const struct process *p)
 {
-    return info->si_signo != SIGCHLD &&
-           (info->si_code == SI_KERNEL ? info->si_signo == SIGHUP && getsid(0) == getpid()
-                                       : info->si_pid != p->pid);
+    const int signo = process_taken.signo;
+
+    return signo != SIGCHLD &&
+           (process_taken.is_from_terminal ? signo == SIGHUP && getsid(0) == getpid()
+                                           : process_taken.sender != p->pid);
 }
 
 bool process_wait(struct process *p, uint64_t ms)
 {
     const uint64_t until_us = clock_mono_us(clock_system()) + ms * 1000;
+    sigset_t mask;
 
+    process_catch(&p->held, &mask);
     while (!process_has_ended(p)) {
         const uint64_t now_us = clock_mono_us(clock_system());
-        const struct timespec left = process_span(until_us > now_us ? until_us - now_us : 0);
-        siginfo_t info;
-        if (sigtimedwait(&p->held, &info, &left) < 0) {
+        if (!process_take(&mask, until_us > now_us ? until_us - now_us : 0)) {
             return false;
         }
-        if (process_lacks(p, &info)) {
-            (void)kill(p->pid, info.si_signo);
+        if (process_lacks_taken(p)) {
+            (void)kill(p->pid, process_taken.signo);
         }
     }
     return true;
@@ -132,13 +172,13 @@ bool process_wait(struct process *p, uint64_t ms)
 
 bool process_pause(uint64_t ms)
 {
-    const struct timespec span = process_span(ms * 1000);
-    sigset_t quit;
+    sigset_t quit, mask;
 
     (void)sigemptyset(&quit);
     (void)sigaddset(&quit, SIGINT);
     (void)sigaddset(&quit, SIGTERM);
-    return sigtimedwait(&quit, NULL, &span) < 0;
+    process_catch(&quit, &mask);
+    return !process_take(&mask, ms * 1000);
 }
 
 int process_exit(const struct process *p)

@@ -8,6 +8,8 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+extern char **environ; /* POSIX leaves its declaration to the program. */
+
 struct process {
     sigset_t held, original;
     pid_t pid;

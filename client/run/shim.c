@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/os/os.h"
 #include "client/run/agent.h"
 #include "client/run/codex.h"
 #include "client/run/config.h"
@@ -86,7 +87,7 @@ const char *shim_self(struct arena *a)
 {
     char self[PATH_MAX];
 
-    return realpath("/proc/self/exe", self) != NULL ? arena_strdup(a, slice_str(self)) : NULL;
+    return os_program_path(self) ? arena_strdup(a, slice_str(self)) : NULL;
 }
 
 static bool shim_write(const struct plan *p, const char *command, struct arena *a)
