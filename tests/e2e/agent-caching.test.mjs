@@ -50,7 +50,7 @@ test('coding agents pay no more through the gateway', { timeout: 3600000, skip: 
     simulator.log = [];
     simulator.startCaching();
     simulator.respond = ({ body }) => {
-      if (!JSON.stringify(body.tools ?? []).includes(`"${read('').name}"`) || turn === FILES) return { text: 'Done.' };
+      if (!JSON.stringify(body.tools ?? body.toolConfig ?? []).includes(`"${read('').name}"`) || turn === FILES) return { text: 'Done.' };
       const file = path.join(home, `part-${++turn}.txt`);
       fs.writeFileSync(file, Array.from({ length: 64 }, (_, i) => `${turn}.${i} `.padEnd(127, 'some words of the file ')).join('\n'));
       return { calls: [read(file)] };
