@@ -301,8 +301,8 @@ static const struct field provider_rows[] = {
             "contents of a Google, Azure or AWS credentials file, with which tokens are fetched."},
     {"api_keys", FIELD_LIST, .read = provider_read_keys, .item = &provider_key, .level = 6,
      PROVIDER_OUTSIDE, .values = "1 to 32 credentials",
-     .doc = "Several credentials instead of api_key. Requests use them in turn (round robin), and "
-            "a rejected one cools down."},
+     .doc = "Several credentials instead of api_key. Requests use them in turn (round robin), but "
+            "a conversation keeps the one that holds its prompt cache. A rejected one cools down."},
     {"identity", FIELD_WORD, FIELD_AT(spec_provider, identity), .level = 6, PROVIDER_OUTSIDE,
      .values = "none aws google azure", .otherwise = "none",
      .doc = "Uses each node's cloud identity (IAM role, workload or managed identity) instead of "

@@ -104,14 +104,14 @@ static bool route_may_set(struct slice name)
 }
 
 /* A lone service tier is shown by its name, and other fields by a hash that ignores their order. */
-static struct slice route_variant(struct arena *a, const struct spec_members *set)
+static struct slice route_variant(struct arena *a, const struct spec_members *set, yyjson_val *obj)
 {
-    const struct slice json = set->of[0].json;
+    const struct slice tier =
+        json_slice(yyjson_obj_get(yyjson_obj_get(obj, "set"), "service_tier"));
     uint64_t hash = 0;
 
-    if (set->n == 1 && slice_eq(set->of[0].name, SLICE("service_tier")) && json.n > 2 &&
-        json.n <= ROUTE_VARIANT_TIER_BYTES && json.p[0] == '"') {
-        return slice_str(arena_printf(a, "#%.*s", (int)json.n - 2, json.p + 1));
+    if (set->n == 1 && tier.n > 0 && tier.n <= ROUTE_VARIANT_TIER_BYTES) {
+        return slice_str(arena_printf(a, "#%.*s", SLICE_FMT(tier)));
     }
     for (size_t i = 0; i < set->n; i++) {
         hash += slice_hash(set->of[i].json, slice_hash(set->of[i].name, 0));
@@ -133,7 +133,6 @@ static void route_check_set(struct field_reader *r, const struct field_at *at,
                        SLICE_FMT(t->set.of[i].name));
         }
     }
-    t->variant = route_variant(r->arena, &t->set);
 }
 
 /* A provider and its model, or a route. */
@@ -143,9 +142,9 @@ static void route_check_target(struct field_reader *r, const struct field_at *at
     struct field_at provider = {at, "provider", 0}, model = {at, "model", 0};
     struct spec_target *t = to;
 
-    (void)obj;
     if (t->set.n > 0) {
         route_check_set(r, at, t);
+        t->variant = route_variant(r->arena, &t->set, obj);
     }
     if (t->route.n == 0 && t->provider.n == 0) {
         field_refuse(r, &provider, route_row("provider"), NULL);

@@ -147,7 +147,8 @@ static void node_on_called(void *arg, const struct consensus_called *q)
         master_key_survey_answer(rotation_master_key(n->rotation), n->consensus, q);
     } else if (q->what == ASK_PLACEMENTS) {
         struct node *n = arg;
-        placements_called(gov_health_of(n->gov)->placements, n->consensus, q, loop_now_ms(n->loop));
+        placement_sender_called(gov_health_of(n->gov)->placements, n->consensus, q,
+                                loop_now_ms(n->loop));
     } else if (q->what == ASK_CONFIRM) {
         confirmer_called(&((struct node *)arg)->confirmer, q);
     } else if (!item_store_on_called(((struct node *)arg)->items, q) &&

@@ -71,6 +71,7 @@ uint64_t breaker_version(const struct fsm *f);
 #define HEALTH_CELLS_MAX  4096  /* In one message, and known to anybody. */
 #define HEALTH_WINDOW_S   10    /* The leader judges by what was told within it. */
 #define HEALTH_COOL_MS    60000 /* At most: then one request tries, whatever the provider said. */
+#define HEALTH_JITTER_MS  20    /* Two pauses whose ends are so close are the same. */
 #define HEALTH_FREE_MS    10000 /* After a pause that was over too soon the next is doubted. */
 #define HEALTH_COUNTS_MAX 1000000u
 

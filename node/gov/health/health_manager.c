@@ -10,7 +10,6 @@
 #include "base/metrics.h"
 #include "base/plant.h"
 #include "node/gov/health/placement.h"
-#include "raft/policy/health_policy.h"
 
 #define HEALTH_TICK_MS 1000
 #define HEALTH_SOON_MS 5

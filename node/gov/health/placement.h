@@ -58,7 +58,7 @@ struct placement_sender *placement_sender_new(struct loop *l, struct placements 
 void placement_sender_free(struct placement_sender *s);
 /* Sends the news now, and then regularly until there has been none for a while. */
 void placement_sender_wake(struct placement_sender *s, struct consensus *c);
-void placements_called(struct placements *t, struct consensus *c, const struct consensus_called *q,
-                       uint64_t now_ms);
+void placement_sender_called(struct placements *t, struct consensus *c,
+                             const struct consensus_called *q, uint64_t now_ms);
 
 #endif /* NODE_GOV_HEALTH_PLACEMENT_H_ */

@@ -77,8 +77,8 @@ void placement_sender_wake(struct placement_sender *s, struct consensus *c)
     }
 }
 
-void placements_called(struct placements *t, struct consensus *c, const struct consensus_called *q,
-                       uint64_t now_ms)
+void placement_sender_called(struct placements *t, struct consensus *c,
+                             const struct consensus_called *q, uint64_t now_ms)
 {
     consensus_answer(c, q, placements_hear(t, q->body, now_ms), SLICE(""));
 }

@@ -1,9 +1,9 @@
 /* The provider credential that an attempt uses.
  *
- * Requests rotate through a provider's credentials, but a conversation keeps the one that holds its prompt cache. One that gets a 401, is out of credit or is
- * rate limited cools down while the others serve. A 403 is blamed on the credential only if another
- * one then succeeds. Until the client has seen anything, the same attempt retries with the next
- * credential.
+ * Requests rotate through a provider's credentials, but a conversation keeps the one that holds its
+ * prompt cache. One that gets a 401, is out of credit or is rate limited cools down while the
+ * others serve. A 403 is blamed on the credential only if another one then succeeds. Until the
+ * client has seen anything, the same attempt retries with the next credential.
  * Thread: worker. */
 #ifndef NODE_PIPELINE_ATTEMPT_CREDENTIAL_H_
 #define NODE_PIPELINE_ATTEMPT_CREDENTIAL_H_

@@ -11,7 +11,8 @@
 
 #define MARK "\"cache_control\":{\"type\":\"ephemeral\"}"
 
-static struct conversation read_of(enum dialect d, struct body body, const char *owner, size_t steps)
+static struct conversation read_of(enum dialect d, struct body body, const char *owner,
+                                   size_t steps)
 {
     static const uint8_t key[SIP_KEY_BYTES] = {7};
     struct conversation c;
@@ -39,8 +40,8 @@ static void every_api_and_turn_has_the_same_opening(void **state)
          "\"assistant\",\"content\":\"So.\"},{\"role\":\"user\",\"content\":\"And?\"}]}"},
         {DIALECT_ANTHROPIC, false,
          "{\"system\":\"12:02\",\"messages\":[{\"role\":\"user\",\"content\":[{\"type\":\"text\","
-         "\"text\":\"x-anthropic-billing-header: cch=1\"},{\"type\":\"text\",\"text\":\"Why?\"," MARK
-         "}]}]}"},
+         "\"text\":\"x-anthropic-billing-header: cch=1\"},"
+         "{\"type\":\"text\",\"text\":\"Why?\"," MARK "}]}]}"},
         {DIALECT_ANTHROPIC, true,
          "{\"messages\":[{\"role\":\"user\",\"content\":\"Why?\"},{\"role\":\"assistant\"},"
          "{\"role\":\"user\",\"content\":[{\"content\":\"42\",\"tool_use_id\":\"t\"}]}]}"},

@@ -195,7 +195,8 @@ static void cost_counts_a_warm_cache(void **state)
     fixture_put(&t.w, KIND_MODEL, "b/m",
                 "{\"input_usd_per_mtok\":2,\"output_usd_per_mtok\":2,"
                 "\"cache_read_usd_per_mtok\":0.2}");
-    fixture_put(&t.w, KIND_ROUTE, "r", "{\"strategy\":\"cost\",\"targets\":[" T("b") "," T("a") "]}");
+    fixture_put(&t.w, KIND_ROUTE, "r",
+                "{\"strategy\":\"cost\",\"targets\":[" T("b") "," T("a") "]}");
     t.w.chat.body_bytes = 100000;
     assert_int_equal(ask(1, 0, 0), 'a');
     assert_int_equal(ask(1, 1, 0), 'a');
