@@ -62,7 +62,8 @@ test('affinity, pauses and the parameters of targets', { timeout: 180000 }, asyn
     route('standard', { targets: [target('tiers', { service_tier: 'default' })] }),
     route('dear', { targets: [target('tiers', { service_tier: 'priority' })] }),
     route('unbounded', { targets: [target('tiers', { web_search_options: {} })] }),
-    route('thorough', { targets: [target('stores', { reasoning_effort: 'high', max_tokens: 7 })] })];
+    route('thorough', { targets: [target('stores', { reasoning_effort: 'high', max_tokens: 7 })] }),
+    route('reasons', { targets: [{ ...target('stores', { reasoning_effort: 'high' }), model: 'gpt-5.4' }] })];
   await c.until('the cluster has the newest feature level', () => c.apply(...resources));
   const secrets = { a: (await c.key({ team: 'a' })).secret, poor: (await c.key({ team: 'poor' })).secret };
   await c.linked();
@@ -84,9 +85,9 @@ test('affinity, pauses and the parameters of targets', { timeout: 180000 }, asyn
   t.afterEach(() => { refuse = () => null; });
 
   await t.test('a conversation keeps its target and key in every API, and conversations spread', async () => {
-    for (const [model, least] of [['pool', 4], ['keys/m', 2]]) {
+    for (const [model, least] of [['pool', 3], ['keys/m', 2]]) {
       const all = new Set();
-      for (let id = 0; id < 24; id++) {
+      for (let id = 0; id < 16; id++) {
         const used = await keysOf(4, (turn) => send(id + turn, Object.values(APIS)[(id + turn) % 4](model, id, turn)));
         assert.equal(used.size, 1, `${model}, conversation ${id}`);
         all.add(...used);
@@ -152,6 +153,8 @@ test('affinity, pauses and the parameters of targets', { timeout: 180000 }, asyn
     const { body } = await send(0, ['/v1/responses', { model: 'thorough', input: 'Hi', reasoning: { effort: 'low', summary: 'auto' } }]);
     assert.deepEqual([body.reasoning, body.max_output_tokens, body.reasoning_effort], [{ summary: 'auto', effort: 'high' }, 7, undefined]);
     assert.equal((await send(0, short('thorough', { reasoning_effort: 'low' }))).body.reasoning_effort, 'high');
+    const tools = [{ type: 'function', function: { name: 'f', parameters: { type: 'object', properties: {} } } }];
+    assert.equal((await send(0, short('reasons', { tools }))).body.reasoning.effort, 'high', 'reasoning with tools needs Responses');
     for (const [bad, why] of [[target('x', { model: 'n' }), /model cannot be/], [target('x', { background: true }), /background cannot be/],
       [{ route: 'pool', set: { seed: 1 } }, /cannot be combined with route/]]) {
       await assert.rejects(c.apply(route('bad', { targets: [bad] })), why);

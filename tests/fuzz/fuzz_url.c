@@ -27,6 +27,7 @@ static void read_target(struct slice text)
     if (target_host_ok(text)) {
         ASSERT(slice_find(text, ' ') == text.n && slice_find(text, '/') == text.n);
     }
+    ASSERT(http_delay_ms(text, 1) >= -1 && http_delay_ms(text, 1000) >= http_delay_ms(text, 1));
     if (http_date_parse(text, 0, &ms) == 0) {
         ASSERT(ms >= 0);
     }

@@ -8,6 +8,7 @@
 #include "node/llm/translate/fit/native.h"
 #include "node/llm/translate/fit/rejects.h"
 #include "node/llm/translate/strip.h"
+#include "node/pipeline/attempt/parameters.h"
 
 /* Returns the part of the request that has its settings, which is cheap to parse. */
 static struct slice fitting_settings(struct attempt *a)
@@ -39,7 +40,7 @@ static struct slice fitting_settings(struct attempt *a)
 /* Whether a Chat Completions request makes the model reason. */
 static bool fitting_chat_reasons(struct attempt *a, const struct model_profile *p)
 {
-    const struct body effort = body_get(attempt_body(a), "reasoning_effort");
+    const struct body effort = attempt_parameter(a, "reasoning_effort");
 
     return body_type(effort) == BODY_STRING ? !body_is(effort, SLICE("none"))
                                             : p->thinking != PROFILE_THINKING_OFF;

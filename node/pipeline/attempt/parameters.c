@@ -68,6 +68,18 @@ static enum step_result parameters_write(struct attempt *a)
     return STEP_NEXT;
 }
 
+struct body attempt_parameter(const struct attempt *a, const char *name)
+{
+    const struct view_target *t = a->candidate.target;
+
+    for (size_t i = 0; t != NULL && i < t->spec->set.n; i++) {
+        if (slice_eq(t->spec->set.of[i].name, slice_str(name))) {
+            return body_of_text(t->spec->set.of[i].json);
+        }
+    }
+    return body_get(attempt_body(a), name);
+}
+
 static enum step_result parameters_run(struct attempt *a)
 {
     if (route_variant_of(&a->candidate).n == 0) {

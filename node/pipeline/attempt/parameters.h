@@ -4,8 +4,12 @@
 #ifndef NODE_PIPELINE_ATTEMPT_PARAMETERS_H_
 #define NODE_PIPELINE_ATTEMPT_PARAMETERS_H_
 
+#include "base/body/body.h"
 #include "node/pipeline/request/step.h"
 
 extern const struct attempt_step attempt_parameters_step;
+
+/* Before that step: returns the value that the field @name will have. */
+struct body attempt_parameter(const struct attempt *a, const char *name);
 
 #endif /* NODE_PIPELINE_ATTEMPT_PARAMETERS_H_ */

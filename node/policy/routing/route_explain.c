@@ -8,8 +8,8 @@
 static const char *explain_name(struct arena *a, const struct view_target *t)
 {
     return t->route != NULL ? arena_printf(a, "route %.*s", SLICE_FMT(t->spec->route))
-                            : arena_printf(a, "%.*s/%.*s", SLICE_FMT(t->spec->provider),
-                                           SLICE_FMT(t->spec->model));
+                            : arena_printf(a, "%.*s/%.*s%.*s", SLICE_FMT(t->spec->provider),
+                                           SLICE_FMT(t->spec->model), SLICE_FMT(t->spec->variant));
 }
 
 static void explain_add(struct route_notes *n, const char *name, const char *why)
@@ -52,8 +52,8 @@ void route_explain(const struct route_plan *p, struct route_notes *n)
     n->n = 0;
     for (size_t i = 0; i < p->n_all; i++) {
         const struct candidate *c = &p->candidates[i];
-        const char *name =
-            arena_printf(n->arena, "%.*s/%.*s", SLICE_FMT(c->provider->name), SLICE_FMT(c->model));
+        const char *name = arena_printf(n->arena, "%.*s/%.*s%.*s", SLICE_FMT(c->provider->name),
+                                        SLICE_FMT(c->model), SLICE_FMT(route_variant_of(c)));
         const char *why = c->why != NULL ? c->why : "as requested";
         bool inner = c->route != NULL && c->route != p->route;
         explain_add(n, name,

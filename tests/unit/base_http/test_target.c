@@ -103,13 +103,29 @@ static void test_dates(void **state)
     }
 }
 
+static void test_delays(void **state)
+{
+    static const char *const bad[] = {"",    ".5",    "1.",   "-1",
+                                      "1e3", "1.2.3", "1.5s", "99999999999999"};
+
+    (void)state;
+    assert_int_equal(http_delay_ms(SLICE("40"), 1), 40);
+    assert_int_equal(http_delay_ms(SLICE("40.0"), 1), 40);
+    assert_int_equal(http_delay_ms(SLICE("40.01"), 1), 41);
+    assert_int_equal(http_delay_ms(SLICE("2"), 1000), 2000);
+    assert_int_equal(http_delay_ms(SLICE("0.25"), 1000), 250);
+    assert_int_equal(http_delay_ms(SLICE("1.203000001"), 1000), 1204);
+    for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
+        assert_int_equal(http_delay_ms(slice_str(bad[i]), 1000), -1);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_one_spelling),
-        cmocka_unit_test(test_no_target),
-        cmocka_unit_test(test_hosts),
-        cmocka_unit_test(test_dates),
+        cmocka_unit_test(test_one_spelling), cmocka_unit_test(test_no_target),
+        cmocka_unit_test(test_hosts),        cmocka_unit_test(test_dates),
+        cmocka_unit_test(test_delays),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -10,7 +10,7 @@ import { ResourcePage } from '../ResourcePage';
 import { Definition, nameColumn, ResourceTable, summary } from '../ResourceTable';
 import { HealthBadge, useHealth } from './health';
 
-interface Target { provider?: string; model?: string; route?: string; weight?: number; when?: object }
+interface Target { provider?: string; model?: string; route?: string; weight?: number; when?: object; set?: Record<string, unknown> }
 interface RouteSpec { targets: Target[]; fallbacks?: Target[]; strategy?: string; cache?: { ttl?: string } }
 type Route = Resource<RouteSpec>;
 
@@ -24,8 +24,13 @@ const STRATEGIES: Record<string, string> = {
 };
 
 const strategyOf = ({ strategy = 'weighted' }: RouteSpec): string => STRATEGIES[strategy] ?? strategy;
+// A target that sets fields has its own circuit breaker, which is named after a lone service tier.
+function variantOf({ set }: Target): string {
+  if (set === undefined) return '';
+  return Object.keys(set).length === 1 && typeof set.service_tier === 'string' ? `#${set.service_tier}` : ` with ${Object.keys(set).join(', ')}`;
+}
 const nameOf = (t: Target): string =>
-  (t.route === undefined ? `${t.provider ?? ''}/${t.model ?? '*'}` : `route ${t.route}`);
+  (t.route === undefined ? `${t.provider ?? ''}/${t.model ?? '*'}${variantOf(t)}` : `route ${t.route}`);
 
 // With conditions, the split differs from one request to the next, so there is no share to state.
 function shareOf({ targets, strategy = 'weighted' }: RouteSpec, { weight = 1 }: Target): number | undefined {
