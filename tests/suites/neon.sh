@@ -19,7 +19,7 @@ build() {
         -ffunction-sections -Wl,--gc-sections "$@"
 }
 build -o "$dir/nh" base/nh.c tests/unit/base/test_nh.c
-build -o "$dir/jsonvec" base/{buf,clock,err,log,mem,slice,sm}.c base/reclaim/reclaim.c base/body/jsonscan*.c \
+build -o "$dir/jsonvec" base/{buf,clock,err,log,mem,slice,sm}.c base/reclaim/reclaim.c base/os/linux.c base/body/jsonscan*.c \
     base/body/jsonvec*.c tests/unit/base_http/test_jsonvec.c
 if ! $only_builds; then
     qemu-aarch64 "$dir/nh" | grep '^NH: 2 of 2 '

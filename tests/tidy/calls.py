@@ -36,6 +36,7 @@ WORLD = {
     "gettimeofday": "clock_wall_ms of the struct clock you were given",
     "uv_random": "the struct rng you were given",
     "getrandom": "the struct rng you were given",
+    "getentropy": "the struct rng you were given",
 }
 WORLD_HOMES = {"base/clock.c", "base/rng.c", "base/net/loop.c"}
 
