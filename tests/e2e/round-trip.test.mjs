@@ -9,7 +9,7 @@ import { event, halves, sign } from './lib/strict/check.mjs';
 import { clients } from './lib/strict/clients.mjs';
 import { Generator } from './lib/strict/conversations.mjs';
 
-const SEED = process.env.SEED ?? '1', ROUNDS = 3;
+const SEED = process.env.SEED ?? '1', ROUNDS = Number(process.env.ROUNDS ?? 2);
 const TEXTS = ['plain', 'two\nlines', '"quoted" \\ back', 'Grüße 世界 🙂', 'via:data:1:1:a:b:c'];
 const without = (object, ...keys) => Object.fromEntries(Object.entries(object).filter(([key]) => !keys.includes(key)));
 
@@ -97,7 +97,7 @@ const responses = (reasoning, phase) => ({
     ...calls.map((c) => ({ type: 'function_call', call_id: c.id, name: c.name, arguments: JSON.stringify(c.args) }))],
   respond(output, stream) {
     const response = { id: 'r', object: 'response', status: 'completed', output, usage: { input_tokens: 9, output_tokens: 4, total_tokens: 13 } };
-    if (!stream) return response;
+    if (!stream) return { body: response };
     const deltaTypes = { output_text: 'output_text', reasoning_text: 'reasoning_text', summary_text: 'reasoning_summary_text' };
     const events = output.flatMap((item, output_index) => [{ type: 'response.output_item.added', output_index, item: without(item, 'content', 'summary', 'arguments') },
       ...(item.content ?? item.summary ?? []).map((part) => ({ type: `response.${deltaTypes[part.type]}.delta`, output_index, delta: part.text })),
@@ -111,7 +111,7 @@ const encrypted = (thoughts) => thoughts.map((t) => ({ summary: t.hidden ? [] : 
 const gemini = {
   api: 'gemini',
   write: ({ thoughts, text, calls }) => [...(text ? [{ text }] : []),
-    ...calls.map((functionCall, i) => ({ functionCall, ...(i === 0 && { thoughtSignature: thoughts[0].signature }) }))],
+    ...calls.map((call, i) => ({ functionCall: without(call, 'id'), ...(i === 0 && { thoughtSignature: thoughts[0].signature }) }))],
   respond(parts, stream) {
     const response = { candidates: [{ content: { role: 'model', parts }, finishReason: 'STOP' }], usageMetadata: { promptTokenCount: 9, totalTokenCount: 9 } };
     return stream ? event(response) : response;

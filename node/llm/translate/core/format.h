@@ -178,6 +178,9 @@ void conv_load_tools(struct conv *c);
 
 /* --- reasoning.c: signed reasoning in a request --- */
 
+/* Google's placeholder for a tool call that has no signature of its own. */
+#define GEMINI_SIGNATURE_PLACEHOLDER "skip_thought_signature_validator"
+
 /* The Messages API has no field for a tool call's signature, so a thinking block carries it as
  * "call:ID:SIGNATURE". */
 struct slice reasoning_wrap_call(struct arena *a, struct slice id, struct slice signature);

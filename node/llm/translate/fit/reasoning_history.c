@@ -34,7 +34,12 @@ static bool history_reads_signature(const struct fit *f, const struct conv_part 
     case DIALECT_RESPONSES:
         return p->vendor == CONV_VENDOR_OPENAI;
     case DIALECT_OPENAI:
-        return p->kind != CONV_THINKING || history_router_reads(f->p, p);
+        if (p->kind == CONV_THINKING) {
+            return history_router_reads(f->p, p);
+        }
+        /* Gemini clients get the placeholder, which must not displace a router's signature. */
+        return !f->p->reasoning_details ||
+               !slice_eq(p->signature, SLICE(GEMINI_SIGNATURE_PLACEHOLDER));
     case DIALECT_N_:
         break;
     }

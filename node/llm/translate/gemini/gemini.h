@@ -15,8 +15,6 @@ yyjson_val *gemini_get(yyjson_val *obj, const char *name);
 struct slice gemini_signature(struct arena *a, enum conv_vendor vendor, bool redacted,
                               struct slice signature);
 enum conv_vendor gemini_signature_of(struct arena *a, struct slice *signature, bool *ret_hidden);
-/* Google's placeholder for a tool call that has no signature of its own. */
-#define GEMINI_SIGNATURE_PLACEHOLDER "skip_thought_signature_validator"
 /* Converts the URL-safe base64 of Google's SDKs to the standard alphabet. */
 struct slice gemini_base64(struct arena *a, struct slice text);
 
