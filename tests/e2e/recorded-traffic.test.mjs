@@ -31,10 +31,12 @@ function sdksOf(url, apiKey) {
   return {
     async chat(body, stream) {
       if (!stream) return [await openai.chat.completions.create(body)];
-      let lists = 0;
+      const deltas = [];
       const completion = await openai.chat.completions.stream({ ...body, stream_options: { include_usage: true } })
-        .on('chunk', (chunk) => { lists += !!chunk.choices[0]?.delta.annotations; }).finalChatCompletion();
-      assert.ok(lists <= 1, 'the SDK cannot merge several lists of citations');
+        .on('chunk', (chunk) => deltas.push(structuredClone(chunk.choices[0]?.delta ?? {}))).finalChatCompletion();
+      assert.ok(deltas.filter((d) => d.annotations).length <= 1, 'the SDK cannot merge several lists of citations');
+      // The SDK does not know this extension, so clients collect it themselves.
+      completion.choices[0].message.reasoning_details = deltas.flatMap((d) => d.reasoning_details ?? []);
       return [completion];
     },
     responses: async (body, stream) => (stream ? Array.fromAsync(openai.responses.stream(body)) : [await openai.responses.create(body)]),

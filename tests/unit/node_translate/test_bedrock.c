@@ -96,7 +96,7 @@ static const struct response_case responses[] = {
                                      EVENT("contentBlockStop", "\"contentBlockIndex\":2")
                                          EVENT("messageStop", "\"stopReason\":\"tool_use\"")
                                              EVENT("metadata", USED),
-     {"\"reasoning_content\":\"hm\"", "\"signature\":\"sig\"", "\"content\":\"so\"", "\"id\":\"t\"",
+     {"\"reasoning_content\":\"hm\"", "::sig\"", "\"content\":\"so\"", "\"id\":\"t\"",
       "\"finish_reason\":\"tool_calls\"", "data: [DONE]"},
      "abcdef",
      0},

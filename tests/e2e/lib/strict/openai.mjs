@@ -132,7 +132,7 @@ function readItem(item, next, model, prompt) {
 export function withDefaults(b) {
   const parts = (list) => (Array.isArray(list) ? list.map((p) => ({ ...{ input_image: { detail: 'auto' }, output_text: { annotations: [] } }[p.type], ...p })) : list);
   const item = (i) => ({ ...(i.type === 'reasoning' && { id: 'rs' }), ...(i.role === 'assistant' && i.content[0]?.type === 'output_text' && { type: 'message', id: 'msg', status: 'completed' }), ...i, ...(i.content && { content: parts(i.content) }) });
-  return { ...b, ...(Array.isArray(b.input) && { input: b.input.map(item) }), ...(b.tools && { tools: b.tools.map((t) => ({ strict: null, parameters: null, ...t })) }) };
+  return { ...b, ...(Array.isArray(b.input) && { input: b.input.map(item) }), ...(b.tools && { tools: b.tools.map((t) => ({ ...(t.type === 'function' && { strict: null, parameters: null }), ...t })) }) };
 }
 
 export const responses = {
