@@ -1,5 +1,5 @@
 // Replays recorded traffic of real vendors. Each response must reach the official SDK of every other API with its text, tool calls,
-// ending and usage, and its signatures must return to the provider. Each request must be valid in every other API, or be refused.
+// sources, ending and usage, and its signatures must return. Each request must be valid in every other API, or be refused.
 import assert from 'node:assert';
 import test from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
@@ -61,6 +61,7 @@ function compare(got, want) {
   for (const key of ['text', 'calls', 'end', ...(hasUsage ? ['usage'] : [])]) {
     need(isDeepStrictEqual(got[key], want[key]), `${key}: ${JSON.stringify(got[key])?.slice(0, 200)} instead of ${JSON.stringify(want[key]).slice(0, 200)}`);
   }
+  need(want.sources.every((url) => got.sources.includes(url)), 'a cited page is lost');
   need((got.deltas ?? got.text) === got.text || got.end === 'refused', 'the deltas differ from the final response');
 }
 

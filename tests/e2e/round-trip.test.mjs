@@ -231,6 +231,7 @@ test('reasoning, phases and refusals make the round trip', { timeout: 300000 }, 
       ['chat', 'bedrock/openai.gpt-oss-120b-1:0', { effort: 'none' }, { reasoning_effort: 'low' }, 'reasoning_effort'],
       ['chat messages gemini', 'bedrock/us.openai.gpt-5.6-luna', { effort: 'none' }, { reasoning: { effort: 'none' } }],
       ['chat', 'bedrock/us.openai.gpt-5.6-luna', { effort: 'xhigh', key }, { reasoning: { effort: 'xhigh' } }],
+      ['chat', 'bedrock/qwen.qwen3-32b-v1:0', { effort: 'high', key }, { reasoning_config: 'high' }],
       ['chat responses', nova, { effort: 'high' }, novaAt('high')],
       ['chat messages', nova, { effort: 'high', limit: 999 }, novaAt('medium'), 'reasoning_effort'],
       ['chat', nova, { effort: 'high', key }, novaAt('medium'), 'reasoning_effort'],
@@ -289,5 +290,9 @@ test('reasoning, phases and refusals make the round trip', { timeout: 300000 }, 
       { type: 'response.completed', response: { status: 'completed' } }].map(event).join('');
     const lists = (await stream(clients.chat, 'openai/gpt-5.3-codex')).map((e) => e.choices[0]?.delta.annotations).filter(Boolean);
     assert.deepEqual(lists.map((list) => list.map((a) => a.url_citation.url)), [urls]);
+
+    // OpenRouter streams its sources before the text.
+    respondWith(...urls.map((url) => ({ annotations: [{ type: 'url_citation', url_citation: { url } }] })), { content: 'Tides' });
+    for (const client of [clients.messages, clients.responses, clients.gemini]) assert.match(JSON.stringify(await stream(client)), /org\/a.*org\/b/);
   });
 });

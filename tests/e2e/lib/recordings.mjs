@@ -40,6 +40,7 @@ const readers = {
     if (usage) s.usage = openaiUsage(usage);
     s.text += Array.isArray(m.content) ? m.content.map((part) => part.text ?? '').join('') : m.content || m.audio?.transcript || '';
     s.refusal += m.refusal ?? '';
+    s.cite(m.annotations?.map((a) => a.url_citation));
     for (const [i, call] of (m.tool_calls ?? []).entries()) {
       s.call(choice.delta ? call.index ?? call.id : i, call.function?.name, call.function?.arguments);
       s.sign(s.signatures.size, call.extra_content?.google?.thought_signature);
@@ -51,11 +52,13 @@ const readers = {
     const m = d.message ?? d, blocks = d.content_block ? [[d.index, d.content_block]] : (m.content ?? []).entries();
     for (const [i, block] of blocks) {
       s.text += block.text ?? '';
+      s.cite(block.citations);
       if (block.type === 'tool_use') s.call(i, block.name, block.input);
       if (block.type.endsWith('thinking')) s.sign(i, block.signature ?? block.data);
     }
     s.text += d.delta?.text ?? '';
     s.sign(d.index, d.delta?.signature);
+    s.cite([d.delta?.citation]);
     if (s.calls.has(d.index)) s.call(d.index, '', d.delta?.partial_json);
     s.end = d.delta?.stop_reason ?? m.stop_reason ?? s.end;
     if (!m.usage) return;
@@ -70,6 +73,7 @@ const readers = {
     const r = d.response ?? d;
     for (const [i, item] of (s.items ?? r.output ?? []).entries()) {
       for (const part of item.type === 'message' ? item.content : []) s[part.refusal ? 'refusal' : 'text'] += part.refusal ?? part.text ?? '';
+      if (item.type === 'message') s.cite(item.content.flatMap((part) => part.annotations));
       if (item.type === 'function_call') s.call(i, item.name, item.arguments);
       if (item.type === 'reasoning') s.sign(i, item.encrypted_content);
     }
@@ -84,6 +88,8 @@ const readers = {
       s.call(s.calls.size, part.functionCall.name, part.functionCall.args);
       s.sign(s.signatures.size, part.thoughtSignature);
     }
+    s.cite(candidate?.groundingMetadata?.groundingSupports?.flatMap((x) => x.groundingChunkIndices)
+      .map((i) => ({ url: candidate.groundingMetadata.groundingChunks?.[i]?.web?.uri })));
     if (u?.totalTokenCount) s.usage = { input: sum(u.promptTokenCount, u.toolUsePromptTokenCount), output: sum(u.candidatesTokenCount, u.thoughtsTokenCount), cached: sum(u.cachedContentTokenCount) };
     s.end = d.promptFeedback?.blockReason ? 'safety' : candidate?.finishReason ?? s.end;
   },
@@ -113,10 +119,11 @@ function parseArguments(text) {
   }
 }
 
-// Returns {text, calls: [{name, args}], signatures, usage, end, deltas}. A refusal counts as text. `end` is one of ENDS, or undefined
-// for an error or an unknown reason, and `args` is undefined if it is not JSON.
+// Returns {text, calls: [{name, args}], signatures, sources, usage, end, deltas}. A refusal counts as text. `end` is one of ENDS, or
+// undefined for an error or an unknown reason, and `args` is undefined if it is not JSON.
 export function summarize(api, documents) {
-  const s = { text: '', refusal: '', calls: new Map(), signatures: new Map(),
+  const s = { text: '', refusal: '', calls: new Map(), signatures: new Map(), sources: new Set(),
+    cite: (citations) => citations?.forEach((c) => c?.url && s.sources.add(c.url)),
     call(key, name, args) {
       const call = s.calls.get(key) ?? s.calls.set(key, { name, args: '' }).get(key);
       if (typeof args === 'string') call.args += args;
@@ -126,5 +133,5 @@ export function summarize(api, documents) {
   for (const d of documents) readers[api](s, d);
   const end = s.refusal ? 'refused' : ENDS.find(([, pattern]) => pattern.test(s.end ?? ''))?.[0];
   return { text: s.text + s.refusal, calls: [...s.calls.values()].map(({ name, args }) => ({ name, args: parseArguments(args) })),
-    signatures: [...s.signatures.values()], usage: s.usage, deltas: s.deltas, end: documents.some((d) => d.error) ? undefined : end };
+    signatures: [...s.signatures.values()], sources: [...s.sources], usage: s.usage, deltas: s.deltas, end: documents.some((d) => d.error) ? undefined : end };
 }

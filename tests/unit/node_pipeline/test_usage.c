@@ -143,6 +143,12 @@ static void test_openai(void **state)
           "\"completion_tokens_details\":{\"reasoning_tokens\":40}}"},
          {10, 60, 20, 10, [BUCKET_OUTPUT] = 10, 40},
          0},
+        {"a cache that is written and read at once (OpenRouter)",
+         O,
+         {"{\"prompt_tokens\":100,\"completion_tokens\":50,\"total_tokens\":150,"
+          "\"prompt_tokens_details\":{\"cached_tokens\":90,\"cache_write_tokens\":90}}"},
+         {10, 90, [BUCKET_OUTPUT] = 50},
+         0},
         {"sound",
          O,
          {"{\"prompt_tokens\":100,\"completion_tokens\":50,\"prompt_tokens_details\":{"

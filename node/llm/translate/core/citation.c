@@ -24,7 +24,8 @@ static struct choice_state *citation_choice(struct translate *t, unsigned choice
     return choice < CONV_CHOICES_MAX && t->progress == TRANSLATE_OPEN ? &t->choices[choice] : NULL;
 }
 
-/* Attaches a citation to the open text part, or reports it as left out if there is none. */
+/* Attaches a citation to the open text part. Without one it waits for the next, because OpenRouter
+ * streams its sources before the text. */
 static void citation_attach(struct translate *t, struct choice_state *c, unsigned choice,
                             struct citation *citation)
 {
@@ -33,7 +34,8 @@ static void citation_attach(struct translate *t, struct choice_state *c, unsigne
 
     citation->next = NULL;
     if (!c->open || c->kind != CONV_TEXT || c->held) {
-        emit_left_out(t, SLICE("citations"));
+        citation->next = c->early;
+        c->early = citation;
         return;
     }
     if (citation->url.n == 0 && (t->client == DIALECT_OPENAI || t->client == DIALECT_RESPONSES)) {
@@ -45,6 +47,30 @@ static void citation_attach(struct translate *t, struct choice_state *c, unsigne
     }
     if (t->stream) {
         t->to->encode(t, &s);
+    }
+}
+
+struct citation *citation_take_all(struct citation **newest)
+{
+    struct citation *first = NULL;
+
+    while (*newest != NULL) {
+        struct citation *s = *newest;
+        *newest = s->next;
+        s->next = first;
+        first = s;
+    }
+    return first;
+}
+
+void emit_early_citations(struct translate *t, unsigned choice)
+{
+    struct choice_state *c = &t->choices[choice];
+    struct citation *next;
+
+    for (struct citation *s = citation_take_all(&c->early); s != NULL; s = next) {
+        next = s->next;
+        citation_attach(t, c, choice, s);
     }
 }
 

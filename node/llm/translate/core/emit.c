@@ -177,6 +177,9 @@ static void emit_close_part(struct translate *t, unsigned choice)
     } else if (c->kind == CONV_TEXT && c->token_logprobs.n > 0) {
         emit_delta(t, c, choice, SLICE("")); /* Flush log probabilities of tokens without text. */
     }
+    if (c->early != NULL && c->kind == CONV_TEXT) {
+        emit_early_citations(t, choice);
+    }
     c->open = false;
     s.part = c->kind;
     s.text = c->kind == CONV_THINKING ? buf_slice(&c->text) : SLICE("");
@@ -414,6 +417,9 @@ void emit_finish(struct translate *t, unsigned choice, enum stop_reason end, str
     }
     assembler_flush(t, choice, end == STOP_REASON_LENGTH);
     emit_close_part(t, choice);
+    if (c->early != NULL) {
+        emit_left_out(t, SLICE("citations")); /* No text has followed them. */
+    }
     if (c->finished || t->progress == TRANSLATE_FAILED) {
         return;
     }

@@ -80,8 +80,9 @@ struct choice_state {
     struct citation *waiting, **last_waiting;
     /* Citations that a Chat Completions stream sends together at its end, newest first. */
     struct citation *unsent;
-    enum conv_phase phase; /* Of the provider's current message. */
-    struct buf encrypted;  /* The bytes of redacted reasoning that Converse has streamed so far. */
+    struct citation *early; /* Those that arrived while no text was open, newest first. */
+    enum conv_phase phase;  /* Of the provider's current message. */
+    struct buf encrypted;   /* The bytes of redacted reasoning that Converse has streamed so far. */
     struct buf token_logprobs;         /* Log probabilities for the next text delta. */
     struct buf all_text;               /* All text so far, if the provider cites by byte offset. */
     struct gemini_fragment *fragments; /* Fragments of Gemini's streamed tool arguments. */
@@ -266,6 +267,10 @@ void emit_block(struct translate *t, unsigned choice);
 void emit_block_end(struct translate *t, unsigned choice);
 /* Copies @s. If @s->from is negative, the citation covers the current block. */
 void emit_citation(struct translate *t, unsigned choice, const struct citation *s);
+/* Attaches the citations that have waited for a text part, which must be open. */
+void emit_early_citations(struct translate *t, unsigned choice);
+/* Empties a list that has its newest citation first, and returns them in their order. */
+struct citation *citation_take_all(struct citation **newest);
 size_t citation_count_chars(struct slice text);
 
 /* Converts between byte and character offsets without rescanning a long text. */

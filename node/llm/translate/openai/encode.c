@@ -261,17 +261,11 @@ static void openai_hold_citation(struct translate *t, const struct emit_event *s
 /* OpenAI sends all citations in one chunk, and its SDKs cannot merge several lists. */
 static void openai_encode_citations(struct translate *t, unsigned choice)
 {
-    struct citation **unsent = &t->choices[choice].unsent, *first = NULL;
+    const struct citation *first = citation_take_all(&t->choices[choice].unsent);
     struct jsonw w;
 
-    if (*unsent == NULL) {
+    if (first == NULL) {
         return;
-    }
-    while (*unsent != NULL) {
-        struct citation *s = *unsent;
-        *unsent = s->next;
-        s->next = first;
-        first = s;
     }
     openai_chunk(t, &w, choice);
     jsonw_key(&w, "annotations");
