@@ -63,6 +63,7 @@ static int model_profile_level(yyjson_val *obj)
                                           "effort_field",
                                           "budget_field",
                                           "efforts_without_limit",
+                                          "reads_reasoning",
                                           "reasoning_details",
                                           "message_phases",
                                           "tool_types",

@@ -114,7 +114,7 @@ test('requests are fitted to the model that an attempt calls', { timeout: 120000
 
   await t.test('DeepSeek is not sent the effort `none`', async () => {
     const { body, ignored } = await ask('/v1/messages', { model: 'deepseek/deepseek-v4-pro', max_tokens: 9, messages, thinking: { type: 'disabled' } });
-    assert.deepEqual([body.reasoning_effort, ignored], [undefined, 'thinking']);
+    assert.deepEqual([body.reasoning_effort, body.thinking, ignored], [undefined, { type: 'disabled' }, null]);
   });
 
   await t.test('Vertex AI has its own methods for embeddings and token counts', async () => {

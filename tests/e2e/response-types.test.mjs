@@ -115,6 +115,7 @@ function sample(at, shape) {
 // Adds what a response needs where the SDK's type makes it optional, and clears the failures that its type requires as nullable.
 function complete(name, value, path) {
   if (name === 'gemini') return { candidates: [], ...value };
+  if (path.includes('finish_reason')) value.choices[0].message.refusal = null; // A refusal has its own stop reason.
   const cleared = ['error', 'incomplete_details', 'container'].filter((member) => !path.startsWith(member));
   return { ...value, ...Object.fromEntries(cleared.map((member) => [member, null])) };
 }

@@ -128,6 +128,7 @@ const HOSTS = {
   'openrouter/z-ai/glm-4.6': plainDetails,
   'deepseek/deepseek-v4-flash': plainContent,
   'alibaba/qwen3.5-plus': plainContent,
+  'lab/qwen3-32b': plainContent,
   'bedrock/us.anthropic.claude-sonnet-4-6': converse,
   'bedrock/us.openai.gpt-5.6-luna': converse,
   'bedrock/acme.model-v1': converse,

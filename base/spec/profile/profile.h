@@ -102,8 +102,9 @@ struct model_profile {
      * `additionalModelRequestFields`. The first two are "path=value", and the others a path. */
     struct slice reasoning_on, reasoning_off, effort_field, budget_field;
     unsigned efforts_without_limit; /* These rule out an output limit and sampling parameters. */
-    bool reasoning_details;         /* Signed reasoning is sent back as `reasoning_details`. */
-    bool message_phases;            /* Assistant messages are sent back with their `phase`. */
+    bool reads_reasoning;   /* Earlier reasoning is sent back as plain text if there is any. */
+    bool reasoning_details; /* Signed reasoning is sent back as `reasoning_details`. */
+    bool message_phases;    /* Assistant messages are sent back with their `phase`. */
     bool thinking_display;  /* Reasoning text is returned only with `display: summarized`. */
     bool effort_with_tools; /* Function tools may be combined with an effort other than none. */
     bool replays_reasoning; /* Earlier reasoning must be sent back as `reasoning_content`. */

@@ -10,7 +10,8 @@ static bool history_router_reads(const struct model_profile *profile, const stru
                                                [PROFILE_ANTHROPIC] = CONV_VENDOR_ANTHROPIC,
                                                [PROFILE_GOOGLE] = CONV_VENDOR_GOOGLE};
     const enum conv_vendor maker = vendors[profile->maker];
-    const enum conv_vendor signer = p->issuer.n > 0 ? reasoning_format_vendor(p->issuer) : p->vendor;
+    const enum conv_vendor signer =
+        p->issuer.n > 0 ? reasoning_format_vendor(p->issuer) : p->vendor;
 
     return profile->reasoning_details && !slice_starts(p->issuer, SLICE(REASONING_BEDROCK)) &&
            (maker == CONV_VENDOR_NONE || signer == CONV_VENDOR_NONE || signer == maker);
@@ -52,7 +53,9 @@ static bool history_reads_unsigned(const struct fit *f)
     if (f->dialect == DIALECT_OPENAI && f->p->reasoning_details && f->p->maker == PROFILE_OTHER) {
         return true;
     }
-    return f->p->replays_reasoning && (fit_is_openai(f) || (f->dialect == DIALECT_BEDROCK && f->p->maker != PROFILE_ANTHROPIC));
+    return (f->p->replays_reasoning || f->p->reads_reasoning) &&
+           (fit_is_openai(f) ||
+            (f->dialect == DIALECT_BEDROCK && f->p->maker != PROFILE_ANTHROPIC));
 }
 
 /* Returns whether the provider gets @p. */

@@ -215,7 +215,12 @@ static void openai_write_call(const struct translate_target *to, struct jsonw *w
     jsonw_obj_end(w);
 }
 
-static void openai_write_reasoning(struct jsonw *w, const struct conv_turn *t)
+static bool openai_takes_reasoning_text(const struct model_profile *profile)
+{
+    return profile->replays_reasoning || profile->reads_reasoning;
+}
+
+static void openai_write_reasoning(struct jsonw *w, const struct conv_turn *t, bool required)
 {
     bool calls = false;
     struct buf b;
@@ -225,8 +230,8 @@ static void openai_write_reasoning(struct jsonw *w, const struct conv_turn *t)
         buf_add_slice(&b, p->kind == CONV_THINKING ? p->text : SLICE(""));
         calls = calls || p->kind == CONV_CALL;
     }
-    /* These models reject a tool call without the field, even one that another model made. */
-    if (b.n > 0 || calls) {
+    /* Some models reject a tool call without the field, even one that another model made. */
+    if (b.n > 0 || (calls && required)) {
         jsonw_kslice(w, "reasoning_content", buf_slice(&b));
     }
     buf_deinit(&b);
@@ -239,7 +244,8 @@ static void openai_write_details(const struct model_profile *profile, struct jso
     unsigned n = 0;
 
     for (const struct conv_part *p = t->parts; p != NULL; p = p->next) {
-        if (p->kind != CONV_THINKING || (p->signature.n == 0 && profile->replays_reasoning)) {
+        if (p->kind != CONV_THINKING ||
+            (p->signature.n == 0 && openai_takes_reasoning_text(profile))) {
             continue;
         }
         const bool is_signed = p->signature.n > 0;
@@ -296,8 +302,8 @@ static void openai_write_assistant(const struct conv *c, const struct translate_
 
     jsonw_obj(w);
     jsonw_kstr(w, "role", "assistant");
-    if (to->profile->replays_reasoning) {
-        openai_write_reasoning(w, t);
+    if (openai_takes_reasoning_text(to->profile)) {
+        openai_write_reasoning(w, t, to->profile->replays_reasoning);
     }
     if (to->profile->reasoning_details) {
         openai_write_details(to->profile, w, t);

@@ -1,5 +1,5 @@
 // Strict mocks of Chat Completions, as OpenAI, Mistral and DeepSeek serve it, and of OpenAI's Responses API.
-import { blocks, checkObjectRoot, conform, event, halves, need, sameSet, sign, subschemas, textOf, unique, within } from './check.mjs';
+import { blocks, checkObjectRoot, conform, event, halves, need, sameSet, shape, sign, subschemas, textOf, unique, within } from './check.mjs';
 
 // Mistral also refuses `seed` and `user`, but Quorate leaves them out only for Mistral's own host, which a mock cannot be.
 const MISTRAL_FIELDS = ['seed', 'user', 'model', 'messages', 'temperature', 'top_p', 'max_tokens', 'stream', 'stop', 'metadata', 'response_format', 'tools', 'tool_choice',
@@ -61,13 +61,20 @@ function readChatMessage(m, before, model, prompt) {
   return undefined;
 }
 
+function checkDeepSeekThinking({ thinking = { type: 'enabled' }, reasoning_effort: effort, tool_choice: choice = 'auto' }) {
+  conform(shape({ type: 'enabled|disabled' }), thinking);
+  need(!['none', 'minimal'].includes(effort), `reasoning_effort: unknown variant ${effort}`);
+  need(thinking.type === 'disabled' || ['auto', 'none'].includes(choice), 'Thinking mode does not support this tool_choice');
+}
+
 export const chat = {
   read(b, model, prompt, shapes) {
     const deepseek = model.provider === 'deepseek';
     if (model.provider === 'mistral') for (const key of Object.keys(b)) need(MISTRAL_FIELDS.includes(key), `body.${key}: extra inputs are not permitted`);
     // DeepSeek adds reasoning_content. OpenAI ignores unknown members of a message, but Mistral does not.
     const messages = b.messages?.map((m) => (model.provider === 'mistral' ? m : { ...m, reasoning_content: undefined, reasoning_details: undefined }));
-    conform(shapes.chat, JSON.parse(JSON.stringify({ ...b, messages })));
+    conform(shapes.chat, JSON.parse(JSON.stringify({ ...b, messages, ...(deepseek && { thinking: undefined }) })));
+    if (deepseek) checkDeepSeekThinking(b);
     need(!model.responsesOnly, 'this model is only supported in v1/responses');
     checkSettings(b, model, b.reasoning_effort, prompt);
     need(within(b.max_completion_tokens ?? b.max_tokens, 1, model.output), 'the output limit is out of range');

@@ -12,7 +12,8 @@ function read(body, { rules, model }) {
   return {
     prompt: [body.messages ?? body.prompt, body.tools, body.response_format], hasTools: body.tools?.length > 0, stream: body.stream,
     limit: ['max_completion_tokens', 'max_tokens'].filter((field) => field !== rules.ignores).map((field) => body[field]).find(Number.isFinite),
-    choices: body.n, tier: body.service_tier, modalities: body.modalities, withoutReasoning: body.reasoning_effort === 'none',
+    choices: body.n, tier: body.service_tier, modalities: body.modalities,
+    withoutReasoning: body.reasoning_effort === 'none' || body.thinking?.type === 'disabled' || body.enable_thinking === false,
     searches: online ? 1 : 0, searchSize: body.web_search_options?.search_context_size, longCache: body.prompt_cache_options?.ttl === '12h',
   };
 }
