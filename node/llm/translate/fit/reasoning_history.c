@@ -17,6 +17,14 @@ static bool history_router_reads(const struct model_profile *profile, const stru
            (maker == CONV_VENDOR_NONE || signer == CONV_VENDOR_NONE || signer == maker);
 }
 
+/* Gemini clients return the placeholder with every unsigned call. Only a model that may be Gemini
+ * needs it, and a router has the real signature in `reasoning_details`. */
+static bool history_needs_placeholder(const struct model_profile *p)
+{
+    return !p->reasoning_details && (p->call_signatures == PROFILE_SIGNATURES_REQUIRED ||
+                                     p->family[0] == 0 || strcmp(p->family, "custom") == 0);
+}
+
 static bool history_reads_signature(const struct fit *f, const struct conv_part *p)
 {
     /* A guardrail voids the signature of reasoning that it has changed. */
@@ -38,9 +46,8 @@ static bool history_reads_signature(const struct fit *f, const struct conv_part 
         if (p->kind == CONV_THINKING) {
             return history_router_reads(f->p, p);
         }
-        /* Gemini clients get the placeholder, which must not displace a router's signature. */
-        return !f->p->reasoning_details ||
-               !slice_eq(p->signature, SLICE(GEMINI_SIGNATURE_PLACEHOLDER));
+        return !slice_eq(p->signature, SLICE(GEMINI_SIGNATURE_PLACEHOLDER)) ||
+               history_needs_placeholder(f->p);
     case DIALECT_N_:
         break;
     }
