@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import test from 'node:test';
 import { allFeatures, closeConnections } from './lib/children.mjs';
 import { Cluster } from './lib/cluster.mjs';
-import { post } from './lib/vendors/client.mjs';
+import { post, underestimated } from './lib/vendors/client.mjs';
 import { conversation, forms, mix, text } from './lib/vendors/sessions.mjs';
 import { listsMissing, Simulator } from './lib/vendors/simulator.mjs';
 
@@ -161,13 +161,15 @@ test('prompt caching', { skip: listsMissing, timeout: 600000 }, async (t) => {
     }
   });
 
-  await t.test('a hard budget covers one-hour marks and translated tiers', async () => {
+  await t.test('a hard budget covers one-hour marks and every way to ask for priority', async () => {
     const request = { system: '语'.repeat(20000), turns: ['Hello'] }; // Each byte is a token, so the bound has no slack.
-    for (const [form, model, more] of [['messages', 'hour'], ['chat', 'hour'], ['chat', 'vertex/gemini-3-flash-preview', { service_tier: 'priority' }],
+    for (const [form, model, more, extra] of [['messages', 'hour'], ['chat', 'hour'], ['chat', 'vertex/gemini-3-flash-preview', { service_tier: 'priority' }],
+      ['gemini', 'vertex/gemini-3-flash-preview', {}, { 'x-vertex-ai-llm-shared-request-type': 'priority' }],
       ['chat', 'gemini/gemini-2.5-flash', { service_tier: 'priority' }], ['chat', 'bedrock/us.amazon.nova-2-lite-v1:0', { service_tier: 'priority' }]]) {
-      const usd = await through([request], form, model, {}, { more, key: await newKey(100) }), [{ tier, usage }] = simulator.log;
+      const usd = await through([request], form, model, {}, { more, extra, key: await newKey(100) }), [{ tier, usage }] = simulator.log;
       assert.ok(tier === 'priority' || usage.cacheWriteLong > 0, model);
-      assert.equal((await ask(forms[form](model, request), { more, key: await newKey(Number((0.99 * usd).toFixed(6))) })).status, 429, model);
+      assert.equal((await ask(forms[form](model, request), { more, extra, key: await newKey(Number((0.99 * usd).toFixed(6))) })).status, 429, model);
     }
+    assert.equal(await underestimated(cluster), ''); // A margin that was learned from an overrun would explain the refusals too.
   });
 });

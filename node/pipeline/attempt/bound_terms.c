@@ -13,13 +13,28 @@ static bool bound_has_default_tier(const struct attempt *a)
            vendor_may_be_openai(v);
 }
 
-/* Vertex AI and Bedrock take the tier in a header, which the operator or a translation sets. */
+static bool bound_client_sets_priority(const struct attempt *a)
+{
+    const struct headers *h = &exchange_request(a->req->exchange)->headers;
+
+    for (size_t i = 0; i < h->n; i++) {
+        if (slice_ieq(h->v[i].value, SLICE("priority")) &&
+            (slice_eq(h->v[i].name, SLICE("x-vertex-ai-llm-shared-request-type")) ||
+             slice_eq(h->v[i].name, SLICE("x-amzn-bedrock-service-tier")))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Vertex AI and Bedrock take the tier in a header, from the operator, the client or a
+ * translation. */
 static bool bound_has_priority_header(const struct attempt *a)
 {
     const struct spec_provider *p = &a->candidate.provider->spec;
     const char *tier = translate_billing(a->translation.translator).vertex_tier;
 
-    if (tier != NULL && strcmp(tier, "priority") == 0) {
+    if ((tier != NULL && strcmp(tier, "priority") == 0) || bound_client_sets_priority(a)) {
         return true;
     }
     for (size_t i = 0; i < p->n_headers; i++) {

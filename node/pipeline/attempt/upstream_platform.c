@@ -148,7 +148,7 @@ void attempt_platform_rewrite(struct attempt *a, struct chat_change *c)
     }
 }
 
-/* A tier that the operator has set for the provider stays. */
+/* A header from the operator or the client takes precedence. */
 static void platform_vertex_tier(const struct attempt *a, struct headers *h)
 {
     const char *tier = translate_billing(a->translation.translator).vertex_tier;

@@ -45,7 +45,7 @@ static const struct billing_host *billing_openai_host(const struct translate_tar
     const char *family = to->profile->family;
     const char *vendor = to->vendor != NULL ? to->vendor->name : "";
 
-    /* The clouds take OpenAI's fields only for its models. An unknown server of those is a proxy. */
+    /* Clouds take OpenAI's fields only for its models. An unknown server of those is a proxy. */
     if ((strcmp(family, "gpt") == 0 || strcmp(family, "o") == 0) &&
         (vendor_may_be_openai(to->vendor) || strcmp(vendor, "bedrock-mantle") == 0)) {
         return &billing_hosts[0];
@@ -87,7 +87,8 @@ bool fit_takes_cache_key(const struct translate_target *to)
 
 bool fit_takes_breakpoints(const struct translate_target *to)
 {
-    return to->profile->cache_breakpoints && to->vendor != NULL && billing_host(to)->fields == FIELDS_ALL;
+    return to->profile->cache_breakpoints && to->vendor != NULL &&
+           billing_host(to)->fields == FIELDS_ALL;
 }
 
 static enum billing_tier billing_tier_of(struct slice name)
@@ -95,10 +96,10 @@ static enum billing_tier billing_tier_of(struct slice name)
     static const struct {
         const char *name;
         enum billing_tier tier;
-    } names[] = {{"default", TIER_STANDARD},       {"standard", TIER_STANDARD},
-                 {"standard_only", TIER_STANDARD}, {"on_demand", TIER_STANDARD},
-                 {"flex", TIER_FLEX},              {"priority", TIER_PRIORITY},
-                 {"fast", TIER_PRIORITY}};
+    } names[] = {
+        {"default", TIER_STANDARD},   {"standard", TIER_STANDARD}, {"standard_only", TIER_STANDARD},
+        {"on_demand", TIER_STANDARD}, {"flex", TIER_FLEX},         {"priority", TIER_PRIORITY},
+        {"fast", TIER_PRIORITY}};
     const struct slice proto = SLICE("SERVICE_TIER_"); /* Google's enum names have this prefix. */
 
     if (slice_starts(name, proto)) {

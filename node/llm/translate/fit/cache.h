@@ -45,7 +45,7 @@ bool cache_native_mark(struct body_edit *e, const struct translate_target *to);
 /* Adds the planned key to e->text, which is a request without one. */
 void cache_native_add_key(struct body_edit *e, const struct translate_target *to);
 
-/* Removes the least useful of @marks, which are CACHE_AT_*, until the model accepts their number. */
+/* Removes the least useful of @marks (CACHE_AT_*) until the model accepts their number. */
 unsigned cache_limit_marks(const struct model_profile *p, unsigned marks);
 /* Returns the lifetime of the planned marks. */
 uint32_t cache_added_ttl_s(const struct translate_target *to);

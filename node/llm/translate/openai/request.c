@@ -144,7 +144,7 @@ void openai_read_common(struct conv *c, yyjson_val *request)
     if (c->user.n == 0 || slice_eq(c->user, json_slice(take_peek(c, request, "user")))) {
         c->user = take_str(c, request, "user");
     }
-    /* Providers store translated requests only if asked, and translated streams are never padded. */
+    /* Providers store translated requests only if asked. Translated streams are never padded. */
     (void)take_bool(c, request, "store", false);
     (void)take_bool(c, take_peek(c, request, "stream_options"), "include_obfuscation", false);
     billing_read_openai(c, request);

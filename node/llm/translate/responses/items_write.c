@@ -64,7 +64,7 @@ static bool responses_is_item(const struct conv_part *p)
     return p->kind == CONV_CALL || p->kind == CONV_RESULT || p->kind == CONV_THINKING;
 }
 
-/* Writes the consecutive content parts of one phase at *@at as a message, and advances *@at past them. */
+/* Writes the content parts of one phase at *@at as a message, and advances *@at past them. */
 static int responses_write_message(struct conv *c, struct jsonw *w, const struct conv_turn *t,
                                    const struct conv_part **at)
 {
