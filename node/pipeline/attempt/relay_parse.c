@@ -164,8 +164,10 @@ void attempt_parse(struct attempt *a, struct block *block, const char *p, size_t
     struct chunkq *out = &a->relay.piece;
     int rv;
 
-    RESPONSE_FILTER_EACH (it, a, on_upstream) {
-        it->filter->on_upstream(it->state, p, n);
+    if (a->relay.raw || !a->translation.framed) {
+        RESPONSE_FILTER_EACH (it, a, on_upstream) {
+            it->filter->on_upstream(it->state, p, n);
+        }
     }
     rv = a->relay.raw            ? attempt_raw_feed(a, block, p, n, out)
          : a->translation.framed ? attempt_unpack(a, p, n, out)

@@ -17,7 +17,7 @@
 struct body_document;
 
 struct response_filter {
-    /* Sees the body of a successful response exactly as the provider sent it. */
+    /* Sees the body of a successful response as the provider sent it, after attempt_unpack(). */
     void (*on_upstream)(void *state, const char *p, size_t n);
     /* Edits, or holds back, events of a stream in the client's dialect. Returns 0, the result of
      * attempt_stop_response(), or another error if the stream is malformed. */

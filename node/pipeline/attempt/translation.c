@@ -453,6 +453,9 @@ static int translate_unpacked(struct attempt *a, int rv, struct buf *text, struc
     if (rv == 0 && text->n > 0) {
         struct block *block = block_new(text->n);
         memcpy(block->data, text->p, text->n);
+        RESPONSE_FILTER_EACH (it, a, on_upstream) {
+            it->filter->on_upstream(it->state, block->data, text->n);
+        }
         rv = chat_answer_feed(a->relay.parser, block, block->data, text->n, out);
         block_unref(block);
     }
