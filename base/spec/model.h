@@ -160,7 +160,7 @@ static void model_check_unpriced(struct field_reader *r, const struct field_at *
         struct field_at here = {at, yyjson_get_str(key), 0};
         (void)v;
         if (!yyjson_equals_str(key, "profile") && !yyjson_equals_str(key, "reasoning_bounded") &&
-            !slice_starts(json_slice(key), SLICE("max_"))) {
+            !yyjson_equals_str(key, MANAGED_BY) && !slice_starts(json_slice(key), SLICE("max_"))) {
             field_fail(r, &here, "requires both input_usd_per_mtok and output_usd_per_mtok");
         }
     }

@@ -30,7 +30,8 @@ static void setting_check(struct field_reader *r, const struct field_at *at, yyj
     }
     yyjson_obj_foreach(obj, i, n, name, value)
     {
-        if (yyjson_equals_str(name, "time_zone") != is_reporting && !yyjson_is_null(value)) {
+        if (yyjson_equals_str(name, "time_zone") != is_reporting && !yyjson_is_null(value) &&
+            !yyjson_equals_str(name, MANAGED_BY)) {
             field_fail(r, &(struct field_at){at, yyjson_get_str(name), 0},
                        "belongs to the setting %s",
                        is_reporting ? SETTING_SELF_SERVICE : SETTING_REPORTING);

@@ -523,7 +523,7 @@ static bool mend_limits(struct jsonw *w, yyjson_val *obj)
     jsonw_obj(w);
     yyjson_obj_foreach(obj, i, n, key, value)
     {
-        if (!yyjson_equals_str(key, "reasoning_bounded") &&
+        if (!yyjson_equals_str(key, "reasoning_bounded") && !yyjson_equals_str(key, MANAGED_BY) &&
             !slice_starts(json_slice(key), SLICE("max_"))) {
             return false;
         }
@@ -533,7 +533,7 @@ static bool mend_limits(struct jsonw *w, yyjson_val *obj)
     jsonw_key(w, "profile");
     jsonw_raw(w, SLICE("{}"));
     jsonw_obj_end(w);
-    return yyjson_obj_size(obj) > 0;
+    return yyjson_obj_size(obj) > (yyjson_obj_get(obj, MANAGED_BY) != NULL);
 }
 
 /* Writes the members that others stand for. Returns false if @json needs none. */
