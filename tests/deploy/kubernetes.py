@@ -104,8 +104,10 @@ def volume_files(volume: dict[str, Any]) -> dict[str, bytes]:
 class Pod:
     """Pods share one network here, so each listens on its own loopback address, and `names` replaces service names."""
 
+    prefix: tuple[str, ...] = ()  # The command that gives the container its user.
+
     def __init__(self, work: Path, workload: Any, name: str, address: str, names: dict[str, str]) -> None:
-        spec = workload["spec"]["template"]["spec"]
+        spec = workload["spec"].get("template", workload)["spec"]
         self.name, self.address, self.root, self.container = name, address, work / name, spec["containers"][0]
         self.replacements = {
             **names,
@@ -141,6 +143,7 @@ class Pod:
                     "-c",
                     '/bin/hostname "$0" && exec "$@"',
                     self.name,
+                    *self.prefix,
                     BIN / "quorated",
                     *self.arguments,
                 ],
@@ -189,6 +192,59 @@ def helm_install(release: str, *options: object) -> None:
     check(f"the API server accepts {release} without a warning", done.returncode == 0 and not done.stderr, done.stderr)
 
 
+def render(*options):
+    """Returns the objects by kind and name, after the API server has checked them strictly."""
+    text = run("helm", "template", "options", CHART, *options)
+    listed = run("kubectl", "apply", "--dry-run=server", "--validate=strict", "--output=json", "--filename=-", input=text)
+    return {(item["kind"], item["metadata"]["name"]): item for item in json.loads(listed)["items"]}
+
+
+def check_options():
+    container = {"name": "helper", "image": "helper"}
+    affinity = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [{"topologyKey": "rack"}]}}
+    values = {
+        "fullnameOverride": "llm",
+        "nameOverride": "gateway",
+        "commonLabels": {"cost-center": "7"},
+        "commonAnnotations": {"owner": "platform"},
+        "podLabels": {"mesh": "on"},
+        "podSecurityContext": {"runAsUser": 1000000001, "fsGroup": None},
+        "containerSecurityContext": {"readOnlyRootFilesystem": False},
+        "affinity": affinity,
+        "initContainers": [container | {"name": "first"}],
+        "livenessProbe": {"failureThreshold": 9},
+        "startupProbe": {"enabled": False},
+        "serviceAccount": {"create": False, "name": "existing"},
+        "service": {"type": "LoadBalancer", "loadBalancerSourceRanges": ["127.0.0.0/8"]},
+        "gateways": {"sidecars": [container], "podLabels": {"mesh": "off"}, "readinessProbe": {"tcpSocket": {"port": 8080}}},
+    }
+    file = Path.home() / "options.json"
+    file.write_text(json.dumps(values))
+    objects = render("--values", file)
+    servers, gateways = (objects[key]["spec"]["template"] for key in (("StatefulSet", "llm"), ("Deployment", "llm-gateway")))
+    node, context = servers["spec"]["containers"][0], servers["spec"]["securityContext"]
+    metadata = [item["metadata"] for item in objects.values()]
+    for what, actual, expected in (
+        ("labels", {meta["labels"].get("cost-center") for meta in (*metadata, servers["metadata"])}, {"7"}),
+        ("annotations", {meta["annotations"].get("owner") for meta in metadata}, {"platform"}),
+        ("names", {meta["labels"]["app.kubernetes.io/name"] for meta in metadata}, {"gateway"}),
+        ("a role's labels", [pod["metadata"]["labels"]["mesh"] for pod in (servers, gateways)], ["on", "off"]),
+        ("the pod's context", [context.get(key) for key in ("runAsUser", "fsGroup", "runAsNonRoot")], [1000000001, None, True]),
+        ("the container's context", node["securityContext"]["readOnlyRootFilesystem"], False),
+        ("affinity", servers["spec"]["affinity"], affinity),
+        ("init containers", [c["name"] for c in servers["spec"]["initContainers"]], ["first"]),
+        ("sidecars", [len(pod["spec"]["containers"]) for pod in (servers, gateways)], [1, 2]),
+        ("probes", [node["livenessProbe"]["failureThreshold"], node.get("startupProbe")], [9, None]),
+        ("another kind of probe", "httpGet" in gateways["spec"]["containers"][0]["readinessProbe"], False),
+        ("the service account", [servers["spec"]["serviceAccountName"], "ServiceAccount" in dict(objects.keys())], ["existing", False]),
+        ("source ranges", objects["Service", "llm"]["spec"]["loadBalancerSourceRanges"], ["127.0.0.0/8"]),
+    ):
+        check(f"the values set {what}", actual == expected, actual)
+    for how in ("--api-versions=security.openshift.io/v1", "--set=global.compatibility.openshift.adaptSecurityContext=force"):
+        text = run("helm", "template", CHART, "--values", EXAMPLES / "production.yaml", how)
+        check(f"with {how}, no pod asks for a user or a group", "65532" not in text and "runAsNonRoot" in text)
+
+
 def check_variants() -> None:
     check("helm lint finds nothing", run("helm", "lint", "--strict", CHART))
     production = ("--values", EXAMPLES / "production.yaml", "--set-file", f"metrics.rules={ROOT}/packaging/observe/rules.yml")
@@ -196,6 +252,7 @@ def check_variants() -> None:
     helm_install("quorate-eu", "--values", EXAMPLES / "multi-region.yaml", "--set", "region=eu,servers.advertise={127.0.1.1}")
     helm_install("edge", "--set", "servers.replicas=0,cluster.join={127.0.1.1:8082},gateways.autoscaling.enabled=false")
     helm_install("csi", "--set", "peerTLS.source=cert-manager-csi,peerTLS.issuerRef.name=ca,gateways.enabled=false,holdLevel=6")
+    check_options()
     # The API server accepts a pod template with misspelled fields unless it is asked to be strict.
     run(
         "kubectl",
@@ -218,6 +275,10 @@ def check_variants() -> None:
     )
     for values, message in (
         ("servers.replica=3", "replica"),
+        ("settings.limits.bodys=1GiB", "bodys"),
+        ("gateways.settings.worker=1", "worker"),
+        ("podSecurityContext.runAsUsr=1", "runAsUsr"),
+        ("podLabels.app\\.kubernetes\\.io/name=other", "selects its pods by it"),
         ("peerTLS.source=cert-manager", "issuerRef.name is required"),
         ("cluster.join={127.0.1.1:8082}", "set cluster.expect"),
         ("backup.enabled=true", "tls.enabled"),

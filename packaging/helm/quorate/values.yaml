@@ -5,8 +5,19 @@ image:
   repository: quorate
   # The default is the chart's appVersion.
   tag: ""
+  # sha256:..., instead of the tag.
+  digest: ""
   pullPolicy: IfNotPresent
   pullSecrets: []
+
+nameOverride: ""
+fullnameOverride: ""
+# For every object. The labels are also added to pods.
+commonLabels: {}
+commonAnnotations: {}
+
+# Pauses the servers whose pods are deleted, for a restore or a recovery (docs/kubernetes.md).
+maintenance: false
 
 # The Secret with the keys master.key and admin.token. It must be the same in every region.
 existingSecret: quorate
@@ -36,9 +47,41 @@ envFrom: []
 extraVolumes: []
 extraVolumeMounts: []
 serviceAccount:
+  create: true
+  # The default is the release's full name.
+  name: ""
   annotations: {}
   # Needed only to log in to Vault with the pod's token.
   automountToken: false
+
+# These options apply to all nodes, and may also be given under servers and gateways. There, maps are merged and lists are
+# appended, except that affinity and topologySpreadConstraints are replaced.
+podLabels: {}
+podAnnotations: {}
+# Merged into defaults that meet the restricted Pod Security Standard, with the user and group 65532. null removes a key.
+podSecurityContext: {}
+# Also spelled securityContext.
+containerSecurityContext: {}
+nodeSelector: {}
+tolerations: []
+affinity: {}
+# Replaces the spreading over zones and machines.
+topologySpreadConstraints: []
+priorityClassName: ""
+# Also spelled extraInitContainers and extraContainers.
+initContainers: []
+sidecars: []
+extraArgs: []
+# Merged into the default probes. `enabled: false` removes one.
+startupProbe: {}
+livenessProbe: {}
+readinessProbe: {}
+
+global:
+  compatibility:
+    openshift:
+      # Leaves the user and the groups to OpenShift: auto (if the cluster is OpenShift), force or disabled.
+      adaptSecurityContext: auto
 
 # The certificates with which nodes authenticate each other.
 peerTLS:
@@ -65,7 +108,7 @@ servers:
   # The host at which other nodes reach each server, by ordinal. The default is the pod's DNS name.
   advertise: []
   # A Service for each server's peer port, for nodes in other Kubernetes clusters. {pod} in an annotation is the pod's name.
-  peerServices: {enabled: false, type: LoadBalancer, annotations: {}}
+  peerServices: {enabled: false, type: LoadBalancer, annotations: {}, loadBalancerSourceRanges: []}
   storage: {size: 20Gi, className: ""}
   settings: {}
   resources:
@@ -96,7 +139,14 @@ gateways:
   tolerations: []
   priorityClassName: ""
 
-service: {type: ClusterIP, port: 80, annotations: {}}
+service:
+  type: ClusterIP
+  port: 80
+  labels: {}
+  annotations: {}
+  loadBalancerSourceRanges: []
+  loadBalancerClass: ""
+  externalTrafficPolicy: ""
 
 ingress:
   enabled: false

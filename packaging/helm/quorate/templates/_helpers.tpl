@@ -1,34 +1,47 @@
+{{- define "quorate.appName" }}{{ .Values.nameOverride | default "quorate" }}{{ end }}
+
 {{/* Short enough for the longest suffix, and for the revision label of a StatefulSet's pods. */}}
 {{- define "quorate.name" -}}
-{{- $name := ternary .Release.Name (printf "%s-quorate" .Release.Name) (contains "quorate" .Release.Name) -}}
-{{- if gt (len $name) 48 }}{{ fail "The release name is too long: with \"quorate\" it may have 48 characters." }}{{ end -}}
+{{- $app := include "quorate.appName" . -}}
+{{- $name := .Values.fullnameOverride | default (ternary .Release.Name (printf "%s-%s" .Release.Name $app) (contains $app .Release.Name)) -}}
+{{- if gt (len $name) 48 }}{{ fail (printf "The name %s is too long: it may have 48 characters. Set fullnameOverride." $name) }}{{ end -}}
 {{- if not (regexMatch "^[a-z][-a-z0-9]*$" $name) }}{{ fail "The release name must start with a letter and have no dots, because it names Services." }}{{ end -}}
 {{- $name -}}
 {{- end }}
 
 {{- define "quorate.selector" -}}
-app.kubernetes.io/name: quorate
+app.kubernetes.io/name: {{ include "quorate.appName" . | quote }}
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
-{{- define "quorate.labels" -}}
-{{ include "quorate.selector" . }}
-app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
-app.kubernetes.io/managed-by: {{ .Release.Service }}
+{{/* Merges the maps in the list into the first one. A later key replaces an earlier one, and null removes it. */}}
+{{- define "quorate.merge" -}}
+{{- $to := first . -}}
+{{- range rest . }}{{ range $key, $value := default dict . }}
+{{- if kindIs "invalid" $value }}{{ $_ := unset $to $key }}{{ else }}{{ $_ := set $to $key $value }}{{ end }}
+{{- end }}{{ end -}}
+{{- toJson $to -}}
 {{- end }}
 
-{{/* Arguments: the root context, and the suffix of the object's name. */}}
+{{/* Arguments: the root context, the suffix of the object's name, and optionally a dict with its labels and annotations. */}}
 {{- define "quorate.metadata" -}}
-{{- $root := index . 0 -}}
-name: {{ include "quorate.name" $root }}{{ index . 1 }}
+{{- $root := index . 0 }}{{ $own := append . dict | rest | rest | first -}}
+{{- $standard := dict "app.kubernetes.io/version" $root.Chart.AppVersion "app.kubernetes.io/managed-by" $root.Release.Service -}}
+name: {{ $own.name | default (print (include "quorate.name" $root) (index . 1)) | quote }}
 namespace: {{ $root.Release.Namespace | quote }}
-labels: {{- include "quorate.labels" $root | nindent 2 }}
+labels: {{ include "quorate.merge" (list $standard $root.Values.commonLabels $own.labels (include "quorate.selector" $root | fromYaml)) }}
+annotations: {{ include "quorate.merge" (list dict $root.Values.commonAnnotations $own.annotations) }}
 {{- end }}
 
 {{/* Arguments: the root context, and server or gateway. */}}
 {{- define "quorate.component" -}}
 {{ include "quorate.selector" (index . 0) }}
 app.kubernetes.io/component: {{ index . 1 }}
+{{- end }}
+
+{{- define "quorate.serviceAccount" -}}
+{{- $account := .Values.serviceAccount -}}
+{{ $account.name | default (ternary (include "quorate.name" .) "default" (dig "create" true $account)) }}
 {{- end }}
 
 {{- define "quorate.scheme" }}{{ ternary "https" "http" .Values.tls.enabled }}{{ end }}
@@ -50,27 +63,6 @@ app.kubernetes.io/component: {{ index . 1 }}
 
 {{- define "quorate.serversDomain" -}}
 {{ include "quorate.name" . }}-servers.{{ .Release.Namespace }}.svc.{{ .Values.cluster.domain }}
-{{- end }}
-
-{{- define "quorate.image" -}}
-image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
-imagePullPolicy: {{ .Values.image.pullPolicy }}
-securityContext:
-  allowPrivilegeEscalation: false
-  readOnlyRootFilesystem: true
-  capabilities: {drop: [ALL]}
-{{- end }}
-
-{{- define "quorate.podDefaults" -}}
-enableServiceLinks: false
-imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
-securityContext:
-  runAsNonRoot: true
-  runAsUser: 65532
-  runAsGroup: 65532
-  fsGroup: 65532
-  fsGroupChangePolicy: OnRootMismatch
-  seccompProfile: {type: RuntimeDefault}
 {{- end }}
 
 {{/* A quorated.yaml. Arguments: the root context, the node's own settings, and those from the values of its role. */}}

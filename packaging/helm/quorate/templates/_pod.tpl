@@ -7,21 +7,24 @@
 {{- $isCSI := eq $v.peerTLS.source "cert-manager-csi" -}}
 {{- $scheme := include "quorate.scheme" $root -}}
 {{- $mountsBackups := and $isServer $v.backup.enabled $v.backup.existingClaim -}}
+{{- $paused := and $isServer $v.maintenance -}}
+{{- $context := list $root $own -}}
+{{- $checksum := include (ternary "quorate.serverConfigs" "quorate.gatewayConfig" $isServer) $root | sha256sum -}}
 metadata:
-  labels: {{- include "quorate.component" . | nindent 4 }}
-  annotations:
-    checksum/config: {{ include (ternary "quorate.serverConfigs" "quorate.gatewayConfig" $isServer) $root | sha256sum }}
-    {{- with $own.podAnnotations }}{{ toYaml . | nindent 4 }}{{ end }}
+  labels: {{ include "quorate.podLabels" (append $context $role) }}
+  annotations: {{ include "quorate.merge" (list (dict "checksum/config" $checksum) $v.podAnnotations $own.podAnnotations) }}
 spec:
-  {{- include "quorate.podDefaults" $root | nindent 2 }}
-  serviceAccountName: {{ $name }}
+  {{- include "quorate.podDefaults" $context | nindent 2 }}
   automountServiceAccountToken: {{ $v.serviceAccount.automountToken }}
   # The lame-duck period, the drain, and returning credit and records.
   terminationGracePeriodSeconds: {{ add $v.drainSeconds 60 }}
-  nodeSelector: {{ toJson $own.nodeSelector }}
-  tolerations: {{ toJson $own.tolerations }}
-  priorityClassName: {{ $own.priorityClassName | quote }}
+  {{- with $own.affinity | default $v.affinity }}
+  affinity: {{ toJson . }}
+  {{- end }}
   topologySpreadConstraints:
+    {{- with $own.topologySpreadConstraints | default $v.topologySpreadConstraints }}
+    {{- toYaml . | nindent 4 }}
+    {{- else }}
     {{- range $key, $when := dict "topology.kubernetes.io/zone" $own.zoneSpread "kubernetes.io/hostname" "ScheduleAnyway" }}
     - maxSkew: 1
       topologyKey: {{ $key }}
@@ -29,10 +32,21 @@ spec:
       labelSelector:
         matchLabels: {{- include "quorate.component" (list $root $role) | nindent 10 }}
     {{- end }}
+    {{- end }}
+  {{- with include "quorate.items" (list $root $own "initContainers" "extraInitContainers") }}
+  initContainers: {{- nindent 4 . }}
+  {{- end }}
   containers:
     - name: quorated
-      {{- include "quorate.image" $root | nindent 6 }}
-      args: [--config, /etc/quorate/config/{{ ternary "$(POD_NAME)" "gateway" $isServer }}.yaml]
+      {{- include "quorate.image" $context | nindent 6 }}
+      args:
+        - --config
+        - /etc/quorate/config/{{ ternary "$(POD_NAME)" "gateway" $isServer }}.yaml
+        {{- if $paused }}
+        - --pause
+        {{- else }}
+        {{- include "quorate.items" (append $context "extraArgs") | nindent 8 }}
+        {{- end }}
       env:
         - name: POD_NAME
           valueFrom: {fieldRef: {fieldPath: metadata.name}}
@@ -54,19 +68,13 @@ spec:
         {{- end }}
         - {name: metrics, containerPort: 8083}
       # The metrics listener stays open during the drain, unlike the gateway's.
-      startupProbe:
-        httpGet: {path: /healthz, port: metrics}
-        periodSeconds: 2
-        failureThreshold: 300
-      livenessProbe:
-        httpGet: {path: /healthz, port: metrics}
-        timeoutSeconds: 5
-        failureThreshold: 6
-      readinessProbe:
-        httpGet: {path: /readyz, port: gateway, scheme: {{ upper $scheme }}}
-        periodSeconds: 2
-        timeoutSeconds: 2
-        failureThreshold: 2
+      {{- if not $paused }}
+      {{- $alive := dict "path" "/healthz" "port" "metrics" }}
+      {{- include "quorate.probe" (list $root $own "startupProbe" (dict "httpGet" $alive "periodSeconds" 2 "failureThreshold" 300)) | nindent 6 }}
+      {{- include "quorate.probe" (list $root $own "livenessProbe" (dict "httpGet" $alive "timeoutSeconds" 5 "failureThreshold" 6)) | nindent 6 }}
+      {{- end }}
+      {{- $ready := dict "path" "/readyz" "port" "gateway" "scheme" (upper $scheme) }}
+      {{- include "quorate.probe" (list $root $own "readinessProbe" (dict "httpGet" $ready "periodSeconds" 2 "timeoutSeconds" 2 "failureThreshold" 2)) | nindent 6 }}
       resources: {{ toJson $own.resources }}
       volumeMounts:
         - {name: data, mountPath: /var/lib/quorate}
@@ -90,6 +98,7 @@ spec:
         - {name: backups, mountPath: /var/backups/quorate}
         {{- end }}
         {{- with $v.extraVolumeMounts }}{{ toYaml . | nindent 8 }}{{ end }}
+    {{- include "quorate.items" (list $root $own "sidecars" "extraContainers") | nindent 4 }}
   volumes:
     {{- if not $isServer }}
     - {name: data, emptyDir: {sizeLimit: {{ $own.scratchSize }}}}
@@ -112,7 +121,9 @@ spec:
           csi.cert-manager.io/dns-names: {{ ternary "${POD_NAME}" "quorate-gateway" $isServer | quote }}
           csi.cert-manager.io/key-usages: digital signature,server auth,client auth
           csi.cert-manager.io/duration: {{ $v.peerTLS.duration }}
-          csi.cert-manager.io/fs-group: "65532"
+          {{- with (include "quorate.podSecurityContext" $context | fromJson).fsGroup }}
+          csi.cert-manager.io/fs-group: {{ int64 . | quote }}
+          {{- end }}
       {{- else if $isServer }}
       projected:
         defaultMode: 0440

@@ -1,4 +1,4 @@
-{{- if .Values.backup.enabled }}
+{{- if and .Values.backup.enabled (not .Values.maintenance) }}
 {{- $name := include "quorate.name" . }}
 {{- $spec := deepCopy .Values.backup.spec }}
 {{- if .Values.backup.existingClaim }}{{ $_ := set $spec "directory" "/var/backups/quorate" }}{{ end }}
@@ -11,25 +11,21 @@ data:
 ---
 apiVersion: batch/v1
 kind: Job
-metadata: {{- include "quorate.metadata" (list . "-backup") | nindent 2 }}
-  annotations:
-    helm.sh/hook: post-install,post-upgrade
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+{{- $hook := dict "helm.sh/hook" "post-install,post-upgrade" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
+metadata: {{- include "quorate.metadata" (list . "-backup" (dict "annotations" $hook)) | nindent 2 }}
 spec:
   # It fails until the cluster has formed.
   backoffLimit: 10
   template:
     metadata:
-      labels: {{- include "quorate.component" (list . "backup") | nindent 8 }}
+      labels: {{ include "quorate.podLabels" (list . dict "backup") }}
     spec:
-      {{- include "quorate.podDefaults" . | nindent 6 }}
+      {{- include "quorate.podDefaults" (list . .Values.servers) | nindent 6 }}
       automountServiceAccountToken: false
       restartPolicy: OnFailure
-      nodeSelector: {{ toJson .Values.servers.nodeSelector }}
-      tolerations: {{ toJson .Values.servers.tolerations }}
       containers:
         - name: schedule
-          {{- include "quorate.image" . | nindent 10 }}
+          {{- include "quorate.image" (list . .Values.servers) | nindent 10 }}
           command: [/usr/bin/quoratectl]
           args: [apply, -f, /etc/quorate/job/backup.yaml]
           env:

@@ -30,3 +30,8 @@
 {{- range list $v.settings $v.servers.settings $v.gateways.settings }}
 {{- if dig "limits" "drain" "" . }}{{ fail "Set drainSeconds instead of limits.drain, so that the pod's grace period follows it." }}{{ end }}
 {{- end }}
+{{- range list $v.commonLabels $v.podLabels $v.servers.podLabels $v.gateways.podLabels }}
+{{- range keys (pick (default dict .) "app.kubernetes.io/name" "app.kubernetes.io/instance" "app.kubernetes.io/component") }}
+{{- fail (printf "The label %s cannot be set, because the chart selects its pods by it." .) }}
+{{- end }}
+{{- end }}

@@ -1,8 +1,7 @@
 {{- $monitor := .Values.metrics.serviceMonitor }}
 apiVersion: v1
 kind: Service
-metadata: {{- include "quorate.metadata" (list . "-metrics") | nindent 2 }}
-    app.kubernetes.io/component: metrics
+metadata: {{- include "quorate.metadata" (list . "-metrics" (dict "labels" (dict "app.kubernetes.io/component" "metrics"))) | nindent 2 }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -16,8 +15,7 @@ spec:
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
-metadata: {{- include "quorate.metadata" (list . "") | nindent 2 }}
-    {{- with $monitor.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+metadata: {{- include "quorate.metadata" (list . "" (dict "labels" $monitor.labels)) | nindent 2 }}
 spec:
   selector:
     matchLabels: {{- include "quorate.component" (list . "metrics") | nindent 6 }}
@@ -28,7 +26,6 @@ spec:
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
-metadata: {{- include "quorate.metadata" (list $ "") | nindent 2 }}
-    {{- with $monitor.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+metadata: {{- include "quorate.metadata" (list $ "" (dict "labels" $monitor.labels)) | nindent 2 }}
 spec: {{- nindent 2 . }}
 {{- end }}

@@ -1,10 +1,12 @@
 {{- $name := include "quorate.name" . }}
 apiVersion: v1
 kind: Service
-metadata: {{- include "quorate.metadata" (list . "") | nindent 2 }}
-  annotations: {{ toJson .Values.service.annotations }}
+metadata: {{- include "quorate.metadata" (list . "" .Values.service) | nindent 2 }}
 spec:
   type: {{ .Values.service.type }}
+  {{- range $key, $value := pick .Values.service "loadBalancerSourceRanges" "loadBalancerClass" "externalTrafficPolicy" }}
+  {{- with $value }}{{ dict $key . | toYaml | nindent 2 }}{{ end }}
+  {{- end }}
   selector: {{- include "quorate.component" (list . (ternary "gateway" "server" .Values.gateways.enabled)) | nindent 4 }}
   ports:
     - {name: {{ include "quorate.scheme" . }}, port: {{ .Values.service.port }}, targetPort: gateway}
@@ -19,8 +21,7 @@ spec:
 ---
 apiVersion: networking.k8s.io/v1
 kind: Ingress
-metadata: {{- include "quorate.metadata" (list $ "") | nindent 2 }}
-  annotations: {{ mergeOverwrite $defaults .annotations | toJson }}
+metadata: {{- include "quorate.metadata" (list $ "" (dict "annotations" (mergeOverwrite $defaults .annotations))) | nindent 2 }}
 spec:
   {{- with .className }}
   ingressClassName: {{ quote . }}

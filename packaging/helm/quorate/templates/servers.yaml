@@ -14,6 +14,10 @@ spec:
   # The first servers wait for each other before any of them is ready.
   podManagementPolicy: Parallel
   minReadySeconds: 10
+  {{- if .Values.maintenance }}
+  # A server is paused only when its pod is deleted.
+  updateStrategy: {type: OnDelete, rollingUpdate: null}
+  {{- end }}
   selector:
     matchLabels: {{- include "quorate.component" (list . "server") | nindent 6 }}
   template: {{- include "quorate.pod" (list . "server") | nindent 4 }}
@@ -59,10 +63,13 @@ spec:
 ---
 apiVersion: v1
 kind: Service
-metadata: {{- include "quorate.metadata" (list $ (printf "-%d-peer" $i)) | nindent 2 }}
-  annotations: {{ toJson $.Values.servers.peerServices.annotations | replace "{pod}" (printf "%s-%d" $name $i) }}
+{{- $annotations := toJson $.Values.servers.peerServices.annotations | replace "{pod}" (printf "%s-%d" $name $i) | fromJson }}
+metadata: {{- include "quorate.metadata" (list $ (printf "-%d-peer" $i) (dict "annotations" $annotations)) | nindent 2 }}
 spec:
   type: {{ $.Values.servers.peerServices.type }}
+  {{- with $.Values.servers.peerServices.loadBalancerSourceRanges }}
+  loadBalancerSourceRanges: {{ toJson . }}
+  {{- end }}
   publishNotReadyAddresses: true
   selector: {statefulset.kubernetes.io/pod-name: {{ $name }}-{{ $i }}}
   ports:

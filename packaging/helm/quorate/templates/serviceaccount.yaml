@@ -1,4 +1,6 @@
+{{- if dig "create" true .Values.serviceAccount }}
 apiVersion: v1
 kind: ServiceAccount
-metadata: {{- include "quorate.metadata" (list . "") | nindent 2 }}
-  annotations: {{ toJson .Values.serviceAccount.annotations }}
+metadata: {{- include "quorate.metadata" (list . "" .Values.serviceAccount) | nindent 2 }}
+automountServiceAccountToken: false
+{{- end }}
