@@ -13,6 +13,7 @@ q_library(client
             cmd/cmd_budget_request.c cmd/cmd_margin.c cmd/cmd_login.c login/login.c
             cmd/cmd_run.c cmd/cmd_shim.c login/gateway.c run/agent.c run/bill.c run/codex.c run/config.c
             run/environment.c run/gemini.c run/opencode.c run/plan.c run/process.c run/shim.c
+            cmd/cmd_provider_full.c probe/checks.c probe/request.c
             cmd/cmd_doctor.c cmd/cmd_erase.c doctor/checks.c doctor/facts.c doctor/redact.c
             import/cmd_helicone.c import/cmd_import.c import/cmd_langfuse.c import/import.c
             main/cmd_help.c main/command.c main/complete.c main/help.c main/manual.c

@@ -9,6 +9,7 @@
 #include "base/spec/convert/discover.h"
 #include "base/spec/convert/mend.h"
 #include "client/cmd/cmd.h"
+#include "client/cmd/cmd_provider_full.h"
 
 #define PROVIDER_BODY_BYTES_MAX (4u << 20)
 #define PROVIDER_KEY_BYTES_MAX  65536
@@ -217,6 +218,13 @@ int cmd_provider_test(struct cli *cli)
     size_t i, n;
     int rc;
 
+    if (cli_opt(cli, OPT_FULL) != NULL) {
+        return cmd_provider_test_full(cli);
+    }
+    if (cli_opt(cli, OPT_BUDGET) != NULL || cli_opt(cli, OPT_KEY) != NULL ||
+        cli_opt(cli, OPT_SAVE) != NULL) {
+        return cli_fail(CLI_USAGE, "--budget, --key and --save need --full");
+    }
     buf_init(&body, CLI_PATH_BYTES_MAX);
     buf_add_str(&body, "{}");
     buf_init(&path, CLI_PATH_BYTES_MAX);

@@ -28,6 +28,7 @@ q_library(node_admin
     members.c
     page.c
     playground.c
+    transcribe.c
     prices.c
     preview.c
     providers.c

@@ -176,6 +176,9 @@ bool subtree_may_raise(const struct call *c, struct slice name);
 void playground_try(struct call *c, struct slice name);
 void playground_post(struct call *c);
 
+/* transcribe.c */
+void transcribe_post(struct call *c);
+
 /* auth.c */
 #define AUTH_TOKEN_BYTES 42 /* Includes the terminating NUL. */
 #define AUTH_EXPECTED    "Send the admin token as a bearer token."

@@ -20,6 +20,7 @@ struct subrequest {
     struct exchange *client;
     subrequest_head_cb on_head;
     bool client_is_full;
+    struct transcript *transcript;
 };
 
 static struct subrequest *subrequest_of(struct exchange *e)
@@ -142,7 +143,8 @@ static struct subrequest *subrequest_new(struct exchange *as, const struct subre
     i->owner = r->owner;
     i->on_head = r->on_head;
     i->into = into;
-    i->client = r->on_head != NULL && into == NULL ? as : NULL;
+    i->client = r->on_head != NULL && into == NULL && r->transcript == NULL ? as : NULL;
+    i->transcript = r->transcript;
     buf_init(&i->response, UPSTREAM_JSON_BYTES_MAX);
     loop_task_init(&i->drain, subrequest_on_drain);
     loop_task_init(&i->done, subrequest_on_done);
@@ -173,12 +175,17 @@ struct slice subrequest_key(struct exchange *e)
     return e->session->ops == &subrequest_ops ? subrequest_of(e)->key : SLICE("");
 }
 
+struct transcript *subrequest_transcript(struct exchange *e)
+{
+    return e->session->ops == &subrequest_ops ? subrequest_of(e)->transcript : NULL;
+}
+
 struct subrequest *subrequest_start_as_key(struct serve *to, struct slice key, struct slice path,
                                            const struct headers *h, struct slice body,
                                            subrequest_cb cb, void *owner)
 {
-    return subrequest_new(NULL, &(struct subrequest_relay){to, key, path, body, h, NULL, cb, owner},
-                          NULL);
+    return subrequest_new(
+        NULL, &(struct subrequest_relay){to, key, path, body, h, NULL, cb, owner, NULL}, NULL);
 }
 
 struct subrequest *subrequest_forward(struct serve *to, struct exchange *as, struct slice path,
@@ -186,7 +193,8 @@ struct subrequest *subrequest_forward(struct serve *to, struct exchange *as, str
                                       void *owner)
 {
     return subrequest_new(
-        as, &(struct subrequest_relay){to, subrequest_key(as), path, body, h, NULL, cb, owner},
+        as,
+        &(struct subrequest_relay){to, subrequest_key(as), path, body, h, NULL, cb, owner, NULL},
         NULL);
 }
 
@@ -202,7 +210,7 @@ struct subrequest *subrequest_start_into(struct exchange *as, struct slice path,
                                          subrequest_cb cb, void *owner)
 {
     const struct subrequest_relay r = {
-        as->session->serve, subrequest_key(as), path, body, h, on_head, cb, owner};
+        as->session->serve, subrequest_key(as), path, body, h, on_head, cb, owner, NULL};
 
     return subrequest_new(as, &r, into);
 }
@@ -233,5 +241,6 @@ bool exchange_is_subrequest(const struct exchange *e)
 
 bool subrequest_is_internal(struct exchange *e)
 {
-    return e->inner || (subrequest_key(e).n > 0 && subrequest_of(e)->client == NULL);
+    return e->inner || (subrequest_key(e).n > 0 && subrequest_of(e)->client == NULL &&
+                        subrequest_of(e)->transcript == NULL);
 }

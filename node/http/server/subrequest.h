@@ -38,6 +38,9 @@ struct subrequest_relay {
     subrequest_head_cb on_head; /* It must pass a head on with exchange_respond(). */
     subrequest_cb on_end;       /* It gets no response, and ends the client's exchange. */
     void *owner;
+    /* If set, it records the calls to providers. @on_head then only observes the head, and @on_end
+     * gets the whole response. */
+    struct transcript *transcript;
 };
 /* Like subrequest_forward(), but the response's body goes to @client as it arrives. */
 struct subrequest *subrequest_relay(struct exchange *client, const struct subrequest_relay *r);
@@ -45,6 +48,8 @@ struct subrequest *subrequest_relay(struct exchange *client, const struct subreq
 void subrequest_resume(struct subrequest *i);
 /* Returns the ID of the key that a subrequest runs as, or an empty slice. */
 struct slice subrequest_key(struct exchange *e);
+/* Returns the transcript that a subrequest wants, or NULL. */
+struct transcript *subrequest_transcript(struct exchange *e);
 void subrequest_cancel(struct subrequest *i);
 bool exchange_is_subrequest(const struct exchange *e);
 /* Returns whether the gateway itself, and not a client, consumes the response. */

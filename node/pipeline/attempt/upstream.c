@@ -6,6 +6,9 @@
 #include "base/check.h"
 #include "base/chunk_cursor.h"
 #include "base/metrics.h"
+#include "node/gov/view/view_output.h"
+#include "node/http/server/subrequest.h"
+#include "node/http/server/transcript.h"
 #include "node/llm/translate/embed.h"
 #include "node/pipeline/attempt/attempt.h"
 #include "node/pipeline/attempt/rate_limit.h"
@@ -67,6 +70,41 @@ static const struct fetch_ops attempt_fetch_ops = {
     .on_sent = attempt_fetch_sent,
     .on_head = attempt_fetch_head,
     .on_body = attempt_fetch_body,
+    .on_end = attempt_fetch_end,
+    .on_fail = attempt_fetch_fail,
+};
+
+/* The transcript ends with the request, which an attempt that drains may outlive. */
+static struct transcript *attempt_transcript(const struct attempt *a)
+{
+    return a->req != NULL && a->req->exchange != NULL ? subrequest_transcript(a->req->exchange)
+                                                      : NULL;
+}
+
+static void attempt_transcribe_head(struct fetch *f, int status, const struct headers *h)
+{
+    struct transcript *t = attempt_transcript(fetch_owner(f));
+
+    if (t != NULL) {
+        transcript_add_head(t, status, h);
+    }
+    attempt_fetch_head(f, status, h);
+}
+
+static void attempt_transcribe_body(struct fetch *f, struct block *block, const char *p, size_t n)
+{
+    struct transcript *t = attempt_transcript(fetch_owner(f));
+
+    if (t != NULL) {
+        transcript_add_body(t, slice_of(p, n));
+    }
+    attempt_fetch_body(f, block, p, n);
+}
+
+static const struct fetch_ops attempt_transcribing_ops = {
+    .on_sent = attempt_fetch_sent,
+    .on_head = attempt_transcribe_head,
+    .on_body = attempt_transcribe_body,
     .on_end = attempt_fetch_end,
     .on_fail = attempt_fetch_fail,
 };
@@ -350,8 +388,15 @@ static bool attempt_provider_headers(struct attempt *a, struct headers *h, struc
 static void attempt_fetch(struct attempt *a, const struct call_api *api, struct fetch_request *q,
                           struct headers *h)
 {
+    struct transcript *t = attempt_transcript(a);
+
     if (api->send != NULL) {
         api->send(a, q, h);
+    } else if (t != NULL) {
+        t->reasoning_allowance =
+            view_output_reasoning(a->candidate.provider, a->candidate.model, a->price);
+        transcript_add_request(t, q->target, h, q->body);
+        a->upstream.fetch = fetch_start(a->worker->upstream, q, &attempt_transcribing_ops, a);
     } else {
         a->upstream.fetch = fetch_start(a->worker->upstream, q, &attempt_fetch_ops, a);
     }
