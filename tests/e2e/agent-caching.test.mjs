@@ -50,10 +50,10 @@ test('coding agents pay no more through the gateway', { timeout: 3600000, skip: 
     simulator.log = [];
     simulator.startCaching();
     simulator.respond = ({ body }) => {
-      if (!JSON.stringify(body.tools ?? body.toolConfig ?? []).includes(`"${read('').name}"`) || turn === FILES) return { text: 'Done.' };
+      if (!JSON.stringify(body.tools ?? body.toolConfig ?? []).includes(`"${read('').name}"`) || turn === FILES) return { text: 'Done.', searches: 0 };
       const file = path.join(home, `part-${++turn}.txt`);
       fs.writeFileSync(file, Array.from({ length: 64 }, (_, i) => `${turn}.${i} `.padEnd(127, 'some words of the file ')).join('\n'));
-      return { calls: [read(file)] };
+      return { calls: [read(file)], searches: 0 };
     };
     const start = (options) => {
       const { argv, env } = programs[name].start(options);

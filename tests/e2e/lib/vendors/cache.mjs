@@ -47,6 +47,7 @@ function blocksOf(body, vendor) {
     if (item.role) add(item.role === 'developer' ? 'system' : item.role, [...listOf(item.content ?? item.parts), ...item.tool_calls ?? []]);
     else if (item.output === undefined) add('assistant', [item]);
     else add('tool', [{ call_id: item.call_id }, ...listOf(item.output)]);
+    if (item.cache_control && blocks.length > 0) blocks.at(-1).mark ??= item.cache_control; // Routers take a mark on a whole message.
   }
   if (body.cache_control && blocks.length > 0) blocks.at(-1).mark ??= body.cache_control;
   return blocks;
