@@ -38,7 +38,8 @@ def only(pattern: str) -> Path:
 
 
 def run(*command: str | Path, **options) -> str:
-    done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=300, check=False, **options)
+    options |= {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "text": True, "timeout": 300}
+    done = subprocess.run(command, check=False, **options)
     assert done.returncode == 0, f"{command}: exit code {done.returncode}\n{done.stdout}"
     return done.stdout
 
@@ -245,7 +246,8 @@ class Release(unittest.TestCase):
         if not helm.exists():
             self.skipTest("Helm is missing; run tests/deploy/prepare kubernetes")
         self.assertIn("name: quorate", run(helm, "show", "chart", only("*.tgz")))
-        self.assertIn("kind: StatefulSet", run(helm, "template", only("*.tgz"), "-f", ROOT / "packaging/helm/examples/production.yaml"))
+        values = ROOT / "packaging/helm/examples/production.yaml"
+        self.assertIn("kind: StatefulSet", run(helm, "template", only("*.tgz"), "-f", values))
 
     def test_signature_and_checksums(self) -> None:
         verify = ["ssh-keygen", "-Y", "verify", "-f", SIGNERS, "-I", "quorate", "-n", "file", "-s", DIST / "SHA256SUMS.sig"]
