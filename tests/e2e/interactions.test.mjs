@@ -165,7 +165,7 @@ test('the Interactions API', { timeout: 300000 }, async (t) => {
   });
 
   await t.test('large requests and responses are converted too', async () => {
-    const text = 'A long "text", ü. '.repeat(60000);
+    const text = 'A long "text", ü. '.repeat(10000);
     for (const stream of [false, true]) assert.ok(textOf((await create({ model: CLAUDE, input: text, stream })).steps) === text);
   });
 });

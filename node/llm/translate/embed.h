@@ -4,7 +4,7 @@
 
 #include "node/llm/translate/translate.h"
 
-/* Returns the method at which the provider is asked, such as "predict", or NULL for OpenAI's API. */
+/* Returns the provider's method, such as "predict", or NULL for OpenAI's API. */
 const char *embed_method(const struct translate *t);
 /* Whether the translated request has more inputs than the provider accepts at once. It accepts
  * NULL. */

@@ -10,7 +10,8 @@ WEATHER = {"type": "function", "name": "weather", "parameters": {"type": "object
 
 
 def converse(client: genai.Client, model: str, store: bool, stream: bool) -> str:
-    settings: dict[str, Any] = {"model": model, "tools": [WEATHER], "store": store, "generation_config": {"thinking_level": "low"}}
+    config = {"thinking_level": "low"}
+    settings: dict[str, Any] = {"model": model, "tools": [WEATHER], "store": store, "generation_config": config}
     history: list[Any] = [{"type": "user_input", "content": [{"type": "text", "text": "Rain?"}]}]
     first = client.interactions.create(input=history, **settings)
     call = next(step for step in first.steps if step.type == "function_call")
