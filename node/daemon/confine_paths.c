@@ -5,7 +5,6 @@
 #include <libgen.h>
 #include <limits.h>
 #include <link.h>
-#include <openssl/x509.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,7 +20,10 @@ static const char *const paths_read[] = {"/etc", "/usr",         "/proc",
                                          "/sys", "/dev/urandom", "/var/run/secrets"};
 static const char *const paths_written[] = {"/dev/null", "/dev/shm"};
 /* These are often links to a directory under /run or /var. */
-static const char *const paths_linked[] = {"/etc/resolv.conf", "/etc/hosts", "/etc/localtime"};
+static const char *const paths_linked[] = {
+    "/etc/resolv.conf",       "/etc/hosts",
+    "/etc/localtime",         "/etc/ssl/cert.pem",
+    "/etc/ssl/ca-bundle.pem", "/etc/pki/tls/certs/ca-bundle.crt"};
 static const char *const paths_file_variables[] = {
     "SSL_CERT_FILE",
     "OPENSSL_CONF",
@@ -129,8 +131,7 @@ static void paths_allow_system(struct landlock *l)
     for (size_t i = 0; i < ARRAY_LEN(paths_linked); i++) {
         paths_allow_file(l, paths_linked[i], LANDLOCK_READ);
     }
-    paths_allow_file(l, X509_get_default_cert_file(), LANDLOCK_READ);
-    (void)paths_allow_directory(l, X509_get_default_cert_dir(), LANDLOCK_READ);
+    (void)paths_allow_directory(l, "/etc/ssl/certs", LANDLOCK_READ);
 }
 
 static int paths_allow_library(struct dl_phdr_info *library, size_t size, void *landlock)

@@ -323,7 +323,7 @@ enum attachment_result attachment_decode(struct attachment a, struct buf *out,
     enum attachment_result result = ATTACHMENT_TEXT;
     const size_t start = out->n;
     struct buf file;
-    size_t at = 0;
+    size_t at = 0, n_binary = 0;
 
     if (!attachment_may_be_text(a)) {
         return ATTACHMENT_BINARY;
@@ -340,7 +340,10 @@ enum attachment_result attachment_decode(struct attachment a, struct buf *out,
     while (at < file.n && result == ATTACHMENT_TEXT) {
         const uint32_t c = attachment_next(buf_slice(&file), &at, *ret);
         attachment_add_utf8(out, c);
-        result = !is_believed && attachment_is_binary(c) ? ATTACHMENT_BINARY : result;
+        /* An export may have a stray control character. Even random bytes have three times more. */
+        if (!is_believed && attachment_is_binary(c) && ++n_binary > file.n / 32) {
+            result = ATTACHMENT_BINARY;
+        }
     }
     buf_deinit(&file);
     out->n = result == ATTACHMENT_TEXT ? out->n : start;

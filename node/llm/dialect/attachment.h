@@ -34,7 +34,7 @@ enum attachment_result {
 bool attachment_of_url(struct slice url, struct attachment *ret);
 /* If this is false, so is it for all data with the same head, and none of that is text. */
 bool attachment_may_be_text(struct attachment a);
-/* For a text, appends it to @out as UTF-8 without a byte order mark. Otherwise @out is unchanged. */
+/* Appends a text to @out as UTF-8 without a byte order mark. Otherwise it adds nothing. */
 enum attachment_result attachment_decode(struct attachment a, struct buf *out,
                                          struct attachment_encoding *ret);
 /* Appends the base64 of a file that holds @text, which is UTF-8. */

@@ -25,7 +25,7 @@
 #define PNG           "iVBORw0KGgoAAAANSUhEUg=="
 #define PDF           "JVBERi0xLjQK"
 #define FILE_OF(data) USER("{'type':'file','file':{'filename':'a','file_data':'" data "'}}")
-#define IMAGE         USER("{'type':'image_url','image_url':{'url':'data:image/png;base64," PNG "'}}")
+#define IMAGE         USER("{'type':'input_image','image_url':'data:image/png;base64," PNG "'}")
 
 /* Tests write JSON with single quotes. */
 static const char *json(const char *text, char out[1024])
@@ -51,10 +51,11 @@ static int inspect(const char *guardrail, const char *body, char ret_text[1024])
     rv = inspect_request(&d.c, slice_str(json(body, space)), &out, where);
     assert_true(guard_texts_read(DOC_REQUEST, out.n > 0 ? buf_slice(&out) : slice_str(space),
                                  &d.arena, &texts));
-    ret_text[0] = 0;
+    buf_clear(&out);
     for (size_t i = 0; i < texts.n; i++) {
-        strcat(ret_text, arena_strdup(&d.arena, texts.of[i]));
+        buf_add_slice(&out, texts.of[i]);
     }
+    assert_true(slice_copy_str(out.n > 0 ? buf_slice(&out) : SLICE(""), ret_text, 1024));
     buf_deinit(&out);
     fixture_deinit(&d);
     return rv;
@@ -70,6 +71,7 @@ static void text_files_are_redacted_in_every_form(void **state)
         FILE_OF("data:;base64," CSV),
         FILE_OF("data:text/csv,name%2Cmail%0AIda,ida%40harbour-mail.org"),
         FILE_OF(CSV),
+        FILE_OF("bmFtZSxtYWlsCklkYSxpZGFAaGFyYm91ci1tYWlsLm9yZwoB"), /* It ends in a 0x01. */
         FILE_OF("bmFtZSxtYWlsCklkYSxp\\r\\nZGFAaGFyYm91ci1tYWlsLm9yZwo"),
         FILE_OF("name,mail\\nIda,ida@harbour-mail.org"),
         USER("{'type':'image_url','image_url':{'url':'data:image/svg+xml;base64," CSV "'}}"),
@@ -178,19 +180,22 @@ static void random_texts_keep_their_encoding(void **state)
     rng_init_seed(&r, 1);
     for (int round = 0; round < 200; round++) {
         const bool is_western = round % 2 == 0;
-        char text[400] = "name;mail\n";
+        struct buf text;
+        buf_init(&text, 400);
+        buf_add_str(&text, "name;mail\n");
         for (uint64_t n = rng_below(&r, 30); n > 0; n--) {
-            strcat(text, words[rng_below(&r, is_western ? 4 : ARRAY_LEN(words))]);
+            buf_add_str(&text, words[rng_below(&r, is_western ? 4 : ARRAY_LEN(words))]);
         }
         for (size_t i = 0; i < ARRAY_LEN(unicode); i++) {
-            check_encoding(slice_str(text), unicode[i], true);
+            check_encoding(buf_slice(&text), unicode[i], true);
         }
         for (size_t i = 0; i < 3; i++) {
-            check_encoding(slice_str(text), unicode[i], false);
+            check_encoding(buf_slice(&text), unicode[i], false);
         }
         if (is_western) {
-            check_encoding(slice_str(text), "WINDOWS-1252", false);
+            check_encoding(buf_slice(&text), "WINDOWS-1252", false);
         }
+        buf_deinit(&text);
     }
 }
 

@@ -1,5 +1,5 @@
-/* Tests what the filters, Landlock and a helper's limits forbid. Each check runs in a child process,
- * because confinement cannot be undone. */
+/* Tests what the filters, Landlock and a helper's limits forbid. Each check runs in a child
+ * process, because confinement cannot be undone. */
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>

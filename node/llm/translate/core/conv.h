@@ -233,6 +233,9 @@ int64_t conv_count(yyjson_val *v);
 enum conv_effort conv_effort_of(struct slice name); /* Returns UNSET for an unknown name. */
 /* Reads a data: URL or a remote URL into @p. Returns false if @url is neither. */
 bool conv_read_url(struct conv_part *p, struct slice url);
+/* Reads a file that has no media type. It is a PDF unless its name and content say otherwise.
+ * Returns false if @data is empty, or a malformed data URL. */
+bool conv_read_base64_file(struct conv_part *p, struct slice data);
 /* Serializes @v into the arena, so the text outlives the document. */
 struct slice conv_json(const struct conv *c, yyjson_val *v);
 

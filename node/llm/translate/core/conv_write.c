@@ -78,6 +78,17 @@ void conv_add_texts(struct buf *b, const struct conv_part *p)
     }
 }
 
+bool conv_read_base64_file(struct conv_part *p, struct slice data)
+{
+    const bool is_text = p->name.n > 0 && !slice_ends(p->name, SLICE(".pdf")) &&
+                         attachment_may_be_text((struct attachment){SLICE(""), data, false});
+
+    p->url = SLICE("");
+    p->data = data;
+    p->mime = is_text ? SLICE("application/octet-stream") : SLICE("application/pdf");
+    return data.n > 0 && !slice_starts(data, SLICE("data:"));
+}
+
 struct slice conv_file_text(const struct conv *c, const struct conv_part *p)
 {
     struct slice text = p->text;

@@ -1,6 +1,5 @@
 /* Reads `messages` from a Chat Completions request. */
 #include "base/check.h"
-#include "node/llm/dialect/attachment.h"
 #include "node/llm/translate/core/take.h"
 #include "node/llm/translate/openai/openai.h"
 
@@ -17,15 +16,7 @@ bool openai_read_file_data(struct conv *c, struct conv_part *p, yyjson_val *file
 {
     struct slice data = take_str(c, file, "file_data");
 
-    if (!conv_read_url(p, data)) { /* Treat it as bare base64. */
-        p->url = SLICE("");
-        p->data = data;
-        p->mime = p->name.n > 0 && !slice_ends(p->name, SLICE(".pdf")) &&
-                          attachment_may_be_text((struct attachment){SLICE(""), data, false})
-                      ? SLICE("application/octet-stream")
-                      : SLICE("application/pdf");
-    }
-    return data.n > 0;
+    return conv_read_url(p, data) || conv_read_base64_file(p, data);
 }
 
 bool openai_read_audio_data(struct conv *c, struct conv_part *p, yyjson_val *audio)
