@@ -33,11 +33,13 @@ test('fitting to the target', async (t) => {
   const { cluster, url, secret } = await world(t, {
     anthropic: claude(''), invoke: claude('/model'), vertex: claude(VERTEX), converse: claude('', { dialect: 'bedrock' }),
     early: claude(VERTEX, { beta_flags: ['telepathy-*'] }), configured: claude('/model', { headers: { 'Anthropic-Beta': 'private-2026-01-01' } }),
+    plain: { dialect: 'openai', base_url: `${mock.url}/v1`, stream_usage: false },
     chat: { dialect: 'openai', base_url: `${mock.url}/v1` }, xai: { dialect: 'openai', base_url: `${mock.url}/v1`, prices: 'xai', responses: true },
   });
   const route = (name, target, model, more) => ({ kind: 'route', name, spec: { targets: [{ provider: target, model }], ...more } });
   await cluster.apply(route('lenient', 'vertex', 'claude-sonnet-4-5', { unsupported: 'drop' }), route('older', 'anthropic', 'claude-sonnet-4-5'),
-    route('thinker', 'chat', 'deepseek-v4-pro'), route('gpt', 'chat', 'gpt-4o'));
+    route('thinker', 'chat', 'deepseek-v4-pro'), route('gpt', 'chat', 'gpt-4o'),
+    { kind: 'model', name: 'chat/house', spec: { profile: { forced_tool_use: false, reasoning: [] } } });
 
   async function ask(path, body, headers = {}) {
     mock.asked.length = 0;
@@ -143,6 +145,18 @@ test('fitting to the target', async (t) => {
     const r = await complete('gpt', [user('Go')], { tools: [{ type: 'function', function: { name: 'files.read' } }], stop: [...'abcde'] });
     assert.match(r.sent.body.tools[0].function.name, /^[\w-]+$/);
     assert.deepEqual([r.body.choices[0].message.tool_calls[0].function.name, r.sent.body.stop.length, r.ignored], ['files.read', 4, ['stop']]);
+  });
+
+  await t.test("an operator's profile applies to a model that the client names", async () => {
+    const r = await complete('chat/house', [user('Go')], { reasoning_effort: 'low' });
+    assert.deepEqual([r.sent.body.reasoning_effort, r.ignored], [undefined, ['reasoning_effort']]);
+    const forced = await complete('chat/house', [user('Go')], { tools: [{ type: 'function', function: { name: 'f' } }], tool_choice: 'required' });
+    assert.deepEqual([forced.status, forced.body.error.param, forced.calls], [400, 'tool_choice', 0]);
+  });
+
+  await t.test('a provider without stream_options does not get them', async () => {
+    const r = await complete('plain/m', [user('Go')], { stream: true, stream_options: { include_usage: true } });
+    assert.deepEqual([r.sent.body.stream_options, r.ignored], [undefined, ['stream_options']]);
   });
 
   await t.test("Codex's tools become functions for a host that has only those", async () => {

@@ -165,6 +165,7 @@ struct view_table {
     struct strmap map;                  /* name -> struct view_provider / _route / ... */
     struct view_lists lists;            /* Limits only. */
     struct strmap profiles;             /* Models only: view_profile.c. */
+    size_t n_custom_profiles;           /* Models only: resources with a `profile`. */
     struct strmap families;             /* Models only: view_family.c. */
     const struct view_route **patterns; /* Routes only: those named by one, the longest first. */
     size_t n_patterns;

@@ -64,6 +64,7 @@ void view_add_profile(const struct fsm *f, struct view_table *t, struct slice na
         stated->model = slice_of(m->same_as.p + slash + 1, m->same_as.n - slash - 1);
         view_add_profile_lists(f, t, stated->vendor);
     }
+    t->n_custom_profiles += m->profile.n > 0;
     (void)strmap_put(&t->profiles, name, stated);
 }
 
@@ -162,6 +163,15 @@ struct slice view_profile_source(const struct view *v, const struct view_provide
         }
     }
     return SLICE("rules");
+}
+
+bool view_has_custom_profile(const struct view *v, const struct view_provider *p,
+                             struct slice model)
+{
+    const struct view_stated *stated =
+        v->models->n_custom_profiles > 0 ? view_stated_of(v->models, p->name, model) : NULL;
+
+    return stated != NULL && stated->settings.n > 0;
 }
 
 bool view_has_model(const struct view *v, struct slice provider, struct slice model)

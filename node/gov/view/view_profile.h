@@ -15,6 +15,10 @@ void view_profile(const struct view *v, const struct view_provider *p, enum dial
 struct slice view_profile_source(const struct view *v, const struct view_provider *p,
                                  struct slice model, const char *name);
 
+/* Whether the model's resource has a `profile`. */
+bool view_has_custom_profile(const struct view *v, const struct view_provider *p,
+                             struct slice model);
+
 /* Whether a `model` resource has exactly this name. */
 bool view_has_model(const struct view *v, struct slice provider, struct slice model);
 

@@ -150,18 +150,28 @@ static bool fitting_needs_profile(const struct attempt *a, bool history)
            (a->dialect == DIALECT_RESPONSES && a->translation.facts->n_tools > 0);
 }
 
-/* A client that names a model gets that model's own verdict on its settings. One that names a route
- * cannot know which model will answer. */
+/* A client that names a model gets that model's own verdict on its settings, unless the operator
+ * has written a profile for it. One that names a route cannot know which model will answer. */
+bool attempt_fits_settings(const struct attempt *a)
+{
+    return (a->candidate.route != NULL &&
+            !slice_eq(a->candidate.model, slice_str(a->call->facts->model))) ||
+           view_has_custom_profile(a->view, a->candidate.provider, a->candidate.model);
+}
+
 enum step_result attempt_fit_native(struct attempt *a)
 {
-    bool routed = a->candidate.route != NULL &&
-                  !slice_eq(a->candidate.model, slice_str(a->call->facts->model));
+    bool routed = attempt_fits_settings(a);
     bool history = a->translation.facts->n_messages > 2;
     struct translate_target to = {.dialect = a->dialect, .model = a->candidate.model};
     enum step_result next = STEP_NEXT;
     struct model_profile p;
     unsigned what = 0;
 
+    if (a->stream && !a->candidate.provider->spec.stream_usage &&
+        body_is_given(body_get(attempt_body(a), "stream_options"))) {
+        attempt_report_fitted(a, "stream_options"); /* It is removed when the body is written. */
+    }
     if ((!routed && !fitting_needs_profile(a, history)) || a->provider == NULL ||
         a->api->input != CALL_INPUT_CHAT) {
         return STEP_NEXT;

@@ -8,6 +8,8 @@
 
 /* For a conversation and a provider that has both Chat Completions and Responses. */
 void attempt_choose_api(struct attempt *a);
+/* Whether the settings of a request in the provider's own API are fitted to the profile. */
+bool attempt_fits_settings(const struct attempt *a);
 /* For a conversation in the provider's own API. It may replace the body, and sets
  * translation.repair if the model would reject even that. */
 enum step_result attempt_fit_native(struct attempt *a);

@@ -253,10 +253,8 @@ enum step_result attempt_reasoning_controls(struct attempt *a)
     }
     const struct translate_target to = {
         .dialect = a->dialect, .model = a->candidate.model, .profile = &p};
-    const bool routed = a->candidate.route != NULL &&
-                        !slice_eq(a->candidate.model, slice_str(a->call->facts->model));
     ignored = fit_native_reasoning(&a->arena, body_edit_begin(&e, attempt_body(a), BODY_SETTINGS),
-                                   &to, routed, &e.out);
+                                   &to, attempt_fits_settings(a), &e.out);
     attempt_report_fitted(a, ignored);
     return attempt_edit_end(a, &e, ignored != NULL);
 }

@@ -259,14 +259,16 @@ static enum step_result translate_on_result(struct attempt *a, const struct tran
 {
     enum step_result next;
 
-    if (err != NULL && a->translation.repair != REPAIR_NONE) {
-        return translate_finish(a); /* The provider knows its own API better. */
+    /* The provider knows its own API better, but may ignore a tool choice that it cannot honor. */
+    if (err != NULL && a->translation.repair != REPAIR_NONE &&
+        !(err->unsupported && err->param != NULL && strcmp(err->param, "tool_choice") == 0)) {
+        return translate_finish(a);
     }
     next = err != NULL ? translate_refuse(a, err) : translate_end_scan(a);
 
     a->reservation.long_cache = a->translation.facts->long_cache;
     a->reservation.searches = a->dialect == DIALECT_OPENAI && a->translation.facts->hosted_tools;
-    if (a->translation.repair != REPAIR_NONE) {
+    if (a->translation.repair != REPAIR_NONE && err == NULL) {
         translate_end_repair(a);
     }
     return next == STEP_NEXT ? translate_finish(a) : next;

@@ -214,8 +214,8 @@ static void attempt_rewrite(struct attempt *a, struct chunkq *out)
     }
     /* A proxy passes `store` on. With Responses, leaving it out would let the proxy store. */
     c.drop_store = vendor_refuses(a->dialect == DIALECT_OPENAI ? biller : v, SLICE("store"));
+    c.drop_stream_options = !a->candidate.provider->spec.stream_usage;
     if (v != NULL) {
-        c.drop_stream_options = vendor_refuses(v, SLICE("stream_options"));
         c.seed_field = v->seed_field;
     }
     attempt_platform_rewrite(a, &c);

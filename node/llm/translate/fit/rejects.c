@@ -138,6 +138,20 @@ static bool rejects_choice(struct body request, const struct translate_target *t
            !body_is(type, SLICE("allowed_tools")) && !to->profile->forced_tool_use;
 }
 
+static bool rejects_effort(struct body request, const struct translate_target *to)
+{
+    const struct model_profile *p = to->profile;
+    struct body effort;
+
+    if (p->effort_with_tools || body_count(body_get(request, "tools")) == 0) {
+        return false;
+    }
+    effort =
+        body_get(request, to->dialect == DIALECT_OPENAI ? "reasoning_effort" : "reasoning.effort");
+    return body_is_given(effort) ? !body_is(effort, SLICE("none"))
+                                 : p->thinking == PROFILE_THINKING_ON;
+}
+
 static bool rejects_format(struct body request, const struct translate_target *to)
 {
     static const char *const paths[DIALECT_N_] = {[DIALECT_OPENAI] = "response_format.type",
@@ -185,6 +199,6 @@ bool fit_rejects_options(struct body request, const struct translate_target *to)
 {
     return to->dialect != DIALECT_GEMINI &&
            (rejects_tools(request, to) || rejects_choice(request, to) ||
-            rejects_format(request, to) || rejects_stops(request, to) ||
-            rejects_missing_reasoning(request, to));
+            rejects_effort(request, to) || rejects_format(request, to) ||
+            rejects_stops(request, to) || rejects_missing_reasoning(request, to));
 }
