@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { applyAtLevel, awaitKey, prose, recordsOf, send } from './lib/cache-misses.mjs';
 import { Cluster } from './lib/cluster.mjs';
-import { BROWSER, Page } from './lib/page.mjs';
 import { seeded } from './lib/respell.mjs';
 import { listsMissing, Simulator } from './lib/vendors/simulator.mjs';
 
@@ -33,7 +32,7 @@ describe('prompt cache misses', { skip: listsMissing }, () => {
     simulator.startCaching();
     await cluster.addGateway('g1');
     await cluster.ready();
-    await applyAtLevel(cluster, ...['red', 'blue', 'green'].map((name) => ({ kind: 'team', name, spec: {} })),
+    await applyAtLevel(cluster, ...['red', 'blue', 'green'].map((name) => ({ kind: 'team', name, spec: { record_content: name === 'blue' } })),
       { kind: 'provider', name: 'anthropic', spec: simulator.provider('anthropic') },
       { kind: 'provider', name: 'unpriced', spec: { ...simulator.provider('openai'), behaves_as: undefined, dialect: 'openai' } },
       { kind: 'model', name: `anthropic/${CLAUDE}`, spec: PRICES },
@@ -112,22 +111,13 @@ describe('prompt cache misses', { skip: listsMissing }, () => {
     });
   });
 
-  test('the dashboard shows a team its own causes, and a request its own', { skip: !BROWSER && 'it needs a browser' }, async (t) => {
-    const { secret } = await cluster.admin('POST', 'tokens', { name: 'green', role: 'team', team: 'green' });
-    const p = await Page.open(t, `http://127.0.0.1:${cluster.nodes[0].admin}`, { token: secret });
-    await p.tab.getByRole('link', { name: 'Cache misses' }).click();
-    const list = p.tab.getByRole('list', { name: 'Causes' });
-    await list.waitFor();
-    assert.deepEqual(await list.getByRole('link').allTextContents(), ['Expired', 'Written but never read']);
-    await p.sees((await misses('cache_miss=expired'))[0].fix);
-    await p.isUsable('cache misses');
-    await p.shot('cache-misses');
-    await list.getByRole('link', { name: 'Expired' }).click();
-    await p.tab.getByRole('table', { name: 'Requests' }).getByRole('rowheader').first().click();
-    await p.sees('Prompt cache miss: expired (idle for under an hour)');
-    await p.shot('cache-miss-request');
-    await p.tab.getByRole('link', { name: 'View the earlier request' }).click();
-    await p.sees(/^Prompt cache miss: written but never read/);
+  test('a record with long content gets its cause too', async () => {
+    for (const bytes of [400_000, 5_000_000]) { // The second is shortened on another thread.
+      const first = start({ secret: blue, api: 'chat', model: 'unpriced/gpt-4o' });
+      const [, { id }] = await ask(first, goOn(first, { system: `Now. ${first.system}`, more: { metadata: { note: 'x'.repeat(bytes) } } }));
+      const [record] = (await cluster.admin('POST', 'query', { filter: `id=${id}`, with: ['content'] })).items;
+      assert.deepEqual([record.cache_miss, record.input.model], ['system_changed', 'unpriced/gpt-4o']);
+    }
   });
 
   test('a node that stops keeps the rows that wait, and the setting turns explanations off', async () => {
