@@ -218,6 +218,12 @@ static struct probe_reply probe_tools(struct probe *p)
 
     p->check = "tools";
     forced = probe_send(p, SLICE(WEATHER ",\"tool_choice\":\"required\""), LIMIT_USUAL);
+    if (forced.error != NULL && !forced.was_sent &&
+        probe_contains(slice_str(forced.error), "tool_choice")) {
+        /* The gateway refuses what the profile rules out. */
+        forced = probe_send(p, SLICE(WEATHER), LIMIT_USUAL);
+        forced.ignored = SLICE("tool_choice");
+    }
     if (probe_has_valid_call(p, &forced)) {
         probe_report(p, PROBE_PASS, "it calls the tool with valid arguments");
         return forced;

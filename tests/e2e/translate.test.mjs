@@ -167,6 +167,6 @@ test("errors use the client's format", { timeout: 120000 }, async (t) => {
   await assert.rejects(w.free.messages.stream({ model: 'bad/error-later', max_tokens: 9, messages: userTurn('hi') }).finalMessage(), /no more/);
   await assert.rejects(w.free.messages.stream({ model: 'bad/ends-early', max_tokens: 9, messages: userTurn('hi') }).finalMessage(), /cut/);
   const seen = w.bad.seen.length;
-  await assert.rejects(w.openai.chat.completions.create({ model: 'claude/sim/echo', messages: [{ role: 'tool', tool_call_id: 'x', content: 'y' }] }), (e) => e.status === 400 && e.param === 'messages[0]');
+  await assert.rejects(w.openai.chat.completions.create({ model: 'claude/sim/echo', messages: [{ role: 'robot', content: 'y' }] }), (e) => e.status === 400 && e.param === 'messages[0].role');
   assert.equal(w.bad.seen.length, seen);
 });
