@@ -5,6 +5,7 @@
 
 #include "base/limits.h"
 #include "base/spec/field.h"
+#include "base/spec/profile/level.h"
 #include "base/spec/profile/profile.h"
 
 #define MODEL_PROFILE_BYTES_MAX 8192
@@ -58,23 +59,16 @@ static const struct field_table model_profile_table = {
 /* Returns the feature level that the settings in @obj need. */
 static int model_profile_level(yyjson_val *obj)
 {
-    static const char *const level_8[] = {"reasoning_on",
-                                          "reasoning_off",
-                                          "effort_field",
-                                          "budget_field",
-                                          "efforts_without_limit",
-                                          "reads_reasoning",
-                                          "reasoning_details",
-                                          "message_phases",
-                                          "tool_types",
-                                          "tolerates_late_system_messages"};
+    int highest = PROFILE_FIRST_LEVEL;
+    yyjson_val *key, *v;
+    size_t i, n;
 
-    for (size_t i = 0; i < sizeof level_8 / sizeof *level_8; i++) {
-        if (yyjson_obj_get(obj, level_8[i]) != NULL) {
-            return 8;
-        }
+    yyjson_obj_foreach(obj, i, n, key, v)
+    {
+        const int level = profile_level_of(json_slice(key));
+        highest = level > highest ? level : highest;
     }
-    return 7;
+    return highest;
 }
 
 static void model_add_setting(struct buf *out, struct slice name, yyjson_val *v)

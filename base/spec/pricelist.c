@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/money.h"
+#include "base/spec/profile/level.h"
 #include "base/spec/profile/profile.h"
 #include "base/spec/spec.h"
 #include "base/split.h"
@@ -271,6 +272,18 @@ struct slice pricelist_next(struct slice *rows, struct slice *ret_words)
     return scan_word(ret_words);
 }
 
+/* No published list states a later setting, and members of an older release could not read it. */
+static bool pricelist_is_profile(struct model_profile *profile, struct slice words)
+{
+    for (struct slice rest = words; rest.n > 0;) {
+        struct slice word = scan_word(&rest);
+        if (profile_level_of(split_next(&word, '=')) > PROFILE_FIRST_LEVEL) {
+            return false;
+        }
+    }
+    return profile_apply(profile, words);
+}
+
 static int pricelist_check_rows_of(struct slice rows, bool profiles, struct errmsg *err)
 {
     struct slice before = SLICE(""), words;
@@ -288,7 +301,7 @@ static int pricelist_check_rows_of(struct slice rows, bool profiles, struct errm
             errmsg_set(err, "row %zu: expected a model name; names must be unique and sorted",
                        line);
             rv = Q_EINVAL;
-        } else if (profiles ? !profile_apply(&profile, words)
+        } else if (profiles ? !pricelist_is_profile(&profile, words)
                             : pricelist_read(words, true, &arena, &ignored) != 0) {
             errmsg_set(err, "row %zu: expected words such as %s, not \"%.*s\"", line,
                        profiles ? "prefill=false" : "in=2.5", words.n < 80 ? (int)words.n : 80,

@@ -2,6 +2,7 @@
 // and the host must receive what it sent. Reasoning controls must arrive in the host's own fields.
 import assert from 'node:assert';
 import test from 'node:test';
+import { isDeepStrictEqual } from 'node:util';
 import { frame } from './lib/eventstream.mjs';
 import { provider, world } from './lib/provider.mjs';
 import { eventsOf } from './lib/replay.mjs';
@@ -190,6 +191,17 @@ test('reasoning, phases and refusals make the round trip', { timeout: 300000 }, 
       }
     });
   }
+
+  await t.test('so does a large request, whose signatures are not parsed', async () => {
+    const turn = randomTurn(SEED);
+    for (const thought of turn.thoughts) thought.signature = Buffer.alloc(90000, thought.signature).toString('base64');
+    for (const model of ['openrouter/x-ai/grok-4.3', 'bedrock/us.openai.gpt-5.6-luna']) {
+      for (const client of [clients.messages, clients.responses]) {
+        const wire = HOSTS[model].write(turn), { sent } = await ask(client, model, await firstTurn(w, client, model, wire, true));
+        assert.ok(isDeepStrictEqual(HOSTS[model].returned(sent), wire), model);
+      }
+    }
+  });
 
   await t.test('another model never gets the signatures, and the client is told', async () => {
     const turn = randomTurn(SEED);

@@ -11,10 +11,12 @@
 #include "node/llm/dialect/finish.h"
 #include "node/llm/dialect/signature.h"
 #include "node/llm/profile/profile.h"
+#include "node/llm/translate/core/format.h"
 #include "node/llm/translate/embed.h"
 #include "node/llm/translate/fit/beta.h"
 #include "node/llm/translate/fit/cache.h"
 #include "node/llm/translate/fit/native.h"
+#include "node/llm/translate/fit/reasoning_native.h"
 #include "node/llm/translate/fit/rejects.h"
 #include "node/llm/translate/images.h"
 #include "node/llm/translate/interactions/interactions.h"
@@ -331,6 +333,39 @@ static void fuzz_calls(struct slice input)
 }
 
 /* A request that has been fitted without translation is still JSON. */
+static void fuzz_controls(struct arena *a, struct slice body, struct buf *out)
+{
+    struct model_profile profile;
+    const struct translate_target to = {.dialect = DIALECT_OPENAI, .profile = &profile};
+
+    profile_find(NULL, DIALECT_OPENAI, SLICE("qwen3"), &profile);
+    (void)profile_apply(&profile,
+                        SLICE("reasoning=effort,budget,adaptive thinking=default "
+                              "forced_tool_use_with_reasoning=false reasoning_on=a.b=true "
+                              "reasoning_off=a.b=false effort_field=a.c.d budget_field=e"));
+    buf_clear(out);
+    if (fit_native_reasoning(a, body, &to, body.n % 2 == 0, out) != NULL) {
+        ASSERT(body_is_valid(buf_slice(out)));
+    }
+}
+
+/* Any members survive an envelope, and any text may follow its prefix. */
+static void fuzz_envelope(struct arena *a, struct slice text)
+{
+    const struct reasoning_envelope sealed = {.issuer = slice_of(text.p, text.n / 3),
+                                              .id = slice_of(text.p, text.n / 2),
+                                              .signature = text,
+                                              .redacted = text.n % 2 == 0};
+    struct reasoning_envelope e;
+
+    (void)reasoning_unseal(slice_str(arena_join(a, SLICE("via:"), text)), &e);
+    if (text.n > 0) {
+        ASSERT(reasoning_unseal(reasoning_seal(a, &sealed), &e));
+        ASSERT(slice_eq(e.issuer, sealed.issuer) && slice_eq(e.id, sealed.id) &&
+               slice_eq(e.signature, text) && e.redacted == sealed.redacted);
+    }
+}
+
 static void fuzz_native(enum dialect d, struct slice body, struct buf *out)
 {
     const char *claude = body.n % 2 == 0 ? "claude-haiku-4-5" : "claude-opus-5-5";
@@ -410,6 +445,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     }
     arena_init(&a, NULL);
     fuzz_error(&a, body);
+    fuzz_controls(&a, body, &own);
+    fuzz_envelope(&a, body);
     fuzz_beta(&a, body, &own);
     fuzz_reasoning(DIALECT_BEDROCK, body);
     fuzz_calls(body);

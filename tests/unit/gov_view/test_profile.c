@@ -139,6 +139,9 @@ static void every_rule_is_valid(void **state)
             fail_msg("%s", settings[i]);
         }
     }
+    /* The last release knows only the first setting. */
+    assert_int_equal(pricelist_check_profiles(SLICE("m prefill=false"), &err), 0);
+    assert_int_not_equal(pricelist_check_profiles(SLICE("m reads_reasoning=true"), &err), 0);
 }
 
 /* Names made of random parts must be safe to look up, and what is shown must read back equal. */

@@ -53,7 +53,7 @@ bool reasoning_unseal(struct slice signature, struct reasoning_envelope *ret)
         return false;
     }
     head = (size_t)(issuer + id) + 2;
-    if (head >= signature.n) {
+    if (head >= signature.n || signature.p[issuer] != ':' || signature.p[head - 1] != ':') {
         return false;
     }
     *ret =

@@ -103,6 +103,17 @@ static void splice_mark_media(const struct splice_marks *m, const struct conv_pa
     }
 }
 
+/* Unwrapping a call's signature reads all of it, but opening an envelope only its head. */
+static bool splice_keeps_signature(const struct splice_marks *m, const struct conv_part *p)
+{
+    struct slice rest = p->signature, before;
+    struct reasoning_envelope e;
+
+    return !reasoning_is_wrapped(p) ||
+           (body_edit_next(m->edit, &rest, &before) != BODY_NO_PLACEHOLDER &&
+            reasoning_unseal(before, &e));
+}
+
 static void splice_mark_parts(const struct splice_marks *m, const struct conv_part *p)
 {
     for (; p != NULL; p = p->next) {
@@ -110,7 +121,7 @@ static void splice_mark_parts(const struct splice_marks *m, const struct conv_pa
         if (p->kind == CONV_IMAGE || p->kind == CONV_FILE || p->kind == CONV_AUDIO) {
             splice_mark_media(m, p);
         }
-        if (p->signature.n > 0 && !reasoning_is_wrapped(p)) { /* Unwrapping reads all of it. */
+        if (p->signature.n > 0 && splice_keeps_signature(m, p)) {
             splice_mark(m, p->signature);
         }
         splice_mark_parts(m, p->parts);

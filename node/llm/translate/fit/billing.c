@@ -176,6 +176,10 @@ int fit_billing(struct fit *f)
         }
         billing_fit_cache(f, host);
     }
+    if (is_moved && b->tier.n > 0 && billing_tier_of(b->tier) == TIER_STANDARD &&
+        billing_host(f->to)->tiers[TIER_STANDARD] != NULL) {
+        billing_fit_tier(f, billing_host(f->to)); /* Each host has its own name for this tier. */
+    }
     if (b->cache_key.n == 0) {
         b->cache_key = slice_str(f->to->cache.key);
     }
