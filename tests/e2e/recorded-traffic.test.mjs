@@ -16,6 +16,7 @@ import { clients } from './lib/strict/clients.mjs';
 import { withDefaults } from './lib/strict/openai.mjs';
 import { TYPES } from './lib/strict/vendors.mjs';
 
+const ONLY = new RegExp(process.env.ONLY ?? ''); // Selects recordings by name.
 const MODELS = { chat: 'gpt-4.1', responses: 'gpt-5.4', messages: 'claude-sonnet-4-6', gemini: 'gemini-3.5-flash', converse: 'us.anthropic.claude-sonnet-4-6' };
 
 function modelOf({ api, vendor, model }) {
@@ -61,7 +62,6 @@ function compare(got, want) {
   for (const key of ['text', 'calls', 'end', ...(hasUsage ? ['usage'] : [])]) {
     need(isDeepStrictEqual(got[key], want[key]), `${key}: ${JSON.stringify(got[key])?.slice(0, 200)} instead of ${JSON.stringify(want[key]).slice(0, 200)}`);
   }
-  need(want.sources.every((url) => got.sources.includes(url)), 'a cited page is lost');
   need((got.deltas ?? got.text) === got.text || got.end === 'refused', 'the deltas differ from the final response');
 }
 
@@ -98,7 +98,8 @@ const requestChecks = {
   },
   gemini(body, shapes) {
     const b = JSON.parse(JSON.stringify(body), (key, value) => (key === 'thinkingLevel' ? value.toUpperCase() : value));
-    conform(shape({ 'contents': [shapes.content], 'systemInstruction?': shapes.content, 'tools?': [shapes.tool], 'toolConfig?': shapes.toolConfig, 'generationConfig?': shapes.generationConfig }), b);
+    conform(shape({ 'contents': [shapes.content], 'systemInstruction?': shapes.content, 'tools?': [shapes.tool], 'toolConfig?': shapes.toolConfig,
+      'generationConfig?': shapes.generationConfig, 'serviceTier?': 'standard|flex|priority' }), b);
     need(b.contents.every((c) => c.parts.length > 0), 'a turn without parts');
     checkPairs(b.contents.map(({ parts }) => ({ calls: pick(parts, (p) => p.functionCall?.name), results: pick(parts, (p) => p.functionResponse?.name) })));
   },
@@ -117,7 +118,7 @@ function phrasesOf({ messages, contents, input }) {
 }
 
 test('recorded traffic keeps its meaning in every API', { timeout: 1500000, skip: withoutRecordings }, async (t) => {
-  const recordings = loadRecordings().filter((r) => r.status === 200);
+  const recordings = loadRecordings().filter((r) => r.status === 200 && ONLY.test(r.name));
   let next;
   const mock = await provider(t, { '/': () => next });
   const spec = (dialect, more) => ({ dialect, base_url: mock.url + (dialect === 'openai' ? '/v1' : ''), api_key: { value: 'a-provider-key' }, ...more });
@@ -147,6 +148,7 @@ test('recorded traffic keeps its meaning in every API', { timeout: 1500000, skip
       next = r.stream ? r.body : { body: JSON.parse(r.body) };
       const documents = await ask(hello);
       compare(summarize(api, documents), want);
+      need(want.sources.every((page) => JSON.stringify(documents).includes(JSON.stringify(page))), 'a cited page is lost');
       if (want.signatures.length === 0 || want.end !== 'complete') return;
       const { entries, calls } = client.read(documents.length > 1 ? documents : documents[0]);
       await ask([...hello, ...entries, ...client.turn({ role: 'user', parts: calls.length > 0 ? [] : [{ text: 'Go on.' }], results: calls.map((c) => ({ ...c, parts: [{ text: 'ok' }] })) })]);

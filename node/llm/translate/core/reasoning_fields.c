@@ -42,14 +42,16 @@ size_t reasoning_fields(const struct conv *c, const struct model_profile *p,
         ret[n++] = (struct reasoning_field){p->budget_field,
                                             slice_str(arena_u64(c->arena, (uint64_t)c->thinking))};
     }
-    if (p->reasoning_on.n > 0 && (c->effort > CONV_EFFORT_NONE || c->thinking > 0 || c->thinking_auto)) {
+    if (p->reasoning_on.n > 0 &&
+        (c->effort > CONV_EFFORT_NONE || c->thinking > 0 || c->thinking_auto)) {
         ret[n++] = reasoning_member(c->arena, p->reasoning_on);
     }
     return n;
 }
 
 /* Of two fields that contradict each other, the first is written. */
-static void reasoning_write_members(struct arena *a, struct jsonw *w, const struct reasoning_field *fields, size_t n)
+static void reasoning_write_members(struct arena *a, struct jsonw *w,
+                                    const struct reasoning_field *fields, size_t n)
 {
     bool written[REASONING_FIELDS_MAX] = {false};
 

@@ -21,7 +21,8 @@ static bool controls_are_providers(yyjson_val *request, const struct model_profi
 {
     return controls_has(request, p->reasoning_on) || controls_has(request, p->reasoning_off) ||
            controls_has(request, p->budget_field) ||
-           (!slice_eq(p->effort_field, SLICE("reasoning_effort")) && controls_has(request, p->effort_field));
+           (!slice_eq(p->effort_field, SLICE("reasoning_effort")) &&
+            controls_has(request, p->effort_field));
 }
 
 /* Reads OpenRouter's `reasoning` or Anthropic's `thinking`. Returns false if it has neither's
@@ -36,11 +37,15 @@ static bool controls_read_object(struct conv *c, yyjson_val *request, const char
         const bool is_switch = yyjson_equals_str(key, "type") || yyjson_equals_str(key, "enabled");
         if (is_switch && (yyjson_is_false(v) || yyjson_equals_str(v, "disabled"))) {
             c->effort = CONV_EFFORT_NONE;
-        } else if (is_switch && (yyjson_is_true(v) || yyjson_equals_str(v, "enabled") || yyjson_equals_str(v, "adaptive"))) {
+        } else if (is_switch && (yyjson_is_true(v) || yyjson_equals_str(v, "enabled") ||
+                                 yyjson_equals_str(v, "adaptive"))) {
             c->thinking_auto = true;
-        } else if (yyjson_equals_str(key, "effort") && conv_effort_of(json_slice(v)) != CONV_EFFORT_UNSET) {
+        } else if (yyjson_equals_str(key, "effort") &&
+                   conv_effort_of(json_slice(v)) != CONV_EFFORT_UNSET) {
             c->effort = conv_effort_of(json_slice(v));
-        } else if ((yyjson_equals_str(key, "budget_tokens") || yyjson_equals_str(key, "max_tokens")) && conv_count(v) >= 0) {
+        } else if ((yyjson_equals_str(key, "budget_tokens") ||
+                    yyjson_equals_str(key, "max_tokens")) &&
+                   conv_count(v) >= 0) {
             c->thinking = conv_count(v);
         } else {
             continue;
@@ -68,7 +73,8 @@ static void controls_set(yyjson_mut_doc *doc, struct reasoning_field field)
         const struct slice name = split_next(&field.path, '.');
         yyjson_mut_val *v = yyjson_mut_obj_getn(obj, name.p, name.n);
         if (field.path.n == 0 || !yyjson_mut_is_obj(v)) {
-            v = field.path.n > 0 ? yyjson_mut_obj(doc) : yyjson_mut_rawn(doc, field.json.p, field.json.n);
+            v = field.path.n > 0 ? yyjson_mut_obj(doc)
+                                 : yyjson_mut_rawn(doc, field.json.p, field.json.n);
             (void)yyjson_mut_obj_put(obj, yyjson_mut_strn(doc, name.p, name.n), v);
         }
         obj = v;
@@ -104,7 +110,8 @@ static void controls_write(struct fit *f, yyjson_doc *source, struct controls re
 static bool controls_fit(struct fit *f, yyjson_doc *source, bool routed, struct buf *out)
 {
     yyjson_val *request = yyjson_doc_get_root(source);
-    const enum conv_effort effort = conv_effort_of(json_slice(yyjson_obj_get(request, "reasoning_effort")));
+    const enum conv_effort effort =
+        conv_effort_of(json_slice(yyjson_obj_get(request, "reasoning_effort")));
     const struct model_profile *p = f->p;
     const bool accepted = (p->reasoning & PROFILE_BY_EFFORT) && fit_accepts_effort(p, (int)effort);
     const bool conflict = routed && !p->forced_with_reasoning && controls_force_a_call(request);
@@ -126,7 +133,8 @@ static bool controls_fit(struct fit *f, yyjson_doc *source, bool routed, struct 
     if (!read.reasoning && !read.thinking) {
         const bool reasons = p->thinking != PROFILE_THINKING_OFF;
         const bool understood = accepted && p->effort_field.n == 0 && !conflict &&
-                                (effort == CONV_EFFORT_NONE ? p->reasoning_off.n == 0 : reasons || p->reasoning_on.n == 0);
+                                (effort == CONV_EFFORT_NONE ? p->reasoning_off.n == 0
+                                                            : reasons || p->reasoning_on.n == 0);
         if (read.effort ? understood : !conflict || p->thinking != PROFILE_THINKING_ON) {
             return false;
         }
@@ -136,10 +144,12 @@ static bool controls_fit(struct fit *f, yyjson_doc *source, bool routed, struct 
     return true;
 }
 
-const char *fit_native_reasoning(struct arena *a, struct slice settings, const struct translate_target *to, bool routed, struct buf *out)
+const char *fit_native_reasoning(struct arena *a, struct slice settings,
+                                 const struct translate_target *to, bool routed, struct buf *out)
 {
     struct conv c;
-    struct fit f = {.c = &c, .client = to->dialect, .dialect = to->dialect, .to = to, .p = to->profile};
+    struct fit f = {
+        .c = &c, .client = to->dialect, .dialect = to->dialect, .to = to, .p = to->profile};
     yyjson_doc *source;
     bool changed;
 
