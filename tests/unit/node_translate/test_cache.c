@@ -125,14 +125,24 @@ static void test_an_occasional_read_keeps_the_marks(void **state)
     }
 }
 
+static void test_clients_with_one_slot_do_not_evict_each_other(void **state)
+{
+    const struct cache_request q = {1, 1, SHORT_S}, other = {1 + CACHE_HISTORY_CLIENTS, 2, SHORT_S};
+
+    (void)marked_openings(*state, q, 0, 100);
+    assert_int_equal(marked_openings(*state, other, 0, 0), 0);
+    assert_int_equal(marked_openings(*state, q, 0, 100), 400);
+}
+
 #define WITH_HISTORY(test) cmocka_unit_test_setup_teardown(test, history_new, history_free)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_shape),
-                                       WITH_HISTORY(test_first_turns_are_marked_if_enough_continue),
-                                       WITH_HISTORY(test_marks_stop_while_they_expire_unread),
-                                       WITH_HISTORY(test_an_occasional_read_keeps_the_marks)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_shape), WITH_HISTORY(test_first_turns_are_marked_if_enough_continue),
+        WITH_HISTORY(test_marks_stop_while_they_expire_unread),
+        WITH_HISTORY(test_clients_with_one_slot_do_not_evict_each_other),
+        WITH_HISTORY(test_an_occasional_read_keeps_the_marks)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

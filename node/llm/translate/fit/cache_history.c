@@ -2,23 +2,31 @@
 
 #include "node/llm/profile/caching.h"
 
+#define HISTORY_WAYS      8   /* The slots that a client may occupy. */
 #define HISTORY_HALF_LIFE 128 /* In first turns. */
 
 static struct cache_client *history_client(struct cache_history *h, const struct cache_request *q)
 {
-    struct cache_client *c = &h->clients[q->client % CACHE_HISTORY_CLIENTS];
+    struct cache_client *oldest = &h->clients[q->client % CACHE_HISTORY_CLIENTS];
 
-    if (c->id != q->client) {
-        *c = (struct cache_client){.id = q->client};
+    for (unsigned i = 0; i < HISTORY_WAYS; i++) {
+        struct cache_client *c =
+            &h->clients[(q->client % CACHE_HISTORY_CLIENTS + i) % CACHE_HISTORY_CLIENTS];
+        if (c->id == q->client) {
+            c->used_ms = q->now_ms;
+            return c;
+        }
+        oldest = c->used_ms < oldest->used_ms ? c : oldest;
     }
-    return c;
+    *oldest = (struct cache_client){.id = q->client, .used_ms = q->now_ms};
+    return oldest;
 }
 
 bool cache_history_continues(struct cache_history *h, const struct cache_request *q,
                              const struct cache_shape *s)
 {
     /* A request with tools usually comes back with their results, so it starts with credit. */
-    const uint64_t credit = s->tools_bytes > 0 ? 2 * (uint64_t)s->opening_bytes : 0;
+    const uint64_t credit = s->tools_bytes > 0 ? s->opening_bytes : 0;
     const uint64_t odds = q->ttl_s > CACHING_SHORT_TTL_S ? 2 : 4;
     struct cache_client *c = history_client(h, q);
 

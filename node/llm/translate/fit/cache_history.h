@@ -16,7 +16,7 @@
 /* All zeros is the empty history. */
 struct cache_history {
     struct cache_client {
-        uint64_t id;
+        uint64_t id, used_ms;
         /* The bytes of first turns, and of those that came back in a second turn. Behind a load
          * balancer each node sees an even sample of both, so nodes need not share them. */
         uint64_t opened_bytes, continued_bytes;
