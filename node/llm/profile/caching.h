@@ -11,7 +11,7 @@ struct caching {
     /* NONE also stands for a server about which nothing is known, which may have a cache. */
     enum profile_cache kind;
     int64_t min_tokens; /* Shorter prefixes are not cached. */
-    uint32_t ttl_s;     /* How long an unused entry lasts at least, unless a request asks for more. */
+    uint32_t ttl_s;     /* How long an unused entry lasts, unless a request asks for more. */
 };
 
 /* @p comes from view_profile() or profile_find(). */
