@@ -157,7 +157,9 @@ static void prompt_versions_write(struct jsonw *w, yyjson_val *now, yyjson_val *
         }
     }
     jsonw_ku64(w, "version", no);
-    if (old != NULL) {
+    /* Writing the first version again must not change it, or `diff` would report drift. */
+    if (old != NULL &&
+        (yyjson_obj_get(old, "versions") != NULL || no != prompt_versions_no(old, 1))) {
         prompt_versions_write_older(w, now, old, no);
     }
     jsonw_obj_end(w);

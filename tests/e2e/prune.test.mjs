@@ -23,7 +23,7 @@ function write(name, ...resources) {
 
 async function succeeds(...args) {
   const result = await cluster.ctl(...args);
-  assert.equal(result.code, 0, result.err);
+  assert.equal(result.code, 0, result.out + result.err);
   return result;
 }
 
@@ -64,7 +64,7 @@ test('a change by hand keeps the owner; recreating, releasing and moving a resou
 });
 
 test('teams, datasets and hard budgets need --i-know, and nothing changes without it', async () => {
-  const budget = (name, mode) => resource('budget', name, { match: {}, unit: 'usd', limit: 5, window: 'month', ...(mode && { mode }) });
+  const budget = (name, mode) => resource('budget', name, { match: { team: 'ops' }, unit: 'usd', limit: 5, window: 'month', ...(mode && { mode }) });
   await prune(write('guarded.yaml', resource('team', 'ops'), resource('dataset', 'golden', { team: 'ops', title: 'Golden' }), budget('cap'), budget('watch', 'soft')));
   const file = write('guarded.yaml', route('new-with-it'));
 
