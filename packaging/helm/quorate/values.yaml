@@ -16,7 +16,7 @@ fullnameOverride: ""
 commonLabels: {}
 commonAnnotations: {}
 
-# Pauses the servers whose pods are deleted, for a restore or a recovery (docs/kubernetes.md).
+# Pauses the servers, for a restore or a recovery (docs/kubernetes.md).
 maintenance: false
 
 # The Secret with the keys master.key and admin.token. It must be the same in every region.

@@ -14,10 +14,6 @@ spec:
   # The first servers wait for each other before any of them is ready.
   podManagementPolicy: Parallel
   minReadySeconds: 10
-  {{- if .Values.maintenance }}
-  # A server is paused only when its pod is deleted.
-  updateStrategy: {type: OnDelete, rollingUpdate: null}
-  {{- end }}
   selector:
     matchLabels: {{- include "quorate.component" (list . "server") | nindent 6 }}
   template: {{- include "quorate.pod" (list . "server") | nindent 4 }}
