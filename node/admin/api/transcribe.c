@@ -47,17 +47,12 @@ static void transcribe_on_end(void *owner, int status, struct slice response)
     call_reply(c, 200);
 }
 
-void transcribe_post(struct call *c)
+static void transcribe_send(struct call *c)
 {
     const struct slice key = call_param(c, "key");
     struct transcribe *t;
     struct headers h;
 
-    if (key.n == 0 || slice_starts(key, SLICE("qk-")) || c->body.n == 0 || c->body.n > TRANSCRIBE_BYTES_MAX) {
-        call_refuse(c, 400, "invalid_request",
-                    "Expected the name of a key in ?key=, and a chat completion request of at most 64 KiB.");
-        return;
-    }
     t = arena_zalloc(&c->arena, sizeof *t);
     t->call = c;
     t->transcript.arena = &c->arena;
@@ -66,13 +61,34 @@ void transcribe_post(struct call *c)
     headers_add_str(&h, "content-type", "application/json");
     headers_add_str(&h, "x-quorate-include-cost", "1"); /* This also bypasses the cache. */
     headers_add(&h, SLICE("x-quorate-user"), c->who);
-    c->inner = subrequest_relay(c->exchange, &(struct subrequest_relay){.to = c->api->cfg.gateway,
-                                                                        .key = key,
-                                                                        .path = SLICE("/v1/chat/completions"),
-                                                                        .body = buf_slice(&c->body),
-                                                                        .headers = &h,
-                                                                        .on_head = transcribe_on_head,
-                                                                        .on_end = transcribe_on_end,
-                                                                        .owner = t,
-                                                                        .transcript = &t->transcript});
+    c->inner = subrequest_relay(c->exchange,
+                                &(struct subrequest_relay){.to = c->api->cfg.gateway,
+                                                           .key = key,
+                                                           .path = SLICE("/v1/chat/completions"),
+                                                           .body = buf_slice(&c->body),
+                                                           .headers = &h,
+                                                           .on_head = transcribe_on_head,
+                                                           .on_end = transcribe_on_end,
+                                                           .owner = t,
+                                                           .transcript = &t->transcript});
+}
+
+/* The call has passed the Raft loop, so the worker knows a key or a profile that was just applied. */
+static void transcribe_on_current(struct call *c)
+{
+    call_stream(c, transcribe_send);
+}
+
+void transcribe_post(struct call *c)
+{
+    const struct slice key = call_param(c, "key");
+
+    if (key.n == 0 || slice_starts(key, SLICE("qk-")) || c->body.n == 0 ||
+        c->body.n > TRANSCRIBE_BYTES_MAX) {
+        call_refuse(c, 400, "invalid_request",
+                    "Expected the name of a key in ?key=, and a chat completion request of at most "
+                    "64 KiB.");
+        return;
+    }
+    call_to_raft(c, transcribe_on_current, true);
 }
