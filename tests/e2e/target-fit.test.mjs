@@ -138,6 +138,8 @@ test('fitting to the target', async (t) => {
     assert.deepEqual(r.sent.body.messages.map((m) => m.content.map((block) => block.type)), [['text', 'text', 'text'], ['tool_use'], ['tool_result', 'text']]);
     assert.equal(r.sent.body.messages[0].content[2].text, 'Sunny.');
     assert.deepEqual(r.ignored, ['messages.unmatched_tool_result', 'messages.unanswered_tool_call']);
+    const gemini = await ask('/v1beta/models/chat%2Fgpt-4o:generateContent', { contents: [{ parts: [{ functionResponse: { name: 'f', response: { result: 'Sunny.' } } }] }] });
+    assert.deepEqual([gemini.status, gemini.sent.body.messages.map((m) => m.role), gemini.ignored], [200, ['user'], ['contents.unmatched_tool_result']]);
   });
 
   await t.test("a route's model gets the reasoning field, tool names and stop sequences that it needs", async () => {

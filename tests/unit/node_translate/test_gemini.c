@@ -115,7 +115,6 @@ static void test_refused(void **state)
         const char *body, *param, *why;
     } bad[] = {
         {"{}", NULL, NULL}, /* The scanner rejects this before translation. */
-        {G(USER(RESULT("f", "{}"))), "contents[0].parts[0].functionResponse", "with the same name"},
         {G(USER("{\"text\":\"a\"},{\"executableCode\":{}}")), "contents[0].parts[1]", "Google"},
         {G(USER("{\"fileData\":{\"fileUri\":\"https://generativelanguage.googleapis.com/v1beta/"
                 "files/x\",\"mimeType\":\"image/png\"}}")),

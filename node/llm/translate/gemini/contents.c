@@ -201,9 +201,8 @@ static int contents_result(struct contents *r, yyjson_val *result, size_t at)
     p->tool = take_str(r->c, result, "name");
     p->id = take_str(r->c, result, "id");
     p->id = contents_answer(r, p);
-    if (p->id.n == 0) {
-        return contents_bad(r, at, "the result of an earlier functionCall with the same name",
-                            ".functionResponse");
+    if (p->id.n == 0) { /* It has no call, which fitting repairs. */
+        p->id = slice_str(arena_printf(r->c->arena, "result_%u_%zu", r->turn->at, at));
     }
     contents_output(r, p, take_any(r->c, result, "response"));
     yyjson_arr_foreach(take_peek(r->c, result, "parts"), i, n, part)
