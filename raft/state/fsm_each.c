@@ -14,11 +14,13 @@
 
 #include "base/check.h"
 #include "base/crypto.h"
+#include "base/strmap.h"
 #include "raft/state/child/child.h"
 #include "raft/state/fsm_quota.h"
 #include "raft/state/ledger.h"
 #include "raft/state/permit.h"
 
+#define EACH_LEVEL_MIXED  8 /* One command may delete a key and change the parent of its child. */
 #define EACH_DIGEST_BYTES 16
 #define EACH_LEASES_MS    (3600ll * 1000) /* So long after the last use nobody speaks of them. */
 #define EACH_IDLE_MS      (10ll * 60 * 1000)
@@ -393,7 +395,9 @@ static struct slice each_value(struct fsm *f, const struct resource *child, stru
     return value;
 }
 
-static void each_follow(struct fsm *f, const struct cmd_resource_op *op, struct each_ops *all)
+/* Leaves out the children of @deleted_keys, which each_leave() ends. */
+static void each_follow(struct fsm *f, const struct cmd_resource_op *op,
+                        const struct strmap *deleted_keys, struct each_ops *all)
 {
     struct slice child = SLICE(""), each = SLICE("");
     yyjson_doc *doc = NULL;
@@ -408,6 +412,10 @@ static void each_follow(struct fsm *f, const struct cmd_resource_op *op, struct 
     while (fsm_referrer_next(f, op->kind, op->name, op->kind, &child)) {
         struct cmd_resource_op one = {.kind = op->kind, .name = child, .expect_revision = -1};
         struct slice value = SLICE("");
+        if (deleted_keys->n_live > 0 && fsm_get(f, op->kind, child, &r) &&
+            strmap_get(deleted_keys, each_value(f, &r, SLICE("key"))) != NULL) {
+            continue;
+        }
         if (each.n > 0 && fsm_get(f, op->kind, child, &r)) {
             value = each_value(f, &r, each);
         }
@@ -434,21 +442,30 @@ static void each_leave(struct fsm *f, struct slice key, enum kind kind, struct e
 struct cmd fsm_each_expand(struct fsm *f, const struct cmd *c)
 {
     struct each_ops all = {.n = 0};
+    struct strmap deleted_keys;
     struct cmd ret = *c;
 
     if (f->s.level < CMD_LEVEL_EACH) {
         return ret;
     }
+    strmap_init(&deleted_keys);
+    for (size_t i = 0; i < c->resources.n && f->s.level >= EACH_LEVEL_MIXED; i++) {
+        struct cmd_resource_op *op = &c->resources.ops[i];
+        if (op->kind == KIND_KEY && op->is_delete) {
+            (void)strmap_put(&deleted_keys, op->name, op);
+        }
+    }
     for (size_t i = 0; i < c->resources.n; i++) {
         const struct cmd_resource_op *op = &c->resources.ops[i];
         each_add(f, &all, op);
         if ((op->kind == KIND_BUDGET || op->kind == KIND_LIMIT) && !spec_is_child(op->name)) {
-            each_follow(f, op, &all);
+            each_follow(f, op, &deleted_keys, &all);
         } else if (op->kind == KIND_KEY && op->is_delete) {
             each_leave(f, op->name, KIND_BUDGET, &all);
             each_leave(f, op->name, KIND_LIMIT, &all);
         }
     }
+    strmap_deinit(&deleted_keys);
     ret.resources.ops = all.ops;
     ret.resources.n = all.n;
     return ret;
