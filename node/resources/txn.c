@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/limits.h"
 #include "node/gov/quota/team_quota.h"
+#include "node/resources/ownership.h"
 #include "node/resources/prompt_versions.h"
 
 #define TXN_TRIES_MAX 20
@@ -49,6 +50,7 @@ static int txn_prepare(struct txn *c, const struct fsm *f)
     if (op->is_delete) {
         return 0;
     }
+    ownership_keep(&c->arena, f, op);
     if (op->kind == KIND_PROMPT && !c->is_numbered) {
         rv = prompt_versions_update(&c->arena, op, old, &c->err);
     }

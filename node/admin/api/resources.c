@@ -12,6 +12,7 @@
 #include "node/admin/api/quotas.h"
 #include "node/admin/api/relief.h"
 #include "node/admin/webhooks/hooks.h"
+#include "node/resources/ownership.h"
 #include "node/resources/prompt_versions.h"
 
 void resources_show(const struct call *c, const struct resource *r, struct buf *out)
@@ -326,40 +327,12 @@ static void resource_written(struct call *c)
     call_answer(c, 200);
 }
 
-/* A write that does not mention the owner keeps it. Otherwise one change by hand would hide the
- * resource from `apply --prune`. */
-static void resource_keep_owner(struct call *c, struct cmd_resource_op *op)
-{
-    yyjson_doc *stored = NULL, *written = NULL;
-    yyjson_val *owner = NULL;
-    struct resource old;
-
-    if (fsm_get(consensus_fsm(c->api->cfg.consensus), op->kind, op->name, &old) &&
-        json_parse_raw_numbers(old.spec, &stored, NULL) == 0) {
-        owner = yyjson_obj_get(yyjson_doc_get_root(stored), MANAGED_BY);
-    }
-    if (owner != NULL && json_parse_raw_numbers(op->spec, &written, NULL) == 0 &&
-        yyjson_obj_get(yyjson_doc_get_root(written), MANAGED_BY) == NULL) {
-        yyjson_mut_doc *doc = yyjson_doc_mut_copy(written, NULL);
-        char *text;
-        size_t n;
-        (void)yyjson_mut_obj_add_val(doc, yyjson_mut_doc_get_root(doc), MANAGED_BY,
-                                     yyjson_val_mut_copy(doc, owner));
-        text = yyjson_mut_write(doc, 0, &n);
-        op->spec = text != NULL ? arena_slice(&c->arena, slice_of(text, n)) : op->spec;
-        free(text);
-        yyjson_mut_doc_free(doc);
-    }
-    yyjson_doc_free(stored);
-    yyjson_doc_free(written);
-}
-
 static void resource_run_write(struct call *c)
 {
     for (size_t i = 0; i < c->n_ops; i++) {
         struct cmd_resource_op *op = &c->ops[i];
         if (!op->is_delete && !c->is_patch) {
-            resource_keep_owner(c, op);
+            ownership_keep(&c->arena, consensus_fsm(c->api->cfg.consensus), op);
         }
         op->spec = op->is_delete ? op->spec : resources_mend(c, op->kind, op->spec);
     }
