@@ -15,6 +15,7 @@ struct prune_names {
 struct prune {
     struct file *f;
     struct jsonw deletions;
+    bool keeps_any;             /* The files still hold a resource of the owner. */
     struct prune_names guarded; /* Their deletion needs --i-know. */
     struct prune_names adopted; /* They have another owner so far. */
 };
@@ -22,15 +23,16 @@ struct prune {
 static void prune_name(struct prune_names *names, enum kind kind, struct slice name)
 {
     if (names->n < PRUNE_NAMES_SHOWN) {
-        buf_printf(&names->text, "%s%s %.*s", names->n > 0 ? ", " : "", kind_name(kind), SLICE_FMT(name));
+        buf_printf(&names->text, "%s%s %.*s", names->n > 0 ? ", " : "", kind_name(kind),
+                   SLICE_FMT(name));
     } else if (names->n == PRUNE_NAMES_SHOWN) {
         buf_add_str(&names->text, " and more");
     }
     names->n++;
 }
 
-/* Applying the old files again would not bring back a budget's spending, a dataset's items or a
- * team's admin tokens. */
+/* Applying the old files again would not bring back a dataset's items or a team's admin tokens, or
+ * undo what was spent without a budget. */
 static bool prune_is_guarded(enum kind kind, yyjson_val *spec)
 {
     return kind == KIND_TEAM || kind == KIND_DATASET ||
@@ -43,8 +45,10 @@ static void prune_consider(struct prune *p, enum kind kind, yyjson_val *item)
     const struct slice name = json_slice(yyjson_obj_get(item, "name"));
     const struct slice owner = json_slice(yyjson_obj_get(spec, MANAGED_BY));
     const bool is_owned = slice_eq(owner, p->f->owner);
+    const bool is_in_files = file_has(p->f, kind, name);
 
-    if (owner.n == 0 || is_owned == file_has(p->f, kind, name)) {
+    p->keeps_any = p->keeps_any || (is_owned && is_in_files);
+    if (owner.n == 0 || is_owned == is_in_files) {
         return;
     }
     if (!is_owned) {
@@ -97,22 +101,34 @@ static int prune_choose_owner(struct cli *cli, struct file *f)
     }
     f->owner = arena_slice(&f->arena, slice_str(owner != NULL ? owner : ""));
     free(path);
-    return f->owner.n > 0 ? CLI_OK
-                          : cli_fail(CLI_USAGE, "--prune needs --owner NAME, because this input has no name of its own");
+    return f->owner.n > 0
+               ? CLI_OK
+               : cli_fail(CLI_USAGE,
+                          "--prune needs --owner NAME, because this input has no name of its own");
 }
 
 static int prune_report(struct cli *cli, const struct prune *p, enum prune_use use)
 {
+    if (p->f->n_deletions > 0 && !p->keeps_any && cli_opt(cli, OPT_OWNER) == NULL) {
+        return cli_fail(CLI_REFUSED,
+                        "%s holds no resource of the owner %.*s, so that owner may be another "
+                        "input with the same name. Choose a different --owner, or pass this one to "
+                        "delete its %u resource%s",
+                        p->f->name, SLICE_FMT(p->f->owner), p->f->n_deletions,
+                        p->f->n_deletions == 1 ? "" : "s");
+    }
     if (p->adopted.n > 0) {
-        (void)cli_fail(CLI_OK, "warning: %.*s takes over from another owner: %.*s", SLICE_FMT(p->f->owner),
-                       SLICE_FMT(buf_slice(&p->adopted.text)));
+        (void)cli_fail(CLI_OK, "warning: %.*s takes over from another owner: %.*s",
+                       SLICE_FMT(p->f->owner), SLICE_FMT(buf_slice(&p->adopted.text)));
     }
     if (p->guarded.n == 0 || cli_opt(cli, OPT_I_KNOW) != NULL) {
         return CLI_OK;
     }
     return cli_fail(use == PRUNE_APPLY ? CLI_REFUSED : CLI_OK,
-                    "%s: deleting a team, a dataset or a hard budget cannot be undone, so apply needs --i-know to delete %.*s",
-                    use == PRUNE_APPLY ? "nothing was changed" : "warning", SLICE_FMT(buf_slice(&p->guarded.text)));
+                    "%s: deleting a team, a dataset or a hard budget cannot be undone, so apply "
+                    "needs --i-know to delete %.*s",
+                    use == PRUNE_APPLY ? "nothing was changed" : "warning",
+                    SLICE_FMT(buf_slice(&p->guarded.text)));
 }
 
 int prune_plan(struct cli *cli, struct file *f, enum prune_use use)

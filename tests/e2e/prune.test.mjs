@@ -65,8 +65,8 @@ test('a change by hand keeps the owner; recreating, releasing and moving a resou
 
 test('teams, datasets and hard budgets need --i-know, and nothing changes without it', async () => {
   const budget = (name, mode) => resource('budget', name, { match: { team: 'ops' }, unit: 'usd', limit: 5, window: 'month', ...(mode && { mode }) });
-  await prune(write('guarded.yaml', resource('team', 'ops'), resource('dataset', 'golden', { team: 'ops', title: 'Golden' }), budget('cap'), budget('watch', 'soft')));
-  const file = write('guarded.yaml', route('new-with-it'));
+  await prune(write('guarded.yaml', route('constant'), resource('team', 'ops'), resource('dataset', 'golden', { team: 'ops', title: 'Golden' }), budget('cap'), budget('watch', 'soft')));
+  const file = write('guarded.yaml', route('constant'), route('new-with-it'));
 
   const refused = await cluster.ctl('apply', '-f', file, '--prune');
   assert.equal(refused.code, 1);
@@ -79,10 +79,52 @@ test('teams, datasets and hard budgets need --i-know, and nothing changes withou
 test('the change is atomic: a resource that another still needs stops all of it', async () => {
   await prune(write('used.yaml', resource('org', 'used'), route('beside')));
   await cluster.apply(resource('team', 'user-of-org', { org: 'used' }));
-  const refused = await cluster.ctl('apply', '-f', write('used.yaml', route('later')), '--prune');
+  const refused = await cluster.ctl('apply', '-f', write('used.yaml', route('later')), '--prune', '--owner', 'used.yaml');
   assert.match(refused.err, /org used: team user-of-org still refers to it/);
   assert.deepEqual([refused.code, await exists('routes/beside'), await exists('routes/later')], [1, true, false]);
   await assert.rejects(cluster.admin('POST', 'apply', { resources: [], delete: [{ kind: 'route', name: 'beside', revision: 1 }] }), /: 409 /);
+});
+
+const gateway = (secret, where, body) => fetch(`http://127.0.0.1:${cluster.nodes[0].gateway}${where}`, {
+  method: 'POST', headers: { authorization: `Bearer ${secret}`, 'content-type': 'application/json' }, body: JSON.stringify(body) });
+
+test('a key can leave while the budgets and limits with a child for it change or leave', async () => {
+  const team = resource('team', 'leavers'), key = (name) => resource('key', name, { team: 'leavers' });
+  const perKey = (limit) => [resource('budget', 'per-key', { match: { team: 'leavers' }, each: 'key', unit: 'usd', limit, window: 'month' }),
+    resource('limit', 'per-key', { match: { team: 'leavers' }, each: 'key', requests_per_minute: limit })];
+  const { keys } = JSON.parse((await prune(write('each.yaml', team, key('early'), key('late'), ...perKey(100)), '-o', 'json')).out);
+  for (const { secret } of keys) {
+    await cluster.until('the key works', async () => (await gateway(secret, '/v1/chat/completions', { model: 'sim/echo', messages: [{ role: 'user', content: 'Hi' }] })).ok);
+  }
+  const children = () => Promise.all(['budgets', 'limits'].flatMap((kind) => ['early', 'late'].map((name) => exists(`${kind}/per-key/${name}`))));
+  assert.deepEqual(await children(), [true, true, true, true]);
+
+  await prune(write('each.yaml', team, key('late'), ...perKey(200)));
+  assert.deepEqual(await children(), [false, true, false, true]);
+  assert.equal(Number((await cluster.admin('GET', 'limits/per-key/late')).spec.requests_per_minute), 200);
+  await prune(write('each.yaml', team), '--i-know');
+  assert.deepEqual(await children(), [false, false, false, false]);
+});
+
+test("an application's change of a prompt or a dataset keeps the owner", async () => {
+  const team = resource('team', 'app');
+  await prune(write('app.yaml', team, resource('dataset', 'cases', { team: 'app', title: 'cases' }),
+    resource('prompt', 'greeting', { team: 'app', messages: [{ role: 'user', content: 'Hello' }] })));
+  const { secret } = await cluster.key({ team: 'app', can: ['read', 'prompts'] });
+  for (const [kind, body] of [['datasets', { name: 'cases', description: 'Updated' }], ['prompts', { name: 'greeting', type: 'text', prompt: 'Hi' }]]) {
+    const response = await gateway(secret, `/api/public/v2/${kind}`, body);
+    assert.ok(response.ok, await response.text());
+  }
+  assert.match((await prune(write('app.yaml', team), '--i-know')).out, /pruned: 2 resources/);
+});
+
+test('two files with the same name do not delete the resources of each other', async () => {
+  await prune(write('red/cluster.yaml', route('red')));
+  const blue = write('blue/cluster.yaml', route('blue')), refused = await cluster.ctl('apply', '-f', blue, '--prune', '--i-know');
+  assert.match(refused.err, /holds no resource of the owner cluster\.yaml.*--owner/);
+  assert.deepEqual([refused.code, await exists('routes/red'), await exists('routes/blue')], [1, true, false]);
+  assert.equal((await cluster.ctl('diff', '-f', blue, '--prune')).code, 1);
+  assert.match((await prune(blue, '--owner', 'cluster.yaml')).out, /^route red: deleted$/m);
 });
 
 test('empty input, and input without a name, are refused', async () => {
@@ -142,5 +184,5 @@ test('every kind can be owned and pruned', async () => {
   assert.deepEqual([...new Set(all.map((r) => r.kind))], kinds.map((k) => k.kind ?? k.name).filter((kind) => kind !== 'object'));
   await prune(write('all.yaml', ...all));
   await succeeds('diff', '-f', write('all.yaml', ...all), '--prune', '--exit-code');
-  assert.match((await prune(write('all.yaml', route('last')), '--i-know')).out, new RegExp(`pruned: ${all.length} resources`));
+  assert.match((await prune(write('all.yaml', route('last')), '--owner', 'all.yaml', '--i-know')).out, new RegExp(`pruned: ${all.length} resources`));
 });
