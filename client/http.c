@@ -346,7 +346,8 @@ int http_call(struct http *h, struct http_call *c, struct errmsg *err)
             h->at = at;
             return 0;
         }
-        if (rc && rc != Q_EREFUSED) {
+        /* What on_bytes() has taken cannot be taken back. */
+        if (rc && (rc != Q_EREFUSED || (c->on_bytes != NULL && c->status == 200))) {
             return rc;
         }
         if (!is_last && !h->patient) {

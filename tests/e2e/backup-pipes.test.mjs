@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import fs from 'node:fs';
+import http from 'node:http';
 import path from 'node:path';
 import { buffer, text } from 'node:stream/consumers';
 import { after, before, test } from 'node:test';
@@ -26,6 +27,18 @@ test('snapshot save - writes only the backup to standard output', async () => {
   backup = saved.out;
   const inspected = await finish(cluster.spawnCtl('snapshot', 'inspect', '-'), backup);
   assert.match(String(inspected.out), new RegExp(`^standard input: intact, ${backup.length} bytes\n`), inspected.err);
+});
+
+test('a download that breaks off is not followed by that of the next endpoint', async (t) => {
+  const start = backup.subarray(0, 40);
+  const failing = http.createServer((request, response) => response.write(start, () => response.socket.end())).listen(0, '127.0.0.1');
+  t.after(() => failing.close());
+  await once(failing, 'listening');
+  const endpoint = `http://127.0.0.1:${failing.address().port}`;
+  const saved = await finish(cluster.spawnCtl('snapshot', 'save', '-', '--endpoint', endpoint));
+  assert.deepEqual(saved.out, start);
+  assert.notEqual(saved.code, 0);
+  assert.ok(saved.err.includes(endpoint), saved.err);
 });
 
 test('a backup is restored from standard input, beside a paused node', async () => {
