@@ -243,6 +243,11 @@ def check_options():
     for how in ("--api-versions=security.openshift.io/v1", "--set=global.compatibility.openshift.adaptSecurityContext=force"):
         text = run("helm", "template", CHART, "--values", EXAMPLES / "production.yaml", how)
         check(f"with {how}, no pod asks for a user or a group", "65532" not in text and "runAsNonRoot" in text)
+    backups = "tls.enabled=true,tls.secretName=tls,backup.enabled=true,backup.existingClaim=backups"
+    objects = render("--set", f"{backups},settings.confinement.landlock=true")
+    files = [text for role in ("server", "gateway") for text in objects["ConfigMap", f"options-quorate-{role}"]["data"].values()]
+    allowed = ["/var/backups/quorate" in text for text in files]
+    check("under Landlock, servers may write to the backup volume", allowed == [True, True, True, False], files)
 
 
 def check_variants() -> None:

@@ -80,7 +80,12 @@ app.kubernetes.io/component: {{ index . 1 }}
 {{- if $v.region }}{{ $_ := set $config "region" $v.region }}{{ end -}}
 {{- if $v.tls.enabled }}{{ $_ := set $config "tls" (dict "cert" "/etc/quorate/tls/tls.crt" "key" "/etc/quorate/tls/tls.key") }}{{ end -}}
 {{- if $v.credentialsSecret }}{{ $_ := set $config "secrets" (dict "dir" "/etc/quorate/credentials") }}{{ end -}}
-{{- mergeOverwrite $config (index . 1) (deepCopy $v.settings) (deepCopy (index . 2)) | toYaml -}}
+{{- $config = mergeOverwrite $config (index . 1) (deepCopy $v.settings) (deepCopy (index . 2)) -}}
+{{- $confinement := default dict $config.confinement -}}
+{{- if and $confinement.landlock $v.backup.enabled $v.backup.existingClaim (ne (toString $config.role) "gateway") -}}
+{{- $_ := set $confinement "write_paths" (append (default list $confinement.write_paths) "/var/backups/quorate" | uniq) -}}
+{{- end -}}
+{{- toYaml $config -}}
 {{- end }}
 
 {{- define "quorate.serverConfigs" -}}
