@@ -58,6 +58,13 @@ groups:
         annotations:
           summary: "The {{ $labels.thread }} thread of {{ $labels.instance }} is stalled."
           runbook: docs/runbook.md#quoratethreadstalled
+      - alert: QuorateHelperSupervisorDown
+        expr: quorate_helper_supervisor_up == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot measure PDFs for hard budgets until it is restarted."
+          runbook: docs/runbook.md#quoratehelpersupervisordown
       - alert: QuorateErrors
         expr: sum(rate(quorate_responses_5xx_total[5m])) > 0.05 * sum(rate(quorate_requests_total[5m]))
         for: 5m

@@ -310,3 +310,16 @@ tests:
         eval_time: 4m
         exp_samples:
           - {labels: '{alertname="QuorateThreadStalled"}', value: 1}
+  - name: the helpers' supervisor dies
+    interval: 1m
+    input_series:
+      - {series: 'up{job="quorate",instance="a"}', values: 1x20}
+      - {series: 'quorate_helper_supervisor_up{job="quorate",instance="a"}', values: 1 1 0x10}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 4m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="QuorateHelperSupervisorDown"}', value: 1}
