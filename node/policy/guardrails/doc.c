@@ -262,7 +262,7 @@ static void doc_find_fragment(const struct doc_walk *w, const struct doc_context
 
 /* Visits the text of a file, and writes the file again if that changes. */
 static enum attachment_result doc_attachment(struct doc_walk *w, yyjson_val *v, struct doc_text t,
-                                             const struct doc_file *file)
+                                             struct doc_file *file)
 {
     struct attachment_encoding encoding;
     enum attachment_result result;
@@ -272,6 +272,7 @@ static enum attachment_result doc_attachment(struct doc_walk *w, yyjson_val *v, 
     result = attachment_decode(file->content, &text, &encoding);
     t.text = text.n > 0 ? buf_slice(&text) : SLICE("");
     t.is_attached = true;
+    file->is_media = file->is_media || slice_starts(t.text, SLICE("%PDF"));
     if (result == ATTACHMENT_TEXT) {
         w->refused = text.full || !doc_visit(w, NULL, &t) || w->piece.full;
     }
@@ -303,7 +304,7 @@ static bool doc_file(struct doc_walk *w, yyjson_val *v, const struct doc_context
     if (file.is_inline) {
         result = doc_attachment(w, v, t, &file);
     }
-    if (result != ATTACHMENT_TEXT && w->edit->on_file != NULL &&
+    if ((result != ATTACHMENT_TEXT || file.is_media) && !w->refused && w->edit->on_file != NULL &&
         !w->edit->on_file(w->edit->arg, &t, file.is_image)) {
         w->refused = true;
     }

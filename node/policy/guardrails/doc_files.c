@@ -8,13 +8,16 @@
 static const struct slice files_images[] = {SLICE_INIT("image"), SLICE_INIT("image_url"),
                                             SLICE_INIT("input_image"),
                                             SLICE_INIT("computer_screenshot")};
+static const struct slice files_recordings[] = {SLICE_INIT("audio"), SLICE_INIT("audio_url"),
+                                                SLICE_INIT("input_audio"), SLICE_INIT("video"),
+                                                SLICE_INIT("video_url")};
 /* The other types of a block, and names of a member, that stand for a file. */
 static const struct slice files_others[] = {
-    SLICE_INIT("file"),        SLICE_INIT("input_file"),  SLICE_INIT("document"),
-    SLICE_INIT("source"),      SLICE_INIT("audio"),       SLICE_INIT("audio_url"),
-    SLICE_INIT("input_audio"), SLICE_INIT("video"),       SLICE_INIT("video_url"),
-    SLICE_INIT("inlineData"),  SLICE_INIT("inline_data"), SLICE_INIT("fileData"),
-    SLICE_INIT("file_data"),   SLICE_INIT("s3Location"),  SLICE_INIT("container_upload")};
+    SLICE_INIT("file"),       SLICE_INIT("input_file"),
+    SLICE_INIT("document"),   SLICE_INIT("source"),
+    SLICE_INIT("inlineData"), SLICE_INIT("inline_data"),
+    SLICE_INIT("fileData"),   SLICE_INIT("file_data"),
+    SLICE_INIT("s3Location"), SLICE_INIT("container_upload")};
 static const struct slice files_data[] = {SLICE_INIT("data"), SLICE_INIT("file_data"),
                                           SLICE_INIT("bytes")};
 static const struct slice files_references[] = {
@@ -22,22 +25,39 @@ static const struct slice files_references[] = {
     SLICE_INIT("file_url"),  SLICE_INIT("fileUri"),   SLICE_INIT("file_uri"),
     SLICE_INIT("image_url"), SLICE_INIT("audio_url"), SLICE_INIT("video_url")};
 
-static struct slice files_mime(yyjson_val *o)
+/* Returns whether @o has a media type. Each API reads its own member, so where they disagree,
+ * @ret is empty and the content decides. */
+static bool files_mime(yyjson_val *o, struct slice *ret)
 {
     static const char *const names[] = {"media_type", "mimeType", "mime_type"};
-    struct slice mime = SLICE("");
+    bool is_given = false;
 
-    for (size_t i = 0; i < ARRAY_LEN(names) && mime.n == 0; i++) {
-        mime = json_slice(yyjson_obj_get(o, names[i]));
+    *ret = SLICE("");
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        const struct slice mime = json_slice(yyjson_obj_get(o, names[i]));
+        if (mime.n > 0) {
+            *ret = !is_given || slice_eq(mime, *ret) ? mime : SLICE("");
+            is_given = true;
+        }
     }
-    return mime.n > 0 ? mime : SLICE("");
+    return is_given;
 }
 
-/* Citations and search results have ids and URLs too, but bring no content. */
-static bool files_holds_one(struct slice outer, struct slice type, struct slice mime)
+static bool files_is_media(struct slice name)
 {
-    return mime.n > 0 || FILES_IS(outer, files_images) || FILES_IS(type, files_images) ||
-           FILES_IS(outer, files_others) || FILES_IS(type, files_others);
+    return FILES_IS(name, files_images) || FILES_IS(name, files_recordings);
+}
+
+static bool files_is_holder(struct slice name)
+{
+    return files_is_media(name) || FILES_IS(name, files_others);
+}
+
+/* In the other members that hold a file, `type` means nothing. */
+static bool files_is_plain_document(struct slice outer, struct slice type, struct slice key)
+{
+    return slice_eq(key, SLICE("data")) && slice_eq(type, SLICE("text")) &&
+           (slice_eq(outer, SLICE("source")) || !files_is_holder(outer));
 }
 
 bool doc_files_find(struct slice outer, yyjson_val *o, struct slice key, struct slice text,
@@ -45,15 +65,20 @@ bool doc_files_find(struct slice outer, yyjson_val *o, struct slice key, struct 
 {
     const bool is_data = FILES_IS(key, files_data), is_reference = FILES_IS(key, files_references);
     struct slice type;
+    bool has_mime;
 
     if (text.n == 0 || (!is_data && !is_reference && !doc_is_file(key, text))) {
         return false;
     }
     type = json_slice(yyjson_obj_get(o, "type"));
-    if (is_data && slice_eq(type, SLICE("text"))) { /* A document in plain text. */
+    if (files_is_plain_document(outer, type, key)) {
         return false;
     }
-    *ret = (struct doc_file){.content.mime = files_mime(o)};
+    *ret = (struct doc_file){.is_media = files_is_media(outer) || files_is_media(type)};
+    has_mime = files_mime(o, &ret->content.mime);
+    if (slice_eq(key, SLICE("file_data"))) { /* Only its own data URL can give its type. */
+        ret->content.mime = SLICE("");
+    }
     ret->is_url = attachment_of_url(text, &ret->content);
     ret->is_inline = ret->is_url || is_data;
     if (is_data && !ret->is_url) {
@@ -61,7 +86,8 @@ bool doc_files_find(struct slice outer, yyjson_val *o, struct slice key, struct 
     }
     ret->is_image = slice_starts(ret->content.mime, SLICE("image/")) ||
                     FILES_IS(outer, files_images) || FILES_IS(type, files_images);
-    return ret->is_url || files_holds_one(outer, type, ret->content.mime);
+    /* Citations and search results have ids and URLs too, but bring no content. */
+    return ret->is_url || has_mime || files_is_holder(outer) || files_is_holder(type);
 }
 
 void doc_files_write(const struct doc_file *f, struct slice text, struct attachment_encoding e,

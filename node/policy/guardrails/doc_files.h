@@ -9,6 +9,7 @@ struct doc_file {
     struct attachment content; /* It has no data unless the file is inline. */
     bool is_inline, is_url;    /* @is_url: the member is a `data:` URL, not just the data. */
     bool is_image;
+    bool is_media; /* A provider may decode it as more than text, whatever its label says. */
 };
 
 /* Returns whether the string @text is a file, or names one that the provider will fetch. It is the

@@ -64,13 +64,10 @@ static int inspect(const char *guardrail, const char *body, char ret_text[1024])
 static void text_files_are_redacted_in_every_form(void **state)
 {
     static const char *const bodies[] = {
-        FILE_OF("data:text/csv;base64," CSV),
-        FILE_OF("DATA:Text/CSV;charset=utf-8;BASE64," CSV),
+        FILE_OF("data:text/csv;base64," CSV), FILE_OF("DATA:Text/CSV;charset=utf-8;BASE64," CSV),
         FILE_OF("data:application/vnd.ms-excel;base64," CSV),
-        FILE_OF("data:video/mp2t;base64," CSV),
-        FILE_OF("data:;base64," CSV),
-        FILE_OF("data:text/csv,name%2Cmail%0AIda,ida%40harbour-mail.org"),
-        FILE_OF(CSV),
+        FILE_OF("data:video/mp2t;base64," CSV), FILE_OF("data:;base64," CSV),
+        FILE_OF("data:text/csv,name%2Cmail%0AIda,ida%40harbour-mail.org"), FILE_OF(CSV),
         FILE_OF("bmFtZSxtYWlsCklkYSxpZGFAaGFyYm91ci1tYWlsLm9yZwoB"), /* It ends in a 0x01. */
         FILE_OF("bmFtZSxtYWlsCklkYSxp\\r\\nZGFAaGFyYm91ci1tYWlsLm9yZwo"),
         FILE_OF("name,mail\\nIda,ida@harbour-mail.org"),
@@ -85,6 +82,11 @@ static void text_files_are_redacted_in_every_form(void **state)
         "{'input':[{'type':'function_call_output','output':[{'type':'input_file',"
         "'file_data':'data:application/xml;base64," CSV "'}]}]}",
         "{'input':[{'type':'document','mime_type':'text/csv','data':'" CSV "'}]}",
+        /* A member that the API does not read changes nothing. */
+        USER("{'type':'file','file':{'type':'text','file_data':'data:text/csv;base64," CSV "'}}"),
+        USER("{'type':'input_file','mime_type':'image/png','file_data':'" CSV "'}"),
+        GEMINI("{'inlineData':{'type':'text','mimeType':'text/csv','data':'" CSV "'}}"),
+        GEMINI("{'inlineData':{'media_type':'image/png','mimeType':'text/csv','data':'" CSV "'}}"),
         GEMINI("{'inline_data':{'data':'" CSV "','mime_type':'application/x-python'}}"),
         GEMINI("{'functionResponse':{'response':{},'parts':[{'inlineData':{'mimeType':'text/csv',"
                "'data':'" CSV "'}}]}}")};
@@ -108,6 +110,12 @@ static void other_files_are_refused_on_request(void **state)
         FILE_OF(PDF),
         FILE_OF("data:application/octet-stream;base64," PNG),
         FILE_OF("data:text/plain;base64,not*base64"),
+        FILE_OF("data:text/plain;base64," PDF),
+        USER("{'type':'image_url','image_url':{'url':'data:text/plain;base64,R0lGODlh'}}"),
+        USER("{'type':'input_audio','input_audio':{'mime_type':'text/plain','data':'UklGRiQh'}}"),
+        GEMINI("{'inlineData':{'type':'text','mimeType':'application/pdf','data':'" PDF "'}}"),
+        GEMINI("{'inlineData':{'media_type':'text/plain','mimeType':'image/png','data':'" PNG
+               "'}}"),
         USER("{'type':'file','file':{'file_id':'f'}}"),
         USER("{'type':'input_file','file_url':'https://example.org/a.txt'}"),
         USER("{'type':'input_image','image_url':'https://example.org/a.png'}"),
