@@ -6,11 +6,11 @@
 #include "node/llm/translate/fit/beta.h"
 #include "tests/unit/node_translate/kit.h"
 
-#define REQUEST                                                                                   \
-    "{\"model\":\"m\",\"inference_geo\":\"us\",\"speed\":\"fast\",\"telepathy\":1,"               \
-    "\"output_config\":{\"effort\":\"low\",\"task_budget\":{}},"                                  \
-    "\"tools\":[{\"type\":\"advisor_1\"},{\"name\":\"f\",\"cache_control\":{\"scope\":\"g\"}}],"  \
-    "\"messages\":[{\"role\":\"user\",\"content\":[{\"type\":\"text\",\"text\":\"scope\"}]},"     \
+#define REQUEST                                                                                  \
+    "{\"model\":\"m\",\"inference_geo\":\"us\",\"speed\":\"fast\",\"telepathy\":1,"              \
+    "\"output_config\":{\"effort\":\"low\",\"task_budget\":{}},"                                 \
+    "\"tools\":[{\"type\":\"advisor_1\"},{\"name\":\"f\",\"cache_control\":{\"scope\":\"g\"}}]," \
+    "\"messages\":[{\"role\":\"user\",\"content\":[{\"type\":\"text\",\"text\":\"scope\"}]},"    \
     "{\"role\":\"system\",\"content\":[{\"type\":\"tool_addition\"}]}]}"
 
 static const struct {
@@ -76,10 +76,36 @@ static void test_fields_go_with_their_flags(void **state)
     }
 }
 
+/* Removing the members one by one would time out. */
+static void test_many_unknown_fields_go_in_one_pass(void **state)
+{
+    const struct beta_request q = {.host = BETA_VERTEX, .sent = SLICE("telepathy-2031-01-01")};
+    struct beta_flags flags;
+    struct buf body, out;
+    struct arena a;
+
+    (void)state;
+    arena_init(&a, NULL);
+    buf_init(&body, 8u << 20);
+    buf_init(&out, 8u << 20);
+    buf_add_str(&body, "{");
+    for (int i = 0; i < 100000; i++) {
+        buf_printf(&body, "\"k%06d\":1,", i);
+    }
+    buf_add_str(&body, "\"model\":\"m\"}");
+    beta_fit_flags(&a, &q, &flags);
+    assert_non_null(beta_fit_fields(&a, &flags, buf_slice(&body), &out));
+    assert_true(slice_eq(buf_slice(&out), SLICE("{\"model\":\"m\"}")));
+    buf_deinit(&out);
+    buf_deinit(&body);
+    arena_deinit(&a);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_fields_go_with_their_flags),
+        cmocka_unit_test(test_many_unknown_fields_go_in_one_pass),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -346,27 +346,33 @@ static bool beta_move_format(yyjson_mut_doc *doc, yyjson_mut_val *format)
            yyjson_mut_obj_add_val(doc, config, "format", format);
 }
 
-static bool beta_remove_members(const struct beta_flags *f, yyjson_val *request,
-                                yyjson_mut_doc *doc, struct conv *report)
+/* Makes the members of @request that stay the root of @doc, and returns whether any has gone.
+ * Removing them one by one would take quadratic time. */
+static bool beta_copy_members(const struct beta_flags *f, yyjson_val *request, yyjson_mut_doc *doc,
+                              struct conv *report)
 {
-    yyjson_val *key, *v;
-    bool removed = false;
+    yyjson_mut_val *root = yyjson_mut_obj(doc);
+    yyjson_val *key, *v, *format = NULL;
     size_t i, n;
 
+    yyjson_mut_doc_set_root(doc, root);
     yyjson_obj_foreach(request, i, n, key, v)
     {
-        const struct slice name = json_slice(key);
-        if (!beta_drops_member(f, name)) {
+        if (!beta_drops_member(f, json_slice(key))) {
+            (void)yyjson_mut_obj_add(root, yyjson_val_mut_copy(doc, key),
+                                     yyjson_val_mut_copy(doc, v));
+        } else if (yyjson_is_null(v)) {
             continue;
-        }
-        removed = true;
-        (void)yyjson_mut_obj_remove_keyn(yyjson_mut_doc_get_root(doc), name.p, name.n);
-        if (!yyjson_is_null(v) && !(slice_eq(name, SLICE("output_format")) &&
-                                    beta_move_format(doc, yyjson_val_mut_copy(doc, v)))) {
+        } else if (yyjson_equals_str(key, "output_format")) {
+            format = v;
+        } else {
             conv_ignore(report, yyjson_get_str(key));
         }
     }
-    return removed;
+    if (format != NULL && !beta_move_format(doc, yyjson_val_mut_copy(doc, format))) {
+        conv_ignore(report, "output_format");
+    }
+    return yyjson_mut_obj_size(root) < yyjson_obj_size(request);
 }
 
 const char *beta_fit_fields(struct arena *a, const struct beta_flags *f, struct slice body,
@@ -384,8 +390,8 @@ const char *beta_fit_fields(struct arena *a, const struct beta_flags *f, struct 
         return NULL;
     }
     conv_init(&report, a);
-    doc = yyjson_doc_mut_copy(source, NULL);
-    changed = beta_remove_members(f, yyjson_doc_get_root(source), doc, &report);
+    doc = yyjson_mut_doc_new(NULL);
+    changed = beta_copy_members(f, yyjson_doc_get_root(source), doc, &report);
     while (beta_next_path(&paths)) {
         if (beta_remove(yyjson_mut_doc_get_root(doc), paths.path)) {
             beta_report_path(&report, paths.path);
