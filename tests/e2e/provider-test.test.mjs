@@ -121,12 +121,12 @@ for (const how of DEVIATIONS) {
 }
 
 test('saved exchanges have what the provider got and sent, but no secret', options, async () => {
-  const provider = await plant({ rejects: (body, headers) => body.tools && `Bad: ${headers.authorization} ${headers['x-account']} \ud800` }, { headers: { 'x-account': 'account-of-the-test' } });
+  const provider = await plant({ rejects: (body, headers) => body.tools && `Bad: ${headers.authorization} ${headers['x-account']} ${headers['x-account'].slice(0, -2)}... \ud800` }, { headers: { 'x-account': 'account-of-the-test' } });
   const file = path.join(cluster.dir, 'saved.json');
   await check(provider, 'house-model', '--save', file);
   const saved = fs.readFileSync(file, 'utf8'), exchanges = JSON.parse(saved).requests.flatMap((r) => r.result.exchanges);
   assert.match(exchanges[0].request, /"max_tokens":1024/);
-  assert.match(exchanges.find((e) => e.status === 400).response, /Bad: Bearer \*+ \*+/);
+  assert.match(exchanges.find((e) => e.status === 400).response, /Bad: Bearer \*+ \*+ \*+\.\.\./);
   for (const secret of [keyOf('openai'), 'account-of-the-test', cluster.token]) assert.ok(!saved.includes(secret), secret);
 });
 

@@ -5,11 +5,13 @@
 #include "base/check.h"
 
 #define TRANSCRIPT_SECRET_BYTES_MIN 8 /* Masking a shorter value would garble ordinary text. */
+#define TRANSCRIPT_START_BYTES      12
 
 static bool transcript_is_public(struct slice header)
 {
-    static const char *const names[] = {"accept",         "accept-encoding",   "anthropic-beta", "anthropic-version",
-                                        "content-type", "openai-beta", "user-agent"};
+    static const char *const names[] = {
+        "accept",       "accept-encoding", "anthropic-beta", "anthropic-version",
+        "content-type", "openai-beta",     "user-agent"};
 
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         if (slice_ieq(header, slice_str(names[i]))) {
@@ -19,7 +21,8 @@ static bool transcript_is_public(struct slice header)
     return false;
 }
 
-void transcript_add_request(struct transcript *t, struct slice target, const struct headers *h, const struct chunkq *body)
+void transcript_add_request(struct transcript *t, struct slice target, const struct headers *h,
+                            const struct chunkq *body)
 {
     char *bytes = arena_alloc(t->arena, body->n_bytes + 1);
     struct transcript_exchange *e;
@@ -28,10 +31,11 @@ void transcript_add_request(struct transcript *t, struct slice target, const str
     t->n += t->n < TRANSCRIPT_EXCHANGES_MAX;
     e = &t->exchanges[t->n - 1];
     room = e->response;
-    *e = (struct transcript_exchange){.path = arena_slice(t->arena, slice_of(target.p, slice_find(target, '?'))),
-                                      .request = slice_of(bytes, chunkq_peek(body, 0, bytes, body->n_bytes)),
-                                      .content_type = SLICE(""),
-                                      .response = room != NULL ? room : arena_alloc(t->arena, TRANSCRIPT_BODY_BYTES)};
+    *e = (struct transcript_exchange){
+        .path = arena_slice(t->arena, slice_of(target.p, slice_find(target, '?'))),
+        .request = slice_of(bytes, chunkq_peek(body, 0, bytes, body->n_bytes)),
+        .content_type = SLICE(""),
+        .response = room != NULL ? room : arena_alloc(t->arena, TRANSCRIPT_BODY_BYTES)};
     headers_init(&e->headers, t->arena);
     for (size_t i = 0; i < h->n; i++) {
         headers_add(&e->headers, h->v[i].name, h->v[i].value);
@@ -59,28 +63,38 @@ void transcript_add_body(struct transcript *t, struct slice bytes)
     }
 }
 
-static void transcript_mask(struct transcript_exchange *e, struct slice secret)
+/* Masks each quotation of @secret that has at least its first @start_bytes. */
+static void transcript_mask(struct transcript_exchange *e, struct slice secret, size_t start_bytes)
 {
-    for (size_t at = 0; secret.n >= TRANSCRIPT_SECRET_BYTES_MIN; at += secret.n) {
-        at += slice_search(slice_of(e->response + at, e->response_bytes - at), secret);
-        if (at >= e->response_bytes) {
-            return;
+    const struct slice start = slice_of(secret.p, secret.n < start_bytes ? secret.n : start_bytes);
+
+    for (size_t at = 0; secret.n >= TRANSCRIPT_SECRET_BYTES_MIN && at < e->response_bytes;) {
+        at += slice_search(slice_of(e->response + at, e->response_bytes - at), start);
+        for (size_t i = 0; i < secret.n && at < e->response_bytes && e->response[at] == secret.p[i];
+             i++) {
+            e->response[at++] = '*';
         }
-        memset(e->response + at, '*', secret.n);
     }
 }
 
 /* The words of a value are masked one by one, because a provider quotes a key without "Bearer". */
-static void transcript_write_headers(struct transcript_exchange *e, struct jsonw *w)
+static void transcript_mask_headers(struct transcript_exchange *e, size_t start_bytes)
+{
+    for (size_t i = 0; i < e->headers.n; i++) {
+        const bool is_public = transcript_is_public(e->headers.v[i].name);
+        for (struct slice rest = e->headers.v[i].value; !is_public && rest.n > 0;) {
+            transcript_mask(e, scan_word(&rest), start_bytes);
+        }
+    }
+}
+
+static void transcript_write_headers(const struct transcript_exchange *e, struct jsonw *w)
 {
     jsonw_kobj(w, "headers");
     for (size_t i = 0; i < e->headers.n; i++) {
         const bool is_public = transcript_is_public(e->headers.v[i].name);
         jsonw_key_slice(w, e->headers.v[i].name);
         jsonw_slice(w, is_public ? e->headers.v[i].value : SLICE("(omitted)"));
-        for (struct slice rest = e->headers.v[i].value; !is_public && rest.n > 0;) {
-            transcript_mask(e, scan_word(&rest));
-        }
     }
     jsonw_obj_end(w);
 }
@@ -91,6 +105,9 @@ void transcript_write(struct transcript *t, struct jsonw *w)
     for (unsigned i = 0; i < t->n; i++) {
         struct transcript_exchange *e = &t->exchanges[i];
         const struct slice response = slice_of(e->response, e->response_bytes);
+        /* Errors shorten what they quote. Whole secrets go first, as two may begin alike. */
+        transcript_mask_headers(e, SIZE_MAX);
+        transcript_mask_headers(e, TRANSCRIPT_START_BYTES);
         jsonw_obj(w);
         jsonw_kslice(w, "path", e->path);
         transcript_write_headers(e, w);
