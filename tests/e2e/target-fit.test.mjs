@@ -21,7 +21,7 @@ function chat({ body }) {
   return { id: 'theirs', timings: { ms: 1 }, choices: [{ index: 0, finish_reason: 'stop', message: { role: 'assistant', content: 'Hi', tool_calls } }], usage: USAGE };
 }
 
-const responses = ({ body }) => ({ body: {
+const responses = ({ body }) => (body.previous_response_id ? refuse(400, 'No tool output found for function call call_0.') : { body: {
   id: 'resp_1', object: 'response', status: 'completed', model: 'm', usage: { input_tokens: 9, output_tokens: 4, total_tokens: 13 },
   output: body.tools.map((tool, i) => ({ type: 'function_call', id: `fc_${i}`, call_id: `call_${i}`, name: tool.name, arguments: '{"input":"text"}' })),
 } });
@@ -131,6 +131,14 @@ test('fitting to the target', async (t) => {
     const hopeless = await complete('chat/gpt-4o', [user('Go'), call]);
     assert.deepEqual([hopeless.status, hopeless.calls], [400, 2]);
     assert.match(hopeless.body.error.message, /must be followed by tool messages/);
+  });
+
+  await t.test('a history whose start the provider stores is not repaired', async () => {
+    const turns = [user([{ type: 'tool_result', tool_use_id: 'c1', content: 'Sunny.' }]), { role: 'system', content: 'Be brief.' }];
+    const threaded = await messages('older', '', { thread: { type: 'continue', previous_message_id: 'msg_1' }, messages: [...turns, user('Tides?')] });
+    assert.deepEqual(threaded.sent.body.messages.slice(0, 2), turns);
+    const continued = await ask('/v1/responses', { model: 'xai/grok-4.3', previous_response_id: 'resp_1', input: 'Stop' });
+    assert.deepEqual([continued.status, continued.calls], [400, 1]);
   });
 
   await t.test('translation repairs calls and results that lack each other', async () => {

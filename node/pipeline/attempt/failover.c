@@ -7,6 +7,7 @@
 #include "base/metrics.h"
 #include "node/llm/dialect/finish.h"
 #include "node/llm/translate/response.h"
+#include "node/pipeline/attempt/fitting.h"
 
 #define RETRY_COST          10 /* This many routed requests pay for one retry. */
 #define RETRY_BURST         20 /* This many retries can be made before any is paid for. */
@@ -178,8 +179,8 @@ static bool failover_may_help(const struct attempt *a, const struct candidate *c
 bool failover_wants_repair(struct attempt *a)
 {
     if (!a->upstream.repairable || a->req == NULL || a->provider == NULL ||
-        a->translation.repair != REPAIR_NONE || a->dialect != a->req->dialect ||
-        a->api->always_translates || !call_is_chat(a->call)) {
+        attempt_history_is_partial(a) || a->translation.repair != REPAIR_NONE ||
+        a->dialect != a->req->dialect || a->api->always_translates || !call_is_chat(a->call)) {
         return false;
     }
     a->call->repairs = true;

@@ -131,12 +131,20 @@ static enum step_result fitting_sign_calls(struct attempt *a, bool routed)
     return attempt_edit_end(a, &e, changed);
 }
 
+bool attempt_history_is_partial(const struct attempt *a)
+{
+    const struct chat_facts *f = a->call->facts;
+
+    return f->thread || (f->state && a->dialect == DIALECT_RESPONSES);
+}
+
 /* Nothing is predicted from the profile of an unknown model, which is a guess. */
 static bool fitting_is_rejected(struct attempt *a, const struct translate_target *to, bool routed)
 {
     const struct body request = attempt_body(a);
 
     return to->profile->family[0] != 0 && call_generates_text(a->call) &&
+           !attempt_history_is_partial(a) &&
            (fit_rejects_tool_types(request, to) ||
             (a->translation.facts->n_messages > 1 && fit_rejects_history(request, to)) ||
             (routed && fit_rejects_options(request, to)));

@@ -13,6 +13,9 @@ bool attempt_fits_settings(const struct attempt *a);
 /* For a conversation in the provider's own API. It may replace the body, and sets
  * translation.repair if the model would reject even that. */
 enum step_result attempt_fit_native(struct attempt *a);
+/* Whether the provider stores the start of the conversation. A repair would then take the results
+ * of its calls for strays. */
+bool attempt_history_is_partial(const struct attempt *a);
 /* Adds @fields, which may be NULL or empty, to what x-quorate-ignored reports. */
 void attempt_report_fitted(struct attempt *a, const char *fields);
 /* Codex offers a search of OpenAI's cached index in every request, without a limit. Where a hard

@@ -246,6 +246,7 @@ static void translate_end_repair(struct attempt *a)
 
     record_why(a->req->record, "The request was rewritten, because the model %s it.",
                t->repair == REPAIR_REJECTED ? "rejected" : "would reject");
+    t->added_marks_ttl_s = translate_billing(t->translator).added_marks_ttl_s;
     if (translate_changes_response(t->translator)) {
         a->relay.hide_usage = false; /* The translator leaves out usage that is not wanted. */
         return;
