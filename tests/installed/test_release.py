@@ -280,7 +280,7 @@ sys.exit(JsonStrictValidator(SchemaVersion.V1_6).validate_str(sys.stdin.read()))
     def reach(self, node: Node, port: int, host: str = "localhost") -> tuple[str, str]:
         """Returns what quorated and quoratectl say after they have called the HTTPS server at @port."""
         with node:
-            node.apply("provider", "own", dialect="openai", base_url=f"https://{host}:{port}/v1")
+            node.apply("provider", "own", dialect="openai", base_url=f"https://{host}:{port}/v1", allow_private=True)
             daemon = node.chat(node.key, "own/model")[1]
             try:
                 client = node.ctl("get", "teams", "--endpoint", f"https://{host}:{port}")

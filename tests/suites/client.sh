@@ -17,7 +17,7 @@ build() { # name, CMake option...
 
 build native -DQ_CLIENT_ONLY=ON
 cmake --install "$out/native" --prefix "$out/prefix"
-"$out/prefix/bin/quoratectl" --version
+"$out/prefix/bin/quoratectl" version
 if grep -E 'Q_(rocksdb|raft|uv|hs)_' "$out/native/CMakeCache.txt"; then
     echo "FAILED: it looks for the daemon's libraries" && exit 1
 fi
