@@ -29,4 +29,9 @@ void prompt_thread(void)
     a.runtime_ns = PROMPT_SLICE_NS;
     (void)syscall(SYS_sched_setattr, 0, &a, 0);
 }
+#else
+void prompt_thread(void)
+{
+    /* Other systems have no time slice to choose. */
+}
 #endif
