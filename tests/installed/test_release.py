@@ -231,6 +231,8 @@ class Release(unittest.TestCase):
                 shutil.rmtree(to)
 
     def test_debian_package_and_image(self) -> None:
+        version = run("dpkg-deb", "-f", only("*_amd64.deb"), "Version").strip()
+        run("dpkg", "--compare-versions", version, "gt", f"{version.partition('+')[0]}+deb13")
         run("dpkg-deb", "-x", only("*_amd64.deb"), self.root)
         self.assertEqual((self.root / "usr/share/quorate/observe/rules.yml").read_text(),
                          (ROOT / "packaging/observe/rules.yml").read_text())
