@@ -46,9 +46,9 @@ target_compile_options(
               -Wformat=2)
 
 set(Q_TEST_ENVIRONMENT "")
-# Sanitizer builds compile twice as fast with -Og and line tables alone, which is all that a
-# sanitizer's report needs. For a debugger, configure with -DQ_DEBUG_INFO=-g.
-set(Q_DEBUG_INFO -g1 CACHE STRING "debug information of the builds with sanitizers")
+# Sanitizer builds compile twice as fast with -Og. Every build is faster with line tables alone,
+# which is all that a backtrace needs. For a debugger, configure with -DQ_DEBUG_INFO=-g.
+set(Q_DEBUG_INFO -g1 CACHE STRING "debug information")
 if(Q_CLIENT_ONLY)
     set(Q_OPTIMIZE -O2 CACHE STRING "optimisation of the release build")
     set(Q_FLAGS ${Q_OPTIMIZE} -fstack-protector-strong)
@@ -68,8 +68,8 @@ elseif(Q_MODE STREQUAL "fuzz")
     set(Q_LINK_FLAGS -fsanitize=address,undefined -fprofile-instr-generate)
 elseif(Q_MODE STREQUAL "release")
     set(Q_OPTIMIZE -O2 CACHE STRING "optimisation of the release build")
-    set(Q_FLAGS ${Q_OPTIMIZE} -g -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2 -fstack-protector-strong
-                -fstack-clash-protection -fno-plt -fno-semantic-interposition)
+    set(Q_FLAGS ${Q_OPTIMIZE} ${Q_DEBUG_INFO} -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2
+                -fstack-protector-strong -fstack-clash-protection -fno-plt -fno-semantic-interposition)
     set(Q_LINK_FLAGS -Wl,-z,relro -Wl,-z,now -Wl,-z,noexecstack -Wl,--as-needed)
     if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
         list(APPEND Q_FLAGS -fcf-protection)
