@@ -1,5 +1,6 @@
 /* A cluster file, or a directory of them: YAML documents of kind, name and spec, or what `get -o
- * json` printed. It is read whole and checked for its shape, with FILE:LINE of the first mistake, before a node is asked. */
+ * json` printed. It is read whole and checked for its shape, with FILE:LINE of the first mistake,
+ * before a node is asked. */
 #ifndef CLIENT_FILE_H_
 #define CLIENT_FILE_H_
 

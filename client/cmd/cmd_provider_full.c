@@ -57,7 +57,8 @@ static void full_create_key(struct probe *p)
     if (!has_team) {
         jsonw_raw(&w, SLICE("{\"kind\":\"team\",\"name\":\"" FULL_KEY "\",\"spec\":{}}"));
     }
-    jsonw_raw(&w, SLICE("{\"kind\":\"key\",\"name\":\"" FULL_KEY "\",\"spec\":{\"team\":\"" FULL_KEY "\"}}"));
+    jsonw_raw(&w, SLICE("{\"kind\":\"key\",\"name\":\"" FULL_KEY "\",\"spec\":{\"team\":\"" FULL_KEY
+                        "\"}}"));
     jsonw_arr_end(&w);
     jsonw_obj_end(&w);
     p->rc = p->rc != CLI_OK ? p->rc : cli_call(p->cli, "POST", "/admin/v1/apply", &body, &doc);
@@ -73,17 +74,20 @@ static void full_read_prices(struct probe *p)
     p->rc = p->rc != CLI_OK ? p->rc : cmd_model_fetch(p->cli, p->model, &doc, &model);
     /* Dollars for a million tokens, with six decimals, are picodollars for one. */
     (void)amount_parse(field_text(yyjson_obj_get(model, "input_usd_per_mtok")), 6, &p->input_price);
-    (void)amount_parse(field_text(yyjson_obj_get(model, "output_usd_per_mtok")), 6, &p->output_price);
+    (void)amount_parse(field_text(yyjson_obj_get(model, "output_usd_per_mtok")), 6,
+                       &p->output_price);
     yyjson_doc_free(doc);
 }
 
 static void full_prepare(struct probe *p)
 {
-    const char *budget = cli_opt(p->cli, OPT_BUDGET) != NULL ? cli_opt(p->cli, OPT_BUDGET) : FULL_BUDGET;
+    const char *budget =
+        cli_opt(p->cli, OPT_BUDGET) != NULL ? cli_opt(p->cli, OPT_BUDGET) : FULL_BUDGET;
     struct slice amount = slice_str(budget);
     char text[AMOUNT_TEXT_BYTES];
 
-    amount.n -= amount.n > 3 && slice_ieq(slice_of(amount.p + amount.n - 3, 3), SLICE("usd")) ? 3 : 0;
+    amount.n -=
+        amount.n > 3 && slice_ieq(slice_of(amount.p + amount.n - 3, 3), SLICE("usd")) ? 3 : 0;
     if (amount_parse(slice_trim(amount), 12, &p->budget) != 0 || p->budget <= 0) {
         p->rc = cli_fail(CLI_USAGE, "--budget must be an amount, such as 1usd, not '%s'", budget);
     }
@@ -95,25 +99,32 @@ static void full_prepare(struct probe *p)
         if (cli_opt(p->cli, OPT_KEY) == NULL) {
             full_create_key(p);
         } else {
-            p->rc = cli_fail(CLI_REFUSED, "--key takes the name of a key, and no key has that name");
+            p->rc =
+                cli_fail(CLI_REFUSED, "--key takes the name of a key, and no key has that name");
         }
     }
     if (p->rc == CLI_OK && p->input_price + p->output_price > 0) {
-        (void)fprintf(stderr, "Testing %s with the key %s. It costs at most %s USD if the model keeps to output limits.\n", p->model, p->key,
-                      amount_text(p->budget, 12, text));
+        (void)fprintf(stderr,
+                      "Testing %s with the key %s. It costs at most %s USD if the model keeps to "
+                      "output limits.\n",
+                      p->model, p->key, amount_text(p->budget, 12, text));
     } else if (p->rc == CLI_OK) {
-        (void)fprintf(stderr, "Testing %s with the key %s. It has no price, so --budget cannot apply. The test asks for at most %d output tokens.\n",
+        (void)fprintf(stderr,
+                      "Testing %s with the key %s. It has no price, so --budget cannot apply. The "
+                      "test asks for at most %d output tokens.\n",
                       p->model, p->key, PROBE_OUTPUT_TOKENS_MAX);
     }
 }
 
 /* `apply` replaces a resource, so a correction is written as the whole resource. */
-static void full_write_correction(struct probe *p, const char *kind, const char *name, struct jsonw *w)
+static void full_write_correction(struct probe *p, const char *kind, const char *name,
+                                  struct jsonw *w)
 {
     yyjson_mut_doc *doc = p->corrections;
     yyjson_mut_val *patch = yyjson_mut_obj_get(yyjson_mut_doc_get_root(doc), kind);
     yyjson_val *stored = yyjson_obj_get(patch != NULL ? full_fetch(p, kind, name) : NULL, "spec");
-    yyjson_mut_val *before = stored != NULL ? yyjson_val_mut_copy(doc, stored) : yyjson_mut_obj(doc);
+    yyjson_mut_val *before =
+        stored != NULL ? yyjson_val_mut_copy(doc, stored) : yyjson_mut_obj(doc);
     yyjson_mut_val *after = patch != NULL ? yyjson_mut_merge_patch(doc, before, patch) : before;
     yyjson_doc *fixed;
 
@@ -148,7 +159,8 @@ static struct slice full_report(struct probe *p, struct slice checks)
 
 static void full_print(struct probe *p, yyjson_val *report)
 {
-    static const struct table_column columns[] = {{"check", "CHECK", false}, {"result", "RESULT", false}, {"detail", "DETAIL", false}};
+    static const struct table_column columns[] = {
+        {"check", "CHECK", false}, {"result", "RESULT", false}, {"detail", "DETAIL", false}};
     yyjson_val *corrections = yyjson_obj_get(report, "corrections"), *item;
     struct buf out;
     size_t i, n;
@@ -163,7 +175,8 @@ static void full_print(struct probe *p, yyjson_val *report)
         buf_printf(&out, "\nThe test cost %s USD.\n", cli_text(report, "cost_usd", ""));
     }
     if (yyjson_arr_size(corrections) > 0) {
-        buf_add_str(&out, "\n# Apply these corrections with `quoratectl apply -f FILE`, and run the test again.\n");
+        buf_add_str(&out, "\n# Apply these corrections with `quoratectl apply -f FILE`, and run "
+                          "the test again.\n");
     }
     yyjson_arr_foreach(corrections, i, n, item)
     {
@@ -189,7 +202,8 @@ static int full_save(struct probe *p, FILE *file, struct slice checks, struct sl
     output_add_json(&out, probe_parse(p, jsonw_finish(&saved, &p->arena)));
     is_written = fwrite(out.p, 1, out.n, file) == out.n && fflush(file) == 0;
     buf_deinit(&out);
-    return is_written ? CLI_OK : cli_fail(CLI_REFUSED, "%s: %s", cli_opt(p->cli, OPT_SAVE), strerror(errno));
+    return is_written ? CLI_OK
+                      : cli_fail(CLI_REFUSED, "%s: %s", cli_opt(p->cli, OPT_SAVE), strerror(errno));
 }
 
 static int full_run(struct probe *p, FILE *file)
@@ -218,7 +232,9 @@ static int full_run(struct probe *p, FILE *file)
 int cmd_provider_test_full(struct cli *cli)
 {
     const char *save = cli_opt(cli, OPT_SAVE);
-    struct probe p = {.cli = cli, .provider = cli->args.words[0], .key = cli_opt(cli, OPT_KEY) != NULL ? cli_opt(cli, OPT_KEY) : FULL_KEY};
+    struct probe p = {.cli = cli,
+                      .provider = cli->args.words[0],
+                      .key = cli_opt(cli, OPT_KEY) != NULL ? cli_opt(cli, OPT_KEY) : FULL_KEY};
     FILE *file = NULL;
     int rc = CLI_OK;
 

@@ -1,7 +1,9 @@
-/* `provider test --full`: small requests to one model, which show where it differs from its profile.
+/* `provider test --full`: small requests to one model, which show where it differs from its
+ * profile.
  *
  * They are chat completions that a node runs through its whole pipeline, so they are translated,
- * charged and recorded as a client's are. The node also returns what it exchanged with the provider. */
+ * charged and recorded as a client's are. The node also returns what it exchanged with the
+ * provider. */
 #ifndef CLIENT_PROBE_PROBE_H_
 #define CLIENT_PROBE_PROBE_H_
 
@@ -10,7 +12,7 @@
 #include "base/money.h"
 #include "client/cli.h"
 
-#define PROBE_DOCS_MAX 64
+#define PROBE_DOCS_MAX          64
 #define PROBE_OUTPUT_TOKENS_MAX 12000 /* Of all requests together. */
 
 enum probe_result {
@@ -43,13 +45,13 @@ struct probe {
     struct arena arena;
     const char *provider, *model; /* The model's name includes the provider's. */
     const char *key;
-    i128 budget, spent;                  /* In picodollars. */
-    i128 input_price, output_price;      /* Of a token; 0 without a price. */
-    int rc;                              /* Not CLI_OK once a node has failed. */
-    const char *check;                   /* The one that is running. */
-    struct jsonw results, saved;         /* The elements of two arrays. */
-    bool has_failed; /* A check has failed, or its request was not sent. */
-    yyjson_mut_doc *corrections;         /* {"model": PATCH, "provider": PATCH} */
+    i128 budget, spent;             /* In picodollars. */
+    i128 input_price, output_price; /* Of a token; 0 without a price. */
+    int rc;                         /* Not CLI_OK once a node has failed. */
+    const char *check;              /* The one that is running. */
+    struct jsonw results, saved;    /* The elements of two arrays. */
+    bool has_failed;                /* A check has failed, or its request was not sent. */
+    yyjson_mut_doc *corrections;    /* {"model": PATCH, "provider": PATCH} */
     yyjson_doc *docs[PROBE_DOCS_MAX];
     unsigned n_docs;
 };

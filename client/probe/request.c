@@ -31,7 +31,8 @@ static int64_t probe_count(yyjson_val *obj, const char *pointer)
 
 static void probe_read_usage(yyjson_val *usage, struct probe_reply *r)
 {
-    const int64_t beside_input = probe_count(usage, "/total_tokens") - probe_count(usage, "/prompt_tokens");
+    const int64_t beside_input =
+        probe_count(usage, "/total_tokens") - probe_count(usage, "/prompt_tokens");
     i128 cost;
 
     if (!yyjson_is_obj(usage)) {
@@ -65,17 +66,21 @@ static const char *probe_error(struct probe *p, yyjson_val *response)
 }
 
 /* @part is "message" for a whole response, and "delta" for an event. */
-static void probe_read_choice(struct probe *p, yyjson_val *response, const char *part, struct probe_reply *r)
+static void probe_read_choice(struct probe *p, yyjson_val *response, const char *part,
+                              struct probe_reply *r)
 {
-    yyjson_val *choice = yyjson_ptr_get(response, "/choices/0"), *message = yyjson_obj_get(choice, part);
+    yyjson_val *choice = yyjson_ptr_get(response, "/choices/0"),
+               *message = yyjson_obj_get(choice, part);
     const struct slice text = json_slice(yyjson_obj_get(message, "content"));
     const char *finish = cli_text(choice, "finish_reason", NULL);
 
     if (text.n > 0) {
-        r->text = slice_str(arena_printf(&p->arena, "%.*s%.*s", SLICE_FMT(r->text), SLICE_FMT(text)));
+        r->text =
+            slice_str(arena_printf(&p->arena, "%.*s%.*s", SLICE_FMT(r->text), SLICE_FMT(text)));
     }
     r->finish = finish != NULL ? arena_strdup(&p->arena, slice_str(finish)) : r->finish;
-    r->has_reasoned = r->has_reasoned || json_slice(yyjson_obj_get(message, "reasoning_content")).n > 0 ||
+    r->has_reasoned = r->has_reasoned ||
+                      json_slice(yyjson_obj_get(message, "reasoning_content")).n > 0 ||
                       json_slice(yyjson_obj_get(message, "reasoning")).n > 0 ||
                       yyjson_arr_size(yyjson_obj_get(message, "reasoning_details")) > 0;
     probe_read_usage(yyjson_obj_get(response, "usage"), r);
@@ -87,7 +92,9 @@ static void probe_read_choice(struct probe *p, yyjson_val *response, const char 
 static void probe_read_stream(struct probe *p, struct slice events, struct probe_reply *r)
 {
     for (struct slice line; split_next_trimmed(&events, '\n', &line);) {
-        const struct slice data = slice_starts(line, SLICE("data:")) ? slice_trim(slice_of(line.p + 5, line.n - 5)) : SLICE("");
+        const struct slice data = slice_starts(line, SLICE("data:"))
+                                      ? slice_trim(slice_of(line.p + 5, line.n - 5))
+                                      : SLICE("");
         yyjson_doc *doc = NULL;
         r->is_stream_complete = r->is_stream_complete || slice_starts(data, SLICE("[DONE]"));
         if (json_parse_raw_numbers(data, &doc, NULL) == 0) {
@@ -104,7 +111,8 @@ static void probe_read_exchange(struct probe *p, yyjson_val *exchange, struct pr
 
     r->was_sent = exchange != NULL;
     r->provider_status = (int)probe_count(exchange, "/status");
-    r->is_chat_completions = slice_ends(json_slice(yyjson_obj_get(exchange, "path")), SLICE("/chat/completions"));
+    r->is_chat_completions =
+        slice_ends(json_slice(yyjson_obj_get(exchange, "path")), SLICE("/chat/completions"));
     r->provider_request = json_slice(yyjson_obj_get(exchange, "request"));
     r->provider_response = json_slice(yyjson_obj_get(exchange, "response"));
     buf_init(&bytes, encoded.n + 1);
@@ -133,7 +141,8 @@ static void probe_read(struct probe *p, yyjson_val *transcript, struct probe_rep
     }
     if (r->error == NULL && status == 0) {
         r->error = "the response was interrupted";
-    } else if (r->error == NULL && (status != 200 || (response != NULL && !yyjson_is_obj(r->message)))) {
+    } else if (r->error == NULL &&
+               (status != 200 || (response != NULL && !yyjson_is_obj(r->message)))) {
         r->error = probe_error(p, response);
     }
     if (strcmp(provider, p->provider) != 0) {
@@ -162,7 +171,8 @@ static yyjson_val *probe_call(struct probe *p, const struct buf *request)
     buf_add_str(&path, "/admin/v1/transcript?key=");
     http_add_query(&path, p->key);
     buf_add_u8(&path, 0);
-    p->rc = path.full ? cli_fail(CLI_USAGE, "the key's name is too long") : cli_call(p->cli, "POST", path.p, request, &doc);
+    p->rc = path.full ? cli_fail(CLI_USAGE, "the key's name is too long")
+                      : cli_call(p->cli, "POST", path.p, request, &doc);
     buf_deinit(&path);
     if (doc == NULL) {
         return NULL;
@@ -180,7 +190,8 @@ static yyjson_val *probe_call(struct probe *p, const struct buf *request)
 
 struct probe_reply probe_send(struct probe *p, struct slice members, int limit)
 {
-    const i128 most = p->input_price * (i128)(members.n + PROBE_PREAMBLE_TOKENS) + p->output_price * limit;
+    const i128 most =
+        p->input_price * (i128)(members.n + PROBE_PREAMBLE_TOKENS) + p->output_price * limit;
     struct probe_reply r = {.text = SLICE(""), .ignored = SLICE("")};
     yyjson_val *transcript = NULL;
     struct buf request;

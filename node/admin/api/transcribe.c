@@ -73,7 +73,8 @@ static void transcribe_send(struct call *c)
                                                            .transcript = &t->transcript});
 }
 
-/* The call has passed the Raft loop, so the worker knows a key or a profile that was just applied. */
+/* The call has passed the Raft loop, so the worker knows a key or a profile that was just
+ * applied. */
 static void transcribe_on_current(struct call *c)
 {
     call_stream(c, transcribe_send);

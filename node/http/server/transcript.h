@@ -1,4 +1,5 @@
-/* What a subrequest sent to providers and what they returned, for `quoratectl provider test --full`.
+/* What a subrequest sent to providers and what they returned, for `quoratectl provider test
+ * --full`.
  *
  * It is meant for bug reports, so it has neither hosts nor credentials: only a few known request
  * headers are kept, and the values of all others are masked wherever a provider repeats them.
@@ -27,12 +28,14 @@ struct transcript {
     struct arena *arena; /* It holds everything, and must outlive the subrequest. */
     struct transcript_exchange exchanges[TRANSCRIPT_EXCHANGES_MAX];
     unsigned n;
-    /* The reasoning tokens that a budget reserves beyond the output limit; -1 if they have no bound. */
+    /* The reasoning tokens that a budget reserves beyond the output limit; -1 if they have no
+     * bound. */
     int64_t reasoning_allowance;
 };
 
 /* Begins an exchange. The next two functions add to the latest one. */
-void transcript_add_request(struct transcript *t, struct slice target, const struct headers *h, const struct chunkq *body);
+void transcript_add_request(struct transcript *t, struct slice target, const struct headers *h,
+                            const struct chunkq *body);
 void transcript_add_head(struct transcript *t, int status, const struct headers *h);
 void transcript_add_body(struct transcript *t, struct slice bytes);
 /* Masks the secrets, and writes the exchanges as an array. */

@@ -2,9 +2,9 @@
 
 #include "base/check.h"
 #include "base/json.h"
+#include "base/json_iter.h"
 #include "base/limits.h"
 #include "base/mem.h"
-#include "node/llm/dialect/json_iter.h"
 
 /* --- requests --- */
 

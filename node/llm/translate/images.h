@@ -2,6 +2,7 @@
 #ifndef NODE_LLM_TRANSLATE_IMAGES_H_
 #define NODE_LLM_TRANSLATE_IMAGES_H_
 
+#include "base/json.h"
 #include "node/llm/translate/translate.h"
 
 struct images_request {

@@ -4,8 +4,8 @@
 
 #include "base/check.h"
 #include "base/json.h"
+#include "base/json_iter.h"
 #include "base/mem.h"
-#include "node/llm/dialect/json_iter.h"
 #include "node/llm/translate/gemini/gemini.h"
 
 #define OUR_PREFIX        "quorate-"

@@ -186,7 +186,8 @@ void conv_load_tools(struct conv *c);
  * "call:ID:SIGNATURE". */
 struct slice reasoning_wrap_call(struct arena *a, struct slice id, struct slice signature);
 bool reasoning_is_wrapped(const struct conv_part *p); /* Whether @p has that or an envelope. */
-/* Returns such signatures to their calls, and opens envelopes. Call it before fitting rewrites the IDs. */
+/* Returns such signatures to their calls, and opens envelopes. Call it before fitting rewrites the
+ * IDs. */
 void conv_restore_signatures(struct conv *c);
 
 /* Reasoning that only its issuer can read, and that may be known by an ID there. It has no vendor,

@@ -1,9 +1,9 @@
 #include "node/llm/translate/fit/beta.h"
 
 #include "base/check.h"
+#include "base/json_iter.h"
 #include "base/mem.h"
 #include "base/split.h"
-#include "node/llm/dialect/json_iter.h"
 #include "node/llm/translate/core/conv.h"
 
 #define FLAG_BYTES_MAX 96

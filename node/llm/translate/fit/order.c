@@ -260,7 +260,8 @@ int fit_order(struct fit *f)
             order_unwrap_results(f, before, t);
             order_gather(t, CONV_RESULT, true);
         } else if ((fit_is_claude_api(f) || c->same_dialect) && !fit_has_part(t, CONV_THINKING)) {
-            /* Claude and DeepSeek reject text after a call, but signed reasoning must keep its place. */
+            /* Claude and DeepSeek reject text after a call, but signed reasoning must keep its
+             * place. */
             order_gather(t, CONV_CALL, false);
         }
     }

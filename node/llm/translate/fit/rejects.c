@@ -176,7 +176,8 @@ static bool rejects_stops(struct body request, const struct translate_target *to
            (!(p->sampling & PROFILE_STOP) || (p->stops_max > 0 && (int64_t)n > p->stops_max));
 }
 
-/* Another model has made a call without reasoning. OpenRouter and vLLM have their own names for it. */
+/* Another model has made a call without reasoning. OpenRouter and vLLM have their own names for
+ * it. */
 static bool rejects_missing_reasoning(struct body request, const struct translate_target *to)
 {
     struct body_iter it;

@@ -10,7 +10,8 @@
 bool fit_rejects_history(struct body request, const struct translate_target *to);
 /* The types of a Responses request's tools. */
 bool fit_rejects_tool_types(struct body request, const struct translate_target *to);
-/* Tool names, strict tools, the tool choice, an effort beside tools, the output format, stop sequences, and earlier calls without reasoning. */
+/* Tool names, strict tools, the tool choice, an effort beside tools, the output format, stop
+ * sequences, and earlier calls without reasoning. */
 bool fit_rejects_options(struct body request, const struct translate_target *to);
 
 #endif /* NODE_LLM_TRANSLATE_FIT_REJECTS_H_ */

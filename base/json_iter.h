@@ -1,6 +1,6 @@
 /* Removes an element from a mutable JSON array during iteration. */
-#ifndef NODE_LLM_DIALECT_JSON_ITER_H_
-#define NODE_LLM_DIALECT_JSON_ITER_H_
+#ifndef BASE_JSON_ITER_H_
+#define BASE_JSON_ITER_H_
 
 #include "base/json.h"
 
@@ -11,4 +11,4 @@ static inline void json_iter_remove(yyjson_mut_arr_iter *it)
     it->cur = it->pre;
 }
 
-#endif /* NODE_LLM_DIALECT_JSON_ITER_H_ */
+#endif /* BASE_JSON_ITER_H_ */
