@@ -39,6 +39,19 @@ static uint64_t affinity_mix(uint64_t a, uint64_t b)
     return slice_hash(slice_of((const char *)&a, sizeof a), b) | 1;
 }
 
+/* Many requests may ask one short question, each about another text in its system prompt. Their
+ * sizes tell them apart. */
+static void affinity_count_first_turn(struct placements *t, const struct conversation *c,
+                                      uint64_t bytes, struct route_affinity *a)
+{
+    const uint64_t request = affinity_mix(c->steps[c->n - 1], bytes);
+
+    if (c->n == 1 && placements_branch(t, affinity_mix(c->steps[0], 0), request >> 1)) {
+        a->key = request;
+    }
+    a->is_repeated = placements_repeat(t, request);
+}
+
 void route_identify(const struct route_request *q, struct route_affinity *ret)
 {
     const struct slice session = q->facts->session;
@@ -56,9 +69,9 @@ void route_identify(const struct route_request *q, struct route_affinity *ret)
         ret->key = affinity_mix(slice_hash(session, 0), slice_hash(q->key->spec.team, 0));
     } else if (c->n > 0) {
         ret->key = affinity_step(t, c) | 1;
-        ret->is_repeated =
-            !c->has_replies &&
-            placements_repeat(t, affinity_mix(c->steps[c->n - 1], q->chat->body_bytes));
+        if (!c->has_replies) {
+            affinity_count_first_turn(t, c, q->chat->body_bytes, ret);
+        }
     }
 }
 

@@ -100,6 +100,21 @@ static void conversations_with_the_same_examples_spread(void **state)
     assert_in_range(to_a, 70, 130);
 }
 
+static void one_question_about_many_system_prompts_spreads(void **state)
+{
+    unsigned to_a = 0;
+
+    (void)state;
+    for (uint64_t i = 0; i < 300; i++) {
+        char first;
+        t.w.chat.body_bytes = 10000 + i;
+        first = ask(1, 0, 0);
+        assert_int_equal(ask(1, 0, 0), first);
+        to_a += first == 'a';
+    }
+    assert_in_range(to_a, 70, 140);
+}
+
 static void a_single_message_that_grows_stays(void **state)
 {
     char first = 0;
@@ -230,6 +245,7 @@ int main(void)
         TEST(conversations_stay_and_spread_by_weight),
         TEST(short_requests_are_drawn_by_weight),
         TEST(conversations_with_the_same_examples_spread),
+        TEST(one_question_about_many_system_prompts_spreads),
         TEST(a_single_message_that_grows_stays),
         TEST(a_session_outlasts_its_opening),
         TEST(a_conversation_stays_where_a_failure_moved_it),
