@@ -215,7 +215,7 @@ void exporter_add_rows(void *arg, struct slice rows)
         if (e->interval_ms > 0 && r.kind == ROW_REQUEST) {
             export_metrics_add(&e->metrics, &r);
         }
-        if (!e->traces || r.kind == ROW_EVENT || !export_wants(&e->cfg, &r)) {
+        if (!e->traces || !export_wants(&e->cfg, &r)) {
             continue;
         }
         if (atomic_load(&e->waiting_bytes) + m->rows.n > EXPORT_WAITING_BYTES) {

@@ -111,13 +111,20 @@ static void misses_question_free(struct misses_question *q)
 
 static struct list *misses_writes_of(struct misses *m, uint64_t lifetime_ms)
 {
+    struct misses_writes *unused = NULL;
+
     for (struct misses_writes *w = m->writes; w < m->writes + ARRAY_LEN(m->writes); w++) {
-        if (w->lifetime_ms == lifetime_ms || w->lifetime_ms == 0) {
-            w->lifetime_ms = lifetime_ms;
+        if (w->lifetime_ms == lifetime_ms) {
             return &w->questions;
         }
+        unused = list_empty(&w->questions) ? w : unused;
     }
-    return NULL;
+    if (unused == NULL) {
+        metric_inc(METRIC_prompt_cache_unchecked_total);
+        return NULL;
+    }
+    unused->lifetime_ms = lifetime_ms;
+    return &unused->questions;
 }
 
 /* The event has the request's dimensions, so that it falls into the same groups. */
