@@ -34,7 +34,7 @@ test('prompt caching', { skip: listsMissing, timeout: 600000 }, async (t) => {
     route('always', CLAUDE, { marks: 'always' }), route('never', CLAUDE, { marks: 'never' }), route('plain', CLAUDE), route('hour', 'plain', { marks: 'always', ttl: '1h' }),
     route('outer', 'never', { marks: 'always' }), route('routed', ROUTED, { marks: 'always' }), route('gpt', 'openai/gpt-5.6-sol', { marks: 'always' }),
     { kind: 'route', name: 'preset', spec: { targets: [{ ...target(CLAUDE), set: { cache_control: { type: 'ephemeral', ttl: '1h' } } }] } },
-    route('keyless', 'openai/gpt-4o', { marks: 'never' }));
+    route('keyless', 'openai/gpt-4o', { marks: 'never' }), route('opus', 'anthropic/claude-opus-4-6'));
   let headers, teams = 0;
   simulator.respond = (request) => { ({ headers } = request); return { text: 'Yes.' }; };
 
@@ -103,6 +103,39 @@ test('prompt caching', { skip: listsMissing, timeout: 600000 }, async (t) => {
       const { usage } = simulator.log.at(-1);
       assert.ok(usage.cacheRead > 1900 && (/gpt/.test(model) || usage.cacheWrite === 0), `${client} to ${model}: ${JSON.stringify(usage)}`);
     }
+  });
+
+  await t.test('examples, a prefill and a greeting do not make a question a conversation', async () => {
+    const examples = ['One', 'Yes.', 'Two', 'No.'], model = 'anthropic/claude-sonnet-4-5';
+    const said = (role, content) => ({ role, content }), system = said('system', HEAD.system);
+    for (const [name, messagesOf, marked] of [
+      ['examples', (document) => [...examples, document].map((words, i) => said(i % 2 === 0 ? 'user' : 'assistant', words)), 1],
+      ['prefill', (document) => [said('user', document), said('assistant', '{')], 0],
+      ['greeting', (document) => [said('assistant', 'Hello.'), said('user', document)], 0],
+    ]) {
+      const key = await newKey(), documents = Array.from({ length: 4 }, (_, i) => text(`Document ${i}`, 9000));
+      await billOf(documents, (document) => sent(['/v1/chat/completions', { model, max_tokens: 16, messages: [system, ...messagesOf(document)] }], { key }));
+      assert.equal(simulator.log.filter(({ usage }) => usage.cacheWrite > 8000).length, marked, name);
+      assert.ok(simulator.log.at(-1).usage.cacheRead > 1900, name);
+    }
+  });
+
+  await t.test('a mark that is null is no mark, and hides none', async () => {
+    const block = (words, mark = null) => ({ type: 'text', text: words, cache_control: mark }), mark = { type: 'ephemeral' };
+    const request = (own) => ({ max_tokens: 16, system: [block(HEAD.system)], messages: [{ role: 'user', content: [block('Hello', own)] }] });
+    const sentWith = async (own) => (await sent(['/v1/messages', { model: 'always', ...request(own) }], { key: await newKey() })).body;
+    assert.deepEqual(await sentWith(mark), { model: 'claude-sonnet-4-6', ...request(mark) });
+    assert.deepEqual((await sentWith(null)).system, [block(HEAD.system, mark)]);
+  });
+
+  await t.test('a request that is repaired in its own API keeps its price fields, and gets no others', async () => {
+    const late = [{ role: 'user', content: HEAD.system }, { role: 'assistant', content: 'The answer is' }]; // This model takes no prefill.
+    const price = { service_tier: 'auto', speed: 'fast', inference_geo: 'global' };
+    const { body } = await sent(['/v1/messages', { model: 'opus', max_tokens: 16, system: HEAD.system, messages: late, ...price }],
+      { extra: { 'anthropic-beta': 'fast-mode-2026-02-01' } });
+    assert.equal(body.messages.at(-1).role, 'user');
+    assert.deepEqual({ ...body, ...price }, body);
+    assert.deepEqual(marksOf(body), []);
   });
 
   await t.test('a route chooses which requests get marks, and their lifetime', async () => {

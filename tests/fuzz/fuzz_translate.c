@@ -137,6 +137,8 @@ static void fuzz_cache(enum dialect d, struct slice text)
     struct model_profile profile;
     const struct translate_target to = {
         .dialect = d, .profile = &profile, .cache = {15, text.n % 2 == 0, "key"}};
+    struct cache_prefixes prefixes;
+    struct cache_examples examples;
     struct cache_shape shape;
     struct body_edit e;
     struct buf start;
@@ -145,6 +147,8 @@ static void fuzz_cache(enum dialect d, struct slice text)
     cache_shape_read(d, request, &shape);
     cache_shape_add_start(&shape, &start);
     buf_deinit(&start);
+    (void)cache_shape_prefixes(&shape, to.cache.marks, 1, &prefixes);
+    (void)cache_shape_examples(&shape, 1, &examples);
     if (!body_is_valid(text) || cache_native_is_marked(request)) {
         return;
     }

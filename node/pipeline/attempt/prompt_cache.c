@@ -11,8 +11,6 @@
 #include "node/llm/translate/fit/cache_history.h"
 #include "node/pipeline/request/agent.h"
 
-#define PROMPT_HASH_BYTES_MAX (128u << 10) /* Of each part of a prompt. */
-
 /* They keep the uses of one hash key apart. */
 enum { PROMPT_HASH_CLIENT = 0x70630001, PROMPT_HASH_SESSION, PROMPT_HASH_START };
 
@@ -78,30 +76,23 @@ static struct prompt_cache *prompt_cache_of(struct attempt *a)
     return p;
 }
 
-/* Whether the shortest prefix that would get a mark was also sent a moment ago. */
-static bool prompt_cache_repeats(struct attempt *a, const struct cache_request *q,
-                                 const struct cache_shape *s, unsigned marks)
+/* Returns those of @marks whose prefixes were also sent a moment ago. */
+static unsigned prompt_cache_limit(struct cache_request *q, const struct cache_shape *s,
+                                   unsigned marks)
 {
-    const struct body parts[] = {s->tools, s->system, s->first};
-    struct sip_id id = {{q->client, 0}};
-    struct buf text;
-    bool repeats;
+    struct cache_prefixes prefixes;
+    unsigned kept;
 
-    buf_init(&text, SIZE_MAX / 2);
-    for (unsigned i = 0; i < ARRAY_LEN(parts); i++) {
-        if (body_is_given(parts[i])) {
-            body_add_json(body_head(parts[i], PROMPT_HASH_BYTES_MAX), &text);
-        }
-        if (marks & (CACHE_AT_TOOLS << i)) {
-            break;
-        }
+    if (!cache_shape_prefixes(s, marks, q->client, &prefixes)) {
+        return marks;
     }
-    id = prompt_cache_hash(a, id, buf_slice(&text));
-    buf_deinit(&text);
     pthread_mutex_lock(&prompt_cache_lock);
-    repeats = cache_history_repeats(&prompt_cache_history, q, id.v[0]);
+    kept = cache_history_limit(&prompt_cache_history, q, &prefixes, marks);
     pthread_mutex_unlock(&prompt_cache_lock);
-    return repeats;
+    if (kept != marks) {
+        q->ttl_s = 0; /* The usage does not show whether the other marks would have paid. */
+    }
+    return kept;
 }
 
 /* Plans for a model that caches nothing without marks, and bills more for what they write. */
@@ -110,20 +101,25 @@ static void prompt_cache_plan_writes(struct attempt *a, const struct cache_shape
 {
     struct cache_request *q = &prompt_cache_of(a)->request;
     struct sip_id id = {{PROMPT_HASH_CLIENT, s->tools_bytes > 0}};
-    bool continues, is_wasteful;
+    struct cache_examples examples;
+    bool may_have_examples, is_wasteful;
 
     id = prompt_cache_hash(a, id, a->req->caller.key->id);
     id = prompt_cache_hash(a, id, a->candidate.provider->name);
     q->client = prompt_cache_hash(a, id, a->candidate.model).v[0];
     q->now_ms = loop_now_us(a->worker->loop) / 1000;
     q->ttl_s = plan->hour ? CACHING_HOUR_TTL_S : CACHING_SHORT_TTL_S;
+    may_have_examples = cache_shape_examples(s, q->client, &examples);
     pthread_mutex_lock(&prompt_cache_lock);
-    continues = cache_history_continues(&prompt_cache_history, q, s);
+    if (may_have_examples && cache_history_has_examples(&prompt_cache_history, q, &examples)) {
+        plan->marks |= CACHE_AT_PREVIOUS;
+    } else if (cache_history_continues(&prompt_cache_history, q, s)) {
+        plan->marks |= CACHE_AT_PREVIOUS | CACHE_AT_END;
+    }
     is_wasteful = cache_history_is_wasteful(&prompt_cache_history, q);
     pthread_mutex_unlock(&prompt_cache_lock);
-    plan->marks |= continues ? CACHE_AT_PREVIOUS | CACHE_AT_END : 0;
-    if (is_wasteful && plan->marks != 0 && !prompt_cache_repeats(a, q, s, plan->marks)) {
-        plan->marks = 0;
+    if (is_wasteful && plan->marks != 0) {
+        plan->marks = prompt_cache_limit(q, s, plan->marks);
     }
 }
 
@@ -240,7 +236,7 @@ void attempt_plan_billing(struct attempt *a, struct translate_target *to)
     bool is_moved;
 
     prompt_cache_describe_host(a, to);
-    if (!prompt_cache_applies(a)) {
+    if (!prompt_cache_applies(a) || to->repairs) { /* A repaired request counts as native. */
         return;
     }
     if (!a->translation.facts->tier_open || a->translation.facts->tier != USAGE_TIER_STANDARD) {
@@ -303,7 +299,7 @@ static enum step_result prompt_cache_run(struct attempt *a)
 {
     struct spec_prompt_cache settings;
 
-    if (a->dialect != a->req->dialect) {
+    if (a->dialect != a->req->dialect || a->api->always_translates) {
         a->translation.added_marks_ttl_s =
             translate_billing(a->translation.translator).added_marks_ttl_s;
         return STEP_NEXT;

@@ -23,6 +23,10 @@ static void test_shape(void **state)
          CACHE_TURN_FIRST},
         {DIALECT_OPENAI, "{\"messages\":[" USER "," REPLY "," USER "]}", "Hello",
          CACHE_TURN_SECOND},
+        {DIALECT_OPENAI, "{\"messages\":[" USER "," REPLY "]}", "Hello", CACHE_TURN_FIRST},
+        {DIALECT_OPENAI, "{\"messages\":[" REPLY "," USER "]}", "Hi", CACHE_TURN_FIRST},
+        {DIALECT_OPENAI, "{\"messages\":[" USER "," REPLY "," SYSTEM "," USER "," REPLY "]}",
+         "Hello", CACHE_TURN_SECOND},
         {DIALECT_OPENAI, "{\"messages\":[" USER "],\"tools\":[{}]}", "[{}]", CACHE_TURN_FIRST},
         {DIALECT_ANTHROPIC,
          "{\"system\":[{\"text\":\"x-anthropic-billing-header: 1\"},{\"text\":\"\\u0042rief\"}],"
@@ -95,24 +99,75 @@ static void test_first_turns_are_marked_if_enough_continue(void **state)
     assert_int_equal(marked_openings(*state, (struct cache_request){2, 0, SHORT_S}, 0, 0), 0);
 }
 
+#define ALL_MARKS (CACHE_AT_TOOLS | CACHE_AT_SYSTEM | CACHE_AT_PREVIOUS | CACHE_AT_END)
+
+/* Returns the marks that a wasteful client keeps. The request has short tools, the system prompt
+ * @system, and a message for each letter of @turns. Those for capital letters are long. */
+static unsigned marks_kept(struct cache_history *h, const struct cache_request *q, int system,
+                           const char *turns)
+{
+    struct cache_prefixes prefixes;
+    struct cache_shape s;
+    struct buf body;
+
+    buf_init(&body, 1 << 20);
+    buf_printf(&body,
+               "{\"tools\":[{}],\"messages\":[" SYSTEM ",{\"role\":\"system\",\"content\":\"%d\"}",
+               system);
+    for (size_t i = 0; turns[i] != 0; i++) {
+        buf_printf(&body, ",{\"role\":\"%s\",\"content\":\"%*c\"}",
+                   i % 2 == 0 ? "user" : "assistant", turns[i] < 'a' ? 2000 : 1, turns[i]);
+    }
+    buf_add_str(&body, "]}");
+    cache_shape_read(DIALECT_OPENAI, body_of_text(buf_slice(&body)), &s);
+    assert_true(cache_shape_prefixes(&s, ALL_MARKS, q->client, &prefixes));
+    buf_deinit(&body);
+    return cache_history_limit(h, q, &prefixes, ALL_MARKS);
+}
+
+static void become_wasteful(struct cache_history *h, struct cache_request *q, uint64_t read_tokens)
+{
+    for (unsigned i = 0; i < 100; i++) { /* A burst of new conversations proves nothing yet. */
+        cache_history_on_usage(h, q, read_tokens, 20000);
+    }
+    q->now_ms += 4 * MINUTE;
+    assert_false(cache_history_is_wasteful(h, q));
+    q->now_ms += 2 * MINUTE;
+    assert_true(cache_history_is_wasteful(h, q));
+}
+
 static void test_marks_stop_while_they_expire_unread(void **state)
 {
     struct cache_request q = {1, 0, SHORT_S};
 
-    for (unsigned i = 0; i < 100; i++) { /* A burst of new conversations proves nothing yet. */
-        cache_history_on_usage(*state, &q, 0, 2000);
-    }
-    q.now_ms += 4 * MINUTE;
-    assert_false(cache_history_is_wasteful(*state, &q));
-    q.now_ms += 2 * MINUTE;
-    assert_true(cache_history_is_wasteful(*state, &q));
-    assert_false(cache_history_repeats(*state, &q, 77));
+    become_wasteful(*state, &q, 0);
+    assert_int_equal(marks_kept(*state, &q, 0, "A"), 0);
     q.now_ms += 6 * MINUTE;
-    assert_false(cache_history_repeats(*state, &q, 77));
-    assert_false(cache_history_repeats(*state, &q, 78));
+    assert_int_equal(marks_kept(*state, &q, 0, "AbC"), 0);
     assert_true(cache_history_is_wasteful(*state, &q));
-    assert_true(cache_history_repeats(*state, &q, 77));
+    assert_int_equal(marks_kept(*state, &q, 0, "AbCdE"), ALL_MARKS);
     assert_false(cache_history_is_wasteful(*state, &q));
+}
+
+static void test_a_small_read_keeps_only_its_own_marks(void **state)
+{
+    const unsigned head = CACHE_AT_TOOLS | CACHE_AT_SYSTEM;
+    struct cache_request q = {1, 0, SHORT_S};
+
+    become_wasteful(*state, &q, 2000);
+    (void)marks_kept(*state, &q, 1, "A");
+    /* The system prompt has a timestamp. */
+    assert_int_equal(marks_kept(*state, &q, 2, "AbC"), CACHE_AT_TOOLS);
+    assert_int_equal(marks_kept(*state, &q, 3, "AbCdE"), CACHE_AT_TOOLS);
+    /* The oldest messages are dropped. */
+    assert_int_equal(marks_kept(*state, &q, 3, "CdEfG"), head);
+    /* Only the last message has its documents. */
+    assert_int_equal(marks_kept(*state, &q, 3, "hiJ"), head);
+    assert_int_equal(marks_kept(*state, &q, 3, "hijkL"), head | CACHE_AT_PREVIOUS);
+    assert_true(cache_history_is_wasteful(*state, &q));
+    /* The last message is rewritten, but the history is worth more. */
+    assert_int_equal(marks_kept(*state, &q, 3, "MnO"), head);
+    assert_int_equal(marks_kept(*state, &q, 3, "MnopQ"), ALL_MARKS);
 }
 
 static void test_an_occasional_read_keeps_the_marks(void **state)
@@ -134,13 +189,48 @@ static void test_clients_with_one_slot_do_not_evict_each_other(void **state)
     assert_int_equal(marked_openings(*state, q, 0, 100), 400);
 }
 
+static void test_a_repair_keeps_the_price_fields(void **state)
+{
+    static const char *const kept[] = {"\"service_tier\":\"flex\"",
+                                       "\"prompt_cache_key\":\"k\"",
+                                       "\"store\":true",
+                                       "\"prompt_cache_options\":{\"mode\":\"explicit\"}",
+                                       "\"metadata\":{\"a\":\"b\"}",
+                                       "\"cache_control\":{\"type\":\"ephemeral\",\"ttl\":\"1h\"}"};
+    const struct translate_target to = {
+        .dialect = DIALECT_OPENAI, .model = SLICE("unknown"), .repairs = true};
+    struct translate_error err = {0};
+    struct buf body, out;
+    struct arena a;
+
+    (void)state;
+    arena_init(&a, NULL);
+    buf_init(&body, 4096);
+    buf_init(&out, 4096);
+    buf_printf(&body,
+               "{\"model\":\"x\",%s,%s,%s,%s,%s,\"messages\":[{\"role\":\"user\",\"content\":"
+               "[{\"type\":\"text\",\"text\":\"Hello\",%s}]}]}",
+               kept[0], kept[1], kept[2], kept[3], kept[4], kept[5]);
+    translate_free(translate_request(&a, DIALECT_OPENAI, buf_slice(&body), &to, &out, &err));
+    buf_add_u8(&out, 0);
+    for (size_t i = 0; i < ARRAY_LEN(kept); i++) {
+        assert_non_null(strstr(out.p, kept[i]));
+    }
+    buf_deinit(&out);
+    buf_deinit(&body);
+    arena_deinit(&a);
+}
+
 #define WITH_HISTORY(test) cmocka_unit_test_setup_teardown(test, history_new, history_free)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_shape), WITH_HISTORY(test_first_turns_are_marked_if_enough_continue),
+        cmocka_unit_test(test_shape),
+        cmocka_unit_test(test_a_repair_keeps_the_price_fields),
+        WITH_HISTORY(test_first_turns_are_marked_if_enough_continue),
         WITH_HISTORY(test_marks_stop_while_they_expire_unread),
+        WITH_HISTORY(test_a_small_read_keeps_only_its_own_marks),
         WITH_HISTORY(test_clients_with_one_slot_do_not_evict_each_other),
         WITH_HISTORY(test_an_occasional_read_keeps_the_marks)};
 

@@ -166,11 +166,8 @@ static const struct take_member anthropic_members[] = {
     {"tool_choice", anthropic_read_choice},
 };
 
-static int anthropic_read_request(struct conv *c, yyjson_val *request)
+static void anthropic_read_billing(struct conv *c, yyjson_val *request)
 {
-    int rv;
-
-    (void)take_any(c, request, "model");
     if (yyjson_equals_str(take_peek(c, request, "speed"), "fast")) {
         (void)take_word(c, request, "service_tier", "auto");
         billing_read_tier(c, request, "speed");
@@ -178,6 +175,16 @@ static int anthropic_read_request(struct conv *c, yyjson_val *request)
         billing_read_tier(c, request, "service_tier");
     }
     (void)take_word(c, request, "inference_geo", "global");
+}
+
+static int anthropic_read_request(struct conv *c, yyjson_val *request)
+{
+    int rv;
+
+    (void)take_any(c, request, "model");
+    if (!c->same_dialect) {
+        anthropic_read_billing(c, request);
+    }
     c->include_usage = true;
     c->stream = take_flag(c, request, "stream");
     c->user = take_str(c, take_peek(c, request, "metadata"), "user_id");

@@ -137,13 +137,14 @@ static void cache_fit_own(struct fit *f, enum cache_form form, const struct cach
 {
     const bool was_breakpoint = f->c->billing.breakpoints;
     /* OpenAI's long lifetime costs more than Anthropic's, so only its own clients ask for it. */
-    const bool has_long = form == CACHE_FORM_BREAKPOINT ? was_breakpoint : f->p->cache_hour;
+    const bool has_long =
+        f->c->same_dialect || (form == CACHE_FORM_BREAKPOINT ? was_breakpoint : f->p->cache_hour);
+    const bool has_tool_marks = fit_is_claude_api(f) && (f->p->cache_tools || f->c->same_dialect);
     bool hour = all_long;
     int64_t n = 0;
 
     for (const struct cache_mark *m = marks; m != NULL; m = m->earlier) {
-        if (form == CACHE_FORM_NONE ||
-            (m->on_tool && (!f->p->cache_tools || !fit_is_claude_api(f))) ||
+        if (form == CACHE_FORM_NONE || (m->on_tool && !has_tool_marks) ||
             (f->p->cache_marks_max > 0 && n == f->p->cache_marks_max)) {
             conv_ignore(f->c, was_breakpoint ? "prompt_cache_breakpoint" : "cache_control");
             *m->set = *m->hour = false;
@@ -226,12 +227,15 @@ static void cache_add_planned(struct fit *f, bool hour)
     }
 }
 
-/* A client's own breakpoints also go to a server that is not known to take them. */
+/* A client's own marks also go to a server of the same API that is not known to take them. */
 static enum cache_form cache_form_of(const struct fit *f)
 {
     const enum cache_form form = fit_cache_form(f->to);
     const bool may_take = fit_is_moved(f) || (f->to->vendor == NULL && f->p->cache_breakpoints);
 
+    if (f->c->same_dialect) {
+        return f->c->billing.breakpoints ? CACHE_FORM_BREAKPOINT : CACHE_FORM_CONTROL;
+    }
     return form == CACHE_FORM_NONE && f->c->billing.breakpoints && may_take ? CACHE_FORM_BREAKPOINT
                                                                             : form;
 }

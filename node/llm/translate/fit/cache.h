@@ -24,17 +24,45 @@ enum cache_turn { CACHE_TURN_FIRST, CACHE_TURN_SECOND, CACHE_TURN_LATER };
 
 /* The beginning of a client's request. Sizes are bytes of JSON. */
 struct cache_shape {
-    struct body tools, system, first; /* `first` is the first message after the system prompt. */
+    enum dialect dialect;
+    struct body tools, system, messages;
+    struct body first; /* The first message after the system prompt. */
     size_t tools_bytes, system_bytes;
     size_t opening_bytes; /* The messages before the first reply. */
     enum cache_turn turn;
 };
 
-/* It reads no further than the second reply. */
+/* It reads no further than the client's answer to the second reply. A greeting before the client's
+ * first message is no reply, and neither is a prefill. */
 void cache_shape_read(enum dialect d, struct body request, struct cache_shape *ret);
 /* Appends the first few hundred bytes of the prompt, which all requests that can share a cache
  * entry have in common. */
 void cache_shape_add_start(const struct cache_shape *s, struct buf *out);
+
+#define CACHE_PREFIXES_MAX 5
+
+/* The parts of a prompt that a mark may have cached, the shortest first. */
+struct cache_prefixes {
+    size_t n;
+    struct cache_prefix {
+        uint64_t id;
+        size_t bytes;
+        unsigned mark; /* The first CACHE_AT_* that would read it. */
+    } of[CACHE_PREFIXES_MAX];
+};
+
+/* Lists the prefixes that matter to @marks, with hashes that depend on @seed. Returns false if the
+ * request has too many messages. */
+bool cache_shape_prefixes(const struct cache_shape *s, unsigned marks, uint64_t seed,
+                          struct cache_prefixes *ret);
+
+struct cache_examples {
+    uint64_t id;       /* A hash of the messages up to the last reply. */
+    uint64_t question; /* That, and what follows. */
+};
+
+/* Returns false if the earlier messages of the request are unlikely to be examples. */
+bool cache_shape_examples(const struct cache_shape *s, uint64_t seed, struct cache_examples *ret);
 
 /* --- cache_native.c --- */
 

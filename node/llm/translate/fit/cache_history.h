@@ -10,7 +10,7 @@
 #include "node/llm/translate/fit/cache.h"
 
 #define CACHE_HISTORY_CLIENTS 1024
-#define CACHE_HISTORY_PROMPTS 4096
+#define CACHE_HISTORY_PROMPTS 16384
 #define CACHE_UNREAD_MAX      8
 
 /* All zeros is the empty history. */
@@ -22,7 +22,7 @@ struct cache_history {
         uint64_t opened_bytes, continued_bytes;
         uint64_t unread_since_ms;
         uint32_t n_opened;
-        uint32_t n_unread; /* Consecutive responses that wrote to the cache and read nothing. */
+        uint32_t n_unread; /* Consecutive responses that read too little to pay for their write. */
     } clients[CACHE_HISTORY_CLIENTS];
     struct cache_prompt {
         uint64_t id, until_ms;
@@ -43,8 +43,14 @@ void cache_history_on_usage(struct cache_history *h, const struct cache_request 
                             uint64_t read_tokens, uint64_t write_tokens);
 /* Whether the client's marks have been expiring unread. */
 bool cache_history_is_wasteful(struct cache_history *h, const struct cache_request *q);
-/* Notes a wasteful client's prompt by its hash. Returns true if a mark on an earlier request would
- * be read now; the client is then no longer wasteful. */
-bool cache_history_repeats(struct cache_history *h, const struct cache_request *q, uint64_t prompt);
+/* Notes the prefixes of a wasteful client's prompt, and returns those of @marks that would read one
+ * that an earlier request had. If that would have paid for the rest, it returns all @marks, and the
+ * client is no longer wasteful. */
+unsigned cache_history_limit(struct cache_history *h, const struct cache_request *q,
+                             const struct cache_prefixes *p, unsigned marks);
+/* Notes a request. Returns true if its earlier messages have just come with another question: they
+ * are then examples, and no conversation. */
+bool cache_history_has_examples(struct cache_history *h, const struct cache_request *q,
+                                const struct cache_examples *e);
 
 #endif /* NODE_LLM_TRANSLATE_FIT_CACHE_HISTORY_H_ */

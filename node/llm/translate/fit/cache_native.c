@@ -7,11 +7,18 @@
 /* In the order of the bits of CACHE_AT_*. */
 enum { PLACE_TOOLS, PLACE_SYSTEM, PLACE_PREVIOUS, PLACE_END, PLACE_N_ };
 
+/* SDKs write `null` for a block without a mark. */
+static bool native_is_mark(void *arg, struct body value)
+{
+    (void)arg;
+    return body_is_given(value);
+}
+
 bool cache_native_is_marked(struct body request)
 {
     return body_is_given(body_get(request, "prompt_cache_options")) ||
-           body_is_given(body_find(request, "cache_control", NULL, NULL)) ||
-           body_is_given(body_find(request, "prompt_cache_breakpoint", NULL, NULL));
+           body_is_given(body_find(request, "cache_control", native_is_mark, NULL)) ||
+           body_is_given(body_find(request, "prompt_cache_breakpoint", native_is_mark, NULL));
 }
 
 static void native_note_text(void *has_text, struct slice piece)
@@ -101,13 +108,16 @@ static void native_find(const struct translate_target *to, struct body request,
     }
 }
 
+static const char *native_mark_key(const struct translate_target *to)
+{
+    return fit_cache_form(to) == CACHE_FORM_BREAKPOINT ? "prompt_cache_breakpoint"
+                                                       : "cache_control";
+}
+
 static void native_write_mark(const struct translate_target *to, struct jsonw *w)
 {
-    const bool is_breakpoint = fit_cache_form(to) == CACHE_FORM_BREAKPOINT;
-
-    jsonw_key(w, is_breakpoint ? "prompt_cache_breakpoint" : "cache_control");
     jsonw_obj(w);
-    if (is_breakpoint) {
+    if (fit_cache_form(to) == CACHE_FORM_BREAKPOINT) {
         jsonw_kstr(w, "mode", "explicit");
     } else {
         jsonw_kstr(w, "type", "ephemeral");
@@ -130,21 +140,28 @@ static void native_reopen(struct slice text, struct body object, struct buf *out
 /* A string becomes a list of one block, which providers treat alike. */
 static void native_mark_one(struct body_edit *e, const struct translate_target *to, struct body v)
 {
+    const struct body null_mark = body_get(v, native_mark_key(to));
     struct jsonw w;
     struct buf out;
 
     buf_init(&out, SIZE_MAX / 2);
-    if (body_type(v) == BODY_STRING) {
+    if (body_type(null_mark) != BODY_ABSENT) {
+        v = null_mark;
+        jsonw_init(&w, &out);
+        native_write_mark(to, &w);
+    } else if (body_type(v) == BODY_STRING) {
         jsonw_init(&w, &out);
         jsonw_arr(&w);
         jsonw_obj(&w);
         jsonw_kstr(&w, "type", to->dialect == DIALECT_RESPONSES ? "input_text" : "text");
         jsonw_kraw(&w, "text", slice_of(e->text.p + body_offset(v), body_size(v)));
+        jsonw_key(&w, native_mark_key(to));
         native_write_mark(to, &w);
         jsonw_obj_end(&w);
         jsonw_arr_end(&w);
     } else {
         native_reopen(e->text, v, &out, &w);
+        jsonw_key(&w, native_mark_key(to));
         native_write_mark(to, &w);
         jsonw_obj_end(&w);
     }

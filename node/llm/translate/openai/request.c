@@ -179,8 +179,10 @@ static int openai_read_request(struct conv *c, yyjson_val *request)
 {
     openai_read_common(c, request);
     c->include_usage = take_flag(c, take_peek(c, request, "stream_options"), "include_usage");
-    c->billing.store = take_flag(c, request, "store");
-    c->billing.metadata = take_object(c, request, "metadata");
+    if (!c->same_dialect) {
+        c->billing.store = take_flag(c, request, "store");
+        c->billing.metadata = take_object(c, request, "metadata");
+    }
     c->logprobs = take_flag(c, request, "logprobs");
     c->top_logprobs = c->logprobs ? take_count(c, request, "top_logprobs") : -1;
     c->verbosity = settings_level(c, request, "verbosity");
