@@ -44,7 +44,8 @@ test('the Interactions API', { timeout: 300000 }, async (t) => {
     ':generateContent': () => ({ candidates: [candidate], usageMetadata }),
     ':streamGenerateContent': () => `data: ${JSON.stringify({ candidates: [candidate], usageMetadata })}\n\n${ending}`,
   });
-  const { cluster, url, secret } = await world(t, { ...vendors.providers, google: { dialect: 'gemini', prices: 'gemini', base_url: `${google.url}/v1beta` } }, { nodes: 3 });
+  const { cluster, url, secret } = await world(t, { ...vendors.providers, google: { dialect: 'gemini', prices: 'gemini', base_url: `${google.url}/v1beta` },
+    usual: { behaves_as: 'gemini', api_key: { value: 'key' }, base_url: `${google.url}/v1beta/openai` } }, { nodes: 3 });
   await cluster.apply(...['b', 'poor', 'paying', 'guarded'].map((name) => ({ kind: 'team', name, spec: {} })),
     ...Object.entries({ poor: 0.000001, paying: 100 }).map(([name, limit]) => ({ kind: 'budget', name, spec: { match: { team: name }, unit: 'usd', limit, window: { every: 'once' } } })),
     { kind: 'guardrail', name: 'mail', spec: { match: { team: 'guarded' }, checks: [{ type: 'pii', action: 'redact', restore: true }] } },
@@ -136,6 +137,14 @@ test('the Interactions API', { timeout: 300000 }, async (t) => {
     assert.deepEqual(contents[0].parts.map((part) => (part.fileData ?? part.inlineData).mimeType), ['video/mp4', 'audio/flac', 'image/png']);
     assert.equal(cited.status, 'incomplete');
     assert.deepEqual(cited.steps[0].content[0].annotations, [{ type: 'url_citation', url: 'https://example.org/', title: 'Example', start_index: 8, end_index: 12 }]);
+  });
+
+  await t.test("a provider at Google's OpenAI-compatible URL is called at the Gemini API, which has the search", async () => {
+    candidate = { content: { parts: [{ text: 'Found.' }] }, finishReason: 'STOP' };
+    for (const stream of [false, true]) {
+      const found = await create({ model: 'usual/gemini-3.5-flash', stream, input: 'News?', tools: [{ type: 'google_search' }] });
+      assert.deepEqual([textOf(found.steps), google.asked.at(-1).body.tools], ['Found.', [{ googleSearch: {} }]]);
+    }
   });
 
   await t.test('a stream that fails ends with an error, and never looks complete', async () => {

@@ -3,6 +3,7 @@
 #include "base/metrics.h"
 #include "node/gov/view/view_names.h"
 #include "node/pipeline/call/call.h"
+#include "node/policy/routing/route_gemini.h"
 
 #define ROUTE_TRACE_BYTES_MAX 4096
 
@@ -261,6 +262,10 @@ static enum step_result call_route(struct req *r)
         if (it->filter->restrict_plan(it->state) != STEP_NEXT) {
             return STEP_REFUSED;
         }
+    }
+    /* An interaction is translated in any case, and the compatible API has no hosted tools. */
+    if (call->api->always_translates) {
+        route_prefer_gemini_api(&call->plan);
     }
     found = call->plan.n > 0;
     if (call->byok) {

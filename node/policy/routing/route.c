@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "node/gov/view/view_names.h"
+#include "node/policy/routing/route_gemini.h"
 #include "node/policy/routing/route_i.h"
 
 #define ROUTE_SHORT_BYTES 16384 /* Prompts up to this size fit every model. */
@@ -39,6 +40,16 @@ static bool route_has_gemini_api(const struct view_provider *p, struct slice mod
     return p->vendor != NULL && p->vendor->gemini_url != NULL && p->form == VIEW_FORM_OWN &&
            slice_ends(slice_str(p->url.path), SLICE("/openai")) &&
            !slice_starts(model, SLICE("models/"));
+}
+
+void route_prefer_gemini_api(struct route_plan *p)
+{
+    for (size_t i = 0; i < p->n; i++) {
+        struct candidate *c = &p->candidates[i];
+        if (route_has_gemini_api(c->provider, c->model)) {
+            c->dialect = DIALECT_GEMINI;
+        }
+    }
 }
 
 static void route_add(struct route_walk *w, const struct view_provider *provider,
