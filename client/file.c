@@ -432,7 +432,13 @@ static int file_add_directory(struct file *f, const char *directory, unsigned de
     for (int i = 0; i < n; i++) {
         const char *path =
             arena_printf(&f->arena, "%s%s%s", directory, has_slash ? "" : "/", entries[i]->d_name);
-        if (rc == CLI_OK && file_is_directory(path)) {
+        struct stat st;
+        /* A broken link may have led to a directory, whose resources --prune would delete. */
+        if (rc == CLI_OK && stat(path, &st) != 0) {
+            rc = cli_fail(CLI_REFUSED, "%s: %s", path,
+                          errno == ENOENT ? "the target of this link does not exist"
+                                          : strerror(errno));
+        } else if (rc == CLI_OK && S_ISDIR(st.st_mode)) {
             rc = file_add_directory(f, path, depth + 1);
         } else if (rc == CLI_OK && file_has_suffix(entries[i]->d_name)) {
             rc = file_add(f, path);

@@ -159,6 +159,16 @@ test('a directory is one input: files may be renamed, and errors name the file',
   assert.match((await cluster.ctl('diff', '-f', directory)).err, /repo\/c\.yaml:4: team odd: spec\.colour: unknown field/);
 });
 
+test('a broken link in a directory is an error, and deletes nothing', async () => {
+  const directory = path.dirname(write('linking/a.yaml', route('near'))), shared = path.dirname(write('linked/b.yaml', route('far')));
+  fs.symlinkSync(shared, path.join(directory, 'shared'));
+  await prune(directory);
+  fs.rmSync(shared, { recursive: true });
+  const { code, err } = await cluster.ctl('apply', '-f', directory, '--prune');
+  assert.deepEqual([code, await exists('routes/far')], [1, true]);
+  assert.match(err, /linking\/shared: the target of this link does not exist/);
+});
+
 test('every kind can be owned and pruned', async () => {
   const url = 'http://127.0.0.1:9/v1', all = [
     resource('provider', 'p', { dialect: 'openai', base_url: url, api_key: { value: 'a-secret-of-the-test' } }),
