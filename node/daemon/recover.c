@@ -252,8 +252,19 @@ static int recover_end(struct revive *r, int rv, const struct errmsg *err)
     return rv != 0;
 }
 
+/* The user has never heard of the temporary @copy, so an error about it gets the input's @name. */
+static void recover_rename_error(struct errmsg *err, const char *copy, const char *name)
+{
+    const struct errmsg old = *err;
+
+    if (slice_starts(slice_str(old.text), slice_str(copy))) {
+        errmsg_set(err, "%s%s", name, old.text + strlen(copy));
+    }
+}
+
 int recover_from_file(const struct config *c, const char *file)
 {
+    const char *name = strcmp(file, "-") == 0 ? "standard input" : file;
     struct backup_contents contents = {.fsm = NULL};
     struct errmsg err = {{0}};
     char copy[PATH_MAX];
@@ -274,7 +285,9 @@ int recover_from_file(const struct config *c, const char *file)
         rv = recover_copy(file, copy, &err);
         file = copy;
     }
-    rv = rv != 0 ? rv : recover_read(&r, file, &contents, &err);
+    if (rv == 0 && (rv = recover_read(&r, file, &contents, &err)) != 0) {
+        recover_rename_error(&err, copy, name);
+    }
     rv = rv != 0 ? rv : recover_check_key(c, r.fsm, &err);
     rv = rv != 0 ? rv : recover_rows(c, file, &contents, &err);
     if (file == copy) {
@@ -289,7 +302,7 @@ int recover_from_file(const struct config *c, const char *file)
         civil_text(fsm_now_ms(r.fsm), at);
         (void)printf("%s: %zu resources as of %s are restored into %s. Later changes and "
                      "spending are not included.\n",
-                     file, backup_report_resources(&contents), at, c->data_dir);
+                     name, backup_report_resources(&contents), at, c->data_dir);
         recover_say_next(c);
     }
     return recover_end(&r, rv, &err);

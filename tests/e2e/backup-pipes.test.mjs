@@ -52,6 +52,8 @@ test('a backup is restored from standard input, beside a paused node', async () 
   paused.kill('SIGTERM');
   assert.deepEqual(await once(paused, 'close'), [0, null]);
   assert.deepEqual([cut.status, /cut short/.test(cut.stderr), whole.status], [1, true, 0], cut.stderr + whole.stderr);
+  assert.match(cut.stderr, /^quorated: standard input: /m);
+  assert.match(whole.stdout, /^standard input: \d+ resources/m);
   assert.deepEqual(fs.readdirSync(data).filter((name) => name.endsWith('.snapshot')), []);
 
   cluster.run(node);
