@@ -83,7 +83,7 @@ test('route explain, fault drills and rerouting near the end of a budget work', 
   assert.equal(moved.status, 200);
   assert.ok(count('dear') <= before + 1);
   assert.match((await cluster.ctl('health')).out, /dear\/m .*100% 500, \d+ s/);
-  assert.match((await cluster.ctl('explain', moved.id)).out, /A drill injected a fault for dear\..*Then tried cheap\/m \(by priority\)/s);
+  assert.match((await cluster.ctl('explain', moved.id)).out, /A drill injected a fault for dear\..*\. Then tried cheap\/m \(by priority\)/s);
   assert.match((await cluster.ctl('drill', 'provider=dear', 'fault=teapot', 'for=60s')).err, /fault/);
   await cluster.admin('POST', 'providers/dear/drill', { fault: '500', percent: '050', for: '60s' });
   assert.equal((await cluster.admin('GET', 'providers/dear')).spec.drill.percent, 50);

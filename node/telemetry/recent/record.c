@@ -110,7 +110,10 @@ void record_why(struct record *r, const char *fmt, ...)
     size_t n = strlen(r->why);
     va_list ap;
 
-    if (n > 0 && n + 2 < sizeof r->why) {
+    if (n > 0 && n + 3 < sizeof r->why) {
+        if (strchr(".!?", r->why[n - 1]) == NULL) { /* A provider's message may lack the period. */
+            r->why[n++] = '.';
+        }
         r->why[n++] = ' ';
         r->why[n] = 0;
     }
