@@ -27,6 +27,7 @@ function mediaOf(node) {
   }
   if (node.type === 'input_audio') return { kind: 'audio', data: node.input_audio.data };
   if (node.type === 'file' || node.type === 'input_file') return { kind: 'document', data: (node.file ?? node).file_data };
+  if (node.type === 'document' && ['text', 'content'].includes(node.source?.type)) return undefined; // Claude bills it as text.
   const kind = ['image', 'document'].find((name) => (node.type === name && node.source) || node[name]?.source);
   return kind && { kind, data: node.source?.data ?? node[kind]?.source.bytes };
 }
