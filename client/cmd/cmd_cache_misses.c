@@ -14,7 +14,7 @@
 static const char *const misses_fixes[][2] = {
     {"system_changed", "Move text that varies, such as the time, into the last message."},
     {"tools_changed", "Send the same tools in the same order in every request."},
-    {"model_changed", "Keep one model for the whole conversation."},
+    {"model_changed", "Keep one model per conversation; on a route, set sticky: prefix."},
     {"messages_changed", "Only append messages, and trim the history rarely, in large steps."},
     {"parameters_changed", "Keep reasoning, tool choice, output format and cache key the same."},
     {"expired", "Ask for a longer lifetime, such as prompt_cache.ttl: 1h on the route."},

@@ -2,7 +2,7 @@
 const CAUSES = new Map(Object.entries({
   system_changed: ['System prompt changed', 'Move text that varies, such as the time, into the last message.'],
   tools_changed: ['Tools changed', 'Send the same tools in the same order in every request.'],
-  model_changed: ['Model changed', 'Keep one model for the whole conversation.'],
+  model_changed: ['Model changed', 'Keep one model per conversation; on a route, set sticky: prefix.'],
   messages_changed: ['Earlier messages changed', 'Only append messages, and trim the history rarely, in large steps.'],
   parameters_changed: ['Parameters changed', 'Keep reasoning, tool choice, output format and cache key the same.'],
   expired: ['Expired', 'Ask for a longer lifetime, such as prompt_cache.ttl: 1h on the route.'],
