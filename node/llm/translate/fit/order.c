@@ -94,10 +94,63 @@ static void order_join_chunks(struct conv_turn *t)
     }
 }
 
-/* This saves a search that would fail. */
-static bool order_may_pair(const struct conv_part *p)
+/* Looks up the IDs of one turn's calls, or of its results. */
+struct order_ids {
+    const struct conv_turn *turn; /* It may be NULL. */
+    enum conv_kind kind;
+    const struct conv_part *next;   /* Where the next lookup is expected to succeed. */
+    const struct conv_part **slots; /* A hash table, built when that first fails. */
+    size_t n_slots;
+};
+
+static struct order_ids order_ids_of(const struct conv_turn *t, enum conv_kind kind)
 {
-    return p->pair != NULL || p->id.n == 0;
+    return (struct order_ids){.turn = t, .kind = kind, .next = t != NULL ? t->parts : NULL};
+}
+
+static const struct conv_part **order_ids_slot(const struct order_ids *ids, struct slice id)
+{
+    size_t at = slice_hash(id, 7) % ids->n_slots;
+
+    while (ids->slots[at] != NULL && !slice_eq(ids->slots[at]->id, id)) {
+        at = (at + 1) % ids->n_slots;
+    }
+    return &ids->slots[at];
+}
+
+static void order_ids_build(struct arena *a, struct order_ids *ids)
+{
+    const struct conv_part *first = ids->turn != NULL ? ids->turn->parts : NULL;
+
+    ids->n_slots = 3; /* With room for one more, which has no ID. */
+    for (const struct conv_part *p = first; p != NULL; p = p->next) {
+        ids->n_slots += p->kind == ids->kind ? 2 : 0;
+    }
+    ids->slots = arena_zalloc(a, ids->n_slots * sizeof *ids->slots);
+    for (const struct conv_part *p = first; p != NULL; p = p->next) {
+        if (p->kind == ids->kind) {
+            *order_ids_slot(ids, p->id) = p;
+        }
+    }
+}
+
+/* Whether the turn has the result of the call @p, or the call of the result @p. */
+static bool order_ids_match(struct arena *a, struct order_ids *ids, const struct conv_part *p)
+{
+    if (p->pair == NULL && p->id.n > 0) {
+        return false;
+    }
+    while (ids->next != NULL && ids->next->kind != ids->kind) {
+        ids->next = ids->next->next;
+    }
+    if (ids->next != NULL && slice_eq(ids->next->id, p->id)) {
+        ids->next = ids->next->next;
+        return true;
+    }
+    if (ids->slots == NULL) {
+        order_ids_build(a, ids);
+    }
+    return *order_ids_slot(ids, p->id) != NULL;
 }
 
 /* Gives each call in @t that the next turn does not answer a result that says so. An interrupted
@@ -106,10 +159,9 @@ static int order_answer_calls(struct fit *f, const struct conv_turn *t)
 {
     struct conv *c = f->c;
     struct conv_turn *next = t->next;
-    const struct conv_part *at = next != NULL ? next->parts : NULL;
+    struct order_ids results = order_ids_of(next, CONV_RESULT);
 
     for (struct conv_part *p = t->parts; p != NULL; p = p->next) {
-        const struct conv_part *found;
         struct conv_part *result;
         if (p->kind != CONV_CALL) {
             continue;
@@ -118,9 +170,7 @@ static int order_answer_calls(struct fit *f, const struct conv_turn *t)
             return conv_invalid(c, "followed by the result of each of its tool calls", "%s[%u]",
                                 c->turns_name, p->turn_at);
         }
-        found = order_may_pair(p) ? conv_find(next, at, CONV_RESULT, p->id) : NULL;
-        if (found != NULL) {
-            at = found->next;
+        if (order_ids_match(c->arena, &results, p)) {
             continue;
         }
         result = fit_insert_text(f, &next->parts, SLICE(""));
@@ -133,6 +183,9 @@ static int order_answer_calls(struct fit *f, const struct conv_turn *t)
                                      .turn_at = next->at};
         (void)fit_insert_text(f, &result->parts, SLICE("The tool call has no result."));
         p->pair = result;
+        if (p->id.n == 0) { /* Only such calls can share a result. */
+            *order_ids_slot(&results, p->id) = result;
+        }
         fit_report_member(f, "unanswered_tool_call");
     }
     return 0;
@@ -142,18 +195,10 @@ static int order_answer_calls(struct fit *f, const struct conv_turn *t)
  * that shortens its history leaves such results. */
 static void order_unwrap_results(struct fit *f, const struct conv_turn *before, struct conv_turn *t)
 {
-    const struct conv_part *from = before != NULL ? before->parts : NULL;
+    struct order_ids calls = order_ids_of(before, CONV_CALL);
 
     for (struct conv_part *p = t->parts; p != NULL; p = p->next) {
-        const struct conv_part *found = NULL;
-        if (p->kind != CONV_RESULT) {
-            continue;
-        }
-        if (before != NULL && order_may_pair(p)) {
-            found = conv_find(before, from, CONV_CALL, p->id);
-        }
-        if (found != NULL) {
-            from = found->next;
+        if (p->kind != CONV_RESULT || order_ids_match(f->c->arena, &calls, p)) {
             continue;
         }
         *fit_end_of(&p->parts) = p->next;
