@@ -11,6 +11,8 @@
 #include "node/llm/translate/fit/cache_history.h"
 #include "node/pipeline/request/agent.h"
 
+#define PROMPT_DEPTH_MAX 64
+
 /* They keep the uses of one hash key apart. */
 enum { PROMPT_HASH_CLIENT = 0x70630001, PROMPT_HASH_SESSION, PROMPT_HASH_START };
 
@@ -171,6 +173,76 @@ static bool prompt_cache_is_set(const struct attempt *a)
     return false;
 }
 
+static void prompt_cache_count(size_t *missing, size_t bytes)
+{
+    *missing -= bytes < *missing ? bytes : *missing;
+}
+
+static bool prompt_cache_count_piece(void *arg, struct slice piece)
+{
+    size_t *missing = arg;
+
+    prompt_cache_count(missing, piece.n);
+    return *missing > 0;
+}
+
+/* Lowers *@missing by the size of @v without white space and escapes, which are no part of a
+ * prompt. It reads only until that is 0. */
+static void prompt_cache_measure(struct body v, size_t *missing, unsigned depth)
+{
+    const enum body_type type = body_type(v);
+    struct body_iter it;
+
+    if (type == BODY_ABSENT || *missing == 0) {
+        return;
+    }
+    if (type < BODY_STRING || depth == PROMPT_DEPTH_MAX) {
+        prompt_cache_count(missing, body_size(v) + 1);
+        return;
+    }
+    prompt_cache_count(missing, 3); /* Quotes or brackets, and a separator. */
+    if (type == BODY_STRING) {
+        body_string_while(v, prompt_cache_count_piece, missing);
+        return;
+    }
+    for (body_iter_init(&it, v); *missing > 0 && body_next(&it);) {
+        prompt_cache_count(missing, type == BODY_OBJECT ? it.key.n + 3 : 0);
+        prompt_cache_measure(it.value, missing, depth + 1);
+    }
+}
+
+/* Returns the first of CACHE_AT_TOOLS, CACHE_AT_SYSTEM and CACHE_AT_END up to which the prompt has
+ * @min_bytes, or 0. */
+static unsigned prompt_cache_reaches(struct body request, const struct cache_shape *s,
+                                     size_t min_bytes)
+{
+    size_t missing = min_bytes;
+    struct body_iter it;
+
+    if (s->tools_bytes + s->system_bytes >= min_bytes) {
+        prompt_cache_measure(s->tools_bytes > 0 ? s->tools : (struct body){0}, &missing, 0);
+        if (missing == 0) {
+            return CACHE_AT_TOOLS;
+        }
+        prompt_cache_measure(s->system, &missing, 0);
+        /* Further system messages may precede the first of the others. */
+        for (body_iter_init(&it, s->messages);
+             missing > 0 && s->system_bytes > 0 && s->system_bytes > body_size(s->system) &&
+             body_next(&it) &&
+             (!body_is_given(s->first) || body_offset(it.value) < body_offset(s->first));) {
+            if (body_offset(it.value) != body_offset(s->system)) {
+                prompt_cache_measure(it.value, &missing, 0);
+            }
+        }
+        if (missing == 0) {
+            return CACHE_AT_SYSTEM;
+        }
+    }
+    missing = min_bytes;
+    prompt_cache_measure(request, &missing, 0);
+    return missing == 0 ? CACHE_AT_END : 0;
+}
+
 /* A token has at least one byte, so no mark is left out that the provider would have honored. */
 static void prompt_cache_plan(struct attempt *a, struct spec_prompt_cache settings,
                               struct translate_target *to)
@@ -180,6 +252,7 @@ static void prompt_cache_plan(struct attempt *a, struct spec_prompt_cache settin
     const size_t min_bytes = (size_t)caching.min_tokens;
     bool writes, takes_key;
     struct cache_shape s;
+    unsigned reached;
 
     if ((facts->body_bytes < min_bytes && !facts->refers) || prompt_cache_is_set(a)) {
         return;
@@ -190,16 +263,20 @@ static void prompt_cache_plan(struct attempt *a, struct spec_prompt_cache settin
         return;
     }
     cache_shape_read(a->req->dialect, attempt_body(a), &s);
+    reached = prompt_cache_reaches(attempt_body(a), &s, min_bytes);
+    if (reached == 0 && !facts->refers) {
+        return;
+    }
     if (takes_key) {
         prompt_cache_plan_key(a, &s, to);
     }
     /* With breakpoints, the end is written anyway, so this mark is free. */
     if ((writes || fit_takes_breakpoints(to)) && s.system_bytes > 0 &&
-        s.tools_bytes + s.system_bytes >= min_bytes) {
+        (reached & (CACHE_AT_TOOLS | CACHE_AT_SYSTEM)) != 0) {
         to->cache.marks = CACHE_AT_SYSTEM;
     }
     if (writes) {
-        to->cache.marks |= s.tools_bytes >= min_bytes ? CACHE_AT_TOOLS : 0;
+        to->cache.marks |= reached & CACHE_AT_TOOLS;
         to->cache.hour = settings.ttl == SPEC_TTL_1H && to->profile->cache_hour;
         prompt_cache_plan_writes(a, &s, &to->cache);
     }
