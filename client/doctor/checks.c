@@ -457,7 +457,8 @@ static void checks_confinement(struct checks *c, yyjson_val *node)
     }
     if (checks_number(node, "metrics.quorate_helper_supervisor_up", 1) == 0) {
         checks_report(c, CHECKS_FAILED,
-                      "%s cannot measure PDFs, because its helpers' supervisor has died. Restart "
+                      "%s cannot measure PDFs, because its helpers' supervisor has died or could "
+                      "not start. Restart "
                       "the node.",
                       checks_node_name(node));
     }

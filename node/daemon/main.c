@@ -552,6 +552,19 @@ static int node_start(struct node *n, bool rejoin, struct errmsg *err)
 }
 
 /* @dev may be NULL. */
+static struct errmsg node_no_helpers; /* Why there is no supervisor of helper processes, or "". */
+
+/* Without helpers no PDF is parsed, so the node is as safe as with them. */
+static void node_report_helpers(void)
+{
+    if (node_no_helpers.text[0] != 0) {
+        LOG_ERROR("running without helper processes: until this node is restarted, a PDF reserves "
+                  "the model's whole context",
+                  LOG_STR("why", node_no_helpers.text));
+    }
+    (void)helper_check_supervisor(); /* It may have died before there was a handler. */
+}
+
 static int node_run(struct node *n, bool rejoin, struct dev *dev)
 {
     struct errmsg err = {{0}};
@@ -582,7 +595,7 @@ static int node_run(struct node *n, bool rejoin, struct dev *dev)
     }
     trim_init();
     signals_start(n->loop, signals, node_on_signal, n);
-    (void)helper_check_supervisor(); /* It may have died before there was a handler. */
+    node_report_helpers();
     confine_report();
     if (dev != NULL) {
         dev_start(dev, n);
@@ -686,7 +699,6 @@ static int node_run_command(struct node *n, const struct node_args *args)
 int main(int argc, char **argv)
 {
     struct node_args args = {.file = NULL};
-    struct errmsg err = {{0}};
     char program[PATH_MAX] = "";
     int rv = args_read(argc, argv, &args);
 
@@ -697,10 +709,8 @@ int main(int argc, char **argv)
     plant_set(getenv("QUORATE_PLANT"));
 #endif
     /* No file has been read yet, so the supervisor inherits no key. */
-    if (!args.check && args.restore == NULL && !args.pause && !args.recover &&
-        helper_start_supervisor(argv, pdf_helper_serve, &err) != 0) {
-        (void)fprintf(stderr, "quorated: %s\n", err.text);
-        return 1;
+    if (!args.check && args.restore == NULL && !args.pause && !args.recover) {
+        (void)helper_start_supervisor(argv, pdf_helper_serve, &node_no_helpers);
     }
     /* After a package upgrade the link would name a deleted file. */
     if (readlink("/proc/self/exe", program, sizeof program - 1) < 0) {

@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/metrics.h"
+#include "base/plant.h"
 #include "node/sandbox/supervisor.h"
 
 #define HELPER_STOP_MS 2000
@@ -39,7 +40,8 @@ int helper_start_supervisor(char **argv, void (*serve)(int fd), struct errmsg *e
         errmsg_set(err, "cannot start the helpers' supervisor: socketpair: %s", strerror(errno));
         return Q_EIO;
     }
-    pid = fork();
+    errno = EAGAIN; /* For the planted fault. */
+    pid = PLANTED(no_supervisor) ? -1 : fork();
     if (pid == 0) {
         supervisor_run(self, ends[1], argv, serve);
     }
@@ -97,17 +99,25 @@ bool helper_open(struct helper *h, unsigned time_ms)
 {
     int ends[2];
     bool is_sent;
+    char is_assigned;
 
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) {
         return false;
     }
     is_sent = supervisor_send(helper_control, ends[1]);
     (void)close(ends[1]);
+    *h = (struct helper){ends[0], clock_mono_ms(clock_system()) + HELPER_TIME_MS};
     if (!is_sent) {
-        (void)close(ends[0]);
+        helper_close(h);
         return false;
     }
-    *h = (struct helper){ends[0], clock_mono_ms(clock_system()) + time_ms};
+    if (helper_receive(h, &is_assigned, 1) != 0) {
+        LOG_WARN("cannot start a helper process, so a PDF reserves the model's whole context; "
+                 "check the limit on processes");
+        helper_close(h);
+        return false;
+    }
+    h->deadline_ms = clock_mono_ms(clock_system()) + time_ms;
     return true;
 }
 

@@ -36,7 +36,8 @@ struct helper {
     uint64_t deadline_ms;
 };
 
-/* Returns false if there is no supervisor, or no descriptor. Otherwise helper_close() follows. */
+/* Returns false if there is no supervisor, no descriptor, or no process to be had. Otherwise
+ * helper_close() follows. */
 bool helper_open(struct helper *h, unsigned time_ms);
 void helper_close(struct helper *h);
 /* Both return Q_ETIMEDOUT after the deadline, and Q_ERESET if the helper has died. */

@@ -14,6 +14,7 @@
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "base/plant.h"
 #include "node/sandbox/helper.h"
 #include "node/sandbox/seccomp.h"
 
@@ -33,6 +34,7 @@ static struct {
     char *title; /* The memory behind /proc/PID/cmdline. */
     size_t title_bytes;
     bool uses_seccomp;
+    bool cannot_fork; /* A planted fault. */
     struct child children[SUPERVISOR_HELPERS_MAX];
     size_t n;
 } supervisor;
@@ -214,7 +216,7 @@ static struct child *supervisor_idle_helper(void)
         socketpair(AF_UNIX, SOCK_SEQPACKET, 0, ends) != 0) {
         return NULL;
     }
-    pid = fork();
+    pid = supervisor.cannot_fork ? -1 : fork();
     if (pid == 0) {
         supervisor_become_helper(self, ends[1]);
     }
@@ -242,7 +244,8 @@ static void supervisor_assign(int connection)
 {
     struct child *c = supervisor_idle_helper();
 
-    if (c != NULL && supervisor_send(c->channel, connection)) {
+    if (c != NULL && send(connection, "", 1, MSG_DONTWAIT) == 1 &&
+        supervisor_send(c->channel, connection)) {
         c->connection = connection;
     } else {
         (void)close(connection);
@@ -289,6 +292,7 @@ void supervisor_run(pid_t daemon, int control, char **argv, void (*serve)(int fd
     char confines;
 
     supervisor.serve = serve;
+    supervisor.cannot_fork = PLANTED(no_helper); /* Its name is in the environment. */
     supervisor_set_signals();
     (void)prctl(PR_SET_DUMPABLE, 0); /* The helpers hold clients' documents. */
     supervisor_forget(argv);

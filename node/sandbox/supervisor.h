@@ -2,7 +2,8 @@
  *
  * The daemon first sends one byte, which says whether to use seccomp. Each later message carries
  * one end of a new connection, which the supervisor passes to the idle helper before it starts the
- * next one. A helper is killed when the daemon closes the other end. */
+ * next one. It first writes one byte to the connection, or closes it if there is no helper. A
+ * helper is killed when the daemon closes the other end. */
 #ifndef NODE_SANDBOX_SUPERVISOR_H_
 #define NODE_SANDBOX_SUPERVISOR_H_
 

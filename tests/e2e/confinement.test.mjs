@@ -98,6 +98,19 @@ test('by default', { timeout: 120000 }, async (t) => {
   });
 });
 
+for (const [fault, logged] of [['no_helper', /cannot start a helper process/], ['no_supervisor', /running without helper processes.*fork/]]) {
+  test(`at the limit of processes, a PDF reserves the whole context (${fault})`, { timeout: 120000 }, async (t) => {
+    const mock = await provider(t, { count_tokens: () => ({ status: 404, body: {} }), messages: () => MESSAGE });
+    const w = await world(t, { p: { dialect: 'anthropic', base_url: mock.url, prices: 'anthropic' } }, { env: { QUORATE_PLANT: fault } });
+    const budget = (limit) => w.cluster.apply({ kind: 'budget', name: 'a', spec: { match: { team: 'a' }, unit: 'usd', limit, window: { every: 'once' } } });
+    await budget(2);
+    assert.match((await ask(w, [PDF])).text, /whole context/);
+    await w.cluster.until('the cause is logged', async () => logged.test(w.cluster.log('n1')));
+    await budget(1000);
+    await w.cluster.until('the request is served', async () => (await ask(w, [PDF])).status === 200);
+  });
+}
+
 test('a missing mechanism is fatal only if it is required, and one setting turns all off', { timeout: 120000 }, async (t) => {
   const cluster = await Cluster.start({ nodes: 1, more: 'confinement: {}', env: { QUORATE_PLANT: 'no_seccomp' } }), [node] = cluster.nodes;
   t.after(() => cluster.stop());

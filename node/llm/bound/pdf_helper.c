@@ -36,7 +36,10 @@ static int pdf_helper_ask(struct helper *h, struct slice file, struct pdf_size *
 
 bool pdf_helper_measure(struct pdf_helper *h, struct slice file, struct pdf_size *ret)
 {
-    h->is_open = h->is_open || helper_open(&h->connection, HELPER_TIME_MS);
+    if (!h->is_open && !h->is_unavailable) {
+        h->is_open = helper_open(&h->connection, HELPER_TIME_MS);
+        h->is_unavailable = !h->is_open;
+    }
     if (!h->is_open || h->error != 0) {
         return false;
     }

@@ -10,6 +10,7 @@
 struct pdf_helper {
     struct helper connection;
     bool is_open;
+    bool is_unavailable; /* No helper could be had, which is not an error of the request. */
     int error; /* Q_ERESET: the helper crashed. Q_ETIMEDOUT, or Q_EPROTO for an impossible size. */
 };
 
