@@ -109,6 +109,7 @@ struct spec_guardrail {
     unsigned roles;      /* SPEC_ROLE_...; 0: the default of each check. */
     enum spec_guard_turns turns;
     enum spec_guard_files uninspectable_files;
+    bool check_definitions;
     bool only_logs; /* Every check has the action log. */
 };
 
@@ -582,6 +583,11 @@ static const struct field guardrail_rows[] = {
      .values = "allow block", .otherwise = "allow",
      .doc = "With block, a request is refused if it has a file that the checks cannot read, such "
             "as a PDF or a file given by URL or id. Text files are always checked."},
+    {"check_definitions", FIELD_BOOL, FIELD_AT(spec_guardrail, check_definitions), .level = 8,
+     .otherwise = "false",
+     .doc = "Also checks a request's tool definitions, its response schema and the names in its "
+            "messages. Where redaction would change a tool's name or what a schema accepts, the "
+            "request is blocked."},
     {"checks", FIELD_LIST, FIELD_REQUIRED, .read = guardrail_read_checks, .item = &guard_check,
      .values = "a list of 1 to 32 checks",
      .doc = "The checks, run in order. Each sees the text as redacted by the previous ones."},

@@ -197,8 +197,8 @@ static void round_read(void *round, struct arena *unused)
 
     (void)unused;
     review_read(x->kind, x->checks != 0 ? round_write_unseen(x) : x->write(x->owner, &x->texts),
-                x->held != NULL ? body_document_tree(x->held) : NULL, x->guard->clean, &x->texts,
-                &x->document);
+                x->held != NULL ? body_document_tree(x->held) : NULL,
+                guard_text_checks_definitions(x->guard), x->guard->clean, &x->texts, &x->document);
 }
 
 static void round_on_read(void *round)

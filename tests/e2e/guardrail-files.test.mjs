@@ -59,6 +59,14 @@ test('guardrails and attached files', { timeout: 120000 }, async (t) => {
     await cluster.admin('DELETE', 'guardrails/files');
   });
 
+  await t.test('a PDF is refused whatever its label, and whatever precedes its header', async () => {
+    await guard({ uninspectable_files: 'block' });
+    for (const junk of ['junk\n', '\xff\xfe', ' '.repeat(5000)]) {
+      assert.equal((await ask('gpt', user(file('text/plain', Buffer.from(`${junk}%PDF-1.4\n1 0 obj<<>>endobj\n`, 'latin1'))))).status, 403);
+    }
+    assert.equal((await ask('gpt', user(file('text/plain', Buffer.from('A file starts with %PDF-1.4 and has objects.'))))).status, 200);
+  });
+
   await t.test('with an answer, the conversation goes on without the file', async () => {
     await guard({ uninspectable_files: 'block', answer: 'No files, please.' });
     assert.match((await ask('gpt', user(PDF))).text, /No files, please/);

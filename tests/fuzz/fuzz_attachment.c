@@ -29,6 +29,7 @@ static void check(struct attachment a)
     buf_init(&text, SIZE_MAX / 2);
     buf_init(&file, SIZE_MAX / 2);
     buf_init(&again, SIZE_MAX / 2);
+    (void)attachment_is_pdf(a);
     if (attachment_decode(a, &text, &encoding) == ATTACHMENT_TEXT) {
         ASSERT(attachment_may_be_text(a));
         check_utf8(buf_slice(&text));

@@ -26,7 +26,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 static struct guard_rules *fuzz_rules(size_t set)
 {
     static const char *const specs[RULE_SETS] = {
-        "{\"on\":[\"input\",\"output\"],\"checks\":["
+        "{\"on\":[\"input\",\"output\"],\"check_definitions\":true,\"checks\":["
         "{\"type\":\"pii\",\"action\":\"redact\",\"restore\":true},"
         "{\"type\":\"secrets\",\"action\":\"redact\"},"
         "{\"type\":\"invisible\",\"action\":\"redact\"},"
@@ -153,7 +153,7 @@ static void fuzz_texts(enum doc_kind kind, struct slice doc, struct arena *a)
     struct slice *changed;
     struct buf out;
 
-    if (!content_read(kind, doc, a, &content) || content.texts.n == 0) {
+    if (!content_read_tree(kind, doc, NULL, doc.n % 2 == 0, a, &content) || content.texts.n == 0) {
         return;
     }
     texts = content.texts;

@@ -316,6 +316,39 @@ bool attachment_may_be_text(struct attachment a)
     return label == LABEL_TEXT || (label == LABEL_UNKNOWN && attachment_begins_as_text(a));
 }
 
+/* Whether @s has the start of an object, such as "12 0 obj", or the end of a file. */
+static bool attachment_has_pdf_syntax(struct slice s)
+{
+    size_t at = 0;
+
+    while ((at += slice_search(slice_of(s.p + at, s.n - at), SLICE("obj"))) < s.n) {
+        size_t before = at;
+        while (before > 0 && (unsigned char)s.p[before - 1] <= ' ') {
+            before--;
+        }
+        if (before >= 2 && isdigit((unsigned char)s.p[before - 1]) &&
+            (unsigned char)s.p[before - 2] <= '9') {
+            return true;
+        }
+        at++;
+    }
+    return slice_search(s, SLICE("%%EOF")) < s.n;
+}
+
+bool attachment_is_pdf(struct attachment a)
+{
+    struct buf file;
+    bool is_pdf = false;
+
+    buf_init(&file, FILE_BYTES_MAX);
+    if (attachment_bytes(a, &file) && file.n > 0) {
+        const size_t at = slice_search(buf_slice(&file), SLICE("%PDF"));
+        is_pdf = at == 0 || attachment_has_pdf_syntax(slice_of(file.p + at, file.n - at));
+    }
+    buf_deinit(&file);
+    return is_pdf;
+}
+
 enum attachment_result attachment_decode(struct attachment a, struct buf *out,
                                          struct attachment_encoding *ret)
 {

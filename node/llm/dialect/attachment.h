@@ -39,5 +39,8 @@ enum attachment_result attachment_decode(struct attachment a, struct buf *out,
                                          struct attachment_encoding *ret);
 /* Appends the base64 of a file that holds @text, which is UTF-8. */
 void attachment_encode(struct slice text, struct attachment_encoding e, struct buf *out);
+/* Whether the content is a PDF, whatever its label. Readers skip what precedes the header, so the
+ * header counts anywhere if a PDF's syntax follows it. */
+bool attachment_is_pdf(struct attachment a);
 
 #endif /* NODE_LLM_DIALECT_ATTACHMENT_H_ */

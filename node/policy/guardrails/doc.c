@@ -1,14 +1,17 @@
 #include "node/policy/guardrails/doc.h"
 
+#include <ctype.h>
 #include <string.h>
 
 #include "base/check.h"
 #include "node/policy/guardrails/blocks.h"
+#include "node/policy/guardrails/doc_definitions.h"
 #include "node/policy/guardrails/doc_fields.h"
 #include "node/policy/guardrails/doc_files.h"
 #include "node/policy/guardrails/empty_response.h"
 
 #define DOC_DEPTH_MAX 256
+#define DOC_NAME_MAX  64 /* OpenAI's limit for the name of a message. */
 #define DOC_BYTES_MAX (256u << 20)
 
 /* Consecutive Gemini parts, whose texts a client concatenates. */
@@ -22,11 +25,11 @@ struct doc_run {
 /* What a value's position in the document says about it. */
 struct doc_context {
     struct slice key;
-    yyjson_val *holder; /* The object that has the member @key, and that object's own key. */
-    struct slice outer;
-    struct doc_text text; /* The template for what the callback receives. */
-    struct doc_run *run;  /* Set for a part of a run, and for its text. */
-    size_t path_n;        /* How much of the walk's path leads to the value. */
+    const struct doc_labels *holder; /* Of the object that has the member @key. */
+    struct slice outer;              /* That object's own key. */
+    struct doc_text text;            /* The template for what the callback receives. */
+    struct doc_run *run;             /* Set for a part of a run, and for its text. */
+    size_t path_n;                   /* How much of the walk's path leads to the value. */
     bool loose;     /* An object here is the client's own data, unless it is a content block. */
     bool is_opaque; /* A string here is checked only if it is a file. */
     unsigned depth;
@@ -43,7 +46,7 @@ struct doc_walk {
 
 /* Returns whether a member of a response is not model output: padding, the provider's name, or an
  * echo of the request. */
-static bool doc_is_metadata(const struct doc_walk *w, yyjson_val *o, struct slice key,
+static bool doc_is_metadata(const struct doc_walk *w, const struct doc_labels *o, struct slice key,
                             unsigned depth)
 {
     static const char *const notes[] = {"obfuscation", "provider"};
@@ -51,8 +54,7 @@ static bool doc_is_metadata(const struct doc_walk *w, yyjson_val *o, struct slic
     if (depth == 1 && doc_in(key, notes, ARRAY_LEN(notes))) {
         return true;
     }
-    return depth <= 2 && !w->edit->echoes &&
-           yyjson_equals_str(yyjson_obj_get(o, "object"), "response") &&
+    return depth <= 2 && !w->edit->echoes && slice_eq(o->object, SLICE("response")) &&
            (doc_is_setting(key) || slice_eq(key, SLICE("instructions")) ||
             slice_eq(key, SLICE("text")));
 }
@@ -223,10 +225,10 @@ static void doc_event_object(const struct doc_walk *w, yyjson_val *o, struct sli
 }
 
 /* Records the fields of @o that apply to everything inside it. */
-static void doc_object(const struct doc_walk *w, yyjson_val *o, struct doc_context *p)
+static void doc_object(const struct doc_walk *w, yyjson_val *o, struct slice type,
+                       struct doc_context *p)
 {
     struct doc_text *t = &p->text;
-    struct slice type = json_slice(yyjson_obj_get(o, "type"));
 
     if (w->edit->empty != NULL) {
         empty_response_observe(w->edit->empty, o);
@@ -262,7 +264,7 @@ static void doc_find_fragment(const struct doc_walk *w, const struct doc_context
 
 /* Visits the text of a file, and writes the file again if that changes. */
 static enum attachment_result doc_attachment(struct doc_walk *w, yyjson_val *v, struct doc_text t,
-                                             struct doc_file *file)
+                                             const struct doc_file *file)
 {
     struct attachment_encoding encoding;
     enum attachment_result result;
@@ -272,7 +274,6 @@ static enum attachment_result doc_attachment(struct doc_walk *w, yyjson_val *v, 
     result = attachment_decode(file->content, &text, &encoding);
     t.text = text.n > 0 ? buf_slice(&text) : SLICE("");
     t.is_attached = true;
-    file->is_media = file->is_media || slice_starts(t.text, SLICE("%PDF"));
     if (result == ATTACHMENT_TEXT) {
         w->refused = text.full || !doc_visit(w, NULL, &t) || w->piece.full;
     }
@@ -304,7 +305,8 @@ static bool doc_file(struct doc_walk *w, yyjson_val *v, const struct doc_context
     if (file.is_inline) {
         result = doc_attachment(w, v, t, &file);
     }
-    if ((result != ATTACHMENT_TEXT || file.is_media) && !w->refused && w->edit->on_file != NULL &&
+    if (w->edit->on_file != NULL && !w->refused &&
+        (result != ATTACHMENT_TEXT || file.is_media || attachment_is_pdf(file.content)) &&
         !w->edit->on_file(w->edit->arg, &t, file.is_image)) {
         w->refused = true;
     }
@@ -345,6 +347,96 @@ static void doc_number(struct doc_walk *w, yyjson_val *v, const struct doc_conte
     }
 }
 
+/* --- definitions and names --- */
+
+struct doc_definitions {
+    struct doc_walk *walk;
+    struct turns_place place; /* Its `is_definition` is set if all guardrails skip the member. */
+};
+
+/* Returns whether w->piece holds a replacement for the string or number @v at @place. */
+static bool doc_visit_definition(struct doc_walk *w, yyjson_val *v, struct turns_place place)
+{
+    const struct doc_text t = {
+        .text = doc_raw(v), .data = true, .at = body_tree_offset(w->tree, v), .place = place};
+
+    w->refused = w->refused || !doc_visit(w, NULL, &t) || w->piece.full;
+    return !w->refused && !place.is_fixed && !slice_eq(buf_slice(&w->piece), t.text);
+}
+
+static bool doc_on_definition(void *arg, yyjson_val *v, enum definition_text kind)
+{
+    const struct doc_definitions *d = arg;
+    struct doc_walk *w = d->walk;
+    struct turns_place place = d->place;
+
+    place.is_fixed = kind != DEFINITION_NOTE;
+    place.is_definition =
+        place.is_definition || kind == DEFINITION_NAME || kind == DEFINITION_MEMBER;
+    if ((kind != DEFINITION_MEMBER || w->edit->members) && doc_visit_definition(w, v, place)) {
+        doc_replace(w, v, buf_slice(&w->piece));
+    }
+    return !w->refused;
+}
+
+/* Outside the messages, definitions count as the system prompt. Those that are not within a setting
+ * are read by every guardrail, and so keep their role too. */
+static void doc_definitions(struct doc_walk *w, struct slice key, yyjson_val *value,
+                            const struct doc_context *p)
+{
+    const struct slice top = p->depth == 1 ? key : p->key;
+    struct doc_definitions d = {w, p->depth == 1 ? turns_of_member(key) : p->text.place};
+
+    if (p->depth <= 2 && !w->refused) {
+        (void)slice_copy_str(top, w->edit->where, sizeof w->edit->where);
+        d.place.is_definition = doc_is_setting(top);
+        d.place.role = (uint8_t)(SPEC_ROLE_SYSTEM | (d.place.is_definition ? 0 : d.place.role));
+    }
+    w->refused = w->refused || !doc_definitions_walk(key, value, doc_on_definition, &d);
+}
+
+/* Only the name of a message's author may change, within the characters that providers accept. Any
+ * other belongs to a tool. */
+static void doc_name(struct doc_walk *w, yyjson_val *v, struct slice role, struct turns_place place)
+{
+    place.is_definition = true;
+    place.is_fixed =
+        role.n == 0 || slice_eq(role, SLICE("tool")) || slice_eq(role, SLICE("function"));
+    if (!doc_visit_definition(w, v, place)) {
+        return;
+    }
+    w->piece.n = w->piece.n < DOC_NAME_MAX ? w->piece.n : DOC_NAME_MAX;
+    for (size_t i = 0; i < w->piece.n; i++) {
+        w->piece.p[i] = (char)(isalnum((unsigned char)w->piece.p[i]) ? w->piece.p[i] : '_');
+    }
+    doc_replace(w, v, w->piece.n > 0 ? buf_slice(&w->piece) : SLICE("_"));
+}
+
+/* Returns whether the member @key needs no other visit. */
+static bool doc_definition_member(struct doc_walk *w, const struct doc_labels *o, struct slice key,
+                                  yyjson_val *value, const struct doc_context *p)
+{
+    yyjson_val *inner_key, *inner;
+    size_t i, n;
+
+    if (doc_definitions_at(p->depth == 1 ? SLICE("") : p->key, key, value)) {
+        doc_definitions(w, key, value, p);
+        return true;
+    }
+    if (p->depth > 1 && slice_eq(key, SLICE("name")) && yyjson_is_str(value)) {
+        doc_name(w, value, o->role, p->text.place);
+        return true;
+    }
+    yyjson_obj_foreach(p->depth == 1 && doc_is_setting(key) ? value : NULL, i, n, inner_key, inner)
+    {
+        if (doc_definitions_at(key, json_slice(inner_key), inner)) {
+            doc_definitions(w, json_slice(inner_key), inner,
+                            &(struct doc_context){.key = key, .depth = 2});
+        }
+    }
+    return false;
+}
+
 /* --- traversal --- */
 
 static void doc_value(struct doc_walk *w, yyjson_val *v, struct doc_context *p);
@@ -377,12 +469,15 @@ static void doc_data_member(struct doc_walk *w, yyjson_val *key, yyjson_val *val
     doc_value(w, value, &child);
 }
 
-static void doc_member(struct doc_walk *w, yyjson_val *o, struct slice key, yyjson_val *value,
-                       const struct doc_context *p)
+static void doc_member(struct doc_walk *w, const struct doc_labels *o, struct slice key,
+                       yyjson_val *value, const struct doc_context *p)
 {
     struct doc_context child = *p;
-    struct slice type = json_slice(yyjson_obj_get(o, "type"));
+    const struct slice type = o->type;
 
+    if (w->edit->definitions && doc_definition_member(w, o, key, value, p)) {
+        return;
+    }
     if (w->edit->kind == DOC_REQUEST ? p->depth == 1 && doc_is_setting(key)
                                      : doc_is_metadata(w, o, key, p->depth)) {
         return;
@@ -412,7 +507,7 @@ static void doc_member(struct doc_walk *w, yyjson_val *o, struct slice key, yyjs
         doc_path_add(w, &child, p->depth > 1 ? SLICE(".") : SLICE(""));
         doc_path_add(w, &child, key);
     }
-    child.run = p->run != NULL && value == yyjson_obj_get(o, "text") ? p->run : NULL;
+    child.run = value == o->text ? p->run : NULL;
     (void)slice_copy_str(key, child.text.key, sizeof child.text.key);
     child.key = key;
     child.holder = o;
@@ -501,12 +596,14 @@ static void doc_members(struct doc_walk *w, yyjson_val *o, struct doc_context *p
     struct slice void_text;
     yyjson_val *signature = blocks_signature(o, &void_text), *key, *value;
     const size_t edits = body_tree_edits(w->tree);
+    struct doc_labels labels;
     size_t i, n;
     bool altered;
 
+    doc_labels_read(o, &labels);
     /* A message is remembered as clean by its own bytes, so the request around it has no say. */
     if (w->edit->kind != DOC_REQUEST || p->depth > 1) {
-        doc_object(w, o, p);
+        doc_object(w, o, labels.type, p);
     }
     if (signature != NULL) {
         p->text.is_signed = p->text.ends = true;
@@ -514,7 +611,7 @@ static void doc_members(struct doc_walk *w, yyjson_val *o, struct doc_context *p
     yyjson_obj_foreach(o, i, n, key, value)
     {
         if (value != signature) {
-            doc_member(w, o, json_slice(key), value, p);
+            doc_member(w, &labels, json_slice(key), value, p);
         }
     }
     if (signature == NULL || w->refused) {
@@ -578,7 +675,8 @@ static void doc_hide_logprobs(struct doc_walk *w)
 enum doc_result doc_edit_tree(struct doc_edit *e, struct body_tree *tree)
 {
     struct doc_walk w = {.edit = e, .tree = tree};
-    struct doc_context top = {.path_n = e->kind == DOC_EVENT ? 0 : sizeof w.path};
+    const struct doc_labels none = {0};
+    struct doc_context top = {.holder = &none, .path_n = e->kind == DOC_EVENT ? 0 : sizeof w.path};
     size_t edits;
 
     if (tree == NULL) {

@@ -53,6 +53,7 @@ struct doc_edit {
         holds_back; /* A fragment can differ only by what waits, so on_signature() alone decides. */
     bool members;   /* In tool data, also visit member names and numbers. */
     bool echoes;    /* Also visit what a response repeats from its request. */
+    bool definitions;   /* In a request, also visit tools, schemas and names. */
     bool places, seams; /* Set doc_text.place and doc_text.after. */
     int64_t number;     /* Added to each `sequence_number`. */
     /* Appends the replacement for @t to @out. Returns false to block the document. */

@@ -15,6 +15,41 @@ bool doc_in(struct slice s, const char *const *words, size_t n)
     return false;
 }
 
+static void doc_labels_keep(yyjson_val **first, yyjson_val *value)
+{
+    *first = *first != NULL ? *first : value;
+}
+
+void doc_labels_read(yyjson_val *o, struct doc_labels *ret)
+{
+    yyjson_val *type = NULL, *role = NULL, *object = NULL, *key, *value;
+    size_t i, n;
+
+    *ret = (struct doc_labels){.mime = SLICE("")};
+    yyjson_obj_foreach(o, i, n, key, value)
+    {
+        const struct slice name = json_slice(key);
+        if (slice_eq(name, SLICE("type"))) {
+            doc_labels_keep(&type, value);
+        } else if (slice_eq(name, SLICE("role"))) {
+            doc_labels_keep(&role, value);
+        } else if (slice_eq(name, SLICE("text"))) {
+            doc_labels_keep(&ret->text, value);
+        } else if (slice_eq(name, SLICE("object"))) {
+            doc_labels_keep(&object, value);
+        } else if ((slice_eq(name, SLICE("media_type")) || slice_eq(name, SLICE("mimeType")) ||
+                    slice_eq(name, SLICE("mime_type"))) &&
+                   json_slice(value).n > 0) {
+            const struct slice mime = json_slice(value);
+            ret->mime = !ret->has_mime || slice_eq(mime, ret->mime) ? mime : SLICE("");
+            ret->has_mime = true;
+        }
+    }
+    ret->type = json_slice(type);
+    ret->role = json_slice(role);
+    ret->object = json_slice(object);
+}
+
 bool doc_is_name(struct slice key)
 {
     static const char *const names[] = {"id",
@@ -86,15 +121,14 @@ bool doc_is_file(struct slice key, struct slice text)
     return slice_ends(slice_of(text.p, comma), SLICE(";base64"));
 }
 
-bool doc_holds_loose_data(yyjson_val *o, struct slice key)
+bool doc_holds_loose_data(const struct doc_labels *o, struct slice key)
 {
     if (slice_eq(key, SLICE("content"))) {
-        return yyjson_equals_str(yyjson_obj_get(o, "role"), "tool") ||
-               yyjson_equals_str(yyjson_obj_get(o, "role"), "function");
+        return slice_eq(o->role, SLICE("tool")) || slice_eq(o->role, SLICE("function"));
     }
     if (slice_eq(key, SLICE("output"))) {
-        return yyjson_equals_str(yyjson_obj_get(o, "type"), "function_call_output") ||
-               yyjson_equals_str(yyjson_obj_get(o, "type"), "custom_tool_call_output");
+        return slice_eq(o->type, SLICE("function_call_output")) ||
+               slice_eq(o->type, SLICE("custom_tool_call_output"));
     }
     return slice_eq(key, SLICE("documents"));
 }

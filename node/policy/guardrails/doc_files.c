@@ -25,24 +25,6 @@ static const struct slice files_references[] = {
     SLICE_INIT("file_url"),  SLICE_INIT("fileUri"),   SLICE_INIT("file_uri"),
     SLICE_INIT("image_url"), SLICE_INIT("audio_url"), SLICE_INIT("video_url")};
 
-/* Returns whether @o has a media type. Each API reads its own member, so where they disagree,
- * @ret is empty and the content decides. */
-static bool files_mime(yyjson_val *o, struct slice *ret)
-{
-    static const char *const names[] = {"media_type", "mimeType", "mime_type"};
-    bool is_given = false;
-
-    *ret = SLICE("");
-    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-        const struct slice mime = json_slice(yyjson_obj_get(o, names[i]));
-        if (mime.n > 0) {
-            *ret = !is_given || slice_eq(mime, *ret) ? mime : SLICE("");
-            is_given = true;
-        }
-    }
-    return is_given;
-}
-
 static bool files_is_media(struct slice name)
 {
     return FILES_IS(name, files_images) || FILES_IS(name, files_recordings);
@@ -60,22 +42,20 @@ static bool files_is_plain_document(struct slice outer, struct slice type, struc
            (slice_eq(outer, SLICE("source")) || !files_is_holder(outer));
 }
 
-bool doc_files_find(struct slice outer, yyjson_val *o, struct slice key, struct slice text,
-                    struct doc_file *ret)
+bool doc_files_find(struct slice outer, const struct doc_labels *o, struct slice key,
+                    struct slice text, struct doc_file *ret)
 {
     const bool is_data = FILES_IS(key, files_data), is_reference = FILES_IS(key, files_references);
-    struct slice type;
-    bool has_mime;
+    const struct slice type = o->type;
 
     if (text.n == 0 || (!is_data && !is_reference && !doc_is_file(key, text))) {
         return false;
     }
-    type = json_slice(yyjson_obj_get(o, "type"));
     if (files_is_plain_document(outer, type, key)) {
         return false;
     }
     *ret = (struct doc_file){.is_media = files_is_media(outer) || files_is_media(type)};
-    has_mime = files_mime(o, &ret->content.mime);
+    ret->content.mime = o->mime;
     if (slice_eq(key, SLICE("file_data"))) { /* Only its own data URL can give its type. */
         ret->content.mime = SLICE("");
     }
@@ -87,7 +67,7 @@ bool doc_files_find(struct slice outer, yyjson_val *o, struct slice key, struct 
     ret->is_image = slice_starts(ret->content.mime, SLICE("image/")) ||
                     FILES_IS(outer, files_images) || FILES_IS(type, files_images);
     /* Citations and search results have ids and URLs too, but bring no content. */
-    return ret->is_url || has_mime || files_is_holder(outer) || files_is_holder(type);
+    return ret->is_url || o->has_mime || files_is_holder(outer) || files_is_holder(type);
 }
 
 void doc_files_write(const struct doc_file *f, struct slice text, struct attachment_encoding e,

@@ -4,6 +4,7 @@
 
 #include "base/json.h"
 #include "node/llm/dialect/attachment.h"
+#include "node/policy/guardrails/doc_fields.h"
 
 struct doc_file {
     struct attachment content; /* It has no data unless the file is inline. */
@@ -14,8 +15,8 @@ struct doc_file {
 
 /* Returns whether the string @text is a file, or names one that the provider will fetch. It is the
  * member @key of @o, and that is, or is listed in, the member @outer. */
-bool doc_files_find(struct slice outer, yyjson_val *o, struct slice key, struct slice text,
-                    struct doc_file *ret);
+bool doc_files_find(struct slice outer, const struct doc_labels *o, struct slice key,
+                    struct slice text, struct doc_file *ret);
 /* Appends what replaces the member if the text of @f becomes @text. */
 void doc_files_write(const struct doc_file *f, struct slice text, struct attachment_encoding e,
                      struct buf *out);

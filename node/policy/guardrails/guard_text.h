@@ -25,6 +25,7 @@ struct guard_text {
     struct guard_context *owner;
     unsigned side;
     bool is_json, is_content;
+    bool is_fixed; /* As in struct turns_place. */
     bool has_escapes;
     enum quotes begins;   /* The state after the first non-space character. */
     uint64_t rules;       /* A hash of all guardrails and their revisions. */

@@ -31,7 +31,7 @@ static bool request_check(struct request_scan *s, const struct doc_text *t, stru
  * limit on the length of the whole request is nobody's fault in particular. */
 static bool request_may_remove(const struct guard_context *c, const struct doc_text *t)
 {
-    return t->place.earlier && c->blocked_by != NULL &&
+    return t->place.earlier && !t->place.is_fixed && c->blocked_by != NULL &&
            guard_rules_spec(c->blocked_by)->answer.n > 0 &&
            c->blocked_check->type != SPEC_CHECK_CHARS;
 }
@@ -129,7 +129,6 @@ static int request_inspect(struct guard_context *c, struct slice body, struct bu
                          .members = true,
                          .seams = true,
                          .on_text = request_on_text,
-                         .on_file = request_on_file,
                          .arg = &scan};
     const struct uninspectable files = uninspectable_of(c);
     enum doc_result result;
@@ -142,6 +141,8 @@ static int request_inspect(struct guard_context *c, struct slice body, struct bu
         e.gaps = (const struct doc_gap *)(const void *)trace->gaps.p;
         e.n_gaps = trace->gaps.n / sizeof *e.gaps;
     }
+    e.on_file = files.rules != 0 ? request_on_file : NULL;
+    e.definitions = scan.text != NULL && guard_text_checks_definitions(c);
     e.places = files.needs_places || (scan.text != NULL && guard_text_needs_places(scan.text));
     only_logs = !files.blocks && (scan.text == NULL || guard_text_only_logs(scan.text));
     buf_init(&scan.edited, out->cap);

@@ -167,6 +167,8 @@ size_t inspect_unseen_init(struct inspect_unseen *u, struct guard_context *c, st
     if (u->has_checks && !needs_whole && c->clean != NULL) {
         w.rules = files.rules ^ (text != NULL ? guard_text_rules_id(text) << 1 : 0);
         w.needs_turns = files.needs_places || (text != NULL && guard_text_needs_places(text));
+        w.needs_settings = text != NULL && guard_text_checks_definitions(c);
+        w.rules ^= (uint64_t)w.needs_settings << 62;
         unseen_members(&w, request);
     }
     guard_text_free(text);

@@ -23,6 +23,17 @@ static bool text_is_checked(const struct guard_rules *g, unsigned side)
     return (guard_rules_spec(g)->on & side) != 0 && guard_rules_ready(g) == GUARD_READY;
 }
 
+bool guard_text_checks_definitions(const struct guard_context *c)
+{
+    for (size_t i = 0; i < c->n_rules; i++) {
+        if (guard_rules_spec(c->rules[i])->check_definitions &&
+            text_is_checked(c->rules[i], SPEC_ON_INPUT)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static enum detect_kind stage_kind(enum spec_check_type type)
 {
     return type == SPEC_CHECK_PII         ? DETECT_PII
@@ -81,6 +92,7 @@ struct guard_text *guard_text_new(struct guard_context *c, unsigned side)
         return NULL;
     }
     t = text_new(c, side, n);
+    t->selective = side == SPEC_ON_INPUT && guard_text_checks_definitions(c);
     for (size_t i = 0; i < c->n_rules; i++) {
         const struct guard_rules *g = c->rules[i];
         for (size_t k = 0; checked[i] && k < guard_rules_spec(g)->n_checks; k++) {
@@ -166,6 +178,9 @@ static bool text_on_match(struct guard_text *t, struct guard_stage *s, const str
     if (s->check->type == SPEC_CHECK_PII && s->check->entities == 0 && f->what[0] == 'i' &&
         f->what[1] == 'p') {
         m.action = SPEC_GUARD_LOG; /* Most are not personal, and many are version numbers. */
+    }
+    if (t->is_fixed && m.action == SPEC_GUARD_REDACT) {
+        m.action = SPEC_GUARD_BLOCK;
     }
     if (finding_is_exempt(t->owner, &m, value)) {
         m.action = SPEC_GUARD_LOG;

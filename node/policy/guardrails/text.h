@@ -57,6 +57,9 @@ struct guard_match {
 /* Whether the route itself has added @text to the request. Such a text never blocks it. */
 bool guard_text_is_own(const struct guard_context *c, struct slice text);
 
+/* Whether a guardrail of @c checks the input and has `check_definitions`. */
+bool guard_text_checks_definitions(const struct guard_context *c);
+
 struct doc_text;
 struct guard_text;
 /* @side is SPEC_ON_INPUT or SPEC_ON_OUTPUT. Returns NULL if no local check applies. */

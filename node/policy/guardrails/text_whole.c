@@ -33,11 +33,11 @@ void guard_text_select(struct guard_text *t, const struct doc_text *next)
     }
     own = guard_text_is_own(t->owner, next->text);
     t->is_content = doc_is_prose(next);
+    t->is_fixed = next->place.is_fixed;
     t->selection = t->is_content;
     for (struct guard_stage *s = t->stages; s < t->stages + t->n; s++) {
         s->off =
-            !spec_check_reads(guard_rules_spec(s->rules), s->check, next->place.role,
-                              next->place.earlier) ||
+            !turns_is_read(guard_rules_spec(s->rules), s->check, next->place) ||
             (own && s->check->action != SPEC_GUARD_REDACT && s->check->type != SPEC_CHECK_CHARS);
         t->selection = slice_hash(s->off ? SLICE("0") : SLICE("1"), t->selection);
     }

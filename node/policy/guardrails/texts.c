@@ -65,7 +65,8 @@ static struct guard_text_info texts_info(const struct doc_text *t)
     struct guard_text_info info = {t->place, doc_is_prose(t), .is_json = inspect_is_json(t)};
 
     info.place.role = info.place.role != 0 ? info.place.role : SPEC_ROLE_ASSISTANT;
-    info.in_call = info.place.role == SPEC_ROLE_ASSISTANT && (info.is_json || t->data);
+    info.in_call = info.place.role == SPEC_ROLE_ASSISTANT && !t->place.is_definition &&
+                   (info.is_json || t->data);
     return info;
 }
 
@@ -203,12 +204,15 @@ static struct slice texts_decoded(struct slice text, struct arena *a)
     return text;
 }
 
-static bool texts_read(enum doc_kind kind, struct slice doc, struct body_tree *tree,
-                       struct arena *a, struct guard_texts *ret)
+bool guard_texts_read_tree(enum doc_kind kind, struct slice doc, struct body_tree *tree,
+                           bool definitions, struct arena *a, struct guard_texts *ret)
 {
     struct texts_walk w = {.events = kind == DOC_EVENT};
-    struct doc_edit e = {
-        .kind = kind, .places = kind == DOC_REQUEST, .on_text = texts_on_read, .arg = &w};
+    struct doc_edit e = {.kind = kind,
+                         .places = kind == DOC_REQUEST,
+                         .definitions = definitions && kind == DOC_REQUEST,
+                         .on_text = texts_on_read,
+                         .arg = &w};
     enum doc_result result;
     struct buf unused;
 
@@ -221,6 +225,7 @@ static bool texts_read(enum doc_kind kind, struct slice doc, struct body_tree *t
     ret->info = arena_zalloc(a, (w.n + 1) * sizeof *ret->info);
     ret->n = w.n;
     ret->tree = tree;
+    ret->definitions = e.definitions;
     for (size_t i = 0; i < w.n; i++) {
         ret->raw[i] = arena_slice(a, buf_slice(&w.v[i].text));
         ret->of[i] = texts_decoded(ret->raw[i], a);
@@ -234,21 +239,18 @@ static bool texts_read(enum doc_kind kind, struct slice doc, struct body_tree *t
 bool guard_texts_read(enum doc_kind kind, struct slice doc, struct arena *a,
                       struct guard_texts *ret)
 {
-    return texts_read(kind, doc, NULL, a, ret);
-}
-
-bool guard_texts_read_tree(enum doc_kind kind, struct body_tree *tree, struct arena *a,
-                           struct guard_texts *ret)
-{
-    return texts_read(kind, SLICE(""), tree, a, ret);
+    return guard_texts_read_tree(kind, doc, NULL, false, a, ret);
 }
 
 bool guard_texts_write(enum doc_kind kind, struct slice doc, const struct guard_texts *was,
                        const struct slice *now, struct buf *out)
 {
     struct texts_walk w = {.events = kind == DOC_EVENT, .was = was, .now = now};
-    struct doc_edit e = {
-        .kind = kind, .on_text = texts_on_write, .on_signature = texts_on_signature, .arg = &w};
+    struct doc_edit e = {.kind = kind,
+                         .definitions = was->definitions,
+                         .on_text = texts_on_write,
+                         .on_signature = texts_on_signature,
+                         .arg = &w};
     enum doc_result result;
 
     for (size_t i = 0; i < was->n; i++) {

@@ -19,15 +19,17 @@ struct guard_texts {
     struct slice *raw;  /* The texts as they were written. */
     uint64_t *text_ids; /* The id of each streamed text, or 0. */
     size_t n;
-    struct body_tree *tree; /* Set by guard_texts_read_tree(). */
+    struct body_tree *tree; /* Both are set by guard_texts_read_tree(). */
+    bool definitions;
 };
 /* With DOC_EVENT, @doc is a whole stream, and text that later events repeat is listed once. Returns
  * false if @doc is invalid or exceeds a limit. */
 bool guard_texts_read(enum doc_kind kind, struct slice doc, struct arena *a,
                       struct guard_texts *ret);
-/* The same for a document that is parsed already. guard_texts_write() then edits @tree too. */
-bool guard_texts_read_tree(enum doc_kind kind, struct body_tree *tree, struct arena *a,
-                           struct guard_texts *ret);
+/* The same, with @tree as the parsed form of @doc unless it is NULL. guard_texts_write() then edits
+ * @tree too. @definitions is as in struct doc_edit. */
+bool guard_texts_read_tree(enum doc_kind kind, struct slice doc, struct body_tree *tree,
+                           bool definitions, struct arena *a, struct guard_texts *ret);
 /* Writes @doc with the texts @was, which were read from it, replaced by @now. Returns false if
  * nothing changed or the result cannot be written. */
 bool guard_texts_write(enum doc_kind kind, struct slice doc, const struct guard_texts *was,

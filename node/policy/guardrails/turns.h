@@ -8,10 +8,20 @@
 
 /* Where a text stands in the conversation. */
 struct turns_place {
-    uint32_t message; /* The index of its message plus one; 0 outside the list of messages. */
-    uint8_t role;     /* SPEC_ROLE_... */
-    bool earlier;     /* It precedes the last turn. A system prompt belongs to every turn. */
+    uint32_t message;   /* The index of its message plus one; 0 outside the list of messages. */
+    uint8_t role;       /* SPEC_ROLE_... */
+    bool earlier;       /* It precedes the last turn. A system prompt belongs to every turn. */
+    bool is_definition; /* Only guardrails with `check_definitions` read it. */
+    bool is_fixed;      /* Redaction would break a tool or a schema, so it blocks instead. */
 };
+
+/* Whether the check @c of @g reads a request's text at @place. */
+static inline bool turns_is_read(const struct spec_guardrail *g, const struct spec_check *c,
+                                 struct turns_place place)
+{
+    return (!place.is_definition || g->check_definitions) &&
+           spec_check_reads(g, c, place.role, place.earlier);
+}
 
 /* Whether the top-level member @key holds the list of messages. */
 bool turns_is_list(struct slice key);

@@ -124,7 +124,7 @@ static bool check_covers(const struct review_check *c, const struct content_item
     if (c->review->side == SPEC_ON_OUTPUT) {
         return true;
     }
-    return spec_check_reads(g, c->spec, item->place.role, item->place.earlier) &&
+    return turns_is_read(g, c->spec, item->place) &&
            (g->roles != 0 || roles == 0 || (roles & item->place.role) != 0) &&
            (c->spec->action == SPEC_GUARD_REDACT ||
             !guard_text_is_own(c->review->query.guard, item->text));
@@ -366,12 +366,12 @@ static void review_add(struct review *r, const struct guard_rules *rules,
     }
 }
 
-void review_read(enum doc_kind kind, struct slice doc, struct body_tree *tree,
+void review_read(enum doc_kind kind, struct slice doc, struct body_tree *tree, bool definitions,
                  const struct clean_cache *clean, struct arena *a, struct review_document *ret)
 {
     const struct content *all = &ret->content;
 
-    ret->is_valid = content_read_tree(kind, doc, tree, a, &ret->content);
+    ret->is_valid = content_read_tree(kind, doc, tree, definitions, a, &ret->content);
     ret->n_messages = all->n > 0 ? all->items[all->n - 1].place.message : 0;
     ret->n_open = arena_zalloc(a, (ret->n_messages + 1) * sizeof *ret->n_open);
     for (size_t i = 0; ret->is_valid && clean != NULL && i < ret->content.n; i++) {
@@ -395,7 +395,8 @@ struct review *review_start(const struct review_query *q)
     if (q->read != NULL) {
         read = *q->read;
     } else {
-        review_read(q->kind, q->doc, NULL, guard->clean, q->texts, &read);
+        review_read(q->kind, q->doc, NULL, guard_text_checks_definitions(guard), guard->clean,
+                    q->texts, &read);
     }
     r->content = read.content;
     r->n_open_items = read.n_open;
@@ -521,6 +522,16 @@ static void review_collect(const struct review_check *c, struct buf *edits)
     }
 }
 
+static bool review_edits_fixed(const struct guard_texts *texts, const struct slice *edited)
+{
+    for (size_t i = 0; texts->definitions && i < texts->n; i++) {
+        if (texts->info[i].place.is_fixed && !slice_eq(edited[i], texts->of[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 enum review_verdict review_write_document(struct review *r, struct buf *out)
 {
     const bool full = r->edits.full;
@@ -529,6 +540,11 @@ enum review_verdict review_write_document(struct review *r, struct buf *out)
 
     buf_deinit(&r->edits);
     if (edited == NULL) {
+        return REVIEW_REFUSED;
+    }
+    if (review_edits_fixed(&r->content.texts, edited)) {
+        r->query.guard->blocked_by = review_find(r->query.guard, r->side, false);
+        r->query.guard->what = "text that cannot be redacted from a tool's name or a schema";
         return REVIEW_REFUSED;
     }
     if (!full && guard_texts_write(r->query.kind, r->query.doc, &r->content.texts, edited, out)) {

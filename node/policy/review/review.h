@@ -25,8 +25,8 @@ struct review_document {
 };
 
 /* @tree is @doc if that is parsed already, and receives the edits too. It and @clean may be NULL.
- * Thread: any. */
-void review_read(enum doc_kind kind, struct slice doc, struct body_tree *tree,
+ * @definitions is from guard_text_checks_definitions(). Thread: any. */
+void review_read(enum doc_kind kind, struct slice doc, struct body_tree *tree, bool definitions,
                  const struct clean_cache *clean, struct arena *a, struct review_document *ret);
 
 /* Everything in it must outlive the review. */

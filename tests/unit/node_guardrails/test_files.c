@@ -105,12 +105,13 @@ static void text_files_are_redacted_in_every_form(void **state)
 static void other_files_are_refused_on_request(void **state)
 {
     static const char *const refused[] = {
-        IMAGE,
-        FILE_OF("data:application/pdf;base64," PDF),
-        FILE_OF(PDF),
+        IMAGE, FILE_OF("data:application/pdf;base64," PDF), FILE_OF(PDF),
         FILE_OF("data:application/octet-stream;base64," PNG),
-        FILE_OF("data:text/plain;base64,not*base64"),
-        FILE_OF("data:text/plain;base64," PDF),
+        FILE_OF("data:text/plain;base64,not*base64"), FILE_OF("data:text/plain;base64," PDF),
+        /* Readers skip what precedes the header, even a byte order mark of UTF-16. */
+        FILE_OF("data:text/plain;base64,anVuawolUERGLTEuNAoxIDAgb2Jq"),
+        FILE_OF("data:text/plain;base64,//4lUERGLTEuNAoxIDAgb2Jq"),
+        FILE_OF("data:text/plain,junk%0A%25PDF-1.4%0A1%200%20obj"),
         USER("{'type':'image_url','image_url':{'url':'data:text/plain;base64,R0lGODlh'}}"),
         USER("{'type':'input_audio','input_audio':{'mime_type':'text/plain','data':'UklGRiQh'}}"),
         GEMINI("{'inlineData':{'type':'text','mimeType':'application/pdf','data':'" PDF "'}}"),
@@ -125,7 +126,9 @@ static void other_files_are_refused_on_request(void **state)
         USER("{'type':'container_upload','file_id':'f'}"),
         GEMINI("{'fileData':{'fileUri':'gs://a/b'}}")};
     static const char *const passed[] = {
-        FILE_OF("data:text/csv;base64," CSV), USER("{'type':'redacted_thinking','data':'" PNG "'}"),
+        FILE_OF("data:text/plain,A file starts with %25PDF-1.4 and has objects."),
+        FILE_OF("data:text/csv;base64," CSV),
+        USER("{'type':'redacted_thinking','data':'" PNG "'}"),
         USER("{'type':'output_text','text':'a','annotations':[{'type':'file_citation','file_id':'f'"
              "},"
              "{'type':'url_citation','url':'https://example.org'}]}"),

@@ -325,17 +325,16 @@ static int content_order(const void *a, const void *b)
 
 bool content_read(enum doc_kind kind, struct slice doc, struct arena *a, struct content *ret)
 {
-    return content_read_tree(kind, doc, NULL, a, ret);
+    return content_read_tree(kind, doc, NULL, false, a, ret);
 }
 
 bool content_read_tree(enum doc_kind kind, struct slice doc, struct body_tree *tree,
-                       struct arena *a, struct content *ret)
+                       bool definitions, struct arena *a, struct content *ret)
 {
     struct content_walk w = {.arena = a, .events = kind == DOC_EVENT};
 
     *ret = (struct content){.kind = kind, .doc = doc, .tools = SLICE("[]")};
-    if (tree != NULL ? !guard_texts_read_tree(kind, tree, a, &ret->texts)
-                     : !guard_texts_read(kind, doc, a, &ret->texts)) {
+    if (!guard_texts_read_tree(kind, doc, tree, definitions, a, &ret->texts)) {
         return false;
     }
     for (size_t i = 0; i < ret->texts.n; i++) {

@@ -34,7 +34,7 @@ struct content {
 bool content_read(enum doc_kind kind, struct slice doc, struct arena *a, struct content *ret);
 /* The same, with @tree as the parsed form of @doc unless it is NULL. It must outlive @ret. */
 bool content_read_tree(enum doc_kind kind, struct slice doc, struct body_tree *tree,
-                       struct arena *a, struct content *ret);
+                       bool definitions, struct arena *a, struct content *ret);
 /* Splits a `data:` URL of an image into its format, such as "png", and its base64 data. */
 bool content_image_data(struct slice url, struct slice *ret_format, struct slice *ret_data);
 

@@ -247,7 +247,9 @@ static void portkey_read(const struct adapter_part *p, yyjson_val *root, struct 
         return;
     }
     text = yyjson_val_write(json, 0, &n);
-    if (text != NULL && guard_texts_read(p->all->kind, slice_of(text, n), v->arena, &now) &&
+    if (text != NULL &&
+        guard_texts_read_tree(p->all->kind, slice_of(text, n), NULL, p->all->texts.definitions,
+                              v->arena, &now) &&
         now.n == p->all->texts.n) {
         v->outcome = ADAPTER_MODIFY;
         for (size_t i = 0; i < p->n; i++) {

@@ -25,9 +25,9 @@ const TEMPLATES: Record<string, (Draft & { title: string })[]> = {
   ],
   guardrail: [
     { title: 'Redact personal data', name: 'redact-pii',
-      spec: { checks: [{ type: 'pii', action: 'redact' }], uninspectable_files: 'block' } },
+      spec: { checks: [{ type: 'pii', action: 'redact' }], uninspectable_files: 'block', check_definitions: true } },
     { title: 'Block secrets', name: 'block-secrets',
-      spec: { checks: [{ type: 'secrets', action: 'block' }], uninspectable_files: 'block' } },
+      spec: { checks: [{ type: 'secrets', action: 'block' }], uninspectable_files: 'block', check_definitions: true } },
   ],
 };
 
