@@ -383,6 +383,7 @@ static int file_add(struct file *f, const char *name)
     int rc = cli_read_file(name, CLI_FILE_BYTES_MAX, &text);
 
     f->text_bytes += text.n;
+    f->empty = slice_trim(buf_slice(&text)).n == 0 ? name : f->empty;
     if (rc == CLI_OK && f->text_bytes > YAML_FILE_BYTES_MAX) {
         rc = cli_fail(CLI_REFUSED, "%s: the %s %zu bytes, but the limit is %u MiB; split it",
                       f->name, name == f->name ? "file has" : "files have at least", f->text_bytes,

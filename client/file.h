@@ -28,6 +28,7 @@ struct file {
     const char *name;
     struct arena arena;
     size_t text_bytes; /* Of all sources. */
+    const char *empty; /* The name of a source without any text, or NULL. */
     yyjson_doc **docs;
     struct file_resource *resources;
     unsigned n_docs, n, docs_alloc, alloc;

@@ -142,6 +142,13 @@ int prune_plan(struct cli *cli, struct file *f, enum prune_use use)
                    ? CLI_OK
                    : cli_fail(CLI_USAGE, "--owner and --i-know need --prune");
     }
+    /* A generator that fails leaves an empty file. */
+    if (f->empty != NULL) {
+        return cli_fail(
+            CLI_REFUSED,
+            "%s is empty, so nothing was pruned; delete the file if its resources should go",
+            f->empty);
+    }
     buf_init(&deletions, FILE_BODY_BYTES_MAX);
     buf_init(&p.guarded.text, CLI_PATH_BYTES_MAX);
     buf_init(&p.adopted.text, CLI_PATH_BYTES_MAX);

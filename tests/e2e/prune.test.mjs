@@ -136,6 +136,9 @@ test('empty input, and input without a name, are refused', async () => {
       assert.deepEqual([refused.code, /contains no resources/.test(refused.err)], [1, true], refused.err);
     }
   }
+  write('emptied/other.yaml', route('survivor'));
+  write('emptied/routes.yaml');
+  assert.match((await cluster.ctl('apply', '-f', path.join(cluster.dir, 'emptied'), '--prune', '--owner', 'git')).err, /routes\.yaml is empty/);
   const piped = cluster.spawnCtl('apply', '-f', '-', '--prune');
   piped.stdin.end(JSON.stringify(route('piped')));
   const [err, [code]] = await Promise.all([text(piped.stderr), once(piped, 'close')]);
