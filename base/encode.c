@@ -44,8 +44,8 @@ static const struct crc32c_table *crc32c_make(void)
 }
 
 #if defined(__x86_64__)
-__attribute__((target("sse4.2"))) static uint32_t crc32c_hw(uint32_t crc, const unsigned char *p,
-                                                            size_t n)
+__attribute__((target("sse4.2,crc32"))) static uint32_t crc32c_hw(uint32_t crc,
+                                                                  const unsigned char *p, size_t n)
 {
     uint64_t c = crc;
 

@@ -91,8 +91,10 @@ if(NOT Q_MODE STREQUAL "release")
     list(APPEND Q_FLAGS -fno-omit-frame-pointer)
 endif()
 # A newer or different compiler may know more warnings: only the usual one makes them errors.
-if(CMAKE_C_COMPILER_ID STREQUAL "GNU" AND NOT Q_CLIENT_ONLY)
-    list(APPEND Q_FLAGS -Werror)
+if(CMAKE_C_COMPILER_ID STREQUAL "GNU")
+    if(NOT Q_CLIENT_ONLY)
+        list(APPEND Q_FLAGS -Werror)
+    endif()
     if(NOT Q_MODE STREQUAL "release" OR Q_OPTIMIZE STREQUAL "-O0")
         list(APPEND Q_FLAGS -Wno-maybe-uninitialized) # sanitizers and -O0 make it cry wolf
     endif()
