@@ -20,6 +20,11 @@ void item_store_get(struct item_store *s, struct slice team, struct slice name,
     UNREACHABLE();
 }
 
+void item_store_delete(struct item_store *s, struct slice team, struct slice name, uint64_t keep_ms)
+{
+    UNREACHABLE();
+}
+
 struct erasures *authored_erasures(struct authored *a)
 {
     UNREACHABLE();
