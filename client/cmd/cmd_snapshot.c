@@ -46,7 +46,7 @@ static int snapshot_request(struct cli *cli, struct snapshot_download *d)
     return rc;
 }
 
-/* @advice says what became of a damaged download. */
+/* @advice is added to the message about a damaged download. */
 static int snapshot_judge(struct cli *cli, const struct snapshot_download *d, const char *advice)
 {
     /* A node that aborts the download has written the cause into the file. */
