@@ -10,7 +10,12 @@
 
 #include "base/body/jsonvec.h"
 
+#ifdef __SANITIZE_THREAD__
+/* In that build GCC 14 resolves the function pointers below too late to inline them. */
+#define JSONVEC_INLINE inline
+#else
 #define JSONVEC_INLINE inline __attribute__((always_inline))
+#endif
 
 /* These return NULL on other CPUs. */
 const struct jsonvec *jsonvec_avx512(void);
