@@ -157,6 +157,7 @@ def test(work):
     add_team("saved")
     key = kubelet.pods["quorate-0"].ctl("key", "create", "--team", "saved")["secret"]
     kubelet.follow("Back up")
+    check("the backup is whole", "intact" in run("sh", "-c", "quoratectl snapshot inspect - < backup.snapshot", cwd=work))
     add_team("unsaved")
 
     volumes = len(kubelet.volumes)
