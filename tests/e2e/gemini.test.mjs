@@ -87,7 +87,7 @@ test("errors use Google's format", { timeout: 120000 }, async (t) => {
   await assert.rejects(google().models.generateContent({ model: 'nothing', contents: 'x' }),
     (e) => e.status === 404 && JSON.parse(e.message).error.status === 'NOT_FOUND');
   const post = (path, body, key = secret) => fetch(`${url}${path}`, { method: 'POST', headers: { 'x-goog-api-key': key }, body });
-  const bad = await post('/v1beta/models/sim/echo:generateContent', '{"contents":[{"parts":[{"functionResponse":{"name":"f","response":{}}}]}]}');
+  const bad = await post('/v1beta/models/sim/echo:generateContent', '{"contents":[{"parts":[{"text":5}]}]}');
   assert.equal(bad.status, 400);
   const { error } = await bad.json();
   assert.equal(error.status, 'INVALID_ARGUMENT');
