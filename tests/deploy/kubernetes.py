@@ -236,7 +236,11 @@ def check_options():
         ("sidecars", [len(pod["spec"]["containers"]) for pod in (servers, gateways)], [1, 2]),
         ("probes", [node["livenessProbe"]["failureThreshold"], node.get("startupProbe")], [9, None]),
         ("another kind of probe", "httpGet" in gateways["spec"]["containers"][0]["readinessProbe"], False),
-        ("the service account", [servers["spec"]["serviceAccountName"], "ServiceAccount" in dict(objects.keys())], ["existing", False]),
+        (
+            "the service account",
+            [servers["spec"]["serviceAccountName"], "ServiceAccount" in dict(objects.keys())],
+            ["existing", False],
+        ),
         ("source ranges", objects["Service", "llm"]["spec"]["loadBalancerSourceRanges"], ["127.0.0.0/8"]),
     ):
         check(f"the values set {what}", actual == expected, actual)

@@ -22,7 +22,12 @@ REQUEST = '{"model": "sim/echo", "messages": [{"role": "user", "content": "Hello
 
 
 def create(kind, name, api="v1", **fields):
-    run("kubectl", "create", "--filename=-", input=json.dumps({"apiVersion": api, "kind": kind, "metadata": {"name": name}} | fields))
+    run(
+        "kubectl",
+        "create",
+        "--filename=-",
+        input=json.dumps({"apiVersion": api, "kind": kind, "metadata": {"name": name}} | fields),
+    )
 
 
 class Kubelet:
@@ -56,7 +61,11 @@ class Kubelet:
     def sync(self):
         items = get("pods,pvc", "--selector=app.kubernetes.io/component=server")["items"]
         pods, claims = (
-            {item["metadata"]["name"]: item for item in items if item["kind"] == kind and "deletionTimestamp" not in item["metadata"]}
+            {
+                item["metadata"]["name"]: item
+                for item in items
+                if item["kind"] == kind and "deletionTimestamp" not in item["metadata"]
+            }
             for kind in ("Pod", "PersistentVolumeClaim")
         )
         for name in [name for name in self.pods if pods.get(name, {}).get("metadata", {}).get("uid") != self.uids[name]]:
@@ -81,14 +90,24 @@ class Kubelet:
             ready = "False"
         status = {"phase": "Running", "conditions": [{"type": "Ready", "status": ready}]}
         if [condition["status"] for condition in stored["status"].get("conditions", [])] != [ready]:
-            run("kubectl", "patch", "pod", pod.name, "--subresource=status", "--type=merge", "--patch", json.dumps({"status": status}))
+            run(
+                "kubectl",
+                "patch",
+                "pod",
+                pod.name,
+                "--subresource=status",
+                "--type=merge",
+                "--patch",
+                json.dumps({"status": status}),
+            )
 
     def run(self, line):
         """Runs a line of the manual. `kubectl exec` becomes the command with the pod's user, files and environment."""
         if found := re.match(r"kubectl exec (?:-i )?(\S+) -- quoratectl (.*)", line):
             pod = self.pods[found[1]]
             variables = [f"{name}={value}" for name, value in pod.env.items()]
-            line = f"{shlex.join(['env', '-i', *variables, *pod.prefix, str(kubernetes.BIN / 'quoratectl')])} {pod.localize(found[2])}"
+            command = ["env", "-i", *variables, *pod.prefix, str(kubernetes.BIN / "quoratectl")]
+            line = f"{shlex.join(command)} {pod.localize(found[2])}"
         with (self.work / "output").open("w+") as output:
             process = subprocess.Popen(["bash", "-c", line], cwd=self.work, stdout=output, stderr=output)
             until(line, lambda: (self.sync(), process.poll())[1] is not None)
@@ -114,7 +133,13 @@ def start_controllers(work):
     controllers = "statefulset,persistentvolume-binder,pvc-protection,garbagecollector"
     with (work / "controllers.log").open("w") as log:
         subprocess.Popen(
-            ["kube-controller-manager", f"--kubeconfig={work}/.kube/config", "--leader-elect=false", "--secure-port=0", f"--controllers={controllers}"],
+            [
+                "kube-controller-manager",
+                f"--kubeconfig={work}/.kube/config",
+                "--leader-elect=false",
+                "--secure-port=0",
+                f"--controllers={controllers}",
+            ],
             stdout=log,
             stderr=log,
         )
@@ -133,7 +158,9 @@ def install(work):
     run(ROOT / "packaging/helm/create-secrets", work / "secrets", "quorate", "3")
     join = ",".join(f"{address}:8082" for address in ADDRESSES)
     values = f"settings.workers=1,servers.storage.className=test,cluster.expect=3,cluster.join={{{join}}}"
-    run("helm", "install", "quorate", CHART, "--set", values, "--set", "global.compatibility.openshift.adaptSecurityContext=force")
+    run(
+        "helm", "install", "quorate", CHART, "--set", values, "--set", "global.compatibility.openshift.adaptSecurityContext=force"
+    )
 
 
 def test(work):

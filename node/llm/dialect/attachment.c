@@ -152,7 +152,7 @@ static uint32_t attachment_next_utf8(struct slice s, size_t *at)
         if ((s.p[*at + i] & 0xc0) != 0x80) {
             return NOT_A_CHARACTER;
         }
-        c = c << 6 | (s.p[*at + i] & 0x3fu);
+        c = c << 6 | ((uint8_t)s.p[*at + i] & 0x3fu);
     }
     if (c < least[more] || !attachment_is_character(c)) {
         return NOT_A_CHARACTER;

@@ -64,9 +64,9 @@ def convert(home, output):
     writer.add_rope_freq_base(config["rope_theta"])
     add_tokenizer(writer, home, config)
     names = gguf.get_tensor_name_map(gguf.MODEL_ARCH.LLAMA, config["num_hidden_layers"])
-    for name, weights in read_tensors(home / "model.safetensors"):
-        if "q_proj" in name or "k_proj" in name:
-            weights = interleave(weights, heads if "q_proj" in name else shared_heads)
+    for name, stored in read_tensors(home / "model.safetensors"):
+        is_rotated = "q_proj" in name or "k_proj" in name
+        weights = interleave(stored, heads if "q_proj" in name else shared_heads) if is_rotated else stored
         kind = gguf.GGMLQuantizationType.F32 if weights.ndim == 1 else gguf.GGMLQuantizationType.Q8_0
         writer.add_tensor(names.get_name(name, try_suffixes=[".weight"]), gguf.quantize(weights, kind), raw_dtype=kind)
     writer.write_header_to_file()

@@ -157,7 +157,7 @@ static void other_files_are_refused_on_request(void **state)
 /* The C library's iconv() is the reference for both directions. */
 static void check_encoding(struct slice text, const char *name, bool has_bom)
 {
-    const iconv_t converter = iconv_open(name, "UTF-8");
+    iconv_t converter = iconv_open(name, "UTF-8");
     char from[512] = "\xef\xbb\xbf", to[2048], *in = from + (has_bom ? 0 : 3), *out = to;
     size_t n_in = text.n + (has_bom ? 3 : 0), n_out = sizeof to;
     struct attachment_encoding encoding;

@@ -177,12 +177,12 @@ static void overload_moves_new_conversations_first(void **state)
     write_turn(1, 0, 0);
     assert_int_not_equal(talk_plan(&t, 0, "r"), home);
 
-    for (char p = 'a'; p <= 'c'; p++) { /* Moving would not help. */
+    for (char p = 'a'; p != 'd'; p++) { /* Moving would not help. */
         atomic_store(&talk_record(&t, 0, p)->open, p == home ? 100 : 70);
     }
     assert_int_equal(ask(1, 0, 0), home);
 
-    for (char p = 'a'; p <= 'c'; p++) {
+    for (char p = 'a'; p != 'd'; p++) {
         atomic_store(&talk_record(&t, 0, p)->open, p == home ? 100 : 5);
     }
     next = ask(1, 3, 0);
