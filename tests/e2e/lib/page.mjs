@@ -45,7 +45,9 @@ export class Page {
     if (LAG_MS > 0) await context.addInitScript(delayCalls, LAG_MS);
     p.tab = await context.newPage();
     p.wrong = [];
-    p.tab.on('console', (line) => { if (['error', 'warning'].includes(line.type())) p.wrong.push(line.text()); });
+    // Chromium warns if a preloaded font is not used within three seconds, which depends on the machine's load.
+    const isAboutTiming = (line) => line.text().includes('was preloaded using link preload but not used within a few seconds');
+    p.tab.on('console', (line) => { if (['error', 'warning'].includes(line.type()) && !isAboutTiming(line)) p.wrong.push(line.text()); });
     p.tab.on('pageerror', (e) => p.wrong.push(String(e)));
     await p.tab.goto(`${url}/ui/`);
     if (token) await p.logIn(token);
