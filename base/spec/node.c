@@ -264,6 +264,9 @@ static const struct field node_oidc_rows[] = {
               "adjust budgets and revoke keys."),
     NODE_TEXT("team_admin_prefix", TEXT, FIELD_FILLED, oidc_team_admin_prefix,
               "Members of a group named this prefix plus a team's name are admins of that team."),
+    NODE_TEXT("developer_prefix", TEXT, FIELD_FILLED, oidc_developer_prefix,
+              "Members of a group named this prefix plus a team's name are developers of that "
+              "team."),
     NODE_TEXT("read_group", TEXT, FIELD_FILLED, oidc_read_group,
               "The group whose members have read-only access. * means everyone who can log in."),
     NODE_TEXT("analyst_group", TEXT, FIELD_FILLED, oidc_analyst_group,

@@ -67,6 +67,7 @@ struct config {
     const char *oidc_client_id, *oidc_client_secret_file, *oidc_scope, *oidc_groups;
     const char *oidc_admin_group, *oidc_read_group; /* NULL: nobody; "*": everybody. */
     const char *oidc_operator_group, *oidc_analyst_group, *oidc_team_admin_prefix;
+    const char *oidc_developer_prefix;
     struct config_texts oidc_audiences;
     bool oidc_userinfo, oidc_require_https;
     const char *oidc_ca;

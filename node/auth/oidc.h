@@ -37,8 +37,8 @@ struct oidc_cfg { /* The strings must outlive the client. */
     struct tls_ctx *tls; /* May be NULL. The client takes over this reference. */
     /* Pass these to oidc_in_group(). */
     const char *admin_group, *operator_group, *read_group, *analyst_group;
-    const char *team_admin_prefix;    /* NULL if no groups map to teams. */
-    const struct config_login *login; /* NULL unless the gateway grants logins. */
+    const char *team_admin_prefix, *developer_prefix; /* NULL if no groups map to teams. */
+    const struct config_login *login;                 /* NULL unless the gateway grants logins. */
 };
 
 struct oidc;

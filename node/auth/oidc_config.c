@@ -32,6 +32,7 @@ int oidc_config_load(const struct config *cfg, struct loop *loop, struct upstrea
                             .admin_group = cfg->oidc_admin_group,
                             .operator_group = cfg->oidc_operator_group,
                             .team_admin_prefix = cfg->oidc_team_admin_prefix,
+                            .developer_prefix = cfg->oidc_developer_prefix,
                             .login = cfg->oidc_login.enabled ? &cfg->oidc_login : NULL,
                             .analyst_group = cfg->oidc_analyst_group,
                             .read_group = cfg->oidc_read_group};

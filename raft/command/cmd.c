@@ -85,6 +85,9 @@ static void cmd_head_who(char *head, const struct cmd *c)
         (c->type == CMD_TOKEN && c->token.role == TOKEN_ANALYST)) {
         head[CMD_LEVEL_AT] = CMD_LEVEL_QUOTAS;
     }
+    if (c->type == CMD_TOKEN && c->token.role == TOKEN_DEVELOPER) {
+        head[CMD_LEVEL_AT] = CMD_LEVEL_DEVELOPER;
+    }
     if (c->type == CMD_CONDITION && c->condition.kind == KIND_PROVIDER) {
         head[CMD_LEVEL_AT] = CMD_LEVEL_MARGINS;
     }

@@ -82,6 +82,8 @@
 #define CMD_LEVEL_REFUNDS  8
 #define CMD_LEVEL_MARGINS  8 /* raft/state/fsm_condition.h */
 #define CMD_LEVEL_SET_TIME 8 /* raft/state/fsm_time.c */
+/* Tokens of developers, and tokens that are named after an email address. */
+#define CMD_LEVEL_DEVELOPER 8
 
 enum cmd_type {
     CMD_NOOP = 1,      /* A barrier; it also moves ledger time. */
@@ -189,8 +191,10 @@ enum token_role {
     TOKEN_TEAM,
     TOKEN_LOGOUT,  /* No token: the logins of that person which would expire by then have ended. */
     TOKEN_ANALYST, /* As TOKEN_READ, without recorded content; from CMD_LEVEL_QUOTAS on. */
+    TOKEN_DEVELOPER, /* Of one team; from CMD_LEVEL_DEVELOPER on. */
     TOKEN_ROLE_N_
 };
+#define TOKEN_HAS_TEAM(role) ((role) == TOKEN_TEAM || (role) == TOKEN_DEVELOPER)
 
 #define CMD_PERSON_ALIASES 3
 struct cmd_person { /* raft/state/fsm_person.h */
@@ -336,7 +340,7 @@ struct cmd {
             bool is_delete;
             struct slice name;
             enum token_role role;
-            struct slice team;  /* Of TOKEN_TEAM. */
+            struct slice team;  /* If TOKEN_HAS_TEAM(role). */
             uint8_t hash[32];   /* SHA-256 of the token. */
             int64_t expires_ms; /* 0: never. */
         } token;

@@ -293,9 +293,9 @@ static void cmd_read_token(struct cmd_cursor *c, struct cmd *ret)
     ret->token.role = c->bad ? TOKEN_READ : (enum token_role)role;
     cmd_fixed(c, ret->token.hash, sizeof ret->token.hash);
     ret->token.expires_ms = cmd_i64(c);
-    c->bad = c->bad || ret->token.expires_ms < 0 || (role == TOKEN_TEAM && fields < 6);
-    ret->token.team = role == TOKEN_TEAM ? cmd_text(c, NAME_BYTES_MAX) : SLICE("");
-    cmd_rest(c, fields, role == TOKEN_TEAM ? 6 : 5);
+    c->bad = c->bad || ret->token.expires_ms < 0 || (TOKEN_HAS_TEAM(role) && fields < 6);
+    ret->token.team = TOKEN_HAS_TEAM(role) ? cmd_text(c, NAME_BYTES_MAX) : SLICE("");
+    cmd_rest(c, fields, TOKEN_HAS_TEAM(role) ? 6 : 5);
 }
 
 static void cmd_read_note(struct cmd_cursor *c, struct cmd *ret)

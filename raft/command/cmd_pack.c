@@ -249,14 +249,14 @@ static void cmd_pack_breakers(msgpack_packer *k, const struct cmd *c)
 
 static void cmd_pack_token(msgpack_packer *k, const struct cmd *c)
 {
-    msgpack_pack_array(k, c->token.role == TOKEN_TEAM ? 6 : 5);
+    msgpack_pack_array(k, TOKEN_HAS_TEAM(c->token.role) ? 6 : 5);
     cmd_pack_bool(k, c->token.is_delete);
     cmd_pack_slice(k, c->token.name);
     msgpack_pack_uint32(k, (uint32_t)c->token.role);
     msgpack_pack_bin(k, sizeof c->token.hash);
     msgpack_pack_bin_body(k, c->token.hash, sizeof c->token.hash);
     msgpack_pack_int64(k, c->token.expires_ms);
-    if (c->token.role == TOKEN_TEAM) {
+    if (TOKEN_HAS_TEAM(c->token.role)) {
         cmd_pack_slice(k, c->token.team);
     }
 }

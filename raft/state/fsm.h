@@ -198,7 +198,7 @@ uint64_t fsm_note_start(const struct fsm *f, uint8_t ret_hash[CHAIN_HASH_BYTES])
 struct token_view { /* An admin token that has a name. */
     struct slice name;
     enum token_role role;
-    struct slice team;              /* Of TOKEN_TEAM. */
+    struct slice team;              /* If TOKEN_HAS_TEAM(role). */
     uint8_t hash[32];               /* SHA-256 of its text. */
     int64_t created_ms, expires_ms; /* expires_ms 0: never. */
 };

@@ -22,7 +22,7 @@ static int token_read(struct slice key, struct slice value, struct token_view *t
     t->name = key;
     t->created_ms = record_i64(&v);
     t->expires_ms = record_i64(&v);
-    t->team = role == TOKEN_TEAM ? record_text(&v) : SLICE("");
+    t->team = TOKEN_HAS_TEAM(role) ? record_text(&v) : SLICE("");
     if (key.n == 0 || key.n > NAME_BYTES_MAX || role >= TOKEN_ROLE_N_ || record_end(&v) != 0) {
         return Q_EPROTO;
     }
@@ -102,8 +102,8 @@ bool fsm_token_find(const struct fsm *f, const uint8_t hash[SHA256_BYTES], struc
     return found;
 }
 
-static const char *token_role_names[TOKEN_ROLE_N_] = {"admin", "read",   "operator",
-                                                      "team",  "logout", "analyst"};
+static const char *token_role_names[TOKEN_ROLE_N_] = {"admin",  "read",    "operator", "team",
+                                                      "logout", "analyst", "developer"};
 
 const char *fsm_token_role_name(enum token_role r)
 {
@@ -191,7 +191,7 @@ static void token_note(struct fsm *f, const struct cmd *c, bool is_delete)
         jsonw_key(&n.w, "after");
         jsonw_obj(&n.w);
         jsonw_kstr(&n.w, "role", fsm_token_role_name(c->token.role));
-        if (c->token.role == TOKEN_TEAM) {
+        if (TOKEN_HAS_TEAM(c->token.role)) {
             jsonw_kslice(&n.w, "team", c->token.team);
         }
         if (c->token.expires_ms > 0) {
@@ -213,7 +213,7 @@ static void token_write(struct fsm *f, const struct token_view *t)
     buf_add(v, t->hash, sizeof t->hash);
     buf_add_u64le(v, (uint64_t)t->created_ms);
     buf_add_u64le(v, (uint64_t)t->expires_ms);
-    if (t->role == TOKEN_TEAM) {
+    if (TOKEN_HAS_TEAM(t->role)) {
         record_add_text(v, t->team);
     }
     fsm_put(f, FSM_T_TOKEN);
@@ -263,7 +263,7 @@ void fsm_token_drop_orphans(struct fsm *f, const struct cmd *c)
     struct fsm_note n;
 
     for (struct token_view t = {.role = TOKEN_ADMIN}; token_next(f, &t);) {
-        if (t.role == TOKEN_TEAM && !fsm_get(f, KIND_TEAM, t.team, &team)) {
+        if (TOKEN_HAS_TEAM(t.role) && !fsm_get(f, KIND_TEAM, t.team, &team)) {
             token_remove(f, &t, name);
             if (fsm_note_begin(f, &n, c, "delete", "token", t.name)) {
                 fsm_note_end(f, &n);
@@ -342,7 +342,7 @@ void fsm_token_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
         ret->status = Q_EINVAL;
     } else if (found) {
         fsm_result_fail(ret, Q_EEXIST, "There is a token %.*s already.", SLICE_FMT(c->token.name));
-    } else if (c->token.role == TOKEN_TEAM && !fsm_get(f, KIND_TEAM, c->token.team, &team)) {
+    } else if (TOKEN_HAS_TEAM(c->token.role) && !fsm_get(f, KIND_TEAM, c->token.team, &team)) {
         fsm_result_fail(ret, Q_EINVAL, "There is no team %.*s.", SLICE_FMT(c->token.team));
     } else if (f->tables[FSM_T_TOKEN].n - n_logouts >= TOKENS_MAX) {
         fsm_result_fail(ret, Q_ETOOBIG, "There are %d tokens already.", TOKENS_MAX);

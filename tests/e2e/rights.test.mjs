@@ -16,7 +16,7 @@ const CALLS = table('node/admin/api/calls.def').flatMap((c) => (c.where[0] === '
 
 // The other team's resources are named "theirs", and their text fields contain "private".
 const budget = (match, more) => ({ match, unit: 'requests', limit: 1000, window: { every: 'once' }, ...more });
-let cluster, viewer, operator, lead, key, theirRequest, emptySchema;
+let cluster, viewer, operator, lead, developer, key, theirRequest, emptySchema;
 
 async function ask(token, method, where, body = {}, base = `http://127.0.0.1:${cluster.nodes[0].admin}/admin/v1/`) {
   const r = await fetch(base + where, { method, headers: { authorization: `Bearer ${token}` }, body: method === 'GET' ? undefined : JSON.stringify(body) });
@@ -51,6 +51,7 @@ before(async () => {
       { kind: 'user', name: team, spec: { team } },
       { kind: 'dataset', name: team, spec: { team, title: text } },
       { kind: 'prompt', name: team, spec: { team, model: 'sim/echo', note: text } },
+      { kind: 'evaluator', name: team, spec: { team, type: 'contains', value: text, percent: 0 } },
       { kind: 'budget', name: team, spec: budget({ team }) },
       { kind: 'budget', name: `${team}-each`, spec: budget({ team }, { each: 'key' }) },
       { kind: 'limit', name: team, spec: { match: { team }, requests_per_minute: 6000 } });
@@ -62,6 +63,7 @@ before(async () => {
     await cluster.admin('POST', `datasets/${team}/items`);
   }
   lead = JSON.parse((await cluster.ctl('token', 'create', 'lead', '--team', 'ours', '-o', 'json')).out).secret;
+  developer = await cluster.developer('ours');
 });
 after(() => cluster.stop());
 
@@ -111,6 +113,67 @@ test("no endpoint shows another team's data to a team admin", async () => {
     assert.match((await ask(lead, 'GET', where)).text, /"(name|team)":"ours/, where);
   }
   assert.equal(JSON.parse((await ask(lead, 'GET', 'status/budgets?limit=3')).text).next, undefined, 'pages count what is shown');
+});
+
+test("no endpoint shows another team's data to a developer, nor any budget, user or login", async () => {
+  assert.deepEqual(await walk(developer, (call, status, text) => (call === 'GET schema' ? text === emptySchema : !text.includes('private'))
+    && (status === 200 ? (call.startsWith('GET ') || call === 'POST query') && !call.includes('*') && !text.includes('theirs') : [400, 403, 404].includes(status))), []);
+  for (const where of ['cluster', 'audit', 'tokens', 'status/budgets', 'status/limits', 'budgets/ours/status', 'budget_requests', 'child-keys', 'agent-logins', 'mcp-logins']) {
+    assert.equal((await ask(developer, 'GET', where)).status, 403, where);
+  }
+  const shown = [];
+  for (const kind of KINDS) if (JSON.parse((await ask(developer, 'GET', kind)).text).items.length > 0) shown.push(kind);
+  assert.deepEqual(shown.sort(), ['datasets', 'evaluators', 'keys', 'prompts', 'teams']);
+  assert.match((await ask(developer, 'GET', 'requests?content=1')).text, /plain/);
+  assert.deepEqual(JSON.parse((await ask(developer, 'GET', 'whoami')).text), { name: 'developer-ours', role: 'developer', team: 'ours', teams: ['ours'] });
+  for (const call of [
+    ['POST', 'keys', { team: 'ours' }], ['POST', 'keys/ours/rotate'], ['POST', 'keys/ours/revoke'], ['PATCH', 'keys/ours', { revoked: true }], ['DELETE', 'keys/ours'],
+    ['PUT', 'keys/new', { team: 'ours' }], ['PUT', 'users/ada', { team: 'ours' }], ['PUT', 'budgets/new', budget({ team: 'ours', key: 'ours' })],
+    ['DELETE', 'budgets/ours-each'], ['DELETE', 'requests?user=ada'], ['POST', 'apply', { resources: [{ kind: 'key', name: 'new', spec: { team: 'ours' } }] }],
+  ]) assert.equal((await ask(developer, ...call)).status, 403, JSON.stringify(call));
+});
+
+test("developers and team admins work on their team's prompts, datasets and evaluators, and charge only its keys", async () => {
+  const judge = (more) => ({ type: 'toxicity', model: 'sim/echo', percent: 0, ...more });
+  const run = (more) => ['POST', 'datasets/ours/experiments', { key: 'ours', variants: [{ model: 'sim/echo' }], ...more }];
+  const hello = { model: 'sim/echo', messages: [{ role: 'user', content: 'Hello' }] };
+  await cluster.apply(
+    { kind: 'prompt', name: 'shared', spec: hello },
+    { kind: 'evaluator', name: 'shared', spec: { type: 'exact_match' } },
+    { kind: 'evaluator', name: 'shared-judge', spec: judge({ key: 'theirs' }) },
+    { kind: 'evaluator', name: 'lent-judge', spec: judge({ team: 'ours', key: 'theirs' }) });
+  for (const token of [developer, lead]) {
+    for (const [status, ...call] of [
+      [200, 'PUT', 'prompts/mine', { team: 'ours', ...hello }],
+      [200, 'PATCH', 'prompts/mine', { labels: { production: 1 } }],
+      [200, 'PUT', 'datasets/mine', { team: 'ours', title: 'Mine' }],
+      [200, 'PUT', 'datasets/mine/items?id=one', { input: 'Hello' }],
+      [200, 'POST', 'datasets/mine/items'],
+      [200, 'PUT', 'evaluators/mine', judge({ team: 'ours', key: 'ours' })],
+      [400, 'PUT', 'evaluators/broken', { team: 'ours', type: 'pattern', pattern: '(' }],
+      [202, ...run({ evaluators: ['mine', 'shared'], variants: [{ prompt: 'mine' }, { prompt: 'shared' }] })],
+      [200, 'POST', 'playground?key=ours', hello],
+      [404, 'POST', 'playground?key=theirs', hello],
+      [404, 'POST', 'playground?key=ours&prompt=theirs', hello],
+      [404, ...run({ key: 'theirs' })],
+      [404, ...run({ variants: [{ prompt: 'theirs' }] })],
+      ...['theirs', 'shared-judge', 'lent-judge'].map((name) => [404, ...run({ evaluators: [name] })]),
+      ...['theirs', 'absent'].map((name) => [403, 'PATCH', 'evaluators/mine', { key: name }]),
+      [403, 'PATCH', 'evaluators/lent-judge', { percent: 100 }],
+      ...['prompts', 'datasets', 'evaluators'].flatMap((kind) => [[403, 'PATCH', `${kind}/mine`, { team: 'theirs' }], [403, 'PATCH', `${kind}/theirs`, { team: 'ours' }]]),
+      ...['prompts', 'evaluators'].flatMap((kind) => [
+        [200, 'GET', `${kind}/shared`], [403, 'PATCH', `${kind}/shared`, { team: 'ours' }], [403, 'DELETE', `${kind}/shared`], [403, 'PATCH', `${kind}/mine`, { team: null }]]),
+      [404, 'PUT', 'datasets/theirs/items?id=one', { input: 'Hello' }],
+      ...['evaluators', 'prompts', 'datasets'].map((kind) => [200, 'DELETE', `${kind}/mine`]),
+    ]) {
+      const r = await ask(token, ...call);
+      assert.equal(r.status, status, `${JSON.stringify(call)}: ${r.text}`);
+    }
+  }
+  assert.equal(JSON.parse((await ask(developer, 'POST', 'datasets/ours/items?team=theirs')).text).added, 0);
+  const many = Array.from({ length: 100 }, (_, i) => ({ kind: 'evaluator', name: `e${i}`, spec: { team: 'ours', type: 'contains', value: 'x' } }));
+  assert.match((await ask(developer, 'POST', 'apply', { resources: many })).text, /at most 100 evaluators/);
+  for (const name of ['shared-judge', 'lent-judge']) await cluster.admin('DELETE', `evaluators/${name}`);
 });
 
 test('a team admin manages resources within the team, but not those that constrain it', async () => {
@@ -192,22 +255,24 @@ test('trying a prompt needs an API key, and the client may disconnect before the
 });
 
 test('a token needs a valid role or an existing team, and survives a restart', async () => {
-  for (const wrong of [{ team: 'none' }, { role: 'team' }, { role: 'admin', team: 'ours' }, { team: '' }, { team: 7 }, { team: 'x'.repeat(200) }, { role: 'logout' }]) {
+  for (const wrong of [{ team: 'none' }, { role: 'team' }, { role: 'developer' }, { role: 'developer', team: 'none' }, { role: 'admin', team: 'ours' }, { team: '' }, { team: 7 }, { team: 'x'.repeat(200) }, { role: 'logout' }]) {
     assert.equal((await ask(cluster.token, 'POST', 'tokens', { name: 'x', ...wrong })).status, 400, JSON.stringify(wrong));
   }
   await cluster.kill(cluster.nodes[0]);
   cluster.run(cluster.nodes[0]);
   await cluster.ready();
   assert.deepEqual(JSON.parse((await ask(lead, 'GET', 'whoami')).text), { name: 'lead', role: 'team', team: 'ours', teams: ['ours'] });
+  assert.equal(JSON.parse((await ask(developer, 'GET', 'whoami')).text).role, 'developer');
 });
 
 test('a token is deleted with its team and has no access to a new team of the same name', async () => {
   const team = { kind: 'team', name: 'brief', spec: {} };
   await cluster.apply(team);
   const { secret } = await cluster.admin('POST', 'tokens', { name: 'brief', team: 'brief' });
+  const other = await cluster.developer('brief');
   assert.equal((await ask(secret, 'GET', 'whoami')).status, 200);
   await cluster.admin('DELETE', 'teams/brief');
   await cluster.apply(team);
-  assert.equal((await ask(secret, 'GET', 'whoami')).status, 401);
+  for (const token of [secret, other]) assert.equal((await ask(token, 'GET', 'whoami')).status, 401);
   assert.equal((await ask(lead, 'GET', 'whoami')).status, 200);
 });

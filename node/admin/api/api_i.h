@@ -48,12 +48,13 @@ struct call {
     struct buf body;
     struct slice method, path, query; /* In the arena. The path omits /admin/v1/. */
     struct slice if_match;
-    struct slice who; /* The token's or person's name; "" until it is known. */
-    enum token_role role;
-    /* The team that the caller acts for in this call ("" if none), and all teams that they
-     * manage. */
+    struct slice who;     /* The token's or person's name; "" until it is known. */
+    enum token_role role; /* In the cluster; TOKEN_TEAM for all who have rights only in teams. */
+    /* The team that the caller acts for in this call ("" if none), and all teams of which they are
+     * an admin or a developer. */
     struct slice team, *teams;
     size_t n_teams;
+    bool is_developer;                  /* Of `team`, and not its admin. */
     struct slice within;                /* The team that this call is restricted to; "" if none. */
     int64_t login_ms;                   /* When the person logged in; 0 for an admin token. */
     const struct person_claims *claims; /* Of that person's token. */

@@ -112,7 +112,8 @@ static bool auth_look_up(struct call *c)
         return true;
     }
     c->who = arena_slice(&c->arena, t.name);
-    c->role = t.role;
+    c->is_developer = t.role == TOKEN_DEVELOPER;
+    c->role = c->is_developer ? TOKEN_TEAM : t.role;
     c->team = arena_slice(&c->arena, t.team);
     c->teams = &c->team;
     c->n_teams = t.team.n > 0;
@@ -251,12 +252,17 @@ void auth_verify_key(struct call *c, struct slice token)
 
 void auth_whoami(struct call *c)
 {
+    const enum token_role in_team = c->is_developer ? TOKEN_DEVELOPER : TOKEN_TEAM;
+    const enum token_role role = c->role == TOKEN_TEAM ? in_team : c->role;
     struct jsonw w;
 
     jsonw_init(&w, &c->out);
     jsonw_obj(&w);
     jsonw_kslice(&w, "name", c->who);
-    jsonw_kstr(&w, "role", c->is_self ? "self" : fsm_token_role_name(c->role));
+    jsonw_kstr(&w, "role", c->is_self ? "self" : fsm_token_role_name(role));
+    if (c->role != TOKEN_TEAM && c->team.n > 0 && c->is_developer) {
+        jsonw_kstr(&w, "team_role", fsm_token_role_name(in_team));
+    }
     if (c->self != NULL) {
         jsonw_kbool(&w, "self_service", true);
     }

@@ -13,6 +13,7 @@ enum {
     MAY_CONTENT = 1 << TOKEN_READ | MAY_RUN,
     MAY_READ = 1 << TOKEN_ANALYST | MAY_CONTENT,
     MAY_TEAM = 1 << TOKEN_TEAM,
+    MAY_DEV = 1 << TOKEN_DEVELOPER | MAY_TEAM,
     MAY_SELF = 1 << TOKEN_ROLE_N_
 };
 
@@ -109,15 +110,25 @@ static bool dispatch_allows(struct call *c, const struct dispatch_row *row)
         return true;
     }
     c->within = c->team;
-    return c->team.n > 0 && (who & MAY_TEAM) != 0;
+    return c->team.n > 0 && (who & 1u << (c->is_developer ? TOKEN_DEVELOPER : TOKEN_TEAM)) != 0;
+}
+
+static const char *dispatch_rights(const struct call *c)
+{
+    if (c->role == TOKEN_OPERATOR) {
+        return "read and operate; this needs an admin";
+    }
+    if (c->team.n > 0) {
+        return c->is_developer
+                   ? "work on the prompts, datasets, evaluations and traces of the team "
+                   : "manage the team ";
+    }
+    return c->role == TOKEN_ANALYST ? "read, without recorded content" : "read";
 }
 
 static void dispatch_forbid(struct call *c)
 {
-    const char *may = c->role == TOKEN_OPERATOR  ? "read and operate; this needs an admin"
-                      : c->team.n > 0            ? "manage the team "
-                      : c->role == TOKEN_ANALYST ? "read, without recorded content"
-                                                 : "read";
+    const char *may = dispatch_rights(c);
     struct slice team = c->role == TOKEN_OPERATOR ? SLICE("") : c->team;
 
     if (c->is_self) {

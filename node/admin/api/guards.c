@@ -25,6 +25,25 @@ static void guards_refuse(struct call *c)
     call_error(c, 400, "invalid_request", "%s", c->trouble);
 }
 
+/* Within a team, a guardrail is rejected later, without having been compiled. */
+static bool guards_has_patterns(const struct call *c, const struct cmd_resource_op *op)
+{
+    return !op->is_delete &&
+           (op->kind == KIND_EVALUATOR || (op->kind == KIND_GUARDRAIL && c->within.n == 0));
+}
+
+/* The numbers of prompt versions, and the team of an evaluator's key, need the latest state. */
+static bool guards_needs_barrier(const struct call *c)
+{
+    bool needs = false;
+
+    for (size_t i = 0; i < c->n_ops; i++) {
+        needs = needs || c->ops[i].kind == KIND_PROMPT ||
+                (c->ops[i].kind == KIND_EVALUATOR && c->within.n > 0);
+    }
+    return needs;
+}
+
 static bool guards_compile(struct call *c, const struct cmd_resource_op *op)
 {
     struct errmsg err = {{0}};
@@ -33,7 +52,7 @@ static bool guards_compile(struct call *c, const struct cmd_resource_op *op)
     bool good = true;
 
     arena_init(&arena, NULL);
-    if (!op->is_delete && (op->kind == KIND_GUARDRAIL || op->kind == KIND_EVALUATOR) &&
+    if (guards_has_patterns(c, op) &&
         spec_parse(op->kind, op->name, resources_mend(c, op->kind, op->spec), &arena, &spec,
                    &err) == 0 && /* The Raft loop reports parse errors. */
         (op->kind == KIND_GUARDRAIL ? guard_rules_validate(&spec.guardrail, &err)
@@ -49,25 +68,23 @@ static bool guards_compile(struct call *c, const struct cmd_resource_op *op)
 static void guards_thread(void *arg)
 {
     struct call *c = arg;
-    bool good = true, prompts = false;
+    bool good = true;
 
     for (size_t i = 0; i < c->n_ops && good; i++) {
-        prompts = prompts || c->ops[i].kind == KIND_PROMPT;
         good = guards_compile(c, &c->ops[i]);
     }
-    call_to_raft(c, good ? c->then : guards_refuse, good && prompts);
+    call_to_raft(c, good ? c->then : guards_refuse, good && guards_needs_barrier(c));
 }
 
 void guards_validate(struct call *c, void (*then)(struct call *c))
 {
-    bool some = false, prompts = false;
+    bool some = false;
 
     for (size_t i = 0; i < c->n_ops; i++) {
-        some = some || c->ops[i].kind == KIND_GUARDRAIL || c->ops[i].kind == KIND_EVALUATOR;
-        prompts = prompts || c->ops[i].kind == KIND_PROMPT;
+        some = some || guards_has_patterns(c, &c->ops[i]);
     }
-    if (!some || c->within.n > 0) {     /* A team admin is rejected before anything is compiled. */
-        call_to_raft(c, then, prompts); /* Prompt version numbers need the latest state. */
+    if (!some) {
+        call_to_raft(c, then, guards_needs_barrier(c));
         return;
     }
     c->then = then;

@@ -36,22 +36,52 @@ static struct login *login_new(struct call *c)
 
 /* --- validating a token --- */
 
-static void login_teams(struct login *l, const struct oidc_user *who, struct slice prefix)
+/* Returns the team that @group names after @prefix, or "". If @group also starts with @other, the
+ * longer prefix decides, so that "team-admin-x" does not name a team "admin-x" after "team-". */
+static struct slice login_team_of(struct slice group, const char *prefix, const char *other)
+{
+    struct errmsg err = {{0}};
+    struct slice team;
+
+    if (prefix == NULL || !slice_starts(group, slice_str(prefix)) ||
+        (other != NULL && strlen(other) > strlen(prefix) &&
+         slice_starts(group, slice_str(other)))) {
+        return SLICE("");
+    }
+    team = slice_of(group.p + strlen(prefix), group.n - strlen(prefix));
+    return spec_check_name(KIND_TEAM, team, &err) == 0 ? team : SLICE("");
+}
+
+/* A team keeps the role with which it was added first. */
+static void login_add_team(struct login *l, struct slice team, enum token_role role)
 {
     struct call *c = l->call;
-    struct errmsg err = {{0}};
+    bool is_new = team.n > 0;
+
+    for (size_t i = 0; i < c->n_teams && is_new; i++) {
+        is_new = !slice_eq(c->teams[i], team);
+    }
+    if (!is_new) {
+        return;
+    }
+    c->teams[c->n_teams++] = team;
+    if (l->team.n == 0 ? c->n_teams == 1 : slice_eq(team, l->team)) {
+        c->team = team;
+        c->is_developer = role == TOKEN_DEVELOPER;
+    }
+}
+
+static void login_teams(struct login *l, const struct oidc_user *who, const struct oidc_cfg *cfg)
+{
+    const char *admins = cfg->team_admin_prefix, *developers = cfg->developer_prefix;
+    struct call *c = l->call;
 
     c->teams = arena_alloc(&c->arena, (who->groups.n + 1) * sizeof *c->teams);
     for (size_t i = 0; i < who->groups.n; i++) {
-        struct slice team = who->groups.v[i];
-        if (!slice_starts(team, prefix)) {
-            continue;
-        }
-        team = slice_of(team.p + prefix.n, team.n - prefix.n);
-        if (spec_check_name(KIND_TEAM, team, &err) == 0) {
-            c->teams[c->n_teams++] = team;
-            c->team = (l->team.n == 0 ? c->n_teams == 1 : slice_eq(team, l->team)) ? team : c->team;
-        }
+        login_add_team(l, login_team_of(who->groups.v[i], admins, developers), TOKEN_TEAM);
+    }
+    for (size_t i = 0; i < who->groups.n; i++) {
+        login_add_team(l, login_team_of(who->groups.v[i], developers, admins), TOKEN_DEVELOPER);
     }
 }
 
@@ -69,9 +99,7 @@ static int login_rights(struct login *l, const struct oidc_user *who, struct err
               : oidc_in_group(who, cfg->read_group)     ? TOKEN_READ
               : oidc_in_group(who, cfg->analyst_group)  ? TOKEN_ANALYST
                                                         : TOKEN_TEAM;
-    if (cfg->team_admin_prefix != NULL) {
-        login_teams(l, who, slice_str(cfg->team_admin_prefix));
-    }
+    login_teams(l, who, cfg);
     c->self = arena_alloc(&c->arena, sizeof *c->self);
     *c->self = (struct self_caller){
         .groups = who->groups.v, .n_groups = who->groups.n, .key = SLICE(""), .team = SLICE("")};

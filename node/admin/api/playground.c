@@ -287,8 +287,8 @@ void playground_post(struct call *c)
     c->wanted = call_param(c, "prompt");
     if (secret.n == 0 && c->role != TOKEN_ADMIN && c->team.n == 0) {
         call_refuse(c, 403, "forbidden",
-                    "Send the secret of an API key in x-api-key. Only an admin, or the admin of "
-                    "its team, may charge a key by name.");
+                    "Send the secret of an API key in x-api-key. Only an admin, or an admin or "
+                    "developer of its team, may charge a key by name.");
     } else if ((name.n > 0) == (secret.n > 0) || slice_starts(name, SLICE("qk-"))) {
         call_refuse(c, 400, "invalid_request",
                     "Expected either the name of a key in ?key=, or its secret in x-api-key.");

@@ -1,11 +1,18 @@
-/* Decides what a team admin may read and change. Kinds that are not named here are off limits.
+/* Decides what the admins and developers of a team may read and change. Kinds that are not named
+ * here are off limits.
  *
- *   read:   the team; its users, keys and datasets; budgets and limits that match the team or one
- *           of its keys; its prompts, and the shared ones
- *   change: users and keys; budgets and limits that cover a part of the team
+ *   both read:      the team; its keys, datasets, prompts and evaluators; shared prompts and
+ *                   evaluators
+ *   both change:    its prompts, datasets and evaluators
+ *   admins read:    its users and personal keys; budgets and limits that match the team or one of
+ *                   its keys
+ *   admins change:  users and keys; budgets and limits that cover a part of the team
  *
- * Only an admin changes the team itself and team-wide budgets and limits. Thread: Raft loop. */
+ * Only an admin of the cluster changes the team itself, team-wide budgets and limits, and what
+ * teams share. Thread: Raft loop. */
 #include "node/admin/api/api_i.h"
+
+#define SUBTREE_EVALUATORS_MAX 100 /* No quota counts them. */
 
 static bool subtree_find(const struct call *c, enum kind k, struct slice name, struct resource *ret)
 {
@@ -23,13 +30,27 @@ static const struct spec_match *subtree_match(const struct spec *s)
 static struct slice subtree_team(const struct spec *s)
 {
     const struct spec_match *m = subtree_match(s);
+    const struct slice *const teams[KIND_N_] = {[KIND_KEY] = &s->key.team,
+                                                [KIND_USER] = &s->user.team,
+                                                [KIND_PROMPT] = &s->prompt.team,
+                                                [KIND_DATASET] = &s->dataset.team,
+                                                [KIND_EVALUATOR] = &s->evaluator.team};
 
-    return m != NULL                 ? m->team
-           : s->kind == KIND_KEY     ? s->key.team
-           : s->kind == KIND_USER    ? s->user.team
-           : s->kind == KIND_DATASET ? s->dataset.team
-           : s->kind == KIND_PROMPT  ? s->prompt.team
-                                     : SLICE("");
+    if (m != NULL) {
+        return m->team;
+    }
+    return teams[s->kind] != NULL ? *teams[s->kind] : SLICE("");
+}
+
+static bool subtree_is_development(enum kind k)
+{
+    return k == KIND_PROMPT || k == KIND_DATASET || k == KIND_EVALUATOR;
+}
+
+static bool subtree_may_write_kind(const struct call *c, enum kind k)
+{
+    return subtree_is_development(k) || (!c->is_developer && (k == KIND_KEY || k == KIND_USER ||
+                                                              k == KIND_BUDGET || k == KIND_LIMIT));
 }
 
 /* Applies @test to the parsed resource. It uses its own arena, because lists can be long. */
@@ -47,13 +68,25 @@ static bool subtree_test(const struct call *c, const struct resource *r,
     return holds;
 }
 
+/* Whoever sees a key may charge it by name, and whoever sees an evaluator may run it on its key. */
 static bool subtree_is_own(const struct call *c, const struct spec *s)
 {
     const struct spec_match *m = subtree_match(s);
+    const struct slice team = subtree_team(s);
 
-    return slice_eq(subtree_team(s), c->within) ||
-           (s->kind == KIND_PROMPT && s->prompt.team.n == 0) ||
-           (m != NULL && m->team.n == 0 && subtree_shows(c, KIND_KEY, m->key));
+    if (c->is_developer && !subtree_is_development(s->kind) &&
+        (s->kind != KIND_KEY || s->key.personal.key.n > 0)) {
+        return false;
+    }
+    if (s->kind == KIND_EVALUATOR && s->evaluator.key.n > 0 &&
+        !subtree_shows(c, KIND_KEY, s->evaluator.key)) {
+        return false;
+    }
+    if (team.n > 0) {
+        return slice_eq(team, c->within);
+    }
+    return s->kind == KIND_PROMPT || s->kind == KIND_EVALUATOR ||
+           (m != NULL && subtree_shows(c, KIND_KEY, m->key));
 }
 
 bool subtree_shows(const struct call *c, enum kind k, struct slice name)
@@ -83,6 +116,17 @@ static bool subtree_may_name(const struct call *c, enum kind k, struct slice nam
     return !subtree_find(c, k, name, &r) || subtree_shows(c, k, name);
 }
 
+/* Another team could create a key that does not exist yet before this change is applied. */
+static bool subtree_may_charge(const struct call *c, struct slice key)
+{
+    bool may = key.n == 0 || subtree_shows(c, KIND_KEY, key);
+
+    for (size_t i = 0; i < c->n_ops && !may; i++) {
+        may = c->ops[i].kind == KIND_KEY && !c->ops[i].is_delete && slice_eq(c->ops[i].name, key);
+    }
+    return may;
+}
+
 static bool subtree_may_replace(const struct call *c, const struct spec *s)
 {
     const struct spec_match *m = subtree_match(s);
@@ -94,7 +138,7 @@ static bool subtree_may_replace(const struct call *c, const struct spec *s)
         struct slice each = s->kind == KIND_BUDGET ? s->budget.each : s->limit.each;
         return m->key.n + m->user.n + each.n > 0 && subtree_may_name(c, KIND_KEY, m->key);
     }
-    return s->kind == KIND_KEY || s->kind == KIND_USER;
+    return s->kind != KIND_EVALUATOR || subtree_may_charge(c, s->evaluator.key);
 }
 
 /* Some key permissions reach beyond the team: shared prompts, the organization's amounts, a group's
@@ -125,13 +169,31 @@ static bool subtree_revokes(struct call *c, const struct cmd_resource_op *op)
            slice_eq(is.key.oidc_group, was.key.oidc_group);
 }
 
+static const char *subtree_hint(const struct call *c, enum kind k, struct slice name)
+{
+    struct resource old;
+
+    if (!subtree_may_write_kind(c, k)) {
+        return c->is_developer ? " A developer can change prompts, datasets and evaluators." : "";
+    }
+    if (subtree_is_development(k) && subtree_find(c, k, name, &old) &&
+        !subtree_test(c, &old, subtree_may_replace)) {
+        return " This name belongs to another team or is shared by all teams. Choose another one.";
+    }
+    if (k == KIND_KEY) {
+        return " Only an admin can grant permissions beyond the team (can: prompts, see_amounts, "
+               "byok, oidc_group).";
+    }
+    if (k == KIND_BUDGET || k == KIND_LIMIT) {
+        return " It needs match.team, and match.key, match.user or each.";
+    }
+    return k == KIND_EVALUATOR ? " Its team, and that of its key, must be this team."
+                               : " Its team must be this team.";
+}
+
 static bool subtree_refuse(struct call *c, enum kind k, struct slice name)
 {
-    const char *hint = k == KIND_KEY ? " Only an admin can grant permissions beyond the team (can: "
-                                       "prompts, see_amounts, byok, oidc_group)."
-                       : k == KIND_BUDGET || k == KIND_LIMIT
-                           ? " It needs match.team, and match.key, match.user or each."
-                           : "";
+    const char *hint = subtree_hint(c, k, name);
 
     call_error(c, 403, "forbidden",
                "%s %.*s: %.*s may only change resources within the team %.*s.%s", kind_name(k),
@@ -146,8 +208,7 @@ bool subtree_may_touch(struct call *c, enum kind k, struct slice name)
     if (c->within.n == 0) {
         return true;
     }
-    if ((k != KIND_KEY && k != KIND_USER && k != KIND_BUDGET && k != KIND_LIMIT) ||
-        spec_is_child(name) ||
+    if (!subtree_may_write_kind(c, k) || spec_is_child(name) ||
         (subtree_find(c, k, name, &old) && !subtree_test(c, &old, subtree_may_replace))) {
         return subtree_refuse(c, k, name);
     }
@@ -158,7 +219,8 @@ bool subtree_may_raise(const struct call *c, struct slice name)
 {
     struct resource r;
 
-    return subtree_find(c, KIND_BUDGET, slice_of(name.p, slice_find(name, '/')), &r) &&
+    return !c->is_developer &&
+           subtree_find(c, KIND_BUDGET, slice_of(name.p, slice_find(name, '/')), &r) &&
            subtree_test(c, &r, subtree_may_replace);
 }
 
@@ -172,8 +234,33 @@ static bool subtree_inherits(const struct call *c, const struct cmd_resource_op 
            (a.posted != 0 || a.held != 0 || a.presumed != 0);
 }
 
+/* Returns whether the change adds evaluators, and leaves the team with too many. */
+static bool subtree_has_too_many_evaluators(const struct call *c)
+{
+    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
+    size_t added = 0, removed = 0, n = 0;
+
+    for (size_t i = 0; i < c->n_ops; i++) {
+        if (c->ops[i].kind == KIND_EVALUATOR) {
+            const bool exists = fsm_get(f, KIND_EVALUATOR, c->ops[i].name, NULL);
+            added += !exists && !c->ops[i].is_delete;
+            removed += exists && c->ops[i].is_delete;
+        }
+    }
+    for (struct resource r = {0}; added > 0 && fsm_next(f, KIND_EVALUATOR, &r);) {
+        n += subtree_test(c, &r, subtree_may_replace);
+    }
+    return added > removed && n + added - removed > SUBTREE_EVALUATORS_MAX;
+}
+
 bool subtree_may_change(struct call *c)
 {
+    if (c->within.n > 0 && subtree_has_too_many_evaluators(c)) {
+        call_error(c, 403, "quota_exceeded",
+                   "The team %.*s can have at most %d evaluators. Delete one, or ask an admin.",
+                   SLICE_FMT(c->within), SUBTREE_EVALUATORS_MAX);
+        return false;
+    }
     for (size_t i = 0; i < c->n_ops && c->within.n > 0 && !c->is_own_change; i++) {
         struct cmd_resource_op *op = &c->ops[i];
         struct resource old, next = {.kind = op->kind, .name = op->name, .spec = op->spec};

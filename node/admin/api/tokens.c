@@ -122,20 +122,29 @@ static void token_done(struct submit *s)
     }
 }
 
+static uint32_t token_level(const struct token_edit *e)
+{
+    if (e->role == TOKEN_DEVELOPER) {
+        return CMD_LEVEL_DEVELOPER;
+    }
+    if (e->role == TOKEN_ANALYST) {
+        return CMD_LEVEL_QUOTAS;
+    }
+    return e->role > TOKEN_READ ? CMD_LEVEL_ROLES : CMD_LEVEL_AUDIT;
+}
+
 static void token_run(struct call *c)
 {
     const struct token_edit *e = token_edit_of(c);
     struct cmd cmd = {.type = CMD_TOKEN};
-    uint32_t level = e->role == TOKEN_ANALYST ? CMD_LEVEL_QUOTAS
-                     : e->role > TOKEN_READ   ? CMD_LEVEL_ROLES
-                                              : CMD_LEVEL_AUDIT;
 
-    if (fsm_level(consensus_fsm(c->api->cfg.consensus)) < level) {
+    if (fsm_level(consensus_fsm(c->api->cfg.consensus)) < token_level(e)) {
         if (call_awaits_level(c, token_run)) {
             return;
         }
         call_error(c, 409, "conflict",
-                   "Tokens cannot be created until all nodes run this version.");
+                   "This token cannot be created until all nodes run this version, and the upgrade "
+                   "is finalized.");
         return;
     }
     cmd.token.is_delete = e->is_delete;
@@ -210,10 +219,10 @@ static bool token_read(struct call *c, struct token_edit *e)
         }
     }
     yyjson_doc_free(doc);
-    if (!good || (e->role == TOKEN_TEAM) != (e->team.n > 0)) {
+    if (!good || TOKEN_HAS_TEAM(e->role) != (e->team.n > 0)) {
         call_refuse(c, 400, "invalid_request",
-                    "Expected name, role (admin, operator, read or analyst) or team, and expires "
-                    "(90d, or a future time).");
+                    "Expected name, role (admin, operator, read or analyst; with a team, developer "
+                    "or team), and expires (90d, or a future time).");
         return false;
     }
     if (slice_eq(e->name, SLICE("admin"))) {

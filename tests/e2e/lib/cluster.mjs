@@ -232,6 +232,11 @@ ${this.settings.more}
   apply(...resources) { return this.admin('POST', 'apply', { resources }); }
   key(spec) { return this.admin('POST', 'keys', spec); }
 
+  // Returns the secret of a new admin token with the role developer. The team must exist.
+  async developer(team, name = `developer-${team}`) {
+    return (await this.until('developers are known', () => this.admin('POST', 'tokens', { name, role: 'developer', team }))).secret;
+  }
+
   async leader() {
     return this.until('a leader', async () => {
       for (const n of this.nodes.filter((x) => x.process)) {

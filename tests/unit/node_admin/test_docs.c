@@ -124,7 +124,15 @@ static void test_every_metric_is_documented(void **state)
     buf_deinit(&table);
 }
 
-enum { MAY_ADMIN = 0, MAY_RUN = 1, MAY_READ = 2, MAY_TEAM = 4, MAY_CONTENT = 8, MAY_SELF = 16 };
+enum {
+    MAY_ADMIN = 0,
+    MAY_RUN = 1,
+    MAY_READ = 2,
+    MAY_TEAM = 4,
+    MAY_CONTENT = 8,
+    MAY_SELF = 16,
+    MAY_DEV = 32 | MAY_TEAM
+};
 
 static void add_route(struct buf *table, const char *method, const char *path, unsigned roles,
                       const char *description)
@@ -135,13 +143,14 @@ static void add_route(struct buf *table, const char *method, const char *path, u
                              : *path == '@' ? SLICE("KIND")
                                             : slice_of(path, 1));
     }
-    buf_printf(table, "` | admin%s%s%s%s | %s |\n",
+    buf_printf(table, "` | admin%s%s%s%s%s | %s |\n",
                (roles & (MAY_RUN | MAY_READ | MAY_CONTENT)) != 0 ? ", operator" : "",
                (roles & MAY_READ) != 0      ? ", read, analyst"
                : (roles & MAY_CONTENT) != 0 ? ", read"
                                             : "",
-               (roles & MAY_TEAM) != 0 ? ", team" : "", (roles & MAY_SELF) != 0 ? ", self" : "",
-               description);
+               (roles & MAY_TEAM) != 0 ? ", team" : "",
+               (roles & MAY_DEV) == MAY_DEV ? ", developer" : "",
+               (roles & MAY_SELF) != 0 ? ", self" : "", description);
 }
 
 static void test_every_route_is_documented(void **state)

@@ -1,6 +1,8 @@
 export * from './client';
 export { ApiError, messageOf } from './http';
 export * from './query';
-export { hasRole, identity, mayChange, mayManage, mayOperate, seesAll } from './session';
+export {
+  hasRole, identity, mayChange, mayDevelop, mayDevelopAny, mayManage, mayOperate, seesAll, seesManagement,
+} from './session';
 export * from './useApi';
 export * from './usePages';

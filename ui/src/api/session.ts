@@ -6,8 +6,16 @@ import { changeLogin, onChangeInOtherTab, randomHex, readLogin, StoredLogin } fr
 const REFRESH_TIMEOUT = 15_000;
 const REFRESH_RETRY = 10_000;
 
-export type Role = 'admin' | 'operator' | 'read' | 'analyst' | 'team' | 'self';
-export interface Identity { name: string; role: Role; team?: string; teams?: string[]; self_service?: boolean }
+export type Role = 'admin' | 'operator' | 'read' | 'analyst' | 'team' | 'developer' | 'self';
+export interface Identity {
+  name: string;
+  role: Role;
+  team?: string;
+  teams?: string[];
+  // Set for someone who has a role in the cluster, and is only a developer in `team`.
+  team_role?: 'developer';
+  self_service?: boolean;
+}
 export interface Grant { token: string; expires_in?: number; refresh_token?: string }
 
 // `notice` says why the user has to log in again.
@@ -19,8 +27,17 @@ export const identity = (): Identity | null => session.get().identity;
 export const hasRole = (...roles: Role[]): boolean => roles.some((role) => role === identity()?.role);
 export const mayChange = (): boolean => hasRole('admin');
 export const mayOperate = (): boolean => hasRole('admin', 'operator');
-export const mayManage = (team: string): boolean => mayChange() || (!hasRole('self') && identity()?.team === team);
-export const seesAll = (): boolean => !hasRole('team', 'self');
+// Prompts, datasets, experiments, evaluators, scores, comments and queues. Only an admin changes what has no team.
+export const mayDevelop = (team: string | undefined): boolean =>
+  mayChange() || (team !== undefined && !hasRole('self') && identity()?.team === team);
+// Keys, users, budgets, rate limits and erasure.
+export const mayManage = (team: string | undefined): boolean =>
+  mayChange() || (mayDevelop(team) && !hasRole('developer') && identity()?.team_role === undefined);
+// Whether there is a team for which the user may create prompts, datasets and the like.
+export const mayDevelopAny = (): boolean => mayDevelop(identity()?.team);
+export const seesAll = (): boolean => !hasRole('team', 'developer', 'self');
+// Teams, keys, runs, budgets and rate limits.
+export const seesManagement = (): boolean => !hasRole('developer', 'self');
 
 // This tab's copy of the stored login. A tab keeps its team when another tab selects a different one.
 let login: StoredLogin | null = null;

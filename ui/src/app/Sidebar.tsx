@@ -12,7 +12,7 @@ import { GROUPS, Screen } from './screen';
 const THEMES = { auto: 'System theme', light: 'Light', dark: 'Dark' };
 const ROLE_NAMES = {
   admin: 'Administrator', operator: 'Operator', read: 'Read-only', analyst: 'Analyst', team: 'Team admin',
-  self: 'Member',
+  developer: 'Developer', self: 'Member',
 };
 const SHORTCUT = navigator.userAgent.includes('Mac') ? '⌘K' : 'Ctrl K';
 

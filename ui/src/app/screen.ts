@@ -30,5 +30,6 @@ export interface Screen {
 }
 
 export const CLUSTER_ROLES: readonly Role[] = ['admin', 'operator', 'read', 'analyst'];
-export const TEAM_ROLES: readonly Role[] = [...CLUSTER_ROLES, 'team'];
+export const MANAGEMENT_ROLES: readonly Role[] = [...CLUSTER_ROLES, 'team'];
+export const TEAM_ROLES: readonly Role[] = [...MANAGEMENT_ROLES, 'developer'];
 export const ALL_ROLES: readonly Role[] = [...TEAM_ROLES, 'self'];

@@ -1,8 +1,8 @@
 import speedometer from 'icons/speedometer2.svg';
 import wallet from 'icons/wallet2.svg';
-import { Screen, TEAM_ROLES } from '../../app/screen';
+import { MANAGEMENT_ROLES, Screen } from '../../app/screen';
 
-const common = { group: 'Spend', roles: TEAM_ROLES } as const;
+const common = { group: 'Spend', roles: MANAGEMENT_ROLES } as const;
 
 export const screens: Screen[] = [
   {

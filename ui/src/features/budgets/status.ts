@@ -1,5 +1,5 @@
 // The state of budgets, and which of them need attention. See docs/budgets.md.
-import { Remote, Resource, useGroups, useList } from '../../api';
+import { Remote, Resource, seesManagement, useGroups, useList } from '../../api';
 import { Tone } from '../../design';
 import { relativeTime, toMs } from '../../lib';
 
@@ -124,7 +124,7 @@ export const urgencyOf = (entry: BudgetEntry): number =>
 
 // All budgets, the most urgent first.
 export function useBudgets(): Remote<BudgetEntry[]> {
-  const list = useList<BudgetStatus | BudgetValues>('status/budgets?each=true&limit=1000');
+  const list = useList<BudgetStatus | BudgetValues>(seesManagement() ? 'status/budgets?each=true&limit=1000' : null);
   const refusals = useRefusals();
   const data = list.data?.map((item) => entryOf(item, refusals)).sort((a, b) => urgencyOf(b) - urgencyOf(a));
   return { ...list, data };

@@ -1,5 +1,5 @@
 import rocket from 'icons/rocket-takeoff.svg';
-import { Groups, mayChange, Remote, seesAll, useApi, useItems, useList } from '../../api';
+import { Groups, mayChange, Remote, seesAll, seesManagement, useApi, useItems, useList } from '../../api';
 import { Badge, Button, Card, Caveats, Empty, InvalidPeriod, Notice, Page, TimePicker } from '../../design';
 import { link, Period, plural, time, usePeriod } from '../../lib';
 import { useBudgets } from '../budgets';
@@ -102,7 +102,7 @@ export function OverviewScreen(): JSX.Element {
       actions={<TimePicker period={period} />}
       status={isKnown && problems.length === 0 && !doubtful.error && <Badge tone="good">Healthy</Badge>}>
       {problems.length > 0 && <Attention problems={problems} />}
-      <BudgetRequests />
+      {seesManagement() && <BudgetRequests />}
       {period.isInvalid ? <InvalidPeriod /> : <Caveats of={doubtful} />}
       {isUnused && <Welcome period={period} others={Number(totals.data?.groups[0]?.count ?? 0)} />}
       {!isUnused && !period.isInvalid && (
@@ -111,7 +111,7 @@ export function OverviewScreen(): JSX.Element {
           <Headline period={period} totals={totals} usage={isExact ? undefined : usage} />
           <div className="overview-grid">
             <SpendChart period={period} />
-            <BudgetsCard budgets={budgets} />
+            {seesManagement() && <BudgetsCard budgets={budgets} />}
             <RequestsChart period={period} traffic={traffic} />
             <ErrorsChart period={period} traffic={traffic} />
             <LatencyChart period={period} />

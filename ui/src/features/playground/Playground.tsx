@@ -3,7 +3,7 @@ import play from 'icons/play-fill.svg';
 import plus from 'icons/plus-lg.svg';
 import stopIcon from 'icons/stop-fill.svg';
 import { useEffect, useState } from 'react';
-import { hasRole, mayChange } from '../../api';
+import { hasRole, mayDevelop } from '../../api';
 import { Button, CopyButton, Menu, Notice, Page } from '../../design';
 import { newId } from '../prompts/draft';
 import { promote } from '../prompts/labels';
@@ -33,7 +33,8 @@ function NextSteps({ context, column, output }: { context: Context; column: Colu
   const found = column.prompt ? findVersion(prompts, column.prompt) : undefined;
   return (
     <>
-      {found && mayChange() && !labelsOf(found.prompt, found.version).includes('production') && (
+      {found && mayDevelop(found.prompt.spec.team)
+        && !labelsOf(found.prompt, found.version).includes('production') && (
         <Button small onClick={() => promote(found.prompt, found.version)}>Promote</Button>
       )}
       {!column.prompt && (

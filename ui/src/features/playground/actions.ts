@@ -1,5 +1,5 @@
 // What can be done with a column and its response.
-import { mayChange } from '../../api';
+import { mayDevelop, mayDevelopAny } from '../../api';
 import { MenuItem, openDialog } from '../../design';
 import { link, navigate } from '../../lib';
 import { blankMessage, DraftMessage, toDraftMessage, toDraftParams } from '../prompts/draft';
@@ -38,7 +38,7 @@ export function menuOf(setup: Setup, column: Column, prompts: Prompt[], update: 
   const stored = storedText(prompts, column.prompt);
   const found = stored && findVersion(prompts, column.prompt);
   const origin = findVersion(prompts, setup.origin ?? '');
-  const maySave = !column.prompt && mayChange();
+  const maySave = !column.prompt && mayDevelopAny();
   const items: (MenuItem | false | undefined)[] = [
     stored && {
       label: 'Edit a copy here',
@@ -53,7 +53,7 @@ export function menuOf(setup: Setup, column: Column, prompts: Prompt[], update: 
       label: 'Open the prompt',
       run: () => navigate(link(['prompts', found.prompt.name], { b: String(found.version) })),
     },
-    maySave && origin && {
+    maySave && origin && mayDevelop(origin.prompt.spec.team) && {
       label: `Save as a version of ${origin.prompt.name}`,
       run: () => toEditor(setup, column, origin),
     },

@@ -1,6 +1,6 @@
 // The full-page editor for a new prompt or a new version.
 import play from 'icons/play.svg';
-import { refreshAll } from '../../api';
+import { mayChange, refreshAll } from '../../api';
 import {
   Badge, Button, Card, Checkbox, Diff, Field, Form, Input, Notice, openDialog, Page, Select, toast, useSettled,
 } from '../../design';
@@ -40,7 +40,7 @@ function Changes({ prompt, draft }: { prompt: Prompt; draft: PromptDraft }): JSX
 }
 
 function Identity({ draft, update }: DraftProps): JSX.Element {
-  const teams = [{ value: '', label: 'Shared by all teams' }, ...useOwnTeams()];
+  const teams = [...mayChange() ? [{ value: '', label: 'Shared by all teams' }] : [], ...useOwnTeams()];
   return (
     <>
       <Field label="Name" hint="Applications request the prompt by this name.">

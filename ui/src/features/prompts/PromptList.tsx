@@ -1,7 +1,7 @@
 import icon from 'icons/chat-square-text.svg';
 import plus from 'icons/plus-lg.svg';
 import { useMemo } from 'react';
-import { Group, mayChange, useGroups, useList } from '../../api';
+import { Group, mayDevelopAny, useGroups, useList } from '../../api';
 import { Badge, Button, Caveats, Column, Empty, Loaded, Page, Table } from '../../design';
 import { count, link, useParam } from '../../lib';
 import { LabelBadge } from './labels';
@@ -43,7 +43,7 @@ function Prompts(): JSX.Element {
   const prompts = useList<Prompt>('prompts');
   const usage = useGroups({ from: 'requests', since: '7d', filter: ['prompt=*'], group: ['prompt'], limit: 100_000 });
   const columns = useMemo(() => columnsOf(usage.data?.groups), [usage.data]);
-  const create = mayChange() && (
+  const create = mayDevelopAny() && (
     <Button variant="primary" icon={plus} href={link(['prompts'], { new: '1' })}>
       {draftSlot('').read() ? 'Continue draft' : 'New prompt'}
     </Button>
@@ -67,4 +67,4 @@ function Prompts(): JSX.Element {
   );
 }
 
-export const PromptList = (): JSX.Element => (useParam('new') && mayChange() ? <PromptEditor /> : <Prompts />);
+export const PromptList = (): JSX.Element => (useParam('new') && mayDevelopAny() ? <PromptEditor /> : <Prompts />);

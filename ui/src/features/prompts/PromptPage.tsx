@@ -1,7 +1,7 @@
 // One prompt: its versions, what changed between them, and its labels.
 import pencil from 'icons/pencil.svg';
 import play from 'icons/play.svg';
-import { call, mayChange, useApi } from '../../api';
+import { call, mayDevelop, useApi } from '../../api';
 import { Button, Card, Code, Diff, Loaded, Menu, Notice, openDialog, Page, Select, Tabs } from '../../design';
 import { link, linkHere, navigate, setParams, useParam } from '../../lib';
 import { Labels, promote, removeLabel, setLabel } from './labels';
@@ -81,7 +81,7 @@ function Version({ prompt, version }: VersionProps): JSX.Element {
   const [asked, compared] = [useParam('tab'), useParam('a')];
   const tab = TABS.find(({ value }) => value === asked)?.value ?? (compared ? 'changes' : 'text');
   const labels = labelsOf(prompt, version);
-  const actions = mayChange() && (
+  const actions = mayDevelop(prompt.spec.team) && (
     <>
       {!labels.includes('production') && (
         <Button small onClick={() => promote(prompt, version)}>Promote to production</Button>
@@ -128,18 +128,19 @@ export function PromptPage({ name }: { name: string }): JSX.Element {
   const prompt = remote.data;
   const [asked, isEditing] = [Number(useParam('b')), useParam('edit') !== ''];
   const version = !prompt || textOf(prompt, asked) ? asked : latestVersion(prompt);
-  if (prompt && isEditing && mayChange()) return <PromptEditor prompt={prompt} base={version} />;
+  const mayEdit = mayDevelop(prompt?.spec.team);
+  if (prompt && isEditing && mayEdit) return <PromptEditor prompt={prompt} base={version} />;
 
   const edit = link(['prompts', name], { edit: '1', b: String(version) });
-  const hasDraft = mayChange() && draftSlot(name).read() !== undefined;
+  const hasDraft = mayEdit && draftSlot(name).read() !== undefined;
   const actions = prompt && (
     <>
       <Button icon={play} href={link(['playground'], { prompt: `${name}@${version}` })}>Open in playground</Button>
-      {mayChange() && (
+      {mayEdit && (
         <Button variant="primary" icon={pencil} href={edit}>{hasDraft ? 'Continue draft' : 'Edit'}</Button>
       )}
       <Menu label="More actions"
-        items={[mayChange() && { label: 'Delete', danger: true, run: () => deletePrompt(name) }]} />
+        items={[mayEdit && { label: 'Delete', danger: true, run: () => deletePrompt(name) }]} />
     </>
   );
   return (

@@ -1,5 +1,5 @@
 // The next version of a prompt while it is edited. It outlives the page, so that nothing discards it by accident.
-import { call } from '../../api';
+import { call, identity, mayChange } from '../../api';
 import {
   blankMessage, DraftMessage, DraftParams, fromDraftMessage, fromDraftParams, toDraftMessage, toDraftParams,
 } from './draft';
@@ -26,7 +26,7 @@ export function newDraft(prompt?: Prompt, base = 0): PromptDraft {
   const text = prompt && textOf(prompt, base);
   return {
     name: prompt?.name ?? '',
-    team: prompt?.spec.team ?? '',
+    team: (prompt || mayChange() ? prompt?.spec.team : identity()?.team) ?? '',
     model: text?.model ?? '',
     params: toDraftParams(text?.params),
     messages: text ? (text.messages ?? []).map(toDraftMessage) : [blankMessage('system'), blankMessage('user')],

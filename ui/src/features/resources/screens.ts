@@ -10,7 +10,7 @@ import plug from 'icons/plug.svg';
 import shield from 'icons/shield-check.svg';
 import signpost from 'icons/signpost-2.svg';
 import tools from 'icons/tools.svg';
-import { CLUSTER_ROLES, Screen, TEAM_ROLES } from '../../app/screen';
+import { CLUSTER_ROLES, MANAGEMENT_ROLES, Screen } from '../../app/screen';
 import './resources.css';
 
 const gateway = { group: 'Gateway', roles: CLUSTER_ROLES } as const;
@@ -35,10 +35,10 @@ export const screens: Screen[] = [
     searchable: 'mcp_servers',
   },
   {
-    ...manage, roles: TEAM_ROLES, path: 'teams', title: 'Teams and keys', icon: people, List: 'Teams',
+    ...manage, roles: MANAGEMENT_ROLES, path: 'teams', title: 'Teams and keys', icon: people, List: 'Teams',
     Detail: 'TeamDetail', searchable: 'teams',
   },
-  { roles: TEAM_ROLES, path: 'keys', title: 'Keys', icon: key, List: 'Keys', searchable: 'keys' },
+  { roles: MANAGEMENT_ROLES, path: 'keys', title: 'Keys', icon: key, List: 'Keys', searchable: 'keys' },
   { ...manage, path: 'alerts', title: 'Alerts', icon: bell, List: 'Alerts', searchable: 'alerts' },
   { ...manage, path: 'cluster', title: 'Cluster', icon: network, List: 'Cluster' },
   { ...manage, path: 'audit', title: 'Audit log', icon: journal, List: 'Audit' },

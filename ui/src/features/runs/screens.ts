@@ -1,6 +1,6 @@
 import icon from 'icons/terminal.svg';
-import { Screen, TEAM_ROLES } from '../../app/screen';
+import { MANAGEMENT_ROLES, Screen } from '../../app/screen';
 
 export const screens: Screen[] = [
-  { path: 'runs', title: 'Runs', icon, group: 'Observe', roles: TEAM_ROLES, List: 'Runs', Detail: 'RunPage' },
+  { path: 'runs', title: 'Runs', icon, group: 'Observe', roles: MANAGEMENT_ROLES, List: 'Runs', Detail: 'RunPage' },
 ];

@@ -9,7 +9,7 @@ import guardrail from 'icons/shield-check.svg';
 import generation from 'icons/stars.svg';
 import tool from 'icons/wrench.svg';
 import { ReactNode } from 'react';
-import { hasRole } from '../../api';
+import { hasRole, seesManagement } from '../../api';
 import { Badge, Icon } from '../../design';
 import { asText, decimal, link, Params, plural } from '../../lib';
 import { isError, typeOf } from './record';
@@ -52,7 +52,8 @@ export function ScoreBadges({ scores = [] }: { scores?: Row[] }): JSX.Element {
   );
 }
 
-// Links to the screen of a team, user, session or trace. A key holder can open none of them.
+// Links to the screen of a team, key, budget, user, session or trace, if the user's role can open it.
 export function linkTo(screen: string, name: string | undefined, params?: Params): ReactNode {
-  return name && (hasRole('self') ? name : <a href={link([screen, name], params)}><bdi>{name}</bdi></a>);
+  const mayOpen = ['teams', 'keys', 'budgets', 'runs'].includes(screen) ? seesManagement() : !hasRole('self');
+  return name && (!mayOpen ? name : <a href={link([screen, name], params)}><bdi>{name}</bdi></a>);
 }

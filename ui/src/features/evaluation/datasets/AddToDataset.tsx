@@ -1,6 +1,6 @@
 import icon from 'icons/database-add.svg';
 import { useState } from 'react';
-import { mayChange, useList } from '../../../api';
+import { mayDevelop, useList } from '../../../api';
 import { Button, Caveats, Field, Input, Select } from '../../../design';
 import { plainOutput } from '../content';
 import { ItemForm } from './ItemForm';
@@ -36,7 +36,7 @@ function AddDialog({ team, trace, span, input, output, onClose }: AddToDatasetPr
 /** Adds a request, span or trace to one of its team's datasets. Adding it again replaces the item. */
 export function AddToDataset(props: AddToDatasetProps): JSX.Element | null {
   const [isOpen, setOpen] = useState(false);
-  if (!mayChange() || !props.team || !props.input) return null;
+  if (!mayDevelop(props.team) || !props.team || !props.input) return null;
   return (
     <>
       <Button small icon={icon} onClick={() => setOpen(true)}>Add to dataset</Button>

@@ -1,7 +1,7 @@
 import icon from 'icons/database.svg';
 import plus from 'icons/plus-lg.svg';
 import { useMemo } from 'react';
-import { Group, mayChange, useGroups, useList } from '../../../api';
+import { Group, mayDevelopAny, useGroups, useList } from '../../../api';
 import { Button, Column, Empty, Loaded, openDialog, Page, Table } from '../../../design';
 import { count, link, navigate } from '../../../lib';
 import { useOwnTeams } from '../../prompts/pickers';
@@ -44,7 +44,7 @@ export function DatasetList(): JSX.Element {
     </Empty>
   );
   return (
-    <Page title="Datasets" actions={mayChange() && (
+    <Page title="Datasets" actions={mayDevelopAny() && (
       <Button variant="primary" icon={plus} disabled={teams.length === 0}
         title={teams.length ? '' : 'Create a team first.'}
         onClick={() => create(teams, datasets.data ?? [])}>

@@ -1,6 +1,6 @@
 import play from 'icons/play-fill.svg';
 import { useEffect, useState } from 'react';
-import { apiPath, call, hasRole, mayChange, Paged, useApi } from '../../../api';
+import { apiPath, call, hasRole, mayDevelop, Paged, useApi } from '../../../api';
 import { Button, Card, Loaded, Menu, Notice, openDialog, Page } from '../../../design';
 import { link, navigate, setParams, useParam } from '../../../lib';
 import { withTeam } from '../content';
@@ -67,7 +67,7 @@ export function DatasetPage({ name }: { name: string }): JSX.Element {
   const remote = useApi<Dataset>(apiPath(['datasets', name]), { every: 60_000 });
   const dataset = remote.data;
   const [isStarting, setStarting] = useState(false);
-  const actions = dataset && mayChange() && (
+  const actions = dataset && mayDevelop(dataset.spec.team) && (
     <>
       <Button variant="primary" icon={play} onClick={() => setStarting(true)}>Run experiment</Button>
       <Menu label="More actions" items={[

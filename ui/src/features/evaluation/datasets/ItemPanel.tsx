@@ -1,6 +1,6 @@
 // One item in full, with its response in each experiment that is compared.
 import { useState } from 'react';
-import { call, mayChange } from '../../../api';
+import { call, mayDevelop } from '../../../api';
 import { Button, Card, Facts, Identifier, Notice, openDialog, SidePanel } from '../../../design';
 import { link, setParams } from '../../../lib';
 import { Conversation, Exchange, JsonView, toMessages } from '../../conversation';
@@ -38,7 +38,7 @@ export function ItemPanel(props: { dataset: Dataset; item: Item; experiments: Ex
   const { dataset: { name, spec: { team } }, item } = props;
   const [isEditing, setEditing] = useState(false);
   const save = (content: ItemContent) => putItem(name, item.id, content).then(() => 'The item is saved.');
-  const actions = mayChange() && (
+  const actions = mayDevelop(team) && (
     <>
       <Button small onClick={() => setEditing(true)}>Edit</Button>
       <Button small onClick={() => remove(name, item.id)}>Delete</Button>

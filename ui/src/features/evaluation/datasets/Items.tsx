@@ -1,7 +1,7 @@
 // A page of a dataset's items, and the ways to add more.
 import plus from 'icons/plus-lg.svg';
 import { useState } from 'react';
-import { ApiError, apiPath, mayChange, useApi } from '../../../api';
+import { ApiError, apiPath, mayDevelop, useApi } from '../../../api';
 import { Button, Card, Empty, Loaded, Notice } from '../../../design';
 import { count, linkHere, plural, useParam } from '../../../lib';
 import { newId } from '../../prompts/draft';
@@ -71,7 +71,7 @@ export function Items(props: { dataset: Dataset; compared: string[]; every: numb
   const item = remote.data?.items.find(({ id }) => id === selected);
   return (
     <Card flush title="Items" description={remote.data && plural(remote.data.total, 'item')}
-      actions={mayChange() ? <AddItems dataset={dataset} /> : undefined}>
+      actions={mayDevelop(dataset.spec.team) ? <AddItems dataset={dataset} /> : undefined}>
       <Loaded of={remote}>
         {(page) => (
           <>

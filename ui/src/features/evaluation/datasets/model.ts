@@ -1,5 +1,5 @@
 // Datasets, their items and their experiments, as the admin API returns them.
-import { apiPath, call, Resource } from '../../../api';
+import { apiPath, call, Resource, seesAll } from '../../../api';
 import { newId } from '../../prompts/draft';
 
 export interface DatasetSpec { team: string; title: string; description?: string }
@@ -54,7 +54,8 @@ export async function createDataset(spec: DatasetSpec, all: Dataset[]): Promise<
     throw new Error(`The team ${spec.team} has a dataset with this name already.`);
   }
   const words = title.toLowerCase().match(/[a-z0-9]+/g)?.join('-').slice(0, 60).replace(/-$/, '') ?? 'dataset';
-  const name = all.some((other) => other.name === words) ? `${words}-${newId().slice(0, 8)}` : words;
+  // Another team may have the plain name, which only an admin of the cluster can know.
+  const name = !seesAll() || all.some((other) => other.name === words) ? `${words}-${newId().slice(0, 8)}` : words;
   const body = { ...spec, title, description: spec.description || undefined, created: new Date().toISOString() };
   await call('PUT', apiPath(['datasets', name]), body, { headers: { 'if-match': '0' } });
   return name;

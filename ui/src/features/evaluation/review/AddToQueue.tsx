@@ -1,7 +1,7 @@
 import icon from 'icons/card-checklist.svg';
 import plus from 'icons/plus-lg.svg';
 import { useState } from 'react';
-import { apiPath, mayManage, messageOf, useList } from '../../../api';
+import { apiPath, mayDevelop, messageOf, useList } from '../../../api';
 import { Icon, Loaded, Popover, toast } from '../../../design';
 import { enqueue, ObjectType, Queue } from './model';
 import { QueueDialog } from './QueueDialog';
@@ -26,7 +26,7 @@ function Queues({ team, onChoose }: { team: string; onChoose(queue?: Queue): voi
 /** Adds a trace, a span or request, or a session to one of its team's review queues. */
 export function AddToQueue({ team, type, id }: AddToQueueProps): JSX.Element | null {
   const [isCreating, setCreating] = useState(false);
-  if (!team || !mayManage(team)) return null;
+  if (!team || !mayDevelop(team)) return null;
   const add = (queue: Queue): void => void enqueue(queue.id, type, id).then(
     (isNew) => toast(isNew ? `Added to ${queue.name}.` : `It is in ${queue.name} already.`),
     (error: unknown) => toast(messageOf(error), 'bad'),

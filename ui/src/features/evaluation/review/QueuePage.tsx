@@ -1,6 +1,6 @@
 import plus from 'icons/plus-lg.svg';
 import { useState } from 'react';
-import { apiPath, call, mayManage, useApi, useList } from '../../../api';
+import { apiPath, call, mayDevelop, useApi, useList } from '../../../api';
 import { Button, Card, Empty, Loaded, Menu, openDialog, Page } from '../../../design';
 import { link, navigate } from '../../../lib';
 import { withTeam } from '../content';
@@ -52,7 +52,7 @@ export function QueuePage({ name: id }: { name: string }): JSX.Element {
   const queue = remote.data;
   const [open, setOpen] = useState<'add' | 'edit'>();
   const close = () => setOpen(undefined);
-  const actions = queue && mayManage(queue.team) && (
+  const actions = queue && mayDevelop(queue.team) && (
     <>
       <Button icon={plus} onClick={() => setOpen('add')}>Add traces</Button>
       <Menu label="More actions" items={[

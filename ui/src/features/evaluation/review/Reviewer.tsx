@@ -3,7 +3,7 @@ import done from 'icons/check2-all.svg';
 import left from 'icons/chevron-left.svg';
 import right from 'icons/chevron-right.svg';
 import { useEffect, useState } from 'react';
-import { apiPath, call, mayManage, refreshAll, term, useItems } from '../../../api';
+import { apiPath, call, mayDevelop, refreshAll, term, useItems } from '../../../api';
 import { Badge, Button, Card, Empty, Menu, Meter, Notice } from '../../../design';
 import { count, createStore, link, setParams, useParam, useStore } from '../../../lib';
 import { ScoreConfig } from '../scores/config';
@@ -45,7 +45,7 @@ function Current(props: ReviewerProps & { item: QueueItem; onCompleted(): void }
   const [previous, next] = [items[at - 1], items[at + 1]];
   const content = useItems<Reviewed>(contentQuery(queue.team, item), { every: 0 });
   const subject = subjectOf(queue.team, item, content.data?.items[0]);
-  const mayScore = mayManage(queue.team);
+  const mayScore = mayDevelop(queue.team);
   useShortcuts({
     j: next && (() => show(next)),
     k: previous && (() => show(previous)),

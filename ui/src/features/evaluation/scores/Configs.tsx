@@ -1,6 +1,6 @@
 import icon from 'icons/sliders.svg';
 import { useState } from 'react';
-import { apiPath, call, mayManage, refreshAll } from '../../../api';
+import { apiPath, call, mayDevelop, refreshAll } from '../../../api';
 import { Badge, Column, Empty, Loaded, Menu, Table } from '../../../design';
 import { describeValues, ScoreConfig, useConfigs } from './config';
 import { ConfigDialog, TYPE_NAMES } from './ConfigDialog';
@@ -10,7 +10,7 @@ const toggleArchived = ({ id, is_archived: archived }: ScoreConfig): Promise<voi
 
 export function Configs(): JSX.Element {
   const [edited, setEdited] = useState<ScoreConfig>();
-  const menu = (config: ScoreConfig) => mayManage(config.team) && (
+  const menu = (config: ScoreConfig) => mayDevelop(config.team) && (
     <Menu label={`Actions for ${config.name}`} items={[
       { label: 'Edit', run: () => setEdited(config) },
       { label: config.is_archived ? 'Restore' : 'Archive', run: () => toggleArchived(config) },

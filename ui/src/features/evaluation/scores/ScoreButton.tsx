@@ -1,7 +1,7 @@
 import plus from 'icons/plus-lg.svg';
 import icon from 'icons/star.svg';
 import { useState } from 'react';
-import { mayManage, refreshAll } from '../../../api';
+import { mayDevelop, refreshAll } from '../../../api';
 import { Button, Dialog, Form, Loaded, toast } from '../../../design';
 import { newId } from '../../prompts/draft';
 import { saveScores, Subject, useConfigs, Verdict } from './config';
@@ -41,7 +41,7 @@ function ScoreDialog({ onScored, onClose, ...subject }: ScoreButtonProps & { onC
 /** Scores a trace, one of its spans, or a session. A request without a trace is its own trace. */
 export function ScoreButton(props: ScoreButtonProps): JSX.Element | null {
   const [isOpen, setOpen] = useState(false);
-  if (!props.team || !mayManage(props.team)) return null;
+  if (!props.team || !mayDevelop(props.team)) return null;
   return (
     <>
       <Button small icon={icon} onClick={() => setOpen(true)}>Score</Button>

@@ -1,7 +1,7 @@
 // Scores with their trends, and the evaluators and configs that they come from.
 import plus from 'icons/plus-lg.svg';
 import { useLayoutEffect, useState } from 'react';
-import { Query, seesAll } from '../../../api';
+import { identity, mayChange, Query } from '../../../api';
 import { Button, Page, Tabs, TimePicker } from '../../../design';
 import { during, link, navigate, Period, setParams, useParam, usePeriod, usePlace } from '../../../lib';
 import { useOwnTeams } from '../../prompts/pickers';
@@ -39,19 +39,18 @@ function NewConfig(): JSX.Element | null {
 
 export function ScoresPage(): JSX.Element {
   const period = usePeriod('7d');
-  const tabs = TABS.filter(({ value }) => value !== 'evaluators' || seesAll());
   const asked = useParam('tab');
-  const tab = tabs.find(({ value }) => value === asked)?.value ?? '';
+  const tab = TABS.find(({ value }) => value === asked)?.value ?? '';
   const actions = (
     <>
       {tab === '' && <TimePicker period={period} />}
-      {tab === 'evaluators' && <EditorButton kind="evaluator" />}
+      {tab === 'evaluators' && <EditorButton kind="evaluator" initial={mayChange() ? {} : { team: identity()?.team }} />}
       {tab === 'configs' && <NewConfig />}
     </>
   );
   return (
     <Page title="Scores" actions={actions}>
-      <Tabs label="Scores and their sources" options={tabs} value={tab}
+      <Tabs label="Scores and their sources" options={TABS} value={tab}
         onChange={(to) => navigate(link(['scores'], { ...period.params, tab: to }))} />
       {tab === '' && <Scores period={period} />}
       {tab === 'evaluators' && <Evaluators />}

@@ -4,7 +4,7 @@ import addIcon from 'icons/plus-lg.svg';
 import deleteIcon from 'icons/trash3.svg';
 import { useState } from 'react';
 import { createPortal } from 'react-dom';
-import { call, hasRole } from '../../../api';
+import { call, identity, mayChange, mayDevelopAny, mayManage } from '../../../api';
 import { Button, ButtonProps, openDialog } from '../../../design';
 import { resourcePath } from './requests';
 import { ResourceEditor, ResourceEditorProps } from './ResourceEditor';
@@ -12,7 +12,10 @@ import { labelOf, wordsOf } from './schema';
 
 const TEAM_KINDS = ['key', 'user', 'budget', 'limit'];
 
-export const mayWrite = (kind: string): boolean => hasRole('admin') || (hasRole('team') && TEAM_KINDS.includes(kind));
+export function mayWrite(kind: string): boolean {
+  if (kind === 'evaluator') return mayDevelopAny();
+  return TEAM_KINDS.includes(kind) ? mayManage(identity()?.team) : mayChange();
+}
 
 type OpenerProps = Omit<ResourceEditorProps, 'onClose'> & Pick<ButtonProps, 'small' | 'variant' | 'children'>;
 

@@ -9,7 +9,8 @@ import { NewSecret } from '../editor/ResourceEditor';
 interface Token { name: string; role: string; team?: string; created: string; expires: string | null }
 
 const ROLES: Record<string, string> = {
-  read: 'read-only', analyst: 'read-only, without content', team: 'team admin', operator: 'operator', admin: 'admin',
+  read: 'read-only', analyst: 'read-only, without content', developer: 'developer', team: 'team admin',
+  operator: 'operator', admin: 'admin',
 };
 
 function openCreation(): void {
@@ -19,9 +20,10 @@ function openCreation(): void {
       { name: 'name', label: 'Name', required: true, hint: 'The person or service, as shown in the audit log.' },
       {
         name: 'role', label: 'Role', options: Object.entries(ROLES).map(([value, label]) => ({ value, label })),
-        hint: 'An operator can change cluster membership, adjust budgets and revoke keys.',
+        hint: 'A developer works on a team’s prompts, datasets, evaluations and traces. A team admin also manages its '
+          + 'keys and budgets. An operator can change cluster membership, adjust budgets and revoke keys.',
       },
-      { name: 'team', label: 'Team', hint: 'Only for a team admin, who manages its keys, users and records.' },
+      { name: 'team', label: 'Team', hint: 'Only for a developer or a team admin.' },
       { name: 'expires', label: 'Expires after', initial: '90d', placeholder: 'Never' },
     ],
     button: 'Create',
@@ -59,7 +61,7 @@ function openLogout(): void {
 
 const COLUMNS: Column<Token>[] = [
   { id: 'name', title: 'Name', value: (t) => t.name },
-  { id: 'role', title: 'Role', value: (t) => (t.team ? `team admin of ${t.team}` : ROLES[t.role] ?? t.role) },
+  { id: 'role', title: 'Role', value: (t) => (t.team ? `${ROLES[t.role] ?? t.role} of ${t.team}` : ROLES[t.role] ?? t.role) },
   { id: 'created', title: 'Created', width: 160, value: (t) => t.created, cell: (t) => <Time at={t.created} /> },
   {
     id: 'expires', title: 'Expires', width: 160, value: (t) => t.expires ?? 'never',
