@@ -18,12 +18,13 @@ struct spec_quotas {
     uint64_t of[QUOTA_N_];
 };
 
+#define TEAM_PROTECT_LEVEL     8
 #define TEAM_RESPONSES_KEEP_MS 86400000 /* The default of responses_keep. */
 
 struct spec_team {
     struct spec_quotas quotas;
     struct slice org; /* "" none */
-    bool blocked, record_content;
+    bool blocked, record_content, protect_records;
     uint64_t record_keep_ms, record_content_keep_ms, record_bytes_max; /* 0: no bound. */
     uint64_t responses_keep_ms;   /* 0: translated responses are not stored. */
     struct spec_labels residency; /* The regions that may store its records; none: all. */
@@ -52,6 +53,11 @@ static const struct field team_rows[] = {
      .level = 6,
      .doc = "Logs the content of prompts and responses. Otherwise only metadata, such as tokens "
             "and cost, is recorded."},
+    {"protect_records", FIELD_BOOL, FIELD_AT(spec_team, protect_records), .otherwise = "false",
+     .level = TEAM_PROTECT_LEVEL,
+     .doc = "Applies `record_content` to the team's spans too, and removes from spans and recorded "
+            "responses what the team's guardrails redact or block. Otherwise spans are stored as "
+            "they are sent."},
     {"record_content_keep", FIELD_DURATION, FIELD_FILLED,
      FIELD_AT(spec_team, record_content_keep_ms), .level = 6,
      .doc = "The retention of content: prompts and responses are removed from the team's records "

@@ -23,7 +23,7 @@ uint64_t view_epoch(const struct view *v);
 
 struct view_team {
     struct slice name, org;
-    bool blocked, record_content;
+    bool blocked, record_content, protect_records;
     struct spec_labels require;
     struct spec_patterns tools;
     /* The quotas that each node enforces by itself. */

@@ -126,6 +126,7 @@ struct view_team_entry *view_team_pack(struct slice name, const struct spec_team
                              .org = spec->org,
                              .blocked = spec->blocked,
                              .record_content = spec->record_content,
+                             .protect_records = spec->protect_records,
                              .require = spec->require,
                              .tools = spec->tools,
                              .responses_keep_ms = spec->responses_keep_ms,
@@ -150,6 +151,7 @@ bool view_team_same(const struct view_team_entry *a, const struct view_team_entr
     bool same = a != NULL && b != NULL && slice_eq(a->pub.org, b->pub.org) &&
                 a->pub.blocked == b->pub.blocked &&
                 a->pub.record_content == b->pub.record_content &&
+                a->pub.protect_records == b->pub.protect_records &&
                 a->pub.responses_keep_ms == b->pub.responses_keep_ms &&
                 a->pub.ingest_size_per_second == b->pub.ingest_size_per_second &&
                 a->pub.spans_per_second == b->pub.spans_per_second &&
