@@ -57,9 +57,9 @@ void queries_write_row(const struct call *c, struct jsonw *w, const struct row *
 /* Matches, groups and orders would reveal what they read. Measures are only numbers. */
 static bool queries_read_content(const struct statement *s)
 {
-    const uint64_t hidden = OPERAND_CONTENT | QUERY_BIT(why) | QUERY_BIT(details) |
+    const row_tags hidden = OPERAND_CONTENT | QUERY_BIT(why) | QUERY_BIT(details) |
                             (s->source != FROM_REQUESTS ? QUERY_BIT(meta) : 0);
-    uint64_t tags = 0;
+    row_tags tags = 0;
 
     for (size_t i = 0; i < s->n_terms; i++) {
         tags |= predicate_tags(s->terms[i]);

@@ -102,7 +102,7 @@ int rowbinary_sums(struct slice body, bool truncated, const struct query *q, str
     struct sums s;
     struct row key;
 
-    sums_init(&s, q->by | QUERY_BIT(node), q->bucket_us);
+    sums_init(&s, q->by | (uint64_t)QUERY_BIT(node), q->bucket_us);
     s.partial = truncated;
     while (rowbinary_next(&body, &key, v, SUMS_N_)) {
         sums_add(&s, &key, v);

@@ -272,7 +272,7 @@ static void sql_where(const struct query *q, struct buf *out)
     }
 }
 
-void sql_select(uint64_t tags, uint64_t bucket_us, struct buf *out)
+void sql_select(row_tags tags, uint64_t bucket_us, struct buf *out)
 {
     for (size_t i = 0; i < ARRAY_LEN(sql_columns); i++) {
         const struct sql_column *c = &sql_columns[i];
@@ -290,9 +290,9 @@ void sql_select(uint64_t tags, uint64_t bucket_us, struct buf *out)
 
 void sql_list(const struct query *q, struct buf *out)
 {
-    const uint64_t content = QUERY_BIT(input) | QUERY_BIT(output) | QUERY_BIT(events);
+    const row_tags content = QUERY_BIT(input) | QUERY_BIT(output) | QUERY_BIT(events);
 
-    sql_select(q->content ? UINT64_MAX : ~content, 0, out);
+    sql_select(q->content ? ROW_TAGS_ALL : ~content, 0, out);
     buf_add_str(out, " FROM " SQL_TABLE);
     sql_where(q, out);
     buf_printf(out,

@@ -35,6 +35,6 @@ void sql_field(unsigned tag, struct buf *out);
 /* Writes " AND " and the condition that some text of the row contains @text. */
 void sql_search(struct slice text, bool in_lower_case, struct buf *out);
 /* Selects every column, with those not in @tags empty, so that all results have one layout. */
-void sql_select(uint64_t tags, uint64_t bucket_us, struct buf *out);
+void sql_select(row_tags tags, uint64_t bucket_us, struct buf *out);
 
 #endif /* NODE_TELEMETRY_CLICKHOUSE_SQL_H_ */

@@ -399,7 +399,7 @@ static void sql_in_order(size_t offset, struct buf *out)
         offset);
 }
 
-void sql_query_traces(const struct sql_scope *s, const struct buf *traces, uint64_t tags,
+void sql_query_traces(const struct sql_scope *s, const struct buf *traces, row_tags tags,
                       size_t offset, struct buf *out)
 {
     const struct slice *v = (const struct slice *)(const void *)traces->p;
@@ -416,7 +416,7 @@ void sql_query_traces(const struct sql_scope *s, const struct buf *traces, uint6
 }
 
 void sql_query_partners(const struct sql_scope *s, struct slice rows, uint64_t since_us,
-                        uint64_t until_us, uint64_t tags, size_t offset, struct buf *out)
+                        uint64_t until_us, row_tags tags, size_t offset, struct buf *out)
 {
     struct strmap listed;
     struct slice bytes;

@@ -28,10 +28,10 @@ void sql_query_seeds(const struct sql_scope *s, const struct sql_seeds *q, struc
 /* These select the fields in @tags, in the layout of sql_list(), and skip the first @offset rows.
  * @traces is an array of struct slice. @rows are from row_add(), and their partners arrived from
  * @since_us to @until_us. */
-void sql_query_traces(const struct sql_scope *s, const struct buf *traces, uint64_t tags,
+void sql_query_traces(const struct sql_scope *s, const struct buf *traces, row_tags tags,
                       size_t offset, struct buf *out);
 void sql_query_partners(const struct sql_scope *s, struct slice rows, uint64_t since_us,
-                        uint64_t until_us, uint64_t tags, size_t offset, struct buf *out);
+                        uint64_t until_us, row_tags tags, size_t offset, struct buf *out);
 
 /* --- parts of statements --- */
 

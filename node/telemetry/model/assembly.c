@@ -25,9 +25,9 @@ struct part { /* The traces that are decoded together. */
     struct buf found; /* Pointers to scores. */
 };
 
-uint64_t assembly_tags(const struct statement *s)
+row_tags assembly_tags(const struct statement *s)
 {
-    uint64_t tags = s->needs.tags | TANGLE_LINK_TAGS | QUERY_BIT(id) | QUERY_BIT(trace) |
+    row_tags tags = s->needs.tags | TANGLE_LINK_TAGS | QUERY_BIT(id) | QUERY_BIT(trace) |
                     QUERY_BIT(parent) | QUERY_BIT(seen_us) | QUERY_BIT(model) |
                     QUERY_BIT(model_asked) | QUERY_BIT(source) | QUERY_BIT(status) |
                     QUERY_BIT(code) | QUERY_BIT(flags) | QUERY_BIT(cached_tokens) |

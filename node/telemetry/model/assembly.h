@@ -21,7 +21,7 @@ struct assembly {
 };
 
 /* Returns the QUERY_BIT()s of the fields that assembling and evaluating @s needs. */
-uint64_t assembly_tags(const struct statement *s);
+row_tags assembly_tags(const struct statement *s);
 /* @rows has all rows of a->traces, in any order and any number of times. */
 void assembly_run(const struct assembly *a, struct slice rows);
 /* Passes on the scores that no trace has claimed. */

@@ -84,9 +84,9 @@ int operand_find(struct slice name, enum query_source source, struct operand *re
     return Q_EINVAL;
 }
 
-uint64_t operand_tags(const struct operand *o)
+row_tags operand_tags(const struct operand *o)
 {
-    const uint64_t own = 1ull << o->field->tag;
+    const row_tags own = ROW_TAG_BIT(o->field->tag);
 
     switch ((int)o->field->how) {
     case HOW_TRACE:
@@ -99,7 +99,7 @@ uint64_t operand_tags(const struct operand *o)
     case HOW_APP_ROOT:
         return own | QUERY_BIT(parent);
     case HOW_SEARCH:
-        return UINT64_MAX;
+        return ROW_TAGS_ALL;
     case HOW_TOKENS:
         return own | QUERY_BIT(output_tokens);
     case HOW_COST:

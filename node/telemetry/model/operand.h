@@ -111,7 +111,7 @@ const char *operand_type_name(enum operand_type type);
 int operand_find(struct slice name, enum query_source source, struct operand *ret,
                  struct errmsg *err);
 /* Returns the QUERY_BIT()s of the row's fields from which the value follows. */
-uint64_t operand_tags(const struct operand *o);
+row_tags operand_tags(const struct operand *o);
 /* Returns whether a record's own row is enough to find the value. */
 bool operand_is_local(const struct operand *o);
 /* Returns whether a span may repeat its descendants' values. */

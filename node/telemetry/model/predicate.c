@@ -125,9 +125,9 @@ bool predicate_matches(const struct predicate *p, const struct entity *e)
     }
 }
 
-uint64_t predicate_tags(const struct predicate *p)
+row_tags predicate_tags(const struct predicate *p)
 {
-    uint64_t tags = p->op > PREDICATE_ANY ? operand_tags(&p->operand) : 0;
+    row_tags tags = p->op > PREDICATE_ANY ? operand_tags(&p->operand) : 0;
 
     for (const struct predicate *c = p->first; c != NULL; c = c->next) {
         tags |= predicate_tags(c);

@@ -45,7 +45,7 @@ struct predicate_reader {
     size_t n_terms;
     const struct predicate *anys[PREDICATE_ANY_MAX];
     size_t n_anys;
-    uint64_t tags; /* From operand_tags(). */
+    row_tags tags; /* From operand_tags(). */
     bool needs_scores, needs_trace;
 };
 
@@ -68,7 +68,7 @@ void predicate_write_ops(enum operand_type type, struct jsonw *w);
 
 bool predicate_matches(const struct predicate *p, const struct entity *e);
 /* Returns the QUERY_BIT()s that @p reads. */
-uint64_t predicate_tags(const struct predicate *p);
+row_tags predicate_tags(const struct predicate *p);
 bool predicate_is_local(const struct predicate *p); /* As operand_is_local(). */
 int predicate_order(const void *a, const void *b);  /* Of predicate.values. */
 

@@ -20,7 +20,7 @@ static void batch_fetch(struct query_run *r, struct scan_request request, const 
     buf_clear(&r->keys);
     keyset_write(keys, &r->keys);
     request.keys = buf_slice(&r->keys);
-    request.tags = r->tags;
+    request.tags = (uint64_t)r->tags;
     round_select_all(r);
     round_begin(r, &request, batch_on_rows, then);
 }

@@ -64,7 +64,7 @@ static void loader_begin(struct query_run *r, uint64_t since_us, struct buf *row
 }
 
 /* Passes on the terms that compare one of @tags with one text. */
-static void loader_add_terms(struct query_run *r, uint64_t tags)
+static void loader_add_terms(struct query_run *r, row_tags tags)
 {
     const struct statement *s = &r->statement;
 
@@ -78,7 +78,7 @@ static void loader_add_terms(struct query_run *r, uint64_t tags)
         for (const struct query_name *n = query_names; n < query_names + QUERY_NAMES; n++) {
             if (n->tag == p->operand.field->tag && (tags >> n->tag & 1) != 0 &&
                 r->loader.query.n < QUERY_BYTES_MAX / 2) {
-                tags &= ~(1ull << n->tag);
+                tags &= ~(ROW_TAG_BIT(n->tag));
                 buf_printf(&r->loader.query, "&%s=", n->name);
                 percent_encode_all(&r->loader.query, p->values->text, PERCENT_LOWER);
             }

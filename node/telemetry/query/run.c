@@ -136,7 +136,7 @@ static void run_complete(struct query_run *r)
 {
     collector_complete(&r->collector);
     r->assembly = (struct assembly){.collector = &r->collector, .as_span = r->as_span};
-    r->tags = r->statement.with_content ? UINT64_MAX : ~OPERAND_CONTENT;
+    r->tags = r->statement.with_content ? ROW_TAGS_ALL : ~OPERAND_CONTENT;
     r->n_seeds = r->statement.with_content ? RUN_CONTENT_BATCH : RUN_SEEDS_MIN;
     if (r->has_segments) {
         run_complete_next(r);

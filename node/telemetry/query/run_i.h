@@ -128,7 +128,8 @@ struct query_run {
     struct score_index scores;
     /* The current pass over the rows. */
     struct assembly assembly;
-    uint64_t flags, tags;
+    uint64_t flags;
+    row_tags tags;
     size_t n_seeds;
     uint64_t split_us; /* With SCAN_RECENT, the archive aggregates rows that arrived before this. */
     struct keyset visited, joined;

@@ -31,7 +31,7 @@ struct builder {
     struct buf out;
     struct row *rows;
     uint64_t *codes;
-    uint64_t used; /* The QUERY_BIT()s of the fields that some row has. */
+    row_tags used; /* The QUERY_BIT()s of the fields that some row has. */
     struct slice words[WORDS_MAX];
     uint16_t slots[WORD_SLOTS]; /* An index into `words` plus one. */
 };
@@ -136,7 +136,7 @@ static void builder_add_member(struct builder *b, const struct member *m)
 
     *c = (struct column){.member = m->offset, .is_text = m->is_text};
     if ((b->used >> m->tag & 1) != 0 && m->is_text && !builder_add_text(b, m, c)) {
-        b->columns.tags &= ~(1ull << m->tag);
+        b->columns.tags &= ~(ROW_TAG_BIT(m->tag));
     } else if ((b->used >> m->tag & 1) != 0 && !m->is_text) {
         for (size_t i = 0; i < b->columns.n; i++) {
             b->codes[i] = *(const uint64_t *)(void *)((char *)&b->rows[i] + m->offset);
@@ -198,7 +198,7 @@ static void builder_read(struct builder *b, struct slice rows)
         r->at_us = tangle_start_us(r);
 #define USED_TEXT(member)    r->member.n
 #define USED_NUM(member)     r->member
-#define X(tag, type, member) b->used |= (uint64_t)(USED_##type(member) != 0) << (tag);
+#define X(tag, type, member) b->used |= (row_tags)(USED_##type(member) != 0) << (tag);
 #include "node/telemetry/store/row.def"
 #undef X
         b->columns.n++;
@@ -211,7 +211,7 @@ struct columns *columns_make(struct slice rows, const struct head *head)
     uint64_t position = head->from;
     struct columns *t;
 
-    b->columns.tags = UINT64_MAX;
+    b->columns.tags = ROW_TAGS_ALL;
     buf_init(&b->out, COLUMNS_BYTES_MAX);
     buf_add(&b->out, &b->columns, sizeof b->columns);
     builder_read(b, rows);

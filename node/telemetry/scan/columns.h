@@ -6,7 +6,7 @@
 
 #include "node/telemetry/store/head.h"
 
-#define COLUMNS_TAGS     64
+#define COLUMNS_TAGS     128
 #define COLUMNS_POSITION 0 /* The column with each row's position in its segment. */
 
 struct column {
@@ -18,7 +18,7 @@ struct column {
 };
 struct columns { /* One allocation, which its data follows. */
     size_t n, bytes;
-    uint64_t tags; /* The QUERY_BIT()s of the fields that are here. Ids and long texts are not. */
+    row_tags tags; /* The QUERY_BIT()s of the fields that are here. Ids and long texts are not. */
     uint32_t traces_at, identities_at, minutes_at, families_at;
     size_t n_minutes, n_families;   /* The distinct tangle_minutes() and tangle_family() keys. */
     uint32_t bloom_at, bloom_bytes; /* A copy of the Bloom filter, which saves reading the head. */

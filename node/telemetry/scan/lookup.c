@@ -110,7 +110,7 @@ static bool lookup_has_minute(const struct scan *c)
 
 static void lookup_add(struct scan *c, struct row *r)
 {
-    const uint64_t tags = c->request.tags;
+    const row_tags tags = c->request.tags | ROW_TAGS_ALL << 64;
 
 #define DROP_TEXT(member) r->member.n = 0
 #define DROP_NUM(member)  r->member = 0

@@ -159,7 +159,7 @@ struct group_memo {
 };
 
 /* A row whose keys were seen before in the block goes straight to its group. */
-static void match_add_by_codes(struct scan *c, uint64_t key_tags, uint64_t measure_tags)
+static void match_add_by_codes(struct scan *c, row_tags key_tags, row_tags measure_tags)
 {
     struct selection *s = &c->selection;
     const struct column *varying[COLUMNS_TAGS];
@@ -190,7 +190,7 @@ void match_aggregate(struct scan *c)
 {
     const struct statement *q = &c->statement;
     struct selection *s = &c->selection;
-    uint64_t key_tags = 0, tags = calendar_has_buckets(&q->calendar) ? QUERY_BIT(at_us) : 0;
+    row_tags key_tags = 0, tags = calendar_has_buckets(&q->calendar) ? QUERY_BIT(at_us) : 0;
 
     match_period(c);
     match_scope(c);
@@ -297,7 +297,7 @@ static void match_add_by_order(struct scan *c)
     const struct statement *q = &c->statement;
     const struct seed cursor = scan_call_seed(true, q->after, 0);
     struct selection *s = &c->selection;
-    uint64_t tags = QUERY_BIT(at_us);
+    row_tags tags = QUERY_BIT(at_us);
 
     s->n = c->bar.rank[0] > 0 ? s->n : 0;
     if (operand_is_column(&q->sort[0].operand)) {

@@ -42,7 +42,7 @@ struct scan_range {
 
 struct scan_request {
     uint64_t op, flags, now_us, limit;
-    uint64_t tags;               /* The fields of the rows to return. */
+    uint64_t tags;               /* The fields below tag 64 to return. */
     uint64_t since_us, until_us; /* For partners, the range of their arrival times. */
     struct slice team, statement, tangle, keys, after;
     struct slice ranges; /* The rows to read: three numbers for each struct scan_range. */

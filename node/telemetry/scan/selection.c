@@ -73,15 +73,17 @@ void selection_keep_range(struct selection *s, unsigned tag, uint64_t min, uint6
     s->n = kept;
 }
 
-void selection_view(struct selection *s, uint64_t tags)
+void selection_view(struct selection *s, row_tags tags)
 {
     const struct columns *t = s->columns;
 
     s->decodes = (tags & ~t->tags) != 0;
     s->resolves = (tags & OPERAND_CONTENT) != 0;
     s->n_varying = s->code_bytes = 0;
-    for (tags &= s->decodes ? 0 : ~1ull; tags != 0; tags &= tags - 1) {
-        const struct column *c = &t->v[__builtin_ctzll(tags)];
+    for (tags &= s->decodes ? 0 : ~(row_tags)1; tags != 0; tags &= tags - 1) {
+        const struct column *c =
+            &t->v[(uint64_t)tags != 0 ? __builtin_ctzll((uint64_t)tags)
+                                      : 64 + __builtin_ctzll((uint64_t)(tags >> 64))];
 
         if (c->width > 0) {
             s->varying[s->n_varying++] = c;
@@ -127,7 +129,7 @@ void selection_load(struct selection *s, size_t i)
 }
 
 /* Most fields have few values in a block, so the outcome for each is remembered. */
-void selection_keep(struct selection *s, uint64_t tags, selection_test test, const void *arg)
+void selection_keep(struct selection *s, row_tags tags, selection_test test, const void *arg)
 {
     uint64_t codes[SELECTION_MEMO];
     uint8_t outcomes[SELECTION_MEMO] = {0}; /* 0 is unknown, 1 fails and 2 passes. */

@@ -41,10 +41,10 @@ void selection_all(struct selection *s, const struct columns *columns);
 /* Keeps the rows whose number in the column @tag is from @min to @max, both included. */
 void selection_keep_range(struct selection *s, unsigned tag, uint64_t min, uint64_t max);
 /* Keeps the rows that pass @test, which reads only the fields in @tags. */
-void selection_keep(struct selection *s, uint64_t tags, selection_test test, const void *arg);
+void selection_keep(struct selection *s, row_tags tags, selection_test test, const void *arg);
 
 /* Prepares to load the fields in @tags. */
-void selection_view(struct selection *s, uint64_t tags);
+void selection_view(struct selection *s, row_tags tags);
 void selection_load(struct selection *s, size_t i);
 /* Loads the whole row as it is stored. This ends the view. */
 struct row *selection_stored(struct selection *s, size_t i, bool content);

@@ -12,7 +12,7 @@
 #define QUERY_COUNTS_MAX  256
 #define QUERY_BYTES_MAX   4096
 #define QUERY_HOUR_US     3600000000ull
-#define QUERY_BIT(member) (1ull << QUERY_TAG_##member)
+#define QUERY_BIT(member) ROW_TAG_BIT(QUERY_TAG_##member)
 
 enum query_tag {
 #define X(tag, type, member) QUERY_TAG_##member = (tag),

@@ -250,7 +250,7 @@ bool row_is_long(const struct row *r)
     return is;
 }
 
-void row_add_key(struct buf *out, const struct row *r, uint64_t tags, uint64_t seen_us)
+void row_add_key(struct buf *out, const struct row *r, row_tags tags, uint64_t seen_us)
 {
     size_t room = (size_t)ROW_FIELDS * (VARINT_BYTES_MAX + 1);
     char *p;

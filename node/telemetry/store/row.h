@@ -54,12 +54,16 @@ enum row_kind {
         ROW_KIND_N_
 };
 /* Dataset rows never expire. */
-#define ROW_IS_PERMANENT(kind) ((kind) >= ROW_ITEM && (kind) != ROW_MEDIA)
+#define ROW_IS_PERMANENT(kind) ((kind) >= ROW_ITEM && (kind) < ROW_MEDIA)
 /* These kinds exist from feature level 7 on. Those that belong to no dataset are stored like the
  * rows of a dataset named ROW_ANNOTATIONS, a name that no resource can have. A document is any
  * other object of an SDK's API, with its type in `model_asked`. */
-#define ROW_IS_ANNOTATION(kind) ((kind) >= ROW_SCORE_CONFIG && (kind) != ROW_MEDIA)
+#define ROW_IS_ANNOTATION(kind) ((kind) >= ROW_SCORE_CONFIG && (kind) < ROW_MEDIA)
 #define ROW_ANNOTATIONS         "#annotations"
+/* From feature level 8 on, this is added to the kind of a row that was derived from the others of
+ * its trace. Only queries read such rows. */
+#define ROW_JOINED          64u
+#define ROW_IS_JOINED(kind) ((kind) >= ROW_JOINED)
 const char *row_kind_text(uint64_t kind);
 bool row_kind_parse(struct slice name, enum row_kind *ret);
 
@@ -84,6 +88,10 @@ bool row_kind_parse(struct slice name, enum row_kind *ret);
  * messages; if they are long, they are stored, returned and removed with the content. */
 #define ROW_META_CONTENT_SHIFT 32
 
+__extension__ typedef unsigned __int128 row_tags; /* A bit for each tag of row.def. */
+#define ROW_TAG_BIT(tag) ((row_tags)1 << (tag))
+#define ROW_TAGS_ALL     (~(row_tags)0)
+
 struct row { /* Unknown fields are "" or 0. */
 #define ROW_TYPE_TEXT        struct slice
 #define ROW_TYPE_NUM         uint64_t
@@ -92,8 +100,8 @@ struct row { /* Unknown fields are "" or 0. */
 #undef X
 };
 
-/* All 63 tags that queries can use are taken. So the explanation of a prompt cache miss lies in
- * fields that otherwise only annotations have, where older nodes and the archive keep it too. */
+/* The explanation of a prompt cache miss lies in fields that otherwise only annotations have, where
+ * older nodes keep it too. */
 #define ROW_MISS_CAUSE   config
 #define ROW_MISS_DETAIL  identifier
 #define ROW_MISS_EARLIER queue /* The request whose cache was missed. */
@@ -101,6 +109,12 @@ struct row { /* Unknown fields are "" or 0. */
 static inline bool row_has_miss(const struct row *r)
 {
     return r->kind < ROW_TRACE && r->ROW_MISS_CAUSE.n > 0;
+}
+
+/* A short hash takes a quarter of the space of the id, which does not compress. */
+static inline uint64_t row_response_key(struct slice id)
+{
+    return id.n > 0 ? slice_hash(id, 0) >> 22 | 1 : 0;
 }
 
 /* What a call cost: as charged or reported, or else by the price catalogue. */
@@ -133,7 +147,7 @@ void row_add(struct buf *out, const struct row *r);
 void row_extend(struct buf *out, size_t at, const struct row *more);
 /* Appends a grouping key, without a length: the fields whose tags are set in @tags, and
  * @seen_us. */
-void row_add_key(struct buf *out, const struct row *r, uint64_t tags, uint64_t seen_us);
+void row_add_key(struct buf *out, const struct row *r, row_tags tags, uint64_t seen_us);
 /* Consumes the next row of @rows. Returns 1 for a row, 0 at the end, or Q_EPROTO. */
 int row_next(struct slice *rows, struct slice *ret_row);
 /* Consumes @n little-endian 64-bit numbers. Returns false if there are fewer. */
