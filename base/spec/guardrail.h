@@ -46,6 +46,7 @@ enum spec_check_type {
 };
 enum spec_guard_action { SPEC_GUARD_BLOCK, SPEC_GUARD_REDACT, SPEC_GUARD_LOG };
 enum { SPEC_ON_INPUT = 1, SPEC_ON_OUTPUT = 2 };
+enum { SPEC_APPLIES_MODELS = 1, SPEC_APPLIES_TOOLS = 2 };
 enum { SPEC_ROLE_SYSTEM = 1, SPEC_ROLE_USER = 2, SPEC_ROLE_ASSISTANT = 4, SPEC_ROLE_TOOL = 8 };
 enum spec_guard_turns { SPEC_TURNS_ALL, SPEC_TURNS_LAST };
 enum spec_guard_files { SPEC_FILES_ALLOW, SPEC_FILES_BLOCK };
@@ -102,6 +103,7 @@ static inline bool spec_check_is_outside(const struct spec_check *c)
 struct spec_guardrail {
     struct spec_match match; /* All empty: every request. */
     unsigned on;             /* SPEC_ON_... */
+    unsigned applies_to;     /* SPEC_APPLIES_... */
     struct spec_check *checks;
     size_t n_checks;
     struct slice answer; /* In place of a refusal of the input; "" none. */
@@ -210,6 +212,7 @@ static const struct field guard_region = {"", FIELD_TEXT, FIELD_FILLED, .max = 2
 static const struct field guard_text = {"", FIELD_TEXT, FIELD_FILLED, .max = 1000,
                                         .values = "a text of 1 to 1000 bytes"};
 static const struct field guard_side = {"", FIELD_WORD, .values = "input output"};
+static const struct field guard_traffic = {"", FIELD_WORD, .values = "models tools"};
 static const struct field guard_role = {"", FIELD_WORD, .values = "system user assistant tool"};
 
 static void guard_read_regions(struct field_reader *r, const struct field_at *at,
@@ -533,6 +536,9 @@ static void guardrail_check(struct field_reader *r, const struct field_at *at, y
     if (yyjson_obj_get(obj, "on") == NULL) {
         g->on = SPEC_ON_INPUT;
     }
+    if (g->applies_to == 0) {
+        g->applies_to = SPEC_APPLIES_MODELS | SPEC_APPLIES_TOOLS;
+    }
     if ((g->on & SPEC_ON_INPUT) == 0 && (g->roles != 0 || g->turns != SPEC_TURNS_ALL)) {
         field_fail(r, at, "roles and turns select texts of the request; add input to on");
     }
@@ -543,6 +549,12 @@ static void guardrail_check(struct field_reader *r, const struct field_at *at, y
         g->only_logs = g->only_logs && c->action == SPEC_GUARD_LOG;
         if (c->type == SPEC_CHECK_JSON_SCHEMA && g->on != SPEC_ON_OUTPUT) {
             field_fail(r, &one, "json_schema checks only responses; set on: [output]");
+        }
+        if (g->applies_to == SPEC_APPLIES_TOOLS &&
+            (c->type == SPEC_CHECK_JSON_SCHEMA || c->allow.n > 0)) {
+            field_fail(r, &one,
+                       "json_schema and allow check only conversations; add models to applies_to, "
+                       "or use the argument_rules of the MCP server");
         }
         if (c->action == SPEC_GUARD_REDACT && g->turns == SPEC_TURNS_LAST) {
             field_fail(r, &one, "redact needs turns: all, or the next turn would reveal the value");
@@ -571,6 +583,10 @@ static const struct field guardrail_rows[] = {
      .values = "a list of: input output",
      .doc = "What to check: input is the request, including tool results, and output is the "
             "response, including tool calls. The default is input."},
+    {"applies_to", FIELD_LIST, FIELD_AT(spec_guardrail, applies_to), .read = guard_read_bits,
+     .item = &guard_traffic, .level = 8, .values = "a list of: models tools",
+     .doc = "Whether it checks requests to models, calls to MCP servers (tools), or both, which is "
+            "the default."},
     {"roles", FIELD_LIST, FIELD_AT(spec_guardrail, roles), .read = guard_read_bits,
      .item = &guard_role, .level = GUARD_LEVEL, .values = "a list of: system user assistant tool",
      .doc = "Whose texts in the request are checked; tool stands for tool results. By default "

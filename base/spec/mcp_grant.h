@@ -5,14 +5,22 @@
 #include "base/limits.h"
 #include "base/spec/field.h"
 
-#define MCP_LEVEL        7
-#define MCP_PATTERNS_MAX 256
+#define MCP_LEVEL               7
+#define MCP_POLICY_LEVEL        8 /* Of exclusions, rules, toolsets and forwarded headers. */
+#define MCP_PATTERNS_MAX        256
+#define MCP_TOOL_NAME_BYTES_MAX 128
 
 struct spec_patterns {
     struct slice *of;
     size_t n;
     bool given; /* An empty list matches nothing, while an absent one may have a default. */
 };
+
+/* A pattern that starts with "!" removes what it matches from what the others grant. */
+static inline bool mcp_is_exclusion(struct slice pattern)
+{
+    return pattern.n > 0 && pattern.p[0] == '!';
+}
 
 #define MCP_GRANT_ROW(type, text)                                                            \
     {                                                                                        \
@@ -42,8 +50,18 @@ static void mcp_read_patterns(struct field_reader *r, const struct field_at *at,
     }
 }
 
+/* Earlier versions accept an exclusion, but grant the tool. */
+static int mcp_pattern_level(yyjson_val *pattern)
+{
+    return mcp_is_exclusion(json_slice(pattern)) ? MCP_POLICY_LEVEL : 0;
+}
+
 static const struct field mcp_grant_pattern = {
-    "", FIELD_TEXT, FIELD_FILLED, .max = 2 * NAME_BYTES_MAX,
+    "",
+    FIELD_TEXT,
+    FIELD_FILLED,
+    .max = 2 * NAME_BYTES_MAX,
+    .level_of = mcp_pattern_level,
     .values = "a server such as \"github\", or tools such as \"github__get_*\""};
 #endif
 

@@ -4,11 +4,10 @@
 
 #include <string.h>
 
-#include "base/spec/mcp_grant.h"
+#include "base/spec/mcp_rule.h"
 #include "base/spec/provider.h"
 
 #define MCP_SERVER_NAME_BYTES_MAX 32
-#define MCP_TOOL_NAME_BYTES_MAX   128
 #define MCP_PRICE_PUSD_MAX        1000000000000000000ll
 #define MCP_DIGEST_CHARS          64
 #define MCP_OAUTH_PARAMS_MAX      8
@@ -34,6 +33,8 @@ struct spec_mcp_user_oauth {
     size_t n_params;
 };
 
+enum spec_mcp_refusals { SPEC_REFUSALS_ERROR, SPEC_REFUSALS_RESULT };
+
 struct spec_mcp_server {
     struct slice url;
     struct spec_secret api_key;
@@ -53,6 +54,11 @@ struct spec_mcp_server {
     bool pinned;
     struct spec_kv *pins; /* The name and digest of each approved tool. */
     size_t n_pins;
+    enum spec_mcp_refusals refusals;
+    struct spec_mcp_rule *rules;
+    size_t n_rules;
+    bool forward_identity;
+    struct spec_patterns forward_headers;
 };
 
 #ifdef SPEC_TABLES
@@ -81,6 +87,25 @@ static void mcp_read_prices(struct field_reader *r, const struct field_at *at,
     {
         struct field_at here = {at, NULL, i};
         field_read(r, &here, f->item->table, item, &s->prices[s->n_prices++]);
+    }
+}
+
+static void mcp_read_rules(struct field_reader *r, const struct field_at *at, const struct field *f,
+                           yyjson_val *v, void *to)
+{
+    struct spec_mcp_server *s = to;
+    yyjson_val *item;
+    size_t i, n;
+
+    if (!yyjson_is_arr(v) || yyjson_arr_size(v) > MCP_PATTERNS_MAX) {
+        field_refuse(r, at, f, v);
+        return;
+    }
+    s->rules = arena_zalloc(r->arena, (yyjson_arr_size(v) + 1) * sizeof *s->rules);
+    yyjson_arr_foreach(v, i, n, item)
+    {
+        struct field_at here = {at, NULL, i};
+        field_read(r, &here, f->item->table, item, &s->rules[s->n_rules++]);
     }
 }
 
@@ -201,6 +226,72 @@ static void mcp_check_user_oauth(struct field_reader *r, const struct field_at *
     }
 }
 
+/* Returns why a client's header @name must not reach the server, or NULL. */
+static const char *mcp_forward_fault(const struct spec_mcp_server *s, struct slice name)
+{
+    static const char *const credentials[] = {"authorization",
+                                              "proxy-authorization",
+                                              "x-api-key",
+                                              "x-goog-api-key",
+                                              "api-key",
+                                              "x-portkey-api-key",
+                                              "x-litellm-api-key",
+                                              "helicone-auth",
+                                              "cf-aig-authorization",
+                                              "cookie"};
+    static const char *const own[] = {"accept",
+                                      "accept-encoding",
+                                      "connection",
+                                      "expect",
+                                      "host",
+                                      "keep-alive",
+                                      "te",
+                                      "last-event-id",
+                                      "proxy-connection",
+                                      "traceparent",
+                                      "trailer",
+                                      "transfer-encoding",
+                                      "upgrade"};
+    static const char *const prefixes[] = {"content-", "mcp-", "x-amz-", "x-quorate-"};
+    bool is_set = slice_ieq(name, s->api_key_header);
+
+    /* Some servers read "_" as "-", which would lead around the lists. */
+    if (!mcp_consists_of(name, "abcdefghijklmnopqrstuvwxyz0123456789-"
+                               "ABCDEFGHIJKLMNOPQRSTUVWXYZ")) {
+        return "expected the name of a header in letters, digits and \"-\", such as x-tenant";
+    }
+    for (size_t i = 0; i < sizeof credentials / sizeof credentials[0]; i++) {
+        if (slice_ieq(name, slice_str(credentials[i]))) {
+            return "this header can hold the client's credential for the gateway; use another";
+        }
+    }
+    for (size_t i = 0; i < sizeof own / sizeof own[0]; i++) {
+        is_set = is_set || slice_ieq(name, slice_str(own[i]));
+    }
+    for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
+        const struct slice prefix = slice_str(prefixes[i]);
+        is_set = is_set || (name.n >= prefix.n && slice_ieq(slice_of(name.p, prefix.n), prefix));
+    }
+    for (size_t i = 0; i < s->n_headers; i++) {
+        is_set = is_set || slice_ieq(name, s->headers[i].key);
+    }
+    return is_set ? "the gateway sets this header itself; remove it" : NULL;
+}
+
+static void mcp_check_forwarded(struct field_reader *r, const struct field_at *at,
+                                const struct spec_mcp_server *s)
+{
+    const struct field_at list = {at, "forward_headers", 0};
+
+    for (size_t i = 0; r->rv == 0 && i < s->forward_headers.n; i++) {
+        const struct field_at here = {&list, NULL, i};
+        const char *fault = mcp_forward_fault(s, s->forward_headers.of[i]);
+        if (fault != NULL) {
+            field_fail(r, &here, "%s", fault);
+        }
+    }
+}
+
 static void mcp_server_check(struct field_reader *r, const struct field_at *at, yyjson_val *obj,
                              void *to)
 {
@@ -211,6 +302,7 @@ static void mcp_server_check(struct field_reader *r, const struct field_at *at, 
 
     (void)obj;
     mcp_check_name(r, at);
+    mcp_check_forwarded(r, at, s);
     if (s->user_oauth.enabled) {
         mcp_check_user_oauth(r, at, s);
     } else if (has_oauth && !has_key) {
@@ -271,9 +363,15 @@ static const struct field mcp_price_rows[] = {
 static const struct field_table mcp_price_table = {.doc = "The price of some tools.",
                                                    FIELD_ROWS(mcp_price_rows)};
 static const struct field mcp_price = {.type = FIELD_OBJECT, .table = &mcp_price_table};
-static const struct field mcp_tool_pattern = {
-    "", FIELD_TEXT, FIELD_FILLED, .max = MCP_TOOL_NAME_BYTES_MAX,
-    .values = "a tool's name, or a pattern such as \"get_*\""};
+static const struct field mcp_tool_pattern = {"",
+                                              FIELD_TEXT,
+                                              FIELD_FILLED,
+                                              .max = MCP_TOOL_NAME_BYTES_MAX,
+                                              .level_of = mcp_pattern_level,
+                                              .values =
+                                                  "a tool's name, or a pattern such as \"get_*\""};
+static const struct field mcp_header_name = {"", FIELD_TEXT, FIELD_FILLED, .max = 64,
+                                             .values = "the name of a header"};
 
 static const struct field mcp_server_rows[] = {
     {"url", FIELD_URL, FIELD_REQUIRED, FIELD_AT(spec_mcp_server, url),
@@ -305,8 +403,24 @@ static const struct field mcp_server_rows[] = {
             "otherwise rejects."},
     {"tools", FIELD_LIST, .read = mcp_read_patterns, FIELD_AT(spec_mcp_server, tools),
      .item = &mcp_tool_pattern, .values = "a list of at most 256 patterns",
-     .doc = "The allowlist of the server's tools, as names or patterns. By default all are "
-            "allowed."},
+     .doc = "The allowlist of the server's tools, as names or patterns. One that starts with ! "
+            "excludes tools. By default all are allowed."},
+    {"argument_rules", FIELD_LIST, .read = mcp_read_rules, .item = &mcp_rule,
+     .level = MCP_POLICY_LEVEL, .values = "a list of at most 256 rules",
+     .doc = "Limits on the arguments of tools. A call must satisfy every rule that matches it."},
+    {"refusals", FIELD_WORD, FIELD_AT(spec_mcp_server, refusals), .level = MCP_POLICY_LEVEL,
+     .values = "error result", .otherwise = "error",
+     .doc = "How a refused or failed tool call is reported. With result, the model reads the "
+            "reason in a result with isError. With error, the client gets a JSON-RPC error, with "
+            "status 429 for limits and budgets, which ends many agents."},
+    {"forward_identity", FIELD_BOOL, FIELD_AT(spec_mcp_server, forward_identity),
+     .level = MCP_POLICY_LEVEL, .otherwise = "false",
+     .doc = "Sends the caller's verified user, team and key to the server, in x-quorate-* "
+            "headers."},
+    {"forward_headers", FIELD_LIST, .read = mcp_read_patterns,
+     FIELD_AT(spec_mcp_server, forward_headers), .item = &mcp_header_name,
+     .level = MCP_POLICY_LEVEL, .values = "a list of at most 256 header names",
+     .doc = "The client's headers that are passed to the server. Their values are not verified."},
     {"prices", FIELD_LIST, .read = mcp_read_prices, .item = &mcp_price,
      .values = "a list of at most 256 prices",
      .doc = "Prices per call. The first that matches applies, and other tools are free."},

@@ -37,7 +37,8 @@
     X(PRICEFEED, pricefeed)   \
     X(MCP_SERVER, mcp_server) \
     X(ALERT, alert)           \
-    X(SETTING, setting)
+    X(SETTING, setting)       \
+    X(TOOLSET, toolset)
 
 enum kind {
 #define X(id, name) KIND_##id,
@@ -65,6 +66,7 @@ int spec_check_name(enum kind kind, struct slice name, struct errmsg *err);
 #include "base/spec/key.h"
 #include "base/spec/limit.h"
 #include "base/spec/mcp_server.h"
+#include "base/spec/mcp_toolset.h"
 #include "base/spec/model.h"
 #include "base/spec/object.h"
 #include "base/spec/org.h"

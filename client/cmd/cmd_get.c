@@ -31,6 +31,7 @@ static const struct get_kind {
       {"spec.directory", "DIRECTORY", false},
       {"spec.url", "URL", false}}},
     {"mcp_server", {{"spec.url", "URL", false}, {"spec.pinned", "PINNED", false}}},
+    {"toolset", {{"spec.tools", "TOOLS", false}}},
     {"alert",
      {{"spec.measure", "MEASURE", false},
       {"spec.above", "ABOVE", true},

@@ -9,6 +9,7 @@
 #include "node/filters/compat.h"
 #include "node/filters/filters.h"
 #include "node/filters/guardrails_i.h"
+#include "node/gov/view/view_guards.h"
 #include "node/http/server/subrequest.h"
 
 #define GUARD_POLL_MS 5
@@ -189,13 +190,14 @@ struct guardrails_state *guardrails_attach(struct req *r)
     return g;
 }
 
-bool guardrails_find(struct req *r, struct guard_rules *ret[GUARD_RULES_MAX], size_t *ret_n)
+bool guardrails_find(struct req *r, unsigned traffic, struct guard_rules *ret[GUARD_RULES_MAX],
+                     size_t *ret_n)
 {
     if (!guard_read_names(r)) {
         return false;
     }
-    if (!view_guards_find(r->view, r->caller.key, &r->caller.attribution, ret, GUARD_RULES_MAX,
-                          ret_n)) {
+    if (!(traffic == SPEC_APPLIES_TOOLS ? view_guards_of_tool : view_guards_find)(
+            r->view, r->caller.key, &r->caller.attribution, ret, GUARD_RULES_MAX, ret_n)) {
         (void)req_fail(r, 400, "invalid_request",
                        "More than %d guardrails match this request. Ask your operator to "
                        "merge some.",
@@ -215,7 +217,7 @@ static bool guard_begin(struct req *r, struct guardrails_state **ret)
     if (exchange_is_subrequest(r->exchange)) { /* Checking a judge's own call would recurse. */
         return true;
     }
-    if (!guardrails_find(r, found, &n)) {
+    if (!guardrails_find(r, SPEC_APPLIES_MODELS, found, &n)) {
         return false;
     }
     if (n > 0) {

@@ -19,6 +19,7 @@ struct guardrails_data {
     struct guard_context input; /* It lasts, because it holds the values to restore. */
     struct timer timer;
     uint64_t until_ms;
+    const char *answer;
 
     /* The check that is running, if @c is not NULL. */
     struct guardrails_values q;
@@ -60,6 +61,9 @@ static enum step_result data_refuse(struct guardrails_data *g)
         return req_fail(g->req, 403, "guardrail_blocked",
                         "Guardrails cannot inspect the %s: it is nested too deeply or too large.",
                         data_subject(g));
+    }
+    if (g->q.side == SPEC_ON_INPUT && guard_rules_spec(g->c->blocked_by)->answer.n > 0) {
+        g->answer = arena_strdup(g->req->arena, guard_rules_spec(g->c->blocked_by)->answer);
     }
     return req_fail(g->req, 403, "guardrail_blocked", "The guardrail %.*s blocked the %s: %s.",
                     SLICE_FMT(guard_rules_name(g->c->blocked_by)), data_subject(g), g->c->what);
@@ -368,7 +372,7 @@ bool guardrails_data_begin(struct req *r, struct guardrails_data **ret)
     size_t n = 0;
 
     *ret = NULL;
-    if (!guardrails_find(r, found, &n)) {
+    if (!guardrails_find(r, SPEC_APPLIES_TOOLS, found, &n)) {
         return false;
     }
     if (n == 0) {
@@ -402,6 +406,11 @@ enum step_result guardrails_data_check(struct guardrails_data *g, const struct g
         g->output.n_found = 0;
     }
     return data_continue(g);
+}
+
+const char *guardrails_data_answer(const struct guardrails_data *g)
+{
+    return g != NULL ? g->answer : NULL;
 }
 
 void guardrails_data_cancel(struct guardrails_data *g)

@@ -30,6 +30,8 @@ bool guardrails_data_begin(struct req *r, struct guardrails_data **ret);
  * values that were redacted from input with `restore` are put back. */
 enum step_result guardrails_data_check(struct guardrails_data *g,
                                        const struct guardrails_values *q);
+/* Returns the `answer` of the guardrail that has blocked the input, or NULL. @g may be NULL. */
+const char *guardrails_data_answer(const struct guardrails_data *g);
 /* Ends a check that is waiting, without calling done(). NULL is fine. */
 void guardrails_data_cancel(struct guardrails_data *g);
 

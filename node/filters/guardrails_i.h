@@ -65,8 +65,10 @@ struct guardrails_state {
 
 /* --- guardrails.c --- */
 
-/* Finds the guardrails that match the request or that it names. Returns false after req_fail(). */
-bool guardrails_find(struct req *r, struct guard_rules *ret[GUARD_RULES_MAX], size_t *ret_n);
+/* Finds the guardrails that match the request or that it names. @traffic is one of SPEC_APPLIES_*.
+ * Returns false after req_fail(). */
+bool guardrails_find(struct req *r, unsigned traffic, struct guard_rules *ret[GUARD_RULES_MAX],
+                     size_t *ret_n);
 void guardrails_context_init(struct req *r, struct guard_context *c);
 /* Refuses a request because the patterns of @rules are not compiled. */
 enum step_result guardrails_refuse_unready(struct req *r, const struct guard_rules *rules);

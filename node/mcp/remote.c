@@ -477,6 +477,9 @@ static void remote_add_headers(struct mcp_remote *m, const struct headers *extra
     if (b->version.n > 0) {
         headers_add_static(h, SLICE("mcp-protocol-version"), b->version);
     }
+    if (m->link.caller != NULL) {
+        headers_copy(h, m->link.caller);
+    }
     if (extra != NULL) {
         headers_copy(h, extra);
     }

@@ -32,7 +32,9 @@ struct mcp_link {
     struct upstream *upstream;
     const struct view_mcp_server *server;
     struct mcp_binding binding;
-    struct mcp_user *user; /* NULL if the server needs none, or the caller is none. */
+    struct mcp_user *user;        /* NULL if the server needs none, or the caller is none. */
+    const struct headers *caller; /* The caller's identity and forwarded headers, or NULL. */
+    struct slice audience; /* Their digest, or empty. The server's responses may depend on them. */
 };
 
 enum mcp_failure_kind {

@@ -93,15 +93,22 @@ enum mcp_access mcp_patterns_access(const struct spec_patterns *patterns, struct
     enum mcp_access access = MCP_ACCESS_NONE;
 
     for (size_t i = 0; i < patterns->n; i++) {
-        struct slice servers = patterns->of[i], tools = SLICE("*");
-        (void)mcp_split(patterns->of[i], &servers, &tools);
+        const size_t excludes = mcp_is_exclusion(patterns->of[i]);
+        struct slice servers = slice_of(patterns->of[i].p + excludes, patterns->of[i].n - excludes);
+        struct slice tools = SLICE("*");
+        bool is_whole;
+        (void)mcp_split(servers, &servers, &tools);
         if (!slice_glob(servers, server)) {
             continue;
         }
-        if (slice_eq(tools, SLICE("*"))) {
-            return MCP_ACCESS_ALL;
-        }
-        if (tool.n == 0 || slice_glob(tools, tool)) {
+        is_whole = slice_eq(tools, SLICE("*"));
+        if (excludes) {
+            if (is_whole || (tool.n > 0 && slice_glob(tools, tool))) {
+                return MCP_ACCESS_NONE;
+            }
+        } else if (is_whole) {
+            access = MCP_ACCESS_ALL;
+        } else if (access == MCP_ACCESS_NONE && (tool.n == 0 || slice_glob(tools, tool))) {
             access = MCP_ACCESS_TOOLS;
         }
     }
@@ -134,12 +141,39 @@ enum mcp_access mcp_key_access(const struct view *v, const struct view_key *k, s
     return least;
 }
 
+bool mcp_patterns_exclude(const struct spec_patterns *patterns)
+{
+    for (size_t i = 0; i < patterns->n; i++) {
+        if (mcp_is_exclusion(patterns->of[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool mcp_key_excludes(const struct view *v, const struct view_key *k)
+{
+    const struct view_team *team = view_team_find(v, k);
+
+    for (; k != NULL; k = view_child_parent(k)) {
+        if (mcp_patterns_exclude(&k->spec.tools)) {
+            return true;
+        }
+    }
+    return team != NULL && mcp_patterns_exclude(&team->tools);
+}
+
 bool mcp_server_allows(const struct spec_mcp_server *s, struct slice tool)
 {
     bool allowed = !s->tools.given;
 
-    for (size_t i = 0; i < s->tools.n && !allowed; i++) {
-        allowed = slice_glob(s->tools.of[i], tool);
+    for (size_t i = 0; i < s->tools.n; i++) {
+        const struct slice pattern = s->tools.of[i];
+        if (!mcp_is_exclusion(pattern)) {
+            allowed = allowed || slice_glob(pattern, tool);
+        } else if (slice_glob(slice_of(pattern.p + 1, pattern.n - 1), tool)) {
+            return false;
+        }
     }
     return allowed;
 }

@@ -24,12 +24,17 @@ enum mcp_access {
     MCP_ACCESS_ALL    /* The whole server, with its prompts and resources. */
 };
 
-/* What @patterns grant of @tool at @server. An empty @tool stands for any. */
+/* What @patterns grant of @tool at @server. An empty @tool stands for any. An exclusion wins
+ * wherever it stands, and one of some tools leaves the prompts and resources. */
 enum mcp_access mcp_patterns_access(const struct spec_patterns *patterns, struct slice server,
                                     struct slice tool);
 /* The same for a key. This is the only place where grants are combined. */
 enum mcp_access mcp_key_access(const struct view *v, const struct view_key *k, struct slice server,
                                struct slice tool);
+
+/* Whether a list has an exclusion; and whether any list that limits @k has. */
+bool mcp_patterns_exclude(const struct spec_patterns *patterns);
+bool mcp_key_excludes(const struct view *v, const struct view_key *k);
 
 bool mcp_server_allows(const struct spec_mcp_server *s, struct slice tool);
 int64_t mcp_tool_price(const struct spec_mcp_server *s, struct slice tool);

@@ -100,7 +100,8 @@ static void edit_result(const struct edit *e, yyjson_mut_val *result)
 {
     const struct mcp_exchange *x = e->leg->x;
     yyjson_mut_val *tools = mcp_get(result, "tools");
-    bool filtered = e->leg->access != MCP_ACCESS_ALL || e->leg->link.user != NULL;
+    bool filtered = e->leg->access != MCP_ACCESS_ALL || e->leg->link.user != NULL ||
+                    e->leg->link.caller != NULL;
 
     /* A resumed stream can hold the response to any request. */
     if (yyjson_mut_is_arr(tools) && (x->purpose == MCP_FOR_LIST || mcp_is_get(x))) {

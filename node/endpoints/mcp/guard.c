@@ -1,6 +1,6 @@
 /* Finds what guardrails must read in a message: everything but the protocol's own members and the
  * bytes of media. So a member that a later revision adds is checked too. */
-#include "node/endpoints/mcp/mcp_i.h"
+#include "node/endpoints/mcp/policy.h"
 
 #define PARAM_PREFIX "mcp-param-"
 
@@ -148,6 +148,11 @@ static bool param_rewrite(struct mcp_exchange *x, yyjson_mut_val *before, struct
     return now != NULL;
 }
 
+static bool guard_checks_params(const struct mcp_exchange *x)
+{
+    return x->guard != NULL || mcp_policy_has_rules(x);
+}
+
 static bool guard_has_params(const struct mcp_exchange *x)
 {
     const struct headers *from = &exchange_request(x->req->exchange)->headers;
@@ -179,7 +184,8 @@ static enum step_result guard_copy_params(struct mcp_exchange *x)
         if (!slice_starts(from->v[i].name, SLICE(PARAM_PREFIX))) {
             continue;
         }
-        ok = x->guard == NULL || param_rewrite(x, mcp_get(x->original.params, "arguments"), &value);
+        ok = !guard_checks_params(x) ||
+             param_rewrite(x, mcp_get(x->original.params, "arguments"), &value);
         headers_add(&x->params, from->v[i].name, value);
     }
     mcp_message_deinit(&x->original);
@@ -219,7 +225,7 @@ enum step_result mcp_guard_request(struct mcp_exchange *x)
                              .done = guard_on_original_kept,
                              .owner = x};
 
-    if (x->guard != NULL && guard_has_params(x) && !borrow_run(x->req, &w)) {
+    if (guard_checks_params(x) && guard_has_params(x) && !borrow_run(x->req, &w)) {
         return STEP_WAIT;
     }
     return guard_check_request(x);

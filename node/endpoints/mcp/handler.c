@@ -2,7 +2,7 @@
 #include "base/body/body.h"
 #include "base/jsonw.h"
 #include "base/metrics.h"
-#include "node/endpoints/mcp/mcp_i.h"
+#include "node/endpoints/mcp/policy.h"
 #include "node/gov/view/view_child.h"
 #include "node/http/server/cors.h"
 #include "node/http/server/subrequest.h"
@@ -193,6 +193,14 @@ static enum step_result handler_guard(struct req *r)
     return guardrails_data_begin(r, &x->guard) ? mcp_guard_request(x) : STEP_REFUSED;
 }
 
+/* Rules see the arguments as the server will, because redaction can turn ".\u200b." into "..". */
+static enum step_result handler_rules(struct req *r)
+{
+    struct mcp_exchange *x = exchange_of(r);
+
+    return mcp_policy_has_rules(x) ? handler_work(x, mcp_policy_check_arguments) : STEP_NEXT;
+}
+
 static void handler_write_message(void *owner, struct arena *unused)
 {
     struct mcp_exchange *x = owner;
@@ -210,6 +218,10 @@ static enum step_result handler_write(struct req *r)
 {
     struct mcp_exchange *x = exchange_of(r);
 
+    if (x->violation != NULL) {
+        return req_fail(r, 403, "argument_not_allowed",
+                        "The gateway's policy refuses this call. %s", x->violation);
+    }
     return x->purpose >= MCP_FOR_TOOL && borrow_is_large(r->body.data.n_bytes)
                ? handler_work(x, handler_write_message)
                : STEP_NEXT;
@@ -321,6 +333,7 @@ static const struct req_step handler_steps[] = {
     {"mcp route", .run = handler_route},
     {"mcp lookup", .run = handler_lookup, .cancel = handler_stop},
     {"mcp guard", .run = handler_guard, .cancel = handler_stop},
+    {"mcp rules", .run = handler_rules, .cancel = handler_stop},
     {"mcp write", .run = handler_write, .cancel = handler_stop},
     {"mcp each", .run = handler_each, .cancel = handler_each_cancel},
     {"mcp limits", .run = handler_limit, .cancel = handler_stop},
@@ -338,7 +351,8 @@ static bool handler_accepts(const struct req_worker *w, const struct exchange_re
     const struct view_provider *p = v != NULL ? view_provider_find(v, SLICE("mcp")) : NULL;
 
     return p == NULL || p->spec.n_paths == 0 || q->path.n <= prefix ||
-           view_mcp_find(v, slice_of(q->path.p + prefix, q->path.n - prefix)) != NULL;
+           view_mcp_find(v, slice_of(q->path.p + prefix, q->path.n - prefix)) != NULL ||
+           view_mcp_toolset(v, slice_of(q->path.p + prefix, q->path.n - prefix)) != NULL;
 }
 
 static enum step_result handler_check(struct req *r)
@@ -383,7 +397,8 @@ static enum step_result handler_run(struct req *r)
     x->req = r;
     x->http = endpoint_method(exchange_request(r->exchange)->method);
     x->endpoint = r->params[0];
-    if (x->endpoint.n == 0) {
+    x->is_toolset = x->endpoint.n > 0 && view_mcp_toolset(r->view, x->endpoint) != NULL;
+    if (x->endpoint.n == 0 || x->is_toolset) {
         x->mount = MCP_MOUNT_ALL;
     } else if (slice_eq(x->endpoint, SLICE(MCP_OWN_SERVER))) {
         x->mount = MCP_MOUNT_OWN;

@@ -61,7 +61,8 @@ struct mcp_exchange {
     enum endpoint_method http;
     struct slice endpoint; /* The NAME of /mcp/NAME, or empty. */
     enum mcp_mount mount;
-    bool buffered; /* The client cannot be given a stream. */
+    bool is_toolset; /* @endpoint names one, which narrows MCP_MOUNT_ALL. */
+    bool buffered;   /* The client cannot be given a stream. */
     struct mcp_sealer sealer;
 
     struct mcp_message in;
@@ -86,7 +87,8 @@ struct mcp_exchange {
     struct view_mcp_tool *listed;
 
     struct guardrails_data *guard;
-    struct buf values; /* Of yyjson_mut_val *: what the guardrails are checking. */
+    struct buf values;     /* Of yyjson_mut_val *: what the guardrails are checking. */
+    const char *violation; /* How the call breaks a rule on arguments, or NULL. */
     struct fixed_charge charge;
 
     /* relay.c; joined.c uses @unparsed, @from and @out too. */

@@ -2,7 +2,7 @@
  * them exactly what it may read through the HTTP API. */
 #include "base/jsonw.h"
 #include "base/mem.h"
-#include "node/endpoints/mcp/mcp_i.h"
+#include "node/endpoints/mcp/policy.h"
 #include "node/endpoints/system/quota.h"
 #include "node/telemetry/query/trace_query.h"
 
@@ -329,7 +329,8 @@ static const struct own_tool *own_find(const struct mcp_exchange *x, struct slic
 
     for (const struct own_tool *t = own_tools; t < own_tools + ARRAY_LEN(own_tools); t++) {
         if (slice_eq(name, slice_str(t->name)) && (key->spec.can_read || !t->needs_read) &&
-            mcp_key_access(x->req->view, key, SLICE(MCP_OWN_SERVER), name) != MCP_ACCESS_NONE) {
+            mcp_policy_access(x, x->req->view, key, SLICE(MCP_OWN_SERVER), name) !=
+                MCP_ACCESS_NONE) {
             return t;
         }
     }

@@ -4,7 +4,7 @@
  *
  * Usually there is one server. A client that listens at /mcp gets the streams of all, merged. */
 #include "base/jsonw.h"
-#include "node/endpoints/mcp/mcp_i.h"
+#include "node/endpoints/mcp/policy.h"
 #include "node/pipeline/request/auth.h"
 #include "node/pipeline/request/readiness.h"
 
@@ -444,7 +444,7 @@ static bool relay_may_listen(const struct mcp_exchange *x)
     for (const struct mcp_leg *leg = x->legs; may && leg < x->legs + x->n_legs; leg++) {
         const struct view_mcp_server *s = view_mcp_find(now, mcp_leg_name(leg));
         may = s != NULL && s->revision == leg->link.server->revision &&
-              mcp_key_access(now, key, mcp_leg_name(leg), SLICE("")) >= leg->access;
+              mcp_policy_access(x, now, key, mcp_leg_name(leg), SLICE("")) >= leg->access;
     }
     return may;
 }

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "base/jsonw.h"
-#include "node/endpoints/mcp/mcp_i.h"
+#include "node/endpoints/mcp/policy.h"
 
 #define ERROR_BYTES_MAX (MCP_MESSAGE_BYTES_MAX + 4096)
 
@@ -252,12 +252,77 @@ static void respond_write_error(const struct mcp_exchange *x, struct buf *out)
     jsonw_obj_end(&w);
 }
 
+/* The model reads the text, and a program the rest. */
+static void respond_write_refusal(const struct mcp_exchange *x, const char *text, struct buf *out)
+{
+    const struct req_error *e = &x->req->error;
+    const char *more = x->rpc_data != NULL ? x->rpc_data : e->extra;
+    struct jsonw w;
+
+    mcp_result_begin(x, &w, out);
+    jsonw_karr(&w, "content");
+    jsonw_obj(&w);
+    jsonw_kstr(&w, "type", "text");
+    jsonw_kstr(&w, "text", text);
+    jsonw_obj_end(&w);
+    jsonw_arr_end(&w);
+    jsonw_kbool(&w, "isError", true);
+    jsonw_kobj(&w, "_meta");
+    jsonw_kobj(&w, "quorate/error");
+    jsonw_kstr(&w, "code", e->code);
+    jsonw_kstr(&w, "request_id", x->req->id);
+    if (e->retry_after_s >= 0) {
+        jsonw_ki64(&w, "retry_after", e->retry_after_s);
+    }
+    if (more != NULL) {
+        jsonw_items(&w, slice_str(more));
+    }
+    for (int open = 4; open > 0; open--) {
+        jsonw_obj_end(&w);
+    }
+}
+
+enum error_form {
+    ERROR_WITH_STATUS,
+    ERROR_IN_BAND, /* A JSON-RPC error with status 200. */
+    ERROR_AS_RESULT
+};
+
+/* Whether the error concerns one call, and not the protocol, the session or this node. */
+static bool respond_is_outcome(const struct mcp_exchange *x)
+{
+    const struct req_error *e = &x->req->error;
+
+    return x->rpc_code == 0 && x->purpose >= MCP_FOR_TOOL && strcmp(e->code, "not_found") != 0 &&
+           strcmp(e->code, "invalid_request") != 0 && strcmp(e->code, "disk_low") != 0;
+}
+
+static enum error_form respond_error_form(const struct mcp_exchange *x, const char *answer)
+{
+    const char *code = x->req->error.code;
+
+    if (x->id.n == 0) {
+        return ERROR_WITH_STATUS;
+    }
+    if (respond_is_outcome(x) && (answer != NULL || mcp_policy_wants_results(x))) {
+        /* Only a tool's result has isError, and a client that asks for a task expects one. */
+        return x->purpose == MCP_FOR_TOOL && !yyjson_mut_is_obj(mcp_get(x->in.params, "task"))
+                   ? ERROR_AS_RESULT
+                   : ERROR_IN_BAND;
+    }
+    /* A 403 would send a client to an OAuth login, and the model would never learn the reason. */
+    return x->in_band || strcmp(code, "guardrail_blocked") == 0 ||
+                   strcmp(code, "argument_not_allowed") == 0
+               ? ERROR_IN_BAND
+               : ERROR_WITH_STATUS;
+}
+
 bool mcp_send_error(struct req *r)
 {
     struct mcp_exchange unparsed = {.req = r}, *x = r->ctx != NULL ? r->ctx : &unparsed;
     const struct req_error *e = &r->error;
-    /* A 403 would send a client to an OAuth login, and the model would never learn the reason. */
-    const bool in_band = x->id.n > 0 && (x->in_band || strcmp(e->code, "guardrail_blocked") == 0);
+    const char *answer = guardrails_data_answer(x->guard);
+    const enum error_form form = respond_error_form(x, answer);
     struct headers h;
     struct buf body;
 
@@ -272,11 +337,13 @@ bool mcp_send_error(struct req *r)
         headers_add_str(&h, "allow", e->allow);
     }
     buf_init(&body, ERROR_BYTES_MAX);
-    if (!r->head_sent || (x->id.n > 0 && !mcp_is_complete(x))) {
+    if (form == ERROR_AS_RESULT && !mcp_is_complete(x)) {
+        respond_write_refusal(x, answer != NULL ? answer : e->message, &body);
+    } else if (!r->head_sent || (x->id.n > 0 && !mcp_is_complete(x))) {
         respond_write_error(x, &body);
     }
     r->responded = false; /* The close step has set it ahead of this response. */
-    (void)respond_with(x, in_band ? 200 : e->http, &h, buf_slice(&body));
+    (void)respond_with(x, form != ERROR_WITH_STATUS ? 200 : e->http, &h, buf_slice(&body));
     buf_deinit(&body);
     return true;
 }

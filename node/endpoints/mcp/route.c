@@ -1,7 +1,7 @@
 /* Decides where a client's message goes, and whether the caller may send it there. */
 #include "base/jsonw.h"
 #include "base/metrics.h"
-#include "node/endpoints/mcp/mcp_i.h"
+#include "node/endpoints/mcp/policy.h"
 #include "node/mcp/pins.h"
 
 /* How long a call relies on the last list in which this node saw its tool. */
@@ -113,7 +113,7 @@ static enum mcp_access route_access(const struct mcp_exchange *x, struct slice s
                                     struct slice tool)
 {
     return mcp_is_prefixed(x) || slice_eq(server, x->endpoint)
-               ? mcp_key_access(x->req->view, x->req->caller.key, server, tool)
+               ? mcp_policy_access(x, x->req->view, x->req->caller.key, server, tool)
                : MCP_ACCESS_NONE;
 }
 
@@ -137,10 +137,11 @@ static bool route_leg(struct mcp_exchange *x, struct slice name, struct mcp_leg 
     if (access == MCP_ACCESS_NONE || !bound) {
         return false;
     }
-    *ret = (struct mcp_leg){
-        .x = x,
-        .link = {r->worker->loop, r->worker->upstream, server, binding, mcp_login_user(x, server)},
-        .access = access};
+    *ret = (struct mcp_leg){.x = x,
+                            .link = {r->worker->loop, r->worker->upstream, server, binding,
+                                     .user = mcp_login_user(x, server)},
+                            .access = access};
+    mcp_policy_introduce(x, &ret->link);
     return true;
 }
 
@@ -403,6 +404,12 @@ static struct slice route_cache_key(const struct mcp_leg *leg, struct slice alia
     const struct mcp_user *u = leg->link.user;
     char room[MCP_LOGIN_KEY_BYTES_MAX];
 
+    if (leg->link.audience.n > 0 && leg->link.server->spec.pinned) {
+        return slice_str(arena_printf(a, "%.*s\n%.*s\n%.*s\n%.*s", SLICE_FMT(leg->link.audience),
+                                      SLICE_FMT(u != NULL ? u->id.realm : SLICE("")),
+                                      SLICE_FMT(u != NULL ? u->id.user : SLICE("")),
+                                      SLICE_FMT(alias)));
+    }
     if (u == NULL) {
         return alias;
     }
@@ -561,7 +568,8 @@ enum step_result mcp_lookup_tool(struct mcp_exchange *x)
         return route_not_found(x, "Tool", x->asked);
     }
     /* The server reports an unknown tool itself, but some do so in a result, which is charged. */
-    if (mcp_is_proxied(x) && !s->spec.pinned && mcp_tool_price(&s->spec, x->subject) == 0) {
+    if (mcp_is_proxied(x) && !s->spec.pinned && mcp_tool_price(&s->spec, x->subject) == 0 &&
+        !mcp_policy_needs_exact_name(x, s)) {
         return STEP_NEXT;
     }
     fresh_ms = s->spec.pinned ? PINNED_TOOL_FRESH_MS : TOOL_FRESH_MS;

@@ -223,6 +223,15 @@ static bool keys_check_lists(struct req *r, const struct child_terms *t)
     }
     for (rest = t->tools; child_list_next(&rest, &pattern);) {
         struct slice server = pattern, tool = SLICE("");
+        /* It only narrows, but a node of an earlier version would ignore it. */
+        if (mcp_is_exclusion(pattern)) {
+            if (view_feature_level(r->view) < MCP_POLICY_LEVEL) {
+                (void)req_fail(r, 400, "invalid_request",
+                               "tools: exclusions can be used once all nodes have been upgraded.");
+                return false;
+            }
+            continue;
+        }
         (void)mcp_split(pattern, &server, &tool);
         if (mcp_key_access(r->view, r->caller.key, server, tool) == MCP_ACCESS_NONE) {
             return keys_lacks(r, "tools", "", pattern);

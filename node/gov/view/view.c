@@ -71,6 +71,7 @@ void view_unref(struct view *v)
     view_table_unref(v->margins);
     mem_wipe(v->login_key, sizeof v->login_key);
     view_table_unref(v->mcp);
+    view_table_unref(v->toolsets);
     mem_wipe(v->mcp_key, sizeof v->mcp_key);
     view_table_unref(v->settings);
     view_scope_deinit(&v->scope);

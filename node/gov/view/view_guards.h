@@ -1,9 +1,12 @@
-/* Finds a view's guardrail by name. Thread: any. */
+/* Finds a view's guardrails by name, or for a tool. Thread: any. */
 #ifndef NODE_GOV_VIEW_VIEW_GUARDS_H_
 #define NODE_GOV_VIEW_VIEW_GUARDS_H_
 
 #include "node/gov/view/view.h"
 
 struct guard_rules *view_guard_named(const struct view *v, struct slice name); /* Or NULL. */
+/* Like view_guards_find(), for a call to an MCP server. f->asked is "mcp/SERVER__TOOL". */
+bool view_guards_of_tool(const struct view *v, const struct view_key *k, const struct view_facts *f,
+                         struct guard_rules **ret, size_t max, size_t *ret_n);
 
 #endif /* NODE_GOV_VIEW_VIEW_GUARDS_H_ */

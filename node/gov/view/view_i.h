@@ -183,7 +183,7 @@ struct view {
     _Atomic uint32_t refs;
     uint64_t epoch;
     struct view_table *providers, *models, *routes, *limits, *guards, *members, *logouts, *mcp;
-    struct view_table *settings, *logins, *margins;
+    struct view_table *settings, *logins, *margins, *toolsets;
     const struct view_zone *zone; /* In `settings`; NULL for UTC. */
     struct view_scope scope;
     uint32_t level;
@@ -204,6 +204,7 @@ struct view_passing {
 /* view_connection.c: sets p->tls and p->proxy from the spec, or else p->trouble. */
 void view_connection(const struct view_secrets *secrets, struct arena *a, struct view_provider *p);
 /* view_mcp.c */
+struct view_table *view_build_toolsets(const struct fsm *f, uint64_t stamp);
 struct view_table *view_build_mcp(const struct fsm *f, struct view_passing passing, uint64_t stamp);
 /* Writes the server's OAuth client as the text of a credential. */
 void view_mcp_oauth_text(const struct spec_mcp_server *s, struct slice secret, struct buf *out);

@@ -78,6 +78,13 @@ const struct view_mcp_server *view_mcp_next(const struct view *v, size_t *at)
     return e != NULL ? e->value : NULL;
 }
 
+const struct spec_toolset *view_mcp_toolset(const struct view *v, struct slice name)
+{
+    return v->toolsets->map.n_live > 0 && view_mcp_find(v, name) == NULL
+               ? strmap_get(&v->toolsets->map, name)
+               : NULL;
+}
+
 const uint8_t *view_mcp_key(const struct view *v)
 {
     return v->mcp_key;
@@ -137,6 +144,20 @@ static void server_connect(struct view_passing passing, struct view_mcp_server *
     view_connection(passing.secrets, passing.arena, link);
     passing.mcp = spec;
     view_passes(&passing, link);
+}
+
+struct view_table *view_build_toolsets(const struct fsm *f, uint64_t stamp)
+{
+    struct view_table *t = view_table_new(stamp);
+    struct spec spec;
+
+    for (struct resource r = {0}; fsm_next(f, KIND_TOOLSET, &r);) {
+        if (view_parse(&t->arena, &r, &spec)) {
+            (void)strmap_put(&t->map, r.name,
+                             arena_dup(&t->arena, &spec.toolset, sizeof spec.toolset));
+        }
+    }
+    return t;
 }
 
 struct view_table *view_build_mcp(const struct fsm *f, struct view_passing passing, uint64_t stamp)

@@ -20,6 +20,8 @@ struct view_mcp_server {
 const struct view_mcp_server *view_mcp_find(const struct view *v, struct slice name);
 /* In order of names: for (size_t at = 0; (s = view_mcp_next(v, &at)) != NULL;) */
 const struct view_mcp_server *view_mcp_next(const struct view *v, size_t *at);
+/* Returns NULL if there is none, or if a server has the name, and with it the URL. */
+const struct spec_toolset *view_mcp_toolset(const struct view *v, struct slice name);
 /* Returns 32 bytes that are the same on all nodes, for session ids and other tokens. */
 const uint8_t *view_mcp_key(const struct view *v);
 

@@ -6,7 +6,9 @@
 #include <stdio.h>
 
 #include "base/check.h"
+#include "base/split.h"
 #include "node/gov/view/view_child.h"
+#include "node/gov/view/view_guards.h"
 #include "node/gov/view/view_i.h"
 #include "node/policy/guardrails/rules.h"
 
@@ -476,7 +478,37 @@ bool view_guards_on_way(const struct view *v, const struct view_key *k, const st
     *ret_n = 0;
     for (size_t i = 0; (e = strmap_next(&v->guards->map, &i)) != NULL;) {
         const struct spec_guardrail *g = guard_rules_spec(e->value);
-        if (!view_guards_way(&g->match, way) || !view_guards_caller(g, &s, f)) {
+        if ((g->applies_to & SPEC_APPLIES_MODELS) == 0 || !view_guards_way(&g->match, way) ||
+            !view_guards_caller(g, &s, f)) {
+            continue;
+        }
+        if (*ret_n == max) {
+            return false;
+        }
+        ret[(*ret_n)++] = e->value;
+    }
+    return true;
+}
+
+bool view_guards_of_tool(const struct view *v, const struct view_key *k, const struct view_facts *f,
+                         struct guard_rules **ret, size_t max, size_t *ret_n)
+{
+    struct view_search s = {.key = k};
+    struct slice tool = f->asked, provider;
+    struct strmap_entry *e;
+
+    *ret_n = 0;
+    if (v->guards->map.n_live == 0) {
+        return true;
+    }
+    s.team = view_team_find(v, k);
+    provider = split_next(&tool, '/');
+    for (size_t i = 0; (e = strmap_next(&v->guards->map, &i)) != NULL;) {
+        const struct spec_guardrail *g = guard_rules_spec(e->value);
+        if ((g->applies_to & SPEC_APPLIES_TOOLS) == 0 ||
+            (!view_guards_named(f, guard_rules_name(e->value)) &&
+             !(view_guards_caller(g, &s, f) &&
+               view_matches_model(&g->match, f->asked, provider, tool)))) {
             continue;
         }
         if (*ret_n == max) {
@@ -506,6 +538,9 @@ bool view_guards_find(const struct view *v, const struct view_key *k, const stru
     for (size_t i = 0; (e = strmap_next(&v->guards->map, &i)) != NULL;) {
         struct guard_rules *g = e->value;
         const struct spec_match *m = &guard_rules_spec(g)->match;
+        if ((guard_rules_spec(g)->applies_to & SPEC_APPLIES_MODELS) == 0) {
+            continue;
+        }
         if (!view_guards_named(f, guard_rules_name(g)) &&
             (m->provider.n > 0 || !view_guards_caller(guard_rules_spec(g), &s, f) ||
              !view_guards_model(v, m, f->asked))) {
