@@ -74,6 +74,8 @@ int cmd_token_delete(struct cli *cli)
     yyjson_doc *doc = NULL;
     bool is_person = strchr(cli->args.words[0], '@') != NULL;
     struct buf path;
+    yyjson_val *key;
+    size_t i, n;
     int rc;
 
     buf_init(&path, CLI_PATH_BYTES_MAX);
@@ -84,6 +86,13 @@ int cmd_token_delete(struct cli *cli)
                    : cli_call(cli, "DELETE", path.p, NULL, &doc);
     if (rc == CLI_OK) {
         (void)printf(is_person ? "%s: logged out\n" : "token %s: deleted\n", cli->args.words[0]);
+    }
+    yyjson_arr_foreach(yyjson_obj_get(yyjson_doc_get_root(doc), "issued_keys"), i, n, key)
+    {
+        (void)cli_fail(CLI_OK,
+                       "warning: the key %s was issued to this user, and stays valid until "
+                       "`quoratectl key revoke %s`",
+                       yyjson_get_str(key), yyjson_get_str(key));
     }
     yyjson_doc_free(doc);
     buf_deinit(&path);

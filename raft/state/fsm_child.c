@@ -17,6 +17,7 @@
 #define CHILD_RETRY_MS    2000
 #define CHILD_SWEEP_MAX   1024 /* For each command. */
 #define CHILD_LIFETIME_MS (24ll * 3600 * 1000)
+#include "raft/state/login/logins.h"
 
 static_assert(CHILD_DEPTH_MAX == KEY_DEPTH_MAX, "a key's delegate_depth fits into a path");
 
@@ -30,7 +31,7 @@ static void child_keep(struct fsm *f, struct child *c)
 {
     struct slice *texts[] = {&c->root,     &c->terms.name, &c->terms.models, &c->terms.tools,
                              &c->team,     &c->person,     &c->aliases,      &c->top_ups,
-                             &c->payments, &c->charges};
+                             &c->payments, &c->charges,    &c->credential};
 
     for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
         *texts[i] = texts[i]->n > 0 ? arena_slice(&f->arena, *texts[i]) : SLICE("");
@@ -208,6 +209,56 @@ void fsm_child_follow_root(struct fsm *f, struct slice name, const struct spec_k
     }
 }
 
+/* --- the personal key or the login that has created a tree --- */
+
+static bool child_credential_has_ended(struct fsm *f, struct slice credential)
+{
+    const struct slice prefix = SLICE(CHILD_LOGIN_PREFIX);
+    struct spec s;
+
+    if (slice_starts(credential, prefix)) {
+        return logins_has_ended(fsm_logins(f),
+                                slice_of(credential.p + prefix.n, credential.n - prefix.n));
+    }
+    return credential.n > 0 &&
+           (!fsm_spec_of(f, KIND_KEY, credential, &s) || s.key.revoked || s.key.disabled);
+}
+
+void fsm_child_follow_personal(struct fsm *f, const struct resource *was)
+{
+    struct child all = {.n_path = 0};
+    struct spec old, now;
+    struct errmsg err;
+
+    if (f->s.level < CHILD_LEVEL_CREDENTIAL || f->tables[FSM_T_CHILD].n <= 1 ||
+        spec_parse(KIND_KEY, was->name, was->spec, &f->arena, &old, &err) != 0 ||
+        old.key.personal.key.n == 0) {
+        return;
+    }
+    /* A new secret means that the old one has leaked, or has expired and made room. */
+    if (!child_credential_has_ended(f, was->name) && fsm_spec_of(f, KIND_KEY, was->name, &now) &&
+        memcmp(old.key.mac, now.key.mac, sizeof now.key.mac) == 0) {
+        return;
+    }
+    all.root = old.key.personal.key;
+    for (struct child c = all;
+         all.root.n <= NAME_BYTES_MAX && child_next(&f->tables[FSM_T_CHILD], &all, &c);) {
+        if (c.status == CHILD_ACTIVE && slice_eq(c.credential, was->name)) {
+            fsm_child_revoke(f, &c);
+        }
+    }
+}
+
+void fsm_child_follow_logins(struct fsm *f)
+{
+    for (struct child c = {.n_path = 0}; child_next(&f->tables[FSM_T_CHILD], NULL, &c);) {
+        if (c.status == CHILD_ACTIVE && slice_starts(c.credential, SLICE(CHILD_LOGIN_PREFIX)) &&
+            child_credential_has_ended(f, c.credential)) {
+            fsm_child_revoke(f, &c);
+        }
+    }
+}
+
 /* --- commands --- */
 
 /* Sets the expiry of @c to @lifetime_ms from now, within what its root or its login allows. */
@@ -240,6 +291,7 @@ static bool child_caller(struct fsm *f, const struct child_cmd *cmd, struct spec
               slice_eq(self->root, cmd->caller.root) && self->status == CHILD_ACTIVE;
     }
     if (!may || (self->terms.can & CHILD_CAN_DELEGATE) == 0 ||
+        child_credential_has_ended(f, cmd->credential) ||
         fsm_child_root_until(&root->key, self->marks.root_mac) <= f->s.now_ms) {
         fsm_result_fail(ret, Q_EPERM, "This key has ended, or may not delegate.");
         return false;
@@ -306,6 +358,7 @@ static struct child child_draft(struct fsm *f, const struct child_cmd *cmd,
     c.top_ups = SLICE("");
     c.paid = 0;
     c.charges = SLICE("");
+    c.credential = c.n_path == 1 ? cmd->credential : SLICE("");
     c.payments =
         c.n_path == 1 && c.terms.set_aside ? fsm_child_payments(f, cmd->budgets) : SLICE("");
     return c;
@@ -405,6 +458,9 @@ static void child_top_up(struct fsm *f, const struct child_cmd *cmd, struct fsm_
         fsm_child_pay(f, &c, cmd->amount);
         if (cmd->lifetime_ms != 0) {
             child_set_expiry(f, &c, &root.key, cmd->lifetime_ms);
+            /* The root's own secret may renew a person's child, which remains theirs. */
+            c.credential =
+                c.n_path == 1 && cmd->caller.person.n > 0 ? cmd->credential : c.credential;
         }
         child_update(f, &c);
     }
@@ -434,6 +490,9 @@ void fsm_child_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
     if (f->s.level < CMD_LEVEL_CHILD || child_cmd_read(c->child, &cmd) != 0) {
         fsm_result_fail(ret, Q_EPROTO, "The command about a child key is malformed.");
         return;
+    }
+    if (f->s.level < CHILD_LEVEL_CREDENTIAL) {
+        cmd.credential = SLICE("");
     }
     fsm_child_sweep(f);
     if (cmd.op == CHILD_CREATE) {

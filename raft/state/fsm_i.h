@@ -284,6 +284,9 @@ void fsm_child_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
 void fsm_child_sweep(struct fsm *f); /* Ends those that have expired, and removes settled ones. */
 /* The key @name has become @root, or has been deleted if that is NULL. */
 void fsm_child_follow_root(struct fsm *f, struct slice name, const struct spec_key *root);
+/* These end the children of a personal key that was @was, and those of logins that have ended. */
+void fsm_child_follow_personal(struct fsm *f, const struct resource *was);
+void fsm_child_follow_logins(struct fsm *f);
 struct child;
 void fsm_child_revoke(struct fsm *f, struct child *top); /* @top must be active. */
 int fsm_child_rebuild(struct fsm *f); /* The index. Q_EPROTO if the tables contradict each other. */

@@ -475,6 +475,9 @@ static void fsm_resource_commit(struct fsm *f, const struct cmd *c, const struct
         if (fsm_resource_is_noted(c, op)) {
             fsm_note_resource(f, c, op, old.spec);
         }
+        if (op->kind == KIND_KEY && old.revision != 0) {
+            fsm_child_follow_personal(f, &old);
+        }
         f->s.kind_revision[op->kind] = f->s.revision + 1;
         fsm_resource_effect(f, op, &specs[i]);
         teams_gone = teams_gone || (op->kind == KIND_TEAM && op->is_delete);

@@ -3,15 +3,35 @@
  * text has 190 random bits.
  *
  * People whose logins were ended are in the same table until those would have expired. Their names
- * have an @, which no token's has. */
+ * have an @. A token whose name has one too is stored under that name and TOKEN_PERSON_MARK. */
 #include "base/check.h"
 #include "base/crypto.h"
 #include "raft/state/child/child.h"
 #include "raft/state/fsm_time.h"
 #include "raft/state/login/logins.h"
 
-#define LOGOUT_SPAN_MS  86400000 /* A logout expires so long after the newest login that it ends. */
-#define LOGOUT_AHEAD_MS 60000
+#define LOGOUT_SPAN_MS    86400000 /* A logout expires so long after the newest login that it ends. */
+#define LOGOUT_AHEAD_MS   60000
+#define TOKEN_PERSON_MARK "\x01"
+
+struct token_key {
+    char bytes[NAME_BYTES_MAX + 1];
+};
+
+static bool token_is_person(struct slice name)
+{
+    return slice_find(name, '@') < name.n;
+}
+
+static struct slice token_key(struct token_key *k, struct slice name, enum token_role role)
+{
+    if (role == TOKEN_LOGOUT || !token_is_person(name) || name.n > NAME_BYTES_MAX) {
+        return name;
+    }
+    memcpy(k->bytes, name.p, name.n);
+    k->bytes[name.n] = TOKEN_PERSON_MARK[0];
+    return slice_of(k->bytes, name.n + 1);
+}
 
 static int token_read(struct slice key, struct slice value, struct token_view *t)
 {
@@ -20,10 +40,13 @@ static int token_read(struct slice key, struct slice value, struct token_view *t
     struct slice hash = record_bytes(&v, SHA256_BYTES);
 
     t->name = key;
+    t->name.n -= role != TOKEN_LOGOUT && slice_ends(key, SLICE(TOKEN_PERSON_MARK));
     t->created_ms = record_i64(&v);
     t->expires_ms = record_i64(&v);
     t->team = TOKEN_HAS_TEAM(role) ? record_text(&v) : SLICE("");
-    if (key.n == 0 || key.n > NAME_BYTES_MAX || role >= TOKEN_ROLE_N_ || record_end(&v) != 0) {
+    if (t->name.n == 0 || t->name.n > NAME_BYTES_MAX || role >= TOKEN_ROLE_N_ ||
+        !slice_eq(key, token_key(&(struct token_key){{0}}, t->name, (enum token_role)role)) ||
+        record_end(&v) != 0) {
         return Q_EPROTO;
     }
     t->role = (enum token_role)role;
@@ -41,7 +64,9 @@ int fsm_token_bind(void *head, struct slice key, struct slice value)
 
 static bool token_next(const struct fsm *f, struct token_view *at)
 {
-    const struct table_rec *rec = table_next(&f->tables[FSM_T_TOKEN], at->name, false);
+    struct token_key k;
+    const struct table_rec *rec =
+        table_next(&f->tables[FSM_T_TOKEN], token_key(&k, at->name, at->role), false);
 
     if (rec != NULL) {
         int rv = token_read(table_key(rec), table_value(rec), at);
@@ -80,7 +105,9 @@ int64_t fsm_token_logout_ms(const struct fsm *f, struct slice person)
     const struct table_rec *rec = table_get(&f->tables[FSM_T_TOKEN], person);
     struct token_view t;
 
-    return rec != NULL && token_read(person, table_value(rec), &t) == 0 ? t.expires_ms : 0;
+    return rec != NULL && token_read(person, table_value(rec), &t) == 0 && t.role == TOKEN_LOGOUT
+               ? t.expires_ms
+               : 0;
 }
 
 /* An admin's logout reaches a minute ahead, so it also covers requests that were under way. */
@@ -159,8 +186,12 @@ const struct table *fsm_logins(const struct fsm *f)
 void fsm_token_apply_login(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
 {
     const struct token_logins logins = token_logins(f, c);
+    const uint64_t before = logins_stamp(fsm_logins(f));
 
     ret->status = logins_apply(&logins.edit, c->login);
+    if (logins_stamp(fsm_logins(f)) != before) {
+        fsm_child_follow_logins(f);
+    }
 }
 
 void fsm_token_sweep_logins(struct fsm *f)
@@ -207,8 +238,9 @@ static void token_note(struct fsm *f, const struct cmd *c, bool is_delete)
 static void token_write(struct fsm *f, const struct token_view *t)
 {
     struct buf *v = fsm_value(f);
+    struct token_key k;
 
-    buf_add_slice(fsm_key(f), t->name);
+    buf_add_slice(fsm_key(f), token_key(&k, t->name, t->role));
     buf_add_u8(v, (uint8_t)t->role);
     buf_add(v, t->hash, sizeof t->hash);
     buf_add_u64le(v, (uint64_t)t->created_ms);
@@ -234,8 +266,10 @@ static void token_put(struct fsm *f, const struct cmd *c)
 /* Its name moves to @name, so that a walk goes on from it. */
 static void token_remove(struct fsm *f, struct token_view *t, char name[NAME_BYTES_MAX])
 {
+    struct token_key k;
+
     t->name.p = memcpy(name, t->name.p, t->name.n);
-    (void)table_remove(&f->tables[FSM_T_TOKEN], t->name);
+    (void)table_remove(&f->tables[FSM_T_TOKEN], token_key(&k, t->name, t->role));
 }
 
 /* Forgets the logouts whose logins have expired; gives how many are left. A jump of the time does
@@ -272,11 +306,6 @@ void fsm_token_drop_orphans(struct fsm *f, const struct cmd *c)
     }
 }
 
-static bool token_is_person(struct slice name)
-{
-    return slice_find(name, '@') < name.n;
-}
-
 static bool token_has_created(const struct logins_edit *e, struct slice name,
                               const struct child *top)
 {
@@ -302,6 +331,23 @@ static void token_end_agents(struct fsm *f, const struct cmd *c)
     }
 }
 
+static void token_end_named(struct fsm *f, const struct cmd *c)
+{
+    const struct token_logins logins = token_logins(f, c);
+    const struct slice person = token_person_of(&logins.edit, c->token.name);
+    char name[NAME_BYTES_MAX];
+    struct fsm_note n;
+
+    for (struct token_view t = {.role = TOKEN_ADMIN}; fsm_token_next(f, &t);) {
+        if (token_is_person(t.name) && slice_ieq(token_person_of(&logins.edit, t.name), person)) {
+            token_remove(f, &t, name);
+            if (fsm_note_begin(f, &n, c, "delete", "token", t.name)) {
+                fsm_note_end(f, &n);
+            }
+        }
+    }
+}
+
 static void token_log_out(struct fsm *f, const struct cmd *c, size_t n_logouts,
                           struct fsm_result *ret)
 {
@@ -310,6 +356,7 @@ static void token_log_out(struct fsm *f, const struct cmd *c, size_t n_logouts,
 
     if (c->token.is_delete) { /* Leaving the dashboard does not stop a person's agents. */
         token_end_agents(f, c);
+        token_end_named(f, c);
     }
     if (!token_is_person(c->token.name)) {
         fsm_result_fail(ret, Q_EINVAL, "Expected a person as the audit log names one, with an @.");
@@ -326,8 +373,10 @@ static void token_log_out(struct fsm *f, const struct cmd *c, size_t n_logouts,
 void fsm_token_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
 {
     size_t n_logouts = token_sweep(f);
-    bool found = !token_is_person(c->token.name) &&
-                 table_get(&f->tables[FSM_T_TOKEN], c->token.name) != NULL;
+    struct token_key k;
+    const struct slice key = token_key(&k, c->token.name, c->token.role);
+    const bool found = table_get(&f->tables[FSM_T_TOKEN], key) != NULL;
+    const enum kind like = f->s.level >= CMD_LEVEL_DEVELOPER ? KIND_USER : KIND_TEAM;
     struct resource team;
 
     if (c->token.role == TOKEN_LOGOUT) {
@@ -335,10 +384,10 @@ void fsm_token_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
         return;
     }
     if (c->token.is_delete && found) {
-        (void)table_remove(&f->tables[FSM_T_TOKEN], c->token.name);
+        (void)table_remove(&f->tables[FSM_T_TOKEN], key);
     } else if (c->token.is_delete) {
         fsm_result_fail(ret, Q_ENOTFOUND, "There is no token %.*s.", SLICE_FMT(c->token.name));
-    } else if (spec_check_name(KIND_TEAM, c->token.name, &ret->err) != 0) {
+    } else if (spec_check_name(like, c->token.name, &ret->err) != 0) {
         ret->status = Q_EINVAL;
     } else if (found) {
         fsm_result_fail(ret, Q_EEXIST, "There is a token %.*s already.", SLICE_FMT(c->token.name));

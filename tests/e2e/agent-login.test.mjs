@@ -197,6 +197,10 @@ const cases = {
     assert.equal((await cluster.ctl('token', 'delete', 'Ida@corp.example')).code, 0);
     for (const { key } of [top, below]) await everywhere({ access_token: key }, 401);
     assert.deepEqual((await cluster.admin('GET', 'child-keys')).items.filter((k) => k.status === 'active').map((k) => k.id), [other.id]);
+    const [first] = (await cluster.admin('GET', 'agent-logins?user=jo@corp.example')).items, later = await create((await logIn('jo')).access_token);
+    await cluster.admin('DELETE', `agent-logins/${first.id}`);
+    await everywhere({ access_token: other.key }, 401);
+    assert.deepEqual((await cluster.admin('GET', 'child-keys')).items.filter((k) => k.status === 'active').map((k) => k.id), [later.id], 'one login ends only its own');
     await cluster.ctl('token', 'delete', 'ida@corp.example');
     assert.match((await create((await logIn('ida')).access_token)).error.message, /Try again in a minute/);
   },

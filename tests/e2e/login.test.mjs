@@ -14,7 +14,7 @@ async function start(handler) {
   await new Promise((ok) => { server.listen(0, '127.0.0.1', ok); });
   return { server, url: `http://127.0.0.1:${server.address().port}` };
 }
-const oidc = (issuer) => `oidc: {issuer: "${issuer}", client_id: quorate, scope: "openid email groups", admin_group: platform, operator_group: oncall, read_group: staff, team_admin_prefix: leads/}`;
+const oidc = (issuer) => `oidc: {issuer: "${issuer}", client_id: quorate, scope: "openid email groups", admin_group: platform, operator_group: oncall, read_group: staff, team_admin_prefix: leads/, developer_prefix: lead}`;
 
 test('a user logs in at the identity provider, returns to the same view, and is named in the audit log', { skip: BROWSER ? false : 'no browser is installed' }, async (t) => {
   let answer = (q, r) => r.end();
@@ -157,6 +157,22 @@ test('groups map to roles and teams', async () => {
   assert.ok((await names(both)).includes('blue'), 'a viewer who leads a team reads all');
   assert.equal((await ask(both, 'keys', 'POST', { body: { team: 'red' } })).status, 201);
   assert.equal((await ask(both, 'keys', 'POST', { body: { team: 'blue' } })).status, 403);
+
+  // The prefix of developers is "lead", with which that of team admins begins.
+  const mixed = await sign({ groups: ['leadblue', 'leadred', 'leads/red'] }), blue = { 'x-quorate-team': 'blue' };
+  const roleOf = async (token, headers) => {
+    const who = JSON.parse((await ask(token, 'whoami', 'GET', { headers })).text);
+    return [who.role, who.team, who.team_role];
+  };
+  assert.deepEqual([await roleOf(mixed), await roleOf(mixed, blue)], [['team', 'red', undefined], ['developer', 'blue', undefined]]);
+  const viewer = await sign({ groups: ['staff', 'leadblue'] });
+  assert.deepEqual(await roleOf(viewer), ['read', 'blue', 'developer']);
+  for (const token of [mixed, viewer]) {
+    assert.equal((await ask(token, 'keys', 'POST', { headers: blue, body: { team: 'blue' } })).status, 403);
+    for (const [team, status] of [['blue', 200], ['red', 403]]) {
+      assert.equal((await ask(token, `prompts/of-${team}`, 'PUT', { headers: blue, body: { team, model: 'smart' } })).status, status);
+    }
+  }
 });
 
 test('a login ends when its owner logs out, or when an admin ends it', async () => {

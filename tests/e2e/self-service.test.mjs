@@ -229,6 +229,49 @@ test("a personal key's children cannot log in, and end with the secret that it i
   assert.ok(Date.parse(child.expires_at) <= Date.now() + 600000, child.expires_at);
 });
 
+test('a child key ends with the personal key that created it, or renewed it last', async () => {
+  const root = await cluster.key({ name: 'tool', team: 'blue', can: ['delegate'], pin: { user: 'wen' } });
+  const child = async (parent) => (await childKeys(cluster.nodes[0], parent, 'POST', '', { amount: 1, can: ['delegate'] })).body;
+  const active = async () => (await cluster.admin('GET', 'child-keys?key=tool')).items.filter((k) => k.status === 'active').map((k) => k.id);
+  const kept = await ask(root.secret, 'POST', 'self/keys', {}), others = [(await child(root.secret)).id, (await child(kept.secret)).id];
+  for (const end of [
+    (id) => ask(root.secret, 'DELETE', `self/keys/${id}`), (id) => cluster.admin('POST', `keys/${id}/revoke`), (id) => cluster.admin('PATCH', `keys/${id}`, { disabled: true }),
+  ]) {
+    const { id, secret } = await ask(root.secret, 'POST', 'self/keys', {});
+    const top = await child(secret), below = await child(top.key), renewed = await child(secret);
+    assert.equal((await childKeys(cluster.nodes[0], kept.secret, 'POST', `/${renewed.id}/top-up`, { expires_in: 600 })).status, 200);
+    await end(id);
+    others.push(renewed.id);
+    assert.deepEqual(await active(), others);
+    for (const { key } of [top, below]) await answers(401, key, { node: 2 });
+    await ask(root.secret, 'DELETE', `self/keys/${id}`);
+  }
+});
+
+test("revoking a person ends their admin token and all their personal keys, and names the keys that were issued to them", async () => {
+  const name = 'xia@corp.example';
+  await cluster.apply({ kind: 'user', name, spec: { team: 'blue' } });
+  const issued = await cluster.key({ name: 'xia', team: 'blue', user: name, can: ['delegate'] }), session = await login('xia', ['reds']);
+  const personal = [await ask(issued.secret, 'POST', 'self/keys', {}), await ask(session, 'POST', 'self/keys', {})].map(({ secret }) => secret);
+  const child = (await childKeys(cluster.nodes[0], personal[0], 'POST', '', { amount: 1 })).body;
+  const token = await cluster.admin('POST', 'tokens', { name, role: 'read' }), other = await cluster.admin('POST', 'tokens', { name: `${name}.org`, role: 'read' });
+  assert.equal((await ask(session, 'POST', 'logout')).code, 200);
+  assert.equal((await ask(token.secret, 'GET', 'whoami')).name, name, 'a logout leaves the token');
+  const page = await cluster.admin('GET', 'tokens?limit=1');
+  assert.deepEqual([page, await cluster.admin('GET', `tokens?after=${page.next}`)].map(({ items }) => items.map((t) => t.name)), [[name], [other.name]]);
+  await cluster.admin('PUT', 'budgets/xia', budget('', { key: 'app' }, 1).spec);
+  const events = await fetch(`http://127.0.0.1:${cluster.nodes[0].admin}/admin/v1/events`, { headers: { authorization: `Bearer ${token.secret}` } });
+
+  assert.match((await cluster.ctl('token', 'delete', 'Xia@corp.example')).err, /quoratectl key revoke xia/);
+  for (const secret of [...personal, child.key]) await answers(401, secret, { node: 1 });
+  assert.equal((await ask(token.secret, 'GET', 'whoami')).code, 401);
+  await answers(429, secrets.app);
+  assert.doesNotMatch(await events.text(), /^event:/m, 'the stream ends at the next event');
+  await cluster.admin('DELETE', 'budgets/xia');
+  await cluster.admin('DELETE', `tokens/${other.name}`);
+  assert.deepEqual((await cluster.admin('GET', 'tokens')).items.filter((t) => t.name.includes('@')), []);
+});
+
 test("a personal key's children last an hour, and never longer than that key", async () => {
   const root = await cluster.key({ name: 'script', team: 'blue', can: ['delegate'], pin: { user: 'val' } });
   for (const [expires, body, minutes] of [['10m', {}, 10], ['10m', { expires_in: 3600 }, 10], ['1d', {}, 60]]) {

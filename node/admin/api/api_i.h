@@ -194,6 +194,8 @@ struct slice auth_token(const struct exchange_request *q);
 void auth_verify(struct call *c);
 /* The same for a bearer token that may be an API key. */
 void auth_verify_key(struct call *c, struct slice token);
+/* Raft loop. Whether the token or session of a call that lasts has been revoked or has expired. */
+bool auth_has_ended(const struct call *c);
 void auth_whoami(struct call *c);
 /* login.c: validates a token of the OIDC issuer, then calls auth_verify() or rejects the call. */
 void login_verify(struct call *c, struct slice token);
@@ -229,7 +231,7 @@ void self_get(struct call *c);
 void self_models(struct call *c);
 void self_key_create(struct call *c);
 void self_key_delete(struct call *c, struct slice name);
-/* Raft loop: deletes the personal keys that @person created with single sign-on. Runs @then. */
+/* Raft loop: deletes the personal keys of @person. Runs @then. */
 void self_keys_end(struct call *c, struct slice person, void (*then)(struct call *c));
 void self_request_create(struct call *c);
 void self_request_withdraw(struct call *c, struct slice id);

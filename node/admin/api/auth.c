@@ -192,6 +192,29 @@ void auth_verify(struct call *c)
     call_to_raft(c, c->login_ms > 0 ? auth_run_person : auth_run, false);
 }
 
+bool auth_has_ended(const struct call *c)
+{
+    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
+    const int64_t now_ms = clock_expiry_ms(clock_system()), ends_ms = c->login_ms + LOGIN_MS_MAX;
+    const struct view *view = gov_newest(c->api->cfg.gov);
+    struct view_person person = {.logout_ms = 0};
+    struct token_view t;
+    struct arena arena;
+
+    if (c->login_ms == 0) {
+        return !crypto_equal(c->token_hash, c->api->token_hash, SHA256_BYTES) &&
+               (!fsm_token_find(f, c->token_hash, &t) ||
+                (t.expires_ms != 0 && now_ms >= t.expires_ms));
+    }
+    arena_init(&arena, NULL);
+    if (view != NULL) {
+        view_person(view, c->claims, &arena, &person);
+    }
+    arena_deinit(&arena);
+    return ends_ms <= now_ms || ends_ms <= person.logout_ms ||
+           ends_ms <= fsm_token_logout_ms(f, c->who);
+}
+
 /* --- API keys --- */
 
 struct auth_key { /* In the call's arena. */

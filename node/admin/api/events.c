@@ -38,6 +38,10 @@ static bool events_gather(struct call *c, const struct fsm *f)
     struct event_view e;
     struct jsonw w;
 
+    if (fsm_event_next(f, c->after, &e) && auth_has_ended(c)) {
+        c->status = 401; /* The stream ends instead of showing the event. */
+        return true;
+    }
     for (int i = 0; i < EVENTS_PART_MAX && fsm_event_next(f, c->after, &e); i++) {
         if (e.no != c->after + 1) {
             char digits[SLICE_U64_BYTES];
@@ -172,14 +176,17 @@ static void events_pass_on(struct call *c)
     bool more = c->out.n == 0 || events_send(c, buf_slice(&c->out));
 
     buf_clear(&c->out);
-    if (more) {
+    if (c->status == 401) {
+        timer_stop(&c->beat);
+        exchange_end(c->exchange, NULL);
+    } else if (more) {
         events_ask_more(c);
     }
 }
 
 void events_on_writable(struct call *c)
 {
-    if (!c->away) {
+    if (!c->away && c->status != 401) {
         events_ask_more(c);
     }
 }

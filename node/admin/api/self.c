@@ -329,18 +329,13 @@ void self_key_delete(struct call *c, struct slice name)
 void self_keys_end(struct call *c, struct slice person, void (*then)(struct call *c))
 {
     const struct self_world world = self_world_of(c);
-    const struct self_caller owner = {.user = self_person_of(&world, person), .key = SLICE("")};
-    const struct personal_keys *keys = personal_keys_find(&world, &owner);
 
-    if (keys->n == 0) {
+    c->n_ops = personal_keys_deletions(&world, person, &c->ops);
+    if (c->n_ops == 0) {
         then(c);
-        return;
+    } else {
+        call_change(c, then);
     }
-    c->ops = arena_alloc(&c->arena, keys->n * sizeof *c->ops);
-    for (c->n_ops = 0; c->n_ops < keys->n; c->n_ops++) {
-        c->ops[c->n_ops] = self_deletion(&keys->v[c->n_ops], -1);
-    }
-    call_change(c, then);
 }
 
 /* --- requests for more budget --- */

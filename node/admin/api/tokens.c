@@ -95,6 +95,32 @@ static void token_answer_ended(struct call *c)
     call_answer(c, 200);
 }
 
+/* Keys that an admin has issued may run an application, so they are reported and not revoked. */
+static void token_answer_revoked(struct call *c)
+{
+    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
+    const struct slice person = fsm_person_of(f, person_fold(c->wanted, &c->arena));
+    const struct slice user = fsm_get(f, KIND_USER, c->wanted, NULL) ? c->wanted : person;
+    struct resource r;
+    struct jsonw w;
+    struct spec s;
+
+    jsonw_init(&w, &c->out);
+    jsonw_obj(&w);
+    jsonw_kslice(&w, "name", c->wanted);
+    jsonw_key(&w, "issued_keys");
+    jsonw_arr(&w);
+    for (struct slice id = SLICE(""); fsm_referrer_next(f, KIND_USER, user, KIND_KEY, &id);) {
+        if (fsm_get(f, KIND_KEY, id, &r) &&
+            spec_parse(KIND_KEY, id, r.spec, &c->arena, &s, NULL) == 0 && !s.key.revoked) {
+            jsonw_slice(&w, id);
+        }
+    }
+    jsonw_arr_end(&w);
+    jsonw_obj_end(&w);
+    call_answer(c, 200);
+}
+
 static void token_done(struct submit *s)
 {
     struct call *c = CONTAINER_OF(s, struct call, submit);
@@ -109,7 +135,7 @@ static void token_done(struct submit *s)
     /* Personal keys go only after the sessions, so that the person cannot create another one. */
     if (e->is_delete && e->role == TOKEN_LOGOUT) {
         buf_clear(&c->cmd);
-        self_keys_end(c, e->name, token_answer_ended);
+        self_keys_end(c, e->name, token_answer_revoked);
     } else if (e->is_delete || e->role == TOKEN_LOGOUT) {
         token_answer_ended(c);
     } else {
@@ -124,7 +150,10 @@ static void token_done(struct submit *s)
 
 static uint32_t token_level(const struct token_edit *e)
 {
-    if (e->role == TOKEN_DEVELOPER) {
+    struct errmsg err;
+
+    if (e->role == TOKEN_DEVELOPER || (!e->is_delete && e->role != TOKEN_LOGOUT &&
+                                       spec_check_name(KIND_TEAM, e->name, &err) != 0)) {
         return CMD_LEVEL_DEVELOPER;
     }
     if (e->role == TOKEN_ANALYST) {
@@ -230,7 +259,7 @@ static bool token_read(struct call *c, struct token_edit *e)
                     "The name admin is reserved for the token in the nodes' admin_token_file.");
         return false;
     }
-    if (spec_check_name(KIND_TEAM, e->name, &err) != 0) {
+    if (spec_check_name(KIND_USER, e->name, &err) != 0) {
         call_refuse(c, 400, "invalid_request", "%s", err.text);
         return false;
     }

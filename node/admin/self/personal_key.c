@@ -2,8 +2,11 @@
 
 #include "base/clock.h"
 #include "base/crypto.h"
+#include "base/json.h"
 #include "node/auth/person.h"
+#include "raft/state/fsm_person.h"
 
+#define PERSONAL_PREFIX      "me-"
 #define PERSONAL_OWNER_BYTES 8
 #define PERSONAL_SPEC_BYTES  8192
 
@@ -18,7 +21,7 @@ static struct slice personal_key_name(struct arena *a, const struct self_caller 
                                          SLICE_FMT(person_fold(who->user, a)))),
                   hash);
     hex_encode(hash, PERSONAL_OWNER_BYTES, hex);
-    return slice_str(arena_printf(a, "me-%s-%zu", hex, slot + 1));
+    return slice_str(arena_printf(a, PERSONAL_PREFIX "%s-%zu", hex, slot + 1));
 }
 
 /* Returns false if the slot holds nothing, or a key that somebody else has put under its name. */
@@ -50,6 +53,42 @@ struct personal_keys *personal_keys_find(const struct self_world *w, const struc
         keys->n += personal_key_read(w, who, slot, &keys->v[keys->n]);
     }
     return keys;
+}
+
+/* There may be very many personal keys, so this reads only their user. */
+static bool personal_key_is_of(const struct fsm *f, const struct resource *r, struct slice person)
+{
+    yyjson_doc *doc = NULL;
+    struct slice user;
+    bool is;
+
+    (void)json_parse(r->spec, &doc, NULL);
+    user = json_slice(yyjson_obj_get(yyjson_obj_get(yyjson_doc_get_root(doc), "personal"), "user"));
+    is = user.n > 0 && slice_ieq(fsm_person_of(f, user), person);
+    yyjson_doc_free(doc);
+    return is;
+}
+
+size_t personal_keys_deletions(const struct self_world *w, struct slice person,
+                               struct cmd_resource_op **ret)
+{
+    const struct slice prefix = SLICE(PERSONAL_PREFIX), name = self_person_of(w, person);
+    struct buf ops;
+    size_t n = 0;
+
+    buf_init(&ops, SIZE_MAX / 2);
+    for (struct resource r = {.name = prefix};
+         fsm_next(w->fsm, KIND_KEY, &r) && slice_starts(r.name, prefix);) {
+        if (personal_key_is_of(w->fsm, &r, name)) {
+            const struct cmd_resource_op op = {true, KIND_KEY, arena_slice(w->arena, r.name),
+                                               SLICE(""), -1};
+            buf_add(&ops, &op, sizeof op);
+            n++;
+        }
+    }
+    *ret = n > 0 ? arena_dup(w->arena, ops.p, ops.n) : NULL;
+    buf_deinit(&ops);
+    return n;
 }
 
 const char *personal_keys_refusal(const struct self_caller *who)

@@ -94,6 +94,9 @@ static enum step_result keys_send_terms(struct req *r)
     if (wants_default ? left_ms < CHILD_LOGIN_LIFETIME_MS_MAX : left_ms < cmd->lifetime_ms) {
         cmd->lifetime_ms = left_ms;
     }
+    if (view_feature_level(r->view) >= CHILD_LEVEL_CREDENTIAL) {
+        cmd->credential = auth_credential(r);
+    }
     return keys_send(r, CHILD_CALL_CHANGE);
 }
 

@@ -23,6 +23,11 @@ int64_t auth_left_ms(const struct req *r, const struct view *now);
 int64_t auth_login_left_ms(const struct req *r, const struct view *now);
 int64_t auth_jwt_left_ms(const struct req *r);
 
+/* Returns the personal key or the login with which the request came, as struct child names it. */
+struct slice auth_credential(struct req *r);
+/* Returns the id of the login of the request's access token. */
+struct slice auth_login_id(struct req *r);
+
 /* Returns the WWW-Authenticate header of a 401, which tells MCP clients where to log in. */
 const char *auth_challenge(struct req *r);
 

@@ -91,6 +91,16 @@ int64_t auth_login_left_ms(const struct req *r, const struct view *now)
     return holds ? t.expires_ms - sealer.now_ms : 0;
 }
 
+struct slice auth_login_id(struct req *r)
+{
+    const struct oauth_sealer sealer = view_sealer(r->view, loop_expiry_ms(r->worker->loop),
+                                                   oidc_login(r->worker->oidc)->token_ms);
+    struct access_token t;
+
+    return access_open(&sealer, r->caller.access_token, &t, r->arena) != Q_EPERM ? t.login
+                                                                                 : SLICE("");
+}
+
 const char *auth_challenge(struct req *r)
 {
     const struct slice path = exchange_request(r->exchange)->path;

@@ -7,11 +7,12 @@
 #include "base/crypto.h"
 #include "base/err.h"
 
-#define RECORD_BYTES_MAX  (64u << 10)
-#define BUDGETS_BYTES_MAX (PATH_BUDGETS_MAX * (NAME_BYTES_MAX + 2))
-#define TIME_MS_MAX       ((int64_t)1 << 60)
-#define SUFFIX_CHARS      8
-#define NUMBER_CHARS_MAX  16
+#define CREDENTIAL_BYTES_MAX (sizeof CHILD_LOGIN_PREFIX + NAME_BYTES_MAX)
+#define RECORD_BYTES_MAX     (64u << 10)
+#define BUDGETS_BYTES_MAX    (PATH_BUDGETS_MAX * (NAME_BYTES_MAX + 2))
+#define TIME_MS_MAX          ((int64_t)1 << 60)
+#define SUFFIX_CHARS         8
+#define NUMBER_CHARS_MAX     16
 
 const char *const child_right_names[CHILD_RIGHTS] = {"read", "prompts", "delete", "delegate"};
 
@@ -201,8 +202,11 @@ void child_put(struct table *records, const struct child *c)
     record_add_text(&v, c->top_ups);
     record_add_var(&v, (unsigned __int128)c->paid);
     record_add_text(&v, c->payments);
-    if (c->charges.n > 0) {
+    if (c->charges.n + c->credential.n > 0) {
         record_add_text(&v, c->charges);
+    }
+    if (c->credential.n > 0) {
+        record_add_text(&v, c->credential);
     }
     ASSERT(!v.full);
     table_put(records, child_key(c, key), buf_slice(&v));
@@ -232,6 +236,7 @@ static int child_read(struct slice key, struct slice value, struct child *c)
     c->paid = read_amount(&v);
     c->payments = read_text(&v, 2 * BUDGETS_BYTES_MAX);
     c->charges = v.rest.n > 0 ? record_text(&v) : SLICE("");
+    c->credential = v.rest.n > 0 ? read_text(&v, CREDENTIAL_BYTES_MAX) : SLICE("");
     return record_end(&k) != 0 ? Q_EPROTO : record_end(&v);
 }
 
@@ -286,6 +291,9 @@ void child_cmd_add(struct buf *out, const struct child_cmd *c)
     add_terms(out, &c->terms, &c->marks);
     record_add_text(out, c->aliases);
     record_add_text(out, c->budgets);
+    if (c->credential.n > 0) {
+        record_add_text(out, c->credential);
+    }
 }
 
 int child_cmd_read(struct slice bytes, struct child_cmd *ret)
@@ -302,6 +310,7 @@ int child_cmd_read(struct slice bytes, struct child_cmd *ret)
     read_terms(&r, &ret->terms, &ret->marks);
     ret->aliases = read_text(&r, CHILD_LIST_BYTES_MAX);
     ret->budgets = read_text(&r, BUDGETS_BYTES_MAX);
+    ret->credential = r.rest.n > 0 ? read_text(&r, CREDENTIAL_BYTES_MAX) : SLICE("");
     return r.bad || ret->op < CHILD_CREATE ? Q_EPROTO : 0;
 }
 

@@ -21,6 +21,8 @@
 /* A child of a login must not outlast the person's access by much, so it has to be renewed. */
 #define CHILD_LOGIN_LIFETIME_MS_MAX (3600ll * 1000)
 #define CHILD_ACCOUNT_MARK          '@' /* Begins an account's name, and never a budget's. */
+#define CHILD_LEVEL_CREDENTIAL      8
+#define CHILD_LOGIN_PREFIX          "login:" /* A key's name has no colon. */
 
 enum child_right {
     CHILD_CAN_READ = 1,
@@ -72,6 +74,9 @@ struct child {
     struct slice payments; /* child_payment_add() for each budget. */
     /* From CMD_LEVEL_REFUNDS on, child_charges_add() for each budget. */
     struct slice charges;
+    /* From CHILD_LEVEL_CREDENTIAL on: what created this top-level child, or renewed it last. It is a
+     * personal key's name, CHILD_LOGIN_PREFIX and a login's id, or "" for anything else. */
+    struct slice credential;
 };
 
 struct child_payment {
@@ -145,7 +150,8 @@ struct child_cmd {
     struct child_terms terms;
     struct child_marks marks;
     struct slice aliases;
-    struct slice budgets; /* A list: those that a top-level child is set aside from. */
+    struct slice budgets;    /* A list: those that a top-level child is set aside from. */
+    struct slice credential; /* The caller's, as in struct child. */
 };
 void child_cmd_add(struct buf *out, const struct child_cmd *c);
 /* The slices point into @bytes. Returns Q_EPROTO if it is malformed or out of range. */

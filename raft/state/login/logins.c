@@ -234,6 +234,13 @@ bool logins_notice_next(const struct table *t, struct login_notice *at)
     return rec != NULL && login_read_notice(table_key(rec), table_value(rec), at) == 0;
 }
 
+bool logins_has_ended(const struct table *t, struct slice id)
+{
+    struct login_key k;
+
+    return id.n <= NAME_BYTES_MAX && table_get(t, login_key_of(&k, SORT_ENDED, id)) != NULL;
+}
+
 int64_t logins_rotated_ms(const struct table *t)
 {
     return login_number(t, SLICE(KEY_ROTATED));

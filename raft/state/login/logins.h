@@ -68,6 +68,8 @@ struct login_notice {
 };
 /* for (struct login_notice n = {0}; logins_notice_next(t, &n);) */
 bool logins_notice_next(const struct table *t, struct login_notice *at);
+/* An ended login is remembered until its access tokens have expired. */
+bool logins_has_ended(const struct table *t, struct slice id);
 /* When the master key was last rotated, or 0. */
 int64_t logins_rotated_ms(const struct table *t);
 /* Rises whenever one of the last two answers changes. */

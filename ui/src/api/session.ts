@@ -137,11 +137,12 @@ export async function resumeLogin(notice = ''): Promise<void> {
 
 onChangeInOtherTab((notice) => void resumeLogin(notice));
 
-// Ends a single sign-on session on all nodes. An admin token or API key, whose name has no @, is only forgotten.
+// Ends a single sign-on session on all nodes. An admin token or API key is only forgotten.
 export async function logOut(): Promise<void> {
   let notice = '';
   try {
-    if (identity()?.name.includes('@')) await fetchAdmin('POST', 'logout', undefined, { headers: await authHeaders() });
+    const isSession = identity()?.name.includes('@') && !login?.token.startsWith('qt-');
+    if (isSession) await fetchAdmin('POST', 'logout', undefined, { headers: await authHeaders() });
   } catch (error) {
     notice = `You are logged out in this browser only. ${messageOf(error)}`;
   }
