@@ -52,7 +52,7 @@ static const struct field alert_rows[] = {
      .values = "a number, a percentage or a duration",
      .doc = "The alert fires while the measure is less than this."},
     {"source", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_alert, source), 32, .otherwise = "requests",
-     .doc = "The source of the query, such as requests, records, traces or scores."},
+     .doc = "The source of the query, such as requests, attempts, records, traces or scores."},
     {"filter", FIELD_TEXT, FIELD_AT(spec_alert, filter), 4096,
      .doc = "The rows to measure, in the text syntax of filters: team=research model=gpt-4o*."},
     {"group_by", FIELD_TEXT, FIELD_AT(spec_alert, group_by), 256,

@@ -59,14 +59,26 @@ static void webhook_check(struct field_reader *r, const struct field_at *at, yyj
 
 #define WEBHOOK_EVENTS_7 \
     "alert.firing alert.resolved mcp.tool_changed budget.requested budget.request_decided"
-#define WEBHOOK_EVENTS \
-    "budget.alert budget.soft_exceeded budget.overrun budget.exhausted " WEBHOOK_EVENTS_7
-static const struct field webhook_event = {"", FIELD_WORD, .values = WEBHOOK_EVENTS,
-                                           .newer = WEBHOOK_EVENTS_7, .newer_level = 7};
+#define WEBHOOK_EVENTS                                                                    \
+    "budget.alert budget.soft_exceeded budget.overrun budget.exhausted " WEBHOOK_EVENTS_7 \
+    " breaker.opened breaker.closed"
+
+static int webhook_event_level(yyjson_val *v)
+{
+    return slice_starts(json_slice(v), SLICE("breaker.")) ? 8 : 0;
+}
+
+static const struct field webhook_event = {"",
+                                           FIELD_WORD,
+                                           .values = WEBHOOK_EVENTS,
+                                           .newer = WEBHOOK_EVENTS_7,
+                                           .newer_level = 7,
+                                           .level_of = webhook_event_level};
 
 static const struct field webhook_rows[] = {
     {"url", FIELD_URL, FIELD_REQUIRED, FIELD_AT(spec_webhook, url), .unless = "format",
-     .doc = "The URL to which events are sent with POST."},
+     .doc = "The URL to which events are sent with POST. A Slack URL is a credential, so it is "
+            "stored as secret."},
     {"secret", FIELD_OBJECT, FIELD_REQUIRED, FIELD_AT(spec_webhook, secret), .table = &secret_table,
      .values = "{value: ...}, which events are signed with",
      .doc = "The secret with which events are signed, or the URL of a Slack webhook. It must be "
@@ -74,7 +86,8 @@ static const struct field webhook_rows[] = {
     {"format", FIELD_WORD, FIELD_AT(spec_webhook, format), .level = 7, .values = "json slack",
      .otherwise = "json", .doc = "The payload: the event as JSON, or a Slack message."},
     {"names", FIELD_TEXT, FIELD_AT(spec_webhook, names), 4096, .level = 7,
-     .doc = "Sends only the events of the budgets, alerts and servers with these names, separated "
+     .doc = "Sends only the events of the budgets, alerts, providers and servers with these names, "
+            "separated "
             "by commas. `*` is a wildcard."},
     {"events", FIELD_LIST, .read = webhook_read_events, .item = &webhook_event,
      .values = "a list of: " WEBHOOK_EVENTS,

@@ -36,7 +36,7 @@ enum breaker_what {
     BREAKER_TRIP = 1,
     BREAKER_PROBE = 2,  /* @node gets a token, when it is time; with @good it is urgent. */
     BREAKER_PROBED = 3, /* How the probe with @token went. */
-    BREAKER_CLOSE = 4
+    BREAKER_CLOSE = 4   /* With @good it is known to work again. */
 };
 struct breaker_op {
     enum breaker_what what;

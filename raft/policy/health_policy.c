@@ -282,6 +282,7 @@ static void health_look_open(struct health_policy *p, const struct breaker *b, u
                   fsm_now_ms(p->f) >= b->since_ms + BREAKER_URGENT_MS;
 
     if (b->stage == BREAKER_RAMP ? late_ms >= 0 : works || rare || late_ms >= HEALTH_UNWANTED_MS) {
+        op.good = works;
         health_propose(p, op);
     } else if (b->stage != BREAKER_RAMP && (late_ms >= 0 || urgent)) {
         op.good = urgent;

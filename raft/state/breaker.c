@@ -4,6 +4,7 @@
 
 #include "base/backoff.h"
 #include "base/check.h"
+#include "base/json.h"
 #include "raft/state/fsm_time.h"
 
 /* --- records --- */
@@ -104,7 +105,70 @@ uint64_t breaker_version(const struct fsm *f)
     return f->tables[FSM_T_BREAKER].hash;
 }
 
+/* --- events --- */
+
+/* @reason says why it has closed; it is NULL if it has opened. */
+static void breaker_emit(struct fsm *f, const struct breaker *b, const char *reason)
+{
+    const struct slice provider = breaker_provider(b->cell);
+    struct buf details;
+    struct jsonw w;
+
+    if (fsm_level(f) < BREAKER_EVENTS_LEVEL || provider.n == 0) {
+        return;
+    }
+    buf_init(&details, CMD_CONDITION_DETAILS_BYTES_MAX);
+    jsonw_init(&w, &details);
+    jsonw_obj(&w);
+    if (provider.n < b->cell.n) {
+        jsonw_kslice(&w, "model",
+                     slice_of(provider.p + provider.n + 1, b->cell.n - provider.n - 1));
+    }
+    if (b->region.n > 0) {
+        jsonw_kslice(&w, "region", b->region);
+    }
+    if (reason != NULL) {
+        jsonw_kstr(&w, "reason", reason);
+    }
+    jsonw_obj_end(&w);
+    ledger_event_condition(f, reason != NULL ? EVENT_BREAKER_CLOSED : EVENT_BREAKER_OPENED,
+                           provider, details.full ? SLICE("{}") : buf_slice(&details));
+    buf_deinit(&details);
+}
+
 /* --- operations --- */
+
+static void breaker_close(struct fsm *f, const struct breaker *b, const char *reason)
+{
+    const struct slice key = arena_slice(&f->arena, b->key); /* It must outlive its record. */
+
+    breaker_emit(f, b, reason);
+    (void)table_remove(&f->tables[FSM_T_BREAKER], key);
+}
+
+static const char *breaker_close_reason(const struct fsm *f, const struct breaker *b,
+                                        const struct breaker_op *op)
+{
+    if (op->good || b->stage == BREAKER_RAMP) {
+        return "recovered";
+    }
+    return fsm_get(f, KIND_PROVIDER, breaker_provider(b->cell), NULL) ? "unused" : "deleted";
+}
+
+void breaker_drop_provider(struct fsm *f, struct slice provider)
+{
+    const struct breaker *next =
+        fsm_level(f) >= BREAKER_EVENTS_LEVEL ? breaker_next(f, NULL) : NULL;
+
+    while (next != NULL) {
+        const struct breaker at = {.key = arena_slice(&f->arena, next->key)};
+
+        if (slice_eq(breaker_provider(next->cell), provider)) {
+            breaker_close(f, next, "deleted");
+        }
+        next = breaker_next(f, &at);
+    }
+}
 
 static void breaker_move(struct fsm *f, struct breaker *b, enum breaker_stage to, int64_t ms)
 {
@@ -176,6 +240,10 @@ static void breaker_apply_op(struct fsm *f, const struct breaker_op *op)
         if (changed) {
             breaker_trip(f, &b);
         }
+        if (changed && old == NULL) { /* A relapse during the ramp is the same outage. */
+            (void)breaker_key_parts(b.key, &b.cell, &b.region);
+            breaker_emit(f, &b, NULL);
+        }
         break;
     case BREAKER_PROBE:
         changed = old != NULL && breaker_probe(f, &b, op);
@@ -187,7 +255,9 @@ static void breaker_apply_op(struct fsm *f, const struct breaker_op *op)
         }
         break;
     case BREAKER_CLOSE:
-        (void)table_remove(&f->tables[FSM_T_BREAKER], op->key);
+        if (old != NULL) {
+            breaker_close(f, old, breaker_close_reason(f, old, op));
+        }
         break;
     }
     if (changed) {

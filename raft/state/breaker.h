@@ -26,6 +26,7 @@
 #define BREAKER_BACKOFF_MAX  60000
 #define BREAKER_URGENT_MS    4000  /* The longest back-off before an urgent probe, */
 #define BREAKER_URGENT_LEVEL 6     /* from this feature level on. */
+#define BREAKER_EVENTS_LEVEL 8     /* Breakers emit events, and end with their provider. */
 #define BREAKER_PROBE_MS     30000 /* A token's life: a first byte may take long. */
 #define BREAKER_GOOD_PROBES  2
 #define BREAKER_RAMP_MS      6000 /* 5, 25 and 50 percent of the requests, 2 s each. */
@@ -60,8 +61,16 @@ const struct breaker *breaker_of(const struct fsm *f, struct slice cell,
 size_t breaker_count(const struct fsm *f);
 /* The name of who holds the token; "" when nobody does. */
 struct slice breaker_owner(const struct fsm *f, const struct breaker *b);
+/* The part of a cell's name before the model. A cell of active checks has only that. */
+static inline struct slice breaker_provider(struct slice cell)
+{
+    return slice_of(cell.p, slice_find(cell, '/'));
+}
 /* Another number whenever one has changed. */
 uint64_t breaker_version(const struct fsm *f);
+
+/* For the state machine: the provider has been deleted. */
+void breaker_drop_provider(struct fsm *f, struct slice provider);
 
 /* --- what nodes and the leader tell each other of providers --- */
 

@@ -439,16 +439,16 @@ bool fsm_cluster(const struct fsm *f, uint8_t uuid[16], uint8_t key_check[32])
     return f->s.has_cluster;
 }
 
-/* At the present burn; of a rolling window as if nothing aged out of it, which is early. */
+/* At the present trend; of a rolling window as if nothing aged out of it, which is early. */
 static int64_t fsm_account_forecast(const struct fsm *f, const struct account_view *v)
 {
     i128 left = i128_max(0, v->limit - v->posted - v->presumed);
     i128 at_ms;
 
-    if (v->burn_ph <= 0) {
+    if (v->trend_ph <= 0) {
         return 0;
     }
-    at_ms = f->s.now_ms + i128_min(left, (i128)1 << 100) * 3600000 / v->burn_ph;
+    at_ms = f->s.now_ms + i128_min(left, (i128)1 << 100) * 3600000 / v->trend_ph;
     return at_ms >= (v->ends_at_ms > 0 ? v->ends_at_ms : FSM_TIME_MS_MAX) ? 0 : (int64_t)at_ms;
 }
 
@@ -491,6 +491,8 @@ int fsm_account_by_id(const struct fsm *f, uint64_t acct, struct account_view *r
                                  .ends_at_ms = w.end_ms == INT64_MAX ? 0 : w.end_ms};
     ret->resets_at_ms = ret->ends_at_ms;
     ret->burn_ph = ledger_burn_per_hour(&a, f->s.now_ms);
+    ret->trend_ph = ledger_trend_per_hour(f, &a);
+    ret->trend_ms = ledger_trend_ms(f, &a);
     if (a.every == WINDOW_ROLLING) {
         ledger_bucket_aged(f, &a, &aged, &ret->resets_at_ms);
         ret->posted -= aged.posted;

@@ -111,7 +111,9 @@ struct account_view { /* A budget's ledger account. */
     int64_t override_until_ms; /* and until when another one holds; 0: none does. */
     int64_t ends_at_ms;        /* 0: never */
     int64_t resets_at_ms; /* When something of it is free again; 0: never, or nothing is used. */
-    i128 burn_ph;         /* Settled per hour of late, in its unit: see ledger_burn.c. */
+    i128 burn_ph;         /* Settled per hour of late, in its unit: see ledger_sync.c. */
+    i128 trend_ph;        /* The same over a period that suits the window, */
+    int64_t trend_ms;     /* which is this long. */
     int64_t spent_at_ms;  /* When that will have used up what is left; 0: not before it resets. */
 };
 /* The current window at ledger time @at_ms (>= fsm_now_ms; pass the leader-synchronised time for
@@ -166,10 +168,12 @@ enum event_what {
     EVENT_RESOLVED = 6,
     EVENT_TOOL_CHANGED = 7,
     EVENT_BUDGET_REQUESTED = 8,
-    EVENT_BUDGET_DECIDED = 9
+    EVENT_BUDGET_DECIDED = 9,
+    EVENT_BREAKER_OPENED = 10, /* These two from BREAKER_EVENTS_LEVEL on. */
+    EVENT_BREAKER_CLOSED = 11
 };
 #define EVENT_CONDITION_FIRST EVENT_FIRING
-#define EVENT_LAST            EVENT_BUDGET_DECIDED
+#define EVENT_LAST            EVENT_BREAKER_CLOSED
 struct event_view { /* What happened to a budget; the last LEDGER_EVENTS_MAX are kept. */
     uint64_t no;    /* Rising by one; the same on every node. */
     int64_t t_ms;

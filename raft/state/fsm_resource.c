@@ -423,6 +423,9 @@ static void fsm_resource_effect(struct fsm *f, const struct cmd_resource_op *op,
         if (op->is_delete || !s->provider.learn_limits) {
             permit_forget(f, op->name);
         }
+        if (op->is_delete) {
+            breaker_drop_provider(f, op->name);
+        }
     } else if (op->kind == KIND_WEBHOOK && op->is_delete) {
         fsm_hook_drop(f, op->name);
     } else if (op->kind == KIND_WEBHOOK) {

@@ -61,7 +61,7 @@ struct ledger_account {
     int64_t wid_base; /* wid = wid_base + window_id(every, t): grows also when `every` changes. */
     uint32_t n_history, n_old;
     uint8_t n_alerts, alerts[SPEC_ALERTS_MAX]; /* Percent of the limit, rising. */
-    int64_t burn, burn_ms;                     /* ledger_sync.c */
+    int64_t burn, trend, burn_ms;              /* ledger_sync.c */
     struct ledger_window cur;
 };
 struct ledger_lease {
@@ -211,6 +211,9 @@ void ledger_event_look(struct fsm *f, const struct ledger_account *a, struct led
 /* ledger_sync.c */
 void ledger_burn_add(const struct fsm *f, struct ledger_account *a, i128 amount);
 i128 ledger_burn_per_hour(const struct ledger_account *a, int64_t now_ms);
+/* The rate for forecasts, and the period over which it is averaged. */
+i128 ledger_trend_per_hour(const struct fsm *f, const struct ledger_account *a);
+int64_t ledger_trend_ms(const struct fsm *f, const struct ledger_account *a);
 
 /* ledger_rolling.c: what a rolling window holds, by the time when it was posted. */
 struct ledger_bucket {

@@ -119,7 +119,7 @@ const struct ledger_window *ledger_old_next(const struct fsm *f, uint64_t acct, 
 
 /* Accounts are many and mostly idle: numbers take the bytes that they need, and what is as the
  * budget states it takes none. */
-#define LEDGER_ACCOUNT_BYTES_MAX (8 + UINT8_MAX + SPEC_ALERTS_MAX + 19 * RECORD_VAR_BYTES)
+#define LEDGER_ACCOUNT_BYTES_MAX (8 + UINT8_MAX + SPEC_ALERTS_MAX + 20 * RECORD_VAR_BYTES)
 
 static void ledger_account_read(struct record_reader *k, struct record_reader *v,
                                 struct ledger_account *a)
@@ -158,6 +158,7 @@ static void ledger_account_read(struct record_reader *k, struct record_reader *v
     w->marks = record_u8(v);
     w->over_bits = record_u8(v);
     w->unsure = v->rest.n > 0 ? record_var_amount(v) : 0;
+    a->trend = v->rest.n > 0 ? (int64_t)record_var(v) : 0;
 }
 
 int ledger_account_bind(void *head, struct slice key, struct slice value)
@@ -170,8 +171,8 @@ int ledger_account_bind(void *head, struct slice key, struct slice value)
     if (a.id == 0 || (unsigned)a.unit >= UNIT_N_ || (unsigned)a.every > WINDOW_ROLLING ||
         (a.every == WINDOW_ROLLING) != (a.rolling_ms > 0) || a.rolling_ms < 0 ||
         (unsigned)a.mode > SPEC_MODE_SHADOW || a.cur.limit < 0 || a.cur.limit > LEDGER_AMOUNT_MAX ||
-        a.n_alerts > SPEC_ALERTS_MAX || a.burn < 0 || a.burn_ms < 0 || a.cur.end_ms < 0 ||
-        record_end(&k) != 0) {
+        a.n_alerts > SPEC_ALERTS_MAX || a.burn < 0 || a.trend < 0 || a.burn_ms < 0 ||
+        a.cur.end_ms < 0 || record_end(&k) != 0) {
         return Q_EPROTO;
     }
     return record_end(&v);
@@ -266,8 +267,11 @@ void ledger_account_put_at(struct fsm *f, const struct ledger_account *a,
     at = record_put_var(at, (unsigned __int128)(w->ceil - w->limit));
     *at++ = (char)w->marks;
     *at++ = (char)w->over_bits;
-    if (w->unsure > 0) { /* Seldom. */
+    if (w->unsure > 0 || a->trend > 0) {
         at = record_put_var(at, (unsigned __int128)w->unsure);
+    }
+    if (a->trend > 0) {
+        at = record_put_var(at, (uint64_t)a->trend);
     }
     v->n = (size_t)(at - v->p);
     fsm_put_at(f, FSM_T_ACCOUNT, place);

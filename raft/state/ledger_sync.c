@@ -134,29 +134,70 @@ void ledger_sync(struct fsm *f, const struct cmd_sync *s)
  * after tau and 95 % after three; posts that come every dt read up to dt / tau too high (0.3 % at
  * one a second); n random requests within 2 tau scatter it by about 1 / sqrt(n) of itself. */
 
+#define TREND_LEVEL  8
+#define TREND_MS_MAX 86400000ll
+
 /* Counts are small next to what is lost by rounding down, pico-dollars are not. */
 static i128 burn_scale(const struct ledger_account *a)
 {
     return a->unit == UNIT_USD ? 1 : (i128)1 << 20;
 }
 
-static i128 burn_left(const struct ledger_account *a, int64_t now_ms)
+static i128 burn_left(const struct ledger_account *a, int64_t sum, int64_t tau_ms, int64_t now_ms)
 {
     int64_t dt_ms = now_ms > a->burn_ms ? now_ms - a->burn_ms : 0;
 
-    if (a->burn <= INT64_MAX / LEDGER_BURN_MS) { /* The same, without a division of 128 bits. */
-        return a->burn * LEDGER_BURN_MS / (LEDGER_BURN_MS + dt_ms);
+    if (sum <= INT64_MAX / TREND_MS_MAX) { /* The same, without a division of 128 bits. */
+        return sum * tau_ms / (tau_ms + dt_ms);
     }
-    return (i128)a->burn * LEDGER_BURN_MS / (LEDGER_BURN_MS + dt_ms);
+    return (i128)sum * tau_ms / (tau_ms + dt_ms);
+}
+
+/* One batch must not decide the forecast of a month. So forecasts use a second average, whose tau
+ * is a thirtieth of the window. A day is enough to even out days and nights. */
+int64_t ledger_trend_ms(const struct fsm *f, const struct ledger_account *a)
+{
+    int64_t window_ms = INT64_MAX;
+
+    if (f->s.level < TREND_LEVEL || a->every == WINDOW_HOUR) {
+        return LEDGER_BURN_MS;
+    }
+    if (a->every == WINDOW_ROLLING) {
+        window_ms = a->rolling_ms;
+    } else if (a->every == WINDOW_DAY || a->every == WINDOW_WEEK) {
+        window_ms = (a->every == WINDOW_WEEK ? 7 : 1) * TREND_MS_MAX;
+    }
+    return (int64_t)i128_max(LEDGER_BURN_MS, i128_min(window_ms / 30, TREND_MS_MAX));
+}
+
+/* An account that has no trend yet begins with its burn, which is the recent part of it. */
+static i128 trend_left(const struct ledger_account *a, int64_t tau_ms, int64_t now_ms)
+{
+    return burn_left(a, a->trend > 0 ? a->trend : a->burn, tau_ms, now_ms);
 }
 
 void ledger_burn_add(const struct fsm *f, struct ledger_account *a, i128 amount)
 {
-    a->burn = i128_to_i64_sat(burn_left(a, f->s.now_ms) + amount * burn_scale(a));
+    const int64_t trend_ms = ledger_trend_ms(f, a);
+    const i128 more = amount * burn_scale(a);
+
+    a->trend = trend_ms > LEDGER_BURN_MS
+                   ? i128_to_i64_sat(trend_left(a, trend_ms, f->s.now_ms) + more)
+                   : 0;
+    a->burn = i128_to_i64_sat(burn_left(a, a->burn, LEDGER_BURN_MS, f->s.now_ms) + more);
     a->burn_ms = f->s.now_ms;
 }
 
 i128 ledger_burn_per_hour(const struct ledger_account *a, int64_t now_ms)
 {
-    return burn_left(a, now_ms) * 3600000 / LEDGER_BURN_MS / burn_scale(a);
+    return burn_left(a, a->burn, LEDGER_BURN_MS, now_ms) * 3600000 / LEDGER_BURN_MS / burn_scale(a);
+}
+
+i128 ledger_trend_per_hour(const struct fsm *f, const struct ledger_account *a)
+{
+    const int64_t tau_ms = ledger_trend_ms(f, a);
+
+    return tau_ms > LEDGER_BURN_MS
+               ? trend_left(a, tau_ms, f->s.now_ms) * 3600000 / tau_ms / burn_scale(a)
+               : ledger_burn_per_hour(a, f->s.now_ms);
 }

@@ -143,6 +143,8 @@ static uint64_t budget_percent(const struct account_view *a)
 static void budget_burn(struct jsonw *w, const struct account_view *a)
 {
     budget_amount(w, "burn_per_hour", a->burn_ph, a->unit);
+    budget_amount(w, "forecast_per_hour", a->trend_ph, a->unit);
+    jsonw_ki64(w, "forecast_period_s", a->trend_ms / 1000);
     budget_time(w, "exhausted_at", a->limit > a->posted + a->presumed ? a->spent_at_ms : 0);
 }
 

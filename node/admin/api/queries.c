@@ -265,7 +265,7 @@ void queries_fields(struct call *c)
     jsonw_init(&w, &c->out);
     jsonw_obj(&w);
     jsonw_key(&w, "items");
-    output_fields(source, &w);
+    output_fields(kind == ROW_ATTEMPT ? FROM_ATTEMPTS : source, &w);
     jsonw_obj_end(&w);
     call_reply(c, 200);
 }

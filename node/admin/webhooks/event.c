@@ -16,7 +16,9 @@ const char *event_type(const struct event_view *e)
                                         [EVENT_RESOLVED] = "alert.resolved",
                                         [EVENT_TOOL_CHANGED] = "mcp.tool_changed",
                                         [EVENT_BUDGET_REQUESTED] = "budget.requested",
-                                        [EVENT_BUDGET_DECIDED] = "budget.request_decided"};
+                                        [EVENT_BUDGET_DECIDED] = "budget.request_decided",
+                                        [EVENT_BREAKER_OPENED] = "breaker.opened",
+                                        [EVENT_BREAKER_CLOSED] = "breaker.closed"};
 
     ASSERT(e->what < ARRAY_LEN(names));
     return names[e->what];
@@ -33,6 +35,9 @@ static const char *event_subject(enum event_what what)
 {
     if (what == EVENT_FIRING || what == EVENT_RESOLVED) {
         return "alert";
+    }
+    if (what == EVENT_BREAKER_OPENED || what == EVENT_BREAKER_CLOSED) {
+        return "provider";
     }
     return what == EVENT_TOOL_CHANGED ? "server" : "budget";
 }

@@ -53,6 +53,33 @@ static void slack_alert(yyjson_val *event, bool fires, struct buf *out)
     }
 }
 
+static void slack_breaker(yyjson_val *event, struct buf *out)
+{
+    const struct slice reason = json_slice(yyjson_obj_get(event, "reason"));
+    const bool has_model = yyjson_obj_get(event, "model") != NULL;
+
+    slack_fill(has_model ? "Provider {provider} (model {model})" : "Provider {provider}", event,
+               out);
+    if (reason.n == 0) {
+        buf_add_str(out, has_model ? " is failing" : " is failing its health checks");
+    } else if (slice_eq(reason, SLICE("recovered"))) {
+        buf_add_str(out, " has recovered");
+    } else {
+        buf_add_str(out, " is no longer reported as failing");
+    }
+    if (yyjson_obj_get(event, "region") != NULL) {
+        slack_fill(" in region {region}", event, out);
+    }
+    if (reason.n == 0) {
+        buf_add_str(out, ". Requests fail over where possible");
+    } else if (slice_eq(reason, SLICE("deleted"))) {
+        buf_add_str(out, ", because it was deleted");
+    } else if (slice_eq(reason, SLICE("unused"))) {
+        buf_add_str(out, ", because nothing has tried it lately");
+    }
+    buf_add_u8(out, '.');
+}
+
 static void slack_text(yyjson_val *event, struct buf *out)
 {
     static const char *const patterns[][2] = {
@@ -64,6 +91,7 @@ static void slack_text(yyjson_val *event, struct buf *out)
          "{requester} asks for {amount} {unit} more of budget {budget}: {reason}"},
         {"budget.request_decided", "The request of {requester} for more of budget {budget} was "
                                    "{status} by {decided_by}."},
+        {"webhook.test", "This is a test of the webhook {webhook}."},
         {"mcp.tool_changed", "The tool {tool} of MCP server {server} is hidden until its new "
                              "definition is approved."},
     };
@@ -83,6 +111,8 @@ static void slack_text(yyjson_val *event, struct buf *out)
     }
     if (slice_starts(type, SLICE("alert."))) {
         slack_alert(event, slice_eq(type, SLICE("alert.firing")), out);
+    } else if (slice_starts(type, SLICE("breaker."))) {
+        slack_breaker(event, out);
     } else {
         slack_fill("Event {id}: {type}.", event, out);
     }

@@ -253,6 +253,27 @@ void health_cool_over(struct health_record *r, uint64_t now_us)
     atomic_store(&r->own_cool_us, 0);
 }
 
+void health_forget(struct health_record *r)
+{
+    _Atomic uint32_t *const counts[] = {&r->good,     &r->bad,    &r->wanted,   &r->row,
+                                        &r->trips,    &r->busy,   &r->first_us, &r->token_us,
+                                        &r->all_good, &r->all_bad};
+    _Atomic uint64_t *const times[] = {&r->ill_until_us,   &r->trial_us,      &r->cool_until_us,
+                                       &r->own_cool_us,    &r->free_us,       &r->heard_us,
+                                       &r->check.offer_us, &r->check.ours_us, &r->check.down_us};
+
+    for (size_t i = 0; i < ARRAY_LEN(counts); i++) {
+        atomic_store(counts[i], 0);
+    }
+    for (size_t i = 0; i < ARRAY_LEN(times); i++) {
+        atomic_store(times[i], 0);
+    }
+    atomic_store(&r->down, false);
+    atomic_store(&r->unpriced, false);
+    atomic_store(&r->check.verdict, HEALTH_UNCHECKED);
+    r->was_busy = false;
+}
+
 void health_cool(struct health_record *r, uint64_t token, uint64_t ms, uint64_t now_us)
 {
     uint64_t until_us = now_us + (ms < HEALTH_COOL_MS ? ms : HEALTH_COOL_MS) * 1000;

@@ -114,6 +114,8 @@ void health_bad(struct health_record *r, uint64_t token, uint64_t now_us);
  * only (they are too long, say). So when a request has been taken during a pause, another pause
  * within HEALTH_FREE_MS needs HEALTH_TRIP_ROW of them in a row. */
 void health_cool(struct health_record *r, uint64_t token, uint64_t ms, uint64_t now_us);
+/* Forgets what is known of it. Requests may still point to the record. Thread: raft. */
+void health_forget(struct health_record *r);
 /* It takes requests again: somebody has found out. */
 void health_cool_over(struct health_record *r, uint64_t now_us);
 /* How quick it was: until its first words, 0 unknown; then @us for @tokens more. */

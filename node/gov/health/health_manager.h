@@ -15,9 +15,10 @@ struct health_manager {
     struct distance_meter *meter;
     struct placement_sender *sender;
     struct timer timer;
-    uint64_t version;  /* Of the breakers, when they were last looked at. */
-    int64_t gauges[3]; /* As they were last told. */
-    uint64_t since;    /* Tokens given before that entry were another life's. */
+    uint64_t version;   /* Of the breakers, when they were last looked at. */
+    uint64_t providers; /* The same for the providers. */
+    int64_t gauges[3];  /* As they were last told. */
+    uint64_t since;     /* Tokens given before that entry were another life's. */
 };
 
 void health_manager_init(struct health_manager *m, struct loop *l, const char *name);

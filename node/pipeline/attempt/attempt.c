@@ -146,6 +146,9 @@ static void attempt_free(struct attempt *a)
 
     ASSERT(a->reservation.open == NULL);
     ASSERT(a->reservation.pending == NULL);
+    if (a->req != NULL) {
+        attempt_record_call(a);
+    }
     sizing_end(a);
     attempt_translate_end(a);
     permit_hold_end(&a->permits, NULL);
@@ -259,7 +262,7 @@ enum step_result attempt_start(struct call *call, struct candidate c)
     if (r->record->attempts++ == 0) {
         r->record->chosen = c.why;
     } else {
-        record_retry(r->record, r->arena, call->last_error.code, loop_cluster_ms(r->worker->loop));
+        record_retry(r->record, r->arena, call->last_error.code, loop_now_us(r->worker->loop));
         record_why(r->record, "Then tried %.*s/%.*s (%s).", SLICE_FMT(c.provider->name),
                    SLICE_FMT(c.model), c.why);
     }
@@ -359,6 +362,7 @@ void attempt_detach(struct attempt *a)
         attempt_free(a);
         return;
     }
+    attempt_record_call(a);
     attempt_fees_late(a);
     req_late_cost_begin(&a->late, a->req);
     /* The response is complete, and only a filter or another thread was still working on it. */

@@ -39,6 +39,9 @@ struct attempt_upstream {
     struct error_report error; /* Its message is empty if it would reveal the credential. */
     struct headers headers;    /* A copy, because they are needed after the fetch has ended. */
 
+    bool failed;               /* The provider is at fault. */
+    const char *code, *reason; /* From attempt_record_failure(), in the request's arena; or NULL. */
+
     bool in_flight;  /* It counts toward the target's number of open requests. */
     bool reported;   /* An outcome has been reported to the target's health record. */
     uint32_t streak; /* What health_good() returned, so that a later failure can revoke it. */
@@ -98,6 +101,8 @@ const char *attempt_error_quote(struct attempt *a);
 /* Lists the attempt among the record's failures. If @reason holds attempt_error_quote(), that
  * becomes the entry's message. */
 void attempt_record_failure(struct attempt *a, const char *code, const char *reason);
+/* Notes the attempt for `from: attempts` if it has called its provider. It needs a->req. */
+void attempt_record_call(struct attempt *a);
 /* Records that the provider's stream has ended with the error in a->upstream.error. */
 void attempt_record_stream_error(struct attempt *a);
 /* Whether @body is a complete JSON object, or a list of one, that does not reveal the credential.

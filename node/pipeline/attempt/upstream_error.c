@@ -154,12 +154,13 @@ const char *attempt_error_quote(struct attempt *a)
 void attempt_record_failure(struct attempt *a, const char *code, const char *reason)
 {
     struct record *rec = a->req->record;
-    const int64_t elapsed_ms = borrow_wall_ms(a->req) - rec->at_ms;
     const struct slice quote = slice_str(attempt_error_quote(a)), all = slice_str(reason);
     const size_t at = quote.n > 0 ? slice_search(all, quote) : all.n;
     struct buf entry;
     struct jsonw w;
 
+    a->upstream.code = arena_strdup(a->req->arena, slice_str(code));
+    a->upstream.reason = arena_strdup(a->req->arena, all);
     buf_init(&entry, EVENT_BYTES_MAX);
     jsonw_init(&w, &entry);
     jsonw_obj(&w);
@@ -176,12 +177,43 @@ void attempt_record_failure(struct attempt *a, const char *code, const char *rea
         jsonw_kstr(&w, "message",
                    arena_join(&a->arena, start, start.n < whole.n ? SLICE("...") : SLICE("")));
     }
-    jsonw_ki64(&w, "end_us", elapsed_ms > 0 ? elapsed_ms * 1000 : 0);
+    jsonw_ku64(&w, "end_us", borrow_now_us(a->req) - rec->started_us);
     jsonw_obj_end(&w);
     if (!entry.full) {
         record_list_add(&rec->failures, a->req->arena, buf_slice(&entry));
     }
     buf_deinit(&entry);
+}
+
+void attempt_record_call(struct attempt *a)
+{
+    const struct attempt_upstream *u = &a->upstream;
+    struct record *rec = a->req->record;
+    struct arena *arena = a->req->arena;
+    struct record_call call;
+
+    if (u->status == 0 && !u->sent && !u->failed) {
+        return;
+    }
+    if (rec->attempts == 1 && u->code == NULL && !u->failed) {
+        rec->is_one_call = true;
+        return;
+    }
+    call = (struct record_call){.next = rec->calls,
+                                .provider = arena_strdup(arena, a->candidate.provider->name),
+                                .model = arena_strdup(arena, a->candidate.model),
+                                .code = u->code != NULL ? u->code : "",
+                                .reason = u->reason != NULL ? u->reason : "",
+                                .number = rec->attempts,
+                                .status = u->status,
+                                .failed = u->failed,
+                                .end_us = loop_now_us(a->worker->loop) - rec->started_us,
+                                .first_byte_us = rec->first_byte_us};
+    for (const struct record_attempt *earlier = rec->earlier; earlier != NULL;
+         earlier = earlier->next) {
+        call.start_us = earlier->end_us;
+    }
+    rec->calls = arena_dup(arena, &call, sizeof call);
 }
 
 void attempt_record_stream_error(struct attempt *a)

@@ -54,6 +54,7 @@ void attempt_health_failure(struct attempt *a)
 {
     struct health_record *r = attempt_health_record(a);
 
+    a->upstream.failed = true;
     if (r != NULL) {
         if (a->upstream.reported) {
             health_cut(r, a->upstream.streak);
@@ -77,12 +78,17 @@ void attempt_health_error(struct attempt *a)
     case PROVIDER_TOO_LONG:
     case PROVIDER_FILTERED:
     case PROVIDER_UNSUPPORTED:
+        return;
     case PROVIDER_NO_MODEL:  /* Clients can send any name. */
     case PROVIDER_FORBIDDEN: /* Other requests may still be allowed. */
+        /* No breaker opens, but a route's own target that is retired or barred has failed. */
+        a->upstream.failed =
+            a->candidate.route != NULL && !spec_is_pattern(a->candidate.route->name);
         return;
     case PROVIDER_AUTH:
         break;
     case PROVIDER_RATE_LIMITED:
+        a->upstream.failed = true;
         r = ms > 0 ? attempt_health_record(a) : NULL;
         if (r != NULL) {
             health_cool(r, a->candidate.token, (uint64_t)ms, loop_now_us(a->worker->loop));

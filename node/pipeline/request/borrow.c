@@ -15,6 +15,7 @@ struct loan {
     uint64_t began_us;
     uint64_t now_ms; /* The loop's clocks are only for its own thread. */
     int64_t wall_ms;
+    uint64_t now_us;
     struct timer *postponed[POSTPONED_MAX];
     void (*end)(struct req *r);
 };
@@ -68,6 +69,7 @@ static void loan_new(struct req *r, const struct borrow *b)
     l->began_us = loop_now_us(loop);
     l->now_ms = loop_now_ms(loop);
     l->wall_ms = loop_cluster_ms(loop);
+    l->now_us = loop_now_us(loop);
     block_lend_begin();
     loop_task_init(&l->begin, loan_begin);
     (b->run != NULL ? loop_at_turn_end : loop_at_next_turn)(loop, &l->begin);
@@ -136,6 +138,11 @@ uint64_t borrow_now_ms(const struct req *r)
 int64_t borrow_wall_ms(const struct req *r)
 {
     return r->loan != NULL ? r->loan->wall_ms : loop_cluster_ms(r->worker->loop);
+}
+
+uint64_t borrow_now_us(const struct req *r)
+{
+    return r->loan != NULL ? r->loan->now_us : loop_now_us(r->worker->loop);
 }
 
 bool borrow_postpones_timer(struct req *r, struct timer *t)

@@ -71,6 +71,7 @@ static inline bool borrow_is_pending(const struct req *r)
 /* Like loop_now_ms() and loop_cluster_ms(), but the function may call them too. */
 uint64_t borrow_now_ms(const struct req *r);
 int64_t borrow_wall_ms(const struct req *r);
+uint64_t borrow_now_us(const struct req *r); /* The same for loop_now_us(). */
 /* For the callback of a timer that uses the request. Returns true if there is a loan, and then
  * starts @t again when it ends. Whoever stops @t must cancel the loan first. */
 bool borrow_postpones_timer(struct req *r, struct timer *t);

@@ -224,20 +224,65 @@ static void row_attempts(struct jsonw *w, const struct record_attempt *a)
     jsonw_arr_end(w);
 }
 
-static void row_meta(const struct req *r, struct buf *out)
+static void row_meta(const struct req *r, const struct record_attempt *earlier, struct buf *out)
 {
     struct jsonw w;
 
     jsonw_init(&w, out);
     jsonw_obj(&w);
-    if (r->record->earlier != NULL) {
-        row_attempts(&w, r->record->earlier);
+    if (earlier != NULL) {
+        row_attempts(&w, earlier);
     }
     for (size_t i = 0; i < r->caller.attribution.n_tags; i++) {
         jsonw_key_slice(&w, r->caller.attribution.tags[i].key);
         jsonw_slice(&w, r->caller.attribution.tags[i].value);
     }
     jsonw_obj_end(&w);
+}
+
+/* Writes a row for each of the record's calls. It repeats what identifies the @request. */
+static void row_write_calls(struct req *r, const struct row *request)
+{
+    struct buf meta;
+
+    buf_init(&meta, META_BYTES);
+    if (r->caller.attribution.n_tags > 0) {
+        row_meta(r, NULL, &meta);
+    }
+    for (const struct record_call *c = r->record->calls; c != NULL; c = c->next) {
+        const struct row row = {
+            .kind = ROW_ATTEMPT,
+            .id = slice_str(arena_printf(r->arena, "%s.%u", r->record->id, c->number)),
+            .parent = request->id,
+            .trace = request->trace.n > 0 ? request->trace : request->id,
+            .seen_us = request->seen_us,
+            .node = request->node,
+            .team = request->team,
+            .key = request->key,
+            .child_path = request->child_path,
+            .user = request->user,
+            .session = request->session,
+            .name = request->name,
+            .agent = request->agent,
+            .subagent = request->subagent,
+            .prompt = request->prompt,
+            .prompt_version = request->prompt_version,
+            .model_asked = request->model_asked,
+            .meta = buf_slice(&meta),
+            .provider = slice_str(c->provider),
+            .model = slice_str(c->model),
+            .code = slice_str(c->code),
+            .why = slice_str(c->reason),
+            .status = (uint64_t)c->status,
+            .attempts = c->number,
+            .flags = (request->flags & ROW_STREAM) | ROW_CALLED | (c->failed ? ROW_FAILED : 0),
+            .at_us = request->at_us + c->start_us,
+            .total_us = c->end_us - c->start_us,
+            .first_byte_us = c->first_byte_us > c->start_us ? c->first_byte_us - c->start_us : 0};
+
+        records_out_add(&r->worker->rows, &row);
+    }
+    buf_deinit(&meta);
 }
 
 static void row_write(struct req *r)
@@ -292,12 +337,18 @@ static void row_write(struct req *r)
     }
     origin_fill(r, &row);
     row.flags |= (row_embeds(r) ? ROW_EMBEDS : 0) | (rec->unpriced ? ROW_UNPRICED : 0);
+    if (view_feature_level(r->view) >= ROW_LEVEL_ATTEMPT) {
+        row.flags |= rec->is_one_call && rec->attempts == 1 ? ROW_CALLED : 0;
+        if (rec->calls != NULL) {
+            row_write_calls(r, &row);
+        }
+    }
     if (r->caller.attribution.n_tags == 0 && rec->earlier == NULL) {
         row_send(r, &row);
         return;
     }
     buf_init(&meta, META_BYTES);
-    row_meta(r, &meta);
+    row_meta(r, rec->earlier, &meta);
     row.meta = buf_slice(&meta);
     row_send(r, &row);
     buf_deinit(&meta);
@@ -306,9 +357,8 @@ static void row_write(struct req *r)
 void req_write_log(struct req *r)
 {
     struct record *rec = r->record;
-    const int64_t total_ms = loop_cluster_ms(r->worker->loop) - rec->at_ms;
 
-    rec->total_us = total_ms > 0 ? (uint64_t)total_ms * 1000 : 0; /* The time may be set back. */
+    rec->total_us = loop_now_us(r->worker->loop) - rec->started_us;
     if (r->error.http != 0) {
         rec->status = r->error.http;
         (void)slice_copy_str(slice_str(r->error.code), rec->code, sizeof rec->code);

@@ -328,6 +328,7 @@ static struct req *req_new(struct exchange *e, struct req_worker *w, const struc
     r->record = arena_zalloc(r->arena, sizeof *r->record);
     memcpy(r->record->id, r->id, sizeof r->record->id);
     r->record->at_ms = loop_cluster_ms(w->loop);
+    r->record->started_us = exchange_started_us(e);
     r->record->internal = subrequest_is_internal(e);
     if (w->records_client_ip) { /* It is shorter than the member, which is zeroed. */
         const struct slice ip = exchange_request(e)->client_ip;

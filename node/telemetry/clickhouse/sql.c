@@ -131,8 +131,8 @@ static void sql_erasure_id(enum erase_what what, struct buf *out)
         buf_printf(out, "if(%s, '', if(trace = '' AND kind = %u, id, trace))",
                    what == ERASE_TRACE ? "0" : "`user` != ''", (unsigned)ROW_REQUEST);
     } else if (what == ERASE_SPAN) {
-        buf_printf(out, "if(kind IN (%u, %u), parent, id)", (unsigned)ROW_SCORE,
-                   (unsigned)ROW_MEDIA);
+        buf_printf(out, "if(kind IN (%u, %u, %u), parent, id)", (unsigned)ROW_SCORE,
+                   (unsigned)ROW_MEDIA, (unsigned)ROW_ATTEMPT);
     } else if (what == ERASE_SCORE) {
         buf_printf(out, "if(kind = %u, id, '')", (unsigned)ROW_SCORE);
     } else {
@@ -252,8 +252,8 @@ static void sql_where(const struct query *q, struct buf *out)
                    q->input_tokens[i], i + 1 == q->n_input_tokens ? ")" : "");
     }
     buf_add_str(out, q->errors ? " AND code != ''" : "");
-    buf_printf(out, " AND kind %s %u",
-               q->has_kind ? "=" : "!=", (unsigned)(q->has_kind ? q->kind : ROW_MEDIA));
+    buf_printf(out, " AND kind %s %u", q->has_kind ? "=" : "<",
+               (unsigned)(q->has_kind ? q->kind : ROW_MEDIA));
     if (q->before_us > 0) {
         buf_printf(out, " AND (seen_us < %" PRIu64 " OR id < ", q->before_us);
         sql_text(q->before_id, out);

@@ -83,6 +83,8 @@ void sql_query_operand(const struct operand *o, struct buf *out)
         buf_add_str(out, ", 'debug', 'default')");
     } else if (how == HOW_STREAM || how == HOW_PUBLIC) {
         sql_flag(how == HOW_STREAM ? ROW_STREAM : ROW_PUBLIC, out);
+    } else if (how == HOW_CALLED || how == HOW_FAILED) {
+        sql_flag(how == HOW_CALLED ? ROW_CALLED : ROW_FAILED, out);
     } else if (how == HOW_UNPRICED) {
         sql_flag(ROW_UNPRICED, out);
     } else if (how == HOW_CACHE_HIT) {
@@ -254,7 +256,7 @@ static void sql_predicate(const struct predicate *p, bool widens, struct buf *ou
 static void sql_within(const struct sql_scope *s, enum row_kind last, struct buf *out)
 {
     buf_printf(out, " WHERE expires > now() AND kind <= %d",
-               s->statement->source == FROM_REQUESTS ? ROW_REQUEST : (int)last);
+               (int)(s->statement->source == FROM_REQUESTS ? s->statement->kind : last));
     if (!s->all_teams) {
         buf_add_str(out, " AND team = ");
         sql_text(s->team, out);

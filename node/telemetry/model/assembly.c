@@ -347,7 +347,8 @@ void assembly_run(const struct assembly *a, struct slice rows)
     buf_init(&index, ASSEMBLY_BYTES_MAX);
     while (row_next(&rows, &one.bytes) == 1) {
         if (row_read(one.bytes, &r) == 0 &&
-            (only_requests ? r.kind == ROW_REQUEST : r.kind <= ROW_TRACE)) {
+            (only_requests ? r.kind == ROW_REQUEST || r.kind == a->collector->statement->kind
+                           : r.kind <= ROW_TRACE)) {
             one.trace = tangle_trace(&r);
             has_requests = has_requests || r.kind == ROW_REQUEST;
             has_calls = has_calls || pairing_is_call(&r);

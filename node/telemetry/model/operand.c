@@ -24,11 +24,42 @@ static const struct operand_field operand_fields[] = {
 #undef X
 };
 
+/* An attempt repeats these fields of its request, or has its own. Usage and content are only the
+ * request's, so a sum over attempts would miss some. */
+static bool operand_attempts_have(const struct operand_field *f)
+{
+    static const char *const names[] = {
+        "id",         "trace",        "name",           "team",
+        "key",        "child",        "child_root",     "child_root_name",
+        "child_path", "node",         "user",           "session",
+        "provider",   "model",        "model_asked",    "code",
+        "message",    "prompt",       "prompt_version", "agent",
+        "subagent",   "metadata_key", "metadata.",      "status",
+        "attempts",   "latency",      "first_byte",     "start",
+        "end",        "received",     "stream"};
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        if (slice_eq(slice_str(f->name), slice_str(names[i]))) {
+            return (f->sources & FROM_REQUESTS) != 0;
+        }
+    }
+    return false;
+}
+
+struct operand operand_is_attempt(void)
+{
+    static const struct operand_field called = {"called",        OPERAND_BOOLEAN,
+                                                FROM_ATTEMPTS,   HOW_CALLED,
+                                                QUERY_TAG_flags, offsetof(struct row, flags)};
+
+    return (struct operand){.field = &called, .name = slice_str(called.name)};
+}
+
 const struct operand_field *operand_next(const struct operand_field *f, enum query_source source)
 {
     for (f = f != NULL ? f + 1 : operand_fields; f < operand_fields + ARRAY_LEN(operand_fields);
          f++) {
-        if ((f->sources & source) != 0) {
+        if ((f->sources & source) != 0 || (source == FROM_ATTEMPTS && operand_attempts_have(f))) {
             return f;
         }
     }
@@ -216,6 +247,10 @@ uint64_t operand_number(const struct operand *o, const struct entity *e)
         return operand_add(r->at_us, r->total_us);
     case HOW_ERROR:
         return item->n_errors > 0 || operand_is_error(r);
+    case HOW_CALLED:
+        return (r->flags & ROW_CALLED) != 0;
+    case HOW_FAILED:
+        return (r->flags & ROW_FAILED) != 0;
     case HOW_STREAM:
         return (r->flags & ROW_STREAM) != 0;
     case HOW_UNPRICED:

@@ -15,7 +15,8 @@ enum query_source {
     FROM_TRACES = 4,
     FROM_SESSIONS = 8,
     FROM_USERS = 16,
-    FROM_AUTHORED = 32 /* Scores, or the rows of another kind that the authored store keeps. */
+    FROM_AUTHORED = 32, /* Scores, or the rows of another kind that the authored store keeps. */
+    FROM_ATTEMPTS = 64  /* Only selects fields. Such a statement runs as one FROM_REQUESTS. */
 };
 #define FROM_CALLS  (FROM_RECORDS | FROM_REQUESTS)
 #define FROM_ROWS   (FROM_CALLS | FROM_AUTHORED)
@@ -68,6 +69,8 @@ enum operand_how {
     HOW_TRACED_COST,
     HOW_END,
     HOW_ERROR,
+    HOW_CALLED,
+    HOW_FAILED,
     HOW_STREAM,
     HOW_CACHE_HIT,
     HOW_UNPRICED,
@@ -110,6 +113,8 @@ const struct operand_field *operand_next(const struct operand_field *f, enum que
 const char *operand_type_name(enum operand_type type);
 int operand_find(struct slice name, enum query_source source, struct operand *ret,
                  struct errmsg *err);
+/* Returns the boolean that is true for the rows of `from: attempts`. */
+struct operand operand_is_attempt(void);
 /* Returns the QUERY_BIT()s of the row's fields from which the value follows. */
 row_tags operand_tags(const struct operand *o);
 /* Returns whether a record's own row is enough to find the value. */

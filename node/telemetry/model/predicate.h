@@ -47,6 +47,7 @@ struct predicate_reader {
     size_t n_anys;
     row_tags tags; /* From operand_tags(). */
     bool needs_scores, needs_trace;
+    bool of_attempts; /* Names are those of FROM_ATTEMPTS. */
 };
 
 /* These return NULL and set r->err if the filter is invalid. Texts must outlive the result. */

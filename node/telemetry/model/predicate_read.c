@@ -45,7 +45,7 @@ void predicate_write_ops(enum operand_type type, struct jsonw *w)
 bool predicate_operand(struct predicate_reader *r, struct slice name, enum query_source source,
                        struct operand *ret)
 {
-    if (operand_find(name, source, ret, r->err) != 0) {
+    if (operand_find(name, r->of_attempts ? FROM_ATTEMPTS : source, ret, r->err) != 0) {
         return false;
     }
     r->tags |= operand_tags(ret);

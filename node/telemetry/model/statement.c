@@ -79,7 +79,12 @@ bool statement_source(struct slice name, enum query_source *ret, enum row_kind *
     static const char *const names[] = {"records",  "requests", "traces",
                                         "sessions", "users",    "scores"};
 
-    *ret_kind = ROW_SCORE;
+    if (slice_eq(name, SLICE("attempts"))) {
+        *ret = FROM_REQUESTS;
+        *ret_kind = ROW_ATTEMPT;
+        return true;
+    }
+    *ret_kind = slice_eq(name, SLICE("requests")) ? ROW_REQUEST : ROW_SCORE;
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         if (slice_eq(name, slice_str(names[i]))) {
             *ret = (enum query_source)(1u << i);
@@ -110,6 +115,7 @@ static bool statement_scope(struct statement *s)
                           &s->kind)) {
         return REFUSE(s, STATEMENT_FROM_EXPECTED);
     }
+    s->needs.of_attempts = s->kind == ROW_ATTEMPT;
     if (zone != NULL && !slice_ieq(json_slice(zone), SLICE("UTC")) &&
         (!tz_find(json_slice(zone), name) ||
          tz_load(slice_str(name), &s->arena, &s->calendar.zone, NULL) != 0)) {
@@ -183,11 +189,31 @@ static void statement_find_driver(struct statement *s)
     }
 }
 
+/* Returns @filter, which may be NULL, restricted to the rows that stand for an attempt. */
+static struct predicate *statement_only_attempts(struct statement *s, struct predicate *filter)
+{
+    const struct value yes = {.type = VALUE_NUMBER, .number = 1};
+    struct predicate *both = arena_alloc(&s->arena, 2 * sizeof *both);
+
+    both[0] = (struct predicate){.op = PREDICATE_AND, .first = &both[1], .source = s->source};
+    both[1] = (struct predicate){.op = PREDICATE_IN,
+                                 .next = filter,
+                                 .operand = operand_is_attempt(),
+                                 .values = arena_dup(&s->arena, &yes, sizeof yes),
+                                 .n_values = 1,
+                                 .source = s->source};
+    s->needs.tags |= operand_tags(&both[1].operand);
+    return both;
+}
+
 static bool statement_filter(struct statement *s)
 {
     yyjson_val *v = statement_member(s, "filter");
-    const struct predicate *root = v != NULL ? predicate_read(&s->needs, v, s->source, 0) : NULL;
+    struct predicate *root = v != NULL ? predicate_read(&s->needs, v, s->source, 0) : NULL;
 
+    if (s->kind == ROW_ATTEMPT && (v == NULL || root != NULL)) {
+        root = statement_only_attempts(s, root);
+    }
     if (root != NULL) {
         s->terms = arena_alloc(&s->arena, statement_count_nodes(root) * sizeof(struct predicate *));
         statement_add_terms(s, root, true);

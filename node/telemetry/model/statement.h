@@ -14,7 +14,7 @@
 /* How long before its start a row may arrive. */
 #define STATEMENT_EARLY_US (86400 * 1000000ull)
 #define STATEMENT_FROM_EXPECTED \
-    "from: expected records, requests, traces, sessions, users or scores."
+    "from: expected records, requests, attempts, traces, sessions, users or scores."
 
 enum measure_kind {
     MEASURE_COUNT,
@@ -40,7 +40,9 @@ struct ordering {
 
 struct statement {
     enum query_source source;
-    enum row_kind kind; /* For FROM_AUTHORED. */
+    /* For FROM_AUTHORED, the kind of its rows. For FROM_REQUESTS, the highest kind: ROW_REQUEST, or
+     * ROW_ATTEMPT for `from: attempts`, whose first term then selects the rows. */
+    enum row_kind kind;
     struct calendar calendar;
     uint64_t since_us, until_us;
     /* The terms that must all match. Those that predicate_is_local() come first. */

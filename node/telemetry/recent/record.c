@@ -90,7 +90,7 @@ bool record_ring_find(const struct record_ring *r, struct slice id, struct recor
     return false;
 }
 
-void record_retry(struct record *r, struct arena *a, const char *code, int64_t now_ms)
+void record_retry(struct record *r, struct arena *a, const char *code, uint64_t now_us)
 {
     struct record_attempt **end = &r->earlier;
 
@@ -98,11 +98,10 @@ void record_retry(struct record *r, struct arena *a, const char *code, int64_t n
         end = &(*end)->next;
     }
     *end = arena_alloc(a, sizeof **end);
-    **end = (struct record_attempt){
-        .provider = arena_strdup(a, slice_str(r->provider)),
-        .model = arena_strdup(a, slice_str(r->model)),
-        .code = arena_strdup(a, slice_str(code != NULL ? code : "")),
-        .end_us = now_ms > r->at_ms ? (uint64_t)(now_ms - r->at_ms) * 1000 : 0};
+    **end = (struct record_attempt){.provider = arena_strdup(a, slice_str(r->provider)),
+                                    .model = arena_strdup(a, slice_str(r->model)),
+                                    .code = arena_strdup(a, slice_str(code != NULL ? code : "")),
+                                    .end_us = now_us - r->started_us};
 }
 
 void record_why(struct record *r, const char *fmt, ...)

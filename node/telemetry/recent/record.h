@@ -27,6 +27,16 @@ struct record_attempt { /* One that another followed. */
     uint64_t end_us; /* Since the request began. */
 };
 
+/* An attempt that called a provider, and that the request's own row cannot stand for. */
+struct record_call {
+    struct record_call *next;
+    const char *provider, *model, *code, *reason;
+    unsigned number;                          /* Among the request's attempts, from 1. */
+    int status;                               /* The provider's; 0 if it sent none. */
+    bool failed;                              /* The provider is at fault. */
+    uint64_t start_us, end_us, first_byte_us; /* Since the request began; the last may be 0. */
+};
+
 struct record {
     char id[RECORD_ID_BYTES];
     char key[NAME_BYTES_MAX + 1], team[NAME_BYTES_MAX + 1];
@@ -36,15 +46,18 @@ struct record {
     char why[RECORD_WHY_BYTES];    /* The story in sentences: each attempt, each refusal. */
     char client_ip[IP_TEXT_BYTES]; /* "" if it is not recorded. */
     /* The ring keeps the used part of the texts above (record_texts[]), and all of the rest. */
-    int64_t at_ms;                   /* Unix, when the head was complete. */
-    int status;                      /* HTTP. */
-    const char *chosen;              /* Why the first attempt went where it did; static, or NULL. */
+    int64_t at_ms;       /* Unix, when the head was complete. */
+    uint64_t started_us; /* The same moment by loop_now_us(), from which durations count. */
+    int status;          /* HTTP. */
+    const char *chosen;  /* Why the first attempt went where it did; static, or NULL. */
     struct record_attempt *earlier;  /* In the request's arena: not valid in the ring. */
+    struct record_call *calls;       /* Also in that arena, the latest first. */
     struct slice failures, findings; /* JSON arrays or "", also in the request's arena. */
     unsigned attempts;
     bool internal; /* The node made the request itself, as for an experiment. */
     bool stream, client_left;
-    bool unpriced; /* An attempt had no known price, so the cost is not known either. */
+    bool is_one_call; /* Its first attempt called a provider and went well. */
+    bool unpriced;    /* An attempt had no known price, so the cost is not known either. */
     uint64_t input_tokens, output_tokens;
     i128 cost_pusd;
     uint64_t total_us, first_byte_us, overhead_us;
@@ -61,7 +74,7 @@ bool record_ring_find(const struct record_ring *r, struct slice id, struct recor
 /* Appends a sentence to why, within its size. */
 void record_why(struct record *r, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* The attempt at r->provider has failed with @code, and another begins. */
-void record_retry(struct record *r, struct arena *a, const char *code, int64_t now_ms);
+void record_retry(struct record *r, struct arena *a, const char *code, uint64_t now_us);
 /* Appends the JSON value @entry to @list, which is a record's failures or findings. A full list
  * stays as it is. */
 void record_list_add(struct slice *list, struct arena *a, struct slice entry);

@@ -33,7 +33,7 @@ void match_source(struct scan *c)
     const bool is_seed = c->request.op == SCAN_SEEDS || c->request.op == SCAN_AGGREGATE;
 
     selection_keep_range(&c->selection, QUERY_TAG_kind, ROW_REQUEST,
-                         source == FROM_REQUESTS             ? ROW_REQUEST
+                         source == FROM_REQUESTS             ? c->statement.kind
                          : source == FROM_RECORDS && is_seed ? ROW_TRACE - 1
                                                              : ROW_TRACE);
 }

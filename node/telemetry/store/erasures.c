@@ -56,7 +56,7 @@ struct slice erasure_id_of(const struct row *r, enum erase_what what)
     case ERASE_TRACE:
         return trace;
     case ERASE_SPAN:
-        return is_note || r->kind == ROW_MEDIA ? r->parent : r->id;
+        return is_note || ROW_IS_AUXILIARY(r->kind) ? r->parent : r->id;
     case ERASE_SCORE:
         return r->kind == ROW_SCORE ? r->id : SLICE("");
     case ERASE_USER:

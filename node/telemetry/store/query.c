@@ -264,7 +264,7 @@ bool query_matches(const struct query *q, const struct row *r, struct slice byte
 {
     if (!query_time_fits(q, r) || r->total_us < q->min_total_us ||
         r->cost_pusd < q->min_cost_pusd || (q->status != 0 && r->status != q->status) ||
-        (q->has_kind ? r->kind != (uint64_t)q->kind : r->kind == ROW_MEDIA) ||
+        (q->has_kind ? r->kind != (uint64_t)q->kind : ROW_IS_AUXILIARY(r->kind)) ||
         (q->errors && r->code.n == 0) || ROW_IS_PERMANENT(r->kind) != q->lasting ||
         !query_count_fits(q, r)) {
         return false;

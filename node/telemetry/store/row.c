@@ -512,6 +512,9 @@ void row_json(struct jsonw *w, const struct row *r, bool content)
     row_json_text(w, "chosen", r->chosen);
     jsonw_kslice(w, "why", r->why);
     jsonw_ku64(w, "attempts", r->attempts);
+    if (r->kind == ROW_ATTEMPT) {
+        jsonw_kbool(w, "error", (r->flags & ROW_FAILED) != 0);
+    }
     row_json_raw(w, "failures", r->failures);
     row_json_raw(w, "findings", r->findings);
     jsonw_kbool(w, "stream", (r->flags & ROW_STREAM) != 0);

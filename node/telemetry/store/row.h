@@ -46,13 +46,17 @@
     X(ASSIGNMENT, "assignment")     \
     X(COMMENT, "comment")           \
     X(DOCUMENT, "document")         \
-    X(MEDIA, "media")
+    X(MEDIA, "media")               \
+    X(ATTEMPT, "attempt")
 enum row_kind {
 #define X(id, name) ROW_##id,
     ROW_KINDS(X)
 #undef X
         ROW_KIND_N_
 };
+/* These rows belong to their `parent`, and only a query for their kind finds them. */
+#define ROW_IS_AUXILIARY(kind) ((kind) == ROW_MEDIA || (kind) == ROW_ATTEMPT)
+#define ROW_LEVEL_ATTEMPT      8 /* Older nodes would take a ROW_ATTEMPT for a dataset row. */
 /* Dataset rows never expire. */
 #define ROW_IS_PERMANENT(kind) ((kind) >= ROW_ITEM && (kind) < ROW_MEDIA)
 /* These kinds exist from feature level 7 on. Those that belong to no dataset are stored like the
@@ -83,7 +87,11 @@ bool row_kind_parse(struct slice name, enum row_kind *ret);
 #define ROW_EVENTS_SHARED 4096u  /* As ROW_INPUT_SHARED, for `events` and the content in `meta`. */
 #define ROW_CACHE_HIT     8192u  /* The response cache served the request. */
 #define ROW_UNPRICED      16384u /* The request used a model without a known price. */
-#define ROW_SHARED        (ROW_INPUT_SHARED | ROW_OUTPUT_SHARED | ROW_EVENTS_SHARED)
+/* The row stands for one call to a provider. Every ROW_ATTEMPT does, and so does a request whose
+ * only attempt went well. */
+#define ROW_CALLED 32768u
+#define ROW_FAILED 65536u /* That call failed through no fault of the client or the gateway. */
+#define ROW_SHARED (ROW_INPUT_SHARED | ROW_OUTPUT_SHARED | ROW_EVENTS_SHARED)
 /* The bits of `flags` from this one on may hold an offset in `meta`. The members from there on are
  * messages; if they are long, they are stored, returned and removed with the content. */
 #define ROW_META_CONTENT_SHIFT 32
