@@ -179,7 +179,7 @@ test('what cannot be applied is refused', async () => {
     [{ measures: ['sum(name)'] }, /not a number/], [{ sort: ['cost'], cursor: (await query({ limit: 1 })).next }, /cursor/], [{ filter: `${'('.repeat(99)}a` }, /nested/]]) {
     await assert.rejects(query(q), new RegExp(`: 400 .*${why.source}`), JSON.stringify(q));
   }
-  await assert.rejects(c.admin('GET', 'requests?model=m-*'), /: 400 /);
+  assert.deepEqual((await c.admin('GET', 'requests?model=m-*&limit=1')).items.map((r) => r.model.slice(0, 2)), ['m-']);
 });
 
 test('a period includes its start and excludes its end', async () => {

@@ -12,7 +12,6 @@
 #include "node/telemetry/placement/placement.h"
 #include "node/telemetry/store/head.h"
 #include "node/telemetry/store/store_i.h"
-#include "node/telemetry/store/sums.h"
 
 /* The input is repeated until it must be cut. */
 static void fuzz_cut(struct slice bytes, struct arena *a)
@@ -52,7 +51,7 @@ static bool fuzz_rows(struct slice rows, const struct query *q, struct buf *out)
 
     while (row_next(&rows, &bytes) == 1 && row_read(bytes, &r) == 0) {
         (void)row_may_be(bytes, previous.id);
-        matches = query_matches(q, &r, bytes) || matches;
+        matches = query_matches(q, &r) || matches;
         jsonw_init(&w, out);
         row_json(&w, &r, true);
         row_fill(&r, &previous);
@@ -73,54 +72,17 @@ static void fuzz_head(struct slice bytes, const struct query *q, bool has_match)
     }
     (void)bloom_may_match(bytes, q);
     buf_init(&written, HEAD_BYTES_MAX);
-    head_make(bytes, bytes.n, NULL, NULL, &written);
+    head_make(bytes, bytes.n, &written);
     ASSERT(head_read(buf_slice(&written), &h));
     ASSERT(head_may_match(&h, q) || !has_match);
     buf_deinit(&written);
 }
 
-static void fuzz_written_sums(struct slice written, const struct query *q, struct buf *out)
-{
-    const struct sums_result responses[] = {{SLICE("v0"), written}, {SLICE("v1"), written}};
-    struct rollup_running running;
-    struct sums sums;
-    struct jsonw w;
-
-    rollup_begin(&running);
-    rollup_add_written(&running, written);
-    rollup_end(&running);
-    sums_init(&sums, q->by, q->bucket_us);
-    sums_add_cells(&sums, q, rollup_sums(written, q));
-    sums_add_cells(&sums, q, written);
-    sums_merge(&sums, responses, ARRAY_LEN(responses), q->limit % 2 == 1 ? written : SLICE(""));
-    sums_merge_planned(&sums, responses, ARRAY_LEN(responses), written);
-    jsonw_init(&w, out);
-    sums_json(&sums, &w);
-    sums_deinit(&sums);
-}
-
-/* Reads the input as sums, and then the sums of the input's rows. */
-static void fuzz_sums(struct slice bytes, const struct query *q, struct buf *out)
-{
-    struct buf written;
-    struct sums sums;
-
-    fuzz_written_sums(bytes, q, out);
-    buf_init(&written, 2 * SUMS_BYTES_MAX);
-    sums_init(&sums, q->by | QUERY_BIT(node), q->bucket_us);
-    sums_add_rows(&sums, 1, q, bytes);
-    sums_write(&sums, &written);
-    fuzz_written_sums(buf_slice(&written), q, out);
-    sums_deinit(&sums);
-    buf_deinit(&written);
-}
-
-/* Reads the input as a catalog, as pieces and as a plan. */
+/* Reads the input as a catalog and as pieces. */
 static void fuzz_segments(struct slice bytes)
 {
     struct buf listings, written;
     const struct listing *v;
-    struct sums_plan plan;
     struct catalog c;
     struct piece p;
     size_t n;
@@ -140,12 +102,6 @@ static void fuzz_segments(struct slice bytes)
     for (struct slice rest = bytes; piece_read(&rest, &p);) {
         ASSERT(piece_rows(&p) < 0 || (uint64_t)piece_rows(&p) <= p.to - p.from);
     }
-    if (sums_plan_read(bytes, &plan)) {
-        (void)sums_plan_has_other(&plan, SLICE("n1"));
-        buf_clear(&written);
-        sums_plan_write(&plan, &written);
-        ASSERT(slice_eq(buf_slice(&written), bytes));
-    }
     buf_deinit(&listings);
     buf_deinit(&written);
 }
@@ -163,20 +119,17 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     arena_init(&a, NULL);
     buf_init(&out, 64u << 20);
     if (query_read(slice_of(all.p, line), &a, &q, NULL) != 0) {
-        q = (struct query){.limit = 10, .by = QUERY_BIT(team), .bucket_us = QUERY_HOUR_US};
+        q = (struct query){.limit = 10};
     }
     ASSERT(q.limit >= 1 && q.limit <= QUERY_LIMIT_MAX);
     sql_list(&q, &out);
-    sql_sums(&q, &out);
     fuzz_head(bytes, &q, fuzz_rows(bytes, &q, &out));
-    fuzz_sums(bytes, &q, &out);
     fuzz_segments(bytes);
     fuzz_erasures(bytes, &out);
     if (n % 8 == 0) {
         fuzz_cut(all, &a);
     }
     (void)rowbinary_list(bytes, n % 2 == 0, &q, &out);
-    (void)rowbinary_sums(bytes, n % 2 == 0, &q, &out);
     search_merge(&bytes, 1, 10, &a, &page);
     ASSERT(page.n <= 10);
     buf_deinit(&out);

@@ -10,13 +10,14 @@
 #include "base/clock.h"
 #include "base/split.h"
 #include "node/admin/api/api_i.h"
+#include "node/admin/api/queries.h"
 #include "node/telemetry/authored/write.h"
 #include "node/telemetry/formats/item.h"
 #include "node/telemetry/formats/report.h"
-#include "node/telemetry/query/span_merge.h"
+#include "node/telemetry/query/paged_query.h"
+#include "node/telemetry/query/request_list.h"
 #include "node/telemetry/store/query.h"
 
-#define FILL_LIMIT        100
 #define EDIT_ID_BYTES_MAX 255
 
 bool datasets_spec(struct call *c, enum kind kind, struct slice name, struct spec *ret)
@@ -47,14 +48,13 @@ void datasets_refuse(struct call *c, int status, const char *why)
 /* --- items from records --- */
 
 struct fill { /* In the call's arena. */
-    struct paged_query look;
-    struct span_merge fold;
+    struct request_list list;
     struct records_ingest keep;
     struct errmsg err;
     struct call *call;
     struct slice name;
     struct spec_dataset set;
-    size_t limit, n, n_left;
+    size_t n, n_left;
 };
 
 /* Returns a JSON object or array unchanged, and anything else as a JSON string. */
@@ -132,19 +132,23 @@ static bool fill_add(struct fill *f, const struct row *r, uint64_t now_us)
     return true;
 }
 
-static void fill_joined(struct span_merge *j)
+static void fill_found(struct request_list *l)
 {
-    struct fill *f = CONTAINER_OF(j, struct fill, fold);
+    struct fill *f = CONTAINER_OF(l, struct fill, list);
     uint64_t now_us = (uint64_t)loop_cluster_ms(f->call->api->cfg.loop) * 1000;
 
+    if (l->status != 0) {
+        request_list_end(l);
+        queries_refuse(f->call, l->status, &l->err);
+        return;
+    }
     buf_init(&f->keep.rows, 256u << 20);
-    for (size_t i = 0; i < j->n; i++) {
-        bool added = fill_add(f, &j->rows[i], now_us);
+    for (size_t i = 0; i < l->result.n_items; i++) {
+        bool added = fill_add(f, &l->result.items[i].row, now_us);
         f->n += added;
         f->n_left += !added;
     }
-    span_merge_end(j);
-    paged_query_end(&f->look);
+    request_list_end(l);
     if (f->n == 0) {
         buf_deinit(&f->keep.rows);
         fill_reply(f);
@@ -155,22 +159,11 @@ static void fill_joined(struct span_merge *j)
     authored_ingest(f->call->api->cfg.finder->authored, &f->keep, &f->err);
 }
 
-/* Merges first, so that a request and its span become one item. */
-static void fill_found(struct paged_query *l)
-{
-    struct fill *f = CONTAINER_OF(l, struct fill, look);
-
-    f->fold = (struct span_merge){
-        .by = l->by, .reply = l->reply, .done = fill_joined, .rows = l->rows, .n = l->n};
-    span_merge_begin(&f->fold, l->query);
-}
-
 /* Runs on the Raft loop, which can look up the dataset. */
 static void fill_run(struct call *c)
 {
     struct fill *f = arena_zalloc(&c->arena, sizeof *f);
     struct spec spec;
-    struct buf query;
 
     if (!datasets_spec(c, KIND_DATASET, c->wanted, &spec)) {
         return;
@@ -178,14 +171,17 @@ static void fill_run(struct call *c)
     f->call = c;
     f->name = c->wanted;
     f->set = spec.dataset;
-    if (!page_limit(c, FILL_LIMIT, &f->limit)) {
+    f->list = (struct request_list){.by = c->api->cfg.finder,
+                                    .reply = c->api->mailbox,
+                                    .done = fill_found,
+                                    .team = f->set.team};
+    if (list_params_read(c->query, &c->arena, &f->list.params, &f->err) != 0) {
+        call_error(c, 400, "invalid_request", "%s", f->err.text);
         return;
     }
-    buf_init(&query, 2 * QUERY_BYTES_MAX);
-    buf_printf(&query, "%.*s&content=1&team=%.*s", SLICE_FMT(c->query), SLICE_FMT(f->set.team));
-    paged_query_begin(&f->look, c->api->cfg.finder, buf_slice(&query), f->limit, c->api->mailbox,
-                      fill_found);
-    buf_deinit(&query);
+    f->err = (struct errmsg){{0}};
+    f->list.params.content = true;
+    request_list_begin(&f->list);
 }
 
 /* --- one item --- */
@@ -453,14 +449,7 @@ void datasets_show(struct call *c, struct slice name)
 
 void datasets_fill(struct call *c, struct slice name)
 {
-    struct errmsg err = {{0}};
-    struct query query;
-
-    if (query_read(c->query, &c->arena, &query, &err) != 0) {
-        call_refuse(c, 400, "invalid_request", "%s", err.text);
-    } else {
-        datasets_call(c, name, fill_run);
-    }
+    datasets_call(c, name, fill_run);
 }
 
 /* --- titles, by which SDKs know datasets, while their spans carry the name --- */

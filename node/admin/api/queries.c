@@ -55,7 +55,7 @@ void queries_write_row(const struct call *c, struct jsonw *w, const struct row *
 }
 
 /* Matches, groups and orders would reveal what they read. Measures are only numbers. */
-static bool queries_read_content(const struct statement *s)
+bool queries_read_content(const struct statement *s)
 {
     const row_tags hidden = OPERAND_CONTENT | QUERY_BIT(why) | QUERY_BIT(details) |
                             (s->source != FROM_REQUESTS ? QUERY_BIT(meta) : 0);
@@ -130,6 +130,17 @@ static void queries_reply(struct asking *a)
     }
 }
 
+void queries_refuse(struct call *c, int status, const struct errmsg *err)
+{
+    if (status == Q_EINVAL) {
+        call_refuse(c, 400, "invalid_request", "%s", err->text);
+    } else if (status == Q_ENOTFOUND) {
+        call_refuse(c, 404, "not_found", "%s", err->text);
+    } else {
+        call_refuse(c, 503, "unavailable", "%s", err->text);
+    }
+}
+
 static void queries_on_done(struct trace_query *q)
 {
     struct asking *a = CONTAINER_OF(q, struct asking, query);
@@ -139,13 +150,7 @@ static void queries_on_done(struct trace_query *q)
         return;
     }
     queries_end(a);
-    if (q->status == Q_EINVAL) {
-        call_refuse(a->call, 400, "invalid_request", "%s", q->err.text);
-    } else if (q->status == Q_ENOTFOUND) {
-        call_refuse(a->call, 404, "not_found", "%s", q->err.text);
-    } else {
-        call_refuse(a->call, 503, "unavailable", "%s", q->err.text);
-    }
+    queries_refuse(a->call, q->status, &q->err);
 }
 
 /* Runs the query in c->out, and empties that. */

@@ -3,7 +3,7 @@
 #define NODE_ADMIN_API_QUERIES_H_
 
 #include "node/admin/api/api_i.h"
-#include "node/telemetry/store/row.h"
+#include "node/telemetry/model/statement.h"
 
 void queries_post(struct call *c);
 void queries_get(struct call *c);
@@ -11,6 +11,10 @@ void queries_fields(struct call *c);
 void queries_values(struct call *c);
 void queries_trace(struct call *c, struct slice id);
 void queries_session(struct call *c, struct slice id);
+/* Whether @s reads what an analyst may not see. */
+bool queries_read_content(const struct statement *s);
+/* Responds with the outcome of a query that has failed. */
+void queries_refuse(struct call *c, int status, const struct errmsg *err);
 /* Writes @row as the caller may see it. */
 void queries_write_row(const struct call *c, struct jsonw *w, const struct row *row, bool content);
 

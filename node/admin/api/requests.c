@@ -1,171 +1,228 @@
 /* Queries the records of all nodes (node/telemetry/query). GET requests searches requests and
  * spans, GET requests/ID returns one in full, and GET requests/sums returns counts, tokens and cost
  * by group. */
+#include "base/clock.h"
+#include "base/jsonw.h"
+#include "base/split.h"
 #include "node/admin/api/api_i.h"
 #include "node/admin/api/queries.h"
+#include "node/telemetry/model/output.h"
 #include "node/telemetry/query/cluster_query.h"
-#include "node/telemetry/query/span_merge.h"
-#include "node/telemetry/store/query.h"
+#include "node/telemetry/query/request_list.h"
 
-/* A star in one of these can only be meant as a pattern. */
-#define REQUESTS_NAMES \
-    (QUERY_BIT(team) | QUERY_BIT(key) | QUERY_BIT(node) | QUERY_BIT(provider) | QUERY_BIT(model))
+#define REQUESTS_PAGE_BYTES (8u << 20) /* A page ends with the item that exceeds this. */
 
 enum requests_form { REQUESTS_LIST, REQUESTS_ONE, REQUESTS_SUMS };
 
 struct requests { /* In the call's arena. */
-    struct cluster_query find;
-    struct span_merge fold;
-    struct sums sums;
+    struct request_list list;
+    struct trace_query sums;
     struct call *call;
-    bool content, one;
 };
 
-static void requests_write_names(struct jsonw *w, const char *key, const struct slice *v, size_t n)
+static void requests_write_lost(const struct result *r, struct jsonw *w)
 {
-    jsonw_key(w, key);
-    jsonw_arr(w);
-    for (size_t i = 0; i < n; i++) {
-        jsonw_slice(w, v[i]);
-    }
-    jsonw_arr_end(w);
-}
+    struct slice rest = r->lost, name;
 
-static void requests_write_missing(const struct requests *q, struct jsonw *w)
-{
-    requests_write_names(w, "missing", q->find.missing, q->find.n_missing);
-    if (q->find.n_lost > 0) {
-        requests_write_names(w, "lost", q->find.lost, q->find.n_lost);
+    if (rest.n > 0) {
+        jsonw_karr(w, "lost");
+        while (split_next_trimmed(&rest, ',', &name)) {
+            jsonw_slice(w, name);
+        }
+        jsonw_arr_end(w);
     }
 }
 
-static void requests_write(const struct requests *q, struct jsonw *w)
+static void requests_write_item(const struct requests *q, const struct item *item, struct jsonw *w)
 {
-    const struct search_page *page = &q->find.page;
+    queries_write_row(q->call, w, &item->row, q->list.params.content);
+    if (item->row.kind < ROW_TRACE && !w->out->full) {
+        jsonw_reopen(w);
+        output_net(item, w);
+        jsonw_obj_end(w);
+    }
+}
+
+static void requests_write_page(struct requests *q, struct jsonw *w)
+{
+    const struct result *r = &q->list.result;
 
     jsonw_obj(w);
-    jsonw_key(w, "items");
-    jsonw_arr(w);
-    for (size_t i = 0; i < page->n; i++) {
-        queries_write_row(q->call, w, &page->rows[i], q->content);
+    jsonw_karr(w, "items");
+    for (size_t i = 0; i < r->n_items; i++) {
+        requests_write_item(q, &r->items[i], w);
+        if (w->out->n > REQUESTS_PAGE_BYTES && i + 1 < r->n_items) {
+            request_list_cut(&q->list, i + 1);
+        }
     }
     jsonw_arr_end(w);
-    if (page->next_us > 0) {
-        const char *next =
-            arena_printf(&q->call->arena, "%llu:%.*s", (unsigned long long)page->next_us,
-                         SLICE_FMT(page->next_id));
-        jsonw_kstr(w, "next", next);
+    if (r->next.n > 0) {
+        jsonw_kslice(w, "next", r->next);
     }
-    requests_write_missing(q, w);
+    output_doubts(r, w);
+    requests_write_lost(r, w);
     jsonw_obj_end(w);
 }
 
-static void requests_folded(struct span_merge *folded)
+static void requests_on_page(struct request_list *l)
 {
-    struct requests *q = CONTAINER_OF(folded, struct requests, fold);
-    struct cluster_query *f = &q->find;
-    struct call *c = q->call;
+    struct requests *q = CONTAINER_OF(l, struct requests, list);
     struct jsonw w;
 
-    jsonw_init(&w, &c->out);
-    f->page.rows = folded->rows;
-    f->page.n = folded->n;
-    if (q->one && f->page.n == 0) {
-        const char *doubt =
-            f->n_missing == 0
-                ? ""
-                : arena_printf(&c->arena, ", or have been on %.*s, whose records are unavailable",
-                               SLICE_FMT(f->missing[0]));
-        span_merge_end(folded);
-        cluster_query_end(f);
-        call_refuse(c, 404, "not_found",
-                    "Request not found on any node. Check the id; its record may have expired%s.",
-                    doubt);
+    if (l->status != 0) {
+        request_list_end(l);
+        queries_refuse(q->call, l->status, &l->err);
         return;
     }
-    if (q->one) {
-        queries_write_row(c, &w, &f->page.rows[0], true);
-    } else {
-        requests_write(q, &w);
-    }
-    span_merge_end(folded);
-    cluster_query_end(f);
-    call_reply(c, 200);
-}
-
-static void requests_done(struct cluster_query *f)
-{
-    struct requests *q = CONTAINER_OF(f, struct requests, find);
-
-    q->fold = (struct span_merge){.by = f->by,
-                                  .reply = f->reply,
-                                  .done = requests_folded,
-                                  .rows = f->page.rows,
-                                  .n = f->page.n};
-    span_merge_begin(&q->fold, f->query);
-}
-
-static void requests_summed(struct cluster_query *f)
-{
-    struct requests *q = CONTAINER_OF(f, struct requests, find);
-    struct jsonw w;
-
     jsonw_init(&w, &q->call->out);
-    jsonw_obj(&w);
-    jsonw_key(&w, "items");
-    sums_json(&q->sums, &w);
-    jsonw_kbool(&w, "partial", q->sums.partial);
-    requests_write_missing(q, &w);
-    jsonw_obj_end(&w);
-    sums_deinit(&q->sums);
-    cluster_query_end(f);
+    requests_write_page(q, &w);
+    request_list_end(l);
     call_reply(q->call, 200);
 }
 
-static void requests_search(struct call *c, struct slice text, enum requests_form form)
+static void requests_on_one(struct request_list *l)
 {
-    struct requests *q = arena_zalloc(&c->arena, sizeof *q);
-    struct errmsg err = {{0}};
-    struct query query;
+    struct requests *q = CONTAINER_OF(l, struct requests, list);
+    struct slice missing = l->result.missing;
+    struct call *c = q->call;
+    struct jsonw w;
 
-    if (c->api->cfg.finder->records == NULL) {
-        call_refuse(c, 404, "not_found", "Records are disabled on this node: records.size is 0.");
-        return;
+    if (l->result.n_items > 0) {
+        jsonw_init(&w, &c->out);
+        requests_write_item(q, l->result.items, &w);
     }
-    if (c->within.n > 0) { /* Terms are ANDed, so the caller's cannot widen the search. */
-        text = slice_str(
-            arena_printf(&c->arena, "team=%.*s&%.*s", SLICE_FMT(c->within), SLICE_FMT(text)));
-    }
-    if (query_read(text, &c->arena, &query, &err) != 0) {
-        call_refuse(c, 400, "invalid_request", "%s", err.text);
-        return;
-    }
-    for (size_t i = 0; i < query.n_terms; i++) {
-        const struct query_term *t = &query.terms[i];
+    request_list_end(l);
+    if (l->result.n_items > 0) {
+        call_reply(c, 200);
+    } else if (l->status != 0) {
+        queries_refuse(c, l->status, &l->err);
+    } else {
+        const struct slice node = split_next(&missing, ',');
+        const char *doubt =
+            node.n == 0
+                ? ""
+                : arena_printf(&c->arena, ", or have been on %.*s, whose records are unavailable",
+                               SLICE_FMT(node));
 
-        if ((REQUESTS_NAMES >> t->tag & 1) != 0 && slice_find(t->value, '*') < t->value.n) {
-            call_refuse(c, 400, "invalid_request",
-                        "This list compares whole values. For patterns, use /admin/v1/query or "
-                        "`quoratectl query`.");
-            return;
+        call_refuse(c, 404, "not_found",
+                    "Request not found on any node. Check the id; its record may have expired%s.",
+                    doubt);
+    }
+}
+
+static void requests_write_group(const struct requests *q, const struct result_group *g,
+                                 struct jsonw *w)
+{
+    static const char *const names[] = {[LIST_REQUESTS] = "requests",
+                                        [LIST_ERRORS] = "errors",
+                                        [LIST_INPUT_TOKENS] = "input_tokens",
+                                        [LIST_OUTPUT_TOKENS] = "output_tokens",
+                                        [LIST_CACHED_TOKENS] = "cached_tokens",
+                                        [LIST_COST] = "cost_usd",
+                                        [LIST_LATENCY] = "total_us"};
+    const struct statement *s = trace_query_statement(&q->sums);
+    const bool has_time = q->list.params.has_time;
+    char at[CIVIL_TEXT_BYTES];
+
+    jsonw_obj(w);
+    if (has_time) {
+        civil_text((int64_t)(g->keys[0].number / 1000), at);
+        jsonw_kstr(w, "at", at);
+    }
+    for (size_t i = has_time; i < s->n_group; i++) {
+        jsonw_key_slice(w, s->group[i].name);
+        if (g->keys[i].type == VALUE_NULL) {
+            jsonw_raw(w, operand_is_number(&s->group[i]) ? SLICE("0") : SLICE("\"\""));
+        } else {
+            output_value(&g->keys[i], s->group[i].field->type, w);
         }
     }
-    if (query.text.n > 0 && c->role == TOKEN_ANALYST) { /* Matches would reveal the content. */
-        call_refuse(c, 403, "forbidden", "%.*s may not search recorded content. Remove `text`.",
-                    SLICE_FMT(c->who));
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        jsonw_key(w, names[i]);
+        output_value(&g->measures[i], i == LIST_COST ? OPERAND_AMOUNT : OPERAND_COUNT, w);
+    }
+    jsonw_obj_end(w);
+}
+
+static void requests_on_sums(struct trace_query *t)
+{
+    struct requests *q = CONTAINER_OF(t, struct requests, sums);
+    struct result *r = &t->result;
+    struct jsonw w;
+    size_t n = 0;
+
+    if (t->status != 0) {
+        trace_query_end(t);
+        queries_refuse(q->call, t->status, &t->err);
         return;
     }
+    jsonw_init_obj(&w, &q->call->out);
+    jsonw_karr(&w, "items");
+    for (; n < r->n_groups && w.out->n < API_ANSWER_BYTES_MAX / 2; n++) {
+        if (r->groups[n].measures[LIST_REQUESTS].number > 0) {
+            requests_write_group(q, &r->groups[n], &w);
+        }
+    }
+    jsonw_arr_end(&w);
+    if (n < r->total && r->warning == NULL) {
+        r->warning = "There are too many groups. Narrow the period or the grouping.";
+    }
+    output_doubts(r, &w);
+    requests_write_lost(r, &w);
+    jsonw_obj_end(&w);
+    trace_query_end(t);
+    call_reply(q->call, 200);
+}
+
+/* Matches and groups would reveal what they read. */
+static bool requests_reveals(struct slice json)
+{
+    struct statement s;
+    const bool does = statement_read(&s, json, 0, NULL) == 0 && queries_read_content(&s);
+
+    statement_end(&s);
+    return does;
+}
+
+static bool requests_allows_analyst(const struct list_params *p, enum requests_form form)
+{
+    bool reveals = form == REQUESTS_SUMS && requests_reveals(list_params_sums(p));
+
+    for (size_t i = 0; i < p->n_sources && form != REQUESTS_SUMS; i++) {
+        reveals = reveals || requests_reveals(list_params_page(p, &p->sources[i], 0, 1));
+    }
+    return !reveals;
+}
+
+static void requests_search(struct call *c, struct slice query, enum requests_form form)
+{
+    struct requests *q = arena_zalloc(&c->arena, sizeof *q);
+    struct request_list *l = &q->list;
+    struct errmsg err = {{0}};
+
     q->call = c;
-    q->content = query.content;
-    q->one = form == REQUESTS_ONE;
-    if (form == REQUESTS_SUMS) {
-        sums_init(&q->sums, query.by, query.bucket_us);
-        cluster_query_sums(&q->find, c->api->cfg.finder, text, &q->sums, c->api->mailbox,
-                           requests_summed);
-        return;
+    l->by = c->api->cfg.finder;
+    l->reply = c->api->mailbox;
+    l->team = c->within;
+    l->done = form == REQUESTS_ONE ? requests_on_one : requests_on_page;
+    if (l->by->records == NULL) {
+        call_refuse(c, 404, "not_found", "Records are disabled on this node: records.size is 0.");
+    } else if (list_params_read(query, &c->arena, &l->params, &err) != 0) {
+        call_refuse(c, 400, "invalid_request", "%s", err.text);
+    } else if (c->role == TOKEN_ANALYST && !requests_allows_analyst(&l->params, form)) {
+        call_refuse(c, 403, "forbidden",
+                    "%.*s may not search recorded content, messages or the metadata of spans.",
+                    SLICE_FMT(c->who));
+    } else if (form == REQUESTS_SUMS) {
+        q->sums = (struct trace_query){.by = l->by,
+                                       .reply = l->reply,
+                                       .done = requests_on_sums,
+                                       .all_teams = l->team.n == 0,
+                                       .team = l->team};
+        trace_query_begin(&q->sums, list_params_sums(&l->params));
+    } else {
+        request_list_begin(l);
     }
-    cluster_query_begin(&q->find, c->api->cfg.finder, text, query.limit, c->api->mailbox,
-                        requests_done);
 }
 
 static void requests_list_resolved(struct call *c)
@@ -253,14 +310,22 @@ static void requests_recall(struct call *c, struct slice json)
 static void requests_found(void *owner, struct slice json)
 {
     struct call *c = owner;
+    const struct slice id = call_decode(c, c->wanted);
+    struct buf query;
 
     if (json.n > 0 && c->within.n == 0 && c->role != TOKEN_ANALYST) {
         requests_recall(c, json);
         return;
     }
-    requests_search(
-        c, slice_str(arena_printf(&c->arena, "id=%.*s&limit=1&content=1", SLICE_FMT(c->wanted))),
-        REQUESTS_ONE);
+    buf_init(&query, 2 * QUERY_BYTES_MAX);
+    buf_add_str(&query, "limit=1&content=1");
+    query_add_param(&query, "id", id);
+    if (slice_find(id, '*') < id.n) {
+        call_refuse(c, 404, "not_found", "Request not found. An id cannot be a pattern.");
+    } else {
+        requests_search(c, buf_slice(&query), REQUESTS_ONE);
+    }
+    buf_deinit(&query);
 }
 
 void requests_get(struct call *c, struct slice id)

@@ -7,7 +7,6 @@
 #include "base/mem.h"
 #include "base/thresholds.h"
 #include "node/gov/quota/quota_meter.h"
-#include "node/telemetry/query/span_merge.h"
 
 /* --- the handler --- */
 
@@ -174,7 +173,6 @@ struct sdk_wait {
     struct sdk_request *sdk;
     sdk_fn then;
     struct paged_query look;
-    struct span_merge fold;
     struct txn txn;
     struct erase erase;
 };
@@ -236,41 +234,24 @@ static enum step_result sdk_unavailable(struct sdk_request *t)
     return req_fail(t->req, 503, "overloaded", PAGED_QUERY_UNAVAILABLE);
 }
 
-static void sdk_on_merged(struct span_merge *j)
+static void sdk_on_rows(struct paged_query *l)
 {
-    struct sdk_wait *w = CONTAINER_OF(j, struct sdk_wait, fold);
-    struct paged_query *l = &w->look;
+    struct sdk_wait *w = CONTAINER_OF(l, struct sdk_wait, look);
     struct req_worker *worker = w->worker;
     struct req *r = w->req;
     enum step_result next;
 
     if (r != NULL) { /* Otherwise w->sdk has been freed with the request. */
-        l->rows = j->rows;
-        l->n = j->n;
+        w->then = l->unavailable ? sdk_unavailable : w->then;
         w->sdk->result = l;
         if (l->missing.n > 0) {
             w->sdk->missing = arena_slice(r->arena, l->missing);
         }
     }
     next = sdk_wait_continue(w);
-    span_merge_end(j);
     paged_query_end(l);
     mem_free(w);
     sdk_wait_end(worker, r, next);
-}
-
-static void sdk_on_rows(struct paged_query *l)
-{
-    struct sdk_wait *w = CONTAINER_OF(l, struct sdk_wait, look);
-
-    w->then = l->unavailable ? sdk_unavailable : w->then;
-    w->fold = (struct span_merge){.by = w->worker->finder,
-                                  .reply = w->worker->mailbox,
-                                  .done = sdk_on_merged,
-                                  .as_span = true,
-                                  .rows = l->rows,
-                                  .n = l->n};
-    span_merge_begin(&w->fold, l->query);
 }
 
 void sdk_query_add(struct buf *out, const char *name, struct slice value)

@@ -138,8 +138,7 @@ static void clickhouse_finish(struct clickhouse_call *k, int status)
         buf_add_slice(&a->result, buf_slice(&k->response));
         a->result.full = k->response.full;
     } else if (a != NULL && status == 0) {
-        status = (a->sums ? rowbinary_sums : rowbinary_list)(
-            buf_slice(&k->response), k->response.full, &k->query, &a->result);
+        status = rowbinary_list(buf_slice(&k->response), k->response.full, &k->query, &a->result);
     } else if (status == 0 && k->response.n > 0) {
         LOG_WARN(
             "unexpected response from records.clickhouse; check that it is a ClickHouse server");
@@ -315,7 +314,7 @@ static void clickhouse_query(struct records_archive *archive, struct records_que
         return;
     }
     buf_init(&sql, CLICKHOUSE_BODY_BYTES);
-    (a->sums ? sql_sums : sql_list)(&k->query, &sql);
+    sql_list(&k->query, &sql);
     clickhouse_send(k, buf_slice(&sql));
     buf_deinit(&sql);
 }

@@ -1,7 +1,6 @@
 #include "node/telemetry/clickhouse/rowbinary.h"
 
 #include "node/telemetry/clickhouse/sql.h"
-#include "node/telemetry/store/sums.h"
 
 static void rowbinary_put_text(struct buf *out, struct slice v)
 {
@@ -94,22 +93,4 @@ int rowbinary_list(struct slice body, bool truncated, const struct query *q, str
         row_add(out, &r);
     }
     return 0;
-}
-
-int rowbinary_sums(struct slice body, bool truncated, const struct query *q, struct buf *out)
-{
-    uint64_t v[SUMS_N_];
-    struct sums s;
-    struct row key;
-
-    sums_init(&s, q->by | (uint64_t)QUERY_BIT(node), q->bucket_us);
-    s.partial = truncated;
-    while (rowbinary_next(&body, &key, v, SUMS_N_)) {
-        sums_add(&s, &key, v);
-    }
-    if (truncated || body.n == 0) {
-        sums_write(&s, out);
-    }
-    sums_deinit(&s);
-    return truncated || body.n == 0 ? 0 : Q_EPROTO;
 }

@@ -3,7 +3,6 @@
 #include <inttypes.h>
 
 #include "base/check.h"
-#include "node/telemetry/store/sums.h"
 
 /* These keep a statement within the default limits of the parser. */
 #define SQL_ERASURES_MAX 200
@@ -244,16 +243,8 @@ static void sql_where(const struct query *q, struct buf *out)
     sql_bound("seen_us >=", q->since_us, out);
     sql_bound("seen_us <", q->until_us, out);
     sql_bound("seen_us <=", q->before_us, out);
-    sql_bound("total_us >=", q->min_total_us, out);
-    sql_bound("cost_pusd >=", q->min_cost_pusd, out);
-    sql_bound("status =", q->status, out);
-    for (size_t i = 0; i < q->n_input_tokens; i++) {
-        buf_printf(out, "%s%" PRIu64 "%s", i == 0 ? " AND input_tokens IN (" : ", ",
-                   q->input_tokens[i], i + 1 == q->n_input_tokens ? ")" : "");
-    }
-    buf_add_str(out, q->errors ? " AND code != ''" : "");
-    buf_printf(out, " AND kind %s %u", q->has_kind ? "=" : "<",
-               (unsigned)(q->has_kind ? q->kind : ROW_MEDIA));
+    buf_printf(out, " AND kind %s %u",
+               q->has_kind ? "=" : "<", (unsigned)(q->has_kind ? q->kind : ROW_MEDIA));
     if (q->before_us > 0) {
         buf_printf(out, " AND (seen_us < %" PRIu64 " OR id < ", q->before_us);
         sql_text(q->before_id, out);
@@ -267,19 +258,14 @@ static void sql_where(const struct query *q, struct buf *out)
             }
         }
     }
-    if (q->text.n > 0) {
-        sql_search(q->text, false, out);
-    }
 }
 
-void sql_select(row_tags tags, uint64_t bucket_us, struct buf *out)
+void sql_select(row_tags tags, struct buf *out)
 {
     for (size_t i = 0; i < ARRAY_LEN(sql_columns); i++) {
         const struct sql_column *c = &sql_columns[i];
         buf_add_str(out, i > 0 ? ", " : "SELECT ");
-        if (c->tag == QUERY_TAG_seen_us && bucket_us > 0) {
-            buf_printf(out, "toUInt64(seen_us - seen_us %% %" PRIu64 ")", bucket_us);
-        } else if ((tags >> c->tag & 1) != 0) {
+        if ((tags >> c->tag & 1) != 0) {
             sql_value(c, out);
         } else {
             buf_add_str(out, c->text ? "''" : "toUInt64(0)");
@@ -292,21 +278,10 @@ void sql_list(const struct query *q, struct buf *out)
 {
     const row_tags content = QUERY_BIT(input) | QUERY_BIT(output) | QUERY_BIT(events);
 
-    sql_select(q->content ? ROW_TAGS_ALL : ~content, 0, out);
+    sql_select(q->content ? ROW_TAGS_ALL : ~content, out);
     buf_add_str(out, " FROM " SQL_TABLE);
     sql_where(q, out);
     buf_printf(out,
                " ORDER BY seen_us DESC, id DESC LIMIT 1 BY " SQL_KEY " LIMIT %zu FORMAT RowBinary",
                q->limit);
-}
-
-void sql_sums(const struct query *q, struct buf *out)
-{
-    sql_select(q->by | QUERY_BIT(node), q->bucket_us, out);
-    buf_add_str(out, ", count(), countIf(code != ''), sum(input_tokens), sum(output_tokens),"
-                     " sum(cached_tokens), toUInt64(least(sum(toUInt128(cost_pusd)),"
-                     " 18446744073709551615)), sum(total_us) FROM " SQL_TABLE " FINAL");
-    sql_where(q, out);
-    buf_printf(out, " AND kind = %d AND source = '' GROUP BY ALL LIMIT %d FORMAT RowBinary",
-               ROW_REQUEST, SUMS_CELLS_MAX + 1);
 }

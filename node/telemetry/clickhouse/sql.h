@@ -13,7 +13,6 @@ void sql_insert(struct buf *out); /* The output of rowbinary_write() must follow
 /* Recomputes the expiry of existing rows under @rules. */
 void sql_retain(const struct retention *rules, uint64_t keep_ms, struct buf *out);
 void sql_list(const struct query *q, struct buf *out); /* rowbinary_list() reads the result. */
-void sql_sums(const struct query *q, struct buf *out); /* rowbinary_sums() reads the result. */
 
 /* Returns how long rows, or their @content, are retained under @rule, which may be NULL. */
 uint64_t sql_keep_s(const struct retention_rule *rule, uint64_t keep_ms, bool content);
@@ -35,6 +34,6 @@ void sql_field(unsigned tag, struct buf *out);
 /* Writes " AND " and the condition that some text of the row contains @text. */
 void sql_search(struct slice text, bool in_lower_case, struct buf *out);
 /* Selects every column, with those not in @tags empty, so that all results have one layout. */
-void sql_select(row_tags tags, uint64_t bucket_us, struct buf *out);
+void sql_select(row_tags tags, struct buf *out);
 
 #endif /* NODE_TELEMETRY_CLICKHOUSE_SQL_H_ */

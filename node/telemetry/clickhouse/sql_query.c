@@ -59,6 +59,10 @@ static const char *sql_formula(const struct operand_field *f)
         return "if(kind = 0 AND source = '' AND cost_pusd > 0, 0, " SQL_COST ")";
     case HOW_END:
         return "(" SQL_START " + total_us)";
+    case HOW_HOUR:
+        return "toUInt64(seen_us - seen_us % 3600000000)";
+    case HOW_DAY:
+        return "toUInt64(seen_us - seen_us % 86400000000)";
     case HOW_ERROR:
         return SQL_ERROR;
     case HOW_ROOT:
@@ -411,7 +415,7 @@ void sql_query_traces(const struct sql_scope *s, const struct buf *traces, row_t
         sql_text(v[i], out);
     }
     buf_add_str(out, ") AS wanted ");
-    sql_select(tags, 0, out);
+    sql_select(tags, out);
     sql_from(s, ROW_TRACE, out);
     buf_add_str(out, " AND (trace IN wanted OR (trace = '' AND id IN wanted))");
     sql_in_order(offset, out);
@@ -424,7 +428,7 @@ void sql_query_partners(const struct sql_scope *s, struct slice rows, uint64_t s
     struct slice bytes;
     struct row r;
 
-    sql_select(tags, 0, out);
+    sql_select(tags, out);
     sql_from(s, ROW_EMBEDDING, out);
     buf_printf(out,
                " AND kind != %d AND seen_us BETWEEN %" PRIu64 " AND %" PRIu64

@@ -259,6 +259,10 @@ static void collector_fill(struct collector *c, const struct entity *e)
     }
     entry->item = item = arena_dup(&c->arena, &e->item, sizeof e->item);
     item->row = *collector_copy(c, &e->item.row, 1);
+    item->net.input = item->row.input_tokens - e->repeated.input;
+    item->net.output = item->row.output_tokens - e->repeated.output;
+    item->net.cached = item->row.cached_tokens - e->repeated.cached;
+    item->net.pusd = row_cost(&item->row) - e->repeated.traced_pusd;
     item->spans = collector_copy(c, item->spans, item->n_listed);
     item->n_scores = c->statement->with_scores ? item->n_scores : 0;
     item->scores = collector_copy(c, item->scores, item->n_scores);

@@ -36,7 +36,7 @@ static bool operand_attempts_have(const struct operand_field *f)
         "message",    "prompt",       "prompt_version", "agent",
         "subagent",   "metadata_key", "metadata.",      "status",
         "attempts",   "latency",      "first_byte",     "start",
-        "end",        "received",     "stream"};
+        "end",        "received",     "stream",         "model_served"};
 
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         if (slice_eq(slice_str(f->name), slice_str(names[i]))) {
@@ -245,6 +245,10 @@ uint64_t operand_number(const struct operand *o, const struct entity *e)
         return row_cost(r) - item->gateway_pusd;
     case HOW_END:
         return operand_add(r->at_us, r->total_us);
+    case HOW_HOUR:
+        return r->seen_us - r->seen_us % QUERY_HOUR_US;
+    case HOW_DAY:
+        return r->seen_us - r->seen_us % (24 * QUERY_HOUR_US);
     case HOW_ERROR:
         return item->n_errors > 0 || operand_is_error(r);
     case HOW_CALLED:

@@ -68,6 +68,8 @@ enum operand_how {
     HOW_GATEWAY_COST,
     HOW_TRACED_COST,
     HOW_END,
+    HOW_HOUR,
+    HOW_DAY,
     HOW_ERROR,
     HOW_CALLED,
     HOW_FAILED,

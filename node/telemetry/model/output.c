@@ -24,6 +24,16 @@ static void output_rows(const struct output *o, const char *key, const struct ro
     jsonw_arr_end(w);
 }
 
+void output_net(const struct item *item, struct jsonw *w)
+{
+    char amount[AMOUNT_TEXT_BYTES];
+
+    jsonw_ku64(w, "net_input_tokens", item->net.input);
+    jsonw_ku64(w, "net_output_tokens", item->net.output);
+    jsonw_ku64(w, "net_cached_tokens", item->net.cached);
+    jsonw_kstr(w, "net_cost_usd", amount_text(item->net.pusd, 12, amount));
+}
+
 void output_item(const struct output *o, const struct item *item, struct jsonw *w)
 {
     const struct statement *s = o->statement;
@@ -42,6 +52,8 @@ void output_item(const struct output *o, const struct item *item, struct jsonw *
         jsonw_ku64(w, "traces", item->n_traces);
         jsonw_ku64(w, "span_count", item->n_spans);
         jsonw_ku64(w, "errors", item->n_errors);
+    } else {
+        output_net(item, w);
     }
     if (s->with_spans) {
         output_rows(o, "spans", item->spans, item->n_listed, w);

@@ -13,6 +13,8 @@ struct output {
 
 void output_value(const struct value *v, enum operand_type type, struct jsonw *w);
 void output_item(const struct output *o, const struct item *item, struct jsonw *w);
+/* Writes what sums count of a record as members of an open object. */
+void output_net(const struct item *item, struct jsonw *w);
 /* These write members into an open object: all of them, or those that tell what may be missing. */
 void output_result(const struct output *o, const struct result *r, struct jsonw *w);
 void output_doubts(const struct result *r, struct jsonw *w);

@@ -33,6 +33,11 @@ struct predicate {
      * parts between the stars. */
     struct value *values;
     size_t n_values;
+    struct { /* The term as it was given, without its negation, for predicate_write(). */
+        const char *op;
+        const struct value *v;
+        size_t n;
+    } written;
     enum query_source source; /* For PREDICATE_ANY, the source of the item that it tests. */
     uint64_t any;             /* And its bit in entity.any. */
 };
@@ -42,6 +47,8 @@ struct predicate_reader {
     struct arena *arena;
     const struct calendar *calendar;
     struct errmsg *err;
+    bool is_plain; /* The filter is from predicate_write(), so `model` is only the model served. */
+    bool has_aliases; /* Nodes of an earlier version would misread or refuse it. */
     size_t n_terms;
     const struct predicate *anys[PREDICATE_ANY_MAX];
     size_t n_anys;
@@ -55,6 +62,8 @@ struct predicate *predicate_read(struct predicate_reader *r, yyjson_val *v,
                                  enum query_source source, unsigned depth);
 struct predicate *predicate_read_text(struct predicate_reader *r, struct slice text,
                                       enum query_source source, unsigned depth);
+/* Returns the field that @name stands for: itself, unless it is a spelling of the request list. */
+struct slice predicate_field_name(struct slice name, enum query_source source);
 /* Finds the field @name, and notes what it needs. */
 bool predicate_operand(struct predicate_reader *r, struct slice name, enum query_source source,
                        struct operand *ret);
@@ -63,7 +72,9 @@ struct predicate *predicate_node(struct predicate_reader *r, enum predicate_op o
                                  enum query_source source, unsigned depth);
 /* Makes a term with the operator named @op. Values of type VALUE_NUMBER were JSON numbers. */
 struct predicate *predicate_term(struct predicate_reader *r, const struct operand *o,
-                                 struct slice op, struct value *values, size_t n);
+                                 enum query_source source, struct slice op, struct value *values,
+                                 size_t n);
+void predicate_write(const struct predicate *p, struct jsonw *w);
 /* Writes the names of the operators that apply to @type. */
 void predicate_write_ops(enum operand_type type, struct jsonw *w);
 

@@ -42,16 +42,35 @@ void predicate_write_ops(enum operand_type type, struct jsonw *w)
     }
 }
 
+struct slice predicate_field_name(struct slice name, enum query_source source)
+{
+    if (slice_eq(name, SLICE("errors")) && (source & FROM_CALLS) != 0) {
+        return SLICE("error");
+    }
+    if (slice_eq(name, SLICE("min_ms"))) {
+        return SLICE("latency");
+    }
+    return slice_eq(name, SLICE("min_cost")) ? SLICE("cost") : name;
+}
+
 bool predicate_operand(struct predicate_reader *r, struct slice name, enum query_source source,
                        struct operand *ret)
 {
-    if (operand_find(name, r->of_attempts ? FROM_ATTEMPTS : source, ret, r->err) != 0) {
+    if (operand_find(predicate_field_name(name, source), r->of_attempts ? FROM_ATTEMPTS : source,
+                     ret, r->err) != 0) {
         return false;
     }
+    ret->name = name;
     r->tags |= operand_tags(ret);
     r->needs_scores = r->needs_scores || ret->field->how == HOW_SCORE;
     r->needs_trace = r->needs_trace || ret->of_trace || ret->field->how == HOW_ORPHAN;
     return true;
+}
+
+/* A plain filter has passed the limits already, and has grown since. */
+static size_t predicate_limit(const struct predicate_reader *r, size_t limit)
+{
+    return r->is_plain ? 4 * limit : limit;
 }
 
 struct predicate *predicate_node(struct predicate_reader *r, enum predicate_op op,
@@ -59,7 +78,7 @@ struct predicate *predicate_node(struct predicate_reader *r, enum predicate_op o
 {
     struct predicate *p;
 
-    if (depth > PREDICATE_DEPTH_MAX) {
+    if (depth > predicate_limit(r, PREDICATE_DEPTH_MAX)) {
         errmsg_set(r->err, "The filter is nested more than %d deep.", PREDICATE_DEPTH_MAX);
         return NULL;
     }
@@ -198,7 +217,7 @@ static const struct term_op *term_find_op(struct predicate_reader *r, const stru
         } else if (!op->takes_list && n != (op->op != PREDICATE_EXISTS)) {
             errmsg_set(r->err, "%.*s: `%s` takes %s value.", SHOWN(o->name), op->name,
                        op->op == PREDICATE_EXISTS ? "no" : "one");
-        } else if (++r->n_terms > PREDICATE_TERMS_MAX) {
+        } else if (++r->n_terms > predicate_limit(r, PREDICATE_TERMS_MAX)) {
             errmsg_set(r->err, "The filter has more than %d terms.", PREDICATE_TERMS_MAX);
         } else {
             return op;
@@ -210,17 +229,17 @@ static const struct term_op *term_find_op(struct predicate_reader *r, const stru
     return NULL;
 }
 
-struct predicate *predicate_term(struct predicate_reader *r, const struct operand *o,
-                                 struct slice op, struct value *values, size_t n)
+static struct predicate *term_new(struct predicate_reader *r, const struct operand *o,
+                                  const struct term_op *op, struct value *values, size_t n)
 {
-    const struct term_op *found = term_find_op(r, o, op, n);
-    struct predicate *p, *negation;
+    struct predicate *p = arena_alloc(r->arena, sizeof *p);
 
-    if (found == NULL) {
-        return NULL;
-    }
-    p = arena_alloc(r->arena, sizeof *p);
-    *p = (struct predicate){.op = found->op, .operand = *o, .values = values, .n_values = n};
+    *p = (struct predicate){.op = op->op,
+                            .operand = *o,
+                            .values = values,
+                            .n_values = n,
+                            .written = {op->op == PREDICATE_IN ? "in" : op->name,
+                                        arena_dup(r->arena, values, n * sizeof *values), n}};
     for (size_t i = 0; i < n; i++) {
         const struct slice text = values[i].text;
         const char *expected = term_read_value(r, p, &values[i]);
@@ -231,7 +250,72 @@ struct predicate *predicate_term(struct predicate_reader *r, const struct operan
             return NULL;
         }
     }
-    term_prepare(r, p, found);
+    term_prepare(r, p, op);
+    return p;
+}
+
+/* As in budgets, `model` matches the model that was served or the name that was asked for. An empty
+ * value still means that none was served. */
+static struct predicate *term_add_asked(struct predicate_reader *r, struct predicate *served,
+                                        const struct term_op *op)
+{
+    struct value *values = arena_alloc(r->arena, (served->written.n + 1) * sizeof *values);
+    struct predicate *either;
+    struct operand asked;
+    size_t n = 0;
+
+    for (size_t i = 0; i < served->written.n; i++) {
+        values[n] = served->written.v[i];
+        n += values[n].text.n > 0;
+    }
+    if (n == 0) {
+        return served;
+    }
+    (void)predicate_operand(r, SLICE("model_asked"), FROM_RECORDS, &asked);
+    either = predicate_node(r, PREDICATE_OR, FROM_RECORDS, 0);
+    either->first = served;
+    served->next = term_new(r, &asked, op, values, n);
+    return either;
+}
+
+/* Turns "min_ms=N" and "min_cost=N" into comparisons. Returns NULL for any other operator. */
+static const struct term_op *term_as_minimum(struct predicate_reader *r, const struct operand *o,
+                                             const struct term_op *op, struct value *v, size_t n)
+{
+    if (op->op != PREDICATE_IN || op->takes_list || op->negates) {
+        errmsg_set(r->err, "%.*s takes only `=` and one value. Compare `%s` instead.",
+                   SHOWN(o->name), o->field->name);
+        return NULL;
+    }
+    if (o->field->type == OPERAND_DURATION) {
+        *v =
+            (struct value){.type = VALUE_TEXT,
+                           .text = slice_str(arena_printf(r->arena, "%.*sms", SLICE_FMT(v->text)))};
+    }
+    r->n_terms--;
+    return term_find_op(r, o, SLICE("gte"), n);
+}
+
+struct predicate *predicate_term(struct predicate_reader *r, const struct operand *o,
+                                 enum query_source source, struct slice op, struct value *values,
+                                 size_t n)
+{
+    const struct term_op *found = term_find_op(r, o, op, n);
+    struct predicate *p, *negation;
+
+    if (found != NULL && slice_starts(o->name, SLICE("min_"))) {
+        found = term_as_minimum(r, o, found, values, n);
+    }
+    p = found != NULL ? term_new(r, o, found, values, n) : NULL;
+    if (p == NULL) {
+        return NULL;
+    }
+    p->operand.name = predicate_field_name(o->name, source);
+    r->has_aliases =
+        r->has_aliases || !slice_eq(p->operand.name, o->name) || o->field->tag == QUERY_TAG_model;
+    if (slice_eq(o->name, SLICE("model")) && (source & FROM_CALLS) != 0 && !r->is_plain) {
+        p = term_add_asked(r, p, found);
+    }
     if (!found->negates) {
         return p;
     }
@@ -283,7 +367,7 @@ static struct predicate *tree_term(struct predicate_reader *r, yyjson_val *v,
                    SHOWN(o.name));
         return NULL;
     }
-    return predicate_term(r, &o, json_slice(op), values, n);
+    return predicate_term(r, &o, source, json_slice(op), values, n);
 }
 
 static struct predicate *tree_list(struct predicate_reader *r, enum predicate_op op,
@@ -297,7 +381,7 @@ static struct predicate *tree_list(struct predicate_reader *r, enum predicate_op
         return NULL;
     }
     if (yyjson_arr_size(list) > PREDICATE_TERMS_MAX ||
-        (yyjson_arr_size(list) == 0 && ++r->n_terms > PREDICATE_TERMS_MAX)) {
+        (yyjson_arr_size(list) == 0 && ++r->n_terms > predicate_limit(r, PREDICATE_TERMS_MAX))) {
         errmsg_set(r->err, "The filter has more than %d terms.", PREDICATE_TERMS_MAX);
         return NULL;
     }

@@ -13,6 +13,7 @@ struct cursor {
     struct predicate_reader *r;
     struct slice text;
     size_t at;
+    enum query_source source; /* Of the term that is being read. */
 };
 struct word {
     struct slice text;
@@ -112,7 +113,7 @@ static struct predicate *text_term(struct cursor *c, const struct operand *o, co
     if (strcmp(op, "eq") == 0 && word_is_pattern(w)) {
         op = w->text.n == 1 ? "exists" : "like";
     }
-    return predicate_term(c->r, o, slice_str(op), v, strcmp(op, "exists") != 0);
+    return predicate_term(c->r, o, c->source, slice_str(op), v, strcmp(op, "exists") != 0);
 }
 
 /* Reads the values of a set, after its parenthesis. Patterns become terms of their own. */
@@ -139,7 +140,8 @@ static struct predicate *text_set(struct cursor *c, const struct operand *o)
         ok = text_fail(c, "a closing parenthesis") != NULL;
     }
     if (ok && values.n > 0) {
-        *end = predicate_term(c->r, o, SLICE("in"), arena_dup(c->r->arena, values.p, values.n),
+        *end = predicate_term(c->r, o, c->source, SLICE("in"),
+                              arena_dup(c->r->arena, values.p, values.n),
                               values.n / sizeof(struct value));
         ok = *end != NULL;
     }
@@ -169,6 +171,7 @@ static struct predicate *text_comparison(struct cursor *c, enum query_source sou
     struct operand o;
     size_t i = 0;
 
+    c->source = source;
     if (!text_word(c, WORD_ENDS "=!<>~", &name)) {
         return text_fail(c, "a field or a text to search for");
     }
@@ -254,7 +257,7 @@ static struct predicate *text_or(struct cursor *c, enum query_source source, uns
 struct predicate *predicate_read_text(struct predicate_reader *r, struct slice text,
                                       enum query_source source, unsigned depth)
 {
-    struct cursor c = {r, text, 0};
+    struct cursor c = {r, text, 0, source};
     struct predicate *p;
 
     if (text.n == 0 || text_rest(&c).n == 0) {

@@ -13,7 +13,10 @@
 struct item {
     struct row row;
     uint64_t n_traces, n_spans, n_errors;
-    uint64_t gateway_pusd;    /* The part of row_cost() that the gateway charged. */
+    uint64_t gateway_pusd; /* The part of row_cost() that the gateway charged. */
+    struct { /* What sums count of a record: its usage without what its descendants repeat. */
+        uint64_t input, output, cached, pusd;
+    } net;
     const struct row *spans;  /* With "spans": a trace's records, the earliest first. */
     size_t n_listed;          /* The length of `spans`. */
     const struct row *scores; /* With "scores", the earliest first. */
@@ -46,6 +49,7 @@ struct result {
     uint64_t total;       /* All matching items if the query has "total", or all groups. */
     const char *warning;  /* NULL, or why the result may be incomplete. Pass it on to the user. */
     struct slice missing; /* The nodes that did not respond, separated by ", ". */
+    struct slice lost;    /* Those of them whose records from the period are lost. */
 };
 
 static inline double result_number(const struct value *v)

@@ -1,6 +1,7 @@
 #include "node/telemetry/model/statement.h"
 
 #include "base/check.h"
+#include "base/jsonw.h"
 #include "base/split.h"
 #include "node/telemetry/model/sort_key.h"
 
@@ -206,11 +207,53 @@ static struct predicate *statement_only_attempts(struct statement *s, struct pre
     return both;
 }
 
+static bool operand_is_arrival(const struct operand *o)
+{
+    return o->field->tag == QUERY_TAG_seen_us && o->field->how == HOW_MEMBER && !o->of_trace;
+}
+
+static void statement_bound_arrival(struct statement *s, const struct predicate *p)
+{
+    uint64_t us;
+
+    if (p->op < PREDICATE_LT || p->op > PREDICATE_GTE || !operand_is_arrival(&p->operand)) {
+        return;
+    }
+    us = (uint64_t)p->values->number + (p->op == PREDICATE_LTE || p->op == PREDICATE_GT);
+    if (p->op <= PREDICATE_LTE) {
+        s->received_until_us = us < s->received_until_us ? us : s->received_until_us;
+    } else {
+        s->received_since_us = us > s->received_since_us ? us : s->received_since_us;
+    }
+}
+
+static void statement_write_plain(struct statement *s, const struct predicate *filter)
+{
+    yyjson_val *root = yyjson_doc_get_root(s->doc), *key, *v;
+    struct jsonw_object plain;
+    struct jsonw *w = jsonw_begin(&plain);
+    size_t i, n;
+
+    yyjson_obj_foreach(root, i, n, key, v)
+    {
+        jsonw_key_slice(w, json_slice(key));
+        if (slice_eq(json_slice(key), SLICE("filter"))) {
+            predicate_write(filter, w);
+        } else {
+            jsonw_val(w, v);
+        }
+    }
+    s->plain = jsonw_finish(&plain, &s->arena);
+}
+
 static bool statement_filter(struct statement *s)
 {
     yyjson_val *v = statement_member(s, "filter");
     struct predicate *root = v != NULL ? predicate_read(&s->needs, v, s->source, 0) : NULL;
 
+    if (root != NULL && s->needs.has_aliases && !s->needs.is_plain) {
+        statement_write_plain(s, root);
+    }
     if (s->kind == ROW_ATTEMPT && (v == NULL || root != NULL)) {
         root = statement_only_attempts(s, root);
     }
@@ -221,7 +264,17 @@ static bool statement_filter(struct statement *s)
         statement_add_terms(s, root, false);
         statement_find_driver(s);
     }
+    for (size_t i = 0; i < s->n_local; i++) {
+        statement_bound_arrival(s, s->terms[i]);
+    }
     return v == NULL || root != NULL;
+}
+
+bool statement_lists_arrivals(const struct statement *s)
+{
+    return (s->source & (FROM_REQUESTS | FROM_AUTHORED)) != 0 && !s->has_groups &&
+           !s->wants_total && s->n_local == s->n_terms && s->sort[0].descends &&
+           operand_is_arrival(&s->sort[0].operand);
 }
 
 bool statement_matches(const struct statement *s, const struct entity *e)
@@ -421,12 +474,17 @@ static bool statement_page(struct statement *s)
            REFUSE(s, "cursor: expected the `next` of a page with the same source and order.");
 }
 
-int statement_read(struct statement *s, struct slice json, uint64_t now_us, struct errmsg *err)
+static int statement_parse(struct statement *s, struct slice json, uint64_t now_us, bool is_plain,
+                           struct errmsg *err)
 {
-    *s = (struct statement){.calendar.now_us = now_us, .until_us = UINT64_MAX};
+    *s = (struct statement){.calendar.now_us = now_us,
+                            .until_us = UINT64_MAX,
+                            .received_until_us = UINT64_MAX,
+                            .plain = json};
     arena_init(&s->arena, NULL);
-    s->needs = (struct predicate_reader){.arena = &s->arena, .calendar = &s->calendar, .err = err};
-    if (json.n > STATEMENT_BYTES_MAX) {
+    s->needs = (struct predicate_reader){
+        .arena = &s->arena, .calendar = &s->calendar, .err = err, .is_plain = is_plain};
+    if (json.n > STATEMENT_BYTES_MAX && !is_plain) {
         errmsg_set(err, "The query is longer than %u bytes.", STATEMENT_BYTES_MAX);
         return Q_EINVAL;
     }
@@ -439,6 +497,17 @@ int statement_read(struct statement *s, struct slice json, uint64_t now_us, stru
                    statement_groups(s) && statement_page(s)
                ? 0
                : Q_EINVAL;
+}
+
+int statement_read(struct statement *s, struct slice json, uint64_t now_us, struct errmsg *err)
+{
+    return statement_parse(s, json, now_us, false, err);
+}
+
+int statement_read_plain(struct statement *s, struct slice json, uint64_t now_us,
+                         struct errmsg *err)
+{
+    return statement_parse(s, json, now_us, true, err);
 }
 
 void statement_end(struct statement *s)

@@ -7,7 +7,7 @@
 
 #define STATEMENT_BYTES_MAX    (1u << 20)
 #define STATEMENT_SORT_MAX     4
-#define STATEMENT_GROUP_MAX    6
+#define STATEMENT_GROUP_MAX    12
 #define STATEMENT_MEASURES_MAX 24
 #define STATEMENT_ITEMS_MAX    10000
 #define STATEMENT_GROUPS_MAX   100000 /* Also the most for offset plus limit. */
@@ -45,6 +45,8 @@ struct statement {
     enum row_kind kind;
     struct calendar calendar;
     uint64_t since_us, until_us;
+    uint64_t received_since_us, received_until_us; /* What the filter demands of `received`. */
+    struct slice plain; /* The same query for other nodes, which may run an earlier version. */
     /* The terms that must all match. Those that predicate_is_local() come first. */
     const struct predicate **terms;
     size_t n_terms, n_local;
@@ -68,6 +70,9 @@ struct statement {
 
 /* Ages count from @now_us. Call statement_end() whether or not this returns Q_EINVAL. */
 int statement_read(struct statement *s, struct slice json, uint64_t now_us, struct errmsg *err);
+/* The same for another node's statement.plain. */
+int statement_read_plain(struct statement *s, struct slice json, uint64_t now_us,
+                         struct errmsg *err);
 void statement_end(struct statement *s);
 bool statement_source(struct slice name, enum query_source *ret, enum row_kind *ret_kind);
 /* Turns a query for a page into one that counts all its items. */
@@ -76,12 +81,20 @@ void statement_count(struct statement *s);
 bool statement_sums_rows(const struct statement *s);
 /* Returns whether it sums usage that a span and its descendants may both report. */
 bool statement_sums_span_usage(const struct statement *s);
+/* Returns whether it asks for a page of rows, each a whole item, with the last to arrive first. */
+bool statement_lists_arrivals(const struct statement *s);
 bool statement_matches(const struct statement *s, const struct entity *e); /* Only the filter. */
 
-/* A row that starts in the period has arrived since this time, unless its clock is far ahead. */
+/* A row that starts in the period has arrived since this time, unless its clock is far ahead. So
+ * have the earlier parts of an item that the filter on `received` admits. */
 static inline uint64_t statement_first_arrival_us(const struct statement *s)
 {
-    return s->since_us > STATEMENT_EARLY_US ? s->since_us - STATEMENT_EARLY_US : 0;
+    const bool is_one_row = (s->source & (FROM_REQUESTS | FROM_AUTHORED)) != 0;
+    const uint64_t received_us = (s->source & FROM_ROWS) != 0 ? s->received_since_us : 0;
+    const uint64_t since_us = received_us > s->since_us ? received_us : s->since_us;
+    const uint64_t first_us = since_us > STATEMENT_EARLY_US ? since_us - STATEMENT_EARLY_US : 0;
+
+    return is_one_row && received_us > first_us ? received_us : first_us;
 }
 
 static inline bool statement_covers(const struct statement *s, uint64_t at_us)

@@ -1,16 +1,11 @@
 #include "node/telemetry/query/cluster_query.h"
 
 #include "base/check.h"
-#include "node/telemetry/replication/census.h"
+#include "node/telemetry/replication/replication.h"
 #include "node/telemetry/store/erasures.h"
 #include "node/telemetry/store/peer_calls.h"
 
 #define PEER_RESULT_BYTES (64u << 20)
-
-struct cluster_plan { /* Which node counts which segments. */
-    struct census census;
-    struct cluster_query *query;
-};
 
 static void cluster_query_deliver(struct letter *l)
 {
@@ -27,10 +22,7 @@ static void cluster_query_list_missing(struct cluster_query *f)
          m = fsm_member_next(fsm, m)) {
         bool has = slice_eq(m->name, slice_str(f->by->node)) && f->local.status == 0;
         for (size_t i = 0; i < f->n; i++) {
-            if (f->nodes[i].responded && f->nodes[i].call.to == m->raft_id) {
-                f->nodes[i].name = arena_slice(&f->arena, m->name);
-                has = true;
-            }
+            has = has || (f->nodes[i].responded && f->nodes[i].call.to == m->raft_id);
         }
         if (!has && m->raft_id != 0 && f->n_missing < ARRAY_LEN(f->missing)) {
             f->missing[f->n_missing++] = arena_slice(&f->arena, m->name);
@@ -107,35 +99,9 @@ static void cluster_query_merge_page(struct cluster_query *f)
     cluster_query_hide_erased(f);
 }
 
-static void cluster_query_merge_sums(struct cluster_query *f)
-{
-    struct sums_result results[MEMBERS_MAX + 1] = {
-        {slice_str(f->by->node), buf_slice(&f->local.result)}};
-    bool has_gaps;
-
-    for (size_t i = 0; i < f->n; i++) {
-        results[i + 1] = (struct sums_result){f->nodes[i].name, buf_slice(&f->nodes[i].result)};
-    }
-    if (f->plan == NULL) {
-        sums_merge(f->sums, results, f->n + 1, buf_slice(&f->archive.result));
-        return;
-    }
-    sums_merge_planned(f->sums, results, f->n + 1, buf_slice(&f->archive.result));
-    has_gaps = f->plan->census.is_partial || f->n_lost > 0 ||
-               (f->plan->census.nodes[0].responded && f->local.status != 0);
-    for (size_t i = 0; i < f->n; i++) {
-        has_gaps = has_gaps || !f->nodes[i].responded;
-    }
-    f->sums->partial = f->sums->partial || (has_gaps && !cluster_query_has_archive(f));
-}
-
 static void cluster_query_finish(struct cluster_query *f)
 {
-    if (f->sums != NULL) {
-        cluster_query_merge_sums(f);
-    } else {
-        cluster_query_merge_page(f);
-    }
+    cluster_query_merge_page(f);
     f->letter.deliver = cluster_query_deliver;
     mailbox_send(f->reply, &f->letter);
 }
@@ -207,29 +173,25 @@ static void cluster_query_on_peer(struct consensus_call *k, int status, struct s
     cluster_query_part_done(node->parent);
 }
 
-static void cluster_query_call(struct cluster_query *f, uint64_t to, unsigned what,
-                               struct slice body)
+static void cluster_query_call(struct cluster_query *f, uint64_t to)
 {
     struct peer_query *node = &f->nodes[f->n++];
 
     node->parent = f;
     buf_init(&node->result, PEER_RESULT_BYTES);
-    node->call =
-        (struct consensus_call){.to = to, .what = what, .body = body, .cb = cluster_query_on_peer};
+    node->call = (struct consensus_call){
+        .to = to, .what = RECORDS_CALL_QUERY, .body = f->query, .cb = cluster_query_on_peer};
     consensus_call(f->by->consensus, &node->call);
 }
 
 /* Call this after the other nodes have been asked. */
-static void cluster_query_ask_here(struct cluster_query *f, struct slice plan)
+static void cluster_query_ask_here(struct cluster_query *f)
 {
     f->pending = f->n + 1;
     records_query_init(&f->local, f->query, f->by->raft_mailbox, cluster_query_on_local);
-    f->local.plan = plan;
-    f->local.sums = f->sums != NULL;
     if (records_archive_name(f->by->records) != NULL) {
         f->pending++;
         records_query_init(&f->archive, f->query, f->by->raft_mailbox, cluster_query_on_archive);
-        f->archive.sums = f->local.sums;
         f->archive.to_archive = true;
         records_query(f->by->records, &f->archive);
     }
@@ -240,26 +202,6 @@ static void cluster_query_ask_here(struct cluster_query *f, struct slice plan)
     }
 }
 
-static void cluster_query_on_census(struct census *c)
-{
-    struct cluster_query *f = CONTAINER_OF(c, struct cluster_plan, census)->query;
-    struct buf body;
-
-    buf_init(&body, PEER_RESULT_BYTES);
-    for (size_t i = 1; i < c->n_nodes; i++) {
-        if (c->nodes[i].responded) {
-            buf_add_u32le(&body, (uint32_t)f->query.n);
-            buf_add_slice(&body, f->query);
-            census_write_plan(c, i, &body);
-            cluster_query_call(f, c->nodes[i].call.to, RECORDS_CALL_PLANNED, buf_slice(&body));
-            buf_clear(&body);
-        }
-    }
-    census_write_plan(c, 0, &body);
-    cluster_query_ask_here(f, arena_slice(&f->arena, buf_slice(&body)));
-    buf_deinit(&body);
-}
-
 static void cluster_query_on_raft(struct letter *l)
 {
     struct cluster_query *f = CONTAINER_OF(l, struct cluster_query, letter);
@@ -267,22 +209,15 @@ static void cluster_query_on_raft(struct letter *l)
     struct query q;
     size_t n;
 
-    if (f->sums != NULL && replication_has_segments(f->by->replication)) {
-        f->plan = arena_alloc(&f->arena, sizeof *f->plan);
-        f->plan->query = f;
-        census_begin(&f->plan->census, f->by->replication, cluster_query_on_census);
-        return;
-    }
-    if (f->sums == NULL && query_read(f->query, &f->arena, &q, NULL) == 0) {
+    if (query_read(f->query, &f->arena, &q, NULL) == 0) {
         f->scope = authored_scope_of(f->by->authored, &q);
         f->authored_only = q.has_kind || q.lasting;
     }
     n = f->scope == AUTHORED_ALL ? 0 : consensus_others(f->by->consensus, others, MEMBERS_MAX);
     for (size_t i = 0; i < n; i++) {
-        cluster_query_call(f, others[i], f->sums != NULL ? RECORDS_CALL_SUMS : RECORDS_CALL_QUERY,
-                           f->query);
+        cluster_query_call(f, others[i]);
     }
-    cluster_query_ask_here(f, SLICE(""));
+    cluster_query_ask_here(f);
 }
 
 static void cluster_query_send(struct cluster_query *f, struct slice query)
@@ -310,21 +245,10 @@ void cluster_query_page(struct cluster_query *f, const struct cluster_query_env 
     cluster_query_send(f, query);
 }
 
-void cluster_query_sums(struct cluster_query *f, const struct cluster_query_env *by,
-                        struct slice query, struct sums *sums, struct mailbox *reply,
-                        void (*done)(struct cluster_query *f))
-{
-    *f = (struct cluster_query){.by = by, .sums = sums, .reply = reply, .done = done};
-    cluster_query_send(f, query);
-}
-
 void cluster_query_end(struct cluster_query *f)
 {
     for (size_t i = 0; i < f->n; i++) {
         buf_deinit(&f->nodes[i].result);
-    }
-    if (f->plan != NULL) {
-        census_end(&f->plan->census);
     }
     buf_deinit(&f->authored.result);
     buf_deinit(&f->archive.result);

@@ -1,4 +1,4 @@
-/* Runs a records query on the whole cluster. The raft loop sends it to the local store, every
+/* Looks up stored rows (store/query.h) in the whole cluster. The raft loop sends it to the local store, every
  * connected member and the archive, waits up to 3 s, and merges the results into one page, newest
  * first. Each row is on two nodes, so the result is complete even if one node is down.
  * Scores and dataset rows are added from the authored store, which is read last. */
@@ -9,7 +9,6 @@
 #include "node/telemetry/authored/read.h"
 #include "node/telemetry/store/records.h"
 #include "node/telemetry/store/store.h"
-#include "node/telemetry/store/sums.h"
 #include "raft/cluster/consensus.h"
 
 struct confirmer;
@@ -31,7 +30,6 @@ struct peer_query {
     struct cluster_query *parent;
     struct consensus_call call;
     struct buf result;
-    struct slice name;
     bool responded;
 };
 /* The caller owns it, and must keep it until done() and then call cluster_query_end(). */
@@ -51,8 +49,6 @@ struct cluster_query {
     struct letter letter;
     size_t limit;
     struct slice query;
-    struct sums *sums;         /* Set to collect sums instead of a page. */
-    struct cluster_plan *plan; /* For sums, from feature level 7 on. */
     struct records_query local, archive;
     struct peer_query nodes[MEMBERS_MAX];
     size_t n, pending;
@@ -68,10 +64,6 @@ void cluster_query_begin(struct cluster_query *f, const struct cluster_query_env
  * that a row which is updated between two pages is not missed. */
 void cluster_query_page(struct cluster_query *f, const struct cluster_query_env *by,
                         struct slice query, uint64_t view, struct mailbox *reply,
-                        void (*done)(struct cluster_query *f));
-/* Does the same for sums, which are added to @sums. */
-void cluster_query_sums(struct cluster_query *f, const struct cluster_query_env *by,
-                        struct slice query, struct sums *sums, struct mailbox *reply,
                         void (*done)(struct cluster_query *f));
 void cluster_query_end(struct cluster_query *f);
 

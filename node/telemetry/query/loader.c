@@ -2,22 +2,55 @@
  * cluster_query.h. Such rows are loaded page by page, and evaluated here. */
 #include "base/check.h"
 #include "base/percent.h"
+#include "node/telemetry/model/sort_key.h"
 #include "node/telemetry/query/paged_query.h"
 #include "node/telemetry/query/run_i.h"
 
 #define LOADER_ROWS_MAX   200000
 #define LOADER_TERM_BYTES 256
 
+/* Returns whether the rows that are being loaded are the items of a page by arrival time. */
+static bool loader_lists(const struct query_run *r)
+{
+    const struct statement *s = &r->statement;
+
+    return statement_lists_arrivals(s) &&
+           (s->source == FROM_AUTHORED) == (r->loader.rows == &r->score_rows);
+}
+
+static bool loader_is_after_cursor(const struct statement *s, const struct entity *e)
+{
+    struct buf key;
+    bool is;
+
+    buf_init(&key, SORT_KEY_BYTES_MAX);
+    sort_key_add(s, e, &key);
+    is = slice_cmp(buf_slice(&key), s->after) > 0;
+    buf_deinit(&key);
+    return is;
+}
+
 static void loader_on_page(struct cluster_query *f)
 {
     struct query_run *r = CONTAINER_OF(f, struct query_run, loader.page);
     struct loader *l = &r->loader;
+    const struct statement *s = &r->statement;
+    const bool lists = loader_lists(r);
     const uint64_t view = f->view;
     bool more = f->page.next_us > 0;
 
     for (size_t i = 0; i < f->page.n; i++) {
-        row_add(l->rows, &f->page.rows[i]);
+        const struct entity e = {.item.row = f->page.rows[i]};
+
+        if (!lists || (statement_covers(s, e.item.row.at_us) && statement_matches(s, &e))) {
+            row_add(l->rows, &e.item.row);
+            l->n_rows++;
+            l->n_certain +=
+                lists && loader_is_after_cursor(s, &e) && e.item.row.seen_us > f->page.next_us;
+        }
     }
+    /* Rows come in the order of such a page, so those that follow cannot enter it. */
+    more = more && l->n_certain <= s->offset + s->limit;
     for (size_t i = 0; i < f->n_missing; i++) {
         run_miss(r, f->missing[i]);
     }
@@ -27,7 +60,6 @@ static void loader_on_page(struct cluster_query *f)
     } else if (f->n_lost > 0 || f->n_missing > 1) {
         run_warn(r, RUN_GAPS);
     }
-    l->n_rows += f->page.n;
     l->query.n = l->query_n;
     buf_printf(&l->query, "&after=%llu:", (unsigned long long)f->page.next_us);
     percent_encode_all(&l->query, f->page.next_id, PERCENT_LOWER);
@@ -46,8 +78,14 @@ static void loader_begin(struct query_run *r, uint64_t since_us, struct buf *row
 {
     struct loader *l = &r->loader;
 
+    l->rows = rows;
     buf_printf(&l->query, "&limit=%d", QUERY_LIMIT_MAX);
-    if (since_us > STATEMENT_EARLY_US) {
+    if (loader_lists(r)) {
+        buf_printf(&l->query, "&since=%llu&until=%llu",
+                   (unsigned long long)(statement_first_arrival_us(&r->statement) / 1000),
+                   (unsigned long long)(r->statement.received_until_us / 1000 +
+                                        (r->statement.received_until_us < UINT64_MAX)));
+    } else if (since_us > STATEMENT_EARLY_US) {
         buf_printf(&l->query, "&since=%llu",
                    (unsigned long long)((since_us - STATEMENT_EARLY_US) / 1000));
     }
@@ -56,8 +94,7 @@ static void loader_begin(struct query_run *r, uint64_t since_us, struct buf *row
         percent_encode_all(&l->query, r->team, PERCENT_LOWER);
     }
     l->query_n = l->query.n;
-    l->n_rows = 0;
-    l->rows = rows;
+    l->n_rows = l->n_certain = 0;
     l->then = then;
     cluster_query_page(&l->page, r->by, buf_slice(&l->query), 0, r->engine->mailbox,
                        loader_on_page);
@@ -104,7 +141,9 @@ void loader_scores(struct query_run *r, uint64_t since_us, run_step then)
 {
     buf_clear(&r->loader.query);
     buf_printf(&r->loader.query, "content=1&kind=%s", row_kind_text(r->statement.kind));
-    if (r->statement.source == FROM_AUTHORED) {
+    if (r->statement.source == FROM_AUTHORED && statement_lists_arrivals(&r->statement)) {
+        loader_add_terms(r, ROW_TAGS_ALL);
+    } else if (r->statement.source == FROM_AUTHORED) {
         loader_add_terms(r, QUERY_BIT(id) | QUERY_BIT(trace) | QUERY_BIT(parent) | QUERY_BIT(name) |
                                 QUERY_BIT(session) | QUERY_BIT(dataset) | QUERY_BIT(team));
     }
@@ -145,5 +184,7 @@ void loader_records(struct query_run *r, run_step then)
         buf_add_str(query, "&kind=request");
         loader_add_terms(r, ~QUERY_BIT(trace));
     }
-    loader_begin(r, s->source != FROM_AUTHORED ? s->since_us : 0, &r->rows, then);
+    loader_begin(
+        r, s->source != FROM_AUTHORED ? statement_first_arrival_us(s) + STATEMENT_EARLY_US : 0,
+        &r->rows, then);
 }

@@ -48,8 +48,10 @@ static bool plan_list_lost(struct query_run *r)
     bool any = false;
 
     for (const struct keeper_loss *l = s->losses; l < s->losses + s->n_losses; l++) {
-        if (l->newest_us >= r->statement.since_us) {
-            run_miss(r, slice_str(l->node));
+        if (l->newest_us >= r->statement.since_us &&
+            l->newest_us >= r->statement.received_since_us &&
+            l->oldest_us < r->statement.received_until_us) {
+            run_lose(r, slice_str(l->node));
             any = true;
         }
     }
@@ -199,7 +201,7 @@ void round_begin(struct query_run *r, const struct scan_request *request,
     r->round = (struct round){*request, on_data, then, .n_pending = 1};
     r->round.request.flags |= r->all_teams ? SCAN_ALL_TEAMS : 0;
     r->round.request.team = r->team;
-    r->round.request.statement = r->json;
+    r->round.request.statement = r->statement.plain;
     r->round.request.now_us = r->now_us;
     for (struct shard *s = r->shards; s < r->shards + r->n_shards; s++) {
         if (s->left.n > 0 && s->has_failed) {

@@ -38,6 +38,13 @@ void run_miss(struct query_run *r, struct slice node)
     buf_printf(&r->missing, "%s%.*s", r->missing.n > 0 ? ", " : "", SLICE_FMT(node));
 }
 
+void run_lose(struct query_run *r, struct slice node)
+{
+    run_miss(r, node);
+    r->lost = slice_str(arena_printf(&r->arena, "%s%s%.*s", r->lost.n > 0 ? r->lost.p : "",
+                                     r->lost.n > 0 ? ", " : "", SLICE_FMT(node)));
+}
+
 bool run_is_over(struct query_run *r)
 {
     if (r->status == 0 && atomic_load(&r->is_canceled)) {
@@ -83,6 +90,7 @@ static void run_finish(struct query_run *r)
         run_warn(r, RUN_TOO_LARGE);
     }
     result->warning = r->warning;
+    result->lost = r->lost;
     result->missing = r->missing.n > 0 ? buf_slice(&r->missing) : SLICE("");
     coordinator_finish(r);
 }

@@ -87,7 +87,7 @@ struct round { /* One request to all shards. */
 struct loader { /* Reads all rows that match a query of cluster_query.h. */
     struct cluster_query page;
     struct buf query, *rows;
-    size_t query_n, n_rows;
+    size_t query_n, n_rows, n_certain;
     run_step then;
 };
 
@@ -111,6 +111,7 @@ struct query_run {
     struct errmsg err;
     const char *warning;
     struct buf missing;
+    struct slice lost;
     /* Where the rows are. Without segments, `rows` has them all. */
     bool has_segments, has_loose;
     struct census census;
@@ -147,6 +148,7 @@ void run_begin(struct query_run *r);
 void run_free(struct query_run *r);
 void run_warn(struct query_run *r, const char *why); /* The first reason is kept. */
 void run_miss(struct query_run *r, struct slice node);
+void run_lose(struct query_run *r, struct slice node); /* Also for result.lost. */
 /* Returns whether the query must stop collecting, and then warns. */
 bool run_is_over(struct query_run *r);
 

@@ -3,7 +3,6 @@
 #include "base/check.h"
 #include "node/telemetry/placement/placement.h"
 #include "node/telemetry/replication/replication_i.h"
-#include "node/telemetry/store/sums.h"
 
 /* A store that has been replaced since the survey @s does not have what that survey saw. */
 static bool census_heard(const struct census *c, uint64_t id, const struct keeper_member_status *s)
@@ -124,27 +123,4 @@ void census_end(struct census *c)
         buf_deinit(&c->nodes[i].bytes);
     }
     buf_deinit(&c->listings);
-}
-
-void census_write_plan(const struct census *c, size_t node, struct buf *out)
-{
-    const struct fsm *f = consensus_fsm(c->owner->consensus);
-    struct buf others, segments;
-
-    buf_init(&others, MEMBERS_MAX * KEEPER_NAME_BYTES);
-    buf_init(&segments, CATALOG_BYTES_MAX);
-    for (size_t i = 0; i < c->n_nodes; i++) {
-        const struct member *m = fsm_member_by_raft_id(f, c->nodes[i].call.to);
-        if (i != node && c->nodes[i].responded && m != NULL) {
-            buf_printf(&others, "%.*s\n", SLICE_FMT(m->name));
-        }
-    }
-    for (size_t i = 0; i < c->n_segments; i++) {
-        if (c->segments[i].node == node) {
-            buf_add_u64le(&segments, c->segments[i].entry.id);
-        }
-    }
-    sums_plan_write(&(struct sums_plan){buf_slice(&others), buf_slice(&segments)}, out);
-    buf_deinit(&others);
-    buf_deinit(&segments);
 }

@@ -33,7 +33,5 @@ struct census {
 /* Requires replication_has_segments(). done() runs later; then call census_end() on any thread. */
 void census_begin(struct census *c, struct replication *n, void (*done)(struct census *c));
 void census_end(struct census *c);
-/* Writes the plan for search_by_plan() on nodes[@node]. */
-void census_write_plan(const struct census *c, size_t node, struct buf *out);
 
 #endif /* NODE_TELEMETRY_REPLICATION_CENSUS_H_ */

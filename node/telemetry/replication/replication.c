@@ -217,7 +217,6 @@ struct replication_in {
     struct consensus_called from;
     struct records_ingest keep;
     struct records_query ask;
-    struct buf plan;
 };
 
 static void replication_on_stored(struct records_ingest *k)
@@ -237,7 +236,6 @@ static void replication_found(struct records_query *a)
                      a->status == 0 ? buf_slice(&a->result) : SLICE(""));
     buf_deinit(&a->query);
     buf_deinit(&a->result);
-    buf_deinit(&s->plan);
     mem_free(s);
 }
 
@@ -258,22 +256,6 @@ static void replication_store(struct replication_in *s, const struct consensus_c
     s->keep.reply = s->owner->mailbox;
     s->keep.done = replication_on_stored;
     records_ingest(s->owner->records, &s->keep);
-}
-
-static void replication_search(struct replication_in *s, const struct consensus_called *q)
-{
-    struct slice query = q->body, plan = q->what == RECORDS_CALL_PLANNED ? q->body : SLICE("");
-
-    if (q->what == RECORDS_CALL_PLANNED && row_next(&plan, &query) != 1) {
-        replication_on_served(s, Q_EPROTO, SLICE(""));
-        return;
-    }
-    records_query_init(&s->ask, query, s->owner->mailbox, replication_found);
-    buf_init(&s->plan, plan.n + 1);
-    buf_add_slice(&s->plan, plan);
-    s->ask.plan = buf_slice(&s->plan);
-    s->ask.sums = q->what != RECORDS_CALL_QUERY;
-    records_query(s->owner->records, &s->ask);
 }
 
 void replication_on_called(struct replication *n, const struct consensus_called *q)
@@ -298,8 +280,11 @@ void replication_on_called(struct replication *n, const struct consensus_called 
         replication_on_served(s, stores ? Q_ENOSPC : 0, SLICE(""));
     } else if (stores) {
         replication_store(s, q);
-    } else {
-        replication_search(s, q);
+    } else if (q->what == RECORDS_CALL_QUERY) {
+        records_query_init(&s->ask, q->body, n->mailbox, replication_found);
+        records_query(n->records, &s->ask);
+    } else { /* The caller reports this node as missing. */
+        replication_on_served(s, Q_EINVAL, SLICE(""));
     }
 }
 

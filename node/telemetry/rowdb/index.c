@@ -10,7 +10,7 @@
 /* Indexes that are not those of one text field. The numbers are part of the disk format. */
 #define INDEX_ALL      100
 #define INDEX_KIND     101
-#define INDEX_MEASURED 102 /* Scores with an error, status, duration, cost or token count. */
+#define INDEX_MEASURED 102 /* Scores with an error or a measurement. Earlier versions read it. */
 
 /* The indexed fields, most selective first. Lists of requests include scores, so every filter of
  * such a list needs an index. Dataset rows are indexed by the first two only. */
@@ -143,9 +143,6 @@ struct rowdb_key rowdb_index_for(const struct rowdb *db, const struct rowdb_grou
 {
     bool is_dataset = g->dataset.n > 0;
 
-    if (!is_dataset && (q->errors || (q->status | q->min_total_us | q->min_cost_pusd) != 0)) {
-        return index_prefix(db, g->id, INDEX_MEASURED, SLICE(""));
-    }
     for (size_t i = 0; i < index_count(is_dataset); i++) {
         for (size_t t = 0; t < q->n_terms; t++) {
             if (q->terms[t].tag == index_fields[i] && q->terms[t].value.n > 0) {

@@ -242,7 +242,7 @@ static int search_examine(struct rowdb_search *s, struct errmsg *err)
     s->last_us = t->at_us;
     buf_clear(&s->last_id);
     buf_add_slice(&s->last_id, r.row.id);
-    if (query_matches(q, &r.row, r.bytes) && search_keeps(s, &r.row)) {
+    if (query_matches(q, &r.row) && search_keeps(s, &r.row)) {
         if (!q->content) {
             r.row.input = r.row.output = SLICE("");
         }

@@ -98,7 +98,6 @@ struct block *blocks_enter(struct store *s, uint64_t at, const struct head *h, s
     struct copy *c = store_copy(s, h->segment);
     struct segment *g = &c->segment;
     struct block *b = blocks_slot(s, at);
-    bool has_rows = h->rollup_from == 0;
 
     *b = (struct block){.at = at,
                         .copy = c,
@@ -108,20 +107,17 @@ struct block *blocks_enter(struct store *s, uint64_t at, const struct head *h, s
                         .bytes = h->bytes + head_bytes,
                         .oldest_us = h->oldest_us,
                         .newest_us = h->newest_us,
-                        .rollup_from = h->rollup_from,
-                        .can_expire = has_rows && (!h->has_teams || h->teams.n > 0),
-                        .may_have_permanent = has_rows && bloom_may_have_permanent(h->bloom)};
+                        .can_expire = !h->has_teams || h->teams.n > 0,
+                        .may_have_permanent = bloom_may_have_permanent(h->bloom)};
     s->bytes += b->bytes;
     s->last_at = at > s->last_at ? at : s->last_at;
     c->first_at = c->first_at == 0 || at < c->first_at ? at : c->first_at;
     c->last_at = at > c->last_at ? at : c->last_at;
-    if (has_rows) {
-        g->rows += h->n;
-        g->end = h->to > g->end ? h->to : g->end;
-        g->oldest_us = h->oldest_us < g->oldest_us ? h->oldest_us : g->oldest_us;
-        g->newest_us = h->newest_us > g->newest_us ? h->newest_us : g->newest_us;
-        blocks_count_teams(s, b, h, true);
-    }
+    g->rows += h->n;
+    g->end = h->to > g->end ? h->to : g->end;
+    g->oldest_us = h->oldest_us < g->oldest_us ? h->oldest_us : g->oldest_us;
+    g->newest_us = h->newest_us > g->newest_us ? h->newest_us : g->newest_us;
+    blocks_count_teams(s, b, h, true);
     return b;
 }
 
@@ -152,14 +148,12 @@ void blocks_remove(struct store *s, struct block *b)
     struct buf bytes;
     struct head h;
 
-    if (b->rollup_from == 0) {
-        buf_init(&bytes, HEAD_BYTES_MAX);
-        if (blocks_head(s, b->at, &bytes, &h)) {
-            blocks_count_teams(s, b, &h, false);
-        }
-        buf_deinit(&bytes);
-        b->copy->segment.rows -= b->n;
+    buf_init(&bytes, HEAD_BYTES_MAX);
+    if (blocks_head(s, b->at, &bytes, &h)) {
+        blocks_count_teams(s, b, &h, false);
     }
+    buf_deinit(&bytes);
+    b->copy->segment.rows -= b->n;
     sharing_detach(s, b);
     walk_forget(s, b);
     s->bytes -= b->bytes;
@@ -221,9 +215,6 @@ static void thinning_write(struct store *s, struct thinning *t, struct block *b)
     struct buf head, block;
     struct head h;
 
-    if (t->n != b->n) {
-        rollup_invalidate(s, b);
-    }
     blocks_remove(s, b);
     if (t->n == 0) {
         segment_save(s, c); /* The block may have been the only trace of the copy's end. */
@@ -233,7 +224,7 @@ static void thinning_write(struct store *s, struct thinning *t, struct block *b)
     buf_init(&head, HEAD_BYTES_MAX);
     buf_init(&block, STORE_PLAIN_BYTES);
     shelf_pack(s->shelf, buf_slice(&t->kept_rows), &block);
-    head_make(buf_slice(&t->kept_rows), block.n, NULL, NULL, &head);
+    head_make(buf_slice(&t->kept_rows), block.n, &head);
     (void)head_read(buf_slice(&head), &h);
     h.segment = c->segment.id;
     h.from = t->head.from;
@@ -250,7 +241,7 @@ int store_thin(struct store *s, uint64_t at, store_keep keep, void *arg)
     struct block *b = blocks_get(s, at);
     struct thinning t = {.n = 0};
 
-    if (b == NULL || b->rollup_from > 0 || s->failed) {
+    if (b == NULL || s->failed) {
         return s->failed ? Q_EIO : 0;
     }
     buf_init(&t.head_bytes, HEAD_BYTES_MAX);

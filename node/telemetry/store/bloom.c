@@ -66,6 +66,7 @@ void bloom_add(struct bloom *s, const struct row *r)
         }
     }
     bloom_note_pair(s, team, bloom_number(QUERY_TAG_kind, r->kind));
+    /* After a rollback, the earlier version relies on the status and the code. */
     bloom_note_pair(s, team, bloom_number(QUERY_TAG_status, r->status));
     if (r->code.n > 0) {
         bloom_note_pair(s, team, bloom_number(QUERY_TAG_code, 1));
@@ -138,10 +139,7 @@ static bool bloom_has_outcome(struct slice bloom, unsigned log, const struct que
             return false;
         }
     }
-    return (!q->has_kind || bloom_has(bloom, log, team + bloom_number(QUERY_TAG_kind, q->kind))) &&
-           (q->status == 0 ||
-            bloom_has(bloom, log, team + bloom_number(QUERY_TAG_status, q->status))) &&
-           (!q->errors || bloom_has(bloom, log, team + bloom_number(QUERY_TAG_code, 1)));
+    return !q->has_kind || bloom_has(bloom, log, team + bloom_number(QUERY_TAG_kind, q->kind));
 }
 
 bool bloom_may_match(struct slice bloom, const struct query *q)

@@ -125,7 +125,7 @@ bool erase_step(struct store *s)
         if (b->erased_no >= last) {
             continue;
         }
-        if (b->rollup_from > 0 || !erasures_each(s->erasures, b->erased_no, erase_is_older, b)) {
+        if (!erasures_each(s->erasures, b->erased_no, erase_is_older, b)) {
             b->erased_no = last;
         } else if (erase_block(s, b->at, last)) {
             return true;
@@ -170,7 +170,7 @@ int store_block_rows(struct store *s, uint64_t at, struct buf *out)
     const size_t from = out->n;
     int rv = shelf_block(s->shelf, at, out, NULL);
 
-    if (rv == 0 && b != NULL && b->rollup_from == 0 && b->erased_no < erasures_last(s->erasures)) {
+    if (rv == 0 && b != NULL && b->erased_no < erasures_last(s->erasures)) {
         erasures_filter(s->erasures, out, from);
     }
     return rv;

@@ -124,7 +124,7 @@ static bool expiry_seek_head(void *arg, uint64_t at, struct slice bytes)
     struct head h;
     bool has;
 
-    if (!head_read(bytes, &h) || h.rollup_from > 0) {
+    if (!head_read(bytes, &h)) {
         return true;
     }
     has = !h.has_teams && k->team.n == 0;
@@ -202,26 +202,18 @@ unsigned expiry_fit(struct store *s, unsigned steps)
 int store_tidy(struct store *s, struct errmsg *err)
 {
     bool did = !s->failed && (erase_step(s) || blocks_reclaim(s) || expiry_by_age(s) ||
-                              (store_is_over(s) && blocks_can_reclaim(s) && expiry_fit(s, 1) > 0) ||
-                              rollup_refresh(s));
+                              (store_is_over(s) && blocks_can_reclaim(s) && expiry_fit(s, 1) > 0));
 
     return store_report(s, did, err);
 }
 
 int store_expire(struct store *s, int64_t now_ms, struct errmsg *err)
 {
-    const struct strmap_entry *e;
     int rv = 1;
 
     s->now_us = (uint64_t)now_ms * 1000;
     if (expiry_open_is_old(s)) {
         (void)store_seal(s);
-    }
-    for (size_t i = 0; (e = strmap_next(&s->copies, &i)) != NULL;) {
-        struct copy *c = e->value;
-        if (c->last_at + EXPIRY_SETTLED_US < s->now_us) {
-            rollup_forget(c);
-        }
     }
     for (unsigned i = 0; i < EXPIRY_STEPS && rv > 0; i++) {
         rv = store_tidy(s, err);

@@ -34,7 +34,7 @@ static void follow_block(struct store *s, const struct block *b, struct store_cu
     struct buf rows;
 
     buf_init(&rows, STORE_PLAIN_BYTES);
-    if (b->rollup_from == 0 && shelf_block(s->shelf, b->at, &rows, NULL) == 0) {
+    if (shelf_block(s->shelf, b->at, &rows, NULL) == 0) {
         rest = follow_unread(c, buf_slice(&rows), b->generation);
     }
     if (c->part_at != b->at || c->part_n != b->n + b->generation) {

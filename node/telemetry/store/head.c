@@ -121,8 +121,7 @@ static void head_count(struct strmap *teams, struct arena *a, const struct row *
     }
 }
 
-void head_make(struct slice rows, uint64_t bytes, void (*on_row)(void *arg, const struct row *r),
-               void *arg, struct buf *out)
+void head_make(struct slice rows, uint64_t bytes, struct buf *out)
 {
     struct head h = {.bytes = bytes, .oldest_us = UINT64_MAX};
     const struct strmap_entry *e;
@@ -142,9 +141,6 @@ void head_make(struct slice rows, uint64_t bytes, void (*on_row)(void *arg, cons
         h.oldest_us = r.seen_us < h.oldest_us ? r.seen_us : h.oldest_us;
         h.newest_us = r.seen_us > h.newest_us ? r.seen_us : h.newest_us;
         bloom_add(&bloom, &r);
-        if (on_row != NULL) {
-            on_row(arg, &r);
-        }
         if (!ROW_IS_PERMANENT(r.kind)) {
             head_count(&teams, &a, &r, one.n);
         }
@@ -163,26 +159,8 @@ void head_make(struct slice rows, uint64_t bytes, void (*on_row)(void *arg, cons
     arena_deinit(&a);
 }
 
-/* Returns whether a matching team may have rows with the query's minimum latency and cost. */
-static bool head_meets_minimums(const struct head *h, const struct query *q)
-{
-    struct slice teams = h->teams;
-    struct head_team t;
-    bool meets = !h->has_teams || q->lasting || (q->min_total_us == 0 && q->min_cost_pusd == 0);
-
-    while (!meets && head_next_team(&teams, &t)) {
-        meets = t.total_us >= q->min_total_us && t.cost_pusd >= q->min_cost_pusd;
-        for (size_t i = 0; i < q->n_terms && meets; i++) {
-            meets = q->terms[i].tag != QUERY_TAG_team || slice_eq(q->terms[i].value, t.name);
-        }
-    }
-    return meets;
-}
-
 bool head_may_match(const struct head *h, const struct query *q)
 {
-    return h->rollup_from == 0 && h->newest_us >= q->since_us &&
-           (q->until_us == 0 || h->oldest_us < q->until_us) &&
-           (q->before_us == 0 || h->oldest_us <= q->before_us) && bloom_may_match(h->bloom, q) &&
-           head_meets_minimums(h, q);
+    return h->newest_us >= q->since_us && (q->until_us == 0 || h->oldest_us < q->until_us) &&
+           (q->before_us == 0 || h->oldest_us <= q->before_us) && bloom_may_match(h->bloom, q);
 }

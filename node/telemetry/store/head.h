@@ -10,8 +10,8 @@
 struct head {
     uint64_t n, bytes;             /* The row count, and the block's size on disk. */
     uint64_t oldest_us, newest_us; /* The range of arrival times. */
-    uint64_t rollup_from; /* If nonzero, this block sums the blocks from that key to its own. */
-    bool has_teams;       /* False in headers that older versions wrote. */
+    uint64_t rollup_from;          /* Nonzero in the blocks of sums that earlier versions wrote. */
+    bool has_teams;                /* False in headers that older versions wrote. */
     /* The block holds the positions from `from` up to `to` of this segment; 0 if it is in none. */
     uint64_t segment, from, to;
     struct slice kept; /* Once rows were removed, a bit for each position that still has one. */
@@ -21,13 +21,11 @@ struct head_team { /* Summarizes a team's rows in the block, except permanent on
     struct slice name;
     uint64_t bytes;                 /* Its share of the block's size on disk. */
     uint64_t oldest_us, content_us; /* Its oldest row, and the oldest with content. */
-    uint64_t total_us, cost_pusd;   /* The maximum values. */
+    uint64_t total_us, cost_pusd;   /* The maximum values, for earlier versions. */
 };
 
-/* Builds the header of a block of @rows that takes @bytes on disk. @on_row, if not NULL, is called
- * for each row, so that rows are parsed only once. */
-void head_make(struct slice rows, uint64_t bytes, void (*on_row)(void *arg, const struct row *r),
-               void *arg, struct buf *out);
+/* Builds the header of a block of @rows that takes @bytes on disk. */
+void head_make(struct slice rows, uint64_t bytes, struct buf *out);
 void head_write(const struct head *h, struct buf *out);
 bool head_read(struct slice s, struct head *ret);
 /* Returns the first position from @position on that has a row, or h->to. */

@@ -5,17 +5,15 @@
 
 #define RECORDS_CALL_ROWS  1 /* Store a replica of these rows. */
 #define RECORDS_CALL_QUERY 2 /* Run a query; the reply is from search_result(). */
-#define RECORDS_CALL_SUMS  3 /* Run a query; the reply is from sums_write(). */
 #define RECORDS_CALL_BLOCK 4 /* Store a replica of a block from store_make_block(). */
 /* From RECORDS_LEVEL_SEGMENTS on. node/telemetry/placement/keeper.h describes them. */
-#define RECORDS_CALL_CATALOG 5
-#define RECORDS_CALL_APPEND  6
-#define RECORDS_CALL_FETCH   7
-#define RECORDS_CALL_LOOKUP  8
-#define RECORDS_CALL_PLANNED \
-    9 /* As SUMS; the query has its length before it, and a plan after it. */
+#define RECORDS_CALL_CATALOG   5
+#define RECORDS_CALL_APPEND    6
+#define RECORDS_CALL_FETCH     7
+#define RECORDS_CALL_LOOKUP    8
 #define RECORDS_CALL_ABANDON   10 /* A member may leave although records are lost with it. */
 #define RECORDS_LEVEL_SEGMENTS 7  /* The feature level from which rows are stored in segments. */
-/* node/gov/confirm.h uses 12 and node/gov/renew.h uses 16. */
+/* Earlier versions ask for sums with 3 and 9, which are refused.
+ * node/gov/confirm.h uses 12 and node/gov/renew.h uses 16. */
 
 #endif /* NODE_TELEMETRY_STORE_PEER_CALLS_H_ */

@@ -7,7 +7,6 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/crypto.h"
-#include "base/money.h"
 #include "base/percent.h"
 #include "base/split.h"
 
@@ -24,8 +23,7 @@ static struct slice query_decode(struct arena *a, struct slice s)
     return percent_decode(a, slice_of(text, s.n));
 }
 
-/* Parses Unix milliseconds, an age such as "7d", or a date. */
-static int query_time(struct slice v, uint64_t *ret_us)
+int query_read_time(struct slice v, uint64_t *ret_us)
 {
     char text[64];
     uint64_t ms;
@@ -60,29 +58,10 @@ static int query_cursor(struct slice v, struct query *q)
     return 0;
 }
 
-static int query_usd(struct slice v, uint64_t *ret)
-{
-    i128 pusd;
-
-    if (amount_parse(v, 12, &pusd) != 0 || pusd < 0 || pusd > INT64_MAX) {
-        return Q_EINVAL;
-    }
-    *ret = (uint64_t)pusd;
-    return 0;
-}
-
 static int query_bool(struct slice v, bool *ret)
 {
     *ret = slice_eq(v, SLICE("1")) || slice_eq(v, SLICE("true"));
     return *ret || slice_eq(v, SLICE("0")) || slice_eq(v, SLICE("false")) ? 0 : Q_EINVAL;
-}
-
-static int query_ms(struct slice v, uint64_t *ret_us)
-{
-    int rv = scan_u64(v, UINT64_MAX / 1000, ret_us);
-
-    *ret_us *= 1000;
-    return rv;
 }
 
 static int query_kind(struct slice v, struct query *q)
@@ -120,65 +99,23 @@ static int query_term(struct slice name, struct slice v, struct query *q)
     return Q_ENOTFOUND;
 }
 
-static uint64_t query_group(struct slice name)
+/* Any other parameter is refused. A node of an earlier version that sends one, such as `status` or
+ * `text`, then reports this node as missing. */
+static int query_param(struct slice name, struct slice v, struct query *q)
 {
-    for (size_t i = 0; i < ARRAY_LEN(query_names); i++) {
-        if (slice_eq(name, slice_str(query_names[i].name))) {
-            return 1ull << query_names[i].tag;
-        }
+    if (slice_eq(name, SLICE("since")) || slice_eq(name, SLICE("until"))) {
+        return query_read_time(v, slice_eq(name, SLICE("since")) ? &q->since_us : &q->until_us);
     }
-    return slice_eq(name, SLICE("status"))           ? QUERY_BIT(status)
-           : slice_eq(name, SLICE("prompt_version")) ? QUERY_BIT(prompt_version)
-                                                     : 0;
-}
-
-/* Parses a grouping such as "hour,team,model". */
-static int query_by(struct slice v, struct query *q)
-{
-    while (v.n > 0) {
-        struct slice name = split_next(&v, ',');
-        if (slice_eq(name, SLICE("hour"))) {
-            q->bucket_us = QUERY_HOUR_US;
-        } else if (slice_eq(name, SLICE("day"))) {
-            q->bucket_us = 24 * QUERY_HOUR_US;
-        } else if (query_group(name) == 0) {
-            return Q_EINVAL;
-        }
-        q->by |= query_group(name);
+    if (slice_eq(name, SLICE("content")) || slice_eq(name, SLICE("lasting"))) {
+        return query_bool(v, slice_eq(name, SLICE("content")) ? &q->content : &q->lasting);
     }
-    return 0;
-}
-
-/* Parses a list of token counts such as "12,345". */
-static int query_counts(struct slice v, struct arena *a, struct query *q)
-{
-    q->input_tokens = arena_alloc(a, (v.n / 2 + 1) * sizeof *q->input_tokens);
-    for (q->n_input_tokens = 0; v.n > 0; q->n_input_tokens++) {
-        struct slice one = split_next(&v, ',');
-        if (q->n_input_tokens == QUERY_COUNTS_MAX ||
-            scan_u64(one, UINT32_MAX, &q->input_tokens[q->n_input_tokens]) != 0) {
-            return Q_EINVAL;
-        }
+    if (slice_eq(name, SLICE("after"))) {
+        return query_cursor(v, q);
     }
-    return 0;
-}
-
-static int query_param(struct slice name, struct slice v, struct arena *a, struct query *q)
-{
-    return slice_eq(name, SLICE("since"))          ? query_time(v, &q->since_us)
-           : slice_eq(name, SLICE("until"))        ? query_time(v, &q->until_us)
-           : slice_eq(name, SLICE("after"))        ? query_cursor(v, q)
-           : slice_eq(name, SLICE("limit"))        ? query_limit(v, q)
-           : slice_eq(name, SLICE("by"))           ? query_by(v, q)
-           : slice_eq(name, SLICE("kind"))         ? query_kind(v, q)
-           : slice_eq(name, SLICE("errors"))       ? query_bool(v, &q->errors)
-           : slice_eq(name, SLICE("content"))      ? query_bool(v, &q->content)
-           : slice_eq(name, SLICE("lasting"))      ? query_bool(v, &q->lasting)
-           : slice_eq(name, SLICE("status"))       ? scan_u64(v, 999, &q->status)
-           : slice_eq(name, SLICE("min_ms"))       ? query_ms(v, &q->min_total_us)
-           : slice_eq(name, SLICE("min_cost"))     ? query_usd(v, &q->min_cost_pusd)
-           : slice_eq(name, SLICE("input_tokens")) ? query_counts(v, a, q)
-                                                   : query_term(name, v, q);
+    if (slice_eq(name, SLICE("limit"))) {
+        return query_limit(v, q);
+    }
+    return slice_eq(name, SLICE("kind")) ? query_kind(v, q) : query_term(name, v, q);
 }
 
 int query_read(struct slice text, struct arena *a, struct query *ret, struct errmsg *err)
@@ -191,13 +128,8 @@ int query_read(struct slice text, struct arena *a, struct query *ret, struct err
     while (text.n > 0) {
         struct slice v = split_next(&text, '&');
         const struct slice name = split_next(&v, '=');
-        int rv;
-        v = query_decode(a, v);
-        if (slice_eq(name, SLICE("text"))) {
-            ret->text = v;
-            continue;
-        }
-        rv = name.n > 0 ? query_param(name, v, a, ret) : 0;
+        const int rv = name.n > 0 ? query_param(name, query_decode(a, v), ret) : 0;
+
         if (rv != 0) {
             errmsg_set(err,
                        rv == Q_ENOTFOUND ? "Requests cannot be filtered by %.*s."
@@ -238,35 +170,10 @@ static bool query_time_fits(const struct query *q, const struct row *r)
            (q->before_us == 0 || row_order(q->before_us, q->before_id, r->seen_us, r->id) < 0);
 }
 
-static bool query_has_text(const struct row *r, struct slice text)
+bool query_matches(const struct query *q, const struct row *r)
 {
-    bool has = false;
-
-#define HAS_TEXT(member) has = has || slice_search(r->member, text) < r->member.n;
-#define HAS_NUM(member)
-#define X(tag, type, member) HAS_##type(member)
-#include "node/telemetry/store/row.def"
-#undef X
-    return has;
-}
-
-static bool query_count_fits(const struct query *q, const struct row *r)
-{
-    bool fits = q->n_input_tokens == 0;
-
-    for (size_t i = 0; i < q->n_input_tokens && !fits; i++) {
-        fits = q->input_tokens[i] == r->input_tokens;
-    }
-    return fits;
-}
-
-bool query_matches(const struct query *q, const struct row *r, struct slice bytes)
-{
-    if (!query_time_fits(q, r) || r->total_us < q->min_total_us ||
-        r->cost_pusd < q->min_cost_pusd || (q->status != 0 && r->status != q->status) ||
-        (q->has_kind ? r->kind != (uint64_t)q->kind : ROW_IS_AUXILIARY(r->kind)) ||
-        (q->errors && r->code.n == 0) || ROW_IS_PERMANENT(r->kind) != q->lasting ||
-        !query_count_fits(q, r)) {
+    if (!query_time_fits(q, r) || ROW_IS_PERMANENT(r->kind) != q->lasting ||
+        (q->has_kind ? r->kind != (uint64_t)q->kind : ROW_IS_AUXILIARY(r->kind))) {
         return false;
     }
     for (size_t i = 0; i < q->n_terms; i++) {
@@ -274,5 +181,5 @@ bool query_matches(const struct query *q, const struct row *r, struct slice byte
             return false;
         }
     }
-    return q->text.n == 0 || (slice_search(bytes, q->text) < bytes.n && query_has_text(r, q->text));
+    return true;
 }

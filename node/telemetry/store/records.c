@@ -398,7 +398,6 @@ static void records_on_flush(struct loop_task *t)
 
     if (rv != 0) {
         records_drop(buf_slice(&r->pending));
-        r->gap_us = ((uint64_t)clock_cluster_ms(clock_system()) + 1) * 1000;
     }
     buf_clear(&r->pending);
     r->waiters = NULL;

@@ -108,9 +108,8 @@ struct records_query {
     struct letter letter;
     struct buf query; /* The text for query_read(). The caller frees both buffers. */
     struct buf result;
-    bool sums, to_archive;
+    bool to_archive;
     bool is_statement; /* `query` is SQL for the archive, and `result` is its response. */
-    struct slice plan; /* If not empty, for search_by_plan(). It must live until done(). */
     struct mailbox *reply;
     void (*done)(struct records_query *a); /* Called on the loop of `reply`. */
     int status;                            /* On Q_EINVAL, `err` has the reason. */

@@ -41,7 +41,6 @@ struct records {
     unsigned n_searches;
     _Atomic uint64_t waiting_bytes;
     struct gather gather;
-    uint64_t gap_us;                /* When the disk last rejected rows; 0 if never. */
     uint64_t plenty_until_ms;       /* Until then the disk is taken to have room. */
     struct buf pending;             /* The rows of this loop turn. */
     struct records_ingest *waiters; /* Callers that wait for them to be synced. */

@@ -5,6 +5,7 @@
 #include "node/telemetry/store/records_i.h"
 
 #define RECORDS_RESULT_BYTES (64u << 20)
+#define RECORDS_SEARCH_MS    2500 /* Peers wait for 3 s. */
 
 static void records_query_deliver(struct letter *l)
 {
@@ -53,17 +54,10 @@ static void records_on_query(struct letter *l)
             return;
         }
         r->n_searches++;
-        if (a->sums) {
-            search_for_sums(a->search, r->gap_us);
-        }
-        if (a->sums && a->plan.n > 0) { /* Gathered rows might reach another node's share. */
-            search_by_plan(a->search, a->plan);
-        } else {
-            search_rows(a->search, buf_slice(&r->gather.rows)); /* Without flushing them. */
-        }
+        search_rows(a->search, buf_slice(&r->gather.rows)); /* Without flushing them. */
     }
     if (search_step(a->search, r->store, clock_mono_us(clock_system()) + RECORDS_STEP_US) ||
-        r->closing || loop_now_ms(r->loop) >= a->began_ms + search_time_limit_ms(a->search)) {
+        r->closing || loop_now_ms(r->loop) >= a->began_ms + RECORDS_SEARCH_MS) {
         records_query_done(a, records_store(r) != NULL ? 0 : Q_EIO); /* It may have met damage. */
         return;
     }

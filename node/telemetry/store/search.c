@@ -11,10 +11,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "node/telemetry/store/store_i.h"
-#include "node/telemetry/store/sums.h"
 
-#define SEARCH_MS           2500         /* Peers wait for 3 s. */
-#define SEARCH_LIST_MS      700          /* For interactive lists, which can fetch the next page. */
 #define SEARCH_RESULT_BYTES (2u << 20)   /* Larger results delay the link. */
 #define SEARCH_ROW_WEIGHT   (256u << 10) /* A row counts for at most this much of that. */
 #define SEARCH_HITS_BYTES   (128u << 20)
@@ -31,17 +28,9 @@ struct search {
     struct hit *hits;
     size_t n, alloc;
     bool searched_open, finished, unsorted, must_seek;
-    struct sums *sums;    /* Set to collect sums instead of hits. */
     uint64_t below;       /* Blocks below this key remain to be searched. */
     uint64_t complete_us; /* All rows that arrived since this time have been searched. */
-    uint64_t began_us;
-    struct buf block, whole;
-    /* Maps a segment's id to the key from which a rollup has covered its blocks. With a plan, it
-     * has exactly the segments to count. */
-    struct strmap segments;
-    struct sums_plan plan;
-    bool has_plan;
-    bool has_refs; /* The rows being searched may have shared content. */
+    struct buf block;
     /* These two are set for each step. */
     struct store *store;
     uint64_t until_us;
@@ -59,72 +48,16 @@ struct search *search_new(struct slice query, struct errmsg *err)
     }
     buf_init(&f->bytes, 1u << 30);
     buf_init(&f->block, STORE_PLAIN_BYTES);
-    buf_init(&f->whole, ROW_LONG_BYTES_MAX);
-    strmap_init(&f->segments);
-    f->began_us = (uint64_t)clock_cluster_ms(clock_system()) * 1000;
     f->below = UINT64_MAX;
     f->complete_us = UINT64_MAX;
     return f;
 }
 
-void search_for_sums(struct search *f, uint64_t gap_us)
-{
-    f->sums = arena_alloc(&f->arena, sizeof *f->sums);
-    sums_init(f->sums, f->query.by | QUERY_BIT(node), f->query.bucket_us);
-    f->sums->has_gaps = f->query.since_us < gap_us;
-    f->query.kind = f->query.has_kind ? f->query.kind : ROW_REQUEST;
-    f->query.has_kind = true;
-}
-
-static void search_cover(struct search *f, uint64_t segment, uint64_t from)
-{
-    (void)strmap_put(&f->segments, store_id_key(&segment),
-                     arena_dup(&f->arena, &from, sizeof from));
-}
-
-void search_by_plan(struct search *f, struct slice plan)
-{
-    uint64_t id;
-
-    f->has_plan = true;
-    if (!sums_plan_read(arena_slice(&f->arena, plan), &f->plan)) {
-        f->sums->partial = true;
-        return;
-    }
-    search_cover(f, 0, UINT64_MAX);
-    for (struct slice ids = f->plan.segments; row_numbers(&ids, &id, 1);) {
-        search_cover(f, id, UINT64_MAX);
-    }
-}
-
-uint64_t search_time_limit_ms(const struct search *f)
-{
-    const struct query *q = &f->query;
-
-    for (size_t i = 0; i < q->n_terms; i++) {
-        if (q->terms[i].tag == QUERY_TAG_id || q->terms[i].tag == QUERY_TAG_trace) {
-            return SEARCH_MS; /* An empty page would look like "not found". */
-        }
-    }
-    /* SDKs request content and may mistake one page for the whole result, so they get the long
-     * limit. A list stops early only after making progress, so that the next page starts further
-     * down. */
-    return !q->content && f->sums == NULL &&
-                   f->complete_us < (q->before_us > 0 ? q->before_us : f->began_us)
-               ? SEARCH_LIST_MS
-               : SEARCH_MS;
-}
-
 void search_free(struct search *f)
 {
-    if (f->sums != NULL) {
-        sums_deinit(f->sums);
-    }
     buf_deinit(&f->bytes);
     buf_deinit(&f->block);
-    buf_deinit(&f->whole);
     mem_free(f->hits);
-    strmap_deinit(&f->segments);
     arena_deinit(&f->arena);
     mem_free(f);
 }
@@ -204,95 +137,21 @@ static struct slice search_id(const struct query *q)
     return SLICE("");
 }
 
-/* Shared content is read only for the rows that match in every other respect. */
-static bool search_matches(struct search *f, const struct row *r, struct slice bytes)
+void search_rows(struct search *f, struct slice rows)
 {
-    struct query others;
-    struct row whole;
-
-    if (f->query.text.n == 0 || (r->flags & ROW_SHARED) == 0) {
-        return query_matches(&f->query, r, bytes);
-    }
-    others = f->query;
-    others.text = SLICE("");
-    if (!query_matches(&others, r, bytes)) {
-        return false;
-    }
-    whole = *r;
-    store_whole(f->store, &whole, &f->whole);
-    return query_matches(&f->query, &whole, f->query.text); /* It has no encoded form. */
-}
-
-static void search_each(struct search *f, struct slice rows)
-{
+    const struct slice id = search_id(&f->query);
     struct slice bytes;
     struct row r;
 
     while (row_next(&rows, &bytes) == 1) {
-        if (row_read(bytes, &r) != 0 || !search_matches(f, &r, bytes)) {
-            continue;
-        }
-        if (f->sums != NULL) {
-            sums_add_row(f->sums, &r);
-        } else {
+        if ((id.n == 0 || row_may_be(bytes, id)) && row_read(bytes, &r) == 0 &&
+            query_matches(&f->query, &r)) {
             search_hit(f, &r);
         }
-    }
-}
-
-void search_rows(struct search *f, struct slice rows)
-{
-    struct slice bytes, needle = f->query.text, id = search_id(&f->query);
-    /* Bytes from the next match on. */
-    size_t left = needle.n > 0 ? rows.n - slice_search(rows, needle) : rows.n;
-    struct row r;
-
-    if (needle.n > 0 && f->has_refs) {
-        search_each(f, rows);
-        return;
-    }
-    if (f->sums != NULL && left > 0) {
-        sums_add_rows(f->sums, 1, &f->query, rows);
-        return;
-    }
-    while (left > 0 && row_next(&rows, &bytes) == 1) {
-        if (rows.n >= left || (id.n > 0 && !row_may_be(bytes, id))) {
-            continue;
-        }
-        if (row_read(bytes, &r) == 0 && query_matches(&f->query, &r, bytes)) {
-            search_hit(f, &r);
-        }
-        left = needle.n > 0 ? rows.n - slice_search(rows, needle) : rows.n;
     }
 }
 
 /* --- blocks --- */
-
-/* Rows from before feature level 7 that are not in a segment yet. A node counts its own and those
- * of absent nodes, which is not exact while they are being moved. */
-static void search_loose_rows(struct search *f, struct slice rows)
-{
-    struct slice bytes;
-    struct row r;
-
-    while (row_next(&rows, &bytes) == 1) {
-        if (row_read(bytes, &r) == 0 && query_matches(&f->query, &r, bytes)) {
-            f->sums->partial = true;
-            if (!sums_plan_has_other(&f->plan, r.node)) {
-                sums_add_row(f->sums, &r);
-            }
-        }
-    }
-}
-
-static void search_segment_rows(struct search *f, uint64_t segment, struct slice rows)
-{
-    if (f->has_plan && segment == 0) {
-        search_loose_rows(f, rows);
-    } else if (!f->has_plan || strmap_get(&f->segments, store_id_key(&segment)) != NULL) {
-        search_rows(f, rows);
-    }
-}
 
 static void search_open(struct search *f, const struct store *s)
 {
@@ -300,12 +159,10 @@ static void search_open(struct search *f, const struct store *s)
     const struct run *runs = store_runs(s, &n);
 
     f->searched_open = true;
-    f->has_refs = s->open_refs.n > 0;
     f->below = s->last_at + 1; /* Later blocks have the same rows. */
     for (size_t i = 0; i < n; i++) {
         if (runs[i].bytes > 0) {
-            search_segment_rows(f, runs[i].copy->segment.id,
-                                slice_of(s->open.p + runs[i].at, runs[i].bytes));
+            search_rows(f, slice_of(s->open.p + runs[i].at, runs[i].bytes));
         }
     }
 }
@@ -313,16 +170,8 @@ static void search_open(struct search *f, const struct store *s)
 /* Returns whether the index alone shows that the block need not be read. */
 static bool search_skips(const struct search *f, const struct block *b)
 {
-    const uint64_t id = b->copy->segment.id;
-    const uint64_t *covered = strmap_get(&f->segments, store_id_key(&id));
     const struct query *q = &f->query;
 
-    if (covered != NULL ? b->at >= *covered : f->has_plan) {
-        return true;
-    }
-    if (b->rollup_from > 0) {
-        return f->sums == NULL || (f->has_plan && id == 0) || !rollup_can_serve(b, q);
-    }
     return (q->until_us > 0 && b->oldest_us >= q->until_us) ||
            (q->before_us > 0 && b->oldest_us > q->before_us);
 }
@@ -350,19 +199,6 @@ static uint64_t search_floor_us(struct search *f)
     return f->query.since_us;
 }
 
-/* Adds a rollup's sums, unless it has too many groups. */
-static void search_rollup(struct search *f, const struct head *h)
-{
-    struct query timeless = f->query; /* Its cells have only the hour. */
-    struct slice cells = rollup_sums(buf_slice(&f->block), &f->query);
-
-    timeless.since_us = 0;
-    if (cells.n > 0) {
-        sums_add_cells(f->sums, &timeless, cells);
-        search_cover(f, h->segment, h->rollup_from);
-    }
-}
-
 static bool search_head(void *arg, uint64_t at, struct slice bytes)
 {
     struct search *f = arg;
@@ -373,18 +209,12 @@ static bool search_head(void *arg, uint64_t at, struct slice bytes)
         return false;
     }
     f->below = at;
-    if (!head_read(bytes, &h) || h.rollup_from > 0 || head_may_match(&h, &f->query)) {
+    if (!head_read(bytes, &h) || head_may_match(&h, &f->query)) {
         buf_clear(&f->block);
         if (store_block_rows(f->store, at, &f->block) != 0) {
             buf_clear(&f->block);
         }
-        if (h.rollup_from > 0) {
-            search_rollup(f, &h);
-        } else {
-            const struct block *b = blocks_get(f->store, at);
-            f->has_refs = b != NULL && b->has_refs;
-            search_segment_rows(f, h.segment, buf_slice(&f->block));
-        }
+        search_rows(f, buf_slice(&f->block));
     }
     /* The time is checked last, so each step makes progress. */
     f->must_seek = search_skip(f);
@@ -392,16 +222,6 @@ static bool search_head(void *arg, uint64_t at, struct slice bytes)
         f->complete_us = at + STORE_SKEW_US;
     }
     return !f->must_seek && f->complete_us == 0;
-}
-
-/* A segment that has moved away since the plan was made is missing from the sums. */
-static void search_check_plan(struct search *f)
-{
-    uint64_t id;
-
-    for (struct slice ids = f->plan.segments; row_numbers(&ids, &id, 1);) {
-        f->sums->partial = f->sums->partial || segment_find(f->store, id) == NULL;
-    }
 }
 
 bool search_step(struct search *f, struct store *s, uint64_t until_us)
@@ -423,9 +243,6 @@ bool search_step(struct search *f, struct store *s, uint64_t until_us)
         }
     }
     f->finished = f->finished || f->complete_us == 0;
-    if (f->finished) {
-        search_check_plan(f);
-    }
     return f->finished;
 }
 
@@ -437,11 +254,6 @@ void search_result(struct search *f, struct buf *out)
     struct buf rows;
     size_t n = 0;
 
-    if (f->sums != NULL) {
-        f->sums->partial = f->sums->partial || !f->finished || f->complete_us > 0;
-        sums_write(f->sums, out);
-        return;
-    }
     if (f->query.before_us > 0 && cursor.seen_us >= f->query.before_us) {
         /* Never move the cursor backward. */
         cursor = (struct row){.seen_us = f->query.before_us, .id = f->query.before_id};

@@ -154,7 +154,7 @@ static uint64_t segment_add_rest(struct store *s, struct copy *c, uint64_t at, c
 {
     uint64_t end = c->segment.end > h->from ? c->segment.end : h->from, n = 0;
     struct buf rows, shared, packed, kept;
-    struct slice rest, sums;
+    struct slice rest;
     struct head part;
 
     buf_init(&rows, STORE_PLAIN_BYTES);
@@ -176,11 +176,11 @@ static uint64_t segment_add_rest(struct store *s, struct copy *c, uint64_t at, c
     if (rest.n > 0) {
         store_make_block(s, rest, &packed);
     }
-    if (store_split_block(buf_slice(&packed), &part, &block, &sums)) {
+    if (store_split_block(buf_slice(&packed), &part, &block)) {
         part.from = kept.n > 0 ? h->from : end;
         part.to = h->to;
         part.kept = buf_slice(&kept);
-        at = store_append(s, c, at, &part, block, sums);
+        at = store_append(s, c, at, &part, block);
         sharing_attach(s, at, rest);
     } else {
         at = 0;
@@ -210,12 +210,12 @@ static void segment_add_old_rows(struct store *s, struct copy *c, uint64_t at, s
 
 int piece_rows(const struct piece *p)
 {
-    struct slice rest = p->data, block, sums;
+    struct slice rest = p->data, block;
     struct head h;
     uint64_t n;
 
     if (p->is_block) {
-        return store_split_block(p->data, &h, &block, &sums) &&
+        return store_split_block(p->data, &h, &block) &&
                        (h.kept.n > 0 ? h.n <= p->to - p->from : h.n == p->to - p->from)
                    ? (int)h.n
                    : Q_EPROTO;
@@ -228,7 +228,7 @@ int piece_rows(const struct piece *p)
 static void segment_add_stored(struct store *s, struct copy *c, const struct piece *p,
                                struct retention *rules)
 {
-    struct slice block, sums, rows = p->data;
+    struct slice block, rows = p->data;
     uint64_t at = 0;
     struct head h;
 
@@ -236,12 +236,12 @@ static void segment_add_stored(struct store *s, struct copy *c, const struct pie
     if (c->n_open > 0) {
         (void)store_seal(s);
     }
-    if (p->is_block && store_split_block(p->data, &h, &block, &sums)) {
+    if (p->is_block && store_split_block(p->data, &h, &block)) {
         h.from = p->from;
         h.to = p->to;
         at = p->from < c->segment.end || p->has_long_texts
                  ? segment_add_rest(s, c, p->at, &h, block)
-                 : store_append(s, c, p->at, &h, block, sums);
+                 : store_append(s, c, p->at, &h, block);
     } else if (rows.n > 0) {
         (void)segment_skip(&rows, c->segment.end - p->from);
         segment_add_old_rows(s, c, p->at, rows);
@@ -367,14 +367,14 @@ static void segment_write_selection(struct store *s, const struct selection *x, 
                                     struct buf *out)
 {
     struct buf made, head, data;
-    struct slice block, sums;
+    struct slice block;
     struct head h;
 
     buf_init(&made, STORE_PLAIN_BYTES);
     buf_init(&head, HEAD_BYTES_MAX);
     buf_init(&data, STORE_PLAIN_BYTES);
     store_make_block(s, buf_slice(&x->rows), &made);
-    ASSERT(store_split_block(buf_slice(&made), &h, &block, &sums));
+    ASSERT(store_split_block(buf_slice(&made), &h, &block));
     h.segment = p->id;
     h.from = p->from = x->from;
     h.to = p->to = x->to;
@@ -439,7 +439,7 @@ int segment_read(struct store *s, uint64_t id, uint64_t after, size_t bytes, str
     for (size_t i = blocks_find(s, c->first_at);
          rv == 0 && out->n < bytes && i < s->n_blocks && s->blocks[i].at <= c->last_at; i++) {
         const struct block *b = &s->blocks[i];
-        if (b->copy == c && b->rollup_from == 0 && b->to > p.to) {
+        if (b->copy == c && b->to > p.to) {
             rv = b->has_refs ? segment_read_shared(s, b->at, bytes, &p, out)
                              : segment_read_block(s, b->at, &p, out);
         }
@@ -463,7 +463,7 @@ uint64_t store_next_loose(struct store *s, uint64_t after, struct buf *rows)
     }
     for (size_t i = blocks_find(s, after + 1); i < s->n_blocks && s->blocks[i].at <= c->last_at;
          i++) {
-        if (s->blocks[i].copy == c && s->blocks[i].rollup_from == 0) {
+        if (s->blocks[i].copy == c) {
             return shelf_block(s->shelf, s->blocks[i].at, rows, NULL) != Q_EIO ? s->blocks[i].at
                                                                                : 0;
         }
@@ -487,7 +487,7 @@ int store_visit(struct store *s, const struct store_visitor *v)
     buf_init(&rows, STORE_PLAIN_BYTES);
     for (size_t i = 0; i < s->n_blocks && rv != Q_EIO; i++) {
         const struct block *b = &s->blocks[i];
-        if (b->rollup_from == 0 && v->wants(v->arg, b->oldest_us, b->newest_us)) {
+        if (v->wants(v->arg, b->oldest_us, b->newest_us)) {
             buf_clear(&rows);
             rv = shelf_block(s->shelf, b->at, &rows, NULL);
             v->visit(v->arg, &b->copy->segment, b->to, buf_slice(&rows));

@@ -32,7 +32,6 @@ struct copy *store_copy(struct store *s, uint64_t id)
 
 void store_free_copy(struct copy *c)
 {
-    rollup_forget(c);
     mem_free((char *)(uintptr_t)c->segment.regions.p);
     mem_free(c);
 }
@@ -76,15 +75,6 @@ static bool store_replay(void *arg, uint64_t no, struct slice rows)
     return true;
 }
 
-static void store_count_block(struct store *s, const struct block *b)
-{
-    struct copy *c = b->copy;
-
-    c->rollup_from = c->n_unrolled == 0 ? b->at : c->rollup_from;
-    c->n_unrolled = b->rollup_from > 0 ? 0 : c->n_unrolled + 1;
-    s->rollup_due = s->rollup_due || c->n_unrolled >= STORE_ROLLUP_BLOCKS;
-}
-
 static bool store_load_head(void *arg, uint64_t at, struct slice bytes)
 {
     struct store *s = arg;
@@ -93,7 +83,12 @@ static bool store_load_head(void *arg, uint64_t at, struct slice bytes)
     if (!head_read(bytes, &h)) {
         h = (struct head){.n = 0};
     }
-    store_count_block(s, blocks_enter(s, at, &h, bytes.n));
+    if (h.rollup_from > 0) {
+        buf_add(&s->garbage, &(struct garbage){at, h.bytes + bytes.n}, sizeof(struct garbage));
+        s->last_at = at > s->last_at ? at : s->last_at;
+    } else {
+        (void)blocks_enter(s, at, &h, bytes.n);
+    }
     return true;
 }
 
@@ -151,9 +146,6 @@ static int store_load(const struct store_cfg *cfg, struct shelf *shelf, struct s
     rv = rv != 0 ? rv : shelf_heads_old(s->shelf, 0, store_load_head, s, err);
     rv = rv != 0 ? rv : shelf_extras(s->shelf, SHELF_REFERENCES, sharing_load, s, err);
     rv = rv != 0 ? rv : shelf_tail(s->shelf, store_replay, s, err);
-    if (rv == 0) {
-        rollup_verify(s);
-    }
     if (shelf_damage(shelf) != NULL) {
         errmsg_set(err, "%s", shelf_damage(shelf)->text);
         rv = Q_ECORRUPT;
@@ -175,12 +167,30 @@ static int store_move_aside(const char *dir, const struct errmsg *why, struct er
     return shelf_move_aside(dir, err);
 }
 
+/* Removes the blocks of sums that earlier versions wrote, which store_load_head() has listed as
+ * garbage. After a rollback, that version makes them again. */
+static void store_drop_rollups(struct store *s)
+{
+    const struct garbage *v = (const struct garbage *)(void *)s->garbage.p;
+
+    store_begin(s);
+    for (size_t i = 0; i < s->garbage.n / sizeof *v; i++) {
+        shelf_put(s->shelf, v[i].at, SLICE(""), SLICE(""));
+        s->garbage_bytes += v[i].bytes;
+    }
+    (void)store_commit(s);
+}
+
 static int store_open_once(const struct store_cfg *cfg, struct store **ret, struct errmsg *err)
 {
     struct shelf *shelf;
     int rv = shelf_open(cfg->dir, cfg->key, store_unit_for(cfg->bytes_max), &shelf, err);
 
-    return rv != 0 ? rv : store_load(cfg, shelf, ret, err);
+    rv = rv != 0 ? rv : store_load(cfg, shelf, ret, err);
+    if (rv == 0 && (*ret)->garbage.n > 0) {
+        store_drop_rollups(*ret);
+    }
+    return rv;
 }
 
 int store_open(const struct store_cfg *cfg, struct store **ret, struct errmsg *err)
@@ -293,10 +303,6 @@ int store_commit(struct store *s)
             chunks_collect(s->chunks);
             (void)store_check(s, shelf_commit(s->shelf, &s->failure));
         }
-        if (s->rollup_due && !s->failed) {
-            s->rollup_due = false;
-            rollup_make_due(s);
-        }
         if (s->has_grown) { /* At once, because a flood would overshoot between two ticks. */
             s->has_grown = false;
             (void)expiry_fit(s, STORE_FIT_STEPS);
@@ -342,10 +348,8 @@ unsigned store_fill(const struct store *s)
 /* --- blocks --- */
 
 uint64_t store_append(struct store *s, struct copy *c, uint64_t at, struct head *h,
-                      struct slice block, struct slice sums)
+                      struct slice block)
 {
-    struct rollup_running *running = sums.n > 0 ? rollup_running(c) : NULL;
-
     if (at == 0) {
         at = (uint64_t)clock_cluster_ms(s->cfg.clock) * 1000;
         at = at > s->last_at ? at : s->last_at + 1;
@@ -353,34 +357,26 @@ uint64_t store_append(struct store *s, struct copy *c, uint64_t at, struct head 
     for (at = at > c->last_at ? at : c->last_at + 1; blocks_get(s, at) != NULL;) {
         at++;
     }
-    if (running != NULL) {
-        rollup_add_written(running, sums);
-    } else {
-        rollup_forget(c);
-    }
     h->segment = c->segment.id;
-    store_count_block(s, blocks_put(s, at, h, block));
+    (void)blocks_put(s, at, h, block);
     s->has_grown = true;
     return at;
 }
 
-/* The format is the header and the block, each prefixed with its length, followed by the sums. */
+/* The format is the header and the block, each prefixed with its length. Earlier versions
+ * append sums, which are ignored. */
 void store_make_block(struct store *s, struct slice rows, struct buf *out)
 {
-    struct rollup_running sums;
     struct buf head, block;
 
-    rollup_begin(&sums);
     buf_init(&head, HEAD_BYTES_MAX);
     buf_init(&block, STORE_PLAIN_BYTES);
     shelf_pack(s->shelf, rows, &block);
-    head_make(rows, block.n, rollup_add, &sums, &head);
+    head_make(rows, block.n, &head);
     buf_add_u32le(out, (uint32_t)head.n);
     buf_add_slice(out, buf_slice(&head));
     buf_add_u32le(out, (uint32_t)block.n);
     buf_add_slice(out, buf_slice(&block));
-    rollup_write(&sums, out);
-    rollup_end(&sums);
     buf_deinit(&head);
     buf_deinit(&block);
 }
@@ -400,29 +396,27 @@ static bool store_take(struct slice *bytes, struct slice *ret)
     return true;
 }
 
-bool store_split_block(struct slice packed, struct head *ret, struct slice *ret_block,
-                       struct slice *ret_sums)
+bool store_split_block(struct slice packed, struct head *ret, struct slice *ret_block)
 {
     struct slice head;
 
-    *ret_sums = packed;
-    return store_take(ret_sums, &head) && store_take(ret_sums, ret_block) && head_read(head, ret) &&
+    return store_take(&packed, &head) && store_take(&packed, ret_block) && head_read(head, ret) &&
            ret->bytes == ret_block->n && ret->rollup_from == 0 && ret->n <= INT32_MAX;
 }
 
 uint64_t store_append_rows(struct store *s, struct copy *c, uint64_t at, struct slice rows,
                            uint64_t to)
 {
-    struct slice block, sums;
+    struct slice block;
     struct buf packed;
     struct head h;
 
     buf_init(&packed, 2 * STORE_PLAIN_BYTES);
     store_make_block(s, rows, &packed);
-    if (store_split_block(buf_slice(&packed), &h, &block, &sums) && h.n > 0) {
+    if (store_split_block(buf_slice(&packed), &h, &block) && h.n > 0) {
         h.from = to - h.n;
         h.to = to;
-        at = store_append(s, c, at, &h, block, sums);
+        at = store_append(s, c, at, &h, block);
         sharing_attach(s, at, rows);
     }
     buf_deinit(&packed);
@@ -477,17 +471,17 @@ int store_seal(struct store *s)
 int store_add_block(struct store *s, struct slice packed, struct errmsg *err)
 {
     struct copy *c = store_copy(s, 0);
-    struct slice block, sums;
+    struct slice block;
     struct head h;
 
-    if (!store_split_block(packed, &h, &block, &sums)) {
+    if (!store_split_block(packed, &h, &block)) {
         return Q_EPROTO;
     }
     store_begin(s);
     if (c->n_open > 0) { /* Searches expect older rows under lower keys. */
         (void)store_seal(s);
     }
-    (void)store_append(s, c, 0, &h, block, sums);
+    (void)store_append(s, c, 0, &h, block);
     (void)store_commit(s);
     return store_report(s, (int)h.n, err);
 }

@@ -8,9 +8,8 @@
 #include "node/telemetry/store/query.h"
 #include "node/telemetry/store/retention.h"
 
-#define STORE_BLOCK_ROWS    1000
-#define STORE_ROLLUP_BLOCKS 32
-#define STORE_BLOCK_BYTES   (1u << 20)
+#define STORE_BLOCK_ROWS  1000
+#define STORE_BLOCK_BYTES (1u << 20)
 
 struct store;
 struct store_cfg {
@@ -30,7 +29,7 @@ const struct errmsg *store_failure(const struct store *s);
 /* Adds @rows from row_add() outside any segment (segment.h). With @sync, they are durable when this
  * returns. */
 int store_add(struct store *s, struct slice rows, bool sync, struct errmsg *err);
-/* Packs @rows as a compressed block with its header and sums, which any store can add without
+/* Packs @rows as a compressed block with its header, which any store can add without
  * parsing the rows. */
 void store_make_block(struct store *s, struct slice rows, struct buf *out);
 /* Returns the block's row count, or an error. On Q_EPROTO nothing was written. */
@@ -97,14 +96,8 @@ void store_followed(struct store *s, uint64_t at);
 /* A search runs in steps, so that it does not block writers. */
 struct search;
 struct search *search_new(struct slice query, struct errmsg *err); /* NULL if it is invalid. */
-/* Makes the search produce sums for sums_merge(). This node may lack rows from before @gap_us. */
-void search_for_sums(struct search *f, uint64_t gap_us);
-/* Restricts the sums to the segments that @plan from sums_plan_write() assigns to this node. */
-void search_by_plan(struct search *f, struct slice plan);
 /* Also searches @rows, which are not stored yet. Call it just before the first step. */
 void search_rows(struct search *f, struct slice rows);
-/* Returns how long the search may run before it returns a partial result. */
-uint64_t search_time_limit_ms(const struct search *f);
 void search_free(struct search *f);
 /* Searches until the monotonic time @until_us at most. Returns true when the search is finished. */
 bool search_step(struct search *f, struct store *s, uint64_t until_us);

@@ -6,26 +6,16 @@
 #include "node/telemetry/store/erasures.h"
 #include "node/telemetry/store/head.h"
 #include "node/telemetry/store/segment.h"
-#include "node/telemetry/store/sums.h"
 #include "storage/chunks.h"
 
 /* How far a row's time, set by another node's clock, may be ahead of its block's key. */
 #define STORE_SKEW_US     10000000u
 #define STORE_PLAIN_BYTES (128u << 20) /* The largest block that any version writes. */
 
-#define ROLLUP_KINDS 2
-struct rollup_running { /* The running sums of the blocks that no rollup covers yet. */
-    struct sums sums[ROLLUP_KINDS];
-    bool stale; /* Some blocks came without sums or have changed, so they must be reread. */
-};
-
 struct copy { /* What the store keeps about a segment. */
     struct segment segment;
-    uint64_t first_at, last_at;     /* Its blocks lie between these keys. */
-    size_t n_open;                  /* Its rows that are not in a block yet. */
-    uint64_t rollup_from;           /* Its first block that no rollup covers. */
-    size_t n_unrolled;              /* The number of such blocks. */
-    struct rollup_running *running; /* NULL if the blocks must be reread. */
+    uint64_t first_at, last_at; /* Its blocks lie between these keys. */
+    size_t n_open;              /* Its rows that are not in a block yet. */
 };
 
 struct block { /* An entry of the index, which is ordered by key. */
@@ -33,11 +23,9 @@ struct block { /* An entry of the index, which is ordered by key. */
     struct copy *copy;
     uint64_t from, to, n, bytes; /* `bytes` includes the header. */
     uint64_t oldest_us, newest_us;
-    uint64_t rollup_from;
     uint64_t generation; /* Nonzero if it holds exactly the open rows of that generation. */
     uint64_t erased_no;  /* The last erasure that it was checked against. */
     bool has_refs;       /* Some of its rows hold references to chunks. */
-    bool is_stale;       /* A rollup whose blocks have changed. */
     bool can_expire;     /* It has rows that are not permanent. */
     bool may_have_permanent, datasets_checked;
     void *cached; /* From walk_cache(), which was called after the erasure `cached_erased_no`. */
@@ -79,7 +67,7 @@ struct store {
     uint64_t last_at;     /* The highest key that was used. */
     uint64_t bytes;       /* The size of all blocks. */
     struct strmap teams;  /* Maps a name to its struct team_usage. */
-    uint64_t teams_bytes; /* Their total, which excludes permanent rows and rollups. */
+    uint64_t teams_bytes; /* Their total, which excludes permanent rows. */
     struct buf garbage;   /* An array of struct garbage. */
     uint64_t garbage_bytes;
     struct strmap datasets; /* The existing datasets, if has_datasets. */
@@ -91,7 +79,7 @@ struct store {
     uint64_t cached_bytes, cached_bytes_max;
     uint64_t sweep_now_ms, sweep_below; /* Blocks below that key remain to be swept. */
     unsigned depth;                     /* Of store_begin(). */
-    bool rollup_due, has_grown, unsynced, failed;
+    bool has_grown, unsynced, failed;
     struct errmsg failure;
 };
 
@@ -104,11 +92,10 @@ void store_free_copy(struct copy *c);
 int store_add_rows(struct store *s, struct copy *c, struct slice rows);
 int store_seal(struct store *s); /* Turns the open rows into blocks. */
 /* Splits the output of store_make_block(). Returns false if it is malformed. */
-bool store_split_block(struct slice packed, struct head *ret, struct slice *ret_block,
-                       struct slice *ret_sums);
+bool store_split_block(struct slice packed, struct head *ret, struct slice *ret_block);
 /* Adds a block of @c at the first free key from @at on; 0 stands for now. Returns the key. */
 uint64_t store_append(struct store *s, struct copy *c, uint64_t at, struct head *h,
-                      struct slice block, struct slice sums);
+                      struct slice block);
 /* Does the same for the @rows that end at position @to. */
 uint64_t store_append_rows(struct store *s, struct copy *c, uint64_t at, struct slice rows,
                            uint64_t to);
@@ -162,24 +149,6 @@ bool erase_spares_block(struct store *s, struct block *b);
 
 /* --- walk.c --- */
 void walk_forget(struct store *s, struct block *b); /* Frees what is cached with it. */
-
-/* --- rollup.c --- */
-void rollup_begin(struct rollup_running *r);
-void rollup_end(struct rollup_running *r);
-void rollup_add(void *running, const struct row *row);
-void rollup_write(const struct rollup_running *r, struct buf *out);
-/* Returns the running sums to which the next block of @c is added, or NULL. */
-struct rollup_running *rollup_running(struct copy *c);
-void rollup_forget(struct copy *c); /* Frees the running sums. */
-void rollup_add_written(struct rollup_running *r, struct slice written);
-void rollup_make_due(struct store *s); /* Adds a rollup to each copy that has enough blocks. */
-void rollup_invalidate(struct store *s, const struct block *changed);
-void rollup_verify(struct store *s);  /* Finds the rollups that went stale before a restart. */
-bool rollup_refresh(struct store *s); /* Rebuilds one stale rollup. Returns false if none is. */
-/* Returns whether the rollup @b can replace its blocks for @q. */
-bool rollup_can_serve(const struct block *b, const struct query *q);
-/* Returns the sums in a rollup that can serve @q, or "". */
-struct slice rollup_sums(struct slice block, const struct query *q);
 
 static inline struct slice store_id_key(const uint64_t *id)
 {

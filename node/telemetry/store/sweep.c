@@ -95,7 +95,7 @@ static bool sweep_head(void *arg, uint64_t at, struct slice bytes)
     struct head h;
 
     p->store->sweep_below = at;
-    if (head_read(bytes, &h) && h.rollup_from == 0 && blocks_get(p->store, at) != NULL) {
+    if (head_read(bytes, &h) && blocks_get(p->store, at) != NULL) {
         sweep_block(p, at, &h);
         while (head_next_team(&h.teams, &t)) {
             struct retention_rule *rule = retention_of(p->rules, t.name);
@@ -122,7 +122,7 @@ int sweep_begin(struct store *s, struct retention *rules, int64_t now_ms, struct
         ((struct retention_rule *)e->value)->bytes = 0;
     }
     buf_init(&open, HEAD_BYTES_MAX);
-    head_make(buf_slice(&s->open), 0, NULL, NULL, &open);
+    head_make(buf_slice(&s->open), 0, &open);
     due = head_read(buf_slice(&open), &h) && sweep_is_due(&p, &h);
     buf_deinit(&open);
     return store_report(s, due ? store_seal(s) : 0, err);
@@ -134,5 +134,5 @@ int sweep_step(struct store *s, struct retention *rules, uint64_t until_us, stru
 
     (void)store_check(s, shelf_heads(s->shelf, s->sweep_below, sweep_head, &p, &s->failure));
     (void)blocks_reclaim(s);
-    return store_report(s, p.paused || (!s->failed && rollup_refresh(s)), err);
+    return store_report(s, p.paused, err);
 }

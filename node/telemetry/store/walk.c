@@ -31,7 +31,7 @@ bool walk_next(struct store *s, uint64_t below, struct walk_block *ret)
     for (size_t i = blocks_find(s, below); i-- > 0;) {
         struct block *b = &s->blocks[i];
 
-        if (b->copy == NULL || b->rollup_from > 0) {
+        if (b->copy == NULL) {
             continue;
         }
         if (b->cached != NULL && b->erased_no < erased_no && b->cached_erased_no < erased_no &&
@@ -144,7 +144,7 @@ uint64_t walk_unarchived_us(const struct store *s)
     for (size_t i = blocks_find(s, c->at + 1); i < s->n_blocks; i++) {
         const struct block *b = &s->blocks[i];
 
-        if (b->copy != NULL && b->rollup_from == 0 && b->oldest_us < first_us) {
+        if (b->copy != NULL && b->oldest_us < first_us) {
             first_us = b->oldest_us;
         }
     }

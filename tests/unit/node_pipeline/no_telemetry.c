@@ -49,13 +49,6 @@ void cluster_query_page(struct cluster_query *f, const struct cluster_query_env 
     UNREACHABLE();
 }
 
-void cluster_query_sums(struct cluster_query *f, const struct cluster_query_env *by,
-                        struct slice query, struct sums *sums, struct mailbox *reply,
-                        void (*done)(struct cluster_query *f))
-{
-    UNREACHABLE();
-}
-
 void cluster_query_end(struct cluster_query *f)
 {
     UNREACHABLE();

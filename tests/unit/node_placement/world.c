@@ -6,7 +6,6 @@
 #include "base/mem.h"
 #include "node/telemetry/placement/placement.h"
 #include "node/telemetry/store/peer_calls.h"
-#include "node/telemetry/store/sums.h"
 
 #define WORLD_EPOCH_MS   1700000000000
 #define WORLD_TIMEOUT_MS 1000
@@ -331,41 +330,19 @@ void world_scan(void)
     }
 }
 
-static void count_share(struct world_node *n, struct slice segments, struct sums *all)
-{
-    struct search *f = search_new(SLICE(""), NULL);
-    struct buf plan, result;
-
-    buf_init(&plan, 1u << 20);
-    buf_init(&result, 1u << 20);
-    sums_plan_write(&(struct sums_plan){SLICE(""), segments}, &plan);
-    search_for_sums(f, 0);
-    search_by_plan(f, buf_slice(&plan));
-    ASSERT(search_step(f, n->store, UINT64_MAX));
-    search_result(f, &result);
-    sums_merge_planned(all, &(struct sums_result){.written = buf_slice(&result)}, 1, SLICE(""));
-    search_free(f);
-    buf_deinit(&plan);
-    buf_deinit(&result);
-}
-
 uint64_t world_count(void)
 {
-    struct buf catalogs[MEMORY_DISKS], shares[MEMORY_DISKS], listings;
+    struct buf catalogs[MEMORY_DISKS], listings;
     const struct listing *v, *reader;
-    const uint64_t *totals;
     struct catalog c;
-    struct sums all;
-    uint64_t count;
+    uint64_t count = 0;
     size_t n;
     bool sync;
 
     buf_init(&listings, 1u << 24);
-    sums_init(&all, 0, 0);
     for (size_t i = 0; i < MEMORY_DISKS; i++) {
         struct keeper *k = world.nodes[i].keeper;
         buf_init(&catalogs[i], CATALOG_BYTES_MAX);
-        buf_init(&shares[i], CATALOG_BYTES_MAX);
         ASSERT(k == NULL ||
                keeper_serve(k, RECORDS_CALL_CATALOG, SLICE(""), &catalogs[i], &sync) == 0);
         ASSERT(catalog_read(buf_slice(&catalogs[i]), &c));
@@ -375,20 +352,12 @@ uint64_t world_count(void)
     for (size_t i = 0, run; i < n; i += run) {
         run = catalog_run(v + i, n - i);
         if ((reader = placement_reader(v + i, run)) != NULL) {
-            buf_add_u64le(&shares[reader->node], reader->entry.id);
+            count += segment_find(world.nodes[reader->node].store, reader->entry.id)->rows;
         }
     }
     for (size_t i = 0; i < MEMORY_DISKS; i++) {
-        if (world.nodes[i].store != NULL) {
-            count_share(&world.nodes[i], buf_slice(&shares[i]), &all);
-        }
         buf_deinit(&catalogs[i]);
-        buf_deinit(&shares[i]);
     }
-    ASSERT(!all.partial);
-    totals = strmap_get(&all.cells, SLICE(""));
-    count = totals != NULL ? totals[SUMS_REQUESTS] : 0;
-    sums_deinit(&all);
     buf_deinit(&listings);
     return count;
 }

@@ -178,8 +178,7 @@ static void filters_find_scores_of_all_teams_newest_first(void **state)
     assert_string_equal(show("limit=1"), "d=// c=//e b=// a=// ");
     assert_string_equal(show("kind=score&name=n"), "b=// a=// ");
     assert_string_equal(show("team=t&trace=x"), "c=//e a=// ");
-    assert_string_equal(show("errors=1"), "c=//e ");
-    assert_string_equal(show("text=needle"), "d=// ");
+    assert_string_equal(show("code=e"), "c=//e ");
     assert_string_equal(show("since=2&until=3"), "c=//e b=// ");
     assert_string_equal(show("trace=&name=n"), "b=// ");
     assert_string_equal(show("kind=request"), "");

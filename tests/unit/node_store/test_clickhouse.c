@@ -25,7 +25,7 @@ static struct slice any_text(struct rng *g, char text[TEXT_BYTES])
 static uint64_t shape_with(struct slice v)
 {
     const struct query q = {
-        .terms = {{QUERY_TAG_user, v}}, .n_terms = 1, .before_us = 1, .before_id = v, .text = v};
+        .terms = {{QUERY_TAG_user, v}}, .n_terms = 1, .before_us = 1, .before_id = v};
     uint64_t hash = 0;
     struct buf sql;
 

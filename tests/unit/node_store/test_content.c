@@ -269,7 +269,8 @@ static void test_teams_share_nothing_and_erasure_frees_all(void **state)
     assert_in_range(store_bytes(nodes[0].store), 280000, 340000);
     add((struct row){.team = SLICE("b"), .user = SLICE("ann"), .input = buf_slice(&common)});
     assert_in_range(store_bytes(nodes[0].store), 430000, 500000);
-    assert_int_equal(search(&nodes[0], "text=private%20matter", &a, &r), 1);
+    assert_int_equal(search(&nodes[0], "team=a&user=ann&content=1", &a, &r), 1);
+    assert_true(slice_search(r.input, SLICE("private matter")) < r.input.n);
 
     erase("a", ERASE_USER, "ann");
     hashes[0] = 0;

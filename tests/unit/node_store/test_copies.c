@@ -12,7 +12,6 @@
 #include "base/metrics.h"
 #include "node/telemetry/store/records.h"
 #include "node/telemetry/store/store.h"
-#include "node/telemetry/store/sums.h"
 #include "tests/unit/scratch.h"
 
 struct pair {
@@ -127,32 +126,32 @@ static void add(unsigned n)
     until_more(&w.n_copies);
 }
 
-/* Counts requests by merging the sums of nodes @from to @to. */
-static uint64_t count(size_t from, size_t to, const char *query, bool partial)
+/* Counts the rows that nodes @from to @to have between them. */
+static uint64_t count(size_t from, size_t to, const char *query)
 {
-    struct sums_result results[2] = {{.node = SLICE("n1")}, {.node = SLICE("n2")}};
-    struct records_query queries[2];
-    const uint64_t *v;
-    struct sums all;
-    uint64_t n;
+    struct search_page page = {.next_us = UINT64_MAX, .next_id = SLICE("")};
+    struct slice results[2];
+    struct records_query q;
+    struct arena a;
+    uint64_t n = 0;
 
-    for (size_t i = from; i <= to; i++) {
-        records_query_init(&queries[i], slice_str(query), w.mailbox, on_result);
-        queries[i].sums = true;
-        records_query(w.nodes[i], &queries[i]);
-        until_more(&w.n_replies);
-        results[i].written = buf_slice(&queries[i].result);
+    arena_init(&a, NULL);
+    for (; page.next_us > 0; n += page.n) {
+        const char *text = arena_printf(&a, "%s&limit=1000&after=%llu:%.*s", query,
+                                        (unsigned long long)page.next_us, SLICE_FMT(page.next_id));
+
+        for (size_t i = from; i <= to; i++) {
+            records_query_init(&q, slice_str(text), w.mailbox, on_result);
+            records_query(w.nodes[i], &q);
+            until_more(&w.n_replies);
+            assert_int_equal(q.status, 0);
+            results[i] = arena_slice(&a, buf_slice(&q.result));
+            buf_deinit(&q.query);
+            buf_deinit(&q.result);
+        }
+        search_merge(results + from, to - from + 1, 1000, &a, &page);
     }
-    sums_init(&all, 0, 0);
-    sums_merge(&all, results + from, to - from + 1, SLICE(""));
-    assert_int_equal(all.partial, partial);
-    v = strmap_get(&all.cells, SLICE(""));
-    n = v != NULL ? v[SUMS_REQUESTS] : 0;
-    sums_deinit(&all);
-    for (size_t i = from; i <= to; i++) {
-        buf_deinit(&queries[i].query);
-        buf_deinit(&queries[i].result);
-    }
+    arena_deinit(&a);
     return n;
 }
 
@@ -161,14 +160,14 @@ static void test_a_busy_node_sends_blocks(void **state)
     (void)state;
     add(3);
     assert_int_equal(w.n_blocks, 0);
-    for (int i = 0; i < STORE_ROLLUP_BLOCKS + 2; i++) {
+    for (int i = 0; i < 4; i++) {
         add(STORE_BLOCK_ROWS);
     }
     add(7); /* A partial block is sent after a timeout. */
-    assert_int_equal(w.n_blocks, STORE_ROLLUP_BLOCKS + 2);
-    assert_int_equal(count(0, 1, "", false), w.n_added);
-    assert_int_equal(count(1, 1, "", false), w.n_added);
-    assert_int_equal(count(1, 1, "id=2500", false), 1);
+    assert_int_equal(w.n_blocks, 4);
+    assert_int_equal(count(0, 1, ""), w.n_added);
+    assert_int_equal(count(1, 1, ""), w.n_added);
+    assert_int_equal(count(1, 1, "id=2500"), 1);
 }
 
 static void test_large_rows_make_a_node_busy(void **state)
@@ -179,23 +178,22 @@ static void test_large_rows_make_a_node_busy(void **state)
     for (int i = 0; i < 48; i++) { /* 6 MiB in fewer than 100 rows. */
         send_rows(2, slice_of(text, sizeof text));
     }
-    assert_int_equal(count(0, 0, "", false), w.n_added);
+    assert_int_equal(count(0, 0, ""), w.n_added);
     while (w.n_blocks == 0) {
         until_more(&w.n_copies);
     }
-    assert_int_equal(count(0, 1, "", false), w.n_added);
+    assert_int_equal(count(0, 1, ""), w.n_added);
 }
 
-static void test_the_replica_counts_what_a_full_disk_dropped(void **state)
+static void test_the_replica_has_what_a_full_disk_dropped(void **state)
 {
     (void)state;
     add(3);
     atomic_store(&w.disk_low, true);
     add(STORE_BLOCK_ROWS);
     atomic_store(&w.disk_low, false);
-    assert_int_equal(count(0, 0, "", true), 3);
-    assert_int_equal(count(0, 1, "", true), w.n_added);
-    assert_int_equal(count(0, 1, "since=9000000000000", false), 0);
+    assert_int_equal(count(0, 0, ""), 3);
+    assert_int_equal(count(0, 1, ""), w.n_added);
 }
 
 static void test_a_search_finds_gathered_rows(void **state)
@@ -203,10 +201,10 @@ static void test_a_search_finds_gathered_rows(void **state)
     (void)state;
     add(STORE_BLOCK_ROWS);
     send_rows(7, SLICE(""));
-    assert_int_equal(count(0, 0, "", false), w.n_added);
-    assert_int_equal(count(0, 0, "id=1003", false), 1);
+    assert_int_equal(count(0, 0, ""), w.n_added);
+    assert_int_equal(count(0, 0, "id=1003"), 1);
     until_more(&w.n_copies);
-    assert_int_equal(count(0, 1, "", false), w.n_added);
+    assert_int_equal(count(0, 1, ""), w.n_added);
 }
 
 static void test_replication_overflow_is_counted(void **state)
@@ -219,7 +217,7 @@ static void test_replication_overflow_is_counted(void **state)
     for (int i = 0; i < 24; i++) { /* 12 MiB, of which the queue holds 8. */
         send_rows(16, slice_of(text, sizeof text));
     }
-    assert_int_equal(count(0, 0, "", false), w.n_added);
+    assert_int_equal(count(0, 0, ""), w.n_added);
     assert_in_range(metric_read(METRIC_records_uncopied_total) - before, 7 * 16, 9 * 16);
 }
 
@@ -230,7 +228,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         PAIR_TEST(test_a_busy_node_sends_blocks),
         PAIR_TEST(test_large_rows_make_a_node_busy),
-        PAIR_TEST(test_the_replica_counts_what_a_full_disk_dropped),
+        PAIR_TEST(test_the_replica_has_what_a_full_disk_dropped),
         PAIR_TEST(test_a_search_finds_gathered_rows),
         PAIR_TEST(test_replication_overflow_is_counted),
     };

@@ -117,7 +117,7 @@ static bool matches(const char *query, const struct row *r)
     assert_int_equal(row_next(&rest, &bytes), 1);
     assert_int_equal(row_read(bytes, &read), 0);
     assert_int_equal(query_read(slice_str(query), &a, &q, &err), 0);
-    found = query_matches(&q, &read, bytes);
+    found = query_matches(&q, &read);
     buf_deinit(&b);
     arena_deinit(&a);
     return found;
@@ -143,12 +143,8 @@ static void test_queries(void **state)
     assert_true(matches("team=a%20b%26c&user=ann", &r));
     assert_true(matches("team=a+b%26c", &r));
     assert_false(matches("team=a", &r));
-    assert_true(matches("kind=generation&status=200&min_ms=250&min_cost=0.002", &r));
-    assert_false(matches("min_ms=251", &r));
-    assert_false(matches("min_cost=0.0021", &r));
-    assert_false(matches("errors=1", &r));
-    assert_true(matches("text=trip", &r));
-    assert_false(matches("text=train", &r));
+    assert_true(matches("kind=generation", &r));
+    assert_false(matches("kind=request", &r));
     assert_true(matches("since=5000&until=5001", &r));
     assert_false(matches("since=5001", &r));
     assert_false(matches("until=5000", &r));
@@ -158,6 +154,10 @@ static void test_queries(void **state)
     arena_init(&a, NULL);
     assert_int_equal(query_read(SLICE("team=x&colour=red"), &a, &q, &err), Q_EINVAL);
     assert_non_null(strstr(err.text, "colour"));
+    /* An earlier version may send these, and must not get the rows without the filter. */
+    assert_int_equal(query_read(SLICE("status=200"), &a, &q, &err), Q_EINVAL);
+    assert_int_equal(query_read(SLICE("errors=1"), &a, &q, &err), Q_EINVAL);
+    assert_int_equal(query_read(SLICE("text=trip"), &a, &q, &err), Q_EINVAL);
     assert_int_equal(query_read(SLICE("limit=1001"), &a, &q, &err), Q_EINVAL);
     assert_int_equal(query_read(SLICE("since=yesterday"), &a, &q, &err), Q_EINVAL);
     arena_deinit(&a);

@@ -1,4 +1,4 @@
-/* The record store: restarts, paging, filters, rollups, expiry and retention. */
+/* The record store: restarts, paging, filters, expiry and retention. */
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
@@ -16,8 +16,7 @@
 #include "base/clock.h"
 #include "base/rng.h"
 #include "node/telemetry/store/head.h"
-#include "node/telemetry/store/store.h"
-#include "node/telemetry/store/sums.h"
+#include "node/telemetry/store/store_i.h"
 #include "tests/unit/scratch.h"
 
 #define ROWS 4500
@@ -240,7 +239,7 @@ static void test_few_expire_too(void **state)
 
 /* --- many rows, one per second, from three teams in turn --- */
 
-#define MANY     ((STORE_ROLLUP_BLOCKS + 1) * STORE_BLOCK_ROWS + 300)
+#define MANY     (33 * STORE_BLOCK_ROWS + 300)
 #define FIRST_MS 1700000000000ll
 #define END_MS   (FIRST_MS + MANY * 1000ll)
 
@@ -272,88 +271,72 @@ static struct store *open_many(struct buf *rows)
     return s;
 }
 
-/* Returns one total of the ungrouped sums. @ret_steps counts the blocks visited. */
-static uint64_t sum_of(struct store *s, const char *query, enum sums_value which, size_t *ret_steps)
+/* Counts the matching rows, and those of them that have content. */
+static size_t count_with_content(struct store *s, const char *query, size_t *ret_with_content)
 {
-    struct search *f = search_new(slice_str(query), NULL);
-    const uint64_t *v;
-    struct sums all;
-    struct buf out;
-    uint64_t sum;
+    struct search_page page = {.next_us = UINT64_MAX, .next_id = SLICE("")};
+    struct arena a;
+    size_t n = 0;
 
-    search_for_sums(f, 0);
-    for (*ret_steps = 0; !search_step(f, s, 0); ++*ret_steps) {
+    arena_init(&a, NULL);
+    for (*ret_with_content = 0; page.next_us > 0; n += page.n) {
+        struct search *f = search_new(
+            slice_str(arena_printf(&a, "%s&content=1&limit=1000&after=%llu:%.*s", query,
+                                   (unsigned long long)page.next_us, SLICE_FMT(page.next_id))),
+            NULL);
+        struct slice result;
+        struct buf out;
+
+        assert_true(search_step(f, s, UINT64_MAX));
+        buf_init(&out, 64u << 20);
+        search_result(f, &out);
+        search_free(f);
+        result = arena_slice(&a, buf_slice(&out));
+        buf_deinit(&out);
+        search_merge(&result, 1, 1000, &a, &page);
+        for (size_t i = 0; i < page.n; i++) {
+            *ret_with_content += row_has_content(&page.rows[i]);
+        }
     }
-    buf_init(&out, SUMS_BYTES_MAX);
-    search_result(f, &out);
-    search_free(f);
-    sums_init(&all, 0, 0); /* The replica reports the same sums. */
-    sums_merge(
-        &all,
-        (struct sums_result[]){{SLICE("n2"), buf_slice(&out)}, {SLICE("n1"), buf_slice(&out)}}, 2,
-        SLICE(""));
-    assert_false(all.partial);
-    v = strmap_get(&all.cells, SLICE(""));
-    sum = v != NULL ? v[which] : 0;
-    sums_deinit(&all);
-    buf_deinit(&out);
-    return sum;
+    arena_deinit(&a);
+    return n;
 }
 
-static uint64_t count_of(struct store *s, const char *query)
+static size_t count_of(struct store *s, const char *query)
 {
-    size_t steps;
+    size_t with_content;
 
-    return sum_of(s, query, SUMS_REQUESTS, &steps);
+    return count_with_content(s, query, &with_content);
 }
 
-static void test_heads_and_rollups_agree_with_rows(void **state)
+static void test_heads_agree_with_rows(void **state)
 {
-    static const char *const queries[] = {"team=b",
-                                          "errors=1",
-                                          "key=x&team=a",
-                                          "key=y&status=200",
-                                          "key=x&model=usual",
-                                          "team=a&errors=1",
-                                          "status=429&team=c",
-                                          "model=rare&team=b",
-                                          "min_ms=999",
-                                          "team=a&min_cost=0.000000999",
-                                          "since=1700000000000&kind=request",
-                                          "since=1700000000001",
-                                          "until=1700000150000",
-                                          "text=req_0012",
-                                          "since=1700031990000&until=1700032010000"};
+    static const char *const queries[] = {
+        "key=x&team=a",        "code=limit",
+        "model=rare&team=b",   "since=1700031000001&kind=request",
+        "until=1700000150000", "since=1700031990000&until=1700032010000"};
     struct buf rows;
     struct store *s = open_many(&rows);
     struct arena a;
-    size_t steps;
 
     (void)state;
     arena_init(&a, NULL);
     for (size_t i = 0; i < ARRAY_LEN(queries); i++) {
-        uint64_t n = 0, cost = 0;
         struct query q;
         struct row r;
+        size_t n = 0;
+
         assert_int_equal(query_read(slice_str(queries[i]), &a, &q, NULL), 0);
         for (struct slice rest = buf_slice(&rows), bytes; row_next(&rest, &bytes) == 1;) {
-            if (row_read(bytes, &r) == 0 && query_matches(&q, &r, bytes)) {
-                n++;
-                cost += r.cost_pusd;
-            }
+            n += row_read(bytes, &r) == 0 && query_matches(&q, &r);
         }
         assert_true(n > 0);
-        assert_int_equal(sum_of(s, queries[i], SUMS_COST_PUSD, &steps), cost);
-        assert_int_equal(n < 1000 ? search_all(s, queries[i], &a) : count_of(s, queries[i]), n);
+        assert_int_equal(count_of(s, queries[i]), n);
     }
-    assert_int_equal(sum_of(s, "node=n1", SUMS_REQUESTS, &steps), MANY);
-    assert_int_equal(steps, 2); /* The rollup, and the block after it. */
-    assert_int_equal(sum_of(s, "key=x", SUMS_REQUESTS, &steps), MANY / 5);
-    assert_int_equal(steps, 2);
     store_close(s);
     s = open_store((MANY - STORE_BLOCK_ROWS) * 1000ull, 1u << 30);
-    assert_int_equal(store_expire(s, END_MS, NULL), 0); /* Drops the rollup's first block. */
-    assert_int_equal(count_of(s, ""), MANY - STORE_BLOCK_ROWS);
+    assert_int_equal(store_expire(s, END_MS, NULL), 0);
+    assert_int_equal(count_of(s, "until=1700002000000"), 2000 - STORE_BLOCK_ROWS);
     store_close(s);
     buf_deinit(&rows);
     arena_deinit(&a);
@@ -377,6 +360,7 @@ static void test_team_retention(void **state)
     struct buf rows;
     struct store *s = open_many(&rows);
     uint64_t before = store_bytes(s), after;
+    size_t with_content;
 
     (void)state;
     sweep(s, "c", (struct retention_rule){.bytes_max = before / 30}); /* A tenth of its share. */
@@ -390,28 +374,40 @@ static void test_team_retention(void **state)
     store_close(s);
     s = open_store(UINT64_MAX / 2, 1u << 30);
     assert_int_equal(store_bytes(s), after);
-    assert_int_equal(count_of(s, "team=b"), MANY / 3);
-    assert_int_equal(count_of(s, "team=b&text=said"), 50);
-    assert_int_equal(count_of(s, "team=a&text=said"), 1500);
+    assert_int_equal(count_with_content(s, "team=b", &with_content), MANY / 3);
+    assert_int_equal(with_content, 50);
+    assert_int_equal(count_with_content(s, "team=a", &with_content), 1500);
+    assert_int_equal(with_content, 1500);
     store_close(s);
     buf_deinit(&rows);
 }
 
-/* The running sums for the next rollup stay correct after a sweep and after a restart. */
-static void test_a_rollup_after_a_change(void **state)
+/* Earlier versions wrote a block of sums after every 32 blocks of rows. */
+static void test_a_rollup_is_removed_when_the_store_opens(void **state)
 {
-    struct buf rows;
+    struct buf rows, block;
     struct store *s = open_many(&rows);
+    const uint64_t at = s->last_at + 1, bytes = store_bytes(s);
+    const uint64_t n_rows = store_copy(s, 0)->segment.rows;
+    struct head h = {.n = 32000, .rollup_from = s->blocks[0].at, .newest_us = END_MS * 1000};
 
     (void)state;
-    sweep(s, "a", (struct retention_rule){.keep_ms = 1});
-    for (unsigned times = 1; times <= 2; times++) {
-        assert_int_equal(store_add(s, buf_slice(&rows), false, NULL), 0);
-        assert_int_equal(count_of(s, "team=a"), times * MANY / 3);
-        store_close(s);
-        s = open_store(UINT64_MAX / 2, 1u << 30);
-    }
+    buf_init(&block, 1u << 20);
+    shelf_pack(s->shelf, SLICE("sums"), &block);
+    h.bytes = block.n;
+    store_begin(s);
+    (void)blocks_put(s, at, &h, buf_slice(&block));
+    assert_int_equal(store_commit(s), 0);
+    assert_true(blocks_head(s, at, &block, &h));
     store_close(s);
+    s = open_store(UINT64_MAX / 2, 1u << 30);
+    assert_false(blocks_head(s, at, &block, &h));
+    assert_null(store_failure(s));
+    assert_int_equal(store_bytes(s), bytes);
+    assert_int_equal(store_copy(s, 0)->segment.rows, n_rows);
+    assert_int_equal(count_of(s, "key=x&team=a"), MANY / 15);
+    store_close(s);
+    buf_deinit(&block);
     buf_deinit(&rows);
 }
 
@@ -519,9 +515,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_expires, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_dataset_rows_do_not_expire, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_few_expire_too, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_heads_and_rollups_agree_with_rows, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_heads_agree_with_rows, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_team_retention, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(test_a_rollup_after_a_change, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_rollup_is_removed_when_the_store_opens, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(test_an_archive_gets_each_row_once, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_burst, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_failed_write, set_up, tear_down),

@@ -39,7 +39,7 @@ static const struct where_field where_columns[] = {
 
 /* The attributes that become row fields, by the name that attrs.def gives their field. */
 static const struct where_field where_stored[] = {{"KIND", "kind", TYPE_KIND},
-                                                  {"MODEL", "model", TYPE_TEXT},
+                                                  {"MODEL", "model_served", TYPE_TEXT},
                                                   {"PROVIDER", "provider", TYPE_TEXT},
                                                   {"INPUT", "input", TYPE_TEXT},
                                                   {"OUTPUT", "output", TYPE_TEXT},
