@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/jsonw.h"
 #include "client/cmd/cmd.h"
+#include "client/cmd/titles.h"
 
 #define CHANGE_BYTES_MAX 4096
 
@@ -145,14 +146,19 @@ static void change_show(struct cli *cli, yyjson_val *prompt)
 
 int cmd_prompt_label(struct cli *cli)
 {
+    const char *name = cli->args.words[0];
     bool changes = cli->args.n_words > 1;
+    struct titles_name found;
     yyjson_doc *doc = NULL;
     struct buf path, body;
-    int rc;
+    int rc = titles_resolve(cli, "prompt", &name, &found);
 
+    if (rc != CLI_OK) {
+        return rc;
+    }
     buf_init(&path, CLI_PATH_BYTES_MAX);
     buf_add_str(&path, "/admin/v1/prompts");
-    http_add_segment(&path, cli->args.words[0]);
+    http_add_segment(&path, name);
     buf_add_u8(&path, 0);
     buf_init(&body, CHANGE_BYTES_MAX);
     rc = path.full ? cli_fail(CLI_USAGE, "the name is too long") : change_labels(cli, &body);

@@ -1,5 +1,5 @@
-/* The experiment run, experiment list and dataset show commands. They use the admin API under
- * datasets/NAME. */
+/* The experiment commands and dataset show. They use the admin API under datasets/NAME, or under
+ * experiments for those without a dataset. */
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
@@ -18,22 +18,28 @@ static const struct table_column experiment_columns[] = {
     {"mean_ms", "MEAN MS", true}, {"scores", "SCORES", false},
 };
 
-/* Calls the dataset's experiments if @ids is NULL. Otherwise fetches a page of items with the runs
- * of the experiments in @ids. */
-static int experiment_call(struct cli *cli, const char *ids, const char *page,
+/* Calls the experiments of @dataset, which may be NULL, if @ids is NULL. Otherwise fetches a page of
+ * items with the runs of the experiments in @ids. */
+static int experiment_call(struct cli *cli, const char *dataset, const char *ids, const char *page,
                            const struct buf *body, yyjson_doc **ret)
 {
     struct buf path;
     int rc;
 
     buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, "/admin/v1/datasets");
-    http_add_segment(&path, cli->args.words[0]);
-    if (ids == NULL) {
-        buf_add_str(&path, "/experiments");
-    } else {
+    buf_add_str(&path, dataset != NULL ? "/admin/v1/datasets" : "/admin/v1/experiments");
+    if (dataset != NULL) {
+        http_add_segment(&path, dataset);
+    }
+    if (ids != NULL) {
         buf_printf(&path, "/items?%s&experiments=", page);
         http_add_query(&path, ids);
+    } else if (dataset != NULL) {
+        buf_add_str(&path, "/experiments");
+    }
+    if (cli_opt(cli, OPT_TEAM) != NULL) {
+        buf_add_str(&path, ids != NULL ? "&team=" : "?team=");
+        http_add_query(&path, cli_opt(cli, OPT_TEAM));
     }
     buf_add_u8(&path, 0);
     *ret = NULL;
@@ -43,12 +49,19 @@ static int experiment_call(struct cli *cli, const char *ids, const char *page,
     return rc;
 }
 
-static void experiment_scores(struct buf *out, yyjson_val *of, const char *member)
+static void experiment_warn(yyjson_val *response)
+{
+    if (yyjson_is_true(yyjson_obj_get(response, "incomplete"))) {
+        (void)cli_fail(CLI_OK, "warning: not all results could be read, so some are missing");
+    }
+}
+
+static void experiment_scores(struct buf *out, yyjson_val *scores, const char *member)
 {
     yyjson_val *one;
     size_t i, n;
 
-    yyjson_arr_foreach(yyjson_obj_get(of, "scores"), i, n, one)
+    yyjson_arr_foreach(scores, i, n, one)
     {
         buf_add_str(out, out->n > 0 ? "  " : "");
         table_add_cell(out, yyjson_obj_get(one, "name"));
@@ -72,7 +85,8 @@ static void experiment_show(struct cli *cli, yyjson_val *all)
         yyjson_mut_val *row = yyjson_val_mut_copy(copy, one);
 
         buf_clear(&text);
-        experiment_scores(&text, one, "mean");
+        experiment_scores(&text, yyjson_obj_get(one, "scores"), "mean");
+        experiment_scores(&text, yyjson_obj_get(one, "experiment_scores"), "mean");
         (void)yyjson_mut_obj_put(row, yyjson_mut_str(copy, "scores"),
                                  yyjson_mut_strncpy(copy, text.p, text.n));
         (void)yyjson_mut_arr_append(rows, row);
@@ -88,9 +102,11 @@ static void experiment_show(struct cli *cli, yyjson_val *all)
 int cmd_experiment_list(struct cli *cli)
 {
     yyjson_doc *doc;
-    int rc = experiment_call(cli, NULL, NULL, NULL, &doc);
+    int rc = experiment_call(cli, cli->args.n_words > 0 ? cli->args.words[0] : NULL, NULL, NULL,
+                             NULL, &doc);
 
     if (rc == CLI_OK) {
+        experiment_warn(yyjson_doc_get_root(doc));
         experiment_show(cli, table_at(yyjson_doc_get_root(doc), "items"));
     }
     yyjson_doc_free(doc);
@@ -132,13 +148,12 @@ static void experiment_item(struct buf *out, yyjson_val *item, yyjson_val *exper
         buf_add_str(out, failed ? " failed: " : ": ");
         experiment_value(out, yyjson_is_obj(run) ? yyjson_obj_get(run, failed ? "error" : "output")
                                                  : run);
-        experiment_scores(out, run, "value");
+        experiment_scores(out, yyjson_obj_get(run, "scores"), "value");
     }
 }
 
-int cmd_dataset_show(struct cli *cli)
+static int experiment_items(struct cli *cli, const char *dataset, const char *ids)
 {
-    const char *ids = cli->args.n_words > 1 ? cli->args.words[1] : "";
     char page[64] = "limit=1000";
     yyjson_val *root, *item;
     yyjson_doc *doc;
@@ -147,7 +162,7 @@ int cmd_dataset_show(struct cli *cli)
     size_t i, n;
 
     for (bool more = true; more;) {
-        rc = experiment_call(cli, ids, page, NULL, &doc);
+        rc = experiment_call(cli, dataset, ids, page, NULL, &doc);
         root = yyjson_doc_get_root(doc);
         buf_init(&out, OUTPUT_BYTES_MAX);
         yyjson_arr_foreach(yyjson_obj_get(root, "items"), i, n, item)
@@ -162,10 +177,24 @@ int cmd_dataset_show(struct cli *cli)
         output_flush(&out);
         buf_deinit(&out);
         more = yyjson_obj_get(root, "next") != NULL && !output_is_closed();
+        if (!more) {
+            experiment_warn(root);
+        }
         (void)snprintf(page, sizeof page, "limit=1000&after=%s", cli_text(root, "next", ""));
         yyjson_doc_free(doc);
     }
     return rc;
+}
+
+int cmd_dataset_show(struct cli *cli)
+{
+    return experiment_items(cli, cli->args.words[0],
+                            cli->args.n_words > 1 ? cli->args.words[1] : "");
+}
+
+int cmd_experiment_show(struct cli *cli)
+{
+    return experiment_items(cli, NULL, cli->args.words[0]);
 }
 
 /* --- experiment run --- */
@@ -219,7 +248,7 @@ static int experiment_wait(struct cli *cli, const char *ids)
         int rc;
 
         (void)poll(NULL, 0, ms);
-        rc = experiment_call(cli, ids, "limit=1", NULL, &doc);
+        rc = experiment_call(cli, cli->args.words[0], ids, "limit=1", NULL, &doc);
         if (rc != CLI_OK) {
             return rc;
         }
@@ -258,7 +287,7 @@ int cmd_experiment_run(struct cli *cli)
     }
     buf_init(&text, CLI_PATH_BYTES_MAX);
     experiment_body(cli, &text);
-    rc = experiment_call(cli, NULL, NULL, &text, &doc);
+    rc = experiment_call(cli, cli->args.words[0], NULL, NULL, &text, &doc);
     if (rc == CLI_OK) {
         buf_clear(&text);
         yyjson_arr_foreach(table_at(yyjson_doc_get_root(doc), "ids"), i, n, id)

@@ -6,6 +6,7 @@
 #include "client/cmd/cmd.h"
 #include "client/cmd/cmd_model.h"
 #include "client/cmd/cmd_quota.h"
+#include "client/cmd/titles.h"
 #include "client/output.h"
 
 #define GET_COLUMNS_MAX    6
@@ -20,6 +21,8 @@ static const struct get_kind {
     {"user", {{"spec.team", "TEAM", false}}},
     {"provider", {{"spec.dialect", "DIALECT", false}, {"spec.base_url", "BASE URL", false}}},
     {"object", {{"spec.team", "TEAM", false}, {"spec.provider", "PROVIDER", false}}},
+    {"dataset", {{"spec.title", "TITLE", false}, {"spec.team", "TEAM", false}}},
+    {"prompt", {{"spec.aliases", "ALIASES", false}, {"spec.team", "TEAM", false}}},
     {"evaluator",
      {{"spec.team", "TEAM", false},
       {"spec.percent", "PERCENT", true},
@@ -218,9 +221,11 @@ static int get_one(struct cli *cli, const char *kind, const char *name, const ch
         {"kind", "kind", false}, {"name", "name", false}, {"revision", "revision", false}};
     yyjson_doc *doc = NULL;
     yyjson_val *item;
+    struct titles_name found;
     struct buf out;
-    int rc = get_fetch(cli, kind, name, query, &doc, NULL);
+    int rc = titles_resolve(cli, kind, &name, &found);
 
+    rc = rc != CLI_OK ? rc : get_fetch(cli, kind, name, query, &doc, NULL);
     if (rc) {
         return rc;
     }
@@ -302,12 +307,23 @@ int cmd_describe(struct cli *cli)
 int cmd_delete(struct cli *cli)
 {
     const char *kind = cli_kind(cli->args.words[0]);
+    const char *name = cli->args.words[1];
+    struct titles_name found;
     yyjson_doc *doc = NULL;
     struct buf path;
     int rc;
 
     if (!kind) {
         return CLI_USAGE;
+    }
+    /* A title is not enough, or repeating the command would delete another team's resource. */
+    rc = titles_resolve(cli, kind, &name, &found);
+    if (rc != CLI_OK) {
+        return rc;
+    }
+    if (name != cli->args.words[1]) {
+        return cli_fail(CLI_REFUSED, "%s %s has the resource name %s; use that name to delete it",
+                        kind, cli->args.words[1], name);
     }
     get_path(&path, kind, cli->args.words[1], "");
     rc = path.full ? cli_fail(CLI_USAGE, "the name is too long")

@@ -258,8 +258,14 @@ test("an SDK's links lead to the dashboard", async () => {
   const target = async (where) => (await fetch(`${url}/project/dev/${where}`, { redirect: 'manual' })).headers.get('location');
   const dashboard = `http://127.0.0.1:${c.nodes[0].admin}/ui/#`;
   assert.equal(await target('traces/a%2Fb%0D%0A'), `${dashboard}/traces/a%2Fb%0D%0A?team=dev`);
-  assert.equal(await target('datasets/sums/runs/1'), `${dashboard}/datasets/sums?team=dev`);
-  assert.equal(await target('experiments/results?baseline=e1'), `${dashboard}/requests?q=kind%3Dspan+e1`);
+  assert.equal(await target('datasets/sums/runs/1'), `${dashboard}/datasets/sums?team=dev&compare=1`);
+  assert.equal(await target('datasets/sums/items/a%26b'), `${dashboard}/datasets/sums?team=dev&item=a%26b`);
+  assert.equal(await target('experiments/results?baseline=e1'), `${dashboard}/experiments/e1?team=dev`);
+  const phoenixTarget = async (where) => (await fetch(`${url}/datasets/${btoa('Dataset:sums')}/${where}`, { redirect: 'manual' })).headers.get('location');
+  assert.equal(await phoenixTarget('examples'), `${dashboard}/datasets/sums?compare=none`);
+  assert.equal(await phoenixTarget('experiments'), `${dashboard}/datasets/sums`);
+  assert.equal(await phoenixTarget(`compare?experimentId=${btoa('Experiment:a')}&experimentId=${encodeURIComponent(btoa('Experiment:b'))}`),
+    `${dashboard}/datasets/sums?compare=a,b`);
   for (const [kind, screen] of [['traces', 'traces'], ['spans', 'requests'], ['sessions', 'sessions']]) {
     const phoenix = await fetch(`${url}/redirects/${kind}/a%2Fb%0D%0A`, { redirect: 'manual' });
     assert.equal(phoenix.headers.get('location'), `${dashboard}/${screen}/a%2Fb%0D%0A`);

@@ -118,7 +118,7 @@ test("the observability SDKs' APIs work on any node", { timeout: 180000 }, async
     assert.equal(a.status, 200);
     assert.equal((await lf('GET', 'datasets/q%20a/runs/first')).json.datasetRunItems[0].traceId, 't0');
     assert.equal((await lf('POST', 'scores', { name: 'avg', value: 1, datasetRunId: a.json.datasetRunId })).status, 200);
-    assert.equal((await lf('POST', 'dataset-items', { datasetName: 'q a', input: 'x'.repeat(70000) })).status, 413);
+    assert.equal((await lf('POST', 'dataset-items', { datasetName: 'q a', input: 'x'.repeat(330000) })).status, 413);
     assert.equal((await lf('POST', 'dataset-items', { datasetName: 'none', input: 1 })).status, 404);
     assert.equal((await lf('GET', 'v2/datasets/q%20a', undefined, other)).status, 404); // It belongs to another team.
     assert.equal((await lf('POST', 'v2/datasets', { name: 'q a' }, other)).status, 200);

@@ -18,6 +18,8 @@ q_library(node_admin
     dispatch.c
     drill.c
     events.c
+    experiment_report.c
+    experiment_traces.c
     experiments.c
     guards.c
     health.c

@@ -348,7 +348,9 @@ void datasets_fill(struct call *c, struct slice name);
 void datasets_edit(struct call *c, struct slice name);
 /* Worker: replaces a title in the parameter `dataset` with the dataset's name, and runs @then. */
 void datasets_resolve(struct call *c, void (*then)(struct call *c));
-void datasets_show(struct call *c, struct slice name);
+/* Raft loop. Parses the dataset that has the name or title in c->wanted, and puts its name there.
+ * On false, an error response has been sent. */
+bool datasets_find(struct call *c, struct spec *ret);
 /* Runs @run on the raft loop with @name in c->wanted, if this node keeps records. */
 void datasets_call(struct call *c, struct slice name, void (*run)(struct call *c));
 /* Raft loop. Parses a stored resource. On false, a 404 response has been sent. */
@@ -358,6 +360,9 @@ bool datasets_spec(struct call *c, enum kind kind, struct slice name, struct spe
 /* annotations.c */
 void annotations_serve(struct call *c);
 void annotations_serve_named(struct call *c, struct slice id);
+/* experiment_report.c */
+void datasets_show(struct call *c, struct slice name);
+void experiments_show(struct call *c);
 /* experiments.c */
 void experiments_post(struct call *c, struct slice dataset);
 /* batches.c */

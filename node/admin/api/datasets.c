@@ -1,10 +1,8 @@
-/* Serves the contents of datasets. docs/evaluation.md shows the responses.
+/* Finds datasets and changes their items. docs/evaluation.md shows the responses.
  *
- *   GET    datasets/NAME/items        ?limit= &after= &experiments=ID,ID adds their runs
  *   POST   datasets/NAME/items        ?FILTER turns the team's matching records into items
  *   PUT    datasets/NAME/items        ?id= creates or replaces one item
- *   DELETE datasets/NAME/items        ?id= deletes one
- *   GET    datasets/NAME/experiments  lists them with progress, cost and mean scores */
+ *   DELETE datasets/NAME/items        ?id= deletes one */
 #include <stdlib.h>
 
 #include "base/clock.h"
@@ -29,6 +27,63 @@ bool datasets_spec(struct call *c, enum kind kind, struct slice name, struct spe
         spec_parse(kind, r.name, r.spec, &c->arena, ret, NULL) != 0) {
         call_error(c, 404, "not_found", "The %s %.*s does not exist.", kind_name(kind),
                    SLICE_FMT(name));
+        return false;
+    }
+    return true;
+}
+
+/* Counts the caller's datasets with this title, in @team unless that is empty. */
+static size_t datasets_titled(struct call *c, struct slice title, struct slice team,
+                              struct slice *ret_name)
+{
+    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
+    size_t n = 0;
+    struct spec s;
+
+    for (struct resource r = {0}; fsm_next(f, KIND_DATASET, &r);) {
+        if (spec_parse(KIND_DATASET, r.name, r.spec, &c->arena, &s, NULL) == 0 &&
+            slice_eq(s.dataset.title, title) && (team.n == 0 || slice_eq(s.dataset.team, team)) &&
+            subtree_shows(c, KIND_DATASET, r.name)) {
+            *ret_name = arena_slice(&c->arena, r.name);
+            n++;
+        }
+    }
+    return n;
+}
+
+/* Replaces a title in @name with the dataset's name. On false, an error response has been sent. */
+static bool datasets_name(struct call *c, struct slice *name)
+{
+    const struct slice team = c->within.n > 0 ? c->within : call_param(c, "team");
+    const struct slice title = *name;
+    struct resource r;
+    struct spec s;
+
+    if (fsm_get(consensus_fsm(c->api->cfg.consensus), KIND_DATASET, title, &r) &&
+        spec_parse(KIND_DATASET, r.name, r.spec, &c->arena, &s, NULL) == 0 &&
+        (team.n == 0 || slice_eq(s.dataset.team, team))) {
+        return true;
+    }
+    if (datasets_titled(c, title, team, name) > 1) {
+        call_error(c, 400, "invalid_request",
+                   "Several datasets have the title %.*s. Name the team too, or use the dataset's "
+                   "resource name.",
+                   SLICE_FMT(title));
+        return false;
+    }
+    return true;
+}
+
+bool datasets_find(struct call *c, struct spec *ret)
+{
+    const struct slice team = call_param(c, "team");
+
+    if (!datasets_name(c, &c->wanted) || !datasets_spec(c, KIND_DATASET, c->wanted, ret)) {
+        return false;
+    }
+    if (team.n > 0 && !slice_eq(ret->dataset.team, team)) {
+        call_error(c, 404, "not_found", "The team %.*s has no dataset %.*s.", SLICE_FMT(team),
+                   SLICE_FMT(c->wanted));
         return false;
     }
     return true;
@@ -125,10 +180,10 @@ static bool fill_add(struct fill *f, const struct row *r, uint64_t now_us)
     }
     item.input = fill_json(f->call, r->input);
     item.output = r->output.n > 0 ? fill_json(f->call, r->output) : SLICE("");
-    if (item.input.n > ROW_TEXT_BYTES_MAX || item.output.n > ROW_TEXT_BYTES_MAX) {
+    if (!item_fits(&item, NULL)) {
         return false;
     }
-    row_add(&f->keep.rows, &item);
+    item_replace(&f->keep.rows, NULL, &item);
     return true;
 }
 
@@ -165,7 +220,7 @@ static void fill_run(struct call *c)
     struct fill *f = arena_zalloc(&c->arena, sizeof *f);
     struct spec spec;
 
-    if (!datasets_spec(c, KIND_DATASET, c->wanted, &spec)) {
+    if (!datasets_find(c, &spec)) {
         return;
     }
     f->call = c;
@@ -234,7 +289,7 @@ static void edit_found(struct paged_query *l)
         e->item.ran = e->item.ran.n > 0 ? e->item.ran : old->ran;
         e->item.parent = e->item.parent.n > 0 ? e->item.parent : old->parent;
     }
-    buf_init(&e->write.rows, 2 * ROW_BYTES_MAX);
+    buf_init(&e->write.rows, 2 * ROW_LONG_BYTES_MAX);
     item_replace(&e->write.rows, old, &e->item);
     paged_query_end(l);
     e->write.reply = c->api->mailbox;
@@ -267,7 +322,7 @@ static const char *edit_read_member(struct call *c, struct slice name, yyjson_va
 
     if (json != NULL) {
         *json = edit_json(c, v);
-        return json->n > ROW_TEXT_BYTES_MAX ? "expected at most 64 KiB" : NULL;
+        return json->n > ITEM_PART_BYTES_MAX ? "expected at most 320 KiB" : NULL;
     }
     if (id == NULL) {
         return "unknown member; expected input, expected, metadata, trace or span";
@@ -313,7 +368,7 @@ static void edit_run(struct call *c)
     struct spec spec;
     struct buf query;
 
-    if (!datasets_spec(c, KIND_DATASET, c->wanted, &spec)) {
+    if (!datasets_find(c, &spec)) {
         return;
     }
     e->call = c;
@@ -352,85 +407,7 @@ void datasets_edit(struct call *c, struct slice name)
     }
 }
 
-/* --- reading --- */
-
-struct show { /* In the call's arena. */
-    struct paged_query look;
-    struct call *call;
-    struct report_page page;
-    bool items;
-};
-
-static void show_found(struct paged_query *l)
-{
-    struct show *s = CONTAINER_OF(l, struct show, look);
-    struct call *c = s->call;
-    uint64_t now_us = (uint64_t)loop_cluster_ms(c->api->cfg.loop) * 1000;
-    struct jsonw w;
-    int rv = 0;
-
-    if (l->unavailable) {
-        paged_query_end(l);
-        call_refuse(c, 503, "overloaded", PAGED_QUERY_UNAVAILABLE);
-        return;
-    }
-    jsonw_init(&w, &c->out);
-    jsonw_obj(&w);
-    if (s->items) {
-        rv = report_table(&w, l->rows, l->n, &s->page, now_us);
-    } else {
-        report_experiments(&w, l->rows, l->n, now_us);
-    }
-    jsonw_kbool(&w, "incomplete", l->more);
-    jsonw_obj_end(&w);
-    paged_query_end(l);
-    if (rv != 0) {
-        buf_clear(&c->out);
-        call_refuse(c, 404, "not_found", "The dataset has no such experiment.");
-    } else {
-        call_reply(c, 200);
-    }
-}
-
-static bool show_page(struct call *c, struct report_page *page)
-{
-    struct slice ids = call_param(c, "experiments"), after = call_param(c, "after");
-    uint64_t at = 0;
-
-    while (ids.n > 0 && page->n_ids < REPORT_COLUMNS_MAX) {
-        page->ids[page->n_ids++] = split_next(&ids, ',');
-    }
-    if (ids.n > 0) {
-        call_error(c, 400, "invalid_request", "experiments: at most %d can be compared at a time.",
-                   REPORT_COLUMNS_MAX);
-        return false;
-    }
-    if (after.n > 0 && scan_u64(after, UINT32_MAX, &at) != 0) {
-        call_error(c, 400, "invalid_request",
-                   "after: expected the value of `next` from the previous page.");
-        return false;
-    }
-    page->after = at;
-    return page_limit(c, QUERY_LIMIT, &page->limit);
-}
-
-static void show_run(struct call *c)
-{
-    struct show *s = arena_zalloc(&c->arena, sizeof *s);
-    const char *query;
-    struct spec spec;
-
-    if (!datasets_spec(c, KIND_DATASET, c->wanted, &spec) || !show_page(c, &s->page)) {
-        return;
-    }
-    s->call = c;
-    s->items = slice_ends(c->path, SLICE("/items"));
-    query = arena_printf(&c->arena, "content=1&%s&dataset=%.*s&team=%.*s",
-                         s->items && s->page.n_ids == 0 ? "kind=item" : "lasting=1",
-                         SLICE_FMT(c->wanted), SLICE_FMT(spec.dataset.team));
-    paged_query_begin(&s->look, c->api->cfg.finder, slice_str(query), 0, c->api->mailbox,
-                      show_found);
-}
+/* --- calls --- */
 
 void datasets_call(struct call *c, struct slice name, void (*run)(struct call *c))
 {
@@ -440,11 +417,6 @@ void datasets_call(struct call *c, struct slice name, void (*run)(struct call *c
     }
     c->wanted = name;
     call_to_raft(c, run, true);
-}
-
-void datasets_show(struct call *c, struct slice name)
-{
-    datasets_call(c, name, show_run);
 }
 
 void datasets_fill(struct call *c, struct slice name)
@@ -480,26 +452,13 @@ static void resolve_rewrite(struct call *c, struct slice name)
 
 static void resolve_run(struct call *c)
 {
-    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
-    const struct slice team = c->within.n > 0 ? c->within : call_param(c, "team");
     const struct slice title = call_param(c, "dataset");
-    const bool is_name = fsm_get(f, KIND_DATASET, title, NULL);
-    struct slice name = SLICE("");
-    struct spec s;
+    struct slice name = title;
 
-    for (struct resource r = {0}; !is_name && fsm_next(f, KIND_DATASET, &r);) {
-        if (spec_parse(KIND_DATASET, r.name, r.spec, &c->arena, &s, NULL) != 0 ||
-            !slice_eq(s.dataset.title, title) || (team.n > 0 && !slice_eq(s.dataset.team, team))) {
-            continue;
-        }
-        if (name.n > 0) {
-            call_error(c, 400, "invalid_request",
-                       "dataset: several datasets have this title. Filter by team too.");
-            return;
-        }
-        name = r.name;
+    if (!datasets_name(c, &name)) {
+        return;
     }
-    if (name.n > 0) {
+    if (!slice_eq(name, title)) {
         resolve_rewrite(c, name);
     }
     c->letter.deliver = resolve_on_worker;

@@ -154,7 +154,7 @@ static bool experiments_read(struct call *c, yyjson_val *root, struct experiment
 {
     yyjson_val *variants = yyjson_obj_get(root, "variants"), *one;
     yyjson_val *judges = yyjson_obj_get(root, "evaluators");
-    struct eval_plan plan = {.dataset = c->wanted, .key = experiments_text(c, root, "key")};
+    struct eval_plan plan = {.key = experiments_text(c, root, "key")};
     struct spec s;
     size_t i, n;
 
@@ -171,10 +171,10 @@ static bool experiments_read(struct call *c, yyjson_val *root, struct experiment
         call_error(c, 400, "invalid_request", "key: expected the name of a key, not its secret.");
         return false;
     }
-    if (!datasets_spec(c, KIND_KEY, plan.key, &s) ||
-        !datasets_spec(c, KIND_DATASET, c->wanted, &s)) {
+    if (!datasets_spec(c, KIND_KEY, plan.key, &s) || !datasets_find(c, &s)) {
         return false;
     }
+    plan.dataset = c->wanted;
     plan.team = s.dataset.team;
     yyjson_arr_foreach(judges, i, n, one)
     {

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "node/endpoints/observability/name.h"
+#include "node/telemetry/formats/item.h"
 
 #define DATA_SLUG_CHARS 40
 #define DATA_LIST_MAX   10000
@@ -223,33 +224,15 @@ size_t data_listed(struct sdk_request *t, struct data_set **ret)
 
 /* --- items --- */
 
-bool data_item_fits(const struct row *r, struct errmsg *err)
-{
-    const struct slice parts[] = {r->input, r->output, r->meta};
-
-    for (size_t i = 0; i < 3; i++) {
-        if (parts[i].n > ROW_TEXT_BYTES_MAX) {
-            errmsg_set(err,
-                       "%s has %zu bytes, but each part of a dataset item is limited to %u "
-                       "KiB.",
-                       i == 0   ? "input"
-                       : i == 1 ? "output"
-                                : "metadata",
-                       parts[i].n, ROW_TEXT_BYTES_MAX >> 10);
-            return false;
-        }
-    }
-    return true;
-}
-
-bool data_fits(struct sdk_request *t, const struct row *r)
+bool data_fits(struct sdk_request *t, struct row *r)
 {
     struct errmsg err;
-    bool fits = data_item_fits(r, &err);
+    bool fits = item_fits(r, &err);
 
     if (!fits) {
         (void)req_fail(t->req, 413, "request_too_large", "%s", err.text);
     }
+    item_keep_whole(r);
     return fits;
 }
 

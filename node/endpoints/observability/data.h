@@ -24,10 +24,8 @@ enum step_result data_list(struct sdk_request *t, struct slice title, sdk_fn the
 size_t data_listed(struct sdk_request *t, struct data_set **ret);
 
 /* --- items --- */
-/* Returns false if a part of @r is too long to be stored in full. Thread: any. */
-bool data_item_fits(const struct row *r, struct errmsg *err);
-/* The same, after req_fail(). */
-bool data_fits(struct sdk_request *t, const struct row *r);
+/* Prepares @r to be stored in full. Returns false after req_fail() if a part is too long. */
+bool data_fits(struct sdk_request *t, struct row *r);
 /* Finds the items of @set that are not deleted, in order of creation. */
 enum step_result data_items(struct sdk_request *t, struct slice set, sdk_fn then);
 size_t data_items_found(struct sdk_request *t, struct row **ret);

@@ -255,7 +255,8 @@ static struct write_survey write_survey(struct slice rows)
         s.team = r.team;
         s.too_big = s.too_big || !authored_row_fits(&r, bytes);
         s.has_history = s.has_history || write_is_history(&r);
-        s.needs_log = s.needs_log || ROW_IS_ANNOTATION(r.kind) || rowdb_is_removal(&r);
+        s.needs_log = s.needs_log || ROW_IS_ANNOTATION(r.kind) || rowdb_is_removal(&r) ||
+                      (r.flags & ROW_LONG) != 0;
         if (!ROW_IS_PERMANENT(r.kind) || !slice_eq(r.code, SLICE(DATA_DELETED))) {
             s.bytes[ROW_IS_PERMANENT(r.kind)] += bytes.n;
         }

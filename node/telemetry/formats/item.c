@@ -2,11 +2,35 @@
 
 #include <stdio.h>
 
+#include "base/check.h"
 #include "node/telemetry/formats/report.h"
 
 bool item_is_deleted(const struct row *r)
 {
     return slice_eq(r->code, SLICE(DATA_DELETED));
+}
+
+bool item_fits(const struct row *r, struct errmsg *err)
+{
+    const struct {
+        const char *name;
+        size_t bytes;
+    } parts[] = {{"input", r->input.n}, {"output", r->output.n}, {"metadata", r->meta.n}};
+
+    for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
+        if (parts[i].bytes > ITEM_PART_BYTES_MAX) {
+            errmsg_set(err,
+                       "%s has %zu bytes, but each part of a dataset item is limited to %u KiB.",
+                       parts[i].name, parts[i].bytes, ITEM_PART_BYTES_MAX >> 10);
+            return false;
+        }
+    }
+    return true;
+}
+
+void item_keep_whole(struct row *r)
+{
+    r->flags |= row_is_long(r) ? ROW_LONG : 0;
 }
 
 /* The store keeps the fields that a row omits, unless a tombstone precedes it. */
@@ -15,8 +39,9 @@ static void item_write(struct buf *rows, const struct row *old, const struct row
     struct row item = *now, revision;
     char id[64];
 
+    item_keep_whole(&item);
     if (old == NULL || item_is_deleted(old)) {
-        row_add(rows, now);
+        row_add(rows, &item);
         return;
     }
     item.at_us = old->at_us;

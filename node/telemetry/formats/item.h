@@ -5,6 +5,13 @@
 
 #include "node/telemetry/store/row.h"
 
+/* The most for an input, an output or the metadata. All three fit into one Raft command. */
+#define ITEM_PART_BYTES_MAX (320u << 10)
+
+/* Returns false if a part of the item or run @r is too long to be stored. @err may be NULL. */
+bool item_fits(const struct row *r, struct errmsg *err);
+/* Marks @r so that row_add() does not cut its parts. The mark needs feature level 7. */
+void item_keep_whole(struct row *r);
 /* Appends the rows that turn the stored item @old, which may be NULL, into @now, which may be a
  * tombstone. */
 void item_replace(struct buf *rows, const struct row *old, const struct row *now);

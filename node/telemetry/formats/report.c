@@ -55,20 +55,44 @@ static void report_value(struct jsonw *w, const char *key, struct slice text)
 
 /* --- an experiment --- */
 
+/* Langfuse's experiments have no row of their own, so their runs describe them. */
+static void report_describe(struct row *head, const struct row *run)
+{
+    if (head->at_us == 0 || run->at_us < head->at_us) {
+        head->name = run->name;
+        head->at_us = run->at_us;
+    }
+}
+
+void report_note(struct slice *known, struct slice seen)
+{
+    if (seen.n > 0 && !slice_eq(*known, seen)) {
+        *known = known->n == 0 ? seen : SLICE("(several)");
+    }
+}
+
 static void report_init(struct report *e, struct group all)
 {
+    struct slice prompt = SLICE(""), model = SLICE("");
+
     *e = (struct report){.all = all, .head = {.id = all.key}};
     for (size_t i = 0; i < all.n; i++) {
         struct row *r = &all.rows[i];
 
         if (r->kind == ROW_EXPERIMENT) {
             e->head = *r;
-        } else if (r->kind == ROW_RUN && r->attempts == 0) {
-            /* A Langfuse run has the id of its item, and there is no experiment row. */
-            r->parent = r->id;
-            e->head.name = r->name;
-            e->head.at_us = r->at_us;
+        } else if (r->kind == ROW_RUN) {
+            r->parent = r->attempts == 0 ? r->id : r->parent; /* See report.h. */
+            report_note(&prompt, r->prompt);
+            report_note(&model, r->model_asked);
         }
+        if (r->kind == ROW_RUN && e->head.kind != ROW_EXPERIMENT) {
+            report_describe(&e->head, r);
+        }
+    }
+    if (e->head.prompt.n + e->head.model_asked.n == 0) {
+        e->head.prompt = prompt;
+        e->head.model_asked = model;
     }
     groups_init(&e->runs, all.rows, all.n, GROUPS_BY(parent), ROW_RUN);
     groups_init(&e->verdicts, all.rows, all.n, GROUPS_BY(parent), ROW_VERDICT);
@@ -85,6 +109,14 @@ static uint64_t report_latency_us(const struct row *run)
     return run->end_us > run->at_us ? run->end_us - run->at_us : 0;
 }
 
+static struct slice report_number(const struct row *score)
+{
+    if (slice_eq(score->output, SLICE("true"))) {
+        return SLICE("1");
+    }
+    return slice_eq(score->output, SLICE("false")) ? SLICE("0") : score->output;
+}
+
 static void report_score(struct jsonw *w, const struct group *verdicts)
 {
     char text[AMOUNT_TEXT_BYTES];
@@ -95,7 +127,7 @@ static void report_score(struct jsonw *w, const struct group *verdicts)
         const struct row *r = &verdicts->rows[i];
 
         failed += r->code.n > 0;
-        if (r->output.n > 0 && amount_parse_number(r->output, REPORT_DECIMALS, &one) == 0) {
+        if (r->output.n > 0 && amount_parse_number(report_number(r), REPORT_DECIMALS, &one) == 0) {
             sum += i128_to_i64_sat(one);
             n++;
         }
@@ -108,9 +140,29 @@ static void report_score(struct jsonw *w, const struct group *verdicts)
     jsonw_obj_end(w);
 }
 
-static const char *report_state(const struct report *e, uint64_t now_us)
+static void report_scores(struct jsonw *w, const char *key, const struct report *e,
+                          enum row_kind kind)
 {
-    if (e->runs.n >= e->head.input_tokens) {
+    struct groups scores;
+
+    jsonw_key(w, key);
+    jsonw_arr(w);
+    groups_init(&scores, e->all.rows, e->all.n, GROUPS_BY(name), kind);
+    for (size_t i = 0; i < scores.n; i++) {
+        report_score(w, &scores.v[i]);
+    }
+    groups_deinit(&scores);
+    jsonw_arr_end(w);
+}
+
+static uint64_t report_repetitions(const struct report *e)
+{
+    return e->head.attempts > 0 ? e->head.attempts : 1;
+}
+
+static const char *report_state(const struct report *e, uint64_t runs, uint64_t now_us)
+{
+    if (e->runs.n >= e->head.input_tokens && runs >= e->head.input_tokens * report_repetitions(e)) {
         return "done";
     }
     return slice_eq(e->head.code, SLICE(REPORT_STOPPED)) ||
@@ -123,7 +175,6 @@ static void report_summary(struct jsonw *w, const struct report *e, uint64_t now
 {
     uint64_t runs = 0, failed = 0, latency_us = 0;
     char text[AMOUNT_TEXT_BYTES];
-    struct groups scores;
     i128 cost = 0;
 
     for (size_t i = 0; i < e->all.n; i++) {
@@ -141,21 +192,26 @@ static void report_summary(struct jsonw *w, const struct report *e, uint64_t now
     jsonw_kslice(w, "prompt", e->head.prompt);
     jsonw_kslice(w, "model", e->head.model_asked);
     row_json_time(w, "at", e->head.at_us);
-    jsonw_kstr(w, "state", report_state(e, now_us));
+    jsonw_kstr(w, "state", report_state(e, runs, now_us));
     jsonw_ku64(w, "items", e->head.input_tokens > 0 ? e->head.input_tokens : e->runs.n);
+    jsonw_ku64(w, "repetitions", report_repetitions(e));
     jsonw_ku64(w, "runs", runs);
     jsonw_ku64(w, "failed", failed);
     jsonw_kstr(w, "cost_usd", amount_text(cost, 12, text));
     jsonw_ku64(w, "mean_ms", runs > 0 ? latency_us / runs / 1000 : 0);
-    jsonw_key(w, "scores");
-    jsonw_arr(w);
-    groups_init(&scores, e->all.rows, e->all.n, GROUPS_BY(name), ROW_VERDICT);
-    for (size_t i = 0; i < scores.n; i++) {
-        report_score(w, &scores.v[i]);
-    }
-    groups_deinit(&scores);
-    jsonw_arr_end(w);
+    report_scores(w, "scores", e, ROW_VERDICT);
+    report_scores(w, "experiment_scores", e, ROW_SCORE);
     jsonw_obj_end(w);
+}
+
+static bool report_is_experiment(const struct group *g)
+{
+    for (size_t i = 0; i < g->n; i++) {
+        if (g->rows[i].kind == ROW_EXPERIMENT || g->rows[i].kind == ROW_RUN) {
+            return true;
+        }
+    }
+    return false;
 }
 
 void report_experiments(struct jsonw *w, const struct row *rows, size_t n, uint64_t now_us)
@@ -167,7 +223,7 @@ void report_experiments(struct jsonw *w, const struct row *rows, size_t n, uint6
     jsonw_key(w, "items");
     jsonw_arr(w);
     for (size_t i = 0; i < all.n; i++) {
-        if (all.v[i].rows[0].kind != ROW_ITEM) {
+        if (report_is_experiment(&all.v[i])) {
             report_init(&e, all.v[i]);
             report_summary(w, &e, now_us);
             report_deinit(&e);
@@ -242,7 +298,7 @@ int report_table(struct jsonw *w, struct row *rows, size_t n, const struct repor
     jsonw_arr(w);
     for (size_t i = 0; i < page->n_ids; i++) {
         report_init(&reports[i], groups_get(&all, page->ids[i]));
-        rv = reports[i].all.n == 0 ? Q_ENOTFOUND : rv;
+        rv = report_is_experiment(&reports[i].all) ? rv : Q_ENOTFOUND;
         report_summary(w, &reports[i], now_us);
     }
     jsonw_arr_end(w);

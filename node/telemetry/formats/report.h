@@ -5,7 +5,11 @@
  *     item        the dataset               output: the expected output
  *     experiment  its own id                input_tokens: the item count; input: the plan
  *     run         the experiment  the item  ran: the trace of its request
- *     verdict     the experiment  the run   output: the score */
+ *     verdict     the experiment  the run   output: the score
+ *     score       the experiment            output: a score of the whole experiment
+ *
+ * A run without `attempts` is a Langfuse run item. It has the id of its item, and the span that ran
+ * as its parent. */
 #ifndef NODE_TELEMETRY_FORMATS_REPORT_H_
 #define NODE_TELEMETRY_FORMATS_REPORT_H_
 
@@ -25,6 +29,8 @@ struct report_page {
 
 /* Moves the items that are not deleted to the front, oldest first, and returns their count. */
 size_t report_items(struct row *rows, size_t n);
+/* Keeps the one prompt or model that has been @seen in @known, or notes that there are several. */
+void report_note(struct slice *known, struct slice seen);
 /* This and report_table() write members of an open object. @rows must be newest first. */
 void report_experiments(struct jsonw *w, const struct row *rows, size_t n, uint64_t now_us);
 /* Writes the items, each with its run in every experiment of @page. Reorders @rows. Returns

@@ -3,17 +3,18 @@ import searchIcon from 'icons/search.svg';
 import { useState } from 'react';
 import { apiPath, call, Groups, Items, Paged, Query, runQuery, term, useRemote } from '../api';
 import { Dialog, Icon, Input, useCombobox, useSettled } from '../design';
-import { link, navigate } from '../lib';
+import { displayName, link, navigate, Titled } from '../lib';
 import { Screen } from './screen';
 
 interface Result { name: string; screen: Screen; href: string }
-interface Named { name: string }
 
 const MOST_RESULTS = 12;
 const NAMES_PER_KIND = 1000;
 
-function resourceResult(screen: Screen, name: string): Result {
-  return { name, screen, href: screen.Detail ? link([screen.path, name]) : link([screen.path], { q: name }) };
+function resourceResult(screen: Screen, resource: Titled): Result {
+  const { name } = resource;
+  const href = screen.Detail ? link([screen.path, name]) : link([screen.path], { q: name });
+  return { name: ['datasets', 'prompts'].includes(screen.path) ? displayName(resource) : name, screen, href };
 }
 
 // Gathers what the lookups find. One that fails, for example because the role may not use it, finds nothing.
@@ -24,13 +25,13 @@ async function gather(lookups: Promise<Result[]>[]): Promise<{ data: Result[] }>
 async function listNames(screen: Screen, signal: AbortSignal): Promise<Result[]> {
   if (!screen.searchable) return [];
   const path = apiPath([screen.searchable], { limit: NAMES_PER_KIND });
-  let page = await call<Paged<Named>>('GET', path, undefined, { signal });
+  let page = await call<Paged<Titled>>('GET', path, undefined, { signal });
   const items = [...page.items];
   while (page.next) {
-    page = await call<Paged<Named>>('GET', `${path}&after=${encodeURIComponent(page.next)}`, undefined, { signal });
+    page = await call<Paged<Titled>>('GET', `${path}&after=${encodeURIComponent(page.next)}`, undefined, { signal });
     items.push(...page.items);
   }
-  return items.map(({ name }) => resourceResult(screen, name));
+  return items.map((resource) => resourceResult(screen, resource));
 }
 
 // An error message names a child key by its ID, which may lie anywhere in a run's tree.

@@ -6,6 +6,7 @@ export { BudgetsScreen } from '../features/budgets/BudgetsScreen';
 export { LimitsScreen } from '../features/budgets/LimitsScreen';
 export { DatasetList } from '../features/evaluation/datasets/DatasetList';
 export { DatasetPage } from '../features/evaluation/datasets/DatasetPage';
+export { ExperimentList, ExperimentPage } from '../features/evaluation/datasets/ExperimentPage';
 export { QueueList } from '../features/evaluation/review/QueueList';
 export { QueuePage } from '../features/evaluation/review/QueuePage';
 export { ScoresPage } from '../features/evaluation/scores/ScoresPage';

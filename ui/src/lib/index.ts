@@ -6,4 +6,5 @@ export * from './location';
 export * from './period';
 export * from './preferences';
 export * from './store';
+export * from './titles';
 export * from './zone';

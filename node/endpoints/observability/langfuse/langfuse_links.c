@@ -2,7 +2,9 @@
  * gateway's. The links are redirected to the dashboard, which authenticates the reader. */
 #include "base/crypto.h"
 #include "base/percent.h"
+#include "base/split.h"
 #include "node/pipeline/request/worker.h"
+#include "node/telemetry/formats/phoenix/phoenix.h"
 #include "node/telemetry/formats/url_params.h"
 
 #define LINK_BYTES_MAX 8192
@@ -57,21 +59,30 @@ static void link_serve(struct exchange *e, struct req_worker *w)
     const struct slice team = link_segment(&path);
     const struct slice screen = link_segment(&path);
     const struct slice id = link_segment(&path);
+    const struct slice part = link_segment(&path);
     struct arena *a = exchange_arena(e);
+    const struct url_params params = url_params_read(q->query, a);
     struct buf url;
 
     buf_init(&url, LINK_BYTES_MAX);
     link_base(&url, w->admin_url, q->authority);
     if (slice_eq(screen, SLICE("experiments"))) {
-        const struct url_params params = url_params_read(q->query, a);
-
-        buf_add_str(&url, "/ui/#/requests?q=kind%3Dspan+");
+        buf_add_str(&url, "/ui/#/experiments/");
         percent_encode(&url, url_params_get(&params, SLICE("baseline")), "-._");
     } else {
         buf_printf(&url, "/ui/#/%.*s/", SLICE_FMT(screen));
         percent_encode(&url, percent_decode(a, id), "-._");
-        buf_add_str(&url, "?team=");
-        percent_encode(&url, percent_decode(a, team), "-._");
+    }
+    buf_add_str(&url, "?team=");
+    percent_encode(&url, percent_decode(a, team), "-._");
+    if (slice_eq(screen, SLICE("datasets")) && path.n > 0 &&
+        (slice_eq(part, SLICE("runs")) || slice_eq(part, SLICE("items")))) {
+        buf_add_str(&url, slice_eq(part, SLICE("runs")) ? "&compare=" : "&item=");
+        percent_encode(&url, percent_decode(a, path), "-._");
+    }
+    if (slice_eq(screen, SLICE("traces")) && url_params_get(&params, SLICE("observation")).n > 0) {
+        buf_add_str(&url, "&span=");
+        percent_encode(&url, url_params_get(&params, SLICE("observation")), "-._");
     }
     link_redirect(e, &url);
 }
@@ -92,5 +103,37 @@ static void link_serve_phoenix(struct exchange *e, struct req_worker *w)
     link_redirect(e, &url);
 }
 
+/* Serves datasets/ID/examples, datasets/ID/experiments and datasets/ID/compare?experimentId=ID. */
+static void link_serve_phoenix_dataset(struct exchange *e, struct req_worker *w)
+{
+    const struct exchange_request *q = exchange_request(e);
+    const size_t prefix = strlen("/datasets/");
+    struct slice path = slice_of(q->path.p + prefix, q->path.n - prefix), query = q->query;
+    const struct slice id = link_segment(&path);
+    const char *joint = "?compare=";
+    struct arena *a = exchange_arena(e);
+    struct buf url;
+
+    buf_init(&url, LINK_BYTES_MAX);
+    link_base(&url, w->admin_url, q->authority);
+    buf_add_str(&url, "/ui/#/datasets/");
+    percent_encode(&url, phoenix_read_id(percent_decode(a, id), "Dataset", a), "-._");
+    while (query.n > 0) {
+        struct slice value = split_next(&query, '&');
+
+        if (slice_eq(split_next(&value, '='), SLICE("experimentId"))) {
+            buf_add_str(&url, joint);
+            percent_encode(&url, phoenix_read_id(percent_decode(a, value), "Experiment", a), "-._");
+            joint = ",";
+        }
+    }
+    if (slice_eq(path, SLICE("examples")) && joint[0] == '?') {
+        buf_add_str(&url, "?compare=none");
+    }
+    link_redirect(e, &url);
+}
+
+const struct handler phoenix_dataset_link_handler = {.serve = link_serve_phoenix_dataset,
+                                                     .shares_path = true};
 const struct handler langfuse_link_handler = {.serve = link_serve, .shares_path = true};
 const struct handler phoenix_link_handler = {.serve = link_serve_phoenix, .shares_path = true};

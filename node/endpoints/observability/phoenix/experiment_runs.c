@@ -76,7 +76,7 @@ static struct row run_row(struct sdk_request *t, enum row_kind kind)
     return r;
 }
 
-static enum step_result run_store(struct sdk_request *t, const struct row *r)
+static enum step_result run_store(struct sdk_request *t, struct row *r)
 {
     struct ingest *k;
 

@@ -48,7 +48,7 @@ static struct slice upload_id(struct arena *a, const struct upload_example *e, s
     uint8_t digest[SHA256_BYTES];
     struct buf b;
 
-    buf_init(&b, 4 * ROW_TEXT_BYTES_MAX);
+    buf_init(&b, 4 * ITEM_PART_BYTES_MAX);
     buf_printf(&b, "%zu\n", same);
     buf_add_slice(&b, e->input);
     buf_add_u8(&b, '\n');
@@ -122,8 +122,8 @@ static void upload_read_examples(struct intake *in, struct upload *u, yyjson_val
         e->span = json_slice(yyjson_arr_iter_next(&spans));
         e->id =
             phoenix_read_id(json_slice(yyjson_arr_iter_next(&ids)), "DatasetExample", &in->arena);
-        if (!data_item_fits(&(struct row){.input = e->input, .output = e->output, .meta = e->meta},
-                            &in->err)) {
+        if (!item_fits(&(struct row){.input = e->input, .output = e->output, .meta = e->meta},
+                       &in->err)) {
             in->http = 413;
             return;
         }

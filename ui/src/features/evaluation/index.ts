@@ -1,4 +1,6 @@
 // Actions that other screens offer for a request, span, trace or session.
+export * from './Comments';
 export { AddToDataset } from './datasets/AddToDataset';
+export { isNote } from './notes';
 export { AddToQueue } from './review/AddToQueue';
 export { ScoreButton } from './scores/ScoreButton';

@@ -11,6 +11,10 @@ export const screens: Screen[] = [
     ...common, path: 'datasets', title: 'Datasets', icon: datasets, List: 'DatasetList', Detail: 'DatasetPage',
     searchable: 'datasets',
   },
+  {
+    path: 'experiments', title: 'Experiments without a dataset', icon: datasets, roles: TEAM_ROLES,
+    List: 'ExperimentList', Detail: 'ExperimentPage',
+  },
   { ...common, path: 'review', title: 'Review', icon: review, List: 'QueueList', Detail: 'QueuePage' },
   { ...common, path: 'scores', title: 'Scores', icon: scores, List: 'ScoresPage' },
 ];

@@ -1,7 +1,7 @@
 // What can be done with a column and its response.
 import { mayDevelop, mayDevelopAny } from '../../api';
 import { MenuItem, openDialog } from '../../design';
-import { link, navigate } from '../../lib';
+import { displayName, link, navigate } from '../../lib';
 import { blankMessage, DraftMessage, toDraftMessage, toDraftParams } from '../prompts/draft';
 import { findVersion, Prompt } from '../prompts/model';
 import { draftSlot, newDraft } from '../prompts/promptDraft';
@@ -54,7 +54,7 @@ export function menuOf(setup: Setup, column: Column, prompts: Prompt[], update: 
       run: () => navigate(link(['prompts', found.prompt.name], { b: String(found.version) })),
     },
     maySave && origin && mayDevelop(origin.prompt.spec.team) && {
-      label: `Save as a version of ${origin.prompt.name}`,
+      label: `Save as a version of ${displayName(origin.prompt)}`,
       run: () => toEditor(setup, column, origin),
     },
     maySave && { label: 'Save as a new prompt', run: () => toEditor(setup, column) },

@@ -4,7 +4,7 @@ import { mayChange, refreshAll } from '../../api';
 import {
   Badge, Button, Card, Checkbox, Diff, Field, Form, Input, Notice, openDialog, Page, Select, toast, useSettled,
 } from '../../design';
-import { link, navigate } from '../../lib';
+import { displayName, link, navigate } from '../../lib';
 import { openInPlayground } from '../playground/state';
 import { looseMessages } from './draft';
 import { MessageEditor } from './MessageEditor';
@@ -90,7 +90,7 @@ export function PromptEditor({ prompt, base }: { prompt?: Prompt; base?: number 
   const place = draftSlot(prompt?.name ?? '');
   const [draft, update] = useSlot(() => place, (stored) => stored ?? newDraft(prompt, base));
   const models = useModelNames();
-  const parent = prompt ? { title: prompt.name, href: link(['prompts', prompt.name]) } : PROMPTS;
+  const parent = prompt ? { title: displayName(prompt), href: link(['prompts', prompt.name]) } : PROMPTS;
   const discard = () => openDialog({
     title: 'Discard this draft',
     text: 'Saved versions do not change.',

@@ -3,21 +3,26 @@ import plus from 'icons/plus-lg.svg';
 import { useMemo } from 'react';
 import { Group, mayDevelopAny, useGroups, useList } from '../../api';
 import { Badge, Button, Caveats, Column, Empty, Loaded, Page, Table } from '../../design';
-import { count, link, useParam } from '../../lib';
+import { count, displayName, link, useParam } from '../../lib';
 import { LabelBadge } from './labels';
 import { latestVersion, Prompt } from './model';
+import { resolvePrompt } from './names';
 import { draftSlot } from './promptDraft';
 import { PromptEditor } from './PromptEditor';
 
 const labels = (prompt: Prompt) => Object.entries(prompt.spec.labels ?? {});
 
-function columnsOf(usage?: Group[]): Column<Prompt>[] {
-  const counts = new Map(usage?.map((group) => [group.prompt, Number(group.count)]));
+function columnsOf(prompts: Prompt[], usage?: Group[]): Column<Prompt>[] {
+  const counts = new Map<string | undefined, number>();
+  for (const group of usage ?? []) {
+    const name = resolvePrompt(prompts, String(group.team), String(group.prompt))?.name;
+    counts.set(name, (counts.get(name) ?? 0) + Number(group.count));
+  }
   const requests = ({ name }: Prompt) => usage && (counts.get(name) ?? 0);
   return [
     {
-      id: 'name', title: 'Prompt', value: (p) => p.name,
-      cell: (p) => <>{p.name} {draftSlot(p.name).read() && <Badge tone="warn">Draft</Badge>}</>,
+      id: 'name', title: 'Prompt', value: displayName,
+      cell: (p) => <>{displayName(p)} {draftSlot(p.name).read() && <Badge tone="warn">Draft</Badge>}</>,
     },
     { id: 'team', title: 'Team', width: 150, value: (p) => p.spec.team ?? 'shared' },
     {
@@ -30,10 +35,11 @@ function columnsOf(usage?: Group[]): Column<Prompt>[] {
         : labels(p).map(([label, to]) => <LabelBadge key={label} label={label} version={to} />)),
     },
     { id: 'model', title: 'Model', value: (p) => p.spec.model },
-    { id: 'aliases', title: 'Aliases', value: (p) => p.spec.aliases?.join(', ') },
+    { id: 'aliases', title: 'Aliases', value: (p) => p.spec.aliases?.filter((a) => a !== displayName(p)).join(', ') },
+    { id: 'resource', title: 'Resource name', hidden: true, value: (p) => p.name },
     { id: 'tags', title: 'Tags', hidden: true, value: (p) => p.spec.tags?.join(', ') },
     {
-      id: 'requests', title: 'Requests, 7 days', numeric: true, width: 140, value: requests,
+      id: 'requests', title: 'Calls, 7 days', numeric: true, width: 140, value: requests,
       cell: (p) => count(requests(p)),
     },
   ];
@@ -41,8 +47,9 @@ function columnsOf(usage?: Group[]): Column<Prompt>[] {
 
 function Prompts(): JSX.Element {
   const prompts = useList<Prompt>('prompts');
-  const usage = useGroups({ from: 'requests', since: '7d', filter: ['prompt=*'], group: ['prompt'], limit: 100_000 });
-  const columns = useMemo(() => columnsOf(usage.data?.groups), [usage.data]);
+  const usage = useGroups(
+    { from: 'records', since: '7d', filter: ['prompt=*'], group: ['team', 'prompt'], limit: 100_000 }, { every: 30_000 });
+  const columns = useMemo(() => columnsOf(prompts.data ?? [], usage.data?.groups), [prompts.data, usage.data]);
   const create = mayDevelopAny() && (
     <Button variant="primary" icon={plus} href={link(['prompts'], { new: '1' })}>
       {draftSlot('').read() ? 'Continue draft' : 'New prompt'}

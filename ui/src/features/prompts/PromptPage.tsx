@@ -1,11 +1,14 @@
 // One prompt: its versions, what changed between them, and its labels.
 import pencil from 'icons/pencil.svg';
 import play from 'icons/play.svg';
-import { call, mayDevelop, useApi } from '../../api';
-import { Button, Card, Code, Diff, Loaded, Menu, Notice, openDialog, Page, Select, Tabs } from '../../design';
-import { link, linkHere, navigate, setParams, useParam } from '../../lib';
+import { useEffect } from 'react';
+import { call, identity, mayDevelop, useApi, useList } from '../../api';
+import { Button, Card, Code, Diff, Empty, Loaded, Menu, Notice, openDialog, Page, Select, Tabs } from '../../design';
+import { displayName, link, linkHere, navigate, place, setParams, useParam } from '../../lib';
+import { Comments, commentsLabel, mayReadComments, useComments } from '../evaluation';
 import { Labels, promote, removeLabel, setLabel } from './labels';
 import { asLines, labelsOf, latestVersion, Prompt, promptPath, textOf, versionNumbers, versionTitle } from './model';
+import { namesOf, resolvePrompt } from './names';
 import { draftSlot } from './promptDraft';
 import { PromptEditor, PROMPTS } from './PromptEditor';
 import { PromptUsage } from './PromptUsage';
@@ -79,7 +82,9 @@ function Snippet({ prompt, version }: VersionProps): JSX.Element {
 
 function Version({ prompt, version }: VersionProps): JSX.Element {
   const [asked, compared] = [useParam('tab'), useParam('a')];
-  const tab = TABS.find(({ value }) => value === asked)?.value ?? (compared ? 'changes' : 'text');
+  const comments = useComments(prompt.spec.team, namesOf(prompt).map((id) => ({ type: 'PROMPT', id })));
+  const tabs = mayReadComments() ? [...TABS, { value: 'comments', label: commentsLabel(comments.data?.length) }] : TABS;
+  const tab = tabs.find(({ value }) => value === asked)?.value ?? (compared ? 'changes' : 'text');
   const labels = labelsOf(prompt, version);
   const actions = mayDevelop(prompt.spec.team) && (
     <>
@@ -93,22 +98,27 @@ function Version({ prompt, version }: VersionProps): JSX.Element {
   );
   return (
     <Card title={`Version ${version}`} description={textOf(prompt, version)?.note} actions={actions || undefined}>
-      <Tabs label="About this version" options={TABS} value={tab} onChange={(to) => setParams({ tab: to })} />
+      <Tabs label="About this version" options={tabs} value={tab} onChange={(to) => setParams({ tab: to })} />
       {tab === 'text' && <PromptView text={textOf(prompt, version) ?? {}} />}
       {tab === 'changes' && <Changes prompt={prompt} version={version} />}
-      {tab === 'usage' && <PromptUsage name={prompt.name} />}
+      {tab === 'usage' && <PromptUsage prompt={prompt} />}
       {tab === 'code' && <Snippet prompt={prompt} version={version} />}
+      {tab === 'comments' && (
+        <Comments comments={comments} team={prompt.spec.team ?? identity()?.team}
+          on={{ type: 'PROMPT', id: displayName(prompt) }} />
+      )}
     </Card>
   );
 }
 
-function deletePrompt(name: string): void {
+function deletePrompt(prompt: Prompt): void {
+  const { name } = prompt;
   openDialog({
-    title: `Delete ${name}`,
+    title: `Delete ${displayName(prompt)}`,
     text: 'All its versions are deleted, and requests that use it will fail.',
     button: 'Delete',
     danger: true,
-    confirmWith: name,
+    confirmWith: displayName(prompt),
     done: 'The prompt is deleted.',
     run: async () => {
       await call('DELETE', promptPath(name));
@@ -118,12 +128,14 @@ function deletePrompt(name: string): void {
   });
 }
 
-function describe({ spec }: Prompt): string {
-  const aliases = spec.aliases?.length ? ` Also known as ${spec.aliases.join(', ')}.` : '';
+function describe(prompt: Prompt): string {
+  const { spec } = prompt;
+  const others = namesOf(prompt).filter((name) => name !== displayName(prompt));
+  const aliases = others.length > 0 ? ` Also known as ${others.join(', ')}.` : '';
   return `${spec.team ? `Team ${spec.team}` : 'Shared by all teams'}${aliases && `.${aliases}`}`;
 }
 
-export function PromptPage({ name }: { name: string }): JSX.Element {
+function NamedPrompt({ name }: { name: string }): JSX.Element {
   const remote = useApi<Prompt>(promptPath(name));
   const prompt = remote.data;
   const [asked, isEditing] = [Number(useParam('b')), useParam('edit') !== ''];
@@ -140,11 +152,11 @@ export function PromptPage({ name }: { name: string }): JSX.Element {
         <Button variant="primary" icon={pencil} href={edit}>{hasDraft ? 'Continue draft' : 'Edit'}</Button>
       )}
       <Menu label="More actions"
-        items={[mayEdit && { label: 'Delete', danger: true, run: () => deletePrompt(name) }]} />
+        items={[mayEdit && { label: 'Delete', danger: true, run: () => deletePrompt(prompt) }]} />
     </>
   );
   return (
-    <Page title={name} parent={PROMPTS} description={prompt && describe(prompt)} actions={actions}>
+    <Page title={prompt ? displayName(prompt) : name} parent={PROMPTS} description={prompt && describe(prompt)} actions={actions}>
       <Loaded of={remote}>
         {(loaded) => (
           <>
@@ -160,4 +172,22 @@ export function PromptPage({ name }: { name: string }): JSX.Element {
       </Loaded>
     </Page>
   );
+}
+
+/** A span knows its prompt by the name that its team uses, which may be an alias. */
+function PromptOfTeam({ name, team }: { name: string; team: string }): JSX.Element {
+  const all = useList<Prompt>('prompts', { every: 0 });
+  const found = all.data && resolvePrompt(all.data, team, name);
+  const target = found && link(['prompts', found.name], { b: place().query.get('b') ?? undefined });
+  useEffect(() => { if (target) navigate(target, { replace: true }); }, [target]);
+  return (
+    <Page title={name} parent={PROMPTS}>
+      <Loaded of={all}>{() => !target && <Empty title={`The team ${team} has no prompt with this name`} />}</Loaded>
+    </Page>
+  );
+}
+
+export function PromptPage({ name }: { name: string }): JSX.Element {
+  const team = useParam('team');
+  return team ? <PromptOfTeam name={name} team={team} /> : <NamedPrompt name={name} />;
 }

@@ -1,13 +1,15 @@
 // How each version of a prompt has performed.
-import { Group, term, useGroups } from '../../api';
+import { Group, useGroups, useList } from '../../api';
 import { Column, Empty, Loaded, Money, Table, TimePicker } from '../../design';
 import { count, duration, during, link, percent, usePeriod } from '../../lib';
+import { Prompt } from './model';
+import { usageFilter } from './names';
 
 const measure = (id: string, title: string, cell: (value: number) => JSX.Element | string): Column<Group> =>
   ({ id, title, numeric: true, width: 128, value: (g) => g[id] as number, cell: (g) => cell(g[id] as number) });
 
 const MEASURES = [
-  measure('count', 'Requests', count),
+  measure('count', 'Calls', count),
   measure('avg(error)', 'Error rate', percent),
   measure('p50(latency)', 'p50 latency', duration),
   measure('avg(output_tokens)', 'Mean tokens out', count),
@@ -15,18 +17,24 @@ const MEASURES = [
   measure('sum(cost)', 'Spend', (value) => <Money value={value} />),
 ];
 const COLUMNS: Column<Group>[] = [
-  { id: 'version', title: 'Version', value: (g) => Number(g.prompt_version), cell: (g) => `v${g.prompt_version}` },
+  {
+    id: 'version', title: 'Version', value: (g) => Number(g.prompt_version),
+    cell: (g) => (g.prompt_version ? `v${g.prompt_version}` : 'Not reported'),
+  },
   ...MEASURES,
 ];
 
-export function PromptUsage({ name }: { name: string }): JSX.Element {
+export function PromptUsage({ prompt }: { prompt: Prompt }): JSX.Element {
   const period = usePeriod('7d');
+  const all = useList<Prompt>(prompt.spec.team ? null : 'prompts', { every: 0 });
+  const filter = usageFilter(prompt, all.data ?? []);
   const usage = useGroups({
-    from: 'requests', ...during(period), filter: [term('prompt', name)],
+    from: 'records', ...during(period), filter: [filter],
     group: ['prompt_version'], measures: MEASURES.map(({ id }) => id),
   });
-  const requests = (group: Group) =>
-    link(['requests'], { ...period.params, filter: `${term('prompt', name)} prompt_version=${group.prompt_version}` });
+  const requests = ({ prompt_version: version }: Group) => link(['requests'], {
+    ...period.params, from: 'records', filter: `${filter} ${version ? `prompt_version=${version}` : 'not prompt_version=*'}`,
+  });
   return (
     <>
       <div className="row"><TimePicker period={period} /></div>
@@ -34,7 +42,7 @@ export function PromptUsage({ name }: { name: string }): JSX.Element {
         {({ groups }) => (
           <Table label="Usage by version" columns={COLUMNS} rows={groups} rowKey={(g) => String(g.prompt_version)}
             defaultSort="-version" href={requests}
-            empty={<Empty title="No request used this prompt in this period" />} />
+            empty={<Empty title="No request or span used this prompt in this period" />} />
         )}
       </Loaded>
     </>

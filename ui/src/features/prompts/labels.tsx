@@ -1,6 +1,7 @@
 // Labels, and the dialogs that move them.
 import { call } from '../../api';
 import { Badge, Diff, openDialog } from '../../design';
+import { displayName } from '../../lib';
 import { asLines, labelsOf, Prompt, promptPath, servedVersion, textOf } from './model';
 
 export function LabelBadge({ label, version }: { label: string; version?: number | string }): JSX.Element {
@@ -18,7 +19,7 @@ export function promote(prompt: Prompt, version: number): void {
   const served = servedVersion(prompt);
   const lines = (number: number) => asLines(textOf(prompt, number) ?? {});
   openDialog({
-    title: `Promote ${prompt.name} v${version} to production`,
+    title: `Promote ${displayName(prompt)} v${version} to production`,
     text: (
       <div className="stack tight">
         <p>Applications now get v{served}. All nodes serve v{version} as soon as you promote it.</p>
@@ -26,7 +27,7 @@ export function promote(prompt: Prompt, version: number): void {
       </div>
     ),
     button: 'Promote',
-    done: `Version ${version} of ${prompt.name} is in production.`,
+    done: `Version ${version} of ${displayName(prompt)} is in production.`,
     run: () => moveLabel(prompt, 'production', version),
   });
 }
@@ -45,7 +46,7 @@ export function setLabel(prompt: Prompt, version: number): void {
 export function removeLabel(prompt: Prompt, label: string): void {
   openDialog({
     title: `Remove the label ${label}`,
-    text: `Requests for ${prompt.name}@${label} will fail.`,
+    text: `Requests for ${displayName(prompt)}@${label} will fail.`,
     button: 'Remove',
     danger: true,
     done: 'The label is removed.',

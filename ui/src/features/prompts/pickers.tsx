@@ -1,6 +1,7 @@
 // The choices of model, prompt version, key and team that the playground, the editor and experiments share.
 import { hasRole, identity, Resource, seesAll, useGroups, useList } from '../../api';
 import { Option } from '../../design';
+import { displayName } from '../../lib';
 import { Suggesting } from '../resources';
 import { Prompt, versionNumbers, versionTitle } from './model';
 
@@ -28,7 +29,7 @@ export function ModelChoice(
 
 export const versionOptions = (prompts: Prompt[]): Option[] =>
   prompts.flatMap((prompt) => versionNumbers(prompt).map((version) =>
-    ({ value: `${prompt.name}@${version}`, label: `${prompt.name} ${versionTitle(prompt, version)}` })));
+    ({ value: `${prompt.name}@${version}`, label: `${displayName(prompt)} ${versionTitle(prompt, version)}` })));
 
 export type Key = Resource<{ team?: string; revoked?: boolean; disabled?: boolean; personal?: unknown }>;
 

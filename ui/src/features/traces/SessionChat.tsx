@@ -4,11 +4,12 @@ import { Query, term, usePages } from '../../api';
 import { Button, Loaded, Money, Time } from '../../design';
 import { count, duration, link, plural } from '../../lib';
 import { Conversation, MediaTeam, Message, toMessages, withoutHistory, withStreamedCalls } from '../conversation';
+import { asComment, Comments, commentsLabel, isNote, mayReadComments, useComments } from '../evaluation';
 import { ErrorsBadge, linkTo, ScoreBadges } from './badges';
 import { Figures } from './details/Figures';
 import { Scores } from './details/Scores';
 import { costOf, nameOf, tokensOf } from './record';
-import { Totals } from './types';
+import { Row, Totals } from './types';
 
 // A turn can have 8 MiB of content, and a response at most 64 MiB.
 const TURNS_AT_ONCE = 7;
@@ -35,6 +36,18 @@ function Turn({ trace, number, messages }: { trace: Totals; number: number; mess
   );
 }
 
+function SessionComments({ session: { id, team }, notes }: { session: Totals; notes: Row[] }): JSX.Element {
+  const on = { type: 'SESSION', id } as const;
+  const comments = useComments(team, [on]);
+  const total = notes.length + (comments.data?.length ?? 0);
+  return (
+    <details className="session-comments" open={total > 0}>
+      <summary>{commentsLabel(total)}</summary>
+      <Comments comments={comments} notes={notes.map(asComment)} team={team} on={on} />
+    </details>
+  );
+}
+
 export function SessionChat({ session }: { session: Totals }): JSX.Element {
   const { id, team } = session;
   const query: Query = {
@@ -49,7 +62,8 @@ export function SessionChat({ session }: { session: Totals }): JSX.Element {
     input: toMessages(input, 'input', metadata),
     output: toMessages(withStreamedCalls(output, input), 'output', metadata),
   }))), [traces]);
-  const ownScores = session.scores?.filter((score) => !score.trace) ?? [];
+  const given = session.scores?.filter((score) => !score.trace) ?? [];
+  const ownScores = given.filter((score) => !isNote(score));
   return (
     <MediaTeam.Provider value={team}>
       <Figures items={[
@@ -61,6 +75,7 @@ export function SessionChat({ session }: { session: Totals }): JSX.Element {
         ['User', linkTo('users', session.user)],
       ]} />
       {ownScores.length > 0 && <Scores scores={ownScores} />}
+      {mayReadComments() && <SessionComments session={session} notes={given.filter(isNote)} />}
       <Loaded of={pages}>
         {({ items, next }) => (
           <>

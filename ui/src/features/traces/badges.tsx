@@ -12,6 +12,7 @@ import { ReactNode } from 'react';
 import { hasRole, seesManagement } from '../../api';
 import { Badge, Icon } from '../../design';
 import { asText, decimal, link, Params, plural } from '../../lib';
+import { isNote } from '../evaluation/notes';
 import { isError, typeOf } from './record';
 import { Row, Totals } from './types';
 
@@ -41,7 +42,8 @@ export function scoreValue(score: Row): string {
 
 const MOST_BADGES = 4;
 
-export function ScoreBadges({ scores = [] }: { scores?: Row[] }): JSX.Element {
+export function ScoreBadges(props: { scores?: Row[] }): JSX.Element {
+  const scores = props.scores?.filter((score) => !isNote(score)) ?? [];
   return (
     <>
       {scores.slice(0, MOST_BADGES).map((score) => (

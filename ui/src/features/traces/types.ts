@@ -29,6 +29,8 @@ export interface Row {
   name?: string;
   trace?: string;
   parent?: string;
+  // The span that a request is joined with.
+  span_id?: string;
   user?: string;
   session?: string;
   node?: string;

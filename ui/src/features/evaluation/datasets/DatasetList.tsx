@@ -57,6 +57,7 @@ export function DatasetList(): JSX.Element {
             href={(d) => link(['datasets', d.name])} empty={empty} />
         )}
       </Loaded>
+      <p className="small"><a href={link(['experiments'])}>Experiments without a dataset</a></p>
     </Page>
   );
 }

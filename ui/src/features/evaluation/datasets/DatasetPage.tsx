@@ -1,17 +1,16 @@
+import experimentIcon from 'icons/clipboard-data.svg';
 import play from 'icons/play-fill.svg';
-import { useEffect, useState } from 'react';
-import { apiPath, call, hasRole, mayDevelop, Paged, useApi } from '../../../api';
-import { Button, Card, Loaded, Menu, Notice, openDialog, Page } from '../../../design';
-import { link, navigate, setParams, useParam } from '../../../lib';
+import { useState } from 'react';
+import { apiPath, call, mayDevelop, useApi } from '../../../api';
+import { Button, Empty, Loaded, Menu, openDialog, Page } from '../../../design';
+import { link, navigate } from '../../../lib';
 import { withTeam } from '../content';
-import { COMPARED_MAX, Experiments } from './Experiments';
+import { compare, ExperimentResults } from './Experiments';
 import { Items } from './Items';
-import { Dataset, Experiment } from './model';
+import { Dataset } from './model';
 import { RunExperiment } from './RunExperiment';
 
 const DATASETS = { title: 'Datasets', href: link(['datasets']) };
-
-const compare = (ids: string[]): void => setParams({ compare: ids.slice(0, COMPARED_MAX).join(',') || 'none' });
 
 function describe({ name, spec }: Dataset): void {
   openDialog({
@@ -35,31 +34,15 @@ function remove({ name, spec }: Dataset): void {
 }
 
 function Contents({ dataset }: { dataset: Dataset }): JSX.Element {
-  const [every, setEvery] = useState(10_000);
-  const path = apiPath(['datasets', dataset.name, 'experiments']);
-  const remote = useApi<Paged<Experiment> & { incomplete: boolean }>(path, { every });
-  const experiments = [...remote.data?.items ?? []]
-    .sort((a, b) => a.at.localeCompare(b.at) || a.name.localeCompare(b.name));
-  const isRunning = experiments.some(({ state }) => state === 'running');
-  useEffect(() => setEvery(isRunning ? 1000 : 10_000), [isRunning]);
-
-  const [asked, ids] = [useParam('compare'), experiments.map(({ id }) => id)];
-  const compared = asked ? asked.split(',').filter((id) => ids.includes(id)).slice(0, COMPARED_MAX) : ids.slice(-2);
+  const empty = (
+    <Empty icon={experimentIcon} title="No experiments yet">
+      An experiment runs a prompt or a model on every item, and scores the responses.
+    </Empty>
+  );
   return (
-    <Loaded of={remote}>
-      {({ incomplete }) => (
-        <>
-          <Card flush title="Experiments"
-            description={ids.length > 1 && `Select up to ${COMPARED_MAX} to compare them.`}>
-            {incomplete && (
-              <Notice tone="warn">Only the newest results could be read, so totals may be too low.</Notice>
-            )}
-            <Experiments experiments={experiments} compared={compared} onCompare={compare} />
-          </Card>
-          {!hasRole('analyst') && <Items dataset={dataset} compared={compared} every={every} />}
-        </>
-      )}
-    </Loaded>
+    <ExperimentResults path={apiPath(['datasets', dataset.name, 'experiments'])} empty={empty}>
+      {(compared, every) => <Items dataset={dataset} compared={compared} every={every} />}
+    </ExperimentResults>
   );
 }
 

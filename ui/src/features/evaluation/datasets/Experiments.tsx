@@ -1,42 +1,49 @@
-import icon from 'icons/clipboard-data.svg';
-import { Badge, Checkbox, Column, Empty, Money, Table, Time } from '../../../design';
-import { count, duration, NONE } from '../../../lib';
+import { ReactNode, useEffect, useState } from 'react';
+import { hasRole, Paged, useApi } from '../../../api';
+import { Badge, Card, Checkbox, Column, Loaded, Money, Notice, Table, Time } from '../../../design';
+import { count, duration, NONE, setParams, useParam } from '../../../lib';
 import { Experiment, titleOf } from './model';
 
-export const COMPARED_MAX = 4;
+const COMPARED_MAX = 4;
+const IDLE_POLL = 10_000;
 
-export interface ExperimentsProps { experiments: Experiment[]; compared: string[]; onCompare(ids: string[]): void }
+export const compare = (ids: string[]): void => setParams({ compare: ids.slice(0, COMPARED_MAX).join(',') || 'none' });
 
 function Progress({ experiment: e }: { experiment: Experiment }): JSX.Element {
   return (
     <>
-      <span className="figure">{count(e.runs)} of {count(e.items)}</span>{' '}
+      <span className="figure">{count(e.runs)} of {count(Math.max(e.runs, e.items * e.repetitions))}</span>{' '}
       {e.state !== 'done' && <Badge state tone={e.state === 'running' ? 'accent' : 'warn'}>{e.state}</Badge>}
       {e.failed > 0 && <Badge tone="bad">{count(e.failed)} failed</Badge>}
     </>
   );
 }
 
-function scoreColumn(name: string): Column<Experiment> {
-  const mean = (e: Experiment) => e.scores.find((score) => score.name === name)?.mean;
-  const width = Math.min(220, 80 + 7 * name.length);
-  return {
-    id: `score.${name}`, title: `Mean ${name}`, numeric: true, width, value: mean,
-    cell: (e) => mean(e)?.toFixed(2) ?? NONE,
-  };
+/** A score that has only categories has no mean, and so no column. */
+function scoreColumns(experiments: Experiment[], list: 'scores' | 'experiment_scores'): Column<Experiment>[] {
+  const names = experiments.flatMap((e) => e[list].filter(({ mean }) => mean !== null).map(({ name }) => name));
+  return [...new Set(names)].map((name) => {
+    const mean = (e: Experiment) => e[list].find((score) => score.name === name)?.mean;
+    const [id, title] = list === 'scores' ? [`score.${name}`, `Mean ${name}`] : [`experiment_score.${name}`, name];
+    const width = Math.min(220, 48 + 7 * title.length);
+    return { id, title, numeric: true, width, value: mean, cell: (e) => mean(e)?.toFixed(2) ?? NONE };
+  });
 }
 
-export function Experiments({ experiments, compared, onCompare }: ExperimentsProps): JSX.Element {
+interface ExperimentsProps { experiments: Experiment[]; compared: string[]; empty: JSX.Element }
+
+function Experiments({ experiments, compared, empty }: ExperimentsProps): JSX.Element {
   const choice = (e: Experiment) => (
     <Checkbox checked={compared.includes(e.id)} disabled={!compared.includes(e.id) && compared.length >= COMPARED_MAX}
-      onChange={(on) => onCompare(on ? [...compared, e.id] : compared.filter((id) => id !== e.id))}>
+      onChange={(on) => compare(on ? [...compared, e.id] : compared.filter((id) => id !== e.id))}>
       <span className="visually-hidden">Compare </span>{titleOf(e)}
     </Checkbox>
   );
   const isEventful = experiments.some((e) => e.state !== 'done' || e.failed > 0);
   const columns: Column<Experiment>[] = [
     { id: 'name', title: 'Experiment', width: 200, value: titleOf, cell: choice },
-    ...[...new Set(experiments.flatMap((e) => e.scores.map((score) => score.name)))].map(scoreColumn),
+    ...scoreColumns(experiments, 'scores'),
+    ...scoreColumns(experiments, 'experiment_scores'),
     { id: 'prompt', title: 'Prompt and model', value: (e) => [e.prompt, e.model].filter(Boolean).join(' on ') },
     { id: 'at', title: 'Started', width: 130, value: (e) => e.at, cell: (e) => <Time at={e.at} /> },
     {
@@ -49,13 +56,42 @@ export function Experiments({ experiments, compared, onCompare }: ExperimentsPro
     },
     { id: 'cost', title: 'Cost', numeric: true, value: (e) => e.cost_usd, cell: (e) => <Money value={e.cost_usd} /> },
   ];
-  const empty = (
-    <Empty icon={icon} title="No experiments yet">
-      An experiment runs a prompt or a model on every item, and scores the responses.
-    </Empty>
-  );
   return (
     <Table label="Experiments" columns={columns} rows={experiments} rowKey={(e) => e.id} defaultSort="-at"
       empty={empty} />
+  );
+}
+
+export interface ExperimentResultsProps {
+  // The admin API's list of the experiments.
+  path: string;
+  empty: JSX.Element;
+  // Shows the items with their runs in the chosen experiments, and reloads them this often.
+  children(compared: string[], every: number): ReactNode;
+}
+
+export function ExperimentResults({ path, empty, children }: ExperimentResultsProps): JSX.Element {
+  const [every, setEvery] = useState(IDLE_POLL);
+  const remote = useApi<Paged<Experiment> & { incomplete: boolean }>(path, { every });
+  const experiments = [...remote.data?.items ?? []]
+    .sort((a, b) => a.at.localeCompare(b.at) || a.name.localeCompare(b.name));
+  const isRunning = experiments.some(({ state }) => state === 'running');
+  useEffect(() => setEvery(isRunning ? 1000 : IDLE_POLL), [isRunning]);
+
+  const [asked, ids] = [useParam('compare'), experiments.map(({ id }) => id)];
+  const compared = asked ? asked.split(',').filter((id) => ids.includes(id)).slice(0, COMPARED_MAX) : ids.slice(-2);
+  return (
+    <Loaded of={remote}>
+      {({ incomplete }) => (
+        <>
+          <Card flush title="Experiments"
+            description={ids.length > 1 && `Select up to ${COMPARED_MAX} to compare them.`}>
+            {incomplete && <Notice tone="warn">Not all results could be read, so totals may be too low.</Notice>}
+            <Experiments experiments={experiments} compared={compared} empty={empty} />
+          </Card>
+          {!hasRole('analyst') && children(compared, every)}
+        </>
+      )}
+    </Loaded>
   );
 }

@@ -6,7 +6,7 @@ import { link, setParams } from '../../../lib';
 import { Conversation, Exchange, JsonView, toMessages } from '../../conversation';
 import { RunScores } from './Comparison';
 import { ItemForm } from './ItemForm';
-import { Dataset, Experiment, Item, ItemContent, itemPath, putItem, Run, titleOf } from './model';
+import { Experiment, Item, ItemContent, itemPath, putItem, Run, titleOf } from './model';
 
 const close = (): void => setParams({ item: '' });
 
@@ -34,11 +34,12 @@ function RunCard(props: { title: string; team: string; run: Run; baseline?: Run 
   );
 }
 
-export function ItemPanel(props: { dataset: Dataset; item: Item; experiments: Experiment[] }): JSX.Element {
-  const { dataset: { name, spec: { team } }, item } = props;
+/** An item without a dataset exists only in the spans of its runs, and cannot be changed. */
+export function ItemPanel(props: { team: string; dataset?: string; item: Item; experiments: Experiment[] }): JSX.Element {
+  const { team, dataset: name = '', item } = props;
   const [isEditing, setEditing] = useState(false);
   const save = (content: ItemContent) => putItem(name, item.id, content).then(() => 'The item is saved.');
-  const actions = mayDevelop(team) && (
+  const actions = name !== '' && mayDevelop(team) && (
     <>
       <Button small onClick={() => setEditing(true)}>Edit</Button>
       <Button small onClick={() => remove(name, item.id)}>Delete</Button>

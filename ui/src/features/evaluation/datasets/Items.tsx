@@ -12,7 +12,7 @@ import { ItemForm } from './ItemForm';
 import { ItemPanel } from './ItemPanel';
 import { Dataset, ItemPage, putItem } from './model';
 
-const PAGE_SIZE = 50;
+export const PAGE_SIZE = 50;
 
 async function addRecord(dataset: string, { id, trace, input, output, cut }: Picked): Promise<boolean> {
   if (!input || cut) return false;
@@ -39,7 +39,7 @@ function AddItems({ dataset: { name, spec } }: { dataset: Dataset }): JSX.Elemen
       <Button small icon={plus} onClick={begin}>New item</Button>
       {open === 'requests' && (
         <PickRecords title="Add items from requests" team={spec.team} source="requests" withContent onClose={close}
-          add={(record) => addRecord(name, record)} whyLeftOut="their content was not recorded, or is over 64 KiB." />
+          add={(record) => addRecord(name, record)} whyLeftOut="their content was not recorded, or is over 320 KiB." />
       )}
       {open === 'item' && (
         <ItemForm title="New item" button="Add" item={{}} onClose={close}
@@ -49,7 +49,7 @@ function AddItems({ dataset: { name, spec } }: { dataset: Dataset }): JSX.Elemen
   );
 }
 
-function Pager({ page, first }: { page: ItemPage; first: number }): JSX.Element | null {
+export function Pager({ page, first }: { page: ItemPage; first: number }): JSX.Element | null {
   if (first === 0 && !page.next) return null;
   const previous = first > PAGE_SIZE ? String(first - PAGE_SIZE) : '';
   return (
@@ -68,7 +68,11 @@ export function Items(props: { dataset: Dataset; compared: string[]; every: numb
   const [after, selected] = [useParam('after'), useParam('item')];
   const params = { limit: PAGE_SIZE, after, experiments: props.compared.join(',') };
   const remote = useApi<ItemPage>(apiPath(['datasets', dataset.name, 'items'], params), { every });
-  const item = remote.data?.items.find(({ id }) => id === selected);
+  const listed = remote.data?.items.find(({ id }) => id === selected);
+  // An SDK's link may name an item on any page.
+  const own = apiPath(['datasets', dataset.name, 'items'], { id: selected, experiments: params.experiments });
+  const linked = useApi<ItemPage>(selected && remote.data && !listed ? own : null, { every });
+  const item = listed ?? linked.data?.items.find(({ id }) => id === selected);
   return (
     <Card flush title="Items" description={remote.data && plural(remote.data.total, 'item')}
       actions={mayDevelop(dataset.spec.team) ? <AddItems dataset={dataset} /> : undefined}>
@@ -76,7 +80,7 @@ export function Items(props: { dataset: Dataset; compared: string[]; every: numb
         {(page) => (
           <>
             {page.incomplete && (
-              <Notice tone="warn">This dataset is too large to read at once, so some results are missing.</Notice>
+              <Notice tone="warn">Not all items and results could be read, so some are missing.</Notice>
             )}
             {page.total > 0 ? <Comparison page={page} selected={selected} /> : (
               <Empty title="No items yet">
@@ -84,7 +88,10 @@ export function Items(props: { dataset: Dataset; compared: string[]; every: numb
               </Empty>
             )}
             <Pager page={page} first={Number(after)} />
-            {item && <ItemPanel key={item.id} dataset={dataset} item={item} experiments={page.experiments} />}
+            {item && (
+              <ItemPanel key={item.id} team={dataset.spec.team} dataset={dataset.name} item={item}
+                experiments={page.experiments} />
+            )}
           </>
         )}
       </Loaded>

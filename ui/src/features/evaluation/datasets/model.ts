@@ -5,6 +5,8 @@ import { newId } from '../../prompts/draft';
 export interface DatasetSpec { team: string; title: string; description?: string }
 export type Dataset = Resource<DatasetSpec>;
 
+export interface MeanScore { name: string; mean: number | null }
+
 export interface Experiment {
   id: string;
   name: string;
@@ -13,11 +15,14 @@ export interface Experiment {
   at: string;
   state: 'running' | 'stopped' | 'done';
   items: number;
+  repetitions: number;
   runs: number;
   failed: number;
   cost_usd: string;
   mean_ms: number;
-  scores: { name: string; mean: number | null }[];
+  scores: MeanScore[];
+  // These rate the experiment as a whole.
+  experiment_scores: MeanScore[];
 }
 
 export interface Run {

@@ -2,6 +2,7 @@
 import { hasRole, term, useItems } from '../../../api';
 import { Loaded, Loading, Money, Tabs, Time } from '../../../design';
 import { count, duration, setParams, useParam } from '../../../lib';
+import { asComment, Commented, Comments, commentsLabel, isNote, mayReadComments, useComments } from '../../evaluation';
 import { MissNotice } from '../../misses';
 import { linkTo } from '../badges';
 import { costOf, isRequest, servedBy, tokensOf } from '../record';
@@ -39,17 +40,34 @@ function CallFigures({ row, showsCaller }: { row: Row; showsCaller: boolean }): 
   );
 }
 
+/** The objects whose comments a record shows. New comments go to the first. A root span stands for its trace. */
+function useCommented(row: Row): [Commented, ...Commented[]] {
+  // A request that is joined with a span has taken the span's place in the tree, but was sent as its child.
+  const filter = [term('id', row.id), term('team', row.team)];
+  const mayBeJoined = isRequest(row) && Boolean(row.trace) && !row.span_id && mayReadComments();
+  const sent = useItems<Row>(mayBeJoined ? { from: 'requests', filter, limit: 1 } : null, { every: 0 }).data?.items[0];
+  const span = row.span_id ?? (sent?.parent !== row.parent ? sent?.parent : undefined);
+  const trace: Commented = { type: 'TRACE', id: row.trace ?? row.id };
+  const own: Commented = { type: 'OBSERVATION', id: span ?? row.id };
+  const request: Commented[] = span ? [{ type: 'OBSERVATION', id: row.id }] : [];
+  return row.parent ? [own, ...request, trace] : [trace, own, ...request];
+}
+
 export function RecordDetails(props: RecordDetailsProps): JSX.Element {
   const { row, isLoading = false, moreScores = [], inTrace } = props;
   const mayScore = !hasRole('self');
   const filter = [term('id', row.id), term('team', row.team), row.trace && term('trace', row.trace)];
   const scored = useItems<Row>(mayScore ? { from: 'records', filter, with: ['scores'] } : null, { every: 15_000 });
-  const scores = [...new Map([...moreScores, ...scored.data?.items[0]?.scores ?? []].map((s) => [s.id, s])).values()];
+  const given = [...new Map([...moreScores, ...scored.data?.items[0]?.scores ?? []].map((s) => [s.id, s])).values()];
+  const [scores, notes] = [given.filter((score) => !isNote(score)), given.filter(isNote).map(asComment)];
+  const commented = useCommented(row);
+  const comments = useComments(row.team, commented);
   const options = [
     { value: 'content', label: 'Content' },
     { value: 'details', label: 'Details' },
     { value: 'metadata', label: 'Metadata' },
     ...(mayScore ? [{ value: 'scores', label: scores.length > 0 ? `Scores (${scores.length})` : 'Scores' }] : []),
+    ...(mayReadComments() ? [{ value: 'comments', label: commentsLabel(notes.length + (comments.data?.length ?? 0)) }] : []),
   ];
   const chosen = useParam('tab');
   const usual = isLoading || hasContent(row) ? 'content' : 'details';
@@ -64,6 +82,7 @@ export function RecordDetails(props: RecordDetailsProps): JSX.Element {
       {tab === 'details' && <DetailsTab row={row} />}
       {tab === 'metadata' && <MetadataTab row={row} />}
       {tab === 'scores' && <Loaded of={scored}>{() => <Scores scores={scores} />}</Loaded>}
+      {tab === 'comments' && <Comments comments={comments} notes={notes} team={row.team} on={commented[0]} />}
     </div>
   );
 }

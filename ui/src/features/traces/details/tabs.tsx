@@ -31,6 +31,7 @@ export function ContentTab({ row }: { row: Row }): JSX.Element {
 
 export function DetailsTab({ row }: { row: Row }): JSX.Element {
   const { team } = row;
+  const prompt = linkTo('prompts', row.prompt, { team, b: row.prompt_version ? String(row.prompt_version) : undefined });
   const labels = list(row.tags).map((tag, i) => <Badge key={i}>{String(tag)}</Badge>);
   return (
     <Facts items={[
@@ -50,7 +51,7 @@ export function DetailsTab({ row }: { row: Row }): JSX.Element {
       ['Routing', row.chosen],
       ['Gateway log', isRequest(row) && row.why],
       ['Method', row.rpc_method],
-      ['Prompt', row.prompt && <>{linkTo('prompts', row.prompt)} {row.prompt_version && `v${row.prompt_version}`}</>],
+      ['Prompt', row.prompt && <>{prompt} {row.prompt_version && `v${row.prompt_version}`}</>],
       ['Cached tokens', row.cached_tokens > 0 && count(row.cached_tokens)],
       ['Gateway overhead', row.overhead_us > 0 && duration(row.overhead_us)],
       ['Stream', isRequest(row) && (row.stream ? 'Yes' : 'No')],

@@ -3,6 +3,7 @@ import { useMemo } from 'react';
 import { Items, runQuery, term, useItems, useRemote } from '../../../api';
 import { Button, Caveats, Identifier, Money, Notice, Time } from '../../../design';
 import { count, duration, setParams, useParam } from '../../../lib';
+import { isNote } from '../../evaluation';
 import { KindIcon, linkTo, ScoreBadges, StatusBadge } from '../badges';
 import { Figures } from '../details/Figures';
 import { RecordActions } from '../details/RecordActions';
@@ -77,7 +78,7 @@ export function TraceViewer({ trace }: { trace: Trace }): JSX.Element {
           ['Team', linkTo('teams', team)],
           ['User', linkTo('users', trace.user)],
           ['Session', linkTo('sessions', trace.session, { team })],
-          ['Scores', Boolean(trace.scores?.length) && <ScoreBadges scores={trace.scores} />],
+          ['Scores', trace.scores?.some((score) => !isNote(score)) && <ScoreBadges scores={trace.scores} />],
           ['Trace ID', <span key="id" className="short-id"><Identifier text={trace.id} label="trace ID" /></span>],
         ]} />
       </div>
