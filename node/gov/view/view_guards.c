@@ -36,3 +36,31 @@ struct guard_rules *view_guard_named(const struct view *v, struct slice name)
 {
     return strmap_get(&v->guards->map, name);
 }
+
+static bool view_guard_covers(const struct view *v, const struct spec_match *m, struct slice name)
+{
+    const struct view_team *team = view_team_find(v, &(struct view_key){.spec.team = name});
+    const struct view_key *key = m->key.n > 0 ? view_key_find(v, m->key) : NULL;
+
+    return (m->team.n == 0 || slice_eq(m->team, name)) &&
+           (m->org.n == 0 || (team != NULL && slice_eq(m->org, team->org))) &&
+           (m->key.n == 0 || (key != NULL && slice_eq(key->spec.team, name)));
+}
+
+struct guard_rules **view_guards_of_team(const struct view *v, struct slice team, struct arena *a,
+                                         size_t *ret_n)
+{
+    struct guard_rules **found = arena_alloc(a, (v->guards->map.n_live + 1) * sizeof *found);
+    struct strmap_entry *e;
+
+    *ret_n = 0;
+    for (size_t i = 0; (e = strmap_next(&v->guards->map, &i)) != NULL;) {
+        const struct spec_guardrail *g = guard_rules_spec(e->value);
+
+        if (!g->asked && guard_rules_withholding(e->value) != NULL &&
+            view_guard_covers(v, &g->match, team)) {
+            found[(*ret_n)++] = e->value;
+        }
+    }
+    return found;
+}

@@ -25,6 +25,8 @@ struct guard_rules {
     uint64_t revision;
     struct spec_guardrail spec;
     struct guard_patterns patterns[GUARD_CHECKS_MAX];
+    struct guard_rules *withholding; /* In the arena, or NULL. It borrows the patterns. */
+    struct guard_rules *origin;      /* Set in that variant. */
 };
 
 /* --- patterns --- */
@@ -364,6 +366,55 @@ static void rules_log_unenforced(const struct guard_rules *g)
     }
 }
 
+/* Lengths, schemas, topics and allowed patterns describe a conversation, not a value in it. */
+static bool rules_check_withholds(const struct spec_check *c)
+{
+    return c->action != SPEC_GUARD_LOG && c->type != SPEC_CHECK_CHARS &&
+           c->type != SPEC_CHECK_JSON_SCHEMA && c->type != SPEC_CHECK_TOPICS &&
+           (c->type != SPEC_CHECK_REGEX || c->n_texts > 0);
+}
+
+static void rules_add_withholding(struct guard_rules *g)
+{
+    struct spec_guardrail spec = g->spec;
+
+    spec.on = SPEC_ON_INPUT;
+    spec.answer = SLICE("");
+    spec.roles = 0;
+    spec.turns = SPEC_TURNS_ALL;
+    spec.uninspectable_files = SPEC_FILES_ALLOW;
+    spec.check_definitions = false;
+    spec.checks = arena_zalloc(&g->arena, (g->spec.n_checks + 1) * sizeof *spec.checks);
+    spec.n_checks = 0;
+    for (size_t i = 0; i < g->spec.n_checks; i++) {
+        struct spec_check c = g->spec.checks[i];
+
+        if (rules_check_withholds(&c)) {
+            c.action = spec_check_is_outside(&c) ? c.action : SPEC_GUARD_REDACT;
+            c.restore = false;
+            c.allow.n = 0;
+            spec.checks[spec.n_checks++] = c;
+        }
+    }
+    if (spec.n_checks > 0) {
+        g->withholding = arena_zalloc(&g->arena, sizeof *g);
+        g->withholding->name = g->name;
+        g->withholding->revision = g->revision;
+        g->withholding->spec = spec;
+        g->withholding->origin = g;
+    }
+}
+
+static void rules_lend_patterns(struct guard_rules *g)
+{
+    for (size_t i = 0, n = 0; g->withholding != NULL && i < g->spec.n_checks; i++) {
+        if (rules_check_withholds(&g->spec.checks[i])) {
+            g->withholding->patterns[n] = g->patterns[i];
+            g->withholding->patterns[n++].allow.n = 0;
+        }
+    }
+}
+
 static void rules_thread(void *arg)
 {
     struct guard_rules *g = arg;
@@ -375,6 +426,7 @@ static void rules_thread(void *arg)
                   LOG_SLICE("guardrail", g->name), LOG_STR("why", err.text));
     }
     rules_log_unenforced(g);
+    rules_lend_patterns(g);
     atomic_store(&g->ready, rv == 0 ? GUARD_READY : GUARD_FAILED);
     guard_rules_unref(g);
 }
@@ -404,6 +456,7 @@ int guard_rules_new(struct slice name, struct slice json, uint64_t revision,
         return rv;
     }
     g->spec = s.guardrail;
+    rules_add_withholding(g);
     if (guard_rules_has_patterns(&g->spec)) {
         rules_start(g);
     } else {
@@ -431,7 +484,12 @@ void guard_rules_unref(struct guard_rules *g)
 
 enum guard_ready guard_rules_ready(const struct guard_rules *g)
 {
-    return (enum guard_ready)atomic_load(&g->ready);
+    return (enum guard_ready)atomic_load(g->origin != NULL ? &g->origin->ready : &g->ready);
+}
+
+struct guard_rules *guard_rules_withholding(const struct guard_rules *g)
+{
+    return g->withholding;
 }
 
 struct slice guard_rules_name(const struct guard_rules *g)
@@ -446,7 +504,7 @@ uint64_t guard_rules_revision(const struct guard_rules *g)
 
 uint64_t guard_rules_id(const struct guard_rules *g)
 {
-    return slice_hash(g->name, g->revision);
+    return slice_hash(g->name, g->origin != NULL ? ~g->revision : g->revision);
 }
 
 const struct spec_guardrail *guard_rules_spec(const struct guard_rules *g)
