@@ -95,6 +95,7 @@ static void node_on_applied(void *arg)
     gov_on_applied(n->gov);
     confirmer_on_applied(&n->confirmer);
     events_on_applied(&n->events);
+    atomic_store(&n->feature_level, fsm_level(consensus_fsm(n->consensus)));
     replication_on_applied(&n->replication);
     authored_on_applied(n->authored);
     if (n->eval != NULL) {
@@ -443,6 +444,7 @@ static void node_start_records(struct node *n)
                               .on_spans = node_on_spans,
                               .on_rows_arg = n};
 
+    atomic_store(&n->feature_level, fsm_level(consensus_fsm(n->consensus)));
     n->eval = eval_new();
     eval_reload(n->eval, consensus_fsm(n->consensus));
     n->tally = cfg.bytes_max > 0 ? request_metrics_new() : NULL;

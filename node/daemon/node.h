@@ -94,6 +94,7 @@ struct node {
     struct records_archive *archive; /* NULL: the records have none. */
     struct letter records_closed;
     _Atomic bool disk_low;
+    _Atomic uint32_t feature_level; /* For the records thread. */
     _Atomic bool copying; /* This server still fetches data, so no other one should be stopped. */
     struct copies copies;
     struct disk_watch disk;
@@ -116,7 +117,7 @@ void worker_trim(struct worker *w);                         /* Empties its pools
 void worker_join(struct worker *w);
 void node_worker_done(struct node *n);
 /* The callbacks of the record store. @arg is the node. Thread: records. */
-void node_on_rows(void *arg, struct slice rows);
+void node_on_rows(void *arg, struct buf *batch, size_t at);
 void node_on_spans(void *arg, struct slice rows);
 
 #endif /* NODE_DAEMON_NODE_H_ */

@@ -1,17 +1,24 @@
 /* Passes the rows that arrive at the record store on to those who observe them. */
+#include <stdatomic.h>
+
 #include "node/daemon/node.h"
 #include "node/telemetry/evals/eval.h"
 #include "node/telemetry/export/exporter.h"
+#include "node/telemetry/formats/preview.h"
 #include "node/telemetry/store/request_metrics.h"
 
-void node_on_rows(void *arg, struct slice rows)
+void node_on_rows(void *arg, struct buf *batch, size_t at)
 {
     struct node *n = arg;
+    const struct slice rows = slice_of(batch->p + at, batch->n - at);
+    const bool has_content = request_metrics_add(n->tally, rows);
 
-    request_metrics_add(n->tally, rows);
     eval_rows(n->eval, rows);
     if (n->exporter != NULL) {
         exporter_add_rows(n->exporter, rows);
+    }
+    if (has_content && atomic_load(&n->feature_level) >= PREVIEW_LEVEL) {
+        preview_add_all(batch, at);
     }
 }
 

@@ -43,6 +43,7 @@ void queries_write_row(const struct call *c, struct jsonw *w, const struct row *
         return;
     }
     r.input = r.why = r.events = r.links = r.failures = r.findings = r.details = SLICE("");
+    r.input_preview = r.output_preview = SLICE("");
     r.client_ip = c->is_self ? SLICE("") : r.client_ip; /* Others may hold the same key. */
     r.output = is_figure ? r.output : SLICE("");
     r.meta = r.kind == ROW_REQUEST && r.source.n == 0 && (r.flags & PAIRING_JOINED) == 0
@@ -57,8 +58,8 @@ void queries_write_row(const struct call *c, struct jsonw *w, const struct row *
 /* Matches, groups and orders would reveal what they read. Measures are only numbers. */
 bool queries_read_content(const struct statement *s)
 {
-    const row_tags hidden = OPERAND_CONTENT | QUERY_BIT(why) | QUERY_BIT(details) |
-                            (s->source != FROM_REQUESTS ? QUERY_BIT(meta) : 0);
+    const row_tags hidden = OPERAND_CONTENT | OPERAND_PREVIEWS | QUERY_BIT(why) |
+                            QUERY_BIT(details) | (s->source != FROM_REQUESTS ? QUERY_BIT(meta) : 0);
     row_tags tags = 0;
 
     for (size_t i = 0; i < s->n_terms; i++) {

@@ -9,8 +9,10 @@
 #include "base/http/gunzip.h"
 #include "base/thresholds.h"
 #include "node/endpoints/observability/estimate.h"
+#include "node/endpoints/observability/protect.h"
 #include "node/gov/quota/quota_meter.h"
 #include "node/telemetry/formats/grpc.h"
+#include "node/telemetry/formats/preview.h"
 
 #define INTAKE_BYTES_MAX   (32u << 20) /* After decompression. */
 #define INTAKE_TRIAL_BYTES (1u << 20)  /* This much is decompressed before memory is reserved. */
@@ -76,6 +78,8 @@ static enum step_result intake_no_room(struct req *r, int status, uint64_t wait_
 
 enum step_result intake_check(struct req *r)
 {
+    const struct guard_rules *unready;
+    struct record_policy policy;
     struct body_quotas of;
     struct errmsg err;
     uint64_t wait_ms;
@@ -83,6 +87,13 @@ enum step_result intake_check(struct req *r)
     if (r->worker->rows.to == NULL) {
         return req_fail(r, 404, "invalid_request",
                         "Telemetry storage is disabled on this node: records.size is 0.");
+    }
+    record_policy_find(r, r->arena, &policy);
+    unready = withhold_unready(&policy.withhold);
+    if (unready != NULL) {
+        return req_fail(r, 503, "guardrail_unavailable",
+                        "The guardrail %.*s is not ready on this node. Retry shortly.",
+                        SLICE_FMT(guard_rules_name(unready)));
     }
     body_quotas_of(r, &of);
     return intake_admit(&of, &wait_ms, &err) == 0 ? STEP_NEXT
@@ -113,8 +124,13 @@ void intake_spans_begin(struct intake *in, struct spans *s)
 {
     spans_begin(s, &in->ingest->write.rows, &in->like);
     s->takes_long = view_feature_level(in->job.view) >= ROW_LEVEL_LONG;
+    s->takes_previews = view_feature_level(in->job.view) >= PREVIEW_LEVEL;
     s->price = estimate_call;
     s->price_arg = estimator_new(in->job.view, &s->arena);
+    if (in->policy.drops_content || in->policy.withhold.n > 0) {
+        s->protect = protect_span;
+        s->protect_arg = &in->policy;
+    }
 }
 
 void intake_spans_end(struct intake *in, struct spans *s)
@@ -272,6 +288,7 @@ static void intake_deinit(struct pure_job *j)
     }
     yyjson_doc_free(in->doc);
     buf_deinit(&in->text);
+    withhold_deinit(&in->policy.withhold);
     body_hold_release(&in->hold, in->job.worker);
     arena_deinit(&in->arena);
 }
@@ -287,6 +304,7 @@ struct intake *intake_new(struct req *r,
     in->ingest = ingest_new(r, on_stored);
     arena_init(&in->arena, NULL);
     buf_init(&in->text, 0);
+    record_policy_find(r, &in->arena, &in->policy);
     ingest_row_template(r, &in->like);
     in->like.team = arena_slice(&in->arena, in->like.team);
     in->like.key = arena_slice(&in->arena, in->like.key);

@@ -7,6 +7,7 @@
 #include "node/endpoints/observability/ingest.h"
 #include "node/pipeline/request/body_memory.h"
 #include "node/pipeline/request/pure_job.h"
+#include "node/pipeline/request/record_policy.h"
 #include "node/telemetry/formats/span.h"
 
 struct intake_pending {    /* What a handler has of it. Any of these can be NULL. */
@@ -48,6 +49,7 @@ struct intake {
     /* The rest is private. */
     struct req *req;
     struct intake_pending *pending;
+    struct record_policy policy;
     bool is_unpacked;
     struct body_hold hold;
     int status;       /* Q_EQUOTA or Q_EBUSY if there was no room, with the message in @err. */

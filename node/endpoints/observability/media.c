@@ -172,8 +172,10 @@ static const char *media_read_use(struct sdk_request *t, yyjson_val *root, struc
 static enum step_result langfuse_media_new(struct sdk_request *t)
 {
     struct media_use *use = t->ctx = arena_zalloc(t->req->arena, sizeof *use);
+    struct record_policy policy;
     const char *why;
     yyjson_doc *doc;
+    struct buf out;
 
     if (view_feature_level(t->req->view) < ROW_LEVEL_LONG) {
         return req_fail(t->req, 503, "overloaded",
@@ -186,6 +188,12 @@ static enum step_result langfuse_media_new(struct sdk_request *t)
     yyjson_doc_free(doc);
     if (why != NULL) {
         return ingest_refuse(t->req, 400, why);
+    }
+    record_policy_find(t->req, t->req->arena, &policy);
+    if (policy.drops_content) { /* Without a URL, the SDK uploads nothing. */
+        buf_init(&out, QUERY_BYTES_MAX);
+        media_write_offer(use, "", &out);
+        return sdk_respond(t, 200, &out);
     }
     if (use->bytes > ROW_MEDIA_BYTES_MAX) {
         return ingest_refuse(t->req, 413, "A media file can have at most 12 MiB.");

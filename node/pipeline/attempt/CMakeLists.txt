@@ -31,7 +31,7 @@ q_library(node_attempt
     relay_error.c
     relay_parse.c
     relay_borrow.c
-    reservation.c
+    reservation.c response_id.c
     settle.c
     sizing.c
     sizing_prompt.c

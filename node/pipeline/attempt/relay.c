@@ -8,6 +8,7 @@
 #include "node/pipeline/attempt/cost.h"
 #include "node/pipeline/attempt/failover.h"
 #include "node/pipeline/attempt/rate_limit.h"
+#include "node/pipeline/attempt/response_id.h"
 
 #define ERROR_BODY_BYTES_MAX (64u << 10)
 /* A JSON response up to this size is sent in one piece, with its cost in a header. */
@@ -93,6 +94,9 @@ void attempt_respond(struct attempt *a, int64_t length, bool with_cost)
     }
     if (with_cost) {
         req_cost_headers(r, &h);
+    }
+    if (a->upstream.status < 300) {
+        response_id_note(a);
     }
     r->responded = true;
     r->record->status = a->upstream.status;

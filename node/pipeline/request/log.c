@@ -10,6 +10,7 @@
 #include "node/pipeline/request/miss_watch.h"
 #include "node/pipeline/request/origin.h"
 #include "node/pipeline/request/pure_job.h"
+#include "node/pipeline/request/record_policy.h"
 #include "node/telemetry/formats/export.h"
 #include "node/telemetry/store/row_body.h"
 
@@ -49,10 +50,16 @@ static struct slice row_unescape(struct slice text, struct arena *a)
     return decoded;
 }
 
-static struct slice row_output(const struct req_output *o, struct arena *a)
+/* Ends @withhold. */
+static void row_set_output(struct row *row, const struct req_output *o, struct withhold *withhold,
+                           struct arena *a)
 {
-    return o->escaped.n > 0 ? row_unescape(buf_slice(&o->escaped), a)
-                            : row_join(&o->plain, o->plain.n_bytes, a);
+    row->output = o->escaped.n > 0 ? row_unescape(buf_slice(&o->escaped), a)
+                                   : row_join(&o->plain, o->plain.n_bytes, a);
+    if (withhold->n > 0) {
+        row->flags |= withhold_text(withhold, SPEC_ON_OUTPUT, &row->output, a) ? 0 : ROW_CUT;
+        withhold_deinit(withhold);
+    }
 }
 
 static size_t row_output_bytes(const struct req_output *o)
@@ -68,8 +75,10 @@ static bool row_content(const struct req *r, struct row *row)
     const struct chunkq *body = &r->body.data;
     const size_t n =
         is_long || body->n_bytes <= ROW_TEXT_BYTES_MAX ? body->n_bytes : ROW_TEXT_BYTES_MAX + 1;
+    struct record_policy policy;
 
-    row->output = row_output(&r->log.output, r->arena);
+    record_policy_find(r, r->arena, &policy);
+    row_set_output(row, &r->log.output, &policy.withhold, r->arena);
     row->flags |= is_long ? ROW_LONG : 0;
     if (is_long && n > ROW_TEXT_BYTES_MAX && n <= ROW_LONG_TEXT_BYTES_MAX) {
         return true;
@@ -96,6 +105,7 @@ static void row_hold(const struct req *r, struct row *row, struct buf *out)
 struct row_job {
     struct pure_job job;
     struct req_output output;
+    struct record_policy policy;
     struct buf bare; /* The row without its content. */
     struct buf row;
     struct miss_watch *watch; /* It gets the row, unless it is NULL. */
@@ -118,7 +128,7 @@ static void row_job_run(struct pure_job *job)
     records_out_init_long(&j->row);
     if (row_decode(&j->bare, &row)) {
         row.input = row_join(&job->body, job->body.n_bytes, &texts);
-        row.output = row_output(&j->output, &texts);
+        row_set_output(&row, &j->output, &j->policy.withhold, &texts);
         row_add(&j->row, &row);
     }
     arena_deinit(&texts);
@@ -150,6 +160,7 @@ static void row_job_start(struct req *r, struct row *row)
         j->watch = r->log.watch;
         miss_watch_expect_row(j->watch);
     }
+    record_policy_find(r, &j->job.arena, &j->policy);
     j->output = r->log.output;
     r->log.output = (struct req_output){0};
     row->flags |= ROW_LONG;
@@ -307,6 +318,7 @@ static void row_write(struct req *r)
                       .output_tokens = rec->output_tokens,
                       .cached_tokens = r->log.cached_tokens,
                       .saved_pusd = r->log.saved_pusd,
+                      .response_key = r->log.response_key,
                       .rpc_method = r->log.rpc_method,
                       .prompt = r->log.prompt,
                       .prompt_version = r->log.prompt_version,

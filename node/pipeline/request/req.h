@@ -98,6 +98,7 @@ struct req_log {
     struct slice trace;         /* The trace id to use if there is no such header. */
     struct slice prompt;        /* The stored prompt that was expanded into the request. */
     uint64_t prompt_version;
+    uint64_t response_key; /* As in a row. */
     uint64_t cached_tokens;
     uint64_t saved_pusd; /* The cost that the response cache or a prompt cache avoided. */
     bool cache_hit;      /* The response came from the response cache. */

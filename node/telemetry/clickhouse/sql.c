@@ -22,7 +22,8 @@ static const struct sql_column {
 
 static bool sql_is_content(const struct sql_column *c)
 {
-    return c->tag == QUERY_TAG_input || c->tag == QUERY_TAG_output || c->tag == QUERY_TAG_events;
+    return c->tag == QUERY_TAG_input || c->tag == QUERY_TAG_output || c->tag == QUERY_TAG_events ||
+           c->tag == QUERY_TAG_input_preview || c->tag == QUERY_TAG_output_preview;
 }
 
 void sql_text(struct slice v, struct buf *out)

@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "base/money.h"
 #include "node/telemetry/formats/langfuse.h"
+#include "node/telemetry/formats/preview.h"
 #include "node/telemetry/formats/span_content.h"
 #include "node/telemetry/formats/url_params.h"
 
@@ -93,7 +94,7 @@ void spans_end(struct spans *s)
     arena_deinit(&s->arena);
 }
 
-static void spans_note(struct spans *s, const char *why)
+void spans_note(struct spans *s, const char *why)
 {
     for (size_t i = 0; i < SPANS_PROBLEMS_MAX; i++) {
         if (s->problems[i].n == 0 || strcmp(s->problems[i].why, why) == 0) {
@@ -112,9 +113,16 @@ const char *spans_cut_text(const struct spans *s)
 /* Scores go through the Raft log, which takes no long rows. */
 void spans_put(struct spans *s, const struct row *r)
 {
+    struct preview preview;
     struct row own = *r;
 
-    if (s->takes_long && r->kind != ROW_SCORE && !ROW_IS_PERMANENT(r->kind) && row_is_long(r)) {
+    if (s->protect != NULL && r->kind <= ROW_TRACE) {
+        s->protect(s, &own);
+    }
+    if (s->takes_previews && r->kind <= ROW_TRACE) {
+        preview_set(&own, &preview);
+    }
+    if (s->takes_long && r->kind != ROW_SCORE && !ROW_IS_PERMANENT(r->kind) && row_is_long(&own)) {
         own.flags |= ROW_LONG;
     }
     if (s->is_cut || row_is_long(&own)) {

@@ -52,12 +52,15 @@ struct spans {
     struct span *resource; /* The attributes of the sending application. */
     struct span *part;     /* The attributes of an event or link of the span being read. */
     struct slice scope;
-    /* The caller may set these three after spans_begin(). */
-    bool takes_long; /* The cluster stores rows with ROW_LONG. */
+    /* The caller may set the fields from here to `protect_arg` after spans_begin(). */
+    bool takes_previews; /* The cluster has PREVIEW_LEVEL. */
+    bool takes_long;     /* The cluster stores rows with ROW_LONG. */
     /* Sees every model call without a cost. Returns false if it has no price. */
     bool (*price)(void *arg, const struct row *r, const struct span_tokens *t,
                   struct span_price *ret);
     void *price_arg;
+    void (*protect)(struct spans *s, struct row *r); /* Edits each span before it is stored. */
+    void *protect_arg;
     struct buf meta, events, links, details, members;
     size_t n, n_refused, n_cut;
     /* The team's score configs. They are looked up only if a first reading sets `needs_configs`. */
@@ -82,6 +85,7 @@ void spans_set_details(struct spans *s, const struct span_details *d, struct row
 const char *spans_cut_text(const struct spans *s);    /* Tells the sender what the limits are. */
 void spans_put(struct spans *s, const struct row *r); /* Adds a row, and notes any truncation. */
 void spans_refuse(struct spans *s, const char *why);  /* @why must be static. */
+void spans_note(struct spans *s, const char *why);    /* The same for a span that is kept. */
 /* Describes all rejections and truncations for the sender. Returns NULL if there were none. */
 const char *spans_problems(const struct spans *s, struct arena *a);
 bool span_is_id(struct slice id);

@@ -7,8 +7,9 @@
 #include "base/jsonw.h"
 
 /* Nothing is added to a text beyond this, because row_add() will cut it anyway. */
-#define CONTENT_ENOUGH_BYTES (3 * ROW_LONG_TEXT_BYTES_MAX)
-#define CONTENT_TRACE_PREFIX "langfuse.trace.metadata."
+#define CONTENT_ENOUGH_BYTES    (3 * ROW_LONG_TEXT_BYTES_MAX)
+#define CONTENT_LABEL_BYTES_MAX 256 /* A longer value counts as content. */
+#define CONTENT_TRACE_PREFIX    "langfuse.trace.metadata."
 
 struct member {     /* Of an object that is being written. */
     uint64_t group; /* Members are written by group, then in the order of the attributes. */
@@ -181,6 +182,73 @@ void span_content_meta(struct spans *s, const struct span *span, struct row *r)
     jsonw_obj_end(&w);
     r->meta = n > 0 ? buf_slice(&s->meta) : SLICE("");
     r->flags |= s->takes_long ? messages_at << ROW_META_CONTENT_SHIFT : 0;
+}
+
+void span_content_mark(struct row *r)
+{
+    const bool was_marked = r->flags >> ROW_META_CONTENT_SHIFT != 0;
+    struct body_iter it;
+    uint64_t at = 1;
+
+    r->flags &= UINT32_MAX;
+    for (body_iter_init(&it, body_of_text(r->meta)); was_marked && body_next(&it);) {
+        if (it.key.n > 0 && content_is_message(it.key)) {
+            r->flags |= at << ROW_META_CONTENT_SHIFT;
+            return;
+        }
+        at = body_offset(it.value) + body_size(it.value);
+    }
+}
+
+/* --- metadata without content --- */
+
+/* Instrumentations keep adding attributes, so this goes by the last word of the key, as in
+ * "retrieval.documents.0.document.content" or "tool_input", and by the length of the value. */
+static bool content_may_quote(struct slice key, struct body value)
+{
+    static const char *const words =
+        "content contents text texts message messages prompt prompts input inputs output outputs "
+        "arguments args result response request query body command value values variables template "
+        "instructions reasoning completion documents embedding embeddings vector toolCalls object "
+        "question answer context stacktrace";
+    size_t at = key.n;
+
+    while (at > 0 && key.p[at - 1] != '.' && key.p[at - 1] != '_') {
+        at--;
+    }
+    if (body_type(value) < BODY_STRING) {
+        return key.n == 0 || content_is_message(key);
+    }
+    for (struct slice rest = slice_str(words); rest.n > 0;) {
+        if (slice_ieq(scan_word(&rest), slice_of(key.p + at, key.n - at))) {
+            return true;
+        }
+    }
+    return key.n == 0 || content_is_message(key) || body_size(value) > CONTENT_LABEL_BYTES_MAX;
+}
+
+static struct slice content_without_quotes(struct spans *s, struct slice meta)
+{
+    struct jsonw_object o;
+    struct jsonw *w = jsonw_begin(&o);
+    struct body_iter it;
+
+    for (body_iter_init(&it, body_of_text(meta)); body_next(&it);) {
+        if (!content_may_quote(it.key, it.value)) {
+            jsonw_key_slice(w, it.key);
+            jsonw_raw(w, body_text(it.value, BODY_WHOLE, &s->arena));
+        }
+    }
+    meta = jsonw_finish(&o, &s->arena);
+    return meta.n > 2 ? meta : SLICE("");
+}
+
+void span_content_drop(struct spans *s, struct row *r)
+{
+    row_drop_content(r);
+    r->meta = content_without_quotes(s, r->meta);
+    r->trace_meta = content_without_quotes(s, r->trace_meta);
+    r->flags &= UINT32_MAX;
 }
 
 /* --- lists of messages: "gen_ai.prompt.0.role", "llm.input_messages.0.message.content" --- */

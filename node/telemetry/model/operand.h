@@ -7,6 +7,7 @@
 
 #define OPERAND_DECIMALS 12 /* Of amounts, and of numbers in metadata and scores. */
 #define OPERAND_ONE      ((i128)1000000000000)
+#define OPERAND_PREVIEWS (QUERY_BIT(input_preview) | QUERY_BIT(output_preview))
 #define OPERAND_CONTENT  (QUERY_BIT(input) | QUERY_BIT(output) | QUERY_BIT(events))
 
 enum query_source {

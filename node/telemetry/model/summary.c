@@ -126,6 +126,27 @@ static const struct row *summary_root(struct entity *const *records, size_t n)
     return root != NULL || n == 0 ? root : &records[0]->item.row;
 }
 
+/* A root without an input or output stands for the first and the last model call. */
+static void summary_preview(struct row *t, const struct row *root, struct entity *const *records,
+                            size_t n)
+{
+    const struct row *first = NULL, *last = NULL;
+
+    for (size_t i = 0; i < n; i++) {
+        const struct row *r = &records[i]->item.row;
+
+        if (r->kind == ROW_GENERATION || (r->kind == ROW_REQUEST && r->rpc_method.n == 0)) {
+            first =
+                r->input_preview.n > 0 && (first == NULL || r->at_us < first->at_us) ? r : first;
+            last = r->output_preview.n > 0 && (last == NULL || r->at_us >= last->at_us) ? r : last;
+        }
+    }
+    first = first == NULL || root->input_preview.n > 0 ? root : first;
+    last = last == NULL || root->output_preview.n > 0 ? root : last;
+    t->input_preview = t->input_preview.n > 0 ? t->input_preview : first->input_preview;
+    t->output_preview = t->output_preview.n > 0 ? t->output_preview : last->output_preview;
+}
+
 static void summary_describe(struct row *t, struct entity *const *records, size_t n,
                              struct arena *a)
 {
@@ -146,6 +167,7 @@ static void summary_describe(struct row *t, struct entity *const *records, size_
     t->name = t->name.n > 0 ? t->name : r->model_asked;
     INHERIT(input);
     INHERIT(output);
+    summary_preview(t, r, records, n);
     if (r->meta.n > 0) {
         row_merge(t, &(struct row){.meta = r->meta}, a);
     }

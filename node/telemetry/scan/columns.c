@@ -10,7 +10,8 @@
 #define WORDS_BYTES_MAX   (40u << 10) /* The same for the fields of WORDS_MANY. */
 #define WORDS_MANY \
     (QUERY_BIT(team) | QUERY_BIT(key) | QUERY_BIT(user) | QUERY_BIT(session) | QUERY_BIT(name))
-#define WORDS_NONE (OPERAND_CONTENT | QUERY_BIT(id) | QUERY_BIT(trace) | QUERY_BIT(parent))
+#define WORDS_NONE \
+    (OPERAND_CONTENT | OPERAND_PREVIEWS | QUERY_BIT(id) | QUERY_BIT(trace) | QUERY_BIT(parent))
 #define WORDS_MAX  2048
 #define WORD_SLOTS (2 * WORDS_MAX)
 

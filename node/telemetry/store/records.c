@@ -480,14 +480,13 @@ static void records_on_add(struct letter *l)
     struct records_message *m = CONTAINER_OF(l, struct records_message, letter);
     struct records *r = m->records;
     struct records_placer *placer = r->cfg.placer;
-    const struct slice rows = slice_of(m->rows.p + m->headroom, m->rows.n - m->headroom);
 
     atomic_fetch_sub(&r->waiting_bytes, m->rows.n);
     if (r->cfg.on_rows != NULL) {
-        r->cfg.on_rows(r->cfg.on_rows_arg, rows);
+        r->cfg.on_rows(r->cfg.on_rows_arg, &m->rows, m->headroom);
     }
     if (m->headroom == 0 || placer == NULL || !placer->take(placer, &m->rows, m->headroom)) {
-        gather_add(r, rows);
+        gather_add(r, slice_of(m->rows.p + m->headroom, m->rows.n - m->headroom));
     }
     buf_deinit(&m->rows);
     mem_free(m);

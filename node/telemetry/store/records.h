@@ -57,9 +57,10 @@ struct records_cfg {
     struct records_archive *archive; /* May be NULL. */
     struct records_placer *placer;   /* May be NULL. */
     struct erasures *erasures;       /* May be NULL. */
-    /* Observes this node's own rows as they arrive. May be NULL. Thread: records. */
-    void (*on_rows)(void *arg, struct slice rows);
-    /* Likewise for the rows that SDKs send to this node. */
+    /* Gets this node's own rows as they arrive, from the offset @at on, and may add fields to them.
+     * May be NULL. Thread: records. */
+    void (*on_rows)(void *arg, struct buf *rows, size_t at);
+    /* Observes the rows that SDKs send to this node. */
     void (*on_spans)(void *arg, struct slice rows);
     void *on_rows_arg;
 };

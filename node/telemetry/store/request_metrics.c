@@ -174,9 +174,10 @@ static void series_row(const struct row *r, const struct series_ref *at)
     }
 }
 
-void request_metrics_add(struct request_metrics *t, struct slice rows)
+bool request_metrics_add(struct request_metrics *t, struct slice rows)
 {
     struct series_ref at = {.sum = NULL};
+    size_t content = 0;
     struct slice bytes;
     struct buf key;
     struct row r;
@@ -191,9 +192,11 @@ void request_metrics_add(struct request_metrics *t, struct slice rows)
             series_find(t, &r, &key, &at);
         }
         series_row(&r, &at);
+        content |= r.input.n | r.output.n;
     }
     (void)pthread_mutex_unlock(&t->lock);
     buf_deinit(&key);
+    return content > 0;
 }
 
 /* --- exposition --- */

@@ -545,6 +545,8 @@ void row_json(struct jsonw *w, const struct row *r, bool content)
     jsonw_ku64(w, "total_us", r->total_us);
     jsonw_ku64(w, "first_byte_us", r->first_byte_us);
     jsonw_ku64(w, "overhead_us", r->overhead_us);
+    row_json_text(w, "input_preview", r->input_preview);
+    row_json_text(w, "output_preview", r->output_preview);
     row_json_raw(w, "tools", r->tools);
     row_json_raw(w, "tags", r->tags);
     row_json_raw(w, "metadata", r->meta);

@@ -133,13 +133,20 @@ static inline uint64_t row_cost(const struct row *r)
 
 static inline bool row_has_content(const struct row *r)
 {
-    return r->input.n + r->output.n + r->events.n > 0;
+    return r->input.n + r->output.n + r->events.n + r->input_preview.n + r->output_preview.n > 0;
 }
 
+/* Leaves the previews, as a list needs them. */
 static inline void row_drop_content(struct row *r)
 {
     r->input = r->output = r->events = SLICE("");
     r->flags &= ~(uint64_t)ROW_SHARED;
+}
+
+static inline void row_purge_content(struct row *r)
+{
+    row_drop_content(r);
+    r->input_preview = r->output_preview = SLICE("");
 }
 
 bool row_is_long(const struct row *r); /* Whether row_add() would truncate a text. */

@@ -52,7 +52,7 @@ static bool sweep_keeps(void *arg, struct row *r, struct slice bytes)
         return false;
     }
     if (row_has_content(r) && sweep_is_old(p, r->seen_us, rule->content_ms)) {
-        row_drop_content(r);
+        row_purge_content(r);
         p->purged++;
     }
     return !sweep_is_full(p, rule);

@@ -1,0 +1,58 @@
+#include "node/pipeline/attempt/response_id.h"
+
+#include "base/split.h"
+#include "base/thresholds.h"
+
+#define RESPONSE_ID_BYTES    256
+#define RESPONSE_START_BYTES 8192 /* Of a stream. Azure's first event has no id. */
+
+static uint64_t response_id_key(struct body v, const char *path)
+{
+    char space[RESPONSE_ID_BYTES];
+
+    return row_response_key(body_string_in(body_get(v, path), space, sizeof space));
+}
+
+static uint64_t response_id_of_events(struct slice events, enum dialect d)
+{
+    static const char *const paths[DIALECT_N_] = {[DIALECT_OPENAI] = "id",
+                                                  [DIALECT_ANTHROPIC] = "message.id",
+                                                  [DIALECT_RESPONSES] = "response.id",
+                                                  [DIALECT_GEMINI] = "responseId",
+                                                  [DIALECT_BEDROCK] = "id"};
+    uint64_t key = 0;
+
+    while (events.n > 0 && key == 0) {
+        const struct slice line = split_next(&events, '\n');
+
+        if (slice_starts(line, SLICE("data:"))) {
+            key = response_id_key(body_of_text(slice_of(line.p + 5, line.n - 5)), paths[d]);
+        }
+    }
+    return key;
+}
+
+void response_id_note(const struct attempt *a)
+{
+    const struct chunkq *q = &a->relay.hold;
+    struct req *r = a->req;
+    char start[RESPONSE_START_BYTES];
+
+    if (q->first == NULL || r->worker->rows.to == NULL || !call_generates_text(a->call)) {
+        return;
+    }
+    if (!a->stream) {
+        const struct body document = q->n_bytes <= THRESHOLD_SCAN_BYTES
+                                         ? body_of_chunks(q)
+                                         : body_of_text(slice_of(
+                                               start, chunkq_peek(q, 0, start, sizeof start)));
+
+        r->log.response_key =
+            response_id_key(document, r->dialect == DIALECT_GEMINI ? "responseId" : "id");
+        return;
+    }
+    r->log.response_key = response_id_of_events(
+        q->first->n == q->n_bytes ? slice_of(q->first->p, q->first->n)
+                                  : slice_of(start, chunkq_peek(q, 0, start, sizeof start)),
+        r->dialect);
+}

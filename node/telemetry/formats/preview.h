@@ -1,0 +1,21 @@
+/* A line of plain text for each of a row's input and output: the user's last message and the
+ * response. Previews are content, but are stored with the light fields, so that lists need not read
+ * the content. Does no I/O; fuzzed. */
+#ifndef NODE_TELEMETRY_FORMATS_PREVIEW_H_
+#define NODE_TELEMETRY_FORMATS_PREVIEW_H_
+
+#include "node/telemetry/store/row.h"
+
+#define PREVIEW_BYTES_MAX 160
+#define PREVIEW_LEVEL     8 /* The feature level from which rows have previews. */
+
+struct preview {
+    char input[PREVIEW_BYTES_MAX], output[PREVIEW_BYTES_MAX];
+};
+
+/* Sets the previews of @r, which then lie in @space. */
+void preview_set(struct row *r, struct preview *space);
+/* Adds previews to those of the encoded @rows, from the offset @at on, that have content. */
+void preview_add_all(struct buf *rows, size_t at);
+
+#endif /* NODE_TELEMETRY_FORMATS_PREVIEW_H_ */
