@@ -27,6 +27,11 @@ static int csv_quoted(struct slice *rest, struct buf *out)
 
 int csv_next(struct slice *rest, struct buf *out, bool *ret_last)
 {
+    return csv_next_by(rest, ',', out, ret_last);
+}
+
+int csv_next_by(struct slice *rest, char separator, struct buf *out, bool *ret_last)
+{
     size_t n = 0;
 
     buf_clear(out);
@@ -38,13 +43,13 @@ int csv_next(struct slice *rest, struct buf *out, bool *ret_last)
             return Q_EPROTO;
         }
     } else {
-        while (n < rest->n && rest->p[n] != ',' && rest->p[n] != '\n' && rest->p[n] != '\r') {
+        while (n < rest->n && rest->p[n] != separator && rest->p[n] != '\n' && rest->p[n] != '\r') {
             n++;
         }
         buf_add(out, rest->p, n);
         *rest = slice_of(rest->p + n, rest->n - n);
     }
-    if (slice_starts(*rest, SLICE(","))) {
+    if (separator != '\n' && rest->n > 0 && rest->p[0] == separator) {
         *ret_last = false;
         *rest = slice_of(rest->p + 1, rest->n - 1);
         if (rest->n == 0) { /* A trailing comma is followed by an empty field. */
@@ -61,10 +66,36 @@ int csv_next(struct slice *rest, struct buf *out, bool *ret_last)
     return 0;
 }
 
+/* In some countries, a spreadsheet splits a line at semicolons. */
 static bool csv_needs_quotes(struct slice s)
 {
     return slice_find(s, ',') < s.n || slice_find(s, '"') < s.n || slice_find(s, '\n') < s.n ||
-           slice_find(s, '\r') < s.n;
+           slice_find(s, '\r') < s.n || slice_find(s, ';') < s.n || slice_find(s, '\t') < s.n;
+}
+
+/* Spreadsheets skip white space, and take the full-width signs too. A text that is guarded already
+ * is guarded again, so that csv_unguard() restores it. */
+static bool csv_needs_guard(struct slice text)
+{
+    static const char *const signs[] = {
+        "=", "+", "-", "@", "\xef\xbc\x9d", "\xef\xbc\x8b", "\xef\xbc\x8d", "\xef\xbc\xa0"};
+
+    while (slice_starts(text, SLICE("'"))) {
+        text = slice_of(text.p + 1, text.n - 1);
+    }
+    for (size_t i = 0; i < ARRAY_LEN(signs); i++) {
+        if (slice_starts(slice_trim(text), slice_str(signs[i]))) {
+            return true;
+        }
+    }
+    return slice_starts(text, SLICE("\t")) || slice_starts(text, SLICE("\r"));
+}
+
+struct slice csv_unguard(struct slice field)
+{
+    return slice_starts(field, SLICE("'")) && csv_needs_guard(field)
+               ? slice_of(field.p + 1, field.n - 1)
+               : field;
 }
 
 static void csv_add(struct buf *out, enum csv_style style, const char *prefix, struct slice s,
@@ -88,7 +119,9 @@ static void csv_add(struct buf *out, enum csv_style style, const char *prefix, s
 void csv_add_text(struct buf *out, enum csv_style style, struct slice text, bool last)
 {
     const struct slice starts = SLICE("=+-@\t\r");
-    const bool is_formula = text.n > 0 && slice_find(starts, text.p[0]) < starts.n;
+    const bool is_formula = style == CSV_STANDARD
+                                ? csv_needs_guard(text)
+                                : text.n > 0 && slice_find(starts, text.p[0]) < starts.n;
 
     csv_add(out, style, is_formula ? "'" : "", text, last);
 }

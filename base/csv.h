@@ -10,6 +10,10 @@
  * Q_ENOTFOUND at the end of the table, or Q_EPROTO for an unclosed quote or text after a closing
  * one. */
 int csv_next(struct slice *rest, struct buf *out, bool *ret_last);
+/* The same with another separator than the comma. With a newline, each row is one field. */
+int csv_next_by(struct slice *rest, char separator, struct buf *out, bool *ret_last);
+/* Returns a field without the apostrophe that csv_add_text() may have added in CSV_STANDARD. */
+struct slice csv_unguard(struct slice field);
 
 enum csv_style {
     CSV_STANDARD, /* Quotes only where they are needed, and CRLF after a row. */

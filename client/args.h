@@ -63,6 +63,8 @@
     X(IDENTITY, "--identity", true)              \
     X(CONFIG, "--config", true)                  \
     X(EVALUATOR, "--evaluator", true)            \
+    X(INPUT, "--input", true)                    \
+    X(EXPECTED, "--expected", true)              \
     X(CAN, "--can", true)                        \
     X(TELEMETRY, "--telemetry", false)           \
     X(CLAMP, "--clamp", false)                   \

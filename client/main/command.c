@@ -24,7 +24,7 @@ const struct command_flag command_global_flags[] = {
     {OPT_PROXY, "URL",
      "Proxy for all connections, including imports. The http_proxy variable is ignored."},
     {OPT_OUTPUT, "FORMAT",
-     "Output format: table (default), json or yaml; also csv for usage and requests export, or "
+     "Output format: table (default), json or yaml; also csv for usage and exports, or "
      "excel for CSV with a byte order mark. "
      "Commands that only confirm a change, such as team create, delete and budget adjust, print "
      "plain text in every format."},
@@ -113,7 +113,8 @@ int command_check(const struct command *c, const struct args *a, struct errmsg *
         return Q_EINVAL;
     }
     if (a->output == OUTPUT_CSV && !c->has_csv) {
-        errmsg_set(err, "-o csv is only available for 'usage' and 'requests export'");
+        errmsg_set(err,
+                   "-o csv is only available for 'usage', 'requests export' and 'dataset export'");
         return Q_EINVAL;
     }
     if (a->output == OUTPUT_CSV && strcmp(a->value[OPT_OUTPUT], "focus") == 0 &&

@@ -12,6 +12,7 @@
 #include "base/prompt.h"
 #include "base/reclaim/reclaim.h"
 #include "base/version/version.h"
+#include "node/admin/api/dataset_files.h"
 #include "node/auth/oidc_config.h"
 #include "node/daemon/rotation.h"
 #include "node/daemon/watchdog.h"
@@ -195,7 +196,7 @@ static int worker_start_admin(struct worker *w, struct errmsg *err)
                               .addr = n->cfg.listen_admin,
                               .descriptors = DESCRIPTORS_ADMIN,
                               .tls = n->tls,
-                              .body_bytes_max = 4u << 20,
+                              .body_bytes_max = DATASET_FILES_BYTES_MAX,
                               .trusted_proxies = n->cfg.trusted_proxies,
                               .client_ip_header = n->cfg.client_ip_header,
                               .on_request = api_on_request};

@@ -57,6 +57,7 @@ q_fuzz(splice JSON SOURCES fuzz_splice.c ../unit/node_translate/splice_kit.c ../
 q_fuzz(sse SOURCES fuzz_sse.c LINKS base base_http)
 q_fuzz(text SOURCES fuzz_text.c LINKS base)
 q_fuzz(translate JSON SOURCES fuzz_translate.c LINKS base node_dialect node_translate)
+q_fuzz(upload SOURCES telemetry/fuzz_upload.c LINKS base node_formats)
 q_fuzz(tz SOURCES fuzz_tz.c LINKS base)
 q_fuzz(ws_gauge SOURCES fuzz_ws_gauge.c LINKS base node_http_server)
 q_fuzz(url SOURCES fuzz_url.c LINKS base base_http)

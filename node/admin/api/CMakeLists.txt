@@ -13,6 +13,7 @@ q_library(node_admin
     budgets.c
     cluster.c
     cluster_time.c
+    dataset_files.c
     datasets.c
     declare.c
     dispatch.c

@@ -1,4 +1,4 @@
-/* Serves score configs, annotation queues, comments, and the scores that people give.
+/* Serves score configs, annotation queues, comments, saved views, and the scores that people give.
  * docs/evaluation.md shows the requests and responses. */
 #include "node/telemetry/annotations/annotations.h"
 
@@ -64,6 +64,10 @@ static void notes_read_path(const struct call *c, struct annotations_call *op)
                    : slice_starts(c->path, SLICE("score_configs"))           ? ROW_SCORE_CONFIG
                    : slice_starts(c->path, SLICE("comments"))                ? ROW_COMMENT
                                                                              : ROW_SCORE;
+    if (slice_starts(c->path, SLICE("views"))) {
+        op->row.kind = ROW_DOCUMENT;
+        op->row.model_asked = SLICE("view");
+    }
     *(is_items || is_people ? &op->queue : &op->row.id) = c->wanted;
     op->action = annotations_action_of(c->method, op->row.id);
 }
@@ -75,7 +79,8 @@ static bool notes_read_team(struct call *c, struct annotations_call *op)
     struct spec spec;
 
     op->row.team = asked.n > 0 ? asked : c->within;
-    if (op->row.team.n == 0 && op->action == ANNOTATIONS_CREATE && op->queue.n == 0) {
+    if (op->row.team.n == 0 && op->action == ANNOTATIONS_CREATE && op->queue.n == 0 &&
+        op->row.kind != ROW_DOCUMENT) {
         call_error(c, 400, "invalid_request", "Name the team with ?team=.");
         return false;
     }

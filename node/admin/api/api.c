@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/metrics.h"
+#include "node/admin/api/dataset_files.h"
 #include "node/admin/api/ui.h"
 #include "node/gov/quota/quota_meter.h"
 #include "node/gov/quota/team_quota.h"
@@ -394,7 +395,7 @@ void api_go_on(struct call *c)
     }
     if (c->is_too_large || c->body.full) {
         call_refuse(c, 413, "request_too_large",
-                    "The request body is larger than the limit of 4 MiB.");
+                    "The request body is larger than the limit of %zu MiB.", c->body.cap >> 20);
         return;
     }
     if (c->is_login) {
@@ -574,6 +575,9 @@ void api_on_request(struct exchange *e, void *arg)
     c->if_match = arena_slice(&c->arena, headers_get(&q->headers, "if-match"));
     c->is_login = login_is_path(q->path);
     c->is_verifying = !c->is_login && who != AUTH_ADMIN;
+    if (slice_starts(c->path, SLICE("datasets/")) && slice_ends(c->path, SLICE("/import"))) {
+        c->body.cap = DATASET_FILES_BYTES_MAX;
+    }
     exchange_accept(e, &api_exchange_ops, c);
     if (c->is_verifying && who == AUTH_NAMED) {
         auth_verify(c);

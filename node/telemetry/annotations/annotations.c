@@ -177,6 +177,9 @@ static bool annotations_find_rows(struct annotations_call *c)
     }
     like.model_asked = annotations_word(c, "objectType", like.model_asked, ANNOTATIONS_OBJECTS);
     like.code = annotations_word(c, "status", like.code, ANNOTATIONS_STATUSES);
+    if (like.kind == ROW_DOCUMENT) { /* Documents of other types must stay out of reach. */
+        like.model_asked = c->row.model_asked;
+    }
     if (c->action == ANNOTATIONS_LIST) {
         return c->http == 200 && annotations_find_page(c, &like, c->offset, c->limit);
     }

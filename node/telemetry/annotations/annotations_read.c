@@ -229,6 +229,13 @@ static void read_assignment(struct reader *r)
         arena_printf(&r->call->arena, "%.*s/%.*s", SLICE_FMT(row->queue), SLICE_FMT(row->name)));
 }
 
+static void read_view(struct reader *r)
+{
+    read_required(r, "name", READ_NAME_BYTES, &r->row->name);
+    read_required(r, "screen", READ_NAME_BYTES, &r->row->identifier);
+    read_text(r, "params", READ_TEXT_BYTES, &r->row->output);
+}
+
 /* --- comments and scores --- */
 
 static void read_comment(struct reader *r)
@@ -312,7 +319,8 @@ void annotations_parse(struct annotations_call *c)
     static void (*const readers[ROW_KIND_N_])(struct reader * r) = {
         [ROW_SCORE_CONFIG] = read_config,   [ROW_QUEUE] = read_queue,
         [ROW_QUEUE_ITEM] = read_item,       [ROW_COMMENT] = read_comment,
-        [ROW_ASSIGNMENT] = read_assignment, [ROW_SCORE] = read_score};
+        [ROW_ASSIGNMENT] = read_assignment, [ROW_SCORE] = read_score,
+        [ROW_DOCUMENT] = read_view};
     struct reader r = {.call = c, .row = &c->row, .known = SLICE("")};
     struct errmsg err;
     yyjson_doc *doc;

@@ -149,6 +149,11 @@ void annotations_write(struct jsonw *w, const struct annotations_call *c, const 
         write_item(&o, r);
     } else if (r->kind == ROW_ASSIGNMENT) {
         write_text(&o, "userId", r->name);
+    } else if (r->kind == ROW_DOCUMENT) {
+        write_text(&o, "name", r->name);
+        write_text(&o, "screen", r->identifier);
+        write_text(&o, "params", r->output);
+        write_text(&o, "author", r->author);
     } else if (r->kind == ROW_COMMENT) {
         write_text(&o, "content", r->output);
         write_text(&o, "authorUserId", r->author);

@@ -38,7 +38,10 @@ static void test_formulas_stay_text(void **state)
 {
     (void)state;
     expect_row(CSV_STANDARD, "[\"=1\",\"+1\",\"-1\",\"@a\",\"\\t1\",\"\\r1\",\"=f(1,2)\",\"a=1\"]",
-               "'=1,'+1,'-1,'@a,'\t1,\"'\r1\",\"'=f(1,2)\",a=1\r\n");
+               "'=1,'+1,'-1,'@a,\"'\t1\",\"'\r1\",\"'=f(1,2)\",a=1\r\n");
+    expect_row(CSV_STANDARD, "[\" =1\",\"a;=1\",\"\\uff1d1\",\"'=1\",\"'tis\"]",
+               "' =1,\"a;=1\",'\xef\xbc\x9d"
+               "1,''=1,'tis\r\n");
 }
 
 static void test_other_values_are_kept(void **state)
