@@ -114,7 +114,10 @@ test('the shell and the shared components', { skip }, async (t) => {
   await t.test('sorting and the export cover all rows, and text stays text', async () => {
     await tab.getByRole('button', { name: /^Cost/ }).click();
     await firstRow.getByText('big-spender').waitFor();
-    const [download] = await Promise.all([tab.waitForEvent('download'), p.press('Export CSV')]);
+    await p.press('Choose columns');
+    await tab.getByRole('checkbox', { name: 'User', exact: true }).check();
+    await p.press('Export');
+    const [download] = await Promise.all([tab.waitForEvent('download'), p.press('CSV')]);
     const csv = fs.readFileSync(await download.path(), 'utf8');
     assert.equal(csv.split('\r\n').length, REQUESTS + 2);
     assert.ok(csv.startsWith('\ufeff') && csv.includes(`,'${FORMULA},`) && csv.includes(MARKUP), csv.slice(0, 300));

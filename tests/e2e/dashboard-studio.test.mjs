@@ -243,7 +243,7 @@ test('a dataset is filled, and experiments are started and compared', { skip }, 
   await p.press('New dataset');
   await label('Name').fill('Hard cases');
   await p.press('Create');
-  await p.press('Add from requests');
+  await p.press('Add from requests or traces');
   await label('Filter').fill('input~"Question 2"');
   await p.press('Add');
   await p.sees('Added 2 requests.');

@@ -27,11 +27,11 @@ async function errorOf(response: Response): Promise<ApiError> {
   }
 }
 
-// A string body is sent as it is, for JSON whose numbers must stay exact.
+// A string body is sent as it is, for JSON whose numbers must stay exact. So is a file.
 export async function fetchAdmin(method: string, path: string, body?: unknown,
   options: RequestOptions = {}): Promise<Response> {
   const init: RequestInit = { method, cache: 'no-store', credentials: 'omit', ...options };
-  if (body !== undefined) init.body = typeof body === 'string' ? body : JSON.stringify(body);
+  if (body !== undefined) init.body = typeof body === 'string' || body instanceof Blob ? body : JSON.stringify(body);
   const response = await fetch(`/admin/v1/${path}`, init).catch(() => Promise.reject(unreachable()));
   if (!response.ok) throw await errorOf(response);
   return response;

@@ -2,7 +2,7 @@ export * from './client';
 export { ApiError, messageOf } from './http';
 export * from './query';
 export {
-  hasRole, identity, mayChange, mayDevelop, mayDevelopAny, mayManage, mayOperate, seesAll, seesManagement,
+  hasRole, identity, mayChange, mayDevelop, mayDevelopAny, mayManage, mayOperate, seesAll, seesContent, seesManagement,
 } from './session';
 export * from './useApi';
 export * from './usePages';

@@ -35,6 +35,7 @@ export const mayManage = (team: string | undefined): boolean =>
   mayChange() || (mayDevelop(team) && !hasRole('developer') && identity()?.team_role === undefined);
 // Whether there is a team for which the user may create prompts, datasets and the like.
 export const mayDevelopAny = (): boolean => mayDevelop(identity()?.team);
+export const seesContent = (): boolean => !hasRole('analyst', 'self');
 export const seesAll = (): boolean => !hasRole('team', 'developer', 'self');
 // Teams, keys, runs, budgets and rate limits.
 export const seesManagement = (): boolean => !hasRole('developer', 'self');

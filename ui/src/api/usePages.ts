@@ -41,10 +41,10 @@ export function usePages<T>(query: Query, isPaused: () => boolean): Pages<T> {
 }
 
 // Returns up to `most` items of a query, whatever has been loaded so far.
-export async function collect<T>(query: Query, most: number): Promise<Items<T>> {
+export async function collect<T>(query: Query, most: number, pageSize = 2000): Promise<Items<T>> {
   let all: Items<T> = { items: [] };
   do {
-    const limit = Math.min(2000, most - all.items.length);
+    const limit = Math.min(pageSize, most - all.items.length);
     const page = await runQuery<Items<T>>({ ...query, limit, cursor: all.next });
     all = { ...(page.partial ? page : all), items: all.items.concat(page.items), next: page.next };
   } while (all.next && all.items.length < most);

@@ -4,6 +4,7 @@ import '../main'; // This keeps the first download in one file. See ui/bundle.
 export { BudgetScreen } from '../features/budgets/BudgetScreen';
 export { BudgetsScreen } from '../features/budgets/BudgetsScreen';
 export { LimitsScreen } from '../features/budgets/LimitsScreen';
+export { CompareScreen } from '../features/compare/CompareScreen';
 export { DatasetList } from '../features/evaluation/datasets/DatasetList';
 export { DatasetPage } from '../features/evaluation/datasets/DatasetPage';
 export { ExperimentList, ExperimentPage } from '../features/evaluation/datasets/ExperimentPage';

@@ -1,6 +1,7 @@
 // All screens, in the order in which the navigation lists them within their groups.
 import { hasRole } from '../api';
 import { screens as budgets } from '../features/budgets/screens';
+import { screens as compare } from '../features/compare/screens';
 import { screens as evaluation } from '../features/evaluation/screens';
 import { screens as misses } from '../features/misses/screens';
 import { screens as overview } from '../features/overview/screens';
@@ -15,7 +16,7 @@ import { screens as usage } from '../features/usage/screens';
 import { Screen } from './screen';
 
 const SCREENS = [
-  overview, self, traces, runs, usage, misses, budgets, playground, prompts, evaluation, resources, setup,
+  overview, self, traces, runs, compare, usage, misses, budgets, playground, prompts, evaluation, resources, setup,
 ].flat();
 
 // The first of them is the role's start page.

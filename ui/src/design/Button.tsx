@@ -46,7 +46,7 @@ export function Button(props: ButtonProps): JSX.Element {
 }
 
 // The Clipboard API exists only on HTTPS and localhost, and an admin listener often has neither.
-async function writeClipboard(text: string, near: Element): Promise<void> {
+export async function writeClipboard(text: string, near: Element): Promise<void> {
   if (window.isSecureContext) return navigator.clipboard.writeText(text);
   const area = Object.assign(document.createElement('textarea'), { value: text, className: 'visually-hidden' });
   near.after(area);

@@ -13,7 +13,7 @@ export type CsvValue = string | number | null | undefined;
 // A spreadsheet would run text that starts like a formula, so such text gets a leading apostrophe.
 function csvField(value: CsvValue): string {
   const text = String(value ?? '');
-  const inert = /^(\s*[=+\-@＝＋－＠]|[\t\r\n])/.test(text) && !/^-\d+(\.\d+)?$/.test(text) ? `'${text}` : text;
+  const inert = /^'*(\s*[=+\-@＝＋－＠]|[\t\r\n])/.test(text) && !/^-\d+(\.\d+)?$/.test(text) ? `'${text}` : text;
   return /[",;\t\r\n]/.test(inert) ? `"${inert.replaceAll('"', '""')}"` : inert;
 }
 

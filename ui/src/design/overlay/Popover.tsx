@@ -59,16 +59,22 @@ export function Popover({ button, label, children }: PopoverProps): JSX.Element 
 
 export interface MenuItem { label: string; icon?: string; danger?: boolean; run(): unknown }
 
+export interface MenuProps { label: string; items: (MenuItem | false | undefined)[]; button?: ButtonProps }
+
 // The actions that do not deserve a button of their own. It renders nothing if there are none.
-export function Menu({ label, items }: { label: string; items: (MenuItem | false | undefined)[] }): JSX.Element | null {
+export function Menu({ label, items, button }: MenuProps): JSX.Element | null {
+  const [busy, setBusy] = useState(false);
   const shown = items.filter((item): item is MenuItem => Boolean(item));
   if (shown.length === 0) return null;
   const choose = (item: MenuItem, close: () => void): void => {
     close();
-    Promise.resolve(item.run()).catch((error: unknown) => toast(messageOf(error), 'bad'));
+    const result = item.run();
+    if (!(result instanceof Promise)) return;
+    setBusy(true);
+    result.catch((error: unknown) => toast(messageOf(error), 'bad')).finally(() => setBusy(false));
   };
   return (
-    <Popover label={label} button={{ icon: more, label, variant: 'ghost', small: true }}>
+    <Popover label={label} button={{ ...button ?? { icon: more, label, variant: 'ghost', small: true }, busy }}>
       {(close) => shown.map((item) => (
         <button key={item.label} type="button" className={classes('menu-item', item.danger && 'text-bad')}
           onClick={() => choose(item, close)}>

@@ -6,11 +6,14 @@ import { currentZone, navigate, NONE } from '../../lib';
 import { classes, Tone } from '../classes';
 import { Icon } from '../Icon';
 import { Column, sortName } from './columns';
+import { FilterValue } from './FilterValue';
 import { cellClass, paddedColumns, useRowLayout, widthOf } from './layout';
+import { Selection } from './useSelection';
 import { useVisibleRange } from './useVisibleRange';
 
 const RENDER_ALL_UP_TO = 60;
 const ROWS_AHEAD = 60;
+const CHECK_WIDTH = 36;
 
 export interface RowOptions<Row> {
   rowKey(row: Row): string;
@@ -31,6 +34,10 @@ export interface GridProps<Row> extends RowOptions<Row> {
   onNearEnd?(): void;
   // A last row that stays in view, by column id.
   totals?: Record<string, ReactNode>;
+  // The URL parameter that gets the terms of the columns' `filter`. Without it, a click on a value does not filter.
+  filterParam?: string;
+  // Gives each row a checkbox.
+  selection?: Selection<Row>;
 }
 
 function Heading<Row>(props: { column: Column<Row>; sort: string; onSort?(sort: string): void }): JSX.Element {
@@ -52,6 +59,19 @@ function Heading<Row>(props: { column: Column<Row>; sort: string; onSort?(sort: 
   );
 }
 
+function CheckAll<Row>({ rows, rowKey, selection }: Pick<GridProps<Row>, 'rows' | 'rowKey'> & { selection: Selection<Row> }) {
+  const isAll = rows.every((row) => selection.chosen.has(rowKey(row)));
+  const isSome = !isAll && selection.chosen.size > 0;
+  return (
+    <td className="check" style={{ width: CHECK_WIDTH }}>
+      <label className="checkbox">
+        <input type="checkbox" aria-label="Select all rows" checked={isAll} onChange={() => selection.set(isAll ? [] : rows)}
+          ref={(box) => { if (box) box.indeterminate = isSome; }} />
+      </label>
+    </td>
+  );
+}
+
 function followRowLink(event: MouseEvent, href: string): void {
   const isOwnAction = (event.target as Element).closest('a, button, input, select, label, dialog, .popover');
   if (isOwnAction || getSelection()?.isCollapsed === false) return;
@@ -68,18 +88,32 @@ interface RowProps<Row> {
   href?: string;
   isSelected: boolean;
   tone?: Tone;
+  filterParam?: string;
+  isChecked: boolean;
+  onCheck?: Selection<Row>['toggle'];
 }
 
-function BodyRow<Row>({ row, index, columns, padded, href, isSelected, tone }: RowProps<Row>): JSX.Element {
+function BodyRow<Row>(props: RowProps<Row>): JSX.Element {
+  const { row, index, columns, padded, href, isSelected, tone, filterParam, isChecked, onCheck } = props;
   return (
     <tr aria-rowindex={index + 2} aria-current={isSelected || undefined}
-      className={classes(href && 'linked', tone && `toned tone-${tone}`)}
+      className={classes(href && 'linked', isChecked && 'checked', tone && `toned tone-${tone}`)}
       onClick={href === undefined ? undefined : (event) => followRowLink(event, href)}>
+      {onCheck && (
+        <td className="check">
+          <label className="checkbox">
+            <input type="checkbox" aria-label="Select" checked={isChecked} readOnly
+              onClick={(event) => onCheck(row, event.shiftKey)} />
+          </label>
+        </td>
+      )}
       {columns.map((column, i) => {
         const value = column.value?.(row);
         const shown = column.cell ? column.cell(row) : value;
-        const content = shown === '' || shown === undefined || shown === null
-          ? column.value && <span className="muted">{NONE}</span> : shown;
+        const isEmpty = shown === '' || shown === undefined || shown === null;
+        const term = !isEmpty && i > 0 && filterParam && column.filter?.(row);
+        let content = isEmpty ? column.value && <span className="muted">{NONE}</span> : shown;
+        if (term) content = <FilterValue term={term} param={filterParam}>{content}</FilterValue>;
         const common = {
           className: classes(cellClass(column, i), padded[i] === '1' && 'padded'),
           title: !column.numeric && typeof value === 'string' ? value.slice(0, 500) : undefined,
@@ -102,7 +136,7 @@ function moveFocus(event: KeyboardEvent): void {
 }
 
 export function Grid<Row>(props: GridProps<Row>): JSX.Element {
-  const { label, columns, rows, sort, onSort, onNearEnd, totals } = props;
+  const { label, columns, rows, sort, onSort, onNearEnd, totals, selection } = props;
   const scroller = useRef<HTMLDivElement>(null);
   const { asCards, rowHeight } = useRowLayout(columns);
   const visible = useVisibleRange(scroller, rows.length, rowHeight);
@@ -114,13 +148,17 @@ export function Grid<Row>(props: GridProps<Row>): JSX.Element {
   }, [props.selected]);
   const spacer = (n: number): ReactNode => n > 0 && <tr aria-hidden style={{ height: n * rowHeight }} />;
   const padded = paddedColumns(columns, rows.slice(start, end));
-  const minWidth = asCards ? 0 : columns.reduce((sum, column) => sum + (widthOf(column) ?? 140), 0);
+  const minWidth = asCards ? 0
+    : columns.reduce((sum, column) => sum + (widthOf(column) ?? 140), selection ? CHECK_WIDTH : 0);
   return (
     <div ref={scroller} className="table-scroller" tabIndex={0} role="group" aria-label={`${label} table`}>
       <table aria-label={label} aria-rowcount={onNearEnd ? -1 : rows.length + 1} style={{ minWidth }}
         className={asCards ? 'as-cards' : 'as-rows'}>
         <thead>
-          <tr>{columns.map((column) => <Heading key={column.id} column={column} sort={sort} onSort={onSort} />)}</tr>
+          <tr>
+            {selection && <CheckAll rows={rows} rowKey={props.rowKey} selection={selection} />}
+            {columns.map((column) => <Heading key={column.id} column={column} sort={sort} onSort={onSort} />)}
+          </tr>
         </thead>
         {/* Memoized rows hold formatted times, so they start over in another zone. */}
         <tbody key={currentZone()} onKeyDown={moveFocus}>
@@ -129,7 +167,8 @@ export function Grid<Row>(props: GridProps<Row>): JSX.Element {
             const key = props.rowKey(row);
             return (
               <MemoRow key={key} row={row} index={start + i} columns={columns} padded={padded}
-                href={props.href?.(row)} isSelected={key === props.selected} tone={props.tone?.(row)} />
+                href={props.href?.(row)} isSelected={key === props.selected} tone={props.tone?.(row)}
+                filterParam={props.filterParam} isChecked={selection?.chosen.has(key) ?? false} onCheck={selection?.toggle} />
             );
           })}
           {spacer(rows.length - end)}

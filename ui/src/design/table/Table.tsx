@@ -28,14 +28,28 @@ export interface TableProps<Row> extends RowOptions<Row> {
   fill?: boolean;
 }
 
+const LONGEST_FILTERED = 40;
+
+// Short, plain texts are searched for by a click.
+function withSearchTerm<Row>(column: Column<Row>): Column<Row> {
+  if (column.cell ?? column.numeric ?? !/^[a-z_]+$/.test(column.id)) return column;
+  const filter = (row: Row): string | undefined => {
+    const text = String(column.value?.(row) ?? '');
+    if (text.length > LONGEST_FILTERED || text.includes('*')) return undefined;
+    return `${column.id}=${/[\s"]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text}`;
+  };
+  return { ...column, filter };
+}
+
 export function Table<Row>(props: TableProps<Row>): JSX.Element {
   const { label, columns: all, rows: allRows, defaultSort = '', main, toolbar } = props;
-  const [columns, chooser] = useColumnChoice(label, all);
+  const [columns, chooser] = useColumnChoice(label, all, allRows, Boolean(main));
   const [ownSort, setOwnSort] = useState('');
   const [urlSort, urlSearch] = [useParam('sort'), useParam('q')];
   const sort = (main ? urlSort : ownSort) || defaultSort;
   const search = main && !toolbar ? urlSearch : '';
   const rows = useMemo(() => sortRows(searchRows(allRows, all, search), all, sort), [allRows, all, search, sort]);
+  const searchable = useMemo(() => columns.map(withSearchTerm), [columns]);
   const noun = label.replace(/^[A-Z](?=[a-z])/, (letter) => letter.toLowerCase());
   return (
     <div className={classes('table', props.fill && 'fill')}>
@@ -57,7 +71,8 @@ export function Table<Row>(props: TableProps<Row>): JSX.Element {
         </div>
       )}
       {rows.length > 0 && (
-        <Grid {...props} columns={columns} rows={rows} sort={sort} totals={search ? undefined : props.totals}
+        <Grid {...props} columns={main && !toolbar ? searchable : columns} rows={rows} sort={sort}
+          filterParam={main && !toolbar ? 'q' : undefined} totals={search ? undefined : props.totals}
           onSort={main ? (next) => setParams({ sort: next }) : setOwnSort} />
       )}
       {allRows.length === 0 && (props.empty ?? <Empty title={`No ${noun}`} />)}

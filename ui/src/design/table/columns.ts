@@ -16,8 +16,10 @@ export interface Column<Row> {
   // On a phone a row is a card, in which a narrow column takes half a line and any other a whole line. This overrides
   // that. Use `none` only if the row's details have the value.
   phone?: 'half' | 'line' | 'none';
-  // It is shown only after the user chooses it.
-  hidden?: boolean;
+  // It is shown only after the user chooses it. A function decides that from the loaded rows.
+  hidden?: boolean | ((rows: Row[]) => boolean);
+  // The filter term that a click on the value adds. It must match this row.
+  filter?(row: Row): string | undefined;
   // The name in the URL's `sort`, which defaults to `id`, or false if the column cannot be sorted.
   sort?: string | false;
   // The column's title in exports, if `value` has a unit that the title does not name.

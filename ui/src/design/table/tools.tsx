@@ -2,28 +2,48 @@
 import download from 'icons/download.svg';
 import columnsIcon from 'icons/layout-three-columns.svg';
 import { useMemo, useState } from 'react';
-import { readPreference, saveCsv, writePreference } from '../../lib';
+import { place, readPreference, saveCsv, setParams, useParam, writePreference } from '../../lib';
 import { Button } from '../Button';
 import { Checkbox } from '../input/fields';
 import { Popover } from '../overlay/Popover';
 import { Column } from './columns';
 
-// Returns the visible columns and the button that chooses them. The choice is remembered for each table label.
-export function useColumnChoice<Row>(label: string, all: Column<Row>[]): [Column<Row>[], JSX.Element] {
+const DEFAULT_COLUMNS = 'default';
+
+// The user's choice of columns for a table, as the URL's `columns` has it: `+id` shows a column, and `-id` hides it.
+export const chosenColumns = (label: string): string =>
+  place().query.get('columns') ?? (readPreference(`columns.${label}`) || DEFAULT_COLUMNS);
+
+function isShown<Row>({ id, hidden }: Column<Row>, choices: string[], rows: Row[]): boolean {
+  if (choices.includes(`+${id}`) || choices.includes(`-${id}`)) return choices.includes(`+${id}`);
+  // Earlier versions stored the plain IDs of the columns that differ from their default.
+  return typeof hidden === 'function' ? !choices.includes(id) && !hidden(rows) : Boolean(hidden) === choices.includes(id);
+}
+
+// Returns the visible columns and the button that chooses them. The choice is remembered for each table label, but a
+// link's own choice comes first in the screen's main table.
+export function useColumnChoice<Row>(label: string, all: Column<Row>[], rows: Row[] = [],
+  isMain = true): [Column<Row>[], JSX.Element] {
   const preference = `columns.${label}`;
-  // These columns differ from their default, so columns that a later version adds start with theirs.
-  const [toggled, setToggled] = useState(() => readPreference(preference)?.split(',') ?? []);
-  const visible = useMemo(
-    () => all.filter((column, i) => i === 0 || Boolean(column.hidden) === toggled.includes(column.id)), [all, toggled]);
-  const toggle = (id: string): void => {
-    const next = toggled.includes(id) ? toggled.filter((other) => other !== id) : [...toggled, id];
-    setToggled(next);
-    writePreference(preference, next.join(','));
+  const [changed, setChanged] = useState<{ label: string; text: string }>();
+  const linked = useParam('columns');
+  const text = (isMain && linked) || (changed?.label === label ? changed.text : readPreference(preference));
+  const choices = text?.split(',').filter((choice) => choice !== DEFAULT_COLUMNS) ?? [];
+  const shown = all.map((column, i) => Number(i === 0 || isShown(column, choices, rows))).join('');
+  const visible = useMemo(() => all.filter((_, i) => shown[i] === '1'), [all, shown]);
+  const toggle = (id: string, isOn: boolean): void => {
+    const next = [...choices.filter((choice) => choice.replace(/^[+-]/, '') !== id), `${isOn ? '+' : '-'}${id}`].join(',');
+    if (linked) {
+      setParams({ columns: next });
+    } else {
+      setChanged({ label, text: next });
+      writePreference(preference, next);
+    }
   };
   const chooser = (
     <Popover label="Columns" button={{ icon: columnsIcon, label: 'Choose columns', variant: 'ghost' }}>
       {() => all.slice(1).filter((column) => column.value).map((column) => (
-        <Checkbox key={column.id} checked={visible.includes(column)} onChange={() => toggle(column.id)}>
+        <Checkbox key={column.id} checked={visible.includes(column)} onChange={(isOn) => toggle(column.id, isOn)}>
           {column.title}
         </Checkbox>
       ))}

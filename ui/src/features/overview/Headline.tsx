@@ -3,7 +3,7 @@ import { ANSWERED, Group, Groups, Remote } from '../../api';
 import { Money, Stat, Stats } from '../../design';
 import { compact, count, duration, link, NONE, Numeric, percent, Period, plural } from '../../lib';
 import { Report, spendNote } from '../usage';
-import { requestsLink, STREAMED, useRequests } from './scope';
+import { requestsLink, STREAMED, useRequests, userFilter } from './scope';
 
 export const TOTALS = [
   'count',
@@ -66,7 +66,7 @@ export function Headline({
       <Stat
         label="Spend"
         value={spend === undefined ? undefined : <Money value={spend} />}
-        href={link(['usage'], period.params)}
+        href={userFilter() ? requestsLink({ ...period.params, sort: '-cost' }) : link(['usage'], period.params)}
         note={spend !== undefined && spend !== NONE && ((billed && spendNote(billed)) ?? `${compact(tokens)} tokens`)}
       />
       <Stat

@@ -1,6 +1,8 @@
 import rocket from 'icons/rocket-takeoff.svg';
 import { Groups, mayChange, Remote, seesAll, seesManagement, useApi, useItems, useList } from '../../api';
-import { Badge, Button, Card, Caveats, Empty, InvalidPeriod, Notice, Page, TimePicker } from '../../design';
+import {
+  Badge, Button, Card, Caveats, Empty, FilterBar, InvalidPeriod, Notice, Page, SavedViews, TimePicker,
+} from '../../design';
 import { link, Period, plural, time, usePeriod } from '../../lib';
 import { useBudgets } from '../budgets';
 import { BudgetRequests } from '../self';
@@ -18,12 +20,12 @@ import {
   TargetHealth,
 } from './problems';
 import { TopErrors, TopSpenders } from './rankings';
-import { requestsLink, spendsFromRecords, useRequests, withBuckets } from './scope';
+import { requestsLink, spendsFromRecords, useRequests, userFilter, withBuckets } from './scope';
 import './overview.css';
 
 // Whether the cluster has never had a model call or a span. It asks only if the period has no tokens.
 function useIsUnused(totals: Remote<Groups>): boolean {
-  const isQuiet = totals.data !== undefined && !totals.data.groups[0]?.['sum(tokens)'];
+  const isQuiet = !userFilter() && totals.data !== undefined && !totals.data.groups[0]?.['sum(tokens)'];
   const usage = useApi<Report>(isQuiet ? 'usage?by=team&limit=1' : null);
   const filter = ['model_asked=* or kind!=request'];
   const records = useItems(usage.data?.rows.length === 0 ? { from: 'records', filter, limit: 1 } : null);
@@ -99,7 +101,13 @@ export function OverviewScreen(): JSX.Element {
   return (
     <Page
       title="Overview"
-      actions={<TimePicker period={period} />}
+      actions={
+        <>
+          {!isUnused && <FilterBar source="requests" period={period} placeholder="Filter, such as model=gpt-4o*" />}
+          {!isUnused && <SavedViews />}
+          <TimePicker period={period} />
+        </>
+      }
       status={isKnown && problems.length === 0 && !doubtful.error && <Badge tone="good">Healthy</Badge>}>
       {problems.length > 0 && <Attention problems={problems} />}
       {seesManagement() && <BudgetRequests />}
@@ -107,6 +115,11 @@ export function OverviewScreen(): JSX.Element {
       {isUnused && <Welcome period={period} others={Number(totals.data?.groups[0]?.count ?? 0)} />}
       {!isUnused && !period.isInvalid && (
         <>
+          {userFilter() && (
+            <p className="muted small">
+              While there is a filter, spend comes from the stored request records. Budgets and health are not filtered.
+            </p>
+          )}
           <RetentionNotice period={period} totals={totals.data} usage={usage.data} />
           <Headline period={period} totals={totals} usage={isExact ? undefined : usage} />
           <div className="overview-grid">

@@ -1,9 +1,10 @@
 // The overview's charts. A click on one opens the requests behind it.
+import compareIcon from 'icons/bar-chart-steps.svg';
 import { ANSWERED, Groups, Remote, term } from '../../api';
-import { Card, Segmented, Series, seriesBy, seriesOf, TimeChart } from '../../design';
+import { Button, Card, Segmented, Series, seriesBy, seriesOf, TimeChart } from '../../design';
 import { causeOf, duration, money, Period, setParams, useParam } from '../../lib';
 import { useSpendSeries } from '../usage';
-import { blank, showRequests, spendsFromRecords, STREAMED, useRequests } from './scope';
+import { blank, compareLink, showRequests, spendsFromRecords, STREAMED, useRequests } from './scope';
 
 const HEIGHT = 150;
 const DIMENSIONS = [
@@ -133,7 +134,10 @@ export function LatencyChart({ period }: { period: Period }): JSX.Element {
     color,
   }));
   const choice = (
-    <Segmented label="Latency of" options={SPEEDS} value={field} onChange={(speed) => setParams({ speed })} />
+    <>
+      <Segmented label="Latency of" options={SPEEDS} value={field} onChange={(speed) => setParams({ speed })} />
+      <Button small variant="ghost" icon={compareIcon} label="Compare by model" href={compareLink(period, `p50(${field})`)} />
+    </>
   );
   return (
     <Card title="Latency over time" actions={choice}>

@@ -4,7 +4,7 @@ import { Button, Card, Tone } from '../../design';
 import { causeOf, count, link, money, Period } from '../../lib';
 import { useReport } from '../usage';
 import { None } from './cards';
-import { Blank, blank, requestsLink, spendsFromRecords, useRequests } from './scope';
+import { Blank, blank, compareLink, requestsLink, spendsFromRecords, useRequests, userFilter } from './scope';
 
 const MOST = 6;
 
@@ -77,7 +77,7 @@ export function TopSpenders({ period, by }: { period: Period; by: 'team' | 'mode
       title={`Top ${by}s`}
       ranks={ranks}
       format={money}
-      all={link(['usage'], { ...period.params, by })}
+      all={userFilter() ? compareLink(period, 'sum(cost)', by) : link(['usage'], { ...period.params, by })}
       {...blank(source, none)}
     />
   );

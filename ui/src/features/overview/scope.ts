@@ -1,24 +1,32 @@
 // What the parts of the overview share: their queries over requests, and their links to the request list.
 import { allOf, ANSWERED, Groups, Query, Remote, useGroups } from '../../api';
-import { during, link, navigate, Params, Period } from '../../lib';
+import { during, link, navigate, Params, Period, place } from '../../lib';
 import { chartPeriod, DAY, HOUR } from '../usage';
 
 export const STREAMED = `${ANSWERED} stream=true`;
 
+// The user's filter. The screen renders again whenever the URL changes.
+export const userFilter = (): string => place().query.get('filter')?.trim() ?? '';
+
 export function useRequests(period: Period, query: Omit<Query, 'from'> | null): Remote<Groups> {
   const every = period.to - period.from > DAY ? 30_000 : 10_000;
-  return useGroups(query && { from: 'requests', ...during(period), ...query }, { every });
+  const filter = [userFilter(), ...query?.filter ?? []];
+  return useGroups(query && { from: 'requests', ...during(period), ...query, filter }, { every });
 }
 
 // Usage outlives records, but is stored by the hour. So only a short, recent period takes its spend from records.
+// So does a filter, because usage has few of its fields.
 export const spendsFromRecords = (period: Period): boolean =>
-  period.to - period.from < 12 * HOUR && period.from > Date.now() - DAY;
+  userFilter() !== '' || (period.to - period.from < 12 * HOUR && period.from > Date.now() - DAY);
 
 // All charts get the buckets that usage allows, so that they line up.
 export const withBuckets = (period: Period): Period => (spendsFromRecords(period) ? period : chartPeriod(period));
 
 export const requestsLink = (range: Params, ...filters: (string | undefined)[]): string =>
-  link(['requests'], { filter: allOf(...filters), ...range });
+  link(['requests'], { filter: allOf(userFilter(), ...filters), ...range });
+
+export const compareLink = (period: Period, measure: string, by = 'model'): string =>
+  link(['compare'], { ...period.params, since: period.params.since || period.since, filter: userFilter(), measure, by });
 
 export const showRequests = (range: Params, ...filters: (string | undefined)[]): void =>
   navigate(requestsLink(range, ...filters));

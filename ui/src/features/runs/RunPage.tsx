@@ -38,7 +38,8 @@ const TREE: Column<Branch>[] = [
   },
   {
     id: 'amount', title: 'Budget', numeric: true, width: 170,
-    value: (b) => b.key?.amount, cell: (b) => b.key && <Allowance of={b.key} />,
+    value: (b) => b.key?.amount ?? b.budget,
+    cell: (b) => <Allowance name={b.name} spent={spendOf(b)} amount={b.key?.amount ?? b.budget} />,
   },
   {
     id: 'requests', title: 'Requests', numeric: true, width: 96,
@@ -66,9 +67,10 @@ const requestsOf = (branch: Branch): string | undefined => (branch.requests === 
 
 function Summary({ top, size }: { top: Branch; size: number }): JSX.Element {
   const { key, requests, errors, first, last } = top;
+  const budget = key?.amount ?? top.budget;
   return (
     <Stats>
-      <Stat label="Spend" value={<Money value={spendOf(top)} />} note={key && `of ${money(key.amount)}`} />
+      <Stat label="Spend" value={<Money value={spendOf(top)} />} note={budget && `of ${money(budget)}`} />
       {key && (
         <Stat label="Left" value={<Money value={key.remaining} />}
           note={Number(key.reserved) > 0 && `${money(key.reserved)} set aside or held by nodes`} />

@@ -3,7 +3,7 @@ import { allOf, Group, Groups, term, useGroups, useList } from '../../api';
 import { Caveats, Code, Column, Empty, Loaded, Money, Notice, Page, Table, Time, TimePicker } from '../../design';
 import { count, during, iso, link, usePeriod } from '../../lib';
 import { Allowance, Errors, Status, statusOf } from './parts';
-import { ChildKey, MEASURES } from './tree';
+import { budgetIn, ChildKey, MEASURES } from './tree';
 
 const MOST_RUNS = 5000;
 const DEFAULT_PERIOD = '7d';
@@ -16,6 +16,8 @@ function measure(id: string, title: string, name: string): Column<Run> {
 }
 
 const costOf = (run: Run): string => String(run.used?.['sum(cost)'] ?? 0);
+
+const budgetOf = (run: Run): string | undefined => run.key?.amount ?? budgetIn(run.used, 'child_root_budget');
 
 function RunErrors({ run }: { run: Run }): JSX.Element {
   const filter = allOf(term('child_root', run.id), 'error=true');
@@ -35,7 +37,7 @@ const COLUMNS: Column<Run>[] = [
   { id: 'cost', title: 'Spend', numeric: true, value: costOf, cell: (run) => <Money value={costOf(run)} /> },
   {
     id: 'amount', title: 'Budget', numeric: true, width: 170,
-    value: (run) => run.key?.amount, cell: (run) => run.key && <Allowance of={run.key} />,
+    value: budgetOf, cell: (run) => <Allowance name={run.name} spent={run.key?.spent ?? costOf(run)} amount={budgetOf(run)} />,
   },
   measure('requests', 'Requests', 'count'),
   { ...measure('errors', 'Errors', 'sum(error)'), cell: (run) => <RunErrors run={run} /> },

@@ -1,7 +1,7 @@
 // What the list of runs and a run's tree both show of a child key.
 import { apiPath, call, mayManage, mayOperate } from '../../api';
 import { Badge, Meter, Money, openDialog } from '../../design';
-import { count, plural } from '../../lib';
+import { count, NONE, plural } from '../../lib';
 import { ChildKey } from './tree';
 import './runs.css';
 
@@ -16,13 +16,14 @@ const TONES = { 'Active': 'good', 'Used up': 'bad', 'Ended': 'neutral' } as cons
 export const Status = ({ of }: { of?: ChildKey }): JSX.Element =>
   <Badge tone={TONES[statusOf(of)]}>{statusOf(of)}</Badge>;
 
-export function Allowance({ of }: { of: ChildKey }): JSX.Element {
-  const share = Number(of.spent) / Number(of.amount);
+export function Allowance({ name, spent, amount }: { name: string; spent: string; amount?: string }): JSX.Element {
+  if (amount === undefined) return <span className="muted">{NONE}</span>;
+  const share = Number(spent) / Number(amount);
   return (
     <span className="run-allowance">
-      <Meter label={`Share of ${of.name ?? of.id} that is spent`} value={share}
+      <Meter label={`Share of ${name} that is spent`} value={share}
         tone={share >= 0.8 ? 'warn' : 'accent'} />
-      <Money value={of.amount} />
+      <Money value={amount} />
     </span>
   );
 }

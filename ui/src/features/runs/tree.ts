@@ -20,7 +20,7 @@ export interface ChildKey {
   expires_at: string;
 }
 
-export const MEASURES = ['count', 'sum(cost)', 'sum(error)', 'min(start)', 'max(start)'];
+export const MEASURES = ['count', 'sum(cost)', 'sum(error)', 'min(start)', 'max(start)', 'max(child_budget)', 'max(child_root_budget)'];
 
 export interface Branch {
   id: string;
@@ -28,6 +28,8 @@ export interface Branch {
   path: string;
   depth: number;
   key?: ChildKey;
+  // What the key was given, according to its requests.
+  budget?: string;
   children: Branch[];
   // Picodollars of the key's own requests.
   own: bigint;
@@ -37,6 +39,12 @@ export interface Branch {
   errors: number;
   first: number;
   last: number;
+}
+
+// Requests from before feature level 8 do not have it.
+export function budgetIn(group: Group | undefined, field: 'child_budget' | 'child_root_budget'): string | undefined {
+  const amount = group?.[`max(${field})`];
+  return Number(amount) > 0 ? String(amount) : undefined;
 }
 
 const DECIMALS = 12;
@@ -82,6 +90,9 @@ export function buildTree(run: string, keys: ChildKey[], byPath: Group[]): Branc
   for (const group of byPath) {
     const line = lineOf(String(group.child_path), known);
     const cost = toPicodollars(String(group['sum(cost)'] ?? 0));
+    const [top, own] = [line[0], line[line.length - 1]];
+    if (own) own.budget ??= budgetIn(group, 'child_budget');
+    if (top) top.budget ??= budgetIn(group, 'child_root_budget');
     for (const branch of line) {
       branch.own += branch.depth === line.length - 1 ? cost : 0n;
       branch.cost += cost;

@@ -2,9 +2,11 @@
 import expand from 'icons/arrows-angle-expand.svg';
 import searchIcon from 'icons/search.svg';
 import { ReactNode, useLayoutEffect } from 'react';
-import { Query, Source } from '../../api';
-import { Button, Column, Empty, FilterBar, QueryTable } from '../../design';
+import { hasRole, Query, Source } from '../../api';
+import { Button, Column, Empty, FilterBar, MenuItem, QueryTable } from '../../design';
 import { during, linkHere, Period, setParams, useParam, usePlace } from '../../lib';
+import { BulkActions, hasContent } from './BulkActions';
+import { exportContent, rowKey } from './content';
 import { translateParams } from './legacy';
 import { Summary } from './Summary';
 import { Row } from './types';
@@ -31,7 +33,6 @@ export interface ListProps<T> {
 }
 
 const close = (): void => setParams({ open: '', team: '', span: '', tab: '' });
-const rowKey = ({ team, id }: { team: string; id: string }): string => `${team}/${id}`;
 
 export function List<T extends Row>(props: ListProps<T>): JSX.Element | null {
   const { label, source, period, scope } = props;
@@ -49,10 +50,18 @@ export function List<T extends Row>(props: ListProps<T>): JSX.Element | null {
     </Empty>
   );
   const toolbar = <>{props.controls}<FilterBar source={source} period={period} placeholder={props.placeholder} /></>;
+  const rowQuery = { ...query, with: props.with };
+  const bulk = (rows: T[], columns: Column<T>[]): ReactNode =>
+    <BulkActions label={label} query={rowQuery} columns={columns} rows={rows} />;
+  const exports = (sorted: Query, columns: Column<T>[]): MenuItem[] => [
+    { label: 'CSV with input and output', run: () => exportContent(label, columns, sorted, 'csv') },
+    { label: 'JSON Lines with input and output', run: () => exportContent(label, columns, sorted, 'jsonl') },
+  ];
   return (
     <>
       <Summary label={label} query={query} period={period} />
-      <QueryTable fill label={label} columns={props.columns} query={{ ...query, with: props.with }} toolbar={toolbar}
+      <QueryTable fill label={label} columns={props.columns} query={rowQuery} toolbar={toolbar}
+        bulk={source === 'users' || hasRole('self') ? undefined : bulk} exports={hasContent(query) ? exports : undefined}
         defaultSort={props.defaultSort} empty={filter ? noMatch : props.empty} rowKey={rowKey}
         selected={id && rowKey({ team, id })} href={(row) => linkHere({ open: row.id, team: row.team, span: '' })}
         panel={id && props.panel({ id, team, onClose: close })} />

@@ -9,8 +9,8 @@ import guardrail from 'icons/shield-check.svg';
 import generation from 'icons/stars.svg';
 import tool from 'icons/wrench.svg';
 import { ReactNode } from 'react';
-import { hasRole, seesManagement } from '../../api';
-import { Badge, Icon } from '../../design';
+import { hasRole, seesManagement, term } from '../../api';
+import { Badge, FilterValue, Icon } from '../../design';
 import { asText, decimal, link, Params, plural } from '../../lib';
 import { isNote } from '../evaluation/notes';
 import { isError, typeOf } from './record';
@@ -42,13 +42,19 @@ export function scoreValue(score: Row): string {
 
 const MOST_BADGES = 4;
 
-export function ScoreBadges(props: { scores?: Row[] }): JSX.Element {
-  const scores = props.scores?.filter((score) => !isNote(score)) ?? [];
+function ScoreBadge({ score, filters }: { score: Row; filters?: boolean }): JSX.Element {
+  const { name = '', output } = score;
+  const badge = <Badge tone="accent" title={score.why || undefined}>{name} {scoreValue(score).slice(0, 24)}</Badge>;
+  if (!filters || !/^[^\s()"=<>!~]+$/.test(name)) return badge;
+  return <FilterValue term={term(`score.${name}`, asText(output))}>{badge}</FilterValue>;
+}
+
+// With `filters`, a click on one filters the list by it.
+export function ScoreBadges({ scores: all, filters }: { scores?: Row[]; filters?: boolean }): JSX.Element {
+  const scores = all?.filter((score) => !isNote(score)) ?? [];
   return (
     <>
-      {scores.slice(0, MOST_BADGES).map((score) => (
-        <Badge key={score.id} tone="accent" title={score.why}>{score.name} {scoreValue(score).slice(0, 24)}</Badge>
-      ))}
+      {scores.slice(0, MOST_BADGES).map((score) => <ScoreBadge key={score.id} score={score} filters={filters} />)}
       {scores.length > MOST_BADGES && <Badge>+{scores.length - MOST_BADGES}</Badge>}
     </>
   );

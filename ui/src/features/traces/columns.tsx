@@ -1,6 +1,7 @@
 // The columns of the lists. Each `id` is the query field by which the server sorts.
+import { allOf, seesAll, term } from '../../api';
 import { Badge, Column, Money, Time } from '../../design';
-import { causeOf, count, duration, iso, plural } from '../../lib';
+import { causeOf, count, duration, iso, plural, sentence } from '../../lib';
 import { ErrorsBadge, KindIcon, ScoreBadges, scoreValue, StatusBadge } from './badges';
 import { costOf, errorText, isError, isOwnResponse, nameOf, servedBy, tokensOf } from './record';
 import { Row, Totals } from './types';
@@ -9,16 +10,35 @@ type Options = Partial<Column<Row>>;
 const HIDDEN = { hidden: true };
 const OFF_PHONES = { phone: 'none' } as const;
 
-const text = (id: string, title: string, value: (row: Row) => string | undefined, more?: Options): Column<Row> =>
-  ({ id, title, value, ...more });
+function text(id: string, title: string, value: (row: Row) => string | undefined, more?: Options): Column<Row> {
+  const filter = (row: Row): string | undefined => {
+    const shown = value(row);
+    return shown && term(id, shown);
+  };
+  return { id, title, value, filter, ...more };
+}
+
+// A click on a figure finds the rows that have at least as much.
+const atLeast = (id: string, value: number | string | undefined, unit = ''): string | undefined =>
+  (Number(value) > 0 ? `${id}>=${String(value)}${unit}` : undefined);
+
+// Previews need room, which they take only if a team records content.
+const hasPreviews = (rows: Row[]): boolean => rows.some((row) => row.input_preview ?? row.output_preview);
+const UNLESS_PREVIEWS = { hidden: hasPreviews };
+const previews = (['input', 'output'] as const).map((side): Column<Row> => ({
+  id: `${side}_preview`, title: sentence(side), sort: false, hidden: (rows) => !hasPreviews(rows),
+  value: (row) => row[`${side}_preview`],
+}));
 
 function counter<T extends Row>(id: string, title: string, value: (row: T) => number, more?: Options): Column<T> {
-  return { id, title, numeric: true, width: 92, value, cell: (row) => count(value(row)), ...more };
+  const filter = (row: T): string | undefined => atLeast(id, value(row));
+  return { id, title, numeric: true, width: 92, value, filter, cell: (row) => count(value(row)), ...more };
 }
 
 const elapsed = (id: string, title: string, us: (row: Row) => number, more?: Options): Column<Row> => ({
   id, title, exportTitle: `${title} (ms)`, numeric: true, width: 100,
-  value: (row) => us(row) / 1000, cell: (row) => duration(us(row)), ...more,
+  value: (row) => us(row) / 1000, cell: (row) => duration(us(row)),
+  filter: (row) => (us(row) < 1000 ? atLeast(id, us(row), 'us') : atLeast(id, Math.floor(us(row) / 1000), 'ms')), ...more,
 });
 
 const start = (title: string): Column<Row> => ({
@@ -27,10 +47,13 @@ const start = (title: string): Column<Row> => ({
 });
 
 const team = text('team', 'Team', (row) => row.team, { width: 112 });
+// Someone who sees one team has no use for it.
+const ownTeam = { ...team, hidden: (rows: Row[]) => !seesAll() && hasPreviews(rows) };
 const user = text('user', 'User', (row) => row.user, OFF_PHONES);
 const tokens = counter('tokens', 'Tokens', tokensOf, { width: 84, ...OFF_PHONES });
 const cost: Column<Row> = {
   id: 'cost', title: 'Cost', exportTitle: 'Cost (USD)', numeric: true, width: 100, value: costOf,
+  filter: (row) => (costOf(row) === undefined ? 'unpriced=true' : atLeast('cost', costOf(row))),
   cell: (row) => <Money value={costOf(row)} />,
 };
 const tokenDetails = [
@@ -56,23 +79,42 @@ function Outcome({ row }: { row: Row }): JSX.Element {
   );
 }
 
+function servedFilter(row: Row): string | undefined {
+  if (row.cache_hit) return 'cache_hit=true';
+  return servedBy(row) && allOf(row.provider && term('provider', row.provider), term('model', row.model));
+}
+
+function statusFilter(row: Row): string {
+  if (row.status) return term('status', row.status);
+  return row.code === 'warning' ? 'level=warning' : term('error', isError(row));
+}
+
+// A record without a name is shown by its model.
+function nameFilter(row: Row): string | undefined {
+  if (row.name) return term('name', row.name);
+  return row.model_asked ? term('model_asked', row.model_asked) : undefined;
+}
+
 const callColumns = (name: Column<Row>): Column<Row>[] => [
   start('Time'),
   {
-    id: 'status', title: 'Status', width: 184, value: (row) => row.status || row.code,
+    id: 'status', title: 'Status', width: 184, value: (row) => row.status || row.code, filter: statusFilter,
     cell: (row) => <Outcome row={row} />,
   },
   { ...name, phone: 'half' },
+  ...previews,
   text('model', 'Served by', servedBy, {
-    ...OFF_PHONES, cell: (row) => servedBy(row) || (isOwnResponse(row) ? 'Gateway' : ''),
+    ...OFF_PHONES, filter: servedFilter, cell: (row) => servedBy(row) || (isOwnResponse(row) ? 'Gateway' : ''),
   }),
-  team, user, tokens, { ...cost, width: 92 },
+  ownTeam, { ...user, ...UNLESS_PREVIEWS }, { ...tokens, ...UNLESS_PREVIEWS }, { ...cost, width: 92 },
   elapsed('latency', 'Latency', (row) => row.total_us, { width: 92 }),
   elapsed('first_byte', 'First token', (row) => row.first_byte_us, { hidden: true, width: 116 }),
   ...tokenDetails,
   counter('attempts', 'Attempts', (row) => row.attempts, HIDDEN),
   text('code', 'Error code', (row) => row.code, HIDDEN),
-  text('message', 'Message', (row) => (isError(row) ? errorText(row) : row.why), { hidden: true, width: 380 }),
+  text('message', 'Message', (row) => (isError(row) ? errorText(row) : row.why), {
+    hidden: true, width: 380, filter: (row) => row.code && term('code', row.code),
+  }),
   text('node', 'Node', (row) => row.node, HIDDEN),
   ...origin,
 ];
@@ -80,34 +122,42 @@ const callColumns = (name: Column<Row>): Column<Row>[] => [
 const asked = (row: Row): string | undefined => row.model_asked || row.rpc_method;
 
 export const REQUEST_COLUMNS = callColumns(
-  text('model_asked', 'Model', asked, { cell: (row) => asked(row) ?? <span className="muted">No model</span> }),
+  text('model_asked', 'Model', asked, {
+    cell: (row) => asked(row) ?? <span className="muted">No model</span>,
+    filter: (row) => (row.model_asked ? term('model_asked', row.model_asked) : row.rpc_method && term('rpc_method', row.rpc_method)),
+  }),
 );
 
 // Failed requests have few tokens and little cost, so their list shows the message in that space.
 export const FAILURE_COLUMNS = REQUEST_COLUMNS.map((column): Column<Row> => {
   if (column.id === 'status') return { ...column, width: 80, cell: (row) => <StatusBadge row={row} /> };
   if (column.id === 'message') return { ...column, hidden: false, width: 440 };
-  return ['tokens', 'cost', 'user'].includes(column.id) ? { ...column, hidden: true } : column;
+  return ['tokens', 'cost', 'user', 'output_preview'].includes(column.id) ? { ...column, hidden: true } : column;
 });
 
 export const SPAN_COLUMNS = callColumns(
-  text('name', 'Name', nameOf, { cell: (row) => <><KindIcon row={row} /> <bdi>{nameOf(row)}</bdi></> }),
+  text('name', 'Name', nameOf, { filter: nameFilter, cell: (row) => <><KindIcon row={row} /> <bdi>{nameOf(row)}</bdi></> }),
 );
 
 const errors: Column<Totals> = {
   id: 'errors', title: 'Status', exportTitle: 'Errors', width: 96, value: (row) => row.errors,
-  cell: (row) => <ErrorsBadge of={row} />,
+  filter: (row) => term('error', row.errors > 0), cell: (row) => <ErrorsBadge of={row} />,
 };
 const traces = counter<Totals>('traces', 'Traces', (row) => row.traces);
 const lasted = elapsed('latency', 'Duration', (row) => row.total_us);
 
 export const TRACE_COLUMNS: Column<Totals>[] = [
-  start('Time'), errors, text('name', 'Name', nameOf, { phone: 'half' }), team, { ...user, width: 190 },
-  text('scores', 'Scores', (row) => row.scores?.map((score) => `${score.name ?? ''} ${scoreValue(score)}`).join(', '), {
-    sort: false, ...OFF_PHONES, cell: (row) => (row.scores?.length ? <ScoreBadges scores={row.scores} /> : undefined),
+  start('Time'), errors,
+  text('name', 'Name', nameOf, {
+    phone: 'half', filter: (row) => (row.name ? term('name', row.name) : row.model_asked && `any(${nameFilter(row) ?? ''})`),
   }),
-  counter<Totals>('spans', 'Spans', (row) => row.span_count, { width: 72, ...OFF_PHONES }),
-  tokens, cost, lasted, ...tokenDetails, ...origin,
+  ...previews, ownTeam, { ...user, width: 190, ...UNLESS_PREVIEWS },
+  text('scores', 'Scores', (row) => row.scores?.map((score) => `${score.name ?? ''} ${scoreValue(score)}`).join(', '), {
+    sort: false, filter: undefined, ...OFF_PHONES,
+    cell: (row) => (row.scores?.length ? <ScoreBadges scores={row.scores} filters /> : undefined),
+  }),
+  counter<Totals>('spans', 'Spans', (row) => row.span_count, { width: 72, ...OFF_PHONES, ...UNLESS_PREVIEWS }),
+  { ...tokens, ...UNLESS_PREVIEWS }, cost, lasted, ...tokenDetails, ...origin,
 ];
 
 export const SESSION_COLUMNS: Column<Totals>[] = [

@@ -9,6 +9,10 @@ export const isError = (row: Row): boolean => row.status >= 400 || (row.code !==
 
 export const isRequest = (row: Row): boolean => row.kind === 'request';
 
+// What a score, a queue or a dataset refers to. A root span stands for its whole trace.
+export const subjectOf = (row: Row): { trace: string; span?: string } =>
+  ({ trace: row.trace ?? row.id, span: row.parent || isRequest(row) ? row.id : undefined });
+
 const targetOf = (row: Row): string => (row.provider === '' ? row.model : `${row.provider}/${row.model}`);
 
 const REFUSALS = ['budget_exceeded', 'budget_reserved', 'rate_limit_exceeded', 'concurrency_exceeded'];

@@ -3,7 +3,7 @@ import traceIcon from 'icons/diagram-3.svg';
 import searchIcon from 'icons/search.svg';
 import { useEffect } from 'react';
 import { apiPath, call, hasRole, Items, mayChange, Remote, runQuery, Source, term, useRemote } from '../../api';
-import { Button, Card, Empty, Loaded, Page, Segmented, SidePanel, TimePicker } from '../../design';
+import { Button, Card, Empty, Loaded, Page, SavedViews, Segmented, SidePanel, TimePicker } from '../../design';
 import { link, navigate, Period, setParams, useParam, usePeriod } from '../../lib';
 import { StatusBadge } from './badges';
 import { FAILURE_COLUMNS, REQUEST_COLUMNS, SPAN_COLUMNS } from './columns';
@@ -76,7 +76,10 @@ export function RequestList({ filter, period, withSpans = false }: RequestListPr
 }
 
 export function Requests(): JSX.Element {
-  return <Page fill title="Requests" actions={<TimePicker period={usePeriod()} />}><RequestList withSpans /></Page>;
+  const views = <SavedViews table={useParam('from') === 'records' ? 'Spans' : 'Requests'} />;
+  return (
+    <Page fill title="Requests" actions={<>{views}<TimePicker period={usePeriod()} /></>}><RequestList withSpans /></Page>
+  );
 }
 
 // A node returns a request that it has just served from memory, without a kind, user, trace or content.

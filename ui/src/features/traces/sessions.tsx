@@ -2,7 +2,7 @@
 import sessionIcon from 'icons/chat-left-text.svg';
 import traceIcon from 'icons/diagram-3.svg';
 import { allOf, term } from '../../api';
-import { Button, Card, Empty, Page, SidePanel, TimePicker } from '../../design';
+import { Button, Card, Empty, Page, SavedViews, SidePanel, TimePicker } from '../../design';
 import { iso, link, useParam, usePeriod } from '../../lib';
 import { AddToQueue, ScoreButton } from '../evaluation';
 import { ErrorsBadge } from './badges';
@@ -21,8 +21,8 @@ function SessionActions({ session }: { session: Totals }): JSX.Element {
   return (
     <>
       <Button small icon={traceIcon} href={traces}>View traces</Button>
-      <ScoreButton team={team} session={id} />
-      <AddToQueue team={team} type="SESSION" id={id} />
+      <ScoreButton team={team} subjects={[{ session: id }]} />
+      <AddToQueue team={team} subjects={[{ session: id }]} />
     </>
   );
 }
@@ -62,7 +62,7 @@ export function Sessions(): JSX.Element {
     </Empty>
   );
   return (
-    <Page fill title="Sessions" actions={<TimePicker period={period} />}>
+    <Page fill title="Sessions" actions={<><SavedViews table="Sessions" /><TimePicker period={period} /></>}>
       <List label="Sessions" source="sessions" period={period} columns={SESSION_COLUMNS} empty={empty}
         placeholder="Filter, such as user=ada* error=true traces>5" panel={(opened) => <SessionPanel {...opened} />} />
     </Page>

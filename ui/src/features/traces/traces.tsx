@@ -3,7 +3,7 @@ import traceIcon from 'icons/diagram-3.svg';
 import download from 'icons/download.svg';
 import trash from 'icons/trash.svg';
 import { apiPath, download as downloadFile, mayManage } from '../../api';
-import { Empty, Menu, Page, Segmented, SidePanel, TimePicker } from '../../design';
+import { Empty, Menu, Page, SavedViews, Segmented, SidePanel, TimePicker } from '../../design';
 import { link, navigate, setParams, useParam, usePeriod } from '../../lib';
 import { TracingSnippet } from '../setup';
 import { ErrorsBadge } from './badges';
@@ -85,7 +85,7 @@ export function Traces(): JSX.Element {
     </Empty>
   );
   return (
-    <Page fill title="Traces" actions={<TimePicker period={period} />}>
+    <Page fill title="Traces" actions={<><SavedViews table="Traces" /><TimePicker period={period} /></>}>
       <List label="Traces" source="traces" period={period} columns={TRACE_COLUMNS} scope={scope?.filter}
         with={['scores']} controls={controls} empty={empty}
         placeholder="Filter, such as error=true cost>0.05 any(kind=tool latency>2s)"

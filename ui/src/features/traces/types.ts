@@ -67,6 +67,8 @@ export interface Row {
   events?: unknown;
   input?: unknown;
   output?: unknown;
+  input_preview?: string;
+  output_preview?: string;
   cache_hit?: boolean;
   unpriced?: boolean;
   cache_savings_usd?: string;

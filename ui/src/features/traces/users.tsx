@@ -2,7 +2,7 @@
 import userIcon from 'icons/person.svg';
 import trash from 'icons/trash.svg';
 import { allOf, identity, mayManage, Query, term, useGroups, useItems } from '../../api';
-import { Button, Empty, Loaded, Menu, Money, Page, SidePanel, Table, TimePicker } from '../../design';
+import { Button, Empty, Loaded, Menu, Money, Page, SavedViews, SidePanel, Table, TimePicker } from '../../design';
 import { count, during, link, linkHere, Numeric, Period, useParam, usePeriod } from '../../lib';
 import { SESSION_COLUMNS, USER_COLUMNS } from './columns';
 import { eraseUser } from './erase';
@@ -108,7 +108,7 @@ export function Users(): JSX.Element {
     </Empty>
   );
   return (
-    <Page fill title="Users" actions={<TimePicker period={period} />}
+    <Page fill title="Users" actions={<><SavedViews table="Users" /><TimePicker period={period} /></>}
       description="End users, with one row per user and team.">
       <List label="Users" source="users" period={period} columns={USER_COLUMNS} defaultSort="-cost" empty={empty}
         placeholder="Filter, such as user=ada* team=search cost>1"

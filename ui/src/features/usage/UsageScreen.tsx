@@ -1,6 +1,8 @@
 import downloadIcon from 'icons/download.svg';
 import { download } from '../../api';
-import { Button, Card, Caveats, InvalidPeriod, Notice, Page, Series, TimeChart, TimePicker } from '../../design';
+import {
+  Button, Card, Caveats, InvalidPeriod, Notice, Page, SavedViews, Series, TimeChart, TimePicker,
+} from '../../design';
 import { linkHere, money, navigate, Params, Period, time, toLocalInput, useParam, usePeriod } from '../../lib';
 import { Grouping, isTime, narrowed, titleOf, useGrouping } from './grouping';
 import { GroupingBar } from './GroupingBar';
@@ -65,6 +67,7 @@ function UsageReport({ period }: { period: Period }): JSX.Element {
     download(reportPath(period, { by: [], only: grouping.only }, 'focus_csv'), `focus-${days}.csv`);
   const actions = (
     <>
+      <SavedViews table="Usage" />
       <TimePicker period={period} />
       <Button icon={downloadIcon} onClick={exportCsv}>
         Export CSV

@@ -1,23 +1,27 @@
 // A page of a dataset's items, and the ways to add more.
+import downloadIcon from 'icons/download.svg';
 import plus from 'icons/plus-lg.svg';
+import upload from 'icons/upload.svg';
 import { useState } from 'react';
-import { ApiError, apiPath, mayDevelop, useApi } from '../../../api';
-import { Button, Card, Empty, Loaded, Notice } from '../../../design';
-import { count, linkHere, plural, useParam } from '../../../lib';
+import { ApiError, apiPath, mayDevelop, send, useApi } from '../../../api';
+import { Button, Card, Empty, Loaded, Menu, Notice } from '../../../design';
+import { count, linkHere, plural, saveFile, useParam } from '../../../lib';
 import { newId } from '../../prompts/draft';
 import { plainOutput } from '../content';
 import { Picked, PickRecords } from '../PickRecords';
 import { Comparison } from './Comparison';
+import { ImportItems } from './ImportItems';
 import { ItemForm } from './ItemForm';
 import { ItemPanel } from './ItemPanel';
 import { Dataset, ItemPage, putItem } from './model';
 
 export const PAGE_SIZE = 50;
 
-async function addRecord(dataset: string, { id, trace, input, output, cut }: Picked): Promise<boolean> {
+async function addRecord(dataset: string, { id, trace, input, output, cut }: Picked, source: string): Promise<boolean> {
   if (!input || cut) return false;
+  const origin = source === 'traces' ? { trace: id } : { trace: trace ?? id, span: id };
   try {
-    await putItem(dataset, id, { input, expected: plainOutput(output), trace: trace ?? id, span: id });
+    await putItem(dataset, id, { input, expected: plainOutput(output), ...origin });
     return true;
   } catch (error) {
     if (error instanceof ApiError && [400, 413].includes(error.status)) return false;
@@ -26,7 +30,7 @@ async function addRecord(dataset: string, { id, trace, input, output, cut }: Pic
 }
 
 function AddItems({ dataset: { name, spec } }: { dataset: Dataset }): JSX.Element {
-  const [open, setOpen] = useState<'requests' | 'item'>();
+  const [open, setOpen] = useState<'requests' | 'file' | 'item'>();
   const [id, setId] = useState('');
   const close = () => setOpen(undefined);
   const begin = (): void => {
@@ -35,17 +39,32 @@ function AddItems({ dataset: { name, spec } }: { dataset: Dataset }): JSX.Elemen
   };
   return (
     <>
-      <Button small onClick={() => setOpen('requests')}>Add from requests</Button>
+      <Button small onClick={() => setOpen('requests')}>Add from requests or traces</Button>
+      <Button small icon={upload} onClick={() => setOpen('file')}>Import</Button>
       <Button small icon={plus} onClick={begin}>New item</Button>
       {open === 'requests' && (
-        <PickRecords title="Add items from requests" team={spec.team} source="requests" withContent onClose={close}
-          add={(record) => addRecord(name, record)} whyLeftOut="their content was not recorded, or is over 320 KiB." />
+        <PickRecords title="Add items from requests or traces" team={spec.team} sources={['requests', 'traces']}
+          withContent onClose={close} add={(record, source) => addRecord(name, record, source)}
+          whyLeftOut="their content was not recorded, or is over 320 KiB." />
       )}
+      {open === 'file' && <ImportItems dataset={name} onClose={close} />}
       {open === 'item' && (
         <ItemForm title="New item" button="Add" item={{}} onClose={close}
           save={(item) => putItem(name, id, item).then(() => 'The item is added.')} />
       )}
     </>
+  );
+}
+
+function ExportItems({ dataset: { name, spec } }: { dataset: Dataset }): JSX.Element {
+  const save = async (format: 'csv' | 'jsonl'): Promise<void> => {
+    const file = await (await send('GET', apiPath(['datasets', name, 'export'], { format }))).blob();
+    // Excel reads the file as UTF-8 only if it starts with a byte order mark.
+    saveFile(`${spec.title}.${format}`, new Blob([format === 'csv' ? '\ufeff' : '', file], { type: file.type }));
+  };
+  return (
+    <Menu label="Export" button={{ small: true, icon: downloadIcon, children: 'Export' }}
+      items={[{ label: 'CSV', run: () => save('csv') }, { label: 'JSON Lines', run: () => save('jsonl') }]} />
   );
 }
 
@@ -75,7 +94,12 @@ export function Items(props: { dataset: Dataset; compared: string[]; every: numb
   const item = listed ?? linked.data?.items.find(({ id }) => id === selected);
   return (
     <Card flush title="Items" description={remote.data && plural(remote.data.total, 'item')}
-      actions={mayDevelop(dataset.spec.team) ? <AddItems dataset={dataset} /> : undefined}>
+      actions={(
+        <>
+          {mayDevelop(dataset.spec.team) && <AddItems dataset={dataset} />}
+          {Boolean(remote.data?.total) && <ExportItems dataset={dataset} />}
+        </>
+      )}>
       <Loaded of={remote}>
         {(page) => (
           <>
@@ -84,7 +108,7 @@ export function Items(props: { dataset: Dataset; compared: string[]; every: numb
             )}
             {page.total > 0 ? <Comparison page={page} selected={selected} /> : (
               <Empty title="No items yet">
-                Write one, take some from recorded requests, or add one from any trace.
+                Import a CSV or JSON Lines file, write one, or select requests or traces in their lists.
               </Empty>
             )}
             <Pager page={page} first={Number(after)} />

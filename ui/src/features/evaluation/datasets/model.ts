@@ -49,6 +49,9 @@ export const titleOf = (experiment: Experiment): string => experiment.name || ex
 
 export const itemPath = (dataset: string, id: string): string => apiPath(['datasets', dataset, 'items'], { id });
 
+export const importPath = (dataset: string, params: Record<string, string | undefined> = {}): string =>
+  apiPath(['datasets', dataset, 'import'], params);
+
 export const putItem = (dataset: string, id: string, item: ItemContent & { trace?: string; span?: string }) =>
   call('PUT', itemPath(dataset, id), item);
 

@@ -3,10 +3,13 @@ import plus from 'icons/plus-lg.svg';
 import { useState } from 'react';
 import { apiPath, mayDevelop, messageOf, useList } from '../../../api';
 import { Icon, Loaded, Popover, toast } from '../../../design';
-import { enqueue, ObjectType, Queue } from './model';
+import { count } from '../../../lib';
+import { inTurns } from '../inTurns';
+import { Subject } from '../scores/config';
+import { enqueue, Queue } from './model';
 import { QueueDialog } from './QueueDialog';
 
-export interface AddToQueueProps { team: string; type: ObjectType; id: string }
+export interface AddToQueueProps { team: string; subjects: Omit<Subject, 'team'>[] }
 
 function Queues({ team, onChoose }: { team: string; onChoose(queue?: Queue): void }): JSX.Element {
   return (
@@ -23,14 +26,28 @@ function Queues({ team, onChoose }: { team: string; onChoose(queue?: Queue): voi
   );
 }
 
-/** Adds a trace, a span or request, or a session to one of its team's review queues. */
-export function AddToQueue({ team, type, id }: AddToQueueProps): JSX.Element | null {
+function enqueueSubject({ id }: Queue, { trace = '', span, session }: Omit<Subject, 'team'>): Promise<boolean> {
+  if (session !== undefined) return enqueue(id, 'SESSION', session);
+  return span ? enqueue(id, 'OBSERVATION', span) : enqueue(id, 'TRACE', trace);
+}
+
+function outcomeOf(added: number, all: number, { name }: Queue): string {
+  if (all === 1) return added ? `Added to ${name}.` : `It is in ${name} already.`;
+  return `Added ${count(added)} to ${name}.${added < all ? ` It had the other ${count(all - added)} already.` : ''}`;
+}
+
+/** Adds traces, spans, requests or sessions to one of their team's review queues. */
+export function AddToQueue({ team, subjects }: AddToQueueProps): JSX.Element | null {
   const [isCreating, setCreating] = useState(false);
+  const [busy, setBusy] = useState(false);
   if (!team || !mayDevelop(team)) return null;
-  const add = (queue: Queue): void => void enqueue(queue.id, type, id).then(
-    (isNew) => toast(isNew ? `Added to ${queue.name}.` : `It is in ${queue.name} already.`),
-    (error: unknown) => toast(messageOf(error), 'bad'),
-  );
+  const add = (queue: Queue): void => {
+    setBusy(true);
+    inTurns(subjects, (subject) => enqueueSubject(queue, subject)).then(
+      (added) => toast(outcomeOf(added, subjects.length, queue)),
+      (error: unknown) => toast(messageOf(error), 'bad'),
+    ).finally(() => setBusy(false));
+  };
   const choose = (close: () => void) => (queue?: Queue): void => {
     close();
     if (queue) add(queue);
@@ -38,7 +55,7 @@ export function AddToQueue({ team, type, id }: AddToQueueProps): JSX.Element | n
   };
   return (
     <>
-      <Popover label="Review queues" button={{ small: true, icon, children: 'Add to queue' }}>
+      <Popover label="Review queues" button={{ small: true, icon, busy, children: 'Add to queue' }}>
         {(close) => <Queues team={team} onChoose={choose(close)} />}
       </Popover>
       {isCreating && <QueueDialog team={team} onSaved={add} onClose={() => setCreating(false)} />}

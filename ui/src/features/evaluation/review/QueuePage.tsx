@@ -67,7 +67,7 @@ export function QueuePage({ name: id }: { name: string }): JSX.Element {
       <Loaded of={remote}>{(loaded) => <Contents queue={loaded} />}</Loaded>
       {queue && open === 'edit' && <QueueDialog queue={queue} onClose={close} />}
       {queue && open === 'add' && (
-        <PickRecords title="Add traces to review" team={queue.team} source="traces" onClose={close}
+        <PickRecords title="Add traces to review" team={queue.team} sources={['traces']} onClose={close}
           add={(trace) => enqueue(id, 'TRACE', trace.id)} whyLeftOut="they are in the queue already." />
       )}
     </Page>

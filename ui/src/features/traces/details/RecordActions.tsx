@@ -5,23 +5,21 @@ import { Button } from '../../../design';
 import { link } from '../../../lib';
 import { isAbsent } from '../../conversation/read/json';
 import { AddToDataset, AddToQueue, ScoreButton } from '../../evaluation';
-import { isRequest, typeOf } from '../record';
+import { isRequest, subjectOf, typeOf } from '../record';
 import { Row } from '../types';
 
 export function RecordActions({ row }: { row: Row }): JSX.Element | null {
   if (hasRole('self')) return null;
-  const trace = row.trace ?? row.id;
+  const { trace, span } = subjectOf(row);
   const replay = link(['playground'], isRequest(row) ? { request: row.id } : { trace, span: row.id });
   const canReplay = typeOf(row) === 'generation' && !isAbsent(row.input);
-  // A root span stands for its whole trace.
-  const span = row.parent || isRequest(row) ? row.id : undefined;
   const { team, input, output } = row;
   return (
     <>
       {canReplay && <Button small icon={play} href={replay}>Playground</Button>}
-      <ScoreButton team={team} trace={trace} span={span} />
+      <ScoreButton team={team} subjects={[{ trace, span }]} />
       {!row.cut && <AddToDataset team={team} trace={trace} span={span} input={input} output={output} />}
-      <AddToQueue team={team} type={span ? 'OBSERVATION' : 'TRACE'} id={span ?? trace} />
+      <AddToQueue team={team} subjects={[{ trace, span }]} />
     </>
   );
 }

@@ -1,0 +1,136 @@
+// One measure by model, or by another field: as a table beside the usual measures, and over time.
+import { allOf, ANSWERED, Group, Query, term, useGroups } from '../../api';
+import {
+  Card, Caveats, Column, Empty, Field, FilterBar, InvalidPeriod, Loaded, Meter, Page, SavedViews, Select, Series,
+  seriesBy, Table, TimeChart, TimePicker,
+} from '../../design';
+import { count, during, link, navigate, Numeric, Params, Period, setParams, useParam, usePeriod } from '../../lib';
+import { fieldTitle, Measure, measureId, measureOf, statisticsOf, useFields, usualMeasure } from './measures';
+import './compare.css';
+
+const DIMENSIONS = new Map(Object.entries({
+  model: 'Model', model_asked: 'Route or model asked for', provider: 'Provider', prompt: 'Prompt', team: 'Team',
+  key: 'Key', user: 'User', environment: 'Environment', release: 'Release',
+}));
+const SOURCES = [{ value: 'requests', label: 'Requests' }, { value: 'records', label: 'Requests and spans' }];
+const ALWAYS = ['count', 'avg(error)', 'p50(latency)', 'p95(latency)', 'avg(cost)', 'sum(cost)'];
+const MOST_ROWS = 200;
+const MOST_LINES = 8;
+
+const optionsOf = (titles: Map<string, string>) => [...titles].map(([value, label]) => ({ value, label }));
+
+interface ComparisonProps { query: Query; period: Period; by: string; measure: Measure; others: Measure[] }
+
+const filterFor = ({ filter = [] }: Query, { isSpeed }: Measure): (string | undefined)[] =>
+  (isSpeed ? [...filter, ANSWERED] : filter);
+
+function listLink({ query, by }: ComparisonProps, value: string | undefined, range: Params): string {
+  const filter = allOf(...query.filter?.slice(1) ?? [], value === undefined ? undefined : term(by, value));
+  return link(['requests'], { ...range, filter, from: query.from === 'records' ? 'records' : '' });
+}
+
+function Trend(props: ComparisonProps & { values: string[] }): JSX.Element {
+  const { query, period, by, measure, values } = props;
+  const oneOf = `${by}=(${[...values].sort().map((value) => term('', value, '')).join(',')})`;
+  const { data, error } = useGroups({
+    ...query, filter: [...filterFor(query, measure), oneOf], bucket: period.bucket, group: [by], measures: [measure.id],
+    limit: 100_000,
+  }, { every: 30_000 });
+  const series = seriesBy(data?.groups.filter((group) => values.includes(String(group[by]))) ?? [], by, measure.id, MOST_LINES)
+    .map((each): Series => ({ ...each, kind: 'line' }));
+  return (
+    <Card title={`${measure.title} over time`}
+      description={values.length === MOST_LINES && `Of the ${MOST_LINES} with the most requests.`}>
+      <TimeChart label={measure.title} period={period} series={series} format={measure.format} height={240}
+        loading={!data && !error} empty={error?.message ?? 'Nothing above zero in this period'}
+        onSelect={(range) => navigate(listLink(props, undefined, range))} />
+    </Card>
+  );
+}
+
+function columnsOf({ by, measure, others }: ComparisonProps, rows: Group[]): Column<Group>[] {
+  const number = (row: Group, id: string): number | undefined =>
+    (row[id] === null || row[id] === undefined ? undefined : Number(row[id]));
+  const most = Math.max(...rows.map((row) => number(row, measure.id) ?? 0));
+  const column = ({ id, title, format, isSpeed }: Measure): Column<Group> => ({
+    id, title, exportTitle: isSpeed ? `${title} in µs` : title, numeric: true, width: 40 + 7 * title.length, phone: 'line',
+    value: (row) => number(row, id), cell: (row) => format(row[id] as Numeric),
+  });
+  const bar = (row: Group): JSX.Element => (
+    <span className="compare-bar">
+      <Meter label="Share of the largest value" value={(number(row, measure.id) ?? 0) / most} />
+      <strong>{measure.format(row[measure.id] as Numeric)}</strong>
+    </span>
+  );
+  return [
+    { id: 'name', title: DIMENSIONS.get(by) ?? by, value: (row) => String(row[by]) },
+    { ...column(measure), width: 260, cell: bar },
+    ...others.map(column),
+  ];
+}
+
+function Comparison(props: ComparisonProps): JSX.Element {
+  const { query, period, by, measure } = props;
+  const measures = [measure, ...props.others];
+  const ask = (speeds: boolean): Query => ({
+    ...query, filter: filterFor(query, { ...measure, isSpeed: speeds }), group: [by], sort: ['-count'],
+    limit: speeds ? 100 * MOST_ROWS : MOST_ROWS,
+    measures: [...new Set(['count', ...measures.filter(({ isSpeed }) => isSpeed === speeds).map(({ id }) => id)])],
+  });
+  const [all, speeds] = [useGroups(ask(false), { every: 30_000 }), useGroups(ask(true), { every: 30_000 })];
+  const speedOf = new Map(speeds.data?.groups.map((group) => [group[by], group]));
+  const rows = all.data?.groups.map((group) => ({ ...speedOf.get(group[by]), ...group })) ?? [];
+  if (all.data && rows.length === 0) {
+    return <><Caveats of={all} /><Card><Empty title="No model calls match in this period" /></Card></>;
+  }
+  return (
+    <Loaded of={all.data && !speeds.data ? speeds : all}>
+      {({ total = 0 }) => (
+        <>
+          <Table label="Comparison" main columns={columnsOf(props, rows)} rows={rows} defaultSort={`-${measure.id}`}
+            rowKey={(row) => String(row[by])} href={(row) => listLink(props, String(row[by]), period.params)} />
+          <p className="muted small">
+            Times cover successful calls, without cache hits.
+            {total > MOST_ROWS && ` These are the ${MOST_ROWS} of ${count(total)} with the most requests.`}
+          </p>
+          <Trend {...props} values={rows.slice(0, MOST_LINES).map((row) => String(row[by]))} />
+        </>
+      )}
+    </Loaded>
+  );
+}
+
+export function CompareScreen(): JSX.Element {
+  const period = usePeriod('7d');
+  const source = useParam('from') === 'records' ? 'records' : 'requests';
+  const [by, filter] = [useParam('by') || 'model', useParam('filter')];
+  const fields = useFields(source, period);
+  const measure = measureOf(useParam('measure') || 'p50(latency)', fields);
+  const others = ALWAYS.filter((id) => id !== measure.id).map((id) => measureOf(id, fields));
+  // The first filter leaves out the records that have nothing to be compared by.
+  const query: Query = { from: source, ...during(period), filter: [`${by}=* type=(generation,embedding)`, filter] };
+  const change = (params: Params): void => setParams({ ...params, sort: '' }, { push: true });
+  return (
+    <Page title="Compare" description="Any measure, by model or by another field."
+      actions={<><SavedViews table="Comparison" /><TimePicker period={period} /></>}>
+      <div className="compare-choices">
+        <Field label="Measure">
+          <Select options={fields.map(({ name }) => ({ value: name, label: fieldTitle(name) }))} value={measure.field}
+            onChange={(field) => change({ measure: usualMeasure(field, fields) })} />
+        </Field>
+        <Field label="Statistic">
+          <Select options={measure.field ? optionsOf(statisticsOf(measure.field, fields)) : [{ value: '', label: 'Count' }]}
+            disabled={!measure.field} value={measure.statistic}
+            onChange={(statistic) => change({ measure: measureId(statistic, measure.field) })} />
+        </Field>
+        <Field label="By">
+          <Select options={optionsOf(DIMENSIONS)} value={by} onChange={(to) => change({ by: to })} />
+        </Field>
+        <Field label="Of"><Select options={SOURCES} value={source} onChange={(from) => change({ from })} /></Field>
+        <FilterBar source={source} period={period} placeholder="Filter, such as stream=true input_tokens>1000" />
+      </div>
+      {period.isInvalid ? <InvalidPeriod />
+        : <Comparison query={query} period={period} by={by} measure={measure} others={others} />}
+    </Page>
+  );
+}
