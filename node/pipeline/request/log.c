@@ -14,6 +14,8 @@
 #include "node/telemetry/formats/export.h"
 #include "node/telemetry/store/row_body.h"
 
+#define CHILD_BUDGET_LEVEL 8
+
 #define META_BYTES (16u << 10)
 #define LATE_BYTES (64u << 20) /* Beyond this, a worker's waiting rows lose their content. */
 
@@ -296,6 +298,29 @@ static void row_write_calls(struct req *r, const struct row *request)
     buf_deinit(&meta);
 }
 
+static uint64_t row_child_budget(const struct view_key *k)
+{
+    const i128 limit = k->child->budget != NULL ? k->child->budget->spec.limit : 0;
+
+    return limit < INT64_MAX ? (uint64_t)limit : 0;
+}
+
+/* A child key leaves the cluster's state when it ends, so its requests keep what it was given. */
+static void row_describe_child(const struct req *r, struct row *row)
+{
+    const struct view_key *top = r->caller.key;
+
+    row->child_path = top->child->path;
+    if (view_feature_level(r->view) < CHILD_BUDGET_LEVEL) {
+        return;
+    }
+    row->child_pusd = row_child_budget(top);
+    while (top->child->parent != NULL && top->child->parent->child != NULL) {
+        top = top->child->parent;
+    }
+    row->child_root_pusd = row_child_budget(top);
+}
+
 static void row_write(struct req *r)
 {
     const struct record *rec = r->record;
@@ -345,7 +370,7 @@ static void row_write(struct req *r)
         row.budget = slice_str(r->error.budget);
     }
     if (r->caller.key != NULL && r->caller.key->child != NULL) {
-        row.child_path = r->caller.key->child->path;
+        row_describe_child(r, &row);
     }
     origin_fill(r, &row);
     row.flags |= (row_embeds(r) ? ROW_EMBEDS : 0) | (rec->unpriced ? ROW_UNPRICED : 0);

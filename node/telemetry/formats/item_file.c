@@ -127,8 +127,8 @@ static int item_file_assign(struct item_file *f, struct errmsg *err)
         return item_file_refuse_columns(f, "input: the file has no such column.", Q_EINVAL, err);
     }
     if (!has_expected) {
-        return item_file_refuse_columns(f, "expected: the file has no such column beside the input.",
-                                        Q_EINVAL, err);
+        return item_file_refuse_columns(
+            f, "expected: the file has no such column beside the input.", Q_EINVAL, err);
     }
     f->n_inputs += f->input.n == 0 && item_file_guess(f, ITEM_FILE_INPUT);
     for (enum item_file_use use = f->expected.n == 0 ? ITEM_FILE_EXPECTED : ITEM_FILE_ALL_METADATA;
@@ -149,7 +149,7 @@ struct item_file_reader {
     const struct upload_record *record;
     struct arena *arena;
     struct errmsg *err;
-    struct strmap ids; /* To the record that has each. */
+    struct strmap ids;     /* To the record that has each. */
     struct strmap repeats; /* From an input's hash to the number of its records. */
 };
 
@@ -223,7 +223,8 @@ static void item_file_split_messages(struct row *item, struct arena *a)
     }
     messages = yyjson_doc_get_root(doc);
     last = yyjson_arr_get_last(messages);
-    if (yyjson_arr_size(messages) > 1 && yyjson_equals_str(yyjson_obj_get(last, "role"), "assistant")) {
+    if (yyjson_arr_size(messages) > 1 &&
+        yyjson_equals_str(yyjson_obj_get(last, "role"), "assistant")) {
         yyjson_val *content = yyjson_obj_get(last, "content");
         const bool is_text = yyjson_is_str(content) && yyjson_obj_get(last, "tool_calls") == NULL;
 
