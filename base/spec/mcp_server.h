@@ -36,7 +36,7 @@ struct spec_mcp_user_oauth {
 enum spec_mcp_refusals { SPEC_REFUSALS_ERROR, SPEC_REFUSALS_RESULT };
 
 struct spec_mcp_server {
-    struct slice url;
+    struct slice url, full_url; /* Without and with the query. */
     struct spec_secret api_key;
     struct slice api_key_header; /* Empty: the key is sent as a bearer token. */
     struct spec_mcp_oauth oauth;
@@ -62,6 +62,40 @@ struct spec_mcp_server {
 };
 
 #ifdef SPEC_TABLES
+static int mcp_url_level(yyjson_val *v)
+{
+    return slice_find(json_slice(v), '?') < json_slice(v).n ? 8 : 0;
+}
+
+static bool mcp_query_ok(struct slice query)
+{
+    for (size_t i = 0; i < query.n; i++) {
+        if (query.p[i] <= ' ' || query.p[i] > '~' || query.p[i] == '#') {
+            return false;
+        }
+    }
+    return query.n <= 2048;
+}
+
+static void mcp_read_url(struct field_reader *r, const struct field_at *at, const struct field *f,
+                         yyjson_val *v, void *to)
+{
+    struct spec_mcp_server *s = to;
+    const struct slice all = json_slice(v), url = slice_of(all.p, slice_find(all, '?'));
+
+    if (!yyjson_is_str(v)) {
+        field_refuse(r, at, f, v);
+    } else if (field_url_fault(url) != NULL) {
+        field_fail(r, at, "expected %s", field_url_fault(url));
+    } else if (!mcp_query_ok(slice_of(all.p + url.n, all.n - url.n))) {
+        field_fail(r, at,
+                   "expected a query of at most 2048 ASCII characters, without spaces or '#'");
+    } else {
+        s->full_url = arena_slice(r->arena, all);
+        s->url = arena_slice(r->arena, url);
+    }
+}
+
 static void mcp_read_headers(struct field_reader *r, const struct field_at *at,
                              const struct field *f, yyjson_val *v, void *to)
 {
@@ -374,8 +408,8 @@ static const struct field mcp_header_name = {"", FIELD_TEXT, FIELD_FILLED, .max 
                                              .values = "the name of a header"};
 
 static const struct field mcp_server_rows[] = {
-    {"url", FIELD_URL, FIELD_REQUIRED, FIELD_AT(spec_mcp_server, url),
-     .doc = "The server's Streamable HTTP endpoint."},
+    {"url", FIELD_URL, FIELD_REQUIRED, .read = mcp_read_url, .level_of = mcp_url_level,
+     .doc = "The server's Streamable HTTP endpoint. It may have a query."},
     {"api_key", FIELD_OBJECT, FIELD_AT(spec_mcp_server, api_key), .table = &secret_table,
      .doc = "The server's credential, in any form that a provider's api_key accepts. With oauth or "
             "user_oauth, it is the client secret."},

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/crypto.h"
+#include "base/log.h"
 
 #define QUOTE_BYTES_MAX 120
 #define PARSE_WAIT_MS   5
@@ -13,9 +14,32 @@ static void ask_stop(struct mcp_ask *a)
     timer_stop(&a->deadline);
 }
 
+/* A failure that comes quickly delays nobody, so only waiting in vain opens the breaker. */
+static void ask_note_health(const struct mcp_ask *a)
+{
+    const struct view_mcp_server *s = a->link.server;
+    const enum mcp_failure_kind kind = a->failure.kind;
+    const bool was_slow = loop_now_ms(a->link.loop) - a->started_ms >= mcp_patience_ms(s);
+    const bool is_down =
+        kind == MCP_FAILURE_TIMEOUT || kind == MCP_FAILURE_UNREACHABLE || a->status >= 500;
+    const bool opens = is_down && was_slow;
+
+    if ((!opens && a->request.kind != MCP_REQUEST) || !view_mcp_breaker_set(s->health, opens)) {
+        return;
+    }
+    if (opens) {
+        LOG_WARN("an MCP server does not respond: its circuit breaker is open",
+                 LOG_SLICE("server", s->link.name), LOG_STR("why", a->failure.why));
+    } else {
+        LOG_INFO("the circuit breaker of an MCP server is closed",
+                 LOG_SLICE("server", s->link.name));
+    }
+}
+
 static void ask_finish(struct mcp_ask *a)
 {
     ask_stop(a);
+    ask_note_health(a);
     a->reply = a->first != NULL && a->failure.kind == MCP_FAILURE_NONE ? &a->first->message : NULL;
     a->done(a);
 }
@@ -55,7 +79,8 @@ static void ask_send(struct mcp_ask *a)
                               .body = buf_slice(&body),
                               .headers = &h,
                               .silence_ms = 2 * a->link.server->spec.list_timeout_ms,
-                              .repeatable = true},
+                              .repeatable = true,
+                              .opens = a->request.kind == MCP_REQUEST},
         ask_on_news, a);
     buf_deinit(&body);
 }
@@ -159,7 +184,11 @@ static void ask_on_news(struct mcp_remote *m)
     struct mcp_event *e;
 
     a->status = m->status;
-    if (m->session.n > 0 && a->opened.session.n == 0) {
+    if (m->link.binding.generation != a->link.binding.generation) {
+        a->link.binding = mcp_binding_copy(&m->link.binding, &a->arena);
+    }
+    if (m->session.n + m->cookie.n > 0 && a->opened.session.n + a->opened.cookie.n == 0) {
+        a->opened.cookie = arena_slice(&a->arena, m->cookie);
         a->opened.session = arena_slice(&a->arena, m->session);
         a->opened.address = arena_slice(&a->arena, m->address);
     }
@@ -184,6 +213,7 @@ static void ask_on_news(struct mcp_remote *m)
 void mcp_ask_start(struct mcp_ask *a)
 {
     a->started = true;
+    a->started_ms = loop_now_ms(a->link.loop);
     arena_init(&a->arena, loop_arena_pool(a->link.loop));
     strmap_init(&a->cursors);
     if (a->message.n > 0) {
@@ -215,6 +245,16 @@ void mcp_ask_end(struct mcp_ask *a)
     strmap_deinit(&a->cursors);
     arena_deinit(&a->arena);
     *a = (struct mcp_ask){.link = a->link, .done = a->done, .owner = a->owner};
+}
+
+struct mcp_binding mcp_ask_binding(const struct mcp_ask *a)
+{
+    struct mcp_binding b = a->opened;
+
+    b.server = a->link.server->link.name;
+    b.url_hash = a->link.server->url_hash;
+    b.version = mcp_text(mcp_get(a->reply != NULL ? a->reply->result : NULL, "protocolVersion"));
+    return b;
 }
 
 bool mcp_ask_was_misunderstood(const struct mcp_ask *a)

@@ -5,6 +5,7 @@
 
 #include "base/http/headers.h"
 #include "base/json.h"
+#include "base/version/version.h"
 
 #define MCP_MESSAGE_BYTES_MAX  (16u << 20)
 #define MCP_MESSAGE_VALUES_MAX 500000 /* Bounds the memory of a parsed message. */
@@ -16,8 +17,12 @@
 #define MCP_VERSION_BATCHES   "2025-03-26"
 
 #define MCP_META_VERSION      "io.modelcontextprotocol/protocolVersion"
+#define MCP_META_SUBSCRIPTION "io.modelcontextprotocol/subscriptionId"
 #define MCP_META_SERVER       "io.modelcontextprotocol/serverInfo"
 #define MCP_META_CAPABILITIES "io.modelcontextprotocol/clientCapabilities"
+
+#define MCP_OWN_INFO    "{\"name\":\"quorate\",\"version\":\"" QUORATE_VERSION "\"}"
+#define MCP_INITIALIZED "{\"jsonrpc\":\"2.0\",\"method\":\"notifications/initialized\"}"
 
 enum mcp_error {
     MCP_PARSE_ERROR = -32700,

@@ -5,9 +5,6 @@
 
 #include "base/check.h"
 #include "base/jsonw.h"
-#include "base/version/version.h"
-
-#define CLIENT_INFO SLICE("{\"name\":\"quorate\",\"version\":\"" QUORATE_VERSION "\"}")
 
 enum probe_params { PROBE_NO_PARAMS, PROBE_META, PROBE_INITIALIZE };
 
@@ -25,12 +22,12 @@ static struct slice probe_request(struct mcp_probe *p, uint64_t id, const char *
         jsonw_kobj(w, "_meta");
         jsonw_kstr(w, MCP_META_VERSION, MCP_VERSION_STATELESS);
         jsonw_kraw(w, MCP_META_CAPABILITIES, SLICE("{}"));
-        jsonw_kraw(w, "io.modelcontextprotocol/clientInfo", CLIENT_INFO);
+        jsonw_kraw(w, "io.modelcontextprotocol/clientInfo", SLICE(MCP_OWN_INFO));
         jsonw_obj_end(w);
     } else if (params == PROBE_INITIALIZE) {
         jsonw_kstr(w, "protocolVersion", MCP_VERSION_SESSIONS);
         jsonw_kraw(w, "capabilities", SLICE("{}"));
-        jsonw_kraw(w, "clientInfo", CLIENT_INFO);
+        jsonw_kraw(w, "clientInfo", SLICE(MCP_OWN_INFO));
     }
     jsonw_obj_end(w);
     return jsonw_finish(&o, &p->arena);
@@ -97,11 +94,9 @@ static void probe_on_initialized(struct mcp_ask *a)
     p->sessions = mcp_version_has_sessions(version);
     if (p->sessions) {
         p->info = yyjson_mut_val_mut_copy(p->doc, mcp_get(result, "serverInfo"));
-        b->version = arena_slice(&p->arena, version);
-        b->session = arena_slice(&p->arena, a->opened.session);
-        b->address = arena_slice(&p->arena, a->opened.address);
-        probe_ask(p, SLICE("{\"jsonrpc\":\"2.0\",\"method\":\"notifications/initialized\"}"), NULL,
-                  probe_on_notified);
+        *b = mcp_ask_binding(a);
+        *b = mcp_binding_copy(b, &p->arena);
+        probe_ask(p, SLICE(MCP_INITIALIZED), NULL, probe_on_notified);
     } else if (p->stateless) {
         b->version = SLICE(MCP_VERSION_STATELESS);
         probe_ask(p, probe_request(p, 3, "tools/list", PROBE_META), "tools", probe_on_tools);

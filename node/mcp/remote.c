@@ -4,14 +4,19 @@
 #include <stdio.h>
 
 #include "base/check.h"
+#include "base/jsonw.h"
 #include "base/mem.h"
 #include "base/metrics.h"
 #include "base/net/listener.h"
+#include "node/mcp/connect.h"
+#include "node/mcp/cookie.h"
 
 #define WAITING_BYTES_MAX  (256u << 10)
 #define EVENT_ID_BYTES_MAX 2048
 #define TOKEN_POLL_MS      20
 #define TOKEN_WAIT_MS      5000
+#define CONNECTS_MAX       2 /* The session that the first finds may be lost as well. */
+#define REFUSAL_BYTES_MAX  1024
 #define SECRET_BYTES_MIN   8 /* A shorter credential would be found in responses by chance. */
 
 void mcp_failure_set(struct mcp_failure *f, enum mcp_failure_kind kind, const char *fmt, ...)
@@ -28,6 +33,36 @@ void mcp_failure_set(struct mcp_failure *f, enum mcp_failure_kind kind, const ch
     va_start(ap, fmt);
     (void)vsnprintf(f->why, sizeof f->why, fmt, ap);
     va_end(ap);
+}
+
+struct mcp_link mcp_link_copy(const struct mcp_link *link, struct arena *a)
+{
+    struct mcp_link copy = *link;
+
+    copy.binding = mcp_binding_copy(&link->binding, a);
+    copy.audience = arena_slice(a, link->audience);
+    if (link->caller != NULL) {
+        struct headers *h = arena_alloc(a, sizeof *h);
+        headers_init(h, a);
+        headers_copy(h, link->caller);
+        copy.caller = h;
+    }
+    if (link->user != NULL) {
+        struct mcp_user *u = copy.user = arena_dup(a, link->user, sizeof *u);
+        u->id = (struct mcp_login_id){arena_slice(a, u->id.realm), arena_slice(a, u->id.user),
+                                      arena_slice(a, u->id.server)};
+        u->token = arena_slice(a, u->token);
+        u->arena = a;
+    }
+    if (link->session != NULL) {
+        const struct mcp_session *s = link->session;
+        const struct mcp_session own = {.version = arena_slice(a, s->version),
+                                        .opens_urls = s->opens_urls,
+                                        .client = arena_slice(a, s->client),
+                                        .key = s->key};
+        copy.session = arena_dup(a, &own, sizeof own);
+    }
+    return copy;
 }
 
 static void remote_on_task(struct loop_task *t)
@@ -54,6 +89,8 @@ static void remote_stop(struct mcp_remote *m)
     }
     mcp_access_cancel(m->access);
     m->access = NULL;
+    mcp_connect_cancel(m->connect);
+    m->connect = NULL;
     m->ended = true;
 }
 
@@ -173,7 +210,11 @@ static void remote_note_session(struct mcp_remote *m, const struct headers *h)
         remote_fail(m, MCP_FAILURE_BAD_RESPONSE, "its session id is longer than 2048 bytes");
         return;
     }
-    if (session.n == 0 || m->link.binding.session.n > 0) {
+    if (m->link.binding.session.n > 0 || !m->request.repeatable) {
+        return; /* This is no handshake. */
+    }
+    m->cookie = mcp_cookie_read(h, &m->arena);
+    if (session.n == 0) {
         return;
     }
     m->session = arena_slice(&m->arena, session);
@@ -184,6 +225,54 @@ static void remote_note_session(struct mcp_remote *m, const struct headers *h)
 }
 
 static void remote_send(struct mcp_remote *m);
+
+static void remote_on_connected(void *owner, const struct mcp_binding *b,
+                                const struct mcp_failure *f)
+{
+    struct mcp_remote *m = owner;
+
+    m->connect = NULL;
+    if (b == NULL) {
+        m->failure = *f;
+        remote_stop(m);
+        remote_notify(m);
+        return;
+    }
+    if (!m->link.binding.is_absent) {
+        headers_remove(&m->headers, "last-event-id"); /* It is of the old session. */
+    }
+    m->link.binding = mcp_binding_copy(b, &m->arena);
+    remote_send(m);
+}
+
+static void remote_connect(struct mcp_remote *m)
+{
+    /* Some servers without a stream answer a GET with 404. */
+    const enum mcp_connect_mode opens =
+        strcmp(m->request.method, "GET") == 0 ? MCP_CONNECT_VERIFY : MCP_CONNECT_OPEN;
+
+    m->n_connects++;
+    m->connect = mcp_connect_start(&m->link, m->request.opens ? opens : MCP_CONNECT_FIND,
+                                   remote_on_connected, m);
+}
+
+/* The server has not acted on the request, so it can be sent again in a new session. */
+static void remote_on_session_lost(struct mcp_remote *m)
+{
+    if (m->link.session == NULL || m->n_connects == CONNECTS_MAX) {
+        remote_fail(m, m->link.session == NULL ? MCP_FAILURE_SESSION : MCP_FAILURE_BAD_RESPONSE,
+                    "its session has ended");
+        return;
+    }
+    if (m->fetch != NULL) {
+        fetch_cancel(m->fetch);
+        m->fetch = NULL;
+    }
+    m->status = 0;
+    m->sent = false;
+    buf_clear(&m->document);
+    remote_connect(m);
+}
 
 /* A token can be revoked before it expires. The server has not acted on the request, so that is
  * sent again with a refreshed token. */
@@ -217,11 +306,49 @@ static void remote_on_rejected(struct mcp_remote *m)
     if (m->status == 401 && p->n_passes > 0 && credential_needs_refresh(p->passes[0])) {
         atomic_store(&p->passes[0]->stale, true);
     }
-    remote_fail(m, MCP_FAILURE_AUTH,
-                arena_printf(&m->arena,
-                             p->n_passes > 0 ? "it rejected the gateway's credential (%d)"
-                                             : "it requires a credential (%d), and none is set",
-                             m->status));
+    if (p->n_passes > 0) {
+        remote_fail(
+            m, MCP_FAILURE_AUTH,
+            arena_printf(&m->arena, "it rejected the gateway's credential (%d)", m->status));
+    } else {
+        remote_fail(m, MCP_FAILURE_AUTH,
+                    m->status == 401 ? "it requires a credential (401), and none is set"
+                                     : "it refused the request (403), and no credential is set");
+    }
+}
+
+/* A 403 for one call is usually about that call, so the caller needs the server's message. As an
+ * event, it is checked for the credential and by guardrails. */
+static void remote_on_call_refused(struct mcp_remote *m)
+{
+    const struct slice body = slice_trim(buf_slice(&m->document));
+    struct mcp_message parsed = {.doc = NULL};
+    struct jsonw_object o;
+    struct errmsg err;
+    struct jsonw *w;
+    bool is_error;
+
+    if (body.n == 0 || body.n > REFUSAL_BYTES_MAX || body.p[0] == '<' ||
+        (m->secret.n >= SECRET_BYTES_MIN && slice_search(body, m->secret) < body.n)) {
+        remote_on_rejected(m);
+        return;
+    }
+    is_error = mcp_message_parse(body, &parsed, &err) == 0 && parsed.error != NULL;
+    mcp_message_deinit(&parsed);
+    if (is_error) {
+        remote_queue_document(m);
+        return;
+    }
+    w = jsonw_begin(&o);
+    jsonw_kstr(w, "jsonrpc", "2.0");
+    jsonw_kobj(w, "error");
+    jsonw_ki64(w, "code", 403);
+    jsonw_kstr(w, "message",
+               arena_printf(&m->arena, "The MCP server %.*s refused the call (403): %.*s",
+                            SLICE_FMT(m->link.server->link.name), SLICE_FMT(body)));
+    jsonw_kraw(w, "data", SLICE("{\"code\":\"upstream_auth\"}"));
+    jsonw_obj_end(w);
+    remote_queue(m, SLICE(""), 0, jsonw_finish(&o, &m->arena), NULL);
 }
 
 static void remote_on_head(struct fetch *f, int status, const struct headers *h)
@@ -234,11 +361,11 @@ static void remote_on_head(struct fetch *f, int status, const struct headers *h)
     m->message_ms = loop_now_ms(m->link.loop);
     m->is_stream =
         status == 200 && type.n >= stream.n && slice_ieq(slice_of(type.p, stream.n), stream);
-    if (status == 401 || status == 403) {
+    if (status == 401 || (status == 403 && !m->request.is_call)) {
         remote_on_rejected(m);
     } else if ((status == 404 && m->link.binding.session.n > 0) ||
                ((status == 400 || status == 404) && m->link.binding.before_login)) {
-        remote_fail(m, MCP_FAILURE_SESSION, "its session has ended");
+        remote_on_session_lost(m);
     } else if (status >= 300 && status < 400) {
         remote_fail(m, MCP_FAILURE_BAD_RESPONSE, "it redirects; check its url, and a final slash");
     } else {
@@ -308,9 +435,14 @@ static void remote_on_end(struct fetch *f)
     struct mcp_remote *m = fetch_owner(f);
 
     m->fetch = NULL;
-    m->sent = m->ended = true;
+    m->sent = true;
     if (m->document.n > 0 && remote_has_lost_session(m)) {
-        mcp_failure_set(&m->failure, MCP_FAILURE_SESSION, "its session has ended");
+        remote_on_session_lost(m);
+        return;
+    }
+    m->ended = true;
+    if (m->status == 403) {
+        remote_on_call_refused(m);
     } else if (m->document.n > 0 && m->status != 202) {
         remote_queue_document(m);
     }
@@ -418,6 +550,28 @@ static void remote_wait_for_token(struct mcp_remote *m)
     }
 }
 
+static void remote_add_binding(struct mcp_remote *m)
+{
+    const struct mcp_binding *b = &m->link.binding;
+    struct headers *h = &m->headers;
+
+    if (b->session.n > 0) {
+        headers_add_static(h, SLICE("mcp-session-id"), b->session);
+    }
+    if (b->version.n > 0 && !m->has_version) {
+        headers_add_static(h, SLICE("mcp-protocol-version"), b->version);
+    }
+    if (b->cookie.n > 0) {
+        headers_add_static(h, SLICE("cookie"),
+                           m->own_cookie.n == 0 ? b->cookie
+                                                : slice_str(arena_printf(&m->arena, "%.*s; %.*s",
+                                                                         SLICE_FMT(m->own_cookie),
+                                                                         SLICE_FMT(b->cookie))));
+    } else if (m->own_cookie.n > 0) {
+        headers_add_static(h, SLICE("cookie"), m->own_cookie);
+    }
+}
+
 static void remote_send(struct mcp_remote *m)
 {
     static const struct fetch_ops ops = {.on_head = remote_on_head,
@@ -429,10 +583,15 @@ static void remote_send(struct mcp_remote *m)
     const size_t n_headers = m->headers.n;
     struct chunkq body;
 
+    if (m->link.binding.is_absent) {
+        remote_connect(m);
+        return;
+    }
     if (!remote_authorize(m, &m->headers)) {
         (s->spec.user_oauth.enabled ? remote_wait_for_user : remote_wait_for_token)(m);
         return;
     }
+    remote_add_binding(m);
     chunkq_init(&body);
     chunkq_share(&body, &m->body);
     m->fetch = fetch_start(
@@ -453,7 +612,7 @@ static void remote_send(struct mcp_remote *m)
                          .idle_ms = m->request.silence_ms},
             .at_most_once = !m->request.repeatable},
         &ops, m);
-    m->headers.n = n_headers; /* A second try is authorized anew. */
+    m->headers.n = n_headers; /* A second try may have another token and session. */
     chunkq_deinit(&body);
 }
 
@@ -465,18 +624,11 @@ static void remote_on_token_timer(struct timer *t)
 static void remote_add_headers(struct mcp_remote *m, const struct headers *extra)
 {
     const struct spec_mcp_server *spec = &m->link.server->spec;
-    const struct mcp_binding *b = &m->link.binding;
     struct headers *h = &m->headers;
 
     headers_init(h, &m->arena);
     headers_add_static(h, SLICE("accept"), SLICE("application/json, text/event-stream"));
     headers_add_static(h, SLICE("content-type"), SLICE("application/json"));
-    if (b->session.n > 0) {
-        headers_add_static(h, SLICE("mcp-session-id"), b->session);
-    }
-    if (b->version.n > 0) {
-        headers_add_static(h, SLICE("mcp-protocol-version"), b->version);
-    }
     if (m->link.caller != NULL) {
         headers_copy(h, m->link.caller);
     }
@@ -486,6 +638,11 @@ static void remote_add_headers(struct mcp_remote *m, const struct headers *extra
     for (size_t i = 0; i < spec->n_headers; i++) { /* The operator's replace the client's. */
         struct slice name = header_name_copy(&m->arena, spec->headers[i].key);
         headers_set(h, arena_strdup(&m->arena, name), spec->headers[i].value);
+        m->has_version = m->has_version || slice_eq(name, SLICE("mcp-protocol-version"));
+    }
+    if (h->n > 2) { /* A request has one Cookie header, which remote_add_binding() writes. */
+        m->own_cookie = headers_get(h, "cookie");
+        headers_remove(h, "cookie");
     }
 }
 

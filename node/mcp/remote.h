@@ -35,7 +35,14 @@ struct mcp_link {
     struct mcp_user *user;        /* NULL if the server needs none, or the caller is none. */
     const struct headers *caller; /* The caller's identity and forwarded headers, or NULL. */
     struct slice audience; /* Their digest, or empty. The server's responses may depend on them. */
+    /* For work that outlives the request. */
+    struct mcp_host *host;
+    struct view *view;
+    /* The client's session, if a binding that is lost or absent can be replaced in it. */
+    const struct mcp_session *session;
 };
+
+struct mcp_link mcp_link_copy(const struct mcp_link *link, struct arena *a);
 
 enum mcp_failure_kind {
     MCP_FAILURE_NONE,
@@ -43,8 +50,10 @@ enum mcp_failure_kind {
     MCP_FAILURE_TIMEOUT,
     MCP_FAILURE_BAD_RESPONSE,
     MCP_FAILURE_AUTH,
-    MCP_FAILURE_LOGIN,  /* The user has to log in at the server. */
-    MCP_FAILURE_SESSION /* The server no longer knows the session. */
+    MCP_FAILURE_LOGIN,    /* The user has to log in at the server. */
+    MCP_FAILURE_SESSION,  /* The server no longer knows its session, which cannot be replaced. */
+    MCP_FAILURE_ENDED,    /* The client has ended its session. */
+    MCP_FAILURE_NO_STREAM /* The 404 for a GET was not about the session. */
 };
 
 struct mcp_failure {
@@ -76,6 +85,8 @@ struct mcp_request {
     const struct headers *headers; /* Added to the link's own; copied. It may be NULL. */
     uint64_t silence_ms;           /* How long the server may send nothing. */
     bool repeatable;
+    bool is_call; /* The message of a 403 becomes an event. */
+    bool opens;   /* It makes sense in a new session too, so one is opened if need be. */
 };
 
 struct mcp_remote {
@@ -84,22 +95,26 @@ struct mcp_remote {
     bool sent;  /* The server may have received the request. */
     bool ended; /* Nothing follows the events that are waiting. */
     struct mcp_failure failure;
-    struct slice session, address, retry_after; /* Of the response; empty if it has none. */
+    struct slice session, address, cookie, retry_after; /* Of the response; each may be empty. */
+    struct mcp_link link; /* Its binding changes if the session has been replaced. */
     void *owner;
 
     /* The rest is private. */
     void (*on_news)(struct mcp_remote *m);
-    struct mcp_link link;
     struct mcp_request request;
     struct arena arena;
     struct headers headers;
     struct chunkq body;
     struct slice secret;
+    struct slice own_cookie; /* From the configured headers, */
+    bool has_version;        /* which may set the protocol version too. */
     struct fetch *fetch;
     struct loop_task news;
     struct timer token_timer;
     uint64_t token_until_ms;
     struct mcp_access_job *access;
+    struct mcp_connect *connect;
+    unsigned n_connects;
     uint64_t rejected; /* The version of the user's token that the server has rejected, or 0. */
     struct sse sse;
     struct buf document;

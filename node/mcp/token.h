@@ -5,10 +5,14 @@
 
 #include "base/arena.h"
 #include "base/slice.h"
+#include "raft/state/mcp/mcp_sessions.h"
 
 #define MCP_SERVERS_MAX          64    /* The most servers that one endpoint joins. */
 #define MCP_SESSION_BYTES_MAX    12000 /* Many HTTP clients accept 16 KiB of headers. */
-#define MCP_SERVER_SESSION_BYTES 2048  /* The longest session id that a server may give. */
+#define MCP_SESSION_BYTES_SHORT  3000  /* nginx accepts a response with 4 KiB of headers. */
+#define MCP_CLIENT_BYTES_MAX     1024
+#define MCP_COOKIE_BYTES_MAX     2048
+#define MCP_SERVER_SESSION_BYTES 2048 /* The longest session id that a server may give. */
 #define MCP_SESSION_MS           (7 * 86400000ll)
 
 struct mcp_sealer {
@@ -24,9 +28,20 @@ struct mcp_binding {
     struct slice address; /* The replica that has the session; empty if there is only one. */
     uint32_t url_hash;    /* Of the server's URL when the session began. */
     bool before_login;    /* The user had not logged in, so the server has seen no handshake. */
+    struct slice cookie;  /* The value of the Cookie header. */
+    /* These are not sealed. */
+    uint64_t generation; /* The version of its record in the cluster; 0 if it is from the id. */
+    bool is_absent;      /* There is no session yet, and it has to be opened before a message. */
 };
 
-uint32_t mcp_url_hash(struct slice url);
+struct mcp_binding mcp_binding_copy(const struct mcp_binding *b, struct arena *a);
+/* The form in which the cluster stores a binding. @key has 32 bytes. */
+void mcp_binding_seal(const uint8_t *key, const struct mcp_session_key *of,
+                      const struct mcp_binding *b, struct buf *out);
+bool mcp_binding_open(const uint8_t *key, const struct mcp_session_key *of, struct slice sealed,
+                      struct arena *a, struct mcp_binding *ret);
+
+enum { MCP_LISTS_PROMPTS = 1, MCP_LISTS_RESOURCES = 2 };
 
 struct mcp_session {
     int64_t expires_ms;
@@ -34,8 +49,17 @@ struct mcp_session {
     bool opens_urls;      /* The client supports elicitation by URL. */
     struct mcp_binding *bindings;
     size_t n;
+    /* The rest is empty in the ids of earlier releases, which in turn ignore it. */
+    struct slice client;        /* The members "capabilities" and "clientInfo" of initialize. */
+    unsigned lists;             /* MCP_LISTS_*: what the client was offered besides tools. */
+    uint32_t tools_stamp;       /* Of the settings that decided the caller's tools. */
+    int64_t token_until_ms;     /* When the caller's token expires; 0 if it does not. */
+    struct mcp_session_key key; /* It follows from the id. */
 };
 
+struct mcp_session_key mcp_session_key(struct slice id, int64_t expires_ms);
+/* Returns how many of the first bindings fit into an id of @bytes. */
+size_t mcp_session_fit(const struct mcp_session *s, size_t bytes);
 /* Returns the session id, which is encrypted, or an empty slice if it would be too long. */
 struct slice mcp_session_seal(const struct mcp_sealer *by, const struct mcp_session *s,
                               struct arena *a);
@@ -44,7 +68,12 @@ bool mcp_session_open(const struct mcp_sealer *by, struct slice id, int64_t now_
                       struct mcp_session *ret);
 
 /* A value of a server that the client sends back later. */
-enum mcp_handle_kind { MCP_HANDLE_EVENT, MCP_HANDLE_TASK, MCP_HANDLE_STATE };
+enum mcp_handle_kind {
+    MCP_HANDLE_EVENT,
+    MCP_HANDLE_TASK,
+    MCP_HANDLE_STATE,
+    MCP_HANDLE_CALL_EVENT /* Its value is the call's id, a line break and the event's id. */
+};
 struct mcp_handle {
     struct slice server;
     struct slice subject; /* The tool or method that it stems from, or empty. */

@@ -8,6 +8,7 @@
 #include "node/gov/view/view_child.h"
 
 #define SEPARATOR        "__"
+#define APP_SCHEME       "ui://"
 #define URI_SCHEME       "mcp:"
 #define ALIAS_HASH_BYTES 5
 
@@ -74,13 +75,25 @@ bool mcp_tool_name_ok(struct slice tool)
 
 struct slice mcp_join_uri(struct slice server, struct slice uri, struct arena *a)
 {
+    const size_t n = sizeof APP_SCHEME - 1;
+
+    if (slice_starts(uri, SLICE(APP_SCHEME))) {
+        return names_concat(names_concat(SLICE(APP_SCHEME), server, SLICE("/"), a),
+                            slice_of(uri.p + n, uri.n - n), SLICE(""), a);
+    }
     return names_concat(names_concat(SLICE(URI_SCHEME), server, SLICE(":"), a), uri, SLICE(""), a);
 }
 
-bool mcp_split_uri(struct slice joined, struct slice *ret_server, struct slice *ret_uri)
+bool mcp_split_uri(struct slice joined, struct slice *ret_server, struct slice *ret_uri,
+                   struct arena *a)
 {
-    const size_t n = sizeof URI_SCHEME - 1;
+    const size_t n = sizeof URI_SCHEME - 1, n_app = sizeof APP_SCHEME - 1;
 
+    if (slice_starts(joined, SLICE(APP_SCHEME)) &&
+        names_cut(slice_of(joined.p + n_app, joined.n - n_app), SLICE("/"), ret_server, ret_uri)) {
+        *ret_uri = names_concat(SLICE(APP_SCHEME), *ret_uri, SLICE(""), a);
+        return true;
+    }
     return slice_starts(joined, SLICE(URI_SCHEME)) &&
            names_cut(slice_of(joined.p + n, joined.n - n), SLICE(":"), ret_server, ret_uri);
 }

@@ -14,9 +14,11 @@ bool mcp_split(struct slice joined, struct slice *ret_server, struct slice *ret_
 /* Returns the joined name of a tool. A long one is cut, and ends with a hash of the whole. */
 struct slice mcp_tool_alias(struct slice server, struct slice tool, struct arena *a);
 bool mcp_tool_name_ok(struct slice tool);
-/* A joined resource is "mcp:SERVER:URI". */
+/* A joined resource is "mcp:SERVER:URI". Hosts know the page of an MCP App by its scheme, so
+ * "ui://PAGE" becomes "ui://SERVER/PAGE". */
 struct slice mcp_join_uri(struct slice server, struct slice uri, struct arena *a);
-bool mcp_split_uri(struct slice joined, struct slice *ret_server, struct slice *ret_uri);
+bool mcp_split_uri(struct slice joined, struct slice *ret_server, struct slice *ret_uri,
+                   struct arena *a);
 
 enum mcp_access {
     MCP_ACCESS_NONE,

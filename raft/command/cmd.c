@@ -58,6 +58,10 @@ bool cmd_has_type(struct slice encoded, enum cmd_type type)
     return encoded.n > CMD_TYPE_AT && (uint8_t)encoded.p[CMD_TYPE_AT] == type;
 }
 
+/* The first operation on MCP sessions, and its level (raft/state/mcp/mcp_sessions.h). */
+#define CMD_MCP_SESSION_OP    64
+#define CMD_LEVEL_MCP_SESSION 8
+
 /* Somebody asked for it: that is one more field. */
 static void cmd_head_who(char *head, const struct cmd *c)
 {
@@ -87,6 +91,10 @@ static void cmd_head_who(char *head, const struct cmd *c)
     }
     if (c->type == CMD_TOKEN && c->token.role == TOKEN_DEVELOPER) {
         head[CMD_LEVEL_AT] = CMD_LEVEL_DEVELOPER;
+    }
+    if (c->type == CMD_MCP_LOGIN && c->mcp_login.n > 0 &&
+        (uint8_t)c->mcp_login.p[0] >= CMD_MCP_SESSION_OP) {
+        head[CMD_LEVEL_AT] = CMD_LEVEL_MCP_SESSION;
     }
     if (c->type == CMD_CONDITION && c->condition.kind == KIND_PROVIDER) {
         head[CMD_LEVEL_AT] = CMD_LEVEL_MARGINS;

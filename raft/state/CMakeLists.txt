@@ -37,6 +37,7 @@ q_library(raft_state
           ledger_rolling.c
           ledger_sync.c
           mcp/mcp_logins.c
+          mcp/mcp_sessions.c
           login/logins.c
           permit.c
           permit_record.c

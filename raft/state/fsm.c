@@ -15,6 +15,7 @@
 #include "raft/state/ledger.h"
 #include "raft/state/login/logins.h"
 #include "raft/state/mcp/mcp_logins.h"
+#include "raft/state/mcp/mcp_sessions.h"
 #include "raft/state/usage.h"
 
 #define FSM_RECORD_BYTES_MAX (SPEC_BYTES_MAX + 4096)
@@ -50,6 +51,7 @@ const struct table_type fsm_table_types[FSM_ALL_N_] = {
     [FSM_T_CONDITION] = {"condition", 75, 0, fsm_condition_bind, 0},
     [FSM_T_BUDGET_REQUEST] = {"budget request", 76, 0, budget_request_bind, 0},
     [FSM_T_MCP_LOGIN] = {"MCP login", 78, 0, mcp_logins_bind, 0},
+    [FSM_T_MCP_SESSION] = {"MCP session", 79, 0, mcp_sessions_bind, 0},
     [FSM_T_CHILD] = {"child key", 100, 0, child_bind, 0},
     [FSM_X_CHILD] = {"trees of child keys", 101, 0, NULL, 0},
     [FSM_T_LOGIN] = {"login", 85, 0, logins_bind, 0},

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "raft/state/fsm_i.h"
 #include "raft/state/mcp/mcp_logins.h"
+#include "raft/state/mcp/mcp_sessions.h"
 
 #define PERSON_LINK  's'
 #define PERSON_ALIAS 'a'
@@ -120,6 +121,11 @@ const struct table *fsm_mcp_logins(const struct fsm *f)
     return &f->tables[FSM_T_MCP_LOGIN];
 }
 
+const struct table *fsm_mcp_sessions(const struct fsm *f)
+{
+    return &f->tables[FSM_T_MCP_SESSION];
+}
+
 static bool fsm_mcp_login_has_home(const void *f, struct slice server, struct slice team)
 {
     return fsm_get(f, KIND_MCP_SERVER, server, NULL) &&
@@ -133,6 +139,11 @@ void fsm_mcp_login_apply(struct fsm *f, const struct cmd *c, struct fsm_result *
         .index = f->s.applied, .now_ms = f->s.now_ms, .exists = fsm_mcp_login_has_home, .arg = f};
     struct fsm_note note;
 
+    if (f->s.level >= MCP_SESSIONS_LEVEL && mcp_sessions_owns(c->mcp_login)) {
+        ret->status = mcp_sessions_apply(&f->tables[FSM_T_MCP_SESSION], c->mcp_login, f->s.applied,
+                                         f->s.now_ms);
+        return;
+    }
     ret->status = mcp_logins_apply(&f->tables[FSM_T_MCP_LOGIN], c->mcp_login, &context);
     ret->revision = context.n_deleted;
     if (context.n_deleted > 0 && c->who.n > 0 &&

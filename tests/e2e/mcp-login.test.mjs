@@ -63,7 +63,7 @@ async function ssoToken(name) {
 }
 
 const cases = {
-  async 'a user sees the other servers, logs in through a tool, and gets a new session with their own account'() {
+  async 'a user sees the other servers, logs in through a tool, and goes on in the same session with their own account'() {
     const key = await keyOf('ada'), client = await Client.open(cluster, key);
     assert.equal(client.server.capabilities.tools.listChanged, true);
     assert.deepEqual(await client.tools(), ['tracker__quorate_login', 'wiki__search']);
@@ -71,12 +71,11 @@ const cases = {
     const { error } = await client.call('tracker__quorate_login');
     assert.deepEqual([error.code, error.data.code], [403, 'login_required']);
     assert.match((await consent(error.data.url, as, { key, account: 'ada-there' })).html, /You are logged in/);
-    assert.equal((await client.call('tracker__quorate_login')).status, 404, 'the server needs a handshake');
-    const again = await Client.open(cluster, key), confirmed = await again.call('tracker__quorate_login');
+    const confirmed = await client.call('tracker__quorate_login');
     assert.deepEqual(confirmed.before.map((m) => m.method), ['notifications/tools/list_changed']);
-    assert.deepEqual(await again.tools(), ['tracker__whoami', 'wiki__search']);
-    for (const n of cluster.nodes) assert.equal(await whoami(again, 'tracker__whoami'), 'ada-there', n.name);
-    assert.equal((await Object.assign(new Client(cluster, await keyOf('bea')), { session: again.session }).request('tools/list')).status, 404);
+    assert.deepEqual(await client.tools(), ['tracker__whoami', 'wiki__search']);
+    for (const n of cluster.nodes) assert.equal(await whoami(client, 'tracker__whoami'), 'ada-there', n.name);
+    assert.equal((await Object.assign(new Client(cluster, await keyOf('bea')), { session: client.session }).request('tools/list')).status, 404);
     assert.ok(!JSON.stringify(tracker.log).includes(key));
   },
 

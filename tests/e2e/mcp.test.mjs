@@ -122,16 +122,18 @@ test('streams: the head comes first, a 405 is final, subscriptions are merged, a
   mute.notify('notifications/resources/updated', 'resourceSubscriptions', { uri: 'test://b' });
   assert.deepEqual((await next(listening)).params, { uri: 'mcp:mute:test://b', _meta: { [`${META}subscriptionId`]: 'sub' } });
   await cluster.apply({ kind: 'team', name: 'streams', spec: {} });
-  assert.ok((await listening.next()).done, 'a stream outlives the grant');
+  assert.equal((await next(listening)).method, 'notifications/tools/list_changed');
+  await cluster.until('no stream outlives the grant', async () => live.listeners.size + mute.listeners.size === 0);
+  await listening.return();
 });
 
-test('a session ends with its server, keeps its replica, and makes stateless clients fall back', async (t) => {
+test('a session of one server ends with it, keeps its replica, and makes stateless clients fall back', async (t) => {
   const [server] = [await serve(t, 'restarts', {}, { stateless: false }), await serve(t, 'stays')];
-  const key = await grant(cluster, 'sessions', { tools: ['restarts', 'stays'] }), client = await open(key);
+  const key = await grant(cluster, 'sessions', { tools: ['restarts', 'stays'] }), client = await open(key, '/mcp/restarts');
   const discovered = await (await open(key, '/mcp', STATELESS)).request('server/discover');
   assert.deepEqual([discovered.status, discovered.error.code], [400, -32600]);
   server.sessions.clear();
-  assert.deepEqual([(await client.call('restarts__echo')).status, (await client.request('tools/list')).status], [404, 404]);
+  assert.deepEqual([(await client.call('echo')).status, (await client.request('tools/list')).status], [404, 404]);
   assert.equal(await (await open(key)).text('restarts__echo', { text: 'again' }), 'again');
 
   // localhost has two addresses. Each replica in turn opens a session while the other is down.
@@ -297,7 +299,7 @@ test('guardrails follow each server on a shared stream, and read every field of 
   assert.equal((await resume()).status, 400);
 });
 
-test('a client may run tasks, errors of a joined server stay in band, and a session ends when its server moves', async (t) => {
+test('a client may run tasks, errors of a joined server stay in band, and no session id follows a server that moves', async (t) => {
   const [server, other] = [await serve(t, 'moves'), await mcpServer(t)];
   const key = await grant(cluster, 'moves', { tools: ['moves'] }), [joined, proxied] = [await open(key), await open(key, '/mcp/moves')];
   const answer = () => ({ action: 'accept', content: {}, _meta: { [`${META}related-task`]: { taskId: 'of-the-client' } } });
@@ -312,7 +314,9 @@ test('a client may run tasks, errors of a joined server stay in band, and a sess
 
   await add('moves', { url: other.url });
   await grant(cluster, 'moves', { tools: ['moves'] });
-  assert.deepEqual([(await joined.call('moves__echo')).status, (await proxied.call('echo')).status, other.log], [404, 404, []]);
+  assert.deepEqual([(await proxied.call('echo')).status, other.log], [404, []]);
+  assert.equal(await joined.text('moves__echo', { text: 'there' }), 'there');
+  assert.ok(other.log.every((r) => !server.sessions.has(r.headers['mcp-session-id'])));
 });
 
 test('a server that only keeps its stream open times out, and one that reports progress does not', async (t) => {

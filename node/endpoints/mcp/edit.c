@@ -32,10 +32,30 @@ bool mcp_edit_open(struct mcp_exchange *x, enum mcp_handle_kind kind, yyjson_mut
 
 /* --- names and URIs --- */
 
+/* A client that has asked for a resource looks for it under the URI that it has used. */
 static void edit_uri(const struct edit *e, yyjson_mut_val *v)
 {
-    if (mcp_is_prefixed(e->leg->x) && yyjson_mut_is_str(v)) {
-        mcp_set_text(e->m, v, mcp_join_uri(mcp_leg_name(e->leg), mcp_text(v), e->arena));
+    const struct mcp_exchange *x = e->leg->x;
+
+    if (!mcp_is_prefixed(x) || !yyjson_mut_is_str(v)) {
+        return;
+    }
+    mcp_set_text(e->m, v,
+                 slice_eq(x->in.method, SLICE("resources/read")) &&
+                         slice_eq(mcp_text(v), mcp_text(mcp_message_name(&x->in)))
+                     ? x->asked
+                     : mcp_join_uri(mcp_leg_name(e->leg), mcp_text(v), e->arena));
+}
+
+/* The page of an MCP App, as the extension, its first draft and OpenAI's Apps SDK name it. */
+static void edit_app(const struct edit *e, yyjson_mut_val *holder)
+{
+    yyjson_mut_val *meta = mcp_get(holder, "_meta");
+
+    if (meta != NULL) {
+        edit_uri(e, mcp_get(mcp_get(meta, "ui"), "resourceUri"));
+        edit_uri(e, mcp_get(meta, "ui/resourceUri"));
+        edit_uri(e, mcp_get(meta, "openai/outputTemplate"));
     }
 }
 
@@ -56,6 +76,7 @@ void mcp_edit_item(struct mcp_leg *leg, struct mcp_message *m, yyjson_mut_val *i
 
     if (strcmp(list, "tools") == 0) {
         mcp_set_text(m, name, mcp_tool_alias(mcp_leg_name(leg), mcp_text(name), a));
+        edit_app(&e, item);
     } else if (strcmp(list, "prompts") == 0 && name != NULL) {
         mcp_set_text(m, name, mcp_join(mcp_leg_name(leg), mcp_text(name), a));
     } else {
@@ -83,6 +104,7 @@ static void edit_result_uris(const struct edit *e, yyjson_mut_val *result)
     yyjson_mut_arr_iter messages = yyjson_mut_arr_iter_with(mcp_get(result, "messages"));
     yyjson_mut_val *v;
 
+    edit_app(e, result);
     while ((v = yyjson_mut_arr_iter_next(&blocks)) != NULL) {
         edit_block(e, v);
     }
@@ -105,7 +127,8 @@ static void edit_result(const struct edit *e, yyjson_mut_val *result)
 
     /* A resumed stream can hold the response to any request. */
     if (yyjson_mut_is_arr(tools) && (x->purpose == MCP_FOR_LIST || mcp_is_get(x))) {
-        filtered = mcp_filter_tools(e->leg, e->m, tools) || filtered;
+        (void)mcp_filter_tools(e->leg, e->m, tools);
+        filtered = true; /* All pages need one scope, and another page may lose a tool. */
     }
     if (filtered && mcp_get(result, "cacheScope") != NULL) {
         mcp_set_text(e->m, mcp_get(result, "cacheScope"), SLICE("private"));
@@ -117,6 +140,17 @@ static void edit_result(const struct edit *e, yyjson_mut_val *result)
     if (mcp_is_prefixed(x)) {
         edit_result_uris(e, result);
         edit_result_uris(e, mcp_get(result, "result")); /* That of a completed task. */
+    }
+}
+
+/* A stream may be much older than the view that calls use now. */
+static void edit_forget_tools(const struct mcp_leg *leg)
+{
+    const struct view_mcp_server *s =
+        view_mcp_find(gov_view(leg->x->req->worker->gov), mcp_leg_name(leg));
+
+    if (s != NULL) {
+        view_mcp_forget_tools(s);
     }
 }
 
@@ -138,7 +172,7 @@ static bool edit_notification(const struct edit *e)
         return e->leg->x->subject.n > 0;
     }
     if (slice_eq(method, SLICE("notifications/tools/list_changed"))) {
-        view_mcp_forget_tools(e->leg->link.server);
+        edit_forget_tools(e->leg);
     } else if (slice_eq(method, SLICE("notifications/cancelled"))) {
         edit_request_id(e, mcp_get(params, "requestId"));
     }
@@ -169,7 +203,8 @@ static void edit_error(const struct edit *e)
     struct mcp_message *m = e->m;
 
     edit_uri(e, mcp_get(mcp_get(m->error, "data"), "uri"));
-    if (m->id == NULL && x->in.kind == MCP_REQUEST && (mcp_is_prefixed(x) || x->req->head_sent)) {
+    if (m->id == NULL && x->in.kind == MCP_REQUEST &&
+        (mcp_is_prefixed(x) || x->req->head_sent || e->leg->remote->status == 403)) {
         m->id = yyjson_mut_val_mut_copy(m->doc, x->in.id);
         mcp_put(m, yyjson_mut_doc_get_root(m->doc), "id", m->id);
     }
@@ -203,18 +238,19 @@ static void edit_own_uris(const struct edit *e, yyjson_mut_val *list)
 
     for (size_t n = yyjson_mut_arr_size(list); n > 0; n--) {
         yyjson_mut_val *v = yyjson_mut_arr_remove_first(list);
-        if (mcp_split_uri(mcp_text(v), &server, &uri) && slice_eq(server, mcp_leg_name(e->leg))) {
+        if (mcp_split_uri(mcp_text(v), &server, &uri, e->arena) &&
+            slice_eq(server, mcp_leg_name(e->leg))) {
             mcp_set_text(e->m, v, uri);
             (void)yyjson_mut_arr_append(list, v);
         }
     }
 }
 
-struct slice mcp_edit_subscription(struct mcp_leg *leg)
+struct slice mcp_edit_subscription(struct mcp_leg *leg, struct arena *a)
 {
     const struct mcp_exchange *x = leg->x;
     struct mcp_message copy = {.doc = yyjson_mut_doc_mut_copy(x->in.doc, NULL)};
-    const struct edit e = {leg, &copy, x->req->arena};
+    const struct edit e = {leg, &copy, a};
     yyjson_mut_val *root = yyjson_mut_doc_get_root(copy.doc);
     yyjson_mut_val *wanted = mcp_get(mcp_get(root, "params"), "notifications");
     struct slice text;

@@ -159,13 +159,24 @@ static void handler_name_model(struct req *r, struct slice model)
     r->caller.attribution.asked = slice_str(arena_join(r->arena, SLICE(MCP_PROVIDER "/"), model));
 }
 
+bool mcp_guard_leg(struct mcp_leg *leg)
+{
+    struct req *r = leg->x->req;
+    const struct slice asked = r->caller.attribution.asked;
+    bool ok;
+
+    handler_name_model(r, mcp_join(mcp_leg_name(leg), SLICE(""), r->arena));
+    ok = guardrails_data_begin(r, &leg->guard);
+    r->caller.attribution.asked = asked;
+    return ok;
+}
+
 static bool handler_guard_legs(struct mcp_exchange *x)
 {
     bool ok = true;
 
     for (size_t i = 0; ok && i < x->n_legs; i++) {
-        handler_name_model(x->req, mcp_join(mcp_leg_name(&x->legs[i]), SLICE(""), x->req->arena));
-        ok = guardrails_data_begin(x->req, &x->legs[i].guard);
+        ok = mcp_guard_leg(&x->legs[i]);
     }
     return ok;
 }
@@ -292,6 +303,8 @@ static enum step_result handler_send(struct req *r)
     }
     if (x->purpose == MCP_FOR_TOOL) {
         metric_inc(METRIC_mcp_tool_calls_total);
+    } else if (x->purpose == MCP_FOR_CONTENT || x->purpose == MCP_FOR_EVERYONE) {
+        mcp_session_note_setting(x);
     }
     if (x->purpose == MCP_FOR_TOOL && x->n_legs == 0) {
         return mcp_own_start(x);
@@ -321,8 +334,9 @@ static void handler_stop(struct req *r)
     mcp_relay_stop(x);
     mcp_own_stop(x);
     mcp_batch_stop(x);
+    mcp_session_stop(x);
     for (size_t i = 0; i < x->n_legs; i++) {
-        mcp_ask_end(&x->legs[i].ask);
+        mcp_query_end(&x->legs[i]);
     }
     fixed_charge_settle(&x->charge, FIXED_REJECTED);
 }
@@ -330,7 +344,7 @@ static void handler_stop(struct req *r)
 static const struct req_step handler_steps[] = {
     {"mcp parse", .run = handler_parse, .cancel = handler_stop},
     {"mcp validate", .run = handler_validate, .cancel = handler_stop},
-    {"mcp route", .run = handler_route},
+    {"mcp route", .run = handler_route, .cancel = handler_stop},
     {"mcp lookup", .run = handler_lookup, .cancel = handler_stop},
     {"mcp guard", .run = handler_guard, .cancel = handler_stop},
     {"mcp rules", .run = handler_rules, .cancel = handler_stop},

@@ -1,32 +1,31 @@
 /* The messages that the gateway answers itself, after asking all servers at once. A server that
- * fails or is late is left out, and is named in the result's _meta. */
+ * fails or is late is named in the result's _meta, and its last known tools stay in the list. */
 #include <stdlib.h>
 
 #include "base/mem.h"
-#include "base/version/version.h"
 #include "node/endpoints/mcp/mcp_i.h"
 
-#define SERVER_INFO     "{\"name\":\"quorate\",\"version\":\"" QUORATE_VERSION "\"}"
+#define APPS_EXTENSION  "io.modelcontextprotocol/ui"
 #define TASKS_EXTENSION "io.modelcontextprotocol/tasks"
 
 #define EACH_LEG(leg, x) \
     for (struct mcp_leg *leg = (x)->legs; leg != NULL && leg < (x)->legs + (x)->n_legs; leg++)
 
-static yyjson_mut_val *leg_result(const struct mcp_leg *leg)
+static enum mcp_failure_kind leg_failure(const struct mcp_leg *leg)
 {
-    return leg->ask.reply != NULL ? leg->ask.reply->result : NULL;
+    return leg->query != NULL ? leg->query->failure.kind : MCP_FAILURE_NONE;
 }
 
 static bool leg_needs_login(const struct mcp_leg *leg)
 {
-    return leg->ask.failure.kind == MCP_FAILURE_LOGIN;
+    return leg_failure(leg) == MCP_FAILURE_LOGIN;
 }
 
 /* A server without prompts has not failed. */
 static bool leg_has_failed(const struct mcp_leg *leg)
 {
-    return leg->ask.failure.kind != MCP_FAILURE_NONE &&
-           (leg->x->purpose == MCP_FOR_INITIALIZE || leg->ask.error != MCP_METHOD_NOT_FOUND);
+    return leg_failure(leg) != MCP_FAILURE_NONE &&
+           (leg->x->purpose == MCP_FOR_INITIALIZE || leg->query->error != MCP_METHOD_NOT_FOUND);
 }
 
 static void joined_write_value(struct jsonw *w, yyjson_mut_val *v)
@@ -50,7 +49,7 @@ static void joined_write_meta(struct mcp_exchange *x, struct jsonw *w)
     jsonw_obj(w);
     if (x->stateless) {
         jsonw_key(w, MCP_META_SERVER);
-        jsonw_raw(w, SLICE(SERVER_INFO));
+        jsonw_raw(w, SLICE(MCP_OWN_INFO));
     }
     if (failed > 0) {
         jsonw_key(w, "quorate/unavailable");
@@ -59,12 +58,12 @@ static void joined_write_meta(struct mcp_exchange *x, struct jsonw *w)
         {
             if (leg_has_failed(leg)) {
                 jsonw_key_slice(w, mcp_leg_name(leg));
-                jsonw_str(w, leg->ask.failure.why);
+                jsonw_str(w, leg->query->failure.why);
             }
             if (leg_has_failed(leg) && !leg_needs_login(leg)) {
                 x->req->log.only_errors = false;
                 record_why(x->req->record, "%.*s: %s", SLICE_FMT(mcp_leg_name(leg)),
-                           leg->ask.failure.why);
+                           leg->query->failure.why);
             }
         }
         jsonw_obj_end(w);
@@ -85,7 +84,16 @@ static void joined_add_capability(struct mcp_message *all, yyjson_mut_val *to, y
     }
 }
 
-/* Only what the gateway can route is offered. */
+static void joined_announce(struct mcp_message *all, yyjson_mut_val *root, const char *list)
+{
+    if (mcp_get(root, list) == NULL) {
+        mcp_put(all, root, list, yyjson_mut_obj(all->doc));
+    }
+    mcp_put(all, mcp_get(root, list), "listChanged", yyjson_mut_true(all->doc));
+}
+
+/* Only what the gateway can route is offered. A server that has never responded may turn out to have
+ * anything, and capabilities cannot be added later. */
 static void joined_write_capabilities(struct mcp_exchange *x, struct jsonw *w)
 {
     static const char *const names[] = {"tools",   "logging",   "tasks",
@@ -93,19 +101,29 @@ static void joined_write_capabilities(struct mcp_exchange *x, struct jsonw *w)
     const size_t n_for_tools = 3;
     struct mcp_message all = {.doc = yyjson_mut_doc_new(NULL)};
     yyjson_mut_val *root = yyjson_mut_obj(all.doc), *extensions = yyjson_mut_obj(all.doc);
+    bool has_unknown = false;
 
-    mcp_put(&all, root, "tools", yyjson_mut_obj(all.doc));
+    joined_announce(&all, root, "tools");
     EACH_LEG(leg, x)
     {
-        yyjson_mut_val *own = mcp_get(leg_result(leg), "capabilities");
+        yyjson_mut_val *own = mcp_get(mcp_leg_result(leg), "capabilities");
         for (size_t i = 0; i < (leg->access == MCP_ACCESS_ALL ? ARRAY_LEN(names) : n_for_tools);
              i++) {
             joined_add_capability(&all, root, own, names[i]);
         }
         joined_add_capability(&all, extensions, mcp_get(own, "extensions"), TASKS_EXTENSION);
-        if (leg_needs_login(leg)) {
-            mcp_put(&all, mcp_get(root, "tools"), "listChanged", yyjson_mut_true(all.doc));
+        if (leg->access == MCP_ACCESS_ALL) {
+            joined_add_capability(&all, extensions, mcp_get(own, "extensions"), APPS_EXTENSION);
+            has_unknown = has_unknown || (own == NULL && leg_has_failed(leg));
         }
+    }
+    if (has_unknown || mcp_get(root, "prompts") != NULL) {
+        joined_announce(&all, root, "prompts");
+        x->session.lists |= MCP_LISTS_PROMPTS;
+    }
+    if (has_unknown || mcp_get(root, "resources") != NULL) {
+        joined_announce(&all, root, "resources");
+        x->session.lists |= MCP_LISTS_RESOURCES;
     }
     mcp_remove(&all, mcp_get(root, "tasks"), "list");
     if (yyjson_mut_obj_size(extensions) > 0) {
@@ -123,7 +141,7 @@ static void joined_write_instructions(struct mcp_exchange *x, struct jsonw *w)
     buf_init(&text, MCP_MESSAGE_BYTES_MAX);
     EACH_LEG(leg, x)
     {
-        struct slice own = mcp_text(mcp_get(leg_result(leg), "instructions"));
+        struct slice own = mcp_text(mcp_get(mcp_leg_result(leg), "instructions"));
         if (own.n > 0) {
             buf_printf(&text, "%s# For names that start with %.*s__\n\n", text.n > 0 ? "\n\n" : "",
                        SLICE_FMT(mcp_leg_name(leg)));
@@ -136,23 +154,23 @@ static void joined_write_instructions(struct mcp_exchange *x, struct jsonw *w)
     buf_deinit(&text);
 }
 
-static bool joined_begin_session(struct mcp_exchange *x)
+static enum step_result joined_begin_session(struct mcp_exchange *x)
 {
-    struct mcp_binding bindings[MCP_SERVERS_MAX];
+    struct mcp_binding *bindings = arena_alloc(x->req->arena, (x->n_legs + 1) * sizeof *bindings);
     size_t n = 0;
 
     EACH_LEG(leg, x)
     {
         if (leg_needs_login(leg)) {
-            bindings[n++] = (struct mcp_binding){
-                .server = mcp_leg_name(leg), .version = x->version, .before_login = true};
+            bindings[n++] = (struct mcp_binding){.server = mcp_leg_name(leg),
+                                                 .version = x->version,
+                                                 .url_hash = leg->link.server->url_hash,
+                                                 .before_login = true};
         } else if (!leg_has_failed(leg)) {
-            bindings[n] = leg->ask.opened;
-            bindings[n].server = mcp_leg_name(leg);
-            bindings[n++].version = mcp_text(mcp_get(leg_result(leg), "protocolVersion"));
+            bindings[n++] = leg->query->opened;
         }
     }
-    return mcp_begin_session(x, bindings, n);
+    return mcp_session_begin(x, bindings, n);
 }
 
 /* Questions to the client cannot be translated between revisions, so one server that needs sessions
@@ -162,8 +180,8 @@ static bool joined_needs_sessions(struct mcp_exchange *x)
 {
     EACH_LEG(leg, x)
     {
-        if (mcp_ask_was_misunderstood(&leg->ask) || leg_needs_login(leg) ||
-            (leg_result(leg) != NULL && !mcp_result_is_stateless(leg_result(leg)))) {
+        if (leg->query->was_misunderstood || leg_needs_login(leg) ||
+            (mcp_leg_result(leg) != NULL && !mcp_result_is_stateless(mcp_leg_result(leg)))) {
             return true;
         }
     }
@@ -184,21 +202,21 @@ static int joined_order(const void *a, const void *b)
 
 static void joined_write_items(struct mcp_leg *leg, struct jsonw *w)
 {
-    yyjson_mut_val *list = mcp_get(leg_result(leg), leg->x->member);
+    yyjson_mut_val *list = mcp_get(mcp_leg_result(leg), leg->x->member);
     struct joined_item *items = mem_alloc((yyjson_mut_arr_size(list) + 1) * sizeof *items);
     yyjson_mut_arr_iter iter;
     struct arena arena;
     size_t n = 0;
 
     if (strcmp(leg->x->member, "tools") == 0) {
-        (void)mcp_filter_tools(leg, leg->ask.reply, list);
+        (void)mcp_filter_tools(leg, leg->query->reply, list);
     }
     arena_init(&arena, leg->x->req->arena->pool);
     iter = yyjson_mut_arr_iter_with(list);
     for (yyjson_mut_val *v; (v = yyjson_mut_arr_iter_next(&iter)) != NULL;) {
         yyjson_mut_val *uri =
             mcp_get(v, "uri") != NULL ? mcp_get(v, "uri") : mcp_get(v, "uriTemplate");
-        mcp_edit_item(leg, leg->ask.reply, v, &arena);
+        mcp_edit_item(leg, leg->query->reply, v, &arena);
         items[n++] = (struct joined_item){mcp_text(uri != NULL ? uri : mcp_get(v, "name")), v};
     }
     qsort(items, n, sizeof *items, joined_order); /* A stable list keeps prompt caches warm. */
@@ -217,7 +235,7 @@ static void joined_write_list(struct mcp_exchange *x, struct jsonw *w)
     jsonw_arr(w);
     EACH_LEG(leg, x)
     {
-        if (leg_result(leg) != NULL) {
+        if (mcp_leg_result(leg) != NULL) {
             joined_write_items(leg, w);
         } else if (leg_needs_login(leg) && strcmp(x->member, "tools") == 0) {
             mcp_login_write_tool(leg, w);
@@ -231,26 +249,47 @@ static void joined_write_list(struct mcp_exchange *x, struct jsonw *w)
 
 /* --- the response --- */
 
+/* A session that the gateway cannot replace is for the client to replace, when it next needs it. */
+static bool leg_ends_session(const struct mcp_leg *leg)
+{
+    return leg_failure(leg) == MCP_FAILURE_ENDED ||
+           (leg_failure(leg) == MCP_FAILURE_SESSION && leg->x->purpose == MCP_FOR_LIST &&
+            strcmp(leg->x->member, "tools") == 0 &&
+            (leg->query->recalled.n == 0 || leg->link.binding.before_login));
+}
+
+/* Whether the server works, or may be expected to work later in the session. */
+static bool leg_is_of_use(const struct mcp_leg *leg)
+{
+    const struct mcp_exchange *x = leg->x;
+
+    if (!leg_has_failed(leg) || leg_needs_login(leg)) {
+        return true;
+    }
+    if (x->purpose == MCP_FOR_INITIALIZE && !mcp_session_can_reconnect(x)) {
+        return false;
+    }
+    return leg->query->recalled.n > 0 || (leg->query->is_late && x->purpose != MCP_FOR_LIST);
+}
+
 /* Returns the leg whose failure becomes the client's error, or NULL. */
 static struct mcp_leg *joined_fatal_leg(struct mcp_exchange *x)
 {
-    size_t failed = 0;
+    bool has_some = x->with_own || x->n_legs == 0 || x->purpose == MCP_FOR_EVERYONE;
 
     EACH_LEG(leg, x)
     {
-        struct slice version = mcp_text(mcp_get(leg_result(leg), "protocolVersion"));
-        if (leg->ask.failure.kind == MCP_FAILURE_SESSION) { /* A sealed id cannot be amended. */
+        if (leg_ends_session(leg)) {
             return leg;
         }
-        if (x->purpose == MCP_FOR_INITIALIZE && !mcp_version_has_sessions(version)) {
-            mcp_failure_set(&leg->ask.failure, MCP_FAILURE_BAD_RESPONSE,
+        if (x->purpose == MCP_FOR_INITIALIZE &&
+            !mcp_version_has_sessions(leg->query->opened.version)) {
+            mcp_failure_set(&leg->query->failure, MCP_FAILURE_BAD_RESPONSE,
                             "it speaks no known revision of MCP");
         }
-        failed += leg_has_failed(leg) && !leg_needs_login(leg);
+        has_some = has_some || leg_is_of_use(leg);
     }
-    return failed > 0 && failed == x->n_legs && !x->with_own && x->purpose != MCP_FOR_EVERYONE
-               ? x->legs
-               : NULL;
+    return has_some ? NULL : x->legs;
 }
 
 /* All servers have finished, so nothing else uses the request meanwhile. */
@@ -261,11 +300,15 @@ static void joined_write(void *owner, struct arena *unused)
     struct buf out;
 
     (void)unused;
+    EACH_LEG(leg, x)
+    {
+        mcp_query_read(leg->query);
+    }
     mcp_result_begin(x, &w, &out);
     if (x->purpose == MCP_FOR_INITIALIZE) {
         jsonw_kslice(&w, "protocolVersion", x->version);
         jsonw_key(&w, "serverInfo");
-        jsonw_raw(&w, SLICE(SERVER_INFO));
+        jsonw_raw(&w, SLICE(MCP_OWN_INFO));
     } else if (x->purpose == MCP_FOR_DISCOVER) {
         jsonw_key(&w, "supportedVersions");
         jsonw_raw(&w, SLICE("[\"" MCP_VERSION_STATELESS "\"]"));
@@ -280,11 +323,21 @@ static void joined_write(void *owner, struct arena *unused)
     mcp_result_end(x, &w);
 }
 
+static enum step_result joined_send(struct mcp_exchange *x)
+{
+    return x->purpose == MCP_FOR_INITIALIZE ? joined_begin_session(x) : mcp_result_respond(x);
+}
+
+static void joined_resume(struct mcp_exchange *x, enum step_result result)
+{
+    if (result != STEP_WAIT) {
+        req_resume(x->req, result);
+    }
+}
+
 static void joined_on_written(void *owner)
 {
-    struct mcp_exchange *x = owner;
-
-    req_resume(x->req, mcp_result_respond(x));
+    joined_resume(owner, joined_send(owner));
 }
 
 static enum step_result joined_respond(struct mcp_exchange *x)
@@ -293,71 +346,35 @@ static enum step_result joined_respond(struct mcp_exchange *x)
     struct borrow w = {.run = joined_write, .done = joined_on_written, .owner = x};
 
     if (x->purpose == MCP_FOR_DISCOVER && joined_needs_sessions(x)) {
-        return mcp_respond(x, 400,
-                           SLICE("{\"jsonrpc\":\"2.0\",\"id\":null,\"error\":{\"code\":-32600,"
-                                 "\"message\":\"A joined server needs sessions. Start with "
-                                 "initialize.\"}}"));
+        return mcp_respond(
+            x, 400,
+            slice_str(arena_printf(
+                x->req->arena,
+                "{\"jsonrpc\":\"2.0\",\"id\":%.*s,\"error\":{\"code\":-32600,\"message\":"
+                "\"A joined server needs sessions. Start with initialize.\"}}",
+                SLICE_FMT(x->id))));
     }
     if (fatal != NULL) {
-        return mcp_refuse_failure(fatal, &fatal->ask.failure);
+        return mcp_refuse_failure(fatal, &fatal->query->failure);
     }
     if (x->id.n == 0) {
-        return mcp_respond(x, x->http == METHOD_POST ? 202 : 200, SLICE(""));
-    }
-    if (x->purpose == MCP_FOR_INITIALIZE && !joined_begin_session(x)) {
-        return STEP_REFUSED;
+        return x->http == METHOD_POST ? mcp_respond(x, 202, SLICE("")) : mcp_session_end(x);
     }
     EACH_LEG(leg, x)
     {
-        w.bytes += leg->ask.bytes;
+        w.bytes += leg->query != NULL ? leg->query->bytes : 0;
     }
-    return borrow_run(x->req, &w) ? mcp_result_respond(x) : STEP_WAIT;
+    return borrow_run(x->req, &w) ? joined_send(x) : STEP_WAIT;
 }
 
-static void joined_on_done(struct mcp_ask *a)
+static void joined_on_done(struct mcp_leg *leg)
 {
-    struct mcp_exchange *x = a->owner;
-    const enum step_result result = --x->n_asking == 0 ? joined_respond(x) : STEP_WAIT;
-
-    if (result != STEP_WAIT) {
-        req_resume(x->req, result);
+    if (--leg->x->n_asking == 0) {
+        joined_resume(leg->x, joined_respond(leg->x));
     }
 }
 
 /* --- asking --- */
-
-static void joined_parse(void *owner, struct arena *unused)
-{
-    const struct mcp_exchange *x = owner;
-
-    (void)unused;
-    mcp_remote_parse(x->from->ask.remote, x->unparsed);
-}
-
-static void joined_on_parsed(void *owner)
-{
-    struct mcp_exchange *x = owner;
-
-    EACH_LEG(leg, x)
-    {
-        mcp_ask_resume(&leg->ask);
-    }
-}
-
-/* A request has one piece of work at a time, so the servers take turns. */
-bool mcp_defer_parse(struct mcp_ask *a, struct mcp_event *e)
-{
-    struct mcp_exchange *x = a->owner;
-    const struct borrow w = {
-        .bytes = e->data.n, .run = joined_parse, .done = joined_on_parsed, .owner = x};
-
-    if (!borrow_is_large(w.bytes) || borrow_is_pending(x->req)) {
-        return borrow_is_large(w.bytes);
-    }
-    x->from = CONTAINER_OF(a, struct mcp_leg, ask);
-    x->unparsed = e;
-    return !borrow_run(x->req, &w);
-}
 
 /* Returns what every server is sent. */
 static struct slice joined_message(struct mcp_exchange *x)
@@ -396,32 +413,52 @@ enum step_result mcp_joined_stand_in(struct mcp_leg *leg, const struct mcp_failu
         return STEP_REFUSED;
     }
     (void)joined_message(leg->x); /* It chooses the revision. */
-    leg->ask.failure = *f;
+    mcp_query_fail(leg, f);
     return joined_respond(leg->x);
+}
+
+static enum mcp_wait joined_wait(const struct mcp_exchange *x)
+{
+    if (x->purpose == MCP_FOR_EVERYONE) {
+        return MCP_WAIT_NOTICE;
+    }
+    if (x->n_legs == 1 && !x->with_own) { /* It keeps no other server from the client. */
+        return MCP_WAIT_FULL;
+    }
+    return x->purpose == MCP_FOR_LIST ||
+                   (x->purpose == MCP_FOR_INITIALIZE && !mcp_session_can_reconnect(x))
+               ? MCP_WAIT_LONG
+               : MCP_WAIT_SHORT;
+}
+
+/* Prompts and resources may be private to a session. A server that cannot join later is awaited. */
+static bool joined_remembers(const struct mcp_exchange *x)
+{
+    return x->purpose == MCP_FOR_DISCOVER ||
+           (x->purpose == MCP_FOR_INITIALIZE && mcp_session_can_reconnect(x)) ||
+           (x->purpose == MCP_FOR_LIST && strcmp(x->member, "tools") == 0);
 }
 
 enum step_result mcp_joined_start(struct mcp_exchange *x)
 {
-    struct slice message;
+    struct mcp_question q = {.member = x->member,
+                             .remembers = joined_remembers(x) ? x->in.method : SLICE(""),
+                             .wait = joined_wait(x),
+                             .done = joined_on_done};
 
     if (joined_check(x) != STEP_NEXT) {
         return STEP_REFUSED;
     }
-    message = joined_message(x);
+    if (x->purpose == MCP_FOR_PING) {
+        return mcp_session_ping(x);
+    }
+    q.message = joined_message(x);
     EACH_LEG(leg, x)
     {
-        if (x->purpose == MCP_FOR_PING ||
-            (x->http == METHOD_DELETE && leg->link.binding.session.n == 0)) {
-            continue;
+        if (x->http != METHOD_DELETE || leg->link.binding.session.n > 0) {
+            x->n_asking++;
+            mcp_query_start(leg, &q);
         }
-        leg->ask = (struct mcp_ask){.link = leg->link,
-                                    .message = message,
-                                    .member = x->member,
-                                    .done = joined_on_done,
-                                    .defer_parse = mcp_defer_parse,
-                                    .owner = x};
-        x->n_asking++;
-        mcp_ask_start(&leg->ask);
     }
     return x->n_asking > 0 ? STEP_WAIT : joined_respond(x);
 }

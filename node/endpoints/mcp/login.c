@@ -174,22 +174,21 @@ static enum step_result login_confirm(struct mcp_exchange *x)
     return mcp_result_send(x, &w);
 }
 
-static void login_on_listed(struct mcp_ask *a)
+static void login_on_listed(struct mcp_leg *leg)
 {
-    struct mcp_exchange *x = a->owner;
+    const struct mcp_query *q = leg->query;
 
-    req_resume(x->req, a->reply != NULL || a->error == MCP_METHOD_NOT_FOUND
-                           ? login_confirm(x)
-                           : mcp_refuse_failure(x->legs, &a->failure));
+    req_resume(leg->x->req, q->reply != NULL || q->error == MCP_METHOD_NOT_FOUND
+                                ? login_confirm(leg->x)
+                                : mcp_refuse_failure(leg, &q->failure));
 }
 
 /* Only the server can tell whether it accepts the login, and whether it needs a new session. */
 enum step_result mcp_login_call_tool(struct mcp_exchange *x)
 {
-    x->legs->ask = (struct mcp_ask){.link = x->legs->link,
-                                    .message = mcp_list_request(x, SLICE("tools/list")),
-                                    .done = login_on_listed,
-                                    .owner = x};
-    mcp_ask_start(&x->legs->ask);
+    mcp_query_start(x->legs,
+                    &(struct mcp_question){.message = mcp_list_request(x, SLICE("tools/list")),
+                                           .wait = MCP_WAIT_FULL,
+                                           .done = login_on_listed});
     return STEP_WAIT;
 }

@@ -42,13 +42,53 @@ enum mcp_delivery {
     MCP_DELIVERY_COMPLETE   /* The final message has been sent, and the stream only lingers. */
 };
 
+/* How long a client waits for a query, if the server's last result is not known. */
+enum mcp_wait {
+    MCP_WAIT_NOTICE, /* As the next, but it is sent even while the circuit breaker is open. */
+    MCP_WAIT_SHORT,  /* For mcp_patience_ms(). */
+    MCP_WAIT_LONG,   /* For most of list_timeout. */
+    MCP_WAIT_PROBE,  /* For mcp_patience_ms(), whatever the breaker says. */
+    MCP_WAIT_FULL    /* For all of list_timeout, whatever the breaker says. */
+};
+
+struct mcp_leg;
+struct mcp_question {
+    struct slice message;   /* Empty to end the session. */
+    const char *member;     /* As in struct mcp_ask. */
+    struct slice remembers; /* The method, if its last result may stand in for the server. */
+    enum mcp_wait wait;
+    void (*done)(struct mcp_leg *leg); /* Never called from within mcp_query_start(). */
+};
+
+/* The outcome of a question. */
+struct mcp_query {
+    struct mcp_failure failure;
+    int64_t error; /* The JSON-RPC error code, or 0. */
+    bool is_late, was_misunderstood;
+    /* After mcp_query_read(): the response, or with a failure the remembered one. It may be NULL. */
+    struct mcp_message *reply;
+    struct slice recalled; /* The text of the remembered one, or empty. */
+    size_t bytes;
+    struct mcp_binding opened; /* By an initialize. */
+
+    /* The rest is private. */
+    struct mcp_leg *leg;
+    void (*done)(struct mcp_leg *leg);
+    struct mcp_query_job *job;
+    struct timer timer;
+    struct slice key;
+    struct mcp_message parsed;
+    bool was_read;
+};
+
 /* A server that takes part in the exchange. */
 struct mcp_leg {
     struct mcp_exchange *x;
     struct mcp_link link;
     enum mcp_access access;
     struct slice last_event;   /* Where its stream is resumed; empty if it is not. */
-    struct mcp_ask ask;        /* Used by joined.c and to look up a tool. */
+    struct mcp_query *query;   /* What the gateway itself has asked it, or NULL. */
+    struct mcp_watch *watch;   /* listen.c */
     struct mcp_remote *remote; /* Used by relay.c. */
     bool acknowledged;         /* It has accepted a subscription. */
     /* On a stream that several servers share, each has its own guardrails. */
@@ -75,12 +115,14 @@ struct mcp_exchange {
     bool stateless;     /* The message is of a revision without sessions. */
     struct slice version;
     struct mcp_session session;
+    struct mcp_session_job *session_job; /* session.c */
 
     struct mcp_leg *legs;
     size_t n_legs, n_asking;
+    unsigned n_questions;  /* The gateway's own requests, which need different ids. */
     bool with_own;         /* The gateway's own tools take part. */
     struct slice subject;  /* The tool by the server's name for it, or the method. */
-    struct slice asked;    /* The tool as the client has named it. */
+    struct slice asked;    /* The tool or resource as the client has named it. */
     struct slice alias;    /* The name under which the node remembers the tool. */
     struct headers params; /* The Mcp-Param-* headers for the server. */
     /* The tool in the list that this call has fetched, or NULL. */
@@ -91,25 +133,30 @@ struct mcp_exchange {
     const char *violation; /* How the call breaks a rule on arguments, or NULL. */
     struct fixed_charge charge;
 
-    /* relay.c; joined.c uses @unparsed, @from and @out too. */
+    /* relay.c; query.c uses @unparsed, and joined.c @out. */
     struct mcp_event *event;    /* The event that the guardrails are checking, or NULL. */
     struct mcp_event *unparsed; /* The event that another thread is parsing. */
+    struct mcp_remote *parsing; /* query.c: whose event that is. */
     struct mcp_leg *from;
+    struct slice call_id;   /* Of the call whose stream this is, as JSON, if it is known. */
     struct buf text;        /* The event as the client gets it, while it is written. */
     struct chunkq out;      /* The same when it is complete. */
     struct mcp_message ack; /* The joined acknowledgement of a subscription, until it is sent. */
     struct timer tick;
     bool tick_due; /* It has fired during work on another thread. */
     uint64_t sent_us, output_ms;
-    bool blocked; /* The client is not reading. */
+    bool blocked;      /* The client is not reading. */
+    bool was_answered; /* The server has sent the response. */
     enum mcp_delivery delivery;
 
     /* login.c */
     bool logs_in;       /* The call is for MCP_LOGIN_TOOL. */
     bool has_seen_link; /* The client repeats the call after it was given the link. */
 
-    struct mcp_own *own;     /* own.c */
-    struct mcp_batch *batch; /* batch.c */
+    struct mcp_listen *listen; /* listen.c */
+    struct mcp_locate *locate; /* locate.c */
+    struct mcp_own *own;       /* own.c */
+    struct mcp_batch *batch;   /* batch.c */
 
     /* respond.c */
     struct slice new_session, retry_after;
@@ -149,8 +196,82 @@ static inline struct slice mcp_leg_name(const struct mcp_leg *leg)
     return leg->link.server->link.name;
 }
 
+static inline yyjson_mut_val *mcp_leg_result(const struct mcp_leg *leg)
+{
+    return leg->query != NULL && leg->query->reply != NULL ? leg->query->reply->result : NULL;
+}
+
+static inline bool mcp_has_session(const struct mcp_exchange *x)
+{
+    return x->session.key.expires_ms != 0;
+}
+
+/* --- session.c --- */
+
+/* Opens the id of the client's session, if the message needs one. */
+enum step_result mcp_session_resume(struct mcp_exchange *x);
+/* Whether servers can join the session, and be given a new session of their own within it. */
+bool mcp_session_can_reconnect(const struct mcp_exchange *x);
+/* Sets the binding of @link. Returns false if its server cannot be in the session. */
+bool mcp_session_bind(struct mcp_exchange *x, struct mcp_link *link);
+/* Sets x->new_session. Returns false after req_fail(). */
+bool mcp_session_begin_proxied(struct mcp_exchange *x, const struct mcp_binding *b);
+/* These respond, and may wait before. The first sends x->out, and keeps @bindings. */
+enum step_result mcp_session_begin(struct mcp_exchange *x, struct mcp_binding *bindings, size_t n);
+enum step_result mcp_session_ping(struct mcp_exchange *x);
+enum step_result mcp_session_end(struct mcp_exchange *x);
+void mcp_session_stop(struct mcp_exchange *x);
+/* Keeps a log level or a subscription for the day that a server needs a new session. */
+void mcp_session_note_setting(struct mcp_exchange *x);
+bool mcp_session_has_ended(const struct mcp_exchange *x, const struct view *now);
+/* Whether the client has canceled this request, or ended the session, at any node. */
+bool mcp_session_has_canceled(const struct mcp_exchange *x, const struct view *now);
+/* When the request's token expires, and when the session's newest does; 0 if there is none. */
+int64_t mcp_token_until_ms(const struct req *r);
+int64_t mcp_session_renewed_until_ms(const struct mcp_exchange *x, const struct view *now);
+/* Returns a digest of the settings that decide the caller's tools. It is never 0. */
+uint32_t mcp_tools_stamp(const struct mcp_exchange *x);
+
+/* --- query.c --- */
+
+/* Sets leg->query, in place of an earlier one. */
+void mcp_query_start(struct mcp_leg *leg, const struct mcp_question *question);
+/* The same for a server that is known to have failed. */
+void mcp_query_fail(struct mcp_leg *leg, const struct mcp_failure *f);
+/* Remembers the response, or parses the remembered one. @q may be NULL. borrow_run() may run it. */
+void mcp_query_read(struct mcp_query *q);
+void mcp_query_end(struct mcp_leg *leg);
+/* Sends a notification in the background. */
+void mcp_query_tell(const struct mcp_link *link, struct slice message);
+
+/* --- listen.c --- */
+
+void mcp_listen_start(struct mcp_exchange *x);
+/* Brings the stream up to date with the present view. Returns false if it has to end. */
+bool mcp_listen_tick(struct mcp_exchange *x);
+enum step_result mcp_listen_end(struct mcp_exchange *x);
+void mcp_listen_stop(struct mcp_exchange *x);
+/* Adds to x->ack what the gateway announces itself. */
+void mcp_listen_acknowledge(struct mcp_exchange *x);
+/* Whether the next event of @leg has to wait for the client to renew its token. */
+bool mcp_listen_holds(struct mcp_leg *leg);
+/* Takes note of @e. Returns false if the client must not get it. */
+bool mcp_listen_accept(struct mcp_leg *leg, const struct mcp_event *e);
+/* Frees the remote of one of several servers, whose stream has ended, and plans the next. */
+void mcp_listen_on_closed(struct mcp_leg *leg);
+
+/* --- locate.c --- */
+
+/* Looks among the legs, which it uses up, for the one server that has x->asked. Returns the result
+ * of @then, whose @server is empty if there is none. It may wait. */
+enum step_result mcp_locate(struct mcp_exchange *x,
+                            enum step_result (*then)(struct mcp_exchange *x, struct slice server));
+
 /* --- route.c --- */
 
+enum mcp_access mcp_route_access(const struct mcp_exchange *x, struct slice server);
+/* Returns false if the server does not exist, is not the caller's, or is not in the session. */
+bool mcp_route_leg(struct mcp_exchange *x, struct slice name, struct mcp_leg *ret);
 /* Decides what the message is for, which servers take part, and whether the caller may. */
 enum step_result mcp_route(struct mcp_exchange *x);
 /* Makes sure that the tool of a call exists and is approved. It may wait. */
@@ -169,7 +290,7 @@ bool mcp_edit_for_client(struct mcp_leg *leg, struct mcp_message *m, struct aren
 void mcp_edit_item(struct mcp_leg *leg, struct mcp_message *m, yyjson_mut_val *item,
                    struct arena *a);
 /* Returns the subscriptions/listen request with what concerns this server. */
-struct slice mcp_edit_subscription(struct mcp_leg *leg);
+struct slice mcp_edit_subscription(struct mcp_leg *leg, struct arena *a);
 /* Adds what @from has to the object @to of @m: members, items, and flags that are true. */
 void mcp_edit_merge(struct mcp_message *m, yyjson_mut_val *to, yyjson_mut_val *from);
 /* Replaces a handle that the client sent with the server's own value. */
@@ -181,6 +302,8 @@ bool mcp_edit_open(struct mcp_exchange *x, enum mcp_handle_kind kind, yyjson_mut
 /* Runs the guardrails on what @m carries for people and models. */
 enum step_result mcp_guard(struct mcp_exchange *x, struct mcp_message *m, unsigned side,
                            void (*done)(void *owner, enum step_result result));
+/* Finds the guardrails of one server on a merged stream. Returns false after req_fail(). */
+bool mcp_guard_leg(struct mcp_leg *leg);
 /* Checks the client's message, and sets x->params. It resumes the request if it has waited. */
 enum step_result mcp_guard_request(struct mcp_exchange *x);
 
@@ -198,11 +321,11 @@ enum step_result mcp_login_call_tool(struct mcp_exchange *x);
 /* --- joined.c, relay.c, own.c, batch.c: each produces the response --- */
 
 enum step_result mcp_joined_start(struct mcp_exchange *x);
-/* An mcp_ask's defer_parse(), if the exchange is its owner. */
-bool mcp_defer_parse(struct mcp_ask *a, struct mcp_event *e);
 /* Answers for a proxied server, which has failed with @f, as if it were joined. */
 enum step_result mcp_joined_stand_in(struct mcp_leg *leg, const struct mcp_failure *f);
 enum step_result mcp_relay_start(struct mcp_exchange *x);
+/* Sends the message to one more server of a merged stream. */
+void mcp_relay_open(struct mcp_leg *leg);
 void mcp_relay_resume(struct mcp_exchange *x);
 /* Sends @e, which it takes, as if a server had sent it. */
 void mcp_relay_own(struct mcp_exchange *x, struct mcp_event *e);
@@ -241,7 +364,5 @@ enum step_result mcp_result_respond(struct mcp_exchange *x);
 void mcp_stream_open(struct mcp_exchange *x);
 void mcp_stream_send(struct mcp_exchange *x, struct slice bytes);
 void mcp_stream_take(struct mcp_exchange *x, struct chunkq *bytes);
-/* Sets x->new_session from the bindings of the legs. Returns false after req_fail(). */
-bool mcp_begin_session(struct mcp_exchange *x, struct mcp_binding *bindings, size_t n);
 
 #endif /* NODE_ENDPOINTS_MCP_MCP_I_H_ */

@@ -5,13 +5,11 @@
  * Usually there is one server. A client that listens at /mcp gets the streams of all, merged. */
 #include "base/jsonw.h"
 #include "node/endpoints/mcp/policy.h"
-#include "node/pipeline/request/auth.h"
-#include "node/pipeline/request/readiness.h"
 
 #define LISTEN_SILENCE_MS 86400000
 #define LISTEN_TICK_MS    1000
 #define LINGER_MS         1000 /* How long a server may keep a stream open after its response. */
-#define SUBSCRIPTION_ID   "io.modelcontextprotocol/subscriptionId"
+#define CANCEL_TICK_MS    250  /* How often a call looks whether it has been canceled. */
 #define ACKNOWLEDGED      "notifications/subscriptions/acknowledged"
 
 void mcp_relay_stop(struct mcp_exchange *x)
@@ -27,6 +25,7 @@ void mcp_relay_stop(struct mcp_exchange *x)
         mcp_remote_free(m);
         x->legs[i].remote = NULL;
     }
+    mcp_listen_stop(x);
     mcp_event_free(x->event);
     x->event = NULL;
     buf_deinit(&x->text);
@@ -34,6 +33,22 @@ void mcp_relay_stop(struct mcp_exchange *x)
     mcp_message_deinit(&x->ack);
     if (x->sent_us != 0) {
         timer_stop(&x->tick);
+    }
+}
+
+/* In a session, closing the connection does not stop the server's work. */
+static void relay_cancel_at_server(struct mcp_exchange *x)
+{
+    const struct mcp_remote *m = x->n_legs == 1 ? x->legs->remote : NULL;
+
+    if (m != NULL && !x->stateless && x->purpose >= MCP_FOR_TOOL && x->id.n > 0 &&
+        !x->was_answered && mcp_remote_was_sent(m) && m->status < 300 &&
+        m->link.binding.session.n > 0) {
+        mcp_query_tell(&m->link, slice_str(arena_printf(
+                                     x->req->arena,
+                                     "{\"jsonrpc\":\"2.0\",\"method\":\"notifications/cancelled\","
+                                     "\"params\":{\"requestId\":%.*s}}",
+                                     SLICE_FMT(x->id))));
     }
 }
 
@@ -46,6 +61,9 @@ static void relay_finish(struct mcp_exchange *x, enum step_result result)
     if (result == STEP_REFUSED && mcp_is_get(x) && m != NULL && m->kind == MCP_RESPONSE &&
         m->id != NULL) {
         x->id = mcp_json_text(m->id, x->req->arena);
+    }
+    if (result == STEP_REFUSED) {
+        relay_cancel_at_server(x);
     }
     if (result != STEP_NEXT && result != STEP_WAIT) {
         guardrails_data_cancel(x->guard);
@@ -85,7 +103,8 @@ static void relay_settle(struct mcp_exchange *x, const struct mcp_message *m)
 
 static bool relay_is_final(const struct mcp_exchange *x, const struct mcp_event *e)
 {
-    return e->message.kind == MCP_RESPONSE && (!mcp_is_get(x) || !x->from->remote->is_stream);
+    return e->message.kind == MCP_RESPONSE &&
+           (!mcp_is_get(x) || !x->from->remote->is_stream || x->call_id.n > 0);
 }
 
 static void relay_write_head(struct mcp_exchange *x, const struct mcp_event *e, struct buf *out)
@@ -93,10 +112,16 @@ static void relay_write_head(struct mcp_exchange *x, const struct mcp_event *e, 
     struct arena arena;
 
     if (e->id.n > 0) {
-        const struct mcp_handle id = {mcp_leg_name(x->from), x->subject, e->id};
+        struct mcp_handle id = {mcp_leg_name(x->from), x->subject, e->id};
+        const enum mcp_handle_kind kind =
+            x->call_id.n > 0 ? MCP_HANDLE_CALL_EVENT : MCP_HANDLE_EVENT;
         arena_init(&arena, loop_arena_pool(x->req->worker->loop));
+        if (kind == MCP_HANDLE_CALL_EVENT) {
+            id.value = slice_str(
+                arena_printf(&arena, "%.*s\n%.*s", SLICE_FMT(x->call_id), SLICE_FMT(e->id)));
+        }
         buf_add_str(out, "id: ");
-        buf_add_slice(out, mcp_handle_sign(&x->sealer, MCP_HANDLE_EVENT, &id, &arena));
+        buf_add_slice(out, mcp_handle_sign(&x->sealer, kind, &id, &arena));
         buf_add_u8(out, '\n');
         arena_deinit(&arena);
         if (x->delivery == MCP_DELIVERY_PENDING) {
@@ -110,12 +135,12 @@ static void relay_write_head(struct mcp_exchange *x, const struct mcp_event *e, 
 }
 
 /* At /mcp, an HTTP error would make a client give up the other servers too. Only the revision
- * without sessions prescribes statuses for some errors. */
+ * without sessions prescribes statuses for some errors. A 403 would begin a login at the gateway. */
 static int relay_status(const struct mcp_exchange *x, int status)
 {
     const bool prescribed = x->stateless && (status == 400 || status == 404);
 
-    return mcp_is_prefixed(x) && x->id.n > 0 && !prescribed ? 200 : status;
+    return (mcp_is_prefixed(x) || status == 403) && x->id.n > 0 && !prescribed ? 200 : status;
 }
 
 static bool relay_streams(const struct mcp_exchange *x)
@@ -224,7 +249,9 @@ static enum step_result relay_event(struct mcp_exchange *x, struct mcp_leg *from
 
     x->event = e;
     x->from = from;
+    wanted = wanted && (x->listen == NULL || mcp_listen_accept(from, e));
     if (wanted && relay_is_final(x, e)) {
+        x->was_answered = true;
         relay_settle(x, m);
     }
     if (wanted && from != NULL && m->kind != MCP_NONE) {
@@ -232,11 +259,13 @@ static enum step_result relay_event(struct mcp_exchange *x, struct mcp_leg *from
         wanted = mcp_edit_for_client(from, m, &arena);
         arena_deinit(&arena);
     }
-    if (wanted && x->ack.doc != NULL && slice_eq(m->method, SLICE(ACKNOWLEDGED))) {
-        mcp_edit_merge(&x->ack, mcp_get(x->ack.params, "notifications"),
-                       mcp_get(m->params, "notifications"));
+    if (wanted && x->listen != NULL && slice_eq(m->method, SLICE(ACKNOWLEDGED))) {
+        if (x->ack.doc != NULL) {
+            mcp_edit_merge(&x->ack, mcp_get(x->ack.params, "notifications"),
+                           mcp_get(m->params, "notifications"));
+        }
         from->acknowledged = true;
-        wanted = false;
+        wanted = !mcp_is_merged(x);
     }
     if (!wanted || (mcp_is_merged(x) && !mcp_is_get(x) && x->ack.doc != NULL)) {
         mcp_event_free(e);
@@ -261,14 +290,16 @@ static enum step_result relay_on_head(struct mcp_leg *leg)
 {
     struct mcp_exchange *x = leg->x;
     const struct mcp_remote *m = leg->remote;
-    struct mcp_binding binding = {
-        .server = mcp_leg_name(leg), .session = m->session, .address = m->address};
 
     if (x->purpose == MCP_FOR_INITIALIZE && m->session.n > 0 && x->new_session.n == 0 &&
-        !mcp_begin_session(x, &binding, 1)) {
+        !mcp_session_begin_proxied(x, &(struct mcp_binding){.server = mcp_leg_name(leg),
+                                                            .session = m->session,
+                                                            .address = m->address,
+                                                            .url_hash = leg->link.server->url_hash,
+                                                            .cookie = m->cookie})) {
         return STEP_REFUSED;
     }
-    if (m->retry_after.n > 0) {
+    if (m->retry_after.n > 0 && !x->req->head_sent) {
         x->retry_after = arena_slice(x->req->arena, m->retry_after);
     }
     if (m->is_stream && !x->buffered) {
@@ -284,12 +315,23 @@ static enum step_result relay_on_end(struct mcp_leg *leg)
     struct mcp_remote *m = leg->remote;
     const bool is_routine =
         m->status == 405 || (m->status >= 400 && x->purpose == MCP_FOR_DISCOVER);
+    /* A client would resume a call that has timed out, and then wait without end. */
+    const bool may_resume = m->is_stream && x->req->head_sent &&
+                            (mcp_is_get(x) || x->delivery == MCP_DELIVERY_RESUMABLE) &&
+                            (m->failure.kind != MCP_FAILURE_TIMEOUT || x->id.n + x->call_id.n == 0);
 
-    if (mcp_is_complete(x) || (m->is_stream && x->req->head_sent &&
-                               (mcp_is_get(x) || x->delivery == MCP_DELIVERY_RESUMABLE))) {
+    if (mcp_is_complete(x) || may_resume) {
         return relay_end(x, 200);
     }
-    if (m->failure.kind == MCP_FAILURE_LOGIN && mcp_is_get(x)) {
+    if (mcp_is_get(x) && x->call_id.n > 0) { /* Only a response ends the client's call. */
+        x->id = x->call_id;
+        mcp_stream_open(x);
+    }
+    /* Nobody waits for the response any more, and an HTTP error would end the whole session. */
+    if (x->purpose == MCP_FOR_REPLY && mcp_is_prefixed(x) && m->failure.kind != MCP_FAILURE_ENDED) {
+        return relay_end(x, 202);
+    }
+    if (m->failure.kind == MCP_FAILURE_LOGIN && mcp_is_get(x) && x->id.n == 0) {
         return relay_end(x, 405); /* There is no stream yet. */
     }
     if (m->failure.kind == MCP_FAILURE_LOGIN && x->purpose < MCP_FOR_LISTEN) {
@@ -308,12 +350,6 @@ static enum step_result relay_on_end(struct mcp_leg *leg)
     mcp_failure_set(&m->failure, MCP_FAILURE_BAD_RESPONSE,
                     "it returned status %d without a JSON-RPC response", m->status);
     return mcp_refuse_failure(leg, &m->failure);
-}
-
-static void relay_drop(struct mcp_leg *leg)
-{
-    mcp_remote_free(leg->remote);
-    leg->remote = NULL;
 }
 
 static void relay_parse(void *owner, struct arena *unused)
@@ -352,13 +388,14 @@ static enum step_result relay_leg(struct mcp_leg *leg)
     enum step_result result = m->status != 0 ? relay_on_head(leg) : STEP_NEXT;
     struct mcp_event *e;
 
-    if (mcp_is_merged(x) && m->ended && !m->is_stream) { /* It has no stream, and that is all. */
-        relay_drop(leg);
+    if (mcp_is_merged(x) && m->ended && !m->is_stream) {
+        mcp_listen_on_closed(leg);
         return STEP_NEXT;
     }
     while (result == STEP_NEXT) {
         /* What follows an acknowledgement waits for the joined one. */
-        if (x->blocked || (leg->acknowledged && x->ack.doc != NULL)) {
+        if (x->blocked || (leg->acknowledged && x->ack.doc != NULL) ||
+            (x->listen != NULL && mcp_listen_holds(leg))) {
             return STEP_NEXT;
         }
         if (relay_parse_large(leg)) {
@@ -373,12 +410,11 @@ static enum step_result relay_leg(struct mcp_leg *leg)
     if (result != STEP_NEXT || !m->ended) {
         return result;
     }
-    if (mcp_is_merged(x) && x->ack.doc != NULL) {
-        relay_drop(leg);
+    if (mcp_is_merged(x)) {
+        mcp_listen_on_closed(leg);
         return STEP_NEXT;
     }
-    /* When one of several streams ends, the client must know, so that it opens them again. */
-    return mcp_is_merged(x) ? relay_end(x, 200) : relay_on_end(leg);
+    return relay_on_end(leg);
 }
 
 /* --- all servers --- */
@@ -390,13 +426,12 @@ static bool relay_acknowledge(struct mcp_exchange *x)
     struct buf out;
 
     for (struct mcp_leg *leg = x->legs; leg < x->legs + x->n_legs; leg++) {
-        if (!leg->acknowledged && waited_ms >= leg->link.server->spec.list_timeout_ms) {
-            relay_drop(leg);
-        }
-        if (!leg->acknowledged && leg->remote != NULL) {
+        if (!leg->acknowledged && leg->remote != NULL &&
+            waited_ms < mcp_patience_ms(leg->link.server)) {
             return false;
         }
     }
+    mcp_listen_acknowledge(x);
     buf_init(&out, MCP_OUTPUT_BYTES_MAX);
     buf_add_str(&out, "event: message\ndata: ");
     mcp_message_write(&x->ack, &out);
@@ -431,33 +466,39 @@ static void relay_on_news(struct mcp_remote *m)
     mcp_relay_resume(((struct mcp_leg *)m->owner)->x);
 }
 
-/* A stream can stay open for days. It ends with the rights that opened it, and with the node. */
-static bool relay_may_listen(const struct mcp_exchange *x)
+static bool relay_is_call(const struct mcp_exchange *x)
 {
-    const struct req *r = x->req;
-    const struct view *now = gov_view(r->worker->gov);
-    const struct view_key *key = NULL;
-    bool may = !r->worker->leaving && r->worker->idle_cb == NULL &&
-               !readiness_is_stale(r->worker) && auth_left_ms(r, now) > 0 &&
-               view_key_again(now, r->caller.key, loop_expiry_ms(r->worker->loop), &key) == KEY_OK;
-
-    for (const struct mcp_leg *leg = x->legs; may && leg < x->legs + x->n_legs; leg++) {
-        const struct view_mcp_server *s = view_mcp_find(now, mcp_leg_name(leg));
-        may = s != NULL && s->revision == leg->link.server->revision &&
-              mcp_policy_access(x, now, key, mcp_leg_name(leg), SLICE("")) >= leg->access;
-    }
-    return may;
+    return x->purpose >= MCP_FOR_TOOL && x->id.n > 0;
 }
 
 static void relay_start_tick(struct mcp_exchange *x)
 {
-    const uint64_t quiet_ms = x->req->worker->quiet_ms;
+    uint64_t ms = x->buffered ? 0 : x->req->worker->quiet_ms;
 
     if (x->purpose == MCP_FOR_LISTEN) {
-        timer_start(&x->tick, LISTEN_TICK_MS);
-    } else if (quiet_ms > 0 && x->purpose >= MCP_FOR_TOOL && x->id.n > 0 && !x->buffered) {
-        timer_start(&x->tick, quiet_ms);
+        ms = LISTEN_TICK_MS;
+    } else if (!relay_is_call(x)) {
+        ms = 0;
+    } else if (mcp_has_session(x) && (ms == 0 || ms > CANCEL_TICK_MS)) {
+        ms = CANCEL_TICK_MS;
     }
+    if (ms > 0) {
+        timer_start(&x->tick, ms);
+    }
+}
+
+/* The call is settled like one whose client has left. The error frees what the client holds. */
+static enum step_result relay_end_canceled(struct mcp_exchange *x)
+{
+    x->req->record->client_left = true;
+    guardrails_data_cancel(x->guard);
+    mcp_relay_stop(x);
+    return mcp_respond(
+        x, 200,
+        slice_str(arena_printf(x->req->arena,
+                               "{\"jsonrpc\":\"2.0\",\"id\":%.*s,\"error\":{\"code\":499,"
+                               "\"message\":\"The client has canceled the call.\"}}",
+                               SLICE_FMT(x->id))));
 }
 
 static void relay_on_tick(struct timer *t)
@@ -469,37 +510,62 @@ static void relay_on_tick(struct timer *t)
     if (x->tick_due) { /* The exchange cannot end meanwhile. */
         return;
     }
-    if (mcp_is_complete(x) ||
-        (x->purpose == MCP_FOR_LISTEN && x->req->head_sent && !relay_may_listen(x))) {
+    if (mcp_is_complete(x)) {
         guardrails_data_cancel(x->guard);
         relay_finish(x, relay_end(x, 200));
         return;
     }
+    if (x->listen != NULL && x->req->head_sent && !mcp_listen_tick(x)) {
+        relay_finish(x, mcp_listen_end(x));
+        return;
+    }
+    if (relay_is_call(x) && mcp_has_session(x) && mcp_session_has_canceled(x, gov_view(w->gov))) {
+        relay_finish(x, relay_end_canceled(x));
+        return;
+    }
     /* Some servers send no head before their first event, and clients would wait for it. */
-    if (!x->req->head_sent ||
-        (!x->blocked && w->quiet_ms > 0 && loop_now_ms(w->loop) - x->output_ms >= w->quiet_ms)) {
+    if ((x->listen != NULL && !x->req->head_sent) ||
+        (!x->blocked && !x->buffered && w->quiet_ms > 0 &&
+         loop_now_ms(w->loop) - x->output_ms >= w->quiet_ms)) {
         mcp_stream_send(x, SLICE(": waiting\n\n"));
     }
     relay_start_tick(x);
     mcp_relay_resume(x);
 }
 
-static void relay_send(struct mcp_leg *leg)
+static uint64_t relay_silence_ms(const struct mcp_leg *leg)
+{
+    const struct mcp_exchange *x = leg->x;
+
+    if (x->purpose < MCP_FOR_LISTEN) {
+        return leg->link.server->spec.list_timeout_ms;
+    }
+    return x->purpose == MCP_FOR_LISTEN && x->call_id.n == 0 ? LISTEN_SILENCE_MS
+                                                             : leg->link.server->spec.timeout_ms;
+}
+
+/* A task, a server's question and a call's stream are lost with the server's session. */
+static bool relay_may_open_session(const struct mcp_exchange *x)
+{
+    return x->purpose == MCP_FOR_TOOL || x->purpose == MCP_FOR_CONTENT || mcp_is_merged(x);
+}
+
+static void relay_send(struct mcp_leg *leg, struct arena *a)
 {
     struct mcp_exchange *x = leg->x;
     const struct slice traceparent = x->req->log.traceparent;
-    const struct spec_mcp_server *spec = &leg->link.server->spec;
-    struct mcp_request q = {.method = mcp_is_get(x)            ? "GET"
-                                      : x->http == METHOD_POST ? "POST"
-                                                               : "DELETE",
-                            .silence_ms = x->purpose == MCP_FOR_LISTEN  ? LISTEN_SILENCE_MS
-                                          : x->purpose < MCP_FOR_LISTEN ? spec->list_timeout_ms
-                                                                        : spec->timeout_ms,
-                            .repeatable = x->purpose <= MCP_FOR_LISTEN};
+    struct mcp_request q = {.method = "POST",
+                            .silence_ms = relay_silence_ms(leg),
+                            .repeatable = x->purpose <= MCP_FOR_LISTEN,
+                            .is_call = relay_is_call(x),
+                            .opens = relay_may_open_session(x)};
     struct headers h;
     struct buf body;
 
-    headers_init(&h, x->req->arena);
+    if (x->http != METHOD_POST) {
+        q.method = mcp_is_get(x) ? "GET" : "DELETE";
+    }
+    headers_init(&h, a);
     headers_copy(&h, &x->params);
     if (x->stateless) {
         mcp_headers_add(&x->in, &h);
@@ -512,7 +578,7 @@ static void relay_send(struct mcp_leg *leg)
     }
     buf_init(&body, MCP_OUTPUT_BYTES_MAX);
     if (x->purpose == MCP_FOR_LISTEN && !mcp_is_get(x)) {
-        buf_add_slice(&body, mcp_edit_subscription(leg));
+        buf_add_slice(&body, mcp_edit_subscription(leg, a));
     } else if (!chunkq_empty(&x->written)) {
         q.shared = &x->written;
     } else if (x->http == METHOD_POST) {
@@ -522,6 +588,15 @@ static void relay_send(struct mcp_leg *leg)
     q.headers = &h;
     leg->remote = mcp_remote_start(&leg->link, &q, relay_on_news, leg);
     buf_deinit(&body);
+}
+
+void mcp_relay_open(struct mcp_leg *leg)
+{
+    struct arena arena; /* A stream is opened any number of times, so nothing may pile up. */
+
+    arena_init(&arena, loop_arena_pool(leg->link.loop));
+    relay_send(leg, &arena);
+    arena_deinit(&arena);
 }
 
 static void relay_prepare_ack(struct mcp_exchange *x)
@@ -535,7 +610,7 @@ static void relay_prepare_ack(struct mcp_exchange *x)
     jsonw_kstr(w, "method", ACKNOWLEDGED);
     jsonw_kobj(w, "params");
     jsonw_kobj(w, "_meta");
-    jsonw_kraw(w, SUBSCRIPTION_ID, x->id);
+    jsonw_kraw(w, MCP_META_SUBSCRIPTION, x->id);
     jsonw_obj_end(w);
     jsonw_kraw(w, "notifications", SLICE("{}"));
     jsonw_obj_end(w);
@@ -551,11 +626,17 @@ enum step_result mcp_relay_start(struct mcp_exchange *x)
         return mcp_refuse(x, 406, MCP_INVALID_REQUEST, "The client must accept text/event-stream.");
     }
     x->sent_us = loop_now_us(r->worker->loop);
+    x->output_ms = loop_now_ms(r->worker->loop);
     r->log.work_us = 0;
+    if (x->purpose == MCP_FOR_LISTEN) {
+        mcp_listen_start(x);
+    } else if (relay_is_call(x) && mcp_session_can_reconnect(x)) {
+        x->call_id = x->id;
+    }
     timer_init(&x->tick, r->worker->loop, relay_on_tick);
     relay_start_tick(x);
     for (size_t i = 0; i < x->n_legs; i++) {
-        relay_send(&x->legs[i]);
+        relay_send(&x->legs[i], r->arena);
     }
     if (mcp_is_merged(x)) {
         mcp_stream_open(x);

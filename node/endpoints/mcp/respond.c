@@ -156,29 +156,6 @@ enum step_result mcp_result_send(struct mcp_exchange *x, struct jsonw *w)
     return mcp_result_respond(x);
 }
 
-bool mcp_begin_session(struct mcp_exchange *x, struct mcp_binding *bindings, size_t n)
-{
-    struct req *r = x->req;
-    const struct mcp_session session = {
-        .expires_ms = loop_cluster_ms(r->worker->loop) +
-                      clock_rewound_ms(loop_clock(r->worker->loop)) + MCP_SESSION_MS,
-        .version = x->version,
-        .opens_urls = x->session.opens_urls,
-        .bindings = bindings,
-        .n = n};
-
-    for (size_t i = 0; i < n; i++) {
-        bindings[i].url_hash = mcp_url_hash(view_mcp_find(r->view, bindings[i].server)->spec.url);
-    }
-    x->new_session = mcp_session_seal(&x->sealer, &session, r->arena);
-    if (x->new_session.n == 0) {
-        (void)req_fail(
-            r, 502, "upstream_bad_response",
-            "The session ids of the servers do not fit into one. Use /mcp/NAME instead.");
-    }
-    return x->new_session.n > 0;
-}
-
 /* --- errors --- */
 
 enum step_result mcp_refuse(struct mcp_exchange *x, int http, enum mcp_error code, const char *fmt,
@@ -207,7 +184,7 @@ enum step_result mcp_refuse_failure(struct mcp_leg *leg, const struct mcp_failur
     const char *text = arena_printf(x->req->arena, "The MCP server %.*s failed: %s.",
                                     SLICE_FMT(mcp_leg_name(leg)), f->why);
 
-    if (f->kind == MCP_FAILURE_SESSION) {
+    if (f->kind == MCP_FAILURE_SESSION || f->kind == MCP_FAILURE_ENDED) {
         return mcp_refuse_session(x);
     }
     if (f->kind == MCP_FAILURE_LOGIN) {

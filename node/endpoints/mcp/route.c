@@ -1,6 +1,7 @@
 /* Decides where a client's message goes, and whether the caller may send it there. */
 #include "base/jsonw.h"
 #include "base/metrics.h"
+#include "base/split.h"
 #include "node/endpoints/mcp/policy.h"
 #include "node/mcp/pins.h"
 
@@ -75,40 +76,6 @@ static void route_classify(struct mcp_exchange *x)
 
 /* --- sessions and legs --- */
 
-/* A server's session id and address must not be used with another URL. */
-static bool route_session_has_moved(const struct mcp_exchange *x)
-{
-    for (size_t i = 0; i < x->session.n; i++) {
-        const struct mcp_binding *b = &x->session.bindings[i];
-        const struct view_mcp_server *s = view_mcp_find(x->req->view, b->server);
-        if (s != NULL && b->session.n > 0 && b->url_hash != mcp_url_hash(s->spec.url)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-static enum step_result route_open_session(struct mcp_exchange *x)
-{
-    struct req *r = x->req;
-    struct slice id = headers_get(&exchange_request(r->exchange)->headers, "mcp-session-id");
-
-    if (x->stateless || x->purpose == MCP_FOR_INITIALIZE || (id.n == 0 && mcp_is_proxied(x))) {
-        return STEP_NEXT;
-    }
-    if (id.n == 0) {
-        return mcp_refuse(x, 400, MCP_INVALID_REQUEST,
-                          "The header Mcp-Session-Id is missing. Start with initialize.");
-    }
-    return mcp_session_open(&x->sealer, id,
-                            loop_expiry_ms(r->worker->loop) +
-                                clock_rewound_ms(loop_clock(r->worker->loop)),
-                            r->arena, &x->session) &&
-                   !route_session_has_moved(x)
-               ? STEP_NEXT
-               : mcp_refuse_session(x);
-}
-
 static enum mcp_access route_access(const struct mcp_exchange *x, struct slice server,
                                     struct slice tool)
 {
@@ -117,38 +84,37 @@ static enum mcp_access route_access(const struct mcp_exchange *x, struct slice s
                : MCP_ACCESS_NONE;
 }
 
-/* Returns false if the server does not exist, is not the caller's, or is not in the session. */
-static bool route_leg(struct mcp_exchange *x, struct slice name, struct mcp_leg *ret)
+enum mcp_access mcp_route_access(const struct mcp_exchange *x, struct slice server)
+{
+    return route_access(x, server, SLICE(""));
+}
+
+bool mcp_route_leg(struct mcp_exchange *x, struct slice name, struct mcp_leg *ret)
 {
     const struct req *r = x->req;
     const struct view_mcp_server *server = view_mcp_find(r->view, name);
     const enum mcp_access access =
         server != NULL ? route_access(x, name, SLICE("")) : MCP_ACCESS_NONE;
-    struct mcp_binding binding = {.server = name, .version = x->version};
-    bool bound = mcp_is_proxied(x) || x->stateless || x->purpose == MCP_FOR_INITIALIZE;
 
-    for (size_t i = 0; i < x->session.n; i++) {
-        if (slice_eq(x->session.bindings[i].server, name)) {
-            binding = x->session.bindings[i];
-            binding.version = mcp_is_proxied(x) ? x->version : binding.version;
-            bound = true;
-        }
-    }
-    if (access == MCP_ACCESS_NONE || !bound) {
+    if (access == MCP_ACCESS_NONE) {
         return false;
     }
     *ret = (struct mcp_leg){.x = x,
-                            .link = {r->worker->loop, r->worker->upstream, server, binding,
-                                     .user = mcp_login_user(x, server)},
+                            .link = {.loop = r->worker->loop,
+                                     .upstream = r->worker->upstream,
+                                     .server = server,
+                                     .user = mcp_login_user(x, server),
+                                     .host = r->worker->mcp_host,
+                                     .view = r->view},
                             .access = access};
     mcp_policy_introduce(x, &ret->link);
-    return true;
+    return mcp_session_bind(x, &ret->link);
 }
 
 static bool route_to_one(struct mcp_exchange *x, struct slice name)
 {
     x->legs = arena_alloc(x->req->arena, sizeof *x->legs);
-    x->n_legs = route_leg(x, name, x->legs);
+    x->n_legs = mcp_route_leg(x, name, x->legs);
     return x->n_legs == 1;
 }
 
@@ -170,7 +136,7 @@ static enum step_result route_to_all(struct mcp_exchange *x, enum mcp_access lea
     x->legs = arena_alloc(x->req->arena, (n + 1) * sizeof *x->legs);
     x->n_legs = 0;
     for (size_t at = 0; (s = view_mcp_next(x->req->view, &at)) != NULL;) {
-        if (route_leg(x, s->link.name, &leg) && leg.access >= least) {
+        if (mcp_route_access(x, s->link.name) >= least && mcp_route_leg(x, s->link.name, &leg)) {
             x->legs[x->n_legs++] = leg;
         }
     }
@@ -190,7 +156,8 @@ static bool route_unprefix(struct mcp_exchange *x, yyjson_mut_val *v, bool is_ur
     if (!mcp_is_prefixed(x)) {
         return true;
     }
-    if (!(is_uri ? mcp_split_uri : mcp_split)(mcp_text(v), ret_server, &rest)) {
+    if (is_uri ? !mcp_split_uri(mcp_text(v), ret_server, &rest, x->req->arena)
+               : !mcp_split(mcp_text(v), ret_server, &rest)) {
         return false;
     }
     mcp_set_text(&x->in, v, rest);
@@ -204,6 +171,34 @@ static bool route_may_call(const struct mcp_exchange *x, const struct view_mcp_s
            mcp_server_allows(&s->spec, tool);
 }
 
+static enum step_result route_finish(struct mcp_exchange *x);
+
+static enum step_result route_on_tool_located(struct mcp_exchange *x, struct slice server)
+{
+    if (server.n == 0 || !route_to_one(x, server)) {
+        return route_not_found(x, "Tool", x->asked);
+    }
+    x->subject = x->asked;
+    return route_finish(x);
+}
+
+static enum step_result route_on_resource_located(struct mcp_exchange *x, struct slice server)
+{
+    return server.n > 0 && route_to_one(x, server) ? route_finish(x)
+                                                   : route_not_found(x, "Resource", x->asked);
+}
+
+/* Whether @uri is as its server has it. An app's page looks like a joined one. */
+static bool route_is_plain_uri(const struct mcp_exchange *x, struct slice uri)
+{
+    struct slice server, rest;
+
+    return uri.n > 0 &&
+           (!mcp_split_uri(uri, &server, &rest, x->req->arena) ||
+            (slice_starts(uri, SLICE("ui:")) && (view_mcp_find(x->req->view, server) == NULL ||
+                                                 mcp_route_access(x, server) == MCP_ACCESS_NONE)));
+}
+
 static enum step_result route_tool(struct mcp_exchange *x)
 {
     yyjson_mut_val *name = mcp_message_name(&x->in);
@@ -213,7 +208,11 @@ static enum step_result route_tool(struct mcp_exchange *x)
         return mcp_refuse(x, 200, MCP_INVALID_PARAMS, "params.name: expected a tool's name.");
     }
     x->asked = asked;
-    if (!route_unprefix(x, name, false, &server) || !mcp_tool_name_ok(mcp_text(name))) {
+    if (!route_unprefix(x, name, false, &server)) {
+        return route_to_all(x, MCP_ACCESS_TOOLS) == STEP_NEXT ? mcp_locate(x, route_on_tool_located)
+                                                              : STEP_REFUSED;
+    }
+    if (!mcp_tool_name_ok(mcp_text(name))) {
         return route_not_found(x, "Tool", asked);
     }
     x->subject = mcp_text(name);
@@ -234,6 +233,13 @@ static enum step_result route_content(struct mcp_exchange *x)
     yyjson_mut_val *name = mcp_get(holder, is_uri ? "uri" : "name");
     struct slice asked = mcp_text(name), server;
 
+    x->asked = asked;
+    if (mcp_is_prefixed(x) && slice_eq(x->in.method, SLICE("resources/read")) &&
+        route_is_plain_uri(x, asked)) {
+        return route_to_all(x, MCP_ACCESS_ALL) == STEP_NEXT
+                   ? mcp_locate(x, route_on_resource_located)
+                   : STEP_REFUSED;
+    }
     if (!route_unprefix(x, name, is_uri, &server) || !route_to_one(x, server) ||
         x->legs->access != MCP_ACCESS_ALL) {
         return route_not_found(x, is_uri ? "Resource" : "Prompt", asked);
@@ -304,6 +310,15 @@ static enum step_result route_open_handles(struct mcp_exchange *x)
     return STEP_NEXT;
 }
 
+static bool route_open_event(struct mcp_exchange *x, struct slice id, struct mcp_handle *ret)
+{
+    if (mcp_handle_open(&x->sealer, MCP_HANDLE_CALL_EVENT, id, x->req->arena, ret)) {
+        x->call_id = split_next(&ret->value, '\n');
+        return true;
+    }
+    return mcp_handle_open(&x->sealer, MCP_HANDLE_EVENT, id, x->req->arena, ret);
+}
+
 /* An event of a call's stream resumes only that. One of the standing stream reopens all. */
 static enum step_result route_listen(struct mcp_exchange *x)
 {
@@ -312,7 +327,7 @@ static enum step_result route_listen(struct mcp_exchange *x)
     struct mcp_handle event = {.subject = SLICE("")};
 
     if (mcp_is_get(x) && last.n > 0 &&
-        (!mcp_handle_open(&x->sealer, MCP_HANDLE_EVENT, last, r->arena, &event) ||
+        (!route_open_event(x, last, &event) ||
          (event.subject.n > 0 && !route_to_earlier_call(x, &event)))) {
         return mcp_refuse(x, 400, MCP_INVALID_REQUEST, "Last-Event-ID is not known.");
     }
@@ -366,9 +381,16 @@ static enum step_result route_by_purpose(struct mcp_exchange *x)
     return route_to_all(x, MCP_ACCESS_TOOLS);
 }
 
+static enum step_result route_finish(struct mcp_exchange *x)
+{
+    mcp_login_read_message(x);
+    return x->purpose >= MCP_FOR_TOOL ? route_open_handles(x) : STEP_NEXT;
+}
+
 enum step_result mcp_route(struct mcp_exchange *x)
 {
     struct req *r = x->req;
+    enum step_result result;
 
     if (!mcp_is_prefixed(x) &&
         (route_access(x, x->endpoint, SLICE("")) == MCP_ACCESS_NONE ||
@@ -389,11 +411,8 @@ enum step_result mcp_route(struct mcp_exchange *x)
     }
     route_classify(x);
     x->subject = x->purpose >= MCP_FOR_TOOL ? x->in.method : SLICE("");
-    if (route_open_session(x) != STEP_NEXT || route_by_purpose(x) != STEP_NEXT) {
-        return STEP_REFUSED;
-    }
-    mcp_login_read_message(x);
-    return x->purpose >= MCP_FOR_TOOL ? route_open_handles(x) : STEP_NEXT;
+    result = mcp_session_resume(x) == STEP_NEXT ? route_by_purpose(x) : STEP_REFUSED;
+    return result == STEP_NEXT && x->locate == NULL ? route_finish(x) : result;
 }
 
 /* --- tools --- */
@@ -427,6 +446,8 @@ static bool route_note_tool(struct mcp_leg *leg, yyjson_mut_val *tool, struct sl
     struct view_mcp_tool seen = {.seen_ms = borrow_now_ms(leg->x->req)};
     const struct slice alias = mcp_tool_alias(s->link.name, name, a);
     struct mcp_exchange *x = leg->x;
+    /* A remembered list says nothing about what the server has now. */
+    const bool is_fresh = leg->query == NULL || leg->query->recalled.n == 0;
     bool news;
 
     if (s->spec.pinned) {
@@ -435,7 +456,7 @@ static bool route_note_tool(struct mcp_leg *leg, yyjson_mut_val *tool, struct sl
     report.pin = mcp_tool_pin(s, name, report.digest);
     seen.approved = report.pin == MCP_PIN_UNPINNED || report.pin == MCP_PIN_APPROVED;
     (void)slice_copy_str(name, seen.name, sizeof seen.name);
-    news = view_mcp_note_tool(s, route_cache_key(leg, alias, a), &seen);
+    news = is_fresh && view_mcp_note_tool(s, route_cache_key(leg, alias, a), &seen);
     /* Other workers change and clear what the node remembers, so a call keeps its own copy. */
     if (x->purpose == MCP_FOR_TOOL && slice_eq(alias, x->alias)) {
         x->listed = x->listed != NULL ? x->listed : arena_alloc(x->req->arena, sizeof seen);
@@ -444,7 +465,7 @@ static bool route_note_tool(struct mcp_leg *leg, yyjson_mut_val *tool, struct sl
     if (!seen.approved) {
         metric_inc(METRIC_mcp_tools_hidden_total);
     }
-    if (s->spec.pinned && (news || !seen.approved)) { /* A report can be lost. */
+    if (s->spec.pinned && is_fresh && (news || !seen.approved)) { /* A report can be lost. */
         mcp_pin_report_by_mail(node->raft_mailbox, node->consensus, &report);
     }
     return seen.approved;
@@ -480,7 +501,7 @@ struct slice mcp_list_request(struct mcp_exchange *x, struct slice method)
     struct jsonw *w = jsonw_begin(&o);
 
     jsonw_kstr(w, "jsonrpc", "2.0");
-    jsonw_kstr(w, "id", arena_printf(a, "quorate-%s", x->req->id));
+    jsonw_kstr(w, "id", arena_printf(a, "quorate-%s-%u", x->req->id, x->n_questions++));
     jsonw_kslice(w, "method", method);
     jsonw_kobj(w, "params");
     if (x->stateless) {
@@ -516,74 +537,119 @@ static enum step_result route_accept_tool(struct mcp_exchange *x, const struct v
     return STEP_NEXT;
 }
 
+static bool route_may_be_cut(const struct mcp_exchange *x)
+{
+    return mcp_is_prefixed(x) && x->asked.n + 4 > MCP_ALIAS_BYTES_MAX;
+}
+
+/* Whether a call can do without the server's list. The server then reports an unknown tool. */
+static bool route_may_skip_list(const struct mcp_exchange *x)
+{
+    const struct view_mcp_server *s = x->legs->link.server;
+
+    return !s->spec.pinned && !route_may_be_cut(x) && !mcp_policy_needs_exact_name(x, s);
+}
+
 static void route_read_list(void *owner, struct arena *unused)
 {
     struct mcp_exchange *x = owner;
-    struct mcp_message *list = x->legs->ask.reply;
+    struct mcp_query *q = x->legs->query;
 
     (void)unused;
-    (void)mcp_filter_tools(x->legs, list, mcp_get(list->result, "tools"));
+    mcp_query_read(q);
+    if (q->reply != NULL &&
+        (q->failure.kind == MCP_FAILURE_NONE || !x->legs->link.server->spec.pinned)) {
+        (void)mcp_filter_tools(x->legs, q->reply, mcp_get(q->reply->result, "tools"));
+    }
 }
 
 static void route_on_list_read(void *owner)
 {
     struct mcp_exchange *x = owner;
-    struct mcp_ask *a = &x->legs->ask;
+    const struct mcp_query *q = x->legs->query;
+    const enum mcp_failure_kind kind = q->failure.kind;
+    const bool list_failed = kind == MCP_FAILURE_TIMEOUT || kind == MCP_FAILURE_BAD_RESPONSE;
     enum step_result next;
 
-    if (a->reply == NULL && a->error != MCP_METHOD_NOT_FOUND) {
-        next = mcp_refuse_failure(x->legs, &a->failure);
-    } else if (x->listed != NULL) {
+    if (x->listed != NULL && (kind == MCP_FAILURE_NONE || list_failed)) {
         next = route_accept_tool(x, x->listed);
-    } else {
+    } else if (kind == MCP_FAILURE_NONE || q->error == MCP_METHOD_NOT_FOUND) {
         next = route_not_found(x, "Tool", x->asked);
+    } else if (list_failed && route_may_skip_list(x)) {
+        next = STEP_NEXT;
+    } else {
+        next = mcp_refuse_failure(x->legs, &q->failure);
     }
-    mcp_ask_end(a);
+    mcp_query_end(x->legs);
     req_resume(x->req, next);
 }
 
-static void route_on_listed(struct mcp_ask *a)
+static void route_on_listed(struct mcp_leg *leg)
 {
-    struct mcp_exchange *x = a->owner;
+    struct mcp_exchange *x = leg->x;
     const struct borrow b = {
-        .bytes = a->bytes, .run = route_read_list, .done = route_on_list_read, .owner = x};
+        .bytes = leg->query->bytes, .run = route_read_list, .done = route_on_list_read, .owner = x};
 
-    if (a->reply == NULL || borrow_run(x->req, &b)) {
+    if (borrow_run(x->req, &b)) {
         route_on_list_read(x);
+    }
+}
+
+static enum step_result route_find_tool(struct mcp_exchange *x)
+{
+    const struct view_mcp_server *s = x->legs->link.server;
+    const uint64_t fresh_ms = s->spec.pinned ? PINNED_TOOL_FRESH_MS : TOOL_FRESH_MS;
+    struct view_mcp_tool tool;
+
+    x->alias = mcp_tool_alias(s->link.name, x->subject, x->req->arena);
+    if (view_mcp_find_tool(s, route_cache_key(x->legs, x->alias, x->req->arena), &tool) &&
+        tool.seen_ms + fresh_ms >= loop_now_ms(x->req->worker->loop)) {
+        return route_accept_tool(x, &tool);
+    }
+    mcp_query_start(x->legs, &(struct mcp_question){
+                                 .message = mcp_list_request(x, SLICE("tools/list")),
+                                 .member = "tools",
+                                 .remembers = s->spec.pinned ? SLICE("") : SLICE("tools/list"),
+                                 .wait = route_may_skip_list(x) ? MCP_WAIT_SHORT : MCP_WAIT_FULL,
+                                 .done = route_on_listed});
+    return STEP_WAIT;
+}
+
+/* Any response shows that the server is alive. */
+static void route_on_probed(struct mcp_leg *leg)
+{
+    struct mcp_exchange *x = leg->x;
+    const struct mcp_failure *f = &leg->query->failure;
+    const enum step_result next =
+        f->kind == MCP_FAILURE_TIMEOUT ? mcp_refuse_failure(leg, f) : route_find_tool(x);
+
+    if (next != STEP_WAIT) {
+        req_resume(x->req, next);
     }
 }
 
 enum step_result mcp_lookup_tool(struct mcp_exchange *x)
 {
     const struct view_mcp_server *s = x->n_legs > 0 ? x->legs->link.server : NULL;
-    const uint64_t now_ms = loop_now_ms(x->req->worker->loop);
-    const bool may_be_cut = mcp_is_prefixed(x) && x->asked.n + 4 > MCP_ALIAS_BYTES_MAX;
-    struct view_mcp_tool tool;
-    uint64_t fresh_ms;
 
     if (s == NULL) {
         return STEP_NEXT;
     }
-    if (!may_be_cut && !route_may_call(x, s, x->subject)) {
+    if (!route_may_be_cut(x) && !route_may_call(x, s, x->subject)) {
         return route_not_found(x, "Tool", x->asked);
     }
     /* The server reports an unknown tool itself, but some do so in a result, which is charged. */
-    if (mcp_is_proxied(x) && !s->spec.pinned && mcp_tool_price(&s->spec, x->subject) == 0 &&
-        !mcp_policy_needs_exact_name(x, s)) {
+    if (mcp_is_proxied(x) && mcp_tool_price(&s->spec, x->subject) == 0 && route_may_skip_list(x)) {
         return STEP_NEXT;
     }
-    fresh_ms = s->spec.pinned ? PINNED_TOOL_FRESH_MS : TOOL_FRESH_MS;
-    x->alias = mcp_tool_alias(s->link.name, x->subject, x->req->arena);
-    if (view_mcp_find_tool(s, route_cache_key(x->legs, x->alias, x->req->arena), &tool) &&
-        tool.seen_ms + fresh_ms >= now_ms) {
-        return route_accept_tool(x, &tool);
+    if (mcp_is_proxied(x) || !view_mcp_breaker_is_open(s->health)) {
+        return route_find_tool(x);
     }
-    x->legs->ask = (struct mcp_ask){.link = x->legs->link,
-                                    .message = mcp_list_request(x, SLICE("tools/list")),
-                                    .member = "tools",
-                                    .defer_parse = mcp_defer_parse,
-                                    .done = route_on_listed,
-                                    .owner = x};
-    mcp_ask_start(&x->legs->ask);
+    /* A call to a server that hangs would wait for its whole timeout, and be charged. */
+    mcp_query_start(x->legs, &(struct mcp_question){
+                                 .message = mcp_list_request(
+                                     x, x->stateless ? SLICE("server/discover") : SLICE("ping")),
+                                 .wait = MCP_WAIT_PROBE,
+                                 .done = route_on_probed});
     return STEP_WAIT;
 }

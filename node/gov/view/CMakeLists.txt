@@ -28,4 +28,4 @@ q_library(node_gov_view
           view_show.c
           view_zone.c
   LINKS base base_net base_http raft_core node_auth node_credentials node_gov_permit node_guardrails node_profile)
-target_sources(node_gov_view PRIVATE view_mcp.c view_members.c view_prompts.c)
+target_sources(node_gov_view PRIVATE view_mcp.c view_mcp_health.c view_members.c view_prompts.c)

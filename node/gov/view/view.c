@@ -72,6 +72,7 @@ void view_unref(struct view *v)
     mem_wipe(v->login_key, sizeof v->login_key);
     view_table_unref(v->mcp);
     view_table_unref(v->toolsets);
+    table_deinit(&v->mcp_sessions);
     mem_wipe(v->mcp_key, sizeof v->mcp_key);
     view_table_unref(v->settings);
     view_scope_deinit(&v->scope);

@@ -27,6 +27,7 @@
 #include "raft/state/fsm_condition.h"
 #include "raft/state/fsm_quota.h"
 #include "raft/state/login/logins.h"
+#include "raft/state/mcp/mcp_sessions.h"
 
 #define VIEW_FORGETS    512 /* Permits looked at at a time. */
 #define VIEW_STEPS_PAGE 8   /* What it costs to free one. */
@@ -385,7 +386,7 @@ static uint64_t view_revision(const struct view_builder *b, const struct fsm *f)
     for (int k = 0; k < KIND_N_; k++) {
         sum += fsm_kind_revision(f, (enum kind)k);
     }
-    sum += fsm_children(f).records->hash + fsm_margin_stamp(f);
+    sum += fsm_children(f).records->hash + fsm_margin_stamp(f) + fsm_mcp_sessions(f)->hash;
     return sum + view_members_stamp(f) + fsm_token_stamp(f) + logins_stamp(fsm_logins(f));
 }
 
@@ -416,6 +417,7 @@ static void view_set_mcp(struct view_builder *b, const struct fsm *f, struct vie
     }
     v->mcp = before != NULL && before->stamp == stamp ? view_table_ref(before)
                                                       : view_build_mcp(f, passing, stamp);
+    v->mcp_sessions = table_clone(fsm_mcp_sessions(f));
 }
 
 /* The view of the moment of @f, where the scope is. NULL: workers know all of it. */
@@ -443,7 +445,7 @@ static struct view *view_make(struct view_builder *b, const struct fsm *f)
         old->logouts->stamp == logouts && old->mcp->stamp == mcp &&
         old->toolsets->stamp == toolsets && old->settings->stamp == settings &&
         old->logins->stamp == logins_stamp(fsm_logins(f)) && old->margins->stamp == margins &&
-        old->level == fsm_level(f)) {
+        old->mcp_sessions.hash == fsm_mcp_sessions(f)->hash && old->level == fsm_level(f)) {
         return NULL;
     }
     b->scope.changed = false;

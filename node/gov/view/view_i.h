@@ -190,6 +190,7 @@ struct view {
     bool enforces_quotas;
     uint8_t pepper[32];
     uint8_t mcp_key[32], login_key[32];
+    struct table mcp_sessions; /* A clone. */
 };
 
 /* --- view_pass.c: what opens a provider's account from here --- */

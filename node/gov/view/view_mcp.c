@@ -3,6 +3,7 @@
 #include <pthread.h>
 
 #include "base/check.h"
+#include "base/crypto.h"
 #include "base/mem.h"
 #include "node/gov/view/view_i.h"
 
@@ -90,6 +91,11 @@ const uint8_t *view_mcp_key(const struct view *v)
     return v->mcp_key;
 }
 
+const struct table *view_mcp_sessions(const struct view *v)
+{
+    return &v->mcp_sessions;
+}
+
 /* --- building --- */
 
 static void server_free(void *entry)
@@ -99,6 +105,7 @@ static void server_free(void *entry)
     view_passes_drop(&s->link);
     tls_ctx_unref(s->link.tls);
     strmap_deinit(&s->pins);
+    view_mcp_health_unref(s->health);
     seen_clear(s->seen);
     strmap_deinit(&s->seen->tools);
     ASSERT(pthread_mutex_destroy(&s->seen->lock) == 0);
@@ -139,8 +146,9 @@ static void server_connect(struct view_passing passing, struct view_mcp_server *
         view_trouble(link, "no_healthy_upstream", "its url cannot be used");
     }
     s->path = slice_str(
-        arena_printf(passing.arena, "%s%s", link->url.path,
-                     link->url.path[0] == 0 || slice_ends(spec->url, SLICE("/")) ? "/" : ""));
+        arena_printf(passing.arena, "%s%s%.*s", link->url.path,
+                     link->url.path[0] == 0 || slice_ends(spec->url, SLICE("/")) ? "/" : "",
+                     (int)(spec->full_url.n - spec->url.n), spec->full_url.p + spec->url.n));
     view_connection(passing.secrets, passing.arena, link);
     passing.mcp = spec;
     view_passes(&passing, link);
@@ -158,6 +166,41 @@ struct view_table *view_build_toolsets(const struct fsm *f, uint64_t stamp)
         }
     }
     return t;
+}
+
+static uint64_t server_hash_pairs(const struct spec_kv *pairs, size_t n)
+{
+    uint64_t sum = 0;
+
+    for (size_t i = 0; i < n; i++) {
+        sum += slice_hash(pairs[i].value, slice_hash(pairs[i].key, 0));
+    }
+    return sum;
+}
+
+static uint64_t server_tools_stamp(const struct view_mcp_server *s)
+{
+    const struct spec_mcp_server *spec = &s->spec;
+    uint64_t stamp = slice_hash(spec->full_url, 2u * spec->pinned + spec->tools.given);
+
+    for (size_t i = 0; i < spec->tools.n; i++) {
+        stamp = slice_hash(spec->tools.of[i], stamp);
+    }
+    return slice_hash(s->link.name, stamp + server_hash_pairs(spec->headers, spec->n_headers) +
+                                        server_hash_pairs(spec->pins, spec->n_pins));
+}
+
+static void server_identify(struct view_mcp_server *s, const struct view_table *before)
+{
+    static const uint8_t key[SIP_KEY_BYTES] = {0};
+    const struct view_mcp_server *old =
+        before != NULL ? strmap_get(&before->map, s->link.name) : NULL;
+
+    s->url_hash = (uint32_t)crypto_sip(key, s->spec.full_url);
+    s->tools_stamp = server_tools_stamp(s);
+    s->health = old != NULL && slice_eq(old->spec.full_url, s->spec.full_url)
+                    ? view_mcp_health_ref(old->health)
+                    : view_mcp_health_new();
 }
 
 struct view_table *view_build_mcp(const struct fsm *f, struct view_passing passing, uint64_t stamp)
@@ -183,6 +226,7 @@ struct view_table *view_build_mcp(const struct fsm *f, struct view_passing passi
         for (size_t i = 0; i < s->spec.n_pins; i++) {
             (void)strmap_put(&s->pins, s->spec.pins[i].key, &s->spec.pins[i]);
         }
+        server_identify(s, passing.before);
         server_connect(passing, s);
         (void)strmap_put(&t->map, s->link.name, s);
     }

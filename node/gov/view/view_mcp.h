@@ -5,6 +5,7 @@
 
 #include "base/strmap.h"
 #include "node/gov/view/view.h"
+#include "node/gov/view/view_mcp_health.h"
 
 struct view_mcp_server {
     /* Its name, URL, trust and credential, in the form that providers have them. It comes first, so
@@ -12,9 +13,13 @@ struct view_mcp_server {
     struct view_provider link;
     struct spec_mcp_server spec;
     uint64_t revision;
-    struct slice path;  /* As it was written, because a final slash matters to some servers. */
-    struct strmap pins; /* The name of a tool -> its struct spec_kv in spec.pins. */
+    struct slice
+        path; /* With the query. It is as written: a final slash matters to some servers. */
+    uint32_t url_hash;    /* Session ids contain it, so it must never change. */
+    uint64_t tools_stamp; /* Of the settings that decide which tools are listed. */
+    struct strmap pins;   /* The name of a tool -> its struct spec_kv in spec.pins. */
     struct view_mcp_seen *seen;
+    struct view_mcp_health *health;
 };
 
 const struct view_mcp_server *view_mcp_find(const struct view *v, struct slice name);
@@ -24,6 +29,10 @@ const struct view_mcp_server *view_mcp_next(const struct view *v, size_t *at);
 const struct spec_toolset *view_mcp_toolset(const struct view *v, struct slice name);
 /* Returns 32 bytes that are the same on all nodes, for session ids and other tokens. */
 const uint8_t *view_mcp_key(const struct view *v);
+
+/* For raft/state/mcp/mcp_sessions.h. */
+struct table;
+const struct table *view_mcp_sessions(const struct view *v);
 
 struct view_mcp_tool {
     char name[MCP_TOOL_NAME_BYTES_MAX + 1]; /* At the server. */

@@ -64,6 +64,11 @@ static void show_signed(const struct view_provider *p, const struct cred_grant *
                       .now_ms = now_ms};
     struct sigv4_headers signature;
 
+    if (slice_find(target, '?') < target.n) {
+        q.target.n = slice_find(target, '?');
+        q.query =
+            sigv4_query(slice_of(target.p + q.target.n + 1, target.n - q.target.n - 1), h->arena);
+    }
     show_place(p, &q);
     q.host = url_host_text(p->url.https, p->url.host, p->url.port, h->arena);
     memcpy(q.body, body_hash, sizeof q.body);

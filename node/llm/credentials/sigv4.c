@@ -1,11 +1,13 @@
 #include "node/llm/credentials/sigv4.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/percent.h"
+#include "base/split.h"
 
 #define SIGV4_TEXT_BYTES_MAX 65536
 #define SIGV4_DAY_CHARS      8
@@ -24,6 +26,48 @@ static const char *sigv4_signed(struct slice session)
 {
     return session.n > 0 ? "content-type;host;x-amz-content-sha256;x-amz-date;x-amz-security-token"
                          : "content-type;host;x-amz-content-sha256;x-amz-date";
+}
+
+struct sigv4_param {
+    struct slice name, value;
+};
+
+static int sigv4_order(const void *a, const void *b)
+{
+    const struct sigv4_param *x = a, *y = b;
+    const int order = slice_cmp(x->name, y->name);
+
+    return order != 0 ? order : slice_cmp(x->value, y->value);
+}
+
+static struct slice sigv4_escape(struct slice text, struct arena *a)
+{
+    return percent_encode_copy(a, percent_decode(a, text), PERCENT_UNRESERVED);
+}
+
+struct slice sigv4_query(struct slice query, struct arena *a)
+{
+    struct sigv4_param *params = arena_alloc(a, (query.n / 2 + 1) * sizeof *params);
+    struct slice text;
+    struct buf out;
+    size_t n = 0;
+
+    buf_init(&out, 4 * query.n + 1);
+    while (query.n > 0) {
+        struct slice value = split_next(&query, '&');
+        if (value.n > 0) {
+            params[n].name = sigv4_escape(split_next(&value, '='), a);
+            params[n++].value = sigv4_escape(value, a);
+        }
+    }
+    qsort(params, n, sizeof *params, sigv4_order);
+    for (size_t i = 0; i < n; i++) {
+        buf_printf(&out, "%s%.*s=%.*s", i > 0 ? "&" : "", SLICE_FMT(params[i].name),
+                   SLICE_FMT(params[i].value));
+    }
+    text = arena_slice(a, buf_slice(&out));
+    buf_deinit(&out);
+    return text;
 }
 
 void sigv4_canonical(const struct sigv4 *q, struct slice session, struct buf *out)

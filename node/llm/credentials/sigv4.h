@@ -33,6 +33,9 @@ struct sigv4_headers {
 void sigv4_sign(const struct sigv4 *q, const struct sigv4_key *key, struct arena *a,
                 struct sigv4_headers *ret);
 
+/* Returns the query of a URL in the form that struct sigv4 needs. */
+struct slice sigv4_query(struct slice query, struct arena *a);
+
 void sigv4_date(int64_t now_ms, char out[SIGV4_DATE_BYTES]);
 /* Writes the canonical request. */
 void sigv4_canonical(const struct sigv4 *q, struct slice session, struct buf *out);

@@ -246,7 +246,7 @@ static void discovery_on_challenge(struct post *p)
 void mcp_discovery_start(struct mcp_discovery *d)
 {
     const struct spec_mcp_server *spec = discovery_spec(d);
-    struct post *p = mcp_work_post(&d->work, "POST", spec->url, discovery_on_challenge);
+    struct post *p = mcp_work_post(&d->work, "POST", spec->full_url, discovery_on_challenge);
 
     headers_set(&p->headers, "accept", SLICE("application/json, text/event-stream"));
     headers_add_str(&p->headers, "content-type", "application/json");

@@ -151,6 +151,7 @@ static void txn_run(struct mcp_txn *t, int status)
 
     t->now_ms = (int64_t)consensus_now_ledger_ms(k);
     if (t->read != NULL) {
+        t->fsm = consensus_fsm(k);
         t->read(t, fsm_mcp_logins(consensus_fsm(k)));
     }
     if (t->changes.n == 0) {
@@ -201,11 +202,16 @@ void mcp_txn_read(struct mcp_txn *t, void (*read)(struct mcp_txn *t, const struc
     txn_start(t, done);
 }
 
+void mcp_txn_commit(struct mcp_txn *t, void (*done)(struct mcp_txn *t))
+{
+    t->read = NULL;
+    txn_start(t, done);
+}
+
 void mcp_txn_change(struct mcp_txn *t, const struct mcp_login_change *c,
                     void (*done)(struct mcp_txn *t))
 {
-    t->read = NULL;
     buf_clear(&t->changes);
     mcp_logins_encode(c, &t->changes);
-    txn_start(t, done);
+    mcp_txn_commit(t, done);
 }

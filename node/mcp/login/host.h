@@ -18,6 +18,7 @@ struct mcp_host {
     /* Work outlives the request that began it, and the worker does not stop while it is held. */
     void (*hold)(void *arg, bool is_held);
     void *arg;
+    size_t n_marks; /* The marks of sessions that are being stored. */
 };
 
 /* The common part of such work. It keeps the view of its server. */
@@ -50,8 +51,9 @@ struct mcp_txn {
     struct buf changes;                                          /* Of mcp_logins_encode(). */
     struct slice who, who_team;                                  /* For the audit log. */
     void (*done)(struct mcp_txn *t);
-    int64_t now_ms; /* The cluster's time, for read(). */
-    int status;     /* Of the barrier, or of the commit if there are changes. */
+    const struct fsm *fsm; /* For a read() that needs another table. */
+    int64_t now_ms;        /* The cluster's time, for read(). */
+    int status;            /* Of the barrier, or of the commit if there are changes. */
     uint64_t n_deleted;
     /* The rest is private. */
     struct mcp_host *host;
@@ -66,5 +68,7 @@ void mcp_txn_read(struct mcp_txn *t, void (*read)(struct mcp_txn *t, const struc
                   void (*done)(struct mcp_txn *t));
 void mcp_txn_change(struct mcp_txn *t, const struct mcp_login_change *c,
                     void (*done)(struct mcp_txn *t));
+/* Commits the changes that the caller has written. */
+void mcp_txn_commit(struct mcp_txn *t, void (*done)(struct mcp_txn *t));
 
 #endif /* NODE_MCP_LOGIN_HOST_H_ */

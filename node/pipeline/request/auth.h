@@ -22,6 +22,8 @@ int64_t auth_left_ms(const struct req *r, const struct view *now);
 /* Its parts for an access token and for a JWT. */
 int64_t auth_login_left_ms(const struct req *r, const struct view *now);
 int64_t auth_jwt_left_ms(const struct req *r);
+/* Whether the request has an access token whose login has ended. The token may have expired. */
+bool auth_login_has_ended(const struct req *r, const struct view *now);
 
 /* Returns the personal key or the login with which the request came, as struct child names it. */
 struct slice auth_credential(struct req *r);

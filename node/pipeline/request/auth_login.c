@@ -91,6 +91,25 @@ int64_t auth_login_left_ms(const struct req *r, const struct view *now)
     return holds ? t.expires_ms - sealer.now_ms : 0;
 }
 
+bool auth_login_has_ended(const struct req *r, const struct view *now)
+{
+    struct oauth_sealer sealer;
+    struct access_token t;
+    struct arena a;
+    bool ended;
+
+    if (!access_is_token(r->caller.access_token)) {
+        return false;
+    }
+    arena_init(&a, NULL);
+    sealer =
+        view_sealer(now, loop_expiry_ms(r->worker->loop), oidc_login(r->worker->oidc)->token_ms);
+    ended = access_open(&sealer, r->caller.access_token, &t, &a) == Q_EPERM ||
+            view_login_has_ended(now, t.login);
+    arena_deinit(&a);
+    return ended;
+}
+
 struct slice auth_login_id(struct req *r)
 {
     const struct oauth_sealer sealer = view_sealer(r->view, loop_expiry_ms(r->worker->loop),

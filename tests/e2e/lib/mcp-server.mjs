@@ -179,8 +179,9 @@ export async function mcpServer(t, { host = '127.0.0.1', port = 0, ...options } 
 }
 
 // A load balancer that sends each request to the next running node. With `key`, it also authenticates for the client.
-// `before` gets each MCP message and its node first. If it kills that node, the message goes to another.
-export async function balancer(t, cluster, { key, before } = {}) {
+// `before` gets each MCP message and its node first. If it kills that node, the message goes to another. `beforeModel` delays
+// the requests to models.
+export async function balancer(t, cluster, { key, before, beforeModel } = {}) {
   let turn = 0;
   const pick = () => cluster.nodes.filter((n) => n.process).find((_, i, live) => i === turn % live.length);
   const front = http.createServer(async (req, res) => {
@@ -188,6 +189,7 @@ export async function balancer(t, cluster, { key, before } = {}) {
     turn++;
     let node = pick();
     if (/^\/mcp(\/|$)/.test(req.url) && body.length > 0) await before?.(JSON.parse(body), node);
+    if (req.url.startsWith('/v1/')) await beforeModel?.();
     if (!node.process) node = pick();
     const headers = { ...req.headers, ...(key && { authorization: `Bearer ${key}` }) };
     const out = http.request({ host: '127.0.0.1', port: node.gateway, path: req.url, method: req.method, headers, agent: false }, (answer) => {

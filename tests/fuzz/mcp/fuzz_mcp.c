@@ -3,6 +3,8 @@
  * agrees with the headers that are made for it. */
 #include "base/check.h"
 #include "base/crypto.h"
+#include "base/split.h"
+#include "node/mcp/cookie.h"
 #include "node/mcp/token.h"
 #include "node/mcp/tools.h"
 
@@ -85,7 +87,8 @@ static bool same_binding(const struct mcp_binding *a, const struct mcp_binding *
 {
     return slice_eq(a->server, b->server) && slice_eq(a->session, b->session) &&
            slice_eq(a->version, b->version) && slice_eq(a->address, b->address) &&
-           a->url_hash == b->url_hash && a->before_login == b->before_login;
+           a->url_hash == b->url_hash && a->before_login == b->before_login &&
+           slice_eq(a->cookie, b->cookie);
 }
 
 static void fuzz_opened(const struct mcp_sealer *by, const struct mcp_session *s, struct arena *a)
@@ -139,6 +142,32 @@ static void fuzz_tokens(struct slice text, struct arena *a)
     ASSERT(mcp_header_decode(mcp_header_encode(text, a), a, &value) && slice_eq(value, text));
 }
 
+/* Each line is a Set-Cookie header. */
+static void fuzz_cookies(struct slice text, struct arena *a)
+{
+    struct slice cookie;
+    struct headers h;
+
+    headers_init(&h, a);
+    while (text.n > 0 && h.n < 100) {
+        headers_add(&h, SLICE("set-cookie"), split_next(&text, '\n'));
+    }
+    cookie = mcp_cookie_read(&h, a);
+    ASSERT(cookie.n <= MCP_COOKIE_BYTES_MAX && header_is_printable(cookie));
+}
+
+/* table_put() asserts that every record is well formed. */
+static void fuzz_changes(struct slice text)
+{
+    static const struct table_type type = {"MCP session", 1, 0, mcp_sessions_bind, 0};
+    struct table t;
+
+    table_init(&t, &type);
+    (void)mcp_sessions_apply(&t, text, 1, 0);
+    (void)mcp_sessions_apply(&t, text, 2, (int64_t)1 << 40);
+    table_deinit(&t);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
     const struct slice text = slice_of(n > 0 ? (const char *)data : "", n);
@@ -155,6 +184,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     mcp_message_deinit(&m);
     fuzz_session(text, &a);
     fuzz_tokens(text, &a);
+    fuzz_cookies(text, &a);
+    fuzz_changes(text);
     arena_deinit(&a);
     return 0;
 }

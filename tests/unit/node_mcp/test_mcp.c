@@ -14,9 +14,19 @@ static const uint8_t key[32] = {7};
 static void test_a_session_opens_only_for_its_caller_and_until_it_expires(void **state)
 {
     const struct mcp_sealer own = {key, SLICE("a")}, other = {key, SLICE("b")};
-    struct mcp_binding binding = {SLICE("wiki"), SLICE("s-1"), SLICE(""),
-                                  SLICE("::1"),  UINT32_MAX,   true};
-    struct mcp_session got, session = {1000, SLICE("2025-11-25"), true, &binding, 1};
+    struct mcp_binding binding = {.server = SLICE("wiki"),
+                                  .session = SLICE("s-1"),
+                                  .address = SLICE("::1"),
+                                  .url_hash = UINT32_MAX,
+                                  .before_login = true,
+                                  .cookie = SLICE("lb=1")};
+    struct mcp_session got, session = {.expires_ms = 1000,
+                                       .version = SLICE("2025-11-25"),
+                                       .opens_urls = true,
+                                       .bindings = &binding,
+                                       .n = 1,
+                                       .client = SLICE("\"a\":1"),
+                                       .token_until_ms = 7};
     struct arena a;
     struct slice id;
 
@@ -27,6 +37,8 @@ static void test_a_session_opens_only_for_its_caller_and_until_it_expires(void *
     assert_int_equal(got.n, 1);
     assert_true(slice_eq(got.bindings[0].session, binding.session));
     assert_true(slice_eq(got.bindings[0].address, binding.address));
+    assert_true(slice_eq(got.bindings[0].cookie, binding.cookie));
+    assert_true(slice_eq(got.client, session.client) && got.token_until_ms == 7);
     assert_int_equal(got.bindings[0].url_hash, UINT32_MAX);
     assert_true(got.opens_urls && got.bindings[0].before_login);
     assert_false(mcp_session_open(&own, id, 1000, &a, &got));
