@@ -33,9 +33,10 @@ async function open(link, title) {
   await p.settled();
 }
 
-// Waits until the gateway's requests have reached the experiment's cost, and returns it with what they were charged.
-function costs(dataset, filter, calls) {
+// Returns what the gateway charged for the tasks' calls, which name their dataset, and the cost of each experiment.
+function costs(dataset, calls) {
   return c.until('the calls are recorded', async () => {
+    const filter = `metadata.dataset="${dataset}"`;
     const [all] = (await c.admin('POST', 'query', { from: 'requests', filter, measures: ['count', 'sum(cost)'] })).groups;
     const { items } = await c.admin('GET', `datasets/${encodeURIComponent(dataset)}/experiments`);
     return all.count === calls && { charged: Number(all['sum(cost)']), shown: Object.fromEntries(items.map((e) => [e.name, Number(e.cost_usd)])) };
@@ -47,12 +48,11 @@ before(async () => {
   c = await Cluster.start();
   await teamsWithKeys(c, { research: { record_content: true } });
   await c.apply({ kind: 'model', name: 'sim/echo', spec: { input_usd_per_mtok: 1000, output_usd_per_mtok: 1000 } });
-  const [langfuse, phoenix] = [await c.key({ team: 'research', name: 'langfuse', can: ['read', 'prompts'] }),
-    await c.key({ team: 'research', name: 'phoenix', can: ['read', 'prompts'] })];
-  await keyIsKnown(c, phoenix.secret);
+  const { secret } = await c.key({ team: 'research', can: ['read', 'prompts'] });
+  await keyIsKnown(c, secret);
   const gateway = c.gatewayUrl(c.nodes[0]);
-  env = { LANGFUSE_BASE_URL: gateway, LANGFUSE_PUBLIC_KEY: 'pk-unused', LANGFUSE_SECRET_KEY: langfuse.secret,
-    PHOENIX_COLLECTOR_ENDPOINT: gateway, PHOENIX_API_KEY: phoenix.secret, PYTHONDONTWRITEBYTECODE: '1' };
+  env = { LANGFUSE_BASE_URL: gateway, LANGFUSE_PUBLIC_KEY: 'pk-unused', LANGFUSE_SECRET_KEY: secret,
+    PHOENIX_COLLECTOR_ENDPOINT: gateway, PHOENIX_API_KEY: secret, PYTHONDONTWRITEBYTECODE: '1' };
   p = await Page.open({ after: (cleanup) => cleanups.push(cleanup) }, `http://127.0.0.1:${c.nodes[0].admin}`, { token: await c.developer('research') });
 });
 after(async () => {
@@ -62,7 +62,7 @@ after(async () => {
 
 test("a developer compares two experiments that Langfuse's Python SDK ran", withLangfuse, async () => {
   const links = await langfuseLinks();
-  const { charged, shown } = await costs('golden', 'trace.environment=sdk-experiment', 3);
+  const { charged, shown } = await costs('golden', 3);
   assert.ok(charged > 0);
   assert.deepEqual(shown, { 'guess': 0, 'look up': charged }, 'an experiment costs what its task does, without its evaluators');
 
@@ -134,7 +134,7 @@ test("the links of Langfuse's JavaScript SDK open the run and the item", needs('
 test("a developer compares two experiments that Phoenix's client ran, and reads its note", needs('pip-phoenix', python('phoenix')), async () => {
   const printed = await run(python('phoenix'), 'with_phoenix.py');
   const [list, guess] = printed.match(/http\S+\/datasets\/\S+/g), [, span] = printed.match(/noted span (\w+)/);
-  const { charged, shown } = await costs('world capitals', 'key=phoenix*', 4);
+  const { charged, shown } = await costs('world capitals', 4);
   assert.ok(charged > 0);
   assert.deepEqual(shown, { 'guess': 0, 'look up': charged });
 

@@ -12,12 +12,13 @@ CAPITALS = {"France": "Paris", "Peru": "Lima", "Kenya": "Nairobi"}
 prompt = langfuse.create_prompt(name="faq/answer", prompt="What is the capital of {{country}}?", labels=["production"])
 
 
-def ask(country: str) -> str:
+def ask(country: str, dataset: str) -> str:
     """Calls a model through the gateway, which joins the request with this span."""
     with langfuse.start_as_current_observation(name="ask", as_type="generation", model="sim/echo", prompt=prompt) as call:
         headers = {"authorization": f"Bearer {os.environ['LANGFUSE_SECRET_KEY']}",
-                   "traceparent": f"00-{call.trace_id}-{call.id}-01"}
-        body = {"model": "sim/echo", "max_tokens": 20, "messages": [{"role": "user", "content": prompt.compile(country=country)}]}
+                   "traceparent": f"00-{call.trace_id}-{call.id}-01", "x-quorate-metadata": json.dumps({"dataset": dataset})}
+        messages = [{"role": "user", "content": prompt.compile(country=country)}]
+        body = {"model": "sim/echo", "max_tokens": 20, "messages": messages}
         response = httpx.post(f"{os.environ['LANGFUSE_BASE_URL']}/v1/chat/completions", headers=headers, json=body, timeout=60)
         usage = response.raise_for_status().json()["usage"]
         call.update(usage_details={"input": usage["prompt_tokens"], "output": usage["completion_tokens"]})
@@ -31,7 +32,7 @@ def guess(*, item: Any, **_: Any) -> str:
 
 
 def look_up(*, item: Any, **_: Any) -> str:
-    ask(item.input)
+    ask(item.input, "golden")
     return CAPITALS[item.input]
 
 
@@ -56,7 +57,7 @@ own: Any = [{"input": "Chile", "expected_output": "Santiago"}]
 links["own"] = langfuse.run_experiment(name="own", run_name="own data", data=own, task=lambda **_: "Valparaiso").experiment_url
 
 with langfuse.start_as_current_observation(name="chat", input="Hello") as root, propagate_attributes(session_id="visit"):
-    span = ask("Chile")
+    span = ask("Chile", "none")
     links["trace"] = langfuse.get_trace_url()
 langfuse.flush()
 project = langfuse.api.projects.get().data[0].id

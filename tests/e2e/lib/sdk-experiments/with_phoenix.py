@@ -16,7 +16,8 @@ def look_up(input: dict[str, str]) -> str:
     """Calls a model through the gateway, within the task's trace."""
     task = trace.get_current_span().get_span_context()
     headers = {"authorization": f"Bearer {os.environ['PHOENIX_API_KEY']}",
-               "traceparent": f"00-{task.trace_id:032x}-{task.span_id:016x}-01"}
+               "traceparent": f"00-{task.trace_id:032x}-{task.span_id:016x}-01",
+               "x-quorate-metadata": '{"dataset": "world capitals"}'}
     body = {"model": "sim/echo", "max_tokens": 20, "messages": [{"role": "user", "content": input["country"]}]}
     url = f"{os.environ['PHOENIX_COLLECTOR_ENDPOINT']}/v1/chat/completions"
     httpx.post(url, headers=headers, json=body, timeout=60).raise_for_status()
