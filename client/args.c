@@ -67,6 +67,10 @@ static int args_set_output(struct args *a, const char *text, struct errmsg *err)
             return 0;
         }
     }
+    if (strcmp(text, "wide") == 0) { /* Other commands always show all their columns. */
+        a->output = OUTPUT_TABLE;
+        return 0;
+    }
     if (strcmp(text, "excel") == 0 || strcmp(text, "focus") == 0) {
         a->output = OUTPUT_CSV;
         return 0;

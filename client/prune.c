@@ -17,6 +17,7 @@ struct prune {
     struct jsonw deletions;
     bool keeps_any;             /* The files still hold a resource of the owner. */
     struct prune_names guarded; /* Their deletion needs --i-know. */
+    struct prune_names foreign; /* A team's token cannot delete them. */
     struct prune_names adopted; /* They have another owner so far. */
 };
 
@@ -53,6 +54,10 @@ static void prune_consider(struct prune *p, enum kind kind, yyjson_val *item)
     }
     if (!is_owned) {
         prune_name(&p->adopted, kind, name);
+        return;
+    }
+    if (yyjson_is_true(yyjson_obj_get(item, "read_only"))) {
+        prune_name(&p->foreign, kind, name);
         return;
     }
     if (prune_is_guarded(kind, spec)) {
@@ -117,6 +122,10 @@ static int prune_report(struct cli *cli, const struct prune *p, enum prune_use u
                         p->f->name, SLICE_FMT(p->f->owner), p->f->n_deletions,
                         p->f->n_deletions == 1 ? "" : "s");
     }
+    if (p->foreign.n > 0) {
+        (void)cli_fail(CLI_OK, "warning: not pruned, because only an admin can delete it: %.*s",
+                       SLICE_FMT(buf_slice(&p->foreign.text)));
+    }
     if (p->adopted.n > 0) {
         (void)cli_fail(CLI_OK, "warning: %.*s takes over from another owner: %.*s",
                        SLICE_FMT(p->f->owner), SLICE_FMT(buf_slice(&p->adopted.text)));
@@ -151,6 +160,7 @@ int prune_plan(struct cli *cli, struct file *f, enum prune_use use)
     }
     buf_init(&deletions, FILE_BODY_BYTES_MAX);
     buf_init(&p.guarded.text, CLI_PATH_BYTES_MAX);
+    buf_init(&p.foreign.text, CLI_PATH_BYTES_MAX);
     buf_init(&p.adopted.text, CLI_PATH_BYTES_MAX);
     jsonw_init(&p.deletions, &deletions);
     jsonw_arr(&p.deletions);
@@ -164,6 +174,7 @@ int prune_plan(struct cli *cli, struct file *f, enum prune_use use)
     rc = rc != CLI_OK ? rc : prune_report(cli, &p, use);
     buf_deinit(&deletions);
     buf_deinit(&p.guarded.text);
+    buf_deinit(&p.foreign.text);
     buf_deinit(&p.adopted.text);
     return rc;
 }

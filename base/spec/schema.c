@@ -126,14 +126,14 @@ static void schema_field(struct jsonw *w, const struct field *f)
 }
 
 /* Those of a table: "tag.<k>" stands for any name that begins so. */
-static void schema_fields(struct jsonw *w, const struct field_table *t, const struct field *extra,
-                          bool tags)
+static void schema_fields(struct jsonw *w, const struct field_table *t,
+                          const struct field_table *extra, bool tags)
 {
     jsonw_key(w, tags ? "patternProperties" : "properties");
     jsonw_obj(w);
-    if (extra != NULL) {
-        jsonw_key(w, extra->name);
-        schema_field(w, extra);
+    for (size_t i = 0; extra != NULL && i < extra->n; i++) {
+        jsonw_key(w, extra->rows[i].name);
+        schema_field(w, &extra->rows[i]);
     }
     for (size_t i = 0; i < t->n; i++) {
         const struct field *f = &t->rows[i];
@@ -145,7 +145,8 @@ static void schema_fields(struct jsonw *w, const struct field_table *t, const st
     jsonw_obj_end(w);
 }
 
-static void schema_members(struct jsonw *w, const struct field_table *t, const struct field *extra)
+static void schema_members(struct jsonw *w, const struct field_table *t,
+                           const struct field_table *extra)
 {
     jsonw_kstr(w, "type", "object");
     schema_fields(w, t, extra, false);
@@ -167,7 +168,7 @@ static void schema_table(struct jsonw *w, const struct field_table *t)
     schema_members(w, t, NULL);
 }
 
-void schema_write(struct jsonw *w, const struct field_table *t, const struct field *extra)
+void schema_write(struct jsonw *w, const struct field_table *t, const struct field_table *extra)
 {
     jsonw_obj(w);
     jsonw_kstr(w, "description", t->doc);

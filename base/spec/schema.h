@@ -9,7 +9,7 @@
 void schema_add_cluster(struct buf *out);
 /* Of a node's configuration. */
 void schema_add_node(struct buf *out);
-/* Writes the schema of an object with the fields of @t, and @extra unless it is NULL. */
-void schema_write(struct jsonw *w, const struct field_table *t, const struct field *extra);
+/* Writes the schema of an object with the fields of @t, and of @extra unless it is NULL. */
+void schema_write(struct jsonw *w, const struct field_table *t, const struct field_table *extra);
 
 #endif /* BASE_SPEC_SCHEMA_H_ */

@@ -6,10 +6,13 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/clock.h"
 #include "client/cmd/cmd.h"
+#include "client/cmd/cmd_budget_brief.h"
 #include "client/output.h"
 
-#define BUDGET_WATCH_MS 2000
+#define BUDGET_WATCH_MS  2000
+#define BUDGET_REPORT_MS 1200 /* Within this time, every node has reported its spending. */
 
 static const struct table_column budget_columns[] = {
     {"name", "NAME", false},
@@ -102,10 +105,50 @@ static void budget_show_overrides(yyjson_val *rows)
     }
 }
 
+/* Scripts read the full table, so only a terminal gets the brief one. */
+static bool budget_is_brief(const struct cli *cli)
+{
+    const char *format = cli_opt(cli, OPT_OUTPUT);
+
+    return (format == NULL || strcmp(format, "table") == 0) && isatty(STDOUT_FILENO);
+}
+
+static void budget_show_brief(yyjson_val *rows)
+{
+    struct buf out;
+
+    buf_init(&out, OUTPUT_BYTES_MAX);
+    cmd_budget_brief(&out, rows, clock_wall_ms(clock_system()));
+    output_flush(&out);
+    buf_deinit(&out);
+}
+
+/* A request that was pasted into the terminal together with this command may not be reported yet,
+ * and "$0.00" would then look as if the budget did not count it. */
+static int budget_await_report(struct cli *cli)
+{
+    yyjson_doc *doc = NULL;
+    struct buf path;
+    int rc;
+
+    budget_path(&path, cli->args.words[0], "status");
+    rc = path.full ? cli_fail(CLI_USAGE, "the name is too long") : cli_get(cli, path.p, &doc);
+    if (rc == CLI_OK && strcmp(cli_text(yyjson_doc_get_root(doc), "spent", ""), "0") == 0) {
+        (void)poll(NULL, 0, BUDGET_REPORT_MS);
+    }
+    yyjson_doc_free(doc);
+    buf_deinit(&path);
+    return rc;
+}
+
 static void budget_show(struct cli *cli, yyjson_val *rows, bool one)
 {
     yyjson_val *nodes = yyjson_obj_get(yyjson_arr_get_first(rows), "nodes");
 
+    if (budget_is_brief(cli)) {
+        budget_show_brief(rows);
+        return;
+    }
     if (one && cli->args.output != OUTPUT_TABLE) {
         output_print(cli->args.output, yyjson_arr_get_first(rows));
         return;
@@ -153,8 +196,10 @@ int cmd_budget_status(struct cli *cli)
 {
     bool watch = cli_opt(cli, OPT_WATCH);
     bool clear = watch && cli->args.output == OUTPUT_TABLE && isatty(STDOUT_FILENO);
-    int rc = budget_status_once(cli, clear);
+    int rc = !watch && cli->args.n_words == 1 && budget_is_brief(cli) ? budget_await_report(cli)
+                                                                      : CLI_OK;
 
+    rc = rc != CLI_OK ? rc : budget_status_once(cli, clear);
     /* Until Ctrl-C, or until the reader of the pipe has gone. A node that is down for a while is
      * waited for; a refusal ends the watch. */
     while (watch && (rc == CLI_OK || rc == CLI_UNREACHABLE) && !ferror(stdout)) {

@@ -23,6 +23,10 @@ static void key_show(struct cli *cli, yyjson_val *answer)
     table_add_facts(&out, facts, ARRAY_LEN(facts), answer);
     output_flush(&out);
     buf_deinit(&out);
+    if (yyjson_obj_get(answer, "created_user")) {
+        (void)fprintf(stderr, "The user %s is new, and was created.\n",
+                      cli_text(answer, "created_user", ""));
+    }
     if (yyjson_obj_get(answer, "secret")) {
         (void)fprintf(stderr, "Save the secret now: it will not be shown again.\n");
     }

@@ -175,34 +175,111 @@ static int provider_write(struct cli *cli, const struct provider_options *option
     return rc;
 }
 
-int cmd_provider_add(struct cli *cli)
+/* Returns whether the provider exists, and waits in vain for the variable that this shell has. */
+static bool provider_lacks_key(struct cli *cli, const struct provider_options *options,
+                               const char *path)
 {
-    struct provider_options options;
+    const char *value = options->env != NULL ? getenv(options->env) : NULL;
+    yyjson_doc *status = NULL, *stored = NULL;
+    bool is_unusable = false, lacks;
+    yyjson_val *item, *spec;
+    size_t i, n;
+
+    if (value == NULL || value[0] == 0 || cli_opt(cli, OPT_URL) != NULL ||
+        cli_opt(cli, OPT_DIALECT) != NULL ||
+        cli_get(cli, "/admin/v1/status/providers", &status) != CLI_OK) {
+        return false;
+    }
+    yyjson_arr_foreach(yyjson_obj_get(yyjson_doc_get_root(status), "items"), i, n, item)
+    {
+        is_unusable = is_unusable || (strcmp(cli_text(item, "provider", ""), options->name) == 0 &&
+                                      strcmp(cli_text(item, "state", ""), "unusable") == 0);
+    }
+    lacks = is_unusable && cli_get(cli, path, &stored) == CLI_OK;
+    spec = yyjson_obj_get(yyjson_doc_get_root(stored), "spec");
+    /* The key must go only to the address for which it was meant. */
+    lacks = lacks && yyjson_equals_str(table_at(spec, "api_key.env"), options->env) &&
+            slice_eq(json_slice(yyjson_obj_get(spec, "base_url")), options->url);
+    yyjson_doc_free(status);
+    yyjson_doc_free(stored);
+    return lacks;
+}
+
+static int provider_store_key(struct cli *cli, const struct provider_options *options,
+                              const char *path)
+{
     yyjson_doc *doc = NULL;
     struct buf body;
-    int rc = provider_read_options(cli, &options);
+    struct jsonw w;
+    int rc;
 
-    rc = rc ? rc : cli_refuse_existing(cli, "provider", options.name);
-    if (rc != CLI_OK) {
-        return rc;
-    }
     buf_init(&body, PROVIDER_BODY_BYTES_MAX);
-    rc = provider_write(cli, &options, &body);
+    jsonw_init(&w, &body);
+    jsonw_obj(&w);
+    jsonw_key(&w, "api_key");
+    jsonw_obj(&w);
+    jsonw_key(&w, "env");
+    jsonw_null(&w);
+    jsonw_kslice(&w, "value", slice_trim(slice_str(getenv(options->env))));
+    jsonw_obj_end(&w);
+    jsonw_obj_end(&w);
+    rc = cli_call(cli, "PATCH", path, &body, &doc);
     if (rc == CLI_OK) {
-        rc = cli_call(cli, "POST", "/admin/v1/apply", &body, &doc);
-    }
-    if (rc == CLI_OK) {
-        (void)printf("provider %s: created, %.*s at %.*s\n", options.name,
-                     SLICE_FMT(options.dialect), SLICE_FMT(options.url));
-        cli_warn(yyjson_doc_get_root(doc));
-        (void)fprintf(stderr,
-                      "Call its models as %s/MODEL. To check the connection, run: quoratectl "
-                      "provider test %s\n",
-                      options.name, options.name);
+        (void)printf("provider %s: its key is now stored encrypted, because the node has no %s\n",
+                     options->name, options->env);
     }
     yyjson_doc_free(doc);
     mem_wipe(body.p, body.n);
     buf_deinit(&body);
+    return rc;
+}
+
+static int provider_create(struct cli *cli, const struct provider_options *options)
+{
+    yyjson_doc *doc = NULL;
+    struct buf body;
+    int rc = cli_refuse_existing(cli, "provider", options->name);
+
+    if (rc != CLI_OK) {
+        return rc;
+    }
+    buf_init(&body, PROVIDER_BODY_BYTES_MAX);
+    rc = provider_write(cli, options, &body);
+    if (rc == CLI_OK) {
+        rc = cli_call(cli, "POST", "/admin/v1/apply", &body, &doc);
+    }
+    if (rc == CLI_OK) {
+        (void)printf("provider %s: created, %.*s at %.*s\n", options->name,
+                     SLICE_FMT(options->dialect), SLICE_FMT(options->url));
+        cli_warn(yyjson_doc_get_root(doc));
+        (void)fprintf(stderr,
+                      "Call its models as %s/MODEL. To check the connection, run: quoratectl "
+                      "provider test %s\n",
+                      options->name, options->name);
+    }
+    yyjson_doc_free(doc);
+    mem_wipe(body.p, body.n);
+    buf_deinit(&body);
+    return rc;
+}
+
+int cmd_provider_add(struct cli *cli)
+{
+    struct provider_options options;
+    struct buf path;
+    int rc = provider_read_options(cli, &options);
+
+    if (rc != CLI_OK) {
+        return rc;
+    }
+    buf_init(&path, CLI_PATH_BYTES_MAX);
+    buf_add_str(&path, "/admin/v1/providers");
+    http_add_segment(&path, options.name);
+    buf_add_u8(&path, 0);
+    rc = !path.full && provider_lacks_key(cli, &options, path.p)
+             ? provider_store_key(cli, &options, path.p)
+             : provider_create(cli, &options);
+    buf_deinit(&path);
     return rc;
 }
 

@@ -24,7 +24,8 @@ const struct command_flag command_global_flags[] = {
     {OPT_PROXY, "URL",
      "Proxy for all connections, including imports. The http_proxy variable is ignored."},
     {OPT_OUTPUT, "FORMAT",
-     "Output format: table (default), json or yaml; also csv for usage and exports, or "
+     "Output format: table (default), wide for all columns, json or yaml; also csv for usage and "
+     "exports, or "
      "excel for CSV with a byte order mark. "
      "Commands that only confirm a change, such as team create, delete and budget adjust, print "
      "plain text in every format."},

@@ -214,8 +214,13 @@ static bool advice_can_ask(struct advice *a, const char *who, struct slice provi
                            const struct spec_provider *p, const struct vendor *v)
 {
     const char *why = advice_credential(a, p, v);
-    const char *text = arena_printf(&a->arena, "the provider %.*s cannot be used: %s",
-                                    SLICE_FMT(provider), why != NULL ? why : "");
+    const bool awaits_variable = why == view_secret_odd && p->api_key.from == SPEC_SECRET_ENV;
+    const char *text =
+        arena_printf(&a->arena, "the provider %.*s cannot be used: %s%s", SLICE_FMT(provider),
+                     why != NULL ? why : "",
+                     awaits_variable ? ". Set the variable where the nodes start, or store the key "
+                                       "from your shell with `quoratectl provider add`"
+                                     : "");
 
     if (why != NULL && advice_is_new(a, text)) {
         advice_say(a, slice_str(arena_printf(&a->arena, "%s%s", who, text)));

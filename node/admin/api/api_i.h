@@ -171,6 +171,8 @@ bool subtree_shows(const struct call *c, enum kind k, struct slice name);
  * has been sent. */
 bool subtree_may_touch(struct call *c, enum kind k, struct slice name);
 bool subtree_may_change(struct call *c);
+/* Returns whether the caller acts for a team, and can neither replace nor delete @r. */
+bool subtree_is_read_only(struct call *c, const struct resource *r);
 /* Returns whether the caller may change the budget @name or, for a value of `each`, its parent. */
 bool subtree_may_raise(const struct call *c, struct slice name);
 /* playground.c */
@@ -261,6 +263,8 @@ void resources_get(struct call *c, enum kind k, struct slice name);
 void resources_list(struct call *c, enum kind k);
 /* Writes the spec as the caller is allowed to see it. */
 void resources_show(const struct call *c, const struct resource *r, struct buf *out);
+/* Raft loop: seals and validates @op's spec. On false, the error response has been sent. */
+bool resources_prepare(struct call *c, struct cmd_resource_op *op);
 void resources_put(struct call *c, enum kind k, struct slice name);
 void resources_patch(struct call *c, enum kind k, struct slice name);
 void resources_run_patch(struct call *c); /* Raft loop: c->ops[0] is the patch. */

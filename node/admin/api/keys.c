@@ -15,7 +15,8 @@
 struct key_edit { /* What a key's new spec is made of. */
     struct slice id;
     enum { KEY_CREATE, KEY_ROTATE, KEY_REVOKE } what;
-    struct slice members; /* Of a new key's spec, as JSON without braces. */
+    struct slice members;       /* Of a new key's spec, as JSON without braces. */
+    struct slice budget, limit; /* The specs of its own, without `match`; "" for none. */
     uint64_t overlap_ms;
     bool is_brought; /* From another gateway: @hash is the SHA-256 of what clients have. */
     uint8_t hash[32];
@@ -36,6 +37,9 @@ static void key_made(struct call *c)
     jsonw_kstr(&w, "id", c->key_id);
     if (c->key_text[0] != 0) {
         jsonw_kstr(&w, "secret", c->key_text);
+    }
+    if (c->n_ops > 1 && c->ops[1].kind == KIND_USER) {
+        jsonw_kslice(&w, "created_user", c->ops[1].name);
     }
     call_tell_unconfirmed(c, &w);
     jsonw_obj_end(&w);
@@ -129,6 +133,57 @@ static bool key_spec(struct call *c, const struct key_edit *e, struct buf *out)
     return true;
 }
 
+static struct cmd_resource_op key_new_user(struct call *c, const struct spec_key *key)
+{
+    struct cmd_resource_op op = {.kind = KIND_USER, .name = key->user, .expect_revision = 0};
+    struct jsonw w;
+    struct buf text;
+
+    buf_init(&text, SPEC_BYTES_MAX);
+    jsonw_init(&w, &text);
+    jsonw_obj(&w);
+    if (key->team.n > 0) {
+        jsonw_kslice(&w, "team", key->team);
+    }
+    jsonw_obj_end(&w);
+    op.spec = arena_slice(&c->arena, buf_slice(&text));
+    buf_deinit(&text);
+    return op;
+}
+
+/* Adds a budget or limit for the key c->ops[0] alone, so that the key never exists without it. On
+ * false, the error response has been sent. */
+static bool key_add_cap(struct call *c, enum kind kind, struct slice members,
+                        const struct spec_key *key)
+{
+    const struct slice id = c->ops[0].name;
+    struct cmd_resource_op *op = &c->ops[c->n_ops];
+    struct jsonw w;
+    struct buf text;
+
+    if (members.n == 0) {
+        return true;
+    }
+    buf_init(&text, 2 * SPEC_BYTES_MAX);
+    jsonw_init(&w, &text);
+    jsonw_obj(&w);
+    jsonw_key(&w, "match");
+    jsonw_obj(&w);
+    if (key->team.n > 0) {
+        jsonw_kslice(&w, "team", key->team);
+    }
+    jsonw_kslice(&w, "key", id);
+    jsonw_obj_end(&w);
+    buf_printf(&text, ",%.*s", SLICE_FMT(members));
+    jsonw_obj_end(&w);
+    *op = (struct cmd_resource_op){
+        .kind = kind, .name = slice_str(arena_printf(&c->arena, "key-%.*s", SLICE_FMT(id)))};
+    op->spec = resources_mend(c, kind, arena_slice(&c->arena, buf_slice(&text)));
+    buf_deinit(&text);
+    c->n_ops++;
+    return resources_prepare(c, op);
+}
+
 static void key_run(struct call *c)
 {
     struct key_edit e = *key_edit_of(c);
@@ -154,7 +209,7 @@ static void key_run(struct call *c)
         buf_deinit(&text);
         return;
     }
-    c->ops = arena_zalloc(&c->arena, sizeof *c->ops);
+    c->ops = arena_zalloc(&c->arena, 4 * sizeof *c->ops);
     c->n_ops = 1;
     c->ops[0].kind = KIND_KEY;
     c->ops[0].name = e.id;
@@ -167,10 +222,38 @@ static void key_run(struct call *c)
         call_error(c, 400, "invalid_request", "key: %s", err.text);
         return;
     }
-    call_change(c, key_made);
+    if (e.what == KEY_CREATE && spec.key.user.n > 0 &&
+        !fsm_get(f, KIND_USER, spec.key.user, NULL)) {
+        c->ops[c->n_ops++] = key_new_user(c, &spec.key);
+    }
+    if (key_add_cap(c, KIND_BUDGET, e.budget, &spec.key) &&
+        key_add_cap(c, KIND_LIMIT, e.limit, &spec.key)) {
+        call_change(c, key_made);
+    }
 }
 
-/* The body's members become the spec's, but for `name` and a relative `expires`. */
+/* On false, the error response has been sent. */
+static bool key_read_cap(struct call *c, yyjson_val *root, const char *name, struct slice *ret)
+{
+    yyjson_val *spec = yyjson_obj_get(root, name);
+    size_t n;
+    char *text;
+
+    if (spec == NULL) {
+        return true;
+    }
+    if (yyjson_obj_size(spec) == 0 || yyjson_obj_get(spec, "match") != NULL) {
+        call_refuse(c, 400, "invalid_request", "%s: expected the spec of a %s, without match.",
+                    name, name);
+        return false;
+    }
+    text = yyjson_val_write(spec, 0, &n);
+    *ret = arena_slice(&c->arena, slice_of(text + 1, n - 2));
+    free(text);
+    return true;
+}
+
+/* The body's members become the spec's, but for `name`, `budget`, `limit` and a relative `expires`. */
 static bool key_members(struct call *c, struct key_edit *e, yyjson_val *root)
 {
     yyjson_val *key, *val;
@@ -188,7 +271,8 @@ static bool key_members(struct call *c, struct key_edit *e, yyjson_val *root)
         char *text;
         if (slice_eq(name, SLICE("name")) || slice_eq(name, SLICE("hash")) ||
             slice_eq(name, SLICE("mac")) || slice_eq(name, SLICE("old_mac")) ||
-            slice_eq(name, SLICE("old_until"))) {
+            slice_eq(name, SLICE("old_until")) || slice_eq(name, SLICE("budget")) ||
+            slice_eq(name, SLICE("limit"))) {
             continue;
         }
         jsonw_key_slice(&w, name);
@@ -205,7 +289,7 @@ static bool key_members(struct call *c, struct key_edit *e, yyjson_val *root)
     jsonw_obj_end(&w);
     e->members = arena_slice(&c->arena, slice_of(b.p + 1, b.n - 2));
     buf_deinit(&b);
-    return true;
+    return key_read_cap(c, root, "budget", &e->budget) && key_read_cap(c, root, "limit", &e->limit);
 }
 
 /* False: refused. */

@@ -183,6 +183,9 @@ static void playground_write_figures(struct buf *out, yyjson_val *record)
     for (size_t i = 0; i < ARRAY_LEN(numbers); i++) {
         jsonw_ku64(&w, numbers[i], yyjson_get_uint(yyjson_obj_get(record, numbers[i])));
     }
+    if (yyjson_is_true(yyjson_obj_get(record, "unpriced"))) {
+        jsonw_kbool(&w, "unpriced", true);
+    }
     jsonw_obj_end(&w);
     buf_add_str(out, "\n\n");
 }

@@ -39,6 +39,9 @@ static void resource_json(struct call *c, struct jsonw *w, const struct resource
     jsonw_key(w, "spec");
     jsonw_raw(w, buf_slice(&spec));
     jsonw_ku64(w, "revision", r->revision);
+    if (subtree_is_read_only(c, r)) {
+        jsonw_kbool(w, "read_only", true);
+    }
     if (r->kind == KIND_TEAM && slice_eq(call_param(c, "quotas"), SLICE("true"))) {
         quotas_write(c, w, r->name);
     }
@@ -256,7 +259,7 @@ static int resource_check(struct call *c, struct slice name, const struct spec *
 
 /* Seals secrets, keeps what "sealed:..." stands for, and checks the form. On the raft loop, where
  * the stored spec is. */
-static bool resource_prepare(struct call *c, struct cmd_resource_op *op)
+bool resources_prepare(struct call *c, struct cmd_resource_op *op)
 {
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
     struct resource found;
@@ -343,7 +346,7 @@ static void resource_run_write(struct call *c)
     for (size_t i = 0; i < c->n_ops; i++) {
         struct cmd_resource_op *op = &c->ops[i];
         if (!subtree_may_touch(c, op->kind, op->name) ||
-            !(op->is_delete ? resource_may_delete(c, op) : resource_prepare(c, op))) {
+            !(op->is_delete ? resource_may_delete(c, op) : resources_prepare(c, op))) {
             return;
         }
     }

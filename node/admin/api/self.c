@@ -115,14 +115,21 @@ static void self_open_request(const struct budget_request *r, struct arena *a, s
 /* A personal key asks in its owner's name, which admins know, and within its owner's allowance. */
 static struct slice self_requester(const struct call *c)
 {
-    return c->self->is_personal ? c->self->owner : c->who;
+    return c->self != NULL && c->self->is_personal ? c->self->owner : c->who;
 }
 
 /* A key's name may have been another team's before. */
 static bool self_owns_request(const struct call *c, const struct budget_request *r)
 {
     return slice_eq(r->requester, self_requester(c)) &&
-           (c->self->key.n == 0 || slice_eq(r->team, c->self->team));
+           (c->self != NULL ? c->self->key.n == 0 || slice_eq(r->team, c->self->team)
+                            : slice_eq(r->team, c->team));
+}
+
+/* A team admin cannot raise the budgets of the whole team, and so may always ask for that. */
+static bool self_leads_team(const struct call *c)
+{
+    return c->team.n > 0 && !c->is_developer;
 }
 
 /* --- what the caller has --- */
@@ -383,12 +390,33 @@ static void self_request_submit(struct call *c, struct cmd_budget_request r, enu
     }
 }
 
+static void self_ask_for_team(struct call *c)
+{
+    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
+    const struct slice name = self_input_of(c)->budget;
+    struct resource r;
+    struct spec s;
+
+    c->within = c->team;
+    if (!self_leads_team(c) || !subtree_shows(c, KIND_BUDGET, name) || spec_is_child(name) ||
+        !fsm_get(f, KIND_BUDGET, name, &r) ||
+        spec_parse(KIND_BUDGET, name, r.spec, &c->arena, &s, NULL) != 0) {
+        call_error(c, 404, "not_found", "No budget of that name applies to you.");
+    } else if (fsm_level(f) >= SELF_SERVICE_LEVEL) {
+        self_request_submit(c, (struct cmd_budget_request){.budget = name, .value = SLICE("")},
+                            s.budget.unit);
+    } else if (!call_awaits_level(c, self_ask_for_team)) {
+        call_error(c, 409, "conflict", "Budget requests need all nodes to run this version.");
+    }
+}
+
 static void self_run_request_create(struct call *c)
 {
     const struct self_world world = self_world_of(c);
-    const struct self_budgets *own = self_budgets_find(&world, c->self);
+    const struct self_budgets *own = c->self != NULL ? self_budgets_find(&world, c->self) : NULL;
 
-    for (const struct self_budget *b = own->v; b < own->v + own->n; b++) {
+    for (size_t i = 0; own != NULL && i < own->n; i++) {
+        const struct self_budget *b = &own->v[i];
         if (slice_eq(b->name, self_input_of(c)->budget)) {
             c->who = self_requester(c);
             c->within = arena_slice(&c->arena, b->team);
@@ -398,12 +426,12 @@ static void self_run_request_create(struct call *c)
             return;
         }
     }
-    call_error(c, 404, "not_found", "No budget of that name applies to you.");
+    self_ask_for_team(c);
 }
 
 void self_request_create(struct call *c)
 {
-    if (self_has_caller(c) && self_read(c, &self_request_table)) {
+    if ((self_leads_team(c) || self_has_caller(c)) && self_read(c, &self_request_table)) {
         call_to_raft(c, self_run_request_create, true);
     }
 }
@@ -464,7 +492,7 @@ static void self_request_decide(struct call *c, struct slice id, enum budget_req
 
 void self_request_withdraw(struct call *c, struct slice id)
 {
-    if (self_has_caller(c)) {
+    if (self_leads_team(c) || self_has_caller(c)) {
         self_request_decide(c, id, BUDGET_REQUEST_WITHDRAWN);
     }
 }

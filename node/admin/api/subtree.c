@@ -215,6 +215,20 @@ bool subtree_may_touch(struct call *c, enum kind k, struct slice name)
     return true;
 }
 
+bool subtree_is_read_only(struct call *c, const struct resource *r)
+{
+    const struct slice within = c->within;
+    bool is;
+
+    if (c->role == TOKEN_ADMIN || c->team.n == 0) {
+        return false;
+    }
+    c->within = c->team; /* With a role in the cluster too, only changes are restricted. */
+    is = !subtree_may_write_kind(c, r->kind) || !subtree_test(c, r, subtree_may_replace);
+    c->within = within;
+    return is;
+}
+
 bool subtree_may_raise(const struct call *c, struct slice name)
 {
     struct resource r;

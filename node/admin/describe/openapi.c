@@ -138,8 +138,11 @@ static void openapi_declarations(struct openapi *o)
 
 static void openapi_schemas(struct openapi *o)
 {
-    static const struct field key_name = {
-        "name", FIELD_TEXT, .doc = "The key's public id. By default one is generated."};
+    static const struct field key_rows[] = {
+        {"name", FIELD_TEXT, .doc = "The key's public id. By default one is generated."},
+        {"budget", FIELD_MAP, .doc = "The spec of a budget for this key alone, without match."},
+        {"limit", FIELD_MAP, .doc = "The spec of a rate limit for this key alone, without match."}};
+    static const struct field_table key_extra = {FIELD_ROWS(key_rows)};
 
     jsonw_key(&o->w, "schemas");
     jsonw_obj(&o->w);
@@ -148,10 +151,10 @@ static void openapi_schemas(struct openapi *o)
         schema_write(&o->w, kind_table((enum kind)k), NULL);
     }
     jsonw_key(&o->w, "NewKey");
-    schema_write(&o->w, kind_table(KIND_KEY), &key_name);
+    schema_write(&o->w, kind_table(KIND_KEY), &key_extra);
     openapi_declarations(o);
     jsonw_key(&o->w, "Resource");
-    openapi_object(o, "kind! name! spec:object! revision:integer!");
+    openapi_object(o, "kind! name! spec:object! revision:integer! read_only:boolean");
     jsonw_key(&o->w, "Problem");
     openapi_object(o, "code! message! field");
     jsonw_key(&o->w, "Error");

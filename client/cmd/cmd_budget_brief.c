@@ -1,0 +1,185 @@
+#include "client/cmd/cmd_budget_brief.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/arena.h"
+#include "base/clock.h"
+#include "client/cli.h"
+
+#define BRIEF_COLUMNS 80
+#define BRIEF_GAP     2
+
+enum brief_column { BRIEF_NAME, BRIEF_SPENT, BRIEF_LIMIT, BRIEF_USED, BRIEF_STATUS, BRIEF_N_ };
+
+struct brief_row {
+    const char *cells[BRIEF_N_];
+    const char *notes; /* Whole lines. */
+};
+
+static double brief_number(yyjson_val *status, const char *key)
+{
+    return strtod(cli_text(status, key, "0"), NULL);
+}
+
+static const char *brief_amount(struct arena *a, yyjson_val *status, const char *key)
+{
+    const bool is_usd = strcmp(cli_text(status, "unit", ""), "usd") == 0;
+    const char *sign = is_usd ? "$" : "", *scale = "MBT";
+    double v = brief_number(status, key);
+
+    if (v >= 1e6) {
+        for (v /= 1e6; v >= 1000 && scale[1] != 0; v /= 1000) {
+            scale++;
+        }
+        return arena_printf(a, "%s%.4g%c", sign, v, *scale);
+    }
+    if (!is_usd) {
+        return arena_printf(a, "%.0f", v);
+    }
+    if (v > 0 && v < 0.01) { /* A first request costs less than a cent. */
+        return v < 1e-6 ? "<$0.000001" : arena_printf(a, "$%.6f", v);
+    }
+    return arena_printf(a, "$%.2f", v);
+}
+
+static const char *brief_limit(struct arena *a, yyjson_val *status)
+{
+    static const char rolling[] = "rolling ";
+    const char *unit = cli_text(status, "unit", ""), *window = cli_text(status, "window", "");
+    char *text =
+        arena_printf(a, "%s%s%s", brief_amount(a, status, "limit"),
+                     strcmp(unit, "usd") == 0 ? "" : " ", strcmp(unit, "usd") == 0 ? "" : unit);
+
+    for (char *at = text; (at = strchr(at, '_')) != NULL;) {
+        *at = ' ';
+    }
+    if (strncmp(window, rolling, strlen(rolling)) == 0) {
+        return arena_printf(a, "%s in %s", text, window + strlen(rolling));
+    }
+    return strcmp(window, "once") == 0 ? arena_printf(a, "%s in all", text)
+                                       : arena_printf(a, "%s/%s", text, window);
+}
+
+/* Returns how far away the time in @key is, or NULL if there is none. */
+static const char *brief_wait(struct arena *a, yyjson_val *status, const char *key, int64_t now_ms)
+{
+    long long minutes;
+    int64_t at_ms;
+
+    if (civil_parse_any(cli_text(status, key, ""), &at_ms) != 0) {
+        return NULL;
+    }
+    minutes = at_ms > now_ms ? (at_ms - now_ms + 59999) / 60000 : 1;
+    if (minutes < 100) {
+        return arena_printf(a, "%lld min", minutes);
+    }
+    return minutes < 48 * 60 ? arena_printf(a, "%lld hours", (minutes + 30) / 60)
+                             : arena_printf(a, "%lld days", (minutes + 720) / 1440);
+}
+
+static const char *brief_status(struct arena *a, yyjson_val *status, int64_t now_ms)
+{
+    const char *ends = brief_wait(a, status, "exhausted_at", now_ms);
+    const char *resets = brief_wait(a, status, "resets_at", now_ms);
+    const bool is_hard = strcmp(cli_text(status, "mode", "hard"), "hard") == 0;
+
+    if (yyjson_is_true(yyjson_obj_get(status, "refusing")) ||
+        (is_hard && brief_number(status, "left") <= 0)) {
+        return "refusing requests";
+    }
+    if (!is_hard) {
+        return brief_number(status, "overrun") > 0 ? "over, not enforced" : "not enforced";
+    }
+    if (ends != NULL) {
+        return arena_printf(a, "empty in %s", ends);
+    }
+    /* A rolling window frees its spending bit by bit. */
+    return resets != NULL && strncmp(cli_text(status, "window", ""), "rolling", 7) != 0
+               ? arena_printf(a, "resets in %s", resets)
+               : "ok";
+}
+
+static const char *brief_notes(struct arena *a, yyjson_val *status, int64_t now_ms)
+{
+    const char *overridden = brief_wait(a, status, "override_until", now_ms), *notes = "";
+
+    if (overridden != NULL) {
+        notes = arena_printf(a, "  The limit is overridden, and returns to %s in %s.\n",
+                             brief_amount(a, status, "stated_limit"), overridden);
+    }
+    if (brief_number(status, "presumed") > 0) {
+        notes = arena_printf(
+            a, "%s  Another %s counts as spent, because a node that held it is gone.\n", notes,
+            brief_amount(a, status, "presumed"));
+    }
+    return notes;
+}
+
+static struct brief_row brief_row(struct arena *a, yyjson_val *status, int64_t now_ms)
+{
+    const double used = brief_number(status, "used_percent");
+
+    return (struct brief_row){
+        {cli_text(status, "name", ""), brief_amount(a, status, "spent"), brief_limit(a, status),
+         used > 999 ? ">999%" : arena_printf(a, "%.0f%%", used), brief_status(a, status, now_ms)},
+        brief_notes(a, status, now_ms)};
+}
+
+/* A name is never cut, because other commands need it. One that is too long gets its own lines. */
+static void brief_add_row(struct buf *out, const struct brief_row *r, const int widths[BRIEF_N_])
+{
+    const char *name = r->cells[BRIEF_NAME];
+
+    if (strlen(name) > (size_t)widths[BRIEF_NAME]) {
+        for (; *name != 0; name += strnlen(name, BRIEF_COLUMNS)) {
+            buf_printf(out, "%.*s\n", BRIEF_COLUMNS, name);
+        }
+    }
+    buf_printf(out, "%-*s  %*s  %-*s  %*s  %s\n%s", widths[BRIEF_NAME], name, widths[BRIEF_SPENT],
+               r->cells[BRIEF_SPENT], widths[BRIEF_LIMIT], r->cells[BRIEF_LIMIT],
+               widths[BRIEF_USED], r->cells[BRIEF_USED], r->cells[BRIEF_STATUS], r->notes);
+}
+
+static void brief_measure(const struct brief_row *rows, size_t n, int widths[BRIEF_N_])
+{
+    int room = BRIEF_COLUMNS;
+
+    for (int column = BRIEF_N_ - 1; column >= 0; column--) {
+        widths[column] = 0;
+        for (size_t i = 0; i < n; i++) {
+            const int width = (int)strlen(rows[i].cells[column]);
+            if (width > widths[column] && (column != BRIEF_NAME || width <= room)) {
+                widths[column] = width;
+            }
+        }
+        room -= widths[column] + BRIEF_GAP;
+    }
+}
+
+void cmd_budget_brief(struct buf *out, yyjson_val *statuses, int64_t now_ms)
+{
+    int widths[BRIEF_N_];
+    struct brief_row *rows;
+    yyjson_val *status;
+    struct arena a;
+    size_t i, n;
+
+    if (yyjson_arr_size(statuses) == 0) {
+        buf_add_str(out, "There are no budgets.\n");
+        return;
+    }
+    arena_init(&a, NULL);
+    rows = arena_alloc(&a, (yyjson_arr_size(statuses) + 1) * sizeof *rows);
+    rows[0] = (struct brief_row){{"BUDGET", "SPENT", "LIMIT", "USED", "STATUS"}, ""};
+    yyjson_arr_foreach(statuses, i, n, status)
+    {
+        rows[i + 1] = brief_row(&a, status, now_ms);
+    }
+    brief_measure(rows, n + 1, widths);
+    for (i = 0; i <= n; i++) {
+        brief_add_row(out, &rows[i], widths);
+    }
+    arena_deinit(&a);
+}

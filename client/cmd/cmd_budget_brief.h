@@ -1,0 +1,11 @@
+/* What `budget status` shows on a terminal: plain words in at most 80 columns. */
+#ifndef CLIENT_CMD_CMD_BUDGET_BRIEF_H_
+#define CLIENT_CMD_CMD_BUDGET_BRIEF_H_
+
+#include "base/buf.h"
+#include "base/json.h"
+
+/* @statuses is an array of the admin API's budget statuses. */
+void cmd_budget_brief(struct buf *out, yyjson_val *statuses, int64_t now_ms);
+
+#endif /* CLIENT_CMD_CMD_BUDGET_BRIEF_H_ */
