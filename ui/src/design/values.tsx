@@ -23,7 +23,9 @@ export function Badge({ tone = 'neutral', icon, title, state, children }: BadgeP
 }
 
 // The tooltip has the exact amount. In a table column, the decimal points line up.
-export function Money({ value }: { value: Numeric }): JSX.Element {
+// `isUnpriced` says that a call had no price, so that a value of 0 does not mean that it was free.
+export function Money({ value, isUnpriced }: { value: Numeric; isUnpriced?: boolean }): JSX.Element {
+  if (isUnpriced && !Number(value)) return <span title="No price is known for the model.">Unknown</span>;
   const text = money(value);
   const decimals = text.split('.')[1]?.length ?? 2;
   const title = text === NONE ? undefined : exactMoney(String(value));

@@ -3,6 +3,7 @@ import type { BarElement } from 'chart.js';
 import { KeyboardEvent, MouseEvent, useRef, useState } from 'react';
 import { compact, isCalendarUnit, iso, Params, Period, time } from '../../lib';
 import { classes } from '../classes';
+import { colorsOf } from './colors';
 import type { Drawing, Drawn } from './drawing';
 import { Bucket, bucketsOf, Series, valuesIn } from './series';
 import { useDrawing } from './useDrawing';
@@ -76,8 +77,9 @@ export function TimeChart(props: TimeChartProps): JSX.Element {
   const [hidden, setHidden] = useState<string[]>([]);
 
   const buckets = bucketsOf(period, props.series);
+  const colors = colorsOf(props.series);
   const all = props.series.map((each, i): Drawn =>
-    ({ ...each, color: each.color ?? String((i % 8) + 1), values: valuesIn(buckets, each) }));
+    ({ ...each, color: colors[i] ?? '1', values: valuesIn(buckets, each) }));
   const series = all.filter((each) => !hidden.includes(each.label));
   const isEmpty = all.every(({ points }) => points.length === 0);
   const plot = isEmpty ? null : { labels: axisLabels(buckets, period), series, format };

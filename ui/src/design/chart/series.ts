@@ -8,7 +8,7 @@ export interface Series {
   label: string;
   // Pairs of Unix milliseconds and values.
   points: [at: number, value: number][];
-  // A `--series-` token without that prefix, such as `bad` or `2`. The default goes by position.
+  // A `--series-` token without that prefix, such as `bad` or `2`. For the default, see colors.ts.
   color?: string;
   kind?: 'bar' | 'line';
   dashed?: boolean;

@@ -18,6 +18,8 @@ export interface FormField {
   // An input type, or `multiline`. A field with `options` is a select.
   type?: string;
   options?: readonly Option[];
+  // Such fields follow each other, and two of them share a line.
+  half?: boolean;
 }
 
 export interface FormDialogSpec {
@@ -68,6 +70,12 @@ function FormDialog({ spec, onClose }: { spec: FormDialogSpec; onClose(): void }
     onClose();
     if (spec.done) toast(spec.done);
   };
+  const show = (field: FormField): JSX.Element => (
+    <Field key={field.name} label={field.label} hint={field.hint}>
+      <Control field={field} value={values[field.name] ?? ''}
+        onChange={(value) => setValues({ ...values, [field.name]: value })} />
+    </Field>
+  );
   if (result) {
     const done = <Button variant="primary" autoFocus onClick={onClose}>Done</Button>;
     return <Dialog title={spec.title} onClose={onClose} guarded footer={done}>{result}</Dialog>;
@@ -77,12 +85,11 @@ function FormDialog({ spec, onClose }: { spec: FormDialogSpec; onClose(): void }
       {spec.text && <div>{spec.text}</div>}
       <Form button={spec.button} danger={spec.danger} onSubmit={submit} onCancel={onClose}
         disabled={confirmWith !== undefined && typed !== confirmWith}>
-        {fields.map((field) => (
-          <Field key={field.name} label={field.label} hint={field.hint}>
-            <Control field={field} value={values[field.name] ?? ''}
-              onChange={(value) => setValues({ ...values, [field.name]: value })} />
-          </Field>
-        ))}
+        {fields.map((field, i) => {
+          if (!field.half) return show(field);
+          const halves = fields.filter(({ half }) => half);
+          return !fields[i - 1]?.half && <div key={field.name} className="field-pairs">{halves.map(show)}</div>;
+        })}
         {confirmWith !== undefined && (
           <Field label={`Type ${confirmWith} to confirm`}><Input value={typed} onChange={setTyped} /></Field>
         )}

@@ -117,7 +117,7 @@ function SingleBudget({ name, resource }: { name: string; resource: Remote<Resou
         status.data && (
           <>
             <Actions budget={status.data} />
-            {!owner && <EditButtons name={name} />}
+            {!owner && resource.data && <EditButtons budget={resource.data} />}
           </>
         )
       }>
@@ -150,6 +150,6 @@ function SingleBudget({ name, resource }: { name: string; resource: Remote<Resou
 
 export function BudgetScreen({ name }: { name: string }): JSX.Element {
   const resource = useApi<Resource<BudgetSpec>>(apiPath(['budgets', name.split('/')[0] ?? '']), { every: 30_000 });
-  if (resource.data?.spec.each && !name.includes('/')) return <ValuesScreen name={name} spec={resource.data.spec} />;
+  if (resource.data?.spec.each && !name.includes('/')) return <ValuesScreen budget={resource.data} />;
   return <SingleBudget name={name} resource={resource} />;
 }

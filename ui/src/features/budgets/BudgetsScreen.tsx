@@ -1,7 +1,7 @@
 import wallet from 'icons/wallet2.svg';
 import { seesAll } from '../../api';
 import { Empty, Loaded, Page } from '../../design';
-import { EditorButton } from '../resources';
+import { EditorButton, partOfOwnTeam } from '../resources';
 import { BudgetRequests, SelfServiceOffer } from '../self';
 import { BudgetTable } from './BudgetTable';
 import { useBudgets, useMatches } from './status';
@@ -9,7 +9,7 @@ import { useBudgets, useMatches } from './status';
 export function BudgetsScreen(): JSX.Element {
   const budgets = useBudgets();
   const matches = useMatches().data;
-  const defaults = { unit: 'usd', window: { every: 'month' } };
+  const defaults = { ...partOfOwnTeam(), unit: 'usd', window: { every: 'month' } };
   const empty = (
     <Empty icon={wallet} title={seesAll() ? 'No budgets yet' : 'This team has no budget of its own'}>
       {seesAll()

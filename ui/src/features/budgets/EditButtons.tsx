@@ -1,7 +1,17 @@
+import { mayManage, Resource } from '../../api';
+import { Button } from '../../design';
 import { link, navigate } from '../../lib';
 import { DeleteButton, EditorButton } from '../resources';
+import { askForMore } from '../self';
+import { BudgetSpec } from './status';
 
-export function EditButtons({ name }: { name: string }): JSX.Element {
+// A team admin cannot change a budget of the whole team, and asks an admin instead.
+export function EditButtons({ budget }: { budget: Resource<BudgetSpec> }): JSX.Element | null {
+  const { name, spec: { match, unit, mode = 'hard', each } } = budget;
+  if (budget.read_only) {
+    const mayAsk = mayManage(match.team) && mode === 'hard' && !each;
+    return mayAsk ? <Button variant="primary" onClick={() => askForMore({ name, unit })}>Ask for more</Button> : null;
+  }
   return (
     <>
       <EditorButton kind="budget" name={name} />

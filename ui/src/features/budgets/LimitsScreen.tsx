@@ -3,7 +3,7 @@ import icon from 'icons/speedometer2.svg';
 import { Resource, seesAll, useList } from '../../api';
 import { Button, Column, Empty, Loaded, Meter, Page, Table } from '../../design';
 import { count, duration, link } from '../../lib';
-import { DeleteButton, EditorButton } from '../resources';
+import { DeleteButton, EditorButton, partOfOwnTeam } from '../resources';
 import { describeMatch, Match } from './scope';
 
 interface Limit {
@@ -11,6 +11,7 @@ interface Limit {
   of: string;
   each?: string;
   match?: Match;
+  isWritable?: boolean;
   rate: string;
   limit: number;
   held: number;
@@ -29,10 +30,10 @@ const heldCell = ({ held, limit, free }: Limit): JSX.Element => (
 const resetText = (ms: number | null): string => (ms === null ? 'request ends' : duration(ms * 1000));
 
 // A value of a limit with `each` is changed through that limit.
-function actionsCell({ of, name }: Limit): JSX.Element | false {
+function actionsCell({ of, name, isWritable }: Limit): JSX.Element | false {
   const owner = of === 'limit' ? name.split('/')[0] : undefined;
   return (
-    owner !== undefined && (
+    owner !== undefined && isWritable === true && (
       <>
         <EditorButton small kind="limit" name={owner} />
         <DeleteButton small kind="limit" name={owner} />
@@ -107,12 +108,15 @@ export function LimitsScreen(): JSX.Element {
   const limits = useList<Limit>('status/limits', { every: 2000 });
   const specs = useList<Resource<Record<string, unknown>>>('limits', { every: 30_000 });
   const withEach = specs.data?.flatMap(rowsOfEach) ?? [];
-  const matches = new Map(specs.data?.map(({ name, spec }) => [name, (spec.match ?? {}) as Match]));
-  const withMatch = (row: Limit): Limit => ({ ...row, match: matches.get(row.name.split('/')[0] ?? '') });
+  const byName = new Map(specs.data?.map((limit) => [limit.name, limit]));
+  const withMatch = (row: Limit): Limit => {
+    const limit = byName.get(row.name.split('/')[0] ?? '');
+    return limit ? { ...row, match: (limit.spec.match ?? {}) as Match, isWritable: !limit.read_only } : row;
+  };
   const actions = (
     <>
       <Button href={REFUSED}>View refused requests</Button>
-      <EditorButton kind="limit" />
+      <EditorButton kind="limit" initial={partOfOwnTeam()} />
     </>
   );
   const empty = (

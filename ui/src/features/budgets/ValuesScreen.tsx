@@ -1,5 +1,5 @@
 // A budget with `each`: its totals and its values, also the idle ones.
-import { apiPath, useApi } from '../../api';
+import { apiPath, Resource, useApi } from '../../api';
 import { Badge, Caveats, Empty, Input, Loading, Page, Stat, Stats } from '../../design';
 import { amount, count, link, setParams, useParam } from '../../lib';
 import { BudgetTable } from './BudgetTable';
@@ -9,7 +9,8 @@ import { BudgetSpec, BudgetValues, entryOf, healthOfValues, perWindow, urgencyOf
 
 const MOST_VALUES = 200;
 
-export function ValuesScreen({ name, spec }: { name: string; spec: BudgetSpec }): JSX.Element {
+export function ValuesScreen({ budget }: { budget: Resource<BudgetSpec> }): JSX.Element {
+  const { name, spec } = budget;
   const prefix = useParam('prefix');
   const path = (params: Record<string, string>): string =>
     apiPath(['budgets', name, 'values'], { limit: MOST_VALUES, ...params });
@@ -41,7 +42,7 @@ export function ValuesScreen({ name, spec }: { name: string; spec: BudgetSpec })
       title={name}
       parent={{ title: 'Budgets', href: link(['budgets']) }}
       status={health && <Badge tone={health.tone}>{health.label}</Badge>}
-      actions={<EditButtons name={name} />}
+      actions={<EditButtons budget={budget} />}
       description={`Applies to ${describeMatch(spec.match)}, separately for each ${each}`}>
       <Caveats of={matching.error ? matching : all} />
       <Stats>

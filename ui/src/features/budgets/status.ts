@@ -50,6 +50,8 @@ export interface BudgetValues extends Terms {
 export interface BudgetSpec {
   match: Record<string, string>;
   each?: string;
+  unit: string;
+  mode?: string;
   window: { tz?: string };
   alerts?: number[];
 }

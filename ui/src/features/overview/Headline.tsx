@@ -12,6 +12,7 @@ export const TOTALS = [
   'sum(tokens)',
   'sum(cache_hit)',
   'sum(cache_savings)',
+  'sum(unpriced)',
   'min(start)',
 ];
 
@@ -60,14 +61,16 @@ export function Headline({
   const billed = usage?.data?.total;
   const spend = usage ? (billed?.cost_usd ?? (usage.error && NONE)) : all && (figure(all, 'sum(gateway_cost)') ?? NONE);
   const tokens = billed ? billed.input_tokens + billed.output_tokens : figure(all, 'sum(tokens)');
+  const unpriced = billed?.unpriced_requests ?? Number(figure(all, 'sum(unpriced)') ?? 0);
+  const caveat = spendNote({ unpriced_requests: unpriced, unconfirmed_usd: billed?.unconfirmed_usd ?? '0' });
   const rate = rateOf(requests ?? 0, period);
   return (
     <Stats>
       <Stat
         label="Spend"
-        value={spend === undefined ? undefined : <Money value={spend} />}
+        value={spend === undefined ? undefined : <Money value={spend} isUnpriced={unpriced > 0} />}
         href={userFilter() ? requestsLink({ ...period.params, sort: '-cost' }) : link(['usage'], period.params)}
-        note={spend !== undefined && spend !== NONE && ((billed && spendNote(billed)) ?? `${compact(tokens)} tokens`)}
+        note={spend !== undefined && spend !== NONE && (caveat ?? `${compact(tokens)} tokens`)}
       />
       <Stat
         label="Requests"

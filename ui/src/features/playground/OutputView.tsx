@@ -9,7 +9,7 @@ export interface Ranks { isCheapest: boolean; isFastest: boolean }
 
 function FigureList({ figures: f, ranks }: { figures?: Figures; ranks: Ranks }): JSX.Element {
   const items: [string, string | undefined, boolean?][] = [
-    ['Cost', f && exactMoney(f.cost_usd), ranks.isCheapest],
+    ['Cost', f && (f.unpriced ? 'Unknown' : exactMoney(f.cost_usd)), ranks.isCheapest],
     ['Tokens in / out', f && `${count(f.input_tokens)} / ${count(f.output_tokens)}`],
     // The total is recorded in whole milliseconds, so it can be less than the time to the first token.
     ['Latency', f && duration(Math.max(f.total_us, f.first_byte_us)), ranks.isFastest],

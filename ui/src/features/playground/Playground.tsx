@@ -63,7 +63,8 @@ function Columns({ context, onRun }: { context: Context; onRun(column: Column): 
       {setup.columns.map((column, i) => {
         const output = runs.outputs[column.id];
         const ranks = {
-          isCheapest: isLowest(context, column, 'cost_usd'),
+          isCheapest: isLowest(context, column, 'cost_usd')
+            && !Object.values(context.runs.outputs).some((each) => each?.figures?.unpriced),
           isFastest: isLowest(context, column, 'total_us'),
         };
         const removal = setup.columns.length > 1 && { label: 'Remove', danger: true, run: () => remove(column) };

@@ -14,6 +14,7 @@ export interface Figures {
   input_tokens: number;
   output_tokens: number;
   cost_usd: string;
+  unpriced?: boolean;
   total_us: number;
   first_byte_us: number;
 }

@@ -22,8 +22,8 @@ export function ResourcePage<S>({ kind, name, parent, status, actions, children 
   const buttons = data && (
     <>
       {actions?.(data)}
-      <EditorButton kind={kind} name={name} />
-      <DeleteButton kind={kind} name={name} onDeleted={() => navigate(href)} />
+      {!data.read_only && <EditorButton kind={kind} name={name} />}
+      {!data.read_only && <DeleteButton kind={kind} name={name} onDeleted={() => navigate(href)} />}
     </>
   );
   return (

@@ -52,7 +52,7 @@ function Rows<S>(props: ResourceTableProps<S> & { rows: Resource<S>[] }): JSX.El
     ],
     ...mayWrite(kind) ? [{
       id: 'actions', title: 'Actions', width: 88,
-      cell: ({ name }: Resource<S>) => (
+      cell: ({ name, read_only: isReadOnly }: Resource<S>) => !isReadOnly && (
         <>
           <EditorButton small kind={kind} name={name} />
           <DeleteButton small kind={kind} name={name} />
@@ -67,7 +67,7 @@ function Rows<S>(props: ResourceTableProps<S> & { rows: Resource<S>[] }): JSX.El
         empty={<Empty icon={icon} title={`No ${wordsOf(kind)}s yet`}>{about ?? description}</Empty>} />
       {open && (
         <SidePanel key={open.name} title={open.name} onClose={close}
-          actions={(
+          actions={!open.read_only && (
             <>
               <EditorButton kind={kind} name={open.name} />
               <DeleteButton kind={kind} name={open.name} onDeleted={close} />

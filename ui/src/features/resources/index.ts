@@ -1,4 +1,4 @@
-export { DeleteButton, EditorButton, mayWrite } from './editor/buttons';
+export { DeleteButton, EditorButton, mayWrite, partOfOwnTeam } from './editor/buttons';
 export { ModelInput, ResourcePicker, Suggesting } from './editor/pickers';
 export { NewSecret, ResourceEditor } from './editor/ResourceEditor';
 export type { ResourceEditorProps } from './editor/ResourceEditor';

@@ -38,7 +38,7 @@ export const screens: Screen[] = [
     ...manage, roles: MANAGEMENT_ROLES, path: 'teams', title: 'Teams and keys', icon: people, List: 'Teams',
     Detail: 'TeamDetail', searchable: 'teams',
   },
-  { roles: MANAGEMENT_ROLES, path: 'keys', title: 'Keys', icon: key, List: 'Keys', searchable: 'keys' },
+  { roles: MANAGEMENT_ROLES, path: 'keys', title: 'Keys', icon: key, List: 'Keys', Detail: 'KeyPage', searchable: 'keys' },
   { ...manage, path: 'alerts', title: 'Alerts', icon: bell, List: 'Alerts', searchable: 'alerts' },
   { ...manage, path: 'cluster', title: 'Cluster', icon: network, List: 'Cluster' },
   { ...manage, path: 'audit', title: 'Audit log', icon: journal, List: 'Audit' },

@@ -1,29 +1,13 @@
 // The caller's budgets, and their requests for more.
 import wallet from 'icons/wallet2.svg';
 import { apiPath, call, refreshAll } from '../../api';
-import { Badge, Button, Card, Empty, Notice, openDialog } from '../../design';
+import { Badge, Button, Card, Empty, Notice } from '../../design';
 import { BudgetMeter, Health, healthOf, useRefusals } from '../budgets';
+import { askForMore } from './askForMore';
 import { BudgetRequest, OwnBudget, Self } from './model';
 import { RequestItem } from './RequestItem';
 
 const MOST_REQUESTS_SHOWN = 5;
-
-function askForMore(budget: OwnBudget): void {
-  const unit = budget.unit === 'usd' ? 'amount in USD' : budget.unit.replace('_', ' ');
-  openDialog({
-    title: 'Ask for more budget',
-    text: <>An admin can raise <strong>{budget.name}</strong> until it resets.</>,
-    fields: [
-      { name: 'amount', label: `Additional ${unit}`, required: true },
-      { name: 'reason', label: 'Reason', type: 'multiline', required: true, placeholder: 'What do you need it for?' },
-    ],
-    button: 'Send request',
-    done: 'Your request was sent.',
-    run: (values) => call('POST', 'self/budget_requests', {
-      budget: budget.name, amount: values.amount?.trim().replace(/^\$/, ''), reason: values.reason?.trim(),
-    }),
-  });
-}
 
 function BudgetItem(props: { budget: OwnBudget; health: Health; isPending: boolean }): JSX.Element {
   const { budget, health, isPending } = props;

@@ -1,1 +1,2 @@
+export { askForMore } from './askForMore';
 export { BudgetRequests, SelfServiceOffer } from './BudgetRequests';

@@ -1,7 +1,7 @@
 // The totals and the histogram above a list. The server computes them over everything that matches.
 import { allOf, ANSWERED, Query, useGroups } from '../../api';
 import { Card, Caveats, Money, seriesOf, Stat, Stats, TimeChart } from '../../design';
-import { count, duration, linkHere, NONE, Numeric, percent, Period, setParams, useParam } from '../../lib';
+import { count, duration, linkHere, NONE, Numeric, percent, plural, Period, setParams, useParam } from '../../lib';
 
 export interface SummaryProps {
   // What the list holds, such as "Requests".
@@ -22,7 +22,8 @@ const LAST_FIGURES: Partial<Record<Query['from'], { label: string; hint?: string
 export function Summary({ label, query, period }: SummaryProps): JSX.Element {
   const holdsTraces = query.from === 'sessions' || query.from === 'users';
   const last = holdsTraces ? 'sum(traces)' : 'p95(latency)';
-  const totals = useGroups({ ...query, measures: ['count', 'sum(error)', 'sum(cost)', last] });
+  const unpriced = query.from === 'requests' ? ['sum(unpriced)'] : [];
+  const totals = useGroups({ ...query, measures: ['count', 'sum(error)', 'sum(cost)', last, ...unpriced] });
   const history = useGroups({ ...query, bucket: period.bucket, group: ['error'], limit: 2000 });
   const filter = useParam('filter');
   const calls = useGroups(query.from === 'requests'
@@ -34,6 +35,7 @@ export function Summary({ label, query, period }: SummaryProps): JSX.Element {
   const group = totals.data && (totals.data.groups[0] ?? { 'count': 0, 'sum(error)': 0, 'sum(cost)': 0 });
   const show = <T,>(measure: string, format: (value: number | null) => T): T | string | undefined =>
     (group ? format((group[measure] ?? null) as number | null) : totals.error && NONE);
+  const withoutPrice = Number(group?.['sum(unpriced)'] ?? 0);
   const failed = Number(group?.['sum(error)'] ?? 0);
   const part = (error: boolean, name: string, color: string) => ({
     ...seriesOf(history.data?.groups.filter((each) => each.error === error) ?? [], 'count', name),
@@ -52,7 +54,8 @@ export function Summary({ label, query, period }: SummaryProps): JSX.Element {
           <Stat label={failedLabel} value={show('sum(error)', count)} tone={failed > 0 ? 'bad' : undefined}
             href={failed > 0 && !wantsErrors(filter) ? linkHere({ filter: allOf(filter, 'error=true') }) : undefined}
             note={failed > 0 && percent(failed / Number(group?.count))} />
-          <Stat label="Spend" value={show('sum(cost)', (value) => <Money value={value} />)} />
+          <Stat label="Spend" note={withoutPrice > 0 && `${plural(withoutPrice, 'call')} without a price`}
+            value={show('sum(cost)', (value) => <Money value={value} isUnpriced={withoutPrice > 0} />)} />
           {callSpeed ? <Stat {...CALL_SPEED} value={duration(callSpeed)} /> : (
             <Stat {...(LAST_FIGURES[query.from] ?? SPEED)}
               value={awaitsCalls ? undefined : show(last, holdsTraces ? count : duration)} />

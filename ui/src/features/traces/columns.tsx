@@ -54,7 +54,7 @@ const tokens = counter('tokens', 'Tokens', tokensOf, { width: 84, ...OFF_PHONES 
 const cost: Column<Row> = {
   id: 'cost', title: 'Cost', exportTitle: 'Cost (USD)', numeric: true, width: 100, value: costOf,
   filter: (row) => (costOf(row) === undefined ? 'unpriced=true' : atLeast('cost', costOf(row))),
-  cell: (row) => <Money value={costOf(row)} />,
+  cell: (row) => <Money value={costOf(row)} isUnpriced={row.unpriced} />,
 };
 const tokenDetails = [
   counter('input_tokens', 'Input tokens', (row) => row.input_tokens, { hidden: true, width: 124 }),

@@ -11,7 +11,8 @@ export function UsageTotals({ of, href }: { of: Remote<Report>; href?: string })
     total && total.input_tokens > 0 && `${percent(total.cached_tokens / total.input_tokens)} from prompt caches`;
   return (
     <Stats>
-      <Stat label="Spend" value={total ? <Money value={total.cost_usd} /> : missing} note={total && spendNote(total)}
+      <Stat label="Spend" note={total && spendNote(total)}
+        value={total ? <Money value={total.cost_usd} isUnpriced={total.unpriced_requests > 0} /> : missing}
         href={href} />
       <Stat label="Calls to providers" value={total ? count(total.requests) : missing}
         note={total && `${count(total.errors)} failed, retries included`} />

@@ -69,7 +69,8 @@ export function useReport(period: Period, question: Question | null): Remote<Rep
   return useApi<Report>(path, { every: 15_000 });
 }
 
-export function spendNote({ unpriced_requests: unpriced, unconfirmed_usd: unconfirmed }: Sums): string | undefined {
+export function spendNote(sums: Pick<Sums, 'unpriced_requests' | 'unconfirmed_usd'>): string | undefined {
+  const { unpriced_requests: unpriced, unconfirmed_usd: unconfirmed } = sums;
   if (unpriced > 0) return `${plural(unpriced, 'call')} without a price`;
   return Number(unconfirmed) > 0 ? `${money(unconfirmed)} unconfirmed` : undefined;
 }

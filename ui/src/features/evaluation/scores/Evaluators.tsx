@@ -1,5 +1,5 @@
 import icon from 'icons/robot.svg';
-import { mayDevelop, Resource, term, useList } from '../../../api';
+import { Resource, term, useList } from '../../../api';
 import { Column, Empty, Loaded, Table } from '../../../design';
 import { link } from '../../../lib';
 import { DeleteButton, EditorButton } from '../../resources';
@@ -31,7 +31,7 @@ const COLUMNS: Column<Evaluator>[] = [
   { id: 'key', title: 'Charged to', value: (e) => e.spec.key },
   {
     id: 'actions', title: 'Actions', width: 88,
-    cell: ({ name, spec }) => mayDevelop(spec.team) &&
+    cell: ({ name, read_only: isReadOnly }) => !isReadOnly &&
       <><EditorButton small kind="evaluator" name={name} /><DeleteButton small kind="evaluator" name={name} /></>,
   },
 ];

@@ -17,6 +17,9 @@ export function mayWrite(kind: string): boolean {
   return TEAM_KINDS.includes(kind) ? mayManage(identity()?.team) : mayChange();
 }
 
+// What a team admin's new budget or rate limit starts with, because it must not cover the whole team.
+export const partOfOwnTeam = (): object => (mayChange() ? {} : { match: { team: identity()?.team }, each: 'key' });
+
 type OpenerProps = Omit<ResourceEditorProps, 'onClose'> & Pick<ButtonProps, 'small' | 'variant' | 'children'>;
 
 // With a name it edits that resource, and without one it creates a resource. A small one shows only an icon.

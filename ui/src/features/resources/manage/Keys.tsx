@@ -4,11 +4,13 @@ import addIcon from 'icons/plus-lg.svg';
 import { useMemo, useState } from 'react';
 import { apiPath, call, identity, mayChange, mayManage, mayOperate, Resource, useList } from '../../../api';
 import { Badge, Button, Column, Empty, Field, FormField, Loaded, Menu, openDialog, Table, Time } from '../../../design';
+import { link, navigate } from '../../../lib';
 import { Snippets } from '../../setup';
-import { confirmDeletion, EditorButton } from '../editor/buttons';
+import { EditorButton } from '../editor/buttons';
 import { ModelInput } from '../editor/pickers';
 import { NewSecret } from '../editor/ResourceEditor';
 import { useActivityColumns } from './activity';
+import { capFields, capsOf, deleteKey } from './keyCaps';
 
 export interface KeySpec {
   team?: string;
@@ -31,11 +33,14 @@ export function stateOf({ spec }: Key): string {
   return spec.disabled ? 'disabled' : 'active';
 }
 
+export const KeyState = ({ of }: { of: Key }): JSX.Element =>
+  <Badge state tone={stateOf(of) === 'active' ? 'good' : 'neutral'}>{stateOf(of)}</Badge>;
+
 const RIGHTS: Record<string, string> = {
   read: 'read records', prompts: 'read records, change prompts', delete: 'delete records',
   delegate: 'create child keys',
 };
-const accessOf = (can: string[] = []): string =>
+export const accessOf = (can: string[] = []): string =>
   [...new Set(['call models', ...can.flatMap((right) => (RIGHTS[right] ?? right).split(', '))])].join(', ');
 
 // Only an admin may edit a key whose permissions go beyond what a team admin can grant. A personal key has no
@@ -62,17 +67,18 @@ function NewKey({ secret, models }: { secret: string; models: string[] }): JSX.E
 }
 
 function openCreation(team: string | undefined, teams: string[]): void {
-  const rights = mayChange() ? ['', 'read', 'prompts'] : ['', 'read'];
+  const rights = mayChange() ? ['', 'read', 'prompts', 'delegate'] : ['', 'read', 'delegate'];
   const fields: FormField[] = [
     { name: 'name', label: 'Name', hint: 'Optional, and not secret: it appears in logs and usage reports.' },
     ...team === undefined ? [{ name: 'team', label: 'Team', options: teams }] : [],
-    { name: 'user', label: 'User', hint: 'Optional. An existing user to bind the key to.' },
+    { name: 'user', label: 'User', hint: 'Optional. The person or service that holds it. A new one is created.' },
     {
       name: 'models', label: 'Models', placeholder: 'All models', hint: 'Separated by commas, such as openai/*, smart.',
     },
     {
       name: 'can', label: 'Access', options: rights.map((value) => ({ value, label: accessOf(value ? [value] : []) })),
     },
+    ...capFields({}),
     { name: 'expires', label: 'Expires after', placeholder: 'Never', hint: 'A duration such as 90d.' },
   ];
   openDialog({
@@ -81,8 +87,9 @@ function openCreation(team: string | undefined, teams: string[]): void {
     button: 'Create',
     run: async (values) => {
       const models = (values.models ?? '').split(/[\s,]+/).filter(Boolean);
-      const all = Object.entries({ team, ...values, models, can: values.can ? [values.can] : [] });
-      const body = Object.fromEntries(all.filter(([, value]) => value?.length));
+      const { name, user, expires, can } = values;
+      const all = Object.entries({ team: team ?? values.team, name, user, expires, models, can: can ? [can] : [] });
+      const body = { ...Object.fromEntries(all.filter(([, value]) => value?.length)), ...capsOf(values) };
       const { secret } = await call<{ secret: string }>('POST', 'keys', body);
       return <NewKey secret={secret} models={models} />;
     },
@@ -129,24 +136,41 @@ function openRevocation({ name }: Key): void {
   });
 }
 
-function Actions({ of: key }: { of: Key }): JSX.Element {
+// Its budgets and rate limits would block the deletion, and have no use without it.
+function openDeletion({ name }: Key): void {
+  openDialog({
+    title: `Delete key ${name}`,
+    text: 'Requests with this key will be rejected, and its own budgets and rate limits are deleted. '
+      + 'This cannot be undone.',
+    button: 'Delete key',
+    danger: true,
+    confirmWith: name,
+    done: `Key ${name} deleted`,
+    run: async () => {
+      await deleteKey(name);
+      if (location.hash.startsWith(link(['keys', name]))) navigate(link(['keys']));
+    },
+  });
+}
+
+export function KeyActions({ of: key, small }: { of: Key; small?: boolean }): JSX.Element {
   const isManaged = mayManage(key.spec.team ?? '');
   return (
     <>
-      {mayEdit(key.spec) && <EditorButton small kind="key" name={key.name} />}
+      {mayEdit(key.spec) && <EditorButton small={small} kind="key" name={key.name} />}
       <Menu label={`Actions for ${key.name}`} items={[
         mayEdit(key.spec) && { label: 'Rotate', run: () => openRotation(key) },
         !key.spec.revoked && (isManaged || mayOperate()) && {
           label: 'Revoke', danger: true,
           run: () => openRevocation(key),
         },
-        isManaged && { label: 'Delete', danger: true, run: () => confirmDeletion('key', key.name) },
+        isManaged && { label: 'Delete', danger: true, run: () => openDeletion(key) },
       ]} />
     </>
   );
 }
 
-const userOf = ({ spec }: Key): string | undefined =>
+export const userOf = ({ spec }: Key): string | undefined =>
   spec.user ?? spec.personal?.user ?? (spec.oidc_group && `group ${spec.oidc_group}`);
 
 const inherited = ({ spec }: Key): string | undefined => spec.personal && `as key ${spec.personal.key}`;
@@ -155,7 +179,7 @@ const COLUMNS: Column<Key>[] = [
   { id: 'name', title: 'Key', width: 176, value: (k) => k.name },
   {
     id: 'state', title: 'Status', width: 84, value: stateOf,
-    cell: (k) => <Badge state tone={stateOf(k) === 'active' ? 'good' : 'neutral'}>{stateOf(k)}</Badge>,
+    cell: (k) => <KeyState of={k} />,
   },
   { id: 'team', title: 'Team', width: 110, value: (k) => k.spec.team },
   { id: 'user', title: 'User', value: userOf },
@@ -166,7 +190,7 @@ const COLUMNS: Column<Key>[] = [
     cell: (k) => (k.spec.expires ? <Time at={k.spec.expires} /> : 'never'),
   },
 ];
-const ACTIONS: Column<Key> = { id: 'actions', title: 'Actions', width: 76, cell: (k) => <Actions of={k} /> };
+const ACTIONS: Column<Key> = { id: 'actions', title: 'Actions', width: 76, cell: (k) => <KeyActions small of={k} /> };
 
 export function KeyTable({ team }: { team?: string }): JSX.Element {
   const keys = useList<Key>('keys');
@@ -180,6 +204,7 @@ export function KeyTable({ team }: { team?: string }): JSX.Element {
   return (
     <Loaded of={{ ...keys, data: rows }}>{(all) => (
       <Table main label="Keys" columns={columns} rows={all} rowKey={(k) => k.name} defaultSort="name"
+        href={(k) => link(['keys', k.name])}
         empty={<Empty icon={icon} title="No keys yet">Clients need a key to send requests.</Empty>} />
     )}</Loaded>
   );

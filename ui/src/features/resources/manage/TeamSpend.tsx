@@ -1,16 +1,18 @@
-// What a team has spent, and how much its budgets have left.
+// What a team or a key has spent, and how much a team's budgets have left.
+import { ReactNode } from 'react';
+import { mayManage } from '../../../api';
 import { Card, Loaded, TimeChart } from '../../../design';
 import { link, money, navigate, Period } from '../../../lib';
 import { BudgetMeter, useBudgets, useMatches } from '../../budgets';
 import { chartPeriod, UsageTotals, useReport, useSpendSeries } from '../../usage';
-import { EditorButton } from '../editor/buttons';
+import { EditorButton, partOfOwnTeam } from '../editor/buttons';
 
 function Budgets({ team }: { team: string }): JSX.Element {
   const [budgets, matches] = [useBudgets(), useMatches()];
   const own = matches.data && budgets.data?.filter(({ name }) => matches.data?.get(name)?.team === team);
-  const monthly = { match: { team }, unit: 'usd', window: { every: 'month' } };
+  const monthly = { match: { team }, ...partOfOwnTeam(), unit: 'usd', window: { every: 'month' } };
   return (
-    <Card title="Budgets" actions={<EditorButton small kind="budget" initial={monthly} />}>
+    <Card title="Budgets" actions={mayManage(team) && <EditorButton small kind="budget" initial={monthly} />}>
       <Loaded of={{ ...budgets, data: own, error: budgets.error ?? matches.error }}>{(entries) => (
         entries.length === 0 ? <p className="muted">This team has no budget of its own.</p> : entries.map((entry) => (
           <BudgetMeter key={entry.name} budget={entry.status ?? entry} health={entry.health}
@@ -21,11 +23,14 @@ function Budgets({ team }: { team: string }): JSX.Element {
   );
 }
 
-export function TeamSpend({ team, period }: { team: string; period: Period }): JSX.Element {
-  const [only, buckets] = [[`team=${team}`], chartPeriod(period)];
-  const report = useReport(period, { by: ['team'], only, limit: 1 });
+interface SpendProps { of: 'team' | 'key'; name: string; period: Period; aside: ReactNode }
+
+export function Spend({ of, name, period, aside }: SpendProps): JSX.Element {
+  const [only, buckets] = [[`${of}=${name}`], chartPeriod(period)];
+  const report = useReport(period, { by: [of], only, limit: 1 });
+  const by = of === 'team' ? 'key,model' : 'user,model';
   const { data: series, error } = useSpendSeries(buckets, 'model', only);
-  const usage = (range = period.params): string => link(['usage'], { ...range, by: 'key,model', only: only[0] });
+  const usage = (range = period.params): string => link(['usage'], { ...range, by, only: only[0] });
   return (
     <>
       <UsageTotals of={report} href={usage()} />
@@ -35,8 +40,11 @@ export function TeamSpend({ team, period }: { team: string; period: Period }): J
             loading={!series && !error} empty={error?.message ?? 'No spend in this period'}
             onSelect={(range) => navigate(usage(range))} />
         </Card>
-        <Budgets team={team} />
+        {aside}
       </div>
     </>
   );
 }
+
+export const TeamSpend = ({ team, period }: { team: string; period: Period }): JSX.Element =>
+  <Spend of="team" name={team} period={period} aside={<Budgets team={team} />} />;

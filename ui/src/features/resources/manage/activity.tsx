@@ -8,7 +8,10 @@ const SINCE = '30d';
 const MOST_ROWS = 10_000;
 const REFRESH = { every: 60_000 };
 
-interface Usage { rows: { team?: string; key?: string; user?: string; cost_usd: string }[]; next?: string }
+interface Usage {
+  rows: { team?: string; key?: string; user?: string; cost_usd: string; unpriced_requests: number }[];
+  next?: string;
+}
 
 export function useActivityColumns(by: 'team' | 'key' | 'user', team?: string): Column<{ name: string }>[] {
   const filter = team && `team=${team}`;
@@ -19,6 +22,7 @@ export function useActivityColumns(by: 'team' | 'key' | 'user', team?: string): 
   }, REFRESH).data;
   return useMemo((): Column<{ name: string }>[] => {
     const costs = new Map(usage?.rows.map((row) => [row[by], row.cost_usd]));
+    const unpriced = new Set(usage?.rows.filter((row) => row.unpriced_requests > 0).map((row) => row[by]));
     const times = new Map(latest?.groups.map((group) => [group[by], iso(Number(group['max(start)']) / 1000)]));
     // Only a complete report shows that nothing was spent.
     const spend = (name: string): string | undefined => costs.get(name) ?? (usage && !usage.next ? '0' : undefined);
@@ -30,7 +34,7 @@ export function useActivityColumns(by: 'team' | 'key' | 'user', team?: string): 
     return [
       {
         id: 'spend', title: 'Spend, 30 days', numeric: true, width: 124, value: ({ name }) => spend(name),
-        cell: ({ name }) => <Money value={spend(name)} />,
+        cell: ({ name }) => <Money value={spend(name)} isUnpriced={unpriced.has(name)} />,
       },
       {
         id: 'used', title: 'Last request', width: 128, value: ({ name }) => times.get(name),

@@ -34,7 +34,7 @@ function CallFigures({ row, showsCaller }: { row: Row; showsCaller: boolean }): 
       ['Model', isRequest(row) && row.model_asked !== servedBy(row) && row.model_asked],
       ['Served by', servedBy(row)],
       ['Team', showsCaller && linkTo('teams', row.team)],
-      ['Key', showsCaller && row.key],
+      ['Key', showsCaller && linkTo('keys', row.key)],
       ['User', showsCaller && linkTo('users', row.user)],
     ]} />
   );

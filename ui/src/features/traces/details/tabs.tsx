@@ -41,7 +41,7 @@ export function DetailsTab({ row }: { row: Row }): JSX.Element {
       ['Error code', row.code],
       ['Refused by budget', linkTo('budgets', row.budget)],
       ['Team', linkTo('teams', team)],
-      ['Key', row.key],
+      ['Key', linkTo('keys', row.key)],
       ['User', linkTo('users', row.user)],
       ['Session', linkTo('sessions', row.session, { team })],
       ['Trace', linkTo('traces', row.trace, { team, span: row.id })],
