@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/jsonw.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
 
@@ -29,6 +30,8 @@ static const struct table_column events_columns[] = {
     {"server", "SERVER", false},
     {"provider", "PROVIDER", false},
     {"model", "MODEL", false},
+    {"group", "GROUP", false},
+    {"region", "REGION", false},
 };
 
 struct events_follow {
@@ -39,15 +42,78 @@ struct events_follow {
 
 /* --- one event --- */
 
+/* Writes the group of an event or a firing alert as "provider=openai team=a". */
+static void events_write_group(struct jsonw *w, yyjson_val *of)
+{
+    yyjson_val *key, *value;
+    struct buf group;
+    size_t i, n;
+
+    buf_init(&group, EVENTS_LINE_BYTES_MAX);
+    yyjson_obj_foreach(yyjson_obj_get(of, "group"), i, n, key, value)
+    {
+        buf_printf(&group, "%s%s=", i > 0 ? " " : "", yyjson_get_str(key));
+        table_add_cell(&group, value);
+    }
+    jsonw_kslice(w, "group", buf_slice(&group));
+    buf_deinit(&group);
+}
+
+static void events_write_row(struct jsonw *w, yyjson_val *event)
+{
+    yyjson_val *key, *value;
+    size_t i, n;
+
+    jsonw_obj(w);
+    yyjson_obj_foreach(event, i, n, key, value)
+    {
+        if (yyjson_equals_str(key, "group")) {
+            events_write_group(w, event);
+        } else {
+            jsonw_key_slice(w, json_slice(key));
+            jsonw_val(w, value);
+        }
+    }
+    jsonw_obj_end(w);
+}
+
+/* Returns an event, or a list of them, as tables show it. The caller frees it. */
+static yyjson_doc *events_for_table(yyjson_val *events)
+{
+    yyjson_doc *doc = NULL;
+    yyjson_val *event;
+    struct buf text;
+    struct jsonw w;
+    size_t i, n;
+
+    buf_init(&text, OUTPUT_BYTES_MAX);
+    jsonw_init(&w, &text);
+    if (yyjson_is_arr(events)) {
+        jsonw_arr(&w);
+        yyjson_arr_foreach(events, i, n, event)
+        {
+            events_write_row(&w, event);
+        }
+        jsonw_arr_end(&w);
+    } else {
+        events_write_row(&w, events);
+    }
+    (void)json_parse_raw_numbers(buf_slice(&text), &doc, NULL);
+    buf_deinit(&text);
+    return doc;
+}
+
 static void events_print_row(yyjson_val *event)
 {
+    yyjson_doc *row = events_for_table(event);
     struct buf out;
 
     buf_init(&out, EVENTS_LINE_BYTES_MAX);
     for (size_t i = 0; i < ARRAY_LEN(events_columns); i++) {
         buf_add_str(&out, i > 0 ? "  " : "");
-        table_add_cell(&out, table_at(event, events_columns[i].key));
+        table_add_cell(&out, table_at(yyjson_doc_get_root(row), events_columns[i].key));
     }
+    yyjson_doc_free(row);
     (void)printf("%.*s\n", SLICE_FMT(buf_slice(&out)));
     buf_deinit(&out);
 }
@@ -182,7 +248,11 @@ int cmd_events(struct cli *cli)
     rc =
         path.full ? cli_fail(CLI_USAGE, "the id is too long") : cli_list(cli, path.p, &doc, &items);
     if (rc == CLI_OK) {
-        cli_show(cli, items, events_columns, ARRAY_LEN(events_columns));
+        yyjson_doc *rows = cli->args.output == OUTPUT_TABLE ? events_for_table(items) : NULL;
+
+        cli_show(cli, rows != NULL ? yyjson_doc_get_root(rows) : items, events_columns,
+                 ARRAY_LEN(events_columns));
+        yyjson_doc_free(rows);
     }
     yyjson_doc_free(doc);
     buf_deinit(&path);
@@ -193,25 +263,14 @@ int cmd_events(struct cli *cli)
 
 static void events_add_alert_row(struct jsonw *w, yyjson_val *alert, yyjson_val *firing)
 {
-    yyjson_val *key, *value;
-    struct buf group;
-    size_t i, n;
-
-    buf_init(&group, EVENTS_LINE_BYTES_MAX);
-    yyjson_obj_foreach(yyjson_obj_get(firing, "group"), i, n, key, value)
-    {
-        buf_printf(&group, "%s%s=", i > 0 ? " " : "", yyjson_get_str(key));
-        table_add_cell(&group, value);
-    }
     jsonw_obj(w);
     jsonw_kstr(w, "name", cli_text(alert, "name", ""));
     jsonw_kstr(w, "state", cli_text(alert, "state", ""));
-    jsonw_kslice(w, "group", buf_slice(&group));
+    events_write_group(w, firing);
     jsonw_kstr(w, "value", cli_text(firing, "value", ""));
     jsonw_kstr(w, "since", cli_text(firing, "since", ""));
     jsonw_kstr(w, "error", cli_text(alert, "error", ""));
     jsonw_obj_end(w);
-    buf_deinit(&group);
 }
 
 /* The table has a line for each group that fires. */
@@ -257,5 +316,39 @@ int cmd_alert_status(struct cli *cli)
         output_print(cli->args.output, items);
     }
     yyjson_doc_free(doc);
+    return rc;
+}
+
+/* --- webhooks --- */
+
+int cmd_webhook_test(struct cli *cli)
+{
+    yyjson_doc *doc = NULL;
+    yyjson_val *result;
+    struct buf path, body;
+    int rc;
+
+    buf_init(&body, CLI_PATH_BYTES_MAX);
+    buf_add_str(&body, "{}");
+    buf_init(&path, CLI_PATH_BYTES_MAX);
+    buf_add_str(&path, "/admin/v1/webhooks");
+    http_add_segment(&path, cli->args.words[0]);
+    buf_add_str(&path, "/test");
+    buf_add_u8(&path, 0);
+    rc = path.full ? cli_fail(CLI_USAGE, "the name is too long")
+                   : cli_call(cli, "POST", path.p, &body, &doc);
+    result = yyjson_doc_get_root(doc);
+    if (rc == CLI_OK) {
+        rc = yyjson_is_true(yyjson_obj_get(result, "good")) ? CLI_OK : CLI_REFUSED;
+        if (cli->args.output == OUTPUT_TABLE) {
+            (void)printf("Test %s: %s.\n", rc == CLI_OK ? "passed" : "failed",
+                         cli_text(result, "says", ""));
+        } else {
+            output_print(cli->args.output, result);
+        }
+    }
+    yyjson_doc_free(doc);
+    buf_deinit(&path);
+    buf_deinit(&body);
     return rc;
 }

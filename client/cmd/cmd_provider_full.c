@@ -91,7 +91,9 @@ static void full_prepare(struct probe *p)
     if (amount_parse(slice_trim(amount), 12, &p->budget) != 0 || p->budget <= 0) {
         p->rc = cli_fail(CLI_USAGE, "--budget must be an amount, such as 1usd, not '%s'", budget);
     }
-    if (full_fetch(p, "provider", p->provider) == NULL && p->rc == CLI_OK) {
+    /* The built-in provider is no resource. */
+    if (strcmp(p->provider, "sim") != 0 && full_fetch(p, "provider", p->provider) == NULL &&
+        p->rc == CLI_OK) {
         p->rc = cli_fail(CLI_REFUSED, "the provider %s does not exist", p->provider);
     }
     full_read_prices(p);

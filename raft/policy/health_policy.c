@@ -56,6 +56,7 @@ struct health_policy {
     struct breaker_op todo[CMD_PART_BREAKERS];
     char keys[CMD_PART_BREAKERS][BREAKER_KEY_BYTES]; /* Of those. */
     size_t n_todo;
+    uint64_t began_ms; /* The first tick. */
 };
 
 struct health_policy *health_policy_new(const struct fsm *f, const struct health_policy_ops *ops,
@@ -168,11 +169,16 @@ static void health_resolve(const struct health_policy *p, struct health_known *k
     k->n = n;
 }
 
+static bool health_is_deleted(const struct health_policy *p, struct slice cell)
+{
+    return !fsm_get(p->f, KIND_PROVIDER, breaker_provider(cell), NULL);
+}
+
 static struct health_known *health_cell_of(struct health_policy *p, struct slice cell)
 {
     struct health_known *k = strmap_get(&p->cells, cell);
 
-    if (k == NULL && p->cells.n_live < HEALTH_CELLS_MAX) {
+    if (k == NULL && p->cells.n_live < HEALTH_CELLS_MAX && !health_is_deleted(p, cell)) {
         k = mem_zalloc(sizeof *k);
         (void)strmap_put(&p->cells, cell, k);
     }
@@ -342,7 +348,7 @@ static void health_look_left(struct health_policy *p, const struct member *m,
     }
     health_resolve(p, k);
     sum = health_sum(k, &m->region, now_ms);
-    if (sum.tripped > 1 || (sum.users == 1 && c->trips >= HEALTH_TRIP_ALONE)) {
+    if (sum.tripped > 1 || ((sum.users == 1 || sum.good == 0) && c->trips >= HEALTH_TRIP_ALONE)) {
         health_propose(p, (struct breaker_op){.what = BREAKER_TRIP, .key = key});
     }
 }
@@ -467,6 +473,48 @@ static void health_share(struct health_policy *p, uint64_t now_ms)
     mem_free(r.cells);
 }
 
+/* --- active checks --- */
+
+/* A provider that fails its checks gets no requests that could trip a breaker. Its own cell has one
+ * that follows the checks instead, so that the outage has its events. */
+static bool health_is_check(const struct health_policy *p, struct slice cell)
+{
+    return breaker_provider(cell).n == cell.n && fsm_level(p->f) >= BREAKER_EVENTS_LEVEL;
+}
+
+static void health_look_checked(struct health_policy *p, struct slice cell,
+                                const struct health_known *k, uint64_t now_ms)
+{
+    char bytes[BREAKER_KEY_BYTES];
+
+    for (size_t i = 0; i < k->n; i++) {
+        const struct slice region = k->nodes[i].member->region;
+        const struct slice key = breaker_key(bytes, cell, region);
+
+        if (k->nodes[i].verdict == HEALTH_DOWN && k->nodes[i].offer_ms > now_ms &&
+            breaker_get(p->f, key) == NULL &&
+            health_of_region(p, cell, region, now_ms).verdict == HEALTH_DOWN) {
+            health_propose(p, (struct breaker_op){.what = BREAKER_TRIP, .key = key});
+        }
+    }
+}
+
+static void health_look_down(struct health_policy *p, const struct breaker *b, uint64_t now_ms)
+{
+    struct health_region r = {.verdict = HEALTH_UNCHECKED};
+
+    if (strmap_get(&p->cells, b->cell) != NULL) {
+        r = health_of_region(p, b->cell, b->region, now_ms);
+    }
+    /* A new leader has yet to hear who runs the checks. */
+    if (r.verdict == HEALTH_UP ||
+        (r.checker == 0 && now_ms > p->began_ms + HEALTH_WINDOW_S * 1000)) {
+        health_propose(p, (struct breaker_op){.what = BREAKER_CLOSE,
+                                              .key = b->key,
+                                              .good = r.verdict == HEALTH_UP});
+    }
+}
+
 /* --- from outside --- */
 
 static void health_note(struct health_known *k, struct health_seen *s, const struct health_cell *c,
@@ -553,17 +601,32 @@ void health_policy_tick(struct health_policy *p, uint64_t now_ms)
         fsm_level(p->f) >= CMD_LEVEL_BREAKERS; /* Else what is counted is kept for then. */
     struct strmap_entry *e;
 
+    p->began_ms = p->began_ms != 0 ? p->began_ms : now_ms;
     for (size_t i = 0; (e = strmap_next(&p->cells, &i)) != NULL;) {
-        health_resolve(p, e->value);
+        const struct slice cell = slice_of(e->key, e->key_n);
+
+        if (health_is_deleted(p, cell)) {
+            health_known_free(strmap_remove(&p->cells, cell));
+        } else {
+            health_resolve(p, e->value);
+        }
     }
     for (const struct breaker *b = NULL; (b = breaker_next(p->f, b)) != NULL;) {
-        health_look_open(p, b, now_ms);
+        if (health_is_deleted(p, b->cell)) { /* It tripped late, or below BREAKER_EVENTS_LEVEL. */
+            health_propose(p, (struct breaker_op){.what = BREAKER_CLOSE, .key = b->key});
+        } else if (health_is_check(p, b->cell)) {
+            health_look_down(p, b, now_ms);
+        } else {
+            health_look_open(p, b, now_ms);
+        }
     }
     health_submit(p);
     for (size_t i = 0; (e = strmap_next(&p->cells, &i)) != NULL;) {
         struct health_known *k = e->value;
         struct slice cell = slice_of(e->key, e->key_n);
-        if (agrees) {
+        if (health_is_check(p, cell)) {
+            health_look_checked(p, cell, k, now_ms);
+        } else if (agrees) {
             health_look_used(p, cell, k, now_ms);
         }
         if (now_ms - k->heard_ms > HEALTH_FORGET_MS) {

@@ -5,6 +5,8 @@
 #include "raft/state/budget_request.h"
 #include "raft/state/ledger.h"
 
+#define REQUEST_DROP_LEVEL 8
+
 const struct table *fsm_budget_requests(const struct fsm *f)
 {
     return &f->tables[FSM_T_BUDGET_REQUEST];
@@ -161,6 +163,23 @@ static void request_decide(struct fsm *f, const struct cmd *c, struct fsm_result
     if (ret->status == 0) {
         request_publish(f, c, &r);
         ret->revision = r.id;
+    }
+}
+
+void fsm_budget_request_drop(struct fsm *f, const struct cmd *c, struct slice budget)
+{
+    if (fsm_level(f) < REQUEST_DROP_LEVEL || spec_is_child(budget)) {
+        return; /* The budget of a value is deleted while it is idle, and an approval revives it. */
+    }
+    for (struct budget_request r = {0};
+         budget_request_next(fsm_budget_requests(f), f->s.now_ms, &r);) {
+        if (r.status == BUDGET_REQUEST_PENDING && slice_eq(request_parent(&r), budget)) {
+            r.status = BUDGET_REQUEST_DECLINED;
+            r.decided_by = c->who;
+            r.decided_ms = f->s.now_ms;
+            r.comment = SLICE("The budget was deleted.");
+            request_publish(f, c, &r);
+        }
     }
 }
 

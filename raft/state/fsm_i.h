@@ -274,6 +274,8 @@ void permit_forget(struct fsm *f, struct slice provider);
 int permit_check(const struct fsm *f, struct errmsg *err);
 
 /* fsm_budget_request.c */
+/* @c has deleted @budget. Declines the requests for it that are pending. */
+void fsm_budget_request_drop(struct fsm *f, const struct cmd *c, struct slice budget);
 void fsm_budget_request_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret);
 
 /* breaker.c */

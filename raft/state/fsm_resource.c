@@ -481,6 +481,9 @@ static void fsm_resource_commit(struct fsm *f, const struct cmd *c, const struct
         if (op->kind == KIND_KEY && old.revision != 0) {
             fsm_child_follow_personal(f, &old);
         }
+        if (op->is_delete && op->kind == KIND_BUDGET) {
+            fsm_budget_request_drop(f, c, op->name);
+        }
         f->s.kind_revision[op->kind] = f->s.revision + 1;
         fsm_resource_effect(f, op, &specs[i]);
         teams_gone = teams_gone || (op->kind == KIND_TEAM && op->is_delete);

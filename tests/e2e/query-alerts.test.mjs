@@ -1,27 +1,9 @@
 // Tests alerts on queries: each change reaches a webhook and Slack once, also across a change of leader.
 import assert from 'node:assert';
-import { once } from 'node:events';
-import http from 'node:http';
-import { text } from 'node:stream/consumers';
 import test from 'node:test';
 import { Cluster } from './lib/cluster.mjs';
 import { Receiver } from './lib/receiver.mjs';
-
-const SLACK_PATH = '/services/T000/B000/hidden';
-
-// Like Slack, it refuses a message without a text.
-async function slackServer(t) {
-  const messages = [];
-  const server = http.createServer(async (req, res) => {
-    const body = JSON.parse(await text(req));
-    const good = req.url === SLACK_PATH && typeof body.text === 'string' && body.text !== '';
-    if (good) messages.push({ ...body, id: req.headers['x-quorate-event-id'] });
-    res.writeHead(good ? 200 : 400).end(good ? 'ok' : 'no_text');
-  }).listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  t.after(() => { server.closeAllConnections(); server.close(); });
-  return { messages, url: `http://127.0.0.1:${server.address().port}${SLACK_PATH}` };
-}
+import { slackServer } from './lib/slack.mjs';
 
 test('alerts on queries', async (t) => {
   const cluster = await Cluster.start();

@@ -320,7 +320,10 @@ test('status: limit, spent, held by node, burn and forecast, as a table, JSON an
   assert.equal(Number(s.held), s.nodes.reduce((sum, n) => sum + Number(n.held), 0));
   // 2 cents within the averaging time of five minutes: at most 24 cents an hour, a little less by now.
   assert.ok(Number(s.burn_per_hour) > 0.2 && Number(s.burn_per_hour) <= 0.24, s.burn_per_hour);
-  const forecast = Date.parse(s.exhausted_at), expected = from + 0.98 / Number(s.burn_per_hour) * 3600000;
+  // The forecast spreads them over a day.
+  assert.equal(s.forecast_period_s, 86400);
+  assert.ok(Math.abs(Number(s.forecast_per_hour) * 24 - 0.02) < 0.0001, s.forecast_per_hour);
+  const forecast = Date.parse(s.exhausted_at), expected = from + 0.98 / Number(s.forecast_per_hour) * 3600000;
   assert.ok(Math.abs(forecast - expected) < 60000, `${s.exhausted_at}, not ${new Date(expected).toISOString()}`);
   const ctl = async (...args) => { const r = await c.ctl(...args); assert.equal(r.code, 0, r.err); return r.out; };
   const table = (await ctl('budget', 'status', 'b')).split('\n');

@@ -62,8 +62,8 @@ void probes_sent(struct probes_use *u, const struct sim_node *n, unsigned worker
     char name[8];
 
     u->provider = (unsigned)(sim.n_requests % PROBES_PROVIDERS);
-    (void)snprintf(name, sizeof name, "p%u", u->provider);
-    u->record = health_find(h, slice_str(name), SLICE("m"), true);
+    (void)snprintf(name, sizeof name, "m%u", u->provider);
+    u->record = health_find(h, SLICE("p"), slice_str(name), true);
     u->way = health_way(h, u->record, now_us, (unsigned)(sim.n_requests % 100));
     if ((u->way == HEALTH_PROBE || u->way == HEALTH_COOLING) &&
         !health_claim(h, u->record, u->way, now_us, &u->token)) {

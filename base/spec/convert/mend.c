@@ -536,19 +536,90 @@ static bool mend_limits(struct jsonw *w, yyjson_val *obj)
     return yyjson_obj_size(obj) > (yyjson_obj_get(obj, MANAGED_BY) != NULL);
 }
 
+/* Returns the path of @url if its host is that of Slack's webhooks, or else "". */
+static struct slice mend_slack_path(struct slice url)
+{
+    static const char *const origins[] = {"https://hooks.slack.com", "https://hooks.slack-gov.com"};
+
+    for (size_t i = 0; i < ARRAY_LEN(origins); i++) {
+        const struct slice origin = slice_str(origins[i]);
+
+        if (url.n > origin.n && slice_ieq(slice_of(url.p, origin.n), origin) &&
+            url.p[origin.n] == '/') {
+            return slice_of(url.p + origin.n, url.n - origin.n);
+        }
+    }
+    return SLICE("");
+}
+
+bool mend_is_slack_webhook(struct slice url)
+{
+    return slice_starts(mend_slack_path(url), SLICE("/services/"));
+}
+
+/* Returns the Slack URL that @obj has in `url` or in `secret`, or "". */
+static struct slice mend_slack_url(yyjson_val *obj)
+{
+    yyjson_val *given = yyjson_obj_get(obj, "secret");
+    const struct slice secret =
+        slice_trim(json_slice(yyjson_is_obj(given) ? yyjson_obj_get(given, "value") : given));
+    const struct slice url = slice_trim(json_slice(yyjson_obj_get(obj, "url")));
+    const struct slice format = slice_trim(json_slice(yyjson_obj_get(obj, "format")));
+    const bool secret_is_url = slice_search(secret, SLICE("://")) < secret.n;
+    const struct slice pasted = url.n == 0 && secret_is_url ? secret : url;
+
+    if (secret_is_url && !slice_eq(secret, pasted)) {
+        return SLICE(""); /* Either may be meant. */
+    }
+    if (format.n > 0) {
+        return slice_ieq(format, SLICE("slack")) ? pasted : SLICE("");
+    }
+    /* A Slack workflow can also take the signed JSON of an event. */
+    return mend_is_slack_webhook(pasted) ||
+                   (mend_slack_path(pasted).n > 0 && (secret.n == 0 || secret_is_url))
+               ? pasted
+               : SLICE("");
+}
+
+/* A Slack URL is a credential, so it becomes the secret, which is encrypted and never shown. */
+static bool mend_slack(struct jsonw *w, yyjson_val *obj)
+{
+    const struct slice url = mend_slack_url(obj);
+    yyjson_val *key, *value;
+    size_t i, n;
+
+    jsonw_obj(w);
+    yyjson_obj_foreach(obj, i, n, key, value)
+    {
+        if (!yyjson_equals_str(key, "url") && !yyjson_equals_str(key, "secret") &&
+            !yyjson_equals_str(key, "format")) {
+            jsonw_key_slice(w, json_slice(key));
+            mend_copy(w, value);
+        }
+    }
+    jsonw_kstr(w, "format", "slack");
+    jsonw_key(w, "secret");
+    jsonw_obj(w);
+    jsonw_kslice(w, "value", url);
+    jsonw_obj_end(w);
+    jsonw_obj_end(w);
+    return url.n > 0;
+}
+
 /* Writes the members that others stand for. Returns false if @json needs none. */
 static bool mend_complete(enum kind kind, struct slice json, struct buf *out)
 {
+    static bool (*const completers[KIND_N_])(struct jsonw * w, yyjson_val * obj) = {
+        [KIND_PROVIDER] = mend_vendor, [KIND_MODEL] = mend_limits, [KIND_WEBHOOK] = mend_slack};
     yyjson_doc *doc;
     struct jsonw w;
     bool changed;
 
-    if ((kind != KIND_PROVIDER && kind != KIND_MODEL) ||
-        json_parse_raw_numbers(json, &doc, NULL) != 0) {
+    if (completers[kind] == NULL || json_parse_raw_numbers(json, &doc, NULL) != 0) {
         return false;
     }
     jsonw_init(&w, out);
-    changed = (kind == KIND_PROVIDER ? mend_vendor : mend_limits)(&w, yyjson_doc_get_root(doc));
+    changed = completers[kind](&w, yyjson_doc_get_root(doc));
     yyjson_doc_free(doc);
     return changed;
 }

@@ -102,8 +102,7 @@ static bool alerts_judge_groups(const struct alerts_run *r, const struct fsm *f,
     buf_init(&group, ALERTS_QUERY_BYTES_MAX);
     for (size_t i = 0; i < result->n_groups; i++) {
         const struct result_group *g = &result->groups[i];
-        const bool fires = rule_fires(&r->rule, g);
-        bool fired;
+        bool fires = rule_fires(&r->rule, g), fired;
         if (!fires && seen->n_live == n_active) {
             continue;
         }
@@ -111,6 +110,7 @@ static bool alerts_judge_groups(const struct alerts_run *r, const struct fsm *f,
         rule_group(&r->rule, g, true, &group);
         crypto_sha256(buf_slice(&group), hash);
         fired = fsm_condition(f, KIND_ALERT, r->name, key, NULL);
+        fires = fired ? rule_persists(&r->rule, g) : fires;
         if (fires && !fired && n_active >= ALERTS_GROUPS_MAX) {
             fits = false;
             continue;

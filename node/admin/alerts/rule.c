@@ -92,8 +92,9 @@ int rule_read(const struct spec_alert *spec, struct rule *ret, struct errmsg *er
 static void rule_query_period(const struct rule *r, int64_t until_ms, struct jsonw *w)
 {
     const int64_t since_ms = until_ms - (int64_t)r->spec.window_ms;
-    const bool by_arrival =
-        slice_eq(r->spec.source, SLICE("requests")) || slice_eq(r->spec.source, SLICE("records"));
+    const bool by_arrival = slice_eq(r->spec.source, SLICE("requests")) ||
+                            slice_eq(r->spec.source, SLICE("records")) ||
+                            slice_eq(r->spec.source, SLICE("attempts"));
     char text[96];
 
     jsonw_ku64(w, "since", (uint64_t)(since_ms - (by_arrival ? RULE_LONGEST_MS : 0)));
@@ -161,12 +162,23 @@ static bool rule_value(const struct rule *r, const struct result_group *g, i128 
     return v->type == VALUE_NUMBER;
 }
 
-bool rule_fires(const struct rule *r, const struct result_group *g)
+static bool rule_crosses(const struct rule *r, const struct result_group *g)
 {
     i128 value;
 
-    return g->measures[0].number >= r->spec.min_count && rule_value(r, g, &value) &&
+    return rule_value(r, g, &value) &&
            (r->spec.above.n > 0 ? value > r->threshold : value < r->threshold);
+}
+
+bool rule_fires(const struct rule *r, const struct result_group *g)
+{
+    return g->measures[0].number >= r->spec.min_count && rule_crosses(r, g);
+}
+
+/* Requests avoid a failing provider, so few attempts are no sign that it has recovered. */
+bool rule_persists(const struct rule *r, const struct result_group *g)
+{
+    return slice_eq(r->spec.source, SLICE("attempts")) ? rule_crosses(r, g) : rule_fires(r, g);
 }
 
 static struct slice rule_shorten(struct slice text, size_t n)

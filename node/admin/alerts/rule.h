@@ -23,6 +23,8 @@ struct rule {
 int rule_read(const struct spec_alert *spec, struct rule *ret, struct errmsg *err);
 /* Writes the query for the window that ends at @until_ms. */
 void rule_query(const struct rule *r, int64_t until_ms, struct buf *out);
+/* Whether a group that fires goes on firing. */
+bool rule_persists(const struct rule *r, const struct result_group *g);
 bool rule_fires(const struct rule *r, const struct result_group *g);
 /* Writes the keys of @g as a JSON object. Long texts are shortened unless @whole is set. */
 void rule_group(const struct rule *r, const struct result_group *g, bool whole, struct buf *out);

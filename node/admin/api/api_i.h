@@ -335,6 +335,7 @@ void adjust_resolve(struct call *c, struct slice name);
 /* events.c */
 void events_get(struct call *c);
 void events_webhook(struct call *c, struct slice name); /* Reports delivery progress. */
+void webhooks_test(struct call *c, struct slice name);
 void events_alerts(struct call *c);
 void events_on_writable(struct call *c);
 /* Returns true if the call is on the Raft loop. It is then freed when it returns. */

@@ -155,7 +155,8 @@ static void health_run(struct call *c)
     for (size_t i = 0; i < n; i++) {
         const struct health_record *r = list[i];
         struct slice name = slice_of(r->name, r->name_n);
-        if (slice_cmp(name, page.after) <= 0) {
+        if (slice_cmp(name, page.after) <= 0 ||
+            !fsm_get(f, KIND_PROVIDER, breaker_provider(name), NULL)) {
             continue;
         }
         if (!page_take(&page, name)) {

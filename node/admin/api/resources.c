@@ -14,6 +14,7 @@
 #include "node/admin/webhooks/hooks.h"
 #include "node/resources/ownership.h"
 #include "node/resources/prompt_versions.h"
+#include "node/telemetry/store/row.h"
 
 void resources_show(const struct call *c, const struct resource *r, struct buf *out)
 {
@@ -248,6 +249,14 @@ struct slice resources_mend(struct call *c, enum kind k, struct slice spec)
 static int resource_check(struct call *c, struct slice name, const struct spec *s,
                           struct errmsg *err)
 {
+    if (s->kind == KIND_ALERT && slice_eq(s->alert.source, SLICE("attempts")) &&
+        fsm_level(consensus_fsm(c->api->cfg.consensus)) < ROW_LEVEL_ATTEMPT) {
+        errmsg_set(
+            err,
+            "spec.source: attempts needs feature level %d; finish the upgrade of all nodes first",
+            ROW_LEVEL_ATTEMPT);
+        return Q_EINVAL;
+    }
     if (s->kind == KIND_ALERT) {
         return alerts_check(&s->alert, err);
     }

@@ -11,6 +11,7 @@
 #include "base/metrics.h"
 #include "base/rng.h"
 #include "base/sm.h"
+#include "base/spec/convert/mend.h"
 #include "base/split.h"
 #include "node/admin/webhooks/event.h"
 #include "node/admin/webhooks/slack.h"
@@ -19,6 +20,7 @@
 #define HOOKS_BACKOFF_MS_MAX (5 * 60 * 1000)
 #define HOOKS_GIVE_UP_MS     (24ll * 3600 * 1000)
 #define HOOKS_SECRET_MAX     65536
+#define HOOKS_TEST_EVENT     "webhook.test"
 #define HOOKS_BODY_MAX       (256u << 10)
 
 enum hook_state { HOOK_IDLE, HOOK_POSTING, HOOK_WAITING, HOOK_TELLING };
@@ -149,6 +151,10 @@ int hooks_check(struct slice name, const struct spec_webhook *w, const uint8_t *
     struct url url;
     int rv = 0;
 
+    if (mend_is_slack_webhook(w->url)) {
+        errmsg_set(err, "spec.format: expected slack, because Slack refuses any other payload");
+        return Q_EINVAL;
+    }
     buf_init(&secret, HOOKS_SECRET_MAX);
     if (w->format == WEBHOOK_SLACK &&
         spec_unseal_of(KIND_WEBHOOK, name, &w->secret, seal_key, &secret) == 0) {
@@ -183,10 +189,10 @@ static bool hook_open(struct hook *k, const struct spec_webhook *w, struct errms
     return rv == 0;
 }
 
-static void hook_add(struct hooks *h, const struct resource *r)
+/* Sets @err if the webhook is not usable. */
+static struct hook *hook_add(struct hooks *h, const struct resource *r, struct errmsg *err)
 {
     struct hook *k = mem_zalloc(sizeof *k);
-    struct errmsg err = {{0}};
     struct arena arena;
     struct spec s;
 
@@ -198,18 +204,15 @@ static void hook_add(struct hooks *h, const struct resource *r)
     timer_init(&k->timer, h->cfg.loop, hook_on_timer);
     list_push_back(&h->list, &k->link);
     arena_init(&arena, NULL);
-    if (spec_parse(KIND_WEBHOOK, r->name, r->spec, &arena, &s, &err) == 0) {
+    if (spec_parse(KIND_WEBHOOK, r->name, r->spec, &arena, &s, err) == 0) {
         k->events = s.webhook.events;
         k->format = s.webhook.format;
         k->names = s.webhook.names.n > 0 ? mem_strndup(s.webhook.names.p, s.webhook.names.n) : NULL;
         k->allow_private = s.webhook.allow_private;
-        k->usable = hook_open(k, &s.webhook, &err);
-    }
-    if (!k->usable) {
-        LOG_ERROR("a webhook cannot be used by this node", LOG_STR("name", k->name),
-                  LOG_STR("why", err.text));
+        k->usable = hook_open(k, &s.webhook, err);
     }
     arena_deinit(&arena);
+    return k;
 }
 
 /* What has changed begins anew, without the failures of before; what has not goes on. */
@@ -220,6 +223,7 @@ static void hooks_read(struct hooks *h, const struct fsm *f)
     h->kind_revision = fsm_kind_revision(f, KIND_WEBHOOK);
     while (fsm_next(f, KIND_WEBHOOK, &r)) {
         char name[NAME_BYTES_MAX + 1];
+        struct errmsg err = {{0}};
         struct hook *k;
         (void)slice_copy_str(r.name, name, sizeof name);
         k = hook_find(h, name);
@@ -229,8 +233,9 @@ static void hooks_read(struct hooks *h, const struct fsm *f)
         }
         if (k != NULL) {
             k->kept = true;
-        } else {
-            hook_add(h, &r);
+        } else if (!hook_add(h, &r, &err)->usable) {
+            LOG_ERROR("a webhook cannot be used by this node", LOG_STR("name", name),
+                      LOG_STR("why", err.text));
         }
     }
     LIST_EACH_SAFE (it, &h->list) {
@@ -326,7 +331,7 @@ static void hook_posted(struct post *p)
     post_free(p);
 }
 
-static void hook_post_headers(struct hook *k, struct post *p, const struct event_view *e)
+static void hook_post_headers(struct hook *k, struct post *p, uint64_t no, const char *type)
 {
     char text[HOOKS_SIGNATURE_BYTES], uuid[33];
     uint8_t id[16], check[32];
@@ -334,42 +339,91 @@ static void hook_post_headers(struct hook *k, struct post *p, const struct event
 
     headers_add_str(h, "content-type", "application/json");
     headers_add_str(h, "user-agent", arena_printf(&p->arena, "quorate/%s", k->all->cfg.version));
-    (void)snprintf(text, sizeof text, "%llu", (unsigned long long)e->no);
+    (void)snprintf(text, sizeof text, "%llu", (unsigned long long)no);
     headers_add_str(h, "x-quorate-event-id", text);
-    headers_add_str(h, "x-quorate-event", event_type(e));
+    headers_add_str(h, "x-quorate-event", type);
     if (fsm_cluster(consensus_fsm(k->all->cfg.consensus), id, check)) {
         hex_encode(id, sizeof id, uuid);
         headers_add_str(h, "x-quorate-cluster", uuid);
     }
     if (k->format == WEBHOOK_JSON) {
-        hooks_sign(k->secret, loop_wall_ms(k->all->cfg.loop) / 1000, p->body, text);
+        hooks_sign(k->secret, clock_wall_ms(loop_clock(k->all->cfg.loop)) / 1000, p->body, text);
         headers_add_str(h, "x-quorate-signature", text);
     }
+}
+
+/* Sends @event, the JSON of the event with the id @no. */
+static void hook_send(struct hook *k, struct post *p, uint64_t no, const char *type,
+                      struct slice event)
+{
+    struct buf message;
+
+    buf_init(&message, HOOKS_BODY_MAX);
+    if (k->format == WEBHOOK_SLACK) {
+        slack_message(event, &message);
+        event = buf_slice(&message);
+    }
+    p->body = arena_slice(&p->arena, event);
+    buf_deinit(&message);
+    p->url = k->url;
+    p->tls = k->tls != NULL ? tls_ctx_ref(k->tls) : NULL;
+    p->allow_private = k->allow_private;
+    hook_post_headers(k, p, no, type);
+    post_send(p, k->all->cfg.worker);
 }
 
 static void hook_post(struct hook *k, const struct event_view *e)
 {
     struct post *p = post_new(k->all->cfg.poster, hook_posted, hook_job_new(k));
     struct jsonw w;
-    struct buf body;
+    struct buf event;
 
     sm_move(&k->sm, HOOK_POSTING);
     k->at = e->no;
-    buf_init(&body, HOOKS_BODY_MAX);
-    jsonw_init(&w, &body);
+    buf_init(&event, HOOKS_BODY_MAX);
+    jsonw_init(&w, &event);
     event_json(e, &w);
-    p->body = arena_slice(&p->arena, buf_slice(&body));
-    if (k->format == WEBHOOK_SLACK) {
-        buf_clear(&body);
-        slack_message(p->body, &body);
-        p->body = arena_slice(&p->arena, buf_slice(&body));
+    hook_send(k, p, e->no, event_type(e), buf_slice(&event));
+    buf_deinit(&event);
+}
+
+/* --- tests --- */
+
+static void hook_send_test(struct hook *k, struct post *p)
+{
+    char at[CIVIL_TEXT_BYTES];
+    struct buf event;
+    struct jsonw w;
+
+    civil_text(clock_cluster_ms(loop_clock(k->all->cfg.loop)), at);
+    buf_init(&event, HOOKS_BODY_MAX);
+    jsonw_init(&w, &event);
+    jsonw_obj(&w);
+    jsonw_kstr(&w, "id", "0");
+    jsonw_kstr(&w, "type", HOOKS_TEST_EVENT);
+    jsonw_kstr(&w, "at", at);
+    jsonw_kstr(&w, "webhook", k->name);
+    jsonw_obj_end(&w);
+    p->keeps = k->format == WEBHOOK_SLACK;
+    hook_send(k, p, 0, HOOKS_TEST_EVENT, buf_slice(&event));
+    buf_deinit(&event);
+}
+
+int hooks_test(const struct hooks_cfg *cfg, const struct resource *webhook,
+               void (*done)(struct post *p), void *owner, struct errmsg *err)
+{
+    struct hooks alone = {.cfg = *cfg};
+    struct hook *k;
+    int rv;
+
+    list_init(&alone.list);
+    k = hook_add(&alone, webhook, err);
+    rv = k->usable ? 0 : Q_EINVAL;
+    if (rv == 0) {
+        hook_send_test(k, post_new(cfg->poster, done, owner));
     }
-    buf_deinit(&body);
-    p->url = k->url;
-    p->tls = k->tls != NULL ? tls_ctx_ref(k->tls) : NULL;
-    p->allow_private = k->allow_private;
-    hook_post_headers(k, p, e);
-    post_send(p, k->all->cfg.worker);
+    hook_free(k);
+    return rv;
 }
 
 /* --- what is next --- */

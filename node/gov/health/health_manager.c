@@ -10,11 +10,42 @@
 #include "base/metrics.h"
 #include "base/plant.h"
 #include "node/gov/health/placement.h"
+#include "raft/policy/health_policy.h"
 
 #define HEALTH_TICK_MS 1000
 #define HEALTH_SOON_MS 5
 
+/* --- forgetting --- */
+
+/* Requests in flight can still report on a deleted provider, so this is repeated. A failure that no
+ * request has tested for long ends too, because no route may name its model any more. */
+static void health_expire(struct health_manager *m)
+{
+    const struct fsm *f = consensus_fsm(m->consensus);
+    const uint64_t now_us = loop_now_us(m->loop);
+    struct health_record *r;
+
+    m->providers = fsm_kind_revision(f, KIND_PROVIDER);
+    for (size_t i = 0; (r = health_next(m->health, &i)) != NULL;) {
+        uint64_t ill_us = atomic_load(&r->ill_until_us);
+
+        if (!fsm_get(f, KIND_PROVIDER, breaker_provider(slice_of(r->name, r->name_n)), NULL)) {
+            health_forget(r);
+        } else if (ill_us != 0 && now_us > ill_us + HEALTH_UNWANTED_MS * 1000ull &&
+                   atomic_compare_exchange_strong(&r->ill_until_us, &ill_us, 0)) {
+            atomic_store(&r->trips, 0);
+        }
+    }
+}
+
 /* --- telling --- */
+
+/* A node soon stops calling a failing target, so with little traffic the leader never counts enough
+ * failures. The node's trips tell it instead, once they repeat and no node gets an answer. */
+static bool health_is_outage(const struct health_record *r, uint64_t now_us)
+{
+    return atomic_load(&r->trips) >= HEALTH_TRIP_ALONE && health_sums(r, now_us).good == 0;
+}
 
 static uint32_t health_take(_Atomic uint32_t *n)
 {
@@ -58,7 +89,8 @@ static void health_say_more(struct health_record *r, uint64_t now_us, struct hea
         c->token_us = atomic_load(&r->token_us);
     }
     r->was_busy = atomic_load(&r->ill_until_us) != 0 && (r->was_busy || health_is_busy(r, now_us));
-    c->trips = r->was_busy && c->bad > 0 ? atomic_load(&r->trips) : 0;
+    c->trips =
+        c->bad > 0 && (r->was_busy || health_is_outage(r, now_us)) ? atomic_load(&r->trips) : 0;
     c->checks = atomic_load(&r->check.offer_us) > now_us;
     if (c->checks && atomic_load(&r->check.ours_us) > now_us) {
         c->verdict = (enum health_verdict)atomic_load(&r->check.verdict);
@@ -128,6 +160,7 @@ static void health_on_timer(struct timer *t)
     struct health_manager *m = CONTAINER_OF(t, struct health_manager, timer);
 
     if (m->consensus != NULL) {
+        health_expire(m);
         health_report(m);
         health_metrics(m);
         distance_measure(m->meter, m->consensus, slice_str(m->name));
@@ -215,6 +248,9 @@ void health_manager_applied(struct health_manager *m)
     uint64_t version = me != NULL ? slice_hash(me->region, breaker_version(f)) : 0;
     struct health_record *r;
 
+    if (m->providers != fsm_kind_revision(f, KIND_PROVIDER)) {
+        health_expire(m);
+    }
     if (version == m->version || me == NULL) {
         return;
     }
@@ -233,7 +269,8 @@ void health_manager_applied(struct health_manager *m)
             atomic_store(&r->token_seen, 0); /* It has run out, or was heard of. */
             atomic_store(&r->token, 0);
         }
-        if (b == NULL && atomic_exchange(&r->gate, HEALTH_CLOSED) != HEALTH_CLOSED) {
+        if (b == NULL && atomic_exchange(&r->gate, HEALTH_CLOSED) != HEALTH_CLOSED &&
+            fsm_get(f, KIND_PROVIDER, breaker_provider(slice_of(r->name, r->name_n)), NULL)) {
             LOG_INFO("a provider has recovered", LOG_SLICE("model", slice_of(r->name, r->name_n)));
         }
     }

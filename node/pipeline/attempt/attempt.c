@@ -263,8 +263,8 @@ enum step_result attempt_start(struct call *call, struct candidate c)
         r->record->chosen = c.why;
     } else {
         record_retry(r->record, r->arena, call->last_error.code, loop_now_us(r->worker->loop));
-        record_why(r->record, "Then tried %.*s/%.*s (%s).", SLICE_FMT(c.provider->name),
-                   SLICE_FMT(c.model), c.why);
+        record_why(r->record, "Then tried %.*s/%.*s%.*s (%s).", SLICE_FMT(c.provider->name),
+                   SLICE_FMT(c.model), SLICE_FMT(route_variant_of(&c)), c.why);
     }
     (void)slice_copy_str(c.provider->name, r->record->provider, sizeof r->record->provider);
     (void)slice_copy_str(a->candidate.model, r->record->model, sizeof r->record->model);

@@ -156,9 +156,16 @@ void attempt_record_failure(struct attempt *a, const char *code, const char *rea
     struct record *rec = a->req->record;
     const struct slice quote = slice_str(attempt_error_quote(a)), all = slice_str(reason);
     const size_t at = quote.n > 0 ? slice_search(all, quote) : all.n;
+    const struct slice variant = route_variant_of(&a->candidate);
     struct buf entry;
     struct jsonw w;
 
+    if (variant.n > 0 && rec->attempts == 1 &&
+        a->upstream.code == NULL) { /* Later ones are named as they begin. */
+        record_why(rec, "That was the target %.*s/%.*s%.*s.",
+                   SLICE_FMT(a->candidate.provider->name), SLICE_FMT(a->candidate.model),
+                   SLICE_FMT(variant));
+    }
     a->upstream.code = arena_strdup(a->req->arena, slice_str(code));
     a->upstream.reason = arena_strdup(a->req->arena, all);
     buf_init(&entry, EVENT_BYTES_MAX);
@@ -167,6 +174,9 @@ void attempt_record_failure(struct attempt *a, const char *code, const char *rea
     jsonw_ku64(&w, "attempt", rec->attempts);
     jsonw_kslice(&w, "provider", a->candidate.provider->name);
     jsonw_kslice(&w, "model", a->candidate.model);
+    if (variant.n > 0) {
+        jsonw_kslice(&w, "variant", variant);
+    }
     jsonw_ki64(&w, "status", a->upstream.status);
     jsonw_kstr(&w, "code", code);
     jsonw_kslice(&w, "reason", slice_of(reason, at));

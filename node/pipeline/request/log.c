@@ -321,6 +321,19 @@ static void row_describe_child(const struct req *r, struct row *row)
     row->child_root_pusd = row_child_budget(top);
 }
 
+/* A request that the gateway refused says nothing about the target that was chosen for it. */
+static void row_name_called(const struct record *rec, struct row *row)
+{
+    const struct record_call *last = rec->calls;
+
+    if (rec->is_one_call || (last != NULL && last->number == rec->attempts) || rec->code[0] == 0 ||
+        strstr(rec->code, "upstream") != NULL) {
+        return;
+    }
+    row->provider = last != NULL ? slice_str(last->provider) : SLICE("");
+    row->model = last != NULL ? slice_str(last->model) : row->model;
+}
+
 static void row_write(struct req *r)
 {
     const struct record *rec = r->record;
@@ -365,6 +378,9 @@ static void row_write(struct req *r)
     if (r->log.cache_hit) { /* The provider that once produced the response had no part in it. */
         row.provider = SLICE("");
         row.flags |= ROW_CACHE_HIT;
+    }
+    if (rec->failures.n > 0) {
+        row_name_called(rec, &row);
     }
     if (r->error.budget != NULL) {
         row.budget = slice_str(r->error.budget);

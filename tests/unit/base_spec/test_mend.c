@@ -205,12 +205,51 @@ static void test_vendors_are_known_by_their_hosts(void **state)
     assert_string_equal(vendor_of_dialect(SPEC_DIALECT_ANTHROPIC)->name, "anthropic");
 }
 
+#define SLACK    "\"https://hooks.slack.com/services/T0/B0/x\""
+#define WORKFLOW "\"https://hooks.slack.com/triggers/T0/1/x\""
+
+static void test_a_slack_url_becomes_the_secret(void **state)
+{
+    static const char *const cases[][2] = {
+        /* The spec, and the URL that it ends up hiding. */
+        {"{\"url\":" SLACK "}", SLACK},
+        {"{\"url\":\" https://hooks.slack.com/services/T0/B0/x\\n\",\"secret\":{\"value\":\"\"}}",
+         SLACK},
+        {"{\"url\":" SLACK ",\"secret\":{\"value\":\"signing\"}}", SLACK},
+        {"{\"url\":" SLACK ",\"format\":\"Slack\",\"secret\":\"sealed:00\"}", SLACK},
+        {"{\"secret\":" SLACK "}", SLACK},
+        {"{\"secret\":{\"value\":" SLACK "}}", SLACK},
+        {"{\"url\":" WORKFLOW "}", WORKFLOW},
+        {"{\"url\":\"http://127.0.0.1/hooks/x\",\"format\":\"slack\"}",
+         "\"http://127.0.0.1/hooks/x\""},
+        {"{\"url\":" WORKFLOW ",\"secret\":{\"value\":\"signing\"}}", NULL},
+        {"{\"url\":" SLACK ",\"secret\":{\"value\":" WORKFLOW "}}", NULL},
+        {"{\"url\":\"https://hooks.slack.com.example/services/x\"}", NULL},
+        {"{\"format\":\"slack\",\"secret\":\"sealed:00\"}", NULL},
+    };
+    char hidden[256];
+    struct buf out;
+
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        (void)snprintf(hidden, sizeof hidden, "{\"format\":\"slack\",\"secret\":{\"value\":%s}}",
+                       cases[i][1] != NULL ? cases[i][1] : "");
+        buf_init(&out, 65536);
+        mend_resource(KIND_WEBHOOK, slice_str(cases[i][0]), &out);
+        if (!slice_eq(buf_slice(&out), slice_str(cases[i][1] != NULL ? hidden : cases[i][0]))) {
+            fail_msg("%s became %.*s", cases[i][0], SLICE_FMT(buf_slice(&out)));
+        }
+        buf_deinit(&out);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_spellings_with_one_meaning),
         cmocka_unit_test(test_what_is_read_stays_as_it_is_written),
         cmocka_unit_test(test_a_vendor_becomes_what_it_stands_for),
+        cmocka_unit_test(test_a_slack_url_becomes_the_secret),
         cmocka_unit_test(test_every_row_is_a_provider),
         cmocka_unit_test(test_vendors_are_known_by_their_hosts),
         cmocka_unit_test(test_what_has_two_meanings_or_none_is_left_to_the_reader),

@@ -44,6 +44,7 @@ static inline void gate(struct kit *k)
 static inline void begin_old(struct kit *k)
 {
     kit_init(k);
+    assert_int_equal(kit_put(k, KIND_PROVIDER, "openai", "{\"dialect\":\"sim\"}"), 0);
     member(k, "n1", 1, "eu");
     member(k, "n2", 2, "eu");
     member(k, "n3", 3, "us");

@@ -288,8 +288,8 @@ static void test_thousands_of_models_fail(void **state)
     p = desk_begin(&d, &k);
     for (size_t i = 0; i < HEALTH_CELLS_MAX; i++) {
         memset(names[i], 'm', NAME_BYTES_MAX);
-        (void)snprintf(names[i], 8, "%06zu", i);
-        names[i][6] = '/';
+        (void)snprintf(names[i], 16, "openai/%06zu", i);
+        names[i][13] = '-';
         cells[i] = (struct health_cell){.cell = slice_of(names[i], NAME_BYTES_MAX),
                                         .good = HEALTH_COUNTS_MAX,
                                         .bad = HEALTH_COUNTS_MAX,
@@ -443,6 +443,90 @@ static void test_reports_travel(void **state)
     arena_deinit(&a);
 }
 
+/* Checks that the events after @after are exactly one, and returns its number. */
+static uint64_t expect_event(const struct kit *k, uint64_t after, enum event_what what,
+                             const char *details)
+{
+    struct event_view e;
+
+    assert_true(fsm_event_next(k->f, after, &e));
+    assert_int_equal(e.no, fsm_event_last(k->f));
+    assert_int_equal(e.what, what);
+    assert_true(slice_eq(e.budget, SLICE("openai")));
+    if (!slice_eq(e.details, slice_str(details))) {
+        fail_msg("%.*s", SLICE_FMT(e.details));
+    }
+    return e.no;
+}
+
+#define OPENED         "{\"model\":\"gpt-4o\",\"region\":\"eu\"}"
+#define CLOSED(reason) "{\"model\":\"gpt-4o\",\"region\":\"eu\",\"reason\":\"" reason "\"}"
+
+static void test_an_outage_has_two_events(void **state)
+{
+    uint64_t now_ms = 100000, seen;
+    struct health_policy *p;
+    struct desk d;
+    struct kit k;
+
+    (void)state;
+    begin(&k);
+    p = desk_begin(&d, &k);
+    hear(p, "n2", (struct health_cell){.bad = 1}, now_ms);
+    hear(p, "n1", (struct health_cell){.bad = 1, .trips = HEALTH_TRIP_ALONE}, now_ms);
+    hear(p, "n2", (struct health_cell){.bad = 1, .trips = HEALTH_TRIP_ALONE}, now_ms);
+    desk_apply(&d);
+    seen = expect_event(&k, 0, EVENT_BREAKER_OPENED, OPENED);
+    for (int i = 0; i < 2 * BREAKER_GOOD_PROBES; i++) {
+        if (i == BREAKER_GOOD_PROBES) { /* It fails again during the ramp. */
+            op(&k, (struct breaker_op){.what = BREAKER_TRIP, .key = key_in("eu")});
+        }
+        turn(&d, p, &now_ms, BREAKER_BACKOFF_MAX);
+        probe(&k, "n1");
+        probe_result(&k, eu(&k)->token, true);
+    }
+    turn(&d, p, &now_ms, BREAKER_RAMP_MS);
+    seen = expect_event(&k, seen, EVENT_BREAKER_CLOSED, CLOSED("recovered"));
+
+    op(&k, (struct breaker_op){.what = BREAKER_TRIP, .key = key_in("eu")});
+    seen = expect_event(&k, seen, EVENT_BREAKER_OPENED, OPENED);
+    turn(&d, p, &now_ms, 2 * HEALTH_UNWANTED_MS);
+    (void)expect_event(&k, seen, EVENT_BREAKER_CLOSED, CLOSED("unused"));
+    desk_end(&d, p);
+}
+
+static void test_a_breaker_ends_with_its_provider(void **state)
+{
+    (void)state;
+    for (uint32_t level = BREAKER_EVENTS_LEVEL - 1; level <= BREAKER_EVENTS_LEVEL; level++) {
+        uint64_t now_ms = 100000;
+        struct health_policy *p;
+        struct desk d;
+        struct kit k;
+
+        begin_old(&k);
+        assert_int_equal(kit_apply(&k, &(struct cmd){.type = CMD_GATE, .gate = {.level = level}}),
+                         0);
+        p = desk_begin(&d, &k);
+        hear(p, "n1", (struct health_cell){.bad = 30}, now_ms);
+        turn(&d, p, &now_ms, 1000);
+        assert_int_equal(kit_delete(&k, KIND_PROVIDER, "openai"), 0);
+        if (level == BREAKER_EVENTS_LEVEL) {
+            assert_null(eu(&k));
+            (void)expect_event(&k, 1, EVENT_BREAKER_CLOSED, CLOSED("deleted"));
+        } else { /* The state is the one that older members compute. */
+            assert_non_null(eu(&k));
+        }
+        for (int i = 0; i < 2; i++) { /* Late reports open nothing. */
+            hear(p, "n1", (struct health_cell){.bad = 30}, now_ms);
+            turn(&d, p, &now_ms, 1000);
+            assert_null(eu(&k));
+        }
+        assert_int_equal(fsm_event_last(k.f), level == BREAKER_EVENTS_LEVEL ? 2 : 0);
+        desk_end(&d, p);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -457,6 +541,8 @@ int main(void)
         cmocka_unit_test(test_a_busy_provider_is_left_together_and_probed_soon),
         cmocka_unit_test(test_latencies_and_checks_stay_in_their_region),
         cmocka_unit_test(test_reports_travel),
+        cmocka_unit_test(test_an_outage_has_two_events),
+        cmocka_unit_test(test_a_breaker_ends_with_its_provider),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -350,6 +350,33 @@ static void test_a_forecast_beyond_the_window_is_none(void **state)
     assert_true(v.spent_at_ms > fsm_now_ms(kit.f) && v.spent_at_ms < v.ends_at_ms);
 }
 
+static void test_a_batch_does_not_decide_the_forecast_of_a_long_window(void **state)
+{
+    const int64_t hour_ms = 3600000;
+    i128 settled = 34000;
+    struct account_view v;
+
+    (void)state;
+    kit_raise_level(&kit);
+    put("1000000", "rolling 30d", "");
+    report(0, 0);
+    report(settled, 0);
+    v = kit_view(&kit, "b");
+    assert_int_equal(v.trend_ms, 24 * hour_ms);
+    assert_int_equal((int64_t)v.burn_ph, 12 * 34000);
+    assert_in_range((v.spent_at_ms - fsm_now_ms(kit.f)) / (24 * hour_ms), 28, 29);
+    for (int i = 0; i < 5 * 24 * 4; i++) { /* Steady spending is forecast as it is. */
+        kit.t_ms += hour_ms / 4;
+        report(settled += 1000, 0);
+    }
+    assert_in_range((int64_t)kit_view(&kit, "b").trend_ph, 3950, 4050);
+    put("1000000", "day", "");
+    assert_int_equal(kit_view(&kit, "b").trend_ms, 48 * 60000);
+    put("1000000", "hour", "");
+    v = kit_view(&kit, "b");
+    assert_true(v.trend_ms == LEDGER_BURN_MS && v.trend_ph == v.burn_ph);
+}
+
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -367,6 +394,7 @@ int main(void)
         T(test_a_webhook_is_told_what_comes_after_it),
         T(test_burn_of_steady_use),
         T(test_a_forecast_beyond_the_window_is_none),
+        T(test_a_batch_does_not_decide_the_forecast_of_a_long_window),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

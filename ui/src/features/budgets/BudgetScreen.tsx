@@ -7,7 +7,9 @@ import { adjust, clearOverride, override, resolve } from './actions';
 import { EditButtons } from './EditButtons';
 import { HistoryChart } from './HistoryChart';
 import { describeMatch, matchOf } from './scope';
-import { BudgetSpec, BudgetStatus, healthOf, perWindow, runsOut, shareOf, useRefusals } from './status';
+import {
+  BudgetSpec, BudgetStatus, forecastBasis, forecastRate, healthOf, perWindow, runsOut, shareOf, useRefusals,
+} from './status';
 import { Changes, NodeCredits, PastWindows } from './tables';
 import { History } from './useSpending';
 import { ValuesScreen } from './ValuesScreen';
@@ -15,7 +17,7 @@ import { ValuesScreen } from './ValuesScreen';
 const exactly = (value: string, unit: string): string => (unit === 'usd' ? exactMoney(value) : amount(value, unit));
 
 function Figures({ budget, isRefusing }: { budget: BudgetStatus; isRefusing: boolean }): JSX.Element {
-  const { unit, limit, spent, left, window, burn_per_hour: burn, resets_at: resetsAt } = budget;
+  const { unit, limit, spent, left, window, resets_at: resetsAt } = budget;
   const end = Number(left) <= 0 || isRefusing ? 'Now' : (runsOut(budget) ?? 'Not in this window');
   const resets = resetsAt && !window.startsWith('rolling') && `Resets ${relativeTime(resetsAt)}`;
   return (
@@ -26,7 +28,7 @@ function Figures({ budget, isRefusing }: { budget: BudgetStatus; isRefusing: boo
       <Stat
         label="Runs out"
         value={end.replace(/^\w/, (c) => c.toUpperCase())}
-        note={`At the current rate of ${amount(burn, unit)} per hour`}
+        note={`At ${amount(forecastRate(budget), unit)} per hour, ${forecastBasis(budget)}`}
       />
     </Stats>
   );
@@ -56,6 +58,7 @@ function Details({ budget, spec }: { budget: BudgetStatus; spec: BudgetSpec }): 
           ['Alerts at', spec.alerts?.map((at) => `${at}%`).join(', ')],
           ['Spent (exact)', exactly(budget.spent, unit)],
           ['Left (exact)', exactly(budget.left, unit)],
+          ['Last 5 minutes', `${amount(budget.burn_per_hour, unit)} per hour`],
           ['Held by nodes', amount(budget.held, unit)],
           ['Presumed', ifAny(budget.presumed)],
           ['Overrun', ifAny(budget.overrun)],

@@ -17,7 +17,7 @@ import {
 import { HOUR } from '../usage';
 import { Curve, curveOf, forecastOf, Point } from './curve';
 import { Match, recordFilter } from './scope';
-import { BudgetStatus } from './status';
+import { BudgetStatus, forecastRate } from './status';
 import { History, useSpending } from './useSpending';
 
 const DAYS_WITHOUT_WINDOW = 60;
@@ -52,7 +52,7 @@ function seriesFor(budget: BudgetStatus, curve: Curve, period: Period, isRefusin
   return [
     { label: 'Spent so far', color: '1', points: curve.points },
     ...forecast('Forecast at the average rate', '2', averageRate(curve, spent, now)),
-    ...forecast('Forecast at the current rate', '3', Number(budget.burn_per_hour) / HOUR),
+    ...forecast('Forecast at the recent rate', '3', Number(forecastRate(budget)) / HOUR),
     { label: 'Current limit', color: 'bad', kind: 'line', points: starts.map((at): Point => [at, limit]) },
   ];
 }

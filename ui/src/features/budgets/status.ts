@@ -32,6 +32,9 @@ export interface BudgetStatus extends Terms {
   left: string;
   overrun: string;
   burn_per_hour: string;
+  // Nodes of earlier versions lack these two.
+  forecast_per_hour?: string;
+  forecast_period_s?: number;
   exhausted_at: string | null;
   resets_at: string | null;
   changed_at: string | null;
@@ -142,6 +145,14 @@ export function perWindow(window: string): string {
   if (window === 'once') return 'in total';
   return window.startsWith('rolling ') ? `in any ${window.slice('rolling '.length)}` : `per ${window}`;
 }
+
+// Says which spending the forecast follows, such as "the rate of the last 24 hours".
+export function forecastBasis({ forecast_period_s: seconds = 300 }: BudgetStatus): string {
+  const period = seconds >= 7200 ? `${Math.round(seconds / 3600)} hours` : `${Math.round(seconds / 60)} minutes`;
+  return `the rate of the last ${period}`;
+}
+
+export const forecastRate = (status: BudgetStatus): string => status.forecast_per_hour ?? status.burn_per_hour;
 
 // The forecast dates from the last report of a node, so it can lie just in the past.
 export function runsOut({ exhausted_at: at }: BudgetStatus): string | undefined {

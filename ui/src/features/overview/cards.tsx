@@ -74,6 +74,8 @@ interface ClusterEvent {
   alert?: string;
   group?: Group;
   name?: string;
+  provider?: string;
+  model?: string;
   threshold?: number;
   unit?: string;
   spent?: string;
@@ -82,7 +84,8 @@ interface ClusterEvent {
 
 function EventLine({ event }: { event: ClusterEvent }): JSX.Element {
   const { type, at, budget, unit = '', spent, limit } = event;
-  const subject = budget ?? event.alert ?? event.name;
+  const target = [event.provider, event.model].filter(Boolean).join('/');
+  const subject = budget ?? event.alert ?? event.name ?? target;
   const title = spent === undefined ? undefined : `${amount(spent, unit)} spent of ${amount(limit, unit)}`;
   return (
     <li className="row nowrap" title={title}>

@@ -34,7 +34,7 @@ function budgetText({ name, health, status, values }: BudgetEntry): string | und
     return `Budget ${name} is refusing requests.${resets}`;
   }
   const end = runsOut(status);
-  const forecast = end ? `, and will run out ${end} at the current rate` : '';
+  const forecast = end ? `, and will run out ${end} at the recent rate` : '';
   return `Budget ${status.name} is at ${percent(shareOf(status))} of its limit${forecast}.`;
 }
 

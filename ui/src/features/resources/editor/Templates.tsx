@@ -8,7 +8,10 @@ const TEMPLATES: Record<string, (Draft & { title: string })[]> = {
   alert: [
     {
       title: 'Error rate', name: 'error-rate',
-      spec: { measure: 'avg(error)', above: '5%', group_by: 'provider', min_count: 20 },
+      spec: {
+        source: 'attempts', measure: 'avg(error)', above: '10%', group_by: 'provider', window: '2m', every: '15s',
+        min_count: 10,
+      },
     },
     { title: 'Slow responses', name: 'slow', spec: { measure: 'p95(latency)', above: '30s', group_by: 'model' } },
     {

@@ -21,7 +21,7 @@ const SUGGESTIONS: Record<string, string[]> = {
   each: ['user', 'key', 'session'],
   measure: ['avg(error)', 'p95(latency)', 'p95(first_byte)', 'sum(cost)', 'sum(tokens)', 'count'],
   group_by: ['team', 'model', 'provider', 'key', 'user'],
-  source: ['requests', 'records', 'traces', 'scores'],
+  source: ['requests', 'attempts', 'records', 'traces', 'scores'],
 };
 
 const zones = (): string[] =>

@@ -66,7 +66,7 @@ const COMMON: Record<string, string> = {
   'evaluator': 'type team target percent prompt model key value pattern schema',
   'backup': 'every keep directory url',
   'mcp_server': 'url api_key tools',
-  'alert': 'measure above below filter group_by window',
+  'alert': 'measure above below source filter group_by window',
 };
 const COMMON_OTHERWISE = 4;
 

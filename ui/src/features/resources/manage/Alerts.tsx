@@ -1,10 +1,11 @@
 // Alerts with their state, and the webhooks that deliver their events.
 import icon from 'icons/bell.svg';
 import { useMemo } from 'react';
-import { apiPath, Paged, Resource, useApi, useList } from '../../../api';
-import { Badge, Card, Caveats, Column, Loaded, Notice, Table, Time, Tone } from '../../../design';
+import { apiPath, call, mayOperate, Paged, Resource, useApi, useList } from '../../../api';
+import { Badge, Button, Card, Caveats, Column, Loaded, Notice, openDialog, Table, Time, Tone } from '../../../design';
 import { count, plural } from '../../../lib';
 import { EditorButton } from '../editor/buttons';
+import { TestResult, TestResults } from '../gateway/health';
 import { TabbedPage } from '../ResourcePage';
 import { nameColumn, ResourceTable, summary } from '../ResourceTable';
 
@@ -12,6 +13,7 @@ interface AlertSpec {
   measure: string;
   above?: string | number;
   below?: string | number;
+  source?: string;
   filter?: string;
   group_by?: string;
   window?: string;
@@ -71,6 +73,7 @@ function AlertTable(): JSX.Element {
         cell: (a) => badge(byName.get(a.name)),
       },
       { id: 'condition', title: 'Condition', value: conditionOf },
+      { id: 'source', title: 'Source', width: 100, value: (a) => a.spec.source ?? 'requests' },
       { id: 'filter', title: 'Filter', value: (a) => a.spec.filter },
       { id: 'group', title: 'For each', width: 140, value: (a) => a.spec.group_by },
       { id: 'window', title: 'Window', width: 90, value: (a) => a.spec.window ?? '5m' },
@@ -88,12 +91,33 @@ function AlertTable(): JSX.Element {
   );
 }
 
-const WEBHOOKS: Column<Resource<{ url: string; format?: string; events?: string[] }>>[] = [
+type Webhook = Resource<{ url?: string; format?: string; events?: string[] }>;
+
+function openTest(name: string): void {
+  openDialog({
+    title: `Test ${name}`,
+    text: 'This sends one test event to the receiver. In Slack it appears as a message.',
+    button: 'Send a test event',
+    run: async () => {
+      const result = await call<Omit<TestResult, 'credential'>>('POST', apiPath(['webhooks', name, 'test']));
+      return <TestResults results={[{ ...result, credential: '' }]} />;
+    },
+  });
+}
+
+const WEBHOOKS: Column<Webhook>[] = [
   nameColumn('Webhook'),
-  { id: 'url', title: 'URL', value: (w) => w.spec.url },
+  {
+    id: 'url', title: 'URL', value: (w) => w.spec.url,
+    cell: (w) => w.spec.url ?? <span className="muted">Stored as a secret</span>,
+  },
   { id: 'format', title: 'Format', width: 90, value: (w) => w.spec.format ?? 'json' },
   { id: 'events', title: 'Events', value: (w) => w.spec.events?.join(', ') ?? 'all' },
 ];
+const TESTED_WEBHOOKS: Column<Webhook>[] = [...WEBHOOKS, {
+  id: 'test', title: 'Test', width: 80,
+  cell: ({ name }) => <Button small label={`Test ${name}`} onClick={() => openTest(name)}>Test</Button>,
+}];
 
 function Delivery({ name }: { name: string }): JSX.Element {
   const status = useApi<{ told: number; newest: number }>(apiPath(['webhooks', name, 'status']));
@@ -106,7 +130,11 @@ function Delivery({ name }: { name: string }): JSX.Element {
 }
 
 export function Alerts(): JSX.Element {
-  const webhooks = <ResourceTable kind="webhook" columns={WEBHOOKS} details={({ name }) => <Delivery name={name} />} />;
+  const webhooks = (
+    <ResourceTable kind="webhook" columns={mayOperate() ? TESTED_WEBHOOKS : WEBHOOKS}
+      about="A webhook delivers alerts, provider outages and budget events. For Slack, paste its URL and save."
+      details={({ name }) => <Delivery name={name} />} />
+  );
   return (
     <TabbedPage title="Alerts" path="alerts" tabs={[
       { value: 'alerts', label: 'Alerts', actions: <EditorButton kind="alert" />, content: <AlertTable /> },

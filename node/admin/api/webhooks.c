@@ -1,0 +1,82 @@
+/* Tests a webhook with an event that is not part of the event stream. */
+#include "node/admin/api/api_i.h"
+#include "node/admin/webhooks/hooks.h"
+
+#define WEBHOOKS_CODE_BYTES_MAX 64
+
+static void webhooks_answer(struct call *c, bool good, const char *says)
+{
+    struct jsonw w;
+
+    jsonw_init(&w, &c->out);
+    jsonw_obj(&w);
+    jsonw_kbool(&w, "good", good);
+    jsonw_kstr(&w, "says", says);
+    jsonw_obj_end(&w);
+    call_answer(c, 200);
+}
+
+/* Returns Slack's error code, such as no_service, or "". Any other body could repeat the URL. */
+static struct slice webhooks_slack_code(const struct post *p)
+{
+    const struct slice text = slice_trim(buf_slice(&p->answer));
+
+    for (size_t i = 0; i < text.n; i++) {
+        if (i == WEBHOOKS_CODE_BYTES_MAX ||
+            !((text.p[i] >= 'a' && text.p[i] <= 'z') || text.p[i] == '_')) {
+            return SLICE("");
+        }
+    }
+    return text;
+}
+
+static const char *webhooks_failure(const struct post *p, struct arena *a)
+{
+    const struct slice code = webhooks_slack_code(p);
+
+    if (p->status == 0) {
+        return arena_printf(a, "the receiver cannot be reached: %s", p->why);
+    }
+    if (p->status >= 300 && p->status < 400) {
+        return arena_printf(a, "the receiver returned a redirect (%d), which is not followed",
+                            p->status);
+    }
+    return code.n > 0 ? arena_printf(a, "Slack returned %d (%.*s)", p->status, SLICE_FMT(code))
+                      : arena_printf(a, "the receiver returned %d", p->status);
+}
+
+static void webhooks_on_response(struct post *p)
+{
+    struct call *c = p->owner;
+    const bool good = p->status >= 200 && p->status < 300;
+    const char *says = good ? "the receiver accepted a test event" : webhooks_failure(p, &c->arena);
+
+    post_free(p);
+    webhooks_answer(c, good, says);
+}
+
+static void webhooks_run_test(struct call *c)
+{
+    const struct hooks_cfg cfg = {.loop = c->api->cfg.loop,
+                                  .consensus = c->api->cfg.consensus,
+                                  .seal_key = gov_seal_key(c->api->cfg.gov),
+                                  .poster = c->api->cfg.poster,
+                                  .worker = c->api->cfg.worker,
+                                  .version = c->api->cfg.version};
+    struct errmsg err = {{0}};
+    struct resource webhook;
+
+    if (!fsm_get(consensus_fsm(cfg.consensus), KIND_WEBHOOK, c->member, &webhook)) {
+        call_error(c, 404, "not_found",
+                   "Webhook %.*s not found. `quoratectl get webhooks` lists them.",
+                   SLICE_FMT(c->member));
+    } else if (hooks_test(&cfg, &webhook, webhooks_on_response, c, &err) != 0) {
+        webhooks_answer(c, false, err.text);
+    }
+}
+
+void webhooks_test(struct call *c, struct slice name)
+{
+    c->member = name;
+    call_to_raft(c, webhooks_run_test, true);
+}
