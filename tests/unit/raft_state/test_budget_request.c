@@ -118,14 +118,23 @@ static void test_a_value_that_has_spent_nothing_keeps_its_grant_while_idle(void 
     assert_true(kit_view(&kit, "e/ada").limit == 15);
 }
 
-static void test_a_request_for_a_deleted_budget_can_only_be_declined(void **state)
+static void test_a_request_is_declined_when_its_budget_is_deleted(void **state)
 {
     const uint64_t id = ask("ada", "b", "");
+    struct budget_request r;
+    uint64_t other;
 
     (void)state;
+    assert_int_equal(kit_put(&kit, KIND_BUDGET, "e", BUDGET("\"each\":\"user\",", ONCE)), 0);
+    other = ask("ada", "e", "ada");
     assert_int_equal(kit_delete(&kit, KIND_BUDGET, "b"), 0);
+    assert_int_equal(kit_put(&kit, KIND_BUDGET, "b", BUDGET("", ONCE)), 0);
     assert_int_equal(decide(id, BUDGET_REQUEST_APPROVED, 0), Q_ECONFLICT);
-    assert_int_equal(decide(id, BUDGET_REQUEST_DECLINED, 0), 0);
+    assert_true(budget_request_get(fsm_budget_requests(kit.f), kit.t_ms, other, &r));
+    assert_int_equal(r.status, BUDGET_REQUEST_PENDING);
+    assert_int_equal(kit_delete(&kit, KIND_BUDGET, "e"), 0);
+    assert_true(budget_request_get(fsm_budget_requests(kit.f), kit.t_ms, other, &r));
+    assert_int_equal(r.status, BUDGET_REQUEST_DECLINED);
 }
 
 static void test_a_requester_has_a_daily_limit_and_requests_expire(void **state)
@@ -186,7 +195,7 @@ int main(void)
         TEST(test_an_approval_takes_effect_once_and_ends_with_the_window),
         TEST(test_an_approval_does_not_prolong_an_override),
         TEST(test_a_value_that_has_spent_nothing_keeps_its_grant_while_idle),
-        TEST(test_a_request_for_a_deleted_budget_can_only_be_declined),
+        TEST(test_a_request_is_declined_when_its_budget_is_deleted),
         TEST(test_a_requester_has_a_daily_limit_and_requests_expire),
         cmocka_unit_test(test_pending_requests_are_bounded_and_never_displaced)};
 
