@@ -19,7 +19,7 @@ test('alerts in the dashboard', { skip: !BROWSER && 'there is no browser', timeo
   };
   const save = async () => { await p.press('Save'); await dialog.waitFor({ state: 'detached' }); };
 
-  await p.go('alerts/webhooks');
+  await p.go('alerts?tab=webhooks');
   await p.press('New webhook');
   await dialog.getByLabel('Name', { exact: true }).fill('on-call');
   await dialog.getByLabel('URL', { exact: true }).fill('https://hooks.slack.com/services/T000/B000/hidden'); // It is never saved.

@@ -481,7 +481,7 @@ static void test_an_outage_has_two_events(void **state)
         if (i == BREAKER_GOOD_PROBES) { /* It fails again during the ramp. */
             op(&k, (struct breaker_op){.what = BREAKER_TRIP, .key = key_in("eu")});
         }
-        turn(&d, p, &now_ms, BREAKER_BACKOFF_MAX);
+        turn(&d, p, &now_ms, 4 * BREAKER_BACKOFF_MS);
         probe(&k, "n1");
         probe_result(&k, eu(&k)->token, true);
     }
@@ -490,7 +490,9 @@ static void test_an_outage_has_two_events(void **state)
 
     op(&k, (struct breaker_op){.what = BREAKER_TRIP, .key = key_in("eu")});
     seen = expect_event(&k, seen, EVENT_BREAKER_OPENED, OPENED);
-    turn(&d, p, &now_ms, 2 * HEALTH_UNWANTED_MS);
+    for (int ms = 0; ms <= HEALTH_UNWANTED_MS; ms += 10000) {
+        turn(&d, p, &now_ms, 10000);
+    }
     (void)expect_event(&k, seen, EVENT_BREAKER_CLOSED, CLOSED("unused"));
     desk_end(&d, p);
 }

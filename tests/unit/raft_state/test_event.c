@@ -366,7 +366,7 @@ static void test_a_batch_does_not_decide_the_forecast_of_a_long_window(void **st
     assert_int_equal((int64_t)v.burn_ph, 12 * 34000);
     assert_in_range((v.spent_at_ms - fsm_now_ms(kit.f)) / (24 * hour_ms), 28, 29);
     for (int i = 0; i < 5 * 24 * 4; i++) { /* Steady spending is forecast as it is. */
-        kit.t_ms += hour_ms / 4;
+        pass(hour_ms / 4);
         report(settled += 1000, 0);
     }
     assert_in_range((int64_t)kit_view(&kit, "b").trend_ph, 3950, 4050);
