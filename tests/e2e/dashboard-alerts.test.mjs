@@ -39,7 +39,7 @@ test('alerts in the dashboard', { skip: !BROWSER && 'there is no browser', timeo
   await p.sees('Test passed');
   assert.deepEqual(slack.messages.map((m) => m.text), ['This is a test of the webhook on-call.']);
   await check('webhook-test');
-  await p.tab.keyboard.press('Escape');
+  await p.press('Done');
 
   await p.go('alerts');
   await p.press('New alert');

@@ -11,6 +11,7 @@ import { isSpec, numberOrText, Value } from './values';
 export const readScalar = ({ type }: FieldSchema, text: string): Value =>
   (type === 'integer' || type === 'decimal' ? numberOrText(text) : text);
 
+const SLACK_URL = /^\s*https:\/\/hooks\.slack(-gov)?\.com\/services\//;
 const WIDE_HINT = 150;
 const LONG_TEXTS = ['ca', 'content', 'question', 'answer', 'description', 'prices', 'profiles'];
 const MODEL_NAMES = ['model', 'same_as', 'embeddings', 'verify'];
@@ -44,6 +45,7 @@ function ScalarInput(props: ControlProps): JSX.Element {
   const vendor = useContext(FormContext).vendors.find(({ name }) => name === siblings.vendor);
   const supplied: Record<string, string | undefined> = {
     base_url: vendor?.base_url ?? vendor?.url_form, dialect: vendor?.dialect,
+    format: place === 'webhook.format' && SLACK_URL.test(String(siblings.url)) ? 'slack' : undefined,
   };
   const otherwise = supplied[field.name] ?? field.default;
   const text = {
