@@ -157,6 +157,8 @@ static void probe_usage(struct probe *p, const char *check, const struct probe_r
     p->check = check;
     if (r->error != NULL) {
         probe_report(p, PROBE_SKIPPED, "there is no response to check");
+    } else if (slice_eq(slice_str(p->provider), SLICE("sim")) && !probe_has_counts(r)) {
+        probe_report(p, PROBE_SKIPPED, "the gateway counts the tokens of its simulator");
     } else if (!probe_has_counts(r) && r->is_stream_complete && r->is_chat_completions &&
                !probe_contains(r->provider_request, "include_usage")) {
         probe_report(p, PROBE_UNSUPPORTED, "stream_usage is off for this provider");

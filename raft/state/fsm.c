@@ -442,15 +442,16 @@ bool fsm_cluster(const struct fsm *f, uint8_t uuid[16], uint8_t key_check[32])
 }
 
 /* At the present trend; of a rolling window as if nothing aged out of it, which is early. */
-static int64_t fsm_account_forecast(const struct fsm *f, const struct account_view *v)
+static int64_t fsm_account_forecast(const struct fsm *f, const struct ledger_account *a,
+                                    const struct account_view *v)
 {
-    i128 left = i128_max(0, v->limit - v->posted - v->presumed);
-    i128 at_ms;
+    const i128 lasts_ms =
+        ledger_trend_lasts_ms(f, a, i128_max(0, v->limit - v->posted - v->presumed));
+    const i128 at_ms = f->s.now_ms + lasts_ms;
 
-    if (v->trend_ph <= 0) {
+    if (lasts_ms < 0) {
         return 0;
     }
-    at_ms = f->s.now_ms + i128_min(left, (i128)1 << 100) * 3600000 / v->trend_ph;
     return at_ms >= (v->ends_at_ms > 0 ? v->ends_at_ms : FSM_TIME_MS_MAX) ? 0 : (int64_t)at_ms;
 }
 
@@ -502,7 +503,7 @@ int fsm_account_by_id(const struct fsm *f, uint64_t acct, struct account_view *r
         w.unsure -= aged.unsure;
     }
     ret->unsure = i128_min(w.unsure, ret->posted);
-    ret->spent_at_ms = fsm_account_forecast(f, ret);
+    ret->spent_at_ms = fsm_account_forecast(f, &a, ret);
     return 0;
 }
 

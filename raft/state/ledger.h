@@ -214,6 +214,8 @@ i128 ledger_burn_per_hour(const struct ledger_account *a, int64_t now_ms);
 /* The rate for forecasts, and the period over which it is averaged. */
 i128 ledger_trend_per_hour(const struct fsm *f, const struct ledger_account *a);
 int64_t ledger_trend_ms(const struct fsm *f, const struct ledger_account *a);
+/* Returns how long @amount lasts at that rate, before it is rounded; -1 if for ever. */
+i128 ledger_trend_lasts_ms(const struct fsm *f, const struct ledger_account *a, i128 amount);
 
 /* ledger_rolling.c: what a rolling window holds, by the time when it was posted. */
 struct ledger_bucket {

@@ -193,11 +193,24 @@ i128 ledger_burn_per_hour(const struct ledger_account *a, int64_t now_ms)
     return burn_left(a, a->burn, LEDGER_BURN_MS, now_ms) * 3600000 / LEDGER_BURN_MS / burn_scale(a);
 }
 
-i128 ledger_trend_per_hour(const struct fsm *f, const struct ledger_account *a)
+/* In the unit of burn_scale(). */
+static i128 trend_per_hour(const struct fsm *f, const struct ledger_account *a)
 {
     const int64_t tau_ms = ledger_trend_ms(f, a);
+    const i128 sum = tau_ms > LEDGER_BURN_MS ? trend_left(a, tau_ms, f->s.now_ms)
+                                             : burn_left(a, a->burn, tau_ms, f->s.now_ms);
 
-    return tau_ms > LEDGER_BURN_MS
-               ? trend_left(a, tau_ms, f->s.now_ms) * 3600000 / tau_ms / burn_scale(a)
-               : ledger_burn_per_hour(a, f->s.now_ms);
+    return sum * 3600000 / tau_ms;
+}
+
+i128 ledger_trend_per_hour(const struct fsm *f, const struct ledger_account *a)
+{
+    return (trend_per_hour(f, a) + burn_scale(a) / 2) / burn_scale(a);
+}
+
+i128 ledger_trend_lasts_ms(const struct fsm *f, const struct ledger_account *a, i128 amount)
+{
+    const i128 rate = trend_per_hour(f, a);
+
+    return rate > 0 ? i128_min(amount, (i128)1 << 80) * burn_scale(a) * 3600000 / rate : -1;
 }

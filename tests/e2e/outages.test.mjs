@@ -129,6 +129,11 @@ test('provider outages', { timeout: 300000 }, async (t) => {
     assert.equal((await events('checked')).length, 2);
   });
 
+  await t.test('the built-in provider can be tested', async () => {
+    const r = await cluster.ctl('provider', 'test', 'sim', 'echo', '--full');
+    assert.equal(r.code, 0, r.out + r.err);
+  });
+
   await t.test('a webhook can be tested', async () => {
     const receiver = await Receiver.start('signing');
     t.after(() => receiver.stop());

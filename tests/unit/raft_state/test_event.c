@@ -325,8 +325,9 @@ static void test_burn_of_steady_use(void **state)
     burn = kit_view(&kit, "b").burn_ph;
     assert_in_range((uint64_t)burn, 36000, 36000 + 36000 / 250);
     /* 964 000 left at that burn: in 26.7 hours. */
-    assert_true(kit_view(&kit, "b").spent_at_ms ==
-                fsm_now_ms(kit.f) + (int64_t)((1000000 - settled) * 3600000 / burn));
+    assert_in_range(kit_view(&kit, "b").spent_at_ms - fsm_now_ms(kit.f),
+                    (int64_t)((1000000 - settled) * 3600000 / (burn + 1)),
+                    (int64_t)((1000000 - settled) * 3600000 / burn));
     pass(LEDGER_BURN_MS);
     assert_in_range((uint64_t)kit_view(&kit, "b").burn_ph, (uint64_t)burn / 2 - 1,
                     (uint64_t)burn / 2 + 1);
@@ -374,7 +375,18 @@ static void test_a_batch_does_not_decide_the_forecast_of_a_long_window(void **st
     assert_int_equal(kit_view(&kit, "b").trend_ms, 48 * 60000);
     put("1000000", "hour", "");
     v = kit_view(&kit, "b");
-    assert_true(v.trend_ms == LEDGER_BURN_MS && v.trend_ph == v.burn_ph);
+    assert_true(v.trend_ms == LEDGER_BURN_MS && v.trend_ph >= v.burn_ph &&
+                v.trend_ph <= v.burn_ph + 1);
+}
+
+static void test_less_than_one_an_hour_has_a_forecast(void **state)
+{
+    (void)state;
+    kit_raise_level(&kit);
+    put("20", "rolling 30d", "");
+    report(0, 0);
+    report(5, 0);
+    assert_int_equal((kit_view(&kit, "b").spent_at_ms - fsm_now_ms(kit.f)) / 3600000, 72);
 }
 
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -394,6 +406,7 @@ int main(void)
         T(test_a_webhook_is_told_what_comes_after_it),
         T(test_burn_of_steady_use),
         T(test_a_forecast_beyond_the_window_is_none),
+        T(test_less_than_one_an_hour_has_a_forecast),
         T(test_a_batch_does_not_decide_the_forecast_of_a_long_window),
     };
 

@@ -28,7 +28,7 @@ function Figures({ budget, isRefusing }: { budget: BudgetStatus; isRefusing: boo
       <Stat
         label="Runs out"
         value={end.replace(/^\w/, (c) => c.toUpperCase())}
-        note={`At ${amount(forecastRate(budget), unit)} per hour, ${forecastBasis(budget)}`}
+        note={`At ${forecastBasis(budget)}`}
       />
     </Stats>
   );
@@ -58,6 +58,7 @@ function Details({ budget, spec }: { budget: BudgetStatus; spec: BudgetSpec }): 
           ['Alerts at', spec.alerts?.map((at) => `${at}%`).join(', ')],
           ['Spent (exact)', exactly(budget.spent, unit)],
           ['Left (exact)', exactly(budget.left, unit)],
+          ['Forecast rate', `${amount(forecastRate(budget), unit)} per hour`],
           ['Last 5 minutes', `${amount(budget.burn_per_hour, unit)} per hour`],
           ['Held by nodes', amount(budget.held, unit)],
           ['Presumed', ifAny(budget.presumed)],
