@@ -38,6 +38,7 @@
     X(KEY, "--key", true)                        \
     X(CLEAR, "--clear", false)                   \
     X(FOLLOW, "--follow", false)                 \
+    X(NO_SPANS, "--no-spans", false)             \
     X(ACTUAL, "--actual", true)                  \
     X(BY, "--by", true)                          \
     X(FILTER, "--filter", true)                  \

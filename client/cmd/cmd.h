@@ -87,6 +87,10 @@ int cmd_usage(struct cli *cli);
 int cmd_query(struct cli *cli);
 int cmd_query_fields(struct cli *cli);
 int cmd_trace(struct cli *cli);
+/* Appends --filter as parameters of GET /admin/v1/requests. */
+void cmd_requests_add_filter(const struct cli *cli, struct buf *path);
+/* Fails if @response is partial, unless it is shown as a table. Files carry no warning. */
+int cmd_query_check_complete(const struct cli *cli, yyjson_val *response);
 int cmd_requests(struct cli *cli);
 int cmd_requests_export(struct cli *cli);
 int cmd_erase(struct cli *cli);

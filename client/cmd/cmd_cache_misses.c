@@ -102,7 +102,7 @@ static int misses_query(struct cli *cli, const struct misses_report *r, bool wit
     rc = body.full ? cli_fail(CLI_USAGE, "the filter is too long")
                    : cli_call(cli, "POST", "/admin/v1/query", &body, ret);
     buf_deinit(&body);
-    return rc;
+    return rc == CLI_OK ? cmd_query_check_complete(cli, yyjson_doc_get_root(*ret)) : rc;
 }
 
 /* Returns the detail that has lost most in @group. @details is in that order. */

@@ -10,6 +10,7 @@
 #include "client/output.h"
 
 #define QUERY_BODY_BYTES (1u << 20)
+#define QUERY_PAGE_MAX   10000
 #define QUERY_INDENT_MAX 16
 
 /* The columns of items. Each source shows those whose bit it has. */
@@ -78,7 +79,20 @@ static void query_add_groups(const char *by, struct jsonw *w)
     }
 }
 
-static void query_write(const struct cli *cli, struct buf *body)
+/* Returns --limit if it asks for more items than a page has, and otherwise 0. */
+static uint64_t query_long_limit(const struct cli *cli)
+{
+    uint64_t n = 0;
+
+    if (cli_opt(cli, OPT_LIMIT) != NULL && cli_opt(cli, OPT_BY) == NULL &&
+        cli_opt(cli, OPT_MEASURE) == NULL) {
+        (void)scan_u64(slice_str(cli_opt(cli, OPT_LIMIT)), UINT64_MAX, &n);
+    }
+    return n > QUERY_PAGE_MAX ? n : 0;
+}
+
+/* @left is the number of items that are still wanted, or 0 for --limit as it is. */
+static void query_write(const struct cli *cli, uint64_t left, const char *cursor, struct buf *body)
 {
     struct jsonw w;
 
@@ -95,7 +109,12 @@ static void query_write(const struct cli *cli, struct buf *body)
     query_add_option(cli, OPT_UNTIL, "until", &w);
     query_add_option(cli, OPT_TZ, "zone", &w);
     query_add_option(cli, OPT_SORT, "sort", &w);
-    query_add_option(cli, OPT_LIMIT, "limit", &w);
+    if (left > 0) {
+        jsonw_ku64(&w, "limit", left < QUERY_PAGE_MAX ? left : QUERY_PAGE_MAX);
+        jsonw_kstr(&w, "cursor", cursor);
+    } else {
+        query_add_option(cli, OPT_LIMIT, "limit", &w);
+    }
     query_add_option(cli, OPT_MEASURE, "measures", &w);
     if (cli_opt(cli, OPT_BY) != NULL) {
         query_add_groups(cli_opt(cli, OPT_BY), &w);
@@ -152,7 +171,30 @@ static void query_warn(yyjson_val *response)
     }
 }
 
-static int query_show(struct cli *cli, yyjson_val *response)
+int cmd_query_check_complete(const struct cli *cli, yyjson_val *response)
+{
+    if (cli->args.output == OUTPUT_TABLE || !yyjson_is_true(yyjson_obj_get(response, "partial"))) {
+        return CLI_OK;
+    }
+    return cli_fail(CLI_REFUSED, "the result is incomplete, so only -o table shows it. %s",
+                    cli_text(response, "warning", ""));
+}
+
+/* The JSON array of several pages stays open. */
+static void query_add_json(yyjson_val *rows, bool is_first, struct buf *out)
+{
+    yyjson_val *row;
+    size_t i, n;
+
+    buf_add_str(out, is_first ? "[" : "");
+    yyjson_arr_foreach(rows, i, n, row)
+    {
+        buf_add_str(out, is_first && i == 0 ? "\n" : ",\n");
+        cli_add_json(out, row);
+    }
+}
+
+static int query_show(struct cli *cli, yyjson_val *response, bool is_first)
 {
     yyjson_val *groups = yyjson_obj_get(response, "groups");
     yyjson_val *rows = groups != NULL ? groups : yyjson_obj_get(response, "items");
@@ -165,14 +207,16 @@ static int query_show(struct cli *cli, yyjson_val *response)
     if (n > TABLE_COLUMNS_MAX && cli->args.output != OUTPUT_JSON) {
         return cli_fail(CLI_USAGE, "more than %d columns need -o json", TABLE_COLUMNS_MAX);
     }
+    buf_init(&out, OUTPUT_BYTES_MAX);
     if (cli->args.output == OUTPUT_CSV) {
-        buf_init(&out, OUTPUT_BYTES_MAX);
-        table_add_csv(&out, columns, (unsigned)n, rows, n > 0);
-        output_flush(&out);
-        buf_deinit(&out);
+        table_add_csv(&out, columns, (unsigned)n, rows, n > 0 && is_first);
+    } else if (cli->args.output == OUTPUT_JSON && query_long_limit(cli) > 0) {
+        query_add_json(rows, is_first, &out);
     } else if (n > 0 || cli->args.output != OUTPUT_TABLE) {
         cli_show(cli, rows, columns, (unsigned)n);
     }
+    output_flush(&out);
+    buf_deinit(&out);
     (void)scan_u64(slice_str(cli_text(response, "total", "0")), UINT64_MAX, &total);
     if (cli_opt(cli, OPT_LIMIT) == NULL &&
         (yyjson_obj_get(response, "next") != NULL || total > yyjson_arr_size(rows))) {
@@ -184,15 +228,30 @@ static int query_show(struct cli *cli, yyjson_val *response)
 
 int cmd_query(struct cli *cli)
 {
+    uint64_t left = query_long_limit(cli);
+    const char *cursor = "";
     yyjson_doc *doc = NULL;
     struct buf body;
-    int rc;
+    int rc = CLI_OK;
 
     buf_init(&body, QUERY_BODY_BYTES);
-    query_write(cli, &body);
-    rc = body.full ? cli_fail(CLI_USAGE, "the query is too long")
-                   : cli_call(cli, "POST", "/admin/v1/query", &body, &doc);
-    rc = rc == CLI_OK ? query_show(cli, yyjson_doc_get_root(doc)) : rc;
+    for (bool is_first = true;
+         is_first || (rc == CLI_OK && left > 0 && cursor != NULL && !output_is_closed());
+         is_first = false) {
+        buf_clear(&body);
+        query_write(cli, left, cursor, &body);
+        yyjson_doc_free(doc);
+        doc = NULL;
+        rc = body.full ? cli_fail(CLI_USAGE, "the query is too long")
+                       : cli_call(cli, "POST", "/admin/v1/query", &body, &doc);
+        rc = rc == CLI_OK ? cmd_query_check_complete(cli, yyjson_doc_get_root(doc)) : rc;
+        rc = rc == CLI_OK ? query_show(cli, yyjson_doc_get_root(doc), is_first) : rc;
+        cursor = cli_text(yyjson_doc_get_root(doc), "next", NULL);
+        left -= left < QUERY_PAGE_MAX ? left : QUERY_PAGE_MAX;
+    }
+    if (rc == CLI_OK && cli->args.output == OUTPUT_JSON && query_long_limit(cli) > 0) {
+        (void)printf("\n]\n");
+    }
     yyjson_doc_free(doc);
     buf_deinit(&body);
     return rc;

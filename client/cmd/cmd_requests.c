@@ -6,13 +6,14 @@
 
 #include "base/arena.h"
 #include "base/check.h"
+#include "base/filter_list.h"
 #include "base/percent.h"
-#include "base/split.h"
 #include "base/strmap.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
 
 #define REQUESTS_FOLLOW_MS  1000
+#define REQUESTS_PAGE_MAX   1000
 #define REQUESTS_PAGES_MAX  200
 #define REQUESTS_LATE_MS    3000 /* A record can be stored this long after a newer one. */
 #define REQUESTS_CELL_BYTES 100  /* A long value would widen its whole column. */
@@ -34,28 +35,24 @@ static const struct table_column requests_columns[] = {
     {"name", "NAME", false},
 };
 
-/* Appends a filter such as "team=search,errors=1" as query parameters. */
-static int requests_add_filter(struct buf *path, const char *text)
+void cmd_requests_add_filter(const struct cli *cli, struct buf *path)
 {
-    for (struct slice rest = slice_str(text != NULL ? text : ""); rest.n > 0;) {
-        struct slice value = split_next(&rest, ','), name;
-        if (scan_token(&value, '=', value.n, &name) != 0) {
-            return cli_fail(CLI_USAGE,
-                            "--filter must be a list such as team=search,errors=1, not '%s'", text);
-        }
-        buf_printf(path, "&%.*s=", SLICE_FMT(name));
-        percent_encode(path, value, PERCENT_UNRESERVED);
+    struct slice rest = slice_str(cli_opt(cli, OPT_FILTER) != NULL ? cli_opt(cli, OPT_FILTER) : "");
+    struct filter_entry e;
+
+    while (filter_list_next(&rest, &e)) {
+        buf_add_u8(path, '&');
+        percent_encode(path, e.name.n > 0 ? e.name : SLICE("filter"), PERCENT_UNRESERVED);
+        buf_add_u8(path, '=');
+        percent_encode(path, e.value, PERCENT_UNRESERVED);
     }
-    return CLI_OK;
 }
 
 static int requests_path(const struct cli *cli, const char *since, const char *after,
-                         struct buf *path)
+                         unsigned limit, struct buf *path)
 {
-    int rc;
-
     buf_clear(path);
-    buf_printf(path, "/admin/v1/requests?limit=%d", cli_opt(cli, OPT_FOLLOW) ? 1000 : 100);
+    buf_printf(path, "/admin/v1/requests?limit=%u", limit);
     if (since != NULL) {
         buf_add_str(path, "&since=");
         http_add_query(path, since);
@@ -70,12 +67,12 @@ static int requests_path(const struct cli *cli, const char *since, const char *a
         buf_add_str(path, "&after=");
         http_add_query(path, after);
     }
-    rc = requests_add_filter(path, cli_opt(cli, OPT_FILTER));
+    cmd_requests_add_filter(cli, path);
     buf_add_u8(path, 0);
-    return rc == CLI_OK && path->full ? cli_fail(CLI_USAGE, "the flag values are too long") : rc;
+    return path->full ? cli_fail(CLI_USAGE, "the flag values are too long") : CLI_OK;
 }
 
-/* Fetches the first non-empty page. A long search returns empty pages while it scans. */
+/* Fetches the first non-empty page. Earlier versions return empty pages while they search. */
 static int requests_fetch(struct cli *cli, const char *since, const char *after, yyjson_doc **ret)
 {
     unsigned pages = 0;
@@ -85,7 +82,8 @@ static int requests_fetch(struct cli *cli, const char *since, const char *after,
     buf_init(&path, CLI_PATH_BYTES_MAX);
     do {
         rc = pages++ < REQUESTS_PAGES_MAX
-                 ? requests_path(cli, since, after, &path)
+                 ? requests_path(cli, since, after,
+                                 cli_opt(cli, OPT_FOLLOW) ? REQUESTS_PAGE_MAX : 100, &path)
                  : cli_fail(CLI_REFUSED, "the search takes too long: narrow it with --since");
         yyjson_doc_free(*ret);
         *ret = NULL;
@@ -143,9 +141,10 @@ int cmd_dataset_fill(struct cli *cli)
     http_add_segment(&path, cli->args.words[0]);
     buf_add_str(&path, "/items?since=");
     http_add_query(&path, since != NULL ? since : "30d");
-    rc = requests_add_filter(&path, cli_opt(cli, OPT_FILTER));
+    cmd_requests_add_filter(cli, &path);
     buf_add_u8(&path, 0);
-    rc = rc == CLI_OK ? cli_call(cli, "POST", path.p, NULL, &doc) : rc;
+    rc = path.full ? cli_fail(CLI_USAGE, "the flag values are too long")
+                   : cli_call(cli, "POST", path.p, NULL, &doc);
     if (rc == CLI_OK) {
         yyjson_val *root = yyjson_doc_get_root(doc);
         (void)printf(
@@ -261,17 +260,64 @@ static int requests_follow(struct cli *cli)
 
 /* --- export: every page, as NDJSON or CSV --- */
 
+/* A span may repeat the usage of its descendants, so the usual names get the part that sums count. */
+static void requests_use_net(yyjson_val *row)
+{
+    static const char *const names[][3] = {
+        {"input_tokens", "net_input_tokens", "reported_input_tokens"},
+        {"output_tokens", "net_output_tokens", "reported_output_tokens"},
+        {"cached_tokens", "net_cached_tokens", "reported_cached_tokens"},
+        {"cost_usd", "net_cost_usd", "reported_cost_usd"}};
+    yyjson_val *key, *v;
+    size_t i, n;
+
+    if (yyjson_obj_get(row, "net_cost_usd") == NULL) {
+        return;
+    }
+    yyjson_obj_foreach(row, i, n, key, v)
+    {
+        for (size_t k = 0; k < ARRAY_LEN(names); k++) {
+            if (yyjson_equals_str(key, names[k][0])) {
+                (void)yyjson_set_str(key, names[k][2]);
+            } else if (yyjson_equals_str(key, names[k][1])) {
+                (void)yyjson_set_str(key, names[k][0]);
+            }
+        }
+    }
+}
+
 static void requests_export_page(const struct cli *cli, yyjson_val *items, bool first)
 {
-    static const char *const keys[] = {
-        "at",   "id",           "kind",          "trace",         "name",     "team",
-        "key",  "user",         "session",       "provider",      "model",    "status",
-        "code", "input_tokens", "output_tokens", "cached_tokens", "cost_usd", "total_us"};
+    static const char *const keys[] = {"at",
+                                       "id",
+                                       "kind",
+                                       "trace",
+                                       "name",
+                                       "team",
+                                       "key",
+                                       "user",
+                                       "session",
+                                       "provider",
+                                       "model",
+                                       "status",
+                                       "code",
+                                       "input_tokens",
+                                       "output_tokens",
+                                       "cached_tokens",
+                                       "cost_usd",
+                                       "total_us",
+                                       "parent",
+                                       "model_asked",
+                                       "gateway_cost_usd"};
     struct table_column columns[ARRAY_LEN(keys)];
     yyjson_val *row;
     struct buf out;
     size_t i, n;
 
+    yyjson_arr_foreach(items, i, n, row)
+    {
+        requests_use_net(row);
+    }
     buf_init(&out, OUTPUT_BYTES_MAX);
     if (cli->args.output == OUTPUT_CSV) {
         for (i = 0; i < ARRAY_LEN(keys); i++) {
@@ -298,12 +344,17 @@ int cmd_requests_export(struct cli *cli)
     int rc = CLI_OK;
 
     buf_init(&path, CLI_PATH_BYTES_MAX);
-    for (bool first = true; first || (after != NULL && !output_is_closed()); first = false) {
-        rc = requests_path(cli, cli_opt(cli, OPT_SINCE), after, &path);
+    for (bool first = true; first || (rc == CLI_OK && after != NULL && !output_is_closed());
+         first = false) {
+        rc = requests_path(cli, cli_opt(cli, OPT_SINCE), after, REQUESTS_PAGE_MAX, &path);
         yyjson_doc_free(doc);
         doc = NULL;
         rc = rc == CLI_OK ? cli_get(cli, path.p, &doc) : rc;
-        if (rc == CLI_OK) {
+        if (rc == CLI_OK && yyjson_is_true(yyjson_obj_get(yyjson_doc_get_root(doc), "partial"))) {
+            (void)requests_warn_missing(doc);
+            rc = cli_fail(CLI_REFUSED,
+                          "the export is incomplete, because some records cannot be read");
+        } else if (rc == CLI_OK) {
             requests_export_page(cli, table_at(yyjson_doc_get_root(doc), "items"), first);
             warned = warned || requests_warn_missing(doc);
         }

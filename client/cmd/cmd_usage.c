@@ -4,12 +4,13 @@
 
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/percent.h"
 #include "base/split.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
 
 #define USAGE_BY_MAX       8
+#define USAGE_BY_DEFAULT   "team,model"
+#define USAGE_NOT_SHOWN    (-1)
 #define USAGE_NAME_BYTES   160
 #define USAGE_CURSOR_BYTES 8192
 #define USAGE_LEDGER_SUMS  2 /* The last ones of usage_sums, which records do not have. */
@@ -36,7 +37,7 @@ struct usage_by {
     char key[USAGE_BY_MAX][USAGE_NAME_BYTES];
     char title[USAGE_BY_MAX][USAGE_NAME_BYTES];
     unsigned n;
-    bool shows_zone;
+    bool shows_zone, shows_traced;
     bool from_records; /* The ledger does not have one of the dimensions or filters. */
 };
 
@@ -137,6 +138,9 @@ static unsigned usage_columns(const struct cli *cli, const struct usage_by *by,
         memcpy(ret + n, usage_details, sizeof usage_details);
         n += (unsigned)ARRAY_LEN(usage_details);
     }
+    if (by->shows_traced) {
+        ret[n++] = (struct table_column){"traced_cost_usd", "TRACED USD", true};
+    }
     if (by->shows_zone) {
         ret[n++] = (struct table_column){"time_zone", "TIME ZONE", false};
     }
@@ -193,6 +197,7 @@ static int usage_add_question(const struct cli *cli, const char *by, struct buf 
         buf_add_str(path, "&filter=");
         http_add_query(path, cli_opt(cli, OPT_FILTER));
     }
+    buf_add_str(path, cli_opt(cli, OPT_NO_SPANS) ? "&spans=false" : "");
     rc = usage_add_time(path, "from", OPT_SINCE, since, true);
     if (rc == CLI_OK && cli_opt(cli, OPT_UNTIL)) {
         rc = usage_add_time(path, "to", OPT_UNTIL, cli_opt(cli, OPT_UNTIL), true);
@@ -209,6 +214,7 @@ static int usage_read_head(const struct cli *cli, yyjson_val *root, struct usage
     if (zone[0] == 0 && (cli_opt(cli, OPT_TZ) || usage_output_is(cli, "focus"))) {
         return cli_fail(CLI_REFUSED, "this node's version supports neither --tz nor -o focus");
     }
+    by->shows_traced = yyjson_obj_get(row, "traced_cost_usd") != NULL;
     by->shows_zone = yyjson_obj_get(row, "time_zone") != NULL &&
                      (strcmp(zone, "UTC") != 0 || usage_output_is(cli, "excel"));
     return warning[0] != 0 ? cli_fail(CLI_OK, "warning: %s", warning) : CLI_OK;
@@ -234,46 +240,7 @@ static int usage_show_empty_focus(struct cli *cli)
     return rc;
 }
 
-/* One page after the other: neither side holds more than one. */
-static int usage_pages(struct cli *cli, struct usage_by *by, const struct buf *question)
-{
-    char next[USAGE_CURSOR_BYTES] = "";
-    bool first = true;
-    int rc = CLI_OK;
-    struct buf path;
-
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    while (rc == CLI_OK && (first || next[0])) {
-        yyjson_doc *doc = NULL;
-        buf_clear(&path);
-        buf_add_slice(&path, buf_slice(question));
-        if (next[0]) {
-            buf_printf(&path, "&after=%s", next);
-        }
-        buf_add_u8(&path, 0);
-        rc = path.full ? cli_fail(CLI_USAGE, "the flag values are too long")
-                       : cli_get(cli, path.p, &doc);
-        rc = rc == CLI_OK && first ? usage_read_head(cli, yyjson_doc_get_root(doc), by) : rc;
-        if (rc == CLI_OK) {
-            yyjson_val *root = yyjson_doc_get_root(doc), *rows = yyjson_obj_get(root, "rows");
-            if (first && yyjson_arr_size(rows) == 0 && usage_output_is(cli, "focus")) {
-                rc = usage_show_empty_focus(cli);
-            } else {
-                usage_show(cli, by, rows, first);
-            }
-            (void)snprintf(next, sizeof next, "%s", cli_text(root, "next", ""));
-            first = false;
-        }
-        yyjson_doc_free(doc);
-    }
-    if (rc == CLI_OK && cli->args.output == OUTPUT_JSON) {
-        (void)printf("\n]\n");
-    }
-    buf_deinit(&path);
-    return rc;
-}
-
-/* --- sessions and agents, which only the request log knows --- */
+/* --- the fields that only the request log knows --- */
 
 /* Whether a list such as "team,model" or "team=a,user=b" has a name that matches @pattern. */
 static bool usage_names(const char *list, const char *pattern)
@@ -293,67 +260,180 @@ static bool usage_mentions(const struct cli *cli, const char *pattern)
            usage_names(cli_opt(cli, OPT_FILTER), pattern);
 }
 
-static int usage_add_records_question(const struct cli *cli, const char *by, struct buf *path)
+static bool usage_needs_ledger(const struct cli *cli)
 {
-    const char *filter = cli_opt(cli, OPT_FILTER) ? cli_opt(cli, OPT_FILTER) : "";
-    const char *since = cli_opt(cli, OPT_SINCE) ? cli_opt(cli, OPT_SINCE) : "7d";
-    int rc;
-
-    if (usage_mentions(cli, "org") || usage_mentions(cli, "tag.*")) {
-        return cli_fail(CLI_USAGE,
-                        "session, agent and subagent cannot be combined with org or tags");
-    }
-    if (cli_opt(cli, OPT_TZ) || usage_output_is(cli, "focus") || usage_mentions(cli, "month") ||
-        usage_mentions(cli, "tier")) {
-        return cli_fail(CLI_USAGE, "session, agent and subagent cannot be combined with month, "
-                                   "tier, --tz or -o focus; see 'quoratectl query'");
-    }
-    buf_add_str(path, "/admin/v1/requests/sums?by=");
-    http_add_query(path, by);
-    for (struct slice rest = slice_str(filter); rest.n > 0;) {
-        struct slice value = split_next(&rest, ',');
-        buf_add_u8(path, '&');
-        percent_encode(path, split_next(&value, '='), PERCENT_UNRESERVED);
-        buf_add_u8(path, '=');
-        percent_encode(path, value, PERCENT_UNRESERVED);
-    }
-    rc = usage_add_time(path, "since", OPT_SINCE, since, false);
-    if (rc == CLI_OK && cli_opt(cli, OPT_UNTIL)) {
-        rc = usage_add_time(path, "until", OPT_UNTIL, cli_opt(cli, OPT_UNTIL), false);
-    }
-    buf_add_u8(path, 0);
-    return rc == CLI_OK && path->full ? cli_fail(CLI_USAGE, "the flag values are too long") : rc;
+    return cli_opt(cli, OPT_TZ) || usage_output_is(cli, "focus") || usage_mentions(cli, "org") ||
+           usage_mentions(cli, "month") || usage_mentions(cli, "tier");
 }
 
-static int usage_from_records(struct cli *cli, const char *by_text, struct usage_by *by,
-                              struct buf *path)
+static int usage_get_records(struct cli *cli, yyjson_doc **ret)
 {
-    yyjson_doc *doc = NULL;
-    int rc = usage_add_records_question(cli, by_text, path);
+    const char *since = cli_opt(cli, OPT_SINCE) ? cli_opt(cli, OPT_SINCE) : "7d";
+    struct buf path;
+    int rc;
 
+    if (usage_needs_ledger(cli)) {
+        return cli_fail(CLI_USAGE, "fields of the request log, such as session and status, cannot "
+                                   "be combined with org, month, "
+                                   "tier, --tz or -o focus; see 'quoratectl query'");
+    }
+    buf_init(&path, CLI_PATH_BYTES_MAX);
+    buf_add_str(&path, "/admin/v1/requests/sums?by=");
+    http_add_query(&path, cli_opt(cli, OPT_BY) ? cli_opt(cli, OPT_BY) : USAGE_BY_DEFAULT);
+    cmd_requests_add_filter(cli, &path);
+    rc = usage_add_time(&path, "since", OPT_SINCE, since, false);
+    if (rc == CLI_OK && cli_opt(cli, OPT_UNTIL)) {
+        rc = usage_add_time(&path, "until", OPT_UNTIL, cli_opt(cli, OPT_UNTIL), false);
+    }
+    buf_add_u8(&path, 0);
+    if (rc == CLI_OK) {
+        rc = path.full ? cli_fail(CLI_USAGE, "the flag values are too long")
+                       : cli_get(cli, path.p, ret);
+    }
+    buf_deinit(&path);
+    return rc;
+}
+
+static int usage_show_records(struct cli *cli, struct usage_by *by, yyjson_val *root)
+{
+    const int rc = cmd_query_check_complete(cli, root);
+
+    if (rc != CLI_OK) {
+        return rc;
+    }
+    by->from_records = true;
     for (unsigned i = 0; i < by->n; i++) {
         if (strcmp(by->key[i], "hour") == 0 || strcmp(by->key[i], "day") == 0) {
             (void)snprintf(by->key[i], sizeof by->key[i], "at");
         }
     }
-    rc = rc ? rc : cli_get(cli, path->p, &doc);
-    if (rc == CLI_OK) {
-        yyjson_val *root = yyjson_doc_get_root(doc);
-        usage_show(cli, by, yyjson_obj_get(root, "items"), true);
-        (void)fputs(cli->args.output == OUTPUT_JSON ? "\n]\n" : "", stdout);
-        if (yyjson_is_true(yyjson_obj_get(root, "partial")) ||
-            yyjson_arr_size(yyjson_obj_get(root, "missing")) > 0) {
-            (void)cli_fail(CLI_OK, "warning: the report may be incomplete: some records are "
-                                   "unavailable, or the period has too many");
-        }
+    usage_show(cli, by, yyjson_obj_get(root, "items"), true);
+    (void)fputs(cli->args.output == OUTPUT_JSON ? "\n]\n" : "", stdout);
+    if (yyjson_is_true(yyjson_obj_get(root, "partial")) ||
+        yyjson_arr_size(yyjson_obj_get(root, "missing")) > 0) {
+        (void)cli_fail(CLI_OK, "warning: the report may be incomplete: some records are "
+                               "unavailable, or the period has too many");
+    }
+    return CLI_OK;
+}
+
+static int usage_from_records(struct cli *cli, struct usage_by *by)
+{
+    yyjson_doc *doc = NULL;
+    int rc = usage_get_records(cli, &doc);
+
+    rc = rc == CLI_OK ? usage_show_records(cli, by, yyjson_doc_get_root(doc)) : rc;
+    yyjson_doc_free(doc);
+    return rc;
+}
+
+/* The ledger has only the models that were served. Returns USAGE_NOT_SHOWN unless the node says that
+ * the filter may mean another name, such as a route, and the request log has something. */
+static int usage_by_model_asked(struct cli *cli, struct usage_by *by, yyjson_val *ledger)
+{
+    yyjson_doc *doc = NULL;
+    int rc = USAGE_NOT_SHOWN;
+
+    if (yyjson_is_true(yyjson_obj_get(ledger, "needs_records")) && !usage_needs_ledger(cli) &&
+        usage_get_records(cli, &doc) == CLI_OK &&
+        yyjson_arr_size(yyjson_obj_get(yyjson_doc_get_root(doc), "items")) > 0) {
+        (void)cli_fail(CLI_OK, "this report is from the request log, so it covers only the records "
+                               "that are still kept");
+        rc = usage_show_records(cli, by, yyjson_doc_get_root(doc));
     }
     yyjson_doc_free(doc);
     return rc;
 }
 
+/* --- the ledger --- */
+
+/* As cli_get(), but sets *@ret to NULL if the node says that only the request log can tell. */
+static int usage_get_page(struct cli *cli, const char *path, yyjson_doc **ret)
+{
+    struct http_call c = {.method = "GET", .path = path};
+    struct errmsg err = {{0}};
+    int rc = http_call(&cli->http, &c, &err);
+
+    if (rc != 0) {
+        rc = cli_fail_err(rc, &err);
+    } else if (c.status != 200) {
+        const struct slice code = SLICE("\"needs_records\"");
+
+        rc = slice_search(buf_slice(&c.reply), code) < c.reply.n ? CLI_OK : cli_fail_reply(cli, &c);
+    } else if (c.is_gateway || json_parse_wrapped(buf_slice(&c.reply), ret, &err) != 0) {
+        rc = cli_fail_reply(cli, &c);
+    }
+    http_call_deinit(&c);
+    return rc;
+}
+
+/* Returns USAGE_NOT_SHOWN if the report goes on with the ledger's @first page. */
+static int usage_begin(struct cli *cli, struct usage_by *by, yyjson_val *first)
+{
+    int rc = first == NULL ? usage_from_records(cli, by) : usage_by_model_asked(cli, by, first);
+
+    if (rc != USAGE_NOT_SHOWN) {
+        return rc;
+    }
+    rc = cmd_query_check_complete(cli, first);
+    if (rc != CLI_OK) {
+        return cli_fail(rc, "--no-spans leaves those users out");
+    }
+    rc = usage_read_head(cli, first, by);
+    return rc == CLI_OK ? USAGE_NOT_SHOWN : rc;
+}
+
+/* One page after the other: neither side holds more than one. */
+static int usage_pages(struct cli *cli, struct usage_by *by, const struct buf *question)
+{
+    char next[USAGE_CURSOR_BYTES] = "";
+    bool first = true;
+    int rc = CLI_OK;
+    struct buf path;
+
+    buf_init(&path, CLI_PATH_BYTES_MAX);
+    while (rc == CLI_OK && (first || next[0])) {
+        yyjson_doc *doc = NULL;
+        buf_clear(&path);
+        buf_add_slice(&path, buf_slice(question));
+        if (next[0]) {
+            buf_printf(&path, "&after=%s", next);
+        }
+        buf_add_u8(&path, 0);
+        rc = path.full ? cli_fail(CLI_USAGE, "the flag values are too long")
+                       : usage_get_page(cli, path.p, &doc);
+        if (rc == CLI_OK && first) {
+            rc = usage_begin(cli, by, yyjson_doc_get_root(doc));
+            if (rc != USAGE_NOT_SHOWN) {
+                yyjson_doc_free(doc);
+                buf_deinit(&path);
+                return rc;
+            }
+            rc = CLI_OK;
+        }
+        rc = rc == CLI_OK ? cmd_query_check_complete(cli, yyjson_doc_get_root(doc)) : rc;
+        if (rc == CLI_OK) {
+            yyjson_val *root = yyjson_doc_get_root(doc), *rows = yyjson_obj_get(root, "rows");
+            if (first && yyjson_arr_size(rows) == 0 && usage_output_is(cli, "focus")) {
+                rc = usage_show_empty_focus(cli);
+            } else {
+                usage_show(cli, by, rows, first);
+            }
+            (void)snprintf(next, sizeof next, "%s", cli_text(root, "next", ""));
+            first = false;
+        }
+        yyjson_doc_free(doc);
+    }
+    if (rc == CLI_OK && cli->args.output == OUTPUT_JSON) {
+        (void)printf("\n]\n");
+    }
+    buf_deinit(&path);
+    return rc;
+}
+
 int cmd_usage(struct cli *cli)
 {
-    const char *by_text = cli_opt(cli, OPT_BY) ? cli_opt(cli, OPT_BY) : "team,model";
+    const char *by_text = cli_opt(cli, OPT_BY) ? cli_opt(cli, OPT_BY) : USAGE_BY_DEFAULT;
     struct usage_by by = {.n = 0};
     struct buf question;
     int rc;
@@ -363,10 +443,9 @@ int cmd_usage(struct cli *cli)
                         by_text);
     }
     buf_init(&question, CLI_PATH_BYTES_MAX);
-    by.from_records = usage_mentions(cli, "session") || usage_mentions(cli, "agent") ||
-                      usage_mentions(cli, "subagent");
-    if (by.from_records) {
-        rc = usage_from_records(cli, by_text, &by, &question);
+    if (usage_mentions(cli, "session") || usage_mentions(cli, "agent") ||
+        usage_mentions(cli, "subagent")) {
+        rc = usage_from_records(cli, &by); /* Nodes of earlier versions do not say so. */
     } else {
         rc = usage_add_question(cli, by_text, &question);
         rc = rc ? rc : usage_pages(cli, &by, &question);

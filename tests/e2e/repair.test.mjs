@@ -61,7 +61,9 @@ test('records keep two copies through region loss, replacement and removal', { t
     await has('home', 0);
     assert.deepEqual((await list('home')).missing, ['n1', 'n2']);
     assert.equal((await sum('home')).partial, true);
-    assert.equal((await traces(keys.home)).headers.get('x-quorate-missing'), 'n1, n2');
+    const incomplete = await traces(keys.home);
+    assert.equal(incomplete.status, 503);
+    assert.match(await incomplete.text(), /Missing: n1, n2/);
     const refused = await fetch(`${c.gatewayUrl(n3)}/v1/traces`, { method: 'POST', body: JSON.stringify(span('2')),
       headers: { authorization: `Bearer ${keys.home}`, 'content-type': 'application/json' } });
     assert.equal(refused.status, 503);

@@ -97,6 +97,18 @@ test('an upgrade can be rolled back until it is finalized', { skip, timeout: 540
     assert.equal((await c.ctl('audit', 'verify')).code, 0);
   }
 
+  // An upgraded node refuses the filters and sums of the previous release, which must then say that it is missing.
+  async function checkFilters() {
+    for (const n of c.nodes) {
+      const isNew = n.program === binary, filter = `${isNew ? 'model' : 'model_asked'}=sim/echo&team=a&status=200`;
+      const list = await c.admin('GET', `requests?${filter}`, undefined, n), sums = await c.admin('GET', `requests/sums?${filter}`, undefined, n);
+      for (const [page, count] of [[list, list.items.length], [sums, sums.items[0]?.requests]]) {
+        if (isNew) assert.deepEqual([count, page.missing], [written.length, []], n.name);
+        else assert.deepEqual(page.missing, ['n1', 'n2']);
+      }
+    }
+  }
+
   async function replace(nodes, program) {
     for (const n of nodes) {
       assert.equal((await c.kill(n, 'SIGINT')).code, 0, c.logs());
@@ -114,6 +126,7 @@ test('an upgrade can be rolled back until it is finalized', { skip, timeout: 540
   await replace(c.nodes.slice(0, 2), binary);
   await write('mixed');
   await check(old);
+  await checkFilters();
   await assert.rejects(c.admin('POST', 'cluster/finalize', {}), /409.*Node n3 has not reported/);
 
   await replace(c.nodes.slice(2), binary);

@@ -1,11 +1,12 @@
 /* The period of a usage report and the rule of an alert. The input is six lines: a zone, a start,
- * an end, a stored day, a threshold and the fields to group by. */
+ * an end, a stored day, a threshold and the fields to group by. As a whole, it is also the filter of a report. */
 #include <stddef.h>
 #include <stdint.h>
 
 #include "base/check.h"
 #include "node/admin/alerts/rule.h"
 #include "node/admin/usage/period.h"
+#include "node/admin/usage/usage_filter.h"
 
 #define NOW_MS 1790000000000
 
@@ -81,10 +82,31 @@ static void fuzz_rule(struct slice measure, struct slice threshold, struct slice
     buf_deinit(&out);
 }
 
+static void fuzz_filter(struct slice text)
+{
+    struct slice values[USAGE_FILTER_NAMES];
+    struct errmsg err = {{0}};
+    struct usage_filter f;
+    struct arena a;
+
+    arena_init(&a, NULL);
+    for (size_t i = 0; i < ARRAY_LEN(values); i++) {
+        values[i] = SLICE("a");
+    }
+    if (usage_filter_read(text, &a, &f, &err) == 0) {
+        (void)usage_filter_matches(&f, values);
+        (void)usage_filter_names_model(&f, values[0]);
+    } else {
+        ASSERT(err.text[0] != 0);
+    }
+    arena_deinit(&a);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
     struct slice rest = n > 0 ? slice_of((const char *)data, n) : SLICE(""), threshold, group_by;
 
+    fuzz_filter(rest);
     fuzz_period(&rest);
     threshold = next_line(&rest, 64);
     group_by = next_line(&rest, 256);

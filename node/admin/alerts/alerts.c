@@ -119,8 +119,7 @@ static bool alerts_judge_groups(const struct alerts_run *r, const struct fsm *f,
             n_active += !fired;
             (void)strmap_put(seen, key, seen);
         }
-        /* Missing rows can make a measure look low, but they seldom make it look high. */
-        if (fires != fired && (result->warning == NULL || (fires && r->rule.spec.above.n > 0))) {
+        if (fires != fired && result->warning == NULL) { /* Otherwise it is not evaluated. */
             buf_clear(&group);
             rule_group(&r->rule, g, false, &group);
             alerts_report_group(r, key, fires, buf_slice(&group), g);

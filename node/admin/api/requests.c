@@ -35,9 +35,12 @@ static void requests_write_lost(const struct result *r, struct jsonw *w)
 
 static void requests_write_item(const struct requests *q, const struct item *item, struct jsonw *w)
 {
+    char amount[AMOUNT_TEXT_BYTES];
+
     queries_write_row(q->call, w, &item->row, q->list.params.content);
     if (item->row.kind < ROW_TRACE && !w->out->full) {
         jsonw_reopen(w);
+        jsonw_kstr(w, "gateway_cost_usd", amount_text(item->gateway_pusd, 12, amount));
         output_net(item, w);
         jsonw_obj_end(w);
     }

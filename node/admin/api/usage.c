@@ -20,19 +20,28 @@
 #include "node/admin/usage/focus.h"
 #include "node/admin/usage/period.h"
 #include "node/admin/usage/usage_csv.h"
+#include "node/admin/usage/usage_filter.h"
 #include "node/admin/usage/usage_order.h"
+#include "node/admin/usage/usage_spans.h"
 #include "node/gov/view/view_zone.h"
+#include "node/telemetry/query/trace_query.h"
 
-#define USAGE_BY_MAX         8 /* Dimensions of one question; refuse. */
-#define USAGE_FILTER_MAX     8
-#define USAGE_PAGE           1000
-#define USAGE_PAGE_MAX       10000
-#define USAGE_ROWS_A_TURN    4096
-#define USAGE_LINES_A_TURN   512
-#define USAGE_LINE_BYTES     (64u << 10)
-#define USAGE_KEY_BYTES      (FOCUS_VALUES * (USAGE_TEXT_BYTES_MAX + 2))
-#define USAGE_CURSOR_BYTES   ((size_t)2 * USAGE_KEY_BYTES)
+#define USAGE_BY_MAX       8 /* Dimensions of one question; refuse. */
+#define USAGE_ROUTES_MAX   16
+#define USAGE_PAGE         1000
+#define USAGE_PAGE_MAX     10000
+#define USAGE_ROWS_A_TURN  4096
+#define USAGE_LINES_A_TURN 512
+#define USAGE_LINE_BYTES   (64u << 10)
+#define USAGE_KEY_BYTES    (FOCUS_VALUES * (USAGE_TEXT_BYTES_MAX + 2))
+#define USAGE_CURSOR_BYTES ((size_t)2 * USAGE_KEY_BYTES)
+#define USAGE_DIMENSIONS \
+    "org, team, key, user, model, provider, tag.NAME, node, hour, day, month, tier"
 #define USAGE_QUESTION_BYTES 16384 /* Longer than any request's line. */
+
+#define USAGE_NO_MODEL                                                                            \
+    "Usage is stored by the model that was served. For a name that clients asked for, such as a " \
+    "route, query the requests."
 
 enum usage_field {
     FIELD_DIM,
@@ -49,11 +58,24 @@ struct usage_by {
     enum usage_field field;
     enum usage_dim dim;
     struct slice tag;    /* Of FIELD_TAG. */
-    struct slice wanted; /* Of a filter. */
+    struct slice wanted; /* Of a term of the caller's scope. */
 };
 struct usage_query {
-    struct usage_by by[FOCUS_VALUES], filter[USAGE_FILTER_MAX + SELF_SCOPE_TERMS];
-    size_t n_by, n_filter;
+    struct usage_by by[FOCUS_VALUES], scope[SELF_SCOPE_TERMS];
+    size_t n_by, n_scope;
+    struct slice filter_text;
+    struct usage_filter filter;
+    struct usage_by filtered[USAGE_FILTER_NAMES]; /* The dimensions of filter.names. */
+    bool needs_records; /* It was refused for a field that only the records of requests have. */
+    bool reads_spans, has_traced;
+    struct usage_spans spans;
+    enum usage_spans_source source; /* Of the running query. */
+    struct trace_query records;
+    struct strmap orgs; /* Maps a team to its organisation. */
+    struct slice routes
+        [USAGE_ROUTES_MAX]; /* Those that the filter names as a model, until a row has that model. */
+    size_t n_routes;
+    struct call *call;
     struct slice zone, from, to; /* As asked for. */
     int64_t now_ms;
     struct period period;
@@ -89,9 +111,9 @@ static bool usage_parse_field(struct slice name, struct usage_by *ret)
         {"model", FIELD_DIM, USAGE_MODEL}, {"provider", FIELD_DIM, USAGE_PROVIDER},
         {"node", FIELD_NODE, USAGE_DIMS},  {"hour", FIELD_HOUR, USAGE_DIMS},
         {"day", FIELD_DAY, USAGE_DIMS},    {"month", FIELD_MONTH, USAGE_DIMS},
-        {"tier", FIELD_TIER, USAGE_TIER},
+        {"tier", FIELD_TIER, USAGE_TIER},  {"model_served", FIELD_DIM, USAGE_MODEL},
     };
-    static const char tag[] = "tag.";
+    const struct slice tag = slice_starts(name, SLICE("tag.")) ? SLICE("tag.") : SLICE("metadata.");
 
     for (size_t i = 0; i < ARRAY_LEN(known); i++) {
         if (slice_eq(name, slice_str(known[i].name))) {
@@ -99,16 +121,29 @@ static bool usage_parse_field(struct slice name, struct usage_by *ret)
             return true;
         }
     }
-    if (name.n < sizeof tag || name.n > NAME_BYTES_MAX || !slice_starts(name, SLICE(tag))) {
+    if (name.n <= tag.n || name.n > NAME_BYTES_MAX || !slice_starts(name, tag)) {
         return false;
     }
     *ret = (struct usage_by){
         .name = name,
         .field = FIELD_TAG,
         .dim = USAGE_TAGS,
-        .tag = slice_of(name.p + sizeof tag - 1, name.n - (sizeof tag - 1)),
+        .tag = slice_of(name.p + tag.n, name.n - tag.n),
     };
     return true;
+}
+
+static bool usage_parse_dimension(struct usage_query *q, struct slice name, struct usage_by *ret)
+{
+    struct operand o;
+
+    if (usage_parse_field(name, ret)) {
+        return true;
+    }
+    q->needs_records =
+        operand_find(predicate_field_name(name, FROM_REQUESTS), FROM_REQUESTS, &o, NULL) == 0 &&
+        o.field->how != HOW_SEARCH;
+    return false;
 }
 
 static bool usage_parse_by(struct usage_query *q, struct slice list)
@@ -117,7 +152,7 @@ static bool usage_parse_by(struct usage_query *q, struct slice list)
 
     while (list.n > 0) {
         struct usage_by *by = &q->by[q->n_by];
-        if (q->n_by++ == USAGE_BY_MAX || !usage_parse_field(split_next(&list, ','), by)) {
+        if (q->n_by++ == USAGE_BY_MAX || !usage_parse_dimension(q, split_next(&list, ','), by)) {
             return false;
         }
         by_time = by_time || by->field >= FIELD_HOUR;
@@ -131,20 +166,37 @@ static bool usage_parse_by(struct usage_query *q, struct slice list)
     return true;
 }
 
-static bool usage_parse_filter(struct usage_query *q, struct slice list)
+static const char *usage_parse_filter(struct call *c, struct usage_query *q)
 {
-    while (list.n > 0) {
-        struct slice word = split_next(&list, ',');
-        size_t eq = slice_find(word, '=');
-        struct usage_by *f = &q->filter[q->n_filter];
-        if (q->n_filter == USAGE_FILTER_MAX || eq == word.n ||
-            !usage_parse_field(slice_of(word.p, eq), f)) {
-            return false;
+    struct errmsg err = {{0}};
+    int rv;
+
+    q->filter_text = call_param(c, "filter");
+    rv = usage_filter_read(q->filter_text, &c->arena, &q->filter, &err);
+    for (size_t i = 0; i < q->filter.n_names; i++) {
+        if (!usage_parse_dimension(q, q->filter.names[i], &q->filtered[i])) {
+            return "filter: expected conditions such as team=research,model=gpt*, "
+                   "on " USAGE_DIMENSIONS ".";
         }
-        f->wanted = slice_of(word.p + eq + 1, word.n - eq - 1);
-        q->n_filter++;
     }
-    return true;
+    return rv != 0 ? arena_printf(&c->arena, "filter: %s", err.text) : NULL;
+}
+
+static bool usage_lists(const struct usage_by *list, size_t n, enum usage_field field,
+                        enum usage_dim dim)
+{
+    while (n > 0 &&
+           (list[n - 1].field != field || (field == FIELD_DIM && list[n - 1].dim != dim))) {
+        n--;
+    }
+    return n > 0;
+}
+
+/* Returns whether the report groups or filters by @field, and for FIELD_DIM, by @dim. */
+static bool usage_reads(const struct usage_query *q, enum usage_field field, enum usage_dim dim)
+{
+    return usage_lists(q->by, q->n_by, field, dim) ||
+           usage_lists(q->filtered, q->filter.n_names, field, dim);
 }
 
 static bool usage_parse_cursor(struct call *c, struct slice text, struct slice *ret)
@@ -193,21 +245,35 @@ static bool usage_has(struct slice text, struct slice part)
     return false;
 }
 
-static void usage_row(struct usage_query *q, const struct usage_row *r)
+static bool usage_matches(const struct usage_query *q, const struct usage_row *r,
+                          const struct period_place *at)
+{
+    char spaces[USAGE_FILTER_NAMES][CIVIL_TEXT_BYTES];
+    struct slice values[USAGE_FILTER_NAMES];
+
+    for (size_t i = 0; i < q->n_scope; i++) {
+        if (!slice_eq(usage_value(q, r, at, &q->scope[i], spaces[0]), q->scope[i].wanted)) {
+            return false;
+        }
+    }
+    for (size_t i = 0; i < q->filter.n_names; i++) {
+        values[i] = usage_value(q, r, at, &q->filtered[i], spaces[i]);
+    }
+    return usage_filter_matches(&q->filter, values);
+}
+
+/* Adds the sums of @r to its group, or else @traced_pusd if that is not NULL. */
+static void usage_add(struct usage_query *q, const struct usage_row *r, const i128 *traced_pusd)
 {
     char space[CIVIL_TEXT_BYTES];
     struct period_place at;
     bool is_found = q->search.n == 0;
     struct buf key;
 
-    if (!period_place(&q->period, r, &at)) {
+    if (!period_place(&q->period, r, &at) || !usage_matches(q, r, &at)) {
         return;
     }
-    for (size_t i = 0; i < q->n_filter; i++) {
-        if (!slice_eq(usage_value(q, r, &at, &q->filter[i], space), q->filter[i].wanted)) {
-            return;
-        }
-    }
+    q->found->lacks_model = false;
     buf_init(&key, USAGE_KEY_BYTES);
     for (size_t i = 0; i < q->n_by; i++) {
         const struct slice value = usage_value(q, r, &at, &q->by[i], space);
@@ -215,16 +281,62 @@ static void usage_row(struct usage_query *q, const struct usage_row *r)
         buf_add_u8(&key, 0);
         is_found = is_found || (q->by[i].field != FIELD_ZONE_NAME && usage_has(value, q->search));
     }
-    if (is_found) {
+    if (is_found && traced_pusd != NULL) {
+        usage_found_add_traced(q->found, buf_slice(&key), *traced_pusd);
+    } else if (is_found) {
         q->found->notes |= at.notes;
         usage_found_add(q->found, buf_slice(&key), r);
     }
     buf_deinit(&key);
 }
 
+static bool usage_is_empty(const struct usage_sums *s)
+{
+    return (s->requests | s->errors | s->input_tokens | s->cached_tokens | s->output_tokens) == 0 &&
+           s->cost_pusd == 0;
+}
+
+static void usage_row(struct usage_query *q, struct usage_row *r)
+{
+    struct period_place at;
+    struct usage_row part;
+    bool is_split = false;
+
+    for (size_t i = 0; i < q->n_routes; i++) {
+        if (slice_eq(q->routes[i], r->dims.at[USAGE_MODEL])) {
+            q->routes[i] = q->routes[--q->n_routes];
+        }
+    }
+    while (q->reads_spans && !usage_is_empty(&r->sums) && period_place(&q->period, r, &at) &&
+           usage_spans_split(&q->spans, r, &part)) {
+        part.dims.at[USAGE_USER] = usage_scan_user(q->call->usage, part.dims.at[USAGE_USER]);
+        usage_add(q, &part, NULL);
+        is_split = true;
+    }
+    if (!is_split || !usage_is_empty(&r->sums)) {
+        usage_add(q, r, NULL);
+    }
+}
+
+static bool usage_next_traced(struct usage_query *q)
+{
+    struct usage_row r;
+    const char *org;
+    i128 pusd;
+
+    if (!q->reads_spans || !usage_spans_next_traced(&q->spans, &r, &pusd)) {
+        return false;
+    }
+    org = strmap_get(&q->orgs, r.dims.at[USAGE_TEAM]);
+    r.dims.at[USAGE_ORG] = slice_str(org != NULL ? org : "");
+    r.dims.at[USAGE_USER] = usage_scan_user(q->call->usage, r.dims.at[USAGE_USER]);
+    usage_add(q, &r, &pusd);
+    return true;
+}
+
 /* --- the answer --- */
 
-static void usage_write_sums(struct jsonw *w, const struct usage_group *g)
+static void usage_write_sums(struct jsonw *w, const struct usage_group *g, bool has_traced)
 {
     const int decimals = unit_decimals(UNIT_USD);
     char cost[AMOUNT_TEXT_BYTES];
@@ -240,6 +352,9 @@ static void usage_write_sums(struct jsonw *w, const struct usage_group *g)
     jsonw_ku64(w, "cache_write_tokens", g->sums.cache_write_tokens);
     jsonw_kstr(w, "cache_write_usd", amount_text(g->sums.cache_write_pusd, decimals, cost));
     jsonw_kstr(w, "tool_fees_usd", amount_text(g->sums.tool_fees_pusd, decimals, cost));
+    if (has_traced) {
+        jsonw_kstr(w, "traced_cost_usd", amount_text(g->traced_pusd, decimals, cost));
+    }
 }
 
 static void usage_write_group(struct jsonw *w, struct usage_query *q, struct slice key,
@@ -261,7 +376,7 @@ static void usage_write_group(struct jsonw *w, struct usage_query *q, struct sli
         jsonw_key_slice(w, q->by[i].name);
         jsonw_slice(w, values[i]);
     }
-    usage_write_sums(w, g);
+    usage_write_sums(w, g, q->has_traced);
     jsonw_obj_end(w);
 }
 
@@ -273,16 +388,24 @@ static void usage_write_notes(const struct usage_query *q, const struct usage_fo
     if (q->wants_total) {
         jsonw_key(w, "total");
         jsonw_obj(w);
-        usage_write_sums(w, &found->total);
+        usage_write_sums(w, &found->total, found->has_traced);
         jsonw_obj_end(w);
     }
     jsonw_kstr(w, "time_zone", found->zone);
-    if (found->notes != 0) {
-        buf_init(&text, 1024);
-        period_explain(found->notes, &text);
-        jsonw_kslice(w, "warning", buf_slice(&text));
-        buf_deinit(&text);
+    buf_init(&text, 2048);
+    period_explain(found->notes, &text);
+    if (found->lacks_model) {
+        buf_printf(&text, "%s" USAGE_NO_MODEL, text.n > 0 ? " " : "");
+        jsonw_kbool(w, "needs_records", true);
     }
+    if (found->doubt.text[0] != 0) {
+        buf_printf(&text, "%s%s", text.n > 0 ? " " : "", found->doubt.text);
+        jsonw_kbool(w, "partial", true);
+    }
+    if (text.n > 0) {
+        jsonw_kslice(w, "warning", buf_slice(&text));
+    }
+    buf_deinit(&text);
 }
 
 static void usage_write(struct call *c, const struct usage_found *found)
@@ -295,6 +418,7 @@ static void usage_write(struct call *c, const struct usage_found *found)
     size_t n = 0;
     bool end;
 
+    q->has_traced = found->has_traced;
     q->focus = (struct focus){.arena = &c->arena, .account = slice_str(found->cluster)};
     jsonw_init(&w, &c->out);
     jsonw_obj(&w);
@@ -372,6 +496,7 @@ static void usage_write_sorted(struct call *c)
         return;
     }
     q->focus = (struct focus){.arena = &c->arena, .account = slice_str(q->found->cluster)};
+    q->has_traced = q->found->has_traced;
     q->sorted = usage_order_sort(q->found, &q->order, &q->n_sorted);
     if (q->is_csv) {
         buf_add_str(&c->out, q->is_focus ? "" : CSV_BOM);
@@ -394,6 +519,106 @@ static void usage_write_sorted(struct call *c)
     usage_end_sorted(c, true);
 }
 
+/* --- the users that only spans name --- */
+
+static void usage_slice(struct letter *l);
+static void usage_ask_records(struct usage_query *q, enum usage_spans_source source);
+
+static void usage_end_spans(struct usage_query *q)
+{
+    if (q->reads_spans) {
+        usage_spans_deinit(&q->spans);
+        strmap_deinit(&q->orgs);
+        q->reads_spans = false;
+    }
+}
+
+/* Returns NULL, or why the result of @t cannot be used. */
+static const char *usage_doubt(const struct trace_query *t)
+{
+    if (t->status != 0) {
+        return t->err.text;
+    }
+    return t->result.total > t->result.n_groups ? "There are too many. Choose a shorter period."
+                                                : t->result.warning;
+}
+
+static void usage_on_records(struct trace_query *t)
+{
+    struct usage_query *q = CONTAINER_OF(t, struct usage_query, records);
+    const char *doubt = usage_doubt(t);
+    const bool has_users = t->result.n_groups > 0;
+    struct call *c = q->call;
+
+    if (doubt == NULL) {
+        usage_spans_add(&q->spans, q->source, &t->result);
+    } else {
+        errmsg_set(&q->found->doubt, "The users that only spans name could not be found. %s",
+                   doubt);
+        usage_end_spans(q);
+    }
+    trace_query_end(t);
+    if (doubt != NULL && q->is_csv) {
+        const struct errmsg why = q->found->doubt;
+
+        usage_found_free(q->found);
+        call_refuse(c, 503, "unavailable", "%s With spans=false, the report leaves them out.",
+                    why.text);
+    } else if (doubt == NULL && has_users && q->source == SPANS_OF_RECORDS) {
+        usage_ask_records(q, SPANS_OF_REQUESTS);
+    } else {
+        usage_slice(&c->letter);
+    }
+}
+
+static void usage_ask_records(struct usage_query *q, enum usage_spans_source source)
+{
+    const struct call *c = q->call;
+
+    q->source = source;
+    q->records = (struct trace_query){.by = c->api->cfg.finder,
+                                      .reply = c->api->mailbox,
+                                      .done = usage_on_records,
+                                      .all_teams = c->within.n == 0,
+                                      .team = c->within};
+    trace_query_begin(&q->records, usage_spans_query(&q->spans, source));
+}
+
+/* Records have neither the ledger's tags nor its tiers, and a person's own report is not for other
+ * keys' spans to change. */
+static bool usage_wants_spans(struct call *c, const struct usage_query *q)
+{
+    return usage_reads(q, FIELD_DIM, USAGE_USER) && !usage_reads(q, FIELD_TAG, USAGE_DIMS) &&
+           !usage_reads(q, FIELD_TIER, USAGE_DIMS) && !c->is_self &&
+           c->api->cfg.finder->records != NULL && !slice_eq(call_param(c, "spans"), SLICE("false"));
+}
+
+static void usage_begin_spans(struct usage_query *q, const struct fsm *fsm)
+{
+    struct arena *a = &q->call->arena;
+    const bool has_orgs = usage_reads(q, FIELD_DIM, USAGE_ORG);
+    struct spec s;
+
+    q->spans =
+        (struct usage_spans){.uses = {[SPANS_KEY] = usage_reads(q, FIELD_DIM, USAGE_KEY),
+                                      [SPANS_MODEL] = usage_reads(q, FIELD_DIM, USAGE_MODEL),
+                                      [SPANS_PROVIDER] = usage_reads(q, FIELD_DIM, USAGE_PROVIDER),
+                                      [SPANS_NODE] = usage_reads(q, FIELD_NODE, USAGE_DIMS),
+                                      [SPANS_HOUR] = usage_reads(q, FIELD_HOUR, USAGE_DIMS) ||
+                                                     usage_reads(q, FIELD_DAY, USAGE_DIMS) ||
+                                                     usage_reads(q, FIELD_MONTH, USAGE_DIMS)},
+                             .period = &q->period,
+                             .arena = a};
+    usage_spans_init(&q->spans);
+    strmap_init(&q->orgs);
+    for (struct resource r = {0}; has_orgs && fsm_next(fsm, KIND_TEAM, &r);) {
+        if (spec_parse(KIND_TEAM, r.name, r.spec, a, &s, NULL) == 0) {
+            (void)strmap_put(&q->orgs, r.name, arena_strdup(a, s.team.org));
+        }
+    }
+    usage_ask_records(q, SPANS_OF_RECORDS);
+}
+
 /* --- the call --- */
 
 static void usage_slice(struct letter *l)
@@ -407,12 +632,16 @@ static void usage_slice(struct letter *l)
         any = usage_scan_next(c->usage, &r);
         if (any) {
             usage_row(q, &r);
+        } else {
+            any = usage_next_traced(q);
         }
     }
     if (any) {
         mailbox_send(c->api->mailbox, &c->letter);
         return;
     }
+    usage_end_spans(q);
+    q->found->lacks_model = q->found->lacks_model || q->n_routes > 0;
     if (c->exchange != NULL && (q->is_sorted || q->is_csv)) {
         usage_write_sorted(c);
         return;
@@ -446,14 +675,25 @@ static void usage_run(struct call *c)
     hex_encode(uuid, sizeof uuid, q->found->cluster);
     period_hours(&q->period, &first, &last);
     c->usage = usage_scan_new(fsm, first, last);
-    for (size_t i = 0; i < q->n_filter; i++) {
-        struct usage_by *f = &q->filter[i];
+    q->found->lacks_model = usage_lists(q->filtered, q->filter.n_names, FIELD_DIM, USAGE_MODEL);
+    for (struct resource r = {0}; q->found->lacks_model && q->n_routes < USAGE_ROUTES_MAX &&
+                                  fsm_next(fsm, KIND_ROUTE, &r);) {
+        if (usage_filter_names_model(&q->filter, r.name)) {
+            q->routes[q->n_routes++] = arena_slice(&c->arena, r.name);
+        }
+    }
+    usage_filter_resolve(&q->filter, c->usage);
+    for (struct usage_by *f = q->scope; f < q->scope + q->n_scope; f++) {
         if (f->field == FIELD_DIM && f->dim == USAGE_USER) {
             f->wanted = usage_scan_user(c->usage, f->wanted);
         }
     }
     c->letter.deliver = usage_slice;
-    mailbox_send(c->api->mailbox, &c->letter);
+    if (q->reads_spans) {
+        usage_begin_spans(q, fsm);
+    } else {
+        mailbox_send(c->api->mailbox, &c->letter);
+    }
 }
 
 static struct slice usage_param(struct call *c, const char *name, const char *also)
@@ -498,6 +738,7 @@ static const char *usage_parse(struct call *c, struct usage_query *q)
     struct slice by = usage_param(c, "group_by", "by"), limit = call_param(c, "limit");
     const struct slice format = call_param(c, "format");
     uint64_t n = USAGE_PAGE;
+    const char *wrong;
 
     q->is_csv = slice_eq(format, SLICE("csv")) || slice_eq(format, SLICE("focus_csv"));
     q->is_focus = slice_eq(format, SLICE("focus")) || slice_eq(format, SLICE("focus_csv"));
@@ -513,13 +754,13 @@ static const char *usage_parse(struct call *c, struct usage_query *q)
         by = q->is_focus ? SLICE(FOCUS_GROUP_BY) : SLICE("team,model");
     }
     if (!usage_parse_by(q, by)) {
-        return "Invalid grouping: expected up to 8 of org, team, key, user, model, provider, "
-               "tag.NAME, node, hour, day, month, tier.";
+        return "Invalid grouping: expected up to 8 of " USAGE_DIMENSIONS ".";
     }
-    if (!usage_parse_filter(q, call_param(c, "filter"))) {
-        return "filter: expected up to 8 conditions such as team=research,tag.app=chat, on org, "
-               "team, key, user, model, provider, tag.NAME, node, hour, day, month, tier.";
+    wrong = usage_parse_filter(c, q);
+    if (wrong != NULL) {
+        return wrong;
     }
+    q->reads_spans = !q->is_focus && usage_wants_spans(c, q);
     q->zone = usage_param(c, "tz", "zone");
     q->from = usage_param(c, "from", "since");
     q->to = usage_param(c, "to", "until");
@@ -544,14 +785,16 @@ static bool usage_question(struct usage_query *q, struct arena *a)
         buf_add_slice(&b, q->by[i].name);
         buf_add_u8(&b, ',');
     }
-    for (size_t i = 0; i < q->n_filter; i++) {
+    for (size_t i = 0; i < q->n_scope; i++) {
         buf_add_u8(&b, ';');
-        buf_add_slice(&b, q->filter[i].name);
+        buf_add_slice(&b, q->scope[i].name);
         buf_add_u8(&b, '=');
-        buf_add_u32le(&b, (uint32_t)q->filter[i].wanted.n); /* A value may look like a filter. */
-        buf_add_slice(&b, q->filter[i].wanted);
+        buf_add_u32le(&b, (uint32_t)q->scope[i].wanted.n); /* A value may look like a filter. */
+        buf_add_slice(&b, q->scope[i].wanted);
     }
-    buf_add_u8(&b, '?');
+    buf_add_u8(&b, q->reads_spans);
+    buf_add_u32le(&b, (uint32_t)q->filter_text.n);
+    buf_add_slice(&b, q->filter_text);
     buf_add_slice(&b, q->search);
     q->question = arena_slice(a, buf_slice(&b));
     fits = !b.full;
@@ -568,12 +811,15 @@ void usage_get(struct call *c)
     const struct usage_found *kept = NULL;
 
     if (wrong != NULL) {
-        call_refuse(c, 400, "invalid_request", "%s", wrong);
+        call_refuse(
+            c, 400, q->needs_records ? "needs_records" : "invalid_request", "%s%s", wrong,
+            q->needs_records ? " For other fields of requests, use requests/sums or a query." : "");
         return;
     }
+    q->call = c;
     for (size_t i = 0; i < n_scope; i++) {
-        (void)usage_parse_field(scope[i].key, &q->filter[q->n_filter]);
-        q->filter[q->n_filter++].wanted = scope[i].value;
+        (void)usage_parse_field(scope[i].key, &q->scope[q->n_scope]);
+        q->scope[q->n_scope++].wanted = scope[i].value;
     }
     if (!usage_question(q, &c->arena)) {
         call_refuse(c, 400, "invalid_request", "The parameters are too long.");

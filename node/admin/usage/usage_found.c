@@ -60,7 +60,7 @@ static void usage_found_halve(struct usage_found *f)
     buf_add_slice(&f->until, table_key(rec));
 }
 
-static void usage_group_add(struct usage_group *g, const struct usage_row *r)
+static void usage_group_add(struct usage_group *g, const struct usage_row *r, i128 traced_pusd)
 {
     struct slice mark = usage_dims_tag(r->dims.at[USAGE_TAGS], SLICE(USAGE_MARK));
 
@@ -69,15 +69,17 @@ static void usage_group_add(struct usage_group *g, const struct usage_row *r)
         g->bound_pusd += r->sums.cost_pusd;
     }
     g->unpriced += slice_eq(mark, SLICE(USAGE_MARK_UNPRICED)) ? r->sums.requests : 0;
+    g->traced_pusd += traced_pusd;
 }
 
-void usage_found_add(struct usage_found *f, struct slice key, const struct usage_row *r)
+static void usage_found_enter(struct usage_found *f, struct slice key, const struct usage_row *r,
+                              i128 traced_pusd)
 {
     struct usage_group g = {.unpriced = 0};
     const struct table_rec *rec;
     struct table_place place;
 
-    usage_group_add(&f->total, r);
+    usage_group_add(&f->total, r, traced_pusd);
     if (!usage_found_in_range(f, key)) {
         return;
     }
@@ -85,12 +87,24 @@ void usage_found_add(struct usage_found *f, struct slice key, const struct usage
     if (rec != NULL) {
         memcpy(&g, table_value(rec).p, sizeof g);
     }
-    usage_group_add(&g, r);
+    usage_group_add(&g, r, traced_pusd);
     table_put_at(&f->groups, &place, key, slice_of((const char *)&g, sizeof g));
     f->n += rec == NULL;
     if (f->n == USAGE_FOUND_MAX) {
         usage_found_halve(f);
     }
+}
+
+void usage_found_add(struct usage_found *f, struct slice key, const struct usage_row *r)
+{
+    usage_found_enter(f, key, r, 0);
+}
+
+void usage_found_add_traced(struct usage_found *f, struct slice key, i128 pusd)
+{
+    f->has_traced = true;
+    usage_found_enter(
+        f, key, &(struct usage_row){.dims.at[USAGE_TAGS] = SLICE(""), .node = SLICE("")}, pusd);
 }
 
 bool usage_found_next(const struct usage_found *f, struct slice key, struct slice *ret_key,

@@ -7,6 +7,7 @@
 #define NODE_ADMIN_USAGE_USAGE_FOUND_H_
 
 #include "base/buf.h"
+#include "base/err.h"
 #include "base/list.h"
 #include "base/net/loop.h"
 #include "raft/table/table.h"
@@ -21,6 +22,7 @@ struct usage_group {
     struct usage_sums sums;
     i128 bound_pusd;   /* The part of the cost charged at its bound, for lack of reported usage. */
     uint64_t unpriced; /* Requests whose price is unknown. */
+    i128 traced_pusd;  /* The cost of calls that did not pass the gateway. */
 };
 struct usage_found {
     struct list link;
@@ -32,12 +34,16 @@ struct usage_found {
     size_t n;                 /* The number of groups below @until. */
     unsigned notes;           /* Of enum period_note. */
     struct usage_group total; /* Of all rows, also those outside @after and @until. */
+    bool has_traced;          /* Some group has such calls, although perhaps without a price. */
+    bool lacks_model;    /* The filter may mean a name that clients asked for, which rows lack. */
+    struct errmsg doubt; /* If not "", why the users that spans name are missing. */
     char zone[TZ_NAME_BYTES_MAX + 1], cluster[33];
 };
 
 struct usage_found *usage_found_new(struct slice query, struct slice after);
 void usage_found_free(struct usage_found *f);
 void usage_found_add(struct usage_found *f, struct slice key, const struct usage_row *r);
+void usage_found_add_traced(struct usage_found *f, struct slice key, i128 pusd);
 /* Returns the first group above @key; its key is valid as long as @f. On false, *@ret_end says
  * whether the groups have really ended or the result was truncated. */
 bool usage_found_next(const struct usage_found *f, struct slice key, struct slice *ret_key,

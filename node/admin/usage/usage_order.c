@@ -22,6 +22,7 @@ static bool usage_order_sum(struct slice name, const struct usage_group *g, i128
         {"cache_write_tokens", g->sums.cache_write_tokens},
         {"cache_write_usd", g->sums.cache_write_pusd},
         {"tool_fees_usd", g->sums.tool_fees_pusd},
+        {"traced_cost_usd", g->traced_pusd},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(sums); i++) {

@@ -234,6 +234,12 @@ static enum step_result sdk_unavailable(struct sdk_request *t)
     return req_fail(t->req, 503, "overloaded", PAGED_QUERY_UNAVAILABLE);
 }
 
+static enum step_result sdk_too_many(struct sdk_request *t)
+{
+    return sdk_incomplete(
+        t, "More rows match than can be read at once, so the result would be incomplete.");
+}
+
 static void sdk_on_rows(struct paged_query *l)
 {
     struct sdk_wait *w = CONTAINER_OF(l, struct sdk_wait, look);
@@ -242,6 +248,10 @@ static void sdk_on_rows(struct paged_query *l)
     enum step_result next;
 
     if (r != NULL) { /* Otherwise w->sdk has been freed with the request. */
+        if (l->more && l->limit == 0 &&
+            slice_eq(exchange_request(r->exchange)->method, SLICE("GET"))) {
+            w->then = sdk_too_many;
+        }
         w->then = l->unavailable ? sdk_unavailable : w->then;
         w->sdk->result = l;
         if (l->missing.n > 0) {

@@ -17,6 +17,14 @@ static void find_free(struct sdk_finding *f)
     mem_free(f);
 }
 
+enum step_result sdk_incomplete(struct sdk_request *t, const char *why)
+{
+    if (t->missing.n == 0) {
+        return req_fail(t->req, 503, "overloaded", "%s", why);
+    }
+    return req_fail(t->req, 503, "overloaded", "%s Missing: %.*s.", why, SLICE_FMT(t->missing));
+}
+
 static enum step_result find_continue(struct sdk_finding *f)
 {
     const struct result *found = &f->query.result;
@@ -30,9 +38,11 @@ static enum step_result find_continue(struct sdk_finding *f)
     if (f->query.status != 0) {
         return req_fail(t->req, 503, "overloaded", "%s", f->query.err.text);
     }
-    if (found->missing.n > 0 || found->warning != NULL) {
-        t->missing =
-            found->missing.n > 0 ? arena_slice(t->req->arena, found->missing) : SLICE("(limit)");
+    if (found->missing.n > 0) {
+        t->missing = arena_slice(t->req->arena, found->missing);
+    }
+    if (found->warning != NULL) {
+        return sdk_incomplete(t, found->warning);
     }
     t->found = found;
     return then(t);

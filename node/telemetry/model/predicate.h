@@ -47,6 +47,8 @@ struct predicate_reader {
     struct arena *arena;
     const struct calendar *calendar;
     struct errmsg *err;
+    /* If set, it finds the fields, which are then not those of fields.def. */
+    bool (*find)(struct predicate_reader *r, struct slice name, struct operand *ret);
     bool is_plain; /* The filter is from predicate_write(), so `model` is only the model served. */
     bool has_aliases; /* Nodes of an earlier version would misread or refuse it. */
     size_t n_terms;
@@ -74,6 +76,9 @@ struct predicate *predicate_node(struct predicate_reader *r, enum predicate_op o
 struct predicate *predicate_term(struct predicate_reader *r, const struct operand *o,
                                  enum query_source source, struct slice op, struct value *values,
                                  size_t n);
+/* Makes the term "field=value", in which @value may be a pattern. */
+struct predicate *predicate_equals(struct predicate_reader *r, const struct operand *o,
+                                   enum query_source source, struct slice value);
 void predicate_write(const struct predicate *p, struct jsonw *w);
 /* Writes the names of the operators that apply to @type. */
 void predicate_write_ops(enum operand_type type, struct jsonw *w);

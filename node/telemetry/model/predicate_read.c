@@ -56,6 +56,9 @@ struct slice predicate_field_name(struct slice name, enum query_source source)
 bool predicate_operand(struct predicate_reader *r, struct slice name, enum query_source source,
                        struct operand *ret)
 {
+    if (r->find != NULL) {
+        return r->find(r, name, ret);
+    }
     if (operand_find(predicate_field_name(name, source), r->of_attempts ? FROM_ATTEMPTS : source,
                      ret, r->err) != 0) {
         return false;

@@ -116,6 +116,13 @@ static struct predicate *text_term(struct cursor *c, const struct operand *o, co
     return predicate_term(c->r, o, c->source, slice_str(op), v, strcmp(op, "exists") != 0);
 }
 
+struct predicate *predicate_equals(struct predicate_reader *r, const struct operand *o,
+                                   enum query_source source, struct slice value)
+{
+    return text_term(&(struct cursor){.r = r, .source = source}, o, "eq",
+                     &(struct word){.text = value});
+}
+
 /* Reads the values of a set, after its parenthesis. Patterns become terms of their own. */
 static struct predicate *text_set(struct cursor *c, const struct operand *o)
 {

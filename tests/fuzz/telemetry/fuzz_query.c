@@ -1,9 +1,10 @@
 /* A query in JSON, or else the text of a filter. A valid one is run on a few rows and compiled to
- * SQL. The same bytes are also read as a call between nodes and as the groups of another node and
+ * SQL. The same bytes are also read as the parameters of the request list, as a call between nodes, and as the groups of another node and
  * of ClickHouse. */
 #include "base/check.h"
 #include "node/telemetry/clickhouse/sql_groups.h"
 #include "node/telemetry/model/assembly.h"
+#include "node/telemetry/model/list_params.h"
 #include "node/telemetry/model/output.h"
 #include "node/telemetry/scan/scan_call.h"
 
@@ -165,6 +166,42 @@ static void check_call(struct slice input)
     buf_deinit(&out);
 }
 
+/* Other nodes get the plain form, which must select the same rows. */
+static void check_plain(const struct statement *s)
+{
+    struct entity e = {
+        .item.row = {.model = SLICE("a"), .model_asked = SLICE("b"), .total_us = 1000}};
+    struct statement plain;
+
+    ASSERT(statement_read_plain(&plain, s->plain, FUZZ_NOW_US, NULL) == 0);
+    ASSERT(plain.needs.tags == s->needs.tags);
+    ASSERT(statement_matches(&plain, &e) == statement_matches(s, &e));
+    statement_end(&plain);
+}
+
+static void check_list(struct slice input)
+{
+    const struct item last = {.row = {.id = input, .seen_us = FUZZ_NOW_US}};
+    struct errmsg err = {{0}};
+    struct list_params p;
+    struct statement s;
+    struct arena a;
+
+    arena_init(&a, NULL);
+    ASSERT(list_params_read(input, &a, &p, &err) == 0 || err.text[0] != 0);
+    for (size_t i = 0; i < p.n_sources; i++) {
+        if (statement_read(&s, list_params_page(&p, &p.sources[i], 1, p.limit), 0, NULL) == 0) {
+            ASSERT((s.after.n > 0) == (p.after.us > 0) && s.received_since_us > 0);
+            ASSERT(list_params_cursor(&s, &last, NULL, &a).n > 0);
+            check_plain(&s);
+        }
+        statement_end(&s);
+        (void)statement_read(&s, list_params_sums(&p), 0, NULL);
+        statement_end(&s);
+    }
+    arena_deinit(&a);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
     const struct slice input = n > 0 ? slice_of((const char *)data, n) : SLICE("");
@@ -174,6 +211,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     struct jsonw w;
 
     check_call(input);
+    check_list(input);
     buf_init(&json, FUZZ_BYTES);
     if (slice_starts(input, SLICE("{"))) {
         buf_add_slice(&json, input);
@@ -185,6 +223,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     }
     if (statement_read(&s, buf_slice(&json), FUZZ_NOW_US, &err) == 0) {
         run(&s, input);
+        check_plain(&s);
     } else {
         ASSERT(err.text[0] != 0);
     }

@@ -445,7 +445,7 @@ static void test_an_archive_gets_each_row_once(void **state)
 static void test_old_header_format(void **state)
 {
     const char bytes[41] = {[0] = 1, [8] = 99, [16] = 5, [24] = 5, [32] = 0x46};
-    const struct query q = {.errors = true, .status = 429, .min_total_us = 1};
+    const struct query q = {.has_kind = true, .kind = ROW_TOOL};
     struct head h;
 
     (void)state;

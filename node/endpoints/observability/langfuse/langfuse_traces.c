@@ -231,7 +231,12 @@ static void session_write_whole(struct sdk_request *t, struct jsonw *w, const st
 
 static enum step_result session_found(struct sdk_request *t)
 {
-    t->missing = t->missing.n == 0 && t->found->next.n > 0 ? SLICE("(limit)") : t->missing;
+    if (t->found->next.n > 0) {
+        return req_fail(
+            t->req, 400, "invalid_request",
+            "The session has more than %d traces. List them with /api/public/traces?sessionId=.",
+            TRACES_LISTED_MAX);
+    }
     return list_respond_one(t, "Session", session_write_whole);
 }
 
