@@ -1,5 +1,6 @@
 /* Converts the guardrails that Quorate has checks for. */
 #include "base/check.h"
+#include "base/jsonw.h"
 #include "client/litellm/litellm_i.h"
 
 /* The default time limit of a check suits only a service nearby, and LiteLLM has none. */
@@ -12,6 +13,7 @@ struct guardrail {
     struct slice name, provider; /* The provider is set for a check that calls one. */
     struct slice id;             /* The policy at the vendor's service, or "". */
     bool input, output, only_logs;
+    bool on_models, on_tools;
     unsigned n_checks;
 };
 
@@ -435,11 +437,16 @@ static const struct guardrails_kind {
 
 static void guardrails_read_mode(struct guardrail *g, yyjson_val *v)
 {
-    bool input = yyjson_equals_str(v, "pre_call") || yyjson_equals_str(v, "during_call");
-    bool output = yyjson_equals_str(v, "post_call");
+    const bool before_tool =
+        yyjson_equals_str(v, "pre_mcp_call") || yyjson_equals_str(v, "during_mcp_call");
+    const bool after_tool = yyjson_equals_str(v, "post_mcp_call");
+    bool input =
+        before_tool || yyjson_equals_str(v, "pre_call") || yyjson_equals_str(v, "during_call");
+    bool output = after_tool || yyjson_equals_str(v, "post_call");
 
     if (input || output) {
         (void)litellm_take(g->l, v);
+        *(before_tool || after_tool ? &g->on_tools : &g->on_models) = true;
     }
     g->input = g->input || input;
     g->output = g->output || output;
@@ -461,6 +468,13 @@ static bool guardrails_write(struct guardrail *g, const struct guardrails_kind *
     jsonw_raw(g->w, !g->output  ? SLICE("[\"input\"]")
                     : !g->input ? SLICE("[\"output\"]")
                                 : SLICE("[\"input\",\"output\"]"));
+    /* In LiteLLM, only the modes for MCP see tool calls. */
+    if (g->on_models != g->on_tools &&
+        (g->on_tools || litellm_at(g->l->config, "mcp_servers") != NULL)) {
+        jsonw_karr(g->w, "applies_to");
+        jsonw_str(g->w, g->on_tools ? "tools" : "models");
+        jsonw_arr_end(g->w);
+    }
     if (asked) {
         jsonw_kbool(g->w, "asked", true);
     }

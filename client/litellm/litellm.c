@@ -157,8 +157,9 @@ bool litellm_close(struct litellm *l)
     struct errmsg err = {{0}};
 
     jsonw_obj_end(&l->out);
-    /* Keys and providers contain secrets, which only a node can validate. */
-    if (kind != KIND_KEY && kind != KIND_PROVIDER && litellm_check(l, &err) != 0) {
+    /* Keys, providers and MCP servers contain secrets, which only a node can validate. */
+    if (kind != KIND_KEY && kind != KIND_PROVIDER && kind != KIND_MCP_SERVER &&
+        litellm_check(l, &err) != 0) {
         litellm_note(l, "%s %.*s: %s: %s", kind_name(kind), SLICE_FMT(l->open.name), err.text,
                      can_drop ? "skipped" : "fix it before you apply the file");
         if (can_drop) {
@@ -350,6 +351,7 @@ int litellm_read(const struct litellm_source *from, struct buf *resources, struc
     strmap_init(&l.noted);
     l.config = yyjson_doc_get_root(config);
     if (rv == 0 && litellm_at(l.config, "model_list") == NULL &&
+        litellm_at(l.config, "mcp_servers") == NULL &&
         litellm_at(l.config, "general_settings") == NULL) {
         errmsg_set(err, "this is not a LiteLLM configuration: it has no model_list");
         rv = Q_EINVAL;
@@ -363,6 +365,7 @@ int litellm_read(const struct litellm_source *from, struct buf *resources, struc
         litellm_begin_marks(&l);
         litellm_models(&l);
         litellm_guardrails(&l);
+        litellm_mcp_servers(&l);
         litellm_people(&l);
         litellm_budgets(&l);
         litellm_note_unused(&l);

@@ -35,6 +35,8 @@ struct litellm {
     struct strmap taken;
     struct strmap noted;
     struct litellm_provider *providers;
+    struct slice *public_tools; /* The MCP servers that all keys may use. */
+    size_t n_public_tools;
     struct jsonw out;
     struct { /* The resource that is being written. */
         enum kind kind;
@@ -127,6 +129,9 @@ void litellm_prices(struct litellm *l);
 /* Writes the settings of the route for @name, with at least @retries_needed retries. */
 void litellm_rules(struct litellm *l, struct slice name, size_t retries_needed);
 void litellm_guardrails(struct litellm *l);
+void litellm_mcp_servers(struct litellm *l);
+/* Writes the `tools` of a team, if some MCP server is for all keys. */
+void litellm_put_tools(struct litellm *l, struct jsonw *w);
 void litellm_people(struct litellm *l);
 void litellm_budgets(struct litellm *l);
 /* Returns the name of the route for a model_name of model_list. */

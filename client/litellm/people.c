@@ -236,6 +236,7 @@ static void people_teams(struct people *p)
         if (slice_eq(litellm_text(row, "blocked"), SLICE("t"))) {
             jsonw_kbool(w, "blocked", true);
         }
+        litellm_put_tools(p->l, w);
         litellm_close(p->l);
         people_remember(p, &p->teams, id, name);
         people_remember(p, &p->team_models, id, litellm_text(row, "models"));
@@ -388,7 +389,7 @@ static struct slice people_default_team(struct people *p)
         p->has_default_team = true;
         people_remember(p, &p->teams, SLICE(" "),
                         litellm_name(p->l, KIND_TEAM, SLICE(PEOPLE_DEFAULT_TEAM)));
-        (void)litellm_open(p->l, KIND_TEAM, people_name(&p->teams, SLICE(" ")));
+        litellm_put_tools(p->l, litellm_open(p->l, KIND_TEAM, people_name(&p->teams, SLICE(" "))));
         litellm_close(p->l);
     }
     return people_name(&p->teams, SLICE(" "));

@@ -103,7 +103,12 @@ static const struct {
     const char *path, *advice;
 } unused_known[] = {
     {"include", "import each included file separately"},
-    {"mcp_servers", "MCP servers are not supported"},
+    {"mcp_servers.*.allowed_params*", "NOT enforced; restrict the tools with `argument_rules`"},
+    {"mcp_servers.*.description", NULL},
+    {"mcp_servers.*.spec_version", NULL},
+    {"mcp_servers.*.mcp_info.description", NULL},
+    {"mcp_servers.*.client_*", "give `user_oauth` the issuer and client, unless it may register"},
+    {"mcp_servers.*.aws_*", "the server uses each node's AWS identity; or set its `api_key`"},
     {"search_tools", "search tools are not supported"},
     {"vector_store_registry", "vector stores are not supported"},
     {"environment_variables.*", "no imported setting uses it"},

@@ -3,12 +3,15 @@ import assert from 'node:assert';
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import fs from 'node:fs';
+import http from 'node:http';
 import os from 'node:os';
 import path from 'node:path';
 import test from 'node:test';
 import Anthropic from '@anthropic-ai/sdk';
 import OpenAI from 'openai';
 import { Cluster } from './lib/cluster.mjs';
+import { Client } from './lib/mcp-client.mjs';
+import { mcpServer } from './lib/mcp-server.mjs';
 import { provider } from './lib/provider.mjs';
 
 const fixture = (name) => fs.readFileSync(path.resolve(import.meta.dirname, '../fixtures/litellm', name), 'utf8');
@@ -316,4 +319,45 @@ test('clients keep working after a LiteLLM proxy is imported', async (t) => {
     const limited = await cluster.until('two in a minute are enough', async () => (await ask('sk-support-0002', 'claude-sonnet')) === 429);
     assert.ok(limited);
   });
+});
+
+test('imported MCP servers keep their credentials, tools, prices and groups', async (t) => {
+  const server = await mcpServer(t), { url } = server;
+  const issuer = http.createServer((_, res) => res.end(JSON.stringify({ access_token: 'issued', expires_in: 3600 })));
+  await new Promise((ok) => { issuer.listen(0, '127.0.0.1', ok); });
+  t.after(() => { issuer.closeAllConnections(); issuer.close(); });
+  const servers = {
+    wiki_mcp: { url, alias: 'wiki', auth_type: 'api_key', auth_value: 'wiki-secret', disallowed_tools: ['wiki-mirror'], access_groups: ['dev'], allow_all_keys: true,
+      static_headers: { 'X-Env': 'test' }, extra_headers: ['x-tenant', 'Authorization'], allowed_params: { echo: ['text'] },
+      mcp_info: { mcp_server_cost_info: { default_cost_per_query: 0.01, tool_name_to_cost_per_query: { echo: 0.05 } } } },
+    basic: { url, transport: 'http', auth_type: 'basic', auth_value: 'ada:secret', allowed_tools: ['echo'], access_groups: ['dev'], allow_all_keys: true },
+    quorate: { url, auth_type: 'bearer_token', auth_value: 'os.environ/OTHER_API_KEY' },
+    machine: { url, auth_type: 'oauth2', client_id: 'id', client_secret: 'secret', token_url: `http://127.0.0.1:${issuer.address().port}/token`, scopes: ['a', 'b'] },
+    person: { url, auth_type: 'oauth2' },
+    local: { transport: 'stdio', command: 'server', args: [] },
+    old: { url, transport: 'sse' },
+  };
+  const guardrail = (mode) => ({ guardrail_name: mode, litellm_params: { guardrail: 'hide-secrets', mode, default_on: true } });
+  const r = runImport(t, JSON.stringify({ mcp_servers: servers, general_settings: { master_key: 'sk-master' }, guardrails: ['pre_call', 'pre_mcp_call'].map(guardrail) }));
+  assert.equal(r.code, 0, r.err);
+  for (const note of [/local: skipped: .*bridge/, /old: skipped/, /Authorization is not forwarded/, /allowed_params: NOT enforced/, /quorate is served at \/mcp\/quorate-2/, /person: no key may use it/]) assert.match(r.err, note);
+  assert.doesNotMatch(r.err, /no equivalent|could not be imported/);
+
+  const cluster = await Cluster.start({ nodes: 1 }), file = path.join(cluster.dir, 'cluster.yaml');
+  t.after(() => cluster.stop());
+  await cluster.until('its features are known', async () => {
+    const status = await cluster.admin('GET', 'cluster');
+    return status.feature_level === status.feature_level_known;
+  });
+  fs.writeFileSync(file, r.out);
+  const applied = await cluster.ctl('apply', '-f', file), specOf = async (where) => (await cluster.admin('GET', where)).spec;
+  assert.equal(applied.code, 0, applied.err);
+  assert.deepEqual([(await specOf('mcp_servers/machine')).oauth.scope, (await specOf('mcp_servers/person')).user_oauth, (await specOf('mcp_servers/wiki')).refusals], ['a b', {}, 'result']);
+  assert.deepEqual([(await specOf('guardrails/pre_call')).applies_to, (await specOf('guardrails/pre_mcp_call')).applies_to], [['models'], ['tools']]);
+  const client = await Client.open(cluster, 'sk-master', '/mcp/dev'), tools = await client.tools();
+  assert.deepEqual(tools.filter((name) => /^basic|echo|mirror/.test(name)), ['basic__echo', 'wiki__echo']);
+  assert.equal(Number((await client.call('wiki__echo', {}, { headers: { 'x-tenant': 'acme' } })).headers.get('x-quorate-cost-usd')), 0.05);
+  await client.call('basic__echo');
+  const [wiki, basic] = server.calls().map((call) => call.headers);
+  assert.deepEqual([wiki['x-api-key'], wiki['x-env'], wiki['x-tenant'], basic.authorization], ['wiki-secret', 'test', 'acme', `Basic ${btoa('ada:secret')}`]);
 });
