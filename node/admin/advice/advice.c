@@ -10,6 +10,7 @@
 #include "base/strmap.h"
 #include "node/admin/advice/advice_reasoning.h"
 #include "node/admin/advice/advice_spelling.h"
+#include "node/admin/advice/advice_tools.h"
 #include "node/gov/view/catalogue.h"
 #include "node/gov/view/view_builder.h"
 #include "node/gov/view/view_output.h"
@@ -526,6 +527,11 @@ static void advice_find_hard(struct advice *a)
     }
 }
 
+static void advice_on_warning(void *advice, struct slice text)
+{
+    advice_say(advice, text);
+}
+
 static void advice_op(struct advice *a, const struct cmd_resource_op *op)
 {
     if (op->kind == KIND_ROUTE) {
@@ -543,6 +549,8 @@ static void advice_op(struct advice *a, const struct cmd_resource_op *op)
         advice_guardrail(a, op->name);
     } else if (op->kind == KIND_EVALUATOR) {
         advice_evaluator(a, op->name);
+    } else if (advice_tools_matter(op) && advice_may_look(a)) {
+        advice_tools_check(a->f, op, advice_on_warning, a);
     }
 }
 
@@ -555,7 +563,8 @@ void advice_write(const struct fsm *after, const struct cmd_resource_op *ops, si
     for (size_t i = 0; i < n && !matters; i++) {
         enum kind k = ops[i].kind;
         matters = k == KIND_ROUTE || k == KIND_PROVIDER || k == KIND_MODEL || k == KIND_BUDGET ||
-                  k == KIND_PROMPT || k == KIND_GUARDRAIL || k == KIND_EVALUATOR;
+                  k == KIND_PROMPT || k == KIND_GUARDRAIL || k == KIND_EVALUATOR ||
+                  advice_tools_matter(&ops[i]);
     }
     jsonw_key(w, "warnings");
     jsonw_arr(w);
