@@ -139,3 +139,18 @@ int cmd_cluster_recover(struct cli *cli)
 {
     return cluster_offline(cli, "--recover", NULL);
 }
+
+int cmd_feature_level(struct cli *cli, int *ret)
+{
+    yyjson_doc *doc = NULL;
+    uint64_t level = 0;
+    int rc = cli_get(cli, "/admin/v1/cluster", &doc);
+
+    if (rc == CLI_OK) {
+        (void)scan_u64(slice_str(cli_text(yyjson_doc_get_root(doc), "feature_level", "0")),
+                       INT32_MAX, &level);
+    }
+    *ret = (int)level;
+    yyjson_doc_free(doc);
+    return rc;
+}

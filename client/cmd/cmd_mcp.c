@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/jsonw.h"
 #include "base/mem.h"
+#include "base/spec/spec.h"
 #include "base/split.h"
 #include "client/cmd/cmd.h"
 #include "client/login/gateway.h"
@@ -34,7 +35,7 @@ static int mcp_call(struct cli *cli, const char *method, const char *action, con
 
 /* --- add --- */
 
-static int mcp_write_server(struct cli *cli, struct buf *body)
+static int mcp_write_server(struct cli *cli, int level, struct buf *body)
 {
     struct jsonw w;
     int rc = CLI_OK;
@@ -49,6 +50,9 @@ static int mcp_write_server(struct cli *cli, struct buf *body)
     jsonw_key(&w, "spec");
     jsonw_obj(&w);
     jsonw_kstr(&w, "url", cli->args.words[1]);
+    if (level >= MCP_POLICY_LEVEL) {
+        jsonw_kstr(&w, "refusals", "result");
+    }
     if (cli_opt(cli, OPT_KEY_FILE)) {
         rc = cmd_write_key_file(&w, cli_opt(cli, OPT_KEY_FILE));
     } else if (cli_opt(cli, OPT_KEY_ENV)) {
@@ -74,14 +78,15 @@ int cmd_mcp_add(struct cli *cli)
     const char *name = cli->args.words[0];
     yyjson_doc *doc = NULL;
     struct buf body;
-    int rc;
+    int rc, level = 0;
 
     if (cli_opt(cli, OPT_KEY_FILE) && cli_opt(cli, OPT_KEY_ENV)) {
         return cli_fail(CLI_USAGE, "use only one of --key-env and --key-file");
     }
     buf_init(&body, MCP_BODY_BYTES_MAX);
     rc = cli_refuse_existing(cli, "mcp_server", name);
-    rc = rc ? rc : mcp_write_server(cli, &body);
+    rc = rc ? rc : cmd_feature_level(cli, &level);
+    rc = rc ? rc : mcp_write_server(cli, level, &body);
     rc = rc ? rc : cli_call(cli, "POST", "/admin/v1/apply", &body, &doc);
     if (rc == CLI_OK) {
         (void)printf("mcp_server %s: created, served at /mcp and /mcp/%s\n", name, name);

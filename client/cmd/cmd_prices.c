@@ -8,22 +8,6 @@
 #include "client/cmd/cmd_apply.h"
 #include "client/output.h"
 
-/* Gets the feature level of the cluster, which decides what a price list can hold. */
-static int prices_level(struct cli *cli, int *ret)
-{
-    yyjson_doc *doc = NULL;
-    uint64_t level = 0;
-    int rc = cli_get(cli, "/admin/v1/cluster", &doc);
-
-    if (rc == CLI_OK) {
-        (void)scan_u64(slice_str(cli_text(yyjson_doc_get_root(doc), "feature_level", "0")),
-                       INT32_MAX, &level);
-    }
-    *ret = (int)level;
-    yyjson_doc_free(doc);
-    return rc;
-}
-
 static void prices_warn_of_kinds(const struct prices_count *count, int level)
 {
     if (count->too_new > 0) {
@@ -51,7 +35,7 @@ int cmd_prices_import(struct cli *cli)
     int rc = cli_read_file(name, CLI_FILE_BYTES_MAX, &json);
     int level = 0;
 
-    rc = rc ? rc : prices_level(cli, &level);
+    rc = rc ? rc : cmd_feature_level(cli, &level);
     civil_text(clock_wall_ms(clock_system()), today);
     today[10] = 0; /* Keep only the date. */
     buf_init(&resources, CLI_FILE_BYTES_MAX);

@@ -412,8 +412,8 @@ async function templates() {
     await p.press('Discard');
   }
   await p.press('New guardrail');
-  await group('Applies to').getByRole('checkbox', { name: 'output' }).check();
-  assert.ok(await group('Applies to').getByRole('checkbox', { name: 'input' }).isChecked(), 'the default is kept');
+  await group('Inspects').getByRole('checkbox', { name: 'output' }).check();
+  assert.ok(await group('Inspects').getByRole('checkbox', { name: 'input' }).isChecked(), 'the default is kept');
   await p.press('Discard');
 }
 
@@ -427,6 +427,7 @@ async function mcpServers(t) {
   await field('URL').fill(server.url);
   await review();
   await save();
+  assert.equal((await cluster.admin('GET', 'mcp_servers/wiki')).spec.refusals, 'result');
   await p.press('Test');
   await p.press('Run the test');
   await p.sees('it is reachable and has 1 tool');

@@ -20,6 +20,7 @@ const SAMPLES = {
   evaluator: { type: 'contains', value: 'x' },
   alert: { measure: 'count', above: 1000000 },
   setting: { time_zone: 'UTC' },
+  toolset: { tools: ['quorate', '!quorate__usage'] },
 };
 
 // The kinds come from the server, so a new one is tested too. One with required fields needs a sample.
@@ -35,7 +36,8 @@ test('every kind of resource can be created, opened and deleted', { skip: BROWSE
   const p = await Page.open(t, `http://127.0.0.1:${cluster.nodes[0].admin}`, { token: cluster.token });
   const dialog = p.tab.getByRole('dialog');
   const specOf = async (where) => (await cluster.admin('GET', where)).spec;
-  const samples = { ...SAMPLES, webhook: { url, secret: { value: 'signing' } }, pricefeed: { url }, mcp_server: { url }, backup: { directory: cluster.dir } };
+  const samples = { ...SAMPLES, webhook: { url, secret: { value: 'signing' } }, pricefeed: { url },
+    mcp_server: { url, forward_headers: ['x-tenant'], argument_rules: [{ tool: 'pay', argument: 'amount', max: 100 }] }, backup: { directory: cluster.dir } };
   for (const { name: kind, plural } of (await cluster.admin('GET', 'schema')).kinds) {
     const name = { model: 'sim/sample', setting: 'reporting' }[kind] ?? 'sample';
     const where = `${plural}/${encodeURIComponent(name)}`;

@@ -192,6 +192,7 @@ test('every kind can be owned and pruned', async () => {
     resource('mcp_server', 'm', { url }),
     resource('alert', 'a', { measure: 'count', above: 5, window: '5m' }),
     resource('setting', 'reporting', { time_zone: 'UTC' }),
+    resource('toolset', 's', { tools: ['m'] }),
   ];
   const { kinds } = await cluster.admin('GET', 'schema');
   assert.deepEqual([...new Set(all.map((r) => r.kind))], kinds.map((k) => k.kind ?? k.name).filter((kind) => kind !== 'object'));

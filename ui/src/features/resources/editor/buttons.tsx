@@ -47,6 +47,7 @@ const CONSEQUENCES: Record<string, string> = {
   provider: 'Its stored credentials are deleted too.',
   route: 'Clients can no longer request a model by this name.',
   team: 'Its admin tokens are deleted too.',
+  toolset: 'Its URL stops working.',
 };
 
 export function confirmDeletion(kind: string, name: string, onDeleted?: () => void): void {

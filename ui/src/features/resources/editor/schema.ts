@@ -36,7 +36,8 @@ const WORDS: Record<string, string> = {
   pricelist: 'price list', ttl: 'TTL', tz: 'time zone', url: 'URL', us: 'US', usd: 'USD',
 };
 const LABELS: Record<string, string> = {
-  'tag.<k>': 'Tags', 'can': 'Permissions', 'on': 'Applies to', 'each': 'Separately for each', 'when': 'Conditions',
+  'tag.<k>': 'Tags', 'can': 'Permissions', 'on': 'Inspects', 'each': 'Separately for each',
+  'when': 'Conditions',
 };
 
 export const wordsOf = (name: string): string => name.split('_').map((word) => WORDS[word] ?? word).join(' ');
@@ -59,13 +60,15 @@ const COMMON: Record<string, string> = {
   'limit': 'match requests_per_minute tokens_per_minute concurrency each',
   'limit.match': MATCH,
   'webhook': 'url secret format events',
-  'guardrail': 'checks on match',
+  'guardrail': 'checks on applies_to match',
   'guardrail.match': MATCH,
   'guardrail.checks': 'type action entities deny words allow_hosts max schema url provider model question',
   'prompt': 'model messages team note',
   'evaluator': 'type team target percent prompt model key value pattern schema',
   'backup': 'every keep directory url',
-  'mcp_server': 'url api_key tools',
+  'mcp_server': 'url api_key tools refusals argument_rules',
+  'mcp_server.argument_rules': 'tool argument path_prefix allow max optional',
+  'toolset': 'tools',
   'alert': 'measure above below source filter group_by window',
 };
 const COMMON_OTHERWISE = 4;
@@ -92,6 +95,9 @@ export function blank(field: FieldSchema): Value {
   const needed = (field.fields ?? []).filter((f) => f.required && !f.when && ['object', 'list'].includes(f.type));
   return Object.fromEntries(needed.map((f) => [f.name, blank(f)]));
 }
+
+// What a new resource starts with, where the default only serves the definitions of earlier releases.
+export const RECOMMENDED: Record<string, Spec> = { mcp_server: { refusals: 'result' } };
 
 // The fields of the kind "setting" are divided among its resources. Those of all but one say so in their description.
 export const belongsTo = (setting: string, { description = '' }: FieldSchema): boolean =>

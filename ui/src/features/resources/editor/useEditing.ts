@@ -3,7 +3,7 @@ import { useEffect, useState } from 'react';
 import { asApiError, identity, messageOf, refreshAll, Resource } from '../../../api';
 import { Draft, draftFromYaml, draftToYaml, locate, Problem, rebase } from './draft';
 import { findResource, Preview, previewDraft, saveDraft, Saved } from './requests';
-import { blank, KindSchema, rootOf, wordsOf } from './schema';
+import { blank, KindSchema, RECOMMENDED, rootOf, wordsOf } from './schema';
 import { isSame, Spec, toJson } from './values';
 
 export interface Start { kind: KindSchema; stored: Resource<Spec> | null; initial: Draft }
@@ -57,7 +57,7 @@ async function catchUp(kind: string, base: Resource<Spec>, draft: Draft): Promis
 
 export function useEditing({ kind, stored, initial }: Start): Editing {
   const [{ key, fresh, kept }] = useState(() => {
-    const spec = { ...(stored?.spec ?? blank(rootOf(kind)) as Spec), ...initial.spec };
+    const spec = { ...(stored?.spec ?? { ...blank(rootOf(kind)) as Spec, ...RECOMMENDED[kind.name] }), ...initial.spec };
     const id = toJson([kind.name, stored?.name ?? null, initial.name, initial.spec]);
     return { key: id, fresh: { name: stored?.name ?? initial.name, spec }, kept: draftsOfLogin().get(id) };
   });

@@ -10,7 +10,7 @@ import { ResourcePage } from '../ResourcePage';
 import { Definition, nameColumn, ResourceTable, summary } from '../ResourceTable';
 
 interface Check { type: string; action?: string; entities?: string[] }
-interface GuardrailSpec { checks: Check[]; match?: object; on?: string[]; asked?: boolean }
+interface GuardrailSpec { checks: Check[]; match?: object; on?: string[]; applies_to?: string[]; asked?: boolean }
 type Guardrail = Resource<GuardrailSpec>;
 
 const ACTION_TONES: Record<string, Tone> = { block: 'bad', redact: 'warn' };
@@ -27,7 +27,8 @@ const COLUMNS: Column<Guardrail>[] = [
   { id: 'on', title: 'Inspects', width: 124, value: (g) => (g.spec.on ?? ['input']).join(', ') },
   {
     id: 'match', title: 'Applies to',
-    value: ({ spec }) => [spec.asked && 'opt-in', summary(spec.match)].filter(Boolean).join(', ') || 'all requests',
+    value: ({ spec }) => [spec.asked && 'opt-in', spec.applies_to?.join(' and '), summary(spec.match)]
+      .filter(Boolean).join(', ') || 'all requests',
   },
 ];
 

@@ -1,10 +1,10 @@
 import icon from 'icons/tools.svg';
 import { apiPath, call, mayChange, mayOperate, Resource, useApi } from '../../../api';
-import { Badge, Button, Card, Caveats, Code, Column, Empty, Facts, Loaded, Money, openDialog, Page, Table,
+import { Badge, Button, Card, Caveats, Code, Column, Empty, Facts, Loaded, Money, openDialog, Table,
   Tone } from '../../../design';
 import { asText, count, link, navigate, plural } from '../../../lib';
 import { EditorButton } from '../editor/buttons';
-import { ResourcePage } from '../ResourcePage';
+import { ResourcePage, TabbedPage } from '../ResourcePage';
 import { Definition, nameColumn, ResourceTable } from '../ResourceTable';
 import { TestResults } from './health';
 
@@ -32,13 +32,30 @@ const SERVERS: Column<Resource<ServerSpec>>[] = [
   { id: 'pinned', title: 'Pinned', width: 90, value: (s) => (s.spec.pinned ? 'yes' : 'no') },
 ];
 
+const TOOLSETS: Column<Resource<{ tools: string[] }>>[] = [
+  nameColumn('Toolset'),
+  { id: 'path', title: 'Served at', width: 240, value: (s) => `/mcp/${s.name}` },
+  { id: 'tools', title: 'Tools', value: (s) => s.spec.tools.join(', ') },
+];
+
 export function McpServers(): JSX.Element {
+  const servers = (
+    <ResourceTable kind="mcp_server" icon={icon} columns={SERVERS} href={(s) => link(['mcp', s.name])}
+      about="Add a server, and agents can use its tools, prompts and resources at /mcp with their gateway key." />
+  );
+  const toolsets = (
+    <ResourceTable kind="toolset" icon={icon} columns={TOOLSETS}
+      about="Give some tools their own URL, so that an agent sees only those that it needs." />
+  );
   return (
-    <Page title="MCP servers" description="Tools behind the same keys, budgets and guardrails as models."
-      actions={<EditorButton kind="mcp_server" onSaved={(name) => navigate(link(['mcp', name]))} />}>
-      <ResourceTable kind="mcp_server" icon={icon} columns={SERVERS} href={(s) => link(['mcp', s.name])}
-        about="Add a server, and agents can use its tools, prompts and resources at /mcp with their gateway key." />
-    </Page>
+    <TabbedPage title="MCP servers" path="mcp" description="Tools behind the same keys, budgets and guardrails as models."
+      tabs={[
+        {
+          value: 'servers', label: 'Servers', content: servers,
+          actions: <EditorButton kind="mcp_server" onSaved={(name) => navigate(link(['mcp', name]))} />,
+        },
+        { value: 'toolsets', label: 'Toolsets', content: toolsets, actions: <EditorButton kind="toolset" /> },
+      ]} />
   );
 }
 
