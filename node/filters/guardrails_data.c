@@ -1,31 +1,26 @@
-/* The values are copied into a document of a form that the checks know. Local checks get them as
- * tool data, with their names. External checks get each string as a text of one message. */
+/* Runs the stages of a check. guardrails_values.c turns the values into what the checks read. */
 #include "node/filters/guardrails_data.h"
 
-#include <stdlib.h>
-
-#include "base/jsonw.h"
-#include "base/mem.h"
 #include "base/metrics.h"
 #include "node/filters/guardrails_i.h"
+#include "node/filters/guardrails_values.h"
+#include "node/gov/view/view_guards.h"
 #include "node/pipeline/request/borrow.h"
 
-#define DATA_BYTES_MAX (128u << 20)
-#define DATA_POLL_MS   5
-#define DATA_WAIT_MS   15000 /* For patterns that are being compiled. */
+#define DATA_POLL_MS 5
+#define DATA_WAIT_MS 15000 /* For patterns that are being compiled. */
 
 struct guardrails_data {
     struct req *req;
-    struct guard_context input; /* It lasts, because it holds the values to restore. */
+    struct guard_context rules; /* What each check starts from. */
     struct timer timer;
     uint64_t until_ms;
     const char *answer;
 
     /* The check that is running, if @c is not NULL. */
-    struct guardrails_values q;
-    struct guard_context output, *c;
+    struct guardrails_subject s;
+    struct guard_context context, *c;
     struct arena arena;
-    struct buf strings; /* Of yyjson_mut_val *: what the external checks are given. */
     const struct data_stage *stage;
     bool passed; /* The result of the local checks. */
     struct guardrails_round round;
@@ -46,87 +41,42 @@ static bool data_start_work(struct guardrails_data *g, void (*run)(void *data, s
     return !borrow_run(
         g->req,
         &(struct borrow){
-            .bytes = g->q.bytes, .run = run, .done = data_resume, .owner = g, .arena = arena});
+            .bytes = g->s.q.bytes, .run = run, .done = data_resume, .owner = g, .arena = arena});
 }
 
 static const char *data_subject(const struct guardrails_data *g)
 {
-    return g->q.side == SPEC_ON_INPUT ? "request" : "response";
+    return g->s.q.side == SPEC_ON_INPUT ? "request" : "response";
 }
 
 static enum step_result data_refuse(struct guardrails_data *g)
 {
     metric_inc(METRIC_guard_blocked_total);
+    if (g->s.breaks_schema) {
+        return req_fail(g->req, 403, "guardrail_blocked",
+                        "A guardrail blocked the request: it would have to replace a number or a "
+                        "name in the arguments, which would not fit the tool's schema.");
+    }
     if (g->c->blocked_by == NULL) {
         return req_fail(g->req, 403, "guardrail_blocked",
-                        "Guardrails cannot inspect the %s: it is nested too deeply or too large.",
+                        "Guardrails cannot inspect the %s: it is nested too deeply, too large, or "
+                        "no longer valid after a service has rewritten it.",
                         data_subject(g));
     }
-    if (g->q.side == SPEC_ON_INPUT && guard_rules_spec(g->c->blocked_by)->answer.n > 0) {
+    if (g->s.q.side == SPEC_ON_INPUT && guard_rules_spec(g->c->blocked_by)->answer.n > 0) {
         g->answer = arena_strdup(g->req->arena, guard_rules_spec(g->c->blocked_by)->answer);
     }
     return req_fail(g->req, 403, "guardrail_blocked", "The guardrail %.*s blocked the %s: %s.",
                     SLICE_FMT(guard_rules_name(g->c->blocked_by)), data_subject(g), g->c->what);
 }
 
-static void data_replace(struct guardrails_data *g, yyjson_mut_val *v, yyjson_val *with)
-{
-    yyjson_mut_val *copy = yyjson_val_mut_copy(g->q.doc, with);
-
-    v->tag = copy->tag;
-    v->uni = copy->uni;
-    *g->q.edited = true;
-}
-
 /* --- local checks --- */
-
-static void data_write(const struct guardrails_data *g, struct buf *out)
-{
-    struct jsonw w;
-
-    jsonw_init_obj(&w, out);
-    jsonw_karr(&w, "args");
-    for (size_t i = 0; i < g->q.n; i++) {
-        size_t n = 0;
-        char *text = yyjson_mut_val_write(g->q.v[i], 0, &n);
-        /* If the text is missing, the checks refuse the JSON. */
-        jsonw_raw(&w, slice_of(text != NULL ? text : "", n));
-        free(text);
-    }
-    jsonw_arr_end(&w);
-    jsonw_obj_end(&w);
-}
-
-static bool data_read(struct guardrails_data *g, struct slice json)
-{
-    yyjson_doc *doc = NULL;
-    yyjson_arr_iter values;
-    bool ok = json_parse_loose_raw(json, &doc) == 0;
-
-    values = yyjson_arr_iter_with(yyjson_obj_get(yyjson_doc_get_root(doc), "args"));
-    ok = ok && values.max == g->q.n;
-    for (size_t i = 0; ok && i < g->q.n; i++) {
-        data_replace(g, g->q.v[i], yyjson_arr_iter_next(&values));
-    }
-    yyjson_doc_free(doc);
-    return ok;
-}
 
 static void data_inspect(void *data)
 {
     struct guardrails_data *g = data;
-    struct buf in, out;
-    char where[64];
 
-    buf_init(&in, DATA_BYTES_MAX);
-    buf_init(&out, DATA_BYTES_MAX);
-    data_write(g, &in);
-    g->passed =
-        (g->q.side == SPEC_ON_INPUT ? inspect_request(g->c, buf_slice(&in), &out, where)
-                                    : inspect_output_data(g->c, buf_slice(&in), &out)) == 0 &&
-        (out.n == 0 || data_read(g, buf_slice(&out)));
-    buf_deinit(&in);
-    buf_deinit(&out);
+    g->passed = guardrails_values_inspect(&g->s, g->c);
 }
 
 static void data_inspect_in(void *data, struct arena *a)
@@ -144,122 +94,27 @@ static enum step_result data_end_local(struct guardrails_data *g)
     return g->passed ? STEP_NEXT : data_refuse(g);
 }
 
-static void data_restore(void *data)
+static void data_finish(void *data, struct arena *unused)
 {
-    struct guardrails_data *g = data;
-    struct guard_inspector *restorer = guard_inspector_new(&g->input, DIALECT_OPENAI, true);
-    struct chunkq doc;
-    struct buf text;
-    char *flat;
-
-    buf_init(&text, DATA_BYTES_MAX);
-    data_write(g, &text);
-    chunkq_init(&doc);
-    chunkq_add_copy(&doc, text.p, text.n);
-    buf_deinit(&text);
-    if (guard_inspector_document(restorer, &doc) == 0) {
-        flat = mem_alloc(doc.n_bytes);
-        (void)data_read(g, slice_of(flat, chunkq_peek(&doc, 0, flat, doc.n_bytes)));
-        mem_free(flat);
-    }
-    chunkq_deinit(&doc);
-    guard_inspector_free(restorer);
+    (void)unused;
+    guardrails_values_finish(&((struct guardrails_data *)data)->s);
 }
 
-static void data_restore_in(void *data, struct arena *a)
+static bool data_start_finish(struct guardrails_data *g)
 {
-    struct guardrails_data *g = data;
-
-    if (g->q.before_restore != NULL) {
-        g->q.before_restore(g->q.owner);
-    }
-    guardrails_job_with(&g->input, a, data_restore, g);
-}
-
-static bool data_start_restore(struct guardrails_data *g)
-{
-    return g->q.side == SPEC_ON_OUTPUT && g->input.placeholders != NULL &&
-           data_start_work(g, data_restore_in, g->input.arena);
+    return g->s.changed && g->s.texts.n > 0 && data_start_work(g, data_finish, g->c->arena);
 }
 
 /* --- external checks --- */
 
-static void data_add_strings(struct guardrails_data *g, yyjson_mut_val *v, struct jsonw *w)
-{
-    yyjson_mut_obj_iter members = yyjson_mut_obj_iter_with(v);
-    yyjson_mut_arr_iter items = yyjson_mut_arr_iter_with(v);
-    yyjson_mut_val *child;
-
-    if (yyjson_mut_is_str(v)) {
-        buf_add(&g->strings, (const void *)&v, sizeof(yyjson_mut_val *));
-        jsonw_obj(w);
-        jsonw_kstr(w, "type", "text");
-        jsonw_kslice(w, "text", slice_of(yyjson_mut_get_str(v), yyjson_mut_get_len(v)));
-        jsonw_obj_end(w);
-    }
-    while ((child = yyjson_mut_obj_iter_next(&members)) != NULL) {
-        data_add_strings(g, yyjson_mut_obj_iter_get_val(child), w);
-    }
-    while ((child = yyjson_mut_arr_iter_next(&items)) != NULL) {
-        data_add_strings(g, child, w);
-    }
-}
-
 static struct slice data_write_message(void *data, struct arena *a)
 {
-    struct guardrails_data *g = data;
-    const bool input = g->q.side == SPEC_ON_INPUT;
-    struct slice text;
-    struct buf out;
-    struct jsonw w;
-
-    buf_clear(&g->strings);
-    buf_init(&out, DATA_BYTES_MAX);
-    jsonw_init_obj(&w, &out);
-    if (input) {
-        jsonw_karr(&w, "messages");
-        jsonw_obj(&w);
-    }
-    jsonw_kstr(&w, "role", input ? "user" : "assistant");
-    jsonw_karr(&w, "content");
-    for (size_t i = 0; i < g->q.n; i++) {
-        data_add_strings(g, g->q.v[i], &w);
-    }
-    jsonw_arr_end(&w);
-    if (input) {
-        jsonw_obj_end(&w);
-        jsonw_arr_end(&w);
-    }
-    jsonw_obj_end(&w);
-    text = arena_slice(a, buf_slice(&out));
-    buf_deinit(&out);
-    return text;
+    return guardrails_values_write(&((struct guardrails_data *)data)->s, a);
 }
 
 static bool data_read_message(void *data, struct slice json)
 {
-    struct guardrails_data *g = data;
-    yyjson_mut_val **strings = (yyjson_mut_val **)(void *)g->strings.p;
-    const size_t n = g->strings.n / sizeof(yyjson_mut_val *);
-    yyjson_doc *doc = NULL;
-    bool ok = json_parse_loose(json, &doc) == 0;
-    yyjson_val *message = yyjson_doc_get_root(doc);
-    yyjson_arr_iter blocks;
-
-    if (g->q.side == SPEC_ON_INPUT) {
-        message = yyjson_arr_get_first(yyjson_obj_get(message, "messages"));
-    }
-    blocks = yyjson_arr_iter_with(yyjson_obj_get(message, "content"));
-    ok = ok && blocks.max == n;
-    for (size_t i = 0; ok && i < n; i++) {
-        yyjson_val *text = yyjson_obj_get(yyjson_arr_iter_next(&blocks), "text");
-        ok = yyjson_is_str(text);
-        if (ok) {
-            data_replace(g, strings[i], text);
-        }
-    }
-    yyjson_doc_free(doc);
-    return ok;
+    return guardrails_values_read(&((struct guardrails_data *)data)->s, json);
 }
 
 static bool data_review(struct guardrails_data *g, bool needed, enum review_scope scope)
@@ -268,9 +123,10 @@ static bool data_review(struct guardrails_data *g, bool needed, enum review_scop
         (struct guardrails_round){.req = g->req,
                                   .guard = g->c,
                                   .scope = scope,
-                                  .kind = g->q.side == SPEC_ON_INPUT ? DOC_REQUEST : DOC_RESPONSE,
-                                  .bytes = g->q.bytes,
-                                  .bytes_max = DATA_BYTES_MAX,
+                                  .is_data = true,
+                                  .kind = g->s.q.side == SPEC_ON_INPUT ? DOC_REQUEST : DOC_RESPONSE,
+                                  .bytes = g->s.q.bytes,
+                                  .bytes_max = GUARD_VALUES_BYTES_MAX,
                                   .write = data_write_message,
                                   .apply = data_read_message,
                                   .done = data_resume,
@@ -282,8 +138,12 @@ static bool data_review(struct guardrails_data *g, bool needed, enum review_scop
 /* A judge is a model at a provider, so it must not see what a service redacts. */
 static bool data_start_external(struct guardrails_data *g)
 {
-    g->models_wait = review_redacts_for_model(g->c, g->q.side);
-    return data_review(g, review_is_needed(g->c, g->q.side),
+    /* A call has an effect each time, so a service's earlier verdict does not stand for it. */
+    if (g->s.q.tool.n > 0) {
+        g->c->clean = NULL;
+    }
+    g->models_wait = review_redacts_for_model(g->c, g->s.q.side);
+    return data_review(g, review_is_needed(g->c, g->s.q.side),
                        g->models_wait ? REVIEW_SERVICES : REVIEW_ALL);
 }
 
@@ -327,7 +187,7 @@ static const struct data_stage data_stages[] = {{NULL, data_await_patterns},
                                                 {data_start_local, data_end_local},
                                                 {data_start_external, data_end_external},
                                                 {data_start_models, data_end_external},
-                                                {data_start_restore, NULL}};
+                                                {data_start_finish, NULL}};
 
 /* Ends the current stage, which has been started, and runs the following ones. */
 static enum step_result data_continue(struct guardrails_data *g)
@@ -356,7 +216,7 @@ static void data_resume(void *data)
     const enum step_result result = data_continue(g);
 
     if (result != STEP_WAIT) {
-        g->q.done(g->q.owner, result);
+        g->s.q.done(g->s.q.owner, result);
     }
 }
 
@@ -380,32 +240,72 @@ bool guardrails_data_begin(struct req *r, struct guardrails_data **ret)
     }
     g = *ret = arena_zalloc(r->arena, sizeof *g);
     g->req = r;
-    guardrails_context_init(r, &g->input);
-    g->input.n_rules = n;
-    memcpy((void *)g->input.rules, (const void *)found, n * sizeof(struct guard_rules *));
+    guardrails_context_init(r, &g->rules);
+    g->rules.n_rules = n;
+    memcpy((void *)g->rules.rules, (const void *)found, n * sizeof(struct guard_rules *));
     g->until_ms = loop_now_ms(r->worker->loop) + DATA_WAIT_MS;
     timer_init(&g->timer, r->worker->loop, data_on_timer);
     return true;
 }
 
+static bool data_checks_side(const struct guard_context *c, unsigned side)
+{
+    for (size_t i = 0; i < c->n_rules; i++) {
+        if ((guard_rules_spec(c->rules[i])->on & side) != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 enum step_result guardrails_data_check(struct guardrails_data *g, const struct guardrails_values *q)
 {
-    if (q->n == 0) {
+    if (q->n + q->n_files + q->tool.n == 0 || !data_checks_side(&g->rules, q->side)) {
         return STEP_NEXT;
     }
-    g->q = *q;
-    g->c = &g->input;
+    guardrails_values_init(&g->s, q, slice_str(g->req->id));
     g->stage = data_stages;
+    /* A stream has any number of messages, so nothing may pile up. */
     arena_init(&g->arena, loop_arena_pool(g->req->worker->loop));
-    buf_init(&g->strings, DATA_BYTES_MAX);
-    if (q->side == SPEC_ON_OUTPUT) { /* A stream has any number of them, so nothing may pile up. */
-        g->c = &g->output;
-        g->output = g->input;
-        g->output.arena = &g->arena;
-        g->output.placeholders = NULL;
-        g->output.n_found = 0;
-    }
+    g->context = g->rules;
+    g->context.arena = &g->arena;
+    g->c = &g->context;
     return data_continue(g);
+}
+
+bool guardrails_data_has_changed(const struct guardrails_data *g)
+{
+    return g != NULL && g->s.changed;
+}
+
+/* These services return a replacement whenever they like, whatever the action. */
+static bool data_may_rewrite(const struct spec_check *c)
+{
+    return c->type == SPEC_CHECK_WEBHOOK && c->action != SPEC_GUARD_LOG &&
+           (c->format == SPEC_FORMAT_LITELLM || c->format == SPEC_FORMAT_PORTKEY ||
+            c->format == SPEC_FORMAT_BEDROCK || c->format == SPEC_FORMAT_MODEL_ARMOR);
+}
+
+uint64_t guardrails_data_rewriters(const struct req *r, struct slice model)
+{
+    struct view_facts facts = r->caller.attribution;
+    struct guard_rules *found[GUARD_RULES_MAX];
+    uint64_t hash = 0;
+    size_t n = 0;
+
+    facts.asked = model;
+    (void)view_guards_of_tool(r->view, r->caller.key, &facts, found, GUARD_RULES_MAX, &n);
+    for (size_t i = 0; i < n; i++) {
+        const struct spec_guardrail *g = guard_rules_spec(found[i]);
+        for (const struct spec_check *c = g->checks; c < g->checks + g->n_checks; c++) {
+            if (c->action == SPEC_GUARD_REDACT || data_may_rewrite(c)) {
+                hash =
+                    slice_hash(guard_rules_name(found[i]), hash + guard_rules_revision(found[i])) |
+                    1;
+            }
+        }
+    }
+    return hash;
 }
 
 const char *guardrails_data_answer(const struct guardrails_data *g)
@@ -422,7 +322,7 @@ void guardrails_data_cancel(struct guardrails_data *g)
     guardrails_round_end(&g->round);
     timer_stop(&g->timer);
     guardrails_record_findings(g->req, g->c, data_subject(g));
-    buf_deinit(&g->strings);
+    guardrails_values_deinit(&g->s);
     arena_deinit(&g->arena);
     g->c = NULL;
 }

@@ -199,6 +199,9 @@ static void round_read(void *round, struct arena *unused)
     review_read(x->kind, x->checks != 0 ? round_write_unseen(x) : x->write(x->owner, &x->texts),
                 x->held != NULL ? body_document_tree(x->held) : NULL,
                 guard_text_checks_definitions(x->guard), x->guard->clean, &x->texts, &x->document);
+    if (x->is_data) {
+        content_mark_data(&x->document.content);
+    }
 }
 
 static void round_on_read(void *round)

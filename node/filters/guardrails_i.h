@@ -16,6 +16,7 @@ struct guardrails_round {
     struct guard_context *guard;
     enum review_scope scope;
     enum doc_kind kind;
+    bool is_data;     /* The document stands for a message to or from a tool. */
     size_t bytes;     /* About the size of the document. */
     size_t bytes_max; /* The most that it may have once it is rewritten. */
     /* Set if the document is a request. Messages that have passed before are left out of it. */

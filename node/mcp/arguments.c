@@ -66,7 +66,7 @@ static bool path_is_separator(char c)
 static bool path_is_disguised(struct slice rest)
 {
     static const char *const forms[] = {
-        "%2e",    "%2f",    "%5c",    "%25",    "%0",     "%1",     "%c0",    "%c1",   "%u",
+        "%2e",    "%2f",    "%5c",    "%25",    "%0",     "%1",     "%c0",    "%c1",    "%u",
         "%%",     "%2%",    "%5%",    "\u2024", "\u2025", "\u2026", "\ufe30", "\ufe52", "\ufe68",
         "\uff0e", "\uff0f", "\uff3c", "\u200c", "\u200d", "\ufeff", "\u2215"};
 
@@ -206,7 +206,8 @@ static enum mcp_argument_fault arguments_items(const struct spec_mcp_rule *rule,
 {
     yyjson_mut_arr_iter items = yyjson_mut_arr_iter_with(list);
     /* To many tools an empty list means everything, as an absent one does. */
-    enum mcp_argument_fault fault = items.max > 0 ? MCP_ARGUMENT_OK : arguments_walk(rule, rest, NULL);
+    enum mcp_argument_fault fault =
+        items.max > 0 ? MCP_ARGUMENT_OK : arguments_walk(rule, rest, NULL);
 
     for (yyjson_mut_val *item;
          fault == MCP_ARGUMENT_OK && (item = yyjson_mut_arr_iter_next(&items)) != NULL;) {

@@ -3,7 +3,7 @@
 #ifndef NODE_MCP_ARGUMENTS_H_
 #define NODE_MCP_ARGUMENTS_H_
 
-#include "base/spec/spec.h"
+#include "node/gov/view/view_mcp.h"
 #include "node/mcp/message.h"
 
 enum mcp_argument_fault {

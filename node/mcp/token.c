@@ -286,7 +286,10 @@ struct slice mcp_handle_sign(const struct mcp_sealer *by, enum mcp_handle_kind k
 {
     struct buf bytes;
 
-    buf_init(&bytes, h->server.n + h->subject.n + h->value.n + 2 + sizeof(struct sip_id));
+    buf_init(&bytes, h->server.n + h->subject.n + h->value.n + 3 + sizeof(struct sip_id));
+    if (h->redacted) { /* A server's name is never empty. */
+        token_add(&bytes, SLICE(""));
+    }
     token_add(&bytes, h->server);
     token_add(&bytes, h->subject);
     buf_add_slice(&bytes, h->value);
@@ -306,7 +309,9 @@ bool mcp_handle_open(const struct mcp_sealer *by, enum mcp_handle_kind kind, str
     if (ok) {
         ret->value = arena_slice(a, slice_of(bytes.p, bytes.n - mac.cap));
         handle_add_mac(by, kind, ret->value, &mac);
+        ret->redacted = ret->value.p[0] == 0;
         ok = crypto_equal(mac.p, bytes.p + ret->value.n, mac.n) &&
+             (!ret->redacted || token_take(&ret->value, &ret->server)) &&
              token_take(&ret->value, &ret->server) && token_take(&ret->value, &ret->subject);
     }
     buf_deinit(&bytes);

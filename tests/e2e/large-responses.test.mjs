@@ -211,10 +211,10 @@ test('large responses and messages', { timeout: 300000 }, async (t) => {
     }
   });
 
-  await atEachSize('the record of a tool call has placeholders where its client gets the restored values', async (bytes, text) => {
+  await atEachSize('the record of a tool call has the placeholders that its tool and its client get', async (bytes, text) => {
     for (const name of ['echo', 'stream']) {
       const reply = await ask(call(name, { text: `${text} ${EMAIL}` }), { team: 'checked' }), { input, output } = await recordOf(reply);
-      same([reply.body].flat().at(-1).result.content[0].text, `${text} ${EMAIL}`);
+      same([reply.body].flat().at(-1).result.content[0].text, output.content[0].text);
       same(output.content[0].text, input.params.arguments.text);
       assert.ok(!output.content[0].text.includes(EMAIL));
     }

@@ -13,7 +13,8 @@ struct edit {
 static void edit_sign(const struct edit *e, enum mcp_handle_kind kind, yyjson_mut_val *v)
 {
     const struct mcp_exchange *x = e->leg->x;
-    const struct mcp_handle h = {mcp_leg_name(e->leg), x->subject, mcp_text(v)};
+    const struct mcp_handle h = {mcp_leg_name(e->leg), x->subject, mcp_text(v),
+                                 mcp_marks_handles(x)};
 
     if (yyjson_mut_is_str(v)) {
         mcp_set_text(e->m, v, mcp_handle_sign(&x->sealer, kind, &h, e->arena));
@@ -26,6 +27,7 @@ bool mcp_edit_open(struct mcp_exchange *x, enum mcp_handle_kind kind, yyjson_mut
     if (!mcp_handle_open(&x->sealer, kind, mcp_text(v), x->req->arena, ret)) {
         return false;
     }
+    x->redacted = x->redacted || ret->redacted;
     mcp_set_text(&x->in, v, ret->value);
     return true;
 }

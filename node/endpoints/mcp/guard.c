@@ -1,8 +1,11 @@
-/* Finds what guardrails must read in a message: everything but the protocol's own members and the
- * bytes of media. So a member that a later revision adds is checked too. */
+/* Finds what guardrails must read in a message: everything but the protocol's own members.
+ * So a member that a later revision adds is checked too. */
 #include "node/endpoints/mcp/policy.h"
 
 #define PARAM_PREFIX "mcp-param-"
+#define REDACTED_NOTE                                                                           \
+    "Note from the gateway: a guardrail changed the arguments of this call. The tool received " \
+    "placeholders or altered text instead of some values that you sent."
 
 static bool guard_is_among(struct slice key, const char *const *names, size_t n)
 {
@@ -15,22 +18,40 @@ static bool guard_is_among(struct slice key, const char *const *names, size_t n)
 }
 
 /* The protocol's members are scalars. An object of such a name is a field of a form or a schema. */
-static bool guard_is_protocol(yyjson_mut_val *obj, struct slice key, yyjson_mut_val *v)
+static bool guard_is_protocol(struct slice key, yyjson_mut_val *v)
 {
     static const char *const names[] = {
         "type",   "mimeType",      "role",      "resultType",    "requestState",  "taskId",
         "status", "createdAt",     "level",     "lastUpdatedAt", "progressToken", "method",
         "action", "elicitationId", "requestId", "cacheScope",    "nextCursor",    "cursor",
         "mode",   "stopReason",    "model"};
-    const bool is_media = yyjson_mut_equals_str(mcp_get(obj, "type"), "image") ||
-                          yyjson_mut_equals_str(mcp_get(obj, "type"), "audio");
 
     if (yyjson_mut_is_ctn(v)) {
         return slice_eq(key, SLICE("_meta"));
     }
-    return guard_is_among(key, names, ARRAY_LEN(names)) ||
-           (slice_eq(key, SLICE("data")) && is_media) ||
-           (slice_eq(key, SLICE("blob")) && mcp_get(obj, "uri") != NULL);
+    return guard_is_among(key, names, ARRAY_LEN(names));
+}
+
+/* Returns whether the member @key of @obj holds a file, and notes it if so. */
+static bool guard_add_file(struct mcp_exchange *x, yyjson_mut_val *obj, struct slice key,
+                           yyjson_mut_val *v)
+{
+    struct guardrails_file file = {.data = v};
+
+    file.is_media =
+        slice_eq(key, SLICE("data")) && (yyjson_mut_equals_str(mcp_get(obj, "type"), "image") ||
+                                         yyjson_mut_equals_str(mcp_get(obj, "type"), "audio"));
+    if (!yyjson_mut_is_str(v) || !(file.is_media || slice_eq(key, SLICE("blob")))) {
+        return false;
+    }
+    file.mime = mcp_text(mcp_get(obj, "mimeType"));
+    buf_add(&x->files, &file, sizeof file);
+    return true;
+}
+
+static bool guard_is_call(const struct mcp_exchange *x, const struct mcp_message *m)
+{
+    return m == &x->in && x->purpose == MCP_FOR_TOOL;
 }
 
 /* In these, names mean nothing to the protocol, so they are checked as a whole. */
@@ -68,11 +89,15 @@ static void guard_collect(struct mcp_exchange *x, yyjson_mut_val *v, bool is_map
     while ((next = yyjson_mut_obj_iter_next(&members)) != NULL) {
         yyjson_mut_val *value = yyjson_mut_obj_iter_get_val(next);
         struct slice key = mcp_text(next);
-        if (!is_map && guard_is_protocol(v, key, value)) {
+        if (!is_map && (guard_is_protocol(key, value) || guard_add_file(x, v, key, value))) {
             continue;
         }
         /* The tool and the prompt have been authorized by these names. */
         if (v == x->in.params && slice_eq(key, SLICE("name"))) {
+            continue;
+        }
+        /* A call is checked as one, with its name. */
+        if (v == x->in.params && x->purpose == MCP_FOR_TOOL && slice_eq(key, SLICE("arguments"))) {
             continue;
         }
         if (!is_map && guard_is_data(v, key, value)) {
@@ -92,19 +117,78 @@ enum step_result mcp_guard(struct mcp_exchange *x, struct mcp_message *m, unsign
         return STEP_NEXT;
     }
     buf_clear(&x->values);
+    buf_clear(&x->files);
     guard_collect(x, m->params, false);
     guard_collect(x, m->result, false);
     guard_collect(x, m->error, false);
     return guardrails_data_check(
-        x->guard, &(struct guardrails_values){.side = side,
-                                              .doc = m->doc,
-                                              .v = (yyjson_mut_val **)(void *)x->values.p,
-                                              .n = x->values.n / sizeof(yyjson_mut_val *),
-                                              .bytes = m->text.n,
-                                              .edited = &m->edited,
-                                              .before_restore = mcp_relay_record,
-                                              .done = done,
-                                              .owner = x});
+        x->guard, &(struct guardrails_values){
+                      .side = side,
+                      .doc = m->doc,
+                      .v = (yyjson_mut_val **)(void *)x->values.p,
+                      .n = x->values.n / sizeof(yyjson_mut_val *),
+                      .files = (const struct guardrails_file *)(void *)x->files.p,
+                      .n_files = x->files.n / sizeof(struct guardrails_file),
+                      .tool = guard_is_call(x, m) ? x->charge.model : SLICE(""),
+                      .arguments = guard_is_call(x, m) ? mcp_get(m->params, "arguments") : NULL,
+                      .bytes = m->text.n,
+                      .edited = &m->edited,
+                      .done = done,
+                      .owner = x});
+}
+
+/* --- what the client learns of changes --- */
+
+static void guard_extend(struct mcp_message *m, yyjson_mut_val *obj, const char *key)
+{
+    const struct slice was = mcp_text(mcp_get(obj, key));
+    struct buf text;
+
+    buf_init(&text, MCP_OUTPUT_BYTES_MAX);
+    buf_add_slice(&text, was);
+    buf_add_str(&text, was.n > 0 ? "\n" REDACTED_NOTE : REDACTED_NOTE);
+    mcp_put(m, obj, key, yyjson_mut_strncpy(m->doc, text.p, text.n));
+    buf_deinit(&text);
+}
+
+/* Some clients show the model only the structured content, so that has the note too. */
+void mcp_guard_add_note(struct mcp_message *m)
+{
+    yyjson_mut_val *of_task = mcp_get(m->result, "result");
+    yyjson_mut_val *result = of_task != NULL ? of_task : m->result;
+    yyjson_mut_val *structured = mcp_get(result, "structuredContent");
+    yyjson_mut_val *block;
+
+    if (yyjson_mut_is_obj(m->error)) {
+        guard_extend(m, m->error, "message");
+    }
+    if (yyjson_mut_is_obj(structured)) {
+        guard_extend(m, structured, "quorate_note");
+    } else if (structured != NULL && yyjson_mut_arr_size(mcp_get(result, "content")) > 0) {
+        mcp_remove(m, result, "structuredContent");
+    }
+    if (yyjson_mut_is_arr(mcp_get(result, "content"))) {
+        block = yyjson_mut_arr_add_obj(m->doc, mcp_get(result, "content"));
+        mcp_put(m, block, "type", yyjson_mut_str(m->doc, "text"));
+        guard_extend(m, block, "text");
+    }
+}
+
+/* A client discards a result that does not fit the schema, and a placeholder fits few. */
+void mcp_guard_fit_tool(const struct mcp_leg *leg, struct mcp_message *m, yyjson_mut_val *tool,
+                        struct arena *a)
+{
+    const struct mcp_exchange *x = leg->x;
+    struct slice model;
+
+    if (!view_has_guards(x->req->view) || mcp_get(tool, "outputSchema") == NULL) {
+        return;
+    }
+    model = mcp_join(mcp_leg_name(leg), mcp_text(mcp_get(tool, "name")), a);
+    model = slice_str(arena_join(a, SLICE(MCP_PROVIDER "/"), model));
+    if (x->names_guardrails || guardrails_data_rewriters(x->req, model) != 0) {
+        mcp_remove(m, tool, "outputSchema");
+    }
 }
 
 /* --- Mcp-Param-* headers --- */
@@ -174,11 +258,14 @@ static void guard_keep_original(void *owner, struct arena *unused)
     (void)mcp_message_parse(x->in.text, &x->original, &err);
 }
 
-static enum step_result guard_copy_params(struct mcp_exchange *x)
+static enum step_result guard_conclude(struct mcp_exchange *x)
 {
     const struct headers *from = &exchange_request(x->req->exchange)->headers;
     bool ok = true;
 
+    if (x->guard != NULL && x->purpose == MCP_FOR_TOOL && guardrails_data_has_changed(x->guard)) {
+        x->redacted = true;
+    }
     for (size_t i = 0; i < from->n && ok && x->purpose == MCP_FOR_TOOL; i++) {
         struct slice value = from->v[i].value;
         if (!slice_starts(from->v[i].name, SLICE(PARAM_PREFIX))) {
@@ -198,14 +285,14 @@ static void guard_on_request_checked(void *owner, enum step_result result)
 {
     struct mcp_exchange *x = owner;
 
-    req_resume(x->req, result == STEP_NEXT ? guard_copy_params(x) : result);
+    req_resume(x->req, result == STEP_NEXT ? guard_conclude(x) : result);
 }
 
 static enum step_result guard_check_request(struct mcp_exchange *x)
 {
     enum step_result result = mcp_guard(x, &x->in, SPEC_ON_INPUT, guard_on_request_checked);
 
-    return result == STEP_NEXT ? guard_copy_params(x) : result;
+    return result == STEP_NEXT ? guard_conclude(x) : result;
 }
 
 static void guard_on_original_kept(void *owner)

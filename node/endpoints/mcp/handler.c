@@ -199,6 +199,7 @@ static enum step_result handler_guard(struct req *r)
     x->charge.model = model;
     r->log.only_errors = !handler_is_metered(x);
     if (x->purpose < MCP_FOR_LISTEN) {
+        x->names_guardrails = req_own_header(r, "x-quorate-guardrails").n > 0;
         return STEP_NEXT;
     }
     return guardrails_data_begin(r, &x->guard) ? mcp_guard_request(x) : STEP_REFUSED;
@@ -427,6 +428,7 @@ static enum step_result handler_run(struct req *r)
         x->http == METHOD_POST && slice_search(accept, SLICE("text/event-stream")) == accept.n;
     headers_init(&x->params, r->arena);
     buf_init(&x->values, MCP_OUTPUT_BYTES_MAX);
+    buf_init(&x->files, MCP_OUTPUT_BYTES_MAX);
     return req_attribute(r) ? req_continue_with(r, handler_steps) : STEP_REFUSED;
 }
 
@@ -447,6 +449,7 @@ static void handler_end(struct req *r)
     mcp_message_deinit(&x->original);
     chunkq_deinit(&x->written);
     buf_deinit(&x->values);
+    buf_deinit(&x->files);
 }
 
 const struct handler mcp_handler = {.accepts = handler_accepts,

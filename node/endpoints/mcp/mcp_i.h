@@ -130,6 +130,9 @@ struct mcp_exchange {
 
     struct guardrails_data *guard;
     struct buf values;     /* Of yyjson_mut_val *: what the guardrails are checking. */
+    struct buf files;      /* Of struct guardrails_file: likewise. */
+    bool redacted;         /* Guardrails have changed the call that this exchange is about. */
+    bool names_guardrails; /* The client of a list asks for more guardrails by name. */
     const char *violation; /* How the call breaks a rule on arguments, or NULL. */
     struct fixed_charge charge;
 
@@ -189,6 +192,12 @@ static inline bool mcp_is_complete(const struct mcp_exchange *x)
 static inline bool mcp_is_merged(const struct mcp_exchange *x)
 {
     return x->purpose == MCP_FOR_LISTEN && !mcp_is_proxied(x) && x->subject.n == 0;
+}
+
+/* A task or a resumed stream delivers the result later, so its handle has to carry this. */
+static inline bool mcp_marks_handles(const struct mcp_exchange *x)
+{
+    return x->redacted && view_feature_level(x->req->view) >= MCP_POLICY_LEVEL;
 }
 
 static inline struct slice mcp_leg_name(const struct mcp_leg *leg)
@@ -304,6 +313,11 @@ enum step_result mcp_guard(struct mcp_exchange *x, struct mcp_message *m, unsign
                            void (*done)(void *owner, enum step_result result));
 /* Finds the guardrails of one server on a merged stream. Returns false after req_fail(). */
 bool mcp_guard_leg(struct mcp_leg *leg);
+/* Tells the agent, in the response @m, that its tool has not received what it sent. */
+void mcp_guard_add_note(struct mcp_message *m);
+/* Removes from a listed tool what guardrails may make untrue. borrow_run() may run it. */
+void mcp_guard_fit_tool(const struct mcp_leg *leg, struct mcp_message *m, yyjson_mut_val *tool,
+                        struct arena *a);
 /* Checks the client's message, and sets x->params. It resumes the request if it has waited. */
 enum step_result mcp_guard_request(struct mcp_exchange *x);
 
@@ -329,9 +343,6 @@ void mcp_relay_open(struct mcp_leg *leg);
 void mcp_relay_resume(struct mcp_exchange *x);
 /* Sends @e, which it takes, as if a server had sent it. */
 void mcp_relay_own(struct mcp_exchange *x, struct mcp_event *e);
-/* Keeps the final result in x->event for the request's record, unless it has been kept before its
- * redacted values were restored. Thread: any. */
-void mcp_relay_record(void *exchange);
 void mcp_relay_stop(struct mcp_exchange *x);
 bool mcp_own_has_tool(const struct mcp_exchange *x, struct slice tool);
 void mcp_own_write_tools(const struct mcp_exchange *x, struct jsonw *w);

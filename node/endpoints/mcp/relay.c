@@ -112,7 +112,7 @@ static void relay_write_head(struct mcp_exchange *x, const struct mcp_event *e, 
     struct arena arena;
 
     if (e->id.n > 0) {
-        struct mcp_handle id = {mcp_leg_name(x->from), x->subject, e->id};
+        struct mcp_handle id = {mcp_leg_name(x->from), x->subject, e->id, mcp_marks_handles(x)};
         const enum mcp_handle_kind kind =
             x->call_id.n > 0 ? MCP_HANDLE_CALL_EVENT : MCP_HANDLE_EVENT;
         arena_init(&arena, loop_arena_pool(x->req->worker->loop));
@@ -148,9 +148,8 @@ static bool relay_streams(const struct mcp_exchange *x)
     return x->from != NULL && x->from->remote != NULL && x->from->remote->is_stream && !x->buffered;
 }
 
-void mcp_relay_record(void *exchange)
+static void relay_record(const struct mcp_exchange *x)
 {
-    const struct mcp_exchange *x = exchange;
     const struct mcp_message *m = &x->event->message;
     struct req *r = x->req;
     struct buf text;
@@ -173,7 +172,10 @@ static void relay_write(void *owner, struct arena *unused)
     const bool is_event = x->text.n > 0;
 
     (void)unused;
-    mcp_relay_record(x);
+    if (x->redacted && m->kind == MCP_RESPONSE) {
+        mcp_guard_add_note(&x->event->message);
+    }
+    relay_record(x);
     if (m->kind != MCP_NONE) {
         mcp_message_write(m, &x->text);
     }

@@ -332,6 +332,7 @@ static enum step_result route_listen(struct mcp_exchange *x)
         return mcp_refuse(x, 400, MCP_INVALID_REQUEST, "Last-Event-ID is not known.");
     }
     x->subject = event.subject;
+    x->redacted = event.redacted;
     if (event.subject.n == 0 && route_to_all(x, MCP_ACCESS_TOOLS) != STEP_NEXT) {
         return STEP_REFUSED;
     }
@@ -486,6 +487,7 @@ bool mcp_filter_tools(struct mcp_leg *leg, struct mcp_message *m, yyjson_mut_val
             !route_note_tool(leg, tool, name, &arena) || !route_may_call(leg->x, s, name)) {
             removed = m->edited = true;
         } else {
+            mcp_guard_fit_tool(leg, m, tool, &arena);
             (void)yyjson_mut_arr_append(tools, tool);
         }
     }

@@ -330,6 +330,7 @@ uint32_t mcp_tools_stamp(const struct mcp_exchange *x)
         stamp = session_hash_patterns(&k->spec.tools, stamp);
         stamp = team != NULL ? session_hash_patterns(&team->tools, stamp) : stamp;
     }
+    stamp += guardrails_data_rewriters(x->req, SLICE("")); /* They decide on outputSchema. */
     return (uint32_t)(stamp ^ stamp >> 32) | 1;
 }
 

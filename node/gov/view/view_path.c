@@ -508,7 +508,7 @@ bool view_guards_of_tool(const struct view *v, const struct view_key *k, const s
         if ((g->applies_to & SPEC_APPLIES_TOOLS) == 0 ||
             (!view_guards_named(f, guard_rules_name(e->value)) &&
              !(view_guards_caller(g, &s, f) &&
-               view_matches_model(&g->match, f->asked, provider, tool)))) {
+               (f->asked.n == 0 || view_matches_model(&g->match, f->asked, provider, tool))))) {
             continue;
         }
         if (*ret_n == max) {

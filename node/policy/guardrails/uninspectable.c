@@ -19,17 +19,18 @@ struct uninspectable uninspectable_of(const struct guard_context *c)
 
 /* Returns a check that would have read the file, or NULL if the file may pass. A check with
  * `images: require` either reads an image or blocks it. */
-static const struct spec_check *uninspectable_check(const struct spec_guardrail *g,
+static const struct spec_check *uninspectable_check(const struct spec_guardrail *g, unsigned side,
                                                     struct turns_place place, bool is_image)
 {
-    const bool is_selective = g->roles != 0 || g->turns != SPEC_TURNS_ALL;
+    const bool is_selective =
+        side == SPEC_ON_INPUT && (g->roles != 0 || g->turns != SPEC_TURNS_ALL);
     const struct spec_check *found = NULL;
 
     for (const struct spec_check *c = g->checks; c < g->checks + g->n_checks; c++) {
         if (is_selective && !spec_check_reads(g, c, place.role, place.earlier)) {
             continue;
         }
-        if (is_image && c->images == SPEC_IMAGES_REQUIRE && (g->on & SPEC_ON_INPUT) != 0) {
+        if (is_image && c->images == SPEC_IMAGES_REQUIRE && (g->on & side) != 0) {
             return NULL;
         }
         found = c;
@@ -37,19 +38,39 @@ static const struct spec_check *uninspectable_check(const struct spec_guardrail 
     return found;
 }
 
+static bool uninspectable_add(struct guard_context *c, const struct guard_rules *rules,
+                              unsigned side, struct turns_place place, bool is_image)
+{
+    const struct spec_guardrail *g = guard_rules_spec(rules);
+    const struct guard_match m = {.rules = rules,
+                                  .check = g->uninspectable_files == SPEC_FILES_BLOCK
+                                               ? uninspectable_check(g, side, place, is_image)
+                                               : NULL,
+                                  .action = g->only_logs ? SPEC_GUARD_LOG : SPEC_GUARD_BLOCK,
+                                  .side = side,
+                                  .what = is_image ? "an image that cannot be inspected"
+                                                   : "a file that cannot be inspected"};
+
+    return m.check == NULL || finding_add(c, &m);
+}
+
 bool uninspectable_report(struct guard_context *c, struct turns_place place, bool is_image)
 {
     for (size_t i = 0; i < c->n_rules; i++) {
-        const struct spec_guardrail *g = guard_rules_spec(c->rules[i]);
-        const struct guard_match m = {.rules = c->rules[i],
-                                      .check = g->uninspectable_files == SPEC_FILES_BLOCK
-                                                   ? uninspectable_check(g, place, is_image)
-                                                   : NULL,
-                                      .action = g->only_logs ? SPEC_GUARD_LOG : SPEC_GUARD_BLOCK,
-                                      .side = SPEC_ON_INPUT,
-                                      .what = is_image ? "an image that cannot be inspected"
-                                                       : "a file that cannot be inspected"};
-        if (m.check != NULL && !finding_add(c, &m)) {
+        if (!uninspectable_add(c, c->rules[i], SPEC_ON_INPUT, place, is_image)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool uninspectable_report_data(struct guard_context *c, unsigned side, bool is_image)
+{
+    const struct turns_place place = {.role = SPEC_ROLE_USER};
+
+    for (size_t i = 0; i < c->n_rules; i++) {
+        if ((guard_rules_spec(c->rules[i])->on & side) != 0 &&
+            !uninspectable_add(c, c->rules[i], side, place, is_image)) {
             return false;
         }
     }

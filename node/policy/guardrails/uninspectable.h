@@ -15,5 +15,7 @@ struct uninspectable {
 struct uninspectable uninspectable_of(const struct guard_context *c);
 /* Records a file that cannot be read as text. Returns false if that blocks the request. */
 bool uninspectable_report(struct guard_context *c, struct turns_place place, bool is_image);
+/* The same for a file that goes to a tool or comes from one. Only the guardrails of @side count. */
+bool uninspectable_report_data(struct guard_context *c, unsigned side, bool is_image);
 
 #endif /* NODE_POLICY_GUARDRAILS_UNINSPECTABLE_H_ */

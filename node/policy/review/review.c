@@ -121,8 +121,14 @@ static bool check_covers(const struct review_check *c, const struct content_item
     if (item->kind == CONTENT_IMAGE && c->spec->images == SPEC_IMAGES_SKIP) {
         return false;
     }
+    if (item->is_data && c->spec->type == SPEC_CHECK_TOPICS && c->spec->n_texts == 0) {
+        return false;
+    }
     if (c->review->side == SPEC_ON_OUTPUT) {
         return true;
+    }
+    if (item->is_data) { /* The default roles of a check are meant for conversations. */
+        return g->roles == 0 || (g->roles & item->place.role) != 0;
     }
     return turns_is_read(g, c->spec, item->place) &&
            (g->roles != 0 || roles == 0 || (roles & item->place.role) != 0) &&

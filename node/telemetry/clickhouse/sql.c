@@ -244,8 +244,8 @@ static void sql_where(const struct query *q, struct buf *out)
     sql_bound("seen_us >=", q->since_us, out);
     sql_bound("seen_us <", q->until_us, out);
     sql_bound("seen_us <=", q->before_us, out);
-    buf_printf(out, " AND kind %s %u",
-               q->has_kind ? "=" : "<", (unsigned)(q->has_kind ? q->kind : ROW_MEDIA));
+    buf_printf(out, " AND kind %s %u", q->has_kind ? "=" : "<",
+               (unsigned)(q->has_kind ? q->kind : ROW_MEDIA));
     if (q->before_us > 0) {
         buf_printf(out, " AND (seen_us < %" PRIu64 " OR id < ", q->before_us);
         sql_text(q->before_id, out);

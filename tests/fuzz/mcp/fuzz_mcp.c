@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/crypto.h"
 #include "base/split.h"
+#include "node/mcp/arguments.h"
 #include "node/mcp/cookie.h"
 #include "node/mcp/token.h"
 #include "node/mcp/tools.h"
@@ -83,6 +84,31 @@ static void fuzz_accepted(struct mcp_message *m)
     buf_deinit(&out);
 }
 
+/* The id stands in for an argument too, because every request has one. */
+static void fuzz_rules(const struct mcp_message *m)
+{
+    static const char *const arguments[] = {"id", "params.name", "params.arguments.*.a"};
+    struct slice texts[] = {SLICE("/"), SLICE("a*"), SLICE("true")};
+    const struct spec_patterns list = {texts, ARRAY_LEN(texts), true};
+    struct spec_mcp_rule rules[] = {
+        {.path_prefix = list}, {.allow = list}, {.min = 1, .max = 1500000}};
+    yyjson_mut_val *root = yyjson_mut_doc_get_root(m->doc);
+    const struct slice id = mcp_text(m->id);
+    struct buf out;
+
+    buf_init(&out, 4096);
+    for (size_t i = 0; i < ARRAY_LEN(rules) * ARRAY_LEN(arguments); i++) {
+        struct spec_mcp_rule *rule = &rules[i % ARRAY_LEN(rules)];
+        enum mcp_argument_fault fault;
+        rule->argument = slice_str(arguments[i / ARRAY_LEN(rules)]);
+        fault = mcp_arguments_check(rule, root);
+        mcp_arguments_explain(rule, fault, &out);
+        ASSERT(i > 0 || fault != MCP_ARGUMENT_OK ||
+               (slice_starts(id, SLICE("/")) && slice_search(id, SLICE("/..")) == id.n));
+    }
+    buf_deinit(&out);
+}
+
 static bool same_binding(const struct mcp_binding *a, const struct mcp_binding *b)
 {
     return slice_eq(a->server, b->server) && slice_eq(a->session, b->session) &&
@@ -129,13 +155,13 @@ static void fuzz_session(struct slice plain, struct arena *a)
 static void fuzz_tokens(struct slice text, struct arena *a)
 {
     const struct mcp_sealer by = {key, SLICE("caller")};
-    struct mcp_handle h = {SLICE("server"), SLICE(""), text};
+    struct mcp_handle h = {SLICE("server"), SLICE(""), text, text.n % 2 == 0};
     struct mcp_session session;
     struct slice value;
 
     ASSERT(
         mcp_handle_open(&by, MCP_HANDLE_TASK, mcp_handle_sign(&by, MCP_HANDLE_TASK, &h, a), a, &h));
-    ASSERT(slice_eq(h.value, text));
+    ASSERT(slice_eq(h.value, text) && h.redacted == (text.n % 2 == 0));
     ASSERT(!mcp_handle_open(&by, MCP_HANDLE_STATE, text, a, &h));
     ASSERT(!mcp_session_open(&by, text, 0, a, &session));
     (void)mcp_header_decode(text, a, &value);
@@ -179,6 +205,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     if (mcp_message_parse(text, &m, &err) == 0) {
         fuzz_headers(&m, &a);
         fuzz_accepted(&m);
+        fuzz_rules(&m);
         fuzz_edits(&m, &a);
     }
     mcp_message_deinit(&m);

@@ -65,7 +65,7 @@ static void test_random_names_survive_aliases_headers_and_handles(void **state)
     arena_init(&a, NULL);
     for (int round = 0; round < 2000; round++) {
         struct slice tool = slice_of(name, 1 + rng_below(&rng, sizeof name)), server, rest, text;
-        struct mcp_handle h = {SLICE("s"), SLICE("t"), tool};
+        struct mcp_handle h = {SLICE("s"), SLICE("t"), tool, tool.n % 2 == 0};
         for (size_t i = 0; i < tool.n; i++) {
             name[i] = "ab_ =?\xc3\xa9"[rng_below(&rng, 8)];
         }

@@ -367,3 +367,27 @@ bool content_read_tree(enum doc_kind kind, struct slice doc, struct body_tree *t
     mem_free(w.v);
     return !w.full;
 }
+
+static bool content_is_json(struct slice text)
+{
+    yyjson_doc *doc = NULL;
+    const bool is = (slice_starts(text, SLICE("{")) || slice_starts(text, SLICE("["))) &&
+                    json_parse_loose_raw(text, &doc) == 0;
+
+    yyjson_doc_free(doc);
+    return is;
+}
+
+void content_mark_data(struct content *c)
+{
+    for (size_t i = 0; i < c->n; i++) {
+        struct content_item *item = &c->items[i];
+        item->is_data = true;
+        if (c->kind != DOC_REQUEST) {
+            item->place.role = SPEC_ROLE_TOOL;
+        }
+        if (item->kind == CONTENT_TEXT && !item->in_call) { /* JSON must survive its redaction. */
+            c->texts.info[item->index].is_json = content_is_json(c->texts.raw[item->index]);
+        }
+    }
+}

@@ -19,6 +19,7 @@ struct content_item {
     size_t offset;         /* Where this piece starts, if a long text has been split. */
     bool is_prose;         /* The text is a message, not reasoning, a setting or tool data. */
     bool in_call;          /* The text is, or is part of, the arguments of a call. */
+    bool is_data;          /* It goes to or comes from a tool, outside any conversation. */
 };
 
 struct content {
@@ -35,6 +36,8 @@ bool content_read(enum doc_kind kind, struct slice doc, struct arena *a, struct 
 /* The same, with @tree as the parsed form of @doc unless it is NULL. It must outlive @ret. */
 bool content_read_tree(enum doc_kind kind, struct slice doc, struct body_tree *tree,
                        bool definitions, struct arena *a, struct content *ret);
+/* Marks a document that stands for an MCP message. A response is then that of a tool. */
+void content_mark_data(struct content *c);
 /* Splits a `data:` URL of an image into its format, such as "png", and its base64 data. */
 bool content_image_data(struct slice url, struct slice *ret_format, struct slice *ret_data);
 

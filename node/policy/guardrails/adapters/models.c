@@ -281,7 +281,7 @@ static bool topics_judge(const struct adapter_part *p, yyjson_val *const *topics
                          struct adapter_verdict *v)
 {
     const struct spec_check *c = p->check;
-    bool allowed = c->allow.n == 0;
+    bool allowed = c->allow.n == 0 || p->items[0].is_data; /* Data has no topic to keep to. */
 
     for (size_t i = 0; i < c->n_texts + c->allow.n; i++) {
         double similarity = topics_similarity(topics[i], text);

@@ -21,7 +21,7 @@ bool adapter_can_read(const struct spec_check *check, const struct content_item 
                  slice_eq(format, SLICE("jpeg"))));
     }
     if ((adapter->flags & ADAPTER_PROSE) != 0) {
-        return item->is_prose;
+        return item->is_prose || item->is_data;
     }
     /* Such a text is read as part of its call. */
     return !item->in_call || (adapter->flags & ADAPTER_EDITS) != 0 ||
