@@ -21,8 +21,6 @@ static const struct get_kind {
     {"user", {{"spec.team", "TEAM", false}}},
     {"provider", {{"spec.dialect", "DIALECT", false}, {"spec.base_url", "BASE URL", false}}},
     {"object", {{"spec.team", "TEAM", false}, {"spec.provider", "PROVIDER", false}}},
-    {"dataset", {{"spec.title", "TITLE", false}, {"spec.team", "TEAM", false}}},
-    {"prompt", {{"spec.aliases", "ALIASES", false}, {"spec.team", "TEAM", false}}},
     {"evaluator",
      {{"spec.team", "TEAM", false},
       {"spec.percent", "PERCENT", true},
@@ -78,6 +76,14 @@ static void get_show(struct cli *cli, const char *kind, yyjson_val *items)
         }
     }
     columns[n++] = (struct table_column){"revision", "REVISION", true};
+    /* The names that SDKs use come last, so that scripts find the revision where it was. */
+    if (strcmp(kind, "dataset") == 0) {
+        columns[n++] = (struct table_column){"spec.team", "TEAM", false};
+        columns[n++] = (struct table_column){"spec.title", "TITLE", false};
+    } else if (strcmp(kind, "prompt") == 0) {
+        columns[n++] = (struct table_column){"spec.team", "TEAM", false};
+        columns[n++] = (struct table_column){"spec.aliases", "ALIASES", false};
+    }
     cli_show(cli, items, columns, n);
 }
 

@@ -117,6 +117,9 @@ test('quoratectl finds datasets and prompts by the names that SDKs gave them', a
   assert.match(await ctl('get', 'prompts'), /faq\/answer/);
   await ctl('prompt', 'label', 'faq/answer', 'production=1');
   assert.equal((await sdk('ours', 'GET', 'v2/prompts/faq%2Fanswer')).version, 1);
+  await c.key({ team: 'ours', name: 'runner' }).then(({ id: key }) =>
+    ctl('experiment', 'run', 'a/b c', '--team', 'ours', '--key', key, '--prompt', 'faq/answer', '--model', 'sim/echo'));
+  assert.deepEqual((await experiments(id)).map((e) => e.name), ['faq/answer@1 sim/echo']);
 });
 
 test("comments and Phoenix's notes are one list", async () => {

@@ -220,7 +220,8 @@ static void fill_run(struct call *c)
     struct fill *f = arena_zalloc(&c->arena, sizeof *f);
     struct spec spec;
 
-    if (!datasets_find(c, &spec)) {
+    /* Here `team` is also a filter, so another team is no error but matches nothing. */
+    if (!datasets_name(c, &c->wanted) || !datasets_spec(c, KIND_DATASET, c->wanted, &spec)) {
         return;
     }
     f->call = c;

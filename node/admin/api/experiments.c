@@ -5,6 +5,8 @@
  *   202 {"ids": [...]}
  *
  * The request is validated before anything is spent. */
+#include <ctype.h>
+
 #include "node/admin/api/api_i.h"
 #include "node/telemetry/authored/write.h"
 #include "node/telemetry/evals/eval.h"
@@ -12,6 +14,7 @@
 #include "node/telemetry/query/paged_query.h"
 
 #define EXPERIMENTS_TEXT_BYTES 256
+#define EXPERIMENTS_HASH_CHARS 12
 
 struct experiments { /* In the call's arena. */
     struct paged_query look;
@@ -105,12 +108,28 @@ static struct slice experiments_resolve_prompt(struct call *c, struct slice key,
     return p != NULL ? arena_slice(&c->arena, p->name) : name;
 }
 
+/* A name that was derived from an SDK's, which is then the first alias, ends with a hash. */
+static struct slice experiments_prompt_title(struct slice name, const struct spec_prompt *p)
+{
+    size_t digits = 0;
+
+    while (digits < name.n && isxdigit((unsigned char)name.p[name.n - 1 - digits])) {
+        digits++;
+    }
+    return p->n_aliases > 0 && digits == EXPERIMENTS_HASH_CHARS && digits < name.n &&
+                   name.p[name.n - 1 - digits] == '-'
+               ? p->aliases[0]
+               : name;
+}
+
 /* Pins the prompt to a version number, because a label may move while the experiment runs. */
-static bool experiments_pin(struct call *c, struct slice key, struct slice *prompt)
+static bool experiments_pin(struct call *c, struct slice key, struct slice *prompt,
+                            struct slice *ret_title)
 {
     size_t at = slice_find(*prompt, '@');
     struct slice name = experiments_resolve_prompt(c, key, slice_of(prompt->p, at));
     const struct spec_prompt_text *text;
+    struct slice title;
     struct spec s;
 
     if (!datasets_spec(c, KIND_PROMPT, name, &s)) {
@@ -122,13 +141,17 @@ static bool experiments_pin(struct call *c, struct slice key, struct slice *prom
         call_error(c, 404, "not_found", "Prompt version %.*s not found.", SLICE_FMT(*prompt));
         return false;
     }
+    title = experiments_prompt_title(name, &s.prompt);
     *prompt = slice_str(arena_printf(&c->arena, "%.*s@%lld", SLICE_FMT(name), (long long)text->no));
+    *ret_title =
+        slice_str(arena_printf(&c->arena, "%.*s@%lld", SLICE_FMT(title), (long long)text->no));
     return true;
 }
 
 static bool experiments_variant(struct call *c, yyjson_val *v, struct eval_plan *p)
 {
     struct sample_target *to = &p->target;
+    struct slice title = SLICE("");
 
     to->prompt = experiments_text(c, v, "prompt");
     to->model = experiments_text(c, v, "model");
@@ -140,12 +163,12 @@ static bool experiments_variant(struct call *c, yyjson_val *v, struct eval_plan 
                    EXPERIMENTS_TEXT_BYTES);
         return false;
     }
-    if (to->prompt.n > 0 && !experiments_pin(c, p->key, &to->prompt)) {
+    if (to->prompt.n > 0 && !experiments_pin(c, p->key, &to->prompt, &title)) {
         return false;
     }
     if (p->name.n == 0) {
         p->name = slice_trim(slice_str(
-            arena_printf(&c->arena, "%.*s %.*s", SLICE_FMT(to->prompt), SLICE_FMT(to->model))));
+            arena_printf(&c->arena, "%.*s %.*s", SLICE_FMT(title), SLICE_FMT(to->model))));
     }
     return true;
 }

@@ -6,7 +6,7 @@ import { Prompt } from './model';
 import { usageFilter } from './names';
 
 const measure = (id: string, title: string, cell: (value: number) => JSX.Element | string): Column<Group> =>
-  ({ id, title, numeric: true, width: 128, value: (g) => g[id] as number, cell: (g) => cell(g[id] as number) });
+  ({ id, title, numeric: true, width: 24 + 7 * Math.max(11, title.length), value: (g) => g[id] as number, cell: (g) => cell(g[id] as number) });
 
 const MEASURES = [
   measure('count', 'Calls', count),
@@ -18,7 +18,7 @@ const MEASURES = [
 ];
 const COLUMNS: Column<Group>[] = [
   {
-    id: 'version', title: 'Version', value: (g) => Number(g.prompt_version),
+    id: 'version', title: 'Version', width: 120, value: (g) => Number(g.prompt_version),
     cell: (g) => (g.prompt_version ? `v${g.prompt_version}` : 'Not reported'),
   },
   ...MEASURES,

@@ -1,11 +1,12 @@
 import { ReactNode, useEffect, useState } from 'react';
-import { hasRole, Paged, useApi } from '../../../api';
+import { hasRole, Paged, useApi, useList } from '../../../api';
 import { Badge, Card, Checkbox, Column, Loaded, Money, Notice, Table, Time } from '../../../design';
-import { count, duration, NONE, setParams, useParam } from '../../../lib';
+import { count, displayName, duration, NONE, setParams, Titled, useParam } from '../../../lib';
 import { Experiment, titleOf } from './model';
 
 const COMPARED_MAX = 4;
 const IDLE_POLL = 10_000;
+const RUNS_PER_POLL = 1000;
 
 export const compare = (ids: string[]): void => setParams({ compare: ids.slice(0, COMPARED_MAX).join(',') || 'none' });
 
@@ -33,6 +34,9 @@ function scoreColumns(experiments: Experiment[], list: 'scores' | 'experiment_sc
 interface ExperimentsProps { experiments: Experiment[]; compared: string[]; empty: JSX.Element }
 
 function Experiments({ experiments, compared, empty }: ExperimentsProps): JSX.Element {
+  const prompts = useList<Titled>(experiments.some((e) => e.prompt) ? 'prompts' : null, { every: 0 }).data;
+  const promptOf = (e: Experiment) =>
+    e.prompt.replace(/^[^@]+/, (name) => displayName(prompts?.find((prompt) => prompt.name === name) ?? { name }));
   const choice = (e: Experiment) => (
     <Checkbox checked={compared.includes(e.id)} disabled={!compared.includes(e.id) && compared.length >= COMPARED_MAX}
       onChange={(on) => compare(on ? [...compared, e.id] : compared.filter((id) => id !== e.id))}>
@@ -44,7 +48,7 @@ function Experiments({ experiments, compared, empty }: ExperimentsProps): JSX.El
     { id: 'name', title: 'Experiment', width: 200, value: titleOf, cell: choice },
     ...scoreColumns(experiments, 'scores'),
     ...scoreColumns(experiments, 'experiment_scores'),
-    { id: 'prompt', title: 'Prompt and model', value: (e) => [e.prompt, e.model].filter(Boolean).join(' on ') },
+    { id: 'prompt', title: 'Prompt and model', value: (e) => [promptOf(e), e.model].filter(Boolean).join(' on ') },
     { id: 'at', title: 'Started', width: 130, value: (e) => e.at, cell: (e) => <Time at={e.at} /> },
     {
       id: 'runs', title: 'Runs', width: isEventful ? 160 : 100, value: (e) => e.runs,
@@ -76,7 +80,9 @@ export function ExperimentResults({ path, empty, children }: ExperimentResultsPr
   const experiments = [...remote.data?.items ?? []]
     .sort((a, b) => a.at.localeCompare(b.at) || a.name.localeCompare(b.name));
   const isRunning = experiments.some(({ state }) => state === 'running');
-  useEffect(() => setEvery(isRunning ? 1000 : IDLE_POLL), [isRunning]);
+  // The server reads every run for each report, so a large one is reloaded less often.
+  const slowdown = Math.ceil(Math.max(1, experiments.reduce((sum, e) => sum + e.runs, 0)) / RUNS_PER_POLL);
+  useEffect(() => setEvery(slowdown * (isRunning ? 1000 : IDLE_POLL)), [isRunning, slowdown]);
 
   const [asked, ids] = [useParam('compare'), experiments.map(({ id }) => id)];
   const compared = asked ? asked.split(',').filter((id) => ids.includes(id)).slice(0, COMPARED_MAX) : ids.slice(-2);

@@ -46,7 +46,8 @@ export function ItemPanel(props: { team: string; dataset?: string; item: Item; e
     </>
   );
   return (
-    <SidePanel title="Item" status={<Identifier text={item.id} />} actions={actions} onClose={close}>
+    <SidePanel title="Item" status={<span className="short-id"><Identifier text={item.id} /></span>} actions={actions}
+      onClose={close}>
       <Exchange input={item.input} output={undefined} team={team} />
       {item.expected !== null && (
         <section className="stack tight" aria-label="Expected output">
