@@ -317,6 +317,15 @@ test('a team admin sees only the team, and a reader is offered no actions', { sk
     assert.doesNotMatch(await p.tab.locator('main').textContent(), /search-|research|may only/, screen);
   }
   await p.sees('limits of the organization still apply');
+  await p.go('keys/support-app?since=60d');
+  assert.deepEqual(await stats('Spend'), [cost(world.requests.filter((r) => r.team === 'support'))]);
+  await p.sees('support-week');
+  await p.shot('key-with-history');
+
+  await switchTo({ name: 'ada', role: 'developer', team: 'search' });
+  await p.go('overview?since=60d');
+  assert.deepEqual(await stats('Spend'), [cost(world.requests.filter((r) => r.team === 'search'))]);
+  await p.shot('developer-overview-with-history');
 
   await switchTo({ name: 'eve', role: 'read' });
   const markup = `<img src=x onerror=alert(1)>${'W'.repeat(80)}`;

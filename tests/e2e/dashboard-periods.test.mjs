@@ -3,7 +3,7 @@ import assert from 'node:assert';
 import test from 'node:test';
 import { importUi } from './lib/ui-modules.mjs';
 
-const ui = await importUi(['lib/index', 'design/table/columns', 'design/changedWords'], '#/?tz=Asia/Tokyo');
+const ui = await importUi(['lib/index', 'design/table/columns', 'design/changedWords', 'design/chart/colors'], '#/?tz=Asia/Tokyo');
 
 const ZONES = ['UTC', 'Asia/Tokyo', 'Asia/Kathmandu', 'Europe/Berlin', 'America/Santiago', 'America/Havana', 'Australia/Lord_Howe', 'Pacific/Kiritimati'];
 const HOUR = 3600000;
@@ -79,4 +79,12 @@ test('a diff marks the words that changed, and keeps the text of both lines', ()
   assert.equal(marked('Never shout.', 'Answer in French'), undefined);
   const long = 'word '.repeat(50000);
   assert.deepEqual(marked(`${long}a ${long}`, `${long}b ${long}`), [`${long}[a] ${long}`, `${long}[b] ${long}`]);
+});
+
+test("a value keeps its colour from chart to chart, and no two of a chart's series share one", () => {
+  const colorsOf = (keys) => ui.colorsOf([...keys].map((key) => ({ key, label: key, points: [] })));
+  const [a, b] = colorsOf('ab'), [c] = colorsOf('c');
+  assert.deepEqual(colorsOf('cba'), [c, b, a]);
+  for (const keys of ['defghijk', 'akbjcidh', 'hdicjbka']) assert.equal(new Set(colorsOf(keys)).size, 8, keys);
+  assert.deepEqual(ui.colorsOf([{ label: 'Spend' }, { label: 'Other', color: 'other' }]), ['1', 'other']);
 });

@@ -29,7 +29,8 @@ export function Money({ value, isUnpriced }: { value: Numeric; isUnpriced?: bool
   const text = money(value);
   const decimals = text.split('.')[1]?.length ?? 2;
   const title = text === NONE ? undefined : exactMoney(String(value));
-  return <span className={`figure decimals-${decimals}`} title={title}>{text}</span>;
+  const caveat = isUnpriced ? ', without the calls that have no price' : '';
+  return <span className={`figure decimals-${decimals}`} title={title && title + caveat}>{text}</span>;
 }
 
 export function Time({ at, style = 'minute' }: { at: Instant; style?: TimeStyle | 'relative' }): JSX.Element {

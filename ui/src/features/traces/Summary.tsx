@@ -1,7 +1,7 @@
 // The totals and the histogram above a list. The server computes them over everything that matches.
 import { allOf, ANSWERED, Query, useGroups } from '../../api';
 import { Card, Caveats, Money, seriesOf, Stat, Stats, TimeChart } from '../../design';
-import { count, duration, linkHere, NONE, Numeric, percent, plural, Period, setParams, useParam } from '../../lib';
+import { count, duration, linkHere, NONE, Numeric, percent, Period, setParams, useParam } from '../../lib';
 
 export interface SummaryProps {
   // What the list holds, such as "Requests".
@@ -54,7 +54,7 @@ export function Summary({ label, query, period }: SummaryProps): JSX.Element {
           <Stat label={failedLabel} value={show('sum(error)', count)} tone={failed > 0 ? 'bad' : undefined}
             href={failed > 0 && !wantsErrors(filter) ? linkHere({ filter: allOf(filter, 'error=true') }) : undefined}
             note={failed > 0 && percent(failed / Number(group?.count))} />
-          <Stat label="Spend" note={withoutPrice > 0 && `${plural(withoutPrice, 'call')} without a price`}
+          <Stat label="Spend"
             value={show('sum(cost)', (value) => <Money value={value} isUnpriced={withoutPrice > 0} />)} />
           {callSpeed ? <Stat {...CALL_SPEED} value={duration(callSpeed)} /> : (
             <Stat {...(LAST_FIGURES[query.from] ?? SPEED)}

@@ -103,7 +103,7 @@ function Actions({ of: key, period }: { of: Key; period: Period }): JSX.Element 
   return (
     <>
       {!personal && <TimePicker period={period} />}
-      <Button href={link(['requests'], { ...period.params, filter })}>View requests</Button>
+      <Button href={link(['requests'], { ...period.params, filter })}>Requests</Button>
       <KeyActions of={key} />
     </>
   );

@@ -3,7 +3,8 @@ import icon from 'icons/person-badge.svg';
 import addIcon from 'icons/plus-lg.svg';
 import deleteIcon from 'icons/trash3.svg';
 import { apiPath, call, mayChange, useList } from '../../../api';
-import { Button, Column, Empty, Loaded, openDialog, Table, Time } from '../../../design';
+import { Button, Column, Empty, Loaded, Notice, openDialog, Table, Time } from '../../../design';
+import { link } from '../../../lib';
 import { NewSecret } from '../editor/ResourceEditor';
 
 interface Token { name: string; role: string; team?: string; created: string; expires: string | null }
@@ -17,7 +18,7 @@ function openCreation(): void {
   openDialog({
     title: 'New admin token',
     fields: [
-      { name: 'name', label: 'Name', required: true, hint: 'The person or service, as shown in the audit log.' },
+      { name: 'name', label: 'Name', required: true, hint: 'An email address or a service, as shown in the audit log.' },
       {
         name: 'role', label: 'Role', options: Object.entries(ROLES).map(([value, label]) => ({ value, label })),
         hint: 'A developer works on a team’s prompts, datasets, evaluations and traces. A team admin also manages its '
@@ -48,14 +49,22 @@ function openDeletion({ name }: Token): void {
 function openLogout(): void {
   openDialog({
     title: 'Log out a user',
-    text: 'Ends a user’s single sign-on sessions. They can log in again after a minute, unless you remove them from '
-      + 'their groups at the identity provider.',
+    text: 'Ends a user’s sessions, logins, personal keys and child keys, and an admin token of that name. They can log '
+      + 'in again after a minute, unless you remove them from their groups at the identity provider.',
     fields: [{ name: 'person', label: 'User', required: true,
       hint: 'As shown in the audit log, usually an email address.' }],
     button: 'End sessions',
     danger: true,
     done: 'The sessions have ended',
-    run: ({ person = '' }) => call('DELETE', apiPath(['logins', person])),
+    run: async ({ person = '' }) => {
+      const { issued_keys: keys = [] } = await call<{ issued_keys?: string[] }>('DELETE', apiPath(['logins', person]));
+      return keys.length > 0 && (
+        <Notice tone="warn">
+          The sessions have ended. These keys were issued to the user, and work until you revoke them:
+          {keys.map((name) => <span key={name}> <a href={link(['keys', name])}>{name}</a></span>)}
+        </Notice>
+      );
+    },
   });
 }
 
