@@ -5,6 +5,7 @@
 
 #include "base/money.h"
 #include "base/slice.h"
+#include "base/spec/spec.h"
 #include "client/cmd/cmd.h"
 
 #define TEAM_BODY_BYTES_MAX (64u << 10)
@@ -87,8 +88,10 @@ static void team_add_budget(struct jsonw *w, const char *team, const char *name,
     jsonw_obj_end(w);
 }
 
-static void team_add(struct jsonw *w, const char *team, const char *org, const char *tools)
+static void team_add(struct jsonw *w, const struct cli *cli, const char *team, int level)
 {
+    const char *org = cli_opt(cli, OPT_ORG), *tools = cli_opt(cli, OPT_TOOLS);
+
     jsonw_obj(w);
     jsonw_kstr(w, "kind", "team");
     jsonw_kstr(w, "name", team);
@@ -99,6 +102,12 @@ static void team_add(struct jsonw *w, const char *team, const char *org, const c
     }
     if (tools) {
         cmd_write_list(w, "tools", tools);
+    }
+    if (cli_opt(cli, OPT_RECORD_CONTENT)) {
+        jsonw_kbool(w, "record_content", true);
+    }
+    if (level >= TEAM_PROTECT_LEVEL) {
+        jsonw_kbool(w, "protect_records", true);
     }
     jsonw_obj_end(w);
     jsonw_obj_end(w);
@@ -148,7 +157,7 @@ static void team_add_limit(struct jsonw *w, const struct cli *cli, const char *n
     jsonw_obj_end(w);
 }
 
-static void team_write_body(struct cli *cli, const struct team_budget *budget,
+static void team_write_body(struct cli *cli, int level, const struct team_budget *budget,
                             const char *budget_name, const char *limit_name, struct buf *body)
 {
     const char *team = cli->args.words[0];
@@ -158,7 +167,7 @@ static void team_write_body(struct cli *cli, const struct team_budget *budget,
     jsonw_obj(&w);
     jsonw_key(&w, "resources");
     jsonw_arr(&w);
-    team_add(&w, team, cli_opt(cli, OPT_ORG), cli_opt(cli, OPT_TOOLS));
+    team_add(&w, cli, team, level);
     if (budget) {
         team_add_budget(&w, team, budget_name, budget, cli_opt(cli, OPT_TZ));
     }
@@ -177,7 +186,7 @@ int cmd_team_create(struct cli *cli)
     struct team_budget budget = {.clamp = cli_opt(cli, OPT_CLAMP) != NULL};
     yyjson_doc *doc = NULL;
     struct buf body;
-    int rc = team_check_options(cli);
+    int level = 0, rc = team_check_options(cli);
 
     if (rc == CLI_OK && text) {
         if (team_parse_budget(text, &budget) != 0) {
@@ -194,11 +203,14 @@ int cmd_team_create(struct cli *cli)
     if (rc == CLI_OK) {
         rc = cli_refuse_existing(cli, "team", team);
     }
+    if (rc == CLI_OK) {
+        rc = cmd_feature_level(cli, &level);
+    }
     if (rc) {
         return rc;
     }
     buf_init(&body, TEAM_BODY_BYTES_MAX);
-    team_write_body(cli, text ? &budget : NULL, name, limit, &body);
+    team_write_body(cli, level, text ? &budget : NULL, name, limit, &body);
     rc = cli_call(cli, "POST", "/admin/v1/apply", &body, &doc);
     if (rc == CLI_OK) {
         (void)printf("team %s: created\n", team);

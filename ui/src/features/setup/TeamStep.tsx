@@ -10,6 +10,8 @@ export interface Access { team: string; limit: string; key: string; secret: stri
 // Inexpensive chat models, of which the first that the provider has is proposed.
 const PROPOSED = ['gpt-4o-mini', 'claude-haiku-4-5', 'gemini-2.5-flash', 'mistral-small-latest', 'deepseek-chat'];
 
+const PROTECT_LEVEL = 8; // The feature level of protect_records.
+
 interface Declared { kind: string; name: string; spec: object }
 interface Preview { resources: (Declared & { was: object | null })[] }
 interface Applied { keys: [{ secret: string }]; warnings?: string[] }
@@ -32,6 +34,7 @@ function TeamForm({ provider, models, onDone }: Props): JSX.Element {
     team: 'my-team', limit: '100', model: provider === 'sim' ? 'echo' : PROPOSED.find((m) => models.includes(m)) ?? '',
   });
   const [isBounded, setBounded] = useState(true);
+  const [isRecorded, setRecorded] = useState(false);
   const { team = '', limit = '', key = `${team}-key`, input, output } = values;
   const model = `${provider}/${values.model?.trim() ?? ''}`;
   const settled = useSettled(model);
@@ -44,9 +47,11 @@ function TeamForm({ provider, models, onDone }: Props): JSX.Element {
     if (needsPrice && !(input && output)) throw new Error(`Enter the prices of ${model}, which the budget needs.`);
     const prices = { input_usd_per_mtok: input, output_usd_per_mtok: output, reasoning_bounded: isBounded };
     const window = { every: 'month', tz: currentZone() };
+    const { feature_level: level } = await call<{ feature_level: number }>('GET', 'cluster');
+    const protection = level >= PROTECT_LEVEL && { protect_records: true };
     const { keys: [{ secret }], warnings = [] } = await create([
       ...needsPrice ? [{ kind: 'model', name: model, spec: prices }] : [],
-      { kind: 'team', name: team, spec: {} },
+      { kind: 'team', name: team, spec: { ...isRecorded && { record_content: true }, ...protection } },
       // Without clamp, a coding agent's large max_tokens would be rejected while much of the budget is left.
       { kind: 'budget', name: `${team}-month`, spec: { match: { team }, unit: 'usd', limit, window, clamp: true } },
       { kind: 'key', name: key, spec: { team } },
@@ -69,6 +74,7 @@ function TeamForm({ provider, models, onDone }: Props): JSX.Element {
         <Field label="Model" hint="For the first request. The key can use all models.">
           <Suggesting options={models} {...bind('model')} />
         </Field>
+        <Checkbox checked={isRecorded} onChange={setRecorded}>Store the prompts and responses of requests and traces</Checkbox>
         {price && !hasPrice(price) && (
           <>
             <Field label="Input price" hint="No price is known for this model. In USD per million tokens.">
