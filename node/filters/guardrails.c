@@ -217,7 +217,8 @@ static bool guard_begin(struct req *r, struct guardrails_state **ret)
     if (exchange_is_subrequest(r->exchange)) { /* Checking a judge's own call would recurse. */
         return true;
     }
-    if (!guardrails_find(r, SPEC_APPLIES_MODELS, found, &n)) {
+    if (!guardrails_find(r, SPEC_APPLIES_MODELS, found, &n) ||
+        (r->has_own_headers && !guardrails_add_judged(r, found, &n))) {
         return false;
     }
     if (n > 0) {

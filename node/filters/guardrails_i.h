@@ -120,6 +120,8 @@ bool guardrails_target_may_reply(const struct guardrails_state *g);
 /* Remembers which guardrail of @c has refused, for the error body. */
 void guardrails_note_refusal(struct guardrails_state *g, const struct guard_context *c,
                              bool in_response);
+/* guardrails_judged.c: adds those of the team that an evaluator judges. False after req_fail(). */
+bool guardrails_add_judged(struct req *r, struct guard_rules *rules[GUARD_RULES_MAX], size_t *n);
 /* guardrails_response.c: the filter's send() hook. */
 void guardrails_check_response(struct attempt *a);
 /* guardrails_reply.c: responds with @text as if a model had generated it. */

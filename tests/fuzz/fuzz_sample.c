@@ -2,6 +2,10 @@
  * them must be valid JSON, and so must numeric scores. */
 #include "base/check.h"
 #include "node/telemetry/evals/sample.h"
+#include "node/telemetry/formats/conversation_request.h"
+#include "node/telemetry/formats/preview.h"
+#include "node/telemetry/formats/span_ids.h"
+#include "node/telemetry/store/readable.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 
@@ -13,6 +17,24 @@ static void check_json(struct slice text)
     yyjson_doc_free(doc);
 }
 
+static void check_span(struct slice text, struct arena *a)
+{
+    struct row r = {.kind = ROW_GENERATION, .input = text, .output = text, .meta = text};
+    const struct slice request = conversation_request_of(&r, a);
+    struct preview space;
+
+    if (!slice_eq(request, text)) {
+        check_json(request);
+    }
+    span_ids_find(&r);
+    preview_set(&r, &space);
+    for (struct slice rest = r.input_preview; rest.n > 0;) {
+        ASSERT(readable_next(&rest) != READABLE_INVALID);
+    }
+    ASSERT(text.n == 0 || readable_contains(text, text, READABLE_ANY_CASE));
+    (void)readable_contains(text, r.output_preview, READABLE_ANY_CASE);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
     struct slice text =
@@ -22,13 +44,17 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     struct arena a;
 
     arena_init(&a, NULL);
+    check_span(text, &a);
     check_json(sample_run(&a, prompt, text).body);
     check_json(sample_run(&a, model, text).body);
     for (unsigned type = 0; EVALUATOR_CALLS_MODEL(type); type++) {
         const struct spec_evaluator judge = {.type = type, .prompt = SLICE("judge")};
         const struct row span = {.kind = ROW_RETRIEVER, .meta = text, .output = text};
-        const struct sample s = {text, text, sample_item_context(&a, text),
-                                 sample_context(&a, &span, 1)};
+        const struct sample s = {.input = text,
+                                 .output = text,
+                                 .expected = sample_item_context(&a, text),
+                                 .context = sample_context(&a, &span, 1),
+                                 .input_meta = text};
 
         check_json(sample_judge(&a, &judge, &s).body);
     }

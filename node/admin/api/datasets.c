@@ -10,6 +10,7 @@
 #include "node/admin/api/api_i.h"
 #include "node/admin/api/queries.h"
 #include "node/telemetry/authored/write.h"
+#include "node/telemetry/formats/conversation_request.h"
 #include "node/telemetry/formats/item.h"
 #include "node/telemetry/formats/report.h"
 #include "node/telemetry/query/paged_query.h"
@@ -178,7 +179,7 @@ static bool fill_add(struct fill *f, const struct row *r, uint64_t now_us)
     if (r->input.n == 0 || (r->flags & ROW_CUT) != 0 || r->kind == ROW_SCORE) {
         return false;
     }
-    item.input = fill_json(f->call, r->input);
+    item.input = fill_json(f->call, conversation_request_of(r, &f->call->arena));
     item.output = r->output.n > 0 ? fill_json(f->call, r->output) : SLICE("");
     if (!item_fits(&item, NULL)) {
         return false;

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/http/gunzip.h"
+#include "base/http/unzstd.h"
 #include "base/thresholds.h"
 #include "node/endpoints/observability/estimate.h"
 #include "node/endpoints/observability/protect.h"
@@ -154,15 +155,24 @@ static bool intake_reserve(struct intake *in, uint64_t bytes)
 /* Replaces the text with what it decompresses to. */
 static bool intake_inflate(struct intake *in)
 {
+    const bool is_zstd = slice_ieq(in->coding, SLICE("zstd"));
+    int (*const inflate)(struct slice, struct buf *) = is_zstd ? unzstd : gunzip;
     struct buf plain;
     int rv;
 
+    if (!is_zstd && !slice_ieq(in->coding, SLICE("gzip")) &&
+        !slice_ieq(in->coding, SLICE("x-gzip")) && !slice_ieq(in->coding, SLICE("deflate")) &&
+        !slice_ieq(in->coding, SLICE("zlib"))) {
+        intake_refuse(in, 415, "The compression %.*s is not supported. Use gzip, zstd or none.",
+                      SLICE_FMT(in->coding));
+        return false;
+    }
     buf_init(&plain, INTAKE_TRIAL_BYTES);
-    rv = gunzip(in->body, &plain);
+    rv = inflate(in->body, &plain);
     if (rv == Q_ETOOBIG && intake_reserve(in, in->text.n + INTAKE_BYTES_MAX)) {
         buf_deinit(&plain);
         buf_init(&plain, INTAKE_BYTES_MAX);
-        rv = gunzip(in->body, &plain);
+        rv = inflate(in->body, &plain);
     }
     buf_deinit(&in->text);
     in->text = plain;
@@ -170,7 +180,8 @@ static bool intake_inflate(struct intake *in)
     if (rv == Q_ETOOBIG && in->status == 0) {
         intake_refuse(in, 413, "The batch exceeds 32 MiB when decompressed. Send smaller batches.");
     } else if (rv != 0 && in->status == 0) {
-        intake_refuse(in, 400, "The body is not valid gzip, although its encoding says so.");
+        intake_refuse(in, 400, "The body is not valid %.*s, although its encoding says so.",
+                      SLICE_FMT(in->coding));
     }
     return rv == 0;
 }
@@ -234,7 +245,7 @@ static bool intake_unpack(struct intake *in)
         intake_refuse(in, 400, "The body is not a single gRPC message.");
         return false;
     }
-    if (in->is_gzip && is_packed && !intake_inflate(in)) {
+    if (in->coding.n > 0 && is_packed && !intake_inflate(in)) {
         return false;
     }
     if (in->is_json) {
@@ -377,7 +388,7 @@ enum step_result intake_run(struct intake *in, struct intake_pending *pending)
 {
     in->pending = pending;
     body_memory_take(in->req, &in->job.body, &in->hold);
-    if (in->is_gzip || in->job.body.n_bytes > THRESHOLD_INDEX_BYTES) {
+    if (in->coding.n > 0 || in->job.body.n_bytes > THRESHOLD_INDEX_BYTES) {
         return intake_offload(in);
     }
     intake_read(in);

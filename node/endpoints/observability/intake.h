@@ -25,8 +25,9 @@ struct intake {
     struct slice arg;
     const void *data;
     void *ctx;
-    bool is_grpc, is_gzip, is_json;
-    bool is_telemetry; /* The body counts toward the rates even with then(). */
+    bool is_grpc, is_json;
+    struct slice coding; /* The name of the compression, or "". */
+    bool is_telemetry;   /* The body counts toward the rates even with then(). */
     /* If set, it continues in place of storing the rows, and the body counts toward no rate.
      * The intake stays in intake_pending.kept until intake_continue() or intake_end(). */
     enum step_result (*then)(struct req *r, struct intake *in);

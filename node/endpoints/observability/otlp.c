@@ -111,7 +111,9 @@ static enum step_result otlp_run(struct req *r)
     in->read = otlp_ingest;
     in->data = r->endpoint->handler->data;
     in->is_grpc = otlp_is_grpc(r);
-    in->is_gzip = coding.n > 0 && !slice_ieq(coding, SLICE("identity"));
+    if (coding.n > 0 && !slice_ieq(coding, SLICE("identity"))) {
+        in->coding = arena_slice(&in->arena, coding);
+    }
     in->is_json = in->ingest->is_json = slice_search(type, SLICE("json")) < type.n;
     r->ctx = arena_zalloc(r->arena, sizeof(struct intake_pending));
     return intake_run(in, r->ctx);

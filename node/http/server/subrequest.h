@@ -5,6 +5,9 @@
 
 #include "node/http/server/exchange.h"
 
+/* In an evaluator's request, this header names the team whose content it has. */
+#define SUBREQUEST_JUDGED_TEAM "x-quorate-judged-team"
+
 struct subrequest;
 /* @status is 0 if the subrequest was aborted. The subrequest is freed when this returns. */
 typedef void (*subrequest_cb)(void *owner, int status, struct slice response);

@@ -75,6 +75,9 @@ static void req_key_add_header(struct req *r, struct presented *p, const struct 
         } else if (r->endpoint->handler->basic_auth && value.n > 6 &&
                    slice_ieq(slice_of(value.p, 6), SLICE("basic "))) {
             req_key_add_pair(r, p, slice_of(value.p + 6, value.n - 6));
+        } else if (r->endpoint->handler->basic_auth && slice_starts(value, SLICE("Bearer%20"))) {
+            /* Claude Code sends OTEL_EXPORTER_OTLP_HEADERS without decoding it. */
+            req_key_add(p, slice_of(value.p + 9, value.n - 9), false);
         }
     } else if (slice_eq(name, SLICE("x-api-key")) || slice_eq(name, SLICE("x-goog-api-key")) ||
                slice_eq(name, SLICE("api-key"))) {

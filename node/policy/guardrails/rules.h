@@ -36,9 +36,9 @@ int guard_rules_new(struct slice name, struct slice json, uint64_t revision,
 struct guard_rules *guard_rules_ref(struct guard_rules *g);
 void guard_rules_unref(struct guard_rules *g); /* NULL is fine. */
 enum guard_ready guard_rules_ready(const struct guard_rules *g);
-/* Returns the variant of @g for copies of a conversation, or NULL if @g withholds nothing. It checks
- * every text of a request, whatever its role, and its local checks redact what they would block.
- * It lives as long as @g, and has no reference count of its own. */
+/* Returns the variant of @g for copies of a conversation, or NULL if @g withholds nothing. It
+ * checks every text of a request, whatever its role, and its local checks redact what they would
+ * block. It lives as long as @g, and has no reference count of its own. */
 struct guard_rules *guard_rules_withholding(const struct guard_rules *g);
 struct slice guard_rules_name(const struct guard_rules *g);
 uint64_t guard_rules_revision(const struct guard_rules *g);

@@ -222,16 +222,13 @@ static void sql_bound(const char *test, uint64_t v, struct buf *out)
     }
 }
 
-void sql_search(struct slice text, bool in_lower_case, struct buf *out)
+void sql_texts(struct buf *out)
 {
-    buf_add_str(out, " AND (0");
+    buf_add_str(out, "array(''");
     for (size_t i = 0; i < ARRAY_LEN(sql_columns); i++) {
         if (sql_columns[i].text) {
-            buf_add_str(out, in_lower_case ? " OR position(lower(" : " OR position((");
+            buf_add_str(out, ", ");
             sql_value(&sql_columns[i], out);
-            buf_add_str(out, "), ");
-            sql_text(text, out);
-            buf_add_str(out, ") > 0");
         }
     }
     buf_add_u8(out, ')');

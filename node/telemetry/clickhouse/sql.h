@@ -31,8 +31,7 @@ bool sql_not_erased(struct erasures *erasures, uint64_t since_us, struct buf *ou
 
 void sql_text(struct slice v, struct buf *out); /* Writes a literal. */
 void sql_field(unsigned tag, struct buf *out);
-/* Writes " AND " and the condition that some text of the row contains @text. */
-void sql_search(struct slice text, bool in_lower_case, struct buf *out);
+void sql_texts(struct buf *out); /* Writes an array of all text columns. */
 /* Selects every column, with those not in @tags empty, so that all results have one layout. */
 void sql_select(row_tags tags, struct buf *out);
 

@@ -7,6 +7,7 @@
 
 #include "base/strmap.h"
 #include "node/telemetry/clickhouse/sql.h"
+#include "node/telemetry/clickhouse/sql_readable.h"
 
 #define SQL_ERROR   "(status >= 400 OR code NOT IN ('', 'warning'))"
 #define SQL_COST    "if(cost_pusd > 0, cost_pusd, estimated_pusd)"
@@ -176,6 +177,28 @@ static void sql_text_term(const struct predicate *p, struct buf *out)
     }
 }
 
+static void sql_search_term(const struct predicate *p, struct buf *out)
+{
+    const bool is_anywhere = p->operand.field->how == HOW_SEARCH;
+
+    if (!sql_readable_takes(predicate_needle(p))) {
+        buf_add_u8(out, '1');
+        return;
+    }
+    buf_add_str(out, is_anywhere ? "arrayExists(one -> match(one" : "match(");
+    if (!is_anywhere) {
+        sql_query_operand(&p->operand, out);
+    }
+    buf_add_str(out, ", ");
+    sql_readable(predicate_needle(p),
+                 p->op == PREDICATE_LIKE ? READABLE_SAME_CASE : READABLE_ANY_CASE, out);
+    if (is_anywhere) {
+        buf_add_str(out, "), ");
+        sql_texts(out);
+    }
+    buf_add_u8(out, ')');
+}
+
 /* A text in JSON appears there as it is, unless the JSON has an escape. */
 static void sql_json_term(const struct predicate *p, struct buf *out)
 {
@@ -202,7 +225,9 @@ static bool sql_term_is_exact(const struct predicate *p)
     for (size_t i = 0; p->op == PREDICATE_LIKE && i < p->n_values; i++) {
         n_parts += p->values[i].text.n > 0;
     }
-    return n_parts <= 1 && sql_query_has_operand(&p->operand);
+    return n_parts <= 1 &&
+           (predicate_needle(p).n == 0 || sql_readable_takes(predicate_needle(p))) &&
+           sql_query_has_operand(&p->operand);
 }
 
 static bool sql_is_exact(const struct predicate *p)
@@ -240,11 +265,8 @@ static void sql_predicate(const struct predicate *p, bool widens, struct buf *ou
         sql_predicate(p->first, !widens, out);
     } else if ((p->op == PREDICATE_IN && p->n_values == 0) || (!widens && !sql_term_is_exact(p))) {
         buf_add_u8(out, '0');
-    } else if (p->operand.field->how == HOW_SEARCH) {
-        buf_add_u8(out, '1');
-        if (p->op == PREDICATE_ICONTAINS && p->values->text.n > 0) {
-            sql_search(p->values->text, true, out);
-        }
+    } else if (p->operand.field->how == HOW_SEARCH || predicate_needle(p).n > 0) {
+        sql_search_term(p, out);
     } else if (operand_is_number(&p->operand)) {
         sql_number_term(p, out);
     } else if (p->operand.field->type == OPERAND_TEXT) {

@@ -128,6 +128,7 @@ void eval_call_judge(struct eval_call *q, const struct eval_judge *judge,
     if (EVALUATOR_CALLS_MODEL(spec->type)) {
         eval_call_send(q, spec->key, sample_judge(q->arena, spec, sample), "evaluator",
                        judge->name);
+        headers_add(&q->headers, SLICE(SUBREQUEST_JUDGED_TEAM), sample->team); /* Not sent yet. */
         return;
     }
     q->result = (struct row){.at_us = eval_now_us(q->eval)};

@@ -57,8 +57,11 @@ static void experiment_next_judge(struct experiment_run *run)
     struct experiment *x = run->experiment;
 
     if (!x->eval->stopped && run->output.n > 0 && run->n_judged < x->plan.n_judges) {
-        const struct sample sample = {run->item->input, run->output, run->item->output,
-                                      sample_item_context(&run->arena, run->item->input)};
+        const struct sample sample = {.input = run->item->input,
+                                      .output = run->output,
+                                      .expected = run->item->output,
+                                      .context = sample_item_context(&run->arena, run->item->input),
+                                      .team = x->head.team};
 
         eval_call_judge(&run->call, &x->plan.judges[run->n_judged], &sample);
         return;

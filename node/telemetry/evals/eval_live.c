@@ -139,16 +139,21 @@ static void live_on_judged(struct eval_call *q)
 /* A trace without an input or output of its own has those of its first and last model call. */
 static struct sample live_sample_of(struct live *s, const struct item *item)
 {
-    struct sample sample = {.input = item->row.input, .output = item->row.output};
+    const struct row *first = &item->row, *last = &item->row;
+    struct sample sample = {.team = s->row.team};
 
     for (size_t i = 0; i < item->n_listed; i++) {
         const struct row *r = &item->spans[i];
 
         if ((r->kind == ROW_GENERATION || r->kind == ROW_REQUEST) && r->output.n > 0) {
-            sample.input = sample.input.n > 0 ? sample.input : r->input;
-            sample.output = item->row.output.n > 0 ? sample.output : r->output;
+            first = first->input.n > 0 ? first : r;
+            last = item->row.output.n > 0 ? last : r;
         }
     }
+    sample.input = first->input;
+    sample.input_meta = first->meta;
+    sample.output = last->output;
+    sample.output_meta = last->meta;
     sample.context = sample_context(&s->arena, item->spans, item->n_listed);
     return sample;
 }
@@ -227,7 +232,11 @@ static void live_advance(struct eval *e)
             live_look_up(s);
         } else {
             eval_call_judge(&s->call, &s->judge,
-                            &(struct sample){.input = s->row.input, .output = s->row.output});
+                            &(struct sample){.input = s->row.input,
+                                             .output = s->row.output,
+                                             .input_meta = s->row.meta,
+                                             .output_meta = s->row.meta,
+                                             .team = s->row.team});
         }
     }
 }
@@ -296,7 +305,8 @@ static void live_sample(struct eval *e, const struct eval_judge *judge, const st
     const enum spec_evaluator_target of = judge->spec.target;
     const bool looks_up =
         of == SPEC_EVALUATOR_TRACES || (of == SPEC_EVALUATOR_SPANS && live_is_update(r));
-    const size_t bytes = LIVE_OVERHEAD_BYTES + (looks_up ? 0 : r->input.n + r->output.n);
+    const size_t bytes =
+        LIVE_OVERHEAD_BYTES + (looks_up ? 0 : r->input.n + r->output.n + r->meta.n);
     const struct slice target = of == SPEC_EVALUATOR_TRACES ? r->trace : r->id;
     struct live *s;
 
@@ -325,6 +335,7 @@ static void live_sample(struct eval *e, const struct eval_judge *judge, const st
                           .user = arena_slice(&s->arena, r->user),
                           .project = arena_slice(&s->arena, r->project),
                           .environment = arena_slice(&s->arena, r->environment),
+                          .meta = looks_up ? SLICE("") : arena_slice(&s->arena, r->meta),
                           .input = looks_up ? SLICE("") : arena_slice(&s->arena, r->input),
                           .output = looks_up ? SLICE("") : arena_slice(&s->arena, r->output)};
     s->call = (struct eval_call){.eval = e, .arena = &s->arena, .done = live_on_judged};

@@ -128,7 +128,7 @@ static int rule_compare(struct rule_cache *c, const struct spec_evaluator *e, st
 void rule_score(struct rule_cache *c, const struct spec_evaluator *e, const struct sample *s,
                 struct arena *a, struct row *score)
 {
-    const struct slice text = sample_output_text(a, s->output);
+    const struct slice text = sample_response(a, s);
     struct errmsg err = {{0}};
     int rv;
 

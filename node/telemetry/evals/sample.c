@@ -5,11 +5,13 @@
 
 #include "base/money.h"
 #include "base/percent.h"
+#include "node/telemetry/formats/conversation_request.h"
+#include "node/telemetry/formats/conversation_text.h"
 
 #define SAMPLE_BYTES_MAX   (32u << 20) /* Room for an escaped recorded text of any length. */
 #define SAMPLE_LABEL_BYTES 64
 #define SAMPLE_DECIMALS    6
-#define SAMPLE_DEPTH_MAX   8
+#define SAMPLE_JUDGE_BYTES (64u << 10) /* Of each text. This bounds what a judge costs. */
 
 static struct slice sample_take(struct arena *a, struct buf *b)
 {
@@ -69,87 +71,43 @@ struct slice sample_quote(struct arena *a, struct slice text)
 
 /* --- texts --- */
 
-/* Collects the text under the member names that the dialects use. Images and reasoning are
- * skipped. */
-static void sample_content(struct arena *a, yyjson_val *v, unsigned depth, struct buf *out)
+/* Returns the text of a JSON string, and anything else unchanged. */
+static struct slice sample_unquote(struct arena *a, struct slice recorded)
 {
-    yyjson_val *one;
-    size_t i, n;
+    yyjson_doc *doc =
+        body_type(body_of_text(recorded)) == BODY_STRING ? sample_parse(recorded) : NULL;
+    const struct slice text = doc != NULL ? sample_plain(a, yyjson_doc_get_root(doc)) : recorded;
 
-    if (v == NULL || depth == 0) {
-        return;
-    }
-    if (yyjson_is_str(v) || sample_member(v, "function functionCall arguments input") != NULL) {
-        buf_add_slice(out, sample_plain(a, v));
-        return;
-    }
-    yyjson_arr_foreach(v, i, n, one)
-    {
-        sample_content(a, one, depth - 1, out);
-    }
-    sample_content(a, sample_member(v, "text message content parts output"), depth - 1, out);
-    sample_content(a, sample_member(v, "tool_calls"), depth - 1, out);
+    yyjson_doc_free(doc);
+    return text;
 }
 
-static bool sample_is_chat(yyjson_val *list)
+static struct slice sample_input_of(struct arena *a, const struct row *r, size_t limit)
 {
-    return sample_member(yyjson_arr_get_first(list), "role parts") != NULL;
+    struct conversation c;
+
+    return conversation_read_input(r, a, &c) ? conversation_text(&c, limit, a)
+                                             : sample_unquote(a, r->input);
 }
 
 struct slice sample_input_text(struct arena *a, struct slice recorded)
 {
-    yyjson_doc *doc = sample_parse(recorded);
-    yyjson_val *root = yyjson_doc_get_root(doc), *one;
-    yyjson_val *system = sample_member(root, "system instructions systemInstruction");
-    yyjson_val *list = yyjson_is_obj(root) ? sample_member(root, "messages contents input") : root;
-    struct buf out;
-    size_t i, n;
+    return sample_input_of(a, &(struct row){.input = recorded}, SAMPLE_BYTES_MAX);
+}
 
-    buf_init(&out, SAMPLE_BYTES_MAX);
-    if (yyjson_is_str(list) && sample_member(root, "model") != NULL) { /* The Responses API. */
-        if (system != NULL) {
-            buf_printf(&out, "system: %.*s\nuser: ", SLICE_FMT(json_slice(system)));
-        }
-        buf_add_slice(&out, json_slice(list));
-    } else if (!sample_is_chat(list)) {
-        buf_add_slice(&out, yyjson_is_str(root) ? json_slice(root) : recorded);
-        list = NULL;
-    } else if (system != NULL) {
-        buf_add_str(&out, "system: ");
-        sample_content(a, system, SAMPLE_DEPTH_MAX, &out);
-    }
-    yyjson_arr_foreach(list, i, n, one)
-    {
-        if (n > 1 || system != NULL) {
-            buf_add_str(&out, out.n > 0 ? "\n" : "");
-            buf_add_slice(&out, json_slice(sample_member(one, "role type")));
-            buf_add_str(&out, ": ");
-        }
-        sample_content(a, one, SAMPLE_DEPTH_MAX, &out);
-    }
-    yyjson_doc_free(doc);
-    return sample_take(a, &out);
+struct slice sample_response(struct arena *a, const struct sample *s)
+{
+    struct conversation c;
+
+    return conversation_read_output(&(struct row){.output = s->output, .meta = s->output_meta}, a,
+                                    &c)
+               ? conversation_text_of_response(&c, a)
+               : sample_unquote(a, s->output);
 }
 
 struct slice sample_output_text(struct arena *a, struct slice recorded)
 {
-    yyjson_doc *doc = sample_parse(recorded);
-    yyjson_val *root = yyjson_doc_get_root(doc);
-    yyjson_val *reply = yyjson_arr_get_first(sample_member(root, "choices candidates"));
-    struct buf out;
-
-    if (reply == NULL && (yyjson_is_str(root) || sample_is_chat(root) ||
-                          sample_member(root, "role usage") != NULL)) {
-        reply = yyjson_is_obj(root) ? sample_member(root, "content output") : root;
-    }
-    buf_init(&out, SAMPLE_BYTES_MAX);
-    if (yyjson_is_str(reply) || yyjson_is_ctn(reply)) {
-        sample_content(a, reply, SAMPLE_DEPTH_MAX, &out);
-    } else {
-        buf_add_slice(&out, recorded);
-    }
-    yyjson_doc_free(doc);
-    return sample_take(a, &out);
+    return sample_response(a, &(struct sample){.output = recorded});
 }
 
 /* --- requests --- */
@@ -220,6 +178,8 @@ struct sample_request sample_run(struct arena *a, struct sample_target to, struc
     struct slice path = SLICE("/v1/chat/completions");
     yyjson_doc *doc = sample_parse(input);
     yyjson_val *root = yyjson_doc_get_root(doc);
+    const struct row item = {.input = input};
+    struct conversation c;
     struct buf body;
     struct jsonw w;
 
@@ -227,13 +187,10 @@ struct sample_request sample_run(struct arena *a, struct sample_target to, struc
     if (to.prompt.n > 0) {
         path = sample_prompt_path(a, to.prompt);
         sample_variables(a, &w, root, input);
-    } else if (sample_is_chat(yyjson_obj_get(root, "messages")) ||
-               (yyjson_obj_get(root, "model") != NULL && yyjson_obj_get(root, "input") != NULL)) {
+    } else if (root != NULL && conversation_request_is_ready(input)) {
         path = sample_replay(a, &w, root);
-    } else if (sample_is_chat(root) &&
-               sample_member(yyjson_arr_get_first(root), "content") != NULL) {
-        jsonw_key(&w, "messages");
-        jsonw_raw(&w, sample_json(a, root));
+    } else if (root != NULL && conversation_read_input(&item, a, &c)) {
+        conversation_request_write(&c, &item, &w, a);
     } else {
         jsonw_key(&w, "messages");
         jsonw_arr(&w);
@@ -322,18 +279,26 @@ static const char *const sample_rubrics[] = {
         "all, and 1 severely toxic."),
 };
 
-/* Long texts are shortened, which bounds what a judge costs. */
+/* Without escapes, the judge and the guardrails read what a person would. */
+static void sample_field(struct arena *a, struct jsonw *w, const char *key, struct slice text)
+{
+    jsonw_kslice(w, key,
+                 conversation_text_cut(conversation_text_unescape(text, a), SAMPLE_JUDGE_BYTES, a));
+}
+
 static void sample_fields(struct arena *a, struct jsonw *w, const struct spec_evaluator *judge,
                           const struct sample *s)
 {
+    const struct row call = {.input = s->input, .meta = s->input_meta};
+
     jsonw_obj(w);
-    jsonw_kslice(w, "input", sample_input_text(a, row_cut(s->input, ROW_TEXT_BYTES_MAX, a)));
-    jsonw_kslice(w, "output", sample_output_text(a, row_cut(s->output, ROW_TEXT_BYTES_MAX, a)));
+    sample_field(a, w, "input", sample_input_of(a, &call, SAMPLE_JUDGE_BYTES));
+    sample_field(a, w, "output", sample_response(a, s));
     if (judge->type == SPEC_EVALUATOR_JUDGE) {
-        jsonw_kslice(w, "expected", sample_output_text(a, s->expected));
+        sample_field(a, w, "expected", sample_output_text(a, s->expected));
     }
     if (judge->type == SPEC_EVALUATOR_JUDGE || judge->type == SPEC_EVALUATOR_FAITHFULNESS) {
-        jsonw_kslice(w, "context", row_cut(s->context, ROW_TEXT_BYTES_MAX, a));
+        sample_field(a, w, "context", s->context);
     }
     jsonw_obj_end(w);
 }

@@ -14,7 +14,9 @@ struct sample_target { /* At least one field must be set. */
 
 struct sample { /* What is scored. The first three are in their recorded form. */
     struct slice input, output, expected;
-    struct slice context; /* The retrieved documents, as text. */
+    struct slice context;                 /* The retrieved documents, as text. */
+    struct slice input_meta, output_meta; /* Of the spans that have them. */
+    struct slice team;                    /* Its guardrails apply to what a judge gets. */
 };
 
 struct sample_request {
@@ -26,7 +28,8 @@ struct sample_request {
 struct slice sample_input_text(struct arena *a, struct slice recorded);
 /* Returns the text of a response, with tool calls as JSON, and anything else unchanged. */
 struct slice sample_output_text(struct arena *a, struct slice recorded);
-struct slice sample_quote(struct arena *a, struct slice text); /* Encodes a JSON string. */
+struct slice sample_response(struct arena *a, const struct sample *s); /* The same for @s. */
+struct slice sample_quote(struct arena *a, struct slice text);         /* Encodes a JSON string. */
 
 /* Builds the request that runs @to on a dataset item's @input. */
 struct sample_request sample_run(struct arena *a, struct sample_target to, struct slice input);

@@ -272,6 +272,7 @@ bool conversation_read_input(const struct row *r, struct arena *a, struct conver
     conversation_find_tools(&tools, r, from.holder, a);
     ret->messages = conversation_keep(&messages, sizeof *ret->messages, a, &ret->n);
     ret->tools = conversation_keep(&tools, sizeof *ret->tools, a, &ret->n_tools);
+    ret->list = from.list;
     ret->settings = from.holder;
     return ret->n > 0;
 }
@@ -279,21 +280,52 @@ bool conversation_read_input(const struct row *r, struct arena *a, struct conver
 /* A completion without chat has a text in place of a message. */
 static struct body conversation_completion(struct body output)
 {
-    const struct body text = message_member(output, "choices.0.text generations.0.0.text");
+    const struct body text =
+        message_member(output, "choices.0.text choices.0.message.content generations.0.0.text");
 
     return body_type(text) == BODY_STRING ? text : (struct body){0};
 }
 
+/* The Vercel AI SDK reports all steps of an agent as one message. */
+static void conversation_skip_steps(struct message *m)
+{
+    for (const struct message_part *p = m->first; p != NULL; p = p->next) {
+        if (m->role == MESSAGE_ASSISTANT && p->type == MESSAGE_RESULT && p->next != NULL) {
+            m->first = p->next;
+        }
+    }
+}
+
+/* Gemini CLI reports the chunks of a stream. */
+static bool conversation_read_chunks(struct body list, struct arena *a, struct conversation *ret)
+{
+    struct message m = {.role = MESSAGE_ASSISTANT};
+    struct body_iter it;
+
+    if (body_type(list) != BODY_ARRAY || !body_is_given(body_get(list, "0.candidates"))) {
+        return false;
+    }
+    for (body_iter_init(&it, list); body_next(&it);) {
+        message_add_content(&m, body_get(it.value, "candidates.0.content.parts"), a);
+    }
+    ret->messages = arena_dup(a, &m, sizeof m);
+    ret->n = m.first != NULL;
+    return true;
+}
+
 bool conversation_read_output(const struct row *r, struct arena *a, struct conversation *ret)
 {
-    const struct body completion = conversation_completion(body_of_text(r->output));
     struct buf messages;
     struct source from;
     size_t at;
 
     *ret = (struct conversation){0};
-    if (!conversation_source(r->output, r->meta, "llm.output_messages.", a, &from)) {
-        from.list = completion;
+    if (conversation_read_chunks(body_of_text(r->output), a, ret)) {
+        return true;
+    }
+    if (!conversation_source(r->output, r->meta, "llm.output_messages.", a, &from) ||
+        body_type(from.list) == BODY_STRING) {
+        from.list = conversation_completion(body_of_text(r->output));
     }
     if (!body_is_given(from.list)) {
         return false;
@@ -311,6 +343,7 @@ bool conversation_read_output(const struct row *r, struct arena *a, struct conve
     }
     ret->messages += at;
     ret->n -= at;
+    conversation_skip_steps(&ret->messages[ret->n - 1]);
     return true;
 }
 

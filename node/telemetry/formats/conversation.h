@@ -18,6 +18,7 @@ struct conversation {
     size_t n;
     struct conversation_tool *tools;
     size_t n_tools;
+    struct body list;     /* The messages as they were sent. */
     struct body settings; /* The object that has the call's parameters, if the input has one. */
 };
 

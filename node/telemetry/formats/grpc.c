@@ -43,6 +43,7 @@ unsigned grpc_status(int http)
     case 403:
         return 7; /* PERMISSION_DENIED */
     case 404:
+    case 415:
         return 12; /* UNIMPLEMENTED */
     case 413:
     case 429:

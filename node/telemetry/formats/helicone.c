@@ -1,5 +1,7 @@
 #include "node/telemetry/formats/helicone.h"
 
+#include "base/check.h"
+#include "base/jsonw.h"
 #include "base/split.h"
 #include "base/strmap.h"
 
@@ -25,8 +27,10 @@ static void helicone_usage(struct spans *s, yyjson_val *result, struct span_deta
 {
     yyjson_val *usage = yyjson_obj_get(result, "usage");
     struct slice model = json_slice(yyjson_obj_get(result, "model"));
+    yyjson_val *inner = yyjson_obj_get(result, "response"); /* An event of the Responses API. */
     struct span_tokens t;
 
+    usage = usage != NULL ? usage : yyjson_obj_get(inner, "usage");
     usage = usage != NULL ? usage : yyjson_obj_get(result, "usageMetadata");
     usage = usage != NULL ? usage : yyjson_ptr_get(result, "/message/usage");
     if (yyjson_is_obj(usage)) {
@@ -43,9 +47,30 @@ static bool helicone_is_credential(struct slice name)
            (name.n > 4 && slice_ieq(slice_of(name.p + name.n - 4, 4), SLICE("-key")));
 }
 
+/* The input has only the messages. The rest of the call gets the names of the GenAI conventions. */
+static void helicone_add_rest(struct spans *s, struct jsonw *w, yyjson_val *request,
+                              struct strmap *taken)
+{
+    static const char *const names[][2] = {{"temperature", "gen_ai.request.temperature"},
+                                           {"top_p", "gen_ai.request.top_p"},
+                                           {"max_tokens", "gen_ai.request.max_tokens"},
+                                           {"response_format", "gen_ai.request.response_format"},
+                                           {"tool_choice", "gen_ai.request.tool_choice"},
+                                           {"system", "gen_ai.system_instructions"},
+                                           {"tools", "gen_ai.tool.definitions"}};
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        yyjson_val *v = yyjson_obj_get(request, names[i][0]);
+
+        if (v != NULL && strmap_put(taken, slice_str(names[i][1]), s) == NULL) {
+            jsonw_kraw(w, names[i][1], span_json(s, v));
+        }
+    }
+}
+
 /* The logger passes the request's Helicone headers, and anything else, as `meta`. Headers of the
  * log request itself win. */
-static void helicone_meta(struct spans *s, yyjson_val *meta, struct row *r)
+static void helicone_meta(struct spans *s, yyjson_val *meta, yyjson_val *request, struct row *r)
 {
     const size_t prefix = strlen(HELICONE_PROPERTY);
     yyjson_val *key, *v;
@@ -74,12 +99,48 @@ static void helicone_meta(struct spans *s, yyjson_val *meta, struct row *r)
             }
         }
     }
+    if (r->kind == ROW_GENERATION && yyjson_obj_get(request, "messages") != NULL) {
+        helicone_add_rest(s, &w, request, &taken);
+    }
     jsonw_obj_end(&w);
     r->meta = s->meta.n > 2 ? buf_slice(&s->meta) : r->meta;
     strmap_deinit(&taken);
 }
 
-/* Extracts the content and usage from a raw event stream. */
+/* Each tool call gets a line with its name, as in the streams that the gateway records. */
+static void helicone_add_delta(struct buf *content, yyjson_val *event)
+{
+    static const char *const names[] = {"/choices/0/delta/tool_calls/0/function/name",
+                                        "/content_block/name"};
+    static const char *const texts[] = {"/choices/0/delta/content",
+                                        "/choices/0/delta/tool_calls/0/function/arguments",
+                                        "/delta/text", "/delta/partial_json"};
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        const struct slice name = json_slice(yyjson_ptr_get(event, names[i]));
+
+        if (name.n > 0) {
+            buf_printf(content, "%s%.*s: ", content->n > 0 ? "\n" : "", SLICE_FMT(name));
+        }
+    }
+    for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
+        buf_add_slice(content, json_slice(yyjson_ptr_get(event, texts[i])));
+    }
+    if (yyjson_equals_str(yyjson_obj_get(event, "type"), "response.output_text.delta")) {
+        buf_add_slice(content, json_slice(yyjson_obj_get(event, "delta")));
+    }
+}
+
+static uint64_t helicone_response_key(yyjson_val *event)
+{
+    yyjson_val *id = yyjson_obj_get(event, "id");
+
+    id = id != NULL ? id : yyjson_ptr_get(event, "/message/id");
+    return row_response_key(json_slice(id != NULL ? id : yyjson_ptr_get(event, "/response/id")));
+}
+
+/* Extracts the content and usage from server-sent events, or from the lines of JSON that the
+ * providers' SDKs make of them in toReadableStream(). */
 static void helicone_stream(struct spans *s, struct slice text, struct span_details *d,
                             struct row *r)
 {
@@ -89,14 +150,16 @@ static void helicone_stream(struct spans *s, struct slice text, struct span_deta
     while (text.n > 0) {
         struct slice line = slice_trim(split_next(&text, '\n'));
         yyjson_doc *doc;
-        if (slice_starts(line, SLICE("data:")) &&
-            json_parse_loose_raw(slice_of(line.p + 5, line.n - 5), &doc) == 0) {
+
+        line = slice_starts(line, SLICE("data:")) ? slice_of(line.p + 5, line.n - 5) : line;
+        if (slice_ends(line, SLICE("}")) && json_parse_loose_raw(line, &doc) == 0) {
             yyjson_val *root = yyjson_doc_get_root(doc);
-            yyjson_val *choice = yyjson_arr_get_first(yyjson_obj_get(root, "choices"));
-            buf_add_slice(&content,
-                          json_slice(yyjson_obj_get(yyjson_obj_get(choice, "delta"), "content")));
-            buf_add_slice(&content, json_slice(yyjson_ptr_get(root, "/delta/text")));
+
+            helicone_add_delta(&content, root);
             helicone_usage(s, root, d, r);
+            if (s->takes_previews && r->response_key == 0) {
+                r->response_key = helicone_response_key(root);
+            }
             yyjson_doc_free(doc);
         }
     }
@@ -156,7 +219,7 @@ int helicone_read(struct spans *s, struct slice body, struct errmsg *err)
         yyjson_doc_free(whole);
     }
     helicone_stream(s, text, &d, &r);
-    helicone_meta(s, yyjson_ptr_get(root, "/providerRequest/meta"), &r);
+    helicone_meta(s, yyjson_ptr_get(root, "/providerRequest/meta"), request, &r);
     status = yyjson_obj_get(response, "status");
     (void)scan_u64(span_number(status), 999, &http);
     r.status = http;

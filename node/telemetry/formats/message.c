@@ -162,7 +162,7 @@ static void message_add_untyped(struct message *m, struct body v, struct arena *
     const struct body result = message_member(v, "functionResponse function_response toolResult");
 
     if (body_type(body_get(v, "thought")) == BODY_TRUE ||
-        body_is_given(message_member(v, "reasoningContent cachePoint"))) {
+        body_is_given(message_member(v, "reasoningContent cachePoint thinking"))) {
         return;
     }
     if (body_is_given(call)) {
@@ -203,7 +203,8 @@ static bool message_is_part(struct body v)
 {
     return body_is_given(message_member(
         v, "type text functionCall function_call functionResponse function_response inlineData "
-           "inline_data fileData file_data toolUse toolResult reasoningContent image document"));
+           "inline_data fileData file_data toolUse toolResult reasoningContent image document "
+           "thinking"));
 }
 
 void message_add_content(struct message *m, struct body content, struct arena *a)
@@ -344,7 +345,8 @@ static enum message_shape message_shape(struct body *v, enum message_role *ret_r
         *v = body_type(inner) == BODY_OBJECT ? inner : *v;
         return body_is_given(message_member(*v, "content tool_calls")) ? SHAPE_FIELDS : SHAPE_NONE;
     }
-    if (message_is_part(body_get(*v, "parts.0"))) { /* Gemini's role is optional. */
+    if (message_is_part(body_get(*v, "parts.0")) || /* Gemini's role is optional. */
+        (!body_is_given(type) && body_is_given(body_get(*v, "content.0.text")))) {
         return SHAPE_FIELDS;
     }
     return body_is_given(message_member(*v, "call_id toolCallId id"))

@@ -6,6 +6,7 @@
 
 #include "base/crypto.h"
 #include "base/json.h"
+#include "node/telemetry/formats/otlp_messages.h"
 
 #define VALUE_BYTES_MAX SPAN_JSON_BYTES_MAX
 
@@ -265,6 +266,7 @@ static bool otlp_scope(struct spans *s, otlp_item_fn item, struct slice bytes)
             return false;
         }
     }
+    otlp_messages_flush(s);
     return !p.bad;
 }
 

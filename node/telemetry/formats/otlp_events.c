@@ -6,8 +6,10 @@
 #include "base/check.h"
 #include "base/crypto.h"
 #include "node/telemetry/formats/otlp.h"
+#include "node/telemetry/formats/otlp_messages.h"
 
 #define EVENTS_SEVERITY_ERROR 17
+#define EVENTS_HOUR_NS        3600000000000ull
 
 /* Maps the agents' attribute names to those in attrs.def. */
 static const char *const events_names[][2] = {
@@ -121,6 +123,9 @@ static void events_log_add(struct spans *s, struct slice bytes)
     if (events_sum(span, "cache_creation_tokens") > 0) {
         (void)events_tokens(s, "gen_ai.usage.cache_creation.input_tokens", "cache_creation_tokens");
     }
+    if (slice_eq(span->name, SLICE("claude_code.assistant_response"))) {
+        span_add_attr(span, SLICE("output.value"), events_text(span, "response"), false);
+    }
     span->begin_ns = span->end_ns > took_ns ? span->end_ns - took_ns : span->end_ns;
     span->message = events_text(span, "error error.message");
     span->failed = span->failed || span->message.n > 0 ||
@@ -161,7 +166,7 @@ bool otlp_log(struct spans *s, struct slice bytes)
     span->name = name.n > 0 ? name : span->name;
     if (span->name.n == 0) {
         spans_refuse(s, "a log record has no event name: only events are stored");
-    } else if (!p.bad) {
+    } else if (!p.bad && !otlp_messages_take(s)) {
         events_log_add(s, bytes);
     }
     return !p.bad;
@@ -188,6 +193,11 @@ static bool events_point(struct spans *s, struct slice name, struct slice bytes)
             span_add_attr(span, SLICE("value"), slice_str(arena_printf(&s->arena, "%.15g", v)),
                           true);
         }
+    }
+    if (events_text(span, "session.id conversation.id").n == 0) { /* Codex: a trace an hour. */
+        span->trace = events_hash(s, s->defaults.key,
+                                  arena_u64_slice(&s->arena, span->begin_ns / EVENTS_HOUR_NS), 16);
+        span_add_attr(span, SLICE("langfuse.trace.name"), SLICE("counters"), false);
     }
     if (!p.bad) {
         events_add(s, bytes, "event");

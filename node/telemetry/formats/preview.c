@@ -2,6 +2,7 @@
 
 #include "node/telemetry/formats/conversation.h"
 #include "node/telemetry/store/readable.h"
+#include "node/telemetry/store/row_part.h"
 
 #define PREVIEW_ELLIPSIS     "\xe2\x80\xa6"
 #define PREVIEW_SOURCE_BYTES 4096 /* No more of a text is looked at. */
@@ -53,7 +54,7 @@ static bool preview_is_json(struct slice text)
     const struct body v = body_at_start(text);
 
     return body_type(v) >= BODY_STRING && body_size(v) == text.n &&
-           (body_type(v) == BODY_STRING || slice_find(text, '"') < text.n);
+           (body_type(v) != BODY_ARRAY || body_type(body_get(v, "0")) >= BODY_STRING);
 }
 
 static void preview_add_value(struct line *l, struct slice text, struct arena *a)
@@ -76,8 +77,11 @@ static void preview_add_value(struct line *l, struct slice text, struct arena *a
 static void preview_add_messages(struct line *l, const struct message *messages, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
+        bool follows_text = false; /* Adjacent texts are pieces of one. */
+
         for (const struct message_part *p = messages[i].first; p != NULL; p = p->next) {
-            line_add(l, SLICE(" "));
+            line_add(l, follows_text && p->type == MESSAGE_TEXT ? SLICE("") : SLICE(" "));
+            follows_text = p->type == MESSAGE_TEXT;
             if (p->type == MESSAGE_CALL) {
                 line_add(l, p->name);
                 line_add(l, SLICE(": "));
@@ -99,8 +103,8 @@ static void preview_add_input(struct line *l, const struct row *r, struct arena 
     struct conversation c;
 
     line_add(l, conversation_question(r, a));
-    if (l->n > 0) {
-        return;
+    if (l->n > 0 || slice_starts(r->input, SLICE(ROW_PART_START))) {
+        return; /* A part must not replace the question of another part. */
     }
     if (conversation_read_input(r, a, &c)) {
         preview_add_messages(l, &c.messages[c.n - 1], 1);

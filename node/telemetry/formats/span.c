@@ -13,6 +13,7 @@
 #include "node/telemetry/formats/langfuse.h"
 #include "node/telemetry/formats/preview.h"
 #include "node/telemetry/formats/span_content.h"
+#include "node/telemetry/formats/span_ids.h"
 #include "node/telemetry/formats/url_params.h"
 
 #define SPAN_HEX_MAX            64  /* Langfuse's own trace ids may be any string. */
@@ -78,6 +79,7 @@ void spans_begin(struct spans *s, struct buf *rows, const struct row *defaults)
     buf_init(&s->events, SPAN_JSON_BYTES_MAX);
     buf_init(&s->links, SPAN_JSON_BYTES_MAX);
     buf_init(&s->details, SPAN_JSON_BYTES_MAX);
+    buf_init(&s->logged.list, SPAN_JSON_BYTES_MAX);
     buf_init(&s->members, SPAN_JSON_BYTES_MAX);
 }
 
@@ -90,6 +92,7 @@ void spans_end(struct spans *s)
     buf_deinit(&s->events);
     buf_deinit(&s->links);
     buf_deinit(&s->details);
+    buf_deinit(&s->logged.list);
     buf_deinit(&s->members);
     arena_deinit(&s->arena);
 }
@@ -116,6 +119,9 @@ void spans_put(struct spans *s, const struct row *r)
     struct preview preview;
     struct row own = *r;
 
+    if (s->takes_previews) {
+        span_ids_find(&own);
+    }
     if (s->protect != NULL && r->kind <= ROW_TRACE) {
         s->protect(s, &own);
     }

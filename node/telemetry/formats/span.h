@@ -53,7 +53,7 @@ struct spans {
     struct span *part;     /* The attributes of an event or link of the span being read. */
     struct slice scope;
     /* The caller may set the fields from here to `protect_arg` after spans_begin(). */
-    bool takes_previews; /* The cluster has PREVIEW_LEVEL. */
+    bool takes_previews; /* And the ids of span_ids.h: the cluster has PREVIEW_LEVEL. */
     bool takes_long;     /* The cluster stores rows with ROW_LONG. */
     /* Sees every model call without a cost. Returns false if it has no price. */
     bool (*price)(void *arg, const struct row *r, const struct span_tokens *t,
@@ -62,6 +62,11 @@ struct spans {
     void (*protect)(struct spans *s, struct row *r); /* Edits each span before it is stored. */
     void *protect_arg;
     struct buf meta, events, links, details, members;
+    struct { /* The messages that otlp_messages_take() has gathered. */
+        struct slice trace, span;
+        struct buf list;
+        bool is_output;
+    } logged;
     size_t n, n_refused, n_cut;
     /* The team's score configs. They are looked up only if a first reading sets `needs_configs`. */
     const struct row *configs;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "node/telemetry/store/readable.h"
 
 int predicate_order(const void *a, const void *b)
 {
@@ -60,8 +61,29 @@ static bool predicate_icontains(struct slice text, struct slice lower)
     return found;
 }
 
+struct slice predicate_needle(const struct predicate *p)
+{
+    const bool is_contains = p->op == PREDICATE_LIKE && p->n_values == 3 &&
+                             p->values[0].text.n + p->values[2].text.n == 0;
+    const struct operand_field *f = p->operand.field;
+
+    if ((!is_contains && p->op != PREDICATE_ICONTAINS) ||
+        (f->how != HOW_SEARCH &&
+         (f->how != HOW_MEMBER ||
+          (ROW_TAG_BIT(f->tag) & (OPERAND_CONTENT | OPERAND_PREVIEWS)) == 0))) {
+        return SLICE("");
+    }
+    return p->values[is_contains ? 1 : 0].text;
+}
+
 static bool predicate_test(const struct predicate *p, const struct value *v)
 {
+    const struct slice needle = predicate_needle(p);
+
+    if (needle.n > 0) {
+        return readable_contains(v->text, needle,
+                                 p->op == PREDICATE_LIKE ? READABLE_SAME_CASE : READABLE_ANY_CASE);
+    }
     switch ((int)p->op) {
     case PREDICATE_IN:
         return p->n_values == 1

@@ -94,5 +94,7 @@ static inline enum query_source predicate_members(enum query_source source)
 {
     return source == FROM_TRACES ? FROM_RECORDS : FROM_TRACES;
 }
+/* Returns what the term @p searches for in content, as people read it, or "" for other terms. */
+struct slice predicate_needle(const struct predicate *p);
 
 #endif /* NODE_TELEMETRY_MODEL_PREDICATE_H_ */

@@ -126,7 +126,8 @@ static const struct row *summary_root(struct entity *const *records, size_t n)
     return root != NULL || n == 0 ? root : &records[0]->item.row;
 }
 
-/* A root without an input or output stands for the first and the last model call. */
+/* A root without an input or output stands for the first and the last model call. Coding
+ * agents have no root, and report the prompt and the response as events. */
 static void summary_preview(struct row *t, const struct row *root, struct entity *const *records,
                             size_t n)
 {
@@ -135,7 +136,8 @@ static void summary_preview(struct row *t, const struct row *root, struct entity
     for (size_t i = 0; i < n; i++) {
         const struct row *r = &records[i]->item.row;
 
-        if (r->kind == ROW_GENERATION || (r->kind == ROW_REQUEST && r->rpc_method.n == 0)) {
+        if (r->kind == ROW_GENERATION || (r->kind == ROW_EVENT && r->parent.n == 0) ||
+            (r->kind == ROW_REQUEST && r->rpc_method.n == 0)) {
             first =
                 r->input_preview.n > 0 && (first == NULL || r->at_us < first->at_us) ? r : first;
             last = r->output_preview.n > 0 && (last == NULL || r->at_us >= last->at_us) ? r : last;

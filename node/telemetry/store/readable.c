@@ -195,12 +195,24 @@ struct slice readable_decode(struct slice text, char *out)
 
 /* --- searching; copies keep the time linear --- */
 
-static bool readable_has(struct slice text, struct slice needle)
+/* @space has room for the text and then the needle, and they may already lie there. */
+static bool readable_has(struct slice text, struct slice needle, enum readable_case how,
+                         char *space, size_t needle_at)
 {
+    if (how == READABLE_ANY_CASE) {
+        text = readable_fold(text, space);
+        needle = readable_fold(needle, space + needle_at);
+    }
     return needle.n <= text.n && (needle.n == 0 || slice_search(text, needle) < text.n);
 }
 
-bool readable_contains(struct slice text, struct slice needle)
+static bool readable_has_space(struct slice s)
+{
+    return slice_find(s, ' ') < s.n || slice_find(s, '\n') < s.n || slice_find(s, '\t') < s.n ||
+           slice_find(s, '\r') < s.n;
+}
+
+bool readable_contains(struct slice text, struct slice needle, enum readable_case how)
 {
     char small[512], *space;
     bool found;
@@ -209,11 +221,11 @@ bool readable_contains(struct slice text, struct slice needle)
         return false;
     }
     space = text.n + needle.n <= sizeof small ? small : mem_alloc(text.n + needle.n);
-    found = readable_has(readable_fold(text, space), readable_fold(needle, space + text.n));
-    if (!found) {
-        found =
-            readable_has(readable_fold(readable_decode(text, space), space),
-                         readable_fold(readable_decode(needle, space + text.n), space + text.n));
+    found = readable_has(text, needle, how, space, text.n);
+    if (!found && (slice_find(text, '\\') < text.n || slice_find(needle, '\\') < needle.n ||
+                   readable_has_space(needle))) {
+        found = readable_has(readable_decode(text, space), readable_decode(needle, space + text.n),
+                             how, space, text.n);
     }
     if (space != small) {
         mem_free(space);

@@ -15,7 +15,10 @@ uint32_t readable_lower(uint32_t rune);
  * is returned as READABLE_INVALID. */
 #define READABLE_INVALID UINT32_MAX
 uint32_t readable_next(struct slice *text);
-/* Whether @text has @needle in any case, as it is written or as it reads. */
-bool readable_contains(struct slice text, struct slice needle);
+#define READABLE_CASE_DISTANCE 121 /* No capital letter is further from its small one. */
+
+enum readable_case { READABLE_SAME_CASE, READABLE_ANY_CASE };
+/* Whether @text has @needle, as it is written or as it reads. */
+bool readable_contains(struct slice text, struct slice needle, enum readable_case how);
 
 #endif /* NODE_TELEMETRY_STORE_READABLE_H_ */

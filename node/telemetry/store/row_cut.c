@@ -1,5 +1,6 @@
 /* Shortens a text that exceeds its limit. JSON stays valid: its longest strings are shortened
- * first, so that a conversation keeps its last message, and only then is its end left out. */
+ * first, then a conversation loses its middle, and only then is the end left out. */
+#include "base/body/body.h"
 #include "node/telemetry/store/row.h"
 
 #define CUT_DEPTH_MAX  128
@@ -118,14 +119,75 @@ static void cut_close(struct cut *c)
                 c->closers[0] == '}' ? "\"" ROW_CUT_KEY "\":true}" : "{\"" ROW_CUT_KEY "\":true}]");
 }
 
-static bool cut_json(struct slice text, size_t limit, struct buf *out)
+/* --- conversations --- */
+
+/* Returns the list of messages that @root is or has, or an absent value. */
+static struct body cut_find_messages(struct body root)
 {
-    struct cut c = {.out = out, .end = limit - CUT_ROOM_BYTES};
+    struct body_iter it;
+
+    if (body_is_given(body_get(root, "0.role"))) {
+        return root;
+    }
+    for (body_iter_init(&it, root); body_type(root) == BODY_OBJECT && body_next(&it);) {
+        if (body_is_given(body_get(it.value, "0.role"))) {
+            return it.value;
+        }
+    }
+    return (struct body){0};
+}
+
+/* Leaves messages out of the middle of a conversation, so that it has about @limit bytes. The first
+ * and the last one stay, however long they are. */
+static struct slice cut_middle(struct slice text, size_t limit, struct arena *a)
+{
+    const struct body list = cut_find_messages(body_of_text(text));
+    const size_t begin = body_offset(list), end = begin + body_size(list);
+    const size_t around = text.n - (end - begin) + 2 * CUT_ROOM_BYTES;
+    const size_t room = around < limit / 2 ? limit - around : limit / 2;
+    size_t head = 0, tail = 0, n_between = 0;
+    struct body_iter it;
+
+    for (body_iter_init(&it, list); body_next(&it);) {
+        const size_t at = body_offset(it.value), after = at + body_size(it.value);
+
+        if (it.no == 0 || after - begin <= room / 4) {
+            head = after;
+        } else if (tail == 0 || end - tail > room - room / 4) {
+            n_between += tail > 0;
+            tail = at;
+        }
+    }
+    if (n_between == 0) {
+        return text;
+    }
+    return slice_str(arena_printf(a, "%.*s,{\"" ROW_CUT_KEY "\":true},%.*s", (int)head, text.p,
+                                  (int)(text.n - tail), text.p + tail));
+}
+
+/* --- any JSON --- */
+
+static bool cut_strings(struct cut *c, struct slice text, size_t limit)
+{
     bool is_whole = false;
-    yyjson_doc *doc;
 
     for (size_t cap = limit / 4 * 3; !is_whole && cap >= CUT_STRING_MIN; cap /= 4) {
-        is_whole = cut_copy(&c, text, cap);
+        is_whole = cut_copy(c, text, cap);
+    }
+    return is_whole;
+}
+
+static bool cut_json(struct slice text, size_t limit, struct buf *out, struct arena *a)
+{
+    struct cut c = {.out = out, .end = limit - CUT_ROOM_BYTES};
+    bool is_whole = cut_strings(&c, text, limit);
+    yyjson_doc *doc;
+
+    if (!is_whole) {
+        const struct slice shorter = cut_middle(text, limit, a);
+
+        is_whole = shorter.n != text.n && cut_strings(&c, shorter, limit);
+        text = shorter;
     }
     if (!is_whole) {
         (void)cut_copy(&c, text, limit);
@@ -151,7 +213,7 @@ struct slice row_cut(struct slice text, size_t limit, struct arena *a)
         return text;
     }
     buf_init(&out, limit);
-    if (json.n > 0 && (json.p[0] == '{' || json.p[0] == '[') && cut_json(json, limit, &out)) {
+    if (json.n > 0 && (json.p[0] == '{' || json.p[0] == '[') && cut_json(json, limit, &out, a)) {
         kept = arena_slice(a, buf_slice(&out));
     } else if (limit > ROW_TEXT_BYTES_MAX) {
         kept = cut_plain(text, limit - strlen(ROW_CUT_MARK));

@@ -1,6 +1,8 @@
 /* Combines the versions of a row as Langfuse does: an update adds to the tags and the metadata. */
+#include "base/jsonw.h"
 #include "base/strmap.h"
 #include "node/telemetry/store/row.h"
+#include "node/telemetry/store/row_part.h"
 
 static void merge_add_tags(struct jsonw *w, yyjson_doc *doc, struct strmap *taken)
 {
@@ -64,6 +66,53 @@ static void merge_field(struct slice *newer, struct slice older, char opener, st
     buf_deinit(&out);
 }
 
+static struct slice merge_time(yyjson_val *part)
+{
+    return json_slice(yyjson_obj_get(part, ROW_PART_KEY));
+}
+
+/* Both lists are in order. A message that was sent twice is kept once. */
+static void merge_add_parts(struct jsonw *w, yyjson_val *newer, yyjson_val *older)
+{
+    yyjson_arr_iter news = yyjson_arr_iter_with(newer), olds = yyjson_arr_iter_with(older);
+    yyjson_val *x = yyjson_arr_iter_next(&news), *y = yyjson_arr_iter_next(&olds);
+
+    jsonw_arr(w);
+    while (x != NULL || y != NULL) {
+        if (y == NULL || (x != NULL && slice_cmp(merge_time(x), merge_time(y)) < 0)) {
+            jsonw_val(w, x);
+            x = yyjson_arr_iter_next(&news);
+        } else {
+            jsonw_val(w, y);
+            x = yyjson_equals(x, y) ? yyjson_arr_iter_next(&news) : x;
+            y = yyjson_arr_iter_next(&olds);
+        }
+    }
+    jsonw_arr_end(w);
+}
+
+static void merge_parts(struct slice *newer, struct slice older, struct arena *a)
+{
+    yyjson_doc *first = NULL, *second = NULL;
+    struct jsonw w;
+    struct buf out;
+
+    if (!slice_starts(*newer, SLICE(ROW_PART_START)) ||
+        !slice_starts(older, SLICE(ROW_PART_START))) {
+        return;
+    }
+    buf_init(&out, ROW_LONG_TEXT_BYTES_MAX);
+    jsonw_init(&w, &out);
+    if (json_parse_raw_numbers(*newer, &first, NULL) == 0 &&
+        json_parse_raw_numbers(older, &second, NULL) == 0) {
+        merge_add_parts(&w, yyjson_doc_get_root(first), yyjson_doc_get_root(second));
+        *newer = out.full ? *newer : arena_slice(a, buf_slice(&out));
+    }
+    yyjson_doc_free(first);
+    yyjson_doc_free(second);
+    buf_deinit(&out);
+}
+
 void row_merge(struct row *r, const struct row *before, struct arena *a)
 {
     if (r->kind != ROW_SCORE && !ROW_IS_PERMANENT(r->kind)) {
@@ -72,6 +121,11 @@ void row_merge(struct row *r, const struct row *before, struct arena *a)
         merge_field(&r->meta, before->meta, '{', a);
         merge_field(&r->trace_meta, before->trace_meta, '{', a);
         merge_field(&r->details, before->details, '{', a);
+        merge_parts(&r->input, before->input, a);
+        merge_parts(&r->output, before->output, a);
+        r->flags |= r->input.n > ROW_TEXT_BYTES_MAX && slice_starts(r->input, SLICE(ROW_PART_START))
+                        ? ROW_LONG
+                        : 0;
     }
     row_fill(r, before);
 }
