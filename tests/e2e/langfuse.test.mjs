@@ -261,10 +261,11 @@ test("an SDK's links lead to the dashboard", async () => {
   assert.equal(await target('datasets/sums/runs/1'), `${dashboard}/datasets/sums?team=dev&compare=1`);
   assert.equal(await target('datasets/sums/items/a%26b'), `${dashboard}/datasets/sums?team=dev&item=a%26b`);
   assert.equal(await target('experiments/results?baseline=e1'), `${dashboard}/experiments/e1?team=dev`);
-  const phoenixTarget = async (where) => (await fetch(`${url}/datasets/${btoa('Dataset:sums')}/${where}`, { redirect: 'manual' })).headers.get('location');
+  const base64 = (text) => Buffer.from(text).toString('base64');
+  const phoenixTarget = async (where) => (await fetch(`${url}/datasets/${base64('Dataset:sums')}/${where}`, { redirect: 'manual' })).headers.get('location');
   assert.equal(await phoenixTarget('examples'), `${dashboard}/datasets/sums?compare=none`);
   assert.equal(await phoenixTarget('experiments'), `${dashboard}/datasets/sums`);
-  assert.equal(await phoenixTarget(`compare?experimentId=${btoa('Experiment:a')}&experimentId=${encodeURIComponent(btoa('Experiment:b'))}`),
+  assert.equal(await phoenixTarget(`compare?experimentId=${base64('Experiment:a')}&experimentId=${encodeURIComponent(base64('Experiment:b'))}`),
     `${dashboard}/datasets/sums?compare=a,b`);
   for (const [kind, screen] of [['traces', 'traces'], ['spans', 'requests'], ['sessions', 'sessions']]) {
     const phoenix = await fetch(`${url}/redirects/${kind}/a%2Fb%0D%0A`, { redirect: 'manual' });
