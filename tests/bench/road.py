@@ -39,6 +39,10 @@ VENDOR_USAGE = {
     "completion_tokens_details": {"reasoning_tokens": 0, "audio_tokens": 0, "accepted_prediction_tokens": 0,
                                   "rejected_prediction_tokens": 0}}
 
+MCP_PATH = "/mcp"
+MCP_HEADERS = {"accept": "application/json, text/event-stream", "mcp-protocol-version": "2026-07-28",
+               "mcp-method": "tools/call", "mcp-name": "bench__say"}
+
 
 class Kind(NamedTuple):
     """A kind of request."""
@@ -76,6 +80,7 @@ KINDS = (
     Kind("other-large", "the same with 100 KB", prompt=100_000, provider="anthropic"),
     Kind("other-stream", "the same, 17 events that come one by one", stream=True, provider="anthropic", most=("stream", 2.5)),
     Kind("burst", "OpenAI's dialect, 18 events that come together", stream=True, burst=True),
+    Kind("tool", "a call of a priced MCP tool at /mcp, under a hard budget", path=MCP_PATH, team="tooled"),
     Kind("turn", "a coding agent's turn of 200 KB in Anthropic's dialect", path="/v1/messages", prompt=200_000, language="en"),
     Kind("turn-zh", "the same in Chinese", path="/v1/messages", prompt=200_000, language="zh"),
     Kind("turn-modest", "the English turn under a budget of $100", path="/v1/messages", prompt=200_000, language="en", team="modest"),
@@ -106,6 +111,11 @@ def model(kind: Kind) -> str:
 
 def question(kind: Kind) -> bytes:
     text = ("Say something plain. " * (kind.prompt // 21 + 1))[:kind.prompt]
+    if kind.path == MCP_PATH:
+        meta = {"io.modelcontextprotocol/protocolVersion": MCP_HEADERS["mcp-protocol-version"],
+                "io.modelcontextprotocol/clientCapabilities": {}}
+        return json.dumps({"jsonrpc": "2.0", "id": 1, "method": "tools/call",
+                           "params": {"name": MCP_HEADERS["mcp-name"], "arguments": {"text": text}, "_meta": meta}}).encode()
     body: dict[str, Any] = {"model": model(kind), "messages": [{"role": "user", "content": text}], "max_tokens": 64}
     if kind.sdk:
         del body["max_tokens"]
@@ -114,6 +124,14 @@ def question(kind: Kind) -> bytes:
         if kind.path != "/v1/messages":
             body["stream_options"] = {"include_usage": True}
     return json.dumps(body).encode()
+
+
+def tool_response(request: bytes) -> bytes:
+    """The gateway lists a server's tools before it calls one."""
+    message = json.loads(request)
+    result = ({"tools": [{"name": "say", "inputSchema": {"type": "object"}}]} if message["method"] == "tools/list"
+              else {"content": [{"type": "text", "text": WORDS}]})
+    return json.dumps({"jsonrpc": "2.0", "id": message["id"], "result": {"resultType": "complete", **result}}).encode()
 
 
 def openai_event(choices: list[dict[str, Any]], **more: Any) -> bytes:
@@ -195,6 +213,7 @@ class Client:
     def ask(self, kind: Kind, key: str, body: bytes) -> None:
         self.text = b""
         more = SDK_HEADERS if kind.sdk else {"user-agent": USER_AGENTS[kind.agent]} if kind.agent else {}
+        more = MCP_HEADERS if kind.path == MCP_PATH else more
         head = (f"POST {kind.path} HTTP/1.1\r\nhost: 127.0.0.1\r\ncontent-type: application/json\r\n"
                 f"authorization: Bearer {key}\r\ncontent-length: {len(body)}\r\n"
                 f"{header_lines(more)}\r\n")
@@ -283,6 +302,7 @@ class Provider:
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.port = int(self.listener.getsockname()[1])
         self.open: dict[socket.socket, bytes] = {}
+        self.request = b""  # The body of the latest one.
 
     def read(self, ready: list[socket.socket]) -> socket.socket | None:
         """The connection whose request is whole."""
@@ -300,7 +320,7 @@ class Provider:
             head, end, body = self.open[s].partition(b"\r\n\r\n")
             length = re.search(rb"\ncontent-length: (\d+)", head, re.IGNORECASE)
             if end and length and len(body) >= int(length[1]):
-                self.open[s] = b""
+                self.open[s], self.request = b"", body
                 return s
         return None
 
@@ -330,7 +350,7 @@ class Road:
             s.sendall(f"HTTP/1.1 200 OK\r\n{header_lines(VENDOR_HEADERS)}\r\n".encode() + chunked(self.pieces[0]) + b"0\r\n\r\n")
             return
         if not self.kind.stream:
-            body = self.pieces[0]
+            body = tool_response(self.provider.request) if self.kind.path == MCP_PATH else self.pieces[0]
             s.sendall(b"HTTP/1.1 200 OK\r\ncontent-type: application/json\r\ncontent-length: %d\r\n\r\n%s" % (len(body), body))
             return
         head = b"HTTP/1.1 200 OK\r\ncontent-type: text/event-stream\r\ntransfer-encoding: chunked\r\n\r\n"
