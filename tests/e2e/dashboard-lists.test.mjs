@@ -98,6 +98,7 @@ test('a CSV file is uploaded, and a dataset finds traces by their scores', { ski
   await p.press('Import');
   await pick('input,expected\na,b,c\n');
   await p.tab.getByRole('alert').getByText('Line 2 has more values').waitFor();
+  assert.match(p.wrong.pop(), /status of 400/);
   await pick('Frage;Antwort;Thema\r\n"Grüße; wie geht es?";Gut;Alltag\r\nWo?;Hier;Ort\r\n');
   await p.sees('Choose the column that has the input.');
   await label('Frage').check();

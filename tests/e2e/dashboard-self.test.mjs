@@ -192,9 +192,14 @@ test("a run's tree shows what each branch spent, while it runs and after it has 
     await p.row('tester').getByText('Ended').waitFor();
   }
   await shows(tree('Ended', 'Ended'));
+  await p.row('nightly').getByText('$100.00', { exact: true }).waitFor();
+  await p.row('tester').getByText('$20.00', { exact: true }).waitFor();
   await p.row('coder').getByRole('link').click();
   await p.tab.getByRole('heading', { name: 'Requests', level: 1 }).waitFor();
   await p.sees('3 rows');
+  await p.go('runs');
+  await p.row('nightly').getByText('$100.00', { exact: true }).waitFor();
+  await p.shot('runs-ended');
   await isRejected(tester);
   assert.equal((await chat(tester)).code, 401);
 });

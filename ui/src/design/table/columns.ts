@@ -13,6 +13,9 @@ export interface Column<Row> {
   numeric?: boolean;
   // Pixels. Text columns without a width share the remaining space.
   width?: number;
+  // It holds long texts. While it is shown, the other columns take their `tightWidth`, if they have one.
+  wantsRoom?: boolean;
+  tightWidth?: number;
   // On a phone a row is a card, in which a narrow column takes half a line and any other a whole line. This overrides
   // that. Use `none` only if the row's details have the value.
   phone?: 'half' | 'line' | 'none';

@@ -20,6 +20,9 @@ function isShown<Row>({ id, hidden }: Column<Row>, choices: string[], rows: Row[
   return typeof hidden === 'function' ? !choices.includes(id) && !hidden(rows) : Boolean(hidden) === choices.includes(id);
 }
 
+const fitted = <Row,>(columns: Column<Row>[]): Column<Row>[] => (columns.some(({ wantsRoom }) => wantsRoom)
+  ? columns.map((column) => ({ ...column, width: column.tightWidth ?? column.width })) : columns);
+
 // Returns the visible columns and the button that chooses them. The choice is remembered for each table label, but a
 // link's own choice comes first in the screen's main table.
 export function useColumnChoice<Row>(label: string, all: Column<Row>[], rows: Row[] = [],
@@ -30,7 +33,7 @@ export function useColumnChoice<Row>(label: string, all: Column<Row>[], rows: Ro
   const text = (isMain && linked) || (changed?.label === label ? changed.text : readPreference(preference));
   const choices = text?.split(',').filter((choice) => choice !== DEFAULT_COLUMNS) ?? [];
   const shown = all.map((column, i) => Number(i === 0 || isShown(column, choices, rows))).join('');
-  const visible = useMemo(() => all.filter((_, i) => shown[i] === '1'), [all, shown]);
+  const visible = useMemo(() => fitted(all.filter((_, i) => shown[i] === '1')), [all, shown]);
   const toggle = (id: string, isOn: boolean): void => {
     const next = [...choices.filter((choice) => choice.replace(/^[+-]/, '') !== id), `${isOn ? '+' : '-'}${id}`].join(',');
     if (linked) {
@@ -43,7 +46,7 @@ export function useColumnChoice<Row>(label: string, all: Column<Row>[], rows: Ro
   const chooser = (
     <Popover label="Columns" button={{ icon: columnsIcon, label: 'Choose columns', variant: 'ghost' }}>
       {() => all.slice(1).filter((column) => column.value).map((column) => (
-        <Checkbox key={column.id} checked={visible.includes(column)} onChange={(isOn) => toggle(column.id, isOn)}>
+        <Checkbox key={column.id} checked={visible.some(({ id }) => id === column.id)} onChange={(isOn) => toggle(column.id, isOn)}>
           {column.title}
         </Checkbox>
       ))}

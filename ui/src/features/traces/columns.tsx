@@ -26,8 +26,8 @@ const atLeast = (id: string, value: number | string | undefined, unit = ''): str
 const hasPreviews = (rows: Row[]): boolean => rows.some((row) => row.input_preview ?? row.output_preview);
 const UNLESS_PREVIEWS = { hidden: hasPreviews };
 const previews = (['input', 'output'] as const).map((side): Column<Row> => ({
-  id: `${side}_preview`, title: sentence(side), sort: false, hidden: (rows) => !hasPreviews(rows),
-  value: (row) => row[`${side}_preview`],
+  id: `${side}_preview`, title: sentence(side), sort: false, wantsRoom: true, hidden: (rows) => !hasPreviews(rows),
+  value: (row) => row[`${side}_preview`], cell: (row) => row[`${side}_preview`] && <bdi>{row[`${side}_preview`]}</bdi>,
 }));
 
 function counter<T extends Row>(id: string, title: string, value: (row: T) => number, more?: Options): Column<T> {
@@ -46,7 +46,7 @@ const start = (title: string): Column<Row> => ({
   cell: (row) => <Time at={row.at_us / 1000} style="second" />,
 });
 
-const team = text('team', 'Team', (row) => row.team, { width: 112 });
+const team = text('team', 'Team', (row) => row.team, { width: 112, tightWidth: 96 });
 // Someone who sees one team has no use for it.
 const ownTeam = { ...team, hidden: (rows: Row[]) => !seesAll() && hasPreviews(rows) };
 const user = text('user', 'User', (row) => row.user, OFF_PHONES);
@@ -98,13 +98,13 @@ function nameFilter(row: Row): string | undefined {
 const callColumns = (name: Column<Row>): Column<Row>[] => [
   start('Time'),
   {
-    id: 'status', title: 'Status', width: 184, value: (row) => row.status || row.code, filter: statusFilter,
+    id: 'status', title: 'Status', width: 184, tightWidth: 132, value: (row) => row.status || row.code, filter: statusFilter,
     cell: (row) => <Outcome row={row} />,
   },
-  { ...name, phone: 'half' },
+  { ...name, phone: 'half', tightWidth: 112 },
   ...previews,
   text('model', 'Served by', servedBy, {
-    ...OFF_PHONES, filter: servedFilter, cell: (row) => servedBy(row) || (isOwnResponse(row) ? 'Gateway' : ''),
+    ...OFF_PHONES, tightWidth: 148, filter: servedFilter, cell: (row) => servedBy(row) || (isOwnResponse(row) ? 'Gateway' : ''),
   }),
   ownTeam, { ...user, ...UNLESS_PREVIEWS }, { ...tokens, ...UNLESS_PREVIEWS }, { ...cost, width: 92 },
   elapsed('latency', 'Latency', (row) => row.total_us, { width: 92 }),
@@ -130,8 +130,8 @@ export const REQUEST_COLUMNS = callColumns(
 
 // Failed requests have few tokens and little cost, so their list shows the message in that space.
 export const FAILURE_COLUMNS = REQUEST_COLUMNS.map((column): Column<Row> => {
-  if (column.id === 'status') return { ...column, width: 80, cell: (row) => <StatusBadge row={row} /> };
-  if (column.id === 'message') return { ...column, hidden: false, width: 440 };
+  if (column.id === 'status') return { ...column, width: 80, tightWidth: 80, cell: (row) => <StatusBadge row={row} /> };
+  if (column.id === 'message') return { ...column, hidden: false, width: 440, tightWidth: 320 };
   return ['tokens', 'cost', 'user', 'output_preview'].includes(column.id) ? { ...column, hidden: true } : column;
 });
 
@@ -149,11 +149,12 @@ const lasted = elapsed('latency', 'Duration', (row) => row.total_us);
 export const TRACE_COLUMNS: Column<Totals>[] = [
   start('Time'), errors,
   text('name', 'Name', nameOf, {
-    phone: 'half', filter: (row) => (row.name ? term('name', row.name) : row.model_asked && `any(${nameFilter(row) ?? ''})`),
+    phone: 'half', tightWidth: 150,
+    filter: (row) => (row.name ? term('name', row.name) : row.model_asked && `any(${nameFilter(row) ?? ''})`),
   }),
   ...previews, ownTeam, { ...user, width: 190, ...UNLESS_PREVIEWS },
   text('scores', 'Scores', (row) => row.scores?.map((score) => `${score.name ?? ''} ${scoreValue(score)}`).join(', '), {
-    sort: false, filter: undefined, ...OFF_PHONES,
+    sort: false, filter: undefined, tightWidth: 160, ...OFF_PHONES,
     cell: (row) => (row.scores?.length ? <ScoreBadges scores={row.scores} filters /> : undefined),
   }),
   counter<Totals>('spans', 'Spans', (row) => row.span_count, { width: 72, ...OFF_PHONES, ...UNLESS_PREVIEWS }),
