@@ -48,6 +48,7 @@ test('files are read as people and spreadsheets save them', async () => {
     'UTF-16 with tabs': [Buffer.from('\ufeffInput\tExpected Output\r\nCafé, "noir"?\t007\r\nTwo; 5 €\tyes', 'utf16le')],
     'spaces after commas': ['input, expected\n"Café, ""noir""?", 007\nTwo; 5 €, "yes"'],
     'a repeated header': [csv.replace('Two', 'input,expected\nTwo')],
+    'a Markdown fence': [`\`\`\`csv\n${csv}\`\`\`\n`],
     titles: [`Cases, third quarter\n\n${semicolons}`, /header is on line 3/],
     'Windows-1252': [Buffer.from(csv.replace('€', '\x80'), 'latin1'), /Windows-1252/],
     'JSON Lines': [`\ufeff${lines.join('\r\n\r\n')}`],
@@ -71,6 +72,7 @@ test('columns become the input, the expected output and metadata', async () => {
   assert.deepEqual(await first('input,answer,metadata\n"{""a"": 1}",x,"{""k"":2}"', 'expected=-'), { input: { a: 1 }, metadata: { answer: 'x', k: 2 } });
   const messages = [{ role: 'user', content: 'Why?' }, { role: 'assistant', content: 'Because.' }];
   assert.deepEqual(await first(JSON.stringify({ messages })), { input: [messages[0]], expected: 'Because.' });
+  assert.match((await upload(name, 'input,n\na,1\nTotal,1\n', 'dry_run=true')).warnings[0], /looks like a total/);
   const unknown = await upload(name, 'Frage;Antwort\nWarum, bitte?;Darum\n', 'dry_run=true');
   assert.deepEqual([unknown.added, unknown.columns.map((column) => column.name)], [0, ['Frage', 'Antwort']]);
 });
@@ -87,7 +89,7 @@ test('a faulty file is refused as a whole, with its cause', async () => {
     ['input,x,x\na,b,c\n', /two columns are named "x"/],
     ['id,input\n1,a\n1,b\n', /Lines 2 and 3 have the same ID/],
     [`input\n${'x'.repeat(330000)}\n`, /Line 2: input .* 320 KiB/],
-    ['{"input":"a"}\n{"input":}\n', /Line 2 is not one JSON value/],
+    ['{"input":"a"}\n{"input":}\n', /Line 2 is not one JSON value: column 10/],
     [Buffer.concat([Buffer.from('input\né\n'), Buffer.from([0xe9])]), /Line 3 is not valid UTF-8/],
     ['PK\x03\x04\0\0', /save it as CSV/],
     ['input,expected\n', /no items/],

@@ -7,7 +7,8 @@
 #include "base/split.h"
 #include "base/textfile.h"
 
-#define UPLOAD_ROWS_SAMPLED 20 /* The header is among these, not counting empty rows. */
+#define UPLOAD_ROWS_SAMPLED 20         /* The header is among these, not counting empty rows. */
+#define UPLOAD_FIRST_LINE   "line 1, " /* How the JSON parser's errors start. */
 #define UPLOAD_NO_SEPARATOR '\n'
 
 struct upload_reader {
@@ -35,7 +36,8 @@ static int upload_end_record(struct upload_reader *r, size_t place)
         return Q_EINVAL;
     }
     record = arena_zalloc(r->arena, sizeof *record);
-    record->cells = arena_dup(r->arena, r->cells, (r->n_cells + (r->n_cells == 0)) * sizeof *r->cells);
+    record->cells =
+        arena_dup(r->arena, r->cells, (r->n_cells + (r->n_cells == 0)) * sizeof *r->cells);
     record->n = r->n_cells;
     record->place = place;
     *r->end = record;
@@ -111,10 +113,11 @@ static int upload_decode(struct upload_reader *r, struct buf *file, struct slice
     textfile_mend(file);
     *ret = file->n > 0 ? buf_slice(file) : SLICE("");
     if (slice_find(*ret, 0) < ret->n) {
-        errmsg_set(r->err, "This is not a UTF-8 text file. In a spreadsheet, save it as CSV UTF-8.");
+        errmsg_set(r->err,
+                   "This is not a UTF-8 text file. In a spreadsheet, save it as CSV UTF-8.");
         return Q_EINVAL;
     }
-    for (size_t at = 0; at < ret->n; at += n > 0 ? n : 1) {
+    for (size_t at = 0; at<ret->n; at += n> 0 ? n : 1) {
         n = upload_character((const uint8_t *)ret->p + at, ret->n - at);
         n_wide += n > 1;
         line += ret->p[at] == '\n';
@@ -188,9 +191,9 @@ static yyjson_val *upload_list(const struct upload *t, yyjson_val *root)
         if (t->is_heading(t->arg, json_slice(key))) {
             return NULL;
         }
-        if (yyjson_is_arr(member) && (yyjson_equals_str(key, "items") ||
-                                      yyjson_equals_str(key, "data") ||
-                                      yyjson_equals_str(key, "examples"))) {
+        if (yyjson_is_arr(member) &&
+            (yyjson_equals_str(key, "items") || yyjson_equals_str(key, "data") ||
+             yyjson_equals_str(key, "examples"))) {
             list = member;
         }
     }
@@ -220,8 +223,10 @@ static int upload_read_lines(struct upload_reader *r, struct slice rest, const c
             errmsg_set(r->err, "The file is neither JSON nor JSON Lines: %s", whole_fault);
             rv = Q_EINVAL;
         } else {
-            errmsg_set(r->err, "Line %zu is not one JSON value. Within that line: %s", line,
-                       why.text);
+            const bool has_place = slice_starts(slice_str(why.text), SLICE(UPLOAD_FIRST_LINE));
+
+            errmsg_set(r->err, "Line %zu is not one JSON value: %s", line,
+                       why.text + (has_place ? strlen(UPLOAD_FIRST_LINE) : 0));
             rv = Q_EINVAL;
         }
     }
@@ -364,8 +369,10 @@ static struct upload_cursor upload_find_header(struct upload_reader *r, struct s
         }
     }
     if (n_titles > 0) {
-        upload_warn(r, arena_printf(r->arena, "The header is on line %zu. The lines above it were "
-                                              "left out.", best.line));
+        upload_warn(r, arena_printf(r->arena,
+                                    "The header is on line %zu. The lines above it were "
+                                    "left out.",
+                                    best.line));
     }
     return best;
 }
@@ -489,14 +496,32 @@ static int upload_read_csv(struct upload_reader *r, struct slice text)
     }
     for (const struct upload_record *each = r->table->first; each != NULL; each = each->next) {
         const size_t end = each->cells[each->n - 1].column + 1;
+
         n_used = end > n_used ? end : n_used;
+        if (each->next == NULL && slice_ieq(each->cells[0].json, SLICE("\"total\""))) {
+            upload_warn(r, "The last row looks like a total. It was read as an item.");
+        }
     }
     r->table->n_columns = n_used;
     if (short_line > 0) {
-        upload_warn(r, arena_printf(r->arena, "Line %zu has fewer values than the header has "
-                                              "columns. It was read as an item.", short_line));
+        upload_warn(r, arena_printf(r->arena,
+                                    "Line %zu has fewer values than the header has "
+                                    "columns. It was read as an item.",
+                                    short_line));
     }
     return rv;
+}
+
+/* A table that was copied from a chat stands between two lines of backticks. */
+static struct slice upload_unfence(struct slice text)
+{
+    const struct slice fence = SLICE("```"), block = slice_trim(text);
+    const size_t start = slice_find(block, '\n');
+
+    if (!slice_starts(block, fence) || !slice_ends(block, fence) || start + fence.n >= block.n) {
+        return text;
+    }
+    return slice_of(block.p + start, block.n - start - fence.n);
 }
 
 int upload_read(struct upload *t, struct buf *text, struct arena *a, struct errmsg *err)
@@ -506,6 +531,7 @@ int upload_read(struct upload *t, struct buf *text, struct arena *a, struct errm
     int rv = upload_decode(&r, text, &plain);
 
     t->unit = "Line";
+    plain = upload_unfence(plain);
     start = slice_trim(plain);
     buf_init(&r.field, plain.n + 1);
     buf_init(&r.json, 6 * plain.n + 16);

@@ -10,7 +10,9 @@ export function addFilter(term: string, param = 'filter'): void {
   setParams({ [param]: param === 'filter' ? allOf(filter, term) : `${filter} ${term}`.trim() }, { push: true });
 }
 
-export function FilterValue({ term, param, children }: { term: string; param?: string; children: ReactNode }): JSX.Element {
+export interface FilterValueProps { term: string; param?: string; children: ReactNode }
+
+export function FilterValue({ term, param, children }: FilterValueProps): JSX.Element {
   const click = (event: MouseEvent): void => {
     if (getSelection()?.isCollapsed !== false) addFilter(term, param);
     event.stopPropagation();

@@ -59,13 +59,16 @@ function Heading<Row>(props: { column: Column<Row>; sort: string; onSort?(sort: 
   );
 }
 
-function CheckAll<Row>({ rows, rowKey, selection }: Pick<GridProps<Row>, 'rows' | 'rowKey'> & { selection: Selection<Row> }) {
+interface CheckAllProps<Row> { rows: Row[]; rowKey(row: Row): string; selection: Selection<Row> }
+
+function CheckAll<Row>({ rows, rowKey, selection }: CheckAllProps<Row>): JSX.Element {
   const isAll = rows.every((row) => selection.chosen.has(rowKey(row)));
   const isSome = !isAll && selection.chosen.size > 0;
   return (
     <td className="check" style={{ width: CHECK_WIDTH }}>
       <label className="checkbox">
-        <input type="checkbox" aria-label="Select all rows" checked={isAll} onChange={() => selection.set(isAll ? [] : rows)}
+        <input type="checkbox" aria-label="Select all rows" checked={isAll}
+          onChange={() => selection.set(isAll ? [] : rows)}
           ref={(box) => { if (box) box.indeterminate = isSome; }} />
       </label>
     </td>
@@ -168,7 +171,8 @@ export function Grid<Row>(props: GridProps<Row>): JSX.Element {
             return (
               <MemoRow key={key} row={row} index={start + i} columns={columns} padded={padded}
                 href={props.href?.(row)} isSelected={key === props.selected} tone={props.tone?.(row)}
-                filterParam={props.filterParam} isChecked={selection?.chosen.has(key) ?? false} onCheck={selection?.toggle} />
+                filterParam={props.filterParam} isChecked={selection?.chosen.has(key) ?? false}
+                onCheck={selection?.toggle} />
             );
           })}
           {spacer(rows.length - end)}

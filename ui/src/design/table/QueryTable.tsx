@@ -103,7 +103,9 @@ export function QueryTable<Row>(props: QueryTableProps<Row>): JSX.Element {
               Select {selectable === total ? 'all' : 'the first'} {count(selectable)}
             </Button>
           )}
-          <Button small variant="ghost" className="table-selection-clear" onClick={() => selection.set([])}>Clear</Button>
+          <Button small variant="ghost" className="table-selection-clear" onClick={() => selection.set([])}>
+            Clear
+          </Button>
           {props.bulk?.(chosen, columns)}
         </div>
       )}

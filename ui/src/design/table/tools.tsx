@@ -17,7 +17,8 @@ export const chosenColumns = (label: string): string =>
 function isShown<Row>({ id, hidden }: Column<Row>, choices: string[], rows: Row[]): boolean {
   if (choices.includes(`+${id}`) || choices.includes(`-${id}`)) return choices.includes(`+${id}`);
   // Earlier versions stored the plain IDs of the columns that differ from their default.
-  return typeof hidden === 'function' ? !choices.includes(id) && !hidden(rows) : Boolean(hidden) === choices.includes(id);
+  const differs = choices.includes(id);
+  return typeof hidden === 'function' ? !differs && !hidden(rows) : Boolean(hidden) === differs;
 }
 
 const fitted = <Row,>(columns: Column<Row>[]): Column<Row>[] => (columns.some(({ wantsRoom }) => wantsRoom)
@@ -35,7 +36,8 @@ export function useColumnChoice<Row>(label: string, all: Column<Row>[], rows: Ro
   const shown = all.map((column, i) => Number(i === 0 || isShown(column, choices, rows))).join('');
   const visible = useMemo(() => fitted(all.filter((_, i) => shown[i] === '1')), [all, shown]);
   const toggle = (id: string, isOn: boolean): void => {
-    const next = [...choices.filter((choice) => choice.replace(/^[+-]/, '') !== id), `${isOn ? '+' : '-'}${id}`].join(',');
+    const others = choices.filter((choice) => choice.replace(/^[+-]/, '') !== id);
+    const next = [...others, `${isOn ? '+' : '-'}${id}`].join(',');
     if (linked) {
       setParams({ columns: next });
     } else {
@@ -46,7 +48,8 @@ export function useColumnChoice<Row>(label: string, all: Column<Row>[], rows: Ro
   const chooser = (
     <Popover label="Columns" button={{ icon: columnsIcon, label: 'Choose columns', variant: 'ghost' }}>
       {() => all.slice(1).filter((column) => column.value).map((column) => (
-        <Checkbox key={column.id} checked={visible.some(({ id }) => id === column.id)} onChange={(isOn) => toggle(column.id, isOn)}>
+        <Checkbox key={column.id} checked={visible.some(({ id }) => id === column.id)}
+          onChange={(isOn) => toggle(column.id, isOn)}>
           {column.title}
         </Checkbox>
       ))}

@@ -2,7 +2,7 @@
 import { allOf, ANSWERED, Group, Query, term, useGroups } from '../../api';
 import {
   Card, Caveats, Column, Empty, Field, FilterBar, InvalidPeriod, Loaded, Meter, Page, SavedViews, Select, Series,
-  seriesBy, Table, TimeChart, TimePicker,
+  seriesOf, Table, TimeChart, TimePicker,
 } from '../../design';
 import { count, during, link, navigate, Numeric, Params, Period, setParams, useParam, usePeriod } from '../../lib';
 import { fieldTitle, Measure, measureId, measureOf, statisticsOf, useFields, usualMeasure } from './measures';
@@ -13,6 +13,7 @@ const DIMENSIONS = new Map(Object.entries({
   key: 'Key', user: 'User', environment: 'Environment', release: 'Release',
 }));
 const SOURCES = [{ value: 'requests', label: 'Requests' }, { value: 'records', label: 'Requests and spans' }];
+const ONLY_COUNT = [{ value: '', label: 'Count' }];
 const ALWAYS = ['count', 'avg(error)', 'p50(latency)', 'p95(latency)', 'avg(cost)', 'sum(cost)'];
 const MOST_ROWS = 200;
 const MOST_LINES = 8;
@@ -24,25 +25,28 @@ interface ComparisonProps { query: Query; period: Period; by: string; measure: M
 const filterFor = ({ filter = [] }: Query, { isSpeed }: Measure): (string | undefined)[] =>
   (isSpeed ? [...filter, ANSWERED] : filter);
 
+// In a filter, `model` also matches the name that was asked for.
+const exactly = (by: string): string => (by === 'model' ? 'model_served' : by);
+
 function listLink({ query, by }: ComparisonProps, value: string | undefined, range: Params): string {
-  const filter = allOf(...query.filter?.slice(1) ?? [], value === undefined ? undefined : term(by, value));
+  const filter = allOf(...query.filter?.slice(1) ?? [], value === undefined ? undefined : term(exactly(by), value));
   return link(['requests'], { ...range, filter, from: query.from === 'records' ? 'records' : '' });
 }
 
 function Trend(props: ComparisonProps & { values: string[] }): JSX.Element {
   const { query, period, by, measure, values } = props;
-  const oneOf = `${by}=(${[...values].sort().map((value) => term('', value, '')).join(',')})`;
+  const oneOf = `${exactly(by)}=(${[...values].sort().map((value) => term('', value, '')).join(',')})`;
   const { data, error } = useGroups({
     ...query, filter: [...filterFor(query, measure), oneOf], bucket: period.bucket, group: [by], measures: [measure.id],
     limit: 100_000,
   }, { every: 30_000 });
-  const series = seriesBy(data?.groups.filter((group) => values.includes(String(group[by]))) ?? [], by, measure.id, MOST_LINES)
-    .map((each): Series => ({ ...each, kind: 'line' }));
+  const groupsOf = (key: string): Group[] => data?.groups.filter((group) => String(group[by]) === key) ?? [];
+  const series = values.map((key): Series => ({ ...seriesOf(groupsOf(key), measure.id, key), key, kind: 'line' }));
   return (
     <Card title={`${measure.title} over time`}
       description={values.length === MOST_LINES && `Of the ${MOST_LINES} with the most requests.`}>
       <TimeChart label={measure.title} period={period} series={series} format={measure.format} height={240}
-        loading={!data && !error} empty={error?.message ?? 'Nothing above zero in this period'}
+        loading={!data && !error} empty={error?.message}
         onSelect={(range) => navigate(listLink(props, undefined, range))} />
     </Card>
   );
@@ -53,7 +57,8 @@ function columnsOf({ by, measure, others }: ComparisonProps, rows: Group[]): Col
     (row[id] === null || row[id] === undefined ? undefined : Number(row[id]));
   const most = Math.max(...rows.map((row) => number(row, measure.id) ?? 0));
   const column = ({ id, title, format, isSpeed }: Measure): Column<Group> => ({
-    id, title, exportTitle: isSpeed ? `${title} in µs` : title, numeric: true, width: 40 + 7 * title.length, phone: 'line',
+    id, title, exportTitle: isSpeed ? `${title} in µs` : title, numeric: true,
+    width: Math.max(104, 40 + 7 * title.length),
     value: (row) => number(row, id), cell: (row) => format(row[id] as Numeric),
   });
   const bar = (row: Group): JSX.Element => (
@@ -64,7 +69,7 @@ function columnsOf({ by, measure, others }: ComparisonProps, rows: Group[]): Col
   );
   return [
     { id: 'name', title: DIMENSIONS.get(by) ?? by, value: (row) => String(row[by]) },
-    { ...column(measure), width: 260, cell: bar },
+    { ...column(measure), width: 260, phone: 'line', cell: bar },
     ...others.map(column),
   ];
 }
@@ -119,7 +124,7 @@ export function CompareScreen(): JSX.Element {
             onChange={(field) => change({ measure: usualMeasure(field, fields) })} />
         </Field>
         <Field label="Statistic">
-          <Select options={measure.field ? optionsOf(statisticsOf(measure.field, fields)) : [{ value: '', label: 'Count' }]}
+          <Select options={measure.field ? optionsOf(statisticsOf(measure.field, fields)) : ONLY_COUNT}
             disabled={!measure.field} value={measure.statistic}
             onChange={(statistic) => change({ measure: measureId(statistic, measure.field) })} />
         </Field>

@@ -136,7 +136,8 @@ export function LatencyChart({ period }: { period: Period }): JSX.Element {
   const choice = (
     <>
       <Segmented label="Latency of" options={SPEEDS} value={field} onChange={(speed) => setParams({ speed })} />
-      <Button small variant="ghost" icon={compareIcon} label="Compare by model" href={compareLink(period, `p50(${field})`)} />
+      <Button small variant="ghost" icon={compareIcon} label="Compare by model"
+        href={compareLink(period, `p50(${field})`)} />
     </>
   );
   return (

@@ -37,7 +37,8 @@ const COLUMNS: Column<Run>[] = [
   { id: 'cost', title: 'Spend', numeric: true, value: costOf, cell: (run) => <Money value={costOf(run)} /> },
   {
     id: 'amount', title: 'Budget', numeric: true, width: 170,
-    value: budgetOf, cell: (run) => <Allowance name={run.name} spent={run.key?.spent ?? costOf(run)} amount={budgetOf(run)} />,
+    value: budgetOf,
+    cell: (run) => <Allowance name={run.name} spent={run.key?.spent ?? costOf(run)} amount={budgetOf(run)} />,
   },
   measure('requests', 'Requests', 'count'),
   { ...measure('errors', 'Errors', 'sum(error)'), cell: (run) => <RunErrors run={run} /> },

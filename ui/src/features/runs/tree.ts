@@ -20,7 +20,8 @@ export interface ChildKey {
   expires_at: string;
 }
 
-export const MEASURES = ['count', 'sum(cost)', 'sum(error)', 'min(start)', 'max(start)', 'max(child_budget)', 'max(child_root_budget)'];
+export const MEASURES =
+  ['count', 'sum(cost)', 'sum(error)', 'min(start)', 'max(start)', 'max(child_budget)', 'max(child_root_budget)'];
 
 export interface Branch {
   id: string;

@@ -3,7 +3,7 @@ import download from 'icons/download.svg';
 import { useState } from 'react';
 import { mayDevelop, Query, seesContent } from '../../api';
 import { Column, exportRows, Menu, Select } from '../../design';
-import { count } from '../../lib';
+import { plural } from '../../lib';
 import { AddManyToDataset, AddToQueue, ScoreButton } from '../evaluation';
 import { Format, loadContent, saveContent } from './content';
 import { subjectOf } from './record';
@@ -20,18 +20,21 @@ function subjectIn(query: Query, row: Row): { trace?: string; span?: string; ses
 
 export function BulkActions<T extends Row>({ label, query, columns, rows }: BulkActionsProps<T>): JSX.Element {
   // Datasets, queues and score configs belong to one team.
-  const teams = [...new Set(rows.map((row) => row.team))].filter((name) => name && mayDevelop(name)).sort();
+  const rowsOf = (name?: string): T[] => rows.filter((row) => row.team === name);
+  const teams = [...new Set(rows.map((row) => row.team))].filter((name) => name && mayDevelop(name))
+    .sort((a, b) => rowsOf(b).length - rowsOf(a).length);
   const [chosen, setChosen] = useState('');
   const team = teams.includes(chosen) ? chosen : teams[0];
-  const rowsOf = (name?: string): T[] => rows.filter((row) => row.team === name);
   const subjects = rowsOf(team).map((row) => subjectIn(query, row));
-  const load = async () => (await loadContent(query, rowsOf(team))).map((row) => ({ ...row, ...subjectIn(query, row) }));
+  const load = async () =>
+    (await loadContent(query, rowsOf(team))).map((row) => ({ ...row, ...subjectIn(query, row) }));
   const save = (format: Format) => async () => saveContent(label, columns, await loadContent(query, rows), format);
   return (
     <>
       {team && subjects.length < rows.length && (
         <Select aria-label="Team whose rows are added or scored" value={team} onChange={setChosen}
-          options={teams.map((name) => ({ value: name, label: `${count(rowsOf(name).length)} of ${name}` }))} />
+          options={teams.map((name) =>
+            ({ value: name, label: `Team ${name}: ${plural(rowsOf(name).length, 'row')}` }))} />
       )}
       {team && (
         <>

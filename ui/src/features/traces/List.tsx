@@ -61,7 +61,8 @@ export function List<T extends Row>(props: ListProps<T>): JSX.Element | null {
     <>
       <Summary label={label} query={query} period={period} />
       <QueryTable fill label={label} columns={props.columns} query={rowQuery} toolbar={toolbar}
-        bulk={source === 'users' || hasRole('self') ? undefined : bulk} exports={hasContent(query) ? exports : undefined}
+        bulk={source === 'users' || hasRole('self') ? undefined : bulk}
+        exports={hasContent(query) ? exports : undefined}
         defaultSort={props.defaultSort} empty={filter ? noMatch : props.empty} rowKey={rowKey}
         selected={id && rowKey({ team, id })} href={(row) => linkHere({ open: row.id, team: row.team, span: '' })}
         panel={id && props.panel({ id, team, onClose: close })} />

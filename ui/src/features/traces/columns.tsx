@@ -38,7 +38,8 @@ function counter<T extends Row>(id: string, title: string, value: (row: T) => nu
 const elapsed = (id: string, title: string, us: (row: Row) => number, more?: Options): Column<Row> => ({
   id, title, exportTitle: `${title} (ms)`, numeric: true, width: 100,
   value: (row) => us(row) / 1000, cell: (row) => duration(us(row)),
-  filter: (row) => (us(row) < 1000 ? atLeast(id, us(row), 'us') : atLeast(id, Math.floor(us(row) / 1000), 'ms')), ...more,
+  filter: (row) => (us(row) < 1000 ? atLeast(id, us(row), 'us') : atLeast(id, Math.floor(us(row) / 1000), 'ms')),
+  ...more,
 });
 
 const start = (title: string): Column<Row> => ({
@@ -81,7 +82,7 @@ function Outcome({ row }: { row: Row }): JSX.Element {
 
 function servedFilter(row: Row): string | undefined {
   if (row.cache_hit) return 'cache_hit=true';
-  return servedBy(row) && allOf(row.provider && term('provider', row.provider), term('model', row.model));
+  return servedBy(row) && allOf(row.provider && term('provider', row.provider), term('model_served', row.model));
 }
 
 function statusFilter(row: Row): string {
@@ -98,13 +99,14 @@ function nameFilter(row: Row): string | undefined {
 const callColumns = (name: Column<Row>): Column<Row>[] => [
   start('Time'),
   {
-    id: 'status', title: 'Status', width: 184, tightWidth: 132, value: (row) => row.status || row.code, filter: statusFilter,
-    cell: (row) => <Outcome row={row} />,
+    id: 'status', title: 'Status', width: 184, tightWidth: 132, value: (row) => row.status || row.code,
+    filter: statusFilter, cell: (row) => <Outcome row={row} />,
   },
   { ...name, phone: 'half', tightWidth: 112 },
   ...previews,
   text('model', 'Served by', servedBy, {
-    ...OFF_PHONES, tightWidth: 148, filter: servedFilter, cell: (row) => servedBy(row) || (isOwnResponse(row) ? 'Gateway' : ''),
+    ...OFF_PHONES, tightWidth: 148, filter: servedFilter,
+    cell: (row) => servedBy(row) || (isOwnResponse(row) ? 'Gateway' : ''),
   }),
   ownTeam, { ...user, ...UNLESS_PREVIEWS }, { ...tokens, ...UNLESS_PREVIEWS }, { ...cost, width: 92 },
   elapsed('latency', 'Latency', (row) => row.total_us, { width: 92 }),
@@ -113,7 +115,7 @@ const callColumns = (name: Column<Row>): Column<Row>[] => [
   counter('attempts', 'Attempts', (row) => row.attempts, HIDDEN),
   text('code', 'Error code', (row) => row.code, HIDDEN),
   text('message', 'Message', (row) => (isError(row) ? errorText(row) : row.why), {
-    hidden: true, width: 380, filter: (row) => row.code && term('code', row.code),
+    hidden: true, width: 380, filter: undefined,
   }),
   text('node', 'Node', (row) => row.node, HIDDEN),
   ...origin,
@@ -124,19 +126,22 @@ const asked = (row: Row): string | undefined => row.model_asked || row.rpc_metho
 export const REQUEST_COLUMNS = callColumns(
   text('model_asked', 'Model', asked, {
     cell: (row) => asked(row) ?? <span className="muted">No model</span>,
-    filter: (row) => (row.model_asked ? term('model_asked', row.model_asked) : row.rpc_method && term('rpc_method', row.rpc_method)),
+    filter: (row) => (row.model_asked ? term('model_asked', row.model_asked)
+      : row.rpc_method && term('rpc_method', row.rpc_method)),
   }),
 );
 
 // Failed requests have few tokens and little cost, so their list shows the message in that space.
 export const FAILURE_COLUMNS = REQUEST_COLUMNS.map((column): Column<Row> => {
   if (column.id === 'status') return { ...column, width: 80, tightWidth: 80, cell: (row) => <StatusBadge row={row} /> };
-  if (column.id === 'message') return { ...column, hidden: false, width: 440, tightWidth: 320 };
+  if (column.id === 'message') return { ...column, hidden: false, width: 400, tightWidth: 320 };
   return ['tokens', 'cost', 'user', 'output_preview'].includes(column.id) ? { ...column, hidden: true } : column;
 });
 
 export const SPAN_COLUMNS = callColumns(
-  text('name', 'Name', nameOf, { filter: nameFilter, cell: (row) => <><KindIcon row={row} /> <bdi>{nameOf(row)}</bdi></> }),
+  text('name', 'Name', nameOf, {
+    filter: nameFilter, cell: (row) => <><KindIcon row={row} /> <bdi>{nameOf(row)}</bdi></>,
+  }),
 );
 
 const errors: Column<Totals> = {

@@ -78,7 +78,9 @@ export function RequestList({ filter, period, withSpans = false }: RequestListPr
 export function Requests(): JSX.Element {
   const views = <SavedViews table={useParam('from') === 'records' ? 'Spans' : 'Requests'} />;
   return (
-    <Page fill title="Requests" actions={<>{views}<TimePicker period={usePeriod()} /></>}><RequestList withSpans /></Page>
+    <Page fill title="Requests" actions={<>{views}<TimePicker period={usePeriod()} /></>}>
+      <RequestList withSpans />
+    </Page>
   );
 }
 

@@ -69,7 +69,7 @@ export function ImportItems({ dataset, onClose }: { dataset: string; onClose(): 
   const params = { input: chosen?.input.join(','), expected: chosen?.expected };
   const lacksInput = chosen?.input.length === 0;
   const checked = useRemote<Outcome>(file && !lacksInput ? JSON.stringify([no, params]) : null, async (signal) => {
-    if (file && file.size > MOST_BYTES) throw new Error('The file is larger than 16 MiB. Split it, and import each part.');
+    if (file && file.size > MOST_BYTES) throw new Error('The file is larger than 16 MiB. Import it in parts.');
     return { data: await call('POST', importPath(dataset, { ...params, dry_run: 'true' }), file, { signal }) };
   }, { every: 0 });
   const outcome = checked.data;

@@ -36,12 +36,17 @@ function subjectOf({ trace, parent, session = '', team }: Score): { kind: string
 
 const COLUMNS: Column<Score>[] = [
   { id: 'start', title: 'Time', width: 150, value: (s) => s.at, cell: (s) => <Time at={s.at} style="second" /> },
-  { id: 'name', title: 'Score', width: 160, phone: 'half', value: (s) => s.name, filter: (s) => term('name', s.name ?? '') },
+  {
+    id: 'name', title: 'Score', width: 160, phone: 'half', value: (s) => s.name,
+    filter: (s) => term('name', s.name ?? ''),
+  },
   { id: 'value', title: 'Value', width: 120, value: valueOf, filter: (s) => term('value', asText(s.output)) },
   { id: 'comment', title: 'Comment', value: (s) => s.why },
   { id: 'origin', title: 'Source', width: 110, value: (s) => ORIGINS.get(s.source ?? '') ?? s.source ?? 'API' },
-  { id: 'author', title: 'Author', width: 160, phone: 'half', value: (s) => s.author,
-    filter: (s) => term('author', s.author ?? '') },
+  {
+    id: 'author', title: 'Author', width: 160, phone: 'half', value: (s) => s.author,
+    filter: (s) => term('author', s.author ?? ''),
+  },
   { id: 'team', title: 'Team', width: 124, value: (s) => s.team, filter: (s) => term('team', s.team) },
   { id: 'user', title: 'User', hidden: true, value: (s) => s.user, filter: (s) => term('user', s.user ?? '') },
   {
