@@ -86,6 +86,7 @@ after(async () => { for (const end of ends) await end(); });
 const panel = () => p.tab.getByRole('complementary').last();
 const region = (name) => p.tab.getByRole('region', { name, exact: true });
 const rows = () => p.tab.locator('tbody tr:not([aria-hidden])');
+const cells = (...titles) => Promise.all(titles.map((title) => rows().locator(`[data-title="${title}"]`).textContent()));
 const selected = () => p.tab.getByRole('treeitem', { selected: true });
 const param = (name) => new URLSearchParams(p.tab.url().split('?')[1]).get(name);
 async function filter(text) {
@@ -146,8 +147,9 @@ test("a filtered list of traces shows each trace's own name and totals", { skip 
   await p.go('traces?q=kind%3Dtool+errors');
   assert.equal(param('filter'), 'any(kind=tool error=true)');
   const { input_tokens: input, output_tokens: output } = await cluster.admin('GET', `traces/${AGENT}`);
-  const cells = await rows().getByRole('cell').allTextContents();
-  assert.deepEqual(cells.slice(0, 7), ['1 error', 'answer <i>it</i>', 'research', 'carol', 'thumbs 0', '6', `${input + output}`]);
+  await p.go(`traces?filter=${encodeURIComponent(param('filter'))}&columns=%2Buser,%2Bspans,%2Btokens`);
+  assert.deepEqual(await cells('Status', 'Name', 'Input', 'Team', 'User', 'Scores', 'Spans', 'Tokens'),
+    ['1 error', 'answer <i>it</i>', 'Where is it?', 'research', 'carol', 'thumbs 0', '6', `${input + output}`]);
   await p.go('traces?show=experiments');
   assert.deepEqual(await rows().getByRole('cell', { name: /trial run|answer/ }).allTextContents(), ['trial run']);
 });
@@ -173,7 +175,7 @@ test('requests are filtered, sorted and totaled by the server', { skip }, async 
   await p.press('Cost');
   await sorted;
   await p.settled();
-  assert.match(await rows().first().textContent(), /sales.*bob/);
+  assert.match(await rows().first().textContent(), /sales\$0\.15/);
 });
 
 test('the panel steps through the rows, and the count of errors filters them', { skip }, async () => {
@@ -193,6 +195,20 @@ test('the panel steps through the rows, and the count of errors filters them', {
   await p.sees(/^1 row$/);
 });
 
+test('a click on any value of a row filters the list, and the row still matches', { skip }, async () => {
+  const columns = ['user', 'tokens', 'key', 'session', 'node', 'spans', 'code'].map((id) => `%2B${id}`).join();
+  for (const list of [`requests?filter=id=${ids.failed}`, `requests?filter=id=${ids.plan}`, `traces?filter=id=${AGENT}`, 'sessions?filter=team=sales']) {
+    await p.go(`${list}&columns=${columns}`);
+    const values = rows().locator('.filter-value');
+    const terms = await values.evaluateAll((all) => all.map(({ title }) => title.replace('Filter by ', '')));
+    assert.ok(terms.length >= 5, list);
+    await values.first().click();
+    assert.ok(param('filter').endsWith(` ${terms[0]}`) && param('open') === null);
+    await filter([param('filter'), ...terms.slice(1)].join(' '));
+    assert.equal(await rows().count(), 1, param('filter'));
+  }
+});
+
 test("a user's link to traces lists as many as the user has", { skip }, async () => {
   await p.go('users');
   await p.row(ANN).click();
@@ -205,12 +221,12 @@ test('a cache hit is not credited to the provider', { skip }, async () => {
   const id = await chat('faq', ['Hello']);
   await stored(`id=${id} cache_hit=true`, 1);
   await p.go(`requests?filter=${id}`);
-  assert.deepEqual((await rows().getByRole('cell').allTextContents()).slice(0, 3), ['200', 'faq', 'Cache']);
+  assert.deepEqual(await cells('Status', 'Model', 'Served by'), ['200', 'faq', 'Cache']);
 });
 
 test("a failed request's panel shows the provider's message at once", { skip }, async () => {
   await p.go('requests?filter=error%3Dtrue');
-  await rows().first().click();
+  await rows().first().getByRole('rowheader').click();
   assert.equal(await panel().getByRole('alert').innerText(), `broken returned 503\n\n${CAPACITY}`);
   await p.isUsable('a failed request');
   await p.tab.keyboard.press('Escape');
@@ -242,7 +258,7 @@ test('a request that a budget refused is not credited to the provider, and links
   const id = await chat('sim/echo', ['Hello'], {}, broke);
   await stored(`id=${id} code=budget_exceeded`, 1);
   await p.go(`requests?filter=${id}`);
-  assert.deepEqual((await rows().getByRole('cell').allTextContents()).slice(0, 3), ['429Budget exhausted', 'sim/echo', '–']);
+  assert.deepEqual(await cells('Status', 'Model', 'Served by'), ['429Budget exhausted', 'sim/echo', '–']);
   await rows().getByRole('link').click();
   await panel().getByRole('alert').getByRole('link', { name: 'nothing' }).waitFor();
 });
@@ -255,7 +271,7 @@ test('a user links to their sessions, and a session reads as a chat without its 
   await p.settled();
   assert.equal(await rows().count(), 1);
   await p.isUsable('sessions');
-  await rows().click();
+  await rows().getByRole('rowheader').click();
   await p.sees('Turn 2');
   const messages = await panel().getByRole('article').allTextContents();
   assert.deepEqual(messages, ['UserFirst question', 'AssistantFirst question', 'UserSecond question', 'AssistantSecond question']);

@@ -26,7 +26,7 @@ export const requestsLink = (range: Params, ...filters: (string | undefined)[]):
   link(['requests'], { filter: allOf(userFilter(), ...filters), ...range });
 
 export const compareLink = (period: Period, measure: string, by = 'model'): string =>
-  link(['compare'], { ...period.params, since: period.since, filter: userFilter(), measure, by });
+  link(['compare'], { ...period.params, filter: userFilter(), measure, by });
 
 export const showRequests = (range: Params, ...filters: (string | undefined)[]): void =>
   navigate(requestsLink(range, ...filters));
