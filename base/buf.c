@@ -106,6 +106,7 @@ void buf_add_decimal(struct buf *b, uint64_t v)
 
 void buf_printf(struct buf *b, const char *fmt, ...)
 {
+    const size_t cap = b->cap;
     va_list ap;
     char *to;
     int n;
@@ -119,9 +120,9 @@ void buf_printf(struct buf *b, const char *fmt, ...)
         return;
     }
     /* One more for the 0 that vsnprintf writes; it is not counted. */
-    b->cap++;
+    b->cap += cap < SIZE_MAX;
     to = buf_reserve(b, (size_t)n + 1);
-    b->cap--;
+    b->cap = cap;
     /* The extra byte must not count as room: appends that fit in `alloc` do not check the cap. */
     b->alloc = b->alloc > b->cap ? b->cap : b->alloc;
     va_start(ap, fmt);

@@ -68,6 +68,21 @@ static void a_large_incoming_buffer_is_not_moved(void **state)
     }
 }
 
+static void printf_grows_a_buffer_without_a_cap(void **state)
+{
+    struct buf b;
+
+    (void)state;
+    buf_init(&b, SIZE_MAX);
+    for (int i = 0; i < 1000; i++) {
+        buf_printf(&b, "%04d", i);
+    }
+    assert_false(b.full);
+    assert_int_equal(b.n, 4000);
+    assert_true(slice_ends(buf_slice(&b), SLICE("09980999")));
+    buf_deinit(&b);
+}
+
 static void printf_does_not_raise_the_cap(void **state)
 {
     struct buf b;
@@ -452,6 +467,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_buffer_stops_at_its_cap),
         cmocka_unit_test(a_large_incoming_buffer_is_not_moved),
+        cmocka_unit_test(printf_grows_a_buffer_without_a_cap),
         cmocka_unit_test(printf_does_not_raise_the_cap),
         cmocka_unit_test(a_buffer_writes_bytes_in_order),
         cmocka_unit_test(an_arena_aligns_and_keeps),
