@@ -330,9 +330,31 @@ void world_scan(void)
     }
 }
 
+struct share { /* The segments that one node reads. */
+    const struct buf *segments;
+    uint64_t *count;
+};
+
+static void share_visit(void *arg, const struct segment *g, uint64_t to, struct slice rows)
+{
+    const struct share *s = arg;
+    bool is_ours = false;
+    struct slice bytes;
+    struct row r;
+    uint64_t id;
+
+    (void)to;
+    for (struct slice ids = buf_slice(s->segments); !is_ours && row_numbers(&ids, &id, 1);) {
+        is_ours = id == g->id;
+    }
+    while (is_ours && row_next(&rows, &bytes) == 1) {
+        *s->count += row_read(bytes, &r) == 0 && r.kind == ROW_REQUEST;
+    }
+}
+
 uint64_t world_count(void)
 {
-    struct buf catalogs[MEMORY_DISKS], listings;
+    struct buf catalogs[MEMORY_DISKS], shares[MEMORY_DISKS], listings;
     const struct listing *v, *reader;
     struct catalog c;
     uint64_t count = 0;
@@ -343,6 +365,7 @@ uint64_t world_count(void)
     for (size_t i = 0; i < MEMORY_DISKS; i++) {
         struct keeper *k = world.nodes[i].keeper;
         buf_init(&catalogs[i], CATALOG_BYTES_MAX);
+        buf_init(&shares[i], CATALOG_BYTES_MAX);
         ASSERT(k == NULL ||
                keeper_serve(k, RECORDS_CALL_CATALOG, SLICE(""), &catalogs[i], &sync) == 0);
         ASSERT(catalog_read(buf_slice(&catalogs[i]), &c));
@@ -352,11 +375,17 @@ uint64_t world_count(void)
     for (size_t i = 0, run; i < n; i += run) {
         run = catalog_run(v + i, n - i);
         if ((reader = placement_reader(v + i, run)) != NULL) {
-            count += segment_find(world.nodes[reader->node].store, reader->entry.id)->rows;
+            buf_add_u64le(&shares[reader->node], reader->entry.id);
         }
     }
     for (size_t i = 0; i < MEMORY_DISKS; i++) {
+        struct share share = {&shares[i], &count};
+
+        ASSERT(shares[i].n == 0 ||
+               store_visit(world.nodes[i].store,
+                           &(struct store_visitor){scan_wants, share_visit, &share}) == 0);
         buf_deinit(&catalogs[i]);
+        buf_deinit(&shares[i]);
     }
     buf_deinit(&listings);
     return count;

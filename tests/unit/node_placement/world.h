@@ -57,6 +57,6 @@ void world_make_row(const struct world_node *n, char team, bool is_request, stru
 void world_write(struct world_node *n, char team, bool is_request, unsigned count);
 void world_sweep(struct world_node *n);
 void world_scan(void);      /* Sets each row's holders among the running nodes. */
-uint64_t world_count(void); /* Counts the requests as a sum by plan does. */
+uint64_t world_count(void); /* Counts the requests as a query does, on one copy of each segment. */
 
 #endif /* TESTS_UNIT_NODE_PLACEMENT_WORLD_H_ */

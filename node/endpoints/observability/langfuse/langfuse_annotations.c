@@ -32,6 +32,9 @@ static enum step_result lnote_respond(struct lnote *n)
     if (c->http != 200) {
         return req_fail(t->req, c->http, c->code, "%s", c->err.text);
     }
+    if (c->action == ANNOTATIONS_LIST && slice_eq(c->missing, SLICE("(limit)"))) {
+        return sdk_incomplete(t, "The list reached a limit of queries, so it would be incomplete.");
+    }
     t->missing = arena_slice(t->req->arena, c->missing);
     if (c->action != ANNOTATIONS_LIST) {
         buf_init(&out, SDK_RESPONSE_BYTES_MAX);
