@@ -169,7 +169,7 @@ test('a saved view brings back the filter, the order and the columns', { skip },
   await label('Name').fill('Slow ones');
   await p.press('Save');
   await p.sees('The view is saved.');
-  await p.tab.evaluate(() => localStorage.removeItem('quorate.columns.Requests'));
+  await p.tab.evaluate(() => globalThis.localStorage.removeItem('quorate.columns.Requests'));
   await p.go('traces');
   await p.go('requests');
   assert.equal(await p.tab.getByRole('columnheader', { name: 'Key' }).count(), 0);

@@ -1,12 +1,12 @@
 import below from 'icons/arrow-return-right.svg';
 import runIcon from 'icons/terminal.svg';
-import { allOf, apiPath, Groups, term, useGroups, useList } from '../../api';
+import { allOf, apiPath, Groups, Query, term, useGroups, useList } from '../../api';
 import {
   Button, Caveats, Column, Empty, Icon, Loaded, Money, Notice, Page, Stat, Stats, Table, Time,
 } from '../../design';
 import { count, duration, iso, link, money, plural } from '../../lib';
 import { Allowance, Errors, mayRevoke, revoke, Status, statusOf } from './parts';
-import { Branch, buildTree, ChildKey, MEASURES, spendOf, toDollars } from './tree';
+import { Branch, BUDGETS, buildTree, ChildKey, MEASURES, spendOf, toDollars } from './tree';
 
 const MOST_BRANCHES = 20_000;
 const POLLING = { every: 2000 };
@@ -94,10 +94,10 @@ function Origin({ of: { root, team, user, status, expires_at: expiry } }: { of: 
 
 export function RunPage({ name: id }: { name: string }): JSX.Element {
   const live = useList<ChildKey>(apiPath(['child-keys'], { under: id, limit: 1000 }), POLLING);
-  const recorded = useGroups({
-    from: 'requests', filter: [term('child_root', id)], group: ['child_path'], measures: MEASURES, limit: MOST_BRANCHES,
-  }, POLLING);
-  const branches = buildTree(id, live.data ?? [], recorded.data?.groups ?? []);
+  const query: Query = { from: 'requests', filter: [term('child_root', id)], group: ['child_path'], limit: MOST_BRANCHES };
+  const recorded = useGroups({ ...query, measures: MEASURES }, POLLING);
+  const budgets = useGroups({ ...query, measures: BUDGETS }).data?.groups;
+  const branches = buildTree(id, live.data ?? [], recorded.data?.groups ?? [], budgets);
   const [top] = branches;
   const owner = top?.key && <Origin of={top.key} />;
   return (

@@ -3,12 +3,21 @@ import { allOf, Group, Groups, term, useGroups, useList } from '../../api';
 import { Caveats, Code, Column, Empty, Loaded, Money, Notice, Page, Table, Time, TimePicker } from '../../design';
 import { count, during, iso, link, usePeriod } from '../../lib';
 import { Allowance, Errors, Status, statusOf } from './parts';
-import { budgetIn, ChildKey, MEASURES } from './tree';
+import { budgetIn, BUDGETS, ChildKey, MEASURES } from './tree';
 
 const MOST_RUNS = 5000;
 const DEFAULT_PERIOD = '7d';
 
-interface Run { id: string; name: string; root: string; team: string; last: number; key?: ChildKey; used?: Group }
+interface Run {
+  id: string;
+  name: string;
+  root: string;
+  team: string;
+  last: number;
+  key?: ChildKey;
+  used?: Group;
+  budget?: string;
+}
 
 function measure(id: string, title: string, name: string): Column<Run> {
   const value = (run: Run): number => Number(run.used?.[name] ?? 0);
@@ -17,7 +26,7 @@ function measure(id: string, title: string, name: string): Column<Run> {
 
 const costOf = (run: Run): string => String(run.used?.['sum(cost)'] ?? 0);
 
-const budgetOf = (run: Run): string | undefined => run.key?.amount ?? budgetIn(run.used, 'child_root_budget');
+const budgetOf = (run: Run): string | undefined => run.key?.amount ?? run.budget;
 
 function RunErrors({ run }: { run: Run }): JSX.Element {
   const filter = allOf(term('child_root', run.id), 'error=true');
@@ -49,12 +58,14 @@ const COLUMNS: Column<Run>[] = [
 ];
 
 // A run that is active is listed even if it made no request in the period.
-function merge(groups: Group[], keys: ChildKey[]): Run[] {
+function merge(groups: Group[], keys: ChildKey[], budgets: Group[] = []): Run[] {
+  const given = new Map(budgets.map((group) => [group.child_root, budgetIn(group, 'child_root_budget')]));
   const runs = new Map<string, Run>();
   for (const used of groups) {
     const id = String(used.child_root);
     const [name, root, team] = [String(used.child_root_name || id), String(used.key ?? ''), String(used.team ?? '')];
-    runs.set(id, { id, name, root, team, last: Math.floor(Number(used['max(start)']) / 1000), used });
+    const budget = given.get(id);
+    runs.set(id, { id, name, root, team, last: Math.floor(Number(used['max(start)']) / 1000), used, budget });
   }
   for (const key of keys) {
     const { id, name, root, team, created_at: created } = key;
@@ -78,6 +89,10 @@ export function Runs(): JSX.Element {
     group: ['child_root', 'child_root_name', 'key', 'team'],
     measures: MEASURES, sort: ['-max(start)'], limit: MOST_RUNS,
   });
+  const budgets = useGroups({
+    from: 'requests', ...during(period), filter: ['child_path=*'], group: ['child_root'],
+    measures: [...BUDGETS, 'max(start)'], sort: ['-max(start)'], limit: MOST_RUNS,
+  }, { every: 15_000 }).data?.groups;
   const isWaiting = !live.data && !live.error;
   return (
     <Page title="Runs" fill actions={<TimePicker period={period} />}
@@ -90,8 +105,9 @@ export function Runs(): JSX.Element {
               These are the latest {count(MOST_RUNS)} of {count(total)} runs. Choose a shorter period.
             </Notice>
           )}
-          <Table label="Runs" main fill columns={COLUMNS} rows={merge(groups, live.data ?? [])} rowKey={(run) => run.id}
-            defaultSort="-last" href={(run) => link(['runs', run.id])} empty={EMPTY} />
+          <Table label="Runs" main fill columns={COLUMNS} rows={merge(groups, live.data ?? [], budgets)}
+            rowKey={(run) => run.id} defaultSort="-last" href={(run) => link(['runs', run.id])}
+            empty={EMPTY} />
         </>
       )}</Loaded>
     </Page>

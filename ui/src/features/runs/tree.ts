@@ -20,8 +20,9 @@ export interface ChildKey {
   expires_at: string;
 }
 
-export const MEASURES =
-  ['count', 'sum(cost)', 'sum(error)', 'min(start)', 'max(start)', 'max(child_budget)', 'max(child_root_budget)'];
+export const MEASURES = ['count', 'sum(cost)', 'sum(error)', 'min(start)', 'max(start)'];
+// These have a query of their own, because nodes before feature level 8 leave their records out of one that has them.
+export const BUDGETS = ['max(child_budget)', 'max(child_root_budget)'];
 
 export interface Branch {
   id: string;
@@ -82,7 +83,7 @@ function lineOf(path: string, known: Map<string, Branch>): Branch[] {
 }
 
 // Returns the run's branches, each parent before its children, and siblings in the order in which they began.
-export function buildTree(run: string, keys: ChildKey[], byPath: Group[]): Branch[] {
+export function buildTree(run: string, keys: ChildKey[], byPath: Group[], budgets: Group[] = []): Branch[] {
   const known = new Map<string, Branch>();
   for (const key of keys) {
     const branch = lineOf(key.path, known).pop();
@@ -91,9 +92,6 @@ export function buildTree(run: string, keys: ChildKey[], byPath: Group[]): Branc
   for (const group of byPath) {
     const line = lineOf(String(group.child_path), known);
     const cost = toPicodollars(String(group['sum(cost)'] ?? 0));
-    const [top, own] = [line[0], line[line.length - 1]];
-    if (own) own.budget ??= budgetIn(group, 'child_budget');
-    if (top) top.budget ??= budgetIn(group, 'child_root_budget');
     for (const branch of line) {
       branch.own += branch.depth === line.length - 1 ? cost : 0n;
       branch.cost += cost;
@@ -102,6 +100,12 @@ export function buildTree(run: string, keys: ChildKey[], byPath: Group[]): Branc
       branch.first = Math.min(branch.first, Number(group['min(start)']) / 1000);
       branch.last = Math.max(branch.last, Number(group['max(start)']) / 1000);
     }
+  }
+  for (const group of budgets) {
+    const line = lineOf(String(group.child_path), known);
+    const [first, own] = [line[0], line[line.length - 1]];
+    if (own) own.budget ??= budgetIn(group, 'child_budget');
+    if (first) first.budget ??= budgetIn(group, 'child_root_budget');
   }
   const flatten = (branch: Branch): Branch[] =>
     [branch, ...branch.children.sort((a, b) => a.first - b.first || a.id.localeCompare(b.id)).flatMap(flatten)];
