@@ -14,25 +14,33 @@ static void ask_stop(struct mcp_ask *a)
     timer_stop(&a->deadline);
 }
 
-/* A failure that comes quickly delays nobody, so only waiting in vain opens the breaker. */
-static void ask_note_health(const struct mcp_ask *a)
+void mcp_note_health(const struct mcp_link *link, const struct mcp_failure *hang)
 {
-    const struct view_mcp_server *s = a->link.server;
-    const enum mcp_failure_kind kind = a->failure.kind;
-    const bool was_slow = loop_now_ms(a->link.loop) - a->started_ms >= mcp_patience_ms(s);
-    const bool is_down =
-        kind == MCP_FAILURE_TIMEOUT || kind == MCP_FAILURE_UNREACHABLE || a->status >= 500;
-    const bool opens = is_down && was_slow;
+    const struct view_mcp_server *s = link->server;
 
-    if ((!opens && a->request.kind != MCP_REQUEST) || !view_mcp_breaker_set(s->health, opens)) {
+    if (!view_mcp_breaker_set(s->health, hang != NULL)) {
         return;
     }
-    if (opens) {
+    if (hang != NULL) {
         LOG_WARN("an MCP server does not respond: its circuit breaker is open",
-                 LOG_SLICE("server", s->link.name), LOG_STR("why", a->failure.why));
+                 LOG_SLICE("server", s->link.name), LOG_STR("why", hang->why));
     } else {
         LOG_INFO("the circuit breaker of an MCP server is closed",
                  LOG_SLICE("server", s->link.name));
+    }
+}
+
+/* A failure that comes quickly delays nobody, so only waiting in vain opens the breaker. */
+static void ask_note_health(const struct mcp_ask *a)
+{
+    const enum mcp_failure_kind kind = a->failure.kind;
+    const bool is_down =
+        kind == MCP_FAILURE_TIMEOUT || kind == MCP_FAILURE_UNREACHABLE || a->status >= 500;
+
+    if (is_down && loop_now_ms(a->link.loop) - a->started_ms >= mcp_patience_ms(a->link.server)) {
+        mcp_note_health(&a->link, &a->failure);
+    } else if (a->request.kind == MCP_REQUEST) {
+        mcp_note_health(&a->link, NULL);
     }
 }
 

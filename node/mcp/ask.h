@@ -46,6 +46,9 @@ static inline uint64_t mcp_patience_ms(const struct view_mcp_server *s)
     return s->spec.list_timeout_ms * 3 / 10;
 }
 
+/* Opens the server's circuit breaker, or closes it if @hang is NULL. */
+void mcp_note_health(const struct mcp_link *link, const struct mcp_failure *hang);
+
 void mcp_ask_start(struct mcp_ask *a);
 /* Does nothing unless defer_parse() has made @a wait. It may call done(). */
 void mcp_ask_resume(struct mcp_ask *a);

@@ -259,7 +259,7 @@ static void remote_connect(struct mcp_remote *m)
 /* The server has not acted on the request, so it can be sent again in a new session. */
 static void remote_on_session_lost(struct mcp_remote *m)
 {
-    if (m->link.session == NULL || m->n_connects == CONNECTS_MAX) {
+    if (m->link.session == NULL || m->link.is_pinned || m->n_connects == CONNECTS_MAX) {
         remote_fail(m, m->link.session == NULL ? MCP_FAILURE_SESSION : MCP_FAILURE_BAD_RESPONSE,
                     "its session has ended");
         return;
@@ -584,7 +584,7 @@ static void remote_send(struct mcp_remote *m)
     struct chunkq body;
 
     if (m->link.binding.is_absent) {
-        remote_connect(m);
+        remote_on_session_lost(m);
         return;
     }
     if (!remote_authorize(m, &m->headers)) {

@@ -40,6 +40,7 @@ struct mcp_link {
     struct view *view;
     /* The client's session, if a binding that is lost or absent can be replaced in it. */
     const struct mcp_session *session;
+    bool is_pinned; /* The message belongs to this binding, and would be misread in another. */
 };
 
 struct mcp_link mcp_link_copy(const struct mcp_link *link, struct arena *a);

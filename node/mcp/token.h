@@ -72,7 +72,7 @@ enum mcp_handle_kind {
     MCP_HANDLE_EVENT,
     MCP_HANDLE_TASK,
     MCP_HANDLE_STATE,
-    MCP_HANDLE_CALL_EVENT /* Its value is the call's id, a line break and the event's id. */
+    MCP_HANDLE_CALL_EVENT /* Its value has three lines: generation, call id and event id. */
 };
 struct mcp_handle {
     struct slice server;

@@ -57,6 +57,9 @@ describe('joined servers', { concurrency: true, timeout: 240000 }, () => {
     assert.deepEqual(a.calls('initialize')[0].body.params, { protocolVersion: client.version, capabilities: { elicitation: {} }, clientInfo: { name: 'test', version: '1' } });
     assert.match(await client.text('ra__test_elicitation', {}, { answer: () => ({ action: 'decline' }) }), /decline/);
     assert.deepEqual([...b.sessions.keys()], kept);
+    a.log.length = 0;
+    assert.deepEqual([(await client.send({ id: 'ra__0', result: { action: 'accept' } })).status, a.log.filter((r) => r.headers['mcp-session-id'] === session)], [202, []],
+      "an answer to the old session's question must not reach the new one");
 
     assert.equal((await client.fetch('DELETE')).status, 200);
     for (const method of ['ping', 'ping', 'ping', 'tools/list']) assert.equal((await client.request(method)).status, 404);
@@ -178,7 +181,7 @@ describe('joined servers', { concurrency: true, timeout: 240000 }, () => {
   });
 
   test('a call that is canceled, times out or loses its server holds nothing', async (t) => {
-    const [server, timed] = [await serve(t, 'held', {}, { tools: ['test_reconnection'] }), await serve(t, 'timed', { timeout: '500ms' })];
+    const [server, timed] = [await serve(t, 'held', {}, { tools: ['test_reconnection'] }), await serve(t, 'timed', { timeout: '1s' })];
     for (const s of [server, timed]) s.tools.push(tool('forever', () => new Promise(() => {})));
     const key = await grant(cluster, 'held', { tools: ['held', 'timed'] }), client = await open(key);
     for (const [c, name] of [[client, 'held__forever'], [await open(key, '/mcp/held'), 'forever']]) {
@@ -195,8 +198,11 @@ describe('joined servers', { concurrency: true, timeout: 240000 }, () => {
 
     const { lastEventId } = await client.call('held__test_reconnection', { text: 'lost' }), callId = server.calls().at(-1).body.id;
     server.sessions.clear();
-    const { value } = await events(await client.fetch('GET', undefined, { headers: { 'last-event-id': lastEventId } })).next();
-    assert.deepEqual([value.message.id, /session has ended/.test(value.message.error.message)], [callId, true]);
+    for (const isReplaced of [false, true]) {
+      if (isReplaced) await client.tools();
+      const { value } = await events(await client.fetch('GET', undefined, { headers: { 'last-event-id': lastEventId } })).next();
+      assert.deepEqual([value.message.id, /session has ended/.test(value.message.error.message)], [callId, true]);
+    }
   });
 
   test("an MCP App's page and tools, and a URI from a text, find their server", async (t) => {

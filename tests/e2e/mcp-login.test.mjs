@@ -62,6 +62,16 @@ async function ssoToken(name) {
   return token;
 }
 
+// A running node renames and deletes its files.
+function readIfStillThere(file) {
+  try {
+    return fs.readFileSync(file, 'latin1');
+  } catch (e) {
+    if (e.code !== 'ENOENT') throw e;
+    return '';
+  }
+}
+
 const cases = {
   async 'a user sees the other servers, logs in through a tool, and goes on in the same session with their own account'() {
     const key = await keyOf('ada'), client = await Client.open(cluster, key);
@@ -319,7 +329,7 @@ const cases = {
     assert.equal(await stale(), 0);
     assert.equal((await cluster.ctl('snapshot', 'save', file('backup'))).code, 0);
     const stored = fs.readdirSync(file('n1-data'), { recursive: true, withFileTypes: true }).filter((e) => e.isFile())
-      .map((e) => fs.readFileSync(path.join(e.parentPath, e.name), 'latin1')).join() + cluster.logs();
+      .map((e) => path.join(e.parentPath, e.name)).map(readIfStillThere).join() + cluster.logs();
     assert.deepEqual(as.issued.filter((token) => stored.includes(token.jti)), []);
 
     const copy = await Cluster.start({ nodes: 1 }), [node] = copy.nodes;

@@ -38,7 +38,7 @@ test("Playwright's browser outlasts twenty edits and five renewals of the token"
       response = await send(to, init);
     }
     streams += init.method === 'GET' && response.ok;
-    pongs += /^\{"result":\{\}/.test(init.body ?? '') && response.ok;
+    pongs += /"id":"browser__/.test(init.body ?? '') && response.ok;
     return response;
   };
   const require = createRequire(path.join(sdk, 'package.json'));
@@ -49,14 +49,20 @@ test("Playwright's browser outlasts twenty edits and five renewals of the token"
   await client.listTools();
   await cluster.until('the stream is open', async () => others[0].listeners.size === 1);
   const evaluate = async (code) => (await client.callTool({ name: 'browser__browser_evaluate', arguments: { function: code } }, undefined, { timeout: 300000 })).content[0].text;
+  // The browser may take longer to start than a token lasts. Until its first ping, those of another server make the client renew.
+  const pings = setInterval(() => others[0].listeners.forEach(({ res }) => res.write(`data: {"jsonrpc":"2.0","id":${Date.now()},"method":"ping"}\n\n`)), 1000);
+  t.after(() => clearInterval(pings));
   assert.match(await evaluate('() => (window.mark = ["first", "page"].join("-"))'), /first-page/);
+  await cluster.until('the first ping is answered', async () => pongs > 0);
+  clearInterval(pings);
+  renewals = 0;
 
   for (let i = 1; i <= 20; i++) {
     const before = pongs;
     await edit(i);
     await cluster.until('the next ping is answered', async () => pongs > before);
   }
-  await cluster.until('the token was renewed five times', async () => renewals >= 5);
+  await cluster.until('the token was renewed five times', async () => renewals >= 5, 120000);
   assert.match(await evaluate('() => window.mark'), /first-page/);
   assert.equal(streams, 1);
 

@@ -10,9 +10,9 @@ test('a session works on old and new nodes, and reconnects once the level has ri
   const cluster = await Cluster.start({ nodes: 3, program: process.env.QUORATED_RELEASED ?? binary, env: { QUORATE_HOLD_LEVEL: '7' } });
   t.after(() => cluster.stop());
   const [a, b] = [await mcpServer(t), await mcpServer(t)], add = (name, url) => cluster.apply({ kind: 'mcp_server', name, spec: { url } });
-  const upgrade = async (n, env) => {
+  const upgrade = async (n) => {
     await cluster.kill(n, 'SIGTERM');
-    cluster.run(Object.assign(n, { program: binary, env }));
+    cluster.run(Object.assign(n, { program: binary }));
     await cluster.ready();
   };
   const works = async (client) => {
@@ -29,7 +29,8 @@ test('a session works on old and new nodes, and reconnects once the level has ri
   b.sessions.clear();
   for (const n of cluster.nodes) assert.equal((await clients[1].call('b__echo')).status, 404, n.name);
 
-  for (const n of cluster.nodes) await upgrade(n, {});
+  for (const n of cluster.nodes.slice(1)) await upgrade(n);
+  await cluster.until('the upgrade is final', async () => (await cluster.ctl('cluster', 'finalize')).code === 0);
   await cluster.until('the level has risen', () => add('c', `${a.url}?x=1`));
   await grant(cluster, 'team', { tools: ['a', 'b'] });
   for (const client of clients) {

@@ -61,12 +61,22 @@ static void edit_app(const struct edit *e, yyjson_mut_val *holder)
     }
 }
 
-/* Two servers may ask with the same id, and the client's response must find its way back. */
+/* Two servers may ask with the same id, and so may two sessions of one. The client's response must
+ * find its way back. */
 static void edit_request_id(const struct edit *e, yyjson_mut_val *v)
 {
-    if (mcp_is_prefixed(e->leg->x) && !e->leg->x->stateless && v != NULL) {
-        mcp_set_text(e->m, v, mcp_join(mcp_leg_name(e->leg), mcp_json_text(v, e->arena), e->arena));
+    const uint64_t generation = e->leg->remote->link.binding.generation;
+    struct slice id;
+
+    if (!mcp_is_prefixed(e->leg->x) || e->leg->x->stateless || v == NULL) {
+        return;
     }
+    id = mcp_json_text(v, e->arena);
+    if (generation != 0) {
+        id = slice_str(
+            arena_printf(e->arena, "@%llu:%.*s", (unsigned long long)generation, SLICE_FMT(id)));
+    }
+    mcp_set_text(e->m, v, mcp_join(mcp_leg_name(e->leg), id, e->arena));
 }
 
 void mcp_edit_item(struct mcp_leg *leg, struct mcp_message *m, yyjson_mut_val *item,

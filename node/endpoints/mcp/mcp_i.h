@@ -223,6 +223,8 @@ enum step_result mcp_session_resume(struct mcp_exchange *x);
 bool mcp_session_can_reconnect(const struct mcp_exchange *x);
 /* Sets the binding of @link. Returns false if its server cannot be in the session. */
 bool mcp_session_bind(struct mcp_exchange *x, struct mcp_link *link);
+/* Confines @link to the session at its server that has @generation. */
+void mcp_session_pin(struct mcp_link *link, uint64_t generation);
 /* Sets x->new_session. Returns false after req_fail(). */
 bool mcp_session_begin_proxied(struct mcp_exchange *x, const struct mcp_binding *b);
 /* These respond, and may wait before. The first sends x->out, and keeps @bindings. */

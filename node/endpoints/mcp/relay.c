@@ -117,8 +117,10 @@ static void relay_write_head(struct mcp_exchange *x, const struct mcp_event *e, 
             x->call_id.n > 0 ? MCP_HANDLE_CALL_EVENT : MCP_HANDLE_EVENT;
         arena_init(&arena, loop_arena_pool(x->req->worker->loop));
         if (kind == MCP_HANDLE_CALL_EVENT) {
-            id.value = slice_str(
-                arena_printf(&arena, "%.*s\n%.*s", SLICE_FMT(x->call_id), SLICE_FMT(e->id)));
+            id.value =
+                slice_str(arena_printf(&arena, "%llu\n%.*s\n%.*s",
+                                       (unsigned long long)x->from->remote->link.binding.generation,
+                                       SLICE_FMT(x->call_id), SLICE_FMT(e->id)));
         }
         buf_add_str(out, "id: ");
         buf_add_slice(out, mcp_handle_sign(&x->sealer, kind, &id, &arena));
@@ -325,6 +327,10 @@ static enum step_result relay_on_end(struct mcp_leg *leg)
     if (mcp_is_complete(x) || may_resume) {
         return relay_end(x, 200);
     }
+    /* Later calls first ask whether the server is alive. */
+    if (m->failure.kind == MCP_FAILURE_TIMEOUT && m->status == 0 && !mcp_is_proxied(x)) {
+        mcp_note_health(&leg->link, &m->failure);
+    }
     if (mcp_is_get(x) && x->call_id.n > 0) { /* Only a response ends the client's call. */
         x->id = x->call_id;
         mcp_stream_open(x);
@@ -521,7 +527,7 @@ static void relay_on_tick(struct timer *t)
         relay_finish(x, mcp_listen_end(x));
         return;
     }
-    if (relay_is_call(x) && mcp_has_session(x) && mcp_session_has_canceled(x, gov_view(w->gov))) {
+    if (relay_is_call(x) && mcp_session_has_canceled(x, gov_view(w->gov))) {
         relay_finish(x, relay_end_canceled(x));
         return;
     }
@@ -626,6 +632,10 @@ enum step_result mcp_relay_start(struct mcp_exchange *x)
 
     if (x->purpose == MCP_FOR_LISTEN && x->buffered) {
         return mcp_refuse(x, 406, MCP_INVALID_REQUEST, "The client must accept text/event-stream.");
+    }
+    if (relay_is_call(x) && mcp_session_has_canceled(x, gov_view(r->worker->gov))) {
+        fixed_charge_settle(&x->charge, FIXED_REJECTED); /* It has waited for a limit or a check. */
+        return relay_end_canceled(x);
     }
     x->sent_us = loop_now_us(r->worker->loop);
     x->output_ms = loop_now_ms(r->worker->loop);

@@ -267,15 +267,29 @@ static enum step_result route_task(struct mcp_exchange *x)
     return STEP_NEXT;
 }
 
-/* At /mcp the id of a server's request is "SERVER__" and the JSON of its own id. */
+static bool route_take_generation(struct slice *id, uint64_t *ret)
+{
+    struct slice digits;
+
+    if (!slice_starts(*id, SLICE("@"))) {
+        return true;
+    }
+    digits = split_next(id, ':');
+    return scan_u64(slice_of(digits.p + 1, digits.n - 1), UINT64_MAX, ret) == 0;
+}
+
+/* At /mcp the id of a server's request is "SERVER__" and the JSON of its own id. Between them is
+ * "@GENERATION:" if the cluster stores the server's session. */
 static enum step_result route_reply(struct mcp_exchange *x)
 {
     struct slice server = x->endpoint, own;
+    uint64_t generation = 0;
     yyjson_doc *doc = NULL;
     bool ok = true;
 
     if (mcp_is_prefixed(x)) {
         ok = mcp_split(mcp_text(x->in.id), &server, &own) &&
+             route_take_generation(&own, &generation) &&
              json_parse_raw_numbers(own, &doc, NULL) == 0 &&
              !yyjson_is_ctn(yyjson_doc_get_root(doc));
     }
@@ -283,9 +297,12 @@ static enum step_result route_reply(struct mcp_exchange *x)
         mcp_set(&x->in, x->in.id, yyjson_val_mut_copy(x->in.doc, yyjson_doc_get_root(doc)));
     }
     yyjson_doc_free(doc);
-    return ok && route_to_one(x, server) ? STEP_NEXT
-                                         : mcp_refuse(x, 400, MCP_INVALID_REQUEST,
-                                                      "No server has sent a request with this id.");
+    if (!ok || !route_to_one(x, server)) {
+        return mcp_refuse(x, 400, MCP_INVALID_REQUEST,
+                          "No server has sent a request with this id.");
+    }
+    mcp_session_pin(&x->legs->link, generation);
+    return STEP_NEXT;
 }
 
 /* The server gets back its own values in place of the handles that the client was given. */
@@ -310,9 +327,11 @@ static enum step_result route_open_handles(struct mcp_exchange *x)
     return STEP_NEXT;
 }
 
-static bool route_open_event(struct mcp_exchange *x, struct slice id, struct mcp_handle *ret)
+static bool route_open_event(struct mcp_exchange *x, struct slice id, struct mcp_handle *ret,
+                             uint64_t *ret_generation)
 {
     if (mcp_handle_open(&x->sealer, MCP_HANDLE_CALL_EVENT, id, x->req->arena, ret)) {
+        (void)scan_u64(split_next(&ret->value, '\n'), UINT64_MAX, ret_generation);
         x->call_id = split_next(&ret->value, '\n');
         return true;
     }
@@ -325,14 +344,18 @@ static enum step_result route_listen(struct mcp_exchange *x)
     struct req *r = x->req;
     struct slice last = headers_get(&exchange_request(r->exchange)->headers, "last-event-id");
     struct mcp_handle event = {.subject = SLICE("")};
+    uint64_t generation = 0;
 
     if (mcp_is_get(x) && last.n > 0 &&
-        (!route_open_event(x, last, &event) ||
+        (!route_open_event(x, last, &event, &generation) ||
          (event.subject.n > 0 && !route_to_earlier_call(x, &event)))) {
         return mcp_refuse(x, 400, MCP_INVALID_REQUEST, "Last-Event-ID is not known.");
     }
     x->subject = event.subject;
     x->redacted = event.redacted;
+    if (event.subject.n > 0) {
+        mcp_session_pin(&x->legs->link, generation);
+    }
     if (event.subject.n == 0 && route_to_all(x, MCP_ACCESS_TOOLS) != STEP_NEXT) {
         return STEP_REFUSED;
     }

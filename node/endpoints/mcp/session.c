@@ -114,8 +114,12 @@ static struct slice session_call_mark(struct slice id, char room[1 + SHA256_BYTE
 bool mcp_session_has_canceled(const struct mcp_exchange *x, const struct view *now)
 {
     char room[1 + SHA256_BYTES];
-    const struct slice name = session_call_mark(x->id, room);
+    struct slice name;
 
+    if (now == x->req->view || !mcp_has_session(x)) {
+        return false;
+    }
+    name = session_call_mark(x->id, room);
     return mcp_session_has_ended(x, now) ||
            session_get_mark(x, now, name).version > session_get_mark(x, x->req->view, name).version;
 }
@@ -242,6 +246,15 @@ bool mcp_session_bind(struct mcp_exchange *x, struct mcp_link *link)
     (void)mcp_connect_refresh(link->view, view_mcp_sessions(link->view), &x->session, s,
                               x->req->arena, b);
     return true;
+}
+
+void mcp_session_pin(struct mcp_link *link, uint64_t generation)
+{
+    /* A higher generation is one that this node's view does not have yet. */
+    if (link->session != NULL) {
+        link->is_pinned = generation <= link->binding.generation;
+        link->binding.is_absent = link->binding.is_absent || generation != link->binding.generation;
+    }
 }
 
 static void session_on_raft(struct mcp_txn *t, const struct table *logins)

@@ -200,6 +200,7 @@ export async function balancer(t, cluster, { key, before, beforeModel } = {}) {
     res.on('close', () => out.destroy());
     out.end(body);
   });
+  front.keepAliveTimeout = 600000; // A busy client would reuse a connection just as it is closed.
   await new Promise((ok) => { front.listen(0, '127.0.0.1', ok); });
   t.after(() => { front.closeAllConnections(); front.close(); });
   return { url: `http://127.0.0.1:${front.address().port}` };

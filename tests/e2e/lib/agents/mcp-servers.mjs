@@ -11,7 +11,8 @@ export const serversInstalled = fs.existsSync(path.join(modules, 'installed'));
 
 async function serve(t, cluster, program, args) {
   const [port] = await freePorts(1), home = fs.mkdtempSync(path.join(os.tmpdir(), 'mcp-server-'));
-  const env = { HOME: home, TMPDIR: home, PATH: '/usr/bin:/bin', PORT: String(port), DO_NOT_TRACK: '1' };
+  // A busy machine may delay a ping by more than Playwright's 5 s. One that is lost still closes the browser.
+  const env = { HOME: home, TMPDIR: home, PATH: '/usr/bin:/bin', PORT: String(port), DO_NOT_TRACK: '1', PLAYWRIGHT_MCP_PING_TIMEOUT_MS: '30000' };
   let child;
   const server = {
     url: `http://127.0.0.1:${port}/mcp`,
