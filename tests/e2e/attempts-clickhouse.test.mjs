@@ -21,9 +21,9 @@ test('ClickHouse alone has the same attempts', { skip: !chdb && 'needs chdb from
   const ask = async () => [
     (await cluster.admin('POST', 'query', { from: 'attempts', group: ['provider'], measures: ['count', 'sum(error)'], sort: ['provider'] })).groups,
     (await cluster.admin('POST', 'query', { from: 'attempts', filter: 'error=true' })).items.map((a) => a.provider),
-    (await cluster.admin('GET', 'requests')).items.length];
+    (await cluster.admin('GET', 'requests')).items.filter((r) => r.model_asked).length];
   const expected = [[{ provider: 'main', count: 1, 'sum(error)': 1 }, { provider: 'spare', count: 2, 'sum(error)': 0 }], ['main'], 3];
-  await cluster.until('it has all rows', async () => Number(await engine.sql('SELECT uniqExact(id) FROM gateway.quorate_records WHERE kind < 64')) === 5);
+  await cluster.until('it has all rows', async () => Number(await engine.sql("SELECT uniqExact(id) FROM gateway.quorate_records WHERE model_asked != ''")) === 5);
   assert.deepEqual(await ask(), expected);
   await cluster.kill(node, 'SIGTERM');
   fs.rmSync(`${cluster.dir}/${node.name}-data/records`, { recursive: true });

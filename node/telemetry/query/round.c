@@ -86,6 +86,11 @@ static void plan_on_raft(struct letter *l)
 {
     struct query_run *r = CONTAINER_OF(l, struct query_run, letter);
 
+    if (r->statement.kind == ROW_ATTEMPT &&
+        fsm_level(consensus_fsm(r->by->consensus)) < ROW_LEVEL_ATTEMPT) {
+        r->status = Q_EINVAL;
+        errmsg_set(&r->err, "Attempts are recorded from feature level %d on.", ROW_LEVEL_ATTEMPT);
+    }
     r->has_segments = replication_has_segments(r->by->replication);
     if (r->has_segments) {
         census_begin(&r->census, r->by->replication, plan_on_census);
