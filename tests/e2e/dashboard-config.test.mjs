@@ -300,7 +300,7 @@ async function teamsAndKeys() {
   await p.go('audit');
   const newest = p.tab.getByRole('row').nth(1);
   assert.match(await newest.textContent(), /revoke.*desk/);
-  await newest.click();
+  await newest.getByRole('rowheader').getByRole('link').click();
   await group('Changes').getByText('revoked: true').waitFor();
   await p.isUsable('the audit log');
   await p.shot('audit');
@@ -363,7 +363,7 @@ async function gatewayScreens() {
   await p.sees(/broken: ([1-9]) of \1 requests? failed/);
   await p.isUsable('providers');
   await p.shot('providers');
-  await p.row('broken').click();
+  await p.row('broken').getByRole('rowheader').getByRole('link').click();
   await p.press('Failover drill');
   await field('Fault').selectOption('503');
   await p.press('Start the drill');
