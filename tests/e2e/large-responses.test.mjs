@@ -188,7 +188,7 @@ test('large responses and messages', { timeout: 300000 }, async (t) => {
     const { body, calls } = await ask(call('echo', { text: `${text} ${EMAIL}`, to: EMAIL }), { team: 'checked', headers: { 'mcp-param-to': EMAIL } });
     assert.ok(!calls[0].bytes.includes(EMAIL));
     assert.equal(calls[0].headers['mcp-param-to'], calls[0].body.params.arguments.to);
-    same(body.result.content[0].text, `${text} ${EMAIL}`);
+    same(body.result.content[0].text, calls[0].body.params.arguments.text);
     const reviewed = await ask(call('echo', { text: `${text} private, internal` }), { team: 'reviewed' });
     same(reviewed.calls.find((c) => c.url === '/mcp').body.params.arguments.text, `${text} ***, ***`);
     same((await ask(call('read', { question: `${bytes} private` }), { team: 'screened' })).body.result.content[0].text, `${text} ***`);

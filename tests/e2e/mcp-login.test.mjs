@@ -358,5 +358,9 @@ test("users' logins at MCP servers", { timeout: 480000 }, async (t) => {
   await cluster.until('all features are on', () => cluster.apply({ kind: 'mcp_server', name: 'wiki', spec: { url: wiki.url } }));
   assert.equal((await cluster.ctl('mcp', 'add', 'tracker', trackerUrl, '--user-oauth')).code, 0);
   await grant(cluster, 'staff', { tools: TOOLS }, { oidc_group: 'staff', can: ['delegate'] });
+  // `mcp add` chooses results, in which the model reads the link. The cases are about the default.
+  const { result } = await stateless(await keyOf('newcomer')).call('whoami'), { code, url: link } = result._meta['quorate/error'];
+  assert.deepEqual([result.isError, code, result.content[0].text.includes(link)], [true, 'login_required', true]);
+  await cluster.apply({ kind: 'mcp_server', name: 'tracker', spec: { url: trackerUrl, user_oauth: {} } });
   for (const [name, run] of Object.entries(cases)) await t.test(name, run);
 });

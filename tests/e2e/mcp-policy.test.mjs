@@ -185,6 +185,11 @@ test('exclusions hide tools, and patterns that match nothing get a warning', asy
   assert.deepEqual([await client.tools(), await (await open(key)).tools()], [['query'], ['db__query']]);
   for (const name of ['insert', 'update', 'drop_table', 'DROP_TABLE']) assert.equal(codeOf(await client.call(name)), 'not_found');
   assert.equal(server.calls().length, 0);
+  const parent = await grant(cluster, 'db', { tools: ['db'] }, { can: ['delegate'] });
+  const child = await fetch(`${cluster.gatewayUrl(cluster.nodes[0])}/v1/quorate/keys`,
+    { method: 'POST', headers: { authorization: `Bearer ${parent}` }, body: JSON.stringify({ amount: '1usd', tools: ['db', '!db__*t*'] }) });
+  assert.equal(child.status, 201);
+  assert.deepEqual(await (await open((await child.json()).key)).tools(), ['db__query']);
 
   const warnings = async (kind, name, spec) => (await cluster.admin('POST', 'apply', { resources: [{ kind, name, spec }] })).warnings.join('\n');
   assert.equal(await warnings('team', 'warned', { tools: ['d*', 'quorate__budgets', '!db__insert'] }), '');

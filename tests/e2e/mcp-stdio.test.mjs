@@ -31,10 +31,22 @@ test('a stdio server works through the bridge, and only within its rule', { skip
   fs.writeFileSync(definition, local(block('yaml')).replace('env: QUORATE_SECRET_FILES', `value: ${secret}`));
   const applied = await cluster.ctl('apply', '-f', definition);
   assert.deepEqual([applied.code, /warning/i.test(applied.err)], [0, false], applied.err);
-  const client = await Client.open(cluster, await grant(cluster, 'writers', { tools: ['files'] }));
+  const key = await grant(cluster, 'writers', { tools: ['files'] }), client = await Client.open(cluster, key);
   const write = async (name) => (await client.call('files__write_file', { path: `${files}/${name}`, content: 'Hello' })).result;
   assert.ok(!(await write('drafts/a.txt')).isError);
   assert.equal(await client.text('files__read_text_file', { path: `${files}/drafts/a.txt` }), 'Hello');
   assert.match((await write('drafts/../b.txt')).content[0].text, /The argument path is not allowed/);
   assert.deepEqual([fs.readdirSync(files), (await client.tools()).includes('files__move_file')], [['drafts'], false]);
+
+  // The official client checks each result against the listed outputSchema.
+  await cluster.apply({ kind: 'guardrail', name: 'pii', spec: { on: ['input', 'output'], checks: [{ type: 'pii', action: 'redact', restore: true }] } });
+  const sdk = (file) => import(path.join(programs, '../@modelcontextprotocol/sdk/dist/esm/client', file));
+  const { Client: Official } = await sdk('index.js'), { StreamableHTTPClientTransport } = await sdk('streamableHttp.js');
+  const official = new Official({ name: 'test', version: '1' });
+  await official.connect(new StreamableHTTPClientTransport(new URL(`${cluster.gatewayUrl(cluster.nodes[0])}/mcp`), { requestInit: { headers: { authorization: `Bearer ${key}` } } }));
+  await official.listTools();
+  const written = await official.callTool({ name: 'files__write_file', arguments: { path: `${files}/drafts/a.txt`, content: 'owner: maria@corp-mail.org' } });
+  await official.close();
+  assert.match(fs.readFileSync(path.join(files, 'drafts/a.txt'), 'utf8'), /^owner: <EMAIL_/);
+  assert.match(written.structuredContent.quorate_note, /received placeholders/);
 });
