@@ -66,9 +66,9 @@ static const struct field mcp_rule_rows[] = {
      .item = &mcp_rule_team, .values = "a list of at most 256 teams",
      .doc = "The teams whose calls the rule applies to. By default it applies to all calls."},
 };
-static const struct field_table mcp_rule_table = {
-    .doc = "What one argument of some tools may be.", FIELD_ROWS(mcp_rule_rows),
-    .check = mcp_rule_check};
+static const struct field_table mcp_rule_table = {.doc = "What one argument of some tools may be.",
+                                                  FIELD_ROWS(mcp_rule_rows),
+                                                  .check = mcp_rule_check};
 static const struct field mcp_rule = {.type = FIELD_OBJECT, .table = &mcp_rule_table};
 #endif
 

@@ -106,7 +106,7 @@ function sections(rows, titleOf, columns, cellsOf) {
     + rows.filter((row) => titleOf(row) === title).map((row) => line(cellsOf(row))).join('')).join('\n');
 }
 
-const USES = { REQUEST: 'Request headers', RESPONSE: 'Response headers', WEBHOOK: 'Webhook headers' };
+const USES = { REQUEST: 'Request headers', RESPONSE: 'Response headers', WEBHOOK: 'Webhook headers', MCP: 'Headers for MCP servers' };
 const generated = {
   endpoints: () => sections([...endpoints.filter((e) => e.group === 'Model calls'), ...endpoints.filter((e) => e.group !== 'Model calls')],
     (e) => e.group, ['Method', 'Path', 'Access', 'Description'],

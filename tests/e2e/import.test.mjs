@@ -359,5 +359,5 @@ test('imported MCP servers keep their credentials, tools, prices and groups', as
   assert.equal(Number((await client.call('wiki__echo', {}, { headers: { 'x-tenant': 'acme' } })).headers.get('x-quorate-cost-usd')), 0.05);
   await client.call('basic__echo');
   const [wiki, basic] = server.calls().map((call) => call.headers);
-  assert.deepEqual([wiki['x-api-key'], wiki['x-env'], wiki['x-tenant'], basic.authorization], ['wiki-secret', 'test', 'acme', `Basic ${btoa('ada:secret')}`]);
+  assert.deepEqual([wiki['x-api-key'], wiki['x-env'], wiki['x-tenant'], basic.authorization], ['wiki-secret', 'test', 'acme', `Basic ${Buffer.from('ada:secret').toString('base64')}`]);
 });
