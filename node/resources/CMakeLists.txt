@@ -1,1 +1,2 @@
-q_library(node_resources SOURCES ownership.c prompt_versions.c txn.c erase.c LINKS base base_spec base_net raft_core node_authored node_query node_gov)
+q_library(node_resources SOURCES ownership.c prompt_versions.c txn.c erase.c erase_search.c
+  LINKS base base_spec base_net raft_core node_authored node_query node_gov)

@@ -1,7 +1,6 @@
-/* Often only one span of a trace names the user or session. So their traces are looked up and
- * erased first, a page at a time, and the ids themselves last. If that is interrupted, another try
- * finds what is left. */
-#include "node/resources/erase.h"
+/* All that belongs to the ids is looked up first. Then the requests are erased, the spans that led to
+ * them, and the ids themselves last. If that is interrupted, another try finds what is left. */
+#include "node/resources/erase_i.h"
 
 #include "base/check.h"
 #include "base/clock.h"
@@ -14,14 +13,12 @@
 #define ERASE_PART_BYTES (32u << 10)
 #define ERASE_NAME_BYTES 1024 /* The audit log lists this much of the ids. */
 
-static void erase_search(struct erase *e);
-
 const char *erase_what_text(enum erase_what what)
 {
     static const char *const names[ERASE_WHAT_N_] = {
-        [ERASE_TRACE] = "trace",        [ERASE_SPAN] = "span",       [ERASE_SCORE] = "score",
-        [ERASE_USER] = "user",          [ERASE_SESSION] = "session", [ERASE_PROJECT] = "project",
-        [ERASE_ANONYMOUS] = "anonymous"};
+        [ERASE_TRACE] = "trace",         [ERASE_SPAN] = "span",       [ERASE_SCORE] = "score",
+        [ERASE_USER] = "user",           [ERASE_SESSION] = "session", [ERASE_PROJECT] = "project",
+        [ERASE_ANONYMOUS] = "anonymous", [ERASE_JOINED] = "joined"};
 
     return names[what];
 }
@@ -30,13 +27,14 @@ void erase_init(struct erase *e)
 {
     *e = (struct erase){.status = 0};
     arena_init(&e->arena, NULL);
-    buf_init(&e->cursor, QUERY_BYTES_MAX);
+    buf_init(&e->later, 1u << 30);
     buf_init(&e->things, 1u << 30);
 }
 
 void erase_end(struct erase *e)
 {
-    buf_deinit(&e->cursor);
+    keyset_clear(&e->added);
+    buf_deinit(&e->later);
     buf_deinit(&e->things);
     arena_deinit(&e->arena);
 }
@@ -48,7 +46,7 @@ static void erase_deliver(struct letter *l)
     e->done(e);
 }
 
-static void erase_finish(struct erase *e, int status, const char *why)
+void erase_finish(struct erase *e, int status, const char *why)
 {
     e->status = status;
     errmsg_set(&e->err, "%s", why);
@@ -57,8 +55,6 @@ static void erase_finish(struct erase *e, int status, const char *why)
 }
 
 /* --- commands --- */
-
-static void erase_send(struct erase *e);
 
 static void erase_on_submitted(struct submit *s)
 {
@@ -156,7 +152,7 @@ static bool erase_send_logins(struct erase *e)
     return has_more;
 }
 
-static void erase_send(struct erase *e)
+void erase_send(struct erase *e)
 {
     struct slice rest = buf_slice(&e->things), one;
 
@@ -165,79 +161,11 @@ static void erase_send(struct erase *e)
         }
         erase_submit(e, SLICE(""), slice_of(e->things.p, e->things.n - rest.n));
         buf_consume(&e->things, e->things.n - rest.n);
-    } else if (e->n_searched < e->n) {
-        erase_search(e);
     } else if (e->n_sent < e->n) {
         erase_send_ids(e);
     } else if (e->what != ERASE_USER || !erase_send_logins(e)) {
         erase_finish(e, 0, "");
     }
-}
-
-/* --- the traces of a user or session --- */
-
-/* A request outside any trace matters only for its scores. Another user's rows in a trace stay. */
-static void erase_note_traces(struct erase *e, const struct search_page *page)
-{
-    struct strmap seen;
-
-    strmap_init(&seen);
-    for (const struct row *r = page->rows; r < page->rows + page->n; r++) {
-        const struct slice trace = erasure_id_of(r, ERASE_TRACE);
-        if (trace.n > 0 && trace.n <= ERASE_ID_BYTES_MAX && r->kind != ROW_SCORE &&
-            (r->trace.n > 0 || authored_team_usage(e->by->authored, r->team).score_rows > 0) &&
-            strmap_put(&seen, trace, e) == NULL) {
-            erasure_add_thing(&e->things, e->what == ERASE_USER ? ERASE_ANONYMOUS : ERASE_TRACE,
-                              trace);
-        }
-    }
-    strmap_deinit(&seen);
-}
-
-/* Every row has two copies on the nodes, but the archive may have rows that no node has. */
-static bool erase_has_found_all(const struct cluster_query *f)
-{
-    return f->n_missing - f->n_lost <= 1 && (!f->archive.to_archive || f->archive.status == 0);
-}
-
-static void erase_on_page(struct cluster_query *f)
-{
-    struct erase *e = CONTAINER_OF(f, struct erase, find);
-    const bool is_complete = erase_has_found_all(f);
-
-    erase_note_traces(e, &f->page);
-    buf_clear(&e->cursor);
-    if (f->page.next_us > 0) {
-        query_add_param(
-            &e->cursor, "after",
-            slice_str(arena_printf(&e->arena, "%llu:%.*s", (unsigned long long)f->page.next_us,
-                                   SLICE_FMT(f->page.next_id))));
-    }
-    e->n_searched += f->page.next_us == 0;
-    cluster_query_end(f);
-    if (is_complete) {
-        erase_send(e);
-    } else {
-        erase_finish(e, Q_EAGAIN,
-                     "ClickHouse or several nodes do not respond, so not all traces can be found. "
-                     "Retry later.");
-    }
-}
-
-static void erase_search(struct erase *e)
-{
-    struct buf query;
-
-    buf_init(&query, 2 * QUERY_BYTES_MAX);
-    buf_printf(&query, "limit=%d", QUERY_LIMIT_MAX);
-    query_add_param(&query, erase_what_text(e->what), e->ids[e->n_searched]);
-    if (!slice_eq(e->team, SLICE(ERASURE_ALL_TEAMS))) {
-        query_add_param(&query, "team", e->team);
-    }
-    buf_add_slice(&query, buf_slice(&e->cursor));
-    cluster_query_begin(&e->find, e->by, buf_slice(&query), QUERY_LIMIT_MAX, e->by->raft_mailbox,
-                        erase_on_page);
-    buf_deinit(&query);
 }
 
 /* --- the start --- */
@@ -249,7 +177,7 @@ static void erase_on_turn(struct team_pace *p, bool late)
     if (late) {
         erase_finish(e, Q_EAGAIN, TEAM_PACE_BUSY);
     } else {
-        erase_send(e);
+        erase_search(e);
     }
 }
 
@@ -295,13 +223,10 @@ static void erase_on_raft(struct letter *l)
 
 void erase_begin(struct erase *e, const struct cluster_query_env *by, struct mailbox *reply)
 {
-    const bool searches =
-        (e->what == ERASE_USER || e->what == ERASE_SESSION) && by->records != NULL;
     bool is_valid = e->n > 0 && e->n <= ERASE_IDS_MAX && e->team.n <= NAME_BYTES_MAX;
 
     e->by = by;
     e->reply = reply;
-    e->n_searched = searches ? 0 : e->n;
     e->until_us = (uint64_t)clock_cluster_ms(clock_system()) * 1000 + 999;
     for (size_t i = 0; i < e->n; i++) {
         is_valid = is_valid && e->ids[i].n > 0 && e->ids[i].n <= ERASE_ID_BYTES_MAX;

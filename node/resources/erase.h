@@ -5,7 +5,9 @@
 #define NODE_RESOURCES_ERASE_H_
 
 #include "node/gov/quota/team_pace.h"
+#include "node/telemetry/model/keyset.h"
 #include "node/telemetry/query/cluster_query.h"
+#include "node/telemetry/query/trace_query.h"
 #include "node/telemetry/store/erasures.h"
 
 #define ERASE_IDS_MAX      1000
@@ -26,13 +28,15 @@ struct erase {
     int status;
     struct errmsg err;
     struct slice *audit_names; /* How the audit log names each id. */
+    uint64_t n_records;        /* The requests and spans that were found. */
     /* The remaining fields are private. */
     const struct cluster_query_env *by;
     struct mailbox *reply;
     struct letter letter;
-    struct cluster_query find;
+    struct trace_query find;
     struct submit submit;
-    struct buf cursor, things;
+    struct buf things, later; /* What the search has found, in this order. */
+    struct keyset added;
     size_t n_searched, n_sent;
     uint64_t until_us;
 };

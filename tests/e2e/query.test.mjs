@@ -7,7 +7,7 @@ import { after, before, test } from 'node:test';
 import { chdb, startEngine } from './lib/clickhouse.mjs';
 import { Cluster } from './lib/cluster.mjs';
 import { answer, makeQuery, makeTrace, random, sources, TEAMS } from './lib/query-model.mjs';
-import { post, teamsWithKeys } from './lib/records.mjs';
+import { post, teamsWithKeys, untilJoined } from './lib/records.mjs';
 
 const SEED = Number(process.env.SEED ?? 1);
 const QUERIES = Number(process.env.QUERIES ?? 32);
@@ -144,6 +144,12 @@ test('random queries on the nodes agree with the reference', async () => {
   ofNodes = await checkQueries(QUERIES);
   groupsOfNodes = await askGroups();
   assert.deepEqual(groupsOfNodes.filter((x) => x.partial || x.groups.length === 0), []);
+});
+
+test('the results stay the same once all traces are joined', async () => {
+  await untilJoined(c);
+  assert.deepEqual(await checkQueries(QUERIES), ofNodes);
+  assert.deepEqual(await askGroups(), groupsOfNodes);
 });
 
 test('a gateway-only node has the same results', async () => {

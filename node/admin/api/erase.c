@@ -20,6 +20,7 @@ static void erase_call_done(struct erase *e)
         jsonw_obj(&w);
         jsonw_kstr(&w, "erased", erase_what_text(e->what));
         jsonw_ku64(&w, "count", e->n);
+        jsonw_ku64(&w, "records", e->n_records);
         jsonw_kslice(&w, "team", e->team);
         jsonw_key(&w, "audit_names");
         jsonw_arr(&w);

@@ -2,17 +2,6 @@
 
 #include "node/telemetry/clickhouse/sql.h"
 
-static void rowbinary_put_text(struct buf *out, struct slice v)
-{
-    size_t n = v.n;
-
-    for (; n >= 0x80; n >>= 7) {
-        buf_add_u8(out, (uint8_t)(n | 0x80));
-    }
-    buf_add_u8(out, (uint8_t)n);
-    buf_add_slice(out, v);
-}
-
 static void rowbinary_put_time(struct buf *out, uint64_t s)
 {
     buf_add_u32le(out, s < UINT32_MAX ? (uint32_t)s : UINT32_MAX);
@@ -30,7 +19,7 @@ size_t rowbinary_write(struct slice rows, const struct retention *rules, uint64_
         if (row_read(bytes, &r) != 0 || ROW_IS_PERMANENT(r.kind)) {
             continue;
         }
-#define PUT_TEXT             rowbinary_put_text
+#define PUT_TEXT             row_add_text
 #define PUT_NUM              buf_add_u64le
 #define X(tag, type, member) PUT_##type(out, r.member);
 #include "node/telemetry/store/row.def"
@@ -46,24 +35,12 @@ size_t rowbinary_write(struct slice rows, const struct retention *rules, uint64_
     return n;
 }
 
-bool rowbinary_get_text(struct slice *s, struct slice *ret)
-{
-    uint64_t n;
-
-    if (!row_varint(s, &n) || n > s->n) {
-        return false;
-    }
-    *ret = slice_of(s->p, n);
-    *s = slice_of(s->p + n, s->n - n);
-    return true;
-}
-
 bool rowbinary_next(struct slice *body, struct row *r, uint64_t *numbers, size_t n)
 {
     struct slice s = *body;
     bool ok = true;
 
-#define GET_TEXT(to)         rowbinary_get_text(&s, to)
+#define GET_TEXT(to)         row_text(&s, to)
 #define GET_NUM(to)          row_numbers(&s, to, 1)
 #define X(tag, type, member) ok = ok && GET_##type(&r->member);
 #include "node/telemetry/store/row.def"

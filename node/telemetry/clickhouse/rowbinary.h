@@ -12,7 +12,6 @@ size_t rowbinary_write(struct slice rows, const struct retention *rules, uint64_
 /* Converts ClickHouse's response to the format of a node's result. @truncated means that it
  * was not read to the end. Returns Q_EPROTO if it is malformed. */
 int rowbinary_list(struct slice body, bool truncated, const struct query *q, struct buf *out);
-bool rowbinary_get_text(struct slice *s, struct slice *ret); /* Consumes a string. */
 /* Consumes a row and the @n numbers after it, if they are complete. */
 bool rowbinary_next(struct slice *body, struct row *r, uint64_t *numbers, size_t n);
 

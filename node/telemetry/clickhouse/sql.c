@@ -125,7 +125,7 @@ void sql_retain(const struct retention *rules, uint64_t keep_ms, struct buf *out
 /* --- erasure --- */
 
 /* Must stay equivalent to erasure_id_of(). */
-static void sql_erasure_id(enum erase_what what, struct buf *out)
+static void sql_erasure_id(enum erase_what what, uint64_t until_us, struct buf *out)
 {
     if (what == ERASE_TRACE || what == ERASE_ANONYMOUS) {
         buf_printf(out, "if(%s, '', if(trace = '' AND kind = %u, id, trace))",
@@ -133,6 +133,9 @@ static void sql_erasure_id(enum erase_what what, struct buf *out)
     } else if (what == ERASE_SPAN) {
         buf_printf(out, "if(kind IN (%u, %u, %u), parent, id)", (unsigned)ROW_SCORE,
                    (unsigned)ROW_MEDIA, (unsigned)ROW_ATTEMPT);
+    } else if (what == ERASE_JOINED) {
+        buf_printf(out, "if(kind >= %u AND revision <= %" PRIu64 ", trace, '')", ROW_JOINED,
+                   until_us + ERASURE_REVISION_US);
     } else if (what == ERASE_SCORE) {
         buf_printf(out, "if(kind = %u, id, '')", (unsigned)ROW_SCORE);
     } else {
@@ -168,7 +171,7 @@ static bool sql_add_erasure(void *arg, const struct erasure *e)
     for (struct slice things = e->things; erasure_next_thing(&things, &what, &id); last = what) {
         buf_add_str(s->out, what == last ? ", " : ") OR ");
         if (what != last) {
-            sql_erasure_id(what, s->out);
+            sql_erasure_id(what, e->until_us, s->out);
             buf_add_str(s->out, " IN (");
         }
         sql_text(id, s->out);

@@ -14,6 +14,8 @@
 
 #include "node/telemetry/clickhouse/rowbinary.h"
 #include "node/telemetry/clickhouse/sql.h"
+#include "node/telemetry/clickhouse/sql_filter.h"
+#include "node/telemetry/clickhouse/sql_items.h"
 #include "node/telemetry/model/sketch.h"
 
 #define GROUPS_LAST_DAY 120000 /* Date32 ends soon after it, in the year 2299. */
@@ -24,41 +26,81 @@ static bool groups_has_columns(const struct statement *s, size_t i)
     return s->measures[i].cell == i;
 }
 
-/* For records, a driver leaves so few rows that they are read. */
-bool sql_groups_apply(const struct statement *s)
+bool sql_groups_apply(const struct sql_scope *scope)
 {
-    bool does = s->has_groups && sql_query_has_filter(s) &&
-                (s->source == FROM_REQUESTS || (s->source == FROM_RECORDS && s->driver == NULL));
+    const struct statement *s = scope->statement;
+    bool does = s->has_groups && (s->source & (FROM_CALLS | FROM_TRACES)) != 0;
 
+    for (size_t i = 0; i < s->n_terms; i++) {
+        does = does && sql_filter_is_exact(scope, s->terms[i]);
+    }
     for (size_t i = 0; i < s->n_group; i++) {
-        does = does && sql_query_has_operand(&s->group[i]);
+        does = does && sql_operand_exists(scope, &s->group[i]);
     }
     for (const struct measure *m = s->measures; m < s->measures + s->n_measures; m++) {
-        does = does && (m->kind == MEASURE_COUNT || sql_query_has_operand(&m->operand));
+        does = does && (m->kind == MEASURE_COUNT ||
+                        (sql_operand_exists(scope, &m->operand) &&
+                         (m->kind == MEASURE_DISTINCT || operand_is_number(&m->operand))));
     }
     return does;
 }
 
 /* --- the statement --- */
 
-void sql_groups_exclude(const struct row *r, struct buf *excluded)
+void sql_groups_name(struct slice team, struct slice id, struct buf *list)
 {
     struct buf name;
 
-    buf_init(&name, r->team.n + r->trace.n + r->id.n + 2);
-    buf_add_slice(&name, r->team);
+    buf_init(&name, team.n + id.n + 2);
+    buf_add_slice(&name, team);
     buf_add_u8(&name, '/');
-    buf_add_slice(&name, r->trace.n > 0 ? r->trace : r->id);
-    buf_add_str(excluded, ", ");
-    sql_text(buf_slice(&name), excluded);
+    buf_add_slice(&name, id);
+    buf_add_str(list, ", ");
+    sql_text(buf_slice(&name), list);
     buf_deinit(&name);
 }
 
-static void groups_name(const struct operand *o, char letter, size_t i, struct buf *out)
+bool sql_groups_rows(const struct sql_scope *s, const struct sql_groups *q, struct buf *out)
 {
-    buf_add_str(out, operand_is_number(o) ? ", toUInt64(" : ", toString(");
-    sql_query_operand(o, out);
-    buf_printf(out, ") AS %c%zu", letter, i);
+    struct sql_scope before = *s;
+
+    before.last_us = q->split_us - 1;
+    buf_add_str(out, " FROM " SQL_TABLE " FINAL");
+    sql_items_where(&before, out);
+    buf_add_str(out, " AND ");
+    sql_items_whole(&before, out);
+    sql_filter_period(s->statement, out);
+    sql_filter_terms(&before, out);
+    if (q->excluded.n > 0) {
+        buf_printf(out,
+                   " AND concat(team, '/', " SQL_TRACE ") NOT IN ((''%.*s) AS excluded)"
+                   " AND (kind != 0 OR concat(team, '/', id) NOT IN excluded)",
+                   SLICE_FMT(q->excluded));
+    }
+    return sql_not_erased(q->erasures, q->erased_since_us, out);
+}
+
+/* An item is in one group for each entry of a list, or else in the one without a value. */
+static void groups_name_key(const struct sql_scope *s, size_t i, struct buf *out)
+{
+    const struct operand *o = &s->statement->group[i];
+
+    if (sql_operand_is_list(o)) {
+        buf_add_str(out, ", arrayJoin(emptyArrayToSingle(arrayDistinct(");
+    } else {
+        buf_add_str(out, operand_is_number(o) ? ", toUInt64(((" : ", toString(((");
+    }
+    sql_operand(s, o, out);
+    buf_printf(out, "))) AS k%zu", i);
+}
+
+static void groups_name_value(const struct sql_scope *s, size_t i, struct buf *out)
+{
+    const struct measure *m = &s->statement->measures[i];
+
+    buf_add_str(out, operand_is_number(&m->operand) ? ", toUInt64(" : ", (");
+    (m->kind == MEASURE_SUM ? sql_operand_counted : sql_operand)(s, &m->operand, out);
+    buf_printf(out, ") AS v%zu", i);
 }
 
 /* Names the zone's offset at the row's start, and the number of its bucket on the local clock. */
@@ -107,6 +149,10 @@ static void groups_select_measure(const struct measure *m, size_t i, struct buf 
         buf_add_str(out, ", count()");
         return;
     }
+    if (sql_operand_is_list(&m->operand)) {
+        buf_printf(out, ", groupUniqArrayArray(v%zu)", i);
+        return;
+    }
     if (!operand_is_number(&m->operand) || m->operand.field->how == HOW_OPTIONAL) {
         (void)snprintf(counts, sizeof counts, "v%zu != %s", i,
                        operand_is_number(&m->operand) ? "0" : "''");
@@ -133,25 +179,19 @@ bool sql_groups(const struct sql_scope *s, const struct sql_groups *q, struct bu
     }
     for (size_t i = 0; i < t->n_measures; i++) {
         if (t->measures[i].kind != MEASURE_COUNT && groups_has_columns(t, i)) {
-            groups_name(&t->measures[i].operand, 'v', i, out);
+            groups_name_value(s, i, out);
         }
     }
     buf_add_str(out, " SELECT min(began)");
     for (size_t i = 0; i < t->n_group; i++) {
-        groups_name(&t->group[i], 'k', i, out);
+        groups_name_key(s, i, out);
     }
     for (size_t i = 0; i < t->n_measures; i++) {
         if (groups_has_columns(t, i)) {
             groups_select_measure(&t->measures[i], i, out);
         }
     }
-    sql_query_matching(s, out);
-    buf_printf(out, " AND seen_us < %" PRIu64, q->split_us);
-    if (q->excluded.n > 0) {
-        buf_printf(out, " AND concat(team, '/', " SQL_TRACE ") NOT IN (''%.*s)",
-                   SLICE_FMT(q->excluded));
-    }
-    fits = sql_not_erased(q->erasures, q->erased_since_us, out);
+    fits = sql_groups_rows(s, q, out);
     buf_add_str(out, calendar_has_buckets(&t->calendar) ? " GROUP BY shift, bucket" : "");
     for (size_t i = 0; i < t->n_group; i++) {
         buf_printf(out, "%s k%zu", i > 0 || calendar_has_buckets(&t->calendar) ? "," : " GROUP BY",
@@ -169,7 +209,10 @@ static bool groups_read_value(struct slice *rest, const struct operand *o, struc
 
     *ret = (struct value){.type = VALUE_TEXT};
     if (!operand_is_number(o)) {
-        return rowbinary_get_text(rest, &ret->text);
+        const bool ok = row_text(rest, &ret->text);
+
+        ret->type = ret->text.n == 0 && sql_operand_is_list(o) ? VALUE_NULL : VALUE_TEXT;
+        return ok;
     }
     if (!row_numbers(rest, &number, 1)) {
         return false;

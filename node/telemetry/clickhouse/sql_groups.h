@@ -1,23 +1,25 @@
 /* Compiles the groups, buckets and measures of a statement to SQL, and adds the response to an
- * aggregate of node/telemetry/model, with the result that the rows themselves would have given. It
- * counts each row as a whole record. Does no I/O. */
+ * aggregate of node/telemetry/model, with the result that the rows themselves would have given. Does
+ * no I/O. */
 #ifndef NODE_TELEMETRY_CLICKHOUSE_SQL_GROUPS_H_
 #define NODE_TELEMETRY_CLICKHOUSE_SQL_GROUPS_H_
 
-#include "node/telemetry/clickhouse/sql_query.h"
+#include "node/telemetry/clickhouse/sql_operand.h"
 #include "node/telemetry/model/aggregate.h"
 
 struct erasures;
 struct sql_groups {
     uint64_t split_us;     /* Only rows that arrived before this time count. */
-    struct slice excluded; /* From sql_groups_exclude(). */
+    struct slice excluded; /* The sql_groups_name() of traces and requests. */
     struct erasures *erasures;
     uint64_t erased_since_us; /* The table may still have what was erased since then. */
 };
 
-/* Returns whether @s has groups that SQL can compute. */
-bool sql_groups_apply(const struct statement *s);
-void sql_groups_exclude(const struct row *r, struct buf *excluded); /* Adds the trace of @r. */
+/* Returns whether the statement has groups that SQL can compute. */
+bool sql_groups_apply(const struct sql_scope *s);
+void sql_groups_name(struct slice team, struct slice id, struct buf *list); /* Adds an entry. */
+/* Writes the FROM and WHERE for the items to count, each of them once. It returns as the next. */
+bool sql_groups_rows(const struct sql_scope *s, const struct sql_groups *q, struct buf *out);
 /* Returns false if there are too many erasures for one statement. */
 bool sql_groups(const struct sql_scope *s, const struct sql_groups *q, struct buf *out);
 /* Returns false if @response is malformed. */

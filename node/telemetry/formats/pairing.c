@@ -1,11 +1,27 @@
+/* Every possible pair is an edge. The edges are taken in the order of their evidence, and then of
+ * their distance in time. */
 #include "node/telemetry/formats/pairing.h"
 
 #include <stdlib.h>
 
 #include "base/strmap.h"
 
-#define PAIRING_NEAR     32     /* Requests compared on each side of a span's end. */
-#define PAIRING_SLACK_US 50000u /* A client may finish before the gateway records the request. */
+#define PAIRING_NEAR        32     /* Requests compared on each side of a span. */
+#define PAIRING_SLACK_US    50000u /* A client may finish before the gateway records the request. */
+#define PAIRING_EDGES_BYTES (1u << 30)
+
+enum evidence { BY_REQUEST_ID, BY_PARENT_AND_RESPONSE, BY_PARENT, BY_RESPONSE, BY_RESEMBLANCE };
+struct edge {
+    enum evidence evidence;
+    enum pairing_hold hold;
+    uint64_t distance_us;
+    struct row *request, *span;
+};
+struct ranked { /* A row in an order in which a span's candidates are its neighbours. */
+    uint64_t group, time_us;
+    struct row *row;
+};
+typedef struct ranked (*pairing_ranker)(struct row *r);
 
 bool pairing_is_call(const struct row *r)
 {
@@ -17,106 +33,289 @@ static uint64_t pairing_end_us(const struct row *r)
     return r->at_us + r->total_us;
 }
 
-static int pairing_cmp(const void *a, const void *b)
+static uint64_t pairing_apart(uint64_t a, uint64_t b)
 {
-    const struct row *x = *(const struct row *const *)a, *y = *(const struct row *const *)b;
+    return a > b ? a - b : b - a;
+}
 
-    if (x->output_tokens != y->output_tokens) {
-        return x->output_tokens < y->output_tokens ? -1 : 1;
+static bool pairing_is_near(const struct row *r, const struct row *span)
+{
+    return pairing_apart(r->at_us, span->at_us) < PAIRING_SKEW_US ||
+           pairing_apart(pairing_end_us(r), pairing_end_us(span)) < PAIRING_SKEW_US;
+}
+
+static enum pairing_hold pairing_hold(const struct pairing *t, const struct row *r,
+                                      const struct row *span)
+{
+    return t->hold != NULL ? t->hold(t->arg, r, span) : PAIRING_FREE;
+}
+
+static void pairing_add(struct pairing *t, enum evidence evidence, struct row *r, struct row *span)
+{
+    const struct edge e = {evidence, pairing_hold(t, r, span),
+                           pairing_apart(r->at_us, span->at_us) / 2 +
+                               pairing_apart(pairing_end_us(r), pairing_end_us(span)) / 2,
+                           r, span};
+
+    if (slice_eq(r->team, span->team)) {
+        buf_add(&t->edges, &e, sizeof e);
     }
-    return row_order(pairing_end_us(y), y->id, pairing_end_us(x), x->id);
 }
 
-static void pairing_pair(struct pairing *t, struct row *a, struct row *b)
+/* --- by ids --- */
+
+/* Span ids repeat across traces. */
+static struct slice pairing_name(const struct row *r, struct slice id, uint64_t *room)
 {
-    t->other[a - t->rows] = b;
-    t->other[b - t->rows] = a;
+    *room = slice_hash(id, slice_hash(r->trace, slice_hash(r->team, 0)));
+    return slice_of((const char *)room, sizeof *room);
 }
 
-/* If an SDK retried within one span, the newest request is its partner. */
-static void pairing_by_parent(struct pairing *t)
+static void pairing_by_ids(struct pairing *t)
 {
-    struct strmap calls;
+    struct strmap calls, requests;
+    uint64_t room;
 
     strmap_init(&calls);
-    for (size_t i = 0; i < t->n; i++) {
-        if (pairing_is_call(&t->rows[i])) {
-            (void)strmap_put(&calls, t->rows[i].id, &t->rows[i]);
+    strmap_init(&requests);
+    for (struct row *r = t->rows; r < t->rows + t->n; r++) {
+        if (pairing_is_call(r)) {
+            (void)strmap_put(&calls, pairing_name(r, r->id, &room), r);
+        } else if (r->kind == ROW_REQUEST) {
+            (void)strmap_put(&requests, r->id, r);
         }
     }
-    for (size_t i = 0; i < t->n; i++) {
-        struct row *r = &t->rows[i];
-        struct row *span =
-            r->kind == ROW_REQUEST && r->parent.n > 0 ? strmap_get(&calls, r->parent) : NULL;
+    for (struct row *r = t->rows; r < t->rows + t->n; r++) {
+        struct row *other;
 
-        if (span != NULL && t->other[span - t->rows] == NULL && slice_eq(span->trace, r->trace) &&
-            slice_eq(span->team, r->team)) {
-            pairing_pair(t, r, span);
+        if (r->kind == ROW_REQUEST && r->parent.n > 0 &&
+            (other = strmap_get(&calls, pairing_name(r, r->parent, &room))) != NULL) {
+            const bool agrees = r->response_key != 0 && r->response_key == other->response_key;
+
+            pairing_add(t, agrees ? BY_PARENT_AND_RESPONSE : BY_PARENT, r, other);
+        } else if (pairing_is_call(r) && r->request_id.n > 0 &&
+                   (other = strmap_get(&requests, r->request_id)) != NULL) {
+            pairing_add(t, BY_REQUEST_ID, other, r);
         }
     }
     strmap_deinit(&calls);
+    strmap_deinit(&requests);
 }
 
-/* A span names either the requested model or the provider's version of it, which may add a date. */
-static bool pairing_agree(const struct row *r, const struct row *span)
+/* --- by neighbours --- */
+
+static struct ranked rank_by_response(struct row *r)
 {
-    return slice_eq(r->team, span->team) && r->output_tokens == span->output_tokens &&
-           r->input_tokens == span->input_tokens &&
-           (r->parent.n == 0 || slice_eq(r->trace, span->trace)) &&
+    return (struct ranked){r->response_key, r->at_us, r};
+}
+
+static struct ranked rank_by_tokens_and_start(struct row *r)
+{
+    return (struct ranked){r->input_tokens * 0x9e3779b97f4a7c15u ^ r->output_tokens, r->at_us, r};
+}
+
+static struct ranked rank_by_tokens_and_end(struct row *r)
+{
+    return (struct ranked){rank_by_tokens_and_start(r).group, pairing_end_us(r), r};
+}
+
+static struct ranked rank_by_start(struct row *r)
+{
+    return (struct ranked){r->kind == ROW_REQUEST || !pairing_has_tokens(r), r->at_us, r};
+}
+
+static int ranked_order(const void *a, const void *b)
+{
+    const struct ranked *x = a, *y = b;
+
+    if (x->group != y->group) {
+        return x->group < y->group ? -1 : 1;
+    }
+    return row_order(y->time_us, y->row->id, x->time_us, x->row->id);
+}
+
+/* SDKs differ in whether they count cached and reasoning tokens, so one equal count is enough. */
+static bool pairing_may_share_response(const struct row *a, const struct row *b)
+{
+    return !pairing_has_tokens(a) || !pairing_has_tokens(b) || a->input_tokens == b->input_tokens ||
+           a->output_tokens == b->output_tokens;
+}
+
+/* Without tokens, the duration and the outcome must agree instead. A span names either the
+ * requested model or the provider's version of it, which may add a date. */
+static bool pairing_resembles(const struct row *r, const struct row *span)
+{
+    const bool agrees =
+        pairing_has_tokens(span)
+            ? r->input_tokens == span->input_tokens && r->output_tokens == span->output_tokens
+            : (r->status >= 400) == slice_eq(span->code, SLICE("error")) &&
+                  pairing_apart(r->total_us, span->total_us) < PAIRING_SKEW_US + r->total_us / 4;
+
+    return agrees && span->model.n > 0 && pairing_is_near(r, span) &&
            (span->total_us == 0 || r->total_us <= span->total_us + PAIRING_SLACK_US) &&
            (slice_eq(span->model, r->model_asked) ||
             (r->model.n > 0 && slice_search(span->model, r->model) < span->model.n));
 }
 
-static void pairing_by_usage(struct pairing *t, struct row *span, struct row **requests, size_t n)
+/* Some servers give every response the same id, which then says no more than the time does. */
+static void pairing_compare(struct pairing *t, enum evidence evidence, const struct ranked *first,
+                            const struct ranked *end, struct row *span)
 {
-    uint64_t best_us = PAIRING_SKEW_US, end_us = pairing_end_us(span);
-    struct row *best = NULL;
-    size_t low = 0;
+    for (const struct ranked *one = first; one < end; one++) {
+        struct row *r = one->row;
+        const bool is_same_trace = r->parent.n == 0 || slice_eq(r->trace, span->trace);
+        const bool fits = evidence == BY_RESEMBLANCE
+                              ? is_same_trace && pairing_resembles(r, span)
+                              : pairing_may_share_response(r, span) &&
+                                    (end - first == 1 || pairing_hold(t, r, span) == PAIRING_OWN ||
+                                     (is_same_trace && pairing_is_near(r, span)));
 
-    for (size_t high = n; low < high;) {
-        size_t mid = low + (high - low) / 2;
-
-        if (pairing_cmp(&requests[mid], &span) < 0) {
-            low = mid + 1;
-        } else {
-            high = mid;
+        if (fits) {
+            pairing_add(t, evidence, r, span);
         }
-    }
-    for (size_t i = low > PAIRING_NEAR ? low - PAIRING_NEAR : 0; i < n && i < low + PAIRING_NEAR;
-         i++) {
-        uint64_t at_us = pairing_end_us(requests[i]);
-        uint64_t off_us = at_us > end_us ? at_us - end_us : end_us - at_us;
-
-        if (off_us < best_us && t->other[requests[i] - t->rows] == NULL &&
-            pairing_agree(requests[i], span)) {
-            best = requests[i];
-            best_us = off_us;
-        }
-    }
-    if (best != NULL) {
-        pairing_pair(t, best, span);
     }
 }
 
-void pairing_find(struct pairing *ret, struct row *rows, size_t n, struct arena *a)
+/* Returns the rows that @is_span selects and that have a group, in order. */
+static size_t pairing_rank(const struct pairing *t, pairing_ranker rank, bool is_span,
+                           struct ranked *ret)
 {
-    struct row **requests = arena_alloc(a, (n + 1) * sizeof(struct row *));
-    size_t n_requests = 0;
+    size_t n = 0;
 
-    *ret = (struct pairing){rows, n, arena_zalloc(a, (n + 1) * sizeof(struct row *))};
-    pairing_by_parent(ret);
-    for (size_t i = 0; i < n; i++) {
-        if (rows[i].kind == ROW_REQUEST && ret->other[i] == NULL && rows[i].input_tokens > 0) {
-            requests[n_requests++] = &rows[i];
+    for (size_t i = 0; i < t->n; i++) {
+        struct row *r = &t->rows[i];
+
+        if ((is_span ? pairing_is_call(r) : r->kind == ROW_REQUEST) && t->other[i] == NULL) {
+            ret[n] = rank(r);
+            n += ret[n].group != 0;
         }
     }
-    qsort(requests, n_requests, sizeof(struct row *), pairing_cmp);
-    for (size_t i = 0; i < n; i++) {
-        if (pairing_is_call(&rows[i]) && ret->other[i] == NULL && rows[i].model.n > 0) {
-            pairing_by_usage(ret, &rows[i], requests, n_requests);
+    qsort(ret, n, sizeof *ret, ranked_order);
+    return n;
+}
+
+static void pairing_by_rank(struct pairing *t, enum evidence evidence, pairing_ranker rank,
+                            struct ranked *room)
+{
+    const size_t n_spans = pairing_rank(t, rank, true, room);
+    struct ranked *requests = room + n_spans;
+    const size_t n = n_spans > 0 ? pairing_rank(t, rank, false, requests) : 0;
+    size_t at = 0;
+
+    for (const struct ranked *span = room; span < room + n_spans; span++) {
+        size_t from, to;
+
+        while (at < n && ranked_order(&requests[at], span) < 0) {
+            at++;
+        }
+        for (from = at;
+             from > 0 && at - from < PAIRING_NEAR && requests[from - 1].group == span->group;) {
+            from--;
+        }
+        for (to = at; to < n && to - at < PAIRING_NEAR && requests[to].group == span->group;) {
+            to++;
+        }
+        pairing_compare(t, evidence, requests + from, requests + to, span->row);
+    }
+}
+
+/* --- the choice --- */
+
+static int edge_order(const void *a, const void *b)
+{
+    const struct edge *x = a, *y = b;
+    int by;
+
+    if (x->evidence != y->evidence) {
+        return x->evidence < y->evidence ? -1 : 1;
+    }
+    if ((x->hold == PAIRING_OWN) != (y->hold == PAIRING_OWN)) {
+        return x->hold == PAIRING_OWN ? -1 : 1;
+    }
+    by = row_order(y->distance_us, y->span->id, x->distance_us, x->span->id);
+    return by != 0 ? by : slice_cmp(x->request->id, y->request->id);
+}
+
+static struct edge *pairing_edges(const struct pairing *t, size_t *ret_n)
+{
+    *ret_n = t->edges.n / sizeof(struct edge);
+    return (struct edge *)(void *)t->edges.p;
+}
+
+/* Takes the edges from the index @from on. Returns the index of the next one to be added. */
+static size_t pairing_choose(struct pairing *t, size_t from)
+{
+    size_t n;
+    struct edge *v = pairing_edges(t, &n);
+
+    if (n > from) {
+        qsort(v + from, n - from, sizeof *v, edge_order);
+    }
+    for (size_t i = from; i < n; i++) {
+        struct row **of_request = &t->other[v[i].request - t->rows];
+        struct row **of_span = &t->other[v[i].span - t->rows];
+
+        if (v[i].hold != PAIRING_TAKEN && *of_request == NULL && *of_span == NULL) {
+            *of_request = v[i].span;
+            *of_span = v[i].request;
         }
     }
+    return n;
+}
+
+/* Two instrumentations of one call record it in the same trace, at the same time. */
+static bool pairing_are_twins(const struct row *a, const struct row *b)
+{
+    return slice_eq(a->trace, b->trace) && slice_eq(a->team, b->team) &&
+           a->at_us <= pairing_end_us(b) && b->at_us <= pairing_end_us(a);
+}
+
+static void pairing_find_echoes(struct pairing *t, struct ranked *room)
+{
+    size_t n;
+    const struct edge *v = pairing_edges(t, &n);
+
+    for (size_t i = 0; i < n; i++) {
+        const struct row *first = t->other[v[i].request - t->rows];
+        const size_t span = (size_t)(v[i].span - t->rows);
+
+        t->is_echo[span] |=
+            t->other[span] == NULL && (v[i].evidence != BY_RESEMBLANCE ||
+                                       (first != NULL && pairing_are_twins(first, v[i].span)));
+    }
+    n = pairing_rank(t, rank_by_response, true, room); /* Calls that did not pass the gateway. */
+    for (size_t i = 1; i < n; i++) {
+        const struct row *first = room[i - 1].row, *span = room[i].row;
+
+        t->is_echo[span - t->rows] |= first->response_key == span->response_key &&
+                                      pairing_has_tokens(first) && pairing_are_twins(first, span) &&
+                                      pairing_may_share_response(first, span);
+    }
+}
+
+void pairing_find(struct pairing *t, struct row *rows, size_t n, struct arena *a)
+{
+    struct ranked *room = arena_alloc(a, (n + 1) * sizeof *room);
+    size_t n_taken;
+
+    t->rows = rows;
+    t->n = n;
+    t->other = arena_zalloc(a, (n + 1) * sizeof(struct row *));
+    t->is_echo = arena_zalloc(a, (n + 1) * sizeof *t->is_echo);
+    if (n < 2) {
+        return;
+    }
+    buf_init(&t->edges, PAIRING_EDGES_BYTES);
+    pairing_by_ids(t);
+    pairing_by_rank(t, BY_RESPONSE, rank_by_response, room);
+    n_taken = pairing_choose(t, 0);
+    pairing_by_rank(t, BY_RESEMBLANCE, rank_by_tokens_and_start, room);
+    pairing_by_rank(t, BY_RESEMBLANCE, rank_by_tokens_and_end, room);
+    n_taken = pairing_choose(t, n_taken);
+    pairing_by_rank(t, BY_RESEMBLANCE, rank_by_start, room);
+    (void)pairing_choose(t, n_taken);
+    pairing_find_echoes(t, room);
+    buf_deinit(&t->edges);
 }
 
 struct row pairing_join(const struct row *request, const struct row *span, bool as_span)
@@ -135,6 +334,9 @@ struct row pairing_join(const struct row *request, const struct row *span, bool 
     r.parent = span->parent;
     r.cost_pusd = request->cost_pusd; /* Even if it is 0, as for a cache hit. */
     r.id = as_span ? span->id : request->id;
+    r.request_id = request->id;
+    r.span_id = span->id;
+    r.span_user = slice_eq(span->user, r.user) ? SLICE("") : span->user;
     r.kind = as_span ? span->kind : request->kind;
     return r;
 }

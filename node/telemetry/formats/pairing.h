@@ -1,6 +1,7 @@
-/* Pairs a gateway request with an SDK's span of the same model call, so that the call can be shown
- * once. They match if the request's traceparent names the span. Most SDKs send none, so they also
- * match if team, model and token counts agree and they end at about the same time. Does no I/O. */
+/* Pairs a gateway request with an SDK's span of the same model call, so that the call counts once.
+ * In this order, they match by the request's id, by the request's traceparent, by the response's
+ * id, and by resemblance: the model, the token counts if the span has any, and the time. Does no
+ * I/O. */
 #ifndef NODE_TELEMETRY_FORMATS_PAIRING_H_
 #define NODE_TELEMETRY_FORMATS_PAIRING_H_
 
@@ -11,16 +12,33 @@
 /* Marks the result of pairing_join() in row.flags. It has texts of the span, whatever its kind. */
 #define PAIRING_JOINED (1ull << 63)
 
+enum pairing_hold { /* Which trace a request has joined earlier. */
+                    PAIRING_FREE,
+                    PAIRING_OWN,  /* That of the span. */
+                    PAIRING_TAKEN /* Another. */
+};
 struct pairing {
+    /* Set by the caller. With a `hold` of NULL, all requests are free. */
+    enum pairing_hold (*hold)(const void *arg, const struct row *request, const struct row *span);
+    const void *arg;
+    /* The outcome, by the index of a row. */
+    struct row **other; /* Its partner, or NULL. */
+    bool *is_echo;      /* It is a further span of a call that another record counts. */
+    /* Internal. */
     struct row *rows;
     size_t n;
-    struct row **other; /* Each row's partner, or NULL. */
+    struct buf edges;
 };
 
 bool pairing_is_call(const struct row *r); /* Whether @r is a span of a model call. */
-void pairing_find(struct pairing *ret, struct row *rows, size_t n, struct arena *a);
+void pairing_find(struct pairing *t, struct row *rows, size_t n, struct arena *a);
 /* Merges a pair: the gateway's tokens, cost and outcome, at the span's position in its trace. With
  * @as_span the row has the span's id and kind, which SDKs know; otherwise the request's. */
 struct row pairing_join(const struct row *request, const struct row *span, bool as_span);
+
+static inline bool pairing_has_tokens(const struct row *r)
+{
+    return r->input_tokens > 0 || r->output_tokens > 0;
+}
 
 #endif /* NODE_TELEMETRY_FORMATS_PAIRING_H_ */

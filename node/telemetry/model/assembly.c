@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "node/telemetry/formats/pairing.h"
+#include "node/telemetry/model/joined.h"
 #include "node/telemetry/model/summary.h"
 
 #define ASSEMBLY_BYTES_MAX (1u << 30)
@@ -16,25 +17,22 @@ struct record {
     struct entity entity;
     uint64_t trace;
     const struct row *parts[2]; /* Its row, and the request that has joined it or NULL. */
-    bool is_tangled;
 };
 struct part { /* The traces that are decoded together. */
     const struct assembly *assembly;
-    const struct statement *statement;
     struct arena arena;
     struct buf found; /* Pointers to scores. */
 };
 
 row_tags assembly_tags(const struct statement *s)
 {
-    row_tags tags = s->needs.tags | TANGLE_LINK_TAGS | QUERY_BIT(id) | QUERY_BIT(trace) |
-                    QUERY_BIT(parent) | QUERY_BIT(seen_us) | QUERY_BIT(model) |
-                    QUERY_BIT(model_asked) | QUERY_BIT(source) | QUERY_BIT(status) |
-                    QUERY_BIT(code) | QUERY_BIT(flags) | QUERY_BIT(cached_tokens) |
-                    QUERY_BIT(cost_pusd) | QUERY_BIT(estimated_pusd) | QUERY_BIT(dataset);
+    const row_tags tags = summary_tags(s->needs.tags) | TANGLE_LINK_TAGS | QUERY_BIT(id) |
+                          QUERY_BIT(trace) | QUERY_BIT(parent) | QUERY_BIT(seen_us) |
+                          QUERY_BIT(model) | QUERY_BIT(model_asked) | QUERY_BIT(source) |
+                          QUERY_BIT(status) | QUERY_BIT(code) | QUERY_BIT(flags) |
+                          QUERY_BIT(cached_tokens) | QUERY_BIT(cost_pusd) |
+                          QUERY_BIT(estimated_pusd) | QUERY_BIT(dataset);
 
-    tags |= (tags & QUERY_BIT(name)) != 0 ? QUERY_BIT(trace_name) : 0;
-    tags |= (tags & QUERY_BIT(meta)) != 0 ? QUERY_BIT(trace_meta) : 0;
     /* Sessions and users are made of these, and erasures name them. */
     return tags | QUERY_BIT(session) | QUERY_BIT(user) | QUERY_BIT(environment) |
            QUERY_BIT(project);
@@ -118,21 +116,80 @@ static void trace_list(struct part *p, struct item *trace, struct entity *const 
     trace->n_listed = n;
 }
 
+static const struct row *record_request(const struct record *r)
+{
+    return r->parts[0]->kind == ROW_REQUEST ? r->parts[0] : r->parts[1];
+}
+
+static void trace_write(struct part *p, const struct entity *trace, struct record *const *records,
+                        size_t n)
+{
+    const struct assembly_output *o = p->assembly->output;
+    struct slice of_trace;
+
+    if (!joined_describe(&trace->item.row, &p->arena, &of_trace)) {
+        return;
+    }
+    for (size_t i = 0; i < n; i++) {
+        joined_add_record(&records[i]->entity, record_request(records[i]), of_trace, o->revision,
+                          o->rows);
+    }
+    joined_add_summary(&trace->item, o->revision,
+                       keymap_get(o->span_sums, tangle_trace(&trace->item.row)), o->rows);
+}
+
+/* Often only one span names the user and the session, but all records are theirs. */
+static void trace_adopt(struct part *p, const struct row *trace, struct record *const *records,
+                        size_t n)
+{
+    const struct assembly *a = p->assembly;
+    const uint64_t key = tangle_trace(trace);
+
+    for (size_t i = 0; i < n; i++) {
+        const struct row *request = record_request(records[i]);
+        struct row *r = &records[i]->entity.item.row;
+
+        r->user = r->user.n > 0 ? r->user : trace->user;
+        r->session = r->session.n > 0 ? r->session : trace->session;
+        if (request != NULL && a->claims != NULL && key != 0) {
+            keymap_put(a->claims, tangle_request(request), key);
+        }
+        if (request != NULL && a->consumed != NULL) {
+            (void)keyset_add(a->consumed, tangle_request(request));
+        }
+    }
+    if (a->consumed != NULL) {
+        (void)keyset_add(a->consumed, key);
+    }
+}
+
 /* @records are the earliest first. */
 static void trace_pass(struct part *p, const struct row *own, struct record *const *records,
                        size_t n)
 {
-    const struct statement *s = p->statement;
     struct collector *c = p->assembly->collector;
     struct entity **entities = arena_alloc(&p->arena, (n + 1) * sizeof(struct entity *));
     struct entity trace = {.any = 0};
+    bool has_spans = own != NULL;
+    const struct statement *s;
 
     for (size_t i = 0; i < n; i++) {
         entities[i] = &records[i]->entity;
         entities[i]->trace = &trace;
+        has_spans = has_spans || records[i]->parts[0]->kind != ROW_REQUEST;
     }
     summary_link(entities, n, &p->arena);
     summary_make(own, entities, n, &p->arena, &trace.item);
+    if (has_spans) {
+        trace_adopt(p, &trace.item.row, records, n);
+    }
+    if (c == NULL) {
+        if (has_spans) {
+            trace_write(p, &trace, records, n);
+        }
+        return;
+    }
+    s = c->statement;
     if (c->scores->n > 0) {
         trace_attach_scores(p, &trace, records, n);
     }
@@ -142,8 +199,8 @@ static void trace_pass(struct part *p, const struct row *own, struct record *con
     }
     for (size_t i = 0; i < n; i++) {
         if ((s->source & FROM_TOTALS) != 0) {
-            collector_test_any(s, FROM_TRACES, entities[i], &trace.any);
-        } else if (p->assembly->only == NULL || records[i]->is_tangled) {
+            statement_test_any(s, FROM_TRACES, entities[i], &trace.any);
+        } else {
             collector_add(c, entities[i]);
         }
     }
@@ -197,12 +254,11 @@ static int record_order(const void *a, const void *b)
     return row_order(s->at_us, s->id, r->at_us, r->id);
 }
 
-/* Returns one row for each identity, and whether it is tangled in @ret_tangled. */
-static struct row *part_merge(struct part *p, const struct stored *v, size_t *n, bool *ret_tangled)
+/* Returns one row for each identity. */
+static struct row *part_merge(struct part *p, const struct stored *v, size_t *n)
 {
-    struct row *rows = arena_alloc(&p->arena, *n * sizeof *rows), *merged;
-    struct row **order = arena_alloc(&p->arena, *n * sizeof(struct row *));
-    const struct tangle *only = p->assembly->only;
+    struct row *rows = arena_alloc(&p->arena, *n * sizeof *rows);
+    struct row **order = arena_alloc(&p->arena, *n * sizeof(struct row *)), *newest = NULL;
     size_t kept = 0;
 
     for (size_t i = 0; i < *n; i++) {
@@ -211,23 +267,21 @@ static struct row *part_merge(struct part *p, const struct stored *v, size_t *n,
     }
     qsort(order, *n, sizeof(struct row *), version_order);
     for (size_t i = 0; i < *n; i++) {
-        const bool is_tangled = only != NULL && tangle_has(only, order[i]);
-
-        if (kept == 0 || identity_order(order[kept - 1], order[i]) != 0) {
-            ret_tangled[kept] = is_tangled;
-            order[kept++] = order[i];
+        if (newest == NULL || identity_order(newest, order[i]) != 0) {
+            newest = order[i];
         } else {
-            ret_tangled[kept - 1] = ret_tangled[kept - 1] || is_tangled;
-            row_merge(order[kept - 1], order[i], &p->arena);
+            row_merge(newest, order[i], &p->arena);
+            order[i]->kind = ROW_KIND_N_; /* It has been merged. */
         }
     }
-    merged = arena_alloc(&p->arena, kept * sizeof *merged);
-    for (size_t i = 0; i < kept; i++) {
-        merged[i] = *order[i];
-        merged[i].at_us = tangle_start_us(order[i]);
+    for (size_t i = 0; i < *n; i++) {
+        if (rows[i].kind != ROW_KIND_N_) {
+            rows[i].at_us = tangle_start_us(&rows[i]);
+            rows[kept++] = rows[i];
+        }
     }
     *n = kept;
-    return merged;
+    return rows;
 }
 
 static bool part_wants(const struct part *p, uint64_t trace)
@@ -288,37 +342,64 @@ static void part_pass(struct part *p, struct record **records, size_t n)
     }
 }
 
-static void part_run(const struct assembly *a, const struct stored *v, size_t n, bool pairs,
+/* Returns the trace that @request has joined earlier, or 0. */
+static uint64_t assembly_holder(const struct assembly *a, const struct row *request)
+{
+    const uint64_t key = a->claims != NULL ? tangle_request(request) : 0;
+    const uint64_t trace = a->claims != NULL ? keymap_get(a->claims, key) : 0;
+
+    return trace == 0 && a->holder != NULL ? a->holder(a->holder_arg, key) : trace;
+}
+
+static enum pairing_hold assembly_hold(const void *arg, const struct row *request,
+                                       const struct row *span)
+{
+    const uint64_t holder = assembly_holder(arg, request);
+
+    if (holder == 0) {
+        return PAIRING_FREE;
+    }
+    return holder == tangle_trace(span) ? PAIRING_OWN : PAIRING_TAKEN;
+}
+
+/* Returns whether @request is a record by itself. @span is its partner, or NULL. */
+static bool part_keeps_request(const struct part *p, const struct row *request,
+                               const struct row *span)
+{
+    const struct assembly *a = p->assembly;
+    const uint64_t holder = span != NULL ? tangle_trace(span) : assembly_holder(a, request);
+
+    if (span == NULL && (holder == 0 || holder == tangle_trace(request))) {
+        return true;
+    }
+    if (a->claims != NULL && holder != 0) {
+        keymap_put(a->claims, tangle_request(request), holder);
+    }
+    if (a->joined != NULL && !part_wants(p, holder)) {
+        (void)keyset_add(a->joined, holder);
+    }
+    return false;
+}
+
+static void part_run(const struct assembly *a, const struct stored *v, size_t n,
                      struct arena_pool *pool)
 {
-    struct part p = {.assembly = a, .statement = a->collector->statement};
-    struct pairing pairing = {.other = NULL};
+    struct part p = {.assembly = a};
+    struct pairing pairing = {.hold = assembly_hold, .arg = a};
     struct record **records;
     size_t n_records = 0;
     struct row *rows;
-    bool *tangled;
 
     arena_init(&p.arena, pool);
     buf_init(&p.found, ASSEMBLY_BYTES_MAX);
-    tangled = arena_alloc(&p.arena, n * sizeof *tangled);
-    rows = part_merge(&p, v, &n, tangled);
+    rows = part_merge(&p, v, &n);
     records = arena_alloc(&p.arena, n * sizeof(struct record *));
-    if (pairs) {
-        pairing_find(&pairing, rows, n, &p.arena);
-    }
+    pairing_find(&pairing, rows, n, &p.arena);
     for (size_t i = 0; i < n; i++) {
-        const struct row *other = pairs ? pairing.other[i] : NULL;
-
-        if (!part_wants(&p, tangle_trace(&rows[i]))) {
-            continue;
-        }
-        if (other == NULL || rows[i].kind != ROW_REQUEST) {
-            records[n_records] = part_record(&p, &rows[i], other);
-            records[n_records++]->is_tangled = tangled[i];
-        }
-        if (other != NULL && a->joined != NULL && !part_wants(&p, tangle_trace(other)) &&
-            (rows[i].kind == ROW_REQUEST || a->names_requests)) {
-            (void)keyset_add(a->joined, tangle_trace(other));
+        if (part_wants(&p, tangle_trace(&rows[i])) &&
+            (rows[i].kind != ROW_REQUEST || part_keeps_request(&p, &rows[i], pairing.other[i]))) {
+            records[n_records] = part_record(&p, &rows[i], pairing.other[i]);
+            records[n_records++]->entity.is_echo = pairing.is_echo[i];
         }
     }
     part_pass(&p, records, n_records);
@@ -333,42 +414,87 @@ static int stored_order(const void *a, const void *b)
     return (x->trace > y->trace) - (x->trace < y->trace);
 }
 
+struct stock { /* Rows in the order of their traces. */
+    struct buf index;
+    const struct stored *v;
+    size_t n;
+    bool has_requests, has_calls;
+};
+
+/* With @requests, it takes only the rows of that statement, which is FROM_REQUESTS. */
+static void stock_init(struct stock *k, struct slice rows, const struct statement *requests)
+{
+    struct stored one;
+    struct row r;
+
+    *k = (struct stock){.n = 0};
+    buf_init(&k->index, ASSEMBLY_BYTES_MAX);
+    while (row_next(&rows, &one.bytes) == 1) {
+        if (row_read(one.bytes, &r) == 0 &&
+            (requests != NULL ? r.kind == ROW_REQUEST || r.kind == requests->kind
+                              : r.kind <= ROW_TRACE)) {
+            one.trace = tangle_trace(&r);
+            k->has_requests = k->has_requests || r.kind == ROW_REQUEST;
+            k->has_calls = k->has_calls || pairing_is_call(&r);
+            buf_add(&k->index, &one, sizeof one);
+        }
+    }
+    k->v = (const struct stored *)(void *)k->index.p;
+    k->n = k->index.n / sizeof *k->v;
+    if (k->n > 0) {
+        qsort(k->index.p, k->n, sizeof *k->v, stored_order);
+    }
+}
+
+static size_t stock_trace_end(const struct stock *k, size_t i)
+{
+    size_t end = i;
+
+    while (end < k->n && k->v[end].trace == k->v[i].trace) {
+        end++;
+    }
+    return end;
+}
+
+void assembly_each(struct slice rows, void (*each)(void *arg, const struct row *r), void *arg)
+{
+    struct arena_pool pool;
+    struct stock k;
+
+    stock_init(&k, rows, NULL);
+    arena_pool_init(&pool);
+    for (size_t i = 0, end; i < k.n; i = end) {
+        struct part p = {.assembly = NULL};
+        const struct row *merged;
+        size_t n;
+
+        end = stock_trace_end(&k, i);
+        n = end - i;
+        arena_init(&p.arena, &pool);
+        for (merged = part_merge(&p, k.v + i, &n); n > 0; n--) {
+            each(arg, merged++);
+        }
+        arena_deinit(&p.arena);
+    }
+    arena_pool_deinit(&pool);
+    buf_deinit(&k.index);
+}
+
 /* Decoded rows are large, so traces are decoded one by one unless calls can pair across them. */
 void assembly_run(const struct assembly *a, struct slice rows)
 {
-    const bool only_requests = a->collector->statement->source == FROM_REQUESTS;
-    bool has_requests = false, has_calls = false;
+    const struct statement *s = a->collector != NULL ? a->collector->statement : NULL;
     struct arena_pool pool;
-    struct stored one, *v;
-    struct buf index;
-    struct row r;
-    size_t n;
+    struct stock k;
 
-    buf_init(&index, ASSEMBLY_BYTES_MAX);
-    while (row_next(&rows, &one.bytes) == 1) {
-        if (row_read(one.bytes, &r) == 0 &&
-            (only_requests ? r.kind == ROW_REQUEST || r.kind == a->collector->statement->kind
-                           : r.kind <= ROW_TRACE)) {
-            one.trace = tangle_trace(&r);
-            has_requests = has_requests || r.kind == ROW_REQUEST;
-            has_calls = has_calls || pairing_is_call(&r);
-            buf_add(&index, &one, sizeof one);
-        }
-    }
-    v = (struct stored *)(void *)index.p;
-    n = index.n / sizeof *v;
-    if (n > 0) {
-        qsort(v, n, sizeof *v, stored_order);
-    }
+    stock_init(&k, rows, s != NULL && s->source == FROM_REQUESTS ? s : NULL);
     arena_pool_init(&pool);
-    for (size_t i = 0, end; i < n; i = end) {
-        for (end = i; end < n && ((has_requests && has_calls) || v[end].trace == v[i].trace);) {
-            end++;
-        }
-        part_run(a, v + i, end - i, has_requests && has_calls, &pool);
+    for (size_t i = 0, end; i < k.n; i = end) {
+        end = k.has_requests && k.has_calls ? k.n : stock_trace_end(&k, i);
+        part_run(a, k.v + i, end - i, &pool);
     }
     arena_pool_deinit(&pool);
-    buf_deinit(&index);
+    buf_deinit(&k.index);
 }
 
 void assembly_finish_scores(const struct assembly *a)

@@ -9,20 +9,11 @@
 
 #define IDENTITY_BYTES 8 /* The end of a sort key. */
 
-/* A session or user takes these from the earliest trace that has them. */
-static const size_t owner_texts[] = {offsetof(struct row, user), offsetof(struct row, environment),
-                                     offsetof(struct row, project)};
-struct owner {
-    struct entity entity;
-    uint64_t end_us;
-    uint64_t text_us[ARRAY_LEN(owner_texts)];
-};
-
 void collector_init(struct collector *c, const struct statement *s, const struct score_index *x)
 {
     *c = (struct collector){.statement = s, .scores = x};
     aggregate_init(&c->aggregate, s);
-    strmap_init(&c->owners);
+    owners_init(&c->owners, s);
     strmap_init(&c->wanted);
     buf_init(&c->key, 4 * ROW_TEXT_BYTES_MAX);
     arena_init(&c->arena, NULL);
@@ -40,22 +31,10 @@ void collector_deinit(struct collector *c)
     collector_cut(c, 0);
     mem_free(c->entries);
     aggregate_deinit(&c->aggregate);
-    strmap_deinit(&c->owners);
+    owners_deinit(&c->owners);
     strmap_deinit(&c->wanted);
     buf_deinit(&c->key);
     arena_deinit(&c->arena);
-}
-
-void collector_test_any(const struct statement *s, enum query_source source,
-                        const struct entity *member, uint64_t *any)
-{
-    for (size_t i = 0; i < s->needs.n_anys; i++) {
-        const struct predicate *p = s->needs.anys[i];
-
-        if (p->source == source && (*any & p->any) == 0 && predicate_matches(p->first, member)) {
-            *any |= p->any;
-        }
-    }
 }
 
 static struct slice collector_text(struct collector *c, struct slice text)
@@ -136,82 +115,11 @@ static void collector_take(struct collector *c, const struct entity *e)
 
 /* --- sessions and users --- */
 
-static struct owner *owner_find(struct collector *c, const struct row *trace)
-{
-    const bool is_session = c->statement->source == FROM_SESSIONS;
-    const struct slice id = is_session ? trace->session : trace->user;
-    struct owner *o;
-
-    buf_clear(&c->key);
-    buf_add_u32le(&c->key, (uint32_t)trace->team.n);
-    buf_add_slice(&c->key, trace->team);
-    buf_add_slice(&c->key, id);
-    o = strmap_get(&c->owners, buf_slice(&c->key));
-    if (o != NULL || id.n == 0) {
-        return o;
-    }
-    if (c->owners.n_live == COLLECTOR_OWNERS_MAX) {
-        c->is_full = true;
-        return NULL;
-    }
-    o = arena_zalloc(&c->arena, sizeof *o);
-    o->entity.item.row = (struct row){.id = arena_slice(&c->arena, id),
-                                      .team = collector_text(c, trace->team),
-                                      .kind = ROW_TRACE,
-                                      .at_us = trace->at_us};
-    o->entity.item.row.session = is_session ? o->entity.item.row.id : SLICE("");
-    (void)strmap_put(&c->owners, buf_slice(&c->key), o);
-    return o;
-}
-
-static void owner_add_texts(struct collector *c, struct owner *o, const struct row *trace)
-{
-    for (size_t i = 0; i < ARRAY_LEN(owner_texts); i++) {
-        const struct slice *from = (const void *)((const char *)trace + owner_texts[i]);
-        struct slice *to = (void *)((char *)&o->entity.item.row + owner_texts[i]);
-
-        if (from->n > 0 && (to->n == 0 || trace->at_us < o->text_us[i] ||
-                            (trace->at_us == o->text_us[i] && slice_cmp(*from, *to) < 0))) {
-            *to = slice_eq(*to, *from) ? *to : arena_slice(&c->arena, *from);
-            o->text_us[i] = trace->at_us;
-        }
-    }
-}
-
-static void owner_add(struct collector *c, const struct entity *trace)
-{
-    const struct row *t = &trace->item.row;
-    const uint64_t end_us = operand_add(t->at_us, t->total_us);
-    struct owner *o = owner_find(c, t);
-    struct item *sum;
-
-    if (o == NULL) {
-        return;
-    }
-    sum = &o->entity.item;
-    owner_add_texts(c, o, t);
-    o->end_us = end_us > o->end_us ? end_us : o->end_us;
-    sum->row.at_us = t->at_us < sum->row.at_us ? t->at_us : sum->row.at_us;
-    sum->row.seen_us = t->seen_us > sum->row.seen_us ? t->seen_us : sum->row.seen_us;
-    sum->row.total_us = o->end_us - sum->row.at_us;
-    sum->row.input_tokens = operand_add(sum->row.input_tokens, t->input_tokens);
-    sum->row.output_tokens = operand_add(sum->row.output_tokens, t->output_tokens);
-    sum->row.cached_tokens = operand_add(sum->row.cached_tokens, t->cached_tokens);
-    sum->row.cost_pusd = operand_add(sum->row.cost_pusd, t->cost_pusd);
-    sum->gateway_pusd = operand_add(sum->gateway_pusd, trace->item.gateway_pusd);
-    sum->n_traces++;
-    sum->n_spans += trace->item.n_spans;
-    sum->n_errors += trace->item.n_errors;
-    collector_test_any(c->statement, c->statement->source, trace, &o->entity.any);
-}
-
 static void collector_take_owners(struct collector *c)
 {
-    const struct strmap_entry *e;
+    struct entity *owner;
 
-    for (size_t at = 0; (e = strmap_next(&c->owners, &at)) != NULL;) {
-        struct entity *owner = &((struct owner *)e->value)->entity;
-
+    for (size_t at = 0; (owner = owners_next(&c->owners, &at)) != NULL;) {
         if (c->statement->source == FROM_SESSIONS) {
             score_index_of_session(c->scores, &c->arena, &owner->item);
         }
@@ -275,7 +183,7 @@ void collector_add(struct collector *c, const struct entity *e)
     } else if (!statement_covers(c->statement, e->item.row.at_us)) {
         return;
     } else if ((c->statement->source & (FROM_SESSIONS | FROM_USERS)) != 0) {
-        owner_add(c, e);
+        owners_add(&c->owners, e);
     } else {
         collector_take(c, e);
     }
@@ -327,5 +235,5 @@ void collector_finish(struct collector *c, struct result *ret)
     if (c->statement->has_groups) {
         aggregate_finish(&c->aggregate, ret);
     }
-    c->is_full = c->is_full || c->aggregate.is_full;
+    c->is_full = c->owners.is_full || c->aggregate.is_full;
 }

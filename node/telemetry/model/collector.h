@@ -7,9 +7,9 @@
 #define NODE_TELEMETRY_MODEL_COLLECTOR_H_
 
 #include "node/telemetry/model/aggregate.h"
+#include "node/telemetry/model/owners.h"
 #include "node/telemetry/model/score_index.h"
 
-#define COLLECTOR_OWNERS_MAX 200000 /* Sessions or users. */
 #define COLLECTOR_PAGE_BYTES (256u << 20)
 
 struct collector_entry {
@@ -24,6 +24,7 @@ struct collector {
     const struct statement *statement;
     const struct score_index *scores;
     struct aggregate aggregate;
+    struct owners owners;
     struct collector_entry *entries; /* After collector_page(), the page in order. */
     size_t n_entries;
     uint64_t total;
@@ -34,7 +35,6 @@ struct collector {
     size_t alloc;
     struct slice bar;     /* If set, a later key cannot enter the page. */
     struct slice next;    /* The cursor of the next page. */
-    struct strmap owners; /* Maps a team and a session or user to its totals. */
     struct strmap wanted; /* Maps the end of a key to its entry. */
     struct buf key;
     struct arena arena;
@@ -49,8 +49,5 @@ struct slice collector_last(struct collector *c);
 void collector_page(struct collector *c); /* Ends the collection, and cuts out the page. */
 void collector_complete(struct collector *c);
 void collector_finish(struct collector *c, struct result *ret); /* Valid as long as @c is. */
-/* Sets the bits of the any() terms on @source that @member matches. */
-void collector_test_any(const struct statement *s, enum query_source source,
-                        const struct entity *member, uint64_t *any);
 
 #endif /* NODE_TELEMETRY_MODEL_COLLECTOR_H_ */

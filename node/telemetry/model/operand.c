@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "node/telemetry/model/joined.h"
 
 #define OPERAND_VALUES_BYTES (256u << 20)
 #define OPERAND_NUMBER_BYTES 48
@@ -115,7 +116,7 @@ int operand_find(struct slice name, enum query_source source, struct operand *re
     return Q_EINVAL;
 }
 
-row_tags operand_tags(const struct operand *o)
+static row_tags operand_own_tags(const struct operand *o)
 {
     const row_tags own = ROW_TAG_BIT(o->field->tag);
 
@@ -131,6 +132,10 @@ row_tags operand_tags(const struct operand *o)
         return own | QUERY_BIT(parent);
     case HOW_SEARCH:
         return ROW_TAGS_ALL;
+    case HOW_ORPHAN:
+    case HOW_TRACES:
+    case HOW_SPANS:
+        return 0;
     case HOW_TOKENS:
         return own | QUERY_BIT(output_tokens);
     case HOW_COST:
@@ -146,6 +151,33 @@ row_tags operand_tags(const struct operand *o)
     default:
         return own;
     }
+}
+
+/* What joined rows have besides. */
+static row_tags operand_joined_tags(const struct operand *o)
+{
+    switch ((int)o->field->how) {
+    case HOW_KIND:
+    case HOW_TYPE:
+    case HOW_ORPHAN:
+        return QUERY_BIT(joined);
+    case HOW_GATEWAY_COST:
+    case HOW_TRACED_COST:
+        return QUERY_BIT(gateway_pusd);
+    case HOW_LEVEL:
+    case HOW_ERROR:
+    case HOW_ERRORS:
+        return QUERY_BIT(n_errors);
+    case HOW_SPANS:
+        return QUERY_BIT(n_spans);
+    default:
+        return 0;
+    }
+}
+
+row_tags operand_tags(const struct operand *o)
+{
+    return operand_own_tags(o) | operand_joined_tags(o) | (o->of_trace ? QUERY_BIT(of_trace) : 0);
 }
 
 bool operand_is_local(const struct operand *o)
@@ -192,6 +224,16 @@ static struct slice operand_child(struct slice path, enum operand_how how)
     return colon < path.n ? slice_of(path.p + colon + 1, path.n - colon - 1) : SLICE("");
 }
 
+static uint64_t operand_kind(const struct entity *e)
+{
+    const struct row *r = &e->item.row;
+
+    if (!ROW_IS_JOINED(r->kind)) {
+        return r->kind;
+    }
+    return (r->joined & JOINED_CALL) != 0 && !e->as_span ? ROW_REQUEST : r->kind - ROW_JOINED;
+}
+
 struct slice operand_text(const struct operand *o, const struct entity *e)
 {
     const struct item *item = operand_item(o, e);
@@ -201,11 +243,11 @@ struct slice operand_text(const struct operand *o, const struct entity *e)
     case HOW_TRACE:
         return r->trace.n > 0 || r->kind != ROW_REQUEST ? r->trace : r->id;
     case HOW_KIND:
-        return slice_str(row_kind_text(r->kind));
+        return slice_str(row_kind_text(operand_kind(e)));
     case HOW_TYPE:
         return r->rpc_method.n > 0                  ? SLICE("tool")
                : (r->flags & ROW_CHAIN) != 0        ? SLICE("chain")
-               : r->kind != ROW_REQUEST             ? slice_str(row_kind_text(r->kind))
+               : operand_kind(e) != ROW_REQUEST     ? slice_str(row_kind_text(operand_kind(e)))
                : (r->flags & ROW_EMBEDS) != 0       ? SLICE("embedding")
                : r->model.n + r->model_asked.n == 0 ? SLICE("span")
                                                     : SLICE("generation");

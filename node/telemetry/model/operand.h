@@ -21,7 +21,8 @@ enum query_source {
 };
 #define FROM_CALLS  (FROM_RECORDS | FROM_REQUESTS)
 #define FROM_ROWS   (FROM_CALLS | FROM_AUTHORED)
-#define FROM_TOTALS (FROM_TRACES | FROM_SESSIONS | FROM_USERS)
+#define FROM_OWNERS (FROM_SESSIONS | FROM_USERS)
+#define FROM_TOTALS (FROM_TRACES | FROM_OWNERS)
 #define FROM_ALL    (FROM_ROWS | FROM_TOTALS)
 
 struct tally { /* The usage that totals add up. */
@@ -34,6 +35,8 @@ struct entity {
     uint64_t any;               /* A bit for each any() that one of its members matches. */
     const struct entity *trace; /* For trace.FIELD; NULL if it has none. */
     bool is_orphan;             /* It names a parent that is not stored. */
+    bool is_echo;               /* Another record counts the same call. */
+    bool as_span;               /* For a joined row; see pairing_join(). */
 };
 
 enum operand_type {

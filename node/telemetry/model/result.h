@@ -50,6 +50,7 @@ struct result {
     const char *warning;  /* NULL, or why the result may be incomplete. Pass it on to the user. */
     struct slice missing; /* The nodes that did not respond, separated by ", ". */
     struct slice lost;    /* Those of them whose records from the period are lost. */
+    bool can_improve;     /* The warning is about more than records that are lost for good. */
 };
 
 static inline double result_number(const struct value *v)

@@ -277,6 +277,13 @@ bool statement_lists_arrivals(const struct statement *s)
            operand_is_arrival(&s->sort[0].operand);
 }
 
+bool statement_is_lookup(const struct statement *s)
+{
+    const unsigned tag = s->driver != NULL ? s->driver->operand.field->tag : 0;
+
+    return tag == QUERY_TAG_trace || tag == QUERY_TAG_id;
+}
+
 bool statement_matches(const struct statement *s, const struct entity *e)
 {
     for (size_t i = 0; i < s->n_terms; i++) {
@@ -382,19 +389,16 @@ void statement_count(struct statement *s)
     (void)statement_add_measure(s, SLICE("count"));
 }
 
-bool statement_sums_rows(const struct statement *s)
+void statement_test_any(const struct statement *s, enum query_source source,
+                        const struct entity *member, uint64_t *any)
 {
-    return (s->source & FROM_CALLS) != 0 && !s->needs.needs_scores && !s->needs.needs_trace;
-}
+    for (size_t i = 0; i < s->needs.n_anys; i++) {
+        const struct predicate *p = s->needs.anys[i];
 
-bool statement_sums_span_usage(const struct statement *s)
-{
-    bool does = false;
-
-    for (const struct measure *m = s->measures; m < s->measures + s->n_measures; m++) {
-        does = does || (m->kind == MEASURE_SUM && operand_is_usage(&m->operand));
+        if (p->source == source && (*any & p->any) == 0 && predicate_matches(p->first, member)) {
+            *any |= p->any;
+        }
     }
-    return does && s->source == FROM_RECORDS;
 }
 
 /* --- the order and the page --- */

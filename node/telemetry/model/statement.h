@@ -77,12 +77,12 @@ void statement_end(struct statement *s);
 bool statement_source(struct slice name, enum query_source *ret, enum row_kind *ret_kind);
 /* Turns a query for a page into one that counts all its items. */
 void statement_count(struct statement *s);
-/* Returns whether a row that is not tangled decides alone what it adds to the groups. */
-bool statement_sums_rows(const struct statement *s);
-/* Returns whether it sums usage that a span and its descendants may both report. */
-bool statement_sums_span_usage(const struct statement *s);
 /* Returns whether it asks for a page of rows, each a whole item, with the last to arrive first. */
 bool statement_lists_arrivals(const struct statement *s);
+/* Sets the bits of the any() terms on @source that @member matches. */
+void statement_test_any(const struct statement *s, enum query_source source,
+                        const struct entity *member, uint64_t *any);
+bool statement_is_lookup(const struct statement *s); /* Whether its driver names traces or ids. */
 bool statement_matches(const struct statement *s, const struct entity *e); /* Only the filter. */
 
 /* A row that starts in the period has arrived since this time, unless its clock is far ahead. So

@@ -42,6 +42,11 @@ static void branch_settle(struct branch *b)
     const bool is_covered = r->input_tokens <= below->input && r->output_tokens <= below->output;
     const bool is_equal = r->input_tokens == below->input && r->output_tokens == below->output;
 
+    if (b->record->is_echo) {
+        b->record->repeated = (struct tally){r->input_tokens, r->output_tokens, r->cached_tokens,
+                                             .traced_pusd = row_cost(r)};
+        return;
+    }
     /* What the gateway measured is a call of its own, and so is a call with other tokens. */
     if (r->kind == ROW_REQUEST || r->status > 0 ||
         (pairing_is_call(r) && has_tokens && !is_equal)) {
@@ -209,4 +214,13 @@ void summary_make(const struct row *own, struct entity *const *records, size_t n
     t->cost_pusd = operand_add(sum.gateway_pusd, sum.traced_pusd);
     t->estimated_pusd = 0;
     ret->gateway_pusd = sum.gateway_pusd;
+}
+
+row_tags summary_tags(row_tags tags)
+{
+    tags |= (tags & QUERY_BIT(name)) != 0 ? QUERY_BIT(trace_name) | QUERY_BIT(model_asked) : 0;
+    tags |= (tags & QUERY_BIT(meta)) != 0 ? QUERY_BIT(trace_meta) : 0;
+    tags |= (tags & QUERY_BIT(n_errors)) != 0 ? QUERY_BIT(status) | QUERY_BIT(code) : 0;
+    return tags |
+           ((tags & QUERY_BIT(cost_pusd)) != 0 ? QUERY_BIT(estimated_pusd) | QUERY_BIT(source) : 0);
 }

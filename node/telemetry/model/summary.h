@@ -10,5 +10,7 @@ void summary_link(struct entity *const *records, size_t n, struct arena *a);
  * an SDK sent about the trace itself; it may be NULL if there are records. */
 void summary_make(const struct row *own, struct entity *const *records, size_t n, struct arena *a,
                   struct item *ret);
+/* Returns the fields of the records from which the fields @tags of their trace follow. */
+row_tags summary_tags(row_tags tags);
 
 #endif /* NODE_TELEMETRY_MODEL_SUMMARY_H_ */

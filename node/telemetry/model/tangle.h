@@ -1,29 +1,16 @@
-/* Most rows are a whole record, which the node that has them can filter and count. A row is tangled
- * if it may be only a part of one: it has another version, or it is a request or a span that may
- * describe the same call as another row. For sums of usage, so is a parent with usage, which may
- * repeat that of its children. These hashes find such rows across nodes. Does no I/O. */
+/* The hashes that find the rows of one trace or one call on different nodes. A row is tangled if
+ * its node cannot evaluate it alone, so that a query must read its whole trace. Does no I/O. */
 #ifndef NODE_TELEMETRY_MODEL_TANGLE_H_
 #define NODE_TELEMETRY_MODEL_TANGLE_H_
 
 #include "node/telemetry/model/keyset.h"
 #include "node/telemetry/store/query.h"
 
-#define TANGLE_LINKS_MAX 2
-/* The two lowest bits of a tangle_identity() are zero, and tangle_family() sets them to these. */
-#define TANGLE_HAS_USAGE 2u
-#define TANGLE_HAS_CHILD 3u
-#define TANGLE_ROLE      3u
+#define TANGLE_LINKS_MAX 4
 /* What tangle_minutes() and tangle_usage() read. */
 #define TANGLE_LINK_TAGS                                                          \
     (QUERY_BIT(team) | QUERY_BIT(kind) | QUERY_BIT(at_us) | QUERY_BIT(total_us) | \
      QUERY_BIT(end_us) | QUERY_BIT(input_tokens) | QUERY_BIT(output_tokens))
-
-struct tangle {
-    /* The identities that several rows have, and the minutes in which a team has both requests and
-     * spans of calls. */
-    struct keyset keys;
-    bool all; /* Every row counts as tangled. */
-};
 
 /* Writes the keys that link @r to other rows, and returns how many. */
 typedef size_t (*tangle_linker)(const struct row *r, uint64_t ret[TANGLE_LINKS_MAX]);
@@ -31,19 +18,23 @@ typedef size_t (*tangle_linker)(const struct row *r, uint64_t ret[TANGLE_LINKS_M
 /* Returns the key of a team's trace. A request without a trace is one of its own. */
 uint64_t tangle_key(struct slice team, struct slice trace);
 uint64_t tangle_trace(const struct row *r);
-/* Returns the key of a span, or of the span that is a request's parent; otherwise 0. */
-uint64_t tangle_identity(const struct row *r);
-/* Writes the identity of a span with usage and that of a span's parent, each with its role. A span
- * that is named in both roles is a parent with usage. */
-size_t tangle_family(const struct row *r, uint64_t ret[TANGLE_LINKS_MAX]);
-/* A request and a span can be partners only if each has a key that differs from one of the other's
- * in just the lowest bit. */
+/* Returns the tangle_key() of the request that @r is or names, and otherwise tangle_trace(). */
+uint64_t tangle_request(const struct row *r);
+/* A request and a span can be partners by resemblance only if each has a key that differs from one
+ * of the other's in just the lowest bit. */
 size_t tangle_minutes(const struct row *r, uint64_t ret[TANGLE_LINKS_MAX]);
+size_t tangle_end_minutes(const struct row *r, uint64_t ret[TANGLE_LINKS_MAX]);
 size_t tangle_usage(const struct row *r, uint64_t ret[TANGLE_LINKS_MAX]);
-/* Returns whether one of the tangle_usage() of @r is @wanted. */
+/* The same by the start alone. */
+size_t tangle_starts(const struct row *r, uint64_t ret[TANGLE_LINKS_MAX]);
+/* Returns whether one of the keys of @r is @wanted. */
 bool tangle_is_partner(const struct keyset *wanted, const struct row *r);
-bool tangle_has_minute(const struct tangle *t, const struct row *r);
-bool tangle_has(const struct tangle *t, const struct row *r);
+
+/* The same by the id of the response. Teams are told apart later. */
+static inline uint64_t tangle_response(uint64_t response_key, bool is_span)
+{
+    return (response_key * 0x9e3779b97f4a7c15u & ~1ull) | is_span;
+}
 
 /* An update without a start time counts from its arrival. */
 static inline uint64_t tangle_start_us(const struct row *r)
@@ -60,6 +51,12 @@ static inline uint64_t tangle_end_us(const struct row *r)
 static inline bool tangle_is_record(uint64_t kind)
 {
     return kind < ROW_TRACE;
+}
+
+/* Returns whether an SDK reported a row of @kind about a span or a trace. */
+static inline bool tangle_is_span(uint64_t kind)
+{
+    return kind > ROW_REQUEST && kind <= ROW_TRACE;
 }
 
 #endif /* NODE_TELEMETRY_MODEL_TANGLE_H_ */

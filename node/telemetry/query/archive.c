@@ -5,11 +5,13 @@
 
 #include "base/check.h"
 #include "node/telemetry/clickhouse/rowbinary.h"
-#include "node/telemetry/clickhouse/sql_groups.h"
+#include "node/telemetry/clickhouse/sql_owners.h"
+#include "node/telemetry/clickhouse/sql_query.h"
 #include "node/telemetry/query/run_i.h"
 
 #define ARCHIVE_SQL_BYTES (16u << 20)
-#define ARCHIVE_ERASED_US (86400 * 1000000ull) /* It has applied the erasures that are older. */
+#define ARCHIVE_DAY_US    (86400 * 1000000ull)
+#define ARCHIVE_ERASED_US ARCHIVE_DAY_US /* It has applied the erasures that are older. */
 
 struct archive_run {
     struct query_run *run;
@@ -29,7 +31,7 @@ struct archive_run {
     struct scan_request partners;
     size_t offset;
     /* Groups. */
-    struct buf excluded; /* From sql_groups_exclude(). */
+    struct buf excluded; /* For struct sql_groups. */
     run_step otherwise;
 };
 
@@ -42,7 +44,10 @@ void archive_init(struct query_run *r)
     }
     r->archive = a = arena_zalloc(&r->arena, sizeof *a);
     a->run = r;
-    a->scope = (struct sql_scope){&r->statement, r->all_teams, r->team};
+    a->scope = sql_query_scope(&r->statement, r->now_us);
+    a->scope.all_teams = r->all_teams;
+    a->scope.team = r->team;
+    a->scope.as_span = r->as_span;
     strmap_init(&a->ids);
     arena_init(&a->arena, NULL);
     buf_init(&a->sql, ARCHIVE_SQL_BYTES);
@@ -63,6 +68,9 @@ void archive_free(struct query_run *r)
 
 static void archive_ask(struct archive_run *a, void (*done)(struct records_query *q))
 {
+    if (a->sql.full) {
+        run_warn(a->run, RUN_TOO_LARGE);
+    }
     records_query_init(&a->ask, buf_slice(&a->sql), a->run->engine->mailbox, done);
     a->ask.to_archive = a->ask.is_statement = true;
     buf_clear(&a->sql);
@@ -136,8 +144,7 @@ static void archive_on_seeds(struct records_query *q)
     uint64_t rank[2];
     size_t n = 0;
 
-    while (row_numbers(&rest, rank, 2) && rowbinary_get_text(&rest, &team) &&
-           rowbinary_get_text(&rest, &trace)) {
+    while (row_numbers(&rest, rank, 2) && row_text(&rest, &team) && row_text(&rest, &trace)) {
         buf_add_u64le(&a->run->keys, archive_name(a, team, trace));
         a->after = (struct sql_seed){rank[0], rank[1], team, trace};
         n++;
@@ -155,8 +162,7 @@ static void archive_on_seeds(struct records_query *q)
 void archive_seeds(struct query_run *r, run_step then)
 {
     struct archive_run *a = r->archive;
-    const struct sql_seeds q = {.all_tangled = r->tangle.all,
-                                .is_ranked = (r->flags & SCAN_RANKED) != 0,
+    const struct sql_seeds q = {.is_ranked = (r->flags & SCAN_RANKED) != 0,
                                 .ranks_by_start = scan_call_ranks_by_start(&r->statement),
                                 .after = a->has_after ? &a->after : NULL,
                                 .limit = r->n_seeds,
@@ -168,6 +174,18 @@ void archive_seeds(struct query_run *r, run_step then)
     }
     a->then = then;
     sql_query_seeds(&a->scope, &q, &a->sql);
+    archive_ask(a, archive_on_seeds);
+}
+
+void archive_pending(struct query_run *r, uint64_t *until_us, run_step then)
+{
+    struct archive_run *a = r->archive;
+    struct sql_scope day = a->scope;
+
+    day.last_us = *until_us - 1;
+    day.first_us = *until_us = *until_us > ARCHIVE_DAY_US ? *until_us - ARCHIVE_DAY_US : 0;
+    a->then = then;
+    sql_query_pending(&day, r->n_seeds, &a->sql);
     archive_ask(a, archive_on_seeds);
 }
 
@@ -203,8 +221,12 @@ static void archive_ask_rows(struct archive_run *a)
     const struct query_run *r = a->run;
 
     if (a->wants_partners) {
-        sql_query_partners(&a->scope, slice_of(r->rows.p, r->batch_bytes), a->partners.since_us,
-                           a->partners.until_us, r->tags, a->offset, &a->sql);
+        struct sql_scope period = a->scope;
+
+        period.first_us = a->partners.since_us;
+        period.last_us = a->partners.until_us;
+        sql_query_partners(&period, slice_of(r->rows.p, r->batch_bytes), r->tags, a->offset,
+                           &a->sql);
     } else {
         sql_query_traces(&a->scope, &a->traces, r->tags, a->offset, &a->sql);
     }
@@ -247,7 +269,16 @@ void archive_fetch(struct query_run *r, const struct keyset *traces, run_step th
 bool archive_can_group(const struct query_run *r)
 {
     return r->archive != NULL && !r->archive->has_failed &&
-           sql_groups_apply(r->assembly.collector->statement);
+           (!statement_is_lookup(&r->statement) || r->statement.source == FROM_REQUESTS) &&
+           (sql_groups_apply(&r->archive->scope) || sql_owners_apply(&r->archive->scope));
+}
+
+static void archive_exclude_once(struct query_run *r, struct keyset *listed, struct slice team,
+                                 struct slice id)
+{
+    if (keyset_add(listed, tangle_key(team, id))) {
+        sql_groups_name(team, id, &r->archive->excluded);
+    }
 }
 
 void archive_exclude(struct query_run *r)
@@ -257,9 +288,13 @@ void archive_exclude(struct query_run *r)
     struct row row;
 
     while (row_next(&rest, &bytes) == 1 && !r->archive->excluded.full) {
-        if (row_read(bytes, &row) == 0 && row.seen_us < r->split_us &&
-            keyset_has(&r->batch, tangle_trace(&row)) && keyset_add(&listed, tangle_trace(&row))) {
-            sql_groups_exclude(&row, &r->archive->excluded);
+        if (row_read(bytes, &row) != 0 || row.seen_us >= r->split_us) {
+            continue;
+        }
+        if (keyset_has(&r->batch, tangle_trace(&row))) {
+            archive_exclude_once(r, &listed, row.team, row.trace.n > 0 ? row.trace : row.id);
+        } else if (row.kind == ROW_REQUEST && keyset_has(&r->consumed, tangle_request(&row))) {
+            archive_exclude_once(r, &listed, row.team, row.id);
         }
     }
     keyset_clear(&listed);
@@ -268,10 +303,16 @@ void archive_exclude(struct query_run *r)
 static void archive_on_groups(struct records_query *q)
 {
     struct archive_run *a = CONTAINER_OF(q, struct archive_run, ask);
-    struct aggregate *groups = &a->run->assembly.collector->aggregate;
+    struct collector *c = a->run->assembly.collector;
     const bool is_whole = q->status == 0 && !q->result.full;
+    bool ok = q->status == 0;
 
-    archive_end_ask(a, is_whole ? sql_groups_read(buf_slice(&q->result), groups) : q->status == 0);
+    if (is_whole && (c->statement->source & FROM_OWNERS) != 0) {
+        ok = owners_merge(&c->owners, buf_slice(&q->result));
+    } else if (is_whole) {
+        ok = sql_groups_read(buf_slice(&q->result), &c->aggregate);
+    }
+    archive_end_ask(a, ok);
     (is_whole ? a->then : a->otherwise)(a->run);
 }
 
@@ -285,7 +326,11 @@ void archive_groups(struct query_run *r, run_step then, run_step otherwise)
 
     a->then = then;
     a->otherwise = otherwise;
-    if (!a->has_failed && !a->excluded.full && sql_groups(&a->scope, &q, &a->sql) && !a->sql.full) {
+    if (!a->has_failed && !a->excluded.full &&
+        (sql_owners_apply(&a->scope)
+             ? sql_owners(&a->scope, &q, &r->assembly.collector->owners, &a->sql)
+             : sql_groups(&a->scope, &q, &a->sql)) &&
+        !a->sql.full) {
         archive_ask(a, archive_on_groups);
     } else {
         buf_clear(&a->sql);

@@ -1,11 +1,11 @@
 /* Reads a batch of traces in up to three rounds: their rows, the requests and spans elsewhere that
- * may describe the same calls, and the other rows of those spans' traces. */
+ * may describe the same calls, and the other rows of those spans' traces. With SCAN_JOINED, every
+ * span is settled or has been read, so only spans look for partners. */
 #include "node/telemetry/formats/pairing.h"
+#include "node/telemetry/model/joined.h"
 #include "node/telemetry/query/run_i.h"
-#include "node/telemetry/store/erasures.h"
 
-#define BATCH_EARLY_US 60000000u   /* How long before its end a partner may arrive. */
-#define BATCH_LATE_US  3600000000u /* And how long after. */
+#define BATCH_SKEW_US 3600000000u /* How far from its span a request may seem to be. */
 
 static void batch_on_rows(struct query_run *r, struct shard *s, struct slice data)
 {
@@ -32,14 +32,15 @@ static void batch_assemble(struct query_run *r)
     }
     /* The archive, or a node that lags behind the log, may not have applied an erasure yet. */
     erasures_filter(authored_erasures(r->by->authored), &r->rows, 0);
+    r->assembly.traces = &r->batch;
+    assembly_run(&r->assembly, buf_slice(&r->rows));
     if ((r->flags & SCAN_RECENT) != 0) {
         archive_exclude(r);
     }
-    r->assembly.traces = &r->batch;
-    assembly_run(&r->assembly, buf_slice(&r->rows));
     r->batch_bytes = r->rows.n;
     keyset_clear(&r->batch);
     keyset_clear(&r->partners);
+    keymap_clear(&r->span_sums);
     buf_clear(&r->rows);
     r->after_batch(r);
 }
@@ -77,51 +78,82 @@ static void batch_on_partners(struct query_run *r)
     archive_fetch(r, NULL, batch_on_all_partners);
 }
 
-/* Adds the keys that a partner of @row would have. Returns whether there are any. */
-static bool batch_want(struct query_run *r, const struct row *row, tangle_linker links)
+static void batch_want_links(struct query_run *r, const struct row *row, tangle_linker links)
 {
     uint64_t keys[TANGLE_LINKS_MAX];
-    const size_t n = links(row, keys);
 
-    for (size_t i = 0; i < n; i++) {
-        (void)keyset_add(&r->partners, keys[i] ^ 1);
+    for (size_t n = links(row, keys); n-- > 0;) {
+        (void)keyset_add(&r->partners, keys[n] ^ 1);
     }
-    return n > 0;
+}
+
+/* Adds the keys that a partner of @row would have, and widens @request to when it has arrived. A
+ * span may come any time later, and its clock may be wrong. */
+static void batch_want(struct query_run *r, const struct row *row, struct scan_request *request)
+{
+    const bool is_span = row->kind != ROW_REQUEST;
+    const uint64_t start_us = tangle_start_us(row), end_us = tangle_end_us(row);
+    const uint64_t first_us = start_us < row->seen_us ? start_us : row->seen_us;
+    const uint64_t last_us = end_us > row->seen_us ? end_us : row->seen_us;
+
+    batch_want_links(r, row, tangle_usage);
+    batch_want_links(r, row, tangle_minutes); /* With these, the nodes skip blocks. */
+    if (row->response_key != 0) {
+        (void)keyset_add(&r->partners, tangle_response(row->response_key, !is_span));
+    }
+    if (!is_span || row->request_id.n > 0) {
+        (void)keyset_add(&r->partners, tangle_request(row));
+    }
+    request->since_us = first_us < request->since_us ? first_us : request->since_us;
+    request->until_us = last_us > request->until_us ? last_us : request->until_us;
+    request->until_us = is_span ? request->until_us : UINT64_MAX;
+}
+
+/* The versions of a span may each have only a part of what finds its request. */
+static void batch_want_merged(void *arg, const struct row *row)
+{
+    struct query_run *r = arg;
+
+    if (pairing_is_call(row) ||
+        (row->kind == ROW_REQUEST && (r->round.request.flags & SCAN_JOINED) == 0)) {
+        batch_want(r, row, &r->round.request);
+    }
 }
 
 static void batch_on_all_traces(struct query_run *r)
 {
-    struct scan_request request = {.op = SCAN_PARTNERS, .since_us = UINT64_MAX};
-    struct slice rest = r->may_pair ? buf_slice(&r->rows) : SLICE(""), bytes;
-    struct row row;
+    struct scan_request *request = &r->round.request;
 
-    while (row_next(&rest, &bytes) == 1) {
-        if (row_read(bytes, &row) == 0 && batch_want(r, &row, tangle_usage)) {
-            const uint64_t end_us = tangle_end_us(&row);
-
-            (void)batch_want(r, &row, tangle_minutes); /* With these, the nodes skip blocks. */
-            request.since_us = end_us < request.since_us ? end_us : request.since_us;
-            request.until_us = end_us > request.until_us ? end_us : request.until_us;
-        }
+    *request = (struct scan_request){.op = SCAN_PARTNERS, .since_us = UINT64_MAX};
+    if (r->archive == NULL || r->assembly.output != NULL) { /* It may have other pending traces. */
+        request->flags = r->flags & SCAN_JOINED;
+    }
+    if (r->statement.source != FROM_REQUESTS) {
+        assembly_each(buf_slice(&r->rows), batch_want_merged, r);
     }
     if (r->partners.n == 0) {
         batch_assemble(r);
         return;
     }
-    request.since_us -= request.since_us > BATCH_EARLY_US ? BATCH_EARLY_US : request.since_us;
-    request.until_us = operand_add(request.until_us, BATCH_LATE_US);
+    request->since_us -= request->since_us > BATCH_SKEW_US ? BATCH_SKEW_US : request->since_us;
+    request->until_us = operand_add(request->until_us, BATCH_SKEW_US);
     r->batch_bytes = r->rows.n;
-    batch_fetch(r, request, &r->partners, batch_on_partners);
+    batch_fetch(r, *request, &r->partners, batch_on_partners);
 }
 
 static void batch_on_traces(struct query_run *r)
 {
-    struct slice rest = r->archive != NULL ? buf_slice(&r->rows) : SLICE(""), bytes;
+    const bool writes = r->assembly.output != NULL;
+    struct slice rest = r->archive != NULL || writes ? buf_slice(&r->rows) : SLICE(""), bytes;
     struct row row;
 
-    while (row_next(&rest, &bytes) == 1) {
-        if (row_read(bytes, &row) == 0) {
-            archive_note(r, &row);
+    while (row_next(&rest, &bytes) == 1 && row_read(bytes, &row) == 0) {
+        const uint64_t trace = tangle_trace(&row);
+        const uint64_t sum = keymap_get(&r->span_sums, trace) + joined_span_sum(row.seen_us);
+
+        archive_note(r, &row);
+        if (writes && tangle_is_span(row.kind) && sum != 0) {
+            keymap_put(&r->span_sums, trace, sum);
         }
     }
     archive_fetch(r, &r->batch, batch_on_all_traces);

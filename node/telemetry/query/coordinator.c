@@ -32,7 +32,7 @@ struct query_engine *coordinator_start(void)
     e->mailbox = mailbox_new(e->loop);
     list_init(&e->waiting);
     e->heartbeat = heartbeat_new(HEARTBEAT_QUERY, clock_system());
-    reconcile_init(&e->reconciled);
+    refresh_init(&e->refresh);
     ASSERT(thread_start(&e->thread, "query", coordinator_thread, e) == 0);
     return e;
 }
@@ -66,7 +66,7 @@ void coordinator_free(struct query_engine *e)
         mailbox_send(e->mailbox, &e->stop);
         thread_join(e->thread);
         heartbeat_free(e->heartbeat);
-        reconcile_deinit(&e->reconciled);
+        refresh_deinit(&e->refresh);
         mem_free(e);
     }
 }

@@ -1,5 +1,6 @@
 /* The links to other nodes are on the raft loop, so each call passes through it. */
 #include "base/check.h"
+#include "node/telemetry/model/joined.h"
 #include "node/telemetry/query/run_i.h"
 #include "node/telemetry/scan/scan.h"
 
@@ -27,6 +28,7 @@ static void plan_add_shard(struct query_run *r, size_t node)
 
     *s = (struct shard){.run = r, .call.to = c->nodes[node].call.to, .is_local = node == 0};
     buf_init(&s->ranges, SCAN_CALL_BYTES);
+    buf_init(&s->marks, SCAN_CALL_BYTES);
     buf_init(&s->left, SCAN_CALL_BYTES);
     buf_init(&s->body, SCAN_CALL_BYTES);
     buf_init(&s->seeds, RUN_ROWS_BYTES);
@@ -62,6 +64,7 @@ static void plan_on_census(struct census *c)
 {
     struct query_run *r = CONTAINER_OF(c, struct query_run, census);
     const struct fsm *f = consensus_fsm(r->by->consensus);
+    const bool has_archive = records_archive_name(r->by->records) != NULL;
 
     for (const struct member *m = fsm_member_next(f, NULL); m != NULL; m = fsm_member_next(f, m)) {
         size_t i = 0;
@@ -72,13 +75,18 @@ static void plan_on_census(struct census *c)
         if (i < c->n_nodes) {
             plan_add_shard(r, i);
             r->shards[r->n_shards - 1].name = arena_slice(&r->arena, m->name);
+            r->shards[r->n_shards - 1].region = arena_slice(&r->arena, m->region);
         } else if (m->raft_id != 0) {
             run_miss(r, m->name);
         }
     }
-    if (records_archive_name(r->by->records) == NULL && (plan_list_lost(r) || c->is_partial)) {
+    if (!has_archive && plan_list_lost(r)) {
+        r->warning = RUN_GAPS;
+    }
+    if (c->is_partial && (!has_archive || r->query == &r->engine->warmup.query)) {
         run_warn(r, RUN_GAPS);
     }
+    r->has_joined_rows = fsm_level(f) >= JOINED_LEVEL && !r->has_loose;
     plan_send(r);
 }
 
@@ -98,6 +106,12 @@ static void plan_on_raft(struct letter *l)
     } else {
         plan_send(r);
     }
+}
+
+void round_yield(struct query_run *r, run_step then)
+{
+    r->round.then = then;
+    plan_send(r);
 }
 
 void round_plan(struct query_run *r, run_step then)
@@ -181,6 +195,9 @@ static void shard_ask(struct shard *s)
     struct scan_request request = r->round.request;
 
     request.ranges = buf_slice(&s->left);
+    if (request.op == SCAN_SEEDS || request.op == SCAN_AGGREGATE) {
+        request.keys = (request.flags & SCAN_JOINED) != 0 ? buf_slice(&s->marks) : SLICE("");
+    }
     if (request.op == SCAN_SEEDS && s->has_after) {
         request.after = slice_of((const char *)&s->after, sizeof s->after);
     }
@@ -232,6 +249,7 @@ void round_free(struct query_run *r)
 {
     for (struct shard *s = r->shards; s < r->shards + r->n_shards; s++) {
         buf_deinit(&s->ranges);
+        buf_deinit(&s->marks);
         buf_deinit(&s->left);
         buf_deinit(&s->body);
         buf_deinit(&s->seeds);
@@ -239,4 +257,5 @@ void round_free(struct query_run *r)
     if (r->has_segments) {
         census_end(&r->census);
     }
+    r->n_shards = 0;
 }

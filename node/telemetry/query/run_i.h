@@ -9,11 +9,14 @@
 #include "base/list.h"
 #include "node/telemetry/model/assembly.h"
 #include "node/telemetry/query/coordinator.h"
+#include "node/telemetry/query/join_index.h"
 #include "node/telemetry/query/trace_query.h"
 #include "node/telemetry/replication/census.h"
 #include "node/telemetry/scan/scan_call.h"
+#include "node/telemetry/store/erasures.h"
 
 #define RUN_ROWS_BYTES (256u << 20) /* For the rows that are assembled together. */
+#define RUN_SEEDS_MIN  128
 #define RUN_GAPS \
     "Some records could not be read, so the result may be incomplete. Check `missing` and retry."
 #define RUN_TOO_LARGE                                                                        \
@@ -23,17 +26,22 @@
 struct query_run;
 typedef void (*run_step)(struct query_run *r);
 
-struct reconciled { /* What this node knows about tangled rows in the cluster. */
-    struct tangle tangle;
-    struct tangle parents; /* The identities of the spans that have both usage and children. */
-    struct keyset minutes;
-    struct strmap ends; /* Maps a segment's id to the position up to which that is known. */
-    struct arena arena;
-    uint64_t since_ms;
-    bool has_pairs;      /* Some minute has both requests and spans of calls. */
-    struct keyset fresh; /* The keys that would tangle one of the rows that are being added. */
-    struct buf added;    /* Their ranges. */
-    struct list queue;   /* The first query extends it, and the others wait. */
+struct refresh {
+    struct join_index index;
+    struct list queue; /* The first query extends the index, and the others wait. */
+    bool is_built;     /* It has caught up once since it was started anew. */
+    bool has_losses;   /* Rows have been removed since then. */
+    uint64_t erased_no, requests_since_us;
+    uint64_t anew_ms, began_ms, build_ms;
+    int64_t n_reported;
+};
+
+struct joiner {
+    struct records_ingest write;
+    struct assembly_output output;
+    size_t n_taken; /* Of the query's `pending`. */
+    uint64_t until_ms;
+    uint64_t archive_us; /* The archive has been searched for pending traces back to this time. */
 };
 
 struct warmup { /* On the raft loop, except while its query runs. */
@@ -44,7 +52,9 @@ struct warmup { /* On the raft loop, except while its query runs. */
     void *stopped_arg;
     /* For the query. */
     struct timer pause;
-    bool is_full;
+    struct joiner joiner;
+    uint64_t warm_ms; /* When columns are cached next. */
+    bool is_full, is_behind;
 };
 
 struct query_engine {
@@ -56,7 +66,7 @@ struct query_engine {
     _Atomic bool is_pinged;
     struct list waiting;
     size_t n_waiting, n_running;
-    struct reconciled reconciled;
+    struct refresh refresh;
     struct warmup warmup;
 };
 
@@ -64,9 +74,10 @@ struct shard { /* A node's share of the rows. */
     struct letter letter;
     struct query_run *run;
     struct consensus_call call;
-    struct slice name;
+    struct slice name, region;
     bool is_local, has_failed;
     struct buf ranges; /* All its rows. */
+    struct buf marks;  /* For SCAN_JOINED. */
     struct buf left;   /* Those that the current round has yet to read. */
     struct buf body;   /* The request, and then the response. */
     int status;
@@ -94,7 +105,7 @@ struct loader { /* Reads all rows that match a query of cluster_query.h. */
 struct archive_run;
 struct query_run {
     struct letter letter;
-    struct list link; /* In the engine's `waiting`, or in the queue to reconcile. */
+    struct list link; /* In the engine's `waiting`, or in the queue to refresh the index. */
     struct trace_query *query;
     const struct cluster_query_env *by;
     struct query_engine *engine;
@@ -110,10 +121,11 @@ struct query_run {
     int status;
     struct errmsg err;
     const char *warning;
+    bool can_improve; /* See struct result. */
     struct buf missing;
     struct slice lost;
     /* Where the rows are. Without segments, `rows` has them all. */
-    bool has_segments, has_loose;
+    bool has_segments, has_loose, has_joined_rows;
     struct census census;
     struct shard shards[MEMBERS_MAX + 1];
     size_t n_shards;
@@ -121,9 +133,11 @@ struct query_run {
     bool archive_is_due;         /* Its seeds may still change the result. */
     struct round round;
     struct loader loader;
-    struct tangle tangle;
-    bool may_pair;
-    struct buf tangle_keys;
+    /* What the join index says. */
+    bool has_index;
+    struct buf pending; /* The keys of the traces that have no current revision. */
+    uint64_t n_pending_spans;
+    struct keymap claims; /* See struct assembly. */
     /* The scores. */
     struct buf score_rows;
     struct score_index scores;
@@ -133,10 +147,12 @@ struct query_run {
     row_tags tags;
     size_t n_seeds;
     uint64_t split_us; /* With SCAN_RECENT, the archive aggregates rows that arrived before this. */
-    struct keyset visited, joined;
-    run_step after_load, after_reconcile, after_pass, after_groups, after_batch;
+    struct keyset visited, joined, consumed;
+    size_t n_pending_read;
+    run_step after_load, after_refresh, after_pass, after_groups, after_batch;
     /* The traces that are being read. */
     struct keyset batch, partners;
+    struct keymap span_sums; /* Of the spans that the nodes have. */
     struct buf keys, rows;
     size_t batch_bytes, n_completed;
 };
@@ -151,6 +167,9 @@ void run_miss(struct query_run *r, struct slice node);
 void run_lose(struct query_run *r, struct slice node); /* Also for result.lost. */
 /* Returns whether the query must stop collecting, and then warns. */
 bool run_is_over(struct query_run *r);
+/* Sizes the next batch by the bytes of the last. */
+void run_adapt(struct query_run *r, size_t min);
+struct assembly run_assembly(struct query_run *r, struct collector *c);
 
 /* --- round.c --- */
 /* Finds the shards, and goes on with @then. */
@@ -159,18 +178,27 @@ void round_plan(struct query_run *r, run_step then);
 void round_begin(struct query_run *r, const struct scan_request *request,
                  void (*on_data)(struct query_run *r, struct shard *s, struct slice data),
                  run_step then);
-void round_select_all(struct query_run *r); /* Sets `left` to all rows. */
+void round_yield(struct query_run *r, run_step then); /* Goes on in a later turn of the loop. */
+void round_select_all(struct query_run *r);           /* Sets `left` to all rows. */
 void round_free(struct query_run *r);
 
-/* --- reconcile.c --- */
-void reconcile_init(struct reconciled *k);
-void reconcile_deinit(struct reconciled *k);
-/* Sets r->tangle for the rows of the shards. */
-void reconcile_begin(struct query_run *r, run_step then);
-uint64_t reconcile_backlog(struct query_run *r); /* The rows that it would have to read. */
+/* --- refresh.c --- */
+void refresh_init(struct refresh *k);
+void refresh_deinit(struct refresh *k);
+/* Sets r->has_index, and if so r->pending and the shards' marks. It may plan the query again. */
+void refresh_begin(struct query_run *r, run_step then);
+uint64_t refresh_backlog(struct query_run *r); /* The rows that it would have to read. */
 
-/* --- warmup.c --- */
+/* --- pass.c --- */
+/* Feeds @c with the matching items. @flags may have SCAN_RANKED or SCAN_COUNT. */
+void pass_begin(struct query_run *r, struct collector *c, uint64_t flags, run_step then);
+bool pass_nodes_sum(const struct query_run *r);     /* Whether the nodes can compute groups. */
+void pass_add(struct query_run *r, uint64_t trace); /* To r->batch, unless it has been visited. */
+
+/* --- warmup.c, joiner.c --- */
 void warmup_run(struct query_run *r); /* Runs the query of struct warmup. */
+void warmup_finish(struct query_run *r);
+void joiner_run(struct query_run *r);
 
 /* --- loader.c --- */
 /* Loads the scores that arrived since @since_us, or the rows of the query's source. */
@@ -186,6 +214,9 @@ void archive_init(struct query_run *r);
 void archive_free(struct query_run *r);
 /* Writes the traces of the archive's next seeds to r->keys. */
 void archive_seeds(struct query_run *r, run_step then);
+/* Does the same for the pending traces of the day before *@until_us, which it sets to that day's
+ * start. They come newest first, and archive_frontier() tells if there are more. */
+void archive_pending(struct query_run *r, uint64_t *until_us, run_step then);
 void archive_rewind(struct query_run *r);
 /* Returns false if the archive has no more seeds, and otherwise its last. */
 bool archive_frontier(const struct query_run *r, struct seed *ret);

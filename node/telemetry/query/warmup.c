@@ -7,12 +7,27 @@
 #include "node/telemetry/query/run_i.h"
 
 #define WARMUP_FIRST_MS 2000
-#define WARMUP_EVERY_MS 10000
-#define WARMUP_PAUSE_MS 10     /* After each step of 5 ms on the records thread. */
-#define WARMUP_LINK_MS  60000  /* For so long after the start, it waits for missing nodes. */
-#define WARMUP_ROWS     200000 /* A query reconciles fewer rows quickly enough itself. */
+#define WARMUP_EVERY_MS 2000
+#define WARMUP_WARM_MS  10000
+#define WARMUP_PAUSE_MS 10    /* After each step of 5 ms on the records thread. */
+#define WARMUP_LINK_MS  60000 /* For so long after the start, it waits for missing nodes. */
 
 /* --- on the query thread --- */
+
+void warmup_finish(struct query_run *r)
+{
+    buf_deinit(&r->engine->warmup.joiner.write.rows);
+    coordinator_finish(r);
+}
+
+static void warmup_join(struct query_run *r)
+{
+    if (r->has_joined_rows && !r->can_improve && !run_is_over(r)) {
+        refresh_begin(r, joiner_run);
+    } else {
+        warmup_finish(r);
+    }
+}
 
 static void warmup_on_data(struct query_run *r, struct shard *s, struct slice data)
 {
@@ -21,18 +36,15 @@ static void warmup_on_data(struct query_run *r, struct shard *s, struct slice da
     r->round.is_enough = true;
 }
 
-/* If the columns do not fit in memory, reconciling would read the older blocks again and again. */
 static void warmup_on_step(struct query_run *r)
 {
     struct warmup *w = &r->engine->warmup;
-    const bool is_over = w->is_full || run_is_over(r);
 
-    if (!is_over && r->round.is_enough && r->round.has_gaps) {
+    if (!w->is_full && !run_is_over(r) && r->round.is_enough && r->round.has_gaps) {
         timer_start(&w->pause, WARMUP_PAUSE_MS);
-    } else if (!is_over && !r->has_loose && reconcile_backlog(r) >= WARMUP_ROWS) {
-        reconcile_begin(r, coordinator_finish);
     } else {
-        coordinator_finish(r);
+        w->warm_ms = clock_mono_ms(clock_system()) + WARMUP_WARM_MS;
+        warmup_finish(r);
     }
 }
 
@@ -50,12 +62,15 @@ static void warmup_step(struct timer *t)
 void warmup_run(struct query_run *r)
 {
     struct warmup *w = &r->engine->warmup;
+    const uint64_t now_ms = clock_mono_ms(clock_system());
 
-    if (r->missing.n > 0 && clock_mono_ms(clock_system()) < w->began_ms + WARMUP_LINK_MS) {
-        coordinator_finish(r);
+    buf_init(&w->joiner.write.rows, RUN_ROWS_BYTES);
+    w->is_full = w->is_behind = false;
+    if (now_ms < w->warm_ms || (r->missing.n > 0 && now_ms < w->began_ms + WARMUP_LINK_MS)) {
+        warmup_join(r);
         return;
     }
-    w->is_full = false;
+    w->is_behind = true; /* Joining follows at once. */
     timer_init(&w->pause, r->engine->loop, warmup_step);
     warmup_step(&w->pause);
 }
@@ -70,7 +85,7 @@ static void warmup_on_done(struct trace_query *q)
     if (w->stopped != NULL) {
         w->stopped(w->stopped_arg);
     } else {
-        timer_start(&w->next, WARMUP_EVERY_MS);
+        timer_start(&w->next, w->is_behind ? WARMUP_PAUSE_MS : WARMUP_EVERY_MS);
     }
 }
 

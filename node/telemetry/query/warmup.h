@@ -1,5 +1,5 @@
 /* Prepares in the background what the first query would have to wait for: the columns of the blocks
- * that queries read on this node, and the cluster's tangled rows. Thread: raft. */
+ * that queries read on this node, the join index, and the revisions of traces. Thread: raft. */
 #ifndef NODE_TELEMETRY_QUERY_WARMUP_H_
 #define NODE_TELEMETRY_QUERY_WARMUP_H_
 

@@ -41,7 +41,7 @@ int rowdb_erase(struct rowdb *db, const struct authored_change *c, struct errmsg
             continue;
         }
         for (struct slice things = c->rows; rv == 0 && erasure_next_thing(&things, &what, &id);) {
-            rv = erase_thing(db, g, what, id, err);
+            rv = what != ERASE_JOINED ? erase_thing(db, g, what, id, err) : 0;
         }
     }
     return rv;

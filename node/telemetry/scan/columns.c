@@ -8,10 +8,12 @@
 #define COLUMNS_BYTES_MAX (1u << 30)
 #define WORDS_BYTES       (4u << 10)  /* A column with a larger dictionary is left out. */
 #define WORDS_BYTES_MAX   (40u << 10) /* The same for the fields of WORDS_MANY. */
-#define WORDS_MANY \
-    (QUERY_BIT(team) | QUERY_BIT(key) | QUERY_BIT(user) | QUERY_BIT(session) | QUERY_BIT(name))
-#define WORDS_NONE \
-    (OPERAND_CONTENT | OPERAND_PREVIEWS | QUERY_BIT(id) | QUERY_BIT(trace) | QUERY_BIT(parent))
+#define WORDS_MANY                                                                               \
+    (QUERY_BIT(team) | QUERY_BIT(key) | QUERY_BIT(user) | QUERY_BIT(session) | QUERY_BIT(name) | \
+     QUERY_BIT(of_trace))
+#define WORDS_NONE                                                                               \
+    (OPERAND_CONTENT | OPERAND_PREVIEWS | QUERY_BIT(id) | QUERY_BIT(trace) | QUERY_BIT(parent) | \
+     QUERY_BIT(request_id))
 #define WORDS_MAX  2048
 #define WORD_SLOTS (2 * WORDS_MAX)
 
@@ -146,43 +148,42 @@ static void builder_add_member(struct builder *b, const struct member *m)
     }
 }
 
-/* Adds the distinct keys that @links gives for the rows. Returns how many there are. */
-static size_t builder_add_links(struct builder *b, tangle_linker links, uint32_t *ret_at)
+static void builder_add_minutes(struct builder *b)
 {
     struct keyset seen = {.n = 0};
     uint64_t keys[TANGLE_LINKS_MAX];
 
-    *ret_at = builder_align(b);
     for (size_t i = 0; i < b->columns.n; i++) {
-        for (size_t k = links(&b->rows[i], keys); k-- > 0;) {
-            if (keyset_add(&seen, keys[k])) {
-                buf_add(&b->out, &keys[k], sizeof keys[k]);
-            }
+        for (size_t k = tangle_minutes(&b->rows[i], keys); k-- > 0;) {
+            (void)keyset_add(&seen, keys[k]);
         }
     }
+    b->columns.minutes_at = builder_align(b);
+    b->columns.n_minutes = (uint32_t)seen.n;
+    keyset_write(&seen, &b->out);
     keyset_clear(&seen);
-    return (b->out.n - *ret_at) / sizeof *keys;
 }
 
 static void builder_add_keys(struct builder *b)
 {
     struct columns *t = &b->columns;
-    uint64_t any = 0;
+    bool differ = false;
 
-    t->traces_at = builder_align(b);
+    t->requests_at = t->traces_at = builder_align(b);
     for (size_t i = 0; i < t->n; i++) {
-        const uint64_t trace = tangle_trace(&b->rows[i]);
+        const struct row *r = &b->rows[i];
+        const uint64_t trace = tangle_trace(r);
 
         buf_add(&b->out, &trace, sizeof trace);
-        b->codes[i] = tangle_identity(&b->rows[i]);
-        any |= b->codes[i];
+        b->codes[i] =
+            (r->kind == ROW_REQUEST ? r->trace.n : r->request_id.n) > 0 ? tangle_request(r) : trace;
+        differ = differ || b->codes[i] != trace;
     }
-    if (any != 0) {
-        t->identities_at = builder_align(b);
+    if (differ) {
+        t->requests_at = builder_align(b);
         buf_add(&b->out, b->codes, t->n * sizeof *b->codes);
     }
-    t->n_minutes = builder_add_links(b, tangle_minutes, &t->minutes_at);
-    t->n_families = builder_add_links(b, tangle_family, &t->families_at);
+    builder_add_minutes(b);
 }
 
 static void builder_read(struct builder *b, struct slice rows)

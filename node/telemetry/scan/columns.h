@@ -19,9 +19,9 @@ struct column {
 struct columns { /* One allocation, which its data follows. */
     size_t n, bytes;
     row_tags tags; /* The QUERY_BIT()s of the fields that are here. Ids and long texts are not. */
-    uint32_t traces_at, identities_at, minutes_at, families_at;
-    size_t n_minutes, n_families;   /* The distinct tangle_minutes() and tangle_family() keys. */
-    uint32_t bloom_at, bloom_bytes; /* A copy of the Bloom filter, which saves reading the head. */
+    uint32_t traces_at, requests_at; /* Each row's tangle_trace() and tangle_request(). */
+    uint32_t minutes_at, n_minutes;  /* The distinct tangle_minutes(). */
+    uint32_t bloom_at, bloom_bytes;  /* A copy of the Bloom filter, which saves reading the head. */
     struct column v[COLUMNS_TAGS];
 };
 
@@ -36,6 +36,12 @@ void columns_set(const struct columns *t, const struct column *c, size_t i, stru
 static inline const uint64_t *columns_numbers(const struct columns *t, uint32_t at)
 {
     return (const uint64_t *)(const void *)((const char *)t + at);
+}
+
+/* Returns whether the request in row @i names no trace. */
+static inline bool columns_is_lone(const struct columns *t, size_t i)
+{
+    return columns_numbers(t, t->traces_at)[i] == columns_numbers(t, t->requests_at)[i];
 }
 
 static inline struct slice columns_bloom(const struct columns *t)
@@ -53,6 +59,11 @@ static inline uint64_t columns_code(const struct columns *t, const struct column
            : c->width == 4 ? ((const uint32_t *)data)[i]
            : c->width == 8 ? ((const uint64_t *)data)[i]
                            : 0;
+}
+
+static inline uint64_t columns_number(const struct columns *t, unsigned tag, size_t i)
+{
+    return t->v[tag].min + columns_code(t, &t->v[tag], i);
 }
 
 #endif /* NODE_TELEMETRY_SCAN_COLUMNS_H_ */

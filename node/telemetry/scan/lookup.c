@@ -1,111 +1,111 @@
 #include "base/mem.h"
 #include "node/telemetry/scan/scan_i.h"
 
-#define LOOKUP_BITS_PER_KEY 16
-#define LOOKUP_LOG_MIN      17 /* 16 KiB fit the first cache, and with few keys are mostly zero. */
+#define LOOKUP_BITS_PER_KEY  16
+#define LOOKUP_LOG_MIN       17 /* 16 KiB fit the first cache, and with few keys are mostly zero. */
+#define LOOKUP_RESPONSE_ROWS 16
 
 void lookup_begin(struct scan *c)
 {
+    const bool is_match = c->request.op == SCAN_AGGREGATE || c->request.op == SCAN_SEEDS;
+    struct slice keys = is_match ? c->request.tangle : c->request.keys;
     unsigned log = LOOKUP_LOG_MIN;
     uint64_t key;
 
-    keyset_add_written(&c->keys, c->request.keys);
+    keyset_add_written(&c->keys, keys);
     while ((1ull << log) < c->keys.n * LOOKUP_BITS_PER_KEY) {
         log++;
     }
     c->bits_shift = 64 - log;
     c->bits = mem_zalloc((size_t)1 << (log - 3));
-    for (struct slice rest = c->request.keys; row_numbers(&rest, &key, 1);) {
+    while (row_numbers(&keys, &key, 1)) {
         c->bits[key >> c->bits_shift >> 6] |= 1ull << (key >> c->bits_shift & 63);
     }
 }
 
-/* Returns the index of the first of the request's keys in @keys from @i up to @end, or @end. */
-static size_t lookup_next(const struct scan *c, const uint64_t *keys, size_t i, size_t end)
+static inline bool lookup_has(const struct scan *c, uint64_t key)
 {
-    const uint64_t *bits = c->bits;
-    const unsigned shift = c->bits_shift;
+    const uint64_t bit = key >> c->bits_shift;
 
-    for (; i < end; i++) {
-        const uint64_t bit = keys[i] >> shift;
-
-        if ((bits[bit >> 6] >> (bit & 63) & 1) != 0 && keyset_has(&c->keys, keys[i])) {
-            break;
-        }
-    }
-    return i;
+    return (c->bits[bit >> 6] >> (bit & 63) & 1) != 0 && keyset_has(&c->keys, key);
 }
 
-/* Keeps the rows whose number in the array at @at is one of the request's keys. Few rows have one,
- * so the array is searched without regard to the selection. */
-static void lookup_keep(struct scan *c, uint32_t at)
+void lookup_keep(struct scan *c, uint32_t at, bool is_key)
 {
     struct selection *s = &c->selection;
     const uint64_t *keys = columns_numbers(s->columns, at);
-    const size_t end = at > 0 && s->n > 0 ? s->v[s->n - 1] + 1u : 0;
-    size_t k = 0, kept = 0;
+    uint32_t *v = s->v;
+    size_t kept = 0;
 
-    for (size_t i = 0; (i = lookup_next(c, keys, i, end)) < end; i++) {
-        while (s->v[k] < i) {
-            k++;
-        }
-        if (s->v[k] == i) {
-            s->v[kept++] = s->v[k++];
+    if (c->keys.n == 0 && !is_key) {
+        return;
+    }
+    for (size_t k = 0, n = s->n; k < n; k++) {
+        if (lookup_has(c, keys[v[k]]) == is_key) {
+            v[kept++] = v[k];
         }
     }
     s->n = kept;
 }
 
-void lookup_keys(struct scan *c)
+static bool lookup_has_any(const struct scan *c, uint32_t at, size_t n)
 {
-    const struct selection *s = &c->selection;
-    const struct columns *t = s->columns;
-    const uint64_t *identities = columns_numbers(t, t->identities_at);
+    const uint64_t *keys = columns_numbers(c->selection.columns, at);
 
-    for (size_t k = 0; k < s->n && t->identities_at > 0; k++) {
-        if (identities[s->v[k]] != 0) {
-            buf_add_u64le(&c->data, identities[s->v[k]]);
-        }
-    }
-    for (size_t i = 0; i < t->n_families; i++) {
-        buf_add_u64le(&c->data, columns_numbers(t, t->families_at)[i]);
-    }
-    for (size_t i = 0; i < t->n_minutes; i++) {
-        (void)keyset_add(&c->found, columns_numbers(t, t->minutes_at)[i]);
-    }
-}
-
-void lookup_probe(struct scan *c)
-{
-    const struct selection *s = &c->selection;
-    const struct columns *t = s->columns;
-    const uint64_t *families = columns_numbers(t, t->families_at);
-
-    lookup_keep(c, t->identities_at);
-    for (size_t k = 0; k < s->n; k++) {
-        (void)keyset_add(&c->found, columns_numbers(t, t->identities_at)[s->v[k]]);
-    }
-    for (size_t i = 0; (i = lookup_next(c, families, i, t->n_families)) < t->n_families; i++) {
-        (void)keyset_add(&c->found, families[i]);
-    }
-}
-
-static bool lookup_is_partner(const void *arg, const struct entity *e)
-{
-    return tangle_is_partner(arg, &e->item.row);
-}
-
-/* Returns whether the block has a call from one of the minutes in which partners are wanted. */
-static bool lookup_has_minute(const struct scan *c)
-{
-    const struct columns *t = c->selection.columns;
-
-    for (size_t i = 0; i < t->n_minutes; i++) {
-        if (keyset_has(&c->keys, columns_numbers(t, t->minutes_at)[i])) {
+    for (size_t i = 0; i < n; i++) {
+        if (lookup_has(c, keys[i])) {
             return true;
         }
     }
     return false;
+}
+
+/* A server that gives every response the same id would otherwise make all its rows partners. */
+static bool lookup_has_response(struct scan *c, size_t i)
+{
+    const struct columns *t = c->selection.columns;
+    const uint64_t response = columns_number(t, QUERY_TAG_response_key, i);
+    const uint64_t key =
+        tangle_response(response, columns_number(t, QUERY_TAG_kind, i) != ROW_REQUEST);
+
+    if (response == 0 || !lookup_has(c, key)) {
+        return false;
+    }
+    keymap_put(&c->responses, key, keymap_get(&c->responses, key) + 1);
+    return keymap_get(&c->responses, key) <= LOOKUP_RESPONSE_ROWS;
+}
+
+static bool lookup_resembles(struct scan *c, size_t i)
+{
+    uint64_t keys[TANGLE_LINKS_MAX];
+    bool does = false;
+
+    selection_load(&c->selection, i);
+    for (size_t n = tangle_usage(&c->selection.entity.item.row, keys); n-- > 0 && !does;) {
+        does = lookup_has(c, keys[n]);
+    }
+    return does;
+}
+
+/* Resemblance takes longer to test, so it is only tried in the blocks of the wanted minutes. */
+static void lookup_keep_partners(struct scan *c)
+{
+    struct selection *s = &c->selection;
+    const struct columns *t = s->columns;
+    const uint64_t *requests = columns_numbers(t, t->requests_at);
+    const bool has_minute = lookup_has_any(c, t->minutes_at, t->n_minutes);
+    size_t kept = 0;
+
+    selection_view(s, TANGLE_LINK_TAGS);
+    for (size_t k = 0; k < s->n; k++) {
+        const uint32_t i = s->v[k];
+
+        if (lookup_has(c, requests[i]) || lookup_has_response(c, i) ||
+            (has_minute && lookup_resembles(c, i))) {
+            s->v[kept++] = i;
+        }
+    }
+    s->n = kept;
 }
 
 static void lookup_add(struct scan *c, struct row *r)
@@ -128,15 +128,18 @@ bool lookup_rows(struct scan *c, struct scan_range *range)
     struct selection *s = &c->selection;
     const struct column *positions = &s->columns->v[COLUMNS_POSITION];
 
-    match_source(c);
-    if (c->request.op == SCAN_FETCH) {
-        lookup_keep(c, s->columns->traces_at);
-    } else if (!lookup_has_minute(c)) {
+    if (c->request.op == SCAN_FETCH && !lookup_has_any(c, s->columns->traces_at, s->columns->n)) {
         return true;
     }
-    match_scope(c);
-    if (c->request.op == SCAN_PARTNERS) {
-        selection_keep(s, TANGLE_LINK_TAGS, lookup_is_partner, &c->keys);
+    if (c->request.op == SCAN_FETCH) {
+        scope_source(c);
+        lookup_keep(c, s->columns->traces_at, true);
+        scope_team(c);
+    } else {
+        scope_kinds(c, ROW_REQUEST,
+                    (c->request.flags & SCAN_JOINED) != 0 ? ROW_REQUEST : ROW_EMBEDDING);
+        scope_team(c);
+        lookup_keep_partners(c);
     }
     for (size_t k = s->n; k-- > 0;) {
         if (c->data.n >= SCAN_DATA_BYTES && range->segment != 0) {

@@ -1,19 +1,19 @@
-/* Rows that are whole records are filtered, counted and ranked here. A tangled row, or a row of a
- * query about traces, only shows which trace to read, so nothing but the period or the driver
- * applies to it. */
+/* Joined rows, and requests that have joined no trace, are filtered, counted and ranked here. A
+ * tangled row only shows which trace to read, so nothing but the period or the driver applies to it. */
 #include <endian.h>
 
+#include "node/telemetry/model/joined.h"
 #include "node/telemetry/model/sort_key.h"
 #include "node/telemetry/scan/scan_i.h"
+
+#define MATCH_SKEW_US 60000000u /* How long after its request a span may seem to start. */
 
 void match_begin(struct scan *c)
 {
     const struct statement *s = &c->statement;
 
-    c->tangle.all = (c->request.flags & SCAN_ALL_TANGLED) != 0;
-    keyset_add_written(&c->tangle.keys, c->request.tangle);
     aggregate_init(&c->aggregate, s);
-    buf_init(&c->tangled, HEAD_BYTES_MAX);
+    owners_init(&c->owners, s);
     memset(&c->bar, UINT8_MAX, sizeof c->bar);
     if (c->request.after.n > 0) {
         memcpy(&c->floor, c->request.after.p, sizeof c->floor);
@@ -21,30 +21,6 @@ void match_begin(struct scan *c)
 }
 
 /* --- filters --- */
-
-static bool match_is_team(const void *arg, const struct entity *e)
-{
-    return slice_eq(e->item.row.team, *(const struct slice *)arg);
-}
-
-void match_source(struct scan *c)
-{
-    const enum query_source source = c->statement.source;
-    const bool is_seed = c->request.op == SCAN_SEEDS || c->request.op == SCAN_AGGREGATE;
-
-    selection_keep_range(&c->selection, QUERY_TAG_kind, ROW_REQUEST,
-                         source == FROM_REQUESTS             ? c->statement.kind
-                         : source == FROM_RECORDS && is_seed ? ROW_TRACE - 1
-                                                             : ROW_TRACE);
-}
-
-void match_scope(struct scan *c)
-{
-    match_source(c);
-    if ((c->request.flags & SCAN_ALL_TEAMS) == 0) {
-        selection_keep(&c->selection, QUERY_BIT(team), match_is_team, &c->request.team);
-    }
-}
 
 static bool match_test(const void *arg, const struct entity *e)
 {
@@ -62,6 +38,7 @@ static bool match_is_word(const struct selection *s, const struct predicate *p)
 {
     return s->n > 0 && p->op == PREDICATE_IN && p->n_values == 1 && p->values->type == VALUE_TEXT &&
            p->operand.field->type == OPERAND_TEXT && p->operand.field->how == HOW_MEMBER &&
+           (s->role != SELECTION_LONE || p->operand.field->tag != QUERY_TAG_name) &&
            !p->operand.of_trace && (predicate_tags(p) & ~s->columns->tags) == 0;
 }
 
@@ -89,65 +66,43 @@ static void match_term(struct selection *s, const struct predicate *p)
     selection_keep_range(s, p->operand.field->tag, (uint64_t)min, (uint64_t)max);
 }
 
-static void match_period(struct scan *c)
+static void match_driver(struct scan *c)
 {
-    c->selection.n = c->statement.until_us > 0 ? c->selection.n : 0;
-    selection_keep_range(&c->selection, QUERY_TAG_at_us, c->statement.since_us,
-                         c->statement.until_us - 1);
+    if (c->statement.driver != NULL) {
+        match_term(&c->selection, c->statement.driver);
+    }
 }
 
-/* The terms that the columns can decide come first, so that few rows have to be decoded. */
+/* Returns whether the selected rows decide the term @i. */
+static bool match_decides(const struct scan *c, size_t i)
+{
+    const struct statement *q = &c->statement;
+
+    if (c->selection.role == SELECTION_JOINED) {
+        return joined_has_predicate(q->terms[i]);
+    }
+    return i < q->n_local || (c->selection.role == SELECTION_LONE && !q->needs.needs_scores);
+}
+
+/* The terms that the columns can decide come first, so that few rows have to be decoded. Those on
+ * sessions and users apply to their sums. */
 static void match_terms(struct scan *c)
 {
     struct selection *s = &c->selection;
 
+    if ((c->statement.source & FROM_OWNERS) != 0) {
+        match_driver(c);
+        return;
+    }
     for (int decodes = 0; decodes < 2; decodes++) {
-        for (size_t i = 0; i < c->statement.n_local && s->n > 0; i++) {
+        for (size_t i = 0; i < c->statement.n_terms && s->n > 0; i++) {
             const struct predicate *p = c->statement.terms[i];
 
-            if (((predicate_tags(p) & ~s->columns->tags) != 0) == decodes) {
+            if (((predicate_tags(p) & ~s->columns->tags) != 0) == decodes && match_decides(c, i)) {
                 match_term(s, p);
             }
         }
     }
-}
-
-/* Moves the tangled rows from the selection to c->tangled. */
-static void match_split(struct scan *c)
-{
-    struct selection *s = &c->selection;
-    const struct columns *t = s->columns;
-    const uint64_t *identities = columns_numbers(t, t->identities_at);
-    const bool all = (c->statement.source & FROM_TOTALS) != 0 || c->tangle.all;
-    bool has_minutes = false;
-    size_t kept = 0;
-
-    buf_clear(&c->tangled);
-    if (s->n == 0 || (!all && c->tangle.keys.n == 0)) {
-        return;
-    }
-    for (size_t i = 0; i < t->n_minutes && !all && !has_minutes; i++) {
-        has_minutes = keyset_has(&c->tangle.keys, columns_numbers(t, t->minutes_at)[i] | 1);
-    }
-    selection_view(s, TANGLE_LINK_TAGS);
-    for (size_t k = 0; k < s->n && !all; k++) {
-        const uint32_t i = s->v[k];
-        bool is = t->identities_at > 0 && keyset_has(&c->tangle.keys, identities[i]);
-
-        if (!is && has_minutes) {
-            selection_load(s, i);
-            is = tangle_has_minute(&c->tangle, &s->entity.item.row);
-        }
-        if (is) {
-            buf_add(&c->tangled, &i, sizeof i);
-        } else {
-            s->v[kept++] = i;
-        }
-    }
-    if (all) {
-        buf_add(&c->tangled, s->v, s->n * sizeof *s->v);
-    }
-    s->n = kept;
 }
 
 /* --- groups --- */
@@ -174,37 +129,47 @@ static void match_add_by_codes(struct scan *c, row_tags key_tags, row_tags measu
         int64_t bucket_us;
 
         selection_load(s, s->v[k]);
-        bucket_us = aggregate_bucket(&c->aggregate, s->entity.item.row.at_us);
+        bucket_us = aggregate_bucket(&c->aggregate, s->item->item.row.at_us);
         if (memo->cells != NULL && memo->code == code && memo->bucket_us == bucket_us) {
-            aggregate_add_to(&c->aggregate, memo->cells, &s->entity);
+            aggregate_add_to(&c->aggregate, memo->cells, s->item);
             continue;
         }
         selection_view(s, key_tags | measure_tags);
         selection_load(s, s->v[k]);
-        *memo = (struct group_memo){code, bucket_us, aggregate_add(&c->aggregate, &s->entity)};
+        *memo = (struct group_memo){code, bucket_us, aggregate_add(&c->aggregate, s->item)};
         selection_view(s, measure_tags);
     }
 }
 
-void match_aggregate(struct scan *c)
+static void match_add_owners(struct scan *c)
+{
+    const struct statement *q = &c->statement;
+    struct selection *s = &c->selection;
+    row_tags tags = OWNERS_TAGS;
+
+    for (size_t i = 0; i < q->needs.n_anys; i++) {
+        tags |= predicate_tags(q->needs.anys[i]);
+    }
+    selection_view(s, tags);
+    for (size_t k = 0; k < s->n; k++) {
+        selection_load(s, s->v[k]);
+        owners_add(&c->owners, s->item);
+    }
+}
+
+static void match_add_groups(struct scan *c)
 {
     const struct statement *q = &c->statement;
     struct selection *s = &c->selection;
     row_tags key_tags = 0, tags = calendar_has_buckets(&q->calendar) ? QUERY_BIT(at_us) : 0;
 
-    match_period(c);
-    match_scope(c);
-    match_split(c);
-    match_terms(c);
     for (size_t i = 0; i < q->n_group; i++) {
         key_tags |= operand_tags(&q->group[i]);
     }
     for (size_t i = 0; i < q->n_measures; i++) {
         tags |= q->measures[i].kind != MEASURE_COUNT ? operand_tags(&q->measures[i].operand) : 0;
     }
-    if (s->n == 0) {
-        return;
-    }
+    tags |= s->role == SELECTION_JOINED ? JOINED_REPEATED : 0;
     selection_view(s, key_tags);
     if (selection_has_codes(s)) {
         match_add_by_codes(c, key_tags, tags);
@@ -213,47 +178,75 @@ void match_aggregate(struct scan *c)
     selection_view(s, key_tags | tags);
     for (size_t k = 0; k < s->n; k++) {
         selection_load(s, s->v[k]);
-        (void)aggregate_add(&c->aggregate, &s->entity);
+        (void)aggregate_add(&c->aggregate, s->item);
     }
 }
 
-/* --- seeds --- */
-
-static uint64_t seed_lead(const struct seed *s)
+static void match_add(struct scan *c)
 {
-    uint64_t lead;
-
-    memcpy(&lead, s->rank + 1, sizeof lead);
-    return be64toh(lead);
+    match_terms(c);
+    if (c->selection.n > 0) {
+        ((c->statement.source & FROM_OWNERS) != 0 ? match_add_owners : match_add_groups)(c);
+    }
 }
+
+/* Selects the stored rows that are whole records, for a query without joined rows. */
+static void match_scope_whole(struct scan *c)
+{
+    scope_source(c);
+    scope_period(c);
+    scope_team(c);
+    level7_keep(c, false);
+}
+
+void match_aggregate(struct scan *c)
+{
+    if ((c->request.flags & SCAN_JOINED) == 0) {
+        match_scope_whole(c);
+        match_add(c);
+        return;
+    }
+    if (joined_has_statement(&c->statement)) {
+        scope_joined(c);
+        match_add(c);
+    }
+    scope_requests(c, false);
+    match_add(c);
+}
+
+/* --- seeds --- */
 
 struct leads { /* The first eight bytes of the ranks that can still enter the response. */
     uint64_t min, max;
 };
 
-static struct leads match_leads(const struct scan *c, bool is_ranked)
+static struct leads match_leads(const struct scan *c, bool is_ranked, struct slice after)
 {
-    const struct seed cursor = scan_call_seed(true, c->statement.after, 0);
-    struct leads l = {c->floor.rank[0] == is_ranked ? seed_lead(&c->floor) : 0,
-                      c->bar.rank[0] == is_ranked ? seed_lead(&c->bar) : UINT64_MAX};
+    const struct seed cursor = scan_call_seed(true, after, 0);
+    struct leads l = {c->floor.rank[0] == is_ranked ? scan_call_lead(&c->floor) : 0,
+                      c->bar.rank[0] == is_ranked ? scan_call_lead(&c->bar) : UINT64_MAX};
 
-    if (is_ranked && seed_lead(&cursor) > l.min) {
-        l.min = seed_lead(&cursor);
+    if (is_ranked && scan_call_lead(&cursor) > l.min) {
+        l.min = scan_call_lead(&cursor);
     }
     return c->floor.rank[0] > is_ranked || c->bar.rank[0] < is_ranked ? (struct leads){1, 0} : l;
 }
 
 static void match_keep_leads(struct scan *c, bool is_ranked, unsigned tag, bool descends)
 {
-    const struct leads l = match_leads(c, is_ranked);
+    const struct leads l = match_leads(c, is_ranked, c->statement.after);
 
     selection_keep_range(&c->selection, tag, descends ? ~l.max : l.min, descends ? ~l.min : l.max);
 }
 
-static void match_add_seed(struct scan *c, bool is_ranked, struct slice order, size_t i)
+static uint64_t match_trace(const struct selection *s, size_t k)
 {
-    const struct columns *t = c->selection.columns;
-    const struct seed seed = scan_call_seed(is_ranked, order, columns_numbers(t, t->traces_at)[i]);
+    return columns_numbers(s->columns, s->columns->traces_at)[s->v[k]];
+}
+
+static void match_add_seed(struct scan *c, bool is_ranked, struct slice order, uint64_t trace)
+{
+    const struct seed seed = scan_call_seed(is_ranked, order, trace);
     const size_t limit = c->request.limit;
 
     if (memcmp(&seed, &c->floor, sizeof seed) <= 0 || memcmp(&seed, &c->bar, sizeof seed) >= 0) {
@@ -278,7 +271,7 @@ static void match_add_by_start(struct scan *c, bool is_ranked, void (*filter)(st
         const uint64_t at_us = starts->min + columns_code(s->columns, starts, s->v[k]);
         const uint64_t lead = htobe64(descends ? ~at_us : at_us);
 
-        match_add_seed(c, is_ranked, slice_of((const char *)&lead, sizeof lead), s->v[k]);
+        match_add_seed(c, is_ranked, slice_of((const char *)&lead, sizeof lead), match_trace(s, k));
     }
 }
 
@@ -288,7 +281,7 @@ static bool match_has_lead(const void *arg, const struct entity *e)
     const struct ordering *first = &c->statement.sort[0];
     const uint64_t number = operand_number(&first->operand, e);
 
-    return c->bar.rank[0] > 1 || (first->descends ? ~number : number) <= seed_lead(&c->bar);
+    return c->bar.rank[0] > 1 || (first->descends ? ~number : number) <= scan_call_lead(&c->bar);
 }
 
 /* Ranks the selected rows by their sort keys. */
@@ -316,18 +309,11 @@ static void match_add_by_order(struct scan *c)
 
         selection_load(s, s->v[k]);
         buf_clear(&c->scratch);
-        sort_key_add_order(q, &s->entity, &c->scratch);
+        sort_key_add_order(q, s->item, &c->scratch);
         n = c->scratch.n < SEED_RANK_BYTES ? c->scratch.n : SEED_RANK_BYTES - 1;
         if (memcmp(c->scratch.p, cursor.rank + 1, n) >= 0) {
-            match_add_seed(c, true, buf_slice(&c->scratch), s->v[k]);
+            match_add_seed(c, true, buf_slice(&c->scratch), match_trace(s, k));
         }
-    }
-}
-
-static void match_driver(struct scan *c)
-{
-    if (c->statement.driver != NULL) {
-        match_term(&c->selection, c->statement.driver);
     }
 }
 
@@ -336,45 +322,115 @@ static void match_recent(struct scan *c)
 {
     const bool is_whole = c->statement.source == FROM_REQUESTS;
 
-    selection_keep_range(&c->selection, QUERY_TAG_seen_us, c->request.since_us, UINT64_MAX);
-    match_scope(c);
     if (is_whole) {
-        match_period(c);
+        match_scope_whole(c);
+    } else {
+        scope_kinds(c, ROW_REQUEST, ROW_TRACE);
+        scope_team(c);
     }
+    selection_keep_range(&c->selection, QUERY_TAG_seen_us, c->request.since_us, UINT64_MAX);
     match_add_by_start(c, false, is_whole ? match_terms : match_driver);
 }
 
-/* An item starts when one of its rows does, but a driver may match only another of them. */
-void match_seeds(struct scan *c)
+static void match_seed_whole(struct scan *c)
 {
     const struct statement *q = &c->statement;
-    const bool is_ranked = (c->request.flags & SCAN_RANKED) != 0;
-    struct selection *s = &c->selection;
-    bool sorts_rows = is_ranked;
+    const enum selection_role role = c->selection.role;
+    bool sorts = (c->request.flags & SCAN_RANKED) != 0;
 
-    if ((c->request.flags & SCAN_RECENT) != 0) {
-        match_recent(c);
-        return;
+    for (const struct ordering *o = q->sort; o < q->sort + q->n_sort && sorts; o++) {
+        sorts = role == SELECTION_JOINED ? joined_has_operand(&o->operand)
+                                         : operand_is_local(&o->operand);
     }
-    for (size_t i = 0; i < q->n_sort; i++) {
-        sorts_rows = sorts_rows && operand_is_local(&q->sort[i].operand);
-    }
-    if (q->driver == NULL) {
-        match_period(c);
-    }
-    match_scope(c);
-    match_split(c);
-    s->n = (c->request.flags & SCAN_ONLY_TANGLED) != 0 ? 0 : s->n;
-    match_period(c);
-    if (s->n > 0 && sorts_rows) {
+    if (c->selection.n > 0 && sorts) {
         match_add_by_order(c);
-    } else if (s->n > 0) {
+    } else if (c->selection.n > 0) {
         match_add_by_start(c, false, match_terms);
     }
-    s->n = c->tangled.n / sizeof *s->v;
-    if (s->n > 0) {
-        memcpy(s->v, c->tangled.p, c->tangled.n);
-        match_add_by_start(c, is_ranked && q->driver == NULL && scan_call_ranks_by_start(q),
+}
+
+/* An item starts when one of its rows does, but a driver may match only another of them. */
+static void match_seed_tangled(struct scan *c)
+{
+    const struct statement *q = &c->statement;
+
+    if (c->selection.n > 0) {
+        match_add_by_start(c,
+                           (c->request.flags & SCAN_RANKED) != 0 && q->driver == NULL &&
+                               scan_call_ranks_by_start(q),
                            match_driver);
+    }
+}
+
+/* Joined rows lack content, so the rows that they were made of are searched. An item starts no later
+ * than its rows, which ranks them if the newest come first. The query knows which trace a request has joined. */
+static void match_seed_parts(struct scan *c, const struct predicate *sieve)
+{
+    const struct statement *q = &c->statement;
+    const bool is_ranked =
+        (c->request.flags & SCAN_RANKED) != 0 && scan_call_ranks_by_start(q) && q->sort[0].descends;
+    const struct leads l = match_leads(c, is_ranked, SLICE(""));
+    const uint64_t first_us = q->since_us > ~l.max ? q->since_us : ~l.max;
+    struct selection *s = &c->selection;
+    const struct columns *t = s->columns;
+
+    scope_parts(c);
+    selection_keep_range(s, QUERY_TAG_at_us,
+                         first_us > MATCH_SKEW_US ? first_us - MATCH_SKEW_US : 0, ~l.min);
+    match_term(s, sieve);
+    for (size_t k = s->n; k-- > 0;) {
+        const uint64_t lead =
+            htobe64(~operand_add(columns_number(t, QUERY_TAG_at_us, s->v[k]), MATCH_SKEW_US));
+        const bool is_request = columns_number(t, QUERY_TAG_kind, s->v[k]) == ROW_REQUEST;
+
+        match_add_seed(c, is_ranked, slice_of((const char *)&lead, sizeof lead),
+                       is_request ? columns_numbers(t, t->requests_at)[s->v[k]]
+                                  : match_trace(s, k));
+    }
+}
+
+static void match_seed_joined(struct scan *c)
+{
+    const bool only_tangled = (c->request.flags & SCAN_ONLY_TANGLED) != 0;
+    const struct predicate *sieve = joined_sieve(&c->statement);
+
+    if (sieve != NULL) {
+        match_seed_parts(c, sieve);
+    } else if (!only_tangled || !joined_has_statement(&c->statement)) {
+        scope_joined(c);
+        match_seed_whole(c);
+    }
+    if (!only_tangled) {
+        scope_requests(c, false);
+        match_seed_whole(c);
+    }
+    scope_requests(c, true);
+    match_seed_tangled(c);
+}
+
+void match_seeds(struct scan *c)
+{
+    const uint64_t flags = c->request.flags;
+    const bool all_tangled =
+        (flags & SCAN_ALL_TANGLED) != 0 || (c->statement.source & FROM_TOTALS) != 0;
+
+    if ((flags & (SCAN_RECENT | SCAN_JOINED)) != 0) {
+        ((flags & SCAN_RECENT) != 0 ? match_recent : match_seed_joined)(c);
+        return;
+    }
+    if (!all_tangled && (flags & SCAN_ONLY_TANGLED) == 0) {
+        match_scope_whole(c);
+        match_seed_whole(c);
+    }
+    if (all_tangled || c->keys.n > 0) {
+        scope_source(c);
+        if (c->statement.driver == NULL) {
+            scope_period(c);
+        }
+        scope_team(c);
+        if (!all_tangled) {
+            level7_keep(c, true);
+        }
+        match_seed_tangled(c);
     }
 }

@@ -8,16 +8,37 @@
 #define SCAN_STEP_US     5000
 #define SCAN_MS          1000 /* Then the caller gets what there is, and asks for the rest. */
 #define SCAN_BLOOM_TERMS 64
+#define SCAN_OWNERS      8192
 
 static struct slice scan_id(const uint64_t *segment)
 {
     return slice_of((const char *)segment, sizeof *segment);
 }
 
+static void scan_read_segments(struct scan *c)
+{
+    const bool is_match = c->request.op == SCAN_AGGREGATE || c->request.op == SCAN_SEEDS;
+    struct scan_segment one = {.marks.n_words = 0};
+    struct slice written;
+    uint64_t id;
+
+    for (struct slice rest = c->request.ranges; scan_call_next_range(&rest, &one.range);) {
+        (void)strmap_put(&c->segments, scan_id(&one.range.segment),
+                         arena_dup(&c->arena, &one, sizeof one));
+    }
+    for (struct slice rest = c->request.keys;
+         is_match && row_numbers(&rest, &id, 1) && row_text(&rest, &written);) {
+        struct scan_segment *g = strmap_get(&c->segments, scan_id(&id));
+
+        if (g != NULL) {
+            g->written = written;
+        }
+    }
+}
+
 struct scan *scan_new(struct slice request)
 {
     struct scan *c = mem_zalloc(sizeof *c);
-    struct scan_range range;
 
     if (!scan_call_read(request, &c->request)) {
         mem_free(c);
@@ -33,12 +54,9 @@ struct scan *scan_new(struct slice request)
         statement_count(&c->statement);
     }
     arena_init(&c->arena, NULL);
-    strmap_init(&c->ranges);
-    for (struct slice rest = c->request.ranges; scan_call_next_range(&rest, &range);) {
-        (void)strmap_put(&c->ranges, scan_id(&range.segment),
-                         arena_dup(&c->arena, &range, sizeof range));
-    }
-    selection_init(&c->selection);
+    strmap_init(&c->segments);
+    scan_read_segments(c);
+    selection_init(&c->selection, &c->statement, (c->request.flags & SCAN_AS_SPAN) != 0);
     buf_init(&c->data, SCAN_CALL_BYTES);
     buf_init(&c->scratch, HEAD_BYTES_MAX);
     match_begin(c);
@@ -83,15 +101,18 @@ static bool scan_columns(struct scan *c, const struct columns *t, struct scan_ra
 {
     const uint64_t first = t->v[COLUMNS_POSITION].min;
 
-    selection_all(&c->selection, t);
-    selection_keep_range(&c->selection, COLUMNS_POSITION, range->from, range->to - 1);
-    if (c->selection.n == 0 || c->request.op == SCAN_WARM) {
+    c->range = range;
+    c->selection.columns = t;
+    if (t->v[COLUMNS_POSITION].max < range->from || first >= range->to ||
+        c->request.op == SCAN_WARM) {
         return true;
     }
-    if (c->request.op == SCAN_KEYS) {
-        lookup_keys(c);
-    } else if (c->request.op == SCAN_PROBE) {
-        lookup_probe(c);
+    if (c->request.op == SCAN_KEYS || c->request.op == SCAN_PROBE) {
+        level7_list(c);
+    } else if (c->request.op == SCAN_NOTES) {
+        notes_list(c);
+    } else if (c->request.op == SCAN_PLACES) {
+        notes_place(c);
     } else if (c->request.op == SCAN_AGGREGATE) {
         match_aggregate(c);
     } else if (c->request.op == SCAN_SEEDS) {
@@ -100,7 +121,7 @@ static bool scan_columns(struct scan *c, const struct columns *t, struct scan_ra
         return false;
     }
     range->to = first;
-    return c->aggregate.bytes < SCAN_DATA_BYTES &&
+    return c->aggregate.bytes < SCAN_DATA_BYTES && c->owners.all.n_live < SCAN_OWNERS &&
            (c->request.op == SCAN_SEEDS || c->data.n < SCAN_DATA_BYTES);
 }
 
@@ -141,7 +162,7 @@ static bool scan_open(struct scan *c, struct store *s)
     const struct strmap_entry *e;
     bool has_room = true;
 
-    for (size_t at = 0; has_room && (e = strmap_next(&c->ranges, &at)) != NULL;) {
+    for (size_t at = 0; has_room && (e = strmap_next(&c->segments, &at)) != NULL;) {
         struct scan_range *range = e->value;
         struct head h = {.segment = range->segment};
         struct columns *made;
@@ -173,13 +194,17 @@ static bool scan_wants(const struct scan *c, const struct walk_block *b,
     if (c->request.op == SCAN_SEEDS && (c->request.flags & SCAN_RECENT) != 0) {
         return b->newest_us >= c->request.since_us;
     }
-    if (c->request.op == SCAN_PARTNERS) {
+    if (c->request.op == SCAN_NOTES) {
+        return true;
+    }
+    if (c->request.op == SCAN_PARTNERS || c->request.op == SCAN_PLACES) {
         return b->newest_us >= c->request.since_us && b->oldest_us <= c->request.until_us;
     }
     /* Other rows of a record or trace matter however old they are, but a request has none. */
     return b->newest_us >= statement_first_arrival_us(&c->statement) ||
            (c->statement.source != FROM_REQUESTS && c->request.op != SCAN_AGGREGATE &&
-            (c->request.op != SCAN_SEEDS || c->statement.driver != NULL));
+            (c->request.op != SCAN_SEEDS ||
+             (c->statement.driver != NULL && (c->request.flags & SCAN_JOINED) == 0)));
 }
 
 bool scan_step(struct scan *c, struct store *s, uint64_t until_us)
@@ -197,7 +222,7 @@ bool scan_step(struct scan *c, struct store *s, uint64_t until_us)
         }
     }
     while (walk_next(s, c->below, &b)) {
-        struct scan_range *range = strmap_get(&c->ranges, scan_id(&b.segment));
+        struct scan_range *range = strmap_get(&c->segments, scan_id(&b.segment));
 
         c->below = b.at;
         if (range == NULL && c->request.op == SCAN_WARM) {
@@ -214,7 +239,7 @@ bool scan_step(struct scan *c, struct store *s, uint64_t until_us)
             return false;
         }
     }
-    for (size_t at = 0; (e = strmap_next(&c->ranges, &at)) != NULL;) {
+    for (size_t at = 0; (e = strmap_next(&c->segments, &at)) != NULL;) {
         ((struct scan_range *)e->value)->to = 0;
     }
     return true;
@@ -225,7 +250,9 @@ static void scan_write(struct scan *c, struct buf *response)
     const struct strmap_entry *e;
     struct buf ranges;
 
-    if (c->request.op == SCAN_AGGREGATE) {
+    if (c->request.op == SCAN_AGGREGATE && (c->statement.source & FROM_OWNERS) != 0) {
+        owners_write(&c->owners, &c->data);
+    } else if (c->request.op == SCAN_AGGREGATE) {
         aggregate_write(&c->aggregate, &c->data);
     } else if (c->request.op == SCAN_SEEDS) {
         (void)scan_call_sort_seeds(&c->data, c->request.limit);
@@ -236,7 +263,7 @@ static void scan_write(struct scan *c, struct buf *response)
         keyset_write(&c->found, &c->data);
     }
     buf_init(&ranges, SCAN_CALL_BYTES);
-    for (size_t at = 0; (e = strmap_next(&c->ranges, &at)) != NULL;) {
+    for (size_t at = 0; (e = strmap_next(&c->segments, &at)) != NULL;) {
         scan_call_write_range(e->value, &ranges);
     }
     c->gaps |= c->selection.is_damaged ? SCAN_DAMAGED : 0;
@@ -248,17 +275,22 @@ static void scan_write(struct scan *c, struct buf *response)
 
 void scan_end(struct scan *c, struct buf *response)
 {
+    const struct strmap_entry *e;
+
     scan_write(c, response);
+    for (size_t at = 0; (e = strmap_next(&c->segments, &at)) != NULL;) {
+        marks_clear(&((struct scan_segment *)e->value)->marks);
+    }
+    owners_deinit(&c->owners);
     aggregate_deinit(&c->aggregate);
     selection_deinit(&c->selection);
-    keyset_clear(&c->tangle.keys);
+    keymap_clear(&c->responses);
     keyset_clear(&c->keys);
     keyset_clear(&c->found);
     mem_free(c->bits);
-    buf_deinit(&c->tangled);
     buf_deinit(&c->data);
     buf_deinit(&c->scratch);
-    strmap_deinit(&c->ranges);
+    strmap_deinit(&c->segments);
     arena_deinit(&c->arena);
     statement_end(&c->statement);
     mem_free(c);

@@ -86,6 +86,26 @@ bool scan_call_next_range(struct slice *ranges, struct scan_range *ret)
     return true;
 }
 
+void scan_call_write_note(const struct scan_note *note, struct buf *out)
+{
+    const uint64_t v[] = {htole64(note->what), htole64(note->trace),   htole64(note->time_us),
+                          htole64(note->key),  htole64(note->segment), htole64(note->value),
+                          htole64(note->n)};
+
+    buf_add(out, v, sizeof v);
+}
+
+bool scan_call_next_note(struct slice *notes, struct scan_note *ret)
+{
+    uint64_t v[7];
+
+    if (!row_numbers(notes, v, ARRAY_LEN(v))) {
+        return false;
+    }
+    *ret = (struct scan_note){v[0], v[1], v[2], v[3], v[4], v[5], v[6]};
+    return true;
+}
+
 struct seed scan_call_seed(bool is_ranked, struct slice order, uint64_t trace)
 {
     struct seed s = {.rank = {is_ranked}};
@@ -96,6 +116,14 @@ struct seed scan_call_seed(bool is_ranked, struct slice order, uint64_t trace)
     trace = htole64(trace);
     memcpy(s.trace, &trace, sizeof trace);
     return s;
+}
+
+uint64_t scan_call_lead(const struct seed *s)
+{
+    uint64_t lead;
+
+    memcpy(&lead, s->rank + 1, sizeof lead);
+    return be64toh(lead);
 }
 
 static int seed_order(const void *a, const void *b)

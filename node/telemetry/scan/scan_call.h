@@ -11,14 +11,16 @@
 
 /* The order is part of the wire protocol. Keys are those of model/tangle.h. */
 enum scan_op {
-    SCAN_KEYS,      /* Returns the rows' identities and families, a zero, and their minutes. */
-    SCAN_PROBE,     /* Returns those of the identities and families in `keys` that a row has. */
-    SCAN_AGGREGATE, /* Returns the groups of the matching rows that are not tangled. */
+    SCAN_KEYS, /* These two are only asked by nodes from before feature level 8; see level7.c. */
+    SCAN_PROBE,
+    SCAN_AGGREGATE, /* Returns the groups, sessions or users of the rows that are not tangled. */
     SCAN_SEEDS,     /* Returns the first `limit` seeds after `after`, in order. */
     SCAN_FETCH,     /* Returns the rows of the traces in `keys`. */
-    SCAN_PARTNERS,  /* Returns the rows that have one of the tangle_usage() in `keys`. */
+    SCAN_PARTNERS,  /* Returns the rows for which tangle_is_partner() of `keys` holds. */
     SCAN_BACKLOG,   /* Returns the earliest arrival of a row that the archive may lack. */
     SCAN_WARM,      /* Caches the columns of a few more blocks. Returns a byte if memory is full. */
+    SCAN_NOTES,     /* Returns notes on spans, joined rows and the requests since `since_us`. */
+    SCAN_PLACES,    /* Returns a note for each request that has its tangle_request() in `keys`. */
     SCAN_OP_N_
 };
 #define SCAN_ALL_TEAMS    1u
@@ -28,6 +30,25 @@ enum scan_op {
 #define SCAN_COUNT        16u /* Apply statement_count(). */
 #define SCAN_BY_DRIVER    32u /* Each row to fetch matches the statement's driver. */
 #define SCAN_RECENT       64u /* The seeds are the rows that have arrived since `since_us`. */
+/* Joined rows stand for the traces with spans. `keys` then has, for each segment, its id and a text
+ * with its marks: the current joined rows, and the requests in them. `tangle` has the traces and
+ * requests to leave out, because the query has read them. */
+#define SCAN_JOINED  128u
+#define SCAN_AS_SPAN 256u
+
+enum scan_note_what {
+    NOTE_SPANS,    /* `n` spans up to `time_us`, of the team `key`, with the span sum `value`. */
+    NOTE_REQUESTS, /* `n` requests up to `time_us`, with the tangle_starts() `key`. */
+    NOTE_PLACE,    /* The request `key` is at the position `value`. */
+    /* For the others, `time_us` is a revision of the trace. */
+    NOTE_JOINED,  /* `n` of its rows begin at the position `value`. */
+    NOTE_SUMMARY, /* It has `n` rows and the span sum `value`. */
+    NOTE_CLAIM,   /* It has the request `key`, which arrived at the time `value`. */
+    NOTE_OPEN     /* It has a call that a request with the tangle_starts() `key` may join. */
+};
+struct scan_note {
+    uint64_t what, trace, time_us, key, segment, value, n;
+};
 
 /* A seed names a trace that may have matching items. Its rank is 0 and then the time, newest first,
  * if the trace must be read in any case. Otherwise it is 1 and then the beginning of a sort key
@@ -43,7 +64,7 @@ struct scan_range {
 struct scan_request {
     uint64_t op, flags, now_us, limit;
     uint64_t tags;               /* The fields below tag 64 to return. */
-    uint64_t since_us, until_us; /* For partners, the range of their arrival times. */
+    uint64_t since_us, until_us; /* For partners and places, the range of their arrival times. */
     struct slice team, statement, tangle, keys, after;
     struct slice ranges; /* The rows to read: three numbers for each struct scan_range. */
 };
@@ -61,9 +82,12 @@ void scan_call_write_response(const struct scan_response *r, struct buf *out);
 bool scan_call_read_response(struct slice bytes, struct scan_response *ret);
 void scan_call_write_range(const struct scan_range *r, struct buf *out);
 bool scan_call_next_range(struct slice *ranges, struct scan_range *ret);
+void scan_call_write_note(const struct scan_note *note, struct buf *out);
+bool scan_call_next_note(struct slice *notes, struct scan_note *ret);
 
 /* Makes a seed whose rank is @is_ranked, followed by the beginning of @order. */
 struct seed scan_call_seed(bool is_ranked, struct slice order, uint64_t trace);
+uint64_t scan_call_lead(const struct seed *s); /* Returns the first eight bytes of its order. */
 /* Sorts @seeds and keeps the first @limit different ones. Returns how many remain. */
 size_t scan_call_sort_seeds(struct buf *seeds, size_t limit);
 /* Returns whether the start of a tangled row, or of any row of a trace, gives it a rank. */

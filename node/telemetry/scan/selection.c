@@ -1,20 +1,25 @@
 #include "node/telemetry/scan/selection.h"
 
 #include "base/mem.h"
+#include "node/telemetry/model/joined.h"
+#include "node/telemetry/model/summary.h"
 #include "node/telemetry/model/tangle.h"
 #include "node/telemetry/store/store.h"
+#include "node/telemetry/store/walk.h"
 
 #define SELECTION_ROWS_BYTES (128u << 20)
 
-void selection_init(struct selection *s)
+void selection_init(struct selection *s, const struct statement *statement, bool as_span)
 {
-    *s = (struct selection){.n = 0};
+    *s = (struct selection){.statement = statement, .entity.as_span = as_span, .item = &s->entity};
+    arena_init(&s->arena, NULL);
     buf_init(&s->rows, SELECTION_ROWS_BYTES);
     buf_init(&s->scratch, ROW_LONG_BYTES_MAX);
 }
 
 void selection_deinit(struct selection *s)
 {
+    arena_deinit(&s->arena);
     mem_free(s->v);
     mem_free(s->all);
     mem_free(s->encoded);
@@ -33,7 +38,7 @@ void selection_begin(struct selection *s, struct store *store, uint64_t at)
 
 struct slice selection_rows(struct selection *s)
 {
-    if (!s->has_rows && store_block_rows(s->store, s->at, &s->rows) != 0) {
+    if (!s->has_rows && walk_rows(s->store, s->at, &s->rows) != 0) {
         s->is_damaged = true;
         buf_clear(&s->rows);
     }
@@ -41,8 +46,24 @@ struct slice selection_rows(struct selection *s)
     return buf_slice(&s->rows);
 }
 
+void selection_play(struct selection *s, enum selection_role role)
+{
+    if (s->role == SELECTION_LONE) {
+        arena_deinit(&s->arena);
+        arena_init(&s->arena, NULL);
+    }
+    if (s->role != role) {
+        s->entity = (struct entity){.as_span = s->entity.as_span};
+        s->trace = (struct entity){.any = 0};
+    }
+    s->role = role;
+    s->item =
+        role == SELECTION_LONE && s->statement->source != FROM_RECORDS ? &s->trace : &s->entity;
+}
+
 void selection_all(struct selection *s, const struct columns *columns)
 {
+    selection_play(s, SELECTION_STORED);
     s->columns = columns;
     s->n = columns->n;
     if (s->n >= s->alloc) {
@@ -77,6 +98,12 @@ void selection_view(struct selection *s, row_tags tags)
 {
     const struct columns *t = s->columns;
 
+    s->reads_trace = (tags & QUERY_BIT(of_trace)) != 0;
+    if (s->role == SELECTION_LONE) {
+        tags = summary_tags(tags) | (s->statement->needs.n_anys > 0 ? s->statement->needs.tags : 0);
+        s->entity.item.row =
+            (struct row){.kind = ROW_REQUEST}; /* No text of a freed block stays. */
+    }
     s->decodes = (tags & ~t->tags) != 0;
     s->resolves = (tags & OPERAND_CONTENT) != 0;
     s->n_varying = s->code_bytes = 0;
@@ -104,7 +131,7 @@ struct row *selection_stored(struct selection *s, size_t i, bool content)
             s->n_encoded++;
         }
     }
-    /* After an erasure during this step, an index could name another row, even another team's. */
+    /* With fewer rows than its columns, an index could name another row, even another team's. */
     s->is_damaged = s->is_damaged || s->n_encoded < s->columns->n;
     (void)row_read(s->n_encoded == s->columns->n ? s->encoded[i] : SLICE(""), r);
     if (content) {
@@ -113,6 +140,27 @@ struct row *selection_stored(struct selection *s, size_t i, bool content)
         row_drop_content(r);
     }
     return r;
+}
+
+static void selection_open_joined(struct selection *s)
+{
+    struct row *r = &s->entity.item.row;
+
+    joined_open(&s->entity, s->reads_trace ? &s->trace : NULL);
+    if (s->decodes && (r->joined & JOINED_CALL) != 0 && !s->entity.as_span) {
+        r->id = r->request_id;
+    }
+}
+
+static void selection_open_lone(struct selection *s)
+{
+    struct entity *request = &s->entity;
+
+    request->trace = &s->trace;
+    request->is_orphan = request->item.row.parent.n > 0;
+    summary_make(NULL, &request, 1, &s->arena, &s->trace.item);
+    s->trace.any = 0;
+    statement_test_any(s->statement, FROM_TRACES, request, &s->trace.any);
 }
 
 void selection_load(struct selection *s, size_t i)
@@ -126,6 +174,11 @@ void selection_load(struct selection *s, size_t i)
         columns_set(s->columns, s->varying[k], i, &item->row);
     }
     item->gateway_pusd = operand_gateway_pusd(&item->row);
+    if (s->role == SELECTION_JOINED) {
+        selection_open_joined(s);
+    } else if (s->role == SELECTION_LONE) {
+        selection_open_lone(s);
+    }
 }
 
 /* Most fields have few values in a block, so the outcome for each is remembered. */
@@ -143,7 +196,7 @@ void selection_keep(struct selection *s, row_tags tags, selection_test test, con
     remembers = selection_has_codes(s);
     if (remembers && s->n_varying == 0) {
         selection_load(s, 0);
-        s->n = test(arg, &s->entity) ? s->n : 0;
+        s->n = test(arg, s->item) ? s->n : 0;
         return;
     }
     for (size_t k = 0; k < s->n; k++) {
@@ -155,7 +208,7 @@ void selection_keep(struct selection *s, row_tags tags, selection_test test, con
         if (outcomes[slot] == 0 || codes[slot] != code) {
             selection_load(s, i);
             codes[slot] = code;
-            outcomes[slot] = test(arg, &s->entity) ? 2 : 1;
+            outcomes[slot] = test(arg, s->item) ? 2 : 1;
         }
         s->v[kept] = i;
         kept += outcomes[slot] >> 1;

@@ -4,20 +4,31 @@
 #ifndef NODE_TELEMETRY_SCAN_SELECTION_H_
 #define NODE_TELEMETRY_SCAN_SELECTION_H_
 
-#include "node/telemetry/model/operand.h"
+#include "node/telemetry/model/statement.h"
 #include "node/telemetry/scan/columns.h"
 
 #define SELECTION_MEMO 256
+
+enum selection_role {
+    SELECTION_STORED, /* The rows are as they were reported. */
+    SELECTION_JOINED,
+    SELECTION_LONE /* Each is a request that is also a trace of its own. */
+};
 
 struct store;
 struct selection {
     const struct columns *columns;
     uint32_t *v; /* The indexes of the rows, in ascending order. */
     size_t n;
-    struct entity entity; /* The row that selection_load() was last called for. */
-    bool is_damaged;      /* A block could not be read. */
+    struct entity entity;      /* The row that selection_load() was last called for. */
+    const struct entity *item; /* What the query evaluates of it: `entity`, or its trace. */
+    enum selection_role role;
+    bool is_damaged; /* A block could not be read. */
     struct buf rows;
     /* Internal. */
+    const struct statement *statement;
+    struct entity trace;
+    struct arena arena;
     struct store *store;
     uint64_t at;
     bool has_rows;
@@ -28,16 +39,17 @@ struct selection {
     /* The fields that selection_load() sets. */
     const struct column *varying[COLUMNS_TAGS];
     size_t n_varying, code_bytes;
-    bool decodes, resolves;
+    bool decodes, resolves, reads_trace;
 };
 typedef bool (*selection_test)(const void *arg, const struct entity *e);
 
-void selection_init(struct selection *s);
+void selection_init(struct selection *s, const struct statement *statement, bool as_span);
 void selection_deinit(struct selection *s);
 /* Begins with the block at @at; or with 0, with the rows that the caller then puts in s->rows. */
 void selection_begin(struct selection *s, struct store *store, uint64_t at);
 struct slice selection_rows(struct selection *s);
-void selection_all(struct selection *s, const struct columns *columns);
+void selection_all(struct selection *s, const struct columns *columns); /* As SELECTION_STORED. */
+void selection_play(struct selection *s, enum selection_role role);
 /* Keeps the rows whose number in the column @tag is from @min to @max, both included. */
 void selection_keep_range(struct selection *s, unsigned tag, uint64_t min, uint64_t max);
 /* Keeps the rows that pass @test, which reads only the fields in @tags. */

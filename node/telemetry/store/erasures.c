@@ -67,6 +67,8 @@ struct slice erasure_id_of(const struct row *r, enum erase_what what)
         return r->project;
     case ERASE_ANONYMOUS:
         return r->user.n == 0 ? trace : SLICE("");
+    case ERASE_JOINED:
+        return ROW_IS_JOINED(r->kind) ? trace : SLICE("");
     case ERASE_WHAT_N_:
         break;
     }
@@ -79,7 +81,7 @@ unsigned erasure_tag(enum erase_what what)
         [ERASE_TRACE] = QUERY_TAG_trace,     [ERASE_SPAN] = QUERY_TAG_parent,
         [ERASE_SCORE] = QUERY_TAG_id,        [ERASE_USER] = QUERY_TAG_user,
         [ERASE_SESSION] = QUERY_TAG_session, [ERASE_PROJECT] = QUERY_TAG_project,
-        [ERASE_ANONYMOUS] = QUERY_TAG_trace};
+        [ERASE_ANONYMOUS] = QUERY_TAG_trace, [ERASE_JOINED] = QUERY_TAG_trace};
 
     return tags[what];
 }
@@ -233,7 +235,8 @@ static bool erasures_name(const struct erasures *s, const struct row *r, bool of
         const struct slice id = s->whats[of_all] >> what & 1 ? erasure_id_of(r, what) : SLICE("");
         const struct erasure *e =
             id.n > 0 ? strmap_get(&s->keys, erasures_key(s, team, what, id, &space)) : NULL;
-        if (e != NULL && r->seen_us <= e->until_us) {
+        if (e != NULL && r->seen_us <= e->until_us &&
+            (what != ERASE_JOINED || r->revision <= e->until_us + ERASURE_REVISION_US)) {
             return true;
         }
     }
@@ -253,7 +256,7 @@ bool erasures_cover(struct erasures *s, const struct row *r)
     return covers;
 }
 
-void erasures_filter(struct erasures *s, struct buf *rows, size_t from)
+static void erasures_replace(struct erasures *s, struct buf *rows, size_t from, struct slice by)
 {
     struct slice rest, bytes;
     struct row r;
@@ -267,8 +270,24 @@ void erasures_filter(struct erasures *s, struct buf *rows, size_t from)
         if (row_read(bytes, &r) != 0 || !erasures_cover(s, &r)) {
             memmove(rows->p + rows->n, at, (size_t)(rest.p - at));
             rows->n += (size_t)(rest.p - at);
+        } else if (by.n > 0) {
+            memcpy(rows->p + rows->n, by.p, by.n);
+            rows->n += by.n;
         }
     }
+}
+
+void erasures_filter(struct erasures *s, struct buf *rows, size_t from)
+{
+    erasures_replace(s, rows, from, SLICE(""));
+}
+
+/* No row that an erasure can name is shorter than the blank one. */
+void erasures_blank(struct erasures *s, struct buf *rows)
+{
+    static const char blank[] = {2, 0, 0, 0, QUERY_TAG_kind << 1, ROW_KIND_N_};
+
+    erasures_replace(s, rows, 0, slice_of(blank, sizeof blank));
 }
 
 bool erasures_each(struct erasures *s, uint64_t after,

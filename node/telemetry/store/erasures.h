@@ -17,8 +17,11 @@ enum erase_what {
     ERASE_SESSION,
     ERASE_PROJECT,
     ERASE_ANONYMOUS, /* The rows of a trace that name no user. */
+    ERASE_JOINED,    /* The revisions of a trace so far, from feature level 8 on. */
     ERASE_WHAT_N_
 };
+/* A revision that is so much later than an erasure may still have been made before it applied. */
+#define ERASURE_REVISION_US 5000000u
 
 struct erasure {
     uint64_t no; /* Later erasures have higher numbers. */
@@ -49,6 +52,8 @@ uint64_t erasures_last_of(struct erasures *s, struct slice team);
 bool erasures_cover(struct erasures *s, const struct row *r);
 /* Removes the covered rows from @rows, after its first @from bytes. */
 void erasures_filter(struct erasures *s, struct buf *rows, size_t from);
+/* Replaces them with rows of no kind, so that the others keep their positions. */
+void erasures_blank(struct erasures *s, struct buf *rows);
 /* Calls @each for the erasures after the number @after, oldest first, until it returns false.
  * Returns whether it did. @each must not use @s. */
 bool erasures_each(struct erasures *s, uint64_t after,

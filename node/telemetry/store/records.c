@@ -357,6 +357,11 @@ static void records_maybe_end(struct records *r)
     }
 }
 
+uint64_t records_keep_ms(const struct records *r)
+{
+    return r->cfg.keep_ms;
+}
+
 void records_hold(struct records *r)
 {
     r->n_copies++;
@@ -436,7 +441,7 @@ static void records_on_ingest(struct letter *l)
                                    : Q_ENOSPC);
         return;
     }
-    if (!k->is_copy && r->cfg.on_spans != NULL) {
+    if (!k->is_copy && !k->is_derived && r->cfg.on_spans != NULL) {
         r->cfg.on_spans(r->cfg.on_rows_arg, buf_slice(&k->rows));
     }
     if (!k->is_copy && records_place(r, buf_slice(&k->rows), k)) {

@@ -92,6 +92,7 @@ struct records_ingest {
     struct buf rows; /* The caller frees it. */
     bool is_copy;    /* It is another node's replica, and is not replicated again. */
     bool is_block;   /* As in records_copy. */
+    bool is_derived; /* The rows repeat stored ones, so on_spans() does not see them. */
     struct mailbox *reply;
     void (*done)(struct records_ingest *k); /* Called on the loop of `reply`. */
     /* 0, Q_ENOSPC if this node cannot store rows now, or Q_ENOQUORUM if no other node has them
@@ -122,6 +123,7 @@ struct records_query {
 void records_query_init(struct records_query *a, struct slice query, struct mailbox *reply,
                         void (*done)(struct records_query *a));
 void records_query(struct records *r, struct records_query *a); /* Thread: any. */
+uint64_t records_keep_ms(const struct records *r);              /* Thread: any. */
 const char *records_archive_name(const struct records *r);      /* NULL if none. Thread: any. */
 
 /* --- for the archive; results are valid for this loop turn, and may be NULL --- */

@@ -65,6 +65,31 @@ bool row_varint(struct slice *s, uint64_t *ret)
     return false;
 }
 
+void row_add_varint(struct buf *out, uint64_t v)
+{
+    char bytes[VARINT_BYTES_MAX];
+
+    buf_add(out, bytes, (size_t)(put_varint(bytes, v) - bytes));
+}
+
+bool row_text(struct slice *s, struct slice *ret)
+{
+    uint64_t n;
+
+    if (!row_varint(s, &n) || n > s->n) {
+        return false;
+    }
+    *ret = slice_of(s->p, n);
+    *s = slice_of(s->p + n, s->n - n);
+    return true;
+}
+
+void row_add_text(struct buf *out, struct slice text)
+{
+    row_add_varint(out, text.n);
+    buf_add_slice(out, text);
+}
+
 /* Most varints have one byte. Timestamps have eight, which are decoded without a loop. */
 static inline __attribute__((always_inline)) bool read_varint(struct slice *s, uint64_t *ret)
 {
@@ -476,6 +501,7 @@ static void row_json_identity(struct jsonw *w, const struct row *r)
     row_json_text(w, "source", r->source);
     row_json_text(w, "trace", r->trace);
     row_json_text(w, "parent", r->parent);
+    row_json_text(w, "span_id", r->span_id);
     row_json_text(w, "name", r->name);
     row_json_text(w, "user", r->user);
     row_json_text(w, "session", r->session);

@@ -168,6 +168,10 @@ int row_next(struct slice *rows, struct slice *ret_row);
 /* Consumes @n little-endian 64-bit numbers. Returns false if there are fewer. */
 bool row_numbers(struct slice *bytes, uint64_t *ret, size_t n);
 bool row_varint(struct slice *s, uint64_t *ret); /* Consumes a LEB128 number. */
+void row_add_varint(struct buf *out, uint64_t v);
+/* These two use a text after its length as LEB128. */
+bool row_text(struct slice *s, struct slice *ret);
+void row_add_text(struct buf *out, struct slice text);
 /* Decodes a row, whose strings point into @bytes. Returns Q_EPROTO if it is malformed. */
 int row_read(struct slice bytes, struct row *ret);
 /* Returns false if the row certainly has another id. This is much faster than row_read(). */

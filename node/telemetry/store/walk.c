@@ -8,8 +8,10 @@
 #include "node/telemetry/store/records_i.h"
 #include "node/telemetry/store/store_i.h"
 
-#define WALK_CACHE_BYTES_MAX (512u << 20)
-#define WALK_CACHE_SHARE     8 /* Of the memory of the machine or container. */
+#define WALK_CACHE_BYTES_MAX   (512u << 20)
+#define WALK_ROWS_BYTES        (128u << 20)
+#define WALK_UNARCHIVED_BLOCKS 64 /* The headers of further ones must do. */
+#define WALK_CACHE_SHARE       8  /* Of the memory of the machine or container. */
 
 uint64_t walk_top(const struct store *s)
 {
@@ -52,6 +54,17 @@ bool walk_next(struct store *s, uint64_t below, struct walk_block *ret)
 bool walk_head(struct store *s, uint64_t at, struct buf *bytes, struct head *ret)
 {
     return blocks_head(s, at, bytes, ret);
+}
+
+int walk_rows(struct store *s, uint64_t at, struct buf *out)
+{
+    const struct block *b = blocks_get(s, at);
+    const int rv = shelf_block(s->shelf, at, out, NULL);
+
+    if (rv == 0 && b != NULL && b->erased_no < erasures_last(s->erasures)) {
+        erasures_blank(s->erasures, out);
+    }
+    return rv;
 }
 
 uint64_t walk_open(struct store *s, uint64_t segment, struct buf *out)
@@ -132,27 +145,44 @@ void walk_set_archived(struct store *s, const struct store_cursor *c)
     store_followed(s, c->at);
 }
 
-uint64_t walk_unarchived_us(const struct store *s)
+/* Joined rows have the arrival of their spans, and the archive knows when it lacks them. */
+static uint64_t walk_first_arrival_us(struct slice rows, uint64_t first_us)
 {
-    const struct store_cursor *c = &s->archived;
-    const size_t read = c->edits == s->generation ? c->offset : 0;
-    struct slice rest = read < s->open.n ? slice_of(s->open.p + read, s->open.n - read) : SLICE("");
-    uint64_t first_us = UINT64_MAX;
     struct slice bytes;
     struct row r;
 
-    for (size_t i = blocks_find(s, c->at + 1); i < s->n_blocks; i++) {
-        const struct block *b = &s->blocks[i];
-
-        if (b->copy != NULL && b->oldest_us < first_us) {
-            first_us = b->oldest_us;
-        }
-    }
-    while (row_next(&rest, &bytes) == 1) {
-        if (row_read(bytes, &r) == 0 && r.seen_us < first_us) {
+    while (row_next(&rows, &bytes) == 1) {
+        if (row_read(bytes, &r) == 0 && r.seen_us < first_us && !ROW_IS_JOINED(r.kind)) {
             first_us = r.seen_us;
         }
     }
+    return first_us;
+}
+
+uint64_t walk_unarchived_us(struct store *s)
+{
+    const struct store_cursor *c = &s->archived;
+    const size_t read = c->edits == s->generation ? c->offset : 0;
+    uint64_t first_us = walk_first_arrival_us(
+        read < s->open.n ? slice_of(s->open.p + read, s->open.n - read) : SLICE(""), UINT64_MAX);
+    size_t n_read = 0;
+    struct buf rows;
+
+    buf_init(&rows, WALK_ROWS_BYTES);
+    for (size_t i = blocks_find(s, c->at + 1); i < s->n_blocks; i++) {
+        const struct block *b = &s->blocks[i];
+
+        if (b->copy == NULL || b->oldest_us >= first_us) {
+            continue;
+        }
+        buf_clear(&rows);
+        if (n_read++ < WALK_UNARCHIVED_BLOCKS && store_block_rows(s, b->at, &rows) == 0) {
+            first_us = walk_first_arrival_us(buf_slice(&rows), first_us);
+        } else {
+            first_us = b->oldest_us;
+        }
+    }
+    buf_deinit(&rows);
     return first_us;
 }
 

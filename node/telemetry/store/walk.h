@@ -20,6 +20,8 @@ uint64_t walk_top(const struct store *s);
 /* Finds the newest block of rows with a key below @below. Returns false if there is none. */
 bool walk_next(struct store *s, uint64_t below, struct walk_block *ret);
 bool walk_head(struct store *s, uint64_t at, struct buf *bytes, struct head *ret);
+/* Reads the block at @at into the empty @out. Rows that are erased but still there are blank. */
+int walk_rows(struct store *s, uint64_t at, struct buf *out);
 /* Appends the rows of @segment that are in no block yet. Returns the position of the first. */
 uint64_t walk_open(struct store *s, uint64_t segment, struct buf *out);
 /* Keeps @data, one allocation of @bytes, with the block @found. Older blocks give theirs up if
@@ -31,7 +33,7 @@ void walk_release(struct store *s, const struct walk_block *b);
 /* Notes that the archive has all rows up to @c. */
 void walk_set_archived(struct store *s, const struct store_cursor *c);
 /* Returns the earliest arrival of a row that the archive may lack, or UINT64_MAX. */
-uint64_t walk_unarchived_us(const struct store *s);
+uint64_t walk_unarchived_us(struct store *s);
 
 /* Delivers @l on the records thread. Thread: any. */
 void walk_send(struct records *r, struct letter *l);

@@ -36,3 +36,14 @@ export async function keyIsKnown(c, secret) {
   const headers = { authorization: `Bearer ${secret}` };
   for (const n of c.nodes) await c.until(`${n.name} knows the key`, async () => (await fetch(`${c.gatewayUrl(n)}/v1/models`, { headers })).ok);
 }
+
+// Waits until the totals of all traces are stored, as each running node sees it. A query brings that view up to date.
+export async function untilJoined(c) {
+  for (const n of c.nodes.filter((x) => x.process)) {
+    await c.until(`${n.name} has no pending trace`, async () => {
+      await c.admin('POST', 'query', { from: 'traces', limit: 1 }, n);
+      const metrics = await (await fetch(`http://127.0.0.1:${n.admin}/metrics`)).text();
+      return /^quorate_records_pending_traces(\{.*\})? 0$/m.test(metrics);
+    });
+  }
+}

@@ -2,7 +2,8 @@
  * SQL. The same bytes are also read as the parameters of the request list, as a call between nodes, and as the groups of another node and
  * of ClickHouse. */
 #include "base/check.h"
-#include "node/telemetry/clickhouse/sql_groups.h"
+#include "node/telemetry/clickhouse/sql_owners.h"
+#include "node/telemetry/clickhouse/sql_query.h"
 #include "node/telemetry/model/assembly.h"
 #include "node/telemetry/model/list_params.h"
 #include "node/telemetry/model/output.h"
@@ -38,6 +39,7 @@ static void write_rows(struct buf *out)
 /* Groups that went over the wire are the same as before. */
 static void check_merge(struct aggregate *a, struct slice input)
 {
+    const struct sql_scope scope = sql_query_scope(a->statement, FUZZ_NOW_US);
     struct buf first, second;
     struct aggregate copy;
     struct result r;
@@ -50,7 +52,7 @@ static void check_merge(struct aggregate *a, struct slice input)
     aggregate_write(&copy, &second);
     ASSERT(first.n == second.n && copy.groups.n_live == a->groups.n_live);
     (void)aggregate_merge(&copy, input);
-    if (sql_groups_apply(a->statement)) {
+    if (sql_groups_apply(&scope)) {
         (void)sql_groups_read(input, &copy);
     }
     aggregate_finish(&copy, &r);
@@ -91,12 +93,15 @@ static void run(const struct statement *s, struct slice input)
         check_merge(&c.aggregate, input);
     }
     if (s->source != FROM_AUTHORED) {
+        const struct sql_scope scope = sql_query_scope(s, FUZZ_NOW_US);
+
         buf_clear(&out);
-        sql_query_seeds(&(struct sql_scope){.statement = s},
-                        &(struct sql_seeds){.is_ranked = !s->has_groups}, &out);
-        if (sql_groups_apply(s)) {
-            (void)sql_groups(&(struct sql_scope){.statement = s},
-                             &(struct sql_groups){.split_us = 1}, &out);
+        sql_query_seeds(&scope, &(struct sql_seeds){.is_ranked = !s->has_groups}, &out);
+        if (sql_groups_apply(&scope)) {
+            (void)sql_groups(&scope, &(struct sql_groups){.split_us = 1}, &out);
+        } else if (sql_owners_apply(&scope)) {
+            (void)owners_merge(&c.owners, input);
+            (void)sql_owners(&scope, &(struct sql_groups){.split_us = 1}, &c.owners, &out);
         }
         ASSERT(slice_find(buf_slice(&out), ';') == out.n); /* No text has left its literal. */
     }

@@ -308,7 +308,7 @@ static void test_pairing(void **state)
 {
     enum { CALLS = 600 };
     static struct row rows[2 * CALLS];
-    struct pairing t;
+    struct pairing t = {.hold = NULL};
     struct arena a;
 
     (void)state;

@@ -1,0 +1,280 @@
+#include "node/telemetry/clickhouse/sql_filter.h"
+
+#include <inttypes.h>
+
+#include "node/telemetry/clickhouse/sql.h"
+#include "node/telemetry/clickhouse/sql_items.h"
+#include "node/telemetry/clickhouse/sql_readable.h"
+#include "node/telemetry/model/joined.h"
+
+/* The entry `x` of a list as operand_mixed() reads it, or NULL. */
+#define SQL_MIXED_NUMBER                                            \
+    "toDecimal128OrNull(multiIf(x = 'true', '1', x = 'false', '0'," \
+    " match(x, '^-?[0-9]+([.][0-9]+)?([eE][-+]?[0-9]+)?$'), x, 'none'), 12)"
+
+static const char *const sql_symbols[] = {"<", "<=", ">", ">="};
+
+/* --- terms --- */
+
+/* A term on a list tests each entry, which is named `x`. */
+static void sql_subject(const struct sql_scope *s, const struct predicate *p, struct buf *out)
+{
+    if (sql_operand_is_list(&p->operand)) {
+        buf_add_u8(out, 'x');
+    } else {
+        sql_operand(s, &p->operand, out);
+    }
+}
+
+struct sql_term {
+    const struct sql_scope *scope;
+    const struct predicate *predicate;
+    struct buf *out;
+};
+
+static void sql_call(const struct sql_term *t, const char *before, const char *between,
+                     struct slice text, const char *after)
+{
+    buf_add_str(t->out, before);
+    sql_subject(t->scope, t->predicate, t->out);
+    buf_add_str(t->out, between);
+    sql_text(text, t->out);
+    buf_add_str(t->out, after);
+}
+
+static void sql_number_term(const struct sql_scope *s, const struct predicate *p, struct buf *out)
+{
+    char number[AMOUNT_TEXT_BYTES];
+
+    buf_add_str(out, "toInt128(");
+    sql_operand(s, &p->operand, out);
+    if (p->op == PREDICATE_EXISTS) {
+        buf_add_str(out, ") != 0");
+    } else if (p->op != PREDICATE_IN) {
+        buf_printf(out, ") %s toInt128('%s')", sql_symbols[p->op - PREDICATE_LT],
+                   amount_text(p->values->number, 0, number));
+    } else {
+        buf_add_str(out, ") IN (-1");
+        for (const struct value *v = p->values; v < p->values + p->n_values; v++) {
+            if (v->number >= 0 && v->number <= UINT64_MAX) {
+                buf_printf(out, ", %" PRIu64, (uint64_t)v->number);
+            }
+        }
+        buf_add_u8(out, ')');
+    }
+}
+
+static void sql_like(const struct sql_term *t)
+{
+    const struct predicate *p = t->predicate;
+
+    if (p->n_values == 1) {
+        sql_call(t, "", " = ", p->values->text, "");
+        return;
+    }
+    sql_call(t, "", " != ", SLICE(""), "");
+    for (size_t i = 0; i < p->n_values; i++) {
+        const char *inner = i + 1 == p->n_values ? " AND endsWith(" : " AND 0 < position(";
+
+        if (p->values[i].text.n > 0) {
+            sql_call(t, i == 0 ? " AND startsWith(" : inner, ", ", p->values[i].text, ")");
+        }
+    }
+}
+
+/* The values are ordered, with the numbers first. */
+static void sql_in(const struct sql_term *t)
+{
+    const struct predicate *p = t->predicate;
+    char number[AMOUNT_TEXT_BYTES];
+    size_t i = 0;
+
+    for (; i < p->n_values && p->values[i].type == VALUE_NUMBER; i++) {
+        buf_printf(t->out, "%stoDecimal128OrZero('%s', 12)", i == 0 ? "has([" : ", ",
+                   amount_text(p->values[i].number, OPERAND_DECIMALS, number));
+    }
+    buf_add_str(t->out, i > 0 ? "], " SQL_MIXED_NUMBER ")" : "0");
+    for (const size_t first = i; i < p->n_values; i++) {
+        if (i == first) {
+            sql_call(t, " OR ", " IN (", p->values[i].text, "");
+        } else {
+            buf_add_str(t->out, ", ");
+            sql_text(p->values[i].text, t->out);
+        }
+        buf_add_str(t->out, i + 1 == p->n_values ? ")" : "");
+    }
+}
+
+static void sql_text_term(const struct sql_term *t)
+{
+    const struct predicate *p = t->predicate;
+    char number[AMOUNT_TEXT_BYTES];
+
+    if (p->op == PREDICATE_LIKE) {
+        sql_like(t);
+    } else if (p->op == PREDICATE_ICONTAINS && p->values->text.n > 0) {
+        sql_call(t, "position(lower(", "), ", p->values->text, ") > 0");
+    } else if (p->op == PREDICATE_IN) {
+        sql_in(t);
+    } else if (p->op >= PREDICATE_LT && p->op <= PREDICATE_GTE) {
+        buf_printf(t->out, "ifNull(" SQL_MIXED_NUMBER " %s toDecimal128OrZero('%s', 12), 0)",
+                   sql_symbols[p->op - PREDICATE_LT],
+                   amount_text(p->values->number, OPERAND_DECIMALS, number));
+    } else {
+        sql_call(t, "", " != ", SLICE(""), "");
+    }
+}
+
+static void sql_search_term(const struct sql_scope *s, const struct predicate *p, struct buf *out)
+{
+    const bool is_anywhere = p->operand.field->how == HOW_SEARCH;
+
+    if (!sql_readable_takes(predicate_needle(p))) {
+        buf_add_u8(out, '1');
+        return;
+    }
+    buf_add_str(out, is_anywhere ? "arrayExists(one -> match(one" : "match(");
+    if (!is_anywhere) {
+        sql_operand(s, &p->operand, out);
+    }
+    buf_add_str(out, ", ");
+    sql_readable(predicate_needle(p),
+                 p->op == PREDICATE_LIKE ? READABLE_SAME_CASE : READABLE_ANY_CASE, out);
+    if (is_anywhere) {
+        buf_add_str(out, "), ");
+        sql_texts(out);
+    }
+    buf_add_u8(out, ')');
+}
+
+/* Joined rows lack content, so they pass if a stored row of their trace does, or their request. */
+static void sql_sieve(const struct sql_scope *s, const struct predicate *p, struct buf *out)
+{
+    struct sql_scope stored = *s;
+
+    stored.view = SQL_STORED;
+    buf_add_str(out, "(kind = 0 AND ");
+    sql_filter_term(&stored, p, out);
+    buf_add_str(out, ") OR (kind != 0 AND (team, " SQL_TRACE ") IN (SELECT team, " SQL_TRACE
+                     " FROM " SQL_TABLE);
+    sql_items_where(s, out);
+    buf_add_str(out, " AND ((kind BETWEEN 1 AND 10 AND ");
+    sql_filter_term(&stored, p, out);
+    buf_add_str(out, ") OR (kind >= 64 AND (team, request_id) IN (SELECT team, id FROM " SQL_TABLE);
+    sql_items_where(s, out);
+    buf_add_str(out, " AND kind = 0 AND ");
+    sql_filter_term(&stored, p, out);
+    buf_add_str(out, ")))))");
+}
+
+static void sql_leaf(const struct sql_scope *s, const struct predicate *p, struct buf *out)
+{
+    const struct operand *o = &p->operand;
+
+    if (s->view != SQL_STORED && joined_is_sieve(p)) {
+        sql_sieve(s, p, out);
+    } else if (s->view == SQL_STORED && !o->of_trace &&
+               (o->field->how == HOW_SEARCH || predicate_needle(p).n > 0)) {
+        sql_search_term(s, p, out);
+    } else if (!sql_operand_exists(s, o)) {
+        buf_add_u8(out, '1');
+    } else if (operand_is_number(o)) {
+        sql_number_term(s, p, out);
+    } else if (sql_operand_is_list(o)) {
+        buf_add_str(out, "arrayExists(x -> ");
+        sql_text_term(&(struct sql_term){s, p, out});
+        buf_add_str(out, ", ");
+        sql_operand(s, o, out);
+        buf_add_u8(out, ')');
+    } else {
+        sql_text_term(&(struct sql_term){s, p, out});
+    }
+}
+
+/* --- trees --- */
+
+static struct sql_scope sql_members(const struct sql_scope *s)
+{
+    struct sql_scope members = *s;
+
+    members.view = SQL_RECORDS;
+    return members;
+}
+
+/* The parts of a pattern may overlap or be out of order in what sql_like() lets pass. */
+static bool sql_leaf_is_exact(const struct sql_scope *s, const struct predicate *p)
+{
+    size_t n_parts = 0;
+
+    for (size_t i = 0; p->op == PREDICATE_LIKE && i < p->n_values; i++) {
+        n_parts += p->values[i].text.n > 0;
+    }
+    return n_parts <= 1 && sql_operand_exists(s, &p->operand) &&
+           (predicate_needle(p).n == 0 || sql_readable_takes(predicate_needle(p)));
+}
+
+bool sql_filter_is_exact(const struct sql_scope *s, const struct predicate *p)
+{
+    const struct sql_scope inner = p->op == PREDICATE_ANY ? sql_members(s) : *s;
+    bool is = p->op <= PREDICATE_ANY || sql_leaf_is_exact(s, p);
+
+    for (const struct predicate *c = p->first; c != NULL && is; c = c->next) {
+        is = sql_filter_is_exact(&inner, c);
+    }
+    return is;
+}
+
+/* With @widens, writes a condition that is true at least where @p is; otherwise at most there. */
+static void sql_predicate(const struct sql_scope *s, const struct predicate *p, bool widens,
+                          struct buf *out)
+{
+    const struct sql_scope members = sql_members(s);
+
+    buf_add_u8(out, '(');
+    if (p->op == PREDICATE_AND || p->op == PREDICATE_OR) {
+        buf_add_str(out, p->op == PREDICATE_AND ? "1" : "0");
+        for (const struct predicate *c = p->first; c != NULL; c = c->next) {
+            buf_add_str(out, p->op == PREDICATE_AND ? " AND " : " OR ");
+            sql_predicate(s, c, widens, out);
+        }
+    } else if (p->op == PREDICATE_NOT) {
+        buf_add_str(out, "NOT ");
+        sql_predicate(s, p->first, !widens, out);
+    } else if (p->op == PREDICATE_ANY) {
+        buf_add_str(out, "(team, " SQL_TRACE ") IN (SELECT team, " SQL_TRACE " FROM " SQL_TABLE);
+        sql_items_where(s, out);
+        buf_add_str(out, " AND ");
+        sql_items_whole(&members, out);
+        buf_add_str(out, " AND ");
+        sql_predicate(&members, p->first, widens, out);
+        buf_add_u8(out, ')');
+    } else if ((p->op == PREDICATE_IN && p->n_values == 0) ||
+               (!widens && !sql_leaf_is_exact(s, p))) {
+        buf_add_u8(out, '0');
+    } else {
+        sql_leaf(s, p, out);
+    }
+    buf_add_u8(out, ')');
+}
+
+void sql_filter_term(const struct sql_scope *s, const struct predicate *p, struct buf *out)
+{
+    sql_predicate(s, p, true, out);
+}
+
+void sql_filter_period(const struct statement *s, struct buf *out)
+{
+    buf_printf(out, " AND " SQL_START " >= %" PRIu64 " AND " SQL_START " < %" PRIu64, s->since_us,
+               s->until_us);
+}
+
+void sql_filter_terms(const struct sql_scope *s, struct buf *out)
+{
+    const struct statement *t = s->statement;
+    const bool of_owners = (t->source & FROM_OWNERS) != 0;
+
+    for (size_t i = 0; i < (of_owners ? t->driver != NULL : t->n_terms); i++) {
+        buf_add_str(out, " AND ");
+        sql_filter_term(s, of_owners ? t->driver : t->terms[i], out);
+    }
+}

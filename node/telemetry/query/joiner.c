@@ -1,0 +1,186 @@
+/* Writes revisions of the pending traces, as the query of struct warmup. Each team has one node for
+ * that, in a region that may store its rows. The others step in if it does not. */
+#include "base/check.h"
+#include "base/clock.h"
+#include "base/crypto.h"
+#include "node/telemetry/placement/placement.h"
+#include "node/telemetry/query/run_i.h"
+
+/* A trace must have been unchanged for so long. Each revision makes that four times as long, so that
+ * a trace that grows for hours is written a few times only. */
+#define JOINER_QUIET_US       2000000u
+#define JOINER_BACKOFF_MAX    4
+#define JOINER_STEP_IN_US     30000000u
+#define JOINER_BATCH_SPANS    4000
+#define JOINER_USUAL_SPANS    10
+#define JOINER_ARCHIVE_TRACES 4000
+#define JOINER_TRACE_SPANS    100000 /* Larger traces are left to the queries. */
+#define JOINER_RUN_MS         2000   /* Then the index is refreshed. */
+#define JOINER_RANDOM_BITS    1023u  /* These tell apart the revisions that nodes write at once. */
+
+static void joiner_next(struct query_run *r);
+
+static struct slice joiner_regions(const struct query_run *r, const struct join_trace *t)
+{
+    const struct join_segment *g = join_index_segment_at(&r->engine->refresh.index, t->segment);
+    const struct census *c = &r->census;
+    size_t low = 0;
+
+    for (size_t high = c->n_segments; low < high;) {
+        const size_t middle = low + (high - low) / 2;
+
+        low = c->segments[middle].entry.id < g->id ? middle + 1 : low;
+        high = c->segments[middle].entry.id < g->id ? high : middle;
+    }
+    return low < c->n_segments ? c->segments[low].entry.text : SLICE("");
+}
+
+/* Returns how much longer than the team's own node this one waits, or UINT64_MAX. */
+static uint64_t joiner_delay_us(const struct query_run *r, const struct join_trace *t)
+{
+    const struct slice regions = joiner_regions(r, t);
+    const struct shard *best = NULL;
+    bool is_allowed = false;
+
+    for (const struct shard *s = r->shards; s < r->shards + r->n_shards; s++) {
+        if (placement_allows(regions, s->region)) {
+            is_allowed = is_allowed || s->is_local;
+            best = best == NULL || slice_hash(s->name, t->team) > slice_hash(best->name, t->team)
+                       ? s
+                       : best;
+        }
+    }
+    if (!is_allowed) {
+        return UINT64_MAX;
+    }
+    return best->is_local ? 0 : JOINER_STEP_IN_US;
+}
+
+static bool joiner_is_due(const struct query_run *r, const struct join_trace *t)
+{
+    const unsigned backoff =
+        t->n_revisions < JOINER_BACKOFF_MAX ? t->n_revisions : JOINER_BACKOFF_MAX;
+    const uint64_t due_us = t->changed_us + ((uint64_t)JOINER_QUIET_US << 2 * backoff);
+
+    return due_us <= r->now_us && t->n_spans <= JOINER_TRACE_SPANS &&
+           joiner_delay_us(r, t) <= r->now_us - due_us;
+}
+
+static void joiner_on_written(struct records_ingest *k)
+{
+    struct query_run *r = CONTAINER_OF(k, struct warmup, joiner.write)->query.run;
+
+    buf_clear(&k->rows);
+    if (k->status == 0) {
+        joiner_next(r);
+    } else {
+        warmup_finish(r);
+    }
+}
+
+/* A revision that was made without some rows would be wrong until the next one. */
+static void joiner_on_assembled(struct query_run *r)
+{
+    struct records_ingest *k = &r->engine->warmup.joiner.write;
+
+    if (r->can_improve || r->status != 0 || k->rows.full) {
+        warmup_finish(r);
+    } else if (k->rows.n == 0) {
+        joiner_next(r);
+    } else {
+        k->is_derived = true;
+        k->reply = r->engine->mailbox;
+        k->done = joiner_on_written;
+        records_ingest(r->by->records, k);
+    }
+}
+
+static void joiner_next(struct query_run *r)
+{
+    struct joiner *j = &r->engine->warmup.joiner;
+    uint64_t revision = r->now_us, random, n_spans = 0;
+
+    while (n_spans < JOINER_BATCH_SPANS && j->n_taken < r->pending.n / sizeof(uint64_t) &&
+           clock_mono_ms(clock_system()) < j->until_ms && !run_is_over(r)) {
+        const uint64_t key = ((const uint64_t *)(const void *)r->pending.p)[j->n_taken++];
+        struct join_trace *t = join_index_find(&r->engine->refresh.index, key);
+
+        (void)keyset_add(&r->batch, key);
+        n_spans += t != NULL ? 0 : JOINER_USUAL_SPANS;
+        if (t != NULL) {
+            n_spans += t->n_spans;
+            revision = t->revision > revision ? t->revision : revision;
+            t->changed_us = r->now_us; /* If this fails, the others come first. */
+        }
+    }
+    if (r->batch.n == 0) {
+        r->engine->warmup.is_behind = j->n_taken < r->pending.n / sizeof(uint64_t);
+        warmup_finish(r);
+        return;
+    }
+    crypto_random(&random, sizeof random);
+    j->output = (struct assembly_output){
+        &j->write.rows, (revision | JOINER_RANDOM_BITS) + 1 + (random & JOINER_RANDOM_BITS),
+        &r->span_sums};
+    batch_begin(r, joiner_on_assembled);
+}
+
+static void joiner_on_archived(struct query_run *r)
+{
+    struct joiner *j = &r->engine->warmup.joiner;
+    struct seed frontier;
+    uint64_t key;
+
+    if (archive_frontier(r, &frontier)) {
+        j->archive_us = ~scan_call_lead(&frontier);
+    }
+    for (struct slice rest = buf_slice(&r->keys); row_numbers(&rest, &key, 1);) {
+        const struct join_trace *t = join_index_find(&r->engine->refresh.index, key);
+
+        if (t == NULL || t->n_spans == 0) {
+            buf_add(&r->pending, &key, sizeof key);
+        }
+    }
+    j->until_ms = UINT64_MAX;
+    joiner_next(r);
+}
+
+/* The archive may have traces that left the nodes before they were joined. One node looks for them
+ * after its start, a day at a time. */
+static bool joiner_searches_archive(struct query_run *r)
+{
+    struct joiner *j = &r->engine->warmup.joiner;
+
+    j->archive_us = j->archive_us > 0 ? j->archive_us : r->now_us;
+    return r->archive != NULL && r->has_index && !r->can_improve && r->pending.n == 0 &&
+           r->n_shards > 0 && r->shards->is_local && j->archive_us > STATEMENT_EARLY_US &&
+           (r->now_us - j->archive_us) / 1000 < records_keep_ms(r->by->records);
+}
+
+void joiner_run(struct query_run *r)
+{
+    struct joiner *j = &r->engine->warmup.joiner;
+    const struct join_index *x = &r->engine->refresh.index;
+    const struct join_trace *t;
+
+    for (size_t i = 0; r->has_index && !r->can_improve && (t = join_index_pending(x, i)) != NULL;
+         i++) {
+        if (joiner_is_due(r, t)) {
+            buf_add(&r->pending, &t->key, sizeof t->key);
+        }
+    }
+    j->n_taken = 0;
+    j->until_ms = clock_mono_ms(clock_system()) + JOINER_RUN_MS;
+    r->flags = SCAN_JOINED;
+    r->tags = ~OPERAND_CONTENT;
+    r->as_span = true;
+    r->assembly = run_assembly(r, NULL);
+    r->assembly.output = &j->output;
+    if (joiner_searches_archive(r)) {
+        r->n_seeds = JOINER_ARCHIVE_TRACES;
+        buf_clear(&r->keys);
+        archive_pending(r, &j->archive_us, joiner_on_archived);
+    } else {
+        joiner_next(r);
+    }
+}

@@ -1,0 +1,278 @@
+/* One pass over the matching items. With the join index, the pending traces are read first. Then
+ * come the nodes' seeds, whose traces are read until a page is certain. For groups, there are seeds
+ * only for the tangled rows, and the nodes finally aggregate all that has not been read. Without the
+ * index, every row but a request's is tangled. An archive aggregates the traces that remain after
+ * the recent and tangled ones. */
+#include "node/telemetry/model/joined.h"
+#include "node/telemetry/query/run_i.h"
+
+#define PASS_SETTLE_US     2000000u   /* A row may take this long to reach a store. */
+#define PASS_BACKLOG_US    300000000u /* An archive that is further behind does not aggregate. */
+#define PASS_PAGE_SPANS    20000 /* With more pending, a page is found sooner without the index. */
+#define PASS_GROUP_SPANS   1000000 /* The keys of more would not fit in a call. */
+#define PASS_PENDING_BATCH 512
+
+static void pass_seed(struct query_run *r);
+
+static void pass_ask(struct query_run *r, enum scan_op op,
+                     void (*on_data)(struct query_run *r, struct shard *s, struct slice data),
+                     run_step then)
+{
+    const struct scan_request request = {.op = op,
+                                         .flags = r->flags,
+                                         .limit = r->n_seeds,
+                                         .since_us = r->split_us,
+                                         .tangle = op == SCAN_AGGREGATE ? buf_slice(&r->keys)
+                                                                        : SLICE("")};
+
+    round_begin(r, &request, on_data, then);
+}
+
+/* Returns whether no seed that is still to come can change the result. */
+static bool pass_is_certain(struct query_run *r)
+{
+    const struct slice last =
+        (r->flags & SCAN_RANKED) != 0 ? collector_last(r->assembly.collector) : SLICE("");
+    const struct seed bar = scan_call_seed(last.n > 0 ? 1 : 0, last, 0);
+    struct seed frontier;
+    bool is = !archive_frontier(r, &frontier) ||
+              (last.n > 0 && memcmp(frontier.rank, bar.rank, sizeof bar.rank) > 0);
+
+    r->archive_is_due = !is;
+    for (struct shard *s = r->shards; s < r->shards + r->n_shards; s++) {
+        s->has_more =
+            s->has_more && (last.n == 0 || memcmp(s->after.rank, bar.rank, sizeof bar.rank) <= 0);
+        is = is && !s->has_more;
+    }
+    return is;
+}
+
+void pass_add(struct query_run *r, uint64_t trace)
+{
+    const uint64_t holder = r->has_index ? join_index_holder(&r->engine->refresh.index, trace) : 0;
+
+    trace = holder != 0 ? holder : trace;
+    if (keyset_add(&r->visited, trace)) {
+        (void)keyset_add(&r->batch, trace);
+    }
+}
+
+static void pass_add_written(struct query_run *r, struct slice traces)
+{
+    uint64_t trace;
+
+    while (row_numbers(&traces, &trace, 1)) {
+        pass_add(r, trace);
+    }
+}
+
+static void pass_on_batch(struct query_run *r)
+{
+    run_adapt(r, RUN_SEEDS_MIN);
+    buf_clear(&r->keys);
+    keyset_write(&r->joined, &r->keys);
+    keyset_clear(&r->joined);
+    pass_add_written(r, buf_slice(&r->keys));
+    if ((pass_is_certain(r) && r->batch.n == 0) || run_is_over(r)) {
+        keyset_clear(&r->batch);
+        r->after_pass(r);
+    } else {
+        pass_seed(r);
+    }
+}
+
+static void pass_on_all_seeds(struct query_run *r)
+{
+    pass_add_written(r, buf_slice(&r->keys));
+    batch_begin(r, pass_on_batch);
+}
+
+static void pass_on_seeded(struct query_run *r)
+{
+    for (struct shard *s = r->shards; s < r->shards + r->n_shards; s++) {
+        const size_t n = scan_call_sort_seeds(&s->seeds, r->n_seeds);
+        const struct seed *seeds = (const struct seed *)(const void *)s->seeds.p;
+
+        for (size_t i = 0; i < n; i++) {
+            pass_add_written(r, slice_of((const char *)seeds[i].trace, sizeof seeds[i].trace));
+            s->after = seeds[i];
+            s->has_after = true;
+        }
+        s->has_more = n == r->n_seeds;
+        buf_clear(&s->seeds);
+    }
+    buf_clear(&r->keys);
+    if (r->archive_is_due) {
+        archive_seeds(r, pass_on_all_seeds);
+    } else {
+        pass_on_all_seeds(r);
+    }
+}
+
+static void pass_on_seeds(struct query_run *r, struct shard *s, struct slice data)
+{
+    (void)r;
+    buf_add(&s->seeds, data.p, data.n - data.n % sizeof(struct seed));
+}
+
+static void pass_seed(struct query_run *r)
+{
+    round_select_all(r);
+    for (struct shard *s = r->shards; s < r->shards + r->n_shards; s++) {
+        s->left.n = s->has_more ? s->left.n : 0;
+    }
+    pass_ask(r, SCAN_SEEDS, pass_on_seeds, pass_on_seeded);
+}
+
+static void pass_on_groups(struct query_run *r, struct shard *s, struct slice data)
+{
+    struct collector *c = r->assembly.collector;
+
+    if ((c->statement->source & FROM_OWNERS) != 0 ? !owners_merge(&c->owners, data)
+                                                  : !aggregate_merge(&c->aggregate, data)) {
+        run_miss(r, s->name);
+        run_warn(r, RUN_GAPS);
+    }
+}
+
+static void pass_aggregate(struct query_run *r)
+{
+    buf_clear(&r->keys);
+    keyset_write(&r->consumed, &r->keys);
+    if (r->keys.n > SCAN_CALL_BYTES / 2) {
+        run_warn(r, RUN_TOO_LARGE);
+    }
+    if (r->keys.n > SCAN_CALL_BYTES / 2 || run_is_over(r)) {
+        r->after_groups(r);
+        return;
+    }
+    round_select_all(r);
+    pass_ask(r, SCAN_AGGREGATE, pass_on_groups, r->after_groups);
+}
+
+static void pass_read_pending(struct query_run *r)
+{
+    const struct slice rest =
+        slice_of(r->pending.p + r->n_pending_read, r->pending.n - r->n_pending_read);
+    const size_t n = rest.n < PASS_PENDING_BATCH * sizeof(uint64_t)
+                         ? rest.n
+                         : PASS_PENDING_BATCH * sizeof(uint64_t);
+
+    if (n == 0 || (r->flags & SCAN_JOINED) == 0 || run_is_over(r)) {
+        pass_seed(r);
+        return;
+    }
+    pass_add_written(r, slice_of(rest.p, n));
+    r->n_pending_read += n;
+    batch_begin(r, pass_read_pending);
+}
+
+/* Makes the seeds start again. The traces that have been visited are not read twice. */
+static void pass_rewind(struct query_run *r)
+{
+    r->archive_is_due = r->archive != NULL;
+    archive_rewind(r);
+    for (size_t i = 0; i < r->n_shards; i++) {
+        r->shards[i].has_more = true;
+        r->shards[i].has_after = false;
+    }
+}
+
+/* Goes on without the archive's groups. */
+static void pass_read_rest(struct query_run *r)
+{
+    r->after_pass = r->after_groups;
+    pass_rewind(r);
+    pass_read_pending(r);
+}
+
+static void pass_on_remainder(struct query_run *r)
+{
+    r->flags &= ~(uint64_t)SCAN_RECENT;
+    if (run_is_over(r)) {
+        r->after_groups(r);
+    } else {
+        archive_groups(r, r->after_groups, pass_read_rest);
+    }
+}
+
+static void pass_on_backlog(struct query_run *r, struct shard *s, struct slice data)
+{
+    uint64_t first_us = 0;
+
+    (void)s;
+    (void)row_numbers(&data, &first_us, 1);
+    r->split_us = first_us < r->split_us ? first_us : r->split_us;
+}
+
+static void pass_on_split(struct query_run *r)
+{
+    if (r->round.has_gaps || r->split_us + PASS_BACKLOG_US < r->now_us) {
+        pass_read_rest(r);
+        return;
+    }
+    r->flags |= SCAN_RECENT;
+    r->assembly.consumed = &r->consumed;
+    r->after_pass = pass_on_remainder;
+    pass_read_pending(r);
+}
+
+/* One trace or record is found sooner by its rows than by what the index would have read first. */
+static bool pass_uses_index(const struct query_run *r)
+{
+    const struct statement *s = &r->statement;
+    const bool is_page = !s->has_groups && !s->wants_total && (s->source & FROM_OWNERS) == 0;
+
+    return r->has_index && !statement_is_lookup(s) &&
+           r->n_pending_spans <=
+               (is_page || s->driver != NULL ? PASS_PAGE_SPANS : PASS_GROUP_SPANS);
+}
+
+bool pass_nodes_sum(const struct query_run *r)
+{
+    const struct statement *s = &r->statement;
+
+    if (s->source == FROM_REQUESTS) {
+        return !s->needs.needs_scores && !r->has_loose; /* Several nodes may have a loose row. */
+    }
+    return pass_uses_index(r) &&
+           ((s->source & FROM_OWNERS) != 0 ? joined_has_statement(s) : !s->needs.needs_scores);
+}
+
+void pass_begin(struct query_run *r, struct collector *c, uint64_t flags, run_step then)
+{
+    const struct statement *s = c->statement;
+    const size_t n = (flags & SCAN_RANKED) != 0 ? s->offset + s->limit + RUN_SEEDS_MIN : 2048;
+    const bool sums = (s->has_groups || (s->source & FROM_OWNERS) != 0) && pass_nodes_sum(r) &&
+                      r->archive == NULL;
+
+    r->assembly = run_assembly(r, c);
+    r->assembly.joined = &r->joined;
+    r->flags = flags | (r->as_span ? SCAN_AS_SPAN : 0);
+    if (pass_uses_index(r)) {
+        r->flags |= SCAN_JOINED;
+    } else if (s->source != FROM_REQUESTS || r->has_loose) {
+        r->flags |= SCAN_ALL_TANGLED;
+    }
+    r->n_seeds = n < SCAN_SEEDS_MAX ? n : SCAN_SEEDS_MAX;
+    r->n_pending_read = 0;
+    r->after_groups = then;
+    r->after_pass = sums ? pass_aggregate : then;
+    keyset_clear(&r->visited);
+    keyset_clear(&r->consumed);
+    pass_rewind(r);
+    if (sums) {
+        r->flags |= SCAN_ONLY_TANGLED;
+        r->assembly.consumed = &r->consumed;
+    }
+    /* The archive has the nodes' rows too, so with it the nodes do not aggregate. */
+    if (archive_can_group(r)) {
+        r->split_us = r->now_us - PASS_SETTLE_US;
+        round_select_all(r);
+        pass_ask(r, SCAN_BACKLOG, pass_on_backlog, pass_on_split);
+    } else if ((r->flags & SCAN_JOINED) != 0) {
+        pass_read_pending(r);
+    } else {
+        (sums ? pass_aggregate : pass_seed)(r);
+    }
+}

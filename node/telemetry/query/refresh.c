@@ -1,0 +1,286 @@
+/* Brings the node's join index up to the rows of a query's plan, one query at a time. It reads only
+ * the notes on new rows. Notes cannot tell that rows are gone, so then it starts anew. */
+#include "base/clock.h"
+#include "base/metrics.h"
+#include "node/telemetry/model/joined.h"
+#include "node/telemetry/query/run_i.h"
+
+#define REFRESH_ROWS 400000 /* In one round. */
+#define REFRESH_RECENT_US \
+    600000000u /* After a long pause, only these requests can outdate revisions. */
+/* Expiry removes rows all the time. Starting anew for that takes at most one part in so many. */
+#define REFRESH_SHARE 50
+
+static void refresh_next(struct query_run *r);
+static void refresh_on_turn(struct query_run *r);
+
+void refresh_init(struct refresh *k)
+{
+    list_init(&k->queue);
+    join_index_init(&k->index);
+}
+
+void refresh_deinit(struct refresh *k)
+{
+    join_index_deinit(&k->index);
+}
+
+static uint64_t refresh_end(struct refresh *k, uint64_t segment)
+{
+    return join_index_segment(&k->index, segment)->end;
+}
+
+uint64_t refresh_backlog(struct query_run *r)
+{
+    const struct census *c = &r->census;
+    uint64_t n = 0;
+
+    for (const struct listing *l = c->segments; l < c->segments + c->n_segments; l++) {
+        const uint64_t end = refresh_end(&r->engine->refresh, l->entry.id);
+        const uint64_t behind = end < l->entry.end ? l->entry.end - end : 0;
+
+        n += behind < l->entry.rows ? behind : l->entry.rows;
+    }
+    return n;
+}
+
+/* --- the end --- */
+
+/* Other queries change the index, so this one takes what it needs now. */
+static void refresh_take(struct query_run *r)
+{
+    struct join_index *x = &r->engine->refresh.index;
+    const uint64_t team = tangle_key(r->team, SLICE(""));
+    const struct join_trace *t;
+    struct scan_range range;
+
+    for (struct shard *s = r->shards; s < r->shards + r->n_shards; s++) {
+        for (struct slice rest = buf_slice(&s->ranges); scan_call_next_range(&rest, &range);) {
+            join_index_write_marks(x, range.segment, &s->marks);
+        }
+    }
+    for (size_t i = 0; (t = join_index_pending(x, i)) != NULL; i++) {
+        if (r->all_teams || t->team == team) {
+            buf_add_u64le(&r->pending, t->key);
+            r->n_pending_spans += t->n_spans;
+        }
+    }
+}
+
+static void refresh_finish(struct query_run *r, bool is_complete)
+{
+    struct refresh *k = &r->engine->refresh;
+
+    if (is_complete) {
+        join_index_settle(&k->index);
+        metric_add(METRIC_records_pending_traces,
+                   (int64_t)(k->index.pending.n / sizeof(uint32_t)) - k->n_reported);
+        k->n_reported = (int64_t)(k->index.pending.n / sizeof(uint32_t));
+        k->build_ms += k->is_built ? 0 : clock_mono_ms(clock_system()) - k->began_ms;
+        k->is_built = true;
+    }
+    if (is_complete && r->query != &r->engine->warmup.query) {
+        refresh_take(r);
+    }
+    r->has_index = is_complete;
+    list_remove(&r->link);
+    if (!list_empty(&k->queue)) {
+        round_yield(LIST_FIRST(&k->queue, struct query_run, link), refresh_on_turn);
+    }
+    r->after_refresh(r);
+}
+
+/* --- rounds --- */
+
+static void refresh_on_notes(struct query_run *r, struct shard *s, struct slice data)
+{
+    (void)s;
+    buf_add_slice(&r->rows, data);
+}
+
+static void refresh_on_placed(struct query_run *r)
+{
+    struct join_index *x = &r->engine->refresh.index;
+
+    join_index_add(x, buf_slice(&r->rows));
+    buf_clear(&r->rows);
+    if (r->round.has_gaps) {
+        refresh_finish(r, false);
+        return;
+    }
+    keyset_clear(&x->unplaced);
+    x->unplaced_since_us = UINT64_MAX;
+    x->unplaced_until_us = 0;
+    refresh_next(r);
+}
+
+static void refresh_place(struct query_run *r)
+{
+    const struct join_index *x = &r->engine->refresh.index;
+
+    buf_clear(&r->keys);
+    keyset_write(&x->unplaced, &r->keys);
+    round_select_all(r);
+    round_begin(r,
+                &(struct scan_request){.op = SCAN_PLACES,
+                                       .since_us = x->unplaced_since_us,
+                                       .until_us = x->unplaced_until_us,
+                                       .keys = buf_slice(&r->keys)},
+                refresh_on_notes, refresh_on_placed);
+}
+
+/* A note must count once, so those of a round with gaps are dropped. */
+static void refresh_on_listed(struct query_run *r)
+{
+    struct join_index *x = &r->engine->refresh.index;
+    const bool is_whole = !r->round.has_gaps && !r->rows.full;
+    struct scan_range range;
+
+    if (is_whole) {
+        join_index_add(x, buf_slice(&r->rows));
+        for (struct slice rest = buf_slice(&r->keys); scan_call_next_range(&rest, &range);) {
+            join_index_segment(x, range.segment)->end = range.to;
+        }
+    }
+    buf_clear(&r->rows);
+    if (is_whole) {
+        refresh_next(r);
+    } else {
+        refresh_finish(r, false);
+    }
+}
+
+/* Each shard gets a share of the round, so that they all work at once. */
+static void refresh_select(struct query_run *r, struct shard *s)
+{
+    uint64_t room = REFRESH_ROWS / r->n_shards;
+    struct scan_range range;
+
+    buf_clear(&s->left);
+    for (struct slice rest = buf_slice(&s->ranges); scan_call_next_range(&rest, &range);) {
+        range.from = refresh_end(&r->engine->refresh, range.segment);
+        if (range.from < range.to && room > 0) {
+            range.to = range.to - range.from > room ? range.from + room : range.to;
+            room -= range.to - range.from;
+            scan_call_write_range(&range, &s->left);
+        }
+    }
+    buf_add_slice(&r->keys, buf_slice(&s->left));
+}
+
+static void refresh_next(struct query_run *r)
+{
+    struct refresh *k = &r->engine->refresh;
+
+    if (join_index_n_traces(&k->index) > JOIN_INDEX_TRACES_MAX || run_is_over(r)) {
+        refresh_finish(r, false);
+        return;
+    }
+    if (k->index.unplaced.n > 0) {
+        refresh_place(r);
+        return;
+    }
+    buf_clear(&r->keys);
+    for (size_t i = 0; i < r->n_shards; i++) {
+        refresh_select(r, &r->shards[i]);
+    }
+    if (r->keys.n == 0) {
+        refresh_finish(r, true);
+    } else {
+        round_begin(r, &(struct scan_request){.op = SCAN_NOTES, .since_us = k->requests_since_us},
+                    refresh_on_notes, refresh_on_listed);
+    }
+}
+
+/* --- the beginning --- */
+
+/* Returns whether the index has rows that the plan lacks. */
+static bool refresh_is_ahead(struct query_run *r)
+{
+    struct join_index *x = &r->engine->refresh.index;
+    const struct census *c = &r->census;
+    const struct join_segment *g;
+    size_t n_read = 0, n_planned = 0;
+
+    for (const struct listing *l = c->segments; l < c->segments + c->n_segments; l++) {
+        g = join_index_segment(x, l->entry.id);
+        n_planned += g->end > 0 && g->end <= l->entry.end;
+    }
+    for (size_t i = 0; (g = join_index_segment_at(x, i)) != NULL; i++) {
+        n_read += g->end > 0;
+    }
+    return n_planned < n_read;
+}
+
+static void refresh_note_losses(struct query_run *r)
+{
+    struct refresh *k = &r->engine->refresh;
+    const struct census *c = &r->census;
+
+    for (const struct listing *l = c->segments; l < c->segments + c->n_segments; l++) {
+        struct join_segment *g = join_index_segment(&k->index, l->entry.id);
+
+        k->has_losses = k->has_losses || (g->end > 0 && g->holes != l->entry.end - l->entry.rows);
+        g->holes = l->entry.end - l->entry.rows;
+    }
+}
+
+static void refresh_start_anew(struct query_run *r, uint64_t erased_no)
+{
+    struct refresh *k = &r->engine->refresh;
+
+    join_index_deinit(&k->index);
+    join_index_init(&k->index);
+    k->erased_no = erased_no;
+    k->anew_ms = clock_mono_ms(clock_system());
+    k->build_ms = 0;
+    k->is_built = k->has_losses = false;
+    refresh_note_losses(r);
+}
+
+static void refresh_on_planned(struct query_run *r)
+{
+    struct refresh *k = &r->engine->refresh;
+    const uint64_t erased_no =
+        erasures_last_of(authored_erasures(r->by->authored), SLICE(ERASURE_ALL_TEAMS));
+    const bool has_traces = join_index_n_traces(&k->index) > 0;
+
+    k->began_ms = clock_mono_ms(clock_system());
+    refresh_note_losses(r);
+    if (refresh_is_ahead(r) || (has_traces && erased_no != k->erased_no) ||
+        (has_traces && k->has_losses && k->began_ms >= k->anew_ms + REFRESH_SHARE * k->build_ms)) {
+        refresh_start_anew(r, erased_no);
+    }
+    k->erased_no = erased_no;
+    k->index.trusts_claims = records_archive_name(r->by->records) != NULL;
+    if (k->is_built && !has_traces) {
+        k->requests_since_us = UINT64_MAX; /* There is no revision to outdate. */
+    } else {
+        k->requests_since_us =
+            k->is_built && refresh_backlog(r) < REFRESH_ROWS ? 0 : r->now_us - REFRESH_RECENT_US;
+    }
+    refresh_next(r);
+}
+
+/* A query that was planned later may have had its turn first. */
+static void refresh_on_turn(struct query_run *r)
+{
+    if (refresh_is_ahead(r)) {
+        round_free(r);
+        round_plan(r, refresh_on_planned);
+    } else {
+        refresh_on_planned(r);
+    }
+}
+
+void refresh_begin(struct query_run *r, run_step then)
+{
+    struct refresh *k = &r->engine->refresh;
+    const bool is_first = list_empty(&k->queue);
+
+    r->after_refresh = then;
+    list_push_back(&k->queue, &r->link);
+    if (is_first) {
+        refresh_on_turn(r);
+    }
+}
