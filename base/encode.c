@@ -230,25 +230,40 @@ int base64_decode(struct slice text, struct buf *out)
     return 0;
 }
 
+/* Every message of an MCP session has its id decoded, so this goes by a table. */
 int base64url_decode(struct slice text, struct buf *out)
 {
-    struct buf plain;
-    int rv;
+    /* The value of each digit plus one. */
+    static const uint8_t values[256] = {
+        0,  0,  0,  0,  0,  0,  0,  0,  0,  0,  0,  0,  0,  0,  0,  0,  0,  0,  0,  0,  0,
+        0,  0,  0,  0,  0,  0,  0,  0,  0,  0,  0,  0,  0,  0,  0,  0,  0,  0,  0,  0,  0,
+        0,  0,  0,  63, 0,  0,  53, 54, 55, 56, 57, 58, 59, 60, 61, 62, 0,  0,  0,  0,  0,
+        0,  0,  1,  2,  3,  4,  5,  6,  7,  8,  9,  10, 11, 12, 13, 14, 15, 16, 17, 18, 19,
+        20, 21, 22, 23, 24, 25, 26, 0,  0,  0,  0,  64, 0,  27, 28, 29, 30, 31, 32, 33, 34,
+        35, 36, 37, 38, 39, 40, 41, 42, 43, 44, 45, 46, 47, 48, 49, 50, 51, 52};
+    uint8_t bytes[192];
+    uint32_t v = 0;
+    unsigned bits = 0;
+    size_t n = 0;
 
-    buf_init(&plain, text.n + 4);
     for (size_t i = 0; i < text.n; i++) {
-        char c = text.p[i];
-        buf_add_u8(&plain, (uint8_t)(c == '-'               ? '+'
-                                     : c == '_'             ? '/'
-                                     : c == '+' || c == '/' ? '!'
-                                                            : c));
+        const uint8_t value = values[(uint8_t)text.p[i]];
+        if (value == 0) {
+            return Q_EINVAL;
+        }
+        v = v << 6 | (value - 1u);
+        bits += 6;
+        if (bits >= 8) {
+            bits -= 8;
+            bytes[n++] = (uint8_t)(v >> bits);
+        }
+        if (n == sizeof bytes) {
+            buf_add(out, bytes, n);
+            n = 0;
+        }
     }
-    while (plain.n % 4 != 0) {
-        buf_add_u8(&plain, '=');
-    }
-    rv = slice_find(text, '=') < text.n ? Q_EINVAL : base64_decode(buf_slice(&plain), out);
-    buf_deinit(&plain);
-    return rv;
+    buf_add(out, bytes, n);
+    return bits == 6 || (v & ((1u << bits) - 1)) != 0 ? Q_EINVAL : 0; /* Bits beyond the end. */
 }
 
 struct slice percent_decode(struct arena *a, struct slice text)

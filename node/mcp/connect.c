@@ -8,7 +8,7 @@
 
 #define SETTINGS_MAX      256 /* That are repeated in a new session. */
 #define SETTING_BYTES_MAX 4096
-#define SETTING_MARK      "s" /* Its value is sealed: the server, a line break, and the parameters. */
+#define SETTING_MARK      "s" /* Its sealed value has three lines: server, method, parameters. */
 
 struct mcp_connect {
     struct mcp_work work;
@@ -70,15 +70,20 @@ bool mcp_connect_setting(const struct view *v, const struct mcp_session_key *key
     const bool sets = is_level || slice_eq(m->method, SLICE("resources/subscribe"));
     yyjson_mut_val *value = mcp_get(m->params, is_level ? "level" : "uri");
     char name[1 + SHA256_BYTES] = SETTING_MARK;
+    struct jsonw_object params;
     struct slice plain;
     struct buf sealed;
+    struct jsonw *w;
 
     if ((!sets && !slice_eq(m->method, SLICE("resources/unsubscribe"))) ||
         !yyjson_mut_is_str(value) || mcp_text(value).n > SETTING_BYTES_MAX) {
         return false;
     }
-    plain = slice_str(arena_printf(a, "%.*s\n\"%s\":%.*s", SLICE_FMT(server),
-                                   is_level ? "level" : "uri", SLICE_FMT(mcp_json_text(value, a))));
+    w = jsonw_begin(&params);
+    jsonw_kslice(w, is_level ? "level" : "uri", mcp_text(value));
+    plain = slice_str(arena_printf(a, "%.*s\n%s\n%s", SLICE_FMT(server),
+                                   is_level ? "logging/setLevel" : "resources/subscribe",
+                                   jsonw_finish_members(&params, a).p));
     if (plain.n > SETTING_BYTES_MAX) {
         return false;
     }
@@ -125,7 +130,7 @@ static void connect_read_settings(struct mcp_connect *c, const struct table *ses
 static void connect_on_raft(struct mcp_txn *t, const struct table *logins)
 {
     struct mcp_connect *c = CONTAINER_OF(t, struct mcp_connect, txn);
-    const struct table *sessions = fsm_mcp_sessions(t->fsm);
+    const struct table *sessions = t->sessions;
     const struct mcp_session *session = c->link.session;
 
     (void)logins;
@@ -241,12 +246,9 @@ static void connect_send_settings(struct mcp_ask *a)
     struct mcp_connect *c = connect_of(a);
 
     if (c->n_settings > 0 && a->failure.kind != MCP_FAILURE_TIMEOUT) {
-        const struct slice params = c->settings[--c->n_settings];
-        const bool is_level = slice_starts(params, SLICE("\"level\""));
-        connect_ask(
-            c, &c->opened,
-            connect_request(c, is_level ? "logging/setLevel" : "resources/subscribe", params),
-            connect_send_settings);
+        struct slice params = c->settings[--c->n_settings];
+        const char *method = arena_strdup(&c->work.arena, split_next(&params, '\n'));
+        connect_ask(c, &c->opened, connect_request(c, method, params), connect_send_settings);
         return;
     }
     buf_clear(&c->txn.changes);
@@ -285,17 +287,26 @@ static void connect_on_initialized(struct mcp_ask *a)
     }
 }
 
+/* For an id from a release that did not keep the client's parameters. */
+static struct slice connect_default_client(struct mcp_connect *c)
+{
+    struct jsonw_object o;
+    struct jsonw *w = jsonw_begin(&o);
+
+    jsonw_kobj(w, "capabilities");
+    if (c->link.session->opens_urls) {
+        jsonw_kraw(w, "elicitation", SLICE("{\"form\":{},\"url\":{}}"));
+    }
+    jsonw_obj_end(w);
+    jsonw_kraw(w, "clientInfo", SLICE(MCP_OWN_INFO));
+    return jsonw_finish_members(&o, &c->work.arena);
+}
+
 static void connect_initialize(struct mcp_connect *c)
 {
     const struct mcp_session *s = c->link.session;
-    struct slice client = s->client;
+    const struct slice client = s->client.n > 0 ? s->client : connect_default_client(c);
 
-    if (client.n == 0) { /* The id is from a release that did not keep the client's parameters. */
-        client = s->opens_urls
-                     ? SLICE("\"capabilities\":{\"elicitation\":{\"form\":{},\"url\":{}}},"
-                             "\"clientInfo\":" MCP_OWN_INFO)
-                     : SLICE("\"capabilities\":{},\"clientInfo\":" MCP_OWN_INFO);
-    }
     connect_ask(c, &(struct mcp_binding){.server = c->link.binding.server, .version = s->version},
                 connect_request(c, "initialize", client), connect_on_initialized);
 }

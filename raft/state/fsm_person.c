@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "raft/state/fsm_i.h"
+#include "raft/state/fsm_mcp.h"
 #include "raft/state/mcp/mcp_logins.h"
 #include "raft/state/mcp/mcp_sessions.h"
 

@@ -346,13 +346,8 @@ static enum step_result joined_respond(struct mcp_exchange *x)
     struct borrow w = {.run = joined_write, .done = joined_on_written, .owner = x};
 
     if (x->purpose == MCP_FOR_DISCOVER && joined_needs_sessions(x)) {
-        return mcp_respond(
-            x, 400,
-            slice_str(arena_printf(
-                x->req->arena,
-                "{\"jsonrpc\":\"2.0\",\"id\":%.*s,\"error\":{\"code\":-32600,\"message\":"
-                "\"A joined server needs sessions. Start with initialize.\"}}",
-                SLICE_FMT(x->id))));
+        return mcp_respond_error(x, 400, MCP_INVALID_REQUEST,
+                                 "A joined server needs sessions. Start with initialize.");
     }
     if (fatal != NULL) {
         return mcp_refuse_failure(fatal, &fatal->query->failure);

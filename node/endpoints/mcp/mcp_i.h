@@ -364,7 +364,9 @@ enum step_result mcp_refuse_session(struct mcp_exchange *x);
 bool mcp_send_error(struct req *r);
 /* Sends the last message, or none if @json is empty, as a document or on the open stream. */
 enum step_result mcp_respond(struct mcp_exchange *x, int status, struct slice json);
-/* The same, but it takes @json. */
+/* Sends an error that is routine, and so is not logged as a failure. */
+enum step_result mcp_respond_error(struct mcp_exchange *x, int status, int code, const char *text);
+/* As mcp_respond(), but it takes @json. */
 enum step_result mcp_respond_take(struct mcp_exchange *x, int status, struct chunkq *json);
 /* These write a result of the gateway's own, between which the caller adds members. */
 void mcp_result_begin(const struct mcp_exchange *x, struct jsonw *w, struct buf *out);

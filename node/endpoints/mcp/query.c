@@ -1,6 +1,7 @@
 /* A request of the gateway's own to one server, for which the client does not wait long. A server
  * that is late, or whose circuit breaker is open, is stood in for by its last result. The request
  * then goes on in the background, so that the node learns how it ends. */
+#include "base/jsonw.h"
 #include "base/mem.h"
 #include "node/endpoints/mcp/mcp_i.h"
 
@@ -37,6 +38,7 @@ static struct slice query_key(const struct mcp_leg *leg, struct slice method, st
 static bool job_remember(struct mcp_query_job *j)
 {
     struct view_mcp_health *health = j->work.server->health;
+    struct jsonw w;
     struct buf text;
     bool news;
 
@@ -44,13 +46,14 @@ static bool job_remember(struct mcp_query_job *j)
         return false;
     }
     buf_init(&text, MCP_OUTPUT_BYTES_MAX);
-    buf_add_str(&text, "{\"jsonrpc\":\"2.0\",\"id\":0,\"result\":");
+    jsonw_init_obj(&w, &text);
+    jsonw_kstr(&w, "jsonrpc", "2.0");
+    jsonw_ki64(&w, "id", 0);
+    jsonw_kraw(&w, "result", j->ask.reply != NULL ? SLICE("") : SLICE("{}"));
     if (j->ask.reply != NULL) {
         mcp_json(j->ask.reply->result, &text);
-    } else {
-        buf_add_str(&text, "{}");
     }
-    buf_add_u8(&text, '}');
+    jsonw_obj_end(&w);
     /* Only of server/discover is a refusal worth remembering: it tells the revision. */
     news = (j->ask.reply != NULL || slice_starts(j->key, SLICE("server/discover"))) &&
            view_mcp_remember(health, j->key, buf_slice(&text));

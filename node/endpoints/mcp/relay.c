@@ -44,11 +44,14 @@ static void relay_cancel_at_server(struct mcp_exchange *x)
     if (m != NULL && !x->stateless && x->purpose >= MCP_FOR_TOOL && x->id.n > 0 &&
         !x->was_answered && mcp_remote_was_sent(m) && m->status < 300 &&
         m->link.binding.session.n > 0) {
-        mcp_query_tell(&m->link, slice_str(arena_printf(
-                                     x->req->arena,
-                                     "{\"jsonrpc\":\"2.0\",\"method\":\"notifications/cancelled\","
-                                     "\"params\":{\"requestId\":%.*s}}",
-                                     SLICE_FMT(x->id))));
+        struct jsonw_object o;
+        struct jsonw *w = jsonw_begin(&o);
+        jsonw_kstr(w, "jsonrpc", "2.0");
+        jsonw_kstr(w, "method", "notifications/cancelled");
+        jsonw_kobj(w, "params");
+        jsonw_kraw(w, "requestId", x->id);
+        jsonw_obj_end(w);
+        mcp_query_tell(&m->link, jsonw_finish(&o, x->req->arena));
     }
 }
 
@@ -501,12 +504,7 @@ static enum step_result relay_end_canceled(struct mcp_exchange *x)
     x->req->record->client_left = true;
     guardrails_data_cancel(x->guard);
     mcp_relay_stop(x);
-    return mcp_respond(
-        x, 200,
-        slice_str(arena_printf(x->req->arena,
-                               "{\"jsonrpc\":\"2.0\",\"id\":%.*s,\"error\":{\"code\":499,"
-                               "\"message\":\"The client has canceled the call.\"}}",
-                               SLICE_FMT(x->id))));
+    return mcp_respond_error(x, 200, 499, "The client has canceled the call.");
 }
 
 static void relay_on_tick(struct timer *t)

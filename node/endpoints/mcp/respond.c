@@ -101,6 +101,20 @@ enum step_result mcp_respond(struct mcp_exchange *x, int status, struct slice js
     return respond_with(x, status, &h, json);
 }
 
+enum step_result mcp_respond_error(struct mcp_exchange *x, int status, int code, const char *text)
+{
+    struct jsonw_object o;
+    struct jsonw *w = jsonw_begin(&o);
+
+    jsonw_kstr(w, "jsonrpc", "2.0");
+    jsonw_kraw(w, "id", x->id);
+    jsonw_kobj(w, "error");
+    jsonw_ki64(w, "code", code);
+    jsonw_kstr(w, "message", text);
+    jsonw_obj_end(w);
+    return mcp_respond(x, status, jsonw_finish(&o, x->req->arena));
+}
+
 enum step_result mcp_respond_take(struct mcp_exchange *x, int status, struct chunkq *json)
 {
     struct headers h;

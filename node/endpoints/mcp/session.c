@@ -262,7 +262,7 @@ static void session_on_raft(struct mcp_txn *t, const struct table *logins)
     struct mcp_session_job *j = CONTAINER_OF(t, struct mcp_session_job, txn);
 
     (void)logins;
-    j->has_ended = mcp_sessions_has_ended(fsm_mcp_sessions(t->fsm), &j->key);
+    j->has_ended = mcp_sessions_has_ended(t->sessions, &j->key);
 }
 
 static enum step_result session_pong(struct mcp_exchange *x, const struct mcp_session_job *j)

@@ -25,9 +25,9 @@
 #include "node/gov/view/view_output.h"
 #include "raft/state/child/child_tree.h"
 #include "raft/state/fsm_condition.h"
+#include "raft/state/fsm_mcp.h"
 #include "raft/state/fsm_quota.h"
 #include "raft/state/login/logins.h"
-#include "raft/state/mcp/mcp_sessions.h"
 
 #define VIEW_FORGETS    512 /* Permits looked at at a time. */
 #define VIEW_STEPS_PAGE 8   /* What it costs to free one. */

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/percent.h"
 #include "node/llm/credentials/credential.h"
+#include "raft/state/fsm_mcp.h"
 
 #define BARRIER_MS 1500
 
@@ -151,7 +152,7 @@ static void txn_run(struct mcp_txn *t, int status)
 
     t->now_ms = (int64_t)consensus_now_ledger_ms(k);
     if (t->read != NULL) {
-        t->fsm = consensus_fsm(k);
+        t->sessions = fsm_mcp_sessions(consensus_fsm(k));
         t->read(t, fsm_mcp_logins(consensus_fsm(k)));
     }
     if (t->changes.n == 0) {

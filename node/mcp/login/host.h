@@ -51,9 +51,9 @@ struct mcp_txn {
     struct buf changes;                                          /* Of mcp_logins_encode(). */
     struct slice who, who_team;                                  /* For the audit log. */
     void (*done)(struct mcp_txn *t);
-    const struct fsm *fsm; /* For a read() that needs another table. */
-    int64_t now_ms;        /* The cluster's time, for read(). */
-    int status;            /* Of the barrier, or of the commit if there are changes. */
+    const struct table *sessions; /* For read(): raft/state/mcp/mcp_sessions.h. */
+    int64_t now_ms;               /* The cluster's time, for read(). */
+    int status;                   /* Of the barrier, or of the commit if there are changes. */
     uint64_t n_deleted;
     /* The rest is private. */
     struct mcp_host *host;

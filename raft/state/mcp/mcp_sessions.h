@@ -63,7 +63,4 @@ static inline bool mcp_sessions_owns(struct slice changes)
 int mcp_sessions_apply(struct table *t, struct slice changes, uint64_t index, int64_t now_ms);
 int mcp_sessions_bind(void *head, struct slice key, struct slice value);
 
-struct fsm;
-const struct table *fsm_mcp_sessions(const struct fsm *f);
-
 #endif /* RAFT_STATE_MCP_MCP_SESSIONS_H_ */
