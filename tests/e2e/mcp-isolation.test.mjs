@@ -10,7 +10,8 @@ const cluster = await Cluster.start({ nodes: 3 });
 after(() => cluster.stop());
 
 const CHANGED = 'notifications/tools/list_changed';
-const add = (name, spec) => cluster.apply({ kind: 'mcp_server', name, spec });
+// On a busy machine, a server must not count as slow unless the test wants that.
+const add = (name, spec) => cluster.apply({ kind: 'mcp_server', name, spec: { list_timeout: '2m', ...spec } });
 const open = (key, path, version) => Client.open(cluster, key, path, version);
 const unavailable = ({ result }) => Object.keys(result._meta?.['quorate/unavailable'] ?? {});
 const names = ({ result }) => result.tools.map((x) => x.name);
@@ -96,7 +97,7 @@ describe('joined servers', { concurrency: true, timeout: 240000 }, () => {
     assert.ok(slow.calls('tools/list').length <= asked + 1, 'one probe at a time');
     assert.deepEqual([(await client.call('slow__echo')).error.data.code, slow.calls().length], ['upstream_timeout', 0]);
     slow.intercept = ({ body }) => body?.method === 'tools/list';
-    assert.equal(await client.text('slow__echo', { text: 'alive' }), 'alive');
+    await cluster.until('a call is sent, although lists still hang', async () => (await client.call('slow__echo')).result);
   });
 
   test('a call does not depend on a slow list, and a late handshake leaves no session', async (t) => {

@@ -9,7 +9,7 @@ import { mcpServer } from './lib/mcp-server.mjs';
 test('a session works on old and new nodes, and reconnects once the level has risen', { timeout: 240000 }, async (t) => {
   const cluster = await Cluster.start({ nodes: 3, program: process.env.QUORATED_RELEASED ?? binary, env: { QUORATE_HOLD_LEVEL: '7' } });
   t.after(() => cluster.stop());
-  const [a, b] = [await mcpServer(t), await mcpServer(t)], add = (name, url) => cluster.apply({ kind: 'mcp_server', name, spec: { url } });
+  const [a, b] = [await mcpServer(t), await mcpServer(t)], add = (name, url) => cluster.apply({ kind: 'mcp_server', name, spec: { url, list_timeout: '2m' } });
   const upgrade = async (n) => {
     await cluster.kill(n, 'SIGTERM');
     cluster.run(Object.assign(n, { program: binary }));
