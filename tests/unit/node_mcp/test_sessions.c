@@ -5,6 +5,7 @@
 
 #include <cmocka.h>
 
+#include "base/check.h"
 #include "base/err.h"
 #include "base/rng.h"
 #include "node/llm/credentials/sigv4.h"
