@@ -38,6 +38,7 @@ test('ClickHouse returns the same results as the nodes', { timeout: 400000, skip
   for (let i = 0; i < 15; i++) await chat(c, c.nodes[i % 3], i % 2 ? keys.dev : keys.shop, `question ${i}`);
   await chat(c, c.nodes[1], keys.dev, 'hello', 'nobody/has-this');
   await ingest(c, keys.dev, [...ODD.map((name, i) => event('span-create', { id: `s${i}`, traceId: 'odd', name, input: 'in' })),
+    event('span-create', { id: 'e', traceId: 'escaped', input: String.raw`["\u00dcber\n\"K\u00f6ln\" \ud83d\ude00 \\u0412"]` }),
     event('span-update', { id: 's0', traceId: 'odd', output: 'out' }), event('score-create', { id: 'v', traceId: 'odd', name: 'good', value: 1 })]);
   await ingest(c, keys.bulk, spans(1200, 'many'));
   for (const trace of ['big', 'large']) await ingest(c, keys.bulk, spans(80, trace, { name: 'long', input: 'x'.repeat(60000) })); // Too large for one response.
@@ -46,7 +47,7 @@ test('ClickHouse returns the same results as the nodes', { timeout: 400000, skip
 
   const end = `until=${Date.now() + 1}`;
   const queries = [...['team=dev&content=1', 'team=shop&limit=4', 'trace=many&limit=500', 'name=long&content=1&limit=1000', 'errors=1', 'input_tokens=0,7&limit=1000', 'status=200&node=n2',
-    'kind=score', 'text=question+3', 'since=1h&model=echo&user=', ...ODD.flatMap((x) => [`name=${encodeURIComponent(x)}`, `text=${encodeURIComponent(x)}`]).slice(1)].map((q) => `requests?${end}&${q}`),
+    `text=${encodeURIComponent('Über "Köln" 😀 В')}`, 'kind=score', 'text=question+3', 'since=1h&model=echo&user=', ...ODD.flatMap((x) => [`name=${encodeURIComponent(x)}`, `text=${encodeURIComponent(x)}`]).slice(1)].map((q) => `requests?${end}&${q}`),
   ...['', 'by=hour,team,status', 'by=day,key&model=echo'].map((q) => `requests/sums?${end}&${q}`)];
   const ofNodes = new Map();
   for (const q of queries) ofNodes.set(q, await allPages(q));

@@ -13,6 +13,24 @@ static uint64_t response_id_key(struct body v, const char *path)
     return row_response_key(body_string_in(body_get(v, path), space, sizeof space));
 }
 
+/* Most responses and streams begin with the id. Returns 0 otherwise. */
+static uint64_t response_id_at_start(struct slice text)
+{
+    const struct slice field = SLICE("data: "), start = SLICE("{\"id\":\"");
+    const size_t skip = slice_starts(text, field) ? field.n : 0;
+    size_t n;
+
+    text = slice_of(text.p + skip, text.n - skip);
+    if (!slice_starts(text, start)) {
+        return 0;
+    }
+    text = slice_of(text.p + start.n, text.n - start.n);
+    n = slice_find(text, '"');
+    return n < text.n && slice_find(slice_of(text.p, n), '\\') == n
+               ? row_response_key(slice_of(text.p, n))
+               : 0;
+}
+
 static uint64_t response_id_of_events(struct slice events, enum dialect d)
 {
     static const char *const paths[DIALECT_N_] = {[DIALECT_OPENAI] = "id",
@@ -41,11 +59,15 @@ void response_id_note(const struct attempt *a)
     if (q->first == NULL || r->worker->rows.to == NULL || !call_generates_text(a->call)) {
         return;
     }
+    r->log.response_key = response_id_at_start(slice_of(q->first->p, q->first->n));
+    if (r->log.response_key > 0) {
+        return;
+    }
     if (!a->stream) {
-        const struct body document = q->n_bytes <= THRESHOLD_SCAN_BYTES
-                                         ? body_of_chunks(q)
-                                         : body_of_text(slice_of(
-                                               start, chunkq_peek(q, 0, start, sizeof start)));
+        const struct body document =
+            q->n_bytes <= THRESHOLD_SCAN_BYTES
+                ? body_of_chunks(q)
+                : body_of_text(slice_of(start, chunkq_peek(q, 0, start, sizeof start)));
 
         r->log.response_key =
             response_id_key(document, r->dialect == DIALECT_GEMINI ? "responseId" : "id");

@@ -364,6 +364,30 @@ static struct slice conversation_user_text(struct body v, struct arena *a)
     return text;
 }
 
+/* Most of an agent's history is tool calls and results. Their first members give them away. */
+static bool conversation_is_step(struct body v)
+{
+    struct body_iter it;
+
+    for (body_iter_init(&it, v); body_next(&it);) {
+        if (slice_eq(it.key, SLICE("role")) &&
+            (body_is(it.value, SLICE("assistant")) || body_is(it.value, SLICE("tool")) ||
+             body_is(it.value, SLICE("model")))) {
+            return true;
+        }
+        if (slice_eq(it.key, SLICE("call_id")) || slice_eq(it.key, SLICE("tool_call_id"))) {
+            return body_is_given(it.value);
+        }
+        if (slice_eq(it.key, SLICE("content")) || slice_eq(it.key, SLICE("parts"))) {
+            body_iter_init(&it, body_get(it.value, "0"));
+            return body_next(&it) && (slice_eq(it.key, SLICE("tool_use_id")) ||
+                                      slice_eq(it.key, SLICE("functionResponse")) ||
+                                      body_is(it.value, SLICE("tool_result")));
+        }
+    }
+    return false;
+}
+
 struct slice conversation_question(const struct row *r, struct arena *a)
 {
     struct slice text = SLICE("");
@@ -379,7 +403,9 @@ struct slice conversation_question(const struct row *r, struct arena *a)
     }
     buf_init(&list, CONVERSATION_BYTES_MAX);
     for (body_iter_init(&it, from.list); body_next(&it);) {
-        buf_add(&list, &it.value, sizeof it.value);
+        if (!conversation_is_step(it.value)) {
+            buf_add(&list, &it.value, sizeof it.value);
+        }
     }
     for (size_t i = list.n / sizeof it.value; i > 0 && text.n == 0; i--) {
         text = conversation_user_text(((const struct body *)(void *)list.p)[i - 1], a);

@@ -120,6 +120,16 @@ static void preview_add_output(struct line *l, const struct row *r, struct arena
     if (r->kind == ROW_EMBEDDING || (r->flags & ROW_EMBEDS) != 0) {
         return;
     }
+    /* A provider's response mostly has its text at the start, so a long one is not read whole. */
+    if (r->kind == ROW_REQUEST && r->output.n > PREVIEW_SOURCE_BYTES &&
+        conversation_read_output(
+            &(struct row){.output = slice_of(r->output.p, PREVIEW_SOURCE_BYTES)}, a, &c)) {
+        preview_add_messages(l, c.messages, c.n);
+        if (l->is_cut) {
+            return;
+        }
+        l->n = 0;
+    }
     if (conversation_read_output(r, a, &c)) {
         preview_add_messages(l, c.messages, c.n);
     } else {

@@ -109,6 +109,26 @@ static void test_previews_of_other_values(void **state)
     }
 }
 
+static void test_previews_of_long_responses(void **state)
+{
+    const char *const forms[] = {
+        arena_printf(&arena, "{'choices':[{'message':{'role':'assistant','content':'%09000d'}}]}",
+                     0),
+        arena_printf(&arena,
+                     "{'role':'assistant','content':[{'type':'thinking','thinking':'%9000d'},"
+                     "{'type':'text','text':'%0200d'}]}",
+                     1, 0)};
+
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(forms); i++) {
+        struct row r = {.kind = ROW_REQUEST, .output = json(forms[i])};
+        struct preview space;
+
+        preview_set(&r, &space);
+        assert_text(r.output_preview, slice_str(arena_printf(&arena, "%0157d…", 0)));
+    }
+}
+
 static void test_ids(void **state)
 {
     struct row r = {.kind = ROW_GENERATION,
@@ -231,6 +251,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_every_shape_gives_one_request),
         cmocka_unit_test(test_previews_of_other_values),
+        cmocka_unit_test(test_previews_of_long_responses),
         cmocka_unit_test(test_ids),
         cmocka_unit_test(test_long_conversations_lose_their_middle),
         cmocka_unit_test(test_parts_merge_in_any_order),
