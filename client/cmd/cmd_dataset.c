@@ -87,7 +87,8 @@ int cmd_dataset_export(struct cli *cli)
     if (cli->args.output == OUTPUT_YAML) {
         return cli_fail(CLI_USAGE, "dataset export prints JSON Lines, or CSV with -o csv");
     }
-    dataset_begin_path(&path, cli, cli->args.output == OUTPUT_CSV ? "/export?format=csv" : "/export");
+    dataset_begin_path(&path, cli, "/export?format=");
+    buf_add_str(&path, cli->args.output == OUTPUT_CSV ? "csv" : "jsonl");
     buf_add_u8(&path, 0);
     if (path.full) {
         buf_deinit(&path);

@@ -89,7 +89,7 @@ static void files_merge(struct files *f, size_t n_items, struct jsonw *w)
     jsonw_ku64(w, "updated", updated);
     jsonw_ku64(w, "unchanged", n_items - added - updated);
     if (f->write.rows.full || n_stored + added > PAGED_QUERY_ROWS_MAX) {
-        errmsg_set(&f->err, "The dataset would have more than %d items, or the change is too large.",
+        errmsg_set(&f->err, "The dataset would have over %d items, or the change is too large.",
                    PAGED_QUERY_ROWS_MAX);
         f->rv = Q_EINVAL;
     }
@@ -213,6 +213,7 @@ static void files_run(struct call *c)
 {
     struct files *f = arena_zalloc(&c->arena, sizeof *f);
     const bool is_csv = slice_eq(call_param(c, "format"), SLICE("csv"));
+    const char *query;
     struct spec spec;
 
     if (!datasets_find(c, &spec)) {
@@ -231,10 +232,10 @@ static void files_run(struct call *c)
     if (!files_is_import(c)) {
         c->content_type = is_csv ? "text/csv; charset=utf-8" : "application/x-ndjson";
     }
-    paged_query_begin(&f->look, c->api->cfg.finder,
-                      slice_str(arena_printf(&c->arena, "content=1&kind=item&dataset=%.*s&team=%.*s",
-                                             SLICE_FMT(c->wanted), SLICE_FMT(spec.dataset.team))),
-                      0, c->api->mailbox, files_on_found);
+    query = arena_printf(&c->arena, "content=1&kind=item&dataset=%.*s&team=%.*s",
+                         SLICE_FMT(c->wanted), SLICE_FMT(spec.dataset.team));
+    paged_query_begin(&f->look, c->api->cfg.finder, slice_str(query), 0, c->api->mailbox,
+                      files_on_found);
 }
 
 void dataset_files_import(struct call *c, struct slice name)

@@ -202,8 +202,10 @@ static struct slice item_file_text(struct slice json, struct arena *a)
 {
     yyjson_doc *doc;
 
-    if (slice_starts(json, SLICE("\"")) && json_parse(json, &doc, NULL) == 0) {
-        json = arena_slice(a, json_slice(yyjson_doc_get_root(doc)));
+    if (json.n > 0 && json_parse_raw_numbers(json, &doc, NULL) == 0) {
+        yyjson_val *v = yyjson_doc_get_root(doc);
+
+        json = yyjson_is_str(v) ? arena_slice(a, json_slice(v)) : json;
         yyjson_doc_free(doc);
     }
     return json;

@@ -36,7 +36,7 @@ struct upload {
     size_t n_warnings;
 };
 
-/* Reads @text, which it may convert to UTF-8, into @a. Returns Q_EINVAL and sets @err on a fault. */
+/* Reads @text, which it may convert to UTF-8, into @a. On a fault: Q_EINVAL, with @err. */
 int upload_read(struct upload *t, struct buf *text, struct arena *a, struct errmsg *err);
 
 #endif /* NODE_TELEMETRY_FORMATS_UPLOAD_H_ */
