@@ -39,7 +39,8 @@ int hooks_check(struct slice name, const struct spec_webhook *w, const uint8_t *
                 struct errmsg *err);
 
 /* Sends @webhook a test event, once and from this node. @done gets the outcome, with Slack's
- * response in `answer`. Returns Q_EINVAL instead if this node cannot use the webhook. Only the clock of @cfg->loop is used. */
+ * response in `answer`. Returns Q_EINVAL instead if this node cannot use the webhook.
+ * Only the clock of @cfg->loop is used. */
 int hooks_test(const struct hooks_cfg *cfg, const struct resource *webhook,
                void (*done)(struct post *p), void *owner, struct errmsg *err);
 
