@@ -41,12 +41,8 @@ function CallFigures({ row, showsCaller }: { row: Row; showsCaller: boolean }): 
 }
 
 /** The objects whose comments a record shows. New comments go to the first. A root span stands for its trace. */
-function useCommented(row: Row): [Commented, ...Commented[]] {
-  // A request that is joined with a span has taken the span's place in the tree, but was sent as its child.
-  const filter = [term('id', row.id), term('team', row.team)];
-  const mayBeJoined = isRequest(row) && Boolean(row.trace) && !row.span_id && mayReadComments();
-  const sent = useItems<Row>(mayBeJoined ? { from: 'requests', filter, limit: 1 } : null, { every: 0 }).data?.items[0];
-  const span = row.span_id ?? (sent?.parent !== row.parent ? sent?.parent : undefined);
+function commentedBy(row: Row): [Commented, ...Commented[]] {
+  const span = row.span_id;
   const trace: Commented = { type: 'TRACE', id: row.trace ?? row.id };
   const own: Commented = { type: 'OBSERVATION', id: span ?? row.id };
   const request: Commented[] = span ? [{ type: 'OBSERVATION', id: row.id }] : [];
@@ -60,7 +56,7 @@ export function RecordDetails(props: RecordDetailsProps): JSX.Element {
   const scored = useItems<Row>(mayScore ? { from: 'records', filter, with: ['scores'] } : null, { every: 15_000 });
   const given = [...new Map([...moreScores, ...scored.data?.items[0]?.scores ?? []].map((s) => [s.id, s])).values()];
   const [scores, notes] = [given.filter((score) => !isNote(score)), given.filter(isNote).map(asComment)];
-  const commented = useCommented(row);
+  const commented = commentedBy(row);
   const comments = useComments(row.team, commented);
   const options = [
     { value: 'content', label: 'Content' },
