@@ -260,7 +260,8 @@ static int requests_follow(struct cli *cli)
 
 /* --- export: every page, as NDJSON or CSV --- */
 
-/* A span may repeat the usage of its descendants, so the usual names get the part that sums count. */
+/* A span may repeat the usage of its descendants, so the usual names get the part that sums
+ * count. */
 static void requests_use_net(yyjson_val *row)
 {
     static const char *const names[][3] = {

@@ -327,8 +327,8 @@ static int usage_from_records(struct cli *cli, struct usage_by *by)
     return rc;
 }
 
-/* The ledger has only the models that were served. Returns USAGE_NOT_SHOWN unless the node says that
- * the filter may mean another name, such as a route, and the request log has something. */
+/* The ledger has only the models that were served. Returns USAGE_NOT_SHOWN unless the node says
+ * that the filter may mean another name, such as a route, and the request log has something. */
 static int usage_by_model_asked(struct cli *cli, struct usage_by *by, yyjson_val *ledger)
 {
     yyjson_doc *doc = NULL;
@@ -347,6 +347,20 @@ static int usage_by_model_asked(struct cli *cli, struct usage_by *by, yyjson_val
 
 /* --- the ledger --- */
 
+static bool usage_is_for_records(const struct http_call *c)
+{
+    yyjson_doc *doc;
+    bool is;
+
+    if (json_parse(buf_slice(&c->reply), &doc, NULL) != 0) {
+        return false;
+    }
+    is = yyjson_equals_str(
+        yyjson_obj_get(yyjson_obj_get(yyjson_doc_get_root(doc), "error"), "code"), "needs_records");
+    yyjson_doc_free(doc);
+    return is;
+}
+
 /* As cli_get(), but sets *@ret to NULL if the node says that only the request log can tell. */
 static int usage_get_page(struct cli *cli, const char *path, yyjson_doc **ret)
 {
@@ -357,9 +371,7 @@ static int usage_get_page(struct cli *cli, const char *path, yyjson_doc **ret)
     if (rc != 0) {
         rc = cli_fail_err(rc, &err);
     } else if (c.status != 200) {
-        const struct slice code = SLICE("\"needs_records\"");
-
-        rc = slice_search(buf_slice(&c.reply), code) < c.reply.n ? CLI_OK : cli_fail_reply(cli, &c);
+        rc = usage_is_for_records(&c) ? CLI_OK : cli_fail_reply(cli, &c);
     } else if (c.is_gateway || json_parse_wrapped(buf_slice(&c.reply), ret, &err) != 0) {
         rc = cli_fail_reply(cli, &c);
     }

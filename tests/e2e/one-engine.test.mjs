@@ -121,6 +121,14 @@ test('all readers agree', { timeout: 180000 }, async (t) => {
     assert.deepEqual([traces.length, new Set(traces).size], [7, 7]);
   });
 
+  await t.test('the list has what an SDK sent about a trace', async () => {
+    const batch = [{ id: '1', type: 'trace-create', body: { id: 'bare', name: 'bare', input: 'said' } }];
+    assert.ok((await call(keys.bulk, '/api/public/ingestion', { batch })).ok);
+    for (const filter of ['name=ba*', 'kind=trace', 'text=said']) {
+      assert.deepEqual((await c.admin('GET', `requests?${filter}&content=1`)).items.map((r) => [r.kind, r.input]), [['trace', 'said']], filter);
+    }
+  });
+
   await t.test('a query has no limit on its rows', async () => {
     for (let i = 0; i < 5; i++) await send(keys.bulk, Array.from({ length: 2001 }, () => span('s', {})));
     const child = c.spawnCtl('query', 'records', 'name=s', '--limit', '20000', '-o', 'csv');

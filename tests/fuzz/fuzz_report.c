@@ -1,5 +1,6 @@
 /* The period of a usage report and the rule of an alert. The input is six lines: a zone, a start,
- * an end, a stored day, a threshold and the fields to group by. As a whole, it is also the filter of a report. */
+ * an end, a stored day, a threshold and the fields to group by. As a whole, it is also the filter
+ * of a report. */
 #include <stddef.h>
 #include <stdint.h>
 

@@ -71,9 +71,8 @@ struct usage_query {
     struct usage_spans spans;
     enum usage_spans_source source; /* Of the running query. */
     struct trace_query records;
-    struct strmap orgs; /* Maps a team to its organisation. */
-    struct slice routes
-        [USAGE_ROUTES_MAX]; /* Those that the filter names as a model, until a row has that model. */
+    struct strmap orgs;                    /* Maps a team to its organisation. */
+    struct slice routes[USAGE_ROUTES_MAX]; /* Named as a model, which no row has had so far. */
     size_t n_routes;
     struct call *call;
     struct slice zone, from, to; /* As asked for. */

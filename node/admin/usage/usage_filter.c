@@ -84,7 +84,8 @@ void usage_filter_resolve(struct usage_filter *f, const struct usage_scan *scan)
 
 static bool filter_names_model(const struct predicate *p, const struct entity *e)
 {
-    bool does = p->op == PREDICATE_IN && slice_eq(p->operand.name, SLICE("model")) && predicate_matches(p, e);
+    bool does = p->op == PREDICATE_IN && slice_eq(p->operand.name, SLICE("model")) &&
+                predicate_matches(p, e);
 
     for (const struct predicate *c = p->first; c != NULL && !does; c = c->next) {
         does = filter_names_model(c, e);

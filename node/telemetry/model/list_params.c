@@ -191,7 +191,7 @@ static void list_add_kind(struct list_params *p, enum row_kind kind, struct errm
         source.filter = arena_printf(p->arena, "kind=%s", source.from);
         source.from = "records";
     } else if (kind <= ROW_SCORE) {
-        source.from = kind == ROW_TRACE ? "traces" : "scores";
+        source.from = kind == ROW_TRACE ? "trace_rows" : "scores";
     }
     list_add_source(p, source, err);
 }
@@ -215,6 +215,7 @@ static void list_add_sources(const struct list_reader *r, struct errmsg *err)
         list_add_source(
             p, (struct list_source){"records", r->has_id ? "kind!=request" : "", r->has_id}, err);
         list_add_kind(p, ROW_SCORE, NULL);
+        list_add_kind(p, ROW_TRACE, NULL);
     }
 }
 

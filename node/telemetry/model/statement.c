@@ -93,6 +93,10 @@ bool statement_source(struct slice name, enum query_source *ret, enum row_kind *
         }
     }
     *ret = FROM_AUTHORED;
+    if (slice_eq(name, SLICE("trace_rows"))) { /* What SDKs sent about traces, for the list. */
+        *ret_kind = ROW_TRACE;
+        return true;
+    }
     return row_kind_parse(name, ret_kind) && ROW_IS_PERMANENT(*ret_kind);
 }
 

@@ -1,6 +1,6 @@
-/* Looks up stored rows (store/query.h) in the whole cluster. The raft loop sends it to the local store, every
- * connected member and the archive, waits up to 3 s, and merges the results into one page, newest
- * first. Each row is on two nodes, so the result is complete even if one node is down.
+/* Looks up stored rows (store/query.h) in the whole cluster. The raft loop sends it to the local
+ * store, every connected member and the archive, waits up to 3 s, and merges the results into one
+ * page, newest first. Each row is on two nodes, so the result is complete even if one node is down.
  * Scores and dataset rows are added from the authored store, which is read last. */
 #ifndef NODE_TELEMETRY_QUERY_CLUSTER_QUERY_H_
 #define NODE_TELEMETRY_QUERY_CLUSTER_QUERY_H_

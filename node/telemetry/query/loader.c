@@ -132,7 +132,7 @@ static void loader_on_scores(struct query_run *r)
     for (struct slice rest = buf_slice(&r->score_rows); row_next(&rest, &bytes) == 1;) {
         n += row_read(bytes, &rows[n]) == 0;
     }
-    n = r->statement.kind == ROW_SCORE ? search_unique(rows, n, &r->arena) : n;
+    n = !ROW_IS_PERMANENT(r->statement.kind) ? search_unique(rows, n, &r->arena) : n;
     score_index_init(&r->scores, rows, n, &r->arena);
     r->after_load(r);
 }
@@ -140,7 +140,10 @@ static void loader_on_scores(struct query_run *r)
 void loader_scores(struct query_run *r, uint64_t since_us, run_step then)
 {
     buf_clear(&r->loader.query);
-    buf_printf(&r->loader.query, "content=1&kind=%s", row_kind_text(r->statement.kind));
+    buf_printf(&r->loader.query, "content=%d&kind=%s",
+               r->statement.kind != ROW_TRACE || r->statement.with_content ||
+                   (r->statement.needs.tags & OPERAND_CONTENT) != 0,
+               row_kind_text(r->statement.kind));
     if (r->statement.source == FROM_AUTHORED && statement_lists_arrivals(&r->statement)) {
         loader_add_terms(r, ROW_TAGS_ALL);
     } else if (r->statement.source == FROM_AUTHORED) {

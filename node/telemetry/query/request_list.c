@@ -38,8 +38,8 @@ static struct slice list_unite(struct arena *a, struct slice all, struct slice n
         while (split_next_trimmed(&rest, ',', &known) && !slice_eq(known, name)) {
         }
         if (known.n == 0) {
-            all = slice_str(
-                arena_printf(a, "%.*s%s%.*s", SLICE_FMT(all), all.n > 0 ? ", " : "", SLICE_FMT(name)));
+            all = slice_str(arena_printf(a, "%.*s%s%.*s", SLICE_FMT(all), all.n > 0 ? ", " : "",
+                                         SLICE_FMT(name)));
         }
     }
     return all;
@@ -86,7 +86,7 @@ static void list_finish(struct request_list *l)
         l->status = Q_EAGAIN;
         errmsg_set(&l->err, "The records of this page were removed while it was read. Retry.");
     } else if (r->warning != NULL && r->missing.n == 0) {
-        /* Clients look only at `missing`, so they would page past the records that were not read. */
+        /* Clients look only at `missing`, so they would page past the unread records. */
         l->status = Q_EAGAIN;
         errmsg_set(&l->err, "%s", r->warning);
     } else if (r->n_items > l->params.limit) {

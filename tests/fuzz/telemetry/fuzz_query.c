@@ -1,6 +1,6 @@
 /* A query in JSON, or else the text of a filter. A valid one is run on a few rows and compiled to
- * SQL. The same bytes are also read as the parameters of the request list, as a call between nodes, and as the groups of another node and
- * of ClickHouse. */
+ * SQL. The same bytes are also read as the parameters of the request list, as a call between nodes,
+ * and as the groups of another node and of ClickHouse. */
 #include "base/check.h"
 #include "node/telemetry/clickhouse/sql_owners.h"
 #include "node/telemetry/clickhouse/sql_query.h"
