@@ -1,6 +1,6 @@
 /* A short exchange with one server, within its list_timeout: a message and its response, or all
- * pages of a list. Whatever else the server sends meanwhile is dropped. Its outcome opens or closes the
- * server's circuit breaker. Thread: worker. */
+ * pages of a list. Whatever else the server sends meanwhile is dropped. Its outcome opens or closes
+ * the server's circuit breaker. Thread: worker. */
 #ifndef NODE_MCP_ASK_H_
 #define NODE_MCP_ASK_H_
 

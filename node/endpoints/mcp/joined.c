@@ -92,8 +92,8 @@ static void joined_announce(struct mcp_message *all, yyjson_mut_val *root, const
     mcp_put(all, mcp_get(root, list), "listChanged", yyjson_mut_true(all->doc));
 }
 
-/* Only what the gateway can route is offered. A server that has never responded may turn out to have
- * anything, and capabilities cannot be added later. */
+/* Only what the gateway can route is offered. A server that has never responded may turn out to
+ * have anything, and capabilities cannot be added later. */
 static void joined_write_capabilities(struct mcp_exchange *x, struct jsonw *w)
 {
     static const char *const names[] = {"tools",   "logging",   "tasks",

@@ -65,7 +65,8 @@ struct mcp_query {
     struct mcp_failure failure;
     int64_t error; /* The JSON-RPC error code, or 0. */
     bool is_late, was_misunderstood;
-    /* After mcp_query_read(): the response, or with a failure the remembered one. It may be NULL. */
+    /* After mcp_query_read(): the response, or with a failure the remembered one. It may be
+     * NULL. */
     struct mcp_message *reply;
     struct slice recalled; /* The text of the remembered one, or empty. */
     size_t bytes;

@@ -140,7 +140,8 @@ static void relay_write_head(struct mcp_exchange *x, const struct mcp_event *e, 
 }
 
 /* At /mcp, an HTTP error would make a client give up the other servers too. Only the revision
- * without sessions prescribes statuses for some errors. A 403 would begin a login at the gateway. */
+ * without sessions prescribes statuses for some errors. A 403 would begin a login at the
+ * gateway. */
 static int relay_status(const struct mcp_exchange *x, int status)
 {
     const bool prescribed = x->stateless && (status == 400 || status == 404);
