@@ -10,7 +10,8 @@
 #include "raft/state/fsm_time.h"
 #include "raft/state/login/logins.h"
 
-#define LOGOUT_SPAN_MS    86400000 /* A logout expires so long after the newest login that it ends. */
+/* A logout expires so long after the newest login that it ends. */
+#define LOGOUT_SPAN_MS    86400000
 #define LOGOUT_AHEAD_MS   60000
 #define TOKEN_PERSON_MARK "\x01"
 

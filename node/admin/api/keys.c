@@ -253,7 +253,8 @@ static bool key_read_cap(struct call *c, yyjson_val *root, const char *name, str
     return true;
 }
 
-/* The body's members become the spec's, but for `name`, `budget`, `limit` and a relative `expires`. */
+/* The body's members become the spec's, but for `name`, `budget`, `limit` and a relative
+ * `expires`. */
 static bool key_members(struct call *c, struct key_edit *e, yyjson_val *root)
 {
     yyjson_val *key, *val;

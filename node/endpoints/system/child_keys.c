@@ -95,7 +95,11 @@ static enum step_result keys_send_terms(struct req *r)
         cmd->lifetime_ms = left_ms;
     }
     if (view_feature_level(r->view) >= CHILD_LEVEL_CREDENTIAL) {
-        cmd->credential = auth_credential(r);
+        const struct slice login = auth_login_id(r);
+        cmd->credential =
+            login.n > 0
+                ? slice_str(arena_printf(r->arena, CHILD_LOGIN_PREFIX "%.*s", SLICE_FMT(login)))
+                : auth_personal_id(r);
     }
     return keys_send(r, CHILD_CALL_CHANGE);
 }

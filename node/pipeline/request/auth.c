@@ -2,7 +2,6 @@
  * reason for a refusal is revealed only to a caller who presents the right secret. */
 #include "node/pipeline/request/auth.h"
 #include "node/pipeline/request/readiness.h"
-#include "raft/state/child/child.h"
 
 #include "base/check.h"
 #include "base/crypto.h"
@@ -183,15 +182,11 @@ int64_t auth_left_ms(const struct req *r, const struct view *now)
     return slice_starts(token, SLICE("qk-")) ? req_personal_left_ms(r, now) : auth_jwt_left_ms(r);
 }
 
-struct slice auth_credential(struct req *r)
+struct slice auth_personal_id(struct req *r)
 {
     const struct slice token = r->caller.access_token;
     const struct view_key *personal;
 
-    if (access_is_token(token)) {
-        const struct slice id = auth_login_id(r);
-        return slice_str(arena_printf(r->arena, CHILD_LOGIN_PREFIX "%.*s", SLICE_FMT(id)));
-    }
     return slice_starts(token, SLICE("qk-")) &&
                    view_key_check(r->view, r->worker->key_memo, token,
                                   loop_expiry_ms(r->worker->loop), &personal) == KEY_OK

@@ -25,9 +25,8 @@ int64_t auth_jwt_left_ms(const struct req *r);
 /* Whether the request has an access token whose login has ended. The token may have expired. */
 bool auth_login_has_ended(const struct req *r, const struct view *now);
 
-/* Returns the personal key or the login with which the request came, as struct child names it. */
-struct slice auth_credential(struct req *r);
-/* Returns the id of the login of the request's access token. */
+/* These return the id of the personal key or the login with which the request came, or "". */
+struct slice auth_personal_id(struct req *r);
 struct slice auth_login_id(struct req *r);
 
 /* Returns the WWW-Authenticate header of a 401, which tells MCP clients where to log in. */

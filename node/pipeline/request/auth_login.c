@@ -112,10 +112,14 @@ bool auth_login_has_ended(const struct req *r, const struct view *now)
 
 struct slice auth_login_id(struct req *r)
 {
-    const struct oauth_sealer sealer = view_sealer(r->view, loop_expiry_ms(r->worker->loop),
-                                                   oidc_login(r->worker->oidc)->token_ms);
+    struct oauth_sealer sealer;
     struct access_token t;
 
+    if (!access_is_token(r->caller.access_token)) {
+        return SLICE("");
+    }
+    sealer = view_sealer(r->view, loop_expiry_ms(r->worker->loop),
+                         oidc_login(r->worker->oidc)->token_ms);
     return access_open(&sealer, r->caller.access_token, &t, r->arena) != Q_EPERM ? t.login
                                                                                  : SLICE("");
 }
