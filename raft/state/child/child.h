@@ -74,7 +74,7 @@ struct child {
     struct slice payments; /* child_payment_add() for each budget. */
     /* From CMD_LEVEL_REFUNDS on, child_charges_add() for each budget. */
     struct slice charges;
-    /* From CHILD_LEVEL_CREDENTIAL on: what created this top-level child, or renewed it last. It is a
+    /* From CHILD_LEVEL_CREDENTIAL on: what created this top-level child, or renewed it last: a
      * personal key's name, CHILD_LOGIN_PREFIX and a login's id, or "" for anything else. */
     struct slice credential;
 };
