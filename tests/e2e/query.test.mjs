@@ -135,6 +135,9 @@ const GROUPS = [
   { bucket: 'week', zone: 'Asia/Kathmandu', group: 'type,level', filter: 'name~plan or not model=*-large', measures: 'sum(tokens),max(end),min(start),sum(traced_cost)' },
   { bucket: 'quarter', zone: 'Pacific/Chatham', group: 'status', measures: 'p10(start),p90(latency),avg(first_byte),distinct(status),p50(overhead)' },
   { from: 'requests', group: 'team,model', measures: 'count,sum(gateway_cost),p95(latency),distinct(trace)' },
+  { group: 'tag,metadata.tier', filter: 'trace.tag=vip or metadata_key=tier', measures: 'sum(cost),distinct(tag)' },
+  { group: 'trace.name,trace.environment,orphan', filter: 'trace.user=ada', measures: 'sum(input_tokens),sum(gateway_cost)' },
+  { from: 'traces', group: 'name,level,tag', filter: 'any(model=m-small and not error=true)', measures: 'sum(cost),sum(spans),sum(errors),p50(latency)' },
   { filter: 'name=none', measures: 'count,sum(cost),min(latency),p50(latency)' },
 ];
 const askGroups = () => Promise.all(GROUPS.map((q) => query(q)));
@@ -247,6 +250,7 @@ test('ClickHouse has the same results, with the nodes and alone', { skip: !chdb 
   };
   await restart((n) => fs.appendFileSync(path.join(c.dir, `${n.name}.yaml`), engine.config));
   await c.until('it has all rows', async () => Number(await engine.sql('SELECT uniqExact(id, seen_us) FROM gateway.quorate_records WHERE kind > 0')) >= nStored);
+  await c.until('it has all summaries', async () => Number(await engine.sql('SELECT uniqExact(trace) FROM gateway.quorate_joined WHERE kind = 74')) >= all.traces.filter((x) => x.members[0].name !== '').length);
   const both = await checkQueries(QUERIES / 8);
   assert.deepEqual(both, ofNodes.slice(0, both.length));
   assert.deepEqual(await askGroups(), groupsOfNodes);
@@ -256,6 +260,20 @@ test('ClickHouse has the same results, with the nodes and alone', { skip: !chdb 
   engine.nGrouped = 0;
   assert.deepEqual(await askGroups(), groupsOfNodes);
   assert.equal(engine.nGrouped, GROUPS.length, 'the groups are computed in SQL');
+
+  // Totals leave the rows in ClickHouse. All of them would take over 300 KB.
+  for (const q of [{ from: 'users', sort: '-cost' }, { from: 'sessions', sort: '-cost', limit: 3 }, { group: 'user', measures: 'sum(cost)' }]) {
+    engine.nBytes = 0;
+    assert.ok(Object.values(await query(q)).some((list) => list.length > 2));
+    assert.ok(engine.nBytes < 3000, `${engine.nBytes} bytes for ${JSON.stringify(q)}`);
+  }
+
+  // Traces that only ClickHouse has are joined in the background, as after an upgrade.
+  await engine.sql('TRUNCATE TABLE gateway.quorate_joined');
+  assert.deepEqual(await askGroups(), groupsOfNodes);
+  await restart(() => {});
+  await c.until('they are joined again', async () => Number(await engine.sql('SELECT uniqExact(trace) FROM gateway.quorate_joined WHERE kind = 74')) > 600);
+  assert.deepEqual(await askGroups(), groupsOfNodes);
 
   // An update or an erasure counts at once, before ClickHouse has it.
   const count = async (filter) => (await query({ filter, measures: 'count' })).groups[0].count;

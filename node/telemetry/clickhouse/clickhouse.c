@@ -1,6 +1,7 @@
 /* One write statement is in flight at a time: create, extend, then repeated inserts, with a retain
  * in between when the retention rules change or something is erased. Any failure restarts at
- * create, with exponential backoff.
+ * create, with exponential backoff. Each step has a second statement for the joined rows. If the user
+ * may not create their table, they are left out, and queries assemble the traces instead.
  *
  * The cursor advances when an insert is acknowledged, and is saved in a file. An insert with an
  * unknown outcome is sent again, and the table deduplicates the rows. */
@@ -34,6 +35,7 @@
 #define CLICKHOUSE_RESPONSE_BYTES (14u << 20) /* A larger response ends the page early. */
 #define CLICKHOUSE_PASSWORD_BYTES 1024
 #define CLICKHOUSE_SYNTAX_ERROR   62
+#define CLICKHOUSE_ACCESS_DENIED  497
 #define CLICKHOUSE_VERSION_MIN    "22.4" /* The first with SETTINGS before FORMAT. */
 /* Without wait_end_of_query, an error can follow a 200 status. */
 #define CLICKHOUSE_SETTINGS "?wait_end_of_query=1&max_query_size=16777216"
@@ -62,7 +64,9 @@ struct clickhouse {
         uint64_t erased; /* The last erasure that was applied to it. */
     } done, next;        /* The progress before and after the statement in flight. */
     size_t n_rows;       /* The rows in that statement. */
-    bool behind;         /* More rows are waiting. */
+    struct buf second;   /* The statement that follows it in the same step. */
+    bool is_second, lacks_joined;
+    bool behind; /* More rows are waiting. */
 };
 struct clickhouse_call {
     struct clickhouse *owner;
@@ -72,6 +76,7 @@ struct clickhouse_call {
     struct query query;
     struct arena arena;
     struct buf response;
+    bool is_optional;
 };
 
 /* --- the cursor file; if it is lost, everything is sent again --- */
@@ -109,7 +114,12 @@ static void clickhouse_written(struct clickhouse *c, int status)
                                            BACKOFF_JITTER_PERCENT};
     bool idle = c->step == CLICKHOUSE_INSERT && !c->behind;
 
+    if (status == 0 && c->second.n > 0) {
+        timer_start(&c->timer, 1);
+        return;
+    }
     if (status != 0) {
+        buf_clear(&c->second);
         c->step = CLICKHOUSE_CREATE;
         timer_start(&c->timer, backoff_ms(&backoff, c->failures++, NULL));
         return;
@@ -160,12 +170,19 @@ static void clickhouse_finish(struct clickhouse_call *k, int status)
 /* Error texts may quote recorded content, so only the code is logged. */
 static bool clickhouse_on_head(struct whole_fetch *f, const struct headers *h)
 {
+    struct clickhouse_call *k = CONTAINER_OF(f, struct clickhouse_call, fetch);
+    struct clickhouse *c = k->owner;
     const int status = f->status;
     uint64_t code = 0;
 
     if (status != 200) {
         (void)scan_u64(headers_get(h, "x-clickhouse-exception-code"), UINT32_MAX, &code);
-        if (code == 0 || code == CLICKHOUSE_SYNTAX_ERROR) { /* Old versions send no code. */
+        if (code == CLICKHOUSE_ACCESS_DENIED && k->request == NULL && c->is_second &&
+            c->step == CLICKHOUSE_CREATE) {
+            LOG_WARN("the ClickHouse user may not create the table " SQL_JOINED_TABLE
+                     ", so totals over traces will be slow; grant it and restart");
+            c->lacks_joined = k->is_optional = true;
+        } else if (code == 0 || code == CLICKHOUSE_SYNTAX_ERROR) { /* Old versions send no code. */
             LOG_WARN("ClickHouse rejected a statement; check that records.clickhouse is a "
                      "ClickHouse server of version " CLICKHOUSE_VERSION_MIN " or later",
                      LOG_I64("status", status));
@@ -182,7 +199,7 @@ static void clickhouse_on_done(struct whole_fetch *f)
     struct clickhouse_call *k = CONTAINER_OF(f, struct clickhouse_call, fetch);
 
     if (f->status != 0 && f->status != 200) {
-        clickhouse_finish(k, Q_EREFUSED);
+        clickhouse_finish(k, k->is_optional ? 0 : Q_EREFUSED);
     } else if (f->error == 0 || k->response.full) {
         clickhouse_finish(k, 0);
     } else {
@@ -235,16 +252,37 @@ static void clickhouse_send(struct clickhouse_call *k, struct slice statement)
 
 /* --- writing --- */
 
+static size_t clickhouse_insert(struct clickhouse *c, struct slice rows, bool joined,
+                                struct buf *out)
+{
+    size_t n;
+
+    sql_insert(joined ? SQL_JOINED_TABLE : SQL_TABLE, out);
+    n = rowbinary_write(rows, joined, records_rules(c->records), c->keep_ms, out);
+    out->n = n > 0 ? out->n : 0;
+    return n;
+}
+
 static void clickhouse_batch(struct clickhouse *c, struct buf *out)
 {
     struct buf rows;
 
     buf_init(&rows, CLICKHOUSE_BODY_BYTES);
     store_follow(records_store(c->records), &c->next.cursor, CLICKHOUSE_BATCH_BYTES, &rows);
-    sql_insert(out);
-    c->n_rows = rowbinary_write(buf_slice(&rows), records_rules(c->records), c->keep_ms, out);
+    c->n_rows = clickhouse_insert(c, buf_slice(&rows), false, out);
+    (void)clickhouse_insert(c, buf_slice(&rows), true, &c->second);
     c->behind = rows.n >= CLICKHOUSE_BATCH_BYTES;
     buf_deinit(&rows);
+}
+
+static void clickhouse_send_second(struct clickhouse *c)
+{
+    struct buf sql = c->second;
+
+    buf_init(&c->second, CLICKHOUSE_BODY_BYTES);
+    c->is_second = true;
+    clickhouse_send(clickhouse_call_new(c, NULL), buf_slice(&sql));
+    buf_deinit(&sql);
 }
 
 static void clickhouse_on_timer(struct timer *t)
@@ -256,6 +294,11 @@ static void clickhouse_on_timer(struct timer *t)
     uint64_t erased;
     struct buf sql;
 
+    if (c->second.n > 0) {
+        clickhouse_send_second(c);
+        return;
+    }
+    c->is_second = false;
     if (store != NULL) {
         walk_set_archived(store, &c->done.cursor);
     }
@@ -270,21 +313,26 @@ static void clickhouse_on_timer(struct timer *t)
     c->next = c->done;
     buf_init(&sql, CLICKHOUSE_BODY_BYTES);
     if (c->step == CLICKHOUSE_CREATE) {
-        sql_create(&sql);
+        sql_create(SQL_TABLE, &sql);
+        sql_create(SQL_JOINED_TABLE, &c->second);
     } else if (c->step == CLICKHOUSE_EXTEND) {
-        sql_extend(&sql);
+        sql_extend(SQL_TABLE, &sql);
+        sql_extend(SQL_JOINED_TABLE, &c->second);
     } else if (c->done.rules != rules->hash + c->keep_ms) {
         c->step = CLICKHOUSE_RETAIN;
         c->next.rules = rules->hash + c->keep_ms;
-        sql_retain(rules, c->keep_ms, &sql);
+        sql_retain(SQL_TABLE, rules, c->keep_ms, &sql);
+        sql_retain(SQL_JOINED_TABLE, rules, c->keep_ms, &c->second);
     } else if (c->done.erased < erased && now_ms >= c->erase_ms) {
         c->erase_ms = now_ms + CLICKHOUSE_ERASE_AGAIN_MS;
         c->step = CLICKHOUSE_RETAIN;
-        c->next.erased = sql_erase(records_erasures(c->records), c->done.erased, &sql);
+        c->next.erased = sql_erase(SQL_TABLE, records_erasures(c->records), c->done.erased, &sql);
+        (void)sql_erase(SQL_JOINED_TABLE, records_erasures(c->records), c->done.erased, &c->second);
     } else {
         clickhouse_batch(c, &sql);
     }
-    if (c->step == CLICKHOUSE_INSERT && c->n_rows == 0) {
+    c->second.n = c->lacks_joined ? 0 : c->second.n;
+    if (sql.n == 0) {
         clickhouse_written(c, 0);
     } else {
         clickhouse_send(clickhouse_call_new(c, NULL), buf_slice(&sql));
@@ -425,6 +473,7 @@ int clickhouse_new(const struct config *cfg, struct records_archive **ret, struc
     c->archive =
         (struct records_archive){"clickhouse", clickhouse_start, clickhouse_query, clickhouse_stop};
     list_init(&c->calls);
+    buf_init(&c->second, CLICKHOUSE_BODY_BYTES);
     arena_init(&c->arena, NULL);
     headers_init(&c->headers, &c->arena);
     rv = clickhouse_configure(c, cfg, err);
@@ -440,6 +489,7 @@ void clickhouse_free(struct records_archive *a)
 {
     if (a != NULL) {
         struct clickhouse *c = CONTAINER_OF(a, struct clickhouse, archive);
+        buf_deinit(&c->second);
         arena_deinit(&c->arena);
         mem_free(c);
     }

@@ -7,8 +7,8 @@ static void rowbinary_put_time(struct buf *out, uint64_t s)
     buf_add_u32le(out, s < UINT32_MAX ? (uint32_t)s : UINT32_MAX);
 }
 
-size_t rowbinary_write(struct slice rows, const struct retention *rules, uint64_t keep_ms,
-                       struct buf *out)
+size_t rowbinary_write(struct slice rows, bool joined, const struct retention *rules,
+                       uint64_t keep_ms, struct buf *out)
 {
     struct slice bytes;
     struct row r;
@@ -16,7 +16,8 @@ size_t rowbinary_write(struct slice rows, const struct retention *rules, uint64_
 
     while (row_next(&rows, &bytes) == 1) {
         const struct retention_rule *rule;
-        if (row_read(bytes, &r) != 0 || ROW_IS_PERMANENT(r.kind)) {
+        if (row_read(bytes, &r) != 0 || ROW_IS_PERMANENT(r.kind) ||
+            ROW_IS_JOINED(r.kind) != joined) {
             continue;
         }
 #define PUT_TEXT             row_add_text

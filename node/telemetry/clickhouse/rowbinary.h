@@ -6,9 +6,10 @@
 #include "node/telemetry/store/query.h"
 #include "node/telemetry/store/retention.h"
 
-/* Encodes @rows, except permanent ones, which stay on the nodes. Returns the number written. */
-size_t rowbinary_write(struct slice rows, const struct retention *rules, uint64_t keep_ms,
-                       struct buf *out);
+/* Encodes the joined ones of @rows, or else all others but the permanent ones, which stay on the
+ * nodes. Returns the number written. */
+size_t rowbinary_write(struct slice rows, bool joined, const struct retention *rules,
+                       uint64_t keep_ms, struct buf *out);
 /* Converts ClickHouse's response to the format of a node's result. @truncated means that it
  * was not read to the end. Returns Q_EPROTO if it is malformed. */
 int rowbinary_list(struct slice body, bool truncated, const struct query *q, struct buf *out);

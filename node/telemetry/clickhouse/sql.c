@@ -46,12 +46,14 @@ static void sql_define(const char *before, struct buf *out)
     }
 }
 
-void sql_create(struct buf *out)
+void sql_create(const char *table, struct buf *out)
 {
     static const char *const indexed[] = {"id", "trace", "user", "session"};
 
-    buf_add_str(out, "CREATE TABLE IF NOT EXISTS " SQL_TABLE
-                     " (digest UInt64, expires DateTime, content_expires DateTime, ");
+    buf_printf(out,
+               "CREATE TABLE IF NOT EXISTS %s (digest UInt64, expires DateTime, content_expires "
+               "DateTime, ",
+               table);
     sql_define("", out);
     for (size_t i = 0; i < ARRAY_LEN(indexed); i++) {
         buf_printf(out, ", INDEX by_%s `%s` TYPE bloom_filter GRANULARITY 1", indexed[i],
@@ -61,15 +63,15 @@ void sql_create(struct buf *out)
                      " PRIMARY KEY seen_us ORDER BY (" SQL_KEY ") TTL expires");
 }
 
-void sql_extend(struct buf *out)
+void sql_extend(const char *table, struct buf *out)
 {
-    buf_add_str(out, "ALTER TABLE " SQL_TABLE " ");
+    buf_printf(out, "ALTER TABLE %s ", table);
     sql_define("ADD COLUMN IF NOT EXISTS ", out);
 }
 
-void sql_insert(struct buf *out)
+void sql_insert(const char *table, struct buf *out)
 {
-    buf_add_str(out, "INSERT INTO " SQL_TABLE " (");
+    buf_printf(out, "INSERT INTO %s (", table);
     for (size_t i = 0; i < ARRAY_LEN(sql_columns); i++) {
         buf_printf(out, "%s, ", sql_columns[i].name);
     }
@@ -110,9 +112,9 @@ static void sql_expiry(const struct retention *rules, uint64_t keep_ms, bool con
     buf_add_str(out, "], team))]))");
 }
 
-void sql_retain(const struct retention *rules, uint64_t keep_ms, struct buf *out)
+void sql_retain(const char *table, const struct retention *rules, uint64_t keep_ms, struct buf *out)
 {
-    buf_add_str(out, "ALTER TABLE " SQL_TABLE " UPDATE ");
+    buf_printf(out, "ALTER TABLE %s UPDATE ", table);
     sql_expiry(rules, keep_ms, false, "=", out);
     buf_add_str(out, ", ");
     sql_expiry(rules, keep_ms, true, "=", out);
@@ -181,11 +183,11 @@ static bool sql_add_erasure(void *arg, const struct erasure *e)
     return ++s->n < SQL_ERASURES_MAX && s->out->n - s->from < SQL_ERASE_BYTES;
 }
 
-uint64_t sql_erase(struct erasures *erasures, uint64_t after, struct buf *out)
+uint64_t sql_erase(const char *table, struct erasures *erasures, uint64_t after, struct buf *out)
 {
     struct sql_erasures s = {.out = out, .last = erasures_last(erasures)};
 
-    buf_add_str(out, "ALTER TABLE " SQL_TABLE " DELETE WHERE 0");
+    buf_printf(out, "ALTER TABLE %s DELETE WHERE 0", table);
     (void)erasures_each(erasures, after, sql_add_erasure, &s);
     return s.last;
 }

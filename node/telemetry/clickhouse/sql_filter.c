@@ -156,11 +156,12 @@ static void sql_sieve(const struct sql_scope *s, const struct predicate *p, stru
     buf_add_str(out, "(kind = 0 AND ");
     sql_filter_term(&stored, p, out);
     buf_add_str(out, ") OR (kind != 0 AND (team, " SQL_TRACE ") IN (SELECT team, " SQL_TRACE
-                     " FROM " SQL_TABLE);
+                     " FROM " SQL_BOTH_TABLES);
     sql_items_where(s, out);
     buf_add_str(out, " AND ((kind BETWEEN 1 AND 10 AND ");
     sql_filter_term(&stored, p, out);
-    buf_add_str(out, ") OR (kind >= 64 AND (team, request_id) IN (SELECT team, id FROM " SQL_TABLE);
+    buf_add_str(
+        out, ") OR (kind >= 64 AND (team, request_id) IN (SELECT team, id FROM " SQL_BOTH_TABLES);
     sql_items_where(s, out);
     buf_add_str(out, " AND kind = 0 AND ");
     sql_filter_term(&stored, p, out);
@@ -241,7 +242,8 @@ static void sql_predicate(const struct sql_scope *s, const struct predicate *p, 
         buf_add_str(out, "NOT ");
         sql_predicate(s, p->first, !widens, out);
     } else if (p->op == PREDICATE_ANY) {
-        buf_add_str(out, "(team, " SQL_TRACE ") IN (SELECT team, " SQL_TRACE " FROM " SQL_TABLE);
+        buf_add_str(out,
+                    "(team, " SQL_TRACE ") IN (SELECT team, " SQL_TRACE " FROM " SQL_BOTH_TABLES);
         sql_items_where(s, out);
         buf_add_str(out, " AND ");
         sql_items_whole(&members, out);

@@ -65,7 +65,7 @@ bool sql_groups_rows(const struct sql_scope *s, const struct sql_groups *q, stru
     struct sql_scope before = *s;
 
     before.last_us = q->split_us - 1;
-    buf_add_str(out, " FROM " SQL_TABLE " FINAL");
+    buf_add_str(out, " FROM " SQL_BOTH_TABLES " FINAL");
     sql_items_where(&before, out);
     buf_add_str(out, " AND ");
     sql_items_whole(&before, out);

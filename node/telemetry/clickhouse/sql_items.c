@@ -23,13 +23,13 @@ void sql_items_where(const struct sql_scope *s, struct buf *out)
 static void items_traces(const struct sql_scope *s, const char *columns, const char *having,
                          struct buf *out)
 {
-    buf_printf(
-        out,
-        "(SELECT %s FROM (SELECT team, " SQL_TRACE
-        " AS own_trace, revision, max(seen_us) AS arrival,"
-        " uniqExactIf(id, kind %% 64 BETWEEN 1 AND 9) AS n_ids,"
-        " max(kind) = 74 AND uniqExact(id, kind) = max(n_spans) + 1 AS is_whole FROM " SQL_TABLE,
-        columns);
+    buf_printf(out,
+               "(SELECT %s FROM (SELECT team, " SQL_TRACE
+               " AS own_trace, revision, max(seen_us) AS arrival,"
+               " uniqExactIf(id, kind %% 64 BETWEEN 1 AND 9) AS n_ids,"
+               " max(kind) = 74 AND uniqExact(id, kind) = max(n_spans) + 1 AS is_whole "
+               "FROM " SQL_BOTH_TABLES,
+               columns);
     sql_items_where(s, out);
     buf_printf(
         out,
@@ -54,7 +54,8 @@ void sql_items_pending(const struct sql_scope *s, struct buf *out)
 
 static void items_unclaimed(const struct sql_scope *s, struct buf *out)
 {
-    buf_add_str(out, "kind = 0 AND (team, id) NOT IN (SELECT team, request_id FROM " SQL_TABLE);
+    buf_add_str(out,
+                "kind = 0 AND (team, id) NOT IN (SELECT team, request_id FROM " SQL_BOTH_TABLES);
     sql_items_where(s, out);
     buf_add_str(out, " AND kind >= 64 AND request_id != '' AND ");
     items_current(s, out);

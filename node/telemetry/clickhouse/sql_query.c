@@ -59,7 +59,7 @@ static void sql_seed_rows(const struct sql_scope *s, const struct sql_seeds *q, 
     struct sql_scope stored = *s;
 
     stored.view = SQL_STORED;
-    buf_add_str(out, " FROM " SQL_TABLE);
+    buf_add_str(out, " FROM " SQL_BOTH_TABLES);
     sql_items_where(s, out);
     buf_add_str(out, " AND (((tangled");
     if (t->driver == NULL) {

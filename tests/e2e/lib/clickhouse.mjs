@@ -24,7 +24,7 @@ export async function startEngine(t) {
   const gone = once(p, 'exit');
   t.after(async () => { p.kill('SIGKILL'); await gone; fs.rmSync(dir, { recursive: true }); });
   const direct = `http://127.0.0.1:${Number((await once(p.stdout, 'data'))[0])}`;
-  const engine = { up: false, nGrouped: 0, passwordFile: path.join(dir, 'password') };
+  const engine = { up: false, nGrouped: 0, nBytes: 0, passwordFile: path.join(dir, 'password') };
   fs.writeFileSync(engine.passwordFile, `\ufeff${PASSWORD}\r\n`);
   engine.sql = async (body) => (await (await fetch(direct, { method: 'POST', body, headers: { 'x-clickhouse-user': 'writer', 'x-clickhouse-key': PASSWORD } })).text()).trim();
   engine.url = await listen(t, async (q, r) => {
@@ -32,7 +32,7 @@ export async function startEngine(t) {
     if (!body) { r.destroy(); return; }
     engine.nGrouped += body.includes('SELECT min(began)');
     if (engine.denies?.(body)) { r.writeHead(500, { 'x-clickhouse-exception-code': '497' }).end(); return; } // ACCESS_DENIED
-    http.request(direct + q.url, { method: q.method, headers: q.headers }, (a) => a.pipe(r.writeHead(a.statusCode, a.headers))).on('error', () => r.destroy()).end(body);
+    http.request(direct + q.url, { method: q.method, headers: q.headers }, (a) => a.on('data', (chunk) => { engine.nBytes += chunk.length; }).pipe(r.writeHead(a.statusCode, a.headers))).on('error', () => r.destroy()).end(body);
   });
   engine.config = `records: {clickhouse: "${engine.url}", clickhouse_database: gateway, clickhouse_user: writer, clickhouse_password_file: "${engine.passwordFile}"}`;
   await engine.sql('CREATE DATABASE gateway');

@@ -68,7 +68,7 @@ static void test_rows_come_back_whole_or_not_at_all(void **state)
         buf_init(&wire, 1u << 20);
         buf_init(&back, 1u << 20);
         row_add(&row, &r);
-        assert_int_equal(rowbinary_write(buf_slice(&row), rules, 1000, &wire), 1);
+        assert_int_equal(rowbinary_write(buf_slice(&row), false, rules, 1000, &wire), 1);
         wire.n -= TRAILER_BYTES;
         assert_int_equal(
             rowbinary_list(slice_of(wire.p, 1 + rng_below(&g, wire.n - 1)), false, &q, &back),
