@@ -57,7 +57,7 @@ async function run() {
   const trace = g.hex(32), root = g.hex(16), user = g.pick(USERS), from = Date.now(), spans = [];
   for (let n = 1 + g.below(3); n > 0; n--) spans.push(...await call(trace, root, user), span(trace, root, 'search', { 'input.value': `${user}-marker` }, Date.now(), Date.now()));
   spans.push({ ...span(trace, '', 'agent', { 'user.id': user, 'session.id': `of-${user}` }, from, Date.now()), spanId: root });
-  nSpans[user] += spans.length;
+  nSpans[user] += spans.filter((s) => s.name !== 'search').length; // Spans without usage keep their own user.
   return spans;
 }
 

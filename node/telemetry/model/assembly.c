@@ -138,7 +138,7 @@ static void trace_write(struct part *p, const struct entity *trace, struct recor
                        keymap_get(o->span_sums, tangle_trace(&trace->item.row)), o->rows);
 }
 
-/* Often only one span names the user and the session, but all records are theirs. */
+/* Often only one span names the user and the session, but all calls and costs are theirs. */
 static void trace_adopt(struct part *p, const struct row *trace, struct record *const *records,
                         size_t n)
 {
@@ -149,8 +149,10 @@ static void trace_adopt(struct part *p, const struct row *trace, struct record *
         const struct row *request = record_request(records[i]);
         struct row *r = &records[i]->entity.item.row;
 
-        r->user = r->user.n > 0 ? r->user : trace->user;
-        r->session = r->session.n > 0 ? r->session : trace->session;
+        if (request != NULL || pairing_is_call(r) || pairing_has_tokens(r) || row_cost(r) > 0) {
+            r->user = r->user.n > 0 ? r->user : trace->user;
+            r->session = r->session.n > 0 ? r->session : trace->session;
+        }
         if (request != NULL && a->claims != NULL && key != 0) {
             keymap_put(a->claims, tangle_request(request), key);
         }
