@@ -121,6 +121,11 @@ test('records keep two copies through region loss, replacement and removal', { t
     assert.deepEqual([page.items, page.missing, page.lost], [[], ['n4'], ['n4']]);
     assert.equal((await sum('asia')).partial, true);
     assert.match((await c.ctl('requests')).err, /records of n4 are lost/);
+    // The records that are left can still be read and erased.
+    const read = (path) => fetch(`${c.gatewayUrl(n3)}/api/public/${path}`, { headers: { authorization: `Bearer ${keys.home}` } });
+    const metrics = { view: 'observations', metrics: [{ measure: 'count', aggregation: 'count' }], fromTimestamp: '2020-01-01T00:00:00Z', toTimestamp: '2100-01-01T00:00:00Z' };
+    assert.deepEqual([(await read('traces')).status, (await read(`metrics?query=${encodeURIComponent(JSON.stringify(metrics))}`)).status], [200, 503]);
+    await c.admin('DELETE', 'requests?user=nobody', undefined, n3);
     assert.deepEqual((await c.admin('GET', `requests?since=${Date.now()}`, undefined, n3)).missing, []);
     await settled();
     await has('world', 12);

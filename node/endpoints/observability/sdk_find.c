@@ -1,6 +1,7 @@
 /* Runs queries in the language of docs/querying.md for an SDK's request. */
 #include "base/mem.h"
 #include "node/endpoints/observability/sdk.h"
+#include "node/telemetry/model/statement.h"
 #include "node/telemetry/query/trace_query.h"
 
 struct sdk_finding {
@@ -25,6 +26,13 @@ enum step_result sdk_incomplete(struct sdk_request *t, const char *why)
     return req_fail(t->req, 503, "overloaded", "%s Missing: %.*s.", why, SLICE_FMT(t->missing));
 }
 
+static bool find_is_total(const struct trace_query *q)
+{
+    const struct statement *s = trace_query_statement(q);
+
+    return s->has_groups || (s->source & FROM_OWNERS) != 0;
+}
+
 static enum step_result find_continue(struct sdk_finding *f)
 {
     const struct result *found = &f->query.result;
@@ -41,7 +49,8 @@ static enum step_result find_continue(struct sdk_finding *f)
     if (found->missing.n > 0) {
         t->missing = arena_slice(t->req->arena, found->missing);
     }
-    if (found->warning != NULL) {
+    /* Records that are lost for good spoil totals, but must not take the others with them. */
+    if (found->warning != NULL && (found->can_improve || find_is_total(&f->query))) {
         return sdk_incomplete(t, found->warning);
     }
     t->found = found;
