@@ -1,16 +1,21 @@
 /* Every possible pair is an edge. The edges are taken in the order of their evidence, and then of
- * their distance in time. */
+ * their distance in time. Among many equal calls a span's neighbours can all go to other spans, so
+ * the spans that remain then take the requests that remain in the order of their times. */
 #include "node/telemetry/formats/pairing.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/strmap.h"
 
 #define PAIRING_NEAR        32     /* Requests compared on each side of a span. */
+#define PAIRING_FAR         256    /* Further ones that are compared with a span that remains. */
 #define PAIRING_SLACK_US    50000u /* A client may finish before the gateway records the request. */
 #define PAIRING_EDGES_BYTES (1u << 30)
 
 enum evidence { BY_REQUEST_ID, BY_PARENT_AND_RESPONSE, BY_PARENT, BY_RESPONSE, BY_RESEMBLANCE };
+/* A request has joined no trace yet, that of the span, or another. The last value selects all. */
+enum pairing_hold { PAIRING_FREE, PAIRING_OWN, PAIRING_TAKEN, PAIRING_ANY };
 struct edge {
     enum evidence evidence;
     enum pairing_hold hold;
@@ -47,7 +52,12 @@ static bool pairing_is_near(const struct row *r, const struct row *span)
 static enum pairing_hold pairing_hold(const struct pairing *t, const struct row *r,
                                       const struct row *span)
 {
-    return t->hold != NULL ? t->hold(t->arg, r, span) : PAIRING_FREE;
+    const uint64_t holder = t->holders[r - t->rows];
+
+    if (holder == 0) {
+        return PAIRING_FREE;
+    }
+    return holder == t->holders[span - t->rows] ? PAIRING_OWN : PAIRING_TAKEN;
 }
 
 static void pairing_add(struct pairing *t, enum evidence evidence, struct row *r, struct row *span)
@@ -151,7 +161,8 @@ static bool pairing_resembles(const struct row *r, const struct row *span)
             : (r->status >= 400) == slice_eq(span->code, SLICE("error")) &&
                   pairing_apart(r->total_us, span->total_us) < PAIRING_SKEW_US + r->total_us / 4;
 
-    return agrees && span->model.n > 0 && pairing_is_near(r, span) &&
+    return agrees && (r->parent.n == 0 || slice_eq(r->trace, span->trace)) && span->model.n > 0 &&
+           pairing_is_near(r, span) &&
            (span->total_us == 0 || r->total_us <= span->total_us + PAIRING_SLACK_US) &&
            (slice_eq(span->model, r->model_asked) ||
             (r->model.n > 0 && slice_search(span->model, r->model) < span->model.n));
@@ -165,7 +176,7 @@ static void pairing_compare(struct pairing *t, enum evidence evidence, const str
         struct row *r = one->row;
         const bool is_same_trace = r->parent.n == 0 || slice_eq(r->trace, span->trace);
         const bool fits = evidence == BY_RESEMBLANCE
-                              ? is_same_trace && pairing_resembles(r, span)
+                              ? pairing_resembles(r, span)
                               : pairing_may_share_response(r, span) &&
                                     (end - first == 1 || pairing_hold(t, r, span) == PAIRING_OWN ||
                                      (is_same_trace && pairing_is_near(r, span)));
@@ -176,17 +187,31 @@ static void pairing_compare(struct pairing *t, enum evidence evidence, const str
     }
 }
 
+/* With PAIRING_FREE or PAIRING_OWN, the row's group has only requests that are that to its spans. */
+static struct ranked pairing_rank_row(const struct pairing *t, pairing_ranker rank,
+                                      enum pairing_hold hold, size_t i)
+{
+    struct ranked one = rank(&t->rows[i]);
+
+    if (one.group != 0 && hold == PAIRING_OWN) {
+        one.group = t->holders[i] != 0 ? one.group * 0x9e3779b97f4a7c15u ^ t->holders[i] : 0;
+    } else if (hold == PAIRING_FREE && t->rows[i].kind == ROW_REQUEST && t->holders[i] != 0) {
+        one.group = 0;
+    }
+    return one;
+}
+
 /* Returns the rows that @is_span selects and that have a group, in order. */
-static size_t pairing_rank(const struct pairing *t, pairing_ranker rank, bool is_span,
-                           struct ranked *ret)
+static size_t pairing_rank(const struct pairing *t, pairing_ranker rank, enum pairing_hold hold,
+                           bool is_span, struct ranked *ret)
 {
     size_t n = 0;
 
     for (size_t i = 0; i < t->n; i++) {
-        struct row *r = &t->rows[i];
+        const struct row *r = &t->rows[i];
 
         if ((is_span ? pairing_is_call(r) : r->kind == ROW_REQUEST) && t->other[i] == NULL) {
-            ret[n] = rank(r);
+            ret[n] = pairing_rank_row(t, rank, hold, i);
             n += ret[n].group != 0;
         }
     }
@@ -195,11 +220,11 @@ static size_t pairing_rank(const struct pairing *t, pairing_ranker rank, bool is
 }
 
 static void pairing_by_rank(struct pairing *t, enum evidence evidence, pairing_ranker rank,
-                            struct ranked *room)
+                            enum pairing_hold hold, struct ranked *room)
 {
-    const size_t n_spans = pairing_rank(t, rank, true, room);
+    const size_t n_spans = pairing_rank(t, rank, hold, true, room);
     struct ranked *requests = room + n_spans;
-    const size_t n = n_spans > 0 ? pairing_rank(t, rank, false, requests) : 0;
+    const size_t n = n_spans > 0 ? pairing_rank(t, rank, hold, false, requests) : 0;
     size_t at = 0;
 
     for (const struct ranked *span = room; span < room + n_spans; span++) {
@@ -263,6 +288,51 @@ static size_t pairing_choose(struct pairing *t, size_t from)
     return n;
 }
 
+static void pairing_sweep(struct pairing *t, pairing_ranker rank, enum pairing_hold hold,
+                          struct ranked *room)
+{
+    const size_t n_spans = pairing_rank(t, rank, hold, true, room);
+    struct ranked *first = room + n_spans;
+    const struct ranked *end =
+        first + (n_spans > 0 ? pairing_rank(t, rank, hold, false, first) : 0);
+
+    for (const struct ranked *span = room; span < room + n_spans; span++) {
+        while (first < end &&
+               (first->group != span->group ? first->group < span->group
+                                            : first->time_us + PAIRING_SKEW_US <= span->time_us)) {
+            first++;
+        }
+        for (struct ranked *one = first;
+             one < end && one - first < PAIRING_FAR && one->group == span->group &&
+             one->time_us < span->time_us + PAIRING_SKEW_US;
+             one++) {
+            if (slice_eq(one->row->team, span->row->team) &&
+                pairing_resembles(one->row, span->row)) {
+                t->other[one->row - t->rows] = span->row;
+                t->other[span->row - t->rows] = one->row;
+                memmove(first + 1, first, (size_t)(one - first) * sizeof *first);
+                first++;
+                break;
+            }
+        }
+    }
+}
+
+static void pairing_by_resemblance(struct pairing *t, enum pairing_hold hold, struct ranked *room)
+{
+    size_t from;
+
+    (void)pairing_edges(t, &from);
+    pairing_by_rank(t, BY_RESEMBLANCE, rank_by_tokens_and_start, hold, room);
+    pairing_by_rank(t, BY_RESEMBLANCE, rank_by_tokens_and_end, hold, room);
+    from = pairing_choose(t, from);
+    pairing_sweep(t, rank_by_tokens_and_start, hold, room);
+    pairing_sweep(t, rank_by_tokens_and_end, hold, room);
+    pairing_by_rank(t, BY_RESEMBLANCE, rank_by_start, hold, room);
+    (void)pairing_choose(t, from);
+    pairing_sweep(t, rank_by_start, hold, room);
+}
+
 /* Two instrumentations of one call record it in the same trace, at the same time. */
 static bool pairing_are_twins(const struct row *a, const struct row *b)
 {
@@ -283,7 +353,8 @@ static void pairing_find_echoes(struct pairing *t, struct ranked *room)
             t->other[span] == NULL && (v[i].evidence != BY_RESEMBLANCE ||
                                        (first != NULL && pairing_are_twins(first, v[i].span)));
     }
-    n = pairing_rank(t, rank_by_response, true, room); /* Calls that did not pass the gateway. */
+    n = pairing_rank(t, rank_by_response, PAIRING_ANY, true,
+                     room); /* Calls that did not pass the gateway. */
     for (size_t i = 1; i < n; i++) {
         const struct row *first = room[i - 1].row, *span = room[i].row;
 
@@ -296,7 +367,6 @@ static void pairing_find_echoes(struct pairing *t, struct ranked *room)
 void pairing_find(struct pairing *t, struct row *rows, size_t n, struct arena *a)
 {
     struct ranked *room = arena_alloc(a, (n + 1) * sizeof *room);
-    size_t n_taken;
 
     t->rows = rows;
     t->n = n;
@@ -305,15 +375,18 @@ void pairing_find(struct pairing *t, struct row *rows, size_t n, struct arena *a
     if (n < 2) {
         return;
     }
+    t->holders = arena_zalloc(a, n * sizeof *t->holders);
+    for (size_t i = 0; i < n && t->holder != NULL; i++) {
+        if (rows[i].kind == ROW_REQUEST || pairing_is_call(&rows[i])) {
+            t->holders[i] = t->holder(t->arg, &rows[i]);
+        }
+    }
     buf_init(&t->edges, PAIRING_EDGES_BYTES);
     pairing_by_ids(t);
-    pairing_by_rank(t, BY_RESPONSE, rank_by_response, room);
-    n_taken = pairing_choose(t, 0);
-    pairing_by_rank(t, BY_RESEMBLANCE, rank_by_tokens_and_start, room);
-    pairing_by_rank(t, BY_RESEMBLANCE, rank_by_tokens_and_end, room);
-    n_taken = pairing_choose(t, n_taken);
-    pairing_by_rank(t, BY_RESEMBLANCE, rank_by_start, room);
-    (void)pairing_choose(t, n_taken);
+    pairing_by_rank(t, BY_RESPONSE, rank_by_response, PAIRING_ANY, room);
+    (void)pairing_choose(t, 0);
+    pairing_by_resemblance(t, PAIRING_OWN, room);
+    pairing_by_resemblance(t, PAIRING_FREE, room);
     pairing_find_echoes(t, room);
     buf_deinit(&t->edges);
 }

@@ -12,14 +12,10 @@
 /* Marks the result of pairing_join() in row.flags. It has texts of the span, whatever its kind. */
 #define PAIRING_JOINED (1ull << 63)
 
-enum pairing_hold { /* Which trace a request has joined earlier. */
-                    PAIRING_FREE,
-                    PAIRING_OWN,  /* That of the span. */
-                    PAIRING_TAKEN /* Another. */
-};
 struct pairing {
-    /* Set by the caller. With a `hold` of NULL, all requests are free. */
-    enum pairing_hold (*hold)(const void *arg, const struct row *request, const struct row *span);
+    /* Set by the caller. It returns the key of a span's trace, or of the trace that a request has
+     * joined earlier, or 0 if the request is free. With NULL, all requests are. */
+    uint64_t (*holder)(const void *arg, const struct row *r);
     const void *arg;
     /* The outcome, by the index of a row. */
     struct row **other; /* Its partner, or NULL. */
@@ -27,6 +23,7 @@ struct pairing {
     /* Internal. */
     struct row *rows;
     size_t n;
+    uint64_t *holders;
     struct buf edges;
 };
 

@@ -353,15 +353,9 @@ static uint64_t assembly_holder(const struct assembly *a, const struct row *requ
     return trace == 0 && a->holder != NULL ? a->holder(a->holder_arg, key) : trace;
 }
 
-static enum pairing_hold assembly_hold(const void *arg, const struct row *request,
-                                       const struct row *span)
+static uint64_t assembly_trace_of(const void *arg, const struct row *r)
 {
-    const uint64_t holder = assembly_holder(arg, request);
-
-    if (holder == 0) {
-        return PAIRING_FREE;
-    }
-    return holder == tangle_trace(span) ? PAIRING_OWN : PAIRING_TAKEN;
+    return r->kind == ROW_REQUEST ? assembly_holder(arg, r) : tangle_trace(r);
 }
 
 /* Returns whether @request is a record by itself. @span is its partner, or NULL. */
@@ -387,7 +381,7 @@ static void part_run(const struct assembly *a, const struct stored *v, size_t n,
                      struct arena_pool *pool)
 {
     struct part p = {.assembly = a};
-    struct pairing pairing = {.hold = assembly_hold, .arg = a};
+    struct pairing pairing = {.holder = assembly_trace_of, .arg = a};
     struct record **records;
     size_t n_records = 0;
     struct row *rows;

@@ -308,7 +308,7 @@ static void test_pairing(void **state)
 {
     enum { CALLS = 600 };
     static struct row rows[2 * CALLS];
-    struct pairing t = {.hold = NULL};
+    struct pairing t = {.arg = NULL};
     struct arena a;
 
     (void)state;
@@ -339,13 +339,66 @@ static void test_pairing(void **state)
     arena_deinit(&a);
 }
 
+/* Each trace is its number, and a request keeps that of its holder in `position`. */
+static uint64_t holder_of(const void *arg, const struct row *r)
+{
+    (void)arg;
+    return r->position;
+}
+
+/* A load test starts many equal calls at once. Their spans come in batches, and are read again. */
+static void test_pairing_of_a_burst(void **state)
+{
+    enum { CALLS = 600 };
+    static struct row rows[2 * CALLS];
+    struct pairing t = {.holder = holder_of};
+    struct arena a;
+
+    (void)state;
+    arena_init(&a, NULL);
+    for (size_t run = 0; run < 6; run++) {
+        const size_t batch = (size_t[]){CALLS, 150, 10}[run / 2];
+
+        for (size_t i = 0; i < CALLS; i++) {
+            rows[i] = (struct row){.id = slice_str(arena_u64(&a, i)),
+                                   .model = SLICE("gpt"),
+                                   .at_us = 5000000 + i * 1000,
+                                   .total_us = 500000,
+                                   .input_tokens = 9};
+        }
+        for (size_t from = 0; from < 2 * CALLS; from += batch) {
+            for (size_t i = 0; i < batch; i++) {
+                rows[CALLS + i] = (struct row){.id = rows[(from + i) % CALLS].id,
+                                               .kind = ROW_GENERATION,
+                                               .model = SLICE("gpt"),
+                                               .at_us = 5000000,
+                                               .total_us = 1200000,
+                                               .input_tokens = run % 2 == 0 ? 9 : 0,
+                                               .position = 1 + (from + i) % CALLS / 5};
+            }
+            pairing_find(&t, rows, CALLS + batch, &a);
+            for (size_t i = CALLS; i < CALLS + batch; i++) {
+                assert_non_null(t.other[i]);
+                assert_int_equal(t.other[i]->position, from < CALLS ? 0 : rows[i].position);
+                t.other[i]->position = rows[i].position;
+            }
+        }
+    }
+    arena_deinit(&a);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_common),    cmocka_unit_test(test_families),
-        cmocka_unit_test(test_metadata),  cmocka_unit_test(test_annotation),
-        cmocka_unit_test(test_helicone),  cmocka_unit_test(test_grpc),
-        cmocka_unit_test(test_encodings), cmocka_unit_test(test_pairing),
+        cmocka_unit_test(test_common),
+        cmocka_unit_test(test_families),
+        cmocka_unit_test(test_metadata),
+        cmocka_unit_test(test_annotation),
+        cmocka_unit_test(test_helicone),
+        cmocka_unit_test(test_grpc),
+        cmocka_unit_test(test_encodings),
+        cmocka_unit_test(test_pairing),
+        cmocka_unit_test(test_pairing_of_a_burst),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
