@@ -3,8 +3,9 @@
  * leaves a trace pending, and queries then assemble it themselves. */
 #include "node/telemetry/query/join_index.h"
 
-#define JOIN_ARRAY_BYTES (3u << 30)
-#define JOIN_NOWHERE     UINT32_MAX
+#define JOIN_ARRAY_BYTES  (3u << 30)
+#define JOIN_MISSED_BYTES (64u << 20)
+#define JOIN_NOWHERE      UINT32_MAX
 
 struct join_mark {    /* Rows of a revision, or one of its requests. */
     uint64_t request; /* 0 for rows. */
@@ -25,6 +26,7 @@ void join_index_init(struct join_index *x)
     buf_init(&x->marks, JOIN_ARRAY_BYTES);
     buf_init(&x->watches, JOIN_ARRAY_BYTES);
     buf_init(&x->requests, JOIN_ARRAY_BYTES);
+    buf_init(&x->missed, JOIN_MISSED_BYTES);
 }
 
 void join_index_deinit(struct join_index *x)
@@ -41,6 +43,7 @@ void join_index_deinit(struct join_index *x)
     buf_deinit(&x->marks);
     buf_deinit(&x->watches);
     buf_deinit(&x->requests);
+    buf_deinit(&x->missed);
     keyset_clear(&x->unplaced);
     keymap_clear(&x->by_trace);
     keymap_clear(&x->by_segment);
@@ -190,7 +193,7 @@ static void join_begin_revision(struct join_index *x, struct join_trace *t, uint
     }
     t->revision = revision;
     t->round = x->round;
-    t->n_missing = t->n_unplaced = 0;
+    t->n_missing = t->n_unplaced = t->n_attempts = 0;
     t->has_summary = t->is_outdated = false;
 }
 
@@ -291,6 +294,9 @@ void join_index_add(struct join_index *x, struct slice notes)
             join_add_spans(x, &note);
         } else if (note.what == NOTE_REQUESTS) {
             scan_call_write_note(&note, &x->requests); /* Revisions that cover them may follow. */
+            if (x->is_writing) {
+                scan_call_write_note(&note, &x->missed);
+            }
         } else if (note.what == NOTE_PLACE) {
             join_add_place(x, &note);
         } else if (note.what <= NOTE_OPEN) {
@@ -347,4 +353,16 @@ void join_index_settle(struct join_index *x)
     }
     x->pending.n = kept * sizeof(uint32_t);
     x->round++;
+}
+
+/* Arrival times cannot tell this, because a request may take any time to reach a store. */
+void join_index_review(struct join_index *x)
+{
+    x->is_writing = false;
+    if (x->missed.n > 0) {
+        buf_add_slice(&x->requests, buf_slice(&x->missed));
+        buf_deinit(&x->missed);
+        buf_init(&x->missed, JOIN_MISSED_BYTES);
+        join_index_settle(x);
+    }
 }

@@ -17,7 +17,8 @@ struct join_trace {
     uint64_t changed_us;
     uint64_t revision, revision_sum; /* The newest revision, and the span sum that it covers. */
     uint32_t n_spans, n_revisions;
-    uint32_t segment; /* The index of one that has its spans. */
+    uint32_t n_attempts; /* The caller's, to write a revision. A new one resets it. */
+    uint32_t segment;    /* The index of one that has its spans. */
     /* Internal. */
     uint32_t first_mark; /* Indexes of marks count from 1. */
     uint32_t n_missing;  /* The rows of the revision, less those that were seen. It may wrap. */
@@ -40,8 +41,10 @@ struct join_index {
     struct keyset unplaced;
     uint64_t unplaced_since_us, unplaced_until_us;
     bool trusts_claims; /* Requests may be in an archive, so a revision counts without them. */
+    bool is_writing; /* This node makes revisions of the rows that the index had when it was set. */
     /* Internal. */
     struct buf marks, watches, requests;
+    struct buf missed; /* The notes on requests while `is_writing`. */
     struct keymap by_trace, by_segment, by_request, by_start;
     uint32_t free_mark, round;
 };
@@ -54,6 +57,8 @@ struct join_trace *join_index_find(const struct join_index *x, uint64_t key); /*
 void join_index_add(struct join_index *x, struct slice notes);
 /* Updates the marks and `pending`, after all notes up to some point have been added. */
 void join_index_settle(struct join_index *x);
+/* Ends `is_writing` once the index has those revisions, and outdates any that missed a request. */
+void join_index_review(struct join_index *x);
 /* Appends what scan_request.keys needs for the segment @id. */
 void join_index_write_marks(struct join_index *x, uint64_t id, struct buf *out);
 /* Returns the settled trace that has the request with the tangle_request() @request, or 0. @index is

@@ -7,9 +7,9 @@
 #include "node/telemetry/query/run_i.h"
 
 /* A trace must have been unchanged for so long. Each revision makes that four times as long, so that
- * a trace that grows for hours is written a few times only. */
+ * a trace that grows for hours is written a few times only. So do two attempts that fail. */
 #define JOINER_QUIET_US       2000000u
-#define JOINER_BACKOFF_MAX    4
+#define JOINER_BACKOFF_MAX    7
 #define JOINER_STEP_IN_US     30000000u
 #define JOINER_BATCH_SPANS    4000
 #define JOINER_USUAL_SPANS    10
@@ -58,8 +58,8 @@ static uint64_t joiner_delay_us(const struct query_run *r, const struct join_tra
 
 static bool joiner_is_due(const struct query_run *r, const struct join_trace *t)
 {
-    const unsigned backoff =
-        t->n_revisions < JOINER_BACKOFF_MAX ? t->n_revisions : JOINER_BACKOFF_MAX;
+    const uint32_t n = t->n_revisions + t->n_attempts / 2;
+    const unsigned backoff = n < JOINER_BACKOFF_MAX ? n : JOINER_BACKOFF_MAX;
     const uint64_t due_us = t->changed_us + ((uint64_t)JOINER_QUIET_US << 2 * backoff);
 
     return due_us <= r->now_us && t->n_spans <= JOINER_TRACE_SPANS &&
@@ -111,6 +111,7 @@ static void joiner_next(struct query_run *r)
             n_spans += t->n_spans;
             revision = t->revision > revision ? t->revision : revision;
             t->changed_us = r->now_us; /* If this fails, the others come first. */
+            t->n_attempts++;
         }
     }
     if (r->batch.n == 0) {
@@ -157,17 +158,26 @@ static bool joiner_searches_archive(struct query_run *r)
            (r->now_us - j->archive_us) / 1000 < records_keep_ms(r->by->records);
 }
 
-void joiner_run(struct query_run *r)
+static void joiner_select(struct query_run *r)
 {
-    struct joiner *j = &r->engine->warmup.joiner;
-    const struct join_index *x = &r->engine->refresh.index;
+    struct join_index *x = &r->engine->refresh.index;
     const struct join_trace *t;
 
-    for (size_t i = 0; r->has_index && !r->can_improve && (t = join_index_pending(x, i)) != NULL;
-         i++) {
+    join_index_review(x);
+    for (size_t i = 0; (t = join_index_pending(x, i)) != NULL; i++) {
         if (joiner_is_due(r, t)) {
             buf_add(&r->pending, &t->key, sizeof t->key);
         }
+    }
+    x->is_writing = r->pending.n > 0;
+}
+
+void joiner_run(struct query_run *r)
+{
+    struct joiner *j = &r->engine->warmup.joiner;
+
+    if (r->has_index && !r->can_improve) {
+        joiner_select(r);
     }
     j->n_taken = 0;
     j->until_ms = clock_mono_ms(clock_system()) + JOINER_RUN_MS;

@@ -71,12 +71,13 @@ static void refresh_finish(struct query_run *r, bool is_complete)
 {
     struct refresh *k = &r->engine->refresh;
 
+    /* A build may take several queries, and losses must not end it after each. */
+    k->build_ms += k->is_built ? 0 : clock_mono_ms(clock_system()) - k->began_ms;
     if (is_complete) {
         join_index_settle(&k->index);
         metric_add(METRIC_records_pending_traces,
                    (int64_t)(k->index.pending.n / sizeof(uint32_t)) - k->n_reported);
         k->n_reported = (int64_t)(k->index.pending.n / sizeof(uint32_t));
-        k->build_ms += k->is_built ? 0 : clock_mono_ms(clock_system()) - k->began_ms;
         k->is_built = true;
     }
     if (is_complete && r->query != &r->engine->warmup.query) {
@@ -238,6 +239,21 @@ static void refresh_start_anew(struct query_run *r, uint64_t erased_no)
     refresh_note_losses(r);
 }
 
+/* An index without traces has nothing to forget, so it need not read all requests again. */
+static void refresh_follow_plan(struct query_run *r)
+{
+    struct join_index *x = &r->engine->refresh.index, old = *x;
+    const struct census *c = &r->census;
+
+    join_index_init(x);
+    for (const struct listing *l = c->segments; l < c->segments + c->n_segments; l++) {
+        const uint64_t end = join_index_segment(&old, l->entry.id)->end;
+
+        join_index_segment(x, l->entry.id)->end = end < l->entry.end ? end : l->entry.end;
+    }
+    join_index_deinit(&old);
+}
+
 static void refresh_on_planned(struct query_run *r)
 {
     struct refresh *k = &r->engine->refresh;
@@ -246,9 +262,13 @@ static void refresh_on_planned(struct query_run *r)
     const bool has_traces = join_index_n_traces(&k->index) > 0;
 
     k->began_ms = clock_mono_ms(clock_system());
+    if (!has_traces && refresh_is_ahead(r)) {
+        refresh_follow_plan(r);
+    }
     refresh_note_losses(r);
+    k->has_losses = k->has_losses && has_traces;
     if (refresh_is_ahead(r) || (has_traces && erased_no != k->erased_no) ||
-        (has_traces && k->has_losses && k->began_ms >= k->anew_ms + REFRESH_SHARE * k->build_ms)) {
+        (k->has_losses && k->began_ms >= k->anew_ms + REFRESH_SHARE * k->build_ms)) {
         refresh_start_anew(r, erased_no);
     }
     k->erased_no = erased_no;

@@ -167,9 +167,6 @@ static bool scan_open(struct scan *c, struct store *s)
         struct head h = {.segment = range->segment};
         struct columns *made;
 
-        if (range->segment != 0 && segment_find(s, range->segment) == NULL) {
-            c->gaps |= SCAN_MOVED;
-        }
         selection_begin(&c->selection, s, 0);
         h.from = walk_open(s, range->segment, &c->selection.rows);
         h.from = range->segment != 0 ? h.from : c->below;
@@ -180,6 +177,22 @@ static bool scan_open(struct scan *c, struct store *s)
         }
     }
     return has_room;
+}
+
+/* A copy may be dropped between two steps, and a restart may have cost it its newest rows. */
+static void scan_check_copies(struct scan *c, const struct store *s)
+{
+    const bool reads = c->request.op != SCAN_WARM && c->request.op != SCAN_BACKLOG;
+    const struct strmap_entry *e;
+
+    for (size_t at = 0; reads && (e = strmap_next(&c->segments, &at)) != NULL;) {
+        const struct scan_range *range = e->value;
+        const struct segment *g = segment_find(s, range->segment);
+
+        if (range->segment != 0 && range->from < range->to && (g == NULL || g->end < range->to)) {
+            c->gaps |= SCAN_MOVED;
+        }
+    }
 }
 
 static bool scan_wants(const struct scan *c, const struct walk_block *b,
@@ -217,6 +230,7 @@ bool scan_step(struct scan *c, struct store *s, uint64_t until_us)
         c->below = 1;           /* No block is read. */
     } else if (c->below == 0) { /* Later blocks have the rows that are open now. */
         c->below = walk_top(s);
+        scan_check_copies(c, s);
         if (c->request.op != SCAN_WARM && !scan_open(c, s)) {
             return true;
         }
@@ -239,6 +253,7 @@ bool scan_step(struct scan *c, struct store *s, uint64_t until_us)
             return false;
         }
     }
+    scan_check_copies(c, s);
     for (size_t at = 0; (e = strmap_next(&c->segments, &at)) != NULL;) {
         ((struct scan_range *)e->value)->to = 0;
     }

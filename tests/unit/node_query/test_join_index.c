@@ -159,6 +159,34 @@ static void test_a_late_request_outdates_an_open_call(void **state)
     join_index_deinit(&x);
 }
 
+/* The request arrived before the revision was made, but reached a store only afterwards. */
+static void test_the_writer_notices_a_missed_request(void **state)
+{
+    const struct scan_note requests[] = {{NOTE_REQUESTS, 0, SECOND_US, START, .n = 1},
+                                         {NOTE_REQUESTS, TRACE, SECOND_US, START + 2, .n = 1},
+                                         {NOTE_REQUESTS, RIVAL, SECOND_US, START + 2, .n = 1}};
+    const struct scan_note revision[] = {REVISION(TRACE, 60, 5, 2),
+                                         {NOTE_OPEN, TRACE, 60 * SECOND_US, START, .n = 0}};
+
+    (void)state;
+    for (size_t i = 0; i < 2 * ARRAY_LEN(requests); i++) {
+        struct scan_note notes[] = {SPANS(TRACE, 5), requests[0]};
+        struct join_index x;
+
+        build(&x, notes, ARRAY_LEN(notes), 1, false);
+        x.is_writing = true;
+        add(&x, &requests[i / 2], 1);
+        if (i % 2 == 1) {
+            join_index_settle(&x); /* A query came in between. */
+        }
+        add(&x, revision, ARRAY_LEN(revision));
+        join_index_settle(&x);
+        join_index_review(&x);
+        assert_int_equal(pending(&x), requests[i / 2].trace != RIVAL ? TRACE : 0);
+        join_index_deinit(&x);
+    }
+}
+
 static void test_marks(void **state)
 {
     enum { N = 700 };
@@ -200,6 +228,7 @@ int main(void)
         cmocka_unit_test(test_a_request_counts_for_one_trace),
         cmocka_unit_test(test_a_revision_must_be_whole),
         cmocka_unit_test(test_a_late_request_outdates_an_open_call),
+        cmocka_unit_test(test_the_writer_notices_a_missed_request),
         cmocka_unit_test(test_marks),
     };
 
