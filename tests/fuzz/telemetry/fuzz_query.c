@@ -1,16 +1,18 @@
 /* A query in JSON, or else the text of a filter. A valid one is run on a few rows and compiled to
  * SQL. The same bytes are also read as the parameters of the request list, as a call between nodes,
- * and as the groups of another node and of ClickHouse. */
+ * as its marks and notes, and as the groups or users of another node and of ClickHouse. */
 #include "base/check.h"
 #include "node/telemetry/clickhouse/sql_owners.h"
 #include "node/telemetry/clickhouse/sql_query.h"
 #include "node/telemetry/model/assembly.h"
 #include "node/telemetry/model/list_params.h"
 #include "node/telemetry/model/output.h"
+#include "node/telemetry/query/join_index.h"
 #include "node/telemetry/scan/scan_call.h"
 
-#define FUZZ_BYTES  (64u << 20)
-#define FUZZ_NOW_US 1790000000000000u
+#define FUZZ_BYTES     (64u << 20)
+#define FUZZ_NOW_US    1790000000000000u
+#define FUZZ_POSITIONS 1000
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 
@@ -171,6 +173,85 @@ static void check_call(struct slice input)
     buf_deinit(&out);
 }
 
+static void check_marks(struct slice input)
+{
+    struct marks m = {.n_words = 0}, copy = {.n_words = 0};
+    struct buf out;
+
+    buf_init(&out, FUZZ_BYTES);
+    (void)marks_read(&m, input, FUZZ_POSITIONS);
+    marks_write(&m, &out);
+    ASSERT(marks_read(&copy, buf_slice(&out), MARKS_POSITION_MAX));
+    for (uint64_t i = 0; i < 2 * FUZZ_POSITIONS; i++) {
+        ASSERT(marks_has(&copy, i) == (i < FUZZ_POSITIONS && marks_has(&m, i)));
+    }
+    buf_deinit(&out);
+    marks_clear(&m);
+    marks_clear(&copy);
+}
+
+/* Each number of a note is made of a few bits, so that notes refer to each other. */
+static void check_notes(struct slice input)
+{
+    const struct join_trace *t;
+    struct scan_note note;
+    struct join_index x;
+    struct buf out;
+
+    join_index_init(&x);
+    buf_init(&out, FUZZ_BYTES);
+    for (size_t i = 0; i + 3 <= input.n; i += 3) {
+        const uint8_t *v = (const uint8_t *)input.p + i;
+
+        note = (struct scan_note){v[0] & 7u,      v[0] >> 3 & 3u, v[1] & 3u,     v[1] >> 2 & 3u,
+                                  v[1] >> 4 & 1u, v[2] & 15u,     v[2] >> 4 & 3u};
+        buf_clear(&out);
+        scan_call_write_note(&note, &out);
+        join_index_add(&x, buf_slice(&out));
+        if ((v[0] & 0x40) == 0) {
+            join_index_settle(&x);
+        }
+        if ((v[1] & 0xe0) == 0xe0) {
+            join_index_review(&x);
+            x.is_writing = true;
+        }
+    }
+    join_index_settle(&x);
+    for (size_t i = 0; (t = join_index_pending(&x, i)) != NULL; i++) {
+        ASSERT(i < join_index_n_traces(&x) && !t->is_settled && t->n_spans > 0);
+    }
+    join_index_write_marks(&x, 0, &out);
+    join_index_add(&x, input); /* It is not settled, because its marks could take 256 MiB. */
+    for (struct slice rest = input; scan_call_next_note(&rest, &note);) {
+        ASSERT(note.what != NOTE_SPANS || join_index_find(&x, note.trace) != NULL);
+    }
+    buf_deinit(&out);
+    join_index_deinit(&x);
+}
+
+/* Users that went over the wire are the same as before. */
+static void check_owners(struct slice input)
+{
+    const struct statement s = {.source = FROM_USERS};
+    struct owners first, second;
+    struct buf out;
+    size_t n = 0;
+
+    owners_init(&first, &s);
+    owners_init(&second, &s);
+    buf_init(&out, FUZZ_BYTES);
+    (void)owners_merge(&first, input);
+    owners_write(&first, &out);
+    ASSERT(owners_merge(&second, buf_slice(&out)));
+    for (size_t at = 0; owners_next(&second, &at) != NULL;) {
+        n++;
+    }
+    ASSERT(n == first.all.n_live);
+    buf_deinit(&out);
+    owners_deinit(&first);
+    owners_deinit(&second);
+}
+
 /* Other nodes get the plain form, which must select the same rows. */
 static void check_plain(const struct statement *s)
 {
@@ -216,6 +297,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     struct jsonw w;
 
     check_call(input);
+    check_marks(input);
+    check_notes(input);
+    check_owners(input);
     check_list(input);
     buf_init(&json, FUZZ_BYTES);
     if (slice_starts(input, SLICE("{"))) {
