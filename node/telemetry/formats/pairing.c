@@ -187,7 +187,7 @@ static void pairing_compare(struct pairing *t, enum evidence evidence, const str
     }
 }
 
-/* With PAIRING_FREE or PAIRING_OWN, the row's group has only requests that are that to its spans. */
+/* With PAIRING_FREE or PAIRING_OWN, a span's group has only the requests with that hold. */
 static struct ranked pairing_rank_row(const struct pairing *t, pairing_ranker rank,
                                       enum pairing_hold hold, size_t i)
 {

@@ -1,6 +1,7 @@
 /* A trace with spans is assembled once, and the outcome is stored as a revision: a joined row for
- * each record, with its net usage and its owner, and one for the trace's summary. They lack content,
- * and their kind has ROW_JOINED added. A node evaluates each of them alone. Does no I/O. */
+ * each record, with its net usage and its owner, and one for the trace's summary. They lack
+ * content, and their kind has ROW_JOINED added. A node evaluates each of them alone. Does no
+ * I/O. */
 #ifndef NODE_TELEMETRY_MODEL_JOINED_H_
 #define NODE_TELEMETRY_MODEL_JOINED_H_
 
@@ -19,8 +20,8 @@
     (QUERY_BIT(repeated_input) | QUERY_BIT(repeated_output) | QUERY_BIT(repeated_cached) | \
      QUERY_BIT(repeated_pusd))
 
-/* Returns what a span with the arrival time @seen_us adds to the `span_sum` of its trace. A revision
- * is current for as long as its sum is that of the stored spans. */
+/* Returns what a span with the arrival time @seen_us adds to the `span_sum` of its trace. A
+ * revision is current for as long as its sum is that of the stored spans. */
 static inline uint64_t joined_span_sum(uint64_t seen_us)
 {
     return seen_us * 0x9e3779b97f4a7c15u | 1;

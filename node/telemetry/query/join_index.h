@@ -61,8 +61,8 @@ void join_index_settle(struct join_index *x);
 void join_index_review(struct join_index *x);
 /* Appends what scan_request.keys needs for the segment @id. */
 void join_index_write_marks(struct join_index *x, uint64_t id, struct buf *out);
-/* Returns the settled trace that has the request with the tangle_request() @request, or 0. @index is
- * a struct join_index. */
+/* Returns the settled trace that has the request with the tangle_request() @request, or 0. @index
+ * is a struct join_index. */
 uint64_t join_index_holder(const void *index, uint64_t request);
 
 static inline size_t join_index_n_traces(const struct join_index *x)

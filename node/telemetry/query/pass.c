@@ -1,8 +1,8 @@
 /* One pass over the matching items. With the join index, the pending traces are read first. Then
  * come the nodes' seeds, whose traces are read until a page is certain. For groups, there are seeds
- * only for the tangled rows, and the nodes finally aggregate all that has not been read. Without the
- * index, every row but a request's is tangled. An archive aggregates the traces that remain after
- * the recent and tangled ones. */
+ * only for the tangled rows, and the nodes finally aggregate all that has not been read. Without
+ * the index, every row but a request's is tangled. An archive aggregates the traces that remain
+ * after the recent and tangled ones. */
 #include "node/telemetry/model/joined.h"
 #include "node/telemetry/query/run_i.h"
 

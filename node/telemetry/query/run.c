@@ -12,9 +12,9 @@
 #include "node/telemetry/query/run_i.h"
 
 #define RUN_BATCH_BYTES   (6u << 20) /* The number of seeds adapts to this. */
-#define RUN_CONTENT_BATCH 8     /* The first traces that are read together with their content. */
-#define RUN_COMPLETE_MS   10000 /* The page is completed even after the time limit. */
-#define RUN_LOOKUP_ROWS   200000 /* A query with a driver does not wait for the index to read more. */
+#define RUN_CONTENT_BATCH 8      /* The first traces that are read together with their content. */
+#define RUN_COMPLETE_MS   10000  /* The page is completed even after the time limit. */
+#define RUN_LOOKUP_ROWS   200000 /* A query with a driver waits for the index to read no more. */
 
 static void run_complete_next(struct query_run *r);
 

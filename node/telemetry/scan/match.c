@@ -1,5 +1,6 @@
 /* Joined rows, and requests that have joined no trace, are filtered, counted and ranked here. A
- * tangled row only shows which trace to read, so nothing but the period or the driver applies to it. */
+ * tangled row only shows which trace to read, so nothing but the period or the driver applies to
+ * it. */
 #include <endian.h>
 
 #include "node/telemetry/model/joined.h"
@@ -362,8 +363,9 @@ static void match_seed_tangled(struct scan *c)
     }
 }
 
-/* Joined rows lack content, so the rows that they were made of are searched. An item starts no later
- * than its rows, which ranks them if the newest come first. The query knows which trace a request has joined. */
+/* Joined rows lack content, so the rows that they were made of are searched. An item starts no
+ * later than its rows, which ranks them if the newest come first. The query knows which trace a
+ * request has joined. */
 static void match_seed_parts(struct scan *c, const struct predicate *sieve)
 {
     const struct statement *q = &c->statement;

@@ -1,5 +1,6 @@
-/* The state of a scan. scan.c walks the blocks, scope.c selects the rows of each, and match.c applies
- * a statement to them. lookup.c serves the requests that go by keys, and notes.c the join index. */
+/* The state of a scan. scan.c walks the blocks, scope.c selects the rows of each, and match.c
+ * applies a statement to them. lookup.c serves the requests that go by keys, and notes.c the join
+ * index. */
 #ifndef NODE_TELEMETRY_SCAN_SCAN_I_H_
 #define NODE_TELEMETRY_SCAN_SCAN_I_H_
 
