@@ -1,13 +1,14 @@
 #include "node/mcp/connect.h"
 
+#include "base/check.h"
 #include "base/crypto.h"
 #include "base/jsonw.h"
 #include "base/mem.h"
 #include "base/split.h"
 #include "node/mcp/ask.h"
 
-#define SETTINGS_MAX      256 /* That are repeated in a new session. */
-#define SETTING_BYTES_MAX 4096
+#define SETTING_BYTES_MAX 1024
+#define LEVEL_BYTES_MAX   16  /* No rate limit counts logging/setLevel, so it may store little. */
 #define SETTING_MARK      "s" /* Its sealed value has three lines: server, method, parameters. */
 
 struct mcp_connect {
@@ -24,7 +25,7 @@ struct mcp_connect {
     bool has_ended, found;
     struct mcp_binding stored;
     uint64_t generation;
-    struct slice settings[SETTINGS_MAX];
+    struct slice settings[MCP_SESSION_MARKS_MAX];
     size_t n_settings;
 };
 
@@ -76,7 +77,8 @@ bool mcp_connect_setting(const struct view *v, const struct mcp_session_key *key
     struct jsonw *w;
 
     if ((!sets && !slice_eq(m->method, SLICE("resources/unsubscribe"))) ||
-        !yyjson_mut_is_str(value) || mcp_text(value).n > SETTING_BYTES_MAX) {
+        !yyjson_mut_is_str(value) ||
+        mcp_text(value).n > (is_level ? LEVEL_BYTES_MAX : SETTING_BYTES_MAX)) {
         return false;
     }
     w = jsonw_begin(&params);
@@ -108,7 +110,7 @@ static void connect_read_settings(struct mcp_connect *c, const struct table *ses
     struct buf plain;
 
     buf_init(&plain, MCP_SESSION_VALUE_BYTES_MAX);
-    for (size_t i = 0; i < 4 * SETTINGS_MAX && c->n_settings < SETTINGS_MAX; i++) {
+    while (c->n_settings < ARRAY_LEN(c->settings)) {
         rec = mcp_sessions_next_mark(sessions, key, &name);
         if (rec.version == 0 || !slice_starts(name, SLICE(SETTING_MARK))) {
             break;

@@ -10,7 +10,8 @@
 #define KEY_BYTES_MAX (PREFIX_BYTES + MCP_SESSION_NAME_BYTES_MAX)
 #define EXPIRE_RUN    16 /* For each change, which adds at most one record. */
 
-enum sessions_class { CLASS_MARK = 'a', CLASS_BINDING = 'b' };
+/* Some clients end a session after every call, which must not displace what live ones need. */
+enum sessions_class { CLASS_END = '0', CLASS_MARK = 'a', CLASS_BINDING = 'b' };
 
 static struct slice sessions_key(enum sessions_class class, const struct mcp_session_key *key,
                                  struct slice name, char room[KEY_BYTES_MAX])
@@ -28,8 +29,8 @@ int mcp_sessions_bind(void *head, struct slice key, struct slice value)
 {
     (void)head;
     return key.n >= PREFIX_BYTES && key.n <= KEY_BYTES_MAX &&
-                   (key.p[0] == CLASS_MARK || key.p[0] == CLASS_BINDING) && value.n >= 8 &&
-                   value.n <= 8 + MCP_SESSION_VALUE_BYTES_MAX
+                   (key.p[0] == CLASS_END || key.p[0] == CLASS_MARK || key.p[0] == CLASS_BINDING) &&
+                   value.n >= 8 && value.n <= 8 + MCP_SESSION_VALUE_BYTES_MAX
                ? 0
                : Q_EPROTO;
 }
@@ -82,7 +83,7 @@ struct mcp_session_record mcp_sessions_next_mark(const struct table *t,
 
 bool mcp_sessions_has_ended(const struct table *t, const struct mcp_session_key *key)
 {
-    return mcp_sessions_mark(t, key, SLICE("")).version != 0;
+    return sessions_get(t, CLASS_END, key, SLICE("")).version != 0;
 }
 
 /* --- changes --- */
@@ -124,9 +125,42 @@ static void sessions_clear(struct table *t, enum sessions_class class,
     }
 }
 
+/* A client can send any number of cancellations, so the oldest of a kind makes room for @name. */
+static void sessions_limit_marks(struct table *t, const struct mcp_session_key *key,
+                                 struct slice name)
+{
+    char room[KEY_BYTES_MAX];
+    const struct slice prefix = sessions_key(CLASS_MARK, key, slice_of(name.p, 1), room);
+    struct slice oldest = SLICE("");
+    uint64_t least = UINT64_MAX;
+    size_t n = 0;
+
+    for (const struct table_rec *rec = table_next(t, prefix, true);
+         rec != NULL && slice_starts(table_key(rec), prefix);
+         rec = table_next(t, table_key(rec), false)) {
+        const uint64_t version = record_u64(&(struct record_reader){table_value(rec), false});
+        if (n++ == 0 || version < least) {
+            least = version;
+            oldest = table_key(rec);
+        }
+    }
+    if (n >= MCP_SESSION_MARKS_MAX) {
+        memcpy(room, oldest.p, oldest.n);
+        (void)table_remove(t, slice_of(room, oldest.n));
+    }
+}
+
+static enum sessions_class sessions_class_of(enum mcp_session_op op)
+{
+    if (op == MCP_SESSION_END) {
+        return CLASS_END;
+    }
+    return op == MCP_SESSION_BIND ? CLASS_BINDING : CLASS_MARK;
+}
+
 static int sessions_change(struct table *t, const struct mcp_session_change *c, uint64_t index)
 {
-    const enum sessions_class class = c->op == MCP_SESSION_BIND ? CLASS_BINDING : CLASS_MARK;
+    const enum sessions_class class = sessions_class_of(c->op);
     const uint64_t version = sessions_get(t, class, &c->key, c->name).version;
     char room[KEY_BYTES_MAX];
     struct buf value;
@@ -140,6 +174,8 @@ static int sessions_change(struct table *t, const struct mcp_session_change *c, 
     if (c->op == MCP_SESSION_END) {
         sessions_clear(t, CLASS_MARK, &c->key);
         sessions_clear(t, CLASS_BINDING, &c->key);
+    } else if (c->op == MCP_SESSION_MARK && version == 0) {
+        sessions_limit_marks(t, &c->key, c->name);
     }
     if (version == 0 && t->n >= MCP_SESSION_RECORDS_MAX) {
         (void)sessions_remove_first(t, SLICE(""), SLICE(""));
@@ -191,6 +227,7 @@ int mcp_sessions_apply(struct table *t, struct slice changes, uint64_t index, in
         if (!sessions_read(&r, &c)) {
             return Q_EPROTO;
         }
+        sessions_expire(t, CLASS_END, now_ms);
         sessions_expire(t, CLASS_MARK, now_ms);
         sessions_expire(t, CLASS_BINDING, now_ms);
         rv = sessions_change(t, &c, index);

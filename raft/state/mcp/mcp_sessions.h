@@ -12,7 +12,8 @@
 #include "raft/table/table.h"
 
 #define MCP_SESSIONS_LEVEL          8
-#define MCP_SESSION_RECORDS_MAX     100000 /* Beyond it, the oldest go: marks before bindings. */
+#define MCP_SESSION_RECORDS_MAX     100000 /* Beyond it, the oldest go: ends, marks, bindings. */
+#define MCP_SESSION_MARKS_MAX       256 /* Of one session, whose names have the same first byte. */
 #define MCP_SESSION_NONCE_BYTES     16
 #define MCP_SESSION_NAME_BYTES_MAX  64
 #define MCP_SESSION_VALUE_BYTES_MAX 5120
@@ -26,7 +27,7 @@ struct mcp_session_key {
 enum mcp_session_op {
     MCP_SESSION_BIND = 64, /* Stores a binding, unless another has replaced that of `version`. */
     MCP_SESSION_MARK,
-    MCP_SESSION_END /* Replaces all records of the session with a mark that has no name. */
+    MCP_SESSION_END /* Replaces all records of the session with one that has no name. */
 };
 
 struct mcp_session_record {

@@ -75,6 +75,52 @@ static void test_a_full_table_gives_up_marks_before_bindings(void **state)
     table_deinit(&t);
 }
 
+/* Some frameworks open and end a session for every call. */
+static void test_ended_sessions_do_not_displace_a_live_one(void **state)
+{
+    const struct mcp_session_key live = {10, "a"};
+    struct mcp_session_key ended = {20, "b"};
+    struct table t;
+
+    (void)state;
+    table_init(&t, &type);
+    assert_int_equal(store(&t, MCP_SESSION_MARK, live, 0, 1), 0);
+    for (int i = 0; i < MCP_SESSION_RECORDS_MAX + 5; i++) {
+        ended.expires_ms++;
+        assert_int_equal(store(&t, MCP_SESSION_END, ended, 0, 1), 0);
+    }
+    assert_int_equal(t.n, MCP_SESSION_RECORDS_MAX);
+    assert_int_not_equal(mcp_sessions_mark(&t, &live, SLICE("wiki")).version, 0);
+    assert_true(mcp_sessions_has_ended(&t, &ended));
+    table_deinit(&t);
+}
+
+static void test_a_session_keeps_its_newest_marks_of_each_kind(void **state)
+{
+    const struct mcp_session_key key = {10, "a"};
+    const int n = 2 * MCP_SESSION_MARKS_MAX;
+    struct table t;
+    struct arena a;
+
+    (void)state;
+    table_init(&t, &type);
+    arena_init(&a, NULL);
+    assert_int_equal(store(&t, MCP_SESSION_MARK, key, 0, 1), 0);
+    for (int i = 0; i < n; i++) {
+        const struct slice name = slice_str(arena_printf(&a, "c%d", i));
+        assert_int_equal(
+            change(&t, (struct mcp_session_change){MCP_SESSION_MARK, key, name, {0, name}}, 1), 0);
+    }
+    assert_int_equal(t.n, 1 + MCP_SESSION_MARKS_MAX);
+    for (int i = 0; i < n; i++) {
+        const struct slice name = slice_str(arena_printf(&a, "c%d", i));
+        assert_int_equal(mcp_sessions_mark(&t, &key, name).version != 0, i >= n / 2);
+    }
+    assert_int_not_equal(mcp_sessions_mark(&t, &key, SLICE("wiki")).version, 0);
+    arena_deinit(&a);
+    table_deinit(&t);
+}
+
 static void test_random_sessions_fit_the_size_that_was_asked_for(void **state)
 {
     static const uint8_t key[32] = {3};
@@ -144,6 +190,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_first_binding_wins_and_an_ended_session_stays_so),
         cmocka_unit_test(test_a_full_table_gives_up_marks_before_bindings),
+        cmocka_unit_test(test_ended_sessions_do_not_displace_a_live_one),
+        cmocka_unit_test(test_a_session_keeps_its_newest_marks_of_each_kind),
         cmocka_unit_test(test_random_sessions_fit_the_size_that_was_asked_for),
         cmocka_unit_test(test_cookies_are_sent_back_unless_they_are_deleted),
         cmocka_unit_test(test_a_query_is_signed_in_its_canonical_form),
