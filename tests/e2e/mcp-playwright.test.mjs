@@ -43,15 +43,17 @@ test("Playwright's browser outlasts twenty edits and five renewals of the token"
   };
   const require = createRequire(path.join(sdk, 'package.json'));
   const { Client } = require('@modelcontextprotocol/sdk/client/index.js'), { StreamableHTTPClientTransport } = require('@modelcontextprotocol/sdk/client/streamableHttp.js');
+  // Connecting and starting the browser may each take longer than a token lasts, and a stream without pings ends with its token.
+  // Until the browser's first ping, those of another server make the client renew.
+  const pings = setInterval(() => others[0].listeners.forEach(({ res }) => res.write(`data: {"jsonrpc":"2.0","id":${Date.now()},"method":"ping"}\n\n`)), 1000);
+  t.after(() => clearInterval(pings));
   const client = new Client({ name: 'test', version: '1' });
   await client.connect(new StreamableHTTPClientTransport(new URL(`${url}/mcp`), { fetch: renewing }));
   t.after(() => client.close());
   await client.listTools();
-  await cluster.until('the stream is open', async () => others[0].listeners.size === 1);
+  await cluster.until('the stream carries pings', async () => others[0].log.some(({ body }) => body?.result));
+  streams = 0;
   const evaluate = async (code) => (await client.callTool({ name: 'browser__browser_evaluate', arguments: { function: code } }, undefined, { timeout: 300000 })).content[0].text;
-  // The browser may take longer to start than a token lasts. Until its first ping, those of another server make the client renew.
-  const pings = setInterval(() => others[0].listeners.forEach(({ res }) => res.write(`data: {"jsonrpc":"2.0","id":${Date.now()},"method":"ping"}\n\n`)), 1000);
-  t.after(() => clearInterval(pings));
   assert.match(await evaluate('() => (window.mark = ["first", "page"].join("-"))'), /first-page/);
   await cluster.until('the first ping is answered', async () => pongs > 0);
   clearInterval(pings);
@@ -64,7 +66,7 @@ test("Playwright's browser outlasts twenty edits and five renewals of the token"
   }
   await cluster.until('the token was renewed five times', async () => renewals >= 5, 120000);
   assert.match(await evaluate('() => window.mark'), /first-page/);
-  assert.equal(streams, 1);
+  assert.equal(streams, 0, 'the stream was never opened again');
 
   await post('/oauth/revoke', { token: tokens.refresh_token });
   await cluster.until('the stream ends with the login', async () => others[0].listeners.size === 0);
