@@ -16,7 +16,7 @@ import { mcpServer, META, STATELESS } from './lib/mcp-server.mjs';
 import { BROWSER } from './lib/page.mjs';
 
 const SECRET = 'the client: secret+0123456789';
-const TOOLS = ['tracker', 'wiki', 'fixed', 'far'];
+const TOOLS = ['tracker', 'wiki', 'fixed', 'far', 'who'];
 let cluster, url, idp, as, tracker, trackerUrl;
 
 const keyOf = (user, team = 'staff') => grant(cluster, team, { tools: TOOLS }, user ? { pin: { user } } : {});
@@ -118,6 +118,20 @@ const cases = {
     assert.deepEqual([await whoami(stateless(token)), await whoami(stateless(mine))], ['dan-by-sso', 'dan@corp.example']);
     assert.equal(await whoami(stateless(await keyOf('dan@corp.example'))), 'dan@corp.example', "the user's other keys share it");
     assert.deepEqual((await logins('user=dan@corp.example')).map((l) => [l.via, l.team]), [['key', 'staff'], ['sso', undefined]]);
+  },
+
+  async 'a server that opts in learns whether the identity provider or a key names its user'(t) {
+    const server = await mcpServer(t), headers = { 'x-quorate-user': 'dan@corp.example', 'x-quorate-user-source': 'forged' };
+    await cluster.apply({ kind: 'mcp_server', name: 'who', spec: { url: server.url, forward_identity: true } });
+    const named = await keyOf('eve@corp.example');
+    for (const [key, source] of [[await ssoToken('eve'), 'sso'], [named, 'key']]) {
+      await stateless(key, 'who').text('echo', { text: 'x' }, { headers: source === 'sso' ? headers : {} });
+      const seen = server.calls().at(-1).headers;
+      assert.deepEqual(['user', 'user-source', 'team'].map((name) => seen[`x-quorate-${name}`]), ['eve@corp.example', source, 'staff']);
+      assert.ok(!JSON.stringify(seen).includes(key));
+    }
+    await cluster.admin('DELETE', 'mcp_servers/who');
+    await keyOf('eve@corp.example'); // It waits until every node has the deletion.
   },
 
   async "a personal key or a child key has the login of the credential that created it"() {
