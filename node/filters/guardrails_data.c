@@ -308,6 +308,21 @@ uint64_t guardrails_data_rewriters(const struct req *r, struct slice model)
     return hash;
 }
 
+uint64_t guardrails_data_stamp(const struct req *r)
+{
+    struct view_facts facts = r->caller.attribution;
+    struct guard_rules *found[GUARD_RULES_MAX];
+    uint64_t hash = 0;
+    size_t n = 0;
+
+    facts.asked = SLICE("");
+    (void)view_guards_of_tool(r->view, r->caller.key, &facts, found, GUARD_RULES_MAX, &n);
+    for (size_t i = 0; i < n; i++) {
+        hash += slice_hash(guard_rules_name(found[i]), guard_rules_revision(found[i]));
+    }
+    return hash;
+}
+
 const char *guardrails_data_answer(const struct guardrails_data *g)
 {
     return g != NULL ? g->answer : NULL;

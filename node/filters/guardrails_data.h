@@ -43,6 +43,8 @@ bool guardrails_data_has_changed(const struct guardrails_data *g);
 /* Returns a hash of the guardrails that can change a call of @r to @model, or its result; 0 if none
  * can. An empty @model stands for any tool. Thread: any. */
 uint64_t guardrails_data_rewriters(const struct req *r, struct slice model);
+/* Returns a hash of all guardrails that can apply to a call of @r. */
+uint64_t guardrails_data_stamp(const struct req *r);
 /* Returns the `answer` of the guardrail that has blocked the input, or NULL. @g may be NULL. */
 const char *guardrails_data_answer(const struct guardrails_data *g);
 /* Ends a check that is waiting, without calling done(). NULL is fine. */

@@ -126,8 +126,8 @@ static bool value_is_listed(struct slice pattern, yyjson_mut_val *v)
         return false;
     }
     /* A wildcard must not cover a second address, or the way to another repository. */
-    for (size_t i = 0; i < sizeof ",;<> " - 1; i++) {
-        const char c = ",;<> "[i];
+    for (size_t i = 0; i < sizeof ",;<>( " - 1; i++) {
+        const char c = ",;<>( "[i];
         if (slice_find(mcp_text(v), c) < mcp_text(v).n && slice_find(pattern, c) == pattern.n) {
             return false;
         }

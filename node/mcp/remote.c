@@ -317,6 +317,16 @@ static void remote_on_rejected(struct mcp_remote *m)
     }
 }
 
+/* An error page may repeat the URL, in whose query some servers take their key. */
+static bool remote_shows_secret(const struct mcp_remote *m, struct slice body)
+{
+    const struct spec_mcp_server *s = &m->link.server->spec;
+    const struct slice query = slice_of(s->full_url.p + s->url.n, s->full_url.n - s->url.n);
+
+    return (m->secret.n >= SECRET_BYTES_MIN && slice_search(body, m->secret) < body.n) ||
+           (query.n > 0 && slice_search(body, slice_of(query.p, slice_find(query, '&'))) < body.n);
+}
+
 /* A 403 for one call is usually about that call, so the caller needs the server's message. As an
  * event, it is checked for the credential and by guardrails. */
 static void remote_on_call_refused(struct mcp_remote *m)
@@ -329,7 +339,7 @@ static void remote_on_call_refused(struct mcp_remote *m)
     bool is_error;
 
     if (body.n == 0 || body.n > REFUSAL_BYTES_MAX || body.p[0] == '<' ||
-        (m->secret.n >= SECRET_BYTES_MIN && slice_search(body, m->secret) < body.n)) {
+        remote_shows_secret(m, body)) {
         remote_on_rejected(m);
         return;
     }

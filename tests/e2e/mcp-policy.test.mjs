@@ -144,6 +144,63 @@ test('an agent sees that its tool has received a placeholder', async (t) => {
   await stream.return();
 });
 
+test('a call is blocked if a placeholder would not fit its listed schema', async (t) => {
+  const address = { type: 'string', format: 'email' }, text = { type: 'string' };
+  const inputSchema = { type: 'object', $defs: { address },
+    properties: { to: address, body: text, cc: { anyOf: [{ type: 'array', items: { $ref: '#/$defs/address' } }, { type: 'null' }] }, id: { ...text, pattern: '@' } } };
+  const { server, key, client } = await serve(t, 'mail', {}, [{ ...tool('send', () => says('sent')), inputSchema }]);
+  await guardrail('mail', { checks: [{ type: 'pii', action: 'redact' }] });
+  for (const [each, name] of [[client, 'mail__send'], [await open(key, '/mcp/mail', STATELESS), 'send']]) {
+    for (const args of [{ to: EMAIL }, { cc: ['', EMAIL] }, { id: EMAIL, body: 'x '.repeat(60000) }]) {
+      const { error } = await each.call(name, args);
+      assert.deepEqual([error?.data.code, error?.message.includes(`argument ${Object.keys(args)[0]} `)], ['guardrail_blocked', true]);
+    }
+    assert.equal(server.calls().length, 0);
+  }
+  assert.match((await client.call('mail__send', { to: 'postmaster', body: EMAIL })).result.content[1].text, NOTE);
+});
+
+test('a new guardrail applies to the streams that are open', async (t) => {
+  const { server, key, client } = await serve(t, 'logs');
+  const streams = [events(await client.fetch('GET')), events(await (await open(key, '/mcp/logs')).fetch('GET'))];
+  await cluster.until('the server is listened to', async () => server.listeners.size === 2);
+  await guardrail('logs', { on: ['output'], checks: [{ type: 'pii', action: 'redact' }] });
+  for (const stream of streams) assert.equal((await stream.next()).value.message.method, 'notifications/tools/list_changed');
+  server.notify('notifications/message', '', { level: 'info', data: EMAIL });
+  for (const stream of streams) {
+    let message;
+    do ({ message } = (await stream.next()).value); while (message.method !== 'notifications/message');
+    assert.match(message.params.data, /^<EMAIL_\w+>$/);
+    await stream.return();
+  }
+  assert.equal(server.log.filter((r) => r.method === 'GET').length, 2);
+});
+
+test("a server's 403 reaches the model, and the query of its URL reaches nobody", async (t) => {
+  const { server, key } = await serve(t, 'keyed'), secret = 'in-the-query-0123456789';
+  await cluster.apply({ kind: 'mcp_server', name: 'keyed', spec: { url: `${server.url}?key=${secret}`, refusals: 'result' } });
+  await grant(cluster, 'keyed', { tools: ['keyed'] });
+  const client = await open(key), modern = await open(key, '/mcp/keyed', STATELESS), replies = [];
+  for (const text of ['The project is archived.', JSON.stringify({ jsonrpc: '2.0', id: null, error: { code: -32000, message: 'The project is archived.' } })]) {
+    server.intercept = ({ body }, res) => body?.method === 'tools/call' && res.writeHead(403).end(text);
+    for (const [each, name, type] of [[client, 'keyed__echo'], [modern, 'echo', 'complete']]) {
+      const reply = await each.call(name);
+      assert.deepEqual([reply.result?.isError, reply.result?.resultType, codeOf(reply), reply.id], [true, type, 'upstream_auth', server.calls().at(-1).body.id]);
+      assert.match(reply.result.content[0].text, /project is archived/);
+    }
+  }
+  server.intercept = (_, res) => res.writeHead(503).end(JSON.stringify({ jsonrpc: '2.0', id: null, error: { code: -32603, message: 'Overloaded.' } }));
+  const busy = await modern.call('echo');
+  assert.deepEqual([busy.status, busy.result.content[0].text, codeOf(busy)], [200, 'Overloaded.', 'upstream_error']);
+  for (const status of [302, 401, 403, 404, 500]) {
+    server.intercept = ({ path }, res) => res.writeHead(status, { location: path }).end(`Cannot POST ${path}`);
+    replies.push(await client.call('keyed__echo'), await modern.call('echo'), await client.request('tools/list'));
+  }
+  await server.stop();
+  replies.push(await client.call('keyed__echo'), await client.request('tools/list'));
+  assert.deepEqual([...replies.map((r) => JSON.stringify(r)), ...cluster.names.map((n) => cluster.log(n))].filter((text) => text.includes(secret)), []);
+});
+
 test('rules for conversations leave the arguments of tools alone', async (t) => {
   const { client } = await serve(t, 'talk'), checks = [{ type: 'list', words: ['falcon'] }], call = async () => codeOf(await client.call('talk__echo', { text: 'falcon' }));
   await guardrail('talk', { on: ['input', 'output'], checks: [{ type: 'topics', model: 'sim/echo', allow: ['Orders'], score: 0.99 }] }, 'talk-topics');

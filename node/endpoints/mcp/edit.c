@@ -1,6 +1,6 @@
 /* The changes to messages on their way: names, URIs and ids get their server, and values that the
  * client sends back later become handles. */
-#include "node/endpoints/mcp/mcp_i.h"
+#include "node/endpoints/mcp/policy.h"
 
 #define RELATED_TASK "io.modelcontextprotocol/related-task"
 
@@ -208,17 +208,47 @@ static bool edit_is_misdirected(const struct edit *e)
     return found;
 }
 
+/* The server's refusal or failure of a call ends an agent just as the gateway's would. */
+static void edit_error_to_result(const struct edit *e, const char *code)
+{
+    struct mcp_message *m = e->m;
+    yyjson_mut_val *root = yyjson_mut_doc_get_root(m->doc), *result = yyjson_mut_obj(m->doc);
+    yyjson_mut_val *block =
+        yyjson_mut_arr_add_obj(m->doc, yyjson_mut_obj_add_arr(m->doc, result, "content"));
+    yyjson_mut_val *about = yyjson_mut_obj_add_obj(
+        m->doc, yyjson_mut_obj_add_obj(m->doc, result, "_meta"), "quorate/error");
+    const struct slice text = mcp_text(mcp_get(m->error, "message"));
+
+    mcp_put(m, block, "type", yyjson_mut_str(m->doc, "text"));
+    mcp_put(m, block, "text", yyjson_mut_strncpy(m->doc, text.p, text.n));
+    mcp_put(m, about, "code", yyjson_mut_str(m->doc, code));
+    mcp_put(m, about, "request_id", yyjson_mut_strcpy(m->doc, e->leg->x->req->id));
+    mcp_put(m, result, "isError", yyjson_mut_true(m->doc));
+    if (e->leg->x->stateless) {
+        mcp_put(m, result, "resultType", yyjson_mut_str(m->doc, "complete"));
+    }
+    mcp_remove(m, root, "error");
+    mcp_put(m, root, "result", result);
+    m->error = NULL;
+    m->result = result;
+}
+
 /* Without an HTTP status to go by, a client needs the id to know that its request has failed. */
 static void edit_error(const struct edit *e)
 {
     const struct mcp_exchange *x = e->leg->x;
+    const int status = e->leg->remote->status;
+    const bool as_result = mcp_policy_softens(x, status);
     struct mcp_message *m = e->m;
 
     edit_uri(e, mcp_get(mcp_get(m->error, "data"), "uri"));
     if (m->id == NULL && x->in.kind == MCP_REQUEST &&
-        (mcp_is_prefixed(x) || x->req->head_sent || e->leg->remote->status == 403)) {
+        (mcp_is_prefixed(x) || x->req->head_sent || status == 403 || as_result)) {
         m->id = yyjson_mut_val_mut_copy(m->doc, x->in.id);
         mcp_put(m, yyjson_mut_doc_get_root(m->doc), "id", m->id);
+    }
+    if (as_result) {
+        edit_error_to_result(e, status == 403 ? "upstream_auth" : "upstream_error");
     }
 }
 

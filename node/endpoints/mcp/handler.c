@@ -189,7 +189,7 @@ static enum step_result handler_guard(struct req *r)
                                            : SLICE("");
     struct slice model = server.n > 0 ? mcp_join(server, x->subject, r->arena) : server;
 
-    if (mcp_is_merged(x) && !handler_guard_legs(x)) {
+    if (mcp_is_standing(x) && !handler_guard_legs(x)) {
         return STEP_REFUSED;
     }
     handler_name_model(r, model);
@@ -203,6 +203,13 @@ static enum step_result handler_guard(struct req *r)
         return STEP_NEXT;
     }
     return guardrails_data_begin(r, &x->guard) ? mcp_guard_request(x) : STEP_REFUSED;
+}
+
+static enum step_result handler_fit(struct req *r)
+{
+    struct mcp_exchange *x = exchange_of(r);
+
+    return x->redacted ? mcp_fit_call(x) : STEP_NEXT;
 }
 
 /* Rules see the arguments as the server will, because redaction can turn ".\u200b." into "..". */
@@ -348,6 +355,7 @@ static const struct req_step handler_steps[] = {
     {"mcp route", .run = handler_route, .cancel = handler_stop},
     {"mcp lookup", .run = handler_lookup, .cancel = handler_stop},
     {"mcp guard", .run = handler_guard, .cancel = handler_stop},
+    {"mcp fit", .run = handler_fit, .cancel = handler_stop},
     {"mcp rules", .run = handler_rules, .cancel = handler_stop},
     {"mcp write", .run = handler_write, .cancel = handler_stop},
     {"mcp each", .run = handler_each, .cancel = handler_each_cancel},

@@ -11,14 +11,14 @@
 #define PAUSE_MS_MIN   1000 /* A stream that has lasted as long is opened again at once. */
 #define PAUSE_MS_MAX   8000
 #define REFUSED_MS     60000 /* The pause after a refusal, which a retry rarely changes. */
-#define TOKEN_GRACE_MS 10000
-#define VIEWS_MAX      1000 /* The request keeps every view that it has used. */
+#define TOKEN_GRACE_MS 30000 /* For a ping, its 401, a refresh and a commit, on busy machines. */
+#define VIEWS_MAX      1000  /* The request keeps every view that it has used. */
 
 struct mcp_listen {
     uint64_t epoch; /* Of the last view that was looked at. */
     size_t n_views;
     uint32_t tools_stamp;
-    uint64_t late_lists;
+    uint64_t guards_stamp, late_lists;
     bool has_news; /* The client has yet to be told that its lists have changed. */
     int64_t token_until_ms, pinged_ms;
     bool awaits_token;
@@ -326,12 +326,23 @@ static bool listen_join(struct mcp_exchange *x)
     return ok;
 }
 
+static bool listen_guard(struct mcp_exchange *x)
+{
+    bool ok = true;
+
+    x->listen->guards_stamp = guardrails_data_stamp(x->req);
+    for (size_t i = 0; i < x->n_legs && ok; i++) {
+        ok = mcp_guard_leg(&x->legs[i]);
+    }
+    return ok;
+}
+
 static bool listen_follow(struct mcp_exchange *x, struct view *now, const struct view_key *key)
 {
     struct req *r = x->req;
     const struct view_key *own_key = r->caller.key;
     struct view *own = r->view;
-    bool needs_view = false, ok;
+    bool needs_view = false, needs_guards, ok;
 
     if (view_epoch(now) == x->listen->epoch) {
         return true;
@@ -340,8 +351,10 @@ static bool listen_follow(struct mcp_exchange *x, struct view *now, const struct
     r->view = now;
     r->caller.key = key;
     ok = listen_compare(x, &needs_view);
+    needs_guards = mcp_is_standing(x) && guardrails_data_stamp(r) != x->listen->guards_stamp;
     r->view = own;
     r->caller.key = own_key;
+    ok = ok && (!needs_guards || (listen_use_view(x, now, key) && listen_guard(x)));
     return ok && (!needs_view || (listen_use_view(x, now, key) && listen_join(x)));
 }
 
@@ -455,6 +468,7 @@ void mcp_listen_start(struct mcp_exchange *x)
 
     l->epoch = view_epoch(x->req->view);
     l->tools_stamp = mcp_tools_stamp(x);
+    l->guards_stamp = guardrails_data_stamp(x->req);
     l->late_lists = listen_late_lists(x);
     l->token_until_ms = mcp_token_until_ms(x->req);
     /* The client may have had no stream when its tools changed. */

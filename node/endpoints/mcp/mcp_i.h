@@ -92,7 +92,7 @@ struct mcp_leg {
     struct mcp_watch *watch;   /* listen.c */
     struct mcp_remote *remote; /* Used by relay.c. */
     bool acknowledged;         /* It has accepted a subscription. */
-    /* On a stream that several servers share, each has its own guardrails. */
+    /* On a standing stream, each server has its own guardrails. */
     struct guardrails_data *guard;
 };
 
@@ -135,6 +135,7 @@ struct mcp_exchange {
     bool redacted;         /* Guardrails have changed the call that this exchange is about. */
     bool names_guardrails; /* The client of a list asks for more guardrails by name. */
     const char *violation; /* How the call breaks a rule on arguments, or NULL. */
+    const char *misfit;    /* The argument that guardrails have made unfit, or NULL. */
     struct fixed_charge charge;
 
     /* relay.c; query.c uses @unparsed, and joined.c @out. */
@@ -189,10 +190,22 @@ static inline bool mcp_is_complete(const struct mcp_exchange *x)
     return x->delivery == MCP_DELIVERY_COMPLETE;
 }
 
+/* Only a tool's result has isError, and a client that asks for a task expects one. */
+static inline bool mcp_takes_tool_result(const struct mcp_exchange *x)
+{
+    return x->purpose == MCP_FOR_TOOL && !yyjson_mut_is_obj(mcp_get(x->in.params, "task"));
+}
+
+/* The stream belongs to no call, and may last for days. */
+static inline bool mcp_is_standing(const struct mcp_exchange *x)
+{
+    return x->purpose == MCP_FOR_LISTEN && x->subject.n == 0;
+}
+
 /* Several servers share the stream, so one that has nothing to offer is just left out. */
 static inline bool mcp_is_merged(const struct mcp_exchange *x)
 {
-    return x->purpose == MCP_FOR_LISTEN && !mcp_is_proxied(x) && x->subject.n == 0;
+    return mcp_is_standing(x) && !mcp_is_proxied(x);
 }
 
 /* A task or a resumed stream delivers the result later, so its handle has to carry this. */
@@ -314,7 +327,7 @@ bool mcp_edit_open(struct mcp_exchange *x, enum mcp_handle_kind kind, yyjson_mut
 /* Runs the guardrails on what @m carries for people and models. */
 enum step_result mcp_guard(struct mcp_exchange *x, struct mcp_message *m, unsigned side,
                            void (*done)(void *owner, enum step_result result));
-/* Finds the guardrails of one server on a merged stream. Returns false after req_fail(). */
+/* Finds the guardrails of one server on a standing stream. Returns false after req_fail(). */
 bool mcp_guard_leg(struct mcp_leg *leg);
 /* Tells the agent, in the response @m, that its tool has not received what it sent. */
 void mcp_guard_add_note(struct mcp_message *m);
@@ -323,6 +336,11 @@ void mcp_guard_fit_tool(const struct mcp_leg *leg, struct mcp_message *m, yyjson
                         struct arena *a);
 /* Checks the client's message, and sets x->params. It resumes the request if it has waited. */
 enum step_result mcp_guard_request(struct mcp_exchange *x);
+
+/* --- fit.c --- */
+
+/* Refuses a call that guardrails have changed so that it no longer fits its schema. It may wait. */
+enum step_result mcp_fit_call(struct mcp_exchange *x);
 
 /* --- login.c --- */
 

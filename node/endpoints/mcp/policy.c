@@ -155,3 +155,9 @@ bool mcp_policy_wants_results(const struct mcp_exchange *x)
     }
     return false;
 }
+
+bool mcp_policy_softens(const struct mcp_exchange *x, int status)
+{
+    return (status == 403 || status == 429 || status >= 500) && mcp_takes_tool_result(x) &&
+           mcp_policy_wants_results(x);
+}

@@ -27,5 +27,7 @@ void mcp_policy_introduce(const struct mcp_exchange *x, struct mcp_link *link);
 
 /* Whether the server that the message is for has `refusals: result`. */
 bool mcp_policy_wants_results(const struct mcp_exchange *x);
+/* Whether the JSON-RPC error that a server has sent with the HTTP @status becomes a result. */
+bool mcp_policy_softens(const struct mcp_exchange *x, int status);
 
 #endif /* NODE_ENDPOINTS_MCP_POLICY_H_ */

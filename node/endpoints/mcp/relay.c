@@ -145,8 +145,9 @@ static void relay_write_head(struct mcp_exchange *x, const struct mcp_event *e, 
 static int relay_status(const struct mcp_exchange *x, int status)
 {
     const bool prescribed = x->stateless && (status == 400 || status == 404);
+    const bool is_in_band = mcp_is_prefixed(x) || status == 403 || mcp_policy_softens(x, status);
 
-    return (mcp_is_prefixed(x) || status == 403) && x->id.n > 0 && !prescribed ? 200 : status;
+    return is_in_band && x->id.n > 0 && !prescribed ? 200 : status;
 }
 
 static bool relay_streams(const struct mcp_exchange *x)
@@ -280,7 +281,7 @@ static enum step_result relay_event(struct mcp_exchange *x, struct mcp_leg *from
         x->event = NULL;
         return STEP_NEXT;
     }
-    if (from != NULL && mcp_is_merged(x)) {
+    if (from != NULL && mcp_is_standing(x)) {
         x->guard = from->guard;
     }
     result = mcp_guard(x, m, SPEC_ON_OUTPUT, relay_on_checked);

@@ -296,10 +296,7 @@ static enum error_form respond_error_form(const struct mcp_exchange *x, const ch
         return ERROR_WITH_STATUS;
     }
     if (respond_is_outcome(x) && (answer != NULL || mcp_policy_wants_results(x))) {
-        /* Only a tool's result has isError, and a client that asks for a task expects one. */
-        return x->purpose == MCP_FOR_TOOL && !yyjson_mut_is_obj(mcp_get(x->in.params, "task"))
-                   ? ERROR_AS_RESULT
-                   : ERROR_IN_BAND;
+        return mcp_takes_tool_result(x) ? ERROR_AS_RESULT : ERROR_IN_BAND;
     }
     /* A 403 would send a client to an OAuth login, and the model would never learn the reason. */
     return x->in_band || strcmp(code, "guardrail_blocked") == 0 ||

@@ -6,6 +6,7 @@
 #include "base/split.h"
 #include "node/mcp/arguments.h"
 #include "node/mcp/cookie.h"
+#include "node/mcp/schema.h"
 #include "node/mcp/token.h"
 #include "node/mcp/tools.h"
 
@@ -107,6 +108,8 @@ static void fuzz_rules(const struct mcp_message *m)
                (slice_starts(id, SLICE("/")) && slice_search(id, SLICE("/..")) == id.n));
     }
     buf_deinit(&out);
+    ASSERT(mcp_schema_fits(root, m->params, m->params, &(struct slice){0}) || m->params == NULL);
+    (void)mcp_schema_fits(m->params, NULL, mcp_get(m->params, "arguments"), &(struct slice){0});
 }
 
 static bool same_binding(const struct mcp_binding *a, const struct mcp_binding *b)

@@ -11,6 +11,7 @@
 #include "base/rng.h"
 #include "base/split.h"
 #include "node/mcp/arguments.h"
+#include "node/mcp/schema.h"
 #include "node/mcp/tools.h"
 
 /* The texts have ' for ". */
@@ -106,6 +107,7 @@ static void test_a_value_is_one_of_a_list(void **state)
     expect(list, "'a@example.com'|'acme/x'|false|7", MCP_ARGUMENT_OK);
     expect(list, "'a@test,b@example.com'|'a@test\\nb@example.com'|'acme/../x'|'false'|true|70",
            MCP_ARGUMENT_NOT_ALLOWED);
+    expect(list, "'a@test(@example.com'", MCP_ARGUMENT_NOT_ALLOWED); /* "(" begins a comment. */
 }
 
 static void test_an_argument_cannot_be_hidden(void **state)
@@ -183,6 +185,47 @@ static void test_exclusions_wait_until_no_node_would_ignore_them(void **state)
     }
 }
 
+static bool fits(const char *schema, const char *was, const char *now)
+{
+    struct mcp_message m;
+    struct slice argument;
+    struct errmsg err;
+    struct arena a;
+    const char *text;
+    bool ok;
+
+    arena_init(&a, NULL);
+    text = arena_printf(&a,
+                        "{'jsonrpc':'2.0','method':'m','params':{'s':{'properties':{'x':%s}},"
+                        "'was':{'x':%s},'now':{'x':%s}}}",
+                        schema, was, now);
+    assert_int_equal(mcp_message_parse(quoted(text, &a), &m, &err), 0);
+    ok = mcp_schema_fits(mcp_get(m.params, "s"), mcp_get(m.params, "was"), mcp_get(m.params, "now"),
+                         &argument);
+    assert_true(ok || slice_eq(argument, SLICE("x")));
+    mcp_message_deinit(&m);
+    arena_deinit(&a);
+    return ok;
+}
+
+static void test_only_changed_values_have_to_fit_the_schema(void **state)
+{
+    const char *pair = "{'prefixItems':[{'format':'email'}],'items':{'maxLength':2}}";
+    const char *twice = "{'anyOf':[{'$ref':'#/properties/x'},{'$ref':'#/properties/x'}]}";
+
+    (void)state;
+    assert_true(fits("{'format':'textarea'}", "'a'", "'b'"));
+    assert_true(fits(pair, "['a','long']", "['a','\u00e9\u00e9']"));
+    assert_false(fits(pair, "['a','b']", "['a','long']"));
+    assert_false(fits(pair, "['a','b']", "['c','b']"));
+    assert_true(fits("{'enum':['a','b']}", "'a'", "'b'"));
+    assert_false(fits("{'allOf':[{'const':'a'}]}", "'a'", "'b'"));
+    assert_false(fits("{'additionalProperties':{'minimum':5}}", "{'n':7}", "{'n':4}"));
+    assert_true(fits("{'oneOf':[{'pattern':'a'},{'type':'string'}]}", "'a'", "'b'"));
+    assert_false(fits("{'oneOf':[{'pattern':'a'},{'type':'null'}]}", "'a'", "'b'"));
+    assert_false(fits(twice, "'a'", "'b'"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -191,6 +234,7 @@ int main(void)
         cmocka_unit_test(test_a_value_is_one_of_a_list),
         cmocka_unit_test(test_an_argument_cannot_be_hidden),
         cmocka_unit_test(test_random_numbers_agree_with_integer_arithmetic),
+        cmocka_unit_test(test_only_changed_values_have_to_fit_the_schema),
         cmocka_unit_test(test_an_exclusion_wins_wherever_it_stands),
         cmocka_unit_test(test_exclusions_wait_until_no_node_would_ignore_them),
     };
