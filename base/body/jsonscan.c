@@ -87,6 +87,7 @@ void jsonscan_reset(struct jsonscan *s)
     s->type_value = false;
     s->surrogate = 0;
     s->value = NULL;
+    s->other_lengths = 0;
     s->object_empty = true;
     s->error[0] = 0;
     s->index.n_bytes = 0;
@@ -558,6 +559,11 @@ const struct jsonscan_value *jsonscan_get(const struct jsonscan *s, size_t field
 {
     ASSERT(field_no < s->fields.n);
     return &s->values[field_no];
+}
+
+uint64_t jsonscan_other_lengths(const struct jsonscan *s)
+{
+    return s->other_lengths;
 }
 
 unsigned jsonscan_deep(const struct jsonscan *s, size_t key_no)

@@ -87,6 +87,7 @@ struct jsonscan {
     bool object_empty;
     char error[96];
     uint64_t squeezed_fields;
+    uint64_t other_lengths;
     struct jsonscan_squeeze squeeze;
     struct buf captures; /* The text of the captured values. */
     struct jsonscan_value values[JSONSCAN_FIELDS_MAX];

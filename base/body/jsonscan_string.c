@@ -40,6 +40,7 @@ static int scan_top_key(struct jsonscan *s, struct slice key)
     s->member.key_at = (uint32_t)s->string_at;
     s->member.key_end = (uint32_t)s->at;
     if (i == s->fields.n) {
+        s->other_lengths |= JSONSCAN_LENGTH_BIT(key.n);
         return 0;
     }
     if (s->values[i].kind != JSONSCAN_ABSENT) {

@@ -1,7 +1,38 @@
 /* The command that erases recorded data: erase. */
+#include <inttypes.h>
 #include <stdio.h>
 
 #include "client/cmd/cmd.h"
+
+static void erase_print_count(yyjson_val *report, const char *member, const char *label)
+{
+    (void)printf("  %s: %" PRIu64 "\n", label, yyjson_get_uint(yyjson_obj_get(report, member)));
+}
+
+static void erase_print_report(yyjson_val *report)
+{
+    yyjson_val *kept = yyjson_obj_get(report, "kept"), *entry, *id;
+    size_t i, n, k, n_ids;
+
+    if (kept == NULL) { /* The server has an earlier version. */
+        return;
+    }
+    (void)puts("Found:");
+    erase_print_count(report, "records", "Requests and spans");
+    erase_print_count(report, "traces", "Traces");
+    erase_print_count(report, "sessions", "Sessions");
+    erase_print_count(report, "mcp_logins", "Logins at MCP servers");
+    (void)puts("Kept:");
+    yyjson_arr_foreach(kept, i, n, entry)
+    {
+        (void)printf("  %.*s", SLICE_FMT(json_slice(yyjson_obj_get(entry, "message"))));
+        yyjson_arr_foreach(yyjson_obj_get(entry, "ids"), k, n_ids, id)
+        {
+            (void)printf("%s %.*s", k > 0 ? "," : ":", SLICE_FMT(json_slice(id)));
+        }
+        (void)putchar('\n');
+    }
+}
 
 int cmd_erase(struct cli *cli)
 {
@@ -26,6 +57,7 @@ int cmd_erase(struct cli *cli)
         yyjson_val *names = yyjson_obj_get(yyjson_doc_get_root(doc), "audit_names");
         (void)printf("%s %s: erased, and named %.*s in the audit log\n", what, id,
                      SLICE_FMT(json_slice(yyjson_arr_get_first(names))));
+        erase_print_report(yyjson_doc_get_root(doc));
     }
     yyjson_doc_free(doc);
     buf_deinit(&path);

@@ -2,6 +2,7 @@
 #include "base/fileread.h"
 #include "base/thread.h"
 #include "node/daemon/node.h"
+#include "node/telemetry/store/erasures.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -80,7 +81,11 @@ static void worker_record_look(struct letter *l)
     struct record r;
 
     if (record_ring_find(&n->workers[s->at].req.records, slice_str(s->id), &r)) {
-        record_json(&r, &s->json);
+        /* The ring does not say whose a request is, so after an erasure only the store responds. */
+        if (!erasures_any_since(authored_erasures(n->authored), slice_str(r.team),
+                                (uint64_t)r.at_ms * 1000)) {
+            record_json(&r, &s->json);
+        }
     } else if (s->at + 1 < n->n_workers) {
         s->at++;
         mailbox_send(n->workers[s->at].mailbox, &s->letter);

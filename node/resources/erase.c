@@ -13,27 +13,20 @@
 #define ERASE_PART_BYTES (32u << 10)
 #define ERASE_NAME_BYTES 1024 /* The audit log lists this much of the ids. */
 
-const char *erase_what_text(enum erase_what what)
-{
-    static const char *const names[ERASE_WHAT_N_] = {
-        [ERASE_TRACE] = "trace",         [ERASE_SPAN] = "span",       [ERASE_SCORE] = "score",
-        [ERASE_USER] = "user",           [ERASE_SESSION] = "session", [ERASE_PROJECT] = "project",
-        [ERASE_ANONYMOUS] = "anonymous", [ERASE_JOINED] = "joined"};
-
-    return names[what];
-}
-
 void erase_init(struct erase *e)
 {
     *e = (struct erase){.status = 0};
     arena_init(&e->arena, NULL);
     buf_init(&e->later, 1u << 30);
     buf_init(&e->things, 1u << 30);
+    buf_init(&e->datasets, 1u << 30);
 }
 
 void erase_end(struct erase *e)
 {
     keyset_clear(&e->added);
+    keyset_clear(&e->found);
+    buf_deinit(&e->datasets);
     buf_deinit(&e->later);
     buf_deinit(&e->things);
     arena_deinit(&e->arena);
@@ -118,6 +111,20 @@ static void erase_send_ids(struct erase *e)
     buf_deinit(&things);
 }
 
+static void erase_add_login(struct erase *e, const struct mcp_login *l, struct buf *changes)
+{
+    struct mcp_login_change change = {.op = MCP_LOGIN_DELETE_ALL, .id = l->id};
+    char key[MCP_LOGIN_KEY_BYTES_MAX];
+
+    if (fsm_level(consensus_fsm(e->by->consensus)) >= MCP_LOGIN_ERASE_LEVEL) {
+        change.op = MCP_LOGIN_ERASE;
+        change.id.user = SLICE("");
+        change.version = l->version;
+    }
+    mcp_logins_encode(&change, changes);
+    e->n_logins += keyset_add(&e->added, slice_hash(mcp_logins_key(&l->id, key), ERASE_WHAT_N_));
+}
+
 /* Deletes some of the users' logins at MCP servers. Returns false if none is left. Within a team,
  * those of its keys are meant. */
 static bool erase_send_logins(struct erase *e)
@@ -139,8 +146,7 @@ static bool erase_send_logins(struct erase *e)
     for (struct mcp_login l = {0};
          changes.n < ERASE_PART_BYTES && mcp_logins_next(logins, &filter, &l);) {
         if (strmap_get(&users, l.id.user) != NULL) {
-            mcp_logins_encode(&(struct mcp_login_change){.op = MCP_LOGIN_DELETE_ALL, .id = l.id},
-                              &changes);
+            erase_add_login(e, &l, &changes);
         }
     }
     has_more = changes.n > 0;
@@ -164,6 +170,7 @@ void erase_send(struct erase *e)
     } else if (e->n_sent < e->n) {
         erase_send_ids(e);
     } else if (e->what != ERASE_USER || !erase_send_logins(e)) {
+        erase_report(e);
         erase_finish(e, 0, "");
     }
 }

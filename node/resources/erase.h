@@ -10,8 +10,15 @@
 #include "node/telemetry/query/trace_query.h"
 #include "node/telemetry/store/erasures.h"
 
-#define ERASE_IDS_MAX      1000
-#define ERASE_ID_BYTES_MAX 1024
+#define ERASE_IDS_MAX 1000
+
+#define ERASE_LISTED_MAX 100
+
+struct erase_dataset { /* What stays in a dataset, although it was made from erased records. */
+    struct slice name;
+    uint64_t n_items, n_outputs;
+    struct slice items[ERASE_LISTED_MAX]; /* The ids of the first ones. */
+};
 
 struct erase {
     /* The caller sets these. What they point to is in the arena. */
@@ -28,7 +35,9 @@ struct erase {
     int status;
     struct errmsg err;
     struct slice *audit_names; /* How the audit log names each id. */
-    uint64_t n_records;        /* The requests and spans that were found. */
+    /* What was found. Records are requests and spans. */
+    uint64_t n_records, n_traces, n_sessions, n_logins;
+    struct slice kept; /* A JSON array of what stays, with a `message` each. */
     /* The remaining fields are private. */
     const struct cluster_query_env *by;
     struct mailbox *reply;
@@ -37,12 +46,14 @@ struct erase {
     struct submit submit;
     struct buf things, later; /* What the search has found, in this order. */
     struct keyset added;
-    size_t n_searched, n_sent;
+    struct keyset found; /* See erase_note(). */
+    struct buf datasets; /* An array of pointers to struct erase_dataset. */
+    bool has_unchecked;  /* A search for copies has failed. */
+    size_t n_searched, n_listed, n_sent;
     uint64_t until_us;
 };
 void erase_init(struct erase *e);
 void erase_begin(struct erase *e, const struct cluster_query_env *by, struct mailbox *reply);
 void erase_end(struct erase *e);
-const char *erase_what_text(enum erase_what what);
 
 #endif /* NODE_RESOURCES_ERASE_H_ */

@@ -4,8 +4,23 @@
 
 #include "node/resources/erase.h"
 
-void erase_search(struct erase *e); /* Fills e->things, and goes on with erase_send(). */
+/* These are the steps. Each goes on with the next. The first two fill e->things. */
+void erase_search(struct erase *e);
+void erase_find_copies(struct erase *e);
 void erase_send(struct erase *e);
+void erase_report(struct erase *e); /* Sets e->kept. */
 void erase_finish(struct erase *e, int status, const char *why);
+
+#define ERASE_PAGE 5000
+
+void erase_add(struct erase *e, struct buf *things, enum erase_what what, struct slice id);
+/* Begins e->find in the erasure's team. */
+void erase_query(struct erase *e, struct slice json, bool as_span,
+                 void (*done)(struct trace_query *q));
+
+/* Remembers that a trace, span or session of @team is erased. Returns false if that was known. */
+bool erase_note(struct erase *e, struct slice team, enum erase_what what, struct slice id);
+bool erase_is_noted(const struct erase *e, struct slice team, enum erase_what what,
+                    struct slice id);
 
 #endif /* NODE_RESOURCES_ERASE_I_H_ */

@@ -6,16 +6,23 @@
 #include "node/telemetry/model/joined.h"
 #include "node/telemetry/model/tangle.h"
 
-#define SEARCH_PAGE 5000
+enum search_finds {
+    FINDS_NAMED,
+    FINDS_OWNED,    /* The field is a list of owners. */
+    FINDS_ANONYMOUS /* Only records without a user count. */
+};
 
 static const struct erase_search {
     enum erase_what what;
     const char *field;
     bool as_span;
     bool reads_joined; /* It would have to assemble every trace without joined rows. */
+    enum search_finds finds;
 } erase_searches[] = {
     {ERASE_USER, "user", .as_span = true},
     {ERASE_USER, "span_user", .as_span = true, .reads_joined = true},
+    {ERASE_USER, "owner", .as_span = true, .reads_joined = true, .finds = FINDS_OWNED},
+    {ERASE_USER, "trace.user", .as_span = true, .reads_joined = true, .finds = FINDS_ANONYMOUS},
     {ERASE_SESSION, "session", .as_span = true},
     {ERASE_SESSION, "trace.session", .as_span = true, .reads_joined = true},
     {ERASE_PROJECT, "project", .as_span = true},
@@ -30,39 +37,96 @@ static bool search_has_joined_rows(const struct erase *e)
     return fsm_level(consensus_fsm(e->by->consensus)) >= JOINED_LEVEL;
 }
 
-static void search_add(struct erase *e, struct buf *things, enum erase_what what, struct slice id)
+void erase_add(struct erase *e, struct buf *things, enum erase_what what, struct slice id)
 {
     if (id.n > 0 && id.n <= ERASE_ID_BYTES_MAX && keyset_add(&e->added, slice_hash(id, what))) {
         erasure_add_thing(things, what, id);
     }
 }
 
-/* A request outside any trace matters only for its scores. Another user's rows in a trace stay. */
+static uint64_t search_key(struct slice team, enum erase_what what, struct slice id)
+{
+    return slice_hash(id, slice_hash(team.n > 0 ? team : SLICE(""), what));
+}
+
+bool erase_note(struct erase *e, struct slice team, enum erase_what what, struct slice id)
+{
+    return id.n > 0 && keyset_add(&e->found, search_key(team, what, id));
+}
+
+bool erase_is_noted(const struct erase *e, struct slice team, enum erase_what what, struct slice id)
+{
+    return id.n > 0 && (keyset_has(&e->found, search_key(team, what, id)) ||
+                        keyset_has(&e->found, search_key(SLICE(ERASURE_ALL_TEAMS), what, id)));
+}
+
+/* Returns false if an earlier search has found @r. */
+static bool search_count(struct erase *e, const struct row *r)
+{
+    const bool is_new =
+        keyset_add(&e->added, slice_hash(r->span_id.n > 0 ? r->span_id : r->id, tangle_trace(r)));
+
+    e->n_records += is_new;
+    (void)erase_note(e, r->team, ERASE_SPAN, r->id);
+    (void)erase_note(e, r->team, ERASE_SPAN, r->span_id);
+    (void)erase_note(e, r->team, ERASE_SPAN, r->span_id.n > 0 ? r->request_id : SLICE(""));
+    if (e->what == ERASE_USER || e->what == ERASE_SESSION || e->what == ERASE_TRACE) {
+        e->n_traces += erase_note(e, r->team, ERASE_TRACE, erasure_id_of(r, ERASE_TRACE));
+    }
+    if (e->what == ERASE_USER || e->what == ERASE_SESSION) {
+        e->n_sessions += erase_note(e, r->team, ERASE_SESSION, r->session);
+    }
+    return is_new;
+}
+
+/* A request outside any trace matters only for its scores and for the requests of experiments.
+ * Another user's rows in a trace stay. */
 static void search_add_record(struct erase *e, const struct erase_search *s, const struct row *r)
 {
-    const bool has_scores = authored_team_usage(e->by->authored, r->team).score_rows > 0;
+    const struct authored_usage usage = authored_team_usage(e->by->authored, r->team);
+    const bool has_copies = usage.score_rows + usage.dataset_rows > 0;
     const struct slice trace = erasure_id_of(r, ERASE_TRACE);
+    bool is_new;
 
     if (s->what == ERASE_TRACE && !s->as_span && r->kind != ROW_REQUEST) {
         return; /* Only a request's id can name a trace. */
     }
-    e->n_records +=
-        keyset_add(&e->added, slice_hash(r->span_id.n > 0 ? r->span_id : r->id, tangle_trace(r)));
+    if (s->finds == FINDS_ANONYMOUS && r->user.n > 0) {
+        return;
+    }
+    is_new = search_count(e, r);
     if (r->span_id.n > 0) {
-        search_add(e, &e->things, ERASE_SPAN, r->request_id);
-        search_add(e, &e->things, ERASE_TRACE, has_scores ? r->request_id : SLICE(""));
+        erase_add(e, &e->things, ERASE_SPAN, r->request_id);
+        erase_add(e, &e->things, ERASE_TRACE, has_copies ? r->request_id : SLICE(""));
     }
     if (r->span_id.n > 0 && (!s->as_span || r->span_user.n > 0)) {
-        search_add(e, &e->later, ERASE_SPAN, r->span_id);
+        erase_add(e, &e->later, ERASE_SPAN, r->span_id);
+    }
+    /* The stored row, its span or its scores may name another user than the one that is erased. */
+    if (s->what == ERASE_USER && is_new &&
+        (s->finds == FINDS_OWNED || ((r->flags & ROW_USER_OF_BODY) != 0 && r->trace.n > 0))) {
+        erase_add(e, &e->later, ERASE_SPAN, r->id);
     }
     if (s->what == ERASE_SESSION || s->what == ERASE_USER) {
-        search_add(e, &e->later, s->what == ERASE_USER ? ERASE_ANONYMOUS : ERASE_TRACE,
-                   r->trace.n > 0 || has_scores ? trace : SLICE(""));
+        erase_add(e, &e->later, s->what == ERASE_USER ? ERASE_ANONYMOUS : ERASE_TRACE,
+                  r->trace.n > 0 || has_copies ? trace : SLICE(""));
     }
     if (s->what != ERASE_SESSION && (s->what != ERASE_TRACE || !s->as_span) &&
         search_has_joined_rows(e)) {
-        search_add(e, &e->later, ERASE_JOINED, r->trace);
+        erase_add(e, &e->later, ERASE_JOINED, r->trace);
     }
+}
+
+void erase_query(struct erase *e, struct slice json, bool as_span,
+                 void (*done)(struct trace_query *q))
+{
+    e->find = (struct trace_query){.by = e->by,
+                                   .reply = e->by->raft_mailbox,
+                                   .done = done,
+                                   .all_teams = slice_eq(e->team, SLICE(ERASURE_ALL_TEAMS)),
+                                   .team = e->team,
+                                   .as_span = as_span};
+    trace_query_begin(&e->find, json);
 }
 
 static void search_ask(struct erase *e, struct slice cursor);
@@ -99,7 +163,7 @@ static void search_ask(struct erase *e, struct slice cursor)
     buf_init(&json, 8 * ERASE_IDS_MAX * ERASE_ID_BYTES_MAX);
     jsonw_init(&w, &json);
     jsonw_obj(&w);
-    jsonw_ku64(&w, "limit", SEARCH_PAGE);
+    jsonw_ku64(&w, "limit", ERASE_PAGE);
     jsonw_kslice(&w, "cursor", cursor);
     jsonw_key(&w, "filter");
     jsonw_obj(&w);
@@ -108,18 +172,14 @@ static void search_ask(struct erase *e, struct slice cursor)
     jsonw_key(&w, "value");
     jsonw_arr(&w);
     for (size_t i = 0; i < e->n; i++) {
-        jsonw_slice(&w, e->ids[i]);
+        jsonw_slice(&w, s->finds == FINDS_OWNED
+                            ? slice_str(arena_join(&e->arena, SLICE("user:"), e->ids[i]))
+                            : e->ids[i]);
     }
     jsonw_arr_end(&w);
     jsonw_obj_end(&w);
     jsonw_obj_end(&w);
-    e->find = (struct trace_query){.by = e->by,
-                                   .reply = e->by->raft_mailbox,
-                                   .done = search_on_page,
-                                   .all_teams = slice_eq(e->team, SLICE(ERASURE_ALL_TEAMS)),
-                                   .team = e->team,
-                                   .as_span = s->as_span};
-    trace_query_begin(&e->find, buf_slice(&json));
+    erase_query(e, buf_slice(&json), s->as_span, search_on_page);
     buf_deinit(&json);
 }
 
@@ -133,6 +193,8 @@ void erase_search(struct erase *e)
             return;
         }
     }
-    buf_add_slice(&e->things, buf_slice(&e->later));
-    erase_send(e);
+    for (size_t i = 0; i < e->n; i++) { /* Their copies may have outlasted their records. */
+        (void)erase_note(e, e->team, e->what, e->ids[i]);
+    }
+    erase_find_copies(e);
 }

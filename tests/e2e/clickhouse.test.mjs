@@ -87,6 +87,18 @@ test('ClickHouse returns the same results as the nodes', { timeout: 400000, skip
     assert.equal(await inTable('kept'), '300000');
   });
 
+  await t.test('an erasure deletes the rows that have the user among their owners', async () => {
+    const owned = () => engine.sql("SELECT uniqExact(id) FROM gateway.quorate_records WHERE owners != ''");
+    for (const name of [ODD[4], 'other']) {
+      await post(c, c.nodes[0], keys.dev, '/v1/chat/completions', { model: 'sim/echo', messages: [{ role: 'user', content: 'Hi' }], prompt_cache_key: name });
+    }
+    await until('both are in the table', async () => await owned() === '2');
+    assert.equal((await until('it is erased', () => c.admin('DELETE', `requests?team=dev&user=${encodeURIComponent(ODD[4])}`))).records, 1);
+    await until('one is left', async () => await owned() === '1');
+    await until('the other is erased', () => c.admin('DELETE', 'requests?user=other'));
+    await until('none is left', async () => await owned() === '0');
+  });
+
   await t.test('without the right to delete, records are still sent, and erased ones are hidden', async () => {
     const inTable = async (trace) => await engine.sql(`SELECT count() > 0 FROM gateway.quorate_records WHERE trace = '${trace}'`) === '1';
     let denied = 0;

@@ -353,9 +353,10 @@ test('a trace and a user can be erased after confirmation', { skip }, async () =
     await p.tab.getByLabel(/to confirm/).fill(word);
     await erase.click();
     await p.sees(`The ${what} was erased.`);
+    await p.sees('Earlier backups and exports');
     await stored(left, 0);
+    await p.press('Done');
   }
-  await p.press('Done');
   await p.sees('No requests in this period');
   await stored(`trace=${AGENT}`, 6);
 });

@@ -1,7 +1,9 @@
 // Tests that a call which both the gateway and SDKs record counts once, whatever happens to its spans and to the nodes.
 // SEED and CALLS choose other and more calls.
 import assert from 'node:assert';
+import fs from 'node:fs';
 import { after, before, test } from 'node:test';
+import { restore, succeeded } from './lib/backup.mjs';
 import { Cluster } from './lib/cluster.mjs';
 import { random } from './lib/query-model.mjs';
 import { post, teamsWithKeys, untilJoined } from './lib/records.mjs';
@@ -140,10 +142,90 @@ test('all readers have the bill, through late spans, a restart and a killed node
 test('an erasure reaches both halves of each call, and leaves the others', options, async () => {
   const found = async (user) => (await Promise.all(['records', 'requests'].map((from) => query({ from, filter: `${user}-marker`, measures: 'count' })))).map((x) => x.groups[0].count);
   const before = await Promise.all(USERS.map(found));
-  assert.equal((await c.admin('DELETE', 'requests?user=bob&team=app')).records, nSpans.bob);
+  const [{ count }] = (await query({ filter: 'trace.user=bob', measures: 'count' })).groups;
+  assert.equal((await c.admin('DELETE', 'requests?user=bob&team=app')).records, count);
   await c.until('it is erased', async () => total(await found('bob'), Number) === 0);
   assert.deepEqual(await Promise.all(['ada', 'cy'].map(found)), [before[0], before[2]]);
   delete bills.bob;
   nSpans.bob = 0;
   await checkReaders();
+});
+
+test('an erasure leaves the marker and the name only in what it reports as kept', options, async () => {
+  const user = `zoe-${g.hex(8)}`, marker = `secret${g.hex(8)}`, session = `s-${g.hex(8)}`, trace = g.hex(32), root = g.hex(16);
+  await teamsWithKeys(c, { care: { record_content: true }, judges: { record_content: true } });
+  const { secret: care } = await c.key({ team: 'care', can: ['read', 'prompts'] });
+  const [judge, personal] = [await c.key({ team: 'judges' }), await c.key({ team: 'care', pin: { user: 'service' } })];
+  await c.apply({ kind: 'prompt', name: 'polite', spec: { team: 'judges', model: MODEL, messages: [{ role: 'user', content: '{{input}} {{output}}' }] } },
+    { kind: 'evaluator', name: 'polite', spec: { team: 'care', percent: 100, prompt: 'polite', key: judge.id } },
+    { kind: 'dataset', name: 'cases', spec: { team: 'care', title: 'cases' } });
+  simulator.respond = () => ({ text: '{"score": 1, "reason": "Fine."}' });
+  const api = async (path, body, headers, secret = care) => {
+    const response = await fetch(c.gatewayUrl(c.nodes[0]) + path, { method: body ? 'POST' : 'GET', body: body && JSON.stringify(body),
+      headers: { authorization: `Bearer ${secret}`, 'content-type': 'application/json', ...headers } });
+    return { status: response.status, id: response.headers.get('x-request-id'), text: await response.text() };
+  };
+  const ok = async (...args) => {
+    const response = await api(...args);
+    assert.ok(response.status < 300, response.text);
+    return response;
+  };
+  const chat = (more, content = marker) => ({ model: MODEL, max_tokens: 20, messages: [{ role: 'user', content }], ...more });
+  const all = async (from, filter = '') => (await c.admin('POST', 'query', { from, filter, limit: 10000, with: ['content'] })).items;
+
+  const claude = JSON.stringify({ device_id: g.hex(8), session_id: g.hex(8) });
+  const asked = [await ok('/v1/chat/completions', chat({ user })),
+    await ok('/v1/chat/completions', chat({ safety_identifier: user }), { 'x-quorate-user': 'operator' }),
+    await ok('/v1/messages', chat({ metadata: { user_id: user } }), {}, personal.secret),
+    await ok('/v1/chat/completions', chat({ safety_identifier: 'a-hash' }), { traceparent: `00-${trace}-${root}-01` })];
+  await ok('/v1/chat/completions', chat({ user: 'other' }, 'harmless'));
+  await ok('/v1/messages', chat({ metadata: { user_id: claude } }, 'harmless'));
+  const stored = JSON.parse((await ok('/v1/responses', { model: 'sim/echo', input: marker, user })).text);
+  const tool = span(trace, root, 'search', { 'input.value': marker }, Date.now(), Date.now());
+  await ok('/v1/traces', { resourceSpans: [{ scopeSpans: [{ spans: [tool,
+    { ...span(trace, '', 'agent', { 'user.id': user, 'session.id': session }, Date.now() - 5000, Date.now()), spanId: root }] }] }] });
+  for (const target of [{ traceId: trace }, { sessionId: session }]) await ok('/api/public/scores', { ...target, name: 'tone', value: 1, comment: marker });
+  for (const [objectType, objectId] of [['TRACE', trace], ['OBSERVATION', tool.spanId], ['SESSION', session]]) {
+    await ok('/api/public/comments', { projectId: 'care', objectType, objectId, content: marker });
+  }
+  await c.until('all calls are judged', async () => (await all('requests', 'team=judges name=internal')).length === 7 && (await all('scores', 'name=polite')).length === 7);
+  await untilJoined(c);
+  assert.deepEqual((await all('users', 'team=care')).map((x) => x.id).sort(), ['operator', 'other', 'service', user]);
+  assert.ok(!(await c.admin('GET', 'usage?by=user')).rows.some((x) => x.user === 'other'));
+  succeeded(await c.ctl('dataset', 'fill', 'cases', '--filter', `id=${asked[0].id}`));
+  await c.admin('POST', 'datasets/cases/experiments', { key: personal.id, variants: [{ model: MODEL }] });
+  await c.until('the experiment has run', async () => (await all('run')).length === 1 && (await all('requests', 'team=care name=internal')).length === 1);
+
+  const { kept, ...report } = await c.admin('DELETE', `requests?user=${user}&team=care`);
+  assert.deepEqual([report.records, report.sessions], [8, 1]); // Five calls, two spans, and the experiment's replay.
+  assert.deepEqual(kept.map(({ what, dataset, count }) => [what, dataset, count].join(' ').trim()),
+    ['dataset_items cases 1', 'experiment_outputs cases 1', 'usage', 'external']);
+  assert.deepEqual(kept[0].ids, [asked[0].id]);
+
+  async function check() {
+    const sources = ['records', 'requests', 'attempts', 'traces', 'sessions', 'users', 'scores', 'comment'];
+    const paths = ['traces', 'observations', 'v2/scores', 'comments', 'sessions'].map((x) => `/api/public/${x}`);
+    const readers = [...sources.map((from) => [from, async () => JSON.stringify(await all(from))]),
+      ...[...paths, '/v1/projects/default/spans'].map((path) => [path, async () => (await ok(path)).text]),
+      ['export', async () => succeeded(await c.ctl('requests', 'export', '--filter', 'content=1'))],
+      ['audit', async () => JSON.stringify(await c.admin('GET', 'audit?limit=1000'))]];
+    for (const [name, read] of readers) await c.until(`${name} has nothing`, async () => !new RegExp(`${marker}|${user}`).test(await read()));
+    for (const { id } of asked) await assert.rejects(c.admin('GET', `requests/${id}`, undefined, c.nodes[0]), /404/);
+    assert.equal((await all('requests', 'harmless')).length, 4); // Two calls of others, and their judge's.
+    assert.ok(JSON.stringify(await all('item')).includes(marker));
+  }
+  await check();
+  assert.equal((await api('/v1/responses', { model: 'sim/echo', input: 'Go on.', previous_response_id: stored.id })).status, 400);
+  const backup = `${c.dir}/saved`;
+  await c.until('the records are saved', async () => succeeded(await c.ctl('snapshot', 'save', backup, '--telemetry')));
+  for (const name of fs.readdirSync(c.dir, { recursive: true })) {
+    const bytes = await fs.promises.readFile(`${c.dir}/${name}`).catch(() => Buffer.alloc(0)); // A folder, or gone.
+    assert.ok(!bytes.includes(user) && !bytes.includes(marker), `${name} has the name or the marker`);
+  }
+  await restore(c, backup);
+  await c.until('the records are back', async () => (await all('requests', 'harmless')).length === 4);
+  await check();
+
+  await c.apply({ kind: 'budget', name: 'hers', spec: { match: { user }, unit: 'usd', limit: 1, window: 'day' } });
+  assert.match(succeeded(await c.ctl('erase', 'user', user)), /Requests and spans: 0\n[^]*Kept:\n {2}The budget hers\n/);
 });

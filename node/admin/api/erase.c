@@ -1,5 +1,6 @@
 /* DELETE requests erases the traces, scores, sessions or users that its query names. */
 #include "node/resources/erase.h"
+#include "base/jsonw.h"
 #include "base/split.h"
 #include "node/admin/api/api_i.h"
 
@@ -21,6 +22,10 @@ static void erase_call_done(struct erase *e)
         jsonw_kstr(&w, "erased", erase_what_text(e->what));
         jsonw_ku64(&w, "count", e->n);
         jsonw_ku64(&w, "records", e->n_records);
+        jsonw_ku64(&w, "traces", e->n_traces);
+        jsonw_ku64(&w, "sessions", e->n_sessions);
+        jsonw_ku64(&w, "mcp_logins", e->n_logins);
+        jsonw_kraw(&w, "kept", e->kept);
         jsonw_kslice(&w, "team", e->team);
         jsonw_key(&w, "audit_names");
         jsonw_arr(&w);

@@ -7,6 +7,8 @@
 
 /* In an evaluator's request, this header names the team whose content it has. */
 #define SUBREQUEST_JUDGED_TEAM "x-quorate-judged-team"
+/* The `owners` of its record, if it quotes another request or a span. */
+#define SUBREQUEST_OWNERS "x-quorate-owners"
 
 struct subrequest;
 /* @status is 0 if the subrequest was aborted. The subrequest is freed when this returns. */

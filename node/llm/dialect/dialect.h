@@ -68,9 +68,10 @@ struct chat_facts {
     bool named;      /* The model by the path: the body may have another name, or none. */
     bool prompts;    /* Responses API: it names a prompt that somebody keeps, perhaps no model. */
     bool litellm;    /* It has fields by which LiteLLM's clients name guardrails and prompts. */
-    bool thread;     /* Goes on from an answer of Anthropic's that only its maker keeps. */
-    bool background; /* Responses API: the provider works on after it has answered. */
-    bool thoughts;   /* With signatures, which only one maker's models can read. */
+    bool may_name_user; /* A key is as long as one under which clients name their user. */
+    bool thread;        /* Goes on from an answer of Anthropic's that only its maker keeps. */
+    bool background;    /* Responses API: the provider works on after it has answered. */
+    bool thoughts;      /* With signatures, which only one maker's models can read. */
     bool inline_tools;  /* Its messages may declare further tools. */
     size_t n_fallbacks; /* Models that may be asked after the first. */
 };

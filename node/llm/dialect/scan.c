@@ -448,6 +448,11 @@ static int chat_scan_messages(struct chat_scan *s)
                : chat_bad(s, f, f == FIELD_MESSAGES ? "an array" : "a string or an array");
 }
 
+#define CHAT_KEY_BIT(key) JSONSCAN_LENGTH_BIT(sizeof(key) - 1)
+#define CHAT_USER_KEYS                                                                     \
+    (CHAT_KEY_BIT("user") | CHAT_KEY_BIT("safety_identifier") | CHAT_KEY_BIT("metadata") | \
+     CHAT_KEY_BIT("prompt_cache_key"))
+
 int chat_scan_end(struct chat_scan *s, const struct chat_facts **ret)
 {
     struct chat_facts *f = &s->facts;
@@ -458,6 +463,7 @@ int chat_scan_end(struct chat_scan *s, const struct chat_facts **ret)
         (void)snprintf(s->error, sizeof s->error, "it is empty; a JSON object is expected");
         return Q_EINVAL;
     }
+    f->may_name_user = (jsonscan_other_lengths(s->json) & CHAT_USER_KEYS) != 0;
     if (s->path != NULL) {
         *ret = f;
         return rv == 0 ? scan_path_end(s) : rv;

@@ -88,12 +88,20 @@ const struct agent *agent_detect(const struct headers *h, struct arena *a)
 
 /* Claude Code's metadata.user_id is not a person. It holds the ids of the device, the account and
  * the session, as JSON or, in older versions, as "user_..._account_..._session_ID". */
+static const char agent_session_mark[] = "_session_";
+
+bool agent_is_session_id(struct slice user)
+{
+    return slice_starts(user, SLICE("user_"))
+               ? slice_search(user, SLICE(agent_session_mark)) < user.n
+               : body_is_given(body_get(body_of_text(user), "session_id"));
+}
+
 static struct slice agent_session_in_user_id(struct req *r)
 {
-    static const char mark[] = "_session_";
     const struct slice user = body_string(body_get(req_body(r), "metadata.user_id"), r->arena);
     const struct body ids = body_of_text(user);
-    const size_t at = slice_search(user, SLICE(mark)) + sizeof mark - 1;
+    const size_t at = slice_search(user, SLICE(agent_session_mark)) + sizeof agent_session_mark - 1;
     struct slice id = SLICE("");
 
     if (body_type(ids) == BODY_OBJECT) {

@@ -33,5 +33,7 @@ bool agent_error_body(struct req *r, struct buf *out);
 void agent_shape_event(const struct req *r, struct dialect_error *e);
 /* Adds the headers with which Claude Code warns before a budget ends. */
 void agent_budget_headers(struct req *r, struct headers *h);
+/* Whether @user has the form of Claude Code's metadata.user_id, which changes with each session. */
+bool agent_is_session_id(struct slice user);
 
 #endif /* NODE_PIPELINE_REQUEST_AGENT_H_ */

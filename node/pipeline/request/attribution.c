@@ -4,7 +4,9 @@
 
 #include "base/json.h"
 #include "base/limits.h"
+#include "node/http/server/subrequest.h"
 #include "node/pipeline/request/agent.h"
+#include "node/pipeline/request/origin.h"
 
 static bool facts_refuse(struct req *r, const char *what, const char *why)
 {
@@ -116,6 +118,9 @@ bool req_attribution_read(struct req *r)
         !facts_tags(r)) {
         return false;
     }
+    if (r->has_own_headers) {
+        origin_read_headers(r);
+    }
     if (r->caller.agent != NULL && r->caller.attribution.session.n == 0) {
         r->caller.attribution.session = agent_session(r);
     }
@@ -171,6 +176,7 @@ void req_subrequest_headers(const struct req *r, struct arena *a, const char *ta
     jsonw_kslice(&w, tag, value);
     jsonw_obj_end(&w);
     headers_add(ret, SLICE("x-quorate-metadata"), buf_slice(&tags));
+    headers_add(ret, SLICE(SUBREQUEST_OWNERS), origin_owners_of_copy(r, a));
     headers_add_static(ret, SLICE("content-type"), SLICE("application/json"));
     buf_deinit(&tags);
 }

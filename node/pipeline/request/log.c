@@ -274,6 +274,7 @@ static void row_write_calls(struct req *r, const struct row *request)
             .key = request->key,
             .child_path = request->child_path,
             .user = request->user,
+            .owners = request->owners,
             .session = request->session,
             .name = request->name,
             .agent = request->agent,
@@ -421,7 +422,8 @@ void req_write_log(struct req *r)
     }
     if (r->error.http >= 500) {
         LOG_WARN("request failed", LOG_STR("id", r->id), LOG_STR("code", r->error.code),
-                 LOG_STR("why", rec->why), LOG_STR("provider", rec->provider));
+                 LOG_STR("why", origin_without_users(r, rec->why)),
+                 LOG_STR("provider", rec->provider));
     }
     if (r->log.late != NULL) {
         r->log.late->req = NULL;

@@ -1,11 +1,124 @@
 #include "node/pipeline/request/origin.h"
 
+#include <ctype.h>
+
+#include "base/check.h"
+#include "node/http/server/subrequest.h"
+#include "node/pipeline/request/agent.h"
 #include "node/pipeline/request/borrow.h"
 #include "node/telemetry/query/cluster_query.h"
-#include "node/telemetry/store/erasures.h"
+#include "node/telemetry/store/owner_list.h"
 
 #define TRACEPARENT_CHARS 55 /* "00-" trace "-" span "-" flags (W3C Trace Context). */
 #define TRACE_BYTES_MAX   64
+
+/* --- the users that a client names --- */
+
+void origin_add_user(struct req *r, struct slice name)
+{
+    if (name.n > 0 && !slice_eq(name, r->caller.attribution.user)) {
+        owner_list_add(&r->log.owners, r->arena, ERASE_USER, name);
+    }
+}
+
+static bool origin_is_user_tag(struct slice key)
+{
+    return slice_eq(key, SLICE("user")) || slice_eq(key, SLICE("user_id")) ||
+           slice_eq(key, SLICE("_user"));
+}
+
+static struct slice origin_add_value(struct req *r, struct body v)
+{
+    const struct slice name =
+        body_type(v) == BODY_NUMBER ? body_text(v, BODY_WHOLE, r->arena) : body_string(v, r->arena);
+
+    origin_add_user(r, name);
+    return name;
+}
+
+/* A cache key or an agent's session is no person, so those are only among the owners. */
+void origin_read_body(struct req *r)
+{
+    struct slice names[3] = {0}; /* In order of precedence. */
+    struct body_iter it, tag;
+
+    for (body_iter_init(&it, req_body(r)); body_next(&it);) {
+        if (slice_eq(it.key, SLICE("user"))) {
+            names[0] = origin_add_value(r, it.value);
+        } else if (slice_eq(it.key, SLICE("safety_identifier"))) {
+            names[1] = origin_add_value(r, it.value);
+        } else if (slice_eq(it.key, SLICE("prompt_cache_key"))) {
+            (void)origin_add_value(r, it.value);
+        } else if (slice_eq(it.key, SLICE("metadata"))) {
+            for (body_iter_init(&tag, it.value); body_next(&tag);) {
+                const struct slice name =
+                    origin_is_user_tag(tag.key) ? origin_add_value(r, tag.value) : SLICE("");
+
+                names[2] = slice_eq(tag.key, SLICE("user_id")) ? name : names[2];
+            }
+        }
+    }
+    for (size_t i = 0; i < ARRAY_LEN(names) && r->log.body_user.n == 0; i++) {
+        if (names[i].n > 0 && names[i].n <= NAME_BYTES_MAX && !agent_is_session_id(names[i])) {
+            r->log.body_user = arena_slice(r->arena, names[i]);
+        }
+    }
+}
+
+void origin_read_headers(struct req *r)
+{
+    const struct view_facts *f = &r->caller.attribution;
+    const struct slice owners = req_own_header(r, SUBREQUEST_OWNERS);
+
+    if (owners.n > 0 && r->log.owners.n == 0 && subrequest_is_internal(r->exchange)) {
+        r->log.owners = owners;
+    }
+    origin_add_user(r, req_own_header(r, "x-quorate-user")); /* A bound user overrides it. */
+    for (size_t i = 0; i < f->n_tags; i++) {
+        origin_add_user(r, origin_is_user_tag(f->tags[i].key) ? f->tags[i].value : SLICE(""));
+    }
+}
+
+struct slice origin_owners_of_copy(const struct req *r, struct arena *a)
+{
+    struct row row = {.kind = ROW_REQUEST};
+
+    origin_fill(r, &row);
+    return owner_list_of_copy(&row, a);
+}
+
+static bool origin_is_word_at(struct slice text, size_t at)
+{
+    return at < text.n && isalnum((unsigned char)text.p[at]);
+}
+
+static struct slice origin_mask(struct slice text, struct slice name, struct arena *a)
+{
+    for (size_t at = 0; name.n > 0 && at + name.n <= text.n; at++) {
+        const size_t end = at + name.n;
+
+        if (slice_eq(slice_of(text.p + at, name.n), name) && !origin_is_word_at(text, end) &&
+            (at == 0 || !origin_is_word_at(text, at - 1))) {
+            text = slice_str(arena_printf(a, "%.*s***%s", (int)at, text.p, text.p + end));
+            at += 2;
+        }
+    }
+    return text;
+}
+
+/* A budget's name can contain them, and so can a provider's message. */
+const char *origin_without_users(const struct req *r, const char *text)
+{
+    struct slice masked = origin_mask(slice_str(text), r->caller.attribution.user, r->arena);
+    struct owner_list_iter it;
+
+    for (owner_list_begin(&it, &(struct row){.owners = r->log.owners}); owner_list_next(&it);) {
+        masked = it.what == ERASE_USER ? origin_mask(masked, it.id, r->arena) : masked;
+    }
+    return masked.p;
+}
+
+/* --- what is stored --- */
 
 /* The request becomes a child of the client's current span. */
 void origin_fill(const struct req *r, struct row *row)
@@ -17,6 +130,13 @@ void origin_fill(const struct req *r, struct row *row)
     row->team = slice_str(r->record->team);
     row->user = r->caller.attribution.user;
     row->session = r->caller.attribution.session;
+    if (r->log.owners.n > 0 && view_feature_level(r->view) >= OWNER_LIST_LEVEL) {
+        row->owners = r->log.owners;
+        if (row->user.n == 0 && r->log.body_user.n > 0) {
+            row->user = r->log.body_user;
+            row->flags |= ROW_USER_OF_BODY;
+        }
+    }
     if (v.n >= TRACEPARENT_CHARS && v.p[2] == '-' && v.p[35] == '-') {
         row->trace = slice_of(v.p + 3, 32);
         row->parent = slice_of(v.p + 36, 16);

@@ -5,6 +5,17 @@
 
 #include "node/pipeline/request/req.h"
 
+/* Notes that the client has named the user @name. That affects only the record and erasure. */
+void origin_add_user(struct req *r, struct slice name);
+/* Notes the users that a JSON body names. */
+void origin_read_body(struct req *r);
+/* Notes those in headers and tags, and the owners that the node gives a request of its own. */
+void origin_read_headers(struct req *r);
+/* Returns the owners for a request that quotes @r. */
+struct slice origin_owners_of_copy(const struct req *r, struct arena *a);
+/* Returns @text without the names of the request's users, for the node's log. */
+const char *origin_without_users(const struct req *r, const char *text);
+
 /* Sets the fields by which an erasure can name the request. */
 void origin_fill(const struct req *r, struct row *row);
 /* Appends those fields, to go before a stored value. */

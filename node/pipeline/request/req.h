@@ -97,6 +97,8 @@ struct req_log {
     struct slice traceparent;   /* The W3C header as the client sent it. */
     struct slice trace;         /* The trace id to use if there is no such header. */
     struct slice prompt;        /* The stored prompt that was expanded into the request. */
+    struct slice body_user;     /* The user that the body names. Nothing is charged to it. */
+    struct slice owners;        /* As in a row. */
     uint64_t prompt_version;
     uint64_t response_key; /* As in a row. */
     uint64_t cached_tokens;

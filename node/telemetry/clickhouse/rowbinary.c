@@ -12,13 +12,19 @@ size_t rowbinary_write(struct slice rows, bool joined, const struct retention *r
 {
     struct slice bytes;
     struct row r;
+    struct buf meta;
     size_t n = 0;
 
+    buf_init(&meta, ROW_LONG_TEXT_BYTES_MAX);
     while (row_next(&rows, &bytes) == 1) {
         const struct retention_rule *rule;
         if (row_read(bytes, &r) != 0 || ROW_IS_PERMANENT(r.kind) ||
             ROW_IS_JOINED(r.kind) != joined) {
             continue;
+        }
+        rule = retention_of(rules, r.team);
+        if (rule != NULL && rule->content_ms > 0) { /* A TTL cannot remove a part of a column. */
+            row_purge_meta_content(&r, &meta);
         }
 #define PUT_TEXT             row_add_text
 #define PUT_NUM              buf_add_u64le
@@ -28,11 +34,11 @@ size_t rowbinary_write(struct slice rows, bool joined, const struct retention *r
         /* The digest keeps a span and its updates apart. Requests use 0, so that copies with and
          * without content are deduplicated. */
         buf_add_u64le(out, r.kind == ROW_REQUEST && r.source.n == 0 ? 0 : slice_hash(bytes, 0));
-        rule = retention_of(rules, r.team);
         rowbinary_put_time(out, r.seen_us / 1000000 + sql_keep_s(rule, keep_ms, false));
         rowbinary_put_time(out, r.seen_us / 1000000 + sql_keep_s(rule, keep_ms, true));
         n++;
     }
+    buf_deinit(&meta);
     return n;
 }
 

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "base/check.h"
+#include "node/telemetry/store/owner_list.h"
 
 /* These keep a statement within the default limits of the parser. */
 #define SQL_ERASURES_MAX 200
@@ -147,6 +148,32 @@ static void sql_erasure_id(enum erase_what what, uint64_t until_us, struct buf *
     }
 }
 
+#define SQL_OWNERS "JSONExtract(owners, 'Array(String)')"
+
+/* Compares the things of the kind @wanted with the row's own id and those of its owners. */
+static void sql_add_things(const struct erasure *e, enum erase_what wanted, struct buf *out)
+{
+    const char *kind = erase_what_text(wanted);
+    enum erase_what what;
+    struct slice id;
+    size_t n = 0;
+
+    for (struct slice things = e->things; erasure_next_thing(&things, &what, &id);) {
+        if (what == wanted) {
+            buf_add_str(out, n++ > 0 ? ", " : " OR arrayExists(x -> x IN (");
+            sql_text(id, out);
+        }
+    }
+    if (n > 0) {
+        buf_printf(out,
+                   "), arrayPushBack(arrayMap(o -> substring(o, %zu), "
+                   "arrayFilter(o -> startsWith(o, '%s:'), " SQL_OWNERS ")), ",
+                   slice_str(kind).n + 2, kind);
+        sql_erasure_id(wanted, e->until_us, out);
+        buf_add_str(out, "))");
+    }
+}
+
 struct sql_erasures {
     struct buf *out;
     uint64_t last;
@@ -158,27 +185,23 @@ struct sql_erasures {
 static bool sql_add_erasure(void *arg, const struct erasure *e)
 {
     struct sql_erasures *s = arg;
-    enum erase_what what, last = ERASE_WHAT_N_;
-    struct slice id;
 
     if (e->until_us < s->since_us) {
         return true;
     }
     buf_printf(s->out, " OR (seen_us <= %" PRIu64, e->until_us);
     if (!slice_eq(e->team, SLICE(ERASURE_ALL_TEAMS))) {
-        buf_add_str(s->out, " AND team = ");
+        buf_add_str(s->out, " AND (team = ");
         sql_text(e->team, s->out);
+        buf_add_str(s->out, " OR has(" SQL_OWNERS ", concat('" OWNER_LIST_TEAM ":', ");
+        sql_text(e->team, s->out);
+        buf_add_str(s->out, ")))");
     }
-    buf_add_str(s->out, " AND ((0");
-    for (struct slice things = e->things; erasure_next_thing(&things, &what, &id); last = what) {
-        buf_add_str(s->out, what == last ? ", " : ") OR ");
-        if (what != last) {
-            sql_erasure_id(what, e->until_us, s->out);
-            buf_add_str(s->out, " IN (");
-        }
-        sql_text(id, s->out);
+    buf_add_str(s->out, " AND (0");
+    for (enum erase_what what = 0; what < ERASE_WHAT_N_; what++) {
+        sql_add_things(e, what, s->out);
     }
-    buf_add_str(s->out, ")))");
+    buf_add_str(s->out, "))");
     s->last = e->no;
     return ++s->n < SQL_ERASURES_MAX && s->out->n - s->from < SQL_ERASE_BYTES;
 }

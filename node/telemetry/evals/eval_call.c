@@ -99,6 +99,7 @@ void eval_call_send(struct eval_call *q, struct slice key, struct sample_request
     headers_add_str(&q->headers, "x-quorate-include-cost", "1");
     headers_add_str(&q->headers, "x-quorate-timeout-ms", CALL_TIMEOUT_MS);
     headers_add_str(&q->headers, "x-quorate-metadata", jsonw_single(q->arena, tag, value).p);
+    headers_add(&q->headers, SLICE(SUBREQUEST_OWNERS), q->owners);
     q->key = key;
     q->request = request;
     q->result.ran = slice_str(trace);

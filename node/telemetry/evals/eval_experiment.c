@@ -7,6 +7,7 @@
 #include "node/telemetry/evals/eval_i.h"
 #include "node/telemetry/formats/groups.h"
 #include "node/telemetry/formats/report.h"
+#include "node/telemetry/store/owner_list.h"
 
 #define EXPERIMENT_PARALLEL   4
 #define EXPERIMENT_PLAN_BYTES (60u << 10)
@@ -50,6 +51,14 @@ static void experiment_add(struct experiment_run *run, struct row r)
     r.at_us = run->call.result.at_us;
     r.end_us = run->call.result.end_us;
     eval_row_add(run->experiment->eval, &run->rows, r);
+}
+
+/* The item stays when the record that it was made from is erased, but these requests go. */
+static struct slice experiment_owners(const struct row *item, struct arena *a)
+{
+    const struct row source = {.team = item->team, .id = item->parent, .trace = item->ran};
+
+    return source.id.n + source.trace.n > 0 ? owner_list_of_copy(&source, a) : SLICE("");
 }
 
 static void experiment_next_judge(struct experiment_run *run)
@@ -146,6 +155,7 @@ static void experiment_advance(struct experiment *x)
         buf_init(&run->rows, EXPERIMENT_RUN_BYTES);
         run->call = (struct eval_call){
             .eval = x->eval, .arena = &run->arena, .done = experiment_on_response};
+        run->call.owners = experiment_owners(run->item, &run->arena);
         eval_call_send(&run->call, x->plan.key,
                        sample_run(&run->arena, x->plan.target, run->item->input), "experiment",
                        x->head.id);

@@ -55,6 +55,7 @@ struct eval_call {
     struct eval *eval;
     struct arena *arena;               /* Belongs to the owner. */
     void (*done)(struct eval_call *q); /* Called once per send, never from inside it. */
+    struct slice owners; /* Those of the request's record, which quotes what is evaluated. */
     /* The result: the output text or the error, the cost, the times, and the trace id in `ran`. */
     struct row result;
     /* Internal. */

@@ -10,9 +10,12 @@
 #include "base/jsonw.h"
 #include "base/mem.h"
 #include "base/metrics.h"
+#include "node/telemetry/authored/authored.h"
 #include "node/telemetry/evals/eval_i.h"
+#include "node/telemetry/query/cluster_query.h"
 #include "node/telemetry/query/trace_query.h"
 #include "node/telemetry/recent/record.h"
+#include "node/telemetry/store/owner_list.h"
 
 #define LIVE_SCORING_MAX     256
 #define LIVE_BYTES_MAX       (64u << 20) /* Of all samples that have no score yet. */
@@ -101,8 +104,19 @@ static void live_finish(struct live *s)
     live_advance(e);
 }
 
+/* An erasure covers only what has arrived, so a sample that it overtakes must leave nothing. */
+static bool live_is_erased(const struct live *s)
+{
+    return erasures_cover(authored_erasures(s->call.eval->cfg.finder->authored),
+                          &(struct row){.seen_us = s->row.seen_us, .owners = s->call.owners});
+}
+
 static void live_store(struct live *s, struct row score)
 {
+    if (live_is_erased(s)) {
+        live_finish(s);
+        return;
+    }
     score.kind = ROW_SCORE;
     score.id = s->id;
     score.name = s->judge.name;
@@ -227,6 +241,10 @@ static void live_advance(struct eval *e)
         struct live *s = LIST_FIRST(&e->waiting, struct live, link);
 
         list_remove(&s->link);
+        if (live_is_erased(s)) {
+            live_free(s);
+            continue;
+        }
         e->n_scoring++;
         if (s->looks_up) {
             live_look_up(s);
@@ -330,6 +348,7 @@ static void live_sample(struct eval *e, const struct eval_judge *judge, const st
     e->sampled_bytes += bytes;
     s->judge = eval_judge_copy(&s->arena, judge);
     s->row = (struct row){.id = arena_slice(&s->arena, r->id),
+                          .seen_us = r->seen_us,
                           .trace = arena_slice(&s->arena, r->trace),
                           .team = arena_slice(&s->arena, r->team),
                           .user = arena_slice(&s->arena, r->user),
@@ -339,6 +358,10 @@ static void live_sample(struct eval *e, const struct eval_judge *judge, const st
                           .input = looks_up ? SLICE("") : arena_slice(&s->arena, r->input),
                           .output = looks_up ? SLICE("") : arena_slice(&s->arena, r->output)};
     s->call = (struct eval_call){.eval = e, .arena = &s->arena, .done = live_on_judged};
+    s->call.owners = owner_list_of_copy(r, &s->arena);
+    if (of == SPEC_EVALUATOR_TRACES) { /* The judge reads all its spans, whoever they name. */
+        owner_list_add(&s->call.owners, &s->arena, ERASE_ANONYMOUS, r->trace);
+    }
     s->letter.deliver = live_on_sample;
     mailbox_send(e->cfg.mailbox, &s->letter);
 }

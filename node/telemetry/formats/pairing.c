@@ -409,6 +409,10 @@ struct row pairing_join(const struct row *request, const struct row *span, bool 
     r.id = as_span ? span->id : request->id;
     r.request_id = request->id;
     r.span_id = span->id;
+    if ((r.flags & ROW_USER_OF_BODY) != 0 && span->user.n > 0) {
+        r.user = span->user;
+        r.flags &= ~(uint64_t)ROW_USER_OF_BODY;
+    }
     r.span_user = slice_eq(span->user, r.user) ? SLICE("") : span->user;
     r.kind = as_span ? span->kind : request->kind;
     return r;

@@ -227,27 +227,46 @@ static bool content_may_quote(struct slice key, struct body value)
     return key.n == 0 || content_is_message(key) || body_size(value) > CONTENT_LABEL_BYTES_MAX;
 }
 
-static struct slice content_without_quotes(struct spans *s, struct slice meta)
+static struct slice content_without(struct slice meta,
+                                    bool (*goes)(struct slice key, struct body v), struct arena *a)
 {
     struct jsonw_object o;
     struct jsonw *w = jsonw_begin(&o);
     struct body_iter it;
 
     for (body_iter_init(&it, body_of_text(meta)); body_next(&it);) {
-        if (!content_may_quote(it.key, it.value)) {
-            jsonw_key_slice(w, it.key);
-            jsonw_raw(w, body_text(it.value, BODY_WHOLE, &s->arena));
+        if (!goes(it.key, it.value)) {
+            jsonw_key_slice(w, it.key.n > 0 ? it.key : body_string(it.name, a));
+            jsonw_raw(w, body_text(it.value, BODY_WHOLE, a));
         }
     }
-    meta = jsonw_finish(&o, &s->arena);
+    meta = jsonw_finish(&o, a);
     return meta.n > 2 ? meta : SLICE("");
+}
+
+static bool content_is_message_member(struct slice key, struct body value)
+{
+    (void)value;
+    return key.n > 0 && content_is_message(key);
+}
+
+struct slice span_content_without_messages(struct slice meta, struct arena *a)
+{
+    struct body_iter it;
+
+    for (body_iter_init(&it, body_of_text(meta)); body_next(&it);) {
+        if (content_is_message_member(it.key, it.value)) {
+            return content_without(meta, content_is_message_member, a);
+        }
+    }
+    return meta;
 }
 
 void span_content_drop(struct spans *s, struct row *r)
 {
     row_drop_content(r);
-    r->meta = content_without_quotes(s, r->meta);
-    r->trace_meta = content_without_quotes(s, r->trace_meta);
+    r->meta = content_without(r->meta, content_may_quote, &s->arena);
+    r->trace_meta = content_without(r->trace_meta, content_may_quote, &s->arena);
     r->flags &= UINT32_MAX;
 }
 

@@ -145,6 +145,8 @@ static void misses_write_event(const struct misses_question *of, const struct ro
         .key = r->key,
         .child_path = r->child_path,
         .user = r->user,
+        .owners = r->owners,
+        .flags = r->flags & ROW_USER_OF_BODY,
         .session = r->session,
         .agent = r->agent,
         .subagent = r->subagent,

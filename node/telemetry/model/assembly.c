@@ -35,7 +35,7 @@ row_tags assembly_tags(const struct statement *s)
 
     /* Sessions and users are made of these, and erasures name them. */
     return tags | QUERY_BIT(session) | QUERY_BIT(user) | QUERY_BIT(environment) |
-           QUERY_BIT(project);
+           QUERY_BIT(project) | QUERY_BIT(owners);
 }
 
 /* --- traces --- */
@@ -150,7 +150,7 @@ static void trace_adopt(struct part *p, const struct row *trace, struct record *
         struct row *r = &records[i]->entity.item.row;
 
         if (request != NULL || pairing_is_call(r) || pairing_has_tokens(r) || row_cost(r) > 0) {
-            r->user = r->user.n > 0 ? r->user : trace->user;
+            r->user = row_yields_user(r, trace) ? trace->user : r->user;
             r->session = r->session.n > 0 ? r->session : trace->session;
         }
         if (request != NULL && a->claims != NULL && key != 0) {

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/split.h"
 #include "node/telemetry/formats/pairing.h"
+#include "node/telemetry/formats/span_content.h"
 
 #define JOINED_SEPARATOR '\xff' /* No valid text has it. */
 
@@ -61,6 +62,17 @@ static struct row joined_row(const struct item *item, uint64_t revision)
     return r;
 }
 
+/* Messages in the metadata are content, which would outlast its retention here. */
+static void joined_add(struct row *r, struct buf *out)
+{
+    struct arena a;
+
+    arena_init(&a, NULL);
+    r->meta = span_content_without_messages(r->meta, &a);
+    row_add(out, r);
+    arena_deinit(&a);
+}
+
 void joined_add_record(const struct entity *record, const struct row *request,
                        struct slice of_trace, uint64_t revision, struct buf *out)
 {
@@ -79,7 +91,7 @@ void joined_add_record(const struct entity *record, const struct row *request,
     r.repeated_output = record->repeated.output;
     r.repeated_cached = record->repeated.cached;
     r.repeated_pusd = record->repeated.traced_pusd;
-    row_add(out, &r);
+    joined_add(&r, out);
 }
 
 void joined_add_summary(const struct item *summary, uint64_t revision, uint64_t span_sum,
@@ -91,7 +103,7 @@ void joined_add_summary(const struct item *summary, uint64_t revision, uint64_t 
     r.n_spans = summary->n_spans;
     r.n_errors = summary->n_errors;
     r.span_sum = span_sum;
-    row_add(out, &r);
+    joined_add(&r, out);
 }
 
 /* --- reading --- */

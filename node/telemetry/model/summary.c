@@ -102,7 +102,10 @@ static void summary_inherit(struct row *t, const struct row *r, struct arena *a)
 {
 #define INHERIT(member) t->member = t->member.n > 0 ? t->member : r->member
     INHERIT(key);
-    INHERIT(user);
+    if (row_yields_user(t, r)) {
+        t->user = r->user;
+        t->flags = (t->flags & ~(uint64_t)ROW_USER_OF_BODY) | (r->flags & ROW_USER_OF_BODY);
+    }
     INHERIT(session);
     INHERIT(trace_name);
     INHERIT(environment);

@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#include "node/telemetry/store/owner_list.h"
+
 #define BLOOM_HASHES       4
 #define BLOOM_BITS_EACH    10
 #define BLOOM_LOG_MIN      6
@@ -54,6 +56,17 @@ void bloom_begin(struct bloom *s)
     buf_init(&s->hashes, 1u << 30);
 }
 
+/* An erasure probes for an owner as for the field that would name it, and for the owner's team. */
+static void bloom_add_owners(struct bloom *s, const struct row *r)
+{
+    struct owner_list_iter it;
+
+    for (owner_list_begin(&it, r); owner_list_next(&it);) {
+        bloom_note(s, bloom_hash(erasure_tag(it.what), it.id));
+        bloom_note(s, bloom_hash(QUERY_TAG_owners, it.team));
+    }
+}
+
 void bloom_add(struct bloom *s, const struct row *r)
 {
     uint64_t team = bloom_hash(QUERY_TAG_team, r->team);
@@ -70,6 +83,9 @@ void bloom_add(struct bloom *s, const struct row *r)
     bloom_note_pair(s, team, bloom_number(QUERY_TAG_status, r->status));
     if (r->code.n > 0) {
         bloom_note_pair(s, team, bloom_number(QUERY_TAG_code, 1));
+    }
+    if (r->owners.n > 0) {
+        bloom_add_owners(s, r);
     }
     if (ROW_IS_PERMANENT(r->kind)) {
         bloom_note(s, bloom_hash(BLOOM_PERMANENT, SLICE("")));

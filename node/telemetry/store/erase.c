@@ -40,6 +40,7 @@ static bool erase_spares(void *arg, const struct erasure *e)
     for (struct slice teams = p->head->teams; !has_team && head_next_team(&teams, &t);) {
         has_team = erasure_has_team(e, t.name);
     }
+    has_team = has_team || erase_may_have(p->head, QUERY_TAG_owners, e->team);
     for (struct slice things = e->things; has_team && erasure_next_thing(&things, &what, &id);) {
         if (erase_may_have_thing(p->head, what, id) || ++p->n > ERASE_PROBES_MAX) {
             return false;

@@ -3,9 +3,11 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "base/check.h"
 #include "base/crypto.h"
 #include "base/mem.h"
 #include "base/strmap.h"
+#include "node/telemetry/store/owner_list.h"
 #include "node/telemetry/store/query.h"
 
 struct erasures {
@@ -21,6 +23,16 @@ struct erasures {
 };
 
 /* --- one erasure --- */
+
+const char *erase_what_text(enum erase_what what)
+{
+    static const char *const names[ERASE_WHAT_N_] = {
+        [ERASE_TRACE] = "trace",         [ERASE_SPAN] = "span",       [ERASE_SCORE] = "score",
+        [ERASE_USER] = "user",           [ERASE_SESSION] = "session", [ERASE_PROJECT] = "project",
+        [ERASE_ANONYMOUS] = "anonymous", [ERASE_JOINED] = "joined"};
+
+    return names[what];
+}
 
 void erasure_add_thing(struct buf *things, enum erase_what what, struct slice id)
 {
@@ -226,6 +238,41 @@ uint64_t erasures_last_of(struct erasures *s, struct slice team)
     return no;
 }
 
+bool erasures_any_since(struct erasures *s, struct slice team, uint64_t at_us)
+{
+    const struct erasure *own, *all;
+    bool is_any;
+
+    if (erasures_last(s) == 0) {
+        return false;
+    }
+    (void)pthread_rwlock_rdlock(&s->lock);
+    own = strmap_get(&s->teams, team.n > 0 ? team : SLICE(""));
+    all = strmap_get(&s->teams, SLICE(ERASURE_ALL_TEAMS));
+    is_any = (own != NULL && own->until_us >= at_us) || (all != NULL && all->until_us >= at_us);
+    (void)pthread_rwlock_unlock(&s->lock);
+    return is_any;
+}
+
+static bool erasures_name_owner(const struct erasures *s, const struct row *r)
+{
+    struct owner_list_iter it;
+    struct sip_id space;
+
+    for (owner_list_begin(&it, r); owner_list_next(&it);) {
+        const struct slice teams[] = {it.team, SLICE(ERASURE_ALL_TEAMS)};
+
+        for (size_t i = 0; i < ARRAY_LEN(teams); i++) {
+            const struct erasure *e =
+                strmap_get(&s->keys, erasures_key(s, teams[i], it.what, it.id, &space));
+            if (e != NULL && r->seen_us <= e->until_us) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 static bool erasures_name(const struct erasures *s, const struct row *r, bool of_all)
 {
     const struct slice team = of_all ? SLICE(ERASURE_ALL_TEAMS) : r->team;
@@ -251,7 +298,8 @@ bool erasures_cover(struct erasures *s, const struct row *r)
         return false;
     }
     (void)pthread_rwlock_rdlock(&s->lock);
-    covers = erasures_name(s, r, false) || erasures_name(s, r, true);
+    covers = erasures_name(s, r, false) || erasures_name(s, r, true) ||
+             (r->owners.n > 0 && erasures_name_owner(s, r));
     (void)pthread_rwlock_unlock(&s->lock);
     return covers;
 }

@@ -6,7 +6,8 @@
 
 #include "node/telemetry/store/row.h"
 
-#define ERASURE_ALL_TEAMS "*"
+#define ERASURE_ALL_TEAMS  "*"
+#define ERASE_ID_BYTES_MAX 1024
 
 /* The values are part of the log's format. */
 enum erase_what {
@@ -20,6 +21,7 @@ enum erase_what {
     ERASE_JOINED,    /* The revisions of a trace so far, from feature level 8 on. */
     ERASE_WHAT_N_
 };
+const char *erase_what_text(enum erase_what what);
 /* A revision that is so much later than an erasure may still have been made before it applied. */
 #define ERASURE_REVISION_US 5000000u
 
@@ -49,6 +51,8 @@ uint64_t erasures_last(struct erasures *s); /* The number of the newest erasure,
 /* The number of the newest erasure of more than scores that concerns @team, or 0. For
  * ERASURE_ALL_TEAMS, any team's counts. */
 uint64_t erasures_last_of(struct erasures *s, struct slice team);
+/* Whether one of those erasures of @team is from @at_us or later. */
+bool erasures_any_since(struct erasures *s, struct slice team, uint64_t at_us);
 bool erasures_cover(struct erasures *s, const struct row *r);
 /* Removes the covered rows from @rows, after its first @from bytes. */
 void erasures_filter(struct erasures *s, struct buf *rows, size_t from);

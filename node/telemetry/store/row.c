@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/jsonw.h"
 #include "base/money.h"
 #include "node/telemetry/store/query.h"
 #include "node/telemetry/store/row_body.h"
@@ -442,6 +443,19 @@ void row_fill(struct row *r, const struct row *before)
     }
 }
 
+void row_purge_meta_content(struct row *r, struct buf *scratch)
+{
+    struct jsonw w;
+
+    if (row_has_meta_content(r)) {
+        buf_clear(scratch);
+        buf_add(scratch, r->meta.p, (size_t)(r->flags >> ROW_META_CONTENT_SHIFT));
+        jsonw_resume(&w, scratch, true);
+        jsonw_obj_end(&w);
+        r->meta = buf_slice(scratch);
+    }
+}
+
 int row_order(uint64_t a_us, struct slice a_id, uint64_t b_us, struct slice b_id)
 {
     return a_us != b_us ? (a_us > b_us ? -1 : 1) : slice_cmp(b_id, a_id);
@@ -575,6 +589,7 @@ void row_json(struct jsonw *w, const struct row *r, bool content)
     row_json_text(w, "output_preview", r->output_preview);
     row_json_raw(w, "tools", r->tools);
     row_json_raw(w, "tags", r->tags);
+    row_json_raw(w, "owners", r->owners);
     row_json_raw(w, "metadata", r->meta);
     row_json_raw(w, "links", r->links);
     if ((r->flags & ROW_CUT) != 0) {

@@ -91,9 +91,11 @@ bool row_kind_parse(struct slice name, enum row_kind *ret);
  * only attempt went well. */
 #define ROW_CALLED 32768u
 #define ROW_FAILED 65536u /* That call failed through no fault of the client or the gateway. */
-#define ROW_SHARED (ROW_INPUT_SHARED | ROW_OUTPUT_SHARED | ROW_EVENTS_SHARED)
+/* Only the request's body names its `user`, often by a hash, so a span's user takes precedence. */
+#define ROW_USER_OF_BODY 131072u
+#define ROW_SHARED       (ROW_INPUT_SHARED | ROW_OUTPUT_SHARED | ROW_EVENTS_SHARED)
 /* The bits of `flags` from this one on may hold an offset in `meta`. The members from there on are
- * messages; if they are long, they are stored, returned and removed with the content. */
+ * messages. They expire with the content, and if they are long, are stored and returned with it. */
 #define ROW_META_CONTENT_SHIFT 32
 
 __extension__ typedef unsigned __int128 row_tags; /* A bit for each tag of row.def. */
@@ -131,9 +133,24 @@ static inline uint64_t row_cost(const struct row *r)
     return r->cost_pusd > 0 ? r->cost_pusd : r->estimated_pusd;
 }
 
+/* Whether the user of @r gives way to that of @other, a row of the same trace. */
+static inline bool row_yields_user(const struct row *r, const struct row *other)
+{
+    return other->user.n > 0 &&
+           (r->user.n == 0 || (r->flags & ~other->flags & ROW_USER_OF_BODY) != 0);
+}
+
+static inline bool row_has_meta_content(const struct row *r)
+{
+    const size_t at = (size_t)(r->flags >> ROW_META_CONTENT_SHIFT);
+
+    return at > 0 && at + 1 < r->meta.n;
+}
+
 static inline bool row_has_content(const struct row *r)
 {
-    return r->input.n + r->output.n + r->events.n + r->input_preview.n + r->output_preview.n > 0;
+    return r->input.n + r->output.n + r->events.n + r->input_preview.n + r->output_preview.n > 0 ||
+           row_has_meta_content(r);
 }
 
 /* Leaves the previews, as a list needs them. */
@@ -148,6 +165,9 @@ static inline void row_purge_content(struct row *r)
     row_drop_content(r);
     r->input_preview = r->output_preview = SLICE("");
 }
+
+/* Removes the messages from `meta`, which may then point into @scratch. */
+void row_purge_meta_content(struct row *r, struct buf *scratch);
 
 bool row_is_long(const struct row *r); /* Whether row_add() would truncate a text. */
 /* Returns @text within @limit, of at least ROW_TEXT_BYTES_MAX. JSON, or the start of it, stays

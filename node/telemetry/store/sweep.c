@@ -10,6 +10,7 @@ struct sweep_pass {
     bool by_size;    /* The rules have counted the teams' newer bytes. */
     uint64_t purged; /* The rows of the current block that a time limit has removed or stripped. */
     bool paused;
+    struct buf meta; /* Of the row that has just lost its content. */
 };
 
 static bool sweep_is_old(const struct sweep_pass *p, uint64_t seen_us, uint64_t keep_ms)
@@ -53,6 +54,7 @@ static bool sweep_keeps(void *arg, struct row *r, struct slice bytes)
     }
     if (row_has_content(r) && sweep_is_old(p, r->seen_us, rule->content_ms)) {
         row_purge_content(r);
+        row_purge_meta_content(r, &p->meta);
         p->purged++;
     }
     return !sweep_is_full(p, rule);
@@ -69,7 +71,9 @@ static void sweep_block(struct sweep_pass *p, uint64_t at, const struct head *h)
     c = store_copy(s, h->segment);
     p->purged = 0;
     store_begin(s);
+    buf_init(&p->meta, ROW_LONG_TEXT_BYTES_MAX);
     (void)store_thin(s, at, sweep_keeps, p);
+    buf_deinit(&p->meta);
     c->segment.purged += p->purged;
     segment_save(s, c);
     (void)store_commit(s);

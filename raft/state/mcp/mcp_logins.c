@@ -248,6 +248,16 @@ static int login_update(struct table *t, const struct mcp_login_change *change,
     return 0;
 }
 
+static void login_erase(struct table *t, const struct mcp_login_change *change)
+{
+    for (struct mcp_login at = {0}; mcp_logins_next(t, &change->id, &at);) {
+        if (at.version == change->version) {
+            login_remove(t, &at.id);
+            return;
+        }
+    }
+}
+
 void mcp_logins_encode(const struct mcp_login_change *c, struct buf *out)
 {
     buf_add_u8(out, (uint8_t)c->op);
@@ -271,7 +281,7 @@ static bool change_read(struct record_reader *r, struct mcp_login_change *ret)
     ret->claim = record_u64(r);
     ret->sealed = record_text(r);
     return !r->bad && mcp_logins_id_fits(&ret->id) && op >= MCP_LOGIN_CREATE &&
-           op <= MCP_LOGIN_DELETE && ret->sealed.n <= MCP_LOGIN_SEALED_BYTES_MAX;
+           op <= MCP_LOGIN_ERASE && ret->sealed.n <= MCP_LOGIN_SEALED_BYTES_MAX;
 }
 
 int mcp_logins_apply(struct table *t, struct slice changes, struct mcp_logins_context *c)
@@ -288,6 +298,8 @@ int mcp_logins_apply(struct table *t, struct slice changes, struct mcp_logins_co
         if (change.op == MCP_LOGIN_DELETE_ALL) {
             c->n_deleted += mcp_logins_delete(t, &change.id);
             c->server = change.id.server;
+        } else if (change.op == MCP_LOGIN_ERASE) {
+            login_erase(t, &change);
         } else {
             rv = (change.op == MCP_LOGIN_CREATE ? login_create : login_update)(t, &change, c);
         }

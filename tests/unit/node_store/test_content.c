@@ -322,6 +322,26 @@ static void test_retention_removes_shared_content(void **state)
     arena_deinit(&a);
 }
 
+static void test_short_messages_in_metadata_expire_too(void **state)
+{
+    struct retention *rules = retention_new();
+    struct arena a;
+    struct row r;
+
+    (void)state;
+    arena_init(&a, NULL);
+    add((struct row){.meta = SLICE("{\"plan\":\"pro\",\"gen_ai.prompt.0.content\":\"Hi\"}"),
+                     .flags = (uint64_t)strlen("{\"plan\":\"pro\"") << ROW_META_CONTENT_SHIFT});
+    retention_add(rules, SLICE("a"), &(struct retention_rule){.content_ms = 1});
+    assert_int_equal(sweep_begin(nodes[0].store, rules, (int64_t)(now_us() / 1000), NULL), 0);
+    while (sweep_step(nodes[0].store, rules, UINT64_MAX, NULL) > 0) {
+    }
+    assert_int_equal(search(&nodes[0], "content=1", &a, &r), 1);
+    assert_true(slice_eq(r.meta, SLICE("{\"plan\":\"pro\"}")));
+    retention_free(rules);
+    arena_deinit(&a);
+}
+
 static void test_shared_content_counts_toward_the_size_limit(void **state)
 {
     struct buf input;
@@ -492,6 +512,7 @@ int main(void)
         TEST(test_a_conversation_grows_with_what_is_new),
         TEST(test_teams_share_nothing_and_erasure_frees_all),
         TEST(test_retention_removes_shared_content),
+        TEST(test_short_messages_in_metadata_expire_too),
         TEST(test_shared_content_counts_toward_the_size_limit),
         TEST(test_random_histories_survive_erasures_repairs_and_restarts),
         TEST(test_cut_json_stays_valid_and_is_marked),

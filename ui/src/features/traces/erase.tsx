@@ -3,6 +3,21 @@ import { apiPath, call } from '../../api';
 import { Identifier, openDialog } from '../../design';
 import { Trace } from './types';
 
+interface Erasure {
+  records: number;
+  audit_names: string[];
+  kept: { message: string }[];
+}
+
+function Report({ erasure: { records, kept } }: { erasure: Erasure }) {
+  return (
+    <>
+      <p>Requests and spans found: {records}. These were kept:</p>
+      <ul>{kept.map(({ message }) => <li key={message}>{message}</li>)}</ul>
+    </>
+  );
+}
+
 export function eraseTrace({ id, team, spans }: Trace, onErased: () => void): void {
   // A request without a trace is listed as one, under its own ID.
   const subject = spans.some((span) => span.trace === id) ? { trace: id } : { span: id };
@@ -12,8 +27,16 @@ export function eraseTrace({ id, team, spans }: Trace, onErased: () => void): vo
     button: 'Erase trace',
     danger: true,
     confirmWith: 'erase',
-    done: 'The trace was erased.',
-    run: () => call('DELETE', apiPath(['requests'], { ...subject, team })).then(onErased),
+    run: async () => {
+      const erased = await call<Erasure>('DELETE', apiPath(['requests'], { ...subject, team }));
+      onErased();
+      return (
+        <>
+          <p>The trace was erased.</p>
+          <Report erasure={erased} />
+        </>
+      );
+    },
   });
 }
 
@@ -27,11 +50,12 @@ export function eraseUser(user: string, team: string): void {
     danger: true,
     confirmWith: user,
     run: async () => {
-      const erased = await call<{ audit_names: string[] }>('DELETE', apiPath(['requests'], { user, team }));
+      const erased = await call<Erasure>('DELETE', apiPath(['requests'], { user, team }));
       return (
         <>
           <p>The user was erased. The audit log names them only by this hash, so keep it as your receipt.</p>
           <Identifier text={erased.audit_names.join(' ')} label="receipt" />
+          <Report erasure={erased} />
         </>
       );
     },

@@ -1,0 +1,121 @@
+/* Lists what an erasure has left, so that whoever asked for it can deal with the rest. */
+#include <inttypes.h>
+
+#include "base/body/body.h"
+#include "base/check.h"
+#include "base/jsonw.h"
+#include "node/resources/erase_i.h"
+
+/* Opens an entry. */
+static void report_begin(struct jsonw *w, const char *what, const char *message)
+{
+    jsonw_obj(w);
+    jsonw_kstr(w, "what", what);
+    jsonw_kstr(w, "message", message);
+}
+
+static void report_plain(struct jsonw *w, const char *what, const char *message)
+{
+    report_begin(w, what, message);
+    jsonw_obj_end(w);
+}
+
+static void report_begin_dataset(struct erase *e, struct jsonw *w, const char *what,
+                                 const char *noun, struct slice dataset, uint64_t n)
+{
+    report_begin(w, what,
+                 arena_printf(&e->arena, "%" PRIu64 " %s%s in the dataset %.*s", n, noun,
+                              n == 1 ? "" : "s", SLICE_FMT(dataset)));
+    jsonw_kslice(w, "dataset", dataset);
+    jsonw_ku64(w, "count", n);
+}
+
+static void report_dataset(struct erase *e, struct jsonw *w, const struct erase_dataset *d)
+{
+    if (d->n_items > 0) {
+        report_begin_dataset(e, w, "dataset_items", "item", d->name, d->n_items);
+        jsonw_karr(w, "ids");
+        for (size_t i = 0; i < d->n_items && i < ERASE_LISTED_MAX; i++) {
+            jsonw_slice(w, d->items[i]);
+        }
+        jsonw_arr_end(w);
+        jsonw_obj_end(w);
+    }
+    if (d->n_outputs > 0) {
+        report_begin_dataset(e, w, "experiment_outputs", "experiment result", d->name,
+                             d->n_outputs);
+        jsonw_obj_end(w);
+    }
+}
+
+/* --- resources that name the user --- */
+
+static const struct report_reference {
+    enum kind kind;
+    const char *user, *team; /* Paths in the spec. Without the first, it is the resource's name. */
+} report_references[] = {
+    {KIND_USER, NULL, "team"},
+    {KIND_KEY, "user", "team"},
+    {KIND_KEY, "pin.user", "team"},
+    {KIND_KEY, "personal.user", "team"},
+    {KIND_BUDGET, "match.user", "match.team"},
+    {KIND_LIMIT, "match.user", "match.team"},
+};
+
+/* A team's admins learn only of their team's resources. */
+static bool report_concerns(const struct erase *e, const struct report_reference *ref,
+                            const struct resource *r)
+{
+    const struct body spec = body_of_text(r->spec), team = body_get(spec, ref->team);
+    char space[NAME_BYTES_MAX + 1];
+    const struct slice user = ref->user != NULL
+                                  ? body_string_in(body_get(spec, ref->user), space, sizeof space)
+                                  : r->name;
+
+    return erase_is_noted(e, e->team, ERASE_USER, user) &&
+           (slice_eq(e->team, SLICE(ERASURE_ALL_TEAMS)) || body_is(team, e->team) ||
+            (e->who_team.n == 0 && !body_is_given(team)));
+}
+
+static void report_resources(struct erase *e, struct jsonw *w, const struct report_reference *ref)
+{
+    const struct fsm *f = consensus_fsm(e->by->consensus);
+    const char *kind = kind_name(ref->kind);
+
+    for (struct resource r = {0}; fsm_next(f, ref->kind, &r);) {
+        if (report_concerns(e, ref, &r)) {
+            report_begin(w, kind, arena_printf(&e->arena, "The %s %.*s", kind, SLICE_FMT(r.name)));
+            jsonw_kslice(w, "name", r.name);
+            jsonw_obj_end(w);
+        }
+    }
+}
+
+void erase_report(struct erase *e)
+{
+    const struct erase_dataset *const *datasets = (const void *)e->datasets.p;
+    struct jsonw w;
+    struct buf out;
+
+    buf_init(&out, SIZE_MAX);
+    jsonw_init(&w, &out);
+    jsonw_arr(&w);
+    if (e->has_unchecked) {
+        report_plain(&w, "unchecked",
+                     "Any dataset items, and scores and comments on sessions and spans, that could "
+                     "not be searched in time");
+    }
+    for (size_t i = 0; i < e->datasets.n / sizeof(struct erase_dataset *); i++) {
+        report_dataset(e, &w, datasets[i]);
+    }
+    for (size_t i = 0; e->what == ERASE_USER && i < ARRAY_LEN(report_references); i++) {
+        report_resources(e, &w, &report_references[i]);
+    }
+    if (e->what == ERASE_USER) {
+        report_plain(&w, "usage", "Any usage totals, events and audit entries that name the user");
+    }
+    report_plain(&w, "external", "Earlier backups and exports, and whatever providers store");
+    jsonw_arr_end(&w);
+    e->kept = arena_slice(&e->arena, buf_slice(&out));
+    buf_deinit(&out);
+}
