@@ -23,8 +23,9 @@ static bool schema_fits(struct walk *w, yyjson_mut_val *schema, yyjson_mut_val *
 static bool schema_has_format(yyjson_mut_val *schema)
 {
     static const char *const formats[] = {
-        "date", "date-time", "duration", "email", "hostname", "idn-email", "idn-hostname", "ipv4",
-        "ipv6", "iri", "iri-reference", "time", "uri", "uri-reference", "uri-template", "url", "uuid"};
+        "date",         "date-time",     "duration",     "email", "hostname",      "idn-email",
+        "idn-hostname", "ipv4",          "ipv6",         "iri",   "iri-reference", "time",
+        "uri",          "uri-reference", "uri-template", "url",   "uuid"};
     yyjson_mut_val *format = mcp_get(schema, "format");
     bool found = false;
 
@@ -121,7 +122,8 @@ static bool schema_is_for(yyjson_mut_val *schema, yyjson_mut_val *v)
     if (yyjson_mut_is_raw(v)) {
         return yyjson_mut_equals_str(type, "number") || yyjson_mut_equals_str(type, "integer");
     }
-    return yyjson_mut_equals_str(type, yyjson_mut_is_bool(v) ? "boolean" : yyjson_mut_get_type_desc(v));
+    return yyjson_mut_equals_str(type,
+                                 yyjson_mut_is_bool(v) ? "boolean" : yyjson_mut_get_type_desc(v));
 }
 
 /* A value that is of no branch's type did not fit before the change either. */

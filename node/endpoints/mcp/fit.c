@@ -70,10 +70,11 @@ enum step_result mcp_fit_call(struct mcp_exchange *x)
         !guardrails_data_has_changed(x->guard)) {
         return STEP_NEXT;
     }
-    mcp_query_start(x->legs, &(struct mcp_question){.message = mcp_list_request(x, SLICE("tools/list")),
-                                                    .member = "tools",
-                                                    .remembers = SLICE("tools/list"),
-                                                    .wait = MCP_WAIT_LONG,
-                                                    .done = fit_on_listed});
+    mcp_query_start(x->legs,
+                    &(struct mcp_question){.message = mcp_list_request(x, SLICE("tools/list")),
+                                           .member = "tools",
+                                           .remembers = SLICE("tools/list"),
+                                           .wait = MCP_WAIT_LONG,
+                                           .done = fit_on_listed});
     return STEP_WAIT;
 }
