@@ -552,7 +552,8 @@ static struct slice mend_slack_path(struct slice url)
     return SLICE("");
 }
 
-bool mend_is_slack_webhook(struct slice url)
+/* Whether @url is that of an incoming webhook, which takes only Slack's own messages. */
+static bool mend_is_slack_webhook(struct slice url)
 {
     return slice_starts(mend_slack_path(url), SLICE("/services/"));
 }
@@ -568,6 +569,9 @@ static struct slice mend_slack_url(yyjson_val *obj)
     const bool secret_is_url = slice_search(secret, SLICE("://")) < secret.n;
     const struct slice pasted = url.n == 0 && secret_is_url ? secret : url;
 
+    if (mend_is_slack_webhook(url) && (format.n == 0 || slice_ieq(format, SLICE("json")))) {
+        return url; /* Such a file has always been accepted, although Slack refuses JSON events. */
+    }
     if (secret_is_url && !slice_eq(secret, pasted)) {
         return SLICE(""); /* Either may be meant. */
     }

@@ -16,8 +16,6 @@ void mend_json(const struct field_table *t, struct slice json, struct buf *out);
 /* The same of a resource; what one field stands for is put in its place (`vendor`). */
 void mend_resource(enum kind kind, struct slice json, struct buf *out);
 
-/* Whether @url is that of an incoming webhook, which takes only Slack's own messages. */
-bool mend_is_slack_webhook(struct slice url);
 /* Returns the vendor whose host @url names, or NULL. */
 const struct vendor *mend_vendor_at(struct slice url);
 /* Returns the dialect that @v, which may be NULL, speaks at @url. */

@@ -11,7 +11,6 @@
 #include "base/metrics.h"
 #include "base/rng.h"
 #include "base/sm.h"
-#include "base/spec/convert/mend.h"
 #include "base/split.h"
 #include "node/admin/webhooks/event.h"
 #include "node/admin/webhooks/slack.h"
@@ -151,10 +150,6 @@ int hooks_check(struct slice name, const struct spec_webhook *w, const uint8_t *
     struct url url;
     int rv = 0;
 
-    if (mend_is_slack_webhook(w->url)) {
-        errmsg_set(err, "spec.format: expected slack, because Slack refuses any other payload");
-        return Q_EINVAL;
-    }
     buf_init(&secret, HOOKS_SECRET_MAX);
     if (w->format == WEBHOOK_SLACK &&
         spec_unseal_of(KIND_WEBHOOK, name, &w->secret, seal_key, &secret) == 0) {

@@ -223,7 +223,11 @@ static void test_a_slack_url_becomes_the_secret(void **state)
         {"{\"url\":\"http://127.0.0.1/hooks/x\",\"format\":\"slack\"}",
          "\"http://127.0.0.1/hooks/x\""},
         {"{\"url\":" WORKFLOW ",\"secret\":{\"value\":\"signing\"}}", NULL},
-        {"{\"url\":" SLACK ",\"secret\":{\"value\":" WORKFLOW "}}", NULL},
+        {"{\"url\":" WORKFLOW ",\"format\":\"json\"}", NULL},
+        {"{\"url\":" SLACK ",\"format\":\"json\",\"secret\":{\"value\":\"signing\"}}", SLACK},
+        {"{\"url\":" SLACK ",\"secret\":{\"value\":" WORKFLOW "}}", SLACK},
+        {"{\"url\":" SLACK ",\"format\":\"slack\",\"secret\":{\"value\":" WORKFLOW "}}", NULL},
+        {"{\"url\":" SLACK ",\"format\":\"xml\"}", NULL},
         {"{\"url\":\"https://hooks.slack.com.example/services/x\"}", NULL},
         {"{\"format\":\"slack\",\"secret\":\"sealed:00\"}", NULL},
     };
