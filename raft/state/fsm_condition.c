@@ -4,7 +4,11 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/crypto.h"
+#include "base/jsonw.h"
 #include "raft/state/fsm_time.h"
+
+#define CONDITION_RESOLVE_LEVEL 8
 
 struct condition_key {
     char bytes[1 + NAME_BYTES_MAX + 1 + CMD_CONDITION_KEY_BYTES_MAX];
@@ -119,12 +123,43 @@ void fsm_condition_apply(struct fsm *f, const struct cmd_condition *c, struct fs
     }
 }
 
+/* Receivers would otherwise keep the alert open. The event is like that of a group without rows. */
+static void condition_resolve_deleted(struct fsm *f, struct slice alert, struct slice details)
+{
+    struct jsonw_object o;
+    struct jsonw *w = jsonw_begin(&o);
+    yyjson_val *key, *value;
+    yyjson_doc *doc = NULL;
+    size_t i, n;
+
+    (void)json_parse_raw_numbers(details, &doc, NULL);
+    yyjson_obj_foreach(yyjson_doc_get_root(doc), i, n, key, value)
+    {
+        if (!yyjson_equals_str(key, "value") && !yyjson_equals_str(key, "count") &&
+            !yyjson_equals_str(key, "partial")) {
+            jsonw_key_slice(w, json_slice(key));
+            jsonw_val(w, value);
+        }
+    }
+    yyjson_doc_free(doc);
+    jsonw_key(w, "value");
+    jsonw_null(w);
+    jsonw_ku64(w, "count", 0);
+    jsonw_kstr(w, "reason", "deleted");
+    ledger_event_condition(f, EVENT_RESOLVED, alert, jsonw_finish(&o, &f->arena));
+}
+
 void fsm_condition_drop(struct fsm *f, enum kind kind, struct slice name)
 {
     struct condition_key k;
 
     for (struct condition c = {0}; fsm_condition_next(f, kind, name, &c);
          c = (struct condition){0}) {
+        /* The key of a group that fires is a hash. An alert's other condition is its error. */
+        if (kind == KIND_ALERT && c.key.n == SHA256_BYTES &&
+            f->s.level >= CONDITION_RESOLVE_LEVEL) {
+            condition_resolve_deleted(f, name, c.details);
+        }
         (void)table_remove(&f->tables[FSM_T_CONDITION], condition_key(&k, kind, name, c.key));
     }
 }

@@ -68,6 +68,15 @@ test('alerts on queries', async (t) => {
     assert.deepEqual([body.group, body.value], [{ team: 'shop' }, null]);
   });
 
+  await t.test('a deleted alert resolves', async () => {
+    await cluster.apply(alert('erratic', { measure: 'count', above: 0, group_by: 'team', filter: 'team=shop' }));
+    await delivered('alert.firing', 'erratic');
+    await cluster.admin('DELETE', 'alerts/erratic');
+    assert.deepEqual((await events('erratic')).map((e) => [e.type, e.group, e.reason]),
+      [['alert.firing', { team: 'shop' }, undefined], ['alert.resolved', { team: 'shop' }, 'deleted']]);
+    await cluster.until('Slack is told', async () => slack.messages.some((m) => m.text === 'Alert erratic is resolved for team=shop, because it was deleted.'));
+  });
+
   assert.ok(!cluster.logs().includes('hidden'));
   assert.ok(!JSON.stringify(await cluster.admin('GET', 'webhooks/slack')).includes('hidden'));
 });

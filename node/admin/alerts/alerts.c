@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/crypto.h"
+#include "base/jsonw.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/strmap.h"
@@ -76,9 +77,16 @@ static void alerts_report_group(const struct alerts_run *r, struct slice key, bo
                                 struct slice group, const struct result_group *g)
 {
     struct buf details;
+    struct jsonw w;
 
     buf_init(&details, CMD_CONDITION_DETAILS_BYTES_MAX);
     rule_details(&r->rule, group, g, &details);
+    if (r->query.result.warning != NULL && !details.full) {
+        jsonw_init(&w, &details);
+        jsonw_reopen(&w);
+        jsonw_kbool(&w, "partial", true);
+        jsonw_obj_end(&w);
+    }
     alerts_report(r, key, fires, fires ? EVENT_FIRING : EVENT_RESOLVED,
                   details.full ? SLICE("{}") : buf_slice(&details));
     buf_deinit(&details);
@@ -119,7 +127,8 @@ static bool alerts_judge_groups(const struct alerts_run *r, const struct fsm *f,
             n_active += !fired;
             (void)strmap_put(seen, key, seen);
         }
-        if (fires != fired && result->warning == NULL) { /* Otherwise it is not evaluated. */
+        /* Missing rows can make a measure look low, but they seldom make it look high. */
+        if (fires != fired && (result->warning == NULL || (fires && r->rule.spec.above.n > 0))) {
             buf_clear(&group);
             rule_group(&r->rule, g, false, &group);
             alerts_report_group(r, key, fires, buf_slice(&group), g);

@@ -252,7 +252,7 @@ void rule_details(const struct rule *r, struct slice group, const struct result_
     jsonw_ku64(&w, "window_s", r->spec.window_ms / 1000);
     if (r->spec.description.n > 0) {
         /* An escape takes up to six bytes. */
-        const size_t room = CMD_CONDITION_DETAILS_BYTES_MAX - 32;
+        const size_t room = CMD_CONDITION_DETAILS_BYTES_MAX - 48; /* Also for `partial`. */
         jsonw_kslice(&w, "description",
                      rule_shorten(r->spec.description, out->n < room ? (room - out->n) / 6 : 0));
     }

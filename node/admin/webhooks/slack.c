@@ -44,10 +44,17 @@ static void slack_alert(yyjson_val *event, bool fires, struct buf *out)
         buf_add_u8(out, '=');
         slack_escape(json_slice(value), out);
     }
+    if (yyjson_equals_str(yyjson_obj_get(event, "reason"), "deleted")) {
+        buf_add_str(out, ", because it was deleted.");
+        return;
+    }
     slack_fill(yyjson_is_str(yyjson_obj_get(event, "value")) ? ": {measure} is {value}"
                                                              : ": {measure} has no value",
                event, out);
     slack_fill(" (threshold {above}{below}, count {count}).", event, out);
+    if (yyjson_is_true(yyjson_obj_get(event, "partial"))) {
+        buf_add_str(out, " Some records could not be read.");
+    }
     if (fires && yyjson_obj_get(event, "description") != NULL) {
         slack_fill("\n{description}", event, out);
     }

@@ -70,9 +70,34 @@ static void test_conditions_are_bounded_and_go_with_their_resource(void **state)
     assert_true(fsm_condition(kit.f, KIND_ALERT, SLICE("ab"), SLICE(""), NULL));
 }
 
+static void test_a_deleted_alert_resolves_from_level_8_on(void **state)
+{
+    static const char group[] = "0123456789abcdef0123456789abcdef";
+
+    (void)state;
+    for (uint32_t level = 7; level <= 8; level++) {
+        struct event_view e;
+
+        kit_start(&kit);
+        kit_raise_level_to(&kit, level);
+        assert_int_equal(kit_put(&kit, KIND_ALERT, "a", ALERT), 0);
+        assert_int_equal(report("a", group, true, 0), 0);
+        assert_int_equal(report("a", "trouble", true, 0), 0);
+        assert_int_equal(kit_delete(&kit, KIND_ALERT, "a"), 0);
+        assert_int_equal(fsm_event_last(kit.f), level == 7 ? 2 : 3);
+        if (fsm_event_next(kit.f, 2, &e)) {
+            assert_int_equal(e.what, EVENT_RESOLVED);
+            assert_true(slice_eq(e.details, SLICE("{\"n\":1,\"value\":null,\"count\":0,"
+                                                  "\"reason\":\"deleted\"}")));
+        }
+        kit_finish(&kit);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_deleted_alert_resolves_from_level_8_on),
         cmocka_unit_test_setup_teardown(test_only_changes_are_events, setup, teardown),
         cmocka_unit_test_setup_teardown(test_conditions_are_bounded_and_go_with_their_resource,
                                         setup, teardown),
