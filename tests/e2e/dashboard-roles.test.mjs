@@ -166,7 +166,7 @@ test('spend without a price is unknown, and not zero', { skip }, async (t) => {
   await once(provider, 'listening');
   await cluster.apply({ kind: 'team', name: 'free', spec: {} },
     { kind: 'provider', name: 'own', spec: { dialect: 'openai', base_url: `http://127.0.0.1:${provider.address().port}/v1`, allow_private: true } });
-  assert.equal((await chat((await cluster.key({ team: 'free', name: 'free-app' })).secret, 'own/m')).status, 200);
+  assert.equal((await chat((await cluster.key({ team: 'free', name: 'free-app', pin: { session: 'chat', user: 'ann' } })).secret, 'own/m')).status, 200);
   await cluster.until('it is counted', async () => (await cluster.admin('GET', 'usage?filter=team=free')).rows.length > 0);
   await p.press('Log out');
   await p.logIn(await cluster.developer('free'));
@@ -176,4 +176,14 @@ test('spend without a price is unknown, and not zero', { skip }, async (t) => {
   }
   await p.tab.getByRole('cell', { name: 'Unknown' }).waitFor();
   await check('unpriced');
+  const [{ id }] = (await cluster.admin('POST', 'query', { from: 'traces', filter: 'team=free' })).items;
+  for (const screen of ['traces?show=all', 'sessions', 'users']) {
+    await p.go(screen);
+    await p.stat('Spend').getByText('Unknown').waitFor();
+  }
+  for (const [screen, where] of [[`traces/${id}`, '.trace-totals'], ['sessions/chat', '.turns']]) {
+    await p.go(screen);
+    await p.tab.locator(where).getByText('Unknown', { exact: true }).waitFor();
+    assert.equal(await p.tab.getByText('$0.00', { exact: true }).count(), 0, screen);
+  }
 });

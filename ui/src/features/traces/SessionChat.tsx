@@ -1,6 +1,6 @@
 // A session as a chat. Each trace is a turn, which shows only what is new.
 import { useMemo } from 'react';
-import { Query, term, usePages } from '../../api';
+import { Query, term, useItems, usePages } from '../../api';
 import { Button, Loaded, Money, Time } from '../../design';
 import { count, duration, link, plural } from '../../lib';
 import { Conversation, MediaTeam, Message, toMessages, withoutHistory, withStreamedCalls } from '../conversation';
@@ -8,13 +8,15 @@ import { asComment, Comments, commentsLabel, isNote, mayReadComments, useComment
 import { ErrorsBadge, linkTo, ScoreBadges } from './badges';
 import { Figures } from './details/Figures';
 import { Scores } from './details/Scores';
-import { costOf, nameOf, tokensOf } from './record';
+import { costOf, HAS_UNPRICED, nameOf, tokensOf } from './record';
 import { Row, Totals } from './types';
 
 // A turn can have 8 MiB of content, and a response at most 64 MiB.
 const TURNS_AT_ONCE = 7;
 
-function Turn({ trace, number, messages }: { trace: Totals; number: number; messages: Message[] }): JSX.Element {
+interface TurnProps { trace: Totals; number: number; messages: Message[]; isUnpriced: boolean }
+
+function Turn({ trace, number, messages, isUnpriced }: TurnProps): JSX.Element {
   return (
     <li className="stack tight">
       <div className="row small">
@@ -24,7 +26,8 @@ function Turn({ trace, number, messages }: { trace: Totals; number: number; mess
         <ScoreBadges scores={trace.scores} />
         <span className="grow" />
         <span className="muted">
-          <Time at={trace.at_us / 1000} style="second" /> · {duration(trace.total_us)} · <Money value={costOf(trace)} />
+          <Time at={trace.at_us / 1000} style="second" /> · {duration(trace.total_us)} ·{' '}
+          <Money value={costOf(trace)} isUnpriced={isUnpriced} />
         </span>
       </div>
       {messages.length > 0 ? <Conversation messages={messages} /> : (
@@ -57,6 +60,8 @@ export function SessionChat({ session }: { session: Totals }): JSX.Element {
   // Content is large, so it is loaded again only when the session has grown.
   const pages = usePages<Totals>(query, (): boolean => Boolean(pages.data?.next) || session.span_count === spansLoaded);
   const traces = pages.data?.items;
+  const unpriced = useItems<Totals>(
+    { from: 'traces', filter: [...query.filter ?? [], HAS_UNPRICED], sort: ['start'], limit: 1000 }).data?.items ?? [];
   const spansLoaded: number = traces?.reduce((sum, trace) => sum + trace.span_count, 0) ?? 0;
   const turns = useMemo(() => withoutHistory((traces ?? []).map(({ input, output, metadata }) => ({
     input: toMessages(input, 'input', metadata),
@@ -69,7 +74,7 @@ export function SessionChat({ session }: { session: Totals }): JSX.Element {
       <Figures items={[
         ['Started', <Time key="start" at={session.at_us / 1000} />],
         ['Turns', count(session.traces)],
-        ['Cost', <Money key="cost" value={costOf(session)} />],
+        ['Cost', <Money key="cost" value={costOf(session)} isUnpriced={unpriced.length > 0} />],
         ['Tokens', count(tokensOf(session))],
         ['Team', linkTo('teams', team)],
         ['User', linkTo('users', session.user)],
@@ -80,7 +85,10 @@ export function SessionChat({ session }: { session: Totals }): JSX.Element {
         {({ items, next }) => (
           <>
             <ol className="turns" aria-label="Turns">
-              {items.map((trace, i) => <Turn key={trace.id} trace={trace} number={i + 1} messages={turns[i] ?? []} />)}
+              {items.map((trace, i) => (
+                <Turn key={trace.id} trace={trace} number={i + 1} messages={turns[i] ?? []}
+                  isUnpriced={unpriced.some((each) => each.id === trace.id)} />
+              ))}
             </ol>
             {next && (
               <Button onClick={pages.loadMore}>

@@ -2,6 +2,7 @@
 import { allOf, ANSWERED, Query, useGroups } from '../../api';
 import { Card, Caveats, Money, seriesOf, Stat, Stats, TimeChart } from '../../design';
 import { count, duration, linkHere, NONE, Numeric, percent, Period, setParams, useParam } from '../../lib';
+import { HAS_UNPRICED } from './record';
 
 export interface SummaryProps {
   // What the list holds, such as "Requests".
@@ -22,7 +23,8 @@ const LAST_FIGURES: Partial<Record<Query['from'], { label: string; hint?: string
 export function Summary({ label, query, period }: SummaryProps): JSX.Element {
   const holdsTraces = query.from === 'sessions' || query.from === 'users';
   const last = holdsTraces ? 'sum(traces)' : 'p95(latency)';
-  const unpriced = query.from === 'requests' ? ['sum(unpriced)'] : [];
+  const holdsCalls = query.from === 'requests' || query.from === 'records';
+  const unpriced = holdsCalls ? ['sum(unpriced)'] : [];
   const totals = useGroups({ ...query, measures: ['count', 'sum(error)', 'sum(cost)', last, ...unpriced] });
   const history = useGroups({ ...query, bucket: period.bucket, group: ['error'], limit: 2000 });
   const filter = useParam('filter');
@@ -35,14 +37,19 @@ export function Summary({ label, query, period }: SummaryProps): JSX.Element {
   const group = totals.data && (totals.data.groups[0] ?? { 'count': 0, 'sum(error)': 0, 'sum(cost)': 0 });
   const show = <T,>(measure: string, format: (value: number | null) => T): T | string | undefined =>
     (group ? format((group[measure] ?? null) as number | null) : totals.error && NONE);
-  const withoutPrice = Number(group?.['sum(unpriced)'] ?? 0);
+  // Totals do not say whether their calls had a price, which matters if they seem to be free.
+  const seemsFree = !holdsCalls && Number(group?.count) > 0 && Number(group?.['sum(cost)']) === 0;
+  const hasUnpriced = holdsTraces ? `any(${HAS_UNPRICED})` : HAS_UNPRICED;
+  const inTotals = useGroups(seemsFree ? { ...query, filter: [...query.filter ?? [], hasUnpriced], measures: ['count'] }
+    : null);
+  const withoutPrice = Number(group?.['sum(unpriced)'] ?? inTotals.data?.groups[0]?.count ?? 0);
   const failed = Number(group?.['sum(error)'] ?? 0);
   const part = (error: boolean, name: string, color: string) => ({
     ...seriesOf(history.data?.groups.filter((each) => each.error === error) ?? [], 'count', name),
     key: String(error),
     color,
   });
-  const failedLabel = query.from === 'requests' || query.from === 'records' ? 'Errors' : 'With errors';
+  const failedLabel = holdsCalls ? 'Errors' : 'With errors';
   // The table reports a refused filter, which all these queries share.
   const doubtful = [totals, history].find(({ data, error }) => data?.partial ?? (error && error.status >= 429));
   return (

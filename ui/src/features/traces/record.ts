@@ -35,6 +35,9 @@ export const nameOf = (row: Row): string => row.name || row.model_asked || targe
 export const costOf = (row: Row): string | undefined =>
   (Number(row.cost_usd) > 0 ? row.cost_usd : row.estimated_cost_usd ?? (row.unpriced ? undefined : '0'));
 
+// The filter for traces with a call that had no price.
+export const HAS_UNPRICED = 'any(unpriced=true)';
+
 export const tokensOf = (row: Row): number => row.input_tokens + row.output_tokens;
 
 // The kind that decides a span's icon and color.

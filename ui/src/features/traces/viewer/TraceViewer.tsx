@@ -72,7 +72,7 @@ export function TraceViewer({ trace }: { trace: Trace }): JSX.Element {
         <Figures items={[
           ['Started', <Time key="start" at={trace.at_us / 1000} style="second" />],
           ['Duration', duration(trace.total_us)],
-          ['Cost', <Money key="cost" value={costOf(trace)} />],
+          ['Cost', <Money key="cost" value={costOf(trace)} isUnpriced={trace.spans.some((span) => span.unpriced)} />],
           ['Tokens', count(tokensOf(trace))],
           ['Spans', count(trace.span_count)],
           ['Team', linkTo('teams', team)],
