@@ -10,7 +10,9 @@ import { FakeClock, FAKETIME } from './lib/fake-clock.mjs';
 import { here } from './lib/here.mjs';
 import { refresh, refusal } from './lib/issuer.mjs';
 import { refreshingProvider } from './lib/refreshing-idp.mjs';
-import { ask, lookAt, lookAtDeparted, lookAtGateways, lookAtMcpLogins, lookAtRows, lookAtTraces } from './lib/stored.mjs';
+import {
+  ask, lookAt, lookAtDeparted, lookAtGateways, lookAtMcpLogins, lookAtRows, lookAtRunBudgets, lookAtTraces,
+} from './lib/stored.mjs';
 
 const fixtures = path.resolve(here, '../fixtures');
 const formats = fs.readdirSync(fixtures).map((f) => /^stored-(\d+)\.tar\.gz$/.exec(f)?.[1]).filter(Boolean);
@@ -68,6 +70,8 @@ for (const format of formats) {
     }
     if (said.traces) holds(said.traces, await lookAtTraces(c, said.keys.author.secret), 'traces');
     if (said.pricelist) holds(said.pricelist, await c.admin('GET', `pricelists/${said.pricelist.name}`), 'price list');
+    if (said.views) holds(said.views, (await c.admin('GET', 'views')).items, 'views');
+    if (said.runBudgets) holds(said.runBudgets, await lookAtRunBudgets(c), 'budgets of runs');
     if (said.gateways) assert.deepEqual(await lookAtGateways(c), said.gateways);
     if (said.mcpLogin) holds(said.mcpLogin.seen, await lookAtMcpLogins(c, said.mcpLogin.key), 'MCP logins');
     if (said.token) {

@@ -66,6 +66,10 @@ export async function lookAtMcpLogins(c, key) {
   return { own, all: (await c.admin('GET', 'mcp-logins')).items };
 }
 
+// The records of child keys keep their budgets.
+export const lookAtRunBudgets = async (c) => (await c.admin('POST', 'query', { from: 'requests', filter: 'team=delegates status=200',
+  group: ['child_path'], measures: ['max(child_budget)', 'max(child_root_budget)'] })).groups;
+
 export const lookAtGateways = async (c) => (await c.admin('GET', 'cluster')).gateways.map(({ name, region }) => ({ name, region }));
 
 // Only gateways that have left served this team.
