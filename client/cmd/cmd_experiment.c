@@ -18,8 +18,8 @@ static const struct table_column experiment_columns[] = {
     {"mean_ms", "MEAN MS", true}, {"scores", "SCORES", false},
 };
 
-/* Calls the experiments of @dataset, which may be NULL, if @ids is NULL. Otherwise fetches a page of
- * items with the runs of the experiments in @ids. */
+/* Calls the experiments of @dataset, which may be NULL, if @ids is NULL. Otherwise fetches a page
+ * of items with the runs of the experiments in @ids. */
 static int experiment_call(struct cli *cli, const char *dataset, const char *ids, const char *page,
                            const struct buf *body, yyjson_doc **ret)
 {

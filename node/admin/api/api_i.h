@@ -366,8 +366,8 @@ bool datasets_spec(struct call *c, enum kind kind, struct slice name, struct spe
 void annotations_serve(struct call *c);
 void annotations_serve_named(struct call *c, struct slice id);
 /* experiment_report.c */
-void datasets_show(struct call *c, struct slice name);
-void experiments_show(struct call *c);
+void experiment_report_dataset(struct call *c, struct slice name);
+void experiment_report_team(struct call *c);
 /* experiments.c */
 void experiments_post(struct call *c, struct slice dataset);
 /* batches.c */

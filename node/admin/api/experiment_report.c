@@ -2,8 +2,8 @@
  *
  *   GET datasets/NAME/items        ?limit= &after= &id= &experiments=ID,ID adds their runs
  *   GET datasets/NAME/experiments  lists them with progress, cost and mean scores
- *   GET experiments/items          ?team= &limit= &after= &experiments=, for experiments without a dataset
- *   GET experiments                ?team= lists those */
+ *   GET experiments/items          ?team= &limit= &after= &experiments=, without a dataset
+ *   GET experiments                ?team= lists the experiments without a dataset */
 #include "base/split.h"
 #include "node/admin/api/experiment_traces.h"
 #include "node/telemetry/query/paged_query.h"
@@ -97,10 +97,11 @@ static struct show *show_new(struct call *c, struct slice team)
 {
     struct show *s = arena_zalloc(&c->arena, sizeof *s);
 
-    s->all = (struct experiment_traces){.call = c,
-                                        .team = arena_slice(&c->arena, team),
-                                        .page = slice_ends(c->path, SLICE("/items")) ? &s->page : NULL,
-                                        .done = show_reply};
+    s->all =
+        (struct experiment_traces){.call = c,
+                                   .team = arena_slice(&c->arena, team),
+                                   .page = slice_ends(c->path, SLICE("/items")) ? &s->page : NULL,
+                                   .done = show_reply};
     return show_page(c, &s->page) ? s : NULL;
 }
 
@@ -117,9 +118,9 @@ static void show_run(struct call *c)
     /* A client's clock may have set `created`, and the cluster's bounds it. */
     (void)fsm_get(consensus_fsm(c->api->cfg.consensus), KIND_DATASET, c->wanted, &stored);
     if (spec.dataset.created_ms > 0) {
-        s->all.since_ms = (uint64_t)(spec.dataset.created_ms < stored.changed_ms
-                                         ? spec.dataset.created_ms
-                                         : stored.changed_ms);
+        s->all.since_ms =
+            (uint64_t)(spec.dataset.created_ms < stored.changed_ms ? spec.dataset.created_ms
+                                                                   : stored.changed_ms);
     }
     s->all.dataset = c->wanted;
     query = arena_printf(&c->arena, "content=1&%s&dataset=%.*s&team=%.*s",
@@ -129,7 +130,7 @@ static void show_run(struct call *c)
                       show_found);
 }
 
-void datasets_show(struct call *c, struct slice name)
+void experiment_report_dataset(struct call *c, struct slice name)
 {
     datasets_call(c, name, show_run);
 }
@@ -154,7 +155,7 @@ static void show_run_without_dataset(struct call *c)
     experiment_traces_begin(&s->all);
 }
 
-void experiments_show(struct call *c)
+void experiment_report_team(struct call *c)
 {
     datasets_call(c, SLICE(""), show_run_without_dataset);
 }

@@ -386,8 +386,9 @@ static void traced_charge(struct traced *t, struct traced_run *run, const struct
         run->row->cost_pusd += cost != NULL ? traced_pusd(cost) : 0;
         report_note(&run->row->prompt, arena_slice(t->arena, prompt));
         if (span->kind == ROW_GENERATION || span->kind == ROW_REQUEST) {
-            report_note(&run->row->model_asked,
-                        arena_slice(t->arena, span->model_asked.n > 0 ? span->model_asked : span->model));
+            report_note(
+                &run->row->model_asked,
+                arena_slice(t->arena, span->model_asked.n > 0 ? span->model_asked : span->model));
         }
     }
 }
@@ -508,9 +509,8 @@ static void traced_on_traces(struct trace_query *q)
     jsonw_str(&t->w, "cost>0");
     if (n > 0) {
         traced_list(t, "group", "trace", "id");
- traced_list(t, "measures", "sum(cost)", NULL);
-    traced_ask(t, &t->costs, SLICE(""),
-                   traced_on_costs);
+        traced_list(t, "measures", "sum(cost)", NULL);
+        traced_ask(t, &t->costs, SLICE(""), traced_on_costs);
         return;
     }
     traced_read_traces(t, (struct result){.n_groups = 0});
@@ -565,11 +565,11 @@ static void traced_add_own_item(struct traced *t, const struct row *run, yyjson_
 
     if (item == NULL) {
         item = traced_add(
-            t, (struct row){
-                   .kind = ROW_ITEM,
-                   .id = run->parent,
-                   .output = traced_attribute(t, meta, TRACED_ATTRIBUTE "item.expected_output"),
-                   .meta = traced_attribute(t, meta, TRACED_ATTRIBUTE "item.metadata")});
+            t, (struct row){.kind = ROW_ITEM,
+                            .id = run->parent,
+                            .output =
+                                traced_attribute(t, meta, TRACED_ATTRIBUTE "item.expected_output"),
+                            .meta = traced_attribute(t, meta, TRACED_ATTRIBUTE "item.metadata")});
     }
     if (item != NULL) {
         item->at_us = run->at_us; /* The earliest run comes last. */
@@ -601,19 +601,20 @@ static void traced_read_root(struct traced *t, const struct row *span)
     item = traced_attribute(t, meta, TRACED_ATTRIBUTE "item.id");
     item = item.n > 0 ? item : id;
     if (!traced_is_linked(t, span, item)) {
-        run = traced_add(t, (struct row){.kind = ROW_RUN,
-                                         .id = arena_slice(t->arena, traced_key(t, span->trace, id)),
-                                         .trace = arena_slice(t->arena, span->ran),
-                                         .parent = item,
-                                         .name = traced_attribute(t, meta, TRACED_ATTRIBUTE "name"),
-                                         .ran = arena_slice(t->arena, span->trace),
-                                         .attempts = 1,
-                                         .at_us = span->at_us});
+        run =
+            traced_add(t, (struct row){.kind = ROW_RUN,
+                                       .id = arena_slice(t->arena, traced_key(t, span->trace, id)),
+                                       .trace = arena_slice(t->arena, span->ran),
+                                       .parent = item,
+                                       .name = traced_attribute(t, meta, TRACED_ATTRIBUTE "name"),
+                                       .ran = arena_slice(t->arena, span->trace),
+                                       .attempts = 1,
+                                       .at_us = span->at_us});
     }
     if (run != NULL) {
         traced_set_outcome(t, run, span);
-        traced_add_run(t,
-                       (struct traced_run){.origin = RUN_SPAN, .row = run, .item = item, .span = id});
+        traced_add_run(
+            t, (struct traced_run){.origin = RUN_SPAN, .row = run, .item = item, .span = id});
     }
     if (run != NULL && t->x->dataset.n == 0 && t->x->page != NULL) {
         traced_add_own_item(t, run, meta);
@@ -694,10 +695,14 @@ static size_t traced_read_stored(struct traced *t)
             strmap_get(&by_cluster, r->trace) != NULL) {
             continue;
         }
-        traced_add_run(
-            t, r->attempts == 0
-                   ? (struct traced_run){.origin = RUN_LINK, .row = r, .item = r->id, .span = r->parent}
-                   : (struct traced_run){.origin = RUN_STORED, .row = r, .item = r->parent, .span = SLICE("")});
+        traced_add_run(t, r->attempts == 0 ? (struct traced_run){.origin = RUN_LINK,
+                                                                 .row = r,
+                                                                 .item = r->id,
+                                                                 .span = r->parent}
+                                           : (struct traced_run){.origin = RUN_STORED,
+                                                                 .row = r,
+                                                                 .item = r->parent,
+                                                                 .span = SLICE("")});
     }
     strmap_deinit(&by_cluster);
     return n;
