@@ -1,12 +1,15 @@
 /* The command that erases recorded data: erase. */
-#include <inttypes.h>
 #include <stdio.h>
 
 #include "client/cmd/cmd.h"
 
 static void erase_print_count(yyjson_val *report, const char *member, const char *label)
 {
-    (void)printf("  %s: %" PRIu64 "\n", label, yyjson_get_uint(yyjson_obj_get(report, member)));
+    yyjson_val *n = yyjson_obj_get(report, member); /* Numbers are kept as text. */
+
+    if (yyjson_is_raw(n)) {
+        (void)printf("  %s: %.*s\n", label, (int)yyjson_get_len(n), yyjson_get_raw(n));
+    }
 }
 
 static void erase_print_report(yyjson_val *report)

@@ -1,7 +1,9 @@
 // Tests that a call which both the gateway and SDKs record counts once, whatever happens to its spans and to the nodes.
 // SEED and CALLS choose other and more calls.
 import assert from 'node:assert';
+import { once } from 'node:events';
 import fs from 'node:fs';
+import http from 'node:http';
 import { after, before, test } from 'node:test';
 import { restore, succeeded } from './lib/backup.mjs';
 import { Cluster } from './lib/cluster.mjs';
@@ -228,4 +230,35 @@ test('an erasure leaves the marker and the name only in what it reports as kept'
 
   await c.apply({ kind: 'budget', name: 'hers', spec: { match: { user }, unit: 'usd', limit: 1, window: 'day' } });
   assert.match(succeeded(await c.ctl('erase', 'user', user)), /Requests and spans: 0\n[^]*Kept:\n {2}The budget hers\n/);
+  assert.match(succeeded(await c.ctl('erase', 'user', 'other')), /Requests and spans: 2\n/); // With the judge's.
+});
+
+test("the node's log leaves a request's user out of the explanation of its failure", options, async () => {
+  const user = 'connection', [n] = c.nodes; // The explanation has this word.
+  const server = http.createServer((_, res) => res.destroy());
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  try {
+    await c.apply({ kind: 'provider', name: 'failing', spec: { dialect: 'openai', base_url: `http://127.0.0.1:${server.address().port}`, allow_private: true } });
+    const [line] = await c.until('the failure is logged', async () => {
+      await fetch(`${c.gatewayUrl(n)}/v1/chat/completions`, { method: 'POST', headers: { authorization: `Bearer ${key}` },
+        body: JSON.stringify({ model: 'failing/m', user, messages: [{ role: 'user', content: 'Hi' }] }) }).then((r) => r.text());
+      return /request failed.*failing.*/.exec(c.log(n.name));
+    }, 9000);
+    assert.ok(line.includes('***') && !line.includes(user), line);
+  } finally {
+    server.closeAllConnections();
+    server.close();
+  }
+});
+
+test("messages in a span's metadata do not outlast its content", options, async () => {
+  const { brief } = await teamsWithKeys(c, { brief: { record_content: true } });
+  const root = span(g.hex(32), '', 'chat', { plan: 'pro', 'llm.input_messages.0.message.role': 'user', 'llm.input_messages.0.message.content': 'fleeting' }, Date.now(), Date.now());
+  await post(c, c.nodes[0], brief, '/v1/traces', { resourceSpans: [{ scopeSpans: [{ spans: [root] }] }] });
+  await untilJoined(c);
+  await c.apply({ kind: 'team', name: 'brief', spec: { record_content: true, record_content_keep: '1s' } });
+  for (const from of ['records', 'traces']) {
+    const metadata = async () => (await c.admin('POST', 'query', { from, filter: 'team=brief metadata.plan=pro' })).items.map((x) => x.metadata);
+    await c.until(`the ${from} have no messages`, async () => JSON.stringify(await metadata()) === '[{"plan":"pro"}]', 15000);
+  }
 });
