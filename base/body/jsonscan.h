@@ -64,7 +64,7 @@ bool jsonscan_skip_text(struct jsonscan *s, size_t n);
 int jsonscan_end(struct jsonscan *s);
 const char *jsonscan_error(const struct jsonscan *s);
 const struct jsonscan_value *jsonscan_get(const struct jsonscan *s, size_t field_no);
-/* Has the JSONSCAN_LENGTH_BIT() of each top-level key that is no field, to rule out most lookups. */
+/* Has the JSONSCAN_LENGTH_BIT() of each top-level key that is no field, which saves lookups. */
 uint64_t jsonscan_other_lengths(const struct jsonscan *s);
 #define JSONSCAN_LENGTH_BIT(n) (1ull << (n) % 64)
 unsigned jsonscan_deep(const struct jsonscan *s, size_t key_no);

@@ -1,5 +1,5 @@
-/* All that belongs to the ids is looked up first. Then the requests are erased, the spans that led to
- * them, and the ids themselves last. If that is interrupted, another try finds what is left. */
+/* All that belongs to the ids is looked up first. Then the requests are erased, the spans that led
+ * to them, and the ids themselves last. If that is interrupted, another try finds what is left. */
 #include "node/resources/erase_i.h"
 
 #include "base/check.h"

@@ -1,4 +1,4 @@
-/* The `owners` of a row: the things whose erasure removes it, besides those that its own fields name.
+/* The `owners` of a row: the things whose erasure removes it, besides those that its fields name.
  * It is a JSON array such as ["user:ann", "team:app", "trace:0af7"]. The entries after a "team" are
  * that team's; a judge's request, for example, may belong to another team than the text it quotes.
  * Does no I/O. */

@@ -48,7 +48,7 @@ enum mcp_login_op {
     MCP_LOGIN_REFRESH, /* Stores new tokens, and ends the claim. */
     MCP_LOGIN_RESEAL,  /* Stores the same tokens under another master key. */
     MCP_LOGIN_DELETE,
-    /* `id` is a filter, so that the log need not name an erased user. From MCP_LOGIN_ERASE_LEVEL on. */
+    /* `id` is a filter, so that the log need not name an erased user. */
     MCP_LOGIN_ERASE
 };
 #define MCP_LOGIN_ERASE_LEVEL 8
