@@ -81,7 +81,7 @@ async function runSome(nCalls) {
 }
 
 async function langfuse(path) {
-  const response = await fetch(`${c.gatewayUrl(g.pick(running()))}/api/public/${path}`, { headers: { authorization: `Basic ${btoa(`pk:${key}`)}` } });
+  const response = await fetch(`${c.gatewayUrl(g.pick(running()))}/api/public/${path}`, { headers: { authorization: `Basic ${Buffer.from(`pk:${key}`).toString('base64')}` } });
   assert.equal(response.status, 200);
   return response.json();
 }
