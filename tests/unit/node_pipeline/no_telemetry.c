@@ -78,3 +78,8 @@ void trace_query_json(const struct trace_query *q, struct jsonw *w)
 {
     UNREACHABLE();
 }
+
+const struct statement *trace_query_statement(const struct trace_query *q)
+{
+    UNREACHABLE();
+}
