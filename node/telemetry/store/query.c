@@ -173,7 +173,8 @@ static bool query_time_fits(const struct query *q, const struct row *r)
 bool query_matches(const struct query *q, const struct row *r)
 {
     if (!query_time_fits(q, r) || ROW_IS_PERMANENT(r->kind) != q->lasting ||
-        (q->has_kind ? r->kind != (uint64_t)q->kind : ROW_IS_AUXILIARY(r->kind))) {
+        (q->has_kind ? r->kind != (uint64_t)q->kind
+                     : ROW_IS_AUXILIARY(r->kind) || ROW_IS_JOINED(r->kind))) {
         return false;
     }
     for (size_t i = 0; i < q->n_terms; i++) {

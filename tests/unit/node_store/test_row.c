@@ -154,6 +154,8 @@ static void test_queries(void **state)
     arena_init(&a, NULL);
     assert_int_equal(query_read(SLICE("team=x&colour=red"), &a, &q, &err), Q_EINVAL);
     assert_non_null(strstr(err.text, "colour"));
+    assert_true(matches("id=a", &(struct row){.id = SLICE("a"), .kind = ROW_SPAN}));
+    assert_false(matches("id=a", &(struct row){.id = SLICE("a"), .kind = ROW_JOINED + ROW_SPAN}));
     /* An earlier version may send these, and must not get the rows without the filter. */
     assert_int_equal(query_read(SLICE("status=200"), &a, &q, &err), Q_EINVAL);
     assert_int_equal(query_read(SLICE("errors=1"), &a, &q, &err), Q_EINVAL);
