@@ -26,6 +26,14 @@ def run(body: bytes) -> bytes:
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
+    n_bytes = 0
+
+    def do_GET(self) -> None:
+        """Responds with the bytes of all responses so far."""
+        self.send_response(200)
+        self.end_headers()
+        self.wfile.write(str(Handler.n_bytes).encode())
+
     def do_POST(self) -> None:
         body = self.rfile.read(int(self.headers["content-length"]))
         try:
@@ -44,6 +52,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.send_header("x-clickhouse-exception-code", "".join(re.findall(r"^Code: (\d+)", str(e))))
         self.send_header("content-length", str(len(answer)))
         self.end_headers()
+        Handler.n_bytes += len(answer)
         self.wfile.write(answer)
 
     def log_message(self, format: str, *args: object) -> None:
