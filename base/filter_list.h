@@ -6,7 +6,7 @@
 #include "base/slice.h"
 
 struct filter_entry {
-    struct slice name;  /* "" if `value` is a text of the query language. */
+    struct slice name; /* "" if `value` is a text of the query language. */
     struct slice value;
 };
 

@@ -11,7 +11,7 @@ import { here } from './lib/here.mjs';
 import { refresh, refusal } from './lib/issuer.mjs';
 import { refreshingProvider } from './lib/refreshing-idp.mjs';
 import {
-  ask, lookAt, lookAtDeparted, lookAtGateways, lookAtMcpLogins, lookAtRows, lookAtRunBudgets, lookAtTraces,
+  ask, lookAt, lookAtDeparted, lookAtGateways, lookAtJoined, lookAtMcpLogins, lookAtRows, lookAtRunBudgets, lookAtTraces,
 } from './lib/stored.mjs';
 
 const fixtures = path.resolve(here, '../fixtures');
@@ -72,6 +72,7 @@ for (const format of formats) {
     if (said.pricelist) holds(said.pricelist, await c.admin('GET', `pricelists/${said.pricelist.name}`), 'price list');
     if (said.views) holds(said.views, (await c.admin('GET', 'views')).items, 'views');
     if (said.runBudgets) holds(said.runBudgets, await lookAtRunBudgets(c), 'budgets of runs');
+    if (said.joined) holds(said.joined, await lookAtJoined(c), 'a joined call');
     if (said.gateways) assert.deepEqual(await lookAtGateways(c), said.gateways);
     if (said.mcpLogin) holds(said.mcpLogin.seen, await lookAtMcpLogins(c, said.mcpLogin.key), 'MCP logins');
     if (said.token) {

@@ -1,7 +1,7 @@
 /* One write statement is in flight at a time: create, extend, then repeated inserts, with a retain
  * in between when the retention rules change or something is erased. Any failure restarts at
- * create, with exponential backoff. Each step has a second statement for the joined rows. If the user
- * may not create their table, they are left out, and queries assemble the traces instead.
+ * create, with exponential backoff. Each step has a second statement for the joined rows. If the
+ * user may not create their table, they are left out, and queries assemble the traces instead.
  *
  * The cursor advances when an insert is acknowledged, and is saved in a file. An insert with an
  * unknown outcome is sent again, and the table deduplicates the rows. */

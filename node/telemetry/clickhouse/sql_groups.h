@@ -1,6 +1,6 @@
 /* Compiles the groups, buckets and measures of a statement to SQL, and adds the response to an
- * aggregate of node/telemetry/model, with the result that the rows themselves would have given. Does
- * no I/O. */
+ * aggregate of node/telemetry/model, with the result that the rows themselves would have given.
+ * Does no I/O. */
 #ifndef NODE_TELEMETRY_CLICKHOUSE_SQL_GROUPS_H_
 #define NODE_TELEMETRY_CLICKHOUSE_SQL_GROUPS_H_
 

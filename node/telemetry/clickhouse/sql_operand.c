@@ -86,8 +86,8 @@ static void sql_path(struct slice path, unsigned splits, struct buf *out)
     }
 }
 
-/* Writes the value at the operand's path. As in operand.c, longer keys come first. ClickHouse spells
- * 1.0 as 1, so a number is looked up again in the text. */
+/* Writes the value at the operand's path. As in operand.c, longer keys come first. ClickHouse
+ * spells 1.0 as 1, so a number is looked up again in the text. */
 static void sql_json_at(const struct sql_scope *s, const struct operand *o, struct buf *out)
 {
     unsigned n_dots = 0;

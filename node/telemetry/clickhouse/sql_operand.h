@@ -12,9 +12,9 @@
 #define SQL_SPANS        "if(kind = 0, 1, n_spans)"
 #define SQL_ERRORS       "if(kind = 0, " SQL_ERROR ", n_errors)"
 
-enum sql_view {             /* What a row of the table stands for. */
-                SQL_STORED, /* Itself. */
-                SQL_RECORDS, /* In these two, it is a joined row or a request that has joined none. */
+enum sql_view {              /* What a row of the table stands for. */
+                SQL_STORED,  /* Itself. */
+                SQL_RECORDS, /* In these two, it is a joined row or a request without spans. */
                 SQL_TRACES
 };
 struct sql_scope {

@@ -1,4 +1,4 @@
-/* Compiles the statements that make the archive take part in a query as a node does. Does no I/O. */
+/* Compiles the statements by which the archive takes part in a query like a node. Does no I/O. */
 #ifndef NODE_TELEMETRY_CLICKHOUSE_SQL_QUERY_H_
 #define NODE_TELEMETRY_CLICKHOUSE_SQL_QUERY_H_
 

@@ -10,6 +10,7 @@
 #define PASS_BACKLOG_US    300000000u /* An archive that is further behind does not aggregate. */
 #define PASS_PAGE_SPANS    20000 /* With more pending, a page is found sooner without the index. */
 #define PASS_GROUP_SPANS   1000000 /* The keys of more would not fit in a call. */
+#define PASS_SPARE_SEEDS   4
 #define PASS_PENDING_BATCH 512
 
 static void pass_seed(struct query_run *r);
@@ -242,7 +243,10 @@ bool pass_nodes_sum(const struct query_run *r)
 void pass_begin(struct query_run *r, struct collector *c, uint64_t flags, run_step then)
 {
     const struct statement *s = c->statement;
-    const size_t n = (flags & SCAN_RANKED) != 0 ? s->offset + s->limit + RUN_SEEDS_MIN : 2048;
+    /* If the nodes apply the whole filter, hardly any seed is in vain. */
+    const size_t spare =
+        pass_uses_index(r) && joined_has_statement(s) ? PASS_SPARE_SEEDS : RUN_SEEDS_MIN;
+    const size_t n = (flags & SCAN_RANKED) != 0 ? s->offset + s->limit + spare : 2048;
     const bool sums = (s->has_groups || (s->source & FROM_OWNERS) != 0) && pass_nodes_sum(r) &&
                       r->archive == NULL;
 

@@ -85,3 +85,6 @@ export async function lookAt(c) {
     audit: await c.admin('GET', 'audit'),
   };
 }
+
+export const lookAtJoined = async (c) =>
+  (await c.admin('POST', 'query', { filter: 'team=traced kind=request owner=device-7', group: 'user,trace', measures: 'count,sum(tokens)' })).groups;
