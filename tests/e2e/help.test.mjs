@@ -74,7 +74,7 @@ test('both binaries report the version that the deployment examples use', async 
 });
 
 // These examples need more nodes, another product's server or a real provider. Other tests run their commands.
-const needsMore = [/^(login (--url|revoke) |logout$|token print$)/, /^cluster (promote|demote|remove|replace) /, /^import (langfuse|helicone) /, /^provider (add openai|discover)$/, /^mcp (test|tools|approve|login) /, /^run /, /^budget (resolve|ask|approve|decline) /];
+const needsMore = [/^webhook test /, /^experiment show /, /^(login (--url|revoke) |logout$|token print$)/, /^cluster (promote|demote|remove|replace) /, /^import (langfuse|helicone) /, /^provider (add openai|discover)$/, /^mcp (test|tools|approve|login) /, /^run /, /^budget (resolve|ask|approve|decline) /];
 // These need a stopped node, so they run last.
 const needsStop = /^(snapshot restore|cluster recover) /;
 
@@ -107,6 +107,7 @@ async function prepare(c) {
   const write = (name, value) => fs.writeFileSync(path.join(c.dir, name), JSON.stringify(value));
   write('cluster.yaml', { kind: 'org', name: 'acme', spec: {} });
   write('model_prices_and_context_window.json', { m: { litellm_provider: 'openai', input_cost_per_token: 0.000001, output_cost_per_token: 0.000002 } });
+  fs.writeFileSync(path.join(c.dir, 'tickets.csv'), 'Subject,Body,Reply,input\nLogin,I cannot log in.,Reset your password.,Help\n');
   for (const f of ['config.yaml', 'dump.sql']) fs.copyFileSync(path.join(root, 'tests/fixtures/litellm', f), path.join(c.dir, f));
   fs.copyFileSync(path.join(c.dir, 'n1.yaml'), path.join(c.dir, 'quorated.yaml'));
   return {

@@ -87,4 +87,4 @@ export async function lookAt(c) {
 }
 
 export const lookAtJoined = async (c) =>
-  (await c.admin('POST', 'query', { filter: 'team=traced kind=request owner=device-7', group: 'user,trace', measures: 'count,sum(tokens)' })).groups;
+  (await c.admin('POST', 'query', { filter: 'team=traced kind=request owner=user:device-7', group: 'user,trace', measures: 'count,sum(tokens)' })).groups;
