@@ -100,7 +100,7 @@ static bool path_stays_below(struct slice rest)
 
 static bool path_is_within(struct slice prefix, struct slice path)
 {
-    /* On POSIX, "/work\x" is no file in "/work". */
+    /* On POSIX, "/data\x" is no file in "/data". */
     const char separator = slice_find(prefix, '\\') < prefix.n ? '\\' : '/';
 
     prefix.n -= prefix.p[prefix.n - 1] == separator;

@@ -259,27 +259,27 @@ test('exclusions hide tools, and patterns that match nothing get a warning', asy
 });
 
 test('rules on arguments hold however a call is sent', async (t) => {
-  const rules = [{ tool: 'write*', argument: 'path', path_prefix: ['/work'] }, { tool: 'pay', argument: 'amount', max: 99.5, teams: ['ruled'] },
+  const rules = [{ tool: 'write*', argument: 'path', path_prefix: ['/data'] }, { tool: 'pay', argument: 'amount', max: 99.5, teams: ['ruled'] },
     { tool: 'pay', argument: 'force', allow: ['false'], optional: true }];
   const { server, key, client } = await serve(t, 'ruled', { argument_rules: rules, refusals: 'result' }, done('write', `write_${'long_'.repeat(15)}`, 'pay'));
-  const proxied = await open(key, '/mcp/ruled', '2025-03-26'), modern = await open(key, '/mcp', STATELESS), bad = { path: '/work/../etc/passwd' };
+  const proxied = await open(key, '/mcp/ruled', '2025-03-26'), modern = await open(key, '/mcp', STATELESS), bad = { path: '/data/../etc/passwd' };
   const long = (await client.tools()).find((name) => name.includes('long_'));
   await guardrail('ruled', { checks: [{ type: 'invisible', action: 'redact' }] });
   assert.equal(await client.text('ruled__pay', { amount: 100 }), "The gateway's policy refuses this call. The argument amount is not allowed. It must be a number of at least 0 and at most 99.5.");
   for (const reply of [await client.call('ruled__write', bad), await client.call(long, bad), await proxied.call('write', bad), await modern.call('ruled__write', bad),
     await client.call('ruled__write', bad, { params: { task: {} } }), await client.call('ruled__write', { ...bad, text: 'x'.repeat(200000) }),
-    await client.request('tools/call', { name: 'ruled__write' }), await client.call('ruled__write', { path: '/work/.\u{e0041}./etc' }),
+    await client.request('tools/call', { name: 'ruled__write' }), await client.call('ruled__write', { path: '/data/.\u{e0041}./etc' }),
     await client.call('ruled__pay', { amount: '5' }), await client.call('ruled__pay', { amount: 5, force: true })]) {
     assert.equal(codeOf(reply), 'argument_not_allowed');
   }
   const raw = (args) => `{"jsonrpc":"2.0","id":1,"method":"tools/call","params":{"name":"write","arguments":${args}}}`;
-  for (const twice of ['{"path":"/work/a","path":"/etc"}', '{"path":"/work/a","p\\u0061th":"/etc"}', '{"path":"/work/a"},"arguments":{"path":"/etc"}']) {
+  for (const twice of ['{"path":"/data/a","path":"/etc"}', '{"path":"/data/a","p\\u0061th":"/etc"}', '{"path":"/data/a"},"arguments":{"path":"/etc"}']) {
     for (const body of [raw(twice), `[${raw(twice)}]`]) assert.equal((await proxied.fetch('POST', body)).status, 400, body);
   }
   assert.equal(codeOf(await proxied.call('WRITE', bad)), 'not_found');
   assert.equal((await modern.call('ruled__pay', { amount: 5 }, { headers: { 'mcp-param-amount': '5000' } })).error.code, -32020);
   assert.equal(server.calls().length, 0);
-  assert.deepEqual((await (await proxied.fetch('POST', `[${raw(JSON.stringify(bad))},${raw('{"path":"/work/a"}')}]`)).json()).map(codeOf), ['argument_not_allowed', 'passed']);
+  assert.deepEqual((await (await proxied.fetch('POST', `[${raw(JSON.stringify(bad))},${raw('{"path":"/data/a"}')}]`)).json()).map(codeOf), ['argument_not_allowed', 'passed']);
   assert.equal(await client.text('ruled__pay', { amount: 99.5, force: false }), 'done');
   assert.equal(await (await open(await grant(cluster, 'finance', { tools: ['ruled'] }))).text('ruled__pay', { amount: 5000 }), 'done');
 });

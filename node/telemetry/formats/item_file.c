@@ -372,7 +372,7 @@ void item_file_write_csv(struct buf *out, const struct row *items, size_t n)
     }
 }
 
-/* It is written anew, because an SDK may have stored it with line breaks. */
+/* It is serialized again, because an SDK may have stored it with line breaks. */
 static void item_file_write_member(struct jsonw *w, const char *key, struct slice json)
 {
     yyjson_doc *doc;

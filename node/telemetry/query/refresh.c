@@ -1,5 +1,5 @@
 /* Brings the node's join index up to the rows of a query's plan, one query at a time. It reads only
- * the notes on new rows. Notes cannot tell that rows are gone, so then it starts anew. */
+ * the notes on new rows. Notes cannot tell that rows are gone, so then it is rebuilt. */
 #include "base/clock.h"
 #include "base/metrics.h"
 #include "node/telemetry/model/joined.h"
@@ -8,7 +8,7 @@
 #define REFRESH_ROWS 400000 /* In one round. */
 #define REFRESH_RECENT_US \
     600000000u /* After a long pause, only these requests can outdate revisions. */
-/* Expiry removes rows all the time. Starting anew for that takes at most one part in so many. */
+/* Expiry removes rows all the time. Rebuilding for that takes at most one part in so many. */
 #define REFRESH_SHARE 50
 
 static void refresh_next(struct query_run *r);
@@ -226,14 +226,14 @@ static void refresh_note_losses(struct query_run *r)
     }
 }
 
-static void refresh_start_anew(struct query_run *r, uint64_t erased_no)
+static void refresh_rebuild(struct query_run *r, uint64_t erased_no)
 {
     struct refresh *k = &r->engine->refresh;
 
     join_index_deinit(&k->index);
     join_index_init(&k->index);
     k->erased_no = erased_no;
-    k->anew_ms = clock_mono_ms(clock_system());
+    k->rebuilt_ms = clock_mono_ms(clock_system());
     k->build_ms = 0;
     k->is_built = k->has_losses = false;
     refresh_note_losses(r);
@@ -268,8 +268,8 @@ static void refresh_on_planned(struct query_run *r)
     refresh_note_losses(r);
     k->has_losses = k->has_losses && has_traces;
     if (refresh_is_ahead(r) || (has_traces && erased_no != k->erased_no) ||
-        (k->has_losses && k->began_ms >= k->anew_ms + REFRESH_SHARE * k->build_ms)) {
-        refresh_start_anew(r, erased_no);
+        (k->has_losses && k->began_ms >= k->rebuilt_ms + REFRESH_SHARE * k->build_ms)) {
+        refresh_rebuild(r, erased_no);
     }
     k->erased_no = erased_no;
     k->index.trusts_claims = records_archive_name(r->by->records) != NULL;

@@ -29,10 +29,10 @@ typedef void (*run_step)(struct query_run *r);
 struct refresh {
     struct join_index index;
     struct list queue; /* The first query extends the index, and the others wait. */
-    bool is_built;     /* It has caught up once since it was started anew. */
+    bool is_built;     /* It has caught up once since the last rebuild began. */
     bool has_losses;   /* Rows have been removed since then. */
     uint64_t erased_no, requests_since_us;
-    uint64_t anew_ms, began_ms, build_ms;
+    uint64_t rebuilt_ms, began_ms, build_ms;
     int64_t n_reported;
 };
 

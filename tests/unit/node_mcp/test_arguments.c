@@ -62,22 +62,22 @@ static void expect(const char *constraint, const char *values, enum mcp_argument
 
 static void test_a_path_stays_below_its_prefix(void **state)
 {
-    const char *work = "'path_prefix':['/work/']";
+    const char *work = "'path_prefix':['/data/']";
 
     (void)state;
     expect(
         work,
-        "'/work'|'/work/'|'/work/a/b.txt'|'/work/./.git'|'/work/a..b'|'/work/50% é'|'/work/a%20b'",
+        "'/data'|'/data/'|'/data/a/b.txt'|'/data/./.git'|'/data/a..b'|'/data/50% é'|'/data/a%20b'",
         MCP_ARGUMENT_OK);
     expect(work,
-           "''|'/'|'/workshop'|'/work\\\\x'|'work/a'|' "
-           "/work/a'|'/WORK/a'|'/work/..'|'/work/a/../../etc'|"
-           "'/work/a\\\\..\\\\..'|'/work/.. '|'/work/ "
-           "..'|'/work/..;/x'|'/work/%2E%2e/x'|'/work/.%252e'|"
-           "'/work/a%2f..'|'/work/.\\t./x'|'/work/a\\u0000'|'/work/\\u002e\\u002e'|'/work/"
+           "''|'/'|'/datashop'|'/data\\\\x'|'data/a'|' "
+           "/data/a'|'/DATA/a'|'/data/..'|'/data/a/../../etc'|"
+           "'/data/a\\\\..\\\\..'|'/data/.. '|'/data/ "
+           "..'|'/data/..;/x'|'/data/%2E%2e/x'|'/data/.%252e'|"
+           "'/data/a%2f..'|'/data/.\\t./x'|'/data/a\\u0000'|'/data/\\u002e\\u002e'|'/data/"
            "\\uff0e\\uff0e'",
            MCP_ARGUMENT_NOT_ALLOWED);
-    expect(work, "7|true|['/work/a']|{'a':'/work/a'}", MCP_ARGUMENT_MISTYPED);
+    expect(work, "7|true|['/data/a']|{'a':'/data/a'}", MCP_ARGUMENT_MISTYPED);
     expect("'path_prefix':['/']", "'/'|'/etc'", MCP_ARGUMENT_OK);
     expect("'path_prefix':['/']", "''|'etc'", MCP_ARGUMENT_NOT_ALLOWED);
     expect("'path_prefix':['C:\\\\work']", "'C:\\\\work\\\\a'", MCP_ARGUMENT_OK);
