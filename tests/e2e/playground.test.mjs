@@ -144,7 +144,7 @@ test('an item is created, replaced and deleted', async () => {
   assert.deepEqual(await items(), [['0', '12', null, '']]);
   for (const [status, ...call] of [
     [404, 'DELETE', 'datasets/cases/items?id=a%26b'], [400, 'DELETE', 'datasets/cases/items'], [404, 'PUT', 'datasets/none/items?id=x', { input: 'x' }],
-    ...[{}, [], { input: null }, { input: 'x', output: 'y' }, { input: 'x', trace: 1 }, { input: 'x'.repeat(70000) }].map((body) => [400, 'PUT', 'datasets/cases/items?id=x', body]),
-    [403, 'PUT', 'datasets/cases/items?id=x', { input: 'x' }, { as: 'lead' }],
+    ...[{}, [], { input: null }, { input: 'x', output: 'y' }, { input: 'x', trace: 1 }, { input: 'x'.repeat(330000) }].map((body) => [400, 'PUT', 'datasets/cases/items?id=x', body]),
+    [403, 'PUT', 'datasets/cases/items?id=x', { input: 'x' }, { as: 'viewer' }],
   ]) assert.equal((await send(...call)).status, status, JSON.stringify(call).slice(0, 100));
 });

@@ -7,7 +7,9 @@
 #define SQL_NAME          "multiIf(trace_name != '', trace_name, name != '', name, model_asked)"
 #define SQL_IS_CALL       "bitAnd(joined, 1) != 0"
 
-_Static_assert(ROW_JOINED == 64 && JOINED_CALL == 1, "The formulas name these numbers.");
+_Static_assert(ROW_JOINED == 64 && JOINED_CALL == 1 && JOINED_TRACE_USER == 8 &&
+                   JOINED_TRACE_SESSION == 16,
+               "The formulas name these numbers.");
 
 bool sql_operand_exists(const struct sql_scope *s, const struct operand *o)
 {
@@ -147,6 +149,9 @@ static const char *sql_formula(const struct operand_field *f)
     switch ((int)f->how) {
     case HOW_TRACE:
         return "if(trace != '' OR kind != 0, trace, id)";
+    case HOW_OWN:
+        return f->tag == QUERY_TAG_user ? "if(bitAnd(joined, 8) = 0, `user`, '')"
+                                        : "if(bitAnd(joined, 16) = 0, session, '')";
     case HOW_CHILD:
         return "splitByChar(':', splitByChar('/', child_path)[-1])[1]";
     case HOW_CHILD_ROOT:

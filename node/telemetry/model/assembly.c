@@ -150,7 +150,11 @@ static void trace_adopt(struct part *p, const struct row *trace, struct record *
         struct row *r = &records[i]->entity.item.row;
 
         if (request != NULL || pairing_is_call(r) || pairing_has_tokens(r) || row_cost(r) > 0) {
-            r->user = row_yields_user(r, trace) ? trace->user : r->user;
+            const bool yields = row_yields_user(r, trace);
+
+            r->joined = (yields && !slice_eq(r->user, trace->user) ? JOINED_TRACE_USER : 0) |
+                        (r->session.n == 0 ? JOINED_TRACE_SESSION : 0);
+            r->user = yields ? trace->user : r->user;
             r->session = r->session.n > 0 ? r->session : trace->session;
         }
         if (request != NULL && a->claims != NULL && key != 0) {

@@ -80,9 +80,9 @@ void joined_add_record(const struct entity *record, const struct row *request,
     struct row r = joined_row(&record->item, revision);
 
     row_purge_content(&r);
-    r.joined = ((own->flags & PAIRING_JOINED) != 0 ? JOINED_CALL : 0) |
-               (record->is_orphan ? JOINED_ORPHAN : 0) |
-               (request == NULL && pairing_is_call(own) ? JOINED_OPEN : 0);
+    r.joined |= ((own->flags & PAIRING_JOINED) != 0 ? JOINED_CALL : 0) |
+                (record->is_orphan ? JOINED_ORPHAN : 0) |
+                (request == NULL && pairing_is_call(own) ? JOINED_OPEN : 0);
     r.request_id = request != NULL ? request->id : SLICE("");
     r.span_id = SLICE("");
     r.request_us = request != NULL ? request->seen_us : 0;

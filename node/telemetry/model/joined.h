@@ -11,9 +11,11 @@
 #define JOINED_SUMMARY        (ROW_JOINED + ROW_TRACE)
 #define JOINED_OF_TRACE_BYTES 8192
 /* The bits of row.joined. */
-#define JOINED_CALL   1u /* A span and the request `request_id`, with the span's id and kind. */
-#define JOINED_ORPHAN 2u
-#define JOINED_OPEN   4u /* A span of a call, whose request may still arrive. */
+#define JOINED_CALL          1u /* A span and the request `request_id`, with the span's id and kind. */
+#define JOINED_ORPHAN        2u
+#define JOINED_OPEN          4u /* A span of a call, whose request may still arrive. */
+#define JOINED_TRACE_USER    8u /* The record has that of its trace. Queries set these two as well. */
+#define JOINED_TRACE_SESSION 16u
 
 /* What sums of usage read besides the fields that they name. */
 #define JOINED_REPEATED                                                                    \
@@ -25,6 +27,16 @@
 static inline uint64_t joined_span_sum(uint64_t seen_us)
 {
     return seen_us * 0x9e3779b97f4a7c15u | 1;
+}
+
+static inline struct slice joined_own_user(const struct row *r)
+{
+    return (r->joined & JOINED_TRACE_USER) != 0 ? SLICE("") : r->user;
+}
+
+static inline struct slice joined_own_session(const struct row *r)
+{
+    return (r->joined & JOINED_TRACE_SESSION) != 0 ? SLICE("") : r->session;
 }
 
 /* Makes the `of_trace` for the records of the trace @summary: some of its texts, each followed by

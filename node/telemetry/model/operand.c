@@ -157,6 +157,7 @@ static row_tags operand_own_tags(const struct operand *o)
 static row_tags operand_joined_tags(const struct operand *o)
 {
     switch ((int)o->field->how) {
+    case HOW_OWN:
     case HOW_KIND:
     case HOW_TYPE:
     case HOW_ORPHAN:
@@ -251,6 +252,8 @@ struct slice operand_text(const struct operand *o, const struct entity *e)
                : (r->flags & ROW_EMBEDS) != 0       ? SLICE("embedding")
                : r->model.n + r->model_asked.n == 0 ? SLICE("span")
                                                     : SLICE("generation");
+    case HOW_OWN:
+        return o->field->tag == QUERY_TAG_user ? joined_own_user(r) : joined_own_session(r);
     case HOW_ORIGIN:
         return slice_eq(r->source, SLICE("LLM"))     ? SLICE("eval")
                : slice_eq(r->source, SLICE("HUMAN")) ? SLICE("annotation")

@@ -52,6 +52,7 @@ enum operand_type {
 enum operand_how {
     HOW_MEMBER,
     HOW_OPTIONAL, /* A member in which 0 means that there is no value. */
+    HOW_OWN,      /* A member, unless it is inherited from the trace. */
     HOW_TRACE,
     HOW_KIND,
     HOW_TYPE,

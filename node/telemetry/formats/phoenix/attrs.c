@@ -6,6 +6,7 @@
 #include "base/money.h"
 #include "base/strmap.h"
 #include "node/telemetry/formats/phoenix/phoenix.h"
+#include "node/telemetry/model/joined.h"
 
 #define ATTRS_DEPTH_MAX  24  /* Below that, the rest of a key is one name. */
 #define ATTRS_PREFIX_MAX 256 /* A list under a longer key stays one value. */
@@ -153,8 +154,8 @@ static void attrs_add_fields(struct attrs_builder *b, const struct row *r)
         {"llm.provider", .text = r->provider},
         {"input.value", .text = r->input},
         {"output.value", .text = r->output},
-        {"session.id", .text = r->session},
-        {"user.id", .text = r->user},
+        {"session.id", .text = joined_own_session(r)},
+        {"user.id", .text = joined_own_user(r)},
         {"llm.token_count.prompt", .number = r->input_tokens},
         {"llm.token_count.completion", .number = r->output_tokens},
         {"llm.token_count.total", .number = r->input_tokens + r->output_tokens},
