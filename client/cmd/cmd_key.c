@@ -101,7 +101,7 @@ int cmd_key_status(struct cli *cli)
                                                 {"refused", "refused", false},
                                                 {"last_batch_at", "last batch", false},
                                                 {"last_problem_at", "last problem", false},
-                                                {"last_problem", "what", false}};
+                                                {"last_problem", "problem", false}};
     yyjson_doc *doc = NULL;
     struct buf text;
     int rc;

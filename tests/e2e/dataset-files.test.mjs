@@ -140,6 +140,7 @@ test('quoratectl imports a corrected file without duplicates, and exports it', a
     [['Hello', undefined], ['Hello', 'Hey'], ['Bye', '=1+1'], ['New', undefined]]);
   assert.match((await cluster.ctl('dataset', 'export', name, '-o', 'excel')).out, /^\ufeffid,input,expected,metadata.*,Bye,'=1\+1,/s);
   assert.equal((await cluster.ctl('dataset', 'export', 'missing')).code, 1);
+  assert.match((await cluster.ctl('dataset', 'import', 'missing', file)).err, /does not exist. Create it in the dashboard/);
 });
 
 test('a saved view is shown to its team and to the cluster, and one without a team to the cluster only', async () => {

@@ -26,8 +26,11 @@ bool datasets_spec(struct call *c, enum kind kind, struct slice name, struct spe
     if (!subtree_shows(c, kind, name) ||
         !fsm_get(consensus_fsm(c->api->cfg.consensus), kind, name, &r) ||
         spec_parse(kind, r.name, r.spec, &c->arena, ret, NULL) != 0) {
-        call_error(c, 404, "not_found", "The %s %.*s does not exist.", kind_name(kind),
-                   SLICE_FMT(name));
+        call_error(c, 404, "not_found", "The %s %.*s does not exist.%s", kind_name(kind),
+                   SLICE_FMT(name),
+                   kind == KIND_DATASET
+                       ? " Create it in the dashboard, or apply a resource of kind dataset."
+                       : "");
         return false;
     }
     return true;
