@@ -262,7 +262,9 @@ int base64url_decode(struct slice text, struct buf *out)
             n = 0;
         }
     }
-    buf_add(out, bytes, n);
+    if (n > 0) {
+        buf_add(out, bytes, n);
+    }
     return bits == 6 || (v & ((1u << bits) - 1)) != 0 ? Q_EINVAL : 0; /* Bits beyond the end. */
 }
 

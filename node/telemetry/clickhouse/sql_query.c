@@ -223,9 +223,9 @@ static void partners_add(void *arg, const struct row *r)
 void sql_query_partners(const struct sql_scope *s, struct slice rows, row_tags tags, size_t offset,
                         struct buf *out)
 {
-    static const char *const tests[PARTNER_LISTS] = {
-        "(kind = 0, began, input_tokens, output_tokens) IN tokens OR (kind = 0, ended, "
-        "input_tokens, output_tokens) IN tokens",
+    static const char *const tests[] = {
+        "(kind = 0, began, input_tokens, output_tokens) IN tokens",
+        " OR (kind = 0, ended, input_tokens, output_tokens) IN tokens",
         " OR ((kind = 0 OR input_tokens + output_tokens = 0) AND (kind = 0, began) IN starts)",
         " OR (kind = 0, response_key) IN responses",
         " OR (kind = 0, if(kind = 0, id, request_id)) IN ids"};
@@ -255,7 +255,7 @@ void sql_query_partners(const struct sql_scope *s, struct slice rows, row_tags t
     sql_select(tags, out);
     sql_stored(s, out);
     buf_printf(out, " AND kind IN (0, %d, %d) AND (", ROW_GENERATION, ROW_EMBEDDING);
-    for (size_t i = 0; i < PARTNER_LISTS; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(tests); i++) {
         buf_add_str(out, tests[i]);
     }
     buf_add_u8(out, ')');

@@ -15,9 +15,9 @@
 /* The usual names of columns, the best first, in lower case and without punctuation. */
 static const char *const item_file_names[] = {
     [ITEM_FILE_INPUT] = "input inputs messages question prompt query userinput instruction vars",
-    [ITEM_FILE_EXPECTED] = "expected expectedoutput expectedanswer expectedresponse groundtruth "
-                           "reference referenceoutput referenceanswer ideal answer output outputs "
-                           "completion response",
+    [ITEM_FILE_EXPECTED] = ("expected expectedoutput expectedanswer expectedresponse groundtruth "
+                            "reference referenceoutput referenceanswer ideal answer output outputs "
+                            "completion response"),
     [ITEM_FILE_ALL_METADATA] = "metadata",
     [ITEM_FILE_ID] = "id",
     [ITEM_FILE_TRACE] = "sourcetraceid",

@@ -11,10 +11,10 @@
 #define JOINED_SUMMARY        (ROW_JOINED + ROW_TRACE)
 #define JOINED_OF_TRACE_BYTES 8192
 /* The bits of row.joined. */
-#define JOINED_CALL          1u /* A span and the request `request_id`, with the span's id and kind. */
+#define JOINED_CALL          1u /* A span joined with `request_id`, as the span. */
 #define JOINED_ORPHAN        2u
 #define JOINED_OPEN          4u /* A span of a call, whose request may still arrive. */
-#define JOINED_TRACE_USER    8u /* The record has that of its trace. Queries set these two as well. */
+#define JOINED_TRACE_USER    8u /* These two are inherited. Queries set them as well. */
 #define JOINED_TRACE_SESSION 16u
 
 /* What sums of usage read besides the fields that they name. */

@@ -49,8 +49,9 @@ static void test_the_cause_and_the_way_out(void **state)
          "spec.models: expected a list of at most 256 patterns, "
          "in [ ]");
     says(KIND_TEAM, "{\"colour\":1}",
-         "spec.colour: unknown field; valid fields: org blocked record_content protect_records record_content_keep "
-         "record_keep residency record_size responses_keep require_targets tools quotas");
+         "spec.colour: unknown field; valid fields: org blocked record_content protect_records "
+         "record_content_keep record_keep residency record_size responses_keep require_targets "
+         "tools quotas");
     says(KIND_PROVIDER, "{\"vendor\":\"nobody\",\"dialect\":\"openai\"}",
          "spec.vendor: expected a vendor that `quoratectl provider vendors` lists");
     says(KIND_ROUTE, "{\"targets\":[{\"provider\":\"a\",\"model\":\"m\"}],\"regions\":null}",
