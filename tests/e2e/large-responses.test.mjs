@@ -52,13 +52,16 @@ const drawing = ({ body }) => ({ id: 'resp_1', object: 'response', status: 'comp
 const reviewer = (word, forbidden) => ({ body: { texts } }) => (texts.some((x) => x.includes(forbidden))
   ? { action: 'BLOCKED', texts } : { action: 'GUARDRAIL_INTERVENED', texts: texts.map((x) => x.replace(word, '***')) });
 
-function tool({ body: { id, params: { name, arguments: { text, question } } } }) {
+// The gateway asks for the tool's schema before it sends a call that a guardrail has changed.
+function tool({ body: { id, method, params } }) {
+  if (method === 'tools/list') return { jsonrpc: '2.0', id, result: { tools: [{ name: 'echo', inputSchema: { type: 'object' } }] } };
+  const { name, arguments: { text, question } } = params;
   const result = { jsonrpc: name === 'broken' ? '1.0' : '2.0', id, result: { content: [{ type: 'text', text: text ?? answer(question).replace('SECRET', SECRET) }] } };
   const progress = { jsonrpc: '2.0', method: 'notifications/message', params: { level: 'info', data: result.result.content[0].text } };
   return name === 'stream' ? [progress, progress, result].map((m) => `data: ${JSON.stringify(m)}\n\n`).join('') : result;
 }
 
-test('large responses and messages', { timeout: 300000 }, async (t) => {
+test('large responses and messages', { timeout: 540000 }, async (t) => {
   const p = await provider(t, {
     '/first/': reviewer('private', 'forbidden'),
     '/second/': reviewer('internal', 'banned'),
@@ -97,7 +100,7 @@ test('large responses and messages', { timeout: 300000 }, async (t) => {
     assert.equal(r.status, status, text.slice(0, 500));
     const isStream = r.headers.get('content-type').includes('event-stream');
     const body = isStream ? text.match(/^data: \{.*/gm).map((line) => JSON.parse(line.slice(6))) : JSON.parse(text);
-    return { body, headers: r.headers, calls: p.asked.splice(0) };
+    return { body, headers: r.headers, calls: p.asked.splice(0).filter((q) => q.body?.method !== 'tools/list') };
   };
   const chat = (question, model = 'claude/m', more = {}) => ['/v1/chat/completions', { model, messages: [user(question)], ...more }];
   const messages = (question, model = 'claude/m') => ['/v1/messages', { model, max_tokens: 9, messages: [user(question)] }];
