@@ -59,6 +59,16 @@ static bool announce_submit_hold(struct consensus *c)
     return true;
 }
 
+/* A level is never lowered, so a hold that comes too late is reported once and forgotten. */
+static void announce_late_hold(struct consensus *c)
+{
+    if (c->hold_level != 0 && c->hold_level < fsm_level(c->fsm)) {
+        LOG_WARN("QUORATE_HOLD_LEVEL has no effect, because the cluster is past that feature level",
+                 LOG_U64("hold", c->hold_level), LOG_U64("cluster_level", fsm_level(c->fsm)));
+        c->hold_level = 0;
+    }
+}
+
 static bool announce_is_said(struct consensus *c, const struct member *m)
 {
     return slice_eq(m->peer_addr, slice_str(c->cfg.peer_advertise)) &&
@@ -133,6 +143,7 @@ void announce_sweep(struct consensus *c)
         !fsm_cluster(c->fsm, uuid, check)) {
         return;
     }
+    announce_late_hold(c);
     sent = announce_submit_hold(c);
     sent |= announce_self(c);
     /* A leader that is behind may not have seen a hold yet. */

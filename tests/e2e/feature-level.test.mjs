@@ -47,6 +47,7 @@ test('a hold outlasts the variable that set it, and one command ends it', async 
   assert.deepEqual([last.what, last.before, last.after], ['finalize', { level: 6 }, { level: known }]);
   await restart({ QUORATE_HOLD_LEVEL: '6' });
   assert.deepEqual(levels(await c.admin('GET', 'cluster')), { level: known, hold: null });
+  await c.until('the node warns that the variable has no effect', async () => /QUORATE_HOLD_LEVEL has no effect/.test(c.log(n.name)));
 
   await c.kill(n, 'SIGINT');
   n.env = { QUORATE_HOLD_LEVEL: 'yes' };
