@@ -89,47 +89,65 @@ static void prices_put_long_context(struct litellm *l, const struct deployment *
     }
 }
 
-/* Returns the price that is charged once for a request, or NULL. */
-static yyjson_val *prices_per_request(struct litellm *l, const struct deployment *d,
-                                      bool *ret_image)
+/* Returns the price @name if it is above zero, or else NULL. */
+static yyjson_val *prices_positive(struct litellm *l, const struct deployment *d, const char *name)
 {
-    static const char *const names[] = {"input_cost_per_request", "input_cost_per_query",
-                                        "output_cost_per_image", "input_cost_per_image"};
-    /* A model that is priced by the token reads or draws images in only some of its requests. */
-    bool draws = slice_starts(litellm_text(d->info, "mode"), SLICE("image_")) ||
-                 litellm_param(l, d, "input_cost_per_token") == NULL;
+    yyjson_val *v = litellm_param(l, d, name);
     i128 pusd;
 
-    for (size_t i = 0; i < (draws ? ARRAY_LEN(names) : 2); i++) {
-        if (prices_parse(l, litellm_param(l, d, names[i]), &pusd) && pusd > 0) {
-            *ret_image = i >= 2;
-            return litellm_param(l, d, names[i]);
-        }
+    return prices_parse(l, v, &pusd) && pusd > 0 ? v : NULL;
+}
+
+/* The prices that are not per token. Each is NULL if the model does not have it. */
+struct prices_units {
+    yyjson_val *request, *image;
+    bool request_is_image; /* The price is for each image in a request, but is charged once. */
+};
+
+static struct prices_units prices_units_of(struct litellm *l, const struct deployment *d)
+{
+    const bool draws = slice_starts(litellm_text(d->info, "mode"), SLICE("image_"));
+    struct prices_units u = {.request = prices_positive(l, d, "input_cost_per_request")};
+
+    if (u.request == NULL) {
+        u.request = prices_positive(l, d, "input_cost_per_query");
     }
-    return NULL;
+    /* A model that is priced by the token reads or draws images in only some of its requests. */
+    if (!draws && litellm_param(l, d, "input_cost_per_token") != NULL) {
+        return u;
+    }
+    u.image = prices_positive(l, d, "output_cost_per_image");
+    if (u.image == NULL && draws) { /* LiteLLM lists older image models under this name. */
+        u.image = prices_positive(l, d, "input_cost_per_image");
+    } else if (u.image == NULL && u.request == NULL) {
+        u.request = prices_positive(l, d, "input_cost_per_image");
+        u.request_is_image = u.request != NULL;
+    }
+    return u;
 }
 
 static bool prices_are_set(struct litellm *l, const struct deployment *d)
 {
-    bool image;
+    const struct prices_units units = prices_units_of(l, d);
     i128 pusd;
 
     return prices_parse(l, litellm_param(l, d, "input_cost_per_token"), &pusd) ||
            prices_parse(l, litellm_param(l, d, "output_cost_per_token"), &pusd) ||
            prices_parse(l, litellm_param(l, d, "output_cost_per_video_per_second"), &pusd) ||
-           prices_per_request(l, d, &image) != NULL;
+           units.request != NULL || units.image != NULL;
 }
 
 static void prices_write(struct litellm *l, const struct deployment *d, struct slice name)
 {
     struct jsonw *w = litellm_open(l, KIND_MODEL, name);
     yyjson_val *search = litellm_param(l, d, "search_context_cost_per_query");
-    bool image = false;
+    const struct prices_units units = prices_units_of(l, d);
     uint64_t n;
 
     prices_put_tokens(l, d, SLICE(""));
     prices_put_long_context(l, d);
-    (void)prices_put(l, "request_usd", prices_per_request(l, d, &image), 12);
+    (void)prices_put(l, "request_usd", units.request, 12);
+    (void)prices_put(l, "image_usd", units.image, 12);
     (void)prices_put(l, "video_second_usd", litellm_param(l, d, "output_cost_per_video_per_second"),
                      12);
     (void)prices_put(l, "web_search_usd", litellm_at(search, "search_context_size_medium"), 12);
@@ -145,8 +163,8 @@ static void prices_write(struct litellm *l, const struct deployment *d, struct s
     if (d->provider->vendor[0] == 0) {
         jsonw_kbool(w, "reasoning_bounded", true);
     }
-    if (litellm_close(l) && image) {
-        litellm_note(l, "model %.*s: its price per image is charged once per request, whatever `n`",
+    if (litellm_close(l) && units.request_is_image) {
+        litellm_note(l, "model %.*s: its price per input image is charged once per request",
                      SLICE_FMT(name));
     }
 }

@@ -143,7 +143,7 @@ test('fallbacks, defaults, prices and guardrails are imported', (t) => {
   assert.match(spec('route', 'mixed'), /filtered: next .* default: seed: 1$/);
   assert.doesNotMatch(spec('route', 'thorough'), /filtered/);
   assert.match(spec('model', 'openai/long'), /long_context: above_tokens: 200000 input_usd_per_mtok: 3 output_usd_per_mtok: 2 /);
-  assert.match(spec('model', 'openai/draw'), /request_usd: 0.04 /);
+  assert.match(spec('model', 'openai/draw'), /image_usd: 0.04 /);
   assert.match(spec('guardrail', 'personal'), /^on: - input - output checks: - type: pii action: redact entities: - email - type: pii action: block entities: - card$/);
   assert.match(spec('guardrail', 'words'), /asked: true checks: - type: list action: block words: - secret - type: regex action: redact .*id-.* entities: - us_ssn$/);
   assert.match(spec('guardrail', 'words-thorough'), /^match: model: thorough on: - input checks:/);
