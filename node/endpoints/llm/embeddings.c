@@ -168,9 +168,21 @@ static int packing_on_document(void *state, struct body_document *doc)
 static const struct response_filter packing_filter = {.on_upstream = packing_on_upstream,
                                                       .on_document = packing_on_document};
 
+/* Portkey's Python SDK asks for base64 on its own, but hands the response over undecoded. */
+static bool packing_is_unwanted(const struct req *r)
+{
+    const struct slice runtime =
+        headers_get(&exchange_request(r->exchange)->headers, "x-portkey-runtime");
+
+    return slice_eq(runtime, SLICE("CPython")) || slice_eq(runtime, SLICE("PyPy"));
+}
+
 void llm_embeddings_keep_encoding(struct attempt *a)
 {
-    struct packing *k = response_filter_add(a, &packing_filter, sizeof *k);
+    struct packing *k;
 
-    k->a = a;
+    if (!packing_is_unwanted(a->req)) {
+        k = response_filter_add(a, &packing_filter, sizeof *k);
+        k->a = a;
+    }
 }
