@@ -121,6 +121,7 @@ static int month_line_read(struct slice key, struct slice value, struct month_li
 {
     struct record_reader k = month_key_read(key, &l->month), v = {value, false};
 
+    l->is_rated = false; /* It is not stored. */
     l->team = month_read_name(&k);
     l->kind = (enum month_kind)record_u8(&k);
     l->used_in = record_from_key_u32(&k);
