@@ -76,6 +76,7 @@ test('agents', { timeout: 3000000, skip: !installed && 'the agents are not insta
         const { error, printed } = await run(program, { home, cwd, url, key, model, task: 'Copy source.txt to copy.txt.' });
         assert.deepEqual(vendors.log.map((e) => e.refusal).filter(Boolean), [], printed);
         assert.ok(!error && printed.includes('Finished.'), printed);
+        assert.ok(fs.existsSync(path.join(cwd, 'copy.txt')), printed);
         assert.equal(fs.readFileSync(path.join(cwd, 'copy.txt'), 'utf8').trim(), `quince${cell}`);
         if (program.searches) {
           const offered = vendors.log.map((e) => e.prompt.tools.length).filter(Boolean);

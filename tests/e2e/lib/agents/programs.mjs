@@ -24,6 +24,7 @@ const claude = (env = () => ({})) => ({ url, key, model, task }) => ({
 const codex = (websockets) => ({ home, url, key, model, task }) => {
   write(home, '.codex/config.toml', [`model = "${model}"`, 'model_provider = "gateway"', 'check_for_update_on_startup = false',
     'analytics.enabled = false', 'feedback.enabled = false', 'features.plugins = false',
+    'sandbox_workspace_write.exclude_slash_tmp = true', // The runner makes /tmp read-only, and the sandbox would write there.
     `model_providers.gateway = { name = "Quorate", base_url = "${url}/v1", env_key = "KEY", wire_api = "responses", supports_websockets = ${websockets} }`].join('\n'));
   return { argv: ['codex', 'exec', '--skip-git-repo-check', '--sandbox', 'workspace-write', task], env: { KEY: key } };
 };
