@@ -21,8 +21,10 @@ async function startBucket(t, c) {
   fs.writeFileSync(path.join(dir, 's3.json'), JSON.stringify({ identities: [{ name: 'writer', credentials: [credentials], actions: ['Admin', 'Read', 'Write', 'List'] }] }));
   const names = ['master', 'volume', 'filer', 's3'].flatMap((part) => [`${part}.port`, `${part}.port.grpc`]);
   const ports = Object.fromEntries((await freePorts(names.length)).map((port, i) => [names[i], port]));
-  const server = spawn(weed, ['server', `-dir=${dir}`, '-ip=127.0.0.1', '-ip.bind=127.0.0.1', '-master.telemetry=false', '-master.volumeSizeLimitMB=64', '-volume.max=40',
-    '-s3', '-s3.config=s3.json', ...names.map((name) => `-${name}=${ports[name]}`)], { cwd: dir, env: { HOME: dir, TMPDIR: dir }, stdio: 'ignore' });
+  // SeaweedFS has its Unix sockets in /tmp, which the runner makes read-only. It gets its directory as a private /tmp.
+  const confined = [...process.getuid() === 0 ? [] : ['--map-root-user'], '--mount', 'sh', '-c', 'exec 3<"$0" && mount --bind . /tmp && cd /tmp && exec /dev/fd/3 "$@"', weed];
+  const server = spawn('unshare', [...confined, 'server', '-dir=/tmp', '-ip=127.0.0.1', '-ip.bind=127.0.0.1', '-master.telemetry=false', '-master.volumeSizeLimitMB=64', '-volume.max=40',
+    '-s3', '-s3.config=s3.json', ...names.map((name) => `-${name}=${ports[name]}`)], { cwd: dir, env: { HOME: '/tmp', PATH: '/usr/bin:/bin' }, stdio: 'ignore' });
   const closed = once(server, 'close');
   t.after(async () => { server.kill('SIGKILL'); await closed; fs.rmSync(dir, { recursive: true }); });
   const url = `http://127.0.0.1:${ports['s3.port']}/backups`, files = `http://127.0.0.1:${ports['filer.port']}/buckets/backups`;
