@@ -216,7 +216,8 @@ static void checks_versions(struct checks *c, yyjson_val *cluster)
     }
     if (checks_number(cluster, "feature_level_hold", 0) > 0) {
         checks_report(c, CHECKS_WARNING,
-                      "The feature level is held. Run 'cluster finalize' to end the upgrade.");
+                      "The feature level is held. Once every node runs the new version, 'cluster "
+                      "finalize' ends the upgrade.");
     }
 }
 
@@ -247,9 +248,9 @@ static void checks_record_store(struct checks *c, yyjson_val *member)
                       name);
     } else if (to_fetch > 0) {
         checks_report(c, CHECKS_WARNING,
-                      "%s is repairing, with %lld records still to fetch. Wait before you stop or "
+                      "%s is repairing, with %lld record%s still to fetch. Wait before you stop or "
                       "replace another server.",
-                      name, to_fetch);
+                      name, to_fetch, to_fetch == 1 ? "" : "s");
     }
 }
 

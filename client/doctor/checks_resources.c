@@ -21,9 +21,10 @@ void checks_credit(struct checks *c, yyjson_val *item)
                       name);
     }
     if (strtod(cli_text(item, "presumed", "0"), NULL) > 0) {
-        checks_report(c, CHECKS_WARNING,
-                      "%s holds %s USD that a crash left in doubt. See 'credit release'.", name,
-                      cli_text(item, "presumed", ""));
+        checks_report(
+            c, CHECKS_WARNING,
+            "%s holds %s USD that a crash or a restore left in doubt. See 'credit release'.", name,
+            cli_text(item, "presumed", ""));
     }
 }
 

@@ -171,7 +171,7 @@ for (const journal of ['watermark', 'strict']) {
     assert.equal(after.charges, '0.03');
     assert.ok(pico(after.presumed) >= pico('0.5'), JSON.stringify(after));
     assert.equal(pico(after.charges) + pico(after.presumed) + pico(after.balance), pico('10'));
-    assert.match((await c.ctl('doctor')).out, /wallet holds .* USD that a crash left in doubt/);
+    assert.match((await c.ctl('doctor')).out, /wallet holds .* USD that a crash or a restore left in doubt/);
     assert.equal(did(await c.ctl('credit', 'release', '--node', 'n1', '--reason', 'crash')), 'accounts released: 1\n');
     assert.equal((await shop.account('ada')).balance, '9.97');
   });

@@ -38,7 +38,7 @@ test('quoratectl adds and tests providers', { timeout: 120000 }, async (t) => {
     const [port] = await freePorts(1);
     const outputOf = async (name, ...model) => { const r = await run('provider', 'test', name, ...model); return `${r.code} ${r.out.split('\n')[1]}`; };
     assert.match(await outputOf('openai'), /^0 .*accepts the credential, and has 2 models/);
-    assert.match(await outputOf('openai', 'gpt-b'), /^0 /);
+    assert.match(await outputOf('openai', 'gpt-b'), /^0 .*has 2 models, including gpt-b/);
     assert.match(await outputOf('openai', 'gpt-c'), /^1 .*has no model gpt-c among its 2/);
     for (const args of [['two', '--key-env', 'OPENAI_API_KEY,OTHER_API_KEY', '--url', `${p.url}/v1`], ['short', '--key-env', 'OPENAI_API_KEY', '--url', `${p.url}/v2`], ['gone', '--url', `http://127.0.0.1:${port}/v1`],
       ['claude', '--vendor', 'anthropic', '--url', p.url, '--key-env', 'OPENAI_API_KEY']]) { const r = await run('provider', 'add', ...args); assert.equal(r.code, 0, r.err); }
