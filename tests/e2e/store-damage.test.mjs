@@ -3,6 +3,7 @@ import assert from 'node:assert';
 import fs from 'node:fs';
 import test from 'node:test';
 import { Cluster } from './lib/cluster.mjs';
+import { untilJoined } from './lib/records.mjs';
 import { addItem, call, countItems, dataDir, doctor, largest, listSpans, metric, overwrite, restart, sendSpans } from './lib/stores.mjs';
 
 const SPANS = 600, ITEMS = 100;
@@ -89,6 +90,7 @@ for (const [name, share] of [['a damaged table', 0.5], ['a damaged manifest', 1]
   test(`a single node with ${name} keeps what it can, and says what is lost`, { timeout: 300000 }, async (t) => {
     const { c, key } = await start(t, { nodes: 1 }), [n] = c.nodes;
     for (let i = 0; i < 700; i++) await c.request('PUT', 'orgs/o', {}, n);
+    await untilJoined(c); // The joined rows are stored too, and must not count as records.
     await c.until('the catalog is current', async () => (await c.admin('GET', 'cluster')).data.records.rows === SPANS);
     await restart(c, n);
     await restart(c, n, bothStores(c, n, damages[name]));

@@ -25,7 +25,12 @@ uint64_t keeper_now_ms(const struct keeper *k)
 
 uint64_t keeper_new_id(struct keeper *k)
 {
-    return SEGMENT_ID_MIN + rng_below(&k->rng, SEGMENT_ID_MAX - SEGMENT_ID_MIN);
+    return SEGMENT_ID_MIN + rng_below(&k->rng, SEGMENT_ID_DERIVED - SEGMENT_ID_MIN);
+}
+
+uint64_t keeper_new_derived_id(struct keeper *k)
+{
+    return SEGMENT_ID_DERIVED + rng_below(&k->rng, SEGMENT_ID_MAX - SEGMENT_ID_DERIVED);
 }
 
 struct store *keeper_store(const struct keeper *k)
@@ -452,7 +457,7 @@ static int keeper_serve_append(struct keeper *k, struct store *s, struct slice b
     if (n < 0) {
         return n == Q_EIO ? Q_ENOSPC : n;
     }
-    metric_add(METRIC_records_kept_total, n);
+    metric_add(METRIC_records_kept_total, SEGMENT_IS_DERIVED(p.id) ? 0 : n);
     *ret_sync = body.p[0] != 0;
     return 0;
 }

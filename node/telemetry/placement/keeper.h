@@ -20,7 +20,7 @@ struct keeper_member {
     bool is_self, is_linked, is_leaving;
 };
 
-/* All counts are rows. */
+/* All counts are rows, without the derived ones. */
 struct keeper_member_status {
     uint64_t id;
     bool is_reachable; /* Its store responds. */
@@ -99,9 +99,10 @@ void keeper_add(struct keeper *k, struct slice rows);
  * call's header, the keeper takes the memory of @row instead of copying it. */
 void keeper_take(struct keeper *k, struct buf *row, size_t at);
 /* Stores @rows, which must live until done(). @status is 0 once they are synced on two nodes, or on
- * the only one that may store them; otherwise Q_ENOSPC or Q_ENOQUORUM. done() may run at once. */
-void keeper_write(struct keeper *k, struct slice rows, void (*done)(void *arg, int status),
-                  void *arg);
+ * the only one that may store them; otherwise Q_ENOSPC or Q_ENOQUORUM. done() may run at once.
+ * Derived rows go to segments of their own; see SEGMENT_IS_DERIVED. */
+void keeper_write(struct keeper *k, struct slice rows, bool is_derived,
+                  void (*done)(void *arg, int status), void *arg);
 
 void keeper_answered(struct keeper_call *c); /* Frees @c. */
 /* Serves a call and returns its status. With *@ret_sync, the store must be synced before the

@@ -84,6 +84,7 @@ struct keeper {
 /* --- keeper.c --- */
 uint64_t keeper_now_ms(const struct keeper *k); /* Monotonic. */
 uint64_t keeper_new_id(struct keeper *k);
+uint64_t keeper_new_derived_id(struct keeper *k);
 struct store *keeper_store(const struct keeper *k);
 int keeper_store_id(struct keeper *k, struct store *s, uint64_t *ret);
 struct keeper_peer *keeper_peer(struct keeper *k, uint64_t id); /* Or NULL. */

@@ -26,7 +26,7 @@ static bool repair_store(struct keeper *k, uint64_t segment, struct slice pieces
         if (n < 0) {
             return false;
         }
-        metric_add(METRIC_records_repaired_total, n);
+        metric_add(METRIC_records_repaired_total, SEGMENT_IS_DERIVED(segment) ? 0 : n);
         has_grown = true;
     }
     return has_grown;

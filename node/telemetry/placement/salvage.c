@@ -108,7 +108,7 @@ static void salvage_end(struct keeper *k, const struct segment *own, uint64_t en
     struct catalog_entry *missing = &k->salvage.missing;
     const uint64_t unread = end - (own != NULL ? own->end : 0);
 
-    if (own != NULL && missing->rows > unread) {
+    if (own != NULL && missing->rows > unread && !SEGMENT_IS_DERIVED(missing->id)) {
         missing->id = keeper_new_id(k);
         missing->end = missing->rows -= unread;
         missing->text = slice_str(keeper_self(k)->member.name);
@@ -133,7 +133,7 @@ static bool salvage_step(struct keeper *k, struct store *s, struct store *aside,
     for (struct slice rest = buf_slice(&pieces);
          piece_read(&rest, &p) && (n = segment_append(s, &p, k->cfg.rules(k->cfg.arg))) >= 0;) {
         *missing -= (uint64_t)n < *missing ? (uint64_t)n : *missing;
-        k->salvage.rows += (uint64_t)n;
+        k->salvage.rows += SEGMENT_IS_DERIVED(p.id) ? 0 : (uint64_t)n;
     }
     buf_deinit(&pieces);
     own = segment_find(s, damaged->id);

@@ -114,7 +114,7 @@ static void survey_loss(struct survey *s, const struct facts *f)
     uint64_t now_ms = (uint64_t)clock_cluster_ms(s->keeper->cfg.clock), rows;
     struct keeper_loss *l = status->losses;
 
-    if (e == NULL || e->end <= f->known_end ||
+    if (e == NULL || SEGMENT_IS_DERIVED(f->id) || e->end <= f->known_end ||
         (now_ms > s->keeper->cfg.keep_ms &&
          e->newest_us / 1000 < now_ms - s->keeper->cfg.keep_ms)) {
         return;
@@ -187,6 +187,24 @@ static void survey_shortfall(struct survey *s, const struct facts *f)
     }
 }
 
+static void survey_count(struct survey *s, const struct facts *f, uint64_t placed_end,
+                         size_t wanted)
+{
+    s->status.rows += f->rows;
+    if (f->n_chosen < wanted || placed_end == 0) {
+        s->status.under_replicated += f->rows;
+    } else if (!f->is_open && placed_end < f->known_end) {
+        s->status.under_replicated +=
+            f->known_end - placed_end < f->rows ? f->known_end - placed_end : f->rows;
+    }
+    for (size_t i = 0; i < s->keeper->n_peers; i++) {
+        if (f->copies[i] != NULL) {
+            survey_member(s, f, i, placed_end);
+        }
+    }
+    survey_shortfall(s, f);
+}
+
 /* --- this node's copy --- */
 
 /* The saved catalog must show that the copy is dispensable, or a restart would report it lost. */
@@ -240,21 +258,11 @@ static void survey_segment(struct survey *s, const struct listing *v, size_t n)
     }
     if (f.best != NULL) {
         facts_choose(&f, k);
-        survey_shortfall(s, &f);
     }
     placed_end = facts_placed_end(&f, k);
     wanted = keeper_copies_wanted(k, f.regions);
-    s->status.rows += f.rows;
-    if (f.n_chosen < wanted || placed_end == 0) {
-        s->status.under_replicated += f.rows;
-    } else if (!f.is_open && placed_end < f.known_end) {
-        s->status.under_replicated +=
-            f.known_end - placed_end < f.rows ? f.known_end - placed_end : f.rows;
-    }
-    for (size_t i = 0; i < k->n_peers; i++) {
-        if (f.copies[i] != NULL) {
-            survey_member(s, &f, i, placed_end);
-        }
+    if (!SEGMENT_IS_DERIVED(f.id)) {
+        survey_count(s, &f, placed_end, wanted);
     }
     if (acts && f.best != NULL) {
         survey_own(s, &f, placed_end, wanted);

@@ -1,6 +1,6 @@
 /* Writes new rows. For each residency there is one open segment, a stream, whose two targets get
- * every part in order. When a target fails, or better ones exist, the stream is closed and a new
- * one begun; repair completes the copies of the old one. */
+ * every part in order, and a second one for derived rows. When a target fails, or better ones
+ * exist, the stream is closed and a new one begun; repair completes the copies of the old one. */
 #include "base/check.h"
 #include "base/mem.h"
 #include "base/metrics.h"
@@ -13,6 +13,7 @@
 #define WRITER_RETRY_MS     500
 #define WRITER_DOUBT_MS     120000 /* How long a part waits to learn whether it was stored. */
 #define WRITER_TRIES        3
+#define WRITER_ROOM_TRIES   10          /* For this node's disk, while its store does not shrink. */
 #define WRITER_GAP_US       3600000000u /* Drops within this time are reported as one loss. */
 
 struct stream {
@@ -27,6 +28,7 @@ struct stream {
 
 struct job { /* A batch whose caller waits. Its parts are sent one after another. */
     struct slice rest;
+    bool is_derived;
     void (*done)(void *arg, int status);
     void *arg;
 };
@@ -45,6 +47,7 @@ struct part {
     bool in_doubt[PLACEMENT_COPIES]; /* That target may have stored it without saying so. */
     size_t n_waiting, n_stored, n_tries;
     uint64_t began_ms;
+    uint64_t store_bytes; /* The size of this node's store when it last had no room for the part. */
 };
 
 static void part_place(struct part *p);
@@ -121,20 +124,21 @@ static void stream_close(struct stream *s)
 }
 
 /* Returns NULL if no node can take the rows. */
-static struct stream *stream_for(struct keeper *k, const char *regions)
+static struct stream *stream_for(struct keeper *k, const char *regions, bool is_derived)
 {
     struct stream fresh = {.began_ms = keeper_now_ms(k)}, *s;
 
     LIST_EACH_SAFE (it, &k->writer.streams) {
         s = LIST_ENTRY(it, struct stream, link);
-        if (!s->is_closed && strcmp(s->regions, regions) == 0) {
+        if (!s->is_closed && SEGMENT_IS_DERIVED(s->id) == is_derived &&
+            strcmp(s->regions, regions) == 0) {
             if (stream_is_good(k, s)) {
                 return s;
             }
             stream_close(s);
         }
     }
-    fresh.id = keeper_new_id(k);
+    fresh.id = is_derived ? keeper_new_derived_id(k) : keeper_new_id(k);
     fresh.n_targets = writer_choose(k, fresh.id, slice_str(regions), fresh.targets);
     if (fresh.n_targets == 0) {
         return NULL;
@@ -271,14 +275,29 @@ static void part_drop(struct part *p)
     part_free(p);
 }
 
-/* Own rows wait in memory for a node that may store them. They do not wait for this node's disk. */
+/* Counts an attempt that this node's disk had no room for, and returns whether it was the last.
+ * Eviction takes a moment to notice a shortage, and then runs on this thread. So the wait is
+ * measured in attempts, and starts again whenever the store has shrunk. */
+static bool part_gives_up(struct part *p)
+{
+    const struct store *s = keeper_store(p->keeper);
+    const uint64_t bytes = s != NULL ? store_bytes(s) : 0;
+
+    p->n_tries = bytes < p->store_bytes ? 0 : p->n_tries + 1;
+    p->store_bytes = bytes;
+    return p->n_tries > WRITER_ROOM_TRIES;
+}
+
+/* Own rows wait in memory for a node that may store them. They wait only briefly for this node's
+ * disk, so that a lasting shortage is reported. */
 static void part_park(struct part *p)
 {
     struct keeper *k = p->keeper;
     const struct keeper_peer *self = keeper_self(k);
 
     if (k->is_stopped || k->writer.parked_bytes + p->rows.n > WRITER_QUEUE_BYTES ||
-        (p->stream == NULL && self != NULL && keeper_may_hold(self, slice_str(p->regions)))) {
+        (p->stream == NULL && self != NULL && keeper_may_hold(self, slice_str(p->regions)) &&
+         part_gives_up(p))) {
         part_drop(p);
         return;
     }
@@ -414,11 +433,12 @@ static void part_send(struct part *p)
 
 static void part_place(struct part *p)
 {
+    const bool is_derived = p->job != NULL && p->job->is_derived;
     struct keeper *k = p->keeper;
 
     part_leave_stream(p);
     memset(p->in_doubt, 0, sizeof p->in_doubt);
-    p->stream = k->is_stopped ? NULL : stream_for(k, p->regions);
+    p->stream = k->is_stopped ? NULL : stream_for(k, p->regions, is_derived);
     if (p->stream == NULL && p->job != NULL) {
         part_end_job(p, false);
     } else if (p->stream == NULL) {
@@ -500,10 +520,10 @@ void keeper_take(struct keeper *k, struct buf *row, size_t at)
     }
 }
 
-void keeper_write(struct keeper *k, struct slice rows, void (*done)(void *arg, int status),
-                  void *arg)
+void keeper_write(struct keeper *k, struct slice rows, bool is_derived,
+                  void (*done)(void *arg, int status), void *arg)
 {
-    const struct job j = {rows, done, arg};
+    const struct job j = {rows, is_derived, done, arg};
 
     job_continue(k, mem_dup(&j, sizeof j), 0);
 }

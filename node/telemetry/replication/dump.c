@@ -82,7 +82,7 @@ static void dump_on_pieces(struct consensus_call *k, int status, struct slice an
     struct piece p;
 
     while (status == 0 && piece_read(&rest, &p) && piece_rows(&p) >= 0) {
-        r.rows += (uint64_t)piece_rows(&p);
+        r.rows += SEGMENT_IS_DERIVED(p.id) ? 0 : (uint64_t)piece_rows(&p);
         position = p.to;
     }
     if (status != 0 || rest.n > 0 || position <= d->position) { /* Try the other copy. */
@@ -170,8 +170,9 @@ int dump_load(struct store *s, const uint8_t key[32], struct slice chunk, struct
 
     buf_init(&pieces, DUMP_CHUNK_BYTES_MAX);
     rv = crypto_open(key, SLICE(DUMP_PLACE), chunk, &pieces);
-    for (rest = buf_slice(&pieces); rv >= 0 && rest.n > 0; rows += rv > 0 ? rv : 0) {
+    for (rest = buf_slice(&pieces); rv >= 0 && rest.n > 0;) {
         rv = piece_read(&rest, &p) ? segment_append(s, &p, NULL) : Q_EPROTO;
+        rows += rv > 0 && !SEGMENT_IS_DERIVED(p.id) ? rv : 0;
     }
     buf_deinit(&pieces);
     if (rv < 0) {

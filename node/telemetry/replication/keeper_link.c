@@ -358,7 +358,7 @@ static bool link_write(struct records_placer *p, struct slice rows, struct recor
     struct keeper_link *l = CONTAINER_OF(p, struct keeper_link, placer);
 
     if (l->keeper != NULL && k != NULL) {
-        keeper_write(l->keeper, rows, link_on_written, k);
+        keeper_write(l->keeper, rows, k->is_derived, link_on_written, k);
     } else if (l->keeper != NULL) {
         keeper_add(l->keeper, rows);
     }

@@ -14,7 +14,7 @@ struct expiry {
     struct store *store;
     bool is_old;         /* All rows that are not permanent go. */
     struct strmap teams; /* Otherwise those of these teams go. */
-    int64_t n;           /* How many went. */
+    int64_t n;           /* How many went, without joined rows. */
 };
 
 void store_keep_datasets(struct store *s)
@@ -47,7 +47,7 @@ static bool expiry_keeps(void *arg, struct row *r, struct slice bytes)
     bool goes = !ROW_IS_PERMANENT(r->kind) && (e->is_old || strmap_get(&e->teams, r->team) != NULL);
 
     (void)bytes;
-    e->n += goes;
+    e->n += goes && !ROW_IS_JOINED(r->kind);
     return !goes;
 }
 

@@ -461,7 +461,7 @@ static void records_on_ingest(struct letter *l)
 void records_ingest(struct records *r, struct records_ingest *k)
 {
     if (records_is_stalled(r)) {
-        records_drop(k->is_block ? SLICE("") : buf_slice(&k->rows));
+        records_drop(k->is_block || k->is_derived ? SLICE("") : buf_slice(&k->rows));
         records_ingest_done(k, Q_ENOSPC);
         return;
     }

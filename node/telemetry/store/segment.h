@@ -14,6 +14,10 @@
 #define SEGMENT_ID_MIN        (1ull << 32) /* Lower numbers name the store's other notes. */
 #define SEGMENT_ID_MAX        ((1ull << 63) - 1)
 #define SEGMENT_REGIONS_BYTES 4096
+/* The highest ids are for segments of derived rows, which can be made again from the others. Such
+ * rows are no records: users' counts leave them out, and nothing is lost with them. */
+#define SEGMENT_ID_DERIVED     (SEGMENT_ID_MAX - (1ull << 44))
+#define SEGMENT_IS_DERIVED(id) ((id) >= SEGMENT_ID_DERIVED)
 
 /* The store's copy of a segment. The copy with id 0 stands for the rows that are in no segment. */
 struct segment {

@@ -467,6 +467,71 @@ static void test_rows_wait_for_their_region(void **state)
     world_end();
 }
 
+static void test_rows_wait_while_the_store_makes_room(void **state)
+{
+    struct world_node *n = world.nodes;
+    size_t row;
+
+    (void)state;
+    begin_quiet(1);
+    for (unsigned i = 0; i < 8; i++) {
+        world_write(n, 't', true, 20);
+        run(3000);
+    }
+    row = world.n_rows;
+    n->is_full = true;
+    world_write(n, 'a', true, 3);
+    set_rule(21500); /* One batch goes every 3 s. */
+    for (unsigned i = 0; i < 7; i++) {
+        world_sweep(n);
+        run(3000);
+    }
+    n->is_full = false;
+    settle();
+    world_scan();
+    assert_int_equal(n->status.lost, 0);
+    assert_int_equal(world.rows[row].holders, 1);
+    world_end();
+}
+
+static void test_rows_that_find_no_room_are_a_loss(void **state)
+{
+    (void)state;
+    begin_quiet(1);
+    world.nodes->is_full = true;
+    world_write(world.nodes, 'a', true, 3);
+    run(10000);
+    assert_int_equal(world.nodes->status.lost, 3);
+    world_end();
+}
+
+static void test_derived_rows_are_repaired_but_not_counted(void **state)
+{
+    struct world_node *heir;
+
+    (void)state;
+    begin_quiet(2);
+    world_write(world.nodes, 'a', false, 2);
+    world_write_derived(world.nodes, 'a', 4);
+    world_write(world.nodes, 'a', false, 1);
+    settle();
+    assert_int_equal(world.nodes->status.rows, 3);
+    assert_int_equal(world.nodes->status.members[0].rows, 3);
+    world_remove(world.nodes);
+    (void)world_add(0);
+    settle();
+    world_scan();
+    assert_int_equal(__builtin_popcount(world.rows[2].holders), 2);
+
+    heir = world_add(0);
+    settle();
+    world_remove(&world.nodes[0]);
+    world_remove(&world.nodes[1]);
+    settle();
+    assert_int_equal(heir->status.lost, 3);
+    world_end();
+}
+
 /* A running node that is no member is a gateway. Each of its lives leaves a segment behind. */
 static void test_a_gateway_reads_long_catalogs_less_often(void **state)
 {
@@ -537,6 +602,9 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_a_short_copy_gets_only_the_rest),
         cmocka_unit_test(test_a_loss_outlives_all_who_saw_it),
         cmocka_unit_test(test_rows_wait_for_their_region),
+        cmocka_unit_test(test_rows_wait_while_the_store_makes_room),
+        cmocka_unit_test(test_rows_that_find_no_room_are_a_loss),
+        cmocka_unit_test(test_derived_rows_are_repaired_but_not_counted),
         cmocka_unit_test(test_a_gateway_reads_long_catalogs_less_often),
         cmocka_unit_test(test_a_gateway_reports_no_losses_of_a_replaced_cluster),
         cmocka_unit_test(test_no_row_is_lost_or_comes_back),

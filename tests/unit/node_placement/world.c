@@ -127,8 +127,8 @@ static struct store *node_store(void *arg)
 
 static bool node_has_room(void *arg, size_t bytes)
 {
-    (void)arg, (void)bytes;
-    return true;
+    (void)bytes;
+    return !((struct world_node *)arg)->is_full;
 }
 
 static struct retention *node_rules(void *arg)
@@ -270,10 +270,9 @@ static void batch_on_written(void *arg, int status)
     mem_free(b);
 }
 
-void world_write(struct world_node *n, char team, bool is_request, unsigned count)
+static struct batch *batch_new(const struct world_node *n, char team, bool is_request,
+                               unsigned count, size_t headroom)
 {
-    /* Some of these sizes have room for a call's header, and some do not. */
-    const size_t headroom = is_request && count == 1 ? world.n_rows % 200 : 0;
     struct batch *b = mem_alloc(sizeof *b);
 
     *b = (struct batch){.first = world.n_rows, .end = world.n_rows + count};
@@ -284,12 +283,28 @@ void world_write(struct world_node *n, char team, bool is_request, unsigned coun
     while (count-- > 0) {
         world_make_row(n, team, is_request, &b->rows);
     }
+    return b;
+}
+
+void world_write(struct world_node *n, char team, bool is_request, unsigned count)
+{
+    /* Some of these sizes have room for a call's header, and some do not. */
+    const size_t headroom = is_request && count == 1 ? world.n_rows % 200 : 0;
+    struct batch *b = batch_new(n, team, is_request, count, headroom);
+
     if (is_request) {
         keeper_take(n->keeper, &b->rows, headroom);
         batch_on_written(b, Q_EUNKNOWN);
     } else {
-        keeper_write(n->keeper, buf_slice(&b->rows), batch_on_written, b);
+        keeper_write(n->keeper, buf_slice(&b->rows), false, batch_on_written, b);
     }
+}
+
+void world_write_derived(struct world_node *n, char team, unsigned count)
+{
+    struct batch *b = batch_new(n, team, false, count, 0);
+
+    keeper_write(n->keeper, buf_slice(&b->rows), true, batch_on_written, b);
 }
 
 void world_sweep(struct world_node *n)

@@ -17,7 +17,7 @@ struct world_node {
     struct keeper *keeper;
     struct keeper_status status;
     uint64_t status_ms, tick_ms;
-    bool is_cut_off;
+    bool is_cut_off, is_full;
 };
 
 struct world_row { /* Its index is its id. */
@@ -55,6 +55,7 @@ int64_t world_wall_ms(void);
 void world_make_row(const struct world_node *n, char team, bool is_request, struct buf *out);
 /* Writes @count requests, or as many spans whose acknowledgement is noted. */
 void world_write(struct world_node *n, char team, bool is_request, unsigned count);
+void world_write_derived(struct world_node *n, char team, unsigned count);
 void world_sweep(struct world_node *n);
 void world_scan(void);      /* Sets each row's holders among the running nodes. */
 uint64_t world_count(void); /* Counts the requests as a query does, on one copy of each segment. */
