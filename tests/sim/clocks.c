@@ -330,8 +330,7 @@ static void clocks_check_money(void)
                      (long long)spent, (long long)all);
         }
     }
-    /* A worker may drop the usage of a request that is in flight across a jump of two days. */
-    if (clocks_used() > org || clocks_used() < org - org / 100) {
+    if (clocks_used() != org) {
         sim_fail("usage up to the present counts %lld of %lld", (long long)clocks_used(),
                  (long long)org);
     }

@@ -36,6 +36,7 @@ void gov_ping_workers(struct gov *g, void (*deliver)(struct letter *l))
         p->gov = g;
         p->letter.deliver = deliver;
         p->round = g->ping_round;
+        p->inc = g->meta.registered;
         mailbox_send(p->worker->mailbox, &p->letter);
     }
 }

@@ -16,6 +16,7 @@ struct
     struct gov_worker *worker;
     struct gov *gov; /* Of pings. */
     uint64_t round;
+    uint32_t inc; /* The one that was registered last. */
 };
 
 struct gov_shared *gov_shared_of(struct gov *g);
@@ -33,7 +34,7 @@ void gov_deliver_leave(struct letter *l);
 void gov_deliver_pong(struct letter *l);
 void gov_deliver_need(struct letter *l);
 void gov_deliver_ticket(struct letter *l);
-void gov_deliver_flush(struct letter *l); /* A gov_ping: the worker sends its usage now. */
+void gov_deliver_flush(struct letter *l); /* A gov_ping: the worker sends its last usage. */
 void gov_deliver_cells(struct letter *l);
 void gov_deliver_health(struct letter *l);
 

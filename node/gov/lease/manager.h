@@ -74,8 +74,9 @@ struct gov {
     bool submit_busy, meta_busy;
     struct timer register_timer;
     uint64_t fenced_ms;
-    bool usage_asked;   /* Of the workers, since then. */
-    int64_t rewound_ms; /* The last fsm_rewound_ms() that was acted on. */
+    bool usage_asked;     /* Of the workers, since then. */
+    size_t usage_awaited; /* Workers that have not answered yet. */
+    int64_t rewound_ms;   /* The last fsm_rewound_ms() that was acted on. */
     void (*release_cb)(void *arg);
     void *release_arg;
     struct timer release_timer;

@@ -115,12 +115,13 @@ void gov_deliver_cells(struct letter *l)
     struct gov_cells *c = CONTAINER_OF(l, struct gov_cells, letter);
     struct gov *g = c->gov;
 
-    /* Cells of an incarnation that is closed stay in the journal only; REGISTER carried what was
-     * known. */
-    if (c->inc == g->meta.registered || c->inc == 0) {
+    if (c->inc == g->meta.registered) {
         for (size_t i = 0; i < c->n; i++) {
             mcells_at(g, &c->cells[i])->cell.sums = c->cells[i].sums;
         }
+    }
+    if (c->is_last && --g->usage_awaited == 0) {
+        register_look(g);
     }
     arena_deinit(&c->arena);
     mem_free(c);

@@ -252,10 +252,10 @@ static bool register_has_usage(struct gov *g)
 {
     if (!g->usage_asked) {
         g->usage_asked = true;
+        g->usage_awaited = g->n_workers;
         gov_ping_workers(g, gov_deliver_flush);
-        timer_start(&g->register_timer, REGISTER_LOOK_MS);
     }
-    return !timer_is_running(&g->register_timer);
+    return g->usage_awaited == 0;
 }
 
 void register_look(struct gov *g)

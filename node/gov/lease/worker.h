@@ -76,6 +76,7 @@ struct gov_cells { /* Usage cells of one worker that have changed. */
     struct arena arena;
     struct sync_cell *cells;
     size_t n;
+    bool is_last; /* Of an incarnation that is closed: see gov_deliver_flush(). */
 };
 
 /* --- the worker --- */
@@ -207,11 +208,14 @@ struct gov_worker {
     _Atomic size_t n_eaches; /* Questions without an answer. owners_record() adds on any thread. */
     struct list deferred;    /* worker_revive.c: costs that wait for their account. */
     uint64_t rid_next;
-    struct strmap cells;   /* inc|hour|dims -> struct worker_cell */
-    struct strmap tallies; /* inc|hour|team -> how many of them */
-    uint32_t cells_hour;   /* The newest one; when it began, old cells were dropped. */
-    uint32_t told_inc;     /* What these have cost in that life. */
-    i128 told_pusd;
+    struct strmap cells;         /* inc|hour|dims -> struct worker_cell */
+    struct strmap tallies;       /* inc|hour|team -> how many of them */
+    uint32_t cells_hour;         /* When it began, old cells were dropped. */
+    uint32_t told_inc;           /* Of that incarnation, */
+    uint32_t told_before;        /* the cells before this hour are dropped, */
+    i128 told_pusd;              /* and have cost so much. */
+    uint32_t closed_inc;         /* The manager gets no more usage of it, or of earlier ones. */
+    struct list waiting_cells;   /* Of requests that ended while the node had no incarnation. */
     struct list dirty_cells;     /* The manager has not been told. */
     struct list unwritten_cells; /* In no write of the journal yet. */
     struct timer cells_timer, cells_due;

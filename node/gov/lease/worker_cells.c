@@ -9,7 +9,8 @@
  *
  * Cells of an hour that is over and told are dropped, here and from the journal, which keeps the
  * sum of their costs: so a life may last for months, and the next one still begins at once. A
- * request that ends later than that is in a cell of another worker's number: it begins from 0. */
+ * request that ends later than that is in a cell of another worker's number, which stays for the
+ * incarnation. The ledger merges with max(), so no cell may ever begin from 0 a second time. */
 #include "base/check.h"
 #include "base/mem.h"
 #include "node/gov/lease/mail.h"
@@ -21,12 +22,16 @@
 #define CELLS_WRITE_MS   20
 #define CELLS_BUSY_MS    100
 #define CELLS_KEEP_HOURS 1
-/* Late ones; a request that ends even later would restart a cell from 0 and be ignored. */
-#define CELLS_KEEP_LATE_HOURS 48
-#define CELLS_LATE            0x8000 /* In the worker's number. */
+#define CELLS_OLD_HOURS  48     /* Well before the ledger refuses an hour (USAGE_HOURS_LATE). */
+#define CELLS_LATE       0x8000 /* In the worker's number. */
+
+struct worker_period {
+    uint32_t inc, hour;
+};
 
 struct worker_cell {
-    struct list dirty, unwritten;
+    struct list dirty; /* Without an incarnation: in waiting_cells. */
+    struct list unwritten;
     uint32_t inc;
     struct sync_cell cell; /* Texts are owned. */
     char *texts;
@@ -64,6 +69,7 @@ void worker_cells_init(struct gov_worker *w)
     strmap_init(&w->tallies);
     list_init(&w->dirty_cells);
     list_init(&w->unwritten_cells);
+    list_init(&w->waiting_cells);
     timer_init(&w->cells_timer, w->loop, worker_cells_timer);
     timer_init(&w->cells_due, w->loop, worker_cells_due);
 }
@@ -101,7 +107,7 @@ static struct slice worker_cell_text(char **at, struct slice s)
     return copy;
 }
 
-static struct worker_cell *worker_cell_new(unsigned worker, const struct reservation *r,
+static struct worker_cell *worker_cell_new(unsigned worker, struct worker_period p,
                                            const struct usage_dims *d)
 {
     struct worker_cell *c = mem_zalloc(sizeof *c);
@@ -109,9 +115,9 @@ static struct worker_cell *worker_cell_new(unsigned worker, const struct reserva
 
     c->texts = mem_alloc(usage_dims_bytes(d) + 1);
     at = c->texts;
-    c->inc = r->inc;
+    c->inc = p.inc;
     c->cell.worker = worker;
-    c->cell.hour = r->hour;
+    c->cell.hour = p.hour;
     for (int i = 0; i < USAGE_DIMS; i++) {
         c->cell.dims.at[i] = worker_cell_text(&at, d->at[i]);
     }
@@ -134,28 +140,29 @@ static void worker_cells_sum_up(struct gov_worker *w, uint32_t inc, uint32_t bef
     }
     w->told_pusd = spent_pusd + (w->told_inc == inc ? w->told_pusd : 0);
     w->told_inc = inc;
+    w->told_before = before;
     rest.sums.cost_pusd = w->told_pusd;
     journal_drop_hours(b, inc, w->no, SYNC_HOUR_REST + 1, before);
     journal_put_cell(b, inc, &rest);
 }
 
-static bool worker_cell_is_over(const struct worker_cell *c, uint32_t hour, uint32_t before)
+static bool worker_cell_is_over(const struct worker_cell *c, uint32_t inc, uint32_t before)
 {
-    return (c->cell.worker & CELLS_LATE) != 0 ? c->cell.hour + CELLS_KEEP_LATE_HOURS < hour
-                                              : c->cell.hour < before;
+    return c->inc != inc || ((c->cell.worker & CELLS_LATE) == 0 && c->cell.hour < before);
 }
 
-/* When an hour begins: drops what is over, but not what the ledger has yet to hear of. */
+/* When @hour, the present one, begins: drops what is over, but not what the ledger has yet to hear
+ * of. */
 static void worker_cells_expire(struct gov_worker *w, uint32_t hour)
 {
     uint32_t inc = atomic_load(&w->shared->inc), untold = atomic_load(&w->shared->usage_untold);
     uint32_t before = hour - CELLS_KEEP_HOURS < untold ? hour - CELLS_KEEP_HOURS : untold;
+    uint32_t after_dropped = 0;
     struct strmap_entry *e;
     i128 spent_pusd = 0;
-    bool any = false;
 
-    if (hour <= w->cells_hour && w->cells_hour - hour < CELLS_KEEP_LATE_HOURS) {
-        return; /* Else the clock was wrong. */
+    if (inc == GOV_NO_INC) {
+        return;
     }
     w->cells_hour = hour;
     LIST_EACH (it, &w->dirty_cells) {
@@ -168,22 +175,22 @@ static void worker_cells_expire(struct gov_worker *w, uint32_t hour)
     }
     for (size_t i = 0; (e = strmap_next(&w->cells, &i)) != NULL;) {
         struct worker_cell *c = e->value;
-        if (worker_cell_is_over(c, hour, before) && list_empty(&c->dirty) &&
+        if (worker_cell_is_over(c, inc, before) && list_empty(&c->dirty) &&
             list_empty(&c->unwritten)) {
-            if (c->inc == inc && (c->cell.worker & CELLS_LATE) == 0) {
+            if (c->inc == inc) {
                 spent_pusd += usage_sums_spent(&c->cell.sums);
-                any = true;
+                after_dropped = c->cell.hour < after_dropped ? after_dropped : c->cell.hour + 1;
             }
             strmap_remove(&w->cells, slice_of(e->key, e->key_n));
             worker_cell_free(c);
         }
     }
-    if (any && inc != GOV_NO_INC) {
-        worker_cells_sum_up(w, inc, before, spent_pusd);
+    if (after_dropped > 0) {
+        worker_cells_sum_up(w, inc, after_dropped, spent_pusd);
     }
     for (size_t i = 0; (e = strmap_next(&w->tallies, &i)) != NULL;) {
         struct worker_tally *t = e->value;
-        if (t->hour + CELLS_KEEP_LATE_HOURS < hour) {
+        if (t->hour + CELLS_OLD_HOURS < hour) {
             strmap_remove(&w->tallies, slice_of(e->key, e->key_n));
             mem_free(t);
         }
@@ -193,7 +200,7 @@ static void worker_cells_expire(struct gov_worker *w, uint32_t hour)
 /* --- how many --- */
 
 /* Of one team, or of all (@team NULL); of a team's model, if it has been asked for. */
-static struct worker_tally *worker_tally(struct gov_worker *w, const struct reservation *r,
+static struct worker_tally *worker_tally(struct gov_worker *w, struct worker_period p,
                                          const struct slice *team, const struct slice *model,
                                          bool make)
 {
@@ -201,8 +208,8 @@ static struct worker_tally *worker_tally(struct gov_worker *w, const struct rese
     struct buf key;
 
     buf_init(&key, 4 + 4 + NAME_BYTES_MAX + 1 + USAGE_TEXT_BYTES_MAX);
-    buf_add_u32le(&key, r->inc);
-    buf_add_u32le(&key, r->hour);
+    buf_add_u32le(&key, p.inc);
+    buf_add_u32le(&key, p.hour);
     buf_add_slice(&key, team != NULL ? *team : SLICE("\1")); /* No team is called so. */
     if (model != NULL) {
         buf_add_u8(&key, 0);
@@ -211,7 +218,7 @@ static struct worker_tally *worker_tally(struct gov_worker *w, const struct rese
     t = strmap_get(&w->tallies, buf_slice(&key));
     if (t == NULL && make) {
         t = mem_zalloc(sizeof *t);
-        t->hour = r->hour;
+        t->hour = p.hour;
         strmap_put(&w->tallies, buf_slice(&key), t);
     }
     buf_deinit(&key);
@@ -219,16 +226,16 @@ static struct worker_tally *worker_tally(struct gov_worker *w, const struct rese
 }
 
 /* Its name, or "other" when the team has asked for too many others. */
-static struct slice worker_cell_model(struct gov_worker *w, const struct reservation *r,
+static struct slice worker_cell_model(struct gov_worker *w, struct worker_period p,
                                       struct worker_tally *team, const struct usage_dims *dims)
 {
     const struct slice *name = &dims->at[USAGE_TEAM], *model = &dims->at[USAGE_MODEL];
 
-    if (worker_tally(w, r, name, model, false) == NULL) {
+    if (worker_tally(w, p, name, model, false) == NULL) {
         if (team->n_models >= USAGE_MODELS_TEAM_MAX) {
             return SLICE(USAGE_OTHER);
         }
-        (void)worker_tally(w, r, name, model, true);
+        (void)worker_tally(w, p, name, model, true);
         team->n_models++;
     }
     return *model;
@@ -236,13 +243,13 @@ static struct slice worker_cell_model(struct gov_worker *w, const struct reserva
 
 /* --- cells --- */
 
-static struct worker_cell *worker_cell_find(struct gov_worker *w, const struct reservation *r,
+static struct worker_cell *worker_cell_find(struct gov_worker *w, struct worker_period p,
                                             unsigned worker, const struct usage_dims *d,
                                             struct buf *key)
 {
     buf_clear(key);
-    buf_add_u32le(key, r->inc);
-    buf_add_u32le(key, r->hour);
+    buf_add_u32le(key, p.inc);
+    buf_add_u32le(key, p.hour);
     buf_add_u32le(key, worker);
     for (int i = 0, n = usage_dims_have_detail(d) ? USAGE_DIMS : USAGE_DIMS_BASIC; i < n; i++) {
         buf_add_u16le(key, (uint16_t)d->at[i].n);
@@ -253,7 +260,7 @@ static struct worker_cell *worker_cell_find(struct gov_worker *w, const struct r
 
 /* A cell of "other" tags, or "other" users, or both: whichever are few are kept. In @d what is made
  * when there is none. */
-static struct worker_cell *worker_cell_other(struct gov_worker *w, const struct reservation *r,
+static struct worker_cell *worker_cell_other(struct gov_worker *w, struct worker_period p,
                                              unsigned worker, struct worker_tally *team,
                                              struct usage_dims *d, struct buf *key)
 {
@@ -265,41 +272,40 @@ static struct worker_cell *worker_cell_other(struct gov_worker *w, const struct 
         if (usage_dims_equal(d, &clear)) {
             continue;
         }
-        c = worker_cell_find(w, r, worker, d, key);
+        c = worker_cell_find(w, p, worker, d, key);
         if (c != NULL || team->n_other[fold] < USAGE_CELLS_OTHER_MAX) {
             team->n_other[fold] += c == NULL;
             return c;
         }
     }
     *d = usage_dims_folded(&clear, USAGE_FOLD_BOTH);
-    return worker_cell_find(w, r, worker, d, key);
+    return worker_cell_find(w, p, worker, d, key);
 }
 
 /* The cell of @dims, or where that would be one too many, one of "other". */
-static struct worker_cell *worker_cell(struct gov_worker *w, const struct reservation *r,
+static struct worker_cell *worker_cell(struct gov_worker *w, struct worker_period p,
                                        const struct usage_dims *dims)
 {
+    const unsigned worker =
+        w->no | (p.inc == w->told_inc && p.hour < w->told_before ? CELLS_LATE : 0);
     struct usage_dims d = *dims;
     struct worker_tally *all, *team;
     struct worker_cell *c;
     struct buf key;
-    unsigned worker;
 
-    worker_cells_expire(w, r->hour);
-    worker = w->no | (r->hour + CELLS_KEEP_HOURS < w->cells_hour ? CELLS_LATE : 0);
     buf_init(&key, 4096);
-    c = worker_cell_find(w, r, worker, &d, &key);
+    c = worker_cell_find(w, p, worker, &d, &key);
     if (c == NULL) {
-        all = worker_tally(w, r, NULL, NULL, true);
-        team = worker_tally(w, r, &dims->at[USAGE_TEAM], NULL, true);
-        d.at[USAGE_MODEL] = worker_cell_model(w, r, team, dims);
+        all = worker_tally(w, p, NULL, NULL, true);
+        team = worker_tally(w, p, &dims->at[USAGE_TEAM], NULL, true);
+        d.at[USAGE_MODEL] = worker_cell_model(w, p, team, dims);
         c = usage_has_room(team->n, all->n, atomic_load(&w->shared->usage_open))
-                ? worker_cell_find(w, r, worker, &d, &key)
-                : worker_cell_other(w, r, worker, team, &d, &key);
+                ? worker_cell_find(w, p, worker, &d, &key)
+                : worker_cell_other(w, p, worker, team, &d, &key);
         if (c == NULL) {
             all->n++;
             team->n++;
-            c = worker_cell_new(worker, r, &d);
+            c = worker_cell_new(worker, p, &d);
             strmap_put(&w->cells, buf_slice(&key), c);
         }
     }
@@ -355,12 +361,64 @@ void worker_cells_open(const struct reservation *r, struct usage_sums *ret)
     ret->rated_requests = r->is_rated;
 }
 
+/* Returns the incarnation that counts the usage of @r. A REGISTER accounts for an open request that
+ * holds dollars. The usage of any other moves on, because a closed incarnation reports nothing. */
+static uint32_t worker_cells_inc(const struct gov_worker *w, const struct reservation *r)
+{
+    if (r->inc > w->closed_inc) {
+        return r->inc;
+    }
+    for (size_t i = 0; i < r->n_slots; i++) {
+        const struct spec_budget *b = &r->path.budgets[i]->spec;
+        if (b->mode == SPEC_MODE_HARD && b->unit == UNIT_USD) {
+            return r->inc;
+        }
+    }
+    return atomic_load(&w->shared->inc);
+}
+
+/* Returns the hour in which @r began. If the time has jumped since, the ledger might refuse that
+ * hour: then it is the present one, and @dims gets the present day, which is written to @day. */
+static uint32_t worker_cells_hour(struct gov_worker *w, const struct reservation *r,
+                                  struct usage_dims *dims, char day[USAGE_DAY_BYTES_MAX])
+{
+    const int64_t now_ms = loop_cluster_ms(w->loop);
+    const uint32_t hour = (uint32_t)(now_ms / 3600000);
+    uint32_t day_no = 0;
+    struct slice zone;
+
+    if (hour != w->cells_hour) {
+        worker_cells_expire(w, hour);
+    }
+    if (r->hour <= hour && hour <= r->hour + CELLS_OLD_HOURS) {
+        return r->hour;
+    }
+    zone = view_zone_day(r->view, now_ms, &day_no);
+    dims->at[USAGE_DAY] = zone.n > 0 ? usage_dims_day(day_no, zone, day) : SLICE("");
+    return hour;
+}
+
+/* A cell of a closed incarnation is only written: the journal counts if the node dies before its
+ * REGISTER is applied. */
+static void worker_cell_changed(struct gov_worker *w, struct worker_cell *c)
+{
+    if (c->inc != GOV_NO_INC && list_empty(&c->unwritten)) {
+        list_push_back(&w->unwritten_cells, &c->unwritten);
+    }
+    if (c->inc > w->closed_inc && list_empty(&c->dirty)) {
+        list_push_back(&w->dirty_cells, &c->dirty);
+    } else if (c->inc == GOV_NO_INC && list_empty(&c->dirty)) {
+        list_push_back(&w->waiting_cells, &c->dirty);
+    }
+}
+
 void worker_cells_count(struct gov_worker *w, const struct reservation *r,
                         const struct gov_actual *a)
 {
     const bool detailed = (a->tier != NULL || a->cache_write_tokens > 0 || a->tool_fees_pusd > 0) &&
                           view_has_usage_detail(r->view);
-    char tags[USAGE_TEXT_BYTES_MAX];
+    char tags[USAGE_TEXT_BYTES_MAX], day[USAGE_DAY_BYTES_MAX];
+    struct worker_period p = {.inc = worker_cells_inc(w, r)};
     struct usage_dims dims;
     struct worker_cell *c;
 
@@ -375,7 +433,8 @@ void worker_cells_count(struct gov_worker *w, const struct reservation *r,
     if (detailed && a->tier != NULL) {
         dims.at[USAGE_TIER] = slice_str(a->tier);
     }
-    c = worker_cell(w, r, &dims);
+    p.hour = worker_cells_hour(w, r, &dims, day);
+    c = worker_cell(w, p, &dims);
     if (detailed) {
         const i128 cost = bound_counted(&a->cost, COUNTED_COST),
                    fees = i128_min(a->tool_fees_pusd, cost);
@@ -390,14 +449,9 @@ void worker_cells_count(struct gov_worker *w, const struct reservation *r,
     c->cell.sums.output_tokens += a->output_tokens;
     c->cell.sums.rated_requests += r->is_rated;
     worker_cells_add_amounts(&c->cell.sums, &a->cost);
-    if (list_empty(&c->unwritten)) {
-        list_push_back(&w->unwritten_cells, &c->unwritten);
-    }
-    if (list_empty(&c->dirty)) {
-        list_push_back(&w->dirty_cells, &c->dirty);
-    }
+    worker_cell_changed(w, c);
     w->cells_last_ms = loop_now_ms(w->loop);
-    if (w->open_write == NULL && !timer_is_running(&w->cells_due)) {
+    if (p.inc != GOV_NO_INC && w->open_write == NULL && !timer_is_running(&w->cells_due)) {
         w->cells_until_ms = w->cells_last_ms + CELLS_BUSY_MS;
         timer_start(&w->cells_due, CELLS_WRITE_MS);
     }
@@ -425,26 +479,60 @@ void worker_cells_written(struct gov_worker *w, struct list *cells)
     }
 }
 
+/* Moves usage that had no incarnation into the present one, as soon as there is one. */
+static void worker_cells_adopt(struct gov_worker *w)
+{
+    const uint32_t inc = atomic_load(&w->shared->inc);
+
+    while (inc != GOV_NO_INC && !list_empty(&w->waiting_cells)) {
+        struct worker_cell *from = LIST_FIRST(&w->waiting_cells, struct worker_cell, dirty);
+        struct worker_cell *to =
+            worker_cell(w, (struct worker_period){inc, from->cell.hour}, &from->cell.dims);
+        usage_sums_add(&to->cell.sums, &from->cell.sums);
+        worker_cell_changed(w, to);
+        from->cell.sums = (struct usage_sums){0};
+        list_remove(&from->dirty);
+    }
+    if (!list_empty(&w->waiting_cells) && !timer_is_running(&w->cells_timer)) {
+        timer_start(&w->cells_timer, CELLS_SEND_MS);
+    }
+}
+
+static struct gov_cells *worker_cells_letter(struct gov_worker *w)
+{
+    struct gov_cells *l = mem_zalloc(sizeof *l);
+
+    arena_init(&l->arena, NULL);
+    l->gov = w->gov;
+    l->worker = w->no;
+    l->letter.deliver = gov_deliver_cells;
+    return l;
+}
+
+static void worker_cells_post(struct gov_worker *w, struct gov_cells *l)
+{
+    if (w->last_write != NULL) {
+        list_push_back(&w->last_write->cells, &l->link);
+    } else {
+        mailbox_send(w->shared->mailbox, &l->letter);
+    }
+}
+
 /* Copies of everything that has changed, one letter per incarnation (normally one). They leave when
  * the journal has them: else the ledger would know of a settlement which after a crash is an open
  * reservation here, and the usage would have the request twice. */
 void worker_cells_send(struct gov_worker *w)
 {
-    struct list written;
-
-    list_init(&written);
+    worker_cells_adopt(w);
     if (!list_empty(&w->unwritten_cells)) {
         (void)worker_write(w);
     }
     while (!list_empty(&w->dirty_cells)) {
-        struct gov_cells *l = mem_zalloc(sizeof *l);
+        struct gov_cells *l = worker_cells_letter(w);
         size_t n = 0;
         LIST_EACH (it, &w->dirty_cells) {
             n++;
         }
-        arena_init(&l->arena, NULL);
-        l->gov = w->gov;
-        l->worker = w->no;
         l->inc = LIST_FIRST(&w->dirty_cells, struct worker_cell, dirty)->inc;
         l->cells = arena_alloc(&l->arena, n * sizeof *l->cells);
         LIST_EACH_SAFE (it, &w->dirty_cells) {
@@ -458,18 +546,23 @@ void worker_cells_send(struct gov_worker *w)
             usage_dims_keep(&out->dims, &l->arena);
             l->n++;
         }
-        l->letter.deliver = gov_deliver_cells;
-        list_push_back(w->last_write != NULL ? &w->last_write->cells : &written, &l->link);
+        worker_cells_post(w, l);
     }
-    worker_cells_written(w, &written);
 }
 
+/* The manager waits for the last letter, so its cells then explain all that was reported as spent.
+ * A node that is stopping does not register again: the next start reads the journal. */
 void gov_deliver_flush(struct letter *l)
 {
     struct gov_ping *p = CONTAINER_OF(l, struct gov_ping, letter);
+    struct gov_worker *w = p->worker;
 
-    if (!p->worker->closing) {
-        worker_cells_send(p->worker);
+    if (!w->closing) {
+        struct gov_cells *last = worker_cells_letter(w);
+        worker_cells_send(w);
+        w->closed_inc = p->inc;
+        last->is_last = true;
+        worker_cells_post(w, last);
     }
     mem_free(p);
 }

@@ -67,19 +67,25 @@ void worker_report(struct gov_worker *w, struct list *spends)
     list_splice_back(&w->free_spends, spends);
 }
 
-/* Gives what went beyond all credit. */
+/* Gives what went beyond all credit. The manager gets no usage of a closed incarnation, so such a
+ * cost is not reported as settled either: REGISTER finds it open, and books it as recovered. */
 static int64_t worker_pay(struct gov_worker *w, struct gacct *a, struct slot *s, int64_t amount,
                           int64_t cost)
 {
+    const bool is_closed = s->inc <= w->closed_inc;
     struct gov_spend *p;
     int64_t over;
 
-    if (!w->shared->watermark || cost == 0) {
+    if ((!w->shared->watermark && !is_closed) || cost == 0) {
         return slot_settle(s, amount, cost);
     }
     over = slot_pay(s, amount, cost);
+    if (!w->shared->watermark) {
+        slot_report(s, 0, over, 1);
+        return over;
+    }
     p = worker_spend(w, a, s, cost);
-    p->spent += cost - over;
+    p->spent += is_closed ? 0 : cost - over;
     p->over += over;
     p->n++;
     return over;

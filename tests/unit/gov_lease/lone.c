@@ -428,6 +428,15 @@ void lone_pass_hour(struct lone *n)
     assert_int_equal(kit_apply(&n->kit, &tick), 0);
 }
 
+void lone_step_time(struct lone *n, int64_t ms)
+{
+    struct cmd set = {.type = CMD_SET_TIME, .jump_ok = true};
+
+    lone_hours_ms += ms;
+    n->kit.t_ms += ms;
+    assert_int_equal(kit_apply(&n->kit, &set), 0);
+}
+
 void lone_fence(struct lone *n)
 {
     const struct member *m = fsm_member(n->kit.f, SLICE("n1"));

@@ -70,6 +70,8 @@ void lone_settle(struct lone *n, unsigned worker, struct reservation *r, int64_t
 /* So much later, without a turn. */
 void lone_skip(uint64_t ms);
 void lone_pass_hour(struct lone *n); /* By the walls' clocks, here and in the ledger. */
+/* The same by any amount, also backward, with CMD_SET_TIME. */
+void lone_step_time(struct lone *n, int64_t ms);
 /* FENCE in the ledger; the node learns of it by its next SYNC. */
 void lone_fence(struct lone *n);
 
