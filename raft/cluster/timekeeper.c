@@ -108,15 +108,17 @@ static void timekeeper_follow_ledger(struct consensus *c, const struct reading *
 }
 
 /* A ledger that is ahead of the clocks confirms nothing. This also covers a node that replays a
- * wrong future from which the cluster has been set back. */
+ * wrong future from which the cluster has been set back. Its own clock may be wrong as well, so
+ * nothing is confirmed at a start until the node has heard from a leader or a majority. */
 static void timekeeper_publish(struct consensus *c, const struct reading *r)
 {
     const struct timekeeper *k = &c->time;
     const int64_t latest_ms = r->mono_ms + (r->has_majority ? r->high : r->own);
+    const int64_t confirmed_ms = k->ledger_ms < latest_ms ? k->ledger_ms : latest_ms;
     const struct clock_report report = {
         .offset_ms = k->offset_ms,
         .is_synced = k->is_synced,
-        .confirmed_ms = k->ledger_ms < latest_ms ? k->ledger_ms : latest_ms,
+        .confirmed_ms = k->is_synced || r->has_majority ? confirmed_ms : 0,
         .expired_ms = r->mono_ms < k->held_until_ms ? k->held_ms : 0,
         .rewound_ms = k->rewound_ms};
 
