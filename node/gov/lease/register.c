@@ -247,10 +247,15 @@ static void register_submit(struct gov *g)
     arena_deinit(&arena);
 }
 
-/* Workers hold their latest usage back for a moment, and it cannot be reported after REGISTER. */
+/* Workers hold their latest usage back for a moment, and it cannot be reported after REGISTER.
+ * Requests that end after their answer lose their attribution, so they are asked only when a leader
+ * can take the REGISTER. */
 static bool register_has_usage(struct gov *g)
 {
     if (!g->usage_asked) {
+        if (atomic_load(&g->shared.leaderless_us) != 0) {
+            return false; /* gov_on_leader() looks again. */
+        }
         g->usage_asked = true;
         g->usage_awaited = g->n_workers;
         gov_ping_workers(g, gov_deliver_flush);

@@ -451,7 +451,8 @@ void worker_cells_count(struct gov_worker *w, const struct reservation *r,
     worker_cells_add_amounts(&c->cell.sums, &a->cost);
     worker_cell_changed(w, c);
     w->cells_last_ms = loop_now_ms(w->loop);
-    if (p.inc != GOV_NO_INC && w->open_write == NULL && !timer_is_running(&w->cells_due)) {
+    if ((p.inc != GOV_NO_INC || !list_empty(&w->spends)) && w->open_write == NULL &&
+        !timer_is_running(&w->cells_due)) {
         w->cells_until_ms = w->cells_last_ms + CELLS_BUSY_MS;
         timer_start(&w->cells_due, CELLS_WRITE_MS);
     }
@@ -524,7 +525,7 @@ static void worker_cells_post(struct gov_worker *w, struct gov_cells *l)
 void worker_cells_send(struct gov_worker *w)
 {
     worker_cells_adopt(w);
-    if (!list_empty(&w->unwritten_cells)) {
+    if (!list_empty(&w->unwritten_cells) || !list_empty(&w->spends)) {
         (void)worker_write(w);
     }
     while (!list_empty(&w->dirty_cells)) {
