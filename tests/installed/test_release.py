@@ -153,7 +153,7 @@ def name_server() -> Iterator[None]:
 class Release(unittest.TestCase):
     def setUp(self) -> None:
         self.assertEqual([name for _, name in socket.if_nameindex()], ["lo"], "this needs a network of its own")
-        self.dir = Path(self.enterContext(tempfile.TemporaryDirectory(dir="/tmp")))
+        self.dir = Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.dir.chmod(0o755)
         self.root = self.dir / "root"
         self.root.mkdir()
