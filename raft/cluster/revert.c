@@ -58,9 +58,12 @@ static void revert_on_result(struct consensus *c, struct peer *p,
         raft_match_index(engine_raft(c->engine), p->id, &match) != 0) {
         return;
     }
-    if (r->rejected == 0 || r->rejected > match) {
+    if (r->rejected == 0) {
         p->rejections = 0;
         return;
+    }
+    if (r->rejected > match) {
+        return; /* Under load, entries that were sent ahead are rejected in between. */
     }
     if (p->rejections++ == 0) {
         p->rejecting_ms = now;
