@@ -78,7 +78,7 @@ static inline int64_t clock_expiry_at(struct clock *c, uint64_t mono_ms, int64_t
 int64_t clock_expiry_ms(struct clock *c);
 
 /* A time that a majority has confirmed to have passed. It stands still without a quorum, and is 0
- * until the node has its state. */
+ * until the node has its state and has heard from a leader or a majority. */
 int64_t clock_confirmed_ms(struct clock *c);
 
 /* By how much the cluster's time has been set back in all. A token that only its holder stores adds
