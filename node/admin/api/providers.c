@@ -233,16 +233,12 @@ static const char *providers_listed(struct call *c, const struct post *p, struct
         return arena_printf(&c->arena, "it is reachable, but has no model %.*s among its %zu",
                             SLICE_FMT(model), n);
     }
-    if (n > 0 && model.n > 0) {
-        return arena_printf(&c->arena,
-                            "it is reachable, accepts the credential, and has %zu model%s, "
-                            "including %.*s",
-                            n, n == 1 ? "" : "s", SLICE_FMT(model));
+    if (n == 0) {
+        return "it is reachable and accepts the credential";
     }
-    return n == 0 ? "it is reachable and accepts the credential"
-                  : arena_printf(&c->arena,
-                                 "it is reachable, accepts the credential, and has %zu model%s", n,
-                                 n == 1 ? "" : "s");
+    return arena_printf(&c->arena,
+                        "it is reachable, accepts the credential, and has %zu model%s%s%.*s", n,
+                        n == 1 ? "" : "s", model.n > 0 ? ", including " : "", SLICE_FMT(model));
 }
 
 static enum dialect providers_dialect(const struct view_provider *v)
