@@ -8,7 +8,10 @@
 #include "base/mem.h"
 #include "node/llm/bound/members.h"
 
-#define MEMO_SLOTS (1u << 18) /* 2 MiB; untouched pages are not resident. */
+/* The memo is set-associative, so that two blocks of a conversation whose digests collide do not
+ * evict each other in every turn. */
+#define MEMO_WAYS  4
+#define MEMO_SETS  (1u << 16) /* 2 MiB; untouched pages are not resident. */
 #define EDGE_BYTES 48
 /* Marks lie no deeper than this. The rest is hashed as it is spelled, in one pass. */
 #define DEPTH_MAX 5
@@ -19,7 +22,7 @@
 #define SUMMARY_CHECK   (UINT64_MAX << 34)
 
 struct fingerprint_memo {
-    _Atomic uint64_t slots[MEMO_SLOTS];
+    _Atomic uint64_t sets[MEMO_SETS][MEMO_WAYS]; /* The newest summary of a set is first. */
 };
 
 struct fingerprint_memo *fingerprint_memo_new(void)
@@ -161,17 +164,22 @@ static uint64_t fingerprint_summarize(struct fingerprint *f, struct body block,
 static uint64_t fingerprint_recall(struct fingerprint *f, struct body_parts *parts, size_t i,
                                    const char *digest, enum fingerprint_section section)
 {
-    _Atomic uint64_t *slot;
-    uint64_t words[2], summary;
+    _Atomic uint64_t *set;
+    uint64_t words[2], summary, moved;
 
     memcpy(words, digest, sizeof words);
     words[1] |= 1ull << 63; /* An empty slot then matches no digest. */
-    slot = &f->q->memo->slots[(words[0] + section) % MEMO_SLOTS];
-    summary = atomic_load_explicit(slot, memory_order_relaxed);
-    if (((summary ^ words[1]) & SUMMARY_CHECK) != 0) {
-        summary =
-            fingerprint_summarize(f, body_part(parts, i), section) | (words[1] & SUMMARY_CHECK);
-        atomic_store_explicit(slot, summary, memory_order_relaxed);
+    set = f->q->memo->sets[(words[0] + section) % MEMO_SETS];
+    for (size_t way = 0; way < MEMO_WAYS; way++) {
+        summary = atomic_load_explicit(&set[way], memory_order_relaxed);
+        if (((summary ^ words[1]) & SUMMARY_CHECK) == 0) {
+            return summary;
+        }
+    }
+    summary = fingerprint_summarize(f, body_part(parts, i), section) | (words[1] & SUMMARY_CHECK);
+    moved = summary;
+    for (size_t way = 0; way < MEMO_WAYS; way++) {
+        moved = atomic_exchange_explicit(&set[way], moved, memory_order_relaxed);
     }
     return summary;
 }

@@ -63,6 +63,45 @@ static void only_the_prompt_and_the_team_make_a_difference(void **state)
                          fingerprint_of(DIALECT_OPENAI, 2, "{" USER("'Hi'") "}")));
 }
 
+/* The text changes behind the digests' back, so a message that is read again gets another id. With
+ * this many messages, some digests share a set of the memo. */
+static void a_long_conversation_is_read_only_once(void **state)
+{
+    const struct fingerprint_request q = {.dialect = DIALECT_OPENAI,
+                                          .memo = fingerprint_memo_new()};
+    struct chat_scan *scan = chat_scan_new(q.dialect);
+    const struct chat_facts *facts;
+    struct chunkq bytes;
+    struct block *block;
+    struct turn *first;
+    struct buf json;
+
+    (void)state;
+    buf_init(&json, 1u << 20);
+    buf_printf(&json, "{\"model\":\"m\",\"messages\":[");
+    for (int i = 0; i < 2000; i++) {
+        buf_printf(&json, "%s{\"role\":\"user\",\"content\":\"X%0200d\"}", i > 0 ? "," : "", i);
+    }
+    buf_printf(&json, "]}");
+    assert_int_equal(chat_scan_feed(scan, json.p, json.n), 0);
+    assert_int_equal(chat_scan_end(scan, &facts), 0);
+    chunkq_init(&bytes);
+    block = block_new(json.n);
+    memcpy(block->data, json.p, json.n);
+    chunkq_add(&bytes, block, block->data, json.n);
+    first = fingerprint_make(&q, chat_body(scan, &bytes));
+    assert_int_equal(first->n_messages, 2000);
+    for (size_t i = 0; i < json.n; i++) {
+        block->data[i] = json.p[i] == 'X' ? 'Y' : json.p[i];
+    }
+    assert_true(is_same(first, fingerprint_make(&q, chat_body(scan, &bytes))));
+    chunkq_deinit(&bytes);
+    block_unref(block);
+    chat_scan_free(scan);
+    buf_deinit(&json);
+    fingerprint_memo_free(q.memo);
+}
+
 /* --- verdicts --- */
 
 /* Each letter of @system and @messages is a block. The turn writes all that it does not read. */
@@ -218,6 +257,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_the_prompt_and_the_team_make_a_difference),
+        cmocka_unit_test(a_long_conversation_is_read_only_once),
         cmocka_unit_test(only_a_turn_that_could_have_hit_is_a_miss),
         cmocka_unit_test(a_difference_is_the_gateways_if_its_rules_have_changed),
         cmocka_unit_test(a_write_is_unread_only_if_that_is_certain),
