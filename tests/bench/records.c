@@ -25,6 +25,11 @@ static int64_t fill_wall_ms(struct clock *c)
     return fill_now_ms;
 }
 
+static uint64_t fill_mono_us(struct clock *c)
+{
+    return (uint64_t)fill_wall_ms(c) * 1000;
+}
+
 static struct slice fill_name(char to[TEXT_BYTES], const char *prefix, uint64_t n)
 {
     return slice_of(to, (size_t)snprintf(to, TEXT_BYTES, "%s%llu", prefix, (unsigned long long)n));
@@ -79,7 +84,7 @@ static void fill_row(struct rng *g, unsigned node, struct buf *out)
 
 static struct store *fill_open(const char *folder, unsigned node)
 {
-    static const struct clock_ops ops = {.wall_ms = fill_wall_ms};
+    static const struct clock_ops ops = {.mono_us = fill_mono_us, .wall_ms = fill_wall_ms};
     static struct clock clock = {.ops = &ops};
     uint8_t master[32], seal[32], key[32];
     struct store *s = NULL;
