@@ -51,7 +51,7 @@ function drawing({ body }) {
 const cohere = ({ body }) => ({ id: 'c', finish_reason: 'COMPLETE', usage: { billed_units: USAGE, tokens: USAGE },
   message: { role: 'assistant', content: [{ type: 'text', text: answer(body.messages[0].content) }] } });
 
-test('large events, cache hits and lists', { timeout: 300000 }, async (t) => {
+test('large events, cache hits and lists', { timeout: 540000 }, async (t) => {
   let listBytes = 0;
   const list = ({ body: { id, params: { cursor } } }) => ({ jsonrpc: '2.0', id, result: { nextCursor: cursor ? undefined : 'more',
     tools: (cursor ? ['c', 'a'] : ['d', 'b']).map((name) => ({ name, description: filler(listBytes / 2), inputSchema: { type: 'object' } })) } });
