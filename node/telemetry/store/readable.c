@@ -80,6 +80,9 @@ struct slice readable_fold(struct slice text, char *out)
             memcpy(to, &v, sizeof v);
             to += sizeof v;
             text = slice_of(from + sizeof v, text.n - sizeof v);
+        } else if ((uint8_t)*from < 0x80) { /* Most of a record's fields are short ASCII texts. */
+            *to++ = (char)(*from >= 'A' && *from <= 'Z' ? *from | 32 : *from);
+            text = slice_of(from + 1, text.n - 1);
         } else if ((rune = readable_next(&text)) == READABLE_INVALID) {
             *to++ = *from;
         } else {
@@ -199,17 +202,24 @@ struct slice readable_decode(struct slice text, char *out)
 static bool readable_has(struct slice text, struct slice needle, enum readable_case how,
                          char *space, size_t needle_at)
 {
+    if (needle.n > text.n) { /* Folding keeps both lengths. */
+        return false;
+    }
     if (how == READABLE_ANY_CASE) {
         text = readable_fold(text, space);
         needle = readable_fold(needle, space + needle_at);
     }
-    return needle.n <= text.n && (needle.n == 0 || slice_search(text, needle) < text.n);
+    return needle.n == 0 || slice_search(text, needle) < text.n;
 }
 
-static bool readable_has_space(struct slice s)
+static bool readable_has_escape_or_space(struct slice s)
 {
-    return slice_find(s, ' ') < s.n || slice_find(s, '\n') < s.n || slice_find(s, '\t') < s.n ||
-           slice_find(s, '\r') < s.n;
+    size_t i = 0;
+
+    while (i < s.n && s.p[i] != '\\' && !readable_is_space((uint8_t)s.p[i])) {
+        i++;
+    }
+    return i < s.n;
 }
 
 bool readable_contains(struct slice text, struct slice needle, enum readable_case how)
@@ -222,8 +232,7 @@ bool readable_contains(struct slice text, struct slice needle, enum readable_cas
     }
     space = text.n + needle.n <= sizeof small ? small : mem_alloc(text.n + needle.n);
     found = readable_has(text, needle, how, space, text.n);
-    if (!found && (slice_find(text, '\\') < text.n || slice_find(needle, '\\') < needle.n ||
-                   readable_has_space(needle))) {
+    if (!found && (slice_find(text, '\\') < text.n || readable_has_escape_or_space(needle))) {
         found = readable_has(readable_decode(text, space), readable_decode(needle, space + text.n),
                              how, space, text.n);
     }
