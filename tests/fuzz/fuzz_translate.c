@@ -25,6 +25,15 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 
+static bool is_scanned(enum dialect d, struct slice body)
+{
+    struct chat_scan *s = chat_scan_new(d);
+    const bool is = chat_scan_feed(s, body.p, body.n) == 0;
+
+    chat_scan_free(s);
+    return is;
+}
+
 static struct translate *fuzz_request(struct arena *a, enum dialect from, enum dialect provider,
                                       bool stream, struct slice body)
 {
@@ -46,9 +55,8 @@ static struct translate *fuzz_request(struct arena *a, enum dialect from, enum d
     buf_init(&out, 64u << 20);
     t = translate_request(a, from, body, &to, &out, &err);
     if (t != NULL) {
-        struct chat_scan *s = chat_scan_new(to.dialect);
-        ASSERT(chat_scan_feed(s, out.p, out.n) == 0);
-        chat_scan_free(s);
+        /* A repair keeps members for which the gateway would have refused the request. */
+        ASSERT(is_scanned(provider, buf_slice(&out)) || (to.repairs && !is_scanned(from, body)));
     } else {
         ASSERT(err.text.text[0] != 0);
     }
