@@ -293,7 +293,7 @@ static struct prompt prompt_of_request(const struct chat_scan *s, const struct c
 
     body_edit_init(&e, chat_body(s, body));
     body_edit_omit_tails(&e, abridges_media);
-    p.unbounded = json_parse(body_edit_write(&e), &doc, NULL) != 0;
+    p.unbounded = json_parse_raw_numbers(body_edit_write(&e), &doc, NULL) != 0;
     yyjson_obj_foreach(yyjson_doc_get_root(doc), i, n, key, val)
     {
         prompt_measure(&p, json_slice(key), val);
