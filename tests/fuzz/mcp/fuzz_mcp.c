@@ -92,7 +92,7 @@ static void fuzz_rules(const struct mcp_message *m)
     struct slice texts[] = {SLICE("/"), SLICE("a*"), SLICE("true")};
     const struct spec_patterns list = {texts, ARRAY_LEN(texts), true};
     struct spec_mcp_rule rules[] = {
-        {.path_prefix = list}, {.allow = list}, {.min = 1, .max = 1500000}};
+        {.path_prefix = {texts, 1, true}}, {.allow = list}, {.min = 1, .max = 1500000}};
     yyjson_mut_val *root = yyjson_mut_doc_get_root(m->doc);
     const struct slice id = mcp_text(m->id);
     struct buf out;
