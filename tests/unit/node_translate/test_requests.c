@@ -168,6 +168,14 @@ static void test_refused(void **state)
          O(HI ",{\"role\":\"assistant\",\"tool_calls\":[{\"id\":\"c\",\"type\":\"function\","
               "\"function\":{\"name\":\"f\",\"arguments\":\"{}\"}}]}"),
          "messages[1]", "followed by the result"},
+        {"a result from the assistant", DIALECT_ANTHROPIC, DIALECT_GEMINI, "gemini-3-pro",
+         A(HI ",{\"role\":\"assistant\",\"content\":[{\"type\":\"tool_result\","
+              "\"tool_use_id\":\"c\"}]}," HI),
+         "messages[1]", "because it has a tool result"},
+        {"a call in the system prompt", DIALECT_GEMINI, DIALECT_ANTHROPIC, "claude-opus-5",
+         "{\"systemInstruction\":{\"parts\":[{\"functionCall\":{\"name\":\"f\"}}]},"
+         "\"contents\":[{\"parts\":[{\"text\":\"hi\"}]}]}",
+         "contents[0]", "because it has a tool call"},
         {"an unknown role", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5",
          O("{\"role\":\"robot\",\"content\":\"hi\"}"), "messages[0].role", "system, developer"},
         {"blank content", DIALECT_OPENAI, DIALECT_ANTHROPIC, "claude-opus-5",

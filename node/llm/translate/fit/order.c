@@ -249,6 +249,14 @@ static int order_merge(struct fit *f)
         if (order_is_empty(t)) {
             continue;
         }
+        if (t->role != CONV_USER && fit_has_part(t, CONV_RESULT)) {
+            return conv_invalid(c, "a user message, because it has a tool result", "%s[%u]",
+                                c->turns_name, t->at);
+        }
+        if (t->role != CONV_ASSISTANT && fit_has_part(t, CONV_CALL)) {
+            return conv_invalid(c, "an assistant message, because it has a tool call", "%s[%u]",
+                                c->turns_name, t->at);
+        }
         /* Nothing may come between a call and its result. */
         if (t->role == CONV_SYSTEM && prev != NULL && prev->role != CONV_SYSTEM &&
             (!late_system || waiting > 0)) {
