@@ -56,7 +56,8 @@ static struct translate *fuzz_request(struct arena *a, enum dialect from, enum d
     t = translate_request(a, from, body, &to, &out, &err);
     if (t != NULL) {
         /* A repair keeps members for which the gateway would have refused the request. */
-        ASSERT(is_scanned(provider, buf_slice(&out)) || (to.repairs && !is_scanned(from, body)));
+        ASSERT(is_scanned(provider, buf_slice(&out)) ||
+               (to.repairs && !is_scanned(from, body) && body_is_valid(buf_slice(&out))));
     } else {
         ASSERT(err.text.text[0] != 0);
     }

@@ -91,8 +91,10 @@ static void fuzz_rules(const struct mcp_message *m)
     static const char *const arguments[] = {"id", "params.name", "params.arguments.*.a"};
     struct slice texts[] = {SLICE("/"), SLICE("a*"), SLICE("true")};
     const struct spec_patterns list = {texts, ARRAY_LEN(texts), true};
-    struct spec_mcp_rule rules[] = {
-        {.path_prefix = {texts, 1, true}}, {.allow = list}, {.min = 1, .max = 1500000}};
+    struct spec_mcp_rule rules[] = {{.path_prefix = {texts, 1, true}},
+                                    {.path_prefix = list},
+                                    {.allow = list},
+                                    {.min = 1, .max = 1500000}};
     yyjson_mut_val *root = yyjson_mut_doc_get_root(m->doc);
     const struct slice id = mcp_text(m->id);
     struct buf out;
