@@ -30,7 +30,7 @@
 #include "raft/command/spec.h"
 #include "raft/command/sync.h"
 
-#define CMD_LEVEL 8
+#define CMD_LEVEL 9
 /* What a level brought to commands that were there before, which replicas below it apply as ever:
  * 2: a budget's unit may change while nothing is spent in its window (ledger_budget_check); the
  * keys of a user are of the user's team (fsm_user_check); a soft budget may become a hard one while
