@@ -103,12 +103,16 @@ static int guard_on_events(void *state, struct chunkq *events, bool end)
 static int guard_on_document(void *state, struct body_document *doc)
 {
     struct guard_response *g = state;
+    int rv;
 
     if (g->flow == NULL) {
         return 0;
     }
     guard_follow_thread(g);
-    return guard_on_inspected(g, guard_inspector_tree(g->flow, body_document_tree(doc)), true);
+    rv = guard_on_inspected(g, guard_inspector_tree(g->flow, body_document_tree(doc)), true);
+    return rv != Q_EPROTO ? rv
+                          : attempt_stop_response(g->attempt, 502, "upstream_bad_response",
+                                                  "Guardrails cannot read the response.");
 }
 
 /* --- external checks --- */
