@@ -8,13 +8,6 @@
 #   # node/daemon/CMakeLists.txt
 #   q_executable(quorated SOURCES main.c config.c LINKS node_request node_admin)
 #
-#   # tests/unit/http/CMakeLists.txt: a cmocka program, run by ctest as `http_sse`
-#   q_test(http_sse SOURCES test_sse.c LINKS base_http)
-#
-#   # tests/fuzz/CMakeLists.txt or a folder below: LLVMFuzzerTestOneInput() in fuzz_sse.c.
-#   # Its corpus is tests/fuzz/corpus/sse/, and every preset replays it as ctest `fuzz_sse`.
-#   q_fuzz(sse SOURCES fuzz_sse.c LINKS base_http)
-#
 # A library's LINKS are what the layer table (tests/tidy/layers.txt) allows. Modules land one by one:
 # what links to a library that is not there yet is left out with a notice, unless Q_STRICT is on,
 # as it is in script/test, where it is an error.
@@ -45,7 +38,6 @@ target_compile_options(
               -Wundef
               -Wformat=2)
 
-set(Q_TEST_ENVIRONMENT "")
 # Sanitizer builds compile twice as fast with -Og. Every build is faster with line tables alone,
 # which is all that a backtrace needs. For a debugger, configure with -DQ_DEBUG_INFO=-g.
 set(Q_DEBUG_INFO -g1 CACHE STRING "debug information")
@@ -53,6 +45,11 @@ if(Q_CLIENT_ONLY)
     set(Q_OPTIMIZE -O2 CACHE STRING "optimisation of the release build")
     set(Q_FLAGS ${Q_OPTIMIZE} -fstack-protector-strong)
 elseif(Q_MODE STREQUAL "dev")
+    set(Q_OPTIMIZE -O1 CACHE STRING "optimisation of the build")
+    # Below -O2, GCC knows too little about ranges to judge bounds. The release build does.
+    set(Q_FLAGS ${Q_OPTIMIZE} ${Q_DEBUG_INFO} -fno-semantic-interposition
+                -Wno-array-bounds -Wno-stringop-overread -Wno-format-truncation)
+elseif(Q_MODE STREQUAL "asan")
     set(Q_FLAGS -Og ${Q_DEBUG_INFO} -fsanitize=address,undefined -fno-sanitize-recover=all)
     set(Q_LINK_FLAGS -fsanitize=address,undefined)
 elseif(Q_MODE STREQUAL "tsan")
@@ -83,7 +80,7 @@ elseif(Q_MODE STREQUAL "release")
         check_ipo_supported(RESULT CMAKE_INTERPROCEDURAL_OPTIMIZATION OUTPUT Q_WHY LANGUAGES C)
     endif()
 else()
-    message(FATAL_ERROR "Q_MODE is '${Q_MODE}'; it must be dev, tsan, release or fuzz")
+    message(FATAL_ERROR "Q_MODE is '${Q_MODE}'; it must be dev, asan, tsan, release or fuzz")
 endif()
 # Sanitizers unwind by frame pointers. To profile a release with `perf record -g`, configure it with
 # -DQ_OPTIMIZE="-O2;-fno-omit-frame-pointer".
@@ -99,20 +96,13 @@ if(CMAKE_C_COMPILER_ID STREQUAL "GNU")
         list(APPEND Q_FLAGS -Wno-maybe-uninitialized) # sanitizers and -O0 make it cry wolf
     endif()
 endif()
-# The tests link some 200 programs, and mold is several times faster at that than the default.
+# The tests link dozens of programs, and mold is several times faster at that than the default.
 find_program(Q_MOLD mold)
 if(Q_MOLD AND NOT Q_MODE STREQUAL "release")
     list(APPEND Q_LINK_FLAGS -fuse-ld=mold)
 endif()
 target_compile_options(q_options INTERFACE ${Q_FLAGS})
 target_link_options(q_options INTERFACE ${Q_LINK_FLAGS})
-if(Q_MODE MATCHES "dev|fuzz")
-    list(APPEND Q_TEST_ENVIRONMENT
-         "ASAN_OPTIONS=detect_stack_use_after_return=1:strict_string_checks=1:abort_on_error=1"
-         "UBSAN_OPTIONS=print_stacktrace=1" "LSAN_OPTIONS=print_suppressions=0")
-elseif(Q_MODE STREQUAL "tsan")
-    list(APPEND Q_TEST_ENVIRONMENT "TSAN_OPTIONS=halt_on_error=1:second_deadlock_stack=1")
-endif()
 
 # Sets @ret_ok to whether every target among the remaining arguments exists.
 function(q_links_exist name ret_ok)
@@ -134,6 +124,7 @@ function(q_library name)
     cmake_parse_arguments(PARSE_ARGV 1 arg "" "" "SOURCES;LINKS")
     add_library(${name} STATIC ${arg_SOURCES})
     target_link_libraries(${name} PUBLIC q_options ${arg_LINKS})
+    q_unity(${name})
 endfunction()
 
 # q_executable(NAME SOURCES file... [LINKS target...]): build/<preset>/bin/NAME, and for the release
@@ -146,6 +137,7 @@ function(q_executable name)
     endif()
     add_executable(${name} ${arg_SOURCES})
     target_link_libraries(${name} PRIVATE q_options ${arg_LINKS})
+    q_unity(${name})
     set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)
     if(Q_PORTABLE)
         q_make_portable(${name})
@@ -159,65 +151,4 @@ function(q_executable name)
             COMMAND ${CMAKE_COMMAND} -E create_symlink ${target} ${bin}/${name}
             VERBATIM)
     endif()
-endfunction()
-
-# q_test(NAME SOURCES file... [LINKS target...] [LONG])
-# A test that takes more than two seconds is LONG, which moves it from script/test's step `unit`
-# to `unit-long`. The timeouts only end a hung test, so they allow for a slow and busy machine.
-function(q_test name)
-    cmake_parse_arguments(PARSE_ARGV 1 arg "LONG" "" "SOURCES;LINKS")
-    q_links_exist(test_${name} ok ${arg_LINKS})
-    if(NOT ok)
-        return()
-    endif()
-    add_executable(test_${name} ${arg_SOURCES})
-    target_link_libraries(test_${name} PRIVATE q_options ${arg_LINKS} q::cmocka)
-    set_target_properties(test_${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY
-                                                  ${PROJECT_BINARY_DIR}/tests)
-    add_test(NAME ${name} COMMAND test_${name} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
-    set_tests_properties(${name} PROPERTIES TIMEOUT 300 LABELS unit ENVIRONMENT "${Q_TEST_ENVIRONMENT}")
-    if(arg_LONG)
-        set_tests_properties(${name} PROPERTIES TIMEOUT 3600 LABELS unit-long)
-    elseif(CMAKE_CROSSCOMPILING_EMULATOR)
-        set_tests_properties(${name} PROPERTIES TIMEOUT 3000) # Emulation is ten times slower.
-    endif()
-endfunction()
-
-# q_fuzz(NAME [JSON] SOURCES file... [LINKS target...]). JSON: the inputs contain JSON, which
-# libFuzzer then mutates by value instead of by byte.
-function(q_fuzz name)
-    cmake_parse_arguments(PARSE_ARGV 1 arg "JSON" "" "SOURCES;LINKS")
-    q_links_exist(fuzz_${name} ok ${arg_LINKS})
-    if(NOT ok)
-        return()
-    endif()
-    set(corpus ${PROJECT_SOURCE_DIR}/tests/fuzz/corpus/${name})
-    if(Q_STRICT AND NOT EXISTS ${corpus})
-        message(FATAL_ERROR "fuzz_${name} has no corpus: commit inputs in tests/fuzz/corpus/${name}/")
-    endif()
-    add_executable(fuzz_${name} ${arg_SOURCES})
-    target_link_libraries(fuzz_${name} PRIVATE q_options ${arg_LINKS})
-    set_target_properties(fuzz_${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY
-                                                  ${PROJECT_BINARY_DIR}/fuzz)
-    # The fuzzing entry point has no header of its own.
-    set_source_files_properties(${arg_SOURCES} PROPERTIES COMPILE_OPTIONS -Wno-missing-prototypes)
-    if(Q_MODE STREQUAL "fuzz")
-        # New inputs stay in build/ until script/fuzz merges them into the corpus.
-        set(found ${PROJECT_BINARY_DIR}/corpus/${name})
-        file(MAKE_DIRECTORY ${found})
-        target_link_options(fuzz_${name} PRIVATE -fsanitize=fuzzer)
-        # Write no default.profraw; LLVM_PROFILE_FILE still overrides this.
-        set_property(SOURCE ${arg_SOURCES} APPEND PROPERTY COMPILE_OPTIONS
-                                                           -fprofile-instr-generate=/dev/null)
-        if(arg_JSON)
-            target_link_libraries(fuzz_${name} PRIVATE json_mutator)
-        endif()
-        add_test(NAME fuzz_${name} COMMAND fuzz_${name} -seed=1 -runs=${Q_FUZZ_RUNS}
-                                           -rss_limit_mb=2048 ${found} ${corpus})
-    else()
-        target_sources(fuzz_${name} PRIVATE ${PROJECT_SOURCE_DIR}/tests/fuzz/driver.c)
-        add_test(NAME fuzz_${name} COMMAND fuzz_${name} ${corpus})
-    endif()
-    set_tests_properties(fuzz_${name} PROPERTIES TIMEOUT 300 LABELS fuzz ENVIRONMENT
-                                                 "${Q_TEST_ENVIRONMENT}")
 endfunction()

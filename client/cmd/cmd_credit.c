@@ -7,7 +7,7 @@
 #include "client/cmd/cmd.h"
 #include "client/output.h"
 
-static const struct table_column budget_columns[] = {
+static const struct table_column credit_budget_columns[] = {
     {"budget", "BUDGET", false},  {"each", "EACH", false},       {"accounts", "ACCOUNTS", true},
     {"credit", "CREDIT", true},   {"charges", "CHARGES", true},  {"presumed", "PRESUMED", true},
     {"balance", "BALANCE", true}, {"deleted", "DELETED", false},
@@ -36,7 +36,7 @@ int cmd_credit_status(struct cli *cli)
         cli_text(yyjson_obj_get(yyjson_doc_get_root(doc), "suspended"), "restored_from", NULL);
 
     if (rc == CLI_OK) {
-        cli_show(cli, items, budget_columns, ARRAY_LEN(budget_columns));
+        cli_show(cli, items, credit_budget_columns, ARRAY_LEN(credit_budget_columns));
     }
     if (rc == CLI_OK && restored != NULL) {
         (void)cli_fail(CLI_OK,

@@ -8,7 +8,7 @@
 
 #define BODY_BYTES_MAX (4u << 20)
 
-static int provider_create(struct cli *cli, const struct discover_finding *f)
+static int discover_create(struct cli *cli, const struct discover_finding *f)
 {
     yyjson_doc *doc = NULL;
     struct buf body;
@@ -59,7 +59,7 @@ static int provider_add_all(struct cli *cli, yyjson_val *existing, struct arena 
     for (size_t at = 0; discover_next(&at, gateways != NULL ? gateways : "", a, &f);) {
         if (provider_is_listed(existing, f.name)) {
             discover_skip_existing(&f, a);
-        } else if (f.skipped == NULL && provider_create(cli, &f) != CLI_OK) {
+        } else if (f.skipped == NULL && discover_create(cli, &f) != CLI_OK) {
             f.skipped = "the cluster did not accept the provider";
             rc = CLI_REFUSED;
         }

@@ -17,17 +17,17 @@
 #include "client/run/process.h"
 #include "client/run/shim.h"
 
-#define KEYS_PATH        "/v1/quorate/keys"
-#define NAME_CHARS_MAX   40
-#define BODY_BYTES_MAX   (1u << 20)
-#define EXPIRES_MS       900000
-#define EXPIRES_MS_MIN   3000
-#define RENEW_MS_MIN     500
-#define RENEW_MS_MAX     60000
-#define WATCH_MS         4000 /* The gateway reports an ended key for ten seconds. */
-#define WATCH_TIMEOUT_MS 2000 /* Signals wait during a call. */
-#define RETRY_ROUNDS     4
-#define RETRY_PAUSE_MS   500
+#define KEYS_PATH          "/v1/quorate/keys"
+#define NAME_CHARS_MAX     40
+#define RUN_BODY_BYTES_MAX (1u << 20)
+#define EXPIRES_MS         900000
+#define EXPIRES_MS_MIN     3000
+#define RENEW_MS_MIN       500
+#define RENEW_MS_MAX       60000
+#define WATCH_MS           4000 /* The gateway reports an ended key for ten seconds. */
+#define WATCH_TIMEOUT_MS   2000 /* Signals wait during a call. */
+#define RETRY_ROUNDS       4
+#define RETRY_PAUSE_MS     500
 
 struct run {
     struct cli *cli;
@@ -85,7 +85,7 @@ static int run_create_key(struct run *r)
     struct buf body;
     int rc;
 
-    buf_init(&body, BODY_BYTES_MAX);
+    buf_init(&body, RUN_BODY_BYTES_MAX);
     run_write_request(r, &body);
     call.body = buf_slice(&body);
     rc = gateway_call(&r->gateway, &call);
@@ -290,7 +290,7 @@ static void run_print_bill(const struct run *r)
 {
     struct buf text;
 
-    buf_init(&text, BODY_BYTES_MAX);
+    buf_init(&text, RUN_BODY_BYTES_MAX);
     bill_write(&r->bill, &text);
     (void)fwrite(text.p, 1, text.n, stderr);
     buf_deinit(&text);

@@ -7,8 +7,11 @@
 #include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
+#include <unistd.h>
 
+#ifndef __linux__
 extern char **environ; /* POSIX leaves its declaration to the program. */
+#endif
 
 struct process {
     sigset_t held, original;

@@ -1,5 +1,7 @@
 #include "node/endpoints/endpoints.h"
 
+/* Several rows share a handler. */
+#pragma GCC diagnostic ignored "-Wredundant-decls"
 #define X(methods, paths, permission, body, name, description) \
     extern const struct handler name##_handler;
 #include "node/endpoints/endpoints.def"

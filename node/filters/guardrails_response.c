@@ -68,7 +68,7 @@ static void guard_follow_thread(struct guard_response *g)
 }
 
 /* Acts on @rv, the result of the local checks. */
-static int guard_on_inspected(struct guard_response *g, int rv, bool end)
+static int guard_inspected(struct guard_response *g, int rv, bool end)
 {
     if (rv != 0 || end) {
         guard_record(g);
@@ -97,7 +97,7 @@ static int guard_on_events(void *state, struct chunkq *events, bool end)
     }
     rv = guard_inspector_feed(g->flow, g->only_logs ? &copy : events, end);
     chunkq_deinit(&copy);
-    return guard_on_inspected(g, rv, end);
+    return guard_inspected(g, rv, end);
 }
 
 static int guard_on_document(void *state, struct body_document *doc)
@@ -109,7 +109,7 @@ static int guard_on_document(void *state, struct body_document *doc)
         return 0;
     }
     guard_follow_thread(g);
-    rv = guard_on_inspected(g, guard_inspector_tree(g->flow, body_document_tree(doc)), true);
+    rv = guard_inspected(g, guard_inspector_tree(g->flow, body_document_tree(doc)), true);
     return rv != Q_EPROTO ? rv
                           : attempt_stop_response(g->attempt, 502, "upstream_bad_response",
                                                   "Guardrails cannot read the response.");

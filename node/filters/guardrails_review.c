@@ -5,12 +5,12 @@
 
 static void guard_external_resume(struct guardrails_state *g, enum step_result next);
 
-static void guard_on_scanned(struct req *r, enum step_result next)
+static void review_on_scanned(struct req *r, enum step_result next)
 {
     guard_external_resume(filter_state(r, &guardrails_filter), next);
 }
 
-static enum step_result guard_apply_verdict(struct guardrails_state *g)
+static enum step_result review_apply_verdict(struct guardrails_state *g)
 {
     struct guardrails_round *x = g->external;
     struct req *r = g->call->req;
@@ -42,13 +42,13 @@ static enum step_result guard_apply_verdict(struct guardrails_state *g)
         g->call->n_route_tags = x->n_tags;
     }
     return x->verdict == REVIEW_REWRITTEN
-               ? call_take_body_step(g->call, &x->rewritten, guard_on_scanned)
+               ? call_take_body_step(g->call, &x->rewritten, review_on_scanned)
                : STEP_NEXT;
 }
 
 static void guard_on_verdict(void *g)
 {
-    guard_external_resume(g, guard_apply_verdict(g));
+    guard_external_resume(g, review_apply_verdict(g));
 }
 
 static struct slice guard_write_request(void *owner, struct arena *a)
@@ -76,7 +76,7 @@ static enum step_result guard_external_start(struct guardrails_state *g, enum re
 
     g->found_before = g->c.n_found > 0;
     g->external = arena_dup(r->arena, &x, sizeof x);
-    return guardrails_round_start(g->external) ? STEP_WAIT : guard_apply_verdict(g);
+    return guardrails_round_start(g->external) ? STEP_WAIT : review_apply_verdict(g);
 }
 
 /* Starts the checks by models if they have waited for services, whose result is @next. */

@@ -1,6 +1,6 @@
 /* Replays a committed corpus through a fuzzer, for builds without libFuzzer.
  *
- *   fuzz_NAME FILE|DIRECTORY...
+ *   replay NAME FILE|DIRECTORY...
  *
  * Every input is handed over in a heap block of exactly its size, so that the address sanitizer
  * sees the first byte read beyond it. The empty input is always tried. A crash names its input,
@@ -13,11 +13,12 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "tests/lib/entries.h"
+
 #define DRIVER_INPUT_BYTES_MAX (64L * 1024 * 1024)
 #define DRIVER_PATH_BYTES_MAX  4096
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
-
+static fuzz_entry_fn *driver_fuzzer;
 static unsigned driver_inputs;
 
 static bool driver_run_file(const char *path)
@@ -40,7 +41,7 @@ static bool driver_run_file(const char *path)
     }
     printf("%s\n", path);
     fflush(stdout);
-    LLVMFuzzerTestOneInput(data, (size_t)n);
+    driver_fuzzer(data, (size_t)n);
     driver_inputs++;
     ok = true;
 out:
@@ -83,14 +84,24 @@ static bool driver_run_dir(const char *path)
 int main(int argc, char **argv)
 {
     bool ok = true;
-    uint8_t *empty = calloc(1, 1);
+    uint8_t *empty;
 
+    for (const struct fuzz_entry *e = fuzz_entries; e->name != NULL && argc > 1; e++) {
+        if (strcmp(e->name, argv[1]) == 0) {
+            driver_fuzzer = e->run;
+        }
+    }
+    if (driver_fuzzer == NULL) {
+        fprintf(stderr, "usage: replay NAME FILE|DIRECTORY..., with a NAME of tests/fuzz/corpus\n");
+        return EXIT_FAILURE;
+    }
+    empty = calloc(1, 1);
     if (empty == NULL) {
         return EXIT_FAILURE;
     }
-    LLVMFuzzerTestOneInput(empty, 0);
+    driver_fuzzer(empty, 0);
     free(empty);
-    for (int i = 1; i < argc; i++) {
+    for (int i = 2; i < argc; i++) {
         struct stat st;
         bool is_dir = stat(argv[i], &st) == 0 && S_ISDIR(st.st_mode);
 

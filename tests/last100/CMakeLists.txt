@@ -8,5 +8,5 @@ add_executable(last100
 target_link_libraries(last100 PRIVATE q_options node_gov raft_core storage base_net base m)
 target_link_options(last100 PRIVATE
   -Wl,--wrap=fsm_apply -Wl,--wrap=engine_tune -Wl,--wrap=crypto_random -Wl,--wrap=log_write
-  -Wl,--wrap=raft_step -Wl,--wrap=wire_raft)
+  -Wl,--wrap=raft_step -Wl,--wrap=wire_raft -Wl,--allow-multiple-definition)
 set_target_properties(last100 PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)

@@ -6,5 +6,5 @@ add_executable(quorate-sim
 target_link_libraries(quorate-sim PRIVATE q_options node_gov raft_core storage base_net base)
 target_link_options(quorate-sim PRIVATE
   -Wl,--wrap=fsm_apply -Wl,--wrap=engine_tune -Wl,--wrap=crypto_random -Wl,--wrap=log_write
-  -Wl,--wrap=raft_step -Wl,--wrap=wire_raft -Wl,--wrap=cmd_level_known)
+  -Wl,--wrap=raft_step -Wl,--wrap=wire_raft -Wl,--wrap=cmd_level_known -Wl,--allow-multiple-definition)
 set_target_properties(quorate-sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/bin)

@@ -16,7 +16,7 @@
 #define REPORT_COST_DECIMALS 9
 #define REPORT_COST_PUSD     1e3
 
-enum { MEASURE_COUNT, MEASURE_INPUT, MEASURE_CACHED, MEASURE_OUTPUT, MEASURE_COST };
+enum { REPORT_COUNT, REPORT_INPUT, REPORT_CACHED, REPORT_OUTPUT, REPORT_COST };
 #define REPORT_MEASURES                                                               \
     "[\"count\",\"avg(input_tokens)\",\"avg(cached_tokens)\",\"avg(output_tokens)\"," \
     "\"sum(cost)\"]"
@@ -77,11 +77,11 @@ static void report_list(struct report *p)
 
 static void report_add_group(struct report *p, struct report_line *l, const struct result_group *g)
 {
-    const double n = result_number(&g->measures[MEASURE_COUNT]);
-    const double cost_pusd = result_number(&g->measures[MEASURE_COST]) * (double)PUSD_PER_USD;
-    const struct quality_usage usage = {result_number(&g->measures[MEASURE_INPUT]),
-                                        result_number(&g->measures[MEASURE_CACHED]),
-                                        result_number(&g->measures[MEASURE_OUTPUT]), 0};
+    const double n = result_number(&g->measures[REPORT_COUNT]);
+    const double cost_pusd = result_number(&g->measures[REPORT_COST]) * (double)PUSD_PER_USD;
+    const struct quality_usage usage = {result_number(&g->measures[REPORT_INPUT]),
+                                        result_number(&g->measures[REPORT_CACHED]),
+                                        result_number(&g->measures[REPORT_OUTPUT]), 0};
     const int64_t wall_ms = clock_cluster_ms(loop_clock(p->call->api->cfg.loop));
     const double instead_pusd =
         p->baseline != NULL ? n * route_price(p->baseline->target, &usage, wall_ms) : INFINITY;
@@ -105,7 +105,7 @@ static void report_add_traffic(struct report *p, const struct result *result)
     for (const struct result_group *g = result->groups; g < result->groups + result->n_groups;
          g++) {
         if (slice_starts(g->keys[0].text, prefix)) {
-            p->requests += result_number(&g->measures[MEASURE_COUNT]);
+            p->requests += result_number(&g->measures[REPORT_COUNT]);
         }
     }
     for (struct report_line *l = p->lines; l < p->lines + p->n; l++) {

@@ -221,7 +221,7 @@ static bool gemini_write_body(struct attempt *a, struct chunkq *out)
     .respond_locally = gemini_respond_locally, .write_body = gemini_write_body,  \
     .writes_early = true
 
-static const struct call_api count_api = {
+static const struct call_api gemini_count_api = {
     GEMINI_JSON_API("countTokens"), .output = CALL_OUTPUT_TOKEN_COUNT, .reserves_nothing = true,
     .on_error = llm_estimate_after_error};
 static const struct call_api embed_api = {
@@ -232,6 +232,6 @@ static const struct call_api embed_batch_api = {
     .billing = BILLING_ESTIMATE, .prepare = gemini_embed_prepare,
     .next_page = llm_embeddings_next_page};
 
-const struct handler gemini_count_handler = CALL_HANDLER(DIALECT_GEMINI, &count_api);
+const struct handler gemini_count_handler = CALL_HANDLER(DIALECT_GEMINI, &gemini_count_api);
 const struct handler gemini_embed_handler = CALL_HANDLER(DIALECT_GEMINI, &embed_api);
 const struct handler gemini_embed_batch_handler = CALL_HANDLER(DIALECT_GEMINI, &embed_batch_api);

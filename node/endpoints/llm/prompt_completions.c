@@ -58,8 +58,9 @@ static enum step_result prompt_render_parse(struct call *call)
     return req_respond_json(r, 200, &h, &out);
 }
 
-static const struct call_api completions_api = {.parse = prompt_completions_parse};
+static const struct call_api prompt_completions_api = {.parse = prompt_completions_parse};
 static const struct call_api render_api = {.parse = prompt_render_parse};
 
-const struct handler prompt_completions_handler = CALL_HANDLER(DIALECT_OPENAI, &completions_api);
+const struct handler prompt_completions_handler =
+    CALL_HANDLER(DIALECT_OPENAI, &prompt_completions_api);
 const struct handler prompt_render_handler = CALL_HANDLER(DIALECT_OPENAI, &render_api);

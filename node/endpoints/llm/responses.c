@@ -39,10 +39,11 @@ static const struct call_api compact_api = {.operation = COMPACTION_OPERATION,
 
 const struct handler responses_compact_handler = CALL_HANDLER(DIALECT_RESPONSES, &compact_api);
 
-static const struct call_api count_api = {.output = CALL_OUTPUT_TOKEN_COUNT,
-                                          .reserves_nothing = true,
-                                          .begin = llm_read_deployment,
-                                          .respond_locally = llm_estimate_tokens,
-                                          .on_error = llm_estimate_after_error};
+static const struct call_api responses_count_api = {.output = CALL_OUTPUT_TOKEN_COUNT,
+                                                    .reserves_nothing = true,
+                                                    .begin = llm_read_deployment,
+                                                    .respond_locally = llm_estimate_tokens,
+                                                    .on_error = llm_estimate_after_error};
 
-const struct handler responses_count_handler = CALL_HANDLER(DIALECT_RESPONSES, &count_api);
+const struct handler responses_count_handler =
+    CALL_HANDLER(DIALECT_RESPONSES, &responses_count_api);

@@ -32,7 +32,7 @@ static struct mcp_session_job *job_new(struct mcp_exchange *x)
     return j;
 }
 
-static void job_on_done(struct mcp_txn *t)
+static void job_on_txn_done(struct mcp_txn *t)
 {
     struct mcp_session_job *j = CONTAINER_OF(t, struct mcp_session_job, txn);
 
@@ -78,7 +78,7 @@ bool mcp_session_can_reconnect(const struct mcp_exchange *x)
 static void session_on_marked(struct mcp_txn *t)
 {
     t->host->n_marks--;
-    job_on_done(t);
+    job_on_txn_done(t);
 }
 
 /* Nobody waits for it. If it is lost, the session merely behaves as it does below the level. */
@@ -287,7 +287,7 @@ enum step_result mcp_session_ping(struct mcp_exchange *x)
     }
     j = job_new(x);
     j->txn.is_linearizable = true;
-    mcp_txn_read(&j->txn, session_on_raft, job_on_done);
+    mcp_txn_read(&j->txn, session_on_raft, job_on_txn_done);
     return job_await(x, j, session_pong);
 }
 
@@ -308,7 +308,7 @@ enum step_result mcp_session_end(struct mcp_exchange *x)
     mcp_sessions_encode(
         &(struct mcp_session_change){MCP_SESSION_END, j->key, SLICE(""), {0, SLICE("")}},
         &j->txn.changes);
-    mcp_txn_commit(&j->txn, job_on_done);
+    mcp_txn_commit(&j->txn, job_on_txn_done);
     return job_await(x, j, session_on_ended);
 }
 
@@ -442,6 +442,6 @@ enum step_result mcp_session_begin(struct mcp_exchange *x, struct mcp_binding *b
             mcp_connect_encode(x->req->view, &j->key, &bindings[i], &j->txn.changes);
         }
     }
-    mcp_txn_commit(&j->txn, job_on_done);
+    mcp_txn_commit(&j->txn, job_on_txn_done);
     return job_await(x, j, session_on_stored);
 }

@@ -158,7 +158,7 @@ static bool read_depth(struct reader *r, yyjson_val *v)
 #define USD      "an amount in USD above 0 and at most 1000000, such as \"2usd\" or 0.5"
 #define PATTERNS "names or patterns, of at most 2 KiB together"
 
-static const struct member {
+static const struct child_member {
     const char *name;
     bool (*read)(struct reader *r, yyjson_val *v);
     bool tops_up;
@@ -181,7 +181,7 @@ static const struct member {
 static int read_member(struct reader *r, enum child_op op, struct slice name, yyjson_val *v,
                        struct errmsg *err)
 {
-    for (const struct member *m = members; m < members + ARRAY_LEN(members); m++) {
+    for (const struct child_member *m = members; m < members + ARRAY_LEN(members); m++) {
         if (!slice_eq(name, slice_str(m->name)) || (op == CHILD_TOP_UP && !m->tops_up)) {
             continue;
         }

@@ -14,7 +14,7 @@
 /* Claude Code reads the numbers after these words, and lowers max_tokens. */
 #define TOO_LONG_OUTPUT "exceed context limit"
 
-static bool error_contains(struct slice text, const char *words)
+static bool error_mentions(struct slice text, const char *words)
 {
     return slice_search(text, slice_str(words)) < text.n;
 }
@@ -122,9 +122,9 @@ static const char *error_too_long_text(struct arena *a, enum dialect d, struct s
     const char *prefix = "";
 
     if (d == DIALECT_ANTHROPIC && !slice_starts(text, SLICE(TOO_LONG_ANTHROPIC)) &&
-        !error_contains(text, TOO_LONG_OUTPUT)) {
+        !error_mentions(text, TOO_LONG_OUTPUT)) {
         prefix = TOO_LONG_ANTHROPIC ": ";
-    } else if (d == DIALECT_GEMINI && !error_contains(text, TOO_LONG_GEMINI)) {
+    } else if (d == DIALECT_GEMINI && !error_mentions(text, TOO_LONG_GEMINI)) {
         prefix = "The input token count " TOO_LONG_GEMINI ": ";
     }
     return arena_join(a, slice_str(prefix), text);

@@ -26,7 +26,7 @@ struct item_table {
     uint64_t bytes, bytes_max;
 };
 
-static struct slice table_key(const uint8_t key[ITEM_KEY_BYTES])
+static struct slice item_table_key(const uint8_t key[ITEM_KEY_BYTES])
 {
     return slice_of((const char *)key, ITEM_KEY_BYTES);
 }
@@ -48,11 +48,11 @@ struct item_table *item_table_new(uint64_t bytes_max)
 }
 
 /* The team stays, even if it is empty now. */
-static void table_remove(struct item_table *t, struct table_entry *e)
+static void item_table_unlink(struct item_table *t, struct table_entry *e)
 {
     t->bytes -= table_cost(&e->entry);
     e->team->bytes -= table_cost(&e->entry);
-    (void)strmap_remove(&t->entries, table_key(e->entry.key));
+    (void)strmap_remove(&t->entries, item_table_key(e->entry.key));
     list_remove(&e->link);
     mem_free(e);
 }
@@ -64,7 +64,7 @@ void item_table_expire(struct item_table *t, int64_t now_ms)
         LIST_EACH_SAFE (it, &team->entries) {
             struct table_entry *e = LIST_ENTRY(it, struct table_entry, link);
             if (e->entry.until_ms <= now_ms) {
-                table_remove(t, e);
+                item_table_unlink(t, e);
             }
         }
         if (team->bytes == 0) {
@@ -105,12 +105,12 @@ static void table_evict(struct item_table *t)
         struct table_team *team = LIST_ENTRY(it, struct table_team, link);
         largest = team->bytes > largest->bytes ? team : largest;
     }
-    table_remove(t, LIST_FIRST(&largest->entries, struct table_entry, link));
+    item_table_unlink(t, LIST_FIRST(&largest->entries, struct table_entry, link));
 }
 
 void item_table_put(struct item_table *t, const struct item_entry *e)
 {
-    struct table_entry *old = strmap_get(&t->entries, table_key(e->key));
+    struct table_entry *old = strmap_get(&t->entries, item_table_key(e->key));
     struct table_entry *copy = mem_alloc(sizeof *copy + e->value.n);
 
     memcpy(copy->value, e->value.p, e->value.n);
@@ -119,10 +119,10 @@ void item_table_put(struct item_table *t, const struct item_entry *e)
     copy->entry.team = slice_str(copy->team->name);
     copy->entry.value = slice_of(copy->value, e->value.n);
     if (old != NULL) {
-        table_remove(t, old);
+        item_table_unlink(t, old);
     }
     list_push_back(&copy->team->entries, &copy->link);
-    (void)strmap_put(&t->entries, table_key(copy->entry.key), copy);
+    (void)strmap_put(&t->entries, item_table_key(copy->entry.key), copy);
     copy->team->bytes += table_cost(&copy->entry);
     t->bytes += table_cost(&copy->entry);
     while (t->bytes > t->bytes_max) {
@@ -133,7 +133,7 @@ void item_table_put(struct item_table *t, const struct item_entry *e)
 const struct item_entry *item_table_get(struct item_table *t, const uint8_t key[ITEM_KEY_BYTES],
                                         int64_t now_ms)
 {
-    struct table_entry *e = strmap_get(&t->entries, table_key(key));
+    struct table_entry *e = strmap_get(&t->entries, item_table_key(key));
 
     if (e == NULL || e->entry.until_ms <= now_ms) {
         return NULL;

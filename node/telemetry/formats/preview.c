@@ -7,14 +7,14 @@
 #define PREVIEW_ELLIPSIS     "\xe2\x80\xa6"
 #define PREVIEW_SOURCE_BYTES 4096 /* No more of a text is looked at. */
 
-struct line {
+struct preview_line {
     char *p;
     size_t n;
     bool is_cut;
 };
 
 /* Adds @text with single spaces for white space, and without bytes that are not valid UTF-8. */
-static void line_add(struct line *l, struct slice text)
+static void line_add(struct preview_line *l, struct slice text)
 {
     text.n = text.n < PREVIEW_SOURCE_BYTES ? text.n : PREVIEW_SOURCE_BYTES;
     while (text.n > 0 && !l->is_cut) {
@@ -31,7 +31,7 @@ static void line_add(struct line *l, struct slice text)
     }
 }
 
-static void line_add_json(struct line *l, struct slice json)
+static void line_add_json(struct preview_line *l, struct slice json)
 {
     char decoded[PREVIEW_SOURCE_BYTES];
 
@@ -39,7 +39,7 @@ static void line_add_json(struct line *l, struct slice json)
     line_add(l, readable_decode(json, decoded));
 }
 
-static struct slice line_end(struct line *l)
+static struct slice line_end(struct preview_line *l)
 {
     l->n -= l->n > 0 && l->p[l->n - 1] == ' ';
     if (l->is_cut) {
@@ -57,7 +57,7 @@ static bool preview_is_json(struct slice text)
            (body_type(v) != BODY_ARRAY || body_type(body_get(v, "0")) >= BODY_STRING);
 }
 
-static void preview_add_value(struct line *l, struct slice text, struct arena *a)
+static void preview_add_value(struct preview_line *l, struct slice text, struct arena *a)
 {
     struct body v;
 
@@ -74,7 +74,7 @@ static void preview_add_value(struct line *l, struct slice text, struct arena *a
     }
 }
 
-static void preview_add_messages(struct line *l, const struct message *messages, size_t n)
+static void preview_add_messages(struct preview_line *l, const struct message *messages, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
         bool follows_text = false; /* Adjacent texts are pieces of one. */
@@ -98,7 +98,7 @@ static void preview_add_messages(struct line *l, const struct message *messages,
 }
 
 /* Without a user's text, the last message is what is new in the call. */
-static void preview_add_input(struct line *l, const struct row *r, struct arena *a)
+static void preview_add_input(struct preview_line *l, const struct row *r, struct arena *a)
 {
     struct conversation c;
 
@@ -113,7 +113,7 @@ static void preview_add_input(struct line *l, const struct row *r, struct arena 
     }
 }
 
-static void preview_add_output(struct line *l, const struct row *r, struct arena *a)
+static void preview_add_output(struct preview_line *l, const struct row *r, struct arena *a)
 {
     struct conversation c;
 
@@ -139,7 +139,7 @@ static void preview_add_output(struct line *l, const struct row *r, struct arena
 
 void preview_set(struct row *r, struct preview *space)
 {
-    struct line input = {.p = space->input}, output = {.p = space->output};
+    struct preview_line input = {.p = space->input}, output = {.p = space->output};
     struct arena a;
 
     arena_init(&a, NULL);

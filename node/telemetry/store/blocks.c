@@ -25,7 +25,7 @@ size_t blocks_find(const struct store *s, uint64_t at)
     return low;
 }
 
-struct block *blocks_get(const struct store *s, uint64_t at)
+struct store_block *blocks_get(const struct store *s, uint64_t at)
 {
     size_t i = blocks_find(s, at);
 
@@ -33,7 +33,7 @@ struct block *blocks_get(const struct store *s, uint64_t at)
 }
 
 /* Returns the entry for @at, which is new unless blocks_remove() has left one. */
-static struct block *blocks_slot(struct store *s, uint64_t at)
+static struct store_block *blocks_slot(struct store *s, uint64_t at)
 {
     size_t i = blocks_find(s, at);
 
@@ -78,7 +78,7 @@ static void blocks_count_team(struct store *s, struct slice name, uint64_t at, u
 
 /* Teams pay for the header too, because a thinned block is little else. A header of an older
  * version has no teams, and counts for the rows without one. */
-static void blocks_count_teams(struct store *s, const struct block *b, const struct head *h,
+static void blocks_count_teams(struct store *s, const struct store_block *b, const struct head *h,
                                bool adds)
 {
     struct head_team t;
@@ -93,22 +93,23 @@ static void blocks_count_teams(struct store *s, const struct block *b, const str
     }
 }
 
-struct block *blocks_enter(struct store *s, uint64_t at, const struct head *h, size_t head_bytes)
+struct store_block *blocks_enter(struct store *s, uint64_t at, const struct head *h,
+                                 size_t head_bytes)
 {
     struct copy *c = store_copy(s, h->segment);
     struct segment *g = &c->segment;
-    struct block *b = blocks_slot(s, at);
+    struct store_block *b = blocks_slot(s, at);
 
-    *b = (struct block){.at = at,
-                        .copy = c,
-                        .from = h->from,
-                        .to = h->to,
-                        .n = h->n,
-                        .bytes = h->bytes + head_bytes,
-                        .oldest_us = h->oldest_us,
-                        .newest_us = h->newest_us,
-                        .can_expire = !h->has_teams || h->teams.n > 0,
-                        .may_have_permanent = bloom_may_have_permanent(h->bloom)};
+    *b = (struct store_block){.at = at,
+                              .copy = c,
+                              .from = h->from,
+                              .to = h->to,
+                              .n = h->n,
+                              .bytes = h->bytes + head_bytes,
+                              .oldest_us = h->oldest_us,
+                              .newest_us = h->newest_us,
+                              .can_expire = !h->has_teams || h->teams.n > 0,
+                              .may_have_permanent = bloom_may_have_permanent(h->bloom)};
     s->bytes += b->bytes;
     s->last_at = at > s->last_at ? at : s->last_at;
     c->first_at = c->first_at == 0 || at < c->first_at ? at : c->first_at;
@@ -123,9 +124,10 @@ struct block *blocks_enter(struct store *s, uint64_t at, const struct head *h, s
 
 /* --- changes --- */
 
-struct block *blocks_put(struct store *s, uint64_t at, const struct head *h, struct slice block)
+struct store_block *blocks_put(struct store *s, uint64_t at, const struct head *h,
+                               struct slice block)
 {
-    struct block *b;
+    struct store_block *b;
     struct buf head;
 
     buf_init(&head, HEAD_BYTES_MAX);
@@ -142,7 +144,7 @@ bool blocks_head(struct store *s, uint64_t at, struct buf *bytes, struct head *r
     return shelf_head(s->shelf, at, bytes, NULL) == 0 && head_read(buf_slice(bytes), ret);
 }
 
-void blocks_remove(struct store *s, struct block *b)
+void blocks_remove(struct store *s, struct store_block *b)
 {
     const struct garbage old = {b->at, b->bytes};
     struct buf bytes;
@@ -209,7 +211,7 @@ static void thinning_filter(struct thinning *t, store_keep keep, void *arg)
     }
 }
 
-static void thinning_write(struct store *s, struct thinning *t, struct block *b)
+static void thinning_write(struct store *s, struct thinning *t, struct store_block *b)
 {
     struct copy *c = b->copy;
     struct buf head, block;
@@ -238,7 +240,7 @@ static void thinning_write(struct store *s, struct thinning *t, struct block *b)
 /* A block that is damaged has no rows to keep. */
 int store_thin(struct store *s, uint64_t at, store_keep keep, void *arg)
 {
-    struct block *b = blocks_get(s, at);
+    struct store_block *b = blocks_get(s, at);
     struct thinning t = {.n = 0};
 
     if (b == NULL || s->failed) {

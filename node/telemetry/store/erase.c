@@ -64,7 +64,7 @@ static bool erase_keeps(void *arg, struct row *r, struct slice bytes)
     return !goes;
 }
 
-static void erase_from(struct store *s, const struct block *b)
+static void erase_from(struct store *s, const struct store_block *b)
 {
     struct erase_pass p = {s->erasures, 0};
     struct copy *c = b->copy;
@@ -78,7 +78,7 @@ static void erase_from(struct store *s, const struct block *b)
     (void)store_commit(s);
 }
 
-bool erase_spares_block(struct store *s, struct block *b)
+bool erase_spares_block(struct store *s, struct store_block *b)
 {
     const uint64_t last = erasures_last(s->erasures);
     struct buf bytes;
@@ -96,7 +96,7 @@ bool erase_spares_block(struct store *s, struct block *b)
 /* Returns whether the block had to be read. */
 static bool erase_block(struct store *s, uint64_t at, uint64_t last)
 {
-    struct block *b = blocks_get(s, at);
+    struct store_block *b = blocks_get(s, at);
 
     if (erase_spares_block(s, b)) {
         return false;
@@ -111,7 +111,7 @@ static bool erase_block(struct store *s, uint64_t at, uint64_t last)
 
 static bool erase_is_older(void *block, const struct erasure *e)
 {
-    return e->until_us < ((const struct block *)block)->oldest_us;
+    return e->until_us < ((const struct store_block *)block)->oldest_us;
 }
 
 /* The newest blocks come first, because they are read most. */
@@ -122,7 +122,7 @@ bool erase_step(struct store *s)
 
     erase_open(s);
     for (size_t i = s->n_blocks; last > 0 && i > 0 && n < ERASE_HEADS_MAX; i--) {
-        struct block *b = &s->blocks[i - 1];
+        struct store_block *b = &s->blocks[i - 1];
         if (b->erased_no >= last) {
             continue;
         }
@@ -167,7 +167,7 @@ void store_set_erasures(struct store *s, struct erasures *erasures)
 
 int store_block_rows(struct store *s, uint64_t at, struct buf *out)
 {
-    const struct block *b = blocks_get(s, at);
+    const struct store_block *b = blocks_get(s, at);
     const size_t from = out->n;
     int rv = shelf_block(s->shelf, at, out, NULL);
 

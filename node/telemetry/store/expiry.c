@@ -77,7 +77,7 @@ static bool expiry_is_old(const struct store *s, uint64_t seen_us, uint64_t keep
 static bool expiry_by_age(struct store *s)
 {
     for (size_t i = 0; i < s->n_blocks; i++) {
-        struct block *b = &s->blocks[i];
+        struct store_block *b = &s->blocks[i];
         uint64_t at = b->at;
         if (b->can_expire && expiry_is_old(s, b->newest_us, s->cfg.keep_ms)) {
             expiry_thin(&(struct expiry){.store = s, .is_old = true}, at);

@@ -27,7 +27,7 @@ static struct slice follow_unread(const struct store_cursor *c, struct slice row
 }
 
 /* A block with references can stand for gigabytes, so it is read in parts. */
-static void follow_block(struct store *s, const struct block *b, struct store_cursor *c,
+static void follow_block(struct store *s, const struct store_block *b, struct store_cursor *c,
                          size_t bytes, struct buf *out)
 {
     struct slice rest = SLICE(""), one;

@@ -168,7 +168,7 @@ static void search_open(struct search *f, const struct store *s)
 }
 
 /* Returns whether the index alone shows that the block need not be read. */
-static bool search_skips(const struct search *f, const struct block *b)
+static bool search_skips(const struct search *f, const struct store_block *b)
 {
     const struct query *q = &f->query;
 

@@ -438,7 +438,7 @@ int segment_read(struct store *s, uint64_t id, uint64_t after, size_t bytes, str
     p.purged = c->segment.purged;
     for (size_t i = blocks_find(s, c->first_at);
          rv == 0 && out->n < bytes && i < s->n_blocks && s->blocks[i].at <= c->last_at; i++) {
-        const struct block *b = &s->blocks[i];
+        const struct store_block *b = &s->blocks[i];
         if (b->copy == c && b->to > p.to) {
             rv = b->has_refs ? segment_read_shared(s, b->at, bytes, &p, out)
                              : segment_read_block(s, b->at, &p, out);
@@ -486,7 +486,7 @@ int store_visit(struct store *s, const struct store_visitor *v)
     }
     buf_init(&rows, STORE_PLAIN_BYTES);
     for (size_t i = 0; i < s->n_blocks && rv != Q_EIO; i++) {
-        const struct block *b = &s->blocks[i];
+        const struct store_block *b = &s->blocks[i];
         if (v->wants(v->arg, b->oldest_us, b->newest_us)) {
             buf_clear(&rows);
             rv = shelf_block(s->shelf, b->at, &rows, NULL);

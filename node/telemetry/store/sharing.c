@@ -134,7 +134,7 @@ void sharing_hold(struct store *s, const struct row *r, struct buf *refs)
 
 void sharing_attach(struct store *s, uint64_t at, struct slice rows)
 {
-    struct block *b = blocks_get(s, at);
+    struct store_block *b = blocks_get(s, at);
     struct buf refs, packed;
     struct slice bytes;
     struct row r;
@@ -169,7 +169,7 @@ static void sharing_count(struct store *s, struct slice packed,
 }
 
 /* If the list cannot be read, its chunks stay until the next start. */
-void sharing_detach(struct store *s, const struct block *b)
+void sharing_detach(struct store *s, const struct store_block *b)
 {
     struct buf packed;
 
@@ -186,7 +186,7 @@ void sharing_detach(struct store *s, const struct block *b)
 
 bool sharing_load(void *store, uint64_t at, struct slice packed)
 {
-    struct block *b = blocks_get(store, at);
+    struct store_block *b = blocks_get(store, at);
 
     if (b != NULL) {
         b->has_refs = true;

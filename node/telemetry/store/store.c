@@ -427,7 +427,7 @@ uint64_t store_append_rows(struct store *s, struct copy *c, uint64_t at, struct 
 static void store_seal_copy(struct store *s, const struct run *runs, size_t n)
 {
     struct copy *c = runs->copy;
-    struct block *b;
+    struct store_block *b;
     struct buf rows;
 
     buf_init(&rows, STORE_OPEN_BYTES);

@@ -18,7 +18,7 @@ struct copy { /* What the store keeps about a segment. */
     size_t n_open;              /* Its rows that are not in a block yet. */
 };
 
-struct block { /* An entry of the index, which is ordered by key. */
+struct store_block { /* An entry of the index, which is ordered by key. */
     uint64_t at;
     struct copy *copy;
     uint64_t from, to, n, bytes; /* `bytes` includes the header. */
@@ -62,7 +62,7 @@ struct store {
     uint64_t generation;                   /* Changes when the open rows become blocks. */
     uint64_t next_no;                      /* The next sequence number in the tail. */
     struct strmap copies;                  /* Maps a segment's id to its struct copy. */
-    struct block *blocks;
+    struct store_block *blocks;
     size_t n_blocks, alloc_blocks;
     uint64_t last_at;     /* The highest key that was used. */
     uint64_t bytes;       /* The size of all blocks. */
@@ -103,14 +103,16 @@ uint64_t store_append_rows(struct store *s, struct copy *c, uint64_t at, struct 
 /* --- blocks.c --- */
 size_t blocks_find(const struct store *s,
                    uint64_t at); /* The first entry with a key from @at on. */
-struct block *blocks_get(const struct store *s, uint64_t at); /* Or NULL. */
+struct store_block *blocks_get(const struct store *s, uint64_t at); /* Or NULL. */
 /* Enters a block that is on disk into the index and the totals. */
-struct block *blocks_enter(struct store *s, uint64_t at, const struct head *h, size_t head_bytes);
+struct store_block *blocks_enter(struct store *s, uint64_t at, const struct head *h,
+                                 size_t head_bytes);
 /* Writes a block and enters it. No other may have its key. */
-struct block *blocks_put(struct store *s, uint64_t at, const struct head *h, struct slice block);
+struct store_block *blocks_put(struct store *s, uint64_t at, const struct head *h,
+                               struct slice block);
 /* Removes a block from the disk and the totals. Its entry, without a copy, remains until
  * blocks_compact(). */
-void blocks_remove(struct store *s, struct block *b);
+void blocks_remove(struct store *s, struct store_block *b);
 void blocks_compact(struct store *s);
 /* Reads a header into @bytes, to which @ret points. Returns false if it cannot be read. */
 bool blocks_head(struct store *s, uint64_t at, struct buf *bytes, struct head *ret);
@@ -134,7 +136,7 @@ void sharing_end(struct store *s);
 void sharing_hold(struct store *s, const struct row *r, struct buf *refs); /* And appends them. */
 /* Makes the new block at @at hold the references of its @rows. */
 void sharing_attach(struct store *s, uint64_t at, struct slice rows);
-void sharing_detach(struct store *s, const struct block *b);
+void sharing_detach(struct store *s, const struct store_block *b);
 bool sharing_load(void *store, uint64_t at, struct slice packed);
 /* The disk space that the row's texts took when they were stored. */
 uint64_t sharing_added_bytes(const struct row *r);
@@ -145,10 +147,10 @@ uint64_t sharing_add_whole(struct store *s, struct slice bytes, struct buf *out)
 void erase_open(struct store *s); /* Seals the open rows if one of them has been erased. */
 bool erase_step(struct store *s); /* Checks some blocks. Returns false if none was due. */
 /* Checks the header of @b against new erasures. Returns false if its rows must be read. */
-bool erase_spares_block(struct store *s, struct block *b);
+bool erase_spares_block(struct store *s, struct store_block *b);
 
 /* --- walk.c --- */
-void walk_forget(struct store *s, struct block *b); /* Frees what is cached with it. */
+void walk_forget(struct store *s, struct store_block *b); /* Frees what is cached with it. */
 
 static inline struct slice store_id_key(const uint64_t *id)
 {

@@ -18,7 +18,7 @@ uint64_t walk_top(const struct store *s)
     return s->last_at + 1;
 }
 
-void walk_forget(struct store *s, struct block *b)
+void walk_forget(struct store *s, struct store_block *b)
 {
     mem_free(b->cached);
     s->cached_bytes -= b->cached_bytes;
@@ -31,7 +31,7 @@ bool walk_next(struct store *s, uint64_t below, struct walk_block *ret)
     const uint64_t erased_no = erasures_last(s->erasures);
 
     for (size_t i = blocks_find(s, below); i-- > 0;) {
-        struct block *b = &s->blocks[i];
+        struct store_block *b = &s->blocks[i];
 
         if (b->copy == NULL) {
             continue;
@@ -58,7 +58,7 @@ bool walk_head(struct store *s, uint64_t at, struct buf *bytes, struct head *ret
 
 int walk_rows(struct store *s, uint64_t at, struct buf *out)
 {
-    const struct block *b = blocks_get(s, at);
+    const struct store_block *b = blocks_get(s, at);
     const int rv = shelf_block(s->shelf, at, out, NULL);
 
     if (rv == 0 && b != NULL && b->erased_no < erasures_last(s->erasures)) {
@@ -115,10 +115,11 @@ static uint64_t walk_cache_bytes_max(void)
 /* Scans go from new to old, so evicting what was used least recently would evict everything. */
 bool walk_cache(struct store *s, const struct walk_block *found, void *data, size_t bytes)
 {
-    struct block *b = blocks_get(s, found->at);
+    struct store_block *b = blocks_get(s, found->at);
 
     s->cached_bytes_max = s->cached_bytes_max > 0 ? s->cached_bytes_max : walk_cache_bytes_max();
-    for (struct block *old = s->blocks; s->cached_bytes + bytes > s->cached_bytes_max; old++) {
+    for (struct store_block *old = s->blocks; s->cached_bytes + bytes > s->cached_bytes_max;
+         old++) {
         if (old == b) {
             return false;
         }
@@ -170,7 +171,7 @@ uint64_t walk_unarchived_us(struct store *s)
 
     buf_init(&rows, WALK_ROWS_BYTES);
     for (size_t i = blocks_find(s, c->at + 1); i < s->n_blocks; i++) {
-        const struct block *b = &s->blocks[i];
+        const struct store_block *b = &s->blocks[i];
 
         if (b->copy == NULL || b->oldest_us >= first_us) {
             continue;

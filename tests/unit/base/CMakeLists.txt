@@ -1,9 +1,9 @@
 q_test(base_text SOURCES test_text.c LINKS base)
 q_test(base_vectors SOURCES test_vectors.c LINKS base base_http)
 q_test(base_encode SOURCES test_encode.c LINKS base)
-q_test(base_memory SOURCES test_memory.c LINKS base)
+q_test(base_memory ALONE SOURCES test_memory.c LINKS base)
 # The same with the pools of a release.
-q_test(base_memory_pooled SOURCES test_memory.c ${PROJECT_SOURCE_DIR}/base/arena.c ${PROJECT_SOURCE_DIR}/base/chunkq.c LINKS base)
+q_test(base_memory_pooled ALONE SOURCES test_memory.c ${PROJECT_SOURCE_DIR}/base/arena.c ${PROJECT_SOURCE_DIR}/base/chunkq.c LINKS base)
 target_compile_options(test_base_memory_pooled PRIVATE $<$<C_COMPILER_ID:GNU>:-U__SANITIZE_ADDRESS__>)
 q_test(base_tz LONG SOURCES test_tz.c LINKS base)
 q_test(base_json SOURCES test_json.c LINKS base)

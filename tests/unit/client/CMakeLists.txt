@@ -4,17 +4,11 @@ q_test(client_table SOURCES test_table.c LINKS client)
 q_test(client_dump SOURCES test_dump.c LINKS client_litellm)
 q_test(client_prices SOURCES test_prices.c LINKS base_prices)
 q_test(client_help SOURCES test_help.c LINKS client)
-if(TARGET test_client_help)
-    target_compile_definitions(test_client_help PRIVATE MANUAL_FILE="${PROJECT_SOURCE_DIR}/docs/reference/cli.md")
-endif()
 q_test(client_explain SOURCES test_explain.c LINKS client)
-if(TARGET test_client_explain)
-    target_compile_definitions(test_client_explain
-                               PRIVATE REFERENCE_FILE="${PROJECT_SOURCE_DIR}/docs/reference/configuration.md")
-endif()
 q_test(client_settings SOURCES test_settings.c LINKS client_settings)
 q_test(client_focus SOURCES test_focus.c LINKS client_reconcile)
 q_test(client_variance SOURCES test_variance.c LINKS client_reconcile)
-if(TARGET test_client_focus)
-    target_compile_definitions(test_client_focus PRIVATE FIXTURES="${PROJECT_SOURCE_DIR}/tests/fixtures/focus/")
-endif()
+target_compile_definitions(unit_client PRIVATE
+    MANUAL_FILE="${PROJECT_SOURCE_DIR}/docs/reference/cli.md"
+    REFERENCE_FILE="${PROJECT_SOURCE_DIR}/docs/reference/configuration.md"
+    FIXTURES="${PROJECT_SOURCE_DIR}/tests/fixtures/focus/")

@@ -1,7 +1,7 @@
 # Leases of a whole cluster: the product in the simulator's world (tests/sim/CMakeLists.txt), without
 # faults.
 set(sim ../../sim)
-q_test(leases LONG
+q_test(leases LONG ALONE
   SOURCES test_leases.c children.c cluster.c load.c room.c
     ${sim}/check.c ${sim}/contract.c ${sim}/db.c ${sim}/disk.c ${sim}/heap.c ${sim}/listener.c ${sim}/loop.c
     ${sim}/mailbox.c ${sim}/money.c ${sim}/net.c ${sim}/node.c ${sim}/probes.c ${sim}/quiet.c ${sim}/rates.c ${sim}/sim.c ${sim}/stream.c

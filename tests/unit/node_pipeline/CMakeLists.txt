@@ -1,6 +1,6 @@
 set(gateway gateway.c no_telemetry.c ../gov_lease/lone.c ../gov_lease/disk.c ../raft_state/kit.c)
-q_test(req_steps SOURCES test_steps.c ${gateway} LINKS node_pipeline node_endpoints node_gov)
-q_test(req_clamp SOURCES test_clamp.c ${gateway} LINKS node_pipeline node_endpoints node_gov)
+q_test(req_steps PROGRAM lone SOURCES test_steps.c ${gateway} LINKS node_pipeline node_endpoints node_gov)
+q_test(req_clamp PROGRAM lone SOURCES test_clamp.c ${gateway} LINKS node_pipeline node_endpoints node_gov)
 q_test(req_endpoints SOURCES test_endpoints.c LINKS node_pipeline node_endpoints node_filters)
 q_test(req_price SOURCES test_price.c LINKS node_attempt)
 q_test(req_tariff SOURCES test_tariff.c LINKS node_attempt)

@@ -1,1 +1,1 @@
-q_test(sandbox SOURCES test_sandbox.c LINKS node_sandbox)
+q_test(sandbox ALONE SOURCES test_sandbox.c LINKS node_sandbox)

@@ -69,7 +69,7 @@ static int openai_read_reasoning_effort(struct conv *c, yyjson_val *v)
 }
 
 /* Reads OpenRouter's {"effort": "high"}, {"max_tokens": 2000} or {"enabled": false}. */
-static int openai_read_reasoning(struct conv *c, yyjson_val *v)
+static int openai_read_reasoning_options(struct conv *c, yyjson_val *v)
 {
     yyjson_val *effort = take_peek(c, v, "effort");
 
@@ -166,7 +166,7 @@ static const struct take_member openai_members[] = {
     {"functions", openai_read_functions},
     {"tool_choice", openai_read_choice},
     {"function_call", openai_read_choice},
-    {"reasoning", openai_read_reasoning},
+    {"reasoning", openai_read_reasoning_options},
     {"thinking", settings_thinking},
     {"reasoning_effort", openai_read_reasoning_effort},
     {"response_format", openai_read_response_format},

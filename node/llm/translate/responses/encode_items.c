@@ -54,8 +54,8 @@ static void responses_message(struct jsonw *w, const struct output_part *p, bool
     jsonw_arr_end(w);
 }
 
-static void responses_reasoning(const struct translate *t, struct jsonw *w,
-                                const struct output_part *p, bool done)
+static void responses_reasoning_item(const struct translate *t, struct jsonw *w,
+                                     const struct output_part *p, bool done)
 {
     jsonw_key(w, "summary");
     jsonw_arr(w);
@@ -126,7 +126,7 @@ void responses_item(const struct translate *t, struct jsonw *w, const struct out
     responses_item_id(t, w, "id", p->kind, at);
     if (p->kind == CONV_THINKING) {
         jsonw_kstr(w, "type", "reasoning");
-        responses_reasoning(t, w, p, done);
+        responses_reasoning_item(t, w, p, done);
         jsonw_obj_end(w);
         return;
     }

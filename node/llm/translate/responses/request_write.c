@@ -95,7 +95,7 @@ static void responses_write_format(const struct conv *c, struct jsonw *w)
     jsonw_obj_end(w);
 }
 
-static void responses_write_text(const struct conv *c, struct jsonw *w)
+static void responses_write_text_options(const struct conv *c, struct jsonw *w)
 {
     if (c->output_format == CONV_OUTPUT_TEXT && c->verbosity.n == 0) {
         return;
@@ -150,7 +150,7 @@ int responses_write(struct conv *c, const struct translate_target *to, struct js
     rv = responses_write_input(c, w);
     if (to->counts) { /* Token counting accepts few other fields. */
         responses_write_tools(c, w);
-        responses_write_text(c, w);
+        responses_write_text_options(c, w);
         jsonw_obj_end(w);
         return rv;
     }
@@ -170,7 +170,7 @@ int responses_write(struct conv *c, const struct translate_target *to, struct js
     }
     responses_write_tools(c, w);
     responses_write_thinking(c, w);
-    responses_write_text(c, w);
+    responses_write_text_options(c, w);
     if (c->moderation != NULL) {
         conv_write(w, "moderation", c->moderation);
     }
