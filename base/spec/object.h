@@ -6,7 +6,8 @@
 #define OBJECT_LEVEL     6
 #define OBJECT_COUNT_MAX ((int64_t)1 << 61)
 
-#define WORK_LEVEL_CHOICES 8
+#define WORK_LEVEL_CHOICES    8
+#define OBJECT_LEVEL_CUSTOMER 9
 
 struct spec_work { /* What a batch's input file, or a video, asks for. */
     int64_t requests;
@@ -54,6 +55,7 @@ struct spec_job { /* The provider is at work; node/endpoints/jobs/README.md. */
 
 struct spec_object { /* name is the provider's own id: "file-abc". */
     struct slice team, provider;
+    struct slice customer; /* See node/pipeline/request/customer.h; "" for the whole team. */
     struct slice account; /* Which of the provider's credentials made it. */
     struct slice model;
     struct slice asked; /* The client's name for it, such as a route: rules may match that. */
@@ -64,6 +66,8 @@ struct spec_object { /* name is the provider's own id: "file-abc". */
 
 /* Whether a provider's id can be a name, and stand in a path as it is. */
 bool spec_object_is_id(struct slice id);
+/* Whether a request of the same team with these @attributes may use an object of @customer. */
+bool spec_object_is_for(struct slice customer, struct slice attributes);
 struct slice spec_object_text(const struct spec_object *o, struct arena *a); /* As JSON. */
 
 #ifdef SPEC_TABLES
@@ -152,6 +156,10 @@ static const struct field_table job_table = {.doc = "A job that is not settled y
 static const struct field object_rows[] = {
     {"team", FIELD_TEXT, FIELD_REQUIRED | FIELD_FILLED, FIELD_AT(spec_object, team), NAME_BYTES_MAX,
      .doc = "The team that owns the object: that of the key that created it."},
+    {"customer", FIELD_TEXT, 0, FIELD_AT(spec_object, customer), FIELD_TEXT_MAX,
+     .level = OBJECT_LEVEL_CUSTOMER,
+     .doc = "The attributes that a request needs to use the object, such as user=ada. Without it, "
+            "the whole team can."},
     {"provider", FIELD_TEXT, FIELD_REQUIRED | FIELD_FILLED, FIELD_AT(spec_object, provider),
      NAME_BYTES_MAX, .doc = "The provider that stores the object."},
     OBJECT_TEXT(spec_object, account, NAME_BYTES_MAX),

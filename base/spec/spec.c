@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "base/split.h"
 
 #define SPEC_LEVEL_EMAIL 3 /* Below it users are named as teams are, */
 #define SPEC_LEVEL_ROUTE 6 /* and routes too; from then on as models may be. */
@@ -326,6 +327,20 @@ static void object_fields(struct jsonw *w, const struct field_table *t, const ch
         }
     }
     jsonw_obj_end(w);
+}
+
+bool spec_object_is_for(struct slice customer, struct slice attributes)
+{
+    bool has = true;
+
+    while (has && customer.n > 0) {
+        const struct slice wanted = split_next(&customer, '&');
+        has = false;
+        for (struct slice rest = attributes; !has && rest.n > 0;) {
+            has = slice_eq(split_next(&rest, '&'), wanted);
+        }
+    }
+    return has;
 }
 
 struct slice spec_object_text(const struct spec_object *o, struct arena *a)

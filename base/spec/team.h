@@ -21,12 +21,15 @@ struct spec_quotas {
 #define TEAM_PROTECT_LEVEL     8
 #define TEAM_RESPONSES_KEEP_MS 86400000 /* The default of responses_keep. */
 
+enum spec_object_owner { SPEC_OWNER_CUSTOMER, SPEC_OWNER_USER, SPEC_OWNER_KEY, SPEC_OWNER_TEAM };
+
 struct spec_team {
     struct spec_quotas quotas;
     struct slice org; /* "" none */
     bool blocked, record_content, protect_records;
     uint64_t record_keep_ms, record_content_keep_ms, record_bytes_max; /* 0: no bound. */
     uint64_t responses_keep_ms;   /* 0: translated responses are not stored. */
+    enum spec_object_owner object_owner;
     struct spec_labels residency; /* The regions that may store its records; none: all. */
     struct spec_patterns tools;
     struct spec_labels require; /* Of all who answer its requests. */
@@ -77,6 +80,11 @@ static const struct field team_rows[] = {
      .level = 7,
      .doc = "How long the gateway stores a translated Responses API call, so that later requests "
             "can refer to it. 0s stores none."},
+    {"object_owner", FIELD_WORD, FIELD_AT(spec_team, object_owner), .otherwise = "customer",
+     .values = "customer user key team", .level = 9,
+     .doc = "Who owns new files, batches, stored responses, videos and conversations. With "
+            "customer, it is whoever has a prepaid balance of their own, and otherwise the team. "
+            "user and key also separate the team's users or keys. team shares them all."},
     LABELS_WANTED_ROW(spec_team),
     MCP_GRANT_ROW(spec_team, "The MCP servers and tools that the team's keys may use, such as "
                              "github or jira__get_*. By default there are none."),

@@ -9,6 +9,7 @@
 #include "node/filters/compat.h"
 #include "node/filters/guardrails.h"
 #include "node/llm/fields/tools.h"
+#include "node/pipeline/request/customer.h"
 #include "node/pipeline/request/origin.h"
 #include "node/policy/cache/key.h"
 
@@ -137,6 +138,22 @@ static bool cache_key_names(struct attempt *a, const struct spec_cache *spec, st
 
 /* --- the rest of the key --- */
 
+/* A response that is stored has an id by which only its owner can continue it. */
+static void cache_key_owner(const struct call *call, struct buf *b)
+{
+    const struct req *r = call->req;
+    const bool is_stored = call->facts->begins_thread ||
+                           (r->dialect == DIALECT_RESPONSES &&
+                            body_type(body_get(req_body(r), "store")) != BODY_FALSE);
+    const struct slice customer = is_stored ? customer_of(r) : SLICE("");
+
+    if (customer.n > 0 || call->facts->begins_thread) {
+        cache_key_part(b, SLICE("owner"));
+        cache_key_part(b, req_owner(r));
+        cache_key_part(b, customer);
+    }
+}
+
 /* Hashes the set of targets. Their order can be random and some may be cooling down, so neither
  * counts. */
 static uint64_t cache_key_plan(const struct route_plan *p)
@@ -202,6 +219,7 @@ bool cache_request_key(struct attempt *a, const struct slice *part, struct slice
     buf_init(&b, 4 * CACHE_BODY_BYTES);
     cache_key_scope(r, &route->spec.cache, &b);
     fit = cache_key_names(a, &route->spec.cache, &b);
+    cache_key_owner(call, &b);
     epoch = origin_epoch(r, route->spec.cache.scope == SPEC_SCOPE_ORG);
     if (epoch > 0) { /* Entries do not say whose they are, so an erasure retires them all. */
         buf_add_u64le(&b, epoch);

@@ -1,9 +1,9 @@
 /* A request can reference files and responses that are stored at a provider, in an account that all
  * teams share.
  *
- * This filter treats another team's objects as not found, and routes the request to the provider
- * that has the caller's own. Objects that were not created through the gateway have no owner and
- * are allowed. */
+ * This filter treats the objects of another team or customer as not found, and routes the request
+ * to the provider that has the caller's own. Objects that were not created through the gateway have
+ * no owner and are allowed. */
 #include <string.h>
 
 #include "base/http/form.h"
@@ -11,6 +11,7 @@
 #include "base/split.h"
 #include "node/filters/filters.h"
 #include "node/pipeline/call/call.h"
+#include "node/pipeline/request/customer.h"
 #include "node/pipeline/request/pure_job.h"
 
 #define REFERENCES_MAX       100
@@ -25,6 +26,7 @@ struct references {
     size_t n, most;
     size_t at;               /* The id whose owner is being looked up. */
     struct gov_kept *lookup; /* That lookup, or NULL. */
+    struct slice attributes; /* The caller's. */
     struct slice provider;   /* Where the objects are stored; empty if that is not known. */
 };
 
@@ -181,9 +183,10 @@ static enum step_result references_next(struct references *f)
     if (f->at == f->n) {
         return STEP_NEXT;
     }
+    f->attributes = f->at == 0 ? customer_attributes(r) : f->attributes;
     f->lookup = gov_kept(
         r->worker->gov,
-        &(struct gov_kept_ask){.what = GOV_KEPT_WHOSE, .id = f->ids[f->at], .team = req_owner(r)},
+        &(struct gov_kept_ask){.what = GOV_KEPT_WHOSE, .id = f->ids[f->at], .team = req_owner(r), .attributes = f->attributes},
         references_on_lookup, f);
     return STEP_WAIT;
 }

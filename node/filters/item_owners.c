@@ -1,12 +1,15 @@
-/* Records which team is given the items of a stored response, so that item_references.c can refuse
- * them to other teams. They come from the provider, or from a cache that several teams share. */
+/* Records which team or customer is given the items of a stored response, or one of Anthropic's
+ * threads or containers, so that item_references.c can refuse them to others. They come from the
+ * provider, or from a cache that several teams share. */
 #include "base/body/bulk.h"
 #include "base/http/sse.h"
 #include "base/json.h"
 #include "node/filters/filters.h"
 #include "node/gov/lease/owners.h"
+#include "node/llm/fields/tools.h"
 #include "node/pipeline/attempt/attempt.h"
 #include "node/pipeline/call/call.h"
+#include "node/pipeline/request/customer.h"
 #include "node/policy/items/stored_id.h"
 
 #define ITEMS_AT_ONCE 64
@@ -19,11 +22,12 @@ struct items_found {
 
 struct items_reader {
     struct gov_worker *gov;
-    struct slice owner;            /* A copy, because an attempt can outlive its request. */
+    struct slice owner, customer;  /* Copies, because an attempt can outlive its request. */
     struct body_incoming document; /* Of a stream, it keeps only an unfinished string. */
     const struct attempt *attempt; /* NULL for the cache's response. */
     struct sse events;
     bool is_stream;
+    bool is_message, is_thread; /* The response is Anthropic's, and can be continued. */
     bool is_off; /* Nothing more is recorded. */
 };
 
@@ -32,7 +36,7 @@ struct items_reader {
 static void items_flush(struct items_found *f)
 {
     if (f->n > 0) {
-        owners_record(f->reader->gov, f->reader->owner, f->ids, f->n);
+        owners_record(f->reader->gov, f->reader->owner, f->reader->customer, f->ids, f->n);
     }
     f->n = 0;
 }
@@ -52,8 +56,20 @@ static void items_add(struct items_found *f, yyjson_val *item)
     }
 }
 
+/* @root is a message, or an event of its stream. */
+static void items_read_message(struct items_reader *t, yyjson_val *root)
+{
+    struct items_found f = {.reader = t};
+    yyjson_val *message = t->is_stream ? yyjson_obj_get(root, "message") : root;
+
+    items_add(&f, t->is_thread ? message : NULL);
+    items_add(&f, yyjson_obj_get(message, "container"));
+    items_add(&f, yyjson_obj_get(yyjson_obj_get(root, "delta"), "container"));
+    items_flush(&f);
+}
+
 /* @root is a response, a page of its input items, or an event of its stream. */
-static void items_read_tree(struct items_reader *t, yyjson_val *root)
+static void items_read_response(struct items_reader *t, yyjson_val *root)
 {
     struct items_found f = {.reader = t};
     yyjson_val *response = t->is_stream ? yyjson_obj_get(root, "response") : root;
@@ -70,6 +86,11 @@ static void items_read_tree(struct items_reader *t, yyjson_val *root)
         items_add(&f, yyjson_obj_get(root, "item")); /* The stream may never get to its end. */
         items_flush(&f);
     }
+}
+
+static void items_read_tree(struct items_reader *t, yyjson_val *root)
+{
+    (t->is_message ? items_read_message : items_read_response)(t, root);
 }
 
 static void items_read(struct items_reader *t, struct slice text)
@@ -94,7 +115,11 @@ static void items_on_event(void *arg, const struct sse_event *e)
 static void items_begin(struct items_reader *t, const struct req *r, struct arena *arena,
                         bool is_stream)
 {
+    const struct call *call = call_of(r);
+    const bool retrieves = call_is_passthrough(call) && call->object != NULL;
+
     t->gov = r->worker->gov;
+    t->customer = arena_slice(arena, retrieves ? call->object->customer : customer_of(r));
     t->owner = arena_slice(arena, req_owner(r));
     t->is_stream = is_stream;
     buf_init(&t->document.text, UPSTREAM_JSON_BYTES_MAX);
@@ -146,11 +171,23 @@ static const struct response_filter items_response_filter = {.on_upstream = item
                                                              .on_settle = items_on_settle,
                                                              .end = items_end};
 
+/* Only a thread or a hosted tool leaves something at Anthropic that a later request can name. */
+static bool items_message_is_kept(const struct attempt *a)
+{
+    const struct call *call = a->call;
+
+    return a->dialect == DIALECT_ANTHROPIC && a->req->dialect == DIALECT_ANTHROPIC &&
+           !call_is_passthrough(call) &&
+           (call->facts->begins_thread || call->facts->state || call->facts->inline_tools ||
+            chat_tools_hosted(call->scan, &a->req->body.data));
+}
+
 static void items_on_send(struct attempt *a)
 {
     struct req *r = a->req;
     struct items_reader *cached = filter_state(r, &item_owners_filter);
     const char *operation = a->call->operation;
+    bool is_message;
 
     if (cached != NULL) {
         cached->is_off = true;
@@ -158,12 +195,15 @@ static void items_on_send(struct attempt *a)
     if (a->provider == NULL || a->byok) { /* With the client's own key, no account is shared. */
         return;
     }
-    /* The second kind retrieves a response or its input items. */
-    if ((cached != NULL && a->dialect == DIALECT_RESPONSES) ||
+    is_message = items_message_is_kept(a);
+    /* The last kind retrieves a response or its input items. */
+    if (is_message || (cached != NULL && a->dialect == DIALECT_RESPONSES) ||
         (operation != NULL && slice_starts(slice_str(operation), SLICE("responses/")))) {
         struct items_reader *t = response_filter_add(a, &items_response_filter, sizeof *t);
         items_begin(t, r, &a->arena, a->stream);
         t->attempt = a;
+        t->is_message = is_message;
+        t->is_thread = a->call->facts->begins_thread || a->call->facts->thread;
     }
 }
 

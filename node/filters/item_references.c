@@ -1,41 +1,68 @@
 /* A provider looks up the items of a Responses request by their ids, in an account that all teams
  * share. It does so for an `item_reference`, whose `type` is optional, and also for reasoning items
- * and tool calls. So every input item's id is checked, and another team's is not found. */
+ * and tool calls. So every input item's id is checked, and that of another team or customer is not
+ * found. So are containers, and the message that one of Anthropic's threads continues.
+ *
+ * OpenAI's conversations are not created through the gateway, so each belongs to the first caller
+ * who uses it. */
 #include "base/http/form.h"
 #include "base/json.h"
 #include "base/split.h"
 #include "node/filters/filters.h"
 #include "node/gov/lease/owners.h"
 #include "node/pipeline/call/call.h"
+#include "node/pipeline/request/customer.h"
 #include "node/pipeline/request/pure_job.h"
+
+struct item_ids {
+    struct slice *of;
+    size_t n, room;
+    size_t at; /* The first that has not been looked up. */
+};
 
 struct item_refs {
     struct req *req;
     bool is_batch;
     struct arena *arena; /* Set while the ids are being found. */
-    struct slice *ids;
-    size_t n, room;
-    size_t at, n_asked;        /* The ids that are being looked up. */
+    struct item_ids items, conversations;
+    struct owners_caller who;
+    size_t n_asked;            /* The ids that are being looked up. */
     struct owners_ask *lookup; /* That lookup, or NULL. */
 };
 
 /* --- finding the ids --- */
 
-static void item_refs_add(struct item_refs *f, struct slice id)
+static void item_refs_add(struct item_refs *f, struct item_ids *to, struct slice id)
 {
     if (id.n == 0) {
         return;
     }
-    if (f->n == f->room) {
+    if (to->n == to->room) {
         struct slice *more;
-        f->room = 2 * f->room + 16;
-        more = arena_alloc(f->arena, f->room * sizeof *more);
-        if (f->n > 0) {
-            memcpy(more, f->ids, f->n * sizeof *more);
+        to->room = 2 * to->room + 16;
+        more = arena_alloc(f->arena, to->room * sizeof *more);
+        if (to->n > 0) {
+            memcpy(more, to->of, to->n * sizeof *more);
         }
-        f->ids = more;
+        to->of = more;
     }
-    f->ids[f->n++] = arena_slice(f->arena, id);
+    to->of[to->n++] = arena_slice(f->arena, id);
+}
+
+/* @v is an id, or an object that has it as @name. */
+static void item_refs_add_value(struct item_refs *f, struct item_ids *to, yyjson_val *v,
+                                const char *name)
+{
+    yyjson_val *key, *value;
+    size_t i, n;
+
+    item_refs_add(f, to, json_slice(v));
+    yyjson_obj_foreach(v, i, n, key, value)
+    {
+        if (yyjson_equals_str(key, name)) {
+            item_refs_add(f, to, json_slice(value));
+        }
+    }
 }
 
 /* Every member is visited, because a provider might use either value of a duplicate key. */
@@ -49,10 +76,10 @@ static void item_refs_find_in_entry(struct item_refs *f, yyjson_val *entry)
     yyjson_obj_foreach(entry, i, n, key, value)
     {
         if (slice_is_among(json_slice(key), names, ARRAY_LEN(names))) {
-            item_refs_add(f, json_slice(value));
+            item_refs_add(f, &f->items, json_slice(value));
         }
         if (yyjson_equals_str(key, "environment")) { /* The shell tool's container. */
-            item_refs_add(f, json_slice(yyjson_obj_get(value, "container_id")));
+            item_refs_add_value(f, &f->items, value, "container_id");
         }
     }
 }
@@ -64,6 +91,13 @@ static void item_refs_find(struct item_refs *f, yyjson_val *body)
 
     yyjson_obj_foreach(body, i, n, key, list)
     {
+        if (yyjson_equals_str(key, "conversation")) {
+            item_refs_add_value(f, &f->conversations, list, "id");
+        } else if (yyjson_equals_str(key, "container")) {
+            item_refs_add_value(f, &f->items, list, "id");
+        } else if (yyjson_equals_str(key, "thread")) {
+            item_refs_add_value(f, &f->items, list, "previous_message_id");
+        }
         if (!yyjson_equals_str(key, "input") && !yyjson_equals_str(key, "tools")) {
             continue;
         }
@@ -75,19 +109,40 @@ static void item_refs_find(struct item_refs *f, yyjson_val *body)
     }
 }
 
-/* Each line of a batch file has a request as one of its members. */
+/* Each entry of a batch has a request as one of its members. */
+static void item_refs_find_in_members(struct item_refs *f, yyjson_val *entry)
+{
+    yyjson_val *key, *member;
+    size_t i, n;
+
+    yyjson_obj_foreach(entry, i, n, key, member)
+    {
+        item_refs_find(f, member);
+    }
+}
+
+static void item_refs_find_in_message_batch(struct item_refs *f, yyjson_val *body)
+{
+    yyjson_val *key, *list, *entry;
+    size_t i, n, j, m;
+
+    yyjson_obj_foreach(body, i, n, key, list)
+    {
+        yyjson_arr_foreach(list, j, m, entry)
+        {
+            item_refs_find_in_members(f, entry);
+        }
+    }
+}
+
 static void item_refs_find_in_batch(struct item_refs *f, struct slice file)
 {
     while (file.n > 0) {
         const struct slice line = split_next(&file, '\n');
-        size_t from = slice_find(line, '{'), i, n;
-        yyjson_val *key, *member;
+        const size_t from = slice_find(line, '{');
         yyjson_doc *doc = NULL;
         if (from < line.n && json_parse_loose(slice_of(line.p + from, line.n - from), &doc) == 0) {
-            yyjson_obj_foreach(yyjson_doc_get_root(doc), i, n, key, member)
-            {
-                item_refs_find(f, member);
-            }
+            item_refs_find_in_members(f, yyjson_doc_get_root(doc));
         }
         yyjson_doc_free(doc);
     }
@@ -104,8 +159,8 @@ static void item_refs_read(void *state, const struct pure_input *from)
     while (f->is_batch && boundary.n > 0 && form_parse(&form, boundary, &part) == 0) {
         item_refs_find_in_batch(f, part.value);
     }
-    if (!f->is_batch && json_parse_loose(from->text, &doc) == 0) {
-        item_refs_find(f, yyjson_doc_get_root(doc));
+    if (json_parse_loose(from->text, &doc) == 0) {
+        (f->is_batch ? item_refs_find_in_message_batch : item_refs_find)(f, yyjson_doc_get_root(doc));
         yyjson_doc_free(doc);
     }
     f->arena = NULL;
@@ -115,27 +170,39 @@ static void item_refs_read(void *state, const struct pure_input *from)
 
 static enum step_result item_refs_next(struct item_refs *f);
 
+/* Conversations come last, so that a request that is refused for an item claims none. */
+static struct item_ids *item_refs_current(struct item_refs *f)
+{
+    return f->items.at < f->items.n ? &f->items : &f->conversations;
+}
+
 static void item_refs_on_lookup(void *owner, size_t foreign)
 {
     struct item_refs *f = owner;
+    struct item_ids *ids = item_refs_current(f);
 
     f->lookup = NULL;
-    f->at += foreign;
+    ids->at += foreign;
     req_resume(f->req, foreign < f->n_asked
-                           ? req_fail(f->req, 404, "not_found", "The item \"%.*s\" was not found.",
-                                      SLICE_FMT(f->ids[f->at]))
+                           ? req_fail(f->req, 404, "not_found", "The %s \"%.*s\" was not found.",
+                                      ids == &f->items ? "item" : "conversation", SLICE_FMT(ids->of[ids->at]))
                            : item_refs_next(f));
 }
 
 static enum step_result item_refs_next(struct item_refs *f)
 {
     struct req *r = f->req;
+    const struct item_ids *ids = item_refs_current(f);
+    const size_t left = ids->n - ids->at;
 
-    if (f->at == f->n) {
+    if (left == 0) {
         return STEP_NEXT;
     }
-    f->n_asked = f->n - f->at < OWNERS_IDS_MAX ? f->n - f->at : OWNERS_IDS_MAX;
-    f->lookup = owners_check(r->worker->gov, req_owner(r), f->ids + f->at, f->n_asked,
+    if (f->who.team.n == 0) {
+        f->who = (struct owners_caller){req_owner(r), customer_of(r), customer_attributes(r)};
+    }
+    f->n_asked = left < OWNERS_IDS_MAX ? left : OWNERS_IDS_MAX;
+    f->lookup = owners_check(r->worker->gov, &f->who, ids->of + ids->at, f->n_asked, ids == &f->conversations,
                              item_refs_on_lookup, f);
     return STEP_WAIT;
 }
@@ -152,7 +219,7 @@ static enum step_result item_refs_run(struct req *r)
     const struct call *call = call_of(r);
     struct item_refs *f;
 
-    if (r->dialect != DIALECT_RESPONSES && !call->is_batch_upload) {
+    if (r->dialect != DIALECT_RESPONSES && !call->is_batch_upload && !call->facts->state) {
         return STEP_NEXT;
     }
     f = filter_attach(r, &item_references_filter, sizeof *f);

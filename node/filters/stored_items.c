@@ -9,7 +9,8 @@
  *   ID/input    {"previous": ID or "", "input": [ITEM, ...]}
  *
  * An interaction also has ID/summary, the members that it has apart from its steps.
- * Each begins with its origin, so that it is not found once its user or trace has been erased. */
+ * Each begins with its origin, so that it is not found once its user or trace has been erased, nor
+ * by another customer. */
 #include "node/filters/stored_items.h"
 
 #include "base/body/body.h"
@@ -22,6 +23,7 @@
 #include "node/filters/filters.h"
 #include "node/filters/responses_body.h"
 #include "node/pipeline/request/borrow.h"
+#include "node/pipeline/request/customer.h"
 #include "node/pipeline/request/origin.h"
 #include "node/policy/items/item_store.h"
 #include "node/policy/items/stored_id.h"
@@ -48,6 +50,12 @@ struct stored_value {
     struct chunkq items; /* Those of an input, which are not parsed. */
 };
 
+/* A customer whose values have been expanded, and the first id that led to one. */
+struct stored_owner {
+    struct stored_owner *next;
+    struct slice customer, item, response;
+};
+
 struct stored_items {
     struct req *req;
     uint64_t keep_ms;
@@ -63,6 +71,7 @@ struct stored_items {
     yyjson_val *item;          /* The first of them. */
     struct slice wanted;       /* The request id of the next earlier response, if there is one. */
     struct stored_turn *turns; /* The earliest comes first. */
+    struct stored_owner *owners;
 
     /* What is stored with the response: the request's own items, or else its whole body. */
     struct chunkq input, body;
@@ -116,21 +125,57 @@ static struct slice stored_reference(yyjson_val *item)
     return refers ? stored_id_request(json_slice(yyjson_obj_get(item, "id"))) : SLICE("");
 }
 
-static enum step_result stored_not_found(struct stored_items *s, yyjson_val *item)
+/* @response is a request id. Without one, @item is missing. */
+static enum step_result stored_refuse(struct req *r, struct slice item, struct slice response)
 {
-    static const char why[] = "It has expired or been evicted, belongs to another team, or was "
+    static const char why[] = "It has expired or been evicted, belongs to someone else, or was "
                               "created with store: false. Send the whole conversation instead.";
-    struct req *r = s->req;
 
-    if (item != NULL) {
+    if (response.n == 0) {
         (void)req_fail(r, 404, "not_found", "The item \"%.*s\" was not found. %s",
-                       SLICE_FMT(json_slice(yyjson_obj_get(item, "id"))), why);
+                       SLICE_FMT(item), why);
     } else {
         (void)req_fail(r, 400, "previous_response_not_found",
-                       "The response \"resp_%.*s\" was not found. %s", SLICE_FMT(s->wanted), why);
+                       "The response \"resp_%.*s\" was not found. %s", SLICE_FMT(response), why);
     }
-    r->error.param = item != NULL ? "input" : PREVIOUS;
+    r->error.param = response.n == 0 ? "input" : PREVIOUS;
     return STEP_REFUSED;
+}
+
+/* What is being read is missing. */
+static enum step_result stored_not_found(struct stored_items *s)
+{
+    return stored_refuse(s->req, json_slice(yyjson_obj_get(s->item, "id")), s->wanted);
+}
+
+static void stored_note_owner(struct stored_items *s, struct slice customer)
+{
+    struct arena *a = s->req->arena;
+
+    if (customer.n > 0 && (s->owners == NULL || !slice_eq(s->owners->customer, customer))) {
+        const struct stored_owner o = {s->owners, arena_slice(a, customer),
+                                       arena_slice(a, json_slice(yyjson_obj_get(s->item, "id"))),
+                                       arena_slice(a, s->wanted)};
+        s->owners = arena_dup(a, &o, sizeof o);
+    }
+}
+
+/* The user and tags are known only after the expansion, because other gateways' clients send them
+ * in the body. Nothing has left the node or entered its record yet. */
+static enum step_result stored_check_owners(struct req *r)
+{
+    const struct stored_items *s = filter_state(r, &stored_items_filter);
+    const struct stored_owner *foreign = NULL;
+    struct slice attributes;
+
+    if (s == NULL || s->owners == NULL) {
+        return STEP_NEXT;
+    }
+    attributes = customer_attributes(r);
+    for (const struct stored_owner *o = s->owners; o != NULL; o = o->next) {
+        foreign = spec_object_is_for(o->customer, attributes) ? foreign : o;
+    }
+    return foreign != NULL ? stored_refuse(r, foreign->item, foreign->response) : STEP_NEXT;
 }
 
 /* Only reasoning keeps its id. OpenAI would look for the others among its own. */
@@ -260,7 +305,7 @@ static enum step_result stored_continue(struct stored_items *s)
             return STEP_WAIT;
         }
         if (++s->n_reads > READS_MAX) { /* A cached response can even be its own predecessor. */
-            return stored_not_found(s, NULL);
+            return stored_not_found(s);
         }
         s->turns = arena_dup(s->req->arena, &(struct stored_turn){s->turns, &turn->items, output},
                              sizeof *s->turns);
@@ -268,7 +313,7 @@ static enum step_result stored_continue(struct stored_items *s)
     }
     for (; s->item != NULL; s->item = yyjson_arr_iter_next(&s->unchecked)) {
         if (stored_reference(s->item).n > 0 && stored_find(s, s->item) == NULL) {
-            return s->read != NULL ? STEP_WAIT : stored_not_found(s, s->item);
+            return s->read != NULL ? STEP_WAIT : stored_not_found(s);
         }
     }
     return borrow_step(s->req, s->req->body.data.n_bytes + s->bytes, stored_expand, req_resume);
@@ -300,8 +345,10 @@ static enum step_result stored_accept(struct stored_items *s, struct slice name,
 {
     struct req *r = s->req;
     struct stored_value *read = arena_alloc(r->arena, sizeof *read);
+    struct slice customer;
 
-    value = origin_unless_erased(r, value);
+    value = origin_unless_erased(r, value, &customer);
+    stored_note_owner(s, customer);
     s->bytes += value.n;
     if (s->bytes > r->worker->body_bytes_max || ++s->n_reads > READS_MAX) {
         return req_fail(r, 413, "request_too_large",
@@ -310,7 +357,7 @@ static enum step_result stored_accept(struct stored_items *s, struct slice name,
                         (unsigned long long)r->worker->body_bytes_max);
     }
     if (value.n == 0 || !stored_split(name, value, read)) {
-        return stored_not_found(s, s->wanted.n > 0 ? NULL : s->item);
+        return stored_not_found(s);
     }
     (void)strmap_put(&s->values, name, read);
     return req_body_reserve(r, r->body.data.n_bytes + s->bytes, &r->error) ? stored_continue(s)
@@ -611,6 +658,7 @@ static void stored_end(void *state)
 
 const struct filter stored_items_filter = {"stored_items",
                                            .rewrite = {.run = stored_run, .cancel = stored_cancel},
+                                           .access.run = stored_check_owners,
                                            .output = stored_on_output,
                                            .document = stored_on_document,
                                            .only_reads = true,

@@ -11,6 +11,7 @@
 #include "node/endpoints/jobs/tracker.h"
 #include "node/endpoints/llm/passthrough.h"
 #include "node/filters/guardrails.h"
+#include "node/pipeline/request/customer.h"
 #include "node/pipeline/request/pure_job.h"
 #include "node/policy/guardrails/text.h"
 
@@ -357,7 +358,8 @@ static void files_lookup(struct files_call *k)
     struct gov_kept_ask q = {.what = k->id.n > 0 ? GOV_KEPT_WHOSE : GOV_KEPT_LIST,
                              .id = k->id,
                              .team = req_owner(r),
-                             .provider = k->provider};
+                             .provider = k->provider,
+                             .attributes = k->attributes};
 
     q.adds = k->starts == JOB_BATCH                        ? GOV_KEPT_BATCH
              : files_is_upload(k) || k->starts != JOB_NONE ? GOV_KEPT_FILE
@@ -380,6 +382,8 @@ static enum step_result files_resolve(struct call *call)
     if (k->id.n > NAME_BYTES_MAX || k->provider.n > NAME_BYTES_MAX) {
         return files_not_found(k);
     }
+    k->attributes = customer_attributes(r);
+    k->upload.customer = customer_of(r);
     timer_init(&k->timer, r->worker->loop, files_on_timer);
     k->until_ms = loop_now_ms(r->worker->loop) + LOOKUP_WAIT_MS;
     files_lookup(k);
@@ -434,6 +438,7 @@ static void files_record(const struct attempt *a, enum gov_kept_what what, struc
                                    .object = o};
 
     o->team = q.team;
+    o->customer = k->input->customer; /* A batch's results are its owner's, whoever asks. */
     o->provider = q.provider;
     o->account =
         a->credential.current != NULL ? slice_str(a->credential.current->account) : SLICE("");

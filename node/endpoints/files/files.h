@@ -1,13 +1,13 @@
 /* OpenAI's files, batches, stored responses and videos, and Anthropic's files and message batches.
  *
  * They are stored at a provider, in an account that all teams share, and the cluster records who
- * owns each (node/gov/lease/kept.c). A team can reach only its own; another team's object is
- * reported as not found.
+ * owns each (node/gov/lease/kept.c). A caller can reach only its own; the object of another team
+ * or customer (node/pipeline/request/customer.h) is reported as not found.
  *
  *   POST /v1/files        goes to the provider in x-quorate-provider, by default "openai" or
  *                         "anthropic"
  *   GET, DELETE .../ID    goes to the provider that has the object
- *   GET /v1/files         is the provider's list without other teams' objects
+ *   GET /v1/files         is the provider's list without the objects of others
  *
  * Thread: worker. */
 #ifndef NODE_ENDPOINTS_FILES_FILES_H_

@@ -13,6 +13,7 @@ struct files_call {
     bool lists, content, acts, creates, deletes;
     struct slice id; /* From the path, or the input file of a new batch; empty if none. */
     struct slice provider;
+    struct slice attributes;         /* The caller's; see customer.h. */
     struct spec_object upload;       /* What was counted in an uploaded file or a message batch. */
     const struct spec_object *input; /* The object that the request is about, or @upload. */
 

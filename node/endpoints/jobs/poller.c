@@ -125,7 +125,7 @@ static void poller_settle(struct polled *j)
 {
     const struct spec_object *o = &j->object;
     const struct spec_object file = {
-        .team = o->team, .provider = o->provider, .account = o->account};
+        .team = o->team, .customer = o->customer, .provider = o->provider, .account = o->account};
     struct consensus *consensus = j->poller->cfg.consensus;
     struct cmd_resource_op ops[1 + ARRAY_LEN(j->files)];
     struct spec_object billed = *o;

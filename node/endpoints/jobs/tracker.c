@@ -9,6 +9,7 @@
 #include "node/gov/view/view_output.h"
 #include "node/pipeline/attempt/held_price.h"
 #include "node/pipeline/attempt/tariff.h"
+#include "node/pipeline/request/customer.h"
 
 struct tracker {
     struct attempt *attempt;
@@ -185,6 +186,7 @@ static struct spec_object *tracker_add(struct attempt *a, const struct spec_work
     buf_init(&j->document.text, UPSTREAM_JSON_BYTES_MAX);
     sse_init(&j->events, UPSTREAM_JSON_BYTES_MAX);
     j->object.team = arena_slice(&a->arena, req_owner(a->req));
+    j->object.customer = arena_slice(&a->arena, customer_of(a->req));
     j->object.provider = a->candidate.provider->name;
     if (work != NULL) {
         j->object.work = *work;

@@ -5,6 +5,7 @@
 #include "node/filters/stored_items.h"
 #include "node/llm/translate/interactions/interactions.h"
 #include "node/pipeline/request/borrow.h"
+#include "node/pipeline/request/customer.h"
 #include "node/pipeline/request/origin.h"
 #include "node/policy/items/item_store.h"
 #include "node/policy/items/stored_id.h"
@@ -40,7 +41,7 @@ static enum step_result kept_not_found(struct req *r)
 {
     return req_fail(r, 404, "not_found",
                     "The interaction \"%.*s\" was not found. It has expired or been deleted, "
-                    "belongs to another team, or was not stored.",
+                    "belongs to someone else, or was not stored.",
                     SLICE_FMT(r->params[0]));
 }
 
@@ -73,9 +74,10 @@ static enum step_result kept_write(struct req *r)
 static enum step_result kept_accept(struct req *r, struct slice value)
 {
     struct kept *k = r->ctx;
+    struct slice customer;
 
-    value = origin_unless_erased(r, value);
-    if (value.n == 0) {
+    value = origin_unless_erased(r, value, &customer);
+    if (value.n == 0 || !spec_object_is_for(customer, customer_attributes(r))) {
         return kept_not_found(r);
     }
     if (slice_eq(exchange_request(r->exchange)->method, SLICE("DELETE"))) {
@@ -130,6 +132,9 @@ static enum step_result kept_run(struct req *r)
     k = r->ctx = arena_zalloc(r->arena, sizeof *k);
     k->id = stored_id_request(r->params[0]);
     buf_init(&k->response, INT32_MAX);
+    if (!req_attribution_read(r)) {
+        return STEP_REFUSED;
+    }
     if (k->id.n == 0 || r->worker->items == NULL) {
         return kept_not_found(r);
     }

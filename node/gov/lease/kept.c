@@ -29,6 +29,7 @@ struct gov_kept {
     enum gov_kept_what what;
     struct arena arena;
     struct slice spec; /* Of a new one. */
+    struct slice attributes;
     char id[NAME_BYTES_MAX + 1], team[NAME_BYTES_MAX + 1], provider[NAME_BYTES_MAX + 1];
     gov_kept_cb cb; /* NULL: nobody waits, or not any more. */
     void *owner;
@@ -84,7 +85,7 @@ static void kept_answer(struct gov_kept *k, int status)
     mailbox_send(k->worker->mailbox, &k->letter);
 }
 
-/* Appends its spec, or its id; false: it is not that team's. */
+/* Appends its spec, or its id; false: it is not the caller's. */
 static bool kept_look(struct gov_kept *k, const struct resource *r, struct arena *arena)
 {
     bool list = k->what == GOV_KEPT_LIST;
@@ -92,6 +93,7 @@ static bool kept_look(struct gov_kept *k, const struct resource *r, struct arena
 
     if (spec_parse(KIND_OBJECT, r->name, r->spec, arena, &s, NULL) != 0 ||
         !slice_eq(s.object.team, slice_str(k->team)) ||
+        !spec_object_is_for(s.object.customer, k->attributes) ||
         (list && !slice_eq(s.object.provider, slice_str(k->provider)))) {
         return false;
     }
@@ -275,6 +277,7 @@ struct gov_kept *gov_kept(struct gov_worker *w, const struct gov_kept_ask *q, go
     buf_init(&k->text, KEPT_BYTES_MAX);
     arena_init(&k->arena, NULL);
     k->spec = q->what == GOV_KEPT_NEW ? spec_object_text(q->object, &k->arena) : SLICE("");
+    k->attributes = arena_slice(&k->arena, q->attributes);
     k->grouped = q->what == GOV_KEPT_NEW && cb == NULL && slice_starts(q->id, SLICE("resp"));
     k->adds_file = q->adds == GOV_KEPT_FILE;
     k->adds_batch = q->adds == GOV_KEPT_BATCH;

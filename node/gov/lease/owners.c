@@ -1,10 +1,15 @@
 /* New items share one log entry per OWNERS_GROUP_MS. Until it is applied, checks look at the groups
- * too. */
+ * too.
+ *
+ * An item of a customer has two keys, both of a stand-in for the team's customers: its id, which
+ * makes it foreign to everybody, and a hash of its id and the customer, which admits that one. So
+ * the table's room is still shared between teams, however many customers each has. */
 #include "node/gov/lease/owners.h"
 
 #include "base/check.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/split.h"
 #include "node/gov/lease/manager.h"
 #include "node/gov/lease/worker.h"
 #include "raft/state/fsm.h"
@@ -12,7 +17,7 @@
 #define OWNERS_GROUP_MS  100
 #define OWNERS_SUBMIT_MS 5000 /* A node that stops waits for it. */
 
-static_assert(OWNERS_IDS_MAX <= CMD_PART_ITEMS, "one call fits into a group");
+static_assert(2 * OWNERS_IDS_MAX <= CMD_PART_ITEMS, "one call fits into a group");
 
 struct owners_ask {
     struct letter letter;
@@ -21,7 +26,11 @@ struct owners_ask {
     struct owners_ask *next; /* In its group. */
     void (*cb)(void *owner, size_t foreign);
     void *owner;
+    struct arena arena;
+    struct owners_caller who;
+    struct slice customers; /* The team's stand-in. */
     size_t foreign, n;
+    bool claims;
     struct item_key keys[];
 };
 
@@ -43,6 +52,7 @@ static void owners_deliver_answer(struct letter *l)
     if (q->cb != NULL) {
         q->cb(q->owner, q->foreign);
     }
+    arena_deinit(&q->arena);
     mem_free(q);
     w->n_eaches--;
     worker_maybe_closed(w);
@@ -72,14 +82,37 @@ static enum item_owner owners_look_up(const struct gov *g, const struct item_key
     return found;
 }
 
-static void owners_deliver_check(struct letter *l)
+/* Returns the key that admits @customer to the item @k. */
+static struct item_key owners_private_key(const struct owners_ask *q, const struct item_key *k,
+                                          struct slice customer)
 {
-    struct owners_ask *q = CONTAINER_OF(l, struct owners_ask, letter);
+    struct item_key key;
+    struct buf text;
 
-    while (q->foreign < q->n && owners_look_up(q->gov, &q->keys[q->foreign]) != ITEM_FOREIGN) {
-        q->foreign++;
+    buf_init(&text, sizeof k->id + customer.n);
+    buf_add(&text, k->id, sizeof k->id);
+    buf_add_slice(&text, customer);
+    key = fsm_item_key(buf_slice(&text), q->customers);
+    buf_deinit(&text);
+    return key;
+}
+
+/* A single attribute names the customer too, if the configuration has changed since. */
+static bool owners_admits(const struct owners_ask *q, const struct item_key *k)
+{
+    struct slice name = q->who.customer, rest = q->who.attributes;
+
+    if (owners_look_up(q->gov, k) != ITEM_FOREIGN) {
+        return true;
     }
-    owners_answer(q);
+    do {
+        const struct item_key own = owners_private_key(q, k, name);
+        if (owners_look_up(q->gov, &own) == ITEM_OWN) {
+            return true;
+        }
+        name = split_next(&rest, '&');
+    } while (name.n > 0);
+    return false;
 }
 
 /* --- recording --- */
@@ -148,20 +181,36 @@ static struct owners_group *owners_group(struct gov *g, size_t n)
     return p;
 }
 
+/* Adds @k to the group @p, or to one with room for @room keys if that is NULL. Returns it. */
+static struct owners_group *owners_add(struct gov *g, struct owners_group *p,
+                                       const struct item_key *k, size_t room)
+{
+    if (owners_look_up(g, k) != ITEM_OWN) {
+        p = p != NULL ? p : owners_group(g, room);
+        buf_add_slice(&p->keys, owners_whole(k));
+        (void)strmap_put(&p->known, owners_whole(k), p);
+        (void)strmap_put(&p->known, slice_of(k->id, sizeof k->id), p);
+    }
+    return p;
+}
+
 static void owners_deliver_record(struct letter *l)
 {
     struct owners_ask *q = CONTAINER_OF(l, struct owners_ask, letter);
-    bool records = fsm_level(consensus_fsm(q->gov->consensus)) >= CMD_LEVEL_ITEMS;
+    const bool records = fsm_level(consensus_fsm(q->gov->consensus)) >= CMD_LEVEL_ITEMS;
+    const bool is_private = q->who.customer.n > 0;
     struct owners_group *p = NULL;
 
     for (size_t i = 0; records && i < q->n; i++) {
-        const struct item_key *k = &q->keys[i];
-        if (owners_look_up(q->gov, k) != ITEM_OWN) {
-            p = p != NULL ? p : owners_group(q->gov, q->n - i);
-            buf_add_slice(&p->keys, owners_whole(k));
-            (void)strmap_put(&p->known, owners_whole(k), p);
-            (void)strmap_put(&p->known, slice_of(k->id, sizeof k->id), p);
+        const size_t room = (q->n - i) * (is_private ? 2 : 1);
+        struct item_key k = q->keys[i];
+        if (is_private) {
+            const struct item_key own = owners_private_key(q, &k, q->who.customer);
+            memcpy(k.team, own.team, sizeof k.team);
+            p = owners_add(q->gov, p, &k, room);
+            k = own;
         }
+        p = owners_add(q->gov, p, &k, room);
     }
     if (p == NULL) {
         owners_answer(q);
@@ -171,9 +220,30 @@ static void owners_deliver_record(struct letter *l)
     p->asks = q;
 }
 
+/* --- checking --- */
+
+/* A claim is answered once it is committed, so that all nodes know the owner before the provider
+ * has anything to reveal. */
+static void owners_deliver_check(struct letter *l)
+{
+    struct owners_ask *q = CONTAINER_OF(l, struct owners_ask, letter);
+    size_t n_new = 0;
+
+    while (q->foreign < q->n && owners_admits(q, &q->keys[q->foreign])) {
+        q->foreign++;
+    }
+    for (size_t i = 0; q->claims && q->foreign == q->n && i < q->n; i++) {
+        if (owners_look_up(q->gov, &q->keys[i]) == ITEM_UNKNOWN) {
+            q->keys[n_new++] = q->keys[i];
+        }
+    }
+    q->n = n_new;
+    owners_deliver_record(l);
+}
+
 /* --- on the worker --- */
 
-static struct owners_ask *owners_ask_new(struct gov_worker *w, struct slice team,
+static struct owners_ask *owners_ask_new(struct gov_worker *w, const struct owners_caller *who,
                                          const struct slice *ids, size_t n)
 {
     struct owners_ask *q = mem_zalloc(sizeof *q + n * sizeof *q->keys);
@@ -182,26 +252,34 @@ static struct owners_ask *owners_ask_new(struct gov_worker *w, struct slice team
     q->gov = w->gov;
     q->worker = w;
     q->n = n;
+    arena_init(&q->arena, NULL);
+    q->who.customer = arena_slice(&q->arena, who->customer);
+    q->who.attributes = arena_slice(&q->arena, who->attributes);
+    q->customers = slice_str(arena_join(&q->arena, who->team, SLICE(" customers")));
     for (size_t i = 0; i < n; i++) {
-        q->keys[i] = fsm_item_key(ids[i], team);
+        q->keys[i] = fsm_item_key(ids[i], who->team);
     }
     w->n_eaches++;
     return q;
 }
 
-void owners_record(struct gov_worker *w, struct slice team, const struct slice *ids, size_t n)
+void owners_record(struct gov_worker *w, struct slice team, struct slice customer,
+                   const struct slice *ids, size_t n)
 {
-    struct owners_ask *q = owners_ask_new(w, team, ids, n);
+    struct owners_ask *q =
+        owners_ask_new(w, &(struct owners_caller){team, customer, SLICE("")}, ids, n);
 
     q->letter.deliver = owners_deliver_record;
     mailbox_send(w->shared->mailbox, &q->letter);
 }
 
-struct owners_ask *owners_check(struct gov_worker *w, struct slice team, const struct slice *ids,
-                                size_t n, void (*cb)(void *owner, size_t foreign), void *owner)
+struct owners_ask *owners_check(struct gov_worker *w, const struct owners_caller *who,
+                                const struct slice *ids, size_t n, bool claims,
+                                void (*cb)(void *owner, size_t foreign), void *owner)
 {
-    struct owners_ask *q = owners_ask_new(w, team, ids, n);
+    struct owners_ask *q = owners_ask_new(w, who, ids, n);
 
+    q->claims = claims;
     q->cb = cb;
     q->owner = owner;
     q->letter.deliver = owners_deliver_check;

@@ -175,13 +175,14 @@ void gov_each_cancel(struct gov_each *e);
  * NULL: none, as far as this node knows. */
 const struct view_budget *gov_near_end(struct gov_worker *w, const struct view_path *p);
 /* Whose files and batches are that providers keep. GOV_KEPT_WHOSE: 0 with the object's spec when
- * @id is @team's, as this node knows it; Q_EPERM: another one's; else Q_ENOTFOUND. GOV_KEPT_LIST:
- * the ids of all that the provider keeps for it, each with a line feed. Q_EVERSION: not all nodes
- * know of them yet. */
+ * @id is the caller's, as this node knows it; Q_EPERM: another one's; else Q_ENOTFOUND.
+ * GOV_KEPT_LIST: the ids of all that the provider keeps for the caller, each with a line feed.
+ * Q_EVERSION: not all nodes know of them yet. */
 enum gov_kept_what { GOV_KEPT_WHOSE, GOV_KEPT_LIST, GOV_KEPT_NEW, GOV_KEPT_GONE };
 struct gov_kept_ask {
     enum gov_kept_what what;
     struct slice id, team, provider;  /* At most NAME_BYTES_MAX each. */
+    struct slice attributes;          /* The caller's, for spec_object_is_for(); copied. */
     const struct spec_object *object; /* GOV_KEPT_NEW; copied. */
     /* What the request will create. A lookup fails with Q_EQUOTA and a message if the team has no
      * room for it. A lookup for GOV_KEPT_FILE lists nothing. */

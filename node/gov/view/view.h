@@ -29,6 +29,7 @@ struct view_team {
     /* The quotas that each node enforces by itself. */
     uint64_t ingest_size_per_second, spans_per_second, body_memory;
     uint64_t responses_keep_ms;
+    enum spec_object_owner object_owner;
 };
 uint32_t view_feature_level(const struct view *v); /* The cluster's feature level. */
 bool view_enforces_quotas(const struct view *v);
@@ -72,6 +73,14 @@ bool view_path_find(const struct view *v, const struct view_key *k, const struct
  * attempt may or may not be at. False: there are more, these are the first that were found. */
 bool view_budgets_of(const struct view *v, const struct view_key *k, const struct view_facts *f,
                      struct view_path *ret);
+/* The attributes of a request that tell its customer from the team's others: those that select its
+ * prepaid balances, and the one in the team's `object_owner`. */
+struct view_customer {
+    bool key, user, session;
+    uint64_t tags; /* A bit for each of the request's tags. */
+};
+struct view_customer view_customer(const struct view *v, const struct view_key *k,
+                                   const struct view_facts *f);
 /* A value that a budget or limit with `each` has none of its own for yet. */
 struct view_each {
     enum kind kind;

@@ -130,6 +130,7 @@ struct view_team_entry *view_team_pack(struct slice name, const struct spec_team
                              .require = spec->require,
                              .tools = spec->tools,
                              .responses_keep_ms = spec->responses_keep_ms,
+                             .object_owner = spec->object_owner,
                              .ingest_size_per_second =
                                  spec->quotas.of[QUOTA_ingest_size_per_second],
                              .spans_per_second = spec->quotas.of[QUOTA_spans_per_second],
@@ -153,6 +154,7 @@ bool view_team_same(const struct view_team_entry *a, const struct view_team_entr
                 a->pub.record_content == b->pub.record_content &&
                 a->pub.protect_records == b->pub.protect_records &&
                 a->pub.responses_keep_ms == b->pub.responses_keep_ms &&
+                a->pub.object_owner == b->pub.object_owner &&
                 a->pub.ingest_size_per_second == b->pub.ingest_size_per_second &&
                 a->pub.spans_per_second == b->pub.spans_per_second &&
                 a->pub.body_memory == b->pub.body_memory && a->pub.require.n == b->pub.require.n &&

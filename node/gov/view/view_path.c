@@ -412,6 +412,57 @@ const struct view_budget *view_budget_again(const struct view *v, const struct v
     return NULL;
 }
 
+/* --- customers --- */
+
+static void view_customer_add(struct view_customer *c, const struct spec_budget *b,
+                              const struct view_facts *f)
+{
+    const struct spec_match *m = &b->match;
+
+    if (!b->prepaid) {
+        return;
+    }
+    c->key = c->key || m->key.n > 0 || slice_eq(b->each, SLICE("key"));
+    c->user = c->user || m->user.n > 0 || slice_eq(b->each, SLICE("user"));
+    c->session = c->session || m->session.n > 0 || slice_eq(b->each, SLICE("session"));
+    for (size_t i = 0; i < f->n_tags; i++) {
+        bool selects = slice_starts(b->each, SLICE("tag.")) &&
+                       slice_eq(f->tags[i].key, slice_of(b->each.p + 4, b->each.n - 4));
+        for (size_t j = 0; j < m->n_tags; j++) {
+            selects = selects || slice_eq(f->tags[i].key, m->tags[j].key);
+        }
+        c->tags |= (uint64_t)selects << i;
+    }
+}
+
+struct view_customer view_customer(const struct view *v, const struct view_key *k,
+                                   const struct view_facts *f)
+{
+    const struct view_team *team = view_team_find(v, k);
+    const enum spec_object_owner owner = team != NULL ? team->object_owner : SPEC_OWNER_CUSTOMER;
+    struct view_customer c = {.key = owner == SPEC_OWNER_KEY, .user = owner == SPEC_OWNER_USER};
+    struct view_path found;
+    struct view_search s = {.lists = &v->scope.budgets,
+                            .key = k,
+                            .facts = f,
+                            .provider = SLICE(""),
+                            .model = SLICE(""),
+                            .path = &found};
+
+    static_assert(TAGS_MAX <= 64, "each tag has a bit");
+    if (owner == SPEC_OWNER_TEAM || v->level < OBJECT_LEVEL_CUSTOMER) {
+        return c;
+    }
+    (void)view_search_attempt(&s, v); /* A request with too many budgets is refused anyway. */
+    for (size_t i = 0; i < s.n_eaches; i++) {
+        view_customer_add(&c, &s.eaches[i]->spec, f);
+    }
+    for (size_t i = 0; i < found.n; i++) {
+        view_customer_add(&c, &found.budgets[i]->spec, f);
+    }
+    return c;
+}
+
 /* --- guardrails --- */
 
 /* Routes in routes have no circles (raft/state/fsm_route.c). */

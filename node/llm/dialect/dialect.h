@@ -70,6 +70,7 @@ struct chat_facts {
     bool litellm;    /* It has fields by which LiteLLM's clients name guardrails and prompts. */
     bool may_name_user; /* A key is as long as one under which clients name their user. */
     bool thread;        /* Goes on from an answer of Anthropic's that only its maker keeps. */
+    bool begins_thread; /* Asks Anthropic to keep its answer for that. */
     bool background;    /* Responses API: the provider works on after it has answered. */
     bool thoughts;      /* With signatures, which only one maker's models can read. */
     bool inline_tools;  /* Its messages may declare further tools. */

@@ -405,6 +405,8 @@ static void chat_scan_references(struct chat_scan *s)
     /* {"type": "continue", "previous_message_id": "..."}; one that begins refers to nothing. */
     s->facts.thread = s->dialect == DIALECT_ANTHROPIC && scan_given(s, FIELD_THREAD) &&
                       jsonscan_deep(s->json, CHAT_DEEP_THREAD) > 0;
+    s->facts.begins_thread =
+        s->dialect == DIALECT_ANTHROPIC && scan_given(s, FIELD_THREAD) && !s->facts.thread;
     refers = refers || s->facts.thread;
     s->facts.state = refers;
     for (size_t i = 0; i < CHAT_DEEP_TTL; i++) {

@@ -6,6 +6,7 @@
 #include "node/http/server/subrequest.h"
 #include "node/pipeline/request/agent.h"
 #include "node/pipeline/request/borrow.h"
+#include "node/pipeline/request/customer.h"
 #include "node/telemetry/query/cluster_query.h"
 #include "node/telemetry/store/owner_list.h"
 
@@ -150,6 +151,7 @@ void origin_write(const struct req *r, struct buf *out)
     struct row row = {.kind = ROW_REQUEST};
 
     origin_fill(r, &row);
+    row.name = customer_of(r);
     row_add(out, &row);
 }
 
@@ -160,15 +162,18 @@ static struct erasures *origin_erasures(const struct req *r)
     return env != NULL && env->authored != NULL ? authored_erasures(env->authored) : NULL;
 }
 
-struct slice origin_unless_erased(const struct req *r, struct slice stored)
+struct slice origin_unless_erased(const struct req *r, struct slice stored, struct slice *ret_customer)
 {
     struct slice bytes;
     struct row row;
 
-    return row_next(&stored, &bytes) == 1 && row_read(bytes, &row) == 0 &&
-                   !erasures_cover(origin_erasures(r), &row)
-               ? stored
-               : SLICE("");
+    *ret_customer = SLICE("");
+    if (row_next(&stored, &bytes) != 1 || row_read(bytes, &row) != 0 ||
+        erasures_cover(origin_erasures(r), &row)) {
+        return SLICE("");
+    }
+    *ret_customer = row.name;
+    return stored;
 }
 
 uint64_t origin_epoch(const struct req *r, bool of_any_team)
