@@ -120,7 +120,10 @@ static void node_on_leader(void *arg, const struct member *leader, bool is_me)
 
 static void node_on_stall(void *arg, bool is_stalled)
 {
-    gov_on_stall(((struct node *)arg)->gov, is_stalled);
+    struct node *n = arg;
+
+    watchdog_on_disk_stall(n->watchdog);
+    gov_on_stall(n->gov, is_stalled);
 }
 
 static void node_on_sync_reply(void *arg, const struct sync_reply *r)

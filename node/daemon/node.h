@@ -21,6 +21,7 @@
 #include "node/gov/renew.h"
 #include "node/llm/credentials/refresher.h"
 #include "node/mcp/login/host.h"
+#include "node/pipeline/request/readiness.h"
 #include "node/pipeline/request/req.h"
 #include "node/telemetry/evals/eval.h"
 #include "node/telemetry/query/cluster_query.h"
@@ -74,7 +75,7 @@ struct node {
     unsigned n_workers;
     struct tls_ctx *tls;   /* Of gateway and admin; NULL: plain. */
     _Atomic bool draining; /* Asked to stop: not ready any more. */
-    _Atomic int stale;     /* An enum readiness; the watchdog sets it. */
+    struct readiness_lease lease; /* The watchdog renews it. */
     struct watchdog *watchdog;
     struct timer leave_timer;
     struct pipeline pipeline;

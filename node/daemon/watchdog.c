@@ -18,12 +18,12 @@ struct watchdog {
     void (*on_superseded)(struct node *n);
     struct heartbeat *raft; /* Runs while the letter is on its way. */
     struct letter letter;
-    _Atomic bool is_asking;
-    _Atomic int stale; /* enum readiness, as the raft loop last found it. */
-    _Atomic bool is_only_server;
+    _Atomic bool is_asking, is_stopped;
+    /* The raft loop. */
+    struct barrier barrier; /* Has a callback while it is pending. */
+    uint64_t barrier_ms;    /* When it began, or 0 if the disk has stalled since. */
     /* Worker 0. */
     struct timer timer;
-    unsigned unanswered; /* Ticks, so that a pause of the whole process is no stall. */
     enum readiness logged;
 };
 
@@ -64,7 +64,62 @@ void watchdog_end_startup(void)
     (void)pthread_mutex_unlock(&startup.mutex);
 }
 
-/* Thread: raft. */
+/* --- on the raft loop --- */
+
+/* Nobody renews the lease once worker 0 has stopped, but other workers may still be draining. */
+static void watchdog_renew(struct watchdog *d, uint64_t until_ms)
+{
+    atomic_store(&d->node->lease.until_ms, until_ms);
+    if (atomic_load(&d->is_stopped)) {
+        atomic_store(&d->node->lease.until_ms, UINT64_MAX);
+    }
+}
+
+/* The lease counts from the start of the read, because the node may have stalled again since. */
+static void watchdog_on_barrier(struct barrier *b, int status)
+{
+    struct watchdog *d = CONTAINER_OF(b, struct watchdog, barrier);
+    struct node *n = d->node;
+    const uint64_t until_ms = d->barrier_ms + HEARTBEAT_STALL_MS;
+
+    b->cb = NULL;
+    if (status == 0 && d->barrier_ms != 0 && loop_now_ms(n->loop) < until_ms &&
+        gov_view_is_current(n->gov)) {
+        atomic_store(&n->lease.epoch, view_epoch(gov_newest(n->gov)));
+        watchdog_renew(d, until_ms);
+    }
+}
+
+static void watchdog_keep_lease(struct watchdog *d)
+{
+    struct node *n = d->node;
+    const uint64_t now_ms = loop_now_ms(n->loop);
+
+    /* Nothing can be revoked behind the back of a cluster's only server, and a node that is still
+     * joining catches up before its first view. */
+    if (gov_newest(n->gov) == NULL ||
+        (!consensus_is_gateway(n->consensus) && consensus_census(n->consensus).servers == 1)) {
+        watchdog_renew(d, UINT64_MAX);
+    } else if (now_ms < atomic_load(&n->lease.until_ms)) {
+        watchdog_renew(d, now_ms + HEARTBEAT_STALL_MS);
+    } else {
+        atomic_store(&n->lease.until_ms, READINESS_LAPSED);
+        if (d->barrier.cb == NULL && !gov_is_stalled(n->gov)) {
+            d->barrier = (struct barrier){.cb = watchdog_on_barrier};
+            d->barrier_ms = now_ms;
+            consensus_barrier(n->consensus, &d->barrier);
+        }
+    }
+}
+
+void watchdog_on_disk_stall(struct watchdog *d)
+{
+    d->barrier_ms = 0;
+    if (atomic_load(&d->node->lease.until_ms) != UINT64_MAX) {
+        atomic_store(&d->node->lease.until_ms, READINESS_LAPSED);
+    }
+}
+
 static void watchdog_on_letter(struct letter *l)
 {
     static const enum readiness by_standing[] = {[STANDING_GOOD] = READINESS_READY,
@@ -83,9 +138,8 @@ static void watchdog_on_letter(struct letter *l)
     if (stale == READINESS_BEHIND && gov_newest(n->gov) == NULL) {
         stale = READINESS_READY; /* It is still joining, and has served nothing. */
     }
-    atomic_store(&d->stale, (int)stale);
-    atomic_store(&d->is_only_server, !consensus_is_gateway(n->consensus) &&
-                                         consensus_census(n->consensus).servers == 1);
+    atomic_store(&n->lease.stale, (int)stale);
+    watchdog_keep_lease(d);
     heartbeat_end(d->raft);
     atomic_store(&d->is_asking, false);
     if (stale == READINESS_SUPERSEDED) {
@@ -93,19 +147,14 @@ static void watchdog_on_letter(struct letter *l)
     }
 }
 
-static enum readiness watchdog_ask(struct watchdog *d)
+/* --- on worker 0 --- */
+
+static void watchdog_ask(struct watchdog *d)
 {
-    d->unanswered++;
     if (!atomic_exchange(&d->is_asking, true)) {
-        d->unanswered = 0;
         heartbeat_begin(d->raft);
         mailbox_send(d->node->mailbox, &d->letter);
     }
-    /* Nothing can be revoked behind the back of a cluster's only server. */
-    if (d->unanswered >= HEARTBEAT_STALL_MS / WATCHDOG_MS && !atomic_load(&d->is_only_server)) {
-        return READINESS_STALLED;
-    }
-    return (enum readiness)atomic_load(&d->stale);
 }
 
 static void watchdog_report(struct watchdog *d, enum readiness now)
@@ -127,11 +176,9 @@ static void watchdog_on_timer(struct timer *t)
 {
     struct watchdog *d = CONTAINER_OF(t, struct watchdog, timer);
     struct node *n = d->node;
-    enum readiness stale;
 
     heartbeat_watch();
-    stale = watchdog_ask(d);
-    atomic_store(&n->stale, (int)stale);
+    watchdog_ask(d);
     watchdog_report(d, readiness_of(&n->workers[0].req, false));
     timer_start_on_beat(t, WATCHDOG_MS);
 }
@@ -145,6 +192,7 @@ struct watchdog *watchdog_new(struct node *n, void (*on_superseded)(struct node 
     d->raft = heartbeat_new(HEARTBEAT_RAFT, clock_system());
     d->letter.deliver = watchdog_on_letter;
     d->logged = READINESS_JOINING;
+    atomic_store(&n->lease.until_ms, UINT64_MAX);
     return d;
 }
 
@@ -156,7 +204,13 @@ void watchdog_start(struct watchdog *d)
 
 void watchdog_stop(struct watchdog *d)
 {
+    struct node *n = d->node;
+
     timer_stop(&d->timer);
+    atomic_store(&d->is_stopped, true);
+    if (loop_now_ms(n->workers[0].loop) < atomic_load(&n->lease.until_ms)) {
+        watchdog_renew(d, UINT64_MAX);
+    }
 }
 
 void watchdog_free(struct watchdog *d)

@@ -286,7 +286,7 @@ int worker_start(struct worker *w, struct node *n, unsigned no, struct errmsg *e
     w->req.public_url = n->cfg.public_url;
     w->req.disk_low = &n->disk_low;
     w->req.copying = &n->copying;
-    w->req.stale = &n->stale;
+    w->req.lease = &n->lease;
     w->req.bodies = &n->bodies;
     w->req.cache = n->cache;
     w->req.items = n->items;

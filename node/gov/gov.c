@@ -209,6 +209,11 @@ uint64_t gov_view_lag_ms(const struct gov *g)
     return g->lagging_ms != 0 ? loop_now_ms(g->loop) - g->lagging_ms : 0;
 }
 
+bool gov_view_is_current(const struct gov *g)
+{
+    return g->view != NULL && !g->building && g->lagging_ms == 0;
+}
+
 /* The new ledger may know an earlier state of the same incarnation, and would believe the journal.
  * Without one, it keeps all credit that this node held as presumed spent. */
 void gov_forget_journal(struct gov *g, struct batch *b)

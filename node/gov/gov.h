@@ -51,6 +51,7 @@ void gov_on_applied(struct gov *g);
 void gov_reread_secrets(struct gov *g);
 /* For how long changes have waited for the next view; 0 if none do. */
 uint64_t gov_view_lag_ms(const struct gov *g);
+bool gov_view_is_current(const struct gov *g); /* The newest view has all that is applied. */
 /* The journal is that of another cluster: @b deletes it. Only before the first registration. */
 void gov_forget_journal(struct gov *g, struct batch *b);
 void gov_on_leader(struct gov *g, bool known);

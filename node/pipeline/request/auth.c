@@ -346,7 +346,7 @@ static enum step_result req_auth(struct req *r)
 {
     struct presented p = {.key = {"", 0}};
     struct view *view = gov_view(r->worker->gov);
-    const int stale = atomic_load_explicit(r->worker->stale, memory_order_relaxed);
+    const enum readiness stale = readiness_of_view(r->worker);
     enum key_verdict v;
 
     if (gov_disk_stalled(r->worker->gov)) { /* It would not learn that a key has been revoked. */
@@ -360,7 +360,7 @@ static enum step_result req_auth(struct req *r)
         return req_join_wait(r);
     }
     if (stale != READINESS_READY) {
-        return req_refuse_stale(r, (enum readiness)stale);
+        return req_refuse_stale(r, stale);
     }
     if (auth_jwt_is_waiting(r)) {
         return STEP_WAIT;

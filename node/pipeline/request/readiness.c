@@ -14,6 +14,8 @@ static const struct {
     [READINESS_NO_LEADER] = {"no leader", "This node has no contact with a leader."},
     [READINESS_COPYING] = {"copying", "This node is still copying data from the other servers."},
     [READINESS_STALLED] = {"stalled", "The Raft thread of this node is stalled."},
+    [READINESS_CATCHING_UP] = {"catching up", "This node was stalled, and has not caught up with "
+                                              "the cluster yet."},
     [READINESS_BEHIND] = {"behind", "This node has not applied changes that the cluster has "
                                     "committed."},
     [READINESS_REMOVED] = {"removed", "This node was removed from its cluster."},
@@ -24,9 +26,28 @@ static const struct {
                                         "know, so the node must be upgraded."},
 };
 
+enum readiness readiness_of_view(const struct req_worker *w)
+{
+    const uint64_t until_ms = atomic_load(&w->lease->until_ms);
+    const enum readiness stale = (enum readiness)atomic_load(&w->lease->stale);
+    const uint64_t epoch = atomic_load(&w->lease->epoch);
+
+    if (until_ms != READINESS_LAPSED && loop_now_ms(w->loop) >= until_ms) {
+        return READINESS_STALLED;
+    }
+    if (stale != READINESS_READY) {
+        return stale;
+    }
+    if (until_ms == READINESS_LAPSED ||
+        (epoch > 0 && gov_view(w->gov) != NULL && view_epoch(gov_view(w->gov)) < epoch)) {
+        return READINESS_CATCHING_UP;
+    }
+    return READINESS_READY;
+}
+
 enum readiness readiness_of(const struct req_worker *w, bool needs_quorum)
 {
-    const enum readiness stale = (enum readiness)atomic_load(w->stale);
+    const enum readiness stale = readiness_of_view(w);
 
     if (gov_disk_stalled(w->gov)) {
         return READINESS_DISK_STALLED;
@@ -54,7 +75,7 @@ enum readiness readiness_of(const struct req_worker *w, bool needs_quorum)
 
 bool readiness_is_stale(const struct req_worker *w)
 {
-    return gov_disk_stalled(w->gov) || atomic_load(w->stale) != READINESS_READY;
+    return gov_disk_stalled(w->gov) || readiness_of_view(w) != READINESS_READY;
 }
 
 const char *readiness_status(enum readiness r)

@@ -5,7 +5,9 @@
 #ifndef NODE_PIPELINE_REQUEST_READINESS_H_
 #define NODE_PIPELINE_REQUEST_READINESS_H_
 
+#include <stdatomic.h>
 #include <stdbool.h>
+#include <stdint.h>
 
 #include "base/buf.h"
 
@@ -20,6 +22,7 @@ enum readiness {
     READINESS_COPYING,
     /* The node may have missed revocations, so it accepts no key. */
     READINESS_STALLED,
+    READINESS_CATCHING_UP,
     READINESS_BEHIND,
     READINESS_REMOVED,
     READINESS_REFUSED,
@@ -28,7 +31,18 @@ enum readiness {
     READINESS_N_
 };
 
+/* What the watchdog vouches for. Its word expires, so that a worker notices a stall of the Raft
+ * thread, or a pause of the whole process, before any other thread has run. */
+#define READINESS_LAPSED 0
+struct readiness_lease {
+    _Atomic int stale;         /* An enum readiness: why the state is stale, or READINESS_READY. */
+    _Atomic uint64_t until_ms; /* Monotonic. READINESS_LAPSED while the node catches up. */
+    _Atomic uint64_t epoch;    /* Earlier views are from before the node had caught up. */
+};
+
 struct req_worker;
+/* Returns why the worker's view may lack revocations, apart from a stalled disk, or READY. */
+enum readiness readiness_of_view(const struct req_worker *w);
 /* @needs_quorum: the node must also have a leader and a complete copy of the data. */
 enum readiness readiness_of(const struct req_worker *w, bool needs_quorum);
 bool readiness_is_stale(const struct req_worker *w); /* It may have missed revocations. */

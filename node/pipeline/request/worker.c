@@ -15,10 +15,10 @@ static void req_on_singleflight_idle(void *arg)
 void req_worker_init(struct req_worker *w, const struct pipeline *pipeline, struct loop *l,
                      struct gov_worker *gov, struct upstream *u, uint64_t body_bytes_max)
 {
-    static const _Atomic int never_stale = READINESS_READY;
+    static const struct readiness_lease never_stale = {.until_ms = UINT64_MAX};
 
     memset(w, 0, sizeof *w);
-    w->stale = &never_stale;
+    w->lease = &never_stale;
     w->pipeline = pipeline;
     w->loop = l;
     w->gov = gov;

@@ -78,7 +78,7 @@ struct req_worker {
     uint64_t body_bytes_max;
     bool records_client_ip;
     const _Atomic bool *disk_low, *copying;
-    const _Atomic int *stale; /* An enum readiness: why the state is stale, or READINESS_READY. */
+    const struct readiness_lease *lease;
     /* Until then requests wait for a starting node to join its cluster. */
     uint64_t join_until_ms;
     bool leaving; /* The node reports that it is not ready. */
