@@ -29,6 +29,8 @@ static inline const struct view_key *view_child_parent(const struct view_key *k)
     return k->child != NULL ? k->child->parent : NULL;
 }
 
+const struct view_key *view_child_find(const struct view *v, struct slice id);
+
 /* Whether @k's tree has been charged to that budget in advance. */
 bool view_child_has_paid(const struct view_key *k, struct slice budget);
 

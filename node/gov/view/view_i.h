@@ -152,7 +152,6 @@ void view_follow_end(struct view_follow *s);
 
 /* --- view_child.c --- */
 void view_child_free(struct pmap_entry *e);
-const struct view_key *view_child_find(const struct view *v, struct slice id);
 void view_child_follow_root(struct view_follow *s, struct slice root); /* That key has changed. */
 bool view_child_follow(struct view_follow *s); /* A part of the way, after the keys. */
 void view_child_follow_end(struct view_follow *s);

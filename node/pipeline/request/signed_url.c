@@ -1,44 +1,126 @@
-/* The query ends with "&signature=UNTIL.KEY.MAC". The MAC covers the method and all that comes
- * before it. */
+/* The query ends with "&signature=UNTIL.KEY.MAC". KEY is the id of the credential that was
+ * presented, which may be a child key or a personal key. The MAC covers the method, all that comes
+ * before it, and the MAC of that credential's secret, so a link ends when the secret does. A
+ * person's link also has "&signer=NAME", and its MAC covers the time of their last logout. */
 #include "node/pipeline/request/signed_url.h"
 
 #include "base/crypto.h"
+#include "base/percent.h"
+#include "node/gov/view/view_logouts.h"
+#include "node/gov/view/view_personal.h"
+#include "node/pipeline/request/auth.h"
 
 #define SIGNED_PARAM     "&signature="
+#define SIGNED_SIGNER    "&signer="
 #define SIGNED_MAC_CHARS (2 * SHA256_BYTES)
+#define SIGNED_TIE_LEVEL 9 /* Older nodes sign and verify without the secret. */
 
-static void signed_url_mac(const struct req *r, const char *text, char ret[SIGNED_MAC_CHARS + 1])
+static int64_t signed_url_logout_ms(const struct req *r, struct slice name)
+{
+    const struct slice none = SLICE("");
+    const struct person_claims claims = {
+        .name = name, .address = person_fold(name, r->arena), .subject = none, .subject_name = none, .login = none};
+    struct view_person person = {.logout_ms = 0};
+
+    if (name.n > 0) {
+        view_person(r->view, &claims, r->arena, &person);
+    }
+    return person.logout_ms;
+}
+
+/* @secret is the MAC of a key's secret, or NULL for the form of older nodes. */
+static void signed_url_mac(const struct req *r, const char *text, const uint8_t *secret,
+                           struct slice signer, char ret[SIGNED_MAC_CHARS + 1])
 {
     uint8_t digest[SHA256_BYTES], mac[SHA256_BYTES];
 
+    if (secret != NULL) {
+        hex_encode(secret, SHA256_BYTES, ret);
+        text = arena_printf(r->arena, "%s %s %lld", text, ret,
+                            (long long)signed_url_logout_ms(r, signer));
+    }
     crypto_sha256(slice_str(text), digest);
     view_flight_mac(r->view, digest, SLICE("(url)"), mac); /* No node has this name. */
     hex_encode(mac, sizeof mac, ret);
 }
 
-const char *signed_url_make(const struct req *r, const char *method, const char *target,
-                            int64_t until_ms)
+const char *signed_url_make(struct req *r, const char *method, const char *target, int64_t until_ms)
 {
     const struct exchange_request *q = exchange_request(r->exchange);
     const bool is_https =
         q->tls || slice_starts(headers_get(&q->headers, "x-forwarded-proto"), SLICE("https"));
+    const bool is_tied = view_feature_level(r->view) >= SIGNED_TIE_LEVEL;
+    const struct view_key *personal = is_tied ? view_key_find(r->view, auth_personal_id(r)) : NULL;
+    const struct view_key *key = personal != NULL ? personal : r->caller.key;
+    const bool is_old = personal == NULL && r->caller.has_old_secret;
+    const struct slice signer = is_tied && personal == NULL && r->caller.access_token.n > 0 ? r->caller.subject : SLICE("");
+    const uint8_t *secret = is_old ? key->spec.old_mac : key->spec.mac;
     const char *claims =
-        arena_printf(r->arena, "%s" SIGNED_PARAM "%lld.%.*s.", target,
+        arena_printf(r->arena, "%s%s%s" SIGNED_PARAM "%lld.%.*s.", target, signer.n > 0 ? SIGNED_SIGNER : "",
+                     percent_encode_copy(r->arena, signer, PERCENT_UNRESERVED).p,
                      (long long)(until_ms + clock_rewound_ms(loop_clock(r->worker->loop))),
-                     SLICE_FMT(r->caller.key->id));
+                     SLICE_FMT(is_tied && key->child != NULL ? key->child->id : key->id));
     char mac[SIGNED_MAC_CHARS + 1];
 
-    signed_url_mac(r, arena_printf(r->arena, "%s %s", method, claims), mac);
+    signed_url_mac(r, arena_printf(r->arena, "%s %s", method, claims), is_tied ? secret : NULL, signer, mac);
     return arena_printf(r->arena, "%s://%.*s%s%s", is_https ? "https" : "http",
                         SLICE_FMT(q->authority), claims, mac);
+}
+
+/* --- verifying --- */
+
+struct signed_url {
+    const struct req *req;
+    const char *text; /* What the MAC covers of the request. */
+    const char *mac;
+    struct slice signer;
+};
+
+static bool signed_url_is_by(const struct signed_url *u, const uint8_t *secret)
+{
+    char mac[SIGNED_MAC_CHARS + 1];
+
+    signed_url_mac(u->req, u->text, secret, u->signer, mac);
+    return crypto_equal(mac, u->mac, SIGNED_MAC_CHARS);
+}
+
+/* Returns the key that the credential @id stands for, if the secret that signed still works. */
+static const struct view_key *signed_url_find(const struct signed_url *u, struct slice id)
+{
+    const struct view *v = u->req->view;
+    const int64_t now_ms = loop_expiry_ms(u->req->worker->loop);
+    const struct view_key *k = view_key_find(v, id), *child = view_child_find(v, id);
+
+    if (child != NULL && signed_url_is_by(u, child->spec.mac)) {
+        return view_key_again(v, child, now_ms, &child) == KEY_OK ? child : NULL;
+    }
+    if (k == NULL) {
+        return NULL;
+    }
+    if (signed_url_is_by(u, k->spec.mac) ||
+        (now_ms < k->spec.old_until_ms && signed_url_is_by(u, k->spec.old_mac))) {
+        return k;
+    }
+    /* Such links are made until the upgrade is final, and last an hour at most. */
+    return signed_url_is_by(u, NULL) ? k : NULL;
+}
+
+bool signed_url_is_present(const struct req *r)
+{
+    const struct slice query = exchange_request(r->exchange)->query;
+
+    return slice_search(query, SLICE(SIGNED_PARAM)) < query.n;
 }
 
 struct slice signed_url_key(const struct req *r)
 {
     const struct exchange_request *q = exchange_request(r->exchange);
-    const size_t at = slice_search(q->query, SLICE(SIGNED_PARAM)) + strlen(SIGNED_PARAM);
-    char mac[SIGNED_MAC_CHARS + 1];
-    struct slice key, until;
+    const size_t claims_end = slice_search(q->query, SLICE(SIGNED_PARAM));
+    const size_t at = claims_end + strlen(SIGNED_PARAM);
+    const size_t signer_at = slice_search(q->query, SLICE(SIGNED_SIGNER)) + strlen(SIGNED_SIGNER);
+    struct signed_url u = {.req = r, .signer = SLICE("")};
+    const struct view_key *key;
+    struct slice id, until;
     uint64_t until_ms;
     size_t end;
 
@@ -46,16 +128,18 @@ struct slice signed_url_key(const struct req *r)
         return SLICE("");
     }
     end = q->query.n - SIGNED_MAC_CHARS;
-    key = slice_of(q->query.p + at, end - 1 - at);
-    signed_url_mac(r,
-                   arena_printf(r->arena, "%.*s %.*s?%.*s", SLICE_FMT(q->method),
-                                SLICE_FMT(q->path), (int)end, q->query.p),
-                   mac);
-    return crypto_equal(mac, q->query.p + end, SIGNED_MAC_CHARS) &&
-                   scan_token(&key, '.', SLICE_U64_BYTES, &until) == 0 &&
-                   scan_u64(until, INT64_MAX, &until_ms) == 0 &&
-                   (int64_t)until_ms > loop_expiry_ms(r->worker->loop) +
-                                           clock_rewound_ms(loop_clock(r->worker->loop))
-               ? key
-               : SLICE("");
+    id = slice_of(q->query.p + at, end - 1 - at);
+    if (scan_token(&id, '.', SLICE_U64_BYTES, &until) != 0 ||
+        scan_u64(until, INT64_MAX, &until_ms) != 0 ||
+        (int64_t)until_ms <= loop_expiry_ms(r->worker->loop) + clock_rewound_ms(loop_clock(r->worker->loop))) {
+        return SLICE("");
+    }
+    if (signer_at < claims_end) {
+        u.signer = percent_decode(r->arena, slice_of(q->query.p + signer_at, claims_end - signer_at));
+    }
+    u.text = arena_printf(r->arena, "%.*s %.*s?%.*s", SLICE_FMT(q->method), SLICE_FMT(q->path),
+                          (int)end, q->query.p);
+    u.mac = q->query.p + end;
+    key = signed_url_find(&u, id);
+    return key != NULL ? key->id : SLICE("");
 }
