@@ -200,6 +200,8 @@ int cli_call(struct cli *cli, const char *method, const char *path, const struct
         rc = cli_fail_err(rc, &err);
     } else if (cli->splits && c.status == 413) {
         rc = CLI_TOO_LARGE;
+    } else if (cli->probes && c.status >= 400 && c.status <= 404) {
+        rc = CLI_NO_MATCH;
     } else if (c.status < 200 || c.status > 299) {
         rc = cli_fail_reply(cli, &c);
     } else if (c.is_gateway ||

@@ -18,6 +18,7 @@ enum cli_exit {
     CLI_USAGE = 2,
     CLI_UNREACHABLE = 3, /* No node answered. */
     CLI_TOO_LARGE = 4,   /* Of cli_call() with `splits`; no exit code. */
+    CLI_NO_MATCH = 5,    /* Of cli_call() with `probes`; no exit code. */
 };
 
 struct cli {
@@ -28,6 +29,7 @@ struct cli {
     void (*place)(void *arg, const char *message, char *out, size_t cap);
     void *place_arg;
     bool splits; /* The caller can send less at a time: that a request is too large is not said. */
+    bool probes; /* The caller has another way: statuses 400 to 404 are not reported. */
 };
 
 /* "models" and "model" -> "model"; NULL when there is no such kind, which has then been said. */

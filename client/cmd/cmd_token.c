@@ -69,23 +69,41 @@ int cmd_token_list(struct cli *cli)
     return rc;
 }
 
+static int token_delete_at(struct cli *cli, const char *collection, yyjson_doc **ret)
+{
+    struct buf path;
+    int rc;
+
+    buf_init(&path, CLI_PATH_BYTES_MAX);
+    buf_add_str(&path, collection);
+    http_add_segment(&path, cli->args.words[0]);
+    buf_add_u8(&path, 0);
+    rc = path.full ? cli_fail(CLI_USAGE, "the name is too long")
+                   : cli_call(cli, "DELETE", path.p, NULL, ret);
+    buf_deinit(&path);
+    return rc;
+}
+
+/* Revoking a person deletes the token of that name too. Older nodes know only addresses. */
 int cmd_token_delete(struct cli *cli)
 {
+    const char *name = cli->args.words[0];
+    const bool is_address = strchr(name, '@') != NULL;
     yyjson_doc *doc = NULL;
-    bool is_person = strchr(cli->args.words[0], '@') != NULL;
-    struct buf path;
     yyjson_val *key;
     size_t i, n;
     int rc;
 
-    buf_init(&path, CLI_PATH_BYTES_MAX);
-    buf_add_str(&path, is_person ? "/admin/v1/logins" : "/admin/v1/tokens");
-    http_add_segment(&path, cli->args.words[0]);
-    buf_add_u8(&path, 0);
-    rc = path.full ? cli_fail(CLI_USAGE, "the name is too long")
-                   : cli_call(cli, "DELETE", path.p, NULL, &doc);
+    cli->probes = !is_address;
+    rc = token_delete_at(cli, "/admin/v1/logins", &doc);
+    cli->probes = false;
     if (rc == CLI_OK) {
-        (void)printf(is_person ? "%s: logged out\n" : "token %s: deleted\n", cli->args.words[0]);
+        (void)printf("%s: logged out\n", name);
+    } else if (!is_address && (rc == CLI_NO_MATCH || rc == CLI_REFUSED)) {
+        rc = token_delete_at(cli, "/admin/v1/tokens", &doc);
+        if (rc == CLI_OK) {
+            (void)printf("token %s: deleted\n", name);
+        }
     }
     yyjson_arr_foreach(yyjson_obj_get(yyjson_doc_get_root(doc), "issued_keys"), i, n, key)
     {
@@ -95,6 +113,5 @@ int cmd_token_delete(struct cli *cli)
                        yyjson_get_str(key), yyjson_get_str(key));
     }
     yyjson_doc_free(doc);
-    buf_deinit(&path);
     return rc;
 }

@@ -349,6 +349,21 @@ static void token_end_named(struct fsm *f, const struct cmd *c)
     }
 }
 
+/* A user without an @ has no session to end, and no logout to store: it would take the place of the
+ * token of that name. */
+static void token_end_user(struct fsm *f, const struct cmd *c)
+{
+    struct fsm_note n;
+
+    if (table_get(&f->tables[FSM_T_TOKEN], c->token.name) != NULL) {
+        (void)table_remove(&f->tables[FSM_T_TOKEN], c->token.name);
+        token_note(f, c, true);
+    }
+    if (fsm_note_begin(f, &n, c, "logout", "person", c->token.name)) {
+        fsm_note_end(f, &n);
+    }
+}
+
 static void token_log_out(struct fsm *f, const struct cmd *c, size_t n_logouts,
                           struct fsm_result *ret)
 {
@@ -359,7 +374,9 @@ static void token_log_out(struct fsm *f, const struct cmd *c, size_t n_logouts,
         token_end_agents(f, c);
         token_end_named(f, c);
     }
-    if (!token_is_person(c->token.name)) {
+    if (!token_is_person(c->token.name) && c->token.is_delete && f->s.level >= CMD_LEVEL_END_USER) {
+        token_end_user(f, c);
+    } else if (!token_is_person(c->token.name)) {
         fsm_result_fail(ret, Q_EINVAL, "Expected a person as the audit log names one, with an @.");
     } else if (before_ms == 0 && n_logouts >= LOGOUTS_MAX) {
         fsm_result_fail(ret, Q_ETOOBIG, "%d people have logged out within a day.", LOGOUTS_MAX);

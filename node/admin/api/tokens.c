@@ -14,6 +14,7 @@
 #include "base/clock.h"
 #include "base/crypto.h"
 #include "node/admin/api/api_i.h"
+#include "node/admin/self/personal_key.h"
 #include "node/auth/jwt.h"
 #include "node/auth/oidc.h"
 #include "raft/state/fsm_person.h"
@@ -95,13 +96,43 @@ static void token_answer_ended(struct call *c)
     call_answer(c, 200);
 }
 
+/* Whether @key has a `user` or a `pin.user` who is @person. There may be very many keys, so this
+ * reads no more than that. */
+static bool token_key_is_of(const struct fsm *f, const struct resource *key, struct slice person)
+{
+    yyjson_doc *doc = NULL;
+    yyjson_val *spec, *user;
+    bool is;
+
+    if (slice_search(key->spec, SLICE("\"user\"")) == key->spec.n) {
+        return false;
+    }
+    (void)json_parse(key->spec, &doc, NULL);
+    spec = yyjson_doc_get_root(doc);
+    user = yyjson_obj_get(spec, "user");
+    user = user != NULL ? user : yyjson_obj_get(yyjson_obj_get(spec, "pin"), "user");
+    is = user != NULL && slice_ieq(fsm_person_of(f, json_slice(user)), person);
+    yyjson_doc_free(doc);
+    return is;
+}
+
+/* Advances @at to the next key that an admin has issued to the user @name. */
+static bool token_issued_key_next(struct call *c, struct slice name, struct resource *at)
+{
+    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
+    const struct slice person = fsm_person_of(f, name);
+
+    while (fsm_next(f, KIND_KEY, at)) {
+        if (token_key_is_of(f, at, person)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Keys that an admin has issued may run an application, so they are reported and not revoked. */
 static void token_answer_revoked(struct call *c)
 {
-    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
-    const struct slice person = fsm_person_of(f, person_fold(c->wanted, &c->arena));
-    const struct slice user = fsm_get(f, KIND_USER, c->wanted, NULL) ? c->wanted : person;
-    struct resource r;
     struct jsonw w;
     struct spec s;
 
@@ -110,10 +141,9 @@ static void token_answer_revoked(struct call *c)
     jsonw_kslice(&w, "name", c->wanted);
     jsonw_key(&w, "issued_keys");
     jsonw_arr(&w);
-    for (struct slice id = SLICE(""); fsm_referrer_next(f, KIND_USER, user, KIND_KEY, &id);) {
-        if (fsm_get(f, KIND_KEY, id, &r) &&
-            spec_parse(KIND_KEY, id, r.spec, &c->arena, &s, NULL) == 0 && !s.key.revoked) {
-            jsonw_slice(&w, id);
+    for (struct resource r = {.name = SLICE("")}; token_issued_key_next(c, c->wanted, &r);) {
+        if (spec_parse(KIND_KEY, r.name, r.spec, &c->arena, &s, NULL) == 0 && !s.key.revoked) {
+            jsonw_slice(&w, r.name);
         }
     }
     jsonw_arr_end(&w);
@@ -148,10 +178,18 @@ static void token_done(struct submit *s)
     }
 }
 
+static bool token_is_address(struct slice name)
+{
+    return slice_find(name, '@') < name.n;
+}
+
 static uint32_t token_level(const struct token_edit *e)
 {
     struct errmsg err;
 
+    if (e->role == TOKEN_LOGOUT && e->is_delete && !token_is_address(e->name)) {
+        return CMD_LEVEL_END_USER;
+    }
     if (e->role == TOKEN_DEVELOPER || (!e->is_delete && e->role != TOKEN_LOGOUT &&
                                        spec_check_name(KIND_TEAM, e->name, &err) != 0)) {
         return CMD_LEVEL_DEVELOPER;
@@ -172,8 +210,8 @@ static void token_run(struct call *c)
             return;
         }
         call_error(c, 409, "conflict",
-                   "This token cannot be created until all nodes run this version, and the upgrade "
-                   "is finalized.");
+                   "%s until all nodes run this version, and the upgrade is finalized.",
+                   e->is_delete ? "A user without an @ cannot be revoked" : "This token cannot be created");
         return;
     }
     cmd.token.is_delete = e->is_delete;
@@ -298,14 +336,32 @@ void tokens_delete(struct call *c, struct slice name)
 
 /* --- logins --- */
 
+/* Anybody may have an address at the identity provider, but another name must be known here. */
+static void tokens_run_end_user(struct call *c)
+{
+    const struct slice name = token_edit_of(c)->name;
+    const struct self_world world = self_world_of(c);
+    struct cmd_resource_op *personal;
+
+    if (fsm_get(world.fsm, KIND_USER, name, NULL) ||
+        token_issued_key_next(c, name, &(struct resource){.name = SLICE("")}) ||
+        personal_keys_deletions(&world, name, &personal) > 0) {
+        token_run(c);
+    } else {
+        call_error(c, 404, "not_found", "There is no user %.*s.", SLICE_FMT(name));
+    }
+}
+
 static void tokens_end_until(struct call *c, struct slice person, int64_t issued_ms,
                              bool agents_too)
 {
+    const bool is_user = agents_too && !token_is_address(person) && person.n <= NAME_BYTES_MAX;
+
     (void)token_edit_new(c, (struct token_edit){.is_delete = agents_too,
                                                 .name = person,
                                                 .role = TOKEN_LOGOUT,
                                                 .expires_ms = issued_ms + LOGIN_MS_MAX});
-    call_to_raft(c, token_run, false);
+    call_to_raft(c, is_user ? tokens_run_end_user : token_run, is_user);
 }
 
 void tokens_log_out(struct call *c)
