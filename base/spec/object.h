@@ -56,7 +56,7 @@ struct spec_job { /* The provider is at work; node/endpoints/jobs/README.md. */
 struct spec_object { /* name is the provider's own id: "file-abc". */
     struct slice team, provider;
     struct slice customer; /* See node/pipeline/request/customer.h; "" for the whole team. */
-    struct slice account; /* Which of the provider's credentials made it. */
+    struct slice account;  /* Which of the provider's credentials made it. */
     struct slice model;
     struct slice asked; /* The client's name for it, such as a route: rules may match that. */
     struct spec_work work;

@@ -28,7 +28,7 @@ struct spec_team {
     struct slice org; /* "" none */
     bool blocked, record_content, protect_records;
     uint64_t record_keep_ms, record_content_keep_ms, record_bytes_max; /* 0: no bound. */
-    uint64_t responses_keep_ms;   /* 0: translated responses are not stored. */
+    uint64_t responses_keep_ms; /* 0: translated responses are not stored. */
     enum spec_object_owner object_owner;
     struct spec_labels residency; /* The regions that may store its records; none: all. */
     struct spec_patterns tools;

@@ -73,8 +73,8 @@ struct node {
     struct rotation *rotation; /* Follows keys, certificates and secrets. */
     struct worker *workers;
     unsigned n_workers;
-    struct tls_ctx *tls;   /* Of gateway and admin; NULL: plain. */
-    _Atomic bool draining; /* Asked to stop: not ready any more. */
+    struct tls_ctx *tls;          /* Of gateway and admin; NULL: plain. */
+    _Atomic bool draining;        /* Asked to stop: not ready any more. */
     struct readiness_lease lease; /* The watchdog renews it. */
     struct watchdog *watchdog;
     struct timer leave_timer;

@@ -142,9 +142,9 @@ static bool cache_key_names(struct attempt *a, const struct spec_cache *spec, st
 static void cache_key_owner(const struct call *call, struct buf *b)
 {
     const struct req *r = call->req;
-    const bool is_stored = call->facts->begins_thread ||
-                           (r->dialect == DIALECT_RESPONSES &&
-                            body_type(body_get(req_body(r), "store")) != BODY_FALSE);
+    const bool is_stored =
+        call->facts->begins_thread || (r->dialect == DIALECT_RESPONSES &&
+                                       body_type(body_get(req_body(r), "store")) != BODY_FALSE);
     const struct slice customer = is_stored ? customer_of(r) : SLICE("");
 
     if (customer.n > 0 || call->facts->begins_thread) {

@@ -184,10 +184,12 @@ static enum step_result references_next(struct references *f)
         return STEP_NEXT;
     }
     f->attributes = f->at == 0 ? customer_attributes(r) : f->attributes;
-    f->lookup = gov_kept(
-        r->worker->gov,
-        &(struct gov_kept_ask){.what = GOV_KEPT_WHOSE, .id = f->ids[f->at], .team = req_owner(r), .attributes = f->attributes},
-        references_on_lookup, f);
+    f->lookup = gov_kept(r->worker->gov,
+                         &(struct gov_kept_ask){.what = GOV_KEPT_WHOSE,
+                                                .id = f->ids[f->at],
+                                                .team = req_owner(r),
+                                                .attributes = f->attributes},
+                         references_on_lookup, f);
     return STEP_WAIT;
 }
 

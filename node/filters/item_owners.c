@@ -28,7 +28,7 @@ struct items_reader {
     struct sse events;
     bool is_stream;
     bool is_message, is_thread; /* The response is Anthropic's, and can be continued. */
-    bool is_off; /* Nothing more is recorded. */
+    bool is_off;                /* Nothing more is recorded. */
 };
 
 /* --- reading a response --- */

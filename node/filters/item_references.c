@@ -160,7 +160,8 @@ static void item_refs_read(void *state, const struct pure_input *from)
         item_refs_find_in_batch(f, part.value);
     }
     if (json_parse_loose(from->text, &doc) == 0) {
-        (f->is_batch ? item_refs_find_in_message_batch : item_refs_find)(f, yyjson_doc_get_root(doc));
+        (f->is_batch ? item_refs_find_in_message_batch : item_refs_find)(f,
+                                                                         yyjson_doc_get_root(doc));
         yyjson_doc_free(doc);
     }
     f->arena = NULL;
@@ -185,7 +186,8 @@ static void item_refs_on_lookup(void *owner, size_t foreign)
     ids->at += foreign;
     req_resume(f->req, foreign < f->n_asked
                            ? req_fail(f->req, 404, "not_found", "The %s \"%.*s\" was not found.",
-                                      ids == &f->items ? "item" : "conversation", SLICE_FMT(ids->of[ids->at]))
+                                      ids == &f->items ? "item" : "conversation",
+                                      SLICE_FMT(ids->of[ids->at]))
                            : item_refs_next(f));
 }
 
@@ -202,8 +204,8 @@ static enum step_result item_refs_next(struct item_refs *f)
         f->who = (struct owners_caller){req_owner(r), customer_of(r), customer_attributes(r)};
     }
     f->n_asked = left < OWNERS_IDS_MAX ? left : OWNERS_IDS_MAX;
-    f->lookup = owners_check(r->worker->gov, &f->who, ids->of + ids->at, f->n_asked, ids == &f->conversations,
-                             item_refs_on_lookup, f);
+    f->lookup = owners_check(r->worker->gov, &f->who, ids->of + ids->at, f->n_asked,
+                             ids == &f->conversations, item_refs_on_lookup, f);
     return STEP_WAIT;
 }
 

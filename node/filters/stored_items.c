@@ -132,8 +132,8 @@ static enum step_result stored_refuse(struct req *r, struct slice item, struct s
                               "created with store: false. Send the whole conversation instead.";
 
     if (response.n == 0) {
-        (void)req_fail(r, 404, "not_found", "The item \"%.*s\" was not found. %s",
-                       SLICE_FMT(item), why);
+        (void)req_fail(r, 404, "not_found", "The item \"%.*s\" was not found. %s", SLICE_FMT(item),
+                       why);
     } else {
         (void)req_fail(r, 400, "previous_response_not_found",
                        "The response \"resp_%.*s\" was not found. %s", SLICE_FMT(response), why);

@@ -85,7 +85,7 @@
 #define CMD_LEVEL_MONTH    8 /* raft/state/month.h */
 #define CMD_LEVEL_SET_TIME 8 /* raft/state/fsm_time.c */
 /* Tokens of developers, and tokens that are named after an email address. */
-#define CMD_LEVEL_END_USER 9 /* A logout can name a user without an @. */
+#define CMD_LEVEL_END_USER  9 /* A logout can name a user without an @. */
 #define CMD_LEVEL_DEVELOPER 8
 #define CMD_LEVEL_PRICES    8 /* raft/state/fsm_prices.h */
 

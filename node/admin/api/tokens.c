@@ -211,7 +211,8 @@ static void token_run(struct call *c)
         }
         call_error(c, 409, "conflict",
                    "%s until all nodes run this version, and the upgrade is finalized.",
-                   e->is_delete ? "A user without an @ cannot be revoked" : "This token cannot be created");
+                   e->is_delete ? "A user without an @ cannot be revoked"
+                                : "This token cannot be created");
         return;
     }
     cmd.token.is_delete = e->is_delete;

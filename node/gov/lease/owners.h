@@ -15,7 +15,8 @@ struct owners_ask;
 /* Records in the background that @customer of @team, or with "" the whole team, was given these
  * ids. This node knows it at once.
  * Thread: any, while the worker has a request open. */
-void owners_record(struct gov_worker *w, struct slice team, struct slice customer, const struct slice *ids, size_t n);
+void owners_record(struct gov_worker *w, struct slice team, struct slice customer,
+                   const struct slice *ids, size_t n);
 
 /* The texts are those of node/pipeline/request/customer.h. */
 struct owners_caller {
@@ -24,7 +25,8 @@ struct owners_caller {
 /* Calls @cb once, never before returning, with the index of an id that only others were given, or
  * with @n. With @claims, those that have no owner yet become the caller's. */
 struct owners_ask *owners_check(struct gov_worker *w, const struct owners_caller *who,
-                                const struct slice *ids, size_t n, bool claims, void (*cb)(void *owner, size_t foreign), void *owner);
+                                const struct slice *ids, size_t n, bool claims,
+                                void (*cb)(void *owner, size_t foreign), void *owner);
 void owners_cancel(struct owners_ask *q); /* Instead of the callback. */
 
 #endif /* NODE_GOV_LEASE_OWNERS_H_ */

@@ -337,7 +337,8 @@ static void req_key_accepted(struct req *r, struct presented *p)
         r->caller.attribution.aliases = k->child->aliases;
         r->caller.attribution.n_aliases =
             view_personal_marks_child(k->child) ? 0 : k->child->n_aliases;
-    } else if (k->spec.old_until_ms != 0 && loop_expiry_ms(r->worker->loop) < k->spec.old_until_ms) {
+    } else if (k->spec.old_until_ms != 0 &&
+               loop_expiry_ms(r->worker->loop) < k->spec.old_until_ms) {
         r->caller.has_old_secret = req_key_check(r, p, k->spec.old_until_ms, &later) == KEY_REVOKED;
     }
 }
@@ -377,10 +378,11 @@ static enum step_result req_auth(struct req *r)
     }
     if (p.key.n == 0 && p.n_others == 0 && p.key_id.n == 0) {
         metric_inc(METRIC_auth_refused_total);
-        return req_fail(r, 401, "invalid_api_key", "%s",
-                        signed_url_is_present(r)
-                            ? "This link is not valid. It has expired, or its key was rotated or has ended."
-                            : "No API key was sent. Send a Quorate key (qk-...) as a bearer token.");
+        return req_fail(
+            r, 401, "invalid_api_key", "%s",
+            signed_url_is_present(r)
+                ? "This link is not valid. It has expired, or its key was rotated or has ended."
+                : "No API key was sent. Send a Quorate key (qk-...) as a bearer token.");
     }
     if (p.differ) {
         metric_inc(METRIC_auth_refused_total);

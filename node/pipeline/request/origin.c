@@ -162,7 +162,8 @@ static struct erasures *origin_erasures(const struct req *r)
     return env != NULL && env->authored != NULL ? authored_erasures(env->authored) : NULL;
 }
 
-struct slice origin_unless_erased(const struct req *r, struct slice stored, struct slice *ret_customer)
+struct slice origin_unless_erased(const struct req *r, struct slice stored,
+                                  struct slice *ret_customer)
 {
     struct slice bytes;
     struct row row;

@@ -22,7 +22,8 @@ void origin_fill(const struct req *r, struct row *row);
 void origin_write(const struct req *r, struct buf *out);
 /* Returns what follows them in @stored, or "" if it has been erased. The caller must check
  * @ret_customer, a part of @stored, with spec_object_is_for(). */
-struct slice origin_unless_erased(const struct req *r, struct slice stored, struct slice *ret_customer);
+struct slice origin_unless_erased(const struct req *r, struct slice stored,
+                                  struct slice *ret_customer);
 /* Returns a number that changes with each erasure in the request's team, or in any team. It is 0
  * if there was none. */
 uint64_t origin_epoch(const struct req *r, bool of_any_team);

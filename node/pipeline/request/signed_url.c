@@ -18,8 +18,11 @@
 static int64_t signed_url_logout_ms(const struct req *r, struct slice name)
 {
     const struct slice none = SLICE("");
-    const struct person_claims claims = {
-        .name = name, .address = person_fold(name, r->arena), .subject = none, .subject_name = none, .login = none};
+    const struct person_claims claims = {.name = name,
+                                         .address = person_fold(name, r->arena),
+                                         .subject = none,
+                                         .subject_name = none,
+                                         .login = none};
     struct view_person person = {.logout_ms = 0};
 
     if (name.n > 0) {
@@ -53,16 +56,18 @@ const char *signed_url_make(struct req *r, const char *method, const char *targe
     const struct view_key *personal = is_tied ? view_key_find(r->view, auth_personal_id(r)) : NULL;
     const struct view_key *key = personal != NULL ? personal : r->caller.key;
     const bool is_old = personal == NULL && r->caller.has_old_secret;
-    const struct slice signer = is_tied && personal == NULL && r->caller.access_token.n > 0 ? r->caller.subject : SLICE("");
+    const struct slice signer =
+        is_tied && personal == NULL && r->caller.access_token.n > 0 ? r->caller.subject : SLICE("");
     const uint8_t *secret = is_old ? key->spec.old_mac : key->spec.mac;
-    const char *claims =
-        arena_printf(r->arena, "%s%s%s" SIGNED_PARAM "%lld.%.*s.", target, signer.n > 0 ? SIGNED_SIGNER : "",
-                     percent_encode_copy(r->arena, signer, PERCENT_UNRESERVED).p,
-                     (long long)(until_ms + clock_rewound_ms(loop_clock(r->worker->loop))),
-                     SLICE_FMT(is_tied && key->child != NULL ? key->child->id : key->id));
+    const char *claims = arena_printf(
+        r->arena, "%s%s%s" SIGNED_PARAM "%lld.%.*s.", target, signer.n > 0 ? SIGNED_SIGNER : "",
+        percent_encode_copy(r->arena, signer, PERCENT_UNRESERVED).p,
+        (long long)(until_ms + clock_rewound_ms(loop_clock(r->worker->loop))),
+        SLICE_FMT(is_tied && key->child != NULL ? key->child->id : key->id));
     char mac[SIGNED_MAC_CHARS + 1];
 
-    signed_url_mac(r, arena_printf(r->arena, "%s %s", method, claims), is_tied ? secret : NULL, signer, mac);
+    signed_url_mac(r, arena_printf(r->arena, "%s %s", method, claims), is_tied ? secret : NULL,
+                   signer, mac);
     return arena_printf(r->arena, "%s://%.*s%s%s", is_https ? "https" : "http",
                         SLICE_FMT(q->authority), claims, mac);
 }
@@ -131,11 +136,13 @@ struct slice signed_url_key(const struct req *r)
     id = slice_of(q->query.p + at, end - 1 - at);
     if (scan_token(&id, '.', SLICE_U64_BYTES, &until) != 0 ||
         scan_u64(until, INT64_MAX, &until_ms) != 0 ||
-        (int64_t)until_ms <= loop_expiry_ms(r->worker->loop) + clock_rewound_ms(loop_clock(r->worker->loop))) {
+        (int64_t)until_ms <=
+            loop_expiry_ms(r->worker->loop) + clock_rewound_ms(loop_clock(r->worker->loop))) {
         return SLICE("");
     }
     if (signer_at < claims_end) {
-        u.signer = percent_decode(r->arena, slice_of(q->query.p + signer_at, claims_end - signer_at));
+        u.signer =
+            percent_decode(r->arena, slice_of(q->query.p + signer_at, claims_end - signer_at));
     }
     u.text = arena_printf(r->arena, "%.*s %.*s?%.*s", SLICE_FMT(q->method), SLICE_FMT(q->path),
                           (int)end, q->query.p);
