@@ -45,7 +45,7 @@ before(async () => {
   await cluster.apply(
     { kind: 'provider', name: 'openai', spec: { dialect: 'openai', responses: true, prices: 'openai', base_url: `${base}/v1`, api_key: { value: 'k' } } },
     { kind: 'provider', name: 'anthropic', spec: { dialect: 'anthropic', prices: 'anthropic', base_url: base, api_key: { value: 'k' } } },
-    { kind: 'route', name: 'cached', spec: { targets: [{ provider: 'sim', model: 'echo' }], cache: { ttl: '1h', scope: 'team' } } });
+    { kind: 'route', name: 'cached', spec: { targets: [{ provider: 'openai', model: 'gpt-4o' }], cache: { ttl: '1h', scope: 'team' } } });
 });
 after(async () => {
   vendor.close().closeAllConnections();
