@@ -17,7 +17,8 @@ let cluster, url, made = 0;
 function create(collection, asked) {
   const id = `${PREFIXES[collection]}_${++made}`;
   const more = {
-    responses: { status: 'completed', store: true, usage, output: [{ type: 'message', id: `item_${made}`, role: 'assistant', content: [] }] },
+    responses: { status: 'completed', store: true, usage,
+      output: [{ type: 'message', id: `item_${made}`, role: 'assistant', content: [{ type: 'output_text', text: 'Hello', annotations: [] }] }] },
     messages: { type: 'message', role: 'assistant', content: [], stop_reason: 'end_turn', usage, container: asked.tools && { id: `container_${made}` } },
     'messages/batches': { processing_status: 'in_progress' },
   };
@@ -61,6 +62,7 @@ const wallet = (name, spec) => cluster.apply({ kind: 'budget', name, spec: { pre
 const pay = (budget, customer) => cluster.admin('POST', 'credit/entries', { budget, customer, amount: '500', id: `payment-${++made}` });
 const respond = (who, body) => who.openai.responses.create({ model: 'openai/gpt-4o', input: 'Hi', max_output_tokens: 16, ...body });
 const message = (who, body) => who.claude.messages.create({ model: 'anthropic/claude-haiku-4-5', ...hello, ...body });
+const interact = (who, body) => who.openai.post('/interactions', { body: { model: 'sim/echo', input: 'Hi', ...body } });
 const batchOf = (who, { id }) => who.openai.batches.create({ input_file_id: id, endpoint: '/v1/chat/completions', completion_window: '24h' });
 const messageBatch = (who, more) => who.claude.messages.batches.create({
   requests: [{ custom_id: '1', params: { model: 'claude-haiku-4-5', ...hello, ...more } }] });
@@ -77,7 +79,7 @@ async function makeObjects(owner) {
   const file = await upload(owner), batch = await batchOf(owner, file), messages = await messageBatch(owner);
   const video = await owner.openai.videos.create({ model: 'openai/sora-2', prompt: 'A cat' });
   const conversation = `conv_${++made}`, response = await respond(owner, { conversation }), translated = await respond(owner, { model: 'sim/echo' });
-  const interaction = await owner.openai.post('/interactions', { body: { model: 'sim/echo', input: 'Hi' } });
+  const interaction = await interact(owner);
   const thread = await message(owner, { thread: { type: 'create' } });
   const reference = ({ output }) => [{ type: 'item_reference', id: output[0].id }];
   return {
@@ -104,7 +106,7 @@ async function makeObjects(owner) {
     'continue a translated response': (who) => respond(who, { model: 'sim/echo', previous_response_id: translated.id }),
     'name a translated item': (who) => respond(who, { model: 'sim/echo', input: reference(translated) }),
     'get an interaction': (who) => who.openai.get(`/interactions/${interaction.id}`),
-    'continue an interaction': (who) => who.openai.post('/interactions', { body: { model: 'sim/echo', input: 'Hi', previous_interaction_id: interaction.id } }),
+    'continue an interaction': (who) => interact(who, { previous_interaction_id: interaction.id }),
     'continue a thread': (who) => message(who, { thread: { type: 'continue', previous_message_id: thread.id } }),
   };
 }

@@ -10,6 +10,7 @@
  *   DELETE agent-logins/ID */
 #include <string.h>
 
+#include "base/body/body.h"
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/crypto.h"
@@ -104,7 +105,7 @@ static bool token_key_is_of(const struct fsm *f, const struct resource *key, str
     yyjson_val *spec, *user;
     bool is;
 
-    if (slice_search(key->spec, SLICE("\"user\"")) == key->spec.n) {
+    if (!body_may_have(body_of_text(key->spec), "user")) {
         return false;
     }
     (void)json_parse(key->spec, &doc, NULL);
