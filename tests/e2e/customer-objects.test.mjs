@@ -184,9 +184,9 @@ test("a team's setting separates its users or keys, or lets its customers share"
 
   // A cached response has the id of the first request, so it is shared only if it is not stored.
   const cached = async (who, store) => (await respond(who, { model: 'cached', store })).id;
-  const first = await cached(ada, true);
-  assert.equal(await cached(ada, true), first);
-  assert.notEqual(await cached(bob, true), first);
+  const first = await cached(ada);
+  assert.equal(await cached(ada), first);
+  assert.notEqual(await cached(bob), first);
   assert.equal(await cached(ada, false), await cached(bob, false));
 
   await team('users', { object_owner: 'key' });
