@@ -15,21 +15,40 @@ struct thread_job {
     void *arg;
 };
 
+bool thread_set_signal_stack(char stack[THREAD_SIGNAL_STACK_BYTES])
+{
+    stack_t s;
+
+    if (sigaltstack(NULL, &s) != 0 || (s.ss_flags & SS_DISABLE) == 0) {
+        return false;
+    }
+    s = (stack_t){.ss_size = THREAD_SIGNAL_STACK_BYTES};
+    s.ss_sp = stack;
+    return sigaltstack(&s, NULL) == 0;
+}
+
 static void *thread_main(void *arg)
 {
     const struct thread_job job = *(struct thread_job *)arg;
+    char *stack = mem_alloc(THREAD_SIGNAL_STACK_BYTES);
+    const bool uses_stack = thread_set_signal_stack(stack);
 
     mem_free(arg);
     os_name_thread(job.name);
     job.run(job.arg);
     block_pool_release();
+    if (uses_stack) {
+        (void)sigaltstack(&(stack_t){.ss_size = THREAD_SIGNAL_STACK_BYTES, .ss_flags = SS_DISABLE},
+                          NULL);
+    }
+    mem_free(stack);
     return NULL;
 }
 
-/* The signals of faults stay unblocked, or a sanitizer could not report a crash. */
+/* The signals of faults stay unblocked, or nothing could report a crash. */
 static void thread_block_signals(sigset_t *ret_old)
 {
-    static const int faults[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL};
+    static const int faults[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP};
     sigset_t blocked;
 
     (void)sigfillset(&blocked);

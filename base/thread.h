@@ -20,6 +20,12 @@ void thread_join(pthread_t thread);
  * it must own @arg or hold a reference to it. */
 int thread_run_detached(const char *name, void (*run)(void *arg), void *arg);
 
+#define THREAD_SIGNAL_STACK_BYTES (64u << 10)
+
+/* Lets the calling thread handle a signal even if its stack has overflowed. Returns false if it has
+ * such a stack already. The threads that this module starts get one. */
+bool thread_set_signal_stack(char stack[THREAD_SIGNAL_STACK_BYTES]);
+
 /* Waits for a signal, or for @ms on a clock that nobody sets. Returns false after a timeout. */
 bool thread_cond_wait_ms(pthread_cond_t *cond, pthread_mutex_t *mutex, unsigned ms);
 

@@ -50,6 +50,7 @@ static bool reclaim_start_thread(struct reclaim *r)
     sigset_t all, old;
 
     (void)sigfillset(&all);
+    (void)sigdelset(&all, SIGSEGV); /* Otherwise a crash in free() could not be reported. */
     (void)pthread_sigmask(SIG_SETMASK, &all, &old);
     r->has_thread = pthread_create(&r->thread, NULL, reclaim_thread, r) == 0;
     (void)pthread_sigmask(SIG_SETMASK, &old, NULL);

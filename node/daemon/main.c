@@ -34,6 +34,7 @@
 #include "node/daemon/authored_hooks.h"
 #include "node/daemon/caches.h"
 #include "node/daemon/confine.h"
+#include "node/daemon/crash.h"
 #include "node/daemon/dev.h"
 #include "node/daemon/disk.h"
 #include "node/daemon/membership.h"
@@ -599,6 +600,7 @@ static int node_run(struct node *n, bool rejoin, struct dev *dev)
     (void)prctl(PR_SET_DUMPABLE, 0); /* Credentials are in memory: no core files. */
     (void)signal(SIGPIPE, SIG_IGN);
     log_setup((enum log_level)n->cfg.log_level, n->cfg.name);
+    crash_install(n->cfg.name);
     if (confine_apply(&n->cfg, n->config_file, &err) != 0) {
         (void)fprintf(stderr, "quorated: %s\n", err.text);
         return 1;
