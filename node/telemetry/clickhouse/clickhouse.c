@@ -34,6 +34,7 @@
 #define CLICKHOUSE_BODY_BYTES     (1u << 30)
 #define CLICKHOUSE_RESPONSE_BYTES (14u << 20) /* A larger response ends the page early. */
 #define CLICKHOUSE_PASSWORD_BYTES 1024
+#define CLICKHOUSE_RETAIN_VERSION 1 /* A change makes each node run sql_retain() again. */
 #define CLICKHOUSE_SYNTAX_ERROR   62
 #define CLICKHOUSE_ACCESS_DENIED  497
 #define CLICKHOUSE_VERSION_MIN    "22.4" /* The first with SETTINGS before FORMAT. */
@@ -318,9 +319,9 @@ static void clickhouse_on_timer(struct timer *t)
     } else if (c->step == CLICKHOUSE_EXTEND) {
         sql_extend(SQL_TABLE, &sql);
         sql_extend(SQL_JOINED_TABLE, &c->second);
-    } else if (c->done.rules != rules->hash + c->keep_ms) {
+    } else if (c->done.rules != rules->hash + c->keep_ms + CLICKHOUSE_RETAIN_VERSION) {
         c->step = CLICKHOUSE_RETAIN;
-        c->next.rules = rules->hash + c->keep_ms;
+        c->next.rules = rules->hash + c->keep_ms + CLICKHOUSE_RETAIN_VERSION;
         sql_retain(SQL_TABLE, rules, c->keep_ms, &sql);
         sql_retain(SQL_JOINED_TABLE, rules, c->keep_ms, &c->second);
     } else if (c->done.erased < erased && now_ms >= c->erase_ms) {

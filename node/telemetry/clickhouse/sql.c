@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "base/check.h"
+#include "node/telemetry/store/foreign_lists.h"
 #include "node/telemetry/store/owner_list.h"
 
 /* These keep a statement within the default limits of the parser. */
@@ -113,6 +114,21 @@ static void sql_expiry(const struct retention *rules, uint64_t keep_ms, bool con
     buf_add_str(out, "], team))]))");
 }
 
+/* Adds a command to an ALTER. It must stay equivalent to foreign_lists_hide(). */
+static void sql_purge_lists(struct buf *out)
+{
+    buf_printf(out,
+               ", UPDATE output = '', output_preview = '' WHERE kind %% %u = %u AND "
+               "bitAnd(flags, %u) = 0 AND model_asked IN (",
+               ROW_JOINED, (unsigned)ROW_REQUEST, ROW_OWN_LIST);
+    for (size_t i = 0; i < FOREIGN_LISTS_MODELS; i++) {
+        buf_add_str(out, i > 0 ? ", " : "");
+        sql_text(foreign_lists_models[i], out);
+    }
+    buf_add_str(out, ") AND input = '' AND input_preview = '' AND "
+                     "JSONType(output, 'data') = 'Array'");
+}
+
 void sql_retain(const char *table, const struct retention *rules, uint64_t keep_ms, struct buf *out)
 {
     buf_printf(out, "ALTER TABLE %s UPDATE ", table);
@@ -123,6 +139,7 @@ void sql_retain(const char *table, const struct retention *rules, uint64_t keep_
     sql_expiry(rules, keep_ms, false, "!=", out);
     buf_add_str(out, " OR ");
     sql_expiry(rules, keep_ms, true, "!=", out);
+    sql_purge_lists(out);
 }
 
 /* --- erasure --- */

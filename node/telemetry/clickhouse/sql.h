@@ -16,7 +16,7 @@
 void sql_create(const char *table, struct buf *out);
 void sql_extend(const char *table, struct buf *out); /* Adds the columns that an older one lacks. */
 void sql_insert(const char *table, struct buf *out); /* rowbinary_write() must follow. */
-/* Recomputes the expiry of existing rows under @rules. */
+/* Recomputes the expiry of existing rows under @rules, and removes foreign lists from them. */
 void sql_retain(const char *table, const struct retention *rules, uint64_t keep_ms,
                 struct buf *out);
 void sql_list(const struct query *q, struct buf *out); /* rowbinary_list() reads the result. */

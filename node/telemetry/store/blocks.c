@@ -110,6 +110,7 @@ struct store_block *blocks_enter(struct store *s, uint64_t at, const struct head
                               .newest_us = h->newest_us,
                               .can_expire = !h->has_teams || h->teams.n > 0,
                               .may_have_permanent = bloom_may_have_permanent(h->bloom)};
+    purge_lists_note(s, b, h);
     s->bytes += b->bytes;
     s->last_at = at > s->last_at ? at : s->last_at;
     c->first_at = c->first_at == 0 || at < c->first_at ? at : c->first_at;
@@ -193,7 +194,7 @@ static void thinning_filter(struct thinning *t, store_keep keep, void *arg)
     uint64_t position = t->head.from;
     struct row r;
 
-    for (; row_next(&rest, &bytes) == 1 && row_read(bytes, &r) == 0; position++) {
+    for (; row_next(&rest, &bytes) == 1 && row_read_stored(bytes, &r) == 0; position++) {
         const bool had_content = row_has_content(&r);
         position = head_next_position(&t->head, position);
         if (!keep(arg, &r, bytes)) {

@@ -201,8 +201,9 @@ unsigned expiry_fit(struct store *s, unsigned steps)
 /* Eviction rewrites blocks, so it would only take more space while none can be reclaimed. */
 int store_tidy(struct store *s, struct errmsg *err)
 {
-    bool did = !s->failed && (erase_step(s) || blocks_reclaim(s) || expiry_by_age(s) ||
-                              (store_is_over(s) && blocks_can_reclaim(s) && expiry_fit(s, 1) > 0));
+    bool did = !s->failed &&
+               (erase_step(s) || blocks_reclaim(s) || expiry_by_age(s) || purge_lists_step(s) ||
+                (store_is_over(s) && blocks_can_reclaim(s) && expiry_fit(s, 1) > 0));
 
     return store_report(s, did, err);
 }

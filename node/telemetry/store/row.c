@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "base/jsonw.h"
 #include "base/money.h"
+#include "node/telemetry/store/foreign_lists.h"
 #include "node/telemetry/store/query.h"
 #include "node/telemetry/store/row_body.h"
 
@@ -397,7 +398,7 @@ static inline __attribute__((always_inline)) struct slice take_TEXT(struct slice
 
 /* The fast path expects fields in the order in which they are written. The loop takes over at the
  * first field that is long, unknown or out of order. */
-int row_read(struct slice bytes, struct row *ret)
+int row_read_stored(struct slice bytes, struct row *ret)
 {
 #define X(tag, type, member) ret->member = take_##type(&bytes, tag);
 #include "node/telemetry/store/row.def"
@@ -417,6 +418,16 @@ int row_read(struct slice bytes, struct row *ret)
         bytes = slice_of(bytes.p + v, bytes.n - (size_t)v);
     }
     return 0;
+}
+
+int row_read(struct slice bytes, struct row *ret)
+{
+    const int rv = row_read_stored(bytes, ret);
+
+    if (rv == 0 && ret->output.n + ret->output_preview.n > 0) {
+        foreign_lists_hide(ret);
+    }
+    return rv;
 }
 
 bool row_may_be(struct slice bytes, struct slice id)

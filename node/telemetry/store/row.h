@@ -93,6 +93,7 @@ bool row_kind_parse(struct slice name, enum row_kind *ret);
 #define ROW_FAILED 65536u /* That call failed through no fault of the client or the gateway. */
 /* Only the request's body names its `user`, often by a hash, so a span's user takes precedence. */
 #define ROW_USER_OF_BODY 131072u
+#define ROW_OWN_LIST     262144u /* It lists only the caller's objects; see foreign_lists.h. */
 #define ROW_SHARED       (ROW_INPUT_SHARED | ROW_OUTPUT_SHARED | ROW_EVENTS_SHARED)
 /* The bits of `flags` from this one on may hold an offset in `meta`. The members from there on are
  * messages. They expire with the content, and if they are long, are stored and returned with it. */
@@ -204,6 +205,8 @@ bool row_text(struct slice *s, struct slice *ret);
 void row_add_text(struct buf *out, struct slice text);
 /* Decodes a row, whose strings point into @bytes. Returns Q_EPROTO if it is malformed. */
 int row_read(struct slice bytes, struct row *ret);
+/* The same with what row_read() hides, for code that rewrites stored rows. */
+int row_read_stored(struct slice bytes, struct row *ret);
 /* Returns false if the row certainly has another id. This is much faster than row_read(). */
 bool row_may_be(struct slice bytes, struct slice id);
 /* Fills the empty fields of @r from @before, an earlier version of the same row. */

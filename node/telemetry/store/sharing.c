@@ -6,6 +6,7 @@
  * of its references, so that a restart need not read the blocks. */
 #include "base/jsonw.h"
 #include "base/log.h"
+#include "node/telemetry/store/foreign_lists.h"
 #include "node/telemetry/store/store_i.h"
 
 #define SHARING_BYTES_MIN (8u << 10) /* Shorter texts compress better together, in their block. */
@@ -242,6 +243,7 @@ void store_whole(struct store *s, struct row *r, struct buf *scratch)
     r->input = has_input ? slice_of(scratch->p, input) : r->input;
     r->output = has_output ? slice_of(scratch->p + input, output) : r->output;
     r->flags &= ~(uint64_t)ROW_SHARED;
+    foreign_lists_hide(r);
 }
 
 uint64_t sharing_add_whole(struct store *s, struct slice bytes, struct buf *out)

@@ -28,6 +28,7 @@ struct store_block { /* An entry of the index, which is ordered by key. */
     bool has_refs;       /* Some of its rows hold references to chunks. */
     bool can_expire;     /* It has rows that are not permanent. */
     bool may_have_permanent, datasets_checked;
+    bool may_have_lists; /* See purge_lists.c. */
     void *cached; /* From walk_cache(), which was called after the erasure `cached_erased_no`. */
     uint64_t cached_bytes, cached_erased_no;
 };
@@ -79,6 +80,7 @@ struct store {
     uint64_t cached_bytes, cached_bytes_max;
     uint64_t sweep_now_ms, sweep_below; /* Blocks below that key remain to be swept. */
     unsigned depth;                     /* Of store_begin(). */
+    bool may_have_lists;                /* True if any block has that flag. */
     bool has_grown, unsynced, failed;
     struct errmsg failure;
 };
@@ -148,6 +150,11 @@ void erase_open(struct store *s); /* Seals the open rows if one of them has been
 bool erase_step(struct store *s); /* Checks some blocks. Returns false if none was due. */
 /* Checks the header of @b against new erasures. Returns false if its rows must be read. */
 bool erase_spares_block(struct store *s, struct store_block *b);
+
+/* --- purge_lists.c --- */
+void purge_lists_note(struct store *s, struct store_block *b,
+                      const struct head *h); /* @b is new. */
+bool purge_lists_step(struct store *s);      /* Checks one block. Returns false if none was due. */
 
 /* --- walk.c --- */
 void walk_forget(struct store *s, struct store_block *b); /* Frees what is cached with it. */
