@@ -286,7 +286,16 @@ void json_mend_surrogates(char *text, size_t n)
 
 int json_parse_loose(struct slice text, yyjson_doc **ret)
 {
-    return json_parse_any(text, YYJSON_READ_NOFLAG, ret);
+    int rv = json_parse_any(text, YYJSON_READ_NOFLAG, ret);
+    char *mended;
+
+    if (rv != 0 && slice_search(text, SLICE("\\u")) < text.n) {
+        mended = mem_dup(text.p, text.n);
+        json_mend_surrogates(mended, text.n);
+        rv = json_parse_any(slice_of(mended, text.n), YYJSON_READ_NOFLAG, ret);
+        mem_free(mended);
+    }
+    return rv;
 }
 
 int json_parse_loose_raw(struct slice text, yyjson_doc **ret)

@@ -25,9 +25,9 @@ int json_parse(struct slice text, yyjson_doc **ret, struct errmsg *err);
  * text within an emoji. */
 void json_mend_surrogates(char *text, size_t n);
 /* For a part of what others wrote for others: also takes bytes that are no UTF-8, NaN, Infinity,
- * and keys given twice (yyjson_obj_get() finds the first). */
+ * and keys given twice (yyjson_obj_get() finds the first). Half a surrogate pair is mended. */
 int json_parse_loose(struct slice text, yyjson_doc **ret);
-/* The same with numbers as raw text. */
+/* The same for text that is passed on: numbers stay raw text, and nothing is mended. */
 int json_parse_loose_raw(struct slice text, yyjson_doc **ret);
 /* The same in place: @text, with JSON_ROOM bytes behind it, is changed, and what the document has
  * of strings and numbers begins where it stood. */

@@ -76,7 +76,7 @@ static void cache_respond(struct cache_state *c, int64_t length)
     }
 }
 
-static int cache_edit_last(struct attempt *a)
+static const struct response_error *cache_edit_last(struct attempt *a)
 {
     struct body_document doc = body_document_of(&a->relay.piece);
 
@@ -85,7 +85,7 @@ static int cache_edit_last(struct attempt *a)
     } else {
         call_filter_document(a->call, &doc);
     }
-    return 0;
+    return NULL;
 }
 
 static enum step_result cache_send_last(struct cache_state *c)
@@ -107,17 +107,17 @@ static enum step_result cache_send_last(struct cache_state *c)
     return STEP_RESPONDED;
 }
 
-static void cache_on_last_edited(struct attempt *a, int status)
+static void cache_on_last_edited(struct attempt *a, const struct response_error *unused)
 {
-    (void)status;
+    (void)unused;
     attempt_resume(a, cache_send_last(cache_state_of(a)));
 }
 
 static void cache_on_news(void *owner);
 
-static void cache_on_part_edited(struct attempt *a, int status)
+static void cache_on_part_edited(struct attempt *a, const struct response_error *unused)
 {
-    (void)status;
+    (void)unused;
     (void)exchange_send(a->req->exchange, &a->relay.piece);
     cache_on_news(cache_state_of(a)); /* News that came meanwhile was ignored. */
 }
@@ -126,7 +126,7 @@ static void cache_on_part_edited(struct attempt *a, int status)
 static bool cache_edit(struct attempt *a, const struct relay_step *step)
 {
     struct chunkq *q = &a->relay.piece;
-    int unused;
+    const struct response_error *unused;
 
     return relay_borrow_try(a, step, q, call_filters_output(a->call) ? q->n_bytes : 0, &unused);
 }

@@ -29,6 +29,12 @@ static void fill_on_output(void *state, const struct chunkq *q)
     if (f->entry == NULL || q->n_bytes == 0) {
         return;
     }
+    /* An error is screened for this client, and the entry's readers may be allowed to see less. */
+    if (chat_answer_may_have_error(a->relay.parser)) {
+        cache_drop(a->worker->cache, f->entry, true);
+        f->entry = NULL;
+        return;
+    }
     if (!f->started) {
         struct cache_source s = {.at_ms = loop_cluster_ms(a->worker->loop)};
         f->started = true;

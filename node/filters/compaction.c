@@ -271,7 +271,7 @@ static void compaction_read_summary(yyjson_val *response, struct buf *ret)
 }
 
 /* The client discards its conversation after a success, so half a summary must be an error. */
-static int compaction_check(void *state, struct body_document *response)
+static const struct response_error *compaction_check(void *state, struct body_document *response)
 {
     struct attempt *a = *(struct attempt **)state;
     struct buf summary;
@@ -280,9 +280,9 @@ static int compaction_check(void *state, struct body_document *response)
     compaction_read_summary(body_document_root(response), &summary);
     is_whole = summary.n > 0;
     buf_deinit(&summary);
-    return is_whole ? 0
-                    : attempt_stop_response(a, 502, "upstream_bad_response",
-                                            "The model did not write a complete summary.");
+    return is_whole ? NULL
+                    : attempt_stop_error(a, 502, "upstream_bad_response",
+                                         "The model did not write a complete summary.");
 }
 
 static const struct response_filter compaction_response_filter = {.on_document = compaction_check};
@@ -513,6 +513,9 @@ static void compaction_end(void *state)
     chunkq_deinit(&((struct compaction *)state)->held);
 }
 
-const struct filter compaction_filter = {"compaction", .rewrite.run = compaction_run,
+const struct filter compaction_filter = {"compaction",
+                                         .rewrite.run = compaction_run,
                                          .output = compaction_on_output,
-                                         .document = compaction_on_document, .end = compaction_end};
+                                         .document = compaction_on_document,
+                                         .stage = STAGE_CLIENT,
+                                         .end = compaction_end};

@@ -270,4 +270,5 @@ const struct filter compat_filter = {"compat",
                                      .headers = compat_response_headers,
                                      .cost_headers = compat_cost_headers,
                                      .document = compat_on_document,
+                                     .stage = STAGE_CLIENT,
                                      .end = compat_end};

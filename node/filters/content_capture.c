@@ -1,19 +1,15 @@
 /* Captures the text of a response for teams that record content, up to just over the size that a
  * row holds, so that the row is marked as cut.
  *
- * If a guardrail can redact the response, it captures what the guardrails have let through, before
- * they restore values. Otherwise it observes the provider's events, which is cheaper: most of them
- * repeat the shape of the one before, and need not be read. */
+ * It reads what the client is about to get, before redacted values are restored. */
 #include <stdlib.h>
 
 #include "base/body/body.h"
 #include "base/check.h"
 #include "base/http/sse.h"
 #include "node/filters/filters.h"
-#include "node/filters/guardrails.h"
+#include "node/llm/dialect/shape.h"
 #include "node/pipeline/attempt/attempt.h"
-#include "node/pipeline/attempt/hide_cost_text.h"
-#include "node/pipeline/attempt/tariff.h"
 
 #define CAPTURE_ESCAPE_BYTES 6 /* The most that one byte takes in a JSON string. */
 
@@ -21,24 +17,14 @@
 enum capture_added { CAPTURE_NOTHING, CAPTURE_ONE_TEXT, CAPTURE_MORE };
 
 struct capture {
-    struct attempt *attempt;
-    struct chat_observer observer;
+    struct req *req;
     struct req_output output; /* The joined texts of a stream, or else the document's blocks. */
     size_t whole_bytes_max;
     struct sse events;
-    enum capture_added added; /* By the last event that was read. */
-    unsigned n_parsed;        /* The parser's count at that event. */
+    enum capture_added added; /* By the event that is being read. */
+    struct shape_gaps gaps;   /* What may differ in an event like it. */
+    struct shape shape;       /* Of the last event, if that added one text. Most events have it. */
 };
-
-static void capture_add(struct buf *to, const struct chunkq *from, size_t at, size_t end)
-{
-    size_t room = to->cap - to->n, n = end - at < room ? end - at : room;
-    char *p = n > 0 ? buf_reserve(to, n) : NULL;
-
-    if (p != NULL) {
-        to->n += chunkq_peek(from, at, p, n);
-    }
-}
 
 /* --- the texts of an event, without reasoning --- */
 
@@ -59,6 +45,9 @@ static void capture_add_text(struct capture *c, struct slice data, struct body v
 {
     if (body_type(v) == BODY_STRING) {
         capture_add_escaped(c, slice_of(data.p + body_offset(v), body_size(v)));
+        if (body_size(v) > 2) {
+            shape_gap_add(&c->gaps, SHAPE_TEXT, body_offset(v) + 1);
+        }
     }
 }
 
@@ -161,20 +150,24 @@ static void capture_add_delta(struct capture *c, struct slice data, struct body 
     }
 }
 
-static void capture_read_event(void *arg, const struct sse_event *e)
+static void capture_parse_event(struct capture *c, const struct sse_event *e)
 {
-    struct capture *c = arg;
     struct body_iter it, list;
 
-    if (e->is_comment || c->output.escaped.n == c->output.escaped.cap) {
-        return;
-    }
     for (body_iter_init(&it, body_of_text(e->data)); body_next(&it);) {
         if (slice_eq(it.key, SLICE("delta"))) {
             capture_add_delta(c, e->data, it.value);
         } else if (slice_eq(it.key, SLICE("content_block"))) {
             capture_add_text(c, e->data, body_get(it.value, "text"));
-            capture_add_name(c, e->data, it.value); /* Its input follows in deltas. */
+            capture_add_name(c, e->data, it.value);   /* Its input follows in deltas. */
+        } else if (slice_eq(it.key, SLICE("item"))) { /* So do the arguments of this call. */
+            if (slice_eq(e->event, SLICE("response.output_item.added"))) {
+                capture_add_name(c, e->data, it.value);
+            }
+        } else if (slice_eq(it.key, SLICE("sequence_number"))) {
+            shape_gap_add(&c->gaps, SHAPE_DIGITS, body_offset(it.value));
+        } else if (slice_eq(it.key, SLICE("obfuscation")) && body_type(it.value) == BODY_STRING) {
+            shape_gap_add(&c->gaps, SHAPE_STRING, body_offset(it.value) + 1);
         } else if (slice_eq(it.key, SLICE("choices"))) {
             for (body_iter_init(&list, it.value); body_next(&list);) {
                 capture_add_choice(c, e->data, list.value);
@@ -187,124 +180,74 @@ static void capture_read_event(void *arg, const struct sse_event *e)
     }
 }
 
-static void capture_read_events(struct capture *c, const struct chunkq *q)
+static void capture_on_event(void *arg, const struct sse_event *e)
 {
-    for (const struct chunk *k = q->first; k != NULL; k = k->next) {
-        (void)sse_feed(&c->events, k->p, k->n, capture_read_event, c);
-    }
-}
+    struct capture *c = arg;
+    struct slice text;
 
-static void capture_init(struct capture *c, struct attempt *a)
-{
-    const size_t limit = view_feature_level(a->req->view) >= ROW_LEVEL_LONG
-                             ? ROW_LONG_TEXT_BYTES_MAX
-                             : ROW_TEXT_BYTES_MAX;
-
-    c->attempt = a;
-    buf_init_incoming(&c->output.escaped, CAPTURE_ESCAPE_BYTES * (limit + 2));
-    c->whole_bytes_max = limit + 1;
-    sse_init(&c->events, UPSTREAM_JSON_BYTES_MAX);
-}
-
-static void capture_start_of(struct chunkq *to, const struct chunkq *from, size_t max)
-{
-    chunkq_share_range(to, from, 0, from->n_bytes < max ? from->n_bytes : max);
-}
-
-/* A customer's developers read the record, so it must not have the provider's price either. That is
- * removed before the cut, which could otherwise split the object that holds it. */
-static void capture_document(struct capture *c, const struct chunkq *doc)
-{
-    const struct tariff *tariff = c->attempt->tariff;
-    struct hide_cost_text text;
-    struct chunkq edited;
-
-    chunkq_deinit(&c->output.plain);
-    if (tariff == NULL || !tariff->terms.is_rated) {
-        capture_start_of(&c->output.plain, doc, c->whole_bytes_max);
+    if (e->is_comment || c->output.escaped.n == c->output.escaped.cap) {
         return;
     }
-    chunkq_init(&edited);
-    capture_start_of(&edited, doc, c->whole_bytes_max + HIDE_COST_HELD_BYTES);
-    hide_cost_text_init(&text, HIDE_COST_DOCUMENT);
-    hide_cost_text_pass(&text, &edited, true);
-    hide_cost_text_deinit(&text);
-    capture_start_of(&c->output.plain, &edited, c->whole_bytes_max);
-    chunkq_deinit(&edited);
-}
-
-/* --- what the provider sends --- */
-
-static int capture_on_event(struct chat_observer *o, struct chat_event *e)
-{
-    struct capture *c = CONTAINER_OF(o, struct capture, observer);
-    const unsigned n_parsed = chat_answer_parsed_events(c->attempt->relay.parser);
-
-    if ((e->found & CHAT_WHOLE) != 0) {
-        capture_document(c, e->bytes);
-    } else if (n_parsed != c->n_parsed || c->added == CAPTURE_MORE) {
-        c->n_parsed = n_parsed;
-        c->added = CAPTURE_NOTHING;
-        capture_read_events(c, e->bytes);
-    } else if (c->added == CAPTURE_ONE_TEXT) { /* Only that text differs from the last event. */
-        capture_add(&c->output.escaped, e->bytes, e->text_at, e->text_end);
+    if (c->shape.n > 0 && e->data.n > 0 && shape_match(&c->shape, e->data, &text) == e->data.n) {
+        capture_add_escaped(c, slice_of(text.p - 1, text.n + 2));
+        return;
     }
-    return 0;
+    c->added = CAPTURE_NOTHING;
+    c->gaps.n = c->shape.n = 0;
+    capture_parse_event(c, e);
+    if (c->added == CAPTURE_ONE_TEXT) {
+        shape_learn(&c->shape, e->data, &c->gaps);
+    }
 }
 
-/* --- what guardrails let through: the hooks may run on another thread --- */
-
-/* The state of the request's filter. */
-struct capture_link {
-    struct capture *current; /* NULL unless an attempt needs these hooks. */
-};
+/* --- the filter: its output hooks may run on another thread --- */
 
 static void capture_on_output(void *state, struct chunkq *q, enum filter_output part)
 {
-    struct capture *c = ((struct capture_link *)state)->current;
+    struct capture *c = state;
+    const struct attempt *a = call_of(c->req)->attempt;
 
     (void)part;
-    if (c != NULL && c->attempt->stream) {
-        capture_read_events(c, q);
+    for (const struct chunk *k = q->first; k != NULL && a->stream && !a->relay.raw; k = k->next) {
+        (void)sse_feed(&c->events, k->p, k->n, capture_on_event, c);
     }
 }
 
 static void capture_on_document(void *state, struct body_document *doc)
 {
-    struct capture *c = ((struct capture_link *)state)->current;
+    struct capture *c = state;
+    const size_t n = doc->bytes->n_bytes;
 
-    if (c != NULL) {
-        capture_document(c, doc->bytes);
-    }
+    chunkq_share_range(&c->output.plain, doc->bytes, 0,
+                       n < c->whole_bytes_max ? n : c->whole_bytes_max);
 }
-
-/* --- the filter --- */
 
 static void capture_end(void *state)
 {
     struct capture *c = state;
-    struct req *r = c->attempt->req;
-    struct capture_link *link = r != NULL ? filter_state(r, &content_capture_filter) : NULL;
 
     sse_deinit(&c->events);
-    if (link != NULL) {
-        link->current = NULL;
-    }
-    if (r == NULL) { /* The log entry has already been written. */
-        req_output_deinit(&c->output);
-    } else {
-        req_output_deinit(&r->log.output);
-        r->log.output = c->output;
-    }
+    req_output_deinit(&c->req->log.output);
+    c->req->log.output = c->output;
 }
 
-static const struct response_filter capture_response_filter = {.end = capture_end};
+static void capture_attach(struct req *r)
+{
+    const size_t limit = view_feature_level(r->view) >= ROW_LEVEL_LONG ? ROW_LONG_TEXT_BYTES_MAX
+                                                                       : ROW_TEXT_BYTES_MAX;
+    struct capture *c = filter_attach(r, &content_capture_filter, sizeof *c);
+
+    c->req = r;
+    buf_init_incoming(&c->output.escaped, CAPTURE_ESCAPE_BYTES * (limit + 2));
+    c->whole_bytes_max = limit + 1;
+    sse_init(&c->events, UPSTREAM_JSON_BYTES_MAX);
+    r->log.with_content = true;
+    r->log.is_own_list = call_of(r)->lists_objects;
+}
 
 static void capture_begin(struct attempt *a)
 {
     const struct view_team *team;
-    struct capture_link *link;
-    struct capture *c;
 
     if (a->worker->rows.to == NULL) {
         return;
@@ -313,20 +256,13 @@ static void capture_begin(struct attempt *a)
     if (team == NULL || !team->record_content) {
         return;
     }
-    a->req->log.with_content = true;
-    c = response_filter_add(a, &capture_response_filter, sizeof *c);
-    capture_init(c, a);
-    if (guardrails_filter_redacts_output(a)) {
-        link = filter_state(a->req, &content_capture_filter);
-        link = link != NULL ? link : filter_attach(a->req, &content_capture_filter, sizeof *link);
-        link->current = c;
-        return;
+    a->relay.hold_document = true;
+    if (filter_state(a->req, &content_capture_filter) == NULL) {
+        capture_attach(a->req);
     }
-    c->observer =
-        (struct chat_observer){.wants = CHAT_OUTPUT | CHAT_WHOLE, .on_event = capture_on_event};
-    chat_answer_observe(a->relay.parser, &c->observer);
 }
 
-const struct filter content_capture_filter = {"content_capture", .send = capture_begin,
-                                              .output = capture_on_output,
-                                              .document = capture_on_document, .only_reads = true};
+const struct filter content_capture_filter = {
+    "content_capture",           .send = capture_begin,
+    .output = capture_on_output, .document = capture_on_document,
+    .stage = STAGE_READ,         .end = capture_end};

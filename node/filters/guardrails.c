@@ -359,12 +359,22 @@ static struct guard_inspector *guard_restorer(struct guardrails_state *g)
     return g->restore;
 }
 
+/* What cannot be parsed keeps its placeholders. */
+static void guard_note_restored(struct guardrails_state *g, int rv)
+{
+    if (rv == Q_EPROTO && !g->lacks_values) {
+        g->lacks_values = true;
+        record_why(g->call->req->record,
+                   "Redacted values were not restored where the response is not valid JSON.");
+    }
+}
+
 static void guard_restore_events(void *state, struct chunkq *q, enum filter_output part)
 {
     struct guardrails_state *g = state;
 
     if (g->call->facts->stream && guard_restorer(g) != NULL) {
-        (void)guard_inspector_feed(g->restore, q, part == OUTPUT_LAST);
+        guard_note_restored(g, guard_inspector_feed(g->restore, q, part == OUTPUT_LAST));
     }
 }
 
@@ -373,7 +383,7 @@ static void guard_restore_document(void *state, struct body_document *doc)
     struct guard_inspector *restorer = guard_restorer(state);
 
     if (restorer != NULL) {
-        (void)guard_inspector_tree(restorer, body_document_tree(doc));
+        guard_note_restored(state, guard_inspector_tree(restorer, body_document_tree(doc)));
     }
 }
 
@@ -395,5 +405,6 @@ const struct filter guardrails_filter = {
     .send = guardrails_check_response,
     .output = guard_restore_events,
     .document = guard_restore_document,
+    .stage = STAGE_CLIENT,
     .error_body = guard_error_body,
     .end = guard_end};

@@ -50,6 +50,7 @@ struct guardrails_state {
     struct call *call;
     struct guard_context c;
     struct guard_inspector *restore;   /* Puts redacted values back into the response. */
+    bool lacks_values;                 /* It could not parse a part of the response. */
     struct guardrails_round *external; /* NULL until the request has external checks. */
     bool found_before;                 /* Something had been found when they began. */
     bool models_wait;   /* The checks by models start when those by services have ended. */

@@ -27,20 +27,25 @@ struct guard_response {
     bool editable;         /* They may rewrite it. */
 };
 
-/* Turns Q_EPERM from a check into a refusal of the response. */
-static int guard_stop(struct guard_response *g, int rv)
+/* Turns the result of a check into the error that stops the response, or NULL. */
+static const struct response_error *guard_stop(struct guard_response *g, int rv)
 {
     struct attempt *a = g->attempt;
     const struct guard_context *c = &g->c;
 
-    if (rv != Q_EPERM) {
-        return rv;
+    if (rv == 0) {
+        return NULL;
+    }
+    if (rv != Q_EPERM) { /* A complete response has been paid for, so no other target is tried. */
+        return a->stream ? &attempt_malformed
+                         : attempt_stop_error(a, 502, "upstream_bad_response",
+                                              "Guardrails cannot read the response.");
     }
     metric_inc(METRIC_guard_blocked_total);
     if (a->req != NULL) {
         guardrails_note_refusal(filter_state(a->req, &guardrails_filter), c, true);
     }
-    return attempt_stop_response(
+    return attempt_stop_error(
         a, 403, "guardrail_blocked",
         c->blocked_by == NULL
             ? "Guardrails cannot inspect the response: it is nested too deeply or "
@@ -68,7 +73,7 @@ static void guard_follow_thread(struct guard_response *g)
 }
 
 /* Acts on @rv, the result of the local checks. */
-static int guard_inspected(struct guard_response *g, int rv, bool end)
+static const struct response_error *guard_inspected(struct guard_response *g, int rv, bool end)
 {
     if (rv != 0 || end) {
         guard_record(g);
@@ -76,19 +81,19 @@ static int guard_inspected(struct guard_response *g, int rv, bool end)
     if (rv != 0 && g->only_logs) {
         guard_inspector_free(g->flow);
         g->flow = NULL;
-        return 0;
+        return NULL;
     }
     return guard_stop(g, rv);
 }
 
-static int guard_on_events(void *state, struct chunkq *events, bool end)
+static const struct response_error *guard_on_events(void *state, struct chunkq *events, bool end)
 {
     struct guard_response *g = state;
     struct chunkq copy;
     int rv;
 
     if (g->flow == NULL) {
-        return 0;
+        return NULL;
     }
     guard_follow_thread(g);
     chunkq_init(&copy);
@@ -100,19 +105,15 @@ static int guard_on_events(void *state, struct chunkq *events, bool end)
     return guard_inspected(g, rv, end);
 }
 
-static int guard_on_document(void *state, struct body_document *doc)
+static const struct response_error *guard_on_document(void *state, struct body_document *doc)
 {
     struct guard_response *g = state;
-    int rv;
 
     if (g->flow == NULL) {
-        return 0;
+        return NULL;
     }
     guard_follow_thread(g);
-    rv = guard_inspected(g, guard_inspector_tree(g->flow, body_document_tree(doc)), true);
-    return rv != Q_EPROTO ? rv
-                          : attempt_stop_response(g->attempt, 502, "upstream_bad_response",
-                                                  "Guardrails cannot read the response.");
+    return guard_inspected(g, guard_inspector_tree(g->flow, body_document_tree(doc)), true);
 }
 
 /* --- external checks --- */
@@ -135,6 +136,7 @@ static bool guard_apply_verdict(struct guard_response *g)
 {
     struct guardrails_round *x = g->external;
     struct attempt *a = g->attempt;
+    const struct response_error *e;
 
     if (x->sent) {
         guard_record(g);
@@ -144,16 +146,16 @@ static bool guard_apply_verdict(struct guard_response *g)
         chunkq_move(g->rest, &x->rewritten);
     }
     if (x->sent ? x->verdict == REVIEW_REFUSED : g->c.blocked_by != NULL && a->relay.hold_stream) {
-        (void)guard_stop(g, Q_EPERM);
+        e = guard_stop(g, Q_EPERM);
     } else if (x->verdict == REVIEW_FAILED) {
-        (void)attempt_stop_response(
+        e = attempt_stop_error(
             a, 503, "guardrail_unavailable",
             "A guardrail got no verdict from its external check, so the response "
             "is blocked. Retry later.");
     } else {
         return false;
     }
-    attempt_on_stopped(a);
+    attempt_on_stopped(a, e);
     return true;
 }
 
@@ -274,22 +276,4 @@ void guardrails_check_response(struct attempt *a)
     }
     a->relay.hold_stream = g->has_external && review_may_refuse(&g->c, SPEC_ON_OUTPUT);
     a->relay.hold_document = a->relay.hold_document || g->flow != NULL || a->relay.hold_stream;
-}
-
-bool guardrails_filter_redacts_output(const struct attempt *a)
-{
-    const struct guard_response *g = response_filter_state(a, &guard_response_filter);
-
-    for (size_t i = 0; g != NULL && i < g->c.n_rules; i++) {
-        const struct spec_guardrail *spec = guard_rules_spec(g->c.rules[i]);
-        for (size_t k = 0; (spec->on & SPEC_ON_OUTPUT) != 0 && k < spec->n_checks; k++) {
-            const struct spec_check *check = &spec->checks[k];
-            /* A service's own rewrite is applied unless the check only logs. */
-            if (check->action == SPEC_GUARD_REDACT ||
-                (check->type == SPEC_CHECK_WEBHOOK && check->action != SPEC_GUARD_LOG)) {
-                return true;
-            }
-        }
-    }
-    return false;
 }

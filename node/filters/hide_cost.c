@@ -107,4 +107,5 @@ const struct filter hide_cost_filter = {"hide_cost",
                                         .headers = hide_cost_headers,
                                         .output = hide_cost_output,
                                         .document = hide_cost_document,
+                                        .stage = STAGE_HIDE,
                                         .end = hide_cost_end};

@@ -160,13 +160,23 @@ static bool items_on_settle(void *state, enum attempt_charge *charge)
     return false;
 }
 
-static int items_on_held(void *state, struct body_document *doc)
+static const struct response_error *items_on_held(void *state, struct body_document *doc)
 {
     items_read_tree(state, body_document_root(doc));
-    return 0;
+    return NULL;
 }
 
-static const struct response_filter items_response_filter = {.on_upstream = items_feed,
+static void items_on_relayed(void *state, const struct chunkq *q)
+{
+    struct items_reader *t = state;
+
+    for (const struct chunk *c = q->first; c != NULL && !attempt_holds_document(t->attempt);
+         c = c->next) {
+        items_feed(t, c->p, c->n);
+    }
+}
+
+static const struct response_filter items_response_filter = {.on_output = items_on_relayed,
                                                              .on_document = items_on_held,
                                                              .on_settle = items_on_settle,
                                                              .end = items_end};
@@ -240,5 +250,5 @@ const struct filter item_owners_filter = {"item_owners",
                                           .send = items_on_send,
                                           .output = items_on_output,
                                           .document = items_on_document,
-                                          .only_reads = true,
+                                          .stage = STAGE_READ,
                                           .end = items_end};

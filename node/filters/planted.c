@@ -1,5 +1,5 @@
-/* Two mistakes that the author of a filter could make. Tests switch them on (base/plant.h) to show
- * that they would be found. A release has neither. */
+/* Mistakes that the author of a filter could make. Tests switch them on (base/plant.h) to show
+ * that they would be found. A release has none of them. */
 #include "base/mem.h"
 #include "base/plant.h"
 #include "node/filters/filters.h"
@@ -35,8 +35,23 @@ static enum step_result planted_start_timer(struct req *r)
     return STEP_NEXT;
 }
 
+/* Far more levels than any stack has room for. */
+static size_t planted_recurse(volatile char *outer, size_t depth)
+{
+    volatile char room[1024] = {0};
+
+    room[0] = outer[0];
+    return depth == 0 ? 0 : planted_recurse(room, depth - 1) + (size_t)room[0];
+}
+
 static enum step_result planted_run(struct req *r)
 {
+    if (PLANTED(stack_overflow)) {
+        return planted_recurse(r->id, INT32_MAX) > 0 ? STEP_NEXT : STEP_AGAIN;
+    }
+    if (PLANTED(refusal_without_error)) {
+        return STEP_REFUSED;
+    }
     if (PLANTED(request_used_after_end)) {
         *(struct req **)filter_attach(r, &planted_filter, sizeof(struct req *)) = r;
     }

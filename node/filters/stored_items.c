@@ -661,5 +661,5 @@ const struct filter stored_items_filter = {"stored_items",
                                            .access.run = stored_check_owners,
                                            .output = stored_on_output,
                                            .document = stored_on_document,
-                                           .only_reads = true,
+                                           .stage = STAGE_READ,
                                            .end = stored_end};

@@ -186,5 +186,5 @@ const struct filter tool_names_filter = {"tool_names",
                                          .send = tool_names_begin,
                                          .output = tool_names_output,
                                          .document = tool_names_document,
-                                         .only_reads = true,
+                                         .stage = STAGE_READ,
                                          .end = tool_names_end};

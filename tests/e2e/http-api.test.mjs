@@ -44,7 +44,7 @@ const sources = fs.readdirSync(path.join(root, 'node'), { recursive: true }).fil
 
 // The functions that take an error code, with the positions of the status and the code among their arguments.
 const SETTERS = {
-  req_fail: [1, 2], refusal_error: [1, 2], attempt_error: [1, 2], attempt_upstream_error: [1, 2], attempt_abort: [1, 2], attempt_stop_response: [1, 2],
+  req_fail: [1, 2], refusal_error: [1, 2], attempt_error: [1, 2], attempt_upstream_error: [1, 2], attempt_abort: [1, 2], attempt_stop_error: [1, 2],
   ws_refuse: [null, 2], view_trouble: [null, 1],
 };
 

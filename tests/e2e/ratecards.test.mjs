@@ -322,7 +322,7 @@ test("a vendor's error has no amounts for a customer", async (t) => {
   };
   t.after(() => { vendor.refusal = null; });
   const masked = await refuse(key, 400, spend);
-  assert.deepEqual([masked.status, masked.json().error.message], [400, 'Budget has been exceeded! Current cost: ***, Max budget: ***']);
+  assert.deepEqual([masked.status, masked.json().error.message], [400, "The provider's message is withheld, because it may concern the gateway's account."]);
   assert.equal((await refuse(key, 400, other)).json().error.message, other);
   assert.equal((await refuse(inside, 400, spend)).json().error.message, spend);
   for (const status of [402, 403, 429, 500]) assert.doesNotMatch((await refuse(key, status, `This needs $${TOLD}.`)).text, /471113/);

@@ -118,7 +118,7 @@ static struct slice fuzz_cost(void *arg, const struct chat_usage *u, char space[
 }
 
 /* Keeps every text until something else comes, which changes nothing in the end. */
-static int fuzz_on_event(struct chat_observer *o, struct chat_event *e)
+static const struct response_error *fuzz_on_event(struct chat_observer *o, struct chat_event *e)
 {
     ASSERT(e->text_at <= e->text_end && e->text_end <= e->bytes->n_bytes);
     ASSERT(e->usage_at <= e->usage_end && e->usage_end <= e->bytes->n_bytes);
@@ -128,7 +128,7 @@ static int fuzz_on_event(struct chat_observer *o, struct chat_event *e)
     if (e->found == CHAT_OUTPUT) {
         chat_event_hold(e, o);
     }
-    return 0;
+    return NULL;
 }
 
 /* Gives how much goes on, or would. */

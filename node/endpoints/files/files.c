@@ -114,6 +114,7 @@ static bool files_begin(struct call *call)
     call->billing = k->starts != JOB_NONE ? BILLING_ESTIMATE : BILLING_FREE;
     call->any_model = files_is_result(k);
     call->raw_response = k->content;
+    call->lists_objects = k->lists;
     call->buffers_document = call->first_account = call->object_account_only = true;
     return true;
 }
@@ -477,14 +478,15 @@ static void files_edit(struct attempt *a, yyjson_doc *doc, struct chunkq *body)
     {
         files_redirect_results(mine, item, &a->arena);
     }
-    text = yyjson_mut_write(mine, 0, &n);
+    text = yyjson_mut_write(
+        mine, YYJSON_WRITE_ALLOW_INVALID_UNICODE | YYJSON_WRITE_INF_AND_NAN_AS_NULL, &n);
     chunkq_consume(body, body->n_bytes);
     chunkq_add_copy(body, text != NULL ? text : "{}", text != NULL ? n : 2);
     free(text);
     yyjson_mut_doc_free(mine);
 }
 
-static void files_finish_document(struct attempt *a, struct chunkq *body)
+static const struct response_error *files_finish_document(struct attempt *a, struct chunkq *body)
 {
     static const char *const made[] = {"id", "output_file_id", "error_file_id"};
     struct files_call *k = a->call->api_state;
@@ -495,13 +497,12 @@ static void files_finish_document(struct attempt *a, struct chunkq *body)
     char *text;
 
     if (k->starts != JOB_NONE && !is_message_batch) {
-        return; /* The tracker records a new job. */
+        return NULL; /* The tracker records a new job. */
     }
     text = arena_alloc(&a->arena, n + 1);
     n = chunkq_peek(body, 0, text, n);
     if (json_parse_loose(slice_of(text, n), &doc) != 0) {
-        chunkq_consume(body, body->n_bytes); /* Its owner cannot be checked. */
-        return;
+        return &attempt_malformed; /* Its owner cannot be checked. */
     }
     root = yyjson_doc_get_root(doc);
     if (k->lists || is_message_batch) {
@@ -515,6 +516,7 @@ static void files_finish_document(struct attempt *a, struct chunkq *body)
         }
     }
     yyjson_doc_free(doc);
+    return NULL;
 }
 
 static const struct call_api files_api = {.input = CALL_INPUT_PASSTHROUGH,

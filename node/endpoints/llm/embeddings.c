@@ -144,14 +144,14 @@ static void packing_on_upstream(void *state, const char *p, size_t n)
     k->a->relay.hold_document = k->a->relay.hold_document || k->needed;
 }
 
-static int packing_on_document(void *state, struct body_document *doc)
+static const struct response_error *packing_on_document(void *state, struct body_document *doc)
 {
     const struct packing *k = state;
     struct buf space, out;
     int rv;
 
     if (!k->needed) {
-        return 0;
+        return NULL;
     }
     buf_init(&out, EMBEDDINGS_BYTES_MAX);
     rv = embed_to_base64(embeddings_flat(doc->bytes, &space), &out);
@@ -160,9 +160,9 @@ static int packing_on_document(void *state, struct body_document *doc)
     }
     buf_deinit(&space);
     buf_deinit(&out);
-    return rv == 0 ? 0
-                   : attempt_stop_response(k->a, 502, "upstream_bad_response",
-                                           "The provider's embeddings are not lists of numbers.");
+    return rv == 0 ? NULL
+                   : attempt_stop_error(k->a, 502, "upstream_bad_response",
+                                        "The provider's embeddings are not lists of numbers.");
 }
 
 static const struct response_filter packing_filter = {.on_upstream = packing_on_upstream,

@@ -26,10 +26,11 @@ bool media_gemini_serves(const struct attempt *a)
                                             slice_search(model, SLICE("banana")) < model.n);
 }
 
-static int drawing_on_document(void *state, struct body_document *doc)
+static const struct response_error *drawing_on_document(void *state, struct body_document *doc)
 {
     const struct drawing *d = state;
     struct attempt *a = d->attempt;
+    const struct response_error *e = NULL;
     struct errmsg why;
     struct buf out;
     int rv;
@@ -41,12 +42,12 @@ static int drawing_on_document(void *state, struct body_document *doc)
         body_document_replace(doc, buf_slice(&out));
     } else {
         /* With another status, SDKs would retry and pay again. */
-        rv = attempt_stop_response(a, 400,
-                                   rv == Q_EPERM ? "content_policy_violation" : "upstream_error",
-                                   arena_strdup(&a->arena, slice_str(why.text)));
+        e = attempt_stop_error(a, 400,
+                               rv == Q_EPERM ? "content_policy_violation" : "upstream_error",
+                               arena_strdup(&a->arena, slice_str(why.text)));
     }
     buf_deinit(&out);
-    return rv;
+    return e;
 }
 
 static const struct response_filter drawing_filter = {.on_document = drawing_on_document};

@@ -174,7 +174,8 @@ static void realtime_on_head(void *owner, int status, const struct headers *h)
     s->provider_name = arena_slice(&s->arena, a->candidate.provider->name);
     s->model = arena_slice(&s->arena, a->candidate.model);
     s->own_key = a->byok;
-    s->hides_cost = a->tariff != NULL && a->tariff->terms.is_rated;
+    s->screen = attempt_error_screen(a);
+    s->screen.secret = arena_slice(&s->arena, s->screen.secret);
     s->context = a->price != NULL ? a->price->max_input_tokens : 0;
     websocket_send(s->provider, SLICE(VOICE_SETUP));
     realtime_complete(s->starting, 200, SLICE("{\"object\":\"realtime.session\"}"));
@@ -295,16 +296,22 @@ static void realtime_on_event(void *owner, struct slice text)
 {
     struct realtime *s = owner;
     yyjson_doc *doc = NULL;
-    struct buf instead;
+    struct buf screened, instead;
     bool forward;
 
+    buf_init(&screened, INT32_MAX);
     buf_init(&instead, INT32_MAX);
     (void)json_parse_loose(text, &doc);
+    if (body_may_have(body_of_text(text), "error") &&
+        error_screen_json(&s->screen, text, &screened)) {
+        text = buf_slice(&screened);
+    }
     forward = realtime_read_event(s, doc, text, &instead);
-    if (forward && s->hides_cost && hide_cost_text_whole(text, &instead)) {
+    if (forward && s->screen.has_card && hide_cost_text_whole(text, &instead)) {
         forward = false;
     }
     realtime_to_client(s, forward ? text : buf_slice(&instead));
+    buf_deinit(&screened);
     buf_deinit(&instead);
     yyjson_doc_free(doc);
 }

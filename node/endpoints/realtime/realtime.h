@@ -25,8 +25,8 @@ struct realtime {
     struct slice body;                 /* The body of every turn's request: {"model": ...} */
     struct slice provider_name, model; /* The target that the opening turn chose. */
     bool own_key;
-    bool hides_cost; /* The client has a rate card. */
-    int64_t context; /* The model's context window; 0 if unknown. */
+    struct error_screen screen; /* Its secret is a copy. */
+    int64_t context;            /* The model's context window; 0 if unknown. */
     struct voice voice;
     bool speech_stopped; /* The provider has detected the end of the user's turn. */
     struct list events;  /* The client's events that have not been forwarded, in order. */

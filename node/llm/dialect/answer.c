@@ -9,7 +9,7 @@
 
 #define ANSWER_ERROR_BYTES_MAX 4096
 
-static int answer_hide(struct chat_observer *o, struct chat_event *e);
+static const struct response_error *answer_hide(struct chat_observer *o, struct chat_event *e);
 
 struct chat_answer *chat_answer_new(enum dialect d)
 {
@@ -60,6 +60,8 @@ void chat_answer_begin(struct chat_answer *a, bool stream, bool hide_usage, int6
     a->choices = a->finished = 0;
     a->text_bytes = a->output_bytes = 0;
     a->observers = NULL;
+    a->stop = NULL;
+    a->skim.saw_error = false;
     a->cost_member = NULL;
     a->wanted = 0;
     a->keeping = false;
@@ -89,11 +91,6 @@ void chat_answer_observe(struct chat_answer *a, struct chat_observer *o)
     a->wanted |= o->wants;
 }
 
-bool chat_answer_is_wanted(const struct chat_answer *a, enum chat_found what)
-{
-    return (a->wanted & what) != 0;
-}
-
 void chat_answer_over(struct chat_answer *a)
 {
     for (struct chat_observer *o = a->observers; o != NULL; o = o->next) {
@@ -101,19 +98,6 @@ void chat_answer_over(struct chat_answer *a)
     }
     a->observers = NULL;
     a->wanted = 0;
-}
-
-int chat_answer_show(struct chat_answer *a, struct chunkq *doc)
-{
-    struct chat_event e = {.found = CHAT_WHOLE, .bytes = doc};
-    int rv = 0;
-
-    for (struct chat_observer *o = a->observers; o != NULL && rv == 0; o = o->next) {
-        if ((o->wants & CHAT_WHOLE) != 0) {
-            rv = o->on_event(o, &e);
-        }
-    }
-    return rv;
 }
 
 /* --- words for the two dialects --- */
@@ -155,13 +139,13 @@ static bool answer_read_error(struct chat_answer *a)
 /* --- streams: events --- */
 
 /* The extra usage event is not for who did not ask. */
-static int answer_hide(struct chat_observer *o, struct chat_event *e)
+static const struct response_error *answer_hide(struct chat_observer *o, struct chat_event *e)
 {
     (void)o;
     if (e->usage_only) {
         chat_event_drop(e);
     }
-    return 0;
+    return NULL;
 }
 
 /* A piece of a stream: [from, ...) has not been handed on yet. */
@@ -219,23 +203,22 @@ static void answer_read_event(struct chat_answer *a, struct chat_event *e)
 static int answer_show(struct chat_answer *a, struct chat_event *e, struct chunkq *out)
 {
     const unsigned content = CHAT_OUTPUT | CHAT_FINISH | CHAT_END;
-    int rv = 0;
 
     a->keeping = false;
-    for (struct chat_observer *o = a->observers; o != NULL && rv == 0; o = o->next) {
+    for (struct chat_observer *o = a->observers; o != NULL && a->stop == NULL; o = o->next) {
         if ((o->wants & e->found) != 0 || !chunkq_empty(&o->kept)) {
-            rv = o->on_event(o, e);
+            a->stop = o->on_event(o, e);
         }
         a->keeping = a->keeping || !chunkq_empty(&o->kept);
     }
     a->dropped = chunkq_empty(e->bytes);
     a->content_sent =
         a->content_sent || (a->content_seen && !a->dropped && (e->found & content) != 0);
-    if (rv == 0) {
+    if (a->stop == NULL) {
         chunkq_move(out, e->bytes);
     }
     chunkq_deinit(e->bytes);
-    return rv;
+    return a->stop == NULL ? 0 : Q_EPERM;
 }
 
 static void answer_places(const struct chat_answer *a, struct chat_event *e)
@@ -368,6 +351,9 @@ static void answer_line(struct chat_answer *a, const char *p, size_t n, size_t a
     if (!a->begun && a->line_n == 0 && (p[0] == '[' || p[0] == '<')) {
         a->odd = true; /* A document, whatever it was said to be. */
     }
+    if (a->line_n == 0 && p[0] == '{') {
+        a->skim.saw_error = true; /* Google ends a stream with a bare error object. */
+    }
     i = a->line == LINE_NAME ? answer_name(a, p, n) : 0;
     if (i == n) {
         return;
@@ -383,6 +369,9 @@ static void answer_line(struct chat_answer *a, const char *p, size_t n, size_t a
         skim_feed(&a->skim, p + i, n - i, at + i);
     } else if (a->line == LINE_EVENT) {
         buf_add(&a->type, p + i, n - i);
+        if (slice_eq(buf_slice(&a->type), SLICE("error"))) {
+            a->skim.saw_error = true;
+        }
     }
 }
 

@@ -28,6 +28,7 @@ struct chat_answer {
     unsigned n_parsed;  /* Events that did not have it. It wraps around. */
     struct hosted hosted;
     struct chat_observer *observers, hide, cost;
+    const struct response_error *stop;
     unsigned wanted; /* By any of them. */
     bool keeping;    /* One of them keeps something. */
     chat_cost_cb cost_cb;
@@ -67,7 +68,7 @@ void answer_bedrock_event(struct chat_answer *a, struct chat_event *e);
 /* The text that was kept of `usage`, for the functions above; false: there is none to read. */
 bool answer_read_usage(struct chat_answer *a);
 /* answer_cost.c: the observer that puts the cost into a usage. */
-int answer_cost_event(struct chat_observer *o, struct chat_event *e);
+const struct response_error *answer_cost_event(struct chat_observer *o, struct chat_event *e);
 void answer_cost_doc(const struct chat_answer *a, struct slice cost, struct chunkq *doc);
 
 /* Bytes [at, end) of @q make room for @text. */

@@ -55,7 +55,7 @@ static void cost_splice(const struct buf *usage, size_t at, size_t end, struct s
     buf_deinit(&text);
 }
 
-int answer_cost_event(struct chat_observer *o, struct chat_event *e)
+const struct response_error *answer_cost_event(struct chat_observer *o, struct chat_event *e)
 {
     struct chat_answer *a = CONTAINER_OF(o, struct chat_answer, cost);
     char space[CHAT_COST_BYTES];
@@ -66,7 +66,7 @@ int answer_cost_event(struct chat_observer *o, struct chat_event *e)
         cost_splice(&a->skim.usage.text, e->usage_at, e->usage_end, cost, e->bytes);
         chat_event_shift(e, e->usage_end, was, e->bytes->n_bytes);
     }
-    return 0;
+    return NULL;
 }
 
 void answer_cost_doc(const struct chat_answer *a, struct slice cost, struct chunkq *doc)

@@ -66,6 +66,16 @@ struct slice chat_answer_error(const struct chat_answer *a)
     return a->error.n > 0 ? buf_slice(&a->error) : SLICE("");
 }
 
+bool chat_answer_may_have_error(const struct chat_answer *a)
+{
+    return a->skim.saw_error;
+}
+
+const struct response_error *chat_answer_stop(const struct chat_answer *a)
+{
+    return a->stop;
+}
+
 uint64_t chat_answer_text_bytes(const struct chat_answer *a)
 {
     return a->text_bytes;

@@ -163,14 +163,12 @@ void chat_answer_free(struct chat_answer *a);
 void chat_answer_begin(struct chat_answer *a, bool stream, bool hide_usage, int64_t choices);
 /* @o is told after those that are there already, until chat_answer_over(). */
 void chat_answer_observe(struct chat_answer *a, struct chat_observer *o);
-bool chat_answer_is_wanted(const struct chat_answer *a, enum chat_found what);
 /* Nobody observes any more, and nothing is kept. */
 void chat_answer_over(struct chat_answer *a);
-/* After the end of a document of which nothing has been sent: shows it, and gives an observer's
- * code. */
-int chat_answer_show(struct chat_answer *a, struct chunkq *doc);
+/* The error of the observer that has stopped the response, or NULL. */
+const struct response_error *chat_answer_stop(const struct chat_answer *a);
 /* Appends what may be forwarded now to @out. Streams: whole events, but for those that are too long
- * to wait for. Q_EPROTO (a document that is no object), or an observer's code. */
+ * to wait for. Q_EPROTO (a document that is no object), or Q_EPERM if an observer stops it. */
 int chat_answer_feed(struct chat_answer *a, struct block *block, const char *p, size_t n,
                      struct chunkq *out);
 /* The upstream has ended. Streams: appends a final `data: [DONE]` for OpenAI when all choices have
@@ -200,6 +198,9 @@ size_t chat_answer_unfinished_bytes(const struct chat_answer *a);
 unsigned chat_answer_parsed_events(const struct chat_answer *a);
 /* An error event or object in place of content: its JSON text (bounded), else "". */
 struct slice chat_answer_error(const struct chat_answer *a);
+/* Whether what has been fed may hold an error anywhere, even beside content. It becomes true with
+ * the first byte of such an error. */
+bool chat_answer_may_have_error(const struct chat_answer *a);
 /* The provider tells its cost itself, as this member of `usage`: usage_read_cost(). After
  * chat_answer_begin(). */
 void answer_cost_told(struct chat_answer *a, const char *member, int decimals);

@@ -227,7 +227,7 @@ static void error_responses_own(struct slice json, struct buf *out)
     size_t n = 0;
     char *text;
 
-    if (json_parse_loose(json, &doc) == 0) {
+    if (json_parse_loose_raw(json, &doc) == 0) {
         error = yyjson_obj_get(yyjson_doc_get_root(doc), "error");
         text = yyjson_val_write(error != NULL ? error : yyjson_doc_get_root(doc),
                                 YYJSON_WRITE_ALLOW_INVALID_UNICODE, &n);

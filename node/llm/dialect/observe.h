@@ -11,13 +11,21 @@
 #include "base/chunkq.h"
 #include "base/slice.h"
 
+/* Why a response cannot go on. Whatever stops one returns this, and NULL otherwise. */
+struct response_error {
+    int http;
+    const char *code;
+    const char *message; /* A sentence, or with @is_fault a clause about the provider. */
+    bool is_fault;       /* The response is malformed, so another target may be tried. */
+    bool http_is_set;    /* As in struct req_error. */
+};
+
 enum chat_found {
     CHAT_OUTPUT = 1, /* Output that the client can see: text, reasoning, a tool call or an image. */
     CHAT_FINISH = 2, /* A choice or the message has a finish reason. */
     CHAT_USAGE = 4,
-    CHAT_ERROR = 8,  /* The event holds an error instead of content. */
-    CHAT_END = 16,   /* The last event of a complete stream, such as [DONE] or message_stop. */
-    CHAT_WHOLE = 32, /* The complete body of a non-streaming response. */
+    CHAT_ERROR = 8, /* The event holds an error instead of content. */
+    CHAT_END = 16,  /* The last event of a complete stream, such as [DONE] or message_stop. */
     /* This is an option, not a content flag: events over 64 KiB are buffered and shown whole.
      * Otherwise only their end is shown, the rest having been forwarded. Observers that modify or
      * hold events need it. */
@@ -37,8 +45,8 @@ struct chat_observer {
     /* The observer receives events that match one of these flags, and all events while it holds
      * any. */
     unsigned wants;
-    /* Returns 0, or an error that stops forwarding and is returned by chat_answer_feed(). */
-    int (*on_event)(struct chat_observer *o, struct chat_event *e);
+    /* An error stops forwarding, and chat_answer_stop() then returns it. */
+    const struct response_error *(*on_event)(struct chat_observer *o, struct chat_event *e);
     /* Filled by chat_event_hold(). Bytes left here at the end are never sent. */
     struct chunkq kept;
 };

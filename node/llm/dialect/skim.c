@@ -17,9 +17,10 @@ enum skim_place {
     SKIM_TIER,
     SKIM_TIER_OBJECT, /* Bedrock's, with a `type`. */
     SKIM_MODEL,
-    SKIM_TRACE,    /* Bedrock's, and its prompt router's. */
-    SKIM_USAGE,    /* Kept. */
-    SKIM_ERROR,    /* Kept. */
+    SKIM_TRACE, /* Bedrock's, and its prompt router's. */
+    SKIM_USAGE, /* Kept. */
+    SKIM_ERROR, /* Kept. */
+    SKIM_CHOICE_ERROR,
     SKIM_OBJECT,   /* OpenAI's word for a document's type. */
     SKIM_RESPONSE, /* Of the Responses API: what a whole document has at its top. */
     SKIM_ITEMS,    /* Its `output`. */
@@ -146,6 +147,7 @@ static enum skim_place skim_choice_member(struct slice key)
         return slice_eq(key, SLICE("delta"))   ? SKIM_OUTPUT
                : slice_eq(key, SLICE("index")) ? SKIM_INDEX
                : slice_eq(key, SLICE("usage")) ? SKIM_USAGE /* Moonshot */
+               : slice_eq(key, SLICE("error")) ? SKIM_CHOICE_ERROR
                                                : SKIM_OTHER;
     case 7: /* Gemini. */
         return slice_eq(key, SLICE("content")) ? SKIM_OUTPUT : SKIM_OTHER;
@@ -253,6 +255,7 @@ static enum skim_place skim_member(enum skim_place in, struct slice key)
     case SKIM_COUNT:
     case SKIM_USAGE:
     case SKIM_ERROR:
+    case SKIM_CHOICE_ERROR:
     case SKIM_CHOICES:
     case SKIM_INDEX:
     case SKIM_FINISH:
@@ -292,6 +295,14 @@ static void skim_item(struct skim *s)
     s->next = s->is_key ? SKIM_OTHER : (uint8_t)skim_element(in & ~SKIM_ARRAY);
 }
 
+static void skim_set_type(struct skim *s, struct slice type)
+{
+    (void)slice_copy_str(type, s->type, sizeof s->type);
+    if (slice_eq(type, SLICE("error")) || slice_eq(type, SLICE("response.failed"))) {
+        s->saw_error = true;
+    }
+}
+
 static void skim_keep(struct skim *s, struct skim_value *v, size_t i, size_t at)
 {
     buf_clear(&v->text); /* The last one counts. */
@@ -314,6 +325,9 @@ static void skim_open(struct skim *s, bool array, size_t i, size_t at)
     }
     s->has_tools =
         s->has_tools || place == SKIM_HOSTED || place == SKIM_ITEMS || place == SKIM_EVENT_ITEM;
+    if (place == SKIM_ERROR || place == SKIM_CHOICE_ERROR) {
+        s->saw_error = true;
+    }
     if (place == SKIM_CHOICE && !array) {
         s->index = s->n_choices++;
         s->finish = false;
@@ -404,10 +418,10 @@ static void skim_string_end(struct skim *s, struct slice text, size_t n, size_t 
     } else if (s->next == SKIM_FINISH) {
         s->finish = n > 0; /* Some write "" for null. */
     } else if (s->next == SKIM_TYPE) {
-        (void)slice_copy_str(text, s->type, sizeof s->type);
+        skim_set_type(s, text);
     } else if (s->next == SKIM_OBJECT && s->type[0] == 0 && text.n > 0 && text.p[0] != 'c') {
         /* "chat.completion..." says nothing that is asked for. */
-        (void)slice_copy_str(text, s->type, sizeof s->type);
+        skim_set_type(s, text);
     } else if (s->next >= SKIM_WORD) {
         hosted_item_word(s->hosted, (enum hosted_word)(s->next - SKIM_WORD), text);
     } else if (s->next == SKIM_MODEL) {
@@ -418,6 +432,9 @@ static void skim_string_end(struct skim *s, struct slice text, size_t n, size_t 
         (void)slice_copy_str(text, s->tier, sizeof s->tier);
     } else if (s->next == SKIM_ERROR) { /* A sentence in place of an object. */
         buf_add_slice(&s->error.text, text);
+        s->saw_error = s->saw_error || n > 0;
+    } else if (s->next == SKIM_CHOICE_ERROR) {
+        s->saw_error = s->saw_error || n > 0;
     }
 }
 

@@ -66,9 +66,14 @@ static enum fields_class tools_class(enum dialect d, struct slice type)
 /* Returns -1 if @v is not a usable limit. */
 static int64_t tools_limit(yyjson_val *v)
 {
-    uint64_t n = yyjson_get_uint(v);
+    uint64_t n = 0;
 
-    return yyjson_is_uint(v) && n >= 1 && n <= TOOLS_USES_MAX ? (int64_t)n : -1;
+    return yyjson_is_raw(v) &&
+                   scan_u64(slice_of(yyjson_get_raw(v), yyjson_get_len(v)), TOOLS_USES_MAX, &n) ==
+                       0 &&
+                   n >= 1
+               ? (int64_t)n
+               : -1;
 }
 
 static void tools_anthropic(struct chat_tools *t, yyjson_val *tool)
@@ -256,14 +261,15 @@ static bool tools_are_functions(enum dialect d, struct body list, size_t n)
     return all;
 }
 
-/* Returns NULL if @v is not strict JSON: a provider might use either value of a duplicate key. */
+/* Returns NULL if @v is not strict JSON: a provider might use either value of a duplicate key.
+ * Numbers stay text, because a schema may have one beyond a double. */
 static yyjson_doc *tools_parse(struct body v)
 {
     yyjson_doc *doc = NULL;
     struct arena a;
 
     arena_init(&a, NULL);
-    (void)json_parse(body_text(v, BODY_STRUCTURE, &a), &doc, NULL);
+    (void)json_parse_raw_numbers(body_text(v, BODY_STRUCTURE, &a), &doc, NULL);
     arena_deinit(&a);
     return doc;
 }

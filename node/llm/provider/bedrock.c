@@ -1,5 +1,6 @@
 /* The provider for Amazon Bedrock. The base URL is a regional endpoint such as
  * https://bedrock-runtime.us-east-1.amazonaws.com, and the credential is sent as a bearer token. */
+#include "base/body/body.h"
 #include "base/crypto.h"
 #include "base/jsonw.h"
 #include "base/limits.h"
@@ -42,14 +43,16 @@ static void provider_bedrock_line(struct slice json, struct buf *out)
 /* InvokeModel wraps each of the model's own events as {"bytes": base64}. */
 static void provider_bedrock_chunk(struct slice payload, struct buf *out)
 {
-    yyjson_doc *doc = NULL, *own = NULL;
+    yyjson_doc *doc = NULL;
+    char space[128];
     struct buf event;
 
     buf_init(&event, UPSTREAM_JSON_BYTES_MAX);
     if (json_parse_loose(payload, &doc) == 0 &&
         base64_decode(json_slice(yyjson_obj_get(yyjson_doc_get_root(doc), "bytes")), &event) == 0 &&
-        json_parse_loose(buf_slice(&event), &own) == 0) {
-        struct slice type = json_slice(yyjson_obj_get(yyjson_doc_get_root(own), "type"));
+        body_type(body_of_text(buf_slice(&event))) == BODY_OBJECT) {
+        const struct slice type =
+            body_string_in(body_get(body_of_text(buf_slice(&event)), "type"), space, sizeof space);
         if (header_name_ok(type)) {
             buf_printf(out, "event: %.*s\n", SLICE_FMT(type));
         }
@@ -58,7 +61,6 @@ static void provider_bedrock_chunk(struct slice payload, struct buf *out)
         buf_add_str(out, "\n\n");
     }
     yyjson_doc_free(doc);
-    yyjson_doc_free(own);
     buf_deinit(&event);
 }
 

@@ -13,6 +13,7 @@ q_library(node_attempt
     cost_model.c
     credential.c
     document.c
+    error_screen.c
     failover.c
     fees.c
     fitting.c
@@ -47,4 +48,4 @@ q_library(node_attempt
     upstream_platform.c
     upstream_wait.c
   LINKS base base_spec base_net base_http node_http_server node_http_client node_bound node_dialect node_fields node_translate node_provider
-        node_credentials node_gov node_prompts node_routing node_recent node_request node_call)
+        node_credentials node_gov node_guardrails node_prompts node_routing node_recent node_request node_call)

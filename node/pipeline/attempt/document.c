@@ -1,6 +1,7 @@
 /* The end of a JSON response that has been held back:
  *
- *   page -> settle -> translate, filter -> review (relay.c) -> edit for this client -> send
+ *   page -> settle -> filter by owner -> screen errors, translate, filter -> review (relay.c)
+ *        -> cache -> record, store -> edit for this client -> send
  *
  * The steps work on a->relay.hold, and run on another thread if that is large. From the filters on
  * they share one tree of it, a->relay.document. */
@@ -9,15 +10,15 @@
 
 /* --- sending --- */
 
-static int document_edit_for_client(struct attempt *a)
+static const struct response_error *document_edit_for_client(struct attempt *a)
 {
     call_filter_document(a->call, &a->relay.document);
-    return 0;
+    return NULL;
 }
 
-static void document_on_edited(struct attempt *a, int status)
+static void document_on_edited(struct attempt *a, const struct response_error *unused)
 {
-    (void)status;
+    (void)unused;
     attempt_record_left_out(a);
     attempt_respond(a, (int64_t)a->relay.hold.n_bytes, true);
     (void)exchange_send(a->req->exchange, &a->relay.hold);
@@ -31,10 +32,6 @@ void attempt_send_document(struct attempt *a)
                                            .next = document_on_edited};
     bool has_work;
 
-    if (a->api->finish_document != NULL) {
-        a->api->finish_document(a, &a->relay.hold);
-        body_document_reset(&a->relay.document);
-    }
     attempt_show_last_output(a, &a->relay.hold);
     /* Even freeing a large tree is too much for the worker. */
     has_work = call_filters_output(a->call) || body_document_is_parsed(&a->relay.document);
@@ -43,31 +40,57 @@ void attempt_send_document(struct attempt *a)
 
 /* --- translating and filtering --- */
 
-/* Returns Q_EPERM after attempt_stop_response(), and another error if it cannot be translated. */
-static int document_convert(struct attempt *a)
+/* A stored object, or each in a list, may have the error with which it has failed. */
+static bool document_may_have_error(const struct attempt *a)
 {
+    return chat_answer_may_have_error(a->relay.parser) || a->call->lists_objects;
+}
+
+static void document_screen_errors(struct attempt *a)
+{
+    const struct error_screen screen = attempt_error_screen(a);
+    struct buf json, out;
+
+    buf_init(&json, INT32_MAX);
+    buf_init(&out, INT32_MAX);
+    for (const struct chunk *c = a->relay.hold.first; c != NULL; c = c->next) {
+        buf_add(&json, c->p, c->n);
+    }
+    if (error_screen_json(&screen, buf_slice(&json), &out)) {
+        body_document_replace(&a->relay.document, buf_slice(&out));
+    }
+    buf_deinit(&json);
+    buf_deinit(&out);
+}
+
+static const struct response_error *document_convert(struct attempt *a)
+{
+    if (document_may_have_error(a)) {
+        document_screen_errors(a);
+    }
     if (a->translation.translator != NULL &&
         translate_document(a->translation.translator, &a->relay.hold) != 0) {
-        return Q_EPROTO;
+        return &attempt_malformed;
     }
     RESPONSE_FILTER_EACH (it, a, on_document) {
-        if (it->filter->on_document(it->state, &a->relay.document) != 0) {
-            return Q_EPERM;
+        const struct response_error *e = it->filter->on_document(it->state, &a->relay.document);
+        if (e != NULL) {
+            return e;
         }
     }
     body_document_write(&a->relay.document);
-    return 0;
+    return NULL;
 }
 
-static void document_on_converted(struct attempt *a, int status)
+static void document_on_converted(struct attempt *a, const struct response_error *e)
 {
-    if (status == Q_EPERM) {
-        attempt_on_stopped(a);
-    } else if (status != 0) {
+    if (e == NULL) {
+        attempt_review(a, a->filters);
+    } else if (e->is_fault) {
         attempt_unusable_error(a);
         attempt_done(a, CHARGE_NOTHING, ATTEMPT_FAILED);
     } else {
-        attempt_review(a, a->filters);
+        attempt_on_stopped(a, e);
     }
 }
 
@@ -79,7 +102,7 @@ static size_t document_convert_bytes(const struct attempt *a)
     RESPONSE_FILTER_EACH (it, a, on_document) {
         return a->relay.hold.n_bytes;
     }
-    return 0;
+    return document_may_have_error(a) ? a->relay.hold.n_bytes : 0;
 }
 
 static void document_add_cost(struct attempt *a)
@@ -98,12 +121,14 @@ static void document_add_cost(struct attempt *a)
 static void document_settle(struct attempt *a)
 {
     static const struct relay_step step = {.run = document_convert, .next = document_on_converted};
+    const struct response_error *e;
 
     attempt_settle(a, attempt_end_charge(a), false);
     document_add_cost(a);
     a->relay.document = body_document_of(&a->relay.hold);
-    if (chat_answer_show(a->relay.parser, &a->relay.hold) != 0) {
-        attempt_on_stopped(a);
+    e = a->api->finish_document != NULL ? a->api->finish_document(a, &a->relay.hold) : NULL;
+    if (e != NULL) {
+        document_on_converted(a, e);
     } else {
         relay_borrow_run(a, &step, &a->relay.hold, document_convert_bytes(a));
     }
@@ -111,17 +136,17 @@ static void document_settle(struct attempt *a)
 
 /* --- pages --- */
 
-static int document_read_page(struct attempt *a)
+static const struct response_error *document_read_page(struct attempt *a)
 {
     RESPONSE_FILTER_EACH (it, a, on_page) {
         it->filter->on_page(it->state, &a->relay.hold);
     }
-    return 0;
+    return NULL;
 }
 
-static void document_on_page(struct attempt *a, int status)
+static void document_on_page(struct attempt *a, const struct response_error *unused)
 {
-    (void)status;
+    (void)unused;
     if (!a->api->next_page(a, &a->relay.hold)) {
         document_settle(a);
         return;

@@ -103,25 +103,26 @@ static int meter_status(const struct attempt *a)
     return 0;
 }
 
-static int meter_cut(struct attempt *a)
+static const struct response_error *meter_cut(struct attempt *a)
 {
-    int status = meter_status(a);
-    int rv = attempt_stop_response(a, status > 0 ? status : SPEC_BUDGET_STATUS, "budget_exceeded",
-                                   "The budget is exhausted, so the response was cut off.");
+    const int status = meter_status(a);
+    struct response_error *e =
+        attempt_stop_error(a, status > 0 ? status : SPEC_BUDGET_STATUS, "budget_exceeded",
+                           "The budget is exhausted, so the response was cut off.");
 
-    a->relay.stop.http_is_set = status > 0;
-    return rv;
+    e->http_is_set = status > 0;
+    return e;
 }
 
 /* Runs for every output event. */
-static int meter_on_event(struct chat_observer *o, struct chat_event *e)
+static const struct response_error *meter_on_event(struct chat_observer *o, struct chat_event *e)
 {
     struct attempt *a = CONTAINER_OF(o, struct attempt, reservation.meter);
     int64_t seen, total = meter_total(a), held = a->reservation.metered_output;
 
     (void)e;
     if (a->reservation.open == NULL) {
-        return 0;
+        return NULL;
     }
     seen = (int64_t)attempt_output_seen(a) + CANCEL_MARGIN_TOKENS;
     if (held < total && seen + METER_AHEAD / 2 > held) {
@@ -132,7 +133,7 @@ static int meter_on_event(struct chat_observer *o, struct chat_event *e)
     }
     /* Once the whole bound is reserved, the provider enforces the limit itself. */
     if (seen <= a->reservation.metered_durable || a->reservation.metered_durable == total) {
-        return 0;
+        return NULL;
     }
     metric_inc(METRIC_budget_cut_total);
     return meter_cut(a);

@@ -121,17 +121,17 @@ void attempt_show_last_output(struct attempt *a, const struct chunkq *q)
     }
 }
 
-int attempt_edit_piece(struct attempt *a)
+const struct response_error *attempt_edit_piece(struct attempt *a)
 {
     if (a->call != NULL) {
         call_filter_output(a->call, &a->relay.piece, OUTPUT_PART);
     }
-    return 0;
+    return NULL;
 }
 
-static void attempt_send_piece(struct attempt *a, int status)
+static void attempt_send_piece(struct attempt *a, const struct response_error *unused)
 {
-    (void)status;
+    (void)unused;
     a->relay.completed_bytes = 0;
     if (a->call == NULL || a->relay.piece.n_bytes == 0) {
         chunkq_deinit(&a->relay.piece);
@@ -232,8 +232,11 @@ void attempt_on_head(struct attempt *a, int status, const struct headers *h)
         attempt_reasoning_accepted(a);
     }
     a->relay.raw = attempt_is_passthrough(a) && a->upstream.verdict == PROVIDER_OK &&
+                   (a->call == NULL || !a->call->lists_objects) &&
                    (!slice_starts(headers_get(h, "content-type"), SLICE("application/json")) ||
                     (a->req != NULL && a->call->raw_response));
+    a->relay.raw_events =
+        a->relay.raw && slice_starts(headers_get(h, "content-type"), SLICE("text/event-stream"));
     a->translation.framed = a->translation.framed || (a->stream && a->dialect == DIALECT_BEDROCK);
     attempt_limits_learn(a);
     cost_on_head(a);
@@ -261,7 +264,7 @@ static bool attempt_is_due(const struct attempt *a)
                 chat_answer_terminal_seen(a->relay.parser));
     }
     return a->relay.hold.n_bytes > DOCUMENT_HOLD_BYTES && a->translation.translator == NULL &&
-           !a->relay.hold_document && !chat_answer_is_wanted(a->relay.parser, CHAT_WHOLE);
+           !a->relay.hold_document && !chat_answer_may_have_error(a->relay.parser);
 }
 
 static void attempt_on_filtered(struct attempt *a)
@@ -302,9 +305,8 @@ static void attempt_peek(struct attempt *a)
         attempt_release_scan(a, a->dialect, a->translation.own_scan);
         attempt_commit(a, &attempt_piece_step);
     } else if (a->relay.hold.n_bytes > HOLD_BYTES_MAX) {
-        (void)attempt_stop_response(a, 502, "upstream_bad_response",
-                                    "The provider's response is too large.");
-        attempt_on_stopped(a);
+        attempt_on_stopped(a, attempt_stop_error(a, 502, "upstream_bad_response",
+                                                 "The provider's response is too large."));
     }
 }
 
@@ -334,14 +336,21 @@ static void attempt_bad_body(struct attempt *a)
     attempt_done(a, attempt_unread_charge(a), ATTEMPT_FAILED);
 }
 
-int attempt_stop_response(struct attempt *a, int http, const char *code, const char *message)
+const struct response_error attempt_malformed = {.http = 502,
+                                                 .code = "upstream_bad_response",
+                                                 .message = "its response is malformed",
+                                                 .is_fault = true};
+
+struct response_error *attempt_stop_error(struct attempt *a, int http, const char *code,
+                                          const char *message)
 {
-    a->relay.stop = (struct req_error){.http = http, .code = code, .message = message};
-    return Q_EPERM;
+    const struct response_error e = {.http = http, .code = code, .message = message};
+
+    return arena_dup(&a->arena, &e, sizeof e);
 }
 
 /* The piece that caused the stop is not forwarded. */
-void attempt_on_stopped(struct attempt *a)
+void attempt_on_stopped(struct attempt *a, const struct response_error *e)
 {
     enum attempt_charge charge = a->reservation.metered ? CHARGE_OBSERVED : attempt_cut_charge(a);
     enum attempt_end end = ATTEMPT_CUT;
@@ -349,10 +358,10 @@ void attempt_on_stopped(struct attempt *a)
     attempt_upstream_cancel(a);
     attempt_health_success(a);
     if (a->sm.state == ATTEMPT_RELAYING) {
-        attempt_abort(a, a->relay.stop.http, a->relay.stop.code, a->relay.stop.message);
+        attempt_abort(a, e->http, e->code, e->message);
     } else if (a->sm.state != ATTEMPT_DRAINING) {
-        attempt_error(a, a->relay.stop.http, a->relay.stop.code, "%s", a->relay.stop.message);
-        a->call->last_error.http_is_set = a->relay.stop.http_is_set;
+        attempt_error(a, e->http, e->code, "%s", e->message);
+        a->call->last_error.http_is_set = e->http_is_set;
         end = ATTEMPT_REFUSED;
     }
     attempt_done(a, charge, end);
@@ -370,14 +379,14 @@ void attempt_on_body(struct attempt *a, struct block *block, const char *p, size
     }
 }
 
-void attempt_on_parsed(struct attempt *a, int status)
+void attempt_on_parsed(struct attempt *a, const struct response_error *e)
 {
-    if (status == Q_EPERM) {
-        attempt_on_stopped(a);
+    if (e != NULL && e->is_fault) {
+        attempt_bad_body(a);
         return;
     }
-    if (status != 0) {
-        attempt_bad_body(a);
+    if (e != NULL) {
+        attempt_on_stopped(a, e);
         return;
     }
     switch ((enum attempt_state)a->sm.state) {
@@ -413,16 +422,14 @@ static void attempt_on_cut(struct attempt *a, enum attempt_charge charge, const 
     attempt_done(a, charge, ATTEMPT_FAILED);
 }
 
-/* The response has ended and is unusable; @rv is as for attempt_on_parsed_end(). */
-static void attempt_on_unusable_end(struct attempt *a, int rv)
+/* The response has ended and is unusable. @e is NULL if it holds only an error. */
+static void attempt_on_unusable_end(struct attempt *a, const struct response_error *e)
 {
     enum attempt_charge charge =
         chat_answer_is_empty(a->relay.parser) ? CHARGE_NOTHING : attempt_cut_charge(a);
 
-    if (chat_answer_error(a->relay.parser).n == 0) {
-        attempt_on_cut(a, charge,
-                       rv == Q_EPROTO ? "it returned a complete response instead of a stream"
-                                      : "its response ended too early");
+    if (e != NULL && chat_answer_error(a->relay.parser).n == 0) {
+        attempt_on_cut(a, charge, e->message);
     } else if (a->sm.state != ATTEMPT_PEEKING || !attempt_on_error_event(a, charge)) {
         attempt_on_cut(a, charge,
                        arena_printf(&a->arena, "it returned an error%s", attempt_error_quote(a)));
@@ -442,17 +449,17 @@ static bool attempt_stream_has_failed(const struct attempt *a)
            translate_failure(a->translation.translator) != NULL;
 }
 
-static int attempt_edit_last(struct attempt *a)
+static const struct response_error *attempt_edit_last(struct attempt *a)
 {
     call_filter_output(a->call, &a->relay.last, OUTPUT_LAST);
-    return 0;
+    return NULL;
 }
 
-static void attempt_end_stream(struct attempt *a, int status)
+static void attempt_end_stream(struct attempt *a, const struct response_error *unused)
 {
     struct headers trailers;
 
-    (void)status;
+    (void)unused;
     (void)exchange_send(a->req->exchange, &a->relay.last);
     /* The provider's error event has been relayed. Only in the Responses API is that a proper end
      * of a stream. */
@@ -486,9 +493,9 @@ static void attempt_send_last(struct attempt *a)
     relay_borrow_run(a, &step, &a->relay.last, attempt_output_work(a, &a->relay.last));
 }
 
-static void attempt_send_held(struct attempt *a, int status)
+static void attempt_send_held(struct attempt *a, const struct response_error *unused)
 {
-    attempt_send_piece(a, status);
+    attempt_send_piece(a, unused);
     attempt_send_last(a);
 }
 
@@ -537,14 +544,14 @@ void attempt_on_end(struct attempt *a)
     }
 }
 
-void attempt_on_parsed_end(struct attempt *a, int status)
+void attempt_on_parsed_end(struct attempt *a, const struct response_error *e)
 {
-    if (status == Q_EPERM) {
-        attempt_on_stopped(a);
+    if (e != NULL && !e->is_fault) {
+        attempt_on_stopped(a, e);
         return;
     }
-    if (status != 0 || (a->sm.state == ATTEMPT_PEEKING && attempt_error_first(a))) {
-        attempt_on_unusable_end(a, status);
+    if (e != NULL || (a->sm.state == ATTEMPT_PEEKING && attempt_error_first(a))) {
+        attempt_on_unusable_end(a, e);
         return;
     }
     if (chat_answer_error(a->relay.parser).n > 0 && !attempt_is_free(a)) {

@@ -23,6 +23,8 @@ struct attempt_relay {
     bool hide_usage;            /* The gateway asked for the usage event, but the client did not. */
     bool raw;                   /* A passthrough response that is relayed without parsing. */
     struct buf tail;            /* The last bytes of a raw response, where its usage may be. */
+    bool raw_events;            /* That response is an event stream. */
+    struct buf unscreened;      /* The start of an event that may hold an error. */
     struct chunkq piece;        /* What has just been parsed, on its way to @hold or the client. */
     size_t completed_bytes;     /* The size of the events that end in @piece. */
     struct chunkq hold;         /* The response before the commit point, or an error body. */
@@ -38,7 +40,6 @@ struct attempt_relay {
     bool hold_stream;   /* A stream is held until it is complete and has been reviewed. */
 
     struct response_filter_link *reviewer; /* The filter whose review() is pending, or NULL. */
-    struct req_error stop;                 /* Set by attempt_stop_response(). */
 };
 
 void attempt_relay_begin(struct attempt *a);
@@ -52,13 +53,15 @@ void attempt_on_fail(struct attempt *a, const struct fetch_failure *why);
 /* The client can take more, so reading from the provider resumes. */
 void attempt_on_writable(struct attempt *a);
 
-/* Ends the response from a chat observer or response filter, which must return the result. The
- * client gets this error as a status, or as an event if the response has begun. @message is static
- * or in the attempt's arena. */
-int attempt_stop_response(struct attempt *a, int http, const char *code, const char *message);
-/* Carries out attempt_stop_response() and frees the attempt. Only a filter's review needs to call
- * it. */
-void attempt_on_stopped(struct attempt *a);
+/* Makes the error that a chat observer or response filter returns to end the response. The client
+ * gets it as a status, or as an event if the response has begun. @message is static or in the
+ * attempt's arena. */
+struct response_error *attempt_stop_error(struct attempt *a, int http, const char *code,
+                                          const char *message) __attribute__((warn_unused_result));
+/* The error for a response that cannot be parsed or translated. */
+extern const struct response_error attempt_malformed;
+/* Ends the response with @e and frees the attempt. Only a filter's review needs to call it. */
+void attempt_on_stopped(struct attempt *a, const struct response_error *e);
 /* Whether the response is being held, to be sent as one JSON document. */
 bool attempt_holds_document(const struct attempt *a);
 /* A filter's review() has approved the response. This may free the attempt. */
@@ -79,15 +82,16 @@ void attempt_unusable_error(struct attempt *a);
 void attempt_review(struct attempt *a, struct response_filter_link *link);
 
 /* A relay_step.run() that edits a->relay.piece for the client, unless that has left. */
-int attempt_edit_piece(struct attempt *a);
+const struct response_error *attempt_edit_piece(struct attempt *a);
 
 /* --- relay_borrow.c --- */
 
 /* A step runs at once if it has little to do, and otherwise on another thread. Meanwhile nothing
  * else happens to the attempt or its request, so it may use all of their memory. */
 struct relay_step {
-    int (*run)(struct attempt *a);               /* It must not use the worker. */
-    void (*next)(struct attempt *a, int status); /* It may free the attempt. */
+    const struct response_error *(*run)(struct attempt *a); /* It must not use the worker. */
+    /* It gets the result of run(), and may free the attempt. */
+    void (*next)(struct attempt *a, const struct response_error *e);
     /* If the client disconnects, the attempt may drain. Both functions then still run, with
      * a->req NULL. Otherwise the response is complete, and is just dropped. */
     bool drains;
@@ -96,18 +100,18 @@ struct relay_step {
 /* Runs step->run(), which works on @q, a queue of the attempt, and processes about @bytes of JSON.
  * Returns true if it has finished. Otherwise step->next() follows, unless the attempt ends. */
 bool relay_borrow_try(struct attempt *a, const struct relay_step *step, struct chunkq *q,
-                      size_t bytes, int *ret_status);
+                      size_t bytes, const struct response_error **ret_error);
 
 /* The same, but step->next() follows in both cases. */
 static inline void relay_borrow_run(struct attempt *a, const struct relay_step *step,
                                     struct chunkq *q, size_t bytes)
 {
-    int status;
+    const struct response_error *e;
 
     if (!borrow_is_large(bytes)) {
         step->next(a, step->run(a));
-    } else if (relay_borrow_try(a, step, q, bytes, &status)) {
-        step->next(a, status);
+    } else if (relay_borrow_try(a, step, q, bytes, &e)) {
+        step->next(a, e);
     }
 }
 
@@ -140,14 +144,14 @@ void attempt_send_again(struct attempt *a);
 
 /* --- relay_parse.c --- */
 
-/* These take a piece of a successful response, or its end, through the parser, the translator and
- * the response filters. What the client may see is left in a->relay.piece for the two below. */
+/* These take a piece of a successful response, or its end, through the parser, the screen for
+ * errors, the translator and the response filters. What the client may see is left in
+ * a->relay.piece for the two below. */
 void attempt_parse(struct attempt *a, struct block *block, const char *p, size_t n);
 void attempt_parse_end(struct attempt *a);
-/* @status is Q_EPERM after attempt_stop_response(), and another error if the response is
- * malformed. All four may free the attempt. */
-void attempt_on_parsed(struct attempt *a, int status);
-void attempt_on_parsed_end(struct attempt *a, int status);
+/* @e is NULL if the response goes on. All four may free the attempt. */
+void attempt_on_parsed(struct attempt *a, const struct response_error *e);
+void attempt_on_parsed_end(struct attempt *a, const struct response_error *e);
 /* Returns how much call_filter_output() has to process when it is given @q. */
 size_t attempt_output_work(const struct attempt *a, const struct chunkq *q);
 

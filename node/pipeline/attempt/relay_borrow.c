@@ -11,7 +11,7 @@ struct relay_borrow {
      * copy. */
     struct chunkq input;
     bool has_run;
-    int status;
+    const struct response_error *error;
 
     bool has_end; /* The end of the fetch has been deferred. */
     struct fetch_failure failure;
@@ -27,7 +27,7 @@ static void relay_borrow_on_thread(void *owner, struct arena *unused)
     (void)unused;
     chunkq_add(w->queue, copy, copy->data, chunkq_peek(&w->input, 0, copy->data, w->input.n_bytes));
     block_unref(copy);
-    w->status = w->step->run(w->attempt);
+    w->error = w->step->run(w->attempt);
     w->has_run = true;
 }
 
@@ -48,7 +48,7 @@ static void relay_borrow_on_done(void *owner)
     if (w->has_end) {
         loop_at_turn_end(w->attempt->worker->loop, &w->end_task);
     }
-    w->step->next(w->attempt, w->status);
+    w->step->next(w->attempt, w->error);
 }
 
 static void relay_borrow_on_end(struct loop_task *t)
@@ -83,12 +83,12 @@ static bool relay_borrow_may_wait(const struct attempt *a)
 }
 
 bool relay_borrow_try(struct attempt *a, const struct relay_step *step, struct chunkq *q,
-                      size_t bytes, int *ret_status)
+                      size_t bytes, const struct response_error **ret_error)
 {
     struct relay_borrow *w;
 
     if (!borrow_is_large(bytes) || !relay_borrow_may_wait(a)) {
-        *ret_status = step->run(a);
+        *ret_error = step->run(a);
         return true;
     }
     w = relay_borrow_of(a);

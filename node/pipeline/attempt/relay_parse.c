@@ -31,6 +31,9 @@ void attempt_relay_end(struct attempt *a)
         body_document_reset(&a->relay.document);
     }
     chunkq_deinit(&a->relay.last);
+    if (a->relay.unscreened.cap > 0) {
+        buf_deinit(&a->relay.unscreened);
+    }
     if (attempt_is_passthrough(a)) {
         buf_deinit(&a->relay.tail);
     }
@@ -128,23 +131,49 @@ size_t attempt_output_work(const struct attempt *a, const struct chunkq *q)
 
 /* --- all responses --- */
 
-static int attempt_filter_events(struct attempt *a, bool end)
+/* Turns @rv, the result of the parser, into the error. */
+static const struct response_error *attempt_parser_error(const struct attempt *a, int rv)
 {
-    struct chunkq *q = &a->relay.piece;
-    int rv = a->translation.translator != NULL ? attempt_translate_stream(a, q, end) : 0;
+    static const struct response_error cut_off = {.http = 502,
+                                                  .code = "upstream_bad_response",
+                                                  .message = "its response ended too early",
+                                                  .is_fault = true};
+    static const struct response_error no_stream = {
+        .http = 502,
+        .code = "upstream_bad_response",
+        .message = "it returned a complete response instead of a stream",
+        .is_fault = true};
 
-    RESPONSE_FILTER_EACH (it, a, on_events) {
-        rv = rv == 0 && a->stream ? it->filter->on_events(it->state, q, end) : rv;
+    if (rv == 0 || chat_answer_stop(a->relay.parser) != NULL) {
+        return rv == 0 ? NULL : chat_answer_stop(a->relay.parser);
     }
-    return rv;
+    return rv == Q_EPROTO ? &no_stream : &cut_off;
 }
 
-static int attempt_filter_piece(struct attempt *a)
+static const struct response_error *attempt_filter_events(struct attempt *a, bool end)
+{
+    struct chunkq *q = &a->relay.piece;
+    const struct response_error *e = NULL;
+
+    if (a->relay.raw_events || (a->stream && chat_answer_may_have_error(a->relay.parser))) {
+        const struct error_screen screen = attempt_error_screen(a);
+        error_screen_events(&screen, &a->relay.unscreened, q, end);
+    }
+    if (a->translation.translator != NULL && attempt_translate_stream(a, q, end) != 0) {
+        return &attempt_malformed;
+    }
+    RESPONSE_FILTER_EACH (it, a, on_events) {
+        e = e == NULL && a->stream ? it->filter->on_events(it->state, q, end) : e;
+    }
+    return e;
+}
+
+static const struct response_error *attempt_filter_piece(struct attempt *a)
 {
     return attempt_filter_events(a, false);
 }
 
-static int attempt_filter_end(struct attempt *a)
+static const struct response_error *attempt_filter_end(struct attempt *a)
 {
     return attempt_filter_events(a, true);
 }
@@ -173,7 +202,7 @@ void attempt_parse(struct attempt *a, struct block *block, const char *p, size_t
          : a->translation.framed ? attempt_unpack(a, p, n, out)
                                  : chat_answer_feed(a->relay.parser, block, p, n, out);
     if (rv != 0) {
-        attempt_on_parsed(a, rv);
+        attempt_on_parsed(a, attempt_parser_error(a, rv));
         return;
     }
     attempt_count_completed(a, unfinished);
@@ -181,7 +210,7 @@ void attempt_parse(struct attempt *a, struct block *block, const char *p, size_t
                      attempt_events_work(a, chat_answer_parsed_events(a->relay.parser) != parsed));
 }
 
-static int attempt_read_end(struct attempt *a)
+static const struct response_error *attempt_read_end(struct attempt *a)
 {
     const size_t unfinished = chat_answer_unfinished_bytes(a->relay.parser);
     const int rv = a->relay.raw            ? attempt_raw_end(a)
@@ -189,20 +218,20 @@ static int attempt_read_end(struct attempt *a)
                                            : chat_answer_end(a->relay.parser, &a->relay.piece);
 
     attempt_count_completed(a, unfinished);
-    return rv;
+    return attempt_parser_error(a, rv);
 }
 
 /* Clients disconnect after the final event, so an end that follows it must not wait. Gemini and
  * Bedrock have no such event. */
-static void attempt_on_end_read(struct attempt *a, int status)
+static void attempt_on_end_read(struct attempt *a, const struct response_error *e)
 {
     static const struct relay_step step = {attempt_filter_end, attempt_on_parsed_end,
                                            .drains = true};
     const bool closes =
         a->relay.piece.n_bytes > 0 || a->dialect == DIALECT_GEMINI || a->dialect == DIALECT_BEDROCK;
 
-    if (status != 0) {
-        attempt_on_parsed_end(a, status);
+    if (e != NULL) {
+        attempt_on_parsed_end(a, e);
     } else {
         relay_borrow_run(a, &step, &a->relay.piece, attempt_events_work(a, closes));
     }

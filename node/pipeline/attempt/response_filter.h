@@ -17,16 +17,16 @@
 struct body_document;
 
 struct response_filter {
-    /* Sees the body of a successful response as the provider sent it, after attempt_unpack(). */
+    /* Sees the body of a successful response as the provider sent it, after attempt_unpack(). It is
+     * for accounting: whatever keeps or passes on content must use a later hook. */
     void (*on_upstream)(void *state, const char *p, size_t n);
-    /* Edits, or holds back, events of a stream in the client's dialect. Returns 0, the result of
-     * attempt_stop_response(), or another error if the stream is malformed. */
-    int (*on_events)(void *state, struct chunkq *events, bool end);
+    /* Edits, or holds back, events of a stream in the client's dialect. An error stops the
+     * response; see attempt_stop_error(). */
+    const struct response_error *(*on_events)(void *state, struct chunkq *events, bool end);
     /* Reads a complete JSON response as the provider sent it, before the API's next_page(). */
     void (*on_page)(void *state, const struct chunkq *doc);
-    /* Edits a complete JSON response, whose tree all filters share. Returns 0 or the result of
-     * attempt_stop_response(). */
-    int (*on_document)(void *state, struct body_document *doc);
+    /* Edits a complete JSON response, whose tree all filters share. An error stops it. */
+    const struct response_error *(*on_document)(void *state, struct body_document *doc);
     /* The response is complete, and @rest is what the client has not received. Returns true to
      * delay it; the filter then calls attempt_review_done() or attempt_on_stopped(), unless end()
      * comes first. */

@@ -11,6 +11,7 @@
 #include "node/llm/dialect/error_read.h"
 #include "node/llm/provider/provider.h"
 #include "node/llm/provider/sim.h"
+#include "node/pipeline/attempt/error_screen.h"
 #include "node/pipeline/request/step.h"
 
 struct attempt_upstream {
@@ -36,7 +37,7 @@ struct attempt_upstream {
     enum provider_verdict verdict;
     bool repairable;           /* The translator repairs what the error complains of. */
     bool listed_error;         /* A route has the error in its `failover_on`. */
-    struct error_report error; /* Its message is empty if it would reveal the credential. */
+    struct error_report error; /* Its message has passed the screen, or is empty. */
     struct headers headers;    /* A copy, because they are needed after the fetch has ended. */
 
     bool failed;               /* The provider is at fault. */
@@ -92,6 +93,8 @@ void attempt_platform_headers(struct attempt *a, struct headers *h);
 
 /* --- upstream_error.c --- */
 
+/* Returns what decides which of the provider's errors this client may see. */
+struct error_screen attempt_error_screen(const struct attempt *a);
 /* Sets a->upstream.error and refines the verdict from an error response, and returns its body. */
 struct slice attempt_read_error(struct attempt *a);
 /* Sets a->upstream.error from a response with status 200 that holds an error or has failed. */

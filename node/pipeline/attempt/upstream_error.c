@@ -4,7 +4,7 @@
 
 #include "base/body/body.h"
 #include "base/check.h"
-#include "base/json.h"
+#include "base/jsonw.h"
 #include "base/mem.h"
 #include "node/llm/translate/response.h"
 #include "node/pipeline/attempt/attempt.h"
@@ -12,70 +12,28 @@
 #include "node/pipeline/attempt/tariff.h"
 #include "node/pipeline/request/borrow.h"
 
-#define SECRET_PART_BYTES 12  /* Even a prefix of this length must not reach a client. */
-#define SECRET_BYTES_MIN  8   /* Shorter secrets are placeholders such as "x" or "EMPTY". */
 #define QUOTE_BYTES_MAX   200 /* A record has room for only a few sentences. */
 #define MESSAGE_BYTES_MAX 2000
 #define EVENT_BYTES_MAX   8192
 
-/* Also detects a partly masked secret such as "sk-proj-12345***". */
-static bool attempt_leaks_secret(const struct attempt *a, struct slice body)
+/* Returns the name by which errors.def knows the target's host. */
+static const char *attempt_error_vendor(const struct attempt *a)
 {
-    struct slice secret = attempt_secret(a);
+    const enum view_form form = a->candidate.provider->form;
 
-    secret.n = secret.n > 2 * SECRET_PART_BYTES ? SECRET_PART_BYTES : secret.n;
-    return secret.n >= SECRET_BYTES_MIN && slice_search(body, secret) < body.n;
+    if (form == VIEW_FORM_VERTEX || form == VIEW_FORM_INVOKE) {
+        return form == VIEW_FORM_VERTEX ? "vertex" : "bedrock";
+    }
+    return provider_by_dialect(a->dialect)->name;
 }
 
-/* --- amounts --- */
-
-static bool attempt_is_digit_at(struct slice text, size_t at)
+struct error_screen attempt_error_screen(const struct attempt *a)
 {
-    return at < text.n && text.p[at] >= '0' && text.p[at] <= '9';
-}
-
-/* Whether @text may tell a caller who has a rate card about our cost or balance. */
-static bool attempt_leaks_amounts(const struct attempt *a, struct slice text)
-{
-    static const struct slice words[] = {SLICE_INIT("cost"),    SLICE_INIT("spen"),
-                                         SLICE_INIT("balance"), SLICE_INIT("credit"),
-                                         SLICE_INIT("usd"),     SLICE_INIT("afford")};
-
-    if (a->tariff == NULL || !a->tariff->terms.is_rated || a->byok) {
-        return false;
-    }
-    for (size_t at = 0; at < text.n; at++) {
-        bool leaks = text.p[at] == '$' && attempt_is_digit_at(text, at + 1);
-        for (const struct slice *w = words; w < words + ARRAY_LEN(words) && !leaks; w++) {
-            leaks = w->n <= text.n - at && slice_ieq(slice_of(text.p + at, w->n), *w);
-        }
-        if (leaks) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* The words stay, because the client may be able to correct its request. */
-static struct slice attempt_mask_numbers(struct attempt *a, struct slice text)
-{
-    static const char mask[] = {'*', '*', '*'};
-    char *masked = arena_alloc(&a->arena, sizeof mask * text.n + 1);
-    bool is_in_number = false;
-    size_t n = 0;
-
-    for (size_t at = 0; at < text.n; at++) {
-        const bool is_separator = text.p[at] == '.' || text.p[at] == ',';
-        const bool is_number = attempt_is_digit_at(text, at + (is_in_number && is_separator));
-        if (!is_number) {
-            masked[n++] = text.p[at];
-        } else if (!is_in_number) {
-            memcpy(masked + n, mask, sizeof mask);
-            n += sizeof mask;
-        }
-        is_in_number = is_number;
-    }
-    return slice_of(masked, n);
+    return (struct error_screen){.dialect = a->dialect,
+                                 .vendor = attempt_error_vendor(a),
+                                 .secret = a->req != NULL ? attempt_secret(a) : SLICE(""),
+                                 .is_byok = a->byok,
+                                 .has_card = a->tariff != NULL && a->tariff->terms.is_rated};
 }
 
 /* --- reading the provider's error --- */
@@ -90,18 +48,21 @@ static struct slice attempt_shorten(struct slice text, size_t max)
     return text;
 }
 
-static void attempt_keep_error(struct attempt *a, const struct error_report *report)
+/* @report has been read from @error. */
+static void attempt_keep_error(struct attempt *a, const struct error_report *report,
+                               struct slice error)
 {
+    const struct error_screen screen = attempt_error_screen(a);
+    const char *own = error_screen_judge(&screen, a->upstream.status, error);
     struct error_report *e = &a->upstream.error;
 
     *e = *report;
-    if (a->req == NULL || attempt_leaks_secret(a, e->message)) {
+    if (a->req == NULL || error_screen_shows_secret(&screen, e->message)) {
         e->message = SLICE("");
+    } else if (own != NULL && e->message.n > 0) {
+        e->message = slice_str(own);
     }
     e->message = attempt_shorten(e->message, MESSAGE_BYTES_MAX);
-    if (attempt_leaks_amounts(a, e->message)) {
-        e->message = attempt_mask_numbers(a, e->message);
-    }
     /* Google names the delay only in the body. */
     if (e->retry_after_ms >= 0 && !headers_has(&a->upstream.headers, "retry-after")) {
         const uint64_t ms = (uint64_t)e->retry_after_ms;
@@ -118,17 +79,6 @@ static struct slice attempt_held(struct attempt *a, size_t max)
     char *flat = arena_alloc(&a->arena, n + 1);
 
     return slice_of(flat, chunkq_peek(&a->relay.hold, all - n, flat, n));
-}
-
-/* Returns the name by which errors.def knows the target's host. */
-static const char *attempt_error_vendor(const struct attempt *a)
-{
-    const enum view_form form = a->candidate.provider->form;
-
-    if (form == VIEW_FORM_VERTEX || form == VIEW_FORM_INVOKE) {
-        return form == VIEW_FORM_VERTEX ? "vertex" : "bedrock";
-    }
-    return provider_by_dialect(a->dialect)->name;
 }
 
 struct slice attempt_read_error(struct attempt *a)
@@ -157,7 +107,7 @@ struct slice attempt_read_error(struct attempt *a)
     if (*verdict != PROVIDER_RATE_LIMITED) {
         report.retry_after_ms = -1;
     }
-    attempt_keep_error(a, &report);
+    attempt_keep_error(a, &report, body);
     return body;
 }
 
@@ -184,8 +134,10 @@ void attempt_read_error_event(struct attempt *a)
         error = slice_eq(error, SLICE(ERROR_IN_EVENT)) ? attempt_held_error_event(a) : error;
         error_read(&a->arena, error, SLICE(""), &report);
         failure = &report;
+    } else if (error.n == 0 || slice_eq(error, SLICE(ERROR_IN_EVENT))) {
+        error = jsonw_single(&a->arena, "message", failure->message);
     }
-    attempt_keep_error(a, failure);
+    attempt_keep_error(a, failure, error);
 }
 
 /* Returns ": " and the message on one line, without its final period. */
@@ -320,7 +272,8 @@ static struct slice attempt_translate_error(struct attempt *a)
 static struct slice attempt_error_object(struct attempt *a, struct slice body)
 {
     yyjson_doc *doc = NULL;
-    yyjson_val *root = json_parse(body, &doc, NULL) == 0 ? yyjson_doc_get_root(doc) : NULL;
+    yyjson_val *root =
+        json_parse_raw_numbers(body, &doc, NULL) == 0 ? yyjson_doc_get_root(doc) : NULL;
     size_t n = 0;
 
     if (yyjson_arr_size(root) == 1 && yyjson_is_obj(yyjson_arr_get_first(root))) {
@@ -336,14 +289,17 @@ static struct slice attempt_error_object(struct attempt *a, struct slice body)
 
 bool attempt_error_for_client(struct attempt *a, struct slice *body)
 {
+    const struct error_screen screen = attempt_error_screen(a);
+
     if (a->relay.truncated || !provider_content_ok(&a->upstream.headers)) {
         return false;
     }
     *body = attempt_error_object(a, *body);
-    if (body->n == 0 || attempt_leaks_secret(a, *body)) {
+    if (body->n == 0 || error_screen_shows_secret(&screen, *body)) {
         return false;
     }
-    if (a->translation.translator != NULL || attempt_leaks_amounts(a, *body)) {
+    if (a->translation.translator != NULL ||
+        error_screen_judge(&screen, a->upstream.status, *body) != NULL) {
         *body = attempt_translate_error(a);
     } else if (a->upstream.error.cause == ERROR_TOO_LONG && call_has_prompt(a->call)) {
         *body = error_mark_too_long(&a->arena, a->dialect, &a->upstream.error, *body);

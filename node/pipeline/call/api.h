@@ -13,6 +13,7 @@
 #include "node/pipeline/request/step.h"
 
 struct call;
+struct response_error;
 struct spec_guardrail;
 
 /* What the request body holds. */
@@ -93,8 +94,9 @@ struct call_api {
     /* Sees a complete JSON response. Returns true to discard it and send the request again, after
      * updating call->operation. */
     bool (*next_page)(struct attempt *a, const struct chunkq *doc);
-    /* Edits a complete JSON response just before it is sent. */
-    void (*finish_document)(struct attempt *a, struct chunkq *doc);
+    /* Removes from a complete JSON response what is not the caller's, before anything else sees it.
+     * An error stops the response. */
+    const struct response_error *(*finish_document)(struct attempt *a, struct chunkq *doc);
 
     /* --- the response --- */
 

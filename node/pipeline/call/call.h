@@ -40,6 +40,8 @@ struct call {
     bool forwards_type;    /* The provider gets the client's Content-Type. */
     bool raw_response;     /* A passthrough response is relayed unparsed, even if it is JSON. */
     bool buffers_document; /* A JSON response is held until it is complete, however large. */
+    /* The response lists the objects of all owners, so it must go through finish_document(). */
+    bool lists_objects;
     /* The provider's first working credential is used, not round-robin. */
     bool first_account;
     /* A stored file, batch or response that the request names, or NULL. The account that holds it

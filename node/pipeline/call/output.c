@@ -51,37 +51,27 @@ void call_encode_stream(struct call *call, struct chunkq *piece, bool end)
     }
 }
 
-static void output_run(struct req *r, bool only_reads, struct chunkq *q, enum filter_output part)
-{
-    FILTER_EACH (it, r, output) {
-        if (it->filter->only_reads == only_reads) {
-            it->filter->output(it->state, q, part);
-        }
-    }
-}
-
 void call_filter_output(struct call *call, struct chunkq *q, enum filter_output part)
 {
-    if (call->req->filters != NULL) {
-        output_run(call->req, true, q, part);
-        output_run(call->req, false, q, part);
+    for (unsigned stage = 0; call->req->filters != NULL && stage < STAGE_N_; stage++) {
+        FILTER_EACH (it, call->req, output) {
+            if (it->filter->stage == stage) {
+                it->filter->output(it->state, q, part);
+            }
+        }
     }
     call_encode_stream(call, q, part == OUTPUT_LAST);
 }
 
-static void output_run_document(struct req *r, bool only_reads, struct body_document *doc)
-{
-    FILTER_EACH (it, r, document) {
-        if (it->filter->only_reads == only_reads) {
-            it->filter->document(it->state, doc);
-        }
-    }
-}
-
 void call_filter_document(struct call *call, struct body_document *doc)
 {
-    output_run_document(call->req, true, doc);
-    output_run_document(call->req, false, doc);
+    for (unsigned stage = 0; call->req->filters != NULL && stage < STAGE_N_; stage++) {
+        FILTER_EACH (it, call->req, document) {
+            if (it->filter->stage == stage) {
+                it->filter->document(it->state, doc);
+            }
+        }
+    }
     if (body_document_is_parsed(doc)) {
         body_document_write(doc);
         body_document_reset(doc);

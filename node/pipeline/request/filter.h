@@ -25,6 +25,14 @@ enum filter_output {
     OUTPUT_LAST  /* The end of such a response. */
 };
 
+/* When a filter's output() and document() hooks run. */
+enum filter_stage {
+    STAGE_HIDE,   /* Removes what this caller must not see anywhere. */
+    STAGE_READ,   /* Records or stores the response, with redacted values still as placeholders. */
+    STAGE_CLIENT, /* Edits it for the client alone. */
+    STAGE_N_
+};
+
 struct filter {
     const char *name;
 
@@ -77,9 +85,7 @@ struct filter {
     /* The same for a JSON response that has been held until it was complete. All filters share its
      * tree, and the bytes are written when the last one has run. */
     void (*document)(void *state, struct body_document *doc);
-    /* These two hooks only read. They run before all that edit, so they see redacted values as
-     * placeholders, and nothing that is added for this client. */
-    bool only_reads;
+    enum filter_stage stage; /* Of these two hooks. */
     /* Writes the body for r->error and returns true, or returns false to get the default. */
     bool (*error_body)(void *state, struct buf *out);
     /* The request is over, and its log entry is about to be written. */

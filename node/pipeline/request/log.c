@@ -396,6 +396,7 @@ static void row_write(struct req *r)
     }
     origin_fill(r, &row);
     row.flags |= (row_embeds(r) ? ROW_EMBEDS : 0) | (rec->unpriced ? ROW_UNPRICED : 0);
+    row.flags |= r->log.is_own_list ? ROW_OWN_LIST : 0;
     if (r->view != NULL && view_feature_level(r->view) >= ROW_LEVEL_ATTEMPT) {
         row.flags |= rec->is_one_call && rec->attempts == 1 ? ROW_CALLED : 0;
         if (rec->calls != NULL) {

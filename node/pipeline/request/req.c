@@ -94,6 +94,10 @@ void req_resume(struct req *r, enum step_result next)
             r->step++;
             r->step_state = NULL;
         } else if (next != STEP_AGAIN) {
+            if (next == STEP_REFUSED && r->error.http == 0 && !r->responded) {
+                (void)req_fail(r, 500, "internal_error", "The step \"%s\" failed without a reason.",
+                               r->step->name != NULL ? r->step->name : "");
+            }
             r->step = &req_close_step;
         }
         trace_event("req", r->step->name, NULL);

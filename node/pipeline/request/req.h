@@ -109,6 +109,7 @@ struct req_log {
     uint64_t upstream_us;
     uint64_t work_us;  /* Time spent borrowed. Whoever sets @upstream_us resets it. */
     bool with_content; /* The body and @output are stored too. */
+    bool is_own_list;  /* See ROW_OWN_LIST. */
     struct req_output output;
     struct slice tools;      /* The names of the tools that the response calls, as a JSON array. */
     struct slice rpc_method; /* The method of a remote procedure call that is not a model call. */

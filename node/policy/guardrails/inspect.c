@@ -31,6 +31,7 @@ struct guard_inspector {
     struct guard_context *owner;
     enum dialect dialect;
     bool restore;
+    bool has_skipped;         /* It restores, and has passed on an event that it could not parse. */
     struct guard_text *whole; /* Checks the texts that arrive whole. */
     struct streamed_text *texts;
     size_t n_texts;
@@ -497,6 +498,14 @@ static int inspect_json_event(struct guard_inspector *f, struct slice all, unsig
     }
     result = inspect_check_empty(f, doc_edit_tree(&e, tree));
     *ret_logprobs = e.hid_logprobs;
+    if (result == DOC_INVALID && f->restore) { /* The client may be able to read it. */
+        f->has_skipped = true;
+        rv = inspect_flush_texts(f, true);
+        buf_add(&f->out, all.p, (size_t)(f->event.p - all.p));
+        buf_add_slice(&f->out, f->event);
+        buf_add_str(&f->out, "\n\n");
+        return rv;
+    }
     if (f->flushed != 0 || result == DOC_BLOCKED) {
         rv = Q_EPERM;
     } else {
@@ -606,7 +615,7 @@ int guard_inspector_feed(struct guard_inspector *f, struct chunkq *q, bool end)
     if (rv == 0 && f->out.n > 0) {
         chunkq_add_copy(q, f->out.p, f->out.n);
     }
-    return rv;
+    return rv == 0 && f->has_skipped ? Q_EPROTO : rv;
 }
 
 int guard_inspector_tree(struct guard_inspector *f, struct body_tree *tree)

@@ -53,7 +53,8 @@ struct guard_inspector *guard_inspector_new(struct guard_context *c, enum dialec
 bool guard_inspector_only_logs(const struct guard_inspector *f);
 void guard_inspector_free(struct guard_inspector *f); /* NULL is fine. */
 /* Replaces the stream bytes in @q with those that may be forwarded. Returns Q_EPERM if the response
- * is blocked, or Q_EPROTO if it is not a valid event stream. */
+ * is blocked, or Q_EPROTO if it is not a valid event stream. One that restores values forwards
+ * an event that it cannot parse all the same. */
 int guard_inspector_feed(struct guard_inspector *f, struct chunkq *q, bool end);
 /* Does the same for the tree of a complete JSON document. If @f only logs, it changes nothing. */
 int guard_inspector_tree(struct guard_inspector *f, struct body_tree *tree);

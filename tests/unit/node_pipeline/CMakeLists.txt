@@ -5,6 +5,7 @@ q_test(req_endpoints SOURCES test_endpoints.c LINKS node_pipeline node_endpoints
 q_test(req_price SOURCES test_price.c LINKS node_attempt)
 q_test(req_tariff SOURCES test_tariff.c LINKS node_attempt)
 q_test(req_hide_cost SOURCES test_hide_cost.c LINKS node_attempt)
+q_test(req_error_screen SOURCES test_error_screen.c LINKS node_attempt)
 q_test(req_bills SOURCES test_bills.c LINKS node_attempt node_gov)
 q_test(req_jobs SOURCES test_jobs.c ../raft_state/kit.c LINKS node_jobs)
 q_test(req_cost SOURCES test_cost.c LINKS node_dialect)

@@ -71,7 +71,7 @@ struct watcher {
     struct buf *log;
 };
 
-static int watch(struct chat_observer *o, struct chat_event *e)
+static const struct response_error *watch(struct chat_observer *o, struct chat_event *e)
 {
     struct buf *log = CONTAINER_OF(o, struct watcher, observer)->log;
 
@@ -79,7 +79,7 @@ static int watch(struct chat_observer *o, struct chat_event *e)
                e->text_end - e->text_at);
     log->n += chunkq_peek(e->bytes, e->text_at, buf_reserve(log, e->text_end - e->text_at),
                           e->text_end - e->text_at);
-    return 0;
+    return NULL;
 }
 
 /* Writes everything that can be seen of reading @stream in pieces of @step bytes to @log. */

@@ -144,19 +144,21 @@ static size_t mask_open_tail(struct slice text)
     return 0;
 }
 
-static int mask_whole(struct chat_event *e)
+static const struct response_error *mask_on_document(void *state, struct body_document *doc)
 {
     char space[1024];
-    struct slice all = slice_of(space, chunkq_peek(e->bytes, 0, space, sizeof space));
+    struct slice all = slice_of(space, chunkq_peek(doc->bytes, 0, space, sizeof space));
     size_t at = slice_search(all, slice_str(word));
 
+    (void)state;
     if (at < all.n) {
-        chat_event_replace(e, at, at + strlen(word), SLICE("***"));
+        chat_event_replace(&(struct chat_event){.bytes = doc->bytes}, at, at + strlen(word),
+                           SLICE("***"));
     }
-    return 0;
+    return NULL;
 }
 
-static int mask_on_event(struct chat_observer *o, struct chat_event *e)
+static const struct response_error *mask_on_event(struct chat_observer *o, struct chat_event *e)
 {
     struct mask *m = CONTAINER_OF(o, struct mask, observer);
     char space[256];
@@ -164,15 +166,12 @@ static int mask_on_event(struct chat_observer *o, struct chat_event *e)
         slice_of(space, chunkq_peek(e->bytes, e->text_at, space, e->text_end - e->text_at));
     size_t rest = strlen(word) - m->n;
 
-    if (e->found == CHAT_WHOLE) {
-        return mask_whole(e);
-    }
     if (slice_eq(text, SLICE("damn"))) {
-        return attempt_stop_response(m->attempt, 403, "rude", "That is not said here.");
+        return attempt_stop_error(m->attempt, 403, "rude", "That is not said here.");
     }
     if (m->n > 0 && text.n == 0 && (e->found & (CHAT_FINISH | CHAT_END)) == 0) {
         chat_event_hold(e, o); /* A ping in the middle of the word. */
-        return 0;
+        return NULL;
     }
     chat_event_release(e, o);
     if (m->n > 0 && text.n >= rest && memcmp(text.p, word + m->n, rest) == 0) {
@@ -184,16 +183,17 @@ static int mask_on_event(struct chat_observer *o, struct chat_event *e)
         m->at = e->text_end - m->n;
         chat_event_hold(e, o);
     }
-    return 0;
+    return NULL;
 }
 
 static void mask_answer(struct attempt *a)
 {
-    struct mask *m = arena_zalloc(&a->arena, sizeof *m);
+    static const struct response_filter filter = {.on_document = mask_on_document};
+    struct mask *m = response_filter_add(a, &filter, sizeof *m);
 
     m->attempt = a;
-    m->observer = (struct chat_observer){.wants = CHAT_OUTPUT | CHAT_WHOLE | CHAT_LONG,
-                                         .on_event = mask_on_event};
+    m->observer =
+        (struct chat_observer){.wants = CHAT_OUTPUT | CHAT_LONG, .on_event = mask_on_event};
     chat_answer_observe(a->relay.parser, &m->observer);
 }
 

@@ -93,8 +93,8 @@ static void write_response(const struct conv *c, struct jsonw *w, const struct c
     bool object = !p->failed && slice_starts(slice_trim(text), SLICE("{"));
 
     text = object ? splice_whole_text(c, text) : text;
-    object =
-        object && !body_may_have(body_of_text(text), "*$ref") && json_parse(text, &doc, NULL) == 0;
+    object = object && !body_may_have(body_of_text(text), "*$ref") &&
+             json_parse_raw_numbers(text, &doc, NULL) == 0;
     yyjson_doc_free(doc);
     jsonw_key(w, "response");
     if (object) {

@@ -218,7 +218,7 @@ struct slice openai_read_args(struct conv *c, yyjson_val *call)
     if (slice_trim(text).n == 0 || slice_eq(text, SLICE("null"))) {
         return SLICE("{}");
     }
-    ok = json_parse(text, &doc, NULL) == 0 && yyjson_is_obj(yyjson_doc_get_root(doc));
+    ok = json_parse_raw_numbers(text, &doc, NULL) == 0 && yyjson_is_obj(yyjson_doc_get_root(doc));
     yyjson_doc_free(doc);
     if (!ok) {
         buf_init(&b, 6 * text.n + 64);

@@ -1,0 +1,404 @@
+#include "node/pipeline/attempt/error_screen.h"
+
+#include <ctype.h>
+
+#include "base/body/body.h"
+#include "base/check.h"
+#include "base/jsonw.h"
+#include "base/mem.h"
+#include "node/llm/dialect/error_class.h"
+#include "node/llm/dialect/error_read.h"
+#include "node/llm/fields/fields.h"
+#include "node/policy/guardrails/events.h"
+
+#define SCREEN_SECRET_PART_BYTES 12 /* Even a prefix of this length must not reach a client. */
+#define SCREEN_SECRET_BYTES_MIN  8  /* Shorter secrets are placeholders such as "x" or "EMPTY". */
+#define SCREEN_DEPTH_MAX         4
+#define SCREEN_EVENT_BYTES_MAX   (32u << 20) /* A longer event is screened in parts. */
+
+static const char screen_withheld[] =
+    "The provider's message is withheld, because it may concern the gateway's account.";
+
+/* --- the credential --- */
+
+/* Also detects a partly masked secret such as "sk-proj-12345***". */
+static bool screen_has_secret(const struct error_screen *s, struct slice text)
+{
+    struct slice secret = s->secret;
+
+    secret.n = secret.n > 2 * SCREEN_SECRET_PART_BYTES ? SCREEN_SECRET_PART_BYTES : secret.n;
+    return secret.n >= SCREEN_SECRET_BYTES_MIN && slice_search(text, secret) < text.n;
+}
+
+bool error_screen_shows_secret(const struct error_screen *s, struct slice error)
+{
+    bool shows = screen_has_secret(s, error);
+    yyjson_doc *doc = NULL;
+
+    if (!shows && json_parse_loose(error, &doc) == 0) {
+        yyjson_val *root = yyjson_doc_get_root(doc); /* A document is one array of values. */
+        for (size_t i = 0; i < yyjson_doc_get_val_count(doc) && !shows; i++) {
+            shows = screen_has_secret(s, json_slice(root + i));
+        }
+    }
+    yyjson_doc_free(doc);
+    return shows;
+}
+
+/* --- whether an error is about the request ---
+ * Resellers report a lack of credit with any status, in any language. So no word marks an error as
+ * one about the account. Instead, an error with a number must show that it is about the request. */
+
+static bool screen_is_digit(struct slice text, size_t at)
+{
+    return at < text.n && isdigit((unsigned char)text.p[at]);
+}
+
+/* Returns the length of the currency sign that @text starts with, or 0. */
+static size_t screen_currency_bytes(struct slice text)
+{
+    const uint8_t *p = (const uint8_t *)text.p;
+    uint32_t c;
+
+    if (p[0] == '$') {
+        return 1;
+    }
+    if (text.n >= 2 && p[0] == 0xc2 && p[1] >= 0xa2 && p[1] <= 0xa5) {
+        return 2;
+    }
+    c = text.n >= 3 && (p[0] & 0xf0) == 0xe0
+            ? (p[0] & 0x0fu) << 12 | (p[1] & 0x3fu) << 6 | (p[2] & 0x3fu)
+            : 0;
+    return (c >= 0x20a0 && c <= 0x20cf) || c == 0xff04 || (c >= 0xffe0 && c <= 0xffe6) ? 3 : 0;
+}
+
+/* An amount has a currency sign or cents. "200,000" has neither. */
+static bool screen_has_amount(struct slice text)
+{
+    for (size_t at = 0; at < text.n; at++) {
+        const size_t sign = screen_currency_bytes(slice_of(text.p + at, text.n - at));
+        const bool has_cents =
+            screen_is_digit(text, at - 1) && screen_is_digit(text, at + 1) &&
+            screen_is_digit(text, at + 2) &&
+            (text.p[at] == '.' || (text.p[at] == ',' && !screen_is_digit(text, at + 3)));
+
+        if (has_cents ||
+            (sign > 0 &&
+             (screen_is_digit(text, at - 1) || screen_is_digit(text, at - 2) ||
+              screen_is_digit(text, at + sign) || screen_is_digit(text, at + sign + 1)))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool screen_holds_amount(yyjson_doc *doc)
+{
+    yyjson_val *root = yyjson_doc_get_root(doc);
+
+    for (size_t i = 0; i < yyjson_doc_get_val_count(doc); i++) {
+        if (screen_has_amount(json_slice(root + i))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Errors about an account name the model and the user too. */
+static bool screen_is_field(struct slice word)
+{
+    bool is_snake_case = slice_find(word, '_') < word.n;
+
+    for (size_t i = 0; i < word.n && is_snake_case; i++) {
+        is_snake_case = word.p[i] == '_' || islower((unsigned char)word.p[i]);
+    }
+    return is_snake_case || (fields_find(NULL, word) != NULL && !slice_eq(word, SLICE("model")) &&
+                             !slice_eq(word, SLICE("user")));
+}
+
+/* Whether @text has a number, but names no field of a request that it could be about. */
+static bool screen_has_stray_number(struct slice text)
+{
+    bool has_number = false;
+
+    for (size_t at = 0, end; at < text.n; at = end + 1) {
+        end = at;
+        while (end < text.n && (isalnum((unsigned char)text.p[end]) || text.p[end] == '_' ||
+                                (text.p[end] == '-' && end > at))) {
+            end++;
+        }
+        if (screen_is_digit(text, at)) {
+            has_number = true;
+        } else if (end > at && screen_is_field(slice_of(text.p + at, end - at))) {
+            return false;
+        }
+    }
+    return has_number;
+}
+
+static bool screen_is_about_request(struct error_class class, const struct error_report *report,
+                                    struct body error)
+{
+    if (report->cause == ERROR_TOO_LONG || report->cause == ERROR_FILTERED) {
+        return true;
+    }
+    if (class.kind > ERROR_KIND_FILTERED) {
+        return false;
+    }
+    return class.repairable ||
+           (body_type(body_get(error, "param")) == BODY_STRING &&
+            !body_is(body_get(error, "param"), SLICE(""))) ||
+           !screen_has_stray_number(report->message);
+}
+
+/* --- the verdict --- */
+
+/* Returns the status that an error would have had as a response of its own. */
+static int screen_status_of(const struct error_screen *s, const struct error_report *report,
+                            struct slice text, struct body error)
+{
+    static const char *const members[] = {"code", "status_code", "status", "type"};
+    int status = 500;
+
+    for (size_t i = 0; i < ARRAY_LEN(members); i++) {
+        const struct body v = body_get(error, members[i]);
+        char space[64];
+        const struct slice name = body_string_in(v, space, sizeof space);
+        uint64_t number = 0;
+
+        if ((body_u64(v, 599, &number) || scan_u64(name, 599, &number) == 0) && number >= 400) {
+            return (int)number;
+        }
+        if (slice_eq(name, SLICE("authentication_error")) ||
+            slice_eq(name, SLICE("invalid_api_key"))) {
+            return 401;
+        }
+        status = name.n >= 7 && slice_ieq(slice_of(name.p, 7), SLICE("invalid")) ? 400 : status;
+    }
+    if (report->cause == ERROR_RATE_LIMITED) {
+        return 429;
+    }
+    return error_classify(s->vendor, 403, text).kind == ERROR_KIND_QUOTA ? 402 : status;
+}
+
+static const char *screen_judge(const struct error_screen *s, int status, struct slice text,
+                                yyjson_doc *doc, const struct error_report *report)
+{
+    struct body error = body_of_text(text);
+    struct error_class class;
+
+    error = body_type(error) == BODY_ARRAY ? body_get(error, "0") : error;
+    error = body_type(body_get(error, "error")) == BODY_OBJECT ? body_get(error, "error") : error;
+    class = error_classify(s->vendor,
+                           status >= 400 ? status : screen_status_of(s, report, text, error), text);
+    if (class.kind == ERROR_KIND_AUTH) { /* These often repeat parts of the credential. */
+        return "The provider rejected the gateway's credential.";
+    }
+    if (class.kind == ERROR_KIND_QUOTA) {
+        return "The gateway's account at the provider is out of credit.";
+    }
+    return s->has_card && (doc == NULL || screen_holds_amount(doc) ||
+                           !screen_is_about_request(class, report, error))
+               ? screen_withheld
+               : NULL;
+}
+
+const char *error_screen_judge(const struct error_screen *s, int status, struct slice error)
+{
+    const char *message = NULL;
+    struct error_report report;
+    yyjson_doc *doc = NULL;
+    struct arena a;
+
+    if (!s->is_byok) {
+        arena_init(&a, NULL);
+        error_read(&a, error, SLICE(""), &report);
+        (void)json_parse_loose(error, &doc);
+        message = screen_judge(s, status, error, doc, &report);
+        yyjson_doc_free(doc);
+        arena_deinit(&a);
+    }
+    return message == NULL && error_screen_shows_secret(s, error) ? screen_withheld : message;
+}
+
+/* --- replacing --- */
+
+/* Writes the gateway's own error object in place of @error. Clients still learn its cause. With
+ * @is_event, it is inside an event in a form that every dialect takes for an error. */
+static void screen_write_own(const struct error_screen *s, struct slice error, const char *message,
+                             bool is_event, struct buf *out)
+{
+    struct dialect_error e = {.http = 502, .code = "upstream_bad_response", .message = message};
+    struct error_report report;
+    struct buf own;
+    struct arena a;
+    struct jsonw w;
+    uint64_t number;
+
+    arena_init(&a, NULL);
+    error_read(&a, error, SLICE(""), &report);
+    report.message = slice_str(message);
+    if (report.cause == ERROR_OVERLOADED) {
+        e.http = 503;
+        e.type = "overloaded_error";
+    }
+    (void)error_for_client(&a, s->dialect, &report, &e);
+    buf_init(&own, INT32_MAX);
+    dialect_error_body(s->dialect, &e, &own);
+    if (is_event) {
+        jsonw_init_obj(&w, out);
+        jsonw_kstr(&w, "type", "error");
+        if (body_u64(body_get(body_of_text(error), "sequence_number"), INT32_MAX, &number)) {
+            jsonw_ku64(&w, "sequence_number", number);
+        }
+        jsonw_kstr(&w, "code", e.code);
+        jsonw_kstr(&w, "message", e.message);
+        jsonw_key(&w, "error");
+    }
+    body_add_json(body_get(body_of_text(buf_slice(&own)), "error"), out);
+    if (is_event) {
+        jsonw_obj_end(&w);
+    }
+    buf_deinit(&own);
+    arena_deinit(&a);
+}
+
+struct screen_walk {
+    const struct error_screen *screen;
+    struct slice json;
+    struct buf *out;
+    size_t done; /* What precedes this offset has been written. */
+    bool has_error;
+};
+
+static void screen_member(struct screen_walk *w, struct body v)
+{
+    const struct slice error = slice_of(w->json.p + body_offset(v), body_size(v));
+    const char *message = error_screen_judge(w->screen, 200, error);
+
+    w->has_error = true;
+    if (message != NULL) {
+        buf_add(w->out, w->json.p + w->done, body_offset(v) - w->done);
+        screen_write_own(w->screen, error, message, false, w->out);
+        w->done = body_offset(v) + error.n;
+    }
+}
+
+/* Only the envelope is searched, because an `error` in what a model has generated is content. */
+static void screen_walk(struct screen_walk *w, struct body v, unsigned depth)
+{
+    static const struct slice ways[] = {SLICE_INIT("response"), SLICE_INIT("status_details"),
+                                        SLICE_INIT("choices"), SLICE_INIT("data")};
+    const bool is_list = body_type(v) == BODY_ARRAY;
+    struct body_iter it;
+
+    for (body_iter_init(&it, v); depth < SCREEN_DEPTH_MAX && body_next(&it);) {
+        if (is_list || slice_is_among(it.key, ways, ARRAY_LEN(ways))) {
+            screen_walk(w, it.value, depth + 1);
+        } else if (slice_eq(it.key, SLICE("error")) && body_type(it.value) >= BODY_STRING &&
+                   body_size(it.value) > 2) {
+            screen_member(w, it.value);
+        }
+    }
+}
+
+/* With @is_error, @json is an error even if it does not say so. */
+static bool screen_json(const struct error_screen *s, struct slice json, bool is_error,
+                        struct buf *out)
+{
+    const struct body root = body_of_text(json);
+    const size_t start = out->n;
+    struct screen_walk w = {.screen = s, .json = json, .out = out};
+    const char *message = NULL;
+
+    screen_walk(&w, root, 0);
+    if (w.done > 0) {
+        buf_add(out, json.p + w.done, json.n - w.done);
+    }
+    is_error = is_error || body_is(body_get(root, "type"), SLICE("error")) ||
+               body_is(body_get(root, "object"), SLICE("error"));
+    if ((is_error && !w.has_error) ||
+        (w.has_error && body_type(body_get(root, "message")) == BODY_STRING)) {
+        message = error_screen_judge(s, 200, json); /* The error is at the top level. */
+    } else if (w.has_error &&
+               error_screen_shows_secret(s, w.done > 0 ? slice_of(out->p + start, out->n - start)
+                                                       : json)) {
+        message = screen_withheld;
+    }
+    if (message != NULL) {
+        out->n = start;
+        screen_write_own(s, json, message, true, out);
+    }
+    return out->n > start;
+}
+
+bool error_screen_json(const struct error_screen *s, struct slice json, struct buf *out)
+{
+    return screen_json(s, json, false, out);
+}
+
+/* --- streams --- */
+
+static void screen_event(const struct error_screen *s, struct slice event, struct buf *out)
+{
+    char *copy = mem_dup(event.p, event.n), type[EVENTS_TYPE_BYTES];
+    const bool is_error = slice_eq(events_type(event, type), SLICE("error"));
+    const size_t start = out->n;
+    unsigned lines = 0;
+    struct slice data = events_data(copy, event.n, &lines);
+
+    if (lines == 0) { /* Google sends an error as bare JSON. */
+        data = slice_trim(slice_of(copy, event.n));
+    }
+    for (char *p = copy; lines > 1 && p < copy + event.n; p++) {
+        *p = *p == '\r' && p >= data.p ? ' ' : *p; /* It would end the joined line. */
+    }
+    buf_add(out, copy, data.n > 0 ? (size_t)(data.p - copy) : 0);
+    if (data.n > 0 && screen_json(s, data, is_error && lines > 0, out)) {
+        buf_add_str(out, "\n\n");
+    } else {
+        out->n = start;
+        buf_add_slice(out, event);
+    }
+    if (screen_has_secret(s, slice_of(out->p + start, out->n - start))) { /* It is malformed. */
+        out->n = start;
+        buf_add_str(out, s->dialect == DIALECT_ANTHROPIC ? "event: error\ndata: " : "data: ");
+        screen_write_own(s, data, screen_withheld, true, out);
+        buf_add_str(out, "\n\n");
+    }
+    mem_free(copy);
+}
+
+void error_screen_events(const struct error_screen *s, struct buf *held, struct chunkq *q,
+                         bool is_last)
+{
+    size_t from = held->n > 3 ? held->n - 3 : 0, at = 0, n; /* No event ends before @from. */
+    struct buf out;
+
+    if (held->cap == 0) {
+        buf_init(held, INT32_MAX);
+    }
+    for (const struct chunk *c = q->first; c != NULL; c = c->next) {
+        buf_add(held, c->p, c->n);
+    }
+    chunkq_consume(q, q->n_bytes);
+    if (held->n == 0) {
+        return;
+    }
+    buf_init(&out, INT32_MAX);
+    events_normalize_newlines(held->p + from, held->n - from, is_last);
+    while ((n = events_end(held->p + from, held->n - from)) > 0) {
+        from += n;
+        screen_event(s, slice_of(held->p + at, from - at), &out);
+        at = from;
+    }
+    if (at < held->n && (is_last || held->n - at > SCREEN_EVENT_BYTES_MAX)) {
+        screen_event(s, slice_of(held->p + at, held->n - at), &out);
+        at = held->n;
+    }
+    if (at > 0) {
+        buf_consume(held, at);
+        chunkq_add_copy(q, out.p, out.n);
+    }
+    buf_deinit(&out);
+}
