@@ -49,6 +49,7 @@
     X(UNTIL, "--until", true)                    \
     X(RPM, "--rpm", true)                        \
     X(TPM, "--tpm", true)                        \
+    X(MAX_OUTPUT, "--max-output-tokens", true)   \
     X(SORT, "--sort", true)                      \
     X(LIMIT, "--limit", true)                    \
     X(MEASURE, "--measure", true)                \

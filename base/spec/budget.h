@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/money.h"
+#include "base/spec/admin_set.h"
 #include "base/spec/match.h"
 #include "base/spec/window.h"
 
@@ -276,6 +277,7 @@ static const struct field budget_rows[] = {
          "Sends requests to another, usually cheaper, route when the budget is nearly exhausted."},
     FIELD_NOT_YET("overrun_margin"),
     FIELD_INSTEAD("stale", "set limits.stale in the configuration of each node"),
+    ADMIN_SET_ROW,
     MANAGED_BY_ROW,
 };
 static const struct field_table budget_table = {

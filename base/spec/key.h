@@ -2,6 +2,7 @@
 #define BASE_SPEC_KEY_H_
 
 #include "base/ip/ip.h"
+#include "base/spec/admin_set.h"
 #include "base/spec/labels.h"
 #include "base/spec/mcp_grant.h"
 #include "base/spec/pairs.h"
@@ -44,6 +45,21 @@ struct spec_key {
     uint8_t old_mac[32];  /* After a rotation, */
     int64_t old_until_ms; /* valid until then; 0 none. */
 };
+
+static inline bool spec_key_pins_tags(const struct spec_key *k, const struct spec_kv *tags,
+                                      size_t n)
+{
+    bool found = true;
+
+    for (size_t i = 0; i < n && found; i++) {
+        found = false;
+        for (size_t p = 0; p < k->n_pin_tags && !found; p++) {
+            found = slice_eq(k->pin_tags[p].key, tags[i].key) &&
+                    slice_eq(k->pin_tags[p].value, tags[i].value);
+        }
+    }
+    return found;
+}
 
 #ifdef SPEC_TABLES
 #define KEY_GLOBS_MAX 256
@@ -282,6 +298,7 @@ static const struct field key_rows[] = {
     {"old_until", FIELD_TIME, FIELD_HIDDEN, FIELD_AT(spec_key, old_until_ms)},
     FIELD_INSTEAD("priority", "give the key a share in the provider's `shares` instead"),
     FIELD_INSTEAD("org", "set org on the key's team instead"),
+    ADMIN_SET_ROW,
     MANAGED_BY_ROW,
 };
 static const struct field_table key_table = {

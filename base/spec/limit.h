@@ -1,6 +1,7 @@
 #ifndef BASE_SPEC_LIMIT_H_
 #define BASE_SPEC_LIMIT_H_
 
+#include "base/spec/admin_set.h"
 #include "base/spec/match.h"
 #include "base/spec/rates.h"
 
@@ -45,6 +46,7 @@ static const struct field limit_rows[] = {
                 "(static), nothing (closed) or everything (open)."},
     FIELD_INSTEAD("priority", "set priorities in the provider's `shares` instead"),
     FIELD_NOT_YET("burst"),
+    ADMIN_SET_ROW,
     MANAGED_BY_ROW,
 };
 static const struct field_table limit_table = {

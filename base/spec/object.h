@@ -8,6 +8,23 @@
 
 #define WORK_LEVEL_CHOICES    8
 #define OBJECT_LEVEL_CUSTOMER 9
+#define WORK_LEVEL_SURVEY     9
+
+#define SURVEY_MODELS_BYTES_MAX 4096
+
+enum survey_extent {
+    SURVEY_NONE,     /* The file was not uploaded here, or before feature level 9. */
+    SURVEY_COMPLETE, /* Every request has been read. */
+    SURVEY_PARTIAL,  /* Some request could not be read, or there are too many models. */
+    SURVEY_NO_BATCH  /* It was uploaded as another kind of file, and its ids were not checked. */
+};
+/* What the limits of a key are checked against when a batch starts. */
+struct spec_survey {
+    enum survey_extent extent;
+    struct slice models;    /* A line for each, including fallbacks. */
+    int64_t largest_output; /* The highest output limit that a request has. */
+    bool has_open_output;   /* Some request has none. */
+};
 
 struct spec_work { /* What a batch's input file, or a video, asks for. */
     int64_t requests;
@@ -18,6 +35,7 @@ struct spec_work { /* What a batch's input file, or a video, asks for. */
     bool media;
     struct slice unbounded; /* Why its cost has no bound. */
     int64_t seconds, pixels;
+    struct spec_survey survey;
 };
 enum bill_basis { BASIS_NONE, BASIS_RESULT, BASIS_BOUND, BASIS_UNPRICED };
 struct spec_bill {
@@ -89,6 +107,16 @@ struct slice spec_object_text(const struct spec_object *o, struct arena *a); /* 
 #member, form, FIELD_HIDDEN, FIELD_AT(type, member), most, .level = DISCOUNT_LEVEL \
     }
 
+static const struct field survey_rows[] = {
+    {"extent", FIELD_WORD, FIELD_HIDDEN, FIELD_AT(spec_survey, extent),
+     .values = "none complete partial no_batch"},
+    OBJECT_TEXT(spec_survey, models, SURVEY_MODELS_BYTES_MAX),
+    OBJECT_COUNT(spec_survey, largest_output),
+    {"has_open_output", FIELD_BOOL, FIELD_HIDDEN, FIELD_AT(spec_survey, has_open_output)},
+};
+static const struct field_table survey_table = {.doc = "The models and output limits in a file.",
+                                                FIELD_ROWS(survey_rows)};
+
 static const struct field work_rows[] = {
     OBJECT_COUNT(spec_work, requests),
     {"choices", FIELD_COUNT, FIELD_HIDDEN, FIELD_AT(spec_work, choices), OBJECT_COUNT_MAX,
@@ -102,6 +130,8 @@ static const struct field work_rows[] = {
     OBJECT_COUNT(spec_work, pixels),
     OBJECT_TEXT(spec_work, unbounded, 1024),
     {"media", FIELD_BOOL, FIELD_HIDDEN, FIELD_AT(spec_work, media)},
+    {"survey", FIELD_OBJECT, FIELD_HIDDEN, FIELD_AT(spec_work, survey), .table = &survey_table,
+     .level = WORK_LEVEL_SURVEY},
 };
 static const struct field_table work_table = {.doc = "The work that the job requests.",
                                               FIELD_ROWS(work_rows)};

@@ -19,6 +19,7 @@ struct spec_quotas {
 };
 
 #define TEAM_PROTECT_LEVEL     8
+#define TEAM_LIMITS_LEVEL      9
 #define TEAM_RESPONSES_KEEP_MS 86400000 /* The default of responses_keep. */
 
 enum spec_object_owner { SPEC_OWNER_CUSTOMER, SPEC_OWNER_USER, SPEC_OWNER_KEY, SPEC_OWNER_TEAM };
@@ -31,7 +32,8 @@ struct spec_team {
     uint64_t responses_keep_ms; /* 0: translated responses are not stored. */
     enum spec_object_owner object_owner;
     struct spec_labels residency; /* The regions that may store its records; none: all. */
-    struct spec_patterns tools;
+    struct spec_patterns models, tools;
+    int64_t max_output_tokens;  /* 0: none */
     struct spec_labels require; /* Of all who answer its requests. */
 };
 
@@ -46,6 +48,9 @@ static const struct field team_quota_rows[] = {
 static const struct field_table team_quota_table = {
     .doc = "Limits what the team may store and send, so that it cannot harm other teams.",
     FIELD_ROWS(team_quota_rows)};
+
+static const struct field team_model = {
+    "", FIELD_TEXT, FIELD_FILLED, 0, 2 * NAME_BYTES_MAX, .values = "patterns such as \"openai/*\""};
 
 static const struct field team_rows[] = {
     {"org", FIELD_NAME, FIELD_AT(spec_team, org), .of = KIND_ORG,
@@ -85,6 +90,14 @@ static const struct field team_rows[] = {
      .doc = "Who owns new files, batches, stored responses, videos and conversations. With "
             "customer, it is whoever has a prepaid balance of their own, and otherwise the team. "
             "user and key also separate the team's users or keys. team shares them all."},
+    {"models", FIELD_LIST, .read = mcp_read_patterns, FIELD_AT(spec_team, models),
+     .item = &team_model, .level = TEAM_LIMITS_LEVEL, .values = "a list of at most 256 patterns",
+     .doc = "The allowlist of models and routes for all of the team's keys, as names or patterns "
+            "such as openai/*. By default all are allowed, and an empty list allows none."},
+    {"max_output_tokens", FIELD_COUNT, FIELD_FILLED, FIELD_AT(spec_team, max_output_tokens),
+     INT32_MAX, .level = TEAM_LIMITS_LEVEL,
+     .doc = "The output limit of every request of the team. A key's own limit applies if it is "
+            "lower."},
     LABELS_WANTED_ROW(spec_team),
     MCP_GRANT_ROW(spec_team, "The MCP servers and tools that the team's keys may use, such as "
                              "github or jira__get_*. By default there are none."),

@@ -90,6 +90,7 @@ int cmd_key_create(struct cli *cli)
 
     if (rc == CLI_OK) {
         key_show(cli, yyjson_doc_get_root(doc));
+        cli_warn(yyjson_doc_get_root(doc));
     }
     yyjson_doc_free(doc);
     return rc;

@@ -100,6 +100,12 @@ static void team_add(struct jsonw *w, const struct cli *cli, const char *team, i
     if (org) {
         jsonw_kstr(w, "org", org);
     }
+    if (cli_opt(cli, OPT_MODELS)) {
+        cmd_write_list(w, "models", cli_opt(cli, OPT_MODELS));
+    }
+    if (cli_opt(cli, OPT_MAX_OUTPUT)) {
+        jsonw_kraw(w, "max_output_tokens", slice_str(cli_opt(cli, OPT_MAX_OUTPUT)));
+    }
     if (tools) {
         cmd_write_list(w, "tools", tools);
     }
@@ -115,9 +121,9 @@ static void team_add(struct jsonw *w, const struct cli *cli, const char *team, i
 
 static int team_check_options(const struct cli *cli)
 {
-    static const enum args_option counts[] = {OPT_RPM, OPT_TPM};
+    static const enum args_option counts[] = {OPT_RPM, OPT_TPM, OPT_MAX_OUTPUT};
 
-    for (unsigned i = 0; i < 2; i++) {
+    for (size_t i = 0; i < ARRAY_LEN(counts); i++) {
         const char *text = cli_opt(cli, counts[i]);
         uint64_t n;
         if (text && scan_u64(slice_str(text), 1ull << 39, &n) != 0) {

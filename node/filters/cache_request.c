@@ -231,7 +231,7 @@ bool cache_request_key(struct attempt *a, const struct slice *part, struct slice
     buf_add_u64le(&b, cache_key_plan(&call->plan));
     guardrails_filter_cache_key(r, &b);
     buf_add_u64le(&b, rng_below(&r->worker->rng, (uint64_t)route->spec.cache.variants));
-    buf_add_u64le(&b, (uint64_t)r->caller.key->spec.max_output_tokens);
+    buf_add_u64le(&b, (uint64_t)req_output_max(r));
     buf_add_u8(&b, (uint8_t)r->dialect);
     buf_add_u8(&b, call->facts->stream);
     cache_key_part(&b, slice_str(call->facts->model));

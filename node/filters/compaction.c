@@ -293,7 +293,7 @@ static bool compaction_is_native(const struct attempt *a, const struct compactio
     const struct vendor *v = a->candidate.provider->vendor;
 
     return a->provider != NULL && a->dialect == DIALECT_RESPONSES && vendor_may_be_openai(v) &&
-           (!c->is_endpoint || a->req->caller.key->spec.max_output_tokens == 0);
+           (!c->is_endpoint || req_output_max(a->req) == 0);
 }
 
 /* The request for a summary suits every target, so later attempts send it too. */

@@ -499,7 +499,7 @@ static bool spec_hidden(enum kind kind, struct slice key)
             return true;
         }
     }
-    return false;
+    return slice_eq(key, SLICE(ADMIN_SET));
 }
 
 bool spec_may_tell_secret(enum kind kind, struct slice member)

@@ -50,6 +50,13 @@ uint64_t fsm_note_used(const struct fsm *f, struct slice team)
     return fsm_quota_get(f, FSM_T_QUOTA, &k);
 }
 
+bool fsm_quota_note_is_of(const struct fsm *f, uint64_t no, struct slice team)
+{
+    const struct quota_key k = note_key('n', team, no);
+
+    return fsm_quota_get(f, FSM_T_QUOTA, &k) > 0;
+}
+
 /* Puts an entry of @bytes into the share of @team, or takes it out if @bytes is negative. */
 static void note_share_count(struct fsm *f, struct slice team, uint64_t no, int64_t bytes)
 {
@@ -207,7 +214,8 @@ static void note_members(struct jsonw *w, enum kind kind, yyjson_val *mine, yyjs
         yyjson_val *others = yyjson_obj_getn(other, yyjson_get_str(key), yyjson_get_len(key));
         bool same = others != NULL && yyjson_equals(value, others);
         bool secret = note_is_secret(kind, json_slice(key), value);
-        if (kind == KIND_KEY && slice_eq(json_slice(key), SLICE("old_mac"))) {
+        if ((kind == KIND_KEY && slice_eq(json_slice(key), SLICE("old_mac"))) ||
+            slice_eq(json_slice(key), SLICE(ADMIN_SET))) {
             continue;
         }
         if (secret && (after || other == NULL)) {

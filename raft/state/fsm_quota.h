@@ -48,5 +48,7 @@ bool fsm_quota_each_is_full(const struct fsm *f, enum kind kind, struct slice pa
 /* Returns the first audit log entry above @after that has left the chain but is within its team's
  * share of the log. */
 bool fsm_quota_note_next(const struct fsm *f, uint64_t after, struct chain_link *ret);
+/* Whether the audit log's entry @no is in the share of @team, whose admins or keys caused it. */
+bool fsm_quota_note_is_of(const struct fsm *f, uint64_t no, struct slice team);
 
 #endif /* RAFT_FSM_QUOTA_H_ */

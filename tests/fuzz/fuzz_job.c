@@ -24,6 +24,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     arena_init(&arena, NULL);
     if (!batch_read_messages(all, &arena, &o)) {
         batch_read(all, &arena, &o);
+        ASSERT(!batch_is_input(all) || o.work.requests > 0 || o.work.unbounded.n > 0);
     }
     ASSERT(batch_bound(&o.work, &m, &bound) != NULL || bound.amount[UNIT_USD] >= 0);
     (void)json_parse_loose(all, &doc);

@@ -8,6 +8,7 @@
 #include "base/net/listener.h"
 #include "base/spec/profile/profile.h"
 #include "base/strmap.h"
+#include "node/admin/advice/advice_prepaid.h"
 #include "node/admin/advice/advice_reasoning.h"
 #include "node/admin/advice/advice_shares.h"
 #include "node/admin/advice/advice_spelling.h"
@@ -551,6 +552,19 @@ static void advice_find_hard(struct advice *a)
     }
 }
 
+static void advice_budget(struct advice *a, struct slice name)
+{
+    const struct slice team = advice_prepaid_team(a->f, name, &a->arena);
+
+    if (team.n > 0 && advice_is_new(a, arena_printf(&a->arena, "team %.*s: ", SLICE_FMT(team)))) {
+        const char *text = advice_prepaid(a->f, team, &a->arena);
+        if (text != NULL) {
+            advice_say(a, slice_str(text));
+        }
+    }
+    advice_all(a);
+}
+
 static void advice_on_warning(void *advice, struct slice text)
 {
     advice_say(advice, text);
@@ -569,7 +583,7 @@ static void advice_op(struct advice *a, const struct cmd_resource_op *op)
         advice_own_model(a, op->name);
         advice_provider(a, slice_of(op->name.p, slice_find(op->name, '/')));
     } else if (op->kind == KIND_BUDGET && !op->is_delete) {
-        advice_all(a);
+        advice_budget(a, op->name);
     } else if (op->kind == KIND_PROMPT) {
         advice_prompt(a, op->name);
     } else if (op->kind == KIND_GUARDRAIL) {

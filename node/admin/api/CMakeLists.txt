@@ -1,8 +1,9 @@
 q_library(node_admin
   SOURCES
     adjust.c
+    admin_set.c
     ../advice/advice.c
-    ../advice/advice_omitted.c ../advice/advice_reasoning.c
+    ../advice/advice_omitted.c ../advice/advice_prepaid.c ../advice/advice_reasoning.c
     ../advice/advice_shares.c ../advice/advice_spelling.c ../advice/advice_tools.c
     annotations.c
     api.c
@@ -26,6 +27,7 @@ q_library(node_admin
     experiments.c
     guards.c
     health.c
+    key_limits.c
     keys.c
     limits.c
     login.c
@@ -46,6 +48,7 @@ q_library(node_admin
     rotation.c
     routes.c
           route_report.c
+    second_key.c
     self.c
     statements.c
     subtree.c

@@ -48,6 +48,9 @@ void call_free(struct call *c)
     buf_deinit(&c->out);
     usage_scan_free(c->usage);
     trial_free(c->trial);
+    if (c->team_set != NULL) {
+        strmap_deinit(c->team_set);
+    }
     mem_wipe(c->key_text, sizeof c->key_text);
     declare_wipe_secrets(c);
     arena_deinit(&arena);

@@ -10,6 +10,7 @@
 #include "base/json.h"
 #include "base/limits.h"
 #include "base/list.h"
+#include "base/strmap.h"
 #include "node/admin/api/api.h"
 #include "node/admin/usage/usage_found.h"
 #include "node/gov/confirm.h"
@@ -79,8 +80,9 @@ struct call {
     struct buf cmd;
     struct cmd_resource_op *ops;
     size_t n_ops;
-    struct slice omitted; /* A warning about what @ops remove. */
-    char key_text[96];    /* A secret, wiped when the call is freed. */
+    struct slice warning;    /* About what @ops remove or inherit. */
+    struct strmap *team_set; /* admin_set.c: what the audit log shows, freed with the call. */
+    char key_text[96];       /* A secret, wiped when the call is freed. */
     const char *key_id;
     struct key_secret *new_secrets; /* declare.c */
     void (*then)(struct call *c);   /* guards.c */
@@ -182,7 +184,7 @@ bool subtree_may_change(struct call *c);
 /* Returns whether the caller acts for a team, and can neither replace nor delete @r. */
 bool subtree_is_read_only(struct call *c, const struct resource *r);
 /* Returns whether the caller may change the budget @name or, for a value of `each`, its parent. */
-bool subtree_may_raise(const struct call *c, struct slice name);
+bool subtree_may_raise(struct call *c, struct slice name);
 /* playground.c */
 void playground_try(struct call *c, struct slice name);
 void playground_post(struct call *c);

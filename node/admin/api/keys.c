@@ -41,6 +41,12 @@ static void key_made(struct call *c)
     if (c->n_ops > 1 && c->ops[1].kind == KIND_USER) {
         jsonw_kslice(&w, "created_user", c->ops[1].name);
     }
+    if (c->warning.n > 0) {
+        jsonw_key(&w, "warnings");
+        jsonw_arr(&w);
+        jsonw_slice(&w, c->warning);
+        jsonw_arr_end(&w);
+    }
     call_tell_unconfirmed(c, &w);
     jsonw_obj_end(&w);
     call_answer(c, c->key_text[0] != 0 ? 201 : 200);

@@ -335,7 +335,7 @@ static void resource_written(struct call *c)
     call_tell_unconfirmed(c, &w);
     /* Advice names routes and providers, which a team admin does not see. */
     advice_write(consensus_fsm(c->api->cfg.consensus), c->ops, c->within.n > 0 ? 0 : c->n_ops,
-                 c->omitted, gov_secrets(c->api->cfg.gov), &w);
+                 c->warning, gov_secrets(c->api->cfg.gov), &w);
     jsonw_obj_end(&w);
     call_answer(c, 200);
 }
@@ -361,7 +361,7 @@ static void resource_run_write(struct call *c)
         }
     }
     if (!c->is_patch) {
-        c->omitted =
+        c->warning =
             advice_omitted(consensus_fsm(c->api->cfg.consensus), c->ops, c->n_ops, &c->arena);
     }
     if (c->dry_run) {

@@ -9,7 +9,9 @@
  *   admins change:  users and keys; budgets and limits that cover a part of the team
  *
  * Only an admin of the cluster changes the team itself, team-wide budgets and limits, and what
- * teams share. Thread: Raft loop. */
+ * teams share. admin_set.c protects what such an admin has set on a key. Thread: Raft loop. */
+#include "base/body/body.h"
+#include "node/admin/api/admin_set.h"
 #include "node/admin/api/api_i.h"
 
 #define SUBTREE_EVALUATORS_MAX 100 /* No quota counts them. */
@@ -151,6 +153,11 @@ static bool subtree_may_replace(const struct call *c, const struct spec *s)
     return s->kind != KIND_EVALUATOR || subtree_may_charge(c, s->evaluator.key);
 }
 
+static bool subtree_may_edit(struct call *c, const struct resource *r)
+{
+    return subtree_test(c, r, subtree_may_replace) && !admin_set_is_cap(c, r);
+}
+
 /* Some key permissions reach beyond the team: shared prompts, the organization's amounts, a group's
  * logins, provider keys outside any budget, and acting as a person. A team admin can only revoke or
  * delete such a key. */
@@ -161,7 +168,8 @@ static bool subtree_may_write(const struct call *c, const struct spec *s)
     return subtree_may_replace(c, s) &&
            (s->kind != KIND_KEY ||
             (!k->can_prompts && !k->see_amounts && k->oidc_group.n == 0 && k->personal.key.n == 0 &&
-             k->byok == SPEC_BYOK_REFUSE && subtree_may_name(c, KIND_USER, k->user)));
+             k->byok == SPEC_BYOK_REFUSE && subtree_may_name(c, KIND_USER, k->user) &&
+             subtree_may_name(c, KIND_USER, k->pin_user)));
 }
 
 /* Returns whether @op revokes a key without changing its owner. A changed user could block that
@@ -176,10 +184,11 @@ static bool subtree_revokes(struct call *c, const struct cmd_resource_op *op)
            spec_parse(KIND_KEY, op->name, old.spec, &c->arena, &was, &err) == 0 &&
            spec_parse(KIND_KEY, op->name, op->spec, &c->arena, &is, &err) == 0 && is.key.revoked &&
            slice_eq(is.key.team, was.key.team) && slice_eq(is.key.user, was.key.user) &&
+           slice_eq(is.key.pin_user, was.key.pin_user) &&
            slice_eq(is.key.oidc_group, was.key.oidc_group);
 }
 
-static const char *subtree_hint(const struct call *c, enum kind k, struct slice name)
+static const char *subtree_hint(struct call *c, enum kind k, struct slice name)
 {
     struct resource old;
 
@@ -192,7 +201,11 @@ static const char *subtree_hint(const struct call *c, enum kind k, struct slice 
     }
     if (k == KIND_KEY) {
         return " Only an admin can grant permissions beyond the team (can: prompts, see_amounts, "
-               "byok, oidc_group).";
+               "byok, oidc_group), or bind it to a user of another team.";
+    }
+    if (subtree_find(c, k, name, &old) && subtree_test(c, &old, subtree_may_replace) &&
+        admin_set_is_cap(c, &old)) {
+        return " An admin has set this one on its key. Add another one to tighten it.";
     }
     if (k == KIND_BUDGET || k == KIND_LIMIT) {
         return " It needs match.team, and match.key, match.user or each, and cannot count cost.";
@@ -219,7 +232,7 @@ bool subtree_may_touch(struct call *c, enum kind k, struct slice name)
         return true;
     }
     if (!subtree_may_write_kind(c, k) || spec_is_child(name) ||
-        (subtree_find(c, k, name, &old) && !subtree_test(c, &old, subtree_may_replace))) {
+        (subtree_find(c, k, name, &old) && !subtree_may_edit(c, &old))) {
         return subtree_refuse(c, k, name);
     }
     return true;
@@ -234,18 +247,18 @@ bool subtree_is_read_only(struct call *c, const struct resource *r)
         return false;
     }
     c->within = c->team; /* With a role in the cluster too, only changes are restricted. */
-    is = !subtree_may_write_kind(c, r->kind) || !subtree_test(c, r, subtree_may_replace);
+    is = !subtree_may_write_kind(c, r->kind) || !subtree_may_edit(c, r);
     c->within = within;
     return is;
 }
 
-bool subtree_may_raise(const struct call *c, struct slice name)
+bool subtree_may_raise(struct call *c, struct slice name)
 {
     struct resource r;
 
     return !c->is_developer &&
            subtree_find(c, KIND_BUDGET, slice_of(name.p, slice_find(name, '/')), &r) &&
-           subtree_test(c, &r, subtree_may_replace);
+           subtree_may_edit(c, &r);
 }
 
 /* A budget created under a deleted budget's name inherits its account, whichever team had it. */
@@ -275,6 +288,52 @@ static bool subtree_has_too_many_evaluators(const struct call *c)
         n += subtree_test(c, &r, subtree_may_replace);
     }
     return added > removed && n + added - removed > SUBTREE_EVALUATORS_MAX;
+}
+
+/* Returns the team that @user has once the change is applied, or "". */
+static struct slice subtree_team_of_user(struct call *c, struct slice user)
+{
+    struct resource r = {.spec = SLICE("")};
+    struct spec s;
+
+    (void)subtree_find(c, KIND_USER, user, &r);
+    for (size_t i = 0; i < c->n_ops && user.n > 0; i++) {
+        if (c->ops[i].kind == KIND_USER && slice_eq(c->ops[i].name, user)) {
+            r.spec = c->ops[i].is_delete ? SLICE("") : c->ops[i].spec;
+        }
+    }
+    return r.spec.n > 0 && spec_parse(KIND_USER, user, r.spec, &c->arena, &s, NULL) == 0
+               ? s.user.team
+               : SLICE("");
+}
+
+/* A user's keys belong to the user's team. The state machine checks that for `user`. It cannot for
+ * `pin.user`, because keys that break the rule are stored, and must stay editable. */
+static bool subtree_check_pins(struct call *c)
+{
+    for (const struct cmd_resource_op *op = c->ops; op < c->ops + c->n_ops; op++) {
+        struct resource old;
+        struct spec was, is;
+        struct slice team;
+        if (op->kind != KIND_KEY || op->is_delete ||
+            body_type(body_get(body_of_text(op->spec), "pin")) != BODY_OBJECT ||
+            spec_parse(KIND_KEY, op->name, op->spec, &c->arena, &is, NULL) != 0) {
+            continue;
+        }
+        team = subtree_team_of_user(c, is.key.pin_user);
+        if (team.n == 0 || slice_eq(team, is.key.team) ||
+            (subtree_find(c, KIND_KEY, op->name, &old) &&
+             spec_parse(KIND_KEY, op->name, old.spec, &c->arena, &was, NULL) == 0 &&
+             slice_eq(was.key.pin_user, is.key.pin_user) && slice_eq(was.key.team, is.key.team))) {
+            continue;
+        }
+        call_error(c, 400, "invalid_request",
+                   "key %.*s: spec.pin.user: the user %.*s belongs to the team %.*s, so the key "
+                   "must too",
+                   SLICE_FMT(op->name), SLICE_FMT(is.key.pin_user), SLICE_FMT(team));
+        return false;
+    }
+    return true;
 }
 
 bool subtree_may_change(struct call *c)
@@ -314,5 +373,5 @@ bool subtree_may_change(struct call *c)
         }
         op->expect_revision = checked;
     }
-    return true;
+    return subtree_check_pins(c) && admin_set_change(c);
 }

@@ -164,7 +164,7 @@ static bool models_write_one(void *arg, struct slice id, struct slice owner)
     struct spec_model space;
 
     for (size_t i = 0; i < l->keys.n && key == NULL; i++) {
-        key = view_key_allows_model(l->keys.v[i], id) ? l->keys.v[i] : NULL;
+        key = view_key_allows_model(l->world->view, l->keys.v[i], id) ? l->keys.v[i] : NULL;
     }
     if (key == NULL) {
         return true;

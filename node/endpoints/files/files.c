@@ -7,6 +7,7 @@
 #include "base/http/form.h"
 #include "base/json.h"
 #include "node/endpoints/files/files_i.h"
+#include "node/endpoints/jobs/admit.h"
 #include "node/endpoints/jobs/batch.h"
 #include "node/endpoints/jobs/tracker.h"
 #include "node/endpoints/llm/passthrough.h"
@@ -112,7 +113,7 @@ static bool files_begin(struct call *call)
     call->operation = arena_strdup(r->arena, buf_slice(&operation));
     buf_deinit(&operation);
     call->billing = k->starts != JOB_NONE ? BILLING_ESTIMATE : BILLING_FREE;
-    call->any_model = files_is_result(k);
+    call->any_model = true; /* A new job is checked by the models inside it. */
     call->raw_response = k->content;
     call->lists_objects = k->lists;
     call->buffers_document = call->first_account = call->object_account_only = true;
@@ -133,6 +134,9 @@ static enum step_result files_end_count(struct files_call *k)
 {
     if (view_feature_level(k->call->req->view) < WORK_LEVEL_CHOICES) {
         k->upload.work.choices = 0;
+    }
+    if (files_is_upload(k) && view_feature_level(k->call->req->view) < WORK_LEVEL_SURVEY) {
+        k->upload.work.survey = (struct spec_survey){SURVEY_NONE};
     }
     k->call->is_batch_upload = k->upload.work.requests != 0;
     return k->call->is_batch_upload || !k->anthropic
@@ -296,7 +300,9 @@ static void files_found(struct files_call *k)
 {
     struct req *r = k->call->req;
 
-    if (k->starts != JOB_NONE && k->input->model.n == 0 && files_has_hard_budget(r)) {
+    if (k->starts != JOB_NONE && !admit_job(r, k->starts, k->input)) {
+        req_resume(r, STEP_REFUSED);
+    } else if (k->starts != JOB_NONE && k->input->model.n == 0 && files_has_hard_budget(r)) {
         /* Without a model, even the budgets that apply are unknown. */
         req_resume(r, req_fail(r, 400, "invalid_request",
                                "This %s cannot run under a hard budget: %.*s.",
@@ -379,6 +385,14 @@ static enum step_result files_resolve(struct call *call)
     struct slice named = headers_get(&exchange_request(r->exchange)->headers, "x-quorate-provider");
     struct files_call *k = call->api_state;
 
+    /* A key that is limited to some models does not learn of the rest of its team's work. */
+    if (k->lists && !files_is_result(k) &&
+        !view_key_lists(r->caller.key, slice_str(files_kinds[k->kind].name))) {
+        return req_fail(r, 403, "model_not_allowed",
+                        "A key with a list of models can list the team's %s only if `%s` is in "
+                        "that list.",
+                        files_kinds[k->kind].name, files_kinds[k->kind].name);
+    }
     k->provider = named.n > 0 ? named : slice_str(k->anthropic ? "anthropic" : "openai");
     if (k->id.n > NAME_BYTES_MAX || k->provider.n > NAME_BYTES_MAX) {
         return files_not_found(k);

@@ -68,7 +68,7 @@ static enum step_result native_parse(struct call *call)
     call->operation = arena_strdup(r->arena, buf_slice(&target));
     buf_deinit(&target);
     call->forwards_type = headers_get(&q->headers, "content-type").n > 0;
-    call->raw_response = true;
+    call->raw_response = call->any_model = true;
     passthrough_set_facts(call, "native");
     return STEP_NEXT;
 }
@@ -84,10 +84,17 @@ static enum step_result native_resolve(struct call *call)
 {
     struct req *r = call->req;
     const struct view_provider *p = view_provider_find(r->view, r->params[0]);
+    const struct view_team *team = view_team_limits(r->view, r->caller.key);
 
     if (p == NULL) {
         return req_fail(r, 400, "invalid_request", "The provider %.*s has been removed.",
                         SLICE_FMT(r->params[0]));
+    }
+    if (!view_key_allows_model(r->view, r->caller.key, SLICE("*")) ||
+        (team != NULL && team->max_output_tokens > 0)) {
+        return req_fail(r, 403, "model_not_allowed",
+                        "Passthrough requests cannot be used under a list of models or a team's "
+                        "output limit: their content is not inspected.");
     }
     if (files_has_hard_budget(r)) {
         return req_fail(r, 400, "invalid_request",

@@ -38,8 +38,11 @@ void tracker_count_upload(struct slice form, struct slice boundary, struct arena
             for_batch = slice_eq(part.value, SLICE("batch"));
         }
     }
-    if (rv == Q_ENOTFOUND && for_batch && files == 1) {
+    /* Providers differ in the purposes that they accept for a batch's input. */
+    if (rv == Q_ENOTFOUND && files == 1 && (for_batch || batch_is_input(file))) {
         batch_read(file, arena, ret);
+    } else {
+        ret->work.survey.extent = SURVEY_NO_BATCH;
     }
 }
 
@@ -199,6 +202,7 @@ void tracker_begin(struct attempt *a, enum job_kind kind, const struct spec_work
 {
     struct spec_object *o = tracker_add(a, work);
 
+    o->work.survey = (struct spec_survey){SURVEY_NONE}; /* The job has been admitted. */
     o->model = a->candidate.model;
     o->asked = arena_slice(&a->arena, a->req->caller.attribution.asked);
     o->job.kind = kind;
@@ -212,6 +216,7 @@ void tracker_begin_upload(struct attempt *a, const struct spec_object *file)
 {
     struct spec_object *o = tracker_add(a, &file->work);
 
+    o->work.survey.models = arena_slice(&a->arena, file->work.survey.models);
     o->model = arena_slice(&a->arena, file->model);
     o->asked = SLICE("");
 }

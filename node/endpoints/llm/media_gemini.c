@@ -90,7 +90,7 @@ static int64_t drawing_lower(int64_t tokens, int64_t limit)
 enum step_result media_gemini_prepare(struct attempt *a)
 {
     struct drawing *d = response_filter_add(a, &drawing_filter, sizeof *d);
-    const int64_t limit = drawing_lower(OUTPUT_TOKENS, a->req->caller.key->spec.max_output_tokens);
+    const int64_t limit = drawing_lower(OUTPUT_TOKENS, req_output_max(a->req));
 
     d->attempt = a;
     d->now_s = loop_wall_ms(a->worker->loop) / 1000;

@@ -124,7 +124,8 @@ static bool models_write_each(void *arg, struct slice id, struct slice owner)
 {
     struct listing *l = arg;
 
-    if ((l->only.n == 0 || slice_eq(l->only, id)) && view_key_allows_model(l->r->caller.key, id)) {
+    if ((l->only.n == 0 || slice_eq(l->only, id)) &&
+        view_key_allows_model(l->r->view, l->r->caller.key, id)) {
         models_write_json(l, id, owner);
         l->last = arena_slice(l->r->arena, id);
         l->first = l->n++ == 0 ? l->last : l->first;

@@ -81,9 +81,21 @@ static void quota_budget(struct jsonw *w, const struct req *r, const struct gov_
 
 /* --- the response --- */
 
+static void quota_models(struct jsonw *w, const char *name, const struct slice *patterns, size_t n)
+{
+    jsonw_key(w, name);
+    jsonw_arr(w);
+    for (size_t i = 0; i < n; i++) {
+        jsonw_slice(w, patterns[i]);
+    }
+    jsonw_arr_end(w);
+}
+
 static void quota_key(struct jsonw *w, const struct view *v, const struct view_key *k)
 {
     const struct view_team *team = view_team_find(v, k);
+    const bool has_team_models = team != NULL && team->models.given;
+    const int64_t output_max = view_key_output_max(v, k);
 
     jsonw_key(w, "key");
     jsonw_obj(w);
@@ -100,18 +112,19 @@ static void quota_key(struct jsonw *w, const struct view *v, const struct view_k
     if (k->user.n > 0) {
         jsonw_kslice(w, "user", k->user);
     }
-    jsonw_key(w, "models"); /* null means all models. */
-    if (k->spec.n_models == 0) {
-        jsonw_null(w);
+    if (k->spec.n_models > 0) {
+        quota_models(w, "models", k->spec.models, k->spec.n_models);
+    } else if (has_team_models) {
+        quota_models(w, "models", team->models.of, team->models.n);
     } else {
-        jsonw_arr(w);
-        for (size_t i = 0; i < k->spec.n_models; i++) {
-            jsonw_slice(w, k->spec.models[i]);
-        }
-        jsonw_arr_end(w);
+        jsonw_key(w, "models"); /* null means all models. */
+        jsonw_null(w);
     }
-    if (k->spec.max_output_tokens > 0) {
-        jsonw_ki64(w, "max_output_tokens", k->spec.max_output_tokens);
+    if (has_team_models) {
+        quota_models(w, "team_models", team->models.of, team->models.n);
+    }
+    if (output_max > 0) {
+        jsonw_ki64(w, "max_output_tokens", output_max);
     }
     quota_time(w, "expires_at", k->spec.expires_ms);
     jsonw_obj_end(w);

@@ -384,26 +384,49 @@ bool view_has_groups(const struct view *v)
     return v->scope.grouped.n > 0;
 }
 
-static bool keyring_lists(const struct spec_key *spec, struct slice name, struct slice other)
+static bool keyring_matches(const struct slice *patterns, size_t n, struct slice name,
+                            struct slice other)
 {
-    for (size_t i = 0; i < spec->n_models; i++) {
-        if (slice_glob(spec->models[i], name) ||
-            (other.n > 0 && slice_glob(spec->models[i], other))) {
+    for (size_t i = 0; i < n; i++) {
+        if (slice_glob(patterns[i], name) || (other.n > 0 && slice_glob(patterns[i], other))) {
             return true;
         }
     }
-    return spec->n_models == 0;
+    return false;
 }
 
-bool view_key_allows_either(const struct view_key *k, struct slice name, struct slice other)
+static bool keyring_lists(const struct view_key *k, struct slice name, struct slice other)
 {
-    while (k != NULL && keyring_lists(&k->spec, name, other)) {
+    while (k != NULL && (k->spec.n_models == 0 ||
+                         keyring_matches(k->spec.models, k->spec.n_models, name, other))) {
         k = view_child_parent(k);
     }
     return k == NULL;
 }
 
-bool view_key_allows_model(const struct view_key *k, struct slice model)
+bool view_key_lists(const struct view_key *k, struct slice name)
 {
-    return view_key_allows_either(k, model, SLICE(""));
+    return keyring_lists(k, name, SLICE(""));
+}
+
+bool view_key_has_models(const struct view *v, const struct view_key *k)
+{
+    const struct view_team *team = view_team_limits(v, k);
+
+    return k->spec.n_models > 0 || (team != NULL && team->models.given);
+}
+
+bool view_key_allows_either(const struct view *v, const struct view_key *k, struct slice name,
+                            struct slice other)
+{
+    const struct view_team *team = view_team_limits(v, k);
+
+    return keyring_lists(k, name, other) &&
+           (team == NULL || !team->models.given ||
+            keyring_matches(team->models.of, team->models.n, name, other));
+}
+
+bool view_key_allows_model(const struct view *v, const struct view_key *k, struct slice model)
+{
+    return view_key_allows_either(v, k, model, SLICE(""));
 }

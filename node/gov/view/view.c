@@ -115,6 +115,24 @@ const struct view_team *view_team_find(const struct view *v, const struct view_k
     return e != NULL ? &e->pub : NULL;
 }
 
+const struct view_team *view_team_limits(const struct view *v, const struct view_key *k)
+{
+    const struct view_team *team = v->scope.n_limiting > 0 ? view_team_find(v, k) : NULL;
+
+    return team != NULL && view_team_has_limits(team) ? team : NULL;
+}
+
+int64_t view_key_output_max(const struct view *v, const struct view_key *k)
+{
+    const struct view_team *team = view_team_limits(v, k);
+    const int64_t own = k->spec.max_output_tokens;
+
+    if (team == NULL || team->max_output_tokens == 0) {
+        return own;
+    }
+    return own > 0 && own < team->max_output_tokens ? own : team->max_output_tokens;
+}
+
 bool view_requires(const struct view *v, const struct view_key *k, const struct spec_labels *ret[2])
 {
     static const struct spec_labels none;

@@ -25,7 +25,8 @@ struct view_team {
     struct slice name, org;
     bool blocked, record_content, protect_records;
     struct spec_labels require;
-    struct spec_patterns tools;
+    struct spec_patterns models, tools;
+    int64_t max_output_tokens; /* 0: none */
     /* The quotas that each node enforces by itself. */
     uint64_t ingest_size_per_second, spans_per_second, body_memory;
     uint64_t responses_keep_ms;
@@ -294,6 +295,15 @@ const struct view_key *view_key_of_hash(const struct view *v, const uint8_t hash
 /* 10 random base62 characters. */
 void gov_key_id_make(char id[16]);
 
-bool view_key_allows_model(const struct view_key *k, struct slice model);
+/* Returns the team of @k if it has a list of models or an output limit, and otherwise NULL. */
+const struct view_team *view_team_limits(const struct view *v, const struct view_key *k);
+/* Returns the lower of the output limits of @k and its team, or 0 if they have none. */
+int64_t view_key_output_max(const struct view *v, const struct view_key *k);
+/* Whether @k or its team has a list of models. */
+bool view_key_has_models(const struct view *v, const struct view_key *k);
+/* Whether the lists of @k and its ancestors have @name. The team's is not consulted. */
+bool view_key_lists(const struct view_key *k, struct slice name);
+/* Whether those lists and the team's have @model. */
+bool view_key_allows_model(const struct view *v, const struct view_key *k, struct slice model);
 
 #endif /* NODE_GOV_VIEW_H_ */

@@ -102,7 +102,8 @@ struct view_budget_entry *view_budget_pack(struct slice name, const struct spec_
 /* keyring.c: whether the MAC is that of a key from another gateway. */
 bool view_mac_is_brought(const uint8_t mac[32]);
 /* Whether the key and each of its ancestors allow one of a model's two names. */
-bool view_key_allows_either(const struct view_key *k, struct slice name, struct slice other);
+bool view_key_allows_either(const struct view *v, const struct view_key *k, struct slice name,
+                            struct slice other);
 /* Whether the oidc_group of @k is one of the groups. */
 bool view_groups_have(const struct view_groups *g, const struct view_key *k);
 
@@ -117,7 +118,12 @@ struct view_scope {
     struct pmap children;      /* id -> a child key: view_child.c */
     uint64_t newest_child;     /* child_newest() */
     size_t n_requiring;        /* Teams that ask for labels of targets. */
+    size_t n_limiting;         /* Teams with a list of models or an output limit. */
 };
+static inline bool view_team_has_limits(const struct view_team *t)
+{
+    return t->models.given || t->max_output_tokens > 0;
+}
 void view_scope_deinit(struct view_scope *s);
 
 /* The builder's: a scope, and what of the state machine it follows, from one moment to another. */

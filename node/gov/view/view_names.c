@@ -192,7 +192,7 @@ static void view_offers_add(const struct view *v, struct view_offers *o,
 static void view_offers_of_bare(const struct view *v, const struct view_key *key,
                                 struct view_offers *o)
 {
-    const bool anywhere = key == NULL || view_key_allows_model(key, o->model);
+    const bool anywhere = key == NULL || view_key_allows_model(v, key, o->model);
     const size_t slash = slice_find(o->model, '/');
     const struct view_provider *p;
 
@@ -204,7 +204,7 @@ static void view_offers_of_bare(const struct view *v, const struct view_key *key
         char full[VIEW_MODEL_NAME_BYTES];
         if (view_offer_rank(v, p, o->model) > 0 &&
             (anywhere ||
-             view_key_allows_either(key, view_model_name(full, p->name, o->model), o->model))) {
+             view_key_allows_either(v, key, view_model_name(full, p->name, o->model), o->model))) {
             view_offers_add(v, o, p);
         }
     }
@@ -230,7 +230,7 @@ bool view_key_allows_name(const struct view *v, const struct view_key *key, stru
 {
     struct view_offers offers;
 
-    if (view_key_allows_model(key, name)) {
+    if (view_key_allows_model(v, key, name)) {
         return true;
     }
     if (view_route_find(v, name) != NULL || view_named_provider(v, name) != NULL) {
@@ -239,6 +239,16 @@ bool view_key_allows_name(const struct view *v, const struct view_key *key, stru
     offers = (struct view_offers){.model = name};
     view_offers_of_bare(v, key, &offers);
     return offers.n > 0;
+}
+
+bool view_key_allows_target(const struct view *v, const struct view_key *key, struct slice provider,
+                            struct slice model)
+{
+    char full[VIEW_MODEL_NAME_BYTES];
+
+    /* In a list, "openai/gpt-5" is not that model of a reseller. */
+    return view_key_allows_either(v, key, view_model_name(full, provider, model),
+                                  view_named_provider(v, model) == NULL ? model : SLICE(""));
 }
 
 const char *view_price_unit(const struct spec_model *m, int64_t *ret_pusd)

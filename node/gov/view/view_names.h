@@ -27,6 +27,9 @@ void view_offers_find(const struct view *v, const struct view_key *key, struct s
                       struct view_offers *ret);
 /* Whether the key may use @name, or a `provider/model` that it stands for. */
 bool view_key_allows_name(const struct view *v, const struct view_key *key, struct slice name);
+/* Whether the key may use @model, a name of @provider's own, at that provider. */
+bool view_key_allows_target(const struct view *v, const struct view_key *key, struct slice provider,
+                            struct slice model);
 /* Whether @p is at the company that makes @model, as opposed to a reseller. */
 bool view_provider_makes(const struct view_provider *p, struct slice model);
 /* Returns the route that was @found for @name. If it is a pattern, that is a copy in @a whose

@@ -114,6 +114,8 @@ static void pack_team(struct view_pack *p, struct view_team *t)
 {
     t->require.of = pack_bytes(p, t->require.of, t->require.n * sizeof t->require.of[0]);
     t->tools.of = pack_bytes(p, t->tools.of, t->tools.n * sizeof t->tools.of[0]);
+    t->models.of = pack_bytes(p, t->models.of, t->models.n * sizeof t->models.of[0]);
+    pack_texts(p, t->models.of, t->models.n);
     pack_texts(p, t->tools.of, t->tools.n);
     pack_texts(p, t->require.of, t->require.n);
     pack_text(p, &t->name);
@@ -128,7 +130,9 @@ struct view_team_entry *view_team_pack(struct slice name, const struct spec_team
                              .record_content = spec->record_content,
                              .protect_records = spec->protect_records,
                              .require = spec->require,
+                             .models = spec->models,
                              .tools = spec->tools,
+                             .max_output_tokens = spec->max_output_tokens,
                              .responses_keep_ms = spec->responses_keep_ms,
                              .object_owner = spec->object_owner,
                              .ingest_size_per_second =
@@ -158,8 +162,13 @@ bool view_team_same(const struct view_team_entry *a, const struct view_team_entr
                 a->pub.ingest_size_per_second == b->pub.ingest_size_per_second &&
                 a->pub.spans_per_second == b->pub.spans_per_second &&
                 a->pub.body_memory == b->pub.body_memory && a->pub.require.n == b->pub.require.n &&
-                a->pub.tools.n == b->pub.tools.n;
+                a->pub.tools.n == b->pub.tools.n && a->pub.models.n == b->pub.models.n &&
+                a->pub.models.given == b->pub.models.given &&
+                a->pub.max_output_tokens == b->pub.max_output_tokens;
 
+    for (size_t i = 0; same && i < a->pub.models.n; i++) {
+        same = slice_eq(a->pub.models.of[i], b->pub.models.of[i]);
+    }
     for (size_t i = 0; same && i < a->pub.tools.n; i++) {
         same = slice_eq(a->pub.tools.of[i], b->pub.tools.of[i]);
     }

@@ -382,6 +382,8 @@ static void scope_team(struct view_follow *s, struct slice name, const struct re
     s->changed = true;
     s->now.n_requiring += is_here && e->pub.require.n > 0;
     s->now.n_requiring -= was_here && old->pub.require.n > 0;
+    s->now.n_limiting += is_here && view_team_has_limits(&e->pub);
+    s->now.n_limiting -= was_here && view_team_has_limits(&old->pub);
     if (is_here) { /* First: an org that stays is not left and entered again. */
         scope_org_count(s, e->pub.org, true);
     }

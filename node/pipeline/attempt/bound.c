@@ -74,7 +74,7 @@ static void bound_measure(struct attempt *a)
     const struct spec_model *m = a->price;
     int64_t out = f->max_output;
 
-    out = bound_least(out, bound_known(a->req->caller.key->spec.max_output_tokens));
+    out = bound_least(out, bound_known(req_output_max(a->req)));
     if (m != NULL) {
         out = bound_least(out, bound_known(m->max_output_tokens));
     }
@@ -233,7 +233,7 @@ static bool bound_is_known(struct attempt *a)
 bool attempt_is_bounded(const struct attempt *a)
 {
     return a->reservation.output_bound >= 0 && a->api->output == CALL_OUTPUT_TEXT &&
-           (a->reservation.hard || a->req->caller.key->spec.max_output_tokens > 0);
+           (a->reservation.hard || req_output_max(a->req) > 0);
 }
 
 /* PDFs are read only if the model's context cannot serve as their bound. */

@@ -94,7 +94,8 @@ static enum step_result attempt_gate(struct attempt *a)
         return STEP_REFUSED;
     }
     caller->attribution.listed = c->named.p != caller->attribution.asked.p ? c->named : SLICE("");
-    if (caller->key->spec.n_models == 0) { /* A rate card's own prices are not for other models. */
+    if (!view_key_has_models(a->req->view, caller->key)) {
+        /* A rate card's own prices are not for other models. */
         return a->tariff != NULL && a->tariff->own != NULL ? gate_check_others(a) : STEP_NEXT;
     }
     if (c->named.n > 0 && !call_allows_model(a->call, c->named)) {

@@ -23,7 +23,7 @@
 /* Returns the output limit for dialects that require one when the client has set none. */
 static int64_t translate_bound(const struct attempt *a)
 {
-    int64_t key = a->req->caller.key->spec.max_output_tokens;
+    int64_t key = req_output_max(a->req);
     int64_t model = a->price != NULL ? a->price->max_output_tokens : 0;
 
     return key > 0 && (model <= 0 || key < model) ? key : model > 0 ? model : -1;
@@ -354,7 +354,7 @@ static enum step_result translate_start(struct attempt *a)
     to.counts = a->api->output == CALL_OUTPUT_TOKEN_COUNT;
     to.beta_flags = attempt_betas_in_body(a);
     to.max_output = translate_bound(a);
-    to.limited = a->req->budgets.hard_bounds || a->req->caller.key->spec.max_output_tokens > 0;
+    to.limited = a->req->budgets.hard_bounds || req_output_max(a->req) > 0;
     to.repairs = a->translation.repair != REPAIR_NONE;
     to.lenient = a->candidate.lenient;
     to.profile = &profile;

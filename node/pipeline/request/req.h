@@ -194,6 +194,11 @@ static inline struct slice req_bound_user(const struct req *r)
            : r->caller.subject.n > 0 ? r->caller.subject
                                      : r->caller.key->spec.pin_user;
 }
+/* Returns the output limit of the caller's key and team, or 0 if there is none. */
+static inline int64_t req_output_max(const struct req *r)
+{
+    return view_key_output_max(r->view, r->caller.key);
+}
 /* Returns who owns the files and jobs that the caller creates: its team, or else its key. */
 struct slice req_owner(const struct req *r);
 /* Reads user, session and tags, and finds the budgets that apply. Returns false after

@@ -53,7 +53,7 @@ const COMMON: Record<string, string> = {
   'route.targets': 'provider model weight',
   'route.fallbacks': 'provider model',
   'route.cache': 'ttl scope',
-  'team': 'org record_content protect_records tools',
+  'team': 'org record_content protect_records models max_output_tokens tools',
   'key': 'team user models expires can',
   'budget': 'match limit unit window mode each',
   'budget.match': MATCH,

@@ -17,6 +17,8 @@ interface TeamSpec {
   blocked?: boolean;
   record_content?: boolean;
   require_targets?: string[];
+  models?: string[];
+  max_output_tokens?: number;
   tools?: string[];
 }
 type Team = Resource<TeamSpec>;
@@ -159,6 +161,8 @@ function About({ team: { spec } }: { team: Team }): JSX.Element {
       <Facts items={[
         ['Organization', spec.org],
         ['Logging', recorded(spec)],
+        ['Models', spec.models ? spec.models.join(', ') || 'none' : 'all'],
+        ['Output limit', spec.max_output_tokens ? `${spec.max_output_tokens} tokens` : 'none'],
         ['Allowed targets', spec.require_targets?.join(', ') || 'all'],
         ['MCP tools', spec.tools?.join(', ') || 'none'],
       ]} />
