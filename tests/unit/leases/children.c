@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "node/gov/child_call.h"
 #include "node/gov/lease/manager.h"
+#include "node/gov/view/view_child.h"
 #include "node/gov/view/view_i.h"
 #include "raft/cluster/consensus_i.h"
 #include "raft/state/child/child_tree.h"
