@@ -11,7 +11,7 @@ import { here } from './lib/here.mjs';
 import { refresh, refusal } from './lib/issuer.mjs';
 import { refreshingProvider } from './lib/refreshing-idp.mjs';
 import {
-  ask, lookAt, lookAtDeparted, lookAtGateways, lookAtJoined, lookAtMcpLogins, lookAtRows, lookAtRunBudgets, lookAtTraces,
+  ask, callAs, lookAt, lookAtDeparted, lookAtGateways, lookAtJoined, lookAtMcpLogins, lookAtRows, lookAtRunBudgets, lookAtTraces,
 } from './lib/stored.mjs';
 
 const fixtures = path.resolve(here, '../fixtures');
@@ -141,6 +141,39 @@ test('format 8 remembers what a jump of the time has ended', { timeout: 120000, 
   assert.equal(await spent(), '0');
   await c.admin('POST', 'cluster/set-time', {});
   assert.equal(await spent(), '1');
+});
+
+// Stored responses expire, so this node too runs just after the sample was made.
+const needsFakeTime = { timeout: 120000, skip: !FAKETIME && 'it needs libfaketime' };
+test("format 9 keeps a team's limits, what an admin has set, and the owners of objects", needsFakeTime, async (t) => {
+  const { stored, said } = unpack(t, 9), { ada, bob, lead, files, translated } = said.customers;
+  const clock = new FakeClock(Date.parse(said.at) + 120000);
+  const c = await clock.lend(() => Cluster.start({ nodes: 1, stored, env: clock.env }));
+  t.after(() => c.stop());
+  await c.caughtUp();
+  const batch = (id) => ['POST', '/v1/batches', { input_file_id: id }];
+  const respond = (more) => ['POST', '/v1/responses', { model: 'sim/echo', input: 'Hi', ...more }];
+
+  for (const [status, message, secret, ...call] of [
+    [403, /may not use the model smart/, ada, ...respond({ model: 'smart' })],
+    [403, /openai\/large/, ada, ...batch(files.mixed)],
+    [400, /at most 50 tokens/, ada, ...batch(files.long)],
+    [403, /cannot be read/, ada, ...batch(files.unread)],
+    [400, /not uploaded as the input/, ada, ...batch(files.other)],
+    [404, /No file/, bob, ...batch(files.mixed)],
+    [404, /not found/, bob, ...respond({ model: 'openai/small', conversation: 'conv_1' })],
+    [400, /not found/, bob, ...respond({ previous_response_id: translated })],
+    [200, /^$/, ada, ...respond({ previous_response_id: translated })],
+    [403, /an admin has set its models/, lead, 'PATCH', '/admin/v1/keys/given', { models: null }],
+    [200, /^$/, lead, 'PATCH', '/admin/v1/keys/given', { models: ['sim/*'] }],
+    [200, /^$/, lead, 'PATCH', '/admin/v1/keys/made', { models: null }],
+    [200, /^$/, lead, 'PATCH', '/admin/v1/budgets/key-made', { limit: 6 }],
+    [200, /^$/, lead, 'DELETE', '/admin/v1/limits/key-made'],
+  ]) {
+    const r = await callAs(c, secret, ...call);
+    assert.equal(r.status, status, JSON.stringify([call, r.body]));
+    assert.match(r.body.error?.message ?? '', message);
+  }
 });
 
 test('there is a stored folder', () => assert.ok(formats.includes('1')));

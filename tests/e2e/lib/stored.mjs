@@ -31,6 +31,13 @@ export const ask = (c, key, body = {}, headers = {}) => fetch(`${c.gatewayUrl(c.
   method: 'POST', headers: { authorization: `Bearer ${key}`, ...headers },
   body: JSON.stringify({ model: 'sim/echo', messages: [{ role: 'user', content: 'hello' }], max_tokens: 20, ...body }) });
 
+// Calls the gateway or the admin API, as the path says. The body is a form, or is sent as JSON.
+export async function callAs(c, secret, method, where, body) {
+  const base = where.startsWith('/admin/') ? `http://127.0.0.1:${c.nodes[0].admin}` : c.gatewayUrl(c.nodes[0]);
+  const r = await fetch(base + where, { method, headers: { authorization: `Bearer ${secret}` }, body: body instanceof FormData ? body : JSON.stringify(body) });
+  return { status: r.status, body: await r.json() };
+}
+
 const kinds = ['providers', 'models', 'routes', 'orgs', 'teams', 'users', 'keys', 'budgets', 'limits', 'webhooks', 'guardrails', 'prompts', 'datasets', 'evaluators', 'backups', 'pricefeeds', 'mcp_servers', 'alerts', 'settings'];
 
 export async function sdk(c, key, where, body) {
