@@ -152,3 +152,20 @@ test('a hanging ClickHouse blocks nothing, and dropped records are counted', { t
   assert.match(log, /see clickhouse_user/);
   assert.doesNotMatch(log, /hunter2/);
 });
+
+test("the lists of all teams' objects that an earlier version has archived are removed", { timeout: 120000, skip: !chdb && 'needs chdb' }, async (t) => {
+  const engine = await startEngine(t);
+  engine.up = true;
+  const c = await Cluster.start({ nodes: 1, more: engine.config });
+  t.after(() => c.stop());
+  await c.until('the table exists', async () => await engine.sql('EXISTS gateway.quorate_joined') === '1');
+  await c.kill(c.nodes[0], 'SIGTERM');
+  const list = '{"object": "list", "data": [{"id": "file-1"}]}', OWN_LIST = 262144;
+  const rows = [['whole', 'files', list, 0], ['cut', 'videos', list.slice(0, -5), 0], ['own', 'files', list, OWN_LIST],
+    ['one', 'batches', '{"id": "batch_1", "errors": {"data": []}}', 0]];
+  assert.equal(await engine.sql(`INSERT INTO gateway.quorate_records (id, model_asked, output, flags, seen_us, expires, content_expires) VALUES ${
+    rows.map(([id, model, output, flags]) => `('${id}', '${model}', '${output}', ${flags}, ${Date.now()}000, now() + 9999, now() + 9999)`).join()}`), '');
+  for (const file of fs.readdirSync(c.dir, { recursive: true }).filter((name) => /clickhouse[^/]*$/.test(name))) fs.rmSync(path.join(c.dir, file));
+  c.run(c.nodes[0]);
+  await c.until('they are gone', async () => await engine.sql("SELECT id FROM gateway.quorate_records WHERE output != '' ORDER BY id") === 'one\nown');
+});

@@ -114,7 +114,7 @@ static void sql_expiry(const struct retention *rules, uint64_t keep_ms, bool con
     buf_add_str(out, "], team))]))");
 }
 
-/* Adds a command to an ALTER. It must stay equivalent to foreign_lists_hide(). */
+/* Adds a command to an ALTER. It finds the requests that foreign_lists_hide() does. */
 static void sql_purge_lists(struct buf *out)
 {
     buf_printf(out,
@@ -126,7 +126,9 @@ static void sql_purge_lists(struct buf *out)
         sql_text(foreign_lists_models[i], out);
     }
     buf_add_str(out, ") AND input = '' AND input_preview = '' AND "
-                     "JSONType(output, 'data') = 'Array'");
+                     "(JSONType(output, 'data') = 'Array' OR match(output, ");
+    sql_text(SLICE("^\\s*[{][^{[]*.data.\\s*:\\s*[[]"), out); /* It may have been cut short. */
+    buf_add_str(out, "))");
 }
 
 void sql_retain(const char *table, const struct retention *rules, uint64_t keep_ms, struct buf *out)
