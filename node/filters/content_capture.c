@@ -1,13 +1,15 @@
 /* Captures the text of a response for teams that record content, up to just over the size that a
  * row holds, so that the row is marked as cut.
  *
- * It reads what the client is about to get, before redacted values are restored. */
+ * It reads what the client is about to get, before redacted values are restored. A translated JSON
+ * response keeps the provider's format, unless a guardrail can redact it. */
 #include <stdlib.h>
 
 #include "base/body/body.h"
 #include "base/check.h"
 #include "base/http/sse.h"
 #include "node/filters/filters.h"
+#include "node/filters/guardrails.h"
 #include "node/llm/dialect/shape.h"
 #include "node/pipeline/attempt/attempt.h"
 
@@ -216,10 +218,11 @@ static void capture_on_output(void *state, struct chunkq *q, enum filter_output 
 static void capture_on_document(void *state, struct body_document *doc)
 {
     struct capture *c = state;
-    const size_t n = doc->bytes->n_bytes;
+    const struct attempt_relay *relay = &call_of(c->req)->attempt->relay;
+    const struct chunkq *from = relay->keeps_untranslated ? &relay->untranslated : doc->bytes;
+    const size_t n = from->n_bytes;
 
-    chunkq_share_range(&c->output.plain, doc->bytes, 0,
-                       n < c->whole_bytes_max ? n : c->whole_bytes_max);
+    chunkq_share_range(&c->output.plain, from, 0, n < c->whole_bytes_max ? n : c->whole_bytes_max);
 }
 
 static void capture_end(void *state)
@@ -257,6 +260,8 @@ static void capture_begin(struct attempt *a)
         return;
     }
     a->relay.hold_document = true;
+    a->relay.keeps_untranslated =
+        a->translation.translator != NULL && !guardrails_filter_redacts_output(a);
     if (filter_state(a->req, &content_capture_filter) == NULL) {
         capture_attach(a->req);
     }

@@ -13,6 +13,8 @@
 void guardrails_filter_cache_key(const struct req *r, struct buf *b);
 /* Returns a number that changes when another set of guardrails applies to @r. */
 uint64_t guardrails_filter_fingerprint(const struct req *r);
+/* Whether the response to @a may be redacted. This is known after the filter's send() hook. */
+bool guardrails_filter_redacts_output(const struct attempt *a);
 /* For a response that the client fetches later: refuses the request if @g checks output. */
 enum step_result guardrails_filter_check_deferred(struct req *r, const struct spec_guardrail *g,
                                                   struct slice name);

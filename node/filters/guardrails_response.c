@@ -277,3 +277,21 @@ void guardrails_check_response(struct attempt *a)
     a->relay.hold_stream = g->has_external && review_may_refuse(&g->c, SPEC_ON_OUTPUT);
     a->relay.hold_document = a->relay.hold_document || g->flow != NULL || a->relay.hold_stream;
 }
+
+bool guardrails_filter_redacts_output(const struct attempt *a)
+{
+    const struct guard_response *g = response_filter_state(a, &guard_response_filter);
+
+    for (size_t i = 0; g != NULL && i < g->c.n_rules; i++) {
+        const struct spec_guardrail *spec = guard_rules_spec(g->c.rules[i]);
+        for (size_t k = 0; (spec->on & SPEC_ON_OUTPUT) != 0 && k < spec->n_checks; k++) {
+            const struct spec_check *check = &spec->checks[k];
+            /* A service's own rewrite is applied unless the check only logs. */
+            if (check->action == SPEC_GUARD_REDACT ||
+                (check->type == SPEC_CHECK_WEBHOOK && check->action != SPEC_GUARD_LOG)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}

@@ -3,8 +3,8 @@
 #include "base/body/document.h"
 #include "base/check.h"
 #include "node/filters/filters.h"
+#include "node/pipeline/attempt/attempt.h"
 #include "node/pipeline/attempt/hide_cost_text.h"
-#include "node/pipeline/call/call.h"
 
 struct hide_cost {
     struct call *call;
@@ -82,6 +82,7 @@ static void hide_cost_document(void *state, struct body_document *doc)
     hide_cost_keep_own(s);
     s->text.form = HIDE_COST_DOCUMENT;
     hide_cost_text_pass(&s->text, doc->bytes, true);
+    hide_cost_text_pass(&s->text, &s->call->attempt->relay.untranslated, true);
 }
 
 static void hide_cost_end(void *state)

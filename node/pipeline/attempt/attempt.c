@@ -136,6 +136,7 @@ static struct attempt *attempt_new(struct call *call, struct candidate c)
     chunkq_init(&a->relay.hold);
     chunkq_init(&a->translation.own_body);
     chunkq_init(&a->relay.last);
+    chunkq_init(&a->relay.untranslated);
     frames_init(&a->translation.frames);
     timer_init(&a->upstream.timer, a->worker->loop, NULL);
     timer_init(&a->drain_timer, a->worker->loop, attempt_drain_check);

@@ -68,6 +68,11 @@ static const struct response_error *document_convert(struct attempt *a)
     if (document_may_have_error(a)) {
         document_screen_errors(a);
     }
+    /* A later step may run on another thread, which must not share the provider's blocks. */
+    for (const struct chunk *c = a->relay.hold.first; c != NULL && a->relay.keeps_untranslated;
+         c = c->next) {
+        chunkq_add_copy(&a->relay.untranslated, c->p, c->n);
+    }
     if (a->translation.translator != NULL &&
         translate_document(a->translation.translator, &a->relay.hold) != 0) {
         return &attempt_malformed;

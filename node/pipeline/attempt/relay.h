@@ -29,13 +29,16 @@ struct attempt_relay {
     size_t completed_bytes;     /* The size of the events that end in @piece. */
     struct chunkq hold;         /* The response before the commit point, or an error body. */
     struct body_document document; /* @hold, once it is a complete JSON response. */
-    bool truncated;                /* @hold lacks some of the body. */
-    struct chunkq last;            /* The end of a relayed response, while filters review it. */
-    bool offloaded;                /* Another thread is working on the response (relay_borrow.c). */
-    bool paused;                   /* The client is slow, so the provider is not being read. */
-    struct relay_borrow *work;     /* NULL until something is offloaded. */
+    /* With @keeps_untranslated, a copy of @hold as the translator got it, so after the screen. */
+    struct chunkq untranslated;
+    bool truncated;            /* @hold lacks some of the body. */
+    struct chunkq last;        /* The end of a relayed response, while filters review it. */
+    bool offloaded;            /* Another thread is working on the response (relay_borrow.c). */
+    bool paused;               /* The client is slow, so the provider is not being read. */
+    struct relay_borrow *work; /* NULL until something is offloaded. */
 
-    /* Response filters may set these two before the response arrives. */
+    /* Response filters may set these before the response arrives. */
+    bool keeps_untranslated;
     bool hold_document; /* A JSON response is held until it is complete, however large. */
     bool hold_stream;   /* A stream is held until it is complete and has been reviewed. */
 

@@ -31,6 +31,9 @@ void attempt_relay_end(struct attempt *a)
         body_document_reset(&a->relay.document);
     }
     chunkq_deinit(&a->relay.last);
+    if (a->relay.keeps_untranslated) {
+        chunkq_deinit(&a->relay.untranslated);
+    }
     if (a->relay.unscreened.cap > 0) {
         buf_deinit(&a->relay.unscreened);
     }
