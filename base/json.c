@@ -32,7 +32,7 @@ static size_t json_string_end(struct slice text, size_t i)
     return text.n;
 }
 
-static bool json_depth_ok(struct slice text, unsigned max)
+bool json_depth_ok(struct slice text, unsigned max)
 {
     unsigned depth = 0;
 

@@ -21,6 +21,8 @@
 /* Parses strict JSON; refuses depth over JSON_DEPTH_MAX and duplicate keys in any object.
  * Gives a document to free with yyjson_doc_free(). Q_EPROTO with line and column in @err. */
 int json_parse(struct slice text, yyjson_doc **ret, struct errmsg *err);
+/* Whether @text, which need not be valid, nests no more than @max levels deep. */
+bool json_depth_ok(struct slice text, unsigned max);
 /* Each escape of half a surrogate pair becomes \ufffd: JavaScript writes them when it has cut a
  * text within an emoji. */
 void json_mend_surrogates(char *text, size_t n);

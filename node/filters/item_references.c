@@ -7,6 +7,7 @@
  * who uses it. */
 #include "base/http/form.h"
 #include "base/json.h"
+#include "base/limits.h"
 #include "base/split.h"
 #include "node/filters/filters.h"
 #include "node/gov/lease/owners.h"
@@ -23,6 +24,7 @@ struct item_ids {
 struct item_refs {
     struct req *req;
     bool is_batch;
+    bool is_too_deep;    /* A provider may read a line of the batch that the gateway cannot. */
     struct arena *arena; /* Set while the ids are being found. */
     struct item_ids items, conversations;
     struct owners_caller who;
@@ -143,6 +145,8 @@ static void item_refs_find_in_batch(struct item_refs *f, struct slice file)
         yyjson_doc *doc = NULL;
         if (from < line.n && json_parse_loose(slice_of(line.p + from, line.n - from), &doc) == 0) {
             item_refs_find_in_members(f, yyjson_doc_get_root(doc));
+        } else if (!json_depth_ok(line, JSON_DEPTH_MAX)) {
+            f->is_too_deep = true;
         }
         yyjson_doc_free(doc);
     }
@@ -197,6 +201,10 @@ static enum step_result item_refs_next(struct item_refs *f)
     const struct item_ids *ids = item_refs_current(f);
     const size_t left = ids->n - ids->at;
 
+    if (f->is_too_deep) {
+        return req_fail(r, 400, "invalid_request",
+                        "A line of the batch is nested more than %d levels deep.", JSON_DEPTH_MAX);
+    }
     if (left == 0) {
         return STEP_NEXT;
     }

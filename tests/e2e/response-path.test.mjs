@@ -171,6 +171,13 @@ test('one path from the provider to every consumer', { timeout: 240000 }, async 
     }
   });
 
+  await t.test('so does a line of a batch whose ids cannot be checked', async () => {
+    const form = new FormData(), body = `{"model":"m","input":[{"id":"msg_other"}],"metadata":${'['.repeat(130)}${']'.repeat(130)}}`;
+    form.set('purpose', 'batch');
+    form.set('file', new Blob([`{"custom_id":"1","url":"/v1/responses","body":${body}}\n`]), 'in.jsonl');
+    assert.match((await call('own', '/v1/files', form, { 'x-quorate-provider': 'chat' })).text, /nested more than 128 levels/);
+  });
+
   await t.test('a number beyond a double does not make a function a hosted tool', async () => {
     await cluster.apply(resource('model', 'gemini/m', { input_usd_per_mtok: 1, output_usd_per_mtok: 1, max_input_tokens: 9000, max_output_tokens: 99 }),
       resource('budget', 'capped', { match: { team: 'capped' }, unit: 'usd', limit: 1, window: { every: 'day' }, mode: 'hard' }));
@@ -179,6 +186,12 @@ test('one path from the provider to every consumer', { timeout: 240000 }, async 
     const tools = '[{"functionDeclarations":[{"name":"f","parameters":{"type":"number","maximum":1e999}}]}]';
     const r = await call('capped', '/v1beta/models/gemini/m:generateContent', `{"contents":[{"role":"user","parts":[{"text":"hi"}]}],"tools":${tools}}`);
     assert.equal(r.status, 200, r.text);
+  });
+
+  await t.test("the record of a translated response has no provider's price for a customer", async () => {
+    reply = send({ ...completion('Hi'), usage: { prompt_tokens: 1, completion_tokens: 1, cost: 0.81223 } });
+    const { output } = await record('shop', await ask('shop', 'messages', 'chat', false));
+    assert.deepEqual(output.usage, { prompt_tokens: 1, completion_tokens: 1 });
   });
 
   await t.test('values are restored for the client only, and a cached response meets the current guardrails', async () => {

@@ -1,5 +1,7 @@
 #include "node/llm/provider/cohere.h"
 
+#include <stdlib.h>
+
 #include "base/check.h"
 #include "base/json.h"
 #include "base/json_iter.h"
@@ -70,6 +72,12 @@ static void cohere_tools(yyjson_mut_doc *doc, yyjson_mut_val *root)
     cohere_put(doc, root, "tool_choice", yyjson_mut_equals_str(choice, "auto") ? NULL : choice);
 }
 
+/* Numbers stay text, so that one beyond a double is written as it came. */
+static double cohere_number(yyjson_mut_val *v)
+{
+    return yyjson_mut_is_raw(v) ? strtod(yyjson_mut_get_raw(v), NULL) : 0;
+}
+
 static void cohere_options(yyjson_mut_doc *doc, yyjson_mut_val *root)
 {
     yyjson_mut_val *format = yyjson_mut_obj_get(root, "response_format");
@@ -93,9 +101,9 @@ static void cohere_options(yyjson_mut_doc *doc, yyjson_mut_val *root)
         cohere_put(doc, root, "thinking", thinking);
     }
     cohere_put(doc, root, "stop_sequences", stop);
-    cohere_put(doc, root, "p", yyjson_mut_get_num(p) > 0.99 ? yyjson_mut_raw(doc, "0.99") : p);
+    cohere_put(doc, root, "p", cohere_number(p) > 0.99 ? yyjson_mut_raw(doc, "0.99") : p);
     cohere_put(doc, root, "k", cohere_remove(root, "top_k"));
-    cohere_put(doc, root, "n", yyjson_mut_get_uint(n) > 1 ? n : NULL);
+    cohere_put(doc, root, "n", cohere_number(n) > 1 ? n : NULL);
     cohere_put(doc, root, "max_tokens", cohere_remove(root, "max_completion_tokens"));
 }
 
@@ -115,7 +123,7 @@ void cohere_request(struct slice openai, struct buf *out)
     size_t i, n;
     char *text;
 
-    (void)json_parse_loose(openai, &read);
+    (void)json_parse_loose_raw(openai, &read);
     doc = yyjson_doc_mut_copy(read, NULL);
     root = yyjson_mut_doc_get_root(doc);
     for (i = 0; i < ARRAY_LEN(ignored); i++) {
