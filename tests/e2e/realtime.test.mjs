@@ -30,6 +30,7 @@ function session(ws, request) {
     if (e.type === 'session.update') emit('session.updated', { session: e.session });
     else if (e.type === 'response.cancel') done(e.response_id, 'cancelled');
     else if (e.response?.instructions === 'wrong' || e.type === 'wrong') emit('error', { error: { message: 'Wrong.', event_id: e.event_id } });
+    else if (e.audio === 'leak') emit('error', { error: { message: `Bad key: ${request.headers.authorization}`, event_id: e.event_id } });
     else if (e.type === 'response.create') respond(e.response?.instructions);
     else if (e.audio !== 'silence') mine.bytes += e.audio.length;
     else {
@@ -84,6 +85,15 @@ test('spoken turns get responses until the budget cannot cover another', async (
   c.send('input_audio_buffer.append', { audio: 'silence' });
   assert.match((await c.next('error')).error.code, /^budget_/);
   assert.equal(responses, 2);
+  c.ws.close();
+  await last.closed;
+});
+
+test("an error that shows the provider's credential is replaced", async () => {
+  const c = await call('leak', 5);
+  c.send('input_audio_buffer.append', { event_id: 'mine', audio: 'leak' });
+  const { error } = await c.next('error');
+  assert.deepEqual([error.event_id, /is withheld/.test(error.message)], ['mine', true]);
   c.ws.close();
   await last.closed;
 });

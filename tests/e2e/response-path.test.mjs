@@ -63,7 +63,7 @@ test('one path from the provider to every consumer', { timeout: 240000 }, async 
     const r = await fetch(url + path, { method: body ? 'POST' : 'GET', body: isJson ? JSON.stringify(body) : body,
       headers: { authorization: `Bearer ${keys[team]}`, ...headers } });
     const parts = [];
-    await r.body.pipeTo(new WritableStream({ write: (part) => { parts.push(part); } })).catch(() => null);
+    await r.body.pipeTo(new globalThis.WritableStream({ write: (part) => { parts.push(part); } })).catch(() => null);
     return { status: r.status, id: r.headers.get('x-request-id'), cache: r.headers.get('x-quorate-cache'), text: Buffer.concat(parts).toString() };
   };
   // Every request has its own model, so that no circuit breaker carries over.

@@ -229,6 +229,9 @@ static void screen_write_own(const struct error_screen *s, struct slice error, c
                              bool is_event, struct buf *out)
 {
     struct dialect_error e = {.http = 502, .code = "upstream_bad_response", .message = message};
+    char space[128];
+    const struct slice event_id =
+        body_string_in(body_get(body_of_text(error), "event_id"), space, sizeof space);
     struct error_report report;
     struct buf own;
     struct arena a;
@@ -243,6 +246,12 @@ static void screen_write_own(const struct error_screen *s, struct slice error, c
         e.type = "overloaded_error";
     }
     (void)error_for_client(&a, s->dialect, &report, &e);
+    if (event_id.n > 0 &&
+        !screen_has_secret(s, event_id)) { /* It names a Realtime client's event. */
+        struct jsonw_object extra;
+        jsonw_kslice(jsonw_begin(&extra), "event_id", event_id);
+        e.extra = jsonw_finish_members(&extra, &a);
+    }
     buf_init(&own, INT32_MAX);
     dialect_error_body(s->dialect, &e, &own);
     if (is_event) {
