@@ -46,9 +46,10 @@ if(Q_CLIENT_ONLY)
     set(Q_FLAGS ${Q_OPTIMIZE} -fstack-protector-strong)
 elseif(Q_MODE STREQUAL "dev")
     set(Q_OPTIMIZE -O1 CACHE STRING "optimisation of the build")
-    # Below -O2, GCC knows too little about ranges to judge bounds. The release build does.
-    set(Q_FLAGS ${Q_OPTIMIZE} ${Q_DEBUG_INFO} -fno-semantic-interposition
-                -Wno-array-bounds -Wno-stringop-overread -Wno-format-truncation)
+    set(Q_FLAGS ${Q_OPTIMIZE} ${Q_DEBUG_INFO} -fno-semantic-interposition)
+    if(NOT Q_OPTIMIZE STREQUAL "-O2") # Below that, GCC knows too little about ranges to judge bounds.
+        list(APPEND Q_FLAGS -Wno-array-bounds -Wno-stringop-overread -Wno-format-truncation)
+    endif()
 elseif(Q_MODE STREQUAL "asan")
     set(Q_FLAGS -Og ${Q_DEBUG_INFO} -fsanitize=address,undefined -fno-sanitize-recover=all)
     set(Q_LINK_FLAGS -fsanitize=address,undefined)

@@ -33,8 +33,10 @@ ${declarations}const struct ${kind}_entry ${kind}_entries[] = {\n${rows}    {NUL
     target_sources(${program} PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/${program}_entries.c)
 endfunction()
 
+add_custom_target(test-programs)
 function(q_test_program program)
     add_executable(${program} ${ARGN})
+    add_dependencies(test-programs ${program})
     target_link_libraries(${program} PRIVATE q_options)
     set_target_properties(${program} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR}/tests)
 endfunction()

@@ -1,27 +1,20 @@
 # Unity builds. Half of the compiler's time goes into headers, so the sources of one directory are compiled as one unit.
 # Two files of a directory therefore cannot use the same private name. The step `no-unity` finds missing includes.
 
-# These files are compiled by themselves.
+# These files, and the files of these directories, are compiled by themselves.
 set(Q_NOT_IN_UNITS
     # Tests replace them at link time, or wrap their functions. The linker sees no call within a unit.
     base/clock.c
     base/crypto.c
     base/log.c
-    base/net/listener.c
-    base/net/loop.c
-    base/net/mailbox.c
-    base/net/stream.c
-    base/net/stream_read.c
-    base/net/stream_write.c
-    base/net/timer.c
-    base/net/tls.c
+    base/net
+    raft/cluster
     raft/command/cmd.c
     raft/engine/engine.c
+    raft/link/peer.c
     raft/link/wire_raft.c
     raft/state/fsm.c
-    storage/db.c
-    storage/db_open.c
-    storage/kv.c
+    storage
     # It defines the tables, through a macro that must precede the headers.
     base/spec/kind.c
     # They share a private name with a neighbour.
@@ -35,8 +28,8 @@ function(q_make_units target)
         cmake_path(ABSOLUTE_PATH source NORMALIZE OUTPUT_VARIABLE path)
         cmake_path(RELATIVE_PATH path BASE_DIRECTORY ${PROJECT_SOURCE_DIR})
         get_source_file_property(generated ${source} GENERATED)
-        if(NOT generated AND NOT path IN_LIST Q_NOT_IN_UNITS)
-            cmake_path(GET path PARENT_PATH directory)
+        cmake_path(GET path PARENT_PATH directory)
+        if(NOT generated AND NOT path IN_LIST Q_NOT_IN_UNITS AND NOT directory IN_LIST Q_NOT_IN_UNITS)
             string(MAKE_C_IDENTIFIER ${directory} unit)
             set_source_files_properties(${source} PROPERTIES UNITY_GROUP ${unit})
         endif()

@@ -16,7 +16,7 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - {name: slow-suites, run: script/test --all}
+          - {name: slow-suites, run: script/test --due 300}
           - {name: fuzzers, run: script/setup fuzz && script/fuzz --minutes 3}
     container:
       image: debian:12
@@ -29,6 +29,10 @@ jobs:
           fetch-depth: 0 # The upgrade tests and the gate build earlier commits.
           persist-credentials: false
       - run: git config --global --add safe.directory "$PWD"
+      - run: apt-get install -y --no-install-recommends bzip2
+      - uses: mamba-org/setup-micromamba@v2 # Vault, SeaweedFS and llama.cpp come from conda-forge.
+        with:
+          init-shell: none
       - run: ${{ matrix.run }}
       - if: failure()
         uses: actions/upload-artifact@v4

@@ -27,7 +27,7 @@ jobs:
           fetch-depth: 0 # The upgrade tests and the gate build earlier commits.
           persist-credentials: false
       - run: git config --global --add safe.directory "$PWD"
-      - run: script/test
+      - run: .ci/run
       - if: failure()
         uses: actions/upload-artifact@v4
         with:

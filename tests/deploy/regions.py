@@ -26,7 +26,7 @@ class Deployment:
         self.work, self.secrets, self.pauses = work, work / "secrets", pauses
         self.network = Network()
         self.inventory = ["eu1", "us1", "ap1"]
-        self.package = ROOT / "build/previous/quorate.deb"
+        self.package = ROOT / "build/released-54c7916330e9/quorate.deb"
         self.hosts = {
             name: hosts.Host(name, f"127.{REGIONS.index(name[:2]) + 1}.0.{i + 1}", name[:2], work, cgroups)
             for i, name in enumerate([*NODES, *(f"{region}-lb" for region in REGIONS)])
@@ -174,7 +174,7 @@ def upgrade(d: Deployment) -> None:
 
 
 def roll_back(d: Deployment) -> None:
-    d.package = ROOT / "build/previous/quorate.deb"
+    d.package = ROOT / "build/released-54c7916330e9/quorate.deb"
     d.play("rollback.yml")
     d.expect_package()
 

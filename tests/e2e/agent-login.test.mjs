@@ -16,7 +16,7 @@ import { authorize, authorizeUrl, everywhere, get, logIn, poll, post, REDIRECT, 
 import { Client } from './lib/mcp-client.mjs';
 import { says, tool } from './lib/mcp-fixture.mjs';
 import { mcpServer } from './lib/mcp-server.mjs';
-import { BROWSER } from './lib/page.mjs';
+import { BROWSER, browserMissing } from './lib/page.mjs';
 
 const SETTINGS = '\ufeff{"permissions": {"deny": ["WebFetch"], "allow": []},\r\n "cleanupPeriodDays": 7, "env": {"NOTE": "é \\"x\\""}}';
 
@@ -272,7 +272,7 @@ const cases = {
   },
 
   async 'a real browser shows the consent page and follows it back to the client'(t) {
-    if (!BROWSER) return t.skip('no browser is installed');
+    if (!BROWSER) return t.skip(browserMissing);
     const redirect = `http://127.0.0.1:${await listen(t, http.createServer((q, r) => r.end('done')))}/callback`, login = new Browser();
     const { address } = authorizeUrl((await register()).client_id, { redirect_uri: redirect, resource: `${url}/mcp` });
     await login.logIn(address, 'ann'); // Its cookies save the browser the identity provider's pages, which load a web font.

@@ -2,11 +2,11 @@
 import assert from 'node:assert';
 import fs from 'node:fs';
 import test from 'node:test';
-import { chdb, startEngine } from './lib/clickhouse.mjs';
+import { chdbMissing, startEngine } from './lib/clickhouse.mjs';
 import { Cluster, freePorts } from './lib/cluster.mjs';
 import { chat, keyIsKnown } from './lib/records.mjs';
 
-test('ClickHouse alone has the same attempts', { skip: !chdb && 'needs chdb from PyPI', timeout: 300000 }, async (t) => {
+test('ClickHouse alone has the same attempts', { skip: chdbMissing, timeout: 300000 }, async (t) => {
   const engine = await startEngine(t);
   engine.up = true;
   const cluster = await Cluster.start({ nodes: 1, more: engine.config });

@@ -3,7 +3,7 @@ import assert from 'node:assert';
 import fs from 'node:fs';
 import path from 'node:path';
 import test from 'node:test';
-import { chdb, PASSWORD, listen, startEngine } from './lib/clickhouse.mjs';
+import { chdbMissing, PASSWORD, listen, startEngine } from './lib/clickhouse.mjs';
 import { Cluster } from './lib/cluster.mjs';
 import { chat, post, teamsWithKeys } from './lib/records.mjs';
 
@@ -15,7 +15,7 @@ const event = (type, body) => ({ id: `${type}-${body.id}`, type, timestamp: new 
 const spans = (n, traceId, more = {}) => Array.from({ length: n }, (_, i) => event('span-create', { id: `${traceId}${i}`, traceId, name: 'step', ...more }));
 const ingest = (c, key, batch) => post(c, c.nodes[0], key, '/api/public/ingestion', { batch });
 
-test('ClickHouse returns the same results as the nodes', { timeout: 900000, skip: !chdb && 'needs chdb from PyPI, which script/test --only clickhouse installs' }, async (t) => {
+test('ClickHouse returns the same results as the nodes', { timeout: 900000, skip: chdbMissing }, async (t) => {
   const engine = await startEngine(t);
   const c = await Cluster.start({ more: engine.config });
   t.after(() => c.stop());

@@ -47,7 +47,7 @@ test('by default', { timeout: 120000 }, async (t) => {
     assert.match(await doctor(cluster), /\bok\b.*n1 runs with seccomp and without Landlock/);
   });
 
-  await t.test('the supervisor and the helper have no environment, arguments or files', { skip: process.getuid() !== 0 }, async () => {
+  await t.test('the supervisor and the helper have no environment, arguments or files', { skip: process.getuid() !== 0 && 'it needs root' }, async () => {
     for (const [pid, name] of [[supervisor, 'quorate-super'], [await idleHelper(), 'quorate-helper']]) {
       assert.equal(proc(pid, 'environ').replaceAll('\0', ''), '');
       assert.equal(proc(pid, 'cmdline').replaceAll('\0', ''), name);

@@ -7,10 +7,10 @@ import os from 'node:os';
 import path from 'node:path';
 import test, { after, before } from 'node:test';
 import { Cluster } from './lib/cluster.mjs';
+import { BROWSER, browserMissing } from './lib/page.mjs';
 
 const CHAT = '/v1/chat/completions';
 const SDK = path.resolve(import.meta.dirname, 'node_modules/openai');
-const BROWSER = ['/usr/bin/chromium', '/usr/bin/google-chrome'].find((f) => fs.existsSync(f));
 
 // What the page does with the SDK as its maker ships it; what it saw goes back to its own server.
 const PAGE = (gateway, key) => `<!doctype html><script type="module">
@@ -99,7 +99,7 @@ test('answers and refusals can be read by pages that are named, and by no others
   assert.match(plain.vary, /origin/i, 'a cache may keep it for a page');
 });
 
-test('the official SDK works in a page', { timeout: 60000, skip: !BROWSER && 'no chromium' || !fs.existsSync(SDK) && 'no SDK from npm' }, async () => {
+test('the official SDK works in a page', { timeout: 60000, skip: browserMissing || !fs.existsSync(SDK) && 'no SDK from npm' }, async () => {
   const profile = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-browser-'));
   const browser = spawn(BROWSER, ['--headless=new', '--no-sandbox', '--disable-gpu', '--disable-dev-shm-usage', '--disable-background-networking', '--no-first-run', `--user-data-dir=${profile}`, origin], { stdio: 'ignore', detached: true });
   const gone = new Promise((ok) => { browser.once('exit', ok); });

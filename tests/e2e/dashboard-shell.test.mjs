@@ -3,9 +3,9 @@ import assert from 'node:assert';
 import fs from 'node:fs';
 import test, { after, before } from 'node:test';
 import { Cluster } from './lib/cluster.mjs';
-import { BROWSER, fetchFiles, Page } from './lib/page.mjs';
+import { browserMissing, fetchFiles, Page } from './lib/page.mjs';
 
-const skip = BROWSER ? false : 'no browser is installed';
+const skip = browserMissing;
 const [MARKUP, FORMULA] = ['<img src=x onerror=alert(1)>', '=1+1'];
 const REQUESTS = 130; // More than one page.
 let cluster, url, lastId;

@@ -1,14 +1,11 @@
 // An error that means "this target cannot serve it" fails over, and one that means "the request is wrong" does not.
-// The recordings are not in this repository; QUORATE_RECORDINGS names their file.
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import fs from 'node:fs';
-import path from 'node:path';
 import test from 'node:test';
-import { here } from './lib/here.mjs';
 import { provider, world } from './lib/provider.mjs';
+import { outsideData } from './lib/outside.mjs';
 
-const file = process.env.QUORATE_RECORDINGS ?? path.resolve(here, '../../../shared/reference/recordings.jsonl.xz');
+const { file, missing } = outsideData('recordings.jsonl.xz');
 const ANSWER = { choices: [{ index: 0, finish_reason: 'stop', message: { role: 'assistant', content: 'Hi' } }], usage: { prompt_tokens: 1, completion_tokens: 1 } };
 const DIALECTS = { chat: 'openai', responses: 'openai', messages: 'anthropic', gemini: 'gemini', converse: 'bedrock' };
 
@@ -72,7 +69,7 @@ test('error classes', async (t) => {
     for (const [dialect, status, body, expected] of WRITTEN) assert.equal(await meaning(dialect, status, body), expected, JSON.stringify(body));
   });
 
-  await t.test('every recorded error', { skip: !fs.existsSync(file) && `no recordings: ${file}` }, async () => {
+  await t.test('every recorded error', { skip: missing }, async () => {
     const errors = execFileSync('xz', ['-dc', file], { maxBuffer: 2 ** 28 }).toString().trim().split('\n').map((line) => JSON.parse(line)).filter((r) => r.status >= 400);
     assert.ok(errors.length > 0);
     for (const r of errors) {

@@ -1,17 +1,13 @@
 // A guardrail without findings changes none of the recorded responses of real providers, native or translated.
-// The recordings are not in this repository; QUORATE_RECORDINGS names their file.
 import assert from 'node:assert';
 import { execFileSync } from 'node:child_process';
-import fs from 'node:fs';
-import path from 'node:path';
 import test from 'node:test';
-import { here } from './lib/here.mjs';
 import { assertSameResponse, clients, modelOf, quietGuardrail, replayWorld } from './lib/replay.mjs';
+import { outsideData } from './lib/outside.mjs';
 
-const file = process.env.QUORATE_RECORDINGS ?? path.resolve(here, '../../../shared/reference/recordings.jsonl.xz');
-const skip = !fs.existsSync(file) && `no recordings: ${file}`;
+const { file, missing } = outsideData('recordings.jsonl.xz');
 
-test('a guardrail without findings changes no recorded response', { timeout: 900000, skip }, async (t) => {
+test('a guardrail without findings changes no recorded response', { timeout: 900000, skip: missing }, async (t) => {
   const recordings = execFileSync('xz', ['-dc', file], { maxBuffer: 2 ** 28 }).toString().trim().split('\n')
     .map((line) => JSON.parse(line)).filter((r) => r.status === 200);
   const { script, ask } = await replayWorld(t, { plain: {}, guarded: {} }, () => [quietGuardrail('guarded')]);

@@ -5,7 +5,7 @@ import test, { after, before } from 'node:test';
 import { exportJWK, generateKeyPair, SignJWT, UnsecuredJWT } from 'jose';
 import { Provider } from 'oidc-provider';
 import { Cluster } from './lib/cluster.mjs';
-import { BROWSER, Page } from './lib/page.mjs';
+import { browserMissing, Page } from './lib/page.mjs';
 
 const GROUPS = { alice: ['platform', 'staff'], bob: ['staff'], dana: ['leads/support', 'leads/research'], mallory: ['guests'] };
 
@@ -16,7 +16,7 @@ async function start(handler) {
 }
 const oidc = (issuer) => `oidc: {issuer: "${issuer}", client_id: quorate, scope: "openid email groups", admin_group: platform, operator_group: oncall, read_group: staff, team_admin_prefix: leads/, developer_prefix: lead}`;
 
-test('a user logs in at the identity provider, returns to the same view, and is named in the audit log', { skip: BROWSER ? false : 'no browser is installed' }, async (t) => {
+test('a user logs in at the identity provider, returns to the same view, and is named in the audit log', { skip: browserMissing }, async (t) => {
   let answer = (q, r) => r.end();
   const { server, url: issuer } = await start((q, r) => answer(q, r));
   const cluster = await Cluster.start({ more: oidc(issuer) });

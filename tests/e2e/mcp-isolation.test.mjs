@@ -85,7 +85,8 @@ describe('joined servers', { concurrency: true, timeout: 240000 }, () => {
   });
 
   test('a server that hangs opens its circuit breaker, and closes it when it responds', async (t) => {
-    const [, slow] = [await serve(t, 'quick'), await serve(t, 'slow', { list_timeout: '4s' })];
+    // The last call depends on a probe, which gets 30 % of this time, also on a busy machine.
+    const [, slow] = [await serve(t, 'quick'), await serve(t, 'slow', { list_timeout: '12s' })];
     const key = await grant(cluster, 'hang', { tools: ['quick', 'slow'] }), client = onOneNode(await open(key));
     await cluster.until('both are listed', async () => (await client.tools()).length === 2);
     slow.intercept = () => true;
@@ -97,7 +98,7 @@ describe('joined servers', { concurrency: true, timeout: 240000 }, () => {
     assert.ok(slow.calls('tools/list').length <= asked + 1, 'one probe at a time');
     assert.deepEqual([(await client.call('slow__echo')).error.data.code, slow.calls().length], ['upstream_timeout', 0]);
     slow.intercept = ({ body }) => body?.method === 'tools/list';
-    await cluster.until('a call is sent, although lists still hang', async () => (await client.call('slow__echo')).result);
+    assert.equal(await client.text('slow__echo', { text: 'alive' }), 'alive');
   });
 
   test('a call does not depend on a slow list, and a late handshake leaves no session', async (t) => {

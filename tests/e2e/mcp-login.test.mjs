@@ -13,7 +13,7 @@ import { Client, grant } from './lib/mcp-client.mjs';
 import { says, tool } from './lib/mcp-fixture.mjs';
 import { authorizationServer, consent, protect, SCOPE } from './lib/mcp-oauth.mjs';
 import { mcpServer, META, STATELESS } from './lib/mcp-server.mjs';
-import { BROWSER } from './lib/page.mjs';
+import { BROWSER, browserMissing } from './lib/page.mjs';
 
 const SECRET = 'the client: secret+0123456789';
 const TOOLS = ['tracker', 'wiki', 'fixed', 'far', 'who'];
@@ -166,7 +166,7 @@ const cases = {
   },
 
   async 'a real browser gets through the pages, with a key and with single sign-on'(t) {
-    if (!BROWSER) return t.skip('Chromium is not installed');
+    if (!BROWSER) return t.skip(browserMissing);
     // As localhost, the authorization server is another site, so the rules for cookies apply.
     const far = await authorizationServer(t, [], 'localhost');
     await cluster.apply({ kind: 'mcp_server', name: 'far', spec: { url: await protect(t, far, tracker), user_oauth: {} } });

@@ -74,11 +74,13 @@ test('servers are joined: one list of all pages, instructions, prompts, resource
 });
 
 test('a dead, hanging or endless server does not hide the others', async (t) => {
-  const [port] = await freePorts(1), spec = { list_timeout: '2s' };
-  const [, hanging, endless] = [await serve(t, 'fine'), await serve(t, 'hanging', spec), await serve(t, 'endless')];
+  const [port] = await freePorts(1);
+  const [, hanging, endless] = [await serve(t, 'fine'), await serve(t, 'hanging'), await serve(t, 'endless')];
   await add('dead', { url: `http://127.0.0.1:${port}/mcp` });
   const client = await open(await grant(cluster, 'faults', { tools: ['fine__echo', 'hanging', 'endless', 'dead'] }));
-  assert.deepEqual(Object.keys(client.server._meta['quorate/unavailable']).filter((name) => name !== 'hanging'), ['dead']);
+  assert.deepEqual(Object.keys(client.server._meta['quorate/unavailable']), ['dead']);
+  await add('hanging', { url: hanging.url, list_timeout: '2s' }); // Only now, because a busy machine can miss this limit.
+  await cluster.caughtUp();
   hanging.intercept = () => true;
   endless.intercept = ({ body }, res) => res.setHeader('content-type', 'application/json').end(JSON.stringify({ jsonrpc: '2.0', id: body.id, result: { tools: [], nextCursor: '' } }));
   const { result } = await client.request('tools/list');

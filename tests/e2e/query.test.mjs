@@ -4,7 +4,7 @@ import assert from 'node:assert';
 import fs from 'node:fs';
 import path from 'node:path';
 import { after, before, test } from 'node:test';
-import { chdb, startEngine } from './lib/clickhouse.mjs';
+import { chdbMissing, startEngine } from './lib/clickhouse.mjs';
 import { Cluster } from './lib/cluster.mjs';
 import { answer, makeQuery, makeTrace, random, sources, TEAMS } from './lib/query-model.mjs';
 import { post, teamsWithKeys, untilJoined } from './lib/records.mjs';
@@ -241,7 +241,7 @@ test('the other copies make up for a node that is down', async () => {
   await c.ready();
 });
 
-test('ClickHouse has the same results, with the nodes and alone', { skip: !chdb && 'needs chdb from PyPI, which script/test --only query installs' }, async (t) => {
+test('ClickHouse has the same results, with the nodes and alone', { skip: chdbMissing }, async (t) => {
   const engine = await startEngine(t);
   engine.up = true;
   const restart = async (change) => {

@@ -3,12 +3,12 @@ import assert from 'node:assert';
 import fs from 'node:fs';
 import test, { after, before } from 'node:test';
 import { allFeatures } from './lib/children.mjs';
-import { chdb, startEngine } from './lib/clickhouse.mjs';
+import { chdbMissing, startEngine } from './lib/clickhouse.mjs';
 import { Cluster } from './lib/cluster.mjs';
 import { hex, span } from './lib/langfuse.mjs';
 import { Client } from './lib/mcp-client.mjs';
 import { mcpServer } from './lib/mcp-server.mjs';
-import { BROWSER, Page } from './lib/page.mjs';
+import { browserMissing, Page } from './lib/page.mjs';
 import { ARGUMENTS, pricedVendor, TOKENS, TOLD } from './lib/priced-vendor.mjs';
 
 // 1,013 tokens at 2 USD a million and 517 at 8; then 13 % less, and 25 % more.
@@ -347,7 +347,7 @@ test('a flat hourly cost is divided by use, and an idle hour has its own row', a
   assert.deepEqual([...amounts(own), own.flat_cost_usd], [CHARGED, CHARGED, CHARGED, '0']);
 });
 
-test('the dashboard shows all three amounts', { skip: !BROWSER && 'no browser is installed' }, async (t) => {
+test('the dashboard shows all three amounts', { skip: browserMissing }, async (t) => {
   await charge(await customer('shown', { prices: [{ ...OWN, request_usd: 7 }] }));
   await eventually(async () => (await total('team=shown')).requests, 1);
   const page = await Page.open(t, `http://127.0.0.1:${cluster.nodes[0].admin}`, { token: cluster.token });
@@ -369,7 +369,7 @@ test('the amounts survive a crash, which adds no markup to the recovered cost', 
   assert.ok(pico((await total('node=recovered')).cost_usd) <= pico(await spent('crash')) - pico(all[2]));
 });
 
-test('ClickHouse alone has the same amounts', { skip: !chdb && 'needs chdb from PyPI', timeout: 300000 }, async (t) => {
+test('ClickHouse alone has the same amounts', { skip: chdbMissing, timeout: 300000 }, async (t) => {
   const engine = await startEngine(t), main = cluster;
   engine.up = true;
   cluster = await Cluster.start({ nodes: 1, more: engine.config });

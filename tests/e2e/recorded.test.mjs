@@ -1,5 +1,5 @@
 // Replays recorded responses of eight vendors to the OpenAI and Anthropic SDKs, and compares the gateway's requests with those of
-// the vendors' own SDKs. The recordings are not in this repository; QUORATE_RECORDED names their directory.
+// the vendors' own SDKs.
 import assert from 'node:assert';
 import fs from 'node:fs';
 import path from 'node:path';
@@ -8,9 +8,9 @@ import Anthropic from '@anthropic-ai/sdk';
 import OpenAI from 'openai';
 import { here } from './lib/here.mjs';
 import { provider, world } from './lib/provider.mjs';
+import { outsideData } from './lib/outside.mjs';
 
-const folder = process.env.QUORATE_RECORDED ?? path.resolve(here, '../../../shared/reference/fixtures');
-const missing = !fs.existsSync(folder) && `no recordings: ${folder}`;
+const { file: folder, missing } = outsideData('fixtures');
 
 // Each case has the provider's name and base path, a model, a recording, the expected content and the expected request.
 const cases = [

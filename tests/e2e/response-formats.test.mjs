@@ -1,6 +1,5 @@
 // Replays recorded provider responses, complete and streamed, to clients of all four dialects. All must decode the same content,
-// and a client of the provider's own dialect must get the original bytes. The recordings are not in this repository;
-// QUORATE_RECORDED names their directory.
+// and a client of the provider's own dialect must get the original bytes.
 import assert from 'node:assert';
 import { createHash } from 'node:crypto';
 import fs from 'node:fs';
@@ -9,9 +8,9 @@ import path from 'node:path';
 import test from 'node:test';
 import { dialects } from './lib/dialects.mjs';
 import { world } from './lib/provider.mjs';
+import { outsideData } from './lib/outside.mjs';
 
-const folder = process.env.QUORATE_RECORDED ?? path.resolve(import.meta.dirname, '../../../shared/reference/fixtures');
-const missing = !fs.existsSync(folder) && `no recordings: ${folder}`;
+const { file: folder, missing } = outsideData('fixtures');
 const own = { openai: 'chat', responses: 'responses', anthropic: 'messages', gemini: 'gemini' };
 const hash = (bytes) => createHash('sha256').update(bytes).digest('hex');
 

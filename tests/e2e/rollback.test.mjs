@@ -1,5 +1,5 @@
 // Upgrades a cluster of the previous release under a hold, rolls it back, upgrades it again and finalizes it. Each
-// stage writes data of every kind, and every later stage must read all of it. tests/suites/previous.sh builds that release.
+// stage writes data of every kind, and every later stage must read all of it. tests/suites/released.sh builds that release.
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
@@ -8,7 +8,7 @@ import { binary, Cluster } from './lib/cluster.mjs';
 import { here } from './lib/here.mjs';
 import { provider } from './lib/provider.mjs';
 
-const previous = path.join(process.env.QUORATE_PREVIOUS ?? path.resolve(here, '../../build/previous/bin'), 'quorated');
+const previous = path.join(process.env.QUORATE_PREVIOUS ?? path.resolve(here, '../../build/released-latest/bin'), 'quorated');
 const skip = fs.existsSync(previous) ? false : 'the previous release is not built: script/test --only rollback';
 
 test('an upgrade can be rolled back until it is finalized', { skip, timeout: 540000 }, async (t) => {

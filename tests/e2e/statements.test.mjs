@@ -6,7 +6,7 @@ import test from 'node:test';
 import { chat, chatProvider, teamKey } from './lib/chat.mjs';
 import { binary, Cluster } from './lib/cluster.mjs';
 import { FakeClock, FAKETIME } from './lib/fake-clock.mjs';
-import { BROWSER, Page } from './lib/page.mjs';
+import { browserMissing, Page } from './lib/page.mjs';
 import { startShop } from './lib/shop.mjs';
 
 const HOSTILE = '=<img src=x>,"a"';
@@ -126,7 +126,7 @@ test('a month from its first request to its close', { timeout: 240000, skip: !FA
       [ann, 'statements?customer=idle', 404], [ann, 'statements?team=shop', 403]]) assert.equal((await ask(token, where)).status, status, where);
   });
 
-  await t.test('the dashboard tops up, shows statements and closes the month', { skip: !BROWSER && 'there is no browser' }, async (step) => {
+  await t.test('the dashboard tops up, shows statements and closes the month', { skip: browserMissing }, async (step) => {
     const entries = Array.from({ length: 60 }, (_, i) => ({ budget: 'customers', customer: `c${100 + i}`, amount: `${i + 0.5}`, id: `bulk-${i}` }));
     await c.admin('POST', 'credit/entries', { entries });
     const p = await Page.open(step, `http://127.0.0.1:${node.admin}`, { token: c.token });
@@ -190,7 +190,7 @@ test('a month from its first request to its close', { timeout: 240000, skip: !FA
   });
 });
 
-test('the dashboard releases and resumes credit, and lists customers in arrears', { timeout: 240000, skip: !BROWSER && 'there is no browser' }, async (t) => {
+test('the dashboard releases and resumes credit, and lists customers in arrears', { timeout: 240000, skip: browserMissing }, async (t) => {
   const shop = await startShop(t, { nodes: 1 });
   const { c } = shop, [node] = c.nodes, backup = path.join(c.dir, 'backup');
   await shop.post({ customer: 'ada', amount: '10', id: 'pay-1' });

@@ -5,9 +5,9 @@ import { once } from 'node:events';
 import http from 'node:http';
 import test, { after, before } from 'node:test';
 import { Cluster } from './lib/cluster.mjs';
-import { BROWSER, Page } from './lib/page.mjs';
+import { browserMissing, Page } from './lib/page.mjs';
 
-const skip = BROWSER ? false : 'no browser is installed';
+const skip = browserMissing;
 let cluster, key;
 before(async () => {
   cluster = await Cluster.start();

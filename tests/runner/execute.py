@@ -2,6 +2,7 @@
 import contextlib
 import functools
 import os
+import re
 import select
 import shutil
 import signal
@@ -30,7 +31,8 @@ ISOLATE = ["unshare", "--net", "--mount", str(Path(__file__).resolve().parent / 
 INHERITED = ("PATH", "CI", "LANG", "LC_ALL", "USER", "LOGNAME")
 INHERITED_PREFIXES = ("QUORATE_", "ASAN_", "UBSAN_", "LSAN_", "PYENV_")
 # Lines that start like this are shown while the step is still running (tests/e2e/lib/reporter.mjs).
-URGENT = ("FAIL ", "SKIP ", "  | ")
+URGENT = ("FAIL ", "  | ")
+NINJA_PROGRESS = re.compile(r"\[\d+/\d+\]")
 
 
 @dataclass
@@ -41,6 +43,11 @@ class Outcome:
     seconds: float = 0
     cpu_seconds: float = 0
     output: str = ""
+    excuses: list[str] = field(default_factory=list)  # The reason for each allowed skip.
+
+    @property
+    def has_passed(self) -> bool:
+        return not self.count.failed and (self.count.passed > 0 or not self.count.skipped)
 
 
 @functools.cache
@@ -100,6 +107,7 @@ class Execution:
         self.directory = scratch / step.name
         self.log = root / "build/test" / f"{step.name}.log"
         self.id = uuid.uuid4().hex
+        self.progress = ""
         self.process: subprocess.Popen[bytes] | None = None
 
     def environment(self) -> dict[str, str]:
@@ -110,7 +118,8 @@ class Execution:
         first_port = FIRST_PORT + self.slot * PORTS_PER_SLOT
         return env | {
             "QUORATE_ROOT": str(self.root),
-            "QUORATE_BUILD": str(self.root / "build/dev"),
+            "QUORATE_BUILD": str(self.root / "build" / (self.step.build or "dev")),
+            "QUORATE_TEST_TIER": self.step.tier,
             "QUORATE_TEST_PORTS": f"{first_port}-{first_port + PORTS_PER_SLOT - 1}",
             "QUORATE_TEST_RUN": self.id,
             "TMPDIR": str(self.directory),
@@ -132,6 +141,8 @@ class Execution:
             for line in pipe:
                 log.write(line)
                 text = line.decode(errors="replace").rstrip()
+                if found := NINJA_PROGRESS.match(text):
+                    self.progress = found[0]
                 if text.startswith(URGENT):
                     self.show(f"[{self.step.name}] {text[:300]}")
 

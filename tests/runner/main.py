@@ -1,11 +1,12 @@
-"""Builds Quorate with sanitizers and runs its tests.
+"""Builds Quorate and runs its tests.
 
-Without options this is the quick tier, which CI runs: unit tests, fuzz corpora, linters, the simulator and the end-to-end
-tests. tests/steps.toml defines the steps. Each step's output is in build/test/NAME.log. The last line is
-`N passed, N failed[, N skipped]`, and the exit code is 0 when nothing failed.
+Without options this is the quick tier: one optimized build, with the unit tests, the fuzz corpora, the simulator and the
+end-to-end tests. tests/steps.toml defines the steps. Each step's output is in build/test/NAME.log. The last line is
+`N passed, N failed[, N skipped]`, and the exit code is 0 when nothing failed. A skip is a failure unless that table allows it.
 """
 import argparse
 import contextlib
+import math
 import os
 import signal
 import sys
@@ -13,88 +14,104 @@ import tempfile
 import time
 from pathlib import Path
 
+import due
 import plan
-from execute import URGENT, Execution, Outcome, can_isolate
-from results import Count, excerpt
+import skips
+from execute import SLOTS_MAX, Execution, can_isolate
+from report import Report, show
 from schedule import run_all
 
 ROOT = Path(__file__).resolve().parents[2]
-SLOWEST_SHOWN = 10
 
 
-def show(line: str) -> None:
-    sys.stdout.write(line + "\n")
-    sys.stdout.flush()
-
-
-def show_outcome(outcome: Outcome) -> None:
-    count = outcome.count
-    verdict = "FAILED" if count.failed else "skipped" if count.skipped and not count.passed else "ok"
-    details = [str(count)] if outcome.step.result != "none" and outcome.output else []
-    show(f"{verdict:8}{outcome.step.name:28}{outcome.seconds:5.0f} s  {'; '.join(details + outcome.problems)}".rstrip())
-
-
-def explanation(outcome: Outcome) -> list[str]:
-    reported = [line[:300] for line in outcome.output.splitlines() if line.startswith(URGENT)]
-    return reported if any(line.startswith("FAIL ") for line in reported) else excerpt(outcome.output)
-
-
-def show_summary(outcomes: list[Outcome], seconds: float) -> Count:
-    show(f"\nSlowest steps (the run took {seconds:.0f} s and {sum(o.cpu_seconds for o in outcomes):.0f} s of CPU time):")
-    for outcome in sorted(outcomes, key=lambda o: -o.seconds)[:SLOWEST_SHOWN]:
-        show(f"  {outcome.step.name:28}{outcome.seconds:5.0f} s{outcome.cpu_seconds:6.0f} s CPU")
-    # Failures are repeated here because CI systems often keep only the end of the output.
-    for outcome in outcomes:
-        if outcome.count.failed and outcome.seconds:
-            show(f"\nbuild/test/{outcome.step.name}.log:")
-            show_outcome(outcome)
-            show("\n".join(explanation(outcome)[:40]))
-    total = sum((o.count for o in outcomes), Count())
-    show(f"\n{total}")
-    return total
-
-
-def run(steps: list[plan.Step], sizes: dict[str, int]) -> int:
-    started = time.monotonic()
+def run(steps: list[plan.Step], planned: list[plan.Step], jobs: int, seconds: float) -> int:
+    allowed, report = plan.load_skips(ROOT), Report(planned)
     logs = ROOT / "build/test"
     logs.mkdir(parents=True, exist_ok=True)
     for log in logs.glob("*.log"):
         log.unlink()
     if not can_isolate():
         show("Network namespaces are unavailable to this user, so the tests share this machine's loopback interface.")
-    outcomes = []
+    # The other tiers run all the time, and should leave the checkout as it is.
+    records = any(step.is_test and step.tier == "slow" for step in planned)
+    commit = due.clean_commit(ROOT) if records else None
     with (
         tempfile.TemporaryDirectory(prefix="quorate-", ignore_cleanup_errors=True) as scratch,
-        contextlib.closing(run_all(steps, sizes, lambda step, slot: Execution(step, ROOT, Path(scratch), slot, show))) as ended,
+        contextlib.closing(run_all(
+            planned, {"waiting": jobs, "computing": 2}, lambda step, slot: Execution(step, ROOT, Path(scratch), slot, show),
+            lambda outcome: skips.enforce(outcome, allowed), report.show_running, time.monotonic() + seconds)) as ended,
     ):
         os.chmod(scratch, 0o711)  # Tests that run as root start servers that switch to another user.
         for outcome in ended:
-            outcomes.append(outcome)
-            show_outcome(outcome)
-            if outcome.count.failed and "\nFAIL " not in "\n" + outcome.output:
-                for line in excerpt(outcome.output):
-                    show(f"[{outcome.step.name}] {line}")
-    (logs / "times.tsv").write_text("".join(f"{o.step.name}\t{o.seconds:.1f}\t{o.cpu_seconds:.1f}\n" for o in outcomes))
-    return int(show_summary(outcomes, time.monotonic() - started).failed > 0)
+            report.add(outcome)
+            if commit and outcome.has_passed:
+                commit = commit if due.clean_commit(ROOT) == commit else None
+            if commit and outcome.has_passed:
+                due.record(ROOT, steps, outcome.step, commit, outcome.seconds)
+    (logs / "times.tsv").write_text("".join(f"{o.step.name}\t{o.seconds:.1f}\t{o.cpu_seconds:.1f}\n" for o in report.outcomes))
+    if records:
+        show(f"\nCommit {due.TABLE}, which has the passes." if commit
+             else f"\nThe checkout differs from its commit, so {due.TABLE} does not have all passes.")
+    return int(report.finish(steps).failed > 0)
 
 
-def main() -> int:
-    cores = len(os.sched_getaffinity(0))
+def choose(args: argparse.Namespace, steps: list[plan.Step]) -> list[str]:
+    passes = due.load(ROOT)
+    if args.due is not None:
+        return due.choose(ROOT, steps, passes, args.due * 60)
+    if args.only:
+        return list(args.only)
+    # The long steps start first, so that none of them runs by itself at the end.
+    tests = plan.up_to(steps, "slow" if args.all else "ci" if args.ci else "quick")
+    return [step.name for step in sorted(tests, key=lambda step: -due.expected_seconds(step, passes))]
+
+
+def show_overdue(steps: list[plan.Step]) -> None:
+    overdue = [s for s in due.by_urgency(ROOT, steps, due.load(ROOT)) if s.overdue]
+    for standing in overdue:
+        show(f"{standing.step.name:32}{standing.overdue}")
+    show(f"{len(overdue)} slow steps are overdue." + (" Run them with script/test --due MINUTES." if overdue else ""))
+
+
+def parse_arguments() -> argparse.Namespace:
+    jobs = min(3 * len(os.sched_getaffinity(0)), SLOTS_MAX)
     parser = argparse.ArgumentParser("script/test", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--all", action="store_true", help="also run the slow tier: Ansible, packages, long chaos runs and more")
+    which = parser.add_mutually_exclusive_group()
+    which.add_argument("--ci", action="store_true", help="add sanitizers, browser tests, the gate and linters, as .ci/run does")
+    which.add_argument("--due", type=float, metavar="MINUTES", help="run the most urgent slow steps that fit into this time")
+    which.add_argument("--overdue", action="store_true", help="print the slow steps that are overdue, and why, and exit")
+    parser.add_argument("--all", action="store_true", help="run the steps of all tiers, which takes many hours")
     parser.add_argument("--only", action="append", default=[], metavar="NAME", help="run only this step; may be repeated")
     parser.add_argument("--list", action="store_true", help="print the names of the steps and exit")
-    parser.add_argument("--jobs", type=int, default=2 * cores, metavar="N", help="end-to-end tests at a time (%(default)s)")
+    parser.add_argument("--jobs", type=int, default=jobs, metavar="N", help="end-to-end tests at a time (%(default)s)")
     args = parser.parse_args()
     if args.jobs < 1:
         parser.error("--jobs must be at least 1")
+    if args.due is not None and not args.due > 0:
+        parser.error("--due needs a positive number of minutes")
+    if args.due is not None and (args.all or args.only):
+        parser.error("--due chooses the steps itself, so it does not go with --all or --only")
+    return args
+
+
+def main() -> int:
+    args = parse_arguments()
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
         steps = plan.load(ROOT)
         if args.list:
-            print("\n".join(f"{step.name:28}(--all)" if step.slow else step.name for step in steps))
+            marks = {"quick": "", "ci": "(--ci)", "slow": "(--all)"}
+            print("\n".join(f"{step.name:31} {marks[step.tier] if step.is_test else ''}".rstrip() for step in steps))
             return 0
-        return run(plan.select(steps, args.only, args.all), {"waiting": args.jobs, "computing": 2})
+        if args.overdue:
+            show_overdue(steps)
+            return 0
+        planned = plan.with_prerequisites(steps, choose(args, steps))
+        if not planned and args.due:
+            show(f"No slow step that is due fits into {args.due:g} minutes, with its builds.")
+            show_overdue(steps)
+            return 0
+        return run(steps, planned, args.jobs, args.due * 60 if args.due else math.inf)
     except plan.PlanError as e:
         print(f"script/test: {e}", file=sys.stderr)
         return 2

@@ -1,16 +1,28 @@
 """Decides which steps a run consists of, from tests/steps.toml and the files in tests/e2e."""
 import difflib
 import tomllib
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
 E2E_SUFFIX = ".test.mjs"
+TIERS = ("quick", "ci", "slow")
+CHOICES = {"tier": TIERS, "pool": ("waiting", "computing", "alone"), "result": ("count", "ctest", "unittest", "exit", "none")}
 
 
 class PlanError(Exception):
     """The step table or the selection is invalid."""
+
+
+@dataclass
+class Skip:
+    """A skip that the step table allows."""
+
+    message: str
+    reason: str
+    steps: list[str] = field(default_factory=lambda: ["*"])
+    unprivileged: bool = False
 
 
 @dataclass
@@ -20,75 +32,116 @@ class Step:
     name: str
     run: str
     needs: list[str] = field(default_factory=list)
+    tier: str = "quick"
+    build: str = ""
+    covers: list[str] = field(default_factory=list)
     pool: str = "waiting"
     result: str = "count"
-    slow: bool = False
     network: bool = False
     priority: bool = False
     timeout: int = 600
 
+    @property
+    def is_test(self) -> bool:
+        return self.result != "none"
 
-def make_step(name: str, fields: dict[str, Any]) -> Step:
+    @property
+    def prerequisites(self) -> list[str]:
+        building = "build" if self.build == "dev" else f"build-{self.build}"
+        return [building, *self.needs] if self.build else self.needs
+
+
+def read_table(root: Path) -> dict[str, Any]:
+    return tomllib.loads((root / "tests/steps.toml").read_text())
+
+
+def make_step(name: str, *layers: dict[str, Any]) -> Step:
+    """A later layer replaces the fields of an earlier one, but adds to its lists."""
+    fields: dict[str, Any] = {}
+    for layer in layers:
+        fields |= {key: fields.get(key, []) + value if isinstance(value, list) else value for key, value in layer.items()}
     try:
-        step = Step(name=name, **fields)
+        step = Step(**fields | {"name": name})
     except TypeError as e:
         raise PlanError(f"step {name}: {e}") from e
-    if step.pool not in ("waiting", "computing", "alone"):
-        raise PlanError(f"step {name}: unknown pool {step.pool!r}")
-    if step.result not in ("count", "ctest", "unittest", "exit", "none"):
-        raise PlanError(f"step {name}: unknown result {step.result!r}")
+    for key, choices in CHOICES.items():
+        if getattr(step, key) not in choices:
+            raise PlanError(f"step {name}: unknown {key} {getattr(step, key)!r}")
     return step
+
+
+def e2e_steps(root: Path, table: dict[str, Any]) -> Iterator[Step]:
+    files = sorted(f.name.removesuffix(E2E_SUFFIX) for f in (root / "tests/e2e").glob("*" + E2E_SUFFIX))
+    listed = {}
+    for tier, entries in table.get("e2e", {}).items():
+        for name, fields in entries.items():
+            if name not in files:
+                raise PlanError(f"tests/steps.toml lists {name}, but tests/e2e/{name}{E2E_SUFFIX} does not exist")
+            listed[name] = (tier, fields)
+    defaults = table.get("e2e-defaults", {})
+    for name in files:
+        tier, fields = listed.get(name, ("quick", {}))
+        own = {"tier": tier, "run": f"tests/e2e/run {name}{E2E_SUFFIX}", "covers": [f"tests/e2e/{name}{E2E_SUFFIX}"]}
+        yield make_step(name, own, defaults.get(tier, {}), fields)
 
 
 def variant_steps(variant: str, fields: dict[str, Any], e2e: dict[str, Step]) -> Iterator[Step]:
     """Yields the steps that repeat end-to-end tests under other conditions."""
     own = {key: value for key, value in fields.items() if key not in ("prefix", "files")}
-    for name in fields["files"]:
+    for name in fields.get("files") or [step.name for step in e2e.values() if step.build == "dev"]:
         if name not in e2e:
             raise PlanError(f"the variant {variant} lists {name}, but tests/e2e/{name}{E2E_SUFFIX} does not exist")
-        inherited = {key: value for key, value in vars(e2e[name]).items() if key != "name"}
-        yield make_step(f"{variant}-{name}", inherited | own | {"run": f"{fields['prefix']} {e2e[name].run}"})
+        yield make_step(f"{variant}-{name}", vars(e2e[name]), own, {"run": f"{fields.get('prefix', '')} {e2e[name].run}".strip()})
 
 
 def load(root: Path) -> list[Step]:
-    """Returns all steps in the order in which they should start."""
-    table = tomllib.loads((root / "tests/steps.toml").read_text())
-    listed, e2e = table.get("step", {}), table.get("e2e", {})
-    files = sorted(f.name.removesuffix(E2E_SUFFIX) for f in (root / "tests/e2e").glob("*" + E2E_SUFFIX))
-    for name in e2e:
-        if name not in files:
-            raise PlanError(f"tests/steps.toml lists {name} under [e2e], but tests/e2e/{name}{E2E_SUFFIX} does not exist")
-
-    steps: dict[str, Step] = {}
-    for name in [*e2e, *(f for f in files if f not in e2e)]:
-        defaults = {**table.get("e2e-defaults", {}), "run": f"tests/e2e/run {name}{E2E_SUFFIX}"}
-        steps[name] = make_step(name, defaults | e2e.get(name, {}))
+    table = read_table(root)
+    e2e = {step.name: step for step in e2e_steps(root, table)}
+    steps = [*(make_step(name, fields) for name, fields in table.get("step", {}).items()), *e2e.values()]
     for variant, fields in table.get("e2e-variant", {}).items():
-        steps |= {step.name: step for step in variant_steps(variant, fields, steps)}
-    for name in listed:
-        if name in steps:
-            raise PlanError(f"{name} is both a step and an end-to-end test")
-    steps = {name: make_step(name, fields) for name, fields in listed.items()} | steps
-    for step in steps.values():
-        for need in step.needs:
-            if need not in steps:
+        steps += variant_steps(variant, fields, e2e)
+    names = [step.name for step in steps]
+    for step in steps:
+        if names.count(step.name) > 1:
+            raise PlanError(f"there are two steps named {step.name}")
+        for need in step.prerequisites:
+            if need not in names:
                 raise PlanError(f"step {step.name} needs {need}, which does not exist")
-    return list(steps.values())
+        for path in step.covers:
+            if not (root / path).exists():
+                raise PlanError(f"step {step.name} covers {path}, which does not exist")
+    return steps
 
 
-def select(steps: list[Step], only: list[str], with_slow: bool) -> list[Step]:
-    """Returns the steps named in `only`, or those of the tier, together with everything that they need."""
+def load_skips(root: Path) -> list[Skip]:
+    try:
+        return [Skip(**fields) for fields in read_table(root).get("skip", [])]
+    except TypeError as e:
+        raise PlanError(f"an allowed skip: {e}") from e
+
+
+def with_prerequisites(steps: list[Step], names: Iterable[str]) -> list[Step]:
+    """Returns the named steps in the given order, each after all that it needs."""
     by_name = {step.name: step for step in steps}
-    for name in only:
+    wanted: dict[str, Step] = {}
+
+    def add(name: str, path: tuple[str, ...]) -> None:
+        if name in path:
+            raise PlanError(f"these steps need each other: {', '.join(path)}")
         if name not in by_name:
             close = difflib.get_close_matches(name, by_name, n=1)
             hint = f"Did you mean {close[0]}? " if close else ""
             raise PlanError(f"there is no step named {name}. {hint}script/test --list shows all steps.")
-    pending = list(only) or [s.name for s in steps if s.result != "none" and (with_slow or not s.slow)]
-    wanted: set[str] = set()
-    while pending:
-        name = pending.pop()
         if name not in wanted:
-            wanted.add(name)
-            pending += by_name[name].needs
-    return [step for step in steps if step.name in wanted]
+            for need in by_name[name].prerequisites:
+                add(need, (*path, name))
+            wanted[name] = by_name[name]
+
+    for name in names:
+        add(name, ())
+    return list(wanted.values())
+
+
+def up_to(steps: list[Step], tier: str) -> list[Step]:
+    """Returns the tests of a tier and of those before it."""
+    return [step for step in steps if step.is_test and TIERS.index(step.tier) <= TIERS.index(tier)]

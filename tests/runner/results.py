@@ -31,7 +31,8 @@ def count_ctest(output: str) -> Count | None:
     if not found:
         return None
     failed, skipped = int(found[1]), output.count("***Skipped")
-    return Count(int(found[2]) - failed - skipped, failed, skipped)
+    within = sum(int(n) for n in re.findall(r"^\[  SKIPPED \] .*?(\d+) test\(s\)$", output, re.M))  # tests/suites/unit.sh
+    return Count(int(found[2]) - failed - skipped, failed, skipped + within)
 
 
 def count_unittest(output: str) -> Count | None:

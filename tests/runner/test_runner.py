@@ -7,6 +7,7 @@ import unittest
 from pathlib import Path
 
 import plan
+import skips
 from execute import Execution, can_isolate, processes_with
 from results import Count, judge
 from schedule import run_all
@@ -20,7 +21,7 @@ class RunnerTest(unittest.TestCase):
         self.scratch = Path(self.enterContext(tempfile.TemporaryDirectory()))
         for directory in ("tests/e2e", "build/test"):
             (self.root / directory).mkdir(parents=True)
-        self.shown = []
+        self.shown, self.allowed = [], []
 
     def load(self, table):
         (self.root / "tests/steps.toml").write_text(textwrap.dedent(table))
@@ -30,7 +31,8 @@ class RunnerTest(unittest.TestCase):
         def prepare(step, slot):
             return Execution(step, self.root, self.scratch, slot, self.shown.append)
 
-        return {o.step.name: o for o in run_all(list(steps), {"waiting": 2, "computing": 1}, prepare)}
+        ended = run_all(list(steps), {"waiting": 2, "computing": 1}, prepare, lambda o: skips.enforce(o, self.allowed), print)
+        return {o.step.name: o for o in ended}
 
     def run_e2e(self, source, timeout=120):
         file = self.root / "sample.test.mjs"
@@ -42,32 +44,42 @@ class RunnerTest(unittest.TestCase):
         steps = self.load("""
             step.build = { run = "true", result = "none" }
             step.tools = { run = "true", result = "none" }
-            step.long = { run = "true", slow = true, needs = ["tools"] }
-            e2e-defaults = { needs = ["build"] }""")
-        self.assertEqual([s.name for s in plan.select(steps, [], False)], ["build", "new"])
-        self.assertEqual([s.name for s in plan.select(steps, [], True)], ["build", "tools", "long", "new"])
-        self.assertEqual([s.name for s in plan.select(steps, ["long"], False)], ["tools", "long"])
+            step.lint = { run = "true", tier = "ci" }
+            step.long = { run = "true", tier = "slow", needs = ["tools"] }
+            e2e-defaults.quick = { build = "dev" }""")
+
+        def names(wanted):
+            return [s.name for s in plan.with_prerequisites(steps, wanted)]
+
+        self.assertEqual([names(s.name for s in plan.up_to(steps, tier)) for tier in plan.TIERS],
+                         [["build", "new"], ["lint", "build", "new"], ["lint", "tools", "long", "build", "new"]])
+        self.assertEqual(names(["long"]), ["tools", "long"])
         with self.assertRaisesRegex(plan.PlanError, "Did you mean long"):
-            plan.select(steps, ["lnog"], False)
+            names(["lnog"])
 
     def test_a_variant_repeats_a_file_with_its_own_fields(self):
         (self.root / "tests/e2e/new.test.mjs").touch()
-        plain, again = self.load("""
-            e2e.new = { timeout = 7 }
-            e2e-variant.again = { prefix = "A=1", files = ["new"], slow = true }""")
-        self.assertEqual(again, plan.Step("again-new", f"A=1 {plain.run}", slow=True, timeout=7))
-        self.assertFalse(plain.slow)
+        *_, plain, again = self.load("""
+            step.build = { run = "true" }
+            step.build-asan = { run = "true" }
+            e2e.quick.new = { timeout = 7, build = "dev" }
+            e2e-variant.again = { prefix = "A=1", tier = "slow", build = "asan", covers = ["build"] }""")
+        self.assertEqual(again, plan.Step("again-new", f"A=1 {plain.run}", tier="slow", build="asan", timeout=7,
+                                          covers=["tests/e2e/new.test.mjs", "build"]))
+        self.assertEqual((plain.tier, plain.prerequisites, again.prerequisites), ("quick", ["build"], ["build-asan"]))
 
     def test_mistakes_in_the_table_are_refused(self):
         for table, message in (('step.a = { run = "true", needs = ["b"] }', "needs b"),
                                ('step.a = { run = "true", timeuot = 1 }', "timeuot"),
                                ('step.a = { run = "true", pool = "fast" }', "unknown pool"),
+                               ('step.a = { run = "true", tier = "never" }', "unknown tier"),
+                               ('step.a = { run = "true", covers = ["moved"] }', "covers moved"),
                                ('e2e-variant.a = { prefix = "", files = ["gone"] }', "does not exist"),
-                               ("e2e.gone = {}", "does not exist")):
+                               ("e2e.quick.gone = {}", "does not exist")):
             with self.assertRaisesRegex(plan.PlanError, message):
                 self.load(table)
         with self.assertRaisesRegex(plan.PlanError, "need each other"):
-            self.run_steps(plan.Step("a", "true", ["b"]), plan.Step("b", "true", ["a"]))
+            plan.with_prerequisites([plan.Step("a", "true", ["b"]), plan.Step("b", "true", ["a"])], ["a"])
 
     def test_a_step_passes_only_with_a_count_and_exit_code_zero(self):
         self.assertEqual(judge("count", 0, "x\n3 passed, 0 failed, 1 skipped\n")[0], Count(3, 0, 1))
@@ -83,11 +95,28 @@ class RunnerTest(unittest.TestCase):
                               plan.Step("b", "read -r a <fifo && [ $a != $QUORATE_TEST_PORTS ]", result="exit", timeout=60))
         self.assertEqual((done["a"].count, done["b"].count), (Count(1), Count(1)))
 
-    def test_a_failed_or_unavailable_prerequisite_stops_its_dependents(self):
+    def test_a_failed_or_unavailable_prerequisite_fails_its_dependents(self):
         done = self.run_steps(plan.Step("broken", "false", result="none"), plan.Step("absent", "exit 77", result="none"),
                               plan.Step("a", "touch ran", ["broken"]), plan.Step("b", "touch ran", ["absent"]))
-        self.assertEqual((done["a"].count, done["b"].count), (Count(failed=1), Count(skipped=1)))
+        self.assertEqual((done["a"].count, done["b"].count), (Count(failed=1), Count(failed=1)))
         self.assertFalse((self.root / "ran").exists())
+
+    def test_a_skip_fails_unless_a_rule_allows_it_in_that_step(self):
+        self.allowed = [plan.Skip("no tape", "Tapes are rare.", ["a*"])]
+        skip = "echo 'SKIP backup: no {}'; echo '1 passed, 0 failed, {} skipped'"
+        done = self.run_steps(
+            plan.Step("allowed", skip.format("tape", 1)), plan.Step("elsewhere", skip.format("tape", 1)),
+            plan.Step("another-reason", skip.format("disk", 1)), plan.Step("a-silent-one", skip.format("tape", 2)),
+            plan.Step("a-prerequisite", "echo SKIP no tape; exit 77", result="none"), plan.Step("b", "false", ["a-prerequisite"]))
+        self.assertEqual({name: outcome.count for name, outcome in done.items()}, {
+            "allowed": Count(1, 0, 1), "elsewhere": Count(1, 1), "another-reason": Count(1, 1), "a-silent-one": Count(1, 1, 1),
+            "a-prerequisite": Count(0, 0, 1), "b": Count(0, 0, 1)})
+        self.assertEqual((done["allowed"].excuses, done["b"].excuses), (["Tapes are rare."], ["Tapes are rare."]))
+
+    def test_a_skip_of_node_or_cmocka_is_seen(self):
+        self.assertEqual(self.run_e2e("test('a', () => {}); test('b', { skip: true }, () => {});").count, Count(1, 1))
+        output = "100% tests passed, 0 tests failed out of 2\n[  SKIPPED ] 3 test(s)\n"
+        self.assertEqual(judge("ctest", 0, output)[0], Count(2, 0, 3))
 
     def test_a_daemon_left_running_is_a_failure_and_is_ended(self):
         outcome = self.run_steps(plan.Step("a", "exec 9>lock; flock 9; setsid sleep 600 >&- 2>&- &", result="exit"))["a"]
@@ -132,6 +161,7 @@ class RunnerTest(unittest.TestCase):
 
     def test_an_isolated_step_has_only_loopback_and_its_own_directory(self):
         if not can_isolate():
+            print("SKIP isolation: this user cannot create namespaces")
             self.skipTest("this user cannot create namespaces")
         os.environ["SAMPLE_API_KEY"] = "secret"
         self.addCleanup(os.environ.pop, "SAMPLE_API_KEY")

@@ -41,7 +41,7 @@ plants)
     [ "$failed" = 0 ]
     ;;
 upgrade)
-    chaos --only upgrade --previous "${QUORATE_PREVIOUS:-build/latest-release/bin}/quorated"
+    chaos --only upgrade --previous "${QUORATE_PREVIOUS:-build/released-latest/bin}/quorated"
     ;;
 *)
     echo "usage: $0 faults|plants|upgrade" >&2

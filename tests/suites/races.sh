@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Runs a command with the programs of the thread sanitizer's build. A report is a failure, even if the tests pass.
+# Runs a command that uses the thread sanitizer's build. A report is a failure, even if the tests pass.
 #
 #   tests/suites/races.sh COMMAND...
 set -uo pipefail
 reports=$(mktemp -d)
 trap 'rm -rf "$reports"' EXIT
 
-QUORATE_BUILD=${QUORATE_ROOT:?}/build/tsan TSAN_OPTIONS="exitcode=0 log_path=$reports/report suppressions=$QUORATE_ROOT/tests/suites/races.supp" "$@"
+TSAN_OPTIONS="exitcode=0 log_path=$reports/report suppressions=${QUORATE_ROOT:?}/tests/suites/races.supp" "$@"
 code=$?
 # libuv closes descriptors with a raw system call, and opendir() and openat() are not intercepted. The sanitizer therefore
 # takes a reused descriptor number for a race, so its reports about descriptors are ignored. So is their count at the exit.

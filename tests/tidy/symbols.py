@@ -10,6 +10,7 @@ have not been built. Exceptions are in tidy.allow, under the rule `layer-call`.
 import argparse
 import json
 import os
+import re
 import shlex
 import subprocess
 import sys
@@ -23,18 +24,25 @@ from problem import Allow, Problem
 from tidy import read
 
 
-def find_objects(root: str, build: str, table: Layers) -> dict[str, str]:
-    """Maps the object file of each product source to that source, relative to the root."""
+def sources_of(root: str, file: str) -> list[str]:
+    """Returns the sources of a unit, which are all in one directory, or else the file itself."""
+    is_unit = os.path.basename(os.path.dirname(file)) == "Unity"
+    files = re.findall(r'^#include "(.*)"', read(root, file), re.M) if is_unit else [file]
+    return [os.path.relpath(os.path.realpath(f), root) for f in files]
+
+
+def find_objects(root: str, build: str, table: Layers) -> dict[str, list[str]]:
+    """Maps each object file of the product to its sources, relative to the root."""
     with open(os.path.join(build, "compile_commands.json"), encoding="utf-8") as f:
         commands = json.load(f)
     objects = {}
     for entry in commands:
-        source = os.path.relpath(os.path.realpath(entry["file"]), root)
+        sources = sources_of(root, entry["file"])
         words = shlex.split(entry["command"])
         path = os.path.realpath(os.path.join(entry["directory"], words[words.index("-o") + 1]))
         # A test may compile a product source again, but that copy is not part of the product.
-        if table.owns(source) and table.owns(os.path.relpath(path, build)):
-            objects[path] = source
+        if table.owns(sources[0]) and table.owns(os.path.relpath(path, build)):
+            objects[path] = sources
     return objects
 
 
@@ -47,21 +55,22 @@ def read_symbols(objects: list[str]) -> Iterator[tuple[str, str, bool]]:
         yield path, name, kind not in "Uwv"
 
 
-def check(objects: dict[str, str], table: Layers) -> list[Problem]:
+def check(root: str, objects: dict[str, list[str]], table: Layers) -> list[Problem]:
     homes: dict[str, set[str]] = {}
     uses = []
     for path, name, defined in read_symbols(sorted(objects)):
         if defined:
-            homes.setdefault(name, set()).add(os.path.dirname(objects[path]))
+            homes.setdefault(name, set()).add(os.path.dirname(objects[path][0]))
         else:
             uses.append((objects[path], name))
     reach = {directory: table.reachable(directory) for directory in table.numbers}
     problems = []
-    for source, name in uses:
-        directory = os.path.dirname(source)
+    for sources, name in uses:
+        directory = os.path.dirname(sources[0])
         if name in homes and not homes[name] & reach.get(directory, {directory}):
             home = " or ".join(sorted(homes[name]))
             advice = f"{directory} may not use {name} of {home}: move it down, or pass it in as a callback"
+            source = next((s for s in sources if name in read(root, s)), sources[0])
             problems.append(Problem(source, 1, "layer-call", advice))
     return sorted(problems)
 
@@ -77,12 +86,12 @@ def main() -> int:
     table = Layers(read(root, "tests/tidy/layers.txt"))
     allow = Allow(read(root, "tests/tidy/tidy.allow", ""))
     objects = find_objects(root, build, table)
-    built = {path: source for path, source in objects.items() if os.path.exists(path)}
+    built = {path: sources for path, sources in objects.items() if os.path.exists(path)}
     if not built or (len(built) < len(objects) and not args.partial):
-        print(f"symbols: only {len(built)} of {len(objects)} sources are built in {build}; build it first")
+        print(f"symbols: only {len(built)} of {len(objects)} objects are built in {build}; build it first")
         return 1
-    problems = [p for p in check(built, table) if not allow.covers(p)]
-    problems += allow.problems(list(built.values()), ["layer-call"])
+    problems = [p for p in check(root, built, table) if not allow.covers(p)]
+    problems += allow.problems([s for sources in built.values() for s in sources], ["layer-call"])
     for problem in problems:
         print(problem)
     print(f"symbols: {len(built)} objects, {len(problems)} problems")

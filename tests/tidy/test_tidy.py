@@ -375,7 +375,7 @@ class Symbols(Tree):
         files = {"base/buf.c": "int buf_n;\n", "base/rng.c": "int rng_n;\n"}
         code, output = self.run_on(files, unbuilt=["base/rng.c"])
         self.assertEqual(code, 1)
-        self.assertIn("only 1 of 2 sources are built", output)
+        self.assertIn("only 1 of 2 objects are built", output)
         self.assertEqual(self.run_on(files, unbuilt=["base/rng.c"], options=["--partial"])[0], 0)
 
 

@@ -5,9 +5,10 @@ import fs from 'node:fs';
 import http from 'node:http';
 import os from 'node:os';
 import path from 'node:path';
+import { heavyProgram } from './outside.mjs';
 import { python } from './python.mjs';
 
-export const chdb = python('chdb');
+export const { program: chdb, missing: chdbMissing } = heavyProgram('ClickHouse', python('chdb'));
 export const PASSWORD = 'a password of the test';
 
 export async function listen(t, handler) {

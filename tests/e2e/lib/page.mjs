@@ -2,9 +2,10 @@
 import assert from 'node:assert';
 import fs from 'node:fs';
 import path from 'node:path';
-import { chromium } from 'playwright-core';
+import { heavyProgram } from './outside.mjs';
 
-export const BROWSER = process.env.PATH.split(':').flatMap((dir) => [`${dir}/chromium`, `${dir}/google-chrome`]).find((f) => fs.existsSync(f));
+export const { program: BROWSER, missing: browserMissing } = heavyProgram('a browser',
+  process.env.PATH.split(':').flatMap((dir) => [`${dir}/chromium`, `${dir}/google-chrome`]).find((f) => fs.existsSync(f)));
 const AXE = fs.readFileSync(path.resolve(import.meta.dirname, '../node_modules/axe-core/axe.min.js'), 'utf8');
 const SHOTS = process.env.QUORATE_SHOTS; // If set, screenshots for manual review are saved in this directory.
 const LAG_MS = Number(process.env.QUORATE_LAG_MS ?? 0); // If set, the page's calls are delayed, to expose tests that do not wait.
@@ -38,6 +39,7 @@ export class Page {
   static async open(t, url, { width = 1440, height = 900, theme = 'light', zone = 'Europe/Paris', token, args = [] } = {}) {
     const p = new Page();
     p.url = url;
+    const { chromium } = await import('playwright-core');
     p.browser = await chromium.launch({ executablePath: BROWSER, args: ['--disable-background-networking', '--disable-component-update', '--disable-sync', '--disable-quic', '--disable-gpu', ...args] });
     t.after(() => p.browser.close());
     const context = await p.browser.newContext({ viewport: { width, height }, colorScheme: theme, timezoneId: zone, locale: 'en-GB' });

@@ -1,13 +1,10 @@
-// Reads recorded exchanges with real vendors, and summarizes a response of any API. The recordings are not in this repository;
-// QUORATE_RECORDINGS names their file.
+// Reads recorded exchanges with real vendors, and summarizes a response of any API.
 import { execFileSync } from 'node:child_process';
-import fs from 'node:fs';
-import path from 'node:path';
-import { here } from './here.mjs';
+import { outsideData } from './outside.mjs';
 import { eventsOf } from './replay.mjs';
 
-const file = process.env.QUORATE_RECORDINGS ?? path.resolve(here, '../../../shared/reference/recordings.jsonl.xz');
-export const withoutRecordings = !fs.existsSync(file) && `no recordings: ${file}`;
+const { file, missing } = outsideData('recordings.jsonl.xz');
+export const withoutRecordings = missing;
 
 // Each has {name, vendor, api, model, request, status, stream, body}.
 export const loadRecordings = () => execFileSync('xz', ['-dc', file], { maxBuffer: 2 ** 28 }).toString().trim().split('\n')

@@ -1,5 +1,5 @@
 // A reporter for node:test. It prints a failure when it happens, with the logs of the nodes involved, and ends with the
-// line that script/test reads. That script shows lines that start with "FAIL", "SKIP" or "  |" immediately.
+// line that script/test reads. That script shows lines that start with "FAIL" or "  |" immediately, and judges those with "SKIP".
 import fs from 'node:fs';
 import { inspect } from 'node:util';
 import { logsSince } from './logs.mjs';

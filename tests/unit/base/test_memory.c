@@ -239,10 +239,10 @@ static void a_chunk_queue_is_a_string(void **state)
     block_pool_release();
 }
 
+#ifdef POOL_UNDER_ASAN
 static void the_sanitizer_sees_into_arenas_and_pools(void **state)
 {
     (void)state;
-#ifdef POOL_UNDER_ASAN
     struct block *block = block_new(16384);
     struct arena_pool pool;
     const void *chunk;
@@ -266,10 +266,8 @@ static void the_sanitizer_sees_into_arenas_and_pools(void **state)
     chunkq_deinit(&q);
     assert_true(__asan_address_is_poisoned(chunk));
     assert_true(__asan_address_is_poisoned(p + 64));
-#else
-    skip();
-#endif
 }
+#endif
 
 static void shared_bytes_live_until_the_last_reader(void **state)
 {
@@ -474,7 +472,9 @@ int main(void)
         cmocka_unit_test(an_arena_joins_and_writes_numbers),
         cmocka_unit_test(a_helper_frees_only_large_blocks),
         cmocka_unit_test(a_chunk_queue_is_a_string),
+#ifdef POOL_UNDER_ASAN
         cmocka_unit_test(the_sanitizer_sees_into_arenas_and_pools),
+#endif
         cmocka_unit_test(shared_bytes_live_until_the_last_reader),
         cmocka_unit_test(a_block_takes_over_a_buffer),
         cmocka_unit_test(two_threads_may_share_a_lent_block),

@@ -158,6 +158,7 @@ static const char *hosts_name(void)
         (void)fclose(f);
     }
     if (!found) {
+        print_message("SKIP a name for loopback: /etc/hosts has no other name for loopback\n");
         skip();
     }
     return name;

@@ -1,6 +1,6 @@
 /* Replays an hour of production conversations over four targets and three nodes, in virtual time
  * and with caches that never forget. The trace is conversation_trace.jsonl of kvcache-ai/Mooncake,
- * compressed with xz. It is not in this repository; QUORATE_MOONCAKE names the file. */
+ * compressed with xz. It is not in this repository; QUORATE_TEST_DATA names its directory. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -151,13 +151,12 @@ static void read_trace(struct buf *ret)
     char piece[65536];
     FILE *f;
 
-    assert_int_equal(
-        setenv("QUORATE_MOONCAKE", "../shared/reference/mooncake-conversations.jsonl.xz", 0), 0);
-    if (access(getenv("QUORATE_MOONCAKE"), R_OK) != 0) {
-        print_message("Mooncake's trace is missing; set QUORATE_MOONCAKE\n");
+    if (getenv("QUORATE_TEST_DATA") == NULL) {
+        print_message("SKIP Mooncake's trace: QUORATE_TEST_DATA is not set\n");
         skip();
     }
-    f = popen("xz -dc \"$QUORATE_MOONCAKE\"", "re"); /* NOLINT(cert-env33-c) */
+    /* NOLINTNEXTLINE(cert-env33-c) */
+    f = popen("xz -dc \"$QUORATE_TEST_DATA/mooncake-conversations.jsonl.xz\"", "re");
     assert_non_null(f);
     buf_init(ret, SIZE_MAX / 2);
     for (size_t n; (n = fread(piece, 1, sizeof piece, f)) > 0;) {

@@ -47,6 +47,7 @@ static void expect_exit(void (*run)(void), int code)
     assert_int_equal(waitpid(pid, &status, 0), pid);
     assert_true(WIFEXITED(status));
     if (WEXITSTATUS(status) == UNAVAILABLE) {
+        print_message("SKIP file access: this kernel has no Landlock\n");
         skip();
     }
     assert_int_equal(WEXITSTATUS(status), code);

@@ -1,21 +1,12 @@
 // Reads a vendor's OpenAPI description, and validates responses against it.
 //
-// The descriptions are not in this repository, and the vendors' packages do not contain them. They are looked for in the
-// directory QUORATE_OPENAPI, or else beside the repository, in `openapi` or in a directory's `reference` folder.
-import { execFileSync, spawnSync } from 'node:child_process';
+// The descriptions are not in this repository, and the vendors' packages do not contain them.
 import fs from 'node:fs';
-import path from 'node:path';
+import { createRequire } from 'node:module';
 import Ajv from 'ajv';
-import { here } from '../here.mjs';
 
-const YAML_TO_JSON = 'import json, sys, yaml; json.dump(yaml.load(sys.stdin, getattr(yaml, "CSafeLoader", yaml.SafeLoader)), sys.stdout, default=str)';
+const yaml = createRequire(import.meta.url)('/usr/share/nodejs/js-yaml'); // The dashboard is built with it.
 const METHODS = ['get', 'post', 'put', 'patch', 'delete'];
-
-function find(file) {
-  if (process.env.QUORATE_OPENAPI) return path.join(process.env.QUORATE_OPENAPI, file);
-  const beside = path.resolve(here, '../../..');
-  return fs.globSync(['openapi', '*/reference/*'].map((directory) => `${directory}/${file}`), { cwd: beside }).map((f) => path.join(beside, f))[0];
-}
 
 // Rewrites OpenAPI 3.0's `nullable` and 3.1's `prefixItems` in the draft 7 of JSON Schema that Ajv knows.
 function draft7(value) {
@@ -28,12 +19,10 @@ function draft7(value) {
   return { anyOf: [{ type: 'null' }, schema] };
 }
 
-// Returns null if the file is absent, or is YAML and PyYAML is not installed. Operations are named like "GET /v1/projects/{project_identifier}".
+// Operations are named like "GET /v1/projects/{project_identifier}".
 export function description(file) {
-  const found = find(file);
-  if (!found || (!file.endsWith('.json') && spawnSync('python3', ['-c', 'import yaml']).status !== 0)) return null;
-  const text = fs.readFileSync(found, 'utf8');
-  const spec = JSON.parse(file.endsWith('.json') ? text : execFileSync('python3', ['-c', YAML_TO_JSON], { input: text, maxBuffer: 1 << 26 }));
+  const text = fs.readFileSync(file, 'utf8');
+  const spec = file.endsWith('.json') ? JSON.parse(text) : yaml.load(text, { schema: yaml.CORE_SCHEMA });
   const operations = new Map(Object.entries(spec.paths).flatMap(([where, item]) => METHODS.filter((m) => item[m]).map((m) => [`${m.toUpperCase()} ${where}`, item[m]])));
   const ajv = new Ajv({ allErrors: true, unknownFormats: 'ignore', validateSchema: false, inlineRefs: false, logger: false });
   const absolute = (schema) => JSON.parse(JSON.stringify(draft7(schema)).replaceAll('"#/components/', '"spec#/components/'));

@@ -10,6 +10,7 @@
 // parsed response. It expects a 2xx unless `status` is given. A list in `query` repeats the parameter. A `body` that is a
 // string, a Buffer or a FormData is sent as it is.
 import assert from 'node:assert';
+import { outsideData } from '../outside.mjs';
 import { description } from './schema.mjs';
 
 async function send(url, key, operation, { path = {}, query = {}, body, headers = {} }) {
@@ -50,8 +51,7 @@ export async function walk(t, vendor, url, key) {
       }
     }
   });
-  const spec = description(vendor.file);
-  const skip = spec === null && `${vendor.file} cannot be read; set QUORATE_OPENAPI to its directory, and install PyYAML`;
+  const { file, missing: skip } = outsideData(`observe/${vendor.file}`), spec = !skip && description(file);
   await t.test(`${vendor.name}: these are all operations of its description, and the responses follow it`, { skip }, () => {
     assert.deepEqual([...vendor.served, ...Object.values(vendor.unsupported).flat()].sort(), spec.operations.sort());
     assert.deepEqual(log.map((r) => [r.operation, spec.problem(r.operation, r)]).filter(([, problem]) => problem !== ''), []);

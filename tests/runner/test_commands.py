@@ -1,0 +1,102 @@
+"""Tests script/test and .ci/run as commands, in a small repository of their own."""
+import os
+import shutil
+import subprocess
+import tempfile
+import textwrap
+import time
+import unittest
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+TABLE = """
+    step.npm = { run = "test ! -e offline || exit 77", result = "none", network = true }
+    step.quick = { run = "true", result = "exit", network = true, needs = ["npm"] }
+    step.lint = { run = "true", result = "exit", network = true, tier = "ci" }
+    step.old = { run = "true", result = "exit", network = true, tier = "slow", pool = "computing", covers = ["old"] }
+    step.recent = { run = "true", result = "exit", network = true, tier = "slow", pool = "computing", covers = ["recent"] }
+    step.edited = { run = "! grep -q bug edited/file", result = "exit", network = true, tier = "slow", pool = "computing", covers = ["edited"] }
+"""
+
+
+class CommandTest(unittest.TestCase):
+    def setUp(self):
+        self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        shutil.copytree(ROOT / "tests/runner", self.root / "tests/runner")
+        for file, text in {"tests/steps.toml": textwrap.dedent(TABLE), ".gitignore": "build\n__pycache__\n", "script/setup": "#!/bin/sh\n",
+                           ".ci/run": "", "old/file": "", "recent/file": "", "edited/file": ""}.items():
+            self.write(file, text)
+        (self.root / "script/setup").chmod(0o755)
+        for script in ("script/test", ".ci/run"):
+            shutil.copy(ROOT / script, self.root / script)
+        self.git("init")
+
+    def write(self, file, text):
+        (self.root / file).parent.mkdir(exist_ok=True)
+        (self.root / file).write_text(text)
+
+    def git(self, *arguments, env=None):
+        return subprocess.run(["git", "-c", "user.name=test", "-c", "user.email=test@localhost", *arguments], cwd=self.root,
+                              env=os.environ | (env or {}), check=True, capture_output=True, text=True).stdout.strip()
+
+    def commit(self, days_ago=0):
+        self.git("add", ".")
+        self.git("commit", "--allow-empty", "-m", "Change", env={"GIT_COMMITTER_DATE": f"{int(time.time()) - days_ago * 86400} +0000"})
+        return self.git("rev-parse", "HEAD")[:12]
+
+    def command(self, *words):
+        done = subprocess.run([self.root / words[0], *words[1:]], capture_output=True, text=True, check=False)
+        return done.returncode, done.stdout, {log.stem for log in self.root.glob("build/test/*.log")}
+
+    def passes(self):
+        return {line.split()[0]: line.split()[1] for line in (self.root / "tests/passed.tsv").read_text().splitlines()[1:]}
+
+    def age_the_steps(self):
+        old, recent = self.commit(40), self.commit(2)
+        self.write("tests/passed.tsv", f"step\tcommit\tseconds\nedited\t{recent}\t50\nold\t{old}\t50\nrecent\t{recent}\t50\n")
+        self.write("edited/file", "new")
+        return old, recent, self.commit()
+
+    def test_each_command_runs_its_tiers_and_says_what_it_left_out(self):
+        self.commit()
+        code, output, ran = self.command("script/test")
+        self.assertEqual((code, ran), (0, {"npm", "quick"}))
+        self.assertRegex(output, r"Not run:\n  1 steps of the ci tier.*\n  3 steps of the slow tier.*\n\n1 passed, 0 failed\n$")
+        self.assertEqual(self.command(".ci/run")[::2], (0, {"npm", "quick", "lint"}))
+        self.assertEqual(self.git("status", "--porcelain"), "")
+        self.assertEqual(self.command("script/test", "--all")[::2], (0, {"npm", "quick", "lint", "old", "recent", "edited"}))
+
+    def test_a_download_that_fails_is_a_failure(self):
+        self.write("offline", "")
+        for command in ("script/test", ".ci/run"):
+            code, output, _ = self.command(command)
+            self.assertEqual(code, 1)
+            self.assertIn("A prerequisite failed: quick", output)
+
+    def test_due_takes_changed_steps_first_and_then_the_oldest(self):
+        old, recent, head = self.age_the_steps()
+        self.assertRegex(self.command("script/test", "--overdue")[1], r"^edited +edited changed\nold +it last passed 40 days ago\n2 slow")
+        for step, passes in (("edited", (head, old, recent)), ("old", (head, head, recent)), ("recent", (head, head, head))):
+            self.assertEqual(self.command("script/test", "--due", "1")[::2], (0, {step}))
+            self.assertEqual(tuple(self.passes().values()), passes)
+        self.assertIn("0 slow steps are overdue", self.command("script/test", "--due", "1")[1])
+
+    def test_only_a_pass_of_a_commit_is_recorded(self):
+        self.age_the_steps()
+        before = self.passes()
+        self.write("edited/file", "uncommitted")
+        self.assertEqual(self.command("script/test", "--only", "edited")[0], 0)
+        self.write("edited/file", "bug")
+        self.commit()
+        self.assertEqual(self.command("script/test", "--only", "edited")[0], 1)
+        self.assertEqual(self.passes(), before)
+
+    def test_a_commit_that_the_clone_lacks_counts_as_no_pass(self):
+        self.write("tests/passed.tsv", "step\tcommit\tseconds\nold\t0123456789ab\t5\n")
+        self.commit()
+        self.assertRegex(self.command("script/test", "--overdue")[1], r"old +no pass is known")
+
+    def test_no_test_reads_from_beside_the_checkout(self):
+        found = subprocess.run(["grep", "-rIlE", "--exclude-dir=node_modules", r"""\.\./(shared|reference)/""", "e2e", "unit"],
+                               cwd=ROOT / "tests", capture_output=True, text=True, check=False)
+        self.assertEqual((found.returncode, found.stdout), (1, ""))

@@ -1,0 +1,33 @@
+#!/usr/bin/env bash
+# Builds a released version from the repository's history into build/released-NAME/bin, for upgrades and rollbacks.
+#
+#   released.sh NAME [--package]
+#
+# NAME is a commit, or `latest`. --package also makes its Debian package, build/released-NAME/quorate.deb.
+set -euo pipefail
+readonly LATEST=c0a5adca
+name=${1:?name a commit, or latest}
+commit=${name/#latest/$LATEST}
+dir=${QUORATE_ROOT:?}/build/released-$name
+
+if [ "$(cat "$dir/commit" 2>/dev/null)" = "$commit" ] && { [ "${2:-}" != --package ] || [ -s "$dir/quorate.deb" ]; }; then
+    exit 0
+fi
+if ! git -C "$QUORATE_ROOT" cat-file -e "$commit" 2>/dev/null; then
+    echo "This checkout does not have commit $commit in its history. Run: git fetch --unshallow"
+    exit 1
+fi
+rm -rf "$dir"
+mkdir -p "$dir/source" "$dir/bin"
+git -C "$QUORATE_ROOT" archive "$commit" | tar -x -C "$dir/source"
+cd "$dir/source"
+cmake --preset release
+cmake --build --preset release -j"$(nproc)" --target quorated quoratectl
+cp build/release/bin/quorated build/release/bin/quoratectl "$dir/bin"
+if [ "${2:-}" = --package ]; then
+    cmake --build --preset release --target man
+    cp "$(script/package --build build/release | tail -n 1)" "$dir/quorate.deb"
+fi
+cd "$dir"
+rm -rf source
+echo "$commit" >commit
