@@ -85,6 +85,12 @@ static const struct field team_rows[] = {
      .level = 7,
      .doc = "How long the gateway stores a translated Responses API call, so that later requests "
             "can refer to it. 0s stores none."},
+    LABELS_WANTED_ROW(spec_team),
+    MCP_GRANT_ROW(spec_team, "The MCP servers and tools that the team's keys may use, such as "
+                             "github or jira__get_*. By default there are none."),
+    {"quotas", FIELD_OBJECT, FIELD_AT(spec_team, quotas), .table = &team_quota_table,
+     .level = QUOTA_LEVEL,
+     .doc = "Limits what the team may store and send, so that it cannot harm other teams."},
     {"object_owner", FIELD_WORD, FIELD_AT(spec_team, object_owner), .otherwise = "customer",
      .values = "customer user key team", .level = 9,
      .doc = "Who owns new files, batches, stored responses, videos and conversations. With "
@@ -98,12 +104,6 @@ static const struct field team_rows[] = {
      INT32_MAX, .level = TEAM_LIMITS_LEVEL,
      .doc = "The output limit of every request of the team. A key's own limit applies if it is "
             "lower."},
-    LABELS_WANTED_ROW(spec_team),
-    MCP_GRANT_ROW(spec_team, "The MCP servers and tools that the team's keys may use, such as "
-                             "github or jira__get_*. By default there are none."),
-    {"quotas", FIELD_OBJECT, FIELD_AT(spec_team, quotas), .table = &team_quota_table,
-     .level = QUOTA_LEVEL,
-     .doc = "Limits what the team may store and send, so that it cannot harm other teams."},
     MANAGED_BY_ROW,
 };
 static const struct field_table team_table = {

@@ -456,7 +456,7 @@ async function mcpServers(t) {
 
 async function teamAdmin() {
   await cluster.apply(
-    { kind: 'key', name: 'paused', spec: { team: 'lab', disabled: true } },
+    { kind: 'key', name: 'paused', spec: { team: 'lab' } },
     { kind: 'key', name: 'editor', spec: { team: 'lab', can: ['prompts'] } });
   await p.go('tokens');
   await p.press('New token');
@@ -467,6 +467,10 @@ async function teamAdmin() {
   const secret = await group('New token').textContent();
   await p.press('Done');
   await p.shot('tokens');
+  // A team admin can enable only a key that they have disabled themselves.
+  const paused = await fetch(`http://127.0.0.1:${cluster.nodes[0].admin}/admin/v1/keys/paused`,
+    { method: 'PATCH', headers: { authorization: `Bearer ${secret}` }, body: '{"disabled":true}' });
+  assert.equal(paused.status, 200);
   await logInAs(secret);
   const screens = await p.tab.getByRole('navigation').getByRole('link').evaluateAll((all) => all.map((a) => a.hash.slice(2)));
   assert.ok(screens.includes('usage') && !screens.includes('cluster'), `${screens}`);

@@ -291,7 +291,8 @@ test('keys and files from feature level 8 keep their limits and their authors', 
   await lead(201, 'POST', 'keys', { team: 'old', name: 'made', models: ['a'], budget: budget(undefined) });
   await c.admin('PATCH', 'keys/made', { disabled: true });
   await lead(200, 'PATCH', 'keys/given', { models: ['openai/small'], expires: '2098-01-01T00:00:00Z' });
-  const [small, large, long] = [await upload(ai, [line(), line()]), await upload(ai, [line({ model: 'large' })]), await upload(ai, [line({ max_tokens: 101 })])];
+  const small = await upload(ai, [line(), line()]);
+  const large = await upload(ai, [line({ model: 'large' })]), long = await upload(ai, [line({ max_tokens: 101 })]);
   assert.doesNotMatch(JSON.stringify(await c.admin('GET', 'objects')), /survey/);
 
   for (const model of ['b', 'c']) {

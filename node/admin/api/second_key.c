@@ -7,6 +7,8 @@
 #include "base/strmap.h"
 #include "node/admin/api/admin_set.h"
 
+/* The Raft loop has more to do than this. A source that is missed could only allow more. */
+#define SECOND_KEY_LOOKS_MAX     1000
 #define SECOND_KEY_WARNING_BYTES 2048 /* No further keys are named in a longer one. */
 
 struct second_key_source {
@@ -101,13 +103,16 @@ static size_t second_key_list_sources(struct second_key *s, bool revoked)
     bool any_named = false, is_free = false;
     struct strmap seen;
     struct resource r;
-    size_t n;
+    size_t n, looks = 0;
 
     strmap_init(&seen);
     for (struct slice id = SLICE(""); !is_free && second_key_next(s, &id, &r);) {
         struct key_limits l;
         if (second_key_is_revoked(r.spec) != revoked) {
             continue;
+        }
+        if (!revoked && ++looks > SECOND_KEY_LOOKS_MAX) {
+            break;
         }
         if (second_key_is_named(s, id)) {
             any_named = true;

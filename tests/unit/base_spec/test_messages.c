@@ -50,8 +50,7 @@ static void test_the_cause_and_the_way_out(void **state)
          "in [ ]");
     says(KIND_TEAM, "{\"colour\":1}",
          "spec.colour: unknown field; valid fields: org blocked record_content protect_records "
-         "record_content_keep record_keep residency record_size responses_keep object_owner "
-         "require_targets "
+         "record_content_keep record_keep residency record_size responses_keep require_targets "
          "tools quotas");
     says(KIND_PROVIDER, "{\"vendor\":\"nobody\",\"dialect\":\"openai\"}",
          "spec.vendor: expected a vendor that `quoratectl provider vendors` lists");

@@ -67,6 +67,50 @@ static void no_bill_is_above_its_bound(void **state)
     }
 }
 
+/* A line that ends the count, such as one with another model, hides none of those after it. */
+static void a_survey_has_every_model_and_limit(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 200; seed++) {
+        struct spec_object o = {.job.kind = JOB_BATCH};
+        bool is_named[4] = {false}, is_open = false;
+        struct buf in, models;
+        struct arena arena;
+        struct rng rng;
+        int largest = 0;
+        rng_init_seed(&rng, seed);
+        buf_init(&in, INT32_MAX);
+        buf_init(&models, INT32_MAX);
+        arena_init(&arena, NULL);
+        for (uint64_t i = rng_below(&rng, 9) + 1; i > 0; i--) {
+            const int model = (int)rng_below(&rng, 4), most = (int)rng_below(&rng, 9) * 100;
+            buf_printf(&in,
+                       "{\"url\":\"/v1/completions\",\"body\":{\"model\":\"m%d\","
+                       "\"max_tokens\":%d,\"prompt\":\"Hi\"}}\n",
+                       model, most);
+            if (!is_named[model]) {
+                buf_printf(&models, "m%d\n", model);
+            }
+            is_named[model] = true;
+            is_open = is_open || most == 0;
+            largest = most > largest ? most : largest;
+        }
+        batch_read(buf_slice(&in), &arena, &o);
+        assert_int_equal(o.work.survey.extent, SURVEY_COMPLETE);
+        assert_true(slice_eq(o.work.survey.models, buf_slice(&models)));
+        assert_int_equal(o.work.survey.largest_output, largest);
+        assert_int_equal(o.work.survey.has_open_output, is_open);
+
+        buf_add_str(&in, "{\n");
+        o = (struct spec_object){.job.kind = JOB_BATCH};
+        batch_read(buf_slice(&in), &arena, &o);
+        assert_int_equal(o.work.survey.extent, SURVEY_PARTIAL);
+        arena_deinit(&arena);
+        buf_deinit(&in);
+        buf_deinit(&models);
+    }
+}
+
 /* The node's lease of the present window has come to so much. */
 static void spend(struct kit *k, i128 settled, i128 more)
 {
@@ -178,6 +222,7 @@ static void a_rolling_window_keeps_later_spending(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_survey_has_every_model_and_limit),
         cmocka_unit_test(no_bill_is_above_its_bound),
         cmocka_unit_test(a_bill_waits_for_its_bound_and_counts_once),
         cmocka_unit_test(a_bill_above_the_bound_is_posted_in_full),
