@@ -97,10 +97,10 @@ test('an upgrade can be rolled back until it is finalized', { skip, timeout: 540
     assert.equal((await c.ctl('audit', 'verify')).code, 0);
   }
 
-  // An upgraded node refuses the filters and sums of the previous release, which must then say that it is missing.
+  // An upgraded node refuses the filters and sums of level 6, whose nodes must then say that it is missing.
   async function checkFilters() {
     for (const n of c.nodes) {
-      const isNew = n.program === binary, filter = `${isNew ? 'model' : 'model_asked'}=sim/echo&team=a&status=200`;
+      const isNew = n.program === binary || old > 6, filter = `${isNew ? 'model' : 'model_asked'}=sim/echo&team=a&status=200`;
       const list = await c.admin('GET', `requests?${filter}`, undefined, n), sums = await c.admin('GET', `requests/sums?${filter}`, undefined, n);
       for (const [page, count] of [[list, list.items.length], [sums, sums.items[0]?.requests]]) {
         if (isNew) assert.deepEqual([count, page.missing], [written.length, []], n.name);

@@ -1,0 +1,45 @@
+"""Tests how script/gate judges and stores figures, without measuring any."""
+import contextlib
+import io
+import json
+import tempfile
+import unittest
+from importlib.machinery import SourceFileLoader
+from pathlib import Path
+from types import ModuleType
+
+SCRIPT = Path(__file__).resolve().parents[2] / "script/gate"
+
+
+def figures(worker, raft=5000, ms=500):
+    threads = {"worker": worker, "parser": 0, "storage": 0, "raft": raft, "others": 0}
+    return {"run": {"requests": 20, "ms": ms}, "threads": threads, "functions": {}}
+
+
+class GateTest(unittest.TestCase):
+    def setUp(self):
+        self.gate = gate = ModuleType("gate")
+        gate.__file__ = str(SCRIPT)
+        SourceFileLoader("gate", str(SCRIPT)).exec_module(gate)
+        directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        gate.RELEASE, gate.stored_file = directory / "release.json", lambda: directory / "stored.json"
+        gate.RELEASE.write_text(json.dumps({"release": "1.0", "ratios": {}}))
+        self.output = self.enterContext(contextlib.redirect_stdout(io.StringIO()))
+
+    def judge(self, old, new):
+        return self.gate.judge("turn", old, new, 0.03, self.gate.load(self.gate.RELEASE))
+
+    def test_small_steps_cannot_add_up_beyond_the_limit_since_the_release(self):
+        for old, new in ((1000, 1030), (1030, 1060), (1060, 1090)):
+            self.gate.store({"turn": figures(new)}, {"turn": figures(old)}, None)
+        self.assertEqual([self.judge(figures(1090), figures(n)) for n in (1095, 1110)], ["passed", "failed"])
+        self.assertIn("since 1.0 +11.0 %", self.output.getvalue())
+        with self.assertRaises(SystemExit), contextlib.redirect_stderr(self.output):
+            self.gate.store({"turn": figures(1110)}, {"turn": figures(1090)}, None)
+        self.gate.store({"turn": figures(1110)}, None, "1.1")
+        self.assertEqual(self.judge(figures(1110), figures(1120)), "passed")
+
+    def test_work_that_moves_to_the_raft_thread_fails_but_a_slower_run_does_not(self):
+        self.assertEqual(self.judge(figures(1000), figures(1000, raft=90000)), "failed")
+        self.assertIn("thread raft: 90000, was 5000", self.output.getvalue())
+        self.assertEqual(self.judge(figures(1000), figures(1000, raft=90000, ms=5000)), "passed")
