@@ -82,6 +82,17 @@ int __wrap_raft_step(struct raft *r, struct raft_event *ev, struct raft_update *
 
 /* --- what leaves --- */
 
+/* A leader sends entries before it has written them. If it led the same term again after a crash,
+ * an index of that term could get two different entries. */
+static void contract_leads(struct sim_node *n, uint64_t term)
+{
+    if (n->led_term == term && n->led_life != n->life) {
+        sim_fail("%s leads term %llu again after a restart", n->name, (unsigned long long)term);
+    }
+    n->led_term = term;
+    n->led_life = n->life;
+}
+
 /* Who is refused must learn the term of whoever refuses, or three servers can refuse each other for
  * ever. */
 void __wrap_wire_raft(struct buf *out, const struct raft_message *m, struct entry *const *entries)
@@ -92,6 +103,9 @@ void __wrap_wire_raft(struct buf *out, const struct raft_message *m, struct entr
         r->term < raft_current_term(engine_raft(sim.cur->consensus->engine))) {
         sim_fail("a vote is refused and the refusal says term %llu, which is not %s's",
                  (unsigned long long)r->term, sim.cur->name);
+    }
+    if (m->type == RAFT_APPEND_ENTRIES) {
+        contract_leads(sim.cur, m->append_entries.term);
     }
     __real_wire_raft(out, m, entries);
 }

@@ -16,6 +16,7 @@ static struct {
     raft_term term;
     bool votes[SIM_NODES_MAX]; /* Whom it reaches. */
     struct sim_event elected;
+    struct sim_event founder_fails; /* Once in a run. */
     struct sim_event installs[SIM_NODES_MAX], lives[SIM_NODES_MAX], ends[SIM_NODES_MAX];
     struct sim_event probes[SIM_NODES_MAX];
     bool installing[SIM_NODES_MAX];
@@ -233,6 +234,23 @@ static void hot_look_at_life(struct sim_node *n)
     }
 }
 
+static void hot_on_founder_fails(struct sim_event *e)
+{
+    (void)e;
+    hot_power(sim.nodes[0]);
+}
+
+/* The first node is the only voter until the others have joined, which is before the random faults
+ * begin. Its power fails as soon as it has sent entries to one of them. */
+static void hot_look_at_founder(const struct sim_node *n)
+{
+    if (sim.shape.profile == SIM_PROFILE_lives && !sim.shape.calm && !sim.shape.elastic &&
+        n->no == 0 && n->led_term != 0 && hot.founder_fails.run == NULL) {
+        hot.founder_fails.run = hot_on_founder_fails;
+        sim_at(&hot.founder_fails, sim.now_us);
+    }
+}
+
 /* --- probes --- */
 
 static void hot_on_probe(struct sim_event *e)
@@ -254,6 +272,7 @@ void hot_node(struct sim_node *n)
     if (n->fate == NODE_UP && n->consensus != NULL && n->consensus->engine != NULL) {
         hot_look_at_install(n);
         hot_look_at_life(n);
+        hot_look_at_founder(n);
     } else {
         hot.installing[n->no] = false;
     }

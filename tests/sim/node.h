@@ -37,6 +37,8 @@ struct sim_node {
     uint32_t life;
     uint64_t vote_term; /* The last term in which it said to somebody that he has its vote, */
     unsigned vote_for;  /* and to whom. */
+    uint64_t led_term;  /* The last term in which it sent entries, and its life then. */
+    uint32_t led_life;
     struct rng entropy;
     struct list listeners, streams;
     struct list loops;
