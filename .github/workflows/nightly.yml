@@ -16,7 +16,7 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - {name: slow-suites, run: script/test --due 300}
+          - {name: slow-suites, run: script/test --all}
           - {name: fuzzers, run: script/setup fuzz && script/fuzz --minutes 3}
     container:
       image: debian:12

@@ -22,7 +22,7 @@ class Report:
 
     def skip(self, fault, why):
         self.skipped[fault] = why
-        print(f"skip      {fault}: {why}", flush=True)
+        print(f"SKIP      {fault}: {why}", flush=True)
 
     @property
     def failed(self):

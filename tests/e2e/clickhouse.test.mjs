@@ -153,7 +153,7 @@ test('a hanging ClickHouse blocks nothing, and dropped records are counted', { t
   assert.doesNotMatch(log, /hunter2/);
 });
 
-test("the lists of all teams' objects that an earlier version has archived are removed", { timeout: 120000, skip: !chdb && 'needs chdb' }, async (t) => {
+test("the lists of all teams' objects that an earlier version has archived are removed", { timeout: 120000, skip: chdbMissing }, async (t) => {
   const engine = await startEngine(t);
   engine.up = true;
   const c = await Cluster.start({ nodes: 1, more: engine.config });

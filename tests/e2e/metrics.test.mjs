@@ -8,6 +8,7 @@ import os from 'node:os';
 import path from 'node:path';
 import test from 'node:test';
 import { Cluster } from './lib/cluster.mjs';
+import { heavyProgram } from './lib/outside.mjs';
 
 const root = path.resolve(import.meta.dirname, '../..');
 
@@ -64,10 +65,10 @@ test('metrics cover the Grafana dashboard and alert rules, and traces are export
   const exprs = [...dashboard.panels.flatMap((p) => p.targets.map((x) => x.expr)), ...[...rules.matchAll(/expr: (.*)/g)].map((m) => m[1])];
   assert.ok(exprs.length > 20);
   for (const e of exprs) for (const [name] of e.matchAll(/quorate_\w+/g)) assert.ok(found.types.has(name.replace(/_(bucket|sum|count)$/, '')), `${name} in ${e}`);
-  if (spawnSync('promtool', ['--version']).status === 0) {
+  await t.test('promtool accepts them', { skip: heavyProgram('promtool', spawnSync('promtool', ['--version']).status === 0).missing }, async () => {
     assert.equal(spawnSync('promtool', ['check', 'rules', path.join(root, 'packaging/observe/rules.yml')]).status, 0);
     assert.equal(spawnSync('promtool', ['check', 'metrics'], { input: await all() }).status, 0);
-  }
+  });
 
   const spans = await c.until('the spans have come', async () => { const s = posts.flatMap((p) => p.body.resourceSpans[0].scopeSpans[0].spans); return s.length >= 2 && s; });
   assert.equal(posts[0].headers.authorization, 'Bearer abc');

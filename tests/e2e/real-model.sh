@@ -12,7 +12,7 @@ server=""
 trap '[ -z "$server" ] || kill "$server"' EXIT
 
 skip() {
-    echo "$1: skipped"
+    echo "SKIP $1"
     echo "0 passed, 0 failed, 1 skipped"
     exit 0
 }

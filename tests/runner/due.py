@@ -5,7 +5,7 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
-from plan import Step, with_prerequisites
+from plan import PlanError, Step, with_prerequisites
 
 TABLE = "tests/passed.tsv"
 HEADER = "step\tcommit\tseconds\n"
@@ -50,7 +50,10 @@ def git(root: Path, *arguments: str) -> str | None:
 
 def load(root: Path) -> dict[str, Pass]:
     lines = (root / TABLE).read_text().splitlines()[1:] if (root / TABLE).exists() else []
-    return {name: Pass(commit, int(seconds)) for name, commit, seconds in (line.split("\t") for line in lines)}
+    try:
+        return {name: Pass(commit, int(seconds)) for name, commit, seconds in (line.split() for line in lines if line.strip())}
+    except ValueError as e:
+        raise PlanError(f"{TABLE}: each line needs a step, a commit and whole seconds ({e})") from e
 
 
 def save(root: Path, passes: dict[str, Pass], steps: list[Step]) -> None:
@@ -78,7 +81,7 @@ def standing(root: Path, step: Step, last: Pass | None) -> Standing:
     if not last or not (date := git(root, "log", "-1", "--format=%ct", last.commit, "--")):
         return Standing(step, [], None)
     files = (git(root, "diff", "--name-only", "--no-renames", last.commit, "--", ".", f":!{TABLE}") or "").splitlines()
-    changed = [path for path in step.covers if any(path == "." or f"{file}/".startswith(f"{path}/") for file in files)]
+    changed = [path for path in step.covers if any(Path(file).is_relative_to(path) for file in files)]
     return Standing(step, changed, (time.time() - int(date)) / DAY_SECONDS)
 
 

@@ -16,7 +16,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import IO
 
-from plan import Step
+from plan import Skip, Step
 from results import Count, judge
 
 # Each running step owns a block of ports below the kernel's ephemeral range (tests/e2e/lib/ports.mjs).
@@ -43,7 +43,7 @@ class Outcome:
     seconds: float = 0
     cpu_seconds: float = 0
     output: str = ""
-    excuses: list[str] = field(default_factory=list)  # The reason for each allowed skip.
+    excuses: list[Skip] = field(default_factory=list)  # The rule for each allowed skip.
 
     @property
     def has_passed(self) -> bool:

@@ -44,14 +44,16 @@ def run(steps: list[plan.Step], planned: list[plan.Step], jobs: int, seconds: fl
         os.chmod(scratch, 0o711)  # Tests that run as root start servers that switch to another user.
         for outcome in ended:
             report.add(outcome)
-            if commit and outcome.has_passed:
-                commit = commit if due.clean_commit(ROOT) == commit else None
-            if commit and outcome.has_passed:
+            if commit and due.clean_commit(ROOT) != commit:
+                commit = None
+            if commit and outcome.has_passed and not any(rule.incomplete for rule in outcome.excuses):
                 due.record(ROOT, steps, outcome.step, commit, outcome.seconds)
     (logs / "times.tsv").write_text("".join(f"{o.step.name}\t{o.seconds:.1f}\t{o.cpu_seconds:.1f}\n" for o in report.outcomes))
     if records:
+        overdue = sum(bool(s.overdue) for s in due.by_urgency(ROOT, steps, due.load(ROOT)))
         show(f"\nCommit {due.TABLE}, which has the passes." if commit
              else f"\nThe checkout differs from its commit, so {due.TABLE} does not have all passes.")
+        show(f"{overdue} slow steps are still overdue. script/test --overdue names them.")
     return int(report.finish(steps).failed > 0)
 
 
@@ -82,7 +84,7 @@ def parse_arguments() -> argparse.Namespace:
     which.add_argument("--overdue", action="store_true", help="print the slow steps that are overdue, and why, and exit")
     parser.add_argument("--all", action="store_true", help="run the steps of all tiers, which takes many hours")
     parser.add_argument("--only", action="append", default=[], metavar="NAME", help="run only this step; may be repeated")
-    parser.add_argument("--list", action="store_true", help="print the names of the steps and exit")
+    parser.add_argument("--list", action="store_true", help="print all steps, or those that --due or --only would run")
     parser.add_argument("--jobs", type=int, default=jobs, metavar="N", help="end-to-end tests at a time (%(default)s)")
     args = parser.parse_args()
     if args.jobs < 1:
@@ -101,7 +103,8 @@ def main() -> int:
         steps = plan.load(ROOT)
         if args.list:
             marks = {"quick": "", "ci": "(--ci)", "slow": "(--all)"}
-            print("\n".join(f"{step.name:31} {marks[step.tier] if step.is_test else ''}".rstrip() for step in steps))
+            for step in plan.with_prerequisites(steps, choose(args, steps)) if args.due or args.only else steps:
+                show(f"{step.name:31} {marks[step.tier] if step.is_test else '(prerequisite)'}".rstrip())
             return 0
         if args.overdue:
             show_overdue(steps)

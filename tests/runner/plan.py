@@ -3,6 +3,7 @@ import difflib
 import tomllib
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
+from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Any
 
@@ -23,6 +24,7 @@ class Skip:
     reason: str
     steps: list[str] = field(default_factory=lambda: ["*"])
     unprivileged: bool = False
+    incomplete: bool = False
 
 
 @dataclass
@@ -101,6 +103,12 @@ def load(root: Path) -> list[Step]:
     for variant, fields in table.get("e2e-variant", {}).items():
         steps += variant_steps(variant, fields, e2e)
     names = [step.name for step in steps]
+    for path, patterns in table.get("covered", {}).items():
+        for pattern in patterns:
+            if not (matching := [step for step in steps if fnmatchcase(step.name, pattern)]):
+                raise PlanError(f"{path} is covered by {pattern}, which matches no step")
+            for step in matching:
+                step.covers.append(path)
     for step in steps:
         if names.count(step.name) > 1:
             raise PlanError(f"there are two steps named {step.name}")

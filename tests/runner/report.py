@@ -58,7 +58,7 @@ class Report:
         show("\nNot run:")
         excused = defaultdict(list)
         for outcome in self.outcomes:
-            for reason in dict.fromkeys(outcome.excuses):
+            for reason in dict.fromkeys(rule.reason for rule in outcome.excuses):
                 excused[reason].append(outcome.step.name)
         for reason, names in excused.items():
             show_names(f"{reason} Tests skipped in", sorted(names))

@@ -20,7 +20,7 @@ def enforce(outcome: Outcome, allowed: list[Skip]) -> Outcome:
     lines = [line.removeprefix("SKIP ") for line in outcome.output.splitlines() if line.startswith("SKIP ")]
     refused = [line for line in lines if not rule_for(outcome.step.name, line, allowed)]
     silent = max(0, outcome.count.skipped - len(lines))
-    outcome.excuses = [rule.reason for line in lines if (rule := rule_for(outcome.step.name, line, allowed))]
+    outcome.excuses = [rule for line in lines if (rule := rule_for(outcome.step.name, line, allowed))]
     outcome.problems += [f"this skip is not allowed: {line[:200]}" for line in refused]
     if silent:
         outcome.problems.append(f"{silent} skipped without a SKIP line")

@@ -91,6 +91,15 @@ class CommandTest(unittest.TestCase):
         self.assertEqual(self.command("script/test", "--only", "edited")[0], 1)
         self.assertEqual(self.passes(), before)
 
+    def test_a_step_that_lacked_its_data_stays_due(self):
+        self.write("tests/steps.toml", """
+            skip = [{ message = "no data", reason = "No data.", incomplete = true }]
+            step.part = { run = "echo SKIP no data; echo 1 passed, 0 failed, 1 skipped", tier = "slow", network = true }""")
+        self.commit()
+        code, output, _ = self.command("script/test", "--due", "10")
+        self.assertEqual(code, 0)
+        self.assertRegex(output, r"(?s)1 slow steps are still overdue.*No data. Tests skipped in: part")
+
     def test_a_commit_that_the_clone_lacks_counts_as_no_pass(self):
         self.write("tests/passed.tsv", "step\tcommit\tseconds\nold\t0123456789ab\t5\n")
         self.commit()

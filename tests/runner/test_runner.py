@@ -111,7 +111,7 @@ class RunnerTest(unittest.TestCase):
         self.assertEqual({name: outcome.count for name, outcome in done.items()}, {
             "allowed": Count(1, 0, 1), "elsewhere": Count(1, 1), "another-reason": Count(1, 1), "a-silent-one": Count(1, 1, 1),
             "a-prerequisite": Count(0, 0, 1), "b": Count(0, 0, 1)})
-        self.assertEqual((done["allowed"].excuses, done["b"].excuses), (["Tapes are rare."], ["Tapes are rare."]))
+        self.assertEqual((done["allowed"].excuses, done["b"].excuses), (self.allowed, self.allowed))
 
     def test_a_skip_of_node_or_cmocka_is_seen(self):
         self.assertEqual(self.run_e2e("test('a', () => {}); test('b', { skip: true }, () => {});").count, Count(1, 1))

@@ -79,10 +79,11 @@ if image=$("$QUORATE_ROOT/script/image" --build "$release" | tail -n 1) && [ -s 
         mkdir -p "$dir/rootfs/proc" "$dir/rootfs$dir" && ln -s "$dir/rootfs$dir/image-state" "$dir/image-state"
         check "the image" keeps image-state "$dir/prefix/bin" unshare -r --mount sh -c 'mount --rbind /proc "$0/proc" && exec chroot "$0" /usr/bin/quorated "$@"' "$dir/rootfs"
     else
+        echo "SKIP the image: this user cannot create namespaces"
         skipped=$((skipped + 1))
     fi
 else
-    echo "no image: its packages cannot be had"
+    echo "SKIP the image: its packages cannot be had"
     skipped=$((skipped + 1))
 fi
 echo "$passed passed, $failed failed, $skipped skipped"

@@ -19,7 +19,7 @@ plant() { # NAME FAULT EXPECTED-VIOLATION
     if grep -E -- "$3" <<<"$output"; then
         echo "ok   $1 is found by \"$2\""
         passed=$((passed + 1))
-    elif grep '^skip' <<<"$output"; then
+    elif grep '^SKIP' <<<"$output"; then
         skipped=$((skipped + 1))
     else
         printf '%s\nFAIL %s is not found by "%s"\n' "$output" "$1" "$2"

@@ -10,8 +10,8 @@ key=$PWD/build/release-key/key
 
 case ${1:-} in
 tools)
-    if [ "$(id -u)" != 0 ] || [ "$(uname -m)" != x86_64 ] || [ -n "$(git status --porcelain)" ]; then
-        echo "SKIP this needs root on x86-64, and a checkout without uncommitted changes" && exit 77
+    if [ "$(id -u)" != 0 ] || [ "$(uname -m)" != x86_64 ] || [ -n "$(git status --porcelain -- . ':!tests/passed.tsv')" ]; then
+        echo "This needs root on x86-64, and a checkout without uncommitted changes." && exit 1
     fi
     script/setup release deploy || exit 77
     tests/e2e/install pip release twine uv wheel 'cyclonedx-python-lib[json-validation]'
