@@ -1,6 +1,7 @@
 // Tokens of several issuers and audiences, nested claims, groups from UserInfo, and refreshed logins.
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
 import fs from 'node:fs';
 import http from 'node:http';
 import path from 'node:path';
@@ -53,6 +54,28 @@ test('single sign-on', async (t) => {
     assert.equal((await admin('whoami', await main.sign({ groups: ['x'], realm_access: { roles: ['platform'] } }))).role, 'admin');
     assert.match((await chat(n, await main.sign({ aud: 'api://gateway', groups: ['people'] }), 'sim/echo')).text, /different audience/);
     assert.match((await chat(n, await sibling.sign({ aud: 'api://gateway', _claim_names: { groups: 'src1' } }), 'sim/echo')).text, /too many, so use app roles/);
+  });
+
+  await t.test('a signed link ends when its signer is logged out', async () => {
+    await c.apply({ kind: 'key', name: 'readers', spec: { team: 'a', oidc_group: 'readers', can: ['read'] } });
+    const file = 'picture', sha256Hash = createHash('sha256').update(file).digest('base64');
+    const media = async (token, where, body) => (await fetch(`${c.gatewayUrl(n)}/api/public/media${where}`,
+      { method: body ? 'POST' : 'GET', headers: { authorization: `Bearer ${token}` }, body: JSON.stringify(body) })).json();
+    const tokens = await Promise.all([{ email: 'Lou@corp.example', email_verified: true }, { email: 'max@corp.example', email_verified: true }, {}, {}]
+      .map((claims, i) => main.sign({ ...claims, sub: `reader${i}`, groups: ['readers'] })));
+    await c.caughtUp();
+    const { mediaId, uploadUrl } = await media(tokens[0], '',
+      { traceId: '1'.repeat(32), contentType: 'image/png', contentLength: file.length, sha256Hash, field: 'input' });
+    assert.equal((await fetch(uploadUrl, { method: 'PUT', body: file })).status, 200);
+    const links = await Promise.all(tokens.map(async (token) => (await media(token, `/${mediaId}`)).url));
+    const statuses = () => Promise.all(links.map(async (url) => (await fetch(url)).status));
+    assert.deepEqual(await statuses(), [200, 200, 200, 200]);
+
+    for (const token of [tokens[0], tokens[2]]) assert.equal((await admin('logout', token, {})).status, 200);
+    await c.admin('DELETE', 'logins/max@corp.example');
+    await c.caughtUp();
+    assert.deepEqual(await statuses(), [401, 401, 401, 200]);
+    assert.equal((await fetch(links[0].replace(/&signer=[^&]*/, ''))).status, 401);
   });
 
   await t.test('each issuer has its own keys, audiences, groups and subjects', async () => {
