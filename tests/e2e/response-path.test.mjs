@@ -135,6 +135,50 @@ test('one path from the provider to every consumer', { timeout: 240000 }, async 
     assert.doesNotMatch(JSON.stringify(await record('own', failed)), /mock-credential/);
   });
 
+  await t.test('so does one at the end of a response that is too large to be held', async () => {
+    const text = JSON.stringify({ ...completion('x'.repeat(2 << 20)), error: { message: `Bad key ${CREDENTIAL}` } });
+    keys.plain = (await cluster.key({})).secret;
+    await cluster.caughtUp();
+    reply = send(text);
+    assert.doesNotMatch((await ask('plain', 'chat', 'chat', false)).text.slice(-500), /mock-credential/);
+    reply = send(text.replace(CREDENTIAL, 'harmless'));
+    assert.equal(JSON.parse((await ask('plain', 'chat', 'chat', false)).text).error.message, 'Bad key harmless');
+  });
+
+  await t.test("so do a batch's errors and results", async () => {
+    const lines = (...all) => all.map((line) => JSON.stringify(line)).join('\n');
+    const account = { code: 'token_limit_exceeded', message: 'Limit of 90,000 reached in org-ours', line: null };
+    const wrong = { code: 'duplicate_custom_id', message: 'This is a duplicate of 1.', line: 2 };
+    const secret = { type: 'api_error', message: `Bad key ${CREDENTIAL}` };
+    const kept = [{ custom_id: '1', response: { status_code: 200, body: completion('x'.repeat(300000)) }, error: null },
+      { custom_id: '2', response: null, error: { code: 'batch_expired', message: 'The window of 24 hours has ended.' } },
+      { note: 'an uploaded line', error: 'It costs $1.00' }];
+    for (const [team, hidden] of [['own', /mock-credential/], ['shop', /mock-credential|org-ours/]]) {
+      const id = `batch_${team}`, file = `file-results-${team}`;
+      await cluster.apply(...[id, file].map((name) => resource('object', name, { team, provider: 'chat' })),
+        resource('object', `msg${id}`, { team, provider: 'claude' }));
+      await cluster.caughtUp();
+      const batch = { id, object: 'batch', status: 'failed', errors: { object: 'list', data: [account, wrong, secret] } };
+      for (const isList of [false, true]) {
+        reply = send(isList ? { object: 'list', data: [batch] } : batch);
+        const r = await call(team, `/v1/batches${isList ? '' : `/${id}`}`, undefined, { 'x-quorate-provider': 'chat' });
+        const { data } = (isList ? JSON.parse(r.text).data[0] : JSON.parse(r.text)).errors;
+        assert.doesNotMatch(r.text + JSON.stringify(await record(team, r)), hidden);
+        assert.deepEqual([data.length, data[1], data[0].code === account.code], [3, wrong, team === 'own']);
+      }
+
+      const failed = [account, secret].map((error) => ({ custom_id: '3', response: { status_code: 400, body: { error } }, error: null }));
+      reply = send(lines(...kept, ...failed), 200, 'application/octet-stream');
+      const { text } = await call(team, `/v1/files/${file}/content`);
+      assert.ok(text.startsWith(`${lines(...kept)}\n`) && !hidden.test(text), text.slice(-900));
+      assert.match(JSON.parse(text.split('\n')[4]).response.body.error.message, /is withheld/);
+
+      reply = send(`${lines({ custom_id: '1', result: { type: 'errored', error: { type: 'error', error: secret } } })}\n`, 200, 'application/x-jsonl');
+      const results = await call(team, `/v1/messages/batches/msg${id}/results`, undefined, { 'anthropic-version': '2023-06-01' });
+      assert.match(JSON.parse(results.text).result.error.error.message, /is withheld/);
+    }
+  });
+
   await t.test("under a rate card, an error about our account is replaced, and one about the request is not", async () => {
     let last;
     for (const status of [400, 402, 403, 429, 500]) {

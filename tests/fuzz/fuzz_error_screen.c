@@ -1,5 +1,6 @@
-/* Screening a provider's errors. The input is read as an error, as a document and as a stream in
- * two pieces. A valid document stays valid, and no event shows the credential. */
+/* Screening a provider's errors. The input is read as an error, as a document, and in two pieces
+ * as a stream and as a batch's results. A valid document stays valid, no event shows the
+ * credential, and a file without results is unchanged. */
 #include <stddef.h>
 #include <stdint.h>
 
@@ -9,7 +10,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 
-static void fuzz_stream(const struct error_screen *s, struct slice text)
+static void fuzz_stream(const struct error_screen *s, struct slice text, bool is_file)
 {
     const size_t cut = text.n / 2;
     const struct slice pieces[] = {slice_of(text.p, cut), slice_of(text.p + cut, text.n - cut)};
@@ -20,13 +21,16 @@ static void fuzz_stream(const struct error_screen *s, struct slice text)
         struct chunkq q;
         chunkq_init(&q);
         chunkq_add_copy(&q, pieces[i].p, pieces[i].n);
-        error_screen_events(s, &held, &q, i == 1);
+        (is_file ? error_screen_results : error_screen_events)(s, &held, &q, i == 1);
         for (const struct chunk *c = q.first; c != NULL; c = c->next) {
             buf_add(&out, c->p, c->n);
         }
         chunkq_deinit(&q);
     }
-    ASSERT(held.n == 0 && slice_search(buf_slice(&out), s->secret) == out.n);
+    ASSERT(held.n == 0);
+    ASSERT(is_file ? slice_search(text, SLICE("custom_id")) < text.n ||
+                         slice_find(text, '\\') < text.n || slice_eq(buf_slice(&out), text)
+                   : slice_search(buf_slice(&out), s->secret) == out.n);
     buf_deinit(&out);
     buf_deinit(&held);
 }
@@ -47,7 +51,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
         ASSERT(!error_screen_json(&s, text, &out) || !body_is_valid(text) ||
                body_is_valid(buf_slice(&out)));
         buf_deinit(&out);
-        fuzz_stream(&s, text);
+        fuzz_stream(&s, text, false);
+        fuzz_stream(&s, text, true);
     }
     return 0;
 }

@@ -115,6 +115,7 @@ static bool files_begin(struct call *call)
     call->billing = k->starts != JOB_NONE ? BILLING_ESTIMATE : BILLING_FREE;
     call->any_model = true; /* A new job is checked by the models inside it. */
     call->raw_response = k->content;
+    call->may_be_results = k->content && k->kind <= JOB_BATCH;
     call->lists_objects = k->lists;
     call->buffers_document = call->first_account = call->object_account_only = true;
     return true;

@@ -43,7 +43,7 @@ void attempt_send_document(struct attempt *a)
 /* A stored object, or each in a list, may have the error with which it has failed. */
 static bool document_may_have_error(const struct attempt *a)
 {
-    return chat_answer_may_have_error(a->relay.parser) || a->call->lists_objects;
+    return chat_answer_may_have_error(a->relay.parser) || a->api->finish_document != NULL;
 }
 
 static void document_screen_errors(struct attempt *a)

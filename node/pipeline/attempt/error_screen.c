@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/jsonw.h"
 #include "base/mem.h"
+#include "base/split.h"
 #include "node/llm/dialect/error_class.h"
 #include "node/llm/dialect/error_read.h"
 #include "node/llm/fields/fields.h"
@@ -13,7 +14,7 @@
 
 #define SCREEN_SECRET_PART_BYTES 12 /* Even a prefix of this length must not reach a client. */
 #define SCREEN_SECRET_BYTES_MIN  8  /* Shorter secrets are placeholders such as "x" or "EMPTY". */
-#define SCREEN_DEPTH_MAX         4
+#define SCREEN_DEPTH_MAX         5
 #define SCREEN_EVENT_BYTES_MAX   (32u << 20) /* A longer event is screened in parts. */
 
 static const char screen_withheld[] =
@@ -47,7 +48,7 @@ bool error_screen_shows_secret(const struct error_screen *s, struct slice error)
 
 /* --- whether an error is about the request ---
  * Resellers report a lack of credit with any status, in any language. So no word marks an error as
- * one about the account. Instead, an error with a number must show that it is about the request. */
+ * one about the account. Instead, an error must show that it is about the request. */
 
 static bool screen_is_digit(struct slice text, size_t at)
 {
@@ -104,22 +105,47 @@ static bool screen_holds_amount(yyjson_doc *doc)
     return false;
 }
 
-/* Errors about an account name the model and the user too. */
-static bool screen_is_field(struct slice word)
-{
-    bool is_snake_case = slice_find(word, '_') < word.n;
+/* What the words of a message name. */
+struct screen_words {
+    bool number, identifier;
+    bool field; /* A field of the request. */
+    bool part;  /* Something that a request is made of. */
+};
 
-    for (size_t i = 0; i < word.n && is_snake_case; i++) {
-        is_snake_case = word.p[i] == '_' || islower((unsigned char)word.p[i]);
+static bool screen_is_part(struct slice word)
+{
+    static const char *const parts[] = {"argument", "audio",  "base64",    "cache",    "content",
+                                        "document", "field",  "file",      "function", "image",
+                                        "json",     "media",  "parameter", "pdf",      "property",
+                                        "role",     "schema", "signature", "tool"};
+
+    for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
+        if (slice_ieq(word, slice_str(parts[i]))) {
+            return true;
+        }
     }
-    return is_snake_case || (fields_find(NULL, word) != NULL && !slice_eq(word, SLICE("model")) &&
-                             !slice_eq(word, SLICE("user")));
+    return false;
 }
 
-/* Whether @text has a number, but names no field of a request that it could be about. */
-static bool screen_has_stray_number(struct slice text)
+/* Errors about an account name the model, the user and ids too. */
+static void screen_add_word(struct screen_words *w, struct slice word)
 {
-    bool has_number = false;
+    if (slice_eq(word, SLICE("model")) || slice_eq(word, SLICE("user")) ||
+        slice_ends(word, SLICE("_id")) || slice_ends(word, SLICE("Id"))) {
+        return;
+    }
+    w->number = w->number || screen_is_digit(word, 0);
+    w->identifier = w->identifier || slice_find(word, '_') < word.n;
+    w->field = w->field || fields_find(NULL, word) != NULL;
+    w->part = w->part || slice_ends(word, SLICE("_tokens"));
+    while (word.n > 0 && !w->part) {
+        w->part = screen_is_part(split_next(&word, '_'));
+    }
+}
+
+static struct screen_words screen_words_of(struct slice text)
+{
+    struct screen_words w = {0};
 
     for (size_t at = 0, end; at < text.n; at = end + 1) {
         end = at;
@@ -127,28 +153,46 @@ static bool screen_has_stray_number(struct slice text)
                                 (text.p[end] == '-' && end > at))) {
             end++;
         }
-        if (screen_is_digit(text, at)) {
-            has_number = true;
-        } else if (end > at && screen_is_field(slice_of(text.p + at, end - at))) {
-            return false;
+        if (end > at) {
+            screen_add_word(&w, slice_of(text.p + at, end - at));
         }
     }
-    return has_number;
+    return w;
+}
+
+/* Whether @error points at a parameter, or at a line of a batch. LiteLLM writes "None" for null. */
+static bool screen_has_place(struct body error)
+{
+    const struct body param = body_get(error, "param");
+    uint64_t line;
+
+    return body_u64(body_get(error, "line"), UINT32_MAX, &line) ||
+           (body_type(param) == BODY_STRING && !body_is(param, SLICE("")) &&
+            !body_is(param, SLICE("None")));
 }
 
 static bool screen_is_about_request(struct error_class class, const struct error_report *report,
                                     struct body error)
 {
-    if (report->cause == ERROR_TOO_LONG || report->cause == ERROR_FILTERED) {
+    struct screen_words w;
+
+    /* Clients go by a code such as batch_expired to send a request again. */
+    if (report->cause == ERROR_TOO_LONG || report->cause == ERROR_FILTERED ||
+        body_starts(body_get(error, "code"), SLICE("batch_"))) {
         return true;
     }
     if (class.kind > ERROR_KIND_FILTERED) {
         return false;
     }
-    return class.repairable ||
-           (body_type(body_get(error, "param")) == BODY_STRING &&
-            !body_is(body_get(error, "param"), SLICE(""))) ||
-           !screen_has_stray_number(report->message);
+    if (class.repairable || screen_has_place(error)) {
+        return true;
+    }
+    /* A proxy adds words of its own to the error that it relays. */
+    if (error_classify("", 403, report->message).kind == ERROR_KIND_QUOTA) {
+        return false;
+    }
+    w = screen_words_of(report->message);
+    return w.field || ((w.part || class.kind != ERROR_KIND_INVALID) && (w.identifier || !w.number));
 }
 
 /* --- the verdict --- */
@@ -272,18 +316,22 @@ static void screen_write_own(const struct error_screen *s, struct slice error, c
     arena_deinit(&a);
 }
 
+/* What a JSON text is, if it does not say so itself. */
+enum screen_form { SCREEN_ANY, SCREEN_ERROR, SCREEN_BATCH_RESULT };
+
 struct screen_walk {
     const struct error_screen *screen;
     struct slice json;
+    enum screen_form form;
     struct buf *out;
     size_t done; /* What precedes this offset has been written. */
     bool has_error;
 };
 
-static void screen_member(struct screen_walk *w, struct body v)
+static void screen_member(struct screen_walk *w, struct body v, int status)
 {
     const struct slice error = slice_of(w->json.p + body_offset(v), body_size(v));
-    const char *message = error_screen_judge(w->screen, 200, error);
+    const char *message = error_screen_judge(w->screen, status, error);
 
     w->has_error = true;
     if (message != NULL) {
@@ -293,39 +341,59 @@ static void screen_member(struct screen_walk *w, struct body v)
     }
 }
 
+/* These say why a batch was not accepted. */
+static void screen_batch_errors(struct screen_walk *w, struct body list)
+{
+    struct body_iter it;
+
+    for (body_iter_init(&it, list); body_type(list) == BODY_ARRAY && body_next(&it);) {
+        screen_member(w, it.value, 400);
+    }
+}
+
 /* Only the envelope is searched, because an `error` in what a model has generated is content. */
-static void screen_walk(struct screen_walk *w, struct body v, unsigned depth)
+static bool screen_is_envelope(const struct screen_walk *w, struct slice key, struct body v)
 {
     static const struct slice ways[] = {SLICE_INIT("response"), SLICE_INIT("status_details"),
                                         SLICE_INIT("choices"), SLICE_INIT("data")};
+
+    return slice_is_among(key, ways, ARRAY_LEN(ways)) ||
+           (w->form == SCREEN_BATCH_RESULT &&
+            (slice_eq(key, SLICE("body")) || slice_eq(key, SLICE("result")) ||
+             (slice_eq(key, SLICE("error")) && body_type(body_get(v, "error")) == BODY_OBJECT)));
+}
+
+static void screen_walk(struct screen_walk *w, struct body v, unsigned depth)
+{
     const bool is_list = body_type(v) == BODY_ARRAY;
     struct body_iter it;
 
     for (body_iter_init(&it, v); depth < SCREEN_DEPTH_MAX && body_next(&it);) {
-        if (is_list || slice_is_among(it.key, ways, ARRAY_LEN(ways))) {
+        if (is_list || screen_is_envelope(w, it.key, it.value)) {
             screen_walk(w, it.value, depth + 1);
         } else if (slice_eq(it.key, SLICE("error")) && body_type(it.value) >= BODY_STRING &&
                    body_size(it.value) > 2) {
-            screen_member(w, it.value);
+            screen_member(w, it.value, 200);
+        } else if (slice_eq(it.key, SLICE("errors"))) {
+            screen_batch_errors(w, body_get(it.value, "data"));
         }
     }
 }
 
-/* With @is_error, @json is an error even if it does not say so. */
-static bool screen_json(const struct error_screen *s, struct slice json, bool is_error,
+static bool screen_json(const struct error_screen *s, struct slice json, enum screen_form form,
                         struct buf *out)
 {
     const struct body root = body_of_text(json);
     const size_t start = out->n;
-    struct screen_walk w = {.screen = s, .json = json, .out = out};
+    struct screen_walk w = {.screen = s, .json = json, .form = form, .out = out};
+    const bool is_error = form == SCREEN_ERROR || body_is(body_get(root, "type"), SLICE("error")) ||
+                          body_is(body_get(root, "object"), SLICE("error"));
     const char *message = NULL;
 
     screen_walk(&w, root, 0);
     if (w.done > 0) {
         buf_add(out, json.p + w.done, json.n - w.done);
     }
-    is_error = is_error || body_is(body_get(root, "type"), SLICE("error")) ||
-               body_is(body_get(root, "object"), SLICE("error"));
     if ((is_error && !w.has_error) ||
         (w.has_error && body_type(body_get(root, "message")) == BODY_STRING)) {
         message = error_screen_judge(s, 200, json); /* The error is at the top level. */
@@ -343,7 +411,7 @@ static bool screen_json(const struct error_screen *s, struct slice json, bool is
 
 bool error_screen_json(const struct error_screen *s, struct slice json, struct buf *out)
 {
-    return screen_json(s, json, false, out);
+    return screen_json(s, json, SCREEN_ANY, out);
 }
 
 /* --- streams --- */
@@ -363,7 +431,8 @@ static void screen_event(const struct error_screen *s, struct slice event, struc
         *p = *p == '\r' && p >= data.p ? ' ' : *p; /* It would end the joined line. */
     }
     buf_add(out, copy, data.n > 0 ? (size_t)(data.p - copy) : 0);
-    if (data.n > 0 && screen_json(s, data, is_error && lines > 0, out)) {
+    if (data.n > 0 &&
+        screen_json(s, data, is_error && lines > 0 ? SCREEN_ERROR : SCREEN_ANY, out)) {
         buf_add_str(out, "\n\n");
     } else {
         out->n = start;
@@ -378,12 +447,8 @@ static void screen_event(const struct error_screen *s, struct slice event, struc
     mem_free(copy);
 }
 
-void error_screen_events(const struct error_screen *s, struct buf *held, struct chunkq *q,
-                         bool is_last)
+static void screen_hold(struct buf *held, struct chunkq *q)
 {
-    size_t from = held->n > 3 ? held->n - 3 : 0, at = 0, n; /* No event ends before @from. */
-    struct buf out;
-
     if (held->cap == 0) {
         buf_init(held, INT32_MAX);
     }
@@ -391,6 +456,15 @@ void error_screen_events(const struct error_screen *s, struct buf *held, struct 
         buf_add(held, c->p, c->n);
     }
     chunkq_consume(q, q->n_bytes);
+}
+
+void error_screen_events(const struct error_screen *s, struct buf *held, struct chunkq *q,
+                         bool is_last)
+{
+    size_t from = held->n > 3 ? held->n - 3 : 0, at = 0, n; /* No event ends before @from. */
+    struct buf out;
+
+    screen_hold(held, q);
     if (held->n == 0) {
         return;
     }
@@ -404,6 +478,45 @@ void error_screen_events(const struct error_screen *s, struct buf *held, struct 
     if (at < held->n && (is_last || held->n - at > SCREEN_EVENT_BYTES_MAX)) {
         screen_event(s, slice_of(held->p + at, held->n - at), &out);
         at = held->n;
+    }
+    if (at > 0) {
+        buf_consume(held, at);
+        chunkq_add_copy(q, out.p, out.n);
+    }
+    buf_deinit(&out);
+}
+
+/* --- the results of a batch --- */
+
+/* Any other line may be of a file that the client has uploaded, so it stays as it is. */
+static void screen_line(const struct error_screen *s, struct slice line, struct buf *out)
+{
+    const struct body root = body_of_text(line);
+    const bool is_result = body_type(body_get(root, "custom_id")) == BODY_STRING &&
+                           (body_type(body_get(root, "response")) != BODY_ABSENT ||
+                            body_type(body_get(root, "result")) == BODY_OBJECT);
+
+    if (!is_result || !screen_json(s, line, SCREEN_BATCH_RESULT, out)) {
+        buf_add_slice(out, line);
+    }
+}
+
+void error_screen_results(const struct error_screen *s, struct buf *held, struct chunkq *q,
+                          bool is_last)
+{
+    size_t from = held->n, at = 0; /* No line ends before @from. */
+    struct buf out;
+
+    screen_hold(held, q);
+    buf_init(&out, INT32_MAX);
+    while (at < held->n) {
+        const size_t end = from + slice_find(slice_of(held->p + from, held->n - from), '\n');
+        if (end == held->n && !is_last && end - at <= SCREEN_EVENT_BYTES_MAX) {
+            break;
+        }
+        screen_line(s, slice_of(held->p + at, end - at), &out);
+        buf_add(&out, "\n", end < held->n);
+        at = from = end + (end < held->n);
     }
     if (at > 0) {
         buf_consume(held, at);

@@ -1,6 +1,6 @@
 /* Decides whether a provider's error may be passed on, and replaces one that may not. The same
- * rules hold for the body of an error response, for an event of a stream, and for a member of a
- * response with status 200. Pure; fuzzed. */
+ * rules hold for the body of an error response, for an event of a stream, for a member of a
+ * response with status 200, and for a result of a batch. Pure; fuzzed. */
 #ifndef NODE_PIPELINE_ATTEMPT_ERROR_SCREEN_H_
 #define NODE_PIPELINE_ATTEMPT_ERROR_SCREEN_H_
 
@@ -29,5 +29,8 @@ bool error_screen_json(const struct error_screen *s, struct slice json, struct b
  * starts zeroed and belongs to the caller. */
 void error_screen_events(const struct error_screen *s, struct buf *held, struct chunkq *q,
                          bool is_last);
+/* The same for each line of a stored file that is a result of a batch. */
+void error_screen_results(const struct error_screen *s, struct buf *held, struct chunkq *q,
+                          bool is_last);
 
 #endif /* NODE_PIPELINE_ATTEMPT_ERROR_SCREEN_H_ */

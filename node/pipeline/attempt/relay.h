@@ -24,7 +24,8 @@ struct attempt_relay {
     bool raw;                   /* A passthrough response that is relayed without parsing. */
     struct buf tail;            /* The last bytes of a raw response, where its usage may be. */
     bool raw_events;            /* That response is an event stream. */
-    struct buf unscreened;      /* The start of an event that may hold an error. */
+    bool raw_results;           /* It may be the results of a batch. */
+    struct buf unscreened;      /* The start of an event or line that may hold an error. */
     struct chunkq piece;        /* What has just been parsed, on its way to @hold or the client. */
     size_t completed_bytes;     /* The size of the events that end in @piece. */
     struct chunkq hold;         /* The response before the commit point, or an error body. */

@@ -56,6 +56,9 @@ static int attempt_raw_feed(struct attempt *a, struct block *block, const char *
 {
     size_t last = n < RAW_TAIL_BYTES ? n : RAW_TAIL_BYTES;
 
+    if (a->relay.tail.cap == 0 && n > 0) {
+        a->relay.raw_results = a->call != NULL && a->call->may_be_results && p[0] == '{';
+    }
     if (a->relay.tail.cap == 0) {
         buf_init(&a->relay.tail, 4 * RAW_TAIL_BYTES);
     }
@@ -153,15 +156,27 @@ static const struct response_error *attempt_parser_error(const struct attempt *a
     return rv == Q_EPROTO ? &no_stream : &cut_off;
 }
 
+/* A held document is screened when it is complete. */
+static void attempt_screen_errors(struct attempt *a, struct chunkq *q, bool end)
+{
+    struct attempt_relay *relay = &a->relay;
+
+    if (relay->raw_results) {
+        const struct error_screen screen = attempt_error_screen(a);
+        error_screen_results(&screen, &relay->unscreened, q, end);
+    } else if (relay->raw_events || (chat_answer_may_have_error(relay->parser) &&
+                                     (a->stream || a->sm.state == ATTEMPT_RELAYING))) {
+        const struct error_screen screen = attempt_error_screen(a);
+        error_screen_events(&screen, &relay->unscreened, q, end);
+    }
+}
+
 static const struct response_error *attempt_filter_events(struct attempt *a, bool end)
 {
     struct chunkq *q = &a->relay.piece;
     const struct response_error *e = NULL;
 
-    if (a->relay.raw_events || (a->stream && chat_answer_may_have_error(a->relay.parser))) {
-        const struct error_screen screen = attempt_error_screen(a);
-        error_screen_events(&screen, &a->relay.unscreened, q, end);
-    }
+    attempt_screen_errors(a, q, end);
     if (a->translation.translator != NULL && attempt_translate_stream(a, q, end) != 0) {
         return &attempt_malformed;
     }

@@ -39,6 +39,7 @@ struct call {
     bool is_batch_upload;  /* The body is a form whose file holds one request per line. */
     bool forwards_type;    /* The provider gets the client's Content-Type. */
     bool raw_response;     /* A passthrough response is relayed unparsed, even if it is JSON. */
+    bool may_be_results;   /* That response is a stored file, which a batch may have written. */
     bool buffers_document; /* A JSON response is held until it is complete, however large. */
     /* The response lists the objects of all owners, so it must go through finish_document(). */
     bool lists_objects;

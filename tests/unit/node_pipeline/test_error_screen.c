@@ -41,7 +41,9 @@ static void test_a_customer_gets_only_errors_about_the_request(void **state)
                                           "Guthaben für max_tokens zu niedrig: 812 €",
                                           "Saldo: 812,23 for these messages",
                                           "The user has 812 points left for this model",
-                                          "残高は812円です"};
+                                          "残高は812円です",
+                                          "812 points are left (request_id: abc)",
+                                          "Failed: Your credit balance is too low; see metadata"};
     static const char *const request[] = {"budget_tokens must be at least 1024",
                                           "temperature must be between 0 and 2.0",
                                           "max_tokens is too large: 200,000",
@@ -66,6 +68,12 @@ static void test_a_customer_gets_only_errors_about_the_request(void **state)
         }
     }
     assert_false(passes(&card, 403, "Kein Guthaben"));
+    assert_false(passes(&card, 400, "账户余额不足"));
+    assert_false(passes(&card, 400, "This organization has been disabled."));
+    assert_false(passes(&card, 422, "insufficient_user_quota"));
+    assert_true(passes(&card, 404, "The model gpt-9 does not exist"));
+    assert_non_null(error_screen_judge(
+        &card, 400, SLICE("{\"error\":{\"message\":\"Over budget\",\"param\":\"None\"}}")));
 }
 
 /* Feeds @in in pieces of random sizes. */
