@@ -53,12 +53,18 @@ int cmd_key_request(struct cli *cli, yyjson_doc **ret)
                    {OPT_USER, "user"},
                    {OPT_EXPIRES, "expires"},
                    {OPT_HASH, "hash"}};
+    const char *output = cli_opt(cli, OPT_MAX_OUTPUT);
+    uint64_t tokens = 0;
     struct buf body;
     struct jsonw w;
     int rc;
 
     if (!cli_opt(cli, OPT_TEAM)) {
         return cli_fail(CLI_USAGE, "--team is required: every key belongs to a team");
+    }
+    if (output != NULL && (scan_u64(slice_str(output), INT32_MAX, &tokens) != 0 || tokens == 0)) {
+        return cli_fail(CLI_USAGE, "--max-output-tokens: expected a number from 1 to %d",
+                        INT32_MAX);
     }
     buf_init(&body, KEY_BODY_BYTES_MAX);
     jsonw_init(&w, &body);
@@ -73,6 +79,9 @@ int cmd_key_request(struct cli *cli, yyjson_doc **ret)
     }
     if (cli_opt(cli, OPT_MODELS)) {
         cmd_write_list(&w, "models", cli_opt(cli, OPT_MODELS));
+    }
+    if (output != NULL) {
+        jsonw_ku64(&w, "max_output_tokens", tokens);
     }
     if (cli_opt(cli, OPT_CAN)) {
         cmd_write_list(&w, "can", cli_opt(cli, OPT_CAN));

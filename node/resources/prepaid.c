@@ -38,20 +38,10 @@ static void prepaid_skip_values(struct slice *at, struct arena *a)
     }
 }
 
-static void prepaid_add_referrers(const struct prepaid_team *t, enum kind kind, struct slice name,
-                                  struct arena *a, struct prepaid_match **list)
-{
-    struct slice at = SLICE("");
-
-    while (name.n > 0 && fsm_referrer_next(t->fsm, kind, name, KIND_BUDGET, &at)) {
-        prepaid_add(t, at, kind == KIND_KEY ? name : SLICE(""), a, list);
-        prepaid_skip_values(&at, a);
-    }
-}
-
 void prepaid_team_read(const struct fsm *f, struct slice team, struct arena *a,
                        struct prepaid_team *ret)
 {
+    struct slice at = SLICE(""), of;
     struct resource r;
     struct spec s;
 
@@ -59,10 +49,10 @@ void prepaid_team_read(const struct fsm *f, struct slice team, struct arena *a,
     if (fsm_get(f, KIND_TEAM, team, &r) && spec_parse(KIND_TEAM, team, r.spec, a, &s, NULL) == 0) {
         ret->org = s.team.org;
     }
-    prepaid_add_referrers(ret, KIND_TEAM, team, a, &ret->shared);
-    prepaid_add_referrers(ret, KIND_ORG, ret->org, a, &ret->shared);
-    for (struct slice at = SLICE(""); fsm_open_budget_next(f, &at); prepaid_skip_values(&at, a)) {
-        prepaid_add(ret, at, SLICE(""), a, &ret->shared);
+    while (fsm_prepaid_next(f, false, &at, &of)) {
+        if (of.n == 0 || slice_eq(of, team)) {
+            prepaid_add(ret, at, SLICE(""), a, &ret->shared);
+        }
     }
     for (const struct prepaid_match *p = ret->shared; p != NULL; p = p->next) {
         ret->is_whole = ret->is_whole || spec_match_is_bound(&p->match);
@@ -95,20 +85,39 @@ bool prepaid_key_pays(const struct prepaid_team *t, struct slice id, struct slic
         return true;
     }
     arena_init(&arena, NULL);
-    prepaid_add_referrers(t, KIND_KEY, id, &arena, &list);
+    for (struct slice at = SLICE(""); fsm_referrer_next(t->fsm, KIND_KEY, id, KIND_BUDGET, &at);
+         prepaid_skip_values(&at, &arena)) {
+        prepaid_add(t, at, id, &arena, &list);
+    }
     pays = list != NULL && spec_parse(KIND_KEY, id, spec, &arena, &s, NULL) == 0 &&
            prepaid_matches(list, &s.key);
     arena_deinit(&arena);
     return pays;
 }
 
-bool prepaid_team_pays(const struct prepaid_team *t)
+static bool prepaid_stored_key_pays(const struct prepaid_team *t, struct slice id)
 {
-    struct slice id = SLICE("");
+    char team[NAME_BYTES_MAX + 1];
     struct resource r;
 
+    return fsm_get(t->fsm, KIND_KEY, id, &r) &&
+           slice_eq(body_string_in(body_get(body_of_text(r.spec), "team"), team, sizeof team),
+                    t->name) &&
+           prepaid_key_pays(t, id, r.spec);
+}
+
+/* Without a shared budget, a key that pays is both one of the team's and one that a prepaid budget
+ * names. Either list can be long, so both are walked until the shorter one ends. */
+bool prepaid_team_pays(const struct prepaid_team *t)
+{
+    struct slice id = SLICE(""), budget = SLICE(""), named;
+
     while (fsm_referrer_next(t->fsm, KIND_TEAM, t->name, KIND_KEY, &id)) {
-        if (fsm_get(t->fsm, KIND_KEY, id, &r) && prepaid_key_pays(t, id, r.spec)) {
+        if (t->shared == NULL && !fsm_prepaid_next(t->fsm, true, &budget, &named)) {
+            return false;
+        }
+        if (prepaid_stored_key_pays(t, id) ||
+            (t->shared == NULL && prepaid_stored_key_pays(t, named))) {
             return true;
         }
     }

@@ -68,6 +68,7 @@ const struct table_type fsm_table_types[FSM_ALL_N_] = {
     [FSM_X_MEMBER] = {"members by number", 80, 0, NULL, 0},
     [FSM_X_USAGE] = {"rows of teams", 22, 0, NULL, 0},
     [FSM_X_OPEN] = {"open budgets", 23, 0, NULL, 0},
+    [FSM_X_PREPAID] = {"prepaid budgets", 131, 0, NULL, 0},
     [FSM_X_AUDIT] = {"audit by key", 16, 0, NULL, 0},
     [FSM_X_REF] = {"ref", 10, 0, NULL, 0},
     [FSM_X_BUDGET] = {"budget", 11, 0, NULL, 0},

@@ -94,6 +94,9 @@ bool fsm_referrer_next(const struct fsm *f, enum kind kind, struct slice name, e
                        struct slice *at);
 /* The budgets that any key's request may come under (not spec_match_is_bound()), likewise. */
 bool fsm_open_budget_next(const struct fsm *f, struct slice *at);
+/* The prepaid budgets that name a key, or the others, likewise, without the values of `each`.
+ * @ret_of is that key, or else the budget's team if it names one. */
+bool fsm_prepaid_next(const struct fsm *f, bool names_key, struct slice *at, struct slice *ret_of);
 
 struct account_view { /* A budget's ledger account. */
     uint64_t acct;

@@ -57,6 +57,14 @@ bool fsm_quota_note_is_of(const struct fsm *f, uint64_t no, struct slice team)
     return fsm_quota_get(f, FSM_T_QUOTA, &k) > 0;
 }
 
+uint64_t fsm_quota_note_after(const struct fsm *f, uint64_t after, struct slice team)
+{
+    const struct quota_key k = note_key('n', team, after);
+    const struct table_rec *rec = fsm_quota_next(f, FSM_T_QUOTA, &k, 3 + team.n);
+
+    return rec != NULL ? note_no(rec, team) : 0;
+}
+
 /* Puts an entry of @bytes into the share of @team, or takes it out if @bytes is negative. */
 static void note_share_count(struct fsm *f, struct slice team, uint64_t no, int64_t bytes)
 {

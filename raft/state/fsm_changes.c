@@ -128,7 +128,7 @@ bool fsm_open_budget_next(const struct fsm *f, struct slice *at)
     return true;
 }
 
-void fsm_open_budget_set(struct fsm *f, struct slice name, const struct spec_match *m)
+static void fsm_open_budget_set(struct fsm *f, struct slice name, const struct spec_match *m)
 {
     if (m == NULL || spec_match_is_bound(m)) {
         (void)table_remove(&f->tables[FSM_X_OPEN], name);
@@ -137,4 +137,46 @@ void fsm_open_budget_set(struct fsm *f, struct slice name, const struct spec_mat
     buf_add_slice(fsm_key(f), name);
     (void)fsm_value(f);
     fsm_put(f, FSM_X_OPEN);
+}
+
+static struct slice fsm_prepaid_key(char out[NAME_BYTES_MAX + 1], bool names_key, struct slice name)
+{
+    ASSERT(name.n <= NAME_BYTES_MAX);
+    out[0] = (char)names_key;
+    if (name.n > 0) {
+        memcpy(out + 1, name.p, name.n);
+    }
+    return slice_of(out, name.n + 1);
+}
+
+bool fsm_prepaid_next(const struct fsm *f, bool names_key, struct slice *at, struct slice *ret_of)
+{
+    char bytes[NAME_BYTES_MAX + 1];
+    const struct table_rec *rec =
+        table_next(&f->tables[FSM_X_PREPAID], fsm_prepaid_key(bytes, names_key, *at), false);
+
+    if (rec == NULL || table_key(rec).p[0] != bytes[0]) {
+        return false;
+    }
+    *at = slice_of(table_key(rec).p + 1, table_key(rec).n - 1);
+    *ret_of = table_value(rec);
+    return true;
+}
+
+void fsm_budget_index(struct fsm *f, struct slice name, const struct spec_budget *b)
+{
+    struct table *prepaid = &f->tables[FSM_X_PREPAID];
+    char bytes[NAME_BYTES_MAX + 1];
+
+    fsm_open_budget_set(f, name, b != NULL ? &b->match : NULL);
+    if (spec_is_child(name)) {
+        return;
+    }
+    (void)table_remove(prepaid, fsm_prepaid_key(bytes, false, name));
+    (void)table_remove(prepaid, fsm_prepaid_key(bytes, true, name));
+    if (b != NULL && b->prepaid) {
+        const struct slice of = b->match.key.n > 0 ? b->match.key : b->match.team;
+        table_put(prepaid, fsm_prepaid_key(bytes, b->match.key.n > 0, name),
+                  of.n > 0 ? of : SLICE(""));
+    }
 }

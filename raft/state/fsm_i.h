@@ -66,6 +66,7 @@ enum fsm_table {
     FSM_X_MEMBER,         /* see roster/roster.c */
     FSM_X_CHILD,          /* see child/child_tree.c */
     FSM_X_HELD,           /* permit key -> the sum of its shares */
+    FSM_X_PREPAID,        /* names a key u8, budget name -> that key, or else its team */
     FSM_ALL_N_
 };
 
@@ -146,7 +147,7 @@ void fsm_route_check(struct fsm *f, const struct cmd *c, const struct spec *spec
                      struct fsm_result *ret);
 
 /* fsm_changes.c */
-void fsm_open_budget_set(struct fsm *f, struct slice name, const struct spec_match *m);
+void fsm_budget_index(struct fsm *f, struct slice name, const struct spec_budget *b);
 
 /* fsm_audit.c: who changed what. A record is begun, gets members, and ends; false: none is kept at
  * the present feature level. */

@@ -50,5 +50,7 @@ bool fsm_quota_each_is_full(const struct fsm *f, enum kind kind, struct slice pa
 bool fsm_quota_note_next(const struct fsm *f, uint64_t after, struct chain_link *ret);
 /* Whether the audit log's entry @no is in the share of @team, whose admins or keys caused it. */
 bool fsm_quota_note_is_of(const struct fsm *f, uint64_t no, struct slice team);
+/* Returns the number of the first entry above @after in the share of @team, or 0. */
+uint64_t fsm_quota_note_after(const struct fsm *f, uint64_t after, struct slice team);
 
 #endif /* RAFT_FSM_QUOTA_H_ */

@@ -199,7 +199,7 @@ int fsm_resource_index(struct fsm *f, const struct resource *r, struct errmsg *e
         fsm_quota_count(f, r, &s, true);
     }
     if (rv == 0 && r->kind == KIND_BUDGET) {
-        fsm_open_budget_set(f, r->name, &s.budget.match);
+        fsm_budget_index(f, r->name, &s.budget);
     }
     arena_deinit(&arena);
     return rv;
@@ -410,13 +410,13 @@ static void fsm_resource_effect(struct fsm *f, const struct cmd_resource_op *op,
     }
     if (op->kind == KIND_BUDGET && op->is_delete) {
         ledger_budget_drop(f, op->name);
-        fsm_open_budget_set(f, op->name, NULL);
+        fsm_budget_index(f, op->name, NULL);
     } else if (op->kind == KIND_BUDGET && s->budget.each.n > 0) {
         ledger_budget_drop(f, op->name); /* Its children hold what it would. */
-        fsm_open_budget_set(f, op->name, &s->budget.match);
+        fsm_budget_index(f, op->name, &s->budget);
     } else if (op->kind == KIND_BUDGET) {
         ledger_budget_set(f, op->name, &s->budget);
-        fsm_open_budget_set(f, op->name, &s->budget.match);
+        fsm_budget_index(f, op->name, &s->budget);
     } else if (op->kind == KIND_LIMIT) {
         permit_set(f, KIND_LIMIT, op->name,
                    op->is_delete || s->limit.each.n > 0 ? NULL : &s->limit.rates);

@@ -82,6 +82,17 @@ test("a team's models and output limit hold for every key", async () => {
   }
 });
 
+test("applying a team without its limits warns, and key create sets a key's output limit", async () => {
+  await team('dropped', { models: [], max_output_tokens: 9, object_owner: 'user' });
+  assert.deepEqual((await cluster.apply({ kind: 'team', name: 'dropped', spec: {} })).warnings,
+    ['a spec replaces the stored one, so this removes models of team dropped, max_output_tokens of team dropped, object_owner of team dropped']);
+  const create = (n) => cluster.ctl('key', 'create', '--team', 'dropped', '--name', 'short', '--max-output-tokens', n);
+  for (const n of ['0', 'many', '2147483648']) assert.equal((await create(n)).code, 2);
+  assert.equal((await create('7')).code, 0);
+  assert.equal((await cluster.admin('GET', 'keys/short')).spec.max_output_tokens, 7);
+  assert.match((await (await team('neighbor'))(403, 'PUT', 'keys/short', { team: 'neighbor' })).error.message, /name belongs to another team/);
+});
+
 test('a team admin can tighten what an admin has set on a key, and cannot loosen it', async () => {
   const lead = await team('kept');
   await cluster.apply({ kind: 'user', name: 'ada', spec: { team: 'kept' } }, { kind: 'user', name: 'bob', spec: { team: 'kept' } });
@@ -167,6 +178,21 @@ test('a second key cannot leave the prepaid budget', async () => {
   assert.match((await cluster.admin('PATCH', 'budgets/by-key', { low_balance: 2 })).warnings[0], /key unpaid can call models without credit/);
 });
 
+test('a team buys credit for as long as a prepaid budget covers one of its keys', async () => {
+  const [lead, other] = [await team('mixed'), await team('unrelated')];
+  for (const name of ['mixed-a', 'mixed-b', 'mixed-c', 'mixed-z']) await cluster.key({ team: 'mixed', name });
+  await cluster.key({ team: 'unrelated', name: 'unrelated' });
+  await cluster.apply({ kind: 'budget', name: 'a-wallet', spec: { match: { key: 'mixed-z' }, prepaid: true } });
+  await lead(403, 'POST', 'keys', { team: 'mixed' });
+  await other(201, 'POST', 'keys', { team: 'unrelated' });
+  await cluster.admin('DELETE', 'budgets/a-wallet');
+  await lead(201, 'POST', 'keys', { team: 'mixed' });
+  await cluster.apply({ kind: 'budget', name: 'a-wallet', spec: { match: { key: 'mixed-z' }, prepaid: true } });
+  await cluster.kill(cluster.nodes[0]);
+  cluster.run(cluster.nodes[0]);
+  await cluster.until('the node has restarted', () => lead(403, 'POST', 'keys', { team: 'mixed' }));
+});
+
 test('where the team buys credit, a second key inherits the limits of the first', async () => {
   const lead = await team('shop'), limits = { max_output_tokens: 50, models: ['sim/*'] };
   await cluster.key({ team: 'shop', name: 'first', ...limits });
@@ -177,6 +203,9 @@ test('where the team buys credit, a second key inherits the limits of the first'
   const { warnings, secret } = await lead(201, 'POST', 'keys', { team: 'shop', name: 'second' });
   assert.deepEqual(warnings, ['key second inherits what an admin has set on the key first: max_output_tokens, models']);
   assert.equal((await chat(secret, 'openai/large')).status, 403);
+  await lead(201, 'POST', 'keys', { team: 'shop', name: 'another' });
+  assert.match((await lead(403, 'POST', 'keys', { team: 'shop', models: ['*'] })).error.message, /on its key first to \["sim\/\*"\]/);
+  await lead(200, 'DELETE', 'keys/another');
   await lead(403, 'PATCH', 'keys/second', { models: null });
   await lead(403, 'DELETE', 'keys/first');
   await lead(200, 'POST', 'keys/first/revoke');
@@ -185,6 +214,13 @@ test('where the team buys credit, a second key inherits the limits of the first'
   await lead(200, 'DELETE', 'keys/second');
   await lead(200, 'PUT', 'keys/third', { team: 'shop', models: ['sim/echo'] });
   assert.deepEqual((await cluster.admin('GET', 'keys/third')).spec, { team: 'shop', ...limits, models: ['sim/echo'] });
+
+  const { revision } = await cluster.admin('GET', 'keys/third');
+  await lead(200, 'POST', 'apply', { resources: [{ kind: 'key', name: 'third', spec: { team: 'shop', models: ['sim/echo'] } }] });
+  assert.equal((await cluster.admin('GET', 'keys/third')).revision, revision, 'the spec that created it can be applied again');
+  await lead(200, 'PUT', 'keys/third', { team: 'shop' });
+  assert.deepEqual((await cluster.admin('GET', 'keys/third')).spec, { team: 'shop', ...limits });
+  assert.match((await lead(403, 'PUT', 'keys/third', { team: 'shop', max_output_tokens: 51 })).error.message, /max_output_tokens to 50\./);
 
   await cluster.admin('PATCH', 'keys/third', { disabled: true });
   await lead(403, 'POST', 'keys', { team: 'shop' });
@@ -232,6 +268,8 @@ for (const owner of ['key', 'team']) {
       for (const [lines, status, message] of [
         [[line({ model: 'large' })], 403, /the model openai\/large/],
         [[line(), hosted, line({ model: 'tiny' }), line({ model: 'large' })], 403, /openai\/large/],
+        [[line({ model: 'openai/tiny' })], 403, /the provider's own name/],
+        [[line(), hosted, '{'], 403, /line 3 is not a JSON object/],
         [[line({ models: ['large'] })], 403, /openai\/large/],
         [[line(), line({ model: 'painter' }, '/v1/images/generations')], 403, /openai\/painter/],
         [[line(), line().replace('"model"', '"model":"large","model"')], 403, /cannot be read/],

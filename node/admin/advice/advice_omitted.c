@@ -4,13 +4,14 @@
 
 #define OMITTED_NAMED_MAX 10
 
-static const char *omitted_field(enum kind kind)
-{
-    if (kind == KIND_TEAM) {
-        return "protect_records";
-    }
-    return kind == KIND_PROMPT ? "labels" : NULL;
-}
+static const struct omitted_field {
+    enum kind kind;
+    const char *name;
+} omitted_fields[] = {{KIND_TEAM, "protect_records"},
+                      {KIND_TEAM, "models"},
+                      {KIND_TEAM, "max_output_tokens"},
+                      {KIND_TEAM, "object_owner"},
+                      {KIND_PROMPT, "labels"}};
 
 enum omitted_state { OMITTED_ABSENT, OMITTED_OFF, OMITTED_ON };
 
@@ -23,7 +24,9 @@ static enum omitted_state omitted_read(struct slice spec, const char *field)
     (void)json_parse_raw_numbers(spec, &doc, NULL);
     v = yyjson_obj_get(yyjson_doc_get_root(doc), field);
     if (v != NULL) {
-        state = yyjson_is_true(v) || yyjson_obj_size(v) > 0 ? OMITTED_ON : OMITTED_OFF;
+        const bool is_off = yyjson_is_false(v) || yyjson_is_null(v) ||
+                            (yyjson_is_obj(v) && yyjson_obj_size(v) == 0);
+        state = is_off ? OMITTED_OFF : OMITTED_ON;
     }
     yyjson_doc_free(doc);
     return state;
@@ -36,13 +39,15 @@ struct slice advice_omitted(const struct fsm *before, const struct cmd_resource_
     size_t found = 0;
 
     for (const struct cmd_resource_op *op = ops; op < ops + n; op++) {
-        const char *field = op->is_delete ? NULL : omitted_field(op->kind);
-        struct resource old;
-        if (field != NULL && fsm_get(before, op->kind, op->name, &old) &&
-            omitted_read(old.spec, field) == OMITTED_ON &&
-            omitted_read(op->spec, field) == OMITTED_ABSENT && found++ < OMITTED_NAMED_MAX) {
-            list = arena_printf(a, "%s%s%s of %s %.*s", list, found > 1 ? ", " : "", field,
-                                kind_name(op->kind), SLICE_FMT(op->name));
+        for (size_t i = 0; i < ARRAY_LEN(omitted_fields) && !op->is_delete; i++) {
+            const char *field = omitted_fields[i].name;
+            struct resource old;
+            if (omitted_fields[i].kind == op->kind && fsm_get(before, op->kind, op->name, &old) &&
+                omitted_read(old.spec, field) == OMITTED_ON &&
+                omitted_read(op->spec, field) == OMITTED_ABSENT && found++ < OMITTED_NAMED_MAX) {
+                list = arena_printf(a, "%s%s%s of %s %.*s", list, found > 1 ? ", " : "", field,
+                                    kind_name(op->kind), SLICE_FMT(op->name));
+            }
         }
     }
     if (found == 0) {

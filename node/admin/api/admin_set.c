@@ -18,6 +18,7 @@
 #define ADMIN_SET_NOTHING     SLICE("{}")
 #define ADMIN_SET_TEAM_MADE   ((uintptr_t)1 << KEY_LIMIT_N_) /* And no admin has changed it. */
 #define ADMIN_SET_TEAM_ALL    (2 * ADMIN_SET_TEAM_MADE - 1)
+#define ADMIN_SET_UNREAD      (2 * ADMIN_SET_TEAM_MADE) /* The team has written it. */
 #define ADMIN_SET_ENTRY_BYTES (2 * NAME_BYTES_MAX)
 
 static const struct fsm *admin_set_fsm(const struct call *c)
@@ -99,6 +100,14 @@ static struct slice admin_set_entry(char out[ADMIN_SET_ENTRY_BYTES], struct slic
     return slice_str(out);
 }
 
+static struct slice admin_set_subject(char out[ADMIN_SET_ENTRY_BYTES], struct body entry)
+{
+    char kind[NAME_BYTES_MAX + 1], name[NAME_BYTES_MAX + 1];
+
+    return admin_set_entry(out, body_string_in(body_get(entry, "kind"), kind, sizeof kind),
+                           body_string_in(body_get(entry, "name"), name, sizeof name));
+}
+
 /* @bits has one for each limit that is the team's own. Returns them as they are after @entry. */
 static uintptr_t admin_set_replay(struct body entry, bool is_by_team, uintptr_t bits)
 {
@@ -124,40 +133,55 @@ static uintptr_t admin_set_replay(struct body entry, bool is_by_team, uintptr_t 
     return is_by_team ? bits : bits & ~ADMIN_SET_TEAM_MADE;
 }
 
-static void admin_set_read_log(struct call *c)
+/* Only the team's own entries can make anything the team's, and its share of the log is small. */
+static void admin_set_read_share(struct call *c)
 {
     const struct fsm *f = admin_set_fsm(c);
+    char bytes[ADMIN_SET_ENTRY_BYTES];
+    struct chain_link l;
 
     c->team_set = arena_alloc(&c->arena, sizeof *c->team_set);
     strmap_init(c->team_set);
-    for (struct chain_link l = {.no = 0}; fsm_note_next(f, l.no, &l);) {
-        const bool is_by_team = fsm_quota_note_is_of(f, l.no, c->within);
-        char kind[NAME_BYTES_MAX + 1], name[NAME_BYTES_MAX + 1], bytes[ADMIN_SET_ENTRY_BYTES];
-        const struct body entry = body_of_text(l.text);
-        struct slice of;
-        uintptr_t bits;
-        if (!is_by_team && c->team_set->n_live == 0) {
-            continue;
+    for (uint64_t no = 0; (no = fsm_quota_note_after(f, no, c->within)) != 0;) {
+        if (fsm_note_next(f, no - 1, &l) && l.no == no) {
+            (void)strmap_put(c->team_set, admin_set_subject(bytes, body_of_text(l.text)),
+                             (void *)ADMIN_SET_UNREAD);
         }
-        of = admin_set_entry(bytes, body_string_in(body_get(entry, "kind"), kind, sizeof kind),
-                             body_string_in(body_get(entry, "name"), name, sizeof name));
-        bits = (uintptr_t)strmap_get(c->team_set, of);
+    }
+}
+
+static void admin_set_read_log(struct call *c)
+{
+    const struct fsm *f = admin_set_fsm(c);
+    const uint64_t first = fsm_quota_note_after(f, 0, c->within);
+
+    strmap_deinit(c->team_set);
+    strmap_init(c->team_set);
+    for (struct chain_link l = {.no = first - 1}; fsm_note_next(f, l.no, &l);) {
+        const bool is_by_team = fsm_quota_note_is_of(f, l.no, c->within);
+        const struct body entry = body_of_text(l.text);
+        char bytes[ADMIN_SET_ENTRY_BYTES];
+        const struct slice of = admin_set_subject(bytes, entry);
+        const uintptr_t bits = (uintptr_t)strmap_get(c->team_set, of);
         if (is_by_team || bits != 0) {
             (void)strmap_put(c->team_set, of, (void *)admin_set_replay(entry, is_by_team, bits));
         }
     }
 }
 
-/* Returns the bits of admin_set_replay() for @r. The log is read once for a call. */
+/* Returns the bits of admin_set_replay() for @r. The log is read at most once for a call. */
 static uintptr_t admin_set_logged(struct call *c, const struct resource *r)
 {
     char bytes[ADMIN_SET_ENTRY_BYTES];
+    const struct slice of = admin_set_entry(bytes, slice_str(kind_name(r->kind)), r->name);
 
     if (c->team_set == NULL) {
+        admin_set_read_share(c);
+    }
+    if ((uintptr_t)strmap_get(c->team_set, of) == ADMIN_SET_UNREAD) {
         admin_set_read_log(c);
     }
-    return (uintptr_t)strmap_get(c->team_set,
-                                 admin_set_entry(bytes, slice_str(kind_name(r->kind)), r->name));
+    return (uintptr_t)strmap_get(c->team_set, of);
 }
 
 /* --- what is stored --- */
@@ -226,14 +250,20 @@ static bool admin_set_by_team(struct call *c, struct cmd_resource_op *op,
     const struct spec_key key = key_limits_parse(&is, &c->arena);
 
     for (enum key_limit i = 0; i < KEY_LIMIT_N_; i++) {
-        if (set.of[i].n > 0 && !slice_eq(was.of[i], is.of[i]) &&
-            !key_limits_within(&key, &bound, i)) {
+        if (set.of[i].n == 0 || slice_eq(was.of[i], is.of[i]) ||
+            key_limits_within(&key, &bound, i)) {
+            continue;
+        }
+        if (!set.is_team_made || c->is_patch || is.of[i].n > 0) {
             call_error(c, 403, "forbidden",
-                       "key %.*s: an admin has set its %s. A team admin can tighten that, but "
-                       "cannot loosen or remove it.",
-                       SLICE_FMT(op->name), key_limits_name(i));
+                       "key %.*s: an admin has set its %s to %s. A team admin can tighten that, "
+                       "but cannot loosen or remove it.",
+                       SLICE_FMT(op->name), key_limits_name(i),
+                       key_limits_show(&set, i, &c->arena));
             return false;
         }
+        /* The spec that created the key omits what it inherits, and can be applied again. */
+        op->spec = admin_set_member(c, op->spec, key_limits_name(i), set.of[i]);
     }
     if (!slice_eq(op->spec, old->spec)) {
         op->spec = admin_set_write(c, op->spec, key_limits_text(&set, &c->arena));

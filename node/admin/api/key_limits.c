@@ -5,6 +5,8 @@
 /* A spec is not valid without a MAC. */
 #define KEY_LIMITS_ANY_MAC "ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff"
 
+#define KEY_LIMITS_SHOWN_BYTES 120
+
 static const char *const key_limits_names[KEY_LIMIT_N_] = {
     [KEY_LIMIT_ALLOWED_IPS] = "allowed_ips",
     [KEY_LIMIT_DELEGATE_DEPTH] = "delegate_depth",
@@ -77,6 +79,17 @@ static struct slice key_limits_write(const struct key_limits *l, bool as_spec, s
 struct slice key_limits_text(const struct key_limits *l, struct arena *a)
 {
     return key_limits_write(l, false, a);
+}
+
+const char *key_limits_show(const struct key_limits *l, enum key_limit field, struct arena *a)
+{
+    const struct slice value = l->of[field];
+    size_t n = value.n < KEY_LIMITS_SHOWN_BYTES ? value.n : KEY_LIMITS_SHOWN_BYTES;
+
+    while (n > 0 && n < value.n && ((uint8_t)value.p[n] & 0xc0) == 0x80) {
+        n--; /* Do not cut a character. */
+    }
+    return arena_printf(a, "%.*s%s", (int)n, value.p, n < value.n ? "..." : "");
 }
 
 struct spec_key key_limits_parse(const struct key_limits *l, struct arena *a)

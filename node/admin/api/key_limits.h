@@ -30,6 +30,8 @@ const char *key_limits_name(enum key_limit field);
 /* Reads those members of the JSON object @text that are limits. */
 struct key_limits key_limits_read(struct slice text, struct arena *a);
 struct slice key_limits_text(const struct key_limits *l, struct arena *a);
+/* Returns the value of @field for a message, shortened if it is long. */
+const char *key_limits_show(const struct key_limits *l, enum key_limit field, struct arena *a);
 /* Returns a key that has only these limits. If they are not valid together, it is disabled. */
 struct spec_key key_limits_parse(const struct key_limits *l, struct arena *a);
 /* Whether the @field of @key allows nothing that the same field of @bound forbids. */

@@ -107,7 +107,10 @@ static size_t second_key_list_sources(struct second_key *s, bool revoked)
 
     strmap_init(&seen);
     for (struct slice id = SLICE(""); !is_free && second_key_next(s, &id, &r);) {
+        struct second_key_source *same;
         struct key_limits l;
+        struct slice text;
+        bool is_inherited;
         if (second_key_is_revoked(r.spec) != revoked) {
             continue;
         }
@@ -122,15 +125,21 @@ static size_t second_key_list_sources(struct second_key *s, bool revoked)
         if (revoked && !second_key_is_limited(&l)) {
             continue; /* It may have been revoked in order to replace it with a limited one. */
         }
+        is_inherited = l.is_team_made;
         l.is_team_made = false;
         is_free = !second_key_is_limited(&l);
-        if (strmap_put(&seen, key_limits_text(&l, a), s) == NULL) {
+        text = key_limits_text(&l, a);
+        same = strmap_get(&seen, text);
+        if (same == NULL) {
             last = is_free ? &s->sources : last; /* No other source matters then. */
             *last = arena_dup(
                 a,
                 &(struct second_key_source){NULL, arena_slice(a, id), l, key_limits_parse(&l, a)},
                 sizeof **last);
+            (void)strmap_put(&seen, text, *last);
             last = &(*last)->next;
+        } else if (!is_inherited) {
+            same->id = arena_slice(a, id); /* Messages name a key that an admin has limited. */
         }
     }
     n = seen.n_live + any_named;
@@ -237,9 +246,10 @@ bool second_key_create(struct second_key *s, struct cmd_resource_op *op, struct 
             missed == NULL
                 ? "this key would escape the limits, budgets, rate cards or guardrails of its keys"
                 : arena_printf(&c->arena,
-                               "an admin has set %s on its key %.*s, which this key "
+                               "an admin has set %s on its key %.*s to %s, which this key "
                                "would escape",
-                               key_limits_name(field), SLICE_FMT(missed->id)));
+                               key_limits_name(field), SLICE_FMT(missed->id),
+                               key_limits_show(&missed->limits, field, &c->arena)));
     }
     second_key_inherit(c, op, best, &key);
     *ret = best->limits;

@@ -195,13 +195,13 @@ static const char *subtree_hint(struct call *c, enum kind k, struct slice name)
     if (!subtree_may_write_kind(c, k)) {
         return c->is_developer ? " A developer can change prompts, datasets and evaluators." : "";
     }
-    if (subtree_is_development(k) && subtree_find(c, k, name, &old) &&
+    if ((subtree_is_development(k) || k == KIND_KEY) && subtree_find(c, k, name, &old) &&
         !subtree_test(c, &old, subtree_may_replace)) {
         return " This name belongs to another team or is shared by all teams. Choose another one.";
     }
     if (k == KIND_KEY) {
         return " Only an admin can grant permissions beyond the team (can: prompts, see_amounts, "
-               "byok, oidc_group), or bind it to a user of another team.";
+               "byok, oidc_group). Its user and pin.user cannot be users outside the team.";
     }
     if (subtree_find(c, k, name, &old) && subtree_test(c, &old, subtree_may_replace) &&
         admin_set_is_cap(c, &old)) {

@@ -9,10 +9,12 @@ static bool admit_model(struct req *r, struct slice provider, struct slice model
     if (view_key_allows_target(r->view, r->caller.key, provider, model)) {
         return true;
     }
-    (void)req_fail(r, 403, "model_not_allowed",
-                   "This key may not use the model %.*s/%.*s. GET /v1/models lists the allowed "
-                   "models.",
-                   SLICE_FMT(provider), SLICE_FMT(model));
+    (void)req_fail(r, 403, "model_not_allowed", "This key may not use the model %.*s/%.*s. %s",
+                   SLICE_FMT(provider), SLICE_FMT(model),
+                   view_key_allows_name(r->view, r->caller.key, model)
+                       ? "A job needs the provider's own name of an allowed model, not a route or "
+                         "provider/model."
+                       : "GET /v1/models lists the allowed models.");
     return false;
 }
 
@@ -35,6 +37,19 @@ static bool admit_output(struct req *r, const struct spec_survey *s, bool is_der
     return false;
 }
 
+static const char *admit_why_unchecked(struct req *r, const struct spec_object *input,
+                                       enum survey_extent extent)
+{
+    const struct slice fault = input->work.unbounded;
+
+    if (extent != SURVEY_PARTIAL) {
+        return "upload its file through this gateway, once all nodes are upgraded";
+    }
+    return arena_printf(r->arena,
+                        "one of its requests cannot be read, or it names too many models%s%.*s",
+                        fault.n > 0 ? "; " : "", SLICE_FMT(fault));
+}
+
 static bool admit_batch(struct req *r, const struct spec_object *input)
 {
     const struct spec_survey s = batch_survey_of(input);
@@ -50,9 +65,7 @@ static bool admit_batch(struct req *r, const struct spec_object *input)
         (void)req_fail(r, 403, "model_not_allowed",
                        "This key has a list of models or an output limit, and this batch cannot be "
                        "checked against them: %s.",
-                       s.extent == SURVEY_PARTIAL
-                           ? "one of its requests cannot be read, or it names too many models"
-                           : "upload its file through this gateway, once all nodes are upgraded");
+                       admit_why_unchecked(r, input, s.extent));
         return false;
     }
     for (struct slice rest = s.models; rest.n > 0;) {

@@ -76,6 +76,12 @@ static bool batch_goes_on(const struct batch_counter *c)
     return c->file->work.unbounded.n == 0 || c->file->work.survey.extent == SURVEY_COMPLETE;
 }
 
+/* Whether to report the last request: the first without a bound, or an unreadable one. */
+static bool batch_is_cause(const struct batch_counter *c)
+{
+    return c->file->work.unbounded.n == 0 || c->file->work.survey.extent == SURVEY_PARTIAL;
+}
+
 static void batch_survey_end(struct batch_counter *c)
 {
     c->file->work.survey.models = arena_slice(c->arena, buf_slice(&c->models));
@@ -280,7 +286,7 @@ void batch_read(struct slice file, struct arena *a, struct spec_object *ret)
         } else if (slice_trim(line).n > 0) {
             why = batch_line(&c, line);
         }
-        if (why != NULL && ret->work.unbounded.n == 0) {
+        if (why != NULL && batch_is_cause(&c)) {
             ret->work.unbounded = slice_str(arena_printf(a, "line %zu %s", no, why));
         }
     }
@@ -319,7 +325,7 @@ bool batch_read_messages(struct slice body, struct arena *a, struct spec_object 
     yyjson_arr_foreach(yyjson_obj_get(yyjson_doc_get_root(doc), "requests"), i, n, request)
     {
         const char *why = batch_message(&c, yyjson_obj_get(request, "params"));
-        if (why != NULL && ret->work.unbounded.n == 0) {
+        if (why != NULL && batch_is_cause(&c)) {
             ret->work.unbounded = slice_str(arena_printf(a, "requests[%zu] %s", i, why));
         }
         if (!batch_goes_on(&c)) {

@@ -13,7 +13,7 @@
 /* Whether @file begins like the input of a batch. */
 bool batch_is_input(struct slice file);
 /* Fills the model and the work of @ret, with strings in @a. work.unbounded describes the first line
- * whose cost has no bound. */
+ * that cannot be read, or else the first whose cost has no bound. */
 void batch_read(struct slice file, struct arena *a, struct spec_object *ret);
 /* The same for the @body that creates one of Anthropic's message batches. Returns false if it has
  * no list of requests. */
