@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/controls.h"
 #include "base/json.h"
 #include "base/log_queue.h"
 
@@ -93,6 +94,7 @@ void log_format(struct buf *ret, enum log_level level, const char *msg,
         size_t before = ret->n;
         uint64_t items = w.has_item;
         log_one_field(&w, fields);
+        controls_escape_from(ret, before);                  /* The log may go to a terminal. */
         if (ret->full || ret->n + 2 > LOG_LINE_BYTES_MAX) { /* The field does not fit: left out. */
             ret->n = before;
             ret->full = false;

@@ -4,6 +4,7 @@
 #include "base/textfile.h"
 #include "client/output.h"
 #include "client/suggest.h"
+#include "client/terminal.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -39,7 +40,7 @@ int cli_fail(int code, const char *fmt, ...)
             *p = ' ';
         }
     }
-    (void)fprintf(stderr, "quoratectl: %s\n", text);
+    terminal_eprintf("quoratectl: %s\n", text);
     return code;
 }
 

@@ -15,6 +15,7 @@
 #include "base/textfile.h"
 #include "base/version/version.h"
 #include "client/args.h"
+#include "client/terminal.h"
 
 #define HTTP_LONG_US 1000000 /* From then on a terminal is told how far the work is. */
 #define HTTP_REST_US 200000  /* Between two drawings; and a pause that ends a piece of work. */
@@ -261,9 +262,10 @@ static int http_on_progress(void *arg, curl_off_t down_all, curl_off_t down, cur
     p->bytes_now = (uint64_t)(down + up);
     if (now_us - p->began_us >= HTTP_LONG_US && now_us - p->drawn_us >= HTTP_REST_US) {
         p->drawn_us = now_us;
-        (void)fprintf(stderr, "\rworking: %llu s, call %llu, %.1f MB",
-                      (unsigned long long)(now_us - p->began_us) / 1000000,
-                      (unsigned long long)p->calls, (double)(p->bytes + p->bytes_now) / 1e6);
+        terminal_control(stderr, "\r");
+        terminal_eprintf("working: %llu s, call %llu, %.1f MB",
+                         (unsigned long long)(now_us - p->began_us) / 1000000,
+                         (unsigned long long)p->calls, (double)(p->bytes + p->bytes_now) / 1e6);
     }
     return 0;
 }
@@ -286,7 +288,7 @@ static CURLcode http_perform(struct http *h, const struct http_call *c)
     (void)curl_easy_setopt(h->curl, CURLOPT_TIMEOUT_MS, (long)h->timeout_ms);
     code = curl_easy_perform(h->curl);
     if (p->drawn_us != 0) {
-        (void)fputs("\r\033[K", stderr);
+        terminal_control(stderr, "\r\033[K");
     }
     p->bytes += p->bytes_now;
     p->bytes_now = p->drawn_us = 0;
@@ -356,8 +358,8 @@ int http_call(struct http *h, struct http_call *c, struct errmsg *err)
             return rc;
         }
         if (!is_last && !h->patient) {
-            (void)fprintf(stderr, "quoratectl: %s%s; trying the next endpoint\n",
-                          rc ? err->text : h->endpoints[at], rc ? "" : " is not ready (503)");
+            terminal_eprintf("quoratectl: %s%s; trying the next endpoint\n",
+                             rc ? err->text : h->endpoints[at], rc ? "" : " is not ready (503)");
         }
     }
     return rc;

@@ -6,13 +6,16 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/controls.h"
+#include "client/terminal.h"
+
 void output_add_json(struct buf *out, yyjson_val *val)
 {
     size_t n;
     char *text = yyjson_val_write(val, YYJSON_WRITE_PRETTY_TWO_SPACES, &n);
 
     if (text) {
-        buf_add(out, text, n);
+        controls_escape(&(struct controls){0}, slice_of(text, n), out);
         buf_add_u8(out, '\n');
         free(text);
     }
@@ -51,8 +54,10 @@ static void output_add_yaml_text(struct buf *out, struct slice s)
     if (output_is_plain(s)) {
         buf_add_slice(out, s);
     } else {
+        const size_t from = out->n;
         jsonw_init(&w, out);
         jsonw_slice(&w, s);
+        controls_escape_from(out, from); /* YAML does not allow them, even in quotes. */
     }
 }
 
@@ -166,9 +171,7 @@ bool output_is_closed(void)
 
 void output_flush(struct buf *out)
 {
-    if (out->n > 0) {
-        (void)fwrite(out->p, 1, out->n, stdout);
-    }
+    (void)terminal_write(buf_slice(out));
     (void)fflush(stdout);
     buf_clear(out);
 }

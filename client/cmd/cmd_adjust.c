@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
+#include "client/terminal.h"
 
 /* The key makes a change happen once, however often it is sent: the next endpoint is tried when one
  * does not answer. */
@@ -66,8 +67,8 @@ int cmd_budget_adjust(struct cli *cli)
     jsonw_obj_end(&w);
     rc = adjust_send(cli, cli->args.words[0], "adjust", &body);
     if (rc == CLI_OK) {
-        (void)printf("budget %s: %s %s\n", cli->args.words[0],
-                     amount[0] == '-' ? "charged" : "refunded", amount + strspn(amount, "+-"));
+        terminal_printf("budget %s: %s %s\n", cli->args.words[0],
+                        amount[0] == '-' ? "charged" : "refunded", amount + strspn(amount, "+-"));
     }
     buf_deinit(&body);
     return rc;
@@ -113,8 +114,8 @@ int cmd_budget_override(struct cli *cli)
     jsonw_obj_end(&w);
     rc = adjust_send(cli, cli->args.words[0], "override", &body);
     if (rc == CLI_OK) {
-        (void)printf("budget %s: %s\n", cli->args.words[0],
-                     clear ? "override cleared" : "overridden");
+        terminal_printf("budget %s: %s\n", cli->args.words[0],
+                        clear ? "override cleared" : "overridden");
     }
     buf_deinit(&body);
     return rc;
@@ -141,7 +142,7 @@ static int resolve_one(struct cli *cli, const char *name)
     jsonw_obj_end(&w);
     rc = adjust_send(cli, name, "resolve", &body);
     if (rc == CLI_OK) {
-        (void)printf("budget %s: %s resolved\n", name, node ? node : "unconfirmed spending");
+        terminal_printf("budget %s: %s resolved\n", name, node ? node : "unconfirmed spending");
     }
     buf_deinit(&body);
     return rc;
@@ -184,7 +185,7 @@ static int resolve_all(struct cli *cli, const char *node)
         }
     }
     if (rc == CLI_OK && done == 0) {
-        (void)printf("no budget has presumed spending of node %s\n", node);
+        terminal_printf("no budget has presumed spending of node %s\n", node);
     }
     yyjson_doc_free(doc);
     return rc;

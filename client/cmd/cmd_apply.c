@@ -10,6 +10,7 @@
 #include "client/cmd/cmd_apply.h"
 #include "client/output.h"
 #include "client/prune.h"
+#include "client/terminal.h"
 
 /* Sealed secrets and the hashes of new keys make a command larger than its JSON. */
 #define APPLY_PART_BYTES (512u << 10)
@@ -22,10 +23,10 @@ static void apply_show_keys(yyjson_val *keys)
 
     yyjson_arr_foreach(keys, i, n, key)
     {
-        (void)printf("key %s: %s\n", cli_text(key, "id", "-"), cli_text(key, "secret", "-"));
+        terminal_printf("key %s: %s\n", cli_text(key, "id", "-"), cli_text(key, "secret", "-"));
     }
     if (yyjson_arr_size(keys) > 0) {
-        (void)fprintf(stderr, "Save these key secrets now: they will not be shown again.\n");
+        terminal_eprintf("Save these key secrets now: they will not be shown again.\n");
     }
 }
 
@@ -38,11 +39,11 @@ static void apply_show_pruned(const struct file *f)
     (void)json_parse_raw_numbers(f->deletions, &doc, NULL);
     yyjson_arr_foreach(yyjson_doc_get_root(doc), i, n, item)
     {
-        (void)printf("%s %s: deleted\n", cli_text(item, "kind", ""), cli_text(item, "name", ""));
+        terminal_printf("%s %s: deleted\n", cli_text(item, "kind", ""), cli_text(item, "name", ""));
     }
     yyjson_doc_free(doc);
-    (void)printf("pruned: %u resource%s of the owner %.*s\n", f->n_deletions,
-                 f->n_deletions == 1 ? "" : "s", SLICE_FMT(f->owner));
+    terminal_printf("pruned: %u resource%s of the owner %.*s\n", f->n_deletions,
+                    f->n_deletions == 1 ? "" : "s", SLICE_FMT(f->owner));
 }
 
 /* Of the resources from @at up to @next. */
@@ -54,8 +55,8 @@ static void apply_show(struct cli *cli, yyjson_val *answer, const struct file *f
     if (cli->args.output != OUTPUT_TABLE) {
         output_print(cli->args.output, answer);
     } else {
-        (void)printf("applied: %u resource%s, revision %s\n", n, n == 1 ? "" : "s",
-                     cli_text(answer, "revision", "-"));
+        terminal_printf("applied: %u resource%s, revision %s\n", n, n == 1 ? "" : "s",
+                        cli_text(answer, "revision", "-"));
         if (next == f->n && f->owner.n > 0) {
             apply_show_pruned(f);
         }
@@ -140,15 +141,14 @@ static void export_note(struct buf *missing, unsigned *n_keys, const char *kind,
 static void export_say(const struct buf *missing, unsigned n_keys)
 {
     if (missing->n > 0) {
-        (void)fprintf(stderr,
-                      "Another cluster cannot decrypt the following secrets. Add them to the file, "
-                      "or export with\n--with-secrets KEY, where KEY is the output of 'quoratectl "
-                      "cluster key' on that cluster.\n  %.*s\n",
-                      (int)missing->n, missing->p);
+        terminal_eprintf(
+            "Another cluster cannot decrypt the following secrets. Add them to the file, "
+            "or export with\n--with-secrets KEY, where KEY is the output of 'quoratectl "
+            "cluster key' on that cluster.\n  %.*s\n",
+            (int)missing->n, missing->p);
     }
     if (n_keys > 0) {
-        (void)fprintf(
-            stderr,
+        terminal_eprintf(
             "Applying this file to another cluster creates and prints new secrets for %u key%s.\n",
             n_keys, n_keys == 1 ? "" : "s");
     }

@@ -11,6 +11,7 @@
 #include "base/crypto.h"
 #include "base/jsonw.h"
 #include "client/cmd/cmd.h"
+#include "client/terminal.h"
 
 static const struct table_column audit_columns[] = {
     {"no", "NO", true},          {"at", "AT", false},         {"who", "WHO", false},
@@ -185,8 +186,8 @@ static int audit_report(const struct audit_walk *w)
             (unsigned long long)w->known->no);
     }
     hex_encode(w->at.hash, sizeof w->at.hash, hex);
-    (void)printf("%llu records, verified\nlast: %llu:%s\n", (unsigned long long)w->n,
-                 (unsigned long long)w->at.no, hex);
+    terminal_printf("%llu records, verified\nlast: %llu:%s\n", (unsigned long long)w->n,
+                    (unsigned long long)w->at.no, hex);
     return CLI_OK;
 }
 

@@ -10,6 +10,7 @@
 #include "client/cmd/cmd.h"
 #include "client/cmd/cmd_budget_brief.h"
 #include "client/output.h"
+#include "client/terminal.h"
 
 #define BUDGET_WATCH_MS  2000
 #define BUDGET_REPORT_MS 1200 /* Within this time, every node has reported its spending. */
@@ -98,9 +99,9 @@ static void budget_show_overrides(yyjson_val *rows)
     yyjson_arr_foreach(rows, i, n, row)
     {
         if (yyjson_obj_get(row, "override_until")) {
-            (void)printf("\n%s: the limit is overridden to %s until %s, then returns to %s\n",
-                         cli_text(row, "name", ""), cli_text(row, "limit", ""),
-                         cli_text(row, "override_until", ""), cli_text(row, "stated_limit", ""));
+            terminal_printf("\n%s: the limit is overridden to %s until %s, then returns to %s\n",
+                            cli_text(row, "name", ""), cli_text(row, "limit", ""),
+                            cli_text(row, "override_until", ""), cli_text(row, "stated_limit", ""));
         }
     }
 }
@@ -158,7 +159,7 @@ static void budget_show(struct cli *cli, yyjson_val *rows, bool one)
         budget_show_overrides(rows);
     }
     if (one && yyjson_arr_size(nodes)) {
-        (void)putchar('\n');
+        terminal_printf("\n");
         cli_show(cli, nodes, budget_node_columns, ARRAY_LEN(budget_node_columns));
     }
 }
@@ -183,7 +184,7 @@ static int budget_status_once(struct cli *cli, bool clear)
     }
     if (rc == CLI_OK) {
         if (clear) {
-            (void)fputs("\033[H\033[2J", stdout);
+            terminal_control(stdout, "\033[H\033[2J");
         }
         budget_show(cli, yyjson_doc_get_root(doc), one);
     }

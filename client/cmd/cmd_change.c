@@ -10,6 +10,7 @@
 #include "base/jsonw.h"
 #include "client/cmd/cmd.h"
 #include "client/cmd/titles.h"
+#include "client/terminal.h"
 
 #define CHANGE_BYTES_MAX 4096
 
@@ -33,7 +34,7 @@ static int change_purge(struct cli *cli, const char *route)
     rc = path.full ? cli_fail(CLI_USAGE, "the name is too long")
                    : cli_call(cli, "PATCH", path.p, &body, &doc);
     if (rc == CLI_OK) {
-        (void)printf("route %s: purged\n", route);
+        terminal_printf("route %s: purged\n", route);
         cli_warn(yyjson_doc_get_root(doc));
     }
     yyjson_doc_free(doc);

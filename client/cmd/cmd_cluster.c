@@ -7,6 +7,7 @@
 #include "base/os/os.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
+#include "client/terminal.h"
 
 static const struct table_column cluster_columns[] = {
     {"name", "NAME", false},
@@ -38,15 +39,15 @@ static void cluster_show_data(yyjson_val *data)
     const char *authored = cli_text(yyjson_obj_get(data, "authored"), "under_replicated", "0");
 
     if (strcmp(few, "0") != 0 || strcmp(lost, "0") != 0) {
-        (void)printf("\nrecords: %s stored, %s under-replicated, %s lost\n",
-                     cli_text(records, "rows", "0"), few, lost);
+        terminal_printf("\nrecords: %s stored, %s under-replicated, %s lost\n",
+                        cli_text(records, "rows", "0"), few, lost);
     }
     if (strcmp(old, "0") != 0) {
-        (void)printf("\nrecords: %s copies from before the upgrade are still to be converted\n",
-                     old);
+        terminal_printf("\nrecords: %s copies from before the upgrade are still to be converted\n",
+                        old);
     }
     if (strcmp(authored, "0") != 0) {
-        (void)printf("\ndatasets, experiments and scores: %s under-replicated\n", authored);
+        terminal_printf("\ndatasets, experiments and scores: %s under-replicated\n", authored);
     }
 }
 
@@ -65,17 +66,18 @@ int cmd_cluster_status(struct cli *cli)
     } else {
         const char *leader = cli_text(root, "leader", "");
         const char *hold = cli_text(root, "feature_level_hold", "");
-        (void)printf("leader %s, term %s\n", leader[0] ? leader : "none",
-                     cli_text(root, "term", "-"));
+        terminal_printf("leader %s, term %s\n", leader[0] ? leader : "none",
+                        cli_text(root, "term", "-"));
         if (hold[0]) {
-            (void)printf("feature level %s of %s, held at %s until 'quoratectl cluster finalize'\n",
-                         cli_text(root, "feature_level", "-"),
-                         cli_text(root, "feature_level_known", "-"), hold);
+            terminal_printf(
+                "feature level %s of %s, held at %s until 'quoratectl cluster finalize'\n",
+                cli_text(root, "feature_level", "-"), cli_text(root, "feature_level_known", "-"),
+                hold);
         }
-        (void)putchar('\n');
+        terminal_printf("\n");
         cli_show(cli, yyjson_obj_get(root, "members"), cluster_columns, ARRAY_LEN(cluster_columns));
         if (yyjson_arr_size(yyjson_obj_get(root, "gateways")) > 0) {
-            (void)putchar('\n');
+            terminal_printf("\n");
             cli_show(cli, yyjson_obj_get(root, "gateways"), gateway_columns,
                      ARRAY_LEN(gateway_columns));
         }
@@ -92,7 +94,7 @@ int cmd_cluster_key(struct cli *cli)
     int rc = cli_get(cli, "/admin/v1/cluster", &doc);
 
     if (rc == CLI_OK) {
-        (void)printf("%s\n", cli_text(yyjson_doc_get_root(doc), "public_key", ""));
+        terminal_printf("%s\n", cli_text(yyjson_doc_get_root(doc), "public_key", ""));
     }
     yyjson_doc_free(doc);
     return rc;

@@ -7,6 +7,7 @@
 #include "base/jsonw.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
+#include "client/terminal.h"
 
 static const struct comment_object {
     const char *word, *type;
@@ -164,7 +165,7 @@ int cmd_comment_add(struct cli *cli)
     rc = path.full ? cli_fail(CLI_USAGE, "the team's name is too long")
                    : cli_call(cli, "POST", path.p, &body, &doc);
     if (rc == CLI_OK) {
-        (void)printf("comment %s: added\n", cli_text(yyjson_doc_get_root(doc), "id", ""));
+        terminal_printf("comment %s: added\n", cli_text(yyjson_doc_get_root(doc), "id", ""));
     }
     yyjson_doc_free(doc);
     buf_deinit(&body);

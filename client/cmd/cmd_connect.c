@@ -11,6 +11,7 @@
 #include "client/connect/files.h"
 #include "client/login/gateway.h"
 #include "client/login/login.h"
+#include "client/terminal.h"
 
 #define CONNECT_NO_KEY "YOUR_KEY"
 
@@ -78,7 +79,7 @@ static int connect_create_key(struct connect *c)
     if (rc == CLI_OK) {
         yyjson_val *root = yyjson_doc_get_root(doc);
         c->target.key = arena_strdup(&c->arena, slice_str(cli_text(root, "secret", "")));
-        (void)fprintf(stderr, "key %s: created\n", cli_text(root, "id", ""));
+        terminal_eprintf("key %s: created\n", cli_text(root, "id", ""));
     }
     yyjson_doc_free(doc);
     return rc;
@@ -283,7 +284,7 @@ int cmd_connect(struct cli *cli)
         connect_warn_of_overrides(&c);
     }
     if (rc == CLI_OK && writes) {
-        (void)printf("Run %s to use %s.\n", c.agent->command, c.target.url);
+        terminal_printf("Run %s to use %s.\n", c.agent->command, c.target.url);
     }
     http_deinit(&c.gateway);
     arena_deinit(&c.arena);

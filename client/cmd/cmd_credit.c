@@ -6,6 +6,7 @@
 #include "base/jsonw.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
+#include "client/terminal.h"
 
 static const struct table_column credit_budget_columns[] = {
     {"budget", "BUDGET", false},  {"each", "EACH", false},       {"accounts", "ACCOUNTS", true},
@@ -55,7 +56,7 @@ static int credit_show_csv(yyjson_val *items, const struct table_column *columns
 
     buf_init(&out, SIZE_MAX);
     table_add_csv(&out, columns, n, items, true);
-    if (fwrite(out.p, 1, out.n, stdout) != out.n) {
+    if (!terminal_write(buf_slice(&out))) {
         rc = cli_fail(CLI_REFUSED, "cannot write to standard output");
     }
     buf_deinit(&out);
@@ -145,10 +146,10 @@ static int credit_book(struct cli *cli, const char *type, const char *done)
     root = yyjson_doc_get_root(doc);
     account = yyjson_obj_get(root, "account");
     if (rc == CLI_OK) {
-        (void)printf("%s USD %s%s; the balance is %s USD\n",
-                     cli_text(yyjson_obj_get(root, "entry"), "amount", "?"),
-                     yyjson_is_true(yyjson_obj_get(root, "repeated")) ? "already " : "", done,
-                     cli_text(account, "balance", "?"));
+        terminal_printf("%s USD %s%s; the balance is %s USD\n",
+                        cli_text(yyjson_obj_get(root, "entry"), "amount", "?"),
+                        yyjson_is_true(yyjson_obj_get(root, "repeated")) ? "already " : "", done,
+                        cli_text(account, "balance", "?"));
     }
     if (rc == CLI_OK && yyjson_obj_get(account, "alias_of") != NULL) {
         (void)cli_fail(CLI_OK, "this customer is an alias, and the person's logins do not use its "
@@ -192,8 +193,8 @@ int cmd_credit_release(struct cli *cli)
     }
     rc = credit_post(cli, "/admin/v1/credit/release", members, &doc);
     if (rc == CLI_OK) {
-        (void)printf("accounts released: %s\n",
-                     yyjson_get_raw(yyjson_obj_get(yyjson_doc_get_root(doc), "accounts")));
+        terminal_printf("accounts released: %s\n",
+                        yyjson_get_raw(yyjson_obj_get(yyjson_doc_get_root(doc), "accounts")));
     }
     yyjson_doc_free(doc);
     return rc;
@@ -210,9 +211,9 @@ int cmd_credit_resume(struct cli *cli)
     }
     rc = credit_post(cli, "/admin/v1/credit/resume", members, &doc);
     if (rc == CLI_OK) {
-        (void)puts(yyjson_is_true(yyjson_obj_get(yyjson_doc_get_root(doc), "resumed"))
-                       ? "prepaid budgets accept requests again"
-                       : "prepaid credit was not suspended");
+        terminal_printf("%s\n", yyjson_is_true(yyjson_obj_get(yyjson_doc_get_root(doc), "resumed"))
+                                    ? "prepaid budgets accept requests again"
+                                    : "prepaid credit was not suspended");
     }
     yyjson_doc_free(doc);
     return rc;

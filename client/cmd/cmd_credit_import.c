@@ -7,6 +7,7 @@
 #include "base/csv.h"
 #include "base/jsonw.h"
 #include "client/cmd/cmd.h"
+#include "client/terminal.h"
 
 #define IMPORT_BYTES_MAX   (1024u << 20)
 #define IMPORT_BATCH       500 /* The most that one call takes. */
@@ -170,7 +171,7 @@ int cmd_credit_import(struct cli *cli)
     rc = import_pass(&m, buf_slice(&text), false); /* A damaged file books nothing. */
     rc = rc != CLI_OK ? rc : import_pass(&m, buf_slice(&text), true);
     if (rc == CLI_OK) {
-        (void)printf("entries booked: %llu; already booked: %llu\n", m.booked, m.repeated);
+        terminal_printf("entries booked: %llu; already booked: %llu\n", m.booked, m.repeated);
     }
     buf_deinit(&m.field);
     buf_deinit(&m.body);

@@ -12,6 +12,7 @@
 #include "client/doctor/checks.h"
 #include "client/doctor/facts.h"
 #include "client/output.h"
+#include "client/terminal.h"
 
 static const struct table_column doctor_columns[] = {
     {"check", "CHECK", false}, {"status", "STATUS", false}, {"detail", "DETAIL", false}};
@@ -66,8 +67,7 @@ static int doctor_save(const char *name, yyjson_mut_doc *bundle)
     if (fclose(f) != 0 || !is_written) {
         return cli_fail(CLI_REFUSED, "%s: %s", name, strerror(errno));
     }
-    (void)fprintf(stderr, "%s: saved. It has names, addresses and amounts, and no secrets.\n",
-                  name);
+    terminal_eprintf("%s: saved. It has names, addresses and amounts, and no secrets.\n", name);
     return CLI_OK;
 }
 

@@ -2,13 +2,14 @@
 #include <stdio.h>
 
 #include "client/cmd/cmd.h"
+#include "client/terminal.h"
 
 static void erase_print_count(yyjson_val *report, const char *member, const char *label)
 {
     yyjson_val *n = yyjson_obj_get(report, member); /* Numbers are kept as text. */
 
     if (yyjson_is_raw(n)) {
-        (void)printf("  %s: %.*s\n", label, (int)yyjson_get_len(n), yyjson_get_raw(n));
+        terminal_printf("  %s: %.*s\n", label, (int)yyjson_get_len(n), yyjson_get_raw(n));
     }
 }
 
@@ -20,20 +21,20 @@ static void erase_print_report(yyjson_val *report)
     if (kept == NULL) { /* The server has an earlier version. */
         return;
     }
-    (void)puts("Found:");
+    terminal_printf("Found:\n");
     erase_print_count(report, "records", "Requests and spans");
     erase_print_count(report, "traces", "Traces");
     erase_print_count(report, "sessions", "Sessions");
     erase_print_count(report, "mcp_logins", "Logins at MCP servers");
-    (void)puts("Kept:");
+    terminal_printf("Kept:\n");
     yyjson_arr_foreach(kept, i, n, entry)
     {
-        (void)printf("  %.*s", SLICE_FMT(json_slice(yyjson_obj_get(entry, "message"))));
+        terminal_printf("  %.*s", SLICE_FMT(json_slice(yyjson_obj_get(entry, "message"))));
         yyjson_arr_foreach(yyjson_obj_get(entry, "ids"), k, n_ids, id)
         {
-            (void)printf("%s %.*s", k > 0 ? "," : ":", SLICE_FMT(json_slice(id)));
+            terminal_printf("%s %.*s", k > 0 ? "," : ":", SLICE_FMT(json_slice(id)));
         }
-        (void)putchar('\n');
+        terminal_printf("\n");
     }
 }
 
@@ -58,8 +59,8 @@ int cmd_erase(struct cli *cli)
                    : cli_call(cli, "DELETE", path.p, NULL, &doc);
     if (rc == CLI_OK) {
         yyjson_val *names = yyjson_obj_get(yyjson_doc_get_root(doc), "audit_names");
-        (void)printf("%s %s: erased, and named %.*s in the audit log\n", what, id,
-                     SLICE_FMT(json_slice(yyjson_arr_get_first(names))));
+        terminal_printf("%s %s: erased, and named %.*s in the audit log\n", what, id,
+                        SLICE_FMT(json_slice(yyjson_arr_get_first(names))));
         erase_print_report(yyjson_doc_get_root(doc));
     }
     yyjson_doc_free(doc);

@@ -11,6 +11,7 @@
 #include "base/jsonw.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
+#include "client/terminal.h"
 
 #define EVENTS_LINE_BYTES_MAX (64u << 10)
 #define EVENTS_AGAIN_MS       1000
@@ -135,7 +136,7 @@ static void events_print_row(yyjson_val *event)
         table_add_cell(&out, table_at(yyjson_doc_get_root(row), events_columns[i].key));
     }
     yyjson_doc_free(row);
-    (void)printf("%.*s\n", SLICE_FMT(buf_slice(&out)));
+    terminal_printf("%.*s\n", SLICE_FMT(buf_slice(&out)));
     buf_deinit(&out);
 }
 
@@ -148,10 +149,10 @@ static void events_print(const struct cli *cli, yyjson_val *event)
     } else if (cli->args.output == OUTPUT_JSON) { /* One a line. */
         buf_init(&out, EVENTS_LINE_BYTES_MAX);
         cli_add_json(&out, event);
-        (void)printf("%.*s\n", SLICE_FMT(buf_slice(&out)));
+        terminal_printf("%.*s\n", SLICE_FMT(buf_slice(&out)));
         buf_deinit(&out);
     } else {
-        (void)puts("---");
+        terminal_printf("---\n");
         output_print(cli->args.output, event);
     }
     (void)fflush(stdout);
@@ -175,8 +176,8 @@ static void events_line(struct events_follow *f, struct slice line)
         (void)snprintf(f->last, sizeof f->last, "%s", cli_text(root, "id", ""));
         events_print(f->cli, root);
     } else {
-        (void)fprintf(stderr, "quoratectl: events %s to %s are no longer retained\n",
-                      cli_text(root, "from", "?"), cli_text(root, "to", "?"));
+        terminal_eprintf("quoratectl: events %s to %s are no longer retained\n",
+                         cli_text(root, "from", "?"), cli_text(root, "to", "?"));
     }
     yyjson_doc_free(doc);
 }
@@ -238,7 +239,7 @@ static int events_follow(struct cli *cli)
         (void)snprintf(f.last, sizeof f.last, "%s", since);
     }
     while ((rc = events_follow_once(&f)) == CLI_UNREACHABLE && !ferror(stdout)) {
-        (void)fputs("quoratectl: the event stream ended; reconnecting\n", stderr);
+        terminal_eprintf("quoratectl: the event stream ended; reconnecting\n");
         (void)poll(NULL, 0, EVENTS_AGAIN_MS);
         cli->http.at = (cli->http.at + 1) % cli->http.n_endpoints;
     }
@@ -362,8 +363,8 @@ int cmd_webhook_test(struct cli *cli)
     if (rc == CLI_OK) {
         rc = yyjson_is_true(yyjson_obj_get(result, "good")) ? CLI_OK : CLI_REFUSED;
         if (cli->args.output == OUTPUT_TABLE) {
-            (void)printf("Test %s: %s.\n", rc == CLI_OK ? "passed" : "failed",
-                         cli_text(result, "says", ""));
+            terminal_printf("Test %s: %s.\n", rc == CLI_OK ? "passed" : "failed",
+                            cli_text(result, "says", ""));
         } else {
             output_print(cli->args.output, result);
         }

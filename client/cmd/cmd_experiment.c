@@ -8,6 +8,7 @@
 #include "base/split.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
+#include "client/terminal.h"
 
 #define EXPERIMENT_POLL_MS    500
 #define EXPERIMENT_CELL_BYTES 100
@@ -296,8 +297,8 @@ int cmd_experiment_run(struct cli *cli)
             table_add_cell(&text, id);
         }
         buf_add_u8(&text, 0);
-        (void)fprintf(stderr, "For the results of each item, run: quoratectl dataset show %s %s\n",
-                      cli->args.words[0], text.p);
+        terminal_eprintf("For the results of each item, run: quoratectl dataset show %s %s\n",
+                         cli->args.words[0], text.p);
         rc = experiment_wait(cli, text.p);
     }
     yyjson_doc_free(doc);

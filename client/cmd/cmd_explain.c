@@ -7,6 +7,7 @@
 #include "client/explain.h"
 #include "client/output.h"
 #include "client/suggest.h"
+#include "client/terminal.h"
 
 /* A word that names no kind is the id of a request: its nodes know it. */
 int cmd_explain(struct cli *cli)
@@ -84,7 +85,7 @@ int cmd_completion(struct cli *cli)
 
     for (unsigned i = 0; i < 3; i++) {
         if (strcmp(cli->args.words[0], scripts[i][0]) == 0) {
-            (void)fputs(scripts[i][1], stdout);
+            terminal_printf("%s", scripts[i][1]);
             return CLI_OK;
         }
     }

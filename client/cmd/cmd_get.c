@@ -8,6 +8,7 @@
 #include "client/cmd/cmd_quota.h"
 #include "client/cmd/titles.h"
 #include "client/output.h"
+#include "client/terminal.h"
 
 #define GET_COLUMNS_MAX    6
 #define GET_USED_BYTES_MAX 6000 /* Of a URL. */
@@ -160,8 +161,8 @@ static int get_prices(struct cli *cli, yyjson_val *used)
         yyjson_arr_foreach(yyjson_obj_get(yyjson_doc_get_root(doc), "items"), i, n, row)
         {
             if (cli->args.output == OUTPUT_TABLE && cli_text(row, "unit", NULL) != NULL) {
-                (void)printf("%s costs %s USD per %s\n", cli_text(row, "name", ""),
-                             cli_text(row, "usd_per_unit", ""), cli_text(row, "unit", ""));
+                terminal_printf("%s costs %s USD per %s\n", cli_text(row, "name", ""),
+                                cli_text(row, "usd_per_unit", ""), cli_text(row, "unit", ""));
             }
         }
     }
@@ -186,7 +187,7 @@ static int get_models(struct cli *cli)
         {
             const char *requests = cli_text(row, "unpriced_requests", "0");
             if (strcmp(requests, "0") != 0) {
-                (void)printf(
+                terminal_printf(
                     "%s/%s has no price: %s requests in the last 7 days have an unknown cost\n",
                     cli_text(row, "provider", ""), cli_text(row, "model", ""), requests);
             }
@@ -297,7 +298,7 @@ static int get_model(struct cli *cli, const char *name)
         buf_deinit(&out);
     }
     if (rc == CLI_OK && model != NULL && cli->args.output == OUTPUT_TABLE) {
-        (void)fputs(has_resource ? "\n" : "", stdout);
+        terminal_printf("%s", has_resource ? "\n" : "");
         cmd_model_show(cli, model);
     }
     yyjson_doc_free(doc);
@@ -343,7 +344,7 @@ int cmd_delete(struct cli *cli)
     rc = path.full ? cli_fail(CLI_USAGE, "the name is too long")
                    : cli_call(cli, "DELETE", path.p, NULL, &doc);
     if (rc == CLI_OK) {
-        (void)printf("%s %s: deleted\n", kind, cli->args.words[1]);
+        terminal_printf("%s %s: deleted\n", kind, cli->args.words[1]);
         cli_warn(yyjson_doc_get_root(doc));
     }
     yyjson_doc_free(doc);

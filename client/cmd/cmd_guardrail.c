@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
+#include "client/terminal.h"
 
 #define GUARDRAIL_TEXT_BYTES_MAX (1u << 20)
 
@@ -12,9 +13,9 @@ static void guardrail_print_text(struct slice text)
 {
     for (size_t i = 0; i < text.n; i++) {
         unsigned char c = (unsigned char)text.p[i];
-        (void)putchar((c < ' ' && c != '\n' && c != '\t') || c == 0x7f ? '?' : c);
+        terminal_printf("%c", (c < ' ' && c != '\n' && c != '\t') || c == 0x7f ? '?' : c);
     }
-    (void)putchar('\n');
+    terminal_printf("\n");
 }
 
 static void guardrail_print_tags(yyjson_val *tags)
@@ -24,7 +25,7 @@ static void guardrail_print_tags(yyjson_val *tags)
 
     yyjson_obj_foreach(tags, i, n, name, value)
     {
-        (void)printf("tag.%.*s: ", SLICE_FMT(json_slice(name)));
+        terminal_printf("tag.%.*s: ", SLICE_FMT(json_slice(name)));
         guardrail_print_text(json_slice(value));
     }
 }
@@ -45,7 +46,7 @@ static int guardrail_show(struct cli *cli, yyjson_val *root)
         if (yyjson_arr_size(findings) > 0) {
             cli_show(cli, findings, columns, ARRAY_LEN(columns));
         }
-        (void)printf("result: %s\n", result);
+        terminal_printf("result: %s\n", result);
         guardrail_print_tags(yyjson_obj_get(root, "tags"));
         if (strcmp(result, "redacted") == 0) {
             guardrail_print_text(json_slice(yyjson_obj_get(root, "text")));

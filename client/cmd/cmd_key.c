@@ -6,6 +6,7 @@
 #include "base/split.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
+#include "client/terminal.h"
 
 #define KEY_BODY_BYTES_MAX (64u << 10)
 
@@ -24,11 +25,11 @@ static void key_show(struct cli *cli, yyjson_val *answer)
     output_flush(&out);
     buf_deinit(&out);
     if (yyjson_obj_get(answer, "created_user")) {
-        (void)fprintf(stderr, "The user %s is new, and was created.\n",
-                      cli_text(answer, "created_user", ""));
+        terminal_eprintf("The user %s is new, and was created.\n",
+                         cli_text(answer, "created_user", ""));
     }
     if (yyjson_obj_get(answer, "secret")) {
-        (void)fprintf(stderr, "Save the secret now: it will not be shown again.\n");
+        terminal_eprintf("Save the secret now: it will not be shown again.\n");
     }
 }
 
@@ -128,8 +129,9 @@ int cmd_key_status(struct cli *cli)
     } else if (rc == CLI_OK &&
                yyjson_is_null(table_at(yyjson_doc_get_root(doc), "last_batch_at")) &&
                table_at(yyjson_doc_get_root(doc), "refused") == NULL) {
-        (void)puts("No spans have arrived with this key. Check the SDK's URL and key, and that it "
-                   "flushes before exiting.");
+        terminal_printf(
+            "No spans have arrived with this key. Check the SDK's URL and key, and that it "
+            "flushes before exiting.\n");
     } else if (rc == CLI_OK) {
         table_add_facts(&text, facts, ARRAY_LEN(facts), yyjson_doc_get_root(doc));
         output_flush(&text);
@@ -179,7 +181,7 @@ int cmd_key_rotate(struct cli *cli)
     rc = key_post(cli, "rotate", &body, &doc);
     if (rc == CLI_OK) {
         key_show(cli, yyjson_doc_get_root(doc));
-        (void)fprintf(stderr, "The old secret stays valid for %s.\n", overlap);
+        terminal_eprintf("The old secret stays valid for %s.\n", overlap);
     }
     yyjson_doc_free(doc);
     buf_deinit(&body);
@@ -196,7 +198,7 @@ int cmd_key_revoke(struct cli *cli)
     buf_add_str(&body, "{}");
     rc = key_post(cli, "revoke", &body, &doc);
     if (rc == CLI_OK) {
-        (void)printf("key %s: revoked\n", cli->args.words[0]);
+        terminal_printf("key %s: revoked\n", cli->args.words[0]);
         cli_warn(yyjson_doc_get_root(doc));
     }
     yyjson_doc_free(doc);

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
+#include "client/terminal.h"
 
 static const struct table_column limit_columns[] = {
     {"name", "NAME", false},  {"of", "OF", false},    {"rate", "RATE", false},
@@ -28,16 +29,16 @@ static void limit_show_shares(struct cli *cli, yyjson_val *item)
     if (shares == NULL) {
         return;
     }
-    (void)printf("\nShares of %s %s, %s%s\n", cli_text(item, "of", ""), cli_text(item, "name", ""),
-                 cli_text(item, "rate", ""),
-                 yyjson_is_true(yyjson_obj_get(item, "queues"))
-                     ? ""
-                     : " (no queue: requests wait at most a second)");
+    terminal_printf("\nShares of %s %s, %s%s\n", cli_text(item, "of", ""),
+                    cli_text(item, "name", ""), cli_text(item, "rate", ""),
+                    yyjson_is_true(yyjson_obj_get(item, "queues"))
+                        ? ""
+                        : " (no queue: requests wait at most a second)");
     cli_show(cli, shares, limit_share_columns, ARRAY_LEN(limit_share_columns));
     yyjson_arr_foreach(yyjson_obj_get(item, "missing_nodes"), i, n, node)
     {
-        (void)printf("Node %.*s did not respond, and is not included.\n",
-                     SLICE_FMT(json_slice(node)));
+        terminal_printf("Node %.*s did not respond, and is not included.\n",
+                        SLICE_FMT(json_slice(node)));
     }
 }
 
@@ -50,7 +51,7 @@ static void limit_show_nodes(struct cli *cli, yyjson_val *items)
     {
         yyjson_val *nodes = yyjson_obj_get(item, "nodes");
         if (yyjson_arr_size(nodes) > 0) {
-            (void)printf("\n%s\n", cli_text(item, "rate", ""));
+            terminal_printf("\n%s\n", cli_text(item, "rate", ""));
             cli_show(cli, nodes, limit_node_columns, ARRAY_LEN(limit_node_columns));
         }
     }

@@ -12,6 +12,7 @@
 #include "client/cmd/cmd.h"
 #include "client/login/login.h"
 #include "client/output.h"
+#include "client/terminal.h"
 
 #define LOGIN_INTERVAL_S     5 /* The default of RFC 8628, and what slow_down adds. */
 #define LOGIN_INTERVAL_S_MAX 60
@@ -87,9 +88,9 @@ static int login_authorize(struct login *l, struct arena *a)
     int rc = CLI_OK;
 
     if (r.status == 200 && device_code[0] != 0) {
-        (void)fprintf(stderr, "Open this page, and check that it shows the code %s:\n\n  %s\n\n",
-                      login_text(r.body, "user_code", a),
-                      login_text(r.body, "verification_uri_complete", a));
+        terminal_eprintf("Open this page, and check that it shows the code %s:\n\n  %s\n\n",
+                         login_text(r.body, "user_code", a),
+                         login_text(r.body, "verification_uri_complete", a));
     } else if (r.status == 0 || r.status >= 500) {
         rc = cli_fail(CLI_UNREACHABLE, "%s", r.why);
     } else {
@@ -141,8 +142,8 @@ int cmd_login(struct cli *cli)
     rc = rc ? rc : login_authorize(&l, &a);
     rc = rc ? rc : login_replace(&l, &a);
     if (rc == CLI_OK) {
-        (void)printf("Logged in to %s as %s%s%s.\n", l.url, l.user,
-                     l.team[0] != 0 ? ", for the team " : "", l.team);
+        terminal_printf("Logged in to %s as %s%s%s.\n", l.url, l.user,
+                        l.team[0] != 0 ? ", for the team " : "", l.team);
     }
     arena_deinit(&a);
     return rc;
@@ -164,8 +165,8 @@ static int login_end(const struct login *l, bool force, struct arena *a)
     }
     rc = login_remove(a);
     if (rc == CLI_OK) {
-        (void)printf(why == NULL ? "Logged out of %s.\n" : "Deleted the local login to %s.\n",
-                     l->url);
+        terminal_printf(why == NULL ? "Logged out of %s.\n" : "Deleted the local login to %s.\n",
+                        l->url);
     }
     return rc;
 }
@@ -181,7 +182,7 @@ int cmd_login_end(struct cli *cli)
     if (rc == CLI_OK && login_load(&a, &l)) {
         rc = login_end(&l, cli_opt(cli, OPT_FORCE) != NULL, &a);
     } else if (rc == CLI_OK) {
-        (void)puts("Not logged in.");
+        terminal_printf("Not logged in.\n");
     }
     login_unlock(fd);
     arena_deinit(&a);
@@ -197,7 +198,7 @@ int cmd_login_print(struct cli *cli)
     arena_init(&a, NULL);
     rc = login_fresh(cli, cli_opt(cli, OPT_FORCE) != NULL, &a, &l);
     if (rc == CLI_OK) {
-        (void)puts(l.access_token);
+        terminal_printf("%s\n", l.access_token);
     }
     arena_deinit(&a);
     return rc;
@@ -267,7 +268,7 @@ int cmd_login_revoke(struct cli *cli)
     if (rc == CLI_OK && cli->args.output != OUTPUT_TABLE) {
         output_print(cli->args.output, yyjson_doc_get_root(doc));
     } else if (rc == CLI_OK) {
-        (void)printf("login %s: revoked\n", id);
+        terminal_printf("login %s: revoked\n", id);
     }
     yyjson_doc_free(doc);
     buf_deinit(&path);

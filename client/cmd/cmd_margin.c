@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
+#include "client/terminal.h"
 
 static const struct table_column margin_columns[] = {
     {"provider", "PROVIDER", false},
@@ -42,7 +43,7 @@ int cmd_margin_reset(struct cli *cli)
     rc = path.full ? cli_fail(CLI_USAGE, "the name is too long")
                    : cli_call(cli, "DELETE", path.p, NULL, &doc);
     if (rc == CLI_OK) {
-        (void)printf("margin of %s: reset\n", cli->args.words[0]);
+        terminal_printf("margin of %s: reset\n", cli->args.words[0]);
     }
     yyjson_doc_free(doc);
     buf_deinit(&path);

@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
+#include "client/terminal.h"
 
 /* Without this, a power failure could bring back the old file after the new key has encrypted
  * data. Not every file system supports it. @path is modified. */
@@ -70,9 +71,9 @@ static int master_key_append(const char *file, struct master_keys *keys)
     buf_init(&text, CLI_FILE_BYTES_MAX);
     master_keys_write(keys, &text);
     if (master_key_replace_file(file, buf_slice(&text))) {
-        (void)printf("added key %zu to %s; copy the file to every node, then run 'quoratectl "
-                     "master-key rotate'\n",
-                     keys->n, file);
+        terminal_printf("added key %zu to %s; copy the file to every node, then run 'quoratectl "
+                        "master-key rotate'\n",
+                        keys->n, file);
     } else {
         rc = cli_fail(CLI_REFUSED, "%s was not changed: %s", file, strerror(errno));
     }
@@ -105,10 +106,10 @@ static int master_key_show(struct cli *cli, int rc, yyjson_doc *doc)
     if (rc == CLI_OK && cli->args.output != OUTPUT_TABLE) {
         output_print(cli->args.output, root);
     } else if (rc == CLI_OK) {
-        (void)printf("active key: %s (%s)\nnewest key: %s (%s)\nstale credentials: %s\n\n",
-                     cli_text(active, "number", "-"), cli_text(active, "id", "-"),
-                     cli_text(newest, "number", "-"), cli_text(newest, "id", "-"),
-                     cli_text(root, "stale_credentials", "-"));
+        terminal_printf("active key: %s (%s)\nnewest key: %s (%s)\nstale credentials: %s\n\n",
+                        cli_text(active, "number", "-"), cli_text(active, "id", "-"),
+                        cli_text(newest, "number", "-"), cli_text(newest, "id", "-"),
+                        cli_text(root, "stale_credentials", "-"));
         cli_show(cli, yyjson_obj_get(root, "nodes"), columns, ARRAY_LEN(columns));
     }
     yyjson_doc_free(doc);

@@ -9,6 +9,7 @@
 #include "base/split.h"
 #include "client/cmd/cmd.h"
 #include "client/login/gateway.h"
+#include "client/terminal.h"
 
 #define MCP_BODY_BYTES_MAX (4u << 20)
 #define DIGEST_SHOWN_CHARS 12
@@ -89,12 +90,11 @@ int cmd_mcp_add(struct cli *cli)
     rc = rc ? rc : mcp_write_server(cli, level, &body);
     rc = rc ? rc : cli_call(cli, "POST", "/admin/v1/apply", &body, &doc);
     if (rc == CLI_OK) {
-        (void)printf("mcp_server %s: created, served at /mcp and /mcp/%s\n", name, name);
+        terminal_printf("mcp_server %s: created, served at /mcp and /mcp/%s\n", name, name);
         cli_warn(yyjson_doc_get_root(doc));
-        (void)fprintf(stderr,
-                      "No key may use it until %s is in the tools of its team. To check the "
-                      "connection, run: quoratectl mcp test %s\n",
-                      name, name);
+        terminal_eprintf("No key may use it until %s is in the tools of its team. To check the "
+                         "connection, run: quoratectl mcp test %s\n",
+                         name, name);
     }
     yyjson_doc_free(doc);
     mem_wipe(body.p, body.n);
@@ -223,8 +223,8 @@ int cmd_mcp_approve(struct cli *cli)
     jsonw_obj_end(&w);
     rc = rc ? rc : mcp_call(cli, "POST", "approve", &body, &doc);
     if (rc == CLI_OK) {
-        (void)printf("mcp_server %s: pinned, %zu tool%s approved\n", cli->args.words[0], approved,
-                     approved == 1 ? "" : "s");
+        terminal_printf("mcp_server %s: pinned, %zu tool%s approved\n", cli->args.words[0],
+                        approved, approved == 1 ? "" : "s");
     }
     yyjson_doc_free(list);
     yyjson_doc_free(doc);
@@ -306,10 +306,10 @@ int cmd_mcp_login(struct cli *cli)
                                                               : url;
     }
     if (url != NULL) {
-        (void)fprintf(stderr, "Open this link in your browser within an hour:\n");
+        terminal_eprintf("Open this link in your browser within an hour:\n");
         buf_init(&line, CLI_PATH_BYTES_MAX);
         table_add_cell(&line, url);
-        (void)printf("%.*s\n", SLICE_FMT(buf_slice(&line)));
+        terminal_printf("%.*s\n", SLICE_FMT(buf_slice(&line)));
         buf_deinit(&line);
     } else if (rc == CLI_OK) {
         rc = cli_fail(CLI_REFUSED, "%s is not among the servers that 'quoratectl mcp logins' lists",
@@ -360,12 +360,12 @@ int cmd_mcp_logout(struct cli *cli)
     rc = mcp_is_for_others(cli) ? mcp_call_as_admin(cli, "DELETE", &doc)
                                 : mcp_call_as_user(cli, "DELETE", name, &doc);
     if (rc == CLI_OK && mcp_is_for_others(cli)) {
-        (void)printf("logins deleted: %s\n", cli_text(yyjson_doc_get_root(doc), "deleted", "0"));
+        terminal_printf("logins deleted: %s\n", cli_text(yyjson_doc_get_root(doc), "deleted", "0"));
     } else if (rc == CLI_OK) {
-        (void)printf("mcp_server %s: %s\n", name,
-                     yyjson_is_true(yyjson_obj_get(yyjson_doc_get_root(doc), "deleted"))
-                         ? "logged out"
-                         : "you were not logged in");
+        terminal_printf("mcp_server %s: %s\n", name,
+                        yyjson_is_true(yyjson_obj_get(yyjson_doc_get_root(doc), "deleted"))
+                            ? "logged out"
+                            : "you were not logged in");
     }
     yyjson_doc_free(doc);
     return rc;

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "client/cmd/cmd.h"
+#include "client/terminal.h"
 
 #define MEMBER_LOOK_MS         200
 #define MEMBER_WAIT            600   /* Looks: two minutes. */
@@ -138,9 +139,10 @@ int cmd_cluster_add(struct cli *cli)
 
     rc = rc ? rc : member_post(cli, "add", name, cli_opt(cli, OPT_ROLE));
     if (rc == CLI_OK && now.role[0]) {
-        (void)printf("%s is already a member (%s)\n", name, now.role);
+        terminal_printf("%s is already a member (%s)\n", name, now.role);
     } else if (rc == CLI_OK) {
-        (void)printf("%s may join: start it with cluster.join and an empty data directory\n", name);
+        terminal_printf("%s may join: start it with cluster.join and an empty data directory\n",
+                        name);
     }
     return rc;
 }
@@ -152,7 +154,7 @@ static int member_turn(struct cli *cli, const char *action, const char *role)
 
     rc = rc ? rc : member_wait(cli, name, role, MEMBER_WAIT);
     if (rc == CLI_OK) {
-        (void)printf("%s is a %s\n", name, role);
+        terminal_printf("%s is a %s\n", name, role);
     }
     return rc;
 }
@@ -188,8 +190,8 @@ static int member_hand_over(struct cli *cli, const char *name)
         }
         if (now.pending > 0 && now.pending != said && (said == 0 || i % MEMBER_SAY == 0)) {
             said = now.pending;
-            (void)fprintf(stderr, "%s is handing over its records: %llu left\n", name,
-                          (unsigned long long)now.pending);
+            terminal_eprintf("%s is handing over its records: %llu left\n", name,
+                             (unsigned long long)now.pending);
         }
         idle = now.pending == last ? idle + 1 : 0;
         last = now.pending;
@@ -221,7 +223,7 @@ static int member_remove(struct cli *cli, const char *name)
     }
     rc = rc ? rc : member_wait(cli, name, "", MEMBER_WAIT);
     if (rc == CLI_OK) {
-        (void)printf("%s is removed\n", name);
+        terminal_printf("%s is removed\n", name);
     }
     return rc;
 }
@@ -249,19 +251,18 @@ int cmd_cluster_replace(struct cli *cli)
         if (rc == CLI_OK && strcmp(now.role, "voter") != 0) {
             rc = cli_fail(CLI_REFUSED, "%s is not a member: nothing was changed", old);
         } else if (rc == CLI_OK) { /* Given again. */
-            (void)printf("%s is a voter, and %s is not a member\n", fresh, old);
+            terminal_printf("%s is a voter, and %s is not a member\n", fresh, old);
         }
         return rc;
     }
     rc = rc ? rc : member_post(cli, "add", fresh, "voter");
     if (rc == CLI_OK) {
-        (void)fprintf(stderr,
-                      "waiting for %s: start it with cluster.join and an empty data directory\n",
-                      fresh);
+        terminal_eprintf("waiting for %s: start it with cluster.join and an empty data directory\n",
+                         fresh);
         rc = member_wait(cli, fresh, "voter", MEMBER_JOIN);
     }
     if (rc == CLI_OK) {
-        (void)printf("%s is a voter\n", fresh);
+        terminal_printf("%s is a voter\n", fresh);
         rc = member_remove(cli, old);
     }
     return rc;
@@ -278,7 +279,7 @@ int cmd_cluster_transfer(struct cli *cli)
         rc = member_look(cli, to, &now);
         if (rc == CLI_OK && now.leader[0] &&
             (to[0] ? strcmp(now.leader, to) == 0 : strcmp(now.leader, before.leader) != 0)) {
-            (void)printf("%s is the leader\n", now.leader);
+            terminal_printf("%s is the leader\n", now.leader);
             return CLI_OK;
         }
         (void)poll(NULL, 0, MEMBER_LOOK_MS);

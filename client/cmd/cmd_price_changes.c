@@ -9,6 +9,7 @@
 #include "base/split.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
+#include "client/terminal.h"
 
 #define CHANGES_PATH "/admin/v1/price_changes"
 
@@ -89,17 +90,18 @@ static void changes_show_effect(struct cli *cli, yyjson_val *effect)
     };
 
     if (yyjson_arr_size(yyjson_obj_get(effect, "models")) == 0) {
-        (void)puts("No model that was used in the last seven days would change its price.");
+        terminal_printf("No model that was used in the last seven days would change its price.\n");
         return;
     }
     changes_show(cli, yyjson_obj_get(effect, "models"), models, ARRAY_LEN(models));
-    (void)puts("");
+    terminal_printf("\n");
     cli_show(cli, yyjson_obj_get(effect, "teams"), teams, ARRAY_LEN(teams));
-    (void)printf("\nLast week's usage of these models would cost %s USD instead of %s, a change of "
-                 "%s%s.\n",
-                 cli_text(effect, "new_cost_usd", "?"), cli_text(effect, "old_cost_usd", "?"),
-                 yyjson_is_true(yyjson_obj_get(effect, "estimate")) ? "an estimated " : "",
-                 cli_text(effect, "change_usd", "?"));
+    terminal_printf(
+        "\nLast week's usage of these models would cost %s USD instead of %s, a change of "
+        "%s%s.\n",
+        cli_text(effect, "new_cost_usd", "?"), cli_text(effect, "old_cost_usd", "?"),
+        yyjson_is_true(yyjson_obj_get(effect, "estimate")) ? "an estimated " : "",
+        cli_text(effect, "change_usd", "?"));
 }
 
 int cmd_price_changes_preview(struct cli *cli, const struct file *f)

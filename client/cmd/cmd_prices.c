@@ -8,6 +8,7 @@
 #include "client/cmd/cmd_apply.h"
 #include "client/cmd/cmd_price_changes.h"
 #include "client/output.h"
+#include "client/terminal.h"
 
 static void prices_warn_of_kinds(const struct prices_count *count)
 {
@@ -72,10 +73,10 @@ int cmd_prices_import(struct cli *cli)
         prices_warn_of_kinds(&count);
     }
     if (rc == CLI_OK && cli->args.output == OUTPUT_TABLE) {
-        (void)printf("%s %u prices of %u vendors, as of %s; skipped %u entries without a "
-                     "valid token price\n",
-                     is_preview ? "would import" : "imported", count.models, count.vendors, today,
-                     count.skipped);
+        terminal_printf("%s %u prices of %u vendors, as of %s; skipped %u entries without a "
+                        "valid token price\n",
+                        is_preview ? "would import" : "imported", count.models, count.vendors,
+                        today, count.skipped);
     }
     buf_deinit(&json);
     buf_deinit(&resources);

@@ -10,6 +10,7 @@
 #include "base/spec/convert/mend.h"
 #include "client/cmd/cmd.h"
 #include "client/cmd/cmd_provider_full.h"
+#include "client/terminal.h"
 
 #define PROVIDER_BODY_BYTES_MAX (4u << 20)
 #define PROVIDER_KEY_BYTES_MAX  65536
@@ -97,12 +98,10 @@ void cmd_write_key_variable(struct jsonw *w, const char *name)
     jsonw_obj(w);
     if (value != NULL && value[0] != 0) {
         jsonw_kslice(w, "value", slice_trim(slice_str(value)));
-        (void)fprintf(stderr, "The key from %s is stored encrypted and shared with all nodes.\n",
-                      name);
+        terminal_eprintf("The key from %s is stored encrypted and shared with all nodes.\n", name);
     } else {
         jsonw_kstr(w, "env", name);
-        (void)fprintf(
-            stderr,
+        terminal_eprintf(
             "%s is not set in this shell: each node will read it from its own environment.\n",
             name);
     }
@@ -225,8 +224,9 @@ static int provider_store_key(struct cli *cli, const struct provider_options *op
     jsonw_obj_end(&w);
     rc = cli_call(cli, "PATCH", path, &body, &doc);
     if (rc == CLI_OK) {
-        (void)printf("provider %s: its key is now stored encrypted, because the node has no %s\n",
-                     options->name, options->env);
+        terminal_printf(
+            "provider %s: its key is now stored encrypted, because the node has no %s\n",
+            options->name, options->env);
     }
     yyjson_doc_free(doc);
     mem_wipe(body.p, body.n);
@@ -249,13 +249,12 @@ static int provider_create(struct cli *cli, const struct provider_options *optio
         rc = cli_call(cli, "POST", "/admin/v1/apply", &body, &doc);
     }
     if (rc == CLI_OK) {
-        (void)printf("provider %s: created, %.*s at %.*s\n", options->name,
-                     SLICE_FMT(options->dialect), SLICE_FMT(options->url));
+        terminal_printf("provider %s: created, %.*s at %.*s\n", options->name,
+                        SLICE_FMT(options->dialect), SLICE_FMT(options->url));
         cli_warn(yyjson_doc_get_root(doc));
-        (void)fprintf(stderr,
-                      "Call its models as %s/MODEL. To check the connection, run: quoratectl "
-                      "provider test %s\n",
-                      options->name, options->name);
+        terminal_eprintf("Call its models as %s/MODEL. To check the connection, run: quoratectl "
+                         "provider test %s\n",
+                         options->name, options->name);
     }
     yyjson_doc_free(doc);
     mem_wipe(body.p, body.n);

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/spec/convert/discover.h"
 #include "client/cmd/cmd.h"
+#include "client/terminal.h"
 
 #define BODY_BYTES_MAX (4u << 20)
 
@@ -63,12 +64,12 @@ static int provider_add_all(struct cli *cli, yyjson_val *existing, struct arena 
             f.skipped = "the cluster did not accept the provider";
             rc = CLI_REFUSED;
         }
-        (void)puts(discover_report(&f, a));
+        terminal_printf("%s\n", discover_report(&f, a));
         has_found = true;
     }
     if (!has_found) {
-        (void)puts(
-            "No provider credential, such as OPENAI_API_KEY, is set; no provider was added.");
+        terminal_printf(
+            "No provider credential, such as OPENAI_API_KEY, is set; no provider was added.\n");
     }
     return rc;
 }

@@ -10,6 +10,7 @@
 #include "client/cmd/cmd_provider_full.h"
 #include "client/output.h"
 #include "client/probe/probe.h"
+#include "client/terminal.h"
 
 #define FULL_BUDGET "0.25usd"
 #define FULL_KEY    "provider-test" /* Also the name of its team. */
@@ -106,15 +107,15 @@ static void full_prepare(struct probe *p)
         }
     }
     if (p->rc == CLI_OK && p->input_price + p->output_price > 0) {
-        (void)fprintf(stderr,
-                      "Testing %s with the key %s. It costs at most %s USD if the model keeps to "
-                      "output limits.\n",
-                      p->model, p->key, amount_text(p->budget, 12, text));
+        terminal_eprintf(
+            "Testing %s with the key %s. It costs at most %s USD if the model keeps to "
+            "output limits.\n",
+            p->model, p->key, amount_text(p->budget, 12, text));
     } else if (p->rc == CLI_OK) {
-        (void)fprintf(stderr,
-                      "Testing %s with the key %s. It has no price, so --budget cannot apply. The "
-                      "test asks for at most %d output tokens.\n",
-                      p->model, p->key, PROBE_OUTPUT_TOKENS_MAX);
+        terminal_eprintf(
+            "Testing %s with the key %s. It has no price, so --budget cannot apply. The "
+            "test asks for at most %d output tokens.\n",
+            p->model, p->key, PROBE_OUTPUT_TOKENS_MAX);
     }
 }
 

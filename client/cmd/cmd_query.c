@@ -8,6 +8,7 @@
 #include "base/strmap.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
+#include "client/terminal.h"
 
 #define QUERY_BODY_BYTES (1u << 20)
 #define QUERY_PAGE_MAX   10000
@@ -250,7 +251,7 @@ int cmd_query(struct cli *cli)
         left -= left < QUERY_PAGE_MAX ? left : QUERY_PAGE_MAX;
     }
     if (rc == CLI_OK && cli->args.output == OUTPUT_JSON && query_long_limit(cli) > 0) {
-        (void)printf("\n]\n");
+        terminal_printf("\n]\n");
     }
     yyjson_doc_free(doc);
     buf_deinit(&body);

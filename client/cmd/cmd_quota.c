@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "client/output.h"
+#include "client/terminal.h"
 
 static const struct table_column quota_columns[] = {
     {"team", "TEAM", false},  {"quota", "QUOTA", false}, {"used", "USED", true},
@@ -109,7 +110,7 @@ static int quota_set(struct cli *cli, bool enforced)
     buf_add_str(&body, enforced ? "{\"enforced\":true}" : "{\"enforced\":false}");
     rc = cli_call(cli, "PUT", "/admin/v1/quotas", &body, &doc);
     if (rc == CLI_OK) {
-        (void)printf("%s\n", quota_mode(enforced));
+        terminal_printf("%s\n", quota_mode(enforced));
     }
     yyjson_doc_free(doc);
     buf_deinit(&body);

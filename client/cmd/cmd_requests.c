@@ -11,6 +11,7 @@
 #include "base/strmap.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
+#include "client/terminal.h"
 
 #define REQUESTS_FOLLOW_MS  1000
 #define REQUESTS_PAGE_MAX   1000
@@ -147,7 +148,7 @@ int cmd_dataset_fill(struct cli *cli)
                    : cli_call(cli, "POST", path.p, NULL, &doc);
     if (rc == CLI_OK) {
         yyjson_val *root = yyjson_doc_get_root(doc);
-        (void)printf(
+        terminal_printf(
             "%s items added; %s records skipped because their content was not fully recorded\n",
             cli_text(root, "added", "0"), cli_text(root, "left_out", "0"));
     }
@@ -185,7 +186,7 @@ static void requests_print(const struct cli *cli, yyjson_val *row)
     } else {
         cli_add_json(&out, row);
     }
-    (void)printf("%.*s\n", SLICE_FMT(buf_slice(&out)));
+    terminal_printf("%.*s\n", SLICE_FMT(buf_slice(&out)));
     (void)fflush(stdout);
     buf_deinit(&out);
 }

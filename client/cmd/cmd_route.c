@@ -6,6 +6,7 @@
 #include "client/cmd/cmd.h"
 #include "client/cmd/route_quality.h"
 #include "client/output.h"
+#include "client/terminal.h"
 
 static const struct table_column route_columns[] = {
     {"target", "TARGET", false},
@@ -19,7 +20,7 @@ static int route_show(struct cli *cli, yyjson_val *items, yyjson_val *quality)
         if (quality == NULL || cli->args.output != OUTPUT_TABLE) {
             return CLI_OK;
         }
-        (void)putchar('\n');
+        terminal_printf("\n");
     } else if (quality == NULL) {
         return cli_fail(CLI_USAGE, "%s is not a route with strategy quality", cli->args.words[0]);
     }
@@ -113,10 +114,10 @@ int cmd_drill(struct cli *cli)
     rc = path.full || body.full ? cli_fail(CLI_USAGE, "the arguments are too long")
                                 : cli_call(cli, "POST", path.p, &body, &doc);
     if (rc == CLI_OK && ends) {
-        (void)printf("provider %s: drill ended\n", provider);
+        terminal_printf("provider %s: drill ended\n", provider);
     } else if (rc == CLI_OK) {
-        (void)printf("provider %s: %s%% of its requests get the fault %s for %s\n", provider,
-                     percent != NULL ? percent : "100", fault, duration);
+        terminal_printf("provider %s: %s%% of its requests get the fault %s for %s\n", provider,
+                        percent != NULL ? percent : "100", fault, duration);
     }
     yyjson_doc_free(doc);
     buf_deinit(&body);

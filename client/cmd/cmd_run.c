@@ -16,6 +16,7 @@
 #include "client/run/environment.h"
 #include "client/run/process.h"
 #include "client/run/shim.h"
+#include "client/terminal.h"
 
 #define KEYS_PATH          "/v1/quorate/keys"
 #define NAME_CHARS_MAX     40
@@ -292,7 +293,7 @@ static void run_print_bill(const struct run *r)
 
     buf_init(&text, RUN_BODY_BYTES_MAX);
     bill_write(&r->bill, &text);
-    (void)fwrite(text.p, 1, text.n, stderr);
+    terminal_eprintf("%.*s", (int)text.n, text.p);
     buf_deinit(&text);
 }
 

@@ -11,6 +11,7 @@
 #include "base/thread.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
+#include "client/terminal.h"
 #include "raft/backup/report.h"
 #include "raft/state/fsm.h"
 
@@ -171,15 +172,15 @@ int cmd_snapshot_save(struct cli *cli)
     const int rc = is_stream ? snapshot_save_stream(cli, &d) : snapshot_save_file(cli, name, &d);
 
     if (rc == CLI_OK) {
-        (void)printf("%s: saved, %llu bytes\n", is_stream ? "standard output" : name,
-                     (unsigned long long)d.contents.bytes);
+        terminal_printf("%s: saved, %llu bytes\n", is_stream ? "standard output" : name,
+                        (unsigned long long)d.contents.bytes);
     }
     if (rc == CLI_OK && d.contents.fsm != NULL) {
         backup_report_print(&d.contents);
     } else if (rc == CLI_OK) {
-        (void)printf("Its checksum is correct, but this quoratectl cannot list its contents "
-                     "(%s). Use the cluster's version.\n",
-                     d.contents.state_error.text);
+        terminal_printf("Its checksum is correct, but this quoratectl cannot list its contents "
+                        "(%s). Use the cluster's version.\n",
+                        d.contents.state_error.text);
     }
     snapshot_release(&d.contents);
     return rc;
@@ -216,7 +217,7 @@ int cmd_snapshot_inspect(struct cli *cli)
                         contents.state_error.text);
     }
     if (cli->args.output == OUTPUT_TABLE) {
-        (void)printf("%s: intact, %llu bytes\n", name, (unsigned long long)contents.bytes);
+        terminal_printf("%s: intact, %llu bytes\n", name, (unsigned long long)contents.bytes);
         backup_report_print(&contents);
     } else {
         snapshot_print_data(cli->args.output, &contents);

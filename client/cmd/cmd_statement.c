@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
+#include "client/terminal.h"
 
 static const struct table_column statement_columns[] = {
     {"description", "DESCRIPTION", false},  {"provider", "PROVIDER", false},
@@ -96,7 +97,7 @@ static int statement_list(struct cli *cli, const char *path)
 static bool statement_on_bytes(void *arg, const char *p, size_t n)
 {
     (void)arg;
-    return fwrite(p, 1, n, stdout) == n;
+    return terminal_write(slice_of(p, n));
 }
 
 static int statement_download(struct cli *cli, const char *path)

@@ -7,6 +7,7 @@
 #include "base/slice.h"
 #include "base/spec/spec.h"
 #include "client/cmd/cmd.h"
+#include "client/terminal.h"
 
 #define TEAM_BODY_BYTES_MAX (64u << 10)
 
@@ -219,13 +220,13 @@ int cmd_team_create(struct cli *cli)
     team_write_body(cli, level, text ? &budget : NULL, name, limit, &body);
     rc = cli_call(cli, "POST", "/admin/v1/apply", &body, &doc);
     if (rc == CLI_OK) {
-        (void)printf("team %s: created\n", team);
+        terminal_printf("team %s: created\n", team);
         if (text) {
-            (void)printf("budget %s: created, %.*s %.*s, hard\n", name, SLICE_FMT(budget.limit),
-                         SLICE_FMT(budget.unit));
+            terminal_printf("budget %s: created, %.*s %.*s, hard\n", name, SLICE_FMT(budget.limit),
+                            SLICE_FMT(budget.unit));
         }
         if (limit[0]) {
-            (void)printf("limit %s: created\n", limit);
+            terminal_printf("limit %s: created\n", limit);
         }
     }
     yyjson_doc_free(doc);

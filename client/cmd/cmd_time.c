@@ -3,6 +3,7 @@
 
 #include "client/cmd/cmd.h"
 #include "client/output.h"
+#include "client/terminal.h"
 
 int cmd_cluster_set_time(struct cli *cli)
 {
@@ -17,8 +18,8 @@ int cmd_cluster_set_time(struct cli *cli)
     buf_deinit(&body);
     result = yyjson_doc_get_root(doc);
     if (rc == CLI_OK && cli->args.output == OUTPUT_TABLE) {
-        (void)printf("the cluster's time was %s, and is now %s\n", cli_text(result, "before", "?"),
-                     cli_text(result, "after", "?"));
+        terminal_printf("the cluster's time was %s, and is now %s\n",
+                        cli_text(result, "before", "?"), cli_text(result, "after", "?"));
     } else if (rc == CLI_OK) {
         output_print(cli->args.output, result);
     }

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
+#include "client/terminal.h"
 
 #define TOKEN_BODY_BYTES_MAX 4096
 
@@ -42,8 +43,7 @@ int cmd_token_create(struct cli *cli)
         table_add_facts(&out, facts, ARRAY_LEN(facts), yyjson_doc_get_root(doc));
         output_flush(&out);
         buf_deinit(&out);
-        (void)fprintf(
-            stderr,
+        terminal_eprintf(
             "Save the secret now, in a file for --token-file: it will not be shown again.\n");
     }
     yyjson_doc_free(doc);
@@ -98,11 +98,11 @@ int cmd_token_delete(struct cli *cli)
     rc = token_delete_at(cli, "/admin/v1/logins", &doc);
     cli->probes = false;
     if (rc == CLI_OK) {
-        (void)printf("%s: logged out\n", name);
+        terminal_printf("%s: logged out\n", name);
     } else if (!is_address && (rc == CLI_NO_MATCH || rc == CLI_REFUSED)) {
         rc = token_delete_at(cli, "/admin/v1/tokens", &doc);
         if (rc == CLI_OK) {
-            (void)printf("token %s: deleted\n", name);
+            terminal_printf("token %s: deleted\n", name);
         }
     }
     yyjson_arr_foreach(yyjson_obj_get(yyjson_doc_get_root(doc), "issued_keys"), i, n, key)

@@ -15,6 +15,7 @@
 #include "base/strmap.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
+#include "client/terminal.h"
 
 #define TOP_INTERVAL_MS 2000
 #define TOP_ROWS        20 /* The most teams that the table shows. */
@@ -303,12 +304,12 @@ static void top_show(struct cli *cli, yyjson_val *root, bool clear)
         return;
     }
     if (clear) {
-        (void)fputs("\033[H\033[2J", stdout);
+        terminal_control(stdout, "\033[H\033[2J");
     }
     cli_show(cli, yyjson_obj_get(root, "nodes"), nodes, ARRAY_LEN(nodes));
-    (void)putchar('\n');
+    terminal_printf("\n");
     cli_show(cli, yyjson_obj_get(root, "teams"), teams, ARRAY_LEN(teams));
-    (void)putchar('\n');
+    terminal_printf("\n");
     cli_show(cli, yyjson_obj_get(root, "providers"), providers, ARRAY_LEN(providers));
     (void)fflush(stdout);
 }

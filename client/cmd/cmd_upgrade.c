@@ -4,6 +4,7 @@
 #include "base/jsonw.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
+#include "client/terminal.h"
 
 static int upgrade_post(struct cli *cli, const char *path, const char *json, yyjson_doc **ret)
 {
@@ -24,10 +25,10 @@ static void upgrade_print(struct cli *cli, unsigned level, bool is_held)
     struct jsonw w;
 
     if (cli->args.output == OUTPUT_TABLE) {
-        (void)printf(is_held
-                         ? "the feature level is held at %u until 'quoratectl cluster finalize'\n"
-                         : "the cluster is at feature level %u, without a hold\n",
-                     level);
+        terminal_printf(
+            is_held ? "the feature level is held at %u until 'quoratectl cluster finalize'\n"
+                    : "the cluster is at feature level %u, without a hold\n",
+            level);
         return;
     }
     buf_init(&json, 96);

@@ -7,6 +7,7 @@
 #include "base/split.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
+#include "client/terminal.h"
 
 #define USAGE_BY_MAX       8
 #define USAGE_BY_DEFAULT   "team,model"
@@ -322,7 +323,7 @@ static int usage_show_records(struct cli *cli, struct usage_by *by, yyjson_val *
         }
     }
     usage_show(cli, by, yyjson_obj_get(root, "items"), true);
-    (void)fputs(cli->args.output == OUTPUT_JSON ? "\n]\n" : "", stdout);
+    terminal_printf("%s", cli->args.output == OUTPUT_JSON ? "\n]\n" : "");
     if (yyjson_is_true(yyjson_obj_get(root, "partial")) ||
         yyjson_arr_size(yyjson_obj_get(root, "missing")) > 0) {
         (void)cli_fail(CLI_OK, "warning: the report may be incomplete: some records are "
@@ -451,7 +452,7 @@ static int usage_pages(struct cli *cli, struct usage_by *by, const struct buf *q
         yyjson_doc_free(doc);
     }
     if (rc == CLI_OK && cli->args.output == OUTPUT_JSON) {
-        (void)printf("\n]\n");
+        terminal_printf("\n]\n");
     }
     buf_deinit(&path);
     return rc;

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "client/cli.h"
+#include "client/terminal.h"
 
 #define FILES_LINKS_MAX 40
 
@@ -128,17 +129,17 @@ static int files_replace(struct arena *a, const char *path, struct slice before,
     int rc;
 
     if (slice_eq(before, after)) {
-        (void)printf("%s: unchanged\n", path);
+        terminal_printf("%s: unchanged\n", path);
         return CLI_OK;
     }
     rc = needs_copy ? files_store(a, copy, before) : CLI_OK;
     rc = rc ? rc : files_store(a, files_target(a, path), after);
     if (rc == CLI_OK) {
-        (void)printf("%s: %s%s\n", path,
-                     needs_copy     ? "updated; the previous version is in "
-                     : before.n > 0 ? "updated"
-                                    : "created",
-                     needs_copy ? copy : "");
+        terminal_printf("%s: %s%s\n", path,
+                        needs_copy     ? "updated; the previous version is in "
+                        : before.n > 0 ? "updated"
+                                       : "created",
+                        needs_copy ? copy : "");
     }
     return rc;
 }
@@ -184,8 +185,8 @@ int files_print(const struct agents_plan *p)
         struct buf text;
         buf_init(&text, SETTINGS_BYTES_MAX);
         rc = files_edit(path, &p->files[i], &text);
-        (void)fprintf(stderr, "Add this to %s, or pass --write:\n", path);
-        (void)fwrite(text.p, 1, text.n, stdout);
+        terminal_eprintf("Add this to %s, or pass --write:\n", path);
+        (void)terminal_write(slice_of(text.p, text.n));
         (void)fflush(stdout);
         buf_deinit(&text);
     }

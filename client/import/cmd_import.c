@@ -10,6 +10,7 @@
 #include "client/import/cmd_import.h"
 #include "client/litellm/litellm.h"
 #include "client/output.h"
+#include "client/terminal.h"
 
 #define IMPORT_DUMP_BYTES_MAX  (256u << 20)
 #define IMPORT_NOTES_BYTES_MAX (1u << 20)
@@ -62,10 +63,10 @@ static void import_print(struct slice resources, const struct buf *notes)
     output_flush(&out);
     buf_deinit(&out);
     if (notes->n > 0) {
-        (void)fprintf(stderr, "Review these notes before you apply the file:\n");
+        terminal_eprintf("Review these notes before you apply the file:\n");
         for (struct slice rest = buf_slice(notes); rest.n > 0;) {
             size_t end = slice_find(rest, '\n');
-            (void)fprintf(stderr, "  %.*s\n", (int)end, rest.p);
+            terminal_eprintf("  %.*s\n", (int)end, rest.p);
             rest = slice_of(rest.p + end + 1, rest.n - end - 1);
         }
     }

@@ -4,6 +4,7 @@
 
 #include "base/crypto.h"
 #include "base/mem.h"
+#include "client/terminal.h"
 
 #define IMPORT_PUBLIC     "/api/public/"
 #define IMPORT_RETRY_MS   500
@@ -40,7 +41,7 @@ static void import_wait(int64_t asked_s)
     const int seconds = (int)(asked_s < IMPORT_WAIT_S_MAX ? asked_s : IMPORT_WAIT_S_MAX);
 
     if (seconds > 1) {
-        (void)fprintf(stderr, "The server is limiting requests. Waiting %d seconds.\n", seconds);
+        terminal_eprintf("The server is limiting requests. Waiting %d seconds.\n", seconds);
     }
     (void)poll(NULL, 0, seconds > 0 ? seconds * 1000 : IMPORT_RETRY_MS);
 }
@@ -176,10 +177,10 @@ int import_begin(struct import *l, const struct cli *cli, const char *user, cons
 void import_end(struct import *l)
 {
     if (l->from.curl != NULL) {
-        (void)printf("%u prompts (%u versions; %u prompts already existed), %u datasets "
-                     "(%u items), %u scores imported\n",
-                     l->prompts, l->versions, l->existing, l->datasets, l->items - l->too_large,
-                     l->scores);
+        terminal_printf("%u prompts (%u versions; %u prompts already existed), %u datasets "
+                        "(%u items), %u scores imported\n",
+                        l->prompts, l->versions, l->existing, l->datasets, l->items - l->too_large,
+                        l->scores);
     }
     http_deinit(&l->to);
     http_deinit(&l->from);

@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "client/import/langfuse.h"
+#include "client/terminal.h"
 
 #define REFERENCE_OPEN    "@@@langfusePrompt:name="
 #define REFERENCE_VERSION "|version="
@@ -283,10 +284,9 @@ static int version_add(struct import *l, const char *name, struct version *v, st
         yyjson_doc_free(doc);
         rc = version_post(l, v, version_get(v->resolved, "prompt"), path, &status, &doc);
         if (rc == CLI_OK && status / 100 == 2) {
-            (void)fprintf(stderr,
-                          "prompt %s: version %" PRIu64 " was imported as plain text, because "
-                          "the gateway cannot resolve its references\n",
-                          name, v->no);
+            terminal_eprintf("prompt %s: version %" PRIu64 " was imported as plain text, because "
+                             "the gateway cannot resolve its references\n",
+                             name, v->no);
         }
     }
     if (rc == CLI_OK && status / 100 != 2) {
@@ -297,9 +297,8 @@ static int version_add(struct import *l, const char *name, struct version *v, st
     yyjson_doc_free(doc);
     l->versions += rc == CLI_OK;
     if (rc == CLI_OK && v->copy_no != v->no) {
-        (void)fprintf(stderr,
-                      "prompt %s: version %" PRIu64 " was imported as version %" PRIu64 "\n", name,
-                      v->no, v->copy_no);
+        terminal_eprintf("prompt %s: version %" PRIu64 " was imported as version %" PRIu64 "\n",
+                         name, v->no, v->copy_no);
     }
     return rc;
 }
@@ -378,9 +377,9 @@ static int history_write(struct import *l, struct history *h, size_t end, struct
         }
     }
     if (missing > 0) {
-        (void)fprintf(stderr,
-                      "prompt %s: %zu versions were left out, because the gateway has later ones\n",
-                      h->name, missing);
+        terminal_eprintf(
+            "prompt %s: %zu versions were left out, because the gateway has later ones\n", h->name,
+            missing);
     }
     l->prompts += added > 0;
     l->existing += rc == CLI_OK && added == 0;

@@ -4,6 +4,7 @@
 
 #include "base/version/version.h"
 #include "client/main/help.h"
+#include "client/terminal.h"
 
 /* An unknown topic prints the list of commands and a suggestion, and still succeeds. */
 int cmd_help(struct cli *cli)
@@ -18,6 +19,6 @@ int cmd_help(struct cli *cli)
 int cmd_version(struct cli *cli)
 {
     (void)cli;
-    (void)printf("quoratectl %s\n", QUORATE_VERSION);
+    terminal_printf("quoratectl %s\n", QUORATE_VERSION);
     return CLI_OK;
 }

@@ -7,6 +7,7 @@
 #include "base/spec/spec.h"
 #include "client/output.h"
 #include "client/suggest.h"
+#include "client/terminal.h"
 
 #define HELP_SUMMARY_COLUMN 21
 #define HELP_FLAG_COLUMN    24
@@ -184,7 +185,7 @@ bool help_print(const struct args *a)
 /* Prints and frees @text. */
 static int help_fail_with(struct buf *text)
 {
-    (void)fwrite(text->p, 1, text->n, stderr);
+    terminal_eprintf("%.*s", (int)text->n, text->p);
     buf_deinit(text);
     return CLI_USAGE;
 }

@@ -14,6 +14,7 @@
 #include "client/main/help.h"
 #include "client/main/manual.h"
 #include "client/output.h"
+#include "client/terminal.h"
 
 /* Drops the command's own words, so that words[0] is its first argument. */
 static void main_shift(struct args *a, unsigned n)
@@ -45,7 +46,7 @@ static int main_run(struct cli *cli)
     }
     rc = c->is_local ? CLI_OK : cli_connect(cli);
     if (rc == CLI_OK && a->output == OUTPUT_CSV && strcmp(a->value[OPT_OUTPUT], "excel") == 0) {
-        (void)fputs(CSV_BOM, stdout);
+        terminal_printf("%s", CSV_BOM);
     }
     rc = rc ? rc : c->run(cli);
     http_deinit(&cli->http);

@@ -11,6 +11,7 @@
 #include "client/connect/settings.h"
 #include "client/run/config.h"
 #include "client/run/shim.h"
+#include "client/terminal.h"
 
 #define PROVIDER "quorate_run"
 /* Codex lets its .env file replace any variable whose name does not have this prefix. */
@@ -131,10 +132,9 @@ static bool codex_copy_config(const struct plan *p, const char *from, const char
     buf_add_str(&text, plan_replace_key(p, config_read(from, a), a));
     ok = codex_edit_config(p, &text, a);
     if (!ok) {
-        (void)fprintf(stderr,
-                      "quoratectl: warning: %s cannot be adapted to the run. If a script starts "
-                      "Codex by its path, Codex gets none of these settings\n",
-                      from);
+        terminal_eprintf("quoratectl: warning: %s cannot be adapted to the run. If a script starts "
+                         "Codex by its path, Codex gets none of these settings\n",
+                         from);
         text.n = 0;
         ok = codex_edit_config(p, &text, a);
     }
@@ -237,7 +237,7 @@ void codex_add_arguments(const struct plan *p, char *const *argv, struct plan_li
             own.model = slice_eq(key, SLICE("model")) ? NULL : own.model;
             own.denies_searching = own.denies_searching && !slice_eq(key, SLICE("web_search"));
             if (slice_eq(key, SLICE("model_provider")) && strstr(override, PROVIDER) == NULL) {
-                (void)fputs("quoratectl: the run overrides codex's -c model_provider\n", stderr);
+                terminal_eprintf("quoratectl: the run overrides codex's -c model_provider\n");
             }
             at = i + 1;
         }

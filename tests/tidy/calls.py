@@ -47,12 +47,17 @@ def pattern(names):
 
 STRINGS_CALL = pattern(STRINGS)
 WORLD_CALL = pattern(WORLD)
+PRINT_CALL = re.compile(pattern(["printf", "vprintf", "fprintf", "vfprintf", "puts", "fputs", "putchar"]).pattern
+                        + r"|\bfwrite\(.*\bstd(?:out|err)\b")
 
 
 def check(source, is_product):
     for number, line in enumerate(source.code_lines, 1):
         for m in STRINGS_CALL.finditer(line):
             advice = f"{m.group(1)}() is banned; use {STRINGS[m.group(1)]}"
+            yield Problem(source.path, number, "banned-call", advice)
+        if source.path.startswith("client/") and PRINT_CALL.search(line):
+            advice = "print through client/terminal.h, which escapes control characters"
             yield Problem(source.path, number, "banned-call", advice)
         if not is_product or source.path in WORLD_HOMES:
             continue

@@ -165,6 +165,10 @@ class Calls(Tree):
         for name in ("strcpy", "sprintf", "atoi", "strtok", "gmtime", "rand", "usleep", "sscanf"):
             self.fires("banned-call", "base/buf.c", f"\nstatic int x = {name}(a);\n", 2)
 
+    def test_the_client_prints_through_its_filter(self):
+        for call in ('printf("a")', "fputs(a, stdout)", "fwrite(a, 1, 1, stderr)"):
+            self.fires("banned-call", "client/cli.c", f"\nstatic int x = {call};\n", 2)
+
     def test_words_that_only_look_like_them(self):
         self.silent("base/buf.c", 'void buf_x(void)\n{\n    my_rand();\n    o->sleep();\n    f("atoi(");\n}\n')
         self.silent("base/buf.c", "/* strcpy() is banned. */\nint buf_a;\n")

@@ -1,0 +1,75 @@
+#include "client/terminal.h"
+
+#include <stdarg.h>
+#include <unistd.h>
+
+#include "base/controls.h"
+#include "base/mem.h"
+
+/* A download to stdout may be split within a character. */
+static struct controls terminal_stdout_controls;
+
+static bool terminal_put(FILE *stream, struct slice text)
+{
+    return text.n == 0 || fwrite(text.p, 1, text.n, stream) == text.n;
+}
+
+static bool terminal_put_escaped(FILE *stream, struct controls *c, struct slice text)
+{
+    struct buf safe;
+    bool is_written;
+
+    buf_init(&safe, SIZE_MAX / 2);
+    controls_escape(c, text, &safe);
+    is_written = terminal_put(stream, buf_slice(&safe));
+    buf_deinit(&safe);
+    return is_written;
+}
+
+__attribute__((format(printf, 3, 0))) static void terminal_format(FILE *stream, struct controls *c,
+                                                                  const char *fmt, va_list ap)
+{
+    va_list again;
+    char *text;
+    int n;
+
+    va_copy(again, ap);
+    n = vsnprintf(NULL, 0, fmt, again);
+    va_end(again);
+    if (n <= 0) {
+        return;
+    }
+    text = mem_alloc((size_t)n + 1);
+    (void)vsnprintf(text, (size_t)n + 1, fmt, ap);
+    (void)terminal_put_escaped(stream, c, slice_of(text, (size_t)n));
+    mem_free(text);
+}
+
+void terminal_printf(const char *fmt, ...)
+{
+    va_list ap;
+
+    va_start(ap, fmt);
+    terminal_format(stdout, &terminal_stdout_controls, fmt, ap);
+    va_end(ap);
+}
+
+void terminal_eprintf(const char *fmt, ...)
+{
+    va_list ap;
+
+    va_start(ap, fmt);
+    terminal_format(stderr, &(struct controls){0}, fmt, ap);
+    va_end(ap);
+}
+
+bool terminal_write(struct slice data)
+{
+    return isatty(STDOUT_FILENO) ? terminal_put_escaped(stdout, &terminal_stdout_controls, data)
+                                 : terminal_put(stdout, data);
+}
+
+void terminal_control(FILE *stream, const char *sequence)
+{
+    (void)terminal_put(stream, slice_str(sequence));
+}

@@ -1,0 +1,18 @@
+/* All output to stdout and stderr passes through here, because much of it has users' text, and a
+ * terminal would obey the control characters in that. tests/tidy refuses other ways to print. */
+#ifndef CLIENT_TERMINAL_H_
+#define CLIENT_TERMINAL_H_
+
+#include <stdio.h>
+
+#include "base/slice.h"
+
+/* Prints a message to stdout or to stderr, with its control characters escaped. */
+void terminal_printf(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
+void terminal_eprintf(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
+/* Writes data to stdout. A file or a pipe gets its exact bytes. Returns false after an error. */
+bool terminal_write(struct slice data);
+/* Sends the program's own control @sequence to @stream, which is a terminal. */
+void terminal_control(FILE *stream, const char *sequence);
+
+#endif /* CLIENT_TERMINAL_H_ */
