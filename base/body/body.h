@@ -107,6 +107,10 @@ bool body_next(struct body_iter *it);
  * NULL. */
 struct body body_find(struct body v, const char *pattern,
                       bool (*accepts)(void *arg, struct body value), void *arg);
+/* The same for a field of the protocol, so members of users' data (data.h) do not count. @v must
+ * not start in the middle of a value. @accepts is also asked about members that do not count. */
+struct body body_find_field(struct body v, const char *pattern,
+                            bool (*accepts)(void *arg, struct body value), void *arg);
 /* A check that saves parsing: returns false only if no key and no string matches @pattern. It need
  * not look at what BODY_STRUCTURE leaves out. */
 bool body_may_have(struct body v, const char *pattern);

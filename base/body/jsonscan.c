@@ -25,6 +25,20 @@ static void scan_words_init(struct jsonscan_words *w, const char *const *words, 
     }
 }
 
+/* Only a scanner that counts words needs to know where the users' data lies. */
+static void scan_notable_init(struct jsonscan *s)
+{
+    const struct jsonscan_words *w = &s->deep_keys;
+
+    for (size_t i = 0; i < w->n; i++) {
+        s->notable[jsonscan_word_hash(slice_of(w->v[i], w->length[i]))] |= SCAN_NOTABLE_COUNTED;
+    }
+    for (size_t i = 0; w->n + s->deep_types.n > 0 && body_data_name(i).n > 0; i++) {
+        const struct slice name = body_data_name(i);
+        s->notable[jsonscan_word_hash(name)] |= SCAN_NOTABLE_DATA(name.p[0]);
+    }
+}
+
 struct jsonscan *jsonscan_new(const char *const *fields, size_t n_fields,
                               const char *const *deep_keys, size_t n_deep,
                               const char *const *deep_types, size_t n_types)
@@ -36,6 +50,7 @@ struct jsonscan *jsonscan_new(const char *const *fields, size_t n_fields,
     scan_words_init(&s->fields, fields, n_fields);
     scan_words_init(&s->deep_keys, deep_keys, n_deep);
     scan_words_init(&s->deep_types, deep_types, n_types);
+    scan_notable_init(s);
     s->vec = jsonvec_get(0);
     buf_init(&s->captures, JSONSCAN_FIELDS_MAX * JSONSCAN_SMALL_BYTES * SCAN_ESCAPE_BYTES);
     buf_init(&s->index.members, JSONINDEX_MEMBERS_MAX * sizeof(struct jsonindex_member));
@@ -85,6 +100,8 @@ void jsonscan_reset(struct jsonscan *s)
     s->depth = 0;
     s->is_array = 0;
     s->type_value = false;
+    s->data = BODY_DATA_NONE;
+    s->data_depth = 0;
     s->surrogate = 0;
     s->value = NULL;
     s->other_lengths = 0;
@@ -236,6 +253,7 @@ static int scan_close(struct jsonscan *s, bool array)
     if (jsonscan_in_array(s) != array) {
         return jsonscan_fail(s, array ? "}" : "]");
     }
+    s->data_depth = s->depth == s->data_depth ? 0 : s->data_depth;
     s->depth--;
     s->is_array >>= 1;
     if (s->depth == 0) {
@@ -319,6 +337,10 @@ static int scan_value(struct jsonscan *s, char c)
 {
     if (c != '"') {
         s->type_value = false;
+    }
+    if (s->data != BODY_DATA_NONE) {
+        s->data_depth = body_data_opens(s->data, c) ? s->depth + 1 : 0;
+        s->data = BODY_DATA_NONE;
     }
     switch (c) {
     case '{':

@@ -46,7 +46,8 @@ struct jsonscan;
  * that is one of them is Q_EPROTO ("field `model` is given twice"), also when
  * it is written with escapes. @deep_keys: object keys that are counted at any depth, e.g.
  * "image_url", "file_id" (may be NULL; counts by jsonscan_deep()). Also
- * string VALUES of a key "type" can be watched: @deep_types. */
+ * string VALUES of a key "type" can be watched: @deep_types. Neither counts in users' data
+ * (data.h). */
 struct jsonscan *jsonscan_new(const char *const *fields, size_t n_fields,
                               const char *const *deep_keys, size_t n_deep,
                               const char *const *deep_types, size_t n_types);

@@ -35,6 +35,12 @@ static JSONVEC_INLINE bool deep_is_in_item(const struct deep *d)
     return d->nest < 2u << JSONSCAN_DEEP_DEPTH;
 }
 
+static JSONVEC_INLINE uint64_t deep_floor(unsigned data_depth)
+{
+    return UINT64_MAX >>
+           (63 - (data_depth > JSONSCAN_DEEP_DEPTH ? data_depth : JSONSCAN_DEEP_DEPTH));
+}
+
 /* Skips a space, and returns the next byte, or 0 near the end. */
 static JSONVEC_INLINE char deep_peek(struct deep *d)
 {
@@ -97,6 +103,25 @@ static JSONVEC_INLINE bool deep_string(struct deep *d, deep_bytes_fn bytes, stru
     return true;
 }
 
+/* Notes whether the value after @key is users' data. Returns false if that is left to the byte
+ * machine, because the start of the value is not at hand. */
+static JSONVEC_INLINE bool deep_note_data(struct jsonscan *s, struct deep *d, struct slice key)
+{
+    const char first = d->p < d->limit && *d->p == ':' ? d->p[1 + (d->p[1] == ' ')] : 0;
+    const enum body_data data = first != '"' ? body_data_of(key, false) : BODY_DATA_NONE;
+
+    if (data == BODY_DATA_NONE) {
+        return true;
+    }
+    if (first != '{' || d->nest >> DEEP_DEPTH_MAX != 0) {
+        s->data = data;
+        return false;
+    }
+    s->data_depth = 64 - (unsigned)__builtin_clzll(d->nest);
+    s->floor = deep_floor(s->data_depth);
+    return true;
+}
+
 /* Each of the following consumes what it is named after, or returns false. */
 
 static JSONVEC_INLINE bool deep_key(struct jsonscan *s, struct deep *d, deep_bytes_fn bytes)
@@ -106,11 +131,18 @@ static JSONVEC_INLINE bool deep_key(struct jsonscan *s, struct deep *d, deep_byt
     if (deep_peek(d) != '"' || !deep_string(d, bytes, &key)) {
         return false;
     }
-    d->type_value = scan_note_key(s, key);
-    if (__builtin_expect(d->type_value && deep_is_in_item(d), 0)) {
-        scan_note_item_type(s, deep_offset(s, d->p));
-    }
     d->expect = SCAN_COLON;
+    d->type_value = false;
+    if (s->data_depth != 0) {
+        /* Nothing in there is counted. */
+    } else if (scan_is_type(s, key)) {
+        d->type_value = true;
+        if (__builtin_expect(deep_is_in_item(d), 0)) {
+            scan_note_item_type(s, deep_offset(s, d->p));
+        }
+    } else if (__builtin_expect(scan_note_key(s, key), 0) && !deep_note_data(s, d, key)) {
+        return false;
+    }
     if (d->p >= d->limit || *d->p != ':') {
         return false;
     }
@@ -127,7 +159,7 @@ static JSONVEC_INLINE bool deep_value(struct jsonscan *s, struct deep *d, deep_b
 
     if (c == '"' && deep_string(d, bytes, &text)) {
         if (d->type_value) {
-            scan_count(&s->deep_types, text, s->types);
+            scan_note_type(s, text);
         }
         d->expect = SCAN_AFTER;
     } else if ((c == '{' || c == '[') && d->nest >> DEEP_DEPTH_MAX == 0) {
@@ -168,9 +200,14 @@ static JSONVEC_INLINE bool deep_after(struct jsonscan *s, struct deep *d)
         if (*d->p != (in_array ? ']' : '}')) {
             break;
         }
+        if (d->nest > s->floor) {
+            continue;
+        }
         if (deep_is_in_item(d)) {
             return deep_next_item(s, d);
         }
+        s->data_depth = 0;
+        s->floor = deep_floor(0);
     }
     return false;
 }
@@ -182,9 +219,10 @@ static JSONVEC_INLINE void deep_scan(struct jsonscan *s, const char *p, size_t n
     struct deep d = {p, p, p, 0, s->expect, (uint64_t)s->is_array, s->type_value};
 
     if (n <= DEEP_ROOM_BYTES || (size_t)(p - s->piece) + n < JSONVEC_BLOCK_BYTES ||
-        s->depth > DEEP_DEPTH_MAX || d.expect == SCAN_COLON) {
+        s->depth > DEEP_DEPTH_MAX || d.expect == SCAN_COLON || s->data != BODY_DATA_NONE) {
         return;
     }
+    s->floor = deep_floor(s->data_depth);
     d.nest |= 1ull << s->depth;
     d.limit = p + n - DEEP_ROOM_BYTES;
     while ((d.expect != SCAN_AFTER || deep_after(s, &d)) &&

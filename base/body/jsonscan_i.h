@@ -4,6 +4,7 @@
 
 #include <assert.h>
 
+#include "base/body/data.h"
 #include "base/body/jsonindex.h"
 #include "base/body/jsonscan.h"
 #include "base/body/jsonvec.h"
@@ -50,6 +51,10 @@ static inline uint8_t jsonscan_word_hash(struct slice word)
                                            : 0;
 }
 
+/* What a key may be: one that is counted, or the name of users' data that starts with a letter. */
+#define SCAN_NOTABLE_COUNTED      1u
+#define SCAN_NOTABLE_DATA(letter) (1u << ((letter)&31))
+
 /* The capture of a value that is too long as it is written. */
 struct jsonscan_squeeze {
     size_t units; /* Its size so far, without white space and with one byte for an escape. */
@@ -61,6 +66,10 @@ struct jsonscan {
     const struct jsonvec *vec;
     struct jsonscan_words fields, deep_keys, deep_types;
     unsigned deep[JSONSCAN_WORDS_MAX], types[JSONSCAN_WORDS_MAX];
+    uint32_t notable[256]; /* By jsonscan_word_hash(): bits of SCAN_NOTABLE_*. */
+    enum body_data data;   /* What the key before the next value says about that value. */
+    unsigned data_depth;   /* That of the open container of users' data, or 0. */
+    uint64_t floor; /* In the deep loop, a `nest` up to this is that container's or an item's. */
     enum scan_state expect;
     enum number_state number;
     size_t at;      /* Offset of the next byte. */

@@ -87,17 +87,33 @@ static inline size_t scan_find(const struct jsonscan_words *w, struct slice text
     return i;
 }
 
-static inline void scan_count(const struct jsonscan_words *w, struct slice text, unsigned *counts)
+/* Counts the value of a key "type". */
+static inline void scan_note_type(struct jsonscan *s, struct slice text)
 {
+    const struct jsonscan_words *w = &s->deep_types;
+
     if (__builtin_expect(w->first[jsonscan_word_hash(text)] < w->n, 0)) {
-        jsonscan_count(w, text, counts);
+        jsonscan_count(w, text, s->types);
     }
 }
 
-/* Counts a key. Returns whether its value is a watched type. */
+/* Counts a key. Returns whether body_data_of() may know it. */
 static inline bool scan_note_key(struct jsonscan *s, struct slice key)
 {
-    scan_count(&s->deep_keys, key, s->deep);
+    const unsigned notable = s->notable[jsonscan_word_hash(key)];
+
+    if (__builtin_expect(notable == 0, 1)) {
+        return false;
+    }
+    if (notable & SCAN_NOTABLE_COUNTED) {
+        jsonscan_count(&s->deep_keys, key, s->deep);
+    }
+    return key.n > 0 && (notable & SCAN_NOTABLE_DATA(key.p[0])) != 0;
+}
+
+/* Whether the value of @key is a watched type. */
+static inline bool scan_is_type(const struct jsonscan *s, struct slice key)
+{
     return slice_eq(key, SLICE("type")) && s->deep_types.n > 0;
 }
 

@@ -61,14 +61,17 @@ static inline __attribute__((always_inline)) int scan_string_end(struct jsonscan
 {
     if (s->is_key) {
         s->expect = SCAN_COLON;
-        s->type_value = scan_note_key(s, text);
+        if (s->data_depth == 0 && scan_note_key(s, text)) {
+            s->data = body_data_of(text, s->depth == 1);
+        }
+        s->type_value = s->data_depth == 0 && scan_is_type(s, text);
         if (s->type_value && s->depth == JSONSCAN_DEEP_DEPTH) {
             scan_note_item_type(s, s->at);
         }
         return s->depth == 1 ? scan_top_key(s, text) : 0;
     }
     if (s->type_value) {
-        scan_count(&s->deep_types, text, s->types);
+        scan_note_type(s, text);
     }
     if (s->at - s->string_at >= JSONINDEX_TEXT_BYTES_MIN) {
         struct jsonindex_text span = {(uint32_t)s->string_at, (uint32_t)s->at, s->depth & INT32_MAX,

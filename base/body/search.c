@@ -3,6 +3,7 @@
 #include <ctype.h>
 
 #include "base/body/body_i.h"
+#include "base/body/data.h"
 #include "base/body/jsonscan_short.h"
 #include "base/check.h"
 
@@ -142,8 +143,51 @@ static bool search_is_key(const struct search *s, size_t end)
     return s->any_end ? slice_starts(key, s->word) : slice_eq(key, s->word);
 }
 
-struct body body_find(struct body v, const char *pattern,
-                      bool (*accepts)(void *arg, struct body value), void *arg)
+/* How far the structure of the text has been followed. */
+struct search_place {
+    size_t at;
+    size_t depth, data_depth;
+    struct body string; /* The latest one, which is the key if a container follows a colon. */
+    bool is_member;
+};
+
+static void search_open(struct search_place *p, char bracket)
+{
+    char space[BODY_KEY_BYTES];
+
+    if (p->is_member && p->data_depth == 0) {
+        const struct slice key = body_string_in(p->string, space, sizeof space);
+        p->data_depth =
+            body_data_opens(body_data_of(key, p->depth == 1), bracket) ? p->depth + 1 : 0;
+    }
+    p->depth++;
+}
+
+/* Whether the offset @at lies in users' data. It continues from the previous, smaller offset, so
+ * all calls together read the text once. */
+static bool search_is_in_data(const struct search *s, struct search_place *p, size_t at)
+{
+    while (p->at < at) {
+        const char c = s->text.p[p->at];
+        size_t n = 1;
+        if (c == '"') {
+            p->string = body_at_start(slice_of(s->text.p + p->at, s->text.n - p->at));
+            n = body_size(p->string);
+        } else if (c == '{' || c == '[') {
+            search_open(p, c);
+        } else if ((c == '}' || c == ']') && p->depth > 0) {
+            p->data_depth = p->depth == p->data_depth ? 0 : p->data_depth;
+            p->depth--;
+        }
+        p->is_member = c == ':' || (p->is_member && (unsigned char)c <= ' ');
+        p->at += n;
+    }
+    return p->data_depth != 0;
+}
+
+/* With a @place, members of users' data do not count. */
+static struct body search_find(struct body v, const char *pattern, struct search_place *place,
+                               bool (*accepts)(void *arg, struct body value), void *arg)
 {
     struct body found = {0}, cursor = v;
     const struct jsonindex_cut *cuts = NULL;
@@ -162,11 +206,24 @@ struct body body_find(struct body v, const char *pattern,
             shift += cuts->bytes;
         }
         body_seek(&cursor, shift + at + 1);
-        if (accepts == NULL || accepts(arg, body_after_key(cursor))) {
+        if ((accepts == NULL || accepts(arg, body_after_key(cursor))) &&
+            (place == NULL || !search_is_in_data(&s, place, at))) {
             found = body_after_key(cursor);
             break;
         }
     }
     buf_deinit(&s.copy);
     return found;
+}
+
+struct body body_find(struct body v, const char *pattern,
+                      bool (*accepts)(void *arg, struct body value), void *arg)
+{
+    return search_find(v, pattern, NULL, accepts, arg);
+}
+
+struct body body_find_field(struct body v, const char *pattern,
+                            bool (*accepts)(void *arg, struct body value), void *arg)
+{
+    return search_find(v, pattern, &(struct search_place){0}, accepts, arg);
 }

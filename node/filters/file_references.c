@@ -6,6 +6,7 @@
  * no owner and are allowed. */
 #include <string.h>
 
+#include "base/body/data.h"
 #include "base/http/form.h"
 #include "base/json.h"
 #include "base/split.h"
@@ -16,7 +17,6 @@
 
 #define REFERENCES_MAX       100
 #define REFERENCES_BATCH_MAX 100000
-#define REFERENCES_DEPTH_MAX 64 /* The scanner has already refused deeper bodies. */
 
 struct references {
     struct req *req;
@@ -52,24 +52,26 @@ static bool references_add(struct references *f, struct slice name)
     return true;
 }
 
-/* Returns false if there are too many ids. */
-static bool references_find(struct references *f, yyjson_val *v, unsigned depth)
+/* The names of a prompt's variables are the user's, but their values may be files. */
+enum references_place { REFERENCES_TOP, REFERENCES_INNER, REFERENCES_VARIABLES };
+
+/* Returns false if there are too many ids. JSON_DEPTH_MAX bounds the recursion. */
+static bool references_find(struct references *f, yyjson_val *v, enum references_place place)
 {
     yyjson_val *key, *item;
     size_t i, n;
-    bool good = depth < REFERENCES_DEPTH_MAX;
+    bool good = true;
 
-    if (yyjson_is_arr(v)) {
-        yyjson_arr_foreach(v, i, n, item)
-        {
-            good = good && references_find(f, item, depth + 1);
-        }
-        return good;
+    yyjson_arr_foreach(v, i, n, item)
+    {
+        good = good && references_find(f, item, REFERENCES_INNER);
     }
     yyjson_obj_foreach(v, i, n, key, item)
     {
-        if (yyjson_equals_str(key, "file_id") ||
-            (depth == 0 && yyjson_equals_str(key, "previous_response_id"))) {
+        if (place == REFERENCES_VARIABLES) {
+            good = good && references_find(f, item, REFERENCES_INNER);
+        } else if (yyjson_equals_str(key, "file_id") ||
+                   (place == REFERENCES_TOP && yyjson_equals_str(key, "previous_response_id"))) {
             good = good && references_add(f, json_slice(item));
         } else if (yyjson_equals_str(key, "file_ids")) {
             yyjson_val *id;
@@ -78,8 +80,10 @@ static bool references_find(struct references *f, yyjson_val *v, unsigned depth)
             {
                 good = good && references_add(f, json_slice(id));
             }
-        } else if (yyjson_is_ctn(item)) {
-            good = good && references_find(f, item, depth + 1);
+        } else if (yyjson_equals_str(key, "variables")) {
+            good = good && references_find(f, item, REFERENCES_VARIABLES);
+        } else if (!body_data_is_member(key, item, place == REFERENCES_TOP)) {
+            good = good && references_find(f, item, REFERENCES_INNER);
         }
     }
     return good;
@@ -99,7 +103,7 @@ static bool references_find_in_batch(struct references *f, struct slice file)
             size_t i, n;
             yyjson_obj_foreach(yyjson_doc_get_root(doc), i, n, key, member)
             {
-                good = good && references_find(f, member, 0);
+                good = good && references_find(f, member, REFERENCES_TOP);
             }
         }
         yyjson_doc_free(doc);
@@ -129,7 +133,7 @@ static void references_read(void *state, const struct pure_input *from)
     f->arena = from->arena;
     f->too_many = json_parse_loose(from->text, &doc) != 0
                       ? !references_find_in_form(f, from->text, from->argument)
-                      : !references_find(f, yyjson_doc_get_root(doc), 0);
+                      : !references_find(f, yyjson_doc_get_root(doc), REFERENCES_TOP);
     f->arena = NULL;
     yyjson_doc_free(doc);
 }

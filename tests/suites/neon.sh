@@ -13,7 +13,7 @@ build() {
 }
 build -o "$dir/nh" base/nh.c tests/unit/base/test_nh.c
 build -o "$dir/jsonvec" base/{buf,clock,err,log,mem,slice,sm}.c base/reclaim/reclaim.c base/os/linux.c base/body/jsonscan*.c \
-    base/body/jsonvec*.c tests/unit/base_http/test_jsonvec.c
+    base/body/{data,jsonvec*}.c tests/unit/base_http/test_jsonvec.c
 qemu-aarch64 "$dir/nh" | grep '^NH: 2 of 2 '
 results=$(qemu-aarch64 "$dir/jsonvec") || true
 echo "$results"

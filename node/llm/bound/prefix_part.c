@@ -1,5 +1,6 @@
 #include "node/llm/bound/prefix_part.h"
 
+#include "base/body/data.h"
 #include "base/check.h"
 #include "node/llm/bound/members.h"
 #include "node/llm/bound/pdf_helper.h"
@@ -46,6 +47,20 @@ static yyjson_val *prefix_plain_content(yyjson_val *content)
                : content;
 }
 
+/* In users' data, nothing is a marker. */
+static void prefix_write_member(struct prefix_part_reader *r, yyjson_val *key, yyjson_val *val,
+                                struct buf *out)
+{
+    const bool was_in_data = r->in_data;
+
+    r->in_data = was_in_data || body_data_is_member(key, val, false);
+    prefix_write_string(json_slice(key), out);
+    buf_add_u8(out, ':');
+    prefix_write(r, val, out);
+    buf_add_u8(out, ',');
+    r->in_data = was_in_data;
+}
+
 /* In a @message, `content` is the message's own. */
 static void prefix_write_object(struct prefix_part_reader *r, yyjson_val *obj, bool message,
                                 struct buf *out)
@@ -53,22 +68,21 @@ static void prefix_write_object(struct prefix_part_reader *r, yyjson_val *obj, b
     yyjson_val *key, *val;
     size_t i, n;
 
-    r->references += yyjson_equals_str(yyjson_obj_get(obj, "type"), "tool_reference");
+    r->references +=
+        !r->in_data && yyjson_equals_str(yyjson_obj_get(obj, "type"), "tool_reference");
     buf_add_u8(out, '{');
     yyjson_obj_foreach(obj, i, n, key, val)
     {
-        const bool is_mark = yyjson_equals_str(key, "cache_control") ||
-                             yyjson_equals_str(key, "prompt_cache_breakpoint");
-        struct buf *to = is_mark ? &r->skipped : out;
-        if (yyjson_equals_str(key, "thoughtSignature") ||
-            yyjson_equals_str(key, "thought_signature")) {
+        const struct slice field = r->in_data ? SLICE("") : json_slice(key);
+        const bool is_mark = slice_eq(field, SLICE("cache_control")) ||
+                             slice_eq(field, SLICE("prompt_cache_breakpoint"));
+        if (slice_eq(field, SLICE("thoughtSignature")) ||
+            slice_eq(field, SLICE("thought_signature"))) {
             r->signature_bytes += (uint32_t)json_slice(val).n;
         }
-        prefix_write_string(json_slice(key), to);
-        buf_add_u8(to, ':');
-        prefix_write(
-            r, message && yyjson_equals_str(key, "content") ? prefix_plain_content(val) : val, to);
-        buf_add_u8(to, ',');
+        prefix_write_member(
+            r, key, message && slice_eq(field, SLICE("content")) ? prefix_plain_content(val) : val,
+            is_mark ? &r->skipped : out);
     }
     buf_add_u8(out, '}');
 }
@@ -86,7 +100,7 @@ static void prefix_write(struct prefix_part_reader *r, yyjson_val *v, struct buf
         buf_add_u8(out, '[');
         yyjson_arr_foreach(v, i, n, item)
         {
-            struct buf *to = prefix_is_volatile(item) ? &r->skipped : out;
+            struct buf *to = !r->in_data && prefix_is_volatile(item) ? &r->skipped : out;
             prefix_write(r, item, to);
             buf_add_u8(to, ',');
         }

@@ -24,7 +24,7 @@ struct prefix_part_reader {
     struct prompt media;
     struct buf text, skipped;
     uint32_t references, signature_bytes;
-    bool has_pdfs;
+    bool has_pdfs, in_data;
 };
 
 void prefix_part_reader_init(struct prefix_part_reader *r, const struct prefix_request *q);

@@ -105,7 +105,7 @@ static bool finish_is_block_reason(void *arg, struct body reason)
     return finish_classify_value(reason) != FINISH_NONE;
 }
 
-/* A bare `reason` is also a common argument of tool calls. */
+/* Other objects have a `reason` too. */
 static bool finish_is_content_filter(void *arg, struct body reason)
 {
     (void)arg;
@@ -123,7 +123,7 @@ bool finish_is_filtered_in(struct slice text)
 
     for (size_t i = 0; i < ARRAY_LEN(members); i++) {
         if (body_is_given(
-                body_find(body_of_text(text), members[i].key, members[i].accepts, NULL))) {
+                body_find_field(body_of_text(text), members[i].key, members[i].accepts, NULL))) {
             return true;
         }
     }

@@ -3,6 +3,7 @@
 #include "node/llm/dialect/prompt.h"
 
 #include "base/body/bulk.h"
+#include "base/body/data.h"
 #include "base/check.h"
 #include "node/llm/dialect/media.h"
 #include "node/llm/dialect/scan.h"
@@ -168,9 +169,7 @@ static void prompt_object(struct prompt *p, yyjson_val *obj)
     yyjson_val *key, *val;
     size_t i, n;
 
-    /* Tool arguments are text, whatever their fields are called. */
-    if (slice_eq(type, SLICE("tool_use")) || prompt_media(p, obj, type) ||
-        prompt_file(p, obj, type)) {
+    if (prompt_media(p, obj, type) || prompt_file(p, obj, type)) {
         return;
     }
     if (prompt_is_text(obj, type)) {
@@ -184,7 +183,9 @@ static void prompt_object(struct prompt *p, yyjson_val *obj)
         if (prompt_is_one_of(json_slice(key), keys, ARRAY_LEN(keys)) && !yyjson_is_null(val)) {
             p->unbounded = p->remote = true;
         }
-        prompt_walk(p, val);
+        if (!body_data_is_member(key, val, false)) {
+            prompt_walk(p, val);
+        }
     }
 }
 
@@ -236,8 +237,6 @@ static void prompt_path_walk(struct prompt *p, yyjson_val *v)
 {
     static const char *const media[] = {"inlineData", "inline_data", "fileData", "file_data",
                                         "image",      "document",    "video"};
-    /* Tool arguments and results are text, whatever their fields are called. */
-    static const char *const plain[] = {"args", "input", "response"};
     yyjson_val *key, *val;
     size_t i, n;
 
@@ -249,7 +248,7 @@ static void prompt_path_walk(struct prompt *p, yyjson_val *v)
     {
         if (prompt_is_one_of(json_slice(key), media, ARRAY_LEN(media))) {
             prompt_path_part(p, json_slice(key), val);
-        } else if (!prompt_is_one_of(json_slice(key), plain, ARRAY_LEN(plain))) {
+        } else if (!body_data_is_member(key, val, false)) {
             prompt_path_walk(p, val);
         }
     }
@@ -261,8 +260,8 @@ static void prompt_path_walk(struct prompt *p, yyjson_val *v)
  * media. For example, a tool may have a parameter named `image_url`. */
 void prompt_measure(struct prompt *p, struct slice name, yyjson_val *v)
 {
-    static const char *const plain[] = {"tools",         "functions", "audio", "response_format",
-                                        "output_config", "metadata",  "text"};
+    static const char *const plain[] = {"tools",           "functions",     "audio",
+                                        "response_format", "output_config", "text"};
     static const char *const turns[] = {"contents", "messages", "systemInstruction",
                                         "system_instruction"};
 
@@ -270,7 +269,8 @@ void prompt_measure(struct prompt *p, struct slice name, yyjson_val *v)
         if (prompt_is_one_of(name, turns, ARRAY_LEN(turns))) {
             prompt_path_walk(p, v);
         }
-    } else if (!prompt_is_one_of(name, plain, ARRAY_LEN(plain))) {
+    } else if (!prompt_is_one_of(name, plain, ARRAY_LEN(plain)) &&
+               body_data_of(name, true) == BODY_DATA_NONE) {
         prompt_walk(p, v);
     }
 }

@@ -99,7 +99,7 @@ bool cache_stream_has_content(struct slice events)
 static bool content_has(struct body response, const char *key,
                         bool (*accepts)(void *arg, struct body value))
 {
-    return body_type(body_find(response, key, accepts, NULL)) != BODY_ABSENT;
+    return body_type(body_find_field(response, key, accepts, NULL)) != BODY_ABSENT;
 }
 
 static bool content_is_call_type(void *arg, struct body value)

@@ -4,6 +4,7 @@
 #include <stdatomic.h>
 #include <string.h>
 
+#include "base/body/data.h"
 #include "base/check.h"
 #include "base/mem.h"
 #include "node/llm/bound/members.h"
@@ -116,6 +117,11 @@ static void fingerprint_add(struct fingerprint *f, struct body v, unsigned depth
                 continue;
             }
             buf_add_slice(&f->scratch, it.key);
+            if (body_type(it.value) == BODY_OBJECT &&
+                body_data_of(it.key, false) != BODY_DATA_NONE) {
+                fingerprint_add(f, it.value, DEPTH_MAX); /* Users' data has no marks. */
+                continue;
+            }
             fingerprint_add(
                 f, slice_eq(it.key, SLICE("content")) ? fingerprint_plain(f, it.value) : it.value,
                 depth + 1);

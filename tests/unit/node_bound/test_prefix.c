@@ -157,9 +157,11 @@ static void what_the_earlier_count_lacked_is_paid_for(void **state)
     (void)state;
     memset(text, 'x', sizeof text - 1);
     text[sizeof text - 1] = 0;
-    /* A tool's arguments can have a member with the name of a cache marker. */
+    (void)snprintf(later, sizeof later, ASK("", USER("[{'other':{'cache_control':'%s'}}]")), text);
+    assert_true(added(DIALECT_ANTHROPIC, ASK("", USER("[{'other':{}}]")), later) > 5000);
+    /* In a tool's arguments that name is no cache marker, so the prompt is another one. */
     (void)snprintf(later, sizeof later, ASK("", USER("[{'input':{'cache_control':'%s'}}]")), text);
-    assert_true(added(DIALECT_ANTHROPIC, ASK("", USER("[{'input':{}}]")), later) > 5000);
+    assert_int_equal(added(DIALECT_ANTHROPIC, ASK("", USER("[{'input':{}}]")), later), NONE);
 
 #define DEFERRED "'tools':[{'name':'t','defer_loading':true,'description':'%s'}],"
     (void)snprintf(earlier, sizeof earlier, ASK(DEFERRED, HI), text);

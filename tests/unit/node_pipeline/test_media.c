@@ -164,8 +164,8 @@ static int64_t bound_of(enum dialect d, const char *messages, const char *more)
     chunkq_add_copy(&body, text, (size_t)n);
     assert_int_equal(chat_scan_feed(s, text, (size_t)n), 0);
     assert_int_equal(chat_scan_end(s, &facts), 0);
-    assert_true(facts->refers);
-    bound = prompt_bound_of_media(s, &body, images_of("gpt-4o"));
+    bound = facts->refers ? prompt_bound_of_media(s, &body, images_of("gpt-4o"))
+                          : chat_prompt_bound(facts);
     chunkq_deinit(&body);
     chat_scan_free(s);
     return bound;

@@ -17,8 +17,8 @@ static bool native_is_mark(void *arg, struct body value)
 bool cache_native_is_marked(struct body request)
 {
     return body_is_given(body_get(request, "prompt_cache_options")) ||
-           body_is_given(body_find(request, "cache_control", native_is_mark, NULL)) ||
-           body_is_given(body_find(request, "prompt_cache_breakpoint", native_is_mark, NULL));
+           body_is_given(body_find_field(request, "cache_control", native_is_mark, NULL)) ||
+           body_is_given(body_find_field(request, "prompt_cache_breakpoint", native_is_mark, NULL));
 }
 
 static void native_note_text(void *has_text, struct slice piece)
