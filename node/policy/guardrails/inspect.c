@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/list.h"
 #include "base/mem.h"
+#include "base/strmap.h"
 #include "node/policy/guardrails/blocks.h"
 #include "node/policy/guardrails/empty_response.h"
 #include "node/policy/guardrails/events.h"
@@ -18,7 +19,9 @@
 
 /* A text that arrives in fragments. */
 struct streamed_text {
-    struct streamed_text *next;
+    struct streamed_text *next;      /* The one before it. */
+    struct streamed_text *next_held; /* The same among those that are held. */
+    size_t no;
     struct doc_text last; /* The last fragment; its text is not valid. */
     struct guard_text *text;
     struct buf event;    /* Responses API: the last event with a fragment of this text. */
@@ -33,8 +36,10 @@ struct guard_inspector {
     bool restore;
     bool has_skipped;         /* It restores, and has passed on an event that it could not parse. */
     struct guard_text *whole; /* Checks the texts that arrive whole. */
-    struct streamed_text *texts;
-    size_t n_texts;
+    struct streamed_text *texts, *held; /* Newest first. */
+    struct strmap older;                /* All texts but the newest, by their `text_id`. */
+    size_t n_texts, n_undecided;        /* The second counts those with undecided bytes. */
+    bool has_ended;                     /* A held text may have ended. */
     struct buf in, out;
     struct slice event; /* The JSON of the current event. */
     int64_t added;      /* Synthesized events, to renumber a numbered stream. */
@@ -96,6 +101,7 @@ void guard_inspector_free(struct guard_inspector *f)
         buf_deinit(&l->event);
         mem_free(l);
     }
+    strmap_deinit(&f->older);
     guard_text_free(f->whole);
     seam_stream_deinit(&f->seams);
     logprobs_deinit(&f->logprobs);
@@ -112,16 +118,25 @@ bool inspect_is_json(const struct doc_text *t)
            strstr(t->type, "arguments") != NULL;
 }
 
+static struct slice inspect_text_key(const struct doc_text *t)
+{
+    return slice_of((const char *)&t->text_id, sizeof t->text_id);
+}
+
 static struct streamed_text *inspect_streamed_text(struct guard_inspector *f,
                                                    const struct doc_text *t)
 {
     struct streamed_text *l = f->texts;
 
-    while (l != NULL && l->last.text_id != t->text_id) {
-        l = l->next;
+    if (l != NULL && l->last.text_id != t->text_id) {
+        l = strmap_get(&f->older, inspect_text_key(t));
     }
     if (l == NULL && f->n_texts < INSPECT_TEXTS_MAX) {
+        if (f->texts != NULL) {
+            (void)strmap_put(&f->older, inspect_text_key(&f->texts->last), f->texts);
+        }
         l = mem_zalloc(sizeof *l);
+        l->no = f->n_texts;
         l->text = inspect_new_text(f);
         buf_init(&l->event, INSPECT_BYTES_MAX);
         guard_text_set_json(l->text, inspect_is_json(t));
@@ -219,8 +234,25 @@ static void inspect_count_undecided(struct guard_inspector *f, struct streamed_t
     h->is_mixed = h->is_mixed || (l->counted_no < h->first_event && l->undecided > 0);
     h->has_text = true;
     h->undecided += fed - released;
+    f->n_undecided -= l->undecided > 0;
     l->undecided += fed - released;
+    f->n_undecided += l->undecided > 0;
     l->counted_no = f->event_no;
+}
+
+static void inspect_set_held(struct guard_inspector *f, struct streamed_text *l, bool held)
+{
+    struct streamed_text **at = &f->held;
+
+    if (held == l->held) {
+        return;
+    }
+    while (*at != NULL && (*at)->no > l->no) {
+        at = &(*at)->next_held;
+    }
+    l->held = held;
+    l->next_held = held ? *at : l->next_held;
+    *at = held ? l : l->next_held;
 }
 
 static bool inspect_on_text(void *arg, const struct doc_text *t, struct buf *out)
@@ -228,6 +260,7 @@ static bool inspect_on_text(void *arg, const struct doc_text *t, struct buf *out
     struct guard_inspector *f = arg;
     struct streamed_text *l;
     size_t start = out->n;
+    bool is_changed;
 
     f->empty.has_output = f->empty.has_output || (t->text.n > 0 && doc_is_content(t));
     if (f->restore && inspect_may_be_signed(t)) {
@@ -250,8 +283,9 @@ static bool inspect_on_text(void *arg, const struct doc_text *t, struct buf *out
     l->event_no = f->event_no;
     l->ends = false;
     /* Compare the bytes too: a replacement may add exactly as many as are held back. */
-    l->held = !t->ends && (l->held || out->n - start != t->text.n ||
-                           (out->n > start && memcmp(out->p + start, t->text.p, t->text.n) != 0));
+    is_changed = out->n - start != t->text.n ||
+                 (out->n > start && memcmp(out->p + start, t->text.p, t->text.n) != 0);
+    inspect_set_held(f, l, !t->ends && (l->held || is_changed));
     if (l->held && f->dialect == DIALECT_RESPONSES) {
         buf_clear(&l->event);
         buf_add_slice(&l->event, f->event);
@@ -263,9 +297,10 @@ static void inspect_on_end(void *arg, const char *index)
 {
     struct guard_inspector *f = arg;
 
-    for (struct streamed_text *l = f->texts; l != NULL; l = l->next) {
+    for (struct streamed_text *l = f->held; l != NULL; l = l->next_held) {
         l->ends = l->ends || strcmp(l->last.index, index) == 0;
     }
+    f->has_ended = true;
 }
 
 /* Blocks an empty response before the client sees a successful finish. */
@@ -341,21 +376,29 @@ static void inspect_keep_earlier_end(struct guard_inspector *f, size_t start)
 /* Flushes the held bytes of the texts that have ended, or of @all texts. */
 static int inspect_flush_texts(struct guard_inspector *f, bool all)
 {
+    struct streamed_text **at = &f->held, *l;
     struct buf rest;
     bool ok = true;
 
+    if (!all && !f->has_ended) {
+        return 0;
+    }
+    f->has_ended = false;
     buf_init(&rest, INSPECT_BYTES_MAX);
-    for (struct streamed_text *l = f->texts; l != NULL && ok; l = l->next) {
+    while (ok && (l = *at) != NULL) {
         const size_t start = f->out.n;
-        if (!l->held || (!all && !l->ends)) {
+        if (!all && !l->ends) {
+            at = &l->next_held;
             continue;
         }
+        *at = l->next_held;
         buf_clear(&rest);
         ok = guard_text_feed(l->text, SLICE(""), true, &rest);
         l->held = false;
         if (l->counted_no >= f->logprobs.first_event) {
             f->logprobs.undecided -= rest.n;
         }
+        f->n_undecided -= l->undecided > 0;
         l->undecided = 0;
         if (l == f->content) {
             seam_stream_end(&f->seams, &rest);
@@ -381,10 +424,11 @@ static bool inspect_on_signature(void *arg)
 {
     struct guard_inspector *f = arg;
 
-    for (struct streamed_text *l = f->texts; l != NULL; l = l->next) {
+    for (struct streamed_text *l = f->held; l != NULL; l = l->next_held) {
         l->ends = l->ends || (l->event_no != f->event_no && !doc_is_content(&l->last) &&
                               !inspect_is_json(&l->last));
     }
+    f->has_ended = true;
     f->flushed = f->flushed != 0 ? f->flushed : inspect_flush_texts(f, false);
     f->after_signature = true;
     return f->owner->n_redacted != f->n_redacted;
@@ -427,12 +471,7 @@ static enum logprobs_verdict inspect_logprobs_verdict(const struct guard_inspect
 /* Log probabilities that come without a text may spell one that is still held back. */
 static bool inspect_may_keep_logprobs(const struct guard_inspector *f)
 {
-    for (const struct streamed_text *l = f->texts; l != NULL; l = l->next) {
-        if (l->undecided > 0 && !f->logprobs.has_text) {
-            return false;
-        }
-    }
-    return true;
+    return f->n_undecided == 0 || f->logprobs.has_text;
 }
 
 /* What f->out has from @start on may have to wait. */

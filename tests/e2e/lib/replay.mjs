@@ -48,7 +48,7 @@ export async function replayWorld(t, teams, resources = () => []) {
   };
   const recordOf = ({ headers }) => cluster.until('the record is written', async () =>
     (await cluster.admin('GET', `requests?id=${headers.get('x-request-id')}&content=1`)).items[0]);
-  return { cluster, script, send, ask, recordOf };
+  return { cluster, script, keys, send, ask, recordOf };
 }
 
 export const modelOf = (provider) => `${provider}/${dialects[provider].model ?? 'm'}`;

@@ -19,8 +19,9 @@ struct assembler_item {
     struct deferred_output output; /* Set unless this is a call. */
     struct buf text;               /* The arguments so far, or the deferred output. */
 
+    unsigned no; /* Its position among the calls. */
     int64_t index;
-    struct slice item, id, name, signature;
+    struct slice id, name, signature;
     struct args_scan scan;
     size_t sent; /* How much of `text` has been emitted. */
     bool plain_text;
@@ -146,25 +147,17 @@ static void args_add(struct translate *t, struct assembler_item *call, struct sl
 
 /* --- finding a piece's call --- */
 
-static struct assembler_item *assembler_by_index(const struct assembler *s, int64_t index)
+static struct slice assembler_index_key(const int64_t *index)
 {
-    struct assembler_item *call = s->newest;
-
-    while (call != NULL && index >= 0 && call->index != index) {
-        call = call->older;
-    }
-    return call;
+    return slice_of((const char *)index, sizeof *index);
 }
 
-static struct assembler_item *assembler_by_id(const struct assembler *s, struct slice id,
-                                              struct slice item)
+static struct assembler_item *assembler_by_index(const struct assembler *s, int64_t index)
 {
-    for (struct assembler_item *call = s->newest; call != NULL; call = call->older) {
-        if ((id.n > 0 && slice_eq(call->id, id)) || (item.n > 0 && slice_eq(call->item, item))) {
-            return call;
-        }
+    if (s->newest == NULL || index < 0 || s->newest->index == index) {
+        return s->newest;
     }
-    return NULL;
+    return strmap_get(&s->by_index, assembler_index_key(&index));
 }
 
 /* The piece has an ID that no call has. It still belongs to @call if that has none yet, or if the
@@ -202,7 +195,7 @@ static struct assembler_item *assembler_infer(const struct assembler *s, const s
     struct assembler_item *call = assembler_by_index(s, p->index);
 
     if (p->id.n > 0 && (call == NULL || !slice_eq(call->id, p->id))) {
-        struct assembler_item *same = assembler_by_id(s, p->id, SLICE(""));
+        struct assembler_item *same = strmap_get(&s->by_id, p->id);
         if (same == NULL) {
             return call != NULL && assembler_takes_new_id(call, p) ? call : NULL;
         }
@@ -239,7 +232,11 @@ static struct assembler_item *assembler_start(struct translate *t, struct assemb
     call = assembler_enqueue(t, s);
     call->is_call = true;
     call->index = p->index;
-    call->item = assembler_keep(t, p->item);
+    call->no = s->n_calls;
+    (void)strmap_put(&s->by_index, assembler_index_key(&p->index), call);
+    if (p->item.n > 0 && assembler_may_hold(t, p->item.n)) {
+        (void)strmap_put(&s->by_item, p->item, call);
+    }
     call->plain_text = p->plain_text;
     call->announced = p->place != CALL_INFERRED;
     call->tentative = p->place == CALL_INFERRED && before != NULL &&
@@ -258,14 +255,14 @@ static struct assembler_item *assembler_find(struct translate *t, struct assembl
     if (p->place == CALL_INFERRED) {
         call = assembler_infer(s, p);
     } else if (p->place == CALL_CONTINUES) {
-        call = p->item.n > 0 ? assembler_by_id(s, SLICE(""), p->item) : NULL;
+        call = p->item.n > 0 ? strmap_get(&s->by_item, p->item) : NULL;
         call = call != NULL ? call : assembler_by_index(s, p->index);
         if (p->name.n == 0 || p->id.n == 0) {
             return call;
         }
         /* A finished item describes its call in full, and may be the only event about it. */
         if (call != NULL && call->id.n > 0 && !slice_eq(call->id, p->id)) {
-            struct assembler_item *same = assembler_by_id(s, p->id, SLICE(""));
+            struct assembler_item *same = strmap_get(&s->by_id, p->id);
             call = same != NULL ? same : call->ended ? NULL : call;
         }
     }
@@ -275,14 +272,9 @@ static struct assembler_item *assembler_find(struct translate *t, struct assembl
 /* --- emitting the queue --- */
 
 /* Clients match results to calls by ID, so an ID that an earlier call has is replaced. */
-static struct slice assembler_client_id(const struct assembler_item *call)
+static struct slice assembler_client_id(struct assembler *s, struct assembler_item *call)
 {
-    for (const struct assembler_item *o = call->older; o != NULL; o = o->older) {
-        if (o->opened && slice_eq(o->id, call->id)) {
-            return SLICE("");
-        }
-    }
-    return call->id;
+    return call->id.n > 0 && strmap_put(&s->opened, call->id, call) == NULL ? call->id : SLICE("");
 }
 
 /* Some servers send the arguments under another index than the name. */
@@ -312,7 +304,8 @@ static bool assembler_emit_call(struct translate *t, unsigned choice, struct ass
     }
     /* Until arguments arrive, the rest of the name or the ID may still follow. */
     if (!call->opened && (over || call->announced || call->text.n > 0)) {
-        emit_call_open(t, choice, assembler_client_id(call), call->name, call->signature);
+        emit_call_open(t, choice, assembler_client_id(&t->choices[choice].calls, call), call->name,
+                       call->signature);
         call->opened = true;
     }
     if (call->opened && call->sent < call->text.n &&
@@ -371,11 +364,21 @@ static void assembler_drain(struct translate *t, unsigned choice, bool more_foll
 
 /* --- the entry points --- */
 
-static void assembler_merge(struct translate *t, struct assembler_item *call,
+static void assembler_set_id(struct assembler *s, struct assembler_item *call, struct slice id)
+{
+    const struct assembler_item *other = strmap_get(&s->by_id, id);
+
+    call->id = id;
+    if (id.n > 0 && (other == NULL || other->no < call->no)) {
+        (void)strmap_put(&s->by_id, id, call);
+    }
+}
+
+static void assembler_merge(struct translate *t, struct assembler *s, struct assembler_item *call,
                             const struct call_piece *p)
 {
-    if (call->id.n == 0) {
-        call->id = assembler_keep(t, p->id);
+    if (call->id.n == 0 && p->id.n > 0) {
+        assembler_set_id(s, call, assembler_keep(t, p->id));
     }
     if (p->name.n > 0 && !call->opened && !slice_eq(p->name, call->name)) {
         bool whole = call->name.n == 0 || slice_starts(p->name, call->name);
@@ -410,7 +413,7 @@ void assembler_add(struct translate *t, unsigned choice, const struct call_piece
     }
     call = assembler_find(t, &t->choices[choice].calls, &p);
     if (call != NULL) {
-        assembler_merge(t, call, &p);
+        assembler_merge(t, &t->choices[choice].calls, call, &p);
         assembler_drain(t, choice, false);
     }
     mem_free(written);
@@ -468,6 +471,9 @@ void assembler_flush(struct translate *t, unsigned choice, bool truncated)
 
 void assembler_deinit(struct assembler *s)
 {
+    if (s->newest == NULL) {
+        return; /* Nothing waits without a call. */
+    }
     for (struct assembler_item *item = s->head; item != NULL; item = item->next) {
         if (!item->is_call) {
             buf_deinit(&item->text);
@@ -476,4 +482,8 @@ void assembler_deinit(struct assembler *s)
     for (struct assembler_item *call = s->newest; call != NULL; call = call->older) {
         buf_deinit(&call->text);
     }
+    strmap_deinit(&s->by_index);
+    strmap_deinit(&s->by_item);
+    strmap_deinit(&s->by_id);
+    strmap_deinit(&s->opened);
 }

@@ -6,6 +6,7 @@
 #ifndef NODE_LLM_TRANSLATE_CORE_ASSEMBLER_H_
 #define NODE_LLM_TRANSLATE_CORE_ASSEMBLER_H_
 
+#include "base/strmap.h"
 #include "node/llm/translate/core/conv.h"
 
 /* A choice with more calls than this fails. So does a response whose arguments and waiting output
@@ -47,6 +48,8 @@ struct deferred_output {
 struct assembler {
     struct assembler_item *head, *tail; /* The items that the client has not received in full. */
     struct assembler_item *newest;      /* The list of all calls, newest first. */
+    struct strmap by_index, by_item, by_id; /* The newest call that has each. */
+    struct strmap opened;                   /* The IDs of the calls that the client has. */
     unsigned n_calls;
     bool draining; /* Queued output is being emitted, and must not be queued again. */
     bool cut;      /* A call ended in the middle of its arguments. */

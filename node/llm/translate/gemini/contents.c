@@ -1,15 +1,27 @@
 /* Reads `contents` and `systemInstruction` from a Gemini request. */
+#include <stdlib.h>
+
 #include "base/json.h"
 #include "node/llm/translate/core/take.h"
 #include "node/llm/translate/gemini/gemini.h"
 
 #define REASONING_BYTES_MAX (64u << 20)
 
+/* What a result can name its call by. */
+enum contents_key { CONTENTS_ID, CONTENTS_NAME, CONTENTS_KEYS_ };
+
 /* An earlier tool call, remembered so that a result without an ID can be matched to it. */
 struct contents_call {
     struct contents_call *next;
-    const struct conv_part *part;
+    struct slice keys[CONTENTS_KEYS_];
+    size_t no;
     bool answered;
+};
+/* An index has the calls of a group, sorted by one of their keys and then by their position. */
+struct contents_entry {
+    struct slice key;
+    struct contents_call *call;
+    size_t skip; /* If the call is answered, so are the next ones, up to this entry. */
 };
 struct contents {
     struct conv *c;
@@ -21,6 +33,8 @@ struct contents {
     /* The latest group of tool calls. Results usually follow in order, so searches start at
      * `from`. */
     struct contents_call *calls, **last, *from;
+    size_t n_calls;
+    struct contents_entry *index[CONTENTS_KEYS_]; /* Built for the first result out of order. */
     bool in_results;
 };
 
@@ -123,8 +137,12 @@ static void contents_called(struct contents *r, const struct conv_part *p)
         r->in_results = false;
         r->last = &r->calls;
         r->from = call;
+        r->n_calls = 0;
+        r->index[CONTENTS_ID] = r->index[CONTENTS_NAME] = NULL;
     }
-    call->part = p;
+    call->keys[CONTENTS_ID] = p->id;
+    call->keys[CONTENTS_NAME] = p->tool;
+    call->no = r->n_calls++;
     *r->last = call;
     r->last = &call->next;
 }
@@ -151,25 +169,84 @@ static int contents_call(struct contents *r, yyjson_val *call, size_t at, struct
     return 0;
 }
 
+static int contents_order(const struct contents_entry *e, struct slice key, size_t no)
+{
+    const int order = slice_cmp(e->key, key);
+
+    return order != 0 ? order : (e->call->no > no) - (e->call->no < no);
+}
+
+static int contents_compare(const void *a, const void *b)
+{
+    const struct contents_entry *other = b;
+
+    return contents_order(a, other->key, other->call->no);
+}
+
+static struct contents_entry *contents_index(struct contents *r, enum contents_key k)
+{
+    struct contents_entry *index = r->index[k];
+
+    if (index == NULL) {
+        index = r->index[k] = arena_alloc(r->c->arena, r->n_calls * sizeof *index);
+        for (struct contents_call *call = r->calls; call != NULL; call = call->next) {
+            index[call->no] = (struct contents_entry){.key = call->keys[k], .call = call};
+        }
+        qsort(index, r->n_calls, sizeof *index, contents_compare);
+        for (size_t i = 0; i < r->n_calls; i++) {
+            index[i].skip = i + 1;
+        }
+    }
+    return index;
+}
+
+/* Returns the first unanswered call with @key from the position @no on, or NULL. */
+static struct contents_call *contents_search(struct contents *r, enum contents_key k,
+                                             struct slice key, size_t no)
+{
+    struct contents_entry *index = contents_index(r, k);
+    size_t at = 0, end = r->n_calls;
+
+    while (at < end) {
+        const size_t middle = at + (end - at) / 2;
+        if (contents_order(&index[middle], key, no) < 0) {
+            at = middle + 1;
+        } else {
+            end = middle;
+        }
+    }
+    while (end < r->n_calls && index[end].call->answered) {
+        end = index[end].skip;
+    }
+    while (at < end) { /* The next search passes these in one step. */
+        const size_t next = index[at].skip;
+        index[at].skip = end;
+        at = next;
+    }
+    return end < r->n_calls && slice_eq(index[end].key, key) ? index[end].call : NULL;
+}
+
 /* Marks the call of @result as answered and returns its ID. IDs are optional, even within one
  * conversation. A result without one belongs to the next unanswered call of the same name. */
 static struct slice contents_answer(struct contents *r, const struct conv_part *result)
 {
+    const enum contents_key k = result->id.n > 0 ? CONTENTS_ID : CONTENTS_NAME;
+    const struct slice key = result->id.n > 0 ? result->id : result->tool;
+    struct contents_call *call = r->from;
+
     r->in_results = true;
-    while (r->calls != NULL && r->calls->answered) {
-        r->calls = r->calls->next;
+    if (call != NULL && (call->answered || !slice_eq(call->keys[k], key))) {
+        call = contents_search(r, k, key, call->no);
     }
-    for (int round = 0; round < 2; round++) {
-        for (struct contents_call *o = round == 0 ? r->from : r->calls; o != NULL; o = o->next) {
-            if (!o->answered && (result->id.n > 0 ? slice_eq(o->part->id, result->id)
-                                                  : slice_eq(o->part->tool, result->tool))) {
-                o->answered = true;
-                r->from = o->next;
-                return o->part->id;
-            }
-        }
+    if (call == NULL && r->calls != NULL) {
+        call = contents_search(r, k, key, 0);
     }
-    return result->id;
+    if (call == NULL) {
+        return result->id;
+    }
+    call->answered = true;
+    r->from = call->next;
+    return call->keys[CONTENTS_ID];
 }
 
 /* SDKs wrap a value that is not an object, as in {"result": "..."}. This unwraps it. */

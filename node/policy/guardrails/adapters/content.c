@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/mem.h"
+#include "base/strmap.h"
 #include "node/policy/guardrails/events.h"
 
 #define CONTENT_BYTES_MAX (256u << 20)
@@ -19,6 +20,7 @@ struct content_walk {
     bool events, full;
     struct content_entry *v;
     size_t n, alloc;
+    struct strmap streamed; /* The position in `v` of each `stream_id`. */
 };
 
 static struct slice content_str(yyjson_val *o, const char *key)
@@ -122,15 +124,18 @@ static struct slice content_image(struct arena *a, yyjson_val *o)
 static void content_call(struct content_walk *w, struct turns_place place, uint64_t stream_id,
                          yyjson_val *id, struct slice name, yyjson_val *arguments)
 {
-    struct content_entry *e = NULL;
+    const struct slice key = slice_of((const char *)&stream_id, sizeof stream_id);
+    const size_t *known = stream_id != 0 ? strmap_get(&w->streamed, key) : NULL;
+    struct content_entry *e =
+        known != NULL
+            ? &w->v[*known]
+            : content_add(w, (struct content_item){CONTENT_CALL, place, .name = SLICE("")});
 
-    for (size_t i = w->n; stream_id != 0 && e == NULL && i > 0; i--) {
-        e = w->v[i - 1].stream_id == stream_id ? &w->v[i - 1] : NULL;
-    }
-    e = e != NULL ? e
-                  : content_add(w, (struct content_item){CONTENT_CALL, place, .name = SLICE("")});
     if (e == NULL) {
         return;
+    }
+    if (stream_id != 0 && known == NULL) {
+        (void)strmap_put(&w->streamed, key, arena_dup(w->arena, &e->order, sizeof e->order));
     }
     e->stream_id = stream_id;
     if (e->item.name.n == 0) {
@@ -364,6 +369,7 @@ bool content_read_tree(enum doc_kind kind, struct slice doc, struct body_tree *t
         ret->items[ret->n++] = e->item;
         buf_deinit(&e->arguments);
     }
+    strmap_deinit(&w.streamed);
     mem_free(w.v);
     return !w.full;
 }
