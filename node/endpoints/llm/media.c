@@ -25,6 +25,8 @@ struct media_call {
     struct slice model, size;
     size_t model_at, model_end; /* Where the model's name is in the body. */
     bool insert;                /* The body names no model, so one is added. */
+    bool needs_quotes;          /* Its model is not a string. */
+    bool is_empty;              /* It has no member. */
     uint64_t seconds;
     struct media_work work;
     struct spec_work video;
@@ -142,14 +144,21 @@ static bool media_read_json(struct media_call *p, const struct pure_input *from)
             p->has_files = true;
             p->work.input_images += yyjson_is_arr(val) ? yyjson_arr_size(val) : 1;
         }
-        if (yyjson_is_str(val) || (yyjson_is_raw(val) && !slice_eq(name, SLICE("model")))) {
+        if (slice_eq(name, SLICE("model")) && !yyjson_is_str(val)) {
+            /* The default takes the place of a null. Any other value is refused. */
+            good = good && media_take(p, name, yyjson_is_null(val) ? p->model : SLICE(""), 0);
+            p->needs_quotes = true;
+        } else if (yyjson_is_str(val) || yyjson_is_raw(val)) {
             good = good && media_take(p, name, text, (size_t)(text.p - body));
         }
     }
+    p->is_empty = max == 0;
     yyjson_doc_free(doc);
     for (body_iter_init(&it, from->body); p->has_model && body_next(&it);) {
-        if (body_offset(it.value) + 1 == p->model_at) {
-            p->model_end = p->model_at + body_size(it.value) - 2;
+        if (slice_eq(it.key, SLICE("model"))) {
+            const size_t quote = p->needs_quotes ? 0 : 1;
+            p->model_at = body_offset(it.value) + quote;
+            p->model_end = p->model_at + body_size(it.value) - 2 * quote;
             break;
         }
     }
@@ -275,7 +284,7 @@ bool media_write_body(struct attempt *a, struct chunkq *out)
             chunkq_consume(&rest, 1);
         }
         chunkq_add_copy(out, model.p, model.n - 1); /* The other members follow. */
-        chunkq_add_copy(out, ",", 1);
+        chunkq_add_copy(out, p->is_empty ? " " : ",", 1);
     } else {
         struct buf name;
         struct jsonw w;
@@ -285,6 +294,8 @@ bool media_write_body(struct attempt *a, struct chunkq *out)
         chunkq_move_n(out, &rest, p->model_at);
         if (p->is_form) {
             chunkq_add_copy(out, a->candidate.model.p, a->candidate.model.n);
+        } else if (p->needs_quotes) {
+            chunkq_add_copy(out, name.p, name.n);
         } else {
             chunkq_add_copy(out, name.p + 1, name.n - 2); /* The body still has its quotes. */
         }

@@ -559,8 +559,9 @@ int chat_answer_end(struct chat_answer *a, struct chunkq *out)
         int rv = answer_end_json(a);
         return rv != 0 ? rv : Q_EPROTO;
     }
-    /* A last event without its empty line is forwarded when it ends the stream all the same. */
-    if (a->event_n > 0 && !a->done_sent) {
+    /* A last event without its empty line is forwarded when it ends the stream all the same,
+     * unless its JSON is cut off. */
+    if (a->event_n > 0 && !a->done_sent && (a->skim.depth == 0 || a->passing)) {
         struct block *tail = block_new(2);
         int rv;
         memcpy(tail->data, "\n\n", 2);

@@ -148,9 +148,8 @@ int embed_add_batch(struct translate *t, struct slice response)
 {
     yyjson_doc *doc = NULL;
 
-    t->status = json_parse_loose_raw(response, &doc) == 0
-                    ? embed_append(t, yyjson_doc_get_root(doc))
-                    : Q_EPROTO;
+    t->status = conv_parse_response(response, &doc) == 0 ? embed_append(t, yyjson_doc_get_root(doc))
+                                                         : Q_EPROTO;
     yyjson_doc_free(doc);
     return t->status;
 }

@@ -34,7 +34,7 @@ static void translate_event(void *arg, const struct sse_event *ev)
     if (slice_trim(ev->data).n == 0) {
         return;
     }
-    if (json_parse_loose_raw(ev->data, &doc) != 0) {
+    if (conv_parse_response(ev->data, &doc) != 0) {
         t->status = Q_EPROTO;
         return;
     }
@@ -79,7 +79,7 @@ int translate_document(struct translate *t, struct chunkq *doc)
     struct jsonw w;
 
     (void)chunkq_peek(doc, 0, text, n);
-    if (json_parse_loose_raw(slice_of(text, n), &parsed) != 0) {
+    if (conv_parse_response(slice_of(text, n), &parsed) != 0) {
         t->status = Q_EPROTO;
     } else if (t->convert != NULL) {
         t->status = t->convert(t, yyjson_doc_get_root(parsed));

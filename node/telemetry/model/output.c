@@ -44,7 +44,9 @@ void output_item(const struct output *o, const struct item *item, struct jsonw *
         return;
     }
     jsonw_reopen(w);
-    jsonw_kbool(w, "error", item->n_errors > 0 || operand_is_error(&item->row));
+    if (item->row.kind != ROW_ATTEMPT) { /* An attempt has this member wherever it is listed. */
+        jsonw_kbool(w, "error", item->n_errors > 0 || operand_is_error(&item->row));
+    }
     jsonw_kstr(w, "gateway_cost_usd", amount_text(item->gateway_pusd, 12, amount));
     jsonw_kstr(w, "traced_cost_usd",
                amount_text(row_cost(&item->row) - item->gateway_pusd, 12, amount));

@@ -5,6 +5,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { keepLogs, watchLogs } from './logs.mjs';
 import { freePorts } from './ports.mjs';
+import { parseUnique } from './strict-json.mjs';
 
 const root = process.env.QUORATE_ROOT ?? path.resolve(import.meta.dirname, '../../..');
 const binary = process.env.QUORATED ?? path.join(root, 'build/dev/bin/quorated');
@@ -226,7 +227,7 @@ ${this.settings.more}
       body: body === undefined ? undefined : JSON.stringify(body) });
     const text = await r.text();
     if (!r.ok) throw new Error(`${method} ${where}: ${r.status} ${text}`);
-    return JSON.parse(text);
+    return parseUnique(text);
   }
 
   apply(...resources) { return this.admin('POST', 'apply', { resources }); }

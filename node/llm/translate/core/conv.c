@@ -130,6 +130,34 @@ const char *conv_effort_name(enum conv_effort e)
     return conv_efforts[e];
 }
 
+static void conv_make_finite(yyjson_val *number)
+{
+    static const char largest[] = "-1.7976931348623157e308";
+    const char *text = yyjson_get_raw(number);
+    const bool is_positive = text[0] != '-';
+    const int first = text[is_positive ? 0 : 1] | 0x20;
+
+    if (first == 'n') {
+        (void)yyjson_set_null(number);
+    } else if (first == 'i') {
+        (void)yyjson_set_raw(number, largest + is_positive, sizeof largest - 1 - is_positive);
+    }
+}
+
+int conv_parse_response(struct slice text, yyjson_doc **ret)
+{
+    const int rv = json_parse_loose_raw(text, ret);
+    yyjson_val *v = rv == 0 ? yyjson_doc_get_root(*ret) : NULL;
+
+    /* The values of a document are one array. */
+    for (size_t n = rv == 0 ? yyjson_doc_get_val_count(*ret) : 0; n > 0; n--, v++) {
+        if (unsafe_yyjson_is_raw(v)) {
+            conv_make_finite(v);
+        }
+    }
+    return rv;
+}
+
 struct slice conv_json(const struct conv *c, yyjson_val *v)
 {
     size_t n = 0;

@@ -236,6 +236,9 @@ bool conv_read_url(struct conv_part *p, struct slice url);
 /* Reads a file that has no media type. It is a PDF unless its name and content say otherwise.
  * Returns false if @data is empty, or a malformed data URL. */
 bool conv_read_base64_file(struct conv_part *p, struct slice data);
+/* Parses a provider's response leniently, with numbers as raw text. JSON lacks NaN and Infinity, so
+ * those become null and the largest double. */
+int conv_parse_response(struct slice text, yyjson_doc **ret);
 /* Serializes @v into the arena, so the text outlives the document. */
 struct slice conv_json(const struct conv *c, yyjson_val *v);
 

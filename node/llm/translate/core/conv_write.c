@@ -1,6 +1,7 @@
 /* Helpers shared by fitting and the request writers: tool calls, media and JSON output. */
 #include <string.h>
 
+#include "base/body/body.h"
 #include "base/crypto.h"
 #include "base/mem.h"
 #include "node/llm/dialect/attachment.h"
@@ -183,18 +184,38 @@ void conv_write_schema(struct jsonw *w, const char *key, yyjson_val *schema)
     jsonw_raw(w, SLICE("{\"type\":\"object\",\"properties\":{}}"));
 }
 
-void conv_write_args(struct jsonw *w, const char *key, struct slice text)
+/* Models write arguments that only a lenient parser accepts, such as a string with a raw newline.
+ * Returns those as one line of strict JSON to free with mem_free(), or NULL. */
+static char *conv_mend_args(struct slice text)
 {
     yyjson_doc *doc = NULL;
-    bool ok = json_parse_loose(text, &doc) == 0 && yyjson_is_obj(yyjson_doc_get_root(doc));
+    char *json = json_parse_loose_raw(text, &doc) == 0
+                     ? yyjson_write(doc, YYJSON_WRITE_ALLOW_INVALID_UNICODE, NULL)
+                     : NULL;
 
     yyjson_doc_free(doc);
-    jsonw_key(w, key);
-    if (ok) {
-        jsonw_raw(w, text);
-        return;
+    if (json != NULL && !body_is_valid(slice_str(json))) {
+        mem_free(json);
+        return NULL;
     }
-    jsonw_obj(w);
-    jsonw_kslice(w, "_raw", text);
-    jsonw_obj_end(w);
+    return json;
+}
+
+void conv_write_args(struct jsonw *w, const char *key, struct slice text)
+{
+    char *mended;
+
+    jsonw_key(w, key);
+    /* A line break between tokens would end the data of a stream's event. */
+    if (slice_find(text, '\n') == text.n && slice_find(text, '\r') == text.n &&
+        body_is_valid(text)) {
+        jsonw_raw(w, text);
+    } else if ((mended = conv_mend_args(text)) != NULL) {
+        jsonw_raw(w, slice_str(mended));
+        mem_free(mended);
+    } else {
+        jsonw_obj(w);
+        jsonw_kslice(w, "_raw", text);
+        jsonw_obj_end(w);
+    }
 }
