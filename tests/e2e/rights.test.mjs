@@ -8,6 +8,8 @@ import test, { after, before } from 'node:test';
 import { Cluster } from './lib/cluster.mjs';
 import { here } from './lib/here.mjs';
 import { sendSteps } from './lib/page.mjs';
+import { sharedAccount } from './lib/shared-account.mjs';
+import { parseUnique } from './lib/strict-json.mjs';
 
 const source = (file) => fs.readFileSync(path.resolve(here, '../..', file), 'utf8');
 const table = (file) => [...source(file).matchAll(/^X\((\w+), "([^"]+)", (.*)/gm)].map(([, method, where, rest]) => ({ method, where, rest }));
@@ -20,7 +22,9 @@ let cluster, viewer, operator, lead, developer, key, theirRequest, emptySchema;
 
 async function ask(token, method, where, body = {}, base = `http://127.0.0.1:${cluster.nodes[0].admin}/admin/v1/`) {
   const r = await fetch(base + where, { method, headers: { authorization: `Bearer ${token}` }, body: method === 'GET' ? undefined : JSON.stringify(body) });
-  return { status: r.status, text: await r.text(), id: r.headers.get('x-request-id') };
+  const text = await r.text();
+  if (text && r.headers.get('content-type')?.startsWith('application/json')) parseUnique(text);
+  return { status: r.status, text, id: r.headers.get('x-request-id') };
 }
 const gateway = (secret, method, where, body) => ask(secret, method, where, body, cluster.gatewayUrl(cluster.nodes[0]));
 const chat = (secret, content) => gateway(secret, 'POST', '/v1/chat/completions', { model: 'sim/echo', max_tokens: 10, messages: [{ role: 'user', content }] });
@@ -131,6 +135,50 @@ test("no endpoint shows another team's data to a developer, nor any budget, user
     ['PUT', 'keys/new', { team: 'ours' }], ['PUT', 'users/ada', { team: 'ours' }], ['PUT', 'budgets/new', budget({ team: 'ours', key: 'ours' })],
     ['DELETE', 'budgets/ours-each'], ['DELETE', 'requests?user=ada'], ['POST', 'apply', { resources: [{ kind: 'key', name: 'new', spec: { team: 'ours' } }] }],
   ]) assert.equal((await ask(developer, ...call)).status, 403, JSON.stringify(call));
+});
+
+test('nothing that one team has done is in anything that another can read, including its own log', async (t) => {
+  const account = await sharedAccount(t), teams = ['maker', 'reader'], secrets = {};
+  await cluster.apply(...account.providers, ...teams.map((name) => ({ kind: 'team', name, spec: { record_content: true } })),
+    { kind: 'route', name: 'cached', spec: { targets: [{ provider: 'account', model: 'm' }], cache: { scope: 'team' } } });
+  t.after(async () => { for (const where of ['routes/cached', ...teams.map((name) => `keys/${name}`)]) await cluster.admin('DELETE', where); });
+  for (const team of teams) secrets[team] = (await cluster.key({ team, name: team, can: ['read', 'prompts', 'delegate'] })).secret;
+  const tokens = [await cluster.developer('reader'), (await cluster.admin('POST', 'tokens', { name: 'reader', team: 'reader' })).secret];
+  const url = cluster.gatewayUrl(cluster.nodes[0]);
+  const isLogged = async (team) => {
+    const { id } = await chat(secrets[team], 'The last one');
+    await cluster.until('the log is complete', async () => (await cluster.admin('GET', `requests?id=${id}`)).items.length === 1);
+  };
+  const ids = await account.act(url, secrets.maker, 'maker');
+  await isLogged('maker');
+  await account.act(url, secrets.reader, 'reader');
+
+  // Returns the markers that these calls show, each with the first call that showed it.
+  const search = async (secret, admins, names) => {
+    const found = new Map();
+    const note = (call, { text }) => text.match(/marker-\w+-\w+/g)?.forEach((marker) => found.has(marker) || found.set(marker, call));
+    const fill = (where, wildcard) => (where.includes(wildcard) ? names.map((name) => where.replaceAll(wildcard, name)) : [where]);
+    const paths = [...source('node/endpoints/endpoints.def').matchAll(/^X\([A-Z |]*GET[A-Z |]*, (?:PATHS\()?"([^"*]+)", (?:KEY|READ),/gm)]
+      .flatMap(([, where]) => fill(where, '{}')).filter((where) => !/^\/(mcp|v1\/realtime)/.test(where));
+    assert.ok(paths.includes('/v1/files') && paths.includes('/api/public/observations'), 'the table is read');
+    // The node waits a moment for an object that it does not know, so several are asked for at once.
+    const readGateway = async (list) => {
+      while (list.length > 0) await Promise.all(list.splice(0, 30).map(async (where) => note(where, await account.call(url, secret, 'GET', where))));
+    };
+    await readGateway(paths);
+    await isLogged('reader');
+    await readGateway([1, 2, 3, 4, 5, 6, 7, 8].map((page) => `/api/public/observations?limit=100&page=${page}`));
+    for (const token of admins) {
+      const reads = CALLS.filter((c) => c.method === 'GET' && c.where !== 'events').flatMap((c) => fill(c.where, '*'));
+      const logs = ['', '&team=maker', '&text=marker'].map((more) => `requests?content=1&limit=1000${more}`);
+      for (const where of [...reads, ...logs]) note(where, await ask(token, 'GET', where));
+      for (const from of ['records', 'attempts', 'traces', 'sessions', 'users', 'scores']) note(from, await ask(token, 'POST', 'query', { from, limit: 1000 }));
+    }
+    return found;
+  };
+  const seen = await search(secrets.reader, tokens, ids);
+  assert.deepEqual([...seen].filter(([marker]) => !marker.startsWith('marker-reader-')), []);
+  assert.deepEqual(account.places.filter((place) => !seen.has(`marker-reader-${place}`)), [], "the search finds each of the team's own markers");
 });
 
 test("developers and team admins work on their team's prompts, datasets and evaluators, and charge only its keys", async () => {
