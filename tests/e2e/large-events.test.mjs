@@ -193,7 +193,8 @@ test('large events, cache hits and lists', { timeout: 540000 }, async (t) => {
   });
 
   await t.test('a WebSocket relays events of several megabytes', async () => {
-    const socket = new WebSocket(`${url.replace('http', 'ws')}/v1/responses`, { headers: { authorization: `Bearer ${keys.open}` } });
+    // This node pings every 2 ms, and the library would disconnect when it falls behind with its pongs.
+    const socket = new WebSocket(`${url.replace('http', 'ws')}/v1/responses`, { autoPong: false, headers: { authorization: `Bearer ${keys.open}` } });
     const events = [];
     await once(socket, 'open');
     socket.send(JSON.stringify({ type: 'response.create', model: 'native/m', input: `${3000 * KB} end` }));

@@ -104,7 +104,9 @@ void __wrap_wire_raft(struct buf *out, const struct raft_message *m, struct entr
         sim_fail("a vote is refused and the refusal says term %llu, which is not %s's",
                  (unsigned long long)r->term, sim.cur->name);
     }
-    if (m->type == RAFT_APPEND_ENTRIES) {
+    /* Any server feeds gateways, without a term. A frame waits until the term is on disk. */
+    if (m->type == RAFT_APPEND_ENTRIES && m->append_entries.term != 0 &&
+        sim.cur->consensus->n_meta_writes == 0) {
         contract_leads(sim.cur, m->append_entries.term);
     }
     __real_wire_raft(out, m, entries);
