@@ -358,6 +358,10 @@ test('the dashboard shows all three amounts', { skip: browserMissing }, async (t
 
 test('the amounts survive a crash, which adds no markup to the recovered cost', async () => {
   const key = await customer('crash', { markup_percent: 900 }), [node] = cluster.nodes;
+  // The recovered cost is the largest of any budget. A clean stop settles those of the earlier tests.
+  await cluster.kill(node, 'SIGTERM');
+  cluster.run(node);
+  await cluster.ready();
   await cluster.apply(budget('crash', { team: 'crash' }, 1000));
   for (let i = 0; i < 3; i++) await charge(key);
   const all = [times(LIST, 3), times(COST, 3), times(LIST, 30)];
