@@ -8,7 +8,7 @@ import test from 'node:test';
 import { dialects } from './lib/dialects.mjs';
 import { replayWorld } from './lib/replay.mjs';
 
-const SMALL = 500, FACTOR = 8, GROWTH_MAX = 2.5;
+const SMALL = 1000, FACTOR = 8, GROWTH_MAX = 2.5;
 const MODELS = { chat: 'gpt-4o', messages: 'claude-sonnet-4-5', responses: 'gpt-5-codex', gemini: 'gemini-2.5-flash', bedrock: 'amazon.nova-pro-v1:0' };
 const only = new RegExp(process.env.QUORATE_LINEAR_ONLY ?? '');
 const times = (n, make) => Array.from({ length: n }, (_, i) => make(i));
@@ -101,7 +101,8 @@ test('work is linear in messages, calls and results', async (t) => {
       }
       for (const stream of [false, true]) {
         await compare(`${client} to ${provider}, calls in a ${stream ? 'stream' : 'response'}`, (n) => {
-          script.next = dialects[provider].answer({ calls: times(n, (i) => ({ name: `f${i}`, args: { a: 'b' } })), end: 'calls', usage }, stream);
+          // A response may have 4,096 calls.
+          script.next = dialects[provider].answer({ calls: times(n / 2, (i) => ({ name: `f${i}`, args: { a: 'b' } })), end: 'calls', usage }, stream);
           return client === 'gemini' ? [dialects.gemini.pathOf(model, stream), request([])] : [c.path(model), { ...request([]), stream }];
         });
       }

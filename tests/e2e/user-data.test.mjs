@@ -92,6 +92,13 @@ test("users' data", async (t) => {
     }
   });
 
+  await t.test('a streamed argument with two values fails the response', async () => {
+    const partialArgs = ['a', 'b', 'a'].map((name) => ({ jsonPath: `$.${name}`, stringValue: 'x' }));
+    const candidates = [{ content: { parts: [{ functionCall: { name: 'f', partialArgs } }] }, finishReason: 'STOP' }];
+    script.next = { type: 'text/event-stream', body: `data: ${JSON.stringify({ candidates })}\n\n` };
+    assert.match((await ask('a', 'chat', 'gemini/m', true)).text, /two values for one argument/);
+  });
+
   await t.test('an event that is cut off is not completed for the client', async () => {
     const { type, body } = dialects.chat.answer({ text: 'So.', end: 'stop', usage }, true);
     script.next = { type, body: body.slice(0, body.indexOf('"total_tokens"')) };

@@ -111,7 +111,8 @@ static void partial_put(yyjson_mut_doc *doc, yyjson_mut_val *at, const struct pa
     }
 }
 
-static void partial_set(yyjson_mut_doc *doc, struct slice path, yyjson_mut_val *v)
+/* Returns false if the member already has a value. */
+static bool partial_set(yyjson_mut_doc *doc, struct slice path, yyjson_mut_val *v)
 {
     yyjson_mut_val *at = yyjson_mut_doc_get_root(doc), *child;
     struct partial_step s = partial_next(&path), next;
@@ -119,8 +120,9 @@ static void partial_set(yyjson_mut_doc *doc, struct slice path, yyjson_mut_val *
     for (int depth = 0; depth < 64 && (s.name.n > 0 || s.index >= 0); depth++) {
         next = partial_next(&path);
         if (next.name.n == 0 && next.index < 0) {
+            const bool is_new = yyjson_mut_obj_getn(at, s.name.p, s.name.n) == NULL;
             partial_put(doc, at, &s, v);
-            return;
+            return is_new;
         }
         child = yyjson_mut_is_arr(at) ? yyjson_mut_arr_get(at, (size_t)(s.index > 0 ? s.index : 0))
                                       : yyjson_mut_obj_getn(at, s.name.p, s.name.n);
@@ -131,10 +133,11 @@ static void partial_set(yyjson_mut_doc *doc, struct slice path, yyjson_mut_val *
         at = child;
         s = next;
     }
+    return true;
 }
 
 /* Joins and stores the value that starts at @p. Returns the first fragment of the next value. */
-static const struct gemini_fragment *partial_whole(yyjson_mut_doc *doc,
+static const struct gemini_fragment *partial_whole(struct translate *t, yyjson_mut_doc *doc,
                                                    const struct gemini_fragment *p)
 {
     const struct gemini_fragment *first = p;
@@ -148,7 +151,9 @@ static const struct gemini_fragment *partial_whole(yyjson_mut_doc *doc,
     } while (p != NULL && p->more);
     v = first->string ? yyjson_mut_strncpy(doc, b.n > 0 ? b.p : "", b.n)
                       : yyjson_mut_rawncpy(doc, b.p, b.n);
-    partial_set(doc, first->path, v);
+    if (!partial_set(doc, first->path, v)) {
+        emit_error(t, SLICE("it sent two values for one argument of a tool call"));
+    }
     buf_deinit(&b);
     return p;
 }
@@ -169,7 +174,7 @@ static void partial_emit(struct translate *t, unsigned choice, struct gemini_fra
     }
     yyjson_mut_doc_set_root(doc, yyjson_mut_obj(doc));
     for (const struct gemini_fragment *p = first; p != NULL;) {
-        p = partial_whole(doc, p);
+        p = partial_whole(t, doc, p);
     }
     text = yyjson_mut_write(doc, YYJSON_WRITE_ALLOW_INVALID_UNICODE, &n);
     /* Without its closing brace, a call that was cut off cannot pass for a complete one. */
