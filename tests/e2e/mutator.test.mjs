@@ -50,6 +50,7 @@ class Run {
   counts = { requests: 0, calls: 0, hits: 0, records: 0, budgets: 0 };
   statuses = {};
   servedPairs = new Set();
+  cachedFlaws = new Set(); // A cache hit may have what a provider sent for an earlier input.
 
   async start(t) {
     this.provider = await mutatingProvider(t);
@@ -102,14 +103,18 @@ class Run {
 
     if (response.status === 500) report(`status 500 (${api})`);
     const isWhole = !response.isCut || !response.type.includes('json');
-    for (const flaw of isWhole ? newFlaws(response, sources, isTranslated) : []) report(`${flaw} in a response (${api})`);
+    const isHit = response.headers['x-quorate-cache'] === 'hit';
+    for (const flaw of isWhole ? newFlaws(response, sources, isTranslated) : []) {
+      if (!isHit || !this.cachedFlaws.has(flaw)) report(`${flaw} in a response (${api})`);
+    }
+    if (response.status === 200 && !isHit) for (const flaw of calls.flatMap((call) => flawsIn(call.response))) this.cachedFlaws.add(flaw);
     for (const { request: body } of calls.filter((call) => call.request.length > 0)) {
       for (const flaw of newFlaws({ type: JSON_TYPE, body }, sources, input.pair)) report(`${flaw} in a provider's request (${api})`);
     }
 
     this.counts.requests++;
     this.counts.calls += calls.length;
-    this.counts.hits += response.headers['x-quorate-cache'] === 'hit';
+    this.counts.hits += isHit;
     this.statuses[response.status] = (this.statuses[response.status] ?? 0) + 1;
     if (response.status === 200 && calls.length === 1 && input.pair) this.servedPairs.add(input.pair);
     if (response.status >= 400 && /budget_(exceeded|reserved)/.test(response.headers['x-quorate-error'] ?? response.body)) await this.renewBudget();
