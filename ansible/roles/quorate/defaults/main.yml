@@ -19,7 +19,7 @@ quorate_backup_telemetry: false
 # need `ansible_become: true`. Without it, the binaries are copied to quorate_dir, as the next three variables say.
 quorate_package: ""
 quorate_source_dir: "{{ playbook_dir | dirname }}"
-# A folder with quorated and quoratectl; empty: the release is built by script/server --build-only.
+# A folder with quorated and quoratectl; empty: the release is built by script/server --release --build-only.
 quorate_bin_dir: ""
 # Install the libraries on the hosts with script/setup; it needs root there, by become.
 quorate_setup_hosts: false

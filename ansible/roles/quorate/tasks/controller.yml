@@ -1,7 +1,7 @@
 ---
 - name: Build the release
   ansible.builtin.command:
-    argv: ["{{ quorate_source_dir }}/script/server", --build-only]
+    argv: ["{{ quorate_source_dir }}/script/server", --release, --build-only]
   register: quorate_build
   # The programs' own checksums say, at the copy, whether anything has changed.
   changed_when: false
