@@ -169,7 +169,9 @@ static void prompt_object(struct prompt *p, yyjson_val *obj)
     yyjson_val *key, *val;
     size_t i, n;
 
-    if (prompt_media(p, obj, type) || prompt_file(p, obj, type)) {
+    /* A tool call holds only text, and an agent's turn has hundreds. */
+    if (slice_eq(type, SLICE("tool_use")) || prompt_media(p, obj, type) ||
+        prompt_file(p, obj, type)) {
         return;
     }
     if (prompt_is_text(obj, type)) {
