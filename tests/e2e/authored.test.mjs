@@ -87,7 +87,7 @@ test('rows of level 6 are migrated, and deleted ones stay deleted', slow, async 
   assert.deepEqual(c.nodes.filter((n) => fs.existsSync(store(n))), [], 'a held cluster writes nothing new');
 
   await c.kill(n3, 'SIGINT'); // It migrates late, after rows that it holds have been deleted.
-  const finalized = await c.ctl('cluster', 'finalize');
+  const finalized = await c.finalize();
   assert.equal(finalized.code, 0, finalized.err);
   for (const n of [n1, n2]) await c.until('the level rises', async () => (await c.admin('GET', 'cluster', undefined, n)).feature_level >= 7);
   await remove(n1, 'old-2');

@@ -39,7 +39,7 @@ test('a held cluster writes the older format, and says what that lacks', slow, a
   await assert.rejects(c.admin('POST', 'keys', { team: 'a', can: ['delete'] }), /: 400 .*can/);
   await assert.rejects(schedule('early', { directory: c.dir }), /: 400 /);
   await assert.rejects(c.admin('DELETE', 'backups/early'), /: 404 /);
-  succeeded(await c.ctl('cluster', 'finalize'));
+  succeeded(await c.finalize());
   await c.until('the migration ends', async () => (await c.admin('GET', 'cluster')).data.authored.migrated);
 });
 

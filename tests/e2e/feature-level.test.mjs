@@ -15,6 +15,7 @@ test('a new cluster is at the current level from its first change', async (t) =>
   assert.deepEqual((await c.admin('GET', 'audit')).changes.map((x) => x.name), ['first']);
 
   // A hold for the next upgrade can be set, repeated and taken back.
+  await c.versionsReported();
   for (const [command, hold] of [['hold', known], ['hold', known], ['finalize', null], ['finalize', null]]) {
     const r = await c.ctl('cluster', command, '-o', 'json');
     assert.deepEqual(levels(JSON.parse(r.out)), { level: known, hold }, r.err);
@@ -42,7 +43,7 @@ test('a hold outlasts the variable that set it, and one command ends it', async 
   assert.deepEqual(levels(await c.admin('GET', 'cluster')), { level: 6, hold: 6 });
   assert.match((await c.ctl('cluster', 'status')).out, new RegExp(`^feature level 6 of ${known}, held at 6 `, 'm'));
 
-  assert.equal((await c.ctl('cluster', 'finalize')).out, `the cluster is at feature level ${known}, without a hold\n`);
+  assert.equal((await c.finalize()).out, `the cluster is at feature level ${known}, without a hold\n`);
   const last = (await c.admin('GET', 'audit')).changes.at(-1);
   assert.deepEqual([last.what, last.before, last.after], ['finalize', { level: 6 }, { level: known }]);
   await restart({ QUORATE_HOLD_LEVEL: '6' });

@@ -67,7 +67,7 @@ test('an import reports what is unknown, and stores only what the feature level 
   const newer = file('newer.json', { kind: 'pricelist', name: 'openai', spec: { date: '2027-01-01', prices: 'm ultrafast=6 in=1 out=2\n' } });
   assert.match((await cluster.ctl('apply', '-f', newer)).err, /prices.*cluster finalize/s);
 
-  assert.equal((await cluster.ctl('cluster', 'finalize')).code, 0);
+  assert.equal((await cluster.finalize()).code, 0);
   await cluster.until('the level is raised', async () => (await cluster.admin('GET', 'cluster')).feature_level >= 8);
   assert.doesNotMatch((await cluster.ctl('prices', 'import', list)).err, /cannot store/);
   assert.equal(await rows(), 'm ultrafast=6 bounded in=1 out=2\n');

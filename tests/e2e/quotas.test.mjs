@@ -243,7 +243,7 @@ test('an upgraded cluster only warns until quotas are turned on', async (t) => {
   await c.until('the cluster is at level 6', async () => (await c.admin('GET', 'cluster')).feature_level === 6);
   await team('old', undefined, {}, c);
   assert.match((await c.ctl('quota', 'enforce')).err, /Finish the upgrade first/);
-  assert.equal((await c.ctl('cluster', 'finalize')).code, 0);
+  assert.equal((await c.finalize()).code, 0);
   await c.until('quotas can be set', () => c.admin('PATCH', 'teams/old', { quotas: { users: 1 } }));
   for (const name of ['u1', 'u2', 'u3']) await user(name);
   assert.equal(await metric('team_quota_warned_total', c), 2);

@@ -6,7 +6,6 @@ import path from 'node:path';
 import test from 'node:test';
 import Anthropic from '@anthropic-ai/sdk';
 import OpenAI from 'openai';
-import { here } from './lib/here.mjs';
 import { provider, world } from './lib/provider.mjs';
 import { outsideData } from './lib/outside.mjs';
 

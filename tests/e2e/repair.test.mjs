@@ -43,7 +43,7 @@ test('records keep two copies through region loss, replacement and removal', { t
   for (let i = 0; i < 6; i++) await chat(c, c.nodes[i % 4], world, 'hello');
   await stored('world', 6);
   await assert.rejects(c.apply({ kind: 'team', name: 'home', spec: { residency: ['eu'] } }), /residency/);
-  assert.equal((await c.ctl('cluster', 'finalize')).code, 0);
+  assert.equal((await c.finalize()).code, 0);
   const keys = await teamsWithKeys(c, { home: { residency: ['e*'] }, asia: { residency: ['ap'] } });
   await settled();
   for (let i = 0; i < 6; i++) await chat(c, c.nodes[i % 4], world, 'hello');

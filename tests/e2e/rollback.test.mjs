@@ -145,7 +145,7 @@ test('an upgrade can be rolled back until it is finalized', { skip, timeout: 540
 
   await replace(c.nodes, binary);
   await check(old);
-  assert.equal((await c.ctl('cluster', 'finalize')).code, 0);
+  assert.equal((await c.finalize()).code, 0);
   const { feature_level_known: known } = await status();
   await everywhere('the level has risen', (s) => s.feature_level === known && s.feature_level_hold === null);
   await check(known);

@@ -341,7 +341,7 @@ test('keys and files from feature level 8 keep their limits and their authors', 
     await run(ai, small);
     await assert.rejects(run(ai, large), { status: 403 });
     await assert.rejects(run(ai, long), { status: 400, message: /older version/ });
-    if (model === 'b') assert.equal((await c.ctl('cluster', 'finalize')).code, 0);
+    if (model === 'b') assert.equal((await c.finalize()).code, 0);
     await c.until('the level has risen', async () => (await c.admin('GET', 'cluster')).feature_level >= 9);
   }
   await lead(200, 'PATCH', 'keys/given', { expires: null });

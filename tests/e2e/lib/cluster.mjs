@@ -238,6 +238,19 @@ ${this.settings.more}
     return (await this.until('developers are known', () => this.admin('POST', 'tokens', { name, role: 'developer', team }))).secret;
   }
 
+  // A node reports its version shortly after its start. Until then, `cluster finalize` is refused.
+  versionsReported() {
+    return this.until('all nodes have reported their version', async () => {
+      const { members, feature_level_known: known } = await this.admin('GET', 'cluster');
+      return members.every((m) => m.feature_level === known);
+    });
+  }
+
+  async finalize() {
+    await this.versionsReported();
+    return this.ctl('cluster', 'finalize');
+  }
+
   async leader() {
     return this.until('a leader', async () => {
       for (const n of this.nodes.filter((x) => x.process)) {
