@@ -62,8 +62,9 @@ def make_step(name: str, *layers: dict[str, Any]) -> Step:
     fields: dict[str, Any] = {}
     for layer in layers:
         fields |= {key: fields.get(key, []) + value if isinstance(value, list) else value for key, value in layer.items()}
+    fields["name"] = name
     try:
-        step = Step(**fields | {"name": name})
+        step = Step(**fields)
     except TypeError as e:
         raise PlanError(f"step {name}: {e}") from e
     for key, choices in CHOICES.items():

@@ -19,7 +19,8 @@ def show(line: str) -> None:
 
 
 def show_names(title: str, names: Iterable[str]) -> None:
-    show(textwrap.fill(f"{title}: {', '.join(names)}", 120, initial_indent="  ", subsequent_indent="    ", break_on_hyphens=False))
+    text = f"{title}: {', '.join(names)}"
+    show(textwrap.fill(text, 120, initial_indent="  ", subsequent_indent="    ", break_on_hyphens=False))
 
 
 def verdict(outcome: Outcome) -> str:

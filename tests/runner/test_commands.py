@@ -15,7 +15,13 @@ TABLE = """
     step.lint = { run = "true", result = "exit", network = true, tier = "ci" }
     step.old = { run = "true", result = "exit", network = true, tier = "slow", pool = "computing", covers = ["old"] }
     step.recent = { run = "true", result = "exit", network = true, tier = "slow", pool = "computing", covers = ["recent"] }
-    step.edited = { run = "! grep -q bug edited/file", result = "exit", network = true, tier = "slow", pool = "computing", covers = ["edited"] }
+    [step.edited]
+    run = "! grep -q bug edited/file"
+    result = "exit"
+    network = true
+    tier = "slow"
+    pool = "computing"
+    covers = ["edited"]
 """
 
 
@@ -23,8 +29,8 @@ class CommandTest(unittest.TestCase):
     def setUp(self):
         self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
         shutil.copytree(ROOT / "tests/runner", self.root / "tests/runner")
-        for file, text in {"tests/steps.toml": textwrap.dedent(TABLE), ".gitignore": "build\n__pycache__\n", "script/setup": "#!/bin/sh\n",
-                           ".ci/run": "", "old/file": "", "recent/file": "", "edited/file": ""}.items():
+        for file, text in {"tests/steps.toml": textwrap.dedent(TABLE), ".gitignore": "build\n__pycache__\n",
+                           "script/setup": "#!/bin/sh\n", ".ci/run": "", "old/file": "", "recent/file": "", "edited/file": ""}.items():
             self.write(file, text)
         (self.root / "script/setup").chmod(0o755)
         for script in ("script/test", ".ci/run"):
@@ -41,7 +47,8 @@ class CommandTest(unittest.TestCase):
 
     def commit(self, days_ago=0):
         self.git("add", ".")
-        self.git("commit", "--allow-empty", "-m", "Change", env={"GIT_COMMITTER_DATE": f"{int(time.time()) - days_ago * 86400} +0000"})
+        date = f"{int(time.time()) - days_ago * 86400} +0000"
+        self.git("commit", "--allow-empty", "-m", "Change", env={"GIT_COMMITTER_DATE": date})
         return self.git("rev-parse", "HEAD")[:12]
 
     def command(self, *words):
@@ -75,7 +82,8 @@ class CommandTest(unittest.TestCase):
 
     def test_due_takes_changed_steps_first_and_then_the_oldest(self):
         old, recent, head = self.age_the_steps()
-        self.assertRegex(self.command("script/test", "--overdue")[1], r"^edited +edited changed\nold +it last passed 40 days ago\n2 slow")
+        self.assertRegex(self.command("script/test", "--overdue")[1],
+                         r"^edited +edited changed\nold +it last passed 40 days ago\n2 slow")
         for step, passes in (("edited", (head, old, recent)), ("old", (head, head, recent)), ("recent", (head, head, head))):
             self.assertEqual(self.command("script/test", "--due", "1")[::2], (0, {step}))
             self.assertEqual(tuple(self.passes().values()), passes)

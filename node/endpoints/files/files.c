@@ -137,7 +137,7 @@ static enum step_result files_end_count(struct files_call *k)
         k->upload.work.choices = 0;
     }
     if (files_is_upload(k) && view_feature_level(k->call->req->view) < WORK_LEVEL_SURVEY) {
-        k->upload.work.survey = (struct spec_survey){SURVEY_NONE};
+        k->upload.work.survey = (struct spec_survey){0};
     }
     k->call->is_batch_upload = k->upload.work.requests != 0;
     return k->call->is_batch_upload || !k->anthropic

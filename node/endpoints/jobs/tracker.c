@@ -202,7 +202,7 @@ void tracker_begin(struct attempt *a, enum job_kind kind, const struct spec_work
 {
     struct spec_object *o = tracker_add(a, work);
 
-    o->work.survey = (struct spec_survey){SURVEY_NONE}; /* The job has been admitted. */
+    o->work.survey = (struct spec_survey){0}; /* The job has been admitted. */
     o->model = a->candidate.model;
     o->asked = arena_slice(&a->arena, a->req->caller.attribution.asked);
     o->job.kind = kind;
