@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/jsonw.h"
 #include "base/money.h"
 #include "base/slice.h"
 #include "base/spec/spec.h"
