@@ -30,7 +30,8 @@ class CommandTest(unittest.TestCase):
         self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
         shutil.copytree(ROOT / "tests/runner", self.root / "tests/runner")
         for file, text in {"tests/steps.toml": textwrap.dedent(TABLE), ".gitignore": "build\n__pycache__\n",
-                           "script/setup": "#!/bin/sh\n", ".ci/run": "", "old/file": "", "recent/file": "", "edited/file": ""}.items():
+                           "script/setup": "#!/bin/sh\n", ".ci/run": "",
+                           "old/file": "", "recent/file": "", "edited/file": ""}.items():
             self.write(file, text)
         (self.root / "script/setup").chmod(0o755)
         for script in ("script/test", ".ci/run"):
