@@ -277,7 +277,14 @@ test('ClickHouse has the same results, with the nodes and alone', { skip: chdbMi
   await engine.sql('TRUNCATE TABLE gateway.quorate_joined');
   assert.deepEqual(await askGroups(), groupsOfNodes);
   await restart(() => {});
-  await c.until('they are joined again', async () => Number(await engine.sql('SELECT uniqExact(trace) FROM gateway.quorate_joined WHERE kind = 74')) > 600);
+  // How long that takes depends on the machine's load, so only its progress is awaited.
+  for (let joined = 0; joined <= 600;) {
+    const before = joined;
+    joined = await c.until('more are joined again', async () => {
+      const now = Number(await engine.sql('SELECT uniqExact(trace) FROM gateway.quorate_joined WHERE kind = 74'));
+      return now > before && now;
+    });
+  }
   assert.deepEqual(await askGroups(), groupsOfNodes);
 
   // An update or an erasure counts at once, before ClickHouse has it.

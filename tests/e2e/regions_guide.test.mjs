@@ -7,6 +7,7 @@ import os from 'node:os';
 import path from 'node:path';
 import test from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { watchLogs } from './lib/logs.mjs';
 import { freePorts } from './lib/cluster.mjs';
 import { blocksOf } from './lib/examples.mjs';
 import { here } from './lib/here.mjs';
@@ -27,6 +28,7 @@ test('the three-region guide gives a cluster that fails over between regions', {
   const top = fs.mkdtempSync(path.join(os.tmpdir(), 'regions-guide-'));
   const dir = path.join(top, 'secrets');
   const running = new Map();
+  watchLogs({ logs: () => [...running].map(([name, { log }]) => `--- ${name}\n${log.slice(-4000)}`).join('\n') });
   const start = (name, command, ...args) => {
     const child = spawn(command, args, { cwd: dir, env, stdio: ['ignore', 'ignore', 'pipe'] });
     const entry = { child, log: '', gone: new Promise((ok) => child.once('close', ok)) };
