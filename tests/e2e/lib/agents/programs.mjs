@@ -1,5 +1,5 @@
 // Starts real agents, unchanged and with telemetry off. Each gets an empty home and talks only to the gateway.
-import { execFile } from 'node:child_process';
+import { execFile, spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import path from 'node:path';
 import { python } from '../python.mjs';
@@ -21,12 +21,18 @@ const claude = (env = () => ({})) => ({ url, key, model, task }) => ({
     ...flags('DISABLE_TELEMETRY', 'DISABLE_ERROR_REPORTING', 'DISABLE_AUTOUPDATER', 'CLAUDE_CODE_DISABLE_NONESSENTIAL_TRAFFIC') },
 });
 
+// Codex's sandbox writes to /tmp whatever TMPDIR says, and the runner makes /tmp read-only. The checkout may itself be in there.
+function withOwnTmp(argv) {
+  if (spawnSync('test', ['-w', '/tmp']).status === 0) return argv;
+  const mount = 'cd "$0" && mount -t tmpfs tmpfs /tmp && mkdir -p "$0" && mount --no-canonicalize --rbind . "$0" && cd "$OLDPWD" && exec "$@"';
+  return ['unshare', '--map-root-user', '--mount', 'sh', '-c', mount, process.env.QUORATE_ROOT, ...argv];
+}
+
 const codex = (websockets) => ({ home, url, key, model, task }) => {
   write(home, '.codex/config.toml', [`model = "${model}"`, 'model_provider = "gateway"', 'check_for_update_on_startup = false',
     'analytics.enabled = false', 'feedback.enabled = false', 'features.plugins = false',
-    'sandbox_workspace_write.exclude_slash_tmp = true', // The runner makes /tmp read-only, and the sandbox would write there.
     `model_providers.gateway = { name = "Quorate", base_url = "${url}/v1", env_key = "KEY", wire_api = "responses", supports_websockets = ${websockets} }`].join('\n'));
-  return { argv: ['codex', 'exec', '--skip-git-repo-check', '--sandbox', 'workspace-write', task], env: { KEY: key } };
+  return { argv: withOwnTmp(['codex', 'exec', '--skip-git-repo-check', '--sandbox', 'workspace-write', task]), env: { KEY: key } };
 };
 
 function gemini({ home, url, key, model, task }) {
