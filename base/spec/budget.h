@@ -19,6 +19,13 @@ const char *spec_mode_name(enum spec_mode m);
 #define SPEC_ALERTS_MAX        7
 #define SPEC_ALERT_PERCENT_MAX 200
 enum spec_counts { SPEC_COUNTS_CHARGED, SPEC_COUNTS_COST };
+/* What a fixed amount may be reserved for, in place of a bound. Each includes the one before it. */
+enum allowance {
+    ALLOWANCE_NONE,
+    ALLOWANCE_TOOLS, /* Work at the provider, such as hosted tools. */
+    ALLOWANCE_ALL    /* Also hidden reasoning that no limit covers, and routers. */
+};
+#define ALLOWANCE_ALL_LEVEL 9
 struct spec_budget {
     struct spec_match match;
     struct slice each; /* "user": it holds nothing itself, and each value has one like it. */
@@ -31,7 +38,8 @@ struct spec_budget {
     enum unit unit;
     enum spec_counts counts; /* Of dollars. */
     i128 limit;
-    i128 tool_allowance; /* Reserved for hosted tools that have no bound; 0: none. */
+    i128 allowance;  /* Reserved for what has no tight bound; 0: none. */
+    bool allows_all; /* It is `allowance` rather than `hosted_tool_allowance`. */
     struct spec_window window;
     uint8_t n_alerts, alerts[SPEC_ALERTS_MAX]; /* Percent of the limit, rising. */
     struct spec_near {
@@ -47,6 +55,31 @@ static inline enum counted budget_counted(const struct spec_budget *b)
 {
     return b->unit == UNIT_USD && b->counts == SPEC_COUNTS_CHARGED ? COUNTED_CHARGED
                                                                    : (enum counted)b->unit;
+}
+
+static inline enum allowance budget_allows(const struct spec_budget *b)
+{
+    if (b->allowance == 0) {
+        return ALLOWANCE_NONE;
+    }
+    return b->allows_all ? ALLOWANCE_ALL : ALLOWANCE_TOOLS;
+}
+
+/* The most that an attempt can use, per unit; and in the same form what it did use. */
+struct bound {
+    i128 amount[UNIT_N_];     /* Dollars are at the list price. */
+    i128 to_cost, to_charged; /* What is added to those for our cost and for the amount charged. */
+};
+static inline i128 bound_counted(const struct bound *b, enum counted what)
+{
+    if (what == COUNTED_CHARGED) {
+        return b->amount[UNIT_USD] + b->to_charged;
+    }
+    return b->amount[what] + (what == COUNTED_COST ? b->to_cost : 0);
+}
+static inline i128 bound_for_budget(const struct bound *b, const struct spec_budget *budget)
+{
+    return bound_counted(b, budget_counted(budget));
 }
 
 #ifdef SPEC_TABLES
@@ -90,7 +123,7 @@ static void budget_read_allowance(struct field_reader *r, const struct field_at 
         field_fail(r, at, "does not apply to unit requests, which allows hosted tools; remove it");
         return;
     }
-    budget_read_amount(r, at, f, v, b->unit, &b->tool_allowance);
+    budget_read_amount(r, at, f, v, b->unit, &b->allowance);
 }
 
 static void budget_read_low(struct field_reader *r, const struct field_at *at,
@@ -202,6 +235,11 @@ static void budget_check(struct field_reader *r, const struct field_at *at, yyjs
     } else {
         budget_check_limited(r, at, obj);
     }
+    b->allows_all = yyjson_obj_get(obj, "allowance") != NULL;
+    if (b->allows_all && yyjson_obj_get(obj, "hosted_tool_allowance") != NULL) {
+        field_fail(r, &(struct field_at){at, "hosted_tool_allowance", 0},
+                   "allowance covers hosted tools too; remove one of the two");
+    }
     match_check_each(r, at, b->each, b->of, &b->match);
     if (yyjson_obj_get(obj, "counts") == NULL && budget_is_for_targets(b)) {
         b->counts = SPEC_COUNTS_COST;
@@ -258,10 +296,15 @@ static const struct field budget_rows[] = {
     {"max_request_share", FIELD_DECIMAL, FIELD_FILLED, FIELD_AT(spec_budget, share_millionth),
      1000000, .decimals = 6, BUDGET_HARD, .values = "a part of the limit, such as 0.2",
      .doc = "The largest fraction of the limit that a single request may reserve."},
+    {"allowance", FIELD_DECIMAL, .read = budget_read_allowance, .level = ALLOWANCE_ALL_LEVEL,
+     BUDGET_HARD,
+     .doc = "The amount that a request reserves for whatever has no tight bound: hosted tools, "
+            "hidden reasoning that no limit covers, and routers. The actual cost is charged, so "
+            "these requests can exceed the budget."},
     {"hosted_tool_allowance", FIELD_DECIMAL, .read = budget_read_allowance, .level = 7, BUDGET_HARD,
      .doc =
-         "The amount that a request reserves for tools that the provider runs, if their cost has "
-         "no upper bound or the bound does not fit. The provider can bill more than this."},
+         "Like `allowance`, but only for tools that the provider runs, and only if their cost has "
+         "no upper bound or the bound does not fit."},
     {"alerts", FIELD_LIST, .read = budget_read_alerts, .item = &budget_percent,
      .values = "a list of at most 7 percentages", .unit = "percent",
      .doc =

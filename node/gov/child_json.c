@@ -67,7 +67,10 @@ static void write_ancestry(struct jsonw *w, struct child_tree t, const struct ch
 static void write_terms(struct jsonw *w, const struct child *c)
 {
     jsonw_kbool(w, "set_aside", c->terms.set_aside);
-    write_usd(w, "tool_allowance", c->terms.tool_allowance);
+    write_usd(w, "tool_allowance", c->terms.allowance);
+    if (c->terms.allows_all) {
+        write_usd(w, "allowance", c->terms.allowance);
+    }
     jsonw_ku64(w, "depth", c->terms.depth);
     write_text(w, "user", c->person);
     write_list(w, "models", c->terms.models, c->terms.models.n > 0);

@@ -344,8 +344,9 @@ static struct child child_draft(struct fsm *f, const struct child_cmd *cmd,
     c.terms = cmd->terms;
     c.terms.can &= parent->terms.can;
     c.terms.depth = (uint8_t)i128_min(c.terms.depth, parent->terms.depth - 1);
-    if (c.n_path > 1 && parent->terms.tool_allowance == 0) {
-        c.terms.tool_allowance = 0; /* Hosted tools without a bound could overrun the parent. */
+    if (c.n_path > 1) { /* What has no bound could overrun the parent. */
+        c.terms.allowance = parent->terms.allowance > 0 ? c.terms.allowance : 0;
+        c.terms.allows_all = c.terms.allows_all && parent->terms.allows_all;
     }
     c.marks = cmd->marks;
     memcpy(c.marks.root_mac, parent->marks.root_mac, sizeof c.marks.root_mac);
@@ -487,7 +488,8 @@ void fsm_child_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
 {
     struct child_cmd cmd;
 
-    if (f->s.level < CMD_LEVEL_CHILD || child_cmd_read(c->child, &cmd) != 0) {
+    if (f->s.level < CMD_LEVEL_CHILD || child_cmd_read(c->child, &cmd) != 0 ||
+        (cmd.terms.allows_all && f->s.level < ALLOWANCE_ALL_LEVEL)) {
         fsm_result_fail(ret, Q_EPROTO, "The command about a child key is malformed.");
         return;
     }

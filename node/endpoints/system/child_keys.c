@@ -289,53 +289,85 @@ static struct slice keys_keep_list(struct req *r, struct buf *list)
 static bool keys_lacks_allowance(struct req *r, const char *param, const struct view_budget *b)
 {
     const struct view_child *parent = r->caller.key->child;
+    const bool is_all = strcmp(param, "allowance") == 0;
 
     if (parent != NULL && b == parent->budget) {
-        (void)req_fail(r, 403, "not_allowed",
-                       "%s: the child key %.*s has no allowance for hosted tools to pass on.",
-                       param, SLICE_FMT(b->name));
+        (void)req_fail(r, 403, "not_allowed", "%s: the child key %.*s has no %s to pass on.", param,
+                       SLICE_FMT(b->name), is_all ? param : "allowance for hosted tools");
     } else {
-        (void)req_fail(
-            r, 403, "not_allowed",
-            "%s: the budget %.*s has no hosted_tool_allowance. Ask your operator to set one.",
-            param, SLICE_FMT(b->name));
+        (void)req_fail(r, 403, "not_allowed",
+                       "%s: the budget %.*s has no %s. Ask your operator to set one.", param,
+                       SLICE_FMT(b->name), is_all ? param : "hosted_tool_allowance");
     }
     r->error.param = param;
     return false;
 }
 
-/* A provider can bill more than an allowance, so a key must not impose one on a budget that has
- * none. Such a budget reserves the tools' bound instead, unless the child's requests do not reserve
- * on it: that is so for a parent's amount, and for a budget that the child is set aside from. */
-static bool keys_inherit_allowance(struct req *r, struct keys_request *q,
-                                   const struct view_path *path)
+/* What the hard dollar budgets above a new child key allow of one kind. */
+struct keys_above {
+    const struct view_budget *lacking; /* One that does not allow it, or NULL. */
+    const struct view_budget
+        *exposed; /* The same, and the child's requests do not reserve on it. */
+    i128 most;
+};
+
+/* A child's requests reserve neither on its parent's amount nor on what it is set aside from. */
+static struct keys_above keys_above(const struct req *r, const struct keys_request *q,
+                                    const struct view_path *path, enum allowance kind)
 {
     const struct view_child *parent = r->caller.key->child;
-    const struct view_budget *lacking = NULL, *exposed = NULL;
-    i128 most = i128_max(q->asked.terms.tool_allowance, q->asked.own_tool_allowance);
+    struct keys_above above = {.most = 0};
 
     for (size_t i = 0; i < path->n; i++) {
         const struct view_budget *b = path->budgets[i];
         if (b->spec.unit != UNIT_USD || b->spec.mode != SPEC_MODE_HARD) {
             continue;
         }
-        most = i128_max(most, b->spec.tool_allowance);
-        if (b->spec.tool_allowance == 0) {
-            lacking = b;
-            exposed = (parent != NULL ? b == parent->budget : q->cmd.terms.set_aside) ? b : exposed;
+        if (budget_allows(&b->spec) >= kind) {
+            above.most = i128_max(above.most, b->spec.allowance);
+            continue;
+        }
+        above.lacking = b;
+        if (parent != NULL ? b == parent->budget : q->cmd.terms.set_aside) {
+            above.exposed = b;
         }
     }
-    if (lacking != NULL && q->asked.terms.tool_allowance > 0) {
-        return keys_lacks_allowance(r, "tool_allowance", lacking);
+    return above;
+}
+
+/* A provider can bill more than an allowance, so a key must not impose one on a budget that has
+ * none. Such a budget reserves the bound instead, unless it is exposed. */
+static bool keys_inherit_allowance(struct req *r, struct keys_request *q,
+                                   const struct view_path *path)
+{
+    const struct child_request *asked = &q->asked;
+    const struct keys_above tools = keys_above(r, q, path, ALLOWANCE_TOOLS);
+    const struct keys_above all = keys_above(r, q, path, ALLOWANCE_ALL);
+    const i128 own = i128_max(asked->own_tool_allowance, asked->allowance);
+    struct child_terms *t = &q->cmd.terms;
+
+    if (asked->allowance > 0 && view_feature_level(r->view) < ALLOWANCE_ALL_LEVEL) {
+        (void)req_fail(r, 400, "invalid_request",
+                       "allowance: not all nodes of the cluster support this yet. Ask your "
+                       "operator to finish the upgrade.");
+        r->error.param = "allowance";
+        return false;
     }
-    if (exposed != NULL && q->asked.own_tool_allowance > 0) {
-        return keys_lacks_allowance(r, "own_tool_allowance", exposed);
+    if (tools.lacking != NULL && asked->terms.allowance > 0) {
+        return keys_lacks_allowance(r, "tool_allowance", tools.lacking);
     }
-    if (exposed != NULL ||
-        (lacking != NULL && parent == NULL && q->asked.own_tool_allowance == 0)) {
-        most = 0;
+    if (tools.exposed != NULL && asked->own_tool_allowance > 0) {
+        return keys_lacks_allowance(r, "own_tool_allowance", tools.exposed);
     }
-    q->cmd.terms.tool_allowance = i128_min(most, CHILD_AMOUNT_MAX);
+    if (all.exposed != NULL && asked->allowance > 0) {
+        return keys_lacks_allowance(r, "allowance", all.exposed);
+    }
+    t->allows_all = asked->allowance > 0 || (all.most > 0 && all.exposed == NULL);
+    t->allowance = i128_min(i128_max(i128_max(t->allowance, own), tools.most), CHILD_AMOUNT_MAX);
+    if (tools.exposed != NULL ||
+        (tools.lacking != NULL && r->caller.key->child == NULL && own == 0 && !t->allows_all)) {
+        t->allowance = 0;
+    }
     return true;
 }
 

@@ -105,9 +105,14 @@ static bool read_own_allowance(struct reader *r, yyjson_val *v)
     return read_usd(v, &r->request->own_tool_allowance);
 }
 
+static bool read_tool_allowance(struct reader *r, yyjson_val *v)
+{
+    return read_usd(v, &r->request->terms.allowance);
+}
+
 static bool read_allowance(struct reader *r, yyjson_val *v)
 {
-    return read_usd(v, &r->request->terms.tool_allowance);
+    return read_usd(v, &r->request->allowance);
 }
 
 /* An empty list would mean all models, as it does for a key, which nobody would expect here. */
@@ -170,7 +175,8 @@ static const struct child_member {
     {"name", read_name, false, "1 to 40 letters, digits, dots, hyphens and underscores"},
     {"set_aside", read_set_aside, false, "true or false"},
     {"clamp", read_clamp, false, "true or false"},
-    {"tool_allowance", read_allowance, false, USD},
+    {"allowance", read_allowance, false, USD},
+    {"tool_allowance", read_tool_allowance, false, USD},
     {"own_tool_allowance", read_own_allowance, false, USD},
     {"models", read_models, false, "a list of one or more " PATTERNS},
     {"tools", read_tools, false, "a list of " PATTERNS},
@@ -196,8 +202,8 @@ static int read_member(struct reader *r, enum child_op op, struct slice name, yy
     errmsg_set(
         err, "Unknown member \"%.*s\". Expected amount, expires_in%s request_id.", SLICE_FMT(name),
         op == CHILD_TOP_UP ? " or"
-                           : ", name, set_aside, models, tools, can, depth, clamp, tool_allowance, "
-                             "own_tool_allowance or");
+                           : ", name, set_aside, models, tools, can, depth, clamp, allowance, "
+                             "tool_allowance, own_tool_allowance or");
     return Q_EINVAL;
 }
 
@@ -220,6 +226,12 @@ int child_request_parse(struct slice body, enum child_op op, struct arena *a,
         rv = rv != 0 ? rv : read_member(&r, op, json_slice(name), value, err);
     }
     yyjson_doc_free(doc);
+    if (rv == 0 && ret->allowance > 0 && ret->terms.allowance + ret->own_tool_allowance > 0) {
+        ret->param = "allowance";
+        errmsg_set(err, "allowance covers hosted tools too. Leave out tool_allowance and "
+                        "own_tool_allowance.");
+        rv = Q_EINVAL;
+    }
     if (rv == 0 && ret->amount == 0 && (op == CHILD_CREATE || ret->lifetime_ms == 0)) {
         ret->param = "amount";
         errmsg_set(err, "%s is required.", op == CHILD_CREATE ? "amount" : "amount or expires_in");

@@ -12,7 +12,8 @@ struct child_request {
     i128 amount;
     int64_t lifetime_ms; /* 0 if absent. */
     struct child_terms terms;
-    i128 own_tool_allowance; /* It needs none of the budgets that each request reserves on. */
+    /* These need none of the budgets that each request reserves on. */
+    i128 own_tool_allowance, allowance;
     bool has_can, has_depth;
     struct slice request_id;
     const char *param; /* After a failure: the member at fault, or NULL. */

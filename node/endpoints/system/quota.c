@@ -56,8 +56,11 @@ static void quota_budget(struct jsonw *w, const struct req *r, const struct gov_
     if (b->clamp) {
         jsonw_kbool(w, "clamp", true);
     }
-    if (b->tool_allowance > 0) {
+    if (b->allowance > 0) {
         jsonw_kbool(w, "hosted_tools", true);
+    }
+    if (budget_allows(b) == ALLOWANCE_ALL) {
+        jsonw_kbool(w, "allowance", true);
     }
     if (b->prepaid) {
         jsonw_kbool(w, "prepaid", true);

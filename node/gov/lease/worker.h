@@ -135,9 +135,8 @@ struct reservation {
 
 static inline i128 worker_surplus(const struct reservation *r, const struct view_budget *b)
 {
-    return r->surplus != NULL && b->spec.tool_allowance == 0
-               ? bound_for_budget(r->surplus, &b->spec)
-               : 0;
+    return r->surplus != NULL && b->spec.allowance == 0 ? bound_for_budget(r->surplus, &b->spec)
+                                                        : 0;
 }
 
 /* Returns what @r needs of the hard budget @b. */

@@ -18,23 +18,6 @@
 
 struct permit_manager;
 
-/* The most that an attempt can use, per unit; and in the same form what it did use. */
-struct bound {
-    i128 amount[UNIT_N_];     /* Dollars are at the list price. */
-    i128 to_cost, to_charged; /* What is added to those for our cost and for the amount charged. */
-};
-static inline i128 bound_counted(const struct bound *b, enum counted what)
-{
-    if (what == COUNTED_CHARGED) {
-        return b->amount[UNIT_USD] + b->to_charged;
-    }
-    return b->amount[what] + (what == COUNTED_COST ? b->to_cost : 0);
-}
-static inline i128 bound_for_budget(const struct bound *b, const struct spec_budget *budget)
-{
-    return bound_counted(b, budget_counted(budget));
-}
-
 /* What all workers read of the contact with a leader. */
 struct permit_contact {
     _Atomic uint64_t until_us; /* Shares above their floors may be used until then. */

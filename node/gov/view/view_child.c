@@ -155,7 +155,8 @@ static struct view_budget_entry *entry_budget(struct view_follow *s, const struc
     const struct spec_budget spec = {.match = {.key = id},
                                      .clamp = c->terms.clamp,
                                      .limit = a->limit,
-                                     .tool_allowance = c->terms.tool_allowance,
+                                     .allowance = c->terms.allowance,
+                                     .allows_all = c->terms.allows_all,
                                      .window = {.every = WINDOW_ONCE}};
     struct gacct *acct = view_builder_acct_ref(s->builder, a);
 

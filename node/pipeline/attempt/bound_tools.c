@@ -26,7 +26,7 @@ static i128 bound_allowance(const struct attempt *a, enum unit unit)
 
     for (size_t i = 0; i < path->n; i++) {
         const struct spec_budget *b = &path->budgets[i]->spec;
-        most = b->unit == unit ? i128_max(most, b->tool_allowance) : most;
+        most = b->unit == unit ? i128_max(most, b->allowance) : most;
     }
     return most;
 }
@@ -38,7 +38,7 @@ static const struct view_budget *bound_lacks_allowance(const struct attempt *a)
 
     for (size_t i = 0; i < path->n; i++) {
         const struct spec_budget *b = &path->budgets[i]->spec;
-        if (b->mode == SPEC_MODE_HARD && b->unit != UNIT_REQUESTS && b->tool_allowance == 0) {
+        if (b->mode == SPEC_MODE_HARD && b->unit != UNIT_REQUESTS && b->allowance == 0) {
             return path->budgets[i];
         }
     }
@@ -85,7 +85,7 @@ bool attempt_bound_allow_tools(struct attempt *a)
         return true;
     }
     /* A child key cannot impose its allowance on other budgets, so they reserve the true bound. */
-    if (r->hosted.runs == 0 || child == NULL || child->budget->spec.tool_allowance == 0) {
+    if (r->hosted.runs == 0 || child == NULL || child->budget->spec.allowance == 0) {
         return false;
     }
     full = attempt_bound_for(a, r->prompt_bound, r->outputs * r->output_bound);

@@ -187,7 +187,7 @@ static void sizing_on_survey(void *owner, const struct survey_result *result)
 
     s->survey = NULL;
     s->crowd = *result;
-    if (s->attempt->reservation.hosted.surplus != NULL && s->budget->spec.tool_allowance == 0) {
+    if (s->attempt->reservation.hosted.surplus != NULL && s->budget->spec.allowance == 0) {
         s->crowd.left -= bound_for_budget(s->attempt->reservation.hosted.surplus, &s->budget->spec);
     }
     /* Later surveys include this request's own first one, and would hide that the crowd grows. */

@@ -135,6 +135,9 @@ int64_t child_paid_ms(const struct child *c)
     return child_charges_next(&rest, &first) && first.n > 0 ? first.of[first.n - 1].at_ms : 0;
 }
 
+/* Below ALLOWANCE_ALL_LEVEL, only the first is set. */
+enum { TERMS_CLAMP = 1, TERMS_ALLOWS_ALL = 2 };
+
 static void add_terms(struct buf *out, const struct child_terms *t, const struct child_marks *m)
 {
     record_add_text(out, t->name);
@@ -144,14 +147,15 @@ static void add_terms(struct buf *out, const struct child_terms *t, const struct
     buf_add_u8(out, t->can);
     buf_add_u8(out, t->depth);
     buf_add_u8(out, t->set_aside);
-    buf_add_u8(out, t->clamp);
-    record_add_var(out, (unsigned __int128)t->tool_allowance);
+    buf_add_u8(out, (t->clamp ? TERMS_CLAMP : 0) | (t->allows_all ? TERMS_ALLOWS_ALL : 0));
+    record_add_var(out, (unsigned __int128)t->allowance);
     buf_add(out, m, sizeof *m);
 }
 
 static void read_terms(struct record_reader *r, struct child_terms *t, struct child_marks *m)
 {
     struct slice marks;
+    uint64_t flags;
 
     t->name = read_text(r, CHILD_NAME_BYTES_MAX);
     t->models = read_text(r, CHILD_LIST_BYTES_MAX);
@@ -160,8 +164,10 @@ static void read_terms(struct record_reader *r, struct child_terms *t, struct ch
     t->can = (uint8_t)read_number(r, CHILD_CAN_ALL);
     t->depth = (uint8_t)read_number(r, CHILD_DEPTH_MAX);
     t->set_aside = record_bool(r);
-    t->clamp = record_bool(r);
-    t->tool_allowance = read_amount(r);
+    flags = read_number(r, TERMS_CLAMP | TERMS_ALLOWS_ALL);
+    t->clamp = (flags & TERMS_CLAMP) != 0;
+    t->allows_all = (flags & TERMS_ALLOWS_ALL) != 0;
+    t->allowance = read_amount(r);
     marks = record_bytes(r, sizeof *m);
     memcpy(m, marks.p, marks.n);
 }

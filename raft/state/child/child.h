@@ -43,7 +43,8 @@ struct child_terms {
     uint8_t can;                /* Bits of enum child_right. */
     uint8_t depth;              /* The levels that it may create below itself. */
     bool set_aside, clamp;
-    i128 tool_allowance;
+    i128 allowance;
+    bool allows_all; /* As in a budget. */
 };
 
 /* What only a node can make, because it takes randomness or the master key. */
