@@ -21,18 +21,17 @@ const claude = (env = () => ({})) => ({ url, key, model, task }) => ({
     ...flags('DISABLE_TELEMETRY', 'DISABLE_ERROR_REPORTING', 'DISABLE_AUTOUPDATER', 'CLAUDE_CODE_DISABLE_NONESSENTIAL_TRAFFIC') },
 });
 
-// Codex's sandbox writes to /tmp whatever TMPDIR says, and the runner makes /tmp read-only. The checkout may itself be in there.
-function withOwnTmp(argv) {
+// Codex's sandbox writes to /tmp whatever TMPDIR says, so it is the one program for which the runner's read-only /tmp is writable.
+function withWritableTmp(argv) {
   if (spawnSync('test', ['-w', '/tmp']).status === 0) return argv;
-  const mount = 'cd "$0" && mount -t tmpfs tmpfs /tmp && mkdir -p "$0" && mount --no-canonicalize --rbind . "$0" && cd "$OLDPWD" && exec "$@"';
-  return ['unshare', '--map-root-user', '--mount', 'sh', '-c', mount, process.env.QUORATE_ROOT, ...argv];
+  return ['unshare', '--mount', 'sh', '-c', 'mount -o remount,bind,rw /tmp && exec "$@"', 'sh', ...argv];
 }
 
 const codex = (websockets) => ({ home, url, key, model, task }) => {
   write(home, '.codex/config.toml', [`model = "${model}"`, 'model_provider = "gateway"', 'check_for_update_on_startup = false',
     'analytics.enabled = false', 'feedback.enabled = false', 'features.plugins = false',
     `model_providers.gateway = { name = "Quorate", base_url = "${url}/v1", env_key = "KEY", wire_api = "responses", supports_websockets = ${websockets} }`].join('\n'));
-  return { argv: withOwnTmp(['codex', 'exec', '--skip-git-repo-check', '--sandbox', 'workspace-write', task]), env: { KEY: key } };
+  return { argv: withWritableTmp(['codex', 'exec', '--skip-git-repo-check', '--sandbox', 'workspace-write', task]), env: { KEY: key } };
 };
 
 function gemini({ home, url, key, model, task }) {
