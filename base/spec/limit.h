@@ -38,7 +38,7 @@ static const struct field limit_rows[] = {
      .doc = "Gives each user, key, session or tag value its own limit instead of a shared one."},
     {"of", FIELD_NAME, FIELD_HIDDEN, FIELD_AT(spec_limit, of), .of = KIND_LIMIT},
 #define X(id, name, doc) RATES_ROW(spec_limit, id, name, doc)
-    METERS(X)
+    METERS(X) RATES_ESTIMATE_ROW(spec_limit)
 #undef X
         {"on_quorum_loss", FIELD_WORD, FIELD_AT(spec_limit, on_loss),
          .values = "static closed open", .otherwise = "static",

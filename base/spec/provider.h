@@ -374,7 +374,7 @@ static const struct field provider_rows[] = {
      .doc = "Also enforces the rate limits that the provider reports in its response headers."},
 #define X(id, name, doc) \
     RATES_ROW(spec_provider, id, name, doc ", from this cluster to the provider")
-    METERS(X)
+    METERS(X) RATES_ESTIMATE_ROW(spec_provider)
 #undef X
         {"region", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_provider, region), 64,
          .level = LABELS_LEVEL,

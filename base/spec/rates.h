@@ -5,7 +5,8 @@
 
 #include "base/spec/field.h"
 
-#define RATES_MAX ((int64_t)1 << 39) /* The largest limit. */
+#define RATES_MAX            ((int64_t)1 << 39) /* The largest limit. */
+#define RATES_ESTIMATE_LEVEL 9
 
 /* id, name, what it counts */
 #define METERS(X)                                                                                 \
@@ -37,6 +38,7 @@ enum meter {
 struct spec_rates {
     int64_t of[METER_N_]; /* -1: not limited. */
     size_t n;             /* How many are. */
+    bool estimates;       /* Token rates admit on an estimate, and count what was used. */
 };
 
 #ifdef SPEC_TABLES
@@ -51,6 +53,16 @@ static void rates_count(struct spec_rates *r)
 /* A row for each, of a struct that has them as `rates`. */
 #define RATES_ROW(type, id, name, text) \
     {#name, FIELD_COUNT, FIELD_AT(type, rates.of[METER_##id]), RATES_MAX, -1, .doc = text "."},
+#define RATES_ESTIMATE_DOC                                                                       \
+    "Token rates admit a request on an estimate instead of its worst case, and then count what " \
+    "it used. Any excess delays later requests, so the rate holds over time."
+#define RATES_ESTIMATE_ROW(type)      \
+    {"estimate_tokens",               \
+     FIELD_BOOL,                      \
+     FIELD_AT(type, rates.estimates), \
+     .otherwise = "false",            \
+     .level = RATES_ESTIMATE_LEVEL,   \
+     .doc = RATES_ESTIMATE_DOC},
 #endif
 
 #endif /* BASE_SPEC_RATES_H_ */

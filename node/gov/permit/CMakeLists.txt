@@ -1,6 +1,7 @@
 q_library(node_gov_permit
   SOURCES permit.c
           permit_claim.c permit_class.c
+          permit_estimate.c
           permit_line.c
           permit_manager.c
           permit_file.c permit_store.c

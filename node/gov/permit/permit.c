@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/plant.h"
 #include "node/gov/permit/permit_class.h"
+#include "node/gov/permit/permit_estimate.h"
 
 #define RING_COUNT_BITS 40
 #define RING_COUNT_MAX  (((uint64_t)1 << RING_COUNT_BITS) - 1)
@@ -261,6 +262,8 @@ void permit_settle(struct permit *p, int64_t n, int64_t used, uint32_t bucket, u
         permit_untake(p, n);
     } else if (used < n && permit_unsend(p, n - used, bucket)) {
         permit_untake(p, n - used);
+    } else if (used > n && atomic_load_explicit(&p->estimates, memory_order_relaxed)) {
+        permit_owe(p, used - n, now_us);
     } else if (used > n) {
         int64_t more = used - n < PERMIT_MAX ? used - n : PERMIT_MAX;
         atomic_fetch_sub_explicit(&p->free, more, memory_order_acq_rel);
@@ -283,6 +286,7 @@ bool permit_cool(struct permit *p, uint64_t now_us)
     if (free > 0) {
         permit_untake(p, free);
     }
+    permit_repay(p, now_us);
     return free > 0;
 }
 

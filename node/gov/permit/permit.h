@@ -1,6 +1,6 @@
 /* This node's share of a rate limit (raft/state/permit.h).
  *
- *      free = T - taken - cooling                  T: what the ledger says this node holds
+ *      free = T - taken - cooling - debt           T: what the ledger says this node holds
  *
  * Taking is a try on an atomic. What is taken is stamped when the request leaves (permit_send) and
  * cools from then on: a ring of buckets counts what was used when, and a bucket is free again a
@@ -34,6 +34,7 @@ struct permit {
     _Atomic int64_t total;               /* T */
     _Atomic int64_t limit;               /* Of the cluster. */
     _Atomic int loss;                    /* enum spec_quorum_loss */
+    _Atomic bool estimates;              /* permit_estimate.h */
     alignas(64) _Atomic int64_t offered; /* Asked for, admitted or not, since the last harvest. */
     _Atomic int64_t wmax;                /* The largest at once, lately. */
     _Atomic int64_t need;                /* What parked ones wait for; */
@@ -44,6 +45,8 @@ struct permit {
     _Atomic int64_t elsewhere;      /* Free in the pool as far as we know. */
     _Atomic uint64_t first_cool_us; /* Nothing cools earlier; see permit_cool_due(). */
     _Atomic uint64_t *ring;         /* PERMIT_RING words: bucket 24 bits | count 40 bits */
+    _Atomic int64_t debt;           /* permit_estimate.h */
+    _Atomic uint64_t *saved_debt;   /* Its copy in the store, or NULL. */
     uint64_t window_us, bucket_us;  /* Fixed from here on. 0: concurrency. */
     uint64_t ahead_us;              /* The ring's time is so much ahead of the clock. */
     enum meter meter;
@@ -95,7 +98,7 @@ void permit_untake(struct permit *p, int64_t n);
 uint32_t permit_send(struct permit *p, int64_t n, uint64_t now_us);
 /* Moves the stamp of @n to now: the request was sent once more. */
 uint32_t permit_resend(struct permit *p, int64_t n, uint32_t bucket, uint64_t now_us);
-/* Of @n that were sent only @used are used; more than @n is counted now. */
+/* Of @n that were sent only @used are used; more than @n is counted now, or as debt. */
 void permit_settle(struct permit *p, int64_t n, int64_t used, uint32_t bucket, uint64_t now_us);
 /* Frees what has cooled. True when something has. */
 bool permit_cool(struct permit *p, uint64_t now_us);

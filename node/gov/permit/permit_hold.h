@@ -14,7 +14,7 @@
 #include "base/money.h"
 #include "base/net/loop.h"
 #include "base/net/mailbox.h"
-#include "node/gov/permit/permit.h"
+#include "node/gov/permit/permit_estimate.h"
 
 struct permit_manager;
 
@@ -62,7 +62,8 @@ struct permit_hold {
     struct permit_line *line; /* NULL: in none. */
     struct permit_desk *desk;
     enum { HOLD_NONE, HOLD_PARKED, HOLD_TAKEN, HOLD_SENT } step;
-    bool has_classes; /* Set by the caller: the path is from permit_class_path(). */
+    bool has_classes;                /* Set by the caller: the path is from permit_class_path(). */
+    struct permit_estimate estimate; /* Set by the caller. */
     struct permit_path path;
     int64_t amounts[PERMIT_PATH_MAX];
     uint32_t buckets[PERMIT_PATH_MAX];

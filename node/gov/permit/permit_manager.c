@@ -63,7 +63,7 @@ static int64_t permits_want(const struct permit *p, uint64_t now_us)
     int64_t ahead_ms = permit_window_ms(p->meter) == 0 ? 1000 : permit_window_ms(p->meter), ahead;
     i128 want;
 
-    if (now_us - p->offered_us > PERMIT_IDLE_US && need == 0) {
+    if (now_us - p->offered_us > PERMIT_IDLE_US && need == 0 && atomic_load(&p->debt) == 0) {
         return 0;
     }
     ahead_ms = ahead_ms > PERMIT_AHEAD_S * 1000 ? PERMIT_AHEAD_S * 1000 : ahead_ms;
@@ -131,7 +131,7 @@ static void permits_cool(struct permit *p, uint64_t now_us)
 {
     uint64_t next_us;
 
-    if (now_us >= p->cool_us) {
+    if (now_us >= p->cool_us || atomic_load(&p->debt) > 0) {
         (void)permit_cool(p, now_us);
         next_us = permit_next_us(p, 1, now_us);
         p->cool_us = now_us + (next_us > 0 ? next_us : p->window_us);

@@ -25,6 +25,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/strmap.h"
+#include "node/gov/permit/permit_estimate.h"
 #include "node/gov/permit/permit_file.h"
 
 #define STORE_MAGIC   0x0031544d52455051ull /* "QPERMT1" */
@@ -44,6 +45,7 @@ struct store_slot {
     uint32_t crc;
     uint32_t key_n; /* 0: nobody's. */
     char key[PERMIT_KEY_BYTES];
+    _Atomic uint64_t debt; /* Older versions have padding here, which is zero. */
     alignas(512) _Atomic uint64_t ring[PERMIT_RING];
 };
 static_assert(sizeof(struct store_slot) == 1024, "slots lie on pages");
@@ -174,8 +176,10 @@ static struct permit *store_permit_on(struct permit_store *s, struct store_slot 
                                       int64_t limit, enum spec_quorum_loss loss)
 {
     const struct permit_ring ring = {t->ring, s->ahead_us, clock_mono_us(s->clock)};
+    struct permit *p = permit_new_on(slice_of(t->key, t->key_n), m, limit, loss, &ring);
 
-    return permit_new_on(slice_of(t->key, t->key_n), m, limit, loss, &ring);
+    permit_debt_restore(p, &t->debt);
+    return p;
 }
 
 /* What still cools keeps its slot. */

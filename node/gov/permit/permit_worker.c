@@ -154,7 +154,7 @@ static bool hold_may_wait(const struct permit_hold *h)
 uint64_t permit_hold_next_us(const struct permit *p, uint64_t now_us, int64_t n)
 {
     int64_t free = atomic_load_explicit(&p->free, memory_order_relaxed);
-    uint64_t next_us = permit_next_us(p, n - free, now_us);
+    uint64_t next_us = permit_next_us(p, n - free, now_us) + permit_debt_us(p);
     int64_t limit = atomic_load_explicit(&p->limit, memory_order_relaxed);
 
     if (next_us > 0 || limit <= 0 || n > limit ||
@@ -338,7 +338,8 @@ enum permit_taken permit_hold_take(struct permit_desk *d, struct permit_hold *h,
     h->short_of = 0;
     for (size_t i = 0; i < path->n; i++) {
         struct permit *p = path->permits[i];
-        h->amounts[i] = i128_to_i64_sat(bound->amount[permit_unit(p->meter)]);
+        h->amounts[i] = h->estimate.is_set ? permit_estimate_amount(p, bound, &h->estimate)
+                                           : i128_to_i64_sat(bound->amount[permit_unit(p->meter)]);
         hold_offer(p, h->amounts[i]);
         if (!atomic_load_explicit(&p->is_active, memory_order_relaxed)) {
             permit_hold_wake(d, p);
@@ -436,7 +437,7 @@ static int64_t hold_used(const struct permit_hold *h, size_t i, const struct bou
         permit_owner(h->path.permits[i], &name) != KIND_LIMIT) {
         used -= h->uncounted;
     }
-    return used;
+    return h->estimate.is_set ? permit_estimate_used(h->path.permits[i], used, &h->estimate) : used;
 }
 
 void permit_hold_end(struct permit_hold *h, const struct bound *cost)

@@ -21,6 +21,7 @@
 #include "base/mem.h"
 #include "base/net/listener.h"
 #include "node/gov/permit/permit_class.h"
+#include "node/gov/permit/permit_estimate.h"
 #include "node/gov/view/view_accts.h"
 #include "node/gov/view/view_i.h"
 #include "node/gov/view/view_output.h"
@@ -113,9 +114,13 @@ struct gacct *view_builder_acct(struct view_builder *b, uint64_t id)
 static void view_forget_permit(struct view_builder *b, const struct fsm *f, struct permit *p)
 {
     struct slice key = permit_key_of(p);
+    const struct permit_pool *pool = permit_pool_get(f, key);
 
+    if (pool == NULL || !pool->live) { /* Nothing is lent any more that could repay a debt. */
+        permit_set_estimates(p, false);
+    }
     if (atomic_load_explicit(&p->refs, memory_order_acquire) == 1 && atomic_load(&p->total) == 0 &&
-        atomic_load(&p->free) == 0 && permit_pool_get(f, key) == NULL) {
+        atomic_load(&p->free) == 0 && pool == NULL) {
         (void)strmap_remove(&b->permits, key);
         if (b->store != NULL) {
             permit_store_forget(b->store, key);
@@ -290,8 +295,10 @@ static void view_limit_free(void *entry)
 }
 
 static struct permit *view_permit(struct view_builder *b, enum kind owner, struct slice name,
-                                  enum meter meter, int64_t limit, enum spec_quorum_loss loss)
+                                  enum meter meter, const struct spec_limit *spec)
 {
+    const int64_t limit = spec->rates.of[meter];
+    const enum spec_quorum_loss loss = spec->on_loss;
     char bytes[PERMIT_KEY_BYTES];
     struct slice key = permit_key(bytes, owner, meter, name);
     struct permit *p = strmap_get(&b->permits, key);
@@ -303,6 +310,7 @@ static struct permit *view_permit(struct view_builder *b, enum kind owner, struc
     }
     atomic_store(&p->limit, limit);
     atomic_store(&p->loss, (int)loss);
+    permit_set_estimates(p, spec->rates.estimates);
     return permit_ref(p);
 }
 
@@ -319,20 +327,22 @@ static void view_add_limit(struct view_builder *b, struct view_table *t, enum ki
     l->pub.spec.of = spec->of;
     for (int m = 0; m < METER_N_; m++) {
         if (spec->rates.of[m] >= 0 && spec->each.n == 0) {
-            l->permits[l->n++] =
-                view_permit(b, owner, name, (enum meter)m, spec->rates.of[m], spec->on_loss);
+            l->permits[l->n++] = view_permit(b, owner, name, (enum meter)m, spec);
         }
     }
     (void)strmap_put(&t->map, permit_key(bytes, owner, METER_CONCURRENCY, name), l);
 }
 
 /* What answers have told of models. */
-static void view_add_learned(struct view_builder *b, struct view_table *t, const struct fsm *f)
+static void view_add_learned(struct view_builder *b, struct view_table *t, const struct fsm *f,
+                             const struct view_table *providers)
 {
     const struct permit_pool *p = NULL;
 
     while ((p = permit_pool_next(f, p)) != NULL) {
         size_t slash = slice_find(p->name, '/');
+        const struct view_provider *provider;
+        struct spec_limit spec = {.on_loss = SPEC_LOSS_STATIC};
         struct view_limit *l;
         struct slice name;
         if (p->owner != KIND_MODEL || !p->live || slash == p->name.n) {
@@ -344,7 +354,10 @@ static void view_add_learned(struct view_builder *b, struct view_table *t, const
         l->pub.name = name;
         l->pub.spec.match.provider = slice_of(name.p, slash);
         l->pub.spec.match.model = slice_of(name.p + slash + 1, name.n - slash - 1);
-        l->permits[l->n++] = view_permit(b, KIND_MODEL, name, p->meter, p->limit, SPEC_LOSS_STATIC);
+        provider = strmap_get(&providers->map, l->pub.spec.match.provider);
+        spec.rates.of[p->meter] = p->limit;
+        spec.rates.estimates = provider != NULL && provider->spec.rates.estimates;
+        l->permits[l->n++] = view_permit(b, KIND_MODEL, name, p->meter, &spec);
         (void)strmap_put(&t->map, p->key, l);
     }
 }
@@ -385,7 +398,7 @@ static struct view_table *view_build_limits(struct view_builder *b, const struct
             view_add_limit(b, t, KIND_PROVIDER, name, &own);
         }
     }
-    view_add_learned(b, t, f);
+    view_add_learned(b, t, f, providers);
     for (size_t i = 0; (e = strmap_next(&t->map, &i)) != NULL;) {
         const struct view_limit *l = e->value;
         char name[VIEW_LIST_NAME_BYTES];

@@ -237,6 +237,14 @@ enum step_result attempt_limits_renew(struct attempt *a)
     return STEP_NEXT;
 }
 
+void attempt_limits_end(struct attempt *a, enum attempt_charge charge, const struct bound *cost)
+{
+    if (charge == CHARGE_USAGE) {
+        a->permits.estimate.is_set = false;
+    }
+    permit_hold_end(&a->permits, cost);
+}
+
 void attempt_limits_learn(struct attempt *a)
 {
     static_assert(METER_TOKENS_SECOND == 4 * PROVIDER_TOKENS &&

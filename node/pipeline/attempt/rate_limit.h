@@ -4,6 +4,7 @@
 #define NODE_PIPELINE_ATTEMPT_RATE_LIMIT_H_
 
 #include "node/gov/permit/permit_hold.h"
+#include "node/pipeline/attempt/reservation.h"
 #include "node/pipeline/request/req.h"
 
 extern const struct attempt_step attempt_limits_step;
@@ -12,6 +13,8 @@ extern const struct attempt_step attempt_limits_step;
 void attempt_limits_refuse(struct attempt *a, const struct permit_refusal *why);
 /* After a wait, in which the permits may have expired. Returns STEP_NEXT or STEP_REFUSED. */
 enum step_result attempt_limits_renew(struct attempt *a);
+/* Corrects what the attempt took to @cost, which is only an upper bound unless it is the usage. */
+void attempt_limits_end(struct attempt *a, enum attempt_charge charge, const struct bound *cost);
 /* Learns the provider's own limits from the headers of a successful response. */
 void attempt_limits_learn(struct attempt *a);
 

@@ -9,6 +9,7 @@
 #include "node/pipeline/attempt/cost.h"
 #include "node/pipeline/attempt/held_price.h"
 #include "node/pipeline/attempt/margin.h"
+#include "node/pipeline/attempt/rate_limit.h"
 #include "node/pipeline/attempt/rating.h"
 #include "node/pipeline/attempt/sizing.h"
 
@@ -336,7 +337,7 @@ void attempt_settle(struct attempt *a, enum attempt_charge charge, bool error)
         cache_facts_on_usage(a, u);
     }
     a->reservation.open = NULL;
-    permit_hold_end(&a->permits, &actual.cost);
+    attempt_limits_end(a, charge, &actual.cost);
     attempt_log_cost(a, u, &actual);
     gov_settle(a->worker->gov, r, &actual);
 }

@@ -15,6 +15,7 @@
 
 #include "base/plant.h"
 #include "base/rng.h"
+#include "node/gov/permit/permit_estimate.h"
 #include "node/gov/permit/permit_store.h"
 #include "tests/unit/gov_permit/permit_oracle.h"
 #include "tests/unit/scratch.h"
@@ -85,6 +86,25 @@ static void file_write(const char *bytes, size_t n)
     assert_non_null(f);
     assert_int_equal(fwrite(bytes, 1, n, f), n);
     (void)fclose(f);
+}
+
+static void test_debt_survives_a_restart(void **state)
+{
+    struct permit_store *s = permit_store_new(dir, &store_clock);
+    struct permit *p = permit_of(s, "l");
+
+    (void)state;
+    permit_learn(p, 1, 1, LIMIT, 0);
+    permit_owe(p, 3 * LIMIT, mono_us);
+    permit_unref(p);
+    permit_store_free(s);
+    pass(2 * WINDOW_US);
+    s = permit_store_new(dir, &store_clock);
+    p = permit_of(s, "l");
+    (void)permit_cool(p, mono_us);
+    assert_int_equal(atomic_load(&p->free), -2 * LIMIT);
+    permit_unref(p);
+    permit_store_free(s);
 }
 
 /* Across repeated kills and reboots, no window exceeds the limit and throughput stays high. */
@@ -277,6 +297,7 @@ static void test_corrupt_file_opens_and_expires(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup(test_debt_survives_a_restart, begin),
         cmocka_unit_test_setup(test_limit_holds_across_kills_and_reboots, begin),
         cmocka_unit_test_setup(test_usage_before_a_kill_expires_on_time, begin),
         cmocka_unit_test_setup(test_usage_survives_a_kill_without_shared_memory, begin),

@@ -1,0 +1,141 @@
+#include "node/gov/permit/permit_estimate.h"
+
+#include "base/crypto.h"
+#include "node/gov/permit/permit_class.h"
+#include "node/gov/permit/permit_hold.h"
+
+/* A guess about the output takes at most this part of a rate, so that small rates stay usable. */
+#define ESTIMATE_OUTPUT_PARTS 4
+#define DEBT_BITS 40 /* Of the stored word; the rest is a checksum. */
+#define DEBT_WINDOWS_MAX      100000 /* Keeps the time of an absurd debt within its type. */
+
+static const struct permit *estimate_pool(const struct permit *p)
+{
+    return p->of_class != NULL ? p->of_class->pool : p;
+}
+
+bool permit_estimates(const struct permit *p)
+{
+    return atomic_load_explicit(&estimate_pool(p)->estimates, memory_order_relaxed);
+}
+
+/* --- admission --- */
+
+/* Only an input that exceeds the limit by itself gives an amount that can never fit. */
+static int64_t estimate_within(const struct permit *pool, int64_t input, int64_t output)
+{
+    const enum unit unit = permit_unit(pool->meter);
+    const int64_t limit = atomic_load_explicit(&pool->limit, memory_order_relaxed);
+
+    input = unit == UNIT_OUTPUT_TOKENS ? 0 : input;
+    output = unit == UNIT_INPUT_TOKENS ? 0 : output;
+    if (limit == 0 || input > limit) {
+        return input + output;
+    }
+    return input + (int64_t)i128_min(output, (limit - input + ESTIMATE_OUTPUT_PARTS - 1) /
+                                                 ESTIMATE_OUTPUT_PARTS);
+}
+
+int64_t permit_estimate_amount(const struct permit *p, const struct bound *worst,
+                               const struct permit_estimate *e)
+{
+    const struct permit *pool = estimate_pool(p);
+    const enum unit unit = permit_unit(pool->meter);
+    const int64_t most = i128_to_i64_sat(worst->amount[unit]);
+    struct slice name;
+
+    if (unit == UNIT_REQUESTS) {
+        return most;
+    }
+    if (permit_estimates(pool)) {
+        return estimate_within(pool, e->input, e->output);
+    }
+    /* A provider serves such a request, although its model could write more than its rate. */
+    if (e->is_open_ended && most > atomic_load_explicit(&pool->limit, memory_order_relaxed) &&
+        permit_owner(pool, &name) != KIND_LIMIT) {
+        return estimate_within(pool, i128_to_i64_sat(worst->amount[UNIT_INPUT_TOKENS]), e->output);
+    }
+    return most;
+}
+
+int64_t permit_estimate_used(const struct permit *p, int64_t most, const struct permit_estimate *e)
+{
+    const enum unit unit = permit_unit(p->meter);
+    const int64_t likely =
+        (unit != UNIT_OUTPUT_TOKENS ? e->input : 0) + (unit != UNIT_INPUT_TOKENS ? e->output : 0);
+
+    return permit_estimates(p) && likely < most ? likely : most;
+}
+
+/* --- debt --- */
+
+/* Debt does not expire, so a damaged word must not pass for one. */
+static uint64_t debt_word(uint64_t debt)
+{
+    return (uint64_t)crypto_crc32c(0, &debt, sizeof debt) << DEBT_BITS | debt;
+}
+
+static void debt_save(struct permit *p)
+{
+    int64_t saved = -1, debt;
+
+    while (p->saved_debt != NULL && (debt = atomic_load(&p->debt)) != saved) {
+        atomic_store(p->saved_debt, debt_word((uint64_t)debt));
+        saved = debt;
+    }
+}
+
+void permit_debt_restore(struct permit *p, _Atomic uint64_t *saved)
+{
+    const uint64_t word = atomic_load(saved), debt = word & (((uint64_t)1 << DEBT_BITS) - 1);
+
+    p->saved_debt = saved;
+    if (word == debt_word(debt)) {
+        atomic_store(&p->debt, (int64_t)debt);
+        atomic_fetch_sub(&p->free, (int64_t)debt);
+    }
+}
+
+void permit_set_estimates(struct permit *p, bool is_on)
+{
+    atomic_store(&p->estimates, is_on);
+    if (!is_on && atomic_load(&p->debt) > 0) {
+        permit_untake(p, atomic_exchange(&p->debt, 0));
+        debt_save(p);
+    }
+}
+
+/* `free` falls first, so that a repayment on another thread never sees too much room. */
+void permit_owe(struct permit *p, int64_t n, uint64_t now_us)
+{
+    n = (int64_t)i128_min(n, PERMIT_MAX - atomic_load(&p->debt));
+    if (n > 0) {
+        atomic_fetch_sub(&p->free, n);
+        atomic_fetch_add(&p->debt, n);
+        debt_save(p);
+        permit_repay(p, now_us);
+    }
+}
+
+void permit_repay(struct permit *p, uint64_t now_us)
+{
+    int64_t debt = atomic_load(&p->debt), paid;
+
+    do {
+        const int64_t free = atomic_load(&p->free);
+        paid = free < 0 ? debt + free : debt;
+        if (paid <= 0) {
+            return;
+        }
+    } while (!atomic_compare_exchange_weak(&p->debt, &debt, debt - paid));
+    (void)permit_send(p, paid, now_us);
+    debt_save(p);
+}
+
+uint64_t permit_debt_us(const struct permit *p)
+{
+    const int64_t limit = atomic_load_explicit(&p->limit, memory_order_relaxed);
+    const int64_t windows = limit > 0 ? atomic_load(&p->debt) / limit : 0;
+
+    return (uint64_t)i128_min(windows, DEBT_WINDOWS_MAX) * p->window_us;
+}
