@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "node/pipeline/attempt/attempt.h"
 #include "node/pipeline/attempt/failover.h"
+#include "node/pipeline/attempt/first_lease.h"
 #include "node/pipeline/attempt/gate.h"
 #include "node/pipeline/attempt/memory.h"
 #include "node/pipeline/attempt/parameters.h"
@@ -57,7 +58,7 @@ static void pipeline_build_call(struct pipeline *p)
     STEP(p->call_steps, pipeline_yield_step);
     STEP(p->call_steps, call_authorize_step);
     PHASE(p->call_steps, access);
-    STEP(p->call_steps, req_each_step);
+    STEP(p->call_steps, first_lease_step);
     STEP(p->call_steps, call_resolve_step);
     PHASE(p->call_steps, resolve);
     STEP(p->call_steps, call_route_step);

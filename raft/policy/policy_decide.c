@@ -13,6 +13,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "raft/policy/policy_i.h"
+#include "raft/state/account_policy.h"
 #include "raft/state/child/child_tree.h"
 
 #define POLICY_KEY_BYTES (sizeof(uint64_t) + NAME_BYTES_MAX)
@@ -29,10 +30,13 @@ struct policy_acct *policy_acct(struct policy *p, uint64_t id)
     struct policy_acct *a = strmap_get(&p->accts, policy_acct_key(&id));
 
     if (a == NULL) {
+        struct account_view v;
         struct child_node n;
         a = mem_zalloc(sizeof *a);
         a->id = id;
         a->of_child_key = child_tree_node(fsm_children(p->f), id, &n);
+        a->gets_surplus =
+            fsm_account_by_id(p->f, id, &v) == 0 && account_policy_of(&v)->gets_surplus;
         list_init(&a->demands);
         list_init(&a->waiters);
         list_init(&a->link);
@@ -236,6 +240,9 @@ i128 policy_ample(struct policy *p, const struct account_view *v)
     if (policy_is_child(v)) {
         return policy_child_spare(p, v->acct);
     }
+    if (!account_policy_of(v)->gets_surplus) {
+        return 0;
+    }
     return policy_left(v) * POLICY_AMPLE_PERCENT / 100 / policy_members(p);
 }
 
@@ -277,8 +284,9 @@ static i128 policy_size(struct policy *p, const struct policy_acct *a,
     if (cap < d->wmax) {
         return policy_exact(d, need, avail);
     }
-    want =
-        d->is_gateway ? ask : i128_max(ask, avail * POLICY_AMPLE_PERCENT / 100 / policy_members(p));
+    want = d->is_gateway || !a->gets_surplus
+               ? ask
+               : i128_max(ask, avail * POLICY_AMPLE_PERCENT / 100 / policy_members(p));
     if (want <= cap) {
         return want;
     }

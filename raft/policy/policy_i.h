@@ -67,6 +67,7 @@ struct policy_acct {
     i128 proposed, returned; /* returned: by the SYNCs of the batch being made. */
     uint64_t proposed_ms, recall_ms;
     bool of_child_key;                  /* Then `proposed` includes what is proposed below it. */
+    bool gets_surplus;                  /* As in struct account_policy. */
     uint64_t pressed_until_ms;          /* See policy_child.c. */
     const struct policy_demand *ticket; /* Of the first ticket short of it, in that round; */
     uint64_t ticket_round;

@@ -1,5 +1,6 @@
 q_library(raft_state
-  SOURCES breaker.c
+  SOURCES account_policy.c
+          breaker.c
           budget_request.c
           credit_apply.c
           credit_cmd.c

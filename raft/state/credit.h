@@ -13,6 +13,8 @@
 #define CREDIT_ENTRIES_MAX 500 /* In one command. */
 #define CREDIT_AMOUNT_MAX  ((i128)PUSD_PER_USD * 1000000000)
 
+#define CREDIT_LEVEL_SIZED 9 /* From here on, CREDIT_OP_OPEN says how much to grant. */
+
 /* --- reading --- */
 
 struct credit_budget { /* A budget that has had an entry. It may have been deleted since. */
@@ -87,6 +89,7 @@ struct credit_cmd { /* The result's revision counts the new entries, or the rele
     enum credit_op op;
     struct slice entries; /* credit_order_add() */
     struct slice budget, customer, node, reason;
+    i128 lease; /* Of CREDIT_OP_OPEN, which has no entries. */
     uint32_t inc, month;
     int64_t end_ms;
 };

@@ -5,9 +5,8 @@
 #include "raft/state/credit_i.h"
 #include "raft/state/month_account.h"
 
-/* The node does not know yet what the request may cost, so this covers nearly any. It returns the
- * excess as soon as it knows. */
-#define CREDIT_FIRST_LEASE ((i128)25 * PUSD_PER_USD)
+/* Replicas below CREDIT_LEVEL_SIZED grant this much, so a log of that level must too. */
+#define CREDIT_LEVEL_8_LEASE ((i128)25 * PUSD_PER_USD)
 /* Entries have a share of the audit log of their own, so that they displace no other change. */
 #define CREDIT_AUDIT_SHARE "~credit"
 
@@ -232,7 +231,8 @@ static void credit_open(struct fsm *f, const struct credit_cmd *c, struct fsm_re
 {
     const struct cmd each = {.type = CMD_EACH, .each = {KIND_BUDGET, c->budget, c->customer}};
     const struct slice name = credit_account_name(&f->arena, c->budget, c->customer);
-    struct cmd_sync_item item = {.g = CREDIT_FIRST_LEASE};
+    struct cmd_sync_item item = {.g = f->s.level >= CREDIT_LEVEL_SIZED ? c->lease
+                                                                       : CREDIT_LEVEL_8_LEASE};
     struct credit_account known;
     struct account_node lease;
     struct account_view v;

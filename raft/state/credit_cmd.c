@@ -71,7 +71,9 @@ struct slice credit_cmd_write(const struct credit_cmd *c, struct arena *a)
     buf_add_u32le(&b, c->inc);
     buf_add_u32le(&b, c->month);
     buf_add_u64le(&b, (uint64_t)c->end_ms);
-    if (c->entries.n > 0) {
+    if (c->op == CREDIT_OP_OPEN && c->lease > 0) {
+        record_add_var(&b, (unsigned __int128)c->lease);
+    } else if (c->entries.n > 0) {
         buf_add_slice(&b, c->entries);
     }
     ASSERT(!b.full);
@@ -94,12 +96,13 @@ int credit_cmd_read(struct slice bytes, struct credit_cmd *ret)
     ret->inc = record_u32(&r);
     ret->month = record_u32(&r);
     ret->end_ms = record_i64(&r);
+    ret->lease = op == CREDIT_OP_OPEN && r.rest.n > 0 ? record_var_amount(&r) : 0;
     ret->entries = r.rest;
     while (!r.bad && n < CREDIT_ENTRIES_MAX && credit_order_next(&r.rest, &o)) {
         n++;
     }
-    if (op >= CREDIT_OP_N_ || ret->month > CREDIT_MONTH_MAX || ret->end_ms < 0 ||
-        (op == CREDIT_OP_MONTH && ret->month < CREDIT_MONTH_MIN)) {
+    if (op >= CREDIT_OP_N_ || ret->lease > CREDIT_AMOUNT_MAX || ret->month > CREDIT_MONTH_MAX ||
+        ret->end_ms < 0 || (op == CREDIT_OP_MONTH && ret->month < CREDIT_MONTH_MIN)) {
         return Q_EPROTO;
     }
     ret->op = (enum credit_op)op;

@@ -176,3 +176,15 @@ for (const journal of ['watermark', 'strict']) {
     assert.equal((await shop.account('ada')).balance, '9.97');
   });
 }
+
+test('a first lease is about what the request may cost', { timeout: 120000 }, async (t) => {
+  const shop = await startShop(t, { nodes: 1 });
+  const { c, chat } = shop;
+  await shop.post({ customer: 'ada', amount: '20', id: 'pay-1' });
+  const killed = new Promise((ok) => { shop.hold = () => { ok(c.kill(c.nodes[0])); return new Promise(() => {}); }; });
+  await Promise.all([chat('ada'), killed]);
+  c.run(c.nodes[0]);
+  await c.ready();
+  const presumed = pico((await shop.account('ada')).presumed);
+  assert.ok(presumed >= pico('0.02') && presumed <= pico('0.08'), `the bound is 0.02 USD, and ${presumed} pUSD are presumed`);
+});

@@ -364,6 +364,7 @@ static void client_look(struct client_request *q)
             client_drop(q);
             return;
         }
+        lacking[0].bound = PUSD_PER_USD / 100; /* An estimate, which may be too low or high. */
         q->each = gov_each(w, &lacking[0], client_on_each, q);
         timer_start(&q->look, q->each_until_ms - now_ms);
     } else if (!client_find(q, gov_view(w))) {

@@ -24,6 +24,7 @@ struct gov_each {
     struct buf cmd;
     enum kind kind;
     bool prepaid;
+    i128 bound;
     char name[NAME_BYTES_MAX + 1], value[NAME_BYTES_MAX + 1], team[NAME_BYTES_MAX + 1];
     gov_each_cb cb; /* NULL: nobody waits any more. */
     void *owner;
@@ -100,12 +101,13 @@ static void each_submit(struct gov_each *e, struct cmd *c)
 static int each_open_customer(struct gov_each *e)
 {
     const struct fsm *f = consensus_fsm(e->gov->consensus);
-    const struct credit_cmd open = {.op = CREDIT_OP_OPEN,
-                                    .budget = slice_str(e->name),
-                                    .customer = slice_str(e->value),
-                                    .node = slice_str(e->gov->name),
-                                    .inc = e->gov->meta.registered};
+    struct credit_cmd open = {.op = CREDIT_OP_OPEN,
+                              .budget = slice_str(e->name),
+                              .customer = slice_str(e->value),
+                              .node = slice_str(e->gov->name),
+                              .inc = e->gov->meta.registered};
     struct credit_account account;
+    struct account_view v;
     struct arena arena;
     int rv = 0;
 
@@ -117,6 +119,11 @@ static int each_open_customer(struct gov_each *e)
                account.balance <= 0) {
         rv = Q_ENOSPC;
     } else {
+        if (fsm_level(f) >= CREDIT_LEVEL_SIZED && fsm_account_by_budget(f, account.name, &v) == 0) {
+            open.lease =
+                i128_min(account_policy_first(account_policy_of(&v), e->bound, account.balance),
+                         CREDIT_AMOUNT_MAX);
+        }
         each_submit(e,
                     &(struct cmd){.type = CMD_CREDIT, .credit = credit_cmd_write(&open, &arena)});
     }
@@ -182,6 +189,7 @@ struct gov_each *gov_each(struct gov_worker *w, const struct view_each *what, go
     e->cb = cb;
     e->owner = owner;
     e->prepaid = what->prepaid != NULL;
+    e->bound = what->bound;
     e->letter.deliver = e->prepaid ? each_deliver_customer : each_deliver_ask;
     w->n_eaches++;
     mailbox_send(w->shared->mailbox, &e->letter);

@@ -22,7 +22,7 @@ static void forget_step(struct gov *g, struct gacct *a)
 
     if (s != NULL) {
         atomic_store_explicit(&a->cur, NULL, memory_order_release);
-        if ((a->of_child_key || a->of_customer) && forget_is_closed(a, s)) {
+        if (a->policy->is_numerous && forget_is_closed(a, s)) {
             retire_reported_slot(g, a, s);
         } else {
             retire_slot(g, a, s);
@@ -86,8 +86,8 @@ static void forget_if_unused(struct gov *g, struct gacct *a)
 /* Child keys and idle customers end too quickly to take turns. */
 static bool forget_is_due(const struct gov *g, const struct gacct *a)
 {
-    return a->of_child_key ||
-           (a->of_customer && (lease_cur(a) == NULL || standing_is_idle(g, lease_cur(a))));
+    return a->policy->is_in_tree || (a->policy->has_first_lease &&
+                                     (lease_cur(a) == NULL || standing_is_idle(g, lease_cur(a))));
 }
 
 void forget_look(struct gov *g)
@@ -103,7 +103,7 @@ void forget_look(struct gov *g)
         if (atomic_load(&a->waiters) > 0 || atomic_load(&a->stray) > 0) {
             continue;
         }
-        if (a->of_child_key && !atomic_load(&a->ended)) {
+        if (a->policy->is_in_tree && !atomic_load(&a->ended)) {
             forget_if_unused(g, a);
         } else if (fsm_account_rests(f, a->id)) {
             forget_step(g, a);

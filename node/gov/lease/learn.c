@@ -173,7 +173,8 @@ void gov_margin_learn(struct gov_worker *w, const struct reservation *r, const s
             is_raised = learn_raise(&m, known, excess, UNIT_INPUT_TOKENS) || is_raised;
             is_raised = learn_raise(&m, known, excess, UNIT_OUTPUT_TOKENS) || is_raised;
         }
-        if (is_raised && (m.acct == 0 || !view_budget_acct(r->path.budgets[i])->of_child_key)) {
+        if (is_raised &&
+            (m.acct == 0 || !view_budget_acct(r->path.budgets[i])->policy->is_in_tree)) {
             m.acct = r->path.budgets[i]->acct;
             m.overrun = bound_for_budget(cost, b) - r->amounts[i];
         }

@@ -77,8 +77,7 @@ struct slot *lease_open(struct gov *g, struct gacct *a, uint32_t wid)
 
     s->harvested_ms = loop_now_ms(g->loop);
     s->used_ms = s->harvested_ms;
-    s->of_child_key = a->of_child_key;
-    s->of_customer = a->of_customer;
+    s->policy = a->policy;
     if (old != NULL) { /* Demand goes on: the averages are carried over. */
         s->gross_ps = old->gross_ps;
         s->refund_ps = old->refund_ps;
@@ -96,10 +95,12 @@ static i128 lease_target(const struct slot *s)
 {
     i128 net = i128_max(0, s->gross_ps - s->refund_ps);
     i128 wmax = atomic_load_explicit(&s->wmax, memory_order_relaxed);
-    i128 target = net * LEASE_AHEAD_S + s->gross_ps * 15 / 100 + 4 * wmax;
+    i128 target = net * LEASE_AHEAD_S + s->gross_ps * 15 / 100 + s->policy->bounds_ahead * wmax;
+    i128 left = atomic_load_explicit(&s->left, memory_order_relaxed);
 
     /* What is held of a child key is kept from all others in its tree. */
-    return s->of_child_key ? i128_min(target, s->keep) : target;
+    return i128_min(target,
+                    s->policy->is_in_tree ? s->keep : account_policy_spare(s->policy, left));
 }
 
 void lease_return(struct gov *g, struct gacct *a, struct slot *s, i128 most)
@@ -113,10 +114,11 @@ void lease_return(struct gov *g, struct gacct *a, struct slot *s, i128 most)
     }
 }
 
-/* A customer's first lease is here before the request for which it was granted. */
+/* A first lease is here before the request for which it was granted. */
 static bool lease_awaits_request(const struct gov *g, const struct slot *s)
 {
-    return s->of_customer && atomic_load_explicit(&s->wmax, memory_order_relaxed) == 0 &&
+    return s->policy->has_first_lease &&
+           atomic_load_explicit(&s->wmax, memory_order_relaxed) == 0 &&
            loop_now_ms(g->loop) - s->used_ms < PARK_MS;
 }
 
@@ -126,7 +128,8 @@ static void lease_trim(struct gov *g, struct gacct *a, struct slot *s)
 {
     i128 avail = mark_free(g, s);
     i128 need = gacct_need(a) + a->ticket_sum;
-    i128 top = i128_max(2 * s->target, s->keep * 3 / 2) + need;
+    i128 raise = slot_inflight(s) > 0 ? a->raise : 0; /* A stream has yet to take it. */
+    i128 top = i128_max(2 * s->target, s->keep * 3 / 2) + need + raise;
 
     if (s->retired) {
         lease_return(g, a, s, slot_inflight(s) == 0 ? avail : 0);
@@ -139,8 +142,8 @@ static void lease_trim(struct gov *g, struct gacct *a, struct slot *s)
         s->gross_ps = 0; /* The averages end in a small number that would be asked for for ever. */
         s->refund_ps = 0;
     } else if (avail > top && !lease_awaits_request(g, s) &&
-               (!s->of_child_key || slot_inflight(s) == 0)) {
-        lease_return(g, a, s, avail - i128_max(s->target, s->keep) - need);
+               (!s->policy->is_in_tree || slot_inflight(s) == 0)) {
+        lease_return(g, a, s, avail - i128_max(s->target, s->keep) - need - raise);
     }
 }
 
@@ -213,13 +216,14 @@ static void lease_item(struct gov *g, struct gacct *a, struct slot *s, struct sy
 static void lease_item_cold(struct gov *g, struct gacct *a, struct sync_item *out)
 {
     i128 need = gacct_need(a), wmax = i128_max(gacct_need_one(a), a->ticket_max);
-    i128 ask = 4 * (need + a->ticket_sum);
+    i128 ask = need + a->ticket_sum;
     struct account_view v;
     uint32_t wid = 0;
 
     if (fsm_account_by_id(consensus_fsm(g->consensus), a->id, &v) == 0) {
         wid = v.wid;
-        ask = ask > 0 ? ask : standing_ask(g, &v, &wmax);
+        ask = ask > 0 ? account_policy_first(a->policy, ask, v.limit - v.posted - v.presumed)
+                      : standing_ask(g, &v, &wmax);
     }
     *out = (struct sync_item){.acct = a->id, .wid = wid, .ask = ask, .need = need, .wmax = wmax};
 }
@@ -417,7 +421,7 @@ void gov_deliver_need(struct letter *l)
     }
     if (atomic_load_explicit(&a->waiters, memory_order_acquire) > 0) {
         /* A settlement elsewhere on this node may have freed enough; else the leader must help. */
-        if (s != NULL || !a->of_child_key) {
+        if (s != NULL || !a->policy->is_numerous) {
             gov_ping_workers(g, gov_deliver_retry);
         }
         if (!lease_has_idle(g, a, s)) {
@@ -507,7 +511,7 @@ void lease_finals(struct gov *g, struct arena *a, struct cmd *ret)
             struct slot *s = LIST_ENTRY(l, struct slot, link);
             slot_harvest(s, loop_now_ms(g->loop));
             mark_stop(g, s);
-            open += s->unit == UNIT_USD && !LIST_ENTRY(it, struct gacct, active)->prepaid
+            open += s->unit == UNIT_USD && !LIST_ENTRY(it, struct gacct, active)->policy->is_prepaid
                         ? s->G - s->R - s->S
                         : 0;
             finals[n++] = (struct cmd_final){.acct = s->acct,

@@ -16,6 +16,7 @@ static void lost_reopen(struct gov *g, struct gacct *a, uint32_t wid, const stru
 {
     struct slot *s = slot_new(a->id, wid, g->meta.registered, a->unit);
 
+    s->policy = a->policy;
     s->harvested_ms = loop_now_ms(g->loop);
     s->used_ms = s->harvested_ms;
     s->G = l->S + l->R;

@@ -7,7 +7,7 @@
  *   lower: x out of avail, then W(wm - x) durable, then x is idle; only idle credit is returned
  *
  * After a crash exactly wm is charged. So used <= wm at every instant, on disk as in memory. The
- * storage thread gives all writes that wait one sync. Child keys and customers come by the hundred,
+ * storage thread gives all writes that wait one sync. Numerous accounts come by the hundred,
  * so their marks of one turn of the loop share a write from the start. */
 #include "base/check.h"
 #include "base/mem.h"
@@ -38,12 +38,12 @@ i128 mark_free(const struct gov *g, const struct slot *s)
     return avail + mark_idle(g, s) + (s->wm_next > s->wm ? s->wm_next - s->wm : 0);
 }
 
-/* max(4 W, half a second of demand). */
+/* max(a few of the largest bound, half a second of demand). */
 static i128 mark_chunk(const struct slot *s)
 {
     i128 wmax = atomic_load_explicit(&s->wmax, memory_order_relaxed);
 
-    return i128_max(1, i128_max(4 * wmax, s->gross_ps / 2));
+    return i128_max(1, i128_max(s->policy->bounds_ahead * wmax, s->gross_ps / 2));
 }
 
 /* A mark that is two chunks ahead goes back to one. If it stayed at the threshold, a decaying
@@ -141,7 +141,7 @@ static void mark_write(struct gov *g, struct gacct *a, struct slot *s, i128 next
     if (!PLANTED(journal_lazy)) {
         journal_put_mark(m->write.batch, s->inc, s->acct, s->wid, next);
     }
-    if (m->n == MARKS_A_WRITE || !(s->of_child_key || s->of_customer)) {
+    if (m->n == MARKS_A_WRITE || !s->policy->is_numerous) {
         mark_flush(g);
     }
 }

@@ -44,7 +44,7 @@ bool retire_is_said(struct gov *g, const struct slot *s)
     return s->said_seq != 0 && loop_now_ms(g->loop) - s->said_ms < RETIRE_SAY_AGAIN_MS;
 }
 
-/* Child keys and customers are too many to stay in the journal. The ledger has the slot's last
+/* Numerous accounts cannot all stay in the journal. The ledger has the slot's last
  * numbers, and a lease that a journal does not name counts as unused beyond them. */
 static void retire_drop_records(struct gov *g, const struct slot *s)
 {
@@ -53,7 +53,7 @@ static void retire_drop_records(struct gov *g, const struct slot *s)
         journal_del_total(g->dropped, 'W', s->inc, 0, s->acct, s->wid);
     }
     for (unsigned w = 0; w < GOV_WORKERS_MAX; w++) {
-        if (s->sums[w] > 0 && (!g->shared.watermark || s->of_customer)) {
+        if (s->sums[w] > 0 && (!g->shared.watermark || s->policy->is_prepaid)) {
             journal_del_total(g->dropped, g->shared.watermark ? 'T' : 'S', s->inc, w, s->acct,
                               s->wid);
         }
@@ -71,7 +71,7 @@ static void retire_free(struct gov *g)
         struct retired_slot *r = LIST_ENTRY(it, struct retired_slot, link);
         if (r->told && r->round != 0 && r->round <= g->pong_round) {
             ASSERT(slot_inflight(r->slot) == 0);
-            if (r->slot->of_child_key || r->slot->of_customer) {
+            if (r->slot->policy->is_numerous) {
                 retire_drop_records(g, r->slot);
             }
             list_remove(&r->slot->link);

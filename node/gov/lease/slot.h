@@ -78,7 +78,7 @@ struct slot {
     bool answered;        /* and it has been answered. */
     uint64_t harvested_ms, used_ms, asked_ms, item_ms, recalled_ms;
     bool retired;
-    bool of_child_key, of_customer;
+    const struct account_policy *policy;
     uint64_t said_seq, said_ms; /* Retired: the SYNC that carried its last numbers; 0: none yet. */
     struct list link;           /* In acct's list of slots. */
     i128 sums

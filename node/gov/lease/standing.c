@@ -15,7 +15,6 @@
  * journal. So nothing of it can be spent twice, and a budget that runs out gathers it first. */
 #include "base/mem.h"
 #include "node/gov/lease/manager.h"
-#include "raft/state/child/child.h"
 
 #define STANDING_HOMES     3
 #define STANDING_PERCENT   5
@@ -106,7 +105,7 @@ i128 standing_keep(struct gov *g, const struct slot *s)
 {
     i128 left = 0;
 
-    if (s->retired || s->of_child_key || s->of_customer || !slot_left(s, &left) ||
+    if (s->retired || !s->policy->has_standing || !slot_left(s, &left) ||
         (atomic_load(&s->flags) & SYNC_EXHAUSTED) != 0 ||
         (s->recalled_ms != 0 && loop_now_ms(g->loop) - s->recalled_ms < STANDING_PAUSE_MS)) {
         return 0;
@@ -120,8 +119,7 @@ i128 standing_ask(struct gov *g, const struct account_view *v, i128 *ret_typical
     i128 free = v->limit - v->posted - v->held - v->presumed;
 
     *ret_typical = g->typical[v->unit];
-    return v->live && !v->pending && v->mode == SPEC_MODE_HARD && !child_is_account(v->budget) &&
-                   !(v->prepaid && spec_is_child(v->budget))
+    return v->live && !v->pending && v->mode == SPEC_MODE_HARD && account_policy_of(v)->has_standing
                ? standing_of(g, v->acct, free, *ret_typical)
                : 0;
 }

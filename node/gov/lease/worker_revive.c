@@ -79,6 +79,7 @@ bool worker_revive(struct reservation *r)
         if (is != NULL) {
             changed = revive_replace(r, i, is) || changed;
         } else if (view_each_again(newest, r->key, was, &lacking[n_lacking])) {
+            lacking[n_lacking].bound = worker_need(r, was);
             ended[n_lacking++] = was;
             awaited += was->acct;
             r->missing = was;

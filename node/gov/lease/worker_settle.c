@@ -239,7 +239,7 @@ void gov_settle_job(struct gov_worker *w, struct reservation *r, struct arena *a
     for (size_t i = 0; i < r->n_slots; i++) {
         const struct view_budget *b = r->path.budgets[i];
         struct slot *s = r->slots[i];
-        if (view_budget_acct(b)->of_child_key) {
+        if (view_budget_acct(b)->policy->is_in_tree) {
             worker_add_child_holds(a, ret, r->key->child, r->amounts[i]);
         } else {
             worker_add_hold(a, ret, budget_counted(&b->spec), b->acct, s != NULL ? s->wid : 0,

@@ -11,6 +11,7 @@
 #include "base/list.h"
 #include "base/money.h"
 #include "raft/command/spec.h"
+#include "raft/state/account_policy.h"
 
 struct slot;
 struct view_budget;
@@ -18,9 +19,8 @@ struct view_budget;
 struct gacct {
     uint64_t id;
     enum unit unit;
-    bool of_child_key;
-    bool prepaid, of_customer; /* The second: of a prepaid budget with `each`. */
-    _Atomic bool ended;        /* That child key has ended, so nothing more may be reserved. */
+    const struct account_policy *policy;
+    _Atomic bool ended; /* Its child key has ended, so nothing more may be reserved. */
     _Atomic(struct slot *) cur;
     _Atomic int64_t stray; /* Cost under a soft budget while there was no slot to put it into, */
     _Atomic int64_t stray_unsure; /* and how much of it is a bound only. */

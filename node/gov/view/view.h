@@ -88,6 +88,7 @@ struct view_each {
     struct slice name, value;          /* Of the view, of the key or of the facts. */
     struct slice team;                 /* Whose quota it counts toward. */
     const struct view_budget *prepaid; /* The budget, if it is prepaid. Then @value may be "". */
+    i128 bound; /* What the request may cost, which sizes a first lease. The caller sets it. */
 };
 #define VIEW_EACH_MAX 8 /* A request under more budgets, or limits, with `each` is refused. */
 /* Those of a request, whatever provider and model it will ask; at most VIEW_EACH_MAX. */

@@ -268,9 +268,7 @@ struct gacct *view_builder_acct_ref(struct view_builder *b, const struct account
 
     if (acct == NULL) {
         acct = gacct_new(a->acct, a->unit);
-        acct->of_child_key = child_is_account(a->budget);
-        acct->prepaid = a->prepaid;
-        acct->of_customer = a->prepaid && spec_is_child(a->budget);
+        acct->policy = account_policy_of(a);
         view_accts_add(&b->accts, acct);
     }
     return gacct_ref(acct);

@@ -369,8 +369,8 @@ size_t view_each_lacking(const struct view *v, const struct view_key *k, const s
             struct slice value = view_each_value(s.eaches[e]->spec.each, &s);
             const struct view_budget *prepaid = s.eaches[e]->spec.prepaid ? s.eaches[e] : NULL;
             if ((value.n > 0 || prepaid != NULL) && !view_has_child(&found, s.eaches[e]->name)) {
-                ret[n++] =
-                    (struct view_each){kinds[i], s.eaches[e]->name, value, k->spec.team, prepaid};
+                ret[n++] = (struct view_each){kinds[i],     s.eaches[e]->name, value,
+                                              k->spec.team, prepaid,           0};
             }
         }
     }

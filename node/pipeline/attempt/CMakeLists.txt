@@ -16,6 +16,7 @@ q_library(node_attempt
     error_screen.c
     failover.c
     fees.c
+    first_lease.c
     fitting.c
     fixed_charge.c
     gate.c

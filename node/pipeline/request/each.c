@@ -145,7 +145,7 @@ static enum step_result each_refuse_anonymous(struct req *r, const struct view_b
                     SLICE_FMT(is_tag ? SLICE("metadata") : each));
 }
 
-static enum step_result each_await(struct req *r, bool is_charged)
+static enum step_result each_await(struct req *r, bool is_charged, i128 (*estimate)(struct req *r))
 {
     uint64_t now_ms = loop_now_ms(r->worker->loop);
     struct each_wait *w = r->step_state;
@@ -182,6 +182,9 @@ static enum step_result each_await(struct req *r, bool is_charged)
         timer_start(&w->timer, EACH_POLL_MS);
         return STEP_WAIT;
     }
+    if (lacking.prepaid != NULL && estimate != NULL) {
+        lacking.bound = estimate(r);
+    }
     w->what = lacking;
     w->pending = gov_each(r->worker->gov, &lacking, each_on_created, w);
     timer_start(&w->timer, w->until_ms - now_ms);
@@ -190,12 +193,17 @@ static enum step_result each_await(struct req *r, bool is_charged)
 
 static enum step_result each_run(struct req *r)
 {
-    return each_await(r, true);
+    return each_await(r, true, NULL);
+}
+
+enum step_result req_each_sized(struct req *r, i128 (*estimate)(struct req *r))
+{
+    return each_await(r, true, estimate);
 }
 
 enum step_result req_each_unpaid(struct req *r)
 {
-    return each_await(r, false);
+    return each_await(r, false, NULL);
 }
 
 static void each_cancel(struct req *r)

@@ -64,6 +64,7 @@ static struct reservation *first_request(int64_t bound)
     struct view_each lacking[VIEW_EACH_MAX];
 
     assert_int_equal(find_lacking(lacking), 1);
+    lacking[0].bound = bound;
     (void)gov_each(n.workers[0], lacking, NULL, NULL);
     lone_run(&n, has_budget);
     return lone_admit(&n, 0, bound);
@@ -100,11 +101,6 @@ static void also_with_the_strict_journal(void **state)
     count_commits(false);
 }
 
-static bool has_returned_the_excess(struct lone *l)
-{
-    return kit_view(&l->kit, "wallet/ada").held < LONE_USD;
-}
-
 static bool has_synced_thrice(struct lone *l)
 {
     return l->n_syncs >= 3;
@@ -119,9 +115,7 @@ static void the_journal_bills_what_the_ledger_has_not_heard_of(void **state)
     n.watermark = true;
     lone_start(&n);
     r = first_request(LONE_USD / 100);
-    n.n_syncs = 0;
-    lone_run(&n, has_returned_the_excess);
-    assert_true(n.n_syncs <= 2);
+    assert_true(kit_view(&n.kit, "wallet/ada").held == 2 * LONE_USD / 100);
     n.deaf = true;
     lone_settle(&n, 0, r, LONE_USD / 200);
     lone_settle(&n, 1, lone_admit(&n, 1, LONE_USD / 100), LONE_USD / 400);
@@ -136,6 +130,38 @@ static void the_journal_bills_what_the_ledger_has_not_heard_of(void **state)
     lone_stop(&n, true);
 }
 
+/* Returns what a crash withholds, a few SYNCs after a request with @bound has ended. */
+static i128 withheld_after(int64_t bound)
+{
+    i128 held;
+
+    n.watermark = true;
+    lone_start(&n);
+    lone_settle(&n, 0, first_request(bound), LONE_USD / 1000);
+    for (int i = 0; i < 2; i++) {
+        n.n_syncs = 0;
+        lone_run(&n, has_synced_thrice);
+    }
+    lone_stop(&n, false);
+    held = kit_view(&n.kit, "wallet/ada").held;
+    lone_start(&n);
+    assert_true(kit_view(&n.kit, "wallet/ada").presumed <= held);
+    lone_stop(&n, true);
+    return held;
+}
+
+static void a_crash_withholds_a_few_small_bounds(void **state)
+{
+    (void)state;
+    assert_true(withheld_after(LONE_USD / 100) <= 5 * LONE_USD / 100);
+}
+
+static void and_a_small_share_of_the_balance_after_a_large_one(void **state)
+{
+    (void)state;
+    assert_true(withheld_after(12 * LONE_USD) <= 4 * LONE_USD);
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -144,6 +170,8 @@ int main(void)
         TEST(a_first_request_waits_for_one_commit),
         TEST(also_with_the_strict_journal),
         TEST(the_journal_bills_what_the_ledger_has_not_heard_of),
+        TEST(a_crash_withholds_a_few_small_bounds),
+        TEST(and_a_small_share_of_the_balance_after_a_large_one),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

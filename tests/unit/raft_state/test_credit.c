@@ -67,6 +67,7 @@ static int open_as(uint32_t inc)
                                       .budget = SLICE("wallet"),
                                       .customer = SLICE("ada"),
                                       .node = SLICE("n1"),
+                                      .lease = 25 * USD,
                                       .inc = inc});
 }
 
@@ -261,6 +262,31 @@ static void months_follow_the_announced_boundary(void **state)
     assert_false(credit_month_next(kit.f, SLICE("wallet/ada"), &m));
 }
 
+static i128 first_lease_at(uint32_t level)
+{
+    const struct credit_cmd open = {.op = CREDIT_OP_OPEN,
+                                    .budget = SLICE("wallet"),
+                                    .customer = SLICE("ada"),
+                                    .node = SLICE("n1"),
+                                    .lease = level >= CREDIT_LEVEL_SIZED ? USD / 100 : 0,
+                                    .inc = 1};
+
+    kit_finish(&kit);
+    kit_start(&kit);
+    kit_raise_level_to(&kit, level);
+    assert_int_equal(kit_put(&kit, KIND_BUDGET, "wallet", WALLET), 0);
+    assert_int_equal(book(CREDIT_TOP_UP, 100 * USD, "p"), 0);
+    assert_int_equal(apply(&open), 0);
+    return ada().leased;
+}
+
+static void a_first_lease_is_what_the_node_asks_for_from_level_9(void **state)
+{
+    (void)state;
+    assert_true(first_lease_at(8) == 25 * USD);
+    assert_true(first_lease_at(9) == USD / 100);
+}
+
 static void a_budget_that_becomes_prepaid_starts_without_charges(void **state)
 {
     struct cmd each = {.type = CMD_EACH, .each = {KIND_BUDGET, SLICE("wallet"), SLICE("ada")}};
@@ -365,6 +391,7 @@ int main(void)
         TEST(doubt_stays_apart_until_an_operator_releases_it),
         TEST(a_journal_still_counts_after_the_customer_went_idle),
         TEST(an_idle_customer_keeps_no_budget_and_no_lease),
+        TEST(a_first_lease_is_what_the_node_asks_for_from_level_9),
         TEST(a_tick_checks_a_bounded_number_of_customers),
         TEST(months_follow_the_announced_boundary),
         TEST(a_budget_that_becomes_prepaid_starts_without_charges),
