@@ -148,7 +148,7 @@ static bool team_has_limit(const struct cli *cli)
 }
 
 /* "research-rate" */
-static void team_add_limit(struct jsonw *w, const struct cli *cli, const char *name)
+static void team_add_limit(struct jsonw *w, const struct cli *cli, const char *name, int level)
 {
     const char *rpm = cli_opt(cli, OPT_RPM), *tpm = cli_opt(cli, OPT_TPM);
 
@@ -160,6 +160,9 @@ static void team_add_limit(struct jsonw *w, const struct cli *cli, const char *n
     if (tpm) {
         jsonw_key(w, "tokens_per_minute");
         jsonw_raw(w, slice_str(tpm));
+    }
+    if (tpm && level >= RATES_ESTIMATE_LEVEL) {
+        jsonw_kbool(w, "estimate_tokens", true);
     }
     jsonw_obj_end(w);
     jsonw_obj_end(w);
@@ -180,7 +183,7 @@ static void team_write_body(struct cli *cli, int level, const struct team_budget
         team_add_budget(&w, team, budget_name, budget, cli_opt(cli, OPT_TZ));
     }
     if (team_has_limit(cli)) {
-        team_add_limit(&w, cli, limit_name);
+        team_add_limit(&w, cli, limit_name, level);
     }
     jsonw_arr_end(&w);
     jsonw_obj_end(&w);

@@ -281,9 +281,10 @@ void litellm_add_limits(struct litellm *l, struct slice owner, const struct lite
     const struct {
         const char *key;
         struct slice value;
-    } rates[] = {{"requests_per_minute", b->rpm},
-                 {"tokens_per_minute", b->tpm},
-                 {"concurrency", b->parallel}};
+        bool counts_tokens;
+    } rates[] = {{"requests_per_minute", b->rpm, false},
+                 {"tokens_per_minute", b->tpm, true},
+                 {"concurrency", b->parallel, false}};
     struct jsonw *w = NULL;
     uint64_t n;
 
@@ -305,6 +306,9 @@ void litellm_add_limits(struct litellm *l, struct slice owner, const struct lite
             litellm_add_match(w, m);
         }
         jsonw_ku64(w, rates[i].key, n);
+        if (rates[i].counts_tokens) { /* LiteLLM counts use, not the worst case. */
+            jsonw_kbool(w, "estimate_tokens", true);
+        }
     }
     if (w != NULL) {
         litellm_close(l);

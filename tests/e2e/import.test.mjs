@@ -61,7 +61,7 @@ test('imported keys gain no permissions', (t) => {
   const models = (name) => spec('key', name).split('models: ')[1];
   assert.deepEqual(['wider', 'all', 'apart', 'personal'].map(models), ['- a - groq/x', '- a - groq/*', '- no-default-models', '- b']);
   assert.match(spec('budget', 'team-ann-once'), /^match: team: team user: ann unit: usd limit: 3 /);
-  assert.match(spec('limit', 'openai-a-rate'), /tokens_per_minute: 1000000$/);
+  assert.match(spec('limit', 'openai-a-rate'), /tokens_per_minute: 1000000 estimate_tokens: true$/);
   for (const note of [/team team: guardrails: not imported/, /key personal: allowed_routes: not/, /cannot parse the rate limit "many"/]) assert.match(err, note);
 });
 

@@ -181,7 +181,7 @@ test('what clients are told, in each dialect', { timeout: 60000 }, async (t) => 
   const created = await w.cluster.ctl('team', 'create', 'made', '--rpm', '600', '--tpm', '200000');
   assert.equal(created.code, 0, created.err);
   const limit = await w.cluster.admin('GET', 'limits/made-rate');
-  assert.deepEqual(limit.spec, { match: { team: 'made' }, requests_per_minute: 600, tokens_per_minute: 200000 });
+  assert.deepEqual(limit.spec, { match: { team: 'made' }, requests_per_minute: 600, tokens_per_minute: 200000, estimate_tokens: true });
   assert.match((await w.cluster.ctl('get', 'limits')).out, /made-rate.*600.*200000/);
   const claude = () => fetch(`${w.cluster.gatewayUrl(node)}/v1/messages`, { method: 'POST',
     headers: { 'x-api-key': w.keys.t, 'anthropic-version': '2023-06-01', 'content-type': 'application/json' },

@@ -35,7 +35,7 @@ static void dispatch_describe(struct call *c)
 
 static void dispatch_schema(struct call *c)
 {
-    forms_write(&c->out);
+    forms_write(&c->out, fsm_level(consensus_fsm(c->api->cfg.consensus)));
     call_reply(c, 200);
 }
 

@@ -128,7 +128,7 @@ static void forms_vendors(struct jsonw *w)
     jsonw_arr_end(w);
 }
 
-void forms_write(struct buf *out)
+void forms_write(struct buf *out, uint32_t level)
 {
     struct jsonw w;
 
@@ -146,5 +146,6 @@ void forms_write(struct buf *out)
     }
     jsonw_arr_end(&w);
     forms_vendors(&w);
+    jsonw_ku64(&w, "feature_level", level);
     jsonw_obj_end(&w);
 }

@@ -6,7 +6,8 @@
 
 #include "base/buf.h"
 
-/* Writes {"kinds": [...], "vendors": [...]}; docs/reference/admin-api.md describes the members. */
-void forms_write(struct buf *out);
+/* Writes {"kinds": [...], "vendors": [...], "feature_level": @level}; docs/reference/admin-api.md
+ * describes the members. */
+void forms_write(struct buf *out, uint32_t level);
 
 #endif /* NODE_ADMIN_DESCRIBE_FORMS_H_ */

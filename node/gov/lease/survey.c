@@ -164,7 +164,7 @@ static void survey_finish(struct survey *s)
     struct survey_result *r = &s->result;
     struct account_view v;
 
-    if (r->holders + r->seekers >= survey_peak(g, s->acct)) {
+    if (s->acct != 0 && r->holders + r->seekers >= survey_peak(g, s->acct)) {
         g->peaks[s->acct % GOV_CROWDS] = (struct gov_peak){s->acct, r->holders + r->seekers,
                                                            loop_now_ms(g->loop) + SURVEY_PEAK_MS};
     }
@@ -259,7 +259,7 @@ struct survey *survey_start(struct gov_worker *w, const struct view_budget *b,
     s->worker = w;
     s->cb = cb;
     s->owner = owner;
-    s->acct = b->acct;
+    s->acct = b != NULL ? b->acct : 0;
     s->n_ids = n_ids;
     memcpy(s->ids, ids, n_ids * sizeof *ids);
     s->letter.deliver = survey_deliver_question;

@@ -6,7 +6,7 @@
 
 /* A guess about the output takes at most this part of a rate, so that small rates stay usable. */
 #define ESTIMATE_OUTPUT_PARTS 4
-#define DEBT_BITS 40 /* Of the stored word; the rest is a checksum. */
+#define DEBT_BITS             40     /* Of the stored word; the rest is a checksum. */
 #define DEBT_WINDOWS_MAX      100000 /* Keeps the time of an absurd debt within its type. */
 
 static const struct permit *estimate_pool(const struct permit *p)
@@ -17,6 +17,13 @@ static const struct permit *estimate_pool(const struct permit *p)
 bool permit_estimates(const struct permit *p)
 {
     return atomic_load_explicit(&estimate_pool(p)->estimates, memory_order_relaxed);
+}
+
+bool permit_is_providers(const struct permit *p)
+{
+    struct slice name;
+
+    return permit_owner(p, &name) != KIND_LIMIT;
 }
 
 /* --- admission --- */
@@ -42,7 +49,6 @@ int64_t permit_estimate_amount(const struct permit *p, const struct bound *worst
     const struct permit *pool = estimate_pool(p);
     const enum unit unit = permit_unit(pool->meter);
     const int64_t most = i128_to_i64_sat(worst->amount[unit]);
-    struct slice name;
 
     if (unit == UNIT_REQUESTS) {
         return most;
@@ -52,7 +58,7 @@ int64_t permit_estimate_amount(const struct permit *p, const struct bound *worst
     }
     /* A provider serves such a request, although its model could write more than its rate. */
     if (e->is_open_ended && most > atomic_load_explicit(&pool->limit, memory_order_relaxed) &&
-        permit_owner(pool, &name) != KIND_LIMIT) {
+        permit_is_providers(pool)) {
         return estimate_within(pool, i128_to_i64_sat(worst->amount[UNIT_INPUT_TOKENS]), e->output);
     }
     return most;

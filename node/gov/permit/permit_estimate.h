@@ -22,6 +22,8 @@ struct permit_estimate {
 void permit_set_estimates(struct permit *p, bool is_on);
 /* Whether @p, or the pool of which it is a class, admits on estimates. */
 bool permit_estimates(const struct permit *p);
+/* Whether @p describes the capacity of a provider, rather than limits a caller. */
+bool permit_is_providers(const struct permit *p);
 
 /* Returns what a request takes of @p, given its worst case and an estimate that is set. */
 int64_t permit_estimate_amount(const struct permit *p, const struct bound *worst,

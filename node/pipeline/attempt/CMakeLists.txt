@@ -28,7 +28,7 @@ q_library(node_attempt
     parameters.c
     price.c
     prompt_cache.c
-    rate_limit.c
+    rate_bound.c rate_limit.c
     rating.c
     reasoning.c
     refusal.c

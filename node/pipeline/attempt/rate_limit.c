@@ -8,13 +8,7 @@
 #include "node/gov/view/view_permits.h"
 #include "node/pipeline/attempt/attempt.h"
 #include "node/pipeline/attempt/failover.h"
-
-#define LIMIT_OUTPUT_GUESS 1024 /* Assumed for unlimited output, and corrected at settlement. */
-
-static int64_t attempt_known(int64_t bound, int64_t guess)
-{
-    return bound >= 0 ? bound : guess;
-}
+#include "node/pipeline/attempt/rate_bound.h"
 
 static void attempt_permitted(void *owner, const struct permit_refusal *why)
 {
@@ -78,10 +72,6 @@ static bool attempt_classify(struct attempt *a, struct permit_path *ret)
 static enum step_result attempt_limits(struct attempt *a)
 {
     struct req *r = a->req;
-    int64_t outputs = a->translation.facts->n > 1
-                          ? (a->translation.facts->n > 1024 ? 1024 : a->translation.facts->n)
-                          : 1;
-    int64_t output = attempt_known(a->reservation.output_bound, LIMIT_OUTPUT_GUESS);
     uint64_t park_ms =
         r->timeout_ms > 0 && r->timeout_ms < PERMIT_PARK_MS ? r->timeout_ms : PERMIT_PARK_MS;
     struct permit_path classed, *path = &r->limits;
@@ -91,14 +81,15 @@ static enum step_result attempt_limits(struct attempt *a)
     if (r->limits.n == 0) {
         return STEP_NEXT;
     }
+    if (!rate_bound(a, &bound)) {
+        return STEP_WAIT;
+    }
     if (a->candidate.provider->spec.shares.n > 0) {
         path = &classed;
         if (!attempt_classify(a, path)) {
             return STEP_REFUSED;
         }
     }
-    attempt_bound_set(&bound, 0, attempt_known(a->reservation.prompt_bound, 0),
-                      outputs * (output < (1ll << 40) ? output : 1ll << 40));
     a->permits.cb = attempt_permitted;
     a->permits.owner = a;
     attempt_limits_queue(a);
@@ -117,7 +108,9 @@ static enum step_result attempt_limits(struct attempt *a)
 
 static void attempt_limits_cancel(struct attempt *a)
 {
-    permit_hold_cancel(&a->permits);
+    if (a->permits.step == HOLD_PARKED) { /* Otherwise it waits for its bound. */
+        permit_hold_cancel(&a->permits);
+    }
 }
 
 const struct attempt_step attempt_limits_step = {"limits", .run = attempt_limits,
@@ -154,21 +147,22 @@ struct req_error attempt_limits_error(struct req *r, const struct permit_refusal
     bool busy = why->meter == METER_CONCURRENCY,
          provider = why->owner != KIND_LIMIT || why->of_class != NULL;
     const char *rate = permit_meter_name(why->meter);
+    const char *owner = provider ? "provider" : "limit";
+    const char *code = provider ? "upstream_rate_limited" : "rate_limit_exceeded";
     struct req_error e;
 
-    if (provider) {
-        e = refusal_error(r, 429, "upstream_rate_limited",
+    if (why->limit == 0) {
+        e = refusal_error(r, 429, code, "The %s %s blocks all requests (%s: 0). Ask your operator.",
+                          owner, why->name, rate);
+    } else if (why->too_large) {
+        e = refusal_error(r, 429, code,
+                          "The %s %s allows %lld %s, but this request may use %lld, so it will "
+                          "never be admitted.",
+                          owner, why->name, (long long)why->limit, rate, (long long)why->asked);
+    } else if (provider) {
+        e = refusal_error(r, 429, code,
                           "The provider %s has reached its rate limit (%s: %lld). Retry later.",
                           why->name, rate, (long long)why->limit);
-    } else if (why->limit == 0) {
-        e = refusal_error(r, 429, "rate_limit_exceeded",
-                          "The limit %s blocks all requests (%s: 0). Ask your operator.", why->name,
-                          rate);
-    } else if (why->too_large) {
-        e = refusal_error(r, 429, "rate_limit_exceeded",
-                          "The limit %s allows %lld %s, but this request may use %lld. Lower "
-                          "max_tokens or shorten the prompt.",
-                          why->name, (long long)why->limit, rate, (long long)why->asked);
     } else if (busy) {
         e = refusal_error(r, 429, "concurrency_exceeded",
                           "The limit %s allows %lld concurrent requests, and that many are in "
@@ -176,14 +170,14 @@ struct req_error attempt_limits_error(struct req *r, const struct permit_refusal
                           why->name, (long long)why->limit);
     } else {
         e = refusal_error(
-            r, 429, "rate_limit_exceeded",
-            "The limit %s has been reached (%s: %lld)%s. Retry later.", why->name, rate,
-            (long long)why->limit,
+            r, 429, code, "The limit %s has been reached (%s: %lld)%s. Retry later.", why->name,
+            rate, (long long)why->limit,
             why->unconnected
                 ? "; this node has no contact with a quorum and allows only its own share"
                 : "");
     }
     e.try_next = provider;
+    e.unusable = provider && why->too_large; /* Another target may be worth a retry. */
     e.should_retry = !why->too_large;
     if (!why->too_large) {
         e.retry_after_s = attempt_retry_s(r, why);
@@ -214,6 +208,9 @@ void attempt_limits_refuse(struct attempt *a, const struct permit_refusal *why)
 
     if (a->req != NULL) {
         e = attempt_limits_error(a->req, why);
+        if (why->too_large && why->limit > 0) {
+            e.message = arena_printf(a->req->arena, "%s %s", e.message, rate_bound_advice(a, why));
+        }
         /* A request that queued before the provider had shares has a class, but no share. */
         if (why->of_class != NULL && a->candidate.provider->spec.shares.n > 0) {
             e.message = attempt_share_message(a, why);
@@ -241,6 +238,8 @@ void attempt_limits_end(struct attempt *a, enum attempt_charge charge, const str
 {
     if (charge == CHARGE_USAGE) {
         a->permits.estimate.is_set = false;
+    } else if (a->permits.estimate.is_set) {
+        rate_bound_observe(a);
     }
     permit_hold_end(&a->permits, cost);
 }

@@ -70,6 +70,14 @@ static struct attempt_sizing *sizing_of(struct attempt *a)
     return s;
 }
 
+struct attempt_sizing *sizing_for_limits(struct attempt *a)
+{
+    struct attempt_sizing *s = sizing_of(a);
+
+    s->is_for_limits = true;
+    return s;
+}
+
 static void sizing_leave(struct attempt_sizing *s)
 {
     if (s->joined) {
@@ -328,13 +336,16 @@ static enum step_result sizing_decide(struct attempt_sizing *s)
 
 enum step_result sizing_run(struct attempt *a)
 {
-    struct attempt_sizing *s;
+    struct attempt_sizing *s = a->reservation.sizing;
 
-    if (a->reservation.sizing == NULL) {
+    if (s == NULL || s->is_for_limits) {
         a->reservation.clamps_all = sizing_clamps_all(a);
         (void)sizing_aim_at_next(a);
     }
     s = a->reservation.sizing;
+    if (s != NULL) {
+        s->is_for_limits = false;
+    }
     if (s != NULL && sizing_has_long_prompt(a) && !sizing_prompt_read(s)) {
         return STEP_WAIT;
     }

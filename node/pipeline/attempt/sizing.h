@@ -23,7 +23,8 @@ struct sizing_prompt {
     bool is_read;
     struct sip_id target; /* Identifies the team, the provider, the model and its options. */
     const struct prefixes *prefixes;
-    bool is_tight; /* Its bound has been lowered. */
+    bool is_recalled; /* A survey for rate limits has brought the counts of its prefixes. */
+    bool is_tight;    /* Its bound has been lowered. */
 
     bool count_tried, pdfs_tried;
     int64_t counted;       /* The bound that the counter gave; 0 if it gave none. */
@@ -36,6 +37,7 @@ struct sizing_prompt {
 
 struct attempt_sizing {
     struct attempt *attempt;
+    bool is_for_limits; /* Only rate limits have used it so far. */
     enum {
         SIZING_NOTHING,  /* The bound goes to the ledger as it is. */
         SIZING_SURVEY,   /* @crowd is missing or out of date. */
@@ -63,6 +65,8 @@ struct attempt_sizing {
 
 /* --- sizing.c --- */
 
+/* Returns the state for rate_bound.c, which tightens the prompt before sizing_run(). */
+struct attempt_sizing *sizing_for_limits(struct attempt *a);
 /* Returns STEP_NEXT when the bound should be reserved. After STEP_WAIT, the current step is run
  * again. */
 enum step_result sizing_run(struct attempt *a);

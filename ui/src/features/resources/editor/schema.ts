@@ -18,12 +18,14 @@ export interface FieldSchema {
 }
 export interface KindSchema { name: string; plural: string; description: string; fields: FieldSchema[] }
 export interface Vendor { name: string; dialect: string; base_url?: string; url_form?: string; key_env?: string }
-export interface Schema { kinds: KindSchema[]; vendors: Vendor[] }
+export interface Schema { kinds: KindSchema[]; vendors: Vendor[]; feature_level: number }
 
 let loaded: Schema | undefined;
 
+export const loadSchema = async (): Promise<Schema> => loaded ??= await call<Schema>('GET', 'schema');
+
 export function useSchema(): Remote<Schema> {
-  const load = async (): Promise<Remote<Schema>> => ({ data: loaded ??= await call<Schema>('GET', 'schema') });
+  const load = async (): Promise<Remote<Schema>> => ({ data: await loadSchema() });
   const remote = useRemote('schema', load, { every: 0 });
   return loaded ? { data: loaded } : remote;
 }
@@ -58,7 +60,7 @@ const COMMON: Record<string, string> = {
   'budget': 'match limit unit window mode each',
   'budget.match': MATCH,
   'budget.window': 'every tz',
-  'limit': 'match requests_per_minute tokens_per_minute concurrency each',
+  'limit': 'match requests_per_minute tokens_per_minute estimate_tokens concurrency each',
   'limit.match': MATCH,
   'webhook': 'url secret format events',
   'guardrail': 'checks on applies_to match',
@@ -102,6 +104,16 @@ export function blank(field: FieldSchema): Value {
 
 // What a new resource starts with, where the default only serves the definitions of earlier releases.
 export const RECOMMENDED: Record<string, Spec> = { mcp_server: { refusals: 'result' } };
+
+const ESTIMATES_LEVEL = 9; // The feature level of estimate_tokens.
+const hasTokenRate = (spec: object | undefined): boolean =>
+  Object.entries(spec ?? {}).some(([name, value]) => /tokens_per_/.test(name) && value !== undefined && value !== '');
+
+// The first token rate of a limit or provider counts use. An existing one stays as it is.
+export function withEstimates<T extends object>(spec: T, earlier: (object | undefined)[], schema = loaded): T {
+  const isFirst = hasTokenRate(spec) && !earlier.some(hasTokenRate);
+  return isFirst && (schema?.feature_level ?? 0) >= ESTIMATES_LEVEL ? { estimate_tokens: true, ...spec } : spec;
+}
 
 // The fields of the kind "setting" are divided among its resources. Those of all but one say so in their description.
 export const belongsTo = (setting: string, { description = '' }: FieldSchema): boolean =>

@@ -3,7 +3,7 @@ import { useEffect, useState } from 'react';
 import { asApiError, identity, messageOf, refreshAll, Resource } from '../../../api';
 import { Draft, draftFromYaml, draftToYaml, locate, Problem, rebase } from './draft';
 import { findResource, Preview, previewDraft, saveDraft, Saved } from './requests';
-import { blank, KindSchema, RECOMMENDED, rootOf, wordsOf } from './schema';
+import { blank, KindSchema, RECOMMENDED, rootOf, withEstimates, wordsOf } from './schema';
 import { isSame, Spec, toJson } from './values';
 
 export interface Start { kind: KindSchema; stored: Resource<Spec> | null; initial: Draft }
@@ -119,7 +119,8 @@ export function useEditing({ kind, stored, initial }: Start): Editing {
   return {
     ...work, ...status, isDirty, isRestored: kept !== undefined, showYaml, startReview, save,
     change: (changes) => {
-      setWork({ ...work, ...changes });
+      const next = { ...work, ...changes };
+      setWork({ ...next, draft: { ...next.draft, spec: withEstimates(next.draft.spec, [draft.spec, base?.spec]) } });
       setStatus({});
     },
     endReview: () => setStatus({}),

@@ -89,7 +89,7 @@ function openCreation(team: string | undefined, teams: string[]): void {
       const models = (values.models ?? '').split(/[\s,]+/).filter(Boolean);
       const { name, user, expires, can } = values;
       const all = Object.entries({ team: team ?? values.team, name, user, expires, models, can: can ? [can] : [] });
-      const body = { ...Object.fromEntries(all.filter(([, value]) => value?.length)), ...capsOf(values) };
+      const body = { ...Object.fromEntries(all.filter(([, value]) => value?.length)), ...await capsOf(values) };
       const { secret } = await call<{ secret: string }>('POST', 'keys', body);
       return <NewKey secret={secret} models={models} />;
     },

@@ -2,6 +2,7 @@
 import { call, Paged, Resource } from '../../../api';
 import { FormField } from '../../../design';
 import { currentZone } from '../../../lib';
+import { loadSchema, withEstimates } from '../editor/schema';
 
 type Match = Record<string, string>;
 export interface CapSpec {
@@ -50,22 +51,23 @@ function budgetOf(values: Values, old?: CapSpec): object | undefined {
   return amountOf(values) ? { ...old ?? { unit: 'usd', clamp: true }, limit: amountOf(values), window } : undefined;
 }
 
-function limitOf(values: Values, old?: CapSpec): object | undefined {
+async function limitOf(values: Values, old?: CapSpec): Promise<object | undefined> {
   const rates = Object.keys(RATES).map((name) => [name, values[name]?.trim() || undefined]);
   const spec: Record<string, unknown> = { ...old, ...Object.fromEntries(rates) as object };
   const hasRate = Object.entries(spec).some(([name, value]) => /_per_|^concurrency$/.test(name) && value !== undefined);
-  return hasRate ? spec : undefined;
+  return hasRate ? withEstimates(spec, [old], await loadSchema()) : undefined;
 }
 
 // The members of `POST keys` that create them together with the key.
-export const capsOf = (values: Values): object => ({ budget: budgetOf(values), limit: limitOf(values) });
+export const capsOf = async (values: Values): Promise<object> =>
+  ({ budget: budgetOf(values), limit: await limitOf(values) });
 
 export async function saveCaps({ name, spec: { team } }: Resource<{ team?: string }>, old: Caps, values: Values) {
   const resources: object[] = [];
   const deletions: object[] = [];
   for (const [kind, specOf] of [['budget', budgetOf], ['limit', limitOf]] as const) {
     const was = old[kind];
-    const spec = specOf(values, was?.spec);
+    const spec = await specOf(values, was?.spec);
     if (spec) resources.push({ kind, name: was?.name ?? `key-${name}`, spec: { match: { team, key: name }, ...spec } });
     else if (was) deletions.push({ kind, name: was.name, revision: was.revision });
   }

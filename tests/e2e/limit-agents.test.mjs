@@ -1,0 +1,41 @@
+// Coding agents under the first limit of the manual, on three nodes and over several windows.
+import assert from 'node:assert';
+import test from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Cluster } from './lib/cluster.mjs';
+import { provider } from './lib/provider.mjs';
+
+const RATE = 200000;
+const WINDOWS = 3;
+const AGENTS = 8;
+const USAGE = { prompt_tokens: 20000, completion_tokens: 100 };
+
+test('eight agents with 80 KB and max_tokens 32000 use at least 70 % of the rate', { timeout: 300000 }, async (t) => {
+  const cluster = await Cluster.start();
+  t.after(() => cluster.stop());
+  const mock = await provider(t, { 'chat/completions': () => ({ id: 'c', object: 'chat.completion', model: 'm', usage: USAGE,
+    choices: [{ index: 0, message: { role: 'assistant', content: 'Done.' }, finish_reason: 'stop' }] }) });
+  const match = { team: 'research' };
+  await cluster.until('all nodes know the fields', () => cluster.apply({ kind: 'team', name: 'research', spec: {} },
+    { kind: 'provider', name: 'p', spec: { dialect: 'openai', base_url: `${mock.url}/v1`, allow_private: true } },
+    { kind: 'limit', name: 'research-rate', spec: { match, requests_per_minute: 600, tokens_per_minute: RATE, estimate_tokens: true, concurrency: 50 } }));
+  const headers = { authorization: `Bearer ${(await cluster.key(match)).secret}`, 'content-type': 'application/json' };
+  await cluster.caughtUp();
+
+  const body = JSON.stringify({ model: 'p/m', max_tokens: 32000, messages: [{ role: 'user', content: 'word '.repeat(16000) }] });
+  const end = Date.now() + WINDOWS * 60000;
+  await Promise.all(Array.from({ length: AGENTS }, async (_, agent) => {
+    for (let turn = agent; Date.now() < end; turn++) {
+      const r = await fetch(`${cluster.gatewayUrl(cluster.nodes[turn % 3])}/v1/chat/completions`, { method: 'POST', headers, body });
+      const text = await r.text();
+      assert.ok(r.ok || (r.status === 429 && r.headers.get('x-should-retry') === 'true'), text);
+      // An agent runs a tool between turns, and obeys retry-after.
+      await sleep(Math.max(0, Math.min(1000 * Number(r.headers.get('retry-after') ?? 1), end - Date.now())));
+    }
+  }));
+  const turn = USAGE.prompt_tokens + USAGE.completion_tokens;
+  const used = mock.asked.filter((q) => q.url.includes('chat/completions')).length * turn;
+  t.diagnostic(`${Math.round(100 * used / (WINDOWS * RATE))} % of the rate`);
+  assert.ok(used >= 0.7 * WINDOWS * RATE, `only ${used} tokens`);
+  assert.ok(used <= WINDOWS * RATE, `${used} tokens`);
+});
