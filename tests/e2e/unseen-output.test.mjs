@@ -52,7 +52,7 @@ test('unseen output', async (t) => {
   await t.test('reasoning_bounded is suggested only where it may be true', async () => {
     const refusal = async (name, budget) => (await (await (await budgetedTeam(cluster, budget)).ask(name, { max_tokens: 10 })).json()).error.message;
     assert.match(await refusal('openrouter/moonshotai/kimi-k3', { limit: 0.1 }), /not known to obey.*reasoning_bounded/);
-    for (const name of ['xai/grok-4.7', 'openrouter/x-ai/grok-4.7', 'alibaba/qwen3.5-plus']) {
+    for (const name of ['xai/grok-4.7', 'openrouter/x-ai/grok-4.7', 'alibaba/qwen3.5-plus', 'openrouter/qwen/qwen3.7-plus']) {
       const message = await refusal(name, { limit: 0.1 });
       assert.match(message, /output limit does not cover/);
       assert.doesNotMatch(message, /reasoning_bounded/);
@@ -68,7 +68,8 @@ test('unseen output', async (t) => {
     assert.match(await warnings('provider', 'grok2', mock.as('xai')), /provider grok2 has reasoning_bounded/);
     assert.match(await warnings('provider', 'router', mock.as('openrouter')), /does not cover reasoning for x-ai\/\*/);
     assert.equal(await warnings('model', 'grok/grok-4.20-non-reasoning'), '');
-    assert.equal(await warnings('model', 'together/Qwen/Qwen3.7-Max'), '');
+    assert.match(await warnings('model', 'together/Qwen/Qwen3.7-Max'), /can exceed a hard budget/);
+    assert.equal(await warnings('model', 'openrouter/moonshotai/kimi-k3'), '');
     assert.equal(await warnings('provider', 'infra', mock.as('deepinfra')), '');
   });
 

@@ -40,11 +40,9 @@ int64_t view_output_reasoning(const struct view_provider *p, struct slice model,
     if (tokens >= 0) {
         return tokens;
     }
-    if (m != NULL && m->max_input_tokens > 0) {
-        return view_output_max(m->max_input_tokens, m->max_output_tokens);
-    }
-    /* Without a context window, the dialect's own definition of the limit is all that is known. */
-    return billing_reasoning(NULL, p->spec.dialect, model) == BILLING_REASONING_COVERED ? 0 : -1;
+    return m != NULL && m->max_input_tokens > 0
+               ? view_output_max(m->max_input_tokens, m->max_output_tokens)
+               : -1;
 }
 
 bool view_output_is_uncovered(const struct view_provider *p, struct slice model,

@@ -20,9 +20,11 @@ static void check_row(const char *vendor, const char *source)
 static void test_every_row_has_a_vendor_and_a_source(void **state)
 {
     (void)state;
+#define MAKER(vendor, models)                     check_row(vendor, models);
 #define REASONING(vendor, models, tokens, source) check_row(vendor, source);
 #define CLOSING(vendor, upstreams, stops, source) check_row(vendor, source);
 #include "base/spec/vendor/billing.def"
+#undef MAKER
 #undef REASONING
 #undef CLOSING
 }
@@ -52,18 +54,56 @@ static void test_a_vendor_of_several_makers_is_covered_only_for_some(void **stat
 
 static void test_a_missing_fact_is_not_a_contrary_one(void **state)
 {
-    const struct vendor *together = vendor_find(SLICE("together"));
+    const struct vendor *openrouter = vendor_find(SLICE("openrouter"));
     const struct vendor *alibaba = vendor_find(SLICE("alibaba"));
 
     (void)state;
-    assert_true(reasoning("together", SPEC_DIALECT_OPENAI, "Qwen/Qwen3.7-Max") ==
+    assert_true(reasoning("openrouter", SPEC_DIALECT_OPENAI, "moonshotai/kimi-k3") ==
                 BILLING_REASONING_UNKNOWN);
-    assert_true(reasoning("fireworks", SPEC_DIALECT_ANTHROPIC, "qwen3p8-max") ==
-                BILLING_REASONING_COVERED);
-    assert_false(billing_is_uncovered(together, SLICE("Qwen/Qwen3.7-Max")));
-    assert_null(billing_uncovered_models(together));
+    assert_false(billing_is_uncovered(openrouter, SLICE("moonshotai/kimi-k3")));
+    assert_null(billing_uncovered_models(vendor_find(SLICE("together"))));
     assert_true(billing_is_uncovered(alibaba, SLICE("qwen3.5-plus")));
     assert_false(billing_is_uncovered(alibaba, SLICE("qwen4-max")));
+}
+
+static void test_a_host_has_one_bound_through_all_its_apis(void **state)
+{
+    static const char *const models[] = {"qwen/qwen3.7-plus", "moonshotai/kimi-k3",
+                                         "x-ai/grok-4.7",     "anthropic/claude-opus-5.6",
+                                         "claude-opus-5-6",   "new"};
+
+    (void)state;
+    for (size_t i = 0; vendor_at(i) != NULL; i++) {
+        const char *name = vendor_at(i)->name;
+        const bool is_cloud = strcmp(name, "azure") == 0 || strcmp(name, "vertex") == 0;
+        for (size_t k = 0; !is_cloud && k < sizeof models / sizeof *models; k++) {
+            assert_true(reasoning(name, SPEC_DIALECT_OPENAI, models[k]) ==
+                        reasoning(name, SPEC_DIALECT_ANTHROPIC, models[k]));
+        }
+    }
+    assert_true(reasoning("azure", SPEC_DIALECT_ANTHROPIC, "a-deployment") ==
+                BILLING_REASONING_COVERED);
+    assert_true(reasoning("vertex", SPEC_DIALECT_OPENAI, "claude-opus-5-6") ==
+                BILLING_REASONING_COVERED);
+}
+
+static void test_the_larger_of_maker_and_host_holds(void **state)
+{
+    (void)state;
+    assert_true(reasoning("bedrock", SPEC_DIALECT_BEDROCK, "us.xai.grok-4.7") ==
+                BILLING_REASONING_UNLIMITED);
+    assert_true(reasoning("unknown", SPEC_DIALECT_ANTHROPIC, "Grok-4.7") ==
+                BILLING_REASONING_UNLIMITED);
+    assert_true(reasoning("together", SPEC_DIALECT_OPENAI, "Qwen/Qwen3.7-Plus") == 262144);
+    assert_true(reasoning("fireworks", SPEC_DIALECT_ANTHROPIC, "qwen3p8-max") ==
+                BILLING_REASONING_UNLIMITED);
+    assert_true(reasoning("openrouter", SPEC_DIALECT_ANTHROPIC, "qwen/qwen3.7-plus") ==
+                BILLING_REASONING_UNLIMITED);
+    assert_true(reasoning("openrouter", SPEC_DIALECT_OPENAI, "qwen/qwen4-max") ==
+                BILLING_REASONING_COVERED);
+    /* The host runs a model with open weights itself. */
+    assert_true(reasoning("together", SPEC_DIALECT_OPENAI, "Qwen/Qwen3.5-397B-A17B") ==
+                BILLING_REASONING_COVERED);
 }
 
 int main(void)
@@ -71,6 +111,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_every_row_has_a_vendor_and_a_source),
         cmocka_unit_test(test_a_missing_fact_is_not_a_contrary_one),
+        cmocka_unit_test(test_a_host_has_one_bound_through_all_its_apis),
+        cmocka_unit_test(test_the_larger_of_maker_and_host_holds),
         cmocka_unit_test(test_a_row_outranks_the_dialect),
         cmocka_unit_test(test_a_vendor_of_several_makers_is_covered_only_for_some),
     };

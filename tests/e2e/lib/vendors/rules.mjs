@@ -50,8 +50,8 @@ const VENDORS = {
       .map(([dialect, end]) => [dialect, `/v1/projects/example/locations/REGION/${end}`])),
     apis: ['gemini', 'messages'], keyHeaders: ['authorization', 'x-goog-api-key'], searchUsd: 0.035, extraReasoning: grok,
   },
-  bedrock: { paths: { bedrock: '', anthropic: '/model' }, apis: ['converse', 'messages'], keyHeaders: ['authorization'], checksLimit: true },
-  'bedrock-mantle': { paths: { openai: '/openai/v1' }, apis: ['responses'] },
+  bedrock: { paths: { bedrock: '', anthropic: '/model' }, apis: ['converse', 'messages'], keyHeaders: ['authorization'], checksLimit: true, extraReasoning: grok },
+  'bedrock-mantle': { paths: { openai: '/openai/v1' }, apis: ['responses'], extraReasoning: grok },
   cohere: { paths: { openai: '/v2' }, apis: ['cohere'] },
   alibaba: {
     paths: { openai: '/compatible-mode/v1' }, extraReasoning: qwen, explicitCache: true,
