@@ -83,6 +83,8 @@
     X(CAN, "--can", true)                        \
     X(TELEMETRY, "--telemetry", false)           \
     X(CLAMP, "--clamp", false)                   \
+    X(NO_CLAMP, "--no-clamp", false)             \
+    X(ALLOWANCE, "--allowance", true)            \
     X(RECORD_CONTENT, "--record-content", false) \
     X(DRY_RUN, "--dry-run", false)               \
     X(ALL, "--all", false)                       \

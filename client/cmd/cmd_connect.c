@@ -132,14 +132,14 @@ static void connect_advise(struct connect *c, yyjson_val *budgets)
             (void)cli_fail(CLI_OK,
                            "warning: the budget %s rejects an agent long before it is spent, "
                            "because each turn reserves its whole output limit. Set `clamp: true` "
-                           "on it, as `team create --clamp` does",
+                           "on it, as `team create` does",
                            cli_text(b, "name", ""));
         }
     }
     if (c->target.denies_searching) {
         (void)cli_fail(CLI_OK,
                        "note: web search may be rejected or turned off until the key's hard "
-                       "budgets have a `hosted_tool_allowance`");
+                       "budgets have an `allowance`");
     }
     if (needs_prices) {
         (void)cli_fail(CLI_OK, "note: a hard budget rejects models that are newer than the price "

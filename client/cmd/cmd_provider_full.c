@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/rounded.h"
 #include "base/spec/field.h"
 #include "base/version/version.h"
 #include "client/cmd/cmd_model.h"
@@ -175,7 +176,9 @@ static void full_print(struct probe *p, yyjson_val *report)
     buf_init(&out, OUTPUT_BYTES_MAX);
     table_add(&out, columns, ARRAY_LEN(columns), yyjson_obj_get(report, "checks"));
     if (p->spent > 0) {
-        buf_printf(&out, "\nThe test cost %s USD.\n", cli_text(report, "cost_usd", ""));
+        char usd[AMOUNT_TEXT_BYTES];
+        buf_printf(&out, "\nThe test cost %s USD.\n",
+                   rounded_usd_text(cli_text(report, "cost_usd", ""), usd));
     }
     if (yyjson_arr_size(corrections) > 0) {
         buf_add_str(&out, "\n# Apply these corrections with `quoratectl apply -f FILE`, and run "

@@ -73,6 +73,9 @@ static void run_write_request(struct run *r, struct buf *body)
     if (cli_opt(r->cli, OPT_TOOLS) != NULL) {
         cmd_write_list(&w, "tools", cli_opt(r->cli, OPT_TOOLS));
     }
+    if (cli_opt(r->cli, OPT_ALLOWANCE) != NULL) {
+        jsonw_kstr(&w, "allowance", cli_opt(r->cli, OPT_ALLOWANCE));
+    }
     if (cli_opt(r->cli, OPT_HOSTED_TOOLS) != NULL) {
         jsonw_kstr(&w, "own_tool_allowance", cli_opt(r->cli, OPT_HOSTED_TOOLS));
     }
@@ -176,7 +179,7 @@ static const char *run_admin_token(struct run *r)
 }
 
 /* The key's amount is a hard budget. It rejects a request that offers web search, unless it has an
- * allowance, which it takes from --hosted-tools or from the parent's budgets. */
+ * allowance, which it takes from a flag or from the parent's budgets. */
 static bool run_may_search(struct run *r)
 {
     struct gateway_call call = {.method = "GET", .path = "/v1/quorate/quota", .key = r->key};
@@ -305,6 +308,9 @@ static int run_check_options(struct run *r)
     if (cli->args.program == NULL || cli_opt(cli, OPT_BUDGET) == NULL) {
         return cli_fail(CLI_USAGE,
                         "usage: quoratectl run --budget AMOUNT -- COMMAND [ARGUMENT]...");
+    }
+    if (cli_opt(cli, OPT_ALLOWANCE) != NULL && cli_opt(cli, OPT_HOSTED_TOOLS) != NULL) {
+        return cli_fail(CLI_USAGE, "--allowance also covers hosted tools; remove --hosted-tools");
     }
     if (cli->args.output != OUTPUT_TABLE) {
         return cli_fail(CLI_USAGE, "standard output belongs to the command; remove -o");

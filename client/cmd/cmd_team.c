@@ -13,9 +13,10 @@
 #define TEAM_BODY_BYTES_MAX (64u << 10)
 
 struct team_budget {
-    struct slice limit; /* "500" */
-    struct slice unit;  /* "usd" */
-    struct slice every; /* "month" */
+    struct slice limit;    /* "500" */
+    struct slice unit;     /* "usd" */
+    struct slice every;    /* "month" */
+    const char *allowance; /* "0.5usd", or NULL. */
     bool clamp;
 };
 
@@ -86,6 +87,9 @@ static void team_add_budget(struct jsonw *w, const char *team, const char *name,
     if (b->clamp) {
         jsonw_kbool(w, "clamp", true);
     }
+    if (b->allowance != NULL) {
+        jsonw_kstr(w, "allowance", b->allowance);
+    }
     jsonw_obj_end(w);
     jsonw_obj_end(w);
 }
@@ -124,6 +128,7 @@ static void team_add(struct jsonw *w, const struct cli *cli, const char *team, i
 static int team_check_options(const struct cli *cli)
 {
     static const enum args_option counts[] = {OPT_RPM, OPT_TPM, OPT_MAX_OUTPUT};
+    static const enum args_option of_budget[] = {OPT_CLAMP, OPT_NO_CLAMP, OPT_ALLOWANCE};
 
     for (size_t i = 0; i < ARRAY_LEN(counts); i++) {
         const char *text = cli_opt(cli, counts[i]);
@@ -136,8 +141,14 @@ static int team_check_options(const struct cli *cli)
     if (cli_opt(cli, OPT_TZ) && !cli_opt(cli, OPT_BUDGET)) {
         return cli_fail(CLI_USAGE, "--tz sets the time zone of the budget, so it needs --budget");
     }
-    if (cli_opt(cli, OPT_CLAMP) && !cli_opt(cli, OPT_BUDGET)) {
-        return cli_fail(CLI_USAGE, "--clamp is a setting of the budget, so it needs --budget");
+    for (size_t i = 0; i < ARRAY_LEN(of_budget); i++) {
+        if (cli_opt(cli, of_budget[i]) && !cli_opt(cli, OPT_BUDGET)) {
+            return cli_fail(CLI_USAGE, "%s is a setting of the budget, so it needs --budget",
+                            args_option_name(of_budget[i]));
+        }
+    }
+    if (cli_opt(cli, OPT_CLAMP) && cli_opt(cli, OPT_NO_CLAMP)) {
+        return cli_fail(CLI_USAGE, "--clamp and --no-clamp contradict each other; remove one");
     }
     return CLI_OK;
 }
@@ -194,7 +205,7 @@ int cmd_team_create(struct cli *cli)
     const char *team = cli->args.words[0];
     const char *text = cli_opt(cli, OPT_BUDGET);
     char name[CLI_PATH_BYTES_MAX] = "", limit[CLI_PATH_BYTES_MAX] = "";
-    struct team_budget budget = {.clamp = cli_opt(cli, OPT_CLAMP) != NULL};
+    struct team_budget budget = {.allowance = cli_opt(cli, OPT_ALLOWANCE)};
     yyjson_doc *doc = NULL;
     struct buf body;
     int level = 0, rc = team_check_options(cli);
@@ -204,6 +215,11 @@ int cmd_team_create(struct cli *cli)
             return cli_fail(CLI_USAGE,
                             "--budget must be AMOUNT/PERIOD, such as 500usd/month, not '%s'", text);
         }
+        /* A shorter response does not help a budget that counts no output. */
+        budget.clamp =
+            cli_opt(cli, OPT_CLAMP) != NULL ||
+            (cli_opt(cli, OPT_NO_CLAMP) == NULL && !slice_eq(budget.unit, SLICE("requests")) &&
+             !slice_eq(budget.unit, SLICE("input_tokens")));
         (void)snprintf(name, sizeof(name), "%s-%.*s", team, SLICE_FMT(budget.every));
         rc = cli_refuse_existing(cli, "budget", name);
     }

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "base/rounded.h"
 #include "client/cli.h"
 
 #define DEPTH_MAX 32
@@ -17,6 +18,7 @@ static void bill_copy(char *out, size_t cap, const char *text)
 static void bill_note(struct bill *b, yyjson_val *key, int parent, unsigned depth)
 {
     const char *id = cli_text(key, "id", "");
+    char usd[AMOUNT_TEXT_BYTES];
     struct bill_line *line;
     yyjson_val *child;
     size_t i, n;
@@ -36,7 +38,7 @@ static void bill_note(struct bill *b, yyjson_val *key, int parent, unsigned dept
         bill_copy(line->id, sizeof line->id, id);
         bill_copy(line->name, sizeof line->name, cli_text(key, "name", id));
     }
-    bill_copy(line->spent, sizeof line->spent, cli_text(key, "spent", "?"));
+    bill_copy(line->spent, sizeof line->spent, rounded_usd_text(cli_text(key, "spent", "?"), usd));
     bill_copy(line->amount, sizeof line->amount, cli_text(key, "amount", "?"));
     yyjson_arr_foreach(yyjson_obj_get(key, "children"), i, n, child)
     {

@@ -254,6 +254,20 @@ async function numbersKeepTheirDigits() {
   assert.match(await (await fetch(url, { headers })).text(), new RegExp(`"strategy":"cost".*${set}`));
 }
 
+async function newBudgetsClamp() {
+  for (const [mode, clamp] of [['hard', true], ['soft', undefined]]) {
+    await p.go('budgets');
+    await p.press('New budget');
+    await field('Name').fill(`new-${mode}`);
+    await field('User').fill('nobody');
+    await field('Limit').fill('5');
+    await field('Mode').selectOption(mode);
+    await review();
+    await save();
+    assert.equal((await specOf(`budgets/new-${mode}`)).clamp, clamp);
+  }
+}
+
 async function teamsAndKeys() {
   await p.go('teams');
   await p.press('New team');
@@ -531,6 +545,7 @@ test('configuration in the dashboard', { skip: BROWSER ? false : 'no browser is 
   await t.test('a route is created by form and YAML, with errors at the field and a draft that stays', routeByForm);
   await t.test('a secret is never shown and survives an edit, and a concurrent change is kept', secretsAndConflicts);
   await t.test('an edit keeps the digits of numbers', numbersKeepTheirDigits);
+  await t.test('a new budget has clamp, unless it is not hard', newBudgetsClamp);
   await t.test('a team and a key are created, and the key is rotated and revoked after confirmation', teamsAndKeys);
   await t.test('a late response does not appear in the next dialog', lateResponse);
   await t.test('routes, providers, models, guardrails and alerts show their state', gatewayScreens);

@@ -149,6 +149,15 @@ const cases = {
     assert.equal((await start([ctl, 'run', '--budget', '1', '--', 'codex', '-C', 'cloud', 'exec', '--', '--oss'], env).done).code, 0);
   },
 
+  async '--allowance covers hosted tools and more, and the bill is rounded'() {
+    const { env } = machine(), script = 'codex; curl -s "$QUORATE_GATEWAYS/v1/quorate/quota" -H "Authorization: Bearer $QUORATE_KEY"';
+    const r = await run(script, { env, flags: ['--allowance', '0.25usd'] }).done;
+    assert.deepEqual([/web_search/.test(r.out), /"allowance":true/.test(r.out)], [false, true], r.out + r.err);
+    assert.match((await run('true', { flags: ['--allowance', '1usd', '--hosted-tools', '1usd'] }).done).err, /remove --hosted-tools/);
+    await cluster.apply({ kind: 'model', name: 'sim/lorem', spec: { input_usd_per_mtok: 0, output_usd_per_mtok: 1234.567891 } });
+    assert.match((await run(SPEND.replace('sim/echo', 'sim/lorem')).done).err, /sh spent 0\.0012 of 2 USD/);
+  },
+
   async '--hosted-tools gives the key an allowance'() {
     const { env } = machine(), script = 'codex; curl -s "$QUORATE_GATEWAYS/v1/quorate/keys/self" -H "Authorization: Bearer $QUORATE_KEY"';
     assert.match((await run(script, { env }).done).out, /web_search="disabled"/);

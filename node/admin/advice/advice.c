@@ -8,6 +8,7 @@
 #include "base/net/listener.h"
 #include "base/spec/profile/profile.h"
 #include "base/strmap.h"
+#include "node/admin/advice/advice_clamp.h"
 #include "node/admin/advice/advice_prepaid.h"
 #include "node/admin/advice/advice_reasoning.h"
 #include "node/admin/advice/advice_shares.h"
@@ -618,6 +619,10 @@ void advice_write(const struct fsm *after, const struct cmd_resource_op *ops, si
         advice_find_hard(&a);
         for (size_t i = 0; i < n; i++) {
             advice_op(&a, &ops[i]);
+        }
+        const char *clamp = advice_clamp(after, ops, n, &a.arena);
+        if (clamp != NULL) {
+            advice_say(&a, slice_str(clamp));
         }
         strmap_deinit(&a.seen);
         arena_deinit(&a.arena);

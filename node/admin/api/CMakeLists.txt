@@ -2,7 +2,7 @@ q_library(node_admin
   SOURCES
     adjust.c
     admin_set.c
-    ../advice/advice.c
+    ../advice/advice.c ../advice/advice_clamp.c
     ../advice/advice_omitted.c ../advice/advice_prepaid.c ../advice/advice_reasoning.c
     ../advice/advice_shares.c ../advice/advice_spelling.c ../advice/advice_tools.c
     annotations.c

@@ -11,6 +11,7 @@
 #include "base/err.h"
 #include "base/money.h"
 #include "base/rng.h"
+#include "base/rounded.h"
 #include "base/slice.h"
 
 static void slice_compares(void **state)
@@ -248,6 +249,12 @@ static void amounts_are_written_short(void **state)
     assert_string_equal(amount_text(-1, 12, out), "-0.000000000001");
     assert_string_equal(amount_text((i128)20 * PUSD_PER_USD, 12, out), "20");
     assert_string_equal(amount_text(100, 0, out), "100");
+    assert_string_equal(rounded_usd_text("12.495000000001", out), "12.50");
+    assert_string_equal(rounded_usd_text("1.9996", out), "2");
+    assert_string_equal(rounded_usd_text("-0.004249", out), "-0.0042");
+    assert_string_equal(rounded_usd_text("0.000000000001", out), "0.000000000001");
+    assert_string_equal(rounded_usd_text("0", out), "0");
+    assert_string_equal(rounded_usd_text("?", out), "?");
     rng_init_seed(&r, 1);
     for (int i = 0; i < 2000; i++) {
         int decimals = (int)rng_below(&r, 13);

@@ -127,11 +127,45 @@ static void test_a_retired_vendor(void **state)
     kit_finish(&k);
 }
 
+static void test_a_budget_that_no_default_request_fits(void **state)
+{
+#define BUDGET(match, more) "{\"match\":{" match "},\"window\":{\"every\":\"day\"}," more "}"
+#define USD(limit)          "\"unit\":\"usd\",\"limit\":" limit
+    static const char *const cases[][2] = {
+        {BUDGET("\"team\":\"t\"", USD("5")), "USD; set clamp: true on it"},
+        {BUDGET("\"model\":\"gpt-4o\"", USD("0.1")),
+         "the budget b rejects a request to o/gpt-4o without max_tokens even while it is unused, "
+         "because that reserves at least 0.16 USD"},
+        {BUDGET("\"model\":\"gpt-4o\"", "\"unit\":\"tokens\",\"limit\":9000"), "16384 tokens"},
+        {BUDGET("\"model\":\"gpt-4o\"", USD("0.2")), ""},
+        {BUDGET("\"team\":\"t\"", USD("500")), ""},
+        {BUDGET("\"team\":\"t\"", USD("5") ",\"clamp\":true"), ""},
+        {BUDGET("\"team\":\"t\"", USD("5") ",\"mode\":\"soft\""), ""},
+        {BUDGET("\"team\":\"short\"", USD("5")), ""},
+        {BUDGET("\"team\":\"cheap\"", USD("5")), ""},
+        {BUDGET("\"provider\":\"sim\"", USD("5")), ""}};
+    struct kit k;
+
+    (void)state;
+    kit_start(&k);
+    put(&k, KIND_PROVIDER, "o", OPENAI "}");
+    put(&k, KIND_TEAM, "t", "{}");
+    put(&k, KIND_TEAM, "short", "{\"max_output_tokens\":1000}");
+    put(&k, KIND_TEAM, "cheap", "{\"models\":[\"o/gpt-4o*\"]}");
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        char name[2] = {(char)('a' + i), 0};
+        put(&k, KIND_BUDGET, name, cases[i][0]);
+        advises(&k, KIND_BUDGET, name, cases[i][1]);
+    }
+    kit_finish(&k);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_target_that_cannot_be_asked),
         cmocka_unit_test(test_a_retired_vendor),
+        cmocka_unit_test(test_a_budget_that_no_default_request_fits),
         cmocka_unit_test(test_all_that_a_model_lacks_at_once),
         cmocka_unit_test(test_models_that_checks_and_caches_ask),
     };

@@ -103,7 +103,7 @@ export function blank(field: FieldSchema): Value {
 }
 
 // What a new resource starts with, where the default only serves the definitions of earlier releases.
-export const RECOMMENDED: Record<string, Spec> = { mcp_server: { refusals: 'result' } };
+export const RECOMMENDED: Record<string, Spec> = { budget: { clamp: true }, mcp_server: { refusals: 'result' } };
 
 const ESTIMATES_LEVEL = 9; // The feature level of estimate_tokens.
 const hasTokenRate = (spec: object | undefined): boolean =>

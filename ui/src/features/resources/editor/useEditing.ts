@@ -3,7 +3,7 @@ import { useEffect, useState } from 'react';
 import { asApiError, identity, messageOf, refreshAll, Resource } from '../../../api';
 import { Draft, draftFromYaml, draftToYaml, locate, Problem, rebase } from './draft';
 import { findResource, Preview, previewDraft, saveDraft, Saved } from './requests';
-import { blank, KindSchema, RECOMMENDED, rootOf, withEstimates, wordsOf } from './schema';
+import { applies, blank, KindSchema, RECOMMENDED, rootOf, withEstimates, wordsOf } from './schema';
 import { isSame, Spec, toJson } from './values';
 
 export interface Start { kind: KindSchema; stored: Resource<Spec> | null; initial: Draft }
@@ -53,6 +53,15 @@ async function catchUp(kind: string, base: Resource<Spec>, draft: Draft): Promis
     draft: { ...draft, spec: rebase(base.spec, draft.spec, newest.spec) as Spec },
     conflict: 'Someone else changed it while you were editing. Your changes now apply on top of theirs. Review them.',
   };
+}
+
+// A recommended value comes and goes with the setting that it depends on, as `clamp` does with the hard mode.
+function recommend({ name, fields }: KindSchema, was: Spec, is: Spec): Spec {
+  const recommended = RECOMMENDED[name] ?? {};
+  const changed = fields.filter((f) => f.name in recommended && applies(f, fields, was) !== applies(f, fields, is));
+  const kept = Object.entries(is).filter(([key]) => !changed.some((f) => f.name === key));
+  const added = changed.filter((f) => applies(f, fields, is)).map((f) => [f.name, recommended[f.name]]);
+  return Object.fromEntries([...kept, ...added]) as Spec;
 }
 
 export function useEditing({ kind, stored, initial }: Start): Editing {
@@ -120,7 +129,8 @@ export function useEditing({ kind, stored, initial }: Start): Editing {
     ...work, ...status, isDirty, isRestored: kept !== undefined, showYaml, startReview, save,
     change: (changes) => {
       const next = { ...work, ...changes };
-      setWork({ ...next, draft: { ...next.draft, spec: withEstimates(next.draft.spec, [draft.spec, base?.spec]) } });
+      const spec = stored ? next.draft.spec : recommend(kind, draft.spec, next.draft.spec);
+      setWork({ ...next, draft: { ...next.draft, spec: withEstimates(spec, [draft.spec, base?.spec]) } });
       setStatus({});
     },
     endReview: () => setStatus({}),
