@@ -8,6 +8,7 @@
 #include "base/spec/field.h"
 
 #define GENAI_DEPTH_MAX 8
+#define GENAI_SETS_MAX  64
 
 static const struct {
     const char *theirs, *ours;
@@ -88,7 +89,7 @@ static void genai_extras(struct prices *p, yyjson_val *prices, struct price_row 
 }
 
 /* Reads dated prices: the latest that has started is current, and the next one is kept for later.
- * Of prices that depend on the time of day, the highest is used. */
+ * Of prices that depend on the time of day, the highest is the model's price. */
 static void genai_dated_prices(struct prices *p, yyjson_val *sets, const char *today,
                                struct price_row *r)
 {
@@ -110,6 +111,72 @@ static void genai_dated_prices(struct prices *p, yyjson_val *sets, const char *t
             r->later = s;
         }
     }
+}
+
+/* Reads "01:30:00Z", or "01-30" as script/prices converts the list's Python form. */
+static bool genai_minute(yyjson_val *time, int *ret)
+{
+    const struct slice text = json_slice(time);
+    char plain[5];
+
+    if (!slice_glob(SLICE("*:*:00Z"), text) && !slice_glob(SLICE("*:*:00+00:00"), text) &&
+        !(text.n == sizeof plain && text.p[2] == '-')) {
+        return false;
+    }
+    memcpy(plain, text.p, sizeof plain);
+    plain[2] = ':';
+    return peak_hours_minute(slice_of(plain, sizeof plain), ret);
+}
+
+/* Sets the minutes of the constraint @when, on every day. */
+static bool genai_set_hours(yyjson_val *when, bool is_peak, struct peak_week *week)
+{
+    int at[2];
+
+    if (!genai_minute(yyjson_obj_get(when, "start_time"), &at[0]) ||
+        !genai_minute(yyjson_obj_get(when, "end_time"), &at[1])) {
+        return false;
+    }
+    for (int m = 0; m < PEAK_WEEK_MINUTES; m++) {
+        const int minute = m % PEAK_DAY_MINUTES;
+        if (at[0] <= at[1] ? minute >= at[0] && minute < at[1]
+                           : minute >= at[0] || minute < at[1]) {
+            week->is_peak[m] = is_peak;
+        }
+    }
+    return true;
+}
+
+/* The last set that applies wins. Returns false if the sets cannot be told as two prices. */
+static bool genai_off_peak(struct prices *p, yyjson_val *sets, const char *today,
+                           struct price_row *r)
+{
+    struct price_row_set s, low = {.n_longer = 0};
+    struct peak_week week = {{false}};
+    bool is_timed = false, good = true;
+    yyjson_val *one;
+    size_t i, n;
+
+    yyjson_arr_foreach(sets, i, n, one)
+    {
+        yyjson_val *when = yyjson_obj_get(one, "constraint");
+        bool is_peak;
+        genai_set(p, yyjson_obj_get(one, "prices"), &s);
+        is_peak = s.base.of[ROW_IN] >= r->now.base.of[ROW_IN];
+        if (yyjson_obj_get(when, "start_time") != NULL) {
+            is_timed = true;
+            good = good && i < GENAI_SETS_MAX && genai_set_hours(when, is_peak, &week) &&
+                   (is_peak || low.base.of[ROW_IN] == 0 ||
+                    memcmp(&low.base, &s.base, sizeof s.base) == 0);
+            low = is_peak ? low : s;
+        } else if (slice_cmp(json_slice(yyjson_obj_get(when, "start_date")), slice_str(today)) <=
+                   0) {
+            memset(&week, is_peak, sizeof week);
+            low = is_peak ? (struct price_row_set){.n_longer = 0} : s;
+            is_timed = false;
+        }
+    }
+    return !is_timed || (good && price_row_add_off_peak(r, &week, &low.base));
 }
 
 /* Returns the service tier that the conditions @when select, or -1. */
@@ -157,6 +224,9 @@ static void genai_row(struct prices *p, yyjson_val *model, struct slice vendor, 
     price_row_init(r);
     if (yyjson_is_arr(prices)) {
         genai_dated_prices(p, prices, today, r);
+        if (!genai_off_peak(p, prices, today, r)) {
+            prices_add_unknown(p, SLICE("start_time"));
+        }
         prices = yyjson_obj_get(yyjson_arr_get_last(prices), "prices");
     } else {
         genai_set(p, prices, &r->now);

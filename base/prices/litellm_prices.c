@@ -288,6 +288,22 @@ static void litellm_later(yyjson_val *entry, struct slice today, struct price_ro
     }
 }
 
+/* Returns false if the entry has off-peak prices that cannot be applied. */
+static bool litellm_off_peak(yyjson_val *entry, struct price_row *r)
+{
+    yyjson_val *off_peak = yyjson_obj_get(entry, "off_peak_pricing");
+    struct price_row stated;
+    struct peak_week week;
+
+    if (off_peak == NULL || yyjson_is_null(off_peak)) {
+        return true;
+    }
+    price_row_init(&stated);
+    litellm_state(off_peak, SLICE(""), 0, &stated);
+    return litellm_hours_read(off_peak, &week) &&
+           price_row_add_off_peak(r, &week, &stated.now.base);
+}
+
 /* LiteLLM lists the price of high-resolution video in a separate entry, @high_res. */
 static void litellm_row(yyjson_val *entry, yyjson_val *high_res, struct slice vendor,
                         struct slice today, struct price_row *r)
@@ -349,6 +365,9 @@ void litellm_prices_read(struct prices *p, yyjson_val *root, const char *today)
         }
         litellm_classify(p, source, 0);
         litellm_row(source, strmap_get(&high_res, json_slice(key)), vendor, slice_str(today), &r);
+        if (!litellm_off_peak(source, &r)) {
+            prices_add_unknown(p, SLICE("off_peak_pricing"));
+        }
         prices_add(p, vendor, litellm_model(json_slice(key), theirs), &r);
         litellm_describe(p, vendor, litellm_model(json_slice(key), theirs), source, theirs);
     }

@@ -150,6 +150,39 @@ void price_row_add_tier(struct price_row *r, enum price_row_extra tier,
     }
 }
 
+/* Returns the price that applies to @i if it is not written. */
+static i128 price_row_usual(const struct price_row_prices *p, int i)
+{
+    const enum price_row_price kind = price_row_words[i].kind;
+
+    return p->of[kind] >= 0 ? p->of[kind] : p->of[ROW_IN];
+}
+
+bool price_row_add_off_peak(struct price_row *r, const struct peak_week *week,
+                            const struct price_row_prices *stated)
+{
+    struct price_row_set all = {.base = *stated};
+    struct buf text;
+    bool fits;
+
+    price_row_inherit(&all.base, &r->now.base); /* What is not stated has no discount. */
+    for (int i = 0; i < ROW_PRICE_N_; i++) {
+        if (stated->of[i] >
+            (r->now.base.of[i] >= 0 ? r->now.base.of[i] : price_row_usual(&r->now.base, i))) {
+            return false;
+        }
+    }
+    buf_init(&text, PEAK_HOURS_BYTES_MAX);
+    peak_hours_write(week, &text);
+    fits = !text.full && text.n > 0 && price_row_multiplier(&r->now.base, &all.base, ROW_OUT) > 0 &&
+           slice_copy_str(buf_slice(&text), r->peak_hours, sizeof r->peak_hours);
+    buf_deinit(&text);
+    if (fits) {
+        price_row_add_tier(r, ROW_OFF_PEAK, &all);
+    }
+    return fits;
+}
+
 void price_row_settle_units(struct price_row *r)
 {
     bool by_token = false, by_unit = false;
@@ -213,14 +246,6 @@ static void price_row_word(const struct price_row_writer *w, const char *key, i1
     }
 }
 
-/* Returns the price that applies to @i if it is not written. */
-static i128 price_row_usual(const struct price_row_prices *p, int i)
-{
-    const enum price_row_price kind = price_row_words[i].kind;
-
-    return p->of[kind] >= 0 ? p->of[kind] : p->of[ROW_IN];
-}
-
 void price_row_inherit(struct price_row_prices *p, const struct price_row_prices *shorter)
 {
     for (int i = 0; i < ROW_PRICE_N_; i++) {
@@ -259,6 +284,9 @@ void price_row_write(const struct price_row *r, int level, struct buf *out)
             price_row_word(&w, price_row_extras[i], r->extra[i], i < ROW_PRIORITY ? 12 : 9);
         }
     }
+    if (r->peak_hours[0] != 0 && price_row_has_word("peak", level)) {
+        buf_printf(out, " peak=%s", r->peak_hours);
+    }
     if (r->context > 0) {
         price_row_word(&w, "ctx", r->context, 0);
     }
@@ -270,7 +298,8 @@ void price_row_write(const struct price_row *r, int level, struct buf *out)
     }
     price_row_write_set(&w, &r->now);
     for (int t = 0; t < ROW_TIERS; t++) {
-        if (r->tiers[t].base.of[ROW_IN] >= 0 && pricelist_word_level(SLICE("+")) <= level) {
+        if (r->tiers[t].base.of[ROW_IN] >= 0 && pricelist_word_level(SLICE("+")) <= level &&
+            price_row_has_word(price_row_extras[ROW_PRIORITY + t], level)) {
             buf_printf(out, " +%s", price_row_extras[ROW_PRIORITY + t]);
             price_row_write_set(&w, &r->tiers[t]);
         }

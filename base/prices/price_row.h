@@ -7,6 +7,7 @@
 #include "base/json.h"
 #include "base/money.h"
 #include "base/prices/prices.h"
+#include "base/spec/peak_hours.h"
 #include "base/strmap.h"
 
 /* The token prices in row order: ID, word in the row, and the price that applies if it is unset. */
@@ -52,6 +53,7 @@ enum price_row_price {
     X(BATCH, "batch")         \
     X(ULTRAFAST, "ultrafast") \
     X(BALANCED, "balanced")   \
+    X(OFF_PEAK, "off_peak")   \
     X(US, "us")               \
     X(REGION, "region")       \
     X(GOV, "gov")
@@ -61,7 +63,7 @@ enum price_row_extra {
 #undef X
         ROW_EXTRA_N_
 };
-#define ROW_TIERS (ROW_BALANCED - ROW_PRIORITY + 1)
+#define ROW_TIERS (ROW_OFF_PEAK - ROW_PRIORITY + 1)
 
 struct price_row_prices {
     i128 of[ROW_PRICE_N_]; /* Picodollars per token, or -1 if unset. */
@@ -77,9 +79,10 @@ struct price_row_set { /* The prices that apply from one date on. */
 };
 struct price_row {
     struct price_row_set now, later;
-    struct price_row_set tiers[ROW_TIERS]; /* Set only where the multiplier is not exact. */
-    char later_from[11];                   /* The date from which `later` applies, or "". */
-    i128 extra[ROW_EXTRA_N_];              /* 0 if unset. */
+    struct price_row_set tiers[ROW_TIERS];     /* Set only where the multiplier is not exact. */
+    char later_from[11];                       /* The date from which `later` applies, or "". */
+    i128 extra[ROW_EXTRA_N_];                  /* 0 if unset. */
+    char peak_hours[PEAK_HOURS_BYTES_MAX + 1]; /* Set with ROW_OFF_PEAK. */
     uint64_t context, output;
     bool bounded; /* The output limit also covers hidden reasoning tokens. */
 };
@@ -99,6 +102,10 @@ int price_row_extra_of(struct slice word);
  * The prices are kept if the multiplier misses one by over 0.5 %. `now` must be complete. */
 void price_row_add_tier(struct price_row *r, enum price_row_extra tier,
                         const struct price_row_set *stated);
+/* Adds the prices that are @stated for the rest of @week. Returns false, and changes nothing, if
+ * they are no discount that a row can express. `now` must be complete. */
+bool price_row_add_off_peak(struct price_row *r, const struct peak_week *week,
+                            const struct price_row_prices *stated);
 /* Prices the row by tokens or by unit, never both. */
 void price_row_settle_units(struct price_row *r);
 /* Returns whether the row has an input and an output price, and is not entirely free at this
@@ -132,6 +139,8 @@ bool prices_is_name(struct slice s);
 /* Appends the profile settings that an entry of LiteLLM's list states. */
 void litellm_profile(struct arena *arena, yyjson_val *entry, struct slice successor,
                      struct buf *out);
+/* Finds the peak hours of an entry's `off_peak_pricing`. Returns false if they are invalid. */
+bool litellm_hours_read(yyjson_val *off_peak, struct peak_week *ret);
 void litellm_prices_read(struct prices *p, yyjson_val *root, const char *today);
 void genai_read(struct prices *p, yyjson_val *providers, const char *today);
 

@@ -23,6 +23,10 @@ enum spec_tier {
     SPEC_TIER_BATCH,
     SPEC_TIER_ULTRAFAST,
     SPEC_TIER_BALANCED,
+    /* Discounts on the standard tier, whose price is what a request reserves. */
+    SPEC_TIER_OFF_PEAK,
+    SPEC_TIER_WINDOW_2H,
+    SPEC_TIER_WINDOW_8H,
     SPEC_TIER_N_
 };
 #define SPEC_TIMES_ONE 1000000000 /* Of a multiplier. */
@@ -43,8 +47,11 @@ struct spec_model {               /* name is "provider/model" */
      * only; 0: as its vendor's (catalogue.c). */
     int64_t priority_times, flex_times, fast_times, us_times, batch_times;
     int64_t ultrafast_times, balanced_times;
-    int64_t region_times; /* Of lists, at the address of a region. */
-    int64_t gov_times;    /* Of lists. It becomes region_times at an address for governments. */
+    int64_t window_2h_times, window_8h_times; /* The completion windows of a background response. */
+    int64_t off_peak_times;                   /* Outside @peak_hours. */
+    struct slice peak_hours;                  /* See peak_hours.h; "": the price does not vary. */
+    int64_t region_times;                     /* Of lists, at the address of a region. */
+    int64_t gov_times; /* Of lists. It becomes region_times at an address for governments. */
     /* One character to speak, one second of audio that is sent or generated, and one generated
      * image; 0: unknown. A model with one of these and no token prices is billed by it alone. */
     int64_t character_pusd, input_second_pusd, output_second_pusd, image_pusd;
@@ -72,6 +79,7 @@ const struct spec_model *spec_model_in_tier(const struct spec_model *m, enum spe
 
 #ifdef SPEC_TABLES
 #include "base/spec/model_profile.h"
+#include "base/spec/peak_hours.h"
 
 #define MODEL_PUSD_MAX ((int64_t)1 << 53)
 /* Dollars for a million tokens -> pico-dollars for one, rounded up. */
@@ -128,6 +136,12 @@ const struct spec_model *spec_model_in_tier(const struct spec_model *m, enum spe
             .level = 3, .doc = text                                                          \
     }
 
+#define MODEL_DISCOUNT(name, member, text)                                                      \
+    {                                                                                           \
+        name, FIELD_DECIMAL, 0, FIELD_AT(spec_model, member), SPEC_TIMES_ONE, 0, 9, .level = 9, \
+                                                                                    .doc = text \
+    }
+
 static const struct field model_long_rows[] = {
     {"above_tokens", FIELD_COUNT, FIELD_REQUIRED | FIELD_FILLED, FIELD_AT(spec_model, long_above),
      INT32_MAX,
@@ -166,6 +180,35 @@ static void model_check_unpriced(struct field_reader *r, const struct field_at *
     }
 }
 
+static void model_check_discounts(struct field_reader *r, const struct field_at *at,
+                                  yyjson_val *obj, const struct spec_model *m)
+{
+    const struct {
+        const char *name;
+        int64_t times;
+    } discounts[] = {{"off_peak_multiplier", m->off_peak_times},
+                     {"window_2h_multiplier", m->window_2h_times},
+                     {"window_8h_multiplier", m->window_8h_times}};
+    const struct field_at hours = {at, "peak_hours", 0};
+
+    for (size_t i = 0; i < sizeof discounts / sizeof *discounts; i++) {
+        if (discounts[i].times == 0 && field_text(yyjson_obj_get(obj, discounts[i].name)).n > 0) {
+            field_fail(r, &(struct field_at){at, discounts[i].name, 0},
+                       "expected more than 0, and at most 1");
+        }
+    }
+    if (m->peak_hours.n > 0 && !peak_hours_are_valid(m->peak_hours)) {
+        field_fail(r, &hours,
+                   "expected times in UTC, such as \"mon-fri 01:00-04:00 06:00-10:00\"; split a "
+                   "range that passes midnight at 24:00");
+    } else if (m->peak_hours.n > 0 && m->off_peak_times == 0) {
+        field_fail(r, &hours, "requires off_peak_multiplier");
+    } else if (m->peak_hours.n == 0 && m->off_peak_times > 0 &&
+               m->off_peak_times < SPEC_TIMES_ONE) {
+        field_fail(r, &hours, "is required with off_peak_multiplier");
+    }
+}
+
 static void model_check(struct field_reader *r, const struct field_at *at, yyjson_val *obj,
                         void *to)
 {
@@ -180,6 +223,7 @@ static void model_check(struct field_reader *r, const struct field_at *at, yyjso
     } else if (m->same_as.n > 0 && slice_find(m->same_as, '/') == m->same_as.n) {
         field_fail(r, &same, "expected vendor/model, such as azure/gpt-4o");
     }
+    model_check_discounts(r, at, obj, m);
     if (m->router_fee_pusd > 0 && !m->routes) {
         field_fail(r, &(struct field_at){at, "router_fee_usd_per_mtok", 0},
                    "requires router: true");
@@ -238,6 +282,16 @@ static const struct field model_rows[] = {
     {"balanced_multiplier", FIELD_DECIMAL, 0, FIELD_AT(spec_model, balanced_times),
      1000ll * SPEC_TIMES_ONE, 0, 9, .level = 8,
      .doc = "The factor applied to prices in the service tier `balanced`."},
+    MODEL_DISCOUNT("window_2h_multiplier", window_2h_times,
+                   "The factor, at most 1, applied to token prices of a background response with "
+                   "the completion window `2h`."),
+    MODEL_DISCOUNT("window_8h_multiplier", window_8h_times,
+                   "The same for the completion window `8h`."),
+    MODEL_DISCOUNT("off_peak_multiplier", off_peak_times,
+                   "The factor, at most 1, applied to token prices outside `peak_hours`."),
+    {"peak_hours", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_model, peak_hours), PEAK_HOURS_BYTES_MAX,
+     .level = 9, .values = "times in UTC, such as \"mon-fri 01:00-04:00 06:00-10:00\"",
+     .doc = "The hours in which the full prices apply. Days apply to the times after them."},
     MODEL_UNIT("character_usd", character_pusd,
                "The price per character of text that is turned into speech."),
     MODEL_UNIT("input_audio_second_usd", input_second_pusd,

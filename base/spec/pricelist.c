@@ -5,12 +5,14 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/money.h"
+#include "base/spec/peak_hours.h"
 #include "base/spec/profile/level.h"
 #include "base/spec/profile/profile.h"
 #include "base/spec/spec.h"
 #include "base/split.h"
 
 #define PRICELIST_VALUE_MAX ((int64_t)1 << 53)
+#define PRICELIST_PEAK      "peak="
 #define PRICELIST_PARTS_MAX 32 /* Lengths and days of one row. */
 
 /* "in=2.5" */
@@ -59,6 +61,9 @@ static const struct pricelist_word {
     MODEL("region", region_times, 9, 6),
     MODEL("ultrafast", ultrafast_times, 9, 8),
     MODEL("balanced", balanced_times, 9, 8),
+    MODEL("off_peak", off_peak_times, 9, 9),
+    MODEL("2h", window_2h_times, 9, 9),
+    MODEL("8h", window_8h_times, 9, 9),
     MODEL("gov", gov_times, 9, 8),
     MODEL("char", character_pusd, 12, 8),
     MODEL("second", input_second_pusd, 12, 8),
@@ -82,6 +87,9 @@ static const struct {
     [SPEC_TIER_BATCH] = {"batch", offsetof(struct spec_model, batch_times)},
     [SPEC_TIER_ULTRAFAST] = {"ultrafast", offsetof(struct spec_model, ultrafast_times)},
     [SPEC_TIER_BALANCED] = {"balanced", offsetof(struct spec_model, balanced_times)},
+    [SPEC_TIER_OFF_PEAK] = {"off_peak", offsetof(struct spec_model, off_peak_times)},
+    [SPEC_TIER_WINDOW_2H] = {"2h", offsetof(struct spec_model, window_2h_times)},
+    [SPEC_TIER_WINDOW_8H] = {"8h", offsetof(struct spec_model, window_8h_times)},
 };
 
 const struct spec_model *spec_model_in_tier(const struct spec_model *m, enum spec_tier tier,
@@ -133,6 +141,16 @@ static const struct pricelist_word *pricelist_word(struct slice word)
     return NULL;
 }
 
+static bool pricelist_is_discount(struct slice name)
+{
+    for (int t = SPEC_TIER_OFF_PEAK; t < SPEC_TIER_N_; t++) {
+        if (slice_eq(name, slice_str(pricelist_tiers[t].word))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool pricelist_set(struct spec_model *m, struct spec_price *p, struct slice word)
 {
     const struct pricelist_word *w = pricelist_word(word);
@@ -148,7 +166,8 @@ static bool pricelist_set(struct spec_model *m, struct spec_price *p, struct sli
         return true;
     }
     if (w == NULL ||
-        !pricelist_number(slice_of(word.p + eq + 1, word.n - eq - 1), w->decimals, &v)) {
+        !pricelist_number(slice_of(word.p + eq + 1, word.n - eq - 1), w->decimals, &v) ||
+        (pricelist_is_discount(slice_of(word.p, eq)) && v > SPEC_TIMES_ONE)) {
         return false;
     }
     memcpy((char *)(w->of_price ? (void *)p : (void *)m) + w->at, &v, sizeof v);
@@ -161,6 +180,11 @@ int pricelist_word_level(struct slice word)
 
     if (w != NULL) {
         return w->level;
+    }
+    if (slice_starts(word, SLICE(PRICELIST_PEAK)) ||
+        (word.n > 0 && word.p[0] == '+' &&
+         pricelist_is_discount(slice_of(word.p + 1, word.n - 1)))) {
+        return 9;
     }
     return slice_eq(word, SLICE("router")) || slice_starts(word, SLICE("+")) ? 8 : 6;
 }
@@ -257,6 +281,10 @@ int pricelist_read(struct slice text, bool in_region, struct arena *arena, struc
         } else if (more || slice_starts(word, SLICE("@"))) {
             good = r.parts++ < PRICELIST_PARTS_MAX &&
                    (more ? pricelist_longer(&r, rest) : pricelist_later(&r, rest));
+        } else if (slice_starts(word, SLICE(PRICELIST_PEAK))) {
+            (void)split_next(&word, '=');
+            r.m->peak_hours = arena_slice(arena, word);
+            good = peak_hours_are_valid(word);
         } else {
             good = pricelist_set(r.m, r.price, word);
         }
@@ -302,6 +330,12 @@ static void pricelist_write_lengths(const struct spec_model *m, struct buf *out)
 void pricelist_write(const struct spec_model *m, struct buf *out)
 {
     pricelist_write_words(m, NULL, out);
+    if (m->peak_hours.n > 0) {
+        buf_printf(out, "%s" PRICELIST_PEAK, out->n > 0 ? " " : "");
+        for (size_t i = 0; i < m->peak_hours.n; i++) {
+            buf_add_u8(out, m->peak_hours.p[i] <= ' ' ? ',' : (uint8_t)m->peak_hours.p[i]);
+        }
+    }
     pricelist_write_lengths(m, out);
     for (int t = 0; t < SPEC_TIER_N_; t++) {
         if (m->tiers[t] != NULL) {

@@ -107,6 +107,11 @@ static struct effect_price comparison_known(struct comparison_run *r, const stru
         if (pricelist_read(m->record.price, true, &r->use.arena, list) != 0) {
             return is;
         }
+        /* Earlier releases recorded no completion windows, which is no news about a price. */
+        if (is.list != NULL && list->window_2h_times + list->window_8h_times == 0) {
+            list->window_2h_times = is.list->window_2h_times;
+            list->window_8h_times = is.list->window_8h_times;
+        }
         list->source = m->record.is_custom ? SLICE("") : SLICE("a list");
         return (struct effect_price){list, m->record.share};
     }

@@ -58,7 +58,10 @@ static enum spec_tier in_use_tier(struct slice name)
                                                     [SPEC_TIER_FAST] = "fast",
                                                     [SPEC_TIER_BATCH] = "batch",
                                                     [SPEC_TIER_ULTRAFAST] = USAGE_ULTRAFAST,
-                                                    [SPEC_TIER_BALANCED] = "balanced"};
+                                                    [SPEC_TIER_BALANCED] = "balanced",
+                                                    [SPEC_TIER_OFF_PEAK] = "off_peak",
+                                                    [SPEC_TIER_WINDOW_2H] = "2h",
+                                                    [SPEC_TIER_WINDOW_8H] = "8h"};
 
     for (enum spec_tier t = 0; name.n > 0 && t < SPEC_TIER_N_; t++) {
         if (slice_eq(name, slice_str(names[t]))) {

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/money.h"
+#include "base/spec/peak_hours.h"
 
 /* The first four are those of struct price_rates. */
 enum { DIFF_INPUT, DIFF_OUTPUT, DIFF_READ, DIFF_WRITE };
@@ -76,6 +77,9 @@ static const struct {
     [SPEC_TIER_BATCH] = {"batch", offsetof(struct spec_model, batch_times)},
     [SPEC_TIER_ULTRAFAST] = {"ultrafast", offsetof(struct spec_model, ultrafast_times)},
     [SPEC_TIER_BALANCED] = {"balanced", offsetof(struct spec_model, balanced_times)},
+    [SPEC_TIER_OFF_PEAK] = {"off_peak", offsetof(struct spec_model, off_peak_times)},
+    [SPEC_TIER_WINDOW_2H] = {"window_2h", offsetof(struct spec_model, window_2h_times)},
+    [SPEC_TIER_WINDOW_8H] = {"window_8h", offsetof(struct spec_model, window_8h_times)},
 };
 
 /* --- one side --- */
@@ -231,6 +235,11 @@ void price_diff_each(const struct spec_model *was, const struct spec_model *is,
     diff_tokens_of(&d, PRICE_TIER_STANDARD);
     for (size_t i = 0; i < ARRAY_LEN(diff_fields); i++) {
         diff_field_of(&d, &diff_fields[i]);
+    }
+    if (d.was->peak_hours.n > 0 || d.is->peak_hours.n > 0) {
+        each(arg, &(struct price_item){"peak_minutes_per_week", PRICE_COUNTED, 0,
+                                       peak_hours_minutes(d.was->peak_hours),
+                                       peak_hours_minutes(d.is->peak_hours), false});
     }
     for (enum spec_tier t = 0; t < SPEC_TIER_N_; t++) {
         if (diff_has_own(d.was, t) || diff_has_own(d.is, t)) {

@@ -33,7 +33,7 @@ def dearest(candidates: list[Model], fee: Decimal) -> Model:
         there = {k: max(price_of(prices_above(m, above), k) for m in priced) + (fee if k in INPUTS else 0) for k in PRICES}
         if there not in highest.values():
             highest[above] = there
-    more = {k: max(m.more.get(k, Decimal(0)) for m in candidates) for k in MORE if k not in UNITS}
+    more = {k: max(m.more.get(k, Decimal(0)) for m in candidates) for k in MORE if k not in (*UNITS, "off_peak")}
     return Model(highest.pop(0), highest, {**more, "fee": fee}, max(m.context for m in candidates), router=True)
 
 

@@ -103,7 +103,7 @@ def genai_day(entry: dict[str, Any]) -> str | None:
 
 def genai_model(info: dict[str, Any], today: str) -> Model | None:
     sets = info["prices"] if isinstance(info["prices"], list) else [{"prices": info["prices"]}]
-    if any(genai_day(s) is None for s in sets):  # Prices cannot vary within a day, so use the highest.
+    if any(genai_day(s) is None for s in sets):  # The hours come from LiteLLM, because it has weekdays.
         sets = [max(sets, key=lambda s: s["prices"].get("input_mtok", 0))]
         sets = [{"prices": sets[0]["prices"]}]
     now = [s for s in sets if (genai_day(s) or "") <= today]

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from decimal import Decimal
 from typing import Any
 
+from hours import peak_hours
 from kinds import LITELLM
 from rows import PRICES, Model, Money, add_tier, decimal, inherited, settle_units
 
@@ -94,6 +95,9 @@ def litellm_model(entry: dict[str, Any], today: str) -> Model | None:
         m.more |= {word: decimal(special[word]) for word in ("fast", "us") if word in special}
         m.context = int(entry.get("max_input_tokens") or 0)
         m.output = int(entry.get("max_output_tokens") or 0)
+        if off_peak := entry.get("off_peak_pricing"):
+            add_tier(m, "off_peak", Model(inherited(m.price, litellm_stated(off_peak)[""].price)))
+            m.peak = peak_hours(off_peak)
         m.later = later if any(m.price.values()) else None
     return m
 

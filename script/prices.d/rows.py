@@ -25,6 +25,7 @@ class Model:
     later: "tuple[str, Model] | None" = None  # A future price and the date it takes effect.
     tiers: "dict[str, Model]" = field(default_factory=dict)  # The prices that a list states for each service tier.
     router: bool = False
+    peak: str = ""  # The hours outside which the tier off_peak applies.
 
 
 Table = dict[str, dict[str, Model]]  # By vendor and model.
@@ -33,7 +34,7 @@ Table = dict[str, dict[str, Model]]  # By vendor and model.
 KINDS = {"read": "in", "write": "in", "hour": "write", "ain": "in", "iin": "in", "think": "out", "aout": "out", "iout": "out",
          "aread": "read", "iread": "read", "xread": "read", "cite": "in", "vin": "in", "vout": "out"}
 PRICES = ("in", "out", *KINDS)
-TIERS = ("priority", "flex", "fast", "batch", "ultrafast", "balanced")
+TIERS = ("priority", "flex", "fast", "batch", "ultrafast", "balanced", "off_peak")
 UNITS = ("video", "char", "second", "image")  # They price a model that has no token prices.
 MORE = ("request", "video", "hd", "search", "files", "maps", "char", "second", "spoken", "image", "fee", *TIERS, "us", "region",
         "gov")
@@ -147,7 +148,7 @@ def write_row(m: Model) -> str:
         ratios = (times(prices_above(m, n), prices_above(prices, n), ("in", "out", "write", "hour")) for n in (0, *m.longer))
         more[tier] = max(ratios)
     words = [f"{k}={number(more[k])}" for k in MORE if more.get(k)]
-    words += [f"{k}={v}" for k, v in (("ctx", m.context), ("max", m.output)) if v]
+    words += [f"{k}={v}" for k, v in (("peak", m.peak), ("ctx", m.context), ("max", m.output)) if v]
     words += [k for k, v in (("bounded", m.bounded), ("router", m.router)) if v]
     words += write_prices(m)
     for tier, prices in exact.items():

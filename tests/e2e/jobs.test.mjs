@@ -137,6 +137,17 @@ test('a background response belongs to its team and account, and is settled afte
   await d.comesTo(0.1503);
 });
 
+test('a background response reserves the standard price, and is charged that of its completion window', async () => {
+  for (const [window, tier, usd] of [['soonest', 'default', 0.0501], ['2h', 'default', 0.03507], ['8h', 'default', 0.03006], ['8h', 'priority', 0.08517]]) {
+    const name = `window-${window}-${tier}`, w = await team(name, { limit: 1 });
+    const { id } = await w.ai.responses.create({ ...BACKGROUND, background_options: { completion_window: window } });
+    await cluster.until('the bound is charged', async () => await w.spent() > 0.1);
+    finish(id, { ...USED, service_tier: tier, background_options: undefined }); // OpenAI's object does not repeat the window.
+    await w.ai.responses.retrieve(id);
+    await w.comesTo(usd);
+  }
+});
+
 test('a stored response belongs to its team and is charged once', async () => {
   const j = await team('j', { limit: 1 }), stranger = await team('k', { limit: 1 });
   const asked = { ...BACKGROUND, background: false };

@@ -54,6 +54,10 @@ static void prices_write_price(struct prices_writer *t, const struct spec_model 
         if (m->price.cache_read_pusd >= 0) {
             prices_amount(&t->w, "cache_read_usd_per_mtok", m->price.cache_read_pusd);
         }
+        if (m->peak_hours.n > 0 && m->off_peak_times > 0) {
+            jsonw_kslice(&t->w, "peak_hours", m->peak_hours);
+            jsonw_kstr(&t->w, "off_peak_multiplier", amount_text(m->off_peak_times, 9, text));
+        }
         if (m->max_input_tokens > 0) {
             jsonw_ki64(&t->w, "max_input_tokens", m->max_input_tokens);
         }

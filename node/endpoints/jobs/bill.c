@@ -77,6 +77,7 @@ static void bill_usage(struct bill *b, yyjson_val *response, uint64_t requests)
 
     usage_read_openai(&u, yyjson_obj_get(response, "usage"));
     usage_read_tier(&u, json_slice(yyjson_obj_get(response, "service_tier")));
+    u.tier = price_tier_in_window(m, u.tier, b->of->job.bound.tier);
     b->unreadable = b->unreadable || !u.known || u.odd;
     bill_add(&b->sum.requests, requests);
     bill_add(&b->sum.input_tokens, u.input_tokens);

@@ -11,11 +11,14 @@
 #include "node/pipeline/attempt/tariff.h"
 #include "node/pipeline/request/customer.h"
 
+#define TRACKER_WINDOW_LEVEL 9
+
 struct tracker {
     struct attempt *attempt;
     struct spec_object object;
     struct body_incoming document; /* The response, if it is not a stream. */
     struct sse events;             /* Otherwise its events, until one has the object. */
+    enum usage_tier window;        /* The discount for its completion window, or the standard. */
     bool named;                    /* The provider's object has been read. */
     bool synchronous;         /* The work was done while the client waited, so there is no job. */
     struct gov_kept *writing; /* The object is being written to the log; NULL otherwise. */
@@ -99,6 +102,9 @@ static void tracker_on_object(struct tracker *j, yyjson_val *made)
         permit_hold_end(&a->permits, &rate);
         gov_settle_job(a->worker->gov, a->reservation.open, &a->arena, &j->object.job);
         a->reservation.open = NULL;
+        if (j->window != USAGE_TIER_STANDARD) { /* The provider's object does not repeat it. */
+            j->object.job.bound.tier = slice_str(price_tier_name(j->window));
+        }
     }
     j->writing = gov_kept(a->worker->gov, &q, tracker_on_written, j);
 }
@@ -144,6 +150,10 @@ static bool tracker_on_settle(void *state, enum attempt_charge *charge)
         json_parse_loose(buf_slice(&j->document.text), &doc) == 0) {
         tracker_on_object(j, yyjson_doc_get_root(doc));
         yyjson_doc_free(doc);
+    }
+    if (j->window != USAGE_TIER_STANDARD && a->relay.parser != NULL &&
+        chat_answer_usage(a->relay.parser)->tier == USAGE_TIER_STANDARD) {
+        answer_amend_usage(a->relay.parser)->tier = j->window;
     }
     if (*charge != CHARGE_NOTHING && j->object.job.kind != JOB_NONE &&
         !((j->synchronous || a->stream) && chat_answer_usage(a->relay.parser)->known)) {
@@ -198,6 +208,20 @@ static struct spec_object *tracker_add(struct attempt *a, const struct spec_work
     return &j->object;
 }
 
+/* Older nodes would charge the full price, so the discount waits until all of them know it. */
+static void tracker_read_window(struct attempt *a)
+{
+    struct tracker *j = response_filter_state(a, &tracker_filter);
+    const struct body window = body_get(attempt_body(a), "background_options.completion_window");
+
+    for (enum usage_tier t = USAGE_TIER_WINDOW_2H; t <= USAGE_TIER_WINDOW_8H; t++) {
+        const struct slice name = slice_str(price_tier_name(t));
+        if (body_is(window, name) && view_feature_level(a->view) >= TRACKER_WINDOW_LEVEL) {
+            j->window = price_tier_in_window(a->price, USAGE_TIER_STANDARD, name);
+        }
+    }
+}
+
 void tracker_begin(struct attempt *a, enum job_kind kind, const struct spec_work *work)
 {
     struct spec_object *o = tracker_add(a, work);
@@ -208,6 +232,9 @@ void tracker_begin(struct attempt *a, enum job_kind kind, const struct spec_work
     o->job.kind = kind;
     if (a->tariff != NULL && kind != JOB_NONE) {
         o->job.tariff = a->tariff->terms;
+    }
+    if (kind == JOB_RESPONSE) {
+        tracker_read_window(a);
     }
     a->must_drain = kind != JOB_NONE;
 }

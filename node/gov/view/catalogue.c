@@ -277,6 +277,23 @@ static void catalogue_inherit_prices(struct spec_price *p, const struct spec_pri
 #undef INHERIT
 }
 
+/* A list that cannot name days, as genai-prices cannot, gets them if its times are the same. */
+static void catalogue_inherit_hours(struct spec_model *m, const struct spec_model *known)
+{
+    if (m->price.input_pusd != known->price.input_pusd ||
+        m->price.output_pusd != known->price.output_pusd || known->peak_hours.n == 0) {
+        return;
+    }
+    if (m->peak_hours.n == 0 && m->off_peak_times == 0) {
+        m->off_peak_times = known->off_peak_times;
+        m->tiers[SPEC_TIER_OFF_PEAK] = known->tiers[SPEC_TIER_OFF_PEAK];
+        m->peak_hours = known->peak_hours;
+    } else if (known->peak_hours.n == strlen("mon-fri,") + m->peak_hours.n &&
+               slice_ends(known->peak_hours, m->peak_hours)) {
+        m->peak_hours = known->peak_hours;
+    }
+}
+
 static void catalogue_inherit(struct spec_model *m, const struct spec_model *known)
 {
     /* Published lists give a router's fee as its price. */
@@ -301,6 +318,7 @@ static void catalogue_inherit(struct spec_model *m, const struct spec_model *kno
         INHERIT(maps_pusd);
 #undef INHERIT
         m->reasoning_bounded = m->reasoning_bounded || known->reasoning_bounded;
+        catalogue_inherit_hours(m, known);
         catalogue_inherit_prices(&m->price, &known->price);
         catalogue_inherit_prices(&m->long_price, &known->long_price);
     }
@@ -392,15 +410,20 @@ static void catalogue_media(struct spec_price *to, const struct spec_price *from
     to->output_audio_pusd = catalogue_or(to->output_audio_pusd, from->output_audio_pusd);
 }
 
-void catalogue_fees(struct spec_model *m, const struct vendor *vendor, enum spec_dialect dialect)
+void catalogue_fees(struct spec_model *m, const struct vendor *host, enum spec_dialect dialect)
 {
-    const struct vendor *maker = vendor_of_dialect(dialect);
+    const struct vendor *maker = vendor_of_dialect(dialect), *vendor = host != NULL ? host : maker;
 
     if (maker == NULL) {
         return; /* sim */
     }
-    vendor = vendor != NULL ? vendor : maker;
     for (; m != NULL; m = (struct spec_model *)(uintptr_t)m->later) {
+        if (host != NULL) { /* An unknown host is assumed to have the fees, but no discounts. */
+            m->window_2h_times =
+                catalogue_or(m->window_2h_times, CATALOGUE_TIMES(host->window_2h_tenths));
+            m->window_8h_times =
+                catalogue_or(m->window_8h_times, CATALOGUE_TIMES(host->window_8h_tenths));
+        }
         m->search_pusd = catalogue_or(m->search_pusd, vendor->search_pusd);
         m->priority_times =
             catalogue_or(m->priority_times, CATALOGUE_TIMES(vendor->priority_tenths));
@@ -428,7 +451,6 @@ void catalogue_complete(struct spec_model *m, const struct vendor *vendor,
     } else if (!catalogue_find(slice_str(maker->name), m->model, arena, &known)) {
         known = (struct spec_model){.request_pusd = 0};
     }
-    vendor = vendor != NULL ? vendor : maker;
     catalogue_writes(&m->price);
     catalogue_writes(&m->long_price);
     catalogue_media(&m->price, &known.price);

@@ -29,7 +29,7 @@ struct slice catalogue_family(struct slice model);
 void catalogue_complete(struct spec_model *m, const struct vendor *vendor,
                         enum spec_dialect dialect, struct arena *arena);
 /* Fills in the vendor's fees for hosted tools where @m has none. */
-void catalogue_fees(struct spec_model *m, const struct vendor *vendor, enum spec_dialect dialect);
+void catalogue_fees(struct spec_model *m, const struct vendor *host, enum spec_dialect dialect);
 /* Returns the settings that a list's profile @rows have for @model or its family, or "". */
 struct slice catalogue_settings(struct slice rows, struct slice model);
 /* Every row of a vendor in the order of names; equal texts say the same. @each false stops. */

@@ -33,6 +33,10 @@ static void view_overlay(struct spec_model *m, const struct spec_model *own, str
         view_overlay_tier(m, SPEC_TIER_BATCH, &m->batch_times, own->batch_times);
         view_overlay_tier(m, SPEC_TIER_ULTRAFAST, &m->ultrafast_times, own->ultrafast_times);
         view_overlay_tier(m, SPEC_TIER_BALANCED, &m->balanced_times, own->balanced_times);
+        view_overlay_tier(m, SPEC_TIER_WINDOW_2H, &m->window_2h_times, own->window_2h_times);
+        view_overlay_tier(m, SPEC_TIER_WINDOW_8H, &m->window_8h_times, own->window_8h_times);
+        view_overlay_tier(m, SPEC_TIER_OFF_PEAK, &m->off_peak_times, own->off_peak_times);
+        m->peak_hours = own->off_peak_times > 0 ? own->peak_hours : m->peak_hours;
         m->later = m->later != NULL ? arena_dup(arena, m->later, sizeof *m) : NULL;
     }
 }
@@ -64,6 +68,13 @@ static void view_add_priced(const struct fsm *f, struct view_table *t, struct sl
                 f, vendor, slice_of(own->same_as.p + slash + 1, own->same_as.n - slash - 1),
                 at_vendor ? view_list_place(p) : CATALOGUE_GLOBAL, t->variant, &t->arena, m)) {
             return;
+        }
+        /* Another host may have a vendor's prices without its hours. */
+        for (struct spec_model *at = m; at != NULL && !at_vendor;
+             at = (struct spec_model *)(uintptr_t)at->later) {
+            at->off_peak_times = 0;
+            at->tiers[SPEC_TIER_OFF_PEAK] = NULL;
+            at->peak_hours = SLICE("");
         }
         view_overlay(m, own, &t->arena);
     }

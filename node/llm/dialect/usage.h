@@ -48,7 +48,11 @@ enum usage_tier {
     USAGE_TIER_FAST,
     USAGE_TIER_BATCH,
     USAGE_TIER_ULTRAFAST,
-    USAGE_TIER_BALANCED
+    USAGE_TIER_BALANCED,
+    /* Discounts on the standard tier. No response names them, so the gateway does. */
+    USAGE_TIER_OFF_PEAK,
+    USAGE_TIER_WINDOW_2H,
+    USAGE_TIER_WINDOW_8H
 };
 
 /* What the provider's own tools have done. They are billed beside the model's tokens. */

@@ -24,6 +24,7 @@ q_library(node_attempt
     hide_cost_text.c
     margin.c
     memory.c
+    off_peak.c
     meter.c
     parameters.c
     price.c

@@ -3,6 +3,7 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "node/gov/view/view_profile.h"
+#include "node/pipeline/attempt/off_peak.h"
 #include "node/pipeline/attempt/rating.h"
 #include "node/pipeline/request/borrow.h"
 
@@ -235,6 +236,7 @@ static struct slice cost_text(void *arg, const struct chat_usage *u, char space[
     if (a->req == NULL || !cost_is_reported(a, u)) {
         return SLICE("");
     }
+    off_peak_apply(a);
     cost_of_usage(a, u, &actual);
     if (actual.is_unpriced && bound_counted(&actual.cost, COUNTED_CHARGED) == 0) {
         return SLICE("");

@@ -1,6 +1,7 @@
 #include "node/pipeline/attempt/price.h"
 
 #include "base/check.h"
+#include "base/spec/peak_hours.h"
 #include "raft/command/usage_dims.h"
 
 #define PRICE_VIDEO_PIXELS    (1280 * 720)
@@ -91,6 +92,15 @@ int64_t price_times(const struct spec_model *m, enum usage_tier tier, bool in_us
     case USAGE_TIER_BALANCED:
         times = price_or(m->balanced_times, times);
         break;
+    case USAGE_TIER_OFF_PEAK:
+        times = price_or(m->off_peak_times, times);
+        break;
+    case USAGE_TIER_WINDOW_2H:
+        times = price_or(m->window_2h_times, times);
+        break;
+    case USAGE_TIER_WINDOW_8H:
+        times = price_or(m->window_8h_times, times);
+        break;
     }
     times = m->region_times > 0 ? (int64_t)price_multiply(times, m->region_times) : times;
     return in_us && m->us_times > 0 ? (int64_t)price_multiply(times, m->us_times) : times;
@@ -161,7 +171,9 @@ static const struct spec_model *price_in_tier(const struct spec_model *m, enum u
     static const enum spec_tier tiers[] = {
         [USAGE_TIER_FLEX] = SPEC_TIER_FLEX,           [USAGE_TIER_PRIORITY] = SPEC_TIER_PRIORITY,
         [USAGE_TIER_FAST] = SPEC_TIER_FAST,           [USAGE_TIER_BATCH] = SPEC_TIER_BATCH,
-        [USAGE_TIER_ULTRAFAST] = SPEC_TIER_ULTRAFAST, [USAGE_TIER_BALANCED] = SPEC_TIER_BALANCED};
+        [USAGE_TIER_ULTRAFAST] = SPEC_TIER_ULTRAFAST, [USAGE_TIER_BALANCED] = SPEC_TIER_BALANCED,
+        [USAGE_TIER_OFF_PEAK] = SPEC_TIER_OFF_PEAK,   [USAGE_TIER_WINDOW_2H] = SPEC_TIER_WINDOW_2H,
+        [USAGE_TIER_WINDOW_8H] = SPEC_TIER_WINDOW_8H};
 
     return tier == USAGE_TIER_STANDARD ? m : spec_model_in_tier(m, tiers[tier], space);
 }
@@ -234,9 +246,36 @@ const char *price_tier_name(enum usage_tier tier)
                                         [USAGE_TIER_FAST] = "fast",
                                         [USAGE_TIER_BATCH] = "batch",
                                         [USAGE_TIER_ULTRAFAST] = USAGE_ULTRAFAST,
-                                        [USAGE_TIER_BALANCED] = "balanced"};
+                                        [USAGE_TIER_BALANCED] = "balanced",
+                                        [USAGE_TIER_OFF_PEAK] = "off_peak",
+                                        [USAGE_TIER_WINDOW_2H] = "2h",
+                                        [USAGE_TIER_WINDOW_8H] = "8h"};
 
     return names[tier];
+}
+
+enum usage_tier price_tier_in_window(const struct spec_model *m, enum usage_tier tier,
+                                     struct slice window)
+{
+    if (m == NULL || tier != USAGE_TIER_STANDARD) {
+        return tier;
+    }
+    if (m->window_2h_times > 0 && slice_eq(window, SLICE("2h"))) {
+        return USAGE_TIER_WINDOW_2H;
+    }
+    return m->window_8h_times > 0 && slice_eq(window, SLICE("8h")) ? USAGE_TIER_WINDOW_8H : tier;
+}
+
+/* Vendors do not say which moment of a request counts, so the dearer end does. */
+enum usage_tier price_tier_between(const struct spec_model *m, enum usage_tier tier,
+                                   int64_t sent_ms, int64_t ended_ms)
+{
+    if (tier != USAGE_TIER_STANDARD && tier != USAGE_TIER_OFF_PEAK) {
+        return tier;
+    }
+    return peak_hours_include(m->peak_hours, sent_ms) || peak_hours_include(m->peak_hours, ended_ms)
+               ? USAGE_TIER_STANDARD
+               : USAGE_TIER_OFF_PEAK;
 }
 
 /* These return the highest price of a bucket. One without its own price has that of its kind. */

@@ -28,6 +28,13 @@ i128 price_of_cache_discount(const struct spec_model *m, const struct chat_usage
 /* Returns the name under which usage stores @tier, or NULL for the standard one. A name above
  * USAGE_TIER_BYTES_MAX would make the leader's whole batch of reports unreadable. */
 const char *price_tier_name(enum usage_tier tier);
+/* These return the discount that replaces a standard @tier, or else @tier: for a background
+ * response with this completion window, and for a request that ran between these times. In the
+ * first, @m may be NULL. */
+enum usage_tier price_tier_in_window(const struct spec_model *m, enum usage_tier tier,
+                                     struct slice window);
+enum usage_tier price_tier_between(const struct spec_model *m, enum usage_tier tier,
+                                   int64_t sent_ms, int64_t ended_ms);
 /* Returns the cost of the part of @u that the model @m produced. @lasting: the request asked for
  * prompt caching of an hour or more; this decides if the usage does not. */
 i128 price_of_part(const struct spec_model *m, const struct chat_usage *u,

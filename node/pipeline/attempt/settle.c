@@ -9,6 +9,7 @@
 #include "node/pipeline/attempt/cost.h"
 #include "node/pipeline/attempt/held_price.h"
 #include "node/pipeline/attempt/margin.h"
+#include "node/pipeline/attempt/off_peak.h"
 #include "node/pipeline/attempt/rate_limit.h"
 #include "node/pipeline/attempt/rating.h"
 #include "node/pipeline/attempt/sizing.h"
@@ -317,6 +318,7 @@ void attempt_settle(struct attempt *a, enum attempt_charge charge, bool error)
     if (charge == CHARGE_BOUND && !a->reservation.hard) { /* No bound was computed. */
         charge = CHARGE_OBSERVED;
     }
+    off_peak_apply(a);
     cost_of_charge(a, charge, u, &actual);
     sizing_end(a);
     if (a->byok) { /* The provider bills the client directly. */

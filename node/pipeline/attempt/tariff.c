@@ -11,7 +11,7 @@ struct spec_tariff tariff_of_card(const struct spec_ratecard *card)
                                 .rate = SLICE("")};
 }
 
-/* A client chooses its tier, but not the region that serves it. */
+/* A client chooses its tier, but not the region or the hour in which it is served. */
 void tariff_inherit(struct spec_model *own, const struct spec_model *listed)
 {
     if (listed != NULL) {
@@ -21,6 +21,8 @@ void tariff_inherit(struct spec_model *own, const struct spec_model *listed)
         own->batch_times = listed->batch_times;
         own->ultrafast_times = listed->ultrafast_times;
         own->balanced_times = listed->balanced_times;
+        own->window_2h_times = listed->window_2h_times;
+        own->window_8h_times = listed->window_8h_times;
     }
 }
 

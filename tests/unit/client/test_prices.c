@@ -194,12 +194,55 @@ static void test_others_are_refused(void **state)
     }
 }
 
+#define OFF_PEAK(more)                                                         \
+    "{\"m\":{\"litellm_provider\":\"deepseek\",\"input_cost_per_token\":2e-6," \
+    "\"output_cost_per_token\":4e-6,\"cache_read_input_token_cost\":2e-7,"     \
+    "\"off_peak_pricing\":{\"input_cost_per_token\":1e-6," more "}}}"
+#define HALF "\"output_cost_per_token\":2e-6,\"cache_read_input_token_cost\":1e-7,"
+
+static void test_off_peak_prices(void **state)
+{
+    static const char week[] = OFF_PEAK(
+        HALF
+        "\"windows\":[{\"hours_utc\":[\"04:00-06:00\",\"10:00-01:00\"],\"weekdays\":[1,2,3,4,5]},"
+        "{\"hours_utc\":\"00:00-00:00\",\"weekdays\":[6,7]}]");
+    static const char *const unusable[] = {
+        OFF_PEAK(HALF "\"hours_utc\":\"at night\""), OFF_PEAK(HALF "\"windows\":[]"),
+        OFF_PEAK(HALF "\"hours_utc\":\"01:00-02:00\",\"weekday_timezone\":\"Europe/Paris\""),
+        OFF_PEAK("\"output_cost_per_token\":5e-6,\"hours_utc\":\"01:00-02:00\"")};
+
+    (void)state;
+    makes_at(9, week, "deepseek",
+             "m off_peak=0.5 peak=mon-fri,01:00-04:00,06:00-10:00 in=2 out=4 read=0.2\n");
+    assert_int_equal(makes_at(8, week, "deepseek", "m in=2 out=4 read=0.2\n").too_new, 1);
+    /* A price that is not stated keeps its full amount. */
+    makes_at(9, OFF_PEAK("\"hours_utc\":\"16:30-00:30\""), "deepseek",
+             "m off_peak=1 peak=00:30-16:30 in=2 out=4 read=0.2 +off_peak in=1 out=4 read=0.2\n");
+    makes_at(9,
+             OFF_PEAK(HALF "\"hours_utc\":\"00:00-00:00\",\"weekdays\":[6,7],\"weekday_timezone\":"
+                           "\"Asia/Shanghai\""),
+             "deepseek",
+             "m off_peak=0.5 peak=mon-thu,00:00-24:00,fri,00:00-16:00,sun,16:00-24:00 in=2 out=4 "
+             "read=0.2\n");
+    for (size_t i = 0; i < ARRAY_LEN(unusable); i++) {
+        assert_string_equal(makes_at(9, unusable[i], "deepseek", "m in=2 out=4 read=0.2\n").unknown,
+                            "off_peak_pricing");
+    }
+    makes_at(9,
+             "[{\"id\":\"deepseek\",\"models\":[{\"id\":\"m\",\"prices\":["
+             "{\"prices\":{\"input_mtok\":1,\"output_mtok\":2}},"
+             "{\"constraint\":{\"start_time\":\"00:30:00Z\",\"end_time\":\"16:30:00+00:00\"},"
+             "\"prices\":{\"input_mtok\":2,\"output_mtok\":4}}]}]}]",
+             "deepseek", "m off_peak=0.5 peak=00:30-16:30 in=2 out=4\n");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_litellm),
         cmocka_unit_test(test_profiles),
         cmocka_unit_test(test_genai),
+        cmocka_unit_test(test_off_peak_prices),
         cmocka_unit_test(test_newer_kinds_need_level_8),
         cmocka_unit_test(test_ranges_and_scheduled_prices),
         cmocka_unit_test(test_unknown_kinds_are_reported),

@@ -48,14 +48,26 @@ function placeFactor({ vendor, facts, region }, geo) {
   return (vendor === 'vertex' ? facts.regional_endpoint_uplift_multiplier : facts[`regional_processing_uplift_multiplier_${region}`]) ?? 1;
 }
 
+// Returns the share of the token prices that is billed at the time `ms`. The lists' discounts are the same for all kinds of token.
+function hourFactor({ facts }, ms) {
+  const offPeak = facts.off_peak_pricing;
+  if (!offPeak) return 1;
+  const time = new Date(ms).toISOString().slice(11, 16);
+  const weekday = 1 + ['Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat', 'Sun']
+    .indexOf(new Date(ms).toLocaleDateString('en-US', { weekday: 'short', timeZone: offPeak.weekday_timezone ?? 'UTC' }));
+  const includes = ([from, to]) => (from < to ? from <= time && time < to : from <= time || time < to);
+  const applies = ({ hours_utc: hours = [], weekdays }) => (weekdays?.includes(weekday) ?? true) && [hours].flat().some((h) => includes(h.split('-')));
+  return [offPeak, ...offPeak.windows ?? []].some(applies) ? offPeak.output_cost_per_token / facts.output_cost_per_token : 1;
+}
+
 // `turn.longestPrompt` selects the price for long prompts if the usage is the sum of several passes.
-export function priceOf({ model, router, usage, tier, geo, searchSize, marked, longestPrompt }) {
+export function priceOf({ model, router, usage, tier, geo, searchSize, marked, longestPrompt, billedAt = Date.now() }) {
   const terms = { prompt: longestPrompt ?? promptTokens(usage), tier, searchSize, marked };
   // Alibaba's price for "Thinking mode (chain of thought + answer)" also applies to the answer.
   const billedAs = (kind) => (kind === 'output' && model.vendor === 'alibaba' && usage.reasoning > 0 ? 'reasoning' : kind);
   const sum = (kinds) => kinds.reduce((usd, kind) => usd + (usage[kind] && usage[kind] * rate(model, billedAs(kind), terms)), 0);
   const routerFee = router ? promptTokens(usage) * (listed(router, 'input') ?? 0) : 0;
-  return sum([...PROMPT_KINDS, ...OUTPUT_KINDS]) * placeFactor(model, geo) + sum(UNIT_KINDS) + routerFee;
+  return sum([...PROMPT_KINDS, ...OUTPUT_KINDS]) * placeFactor(model, geo) * hourFactor(model, billedAt) + sum(UNIT_KINDS) + routerFee;
 }
 
 // Returns the USD of each kind of usage that the turn has.
