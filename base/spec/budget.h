@@ -273,7 +273,8 @@ static const struct field budget_rows[] = {
             "or window. With `each`, requests that name no customer are refused."},
     {"low_balance", FIELD_DECIMAL, .read = budget_read_low, .level = 8,
      .doc = "For a prepaid budget: the first charge that leaves less than this many USD emits a "
-            "credit.low event. Every top-up arms it again. The default is 1."},
+            "credit.low event, and so does an earlier refusal for lack of credit. Every "
+            "top-up arms it again. The default is 1."},
     {"unit", FIELD_WORD, FIELD_REQUIRED, FIELD_AT(spec_budget, unit), .unless = "prepaid",
      .values = "usd tokens input_tokens output_tokens requests",
      .doc = "The unit in which spending is counted."},

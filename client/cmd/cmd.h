@@ -77,6 +77,7 @@ int cmd_credit_history(struct cli *cli);
 int cmd_credit_add(struct cli *cli);
 int cmd_credit_refund(struct cli *cli);
 int cmd_credit_charge(struct cli *cli);
+int cmd_credit_chargeback(struct cli *cli);
 int cmd_credit_reverse(struct cli *cli);
 int cmd_credit_import(struct cli *cli);
 int cmd_credit_release(struct cli *cli);

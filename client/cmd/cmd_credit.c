@@ -169,6 +169,11 @@ int cmd_credit_refund(struct cli *cli)
     return credit_book(cli, "refund", "refunded");
 }
 
+int cmd_credit_chargeback(struct cli *cli)
+{
+    return credit_book(cli, "chargeback", "charged back");
+}
+
 int cmd_credit_charge(struct cli *cli)
 {
     return credit_book(cli, "charge", "charged");

@@ -88,6 +88,14 @@ static void changes_show_effect(struct cli *cli, yyjson_val *effect)
         {"new_cost_usd", "NEW USD", true}, {"change_usd", "USD A WEEK", true},
         {"estimate", "ESTIMATE", false},
     };
+    static const struct table_column losses[] = {
+        {"ratecard", "RATE CARD", false},
+        {"provider", "PROVIDER", false},
+        {"model", "MODEL", false},
+        {"tokens", "TOKENS", false},
+        {"charged_usd_per_mtok", "CHARGED/MTOK", true},
+        {"cost_usd_per_mtok", "COST/MTOK", true},
+    };
 
     if (yyjson_arr_size(yyjson_obj_get(effect, "models")) == 0) {
         terminal_printf("No model that was used in the last seven days would change its price.\n");
@@ -102,6 +110,10 @@ static void changes_show_effect(struct cli *cli, yyjson_val *effect)
         cli_text(effect, "new_cost_usd", "?"), cli_text(effect, "old_cost_usd", "?"),
         yyjson_is_true(yyjson_obj_get(effect, "estimate")) ? "an estimated " : "",
         cli_text(effect, "change_usd", "?"));
+    if (yyjson_obj_get(effect, "losses") != NULL) {
+        terminal_printf("\nThese rate cards would sell at a loss:\n");
+        cli_show(cli, yyjson_obj_get(effect, "losses"), losses, ARRAY_LEN(losses));
+    }
 }
 
 int cmd_price_changes_preview(struct cli *cli, const struct file *f)

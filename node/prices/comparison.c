@@ -267,8 +267,8 @@ void comparison_run(const struct comparison *c, struct buf *out)
     if (fsm_prices_get(c->fsm, SLICE(FSM_PRICES_UPGRADED)).n > 0) {
         r.upgraded = view_book_new(c->fsm, CATALOGUE_LEVEL7);
     }
-    effect_init(&r.changed, &r.use.arena);
-    effect_init(&r.held, &r.use.arena);
+    effect_init(&r.changed, c->fsm, &r.use.arena);
+    effect_init(&r.held, c->fsm, &r.use.arena);
     for (size_t i = 0; r.is_complete && (e = strmap_next(&r.use.models, &i)) != NULL;) {
         comparison_model(&r, e->value);
         r.is_complete = r.bytes < COMPARISON_RECORDS_BYTES;

@@ -3,13 +3,16 @@
 #include <stdlib.h>
 
 #include "node/gov/view/view_rates.h"
+#include "node/prices/losses.h"
 #include "node/prices/price_diff.h"
 #include "raft/state/fsm_prices.h"
 
-#define EFFECT_EVENT_TEAMS 50
-#define EFFECT_MODEL_BYTES 8192 /* One model's JSON is shorter. */
-#define EFFECT_TOLERANCE   1000 /* One part in this many. */
-#define EFFECT_RATIO_MAX   ((i128)1000000 * SPEC_TIMES_ONE)
+#define EFFECT_EVENT_TEAMS  50
+#define EFFECT_EVENT_LOSSES 10
+#define EFFECT_LOSSES       1000
+#define EFFECT_MODEL_BYTES  8192 /* One model's JSON is shorter. */
+#define EFFECT_TOLERANCE    1000 /* One part in this many. */
+#define EFFECT_RATIO_MAX    ((i128)1000000 * SPEC_TIMES_ONE)
 
 struct effect_entry { /* A team or a model. */
     struct slice name;
@@ -176,9 +179,9 @@ bool effect_add(struct effect *e, const struct in_use_model *m, struct effect_pr
     return true;
 }
 
-void effect_init(struct effect *e, struct arena *arena)
+void effect_init(struct effect *e, const struct fsm *f, struct arena *arena)
 {
-    *e = (struct effect){.arena = arena};
+    *e = (struct effect){.fsm = f, .arena = arena};
     strmap_init(&e->teams);
     strmap_init(&e->models);
 }
@@ -259,6 +262,7 @@ void effect_write(const struct effect *e, enum effect_detail detail, struct json
     const size_t teams_max = detail == EFFECT_EVENT ? EFFECT_EVENT_TEAMS : SIZE_MAX;
     const size_t bytes_max =
         detail == EFFECT_EVENT ? FSM_PRICES_VALUE_BYTES_MAX - EFFECT_MODEL_BYTES : SIZE_MAX;
+    struct losses losses;
     size_t n;
 
     effect_write_sum(&e->total, w);
@@ -276,6 +280,12 @@ void effect_write(const struct effect *e, enum effect_detail detail, struct json
     if (detail == EFFECT_AMOUNTS) {
         return;
     }
+    losses_begin(&losses, e->fsm, detail == EFFECT_EVENT ? EFFECT_EVENT_LOSSES : EFFECT_LOSSES,
+                 e->arena, w);
+    for (n = 0; n < e->models.n_live; n++) {
+        losses_add(&losses, models[n].model, models[n].was, models[n].is);
+    }
+    losses_end(&losses);
     jsonw_karr(w, "models");
     for (n = 0; n < e->models.n_live && w->out->n < bytes_max; n++) {
         effect_write_model(&models[n], detail, w);
@@ -294,7 +304,7 @@ void effect_write_preview(const struct fsm *was, const struct fsm *is, struct js
     struct in_use u;
 
     in_use_init(&u, was);
-    effect_init(&e, &u.arena);
+    effect_init(&e, is, &u.arena);
     for (size_t i = 0; (entry = strmap_next(&u.models, &i)) != NULL;) {
         const struct in_use_model *m = entry->value;
         if (view_book_provider(&next, m->provider->name) != NULL) {

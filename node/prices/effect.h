@@ -27,11 +27,12 @@ struct effect_sum {
     bool is_estimate;
 };
 struct effect {
+    const struct fsm *fsm; /* It has the rate cards. */
     struct arena *arena;
     struct effect_sum total;
     struct strmap teams, models;
 };
-void effect_init(struct effect *e, struct arena *arena);
+void effect_init(struct effect *e, const struct fsm *f, struct arena *arena);
 void effect_deinit(struct effect *e);
 /* Adds @m and returns true, unless it is unused or the prices are the same. */
 bool effect_add(struct effect *e, const struct in_use_model *m, struct effect_price was,

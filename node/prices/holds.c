@@ -273,7 +273,7 @@ static void holds_write_effect(struct in_use *u, struct slice vendor, const stru
     struct strmap_entry *entry;
     struct effect e;
 
-    effect_init(&e, &u->arena);
+    effect_init(&e, u->fsm, &u->arena);
     for (size_t i = 0; !c->is_rejected && (entry = strmap_next(&u->models, &i)) != NULL;) {
         const struct in_use_model *m = entry->value;
         if (view_book_follows(&u->book, m->provider, m->model, vendor, c->model)) {

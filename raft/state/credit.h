@@ -1,6 +1,6 @@
 /* Prepaid credit: the accounts of budgets with `prepaid`, their entries and their months.
  *
- *   credit = top-ups - refunds = charges + presumed + balance
+ *   credit = top-ups - refunds - chargebacks = charges + presumed + balance
  *
  * An account is a ledger account whose limit is its credit. It is named BUDGET, or after
  * fsm_each_name() for a customer, and is kept for good. raft/LEDGER.md has the reasons.
@@ -11,6 +11,7 @@
 #include "raft/state/fsm.h"
 
 #define CREDIT_ENTRIES_MAX 500 /* In one command. */
+#define CREDIT_LEVEL_SHOP  9   /* Chargebacks, dated entries and CREDIT_OP_REFUSED. */
 #define CREDIT_AMOUNT_MAX  ((i128)PUSD_PER_USD * 1000000000)
 
 #define CREDIT_LEVEL_SIZED 9 /* From here on, CREDIT_OP_OPEN says how much to grant. */
@@ -40,14 +41,20 @@ bool credit_account_next(const struct fsm *f, struct slice budget, struct credit
 /* @customer is "" for a budget without `each`. */
 struct slice credit_account_name(struct arena *a, struct slice budget, struct slice customer);
 
-/* The last two correct the charges. */
-enum credit_kind { CREDIT_TOP_UP, CREDIT_REFUND, CREDIT_CHARGE, CREDIT_REVERSAL, CREDIT_KIND_N_ };
+enum credit_kind {
+    CREDIT_TOP_UP,
+    CREDIT_REFUND,
+    CREDIT_CHARGE, /* This and the next correct the charges. */
+    CREDIT_REVERSAL,
+    CREDIT_CHARGEBACK, /* A refund that the customer has forced, whatever the balance is. */
+    CREDIT_KIND_N_
+};
 const char *credit_kind_name(enum credit_kind k);
 
 struct credit_entry {
-    uint64_t no; /* Counts from 1 in each account. */
-    int64_t t_ms;
-    uint32_t month;
+    uint64_t no;    /* Counts from 1 in each account. */
+    int64_t t_ms;   /* Its date, which may lie before @month. */
+    uint32_t month; /* The one that was open when it was booked. */
     enum credit_kind kind;
     i128 amount;
     struct slice id; /* "" for the result of `budget resolve`. */
@@ -82,7 +89,8 @@ enum credit_op {
     CREDIT_OP_OPEN,    /* Creates a customer's budget, and grants the node its first lease. */
     CREDIT_OP_RELEASE, /* Frees what is presumed of a node, in one budget or in all. */
     CREDIT_OP_RESUME,
-    CREDIT_OP_MONTH, /* The leader announces a month and its end. */
+    CREDIT_OP_MONTH,   /* The leader announces a month and its end. */
+    CREDIT_OP_REFUSED, /* A request was refused for lack of credit. */
     CREDIT_OP_N_
 };
 struct credit_cmd { /* The result's revision counts the new entries, or the released accounts. */
@@ -92,16 +100,22 @@ struct credit_cmd { /* The result's revision counts the new entries, or the rele
     i128 lease; /* Of CREDIT_OP_OPEN, which has no entries. */
     uint32_t inc, month;
     int64_t end_ms;
+    uint64_t entry_no; /* Of CREDIT_OP_REFUSED: what credit_refusal_is_news() gave. */
 };
 struct credit_order { /* An entry that is asked for. */
     enum credit_kind kind;
     i128 amount; /* 0 refunds the whole balance. */
     struct slice budget, customer, id, reason;
+    int64_t at_ms; /* 0 for the time of booking. */
 };
 void credit_order_add(struct buf *entries, const struct credit_order *o);
 /* Cuts the next order off @entries. Returns false at the end, or if it is malformed. */
 bool credit_order_next(struct slice *entries, struct credit_order *ret);
 struct slice credit_cmd_write(const struct credit_cmd *c, struct arena *a);
 int credit_cmd_read(struct slice bytes, struct credit_cmd *ret); /* Q_EPROTO */
+uint32_t credit_cmd_level(const struct credit_cmd *c); /* The feature level that it needs. */
+/* Whether a refusal by the account @name would raise an event. Stores the number of its last entry,
+ * so that a refusal which a top-up has overtaken raises none. */
+bool credit_refusal_is_news(const struct fsm *f, struct slice name, uint64_t *ret_entry_no);
 
 #endif /* RAFT_CREDIT_H_ */

@@ -127,6 +127,19 @@ static void booking_refund(struct booking *b, struct fsm_result *ret)
     }
 }
 
+/* The money is gone, so the balance may become negative. Nodes return the leases beyond it. */
+static void booking_charge_back(struct booking *b, struct fsm_result *ret)
+{
+    char text[AMOUNT_TEXT_BYTES];
+
+    if (b->amount > b->at.a.base) {
+        fsm_result_fail(ret, Q_ENOSPC, "%.*s has paid only %s USD, after refunds.",
+                        SLICE_FMT(b->name), amount_text(b->at.a.base, 12, text));
+    } else {
+        b->at.a.base -= b->amount;
+    }
+}
+
 /* A charge is a fact, so it is never refused. Nodes return leases that it leaves uncovered. */
 static void booking_charge(struct fsm *f, struct booking *b)
 {
@@ -174,15 +187,19 @@ static void booking_note(struct fsm *f, const struct cmd *c, const struct bookin
 static void booking_store(struct fsm *f, const struct cmd *c, struct booking *b)
 {
     const struct credit_order *o = b->order;
-    struct credit_entry e = {
-        .kind = o->kind, .amount = b->amount, .id = o->id, .who = c->who, .reason = o->reason};
+    struct credit_entry e = {.t_ms = o->at_ms,
+                             .kind = o->kind,
+                             .amount = b->amount,
+                             .id = o->id,
+                             .who = c->who,
+                             .reason = o->reason};
 
-    if (o->kind == CREDIT_TOP_UP || o->kind == CREDIT_REFUND) {
+    if (o->kind != CREDIT_CHARGE && o->kind != CREDIT_REVERSAL) {
         credit_entry_add(f, b->name, &e);
         credit_month_add(
             f, b->name,
             &(struct credit_month){.added = o->kind == CREDIT_TOP_UP ? b->amount : 0,
-                                   .refunded = o->kind == CREDIT_REFUND ? b->amount : 0});
+                                   .refunded = o->kind != CREDIT_TOP_UP ? b->amount : 0});
     } else {
         credit_correct(f, &b->at, &e);
     }
@@ -215,6 +232,9 @@ static void credit_book(struct fsm *f, const struct cmd *c, const struct credit_
         break;
     case CREDIT_REVERSAL:
         booking_reverse(&b, ret);
+        break;
+    case CREDIT_CHARGEBACK:
+        booking_charge_back(&b, ret);
         break;
     case CREDIT_KIND_N_:
         UNREACHABLE();
@@ -353,7 +373,8 @@ void credit_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
     struct credit_order o;
     struct credit_cmd asked;
 
-    if (credit_cmd_read(c->credit, &asked) != 0 || asked.end_ms > FSM_TIME_MS_MAX) {
+    if (credit_cmd_read(c->credit, &asked) != 0 || asked.end_ms > FSM_TIME_MS_MAX ||
+        (f->s.level < CREDIT_LEVEL_SHOP && credit_cmd_level(&asked) >= CREDIT_LEVEL_SHOP)) {
         fsm_result_fail(ret, Q_EPROTO, "The command is not well formed.");
         return;
     }
@@ -378,6 +399,9 @@ void credit_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
         break;
     case CREDIT_OP_MONTH:
         credit_announce(f, &asked);
+        break;
+    case CREDIT_OP_REFUSED:
+        credit_refused(f, &asked);
         break;
     case CREDIT_OP_N_:
         UNREACHABLE();

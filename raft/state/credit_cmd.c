@@ -2,14 +2,16 @@
 #include "base/check.h"
 #include "base/limits.h"
 #include "raft/state/credit.h"
-#include "raft/table/record.h"
+#include "raft/state/fsm_i.h"
 
+#define CREDIT_DATED     0x80 /* In an order's kind: its date follows. */
 #define CREDIT_MONTH_MIN (1970 * 12)
 #define CREDIT_MONTH_MAX (10000 * 12)
 
 const char *credit_kind_name(enum credit_kind k)
 {
-    static const char *const names[CREDIT_KIND_N_] = {"top_up", "refund", "charge", "reversal"};
+    static const char *const names[CREDIT_KIND_N_] = {"top_up", "refund", "charge", "reversal",
+                                                      "chargeback"};
 
     ASSERT(k < CREDIT_KIND_N_);
     return names[k];
@@ -30,7 +32,10 @@ static struct slice credit_read_text(struct record_reader *r, size_t max)
 
 void credit_order_add(struct buf *entries, const struct credit_order *o)
 {
-    buf_add_u8(entries, (uint8_t)o->kind);
+    buf_add_u8(entries, (uint8_t)(o->kind | (o->at_ms != 0 ? CREDIT_DATED : 0)));
+    if (o->at_ms != 0) {
+        buf_add_u64le(entries, (uint64_t)o->at_ms);
+    }
     record_add_var(entries, (unsigned __int128)o->amount);
     credit_add_text(entries, o->budget);
     credit_add_text(entries, o->customer);
@@ -41,8 +46,10 @@ void credit_order_add(struct buf *entries, const struct credit_order *o)
 bool credit_order_next(struct slice *entries, struct credit_order *ret)
 {
     struct record_reader r = {*entries, false};
-    const uint8_t kind = record_u8(&r);
+    const uint8_t head = record_u8(&r), kind = head & (CREDIT_DATED - 1);
 
+    ret->at_ms = head != kind ? record_i64(&r) : 0;
+    r.bad = r.bad || (head != kind && (ret->at_ms <= 0 || ret->at_ms > FSM_TIME_MS_MAX));
     ret->amount = record_var_amount(&r);
     ret->budget = credit_read_text(&r, NAME_BYTES_MAX);
     ret->customer = credit_read_text(&r, NAME_BYTES_MAX);
@@ -73,6 +80,8 @@ struct slice credit_cmd_write(const struct credit_cmd *c, struct arena *a)
     buf_add_u64le(&b, (uint64_t)c->end_ms);
     if (c->op == CREDIT_OP_OPEN && c->lease > 0) {
         record_add_var(&b, (unsigned __int128)c->lease);
+    } else if (c->op == CREDIT_OP_REFUSED) {
+        buf_add_u64le(&b, c->entry_no);
     } else if (c->entries.n > 0) {
         buf_add_slice(&b, c->entries);
     }
@@ -97,6 +106,7 @@ int credit_cmd_read(struct slice bytes, struct credit_cmd *ret)
     ret->month = record_u32(&r);
     ret->end_ms = record_i64(&r);
     ret->lease = op == CREDIT_OP_OPEN && r.rest.n > 0 ? record_var_amount(&r) : 0;
+    ret->entry_no = op == CREDIT_OP_REFUSED ? record_u64(&r) : 0;
     ret->entries = r.rest;
     while (!r.bad && n < CREDIT_ENTRIES_MAX && credit_order_next(&r.rest, &o)) {
         n++;
@@ -107,4 +117,15 @@ int credit_cmd_read(struct slice bytes, struct credit_cmd *ret)
     }
     ret->op = (enum credit_op)op;
     return record_end(&r);
+}
+
+uint32_t credit_cmd_level(const struct credit_cmd *c)
+{
+    struct slice entries = c->entries;
+    bool is_new = c->op == CREDIT_OP_REFUSED;
+
+    for (struct credit_order o; !is_new && entries.n > 0 && credit_order_next(&entries, &o);) {
+        is_new = o.kind == CREDIT_CHARGEBACK || o.at_ms != 0;
+    }
+    return is_new ? CREDIT_LEVEL_SHOP : CMD_LEVEL_CREDIT;
 }

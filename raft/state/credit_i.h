@@ -10,7 +10,7 @@ int credit_bind(void *head, struct slice key, struct slice value);
 /* These add the numbers of @more. */
 void credit_budget_add(struct fsm *f, const struct credit_budget *more);
 void credit_month_add(struct fsm *f, struct slice name, const struct credit_month *more);
-/* Numbers and dates @e, and stores it. */
+/* Numbers @e, dates it unless it has a date, and stores it in the open month. */
 void credit_entry_add(struct fsm *f, struct slice name, const struct credit_entry *e);
 void credit_customer_put(struct fsm *f, struct slice name, struct slice customer);
 void credit_month_put(struct fsm *f, uint32_t month, int64_t end_ms);
@@ -29,6 +29,7 @@ int credit_budget_check(const struct fsm *f, struct slice name, const struct spe
 void credit_follow(struct fsm *f, struct ledger_at *at);
 /* Before it is saved: stores @e as the reason why an operator has changed the charges. */
 void credit_correct(struct fsm *f, const struct ledger_at *at, struct credit_entry *e);
+void credit_refused(struct fsm *f, const struct credit_cmd *c);
 /* Whether no journal can change what is presumed of @a any more. */
 bool credit_presumed_is_final(const struct fsm *f, const struct ledger_account *a);
 /* Recomputes the budgets' totals and the accounts' sums. Q_ECORRUPT with a sentence. */

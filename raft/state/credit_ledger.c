@@ -34,7 +34,8 @@ int credit_budget_check(const struct fsm *f, struct slice name, const struct spe
     return 0;
 }
 
-static void credit_tell_low(struct fsm *f, const struct ledger_account *a, i128 balance)
+static void credit_tell_low(struct fsm *f, const struct ledger_account *a, i128 balance,
+                            bool is_refused)
 {
     char text[AMOUNT_TEXT_BYTES];
     struct credit_account found;
@@ -51,12 +52,45 @@ static void credit_tell_low(struct fsm *f, const struct ledger_account *a, i128 
     }
     jsonw_kstr(&w, "balance", amount_text(balance, 12, text));
     jsonw_kstr(&w, "low_balance", amount_text(a->low_balance, 12, text));
+    if (is_refused) {
+        jsonw_kbool(&w, "refused", true);
+    }
     jsonw_obj_end(&w);
     ledger_event_condition(f, EVENT_CREDIT_LOW, found.budget, buf_slice(&details));
     buf_deinit(&details);
 }
 
-/* Only a charge raises the event. What is presumed is left out of the comparison, because a crash
+/* A crash must not trigger an automatic top-up, so presumed credit explains a refusal. */
+bool credit_refusal_is_news(const struct fsm *f, struct slice name, uint64_t *ret_entry_no)
+{
+    struct credit_entry last = {.no = 0};
+    struct ledger_account a;
+
+    if (f->s.level < CREDIT_LEVEL_SHOP || !ledger_account(f, ledger_budget_account(f, name), &a) ||
+        a.low_told || (a.cur.presumed > 0 && a.cur.limit > a.cur.posted) ||
+        !credit_entry_next(f, name, &last)) {
+        return false;
+    }
+    *ret_entry_no = last.no;
+    return true;
+}
+
+void credit_refused(struct fsm *f, const struct credit_cmd *c)
+{
+    struct ledger_account a;
+    struct ledger_at at;
+    uint64_t entry_no;
+
+    if (credit_refusal_is_news(f, c->budget, &entry_no) && entry_no == c->entry_no &&
+        ledger_account(f, ledger_budget_account(f, c->budget), &a) &&
+        ledger_open(f, a.id, a.cur.wid, &at)) {
+        at.a.low_told = true;
+        credit_tell_low(f, &at.a, at.w.limit - at.w.posted - at.w.presumed, true);
+        ledger_save(f, &at);
+    }
+}
+
+/* Here, only a charge raises the event. What is presumed is left out of the comparison, because a crash
  * must not trigger a customer's automatic top-up. */
 void credit_follow(struct fsm *f, struct ledger_at *at)
 {
@@ -76,7 +110,7 @@ void credit_follow(struct fsm *f, struct ledger_at *at)
     }
     if (more.charges > 0 && !at->a.low_told && is->limit - is->posted < at->a.low_balance) {
         at->a.low_told = true;
-        credit_tell_low(f, &at->a, is->limit - is->posted - is->presumed);
+        credit_tell_low(f, &at->a, is->limit - is->posted - is->presumed, false);
     }
 }
 
@@ -121,7 +155,8 @@ static bool credit_account_adds_up(const struct fsm *f, const struct credit_acco
         sum.charges += m.charges;
         sum.adjustments += m.adjustments;
     }
-    return sum.added == entries[CREDIT_TOP_UP] && sum.refunded == entries[CREDIT_REFUND] &&
+    return sum.added == entries[CREDIT_TOP_UP] &&
+           sum.refunded == entries[CREDIT_REFUND] + entries[CREDIT_CHARGEBACK] &&
            sum.adjustments == entries[CREDIT_CHARGE] - entries[CREDIT_REVERSAL] &&
            a->credit == sum.added - sum.refunded && a->charges == sum.charges + sum.adjustments;
 }

@@ -321,7 +321,7 @@ void credit_entry_add(struct fsm *f, struct slice name, const struct credit_entr
     struct buf *v = fsm_value(f);
 
     (void)credit_entry_next(f, name, &last);
-    record_add_var(v, (uint64_t)f->s.now_ms);
+    record_add_var(v, (uint64_t)(e->t_ms != 0 ? e->t_ms : f->s.now_ms));
     record_add_var(v, credit_month_now(f));
     buf_add_u8(v, (uint8_t)e->kind);
     add_sum(v, e->amount);

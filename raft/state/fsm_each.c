@@ -195,12 +195,13 @@ static bool each_is_prepaid(yyjson_doc *spec)
     return yyjson_is_true(yyjson_obj_get(yyjson_doc_get_root(spec), "prepaid"));
 }
 
-/* Clients cannot make up customers with credit, so these need no quota. */
+/* Clients cannot make up customers with credit, so these need no quota. Others come for a free
+ * model, and count like the values of any budget. */
 void fsm_each_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
 {
     struct cmd_resource_op op = {.kind = c->each.kind, .expect_revision = 0};
     struct cmd one = {.type = CMD_RESOURCES, .resources = {&op, 1}};
-    bool of_team = c->team.n > 0 && f->s.level >= CMD_LEVEL_QUOTAS, has_room;
+    bool of_team = c->team.n > 0 && f->s.level >= CMD_LEVEL_QUOTAS, has_room, is_customer;
     struct slice each;
     struct resource r;
     yyjson_doc *doc;
@@ -210,10 +211,11 @@ void fsm_each_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
     }
     each_read(r.spec, &doc, &each);
     op.name = fsm_each_name(&f->arena, c->each.name, c->each.value);
+    is_customer = credit_account_find(f, op.name, &(struct credit_account){.credit = 0});
     if (each.n == 0 || fsm_get(f, op.kind, op.name, NULL)) {
         has_room = false; /* Another has asked first. */
-    } else if (each_is_prepaid(doc)) {
-        has_room = credit_account_find(f, op.name, &(struct credit_account){.credit = 0});
+    } else if (each_is_prepaid(doc) && (is_customer || f->s.level < CREDIT_LEVEL_SHOP)) {
+        has_room = is_customer;
         of_team = false;
     } else {
         has_room = of_team ? each_team_has_room(f, c, op.name, ret)

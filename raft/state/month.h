@@ -16,6 +16,8 @@
 #define MONTH_CORRECTIONS_MAX 4096
 #define MONTH_ID_BYTES_MAX    128
 #define MONTH_NOTE_BYTES_MAX  200
+#define MONTH_LEVEL_INVOICES  9 /* Categories, currencies and additional invoices. */
+#define MONTH_RATE_DECIMALS   9
 #define MONTH_TEXT_BYTES      16
 #define PUSD_PER_CENT         (PUSD_PER_USD / 100)
 
@@ -41,6 +43,9 @@ enum month_kind {
     MONTH_UNCONFIRMED,
     MONTH_OTHER,
     MONTH_ROUNDING,
+    MONTH_PURCHASE, /* This and the following are an invoice's charges that are not for use. */
+    MONTH_TAX,
+    MONTH_CREDIT,
     MONTH_KIND_N_
 };
 const char *month_kind_name(enum month_kind k);
@@ -80,6 +85,14 @@ struct month_provider {
     i128 corrections_pusd, charged_pusd;
 };
 
+/* What an invoice has beyond its amount in USD. Most have none of it. */
+struct month_terms {
+    bool is_additional;    /* An earlier invoice of its providers has their use. */
+    struct slice currency; /* "" for USD. */
+    i128 total;            /* In that currency, with 12 decimals. */
+    i128 rate;             /* USD for one unit of it, with MONTH_RATE_DECIMALS. */
+};
+
 struct month_invoice {
     uint32_t month, number; /* From 1 in each month. */
     uint32_t booked_in;     /* The month that has its corrections. */
@@ -89,6 +102,7 @@ struct month_invoice {
     i128 amount_pusd, ledger_pusd;
     uint64_t digest;        /* Of its corrections. */
     struct slice providers; /* Each is followed by a zero byte. */
+    struct month_terms terms;
 };
 
 struct month_close {
@@ -142,7 +156,9 @@ struct month_cmd {
     size_t n_providers;
     struct month_correction *corrections;
     size_t n_corrections;
+    struct month_terms terms;
 };
+uint32_t month_cmd_level(const struct month_cmd *m); /* The feature level that it needs. */
 void month_cmd_encode(const struct month_cmd *m, struct buf *out);
 
 /* The result's revision is twice the invoice's number, plus one if nothing was changed. */

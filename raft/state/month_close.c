@@ -1,5 +1,6 @@
 /* CMD_MONTH: closes a month for the providers of one invoice, or for good. */
 #include "base/check.h"
+#include "base/split.h"
 #include "raft/state/credit.h"
 #include "raft/state/month_account.h"
 #include "raft/state/month_i.h"
@@ -43,6 +44,17 @@ void month_cmd_encode(const struct month_cmd *m, struct buf *out)
         record_add_text(out, m->providers[i]);
     }
     month_cmd_encode_corrections(m, out);
+    month_terms_add(out, &m->terms);
+}
+
+uint32_t month_cmd_level(const struct month_cmd *m)
+{
+    bool is_new = m->terms.is_additional || m->terms.currency.n > 0;
+
+    for (size_t i = 0; i < m->n_corrections; i++) {
+        is_new = is_new || m->corrections[i].kind >= MONTH_PURCHASE;
+    }
+    return is_new ? MONTH_LEVEL_INVOICES : CMD_LEVEL_MONTH;
 }
 
 static struct slice month_cmd_text(struct record_reader *r, size_t max)
@@ -86,6 +98,7 @@ static void month_cmd_decode_corrections(struct month_closing *x, struct record_
     x->invoice.digest = slice_hash(r->rest, 0);
     m->n_corrections = record_u32(r);
     if (m->n_corrections > MONTH_CORRECTIONS_MAX) {
+        m->n_corrections = 0;
         r->bad = true;
         return;
     }
@@ -99,8 +112,8 @@ static void month_cmd_decode_corrections(struct month_closing *x, struct record_
         k->model = month_cmd_text(r, USAGE_TEXT_BYTES_MAX);
         k->note = month_cmd_text(r, MONTH_NOTE_BYTES_MAX);
         k->pusd = month_cmd_amount(r);
-        r->bad = r->bad || k->kind == MONTH_USE || k->kind >= MONTH_ROUNDING ||
-                 !month_cmd_names(m, k->provider);
+        r->bad = r->bad || k->kind == MONTH_USE || k->kind == MONTH_ROUNDING ||
+                 k->kind >= MONTH_KIND_N_ || !month_cmd_names(m, k->provider);
     }
 }
 
@@ -126,6 +139,9 @@ static bool month_cmd_decode(struct month_closing *x)
             r.bad = r.bad || (i > 0 && slice_cmp(m->providers[i - 1], m->providers[i]) >= 0);
         }
         month_cmd_decode_corrections(x, &r);
+        m->terms = month_terms_read(&r);
+        r.bad = r.bad || (x->f->s.level < MONTH_LEVEL_INVOICES &&
+                          month_cmd_level(m) >= MONTH_LEVEL_INVOICES);
     } else if (m->op != MONTH_OP_CLOSE) {
         return false;
     }
@@ -162,6 +178,9 @@ static void month_check_names(const struct month_closing *x, struct fsm_result *
         if (name.n > 0 && !month_provider_get(x->f, m->month, name, &provider) &&
             !fsm_get(x->f, KIND_PROVIDER, name, NULL)) {
             fsm_result_fail(ret, Q_ENOTFOUND, "There is no provider %.*s.", SLICE_FMT(name));
+        } else if (m->terms.is_additional && (name.n == 0 || provider.invoice == 0)) {
+            fsm_result_fail(ret, Q_ENOTFOUND,
+                            "An additional invoice needs a first one for each of its providers.");
         }
     }
     for (size_t i = 0; i < m->n_corrections; i++) {
@@ -182,7 +201,7 @@ static void month_check_sums(const struct month_closing *x, struct fsm_result *r
 
     for (size_t i = 0; i < m->n_providers; i++) {
         (void)month_provider_get(x->f, m->month, m->providers[i], &p);
-        ledger += p.ledger_pusd;
+        ledger += m->terms.is_additional ? 0 : p.ledger_pusd;
     }
     for (size_t i = 0; i < m->n_corrections; i++) {
         total += m->corrections[i].pusd;
@@ -200,11 +219,31 @@ static void month_check_sums(const struct month_closing *x, struct fsm_result *r
     }
 }
 
-/* Finds the invoice that one of the providers has already. */
+static bool month_shares_provider(const struct month_cmd *m, struct slice providers)
+{
+    bool shares = false;
+
+    while (providers.n > 0 && !shares) {
+        shares = month_cmd_names(m, split_next(&providers, 0));
+    }
+    return shares;
+}
+
+/* Finds the providers' invoice of the same id. Failing that, a first invoice finds the one that
+ * has closed any of them. */
 static bool month_find_invoice(const struct month_closing *x, struct month_invoice *ret)
 {
     struct month_provider p = {0};
 
+    for (uint32_t i = 1; month_invoice_get(x->f, x->m.month, i, ret); i++) {
+        if ((ret->terms.is_additional || x->m.terms.is_additional) && ret->replaced_by == 0 &&
+            slice_eq(ret->id, x->m.id) && month_shares_provider(&x->m, ret->providers)) {
+            return true;
+        }
+    }
+    if (x->m.terms.is_additional) {
+        return false;
+    }
     for (size_t i = 0; i < x->m.n_providers && p.invoice == 0; i++) {
         (void)month_provider_get(x->f, x->m.month, x->m.providers[i], &p);
     }
@@ -221,6 +260,10 @@ static void month_check_existing(const struct month_closing *x, const struct mon
         fsm_result_fail(ret, MONTH_HAS_INVOICE,
                         "One of these providers has the invoice %.*s, which names other providers.",
                         SLICE_FMT(old->id));
+    } else if (old->terms.is_additional != now->terms.is_additional) {
+        fsm_result_fail(ret, MONTH_HAS_INVOICE, "The invoice %.*s is booked as %s already.",
+                        SLICE_FMT(old->id),
+                        old->terms.is_additional ? "an additional one" : "the providers' first");
     } else if (slice_eq(old->id, now->id) && old->amount_pusd == now->amount_pusd &&
                (!is_replacing || old->digest == now->digest)) {
         ret->revision = 2 * (uint64_t)old->number + 1;
@@ -322,7 +365,8 @@ static void month_book_rounding(struct month_closing *x)
     size_t n = 0;
 
     table_init(&shares, &type);
-    for (struct slice at = SLICE(""); month_line_next(x->f, m->month, NULL, &at, &l);) {
+    for (struct slice at = SLICE("");
+         !m->terms.is_additional && month_line_next(x->f, m->month, NULL, &at, &l);) {
         if (l.kind == MONTH_USE && month_cmd_names(m, l.provider)) {
             month_share_add(&shares, l.team, l.sums.cost_pusd);
         }
@@ -400,7 +444,7 @@ static void month_book_invoice(struct month_closing *x, const struct month_invoi
         month_invoice_put(x->f, &other);
         month_reverse(x, old);
     }
-    for (size_t i = 0; i < m->n_providers; i++) {
+    for (size_t i = 0; i < m->n_providers && !m->terms.is_additional; i++) {
         (void)month_provider_get(x->f, m->month, m->providers[i], &p);
         p.invoice = invoice->number;
         month_provider_put(x->f, &p);
@@ -436,7 +480,8 @@ static void month_apply_invoice(struct month_closing *x, struct fsm_result *ret)
                                         .amount_pusd = m->amount_pusd,
                                         .ledger_pusd = m->ledger_pusd,
                                         .digest = x->invoice.digest,
-                                        .providers = month_join_providers(m, &x->f->arena)};
+                                        .providers = month_join_providers(m, &x->f->arena),
+                                        .terms = m->terms};
     if (has_old) {
         month_check_existing(x, &old, ret);
     } else if (m->op == MONTH_OP_REPLACE) {

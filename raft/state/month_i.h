@@ -35,6 +35,9 @@ const struct table_rec *month_next(const struct fsm *f, const struct month_key *
 const struct table_rec *month_get(const struct fsm *f, const struct month_key *k);
 void month_put(struct fsm *f, const struct month_key *k); /* With the value in f->value. */
 void month_add_signed(struct buf *b, i128 v);
+/* Terms end a command or a record, and take no bytes if there are none. */
+void month_terms_add(struct buf *b, const struct month_terms *t);
+struct month_terms month_terms_read(struct record_reader *r);
 
 /* A write invalidates the texts of all records that were read before it. */
 bool month_line_get(const struct fsm *f, struct month_line *l); /* Fills in the sums. */

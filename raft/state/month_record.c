@@ -10,6 +10,9 @@ static const struct {
     [MONTH_UNCONFIRMED] = {"unconfirmed", "Presumed or unconfirmed charges"},
     [MONTH_OTHER] = {"other", "Other correction"},
     [MONTH_ROUNDING] = {"rounding", "Rounding to whole cents"},
+    [MONTH_PURCHASE] = {"purchase", "Purchase"},
+    [MONTH_TAX] = {"tax", "Tax"},
+    [MONTH_CREDIT] = {"credit", "Credit from the vendor"},
 };
 
 const char *month_kind_name(enum month_kind k)
@@ -301,6 +304,31 @@ bool month_provider_next(const struct fsm *f, uint32_t month, struct slice *at,
 
 /* --- invoices and the final close --- */
 
+void month_terms_add(struct buf *b, const struct month_terms *t)
+{
+    if (t->is_additional || t->currency.n > 0) {
+        buf_add_u8(b, t->is_additional);
+        record_add_text(b, t->currency.n > 0 ? t->currency : SLICE(""));
+        month_add_signed(b, t->total);
+        month_add_signed(b, t->rate);
+    }
+}
+
+struct month_terms month_terms_read(struct record_reader *r)
+{
+    struct month_terms t = {.currency = SLICE("")};
+
+    if (r->rest.n > 0) {
+        t.is_additional = record_bool(r);
+        t.currency = record_text(r);
+        t.total = record_signed(r);
+        t.rate = record_signed(r);
+        r->bad =
+            r->bad || (t.currency.n != strlen("EUR") && (t.currency.n > 0 || !t.is_additional));
+    }
+    return t;
+}
+
 static int month_invoice_read(struct slice key, struct slice value, struct month_invoice *i)
 {
     struct record_reader k = month_key_read(key, &i->month), v = {value, false};
@@ -315,6 +343,7 @@ static int month_invoice_read(struct slice key, struct slice value, struct month
     i->ledger_pusd = record_signed(&v);
     i->digest = record_u64(&v);
     i->providers = record_text(&v);
+    i->terms = month_terms_read(&v);
     if (record_end(&k) != 0 || (i->replaced_by != 0 && i->replaced_by <= i->number) ||
         i->id.n > MONTH_ID_BYTES_MAX || i->at_ms < 0 || i->at_ms > FSM_TIME_MS_MAX) {
         return Q_EPROTO;
@@ -359,6 +388,7 @@ void month_invoice_put(struct fsm *f, const struct month_invoice *i)
     month_add_signed(v, i->ledger_pusd);
     buf_add_u64le(v, i->digest);
     record_add_text(v, i->providers);
+    month_terms_add(v, &i->terms);
     month_put(f, &k);
 }
 

@@ -5,6 +5,7 @@
 #include "base/jsonw.h"
 #include "node/admin/api/credit.h"
 #include "raft/state/fsm_person.h"
+#include "raft/state/month.h"
 #include "raft/table/record.h"
 
 #define CREDIT_PAGE 1000
@@ -152,6 +153,7 @@ void credit_write_entry(struct call *c, struct jsonw *w, struct slice name,
     write_or_null(w, "customer", a.customer);
     write_usd(w, "amount", e->amount);
     write_time(w, "at", e->t_ms);
+    jsonw_kstr(w, "booked_in", month_text(e->month, (char[MONTH_TEXT_BYTES]){0}));
     if (c->within.n == 0) {
         jsonw_kslice(w, "who", e->who);
         jsonw_kslice(w, "reason", e->reason);

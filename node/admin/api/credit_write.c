@@ -1,11 +1,12 @@
 /* Changes of prepaid credit.
  *
- *   POST credit/entries  {"type", "budget", "customer", "amount", "id", "reason"}
+ *   POST credit/entries  {"type", "budget", "customer", "amount", "id", "reason", "at"}
  *                        or {"entries": [...]}
  *   POST credit/release  {"node", "budget", "reason"}
  *   POST credit/resume   {"reason"} */
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/jsonw.h"
 #include "base/spec/field.h"
 #include "node/admin/api/credit.h"
@@ -13,6 +14,7 @@
 /* A refund waits for nodes to return their leases, and for short requests to end. */
 #define CREDIT_RETRY_MS 100
 #define CREDIT_RETRIES  30
+#define CREDIT_AHEAD_MS 86400000 /* A date without a zone may be so far ahead of UTC. */
 
 struct credit_call { /* In the call's arena. */
     struct call *call;
@@ -130,12 +132,14 @@ static void credit_on_retry(struct timer *t)
 
 static void credit_run(struct call *c)
 {
-    if (fsm_level(consensus_fsm(c->api->cfg.consensus)) >= CMD_LEVEL_CREDIT) {
+    if (fsm_level(consensus_fsm(c->api->cfg.consensus)) >= credit_cmd_level(&credit_of(c)->cmd)) {
         timer_init(&credit_of(c)->retry, c->api->cfg.finder->confirmer->loop, credit_on_retry);
         credit_submit(c);
     } else if (!call_awaits_level(c, credit_run)) {
-        call_error(c, 409, "conflict",
-                   "Prepaid credit is available once all nodes run this version.");
+        call_error(c, 409, "conflict", "%s available once all nodes run this version.",
+                   credit_cmd_level(&credit_of(c)->cmd) == CREDIT_LEVEL_SHOP
+                       ? "Chargebacks and dated entries are"
+                       : "Prepaid credit is");
     }
 }
 
@@ -202,7 +206,7 @@ static bool read_kind(struct slice text, enum credit_kind *ret, struct errmsg *e
             return true;
         }
     }
-    errmsg_set(err, "type: expected top_up, refund, charge or reversal");
+    errmsg_set(err, "type: expected top_up, refund, chargeback, charge or reversal");
     return false;
 }
 
@@ -223,21 +227,33 @@ static bool read_amount(struct slice text, struct credit_order *o, struct errmsg
     return false;
 }
 
+static bool read_date(struct call *c, struct slice text, int64_t *ret_ms, struct errmsg *err)
+{
+    if (text.n == 0 ||
+        (civil_parse_any(arena_strdup(&c->arena, text), ret_ms) == 0 && *ret_ms > 0 &&
+         *ret_ms <= clock_wall_ms(clock_system()) + CREDIT_AHEAD_MS)) {
+        return true;
+    }
+    errmsg_set(err, "at: expected a time that is not in the future, such as 2026-11-30T14:00:00Z");
+    return false;
+}
+
 /* @header_id is "" if there is no Idempotency-Key. */
 static bool read_order(struct call *c, yyjson_val *obj, struct slice header_id, struct buf *entries,
                        struct errmsg *err)
 {
     struct credit_order o = {.amount = 0};
-    struct slice type = SLICE(""), amount = SLICE("");
+    struct slice type = SLICE(""), amount = SLICE(""), at = SLICE("");
     const struct member_rule rules[] = {{"type", NAME_BYTES_MAX, false, &type},
                                         {"budget", NAME_BYTES_MAX, true, &o.budget},
                                         {"customer", NAME_BYTES_MAX, false, &o.customer},
                                         {"amount", NAME_BYTES_MAX, true, &amount},
                                         {"id", NAME_BYTES_MAX, false, &o.id},
+                                        {"at", NAME_BYTES_MAX, false, &at},
                                         {"reason", CMD_REASON_BYTES_MAX, false, &o.reason}};
 
     if (!read_members(c, obj, rules, ARRAY_LEN(rules), err) || !read_kind(type, &o.kind, err) ||
-        !read_amount(amount, &o, err)) {
+        !read_amount(amount, &o, err) || !read_date(c, at, &o.at_ms, err)) {
         return false;
     }
     /* Some clients put a new Idempotency-Key on each request, so the body's id comes first. */

@@ -218,6 +218,17 @@ static void months_on_closed(struct submit *s)
     call_answer(c, 200);
 }
 
+/* During an upgrade, an invoice with tax is still booked, as the release before did it. */
+static bool months_fit_level(struct month_cmd *m, uint32_t level)
+{
+    for (size_t i = 0; level < MONTH_LEVEL_INVOICES && i < m->n_corrections; i++) {
+        struct month_correction *k = &m->corrections[i];
+
+        k->kind = k->kind >= MONTH_PURCHASE ? MONTH_OTHER : k->kind;
+    }
+    return month_cmd_level(m) <= level;
+}
+
 static void months_run_close(struct call *c)
 {
     struct months_call *m = months_call(c);
@@ -229,6 +240,13 @@ static void months_run_close(struct call *c)
         return;
     }
     months_read_state(c);
+    if (!months_fit_level(&m->cmd, fsm_level(m->report.fsm))) {
+        call_error(c, 409, "conflict",
+                   "Additional invoices and other currencies need feature level %d. Upgrade every "
+                   "node and run `quoratectl cluster finalize`.",
+                   MONTH_LEVEL_INVOICES);
+        return;
+    }
     m->cmd.month = m->report.month;
     m->cmd.zone = m->report.zone;
     if (!month_begins_ms(&m->report, m->cmd.month + 1, m->cmd.zone, &m->cmd.ends_ms)) {

@@ -5,6 +5,10 @@
 #include "base/limits.h"
 #include "base/spec/field.h"
 
+#define INVOICE_RATE_ONE  ((i128)1000000000) /* 1, with MONTH_RATE_DECIMALS. */
+#define INVOICE_RATE_MAX  (1000 * INVOICE_RATE_ONE)
+#define INVOICE_TOTAL_MAX ((i128)PUSD_PER_USD * 10000000000000)
+
 struct invoice_body {
     struct month_cmd cmd;
     bool recovered, replace;
@@ -27,7 +31,7 @@ static void invoice_read_usd(struct field_reader *r, const struct field_at *at,
 
 static const struct field invoice_correction_rows[] = {
     {"kind", FIELD_WORD, FIELD_REQUIRED, FIELD_AT(month_correction, kind),
-     .values = "outside price unconfirmed other"},
+     .values = "outside price unconfirmed other purchase tax credit"},
     {"amount_usd", FIELD_DECIMAL, FIELD_REQUIRED, FIELD_AT(month_correction, pusd), INVOICE_USD},
     {"team", FIELD_TEXT, FIELD_AT(month_correction, team), NAME_BYTES_MAX},
     {"provider", FIELD_TEXT, FIELD_AT(month_correction, provider), NAME_BYTES_MAX},
@@ -54,6 +58,7 @@ static void invoice_read_corrections(struct field_reader *r, const struct field_
 
         field_read(r, &(struct field_at){at, NULL, i}, &invoice_correction_table, item, k);
         k->kind += MONTH_OUTSIDE;
+        k->kind += k->kind >= MONTH_ROUNDING; /* That one is not for callers. */
     }
 }
 
@@ -91,12 +96,46 @@ static const struct field invoice_rows[] = {
      .item = &(const struct field){"", FIELD_OBJECT, .table = &invoice_correction_table},
      .values = "a list of at most 4096 corrections"},
     {"replace", FIELD_BOOL, FIELD_AT(invoice_body, replace)},
+    {"additional", FIELD_BOOL, FIELD_AT(invoice_body, cmd.terms.is_additional)},
+    {"currency", FIELD_TEXT, FIELD_AT(invoice_body, cmd.terms.currency), 3},
+    {"total", FIELD_DECIMAL, FIELD_AT(invoice_body, cmd.terms.total), .read = invoice_read_usd,
+     .values = "an amount in the currency, such as 1200.50"},
+    {"rate", FIELD_DECIMAL, FIELD_AT(invoice_body, cmd.terms.rate), .read = invoice_read_usd,
+     .values = "the USD for one unit of the currency, such as 1.08"},
 };
 static const struct field_table invoice_table = {FIELD_ROWS(invoice_rows)};
 
 static int invoice_name_cmp(const void *a, const void *b)
 {
     return slice_cmp(*(const struct slice *)a, *(const struct slice *)b);
+}
+
+/* The amount in USD is what is booked. It must be the total at the rate, but for the roundings of
+ * both to their last digits. */
+static void invoice_check_currency(struct field_reader *r, const struct field_at *at,
+                                   struct month_cmd *m)
+{
+    struct month_terms *t = &m->terms;
+    const i128 size = i128_max(t->total, -t->total);
+    bool is_code = t->currency.n == strlen("EUR") && !slice_eq(t->currency, SLICE("USD"));
+    i128 gap;
+
+    if (t->currency.n == 0 && t->total == 0 && t->rate == 0) {
+        return;
+    }
+    for (size_t i = 0; i < t->currency.n; i++) {
+        is_code = is_code && t->currency.p[i] >= 'A' && t->currency.p[i] <= 'Z';
+    }
+    t->rate /= PUSD_PER_USD / INVOICE_RATE_ONE;
+    if (!is_code || t->rate <= 0 || t->rate > INVOICE_RATE_MAX || size > INVOICE_TOTAL_MAX) {
+        field_fail(r, at,
+                   "expected a currency other than USD, such as EUR, with its total and rate");
+        return;
+    }
+    gap = t->total * t->rate / INVOICE_RATE_ONE - m->amount_pusd;
+    if (i128_max(gap, -gap) > PUSD_PER_CENT + (size + t->rate * PUSD_PER_CENT) / INVOICE_RATE_ONE) {
+        field_fail(r, at, "amount_usd is not the total at that rate");
+    }
 }
 
 /* Fills in the defaults, and sorts the providers as the command needs them. */
@@ -107,6 +146,7 @@ static void invoice_complete(struct field_reader *r, const struct field_at *at,
     const struct slice first = m->providers[0];
 
     m->op = b->replace ? MONTH_OP_REPLACE : MONTH_OP_INVOICE;
+    invoice_check_currency(r, at, m);
     if (b->recovered) {
         m->providers[m->n_providers++] = SLICE("");
     }

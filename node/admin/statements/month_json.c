@@ -107,6 +107,13 @@ void month_json_invoice(const struct month_invoice *i, struct jsonw *w)
     month_json_usd(w, "amount_usd", i->amount_pusd);
     month_json_usd(w, "ledger_usd", i->ledger_pusd);
     month_json_usd(w, "corrections_usd", i->amount_pusd - i->ledger_pusd);
+    jsonw_kbool(w, "additional", i->terms.is_additional);
+    if (i->terms.currency.n > 0) {
+        jsonw_kslice(w, "currency", i->terms.currency);
+        month_json_usd(w, "total", i->terms.total);
+        jsonw_kstr(w, "rate",
+                   amount_text(i->terms.rate, MONTH_RATE_DECIMALS, (char[AMOUNT_TEXT_BYTES]){0}));
+    }
     month_json_month(w, "booked_in", i->booked_in);
     month_json_time(w, "closed_at", i->at_ms);
     jsonw_kslice(w, "closed_by", i->who);

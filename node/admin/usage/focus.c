@@ -109,6 +109,17 @@ static struct slice focus_describe(const struct slice *v, const struct usage_boo
     return v[FOCUS_MODEL].n > 0 ? v[FOCUS_MODEL] : SLICE("Charges recovered after a crash");
 }
 
+static const char *focus_category(const struct usage_booking *b)
+{
+    static const char *const own[MONTH_KIND_N_] = {
+        [MONTH_PURCHASE] = "Purchase", [MONTH_TAX] = "Tax", [MONTH_CREDIT] = "Credit"};
+
+    if (b->entry == USAGE_ENTRY_USE) {
+        return "Usage";
+    }
+    return b->kind < MONTH_KIND_N_ && own[b->kind] != NULL ? own[b->kind] : "Adjustment";
+}
+
 /* FOCUS reserves the class Correction for charges that correct an earlier billing period. */
 static void focus_charge(const struct slice *v, const struct usage_booking *b,
                          const struct usage_sums *s, struct jsonw *w)
@@ -126,14 +137,14 @@ static void focus_charge(const struct slice *v, const struct usage_booking *b,
         quantity = slice_str(digits);
         unit = slice_str(tokens > 0 ? "Tokens" : "Requests");
     }
-    jsonw_kstr(w, "ChargeCategory", is_use ? "Usage" : "Adjustment");
+    jsonw_kstr(w, "ChargeCategory", focus_category(b));
     focus_text(w, "ChargeClass", slice_str(is_later ? "Correction" : ""));
     focus_text(w, "ChargeDescription", focus_describe(v, b));
     jsonw_kstr(w, "ChargeFrequency", is_use ? "Usage-Based" : "One-Time");
     focus_text(w, "ConsumedQuantity", quantity);
     focus_text(w, "ConsumedUnit", unit);
-    focus_text(w, "PricingQuantity", quantity);
-    focus_text(w, "PricingUnit", unit);
+    focus_text(w, "PricingQuantity", b->kind == MONTH_PURCHASE ? SLICE("1.0") : quantity);
+    focus_text(w, "PricingUnit", b->kind == MONTH_PURCHASE ? SLICE("Units") : unit);
 }
 
 static void focus_service(const struct slice *v, struct slice invoice, struct jsonw *w)
@@ -153,8 +164,6 @@ static void focus_service(const struct slice *v, struct slice invoice, struct js
 void focus_write(struct focus *f, const struct slice values[FOCUS_VALUES],
                  const struct usage_group *g, struct jsonw *w)
 {
-    /* A negotiated discount is in all three, and nothing is paid in advance. */
-    static const char *const costs[] = {"BilledCost", "EffectiveCost", "ContractedCost"};
     const struct usage_sums *s = &g->sums;
     const struct usage_booking booking = usage_booking_read(values[FOCUS_BOOKING]);
 
@@ -163,9 +172,10 @@ void focus_write(struct focus *f, const struct slice values[FOCUS_VALUES],
     jsonw_kstr(w, "BillingAccountName", "Quorate");
     jsonw_kstr(w, "BillingCurrency", "USD");
     focus_periods(f, values, booking.used_in, w);
-    for (size_t i = 0; i < ARRAY_LEN(costs); i++) {
-        focus_usd(w, costs[i], s->cost_pusd);
-    }
+    /* A negotiated discount is in all three. A purchase takes effect as the use that it pays for. */
+    focus_usd(w, "BilledCost", s->cost_pusd);
+    focus_usd(w, "EffectiveCost", booking.kind == MONTH_PURCHASE ? 0 : s->cost_pusd);
+    focus_usd(w, "ContractedCost", s->cost_pusd);
     focus_usd(w, "ListCost", usage_sums_list(s));
     focus_service(values, booking.invoice, w);
     focus_charge(values, &booking, s, w);

@@ -271,6 +271,27 @@ static void text_teams(yyjson_val *event, struct buf *out)
     }
 }
 
+static void text_losses(yyjson_val *event, bool is_held, struct buf *out)
+{
+    const struct slice more = price_event_get(event, "more_losses");
+    yyjson_val *loss;
+    size_t i, n;
+
+    yyjson_arr_foreach(yyjson_obj_get(event, "losses"), i, n, loss)
+    {
+        buf_printf(
+            out, "\nRate card %.*s %s %.*s/%.*s at a loss: %.*s $%.*s/Mtok, which costs $%.*s.",
+            SLICE_FMT(price_event_get(loss, "ratecard")), is_held ? "would sell" : "sells",
+            SLICE_FMT(price_event_get(loss, "provider")), SLICE_FMT(price_event_get(loss, "model")),
+            SLICE_FMT(price_event_get(loss, "tokens")),
+            SLICE_FMT(price_event_get(loss, "charged_usd_per_mtok")),
+            SLICE_FMT(price_event_get(loss, "cost_usd_per_mtok")));
+    }
+    if (more.n > 0) {
+        buf_printf(out, " There are %.*s more such losses.", SLICE_FMT(more));
+    }
+}
+
 bool price_event_text(yyjson_val *event, struct buf *out)
 {
     const struct slice type = price_event_get(event, "type");
@@ -293,6 +314,7 @@ bool price_event_text(yyjson_val *event, struct buf *out)
     }
     text_models(event, text_changed_model, out);
     text_teams(event, out);
+    text_losses(event, is_held, out);
     buf_add_str(out,
                 is_held ? "\nDecide in the dashboard, or start with: quoratectl prices held" : "");
     return true;

@@ -129,6 +129,9 @@ static void slack_text(yyjson_val *event, struct buf *out)
                        ? "Customer {customer} has {balance} USD of credit left in budget {budget}."
                        : "Budget {budget} has {balance} USD of credit left.",
                    event, out);
+        if (yyjson_obj_get(event, "refused") != NULL) {
+            buf_add_str(out, " That was too little for a request.");
+        }
         return;
     }
     for (size_t i = 0; i < ARRAY_LEN(patterns); i++) {

@@ -17,6 +17,7 @@ q_library(node_gov_lease
           parts.c
           quota.c
           raise.c
+          refused.c
           register.c
           retire.c
           sizes.c

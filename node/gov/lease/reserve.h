@@ -171,6 +171,8 @@ typedef void (*gov_each_cb)(void *owner, int status, const char *why);
 struct gov_each *gov_each(struct gov_worker *w, const struct view_each *what, gov_each_cb cb,
                           void *owner);
 void gov_each_cancel(struct gov_each *e);
+/* Reports that the prepaid @account had too little for a request, which has failed for good. */
+void gov_credit_refused(struct gov_worker *w, struct slice account);
 /* The first budget of the path that is as near its end as it says, and then has another route;
  * NULL: none, as far as this node knows. */
 const struct view_budget *gov_near_end(struct gov_worker *w, const struct view_path *p);

@@ -377,6 +377,11 @@ static void worker_park_expired(struct timer *t)
 
     const struct view_budget *spent = registered ? worker_spent(r->worker, r) : NULL;
 
+    if (spent == NULL && r->reprieve_ms > 0) {
+        timer_start(&r->park, r->reprieve_ms);
+        r->reprieve_ms = 0;
+        return;
+    }
     worker_unpark(r);
     worker_let_next(r->worker, a);
     if (spent != NULL) {
@@ -559,6 +564,7 @@ struct reservation *gov_reserve(struct gov_worker *w, const struct gov_reserve *
         if (queue != NULL) {
             worker_is_short_of(r, queue);
         }
+        r->reprieve_ms = worker_spent(w, r) != NULL ? q->park_ms : 0;
         /* A certain refusal still goes through the timer: never from inside this call. */
         worker_park(r, worker_waits_in_vain(w, r) ? 0 : q->park_ms);
     }

@@ -117,6 +117,7 @@ struct reservation {
     struct gov_ticket *ticket;          /* Parked under several hard budgets; else NULL. */
     struct timer park;
     uint64_t parked_us;
+    uint64_t reprieve_ms; /* Its wait, should credit arrive just before a certain refusal. */
     struct list queue; /* Parked: in one of its worker's queues, */
     uint64_t queue_no; /* and its place in the order of arrival. */
     /* References to the budgets in @path that are newer than @view. */

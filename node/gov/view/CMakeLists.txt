@@ -26,7 +26,7 @@ q_library(node_gov_view
           view_personal.c
           view_prices.c
           view_profile.c
-          view_rates.c
+          view_rates.c view_free.c
           view_route.c
           view_scope.c
           view_connection.c view_secret.c

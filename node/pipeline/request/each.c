@@ -3,6 +3,7 @@
  * limited like all later ones. */
 #include "base/json.h"
 #include "base/limits.h"
+#include "node/gov/view/view_free.h"
 #include "node/pipeline/request/req.h"
 
 #define EACH_POLL_MS 2 /* The view follows the commit after one turn of the raft loop. */
@@ -26,6 +27,7 @@ static enum step_result each_fail(struct req *r, int status, const char *why)
                        "continue.",
                        SLICE_FMT(w->what.prepaid->spec.each), SLICE_FMT(w->what.value),
                        SLICE_FMT(w->what.name));
+        gov_credit_refused(r->worker->gov, fsm_each_name(r->arena, w->what.name, w->what.value));
         r->error.http_is_set = true;
         r->error.should_retry = 0;
         return STEP_REFUSED;
@@ -181,6 +183,11 @@ static enum step_result each_await(struct req *r, bool is_charged, i128 (*estima
     if (w->created) {
         timer_start(&w->timer, EACH_POLL_MS);
         return STEP_WAIT;
+    }
+    /* A free model needs no credit. The instance still refuses whatever does have a price. */
+    if (lacking.prepaid != NULL && view_free_model(r->view, r->caller.key, &r->caller.attribution,
+                                                   loop_cluster_ms(r->worker->loop), r->arena)) {
+        lacking.prepaid = NULL;
     }
     if (lacking.prepaid != NULL && estimate != NULL) {
         lacking.bound = estimate(r);

@@ -22,6 +22,18 @@
 
 /* --- the driver --- */
 
+/* Only here is it certain that no lower output limit and no other target has served the request. */
+static void req_report_no_credit(const struct req *r)
+{
+    for (size_t i = 0; r->error.budget != NULL && i < r->budgets.n; i++) {
+        const struct view_budget *b = r->budgets.budgets[i];
+
+        if (b->spec.prepaid && slice_eq(b->name, slice_str(r->error.budget))) {
+            gov_credit_refused(r->worker->gov, b->name);
+        }
+    }
+}
+
 /* The last step of every request. It sends the error, if any, and then waits for the exchange to
  * close. */
 static enum step_result req_close(struct req *r)
@@ -32,6 +44,7 @@ static enum step_result req_close(struct req *r)
     if (r->error.http != 0 && !r->responded) {
         r->responded = true;
         r->body.discard = r->body.discard || !r->body.done;
+        req_report_no_credit(r);
         req_send_error(r);
     }
     return STEP_WAIT;

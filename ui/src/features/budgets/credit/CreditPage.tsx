@@ -14,7 +14,7 @@ import { refund, release, topUp } from './actions';
 import { Suspension } from './CreditList';
 import { Account, Credit, CreditBudget, Entry } from './model';
 
-const ENTRY_TYPES = { top_up: 'Top-up', refund: 'Refund', charge: 'Charge', reversal: 'Reversal' };
+const ENTRY_TYPES = { top_up: 'Top-up', refund: 'Refund', chargeback: 'Chargeback', charge: 'Charge', reversal: 'Reversal' };
 
 const ENTRY_COLUMNS: Column<Entry>[] = [
   { id: 'at', title: 'Time', width: 160, sort: false, value: ({ at }) => at, cell: ({ at }) => <Time at={at} /> },

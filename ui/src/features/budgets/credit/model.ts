@@ -9,7 +9,7 @@ export interface Account extends Sums { budget: string; customer: string | null;
 
 export interface Entry {
   id: string;
-  type: 'top_up' | 'refund' | 'charge' | 'reversal';
+  type: 'top_up' | 'refund' | 'chargeback' | 'charge' | 'reversal';
   amount: string;
   at: string;
   who: string;
