@@ -100,9 +100,10 @@ static void losses_write(struct losses *l, struct slice card, const struct in_us
     jsonw_obj_end(l->w);
 }
 
-/* A fixed price is reported whenever its loss grows. A discount that was a loss before is meant. */
-static void losses_check(struct losses *l, const struct losses_card *c, const struct spec_rate *rate,
-                         const struct in_use_model *m, const struct effect_price prices[2])
+/* A fixed price is reported whenever its loss grows. An earlier loss by a discount is meant. */
+static void losses_check(struct losses *l, const struct losses_card *c,
+                         const struct spec_rate *rate, const struct in_use_model *m,
+                         const struct effect_price prices[2])
 {
     for (size_t kind = 0; kind < LOSSES_KINDS; kind++) {
         const struct losses_margin was = losses_margin(&c->spec, rate, prices[0], kind),

@@ -90,7 +90,7 @@ void credit_refused(struct fsm *f, const struct credit_cmd *c)
     }
 }
 
-/* Here, only a charge raises the event. What is presumed is left out of the comparison, because a crash
+/* Only a charge counts here. What is presumed is left out of the comparison, because a crash
  * must not trigger a customer's automatic top-up. */
 void credit_follow(struct fsm *f, struct ledger_at *at)
 {

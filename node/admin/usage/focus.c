@@ -172,7 +172,7 @@ void focus_write(struct focus *f, const struct slice values[FOCUS_VALUES],
     jsonw_kstr(w, "BillingAccountName", "Quorate");
     jsonw_kstr(w, "BillingCurrency", "USD");
     focus_periods(f, values, booking.used_in, w);
-    /* A negotiated discount is in all three. A purchase takes effect as the use that it pays for. */
+    /* All three have a negotiated discount. A purchase takes effect as the use that it buys. */
     focus_usd(w, "BilledCost", s->cost_pusd);
     focus_usd(w, "EffectiveCost", booking.kind == MONTH_PURCHASE ? 0 : s->cost_pusd);
     focus_usd(w, "ContractedCost", s->cost_pusd);

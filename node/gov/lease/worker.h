@@ -118,8 +118,8 @@ struct reservation {
     struct timer park;
     uint64_t parked_us;
     uint64_t reprieve_ms; /* Its wait, should credit arrive just before a certain refusal. */
-    struct list queue; /* Parked: in one of its worker's queues, */
-    uint64_t queue_no; /* and its place in the order of arrival. */
+    struct list queue;    /* Parked: in one of its worker's queues, */
+    uint64_t queue_no;    /* and its place in the order of arrival. */
     /* References to the budgets in @path that are newer than @view. */
     const struct view_budget *revived[VIEW_EACH_MAX];
     size_t n_revived;
