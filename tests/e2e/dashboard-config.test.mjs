@@ -431,6 +431,22 @@ async function templates() {
   await p.press('Discard');
 }
 
+async function tokenRates() {
+  await cluster.apply({ kind: 'team', name: 'metered', spec: {} },
+    { kind: 'limit', name: 'exact', spec: { match: { team: 'metered' }, tokens_per_minute: 1000 } },
+    { kind: 'limit', name: 'plain', spec: { match: { team: 'metered' }, requests_per_minute: 10 } });
+  await p.go('settings?tab=resources&kind=limit');
+  for (const [name, estimates] of [['exact', undefined], ['plain', true]]) {
+    await p.press(`Edit ${name}`);
+    await field('Tokens per minute').fill('');
+    await field('Tokens per minute').fill('9000');
+    await review();
+    await save();
+    const spec = await specOf(`limits/${name}`);
+    assert.deepEqual([spec.tokens_per_minute, spec.estimate_tokens], [9000, estimates]);
+  }
+}
+
 async function mcpServers(t) {
   const search = tool('search', () => says('found'));
   const server = await mcpServer(t, { name: 'wiki' });
@@ -550,6 +566,7 @@ test('configuration in the dashboard', { skip: BROWSER ? false : 'no browser is 
   await t.test('a late response does not appear in the next dialog', lateResponse);
   await t.test('routes, providers, models, guardrails and alerts show their state', gatewayScreens);
   await t.test('the server accepts every template', templates);
+  await t.test('a new token rate counts use, and an existing one stays exact', tokenRates);
   await t.test('an MCP server is added and pinned, and a changed tool is approved', mcpServers);
   await t.test('a team admin sees only their team, and manages its keys', teamAdmin);
   await t.test('a read-only user is offered no actions', readOnly);
