@@ -104,6 +104,7 @@ set(Q_FOLDERS
     node/prices
     node/auth
     node/mcp
+    node/pricing
     node/pipeline/request
     node/pipeline/call
     node/pipeline/attempt

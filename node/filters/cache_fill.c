@@ -72,7 +72,7 @@ static bool fill_is_worth_storing(const struct cache_filler *f, struct slice res
 {
     struct attempt *a = f->attempt;
 
-    if (a->reservation.clamps > 0 || cache_has_failed(body_of_text(response)) ||
+    if (a->reservation.lowered_for != NULL || cache_has_failed(body_of_text(response)) ||
         finish_is_filtered_in(response) || translate_is_uncertain(a->translation.translator)) {
         return false;
     }

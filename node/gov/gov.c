@@ -108,6 +108,10 @@ int gov_new(const struct gov_cfg *cfg, struct gov **ret, struct errmsg *err)
     view_builder_end_watcher(g->builder, (struct view_end_watcher){gov_on_child_ended, g});
     list_init(&g->revocations);
     counts_init(&g->shared.counts, cfg->master_key);
+    pthread_mutex_init(&g->shared.lines_lock, NULL);
+    for (size_t i = 0; i < GOV_CROWDS; i++) {
+        list_init(&g->shared.lines[i]);
+    }
     lease_init(g);
     register_init(g);
     mcells_init(g);
@@ -282,6 +286,7 @@ void gov_free(struct gov *g)
     timer_stop(&g->register_timer);
     lease_deinit(g);
     counts_deinit(&g->shared.counts);
+    pthread_mutex_destroy(&g->shared.lines_lock);
     mcells_deinit(g);
     parts_forget(g);
     permit_manager_deinit(&g->permits);

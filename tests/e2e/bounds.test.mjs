@@ -143,14 +143,17 @@ test('large requests under a hard budget of 5 USD', { timeout: 300000 }, async (
     vendor.reset({ output: Infinity, hold: () => once(vendor, 'release') });
     const member = await team({ clamp: true });
     const asked = [];
-    for (const i of [0, 1, 2]) {
+    for (const i of [0, 1]) {
       asked.push(member.ask(i, 'counting', [user(context(`subagent ${i}`))]));
       await once(vendor, 'request'); // The earlier ones are still in flight.
     }
+    asked.push(member.ask(2, 'counting', [user(context('subagent 2'))])); // It waits for what they hold.
+    await once(vendor, 'count');
+    vendor.hold = null;
     vendor.emit('release');
     assert.deepEqual((await Promise.all(asked)).map((r) => r.ok), [true, true, true]);
     assert.equal(vendor.limits[0], 128000, 'the limit is not lowered if the counted prompt fits');
-    assert.ok(vendor.limits.every((n) => n >= 4096) && vendor.bill <= 5, `${vendor.limits}: ${vendor.bill} USD`);
+    assert.ok(vendor.limits[1] >= 16384 && vendor.limits[2] >= 4096 && vendor.bill <= 5, `${vendor.limits}: ${vendor.bill} USD`);
   });
 
   await t.test('a count is not used for another prompt or another team', async () => {
@@ -161,7 +164,7 @@ test('large requests under a hard budget of 5 USD', { timeout: 300000 }, async (
     assert.equal((await member.ask(1, 'plain', turns.with(0, user(context('b'))), { max_tokens: 100 })).status, 429);
     assert.equal((await other.ask(0, 'plain', turns, { max_tokens: 100 })).status, 429);
     assert.ok((await member.ask(2, 'plain', turns, { max_tokens: 100 })).ok);
-    assert.match((await member.ask(2, 'plain', turns)).text, /max_tokens \d+ would fit\. The output limit of 128000 tokens is too expensive.*clamp/);
+    assert.match((await member.ask(2, 'plain', turns)).text, /max_tokens \d+ would fit\..* The output limit of 128000 tokens is too expensive.*clamp/);
   });
 
   await t.test('reasoning that one request did not pay for counts in the next', async (subtest) => {

@@ -265,7 +265,7 @@ test('a hard budget asks only for the bounds that it counts; a share is told as 
   assert.equal((await told('share', { max_tokens: 20 }))[0], 200);
   const [, code, why, after] = await told('share');
   assert.deepEqual([code, after], ['budget_exceeded', null]);
-  assert.match(why, /allows for a single request \(max_request_share\); max_tokens 20 would fit\. The output limit of 50 tokens is too expensive/);
+  assert.match(why, /allows for a single request \(max_request_share\); max_tokens 20 would fit\..* The output limit of 50 tokens is too expensive/);
   assert.match((await told('none'))[2], /^The limit none blocks all requests/);
   // What costs nothing needs nothing, whatever is left.
   assert.equal((await told('nothing', { model: 'bill/free' }))[0], 200);

@@ -51,7 +51,7 @@ test('unseen output', async (t) => {
 
   await t.test('reasoning_bounded is suggested only where it may be true', async () => {
     const refusal = async (name, budget) => (await (await (await budgetedTeam(cluster, budget)).ask(name, { max_tokens: 10 })).json()).error.message;
-    assert.match(await refusal('openrouter/moonshotai/kimi-k3', { limit: 0.1 }), /not known to obey.*reasoning_bounded/);
+    assert.match(await refusal('openrouter/moonshotai/kimi-k3', { limit: 0.1 }), /not known to obey.*set allowance/);
     for (const name of ['xai/grok-4.7', 'openrouter/x-ai/grok-4.7', 'alibaba/qwen3.5-plus', 'openrouter/qwen/qwen3.7-plus']) {
       const message = await refusal(name, { limit: 0.1 });
       assert.match(message, /output limit does not cover/);

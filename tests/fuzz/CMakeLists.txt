@@ -46,6 +46,7 @@ q_fuzz(prices JSON SOURCES fuzz_prices.c LINKS base base_spec base_prices node_p
 q_fuzz(prefix JSON SOURCES fuzz_prefix.c LINKS node_bound)
 q_fuzz(settings SOURCES fuzz_settings.c LINKS base client_settings)
 q_fuzz(prompt JSON SOURCES fuzz_prompt.c LINKS base node_prompts)
+q_fuzz(quote SOURCES fuzz_quote.c ../unit/node_pipeline/quote_kit.c LINKS node_pricing)
 q_fuzz(query JSON SOURCES telemetry/fuzz_query.c LINKS base node_model node_scan node_clickhouse node_query)
 q_fuzz(realtime JSON SOURCES fuzz_realtime.c LINKS node_realtime)
 q_fuzz(month SOURCES fuzz_month.c LINKS node_statements)

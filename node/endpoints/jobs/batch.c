@@ -377,7 +377,7 @@ const char *batch_bound(const struct spec_work *w, const struct spec_model *m, s
                              (int64_t)output) +
               (i128)w->requests * m->request_pusd;
     }
-    attempt_bound_set(ret, usd, (int64_t)input, (int64_t)output);
+    quote_set(ret, usd, (int64_t)input, (int64_t)output);
     ret->amount[UNIT_REQUESTS] = w->requests;
     return NULL;
 }

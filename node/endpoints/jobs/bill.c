@@ -1,7 +1,8 @@
 #include "node/endpoints/jobs/bill.h"
 
 #include "base/check.h"
-#include "node/pipeline/attempt/tariff.h"
+#include "node/pipeline/attempt/fees.h"
+#include "node/pricing/tariff.h"
 
 void bill_init(struct bill *b, const struct spec_object *of, const struct spec_model *price)
 {

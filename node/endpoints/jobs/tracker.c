@@ -7,9 +7,8 @@
 #include "node/endpoints/jobs/batch.h"
 #include "node/endpoints/jobs/bill.h"
 #include "node/gov/view/view_output.h"
-#include "node/pipeline/attempt/held_price.h"
-#include "node/pipeline/attempt/tariff.h"
 #include "node/pipeline/request/customer.h"
+#include "node/pricing/tariff.h"
 
 #define TRACKER_WINDOW_LEVEL 9
 
@@ -96,9 +95,8 @@ static void tracker_on_object(struct tracker *j, yyjson_val *made)
         j->object.job.kind = JOB_NONE;
         a->must_drain = false;
     } else {
-        attempt_bound_set(&rate, 0,
-                          a->reservation.prompt_bound > 0 ? a->reservation.prompt_bound : 0,
-                          a->reservation.output_bound > 0 ? a->reservation.output_bound : 0);
+        quote_set(&rate, 0, a->reservation.facts.prompt > 0 ? a->reservation.facts.prompt : 0,
+                  a->reservation.facts.output > 0 ? a->reservation.facts.output : 0);
         permit_hold_end(&a->permits, &rate);
         gov_settle_job(a->worker->gov, a->reservation.open, &a->arena, &j->object.job);
         a->reservation.open = NULL;
@@ -327,7 +325,7 @@ static i128 tracker_list_bound(const struct spec_object *o, const struct spec_mo
 /* Adds what the job would cost more at a price that awaits approval. */
 static void tracker_add_held(struct attempt *a, const struct spec_object *o)
 {
-    const struct spec_model *held = held_price_of(a);
+    const struct spec_model *held = attempt_prices(a).held;
     struct bound *b = &a->reservation.bound;
 
     if (held != NULL) {
@@ -360,10 +358,10 @@ bool tracker_bound(struct attempt *a)
     const char *why = NULL;
 
     /* A job counts no tokens toward rate limits and cannot be clamped. */
-    a->reservation.prompt_bound = a->reservation.output_bound = 0;
-    a->reservation.outputs = 1;
-    a->reservation.terms = (struct price_terms){.times = SPEC_TIMES_ONE};
-    attempt_bound_set(&a->reservation.bound, 0, 0, 0);
+    a->reservation.facts.prompt = a->reservation.facts.output = 0;
+    a->reservation.facts.choices = 1;
+    a->reservation.facts.terms = (struct price_terms){.times = SPEC_TIMES_ONE};
+    quote_set(&a->reservation.bound, 0, 0, 0);
     if (o->job.kind == JOB_VIDEO) {
         i128 usd = price_of_video(a->price, o->work.seconds, o->work.pixels);
         priced = usd >= 0;

@@ -64,7 +64,7 @@ static bool batches_settle(void *state, enum attempt_charge *charge)
         all += n;
         bytes += i < served ? n : 0;
     }
-    a->reservation.prompt_bound = a->reservation.prompt_bound * (int64_t)bytes / (int64_t)all;
+    a->reservation.facts.prompt = a->reservation.facts.prompt * (int64_t)bytes / (int64_t)all;
     *charge = CHARGE_OBSERVED;
     return false;
 }

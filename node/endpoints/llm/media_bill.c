@@ -3,8 +3,6 @@
 #include "base/check.h"
 #include "node/gov/view/view_names.h"
 #include "node/pipeline/attempt/bound.h"
-#include "node/pipeline/attempt/held_price.h"
-#include "node/pipeline/attempt/margin.h"
 #include "node/pipeline/attempt/rating.h"
 
 /* The sizes that image models choose themselves are at most this large. */
@@ -329,11 +327,11 @@ bool media_bill_bound(struct attempt *a)
     if (!r->hard && w->kind != MEDIA_IMAGE) {
         return attempt_bound(a); /* Rate limits need an estimate, not the worst case. */
     }
-    r->prompt_bound = bill_is_by_unit(a) ? 0 : (int64_t)most.input;
-    r->output_bound = bill_is_by_unit(a) ? 0 : (int64_t)most.output;
-    r->outputs = w->kind == MEDIA_IMAGE ? (int64_t)w->images : 1;
+    r->facts.prompt = bill_is_by_unit(a) ? 0 : (int64_t)most.input;
+    r->facts.output = bill_is_by_unit(a) ? 0 : (int64_t)most.output;
+    r->facts.choices = w->kind == MEDIA_IMAGE ? (int64_t)w->images : 1;
     if (!r->hard) {
-        attempt_bound_set(&r->bound, 0, 0, 0);
+        quote_set(&r->bound, 0, 0, 0);
         return true;
     }
     if (a->req->budgets.hard_usd && a->price == NULL) {
@@ -346,13 +344,13 @@ bool media_bill_bound(struct attempt *a)
         return false;
     }
     if (a->price != NULL) {
-        const struct spec_model *held = held_price_of(a);
+        const struct spec_model *held = attempt_prices(a).held;
         const i128 extra = bill_most_extra(a, a->price, &most.units);
-        r->extra.amount[UNIT_USD] = attempt_fees(a, NULL) + extra;
-        r->held_extra =
+        r->facts.fees = attempt_fees(a, NULL);
+        r->facts.further.amount[UNIT_USD] = extra;
+        r->facts.further_held =
             held != NULL ? i128_max(0, bill_most_extra(a, held, &most.units) - extra) : 0;
     }
-    margin_find(a);
-    attempt_bound_of(a, r->outputs * r->output_bound);
+    attempt_bound_finish(a);
     return true;
 }

@@ -111,18 +111,11 @@ enum step_result media_gemini_prepare(struct attempt *a)
 /* Unlike other images, these come with reasoning, which the limit may not cover. */
 bool media_gemini_bound(struct attempt *a)
 {
-    struct attempt_reservation *r = &a->reservation;
-
-    if (!attempt_bound(a)) {
+    if (!attempt_bound(a) || (a->reservation.hard && !bound_reasoning(a))) {
         return false;
     }
-    if (!r->hard) {
-        return true;
+    if (a->reservation.hard) {
+        attempt_bound_finish(a);
     }
-    r->reasoning_bound = view_output_reasoning(a->candidate.provider, a->candidate.model, a->price);
-    if (r->reasoning_bound < 0) {
-        return bound_refuse(a, "its hidden reasoning has no known limit");
-    }
-    attempt_bound_of(a, r->output_bound);
     return true;
 }

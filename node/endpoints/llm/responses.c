@@ -25,7 +25,7 @@ static bool compact_write_body(struct attempt *a, struct chunkq *out)
         .model = a->candidate.model, .max_output = -1, .standard_tier = a->reservation.tier_pinned};
 
     if (a->call->operation == NULL || a->price == NULL || a->price->max_output_tokens == 0 ||
-        a->reservation.output_bound < a->price->max_output_tokens) {
+        a->reservation.facts.output < a->price->max_output_tokens) {
         return false;
     }
     chat_rewrite(a->translation.scan, &change, a->translation.body, out);

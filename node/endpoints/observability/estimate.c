@@ -5,7 +5,7 @@
 #include "base/check.h"
 #include "node/gov/view/catalogue.h"
 #include "node/gov/view/view_names.h"
-#include "node/pipeline/attempt/price.h"
+#include "node/pricing/price.h"
 
 #define ESTIMATE_NAME_BYTES 120
 #define ESTIMATE_NAMES      8    /* The models whose prices one batch remembers. */

@@ -9,7 +9,7 @@
 #include "node/http/client/websocket.h"
 #include "node/llm/provider/provider_util.h"
 #include "node/pipeline/attempt/hide_cost_text.h"
-#include "node/pipeline/attempt/tariff.h"
+#include "node/pricing/tariff.h"
 
 /* For the provider to connect, or to accept a response.create. */
 #define REALTIME_WAIT_MS 30000
@@ -523,7 +523,7 @@ static void realtime_bind(struct realtime_turn *t, struct attempt *a)
     a->reservation.billing = t->opens ? BILLING_FREE : BILLING_BOUND;
     a->reservation.searches = false;
     a->reservation.assumed_output =
-        a->reservation.output_bound > 0 ? (uint64_t)a->reservation.output_bound : 0;
+        a->reservation.facts.output > 0 ? (uint64_t)a->reservation.facts.output : 0;
 }
 
 void realtime_send(struct attempt *a, struct fetch_request *q, struct headers *h)
@@ -544,12 +544,12 @@ void realtime_send(struct attempt *a, struct fetch_request *q, struct headers *h
             SLICE_FMT(percent_encode_copy(&a->arena, a->candidate.model, PERCENT_UNRESERVED))));
         s->provider = websocket_open(a->worker->upstream, q, &ops, s);
     } else if (s->provider != NULL) {
-        bool all = a->price != NULL && a->reservation.output_bound == a->price->max_output_tokens &&
+        bool all = a->price != NULL && a->reservation.facts.output == a->price->max_output_tokens &&
                    a->price->source.n > 0;
         struct buf out;
         buf_init(&out, INT32_MAX);
         base62_random(t->id, 24);
-        voice_create(buf_slice(&t->create), t->id, all ? 0 : a->reservation.output_bound, &out);
+        voice_create(buf_slice(&t->create), t->id, all ? 0 : a->reservation.facts.output, &out);
         websocket_send(s->provider, buf_slice(&out));
         buf_deinit(&out);
     }

@@ -65,7 +65,7 @@ struct gov_refusal {
      * may hold of it, if that is less. */
     i128 left;
     i128 limit;
-    i128 surplus; /* What the request needs of this budget beyond its bound: see gov_reserve. */
+    i128 need; /* What the request asked of this budget. */
     /* GOV_RESERVED: whole seconds until settlements on this node give back what is lacking, at the
      * rate of late; 0: they give back nothing. */
     int64_t back_s;
@@ -89,9 +89,10 @@ struct gov_reserve {
     size_t n_tags;
     struct bound bound;
     bool is_rated; /* A rate card applies. */
-    /* Is added to @bound for the budgets that have no allowance for hosted tools. May be NULL, and
-     * must otherwise outlive the reservation. */
+    /* Is added to @bound for the budgets that allow less than @surplus_below. May be NULL, and must
+     * otherwise outlive the reservation. */
     const struct bound *surplus;
+    enum allowance surplus_below;
     uint64_t park_ms; /* At most this long; 0: never park. */
     void (*cb)(void *owner, struct reservation *r,
                const struct gov_refusal *why); /* Exactly one of @r and @why is not NULL. */

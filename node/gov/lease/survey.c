@@ -51,6 +51,55 @@ void survey_leave(struct gov_worker *w, uint64_t acct, enum survey_role role)
     atomic_fetch_sub(survey_crowd(w->shared, acct, role), 1);
 }
 
+static struct survey_waiter *survey_waiter_at(struct list *link)
+{
+    return CONTAINER_OF(link, struct survey_waiter, link);
+}
+
+void survey_wait(struct gov_worker *w, struct survey_waiter *x, uint64_t acct, uint64_t arrived_us)
+{
+    struct list *line = &w->shared->lines[acct % GOV_CROWDS], *next = line;
+
+    if (x->is_waiting) {
+        return;
+    }
+    *x = (struct survey_waiter){.acct = acct, .arrived_us = arrived_us, .is_waiting = true};
+    pthread_mutex_lock(&w->shared->lines_lock);
+    while (next->prev != line && survey_waiter_at(next->prev)->arrived_us > arrived_us) {
+        next = next->prev;
+    }
+    list_push_back(next, &x->link);
+    pthread_mutex_unlock(&w->shared->lines_lock);
+}
+
+void survey_stop_waiting(struct gov_worker *w, struct survey_waiter *x)
+{
+    if (x->is_waiting) {
+        pthread_mutex_lock(&w->shared->lines_lock);
+        list_remove(&x->link);
+        pthread_mutex_unlock(&w->shared->lines_lock);
+        x->is_waiting = false;
+    }
+}
+
+size_t survey_ahead(struct gov_worker *w, uint64_t acct, uint64_t arrived_us)
+{
+    struct list *line = &w->shared->lines[acct % GOV_CROWDS];
+    size_t n = 0;
+
+    if (atomic_load(survey_crowd(w->shared, acct, SURVEY_SEEKER)) == 0) {
+        return 0; /* Everyone who waits is a seeker. */
+    }
+    pthread_mutex_lock(&w->shared->lines_lock);
+    for (struct list *at = line->next;
+         at != line && survey_waiter_at(at)->arrived_us < arrived_us && n < SURVEY_AHEAD_MAX;
+         at = at->next) {
+        n += survey_waiter_at(at)->acct == acct;
+    }
+    pthread_mutex_unlock(&w->shared->lines_lock);
+    return n;
+}
+
 i128 survey_room(struct gov_worker *w, const struct view_budget *b)
 {
     const struct slot *s = atomic_load_explicit(&view_budget_acct(b)->cur, memory_order_acquire);

@@ -6,6 +6,7 @@
 #ifndef NODE_GOV_LEASE_SURVEY_H_
 #define NODE_GOV_LEASE_SURVEY_H_
 
+#include "base/list.h"
 #include "node/gov/lease/counts.h"
 #include "node/gov/lease/reserve.h"
 
@@ -36,6 +37,21 @@ enum survey_role {
 };
 void survey_join(struct gov_worker *w, uint64_t acct, enum survey_role role);
 void survey_leave(struct gov_worker *w, uint64_t acct, enum survey_role role);
+
+/* A request that waits for reserved money. Those of one node have their turns in order of arrival.
+ * It must be zeroed at first. */
+struct survey_waiter {
+    struct list link;
+    uint64_t acct, arrived_us;
+    bool is_waiting;
+};
+#define SURVEY_AHEAD_MAX 32
+/* Each of these does nothing the second time. */
+void survey_wait(struct gov_worker *w, struct survey_waiter *x, uint64_t acct, uint64_t arrived_us);
+void survey_stop_waiting(struct gov_worker *w, struct survey_waiter *x);
+/* Returns how many of those who wait for @acct have arrived earlier, up to SURVEY_AHEAD_MAX. */
+size_t survey_ahead(struct gov_worker *w, uint64_t acct, uint64_t arrived_us);
+
 /* Returns the most that one request could reserve of @b, as far as this node knows. */
 i128 survey_room(struct gov_worker *w, const struct view_budget *b);
 /* Returns this node's own counts. */

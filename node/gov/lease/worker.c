@@ -53,6 +53,7 @@ static struct reservation *worker_new_reservation(struct gov_worker *w, const st
     r->bound = q->bound;
     r->is_rated = q->is_rated;
     r->surplus = q->surplus;
+    r->surplus_below = q->surplus_below;
     r->path = q->path;
     worker_skip_gone(r);
     (void)worker_revive(r);

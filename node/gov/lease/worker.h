@@ -35,6 +35,9 @@ struct gov_shared {
     _Atomic uint32_t usage_untold; /* The first hour of which the ledger has yet to hear here. */
     _Atomic uint32_t sizes_x8[GOV_SIZES];   /* Output tokens, by key and model; 0: not known. */
     _Atomic uint32_t crowds[GOV_CROWDS][2]; /* Large requests, by account and enum survey_role. */
+    pthread_mutex_t lines_lock;
+    struct list
+        lines[GOV_CROWDS]; /* Of struct survey_waiter, by account and in order of arrival. */
     struct counts counts;
 };
 
@@ -104,6 +107,7 @@ struct reservation {
     uint32_t hour;
     struct bound bound;
     const struct bound *surplus; /* As in struct gov_reserve. */
+    enum allowance surplus_below;
     void (*cb)(void *owner, struct reservation *r, const struct gov_refusal *why);
     void *owner;
     struct view_path path;
@@ -136,8 +140,9 @@ struct reservation {
 
 static inline i128 worker_surplus(const struct reservation *r, const struct view_budget *b)
 {
-    return r->surplus != NULL && b->spec.allowance == 0 ? bound_for_budget(r->surplus, &b->spec)
-                                                        : 0;
+    return r->surplus != NULL && budget_allows(&b->spec) < r->surplus_below
+               ? bound_for_budget(r->surplus, &b->spec)
+               : 0;
 }
 
 /* Returns what @r needs of the hard budget @b. */

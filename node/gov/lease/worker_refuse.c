@@ -71,7 +71,7 @@ void worker_refusal(const struct reservation *r, enum gov_refusal_code code,
     worker_scope(&b->spec.match, ret->scope, sizeof ret->scope);
     ret->status = b->spec.status > 0 ? (int)b->spec.status : SPEC_BUDGET_STATUS;
     ret->status_is_set = b->spec.status > 0;
-    ret->surplus = worker_surplus(r, b);
+    ret->need = worker_need(r, b);
     ret->prepaid = b->spec.prepaid;
     ret->clamp = b->spec.clamp;
     ret->too_large = r->too_large;

@@ -1,6 +1,7 @@
 q_library(node_attempt
   SOURCES
     affinity.c
+    allowance.c
     attempt.c
     betas.c
     bound.c
@@ -20,14 +21,11 @@ q_library(node_attempt
     fitting.c
     fixed_charge.c
     gate.c
-    held_price.c
     hide_cost_text.c
-    margin.c
     memory.c
     off_peak.c
     meter.c
     parameters.c
-    price.c
     prompt_cache.c
     rate_bound.c rate_limit.c
     rating.c
@@ -41,7 +39,6 @@ q_library(node_attempt
     settle.c
     sizing.c
     sizing_prompt.c
-    tariff.c
     translation.c
     upstream.c
     upstream_drill.c
@@ -50,4 +47,4 @@ q_library(node_attempt
     upstream_platform.c
     upstream_wait.c
   LINKS base base_spec base_net base_http node_http_server node_http_client node_bound node_dialect node_fields node_translate node_provider
-        node_credentials node_gov node_guardrails node_prompts node_routing node_recent node_request node_call)
+        node_credentials node_gov node_guardrails node_pricing node_prompts node_routing node_recent node_request node_call)

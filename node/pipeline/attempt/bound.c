@@ -3,23 +3,16 @@
 #include "node/pipeline/attempt/bound.h"
 
 #include "base/check.h"
+#include "node/gov/view/view_book.h"
+#include "node/gov/view/view_margin.h"
 #include "node/gov/view/view_output.h"
 #include "node/gov/view/view_profile.h"
-#include "node/pipeline/attempt/held_price.h"
-#include "node/pipeline/attempt/margin.h"
 #include "node/pipeline/attempt/rating.h"
 #include "node/pipeline/attempt/sizing.h"
 #include "node/pipeline/request/borrow.h"
 
-void attempt_bound_set(struct bound *b, i128 usd, int64_t input, int64_t output)
-{
-    b->amount[UNIT_USD] = usd;
-    b->amount[UNIT_INPUT_TOKENS] = input;
-    b->amount[UNIT_OUTPUT_TOKENS] = output;
-    b->amount[UNIT_TOKENS] = (i128)input + output;
-    b->amount[UNIT_REQUESTS] = 1;
-    b->to_cost = b->to_charged = 0;
-}
+/* Stands for reasoning that nothing limits. It is never reserved, since it needs an allowance. */
+#define BOUND_ENDLESS_TOKENS INT32_MAX
 
 static int64_t bound_least(int64_t a, int64_t b)
 {
@@ -64,7 +57,7 @@ void attempt_bound_late(struct attempt *a)
 {
     if (a->req != NULL && !a->reservation.hard && a->translation.facts->refers &&
         !attempt_is_passthrough(a)) {
-        a->reservation.prompt_bound = bound_pictures(a, a->reservation.prompt_bound);
+        a->reservation.facts.prompt = bound_pictures(a, a->reservation.facts.prompt);
     }
 }
 
@@ -78,60 +71,73 @@ static void bound_measure(struct attempt *a)
     if (m != NULL) {
         out = bound_least(out, bound_known(m->max_output_tokens));
     }
-    a->reservation.output_bound = out;
-    a->reservation.prompt_bound = bound_prompt(a, m);
+    a->reservation.facts.output = out;
+    a->reservation.facts.prompt = bound_prompt(a, m);
 }
 
 /* --- the amount --- */
 
-void bound_add(struct bound *to, const struct bound *more, int64_t times)
+const struct spec_model *attempt_held_price(const struct attempt *a, struct slice model,
+                                            const struct spec_model *approved)
 {
-    for (int u = 0; u < UNIT_N_; u++) {
-        to->amount[u] += u == UNIT_REQUESTS ? 0 : times * more->amount[u];
+    const struct spec_model *held;
+
+    if (!a->reservation.hard || approved == NULL || !view_book_has_held(a->view)) {
+        return NULL;
+    }
+    held = view_book_held_in(a->view, a->candidate.provider->name, model,
+                             a->req != NULL ? borrow_wall_ms(a->req)
+                                            : loop_cluster_ms(a->worker->loop));
+    return held != NULL ? held : approved;
+}
+
+struct quote_prices attempt_prices(const struct attempt *a)
+{
+    return (struct quote_prices){a->price, attempt_held_price(a, a->candidate.model, a->price),
+                                 a->tariff, a->reservation.margin};
+}
+
+void attempt_requote(struct attempt *a)
+{
+    struct attempt_reservation *r = &a->reservation;
+    struct attempt_allowance *x = r->allowance;
+    const struct quote_prices prices = attempt_prices(a);
+
+    r->bound = quote(&r->facts, &prices, attempt_policy(a, NULL));
+    if (x != NULL) {
+        const struct bound full =
+            quote(&r->facts, &prices, (struct quote_policy){x->others, x->amount});
+        x->surplus = quote_excess(&full, &r->bound);
     }
 }
 
-struct bound bound_at(const struct attempt *a, const struct spec_model *held, int64_t prompt,
-                      int64_t output)
+void attempt_bound_finish(struct attempt *a)
 {
-    const struct attempt_reservation *r = &a->reservation;
-    struct bound b, run;
+    struct attempt_reservation *r = &a->reservation;
+    const struct bound *margin =
+        view_margin_find(a->view, a->candidate.provider->name, a->candidate.model);
 
-    output += r->outputs * r->reasoning_bound;
-    attempt_bound_set(&b, a->price != NULL ? price_max(a->price, &r->terms, prompt, output) : 0,
-                      prompt, output);
-    bound_add(&b, &r->extra, 1);
-    if (r->hosted.runs > 0) {
-        int64_t context = a->price->max_input_tokens;
-        attempt_bound_set(&run, price_max(a->price, &r->terms, context, output), context, output);
-        bound_add(&b, &run, r->hosted.runs);
-        b.amount[UNIT_USD] += r->hosted.fees;
+    if (margin != NULL && r->margin == NULL) {
+        record_why(a->req->record, "The reservation includes the margin of %.*s/%.*s.",
+                   SLICE_FMT(a->candidate.provider->name), SLICE_FMT(a->candidate.model));
     }
-    if (held != NULL) {
-        b.amount[UNIT_USD] += held_price_surplus(a, held, &b);
+    r->margin = margin;
+    if (r->facts.reasoning > 0 || r->facts.tool_runs > 0 || r->facts.further_tight != NULL ||
+        (a->price != NULL && a->price->routes)) {
+        attempt_allow(a, ALLOWANCE_ALL);
     }
-    if (a->tariff != NULL) {
-        rating_bound(a, &b);
+    if (r->allowance != NULL && r->allowance->kind == ALLOWANCE_ALL) {
+        record_why(a->req->record, "Reserved the allowance for what has no tight bound.");
     }
-    b.amount[UNIT_USD] += r->hosted.allowance;
-    if (r->margin != NULL) {
-        const struct bound plain = b;
-        margin_add(r->margin, &b);
-        if (rating_has_own(a)) {
-            rating_add_margin(a, &plain, &b);
-        }
+    if (r->facts.reasoning > 0 && (r->allowance == NULL || r->allowance->others < ALLOWANCE_ALL)) {
+        record_why(a->req->record,
+                   "Reserved %lld more tokens for reasoning, which the output limit %s cover.",
+                   (long long)r->facts.reasoning,
+                   view_output_is_uncovered(a->candidate.provider, a->candidate.model, a->price)
+                       ? "does not"
+                       : "is not known to");
     }
-    return b;
-}
-
-struct bound attempt_bound_for(const struct attempt *a, int64_t prompt, int64_t output)
-{
-    return bound_at(a, held_price_of(a), prompt, output);
-}
-
-void attempt_bound_of(struct attempt *a, int64_t output)
-{
-    a->reservation.bound = attempt_bound_for(a, a->reservation.prompt_bound, output);
+    attempt_requote(a);
 }
 
 /* --- requests without a bound --- */
@@ -167,55 +173,48 @@ static void bound_default_output(struct attempt *a)
 
     /* A limit of the model's own needs no field, which some APIs do not have. */
     if (f->max_output >= 0 || a->api->output != CALL_OUTPUT_TEXT ||
-        (r->output_bound >= 0 && a->call->operation != NULL && a->api->write_body != NULL)) {
+        (r->facts.output >= 0 && a->call->operation != NULL && a->api->write_body != NULL)) {
         return;
     }
-    if (r->output_bound >= 0 && (a->price == NULL || a->price->max_output_tokens <= 0)) {
+    if (r->facts.output >= 0 && (a->price == NULL || a->price->max_output_tokens <= 0)) {
         return; /* The key has set the limit. */
     }
-    limit = view_output_limit(a->price, r->prompt_bound) + f->thinking;
-    if (r->output_bound < 0 || limit < r->output_bound) {
+    limit = view_output_limit(a->price, r->facts.prompt) + f->thinking;
+    if (r->facts.output < 0 || limit < r->facts.output) {
         record_why(a->req->record, "The output was limited to %lld tokens, because %s.",
                    (long long)limit,
-                   r->output_bound < 0 ? "a hard budget needs a limit and the model's is not known"
+                   r->facts.output < 0 ? "a hard budget needs a limit and the model's is not known"
                                        : "the prompt shares the model's context window with it");
-        r->output_bound = limit;
+        r->facts.output = limit;
     }
 }
 
-static bool bound_reasoning(struct attempt *a)
+bool bound_reasoning(struct attempt *a)
 {
-    int64_t tokens =
-        a->api->output == CALL_OUTPUT_TEXT
-            ? view_output_reasoning(a->candidate.provider, a->candidate.model, a->price)
-            : 0;
-    const bool uncovered = tokens != 0 && view_output_is_uncovered(a->candidate.provider,
-                                                                   a->candidate.model, a->price);
+    const struct candidate *c = &a->candidate;
+    const int64_t tokens = view_output_reasoning(c->provider, c->model, a->price);
+    const char *cure = "set reasoning_bounded on the provider if max_tokens covers it";
 
-    if (tokens < 0 && a->price != NULL) {
-        return bound_refuse(
-            a, "its hidden reasoning has no known limit; set max_input_tokens on the model");
+    if (tokens >= 0 || attempt_allow_unbounded(a, ALLOWANCE_ALL)) {
+        a->reservation.facts.reasoning = tokens >= 0 ? tokens : BOUND_ENDLESS_TOKENS;
+        return true;
     }
-    if (tokens < 0) {
-        return bound_refuse(a, uncovered
-                                   ? "its hidden reasoning has no known limit; set its prices "
-                                     "and max_input_tokens in a model resource"
-                                   : "its hidden reasoning has no known limit; set "
-                                     "reasoning_bounded on the provider if max_tokens covers it");
+    if (a->price != NULL) {
+        cure = "set max_input_tokens on the model";
+    } else if (view_output_is_uncovered(c->provider, c->model, a->price)) {
+        cure = "set its prices and max_input_tokens in a model resource";
     }
-    a->reservation.reasoning_bound = tokens;
-    if (tokens > 0) {
-        record_why(a->req->record,
-                   "Reserved %lld more tokens for reasoning, which the output limit %s cover.",
-                   (long long)tokens, uncovered ? "does not" : "is not known to");
-    }
-    return true;
+    return bound_refuse(
+        a,
+        arena_printf(&a->arena,
+                     "its hidden reasoning has no known limit; %s, or allowance on the budget %.*s",
+                     cure, SLICE_FMT(attempt_forbids(a, ALLOWANCE_ALL)->name)));
 }
 
 /* Refuses the attempt if the model or provider is not described well enough for a bound. */
 static bool bound_is_known(struct attempt *a)
 {
-    if (a->reservation.prompt_bound < 0) {
+    if (a->reservation.facts.prompt < 0) {
         return bound_refuse(a, "the request refers to external content and the model's "
                                "max_input_tokens is not known; set it on the model");
     }
@@ -224,15 +223,15 @@ static bool bound_is_known(struct attempt *a)
         return false;
     }
     bound_default_output(a);
-    if (a->reservation.output_bound < 0) {
+    if (a->reservation.facts.output < 0) {
         return bound_refuse(a, "its output limit is not known; set max_output_tokens on the model");
     }
-    return bound_reasoning(a);
+    return a->api->output != CALL_OUTPUT_TEXT || bound_reasoning(a);
 }
 
 bool attempt_is_bounded(const struct attempt *a)
 {
-    return a->reservation.output_bound >= 0 && a->api->output == CALL_OUTPUT_TEXT &&
+    return a->reservation.facts.output >= 0 && a->api->output == CALL_OUTPUT_TEXT &&
            (a->reservation.hard || req_output_max(a->req) > 0);
 }
 
@@ -262,17 +261,17 @@ bool attempt_bound(struct attempt *a)
     struct chat_tools tools;
 
     bound_measure(a);
-    if (f->thinking > 0 && attempt_is_bounded(a) && a->reservation.output_bound <= f->thinking) {
+    if (f->thinking > 0 && attempt_is_bounded(a) && a->reservation.facts.output <= f->thinking) {
         attempt_error(a, 400, "invalid_request",
                       "This request is limited to %lld output tokens, but budget_tokens "
                       "asks for %lld thinking tokens. Lower budget_tokens.",
-                      (long long)a->reservation.output_bound, (long long)f->thinking);
+                      (long long)a->reservation.facts.output, (long long)f->thinking);
         a->call->last_error.try_next = true; /* Another model may allow longer output. */
         return false;
     }
     /* Only the request itself is counted. */
     if (!a->reservation.hard || a->api->reserves_nothing) {
-        attempt_bound_set(&a->reservation.bound, 0, 0, 0);
+        quote_set(&a->reservation.bound, 0, 0, 0);
         return true;
     }
     if (a->req->budgets.hard_usd && m == NULL && !rating_is_enough(a)) {
@@ -283,18 +282,17 @@ bool attempt_bound(struct attempt *a)
         return false;
     }
     a->reservation.hidden_tokens = tools.hidden_tokens;
-    a->reservation.prompt_bound += tools.hidden_tokens;
+    a->reservation.facts.prompt += tools.hidden_tokens;
     f = a->translation.facts; /* The body has been scanned again if a tool was removed. */
-    a->reservation.outputs = f->n > 1 ? f->n : 1;
-    if (a->reservation.outputs > 1024 || a->reservation.output_bound > (1ll << 40)) {
+    a->reservation.facts.choices = f->n > 1 ? f->n : 1;
+    if (a->reservation.facts.choices > 1024 || a->reservation.facts.output > (1ll << 40)) {
         attempt_error(a, 400, "invalid_request", "`n` or the output token limit is too large.");
         return false;
     }
-    a->reservation.extra.amount[UNIT_USD] += attempt_fees(a, NULL);
+    a->reservation.facts.fees = attempt_fees(a, NULL);
     if (!bound_further_runs(a)) {
         return false;
     }
-    margin_find(a);
-    attempt_bound_of(a, a->reservation.outputs * a->reservation.output_bound);
+    attempt_bound_finish(a);
     return true;
 }

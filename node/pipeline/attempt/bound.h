@@ -9,10 +9,8 @@
 
 /* --- bound.c --- */
 
-/* As attempt_bound_for(), with the held price @held, or at the approved one alone if it is NULL. */
-struct bound bound_at(const struct attempt *a, const struct spec_model *held, int64_t prompt,
-                      int64_t output);
-void bound_add(struct bound *to, const struct bound *more, int64_t times);
+/* Bounds the hidden reasoning that the output limit does not cover. */
+bool bound_reasoning(struct attempt *a);
 /* Refuses the target, so that the next one is tried. */
 bool bound_refuse(struct attempt *a, const char *why);
 /* Refuses a part of the request that the client could leave out. */

@@ -62,17 +62,16 @@ static enum usage_tier bound_tier(const struct attempt *a, const struct spec_mod
 struct price_terms bound_terms(const struct attempt *a, const struct spec_model *m)
 {
     const struct chat_facts *f = a->translation.facts;
-    int64_t times = price_times(m, bound_tier(a, m), f->may_be_us);
 
-    return (struct price_terms){.times = times > SPEC_TIMES_ONE ? times : SPEC_TIMES_ONE,
+    return (struct price_terms){.times = price_times_most(m, bound_tier(a, m), f->may_be_us),
                                 .media = f->media,
                                 .brief = !f->long_cache && !attempt_is_passthrough(a)};
 }
 
 struct price_terms attempt_terms(const struct attempt *a)
 {
-    if (a->reservation.terms.times > 0) {
-        return a->reservation.terms;
+    if (a->reservation.facts.terms.times > 0) {
+        return a->reservation.facts.terms;
     }
     return (struct price_terms){.times = SPEC_TIMES_ONE,
                                 .media = true,
@@ -99,7 +98,7 @@ bool bound_set_terms(struct attempt *a)
 {
     static const struct spec_model unlisted;
 
-    a->reservation.terms = bound_terms(a, a->price != NULL ? a->price : &unlisted);
+    a->reservation.facts.terms = bound_terms(a, a->price != NULL ? a->price : &unlisted);
     if (a->req->budgets.hard_usd && !bound_tier_has_price(a)) {
         attempt_error(a, 400, "invalid_request",
                       "This service tier cannot be used under a hard budget: its price for %.*s is "
@@ -124,9 +123,9 @@ bool attempt_pin_tier(struct attempt *a)
     }
     r->tier_pinned = true;
     pinned = bound_terms(a, a->price);
-    r->tier_pinned = pinned.times < r->terms.times;
+    r->tier_pinned = pinned.times < r->facts.terms.times;
     if (r->tier_pinned) {
-        r->terms = pinned;
+        r->facts.terms = pinned;
     }
     return r->tier_pinned;
 }

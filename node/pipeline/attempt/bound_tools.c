@@ -4,8 +4,8 @@
 #include "node/gov/view/view_output.h"
 #include "node/gov/view/view_profile.h"
 #include "node/pipeline/attempt/bound.h"
+#include "node/pipeline/attempt/fees.h"
 #include "node/pipeline/attempt/fitting.h"
-#include "node/pipeline/attempt/held_price.h"
 #include "node/pipeline/request/borrow.h"
 
 /* The name of the work that a model does by itself. */
@@ -16,90 +16,12 @@
 #define BOUND_PREVIEW_PUSD    25000000000 /* OpenAI's fee for a search preview model. */
 #define BOUND_RESULT_PUSD     4000000000  /* OpenRouter's fee for one result from Exa. */
 
-/* --- allowances --- */
-
-/* Returns the largest allowance among the hard budgets of @unit. */
-static i128 bound_allowance(const struct attempt *a, enum unit unit)
-{
-    const struct view_path *path = &a->req->budgets;
-    i128 most = 0;
-
-    for (size_t i = 0; i < path->n; i++) {
-        const struct spec_budget *b = &path->budgets[i]->spec;
-        most = b->unit == unit ? i128_max(most, b->allowance) : most;
-    }
-    return most;
-}
-
-/* Returns the first hard budget that has no allowance, or NULL. */
-static const struct view_budget *bound_lacks_allowance(const struct attempt *a)
-{
-    const struct view_path *path = &a->req->budgets;
-
-    for (size_t i = 0; i < path->n; i++) {
-        const struct spec_budget *b = &path->budgets[i]->spec;
-        if (b->mode == SPEC_MODE_HARD && b->unit != UNIT_REQUESTS && b->allowance == 0) {
-            return path->budgets[i];
-        }
-    }
-    return NULL;
-}
-
-static void bound_use_allowance(struct attempt *a)
-{
-    struct attempt_reservation *r = &a->reservation;
-
-    for (int u = 0; u < UNIT_N_; u++) {
-        r->extra.amount[u] += u != UNIT_USD ? bound_allowance(a, (enum unit)u) : 0;
-    }
-    r->hosted.allowance = bound_allowance(a, UNIT_USD);
-    r->hosted.allowed = true;
-    r->hosted.runs = 0;
-    r->hosted.fees = 0;
-}
-
-/* No amount falls below 0. */
-static void bound_subtract(struct bound *b, const struct bound *less)
-{
-    const i128 cost = bound_counted(b, COUNTED_COST) - bound_counted(less, COUNTED_COST);
-    const i128 charged = bound_counted(b, COUNTED_CHARGED) - bound_counted(less, COUNTED_CHARGED);
-
-    for (int u = 0; u < UNIT_N_; u++) {
-        b->amount[u] = i128_max(0, b->amount[u] - less->amount[u]);
-    }
-    b->to_cost = i128_max(0, cost) - b->amount[UNIT_USD];
-    b->to_charged = i128_max(0, charged) - b->amount[UNIT_USD];
-}
-
-bool attempt_bound_allow_tools(struct attempt *a)
-{
-    const struct view_child *child = a->req->caller.key->child;
-    struct attempt_reservation *r = &a->reservation;
-    struct bound full, rest;
-
-    if (r->hosted.name == NULL || r->hosted.allowed) {
-        return false;
-    }
-    if (bound_lacks_allowance(a) == NULL) {
-        bound_use_allowance(a);
-        return true;
-    }
-    /* A child key cannot impose its allowance on other budgets, so they reserve the true bound. */
-    if (r->hosted.runs == 0 || child == NULL || child->budget->spec.allowance == 0) {
-        return false;
-    }
-    full = attempt_bound_for(a, r->prompt_bound, r->outputs * r->output_bound);
-    bound_use_allowance(a);
-    rest = attempt_bound_for(a, r->prompt_bound, r->outputs * r->output_bound);
-    bound_subtract(&full, &rest);
-    r->hosted.surplus = arena_dup(&a->arena, &full, sizeof full);
-    return true;
-}
+/* --- work without a bound --- */
 
 /* Returns the end of a sentence that says how to allow work without a bound. */
 static const char *bound_allowance_advice(struct attempt *a)
 {
-    const struct view_budget *b = bound_lacks_allowance(a);
+    const struct view_budget *b = attempt_forbids(a, ALLOWANCE_TOOLS);
     const struct view_child *child = a->req->caller.key->child;
 
     if (child != NULL && b == child->budget) {
@@ -143,7 +65,9 @@ struct bound_others {
     struct chat_tools *tools;
     int64_t runs;         /* How often each model may run again for the hosted tools. */
     struct bound dearest; /* Of the models that may respond instead. */
-    i128 dearest_held;    /* The same in dollars, at the higher of the approved and held prices. */
+    struct bound dearest_tight, tight; /* The same, and the other runs, as `further_tight`. */
+    bool has_loose;
+    i128 dearest_held; /* The same in dollars, at the higher of the approved and held prices. */
 };
 
 /* Returns NULL if a run of @model has no bound. */
@@ -200,7 +124,7 @@ static i128 bound_read_work(struct attempt *a, struct chat_tools *tools)
     } else if (profile.work == PROFILE_WORK_NONE && tools->search_options) {
         chat_tools_add_field(tools, SLICE("web_search_options"), -1);
     }
-    a->reservation.hosted.other_models = tools->other_models;
+    a->reservation.facts.other_models = tools->other_models;
     if (tools->other_models) {
         tools_fields_each_model(a->translation.scan, a->translation.body, bound_check_other,
                                 &(struct bound_others){a, .tools = tools});
@@ -232,19 +156,19 @@ static bool bound_tools(struct attempt *a, struct chat_tools *tools)
                                      .file_searches = (uint64_t)tools->file_searches};
     struct attempt_reservation *r = &a->reservation;
 
-    r->hosted.name = arena_strdup(&a->arena, slice_str(tools->name));
+    r->hosted = arena_strdup(&a->arena, slice_str(tools->name));
     if (bound_tools_are_limited(a, tools)) {
-        r->hosted.runs = tools->runs;
-        r->hosted.fees = fees_of_tools(NULL, SLICE(""), a->price, &uses,
-                                       &(struct hosted_options){.container_gb = 0}, 0) +
-                         (i128)tools->search_results * BOUND_RESULT_PUSD;
+        r->facts.tool_runs = tools->runs;
+        r->facts.tool_fees = fees_of_tools(NULL, SLICE(""), a->price, &uses,
+                                           &(struct hosted_options){.container_gb = 0}, 0) +
+                             (i128)tools->search_results * BOUND_RESULT_PUSD;
         return true;
     }
-    if (attempt_bound_allow_tools(a)) {
+    if (attempt_allow_unbounded(a, ALLOWANCE_TOOLS)) {
         return true;
     }
     if (attempt_drop_cached_search(a)) {
-        r->hosted.name = NULL;
+        r->hosted = NULL;
         (void)bound_read_work(a, tools);
         return !tools->hosted || bound_tools(a, tools);
     }
@@ -263,7 +187,7 @@ bool bound_hosted(struct attempt *a, struct chat_tools *tools)
         fee = bound_read_work(a, tools);
     }
     if (fee > 0) { /* The fees of the model's price are reserved anyway. */
-        a->reservation.extra.amount[UNIT_USD] += i128_max(0, fee - attempt_fees(a, NULL));
+        a->reservation.facts.further.amount[UNIT_USD] += i128_max(0, fee - attempt_fees(a, NULL));
     }
     return !tools->hosted || bound_tools(a, tools);
 }
@@ -276,7 +200,7 @@ static struct bound bound_of_run(const struct attempt *a, const struct spec_mode
     const struct price_terms terms = bound_terms(a, m);
     struct bound run;
 
-    attempt_bound_set(&run, price_max(m, &terms, input, output) + m->request_pusd, input, output);
+    quote_set(&run, price_max(m, &terms, input, output) + m->request_pusd, input, output);
     return run;
 }
 
@@ -289,7 +213,7 @@ static int64_t bound_context_of(const struct attempt *a, const struct spec_model
 static i128 bound_held_surplus(const struct attempt *a, struct slice model,
                                const struct spec_model *m, int64_t input, int64_t output)
 {
-    const struct spec_model *held = held_price_named(a, model, m);
+    const struct spec_model *held = attempt_held_price(a, model, m);
 
     return held != NULL ? i128_max(0, bound_of_run(a, held, input, output).amount[UNIT_USD] -
                                           bound_of_run(a, m, input, output).amount[UNIT_USD])
@@ -304,9 +228,9 @@ static void bound_add_tool_runs(const struct bound_others *o, const struct spec_
     const struct bound own = bound_of_run(a, a->price, a->price->max_input_tokens, 0);
     const struct bound run = bound_of_run(a, m, bound_context_of(a, m), output);
 
-    a->reservation.hosted.fees +=
+    a->reservation.facts.tool_fees +=
         o->runs * i128_max(0, run.amount[UNIT_USD] - own.amount[UNIT_USD]);
-    a->reservation.hosted.runs += runs_too ? o->runs : 0;
+    a->reservation.facts.tool_runs += runs_too ? o->runs : 0;
 }
 
 static void bound_add_other(void *arg, const struct chat_other_model *other)
@@ -315,9 +239,10 @@ static void bound_add_other(void *arg, const struct chat_other_model *other)
     struct attempt *a = o->attempt;
     struct attempt_reservation *r = &a->reservation;
     const struct spec_model *m = bound_other_model(a, other->name);
-    int64_t input = r->prompt_bound, output = other->max_output;
+    int64_t input = r->facts.prompt, output = other->max_output;
     struct model_profile profile;
-    struct bound run;
+    struct bound run, tight;
+    int64_t reasoning;
     i128 surplus;
 
     if (m == NULL) {
@@ -328,27 +253,32 @@ static void bound_add_other(void *arg, const struct chat_other_model *other)
         m->max_input_tokens > input) {
         input = m->max_input_tokens; /* The first model's context was all that limited it. */
     }
-    if (output < 0 || (output < r->output_bound && a->dialect != DIALECT_ANTHROPIC)) {
-        output = r->output_bound; /* Only Anthropic is known to obey a fallback's own limit. */
+    if (output < 0 || (output < r->facts.output && a->dialect != DIALECT_ANTHROPIC)) {
+        output = r->facts.output; /* Only Anthropic is known to obey a fallback's own limit. */
     }
-    output += view_output_reasoning(a->candidate.provider, other->name, m);
+    reasoning = view_output_reasoning(a->candidate.provider, other->name, m);
     input += profile.preamble_tokens;
-    output *= r->outputs;
+    tight = bound_of_run(a, m, input, output * r->facts.choices);
+    tight.amount[UNIT_USD] = m->routes ? 0 : tight.amount[UNIT_USD];
+    o->has_loose = o->has_loose || reasoning > 0 || m->routes;
+    output = (output + reasoning) * r->facts.choices;
     run = bound_of_run(a, m, input, output);
     surplus = bound_held_surplus(a, other->name, m, input, output);
     if (o->runs > 0) {
         bound_add_tool_runs(o, m, output, other->runs_too);
-        r->held_extra +=
+        r->facts.further_held +=
             o->runs * bound_held_surplus(a, other->name, m, bound_context_of(a, m), output);
     }
     if (other->runs_too) {
-        bound_add(&r->extra, &run, 1);
-        r->held_extra += surplus;
+        quote_add(&r->facts.further, &run, 1);
+        quote_add(&o->tight, &tight, 1);
+        r->facts.further_held += surplus;
         return;
     }
     o->dearest_held = i128_max(o->dearest_held, run.amount[UNIT_USD] + surplus);
     for (int u = 0; u < UNIT_N_; u++) {
         o->dearest.amount[u] = i128_max(o->dearest.amount[u], run.amount[u]);
+        o->dearest_tight.amount[u] = i128_max(o->dearest_tight.amount[u], tight.amount[u]);
     }
 }
 
@@ -364,14 +294,18 @@ bool bound_further_runs(struct attempt *a)
             return bound_refuse_part(a, "Compaction with a model whose max_output_tokens is "
                                         "not known");
         }
-        run = bound_of_run(a, m, r->prompt_bound, m->max_output_tokens + r->reasoning_bound);
-        bound_add(&r->extra, &run, 1);
+        run = bound_of_run(a, m, r->facts.prompt, m->max_output_tokens + r->facts.reasoning);
+        quote_add(&r->facts.further, &run, 1);
     }
-    if (r->hosted.other_models) {
-        struct bound_others others = {a, .runs = r->hosted.runs};
+    if (r->facts.other_models) {
+        struct bound_others others = {a, .runs = r->facts.tool_runs, .tight = r->facts.further};
         tools_fields_each_model(a->translation.scan, a->translation.body, bound_add_other, &others);
-        bound_add(&r->extra, &others.dearest, 1);
-        r->held_extra += others.dearest_held - others.dearest.amount[UNIT_USD];
+        quote_add(&r->facts.further, &others.dearest, 1);
+        r->facts.further_held += others.dearest_held - others.dearest.amount[UNIT_USD];
+        if (others.has_loose) {
+            quote_add(&others.tight, &others.dearest_tight, 1);
+            r->facts.further_tight = arena_dup(&a->arena, &others.tight, sizeof others.tight);
+        }
     }
     return true;
 }

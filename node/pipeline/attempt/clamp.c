@@ -1,14 +1,15 @@
-/* Clamping: lowers a request's output limit to what a budget can still pay for. */
+/* Clamping: lowers a request's output limit to what a budget can pay for. The table in
+ * docs/explanations/reservations.md has the rule. */
+#include "base/check.h"
 #include "node/pipeline/attempt/sizing.h"
 
-#define CLAMP_USEFUL_TOKENS 256 /* Clamping stops here, unless the request asked for fewer. */
-/* A request waits for the others rather than take a share that pays for less than this. */
-#define CLAMP_AMPLE_TOKENS 4096
+#define CLAMP_USEFUL_TOKENS 256   /* Clamping stops here, unless the request asked for fewer. */
+#define CLAMP_AMPLE_TOKENS  4096  /* It may have these even if they take all that is left. */
+#define CLAMP_FLOOR_TOKENS  16384 /* Other requests never push a limit below this. */
 /* A response that breaks off may be charged its whole reservation. So that the caller can go on,
  * the output takes only this part of what the prompt leaves. */
 #define CLAMP_OUTPUT_PART 3
 #define CLAMP_WAYS_MAX    16
-#define CLAMPS_MAX        4
 #define CLAMP_TOKENS_MAX  (1ll << 40)
 
 static int64_t clamp_min(int64_t a, int64_t b)
@@ -16,85 +17,35 @@ static int64_t clamp_min(int64_t a, int64_t b)
     return a < b ? a : b;
 }
 
-static bool clamp_pays(const struct attempt *a, enum counted unit, i128 amount, int64_t output)
+static int64_t clamp_max(int64_t a, int64_t b)
 {
-    const struct attempt_reservation *r = &a->reservation;
-
-    return attempt_bound_counted(a, unit, r->prompt_bound, r->outputs * output) <= amount;
+    return a > b ? a : b;
 }
 
 /* The bound only grows with the output, so bisection finds the largest that fits. */
-int64_t attempt_affordable(const struct attempt *a, enum counted unit, i128 amount)
+int64_t clamp_affordable(const struct attempt *a, const struct spec_budget *b, int64_t prompt,
+                         i128 amount)
 {
-    const struct attempt_reservation *r = &a->reservation;
     int64_t low = 0, high = CLAMP_TOKENS_MAX;
 
     /* An output limit cannot be added to a passthrough request, and does not help where output is
      * free. */
-    if (attempt_is_passthrough(a) || r->outputs == 0 || !clamp_pays(a, unit, amount, low) ||
-        clamp_pays(a, unit, amount, high)) {
+    if (attempt_is_passthrough(a) || a->reservation.facts.choices == 0 ||
+        attempt_need_for(a, b, prompt, low) > amount ||
+        attempt_need_for(a, b, prompt, high) <= amount) {
         return -1;
     }
     while (high - low > 1) {
         int64_t middle = low + (high - low) / 2;
-        *(clamp_pays(a, unit, amount, middle) ? &low : &high) = middle;
+        *(attempt_need_for(a, b, prompt, middle) <= amount ? &low : &high) = middle;
     }
     return low;
 }
 
-/* Returns the lowest limit that is worth sending. It leaves room for text after reasoning. */
-static int64_t clamp_useful(const struct attempt *a)
+int64_t clamp_useful(const struct attempt *a)
 {
-    int64_t useful = clamp_min(a->reservation.output_bound, CLAMP_USEFUL_TOKENS);
-    int64_t thinking = a->translation.facts->thinking;
-
-    return useful > thinking ? useful : thinking + 1;
-}
-
-static void clamp_set(struct attempt *a, int64_t output, struct slice budget)
-{
-    a->reservation.output_bound = output;
-    attempt_bound_of(a, a->reservation.outputs * output);
-    record_why(a->req->record,
-               "The output limit was lowered to %lld tokens to fit the budget %.*s.",
-               (long long)output, SLICE_FMT(budget));
-}
-
-/* Returns the most of @left that one request should put at risk. */
-static i128 clamp_stake(const struct attempt *a, enum counted unit, i128 left)
-{
-    i128 prompt = attempt_bound_counted(a, unit, a->reservation.prompt_bound, 0);
-
-    return left > prompt ? prompt + (left - prompt) / CLAMP_OUTPUT_PART : left;
-}
-
-/* Returns the limit that a request may have even beyond its share, if @left pays for it. */
-static int64_t clamp_ample(const struct attempt *a, enum counted unit, i128 left)
-{
-    return clamp_min(clamp_min(a->reservation.output_bound, attempt_affordable(a, unit, left)),
-                     CLAMP_AMPLE_TOKENS + a->translation.facts->thinking);
-}
-
-/* If other requests hold the remaining budget, the limit is halved on each try. */
-bool attempt_clamp(struct attempt *a, const struct gov_refusal *why)
-{
-    i128 left = why->left - why->surplus;
-    i128 stake = why->too_large ? left : clamp_stake(a, why->counted, left);
-    int64_t output = attempt_affordable(a, why->counted, stake);
-    int64_t ample = clamp_ample(a, why->counted, left);
-
-    output = output > ample ? output : ample;
-    if (why->code == GOV_RESERVED) {
-        output = clamp_min(output, a->reservation.output_bound / 2);
-    }
-    if (!(why->clamp || a->reservation.clamps_all) || !gov_refusal_is_for_credit(why) ||
-        a->reservation.clamps >= CLAMPS_MAX || output < clamp_useful(a) ||
-        output >= a->reservation.output_bound) {
-        return false;
-    }
-    a->reservation.clamps++;
-    clamp_set(a, output, slice_str(why->budget));
-    return true;
+    return clamp_max(clamp_min(a->reservation.facts.output, CLAMP_USEFUL_TOKENS),
+                     a->translation.facts->thinking + 1);
 }
 
 bool clamp_is_allowed(const struct attempt *a, const struct view_budget *b)
@@ -102,50 +53,49 @@ bool clamp_is_allowed(const struct attempt *a, const struct view_budget *b)
     return b->spec.clamp || a->reservation.clamps_all;
 }
 
-/* --- parallel requests --- */
+/* Returns the part of @share that the request may put at risk when its budget has @unspent. */
+static i128 clamp_stake(const struct attempt *a, const struct view_budget *b, i128 unspent,
+                        i128 share)
+{
+    const bool keeps_limit =
+        a->translation.facts->max_output >= 0 && a->req->caller.key->child == NULL;
+    const i128 prompt = attempt_need_for(a, &b->spec, a->reservation.facts.prompt, 0);
+
+    /* A client's own limit stays if it fits, except in a run, which has no next window. */
+    if (!clamp_is_allowed(a, b) || (keeps_limit && attempt_need(a, &b->spec) <= share) ||
+        unspent <= prompt) {
+        return share;
+    }
+    return i128_min(share, prompt + (unspent - prompt) / CLAMP_OUTPUT_PART);
+}
 
 /* An agent's subagents come back turn after turn, so room is left for as many as there were
  * recently. While their number is growing, it is left for one more. */
 i128 clamp_share(const struct attempt *a, const struct view_budget *b,
                  const struct survey_result *crowd, i128 left)
 {
-    int64_t present = crowd->holders + (crowd->seekers > 1 ? crowd->seekers : 1);
-    int64_t ways = present > crowd->peak ? present + (crowd->holders > 0) : crowd->peak;
-    i128 unused = crowd->left - crowd->busy;
-    i128 share =
-        i128_min(left, i128_min(crowd->left / clamp_min(ways, CLAMP_WAYS_MAX),
-                                unused / clamp_min(ways - crowd->holders, CLAMP_WAYS_MAX)));
-    bool keeps_limit = a->translation.facts->max_output >= 0 && a->req->caller.key->child == NULL;
+    const int64_t present = crowd->holders + clamp_max(crowd->seekers, 1);
+    const int64_t ways = present > crowd->peak ? present + (crowd->holders > 0) : crowd->peak;
+    const i128 unused = crowd->left - crowd->busy;
+    const i128 share = i128_min(crowd->left / clamp_min(ways, CLAMP_WAYS_MAX),
+                                unused / clamp_min(ways - crowd->holders, CLAMP_WAYS_MAX));
 
-    /* A client's own limit stays if it fits, except in a run, which has no next window. */
-    if (!clamp_is_allowed(a, b) ||
-        (keeps_limit && bound_for_budget(&a->reservation.bound, &b->spec) <= share)) {
-        return share;
-    }
-    return i128_min(share, clamp_stake(a, budget_counted(&b->spec), crowd->left));
+    return clamp_stake(a, b, crowd->left, i128_min(left, share));
 }
 
-bool clamp_to_share(struct attempt *a, const struct view_budget *b,
-                    const struct survey_result *crowd, i128 left, bool can_wait)
+int64_t clamp_limit(const struct attempt *a, const struct view_budget *b, i128 unspent, i128 left,
+                    i128 share)
 {
-    enum counted unit = budget_counted(&b->spec);
-    int64_t wanted = a->reservation.output_bound, useful = clamp_useful(a);
-    int64_t ample = clamp_ample(a, unit, left);
-    int64_t output = attempt_affordable(a, unit, clamp_share(a, b, crowd, left));
+    const struct quote_facts *f = &a->reservation.facts;
+    const int64_t thinking = a->translation.facts->thinking;
+    const int64_t most = clamp_affordable(a, &b->spec, f->prompt, left);
+    const int64_t alone =
+        clamp_max(clamp_affordable(a, &b->spec, f->prompt, clamp_stake(a, b, unspent, left)),
+                  clamp_min(most, CLAMP_AMPLE_TOKENS + thinking));
+    const int64_t limit = clamp_max(clamp_affordable(a, &b->spec, f->prompt, share),
+                                    clamp_min(alone, CLAMP_FLOOR_TOKENS + thinking));
 
-    if (ample < useful) {
-        return true; /* Waiting cannot help, and the refusal is the ledger's to give. */
-    }
-    if (output < ample) {
-        output = clamp_min(ample,
-                           attempt_affordable(a, unit, i128_min(left, crowd->left - crowd->busy)));
-    }
-    if (output < ample && crowd->holders > 0 && can_wait) {
-        return false;
-    }
-    if (output >= useful && output < wanted) {
-        a->reservation.clamps += a->reservation.clamps == 0;
-        clamp_set(a, output, b->name);
-    }
-    return true;
+    ASSERT(share <= left);
+    /* If too little fits, the refusal is the ledger's to give. */
+    return limit >= clamp_useful(a) ? clamp_min(limit, f->output) : f->output;
 }

@@ -109,7 +109,7 @@ bool closing_is_better(const struct attempt *a)
     if (a->relay.offloaded) {
         return false;
     }
-    prompt = answer_partial_usage(a->relay.parser) != NULL ? 0 : r->prompt_bound;
+    prompt = answer_partial_usage(a->relay.parser) != NULL ? 0 : r->facts.prompt;
     return prompt >= 0 && (uint64_t)prompt / CLOSING_PROMPT_PER_OUTPUT + attempt_output_unseen(a) <=
                               CLOSING_UNKNOWN_TOKENS_MAX;
 }

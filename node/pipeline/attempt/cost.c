@@ -3,6 +3,7 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "node/gov/view/view_profile.h"
+#include "node/pipeline/attempt/fees.h"
 #include "node/pipeline/attempt/off_peak.h"
 #include "node/pipeline/attempt/rating.h"
 #include "node/pipeline/request/borrow.h"
@@ -99,97 +100,35 @@ static const struct spec_model *cost_part_model(const struct attempt *a, const s
     return own != NULL ? own : m;
 }
 
-/* A router's own prices are the highest that it can choose, and include its fee. */
-static i128 cost_router_fee(const struct attempt *a, const struct spec_model *m,
-                            const struct chat_usage *u)
-{
-    return a->price != NULL && !m->routes ? (i128)u->input_tokens * a->price->router_fee_pusd : 0;
-}
-
-/* Also stores the marks, and the parts that usage reports show apart, where they are known. */
-static i128 cost_listed(const struct attempt *a, const struct chat_usage *u,
-                        struct gov_actual *parts)
-{
-    const struct spec_model *m = cost_model(a, u);
-    i128 usd;
-
-    parts->is_bound = u->estimated || (usage_has_image(&u->tools) && !u->tools.image_told) ||
-                      (m != NULL && m->routes);
-    parts->is_unpriced = m == NULL;
-    if (m == NULL) {
-        return 0;
-    }
-    if (m != a->price) {
-        parts->priced_as = slice_str(u->model);
-    }
-    usd = cost_fees(a, m, &u->tools);
-    parts->tool_fees_pusd = usd - m->request_pusd;
-    for (size_t i = 0; i < u->n_parts; i++) {
-        const struct spec_model *own = cost_part_model(a, m, &u->parts[i]);
-        usd += price_of_part(own, u, &u->parts[i], a->reservation.long_cache);
-        if (u->cache_write_tokens > 0) {
-            parts->cache_write_pusd +=
-                price_of_cache_writes(own, u, &u->parts[i], a->reservation.long_cache);
-        }
-    }
-    if (u->citation_tokens > 0 || attempt_is_passthrough(a)) {
-        usd += price_of_extras(m, u);
-    }
-    return usd + cost_router_fee(a, m, u);
-}
-
-static i128 cost_usd(const struct attempt *a, const struct chat_usage *u, struct gov_actual *parts)
-{
-    if (a->byok) {
-        return 0;
-    }
-    return u->cost_told ? u->cost_pusd : cost_listed(a, u, parts); /* The provider knows best. */
-}
-
-/* Own prices replace those of the tokens, unless the client has let another model produce them. */
-static i128 cost_own_charge(const struct attempt *a, const struct chat_usage *u)
-{
-    const struct spec_model *m = cost_model(a, u), *own = a->tariff->own;
-    const bool long_cache = a->reservation.long_cache;
-    const bool may_be_other = a->reservation.names_others || attempt_is_passthrough(a);
-    struct gov_actual parts = {.error = false};
-    i128 rest = cost_listed(a, u, &parts), charged = own->request_pusd;
-
-    for (const struct usage_part *p = u->parts; p < u->parts + u->n_parts; p++) {
-        const struct spec_model *listed = m != NULL ? cost_part_model(a, m, p) : NULL;
-        if (listed == NULL || listed == a->price || !may_be_other) {
-            charged += price_of_part(own, u, p, long_cache);
-            rest -= listed != NULL ? price_of_part(listed, u, p, long_cache) : 0;
-        }
-    }
-    return charged + tariff_charge(a->tariff, rest - (m != NULL ? cost_router_fee(a, m, u) : 0));
-}
-
-/* Completes @ret, which has the list price or the provider's figure. */
-static void cost_rate(const struct attempt *a, const struct chat_usage *u, struct gov_actual *ret)
-{
-    const struct tariff *t = a->tariff;
-    i128 list = ret->cost.amount[UNIT_USD], cost = tariff_cost(t, list);
-
-    if (u->cost_told && t->reports_net) {
-        struct gov_actual parts = {.error = false};
-        cost = list;
-        list = t->terms.discount_ppm > 0 ? i128_max(cost, cost_listed(a, u, &parts)) : cost;
-    }
-    ret->cost.amount[UNIT_USD] = list;
-    ret->cost.to_cost = cost - list;
-    ret->cost.to_charged =
-        (t->own != NULL ? cost_own_charge(a, u) : tariff_charge_net(t, list, cost)) - list;
-    ret->cache_write_pusd = tariff_cost(t, ret->cache_write_pusd);
-    ret->tool_fees_pusd = tariff_cost(t, ret->tool_fees_pusd);
-}
-
 void cost_of_usage(const struct attempt *a, const struct chat_usage *u, struct gov_actual *ret)
 {
-    attempt_bound_set(&ret->cost, cost_usd(a, u, ret), (int64_t)u->input_tokens,
-                      (int64_t)u->output_tokens);
-    if (a->tariff != NULL && !a->byok) {
-        cost_rate(a, u, ret);
+    const struct spec_model *m = cost_model(a, u);
+    const struct quote_prices prices = {a->price, .tariff = a->tariff};
+    struct quote_usage usage = {u,
+                                m,
+                                .fees = m != NULL ? cost_fees(a, m, &u->tools) : 0,
+                                .long_cache = a->reservation.long_cache,
+                                .has_units = attempt_is_passthrough(a),
+                                .may_be_other =
+                                    a->reservation.names_others || attempt_is_passthrough(a)};
+    struct quote_cost c;
+
+    for (size_t i = 0; m != NULL && i < u->n_parts; i++) {
+        usage.parts[i] = cost_part_model(a, m, &u->parts[i]);
+    }
+    if (a->byok) { /* The provider bills the client directly. */
+        quote_set(&ret->cost, 0, (int64_t)u->input_tokens, (int64_t)u->output_tokens);
+    } else {
+        c = quote_cost(&prices, &usage);
+        ret->cost = c.total;
+        ret->cache_write_pusd = c.cache_write;
+        ret->tool_fees_pusd = c.tool_fees;
+    }
+    if (!a->byok && !u->cost_told) {
+        ret->is_bound = u->estimated || (usage_has_image(&u->tools) && !u->tools.image_told) ||
+                        (m != NULL && m->routes);
+        ret->is_unpriced = m == NULL;
+        ret->priced_as = m != NULL && m != a->price ? slice_str(u->model) : SLICE("");
     }
     ret->input_tokens = u->input_tokens;
     ret->cached_tokens = u->cache_read_tokens;

@@ -1,7 +1,7 @@
-/* The fees for tools that a provider runs. */
+#include "node/pipeline/attempt/fees.h"
+
 #include "node/gov/view/catalogue.h"
 #include "node/gov/view/view.h"
-#include "node/pipeline/attempt/price.h"
 
 /* The tool's default model. No other has dearer tokens, so it also stands in for unknown ones. */
 #define FEES_IMAGE_MODEL "gpt-image-1"

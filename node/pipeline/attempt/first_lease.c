@@ -1,8 +1,8 @@
 #include "node/pipeline/attempt/first_lease.h"
 
 #include "node/gov/view/view_rates.h"
-#include "node/pipeline/attempt/tariff.h"
 #include "node/pipeline/call/call.h"
+#include "node/pricing/tariff.h"
 
 /* Translation and the provider's own framing add a little to a prompt. */
 #define FIRST_LEASE_SLACK_PERCENT 10

@@ -3,13 +3,13 @@
 #include "base/check.h"
 #include "node/pipeline/attempt/rate_limit.h"
 #include "node/pipeline/attempt/reservation.h"
-#include "node/pipeline/attempt/tariff.h"
+#include "node/pricing/tariff.h"
 
 static void charge_amounts(const struct fixed_charge *c, i128 pusd, struct bound *ret)
 {
     const struct tariff t = {.terms = tariff_of_card(c->req->caller.attribution.card)};
 
-    attempt_bound_set(ret, pusd, 0, 0);
+    quote_set(ret, pusd, 0, 0);
     ret->to_charged = t.terms.is_rated ? tariff_charge(&t, pusd) - pusd : 0;
 }
 
@@ -44,7 +44,7 @@ enum step_result fixed_charge_limit(struct fixed_charge *c)
     if (r->limits.n == 0) {
         return STEP_NEXT;
     }
-    attempt_bound_set(&bound, c->pusd, 0, 0);
+    quote_set(&bound, c->pusd, 0, 0);
     c->permits.cb = charge_on_permitted;
     c->permits.owner = c;
     switch (permit_hold_take(gov_permits(r->worker->gov), &c->permits, &r->limits, &bound,
@@ -73,7 +73,7 @@ static enum step_result charge_on_granted(struct fixed_charge *c)
 
 static void charge_on_reserved(void *owner, struct reservation *open, const struct gov_refusal *why)
 {
-    static const struct refusal_advice none = {.clause = "", .sentences = ""};
+    static const struct refusal_advice none = {.clause = "", .sentences = "", .reserved = -1};
     struct fixed_charge *c = owner;
 
     c->pending = NULL;

@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "node/pipeline/attempt/tariff.h"
+#include "node/pricing/tariff.h"
 
 bool attempt_gate_other_models(struct attempt *a, chat_other_model_cb cb, void *arg)
 {

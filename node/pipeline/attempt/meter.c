@@ -20,7 +20,7 @@ void attempt_meter_learn(struct attempt *a, uint64_t output_tokens)
 
 static int64_t meter_total(const struct attempt *a)
 {
-    return a->reservation.outputs * a->reservation.output_bound;
+    return a->reservation.facts.choices * a->reservation.facts.output;
 }
 
 /* The first piece covers the usual response of this key and model, at four bytes per token.
@@ -36,8 +36,8 @@ static int64_t meter_first(const struct attempt *a)
 
 static void meter_set(struct attempt *a, int64_t output)
 {
-    a->reservation.metered_output = output;
-    attempt_bound_of(a, output);
+    a->reservation.facts.metered_output = output;
+    attempt_requote(a);
 }
 
 /* Metering can cut a stream, and makes the budget depend on how soon the provider stops. It is
@@ -47,20 +47,28 @@ static bool meter_is_allowed(const struct attempt *a)
     return a->stream && a->candidate.provider->spec.cancel != SPEC_CANCEL_NONE;
 }
 
+/* A raise cannot give some budgets more than others. */
+static bool meter_is_one_run(const struct attempt *a)
+{
+    const struct attempt_allowance *x = a->reservation.allowance;
+
+    return x != NULL ? x->others == x->kind : a->reservation.facts.tool_runs == 0;
+}
+
 /* Nodes hold little spare credit of a child key, so a stream would be cut while more is coming. */
 void attempt_meter_begin(struct attempt *a)
 {
     int64_t first;
 
-    a->reservation.metered = a->reservation.hard && meter_is_allowed(a) && !a->must_drain &&
-                             a->reservation.hosted.runs == 0 && a->req->caller.key->child == NULL;
-    if (!a->reservation.metered) {
+    a->reservation.facts.metered = a->reservation.hard && meter_is_allowed(a) && !a->must_drain &&
+                                   meter_is_one_run(a) && a->req->caller.key->child == NULL;
+    if (!a->reservation.facts.metered) {
         return;
     }
     first = meter_first(a) + CANCEL_MARGIN_TOKENS;
     /* Otherwise everything is reserved at once. */
-    a->reservation.metered = first < meter_total(a);
-    meter_set(a, a->reservation.metered ? first : meter_total(a));
+    a->reservation.facts.metered = first < meter_total(a);
+    meter_set(a, a->reservation.facts.metered ? first : meter_total(a));
 }
 
 uint64_t attempt_output_seen(const struct attempt *a)
@@ -75,16 +83,17 @@ uint64_t attempt_output_seen(const struct attempt *a)
 /* A nearly exhausted budget may still have room for a smaller piece. */
 static void meter_raise(struct attempt *a, int64_t seen)
 {
-    int64_t total = meter_total(a), held = a->reservation.metered_output;
+    int64_t total = meter_total(a), held = a->reservation.facts.metered_output;
 
     for (int64_t ahead = METER_AHEAD; ahead >= METER_LEAST && seen + ahead > held; ahead /= 2) {
         const struct bound was = a->reservation.bound;
         meter_set(a, seen + ahead < total ? seen + ahead : total);
         if (gov_raise(a->worker->gov, a->reservation.open, &a->reservation.bound)) {
+            attempt_record_reserved(a);
             return;
         }
         a->reservation.bound = was;
-        a->reservation.metered_output = held;
+        a->reservation.facts.metered_output = held;
     }
 }
 
@@ -118,7 +127,7 @@ static const struct response_error *meter_cut(struct attempt *a)
 static const struct response_error *meter_on_event(struct chat_observer *o, struct chat_event *e)
 {
     struct attempt *a = CONTAINER_OF(o, struct attempt, reservation.meter);
-    int64_t seen, total = meter_total(a), held = a->reservation.metered_output;
+    int64_t seen, total = meter_total(a), held = a->reservation.facts.metered_output;
 
     (void)e;
     if (a->reservation.open == NULL) {
@@ -129,7 +138,7 @@ static const struct response_error *meter_on_event(struct chat_observer *o, stru
         meter_raise(a, seen);
     }
     if (gov_is_raised(a->reservation.open)) {
-        a->reservation.metered_durable = a->reservation.metered_output;
+        a->reservation.metered_durable = a->reservation.facts.metered_output;
     }
     /* Once the whole bound is reserved, the provider enforces the limit itself. */
     if (seen <= a->reservation.metered_durable || a->reservation.metered_durable == total) {
@@ -141,8 +150,8 @@ static const struct response_error *meter_on_event(struct chat_observer *o, stru
 
 void attempt_meter_observe(struct attempt *a)
 {
-    a->reservation.metered_durable = a->reservation.metered_output;
-    if (a->reservation.metered) {
+    a->reservation.metered_durable = a->reservation.facts.metered_output;
+    if (a->reservation.facts.metered) {
         a->reservation.meter =
             (struct chat_observer){.wants = CHAT_OUTPUT, .on_event = meter_on_event};
         chat_answer_observe(a->relay.parser, &a->reservation.meter);

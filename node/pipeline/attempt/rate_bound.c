@@ -28,12 +28,12 @@ static int64_t rate_choices(const struct attempt *a)
 
 static int64_t rate_worst_input(const struct attempt *a)
 {
-    return a->reservation.prompt_bound > 0 ? a->reservation.prompt_bound : 0;
+    return a->reservation.facts.prompt > 0 ? a->reservation.facts.prompt : 0;
 }
 
 static int64_t rate_worst_output(const struct attempt *a)
 {
-    const int64_t limit = a->reservation.output_bound;
+    const int64_t limit = a->reservation.facts.output;
 
     return rate_choices(a) *
            (limit >= 0 ? (int64_t)i128_min(limit, RATE_OUTPUT_MAX) : RATE_OUTPUT_GUESS);
@@ -48,7 +48,7 @@ static bool rate_is_chat(const struct attempt *a)
 static int64_t rate_likely_input(const struct attempt *a)
 {
     const struct attempt_sizing *s = a->reservation.sizing;
-    const int64_t most = a->reservation.prompt_bound;
+    const int64_t most = a->reservation.facts.prompt;
     const int64_t bytes = (int64_t)a->translation.facts->body_bytes;
     int64_t text = bytes, tokens = 1;
 
@@ -67,7 +67,7 @@ static int64_t rate_likely_input(const struct attempt *a)
 
 static int64_t rate_likely_output(const struct attempt *a)
 {
-    const int64_t limit = a->reservation.output_bound;
+    const int64_t limit = a->reservation.facts.output;
 
     if (a->api->output != CALL_OUTPUT_TEXT && a->api->bound == NULL) {
         return 0;
@@ -154,7 +154,7 @@ static bool rate_tighten(struct attempt *a)
         return false;
     }
     prefixes = s->prompt.prefixes;
-    if (a->reservation.measured == NULL && a->reservation.prompt_bound >= 0) {
+    if (a->reservation.measured == NULL && a->reservation.facts.prompt >= 0) {
         a->reservation.measured = prefixes;
         attempt_bound_late(a);
     }
@@ -173,7 +173,7 @@ static bool rate_tighten(struct attempt *a)
         }
     }
     if (a->reservation.hard && s->prompt.is_tight && !a->api->reserves_nothing) {
-        attempt_bound_of(a, a->reservation.outputs * a->reservation.output_bound);
+        attempt_requote(a);
     }
     return true;
 }
@@ -185,14 +185,14 @@ bool rate_bound(struct attempt *a, struct bound *ret)
     const struct permit_path *path = &a->req->limits;
     const bool is_open_ended = rate_is_open_ended(a);
     const bool is_short =
-        !a->translation.facts->refers && a->reservation.prompt_bound < RATE_PROMPT_TOKENS_MIN;
+        !a->translation.facts->refers && a->reservation.facts.prompt < RATE_PROMPT_TOKENS_MIN;
     bool estimates = is_open_ended;
 
     if (!is_short && rate_is_chat(a) &&
         (a->reservation.sizing != NULL || rate_need(a) != RATE_NEEDS_NOTHING) && !rate_tighten(a)) {
         return false;
     }
-    attempt_bound_set(ret, 0, rate_worst_input(a), rate_worst_output(a));
+    quote_set(ret, 0, rate_worst_input(a), rate_worst_output(a));
     for (size_t i = 0; i < path->n && !estimates; i++) {
         estimates = atomic_load_explicit(&path->permits[i]->estimates, memory_order_relaxed);
     }

@@ -25,8 +25,11 @@ struct refusal_advice {
     const char *clause;    /* It continues the sentence; "" if there is none. */
     const char *sentences; /* They follow it, each after a space. */
     int64_t output_tokens; /* How many would fit; 0 or less if none would. */
+    i128 reserved;         /* By requests in flight; -1 if that is not known. */
 };
 
+/* Returns the request's budget that @why is about, or NULL. */
+const struct view_budget *refusal_budget(const struct req *r, const struct gov_refusal *why);
 struct req_error refusal_of_budget(struct req *r, const struct gov_refusal *why,
                                    struct refusal_advice advice);
 struct req_error attempt_limits_error(struct req *r, const struct permit_refusal *why);

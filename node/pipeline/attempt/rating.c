@@ -40,45 +40,6 @@ void rating_begin(struct attempt *a)
     a->tariff = t;
 }
 
-static struct price_terms rating_terms(const struct attempt *a)
-{
-    const int64_t region = a->price != NULL ? a->price->region_times : 0;
-    struct price_terms terms = attempt_terms(a);
-
-    if (region > 0 && region < SPEC_TIMES_ONE) { /* Own prices do not have this reduction. */
-        terms.times = (int64_t)((i128)terms.times * SPEC_TIMES_ONE / region + 1);
-    }
-    return terms;
-}
-
-/* Own prices are not for other models that the request allows, so all of it may have the markup. */
-void rating_bound(const struct attempt *a, struct bound *b)
-{
-    const struct attempt_reservation *r = &a->reservation;
-    const i128 list = b->amount[UNIT_USD];
-    const i128 fees = r->hard ? r->extra.amount[UNIT_USD] + r->hosted.fees : attempt_fees(a, NULL);
-    const struct tariff_work work = {.terms = rating_terms(a),
-                                     .longest = i128_to_i64_sat(b->amount[UNIT_INPUT_TOKENS]),
-                                     .requests = 1,
-                                     .fees = r->hosted.other_models ? list : i128_min(fees, list)};
-
-    tariff_bound(a->tariff, &work, b);
-}
-
-/* Where the list price is low, or there is none, only the tokens of a margin show in own prices. */
-void rating_add_margin(const struct attempt *a, const struct bound *plain, struct bound *b)
-{
-    const struct price_terms terms = rating_terms(a);
-    const i128 input = b->amount[UNIT_INPUT_TOKENS] - plain->amount[UNIT_INPUT_TOKENS];
-    const i128 output = b->amount[UNIT_OUTPUT_TOKENS] - plain->amount[UNIT_OUTPUT_TOKENS];
-    const i128 charged =
-        bound_counted(plain, COUNTED_CHARGED) +
-        price_max_many(a->tariff->own, &terms, i128_to_i64_sat(b->amount[UNIT_INPUT_TOKENS]),
-                       i128_to_i64_sat(input), i128_to_i64_sat(output));
-
-    b->to_charged = i128_max(b->to_charged, charged - b->amount[UNIT_USD]);
-}
-
 bool rating_is_enough(const struct attempt *a)
 {
     const struct view_path *path = &a->req->budgets;

@@ -1,19 +1,15 @@
 /* Applies the provider's discount and the caller's rate card to an attempt. Most attempts have
- * neither; a->tariff is then NULL, and rating_bound() and rating_saving() must not be called.
+ * neither; a->tariff is then NULL, and rating_saving() must not be called.
  *
  * Thread: worker. */
 #ifndef NODE_PIPELINE_ATTEMPT_RATING_H_
 #define NODE_PIPELINE_ATTEMPT_RATING_H_
 
 #include "node/pipeline/attempt/attempt.h"
-#include "node/pipeline/attempt/tariff.h"
+#include "node/pricing/tariff.h"
 
 /* Sets a->tariff, after a->price. */
 void rating_begin(struct attempt *a);
-/* Completes @b, a bound or an estimate at list prices for the whole attempt. */
-void rating_bound(const struct attempt *a, struct bound *b);
-/* For own prices: completes @b, which is @plain with a margin. */
-void rating_add_margin(const struct attempt *a, const struct bound *plain, struct bound *b);
 /* Whether own prices bound all that the hard budgets count, so that no list price is needed. */
 bool rating_is_enough(const struct attempt *a);
 /* Returns what the caller would have paid for @list, or 0 if own prices leave that open. */

@@ -1,5 +1,5 @@
-/* Turns a budget's refusal into an error for the client. If the budget allows clamping, a request
- * that does not fit is instead retried with a lower output limit. */
+/* Turns a budget's refusal into a quote for the client: what the request needs, what the budget
+ * has, the largest part of the bound, and the step that would help. */
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -8,16 +8,17 @@
 #include "node/gov/view/gacct.h"
 #include "node/gov/view/view_child.h"
 #include "node/gov/view/view_output.h"
+#include "node/gov/view/view_personal.h"
 #include "node/gov/view/view_rates.h"
-#include "node/pipeline/attempt/attempt.h"
 #include "node/pipeline/attempt/rate_limit.h"
+#include "node/pipeline/attempt/sizing.h"
 
 #define RESERVED_RETRY_S_MAX  5  /* Reservations are rarely held for longer. */
 #define LIMIT_FIELD_BYTES_MAX 64 /* With the object around it in the Gemini API. */
 
 struct req_error refusal_error(struct req *r, int http, const char *code, const char *fmt, ...)
 {
-    char text[512];
+    char text[1024];
     va_list ap;
 
     va_start(ap, fmt);
@@ -49,23 +50,74 @@ static bool attempt_is_child_amount(const struct req *r, const struct gov_refusa
     return child != NULL && slice_eq(child->id, slice_str(why->budget));
 }
 
+const struct view_budget *refusal_budget(const struct req *r, const struct gov_refusal *why)
+{
+    for (size_t i = 0; i < r->budgets.n; i++) {
+        if (slice_eq(r->budgets.budgets[i]->name, slice_str(why->budget))) {
+            return r->budgets.budgets[i];
+        }
+    }
+    return NULL;
+}
+
+/* Returns an amount for people, with its unit. Dollars keep their cents, and three digits below one
+ * dollar. What is needed is rounded up and what is there down, so that the two never look equal. */
+static const char *refusal_amount(struct req *r, enum unit unit, i128 amount, bool up)
+{
+    char text[AMOUNT_TEXT_BYTES];
+    i128 step = unit == UNIT_USD ? PUSD_PER_USD / 100 : 1;
+
+    while (step > 1 && amount < 100 * step) {
+        step /= 10;
+    }
+    amount = (amount + (up ? step - 1 : 0)) / step * step;
+    return arena_printf(r->arena, "%s %s", amount_text(amount, unit_decimals(unit), text),
+                        unit == UNIT_USD ? "USD" : "tokens");
+}
+
+static bool refusal_shows_need(const struct req *r, const struct gov_refusal *why)
+{
+    return why->unit != UNIT_REQUESTS && !view_hides_amounts(r->view, r->caller.key, why->counted);
+}
+
+/* Returns the sentence with the amounts that the caller may see, after a space. */
+static const char *refusal_amounts(struct req *r, const struct gov_refusal *why, i128 reserved)
+{
+    const struct view_budget *b = refusal_budget(r, why);
+    const char *need, *left;
+
+    if (!refusal_shows_need(r, why)) {
+        return "";
+    }
+    need = refusal_amount(r, why->unit, why->need, true);
+    left = refusal_amount(r, why->unit, why->left, false);
+    if (b == NULL || !view_personal_sees(r->view, r->caller.key, req_bound_user(r), &b->spec)) {
+        return arena_printf(r->arena, " The request needs %s.", need);
+    }
+    if (reserved < 0 || b->spec.share_millionth > 0) {
+        return arena_printf(r->arena, " The request needs %s, and %s %s.", need,
+                            b->spec.share_millionth > 0 ? "may have" : "the budget has", left);
+    }
+    return arena_printf(r->arena,
+                        " The request needs %s, and the budget has %s left, with %s reserved.",
+                        need, left, refusal_amount(r, why->unit, reserved, false));
+}
+
 static struct req_error attempt_child_exceeded(struct req *r, const struct gov_refusal *why,
                                                struct refusal_advice advice)
 {
-    char left[AMOUNT_TEXT_BYTES];
-
     if (atomic_load(&view_budget_acct(r->caller.key->child->budget)->ended)) {
         return refusal_error(r, 401, "key_revoked", "This child key has ended.");
     }
     return refusal_error(r, why->status, "budget_exceeded",
-                         "The child key %s has %s USD left, which is too little for this "
+                         "The child key %s has %s left, which is too little for this "
                          "request%s.%s",
-                         why->budget, amount_text(why->left, 12, left), advice.clause,
+                         why->budget, refusal_amount(r, UNIT_USD, why->left, false), advice.clause,
                          advice.sentences);
 }
 
-static void attempt_extra(struct req *r, const struct gov_refusal *why, int64_t affordable,
-                          struct req_error *e)
+static void attempt_extra(struct req *r, const struct gov_refusal *why,
+                          struct refusal_advice advice, struct req_error *e)
 {
     char text[CIVIL_TEXT_BYTES], amount[AMOUNT_TEXT_BYTES], window[WINDOW_TEXT_BYTES];
     struct jsonw w;
@@ -86,9 +138,15 @@ static void attempt_extra(struct req *r, const struct gov_refusal *why, int64_t 
         int decimals = unit_decimals(why->unit);
         jsonw_kstr(&w, "limit", amount_text(why->limit, decimals, amount));
         jsonw_kstr(&w, "left", amount_text(why->left, decimals, amount));
+        if (advice.reserved >= 0 && gov_refusal_is_for_credit(why)) {
+            jsonw_kstr(&w, "reserved", amount_text(advice.reserved, decimals, amount));
+        }
     }
-    if (why->code == GOV_EXCEEDED && affordable > 0) {
-        jsonw_ki64(&w, "affordable_output_tokens", affordable);
+    if (gov_refusal_is_for_credit(why) && refusal_shows_need(r, why)) {
+        jsonw_kstr(&w, "needed", amount_text(why->need, unit_decimals(why->unit), amount));
+    }
+    if (why->code == GOV_EXCEEDED && advice.output_tokens > 0) {
+        jsonw_ki64(&w, "affordable_output_tokens", advice.output_tokens);
     }
     jsonw_obj_end(&w);
     /* Strip the braces. */
@@ -133,6 +191,8 @@ struct req_error refusal_of_budget(struct req *r, const struct gov_refusal *why,
         e.is_final = true;
         return e;
     }
+    advice.sentences =
+        arena_printf(r->arena, "%s%s", refusal_amounts(r, why, advice.reserved), advice.sentences);
     switch (why->code) {
     case GOV_EXCEEDED:
         if (attempt_is_child_amount(r, why)) {
@@ -193,54 +253,11 @@ struct req_error refusal_of_budget(struct req *r, const struct gov_refusal *why,
         e.is_final = true; /* Each further target would wait as long for the quorum. */
         break;
     }
-    attempt_extra(r, why, advice.output_tokens, &e);
+    attempt_extra(r, why, advice, &e);
     return e;
 }
 
-/* Returns a limit that still fits when the client adds it to a request that has none. */
-static int64_t attempt_suggested_limit(struct attempt *a, const struct gov_refusal *why)
-{
-    const int64_t added = a->translation.facts->max_output < 0 ? LIMIT_FIELD_BYTES_MAX : 0;
-    int64_t limit;
-
-    a->reservation.prompt_bound += added;
-    limit = attempt_affordable(a, why->counted, why->left - why->surplus);
-    a->reservation.prompt_bound -= added;
-    return limit;
-}
-
-bool attempt_budget_refused(struct attempt *a, const struct gov_refusal *why)
-{
-    struct req *r = a->req;
-    int64_t affordable = attempt_suggested_limit(a, why);
-    struct refusal_advice advice = {"", "", affordable};
-    struct req_error e;
-
-    if (attempt_clamp(a, why)) {
-        return true;
-    }
-    if (why->code == GOV_EXCEEDED) {
-        advice.clause =
-            affordable <= 0
-                ? ""
-                : arena_printf(r->arena, "; max_tokens %lld would fit%s", (long long)affordable,
-                               affordable <= a->translation.facts->thinking
-                                   ? ", but budget_tokens alone may exceed that"
-                                   : "");
-        advice.sentences = attempt_bound_advice(a, why);
-    } else if (!why->clamp && !a->reservation.clamps_all && affordable > 0) {
-        advice.sentences = " More requests fit at once with a lower max_tokens, or with clamp on "
-                           "the budget.";
-    }
-    e = refusal_of_budget(r, why, advice);
-    refusal_set(a, &e);
-    return false;
-}
-
 /* --- advice --- */
-
-/* It says which part of the request does not fit, and what would help. It names tokens and never
- * amounts, which the key may not be allowed to see. */
 
 /* If even a prompt of this size does not fit, the budget is spent and no advice helps. */
 #define ADVICE_SHORT_PROMPT 256
@@ -248,7 +265,7 @@ bool attempt_budget_refused(struct attempt *a, const struct gov_refusal *why)
 static const char *advice_prompt(const struct attempt *a)
 {
     const struct attempt_reservation *r = &a->reservation;
-    long long tokens = r->prompt_bound - r->hidden_tokens;
+    long long tokens = r->facts.prompt - r->hidden_tokens;
 
     if (a->translation.facts->refers && a->price != NULL && tokens == a->price->max_input_tokens) {
         return arena_printf(
@@ -261,92 +278,206 @@ static const char *advice_prompt(const struct attempt *a)
     return arena_printf(a->req->arena,
                         " The prompt is too expensive: it may have up to %lld tokens. Shorten or "
                         "compact the conversation, or use a cheaper model.",
-                        (long long)r->prompt_bound);
+                        (long long)r->facts.prompt);
 }
 
-static const char *advice_hosted(const struct attempt *a, const struct gov_refusal *why)
+static const char *advice_hosted(const struct attempt *a, const struct gov_refusal *why,
+                                 const struct spec_budget *b)
 {
     const struct attempt_reservation *r = &a->reservation;
     const char *remedy = "ask your operator to set hosted_tool_allowance on your budgets";
 
-    if (r->hosted.allowed && why->surplus == 0) {
+    if (attempt_policy(a, b).allows != ALLOWANCE_NONE) {
         return arena_printf(a->req->arena,
                             " The allowance for the hosted tool %s does not fit. Remove the tool, "
                             "or lower the allowance.",
-                            r->hosted.name);
+                            r->hosted);
     }
-    if (why->surplus > 0) {
+    if (attempt_is_child_amount(a->req, why)) {
+        remedy = "give the child key an allowance, as `quoratectl run --hosted-tools` does";
+    } else if (r->allowance != NULL) {
         remedy = arena_printf(a->req->arena, "ask your operator to set hosted_tool_allowance on %s",
                               why->budget);
-    } else if (attempt_is_child_amount(a->req, why)) {
-        remedy = "give the child key an allowance, as `quoratectl run --hosted-tools` does";
     }
     return arena_printf(a->req->arena,
                         " The hosted tool %s is too expensive: its results may fill the model's "
                         "context several times. Remove it, or %s.",
-                        r->hosted.name, remedy);
+                        r->hosted, remedy);
+}
+
+static const char *advice_more_money(const struct attempt *a, const struct gov_refusal *why)
+{
+    if (attempt_is_child_amount(a->req, why)) {
+        return " Give the child key a larger amount, as with `quoratectl run --budget`.";
+    }
+    if (why->too_large) {
+        return " Ask your operator to raise max_request_share.";
+    }
+    return why->prepaid ? " Add credit." : " Ask your operator to raise the budget.";
+}
+
+/* Returns the reason and the cure if the budget reserves a bound that an allowance would replace. */
+static const char *advice_allowance(const struct attempt *a, const struct gov_refusal *why,
+                                    const struct spec_budget *b)
+{
+    const struct quote_facts *f = &a->reservation.facts;
+    const char *reason = "A router counts as the most expensive model that it can choose";
+
+    if (attempt_policy(a, b).allows == ALLOWANCE_ALL) {
+        return NULL;
+    }
+    if (a->price == NULL || !a->price->routes) {
+        if (f->reasoning == 0) {
+            return NULL;
+        }
+        reason = arena_printf(
+            a->req->arena, "%s, so %lld more tokens are reserved for it",
+            view_output_is_uncovered(a->candidate.provider, a->candidate.model, a->price)
+                ? "The output limit does not cover this model's reasoning"
+                : "The model's reasoning is not known to obey the output limit",
+            (long long)f->reasoning);
+    }
+    if (b->allowance > 0 && b->allows_all) {
+        return NULL; /* It is even larger. */
+    }
+    return arena_printf(a->req->arena, " %s. To reserve a fixed amount instead, %s%s.", reason,
+                        attempt_is_child_amount(a->req, why)
+                            ? "give the child key an allowance (quoratectl run --allowance)"
+                            : "ask your operator to set allowance on the budget ",
+                        attempt_is_child_amount(a->req, why) ? "" : why->budget);
 }
 
 /* The request would not fit even with a short prompt. */
-static const char *advice_no_room(const struct attempt *a, const struct gov_refusal *why)
+static const char *advice_no_room(const struct attempt *a, const struct gov_refusal *why,
+                                  const struct spec_budget *b)
 {
     const struct attempt_reservation *r = &a->reservation;
     const struct chat_facts *f = a->translation.facts;
+    const char *allowance = advice_allowance(a, why, b);
 
-    if (r->hosted.name != NULL) {
-        return advice_hosted(a, why);
-    }
     if (why->left <= 0) {
-        return "";
+        return advice_more_money(a, why);
+    }
+    if (allowance != NULL) {
+        return allowance;
+    }
+    if (r->hosted != NULL) {
+        return advice_hosted(a, why, b);
     }
     if (f->compacts || f->n_fallbacks > 0) {
         return " Compaction and provider-side fallbacks each reserve another run of a model. "
                "Leave them out.";
     }
-    if (r->reasoning_bound > 0 &&
-        view_output_is_uncovered(a->candidate.provider, a->candidate.model, a->price)) {
-        return arena_printf(a->req->arena,
-                            " The output limit does not cover this model's reasoning, so %lld more "
-                            "tokens are reserved for it. Use another model or a larger budget.",
-                            (long long)r->reasoning_bound);
-    }
-    if (r->reasoning_bound > 0) {
-        return arena_printf(a->req->arena,
-                            " The model's reasoning is not known to obey the output limit, so %lld "
-                            "more tokens are reserved for it. Use another model, or ask your "
-                            "operator to set reasoning_bounded if it does.",
-                            (long long)r->reasoning_bound);
-    }
-    return r->margin != NULL
-               ? " The model has a margin, because a response cost more than was reserved."
-               : "";
+    return arena_printf(a->req->arena, "%s%s",
+                        r->margin != NULL ? " The model has a margin, because a response cost more "
+                                            "than was reserved."
+                                          : "",
+                        advice_more_money(a, why));
 }
 
-const char *attempt_bound_advice(const struct attempt *a, const struct gov_refusal *why)
+/* @output is the limit that would fit. */
+static const char *advice_cure(const struct attempt *a, const struct gov_refusal *why,
+                               const struct view_budget *b, int64_t output)
 {
-    const struct attempt_reservation *r = &a->reservation;
-    const i128 left = why->left - why->surplus;
-    int64_t output = attempt_affordable(a, why->counted, left);
-    const struct chat_facts *f = a->translation.facts;
+    const struct quote_facts *f = &a->reservation.facts;
+    const char *allowance;
 
-    if (why->unit == UNIT_REQUESTS) {
-        return "";
-    }
-    if (attempt_is_passthrough(a) || r->outputs == 0) {
+    if (attempt_is_passthrough(a) || f->choices == 0) {
         const bool draws = a->call->operation != NULL &&
                            slice_starts(slice_str(a->call->operation), SLICE("images/"));
-        return draws && left > 0 ? " A lower n, size or quality may fit." : "";
+        if (why->code == GOV_RESERVED) {
+            return "";
+        }
+        return draws && why->left > 0 ? " A lower n, size or quality may fit."
+                                      : advice_more_money(a, why);
     }
-    if (output > 0 && !why->clamp && !r->clamps_all) {
+    if (why->code == GOV_RESERVED) {
+        if ((allowance = advice_allowance(a, why, &b->spec)) != NULL) {
+            return allowance;
+        }
+        return !clamp_is_allowed(a, b) && output > 0 ? " More requests fit at once with a lower "
+                                                       "max_tokens, or with clamp on the budget."
+                                                     : "";
+    }
+    if (output > 0 && !clamp_is_allowed(a, b)) {
         return arena_printf(a->req->arena,
                             " The output limit of %lld tokens is too expensive. Lower it, or ask "
                             "your operator to set clamp on the budget.",
-                            (long long)r->output_bound);
+                            (long long)f->output);
     }
-    if (attempt_bound_counted(a, why->counted, ADVICE_SHORT_PROMPT, 1) > left) {
-        return advice_no_room(a, why);
+    if (attempt_need_for(a, &b->spec, ADVICE_SHORT_PROMPT, 1) > why->left) {
+        return advice_no_room(a, why, &b->spec);
     }
-    /* With some room for output, the message already names the limit that would fit. */
-    return output > 0 && (output <= f->thinking || r->prompt_bound < output) ? ""
-                                                                             : advice_prompt(a);
+    return output > 0 && (output <= a->translation.facts->thinking || f->prompt < output)
+               ? advice_more_money(a, why)
+               : advice_prompt(a);
+}
+
+/* Returns the sentence about the largest part of the bound, after a space. */
+static const char *advice_largest(const struct attempt *a, const struct gov_refusal *why,
+                                  const struct spec_budget *b)
+{
+    static const char *const names[QUOTE_PARTS] = {
+        [QUOTE_PROMPT] = "the prompt",          [QUOTE_OUTPUT] = "the output",
+        [QUOTE_REASONING] = "hidden reasoning", [QUOTE_TOOLS] = "hosted tools",
+        [QUOTE_FURTHER] = "further model runs", [QUOTE_ALLOWANCE] = "the allowance",
+        [QUOTE_MARGIN] = "the model's margin"};
+    const struct quote_prices prices = attempt_prices(a);
+    i128 parts[QUOTE_PARTS];
+    size_t largest = 0;
+
+    if (a->api->bound != NULL || a->reservation.facts.choices == 0 ||
+        !refusal_shows_need(a->req, why)) {
+        return "";
+    }
+    quote_parts(&a->reservation.facts, &prices, attempt_policy(a, b), why->counted, parts);
+    for (size_t i = 0; i < QUOTE_PARTS; i++) {
+        largest = parts[i] > parts[largest] ? i : largest;
+    }
+    return arena_printf(a->req->arena, " The largest part is %s for %s.",
+                        refusal_amount(a->req, why->unit, parts[largest], true), names[largest]);
+}
+
+static void advice_give(struct attempt *a, const struct view_budget *b, struct gov_refusal *why,
+                        struct refusal_advice *ret)
+{
+    struct quote_facts *f = &a->reservation.facts;
+    const int64_t fits = clamp_affordable(a, &b->spec, f->prompt, why->left);
+    /* The suggestion must still fit when the client adds it to a request that has no limit. */
+    const int64_t added = a->translation.facts->max_output < 0 ? LIMIT_FIELD_BYTES_MAX : 0;
+    const int64_t suggested = clamp_affordable(a, &b->spec, f->prompt + added, why->left);
+    const char *cure = advice_cure(a, why, b, fits);
+
+    /* With clamp, the request would be served as soon as its lowest limit fits. */
+    if (why->code == GOV_EXCEEDED && clamp_is_allowed(a, b) && !attempt_is_passthrough(a) &&
+        f->choices > 0 && fits < clamp_useful(a) && clamp_useful(a) < f->output &&
+        attempt_need_for(a, &b->spec, f->prompt, clamp_useful(a)) > why->left) {
+        f->output = clamp_useful(a);
+        f->metered = false;
+        attempt_requote(a);
+    }
+    why->need = attempt_need(a, &b->spec);
+    ret->output_tokens = suggested;
+    ret->sentences = arena_printf(a->req->arena, "%s%s", advice_largest(a, why, &b->spec), cure);
+    if (why->code == GOV_EXCEEDED && suggested > 0) {
+        ret->clause =
+            arena_printf(a->req->arena, "; max_tokens %lld would fit%s", (long long)suggested,
+                         suggested <= a->translation.facts->thinking
+                             ? ", but budget_tokens alone may exceed that"
+                             : "");
+    }
+}
+
+void attempt_budget_refused(struct attempt *a, const struct gov_refusal *why, i128 reserved)
+{
+    const struct view_budget *b = refusal_budget(a->req, why);
+    struct refusal_advice advice = {"", "", .reserved = reserved};
+    struct gov_refusal quoted = *why;
+    struct req_error e;
+
+    if (b != NULL && gov_refusal_is_for_credit(why) && why->unit != UNIT_REQUESTS) {
+        advice_give(a, b, &quoted, &advice);
+    }
+    e = refusal_of_budget(a->req, &quoted, advice);
+    refusal_set(a, &e);
 }

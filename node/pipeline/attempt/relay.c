@@ -352,7 +352,8 @@ struct response_error *attempt_stop_error(struct attempt *a, int http, const cha
 /* The piece that caused the stop is not forwarded. */
 void attempt_on_stopped(struct attempt *a, const struct response_error *e)
 {
-    enum attempt_charge charge = a->reservation.metered ? CHARGE_OBSERVED : attempt_cut_charge(a);
+    enum attempt_charge charge =
+        a->reservation.facts.metered ? CHARGE_OBSERVED : attempt_cut_charge(a);
     enum attempt_end end = ATTEMPT_CUT;
 
     attempt_upstream_cancel(a);

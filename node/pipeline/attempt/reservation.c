@@ -90,6 +90,7 @@ static enum step_result attempt_match(struct attempt *a)
         attempt_scope_byok(r);
     }
     a->reservation.hard = r->budgets.hard_bounds;
+    r->record->lowered_output = 0;
     if (!whole) {
         return STEP_REFUSED;
     }
@@ -109,12 +110,24 @@ const struct attempt_step attempt_bound_step = {"bound", .run = attempt_match};
 
 /* --- reserving --- */
 
-static enum step_result attempt_on_granted(struct attempt *a)
+void attempt_record_reserved(const struct attempt *a)
 {
+    const struct attempt_reservation *r = &a->reservation;
+    const i128 surplus =
+        r->allowance != NULL ? bound_counted(&r->allowance->surplus, COUNTED_CHARGED) : 0;
+
+    if (a->req != NULL && a->req->budgets.hard_usd) {
+        a->req->record->reserved_pusd =
+            i128_to_i64_sat(bound_counted(&r->bound, COUNTED_CHARGED) + surplus);
+    }
+}
+
+static void attempt_on_granted(struct attempt *a)
+{
+    attempt_record_reserved(a);
     if (a->reservation.sizing != NULL) {
         sizing_on_reserved(a);
     }
-    return attempt_limits_renew(a);
 }
 
 static void attempt_reserved(void *owner, struct reservation *res, const struct gov_refusal *why)
@@ -124,21 +137,16 @@ static void attempt_reserved(void *owner, struct reservation *res, const struct 
     a->reservation.pending = NULL;
     a->reservation.open = res;
     if (res != NULL) {
-        attempt_resume(a, attempt_on_granted(a));
-        return;
+        attempt_on_granted(a);
     }
-    attempt_resume(a, sizing_after_refusal(a, why) || attempt_budget_refused(a, why)
-                          ? STEP_AGAIN
-                          : STEP_REFUSED);
+    attempt_resume(a, res != NULL ? attempt_limits_renew(a) : sizing_after_refusal(a, why));
 }
 
 static uint64_t attempt_park_ms(const struct attempt *a)
 {
-    /* An attempt that is clamped again and again has already waited. */
-    uint64_t ms = a->reservation.clamps <= 1 ? PARK_MS : PARK_MS / 5;
-    uint64_t client_ms = a->req->timeout_ms;
+    const uint64_t client_ms = a->req->timeout_ms;
 
-    return client_ms > 0 && client_ms < ms ? client_ms : ms;
+    return client_ms > 0 && client_ms < PARK_MS ? client_ms : PARK_MS;
 }
 
 static enum step_result attempt_reserve(struct attempt *a)
@@ -155,6 +163,7 @@ static enum step_result attempt_reserve(struct attempt *a)
                             .park_ms = attempt_park_ms(a),
                             .cb = attempt_reserved,
                             .owner = a};
+    const struct attempt_allowance *allowance;
     enum step_result next;
 
     attempt_meter_begin(a);
@@ -162,14 +171,19 @@ static enum step_result attempt_reserve(struct attempt *a)
     if (next != STEP_NEXT) {
         return next;
     }
+    allowance = a->reservation.allowance;
     q.path = r->budgets;
     q.bound = a->reservation.bound;
-    q.surplus = a->reservation.hosted.surplus;
+    if (allowance != NULL && allowance->others < allowance->kind) {
+        q.surplus = &allowance->surplus;
+        q.surplus_below = allowance->kind;
+    }
     a->reservation.open = gov_reserve(a->worker->gov, &q, &a->reservation.pending);
     if (a->reservation.open == NULL) {
         return STEP_WAIT;
     }
-    return a->reservation.sizing != NULL ? attempt_on_granted(a) : STEP_NEXT;
+    attempt_on_granted(a);
+    return a->reservation.sizing != NULL ? attempt_limits_renew(a) : STEP_NEXT;
 }
 
 static void attempt_reserve_cancel(struct attempt *a)

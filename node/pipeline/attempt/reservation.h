@@ -3,14 +3,14 @@
  *
  *   bound.c -> sizing.c -> reservation.c -> meter.c (while a stream runs) -> settle.c
  *
- * Thread: worker. */
+ * The arithmetic is in node/pricing/quote.h. Thread: worker. */
 #ifndef NODE_PIPELINE_ATTEMPT_RESERVATION_H_
 #define NODE_PIPELINE_ATTEMPT_RESERVATION_H_
 
 #include "node/gov/gov.h"
 #include "node/llm/dialect/observe.h"
-#include "node/pipeline/attempt/price.h"
 #include "node/pipeline/call/api.h"
+#include "node/pricing/quote.h"
 
 /* Tokens that a provider may still generate after the connection is closed. */
 #define CANCEL_MARGIN_TOKENS 64
@@ -18,7 +18,6 @@
 struct attempt_sizing;
 struct hosted_options;
 struct prefixes;
-struct tariff;
 
 enum attempt_charge {
     CHARGE_NOTHING,
@@ -27,36 +26,33 @@ enum attempt_charge {
     CHARGE_BOUND     /* Everything that was reserved; marked as unconfirmed. */
 };
 
+/* The allowance that an attempt reserves in place of a part of its bound. */
+struct attempt_allowance {
+    enum allowance kind;
+    enum allowance others; /* What the budgets that do not allow @kind go by. */
+    i128 amount[UNIT_N_];
+    struct bound surplus; /* What those budgets reserve in addition. */
+};
+
 struct attempt_reservation {
     struct reservation *pending; /* Waiting for credit. */
     struct reservation *open;    /* Granted and not yet settled. */
 
     bool hard; /* A hard budget counts dollars or tokens, so every cost must have a bound. */
-    int64_t prompt_bound;     /* In tokens; -1 if unknown. */
-    int64_t output_bound;     /* In tokens for each choice; -1 if unknown. */
-    int64_t reasoning_bound;  /* Hidden reasoning of each choice beyond @output_bound. */
-    int64_t outputs;          /* The number of choices. */
-    struct price_terms terms; /* The most expensive terms under which it may be served. */
-    struct bound extra;       /* Fees, and further model runs such as compaction. */
-    i128 held_extra;          /* What its media and other models cost more at held prices. */
-    int64_t hidden_tokens;    /* The part of @prompt_bound that built-in tools add. */
-    struct {
-        const char *name; /* A tool that the provider runs; NULL if the request has none. */
-        int64_t runs;     /* Further model runs, each of which may fill the context. */
-        i128 fees;
-        i128 allowance;    /* In dollars as each budget counts them, so no tariff applies. */
-        bool allowed;      /* The budgets' allowances are reserved in place of @runs and @fees. */
-        bool other_models; /* The request allows models beside its own. */
-        const struct bound *surplus; /* What budgets without an allowance reserve in addition. */
-    } hosted;
-    const struct bound *margin; /* Learned for the model (margin.c); NULL if it has none. */
-    int64_t media_bound;        /* Of a prompt with media, if it is known already; otherwise 0. */
-    const struct prefixes *measured; /* Set if another thread has bounded the media. */
-    struct attempt_sizing *sizing;   /* NULL unless the bound is large for its budgets. */
-    struct bound bound;              /* What is reserved, including @extra. */
-    unsigned clamps;                 /* How often @output_bound was lowered to fit a budget. */
-    bool clamps_all;                 /* It may be lowered also for budgets without `clamp`. */
-    bool tier_pinned;                /* The provider is told to use its standard service tier. */
+    /* Whoever changes one of these three calls attempt_requote(). */
+    struct quote_facts facts;
+    const struct bound *margin;          /* Learned for the model; NULL if it has none. */
+    struct attempt_allowance *allowance; /* NULL if all of the bound is reserved. */
+    struct bound bound;                  /* What is reserved. */
+
+    const char *hosted;    /* A tool that the provider runs; NULL if the request has none. */
+    int64_t hidden_tokens; /* The part of the prompt's bound that built-in tools add. */
+    int64_t media_bound;   /* Of a prompt with media, if it is known already; otherwise 0. */
+    const struct prefixes *measured;       /* Set if another thread has bounded the media. */
+    struct attempt_sizing *sizing;         /* NULL unless the bound is large for its budgets. */
+    const struct view_budget *lowered_for; /* The output limit was lowered to fit it; or NULL. */
+    bool clamps_all;                       /* It may be lowered also for budgets without `clamp`. */
+    bool tier_pinned; /* The provider is told to use its standard service tier. */
 
     enum call_billing billing;
     bool names_others;       /* The client lets the provider use other models too. */
@@ -66,36 +62,26 @@ struct attempt_reservation {
 
     const struct hosted_options *tools; /* Read only when a fee depends on them. */
 
-    bool metered;            /* Output is reserved piecewise, ahead of what has been seen. */
-    int64_t metered_output;  /* The output tokens reserved so far. */
-    int64_t metered_durable; /* The part of them that is already on disk. */
+    int64_t metered_durable; /* The part of the metered output that is already on disk. */
     struct chat_observer meter;
 };
 
 /* --- bound.c --- */
 
-void attempt_bound_set(struct bound *b, i128 usd, int64_t input, int64_t output);
 /* Computes the bounds. Returns false after attempt_error() if a hard budget needs one and there is
  * none. */
 bool attempt_bound(struct attempt *a);
 /* Must precede that. Returns false if the step has to wait, and is then run again. */
 bool attempt_bound_prepare(struct attempt *a);
-/* Recomputes the reserved amount for @output tokens in total. */
-void attempt_bound_of(struct attempt *a, int64_t output);
-/* Returns what would be reserved for a prompt and an output of these sizes. It includes
- * @reasoning_bound, which no output limit lowers. */
-struct bound attempt_bound_for(const struct attempt *a, int64_t prompt, int64_t output);
-/* The same in what one budget counts. */
-static inline i128 attempt_bound_counted(const struct attempt *a, enum counted what, int64_t prompt,
-                                         int64_t output)
-{
-    const struct bound b = attempt_bound_for(a, prompt, output);
-
-    return bound_counted(&b, what);
-}
-/* Reserves the budgets' allowances for hosted tools in place of their bound. Returns false, and
- * changes nothing, unless every hard budget has one. */
-bool attempt_bound_allow_tools(struct attempt *a);
+/* Adds the model's margin and the budgets' allowance to complete facts, and quotes them. */
+void attempt_bound_finish(struct attempt *a);
+/* Quotes the facts again, and stores the result as the amount to reserve. */
+void attempt_requote(struct attempt *a);
+struct quote_prices attempt_prices(const struct attempt *a);
+/* Returns the price that @model, whose present price is @approved, would have after all approvals.
+ * Returns NULL if nothing is held at all, or if the attempt is under no hard budget. */
+const struct spec_model *attempt_held_price(const struct attempt *a, struct slice model,
+                                            const struct spec_model *approved);
 /* Refuses the attempt for lack of a price, and returns false. */
 bool attempt_bound_unpriced(struct attempt *a);
 /* Whether the output limit must be sent to the provider, because the reservation or the key depends
@@ -104,6 +90,22 @@ bool attempt_is_bounded(const struct attempt *a);
 /* Without a hard budget, media in the prompt is measured only when an estimate is needed. This must
  * happen before the request is gone. */
 void attempt_bound_late(struct attempt *a);
+
+/* --- allowance.c --- */
+
+/* Returns the policy by which the budget @b is quoted, or the attempt's own bound if it is NULL. */
+struct quote_policy attempt_policy(const struct attempt *a, const struct spec_budget *b);
+/* Returns what the attempt reserves of @b. */
+i128 attempt_need(const struct attempt *a, const struct spec_budget *b);
+/* Returns what it would reserve with a prompt of @prompt tokens and the output limit @output. */
+i128 attempt_need_for(const struct attempt *a, const struct spec_budget *b, int64_t prompt,
+                      int64_t output);
+/* Returns the first hard budget that does not allow @kind, or NULL. */
+const struct view_budget *attempt_forbids(const struct attempt *a, enum allowance kind);
+/* Reserves the allowance for @kind from the budgets that have one, unless that lowers nothing. */
+void attempt_allow(struct attempt *a, enum allowance kind);
+/* Reserves it for @kind, which has no bound. Returns false if a hard budget forbids that. */
+bool attempt_allow_unbounded(struct attempt *a, enum allowance kind);
 
 /* --- bound_terms.c --- */
 
@@ -118,23 +120,10 @@ bool attempt_pin_tier(struct attempt *a);
 /* Finds the budgets and rate limits for the target, and computes the bound. */
 extern const struct attempt_step attempt_bound_step;
 extern const struct attempt_step attempt_reserve_step;
-/* Handles a budget's refusal. Returns true if the output limit was lowered and the attempt should
- * try again, and false after attempt_error(). */
-bool attempt_budget_refused(struct attempt *a, const struct gov_refusal *why);
-
-/* --- clamp.c --- */
-
-/* Returns the output tokens for each choice that @amount of @unit pays for, or -1 if it does not
- * cover the prompt. */
-int64_t attempt_affordable(const struct attempt *a, enum counted unit, i128 amount);
-/* Lowers the output limit after a refusal, if the budget allows that and it would help. */
-bool attempt_clamp(struct attempt *a, const struct gov_refusal *why);
-
-/* --- refusal.c: advice --- */
-
-/* Returns sentences, each after a space, that say which part of the request is too expensive and
- * what would help. */
-const char *attempt_bound_advice(const struct attempt *a, const struct gov_refusal *why);
+/* Sets the attempt's error. @reserved is what requests in flight hold of the budget, or -1. */
+void attempt_budget_refused(struct attempt *a, const struct gov_refusal *why, i128 reserved);
+/* Notes what the open reservation holds in the request's record. */
+void attempt_record_reserved(const struct attempt *a);
 
 /* --- meter.c --- */
 

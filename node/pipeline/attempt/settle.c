@@ -3,15 +3,11 @@
 #include "base/check.h"
 #include "base/metrics.h"
 #include "node/gov/view/view_profile.h"
-#include "node/pipeline/attempt/bound.h"
 #include "node/pipeline/attempt/cache_facts.h"
 #include "node/pipeline/attempt/closing.h"
 #include "node/pipeline/attempt/cost.h"
-#include "node/pipeline/attempt/held_price.h"
-#include "node/pipeline/attempt/margin.h"
 #include "node/pipeline/attempt/off_peak.h"
 #include "node/pipeline/attempt/rate_limit.h"
-#include "node/pipeline/attempt/rating.h"
 #include "node/pipeline/attempt/sizing.h"
 
 /* No model that hides its output generates faster than this. */
@@ -74,55 +70,32 @@ enum attempt_charge attempt_error_charge(const struct attempt *a)
     return timeout && !own ? attempt_cut_charge(a) : CHARGE_NOTHING;
 }
 
-/* Returns the most that these tokens can cost. */
-static i128 cost_at_most(const struct attempt *a, int64_t input, int64_t output)
+/* Returns the reservation at the approved prices. A job's is no quote, and is left as it is. */
+static struct bound cost_reserved(const struct attempt *a)
 {
-    const struct price_terms terms = attempt_terms(a);
+    const struct attempt_reservation *r = &a->reservation;
+    struct quote_prices prices = attempt_prices(a);
 
-    return a->price != NULL ? price_max(a->price, &terms, input, output) : 0;
+    if (prices.held == NULL || r->facts.choices == 0 ||
+        quote(&r->facts, &prices, attempt_policy(a, NULL)).amount[UNIT_USD] !=
+            r->bound.amount[UNIT_USD]) {
+        return r->bound;
+    }
+    prices.held = NULL;
+    return quote(&r->facts, &prices, attempt_policy(a, NULL));
 }
 
-/* Adds what was reserved for hosted tools and further model runs, which only the end of a response
- * accounts for. */
-static void cost_add_further_runs(const struct attempt *a, int64_t output, struct bound *cost)
+static struct bound cost_estimate(const struct attempt *a, struct quote_unreported u)
 {
-    struct bound all = bound_at(a, NULL, 0, output), first;
+    const struct attempt_reservation *r = &a->reservation;
+    const struct quote_prices prices = attempt_prices(a);
+    const struct bound reserved = cost_reserved(a);
+    struct quote_facts facts = r->facts;
 
-    attempt_bound_set(&first, cost_at_most(a, 0, output) + attempt_fees(a, NULL), 0, output);
-    for (size_t i = 0; i < UNIT_N_; i++) {
-        cost->amount[i] += all.amount[i] - first.amount[i];
-    }
-}
-
-/* Returns the larger of what is known and an estimate, which never exceeds the reservation. */
-static i128 cost_within(const struct attempt *a, enum counted what, const struct bound *known,
-                        const struct bound *estimate)
-{
-    const struct bound reserved = held_price_approved_part(a);
-    const i128 most = bound_counted(estimate, what);
-
-    return i128_max(bound_counted(known, what),
-                    a->reservation.hard ? i128_min(most, bound_counted(&reserved, what)) : most);
-}
-
-/* Completes @cost, an estimate at list prices. @known is the part that the provider has reported,
- * whose tokens own prices need not guess. */
-static void cost_rate_estimate(const struct attempt *a, const struct bound *known,
-                               struct bound *cost)
-{
-    struct bound more = *cost;
-
-    for (size_t i = 0; i < UNIT_N_; i++) {
-        more.amount[i] = i128_max(0, cost->amount[i] - known->amount[i]);
-    }
-    rating_bound(a, &more);
-    if (a->tariff->own != NULL && known->amount[UNIT_REQUESTS] > 0) {
-        more.to_charged -= a->tariff->own->request_pusd;
-    }
-    cost->to_cost = known->to_cost + more.to_cost;
-    cost->to_charged = known->to_charged + more.to_charged;
-    cost->to_cost = cost_within(a, COUNTED_COST, known, cost) - cost->amount[UNIT_USD];
-    cost->to_charged = cost_within(a, COUNTED_CHARGED, known, cost) - cost->amount[UNIT_USD];
+    facts.terms = attempt_terms(a);
+    facts.fees = attempt_fees(a, NULL);
+    u.reserved = r->hard ? &reserved : NULL;
+    return quote_estimate(&facts, &prices, attempt_policy(a, NULL), &u);
 }
 
 /* Estimates the cost from the prompt's bound and one token for each byte of output. @u, which may
@@ -130,8 +103,8 @@ static void cost_rate_estimate(const struct attempt *a, const struct bound *know
 static void cost_of_seen(const struct attempt *a, const struct chat_usage *u,
                          uint64_t output_tokens, struct gov_actual *ret)
 {
-    const struct bound reserved = held_price_approved_part(a);
-    int64_t input = a->reservation.prompt_bound >= 0 ? a->reservation.prompt_bound : 0;
+    const struct attempt_reservation *r = &a->reservation;
+    int64_t input = r->facts.prompt >= 0 ? r->facts.prompt : 0;
     int64_t output = output_tokens > INT32_MAX ? INT32_MAX : (int64_t)output_tokens;
 
     if (u != NULL && u->total_only) { /* Hidden reasoning is what the prompt cannot account for. */
@@ -139,19 +112,10 @@ static void cost_of_seen(const struct attempt *a, const struct chat_usage *u,
         output = (int64_t)i128_min(total, i128_max(output, total - input));
         input = (int64_t)total - output;
     }
-    attempt_bound_set(
-        &ret->cost, cost_at_most(a, input, output) + attempt_fees(a, u != NULL ? &u->tools : NULL),
-        input, output);
-    if (a->reservation.hosted.name != NULL || a->reservation.hosted.other_models) {
-        cost_add_further_runs(a, output, &ret->cost);
-    }
-    /* Never exceed the reservation. */
-    for (size_t i = 0; a->reservation.hard && i < UNIT_N_; i++) {
-        ret->cost.amount[i] = i128_min(ret->cost.amount[i], reserved.amount[i]);
-    }
-    if (a->tariff != NULL) {
-        cost_rate_estimate(a, &(struct bound){.to_cost = 0}, &ret->cost);
-    }
+    ret->cost =
+        cost_estimate(a, (struct quote_unreported){
+                             NULL, input, output, attempt_fees(a, u != NULL ? &u->tools : NULL),
+                             .ran_further = r->hosted != NULL || r->facts.other_models});
 }
 
 static void cost_set_tokens(struct gov_actual *ret)
@@ -175,7 +139,7 @@ static bool cost_needs_hidden_output(const struct attempt *a)
 {
     struct model_profile profile;
 
-    if (a->reservation.reasoning_bound > 0 ||
+    if (a->reservation.facts.reasoning > 0 ||
         (a->reservation.sizing != NULL && a->reservation.sizing->prompt.is_tight)) {
         return true;
     }
@@ -200,8 +164,8 @@ static int64_t cost_output_so_far(const struct attempt *a, const struct chat_usa
     i128 output = i128_max(attempt_output_seen(a), partial->output_tokens) + CANCEL_MARGIN_TOKENS;
 
     output += cost_hidden_output(a);
-    return (int64_t)i128_min(output, r->hard ? r->outputs * (r->output_bound + r->reasoning_bound)
-                                             : INT32_MAX);
+    return (int64_t)i128_min(
+        output, r->hard ? r->facts.choices * (r->facts.output + r->facts.reasoning) : INT32_MAX);
 }
 
 /* A broken stream costs what it has reported, plus a bound for the rest of its output. */
@@ -209,30 +173,14 @@ static void cost_of_broken(const struct attempt *a, const struct chat_usage *par
                            enum attempt_charge charge, struct gov_actual *ret)
 {
     const struct attempt_reservation *r = &a->reservation;
-    const struct bound reserved = held_price_approved_part(a);
-    int64_t input = (int64_t)partial->input_tokens, reported = (int64_t)partial->output_tokens;
-    int64_t output =
-        charge == CHARGE_BOUND ? r->outputs * r->output_bound : cost_output_so_far(a, partial);
-    struct bound most, known;
+    const int64_t most = charge == CHARGE_BOUND ? r->facts.choices * r->facts.output
+                                                : cost_output_so_far(a, partial);
 
-    output = output > reported ? output : reported;
     cost_of_usage(a, partial, ret);
-    known = ret->cost;
-    attempt_bound_set(&most,
-                      ret->cost.amount[UNIT_USD] + cost_at_most(a, input, output) -
-                          cost_at_most(a, input, reported),
-                      input, output);
-    if (charge == CHARGE_BOUND || r->hosted.name != NULL) {
-        cost_add_further_runs(a, output, &most);
-    }
-    for (size_t i = 0; i < UNIT_N_; i++) { /* Only what was reported may exceed the reservation. */
-        ret->cost.amount[i] =
-            r->hard ? i128_max(ret->cost.amount[i], i128_min(most.amount[i], reserved.amount[i]))
-                    : most.amount[i];
-    }
-    if (a->tariff != NULL) {
-        cost_rate_estimate(a, &known, &ret->cost);
-    }
+    ret->cost = cost_estimate(
+        a, (struct quote_unreported){&ret->cost, (int64_t)partial->input_tokens,
+                                     (int64_t)i128_max(most, (int64_t)partial->output_tokens),
+                                     .ran_further = charge == CHARGE_BOUND || r->hosted != NULL});
 }
 
 static void cost_of_charge(struct attempt *a, enum attempt_charge charge,
@@ -262,7 +210,7 @@ static void cost_of_charge(struct attempt *a, enum attempt_charge charge,
     if (partial != NULL) {
         cost_of_broken(a, partial, charge, ret);
     } else if (charge == CHARGE_BOUND) {
-        ret->cost = held_price_approved_part(a);
+        ret->cost = cost_reserved(a);
     } else {
         uint64_t output = u == NULL ? 0 : attempt_output_seen(a);
         output += u != NULL && cost_needs_hidden_output(a) ? cost_hidden_output(a) : 0;
@@ -277,6 +225,29 @@ static bool cost_is_fee(const struct attempt *a, const struct gov_actual *actual
 {
     return attempt_is_passthrough(a) && a->price != NULL &&
            actual->cost.amount[UNIT_USD] == attempt_fees(a, NULL);
+}
+
+/* After a response has cost more than was reserved, the cluster adds the excess to the bounds of
+ * that model for a while (raft/state/fsm_condition.h). An allowance is not a bound, and a caller's
+ * own account may have other terms, so neither says anything about other requests. */
+static void cost_learn_margin(struct attempt *a, const struct bound *cost)
+{
+    const struct attempt_reservation *r = &a->reservation;
+    bool is_exceeded = false;
+
+    for (size_t u = 0; r->hard && u < UNIT_N_; u++) {
+        is_exceeded = is_exceeded || cost->amount[u] > r->bound.amount[u];
+    }
+    if (is_exceeded && r->allowance == NULL && !a->byok && r->facts.choices > 0) {
+        struct quote_prices prices = attempt_prices(a);
+        struct quote_facts facts = r->facts;
+        struct bound plain, excess;
+        prices.margin = NULL;
+        facts.metered = false; /* A metered stream has reserved only a part of its bound. */
+        plain = quote(&facts, &prices, attempt_policy(a, NULL));
+        excess = quote_excess(cost, &plain);
+        gov_margin_learn(a->worker->gov, r->open, cost, &excess);
+    }
 }
 
 static void attempt_log_cost(struct attempt *a, const struct chat_usage *u,
@@ -333,7 +304,7 @@ void attempt_settle(struct attempt *a, enum attempt_charge charge, bool error)
         attempt_warn_unpriced(a);
     }
     if (charge == CHARGE_USAGE && !actual.is_bound) {
-        margin_learn(a, &actual.cost);
+        cost_learn_margin(a, &actual.cost);
     }
     if (a->req != NULL && a->req->log.watch != NULL && charge == CHARGE_USAGE && !error) {
         cache_facts_on_usage(a, u);

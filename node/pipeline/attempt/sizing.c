@@ -2,53 +2,73 @@
 
 #include "base/check.h"
 #include "node/gov/view/view_child.h"
+#include "node/pipeline/attempt/rate_limit.h"
 
 /* A bound above this part of what is left is sized before it is reserved. */
 #define SIZING_LARGE 4
+/* Above this part, it does not overtake requests that wait. */
+#define SIZING_IN_LINE 64
 /* Above this part, the prompt's count is remembered, because a later turn may need it. */
 #define SIZING_NOTABLE           1024
 #define SIZING_PROMPT_TOKENS_MIN 2048 /* The margins would eat what a shorter prompt could gain. */
 #define SIZING_RACES_MAX         4
-#define SIZING_REFUSALS_MAX      16
+#define SIZING_REFUSALS_MAX      64
+/* A worker asks the other nodes this often a second only to describe an exhausted budget. */
+#define SIZING_DESCRIPTIONS_MAX 16
 
 #define SIZING_WAIT_MS      60000 /* Most turns of an agent end within this. */
 #define SIZING_PAUSE_MS     50
-#define SIZING_PAUSE_MS_MAX 500
-#define SIZING_WAITERS_MAX  32
+#define SIZING_PAUSE_MS_MAX 250
+#define SIZING_TURN_MS      5 /* For each request ahead, until it looks at the line again. */
+#define SIZING_WAITERS_MAX  1024
 
 static bool sizing_has_long_prompt(const struct attempt *a)
 {
     return a->api->input == CALL_INPUT_CHAT &&
-           a->reservation.prompt_bound >= SIZING_PROMPT_TOKENS_MIN;
+           a->reservation.facts.prompt >= SIZING_PROMPT_TOKENS_MIN;
 }
 
 static bool sizing_can_help(const struct attempt *a, const struct view_budget *b)
 {
     return b->spec.mode == SPEC_MODE_HARD && b->spec.unit != UNIT_REQUESTS &&
-           (clamp_is_allowed(a, b) || a->reservation.hosted.runs > 0 ||
-            a->reservation.terms.times > SPEC_TIMES_ONE || sizing_has_long_prompt(a)) &&
+           (clamp_is_allowed(a, b) || a->reservation.facts.tool_runs > 0 ||
+            a->reservation.facts.terms.times > SPEC_TIMES_ONE || sizing_has_long_prompt(a)) &&
            a->api->output == CALL_OUTPUT_TEXT && a->api->bound == NULL &&
            !attempt_is_passthrough(a);
 }
 
 static i128 sizing_need(const struct attempt_sizing *s)
 {
-    return bound_for_budget(&s->attempt->reservation.bound, &s->budget->spec);
+    return attempt_need(s->attempt, &s->budget->spec);
 }
 
 /* Recomputes the bound for @output tokens in each choice. */
 static void sizing_set_output(struct attempt *a, int64_t output)
 {
-    a->reservation.output_bound = output;
-    attempt_bound_of(a, a->reservation.outputs * output);
+    a->reservation.facts.output = output;
+    a->reservation.facts.metered = false;
+    attempt_requote(a);
     attempt_meter_begin(a);
 }
 
 /* --- start and end --- */
 
+static size_t sizing_ahead(const struct attempt *a, const struct view_budget *b)
+{
+    return survey_ahead(a->worker->gov, b->acct, a->req->record->started_us);
+}
+
 static void sizing_on_pause(struct timer *t)
 {
-    attempt_resume(CONTAINER_OF(t, struct attempt_sizing, timer)->attempt, STEP_AGAIN);
+    struct attempt_sizing *s = CONTAINER_OF(t, struct attempt_sizing, timer);
+    const size_t ahead = sizing_ahead(s->attempt, s->budget);
+
+    /* Only the first in line asks the other nodes. */
+    if (ahead > 0 && loop_now_ms(s->attempt->worker->loop) < s->wait_until_ms) {
+        timer_start(t, ahead * SIZING_TURN_MS);
+    } else {
+        attempt_resume(s->attempt, STEP_AGAIN);
+    }
 }
 
 static struct attempt_sizing *sizing_of(struct attempt *a)
@@ -80,6 +100,7 @@ struct attempt_sizing *sizing_for_limits(struct attempt *a)
 
 static void sizing_leave(struct attempt_sizing *s)
 {
+    survey_stop_waiting(s->attempt->worker->gov, &s->waiter);
     if (s->joined) {
         survey_leave(s->attempt->worker->gov, s->budget->acct, SURVEY_SEEKER);
         s->joined = false;
@@ -93,7 +114,8 @@ static void sizing_aim_at(struct attempt_sizing *s, const struct view_budget *b)
         sizing_leave(s);
         s->budget = b;
         s->crowd.peak = -1;
-        s->wanted_output = s->attempt->reservation.output_bound;
+        s->wanted_output = s->attempt->reservation.facts.output;
+        s->wanted_for = s->attempt->reservation.lowered_for;
     }
     if (!s->joined) {
         survey_join(s->attempt->worker->gov, b->acct, SURVEY_SEEKER);
@@ -107,6 +129,12 @@ void sizing_on_reserved(struct attempt *a)
     const struct view_path *path = &a->req->budgets;
     struct attempt_sizing *s = a->reservation.sizing;
 
+    if (a->reservation.lowered_for != NULL) {
+        a->req->record->lowered_output = a->reservation.facts.output;
+        record_why(
+            a->req->record, "The output limit was lowered to %lld tokens to fit the budget %.*s.",
+            (long long)a->reservation.facts.output, SLICE_FMT(a->reservation.lowered_for->name));
+    }
     sizing_leave(s);
     s->held = arena_alloc(&a->arena, path->n * sizeof *s->held);
     for (; s->n_held < path->n; s->n_held++) {
@@ -137,10 +165,9 @@ void sizing_end(struct attempt *a)
 /* Returns how many requests like this one @b has room for. */
 static double sizing_room(const struct attempt *a, const struct view_budget *b)
 {
-    i128 need = bound_for_budget(&a->reservation.bound, &b->spec);
+    const i128 need = sizing_can_help(a, b) ? attempt_need(a, &b->spec) : 0;
 
-    return need > 0 && sizing_can_help(a, b) ? (double)survey_room(a->worker->gov, b) / (double)need
-                                             : SIZING_NOTABLE;
+    return need > 0 ? (double)survey_room(a->worker->gov, b) / (double)need : SIZING_NOTABLE;
 }
 
 /* Aims at the tightest budget that has not had its turn. Returns false if none is tight. */
@@ -154,6 +181,10 @@ static bool sizing_aim_at_next(struct attempt *a)
     static_assert(PATH_BUDGETS_MAX <= 64, "each budget has a bit");
     for (size_t i = 0; i < path->n; i++) {
         double room = visited >> i & 1 ? fewest : sizing_room(a, path->budgets[i]);
+        if (room < SIZING_IN_LINE && (visited >> i & 1) == 0 &&
+            clamp_is_allowed(a, path->budgets[i]) && sizing_ahead(a, path->budgets[i]) > 0) {
+            room = 0;
+        }
         if (room < fewest) {
             fewest = room;
             tightest = i;
@@ -195,9 +226,6 @@ static void sizing_on_survey(void *owner, const struct survey_result *result)
 
     s->survey = NULL;
     s->crowd = *result;
-    if (s->attempt->reservation.hosted.surplus != NULL && s->budget->spec.allowance == 0) {
-        s->crowd.left -= bound_for_budget(s->attempt->reservation.hosted.surplus, &s->budget->spec);
-    }
     /* Later surveys include this request's own first one, and would hide that the crowd grows. */
     s->crowd.peak = peak >= 0 ? peak : result->peak;
     s->needs = SIZING_DECISION;
@@ -213,15 +241,17 @@ static i128 sizing_left(const struct attempt_sizing *s)
     if (b->spec.share_millionth > 0) {
         left = i128_min(left, survey_room(s->attempt->worker->gov, b));
     }
-    return s->refusals > 0 && s->why.code == GOV_EXCEEDED
-               ? i128_min(left, s->why.left - s->why.surplus)
-               : left;
+    return s->refusals > 0 && s->why.code == GOV_EXCEEDED ? i128_min(left, s->why.left) : left;
 }
 
-static bool sizing_fits(struct attempt_sizing *s, i128 amount)
+static bool sizing_fits(const struct attempt_sizing *s, i128 amount)
 {
-    sizing_set_output(s->attempt, s->wanted_output);
     return sizing_need(s) <= amount && (s->refused == 0 || sizing_need(s) < s->refused);
+}
+
+static bool sizing_fits_share(const struct attempt_sizing *s, i128 left)
+{
+    return sizing_fits(s, clamp_share(s->attempt, s->budget, &s->crowd, left));
 }
 
 /* If not even an empty prompt fits, the request is not worth showing to the provider. */
@@ -231,21 +261,8 @@ static bool sizing_is_hopeless(const struct attempt_sizing *s, i128 left)
     const struct spec_budget *b = &s->budget->spec;
 
     return b->unit == UNIT_OUTPUT_TOKENS ||
-           (a->reservation.hosted.runs == 0 &&
-            attempt_bound_counted(a, budget_counted(b), SIZING_PROMPT_TOKENS_MIN / 4, 1) > left);
-}
-
-static void sizing_allow_tools(struct attempt_sizing *s)
-{
-    struct attempt *a = s->attempt;
-    const struct attempt_reservation before = a->reservation;
-
-    if (attempt_bound_allow_tools(a)) {
-        sizing_set_output(a, s->wanted_output);
-        if (sizing_need(s) >= bound_for_budget(&before.bound, &s->budget->spec)) {
-            a->reservation = before;
-        }
-    }
+           (a->reservation.facts.tool_runs == 0 &&
+            attempt_need_for(a, b, SIZING_PROMPT_TOKENS_MIN / 4, 1) > left);
 }
 
 static void sizing_pin_tier(struct attempt_sizing *s)
@@ -266,34 +283,83 @@ static enum step_result sizing_survey(struct attempt_sizing *s)
     return STEP_WAIT;
 }
 
+/* Reserved money is not spent money, so the request waits in line for it. */
 static enum step_result sizing_pause(struct attempt_sizing *s)
 {
     struct attempt *a = s->attempt;
+    const bool is_first = sizing_ahead(a, s->budget) == 0;
 
-    if (s->pause_ms == SIZING_PAUSE_MS) {
+    if (!s->has_waited) {
         record_why(a->req->record, "Waited for requests in flight to release the budget %.*s.",
                    SLICE_FMT(s->budget->name));
     }
-    timer_start(&s->timer, s->pause_ms / 2 + rng_below(&a->worker->rng, s->pause_ms));
-    s->pause_ms =
-        s->pause_ms * 3 / 2 < SIZING_PAUSE_MS_MAX ? s->pause_ms * 3 / 2 : SIZING_PAUSE_MS_MAX;
+    s->has_waited = true;
+    survey_wait(a->worker->gov, &s->waiter, s->budget->acct, a->req->record->started_us);
+    timer_start(&s->timer, is_first ? s->pause_ms : SIZING_TURN_MS);
+    if (is_first) {
+        s->pause_ms = (uint64_t)i128_min(s->pause_ms * 3 / 2, SIZING_PAUSE_MS_MAX);
+    }
     s->refused = 0;
+    s->races = 0;
     s->needs = SIZING_SURVEY;
     return STEP_WAIT;
 }
 
-/* Whether the request was refused because another took the same share, which is free again. */
-static bool sizing_lost_race(const struct attempt_sizing *s)
+/* Applies the remedies that leave the response as long as it was asked for. Returns false if the
+ * step has to wait for one. */
+static bool sizing_tighten(struct attempt_sizing *s, i128 left, i128 unused)
 {
-    return clamp_is_allowed(s->attempt, s->budget) && s->why.code == GOV_RESERVED &&
-           s->refusals <= SIZING_RACES_MAX && (s->crowd.seekers > 1 || s->crowd.peak > 1) &&
-           sizing_need(s) <= s->crowd.left - s->crowd.busy;
+    struct attempt *a = s->attempt;
+
+    a->reservation.lowered_for = s->wanted_for;
+    sizing_prompt_apply(s);
+    sizing_set_output(a, s->wanted_output);
+    if (!sizing_fits_share(s, left) && !sizing_is_hopeless(s, left)) {
+        if (sizing_prompt_count(s) || !sizing_prompt_read_pdfs(s)) {
+            return false;
+        }
+        sizing_prompt_apply(s);
+        sizing_set_output(a, s->wanted_output);
+    }
+    if (clamp_is_allowed(a, s->budget) ? !sizing_fits_share(s, left) : !sizing_fits(s, unused)) {
+        sizing_pin_tier(s);
+        sizing_set_output(a, s->wanted_output);
+    }
+    if (!sizing_fits(s, unused) && a->reservation.facts.tool_runs > 0 &&
+        s->budget->spec.allowance > 0) {
+        attempt_allow(a, ALLOWANCE_TOOLS);
+        sizing_set_output(a, s->wanted_output);
+    }
+    return true;
 }
 
-static bool sizing_fits_share(struct attempt_sizing *s, i128 left)
+/* After a refusal of what seemed free, the request asks for no more than it is sure of. */
+static void sizing_clamp(struct attempt_sizing *s, i128 left)
 {
-    sizing_set_output(s->attempt, s->wanted_output);
-    return sizing_fits(s, clamp_share(s->attempt, s->budget, &s->crowd, left));
+    struct attempt *a = s->attempt;
+    const i128 share =
+        s->races > 0 ? i128_min(left, 0) : clamp_share(a, s->budget, &s->crowd, left);
+    const int64_t limit = sizing_need(s) > share
+                              ? clamp_limit(a, s->budget, s->crowd.left, left, share)
+                              : s->wanted_output;
+
+    ASSERT(limit <= s->wanted_output);
+    if (limit < s->wanted_output) {
+        a->reservation.lowered_for = s->budget;
+        sizing_set_output(a, limit);
+    }
+}
+
+static enum step_result sizing_refuse(struct attempt_sizing *s)
+{
+    /* The ledger's copy counts what was spent a moment ago as busy; the refusal does not. */
+    const i128 reserved = s->crowd.busy - i128_max(0, s->crowd.left - s->why.left);
+
+    attempt_budget_refused(s->attempt, &s->why,
+                           s->budget->spec.share_millionth > 0
+                               ? s->crowd.busy
+                               : i128_max(0, i128_min(reserved, s->why.left)));
+    return STEP_REFUSED;
 }
 
 static enum step_result sizing_decide(struct attempt_sizing *s)
@@ -301,37 +367,32 @@ static enum step_result sizing_decide(struct attempt_sizing *s)
     struct attempt *a = s->attempt;
     const i128 left = sizing_left(s), unused = i128_min(left, s->crowd.left - s->crowd.busy);
     const bool clamps = clamp_is_allowed(a, s->budget);
-    bool can_wait =
-        loop_now_ms(a->worker->loop) < s->wait_until_ms && s->crowd.seekers <= SIZING_WAITERS_MAX;
+    const bool can_wait = clamps && loop_now_ms(a->worker->loop) < s->wait_until_ms &&
+                          s->crowd.seekers <= SIZING_WAITERS_MAX;
 
-    sizing_prompt_apply(s);
-    if (!sizing_fits_share(s, left) && !sizing_is_hopeless(s, left)) {
-        if (sizing_prompt_count(s) || !sizing_prompt_read_pdfs(s)) {
-            s->needs = SIZING_SURVEY;
-            return STEP_WAIT;
-        }
-        sizing_prompt_apply(s);
+    if (!sizing_can_help(a, s->budget) || s->refusals == SIZING_REFUSALS_MAX) {
+        return sizing_refuse(s);
     }
-    if (clamps ? !sizing_fits_share(s, left) : !sizing_fits(s, unused)) {
-        sizing_pin_tier(s);
+    if (!sizing_tighten(s, left, unused)) {
+        s->needs = SIZING_SURVEY;
+        return STEP_WAIT;
     }
-    if (!sizing_fits(s, unused)) {
-        sizing_allow_tools(s);
+    if (clamps) {
+        sizing_clamp(s, left);
     }
-    if (clamps && sizing_need(s) > clamp_share(a, s->budget, &s->crowd, left) &&
-        !clamp_to_share(a, s->budget, &s->crowd, left, can_wait)) {
+    if (can_wait && sizing_need(s) <= left &&
+        (sizing_need(s) > unused || sizing_ahead(a, s->budget) > 0)) {
         return sizing_pause(s);
     }
-    sizing_set_output(a, a->reservation.output_bound);
     s->needs = SIZING_NOTHING;
     if (s->refused == 0) {
         return sizing_aim_at_next(a) ? sizing_survey(s) : STEP_NEXT;
     }
-    if (sizing_need(s) < s->refused || (can_wait && sizing_lost_race(s))) {
+    if (sizing_need(s) < s->refused ||
+        (can_wait && s->why.code == GOV_RESERVED && s->races++ < SIZING_RACES_MAX)) {
         return STEP_NEXT;
     }
-    sizing_set_output(a, s->refused_output); /* Nothing has helped, so the refusal stands. */
-    return attempt_budget_refused(a, &s->why) ? STEP_AGAIN : STEP_REFUSED;
+    return sizing_refuse(s);
 }
 
 enum step_result sizing_run(struct attempt *a)
@@ -355,26 +416,35 @@ enum step_result sizing_run(struct attempt *a)
     return s->needs == SIZING_DECISION ? sizing_decide(s) : sizing_survey(s);
 }
 
-bool sizing_after_refusal(struct attempt *a, const struct gov_refusal *why)
+/* Whether to find out what is reserved of a budget, only to say so in its refusal. A client that
+ * keeps calling an exhausted budget must not keep all nodes busy. */
+static bool sizing_describes(struct attempt *a, const struct gov_refusal *why)
 {
-    const struct view_path *path = &a->req->budgets;
-    struct attempt_sizing *s;
-    size_t i = 0;
+    struct req_worker *w = a->worker;
+    const uint64_t now_s = loop_now_ms(w->loop) / 1000;
 
-    while (i < path->n && !slice_eq(path->budgets[i]->name, slice_str(why->budget))) {
-        i++;
-    }
-    if (!gov_refusal_is_for_credit(why) || i == path->n || !sizing_can_help(a, path->budgets[i])) {
+    if (why->unit == UNIT_REQUESTS || why->left <= 0 || why->suspended) {
         return false;
+    }
+    w->n_described = w->described_s == now_s ? w->n_described + 1 : 1;
+    w->described_s = now_s;
+    return why->code == GOV_RESERVED || w->n_described <= SIZING_DESCRIPTIONS_MAX;
+}
+
+enum step_result sizing_after_refusal(struct attempt *a, const struct gov_refusal *why)
+{
+    const struct view_budget *b = refusal_budget(a->req, why);
+    struct attempt_sizing *s;
+
+    if (!gov_refusal_is_for_credit(why) || b == NULL ||
+        !(sizing_can_help(a, b) || sizing_describes(a, why))) {
+        attempt_budget_refused(a, why, why->left <= 0 ? 0 : -1);
+        return STEP_REFUSED;
     }
     s = sizing_of(a);
-    if (s->refusals == SIZING_REFUSALS_MAX) {
-        return false;
-    }
-    sizing_aim_at(s, path->budgets[i]);
+    sizing_aim_at(s, b);
     s->refusals++;
     s->why = *why;
     s->refused = sizing_need(s);
-    s->refused_output = a->reservation.output_bound;
-    return true;
+    return STEP_AGAIN;
 }

@@ -4,8 +4,8 @@
  *   1. the count that a provider reported for the beginning of the prompt, on any node
  *   2. the provider's token counter, or else the size of the PDFs
  *   3. the standard service tier, where the request leaves the tier open
- *   4. the allowance for hosted tools
- *   5. with `clamp`: a lower output limit, or a wait for the requests that hold the budget
+ *   4. `hosted_tool_allowance`
+ *   5. with `clamp`: a lower output limit, and a wait for the requests that hold the budget
  *
  * It goes through all budgets for which the request is large, the tightest first.
  *
@@ -52,15 +52,19 @@ struct attempt_sizing {
     struct survey_result crowd;
     struct sizing_prompt prompt;
 
-    int64_t wanted_output; /* The output limit before any share was taken. */
+    /* The output limit and the reason for it, before any share of @budget was taken. */
+    int64_t wanted_output;
+    const struct view_budget *wanted_for;
+    struct survey_waiter waiter;
+    bool has_waited;
     uint64_t wait_until_ms;
     uint64_t pause_ms;
     struct timer timer;
 
     unsigned refusals;
+    unsigned races;         /* Refusals in a row of what the survey had found to be free. */
     struct gov_refusal why; /* The latest. */
     i128 refused;           /* The amount that it refused; 0 if a retry may succeed anyway. */
-    int64_t refused_output;
 };
 
 /* --- sizing.c --- */
@@ -70,8 +74,8 @@ struct attempt_sizing *sizing_for_limits(struct attempt *a);
 /* Returns STEP_NEXT when the bound should be reserved. After STEP_WAIT, the current step is run
  * again. */
 enum step_result sizing_run(struct attempt *a);
-/* Returns whether another sizing_run() may help after the refusal @why. */
-bool sizing_after_refusal(struct attempt *a, const struct gov_refusal *why);
+/* Returns STEP_AGAIN for another sizing_run(), or STEP_REFUSED after attempt_budget_refused(). */
+enum step_result sizing_after_refusal(struct attempt *a, const struct gov_refusal *why);
 /* The reservation has been granted. Only for an attempt that has a struct attempt_sizing. */
 void sizing_on_reserved(struct attempt *a);
 /* Cancels whatever is pending, and stops counting the attempt as a seeker or holder. */
@@ -102,9 +106,14 @@ bool clamp_is_allowed(const struct attempt *a, const struct view_budget *b);
 /* Returns the part of @left that one of the requests in @crowd should take of @b. */
 i128 clamp_share(const struct attempt *a, const struct view_budget *b,
                  const struct survey_result *crowd, i128 left);
-/* Lowers the output limit to this request's share of @b, of which it may reserve @left. If it
- * @can_wait and others hold too much, this returns false and changes nothing. */
-bool clamp_to_share(struct attempt *a, const struct view_budget *b,
-                    const struct survey_result *crowd, i128 left, bool can_wait);
+/* Returns the output limit for a request that may reserve @left of the @unspent that @b has, and
+ * whose share is @share. It is never above the present limit, but may exceed the share. */
+int64_t clamp_limit(const struct attempt *a, const struct view_budget *b, i128 unspent, i128 left,
+                    i128 share);
+/* Returns the output limit that @amount of @b pays for, or -1 if no limit would help. */
+int64_t clamp_affordable(const struct attempt *a, const struct spec_budget *b, int64_t prompt,
+                         i128 amount);
+/* Returns the lowest limit that is worth sending. It leaves room for text after reasoning. */
+int64_t clamp_useful(const struct attempt *a);
 
 #endif /* NODE_PIPELINE_ATTEMPT_SIZING_H_ */

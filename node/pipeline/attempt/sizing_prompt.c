@@ -23,8 +23,8 @@ static void sizing_lower(struct attempt_sizing *s, int64_t tokens)
 {
     struct attempt_reservation *r = &s->attempt->reservation;
 
-    if (tokens >= 0 && tokens < r->prompt_bound) {
-        r->prompt_bound = tokens;
+    if (tokens >= 0 && tokens < r->facts.prompt) {
+        r->facts.prompt = tokens;
         s->prompt.is_tight = true;
     }
 }
@@ -266,7 +266,7 @@ static bool sizing_count_could_help(const struct attempt_sizing *s)
         known = s->crowd.tokens[i] >= 0 ? s->crowd.tokens[i] : known;
     }
     return p->is_read && !p->prefixes->remote &&
-           a->reservation.prompt_bound > count_with_margin(known);
+           a->reservation.facts.prompt > count_with_margin(known);
 }
 
 bool sizing_prompt_count(struct attempt_sizing *s)
@@ -318,7 +318,7 @@ void sizing_prompt_learn(struct attempt_sizing *s, const struct chat_usage *u)
     const struct sip_id *ids = p->prefixes->ids;
     int64_t tokens = (int64_t)u->input_tokens;
     uint64_t now_ms = loop_now_ms(a->worker->loop);
-    bool one_run = a->reservation.hosted.name == NULL;
+    bool one_run = a->reservation.hosted == NULL;
     size_t n = p->prefixes->n;
 
     /* Another model may have answered, with another tokenizer. */

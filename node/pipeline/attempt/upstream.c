@@ -164,7 +164,7 @@ static void attempt_send_sim(struct attempt *a)
 
     a->upstream.sim =
         sim_new(a->dialect, body_text(attempt_body(a), BODY_WHOLE, &a->arena), a->candidate.model,
-                metadata, attempt_is_bounded(a) ? a->reservation.output_bound : -1,
+                metadata, attempt_is_bounded(a) ? a->reservation.facts.output : -1,
                 loop_wall_ms(a->worker->loop) / 1000);
     timer_init(&a->upstream.timer, a->worker->loop, attempt_sim_step);
     timer_start(&a->upstream.timer, sim_delay_ms(a->upstream.sim));
@@ -208,7 +208,7 @@ static void attempt_rewrite(struct attempt *a, struct chunkq *out)
     c.include_usage =
         a->dialect == DIALECT_OPENAI && a->stream && a->candidate.provider->spec.stream_usage;
     if (attempt_is_bounded(a)) {
-        attempt_rewrite_bound(a, a->reservation.output_bound, &c);
+        attempt_rewrite_bound(a, a->reservation.facts.output, &c);
     } else if (a->candidate.provider->spec.max_tokens_field.n > 0) { /* Rename the field. */
         attempt_rewrite_bound(a, a->translation.facts->max_output, &c);
     }
@@ -244,7 +244,7 @@ static enum step_result attempt_write_early(struct attempt *a)
     struct early_body *e = a->upstream.early = arena_alloc(&a->arena, sizeof *e);
 
     chunkq_init(&e->body);
-    e->output_bound = a->reservation.output_bound;
+    e->output_bound = a->reservation.facts.output;
     e->tier_pinned = a->reservation.tier_pinned;
     attempt_write_body(a, &e->body);
     return STEP_NEXT;
@@ -281,7 +281,7 @@ void attempt_drop_early(struct attempt *a)
 
 static bool attempt_early_is_current(const struct attempt *a)
 {
-    return a->upstream.early->output_bound == a->reservation.output_bound &&
+    return a->upstream.early->output_bound == a->reservation.facts.output &&
            a->upstream.early->tier_pinned == a->reservation.tier_pinned;
 }
 

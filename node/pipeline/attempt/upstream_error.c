@@ -9,8 +9,8 @@
 #include "node/llm/translate/response.h"
 #include "node/pipeline/attempt/attempt.h"
 #include "node/pipeline/attempt/failover.h"
-#include "node/pipeline/attempt/tariff.h"
 #include "node/pipeline/request/borrow.h"
+#include "node/pricing/tariff.h"
 
 #define QUOTE_BYTES_MAX   200 /* A record has room for only a few sentences. */
 #define MESSAGE_BYTES_MAX 2000

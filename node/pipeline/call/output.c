@@ -41,6 +41,10 @@ void call_trailers(struct call *call, struct headers *trailers)
         headers_add_str(trailers, "x-quorate-attempts", arena_u64(r->arena, r->record->attempts));
         headers_add_str(trailers, "x-quorate-provider", r->record->provider);
         headers_add_str(trailers, "x-quorate-model", r->record->model);
+        if (r->record->lowered_output > 0) {
+            headers_add_static(trailers, SLICE("x-quorate-max-tokens"),
+                               arena_u64_slice(r->arena, (uint64_t)r->record->lowered_output));
+        }
     }
 }
 

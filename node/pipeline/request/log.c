@@ -356,6 +356,7 @@ static void row_write(struct req *r)
                       .input_tokens = rec->input_tokens,
                       .output_tokens = rec->output_tokens,
                       .cached_tokens = r->log.cached_tokens,
+                      .reserved_pusd = (uint64_t)rec->reserved_pusd,
                       .saved_pusd = r->log.saved_pusd,
                       .response_key = r->log.response_key,
                       .rpc_method = r->log.rpc_method,

@@ -52,6 +52,10 @@ void req_response_headers(struct req *r, struct headers *h)
         headers_add_static(h, SLICE("x-quorate-model"),
                            arena_slice(r->arena, slice_str(r->record->model)));
     }
+    if (r->record->lowered_output > 0) {
+        headers_add_static(h, SLICE("x-quorate-max-tokens"),
+                           arena_u64_slice(r->arena, (uint64_t)r->record->lowered_output));
+    }
     if (r->ctx != NULL && r->endpoint->handler->headers != NULL) {
         r->endpoint->handler->headers(r, h);
     }

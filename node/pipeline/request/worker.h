@@ -107,6 +107,7 @@ struct req_worker {
     size_t credential_turn; /* Round-robin position for providers with several credentials. */
     unsigned retry_debt;    /* The spent part of the retry budget; see failover.c. */
     uint64_t too_many_us;   /* When "too many budgets" was last logged; 0 if never. */
+    uint64_t described_s, n_described; /* Refusals of budgets in that second; see sizing.c. */
 
     /* Work that a drain waits for. */
     struct list open;   /* Requests. */

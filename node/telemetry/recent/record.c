@@ -167,6 +167,9 @@ void record_json(const struct record *r, struct buf *out)
     jsonw_kstr(&w, "cost_usd", amount_text(r->cost_pusd, 12, cost));
     jsonw_kstr(&w, "list_cost_usd", amount_text(r->cost_pusd + r->discount_pusd, 12, cost));
     jsonw_kstr(&w, "charged_usd", amount_text(record_charged(r), 12, cost));
+    if (r->reserved_pusd > 0) {
+        jsonw_kstr(&w, "reserved_usd", amount_text(r->reserved_pusd, 12, cost));
+    }
     if (r->unpriced) {
         jsonw_kbool(&w, "unpriced", true);
     }

@@ -60,6 +60,8 @@ struct record {
     bool unpriced;    /* An attempt had no known price, so the cost is not known either. */
     uint64_t input_tokens, output_tokens;
     i128 cost_pusd, discount_pusd, markup_pusd; /* As in struct usage_sums. */
+    int64_t reserved_pusd;  /* What the last attempt reserved, as it would be charged. */
+    int64_t lowered_output; /* Its output limit, if a budget has lowered that; otherwise 0. */
     uint64_t total_us, first_byte_us, overhead_us;
 };
 

@@ -588,6 +588,9 @@ void row_json(struct jsonw *w, const struct row *r, bool content)
     if ((r->flags & ROW_CACHE_HIT) != 0) {
         jsonw_kbool(w, "cache_hit", true);
     }
+    if (r->reserved_pusd > 0) {
+        jsonw_kstr(w, "reserved_usd", amount_text((i128)r->reserved_pusd, 12, cost));
+    }
     if (r->saved_pusd > 0) {
         jsonw_kstr(w, "cache_savings_usd", amount_text((i128)r->saved_pusd, 12, cost));
     }

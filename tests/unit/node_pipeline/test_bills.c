@@ -10,7 +10,7 @@
 
 #include "base/json.h"
 #include "node/gov/view/view_i.h"
-#include "node/pipeline/attempt/price.h"
+#include "node/pricing/price.h"
 
 struct bill {
     struct slice vendor, model, dialect, cost, from;

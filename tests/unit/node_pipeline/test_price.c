@@ -6,7 +6,7 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
-#include "node/pipeline/attempt/price.h"
+#include "node/pricing/price.h"
 #include "raft/command/usage_dims.h"
 
 #define ONE SPEC_TIMES_ONE

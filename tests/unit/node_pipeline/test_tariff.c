@@ -6,7 +6,7 @@
 #include <cmocka.h>
 
 #include "base/rng.h"
-#include "node/pipeline/attempt/tariff.h"
+#include "node/pricing/tariff.h"
 
 static int64_t below(struct rng *r, int64_t n)
 {

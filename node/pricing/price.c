@@ -1,4 +1,4 @@
-#include "node/pipeline/attempt/price.h"
+#include "node/pricing/price.h"
 
 #include "base/check.h"
 #include "base/spec/peak_hours.h"
@@ -104,6 +104,15 @@ int64_t price_times(const struct spec_model *m, enum usage_tier tier, bool in_us
     }
     times = m->region_times > 0 ? (int64_t)price_multiply(times, m->region_times) : times;
     return in_us && m->us_times > 0 ? (int64_t)price_multiply(times, m->us_times) : times;
+}
+
+int64_t price_times_most(const struct spec_model *m, enum usage_tier tier, bool may_be_us)
+{
+    const int64_t times =
+        price_greater(price_times(m, USAGE_TIER_STANDARD, may_be_us), SPEC_TIMES_ONE);
+
+    return tier == USAGE_TIER_STANDARD ? times
+                                       : price_greater(times, price_times(m, tier, may_be_us));
 }
 
 /* Returns the next context-length tier that a prompt of @input tokens reaches, or NULL. */

@@ -1,16 +1,17 @@
 /* Token prices, in integer picodollars. For the same or smaller counts and the same or cheaper
  * terms, price_of() never exceeds price_max(), whatever the rounding and the tier. Per-request fees
  * are not included. The functions are pure. */
-#ifndef NODE_PIPELINE_ATTEMPT_PRICE_H_
-#define NODE_PIPELINE_ATTEMPT_PRICE_H_
+#ifndef NODE_PRICING_PRICE_H_
+#define NODE_PRICING_PRICE_H_
 
 #include "base/money.h"
-#include "node/llm/dialect/hosted.h"
 #include "node/llm/dialect/usage.h"
 #include "raft/command/spec.h"
 
 /* Returns the price multiplier of a service tier and region, in units of SPEC_TIMES_ONE. */
 int64_t price_times(const struct spec_model *m, enum usage_tier tier, bool in_us);
+/* Returns the multiplier for a bound. A provider may serve any tier as the standard one. */
+int64_t price_times_most(const struct spec_model *m, enum usage_tier tier, bool may_be_us);
 /* Returns the cost of one run of a model. */
 i128 price_of(const struct spec_model *m, const uint64_t tokens[BUCKET_N_], int64_t times);
 
@@ -56,14 +57,4 @@ i128 price_max_many(const struct spec_model *m, const struct price_terms *t, int
 /* Returns the full cost of a video, or -1 if it is not known. @m may be NULL. */
 i128 price_of_video(const struct spec_model *m, int64_t seconds, int64_t pixels);
 
-/* --- fees.c: tools that a provider runs --- */
-
-struct view;
-
-/* Returns what @tools cost in a response of the model @m. The image model is looked up among the
- * models of @provider in @view, which may be NULL, and then among OpenAI's. */
-i128 fees_of_tools(const struct view *view, struct slice provider, const struct spec_model *m,
-                   const struct usage_tools *tools, const struct hosted_options *options,
-                   int64_t now_ms);
-
-#endif /* NODE_PIPELINE_ATTEMPT_PRICE_H_ */
+#endif /* NODE_PRICING_PRICE_H_ */

@@ -1,4 +1,4 @@
-#include "node/pipeline/attempt/tariff.h"
+#include "node/pricing/tariff.h"
 
 struct spec_tariff tariff_of_card(const struct spec_ratecard *card)
 {

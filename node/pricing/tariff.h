@@ -3,11 +3,10 @@
  *
  * Every step rounds up and never falls as its input grows, so a bound stays a bound. Own prices
  * replace only the prices of tokens; all other fees have the card's markup. Pure. */
-#ifndef NODE_PIPELINE_ATTEMPT_TARIFF_H_
-#define NODE_PIPELINE_ATTEMPT_TARIFF_H_
+#ifndef NODE_PRICING_TARIFF_H_
+#define NODE_PRICING_TARIFF_H_
 
-#include "node/gov/permit/permit_hold.h"
-#include "node/pipeline/attempt/price.h"
+#include "node/pricing/price.h"
 
 struct tariff {
     struct spec_tariff terms;
@@ -37,4 +36,4 @@ struct tariff_work {
 /* Completes @b, an upper bound at list prices. */
 void tariff_bound(const struct tariff *t, const struct tariff_work *w, struct bound *b);
 
-#endif /* NODE_PIPELINE_ATTEMPT_TARIFF_H_ */
+#endif /* NODE_PRICING_TARIFF_H_ */
