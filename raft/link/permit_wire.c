@@ -1,12 +1,13 @@
 /* What nodes and the leader say to each other about permits, as frames.
  *
- * If any pool has classes, which needs feature level 8, a last field follows with one array of
- * claims or allotments for each pool. */
+ * Older programs neither send nor read the last fields: an array of claims or allotments for each
+ * pool that may have classes, and then what a node uses of each pool. */
 #include "base/check.h"
 #include "raft/link/wire.h"
 #include "raft/link/wire_i.h"
 
 #define WISH_FIELDS      4
+#define USE_FIELDS       4
 #define GRANT_FIELDS     8
 #define CLAIM_FIELDS     8
 #define ALLOTMENT_FIELDS 4
@@ -94,13 +95,9 @@ static void permit_read_allotments(struct reader *pools, struct arena *a, struct
 
 void wire_permit(struct buf *out, const struct permit_ask *m)
 {
-    bool has_classes = false;
     struct packer k;
 
-    for (size_t i = 0; i < m->n; i++) {
-        has_classes = has_classes || m->wishes[i].n_claims > 0;
-    }
-    pack_begin(&k, out, WIRE_PERMIT, has_classes ? 5 : 4);
+    pack_begin(&k, out, WIRE_PERMIT, 6);
     pack_bin(&k, m->node);
     pack_u64(&k, m->inc);
     pack_u64(&k, m->seq);
@@ -111,8 +108,13 @@ void wire_permit(struct buf *out, const struct permit_ask *m)
         pack_u64(&k, (uint64_t)m->wishes[i].R);
         pack_u64(&k, (uint64_t)m->wishes[i].want);
     }
-    if (has_classes) {
-        permit_pack_claims(&k, m);
+    permit_pack_claims(&k, m);
+    pack_array(&k, (uint32_t)m->n * USE_FIELDS);
+    for (size_t i = 0; i < m->n; i++) {
+        pack_u64(&k, (uint64_t)m->wishes[i].used);
+        pack_u64(&k, (uint64_t)m->wishes[i].need);
+        pack_u64(&k, (uint64_t)m->wishes[i].size);
+        pack_u64(&k, m->wishes[i].pressure);
     }
     pack_end(&k);
 }
@@ -140,6 +142,16 @@ int wire_read_permit(struct slice body, struct arena *a, struct permit_ask *ret)
         list = read_array(&f.r, PERMIT_WISHES_MAX);
         for (size_t i = 0; i < ret->n; i++) {
             permit_read_claims(&list, a, &ret->wishes[i]);
+        }
+        read_end(&f.r, &list);
+    }
+    if (f.r.i < f.r.n) {
+        list = read_array(&f.r, PERMIT_WISHES_MAX * USE_FIELDS);
+        for (struct permit_wish *w = ret->wishes; w < ret->wishes + ret->n; w++) {
+            w->used = permit_read_amount(&list);
+            w->need = permit_read_amount(&list);
+            w->size = permit_read_amount(&list);
+            w->pressure = (enum permit_pressure)read_u64(&list, PERMIT_QUEUEING);
         }
         read_end(&f.r, &list);
     }

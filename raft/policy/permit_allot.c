@@ -251,12 +251,28 @@ static bool allot_within_reach(struct allot *a)
 
 /* --- among the nodes --- */
 
+/* Allots whole requests out of *@unused to a node whose requests cannot queue, up to @most. */
+static void allot_waiting(const struct allot *a, struct allot_class *c, size_t node, int64_t most,
+                          int64_t *more, int64_t *unused)
+{
+    const struct permit_demand *d = a->nodes[node];
+    const int64_t need = allot_min(d->need, c->demand[node] - c->used[node]);
+    const int64_t room = allot_min(most - c->used[node], *more + *unused);
+
+    if (need > 0 && room > *more && d->pressure != PERMIT_QUEUEING) {
+        const int64_t gets = allot_max(room >= need ? need : room - room % d->size, *more);
+        *unused -= gets - *more;
+        *more = gets;
+    }
+}
+
 /* A node with more than its equal part gives that up as its requests end. Less than one request's
  * worth is of no use, so nodes take turns if there is too little for all. */
 static void allot_spread(struct allot *a, struct allot_class *c)
 {
     const size_t first = (size_t)(a->now_ms / ALLOT_TURN_MS % a->n_nodes);
     int64_t left = c->gets, unused = allot_excess(c->gets, c->sum.used);
+    int64_t *more = allot_by_node(a);
 
     for (size_t turn = 0; turn < a->n_nodes; turn++) {
         const size_t i = (first + turn) % a->n_nodes;
@@ -264,10 +280,16 @@ static void allot_spread(struct allot *a, struct allot_class *c)
         left -= c->allotted[i];
     }
     (void)allot_fill(c->demand, c->allotted, a->n_nodes, left);
+    /* Requests that wait come before those that were refused lately and may not return. */
+    for (size_t turn = 0; turn < 2 * a->n_nodes; turn++) {
+        const size_t i = (first + turn) % a->n_nodes;
+        allot_waiting(a, c, i, turn < a->n_nodes ? c->allotted[i] : PERMIT_MAX, &more[i], &unused);
+    }
     for (size_t turn = 0; turn < a->n_nodes; turn++) {
         const size_t i = (first + turn) % a->n_nodes;
-        c->allotted[i] = allot_min(c->allotted[i], c->used[i] + unused);
-        unused -= allot_excess(c->allotted[i], c->used[i]);
+        const int64_t has = c->used[i] + more[i];
+        c->allotted[i] = allot_min(allot_max(c->allotted[i], more[i] > 0 ? has : 0), has + unused);
+        unused -= allot_excess(c->allotted[i], has);
     }
 }
 

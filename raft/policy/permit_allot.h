@@ -17,12 +17,6 @@ struct permit_pace { /* How much of a rate's idle guarantees may be on loan. */
     uint64_t at_ms;
 };
 
-struct permit_supply {
-    int64_t usable; /* What the nodes of this decision hold, and what nobody holds. */
-    int64_t avail;  /* What nobody holds, including what is being returned. */
-    int64_t floor, window_ms;
-};
-
 /* Sets the `allotments`, `is_changed`, `grant`, `target` and `cap` of each demand from its claims
  * and `has`. */
 void permit_allot(struct permit_demand **all, size_t n, const struct permit_supply *supply,

@@ -1,7 +1,10 @@
 /* Who gets how much of each rate limit.
  *
- *   ask -> demand noted, answered at once with what is -> flush: water filling -> one CMD_PERMITS
- *       -> applied: who got something, or must give something back, is told
+ *   ask -> demand noted, answered at once with what is -> flush: a decision -> one CMD_PERMITS
+ *       -> applied: who got something is told
+ *
+ * If a waiting request does not fit, the other holders are polled. Its node hears "no" only when
+ * all of them have reported their use since it asked.
  *
  * The answer at once is what a node's right to its share above the floor rests on: it says that a
  * leader has heard it. It counts from when the question left, so a late answer is worth less, and
@@ -19,10 +22,11 @@
 
 #define PERMIT_ACTIVE_MS    5000  /* The wishes of a node unheard for longer count no more. */
 #define PERMIT_FORGET_MS    60000 /* ... and are forgotten. */
-#define PERMIT_TELL_MS      200   /* A cap is not told more often. */
+#define PERMIT_TELL_MS      200   /* The same is not told more often. */
+#define PERMIT_POLL_MS      400   /* Nothing is expected back from a node that answers no sooner. */
+#define PERMIT_RECENT_MS    300   /* A node under pressure reports this often by itself. */
 #define PERMIT_BUSY_MS      2000  /* A proposal that has not been applied by then is forgotten. */
 #define PERMIT_TIDY_TICKS   10    /* Forgetting looks at every pool, and is never urgent. */
-#define PERMIT_NODES_MAX    (MEMBERS_MAX + GATEWAYS_MAX)
 #define PERMIT_DEMAND_BYTES (PERMIT_KEY_BYTES + NAME_BYTES_MAX)
 
 struct permit_demand_pool {
@@ -32,6 +36,7 @@ struct permit_demand_pool {
     uint64_t busy_ms; /* A proposal is under way since then; 0: none. */
     struct permit_pace pace;
     bool has_classes; /* At the last decision. */
+    bool is_put_off;  /* A decision waits for the proposal. */
 };
 struct permit_seen { /* A share of a life that is over. */
     uint64_t since_ms, round;
@@ -169,6 +174,31 @@ static void permit_note_claims(struct permit_demand *d, const struct permit_wish
     d->unclassed = w->unclassed;
 }
 
+static void permit_note_wish(struct permit_demand *d, const struct permit_wish *w, uint64_t now_ms)
+{
+    const bool is_pressed = w->pressure >= PERMIT_REFUSING;
+
+    d->epoch = w->epoch;
+    d->R = w->R;
+    d->want = w->want;
+    d->used = w->used;
+    d->need = w->need;
+    d->size = w->size > 0 ? w->size : 1;
+    d->pressure = w->pressure;
+    d->wished_ms = now_ms;
+    d->polled_ms = 0;
+    if (w->need == 0 && !is_pressed) {
+        d->since_ms = 0;
+    } else if (d->since_ms == 0 || (is_pressed && d->used >= d->size)) {
+        d->since_ms = now_ms; /* A node that has had its turn goes to the back. */
+    }
+    if (w->need == 0 || d->asked_ms == 0) {
+        d->asked_ms = w->need > 0 ? now_ms : 0;
+    }
+    d->is_older = w->pressure == PERMIT_UNREPORTED;
+    permit_note_claims(d, w);
+}
+
 static void permit_dirty(struct permit_policy *p, struct permit_demand_pool *dp)
 {
     if (list_empty(&dp->dirty)) {
@@ -202,20 +232,27 @@ static struct permit_grant permit_grant_now(const struct permit_policy *p,
                                  .G = s != NULL ? s->G : 0,
                                  .floor = s != NULL ? s->floor : 0,
                                  .cap = d->cap,
-                                 .due = -1,
+                                 .due = PERMIT_UNDECIDED,
                                  .pool_free = left > 0 ? left : 0,
                                  .allotments = d->allotments,
                                  .n_allotments = d->n_allotments};
 }
 
 static void permit_tell(struct permit_policy *p, struct permit_demand_pool *dp,
-                        struct permit_demand *d, uint64_t now_ms)
+                        struct permit_demand *d, int64_t cap, int64_t due, uint64_t now_ms)
 {
     struct permit_grant g = permit_grant_now(p, dp, d);
     const struct permit_answer a = {.inc = d->inc, .grants = &g, .n = 1};
 
-    g.due = d->is_short ? d->target : PERMIT_MAX; /* It may want more by now: that is still open. */
-    d->reported_ms = now_ms;
+    g.cap = cap;
+    g.due = due;
+    if (d->is_older) { /* It refuses without asking until it is told a higher amount. */
+        g.due = !dp->has_classes && d->fair < d->want ? d->due : PERMIT_MAX;
+    }
+    if (due == PERMIT_POLL && d->polled_ms == 0) {
+        d->polled_ms = now_ms;
+    }
+    d->told_ms = now_ms;
     p->ops->answer(p->arg, d->node, &a);
 }
 
@@ -252,12 +289,7 @@ void permit_policy_ask(struct permit_policy *p, const struct permit_ask *a, uint
         dp = permit_demand_pool(p, w->pool);
         d = permit_demand(p, dp, a->node);
         d->inc = a->inc;
-        d->epoch = w->epoch;
-        d->R = w->R;
-        d->want = w->want;
-        d->report = true;
-        d->wished_ms = now_ms;
-        permit_note_claims(d, w);
+        permit_note_wish(d, w, now_ms);
         grants[answer.n++] = permit_grant_now(p, dp, d);
         permit_dirty(p, dp);
     }
@@ -308,137 +340,255 @@ static void permit_add(struct permit_policy *p, struct permit_batch *b, const st
     }
 }
 
-static struct permit_op permit_op_of(const struct permit_demand_pool *dp,
-                                     const struct permit_demand *d, int64_t g, int64_t floor)
-{
-    return (struct permit_op){.what = PERMIT_SHARE,
-                              .pool = dp->key,
-                              .node = d->node,
-                              .inc = d->inc,
-                              .epoch = d->epoch,
-                              .R = d->R,
-                              .g = g,
-                              .floor = floor};
-}
+/* --- deciding --- */
 
-/* Who holds more than its part while others lack: its cap. Gives whether somebody lacks. */
-static void permit_caps(struct permit_policy *p, struct permit_demand_pool *dp,
-                        struct permit_demand **all, size_t n, bool lack, uint64_t now_ms)
-{
-    for (size_t i = 0; i < n; i++) {
-        int64_t has = permit_size(all[i]->share);
-        int64_t cap = lack && has > all[i]->target ? all[i]->target : -1;
-        bool dry = all[i]->want > has && all[i]->target <= has; /* Told, so that nobody waits. */
-        all[i]->cap = cap;
-        if ((cap >= 0 || dry) && now_ms - all[i]->reported_ms >= PERMIT_TELL_MS) {
-            permit_tell(p, dp, all[i], now_ms);
-        }
-    }
-}
-
-/* The same as permit_decide() for a pool with classes. Returns false if it has none. */
-static bool permit_decide_classes(struct permit_policy *p, struct permit_demand_pool *dp,
-                                  const struct permit_pool *pool, struct permit_batch *b,
-                                  uint64_t now_ms)
-{
-    const int64_t unheld = pool->limit - permit_held(p->f, dp->key);
-    struct permit_supply supply = {unheld, unheld, permit_floor(p->f, pool->limit),
-                                   permit_window_ms(pool->meter)};
+struct permit_round { /* One decision about one pool. */
+    struct permit_policy *p;
+    struct permit_demand_pool *dp;
+    struct permit_supply supply;
     struct permit_demand *all[PERMIT_NODES_MAX];
-    size_t n = 0, n_claims = 0;
+    size_t n;
+    uint64_t now_ms;
+};
 
-    LIST_EACH (it, &dp->demands) {
-        struct permit_demand *d = LIST_ENTRY(it, struct permit_demand, link);
-        if (n < PERMIT_NODES_MAX && now_ms - d->wished_ms <= PERMIT_CLASSED_MS) {
-            n_claims += d->n_claims;
-            all[n++] = d;
-        }
-    }
-    if (n_claims == 0 || !pool->live) {
-        return false;
-    }
-    for (size_t i = 0; i < n; i++) {
-        struct permit_demand *d = all[i];
-        const struct permit_share *s = permit_share_get(p->f, dp->key, d->node, d->inc);
-        const bool back = s != NULL && s->epoch == d->epoch && d->R > s->R;
-        d->has = back ? s->G - (d->R < s->G ? d->R : s->G) : permit_size(s);
+/* What the node has given back and the state does not know yet. */
+static int64_t permit_returned(const struct permit_demand *d, const struct permit_share *s)
+{
+    return s != NULL && s->epoch == d->epoch && d->R > s->R ? (d->R < s->G ? d->R : s->G) - s->R
+                                                            : 0;
+}
+
+static void permit_round_add(struct permit_round *r, struct permit_demand *d)
+{
+    const struct permit_share *s = permit_share_get(r->p->f, r->dp->key, d->node, d->inc);
+
+    if (r->n < PERMIT_NODES_MAX) {
+        d->has = permit_size(s) - permit_returned(d, s);
         d->grant = 0;
-        d->report = d->report && back;
-        supply.usable += permit_size(s);
-        supply.avail += permit_size(s) - d->has;
+        r->supply.usable += permit_size(s);
+        r->supply.avail += permit_returned(d, s);
+        r->all[r->n++] = d;
     }
-    permit_allot(all, n, &supply, &dp->pace, now_ms);
-    dp->busy_ms = 0;
-    /* Returns come first, because the state machine clips a grant to what is free by then. */
-    for (size_t i = 0; i < 2 * n; i++) {
-        struct permit_demand *d = all[i % n];
-        if (i < n ? d->report && d->grant == 0 : d->grant > 0) {
-            struct permit_op op = permit_op_of(dp, d, d->grant, supply.floor);
-            permit_add(p, b, &op);
-            dp->busy_ms = now_ms;
+}
+
+/* Returns come first, because the state machine clips a grant to what is free by then. */
+static void permit_propose(struct permit_round *r, struct permit_batch *b)
+{
+    r->dp->busy_ms = 0;
+    for (size_t i = 0; i < 2 * r->n; i++) {
+        const struct permit_demand *d = r->all[i % r->n];
+        const struct permit_share *s = permit_share_get(r->p->f, r->dp->key, d->node, d->inc);
+        if (i < r->n ? permit_returned(d, s) > 0 : d->grant > 0) {
+            permit_add(r->p, b,
+                       &(struct permit_op){.what = PERMIT_SHARE,
+                                           .pool = r->dp->key,
+                                           .node = d->node,
+                                           .inc = d->inc,
+                                           .epoch = s != NULL ? s->epoch : d->epoch,
+                                           .R = s != NULL ? s->R + permit_returned(d, s) : 0,
+                                           .g = i < r->n ? 0 : d->grant,
+                                           .floor = r->supply.floor});
+            r->dp->busy_ms = r->now_ms;
         }
     }
-    for (size_t i = 0; i < n; i++) {
-        all[i]->report = false;
-        if (all[i]->is_changed) {
-            permit_tell(p, dp, all[i], now_ms);
+}
+
+/* Whether @d may have permits free that it had not when a request began to wait at @asked_ms. */
+static bool permit_is_stale(const struct permit_demand *d, uint64_t asked_ms)
+{
+    return d->has > 0 &&
+           d->wished_ms + (d->pressure >= PERMIT_REFUSING ? PERMIT_RECENT_MS : 0) < asked_ms;
+}
+
+static bool permit_is_settled(const struct permit_round *r, const struct permit_demand *d)
+{
+    for (size_t i = 0; i < r->n; i++) {
+        if (permit_is_stale(r->all[i], d->asked_ms)) {
+            return false;
         }
     }
     return true;
 }
 
-/* One pool: what came back, and who gets what. */
+static bool permit_should_poll(const struct permit_round *r, const struct permit_demand *d,
+                               uint64_t asked_ms)
+{
+    return permit_is_stale(d, asked_ms) &&
+           (d->polled_ms == 0 || r->now_ms - d->told_ms >= PERMIT_TELL_MS);
+}
+
+static bool permit_is_denied(const struct permit_demand *d)
+{
+    for (size_t i = 0; i < d->n_allotments; i++) {
+        if (d->allotments[i].standing == PERMIT_DENIED) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool permit_has_classes(const struct permit_demand_pool *dp, uint64_t now_ms)
+{
+    LIST_EACH (it, &dp->demands) {
+        const struct permit_demand *d = LIST_ENTRY(it, struct permit_demand, link);
+        if (d->n_claims > 0 && now_ms - d->wished_ms <= PERMIT_CLASSED_MS) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void permit_decide_classes(struct permit_round *r)
+{
+    uint64_t asked_ms = 0;
+
+    LIST_EACH (it, &r->dp->demands) {
+        struct permit_demand *d = LIST_ENTRY(it, struct permit_demand, link);
+        if (r->now_ms - d->wished_ms <= PERMIT_CLASSED_MS) {
+            permit_round_add(r, d);
+        }
+    }
+    permit_allot(r->all, r->n, &r->supply, &r->dp->pace, r->now_ms);
+    for (size_t i = 0; i < r->n; i++) {
+        struct permit_demand *d = r->all[i];
+        if (d->asked_ms != 0 && permit_is_denied(d) && permit_is_settled(r, d)) {
+            d->asked_ms = 0;
+            d->is_changed = false;
+            permit_tell(r->p, r->dp, d, d->cap, PERMIT_MAX, r->now_ms); /* The allotments say it. */
+        } else if (permit_is_denied(d) && d->asked_ms > asked_ms) {
+            asked_ms = d->asked_ms;
+        }
+    }
+    for (size_t i = 0; i < r->n; i++) {
+        struct permit_demand *d = r->all[i];
+        const bool polls = permit_should_poll(r, d, asked_ms);
+        if (polls || d->is_changed) {
+            permit_tell(r->p, r->dp, d, d->cap, polls ? PERMIT_POLL : PERMIT_UNDECIDED, r->now_ms);
+        }
+    }
+}
+
+/* An idle holder sends no wishes, so a new leader knows it only from the state. */
+static void permit_find_holders(struct permit_round *r)
+{
+    const struct permit_share *s = NULL;
+
+    while ((s = permit_share_next(r->p->f, r->dp->key, s)) != NULL) {
+        bool lives;
+        const struct slice node = permit_share_owner(r->p->f, s, &lives);
+        struct permit_demand *d = lives ? permit_demand(r->p, r->dp, node) : NULL;
+        if (d != NULL && d->inc != s->inc) {
+            d->inc = s->inc;
+            permit_note_wish(
+                d, &(struct permit_wish){.used = permit_size(s), .pressure = PERMIT_CALM}, 0);
+        }
+    }
+}
+
+/* Fills in what an older program does not report, and drops what a silent node has reported. */
+static void permit_assume(struct permit_demand *d, uint64_t now_ms)
+{
+    if (d->is_older) {
+        d->used = d->has < d->want ? d->has : d->want;
+        d->pressure = d->want > d->has ? PERMIT_REFUSING : PERMIT_CALM;
+    } else if (now_ms - d->wished_ms > PERMIT_FRESH_MS) {
+        d->need = 0;
+        d->asked_ms = 0;
+        d->pressure = PERMIT_CALM;
+    }
+    if (!d->is_older && d->polled_ms != 0 && now_ms - d->polled_ms > PERMIT_POLL_MS) {
+        d->used = d->has;
+    }
+}
+
+/* Tells @d what has changed since its cap was @before. @lack: what waiting requests did not get,
+ * the last of them since @asked_ms. */
+static void permit_announce(struct permit_round *r, struct permit_demand *d, int64_t before,
+                            int64_t lack, uint64_t asked_ms)
+{
+    const bool is_due = r->now_ms - d->told_ms >= PERMIT_TELL_MS;
+    const bool was_capped = before >= 0 && before < d->has;
+    const bool is_capped = d->cap >= 0 && d->cap < d->has;
+    const bool is_recalled = is_capped && d->used < d->has;
+
+    if (d->asked_ms != 0 && d->served < d->used + d->need && permit_is_settled(r, d)) {
+        d->asked_ms = 0;
+        if (d->pressure != PERMIT_QUEUEING && d->need > d->due - d->used) {
+            d->need = d->due - d->used; /* The node refuses the rest. */
+        }
+        permit_tell(r->p, r->dp, d, d->cap, d->due, r->now_ms);
+        if (!permit_is_stale(d, asked_ms)) {
+            return;
+        }
+    }
+    if (permit_should_poll(r, d, asked_ms)) {
+        /* It returns what is free with its answer, which saves a round trip. */
+        const int64_t keep = d->served > d->used ? d->served : d->has - lack;
+        const int64_t cap = is_capped && d->cap < keep ? d->cap : keep;
+        permit_tell(r->p, r->dp, d, cap > 0 ? cap : 0, PERMIT_POLL, r->now_ms);
+    } else if (is_recalled && (!was_capped || d->cap < before || is_due)) {
+        permit_tell(r->p, r->dp, d, d->cap, PERMIT_POLL, r->now_ms);
+    } else if (is_capped != was_capped ||
+               (is_due && (is_capped || (d->is_older && d->want > d->has + d->grant)))) {
+        permit_tell(r->p, r->dp, d, d->cap, PERMIT_UNDECIDED, r->now_ms);
+    }
+}
+
+static void permit_decide_plain(struct permit_round *r, bool is_live)
+{
+    int64_t before[PERMIT_NODES_MAX], lack = 0;
+    uint64_t asked_ms = 0;
+
+    permit_find_holders(r);
+    LIST_EACH (it, &r->dp->demands) {
+        struct permit_demand *d = LIST_ENTRY(it, struct permit_demand, link);
+        if (r->n < PERMIT_NODES_MAX && permit_is_active(r->p, d, r->now_ms)) {
+            before[r->n] = d->cap;
+            permit_round_add(r, d);
+            permit_assume(d, r->now_ms);
+        }
+    }
+    if (!is_live) {
+        r->supply.usable = r->supply.avail = 0;
+    }
+    permit_split(r->all, r->n, &r->supply);
+    for (size_t i = 0; i < r->n; i++) {
+        struct permit_demand *d = r->all[i];
+        if (d->has + d->grant >= d->used + d->need) {
+            d->asked_ms = 0;
+        } else if (d->asked_ms != 0 && d->served < d->used + d->need) {
+            lack += d->used + d->need - d->served;
+            asked_ms = d->asked_ms > asked_ms ? d->asked_ms : asked_ms;
+        }
+    }
+    for (size_t i = 0; i < r->n; i++) {
+        permit_announce(r, r->all[i], before[i], lack, asked_ms);
+    }
+}
+
 static void permit_decide(struct permit_policy *p, struct permit_demand_pool *dp,
                           struct permit_batch *b, uint64_t now_ms)
 {
     const struct permit_pool *pool = permit_pool_get(p->f, dp->key);
-    struct permit_demand *all[PERMIT_NODES_MAX];
-    int64_t avail, usable, floor;
-    size_t n = 0, before = b->cmd.permits.n;
-    bool lack = false;
+    struct permit_round r;
 
-    dp->has_classes = pool != NULL && permit_decide_classes(p, dp, pool, b, now_ms);
-    if (pool == NULL || dp->has_classes) {
+    if (pool == NULL) {
         return;
     }
-    floor = permit_floor(p->f, pool->limit);
-    avail = pool->limit - permit_held(p->f, dp->key);
-    usable = avail;
-    LIST_EACH (it, &dp->demands) {
-        struct permit_demand *d = LIST_ENTRY(it, struct permit_demand, link);
-        const struct permit_share *s;
-        if (n == PERMIT_NODES_MAX || !permit_is_active(p, d, now_ms)) {
-            continue;
-        }
-        s = d->share = permit_share_get(p->f, dp->key, d->node, d->inc);
-        /* Who uses it at all is to have its floor, should the leader go. */
-        d->want = !pool->live || d->want == 0 ? 0 : d->want > floor ? d->want : floor;
-        usable += permit_size(s);
-        if (s != NULL && s->epoch == d->epoch && d->R > s->R) {
-            avail += (d->R < s->G ? d->R : s->G) - s->R;
-        }
-        all[n++] = d;
+    r.p = p;
+    r.dp = dp;
+    r.n = 0;
+    r.now_ms = now_ms;
+    r.supply.usable = r.supply.avail = pool->limit - permit_held(p->f, dp->key);
+    r.supply.floor = permit_floor(p->f, pool->limit);
+    r.supply.window_ms = permit_window_ms(pool->meter);
+    dp->has_classes = pool->live && permit_has_classes(dp, now_ms);
+    if (dp->has_classes) {
+        permit_decide_classes(&r);
+    } else {
+        permit_decide_plain(&r, pool->live);
     }
-    permit_split(pool, all, n, usable, floor);
-    for (size_t i = 0; i < n; i++) {
-        const struct permit_share *s = all[i]->share;
-        bool back = s != NULL && s->epoch == all[i]->epoch && all[i]->R > s->R;
-        int64_t has = s == NULL ? 0 : s->G - (back ? all[i]->R : s->R);
-        int64_t lacks = all[i]->target - has, g = lacks < avail ? lacks : avail;
-        /* A little more than it has is not worth an entry unless it is short. */
-        g = has >= all[i]->want && g < has / 8 ? 0 : g;
-        g = g > 0 ? g : 0;
-        avail -= g;
-        lack = lack || (all[i]->want > has + g && all[i]->target > has + g);
-        if (g > 0 || (back && all[i]->report)) {
-            struct permit_op op = permit_op_of(dp, all[i], g, floor);
-            permit_add(p, b, &op);
-        }
-        all[i]->report = false;
-        all[i]->is_short = all[i]->target < all[i]->want;
-    }
-    permit_caps(p, dp, all, n, lack || !pool->live || avail < 0, now_ms);
-    dp->busy_ms = b->cmd.permits.n > before ? now_ms : 0;
+    permit_propose(&r, b);
 }
 
 void permit_policy_flush(struct permit_policy *p, uint64_t now_ms)
@@ -454,25 +604,13 @@ void permit_policy_flush(struct permit_policy *p, uint64_t now_ms)
     while (!list_empty(&all)) {
         struct permit_demand_pool *dp = LIST_FIRST(&all, struct permit_demand_pool, dirty);
         list_remove(&dp->dirty);
-        if (dp->busy_ms != 0 && now_ms - dp->busy_ms < PERMIT_BUSY_MS) {
-            continue; /* Looked at again when that has been applied. */
+        dp->is_put_off = dp->busy_ms != 0 && now_ms - dp->busy_ms < PERMIT_BUSY_MS;
+        if (!dp->is_put_off) {
+            permit_decide(p, dp, &b, now_ms);
         }
-        permit_decide(p, dp, &b, now_ms);
     }
     permit_submit(p, &b);
     mem_free(b.ops);
-}
-
-static bool permit_is_lacked(const struct permit_policy *p, const struct permit_demand_pool *dp,
-                             uint64_t now_ms)
-{
-    LIST_EACH (it, &dp->demands) {
-        const struct permit_demand *d = LIST_ENTRY(it, struct permit_demand, link);
-        if (permit_is_active(p, d, now_ms) && permit_share_now(p, dp->key, d) < d->want) {
-            return true;
-        }
-    }
-    return false;
 }
 
 void permit_policy_applied(struct permit_policy *p, const struct cmd *c, uint64_t now_ms)
@@ -489,9 +627,9 @@ void permit_policy_applied(struct permit_policy *p, const struct cmd *c, uint64_
         dp->busy_ms = 0;
         d = strmap_get(&p->demands, permit_demand_key(key, dp->key, op->node));
         if (d != NULL && d->inc == op->inc) {
-            permit_tell(p, dp, d, now_ms);
+            permit_tell(p, dp, d, d->cap, PERMIT_UNDECIDED, now_ms);
         }
-        if (is_last && (dp->has_classes || permit_is_lacked(p, dp, now_ms))) {
+        if (is_last && (dp->has_classes || dp->is_put_off)) {
             permit_dirty(p, dp);
         }
     }
@@ -507,9 +645,8 @@ void permit_policy_applied(struct permit_policy *p, const struct cmd *c, uint64_
 
 static uint64_t permit_wait_ms(const struct permit_pool *pool, bool lives)
 {
-    int64_t window = pool->meter == METER_CONCURRENCY && lives ? PERMIT_REQUEST_MS
-                                                               : permit_window_ms(pool->meter);
-    uint64_t ms = (uint64_t)window + (lives ? PERMIT_TTL_MS + PERMIT_SLACK_MS : PERMIT_REGISTER_MS);
+    uint64_t ms = (uint64_t)permit_window_ms(pool->meter) +
+                  (lives ? PERMIT_TTL_MS + PERMIT_SLACK_MS : PERMIT_REGISTER_MS);
 
     return ms + ms * 2 * PERMIT_DRIFT_PPM / 1000000 + 1;
 }
@@ -589,6 +726,10 @@ void permit_policy_tick(struct permit_policy *p, uint64_t now_ms)
         silent_ms = now_ms - permit_since(p, s, lives, node, now_ms);
         pool = lives && silent_ms <= PERMIT_TTL_MS ? NULL : permit_pool_get(p->f, s->pool);
         if (pool == NULL || silent_ms <= permit_wait_ms(pool, lives)) {
+            continue;
+        }
+        /* Its requests may still run, so slots are cut only when the node is given up for lost. */
+        if (lives && pool->meter == METER_CONCURRENCY && !fsm_member(p->f, node)->fenced) {
             continue;
         }
         permit_add(p, &b,

@@ -1,8 +1,8 @@
 /* The leader's policy of permits: who gets how much of a rate limit. Soft state, lost
- * with leadership; the state machine only clips. Each node has its floor, the rest goes by what
- * nodes want; who holds more than its share is told a cap when others lack, and gives back what is
- * free. What a silent node holds above its floor is cut when it can use it no more and its last use
- * has cooled. No clock: time is passed in (the leader's monotonic milliseconds). Thread: raft. */
+ * with leadership; the state machine only clips. permit_split.h and permit_allot.h decide. A node
+ * that holds what others lack is told a cap, and gives back what is free above it. What a silent
+ * node holds above its floor is cut when its last use has cooled or, for slots, when it is fenced.
+ * No clock: time is passed in (the leader's monotonic milliseconds). Thread: raft. */
 #ifndef RAFT_PERMIT_POLICY_H_
 #define RAFT_PERMIT_POLICY_H_
 

@@ -1,29 +1,45 @@
-/* How the leader splits one pool of permits among the nodes that use it. Thread: raft. */
+/* How the leader lends one pool of permits to the nodes that use it. raft/LIMITS.md gives the
+ * reasons. Thread: raft. */
 #ifndef RAFT_PERMIT_SPLIT_H_
 #define RAFT_PERMIT_SPLIT_H_
 
+#include "base/limits.h"
 #include "base/list.h"
 #include "raft/state/permit.h"
 
-struct permit_demand { /* What one node wants of one pool. */
+#define PERMIT_NODES_MAX (MEMBERS_MAX + GATEWAYS_MAX)
+
+struct permit_demand { /* What one node has and wants of one pool. */
     struct list link;
     struct slice node;
     uint32_t inc;
-    uint64_t epoch;
-    int64_t R, want;
-    uint64_t reported_ms;
-    const struct permit_share *share; /* During a decision; NULL if it has none. */
-    int64_t target, cap;
-    bool is_short; /* The target is less than it wanted when that was decided. */
-    bool report;   /* R has not been proposed yet. */
+    /* Its last wish. */
+    uint64_t epoch, wished_ms;
+    int64_t R, want, used, need, size;
+    enum permit_pressure pressure;
+    bool is_older; /* Its program reports only `want`. */
+    /* Times; 0: it is not so. */
+    uint64_t since_ms;  /* It has been short since then, which is its place in the line. */
+    uint64_t asked_ms;  /* Its requests have waited for a decision since then. */
+    uint64_t polled_ms; /* It was asked then what it uses, and has not answered. */
+    uint64_t told_ms;
+    /* A decision. */
+    int64_t has, grant; /* What it keeps of its share, and what is added. */
+    int64_t fair;       /* What it would have if use could be recalled. */
+    int64_t served;     /* Its use, and those of its waiting requests that fit. */
+    int64_t target, cap, due;
+    bool is_changed; /* It should hear of the decision at once. */
     /* Only for a pool with classes (permit_allot.h). */
     struct permit_claim *claims; /* Both have room for PERMIT_CLASSES_MAX, or are NULL. */
     struct permit_allotment *allotments;
     size_t n_claims, n_allotments;
     int64_t unclassed;
-    uint64_t wished_ms;
-    int64_t has, grant; /* During a decision: what it keeps of its share, and what is added. */
-    bool is_changed;    /* It should hear of the decision at once. */
+};
+
+struct permit_supply {
+    int64_t usable; /* What the nodes of this decision hold, and what nobody holds. */
+    int64_t avail;  /* What nobody holds, including what is being returned. */
+    int64_t floor, window_ms;
 };
 
 static inline int64_t permit_size(const struct permit_share *s)
@@ -31,9 +47,7 @@ static inline int64_t permit_size(const struct permit_share *s)
     return s != NULL ? s->G - s->R : 0;
 }
 
-/* Sets each demand's target from its `want` and `share`. @usable is what they hold together, and
- * what nobody holds. */
-void permit_split(const struct permit_pool *pool, struct permit_demand **all, size_t n,
-                  int64_t usable, int64_t floor);
+/* Decides for each demand from its wish and `has`. */
+void permit_split(struct permit_demand **all, size_t n, const struct permit_supply *supply);
 
 #endif /* RAFT_PERMIT_SPLIT_H_ */

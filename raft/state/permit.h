@@ -8,7 +8,8 @@
  * most once; the node's next life counts on from what this one has used (PERMIT_MOVE). What a node
  * holds above its floor it may use only while it hears from a leader (or a little longer,
  * PERMIT_TTL_MS): a leader that has not heard from it for that long and a window more cuts the
- * share down to its floor, under a new epoch. The floor never ends by time.
+ * share down to its floor, under a new epoch. Slots of a concurrency limit are cut when the node
+ * is fenced. The floor never ends by time.
  *
  * Pools and shares are state of the log (struct permit_pool, permit_share); who gets how much is
  * the leader's soft policy (permit_policy.h). */
@@ -24,12 +25,11 @@
 #include "raft/command/ops.h"
 #include "raft/command/spec.h"
 
-#define PERMIT_TTL_MS        5000     /* A share above its floor may be used for so long unheard. */
-#define PERMIT_SLACK_MS      12000    /* On top: elections, pauses, connecting. */
-#define PERMIT_REGISTER_MS   10000    /* Requests of a closed life end within it. */
-#define PERMIT_REQUEST_MS    86400000 /* No request lasts longer. */
-#define PERMIT_DRIFT_PPM     200      /* Clocks go by so much too fast or too slow at most. */
-#define PERMIT_FLOOR_PERCENT 30       /* Of a limit, over all nodes. */
+#define PERMIT_TTL_MS        5000  /* A share above its floor may be used for so long unheard. */
+#define PERMIT_SLACK_MS      12000 /* On top: elections, pauses, connecting. */
+#define PERMIT_REGISTER_MS   10000 /* Requests of a closed life end within it. */
+#define PERMIT_DRIFT_PPM     200   /* Clocks go by so much too fast or too slow at most. */
+#define PERMIT_FLOOR_PERCENT 30    /* Of a limit, over all nodes. */
 
 struct permit_pool {
     /* KIND_LIMIT; KIND_PROVIDER: what that provider takes; KIND_MODEL, "provider/model": what its
@@ -105,6 +105,12 @@ struct permit_allotment { /* What one class may use on one node. */
     enum permit_standing standing;
 };
 
+enum permit_pressure {
+    PERMIT_UNREPORTED, /* An older program, which reports only what it wants. */
+    PERMIT_CALM,
+    PERMIT_REFUSING, /* It has been refusing requests for a while. */
+    PERMIT_QUEUEING  /* Requests wait in a provider's queue. */
+};
 struct permit_wish { /* node -> leader */
     struct slice pool;
     uint64_t epoch;
@@ -113,6 +119,10 @@ struct permit_wish { /* node -> leader */
     const struct permit_claim *claims;
     size_t n_claims;
     int64_t unclassed; /* With claims: what is in use by no class, as after a restart. */
+    int64_t used;      /* It may be more than the node holds. */
+    int64_t need;      /* What its requests wait for. */
+    int64_t size;      /* The smallest of those or, if none waits, a large recent request. */
+    enum permit_pressure pressure;
 };
 struct permit_ask {
     struct slice node;
@@ -121,12 +131,14 @@ struct permit_ask {
     struct permit_wish *wishes;
     size_t n;
 };
-struct permit_grant { /* leader -> node */
+#define PERMIT_UNDECIDED (-1)
+#define PERMIT_POLL      (-2) /* Undecided, and the node is to send its wish at once. */
+struct permit_grant {         /* leader -> node */
     struct slice pool;
     uint64_t epoch, ver;
     int64_t G, floor;
     int64_t cap;       /* Give back what is free of more than that; -1: no need. */
-    int64_t due;       /* It will have no more, whatever it wants; -1: not decided yet. */
+    int64_t due;       /* The most that it can have now, or one of the two above. */
     int64_t pool_free; /* Held by nobody. */
     const struct permit_allotment *allotments;
     size_t n_allotments;

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/strmap.h"
 #include "node/gov/lease/manager.h"
+#include "tests/sim/check.h"
 #include "tests/sim/node.h"
 
 /* Clocks go wrong by up to 5 % here, against the 200 ppm that limits allow for: a
@@ -106,9 +107,20 @@ static bool rates_counts(const struct rates_use *u, const struct permit *p)
     return false;
 }
 
+/* The slots of a fenced node go to the others, so its requests count only within what it keeps. */
+static bool rates_is_cut(const struct rates_use *u, const struct permit *p, int64_t counted)
+{
+    const struct slice name = slice_str(u->node->name);
+    const struct member *m = fsm_member(check_reference(), name);
+    const struct permit_share *s =
+        permit_share_get(check_reference(), permit_key_of(p), name, u->inc);
+
+    return m != NULL && m->fenced && counted >= (s != NULL ? s->G - s->R : 0);
+}
+
 static void rates_count(const struct permit *p)
 {
-    int64_t n = 0;
+    int64_t n = 0, of_node[SIM_NODES_MAX] = {0};
 
     LIST_EACH_SAFE (it, &rates.open) {
         struct rates_use *u = LIST_ENTRY(it, struct rates_use, link);
@@ -116,7 +128,7 @@ static void rates_count(const struct permit *p)
             list_remove(it); /* It died with its node. */
             continue;
         }
-        n += rates_counts(u, p);
+        n += rates_counts(u, p) && !rates_is_cut(u, p, of_node[u->node->no]++);
     }
     if (n > atomic_load(&p->limit)) {
         sim_fail("%lld requests are under way at once, of %lld", (long long)n,

@@ -245,7 +245,8 @@ static void shares_send(struct sim_node *n, bool is_production)
 
 /* --- load --- */
 
-/* Nobody can know whether a silent node's requests still run, so its slots stay its own. */
+/* Nobody can know whether a silent node's requests still run, so its slots stay its own until it is
+ * fenced. */
 static int64_t shares_reachable_slots(void)
 {
     char bytes[PERMIT_KEY_BYTES];

@@ -68,6 +68,7 @@ static struct permit *permit_make(struct slice key, enum meter meter, int64_t li
     p->window_us = us + us * PERMIT_DRIFT_PPM / 1000000;
     p->bucket_us = us == 0 ? 0 : p->window_us / PERMIT_BUCKETS + 1;
     p->cap = -1;
+    p->pressure = PERMIT_CALM;
     atomic_store(&p->limit, limit);
     atomic_store(&p->elsewhere, limit); /* Not heard of yet: it is taken for unused. */
     atomic_store(&p->loss, (int)loss);

@@ -24,6 +24,8 @@
 
 #define PERMIT_BUCKETS 60 /* Of a window. */
 #define PERMIT_RING    64 /* A power of two above it, and two more than it needs. */
+/* A node that keeps refusing believes the leader's no for so long. Any other asks every time. */
+#define PERMIT_BELIEVE_US 250000
 
 struct permit_class;
 struct permit_classes;
@@ -41,7 +43,12 @@ struct permit {
     _Atomic uint32_t waiters;            /* how many they are. */
     _Atomic bool woken;                  /* A letter to the manager is under way. */
     _Atomic bool is_active;              /* The manager looks at it by itself. */
-    _Atomic uint64_t dry_us;        /* The leader said then that there is no more; 0: not so. */
+    _Atomic bool refused;                /* A request was refused since the manager last looked. */
+    _Atomic int64_t least; /* The smallest request seen waiting since the last wish; 0: none. */
+    /* The leader has said that the node can have no more than @due. That holds for requests that
+     * were short by @due_us. */
+    _Atomic int64_t due;
+    _Atomic uint64_t due_us;
     _Atomic int64_t elsewhere;      /* Free in the pool as far as we know. */
     _Atomic uint64_t first_cool_us; /* Nothing cools earlier; see permit_cool_due(). */
     _Atomic uint64_t *ring;         /* PERMIT_RING words: bucket 24 bits | count 40 bits */
@@ -66,11 +73,15 @@ struct permit {
     struct list active; /* In the manager's list; alone when it is not looked at. */
     struct list urgent; /* Likewise, of those that are looked at between two ticks. */
     uint64_t epoch, ver;
-    int64_t G, R, floor, cap, want, said_want, said_R;
-    int64_t per_s; /* Offered per second, EWMA, in thousandths. */
+    int64_t G, R, floor, cap, want, said_want, said_R, said_need;
+    int64_t per_s;         /* Offered per second, EWMA, in thousandths. */
+    int64_t largest, size; /* What `wmax` and `least` have been. */
     uint64_t harvested_us, offered_us;
-    uint64_t cool_us; /* Nothing in the ring cools before then. */
-    bool news;        /* The leader should hear of it. */
+    uint64_t refusing_us, refused_us; /* The first and the last of a series of refusals. */
+    uint64_t cool_us;                 /* Nothing in the ring cools before then. */
+    enum permit_pressure pressure;
+    bool news;      /* The leader should hear of it. */
+    bool is_polled; /* The leader waits for its wish. */
 };
 
 struct permit *permit_new(struct slice key, enum meter meter, int64_t limit,

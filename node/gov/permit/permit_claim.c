@@ -239,7 +239,12 @@ void permit_classes_learn(struct permit *p, const struct permit_grant *g, uint64
         atomic_store(&c->assured, a.assured);
         atomic_store(&c->allotted, a.allotted);
         atomic_store(&c->standing, (int)a.standing);
-        atomic_store(&c->use->dry_us, a.standing == PERMIT_DENIED ? now_us : 0);
+        atomic_store(&c->use->due, a.standing == PERMIT_DENIED ? a.allotted : PERMIT_MAX);
+        if (c->use->pressure == PERMIT_REFUSING) {
+            atomic_store(&c->use->due_us, now_us + PERMIT_BELIEVE_US);
+        } else if (g->due >= 0) {
+            atomic_store(&c->use->due_us, now_us);
+        }
     }
     (void)pthread_mutex_unlock(&all->lock);
 }

@@ -69,7 +69,8 @@ struct permit_hold {
     uint32_t buckets[PERMIT_PATH_MAX];
     int64_t uncounted; /* Prompt tokens that the provider's own limits leave out. */
     uint64_t taken_us, until_us;
-    size_t short_of; /* Parked: the first that had too little. */
+    uint64_t short_us; /* Parked: since when it has been short of `short_of`. */
+    size_t short_of;   /* Parked: the first that had too little. */
     struct timer timer;
     /* Exactly once after PERMIT_PARKED, never from inside a call. @why NULL: they are taken. */
     void (*cb)(void *owner, const struct permit_refusal *why);

@@ -14,6 +14,7 @@ bool permit_hold_take_one(struct permit_hold *h, size_t i, uint64_t now_us, bool
 uint64_t permit_hold_next_us(const struct permit *p, uint64_t now_us, int64_t n);
 void permit_hold_refusal(const struct permit_hold *h, struct permit_refusal *ret);
 void permit_hold_count(struct permit_hold *h); /* Among the waiters of what it is short of. */
+void permit_hold_note_size(const struct permit_hold *h); /* For the next wish. */
 void permit_hold_uncount(struct permit_hold *h, size_t short_of);
 /* Puts the class @use before the pool that @h is short of. @h must not be counted. */
 void permit_hold_classify(struct permit_hold *h, struct permit *use);

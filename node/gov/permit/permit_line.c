@@ -88,8 +88,11 @@ static void line_arm(struct permit_desk *d)
         const struct permit_class *of_class = line->turn.permit->of_class;
         struct permit *p = of_class != NULL ? of_class->pool : line->turn.permit;
         int64_t lacks = h->amounts[h->short_of] - atomic_load(&p->free);
-        uint64_t next_us =
-            permit_turn_is_next(&line->turn) ? permit_next_us(p, lacks > 0 ? lacks : 1, now_us) : 0;
+        uint64_t next_us = 0;
+        if (permit_turn_is_next(&line->turn)) {
+            permit_hold_note_size(h);
+            next_us = permit_next_us(p, lacks > 0 ? lacks : 1, now_us);
+        }
         if (next_us > 0 && next_us / 1000 + 1 < ms) {
             ms = next_us / 1000 + 1;
         }

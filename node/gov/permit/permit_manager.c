@@ -21,6 +21,9 @@
 #define PERMIT_FORGET_US 30000000
 #define PERMIT_AHEAD_S   4
 #define PERMIT_TAU_MS    2000
+/* PERMIT_REFUSING begins after a second of refusals with no long pause between them. */
+#define PERMIT_REFUSING_US 1000000
+#define PERMIT_PAUSE_US    600000
 
 /* --- demand --- */
 
@@ -49,17 +52,39 @@ static void permits_harvest(struct permit *p, uint64_t now_us)
     if (n > 0) {
         p->offered_us = now_us;
     }
+    if (n > 0 && p->of_class == NULL) { /* One large request is soon forgotten. */
+        const int64_t most = atomic_exchange_explicit(&p->wmax, 0, memory_order_relaxed);
+        p->largest = most > p->largest / 2 ? most : p->largest / 2;
+    }
     ms = ms > PERMIT_TAU_MS ? PERMIT_TAU_MS : ms;
     rate = (int64_t)((i128)n * 1000000 / (int64_t)ms);
     p->per_s += (int64_t)((i128)(rate - p->per_s) * (int64_t)ms / PERMIT_TAU_MS);
     p->harvested_us = now_us;
 }
 
+static void permits_note_pressure(struct permit *p, uint64_t now_us)
+{
+    if (atomic_load_explicit(&p->refused, memory_order_relaxed)) {
+        atomic_store_explicit(&p->refused, false, memory_order_relaxed);
+        p->refusing_us = now_us - p->refused_us > PERMIT_PAUSE_US ? now_us : p->refusing_us;
+        p->refused_us = now_us;
+    }
+    if (atomic_load(&p->turns.n) > 0) {
+        p->pressure = PERMIT_QUEUEING;
+    } else if (now_us - p->refused_us <= PERMIT_PAUSE_US &&
+               p->refused_us - p->refusing_us >= PERMIT_REFUSING_US) {
+        p->pressure = PERMIT_REFUSING;
+    } else {
+        p->pressure = PERMIT_CALM;
+    }
+}
+
 /* Used now, and a few seconds of what is asked for, with its scatter. */
 static int64_t permits_want(const struct permit *p, uint64_t now_us)
 {
     int64_t limit = atomic_load(&p->limit), need = atomic_load(&p->need);
-    int64_t used = atomic_load(&p->total) - atomic_load(&p->free), most = atomic_load(&p->wmax);
+    int64_t used = atomic_load(&p->total) - atomic_load(&p->free),
+            most = p->of_class != NULL ? atomic_load(&p->wmax) : p->largest;
     int64_t ahead_ms = permit_window_ms(p->meter) == 0 ? 1000 : permit_window_ms(p->meter), ahead;
     i128 want;
 
@@ -146,8 +171,11 @@ static bool permits_look_at_classes(struct permit *p, uint64_t now_us)
         return false;
     }
     for (size_t i = 0; i < atomic_load(&all->n); i++) {
-        permits_harvest(all->of[i].use, now_us);
-        all->of[i].use->want = permits_want(all->of[i].use, now_us);
+        struct permit *use = all->of[i].use;
+        permits_harvest(use, now_us);
+        permits_note_pressure(use, now_us);
+        use->want = permits_want(use, now_us);
+        p->pressure = use->pressure > p->pressure ? use->pressure : p->pressure;
     }
     return permit_classes_claim(p, now_us);
 }
@@ -158,6 +186,7 @@ static bool permits_look(struct permit *p, uint64_t now_us)
     int64_t total, change;
 
     permits_harvest(p, now_us);
+    permits_note_pressure(p, now_us);
     permits_cool(p, now_us);
     p->want = permits_want(p, now_us);
     permits_trim(p, now_us);
@@ -165,13 +194,15 @@ static bool permits_look(struct permit *p, uint64_t now_us)
     change = p->want > p->said_want ? p->want - p->said_want : p->said_want - p->want;
     return permits_look_at_classes(p, now_us) || p->R != p->said_R ||
            (p->want == 0) != (p->said_want == 0) || (p->want > total && change > 0) ||
-           change > p->said_want / 4 || atomic_load(&p->waiters) > 0;
+           change > p->said_want / 4 || atomic_load(&p->waiters) > 0 || p->is_polled ||
+           p->pressure != PERMIT_CALM;
 }
 
 static bool permits_is_over(const struct permit *p, uint64_t now_us)
 {
     return atomic_load(&p->total) == 0 && atomic_load(&p->free) == 0 && p->want == 0 &&
-           p->said_want == 0 && p->said_R == p->R && now_us - p->offered_us > PERMIT_FORGET_US;
+           p->said_want == 0 && p->said_R == p->R && !p->is_polled &&
+           now_us - p->offered_us > PERMIT_FORGET_US;
 }
 
 /* Gives p->news. @p may be gone afterwards. */
@@ -203,13 +234,25 @@ static void permits_look_within(struct permit_manager *m, uint64_t ms)
     }
 }
 
+static int64_t permits_amount(int64_t n, int64_t most)
+{
+    n = n < most ? n : most;
+    return n > 0 ? n : 0;
+}
+
 static void permits_wish(struct permit_ask *ask, struct permit *p)
 {
+    const int64_t least = atomic_exchange(&p->least, 0);
     const struct permit_classes *all = permit_classes_of(p);
     struct permit_wish *w = &ask->wishes[ask->n++];
 
     *w = (struct permit_wish){
         .pool = permit_key_of(p), .epoch = p->epoch, .R = p->R, .want = p->want};
+    w->used = permits_amount(atomic_load(&p->total) - atomic_load(&p->free), PERMIT_MAX);
+    w->need = permits_amount(atomic_load(&p->need), atomic_load(&p->limit));
+    p->size = least > 0 ? least : p->size;
+    w->size = w->need > 0 ? permits_amount(p->size, w->need) : permits_amount(p->largest, p->want);
+    w->pressure = p->pressure;
     if (all != NULL) {
         w->claims = all->claims;
         w->n_claims = all->n_claims;
@@ -217,7 +260,8 @@ static void permits_wish(struct permit_ask *ask, struct permit *p)
     }
     p->said_want = p->want;
     p->said_R = p->R;
-    p->news = false;
+    p->said_need = w->need;
+    p->news = p->is_polled = false;
 }
 
 /* A new leader must also learn what the classes of an idle node still have in use. */
@@ -327,10 +371,16 @@ void permit_manager_deliver(struct letter *l)
     mem_free(n);
     atomic_store_explicit(&p->woken, false, memory_order_release);
     permit_manager_watch(m, p);
+    if (atomic_load(&p->owed)) { /* At once, or this node's next request takes it again. */
+        permits_trim(p, loop_now_us(m->loop));
+        permit_manager_soon(m);
+    }
     if (atomic_load_explicit(&p->waiters, memory_order_acquire) > 0) {
         m->ops->retry(m->arg); /* One may have ended on another worker. */
         permits_note_urgent(m, p);
-        permit_manager_soon(m);
+        if (p->pressure != PERMIT_REFUSING || p->said_need == 0 || permit_classes_of(p) != NULL) {
+            permit_manager_soon(m); /* Otherwise the leader knows enough until the next tick. */
+        }
         if (p->said_want == 0) { /* The gap is for who asks again, not for a first request. */
             permits_look_within(m, PERMIT_SOON_MS);
         }
@@ -343,26 +393,30 @@ void permit_manager_deliver(struct letter *l)
 static bool permits_grant(struct permit_manager *m, const struct permit_grant *r)
 {
     struct permit *p = m->ops->find(m->arg, r->pool);
+    const uint64_t now_us = loop_now_us(m->loop);
     int64_t total;
 
     if (p == NULL) {
         return false;
     }
-    permit_classes_learn(p, r, loop_now_us(m->loop)); /* First, or another class takes the grant. */
+    permit_classes_learn(p, r, now_us); /* First, or another class takes the grant. */
     permit_learn(p, r->epoch, r->ver, r->G, r->floor);
     total = atomic_load(&p->total);
     p->cap = r->cap;
     permits_note_owed(p);
     atomic_store(&p->elsewhere, r->pool_free);
     if (r->due >= 0) {
-        bool dry = total >= r->due && total < p->want;
-        atomic_store(&p->dry_us, dry ? loop_now_us(m->loop) : 0);
+        atomic_store(&p->due, r->due);
+        atomic_store(&p->due_us, now_us + (p->pressure == PERMIT_REFUSING ? PERMIT_BELIEVE_US : 0));
     }
-    if (total > 0) {
+    if (r->due == PERMIT_POLL) {
+        p->news = p->is_polled = true;
+    }
+    if (total > 0 || p->is_polled) {
         permit_manager_watch(m, p);
     }
     permits_note_urgent(m, p);
-    if (p->cap >= 0 && p->cap < total) {
+    if (p->is_polled || (atomic_load(&p->owed) && atomic_load(&p->free) > 0)) {
         permit_manager_soon(m); /* Somebody waits for it. */
     }
     return atomic_load(&p->waiters) > 0;

@@ -7,7 +7,6 @@
 #include "node/gov/permit/permit_manager.h"
 
 #define HOLD_LATE_US     5000000 /* What was taken longer ago is taken anew before it is sent. */
-#define HOLD_DRY_US      1500000 /* The leader's no counts for so long. */
 #define HOLD_RETRY_MS    1000    /* Where nothing tells when one will be free. */
 #define HOLD_RECHECK_MS  20      /* One that waits for cooling looks again so often at least. */
 #define HOLDS_PARKED_MAX PARKED_MAX
@@ -134,19 +133,18 @@ bool permit_hold_is_classed(const struct permit_hold *h, size_t i)
     return i > 0 && h->path.permits[i - 1]->of_class != NULL;
 }
 
-/* More may be lent: it is not all here, there is a leader, and it has not said no lately. */
+/* More may be lent: it is not all here, there is a leader, and it has not said no to this much. */
 static bool hold_may_wait(const struct permit_hold *h)
 {
     struct permit *p = h->path.permits[h->short_of];
-    uint64_t now_us = permit_hold_now_us(h->desk);
-    uint64_t dry_us = atomic_load_explicit(&p->dry_us, memory_order_relaxed);
+    const int64_t total = atomic_load(&p->total);
+    const int64_t ahead = h->step == HOLD_PARKED ? 0 : atomic_load(&p->need);
 
-    if (atomic_load_explicit(&h->desk->contact->lost, memory_order_relaxed) ||
-        atomic_load_explicit(&p->total, memory_order_relaxed) >=
-            atomic_load_explicit(&p->limit, memory_order_relaxed)) {
+    if (atomic_load(&h->desk->contact->lost) || total >= atomic_load(&p->limit)) {
         return false;
     }
-    return dry_us == 0 || now_us - dry_us >= HOLD_DRY_US;
+    return atomic_load(&p->due_us) < h->short_us ||
+           total - atomic_load(&p->free) + ahead + h->amounts[h->short_of] <= atomic_load(&p->due);
 }
 
 /* When @n may be free: what is here cools, or others have used it all and it comes back to them one
@@ -180,6 +178,9 @@ void permit_hold_refusal(const struct permit_hold *h, struct permit_refusal *ret
                                    .unconnected = !hold_connected(h->desk, now_us),
                                    .retry_ms = next_us > 0 ? next_us / 1000 + 1 : HOLD_RETRY_MS};
     ret->too_large = ret->asked > ret->limit;
+    if (!ret->too_large) {
+        atomic_store_explicit(&p->refused, true, memory_order_relaxed);
+    }
     if (p->of_class != NULL && !ret->too_large) {
         ret->of_class = p->of_class;
         atomic_fetch_add(&p->of_class->missed, ret->asked);
@@ -208,10 +209,23 @@ static void hold_count_classes(struct permit_hold *h, size_t short_of, int sign)
     }
 }
 
+void permit_hold_note_size(const struct permit_hold *h)
+{
+    struct permit *p = h->path.permits[h->short_of];
+    const int64_t n = h->amounts[h->short_of];
+    int64_t least = atomic_load(&p->least);
+
+    while ((least == 0 || n < least) && !atomic_compare_exchange_weak(&p->least, &least, n)) {
+    }
+}
+
 void permit_hold_count(struct permit_hold *h)
 {
     struct permit *p = h->path.permits[h->short_of];
 
+    if (h->line == NULL) { /* In a line, only the first one may go. */
+        permit_hold_note_size(h);
+    }
     hold_count_classes(h, h->short_of, 1);
     atomic_fetch_add_explicit(&p->need, h->amounts[h->short_of], memory_order_relaxed);
     atomic_fetch_add_explicit(&p->waiters, 1, memory_order_acq_rel);
@@ -264,6 +278,9 @@ static bool hold_retry(struct permit_hold *h, struct permit_refusal *why)
         permit_hold_uncount(h, was);
         return true;
     }
+    if (h->short_of != was) {
+        h->short_us = permit_hold_now_us(h->desk);
+    }
     if (behind || permit_hold_now_us(h->desk) >= h->until_us || !hold_may_wait(h)) {
         hold_unpark(h);
         permit_hold_uncount(h, was);
@@ -279,6 +296,7 @@ static bool hold_retry(struct permit_hold *h, struct permit_refusal *why)
         permit_hold_count(h);
         permit_hold_uncount(h, was);
     }
+    permit_hold_note_size(h);
     hold_arm(h);
     return false;
 }
@@ -356,6 +374,7 @@ enum permit_taken permit_hold_take(struct permit_desk *d, struct permit_hold *h,
     if (!hold_is_queued(h) && permit_hold_try(h)) {
         return PERMIT_TAKEN;
     }
+    h->short_us = permit_hold_now_us(d);
     behind = permit_line_is_ahead(h);
     if (behind || park_ms == 0 || !hold_may_wait(h)) {
         if (!behind && permit_hold_try(h)) {
@@ -369,7 +388,7 @@ enum permit_taken permit_hold_take(struct permit_desk *d, struct permit_hold *h,
         return PERMIT_REFUSED;
     }
     h->step = HOLD_PARKED;
-    h->until_us = permit_hold_now_us(d) + park_ms * 1000;
+    h->until_us = h->short_us + park_ms * 1000;
     timer_init(&h->timer, d->loop, hold_on_timer);
     list_push_back(&d->holds, &h->link);
     permit_hold_count(h);
@@ -458,7 +477,8 @@ void permit_hold_end(struct permit_hold *h, const struct bound *cost)
         } else {
             permit_settle(p, h->amounts[i], hold_used(h, i, cost), h->buckets[i], now_us);
         }
-        if (atomic_load_explicit(&p->waiters, memory_order_acquire) > 0) {
+        if (atomic_load_explicit(&p->waiters, memory_order_acquire) > 0 ||
+            atomic_load_explicit(&p->owed, memory_order_relaxed)) {
             permit_hold_wake(d, p); /* It mails every worker. */
         }
     }

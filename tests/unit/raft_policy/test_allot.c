@@ -178,17 +178,17 @@ static void test_any_demand_gets_its_guarantee_and_no_more_than_there_is(void **
     }
 }
 
-static void test_classes_travel_only_if_there_are_any(void **state)
+static void test_classes_and_use_travel_in_optional_fields(void **state)
 {
     const struct permit_claim claim = {UINT64_MAX, 1, 2, 3, 4, 5, 6, 7};
     const struct permit_allotment allotment = {9, 1, 2, PERMIT_DENIED};
     struct permit_wish wishes[] = {
-        {.pool = SLICE("a")},
+        {.pool = SLICE("a"), .want = 9, .used = 3, .need = 2, .size = 1, .pressure = PERMIT_CALM},
         {.pool = SLICE("b"), .claims = &claim, .n_claims = 1, .unclassed = 8}};
     struct permit_grant grants[] = {
         {.pool = SLICE("a")}, {.pool = SLICE("b"), .allotments = &allotment, .n_allotments = 1}};
     struct permit_answer answer = {.grants = grants, .n = 2};
-    struct permit_ask ask = {.node = SLICE("n"), .wishes = wishes, .n = 1};
+    struct permit_ask ask = {.node = SLICE("n"), .wishes = wishes, .n = 1}, older;
     struct arena arena;
     struct buf b;
 
@@ -196,8 +196,12 @@ static void test_classes_travel_only_if_there_are_any(void **state)
     arena_init(&arena, NULL);
     buf_init(&b, 4096);
     wire_permit(&b, &ask);
-    assert_int_equal((uint8_t)b.p[WIRE_HEAD_BYTES],
-                     0x94); /* Four fields, as in earlier releases. */
+    b.p[WIRE_HEAD_BYTES] = (char)0x94; /* Four fields, as in earlier releases. */
+    b.n -= 8;
+    assert_int_equal(
+        wire_read_permit(slice_of(b.p + WIRE_HEAD_BYTES, b.n - WIRE_HEAD_BYTES), &arena, &older),
+        0);
+    assert_true(older.wishes[0].want == 9 && older.wishes[0].pressure == PERMIT_UNREPORTED);
     buf_clear(&b);
     ask.n = 2;
     wire_permit(&b, &ask);
@@ -205,6 +209,8 @@ static void test_classes_travel_only_if_there_are_any(void **state)
         wire_read_permit(slice_of(b.p + WIRE_HEAD_BYTES, b.n - WIRE_HEAD_BYTES), &arena, &ask), 0);
     assert_true(ask.wishes[0].n_claims == 0 && ask.wishes[1].n_claims == 1 &&
                 ask.wishes[1].unclassed == 8);
+    assert_true(ask.wishes[0].used == 3 && ask.wishes[0].need == 2 && ask.wishes[0].size == 1 &&
+                ask.wishes[0].pressure == PERMIT_CALM);
     assert_memory_equal(ask.wishes[1].claims, &claim, sizeof claim);
     buf_clear(&b);
     wire_permit_answer(&b, &answer);
@@ -226,7 +232,7 @@ int main(void)
         cmocka_unit_test(test_nodes_take_turns_at_less_than_a_request_each),
         cmocka_unit_test(test_a_rate_is_lent_evenly_over_its_window),
         cmocka_unit_test(test_any_demand_gets_its_guarantee_and_no_more_than_there_is),
-        cmocka_unit_test(test_classes_travel_only_if_there_are_any),
+        cmocka_unit_test(test_classes_and_use_travel_in_optional_fields),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -391,19 +391,35 @@ static void bench_settle(struct bench *b)
     }
 }
 
-static void want(struct bench *b, unsigned node, int64_t n, int64_t R)
+static void wish(struct bench *b, unsigned node, struct permit_wish w)
 {
     char name[8];
     const struct permit_share *s;
-    struct permit_wish w;
     struct permit_ask ask = {.inc = 1, .seq = ++b->seq, .wishes = &w, .n = 1};
 
     (void)snprintf(name, sizeof name, "n%u", node);
-    s = permit_share_get(b->k.f, rpm(), slice_str(name), 1);
-    w = (struct permit_wish){.pool = rpm(), .epoch = s != NULL ? s->epoch : 0, .R = R, .want = n};
+    w.pool = rpm();
+    s = permit_share_get(b->k.f, w.pool, slice_str(name), 1);
+    w.epoch = s != NULL ? s->epoch : 0;
     ask.node = slice_str(name);
     permit_policy_ask(b->p, &ask, b->now_ms);
     bench_settle(b);
+}
+
+/* As an earlier release does, which reports no use. */
+static void want(struct bench *b, unsigned node, int64_t n, int64_t R)
+{
+    wish(b, node, (struct permit_wish){.R = R, .want = n});
+}
+
+/* One request of @need waits, unless that is 0. */
+static void report(struct bench *b, unsigned node, int64_t used, int64_t need, int64_t R)
+{
+    b->now_ms += 10;
+    wish(
+        b, node,
+        (struct permit_wish){
+            .R = R, .want = 10, .used = used, .need = need, .size = need, .pressure = PERMIT_CALM});
 }
 
 static void bench_end(struct bench *b)
@@ -493,6 +509,56 @@ static void test_shares_follow_demand(void **state)
     bench_end(&b);
 }
 
+static void test_a_request_gets_more_than_a_fair_part_and_the_floors(void **state)
+{
+    struct bench b;
+
+    (void)state;
+    bench_begin(&b);
+    report(&b, 1, 0, 1, 0);
+    report(&b, 1, 0, 0, 0);
+    report(&b, 2, 0, 10, 0);
+    assert_int_equal(b.last[1].cap, 0);
+    assert_int_equal(b.last[2].due, PERMIT_UNDECIDED);
+    report(&b, 1, 0, 0, 10);
+    assert_int_equal(held_by(&b.k, "n2", 1), 10);
+    bench_end(&b);
+}
+
+static void test_no_is_said_only_after_the_holders_have_reported(void **state)
+{
+    struct bench b;
+
+    (void)state;
+    bench_begin(&b);
+    report(&b, 1, 0, 7, 0);
+    report(&b, 1, 7, 0, 0);
+    report(&b, 2, 0, 6, 0);
+    assert_int_equal(b.last[1].due, PERMIT_POLL);
+    assert_int_equal(b.last[2].due, PERMIT_UNDECIDED);
+    report(&b, 1, 7, 0, 0);
+    assert_int_equal(b.last[2].due, 3); /* A smaller request would still fit. */
+    bench_end(&b);
+}
+
+static void test_a_new_leader_polls_idle_holders(void **state)
+{
+    struct bench b;
+
+    (void)state;
+    bench_begin(&b);
+    report(&b, 1, 0, 10, 0);
+    permit_policy_free(b.p);
+    b.p = permit_policy_new(b.k.f, &bench_ops, &b, b.now_ms);
+    permit_policy_ask(b.p, &(struct permit_ask){.node = SLICE("n1"), .inc = 1}, b.now_ms);
+    report(&b, 2, 0, 6, 0);
+    assert_int_equal(b.last[1].due, PERMIT_POLL);
+    assert_int_equal(b.last[1].cap, 0);
+    report(&b, 1, 0, 0, 6);
+    assert_int_equal(held_by(&b.k, "n2", 1), 6);
+    bench_end(&b);
+}
+
 static void test_a_silent_node_is_cut_when_its_last_use_has_cooled(void **state)
 {
     struct bench b;
@@ -574,6 +640,9 @@ int main(void)
         cmocka_unit_test(test_who_holds_more_than_its_part_is_told),
         cmocka_unit_test(test_a_wish_that_is_met_sets_no_bound),
         cmocka_unit_test(test_shares_follow_demand),
+        cmocka_unit_test(test_a_request_gets_more_than_a_fair_part_and_the_floors),
+        cmocka_unit_test(test_no_is_said_only_after_the_holders_have_reported),
+        cmocka_unit_test(test_a_new_leader_polls_idle_holders),
         cmocka_unit_test(test_a_silent_node_is_cut_when_its_last_use_has_cooled),
         cmocka_unit_test(test_a_new_leader_waits_all_the_time_again),
         cmocka_unit_test(test_a_life_that_is_over_cools_and_goes),
