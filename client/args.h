@@ -43,6 +43,8 @@
     X(WITH_COST, "--with-cost", false)           \
     X(ID, "--id", true)                          \
     X(ACTUAL, "--actual", true)                  \
+    X(LOST, "--lost", false)                     \
+    X(SPENT, "--spent", true)                    \
     X(BY, "--by", true)                          \
     X(FILTER, "--filter", true)                  \
     X(SINCE, "--since", true)                    \

@@ -16,6 +16,7 @@ enum spec_mode { SPEC_MODE_HARD, SPEC_MODE_SOFT, SPEC_MODE_SHADOW };
 const char *spec_mode_name(enum spec_mode m);
 #define SPEC_BUDGET_STATUS     429
 #define SPEC_PREPAID_STATUS    402
+#define SPEC_RELEASE_AFTER_MS  120000
 #define SPEC_ALERTS_MAX        7
 #define SPEC_ALERT_PERCENT_MAX 200
 enum spec_counts { SPEC_COUNTS_CHARGED, SPEC_COUNTS_COST };
@@ -33,8 +34,9 @@ struct spec_budget {
     enum spec_mode mode;
     bool prepaid; /* Its limit is the credit that was added, and `limit` is 0. */
     i128 low_balance;
-    bool clamp;              /* Lowers the output bound of a request that does not fit. */
-    int64_t share_millionth; /* Of the limit, that one request may hold; 0: all. */
+    int64_t release_after_ms; /* 0: never. */
+    bool clamp;               /* Lowers the output bound of a request that does not fit. */
+    int64_t share_millionth;  /* Of the limit, that one request may hold; 0: all. */
     enum unit unit;
     enum spec_counts counts; /* Of dollars. */
     i128 limit;
@@ -134,6 +136,21 @@ static void budget_read_low(struct field_reader *r, const struct field_at *at,
     budget_read_amount(r, at, f, v, UNIT_USD, &b->low_balance);
 }
 
+static void budget_read_release(struct field_reader *r, const struct field_at *at,
+                                const struct field *f, yyjson_val *v, void *to)
+{
+    static const struct field duration = {"", FIELD_DURATION, FIELD_FILLED,
+                                          .max = 366 * 86400000ll};
+    struct spec_budget *b = to;
+
+    if (!yyjson_equals_str(v, "never") &&
+        (!yyjson_is_str(v) ||
+         !field_scalar(&duration, json_slice(v), r->arena, &b->release_after_ms) ||
+         b->release_after_ms < 1000)) {
+        field_refuse(r, at, f, v);
+    }
+}
+
 /* [50, 80, 95, 100] */
 static void budget_read_alerts(struct field_reader *r, const struct field_at *at,
                                const struct field *f, yyjson_val *v, void *to)
@@ -198,6 +215,9 @@ static void budget_check_prepaid(struct field_reader *r, const struct field_at *
     }
     b->status = b->status > 0 ? b->status : SPEC_PREPAID_STATUS;
     b->low_balance = yyjson_obj_get(obj, "low_balance") != NULL ? b->low_balance : PUSD_PER_USD;
+    if (yyjson_obj_get(obj, "release_after") == NULL) {
+        b->release_after_ms = SPEC_RELEASE_AFTER_MS;
+    }
 }
 
 /* The table excuses these beside any `prepaid`, also one that is false. */
@@ -213,6 +233,9 @@ static void budget_check_limited(struct field_reader *r, const struct field_at *
     }
     if (yyjson_obj_get(obj, "low_balance") != NULL) {
         field_fail(r, &(struct field_at){at, "low_balance", 0}, "only for a prepaid budget");
+    }
+    if (yyjson_obj_get(obj, "release_after") != NULL) {
+        field_fail(r, &(struct field_at){at, "release_after", 0}, "only for a prepaid budget");
     }
 }
 
@@ -275,6 +298,10 @@ static const struct field budget_rows[] = {
      .doc = "For a prepaid budget: the first charge that leaves less than this many USD emits a "
             "credit.low event, and so does an earlier refusal for lack of credit. Every "
             "top-up arms it again. The default is 1."},
+    {"release_after", FIELD_TEXT, .read = budget_read_release, .max = 32, .level = 9,
+     .values = "a duration from 1s to 366d, such as \"10m\", or never",
+     .doc = "For a prepaid budget: how long credit stays presumed while a failed node does not "
+            "report what it spent. The default is 2m. With never, it waits for `credit release`."},
     {"unit", FIELD_WORD, FIELD_REQUIRED, FIELD_AT(spec_budget, unit), .unless = "prepaid",
      .values = "usd tokens input_tokens output_tokens requests",
      .doc = "The unit in which spending is counted."},

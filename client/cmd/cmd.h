@@ -128,6 +128,7 @@ int cmd_cluster_add(struct cli *cli);
 int cmd_cluster_promote(struct cli *cli);
 int cmd_cluster_demote(struct cli *cli);
 int cmd_cluster_remove(struct cli *cli);
+int cmd_cluster_settle(struct cli *cli);
 int cmd_cluster_replace(struct cli *cli);
 int cmd_cluster_transfer(struct cli *cli);
 int cmd_cluster_hold(struct cli *cli);

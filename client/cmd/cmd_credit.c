@@ -11,7 +11,8 @@
 static const struct table_column credit_budget_columns[] = {
     {"budget", "BUDGET", false},  {"each", "EACH", false},       {"accounts", "ACCOUNTS", true},
     {"credit", "CREDIT", true},   {"charges", "CHARGES", true},  {"presumed", "PRESUMED", true},
-    {"balance", "BALANCE", true}, {"deleted", "DELETED", false},
+    {"balance", "BALANCE", true}, {"deleted", "DELETED", false}, {"released", "RELEASED", true},
+    {"loss", "LOSS", true},
 };
 
 static const struct table_column account_columns[] = {

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "client/cmd/cmd.h"
+#include "client/cmd/cmd_settle.h"
 #include "client/terminal.h"
 
 #define MEMBER_LOOK_MS         200
@@ -16,6 +17,7 @@
 #define MEMBER_LEVEL_HAND_OVER 7
 #define MEMBER_SAY             10 /* Looks between two lines of progress. */
 #define MEMBER_STUCK           25 /* Looks in a row at a member that cannot hand over. */
+#define MEMBER_SILENT_MS       5000
 #define MEMBER_AWAY            50 /* Looks in a row that nobody answered. */
 
 /* POST /admin/v1/cluster/@action */
@@ -51,6 +53,7 @@ struct member_look { /* What `cluster` says. */
     uint64_t pending;  /* The records that it has still to hand over. */
     uint64_t at_stake; /* Those that would be lost with it. */
     bool hands_over;   /* The cluster's feature level has hand-over. */
+    bool responds;     /* The member is in contact with the cluster. */
 };
 
 static uint64_t member_number(yyjson_val *obj, const char *key)
@@ -76,12 +79,14 @@ static int member_look(struct cli *cli, const char *name, struct member_look *re
     {
         if (strcmp(cli_text(m, "name", ""), name) == 0) {
             (void)snprintf(ret->role, sizeof ret->role, "gateway");
+            ret->responds = yyjson_is_true(yyjson_obj_get(m, "healthy"));
         }
     }
     yyjson_arr_foreach(yyjson_obj_get(root, "members"), i, max, m)
     {
         if (strcmp(cli_text(m, "name", ""), name) == 0) {
             (void)snprintf(ret->role, sizeof ret->role, "%s", cli_text(m, "role", ""));
+            ret->responds = member_number(m, "heard_ms") < MEMBER_SILENT_MS; /* Not for -1. */
             ret->pending = member_number(yyjson_obj_get(m, "records"), "to_hand_over");
             ret->at_stake = member_number(yyjson_obj_get(m, "records"), "at_stake");
         }
@@ -228,8 +233,38 @@ static int member_remove(struct cli *cli, const char *name)
     return rc;
 }
 
+/* The node may be removed already, by an earlier attempt or for its silence. */
+static int member_remove_lost(struct cli *cli, const char *name)
+{
+    struct member_look now;
+    int rc = member_look(cli, name, &now);
+
+    for (unsigned i = 0; rc == CLI_OK && now.responds; i++) { /* It may have failed just now. */
+        if (i > MEMBER_SILENT_MS / MEMBER_LOOK_MS + MEMBER_SAY) {
+            return cli_fail(CLI_REFUSED,
+                            "%s is still running; omit --lost to remove it, or run 'cluster settle "
+                            "%s' for what its earlier runs have left",
+                            name, name);
+        }
+        (void)poll(NULL, 0, MEMBER_LOOK_MS);
+        rc = member_look(cli, name, &now);
+    }
+    rc = rc ? rc : cmd_settle_preview(cli, name, true);
+    if (rc != CLI_OK || cli_opt(cli, OPT_DRY_RUN)) {
+        return rc;
+    }
+    rc = now.role[0] ? member_remove(cli, name) : CLI_OK;
+    return rc ? rc : cmd_settle_node(cli, name);
+}
+
 int cmd_cluster_remove(struct cli *cli)
 {
+    if (cli_opt(cli, OPT_LOST)) {
+        return member_remove_lost(cli, cli->args.words[0]);
+    }
+    if (cli_opt(cli, OPT_SPENT) || cli_opt(cli, OPT_REASON) || cli_opt(cli, OPT_DRY_RUN)) {
+        return cli_fail(CLI_USAGE, "--spent, --reason and --dry-run need --lost");
+    }
     return member_remove(cli, cli->args.words[0]);
 }
 

@@ -136,11 +136,54 @@ static unsigned checks_count_voters(yyjson_val *cluster, unsigned *ret_voters)
     return up;
 }
 
+static yyjson_val *checks_named(yyjson_val *list, const char *key, const char *name)
+{
+    yyjson_val *item;
+    size_t i, n;
+
+    yyjson_arr_foreach(list, i, n, item)
+    {
+        if (checks_is(item, key, name)) {
+            return item;
+        }
+    }
+    return NULL;
+}
+
+/* Returns whether checks_member() advises to remove the server @member, which may be NULL. */
+static bool checks_is_lost(const struct checks *c, yyjson_val *member)
+{
+    unsigned voters;
+    const unsigned up = checks_count_voters(c->cluster, &voters);
+
+    return member != NULL && !checks_is_up(member) && !checks_is(member, "role", "gateway") &&
+           !checks_is(member, "health", "disk_stalled") && up > voters / 2 &&
+           !checks_is(c->cluster, "leader", "");
+}
+
+static void checks_presumed(struct checks *c, yyjson_val *item)
+{
+    const char *name = cli_text(item, "node", "?"), *usd = cli_text(item, "held_usd", "?");
+    const size_t n = yyjson_arr_size(yyjson_obj_get(item, "budgets"));
+    yyjson_val *member = checks_named(yyjson_obj_get(c->cluster, "members"), "name", name);
+
+    if (checks_is_lost(c, member)) {
+        checks_report(c, CHECKS_WARNING,
+                      "%s (%s) is unreachable, and withholds %s USD in %zu budget%s. Start it, or "
+                      "run 'cluster remove %s --lost'.",
+                      name, cli_text(member, "role", "?"), usd, n, n == 1 ? "" : "s", name);
+    } else {
+        checks_report(c, CHECKS_WARNING,
+                      "A failure of %s has left %s USD in %zu budget%s presumed spent. Unless its "
+                      "data directory will return, run 'cluster settle %s'.",
+                      name, usd, n, n == 1 ? "" : "s", name);
+    }
+}
+
 static void checks_member(struct checks *c, yyjson_val *member)
 {
     const char *name = cli_text(member, "name", "?"), *role = cli_text(member, "role", "?");
-    unsigned voters;
-    const unsigned up = checks_count_voters(c->cluster, &voters);
+    yyjson_val *presumed = yyjson_obj_get(c->facts, "presumed");
 
     if (checks_is(member, "health", "disk_stalled")) {
         checks_report(c, CHECKS_FAILED, "The disk of %s (%s) is stalled. Check its volume.", name,
@@ -156,15 +199,15 @@ static void checks_member(struct checks *c, yyjson_val *member)
     if (checks_is(member, "role", "gateway") || checks_is_up(member)) {
         return;
     }
-    if (up > voters / 2 && !checks_is(c->cluster, "leader", "")) {
-        checks_report(c, CHECKS_WARNING,
-                      "%s (%s) is unreachable. Start it, or run 'cluster remove %s'.", name, role,
-                      name);
-    } else {
+    if (!checks_is_lost(c, member)) {
         checks_report(c, CHECKS_WARNING,
                       "%s (%s) is unreachable. Start it. If most voters are lost for good, see "
                       "QuorateNoLeader in the runbook.",
                       name, role);
+    } else if (checks_named(presumed, "node", name) == NULL) {
+        checks_report(c, CHECKS_WARNING,
+                      "%s (%s) is unreachable. Start it, or run 'cluster remove %s%s'.", name, role,
+                      name, presumed != NULL ? " --lost" : "");
     }
 }
 
@@ -501,6 +544,7 @@ static void checks_credentials(struct checks *c, yyjson_val *node)
 static void checks_members(struct checks *c, yyjson_val *cluster)
 {
     checks_each(c, yyjson_obj_get(cluster, "members"), checks_member);
+    checks_each(c, yyjson_obj_get(c->facts, "presumed"), checks_presumed);
 }
 
 static void checks_endpoints(struct checks *c, yyjson_val *cluster)
@@ -533,7 +577,7 @@ static const struct checks_row {
     {"credentials", "nodes", checks_credentials, "No provider credential is failing."},
     {"providers", "health", checks_provider, "No circuit breaker is open."},
     {"budgets", "budgets", checks_budget, "No hard budget is exhausted."},
-    {"credit", "credit", checks_credit, "No prepaid credit is suspended or in doubt."},
+    {"credit", "credit", checks_credit, "No prepaid credit is suspended."},
     {"prices", NULL, checks_prices, "No price change awaits approval."},
     {"backups", NULL, checks_backups, "Scheduled backups are up to date."},
 };

@@ -12,6 +12,13 @@ void checks_provider(struct checks *c, yyjson_val *item)
     }
 }
 
+/* Otherwise the check of the members reports it, once for each node. */
+static bool checks_is_presumed(const struct checks *c, yyjson_val *item)
+{
+    return yyjson_obj_get(c->facts, "presumed") == NULL &&
+           strtod(cli_text(item, "presumed", "0"), NULL) > 0;
+}
+
 void checks_credit(struct checks *c, yyjson_val *item)
 {
     const char *name = cli_text(item, "budget", "?");
@@ -20,7 +27,7 @@ void checks_credit(struct checks *c, yyjson_val *item)
         checks_report(c, CHECKS_FAILED, "%s is suspended after a restore. Run 'credit status'.",
                       name);
     }
-    if (strtod(cli_text(item, "presumed", "0"), NULL) > 0) {
+    if (checks_is_presumed(c, item)) {
         checks_report(
             c, CHECKS_WARNING,
             "%s holds %s USD that a crash or a restore left in doubt. See 'credit release'.", name,
@@ -36,7 +43,7 @@ void checks_budget(struct checks *c, yyjson_val *item)
     if (checks_is(item, "mode", "hard") && checks_number(item, "used_percent", 0) >= 99) {
         checks_report(c, CHECKS_WARNING, "%s is exhausted.", cli_text(item, "name", "?"));
     }
-    if (strtod(cli_text(item, "presumed", "0"), NULL) > 0) {
+    if (checks_is_presumed(c, item)) {
         checks_report(c, CHECKS_WARNING,
                       "%s counts %s %s of lost nodes' leases as spent. See 'budget resolve'.",
                       cli_text(item, "name", "?"), cli_text(item, "presumed", ""),

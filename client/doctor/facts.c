@@ -8,16 +8,17 @@
 #include "base/split.h"
 #include "client/doctor/redact.h"
 
-#define FACTS_BYTES_MAX   (512u << 20)
-#define FACTS_HOLDS_LEVEL 8
+#define FACTS_BYTES_MAX     (512u << 20)
+#define FACTS_HOLDS_LEVEL   8
+#define FACTS_SETTLES_LEVEL 9
 
 struct facts {
     struct cli *cli;
     struct arena arena;
     struct buf out, missing;
     struct jsonw w, missing_w;
-    int source;        /* The endpoint for what all nodes have in common; -1 if none responds. */
-    bool holds_prices; /* Its feature level has held price changes. */
+    int source; /* The endpoint for what all nodes have in common; -1 if none responds. */
+    long level; /* Its feature level. */
 };
 
 /* On success, @c holds a 200 response. The caller always calls http_call_deinit(). */
@@ -145,8 +146,7 @@ static void facts_node(struct facts *f, int endpoint)
         if (f->source < 0 ||
             yyjson_equals_str(yyjson_obj_get(cluster, "leader"), cli_text(cluster, "node", "?"))) {
             f->source = endpoint;
-            f->holds_prices =
-                strtol(cli_text(cluster, "feature_level", "0"), NULL, 10) >= FACTS_HOLDS_LEVEL;
+            f->level = strtol(cli_text(cluster, "feature_level", "0"), NULL, 10);
         }
     }
     jsonw_obj_end(&f->w);
@@ -190,7 +190,10 @@ yyjson_doc *facts_collect(struct cli *cli, bool resources)
         facts_list(&f, f.source, "budgets", "status/budgets", NULL);
         facts_list(&f, f.source, "credit", "credit", NULL);
     }
-    if (f.holds_prices) {
+    if (f.level >= FACTS_SETTLES_LEVEL) {
+        facts_list(&f, f.source, "presumed", "status/presumed", NULL);
+    }
+    if (f.level >= FACTS_HOLDS_LEVEL) {
         facts_list(&f, f.source, "price_changes", "price_changes", NULL);
     }
     if (f.source >= 0 && resources) {

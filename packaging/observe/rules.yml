@@ -185,6 +185,16 @@ groups:
             Less than a tenth of a hard budget remains. `quoratectl budget status NAME` shows when it will run out and when it
             resets. Tell its owner, raise it with `quoratectl budget override`, or
             [resolve presumed spending](docs/guides/budgets.md#resolve-presumed-and-unconfirmed-spending).
+      - alert: QuorateMoneyWithheld
+        expr: max(quorate_cluster_nodes_presumed and quorate_raft_leader == 1) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Money that a failed node had leased is still presumed spent. Run `quoratectl doctor`.
+          runbook: docs/reference/runbook.md#quoratemoneywithheld
+          description: |
+            A node has failed, and nobody can use the money that it had leased. If it has its data directory, start it.
+            Otherwise `quoratectl doctor` names the command that [settles it](docs/guides/membership.md#remove-a-lost-node).
       # Section: Certificates and secrets
       - alert: QuorateCertificateExpiring
         expr: 0 < quorate_tls_certificate_expiry_seconds < time() + 21 * 86400 or 0 < quorate_peer_certificate_expiry_seconds < time() + 21 * 86400 or 0 < quorate_peer_ca_expiry_seconds < time() + 21 * 86400

@@ -332,6 +332,7 @@ void consensus_status_metrics(struct consensus *c)
         {METRIC_cluster_voters, n.voters},
         {METRIC_cluster_voters_healthy, n.voters_healthy},
         {METRIC_cluster_failure_tolerance, n.failure_tolerance},
+        {METRIC_cluster_nodes_presumed, fsm_nodes_presumed(c->fsm)},
         {METRIC_cluster_gateways, n.gateways},
         {METRIC_cluster_gateways_healthy, n.gateways_healthy},
     };

@@ -106,6 +106,9 @@ static void cmd_head_who(char *head, const struct cmd *c)
     if (c->type == CMD_CONDITION && c->condition.kind == KIND_ROUTE) {
         head[CMD_LEVEL_AT] = ROUTE_QUALITY_LEVEL;
     }
+    if (c->type == CMD_ADJUST && c->adjust.what == CMD_ADJUST_SETTLE) {
+        head[CMD_LEVEL_AT] = CMD_LEVEL_DOUBT;
+    }
     if (c->who.n > 0 || c->team.n > 0) {
         head[0] = (char)(c->team.n > 0 ? 0x9a : 0x99);
     }

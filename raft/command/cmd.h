@@ -84,6 +84,7 @@
 #define CMD_LEVEL_MARGINS  8 /* raft/state/fsm_condition.h */
 #define CMD_LEVEL_MONTH    8 /* raft/state/month.h */
 #define CMD_LEVEL_SET_TIME 8 /* raft/state/fsm_time.c */
+#define CMD_LEVEL_DOUBT    9 /* raft/state/credit_doubt.c and ledger_settle.c */
 /* Tokens of developers, and tokens that are named after an email address. */
 #define CMD_LEVEL_END_USER  9 /* A logout can name a user without an @. */
 #define CMD_LEVEL_DEVELOPER 8
@@ -159,6 +160,7 @@ struct cmd_sync_item {
     i128 unsure;  /* Likewise. */
     i128 g;       /* What the leader's policy wants to grant; the ledger clips it. */
     bool refused; /* As in sync_item. */
+    bool busy;    /* Requests reserve or await some of it. Older levels ignore this. */
 };
 struct cmd_sync { /* One node's SYNC as the leader's policy decided it. */
     struct slice node;
@@ -192,7 +194,14 @@ enum member_wish {
 };
 enum cmd_proof { CMD_PROOF_JOURNAL = 1, CMD_PROOF_DRAINED = 2, CMD_PROOF_OPERATOR = 3 };
 
-enum cmd_adjust { CMD_ADJUST_SPENT = 1, CMD_ADJUST_OVERRIDE = 2, CMD_ADJUST_RESOLVE = 3 };
+enum cmd_adjust {
+    CMD_ADJUST_SPENT = 1,
+    CMD_ADJUST_OVERRIDE = 2,
+    CMD_ADJUST_RESOLVE = 3,
+    CMD_ADJUST_SETTLE = 4 /* All that is presumed of a node. It needs CMD_LEVEL_DOUBT. */
+};
+/* Which of a lost node's leases count as spent. Those of customers never do. */
+enum cmd_spent { CMD_SPENT_ACTIVE, CMD_SPENT_NONE, CMD_SPENT_ALL };
 #define CMD_REASON_BYTES_MAX 512
 enum token_role {
     TOKEN_ADMIN,
@@ -316,7 +325,8 @@ struct cmd {
             int64_t until_ms; /* OVERRIDE; 0: none any more. */
             struct slice key; /* The same key again answers as the first time. */
             struct slice reason, who;
-            struct slice node; /* RESOLVE: whose presumed credit. */
+            struct slice node;    /* RESOLVE, SETTLE: whose presumed credit. */
+            enum cmd_spent spent; /* SETTLE */
         } adjust;
         struct {
             uint32_t id, first; /* bounds[i] begins window first + i. */

@@ -90,7 +90,8 @@ static void cmd_read_sync(struct cmd_cursor *c, struct cmd_sync *s)
         it->g = cmd_amount(c);
         it->refused = item_fields > 6 && cmd_bool(c);
         it->unsure = item_fields > 7 ? cmd_amount(c) : 0;
-        cmd_rest(c, item_fields, item_fields < 8 ? item_fields : 8);
+        it->busy = item_fields > 8 && cmd_bool(c);
+        cmd_rest(c, item_fields, 9);
     }
     s->n_items = n;
     s->cells = cmd_read_cells(c, &s->n_cells);
@@ -215,9 +216,9 @@ static void cmd_read_calendar(struct cmd_cursor *c, struct cmd *ret)
 static void cmd_read_adjust(struct cmd_cursor *c, struct cmd *ret)
 {
     size_t fields = cmd_array(c, 8);
-    uint32_t what = cmd_u32(c);
+    uint32_t what = cmd_u32(c), spent;
 
-    c->bad = c->bad || what < CMD_ADJUST_SPENT || what > CMD_ADJUST_RESOLVE;
+    c->bad = c->bad || what < CMD_ADJUST_SPENT || what > CMD_ADJUST_SETTLE;
     ret->adjust.what = c->bad ? CMD_ADJUST_SPENT : (enum cmd_adjust)what;
     ret->adjust.budget = cmd_text(c, NAME_BYTES_MAX);
     ret->adjust.credit = cmd_bool(c);
@@ -230,7 +231,10 @@ static void cmd_read_adjust(struct cmd_cursor *c, struct cmd *ret)
     if (fields > 8) {
         ret->adjust.node = cmd_text(c, NAME_BYTES_MAX);
     }
-    cmd_rest(c, fields, fields > 8 ? 9 : 8);
+    spent = fields > 9 && what == CMD_ADJUST_SETTLE ? cmd_u32(c) : 0;
+    c->bad = c->bad || spent > CMD_SPENT_ALL;
+    ret->adjust.spent = c->bad ? CMD_SPENT_ACTIVE : (enum cmd_spent)spent;
+    cmd_rest(c, fields, what == CMD_ADJUST_SETTLE ? 10 : 9);
 }
 
 static int64_t cmd_permit_count(struct cmd_cursor *c)

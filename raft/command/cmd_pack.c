@@ -94,7 +94,8 @@ static void cmd_pack_sync(msgpack_packer *k, const struct cmd_sync *s)
     msgpack_pack_array(k, s->n_items);
     for (size_t i = 0; i < s->n_items; i++) {
         const struct cmd_sync_item *it = &s->items[i];
-        msgpack_pack_array(k, it->unsure > 0 ? 8 : 7);
+        const bool has_unsure = it->unsure > 0 || it->busy;
+        msgpack_pack_array(k, 7u + has_unsure + it->busy);
         msgpack_pack_uint64(k, it->acct);
         msgpack_pack_uint32(k, it->wid);
         cmd_pack_i128(k, it->S);
@@ -102,8 +103,11 @@ static void cmd_pack_sync(msgpack_packer *k, const struct cmd_sync *s)
         cmd_pack_i128(k, it->O);
         cmd_pack_i128(k, it->g);
         cmd_pack_bool(k, it->refused);
-        if (it->unsure > 0) {
+        if (has_unsure) {
             cmd_pack_i128(k, it->unsure);
+        }
+        if (it->busy) {
+            cmd_pack_bool(k, true);
         }
     }
     cmd_pack_cells(k, s->cells, s->n_cells);
@@ -210,7 +214,7 @@ static void cmd_pack_calendar(msgpack_packer *k, const struct cmd *c)
 
 static void cmd_pack_adjust(msgpack_packer *k, const struct cmd *c)
 {
-    msgpack_pack_array(k, 9);
+    msgpack_pack_array(k, c->adjust.what == CMD_ADJUST_SETTLE ? 10 : 9);
     msgpack_pack_uint32(k, (uint32_t)c->adjust.what);
     cmd_pack_slice(k, c->adjust.budget);
     cmd_pack_bool(k, c->adjust.credit);
@@ -220,6 +224,9 @@ static void cmd_pack_adjust(msgpack_packer *k, const struct cmd *c)
     cmd_pack_slice(k, c->adjust.reason);
     cmd_pack_slice(k, c->adjust.who);
     cmd_pack_slice(k, c->adjust.node);
+    if (c->adjust.what == CMD_ADJUST_SETTLE) {
+        msgpack_pack_uint32(k, (uint32_t)c->adjust.spent);
+    }
 }
 
 static void cmd_pack_permits(msgpack_packer *k, const struct cmd *c)

@@ -79,6 +79,7 @@ struct sync_grant { /* leader -> node, per account */
     i128 keep; /* Hint: credit this node may sit on. */
     i128 left; /* limit - posted - presumed: what requests in flight and later ones can still use. A
                   request whose bound is above it can never be admitted in this window. */
+    i128 withheld; /* Of a customer's credit, beyond `left`: it comes back without a payment. */
     i128 limit;
     int64_t win_left_ms;  /* Until the window ends by the ledger's time; -1 never. */
     int64_t resets_at_ms; /* Unix; 0 never. */

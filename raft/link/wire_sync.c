@@ -272,9 +272,13 @@ static void wire_grant(struct packer *k, const struct sync_grant *g)
 
 void wire_sync_reply(struct buf *out, const struct sync_reply *m)
 {
+    bool withholds = false;
     struct packer k;
 
-    pack_begin(&k, out, WIRE_SYNC_REPLY, 5);
+    for (size_t i = 0; i < m->n_grants; i++) {
+        withholds = withholds || m->grants[i].withheld > 0;
+    }
+    pack_begin(&k, out, WIRE_SYNC_REPLY, withholds ? 6 : 5);
     pack_i64(&k, m->status);
     pack_u64(&k, m->inc);
     pack_u64(&k, m->seq);
@@ -282,6 +286,12 @@ void wire_sync_reply(struct buf *out, const struct sync_reply *m)
     pack_array(&k, (uint32_t)m->n_grants * GRANT_FIELDS);
     for (size_t i = 0; i < m->n_grants; i++) {
         wire_grant(&k, &m->grants[i]);
+    }
+    if (withholds) {
+        pack_array(&k, (uint32_t)m->n_grants);
+        for (size_t i = 0; i < m->n_grants; i++) {
+            pack_i128(&k, m->grants[i].withheld);
+        }
     }
     pack_end(&k);
 }
@@ -297,6 +307,7 @@ static void wire_read_grant(struct reader *r, struct sync_grant *g)
     g->limit = read_i128(r);
     g->win_left_ms = read_i64(r);
     g->resets_at_ms = read_i64(r);
+    g->withheld = 0;
 }
 
 int wire_read_sync_reply(struct slice body, struct arena *a, struct sync_reply *ret)
@@ -316,6 +327,13 @@ int wire_read_sync_reply(struct slice body, struct arena *a, struct sync_reply *
         wire_read_grant(&list, &ret->grants[i]);
     }
     read_end(&f.r, &list);
+    if (!f.r.bad && f.r.i < f.r.n) {
+        list = read_array(&f.r, SYNC_ITEMS_MAX);
+        for (size_t i = 0; i < ret->n_grants; i++) {
+            ret->grants[i].withheld = read_i128(&list);
+        }
+        read_end(&f.r, &list);
+    }
     return frame_close(&f);
 }
 

@@ -149,6 +149,9 @@ static void policy_grant_now(struct policy *p, const struct account_view *v, str
                  (v->suspended ? SYNC_SUSPENDED : 0u),
         .keep = policy_is_gateway(p, node) ? 0 : policy_ample(p, v),
         .left = v->live ? i128_max(0, funds.left) : 0,
+        .withheld = v->prepaid && v->live && !v->suspended
+                        ? i128_max(0, v->presumed + i128_min(0, left))
+                        : 0,
         .limit = v->limit,
         .win_left_ms = v->ends_at_ms == 0 ? -1 : v->ends_at_ms - fsm_now_ms(p->f),
         .resets_at_ms = v->resets_at_ms,
@@ -311,13 +314,24 @@ static void policy_count_returns(struct policy *p, uint64_t now_ms)
 
 /* A grant that is not in the node's own report: number 0. */
 static void policy_extra(struct policy_batch *later, struct arena *arena, struct slice node,
-                         uint32_t inc, uint64_t acct, uint32_t wid, i128 g)
+                         uint32_t inc, uint64_t acct, uint32_t wid, i128 g, bool busy)
 {
     struct cmd_sync s = {.node = arena_slice(arena, node), .inc = inc, .n_items = 1};
 
     s.items = arena_zalloc(arena, sizeof *s.items);
-    s.items[0] = (struct cmd_sync_item){.acct = acct, .wid = wid, .g = g};
+    s.items[0] = (struct cmd_sync_item){.acct = acct, .wid = wid, .g = g, .busy = busy};
     policy_batch_add(later, &s);
+}
+
+/* What a node has neither settled, returned nor free is reserved by its requests. */
+static bool policy_is_busy(const struct policy *p, const struct sync_req *r,
+                           const struct sync_item *it)
+{
+    struct account_node lease;
+
+    return it->need > 0 ||
+           (it->gross > 0 && fsm_lease(p->f, it->acct, it->wid, r->node, r->inc, &lease) &&
+            lease.G - it->S - it->R > it->free);
 }
 
 static void policy_batch_item(struct policy *p, const struct policy_pending *s, size_t i,
@@ -334,7 +348,8 @@ static void policy_batch_item(struct policy *p, const struct policy_pending *s, 
                                   .R = it->R,
                                   .O = it->O,
                                   .unsure = it->unsure,
-                                  .refused = it->refused};
+                                  .refused = it->refused,
+                                  .busy = policy_is_busy(p, &s->r, it)};
     if (s->repeated || fsm_account_by_id(p->f, it->acct, &v) != 0) {
         return;
     }
@@ -342,7 +357,7 @@ static void policy_batch_item(struct policy *p, const struct policy_pending *s, 
         g = policy_decide(p, &v, s->r.node, s->r.inc, it, now_ms);
     }
     if (g > 0 && (it->wid != v.wid || policy_acct(p, it->acct)->returned > 0)) {
-        policy_extra(later, arena, s->r.node, s->r.inc, it->acct, v.wid, g);
+        policy_extra(later, arena, s->r.node, s->r.inc, it->acct, v.wid, g, out->busy);
     } else {
         out->g = g;
     }
@@ -389,7 +404,7 @@ static void policy_batch_waiters(struct policy *p, struct policy_batch *later, s
     LIST_EACH_SAFE (it, &p->waiting) {
         struct policy_acct *a = LIST_ENTRY(it, struct policy_acct, link);
         while ((d = policy_serve(p, a, now_ms, &g)) != NULL) {
-            policy_extra(later, arena, d->node, d->inc, a->id, d->wid, g);
+            policy_extra(later, arena, d->node, d->inc, a->id, d->wid, g, true);
             policy_propose(p, a, d, g, now_ms);
             a->waiters_turn = false;
             if (d->need_left > 0) {

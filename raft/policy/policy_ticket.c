@@ -207,8 +207,8 @@ static void policy_ticket_grant(struct policy *p, struct policy_ticket *t, struc
         struct policy_part *part = &t->parts[i];
         struct policy_acct *a = policy_acct(p, part->acct);
         if (part->lacks > 0) {
-            s->items[s->n_items++] =
-                (struct cmd_sync_item){.acct = part->acct, .wid = part->d->wid, .g = part->lacks};
+            s->items[s->n_items++] = (struct cmd_sync_item){
+                .acct = part->acct, .wid = part->d->wid, .g = part->lacks, .busy = true};
             part->d->proposed += part->lacks;
             part->d->proposed_ms = part->lacks > 0 ? now_ms : part->d->proposed_ms;
             policy_add_proposed(p, a, part->lacks, now_ms);

@@ -4,6 +4,7 @@ q_library(raft_state
           budget_request.c
           credit_apply.c
           credit_cmd.c
+          credit_doubt.c
           credit_ledger.c
           credit_record.c
           fsm_budget_request.c
@@ -43,6 +44,7 @@ q_library(raft_state
           ledger_record.c
           ledger_rewind.c
           ledger_rolling.c
+          ledger_settle.c
           ledger_sync.c
           mcp/mcp_logins.c
           mcp/mcp_sessions.c

@@ -12,6 +12,7 @@
 
 #define CREDIT_ENTRIES_MAX 500 /* In one command. */
 #define CREDIT_LEVEL_SHOP  9   /* Chargebacks, dated entries and CREDIT_OP_REFUSED. */
+#define CREDIT_LOSS_REASON "Use that a failed node reported too late to be charged"
 #define CREDIT_AMOUNT_MAX  ((i128)PUSD_PER_USD * 1000000000)
 
 #define CREDIT_LEVEL_SIZED 9 /* From here on, CREDIT_OP_OPEN says how much to grant. */
@@ -22,6 +23,7 @@ struct credit_budget { /* A budget that has had an entry. It may have been delet
     struct slice name, each;
     uint64_t accounts;
     i128 credit, charges, presumed;
+    i128 released, loss; /* As in struct credit_account. */
 };
 bool credit_budget_find(const struct fsm *f, struct slice name, struct credit_budget *ret);
 /* In order of names. Start with {0}, as with the other iterators. */
@@ -33,6 +35,8 @@ struct credit_account {
     i128 credit, charges, presumed, balance;
     i128 unconfirmed; /* A part of the charges. */
     i128 leased;      /* A part of the balance. */
+    i128 released;    /* Presumed credit that went back without proof: we may have lost it. */
+    i128 loss;        /* Use that was proved after that, and could not be billed. */
 };
 /* Both return false if the account has had no entry. */
 bool credit_account_find(const struct fsm *f, struct slice name, struct credit_account *ret);

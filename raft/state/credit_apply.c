@@ -261,7 +261,8 @@ static void credit_open(struct fsm *f, const struct credit_cmd *c, struct fsm_re
         fsm_result_fail(ret, Q_EPERM, "Prepaid credit is suspended.");
         return;
     }
-    if (c->customer.n == 0 || !credit_account_find(f, name, &known) || known.balance <= 0) {
+    if (c->customer.n == 0 || !credit_account_find(f, name, &known) ||
+        known.balance + (fsm_level(f) >= CMD_LEVEL_DOUBT ? known.presumed : 0) <= 0) {
         fsm_result_fail(ret, Q_ENOSPC, "The customer has no credit.");
         return;
     }
@@ -298,32 +299,12 @@ static void credit_note(struct fsm *f, const struct cmd *c, const struct credit_
     fsm_note_end(f, &n);
 }
 
-/* Returns how much it has freed of the account. */
-static i128 credit_release_one(struct fsm *f, uint64_t acct, uint32_t node, struct slice budget)
-{
-    struct ledger_account a;
-    struct ledger_at at;
-    i128 amount;
-
-    if (!ledger_account(f, acct, &a) || !a.prepaid || a.cur.presumed == 0 ||
-        (budget.n > 0 && !slice_eq(budget, slice_of(a.budget.p, slice_find(a.budget, '/'))))) {
-        return 0;
-    }
-    amount = ledger_presumed_of(f, acct, a.cur.wid, node);
-    if (amount > 0 && ledger_open(f, acct, a.cur.wid, &at)) {
-        ledger_resolve(f, &at, node, 0);
-        ledger_save(f, &at);
-    }
-    return amount;
-}
-
 static void credit_release(struct fsm *f, const struct cmd *c, const struct credit_cmd *asked,
                            struct fsm_result *ret)
 {
     const struct fsm_member *m = fsm_member_find(f, asked->node);
     const uint32_t node = m != NULL ? m->node : 0;
-    const struct table_rec *rec;
-    struct buf after;
+    struct ledger_at at;
     i128 sum = 0;
 
     if (m == NULL) {
@@ -336,22 +317,17 @@ static void credit_release(struct fsm *f, const struct cmd *c, const struct cred
                         SLICE_FMT(asked->budget));
         return;
     }
-    buf_init(&after, TABLE_KEY_MAX);
-    record_key_u32(&after, node);
-    while ((rec = table_next(&f->tables[FSM_X_LEASE], buf_slice(&after), false)) != NULL) {
-        struct record_reader key = {table_key(rec), false};
-        i128 amount;
-        if (record_from_key_u32(&key) != node) {
-            break;
+    for (struct ledger_lease l = {.node = node}; ledger_presumed_next(f, &l) && l.node == node;) {
+        if (!ledger_account(f, l.acct, &at.a) || !at.a.prepaid ||
+            (asked->budget.n > 0 && !slice_eq(asked->budget, credit_budget_of(at.a.budget))) ||
+            !ledger_open(f, l.acct, l.wid, &at)) {
+            continue;
         }
-        (void)record_from_key_u32(&key); /* Any incarnation. */
-        buf_clear(&after);
-        buf_add_slice(&after, table_key(rec));
-        amount = credit_release_one(f, record_from_key_u64(&key), node, asked->budget);
-        ret->revision += amount > 0;
-        sum += amount;
+        sum += ledger_out(&l);
+        credit_release_lease(f, &at, &l, true);
+        ledger_save(f, &at);
+        ret->revision += ledger_presumed_of(f, l.acct, l.wid, node) == 0;
     }
-    buf_deinit(&after);
     if (sum > 0) {
         credit_note(f, c, asked, "release", sum);
     }

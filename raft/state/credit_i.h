@@ -21,7 +21,23 @@ void credit_sweep_put(struct fsm *f, struct slice budget, struct slice name);
 void credit_suspend(struct fsm *f); /* Does nothing unless there are accounts. */
 void credit_resume(struct fsm *f);
 
+/* credit_doubt.c */
+int credit_claim_bind(struct slice key, struct slice value);
+void credit_doubt_sweep(struct fsm *f);
+/* Returns the presumed lease @l to its customer. With @is_waived, its journal bills nothing. */
+void credit_release_lease(struct fsm *f, struct ledger_at *at, const struct ledger_lease *l,
+                          bool is_waived);
+/* A journal has left @amount in doubt. Returns false if the budget keeps that presumed. */
+bool credit_release_doubt(struct fsm *f, struct ledger_at *at, i128 amount);
+/* Books what a journal proves of a released lease. Returns false if @told names none. */
+bool credit_claim_prove(struct fsm *f, uint32_t node, uint32_t inc, const struct cmd_final *told);
+/* No journal of @node can come any more. With @is_proved, what it has not named was unused. */
+void credit_claims_end(struct fsm *f, uint32_t node, bool is_proved);
+/* Before an account is saved: takes back late charges that its balance does not cover. */
+void credit_cover(struct fsm *f, struct ledger_at *at);
+
 /* credit_ledger.c */
+struct slice credit_budget_of(struct slice account);
 /* Returns Q_EINVAL if @b would cut a budget off from its accounts. */
 int credit_budget_check(const struct fsm *f, struct slice name, const struct spec_budget *b,
                         struct errmsg *err);

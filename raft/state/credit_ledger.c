@@ -3,9 +3,9 @@
 #include "base/jsonw.h"
 #include "raft/state/credit_i.h"
 
-static struct slice credit_budget_of(struct slice name)
+struct slice credit_budget_of(struct slice account)
 {
-    return slice_of(name.p, slice_find(name, '/'));
+    return slice_of(account.p, slice_find(account, '/'));
 }
 
 int credit_budget_check(const struct fsm *f, struct slice name, const struct spec_budget *b,
@@ -175,9 +175,11 @@ int credit_check(const struct fsm *f, struct errmsg *err)
             sum.credit += a.credit;
             sum.charges += a.charges;
             sum.presumed += a.presumed;
+            sum.released += a.released;
+            sum.loss += a.loss;
         }
         if (sum.accounts != b.accounts || sum.credit != b.credit || sum.charges != b.charges ||
-            sum.presumed != b.presumed) {
+            sum.presumed != b.presumed || sum.released != b.released || sum.loss != b.loss) {
             errmsg_set(err, "budget %.*s: its accounts do not add up", SLICE_FMT(b.name));
             return Q_ECORRUPT;
         }

@@ -1,7 +1,8 @@
 /* FSM_T_CREDIT, and reading it. The amounts of an account are in its ledger account.
  *
- *   'b' budget             -> each, accounts, credit, charges, presumed
+ *   'b' budget             -> each, accounts, credit, charges, presumed; released, loss
  *   'c' account            -> the customer, if the account's name has only its hash
+ *   'd'                    -> see credit_doubt.c
  *   'e' account 0 ~no u64  -> time, month, kind, amount, id, who, reason
  *   'i' id                 -> account, no
  *   'm' account 0 month    -> added, refunded, charges, adjustments
@@ -104,6 +105,8 @@ static int budget_read(struct slice key, struct slice value, struct credit_budge
     ret->credit = read_sum(&r);
     ret->charges = read_sum(&r);
     ret->presumed = read_sum(&r);
+    ret->released = r.rest.n > 0 ? read_sum(&r) : 0;
+    ret->loss = r.rest.n > 0 ? read_sum(&r) : 0;
     return record_end(&r);
 }
 
@@ -153,6 +156,8 @@ int credit_bind(void *head, struct slice key, struct slice value)
     case 'c':
     case 's':
         return value.n <= NAME_BYTES_MAX ? 0 : Q_EPROTO;
+    case 'd':
+        return credit_claim_bind(key, value);
     case 'e':
         return is_numbered ? entry_read(key, value, &(struct credit_entry){.no = 0}) : Q_EPROTO;
     case 'i':
@@ -201,6 +206,10 @@ void credit_budget_add(struct fsm *f, const struct credit_budget *more)
     add_sum(v, b.credit + more->credit);
     add_sum(v, b.charges + more->charges);
     add_sum(v, b.presumed + more->presumed);
+    if (b.released + more->released != 0 || b.loss + more->loss != 0) {
+        add_sum(v, b.released + more->released);
+        add_sum(v, b.loss + more->loss);
+    }
     credit_put(f, key_of('b', more->name));
 }
 
@@ -261,7 +270,9 @@ bool credit_account_find(const struct fsm *f, struct slice name, struct credit_a
                                    .presumed = a.cur.presumed,
                                    .balance = a.base - a.cur.posted - a.cur.presumed,
                                    .unconfirmed = i128_min(a.cur.unsure, a.cur.posted),
-                                   .leased = a.cur.held};
+                                   .leased = a.cur.held,
+                                   .released = a.released,
+                                   .loss = a.loss};
     if (slice_starts(ret->customer, SLICE("~")) &&
         (rec = credit_get(f, key_of('c', name))) != NULL) {
         ret->customer = table_value(rec);

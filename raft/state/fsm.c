@@ -74,6 +74,7 @@ const struct table_type fsm_table_types[FSM_ALL_N_] = {
     [FSM_X_BUDGET] = {"budget", 11, 0, NULL, 0},
     [FSM_X_EACH] = {"accounts of each", 28, 0, NULL, 0},
     [FSM_X_LEASE] = {"leases of nodes", 12, 0, NULL, 0},
+    [FSM_X_PRESUMED] = {"presumed leases", 139, 0, NULL, 0},
 };
 
 struct fsm *fsm_new(void)
@@ -189,6 +190,7 @@ static void fsm_apply_tick(struct fsm *f, const struct cmd *c, struct fsm_result
                         (unsigned long long)c->tick.hash_index);
     }
     ledger_sweep(f, fsm_sweep_accounts(f));
+    credit_doubt_sweep(f);
     fsm_each_sweep(f);
     fsm_child_sweep(f);
     fsm_token_sweep_logins(f);
@@ -308,7 +310,11 @@ static void fsm_apply_cmd(struct fsm *f, const struct cmd *c, struct fsm_result 
         fsm_apply_cluster(f, c, ret);
         break;
     case CMD_ADJUST:
-        ledger_adjust_apply(f, c, ret);
+        if (c->adjust.what == CMD_ADJUST_SETTLE) {
+            ledger_settle_apply(f, c, ret);
+        } else {
+            ledger_adjust_apply(f, c, ret);
+        }
         break;
     case CMD_CALENDAR:
         ledger_calendar_apply(f, c, ret);

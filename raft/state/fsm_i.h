@@ -59,6 +59,7 @@ enum fsm_table {
     FSM_X_BUDGET,         /* budget name -> account id */
     FSM_X_EACH,           /* name of a budget with `each` -> how many accounts its values have */
     FSM_X_LEASE,          /* node, inc, id, wid -> (a lease of that incarnation) */
+    FSM_X_PRESUMED,       /* The same, of those that are presumed and have something out */
     FSM_X_AUDIT,          /* budget 0 key -> no */
     FSM_X_OPEN,           /* budget name -> (any key's request may come under it) */
     FSM_X_USAGE,          /* table u8, hour, org, team -> how many rows */

@@ -233,6 +233,7 @@ static void prune_record(struct fsm *f, const struct fsm_member *m)
 
     f->s.raft_id_next = unused > f->s.raft_id_next ? unused : f->s.raft_id_next;
     fsm_result_forget(f, m->pub.name);
+    credit_claims_end(f, m->node, false);
     member_index(f, m, false);
     buf_add_slice(fsm_key(f), m->pub.name);
     (void)table_remove(&f->tables[FSM_T_MEMBER], buf_slice(&f->key));

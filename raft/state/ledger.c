@@ -243,6 +243,9 @@ void ledger_save(struct fsm *f, struct ledger_at *at)
         ledger_forward_late(f, at);
     }
     ledger_settle_ceil(&at->w);
+    if (at->a.uncovered > 0) {
+        credit_cover(f, at);
+    }
     if (at->a.prepaid) {
         credit_follow(f, at);
     }

@@ -12,8 +12,8 @@
  *
  * A lease is open while its incarnation is the node's and not fenced; after FENCE, or after a
  * REGISTER without a journal, it is presumed: it counts as if spent until a proof says less.
- * Nothing returns to the pool by time: only the window's end plus LEDGER_CLOSE_MS turns presumed
- * into posted, for good. */
+ * Only customers' credit returns by time (credit_doubt.c). Otherwise the window's end plus
+ * LEDGER_CLOSE_MS turns presumed into posted, for good. */
 #ifndef RAFT_LEDGER_H_
 #define RAFT_LEDGER_H_
 
@@ -66,6 +66,8 @@ struct ledger_account {
     bool prepaid, has_entries;
     bool low_told; /* Since the last top-up. */
     i128 low_balance;
+    i128 released, loss;
+    i128 uncovered; /* Of charges that were proved late: what nodes still hold as leases. */
     struct ledger_window cur;
 };
 struct ledger_lease {
@@ -75,6 +77,9 @@ struct ledger_lease {
     i128 unsure; /* Of S and O. */
     bool presumed;
     bool in_doubt; /* Presumed, of a prepaid account, although its journal has been read. */
+    /* From CMD_LEVEL_DOUBT on. */
+    int64_t active_ms;   /* When requests last used it; 0 if it only stands ready. */
+    int64_t presumed_ms; /* Of a prepaid account: since when it is presumed; 0 if unknown. */
 };
 
 /* An account and one of its windows, opened for a change. */
@@ -135,6 +140,11 @@ bool ledger_lease_next(const struct fsm *f, uint64_t acct, uint32_t wid, struct 
  * to begin; false at the end. */
 bool ledger_lease_of(struct fsm *f, uint32_t node, uint32_t inc, uint64_t *acct, uint32_t *wid,
                      bool first, struct ledger_lease *ret);
+/* All leases of which something is out, in order of node, incarnation, account and window. Start
+ * with {0}, or with only a node. They may be changed or removed meanwhile. */
+bool ledger_outstanding_next(const struct fsm *f, struct ledger_lease *at);
+/* The same, but only the presumed ones. */
+bool ledger_presumed_next(const struct fsm *f, struct ledger_lease *at);
 const struct ledger_window *ledger_old_next(const struct fsm *f, uint64_t acct, uint32_t after,
                                             bool at_or_above);
 
@@ -182,6 +192,9 @@ struct ledger_audit {
 int ledger_audit_bind(void *head, struct slice key, struct slice value);
 void ledger_audit_add(struct fsm *f, const struct audit_view *a);
 void ledger_audit_index(struct fsm *f, const struct ledger_audit *a);
+/* Adds the change @a of a window to that record and to the audit log. */
+void ledger_adjust_record(struct fsm *f, const struct cmd *c, const struct audit_view *a,
+                          const struct ledger_window *was, const struct ledger_window *is);
 void ledger_adjust_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret);
 /* Charges @more to the present window of an account that exists. A negative amount is a refund of
  * what was charged to window @wid, at or after @from_ms. */
@@ -277,6 +290,9 @@ void ledger_release(struct fsm *f, const struct cmd *c, struct fsm_result *ret);
 void ledger_fence(struct fsm *f, struct slice node, uint32_t inc);
 /* What is presumed of that node in that window, over all of its lives. */
 i128 ledger_presumed_of(const struct fsm *f, uint64_t acct, uint32_t wid, uint32_t node);
+/* Closes the presumed lease @l, of whose outstanding credit @spent was spent. */
+void ledger_resolve_lease(struct fsm *f, struct ledger_at *at, const struct ledger_lease *l,
+                          i128 spent);
 /* Ends it: @spent of it, at most all, is posted, the rest is free again. The caller saves. */
 void ledger_resolve(struct fsm *f, struct ledger_at *at, uint32_t node, i128 spent);
 void ledger_reconcile(struct fsm *f, const struct cmd *c, struct fsm_result *ret);
@@ -287,6 +303,12 @@ int ledger_check(const struct fsm *f, struct errmsg *err);
 
 /* fsm_child.c: brings the sums of a child key's ancestors up to date with its account. */
 void fsm_child_books(struct fsm *f, const struct ledger_account *a, const struct ledger_window *w);
+
+/* ledger_settle.c. The result's revision counts the leases. */
+void ledger_settle_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret);
+/* How much of the lease @l of @a that would count as spent. */
+i128 ledger_settle_spent(const struct ledger_account *a, const struct ledger_lease *l,
+                         enum cmd_spent spent);
 
 /* ledger_each.c */
 /* 0, or Q_EINVAL: a budget with `each` counts in the unit that its values have spent in. */

@@ -352,6 +352,13 @@ static void adjust_note(struct fsm *f, const struct cmd *c, const struct audit_v
     fsm_note_end(f, &n);
 }
 
+void ledger_adjust_record(struct fsm *f, const struct cmd *c, const struct audit_view *a,
+                          const struct ledger_window *was, const struct ledger_window *is)
+{
+    ledger_audit_add(f, a);
+    adjust_note(f, c, a, was, is);
+}
+
 void ledger_adjust_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
 {
     struct audit_view audit = {.what = (enum audit_what)c->adjust.what,
@@ -399,8 +406,7 @@ void ledger_adjust_apply(struct fsm *f, const struct cmd *c, struct fsm_result *
         f, &at, &(struct credit_entry){.id = SLICE(""), .who = audit.who, .reason = audit.reason});
     ledger_save(f, &at);
     audit.unit = at.a.unit;
-    ledger_audit_add(f, &audit);
-    adjust_note(f, c, &audit, &was, &at.w);
+    ledger_adjust_record(f, c, &audit, &was, &at.w);
     ret->revision = f->s.audit_next;
 }
 

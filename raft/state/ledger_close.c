@@ -4,6 +4,7 @@
  *   open -- FENCE, REGISTER without journal ---> presumed
  *   presumed -- REGISTER with journal, RECONCILE ----> posted at its final
  *   either, of a prepaid account -- with journal ----> posted as far as settled; the rest in doubt
+ *   presumed or in doubt, of a prepaid account ------> released (credit_doubt.c)
  *   presumed -- window's end + LEDGER_CLOSE_MS ------> posted whole
  *
  * A REGISTER without a trusted journal presumes instead of posting at once:
@@ -13,7 +14,7 @@
 
 #include "base/check.h"
 #include "base/plant.h"
-#include "raft/state/ledger.h"
+#include "raft/state/credit_i.h"
 #include "raft/state/usage.h"
 
 /* --- finals, sorted so that each lease finds its own --- */
@@ -79,7 +80,7 @@ static i128 ledger_proven(const struct cmd_final *c, bool prepaid)
 static i128 ledger_close_lease(struct fsm *f, struct ledger_at *at, const struct ledger_lease *l,
                                const struct cmd_final *c, bool is_told)
 {
-    const i128 most = i128_max(l->S, i128_min(c->spent, l->G - l->R));
+    i128 most = i128_max(l->S, i128_min(c->spent, l->G - l->R));
     const i128 final = i128_max(l->S, i128_min(ledger_proven(c, at->a.prepaid), most));
     i128 more_over = i128_max(0, c->over - l->O), more = final - l->S + more_over;
     struct ledger_lease rest = *l;
@@ -94,6 +95,9 @@ static i128 ledger_close_lease(struct fsm *f, struct ledger_at *at, const struct
     }
     if (more > 0 && c->unsure > 0 && !at->a.prepaid && fsm_level(f) >= CMD_LEVEL_UNSURE) {
         ledger_post_unsure(f, at, i128_min(more, c->unsure));
+    }
+    if (most > final && credit_release_doubt(f, at, most - final)) {
+        most = final;
     }
     if (most > final || (l->O + more_over > 0 && !is_told)) {
         rest.S = final;
@@ -124,6 +128,7 @@ static void ledger_presume(struct fsm *f, struct ledger_at *at, const struct led
     }
     at->w.presumed += ledger_out(l);
     p.presumed = true;
+    p.presumed_ms = at->a.prepaid && fsm_level(f) >= CMD_LEVEL_DOUBT ? f->s.now_ms : 0;
     ledger_lease_put(f, &p);
 }
 
@@ -200,8 +205,8 @@ static void ledger_close_all(struct fsm *f, uint32_t node, uint32_t inc,
     }
 }
 
-/* What was spent beyond all credit in windows that the ledger never heard of from this incarnation:
- * a lease of nothing, so that the closing finds it. */
+/* Finals without a lease. That of a customer may have been released. What was spent beyond all
+ * credit in a window that the ledger never heard of gets a lease of nothing, for the closing. */
 static void ledger_open_over(struct fsm *f, uint32_t node, uint32_t inc,
                              const struct ledger_finals *fs)
 {
@@ -211,7 +216,8 @@ static void ledger_open_over(struct fsm *f, uint32_t node, uint32_t inc,
         const struct ledger_lease l = {
             .acct = fs->of[i].acct, .wid = fs->of[i].wid, .node = node, .inc = inc};
         struct ledger_lease old;
-        if (fs->of[i].over > 0 && !ledger_lease(f, l.acct, l.wid, node, inc, &old) &&
+        if (!credit_claim_prove(f, node, inc, &fs->of[i]) && fs->of[i].over > 0 &&
+            !ledger_lease(f, l.acct, l.wid, node, inc, &old) &&
             ledger_open(f, l.acct, l.wid, &at)) {
             ledger_lease_put(f, &l);
         }
@@ -334,6 +340,7 @@ void ledger_register(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
     } else {
         ledger_presume_all(f, m.node, m.pub.inc);
     }
+    credit_claims_end(f, m.node, believed != 0);
     m = *fsm_member_find(f, c->reg.node);
     m.pub.inc = c->reg.inc;
     m.pub.fenced = false;
@@ -454,12 +461,20 @@ i128 ledger_presumed_of(const struct fsm *f, uint64_t acct, uint32_t wid, uint32
     return sum;
 }
 
+void ledger_resolve_lease(struct fsm *f, struct ledger_at *at, const struct ledger_lease *l,
+                          i128 spent)
+{
+    ASSERT(l->presumed && spent >= 0 && spent <= ledger_out(l));
+    (void)ledger_close_lease(f, at, l, &(struct cmd_final){.spent = l->S + spent}, false);
+}
+
 void ledger_resolve(struct fsm *f, struct ledger_at *at, uint32_t node, i128 spent)
 {
     for (struct ledger_lease l = {0}; ledger_lease_next(f, at->a.id, at->w.wid, &l);) {
         if (l.presumed && l.node == node) {
-            const struct cmd_final c = {.spent = l.S + i128_min(spent, ledger_out(&l))};
-            spent -= ledger_close_lease(f, at, &l, &c, false);
+            const i128 part = i128_min(spent, ledger_out(&l));
+            ledger_resolve_lease(f, at, &l, part);
+            spent -= part;
         }
     }
     ASSERT(spent == 0);

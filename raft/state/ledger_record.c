@@ -119,7 +119,7 @@ const struct ledger_window *ledger_old_next(const struct fsm *f, uint64_t acct, 
 
 /* Accounts are many and mostly idle: numbers take the bytes that they need, and what is as the
  * budget states it takes none. */
-#define LEDGER_ACCOUNT_BYTES_MAX (8 + UINT8_MAX + SPEC_ALERTS_MAX + 22 * RECORD_VAR_BYTES)
+#define LEDGER_ACCOUNT_BYTES_MAX (8 + UINT8_MAX + SPEC_ALERTS_MAX + 25 * RECORD_VAR_BYTES)
 
 static void ledger_account_read(struct record_reader *k, struct record_reader *v,
                                 struct ledger_account *a)
@@ -163,6 +163,12 @@ static void ledger_account_read(struct record_reader *k, struct record_reader *v
     a->has_entries = a->prepaid && record_bool(v);
     a->low_told = a->prepaid && record_bool(v);
     a->low_balance = a->prepaid ? record_var_amount(v) : 0;
+    a->released = a->loss = a->uncovered = 0;
+    if (v->rest.n > 0) {
+        a->released = record_var_amount(v);
+        a->loss = record_var_amount(v);
+        a->uncovered = record_var_amount(v);
+    }
 }
 
 int ledger_account_bind(void *head, struct slice key, struct slice value)
@@ -281,6 +287,11 @@ void ledger_account_put_at(struct fsm *f, const struct ledger_account *a,
         *at++ = (char)a->has_entries;
         *at++ = (char)a->low_told;
         at = record_put_var(at, (unsigned __int128)a->low_balance);
+        if (a->released > 0 || a->loss > 0 || a->uncovered > 0) {
+            at = record_put_var(at, (unsigned __int128)a->released);
+            at = record_put_var(at, (unsigned __int128)a->loss);
+            at = record_put_var(at, (unsigned __int128)a->uncovered);
+        }
     }
     v->n = (size_t)(at - v->p);
     fsm_put_at(f, FSM_T_ACCOUNT, place);
@@ -305,6 +316,9 @@ static int ledger_lease_read_amounts(struct slice value, struct ledger_lease *l)
     l->presumed = state != LEASE_OPEN;
     l->in_doubt = state == LEASE_IN_DOUBT;
     l->unsure = v.rest.n > 0 ? record_amount(&v) : 0;
+    l->active_ms = v.rest.n > 0 ? (int64_t)record_var(&v) : 0;
+    l->presumed_ms = v.rest.n > 0 ? (int64_t)record_var(&v) : 0;
+    v.bad = v.bad || l->active_ms < 0 || l->presumed_ms < 0;
     return ledger_out(l) < 0 || state > LEASE_IN_DOUBT ? Q_EPROTO : record_end(&v);
 }
 
@@ -357,6 +371,7 @@ bool ledger_lease_find(const struct fsm *f, struct ledger_lease *l, struct table
     if (rec == NULL) {
         l->G = l->S = l->R = l->O = l->unsure = 0;
         l->presumed = l->in_doubt = false;
+        l->active_ms = l->presumed_ms = 0;
         return false;
     }
     rv = ledger_lease_read_amounts(table_value(rec), l);
@@ -393,16 +408,27 @@ void ledger_look_ahead(const struct fsm *f, uint32_t node, uint32_t inc,
     table_find_all(&f->tables[FSM_T_LEASE], keys, n, ret->leases);
 }
 
+static struct slice ledger_index_key(char out[LEDGER_LEASE_KEY_BYTES], const struct ledger_lease *l)
+{
+    const uint32_t be[] = {htobe32(l->node), htobe32(l->inc), htobe32((uint32_t)(l->acct >> 32)),
+                           htobe32((uint32_t)l->acct), htobe32(l->wid)};
+
+    memcpy(out, be, sizeof be);
+    return slice_of(out, sizeof be);
+}
+
 void ledger_lease_index(struct fsm *f, const struct ledger_lease *l)
 {
-    struct buf *k = fsm_key(f);
+    char key[LEDGER_LEASE_KEY_BYTES];
 
     (void)fsm_value(f);
-    record_key_u32(k, l->node);
-    record_key_u32(k, l->inc);
-    record_key_u64(k, l->acct);
-    record_key_u32(k, l->wid);
+    buf_add_slice(fsm_key(f), ledger_index_key(key, l));
     fsm_put(f, FSM_X_LEASE);
+    if (l->presumed && ledger_out(l) > 0) {
+        fsm_put(f, FSM_X_PRESUMED);
+    } else if (l->presumed) {
+        (void)table_remove(&f->tables[FSM_X_PRESUMED], buf_slice(&f->key));
+    }
 }
 
 void ledger_lease_put(struct fsm *f, const struct ledger_lease *l)
@@ -418,7 +444,9 @@ void ledger_lease_put_at(struct fsm *f, const struct ledger_lease *l, bool found
                          const struct table_place *place)
 {
     struct buf *v = fsm_value(f);
-    char *at = buf_reserve(v, LEDGER_LEASE_BYTES + 16), key[LEDGER_LEASE_KEY_BYTES];
+    char *at = buf_reserve(v, LEDGER_LEASE_BYTES + 16 + 2 * RECORD_VAR_BYTES);
+    const bool has_times = l->active_ms > 0 || l->presumed_ms > 0;
+    char key[LEDGER_LEASE_KEY_BYTES];
 
     ASSERT(ledger_out(l) >= 0);
     buf_add_slice(fsm_key(f), ledger_lease_key(key, l->acct, l->wid, l->node, l->inc));
@@ -426,14 +454,17 @@ void ledger_lease_put_at(struct fsm *f, const struct ledger_lease *l, bool found
     at = record_put_i128(at, l->S);
     at = record_put_i128(at, l->R);
     at = record_put_i128(at, l->O);
-    *at = (char)(l->in_doubt ? LEASE_IN_DOUBT : l->presumed);
-    v->n = LEDGER_LEASE_BYTES;
-    if (l->unsure > 0) {
-        (void)record_put_i128(at + 1, l->unsure);
-        v->n += 16;
+    *at++ = (char)(l->in_doubt ? LEASE_IN_DOUBT : l->presumed);
+    if (l->unsure > 0 || has_times) {
+        at = record_put_i128(at, l->unsure);
     }
+    if (has_times) {
+        at = record_put_var(at, (uint64_t)l->active_ms);
+        at = record_put_var(at, (uint64_t)l->presumed_ms);
+    }
+    v->n = (size_t)(at - v->p);
     fsm_put_at(f, FSM_T_LEASE, place);
-    if (!found) {
+    if (!found || l->presumed) {
         ledger_lease_index(f, l);
     }
 }
@@ -441,15 +472,11 @@ void ledger_lease_put_at(struct fsm *f, const struct ledger_lease *l, bool found
 void ledger_lease_remove(struct fsm *f, const struct ledger_lease *l)
 {
     char key[LEDGER_LEASE_KEY_BYTES];
-    struct buf *k = fsm_key(f);
 
     (void)table_remove(&f->tables[FSM_T_LEASE],
                        ledger_lease_key(key, l->acct, l->wid, l->node, l->inc));
-    record_key_u32(k, l->node);
-    record_key_u32(k, l->inc);
-    record_key_u64(k, l->acct);
-    record_key_u32(k, l->wid);
-    (void)table_remove(&f->tables[FSM_X_LEASE], buf_slice(k));
+    (void)table_remove(&f->tables[FSM_X_LEASE], ledger_index_key(key, l));
+    (void)table_remove(&f->tables[FSM_X_PRESUMED], ledger_index_key(key, l));
 }
 
 bool ledger_lease_next(const struct fsm *f, uint64_t acct, uint32_t wid, struct ledger_lease *at)
@@ -490,4 +517,40 @@ bool ledger_lease_of(struct fsm *f, uint32_t node, uint32_t inc, uint64_t *acct,
     found = ledger_lease(f, *acct, *wid, node, inc, ret);
     ASSERT(found);
     return true;
+}
+
+static bool ledger_indexed_next(const struct fsm *f, enum fsm_table index, struct ledger_lease *at)
+{
+    char key[LEDGER_LEASE_KEY_BYTES];
+    const struct table_rec *rec = table_next(&f->tables[index], ledger_index_key(key, at), false);
+    struct table_place place = {.moves = TABLE_NOWHERE};
+    struct record_reader r;
+    bool found;
+
+    if (rec == NULL) {
+        return false;
+    }
+    r = (struct record_reader){table_key(rec), false};
+    at->node = record_from_key_u32(&r);
+    at->inc = record_from_key_u32(&r);
+    at->acct = record_from_key_u64(&r);
+    at->wid = record_from_key_u32(&r);
+    found = ledger_lease_find(f, at, &place);
+    ASSERT(found);
+    return true;
+}
+
+bool ledger_outstanding_next(const struct fsm *f, struct ledger_lease *at)
+{
+    while (ledger_indexed_next(f, FSM_X_LEASE, at)) {
+        if (ledger_out(at) > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool ledger_presumed_next(const struct fsm *f, struct ledger_lease *at)
+{
+    return ledger_indexed_next(f, FSM_X_PRESUMED, at);
 }

@@ -43,6 +43,20 @@ static bool ledger_sync_report(struct fsm *f, struct ledger_at *at, struct ledge
     return true;
 }
 
+/* Less than the time after which a node reports that a lease has fallen idle. */
+#define LEASE_ACTIVE_MS 10000
+
+/* If the node is lost, this tells a lease that requests were using from one that only stood ready.
+ * Only a report ends the activity, because a node that is cut off goes on spending. */
+static void ledger_sync_activity(const struct fsm *f, struct ledger_lease *l, bool is_used)
+{
+    if (is_used) {
+        l->active_ms = f->s.now_ms;
+    } else if (f->s.now_ms - l->active_ms > LEASE_ACTIVE_MS || l->active_ms > f->s.now_ms) {
+        l->active_ms = 0;
+    }
+}
+
 /* @account, @lease: where they are, as far as is known. */
 static void ledger_sync_item(struct fsm *f, const struct fsm_member *m,
                              const struct cmd_sync_item *it, bool may_grant,
@@ -78,10 +92,13 @@ static void ledger_sync_item(struct fsm *f, const struct fsm_member *m,
             ledger_burn_add(f, &at.a, 0); /* A long stream takes more: its value is not idle. */
         }
     }
+    if (at.a.mode == SPEC_MODE_HARD && !at.a.prepaid && fsm_level(f) >= CMD_LEVEL_DOUBT) {
+        ledger_sync_activity(f, &l, it->busy || l.S > old.S);
+    }
     told = it->refused && at.is_cur && !child_is_account(at.a.budget) &&
            ledger_event_refused(f, &at.a, &at.w);
     moved = found ? l.G != old.G || l.S != old.S || l.R != old.R || l.O != old.O ||
-                        l.unsure != old.unsure
+                        l.unsure != old.unsure || l.active_ms != old.active_ms
                   : l.G > 0 || l.O > 0;
     if (moved) {
         ledger_lease_put_at(f, &l, found, lease);

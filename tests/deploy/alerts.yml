@@ -254,6 +254,20 @@ tests:
         eval_time: 10m
         exp_samples:
           - {labels: '{alertname="QuorateBudgetLow"}', value: 1}
+  - name: a lost node withholds money for long
+    interval: 1m
+    input_series:
+      - {series: 'up{job="quorate",instance="a"}', values: 1x1600}
+      - {series: 'quorate_raft_leader{job="quorate",instance="a"}', values: 1x30}
+      - {series: 'quorate_cluster_nodes_presumed{job="quorate",instance="a"}', values: 1x30}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 10m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="QuorateMoneyWithheld"}', value: 1}
   - name: records are not stored
     interval: 1m
     input_series:

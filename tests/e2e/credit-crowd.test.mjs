@@ -79,7 +79,7 @@ test(`${CUSTOMERS} customers are never overdrawn, and their books add up`, { tim
       const paid = pico(TOP_UP) * (paysTwice(i) ? 2n : 1n);
       assert.ok(charges + presumed + balance === paid && pico(a.credit) === paid && balance >= 0n, JSON.stringify(a));
       assert.ok(served <= paid && charges <= served, `the provider served ${served}: ${JSON.stringify(a)}`);
-      assert.ok(charges + presumed >= served, `the provider served ${served}: ${JSON.stringify(a)}`);
+      assert.ok(charges + presumed + pico(a.released) + pico(a.loss) >= served, `the provider served ${served}: ${JSON.stringify(a)}`);
     }
     return accounts;
   };

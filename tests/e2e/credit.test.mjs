@@ -157,6 +157,8 @@ for (const journal of ['watermark', 'strict']) {
   test(`after a crash, only what was settled is billed (${journal} journal)`, { timeout: 120000 }, async (t) => {
     const shop = await startShop(t, { nodes: 1, journal: () => journal });
     const { c, chat } = shop;
+    const waits = journal === 'strict';
+    if (waits) await c.apply({ kind: 'budget', name: 'wallet', spec: { match: { team: 'shop' }, each: 'user', prepaid: true, release_after: 'never' } });
     await shop.post({ customer: 'ada', amount: '10', id: 'pay-1' });
     for (let i = 0; i < 3; i++) assert.equal((await chat('ada')).status, 200);
     shop.hold = () => new Promise(() => {});
@@ -169,10 +171,10 @@ for (const journal of ['watermark', 'strict']) {
     await c.ready();
     const after = await shop.account('ada');
     assert.equal(after.charges, '0.03');
-    assert.ok(pico(after.presumed) >= pico('0.5'), JSON.stringify(after));
+    assert.ok(pico(waits ? after.presumed : after.released) >= pico('0.5'), JSON.stringify(after));
     assert.equal(pico(after.charges) + pico(after.presumed) + pico(after.balance), pico('10'));
-    assert.match((await c.ctl('doctor')).out, /wallet holds .* USD that a crash or a restore left in doubt/);
-    assert.equal(did(await c.ctl('credit', 'release', '--node', 'n1', '--reason', 'crash')), 'accounts released: 1\n');
+    assert.equal(/A failure of n1 has left .* USD in 1 budget presumed/.test((await c.ctl('doctor')).out), waits);
+    assert.equal(did(await c.ctl('credit', 'release', '--node', 'n1', '--reason', 'crash')), `accounts released: ${Number(waits)}\n`);
     assert.equal((await shop.account('ada')).balance, '9.97');
   });
 }
@@ -185,6 +187,6 @@ test('a first lease is about what the request may cost', { timeout: 120000 }, as
   await Promise.all([chat('ada'), killed]);
   c.run(c.nodes[0]);
   await c.ready();
-  const presumed = pico((await shop.account('ada')).presumed);
-  assert.ok(presumed >= pico('0.02') && presumed <= pico('0.08'), `the bound is 0.02 USD, and ${presumed} pUSD are presumed`);
+  const doubt = pico((await shop.account('ada')).released);
+  assert.ok(doubt >= pico('0.02') && doubt <= pico('0.08'), `the bound is 0.02 USD, and ${doubt} pUSD were in doubt`);
 });

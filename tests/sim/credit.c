@@ -8,6 +8,7 @@
 #include "base/strmap.h"
 #include "raft/cluster/consensus_i.h"
 #include "raft/state/credit.h"
+#include "raft/state/ledger.h"
 #include "raft/usage/usage_scan.h"
 #include "tests/sim/check.h"
 #include "tests/sim/each.h"
@@ -131,7 +132,10 @@ static void credit_on_look(struct sim_event *e)
     const struct slice budget = SLICE(SIM_CREDIT_BUDGET);
 
     for (struct credit_account a = {0}; credit_account_next(check_reference(), budget, &a);) {
-        if (a.balance < a.leased) {
+        struct ledger_account late;
+        ASSERT(ledger_account(check_reference(), ledger_budget_account(check_reference(), a.name),
+                              &late));
+        if (a.balance < 0 || a.balance + late.uncovered < a.leased) {
             sim_fail("%.*s is overdrawn", SLICE_FMT(a.name));
         }
         if (a.charges > credit_book(a.customer)->settled) {
@@ -206,7 +210,7 @@ static bool credit_matches_usage(const struct credit_account *a)
         }
     }
     usage_scan_free(scan);
-    return a->charges >= settled && a->charges <= settled + open;
+    return a->charges + a->loss >= settled && a->charges <= settled + open;
 }
 
 bool sim_credit_adds_up(char *why, size_t cap)

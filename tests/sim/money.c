@@ -117,9 +117,10 @@ static void money_check(const struct fsm *f, struct money_book *b)
         return;
     }
     if (w != NULL) {
-        b->cover = w->posted - w->overrun + w->held + w->presumed;
-        money.presumed =
-            money.presumed || (w->presumed != 0 && ledger_account(f, b->acct, &a) && !a.prepaid);
+        const bool is_known = ledger_account(f, b->acct, &a);
+        b->cover =
+            w->posted - w->overrun + w->held + w->presumed + (is_known ? a.released + a.loss : 0);
+        money.presumed = money.presumed || (w->presumed != 0 && is_known && !a.prepaid);
     }
     if (b->billed + b->carried + b->open > b->cover) {
         money_amount(b->billed + b->carried + b->open, truth);

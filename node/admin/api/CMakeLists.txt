@@ -39,6 +39,7 @@ q_library(node_admin
     transcribe.c
     price_changes.c
     prices.c
+    presumed.c
     preview.c
     providers.c
     quotas.c

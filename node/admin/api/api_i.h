@@ -343,6 +343,8 @@ bool adjust_amount(struct slice text, enum unit u, bool *ret_credit, i128 *ret);
 void adjust_post(struct call *c, struct slice name);
 void adjust_override(struct call *c, struct slice name);
 void adjust_resolve(struct call *c, struct slice name);
+void presumed_list(struct call *c);
+void presumed_settle(struct call *c);
 /* events.c */
 void events_get(struct call *c);
 void events_webhook(struct call *c, struct slice name); /* Reports delivery progress. */

@@ -108,6 +108,15 @@ static void write_time(struct jsonw *w, const char *key, int64_t ms)
     jsonw_kstr(w, key, text);
 }
 
+/* These are the seller's figures, which a team does not see. */
+static void write_loss(const struct call *c, struct jsonw *w, i128 released, i128 loss)
+{
+    if (c->within.n == 0) {
+        write_usd(w, "released", released);
+        write_usd(w, "loss", loss);
+    }
+}
+
 static void write_account(struct call *c, struct jsonw *w, const struct prepaid *p,
                           const struct credit_account *a)
 {
@@ -127,6 +136,7 @@ static void write_account(struct call *c, struct jsonw *w, const struct prepaid 
     write_usd(w, "presumed", a->presumed);
     write_usd(w, "balance", a->balance);
     write_usd(w, "leased", a->leased);
+    write_loss(c, w, a->released, a->loss);
     jsonw_kbool(w, "low", a->credit - a->charges < p->low_balance);
     jsonw_obj_end(w);
 }
@@ -178,6 +188,7 @@ static void write_budget(struct call *c, struct jsonw *w, const struct prepaid *
     write_usd(w, "charges", b->charges);
     write_usd(w, "presumed", b->presumed);
     write_usd(w, "balance", b->credit - b->charges - b->presumed);
+    write_loss(c, w, b->released, b->loss);
     jsonw_obj_end(w);
 }
 

@@ -57,6 +57,19 @@ static struct slice budget_metrics_after_siblings(struct slice child, char space
     return slice_of(space, NAME_BYTES_MAX);
 }
 
+void budget_metrics_print_loss(const struct credit_budget *b, bool is_first, struct buf *out)
+{
+    char text[AMOUNT_TEXT_BYTES];
+
+    if (is_first) {
+        buf_add_str(out,
+                    "# HELP quorate_credit_loss_usd Use that failed nodes reported too late to be "
+                    "charged to customers.\n# TYPE quorate_credit_loss_usd gauge\n");
+    }
+    buf_printf(out, "quorate_credit_loss_usd{budget=\"%.*s\"} %s\n", SLICE_FMT(b->name),
+               amount_text(b->loss, 12, text));
+}
+
 void budget_metrics_scrape(const struct fsm *f, struct buf *out)
 {
     struct account_view *accounts = mem_zalloc((BUDGET_METRICS_MAX + 1) * sizeof *accounts);
@@ -72,5 +85,9 @@ void budget_metrics_scrape(const struct fsm *f, struct buf *out)
         }
     }
     budget_metrics_print(accounts, n - (n > BUDGET_METRICS_MAX), n > BUDGET_METRICS_MAX, out);
+    n = 0;
+    for (struct credit_budget b = {0}; n < BUDGET_METRICS_MAX && credit_budget_next(f, &b);) {
+        budget_metrics_print_loss(&b, n++ == 0, out);
+    }
     mem_free(accounts);
 }

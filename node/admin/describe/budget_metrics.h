@@ -3,7 +3,7 @@
 #define NODE_ADMIN_DESCRIBE_BUDGET_METRICS_H_
 
 #include "base/buf.h"
-#include "raft/state/fsm.h"
+#include "raft/state/credit.h"
 
 #define BUDGET_METRICS_MAX 2000
 
@@ -12,5 +12,6 @@
 void budget_metrics_scrape(const struct fsm *f, struct buf *out);
 void budget_metrics_print(const struct account_view *accounts, size_t n, bool is_truncated,
                           struct buf *out);
+void budget_metrics_print_loss(const struct credit_budget *b, bool is_first, struct buf *out);
 
 #endif /* NODE_ADMIN_DESCRIBE_BUDGET_METRICS_H_ */

@@ -74,6 +74,7 @@ static void lease_grant(struct gov *g, const struct sync_grant *r, uint64_t seq,
     lease_wake(g, a);
     s->keep = r->keep;
     atomic_store(&s->limit, i128_to_i64_sat(r->limit));
+    atomic_store(&s->withheld, i128_to_i64_sat(r->withheld));
     atomic_store(&s->left, i128_to_i64_sat(r->left));
     slot_heard(s, seq, i128_to_i64_sat(r->left));
     atomic_store(&s->resets_at_ms, r->resets_at_ms);
@@ -105,6 +106,7 @@ void lease_adopt(struct gov *g, struct slice name)
         grant.wid = v.wid;
         grant.G = lease.G;
         grant.left = i128_max(0, v.limit - v.posted - v.presumed);
+        grant.withheld = v.presumed;
         grant.limit = v.limit;
         lease_grant(g, &grant, 0, 0);
         lease_sync_soon(g, LEASE_LOW_MS);

@@ -64,6 +64,7 @@ struct gov_refusal {
     /* What the budget has left after settled spend as far as this node knows, or what one request
      * may hold of it, if that is less. */
     i128 left;
+    i128 withheld; /* A customer's credit beyond `left` that comes back without a payment. */
     i128 limit;
     i128 need; /* What the request asked of this budget. */
     /* GOV_RESERVED: whole seconds until settlements on this node give back what is lacking, at the
@@ -71,6 +72,12 @@ struct gov_refusal {
     int64_t back_s;
     const char *no_room; /* GOV_NO_ROOM: the cluster's message, valid during the callback. */
 };
+
+/* Whether the request lacks only credit that is withheld. Its customer need not pay. */
+static inline bool gov_refusal_must_wait(const struct gov_refusal *why)
+{
+    return why->code == GOV_EXCEEDED && why->withheld > 0 && why->need <= why->left + why->withheld;
+}
 
 /* Whether a smaller request might have been admitted. */
 static inline bool gov_refusal_is_for_credit(const struct gov_refusal *why)

@@ -54,8 +54,9 @@ struct slot {
     _Atomic uint64_t left_at_us; /* When that came; 0: never. */
     _Atomic int64_t unsure; /* Of what was settled here, how much is a bound only. Cumulative. */
     _Atomic int64_t resets_at_ms;
-    _Atomic uint32_t flags; /* sync_flag of the last grant. */
-    uint64_t acct;          /* Fixed from here on. */
+    _Atomic int64_t withheld; /* As in the last grant. */
+    _Atomic uint32_t flags;   /* sync_flag of the last grant. */
+    uint64_t acct;            /* Fixed from here on. */
     uint32_t wid, inc;
     enum unit unit;
     /* Raft loop only. */

@@ -357,10 +357,10 @@ static void worker_refuse(struct reservation *r, enum gov_refusal_code code, con
     void (*cb)(void *, struct reservation *, const struct gov_refusal *) = r->cb;
     void *owner = r->owner;
 
-    if (code == GOV_EXCEEDED && !r->too_large) {
+    worker_refusal(r, code, &why);
+    if (code == GOV_EXCEEDED && !r->too_large && !gov_refusal_must_wait(&why)) {
         worker_tell_refused(r->worker, view_budget_acct(r->short_of));
     }
-    worker_refusal(r, code, &why);
     why.no_room = no_room;
     worker_count_refusal(code);
     worker_free_reservation(r);

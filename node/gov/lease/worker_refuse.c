@@ -84,6 +84,7 @@ void worker_refusal(const struct reservation *r, enum gov_refusal_code code,
             ret->left = i128_max(0, ret->left);
             ret->limit = atomic_load_explicit(&s->limit, memory_order_relaxed);
         }
+        ret->withheld = atomic_load_explicit(&s->withheld, memory_order_relaxed);
         ret->resets_at_ms = atomic_load_explicit(&s->resets_at_ms, memory_order_relaxed);
     }
     ret->left = i128_min(s == NULL ? b->spec.limit : ret->left, worker_share(b));

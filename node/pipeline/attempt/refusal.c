@@ -191,6 +191,16 @@ struct req_error refusal_of_budget(struct req *r, const struct gov_refusal *why,
         e.is_final = true;
         return e;
     }
+    if (gov_refusal_must_wait(why)) {
+        e = refusal_error(r, 429, "budget_reserved",
+                          "Credit of the prepaid budget %s (%s) is withheld for requests whose "
+                          "outcome is not known yet. No payment is needed. Retry later.",
+                          why->budget, why->scope);
+        e.should_retry = 1;
+        e.retry_after_s = RESERVED_RETRY_S_MAX;
+        attempt_extra(r, why, advice, &e);
+        return e;
+    }
     advice.sentences =
         arena_printf(r->arena, "%s%s", refusal_amounts(r, why, advice.reserved), advice.sentences);
     switch (why->code) {

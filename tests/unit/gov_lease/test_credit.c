@@ -126,7 +126,7 @@ static void the_journal_bills_what_the_ledger_has_not_heard_of(void **state)
     n.deaf = false;
     lone_start(&n);
     v = kit_view(&n.kit, "wallet/ada");
-    assert_true(v.posted == LONE_USD / 200 + LONE_USD / 400 && v.presumed > 0);
+    assert_true(v.posted == LONE_USD / 200 + LONE_USD / 400 && v.presumed == 0);
     lone_stop(&n, true);
 }
 

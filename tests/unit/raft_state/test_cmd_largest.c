@@ -85,7 +85,8 @@ static struct cmd_final *finals(size_t n)
 /* Builds a leader's batch or, if @stops, the final usage report of a stopping node. */
 static void batch(struct cmd *c, bool stops)
 {
-    const struct cmd_sync_item item = {UINT64_MAX, UINT32_MAX, WIDE, WIDE, WIDE, WIDE, WIDE, true};
+    const struct cmd_sync_item item = {UINT64_MAX, UINT32_MAX, WIDE, WIDE, WIDE,
+                                       WIDE,       WIDE,       true, true};
     const struct cmd_fence fence = {NAME, UINT32_MAX};
     struct cmd_sync s = {.node = NAME, .inc = UINT32_MAX, .seq = UINT64_MAX};
 

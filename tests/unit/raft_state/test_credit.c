@@ -12,8 +12,10 @@
 #include "raft/state/ledger.h"
 #include "tests/unit/raft_state/kit.h"
 
-#define USD       ((i128)PUSD_PER_USD)
-#define WALLET    "{\"each\":\"user\",\"match\":{\"team\":\"t\"},\"prepaid\":true}"
+#define USD    ((i128)PUSD_PER_USD)
+#define WALLET "{\"each\":\"user\",\"match\":{\"team\":\"t\"},\"prepaid\":true}"
+#define WALLET_THAT_WAITS \
+    "{\"each\":\"user\",\"match\":{\"team\":\"t\"},\"prepaid\":true,\"release_after\":\"never\"}"
 #define SEPTEMBER (2026 * 12 + 8)
 #define DAY_MS    86400000ll
 
@@ -50,7 +52,7 @@ static struct slice order(enum credit_kind kind, i128 amount, const char *id)
 
     buf_init(&b, 1024);
     credit_order_add(&b, &(struct credit_order){kind, amount, SLICE("wallet"), SLICE("ada"),
-                                                slice_str(id), SLICE("")});
+                                                slice_str(id), SLICE(""), 0});
     bytes = arena_slice(&arena, buf_slice(&b));
     buf_deinit(&b);
     return bytes;
@@ -149,6 +151,7 @@ static void doubt_stays_apart_until_an_operator_releases_it(void **state)
     uint64_t acct;
 
     (void)state;
+    assert_int_equal(kit_put(&kit, KIND_BUDGET, "wallet", WALLET_THAT_WAITS), 0);
     assert_int_equal(book(CREDIT_TOP_UP, 10 * USD, "p"), 0);
     assert_int_equal(open_as(1), 0);
     acct = kit_view(&kit, "wallet/ada").acct;
@@ -171,6 +174,7 @@ static void a_journal_still_counts_after_the_customer_went_idle(void **state)
     uint64_t acct;
 
     (void)state;
+    assert_int_equal(kit_put(&kit, KIND_BUDGET, "wallet", WALLET_THAT_WAITS), 0);
     assert_int_equal(book(CREDIT_TOP_UP, 10 * USD, "p"), 0);
     assert_int_equal(open_as(1), 0);
     acct = kit_view(&kit, "wallet/ada").acct;

@@ -342,7 +342,7 @@ static void book(enum credit_kind kind, const char *budget, const char *customer
     buf_init(&entries, 4096);
     credit_order_add(&entries,
                      &(struct credit_order){kind, amount, slice_str(budget), slice_str(customer),
-                                            slice_str(id), SLICE("")});
+                                            slice_str(id), SLICE(""), 0});
     c.credit = credit_cmd_write(
         &(struct credit_cmd){.op = CREDIT_OP_BOOK, .entries = buf_slice(&entries)}, &arena);
     assert_int_equal(kit_apply(&kit, &c), 0);

@@ -107,7 +107,7 @@ function Totals({ of }: { of: CreditBudget }): JSX.Element {
     <>
       {Number(of.presumed) > 0 && (
         <Notice tone="warn" action={releaseButton}>
-          {money(of.presumed)} is presumed spent by a node that failed. It is not billed, and cannot be used.
+          {money(of.presumed)} is presumed spent by a node that failed. It is not billed, and cannot be used until it is released.
         </Notice>
       )}
       <Stats>
@@ -115,6 +115,7 @@ function Totals({ of }: { of: CreditBudget }): JSX.Element {
         <Stat label="Credit" value={money(of.credit)} note="Top-ups less refunds" />
         <Stat label="Charges" value={money(of.charges)} />
         <Stat label="Presumed" value={money(of.presumed)} note="After a failure, not billed" />
+        {Number(of.loss) > 0 && <Stat label="Loss" value={money(of.loss ?? '0')} note="Reported too late to be charged" />}
       </Stats>
     </>
   );

@@ -1,7 +1,7 @@
 // Prepaid credit as the admin API reports it. See docs/guides/selling-credit.md.
 import { link } from '../../../lib';
 
-interface Sums { credit: string; charges: string; presumed: string; balance: string }
+interface Sums { credit: string; charges: string; presumed: string; balance: string; released?: string; loss?: string }
 
 export interface CreditBudget extends Sums { budget: string; each: string | null; deleted: boolean; accounts: number }
 export interface Credit { suspended: { restored_from: string } | null; items: CreditBudget[] }

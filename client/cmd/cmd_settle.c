@@ -1,0 +1,94 @@
+/* cluster settle, and the part of cluster remove --lost that concerns money. */
+#include "client/cmd/cmd_settle.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "client/cmd/cmd.h"
+#include "client/terminal.h"
+
+static const struct table_column settle_columns[] = {
+    {"budget", "BUDGET", false}, {"prepaid", "PREPAID", false}, {"leases", "LEASES", true},
+    {"unit", "UNIT", false},     {"held", "HELD", true},        {"spent", "COUNTS AS SPENT", true},
+    {"freed", "FREED", true},
+};
+
+/* A script is not asked. */
+static bool settle_is_confirmed(void)
+{
+    char line[16];
+
+    if (!isatty(STDIN_FILENO) || !isatty(STDOUT_FILENO)) {
+        return true;
+    }
+    (void)fflush(stdout);
+    terminal_eprintf("This cannot be undone. Continue? [y/N] ");
+    return fgets(line, sizeof line, stdin) != NULL && (line[0] == 'y' || line[0] == 'Y');
+}
+
+int cmd_settle_preview(struct cli *cli, const char *name, bool with_open)
+{
+    const char *spent = cli_opt(cli, OPT_SPENT), *reason = cli_opt(cli, OPT_REASON);
+    yyjson_val *items, *budgets;
+    yyjson_doc *doc = NULL;
+    struct buf path;
+    int rc;
+
+    if (name[0] == 0 || (reason != NULL && reason[0] == 0)) {
+        return cli_fail(CLI_USAGE, "the node's name and --reason cannot be empty");
+    }
+    buf_init(&path, CLI_PATH_BYTES_MAX);
+    buf_printf(&path, "/admin/v1/status/presumed?open=%s&node=", with_open ? "true" : "false");
+    http_add_query(&path, name);
+    buf_add_str(&path, "&spent=");
+    http_add_query(&path, spent != NULL ? spent : "active");
+    buf_add_u8(&path, 0);
+    rc = path.full ? cli_fail(CLI_USAGE, "the name is too long") : cli_get(cli, path.p, &doc);
+    items = yyjson_obj_get(yyjson_doc_get_root(doc), "items");
+    budgets = yyjson_obj_get(yyjson_arr_get_first(items), "budgets");
+    if (rc == CLI_OK && budgets == NULL) {
+        terminal_printf("nothing is presumed of %s\n", name);
+    } else if (rc == CLI_OK) {
+        cli_show(cli, budgets, settle_columns, ARRAY_LEN(settle_columns));
+    }
+    if (rc == CLI_OK && budgets != NULL && !cli_opt(cli, OPT_DRY_RUN) && !settle_is_confirmed()) {
+        rc = cli_fail(CLI_REFUSED, "nothing was changed");
+    }
+    yyjson_doc_free(doc);
+    buf_deinit(&path);
+    return rc;
+}
+
+int cmd_settle_node(struct cli *cli, const char *name)
+{
+    const char *spent = cli_opt(cli, OPT_SPENT), *reason = cli_opt(cli, OPT_REASON);
+    yyjson_doc *doc = NULL;
+    struct buf body;
+    struct jsonw w;
+    int rc;
+
+    buf_init(&body, CLI_PATH_BYTES_MAX);
+    jsonw_init_obj(&w, &body);
+    jsonw_kstr(&w, "name", name);
+    jsonw_kstr(&w, "spent", spent != NULL ? spent : "active");
+    jsonw_kstr(&w, "reason", reason != NULL ? reason : "node lost");
+    jsonw_obj_end(&w);
+    rc = body.full ? cli_fail(CLI_USAGE, "the reason is too long")
+                   : cli_call(cli, "POST", "/admin/v1/cluster/settle", &body, &doc);
+    if (rc == CLI_OK) {
+        terminal_printf("%s is settled\n", name);
+    }
+    yyjson_doc_free(doc);
+    buf_deinit(&body);
+    return rc;
+}
+
+int cmd_cluster_settle(struct cli *cli)
+{
+    const char *name = cli->args.words[0];
+    const int rc = cmd_settle_preview(cli, name, false);
+
+    return rc != CLI_OK || cli_opt(cli, OPT_DRY_RUN) ? rc : cmd_settle_node(cli, name);
+}

@@ -1,0 +1,196 @@
+/* What is presumed of nodes that were lost, and its settlement.
+ *
+ *   GET  status/presumed?node=&spent=&open=
+ *   POST cluster/settle  {"name", "spent", "reason"} */
+#include "base/strmap.h"
+#include "node/admin/api/api_i.h"
+#include "raft/state/child/child.h"
+#include "raft/state/ledger.h"
+
+#define PRESUMED_SPENT_ERROR "spent: expected active, none or all."
+
+struct presumed_budget { /* The values of `each` are added up, and so are all child keys. */
+    enum unit unit;
+    bool prepaid;
+    uint64_t leases;
+    i128 held, spent;
+};
+
+static bool presumed_read_spent(struct slice text, enum cmd_spent *ret)
+{
+    static const char *const words[] = {
+        [CMD_SPENT_ACTIVE] = "active", [CMD_SPENT_NONE] = "none", [CMD_SPENT_ALL] = "all"};
+
+    for (size_t i = 0; i < ARRAY_LEN(words); i++) {
+        if (text.n == 0 || slice_eq(text, slice_str(words[i]))) {
+            *ret = (enum cmd_spent)i;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* --- GET status/presumed --- */
+
+static void presumed_add(struct call *c, struct strmap *budgets, const struct ledger_lease *l,
+                         enum cmd_spent spent)
+{
+    struct presumed_budget *b;
+    struct ledger_account a;
+    struct slice name;
+
+    if (!ledger_account(consensus_fsm(c->api->cfg.consensus), l->acct, &a)) {
+        return;
+    }
+    name = child_is_account(a.budget) ? SLICE("(child keys)")
+                                      : slice_of(a.budget.p, slice_find(a.budget, '/'));
+    b = strmap_get(budgets, name);
+    if (b == NULL) {
+        b = arena_zalloc(&c->arena, sizeof *b);
+        b->unit = a.unit;
+        b->prepaid = a.prepaid;
+        (void)strmap_put(budgets, name, b);
+    }
+    b->leases++;
+    b->held += ledger_out(l);
+    b->spent += ledger_settle_spent(&a, l, spent);
+}
+
+static void presumed_write_node(struct jsonw *w, const struct fsm_member *m,
+                                const struct strmap *budgets)
+{
+    char text[AMOUNT_TEXT_BYTES];
+    const struct strmap_entry *e;
+    i128 usd = 0;
+
+    jsonw_obj(w);
+    jsonw_kslice(w, "node", m->pub.name);
+    jsonw_kbool(w, "removed", m->removed);
+    jsonw_key(w, "budgets");
+    jsonw_arr(w);
+    for (size_t i = 0; (e = strmap_next(budgets, &i)) != NULL;) {
+        const struct presumed_budget *b = e->value;
+        const int decimals = unit_decimals(b->unit);
+        jsonw_obj(w);
+        jsonw_kslice(w, "budget", slice_of(e->key, e->key_n));
+        jsonw_kstr(w, "unit", unit_name(b->unit));
+        jsonw_kbool(w, "prepaid", b->prepaid);
+        jsonw_ku64(w, "leases", b->leases);
+        jsonw_kstr(w, "held", amount_text(b->held, decimals, text));
+        jsonw_kstr(w, "spent", amount_text(b->spent, decimals, text));
+        jsonw_kstr(w, "freed", amount_text(b->held - b->spent, decimals, text));
+        jsonw_obj_end(w);
+        usd += b->unit == UNIT_USD ? b->held : 0;
+    }
+    jsonw_arr_end(w);
+    jsonw_kstr(w, "held_usd", amount_text(usd, 12, text));
+    jsonw_obj_end(w);
+}
+
+static void presumed_run_list(struct call *c)
+{
+    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
+    const struct slice name = call_param(c, "node");
+    const struct fsm_member *only = name.n > 0 ? fsm_member_find(f, name) : NULL;
+    bool (*next)(const struct fsm *, struct ledger_lease *) =
+        slice_eq(call_param(c, "open"), SLICE("true")) ? ledger_outstanding_next
+                                                       : ledger_presumed_next;
+    struct ledger_lease l = {.node = only != NULL ? only->node : 0};
+    enum cmd_spent spent;
+    struct jsonw w;
+
+    if (!presumed_read_spent(call_param(c, "spent"), &spent)) {
+        call_error(c, 400, "invalid_request", PRESUMED_SPENT_ERROR);
+        return;
+    }
+    if (name.n > 0 && only == NULL) {
+        call_error(c, 404, "not_found", "No node was ever called %.*s.", SLICE_FMT(name));
+        return;
+    }
+    jsonw_init_obj(&w, &c->out);
+    jsonw_key(&w, "items");
+    jsonw_arr(&w);
+    for (bool has_more = next(f, &l); has_more && (only == NULL || l.node == only->node);) {
+        const uint32_t node = l.node;
+        const struct fsm_member *m = fsm_member_by_node(f, node);
+        struct strmap budgets;
+        strmap_init(&budgets);
+        for (; has_more && l.node == node; has_more = next(f, &l)) {
+            presumed_add(c, &budgets, &l, spent);
+        }
+        if (m != NULL) {
+            presumed_write_node(&w, m, &budgets);
+        }
+        strmap_deinit(&budgets);
+    }
+    jsonw_arr_end(&w);
+    jsonw_obj_end(&w);
+    call_answer(c, 200);
+}
+
+void presumed_list(struct call *c)
+{
+    call_to_raft(c, presumed_run_list, !slice_eq(call_param(c, "stale"), SLICE("true")));
+}
+
+/* --- POST cluster/settle --- */
+
+static void presumed_on_settled(struct submit *s)
+{
+    struct call *c = CONTAINER_OF(s, struct call, submit);
+    struct jsonw w;
+
+    if (s->result.status != 0) {
+        call_result(c, &s->result);
+        return;
+    }
+    jsonw_init_obj(&w, &c->out);
+    jsonw_ku64(&w, "leases", s->result.revision);
+    jsonw_obj_end(&w);
+    call_answer(c, 200);
+}
+
+static void presumed_run_settle(struct call *c)
+{
+    if (fsm_level(consensus_fsm(c->api->cfg.consensus)) >= CMD_LEVEL_DOUBT) {
+        if (call_submit(c, (struct cmd *)(void *)c->ops, presumed_on_settled) != 0) {
+            call_too_large(c);
+        }
+    } else if (!call_awaits_level(c, presumed_run_settle)) {
+        call_error(c, 409, "conflict",
+                   "A node can be settled once the upgrade is finalized. Until then, use "
+                   "`quoratectl budget resolve` and `quoratectl credit release`.");
+    }
+}
+
+void presumed_settle(struct call *c)
+{
+    struct cmd *cmd = arena_zalloc(&c->arena, sizeof *cmd);
+    yyjson_doc *doc = NULL;
+    yyjson_val *root, *spent;
+
+    (void)json_parse(buf_slice(&c->body), &doc, NULL);
+    root = yyjson_doc_get_root(doc);
+    spent = yyjson_obj_get(root, "spent");
+    cmd->type = CMD_ADJUST;
+    cmd->adjust.what = CMD_ADJUST_SETTLE;
+    cmd->adjust.who = c->who;
+    cmd->adjust.node = arena_slice(&c->arena, json_slice(yyjson_obj_get(root, "name")));
+    cmd->adjust.reason = arena_slice(&c->arena, json_slice(yyjson_obj_get(root, "reason")));
+    c->ops = (struct cmd_resource_op *)(void *)cmd;
+    /* A misspelt `spent` would settle otherwise than was meant. */
+    if (yyjson_obj_size(root) != (spent != NULL ? 3 : 2) || cmd->adjust.node.n == 0 ||
+        cmd->adjust.node.n > NAME_BYTES_MAX || cmd->adjust.reason.n == 0 ||
+        cmd->adjust.reason.n > CMD_REASON_BYTES_MAX) {
+        call_refuse(c, 400, "invalid_request",
+                    "Expected a node's name, a reason of 1 to %d bytes, optionally spent, and no "
+                    "other field.",
+                    CMD_REASON_BYTES_MAX);
+    } else if ((spent != NULL && !yyjson_is_str(spent)) ||
+               !presumed_read_spent(json_slice(spent), &cmd->adjust.spent)) {
+        call_refuse(c, 400, "invalid_request", PRESUMED_SPENT_ERROR);
+    } else {
+        call_to_raft(c, presumed_run_settle, false);
+    }
+    yyjson_doc_free(doc);
+}

@@ -1,0 +1,108 @@
+/* Settles all that is presumed of one node, in every budget and window. */
+#include "base/check.h"
+#include "raft/state/child/child.h"
+#include "raft/state/credit_i.h"
+
+struct settlement {
+    i128 spent, freed, released; /* In dollars, over all accounts. */
+    uint64_t n_leases;
+};
+
+i128 ledger_settle_spent(const struct ledger_account *a, const struct ledger_lease *l,
+                         enum cmd_spent spent)
+{
+    const bool counts = spent == CMD_SPENT_ALL || (spent == CMD_SPENT_ACTIVE && l->active_ms > 0);
+
+    return counts && !a->prepaid ? ledger_out(l) : 0;
+}
+
+/* The values of `each` and child keys are too many for the record of corrections. */
+static void settle_record(struct fsm *f, const struct cmd *c, const struct ledger_at *at,
+                          const struct ledger_window *was)
+{
+    const struct audit_view a = {.what = AUDIT_RESOLVE,
+                                 .budget = at->a.budget,
+                                 .unit = at->a.unit,
+                                 .amount = at->w.posted - was->posted,
+                                 .key = SLICE(""),
+                                 .reason = c->adjust.reason,
+                                 .who = c->adjust.who};
+
+    if (a.amount > 0 && !spec_is_child(a.budget) && !child_is_account(a.budget)) {
+        ledger_adjust_record(f, c, &a, was, &at->w);
+    }
+}
+
+static void settle_lease(struct fsm *f, const struct cmd *c, const struct ledger_lease *l,
+                         struct settlement *sums)
+{
+    const i128 out = ledger_out(l);
+    struct ledger_at at;
+
+    if (!ledger_open(f, l->acct, l->wid, &at)) {
+        return;
+    }
+    if (at.a.prepaid) {
+        credit_release_lease(f, &at, l, false);
+        sums->released += out;
+    } else {
+        const i128 spent = ledger_settle_spent(&at.a, l, c->adjust.spent);
+        const struct ledger_window was = at.w;
+        ledger_resolve_lease(f, &at, l, spent);
+        settle_record(f, c, &at, &was);
+        sums->spent += at.a.unit == UNIT_USD ? spent : 0;
+        sums->freed += at.a.unit == UNIT_USD ? out - spent : 0;
+    }
+    ledger_save(f, &at);
+    sums->n_leases++;
+}
+
+static void settle_note(struct fsm *f, const struct cmd *c, const struct settlement *sums)
+{
+    char text[AMOUNT_TEXT_BYTES];
+    struct fsm_note n;
+
+    f->s.audit_next++; /* The note of a CMD_ADJUST takes no number by itself. */
+    if (fsm_note_begin(f, &n, c, "settle", "member", c->adjust.node)) {
+        jsonw_key(&n.w, "after");
+        jsonw_obj(&n.w);
+        jsonw_ku64(&n.w, "leases", sums->n_leases);
+        jsonw_kstr(&n.w, "spent_usd", amount_text(sums->spent, 12, text));
+        jsonw_kstr(&n.w, "freed_usd", amount_text(sums->freed, 12, text));
+        jsonw_kstr(&n.w, "released_usd", amount_text(sums->released, 12, text));
+        jsonw_obj_end(&n.w);
+        jsonw_kslice(&n.w, "reason", c->adjust.reason);
+        fsm_note_end(f, &n);
+    }
+}
+
+void ledger_settle_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
+{
+    const struct fsm_member *m = fsm_member_find(f, c->adjust.node);
+    struct settlement sums = {.n_leases = 0};
+    uint32_t node;
+
+    if (m == NULL) {
+        fsm_result_fail(ret, Q_ENOTFOUND, "No node was ever called %.*s.",
+                        SLICE_FMT(c->adjust.node));
+        return;
+    }
+    node = m->node;
+    for (struct ledger_lease l = {.node = node}; ledger_presumed_next(f, &l) && l.node == node;) {
+        settle_lease(f, c, &l, &sums);
+    }
+    if (sums.n_leases > 0) {
+        settle_note(f, c, &sums);
+    }
+    ret->revision = sums.n_leases;
+}
+
+unsigned fsm_nodes_presumed(const struct fsm *f)
+{
+    unsigned n = 0;
+
+    for (struct ledger_lease l = {0}; ledger_presumed_next(f, &l); n++) {
+        l = (struct ledger_lease){.node = l.node + 1};
+    }
+    return n;
+}
