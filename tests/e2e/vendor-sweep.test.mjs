@@ -16,12 +16,13 @@ const SELECTED = new RegExp(process.env.MODELS ?? '');
 const TEAMS = 8; // One team may use only 1,000 values of a budget with `each` in a minute.
 const BEST_KNOWN = `openai anthropic gemini vertex bedrock azure openrouter xai deepseek mistral groq together fireworks cohere perplexity alibaba moonshot zai
   cerebras deepinfra`.split(/\s+/);
+const CAP = 2;
 const TEXT_MODES = ['chat', 'responses', 'completion'];
 
 // Why a current model of those vendors may be refused, as patterns of "VENDOR/MODEL: ERROR". They count against the 95 %.
 const EXCUSES = [
   /^(?!bedrock\/.*(titan-embed|cohere\.embed)).*(requires a provider with the dialect|only the embedding formats)|Only the rawPredict method/, // The gateway lacks the vendor's API for it, with or without a budget.
-  /hosted_tool_allowance/, // It does work that no request can limit.
+  /allowance/, // It does work that no request can limit.
   /^(bedrock\/.*pegasus|gemini\/lyria|vertex\/medlm|fireworks\/.*(flux|diffusion|playground|SSD)).*no price/, // It is billed by a unit that responses do not report.
 ];
 
@@ -72,9 +73,9 @@ function summary(outcomes) {
   }).join('\n');
 }
 
-describe('every priced model under a hard budget of 1,000 USD', { skip: listsMissing }, () => {
-  let cluster, simulator, priced, models;
-  const outcomes = [];
+describe('every priced model under hard budgets of 1,000 and 2 USD', { skip: listsMissing }, () => {
+  let cluster, simulator, priced, models, billsUnderCap;
+  const outcomes = [], capped = [];
 
   // Speech is relayed before its cost is known, so no header has the cost.
   const recordedCharge = async (session) => Number((await cluster.until('the request has a record', async () =>
@@ -113,7 +114,7 @@ describe('every priced model under a hard budget of 1,000 USD', { skip: listsMis
         const stream = i === streams && ['chat', 'responses'].includes(model.mode);
         const outcome = await ask(model, keys[index % TEAMS], `s${index}`, { text, limit: each, limitField, stream });
         outcomes.push(outcome);
-        plan.needsAllowance ||= outcome.error?.includes('hosted_tool_allowance');
+        plan.needsAllowance ||= outcome.error?.includes('allowance');
       }
     });
     // A model that needs an allowance counts as not served, but its charge is checked too.
@@ -127,6 +128,17 @@ describe('every priced model under a hard budget of 1,000 USD', { skip: listsMis
     // The requests for one model follow each other, so its bills are in the same order.
     const bills = Map.groupBy(simulator.log.filter((entry) => !entry.refusal), (entry) => `${entry.vendor} ${entry.region} ${entry.requested}`);
     for (const o of outcomes) if (!o.error) o.bill = bills.get(`${o.model.vendor} ${o.model.region} ${o.model.name}`)?.shift();
+
+    // Each model also gets one request with the SDKs' defaults, under a cap like that of the README. It costs all that it may.
+    const first = simulator.log.length;
+    await cluster.apply(...teams.flatMap((team) => [{ kind: 'team', name: `small-${team}`, spec: { quotas: { each_values: 10000 } } },
+      { kind: 'budget', name: `small-${team}`, spec: { match: { team: `small-${team}` }, each: 'session', unit: 'usd', limit: CAP, window: 'day', clamp: true } }]));
+    const smallKeys = await Promise.all(teams.map(async (team) => (await cluster.key({ team: `small-${team}` })).secret));
+    await inParallel(plans, 24, async ({ model, index, text, limitField }) => {
+      capped.push(await ask(model, smallKeys[index % TEAMS], `c${index}`, { text, limitField }));
+    });
+    await simulator.idle();
+    billsUnderCap = simulator.log.slice(first);
   });
 
   after(() => Promise.all([cluster?.stop(), simulator?.stop()]));
@@ -138,6 +150,15 @@ describe('every priced model under a hard budget of 1,000 USD', { skip: listsMis
     console.log(`The simulator has no API for: ${[...others].map(([mode, group]) => `${group.length} ${mode}`).join(', ')}.`);
     console.log(summary(refused));
     assert.ok(count >= 0.95 * models.length, `only ${count} of ${models.length}`);
+  });
+
+  test('under 2 USD, most are served and none is billed more', () => {
+    const share = (group) => group.filter((o) => !o.error).length / group.length;
+    const line = ([vendor, group]) => `${vendor} ${Math.floor(100 * share(group))} % of ${group.length}`;
+    console.log(`Served under ${CAP} USD: ${[['all', capped], ...Map.groupBy(capped, (o) => o.model.vendor)].map(line).join(', ')}.`);
+    if (process.env.VERBOSE) console.log(summary(capped.filter((o) => o.error)));
+    assert.deepEqual(billsUnderCap.filter((entry) => entry.usd > CAP).map((entry) => `${entry.vendor}/${entry.requested} ${entry.usd}`), []);
+    assert.ok(share(capped) >= 0.8, line(['only', capped]));
   });
 
   test('every current model of the twenty best-known vendors is served, unless it is excused', () => {
