@@ -25,11 +25,6 @@ static int csv_quoted(struct slice *rest, struct buf *out)
     return 0;
 }
 
-int csv_next(struct slice *rest, struct buf *out, bool *ret_last)
-{
-    return csv_next_by(rest, ',', out, ret_last);
-}
-
 int csv_next_by(struct slice *rest, char separator, struct buf *out, bool *ret_last)
 {
     size_t n = 0;
@@ -41,6 +36,9 @@ int csv_next_by(struct slice *rest, char separator, struct buf *out, bool *ret_l
     if (rest->p[0] == '"') {
         if (csv_quoted(rest, out) != 0) {
             return Q_EPROTO;
+        }
+        while (rest->n > 0 && rest->p[0] == ' ') {
+            *rest = slice_of(rest->p + 1, rest->n - 1);
         }
     } else {
         while (n < rest->n && rest->p[n] != separator && rest->p[n] != '\n' && rest->p[n] != '\r') {
@@ -101,7 +99,10 @@ struct slice csv_unguard(struct slice field)
 static void csv_add(struct buf *out, enum csv_style style, const char *prefix, struct slice s,
                     bool last)
 {
-    const char *quote = style == CSV_QUOTED || csv_needs_quotes(s) ? "\"" : "";
+    /* A reader takes spaces around a value for layout, unless they are within quotes. */
+    const bool is_padded =
+        slice_ends(s, SLICE(" ")) || (prefix[0] == 0 && slice_starts(s, SLICE(" ")));
+    const char *quote = style == CSV_QUOTED || is_padded || csv_needs_quotes(s) ? "\"" : "";
     const char *row_end = style == CSV_QUOTED ? "\n" : "\r\n";
 
     buf_add_str(out, quote);

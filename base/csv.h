@@ -1,4 +1,5 @@
-/* Reads and writes CSV (RFC 4180), one field at a time. Does no I/O. */
+/* Reads and writes CSV (RFC 4180), one field at a time. csv_reader.h reads whole files. Does no
+ * I/O. */
 #ifndef BASE_CSV_H_
 #define BASE_CSV_H_
 
@@ -8,9 +9,7 @@
 
 /* Replaces the contents of @out with the next field. *@ret_last is set at the end of a row. Returns
  * Q_ENOTFOUND at the end of the table, or Q_EPROTO for an unclosed quote or text after a closing
- * one. */
-int csv_next(struct slice *rest, struct buf *out, bool *ret_last);
-/* The same with another separator than the comma. With a newline, each row is one field. */
+ * one. With a newline as the @separator, each row is one field. */
 int csv_next_by(struct slice *rest, char separator, struct buf *out, bool *ret_last);
 /* Returns a field without the apostrophe that csv_add_text() may have added in CSV_STANDARD. */
 struct slice csv_unguard(struct slice field);

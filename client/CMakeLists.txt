@@ -18,7 +18,8 @@ q_library(client
             cmd/cmd_provider_full.c probe/checks.c probe/request.c
             cmd/cmd_doctor.c cmd/cmd_erase.c doctor/checks.c doctor/checks_resources.c
             doctor/facts.c doctor/redact.c
-            cmd/cmd_reconcile.c reconcile/cost_fetch.c reconcile/findings.c reconcile/focus_files.c reconcile/recorded_fetch.c
+            cmd/cmd_reconcile.c reconcile/cost_fetch.c reconcile/findings.c reconcile/focus_files.c reconcile/invoice.c
+            reconcile/recorded_fetch.c
             import/cmd_helicone.c import/cmd_import.c import/cmd_langfuse.c import/import.c
             import/langfuse_prompts.c
             main/cmd_help.c main/command.c main/complete.c main/help.c main/manual.c

@@ -70,6 +70,11 @@
     X(ALIAS, "--alias", true)                    \
     X(DECIMAL, "--decimal", true)                \
     X(TOTAL, "--total", true)                    \
+    X(CURRENCY, "--currency", true)              \
+    X(RATE, "--rate", true)                      \
+    X(LINES, "--lines", true)                    \
+    X(ASSIGN, "--assign", true)                  \
+    X(DATES, "--dates", true)                    \
     X(CLOSE, "--close", false)                   \
     X(INVOICE, "--invoice", true)                \
     X(REPLACE, "--replace", false)               \

@@ -4,104 +4,152 @@
 #include <stdlib.h>
 
 #include "base/check.h"
-#include "base/csv.h"
+#include "base/clock.h"
+#include "base/crypto.h"
 #include "base/jsonw.h"
+#include "base/strmap.h"
 #include "client/cmd/cmd.h"
+#include "client/reconcile/credit_file.h"
 #include "client/terminal.h"
 
 #define IMPORT_BYTES_MAX   (1024u << 20)
 #define IMPORT_BATCH       500 /* The most that one call takes. */
-#define IMPORT_COLUMNS_MAX 16
-
-/* The last two are in the output of `credit history`, and describe the first booking. */
-enum import_column {
-    COL_TYPE,
-    COL_BUDGET,
-    COL_CUSTOMER,
-    COL_AMOUNT,
-    COL_ID,
-    COL_REASON,
-    COL_AT,
-    COL_WHO,
-    COL_N_
-};
-static const char *const import_names[COL_N_] = {"type", "budget", "customer", "amount",
-                                                 "id",   "reason", "at",       "who"};
+#define IMPORT_DAY_MS      86400000
+#define IMPORT_DATES_LEVEL 9 /* The feature level from which an entry can have a date. */
+#define IMPORT_HASH_BYTES  12
 
 struct credit_import {
     struct cli *cli;
-    const char *file;
-    struct slice rest;
-    enum import_column columns[IMPORT_COLUMNS_MAX];
-    size_t n_columns, row;
-    struct buf field, body;
+    const char *name;
+    struct credit_file file;
+    bool sends_dates;
     unsigned long long booked, repeated;
 };
 
-static int import_fail(const struct credit_import *m, const char *why)
+/* Returns the bit of the word that the flag has, all bits without the flag, or 0. */
+static unsigned import_choice(const char *flag, const char *const *words, unsigned n)
 {
-    return cli_fail(CLI_REFUSED, "%s: row %zu: %s", m->file, m->row, why);
-}
+    unsigned bits = 0;
 
-static int import_header(struct credit_import *m)
-{
-    unsigned seen = 0;
-
-    m->row = 1;
-    for (bool last = false; !last;) {
-        enum import_column c = COL_TYPE;
-        if (csv_next(&m->rest, &m->field, &last) != 0) {
-            return import_fail(m, "expected the names of the columns");
-        }
-        while (c < COL_N_ &&
-               !slice_eq(slice_trim(buf_slice(&m->field)), slice_str(import_names[c]))) {
-            c++;
-        }
-        if (c == COL_N_ || (seen & 1u << c) != 0) {
-            return import_fail(m, "expected each of the columns type, budget, customer, amount, id "
-                                  "and reason at most once, separated by commas");
-        }
-        seen |= 1u << c;
-        m->columns[m->n_columns++] = c;
+    for (unsigned i = 0; i < n; i++) {
+        bits |= (unsigned)(flag == NULL || strcmp(flag, words[i]) == 0) << i;
     }
-    /* Charges that were taken for top-ups would give the money away twice. */
-    return (seen & 1u << COL_TYPE) != 0 ? CLI_OK : import_fail(m, "the column type is missing");
+    return bits;
 }
 
-static void import_skip_blank_lines(struct credit_import *m)
+/* --- corrections without an id, as `budget resolve` books them --- */
+
+/* Such an entry is known by its account, type, amount and day, which a spreadsheet keeps. */
+struct import_twins {
+    size_t n_booked, n_seen;
+    char hash[2 * IMPORT_HASH_BYTES + 1];
+};
+
+static struct import_twins *import_twins(struct credit_import *m, struct strmap *all,
+                                         const struct credit_row *row)
 {
-    while (m->rest.n > 0 && (m->rest.p[0] == '\n' || m->rest.p[0] == '\r')) {
-        m->row += m->rest.p[0] == '\n';
-        m->rest = slice_of(m->rest.p + 1, m->rest.n - 1);
+    const struct slice key =
+        slice_str(arena_printf(&m->file.arena, "%.*s\n%.*s\n%s %.*s %lld", SLICE_FMT(row->budget),
+                               SLICE_FMT(row->customer), row->type, SLICE_FMT(row->amount),
+                               (long long)(row->at_ms / IMPORT_DAY_MS)));
+    struct import_twins *twins = strmap_get(all, key);
+    uint8_t hash[SHA256_BYTES];
+
+    if (twins == NULL) {
+        twins = arena_zalloc(&m->file.arena, sizeof *twins);
+        crypto_sha256(key, hash);
+        hex_encode(hash, IMPORT_HASH_BYTES, twins->hash);
+        (void)strmap_put(all, key, twins);
     }
+    return twins;
 }
 
-static int import_row(struct credit_import *m, struct jsonw *w)
+/* Counts the entries without an id that the cluster has for the account of @row. */
+static int import_count_booked(struct credit_import *m, struct strmap *all,
+                               const struct credit_row *row)
 {
-    bool last = false;
+    yyjson_val *items = NULL, *entry;
+    yyjson_doc *doc = NULL;
+    struct buf path;
+    size_t i, n;
+    int rc;
 
-    m->row++;
+    buf_init(&path, CLI_PATH_BYTES_MAX);
+    buf_add_str(&path, "/admin/v1/credit/entries?budget=");
+    http_add_query(&path, arena_strdup(&m->file.arena, row->budget));
+    buf_add_str(&path, "&customer=");
+    http_add_query(&path, arena_strdup(&m->file.arena, row->customer));
+    buf_add_u8(&path, 0);
+    rc = path.full ? cli_fail(CLI_REFUSED, "%s: line %zu: the name is too long", m->name, row->line)
+                   : cli_pages(m->cli, path.p, &doc, &items);
+    yyjson_arr_foreach(items, i, n, entry)
+    {
+        struct credit_row booked = {.type = cli_text(entry, "type", ""),
+                                    .budget = row->budget,
+                                    .customer = row->customer,
+                                    .amount = slice_str(cli_text(entry, "amount", ""))};
+
+        if (!yyjson_is_str(yyjson_obj_get(entry, "id")) &&
+            civil_parse_any(cli_text(entry, "at", ""), &booked.at_ms) == 0) {
+            import_twins(m, all, &booked)->n_booked++;
+        }
+    }
+    yyjson_doc_free(doc);
+    buf_deinit(&path);
+    return rc;
+}
+
+/* Those that the cluster lacks get an id that every import of them derives again. */
+static int import_name_corrections(struct credit_import *m)
+{
+    struct strmap accounts, all;
+    int rc = CLI_OK;
+
+    strmap_init(&accounts);
+    strmap_init(&all);
+    for (size_t i = 0; rc == CLI_OK && i < m->file.n; i++) {
+        struct credit_row *row = &m->file.rows[i];
+        struct import_twins *twins;
+        const char *account;
+
+        if (row->id.n > 0) {
+            continue;
+        }
+        account = arena_printf(&m->file.arena, "%.*s/%.*s", SLICE_FMT(row->budget),
+                               SLICE_FMT(row->customer));
+        if (strmap_put(&accounts, slice_str(account), row) == NULL) {
+            rc = import_count_booked(m, &all, row);
+        }
+        twins = import_twins(m, &all, row);
+        if (++twins->n_seen > twins->n_booked) {
+            row->id = slice_str(
+                arena_printf(&m->file.arena, "resolve-%s-%zu", twins->hash, twins->n_seen));
+        }
+    }
+    strmap_deinit(&accounts);
+    strmap_deinit(&all);
+    return rc;
+}
+
+/* --- booking --- */
+
+static void import_write_row(const struct credit_import *m, const struct credit_row *row,
+                             struct jsonw *w)
+{
+    char at[CIVIL_TEXT_BYTES];
+
     jsonw_obj(w);
-    for (size_t i = 0; i < m->n_columns; i++) {
-        const enum import_column c = m->columns[i];
-        int rv = last ? Q_EPROTO : csv_next(&m->rest, &m->field, &last);
-        if (rv == Q_ENOTFOUND) { /* The file ends with a comma. */
-            buf_clear(&m->field);
-            last = true;
-            rv = 0;
-        }
-        if (rv != 0 || m->field.full || last != (i + 1 == m->n_columns)) {
-            return import_fail(m, "expected one field for each column, with closed quotes");
-        }
-        if (c == COL_TYPE && m->field.n == 0) {
-            return import_fail(m, "the type is missing");
-        }
-        if (c < COL_AT && m->field.n > 0) {
-            jsonw_kslice(w, import_names[c], csv_unguard(buf_slice(&m->field)));
-        }
+    jsonw_kstr(w, "type", row->type);
+    jsonw_kslice(w, "budget", row->budget);
+    jsonw_kslice(w, "customer", row->customer);
+    jsonw_kslice(w, "amount", row->amount);
+    jsonw_kslice(w, "id", row->id);
+    jsonw_kslice(w, "reason", row->reason);
+    if (row->at_ms != 0 && m->sends_dates) {
+        civil_text(row->at_ms, at);
+        jsonw_kstr(w, "at", at);
     }
     jsonw_obj_end(w);
-    return CLI_OK;
 }
 
 static unsigned long long import_count(yyjson_doc *doc, const char *key)
@@ -111,70 +159,109 @@ static unsigned long long import_count(yyjson_doc *doc, const char *key)
     return text != NULL ? strtoull(text, NULL, 10) : 0;
 }
 
-static int import_batch(struct credit_import *m, bool sends)
+/* Books the rows from *@at on that one call takes. */
+static int import_batch(struct credit_import *m, size_t *at)
 {
-    const size_t first = m->row + 1;
     yyjson_doc *doc = NULL;
+    size_t n = 0, first = SIZE_MAX, last = 0;
+    struct buf body;
     struct jsonw w;
-    int rc = CLI_OK;
+    int rc;
 
-    buf_clear(&m->body);
-    jsonw_init_obj(&w, &m->body);
-    jsonw_key(&w, "entries");
-    jsonw_arr(&w);
-    for (size_t n = 0; n < IMPORT_BATCH && m->rest.n > 0; n++) {
-        if ((rc = import_row(m, &w)) != CLI_OK) {
-            return rc;
+    buf_init(&body, SIZE_MAX);
+    jsonw_init_obj(&w, &body);
+    jsonw_karr(&w, "entries");
+    for (; n < IMPORT_BATCH && *at < m->file.n; (*at)++) {
+        const struct credit_row *row = &m->file.rows[*at];
+
+        m->repeated += row->id.n == 0;
+        if (row->id.n > 0) {
+            import_write_row(m, row, &w);
+            first = row->line < first ? row->line : first;
+            last = row->line > last ? row->line : last;
+            n++;
         }
-        import_skip_blank_lines(m);
     }
     jsonw_arr_end(&w);
     jsonw_obj_end(&w);
-    rc = sends ? cli_call(m->cli, "POST", "/admin/v1/credit/entries", &m->body, &doc) : CLI_OK;
+    rc = n > 0 ? cli_call(m->cli, "POST", "/admin/v1/credit/entries", &body, &doc) : CLI_OK;
     if (rc != CLI_OK) {
         (void)cli_fail(rc,
-                       "%s: stopped in rows %zu to %zu. Earlier rows are booked, and importing "
+                       "%s: stopped in lines %zu to %zu. Earlier entries are booked, and importing "
                        "the file again books none twice",
-                       m->file, first, m->row);
+                       m->name, first, last);
     }
     m->booked += import_count(doc, "booked");
     m->repeated += import_count(doc, "repeated");
     yyjson_doc_free(doc);
+    buf_deinit(&body);
     return rc;
 }
 
-static int import_pass(struct credit_import *m, struct slice text, bool sends)
+/* Reports what of the file is not booked as it stands. */
+static int import_warn(struct credit_import *m)
 {
-    int rc;
+    const struct credit_file *f = &m->file;
+    int level = IMPORT_DATES_LEVEL, rc = CLI_OK;
+    size_t i = 0;
 
-    m->rest = text;
-    m->n_columns = 0;
-    rc = import_header(m);
-    import_skip_blank_lines(m);
-    while (rc == CLI_OK && m->rest.n > 0) {
-        rc = import_batch(m, sends);
+    while (i < f->n && f->rows[i].at_ms == 0) {
+        i++;
+    }
+    if (i < f->n) {
+        rc = cmd_feature_level(m->cli, &level);
+    }
+    m->sends_dates = level >= IMPORT_DATES_LEVEL;
+    if (rc == CLI_OK && !m->sends_dates) {
+        (void)cli_fail(CLI_OK, "%s: until the upgrade is final, entries get today's date", m->name);
+    }
+    if (f->ignored[0] != 0) {
+        (void)cli_fail(CLI_OK, "%s: columns that are ignored: %s", m->name, f->ignored);
+    }
+    if (f->n_totals > 0) {
+        (void)cli_fail(
+            CLI_OK, "%s: rows without a type and a budget that are left out, such as totals: %zu",
+            m->name, f->n_totals);
+    }
+    if (f->is_legacy) {
+        (void)cli_fail(CLI_OK, "%s is not UTF-8, so it was read as Windows-1252", m->name);
     }
     return rc;
 }
 
 int cmd_credit_import(struct cli *cli)
 {
-    struct credit_import m = {.cli = cli, .file = cli->args.words[0]};
+    static const char *const marks[] = {"point", "comma"}, *const orders[] = {"dmy", "mdy", "ymd"};
+    struct credit_import m = {
+        .cli = cli,
+        .name = cli->args.words[0],
+        .file = {.marks = import_choice(cli_opt(cli, OPT_DECIMAL), marks, ARRAY_LEN(marks)),
+                 .orders = import_choice(cli_opt(cli, OPT_DATES), orders, ARRAY_LEN(orders)),
+                 .latest_ms = clock_wall_ms(clock_system()) + IMPORT_DAY_MS}};
+    struct errmsg err = {{0}};
     struct buf text;
-    int rc = cli_read_file(m.file, IMPORT_BYTES_MAX, &text);
+    int rc;
 
+    if (m.file.marks == 0 || m.file.orders == 0) {
+        return cli_fail(CLI_USAGE, "--decimal is point or comma, and --dates is dmy, mdy or ymd");
+    }
+    rc = cli_read_file(m.name, IMPORT_BYTES_MAX, &text);
     if (rc != CLI_OK) {
         return rc;
     }
-    buf_init(&m.field, 4096);
-    buf_init(&m.body, SIZE_MAX);
-    rc = import_pass(&m, buf_slice(&text), false); /* A damaged file books nothing. */
-    rc = rc != CLI_OK ? rc : import_pass(&m, buf_slice(&text), true);
+    if (credit_file_read(&m.file, buf_slice(&text), &err) !=
+        0) { /* A damaged file books nothing. */
+        rc = cli_fail(CLI_REFUSED, "%s: %s", m.name, err.text);
+    }
+    buf_deinit(&text);
+    rc = rc != CLI_OK ? rc : import_warn(&m);
+    rc = rc != CLI_OK ? rc : import_name_corrections(&m);
+    for (size_t at = 0; rc == CLI_OK && at < m.file.n;) {
+        rc = import_batch(&m, &at);
+    }
     if (rc == CLI_OK) {
         terminal_printf("entries booked: %llu; already booked: %llu\n", m.booked, m.repeated);
     }
-    buf_deinit(&m.field);
-    buf_deinit(&m.body);
-    buf_deinit(&text);
+    credit_file_deinit(&m.file);
     return rc;
 }

@@ -1,4 +1,6 @@
 /* reconcile: compares a month with the vendor's bill, and closes it with the invoice. */
+#include <stdlib.h>
+
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/jsonw.h"
@@ -9,9 +11,11 @@
 #include "client/reconcile/cost_fetch.h"
 #include "client/reconcile/findings.h"
 #include "client/reconcile/focus_files.h"
+#include "client/reconcile/invoice.h"
 #include "client/reconcile/recorded_fetch.h"
 
-#define RECONCILE_LAG_MS BILLED_DAY_MS /* Vendors' figures lag by hours. */
+#define RECONCILE_ALIKE_PARTS 20            /* Amounts within one such part may be the same bill. */
+#define RECONCILE_LAG_MS      BILLED_DAY_MS /* Vendors' figures lag by hours. */
 
 struct reconcile {
     struct cli *cli;
@@ -50,7 +54,7 @@ static int reconcile_check_pairs(const struct reconcile *r)
         {OPT_REPLACE, OPT_CLOSE, true},  {OPT_FORCE, OPT_CLOSE, true},
         {OPT_CLOSE, OPT_MONTH, true},    {OPT_SERVICE, OPT_FILE, true},
         {OPT_DECIMAL, OPT_FILE, true},   {OPT_URL, OPT_FILE, false},
-        {OPT_KEY_FILE, OPT_FILE, false},
+        {OPT_KEY_FILE, OPT_FILE, false}, {OPT_LINES, OPT_TOTAL, true},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(pairs); i++) {
@@ -78,13 +82,6 @@ static int reconcile_check_values(struct reconcile *r)
     if (reconcile_has(r, OPT_DECIMAL) && !slice_eq(decimal, SLICE("point")) &&
         !slice_eq(decimal, SLICE("comma"))) {
         return cli_fail(CLI_USAGE, "--decimal is point or comma");
-    }
-    r->options.has_total = reconcile_has(r, OPT_TOTAL);
-    rest = reconcile_opt(r, OPT_TOTAL);
-    rest.n -= slice_ends(rest, SLICE("usd")) ? strlen("usd") : 0;
-    if (r->options.has_total && (exact_read(rest, EXACT_DECIMALS, &r->options.total_pusd) != 0 ||
-                                 r->options.total_pusd % EXACT_CENT != 0)) {
-        return cli_fail(CLI_USAGE, "--total takes dollars and cents, such as 18402.11");
     }
     return CLI_OK;
 }
@@ -211,11 +208,21 @@ static int reconcile_read_bill(struct reconcile *r)
                                          .marks = FOCUS_BILL_POINT | FOCUS_BILL_COMMA};
 
     if (!reconcile_has(r, OPT_FILE)) {
+        const char *key = api != NULL ? getenv(api->key_env) : NULL;
+
+        r->bill.is_total_only = r->options.is_additional ||
+                                (r->options.has_total && !reconcile_has(r, OPT_URL) &&
+                                 !reconcile_has(r, OPT_KEY_FILE) &&
+                                 !reconcile_has(r, OPT_PROJECT) && (key == NULL || key[0] == 0));
+        if (r->bill.is_total_only) {
+            return CLI_OK;
+        }
         return api != NULL
                    ? cost_fetch(r->cli, api, &r->bill)
                    : cli_fail(CLI_USAGE,
-                              "only OpenAI and Anthropic have a cost API that is read; pass a "
-                              "FOCUS file with -f, or --vendor if it is one of them");
+                              "only OpenAI and Anthropic have a cost API that is read; pass the "
+                              "invoice's --total, a FOCUS file with -f, or --vendor if it is one "
+                              "of them");
     }
     if (reconcile_has(r, OPT_SERVICE)) {
         options.services = reconcile_opt(r, OPT_SERVICE);
@@ -266,11 +273,13 @@ static void reconcile_add_notes(struct reconcile *r)
     yyjson_val *invoice = recorded_fetch_invoice(reconcile_books(r), r->providers);
     char usd[AMOUNT_TEXT_BYTES];
 
-    if (r->bill.items.n_live == 0) {
+    if (r->bill.is_total_only) {
+        billed_note(&r->bill, "Only the total is booked, without the vendor's figures by model.");
+    } else if (r->bill.items.n_live == 0) {
         billed_note(&r->bill,
                     "The vendor reports no charges at all. Check the account and --project.");
     }
-    if (r->options.settled_ms < r->bill.end_ms) {
+    if (r->options.settled_ms < r->bill.end_ms && !r->bill.is_total_only) {
         billed_note(&r->bill,
                     "The vendor's figures can change until a day after the month has ended.");
     }
@@ -285,6 +294,14 @@ static void reconcile_add_notes(struct reconcile *r)
                         "Outside traffic is shared by use. --team charges it to one team.");
         }
     }
+    if (!reconcile_has(r, OPT_ASSIGN) &&
+        (reconcile_has_line(r, VARIANCE_PURCHASE) || reconcile_has_line(r, VARIANCE_TAX) ||
+         reconcile_has_line(r, VARIANCE_CREDIT))) {
+        billed_note(&r->bill, "Purchases, tax and credits go to no team. --assign changes that.");
+    }
+    if (r->options.is_additional) {
+        billed_note(&r->bill, "This is a further invoice, so all of it is added to the cost.");
+    }
     if (invoice != NULL) {
         billed_note(
             &r->bill,
@@ -292,6 +309,39 @@ static void reconcile_add_notes(struct reconcile *r)
                          cli_text(invoice, "invoice_id", ""),
                          exact_cents(recorded_fetch_usd(invoice, "amount_usd"), false, usd)));
     }
+}
+
+static yyjson_val *reconcile_invoices(const struct reconcile *r)
+{
+    return yyjson_obj_get(reconcile_books(r), "invoices");
+}
+
+/* Returns the providers' invoice that --invoice names, or NULL if it is new. */
+static yyjson_val *reconcile_booked(const struct reconcile *r)
+{
+    yyjson_val *invoice;
+    size_t i, n;
+
+    yyjson_arr_foreach(reconcile_invoices(r), i, n, invoice)
+    {
+        if (recorded_fetch_stands(invoice, r->providers) &&
+            slice_eq(slice_str(cli_text(invoice, "invoice_id", "")),
+                     reconcile_opt(r, OPT_INVOICE))) {
+            return invoice;
+        }
+    }
+    return NULL;
+}
+
+/* A cost API reports the whole month, so by itself it is never a further invoice. */
+static bool reconcile_is_additional(const struct reconcile *r)
+{
+    if (reconcile_booked(r) != NULL) {
+        return yyjson_is_true(yyjson_obj_get(reconcile_booked(r), "additional"));
+    }
+    return reconcile_has(r, OPT_CLOSE) && !reconcile_has(r, OPT_REPLACE) &&
+           (reconcile_has(r, OPT_FILE) || r->options.has_total) &&
+           recorded_fetch_invoice(reconcile_books(r), r->providers) != NULL;
 }
 
 static int reconcile_compare(struct reconcile *r)
@@ -302,7 +352,9 @@ static int reconcile_compare(struct reconcile *r)
     rc = rc != CLI_OK ? rc : cli_get(r->cli, path, &r->books);
     rc = rc != CLI_OK ? rc : reconcile_check_providers(r);
     rc = rc != CLI_OK || !reconcile_has(r, OPT_TEAM) ? rc : reconcile_check_team(r);
+    r->options.is_additional = reconcile_is_additional(r);
     rc = rc != CLI_OK ? rc : reconcile_read_bill(r);
+    rc = rc != CLI_OK ? rc : invoice_finish(r->cli, &r->bill, &r->options);
     rc = rc != CLI_OK ? rc
                       : recorded_fetch(r->cli, reconcile_books(r), r->providers, &r->bill,
                                        r->now_ms, &r->ledger);
@@ -315,13 +367,43 @@ static int reconcile_compare(struct reconcile *r)
 
 /* --- closing --- */
 
+/* Returns why a new id may be a mistake, or NULL. */
+static const char *reconcile_doubt_id(const struct reconcile *r)
+{
+    const i128 billed = r->variance.billed_pusd;
+    yyjson_val *invoice;
+    size_t i, n;
+
+    yyjson_arr_foreach(reconcile_invoices(r), i, n, invoice)
+    {
+        if (!recorded_fetch_stands(invoice, r->providers)) {
+            continue;
+        }
+        if (r->options.is_additional &&
+            exact_abs(recorded_fetch_usd(invoice, "amount_usd") - billed) <=
+                exact_abs(billed) / RECONCILE_ALIKE_PARTS) {
+            return "an invoice of about this amount is booked already; pass --replace if this one "
+                   "corrects it";
+        }
+        if (reconcile_has(r, OPT_REPLACE) &&
+            yyjson_is_true(yyjson_obj_get(invoice, "additional"))) {
+            return "these providers have several invoices, and a new id would replace the first; "
+                   "pass the id of the wrong one";
+        }
+    }
+    return NULL;
+}
+
 /* Returns why the figures may not be those of the invoice, or NULL. */
 static const char *reconcile_doubt(const struct reconcile *r)
 {
     if (reconcile_has(r, OPT_FORCE)) {
         return NULL;
     }
-    if (r->options.settled_ms < r->bill.end_ms) {
+    if (reconcile_booked(r) == NULL && reconcile_doubt_id(r) != NULL) {
+        return reconcile_doubt_id(r);
+    }
+    if (r->options.settled_ms < r->bill.end_ms && !r->bill.is_total_only) {
         return "the vendor's figures can change until a day after the month has ended; try again "
                "then";
     }
@@ -406,8 +488,10 @@ static bool reconcile_agrees(const struct reconcile *r, yyjson_val *invoice)
 
 static int reconcile_report(struct reconcile *r)
 {
+    const char *api = r->bill.is_total_only ? "total" : r->vendor;
     const struct findings f = {.month = r->month,
-                               .source = reconcile_has(r, OPT_FILE) ? "focus" : r->vendor,
+                               .source = reconcile_has(r, OPT_FILE) ? "focus" : api,
+                               .is_additional = r->options.is_additional,
                                .providers = r->providers,
                                .bill = &r->bill,
                                .ledger = &r->ledger,
@@ -457,7 +541,8 @@ int cmd_reconcile(struct cli *cli)
     if (rc != CLI_OK) {
         return rc;
     }
-    rc = reconcile_compare(&r);
+    rc = invoice_begin(cli, &r.bill, &r.options);
+    rc = rc != CLI_OK ? rc : reconcile_compare(&r);
     rc = rc != CLI_OK ? rc : reconcile_report(&r);
     yyjson_doc_free(r.books);
     yyjson_doc_free(r.listed);

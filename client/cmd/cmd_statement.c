@@ -30,6 +30,7 @@ static const struct table_column month_provider_columns[] = {
 static const struct table_column month_invoice_columns[] = {
     {"invoice_id", "INVOICE", false},  {"providers", "PROVIDERS", false},
     {"amount_usd", "USD", true},       {"corrections_usd", "CORRECTIONS", true},
+    {"currency", "CURRENCY", false},   {"total", "TOTAL", true},
     {"booked_in", "BOOKED IN", false}, {"closed_by", "BY", false},
     {"closed_at", "AT", false},        {"replaced", "REPLACED", false},
 };

@@ -1,5 +1,7 @@
 #include "client/reconcile/billed.h"
 
+#include <ctype.h>
+
 #include "base/buf.h"
 #include "base/check.h"
 
@@ -16,6 +18,36 @@ void billed_deinit(struct billed *b)
 {
     strmap_deinit(&b->items);
     arena_deinit(&b->arena);
+}
+
+enum billed_category billed_category_of(struct slice name)
+{
+    static const char *const names[BILLED_CATEGORIES] = {"", "purchase", "tax", "credit"};
+    enum billed_category c = BILLED_CREDIT;
+
+    while (c > BILLED_USE && !slice_ieq(name, slice_str(names[c]))) {
+        c--;
+    }
+    return c;
+}
+
+bool billed_set_currency(struct billed *b, struct slice code)
+{
+    bool is_code = code.n == sizeof b->currency - 1;
+
+    for (size_t i = 0; is_code && i < code.n; i++) {
+        is_code = isalpha((uint8_t)code.p[i]);
+        b->currency[i] = (char)toupper((uint8_t)code.p[i]);
+    }
+    if (!is_code || slice_ieq(code, SLICE("USD"))) {
+        b->currency[0] = 0;
+    }
+    return is_code;
+}
+
+i128 billed_to_pusd(const struct billed *b, i128 amount)
+{
+    return b->currency[0] != 0 ? exact_scale(amount, b->rate, BILLED_RATE_ONE) : amount;
 }
 
 unsigned billed_day(const struct billed *b, int64_t ms)
@@ -38,9 +70,9 @@ static struct slice billed_shorten(struct slice name)
 
 static struct billed_item *billed_find(struct billed *b, const struct billed_item *like)
 {
-    char key[4 + 2 * BILLED_NAME_BYTES_MAX] = {(char)like->day, (char)like->tier, (char)like->kind,
-                                               (char)like->model.n};
-    const char *end = slice_put(slice_put(key + 4, like->model), like->api_key);
+    char key[5 + 2 * BILLED_NAME_BYTES_MAX] = {(char)like->day, (char)like->tier, (char)like->kind,
+                                               (char)like->category, (char)like->model.n};
+    const char *end = slice_put(slice_put(key + 5, like->model), like->api_key);
     const struct slice id = slice_of(key, (size_t)(end - key));
     struct billed_item *item = strmap_get(&b->items, id);
 
@@ -61,7 +93,7 @@ int billed_add(struct billed *b, const struct billed_item *item, struct errmsg *
     ASSERT(item->day < BILLED_DAYS);
     like.model = billed_shorten(item->model);
     like.api_key = billed_shorten(item->api_key);
-    if (item->pusd < 0 || item->tokens < 0) {
+    if (item->pusd < 0 || item->tokens < 0 || item->category != BILLED_USE) {
         like.kind = SKU_EXTRA;
     }
     like.tokens = like.kind < SKU_TOKEN_KINDS ? item->tokens : 0;

@@ -39,6 +39,9 @@ static const char *corrections_note(const struct corrections *c, const struct va
         [VARIANCE_PENDING] = "Usage that was not billed",
         [VARIANCE_PERIOD] = "Usage in another billing period",
         [VARIANCE_OTHER] = "Other charges of the vendor",
+        [VARIANCE_PURCHASE] = "Prepayments, less the use that draws on them",
+        [VARIANCE_TAX] = "As on the invoice",
+        [VARIANCE_CREDIT] = "As on the invoice",
         [VARIANCE_UNEXPLAINED] = "Unexplained difference",
         [VARIANCE_ROUNDING] = "Fractions of cents",
     };
@@ -54,13 +57,13 @@ static void corrections_add(struct corrections *c, struct correction one)
     if (c->detail != CORRECTIONS_BY_LINE) {
         one.model = one.provider = SLICE("");
     }
-    if (c->detail == CORRECTIONS_BY_TEAM) {
+    if (c->detail == CORRECTIONS_BY_TEAM && billed_category_of(slice_str(one.kind)) == BILLED_USE) {
         one.kind = "other";
         one.note = "All differences to the invoice";
     }
     buf_init(&key, CORRECTIONS_KEY_BYTES);
-    buf_printf(&key, "%s\n%.*s\n%.*s\n%.*s", one.note, SLICE_FMT(one.team), SLICE_FMT(one.provider),
-               SLICE_FMT(one.model));
+    buf_printf(&key, "%s\n%s\n%.*s\n%.*s\n%.*s", one.kind, one.note, SLICE_FMT(one.team),
+               SLICE_FMT(one.provider), SLICE_FMT(one.model));
     sum = strmap_get(&c->merged, buf_slice(&key));
     if (sum != NULL) {
         sum->pusd += one.pusd;

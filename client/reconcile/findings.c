@@ -74,6 +74,17 @@ static void findings_corrections(struct jsonw *w, const struct findings *f)
     jsonw_arr_end(w);
 }
 
+static void findings_currency(struct jsonw *w, const struct billed *bill)
+{
+    char text[AMOUNT_TEXT_BYTES];
+
+    if (bill->currency[0] != 0 && bill->rate > 0) {
+        jsonw_kstr(w, "currency", bill->currency);
+        findings_usd(w, "total", exact_round(bill->foreign_total, EXACT_CENT));
+        jsonw_kstr(w, "rate", amount_text(bill->rate, BILLED_RATE_DECIMALS, text));
+    }
+}
+
 void findings_add_invoice(struct buf *out, const struct findings *f, const char *id, bool replace)
 {
     struct jsonw w;
@@ -81,7 +92,11 @@ void findings_add_invoice(struct buf *out, const struct findings *f, const char 
     jsonw_init_obj(&w, out);
     jsonw_kstr(&w, "invoice_id", id);
     findings_providers(&w, f);
-    jsonw_kbool(&w, "recovered", f->ledger->presumed_pusd != 0);
+    jsonw_kbool(&w, "recovered", f->ledger->presumed_pusd != 0 && !f->is_additional);
+    if (f->is_additional) {
+        jsonw_kbool(&w, "additional", true);
+    }
+    findings_currency(&w, f->bill);
     jsonw_kbool(&w, "replace", replace);
     findings_usd(&w, "amount_usd", f->variance->billed_pusd);
     findings_usd(&w, "ledger_usd", f->variance->ledger_pusd);
@@ -128,6 +143,7 @@ void findings_add_json(struct jsonw *w, const struct findings *f)
     jsonw_kstr(w, "billed_from", time);
     civil_text(f->bill->end_ms, time);
     jsonw_kstr(w, "billed_until", time);
+    findings_currency(w, f->bill);
     findings_usd(w, "billed_usd", v->billed_pusd);
     findings_usd(w, "ledger_usd", v->ledger_pusd);
     findings_usd(w, "difference_usd", v->billed_pusd - v->ledger_pusd);

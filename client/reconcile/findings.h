@@ -12,6 +12,7 @@ struct findings {
     const struct recorded *ledger;
     const struct variance *variance;
     const struct correction *corrections;
+    bool is_additional;
 };
 
 /* Writes the members of the report into the open object. */

@@ -23,12 +23,25 @@ enum focus_bill_use {
     FOCUS_BILL_USES,
 };
 
+enum focus_bill_number {
+    FOCUS_BILL_BILLED,
+    FOCUS_BILL_EFFECTIVE,
+    FOCUS_BILL_BILLED_USD, /* These two are read only in place of a rate. */
+    FOCUS_BILL_EFFECTIVE_USD,
+    FOCUS_BILL_TOKENS,
+    FOCUS_BILL_NUMBERS,
+};
+static const enum focus_row_column focus_bill_columns[FOCUS_BILL_NUMBERS] = {
+    FOCUS_ROW_COST, FOCUS_ROW_EFFECTIVE, FOCUS_ROW_COST_USD, FOCUS_ROW_EFFECTIVE_USD,
+    FOCUS_ROW_QUANTITY};
+
 /* A row's numbers for each decimal mark. */
 struct focus_bill_charge {
     struct focus_bill_charge *next;
     enum focus_bill_use use;
     struct billed_item item;
-    i128 pusd[2], tokens[2];
+    i128 numbers[FOCUS_BILL_NUMBERS][2];
+    bool has_effective, is_purchase;
 };
 
 struct focus_bill_file {
@@ -104,12 +117,28 @@ void focus_bill_free(struct focus_bill *f)
 
 /* --- numbers --- */
 
+/* Returns a cell without the sign or code of a currency other than the dollar. */
+static struct slice focus_bill_bare(const struct csv_stream_row *row, enum focus_row_column column)
+{
+    const struct slice code = row->cells[FOCUS_ROW_CURRENCY];
+    const struct slice signs[] = {code, SLICE("€"), SLICE("£"), SLICE("¥"), SLICE("₹")};
+    struct slice text = focus_row_cell(row, column);
+
+    for (size_t i = 0; i < ARRAY_LEN(signs) && !slice_ieq(code, SLICE("USD")); i++) {
+        if (slice_starts(text, signs[i])) {
+            text = slice_of(text.p + signs[i].n, text.n - signs[i].n);
+        }
+        text.n -= slice_ends(text, signs[i]) ? signs[i].n : 0;
+    }
+    return text;
+}
+
 /* Reads a cell with each decimal mark that is still possible, and rules out those that fail. */
 static int focus_bill_number(struct focus_bill *f, const struct csv_stream_row *row,
                              enum focus_row_column column, int decimals, i128 ret[2],
                              struct errmsg *err)
 {
-    const struct slice text = focus_row_cell(row, column);
+    const struct slice text = focus_bill_bare(row, column);
     unsigned fitting = 0;
 
     ret[TYPED_POINT] = ret[TYPED_COMMA] = 0;
@@ -136,16 +165,47 @@ static int focus_bill_number(struct focus_bill *f, const struct csv_stream_row *
     return focus_row_refuse(row, column, "is not a number", err);
 }
 
+/* Use counts by its effective cost. What is billed beyond or below that belongs to a purchase: the
+ * prepayment that it is, or the one that it draws on. */
+static int focus_bill_add(struct focus_bill *f, const struct focus_bill_charge *c,
+                          struct billed_item item, i128 effective, struct errmsg *err)
+{
+    struct billed_item rest = {.model = SLICE("Purchase"),
+                               .api_key = SLICE(""),
+                               .day = item.day,
+                               .category = BILLED_PURCHASE};
+    int rv;
+
+    /* Some exports leave 0 where they do not amortize. */
+    if (c->has_effective && item.kind != SKU_EXTRA && (effective != 0 || c->is_purchase)) {
+        rest.pusd = item.pusd - effective;
+        rest.model = c->is_purchase ? rest.model : SLICE("Use that a purchase has paid for");
+        item.pusd = effective;
+    }
+    rv = billed_add(f->bill, &item, err);
+    return rv != 0 ? rv : billed_add(f->bill, &rest, err);
+}
+
 static int focus_bill_count(struct focus_bill *f, const struct focus_bill_charge *c,
                             struct errmsg *err)
 {
     const enum typed_mark mark = f->marks == FOCUS_BILL_COMMA ? TYPED_COMMA : TYPED_POINT;
+    struct billed *bill = f->bill;
+    const bool has_usd = bill->currency[0] != 0 && bill->rate == 0;
     struct billed_item item = c->item;
 
-    item.pusd = c->pusd[mark];
-    item.tokens = c->tokens[mark];
-    f->pusd[c->use] += item.pusd;
-    return c->use == FOCUS_BILL_USED ? billed_add(f->bill, &item, err) : 0;
+    item.tokens = c->numbers[FOCUS_BILL_TOKENS][mark];
+    item.pusd = c->numbers[FOCUS_BILL_BILLED][mark];
+    if (c->use != FOCUS_BILL_USED) {
+        f->pusd[c->use] += item.pusd;
+        return 0;
+    }
+    bill->foreign_total += item.pusd;
+    item.pusd = has_usd ? c->numbers[FOCUS_BILL_BILLED_USD][mark] : billed_to_pusd(bill, item.pusd);
+    return focus_bill_add(f, c, item,
+                          has_usd ? c->numbers[FOCUS_BILL_EFFECTIVE_USD][mark]
+                                  : billed_to_pusd(bill, c->numbers[FOCUS_BILL_EFFECTIVE][mark]),
+                          err);
 }
 
 /* Counts the rows that have waited. With commas between the columns, the file is as FOCUS defines
@@ -171,19 +231,25 @@ static int focus_bill_release(struct focus_bill *f, struct errmsg *err)
 static int focus_bill_settle(struct focus_bill *f, const struct csv_stream_row *row,
                              struct focus_bill_charge *c, struct errmsg *err)
 {
-    const enum focus_row_column column =
-        c->pusd[0] != c->pusd[1] ? FOCUS_ROW_COST : FOCUS_ROW_QUANTITY;
-    const struct slice text = row->cells[column];
+    enum focus_row_column column;
+    struct slice text;
+    size_t i = 0;
     int rv;
 
     if (f->marks != (FOCUS_BILL_POINT | FOCUS_BILL_COMMA)) {
         rv = focus_bill_release(f, err);
         return rv != 0 ? rv : focus_bill_count(f, c, err);
     }
-    if (c->pusd[0] == c->pusd[1] && c->tokens[0] == c->tokens[1]) {
+    while (i < FOCUS_BILL_NUMBERS && c->numbers[i][TYPED_POINT] == c->numbers[i][TYPED_COMMA]) {
+        i++;
+    }
+    if (i == FOCUS_BILL_NUMBERS) {
         return focus_bill_count(f, c, err);
     }
-    if (f->doubt.text[0] == 0 && (f->stream.separator != ',' || slice_find(text, ',') < text.n)) {
+    column = focus_bill_columns[i];
+    text = row->cells[column];
+    if (f->doubt.text[0] == 0 &&
+        (f->stream.reader.separator != ',' || slice_find(text, ',') < text.n)) {
         (void)focus_row_refuse(row, column,
                                "may have a decimal mark or a thousands separator; pass --decimal "
                                "point or --decimal comma",
@@ -248,16 +314,65 @@ static int focus_bill_check_overlap(struct focus_bill *f, const struct csv_strea
     return 0;
 }
 
+/* The first row names the currency, unless the user has. */
+static int focus_bill_currency(struct focus_bill *f, const struct csv_stream_row *row,
+                               struct errmsg *err)
+{
+    const struct slice code = row->cells[FOCUS_ROW_CURRENCY];
+    struct billed *bill = f->bill;
+
+    if (f->n_rows[FOCUS_BILL_USED] == 1 && bill->currency[0] == 0 &&
+        !billed_set_currency(bill, code)) {
+        return focus_row_refuse(row, FOCUS_ROW_CURRENCY, "is not a code such as USD", err);
+    }
+    if (!slice_ieq(code, slice_str(bill->currency[0] != 0 ? bill->currency : "USD"))) {
+        return focus_row_refuse(row, FOCUS_ROW_CURRENCY,
+                                "differs from --currency or from earlier rows; an invoice has one "
+                                "currency, so choose its rows with --project",
+                                err);
+    }
+    return 0;
+}
+
+static int focus_bill_amounts(struct focus_bill *f, const struct csv_stream_row *row,
+                              struct focus_bill_charge *c, struct errmsg *err)
+{
+    int rv = focus_bill_currency(f, row, err);
+    const bool needs_usd = f->bill->currency[0] != 0 && f->bill->rate == 0;
+    const size_t last = needs_usd ? FOCUS_BILL_EFFECTIVE_USD : FOCUS_BILL_EFFECTIVE;
+
+    c->is_purchase = billed_category_of(row->cells[FOCUS_ROW_CATEGORY]) == BILLED_PURCHASE;
+    c->has_effective = focus_row_cell(row, FOCUS_ROW_EFFECTIVE).n > 0;
+    if (rv == 0 && needs_usd && focus_row_cell(row, FOCUS_ROW_COST_USD).n == 0) {
+        return focus_row_refuse(row, FOCUS_ROW_CURRENCY,
+                                "is not USD; pass --rate with the dollars for one unit of it", err);
+    }
+    for (size_t i = FOCUS_BILL_EFFECTIVE; rv == 0 && i <= last; i++) {
+        rv = focus_bill_number(f, row, focus_bill_columns[i], EXACT_DECIMALS, c->numbers[i], err);
+    }
+    if (rv == 0 && needs_usd && c->has_effective &&
+        focus_row_cell(row, FOCUS_ROW_EFFECTIVE_USD).n == 0) {
+        c->has_effective = false;
+        if (!slice_eq(row->cells[FOCUS_ROW_EFFECTIVE], row->cells[FOCUS_ROW_COST])) {
+            return focus_row_refuse(row, FOCUS_ROW_EFFECTIVE, "has no amount in USD; pass --rate",
+                                    err);
+        }
+    }
+    return rv;
+}
+
 static int focus_bill_describe(struct focus_bill *f, const struct csv_stream_row *row,
                                const struct focus_row_times *t, struct arena *scratch,
                                struct focus_bill_charge *c, struct errmsg *err)
 {
     const uint32_t block = focus_row_describe(row, scratch, &c->item);
+    const i128 *billed = c->numbers[FOCUS_BILL_BILLED],
+               *effective = c->numbers[FOCUS_BILL_EFFECTIVE];
+    i128 *tokens = c->numbers[FOCUS_BILL_TOKENS];
     struct billed *bill = f->bill;
 
-    if (!slice_ieq(row->cells[FOCUS_ROW_CURRENCY], SLICE("USD"))) {
-        return focus_row_refuse(row, FOCUS_ROW_CURRENCY,
-                                "is not USD; the ledger is in USD and has no exchange rates", err);
+    if (focus_bill_amounts(f, row, c, err) != 0) {
+        return Q_EPROTO;
     }
     if (f->n_rows[FOCUS_BILL_USED] == 1) {
         bill->start_ms = t->period_start_ms;
@@ -280,15 +395,17 @@ static int focus_bill_describe(struct focus_bill *f, const struct csv_stream_row
                            (block == 0 || focus_row_cell(row, FOCUS_ROW_QUANTITY).n == 0);
     /* Other quantities do not matter, and some are huge, such as byte-seconds. */
     if (c->item.kind < SKU_TOKEN_KINDS &&
-        focus_bill_number(f, row, FOCUS_ROW_QUANTITY, FOCUS_BILL_QUANTITY_DECIMALS, c->tokens,
-                          err) != 0) {
+        focus_bill_number(f, row, FOCUS_ROW_QUANTITY, FOCUS_BILL_QUANTITY_DECIMALS, tokens, err) !=
+            0) {
         return Q_EPROTO;
     }
-    for (size_t mark = 0; mark < ARRAY_LEN(c->tokens); mark++) {
-        c->tokens[mark] = exact_round(c->tokens[mark] * block, FOCUS_BILL_QUANTITY_UNIT) /
-                          FOCUS_BILL_QUANTITY_UNIT;
+    for (size_t mark = 0; mark <= TYPED_COMMA; mark++) {
+        tokens[mark] =
+            exact_round(tokens[mark] * block, FOCUS_BILL_QUANTITY_UNIT) / FOCUS_BILL_QUANTITY_UNIT;
     }
-    return c->pusd[0] != 0 || c->pusd[1] != 0 ? focus_bill_check_overlap(f, row, err) : 0;
+    return (billed[0] | billed[1] | effective[0] | effective[1]) != 0
+               ? focus_bill_check_overlap(f, row, err)
+               : 0;
 }
 
 static bool focus_bill_is_charge(const struct csv_stream_row *row)
@@ -324,7 +441,9 @@ static int focus_bill_on_row(void *arg, const struct csv_stream_row *row, struct
         return 0;
     }
     rv = focus_row_times(row, &t, err);
-    rv = rv != 0 ? rv : focus_bill_number(f, row, FOCUS_ROW_COST, EXACT_DECIMALS, c.pusd, err);
+    rv = rv != 0 ? rv
+                 : focus_bill_number(f, row, FOCUS_ROW_COST, EXACT_DECIMALS,
+                                     c.numbers[FOCUS_BILL_BILLED], err);
     if (rv != 0) {
         return rv;
     }
@@ -344,7 +463,7 @@ static int focus_bill_on_row(void *arg, const struct csv_stream_row *row, struct
     if (c.use == FOCUS_BILL_USED) {
         rv = focus_bill_describe(f, row, &t, &scratch, &c, err);
     } else if (!slice_ieq(row->cells[FOCUS_ROW_CURRENCY], SLICE("USD"))) {
-        c.pusd[TYPED_POINT] = c.pusd[TYPED_COMMA] = 0;
+        memset(c.numbers, 0, sizeof c.numbers);
     }
     rv = rv != 0 ? rv : focus_bill_settle(f, row, &c, err);
     arena_deinit(&scratch);

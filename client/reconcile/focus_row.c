@@ -3,6 +3,7 @@
 #include <ctype.h>
 
 #include "base/clock.h"
+#include "base/json.h"
 #include "base/split.h"
 #include "client/reconcile/typed.h"
 
@@ -226,6 +227,20 @@ static uint32_t focus_row_block(const struct csv_stream_row *row, bool is_market
     return sku_block_of(unit);
 }
 
+/* Returns the model if the row names it apart from its meter, as newer files and our own do. */
+static struct slice focus_row_model(const struct csv_stream_row *row, struct arena *arena)
+{
+    const struct slice details = row->cells[FOCUS_ROW_PRICE_DETAILS];
+    struct slice model = focus_row_cell(row, FOCUS_ROW_MODEL);
+    yyjson_doc *doc;
+
+    if (model.n == 0 && details.n > 0 && json_parse_loose(details, &doc) == 0) {
+        model = arena_slice(arena, json_slice(yyjson_obj_get(yyjson_doc_get_root(doc), "ModelId")));
+        yyjson_doc_free(doc);
+    }
+    return model;
+}
+
 uint32_t focus_row_describe(const struct csv_stream_row *row, struct arena *arena,
                             struct billed_item *ret)
 {
@@ -233,13 +248,14 @@ uint32_t focus_row_describe(const struct csv_stream_row *row, struct arena *aren
                        offer = focus_row_cell(row, FOCUS_ROW_METER_SUBCATEGORY);
     const bool is_marketplace =
         slice_ends(row->cells[FOCUS_ROW_SERVICE], SLICE(FOCUS_ROW_MARKETPLACE));
-    struct slice service = row->cells[FOCUS_ROW_SERVICE], meter;
+    struct slice service = row->cells[FOCUS_ROW_SERVICE], meter, model;
 
     meter = focus_row_without_region(row, focus_row_meter(row, &ret->kind));
     /* A reservation of capacity is a purchase, and its hours then cost nothing. */
     if (category.n > 0 && !slice_ieq(category, SLICE("Usage")) &&
         !(slice_ieq(category, SLICE("Purchase")) && sku_is_capacity(meter))) {
         ret->kind = SKU_EXTRA;
+        ret->category = billed_category_of(category);
         ret->model = category;
         return 0;
     }
@@ -250,8 +266,18 @@ uint32_t focus_row_describe(const struct csv_stream_row *row, struct arena *aren
     }
     service.n -= is_marketplace ? strlen(FOCUS_ROW_MARKETPLACE) : 0;
     ret->tier = sku_tier_of(meter);
+    model = focus_row_model(row, arena);
     if (sku_is_capacity(meter)) {
         ret->model = SLICE(SKU_CAPACITY);
+    } else if (model.n > 0) {
+        const struct slice unit = row->cells[FOCUS_ROW_UNIT];
+
+        ret->model = model;
+        if (slice_eq(meter, model) || ret->kind == SKU_OTHER) {
+            /* Tokens of all kinds together cannot be compared by their number. */
+            ret->kind = slice_ieq(unit, SLICE("Tokens")) ? SKU_INPUT : SKU_OTHER;
+            return 0;
+        }
     } else if (is_marketplace) {
         ret->kind =
             ret->kind == SKU_TOOL ? SKU_OTHER : ret->kind; /* A reranker's "search units". */

@@ -30,7 +30,12 @@
     X(CATEGORY, "ChargeCategory")                 \
     X(CLASS, "ChargeClass")                       \
     X(QUANTITY, "ConsumedQuantity")               \
-    X(UNIT, "ConsumedUnit")
+    X(UNIT, "ConsumedUnit")                       \
+    X(EFFECTIVE, "EffectiveCost")                 \
+    X(COST_USD, "x_BilledCostInUsd")              \
+    X(EFFECTIVE_USD, "x_EffectiveCostInUsd")      \
+    X(PRICE_DETAILS, "SkuPriceDetails")           \
+    X(MODEL, "x_Model")
 #define FOCUS_ROW_REQUIRED 6
 
 enum focus_row_column {
@@ -57,8 +62,8 @@ int focus_row_times(const struct csv_stream_row *row, struct focus_row_times *re
 /* Whether the row belongs to one of the @services or @projects of struct focus_bill_options. */
 bool focus_row_has_service(const struct csv_stream_row *row, struct slice services);
 bool focus_row_has_project(const struct csv_stream_row *row, struct slice projects);
-/* Sets the model, tier and kind of @ret, with texts in the row or in @arena. Returns the number of
- * tokens in one unit of the row's quantity, or 0 if that is not known. */
+/* Sets the model, tier, kind and category of @ret, with texts in the row or in @arena. Returns
+ * the number of tokens in one unit of the row's quantity, or 0 if that is not known. */
 uint32_t focus_row_describe(const struct csv_stream_row *row, struct arena *arena,
                             struct billed_item *ret);
 

@@ -43,19 +43,30 @@ bool recorded_fetch_lists(struct slice providers, struct slice name)
     return false;
 }
 
+bool recorded_fetch_stands(yyjson_val *invoice, struct slice providers)
+{
+    yyjson_val *name;
+    size_t i, n;
+
+    yyjson_arr_foreach(yyjson_obj_get(invoice, "providers"), i, n, name)
+    {
+        if (recorded_fetch_lists(providers, json_slice(name))) {
+            return !yyjson_is_true(yyjson_obj_get(invoice, "replaced"));
+        }
+    }
+    return false;
+}
+
 yyjson_val *recorded_fetch_invoice(yyjson_val *month, struct slice providers)
 {
-    yyjson_val *invoice, *name;
-    size_t i, n, k, m;
+    yyjson_val *invoice;
+    size_t i, n;
 
     yyjson_arr_foreach(yyjson_obj_get(month, "invoices"), i, n, invoice)
     {
-        yyjson_arr_foreach(yyjson_obj_get(invoice, "providers"), k, m, name)
-        {
-            if (!yyjson_is_true(yyjson_obj_get(invoice, "replaced")) &&
-                recorded_fetch_lists(providers, json_slice(name))) {
-                return invoice;
-            }
+        if (recorded_fetch_stands(invoice, providers) &&
+            !yyjson_is_true(yyjson_obj_get(invoice, "additional"))) {
+            return invoice;
         }
     }
     return NULL;
@@ -305,15 +316,18 @@ int recorded_fetch(struct cli *cli, yyjson_val *month, struct slice providers, s
     struct slice rest = providers, name;
     int rc;
 
-    if (start.ms < now_ms - RECORDED_DAILY_MS) {
+    if (start.ms < now_ms - RECORDED_DAILY_MS && !bill->is_total_only) {
         return cli_fail(CLI_REFUSED,
                         "usage is kept for 13 months, so this month is too old to compare");
     }
     *ret = (struct recorded){.zone = recorded_text(&r, month, "time_zone").p,
                              .is_shifted = start_ms != bill->start_ms || end_ms != bill->end_ms};
     r.zone = start.missing_ms == 0 && bill->start_ms != start_ms ? "UTC" : ret->zone;
-    strmap_init(&r.prices);
     recorded_read_books(&r, month, providers);
+    if (bill->is_total_only) {
+        return CLI_OK;
+    }
+    strmap_init(&r.prices);
     rc = recorded_query(&r, SLICE(""), start.ms, end.ms, RECORDED_INSIDE);
     while (rc == CLI_OK && split_next_trimmed(&rest, ',', &name)) {
         rc = recorded_query(&r, name, start.ms, end.ms, RECORDED_INSIDE);

@@ -15,5 +15,7 @@ yyjson_val *recorded_fetch_invoice(yyjson_val *month, struct slice providers);
 i128 recorded_fetch_usd(yyjson_val *object, const char *key);
 /* Whether @name is among @providers. */
 bool recorded_fetch_lists(struct slice providers, struct slice name);
+/* Whether @invoice names one of the @providers, and was not replaced. */
+bool recorded_fetch_stands(yyjson_val *invoice, struct slice providers);
 
 #endif /* CLIENT_RECONCILE_RECORDED_FETCH_H_ */

@@ -112,6 +112,9 @@ enum sku_kind sku_kind_of(struct slice name)
     if (sku_has(&w, SKU_OUTPUT_WORDS)) {
         return SKU_OUTPUT;
     }
+    if (sku_find_input(&w) < w.n && sku_has(&w, "write")) {
+        return SKU_CACHE_WRITE;
+    }
     if (sku_find_input(&w) < w.n || sku_has(&w, "embedding embeddings")) {
         return SKU_INPUT;
     }

@@ -204,6 +204,26 @@ static void variance_match_rest(struct variance_work *w)
 
 /* --- lines that belong to no model of the ledger --- */
 
+/* A line for what is not compared with the ledger. */
+static struct variance_line *variance_add_charge(struct variance_work *w,
+                                                 const struct billed_item *b)
+{
+    static const enum variance_cause causes[BILLED_CATEGORIES] = {VARIANCE_OTHER, VARIANCE_PURCHASE,
+                                                                  VARIANCE_TAX, VARIANCE_CREDIT};
+    const struct slice payer = w->options->payers[b->category];
+    struct variance_line *line = variance_line(
+        w, &(struct variance_line){.cause = causes[b->category],
+                                   .detail = b->model.n > 0 ? arena_strdup(w->arena, b->model)
+                                                            : "charges without a name"});
+
+    variance_line_add(line, b->day, b->pusd);
+    if (b->category != BILLED_USE && line->shares == NULL &&
+        !slice_eq(payer, SLICE(VARIANCE_BY_USE))) {
+        variance_line_share(w, line, payer.n > 0 ? payer : SLICE(""), SLICE(""), 1);
+    }
+    return line;
+}
+
 /* The bill's other models are compared with an empty ledger, which divides them by API key. */
 static void variance_explain_unrecorded(struct variance_work *w)
 {
@@ -221,12 +241,7 @@ static void variance_explain_unrecorded(struct variance_work *w)
         } else if (item->is_foreign && b->kind == SKU_OTHER) {
             variance_line_add(variance_line_outside(w, b->model, item), b->day, b->pusd);
         } else {
-            const char *detail =
-                b->model.n > 0 ? arena_strdup(w->arena, b->model) : "charges without a name";
-
-            variance_line_add(variance_line(w, &(struct variance_line){.cause = VARIANCE_OTHER,
-                                                                       .detail = detail}),
-                              b->day, b->pusd);
+            (void)variance_add_charge(w, b);
         }
     }
 }
@@ -250,7 +265,7 @@ static void variance_explain_books(struct variance_work *w)
                                    .detail = "charged after a crash, for no known request"});
 
     for (const struct recorded_row *row = ledger->rows; row != NULL; row = row->next) {
-        if (row->place == RECORDED_INSIDE) {
+        if (row->place == RECORDED_INSIDE && !w->bill->is_total_only) {
             period->pusd += row->pusd;
             variance_line_share(w, period, row->team, row->provider, row->pusd);
         }
@@ -258,8 +273,10 @@ static void variance_explain_books(struct variance_work *w)
     for (const struct recorded_use *use = ledger->uses; use != NULL; use = use->next) {
         struct variance_line *line = use->is_late ? late : period;
 
-        line->pusd -= use->pusd;
-        variance_line_share(w, line, use->team, use->provider, -use->pusd);
+        if (use->is_late || !w->bill->is_total_only) {
+            line->pusd -= use->pusd;
+            variance_line_share(w, line, use->team, use->provider, -use->pusd);
+        }
     }
     presumed->pusd = -ledger->presumed_pusd;
     variance_line_share(w, presumed, SLICE(""), SLICE(""), 1);
@@ -284,6 +301,59 @@ static void variance_explain_total(struct variance_work *w)
         }
     }
     (void)variance_line(w, &beyond);
+}
+
+/* Without the vendor's figures, or once an earlier invoice has the ledger's use, there is nothing
+ * to compare by model. A model's charges go to its users, and the rest is one difference. */
+static void variance_explain_sums(struct variance_work *w)
+{
+    const bool is_additional = w->options->is_additional;
+    struct variance_line rest = {
+        .cause = is_additional ? VARIANCE_OTHER : VARIANCE_UNEXPLAINED,
+        .detail = is_additional ? "a further invoice" : "the invoice is known only by its total",
+        .pusd = w->options->has_total ? w->options->total_pusd - w->bill->pusd : 0};
+    const struct billed_item *b;
+    struct strmap charged; /* From a model's key to its line. */
+
+    strmap_init(&charged);
+    for (size_t i = 0; (b = billed_next(w->bill, &i)) != NULL;) {
+        struct variance_line *line = variance_add_charge(w, b);
+
+        if (b->kind < SKU_TOKEN_KINDS) {
+            (void)strmap_put(&charged, sku_key_of(b->model, w->arena), line);
+        }
+    }
+    for (const struct recorded_use *use = w->ledger->uses; use != NULL; use = use->next) {
+        struct variance_line *line = strmap_get(&charged, variance_key(w, use->model));
+
+        if (line != NULL && !use->is_late) {
+            variance_line_share(w, line, use->team, use->provider, i128_max(use->pusd, 0));
+        }
+        rest.pusd -= is_additional || use->is_late ? 0 : use->pusd;
+    }
+    strmap_deinit(&charged);
+    (void)variance_line(w, &rest);
+    if (!is_additional) {
+        variance_explain_books(w);
+    }
+}
+
+static void variance_explain_models(struct variance_work *w)
+{
+    const struct strmap_entry *e;
+
+    variance_match_rows(w);
+    variance_match_items(w);
+    variance_match_rest(w);
+    variance_keys_find(w);
+    variance_explain_unrecorded(w);
+    for (size_t i = 0; (e = strmap_next(&w->models, &i)) != NULL;) {
+        variance_model_explain(w, e->value);
+    }
+    variance_explain_books(w);
+    if (w->options->has_total) {
+        variance_explain_total(w);
+    }
 }
 
 static int variance_order(const void *a, const void *b)
@@ -337,8 +407,8 @@ void variance_explain(struct billed *bill, const struct recorded *ledger,
                               .options = options,
                               .arena = &bill->arena,
                               .n_days = billed_day(bill, bill->end_ms) + 1,
-                              .has_days = !bill->lacks_days && !ledger->has_own_days};
-    const struct strmap_entry *e;
+                              .has_days = !bill->lacks_days && !ledger->has_own_days &&
+                                          !bill->is_total_only};
 
     w.n_days_settled =
         options->settled_ms < bill->end_ms ? billed_day(bill, options->settled_ms) : w.n_days;
@@ -346,21 +416,14 @@ void variance_explain(struct billed *bill, const struct recorded *ledger,
     memcpy(w.presumed_days, ledger->presumed_days, sizeof w.presumed_days);
     strmap_init(&w.models);
     strmap_init(&w.lines);
-    variance_match_rows(&w);
-    variance_match_items(&w);
-    variance_match_rest(&w);
-    variance_keys_find(&w);
-    variance_explain_unrecorded(&w);
-    for (size_t i = 0; (e = strmap_next(&w.models, &i)) != NULL;) {
-        variance_model_explain(&w, e->value);
-    }
-    variance_explain_books(&w);
-    if (options->has_total) {
-        variance_explain_total(&w);
+    if (options->is_additional || bill->is_total_only) {
+        variance_explain_sums(&w);
+    } else {
+        variance_explain_models(&w);
     }
     *ret = (struct variance){.billed_pusd = exact_round(
                                  options->has_total ? options->total_pusd : bill->pusd, EXACT_CENT),
-                             .ledger_pusd = ledger->pusd,
+                             .ledger_pusd = options->is_additional ? 0 : ledger->pusd,
                              .has_days = w.has_days};
     variance_finish(&w, ret);
     strmap_deinit(&w.models);

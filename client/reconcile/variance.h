@@ -15,6 +15,9 @@
     X(PENDING, "pending", "other")               \
     X(PERIOD, "period", "other")                 \
     X(OTHER, "other", "other")                   \
+    X(PURCHASE, "purchase", "purchase")          \
+    X(TAX, "tax", "tax")                         \
+    X(CREDIT, "credit", "credit")                \
     X(UNEXPLAINED, "unexplained", "other")       \
     X(ROUNDING, "rounding", "other")
 
@@ -42,11 +45,16 @@ struct variance_line {
     struct variance_share *shares; /* NULL if no team has caused it. */
 };
 
+#define VARIANCE_BY_USE "*"
+
 struct variance_options {
     struct slice aliases; /* "NAME=MODEL,...": the vendor bills the ledger's NAME as MODEL. */
     int64_t settled_ms;   /* The vendor's figures are complete up to this time. */
     bool has_total;
-    i128 total_pusd; /* What the invoice says, if that is known. */
+    i128 total_pusd;    /* What the invoice says, if that is known. */
+    bool is_additional; /* An earlier invoice has the ledger's use, so all of this one is new. */
+    /* Who pays for each category but use: a team, VARIANCE_BY_USE, or "" for no team. */
+    struct slice payers[BILLED_CATEGORIES];
 };
 
 struct variance {

@@ -1,5 +1,7 @@
 // What a shop needs beside top-ups: refusals that it hears of, chargebacks, free models, dated entries and losses.
 import assert from 'node:assert/strict';
+import fs from 'node:fs';
+import path from 'node:path';
 import test from 'node:test';
 import { eventsOf } from './lib/price-feed.mjs';
 import { startShop } from './lib/shop.mjs';
@@ -67,6 +69,27 @@ test('running a shop', { timeout: 120000 }, async (t) => {
     const { current_month: month } = await c.admin('GET', 'statements?customer=eve');
     assert.deepEqual([entry.at, entry.booked_in], ['2024-01-31T23:00:00Z', month]);
     assert.equal((await post({ customer: 'eve', amount: '7', id: 'eve-2', at: '2999-01-01T00:00:00Z' })).status, 400);
+  });
+
+  await t.test('a history can be imported again, here and where it is all missing', async () => {
+    const file = path.join(c.dir, 'history.csv');
+    const history = async (budget) => (await c.ctl('credit', 'history', budget, '-o', 'csv')).out;
+    async function load(text) {
+      fs.writeFileSync(file, text);
+      const { code, out, err } = await c.ctl('credit', 'import', file);
+      assert.equal(code, 0, err);
+      return out.match(/\d+/g).map(Number);
+    }
+    await book({ type: 'charge', customer: 'eve', amount: '2', id: 'eve-3' });
+    const before = await history('wallet'), rows = before.trim().split('\n').length - 1;
+    assert.deepEqual(await load(before), [0, rows]);
+    // A copy under other ids, with two corrections as `budget resolve` writes them: without an id.
+    await c.apply({ kind: 'team', name: 'copy', spec: {} }, { kind: 'budget', name: 'copy', spec: { match: { team: 'copy' }, each: 'user', prepaid: true } });
+    const resolved = `${new Date(Date.now() + 2000).toISOString()},reversal,copy,eve,0.5,,admin,not on the bill\r\n`;
+    const copy = before.replaceAll(/,wallet,([^,]*,[^,]*),/g, ',copy,$1,copy-') + resolved.repeat(2);
+    assert.deepEqual([await load(copy), await load(copy), await load(await history('copy'))], [[rows + 2, 0], [0, rows + 2], [0, rows + 2]]);
+    assert.equal((await c.admin('GET', 'credit/accounts?budget=copy&customer=eve')).items[0].balance, '6');
+    assert.match(await history('copy'), /2024-01-31T23:00:00Z,top_up,copy,eve,7,/);
   });
 
   await t.test('a price change names the rate cards that now sell at a loss', async () => {

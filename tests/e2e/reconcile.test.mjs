@@ -125,7 +125,7 @@ test('a month with a crash, outside traffic and a wrong price', { skip }, async 
     const result = JSON.parse((await read('--month', MONTH, '--close', '--invoice', 'AWS-1', '-o', 'json')).out);
     assert.deepEqual(summary(result), [
       ['outside', 'us.anthropic.claude-sonnet-4-5-20250929-v1:0', undefined, cents(1262.25 - billed('bedrock'))],
-      ['outside', 'NovaLite', undefined, 12], ['other', undefined, undefined, 10125], ['other', undefined, undefined, -5000]]);
+      ['outside', 'NovaLite', undefined, 12], ['tax', undefined, undefined, 10125], ['credit', undefined, undefined, -5000]]);
     assert.deepEqual([result.invoice.amount_usd, result.notes[0]], ['1313.62', 'Left out 1 row of other services (2.30 USD).']);
     const paired = await read('--service', 'Amazon Bedrock', '--alias', 'us.anthropic.claude-sonnet-4-5-20250929-v1:0=Nova Lite');
     assert.match(paired.out, /billed 51\.37 USD[^]*price +us\.anthropic\S+ +11-03 +input: billed 0\.06 per million/);

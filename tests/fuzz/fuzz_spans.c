@@ -102,14 +102,14 @@ static void fuzz_table(struct slice body)
     bool last;
 
     buf_init(&field, 1u << 20);
-    while (csv_next(&rest, &field, &last) == 0) {
+    while (csv_next_by(&rest, ',', &field, &last) == 0) {
     }
     buf_init(&out, 4u << 20);
     csv_add_value(&out, CSV_QUOTED, body, false);
     csv_add_value(&out, CSV_QUOTED, body, true);
     rest = buf_slice(&out);
     for (int i = 0; i < 2 && out.n < (1u << 20); i++) {
-        ASSERT(csv_next(&rest, &field, &last) == 0 && last == (i == 1));
+        ASSERT(csv_next_by(&rest, ',', &field, &last) == 0 && last == (i == 1));
         ASSERT(slice_eq(buf_slice(&field), body));
     }
     buf_clear(&out);

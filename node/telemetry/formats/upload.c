@@ -1,15 +1,14 @@
 #include "node/telemetry/formats/upload.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 
 #include "base/check.h"
 #include "base/csv.h"
+#include "base/csv_reader.h"
 #include "base/split.h"
-#include "base/textfile.h"
 
-#define UPLOAD_ROWS_SAMPLED 20         /* The header is among these, not counting empty rows. */
-#define UPLOAD_FIRST_LINE   "line 1, " /* How the JSON parser's errors start. */
-#define UPLOAD_NO_SEPARATOR '\n'
+#define UPLOAD_FIRST_LINE "line 1, " /* How the JSON parser's errors start. */
 
 struct upload_reader {
     struct upload *table;
@@ -18,7 +17,11 @@ struct upload_reader {
     struct upload_record **end;
     struct upload_cell cells[UPLOAD_COLUMNS_MAX]; /* Of the next record. */
     size_t n_cells;
-    struct buf field, json;
+    struct buf json;
+    struct csv_reader csv;
+    size_t n_named;    /* The columns up to the last that has a name. */
+    size_t short_line; /* The first with fewer values than that. */
+    bool is_padded; /* The header has spaces around its names, so those around values are layout. */
 };
 
 static void upload_warn(struct upload_reader *r, const char *text)
@@ -60,75 +63,31 @@ static size_t upload_find(const struct upload *t, struct slice name)
 
 /* --- encodings --- */
 
-/* Returns the size of the UTF-8 character at @p, or 0 if it is invalid. */
-static size_t upload_character(const uint8_t *p, size_t left)
+static int upload_decode(struct upload_reader *r, const struct buf *file, struct slice *ret)
 {
-    static const uint32_t least[] = {0, 0, 0x80, 0x800, 0x10000};
-    const size_t n = 2u + (p[0] >= 0xe0) + (p[0] >= 0xf0);
-    uint32_t c = p[0] & (0xffu >> n);
+    struct text_decoder d;
+    struct buf plain;
+    int rv;
 
-    if (p[0] < 0x80) {
-        return 1;
+    text_decoder_init(&d);
+    buf_init(&plain, 3 * file->n + 1);
+    rv = text_decoder_feed(&d, buf_slice(file), true, &plain, r->err);
+    text_decoder_deinit(&d);
+    *ret = plain.n > 0 ? arena_slice(r->arena, buf_slice(&plain)) : SLICE("");
+    buf_deinit(&plain);
+    if (slice_starts(*ret, SLICE(CSV_BOM))) {
+        *ret = slice_of(ret->p + strlen(CSV_BOM), ret->n - strlen(CSV_BOM));
     }
-    if (p[0] < 0xc0 || n > left) {
-        return 0;
-    }
-    for (size_t i = 1; i < n; i++) {
-        if ((p[i] & 0xc0) != 0x80) {
-            return 0;
-        }
-        c = c << 6 | (p[i] & 0x3fu);
-    }
-    return c >= least[n] && c <= 0x10ffff && (c < 0xd800 || c > 0xdfff) ? n : 0;
-}
-
-static struct slice upload_from_windows_1252(struct slice text, struct arena *a)
-{
-    static const uint16_t from_0x80[32] = {
-        0x20ac, 0xfffd, 0x201a, 0x0192, 0x201e, 0x2026, 0x2020, 0x2021, 0x02c6, 0x2030, 0x0160,
-        0x2039, 0x0152, 0xfffd, 0x017d, 0xfffd, 0xfffd, 0x2018, 0x2019, 0x201c, 0x201d, 0x2022,
-        0x2013, 0x2014, 0x02dc, 0x2122, 0x0161, 0x203a, 0x0153, 0xfffd, 0x017e, 0x0178};
-    char *out = arena_alloc(a, 3 * text.n);
-    size_t n = 0;
-
-    for (size_t i = 0; i < text.n; i++) {
-        const unsigned byte = (uint8_t)text.p[i];
-        const unsigned c = byte >= 0x80 && byte < 0xa0 ? from_0x80[byte - 0x80] : byte;
-
-        if (c >= 0x800) {
-            out[n++] = (char)(0xe0 | c >> 12);
-            out[n++] = (char)(0x80 | (c >> 6 & 0x3f));
-        } else if (c >= 0x80) {
-            out[n++] = (char)(0xc0 | c >> 6);
-        }
-        out[n++] = (char)(c < 0x80 ? c : 0x80 | (c & 0x3f));
-    }
-    return slice_of(out, n);
-}
-
-static int upload_decode(struct upload_reader *r, struct buf *file, struct slice *ret)
-{
-    size_t line = 1, bad_line = 0, n_wide = 0, n;
-
-    textfile_mend(file);
-    *ret = file->n > 0 ? buf_slice(file) : SLICE("");
-    if (slice_find(*ret, 0) < ret->n) {
+    if (rv != 0 || slice_find(*ret, 0) < ret->n) {
         errmsg_set(r->err,
                    "This is not a UTF-8 text file. In a spreadsheet, save it as CSV UTF-8.");
         return Q_EINVAL;
     }
-    for (size_t at = 0; at<ret->n; at += n> 0 ? n : 1) {
-        n = upload_character((const uint8_t *)ret->p + at, ret->n - at);
-        n_wide += n > 1;
-        line += ret->p[at] == '\n';
-        bad_line = n == 0 && bad_line == 0 ? line : bad_line;
-    }
-    if (bad_line > 0 && n_wide > 0) {
-        errmsg_set(r->err, "Line %zu is not valid UTF-8. Save the file as UTF-8.", bad_line);
+    if (d.legacy_line > 0 && d.has_utf8) {
+        errmsg_set(r->err, "Line %zu is not valid UTF-8. Save the file as UTF-8.", d.legacy_line);
         return Q_EINVAL;
     }
-    if (bad_line > 0) {
-        *ret = upload_from_windows_1252(*ret, r->arena);
+    if (d.legacy_line > 0) {
         upload_warn(r, "The file is not UTF-8, so it was read as Windows-1252. If letters look "
                        "wrong, save it as UTF-8.");
     }
@@ -259,167 +218,36 @@ static int upload_read_json(struct upload_reader *r, struct slice text)
 
 /* --- CSV --- */
 
-struct upload_cursor {
-    struct slice rest;
-    char separator;
-    size_t line;
-    bool is_padded; /* The header has spaces around its names, so those around values are layout. */
-};
-
-/* Reads the next field into r->field. */
-static int upload_next(struct upload_reader *r, struct upload_cursor *at, struct slice *ret,
-                       bool *ret_last)
+/* Columns without a name, such as the index that pandas writes, get their number as one. */
+static int upload_read_header(struct upload_reader *r, const struct csv_row *row)
 {
-    size_t spaces = 0;
-    bool is_quoted;
-    int rv;
+    struct upload *t = r->table;
 
-    while (spaces < at->rest.n && at->rest.p[spaces] == ' ') {
-        spaces++;
+    if (row->n_filled > UPLOAD_COLUMNS_MAX) {
+        errmsg_set(r->err, "The file has more than %d columns.", UPLOAD_COLUMNS_MAX);
+        return Q_EINVAL;
     }
-    is_quoted = spaces < at->rest.n && at->rest.p[spaces] == '"';
-    if (is_quoted) {
-        at->rest = slice_of(at->rest.p + spaces, at->rest.n - spaces);
-    }
-    rv = csv_next_by(&at->rest, at->separator, &r->field, ret_last);
-    *ret = r->field.n > 0 ? buf_slice(&r->field) : SLICE("");
-    for (size_t i = 0; i < ret->n; i++) {
-        at->line += ret->p[i] == '\n';
-    }
-    at->line += rv == 0 && *ret_last;
-    *ret = at->is_padded && !is_quoted ? slice_trim(*ret) : *ret;
-    return rv;
-}
-
-struct upload_row {
-    struct upload_cursor start;
-    size_t width, n_filled;
-    bool has_heading;
-};
-
-/* Describes the first rows that are not empty, and returns how many there are. */
-static size_t upload_sample(struct upload_reader *r, struct upload_cursor at,
-                            struct upload_row rows[UPLOAD_ROWS_SAMPLED])
-{
-    size_t n = 0;
-
-    while (n < UPLOAD_ROWS_SAMPLED) {
-        struct upload_row row = {.start = at};
-        struct slice text;
-
-        for (bool last = false; !last; row.width++) {
-            if (upload_next(r, &at, &text, &last) != 0) {
-                return n;
-            }
-            text = slice_trim(text);
-            row.n_filled += text.n > 0;
-            row.has_heading |= text.n > 0 && r->table->is_heading(r->table->arg, text);
-        }
-        rows[n] = row;
-        n += row.n_filled > 0;
-    }
-    return n;
-}
-
-/* Returns how much the row @i looks like the header. Titles above it fill fewer cells. */
-static size_t upload_rate(const struct upload_row *rows, size_t n, size_t i)
-{
-    size_t alike = 0;
-
-    for (size_t k = 0; k < i; k++) {
-        if (rows[k].n_filled > 1 && rows[k].n_filled >= rows[i].n_filled &&
-            (rows[k].width == rows[i].width || !rows[i].has_heading)) {
-            return 0;
-        }
-    }
-    if (rows[i].has_heading) {
-        return (2 * UPLOAD_ROWS_SAMPLED - i) * 2 + (rows[i].width > 1);
-    }
-    for (size_t k = i; k < n && rows[i].n_filled > 1; k++) {
-        alike += rows[k].width == rows[i].width;
-    }
-    return 2 * alike > n ? alike : 0;
-}
-
-/* Finds the separator and the header. Without a better one, the file is a single column. */
-static struct upload_cursor upload_find_header(struct upload_reader *r, struct slice text)
-{
-    struct slice separators = SLICE(",;\t|");
-    struct upload_cursor start = {.rest = text, .line = 1}, best;
-    struct upload_row rows[UPLOAD_ROWS_SAMPLED];
-    size_t most = 0, n_titles = 0;
-
-    if (text.n > 5 && slice_starts(text, SLICE("sep=")) && strchr("\r\n", text.p[5]) != NULL) {
-        const size_t n = text.n > 6 && text.p[5] == '\r' && text.p[6] == '\n' ? 7 : 6;
-        separators = slice_of(text.p + 4, 1);
-        start = (struct upload_cursor){.rest = slice_of(text.p + n, text.n - n), .line = 2};
-    }
-    start.separator = UPLOAD_NO_SEPARATOR;
-    best = upload_sample(r, start, rows) > 0 ? rows[0].start : start;
-    for (size_t s = 0; s < separators.n; s++) {
-        start.separator = separators.p[s];
-        for (size_t i = 0, n = upload_sample(r, start, rows); i < n; i++) {
-            const size_t rating = upload_rate(rows, n, i);
-            if (rating > most) {
-                most = rating;
-                n_titles = i;
-                best = rows[i].start;
-                best.separator = rows[i].width > 1 ? start.separator : UPLOAD_NO_SEPARATOR;
-            }
-        }
-    }
-    if (n_titles > 0) {
+    if (r->csv.n_titles > 0) {
         upload_warn(r, arena_printf(r->arena,
                                     "The header is on line %zu. The lines above it were "
                                     "left out.",
-                                    best.line));
+                                    row->line));
     }
-    return best;
-}
+    r->n_named = row->n_filled;
+    for (size_t i = 0; i < row->width && i < UPLOAD_COLUMNS_MAX; i++) {
+        struct slice name = slice_trim(row->cells[i]);
 
-static int upload_refuse_quote(struct upload_reader *r, size_t line)
-{
-    errmsg_set(r->err,
-               "Line %zu: a quoted value does not end at its closing quote. Within quotes, write a "
-               "quote twice.",
-               line);
-    return Q_EINVAL;
-}
-
-/* Columns without a name, such as the index that pandas writes, get their number as one. */
-static int upload_read_header(struct upload_reader *r, struct upload_cursor *at, size_t *ret_named)
-{
-    struct upload *t = r->table;
-    const size_t line = at->line;
-    bool is_padded = false;
-
-    for (bool last = false; !last;) {
-        struct slice text, name;
-
-        if (upload_next(r, at, &text, &last) != 0) {
-            return upload_refuse_quote(r, line);
-        }
-        name = slice_trim(text);
-        is_padded |= name.n < text.n;
-        if (name.n > 0) {
-            *ret_named = t->n_columns + 1;
-        } else if (t->n_columns == UPLOAD_COLUMNS_MAX) {
-            continue;
-        } else {
-            name = slice_str(arena_printf(r->arena, "column %zu", t->n_columns + 1));
-        }
-        if (t->n_columns == UPLOAD_COLUMNS_MAX) {
-            errmsg_set(r->err, "The file has more than %d columns.", UPLOAD_COLUMNS_MAX);
-            return Q_EINVAL;
+        r->is_padded |= name.n < row->cells[i].n;
+        if (name.n == 0) {
+            name = slice_str(arena_printf(r->arena, "column %zu", i + 1));
         }
         if (upload_find(t, name) < t->n_columns) {
-            errmsg_set(r->err, "Line %zu: two columns are named \"%.*s\". Rename one.", line,
+            errmsg_set(r->err, "Line %zu: two columns are named \"%.*s\". Rename one.", row->line,
                        SLICE_FMT(name));
             return Q_EINVAL;
         }
         t->columns[t->n_columns++] = arena_slice(r->arena, name);
     }
-    at->is_padded = is_padded;
     return 0;
 }
 
@@ -445,55 +273,68 @@ static struct slice upload_cell_json(struct upload_reader *r, struct slice text)
     return arena_slice(r->arena, buf_slice(&r->json));
 }
 
-/* Skips a row that is empty or repeats the header. *@ret_width is 0 for those. */
-static int upload_read_row(struct upload_reader *r, struct upload_cursor *at, size_t *ret_width)
+/* Skips a row that repeats the header. */
+static int upload_on_row(void *arg, const struct csv_row *row, struct errmsg *err)
 {
+    struct upload_reader *r = arg;
     const struct upload *t = r->table;
-    const size_t line = at->line;
-    size_t width = 0, n_headings = 0;
+    size_t n_headings = 0;
 
-    for (bool last = false; !last; width++) {
-        struct slice text;
-
-        if (upload_next(r, at, &text, &last) != 0) {
-            return upload_refuse_quote(r, line);
-        }
-        if (slice_trim(text).n == 0) {
-            continue;
-        }
-        if (width >= t->n_columns) {
-            errmsg_set(r->err,
-                       "Line %zu has more values than the header has columns. Put a value that "
-                       "contains '%c' in quotes.",
-                       line, at->separator);
-            return Q_EINVAL;
-        }
-        n_headings += slice_eq(slice_trim(text), t->columns[width]);
-        r->cells[r->n_cells++] = (struct upload_cell){width, upload_cell_json(r, text)};
+    if (row->is_header) {
+        return upload_read_header(r, row);
     }
-    if (r->n_cells == 0 || (n_headings > 1 && n_headings == r->n_cells)) {
-        *ret_width = r->n_cells = 0;
+    if (row->n_filled > t->n_columns) {
+        errmsg_set(err,
+                   "Line %zu has more values than the header has columns. Put a value that "
+                   "contains '%c' in quotes.",
+                   row->line, r->csv.separator);
+        return Q_EINVAL;
+    }
+    for (size_t i = 0; i < row->n_filled; i++) {
+        const struct slice bare = slice_trim(row->cells[i]);
+
+        if (bare.n > 0) {
+            n_headings += slice_eq(bare, t->columns[i]);
+            r->cells[r->n_cells++] = (struct upload_cell){
+                i, upload_cell_json(r, r->is_padded && !row->is_quoted[i] ? bare : row->cells[i])};
+        }
+    }
+    if (n_headings > 1 && n_headings == r->n_cells) {
+        r->n_cells = 0;
         return 0;
     }
-    *ret_width = width;
-    return upload_end_record(r, line);
+    if (r->short_line == 0 && row->width < r->n_named) {
+        r->short_line = row->line;
+    }
+    return upload_end_record(r, row->line);
+}
+
+static bool upload_is_heading(void *arg, struct slice name)
+{
+    const struct upload *t = ((struct upload_reader *)arg)->table;
+
+    return t->is_heading(t->arg, name);
 }
 
 static int upload_read_csv(struct upload_reader *r, struct slice text)
 {
-    struct upload_cursor at = upload_find_header(r, text);
-    size_t n_named = 0, short_line = 0, width = 0;
-    int rv = slice_trim(at.rest).n > 0 ? upload_read_header(r, &at, &n_named) : 0;
-    size_t n_used = n_named;
+    size_t n_used;
+    int rv;
 
-    while (rv == 0 && r->table->n_columns > 0 && at.rest.n > 0) {
-        const size_t line = at.line;
+    r->csv = (struct csv_reader){.is_heading = upload_is_heading,
+                                 .on_row = upload_on_row,
+                                 .arg = r,
+                                 .row_bytes_max = text.n};
+    csv_reader_init(&r->csv);
+    rv = csv_reader_feed(&r->csv, text, true, r->err);
+    csv_reader_deinit(&r->csv);
+    if (rv == Q_EPROTO) { /* The reader's messages are not sentences. */
+        const struct errmsg why = *r->err;
 
-        rv = upload_read_row(r, &at, &width);
-        if (short_line == 0 && width > 0 && width < n_named) {
-            short_line = line;
-        }
+        errmsg_set(r->err, "%c%s.", toupper((uint8_t)why.text[0]), why.text + 1);
+        return Q_EINVAL;
     }
+    n_used = r->n_named;
     for (const struct upload_record *each = r->table->first; each != NULL; each = each->next) {
         const size_t end = each->cells[each->n - 1].column + 1;
 
@@ -503,11 +344,11 @@ static int upload_read_csv(struct upload_reader *r, struct slice text)
         }
     }
     r->table->n_columns = n_used;
-    if (short_line > 0) {
+    if (r->short_line > 0) {
         upload_warn(r, arena_printf(r->arena,
                                     "Line %zu has fewer values than the header has "
                                     "columns. It was read as an item.",
-                                    short_line));
+                                    r->short_line));
     }
     return rv;
 }
@@ -533,13 +374,11 @@ int upload_read(struct upload *t, struct buf *text, struct arena *a, struct errm
     t->unit = "Line";
     plain = upload_unfence(plain);
     start = slice_trim(plain);
-    buf_init(&r.field, plain.n + 1);
     buf_init(&r.json, 6 * plain.n + 16);
     if (rv == 0 && start.n > 0) {
         rv = start.p[0] == '{' || start.p[0] == '[' ? upload_read_json(&r, plain)
                                                     : upload_read_csv(&r, plain);
     }
-    buf_deinit(&r.field);
     buf_deinit(&r.json);
     if (rv == 0 && t->n == 0) {
         errmsg_set(err, "The file has no items. A CSV file needs a header, and rows below it.");

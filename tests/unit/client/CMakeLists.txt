@@ -6,6 +6,7 @@ q_test(client_prices SOURCES test_prices.c LINKS base_prices)
 q_test(client_help SOURCES test_help.c LINKS client)
 q_test(client_explain SOURCES test_explain.c LINKS client)
 q_test(client_settings SOURCES test_settings.c LINKS client_settings)
+q_test(client_credit_file SOURCES test_credit_file.c LINKS client_reconcile)
 q_test(client_focus SOURCES test_focus.c LINKS client_reconcile)
 q_test(client_variance SOURCES test_variance.c LINKS client_reconcile)
 target_compile_definitions(unit_client PRIVATE

@@ -165,6 +165,26 @@ static void test_meters_of_azure(void **state)
     assert_int_equal(sku_tier_of(SLICE("56sol LoCo Opt Fl Gl 1M Tokens")), SKU_FLEX);
 }
 
+static void test_use_counts_by_its_effective_cost(void **state)
+{
+    static const char *const cases[][2] = {
+        {"0;Usage;50;m input;", "3 m input 0 50\n3 Use that a purchase has paid for extra 0 -50\n"},
+        {"900;Purchase;0;Commitment;", "3 Purchase extra 0 900\n"},
+        {"900;Purchase;0;Provisioned Throughput;", "3 Purchase extra 0 900\n"},
+        {"7;Usage;0;m input;", "3 m input 0 7\n"},
+        {"7;Usage;7;Write Input;\"{\"\"ModelId\"\":\"\"m-2\"\"}\"", "3 m-2 cache_write 0 7\n"},
+    };
+    char file[512];
+
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        (void)snprintf(file, sizeof file,
+                       "BilledCost;ChargeCategory;EffectiveCost;SkuMeter;SkuPriceDetails%s%s" DATES,
+                       strchr(HEADER, ';'), cases[i][0]);
+        assert_string_equal(read_text(file), cases[i][1]);
+    }
+}
+
 static void test_refusals_name_the_cause(void **state)
 {
     static const char *const cases[][2] = {
@@ -187,7 +207,7 @@ static void test_refusals_name_the_cause(void **state)
         {HEADER "1e10" DATES, "is not a number"},
         {HEADER "1;5" DATES, "7 values, but the header has 6"},
         {HEADER "1" DATES "1;USD;2026-11-01;2026-12", "line 3: the file ends within a row"},
-        {HEADER "\"1" DATES, "line 2: a quote is not closed"},
+        {HEADER "\"1" DATES, "line 2: a quoted value does not end"},
     };
 
     (void)state;
@@ -431,6 +451,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_three_clouds),
         cmocka_unit_test(test_meters_of_azure),
+        cmocka_unit_test(test_use_counts_by_its_effective_cost),
         cmocka_unit_test(test_refusals_name_the_cause),
         cmocka_unit_test(test_the_decimal_mark_comes_from_the_whole_file),
         cmocka_unit_test(test_titles_totals_and_joined_files),

@@ -39,8 +39,8 @@ static int end(void **state)
 static void add_item(const char *model, const char *key, unsigned day, enum sku_tier tier,
                      enum sku_kind kind, i128 tokens, i128 pusd)
 {
-    const struct billed_item item = {slice_str(model), slice_str(key), day,  tier, kind,
-                                     tokens,           pusd,           false};
+    const struct billed_item item = {slice_str(model), slice_str(key), day,   tier,      kind,
+                                     tokens,           pusd,           false, BILLED_USE};
 
     assert_int_equal(billed_add(&bill, &item, NULL), 0);
 }

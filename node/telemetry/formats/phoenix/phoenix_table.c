@@ -1,14 +1,15 @@
 /* Converts a dataset upload from Phoenix's client to JSON. The upload is a multipart form with a
  * CSV file, which may be gzipped, and the role of each column. */
 #include "base/check.h"
-#include "base/csv.h"
+#include "base/csv_reader.h"
 #include "base/http/form.h"
 #include "base/http/gunzip.h"
+#include "base/jsonw.h"
+#include "base/strmap.h"
 #include "node/telemetry/formats/phoenix/phoenix.h"
 
 #define PTABLE_COLUMNS_MAX 256
 #define PTABLE_PLAIN_MAX   (32u << 20)
-#define PTABLE_FIELD_MAX   (1u << 20)
 
 enum ptable_role {
     PTABLE_INPUT,
@@ -28,9 +29,12 @@ static const struct {
 struct ptable {
     struct slice body, boundary, csv;
     struct slice columns[PTABLE_COLUMNS_MAX];
-    bool has_role[PTABLE_COLUMNS_MAX][PTABLE_ROLES];
+    const bool *has_role[PTABLE_COLUMNS_MAX]; /* NULL for a column without any. */
     size_t n_columns;
-    bool any[PTABLE_ROLES];
+    struct strmap roles; /* From a column's name to a bool for each role. */
+    struct arena *arena;
+    enum ptable_role role; /* Of the list that is being written. */
+    struct jsonw *w;
 };
 
 static int ptable_form(struct ptable *t, struct jsonw *w)
@@ -56,7 +60,7 @@ static int ptable_form(struct ptable *t, struct jsonw *w)
     return rv == Q_ENOTFOUND ? 0 : rv;
 }
 
-static void ptable_column(struct ptable *t, struct slice name)
+static void ptable_read_roles(struct ptable *t)
 {
     struct slice rest = t->body;
     struct form_part part;
@@ -64,68 +68,98 @@ static void ptable_column(struct ptable *t, struct slice name)
     while (form_parse(&rest, t->boundary, &part) == 0) {
         part.name = slice_eq(part.name, SLICE("split_key")) ? SLICE("split_keys[]") : part.name;
         for (size_t i = 0; i < PTABLE_ROLES; i++) {
-            if (!part.is_file && slice_eq(part.name, slice_str(ptable_roles[i].key)) &&
-                slice_eq(part.value, name)) {
-                t->has_role[t->n_columns][i] = t->any[i] = true;
+            if (!part.is_file && slice_eq(part.name, slice_str(ptable_roles[i].key))) {
+                bool *roles = strmap_get(&t->roles, slice_trim(part.value));
+
+                roles =
+                    roles != NULL ? roles : arena_zalloc(t->arena, PTABLE_ROLES * sizeof *roles);
+                roles[i] = true;
+                (void)strmap_put(&t->roles, slice_trim(part.value), roles);
             }
         }
     }
-    t->columns[t->n_columns++] = name;
 }
 
-static int ptable_head(struct ptable *t, struct arena *a)
+static bool ptable_is_heading(void *arg, struct slice name)
 {
-    struct buf field;
-    bool last = false;
-    int rv = 0;
+    return strmap_get(&((struct ptable *)arg)->roles, name) != NULL;
+}
 
-    buf_init(&field, PTABLE_FIELD_MAX);
-    while (rv == 0 && !last) {
-        rv = t->n_columns == PTABLE_COLUMNS_MAX ? Q_ETOOBIG : csv_next(&t->csv, &field, &last);
-        if (rv == 0) {
-            ptable_column(t, arena_slice(a, buf_slice(&field)));
+static bool ptable_has_role(const struct ptable *t, size_t column)
+{
+    return t->has_role[column] != NULL && t->has_role[column][t->role];
+}
+
+/* Opens the list, or returns Q_ENOTFOUND if no column has its role. */
+static int ptable_head(struct ptable *t, const struct csv_row *row)
+{
+    bool any = false;
+
+    if (row->width > PTABLE_COLUMNS_MAX) {
+        return Q_ETOOBIG;
+    }
+    t->n_columns = row->width;
+    for (size_t i = 0; i < row->width; i++) {
+        t->columns[i] = arena_slice(t->arena, row->cells[i]);
+        t->has_role[i] = strmap_get(&t->roles, slice_trim(row->cells[i]));
+        any = any || ptable_has_role(t, i);
+    }
+    if (any) {
+        jsonw_karr(t->w, ptable_roles[t->role].member);
+    }
+    return any ? 0 : Q_ENOTFOUND;
+}
+
+static int ptable_on_row(void *arg, const struct csv_row *row, struct errmsg *err)
+{
+    struct ptable *t = arg;
+    const bool is_object = t->role <= PTABLE_SPLITS;
+
+    (void)err;
+    if (row->is_header) {
+        return ptable_head(t, row);
+    }
+    if (row->n_filled > t->n_columns) {
+        return Q_EPROTO;
+    }
+    if (is_object) {
+        jsonw_obj(t->w);
+    }
+    for (size_t i = 0; i < t->n_columns; i++) {
+        if (ptable_has_role(t, i)) {
+            if (is_object) {
+                jsonw_key_slice(t->w, t->columns[i]);
+            }
+            jsonw_slice(t->w, i < row->width ? row->cells[i] : SLICE(""));
         }
     }
-    buf_deinit(&field);
-    return rv;
+    if (is_object) {
+        jsonw_obj_end(t->w);
+    }
+    return 0;
 }
 
 /* Writes the columns that have @role, with one list item per row. */
-static int ptable_list(const struct ptable *t, enum ptable_role role, struct jsonw *w)
+static int ptable_list(struct ptable *t, enum ptable_role role)
 {
-    struct slice rest = t->csv;
-    bool last = true, object = role <= PTABLE_SPLITS;
-    struct buf field;
-    size_t at = 0;
+    struct csv_reader r = {.is_heading = ptable_is_heading,
+                           .on_row = ptable_on_row,
+                           .arg = t,
+                           .row_bytes_max = 3 * t->csv.n};
+    struct errmsg err;
     int rv;
 
-    buf_init(&field, PTABLE_FIELD_MAX);
-    jsonw_key(w, ptable_roles[role].member);
-    jsonw_arr(w);
-    while ((rv = csv_next(&rest, &field, &last)) == 0 && !field.full) {
-        if (at == 0 && object) {
-            jsonw_obj(w);
-        }
-        if (at < t->n_columns && t->has_role[at][role]) {
-            if (object) {
-                jsonw_key_slice(w, t->columns[at]);
-            }
-            jsonw_slice(w, buf_slice(&field));
-        }
-        at++;
-        if (last) {
-            at = 0;
-            if (object) {
-                jsonw_obj_end(w);
-            }
-        }
+    t->role = role;
+    csv_reader_init(&r);
+    rv = csv_reader_feed(&r, t->csv, true, &err);
+    csv_reader_deinit(&r);
+    if (rv == 0 && !r.has_header) {
+        return Q_EPROTO;
     }
-    if (at > 0 && object) {
-        jsonw_obj_end(w);
+    if (rv == 0) {
+        jsonw_arr_end(t->w);
     }
-    jsonw_arr_end(w);
-    buf_deinit(&field);
-    return rv == Q_ENOTFOUND ? 0 : Q_EPROTO;
+    return rv == Q_ENOTFOUND ? 0 : rv;
 }
 
 int phoenix_read_table(struct slice body, struct slice boundary, struct buf *json)
@@ -140,6 +174,8 @@ int phoenix_read_table(struct slice body, struct slice boundary, struct buf *jso
     t = arena_zalloc(&arena, sizeof *t);
     t->body = body;
     t->boundary = boundary;
+    t->arena = &arena;
+    t->w = &w;
     jsonw_init(&w, json);
     jsonw_obj(&w);
     rv = ptable_form(t, &w);
@@ -148,11 +184,15 @@ int phoenix_read_table(struct slice body, struct slice boundary, struct buf *jso
         rv = gunzip(t->csv, &plain);
         t->csv = buf_slice(&plain);
     }
-    rv = rv == 0 ? ptable_head(t, &arena) : rv;
+    strmap_init(&t->roles);
+    ptable_read_roles(t);
     for (unsigned i = 0; i < PTABLE_ROLES && rv == 0; i++) {
-        rv = t->any[i] ? ptable_list(t, (enum ptable_role)i, &w) : 0;
+        rv = ptable_list(t, (enum ptable_role)i);
     }
-    jsonw_obj_end(&w);
+    if (rv == 0) {
+        jsonw_obj_end(&w);
+    }
+    strmap_deinit(&t->roles);
     buf_deinit(&plain);
     arena_deinit(&arena);
     return rv == 0 && json->full ? Q_ETOOBIG : rv;
