@@ -205,6 +205,9 @@ struct bound quote(const struct quote_facts *f, const struct quote_prices *p,
     }
     if (p->tariff != NULL) {
         quote_rate(f, p, fees + further->amount[UNIT_USD], &b);
+        if (p->tariff->own != NULL && b.amount[UNIT_INPUT_TOKENS] > f->prompt) {
+            b.to_charged += USAGE_PARTS_MAX; /* The charge for each run is rounded up on its own. */
+        }
     }
     if (policy.allows !=
         ALLOWANCE_NONE) { /* It is in each budget's dollars, so it has no tariff. */

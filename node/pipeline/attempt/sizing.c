@@ -1,6 +1,7 @@
 #include "node/pipeline/attempt/sizing.h"
 
 #include "base/check.h"
+#include "base/metrics.h"
 #include "node/gov/view/view_child.h"
 #include "node/pipeline/attempt/rate_limit.h"
 
@@ -290,6 +291,7 @@ static enum step_result sizing_pause(struct attempt_sizing *s)
     const bool is_first = sizing_ahead(a, s->budget) == 0;
 
     if (!s->has_waited) {
+        metric_inc(METRIC_budget_waits_total);
         record_why(a->req->record, "Waited for requests in flight to release the budget %.*s.",
                    SLICE_FMT(s->budget->name));
     }
@@ -366,18 +368,18 @@ static enum step_result sizing_decide(struct attempt_sizing *s)
 {
     struct attempt *a = s->attempt;
     const i128 left = sizing_left(s), unused = i128_min(left, s->crowd.left - s->crowd.busy);
-    const bool clamps = clamp_is_allowed(a, s->budget);
+    const bool can_shrink = sizing_can_help(a, s->budget), clamps = clamp_is_allowed(a, s->budget);
     const bool can_wait = clamps && loop_now_ms(a->worker->loop) < s->wait_until_ms &&
                           s->crowd.seekers <= SIZING_WAITERS_MAX;
 
-    if (!sizing_can_help(a, s->budget) || s->refusals == SIZING_REFUSALS_MAX) {
+    if (s->refusals == SIZING_REFUSALS_MAX) {
         return sizing_refuse(s);
     }
-    if (!sizing_tighten(s, left, unused)) {
+    if (can_shrink && !sizing_tighten(s, left, unused)) {
         s->needs = SIZING_SURVEY;
         return STEP_WAIT;
     }
-    if (clamps) {
+    if (can_shrink && clamps) {
         sizing_clamp(s, left);
     }
     if (can_wait && sizing_need(s) <= left &&
@@ -416,8 +418,8 @@ enum step_result sizing_run(struct attempt *a)
     return s->needs == SIZING_DECISION ? sizing_decide(s) : sizing_survey(s);
 }
 
-/* Whether to find out what is reserved of a budget, only to say so in its refusal. A client that
- * keeps calling an exhausted budget must not keep all nodes busy. */
+/* Whether to find out what is reserved of a budget, although the request cannot be made smaller. A
+ * client that keeps calling an exhausted budget must not keep all nodes busy. */
 static bool sizing_describes(struct attempt *a, const struct gov_refusal *why)
 {
     struct req_worker *w = a->worker;

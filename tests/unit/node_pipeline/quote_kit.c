@@ -89,6 +89,9 @@ static void kit_model(struct kit *k, struct spec_model *m)
     m->flex_times = kit_maybe(k, 1, SPEC_TIMES_ONE);
     m->balanced_times = kit_maybe(k, 1, SPEC_TIMES_ONE);
     m->batch_times = kit_maybe(k, 1, SPEC_TIMES_ONE);
+    m->off_peak_times = kit_maybe(k, 1, SPEC_TIMES_ONE);
+    m->window_2h_times = kit_maybe(k, 1, SPEC_TIMES_ONE);
+    m->window_8h_times = kit_maybe(k, 1, SPEC_TIMES_ONE);
     m->priority_times = kit_maybe(k, SPEC_TIMES_ONE, 3ll * SPEC_TIMES_ONE);
     m->fast_times = kit_maybe(k, SPEC_TIMES_ONE, 6ll * SPEC_TIMES_ONE);
     m->ultrafast_times = kit_maybe(k, SPEC_TIMES_ONE, 9ll * SPEC_TIMES_ONE);
@@ -228,6 +231,9 @@ static void kit_usage(struct kit *k, const struct spec_model *m)
     k->reported.write_told = kit_flip(k);
     if (kit_upto(k, 3) == 1) { /* A provider may serve another tier as the standard one. */
         k->reported.tier = USAGE_TIER_STANDARD;
+    }
+    if (k->reported.tier == USAGE_TIER_STANDARD && kit_flip(k)) { /* The hour or the window. */
+        k->reported.tier = (enum usage_tier)(USAGE_TIER_OFF_PEAK + kit_upto(k, 2));
     }
     k->usage = (struct quote_usage){&k->reported, m, .long_cache = !f->terms.brief,
                                     .may_be_other = f->other_models};

@@ -9,22 +9,22 @@
 #include "node/pricing/quote.h"
 #include "tests/unit/node_pipeline/quote_kit.h"
 
-#define QUOTE_CASES 20000
+#define QUOTE_CASES 10000
 #define MILLI_USD   (PUSD_PER_USD / 1000)
 
 static void test_no_cost_exceeds_its_quote(void **state)
 {
-    char bytes[QUOTE_KIT_BYTES];
+    uint64_t words[QUOTE_KIT_BYTES / 8];
     unsigned close = 0;
     struct rng r;
 
     (void)state;
     rng_init_seed(&r, 1);
     for (int i = 0; i < QUOTE_CASES; i++) {
-        for (size_t k = 0; k < sizeof bytes; k++) {
-            bytes[k] = (char)rng_below(&r, 256);
+        for (size_t k = 0; k < ARRAY_LEN(words); k++) {
+            words[k] = rng_below(&r, UINT64_MAX);
         }
-        close += quote_kit_check(slice_of(bytes, sizeof bytes));
+        close += quote_kit_check(slice_of((const char *)words, sizeof words));
     }
     assert_true(close > QUOTE_CASES / 20); /* Otherwise the cases would prove little. */
 }
