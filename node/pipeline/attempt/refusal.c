@@ -326,7 +326,7 @@ static const char *advice_more_money(const struct attempt *a, const struct gov_r
     return why->prepaid ? " Add credit." : " Ask your operator to raise the budget.";
 }
 
-/* Returns the reason and the cure if the budget reserves a bound that an allowance would replace. */
+/* Returns the reason and the cure if an allowance would replace a part of the bound, or NULL. */
 static const char *advice_allowance(const struct attempt *a, const struct gov_refusal *why,
                                     const struct spec_budget *b)
 {
