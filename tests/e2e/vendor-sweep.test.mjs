@@ -63,7 +63,7 @@ const label = (model) => `${model.vendor}/${model.region ? `${model.region}/` : 
 
 // Returns an outcome's error without the names and amounts in it.
 const reasonOf = ({ model, error }) => `${model.mode}: ${error}`.replaceAll(`${providerName(model)}/${model.name}`, 'MODEL').replace(`model ${model.name}`, 'model')
-  .replace(`but ${providerName(model)} `, 'but it ').replace(/ team\d\/s\d+/g, '').replace(/\d[\d.,]*(?= (USD|tokens))/g, 'N');
+  .replace(`but ${providerName(model)} `, 'but it ').replace(/ (small-)?team\d\/[sc]\d+( \(.*?\))?/g, '').replace(/\d[\d.,]*(?= (USD|(more )?tokens))/g, 'N');
 
 function summary(outcomes) {
   const groups = Map.groupBy(outcomes, reasonOf);
@@ -159,6 +159,9 @@ describe('every priced model under hard budgets of 1,000 and 2 USD', { skip: lis
     if (process.env.VERBOSE) console.log(summary(capped.filter((o) => o.error)));
     assert.deepEqual(billsUnderCap.filter((entry) => entry.usd > CAP).map((entry) => `${entry.vendor}/${entry.requested} ${entry.usd}`), []);
     assert.ok(share(capped) >= 0.8, line(['only', capped]));
+    const neverServed = new Set(outcomes.filter((o) => o.error).map((o) => o.model));
+    const withoutCure = capped.filter((o) => o.error && !neverServed.has(o.model) && !/needs [\d.]+ USD.*(allowance|raise|larger)/i.test(o.error));
+    assert.ok(withoutCure.length === 0, summary(withoutCure));
   });
 
   test('every current model of the twenty best-known vendors is served, unless it is excused', () => {

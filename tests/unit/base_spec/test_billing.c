@@ -49,6 +49,8 @@ static void test_a_vendor_of_several_makers_is_covered_only_for_some(void **stat
 {
     (void)state;
     assert_true(reasoning("azure", SPEC_DIALECT_OPENAI, "gpt-5.4") == BILLING_REASONING_COVERED);
+    assert_true(reasoning("azure", SPEC_DIALECT_OPENAI, "apac/gpt-6.1-sol") ==
+                BILLING_REASONING_COVERED);
     assert_true(reasoning("azure", SPEC_DIALECT_OPENAI, "grok-4.3") == BILLING_REASONING_UNLIMITED);
 }
 
