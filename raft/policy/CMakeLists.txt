@@ -1,7 +1,7 @@
 q_library(raft_policy
   SOURCES health_policy.c
           permit_allot.c permit_policy.c
-          permit_split.c
+          permit_round.c permit_split.c
           policy.c
           policy_calendar.c
           policy_child.c

@@ -38,6 +38,7 @@ struct lending_load {
     uint64_t every_us, lasts_us, queue_ms;
     uint64_t from_us, until_us; /* When it is measured. */
     unsigned turn;
+    bool uses_nothing;     /* Its requests give back all that they took. */
     struct sim_node *only; /* NULL: all nodes get requests. */
     /* Its bars. */
     bool must_admit, is_exact; /* Never refused; only if the request did not fit. */
@@ -102,7 +103,7 @@ static void lending_on_end(struct sim_event *e)
     struct lending_request *q = CONTAINER_OF(e, struct lending_request, event);
 
     q->load->running--;
-    permit_hold_end(&q->hold, &q->bound);
+    permit_hold_end(&q->hold, q->load->uses_nothing ? &(struct bound){0} : &q->bound);
     lending_drop(q);
 }
 
@@ -136,7 +137,7 @@ static void lending_on_permits(void *owner, const struct permit_refusal *why)
         return;
     }
     l->sent[l->n_sent % LENDING_SAMPLES].us = sim.now_us;
-    l->sent[l->n_sent++ % LENDING_SAMPLES].amount = amount;
+    l->sent[l->n_sent++ % LENDING_SAMPLES].amount = l->uses_nothing ? 0 : amount;
     l->running++;
     l->most_running = l->running > l->most_running ? l->running : l->most_running;
     if (sim.now_us >= l->from_us && sim.now_us < l->until_us) {
@@ -197,6 +198,8 @@ static void lending_on_next(struct sim_event *e)
     q->bound.amount[UNIT_REQUESTS] = 1;
     q->bound.amount[UNIT_TOKENS] =
         l->size > 0 ? l->size : (int64_t)sim_between(&sim.rng_load, 1, LENDING_TOKENS * 6 / 10);
+    q->bound.amount[UNIT_INPUT_TOKENS] = q->bound.amount[UNIT_OUTPUT_TOKENS] =
+        q->bound.amount[UNIT_TOKENS];
     q->event = (struct sim_event){
         .run = lending_on_arrival, .node = q->node, .loop = q->node->worker_loops[q->worker]};
     sim_at(&q->event, sim.now_us);
@@ -205,6 +208,14 @@ static void lending_on_next(struct sim_event *e)
 }
 
 /* --- loads --- */
+
+static void lending_describe(struct lending_load *l, const char *more)
+{
+    (void)snprintf(l->spec, sizeof l->spec, "{\"dialect\":\"sim\",\"%s\":%lld%s%s}",
+                   permit_meter_name(l->meter), (long long)l->limit, more,
+                   lending.has_shares ? ",\"shares\":[{\"match\":{\"team\":\"t0\"},\"priority\":1}]"
+                                      : "");
+}
 
 static struct lending_load *lending_add(enum meter meter, int64_t limit, int64_t size)
 {
@@ -216,10 +227,7 @@ static struct lending_load *lending_add(enum meter meter, int64_t limit, int64_t
     l->size = size;
     l->lasts_us = 100 * SIM_MS;
     (void)snprintf(l->name, sizeof l->name, "p%u", (unsigned char)lending.n_loads);
-    (void)snprintf(l->spec, sizeof l->spec, "{\"dialect\":\"sim\",\"%s\":%lld%s}",
-                   permit_meter_name(meter), (long long)limit,
-                   lending.has_shares ? ",\"shares\":[{\"match\":{\"team\":\"t0\"},\"priority\":1}]"
-                                      : "");
+    lending_describe(l, "");
     return l;
 }
 
@@ -259,6 +267,11 @@ static void lending_add_all(void)
     l = lending_add(METER_CONCURRENCY, 1, 1);
     l->every_us = SIM_S;
     l->must_admit = true;
+    /* Each request must recall all three rates, which takes too long one after the other. */
+    l = lending_add(METER_TOKENS_MINUTE, LENDING_TOKENS, LENDING_TOKENS * 9 / 10);
+    l->every_us = 2 * SIM_S;
+    l->must_admit = l->uses_nothing = true;
+    lending_describe(l, ",\"input_tokens_per_minute\":100000,\"output_tokens_per_minute\":100000");
     /* Queues on all nodes take turns at a limit that is too small to divide. */
     l = lending_add(METER_CONCURRENCY, 2, 1);
     l->every_us = 250 * SIM_MS;

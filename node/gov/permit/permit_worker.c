@@ -11,6 +11,8 @@
 #define HOLD_RECHECK_MS  20      /* One that waits for cooling looks again so often at least. */
 #define HOLDS_PARKED_MAX PARKED_MAX
 
+_Static_assert(PERMIT_PATH_MAX <= 32, "`also` has a bit for each");
+
 uint64_t permit_hold_now_us(const struct permit_desk *d)
 {
     return clock_mono_us(d->clock);
@@ -192,53 +194,83 @@ void permit_hold_refusal(const struct permit_hold *h, struct permit_refusal *ret
 
 /* --- parking --- */
 
-/* A class's waiters are also the pool's, which is the one that the manager looks at. */
-static void hold_count_classes(struct permit_hold *h, size_t short_of, int sign)
+static void hold_note_size(struct permit *p, int64_t n)
 {
-    if (h->path.permits[short_of]->of_class == NULL) {
-        return;
-    }
-    for (size_t i = 0; i < h->path.n; i++) {
-        struct permit_class *c = h->path.permits[i]->of_class;
-        if (i == short_of) {
-            atomic_fetch_add(&c->pool->need, sign * h->amounts[i]);
-            atomic_fetch_add(&c->pool->waiters, (uint32_t)sign);
-        } else if (c != NULL) {
-            atomic_fetch_add(&c->also, sign * h->amounts[i]);
-        }
+    int64_t least;
+
+    p = p->of_class != NULL ? p->of_class->pool : p;
+    least = atomic_load(&p->least);
+    while ((least == 0 || n < least) && !atomic_compare_exchange_weak(&p->least, &least, n)) {
     }
 }
 
 void permit_hold_note_size(const struct permit_hold *h)
 {
-    struct permit *p = h->path.permits[h->short_of];
-    const int64_t n = h->amounts[h->short_of];
-    int64_t least = atomic_load(&p->least);
+    hold_note_size(h->path.permits[h->short_of], h->amounts[h->short_of]);
+}
 
-    while ((least == 0 || n < least) && !atomic_compare_exchange_weak(&p->least, &least, n)) {
+/* A class's waiters are also the pool's, which is the one that the manager looks at. */
+static void hold_add_waiter(struct permit_hold *h, size_t i, int sign)
+{
+    struct permit *p = h->path.permits[i];
+
+    if (sign > 0 && h->line == NULL) { /* In a line, only the first one may go. */
+        hold_note_size(p, h->amounts[i]);
     }
+    if (p->of_class != NULL) {
+        atomic_fetch_add(&p->of_class->pool->need, sign * h->amounts[i]);
+        atomic_fetch_add(&p->of_class->pool->waiters, (uint32_t)sign);
+    }
+    atomic_fetch_add(&p->need, sign * h->amounts[i]);
+    atomic_fetch_add(&p->waiters, (uint32_t)sign);
+    if (sign > 0) {
+        permit_hold_wake(h->desk, p);
+    }
+}
+
+static void hold_count_as(struct permit_hold *h, size_t short_of, int sign)
+{
+    for (size_t i = 0; h->path.permits[short_of]->of_class != NULL && i < h->path.n; i++) {
+        if (i != short_of && h->path.permits[i]->of_class != NULL) {
+            atomic_fetch_add(&h->path.permits[i]->of_class->also, sign * h->amounts[i]);
+        }
+    }
+    hold_add_waiter(h, short_of, sign);
 }
 
 void permit_hold_count(struct permit_hold *h)
 {
-    struct permit *p = h->path.permits[h->short_of];
-
-    if (h->line == NULL) { /* In a line, only the first one may go. */
-        permit_hold_note_size(h);
-    }
-    hold_count_classes(h, h->short_of, 1);
-    atomic_fetch_add_explicit(&p->need, h->amounts[h->short_of], memory_order_relaxed);
-    atomic_fetch_add_explicit(&p->waiters, 1, memory_order_acq_rel);
-    permit_hold_wake(h->desk, p);
+    hold_count_as(h, h->short_of, 1);
 }
 
 void permit_hold_uncount(struct permit_hold *h, size_t short_of)
 {
-    struct permit *p = h->path.permits[short_of];
+    hold_count_as(h, short_of, -1);
+}
 
-    hold_count_classes(h, short_of, -1);
-    atomic_fetch_sub_explicit(&p->need, h->amounts[short_of], memory_order_relaxed);
-    atomic_fetch_sub_explicit(&p->waiters, 1, memory_order_acq_rel);
+static void hold_set_also(struct permit_hold *h, uint32_t also)
+{
+    for (size_t i = 0; i < h->path.n; i++) {
+        if ((also ^ h->also) >> i & 1) {
+            hold_add_waiter(h, i, also >> i & 1 ? 1 : -1);
+        }
+    }
+    h->also = also;
+}
+
+/* It asks for all that it lacks at once, because recalls in a row would outlast its wait. */
+static void hold_ask_all(struct permit_hold *h)
+{
+    uint32_t also = h->also;
+
+    for (size_t i = 0; i < h->path.n; i++) {
+        const struct permit *p = h->path.permits[i];
+        const struct permit *pool = p->of_class != NULL ? p->of_class->pool : p;
+        if (!permit_hold_is_classed(h, i) && atomic_load(&pool->free) < h->amounts[i]) {
+            also |= 1u << i;
+        }
+    }
+    hold_set_also(h, also & ~(1u << h->short_of));
 }
 
 static void hold_arm(struct permit_hold *h)
@@ -257,6 +289,7 @@ static void hold_unpark(struct permit_hold *h)
 {
     list_remove(&h->link);
     timer_stop(&h->timer);
+    hold_set_also(h, 0);
 }
 
 /* @why NULL: taken. Last: the owner may do anything. */
@@ -278,7 +311,7 @@ static bool hold_retry(struct permit_hold *h, struct permit_refusal *why)
         permit_hold_uncount(h, was);
         return true;
     }
-    if (h->short_of != was) {
+    if (h->short_of != was && (h->also >> h->short_of & 1) == 0) {
         h->short_us = permit_hold_now_us(h->desk);
     }
     if (behind || permit_hold_now_us(h->desk) >= h->until_us || !hold_may_wait(h)) {
@@ -295,6 +328,7 @@ static bool hold_retry(struct permit_hold *h, struct permit_refusal *why)
     if (h->short_of != was) {
         permit_hold_count(h);
         permit_hold_uncount(h, was);
+        hold_ask_all(h);
     }
     permit_hold_note_size(h);
     hold_arm(h);
@@ -392,6 +426,8 @@ enum permit_taken permit_hold_take(struct permit_desk *d, struct permit_hold *h,
     timer_init(&h->timer, d->loop, hold_on_timer);
     list_push_back(&d->holds, &h->link);
     permit_hold_count(h);
+    h->also = 0;
+    hold_ask_all(h);
     hold_arm(h);
     metric_inc(METRIC_limit_parked_total);
     return PERMIT_PARKED;
