@@ -11,7 +11,7 @@
 #define LIKELY_MEDIA_TOKENS          1600 /* An image, or what a request only refers to. */
 #define LIKELY_MEDIA_BYTES_PER_TOKEN 256
 
-/* A prompt's bound above this part of a rate is worth asking the other nodes about. */
+/* Only a bound above this part of a rate is worth tightening. */
 #define RATE_LARGE_PARTS 16
 /* The margins would eat what a shorter prompt could gain, and no tightened bound is much lower. */
 #define RATE_PROMPT_TOKENS_MIN 2048
@@ -110,7 +110,8 @@ static enum rate_need rate_need_of(const struct attempt *a, const struct permit 
     if (rate_is_open_ended(a) && prompt + output > limit && permit_is_providers(p)) {
         output = 0; /* See permit_estimate_amount(). */
     }
-    if (prompt < RATE_PROMPT_TOKENS_MIN || output + RATE_TIGHT_TOKENS_MIN > limit) {
+    if (prompt < RATE_PROMPT_TOKENS_MIN || prompt + output <= limit / RATE_LARGE_PARTS ||
+        output + RATE_TIGHT_TOKENS_MIN > limit) {
         return RATE_NEEDS_NOTHING;
     }
     room = limit - (int64_t)((i128)limit * permit_used_ppm(p) / 1000000);
