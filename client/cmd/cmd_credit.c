@@ -18,7 +18,7 @@ static const struct table_column credit_budget_columns[] = {
 static const struct table_column account_columns[] = {
     {"budget", "BUDGET", false},  {"customer", "CUSTOMER", false}, {"credit", "CREDIT", true},
     {"charges", "CHARGES", true}, {"presumed", "PRESUMED", true},  {"balance", "BALANCE", true},
-    {"low", "LOW", false},
+    {"low", "LOW", false},        {"held", "HELD BY JOBS", true},
 };
 
 static const struct table_column entry_columns[] = {

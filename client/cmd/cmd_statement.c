@@ -41,6 +41,17 @@ static void statement_add_title(struct buf *out, yyjson_val *item)
 {
     static const char *const subjects[] = {"team", "budget", "customer"};
 
+    if (yyjson_obj_get(item, "by") != NULL) {
+        const bool has_value = yyjson_get_len(yyjson_obj_get(item, "value")) > 0;
+
+        buf_add_str(out, has_value ? "" : "without ");
+        table_add_cell(out, yyjson_obj_get(item, "by"));
+        if (has_value) {
+            buf_add_u8(out, ' ');
+            table_add_cell(out, yyjson_obj_get(item, "value"));
+        }
+        buf_add_str(out, ", ");
+    }
     for (size_t i = 0; i < ARRAY_LEN(subjects); i++) {
         yyjson_val *name = yyjson_obj_get(item, subjects[i]);
 
@@ -121,11 +132,9 @@ int cmd_statement(struct cli *cli)
     static const struct {
         enum args_option option;
         const char *name;
-    } params[] = {{OPT_MONTH, "month"},
-                  {OPT_TEAM, "team"},
-                  {OPT_BUDGET, "budget"},
-                  {OPT_CUSTOMER, "customer"},
-                  {OPT_BY, "by"}};
+    } params[] = {{OPT_MONTH, "month"},       {OPT_TEAM, "team"}, {OPT_BUDGET, "budget"},
+                  {OPT_CUSTOMER, "customer"}, {OPT_KEY, "key"},   {OPT_USER, "user"},
+                  {OPT_TAG, "tag"},           {OPT_BY, "by"}};
     const bool is_file = cli->args.output == OUTPUT_CSV;
     const char *format = "json";
     struct buf path;

@@ -130,8 +130,8 @@ enum cmd_type {
 /* What grows with use is sent in parts of so many. Each fits with the longest texts and numbers
  * (test_cmd_largest.c). */
 #define CMD_CELL_FIELDS         (USAGE_DIMS_BASIC + 8) /* Without the details. */
-#define CMD_PART_CELLS          480
-#define CMD_PART_SYNC_CELLS     256 /* Beside SYNC_ITEMS_MAX items. */
+#define CMD_PART_CELLS          416
+#define CMD_PART_SYNC_CELLS     224 /* Beside SYNC_ITEMS_MAX items. */
 #define CMD_PART_FINALS         8192
 #define CMD_PART_BREAKERS       64
 #define CMD_PART_ROWS_BYTES     (1020u << 10)

@@ -37,6 +37,7 @@ static struct sync_cell *cmd_read_cells(struct cmd_cursor *c, size_t *ret_n)
         size_t fields = cmd_array(c, CMD_CELL_FIELDS);
         const bool detailed = fields >= CMD_CELL_FIELDS + USAGE_DETAIL_FIELDS;
         const bool priced = fields >= CMD_CELL_FIELDS + USAGE_DETAIL_FIELDS + USAGE_PRICE_FIELDS;
+        const bool paid = fields > CMD_CELL_FIELDS + USAGE_DETAIL_FIELDS + USAGE_PRICE_FIELDS;
         s->worker = cmd_u32(c);
         s->hour = cmd_u32(c);
         for (int d = 0; d < USAGE_DIMS_BASIC; d++) {
@@ -60,9 +61,10 @@ static struct sync_cell *cmd_read_cells(struct cmd_cursor *c, size_t *ret_n)
             usage_sums_set_prices(&s->sums, list_pusd, cmd_amount(c));
             s->sums.rated_requests = cmd_u64(c);
         }
+        s->dims.at[USAGE_PAYERS] = paid ? cmd_text(c, USAGE_TEXT_BYTES_MAX) : SLICE("");
         cmd_rest(c, fields,
                  CMD_CELL_FIELDS + (detailed ? USAGE_DETAIL_FIELDS : 0u) +
-                     (priced ? USAGE_PRICE_FIELDS : 0u));
+                     (priced ? USAGE_PRICE_FIELDS : 0u) + paid);
     }
     *ret_n = c->bad ? 0 : n;
     return cells;

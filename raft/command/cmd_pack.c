@@ -56,9 +56,10 @@ static void cmd_pack_cells(msgpack_packer *k, const struct sync_cell *cells, siz
     for (size_t i = 0; i < n; i++) {
         const struct sync_cell *c = &cells[i];
         const bool detailed = usage_has_detail(&c->dims, &c->sums);
-        const bool priced = usage_sums_have_prices(&c->sums);
+        const bool priced = usage_has_prices(&c->dims, &c->sums);
+        const bool paid = c->dims.at[USAGE_PAYERS].n > 0;
         msgpack_pack_array(k, CMD_CELL_FIELDS + (detailed ? USAGE_DETAIL_FIELDS : 0u) +
-                                  (priced ? USAGE_PRICE_FIELDS : 0u));
+                                  (priced ? USAGE_PRICE_FIELDS : 0u) + paid);
         msgpack_pack_uint32(k, c->worker);
         msgpack_pack_uint32(k, c->hour);
         for (int d = 0; d < USAGE_DIMS_BASIC; d++) {
@@ -81,6 +82,9 @@ static void cmd_pack_cells(msgpack_packer *k, const struct sync_cell *cells, siz
             cmd_pack_i128(k, usage_sums_list(&c->sums));
             cmd_pack_i128(k, usage_sums_charged(&c->sums));
             msgpack_pack_uint64(k, c->sums.rated_requests);
+        }
+        if (paid) {
+            cmd_pack_slice(k, c->dims.at[USAGE_PAYERS]);
         }
     }
 }

@@ -285,3 +285,30 @@ struct slice usage_dims_tag(struct slice tags, struct slice name)
     }
     return tags;
 }
+
+struct slice usage_dims_keep_tags(struct slice tags, const struct spec_kv *kept, size_t n,
+                                  char out[USAGE_TEXT_BYTES_MAX])
+{
+    const struct slice other = SLICE(USAGE_OTHER), folded = usage_dims_other_tags(tags);
+    char text[USAGE_TEXT_BYTES_MAX];
+    const struct slice own = usage_dims_tags(kept, n, text);
+
+    if (folded.n + own.n > USAGE_TEXT_BYTES_MAX) {
+        return folded;
+    }
+    (void)slice_put(slice_put(slice_put(out, slice_of(folded.p, folded.n - other.n)), own), other);
+    return slice_of(out, folded.n + own.n);
+}
+
+/* --- payers --- */
+
+struct slice usage_dims_add_payer(struct slice payers, struct slice account,
+                                  char out[USAGE_TEXT_BYTES_MAX])
+{
+    if (slice_eq(payers, SLICE(USAGE_PAYERS_MANY)) ||
+        payers.n + account.n + 1 > USAGE_TEXT_BYTES_MAX) {
+        return SLICE(USAGE_PAYERS_MANY);
+    }
+    *slice_put(out + payers.n, account) = '\n';
+    return slice_of(out, payers.n + account.n + 1);
+}

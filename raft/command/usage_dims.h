@@ -41,11 +41,15 @@ enum usage_dim {
     /* From USAGE_DETAIL_LEVEL on. Each format stores them at its end, and only if there are any. */
     USAGE_TIER, /* The service tier; "" for the standard one. */
     USAGE_DAY,  /* usage_dims_day(); "" if the cluster has no reporting time zone. */
+    /* From USAGE_PAYERS_LEVEL on: the prepaid accounts that pay. It is never folded, and only open
+     * cells have it. */
+    USAGE_PAYERS,
     USAGE_DIMS
 };
+#define USAGE_PAYERS_LEVEL   9
 #define USAGE_DIMS_BASIC     USAGE_TIER
 #define USAGE_DETAIL_LEVEL   7
-#define USAGE_DETAIL_FIELDS  5 /* The last two dimensions and the last three sums. */
+#define USAGE_DETAIL_FIELDS  5 /* The tier, the day and the last three sums. */
 #define USAGE_TIER_BYTES_MAX 8
 #define USAGE_ULTRAFAST      "ultra" /* The tier's full name is too long for the stored formats. */
 #define USAGE_DAY_BYTES_MAX  (4 + TZ_NAME_BYTES_MAX)
@@ -90,7 +94,7 @@ static inline bool usage_sums_have_prices(const struct usage_sums *s)
 
 static inline bool usage_dims_have_detail(const struct usage_dims *d)
 {
-    return d->at[USAGE_TIER].n > 0 || d->at[USAGE_DAY].n > 0;
+    return d->at[USAGE_TIER].n > 0 || d->at[USAGE_DAY].n > 0 || d->at[USAGE_PAYERS].n > 0;
 }
 static inline bool usage_sums_have_detail(const struct usage_sums *s)
 {
@@ -100,6 +104,11 @@ static inline bool usage_sums_have_detail(const struct usage_sums *s)
 static inline bool usage_has_detail(const struct usage_dims *d, const struct usage_sums *s)
 {
     return usage_dims_have_detail(d) || usage_sums_have_detail(s);
+}
+/* Commands and messages have the payers after the prices. */
+static inline bool usage_has_prices(const struct usage_dims *d, const struct usage_sums *s)
+{
+    return usage_sums_have_prices(s) || d->at[USAGE_PAYERS].n > 0;
 }
 /* The day in the reporting zone, counted from 1970, and that zone. Nodes work it out, because the
  * state machine must not depend on a machine's zone files. */
@@ -153,5 +162,15 @@ struct slice usage_dims_mark_of(const struct usage_dims *d);
 struct slice usage_dims_tags(const struct spec_kv *tags, size_t n, char out[USAGE_TEXT_BYTES_MAX]);
 /* The value of one; "" when there is none. */
 struct slice usage_dims_tag(struct slice tags, struct slice name);
+/* Returns the mark of @tags, the @n tags of @kept, and "other" in place of all further ones. */
+struct slice usage_dims_keep_tags(struct slice tags, const struct spec_kv *kept, size_t n,
+                                  char out[USAGE_TEXT_BYTES_MAX]);
+
+/* Payers are names of accounts, each followed by a line feed. If they do not fit, they are this,
+ * and the state machine finds them by the budgets' conditions. */
+#define USAGE_PAYERS_MANY "*"
+/* Returns @payers, which is "" or an earlier result in @out, with one more @account. */
+struct slice usage_dims_add_payer(struct slice payers, struct slice account,
+                                  char out[USAGE_TEXT_BYTES_MAX]);
 
 #endif /* RAFT_USAGE_DIMS_H_ */

@@ -69,7 +69,7 @@ static void wire_detail(struct packer *k, const struct sync_req *m)
 static bool wire_has_prices(const struct sync_req *m)
 {
     for (size_t i = 0; i < m->n_cells; i++) {
-        if (usage_sums_have_prices(&m->cells[i].sums)) {
+        if (usage_has_prices(&m->cells[i].dims, &m->cells[i].sums)) {
             return true;
         }
     }
@@ -86,12 +86,31 @@ static void wire_prices(struct packer *k, const struct sync_req *m)
     }
 }
 
+static bool wire_has_payers(const struct sync_req *m)
+{
+    for (size_t i = 0; i < m->n_cells; i++) {
+        if (m->cells[i].dims.at[USAGE_PAYERS].n > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void wire_payers(struct packer *k, const struct sync_req *m)
+{
+    pack_array(k, (uint32_t)m->n_cells);
+    for (const struct sync_cell *c = m->cells; c < m->cells + m->n_cells; c++) {
+        pack_bin(k, c->dims.at[USAGE_PAYERS]);
+    }
+}
+
 void wire_sync(struct buf *out, const struct sync_req *m)
 {
     const bool detailed = wire_has_detail(m), priced = wire_has_prices(m);
+    const bool paid = wire_has_payers(m);
     struct packer k;
 
-    pack_begin(&k, out, WIRE_SYNC, 7u + detailed + priced);
+    pack_begin(&k, out, WIRE_SYNC, 7u + detailed + priced + paid);
     pack_bin(&k, m->node);
     pack_u64(&k, m->inc);
     pack_u64(&k, m->seq);
@@ -119,6 +138,9 @@ void wire_sync(struct buf *out, const struct sync_req *m)
     if (priced) {
         wire_prices(&k, m);
     }
+    if (paid) {
+        wire_payers(&k, m);
+    }
     pack_end(&k);
 }
 
@@ -140,7 +162,8 @@ static void wire_read_item(struct reader *r, struct sync_item *i)
 
 static void wire_read_cell(struct reader *r, struct arena *a, struct sync_cell *c)
 {
-    *c = (struct sync_cell){.dims.at = {[USAGE_TIER] = SLICE(""), [USAGE_DAY] = SLICE("")}};
+    *c = (struct sync_cell){
+        .dims.at = {[USAGE_TIER] = SLICE(""), [USAGE_DAY] = SLICE(""), [USAGE_PAYERS] = SLICE("")}};
     c->worker = (uint32_t)read_u64(r, UINT16_MAX);
     c->hour = (uint32_t)read_u64(r, UINT32_MAX);
     for (int i = 0; i < USAGE_DIMS_BASIC; i++) {
@@ -212,6 +235,21 @@ static void wire_read_prices(struct reader *r, struct sync_req *ret)
     read_end(r, &list);
 }
 
+/* This field follows the prices, and only if a prepaid account pays for a cell. */
+static void wire_read_payers(struct reader *r, struct arena *a, struct sync_req *ret)
+{
+    struct reader list;
+
+    if (r->bad || r->i == r->n) {
+        return;
+    }
+    list = read_array(r, SYNC_CELLS_MAX);
+    for (struct sync_cell *c = ret->cells; c < ret->cells + ret->n_cells; c++) {
+        c->dims.at[USAGE_PAYERS] = arena_slice(a, read_bin(&list, USAGE_TEXT_BYTES_MAX));
+    }
+    read_end(r, &list);
+}
+
 static void wire_read_tickets(struct reader *r, struct arena *a, struct sync_req *ret)
 {
     struct reader list = read_array(r, SYNC_TICKETS_MAX * TICKET_FIELDS);
@@ -254,6 +292,7 @@ int wire_read_sync(struct slice body, struct arena *a, struct sync_req *ret)
     wire_read_unsure(&f.r, ret);
     wire_read_detail(&f.r, a, ret);
     wire_read_prices(&f.r, ret);
+    wire_read_payers(&f.r, a, ret);
     return frame_close(&f);
 }
 

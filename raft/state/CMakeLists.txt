@@ -6,6 +6,7 @@ q_library(raft_state
           credit_cmd.c
           credit_doubt.c
           credit_ledger.c
+          credit_pending.c
           credit_record.c
           fsm_budget_request.c
           fsm_condition.c
@@ -54,6 +55,7 @@ q_library(raft_state
           month_close.c
           month_numbers.c
           month_record.c
+          month_subject.c
           permit.c
           permit_record.c
           roster.c

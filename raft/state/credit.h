@@ -4,6 +4,8 @@
  *
  * An account is a ledger account whose limit is its credit. It is named BUDGET, or after
  * fsm_each_name() for a customer, and is kept for good. raft/LEDGER.md has the reasons.
+ * The charges and balances here are the ledger's, which limit spending. Users see those of the
+ * bill: the charges without what is pending, and the balance with it.
  * Thread: raft, or any for a clone. Slices are valid until the next apply. */
 #ifndef RAFT_CREDIT_H_
 #define RAFT_CREDIT_H_
@@ -45,6 +47,13 @@ bool credit_account_next(const struct fsm *f, struct slice budget, struct credit
 /* @customer is "" for a budget without `each`. */
 struct slice credit_account_name(struct arena *a, struct slice budget, struct slice customer);
 
+struct credit_pending {
+    i128 pusd; /* Posted and not billed. It is negative while usage is ahead of its lease. */
+    i128 jobs; /* What running jobs hold. Once all reports are in, nothing else is pending. */
+};
+struct credit_pending credit_pending_of(const struct fsm *f, struct slice name);
+struct credit_pending credit_pending_of_budget(const struct fsm *f, struct slice budget);
+
 enum credit_kind {
     CREDIT_TOP_UP,
     CREDIT_REFUND,
@@ -73,12 +82,14 @@ bool credit_entry_find(const struct fsm *f, struct slice id, struct slice *ret_n
 struct credit_month { /* What the ledger heard of in that month. */
     uint32_t month;   /* year * 12 + month - 1, in the reporting time zone. */
     i128 added, refunded;
-    i128 charges;     /* For requests. A job's bill may be below its bound of an earlier month. */
+    i128 charges;     /* For requests: the sum of its lines (month_account.h). */
     i128 adjustments; /* By operators; positive for a charge. */
 };
 /* Oldest first. A month in which nothing changed is left out. */
 bool credit_month_next(const struct fsm *f, struct slice name, struct credit_month *at);
 uint32_t credit_month_now(const struct fsm *f);
+/* False if a month's charges may differ from its lines: level 8 took them from the ledger. */
+bool credit_month_is_itemized(const struct fsm *f, uint32_t month);
 /* The last month that the leader has announced, and its end. False if it has announced none. */
 bool credit_month_known(const struct fsm *f, uint32_t *ret_month, int64_t *ret_end_ms);
 

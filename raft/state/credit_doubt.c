@@ -142,6 +142,15 @@ bool credit_release_doubt(struct fsm *f, struct ledger_at *at, i128 amount)
     return true;
 }
 
+void credit_release_posted(struct fsm *f, struct ledger_at *at, i128 amount)
+{
+    amount = i128_min(amount, at->w.posted);
+    doubt_count(f, &at->a, amount, 0);
+    at->w.posted -= amount;
+    at->w.overrun = i128_min(at->w.overrun, at->w.posted);
+    at->w.unsure = i128_min(at->w.unsure, at->w.posted);
+}
+
 void credit_release_lease(struct fsm *f, struct ledger_at *at, const struct ledger_lease *l,
                           bool is_waived)
 {
@@ -240,8 +249,8 @@ static void doubt_book_loss(struct fsm *f, struct ledger_at *at, i128 amount)
                                             .id = SLICE(""),
                                             .who = SLICE("quorate"),
                                             .reason = SLICE(CREDIT_LOSS_REASON)});
-    credit_month_add(f, at->a.budget,
-                     &(struct credit_month){.charges = amount, .adjustments = -amount});
+    credit_month_add(f, at->a.budget, &(struct credit_month){.adjustments = -amount});
+    credit_pending_add(f, at->a.budget, amount);
     doubt_count(f, &at->a, 0, amount);
 }
 
@@ -257,6 +266,14 @@ void credit_cover(struct fsm *f, struct ledger_at *at)
     at->a.uncovered =
         i128_min(at->a.uncovered - loss, i128_max(0, w->posted + w->held + w->presumed - w->limit));
     w->ceil = i128_max(w->limit, w->posted - w->overrun + w->held + w->presumed);
+}
+
+void credit_post_late(struct fsm *f, struct ledger_at *at, i128 amount)
+{
+    doubt_count(f, &at->a, -amount, 0);
+    ledger_post(f, at, amount, 0);
+    at->w.ceil += amount;
+    at->a.uncovered += amount;
 }
 
 bool credit_claim_prove(struct fsm *f, uint32_t node, uint32_t inc, const struct cmd_final *told)

@@ -29,6 +29,10 @@ void credit_release_lease(struct fsm *f, struct ledger_at *at, const struct ledg
                           bool is_waived);
 /* A journal has left @amount in doubt. Returns false if the budget keeps that presumed. */
 bool credit_release_doubt(struct fsm *f, struct ledger_at *at, i128 amount);
+/* Returns what was posted and never billed. */
+void credit_release_posted(struct fsm *f, struct ledger_at *at, i128 amount);
+/* Posts use whose lease has been released. credit_cover() books what the balance cannot pay. */
+void credit_post_late(struct fsm *f, struct ledger_at *at, i128 amount);
 /* Books what a journal proves of a released lease. Returns false if @told names none. */
 bool credit_claim_prove(struct fsm *f, uint32_t node, uint32_t inc, const struct cmd_final *told);
 /* No journal of @node can come any more. With @is_proved, what it has not named was unused. */
@@ -50,6 +54,20 @@ void credit_refused(struct fsm *f, const struct credit_cmd *c);
 bool credit_presumed_is_final(const struct fsm *f, const struct ledger_account *a);
 /* Recomputes the budgets' totals and the accounts' sums. Q_ECORRUPT with a sentence. */
 int credit_check(const struct fsm *f, struct errmsg *err);
+
+/* credit_pending.c */
+int credit_pending_bind(struct slice key, struct slice value);
+/* The ledger has posted @pusd more for requests. */
+void credit_pending_add(struct fsm *f, struct slice name, i128 pusd);
+/* The account's lines have grown by @pusd. */
+void credit_pending_bill(struct fsm *f, struct slice name, i128 pusd);
+/* A job begins to hold @pusd, or ends if that is negative. */
+void credit_pending_hold(struct fsm *f, struct slice name, i128 pusd);
+void credit_pending_begin(struct fsm *f); /* The cluster has reached USAGE_PAYERS_LEVEL. */
+/* Whether usage of that hour may come from a request that ended before then. */
+bool credit_pending_began_after(const struct fsm *f, uint32_t hour);
+void credit_pending_lines_expire(struct fsm *f, uint32_t month);
+void credit_pending_sweep(struct fsm *f);
 
 /* credit_apply.c */
 void credit_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret);

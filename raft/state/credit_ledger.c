@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "base/jsonw.h"
 #include "raft/state/credit_i.h"
+#include "raft/state/month_account.h"
 
 struct slice credit_budget_of(struct slice account)
 {
@@ -106,7 +107,7 @@ void credit_follow(struct fsm *f, struct ledger_at *at)
     }
     credit_budget_add(f, &more);
     if (more.charges != 0) {
-        credit_month_add(f, at->a.budget, &(struct credit_month){.charges = more.charges});
+        credit_pending_add(f, at->a.budget, more.charges);
     }
     if (more.charges > 0 && !at->a.low_told && is->limit - is->posted < at->a.low_balance) {
         at->a.low_told = true;
@@ -123,8 +124,8 @@ void credit_correct(struct fsm *f, const struct ledger_at *at, struct credit_ent
         e->kind = more > 0 ? CREDIT_CHARGE : CREDIT_REVERSAL;
         e->amount = more > 0 ? more : -more;
         credit_entry_add(f, at->a.budget, e);
-        credit_month_add(f, at->a.budget,
-                         &(struct credit_month){.charges = -more, .adjustments = more});
+        credit_month_add(f, at->a.budget, &(struct credit_month){.adjustments = more});
+        credit_pending_add(f, at->a.budget, -more);
     }
 }
 
@@ -150,6 +151,10 @@ static bool credit_account_adds_up(const struct fsm *f, const struct credit_acco
         entries[e.kind] += e.amount;
     }
     for (struct credit_month m = {0}; credit_month_next(f, a->name, &m);) {
+        if (credit_month_is_itemized(f, m.month) &&
+            m.charges != month_account_charged(f, m.month, a->name)) {
+            return false;
+        }
         sum.added += m.added;
         sum.refunded += m.refunded;
         sum.charges += m.charges;
@@ -158,7 +163,8 @@ static bool credit_account_adds_up(const struct fsm *f, const struct credit_acco
     return sum.added == entries[CREDIT_TOP_UP] &&
            sum.refunded == entries[CREDIT_REFUND] + entries[CREDIT_CHARGEBACK] &&
            sum.adjustments == entries[CREDIT_CHARGE] - entries[CREDIT_REVERSAL] &&
-           a->credit == sum.added - sum.refunded && a->charges == sum.charges + sum.adjustments;
+           a->credit == sum.added - sum.refunded &&
+           a->charges == sum.charges + sum.adjustments + credit_pending_of(f, a->name).pusd;
 }
 
 int credit_check(const struct fsm *f, struct errmsg *err)

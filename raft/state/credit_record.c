@@ -6,6 +6,7 @@
  *   'e' account 0 ~no u64  -> time, month, kind, amount, id, who, reason
  *   'i' id                 -> account, no
  *   'm' account 0 month    -> added, refunded, charges, adjustments
+ *   'p', 'u'               -> see credit_pending.c
  *   'r'                    -> the time of the restored state, while credit is suspended
  *   's' budget             -> the account after which the search for idle customers continues
  *   'z'                    -> a month of the reporting time zone, and its end */
@@ -166,6 +167,9 @@ int credit_bind(void *head, struct slice key, struct slice value)
         return record_end(&r);
     case 'm':
         return is_numbered ? month_read(key, value, &(struct credit_month){.month = 0}) : Q_EPROTO;
+    case 'p':
+    case 'u':
+        return credit_pending_bind(key, value);
     case 'r':
     case 'z':
         ms = record_i64(&r);

@@ -197,6 +197,7 @@ static void fsm_apply_tick(struct fsm *f, const struct cmd *c, struct fsm_result
     fsm_margin_sweep(f);
     fsm_time_sweep(f);
     month_sweep(f);
+    credit_pending_sweep(f);
     usage_sweep(f);
     f->s.tick_index = f->s.applied;
     f->s.tick_hash = fsm_hash(f);

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "raft/state/credit_i.h"
 #include "raft/state/fsm_i.h"
 #include "raft/state/fsm_prices.h"
 #include "raft/state/month.h"
@@ -85,6 +86,9 @@ void fsm_gate_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
     f->s.level = c->gate.level;
     if (before < CMD_LEVEL_MONTH && f->s.level >= CMD_LEVEL_MONTH) {
         month_begin(f);
+    }
+    if (before < USAGE_PAYERS_LEVEL && f->s.level >= USAGE_PAYERS_LEVEL) {
+        credit_pending_begin(f);
     }
     fsm_prices_on_gate(f, before);
     if (f->s.level >= FSM_LEVEL_HOLDS && c->who.n > 0) {

@@ -474,6 +474,9 @@ static void fsm_resource_commit(struct fsm *f, const struct cmd *c, const struct
         if (op->kind == KIND_PROVIDER) {
             usage_flat_change(f, op->name, &old, op->is_delete ? 0 : specs[i].provider.flat_pusd);
         }
+        if (op->kind == KIND_OBJECT) {
+            ledger_job_follow(f, &old, op->is_delete ? NULL : &specs[i].object);
+        }
         if (op->kind == KIND_OBJECT && !op->is_delete) {
             ledger_job_settle(f, c, &old, &specs[i].object);
         }

@@ -205,6 +205,10 @@ void ledger_job_check(struct fsm *f, const struct cmd *c, const struct resource 
                       const struct spec_object *now, struct fsm_result *ret);
 void ledger_job_settle(struct fsm *f, const struct cmd *c, const struct resource *old,
                        const struct spec_object *now);
+/* Keeps the sums that running jobs hold of prepaid accounts. @now is NULL for a deletion. */
+void ledger_job_follow(struct fsm *f, const struct resource *old, const struct spec_object *now);
+/* Turns the bounds of running jobs, which level 8 has charged, into holds. */
+void ledger_job_uncharge(struct fsm *f);
 
 /* ledger_event.c */
 struct ledger_event {

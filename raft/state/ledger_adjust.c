@@ -16,6 +16,7 @@
 #include "base/split.h"
 #include "raft/state/child/child_tree.h"
 #include "raft/state/credit_i.h"
+#include "raft/state/fsm_quota.h"
 #include "raft/state/usage.h"
 
 /* --- the record --- */
@@ -559,11 +560,80 @@ void ledger_correct(struct fsm *f, uint64_t acct, uint32_t wid, i128 more, int64
     adjust_hold(f, &(struct job_hold){{.id = acct}, wid, -more, 0}, from_ms);
 }
 
+/* Cuts the next hold on a prepaid account off @holds. Its `back` is all that it holds. */
+static bool adjust_credit_hold_next(const struct fsm *f, struct slice *holds, struct job_hold *ret)
+{
+    while (fsm_level(f) >= USAGE_PAYERS_LEVEL &&
+           adjust_hold_next(f, holds, &(struct spec_bill){.pusd = 0}, ret)) {
+        if (ret->account.prepaid && ret->account.has_entries) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static struct slice adjust_holds_of(struct fsm *f, const struct resource *r)
+{
+    struct spec s;
+
+    return r->revision != 0 &&
+                   spec_parse(KIND_OBJECT, r->name, r->spec, &f->arena, &s, NULL) == 0 &&
+                   s.object.job.kind != JOB_NONE
+               ? s.object.job.holds
+               : SLICE("");
+}
+
+void ledger_job_follow(struct fsm *f, const struct resource *old, const struct spec_object *now)
+{
+    struct slice ended = adjust_holds_of(f, old);
+    struct slice begun = now != NULL && now->job.kind != JOB_NONE ? now->job.holds : SLICE("");
+    struct job_hold h;
+
+    while (adjust_credit_hold_next(f, &ended, &h)) {
+        credit_pending_hold(f, h.account.budget, -h.back);
+    }
+    while (adjust_credit_hold_next(f, &begun, &h)) {
+        credit_pending_hold(f, h.account.budget, h.back);
+    }
+}
+
+void ledger_job_uncharge(struct fsm *f)
+{
+    struct resource job;
+    struct job_hold h;
+
+    for (struct slice name = SLICE(""); fsm_quota_job_next(f, &name);) {
+        struct slice holds =
+            fsm_get(f, KIND_OBJECT, name, &job) ? adjust_holds_of(f, &job) : SLICE("");
+
+        while (adjust_credit_hold_next(f, &holds, &h)) {
+            const struct slice account = h.account.budget;
+            const i128 charged = h.account.cur.posted - credit_pending_of(f, account).pusd;
+
+            credit_pending_bill(f, account, -i128_min(h.back, charged));
+            credit_pending_hold(f, account, h.back);
+        }
+    }
+}
+
+static struct slice adjust_job_payers(const struct fsm *f, struct slice holds,
+                                      char out[USAGE_TEXT_BYTES_MAX])
+{
+    struct slice payers = SLICE("");
+    struct job_hold h;
+
+    while (adjust_credit_hold_next(f, &holds, &h)) {
+        payers = usage_dims_add_payer(payers, h.account.budget, out);
+    }
+    return payers;
+}
+
 void ledger_job_settle(struct fsm *f, const struct cmd *c, const struct resource *old,
                        const struct spec_object *now)
 {
     const struct fsm_member *by = fsm_member_find(f, c->origin);
     struct job_hold h;
+    char payers[USAGE_TEXT_BYTES_MAX];
     struct spec was;
     int64_t from_ms;
 
@@ -571,7 +641,8 @@ void ledger_job_settle(struct fsm *f, const struct cmd *c, const struct resource
         return;
     }
     from_ms = (int64_t)i128_max(0, i128_min(was.object.job.at_ms, old->changed_ms) - JOB_SYNC_MS);
-    usage_job(f, by != NULL ? by->node : USAGE_NODE_RECOVERED, &was.object, &now->bill);
+    usage_job(f, by != NULL ? by->node : USAGE_NODE_RECOVERED, &was.object, &now->bill,
+              adjust_job_payers(f, was.object.job.holds, payers));
     while (adjust_hold_next(f, &was.object.job.holds, &now->bill, &h)) {
         adjust_hold(f, &h, h.paid_ms > 0 ? h.paid_ms : from_ms);
     }

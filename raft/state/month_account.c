@@ -9,6 +9,7 @@
 #include "raft/state/month_account.h"
 
 #include "base/check.h"
+#include "base/split.h"
 #include "raft/state/credit_i.h"
 #include "raft/state/month_i.h"
 
@@ -278,6 +279,17 @@ size_t month_account_lines(const struct fsm *f, uint32_t month, struct slice acc
     return n;
 }
 
+i128 month_account_charged(const struct fsm *f, uint32_t month, struct slice account)
+{
+    struct month_line lines[MONTH_ACCOUNT_LINES_MAX + 1];
+    i128 sum = 0;
+
+    for (size_t n = month_account_lines(f, month, account, lines); n > 0; n--) {
+        sum += lines[n - 1].sums.charged_pusd;
+    }
+    return sum;
+}
+
 static void month_account_put(struct fsm *f, uint32_t month, struct slice account,
                               const struct month_line *lines, size_t n)
 {
@@ -398,12 +410,15 @@ bool month_account_user_next(const struct fsm *f, uint32_t month, struct slice t
 }
 
 /* Counts a new user. Returns false if the team has too many: a client can invent them. */
-static bool month_user_admit(struct fsm *f, struct slice team)
+static bool month_user_admit(struct fsm *f, struct slice team, struct slice user)
 {
     const struct table_rec *rec;
     struct month_key k;
     uint32_t n;
 
+    if (fsm_level(f) >= USAGE_PAYERS_LEVEL && fsm_get(f, KIND_USER, user, NULL)) {
+        return true;
+    }
     month_key_begin(&k, 'u', credit_month_now(f));
     month_key_add(&k, team);
     rec = month_get(f, &k);
@@ -421,7 +436,8 @@ static void month_user_book(struct fsm *f, const struct usage_dims *d, const str
     const struct slice team = d->at[USAGE_TEAM];
     struct slice account = month_account_of_user(&f->arena, team, d->at[USAGE_USER]);
 
-    if (!month_account_has_lines(f, credit_month_now(f), account) && !month_user_admit(f, team)) {
+    if (!month_account_has_lines(f, credit_month_now(f), account) &&
+        !month_user_admit(f, team, d->at[USAGE_USER])) {
         account = month_account_of_user(&f->arena, team, SLICE(USAGE_OTHER));
     }
     month_account_add(f, account, *use);
@@ -429,26 +445,52 @@ static void month_user_book(struct fsm *f, const struct usage_dims *d, const str
 
 /* --- booking --- */
 
+/* What level 8 has charged in the present month without a line. */
+static i128 month_account_unitemized(const struct fsm *f, struct slice account)
+{
+    const uint32_t now = credit_month_now(f);
+    struct credit_month m = {.month = now - 1};
+
+    return credit_month_next(f, account, &m) && m.month == now
+               ? i128_max(0, m.charges - month_account_charged(f, now, account))
+               : 0;
+}
+
+/* Books a line and the charge for it, of which @charged_before was charged without one. */
+static void month_account_bill(struct fsm *f, struct slice account, const struct month_line *use,
+                               i128 charged_before)
+{
+    struct credit_account found;
+
+    if (!credit_account_find(f, account, &found)) {
+        return;
+    }
+    month_account_add(f, account, *use);
+    if (fsm_level(f) >= USAGE_PAYERS_LEVEL) {
+        credit_pending_bill(f, account, i128_max(0, use->sums.charged_pusd - charged_before));
+    }
+}
+
 /* Returns whether the budget pays for @use, even if the customer is not known. */
 static bool month_budget_book(struct fsm *f, struct slice budget, struct slice conditions,
                               const struct usage_dims *d, const struct month_line *use)
 {
     struct record_reader r = {conditions, false};
     const struct slice each = record_text(&r), customer = month_customer(each, d);
-    struct credit_account found;
     struct slice account;
 
     if (budget.n > NAME_BYTES_MAX || !month_budget_matches(&r, d)) {
         return false;
     }
     account = credit_account_name(&f->arena, budget, customer);
-    if ((each.n == 0 || customer.n > 0) && credit_account_find(f, account, &found)) {
-        month_account_add(f, account, *use);
+    if (each.n == 0 || customer.n > 0) {
+        month_account_bill(f, account, use,
+                           d->at[USAGE_PAYERS].n == 0 ? month_account_unitemized(f, account) : 0);
     }
     return true;
 }
 
-/* Returns whether any prepaid budget pays for @use. */
+/* For usage that does not name its payers. Returns whether any prepaid budget pays for @use. */
 static bool month_budgets_book(struct fsm *f, const struct usage_dims *d,
                                const struct month_line *use)
 {
@@ -471,9 +513,25 @@ static bool month_budgets_book(struct fsm *f, const struct usage_dims *d,
     return is_paid;
 }
 
-void month_account_book(struct fsm *f, const struct usage_dims *d, const struct month_line *use)
+void month_account_book(struct fsm *f, const struct usage_cell *c, const struct month_line *use)
 {
-    if (!month_budgets_book(f, d, use) && use->is_rated && d->at[USAGE_USER].n > 0) {
+    const struct usage_dims *d = &c->dims;
+    const bool has_payers = fsm_level(f) >= USAGE_PAYERS_LEVEL;
+    struct slice payers = d->at[USAGE_PAYERS];
+    bool is_paid = payers.n > 0;
+
+    if (has_payers && use->sums.requests == 0 && use->sums.charged_pusd == 0) {
+        return; /* A failure at our cost is on no customer's bill. */
+    }
+    if (!has_payers || slice_eq(payers, SLICE(USAGE_PAYERS_MANY)) ||
+        (payers.n == 0 && credit_pending_began_after(f, c->hour))) {
+        is_paid = month_budgets_book(f, d, use);
+    } else {
+        while (payers.n > 0) {
+            month_account_bill(f, split_next(&payers, '\n'), use, 0);
+        }
+    }
+    if (!is_paid && use->is_rated && d->at[USAGE_USER].n > 0) {
         month_user_book(f, d, use);
     }
 }

@@ -1,8 +1,10 @@
 /* Books usage into months, and forgets old ones. */
 #include "base/check.h"
+#include "raft/state/credit_i.h"
 #include "raft/state/fsm_time.h"
 #include "raft/state/month_account.h"
 #include "raft/state/month_i.h"
+#include "raft/state/month_subject.h"
 #include "raft/state/usage_flat.h"
 
 #define MONTH_CATCH_UP_ROWS 8192 /* A command books whole hours until it has seen so many. */
@@ -99,12 +101,20 @@ static bool month_line_of(const struct usage_cell *c, const struct usage_sums *s
             sums.cost_pusd != 0 || sums.charged_pusd != 0);
 }
 
-static void month_book_line(struct fsm *f, struct month_line *l, struct slice org)
+static void month_add_use(struct fsm *f, const struct month_line *l, const struct usage_dims *d)
+{
+    month_add(f, l, d->at[USAGE_ORG]);
+    if (f->s.level >= USAGE_PAYERS_LEVEL) {
+        month_subject_book(f, d, l);
+    }
+}
+
+static void month_book_line(struct fsm *f, struct month_line *l, const struct usage_dims *d)
 {
     while (!month_takes_use(f, l->month, l->provider)) {
         l->month++;
     }
-    month_add(f, l, org);
+    month_add_use(f, l, d);
 }
 
 static void month_book_row(struct fsm *f, const struct usage_cell *c)
@@ -112,7 +122,7 @@ static void month_book_row(struct fsm *f, const struct usage_cell *c)
     struct month_line l;
 
     if (month_line_of(c, &c->sums, 1, &l)) {
-        month_book_line(f, &l, c->dims.at[USAGE_ORG]);
+        month_book_line(f, &l, &c->dims);
     }
 }
 
@@ -143,9 +153,9 @@ void month_book(struct fsm *f, const struct usage_cell *c, const struct usage_su
     if (f->s.level < CMD_LEVEL_MONTH || !month_line_of(c, more, 1, &l)) {
         return;
     }
-    month_account_book(f, &c->dims, &l);
+    month_account_book(f, c, &l);
     if (c->hour < month_cursor(f)) {
-        month_book_line(f, &l, c->dims.at[USAGE_ORG]);
+        month_book_line(f, &l, &c->dims);
     }
 }
 
@@ -157,7 +167,7 @@ static bool month_unbook_row(struct fsm *f, const struct usage_cell *c)
     if (!month_line_of(c, &c->sums, -1, &l) || !month_takes_use(f, l.month, l.provider)) {
         return false;
     }
-    month_add(f, &l, c->dims.at[USAGE_ORG]);
+    month_add_use(f, &l, &c->dims);
     return true;
 }
 
@@ -302,13 +312,18 @@ static bool month_sweep_one(struct fsm *f, char tag)
     const struct month_key prefix = {1, {tag}};
     struct slice at = SLICE("");
     struct record_reader k;
+    uint32_t month;
 
     if (month_next(f, &prefix, &at) == NULL) {
         return false;
     }
     k = (struct record_reader){slice_of(at.p + 1, at.n - 1), false};
-    if (!month_is_expired(f, record_from_key_u32(&k))) {
+    month = record_from_key_u32(&k);
+    if (!month_is_expired(f, month)) {
         return false;
+    }
+    if (tag == 'a') {
+        credit_pending_lines_expire(f, month);
     }
     buf_add_slice(fsm_key(f), at);
     return table_remove(&f->tables[FSM_T_MONTH], buf_slice(&f->key));
@@ -318,7 +333,7 @@ void month_sweep(struct fsm *f)
 {
     size_t n = 0;
 
-    for (const char *tag = "aultvic"; *tag != 0; tag++) {
+    for (const char *tag = "aultvicsw"; *tag != 0; tag++) {
         while (n < MONTH_SWEEP_RECORDS && month_sweep_one(f, *tag)) {
             n++;
         }

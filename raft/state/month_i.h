@@ -6,7 +6,8 @@
  *   'i' month, number       -> struct month_invoice
  *   'c' month               -> struct month_close
  *   'f'                     -> the first hour that is not booked yet, after an upgrade
- *   'a', 'b', 'n', 'p', 'u' -> see month_account.c */
+ *   'a', 'b', 'n', 'p', 'u' -> see month_account.c
+ *   's', 'w'                -> see month_subject.c */
 #ifndef RAFT_STATE_MONTH_MONTH_I_H_
 #define RAFT_STATE_MONTH_MONTH_I_H_
 

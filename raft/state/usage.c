@@ -25,6 +25,7 @@ int usage_cell_bind(void *head, struct slice key, struct slice value)
     c->worker = record_from_key_u32(&k);
     c->dims.at[USAGE_TIER] = k.rest.n > 0 ? record_text(&k) : SLICE("");
     c->dims.at[USAGE_DAY] = k.rest.n > 0 ? record_text(&k) : SLICE("");
+    c->dims.at[USAGE_PAYERS] = k.rest.n > 0 ? record_text(&k) : SLICE("");
     c->sums.requests = record_u64(&v);
     c->sums.errors = record_u64(&v);
     c->sums.input_tokens = record_u64(&v);
@@ -52,6 +53,9 @@ void usage_key(struct buf *k, const struct usage_cell *c)
     if (usage_dims_have_detail(&c->dims)) {
         record_add_text(k, c->dims.at[USAGE_TIER]);
         record_add_text(k, c->dims.at[USAGE_DAY]);
+    }
+    if (c->dims.at[USAGE_PAYERS].n > 0) {
+        record_add_text(k, c->dims.at[USAGE_PAYERS]);
     }
 }
 
@@ -227,14 +231,16 @@ void usage_recovered(struct fsm *f, uint32_t node, uint32_t inc, i128 cost_pusd)
     usage_put(f, FSM_T_USAGE, &c);
 }
 
-void usage_job(struct fsm *f, uint32_t node, const struct spec_object *o, const struct spec_bill *b)
+void usage_job(struct fsm *f, uint32_t node, const struct spec_object *o, const struct spec_bill *b,
+               struct slice payers)
 {
     const struct spec_job *j = &o->job;
     struct usage_cell c = {
         .hour = (uint32_t)(f->s.now_ms / 3600000),
         .node = node,
         .worker = UINT32_MAX, /* No worker's, whose reports would be merged with it. */
-        .dims = {{j->org, j->team, j->key, j->user, o->model, o->provider, j->tags, b->tier}},
+        .dims = {{j->org, j->team, j->key, j->user, o->model, o->provider, j->tags,
+                  b->tier, [USAGE_PAYERS] = payers}},
         .sums = {(uint64_t)b->requests, 0, (uint64_t)b->input_tokens, (uint64_t)b->cached_tokens,
                  (uint64_t)b->output_tokens, b->pusd, (uint64_t)b->cache_write_tokens,
                  b->cache_write_pusd, b->tool_fees_pusd, b->discount_pusd,
@@ -314,6 +320,7 @@ static void usage_rest_at(struct fsm *f, enum fsm_table t, const struct usage_ce
     uint32_t *folded = &f->usage_folded[t == FSM_T_USAGE_DAY];
     const struct usage_cell *old;
 
+    row.dims.at[USAGE_PAYERS] = SLICE("");
     *folded = c->hour < *folded ? c->hour : *folded;
     usage_key(fsm_key(f), &row);
     old = table_head(table_get(&f->tables[t], buf_slice(&f->key)));

@@ -45,8 +45,8 @@ bool usage_known(const struct fsm *f, struct slice node, uint32_t inc, const str
 /* What a recovery charged and no cell explains: a row without dimensions. */
 void usage_recovered(struct fsm *f, uint32_t node, uint32_t inc, i128 cost_pusd);
 /* What the job of @o has cost, in the present hour, as @node has found. */
-void usage_job(struct fsm *f, uint32_t node, const struct spec_object *o,
-               const struct spec_bill *b);
+void usage_job(struct fsm *f, uint32_t node, const struct spec_object *o, const struct spec_bill *b,
+               struct slice payers);
 /* Moves what has come to rest, forgets what is too old; a few rows at a time. */
 void usage_sweep(struct fsm *f);
 /* Counts the rows of teams: after a restore. */

@@ -88,6 +88,7 @@ static void usage_scan_row(const struct usage_scan *s, const struct usage_cell *
                               .node = usage_scan_node(s, c->node),
                               .dims = c->dims,
                               .sums = c->sums};
+    ret->dims.at[USAGE_PAYERS] = SLICE("");
     ret->dims.at[USAGE_USER] = usage_scan_user(s, c->dims.at[USAGE_USER]);
 }
 

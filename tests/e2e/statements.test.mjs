@@ -72,7 +72,9 @@ test('a month from its first request to its close', { timeout: 240000, skip: !FA
     await c.admin('POST', 'credit/entries', { type: 'refund', budget: 'customers', customer: 'ann', amount: '1', id: 'back' });
     const [march] = await statements('month=2031-03&customer=ann'), [april] = await statements('customer=ann');
     assert.deepEqual(amounts(march), ['opening 0.00', 'credit 10.00', 'refund 0.00', 'use 0.50', 'use 0.15', 'total 0.65', 'closing 9.35']);
-    assert.deepEqual([march.status, march.closing_usd, march.cost_usd], ['closed', '9.3505', '0.433']);
+    assert.deepEqual([march.status, march.closing_usd], ['closed', '9.3505']);
+    assert.doesNotMatch(JSON.stringify([march, await statements('month=2031-03&budget=customers')]), /cost/);
+    assert.equal((await statements('month=2031-03&customer=ann&cost=true'))[0].cost_usd, '0.433');
     assert.deepEqual([april.month, april.opening_usd, april.refunds_usd, april.closing_usd], ['2031-04', '9.3505', '1', '8.3505']);
     assert.match(await ctl('statement', '--month', '2031-03', '--customer', 'ann'), /customer ann, 2031-03 \(final\)[^]*Closing balance.* 9\.35/);
   });

@@ -123,6 +123,8 @@ static void write_account(struct call *c, struct jsonw *w, const struct prepaid 
     const struct slice person = slice_eq(p->totals.each, SLICE("user"))
                                     ? fsm_person_of(fsm_of(c), a->customer)
                                     : a->customer;
+    const struct credit_pending pending = credit_pending_of(fsm_of(c), a->name);
+    const i128 charges = a->charges - pending.pusd;
 
     jsonw_obj(w);
     jsonw_kslice(w, "budget", a->budget);
@@ -131,10 +133,11 @@ static void write_account(struct call *c, struct jsonw *w, const struct prepaid 
         jsonw_kslice(w, "alias_of", person);
     }
     write_usd(w, "credit", a->credit);
-    write_usd(w, "charges", a->charges);
-    write_usd(w, "unconfirmed", a->unconfirmed);
+    write_usd(w, "charges", charges);
+    write_usd(w, "unconfirmed", i128_min(a->unconfirmed, charges));
     write_usd(w, "presumed", a->presumed);
-    write_usd(w, "balance", a->balance);
+    write_usd(w, "balance", a->balance + pending.pusd);
+    write_usd(w, "held", pending.jobs);
     write_usd(w, "leased", a->leased);
     write_loss(c, w, a->released, a->loss);
     jsonw_kbool(w, "low", a->credit - a->charges < p->low_balance);
@@ -176,6 +179,8 @@ void credit_write_entry(struct call *c, struct jsonw *w, struct slice name,
 static void write_budget(struct call *c, struct jsonw *w, const struct prepaid *p)
 {
     const struct credit_budget *b = &p->totals;
+    const struct credit_pending pending = credit_pending_of_budget(fsm_of(c), b->name);
+    const i128 charges = b->charges - pending.pusd;
 
     jsonw_obj(w);
     jsonw_kslice(w, "budget", b->name);
@@ -185,9 +190,10 @@ static void write_budget(struct call *c, struct jsonw *w, const struct prepaid *
     write_usd(w, "low_balance", p->low_balance);
     jsonw_ku64(w, "accounts", b->accounts);
     write_usd(w, "credit", b->credit);
-    write_usd(w, "charges", b->charges);
+    write_usd(w, "charges", charges);
     write_usd(w, "presumed", b->presumed);
-    write_usd(w, "balance", b->credit - b->charges - b->presumed);
+    write_usd(w, "balance", b->credit - charges - b->presumed);
+    write_usd(w, "held", pending.jobs);
     write_loss(c, w, b->released, b->loss);
     jsonw_obj_end(w);
 }

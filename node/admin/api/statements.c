@@ -6,6 +6,7 @@
 #include "node/admin/self/entitlements.h"
 #include "node/admin/statements/month_json.h"
 #include "node/admin/statements/monthly.h"
+#include "node/admin/statements/monthly_subject.h"
 #include "raft/state/credit.h"
 #include "raft/state/month_account.h"
 
@@ -21,6 +22,8 @@ enum statements_of {
     STATEMENTS_OF_USER,
     STATEMENTS_OF_BUDGET,   /* All of its accounts. */
     STATEMENTS_OF_ACCOUNTS, /* Those that are named. */
+    STATEMENTS_OF_SUBJECTS, /* All keys, all users, or all values of a tag. */
+    STATEMENTS_OF_SUBJECT,
 };
 
 struct statements {
@@ -29,6 +32,8 @@ struct statements {
     struct monthly statement; /* The one that is being written. */
     struct fsm *clone;
     struct slice team, budget, customer; /* As asked for. */
+    struct monthly_subjects subjects;
+    struct slice value; /* Of the subject that was asked for, or of the last one. */
     struct slice accounts[SELF_BUDGETS_MAX];
     size_t n_accounts, n_done;
     struct page page;
@@ -67,6 +72,14 @@ static bool statements_next_team(struct statements *s, struct slice *ret)
     return true;
 }
 
+/* A list of cost centres begins with what belongs to none. */
+static bool statements_next_subject(struct statements *s)
+{
+    return (s->n_done++ == 0 && s->page.after.n == 0 &&
+            slice_starts(s->subjects.by, SLICE("tag."))) ||
+           monthly_subjects_next(&s->subjects, &s->value);
+}
+
 /* Makes the next statement, and stores its cursor, or "" if it is not to be shown. Cursors begin
  * with a slash, because one team has no name. */
 static bool statements_next(struct statements *s, struct slice *ret_cursor)
@@ -94,6 +107,11 @@ static bool statements_next(struct statements *s, struct slice *ret_cursor)
                credit_account_next(s->clone, s->budget, &s->account)) {
         name = s->account.name;
         is_shown = monthly_of_account(m, &s->account);
+    } else if (s->of == STATEMENTS_OF_SUBJECT && s->n_done++ == 0) {
+        (void)monthly_of_subject(m, &s->subjects, s->value);
+    } else if (s->of == STATEMENTS_OF_SUBJECTS && statements_next_subject(s)) {
+        name = s->value;
+        is_shown = monthly_of_subject(m, &s->subjects, name);
     } else if (s->of == STATEMENTS_OF_TEAMS && statements_next_team(s, &name)) {
         is_shown = (s->page.after.n == 0 ||
                     slice_cmp(name, slice_of(s->page.after.p + 1, s->page.after.n - 1)) > 0) &&
@@ -220,27 +238,45 @@ static bool statements_has_team(const struct call *c, const struct statements *s
 static bool statements_is_in_team(const struct statements *s)
 {
     return s->of == STATEMENTS_OF_TEAM || s->of == STATEMENTS_OF_USERS ||
-           s->of == STATEMENTS_OF_USER;
+           s->of == STATEMENTS_OF_USER || s->subjects.by.n > 0;
+}
+
+static bool statements_has_lines(struct call *c, struct statements *s, const struct fsm *f)
+{
+    struct monthly m = {.fsm = f, .arena = &c->arena, .month = s->statement.month};
+
+    monthly_subjects_begin(&s->subjects, f, m.month);
+    return monthly_of_subject(&m, &s->subjects, s->value);
 }
 
 /* Both return false after they have sent the error response. */
-static bool statements_select_in_team(struct call *c, const struct statements *s,
-                                      const struct fsm *f)
+static bool statements_select_in_team(struct call *c, struct statements *s, const struct fsm *f)
 {
-    if (!statements_has_team(c, s, f)) {
-        call_error(c, 404, "not_found", "There is no team %.*s.", SLICE_FMT(s->team));
-    } else if (s->of == STATEMENTS_OF_USER &&
-               (s->customer.n > USAGE_TEXT_BYTES_MAX ||
-                !month_account_has_lines(f, s->statement.month,
-                                         month_account_of_user(&c->arena, s->team, s->customer)))) {
-        call_error(c, 404, "not_found",
-                   "No rate card has billed %.*s in arrears in this month. For a customer with "
-                   "prepaid credit, leave out the team.",
-                   SLICE_FMT(s->customer));
-    } else {
-        return true;
+    if (s->subjects.by.n > 0 && !s->subjects.has_team && c->within.n > 0) {
+        s->subjects.has_team = true;
+        s->team = c->within;
     }
-    return false;
+    if ((s->subjects.by.n == 0 || s->subjects.has_team) && !statements_has_team(c, s, f)) {
+        call_error(c, 404, "not_found", "There is no team %.*s.", SLICE_FMT(s->team));
+        return false;
+    }
+    if (s->of == STATEMENTS_OF_USER &&
+        (s->customer.n > USAGE_TEXT_BYTES_MAX ||
+         !month_account_has_lines(f, s->statement.month,
+                                  month_account_of_user(&c->arena, s->team, s->customer)))) {
+        s->of = STATEMENTS_OF_SUBJECT; /* No rate card has billed this customer in arrears. */
+        s->subjects = (struct monthly_subjects){.by = SLICE("user"), .has_team = true};
+        s->value = s->customer;
+    }
+    s->subjects.team = s->team;
+    if (s->of == STATEMENTS_OF_SUBJECT && !statements_has_lines(c, s, f)) {
+        call_error(c, 404, "not_found", "Nothing was charged to the %.*s %.*s in this month.%s",
+                   SLICE_FMT(s->subjects.by), SLICE_FMT(s->value),
+                   s->customer.n > 0 ? " For a balance of prepaid credit, leave out the team."
+                                     : "");
+        return false;
+    }
+    return true;
 }
 
 static bool statements_select(struct call *c, struct statements *s, const struct fsm *f)
@@ -285,10 +321,13 @@ static void statements_begin(struct call *c, struct statements *s)
     s->has_used_team = month_team_next(s->clone, month, &s->team_key, &s->used_team);
     s->has_prepaid_team = month_account_team_next(s->clone, &s->prepaid_team);
     if (s->page.after.n > 0) {
-        s->account.name = s->user = slice_of(s->page.after.p + 1, s->page.after.n - 1);
+        s->account.name = s->user = s->value = slice_of(s->page.after.p + 1, s->page.after.n - 1);
+    }
+    if (s->subjects.by.n > 0) {
+        monthly_subjects_begin(&s->subjects, s->clone, month);
     }
     if (s->format == STATEMENTS_CSV) {
-        monthly_csv_begin(s->statement.shows_cost, &c->out);
+        monthly_csv_begin(s->statement.shows_cost, s->subjects.by.n > 0, &c->out);
     } else if (s->format == STATEMENTS_HTML) {
         monthly_html_begin(month, &c->out);
     } else {
@@ -305,7 +344,7 @@ static void statements_begin(struct call *c, struct statements *s)
 static bool statements_read_page(struct call *c, struct statements *s)
 {
     if (s->of != STATEMENTS_OF_TEAMS && s->of != STATEMENTS_OF_USERS &&
-        s->of != STATEMENTS_OF_BUDGET) {
+        s->of != STATEMENTS_OF_BUDGET && s->of != STATEMENTS_OF_SUBJECTS) {
         s->page.left = SIZE_MAX;
         return true;
     }
@@ -334,15 +373,17 @@ static void statements_run(struct call *c)
 
 /* --- the question, on the worker --- */
 
-/* A page, or a file about one team or customer, is made to be passed on. */
+/* A customer's statement is made to be passed on, and so is a page or a file about one team. A key,
+ * a user and a tag may each stand for a customer. */
 static bool statements_wants_cost(const struct statements *s, struct slice cost)
 {
     if (cost.n > 0) {
         return slice_eq(cost, SLICE("true"));
     }
-    return s->format == STATEMENTS_JSON ||
-           (s->format == STATEMENTS_CSV && s->of == STATEMENTS_OF_TEAMS && s->budget.n == 0 &&
-            s->customer.n == 0);
+    if (s->of == STATEMENTS_OF_TEAMS) {
+        return s->format != STATEMENTS_HTML && s->budget.n + s->customer.n == 0;
+    }
+    return s->of == STATEMENTS_OF_TEAM && s->format == STATEMENTS_JSON;
 }
 
 /* An unset variable in a script must not send one customer everyone's statements. */
@@ -352,11 +393,44 @@ static bool statements_has_empty_name(struct slice query)
         const struct slice pair = split_next(&query, '&');
 
         if (slice_eq(pair, SLICE("team=")) || slice_eq(pair, SLICE("budget=")) ||
-            slice_eq(pair, SLICE("customer="))) {
+            slice_eq(pair, SLICE("customer=")) || slice_eq(pair, SLICE("key=")) ||
+            slice_eq(pair, SLICE("user=")) || slice_eq(pair, SLICE("tag="))) {
             return true;
         }
     }
     return false;
+}
+
+/* Reads key=, user=, tag=NAME=VALUE, or a by= that lists one of those. */
+static const char *statements_parse_part(struct call *c, struct statements *s, struct slice by)
+{
+    const struct slice key = call_param(c, "key"), user = call_param(c, "user");
+    struct slice tag = call_param(c, "tag");
+
+    if ((by.n > 0) + (key.n > 0) + (user.n > 0) + (tag.n > 0) + (s->customer.n > 0) +
+            (s->budget.n > 0) >
+        1) {
+        return "Select only one of budget, customer, key, user, tag and by.";
+    }
+    s->subjects.has_team = s->of == STATEMENTS_OF_TEAM;
+    s->of = by.n > 0 ? STATEMENTS_OF_SUBJECTS : STATEMENTS_OF_SUBJECT;
+    s->value = key.n > 0 ? key : user;
+    if (tag.n > 0) {
+        by = slice_str(arena_join(&c->arena, SLICE("tag."), split_next(&tag, '=')));
+        s->value = tag;
+        if (tag.n == 0 || by.n == 4) {
+            return "tag: expected NAME=VALUE.";
+        }
+    } else if (by.n == 0) {
+        by = key.n > 0 ? SLICE("key") : SLICE("user");
+    }
+    s->subjects.by = by;
+    if (slice_eq(by, SLICE("user"))) {
+        return s->subjects.has_team ? NULL : "Name the team too, because users belong to one.";
+    }
+    return slice_eq(by, SLICE("key")) || (slice_starts(by, SLICE("tag.")) && by.n > 4)
+               ? NULL
+               : "by: expected customer, user, key or tag.NAME.";
 }
 
 static const char *statements_parse_subject(struct call *c, struct statements *s)
@@ -368,7 +442,7 @@ static const char *statements_parse_subject(struct call *c, struct statements *s
     s->budget = call_param(c, "budget");
     s->customer = call_param(c, "customer");
     if (statements_has_empty_name(c->query)) {
-        return "The name of the team, budget or customer is empty.";
+        return "The name of the team, budget, customer, key, user or tag is empty.";
     }
     if (s->team.n > NAME_BYTES_MAX || s->budget.n > NAME_BYTES_MAX ||
         slice_find(s->team, 0) < s->team.n) {
@@ -380,8 +454,12 @@ static const char *statements_parse_subject(struct call *c, struct statements *s
     if (s->team.n > 0 || is_unassigned) {
         s->of = s->customer.n > 0 ? STATEMENTS_OF_USER : STATEMENTS_OF_TEAM;
     }
-    if (by.n > 0 && (!slice_eq(by, SLICE("customer")) || s->of != STATEMENTS_OF_TEAM)) {
-        return "by: expected customer, with a team and without the name of a customer.";
+    if (call_param(c, "key").n + call_param(c, "user").n + call_param(c, "tag").n > 0 ||
+        (by.n > 0 && !slice_eq(by, SLICE("customer")))) {
+        return statements_parse_part(c, s, by);
+    }
+    if (by.n > 0 && s->of != STATEMENTS_OF_TEAM) {
+        return "by: customer needs a team, and no name of a customer.";
     }
     s->of = by.n > 0 ? STATEMENTS_OF_USERS : s->of;
     return NULL;

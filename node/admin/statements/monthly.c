@@ -3,6 +3,8 @@
 #include <stdio.h>
 
 #include "base/check.h"
+#include "node/admin/statements/monthly_subject.h"
+#include "node/admin/statements/monthly_tally.h"
 #include "raft/state/credit.h"
 #include "raft/state/month_account.h"
 
@@ -53,7 +55,15 @@ const char *monthly_cents(i128 pusd, char out[AMOUNT_TEXT_BYTES])
 
 void monthly_add_title(const struct monthly *s, struct buf *out)
 {
-    if (s->is_team) {
+    if (s->by.n > 0) {
+        const bool is_tag = slice_starts(s->by, SLICE("tag."));
+        const struct slice kind = slice_eq(s->by, SLICE("key")) ? SLICE("Key") : SLICE("User");
+
+        buf_add_str(out, s->value.n > 0 ? "" : "Without ");
+        buf_add_slice(out, is_tag ? slice_of(s->by.p + 4, s->by.n - 4) : kind);
+        buf_add_str(out, s->value.n > 0 ? " " : "");
+        buf_add_slice(out, s->value);
+    } else if (s->is_team) {
         buf_add_str(out, s->team.n > 0 ? "Team " : "Not assigned to a team");
         buf_add_slice(out, s->team);
     } else {
@@ -115,6 +125,7 @@ static void monthly_begin(struct monthly *s, size_t n_sources)
 {
     s->lines = arena_alloc(s->arena, (n_sources + MONTHLY_TYPE_N_) * sizeof *s->lines);
     s->n_lines = 0;
+    s->by = s->value = SLICE("");
 }
 
 /* --- totals, and cents that add up --- */
@@ -209,13 +220,14 @@ static void monthly_round_balance(struct monthly *s, struct monthly_line *total)
     total->amount.rounded = -rounded[2];
 }
 
-/* The ledger decides what was charged. What the lines by model do not explain gets its own. */
+/* The month's charges grew with its lines. Only level 8 has stored months in which they differ. */
 static void monthly_close(struct monthly *s, struct slice account, const struct credit_month *m)
 {
     const i128 rest = m->charges - monthly_sum(s).amount.exact;
     struct monthly_line *total;
     struct credit_account a;
 
+    ASSERT(rest == 0 || !credit_month_is_itemized(s->fsm, s->month));
     if (rest > 0) {
         (void)monthly_add(s, MONTHLY_UNITEMIZED, rest);
     } else if (rest < 0) {
@@ -236,10 +248,53 @@ static void monthly_close(struct monthly *s, struct slice account, const struct 
 
 /* --- statements --- */
 
+/* Adds @l to a tally by model, with nothing of our cost. */
+static void monthly_tally_charge(struct table *t, struct month_line l, int sign)
+{
+    l.provider = SLICE("");
+    l.sums.cost_pusd = 0;
+    l.sums.requests = l.sums.charged_pusd != 0 ? l.sums.requests : 0;
+    monthly_tally_add(t, &l, sign);
+}
+
+/* Finds where the bill of a team's balance differs from the team's lines. That is use before the
+ * budget was made or after it was deleted, and use that was reported in the following month. */
+static void monthly_compare_balance(const struct monthly *s, struct table *ret)
+{
+    struct month_line lines[MONTH_ACCOUNT_LINES_MAX + 1], l;
+
+    if (s->budget.n == 0 || !credit_month_is_itemized(s->fsm, s->month)) {
+        return;
+    }
+    for (size_t n = month_account_lines(s->fsm, s->month, s->budget, lines); n > 0; n--) {
+        monthly_tally_charge(ret, lines[n - 1], 1);
+    }
+    for (struct slice at = SLICE(""); month_line_next(s->fsm, s->month, &s->team, &at, &l);) {
+        monthly_tally_charge(ret, l, -1);
+    }
+}
+
+static void monthly_add_differences(struct monthly *s, const struct table *differences)
+{
+    struct month_line l;
+
+    for (struct slice at = SLICE(""); monthly_tally_next(differences, &at, &l);) {
+        if (l.sums.charged_pusd != 0) {
+            monthly_add_source(s, &l);
+        }
+        if (l.sums.charged_pusd < 0) {
+            struct slice *text = &s->lines[s->n_lines - 1].description;
+            *text = slice_str(
+                arena_join(s->arena, *text, SLICE(", not charged to the balance in this month")));
+        }
+    }
+}
+
 bool monthly_of_team(struct monthly *s, struct slice team)
 {
     struct credit_month balance;
     bool has_balance = false;
+    struct table differences;
     struct month_line l;
     struct slice at;
     size_t n = 0;
@@ -252,13 +307,17 @@ bool monthly_of_team(struct monthly *s, struct slice team)
     for (at = SLICE(""); month_line_next(s->fsm, s->month, &team, &at, &l);) {
         n++;
     }
-    monthly_begin(s, n);
+    monthly_tally_init(&differences);
+    monthly_compare_balance(s, &differences);
+    monthly_begin(s, n + differences.n);
     if (s->budget.n > 0) {
         has_balance = monthly_open(s, s->budget, &balance);
     }
     for (at = SLICE(""); month_line_next(s->fsm, s->month, &team, &at, &l);) {
         monthly_add_source(s, &l);
     }
+    monthly_add_differences(s, &differences);
+    table_deinit(&differences);
     if (s->budget.n > 0) {
         monthly_close(s, s->budget, &balance);
     } else {
@@ -313,4 +372,26 @@ bool monthly_of_user(struct monthly *s, struct slice team, struct slice user)
     }
     monthly_round(s, monthly_add_total(s), false);
     return n > 0;
+}
+
+bool monthly_of_subject(struct monthly *s, const struct monthly_subjects *of, struct slice value)
+{
+    struct month_line l;
+    struct table lines;
+
+    s->status = monthly_status_of(s->fsm, s->month);
+    s->is_team = s->may_lack_use = false;
+    s->team = of->team;
+    s->budget = s->customer = SLICE("");
+    monthly_tally_init(&lines);
+    monthly_subjects_tally(of, value, &lines);
+    monthly_begin(s, lines.n);
+    s->by = of->by;
+    s->value = value;
+    for (struct slice at = SLICE(""); monthly_tally_next(&lines, &at, &l);) {
+        monthly_add_source(s, &l);
+    }
+    table_deinit(&lines);
+    monthly_round(s, monthly_add_total(s), false);
+    return s->n_lines > 1;
 }

@@ -1,5 +1,5 @@
-/* The monthly statement of a team, an account or a user, and its formats. It is read from a clone
- * of the state, on any thread. */
+/* The monthly statement of a team, an account, a user, a key or a cost centre, and its formats. It
+ * is read from a clone of the state, on any thread. */
 #ifndef NODE_ADMIN_STATEMENTS_MONTHLY_H_
 #define NODE_ADMIN_STATEMENTS_MONTHLY_H_
 
@@ -17,7 +17,7 @@ enum monthly_type {
     MONTHLY_REFUND,
     MONTHLY_USE, /* This and the next three are charges, which add up to the total. */
     MONTHLY_CORRECTION,
-    MONTHLY_UNITEMIZED,
+    MONTHLY_UNITEMIZED, /* Only in months that feature level 8 has booked. */
     MONTHLY_ADJUSTMENT,
     MONTHLY_TOTAL,
     MONTHLY_CLOSING,
@@ -48,15 +48,18 @@ struct monthly {
     bool is_team;
     bool may_lack_use; /* Of a user: some of the team's use was booked under "other". */
     struct slice team, budget, customer; /* A team's budget is its prepaid one, or "". */
+    struct slice by, value;              /* Of a subject (month_subject.h); otherwise "". */
     struct monthly_line *lines;
     size_t n_lines;
 };
 
 struct credit_account;
+struct monthly_subjects;
 /* These return false if the month has nothing for it, and still make the statement. */
 bool monthly_of_team(struct monthly *s, struct slice team);
 bool monthly_of_account(struct monthly *s, const struct credit_account *a);
 bool monthly_of_user(struct monthly *s, struct slice team, struct slice user); /* In arrears. */
+bool monthly_of_subject(struct monthly *s, const struct monthly_subjects *of, struct slice value);
 
 static inline bool monthly_is_charge(const struct monthly_line *l)
 {
@@ -67,7 +70,7 @@ const char *monthly_cents(i128 pusd, char out[AMOUNT_TEXT_BYTES]); /* "-12.50" *
 void monthly_add_title(const struct monthly *s, struct buf *out);
 
 void monthly_json(const struct monthly *s, struct jsonw *w);
-void monthly_csv_begin(bool shows_cost, struct buf *out);
+void monthly_csv_begin(bool shows_cost, bool of_subjects, struct buf *out);
 void monthly_csv(const struct monthly *s, struct buf *out);
 void monthly_html_begin(uint32_t month, struct buf *out);
 void monthly_html(const struct monthly *s, struct buf *out);

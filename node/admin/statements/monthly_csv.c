@@ -4,11 +4,13 @@
 #include "base/csv.h"
 #include "node/admin/statements/monthly.h"
 
-void monthly_csv_begin(bool shows_cost, struct buf *out)
+void monthly_csv_begin(bool shows_cost, bool of_subjects, struct buf *out)
 {
-    buf_add_str(out, CSV_BOM "month,team,budget,customer,type,description,provider,model,used_in,"
-                             "requests,input_tokens,output_tokens,charged_usd,credit_usd,"
-                             "balance_usd,exact_usd");
+    buf_add_str(out, of_subjects ? CSV_BOM "month,team,by,value,"
+                                 : CSV_BOM "month,team,budget,customer,");
+    buf_add_str(out, "type,description,provider,model,used_in,"
+                     "requests,input_tokens,output_tokens,charged_usd,credit_usd,"
+                     "balance_usd,exact_usd");
     buf_add_str(out, shows_cost ? ",cost_usd,exact_cost_usd\r\n" : "\r\n");
 }
 
@@ -19,9 +21,13 @@ static void monthly_csv_value(struct buf *out, bool is_shown, const char *text, 
 
 static void monthly_csv_line(const struct monthly *s, const struct monthly_line *l, struct buf *out)
 {
-    const struct slice texts[] = {
-        s->team,        s->budget,          s->customer,    slice_str(monthly_type_name(l->type)),
-        l->description, l->source.provider, l->source.model};
+    const struct slice texts[] = {s->team,
+                                  s->by.n > 0 ? s->by : s->budget,
+                                  s->by.n > 0 ? s->value : s->customer,
+                                  slice_str(monthly_type_name(l->type)),
+                                  l->description,
+                                  l->source.provider,
+                                  l->source.model};
     const bool is_use = l->type == MONTHLY_USE, is_charge = monthly_is_charge(l);
     const bool is_credit = l->type == MONTHLY_CREDIT || l->type == MONTHLY_REFUND;
     const int sign = l->type == MONTHLY_REFUND ? -1 : 1;

@@ -32,7 +32,11 @@ void monthly_json(const struct monthly *s, struct jsonw *w)
     jsonw_obj(w);
     month_json_month(w, "month", s->month);
     jsonw_kstr(w, "status", monthly_status_name(s->status));
-    if (s->is_team || s->budget.n == 0) {
+    if (s->by.n > 0) {
+        jsonw_kslice(w, "by", s->by);
+        jsonw_kslice(w, "value", s->value);
+    }
+    if (s->by.n > 0 ? s->team.n > 0 : s->is_team || s->budget.n == 0) {
         jsonw_kslice(w, "team", s->team);
     }
     if (s->budget.n > 0) {

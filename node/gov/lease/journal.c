@@ -65,7 +65,10 @@ void journal_put_meta(struct batch *b, const struct journal_meta *m)
 
 static int journal_n_dims(const struct usage_dims *d)
 {
-    return usage_dims_have_detail(d) ? USAGE_DIMS : USAGE_DIMS_BASIC;
+    if (d->at[USAGE_PAYERS].n > 0) {
+        return USAGE_DIMS;
+    }
+    return usage_dims_have_detail(d) ? USAGE_PAYERS : USAGE_DIMS_BASIC;
 }
 
 static void journal_put_prices(struct record *r, const struct usage_sums *s)
@@ -81,10 +84,10 @@ void journal_put_res(struct batch *b, uint32_t inc, unsigned worker, uint64_t ri
                      const struct journal_item *items, size_t n, const struct sync_cell *open)
 {
     const int n_dims =
-        usage_sums_have_prices(&open->sums) ? USAGE_DIMS : journal_n_dims(&open->dims);
+        usage_sums_have_prices(&open->sums) ? USAGE_PAYERS : journal_n_dims(&open->dims);
     struct record r;
 
-    ASSERT(n <= PATH_BUDGETS_MAX);
+    ASSERT(n <= PATH_BUDGETS_MAX && n_dims <= USAGE_PAYERS); /* Nobody pays for an open request. */
     journal_begin(&r, 'R', inc, worker);
     journal_be(&r, rid, 8);
     journal_le(&r, n, 1);
@@ -276,10 +279,11 @@ static struct slice journal_get_text(struct cursor *c)
     return s;
 }
 
-static void journal_get_dims(struct journal_reader *l, struct cursor *c, struct usage_dims *ret)
+static void journal_get_dims(struct journal_reader *l, struct cursor *c, int n_dims,
+                             struct usage_dims *ret)
 {
     for (int i = 0; i < USAGE_DIMS; i++) {
-        const bool absent = i >= USAGE_DIMS_BASIC && c->p == c->end;
+        const bool absent = i >= n_dims || (i >= USAGE_DIMS_BASIC && c->p == c->end);
         ret->at[i] = absent ? SLICE("") : arena_slice(l->arena, journal_get_text(c));
     }
     c->bad = c->bad || ret->at[USAGE_TIER].n > USAGE_TIER_BYTES_MAX ||
@@ -392,7 +396,7 @@ static void journal_load_open(struct journal_reader *l, struct cursor *v)
 
     c.sums = (struct usage_sums){.requests = 1, .errors = 1, .cost_pusd = journal_get128(v)};
     v->bad = v->bad || !journal_amount_ok(c.sums.cost_pusd);
-    journal_get_dims(l, v, &c.dims);
+    journal_get_dims(l, v, USAGE_PAYERS, &c.dims);
     journal_get_prices(v, &c.sums);
     c.dims.at[USAGE_TAGS] = arena_slice(
         l->arena, usage_dims_mark(c.dims.at[USAGE_TAGS], SLICE(USAGE_MARK_BOUND), tags));
@@ -429,7 +433,7 @@ static void journal_load_cell(struct journal_reader *l, unsigned worker, struct 
 {
     struct sync_cell c = {.worker = worker, .hour = (uint32_t)journal_get(k, 4, true)};
 
-    journal_get_dims(l, k, &c.dims);
+    journal_get_dims(l, k, USAGE_DIMS, &c.dims);
     c.sums.requests = journal_get(v, 8, false);
     c.sums.errors = journal_get(v, 8, false);
     c.sums.input_tokens = journal_get(v, 8, false);

@@ -225,6 +225,7 @@ struct gov_worker {
     struct list unwritten_cells; /* In no write of the journal yet. */
     struct timer cells_timer, cells_due;
     uint64_t cells_last_ms, cells_until_ms; /* The last settlement; the write's deadline. */
+    bool has_unsent_bills; /* A cell with payers has changed since the last write. */
     bool closing, close_sent;
     void (*close_cb)(void *arg);
     void *close_arg;

@@ -1,5 +1,6 @@
 /* Usage of settled attempts: a worker's cumulative cells per (incarnation, hour, dimensions); how
- * many is bounded per team, so that who holds a key cannot fill memory or log with names.
+ * many is bounded per team, so that who holds a key cannot fill memory or log with names. Bills are
+ * made from cells, so what decides who pays is kept beyond that bound.
  *
  * A cell is in the next write of the journal, once however many settlements it counts. Where a
  * settlement writes nothing else (watermark mode), that write comes CELLS_WRITE_MS later: nobody
@@ -17,6 +18,7 @@
 #include "node/gov/lease/worker.h"
 #include "node/gov/view/view_zone.h"
 #include "raft/command/usage_priced_as.h"
+#include "raft/state/month_account.h"
 
 #define CELLS_SEND_MS    500
 #define CELLS_WRITE_MS   20
@@ -39,7 +41,7 @@ struct worker_cell {
 
 struct worker_tally { /* Of a team and hour. */
     uint32_t hour;
-    unsigned n, n_models;
+    unsigned n, n_models, n_customers;
     unsigned n_other[USAGE_FOLD_BOTH]; /* Of cells, by what they have given up. */
 };
 
@@ -241,6 +243,34 @@ static struct slice worker_cell_model(struct gov_worker *w, struct worker_period
     return *model;
 }
 
+/* Whether the user of @d keeps a cell although the team has too many. A key's own user always does.
+ * Other customers are counted, because a client can invent them. */
+static bool worker_cell_keeps_user(struct gov_worker *w, struct worker_period p,
+                                   struct worker_tally *team, const struct reservation *r,
+                                   const struct usage_dims *d)
+{
+    const struct slice user = d->at[USAGE_USER];
+    char bytes[1 + sizeof r->user] = {0}; /* No model's name begins with a zero byte. */
+    const struct slice name = slice_of(bytes, 1 + user.n);
+
+    if (user.n > 0 && (slice_eq(user, r->key->user) || slice_eq(user, r->key->spec.pin_user))) {
+        return true;
+    }
+    if (user.n == 0 || (!r->is_rated && d->at[USAGE_PAYERS].n == 0)) {
+        return false;
+    }
+    (void)slice_put(bytes + 1, user);
+    if (worker_tally(w, p, &d->at[USAGE_TEAM], &name, false) == NULL) {
+        if (team->n_customers >= MONTH_CUSTOMERS_MAX ||
+            atomic_load(&w->shared->usage_open) >= 2 * USAGE_CELLS_OPEN_MAX) {
+            return false;
+        }
+        (void)worker_tally(w, p, &d->at[USAGE_TEAM], &name, true);
+        team->n_customers++;
+    }
+    return true;
+}
+
 /* --- cells --- */
 
 static struct worker_cell *worker_cell_find(struct gov_worker *w, struct worker_period p,
@@ -258,36 +288,61 @@ static struct worker_cell *worker_cell_find(struct gov_worker *w, struct worker_
     return strmap_get(&w->cells, buf_slice(key));
 }
 
-/* A cell of "other" tags, or "other" users, or both: whichever are few are kept. In @d what is made
- * when there is none. */
-static struct worker_cell *worker_cell_other(struct gov_worker *w, struct worker_period p,
-                                             unsigned worker, struct worker_tally *team,
-                                             struct usage_dims *d, struct buf *key)
+static struct slice worker_cells_pins(const struct reservation *r, struct slice tags,
+                                      char out[USAGE_TEXT_BYTES_MAX])
+{
+    return usage_dims_keep_tags(tags, r->key->spec.pin_tags, r->key->spec.n_pin_tags, out);
+}
+
+/* Folds @clear, but not the tags that the key pins, since those are the operator's. */
+static struct usage_dims worker_cell_fold(const struct reservation *r,
+                                          const struct usage_dims *clear, enum usage_fold fold,
+                                          char tags[USAGE_TEXT_BYTES_MAX])
+{
+    struct usage_dims d = usage_dims_folded(clear, fold);
+
+    if (fold != USAGE_FOLD_USER && r->key->spec.n_pin_tags > 0) {
+        d.at[USAGE_TAGS] = worker_cells_pins(r, clear->at[USAGE_TAGS], tags);
+    }
+    return d;
+}
+
+/* Gives up the tags of @d, or its user, or both: whichever are few are kept. */
+static void worker_cell_other(struct gov_worker *w, struct worker_period p, unsigned worker,
+                              struct worker_tally *team, const struct reservation *r,
+                              struct usage_dims *d, char tags[USAGE_TEXT_BYTES_MAX],
+                              struct buf *key)
 {
     const struct usage_dims clear = *d;
-    struct worker_cell *c = NULL;
 
+    if (worker_cell_keeps_user(w, p, team, r, &clear)) {
+        *d = worker_cell_fold(r, &clear, USAGE_FOLD_TAGS, tags);
+        return;
+    }
     for (enum usage_fold fold = USAGE_FOLD_TAGS; fold < USAGE_FOLD_BOTH; fold++) {
-        *d = usage_dims_folded(&clear, fold);
+        *d = worker_cell_fold(r, &clear, fold, tags);
         if (usage_dims_equal(d, &clear)) {
             continue;
         }
-        c = worker_cell_find(w, p, worker, d, key);
-        if (c != NULL || team->n_other[fold] < USAGE_CELLS_OTHER_MAX) {
-            team->n_other[fold] += c == NULL;
-            return c;
+        if (worker_cell_find(w, p, worker, d, key) != NULL) {
+            return;
+        }
+        if (team->n_other[fold] < USAGE_CELLS_OTHER_MAX) {
+            team->n_other[fold]++;
+            return;
         }
     }
-    *d = usage_dims_folded(&clear, USAGE_FOLD_BOTH);
-    return worker_cell_find(w, p, worker, d, key);
+    *d = worker_cell_fold(r, &clear, USAGE_FOLD_BOTH, tags);
 }
 
-/* The cell of @dims, or where that would be one too many, one of "other". */
+/* The cell of @dims, or where that would be one too many, one of "other". Without @r, they are
+ * those of a cell that has been admitted before. */
 static struct worker_cell *worker_cell(struct gov_worker *w, struct worker_period p,
-                                       const struct usage_dims *dims)
+                                       const struct usage_dims *dims, const struct reservation *r)
 {
     const unsigned worker =
         w->no | (p.inc == w->told_inc && p.hour < w->told_before ? CELLS_LATE : 0);
+    char tags[USAGE_TEXT_BYTES_MAX];
     struct usage_dims d = *dims;
     struct worker_tally *all, *team;
     struct worker_cell *c;
@@ -299,9 +354,10 @@ static struct worker_cell *worker_cell(struct gov_worker *w, struct worker_perio
         all = worker_tally(w, p, NULL, NULL, true);
         team = worker_tally(w, p, &dims->at[USAGE_TEAM], NULL, true);
         d.at[USAGE_MODEL] = worker_cell_model(w, p, team, dims);
-        c = usage_has_room(team->n, all->n, atomic_load(&w->shared->usage_open))
-                ? worker_cell_find(w, p, worker, &d, &key)
-                : worker_cell_other(w, p, worker, team, &d, &key);
+        if (r != NULL && !usage_has_room(team->n, all->n, atomic_load(&w->shared->usage_open))) {
+            worker_cell_other(w, p, worker, team, r, &d, tags, &key);
+        }
+        c = worker_cell_find(w, p, worker, &d, &key);
         if (c == NULL) {
             all->n++;
             team->n++;
@@ -327,7 +383,33 @@ void worker_cells_dims(const struct reservation *r, struct usage_dims *ret)
         [USAGE_TAGS] = slice_of(r->tags, r->tags_n),
         [USAGE_TIER] = SLICE(""),
         [USAGE_DAY] = slice_of(r->day, r->day_n),
+        [USAGE_PAYERS] = SLICE(""),
     }};
+}
+
+static struct slice worker_cells_payers(const struct reservation *r, char out[USAGE_TEXT_BYTES_MAX])
+{
+    struct slice payers = SLICE("");
+
+    for (size_t i = 0; i < r->n_slots; i++) {
+        if (r->path.budgets[i]->spec.prepaid && view_has_payers(r->worker->view)) {
+            payers = usage_dims_add_payer(payers, r->path.budgets[i]->name, out);
+        }
+    }
+    return payers;
+}
+
+/* Whether the client's tags have left no room for one that the key pins. */
+static bool worker_cells_lack_pins(const struct reservation *r, struct slice tags)
+{
+    const struct spec_key *k = &r->key->spec;
+
+    for (size_t i = 0; i < k->n_pin_tags; i++) {
+        if (!slice_eq(usage_dims_tag(tags, k->pin_tags[i].key), k->pin_tags[i].value)) {
+            return !slice_starts(tags, SLICE(USAGE_TAGS_HELD));
+        }
+    }
+    return false;
 }
 
 static void worker_cells_add_amounts(struct usage_sums *to, const struct bound *b)
@@ -418,6 +500,7 @@ void worker_cells_count(struct gov_worker *w, const struct reservation *r,
     const bool detailed = (a->tier != NULL || a->cache_write_tokens > 0 || a->tool_fees_pusd > 0) &&
                           view_has_usage_detail(r->view);
     char tags[USAGE_TEXT_BYTES_MAX], day[USAGE_DAY_BYTES_MAX];
+    char payers[USAGE_TEXT_BYTES_MAX], pins[USAGE_TEXT_BYTES_MAX];
     struct worker_period p = {.inc = worker_cells_inc(w, r)};
     struct usage_dims dims;
     struct worker_cell *c;
@@ -434,7 +517,12 @@ void worker_cells_count(struct gov_worker *w, const struct reservation *r,
         dims.at[USAGE_TIER] = slice_str(a->tier);
     }
     p.hour = worker_cells_hour(w, r, &dims, day);
-    c = worker_cell(w, p, &dims);
+    dims.at[USAGE_PAYERS] = worker_cells_payers(r, payers);
+    if (r->key->spec.n_pin_tags > 0 && worker_cells_lack_pins(r, dims.at[USAGE_TAGS])) {
+        dims.at[USAGE_TAGS] = worker_cells_pins(r, dims.at[USAGE_TAGS], pins);
+    }
+    w->has_unsent_bills = w->has_unsent_bills || dims.at[USAGE_PAYERS].n > 0;
+    c = worker_cell(w, p, &dims, r);
     if (detailed) {
         const i128 cost = bound_counted(&a->cost, COUNTED_COST),
                    fees = i128_min(a->tool_fees_pusd, cost);
@@ -461,8 +549,14 @@ void worker_cells_count(struct gov_worker *w, const struct reservation *r,
     }
 }
 
+/* What bills a balance goes to the manager with this write, as its lease's report does. The ledger
+ * then nearly always gets both in one SYNC. */
 void worker_cells_journal(struct gov_worker *w, struct batch *b)
 {
+    if (w->has_unsent_bills) {
+        w->has_unsent_bills = false;
+        worker_cells_send(w);
+    }
     while (!list_empty(&w->unwritten_cells)) {
         struct worker_cell *c = LIST_FIRST(&w->unwritten_cells, struct worker_cell, unwritten);
         list_remove(&c->unwritten);
@@ -488,7 +582,7 @@ static void worker_cells_adopt(struct gov_worker *w)
     while (inc != GOV_NO_INC && !list_empty(&w->waiting_cells)) {
         struct worker_cell *from = LIST_FIRST(&w->waiting_cells, struct worker_cell, dirty);
         struct worker_cell *to =
-            worker_cell(w, (struct worker_period){inc, from->cell.hour}, &from->cell.dims);
+            worker_cell(w, (struct worker_period){inc, from->cell.hour}, &from->cell.dims, NULL);
         usage_sums_add(&to->cell.sums, &from->cell.sums);
         worker_cell_changed(w, to);
         from->cell.sums = (struct usage_sums){0};

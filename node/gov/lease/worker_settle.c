@@ -106,8 +106,8 @@ static bool worker_settle_one(struct gov_worker *w, struct reservation *r, size_
         worker_wake_manager(w, view_budget_acct(b));
         return false;
     }
-    if (a->is_bound &&
-        r->surplus != NULL) { /* What the allowance stands for may have cost its bound. */
+    /* What the allowance stands for may have cost its bound. A balance pays what usage shows. */
+    if (a->is_bound && r->surplus != NULL && !b->spec.prepaid) {
         cost = i128_to_i64_sat(cost +
                                i128_max(0, r->amounts[i] - bound_for_budget(&r->bound, &b->spec)));
     }

@@ -55,3 +55,8 @@ bool view_has_usage_detail(const struct view *v)
 {
     return v->level >= USAGE_DETAIL_LEVEL;
 }
+
+bool view_has_payers(const struct view *v)
+{
+    return v->level >= USAGE_PAYERS_LEVEL;
+}

@@ -16,5 +16,7 @@ uint32_t view_zone_day_of(const struct tz *t, int64_t unix_ms);
 struct slice view_zone_day(const struct view *v, int64_t unix_ms, uint32_t *ret_day);
 /* Whether all nodes understand the details of usage (USAGE_DETAIL_LEVEL). */
 bool view_has_usage_detail(const struct view *v);
+/* Whether usage names the prepaid accounts that pay for it. */
+bool view_has_payers(const struct view *v);
 
 #endif /* NODE_GOV_VIEW_VIEW_ZONE_H_ */

@@ -46,6 +46,7 @@ static struct sync_cell *cells(size_t n)
     }
     c.dims.at[USAGE_TIER] = text(USAGE_TIER_BYTES_MAX);
     c.dims.at[USAGE_DAY] = text(USAGE_DAY_BYTES_MAX);
+    c.dims.at[USAGE_PAYERS] = text(USAGE_TEXT_BYTES_MAX);
     return times(n, &c, sizeof c);
 }
 

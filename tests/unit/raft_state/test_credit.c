@@ -81,11 +81,25 @@ static struct credit_account ada(void)
     return a;
 }
 
+/* The usage that bills what a lease or a journal shows as settled. */
+static void report_usage(uint32_t inc, i128 cost)
+{
+    struct sync_cell c = {.worker = (uint32_t)kit.index,
+                          .hour = (uint32_t)(kit.t_ms / 3600000),
+                          .dims.at[USAGE_PAYERS] = SLICE("wallet/ada\n"),
+                          .sums = {.requests = 1, .cost_pusd = cost}};
+    struct cmd_sync s = {.node = SLICE("n1"), .inc = inc, .cells = &c, .n_cells = 1};
+
+    assert_int_equal(
+        kit_apply(&kit, &(struct cmd){.type = CMD_BATCH, .batch = {.syncs = &s, .n_syncs = 1}}), 0);
+}
+
 static void report(i128 settled, i128 returned)
 {
     const struct account_view v = kit_view(&kit, "wallet/ada");
 
     assert_int_equal(kit_sync(&kit, "n1", 1, 0, v.acct, v.wid, settled, returned, 0), 0);
+    report_usage(1, kit_view(&kit, "wallet/ada").posted - v.posted);
 }
 
 static void pass(int64_t ms)
@@ -158,6 +172,7 @@ static void doubt_stays_apart_until_an_operator_releases_it(void **state)
     close_with_journal(CMD_RELEASE, false, 1, 1); /* The journal comes in parts, twice. */
     close_with_journal(CMD_RELEASE, false, 1, 1);
     close_with_journal(CMD_REGISTER, true, 2, 0);
+    report_usage(2, 2 * USD);
     pass(900 * DAY_MS);
     assert_true(fsm_account_rests(kit.f, acct)); /* Nodes can forget the customer. */
     assert_int_equal(open_as(2), 0);

@@ -391,6 +391,7 @@ static void test_customers_are_itemized_by_their_budgets_conditions(void **state
                              "\"prepaid\":true}"),
                      0);
     book(CREDIT_TOP_UP, "b", "ann", USD);
+    c.dims.at[USAGE_PAYERS] = SLICE(USAGE_PAYERS_MANY);
     c.dims.at[USAGE_TAGS] = SLICE("app\037y\037c\037ann\037");
     report(c);
     c.dims.at[USAGE_TAGS] = SLICE("app\037x\037c\037ann\037");
@@ -499,6 +500,7 @@ static void test_credit_returns_from_a_wrong_future(void **state)
 {
     struct month_line lines[MONTH_ACCOUNT_LINES_MAX + 1];
     const int64_t true_ms = kit.t_ms;
+    struct sync_cell paid;
 
     (void)state;
     for (int has_zone = 0; has_zone <= 1; has_zone++) {
@@ -508,12 +510,14 @@ static void test_credit_returns_from_a_wrong_future(void **state)
         }
         put_team_budget("b");
         book(CREDIT_TOP_UP, "b", "", 5 * USD);
-        report(cell("t", "p", USD));
+        paid = cell("t", "p", USD);
+        paid.dims.at[USAGE_PAYERS] = SLICE("b\n");
+        report(paid); /* The second time, n1 is fenced. */
         set_time(true_ms);
         if (has_zone) {
             announce(SEPTEMBER);
         }
-        assert_true(closing_of(SEPTEMBER) == (1 + has_zone) * 5 * USD);
+        assert_true(closing_of(SEPTEMBER) == (1 + has_zone) * 5 * USD - USD);
         assert_true(closing_of(OCTOBER + 12) == closing_of(SEPTEMBER));
         assert_int_equal(month_account_lines(kit.f, SEPTEMBER, SLICE("b"), lines), 1);
         assert_int_equal(month_account_lines(kit.f, OCTOBER + 12, SLICE("b"), lines), 0);
@@ -536,6 +540,7 @@ static void report_rated(const char *user)
     struct sync_cell c = cell("t", "p", USD);
 
     c.dims.at[USAGE_USER] = slice_str(user);
+    c.dims.at[USAGE_PAYERS] = strcmp(user, "prepaid") == 0 ? SLICE("b\n") : SLICE("");
     c.sums.markup_pusd = USD;
     report(c);
 }

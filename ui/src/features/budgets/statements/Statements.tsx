@@ -26,7 +26,7 @@ const SUM_COLUMNS = [
 ];
 
 function List({ month, subject, isOverview }: { month: string; subject: Params; isOverview: boolean }): JSX.Element {
-  const [page, pages] = usePaged<Statement>(apiPath(['statements'], { month, ...subject, limit: 50 }));
+  const [page, pages] = usePaged<Statement>(apiPath(['statements'], { month, ...subject, cost: 'true', limit: 50 }));
   const [noun, title] = isOverview ? ['Team', 'Teams'] : ['Customer', 'Customers'];
   const what = subject.by ? 'billed to a customer in arrears' : 'used or credited';
   return (

@@ -1,0 +1,26 @@
+/* The keys, the users or the values of one tag that have a statement in a month. */
+#ifndef NODE_ADMIN_STATEMENTS_MONTHLY_SUBJECT_H_
+#define NODE_ADMIN_STATEMENTS_MONTHLY_SUBJECT_H_
+
+#include "raft/state/month.h"
+#include "raft/table/table.h"
+
+struct monthly_subjects {
+    /* The caller sets these. */
+    struct slice by;   /* As in struct month_subject. */
+    bool has_team;     /* Only the use of @team counts. Users need one. */
+    struct slice team; /* Otherwise "". */
+
+    const struct fsm *fsm;
+    uint32_t months[MONTH_KEPT + 2]; /* The statement's, and those that its corrections are for. */
+    size_t n_months;
+};
+
+void monthly_subjects_begin(struct monthly_subjects *s, const struct fsm *f, uint32_t month);
+/* Moves *@value to the next one of any team. Begin with "". */
+bool monthly_subjects_next(const struct monthly_subjects *s, struct slice *value);
+/* Adds the lines of @value to a tally (monthly_tally.h). "" stands for what has no value. */
+void monthly_subjects_tally(const struct monthly_subjects *s, struct slice value,
+                            struct table *ret);
+
+#endif /* NODE_ADMIN_STATEMENTS_MONTHLY_SUBJECT_H_ */
