@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "node/gov/view/view_rates.h"
 #include "node/prices/price_diff.h"
+#include "raft/state/fsm.h"
 
 #define LOSSES_KINDS      4
 #define LOSSES_ROUTES_MAX 32 /* Of one model. */

@@ -32,7 +32,9 @@ test('booking invoices', { skip: !FAKETIME && 'libfaketime is missing' }, async 
   for (const name of VENDORS) {
     for (const { secret } of [keys[0], keys[0], ...keys]) {
       const response = await fetch(`${cluster.gatewayUrl(cluster.nodes[0])}/v1/chat/completions`, {
-        method: 'POST', headers: { authorization: `Bearer ${secret}` }, body: JSON.stringify({ model: `${name}/acme-1`, messages: [{ role: 'user', content: 'Hi' }] }),
+        method: 'POST',
+        headers: { authorization: `Bearer ${secret}` },
+        body: JSON.stringify({ model: `${name}/acme-1`, messages: [{ role: 'user', content: 'Hi' }] }),
       });
       assert.equal(response.status, 200, await response.text());
     }

@@ -13,8 +13,13 @@ static struct lone n;
 
 static int setup(void **state)
 {
-    const struct credit_order order = {CREDIT_TOP_UP, (i128)20 * LONE_USD, SLICE("wallet"),
-                                       SLICE("ada"),  SLICE("p"),          SLICE("")};
+    const struct credit_order order = {CREDIT_TOP_UP,
+                                       (i128)20 * LONE_USD,
+                                       SLICE("wallet"),
+                                       SLICE("ada"),
+                                       SLICE("p"),
+                                       SLICE(""),
+                                       0};
     struct cmd c = {.type = CMD_CREDIT};
     struct arena arena;
     struct buf b;
