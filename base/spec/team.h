@@ -1,12 +1,18 @@
 #ifndef BASE_SPEC_TEAM_H_
 #define BASE_SPEC_TEAM_H_
 
+#include <stdlib.h>
+
 #include "base/spec/labels.h"
 #include "base/spec/mcp_grant.h"
 
 #define QUOTA_LEVEL           7
 #define QUOTA_MAX             ((int64_t)1 << 50)
-#define QUOTA_EACH_VALUES_MAX 10000
+#define QUOTA_EACH_VALUES_MAX 1000000
+/* Below this level, each_values has a smaller default and maximum. */
+#define QUOTA_EACH_LEVEL     9
+#define QUOTA_EACH_OLDER     1000
+#define QUOTA_EACH_OLDER_MAX 10000
 
 enum quota {
 #define X(name, type, otherwise, max, flags, doc) QUOTA_##name,
@@ -38,10 +44,21 @@ struct spec_team {
 };
 
 #ifdef SPEC_TABLES
+static int team_each_values_level(yyjson_val *v)
+{
+    const char *text = yyjson_is_raw(v) ? yyjson_get_raw(v) : yyjson_get_str(v);
+
+    return (text != NULL ? strtod(text, NULL) : yyjson_get_num(v)) > QUOTA_EACH_OLDER_MAX
+               ? QUOTA_EACH_LEVEL
+               : 0;
+}
+
 static const struct field team_quota_rows[] = {
-#define X(id, type, default_, most, flags, text)                                     \
-    {#id,  FIELD_##type,          flags,      FIELD_AT(spec_quotas, of[QUOTA_##id]), \
-     most, .otherwise = default_, .doc = text},
+#define X(id, type, default_, most, flags, text)         \
+    {#id,         FIELD_##type,                          \
+     flags,       FIELD_AT(spec_quotas, of[QUOTA_##id]), \
+     most,        .otherwise = default_,                 \
+     .doc = text, .level_of = QUOTA_##id == QUOTA_each_values ? team_each_values_level : NULL},
 #include "base/spec/quotas.def"
 #undef X
 };

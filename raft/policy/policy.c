@@ -521,23 +521,41 @@ void policy_tell_account(struct policy *p, uint64_t acct)
     }
 }
 
-static void policy_tell(struct policy *p, struct slice budget)
+/* A node that holds credit of a dormant account may have been silent about it for long. */
+static void policy_meet_holders(struct policy *p, const struct account_view *v, uint64_t now_ms)
+{
+    struct account_node *nodes = mem_alloc((MEMBERS_MAX + GATEWAYS_MAX) * sizeof *nodes);
+    const size_t n = fsm_account_holders(p->f, v->acct, nodes, MEMBERS_MAX + GATEWAYS_MAX);
+
+    for (size_t i = 0; i < n; i++) {
+        if (policy_current(p, nodes[i].node, nodes[i].inc)) {
+            (void)policy_demand(p, policy_acct(p, v->acct), nodes[i].node, nodes[i].inc, now_ms);
+        }
+    }
+    mem_free(nodes);
+}
+
+static void policy_tell(struct policy *p, struct slice budget, uint64_t now_ms)
 {
     struct account_view v;
 
-    if (fsm_account_by_budget(p->f, budget, &v) == 0) {
-        policy_tell_account(p, v.acct);
+    if (fsm_account_by_budget(p->f, budget, &v) != 0) {
+        return;
     }
+    if (v.held > 0 && spec_is_child(budget)) {
+        policy_meet_holders(p, &v, now_ms);
+    }
+    policy_tell_account(p, v.acct);
 }
 
-static void policy_tell_changes(struct policy *p, const struct cmd *c)
+static void policy_tell_changes(struct policy *p, const struct cmd *c, uint64_t now_ms)
 {
     if (c->type == CMD_ADJUST) {
-        policy_tell(p, c->adjust.budget);
+        policy_tell(p, c->adjust.budget, now_ms);
     }
     for (size_t i = 0; c->type == CMD_RESOURCES && i < c->resources.n; i++) {
         if (c->resources.ops[i].kind == KIND_BUDGET) {
-            policy_tell(p, c->resources.ops[i].name);
+            policy_tell(p, c->resources.ops[i].name, now_ms);
         }
     }
 }
@@ -545,7 +563,7 @@ static void policy_tell_changes(struct policy *p, const struct cmd *c)
 void policy_applied(struct policy *p, uint64_t index, const struct cmd *c, uint64_t now_ms)
 {
     (void)index;
-    if (policy_credit_is_first_request(c)) {
+    if (c->type == CMD_EACH || policy_credit_is_first_request(c)) {
         return; /* It frees nothing, and there are too many to look at all waiters after each. */
     }
     if (c->type == CMD_NOOP && p->noop_sent && slice_eq(c->origin, slice_str(p->token))) {
@@ -558,7 +576,7 @@ void policy_applied(struct policy *p, uint64_t index, const struct cmd *c, uint6
         policy_applied_batch(p, c, now_ms);
     }
     if (p->is_ready) {
-        policy_tell_changes(p, c);
+        policy_tell_changes(p, c, now_ms);
     }
     if (c->type == CMD_RESOURCES) {
         policy_calendars(p, now_ms);

@@ -21,6 +21,7 @@ q_library(raft_state
           child/child.c
           child/child_tree.c
           fsm_each.c
+          fsm_each_sweep.c
           fsm_each_team.c
           fsm_item.c
           fsm_level.c

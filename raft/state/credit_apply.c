@@ -92,6 +92,7 @@ static bool booking_find_account(struct fsm *f, struct booking *b, struct fsm_re
         return false;
     }
     if (!is_known) {
+        fsm_each_refresh(f, KIND_BUDGET, b->name);     /* It may be from before it was prepaid. */
         if (!fsm_get(f, KIND_BUDGET, b->name, NULL)) { /* It is idle until its first request. */
             ledger_budget_set(f, b->name, &s.budget);
             ledger_budget_drop(f, b->name);

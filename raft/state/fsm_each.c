@@ -5,7 +5,9 @@
  *
  * A node that meets a new value asks for its child (CMD_EACH) and lets the request wait. A second
  * node finds it already there. The child is made of the other as that stands when the command is
- * applied, and follows it: a change, and its end, go over all children in the same command.
+ * applied, and follows it: a change, and its end, go over EACH_FOLLOW_MAX children in the same
+ * command. The others are behind, which their revision shows. Such a child follows before it admits
+ * another request, or else when the sweep comes to it (fsm_each_sweep.c).
  *
  * A child that is idle ends. Its account is frozen like that of a budget which was deleted: credit
  * comes back, the sum counts on until the window is over, and the nodes forget it. When the value
@@ -18,15 +20,9 @@
 #include "raft/state/credit_i.h"
 #include "raft/state/fsm_quota.h"
 #include "raft/state/ledger.h"
-#include "raft/state/permit.h"
 
 #define EACH_LEVEL_MIXED  8 /* One command may delete a key and change the parent of its child. */
 #define EACH_DIGEST_BYTES 16
-#define EACH_IDLE_MS      (10ll * 60 * 1000)
-#define EACH_PRESSED_MS   (60ll * 1000) /* Instead, while another value has no room. */
-#define EACH_PREPAID_MS   (60ll * 1000) /* And for customers, who are many. */
-#define EACH_LOOKS_MAX    2048          /* Customers of one budget in one TICK. */
-#define EACH_SWEEP_S      10 /* The children of one are looked at once in so many seconds. */
 
 /* `each` and `of` of a spec that is in the state. */
 static void each_read(struct slice json, yyjson_doc **ret, struct slice *ret_each)
@@ -59,6 +55,16 @@ struct slice fsm_each_name(struct arena *a, struct slice name, struct slice valu
     ret = arena_slice(a, buf_slice(&b));
     buf_deinit(&b);
     return ret;
+}
+
+struct slice fsm_each_past(struct slice child, char out[NAME_BYTES_MAX + 1])
+{
+    const size_t n = slice_find(child, '/') + 1;
+
+    ASSERT(n < child.n);
+    memmove(out, child.p, n);
+    out[n] = 0x7f; /* fsm_each_name() puts only smaller bytes there. */
+    return slice_of(out, n + 1);
 }
 
 /* The spec of @name with @value in `match`: canonical, as all that is stored. It is "" if the
@@ -151,15 +157,13 @@ void fsm_each_count(struct fsm *f, struct slice budget, bool more)
     fsm_put(f, FSM_X_EACH);
 }
 
-static void each_end_idle(struct fsm *f, enum kind kind, struct slice name, int64_t idle_ms);
-
 static bool each_has_room(struct fsm *f, const struct cmd *c, struct slice child, struct slice each,
                           struct fsm_result *ret)
 {
     const struct slice name = c->each.name;
 
     if (each_count(f, c->each.kind, name) >= EACH_MAX) {
-        each_end_idle(f, c->each.kind, name, EACH_PRESSED_MS);
+        fsm_each_press(f, c->each.kind, name);
     }
     if (each_count(f, c->each.kind, name) >= EACH_MAX) {
         fsm_result_fail(ret, Q_ETOOBIG,
@@ -184,7 +188,7 @@ static bool each_team_has_room(struct fsm *f, const struct cmd *c, struct slice 
                                struct fsm_result *ret)
 {
     if (fsm_quota_each_is_full(f, c->each.kind, c->each.name, c->team)) {
-        each_end_idle(f, c->each.kind, c->each.name, EACH_PRESSED_MS);
+        fsm_each_press(f, c->each.kind, c->each.name);
     }
     fsm_each_team_check(f, c, ledger_budget_account(f, child) == 0, ret);
     return ret->status == 0;
@@ -197,20 +201,23 @@ static bool each_is_prepaid(yyjson_doc *spec)
 
 /* Clients cannot make up customers with credit, so these need no quota. Others come for a free
  * model, and count like the values of any budget. */
-void fsm_each_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
+void fsm_each_apply(struct fsm *f, const struct cmd *asked, struct fsm_result *ret)
 {
+    const struct cmd of_whom = {.team = fsm_each_team_of(f, asked->team), .each = asked->each};
+    const struct cmd *c = &of_whom;
     struct cmd_resource_op op = {.kind = c->each.kind, .expect_revision = 0};
     struct cmd one = {.type = CMD_RESOURCES, .resources = {&op, 1}};
-    bool of_team = c->team.n > 0 && f->s.level >= CMD_LEVEL_QUOTAS, has_room, is_customer;
+    bool of_team = c->team.n > 0, has_room, is_customer;
     struct slice each;
     struct resource r;
     yyjson_doc *doc;
 
+    op.name = fsm_each_name(&f->arena, c->each.name, c->each.value);
+    fsm_each_refresh(f, op.kind, op.name);
     if (!fsm_get(f, c->each.kind, c->each.name, &r)) {
         return; /* It has gone: nothing holds the request any more. */
     }
     each_read(r.spec, &doc, &each);
-    op.name = fsm_each_name(&f->arena, c->each.name, c->each.value);
     is_customer = credit_account_find(f, op.name, &(struct credit_account){.credit = 0});
     if (each.n == 0 || fsm_get(f, op.kind, op.name, NULL)) {
         has_room = false; /* Another has asked first. */
@@ -263,12 +270,7 @@ void fsm_each_merge_user(struct fsm *f, struct slice from, struct slice to)
     }
 }
 
-/* --- the end of idle ones --- */
-
-struct each_ops {
-    struct cmd_resource_op *ops;
-    size_t n, room;
-};
+/* --- children that have ended --- */
 
 static void each_add(struct fsm *f, struct each_ops *a, const struct cmd_resource_op *op)
 {
@@ -284,7 +286,7 @@ static void each_add(struct fsm *f, struct each_ops *a, const struct cmd_resourc
     a->ops[a->n++] = *op;
 }
 
-static void each_add_end(struct fsm *f, struct each_ops *a, enum kind kind, struct slice name)
+void fsm_each_add_end(struct fsm *f, struct each_ops *a, enum kind kind, struct slice name)
 {
     const struct cmd_resource_op one = {.is_delete = true,
                                         .kind = kind,
@@ -292,111 +294,6 @@ static void each_add_end(struct fsm *f, struct each_ops *a, enum kind kind, stru
                                         .expect_revision = -1};
 
     each_add(f, a, &one);
-}
-
-/* No node holds any of it: what was used within its windows has cooled. */
-static bool each_limit_is_free(const struct fsm *f, struct slice name)
-{
-    char bytes[PERMIT_KEY_BYTES];
-
-    for (int m = 0; m < METER_N_; m++) {
-        if (permit_share_next(f, permit_key(bytes, KIND_LIMIT, (enum meter)m, name), NULL) !=
-            NULL) {
-            return false;
-        }
-    }
-    return true;
-}
-
-/* Of a budget credit may be out: its account stays, gets that back, and is there when the value
- * comes again. What was used of a limit is known to its nodes only. */
-static bool each_is_idle(const struct fsm *f, enum kind kind, struct slice child, int64_t idle_ms)
-{
-    struct ledger_account a = {.burn_ms = 0};
-    struct resource r;
-
-    if (!fsm_get(f, kind, child, &r) || f->s.now_ms - r.changed_ms <= idle_ms) {
-        return false;
-    }
-    return kind == KIND_LIMIT ? each_limit_is_free(f, child)
-                              : !ledger_account(f, ledger_budget_account(f, child), &a) ||
-                                    f->s.now_ms - a.burn_ms > idle_ms;
-}
-
-static void each_end(struct fsm *f, const struct each_ops *all)
-{
-    const struct cmd c = {.type = CMD_RESOURCES, .resources = {all->ops, all->n}};
-    struct fsm_result ignored = {.status = 0};
-
-    if (all->n > 0) {
-        fsm_resource_apply(f, &c, &ignored);
-    }
-}
-
-static void each_end_idle(struct fsm *f, enum kind kind, struct slice name, int64_t idle_ms)
-{
-    struct each_ops all = {.n = 0};
-    struct slice child = SLICE("");
-
-    while (fsm_referrer_next(f, kind, name, kind, &child)) {
-        if (each_is_idle(f, kind, child, idle_ms)) {
-            each_add_end(f, &all, kind, child);
-        }
-    }
-    each_end(f, &all);
-}
-
-/* Customers are too many for one TICK, so they take turns. A new number rids an account of its
- * leases, which are most of its memory. */
-static void each_end_customers(struct fsm *f, struct slice name)
-{
-    struct each_ops all = {.n = 0};
-    struct slice child = credit_sweep_get(f, name);
-    struct account_view v;
-    size_t n = 0;
-
-    while (n < EACH_LOOKS_MAX && fsm_referrer_next(f, KIND_BUDGET, name, KIND_BUDGET, &child)) {
-        if (each_is_idle(f, KIND_BUDGET, child, EACH_PREPAID_MS) &&
-            fsm_account_by_budget(f, child, &v) == 0 && v.held == 0) {
-            each_add_end(f, &all, KIND_BUDGET, child);
-        }
-        n++;
-    }
-    credit_sweep_put(f, name, n == EACH_LOOKS_MAX ? child : SLICE(""));
-    each_end(f, &all);
-    for (size_t i = 0; i < all.n; i++) {
-        (void)ledger_child_renew(f, all.ops[i].name);
-    }
-}
-
-static void each_sweep(struct fsm *f, enum kind kind)
-{
-    uint64_t turn = (uint64_t)(f->s.now_ms / 1000) % EACH_SWEEP_S;
-    char bytes[NAME_BYTES_MAX + 2] = {(char)kind};
-    struct slice key = slice_of(bytes, 1), name;
-    const struct table_rec *rec;
-
-    /* Only children refer to budgets and limits. From one parent to the next: */
-    while ((rec = table_next(&f->tables[FSM_X_REF], key, false)) != NULL &&
-           table_key(rec).p[0] == (char)kind) {
-        name = table_key(rec);
-        name = slice_of(name.p + 1, slice_find(name, 0) - 1);
-        memcpy(bytes + 1, name.p, name.n);
-        name.p = bytes + 1;
-        bytes[1 + name.n] = 1; /* Above all that refer to it. */
-        key = slice_of(bytes, name.n + 2);
-        if (kind == KIND_BUDGET && credit_budget_find(f, name, &(struct credit_budget){0})) {
-            each_end_customers(f, name);
-        } else if (slice_hash(name, 0) % EACH_SWEEP_S == turn) {
-            each_end_idle(f, kind, name, EACH_IDLE_MS);
-        }
-    }
-}
-
-void fsm_each_sweep(struct fsm *f)
-{
-    each_sweep(f, KIND_BUDGET);
-    each_sweep(f, KIND_LIMIT);
 }
 
 bool fsm_budget_rests(const struct fsm *f, struct slice budget)
@@ -440,33 +337,76 @@ static struct slice each_value(struct fsm *f, const struct resource *child, stru
     return value;
 }
 
+/* Returns the change that makes @child follow @doc, the spec of its parent. That may be NULL. */
+static struct cmd_resource_op each_follow_one(struct fsm *f, enum kind kind, struct slice child,
+                                              yyjson_doc *doc)
+{
+    const struct slice each = json_slice(yyjson_obj_get(yyjson_doc_get_root(doc), "each"));
+    struct cmd_resource_op one = {
+        .kind = kind, .name = arena_slice(&f->arena, child), .expect_revision = -1};
+    struct slice value = SLICE("");
+    struct resource r;
+
+    if (each.n > 0 && fsm_get(f, kind, child, &r)) {
+        value = each_value(f, &r, each);
+    }
+    one.is_delete = value.n == 0;
+    one.spec = value.n > 0
+                   ? each_spec(f, doc, slice_of(child.p, slice_find(child, '/')), each, value)
+                   : SLICE("");
+    return one;
+}
+
+/* A child that cannot follow ends. Its account keeps what it has spent. */
+void fsm_each_refresh(struct fsm *f, enum kind kind, struct slice child)
+{
+    struct cmd_resource_op op;
+    const struct cmd one = {.type = CMD_RESOURCES, .resources = {&op, 1}};
+    struct fsm_result result = {.status = 0};
+    struct resource parent, r;
+    yyjson_doc *doc = NULL;
+    struct slice each;
+
+    if (f->s.level < QUOTA_EACH_LEVEL || !spec_is_child(child) || !fsm_get(f, kind, child, &r)) {
+        return;
+    }
+    if (fsm_get(f, kind, slice_of(child.p, slice_find(child, '/')), &parent)) {
+        if (r.revision >= parent.revision) {
+            return;
+        }
+        each_read(parent.spec, &doc, &each);
+    }
+    op = each_follow_one(f, kind, child, doc);
+    yyjson_doc_free(doc);
+    fsm_resource_apply(f, &one, &result);
+    if (result.status != 0) {
+        op.is_delete = true;
+        fsm_resource_apply(f, &one, &(struct fsm_result){.status = 0});
+    }
+}
+
 /* Leaves out the children of @deleted_keys, which each_leave() ends. */
 static void each_follow(struct fsm *f, const struct cmd_resource_op *op,
                         const struct strmap *deleted_keys, struct each_ops *all)
 {
-    struct slice child = SLICE(""), each = SLICE("");
+    size_t room = f->s.level >= QUOTA_EACH_LEVEL ? EACH_FOLLOW_MAX : SIZE_MAX;
+    struct slice child = SLICE("");
     yyjson_doc *doc = NULL;
     struct resource r;
 
     if (!op->is_delete && fsm_get(f, op->kind, op->name, &r) && slice_eq(r.spec, op->spec)) {
         return; /* Nothing has changed. */
     }
-    if (!op->is_delete && json_parse_raw_numbers(op->spec, &doc, NULL) == 0) {
-        each = json_slice(yyjson_obj_get(yyjson_doc_get_root(doc), "each"));
+    if (!op->is_delete) {
+        (void)json_parse_raw_numbers(op->spec, &doc, NULL);
     }
-    while (fsm_referrer_next(f, op->kind, op->name, op->kind, &child)) {
-        struct cmd_resource_op one = {.kind = op->kind, .name = child, .expect_revision = -1};
-        struct slice value = SLICE("");
+    for (; room > 0 && fsm_referrer_next(f, op->kind, op->name, op->kind, &child); room--) {
+        struct cmd_resource_op one;
         if (deleted_keys->n_live > 0 && fsm_get(f, op->kind, child, &r) &&
             strmap_get(deleted_keys, each_value(f, &r, SLICE("key"))) != NULL) {
             continue;
         }
-        if (each.n > 0 && fsm_get(f, op->kind, child, &r)) {
-            value = each_value(f, &r, each);
-        }
-        one.is_delete = value.n == 0;
-        one.name = arena_slice(&f->arena, child);
-        one.spec = value.n > 0 ? each_spec(f, doc, op->name, each, value) : SLICE("");
+        one = each_follow_one(f, op->kind, child, doc);
         each_add(f, all, &one);
     }
     yyjson_doc_free(doc);
@@ -479,7 +419,7 @@ static void each_leave(struct fsm *f, struct slice key, enum kind kind, struct e
 
     while (fsm_referrer_next(f, KIND_KEY, key, kind, &name)) {
         if (spec_is_child(name)) {
-            each_add_end(f, all, kind, name);
+            fsm_each_add_end(f, all, kind, name);
         }
     }
 }

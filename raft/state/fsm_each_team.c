@@ -6,9 +6,12 @@
 #include "raft/state/fsm_i.h"
 #include "raft/state/fsm_quota.h"
 
-/* A change of a parent goes over all its children in one command. Once it has
- * QUOTA_EACH_VALUES_MAX of them, each team is only sure of this many. */
+/* Below QUOTA_EACH_LEVEL, a change of a parent goes over all its children in one command. Once it
+ * has QUOTA_EACH_OLDER_MAX of them, each team is only sure of this many. */
 #define EACH_TEAM_MIN 100
+/* A budget remembers the spending of 100 times `each_values` values of a team, up to this many, and
+ * of at least 10 times. */
+#define EACH_TEAM_KEPT 1000000
 
 static struct quota_key each_count_key(enum kind kind, struct slice parent, struct slice team,
                                        enum each_state state)
@@ -108,22 +111,37 @@ void fsm_each_team_take(struct fsm *f, enum kind kind, struct slice child, struc
 
 /* --- room --- */
 
-/* Values are bounded even where quotas only warn, but never more tightly than without a team. */
+struct slice fsm_each_team_of(const struct fsm *f, struct slice team)
+{
+    if (team.n == 0 && f->s.level >= QUOTA_EACH_LEVEL) {
+        return SLICE("(none)"); /* No team can have this name. */
+    }
+    return f->s.level >= CMD_LEVEL_QUOTAS ? team : SLICE("");
+}
+
+/* Values are bounded even where quotas only warn, but never more tightly than by default. */
 static uint64_t each_team_limit(const struct fsm *f, struct slice team)
 {
-    uint64_t limit = fsm_quota_limits(f, team).of[QUOTA_each_values];
+    const uint64_t limit = fsm_quota_limits(f, team).of[QUOTA_each_values];
+    const uint64_t least =
+        fsm_quota_enforced(f) ? 0 : fsm_quota_limits(f, SLICE("")).of[QUOTA_each_values];
 
-    return limit > EACH_MAX || fsm_quota_enforced(f) ? limit : EACH_MAX;
+    return limit > least ? limit : least;
+}
+
+static uint64_t each_team_kept_max(uint64_t limit)
+{
+    return (uint64_t)i128_max(10 * (i128)limit, i128_min(100 * (i128)limit, EACH_TEAM_KEPT));
 }
 
 bool fsm_quota_each_is_full(const struct fsm *f, enum kind kind, struct slice parent,
                             struct slice team)
 {
-    uint64_t n = fsm_each_team_count(f, kind, parent, team, EACH_LIVE);
+    uint64_t n = fsm_each_team_count(f, kind, parent, fsm_each_team_of(f, team), EACH_LIVE);
 
     return n >= each_team_limit(f, team) ||
-           (n >= EACH_TEAM_MIN &&
-            fsm_each_team_count(f, kind, parent, SLICE(""), EACH_LIVE) >= QUOTA_EACH_VALUES_MAX);
+           (f->s.level < QUOTA_EACH_LEVEL && n >= EACH_TEAM_MIN &&
+            fsm_each_team_count(f, kind, parent, SLICE(""), EACH_LIVE) >= QUOTA_EACH_OLDER_MAX);
 }
 
 void fsm_each_team_check(const struct fsm *f, const struct cmd *c, bool is_new,
@@ -142,15 +160,15 @@ void fsm_each_team_check(const struct fsm *f, const struct cmd *c, bool is_new,
         fsm_result_fail(ret, Q_EQUOTA,
                         "The %s %.*s has %d values in use, which is the maximum. Retry later, or "
                         "ask an admin to replace it with one for each team.",
-                        kind_name(c->each.kind), SLICE_FMT(name), QUOTA_EACH_VALUES_MAX);
+                        kind_name(c->each.kind), SLICE_FMT(name), QUOTA_EACH_OLDER_MAX);
     } else if (c->each.kind == KIND_BUDGET && is_new &&
                fsm_each_team_count(f, KIND_BUDGET, name, c->team, EACH_ACCOUNT) >=
-                   limit * QUOTA_EACH_KEPT_TIMES) {
+                   each_team_kept_max(limit)) {
         fsm_result_fail(
             ret, Q_EQUOTA,
             "The budget %.*s remembers the spending of %d values of team %.*s, which is "
             "the maximum. Ask an admin to raise quotas.each_values in the team's spec, "
             "or to shorten the window.",
-            SLICE_FMT(name), (int)(limit * QUOTA_EACH_KEPT_TIMES), SLICE_FMT(c->team));
+            SLICE_FMT(name), (int)each_team_kept_max(limit), SLICE_FMT(c->team));
     }
 }

@@ -196,10 +196,13 @@ void fsm_quota_begin(struct fsm *f); /* Must be called before the revision rises
 void fsm_quota_apply(struct fsm *f, const struct cmd *c);
 
 /* fsm_each.c */
-#define EACH_MAX      1000   /* Children of one budget or limit: a change of it goes over them. */
-#define EACH_KEPT_MAX 100000 /* Accounts of one budget: also of values that have no child now. */
+/* Below QUOTA_EACH_LEVEL, the values without a team have this many children, and accounts. */
+#define EACH_MAX        1000
+#define EACH_KEPT_MAX   100000
+#define EACH_FOLLOW_MAX 10000 /* From then on, the children that follow a change in its command. */
 void fsm_each_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret);
-void fsm_each_sweep(struct fsm *f); /* Ends children that are idle; a part of them a second. */
+/* If @child exists and has not followed the last change of its parent, it does so now, or ends. */
+void fsm_each_refresh(struct fsm *f, enum kind kind, struct slice child);
 /* In every budget with `each: user`, moves what @from has spent in this window to @to. */
 void fsm_each_merge_user(struct fsm *f, struct slice from, struct slice to);
 /* An account of that budget has come, or goes. */
@@ -208,14 +211,26 @@ void fsm_each_count(struct fsm *f, struct slice budget, bool more);
  * or its parent has another window meanwhile, or is gone. */
 enum each_keep { EACH_KEPT, EACH_CHANGED, EACH_ORPHAN };
 enum each_keep fsm_each_keeps(const struct fsm *f, struct slice budget);
+struct each_ops { /* In the arena of this command. */
+    struct cmd_resource_op *ops;
+    size_t n, room;
+};
+void fsm_each_add_end(struct fsm *f, struct each_ops *a, enum kind kind, struct slice name);
 /* @c with what its changes mean to children. In the arena of this command. */
 struct cmd fsm_each_expand(struct fsm *f, const struct cmd *c);
+
+/* fsm_each_sweep.c: goes over a part of the children each second, and ends the idle ones. */
+void fsm_each_sweep(struct fsm *f);
+/* The same for one parent, in which a new value has no room. */
+void fsm_each_press(struct fsm *f, enum kind kind, struct slice parent);
 
 /* fsm_each_team.c: each value counts toward the quota of the team whose request brought it. */
 enum each_state {
     EACH_LIVE = 1,    /* It has a child. */
     EACH_ACCOUNT = 2, /* It has an account, which outlives the child. */
 };
+/* Returns whose quota a value of @team, which may be "", counts toward; "" if nobody's. */
+struct slice fsm_each_team_of(const struct fsm *f, struct slice team);
 /* How many values of @parent are in @state: those of @team, or with "" those of all teams. */
 uint64_t fsm_each_team_count(const struct fsm *f, enum kind kind, struct slice parent,
                              struct slice team, enum each_state state);

@@ -8,6 +8,7 @@
  *
  *   'm'                               -> whether quotas are enforced
  *   'e', 'o'                          fsm_each_team.c
+ *   'w'                               fsm_each_sweep.c
  *   'f', 'k', 'n', 's'                fsm_audit.c */
 #include "raft/state/fsm_quota.h"
 
@@ -151,8 +152,13 @@ static struct spec_quotas quota_limits_in(struct slice team_spec)
 struct spec_quotas fsm_quota_limits(const struct fsm *f, struct slice team)
 {
     struct resource r;
+    struct spec_quotas limits =
+        quota_limits_in(fsm_get(f, KIND_TEAM, team, &r) ? r.spec : SLICE("{}"));
 
-    return quota_limits_in(fsm_get(f, KIND_TEAM, team, &r) ? r.spec : SLICE("{}"));
+    if (f->s.level < QUOTA_EACH_LEVEL && limits.of[QUOTA_each_values] > QUOTA_EACH_OLDER_MAX) {
+        limits.of[QUOTA_each_values] = QUOTA_EACH_OLDER; /* No spec of that level says so much. */
+    }
+    return limits;
 }
 
 /* --- counting --- */

@@ -8,9 +8,6 @@
 
 #include "raft/state/fsm.h"
 
-/* A budget with `each` remembers the spending of this many times `each_values` values per team. */
-#define QUOTA_EACH_KEPT_TIMES 100
-
 struct quota_breach {
     enum quota quota;
     char team[NAME_BYTES_MAX + 1];

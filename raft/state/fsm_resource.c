@@ -207,6 +207,12 @@ int fsm_resource_index(struct fsm *f, const struct resource *r, struct errmsg *e
 
 /* --- one operation --- */
 
+/* Whether it is a budget or limit whose children may follow it late: see fsm_each.c. */
+static bool fsm_resource_may_lag(const struct fsm *f, enum kind kind)
+{
+    return f->s.level >= QUOTA_EACH_LEVEL && (kind == KIND_BUDGET || kind == KIND_LIMIT);
+}
+
 static void fsm_resource_unindex(struct fsm *f, const struct resource *old)
 {
     struct fsm_refs refs;
@@ -298,7 +304,9 @@ static int fsm_resource_op(struct fsm *f, const struct cmd *c, const struct cmd_
     if (fsm_resource_expect(f, op, old, ret) != 0) {
         return ret->status;
     }
-    if (!op->is_delete && old != NULL && slice_eq(old->spec, op->spec)) {
+    /* A child gets a new revision in any case, which shows that it has followed its parent. */
+    if (!op->is_delete && old != NULL && slice_eq(old->spec, op->spec) &&
+        !(fsm_resource_may_lag(f, op->kind) && spec_is_child(op->name))) {
         return 0;
     }
     if (!op->is_delete && op->kind == KIND_BUDGET &&
@@ -378,7 +386,8 @@ static int fsm_resource_check_refs(struct fsm *f, const struct cmd_resource_op *
 
     if (!fsm_get(f, op->kind, op->name, NULL)) {
         bool built_in = op->kind == KIND_PROVIDER && slice_eq(op->name, SLICE("sim"));
-        if (!built_in && fsm_ref_by(f, op->kind, op->name, &by, &by_name)) {
+        if (!built_in && !fsm_resource_may_lag(f, op->kind) &&
+            fsm_ref_by(f, op->kind, op->name, &by, &by_name)) {
             fsm_result_fail(ret, Q_EINVAL, "%s %.*s: %s %.*s still refers to it",
                             kind_name(op->kind), SLICE_FMT(op->name), kind_name(by),
                             SLICE_FMT(by_name));

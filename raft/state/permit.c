@@ -20,6 +20,15 @@ const struct permit_pool *permit_pool_next(const struct fsm *f, const struct per
         table_next(&f->tables[FSM_T_POOL], after == NULL ? SLICE("") : after->key, false));
 }
 
+const struct permit_pool *permit_learned_next(const struct fsm *f, const struct permit_pool *after)
+{
+    const char owner = KIND_MODEL;
+    const struct permit_pool first = {.key = slice_of(&owner, 1)};
+    const struct permit_pool *p = permit_pool_next(f, after != NULL ? after : &first);
+
+    return p != NULL && p->owner == KIND_MODEL ? p : NULL;
+}
+
 const struct permit_share *permit_share_next(const struct fsm *f, struct slice pool,
                                              const struct permit_share *after)
 {
@@ -189,8 +198,8 @@ static size_t permit_learned_pools(const struct fsm *f)
     const struct permit_pool *p = NULL;
     size_t n = 0;
 
-    while ((p = permit_pool_next(f, p)) != NULL) {
-        n += p->owner == KIND_MODEL;
+    while ((p = permit_learned_next(f, p)) != NULL) {
+        n++;
     }
     return n;
 }

@@ -63,6 +63,8 @@ enum unit permit_unit(enum meter m);
 struct fsm;
 const struct permit_pool *permit_pool_get(const struct fsm *f, struct slice key);
 const struct permit_pool *permit_pool_next(const struct fsm *f, const struct permit_pool *after);
+/* The same for only those of KIND_MODEL. */
+const struct permit_pool *permit_learned_next(const struct fsm *f, const struct permit_pool *after);
 const struct permit_share *permit_share_get(const struct fsm *f, struct slice pool,
                                             struct slice node, uint32_t inc);
 /* Of one pool; of all. */

@@ -13,7 +13,7 @@ import { listsMissing, Simulator } from './lib/vendors/simulator.mjs';
 
 const SEED = Number(process.env.SEED ?? 1);
 const SELECTED = new RegExp(process.env.MODELS ?? '');
-const TEAMS = 8; // One team may use only 1,000 values of a budget with `each` in a minute.
+const TEAMS = 8;
 const BEST_KNOWN = `openai anthropic gemini vertex bedrock azure openrouter xai deepseek mistral groq together fireworks cohere perplexity alibaba moonshot zai
   cerebras deepinfra`.split(/\s+/);
 const CAP = 2;

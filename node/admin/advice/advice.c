@@ -540,13 +540,17 @@ static void advice_all(struct advice *a)
 /* One is enough to be told: whoever has it will meet it. */
 static void advice_find_hard(struct advice *a)
 {
+    char past[NAME_BYTES_MAX + 1];
     size_t looks = 0;
     struct spec s;
 
     for (struct resource r = {0};
          !a->hard_usd && looks++ < ADVICE_LOOKS_MAX && fsm_next(a->f, KIND_BUDGET, &r);) {
-        if (advice_read(a, KIND_BUDGET, r.name, &s) && s.budget.mode == SPEC_MODE_HARD &&
-            s.budget.unit != UNIT_REQUESTS && (a->hard.n == 0 || s.budget.unit == UNIT_USD)) {
+        if (spec_is_child(r.name)) {
+            r.name = fsm_each_past(r.name, past);
+        } else if (advice_read(a, KIND_BUDGET, r.name, &s) && s.budget.mode == SPEC_MODE_HARD &&
+                   s.budget.unit != UNIT_REQUESTS &&
+                   (a->hard.n == 0 || s.budget.unit == UNIT_USD)) {
             a->hard = arena_slice(&a->arena, r.name);
             a->hard_usd = s.budget.unit == UNIT_USD;
         }

@@ -332,6 +332,7 @@ static void budget_run_statuses(struct call *c)
     struct budget_report r;
     struct account_view a;
     struct spec spec;
+    char past[NAME_BYTES_MAX + 1];
     struct page page;
 
     if (!page_begin(c, NAME_BYTES_MAX, &page)) {
@@ -342,8 +343,13 @@ static void budget_run_statuses(struct call *c)
     jsonw_key(&r.w, "items");
     jsonw_arr(&r.w);
     for (struct resource b = {.name = page.after}; fsm_next(r.fsm, KIND_BUDGET, &b);) {
+        const bool shows = subtree_shows(c, KIND_BUDGET, b.name);
         bool has_account;
-        if ((folds && spec_is_child(b.name)) || !subtree_shows(c, KIND_BUDGET, b.name)) {
+        if (spec_is_child(b.name) && (folds || !shows)) {
+            b.name = fsm_each_past(b.name, past);
+            continue;
+        }
+        if (!shows) {
             continue;
         }
         if (!page_take(&page, b.name)) {

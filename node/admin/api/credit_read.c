@@ -204,14 +204,11 @@ static bool budget_name_next(const struct fsm *f, struct slice *name)
     struct credit_budget funded = {.name = *name};
     struct resource r = {.name = *name};
     const bool has_funded = credit_budget_next(f, &funded);
-    char after[NAME_BYTES_MAX];
+    char after[NAME_BYTES_MAX + 1];
     bool has_resource;
 
     while ((has_resource = fsm_next(f, KIND_BUDGET, &r)) && spec_is_child(r.name)) {
-        const size_t n = slice_find(r.name, '/') + 1;
-        memcpy(after, r.name.p, n);
-        memset(after + n, 0xff, sizeof after - n);
-        r.name = slice_of(after, sizeof after);
+        r.name = fsm_each_past(r.name, after);
     }
     if (has_resource && (!has_funded || slice_cmp(r.name, funded.name) < 0)) {
         *name = r.name;

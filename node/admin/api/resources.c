@@ -101,6 +101,7 @@ static void resource_run_list(struct call *c)
 {
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
     enum kind k = resource_wanted(c)->kind;
+    char past[NAME_BYTES_MAX + 1];
     struct page page;
     struct jsonw w;
 
@@ -112,8 +113,11 @@ static void resource_run_list(struct call *c)
     jsonw_key(&w, "items");
     jsonw_arr(&w);
     for (struct resource r = {.name = page.after}; fsm_next(f, k, &r);) {
-        if (((k == KIND_BUDGET || k == KIND_LIMIT) && spec_is_child(r.name)) ||
-            !subtree_shows(c, k, r.name)) {
+        if ((k == KIND_BUDGET || k == KIND_LIMIT) && spec_is_child(r.name)) {
+            r.name = fsm_each_past(r.name, past);
+            continue;
+        }
+        if (!subtree_shows(c, k, r.name)) {
             continue;
         }
         if (!page_take(&page, r.name)) {

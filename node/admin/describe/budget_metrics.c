@@ -47,16 +47,6 @@ void budget_metrics_print(const struct account_view *accounts, size_t n, bool is
                BUDGET_METRICS_MAX, is_truncated);
 }
 
-/* Returns a name that sorts after every "PARENT/VALUE" of @child's parent. */
-static struct slice budget_metrics_after_siblings(struct slice child, char space[NAME_BYTES_MAX])
-{
-    size_t n = slice_find(child, '/') + 1;
-
-    memcpy(space, child.p, n);
-    memset(space + n, 0xff, NAME_BYTES_MAX - n);
-    return slice_of(space, NAME_BYTES_MAX);
-}
-
 void budget_metrics_print_loss(const struct credit_budget *b, bool is_first, struct buf *out)
 {
     char text[AMOUNT_TEXT_BYTES];
@@ -73,13 +63,13 @@ void budget_metrics_print_loss(const struct credit_budget *b, bool is_first, str
 void budget_metrics_scrape(const struct fsm *f, struct buf *out)
 {
     struct account_view *accounts = mem_zalloc((BUDGET_METRICS_MAX + 1) * sizeof *accounts);
-    char space[NAME_BYTES_MAX];
+    char space[NAME_BYTES_MAX + 1];
     size_t n = 0;
 
     for (struct resource r = {.name = SLICE("")};
          n <= BUDGET_METRICS_MAX && fsm_next(f, KIND_BUDGET, &r);) {
         if (spec_is_child(r.name)) {
-            r.name = budget_metrics_after_siblings(r.name, space);
+            r.name = fsm_each_past(r.name, space);
         } else if (fsm_account_by_budget(f, r.name, &accounts[n]) == 0) {
             accounts[n++].budget = r.name;
         }

@@ -70,7 +70,8 @@ static void each_submitted(struct submit *s)
     struct arena arena;
 
     e->err = s->result.err;
-    if (s->result.status == Q_EQUOTA) {
+    if (s->result.status == Q_EQUOTA) { /* Its code is that of an exhausted budget or limit. */
+        errmsg_set(&e->err, "Quota each_values reached: %s", s->result.err.text);
         *each_refusal_of(e) = (struct each_refusal){
             each_hash(e), loop_now_ms(e->gov->loop) + EACH_REFUSAL_MS, e->err};
     }

@@ -3,12 +3,14 @@
  *
  *   current slot --> retired (retire.c) --> no slots --> not active --> no view has it --> gone
  *
- * A child key that is alive but unused becomes dormant. It keeps its slot, whose numbers are
- * cumulative, but nothing looks at it until it is used again or ends. */
+ * One that is alive but unused becomes dormant. It keeps its slot, whose numbers are cumulative, and
+ * its standing credit, but nothing looks at it until it is used again, changes or ends. All but
+ * child keys are also reported in turns, so that the node hears what others have spent. */
 #include "base/check.h"
 #include "node/gov/lease/manager.h"
 
 #define FORGET_A_TICK 1024
+#define FORGET_TURNS  256 /* Dormant accounts that are reported each second. */
 
 /* The ledger has recorded that all of the slot's credit was spent or returned. */
 static bool forget_is_closed(const struct gacct *a, const struct slot *s)
@@ -33,8 +35,16 @@ static void forget_step(struct gov *g, struct gacct *a)
         list_remove(&a->active);
         a->is_active = false;
         g->n_active--;
+        g->n_standing[a->policy->is_numerous] -= a->policy->has_standing;
         gacct_unref(a);
     }
+}
+
+static bool forget_is_live(const struct fsm *f, const struct gacct *a)
+{
+    struct account_view v;
+
+    return fsm_account_by_id(f, a->id, &v) == 0 && v.live;
 }
 
 /* Nobody is served from a frozen account: what is free of it goes back now. */
@@ -65,29 +75,46 @@ void forget_ended(struct gov *g, struct gacct *a)
     }
 }
 
+/* The flag is set before the slot is read, so a settlement
+ * either shows there or wakes the manager. */
 static void forget_if_unused(struct gov *g, struct gacct *a)
 {
     struct slot *s = lease_cur(a);
+    const bool is_in_tree = a->policy->is_in_tree;
 
     if (s == NULL || !list_empty(&a->wanted) || a->slots.next != a->slots.prev ||
         !standing_is_idle(g, s)) {
         return;
     }
-    atomic_store(&s->low, 1); /* Even a reservation of nothing wakes the manager from now on. */
-    if (forget_is_closed(a, s)) {
-        atomic_store(&s->left_at_us, 0); /* The leader's last answer will not be refreshed. */
-        list_remove(&a->active);
-        list_push_back(&g->dormant, &a->active);
-        a->is_dormant = true;
-        g->n_active--;
+    atomic_store(&a->is_dormant, true);
+    if (is_in_tree ? !forget_is_closed(a, s) : !standing_is_at_rest(g, a, s)) {
+        atomic_store(&a->is_dormant, false);
+        return;
     }
+    if (is_in_tree) {
+        atomic_store(&s->left_at_us, 0); /* The leader's last answer will not be refreshed. */
+    }
+    list_remove(&a->active);
+    list_push_back(is_in_tree ? &g->dormant : &g->resting, &a->active);
+    g->n_active--;
 }
 
-/* Child keys and idle customers end too quickly to take turns. */
+/* These end, or fall idle, too quickly to take turns. */
 static bool forget_is_due(const struct gov *g, const struct gacct *a)
 {
-    return a->policy->is_in_tree || (a->policy->has_first_lease &&
-                                     (lease_cur(a) == NULL || standing_is_idle(g, lease_cur(a))));
+    return a->policy->is_in_tree ||
+           (a->policy->is_numerous && (lease_cur(a) == NULL || standing_is_idle(g, lease_cur(a))));
+}
+
+static void forget_wake_some(struct gov *g)
+{
+    for (size_t i = 0; i < FORGET_TURNS && !list_empty(&g->resting); i++) {
+        struct gacct *a = LIST_FIRST(&g->resting, struct gacct, active);
+        if (standing_is_quiet(g, a, lease_cur(a))) {
+            return;
+        }
+        lease_activate(g, a);
+    }
 }
 
 void forget_look(struct gov *g)
@@ -95,6 +122,7 @@ void forget_look(struct gov *g)
     const struct fsm *f = consensus_fsm(g->consensus);
     size_t n = 0;
 
+    forget_wake_some(g);
     LIST_EACH_SAFE (it, &g->active) {
         struct gacct *a = LIST_ENTRY(it, struct gacct, active);
         if (!forget_is_due(g, a) && n++ >= FORGET_A_TICK) {
@@ -107,6 +135,8 @@ void forget_look(struct gov *g)
             forget_if_unused(g, a);
         } else if (fsm_account_rests(f, a->id)) {
             forget_step(g, a);
+        } else if (a->policy->is_numerous && !a->policy->is_in_tree && forget_is_live(f, a)) {
+            forget_if_unused(g, a);
         } else {
             forget_return(g, a);
         }

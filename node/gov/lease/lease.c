@@ -38,6 +38,9 @@ static void lease_wake_all(struct gov *g)
     while (!list_empty(&g->dormant)) {
         lease_wake(g, LIST_FIRST(&g->dormant, struct gacct, active));
     }
+    while (!list_empty(&g->resting)) {
+        lease_wake(g, LIST_FIRST(&g->resting, struct gacct, active));
+    }
 }
 
 void lease_activate(struct gov *g, struct gacct *a)
@@ -46,6 +49,7 @@ void lease_activate(struct gov *g, struct gacct *a)
     if (!a->is_active) {
         a->is_active = true;
         list_push_back(&g->active, &gacct_ref(a)->active);
+        g->n_standing[a->policy->is_numerous] += a->policy->has_standing;
         g->n_active++;
     }
     if (list_empty(&a->wanted)) {
@@ -442,6 +446,7 @@ void lease_init(struct gov *g)
 {
     list_init(&g->active);
     list_init(&g->dormant);
+    list_init(&g->resting);
     list_init(&g->wanted);
     list_init(&g->retired);
     list_init(&g->tickets);

@@ -85,10 +85,12 @@ struct gov {
     /* lease.c */
     struct list active; /* gaccts. */
     size_t n_active;
-    struct list dormant; /* Those of unused child keys, which are not counted. */
-    struct list wanted;  /* Of them: who needs something, or has something to say at once. */
-    bool report_all;     /* The next SYNC names the others, too. */
-    struct list tickets; /* In order of arrival. */
+    struct list dormant;  /* Those of unused child keys, which are not counted, */
+    struct list resting;  /* and the other dormant ones, which are reported in turns. */
+    size_t n_standing[2]; /* Active or dormant ones that have standing credit, by is_numerous. */
+    struct list wanted;   /* Of them: who needs something, or has something to say at once. */
+    bool report_all;      /* The next SYNC names the others, too. */
+    struct list tickets;  /* In order of arrival. */
     struct timer tick, soon;
     struct db_write seq_write;
     bool sync_busy, sync_again;
@@ -183,6 +185,8 @@ bool standing_is_idle(const struct gov *g, const struct slot *s);
 bool standing_has_no_news(const struct gacct *a, const struct slot *s);
 /* There is nothing to say of it: the next SYNCs leave it out. */
 bool standing_is_quiet(const struct gov *g, const struct gacct *a, const struct slot *s);
+/* It is quiet, and what was above its standing credit has gone back. */
+bool standing_is_at_rest(const struct gov *g, const struct gacct *a, const struct slot *s);
 void standing_look(struct gov *g); /* Every second. */
 
 /* raise.c: what open requests lacked of late. Once for each SYNC. */
@@ -202,7 +206,7 @@ void lost_look(struct gov *g); /* Every second. */
 
 /* forget.c */
 void forget_look(struct gov *g); /* Every second. */
-/* The child key has ended: its credit goes back, and what it has spent is reported. */
+/* Its child key has ended, or its budget has changed: the leader hears of it soon. */
 void forget_ended(struct gov *g, struct gacct *a);
 
 /* sizes.c */

@@ -52,13 +52,15 @@ static void retire_drop_records(struct gov *g, const struct slot *s)
     if (g->shared.watermark) {
         journal_del_total(g->dropped, 'W', s->inc, 0, s->acct, s->wid);
     }
-    for (unsigned w = 0; w < GOV_WORKERS_MAX; w++) {
-        if (s->sums[w] > 0 && (!g->shared.watermark || s->policy->is_prepaid)) {
-            journal_del_total(g->dropped, g->shared.watermark ? 'T' : 'S', s->inc, w, s->acct,
-                              s->wid);
-        }
-        if (s->overs[w] > 0) {
-            journal_del_total(g->dropped, 'O', s->inc, w, s->acct, s->wid);
+    for (size_t i = 0; i < SLOT_STRIPES; i++) {
+        for (const struct slot_totals *t = atomic_load(&s->totals[i]); t != NULL; t = t->next) {
+            if (t->sum > 0 && (!g->shared.watermark || s->policy->is_prepaid)) {
+                journal_del_total(g->dropped, g->shared.watermark ? 'T' : 'S', s->inc, t->worker,
+                                  s->acct, s->wid);
+            }
+            if (t->over > 0) {
+                journal_del_total(g->dropped, 'O', s->inc, t->worker, s->acct, s->wid);
+            }
         }
     }
 }

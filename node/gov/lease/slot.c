@@ -36,7 +36,30 @@ struct slot *slot_new(uint64_t acct, uint32_t wid, uint32_t inc, enum unit unit)
 
 void slot_free(struct slot *s)
 {
+    for (size_t i = 0; i < SLOT_STRIPES; i++) {
+        for (struct slot_totals *t = atomic_load(&s->totals[i]), *next; t != NULL; t = next) {
+            next = t->next;
+            mem_free(t);
+        }
+    }
     free(s);
+}
+
+struct slot_totals *slot_totals(struct slot *s, unsigned worker)
+{
+    _Atomic(struct slot_totals *) *first = &s->totals[worker % SLOT_STRIPES];
+    struct slot_totals *t = atomic_load_explicit(first, memory_order_acquire);
+
+    while (t != NULL && t->worker != worker) {
+        t = t->next;
+    }
+    if (t == NULL) {
+        t = mem_zalloc(sizeof *t);
+        t->worker = worker;
+        while (!atomic_compare_exchange_weak(first, &t->next, t)) {
+        }
+    }
+    return t;
 }
 
 int64_t slot_learn(struct slot *s, i128 G)

@@ -38,6 +38,13 @@ struct slot_stripe {
     _Atomic uint32_t inflight; /* Reservations open. A thread that settles another's wraps it. */
 };
 
+/* What one worker's journal says of a slot, cumulative. Most slots need none. */
+struct slot_totals {
+    i128 sum, over; /* Settled within the credit, and beyond it. */
+    struct slot_totals *next;
+    unsigned worker;
+};
+
 #define SLOT_ASKED 4
 struct slot {
     alignas(64) _Atomic int64_t avail;
@@ -82,14 +89,13 @@ struct slot {
     const struct account_policy *policy;
     uint64_t said_seq, said_ms; /* Retired: the SYNC that carried its last numbers; 0: none yet. */
     struct list link;           /* In acct's list of slots. */
-    i128 sums
-        /* [w] belongs to worker w: settled there, cumulative; what its journal says. */
-        [GOV_WORKERS_MAX];
-    i128 overs[GOV_WORKERS_MAX]; /* Likewise, what went beyond all credit. */
+    _Atomic(struct slot_totals *) totals[SLOT_STRIPES]; /* Lists, by the worker's number. */
 };
 
 struct slot *slot_new(uint64_t acct, uint32_t wid, uint32_t inc, enum unit unit);
 void slot_free(struct slot *s);
+/* Finds or adds the totals of @worker. Thread: that worker. */
+struct slot_totals *slot_totals(struct slot *s, unsigned worker);
 /* Thread: any. Takes @w or nothing. */
 bool slot_take(struct slot *s, int64_t w);
 /* Thread: raft. The ledger has granted @G in all; gives what is new of it, not in avail yet. */

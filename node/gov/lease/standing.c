@@ -165,17 +165,23 @@ bool standing_is_quiet(const struct gov *g, const struct gacct *a, const struct 
     return loop_now_ms(g->loop) - s->used_ms < standing_next_ms(s) && standing_has_no_news(a, s);
 }
 
-static bool standing_wanted(struct gov *g, struct slice budget)
+bool standing_is_at_rest(const struct gov *g, const struct gacct *a, const struct slot *s)
 {
-    struct account_view v;
-    struct gacct *a;
+    return s->item_ms > s->used_ms + STANDING_IDLE_MS && standing_is_quiet(g, a, s);
+}
+
+/* Values of `each` have room of their own, so that one team's users take none from other teams. */
+static bool standing_has_room(const struct gov *g, const struct account_policy *p)
+{
+    return p->has_standing && g->n_standing[p->is_numerous] < STANDING_ACCTS;
+}
+
+static bool standing_wanted(struct gov *g, const struct account_view *v)
+{
+    struct gacct *a = view_builder_acct(g->builder, v->acct);
     i128 typical;
 
-    if (fsm_account_by_budget(consensus_fsm(g->consensus), budget, &v) != 0) {
-        return false;
-    }
-    a = view_builder_acct(g->builder, v.acct);
-    if (a == NULL || a->is_active || standing_ask(g, &v, &typical) == 0) {
+    if (a == NULL || a->is_active || standing_ask(g, v, &typical) == 0) {
         return false;
     }
     lease_activate(g, a);
@@ -186,12 +192,21 @@ void standing_look(struct gov *g)
 {
     const struct fsm *f = consensus_fsm(g->consensus);
     struct resource r = {.name = slice_str(g->standing_at != NULL ? g->standing_at : "")};
+    char past[NAME_BYTES_MAX + 1];
+    struct account_view v;
     size_t asks = 0;
     bool more = true;
 
     for (size_t i = 0; more && i < STANDING_LOOK && asks < STANDING_ASKS; i++) {
-        more = g->n_active < STANDING_ACCTS && fsm_next(f, KIND_BUDGET, &r);
-        asks += more && standing_wanted(g, r.name);
+        more = fsm_next(f, KIND_BUDGET, &r);
+        if (!more || fsm_account_by_budget(f, r.name, &v) != 0) {
+            continue;
+        }
+        if (standing_has_room(g, account_policy_of(&v))) {
+            asks += standing_wanted(g, &v);
+        } else if (spec_is_child(r.name)) {
+            r.name = fsm_each_past(r.name, past);
+        }
     }
     mem_free(g->standing_at);
     g->standing_at = more ? mem_strndup(r.name.p, r.name.n) : NULL;

@@ -43,11 +43,12 @@ static struct gov_spend *worker_spend(struct gov_worker *w, struct gacct *a, str
     return p;
 }
 
-/* Requests wait for what a settlement gives back, and a revocation for the final bill. */
+/* Requests wait for what a settlement gives back, and a revocation for the final bill. A dormant
+ * account would not be reported. */
 static bool worker_is_awaited(const struct gacct *a)
 {
     return atomic_load_explicit(&a->waiters, memory_order_acquire) > 0 ||
-           atomic_load_explicit(&a->ended, memory_order_relaxed);
+           atomic_load_explicit(&a->ended, memory_order_relaxed) || atomic_load(&a->is_dormant);
 }
 
 void worker_report(struct gov_worker *w, struct list *spends)
@@ -99,6 +100,7 @@ static bool worker_settle_one(struct gov_worker *w, struct reservation *r, size_
     bool hard = b->spec.mode == SPEC_MODE_HARD;
     int64_t cost = i128_to_i64_sat(bound_for_budget(&a->cost, &b->spec));
     struct slot *s = r->slots[i];
+    struct slot_totals *totals;
     int64_t over;
 
     if (s == NULL) {
@@ -115,14 +117,18 @@ static bool worker_settle_one(struct gov_worker *w, struct reservation *r, size_
         slot_add_unsure(s, cost);
     }
     over = worker_pay(w, view_budget_acct(b), s, r->amounts[i], cost);
-    s->sums[w->no] += cost - over;
-    s->overs[w->no] += over;
+    if (w->shared->watermark && over == 0 && !s->policy->is_prepaid) {
+        return hard && cost > r->amounts[i]; /* The mark is all that the journal has of it. */
+    }
+    totals = slot_totals(s, w->no);
+    totals->sum += cost - over;
+    totals->over += over;
     if (!w->shared->watermark && cost > over) {
-        worker_write_sum(w, &(struct gov_sum){s->sums[w->no], s->acct, r->inc, s->wid});
+        worker_write_sum(w, &(struct gov_sum){totals->sum, s->acct, r->inc, s->wid});
     }
     if (over > 0) {
         journal_put_over(worker_write(w)->write.batch, r->inc, w->no, s->acct, s->wid,
-                         s->overs[w->no]);
+                         totals->over);
     }
     return hard && cost > r->amounts[i];
 }

@@ -151,9 +151,9 @@ static void worker_flush_prepaid(struct gov_worker *w, struct batch *b)
 {
     LIST_EACH (it, &w->spends) {
         const struct gov_spend *p = LIST_ENTRY(it, struct gov_spend, link);
-        const struct slot *s = p->slot;
+        struct slot *s = p->slot;
         if (p->acct->policy->is_prepaid) {
-            journal_put_settled(b, s->inc, w->no, s->acct, s->wid, s->sums[w->no]);
+            journal_put_settled(b, s->inc, w->no, s->acct, s->wid, slot_totals(s, w->no)->sum);
         }
     }
 }

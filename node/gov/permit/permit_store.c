@@ -32,6 +32,8 @@
 #define STORE_ANCHORS 4096
 #define CHUNK_SLOTS   64
 #define SLOTS_MAX     65536
+/* Values of `each` get no slot beyond these, so that one team's users leave room for other limits. */
+#define SLOTS_OF_VALUES (SLOTS_MAX / 2)
 
 struct store_anchor {
     uint64_t magic, count;
@@ -223,13 +225,24 @@ static void store_read(struct permit_store *s)
     }
 }
 
+static size_t store_slots_for(struct slice key)
+{
+    return key.p[0] == KIND_LIMIT && slice_find(key, '/') < key.n ? SLOTS_OF_VALUES : SLOTS_MAX;
+}
+
+bool permit_store_may_miss(const struct permit_store *s, struct slice key)
+{
+    return s->n_chunks * CHUNK_SLOTS >= store_slots_for(key);
+}
+
 /* The next that is nobody's; NULL: it counts in memory. */
 static struct store_slot *store_slot_new(struct permit_store *s, struct slice key)
 {
     struct store_slot *t = NULL;
 
     for (; t == NULL; s->n_used++) {
-        if (s->n_used == s->n_chunks * CHUNK_SLOTS && !store_add_chunk(s)) {
+        if (s->n_used >= store_slots_for(key) ||
+            (s->n_used == s->n_chunks * CHUNK_SLOTS && !store_add_chunk(s))) {
             return NULL;
         }
         t = store_slot(s, s->n_used);

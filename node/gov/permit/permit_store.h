@@ -21,6 +21,8 @@ void permit_store_free(struct permit_store *s); /* No permit on it is left. */
 /* The permit of @key, with what is known of its use. One at a time for each key. */
 struct permit *permit_store_permit(struct permit_store *s, struct slice key, enum meter meter,
                                    int64_t limit, enum spec_quorum_loss loss);
+/* Whether the store has been too full for @key, so that earlier use of it may be missing. */
+bool permit_store_may_miss(const struct permit_store *s, struct slice key);
 /* That permit is gone and nothing of it cools: its place is free. */
 void permit_store_forget(struct permit_store *s, struct slice key);
 /* Counts the use of incarnation @inc from now on. */

@@ -53,6 +53,10 @@ static void takeover_pool(struct permit_manager *m, const struct permit_pool *po
     }
     (void)permit_cool(p, loop_now_us(m->loop));
     used = -atomic_load(&p->free); /* It has no share yet. */
+    if (used <= 0 && pool->meter != METER_CONCURRENCY &&
+        permit_store_may_miss(m->store, pool->key)) {
+        return; /* The old share is free when its window has passed. */
+    }
     ops->v[ops->n++] =
         (struct permit_op){.what = PERMIT_MOVE,
                            .pool = pool->key,

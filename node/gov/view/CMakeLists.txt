@@ -11,7 +11,7 @@ q_library(node_gov_view
           view_child.c
           view_family.c
           view_guards.c
-          view_list.c
+          view_limits.c view_list.c
           view_logins.c
           view_logouts.c
           view_margin.c

@@ -31,10 +31,11 @@ struct gacct {
     _Atomic int64_t need_low, need_high;
     _Atomic int64_t
         need_least; /* The smallest bound in the sum, seen since the last SYNC; 0: none. */
-    _Atomic uint32_t ticketed;   /* Of those waiters, who have a ticket: they are not in the sum. */
-    _Atomic bool gone;           /* The budget was deleted, as of the newest view. */
-    _Atomic bool woken;          /* A letter to the manager is under way. */
-    _Atomic uint64_t refused_us; /* A request was refused for good. */
+    _Atomic uint32_t ticketed; /* Of those waiters, who have a ticket: they are not in the sum. */
+    _Atomic bool gone;         /* The budget was deleted, as of the newest view. */
+    _Atomic bool is_dormant;   /* Then `active` links it among the dormant ones: lease/forget.c. */
+    _Atomic bool woken;        /* A letter to the manager is under way. */
+    _Atomic uint64_t refused_us;  /* A request was refused for good. */
     _Atomic uint64_t answered_us; /* When the leader last answered about it. */
     _Atomic uint32_t refs;
     /* Raft loop only. */
@@ -42,8 +43,7 @@ struct gacct {
     struct list active; /* In gov's list of accounts that SYNC looks at, */
     struct list wanted; /* and of those that the very next one must name. */
     bool is_active;
-    bool is_dormant; /* Then `active` links it among the dormant ones: lease/forget.c. */
-    i128 least;      /* The smallest of those that wait, as of then. */
+    i128 least; /* The smallest of those that wait, as of then. */
     uint64_t least_ms;
     i128 raise; /* As of the last of them, then. */
     uint64_t raise_ms;

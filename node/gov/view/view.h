@@ -38,6 +38,7 @@ struct view_budget {
     struct slice name;
     uint64_t acct;
     struct spec_budget spec;
+    uint64_t revision; /* Of the resource. A value's is below its parent's until it has followed. */
 };
 /* A child key has the id of its root, so that whatever matches the root also applies to it. */
 struct view_key {

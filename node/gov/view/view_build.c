@@ -20,8 +20,8 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/net/listener.h"
-#include "node/gov/permit/permit_class.h"
 #include "node/gov/permit/permit_estimate.h"
+#include "node/gov/permit/permit_store.h"
 #include "node/gov/view/view_accts.h"
 #include "node/gov/view/view_i.h"
 #include "node/gov/view/view_output.h"
@@ -39,9 +39,10 @@ struct view_builder {
     const uint8_t *seal_key, *pepper;
     struct view *last;
     uint64_t epoch;
-    uint64_t revision;  /* view_revision() of what @scope is of. */
-    uint64_t published; /* fsm_revision() that @last is good for. */
-    uint64_t rereads;   /* Counts as a revision of the providers. */
+    uint64_t revision;            /* view_revision() of what @scope is of. */
+    uint64_t published;           /* fsm_revision() that @last is good for. */
+    uint64_t rereads;             /* Counts as a revision of the providers. */
+    uint64_t learned, learned_at; /* view_learned_stamp(), and the revisions that it is of. */
     struct view_follow scope;
     struct fsm *to;   /* The moment that @scope goes to; NULL: it stands still. */
     struct fsm *gone; /* What is left of the last one, and of the state before; NULL: nothing. */
@@ -274,26 +275,24 @@ struct gacct *view_builder_acct_ref(struct view_builder *b, const struct account
     return gacct_ref(acct);
 }
 
+void view_builder_tell_changed(struct view_builder *b, struct gacct *a)
+{
+    if (b->end_watcher.ended != NULL) {
+        b->end_watcher.ended(b->end_watcher.arg, a);
+    }
+}
+
 void view_builder_set_ended(struct view_builder *b, struct gacct *a, bool ended)
 {
-    if (!atomic_exchange(&a->ended, ended) && ended && b->end_watcher.ended != NULL) {
-        b->end_watcher.ended(b->end_watcher.arg, a);
+    if (!atomic_exchange(&a->ended, ended) && ended) {
+        view_builder_tell_changed(b, a);
     }
 }
 
 /* --- limits --- */
 
-static void view_limit_free(void *entry)
-{
-    struct view_limit *l = entry;
-
-    for (size_t i = 0; i < l->n; i++) {
-        permit_unref(l->permits[i]);
-    }
-}
-
-static struct permit *view_permit(struct view_builder *b, enum kind owner, struct slice name,
-                                  enum meter meter, const struct spec_limit *spec)
+struct permit *view_permit(struct view_builder *b, enum kind owner, struct slice name,
+                           enum meter meter, const struct spec_limit *spec)
 {
     const int64_t limit = spec->rates.of[meter];
     const enum spec_quorum_loss loss = spec->on_loss;
@@ -310,100 +309,6 @@ static struct permit *view_permit(struct view_builder *b, enum kind owner, struc
     atomic_store(&p->loss, (int)loss);
     permit_set_estimates(p, spec->rates.estimates);
     return permit_ref(p);
-}
-
-static void view_add_limit(struct view_builder *b, struct view_table *t, enum kind owner,
-                           struct slice name, const struct spec_limit *spec)
-{
-    struct view_limit *l = arena_zalloc(&t->arena, sizeof *l);
-    char bytes[PERMIT_KEY_BYTES];
-
-    l->owner = owner;
-    l->pub.name = name;
-    l->pub.spec.match = spec->match;
-    l->pub.spec.each = spec->each;
-    l->pub.spec.of = spec->of;
-    for (int m = 0; m < METER_N_; m++) {
-        if (spec->rates.of[m] >= 0 && spec->each.n == 0) {
-            l->permits[l->n++] = view_permit(b, owner, name, (enum meter)m, spec);
-        }
-    }
-    (void)strmap_put(&t->map, permit_key(bytes, owner, METER_CONCURRENCY, name), l);
-}
-
-/* What answers have told of models. */
-static void view_add_learned(struct view_builder *b, struct view_table *t, const struct fsm *f,
-                             const struct view_table *providers)
-{
-    const struct permit_pool *p = NULL;
-
-    while ((p = permit_pool_next(f, p)) != NULL) {
-        size_t slash = slice_find(p->name, '/');
-        const struct view_provider *provider;
-        struct spec_limit spec = {.on_loss = SPEC_LOSS_STATIC};
-        struct view_limit *l;
-        struct slice name;
-        if (p->owner != KIND_MODEL || !p->live || slash == p->name.n) {
-            continue;
-        }
-        l = arena_zalloc(&t->arena, sizeof *l);
-        name = arena_slice(&t->arena, p->name);
-        l->owner = KIND_MODEL;
-        l->pub.name = name;
-        l->pub.spec.match.provider = slice_of(name.p, slash);
-        l->pub.spec.match.model = slice_of(name.p + slash + 1, name.n - slash - 1);
-        provider = strmap_get(&providers->map, l->pub.spec.match.provider);
-        spec.rates.of[p->meter] = p->limit;
-        spec.rates.estimates = provider != NULL && provider->spec.rates.estimates;
-        l->permits[l->n++] = view_permit(b, KIND_MODEL, name, p->meter, &spec);
-        (void)strmap_put(&t->map, p->key, l);
-    }
-}
-
-/* A provider's shares divide every limit that describes its capacity. */
-static void view_divide_limit(const struct view_limit *l, const struct view_table *providers)
-{
-    static const struct spec_shares none;
-    const struct spec_budget *spec = &l->pub.spec;
-    const struct view_provider *p = spec_shares_cover(&spec->match, spec->each)
-                                        ? strmap_get(&providers->map, spec->match.provider)
-                                        : NULL;
-
-    for (size_t i = 0; i < l->n; i++) {
-        permit_classes_set(l->permits[i], p != NULL ? &p->spec.shares : &none,
-                           p != NULL && p->spec.queue_ms > 0);
-    }
-}
-
-static struct view_table *view_build_limits(struct view_builder *b, const struct fsm *f,
-                                            const struct view_table *providers, uint64_t stamp)
-{
-    struct view_table *t = view_table_new(stamp);
-    struct strmap_entry *e;
-    struct spec s;
-
-    t->entry_free = view_limit_free;
-    for (struct resource r = {0}; fsm_next(f, KIND_LIMIT, &r);) {
-        if (view_parse(&t->arena, &r, &s)) {
-            view_add_limit(b, t, KIND_LIMIT, arena_slice(&t->arena, r.name), &s.limit);
-        }
-    }
-    for (size_t i = 0; (e = strmap_next(&providers->map, &i)) != NULL;) {
-        const struct view_provider *p = e->value;
-        struct slice name = arena_slice(&t->arena, p->name);
-        const struct spec_limit own = {.match = {.provider = name}, .rates = p->spec.rates};
-        if (p->spec.rates.n > 0) {
-            view_add_limit(b, t, KIND_PROVIDER, name, &own);
-        }
-    }
-    view_add_learned(b, t, f, providers);
-    for (size_t i = 0; (e = strmap_next(&t->map, &i)) != NULL;) {
-        const struct view_limit *l = e->value;
-        char name[VIEW_LIST_NAME_BYTES];
-        view_divide_limit(l, providers);
-        (void)view_list_edit(&t->lists, view_list_of(&l->pub.spec.match, name), SLICE(""), &l->pub);
-    }
-    return t;
 }
 
 /* --- views --- */
@@ -450,12 +355,25 @@ static void view_set_mcp(struct view_builder *b, const struct fsm *f, struct vie
     v->mcp_sessions = table_clone(fsm_mcp_sessions(f));
 }
 
+/* It does not change with the limits of values, which are not in the table. */
+static uint64_t view_limits_stamp(struct view_builder *b, const struct fsm *f)
+{
+    const uint64_t revision =
+        fsm_kind_revision(f, KIND_LIMIT) + fsm_kind_revision(f, KIND_PROVIDER);
+
+    if (b->learned_at != revision) {
+        b->learned_at = revision;
+        b->learned = view_learned_stamp(f);
+    }
+    return b->scope.limit_changes + b->learned;
+}
+
 /* The view of the moment of @f, where the scope is. NULL: workers know all of it. */
 static struct view *view_make(struct view_builder *b, const struct fsm *f)
 {
     const struct view *old = b->last;
     uint64_t providers = b->rereads + fsm_kind_revision(f, KIND_PROVIDER);
-    uint64_t limits = fsm_kind_revision(f, KIND_LIMIT) + providers;
+    uint64_t limits = view_limits_stamp(b, f) + providers;
     uint64_t models =
         fsm_kind_revision(f, KIND_MODEL) + providers + fsm_kind_revision(f, KIND_PRICELIST);
     uint64_t routes = fsm_kind_revision(f, KIND_ROUTE) + models;
@@ -495,6 +413,7 @@ static struct view *view_make(struct view_builder *b, const struct fsm *f)
     v->scope.teams = pmap_clone(&b->scope.now.teams);
     v->scope.prompts = pmap_clone(&b->scope.now.prompts);
     v->scope.budgets.map = pmap_clone(&b->scope.now.budgets.map);
+    v->scope.limits.map = pmap_clone(&b->scope.now.limits.map);
 #define SHARED(table, now) (old != NULL && old->table->stamp == (now))
     v->providers = SHARED(providers, providers) ? view_table_ref(old->providers)
                                                 : view_build_providers(b, f, providers);

@@ -114,6 +114,7 @@ struct view_scope {
     struct pmap macs;          /* MAC -> struct view_mac_entry: of keys from other gateways */
     struct pmap teams;         /* name -> struct view_team_entry: those that a key belongs to */
     struct view_lists budgets; /* Those that a key leads to, and those that are open to all. */
+    struct view_lists limits;  /* Those that `each` has made. The others are in a table. */
     struct pmap prompts;       /* By team: view_prompts.c */
     struct pmap children;      /* id -> a child key: view_child.c */
     uint64_t newest_child;     /* child_newest() */
@@ -135,6 +136,7 @@ struct view_follow {
     struct view_builder *builder;
     const uint8_t *pepper;
     struct table children_was; /* What @now.children was made of. */
+    uint64_t limit_changes;    /* Of the limits that are not in @now. */
     bool changed;              /* Something in @now, since the builder last took it. */
 
     /* On the way: @now is of no moment. */
@@ -267,6 +269,8 @@ void view_prompts_change(struct view_follow *s, const struct resource *was,
                          const struct resource *is);
 void view_prompts_commit(struct view_follow *s);
 void view_prompts_set_free(struct pmap_entry *e);
+/* The budget of @a has changed or gone. */
+void view_builder_tell_changed(struct view_builder *b, struct gacct *a);
 void view_builder_set_ended(struct view_builder *b, struct gacct *a, bool ended);
 
 struct view_limit {         /* A limit of a view, or what a provider takes. */
@@ -275,6 +279,24 @@ struct view_limit {         /* A limit of a view, or what a provider takes. */
     struct permit *permits[METER_N_];
     size_t n;
 };
+struct view_limit_entry { /* The limit of one value. */
+    struct view_limit limit;
+    _Atomic uint32_t refs;
+    alignas(struct spec_kv) char bytes[];
+};
+/* view_pack.c. The entry has one reference, and takes over those that @l has to its permits. */
+struct view_limit_entry *view_limit_pack(const struct view_limit *l);
+/* view_limits.c */
+uint64_t view_learned_stamp(const struct fsm *f);
+struct view_table *view_build_limits(struct view_builder *b, const struct fsm *f,
+                                     const struct view_table *providers, uint64_t stamp);
+void view_limits_init(struct view_lists *l);
+/* A limit has changed. @was or @is is NULL if it is new or has gone. */
+void view_limits_change(struct view_follow *s, const struct resource *was,
+                        const struct resource *is);
+/* view_build.c. Returns a reference. */
+struct permit *view_permit(struct view_builder *b, enum kind owner, struct slice name,
+                           enum meter meter, const struct spec_limit *spec);
 /* view_path.c: the limits that an attempt is under: entries are struct view_limit. */
 bool view_path_limits(const struct view *v, const struct view_key *k, const struct view_facts *f,
                       struct slice provider, struct slice model, struct view_path *ret);

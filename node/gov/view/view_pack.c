@@ -216,3 +216,18 @@ struct view_budget_entry *view_budget_pack(struct slice name, const struct spec_
     atomic_init(&e->refs, 1);
     return e;
 }
+
+struct view_limit_entry *view_limit_pack(const struct view_limit *l)
+{
+    struct view_limit limit = *l;
+    struct view_pack p = {NULL, 0};
+    struct view_limit_entry *e;
+
+    pack_budget(&p, &limit.pub);
+    e = mem_alloc(sizeof *e + p.n);
+    p = (struct view_pack){e->bytes, 0};
+    pack_budget(&p, &limit.pub);
+    e->limit = limit;
+    atomic_init(&e->refs, 1);
+    return e;
+}

@@ -256,6 +256,16 @@ static bool view_search_attempt(struct view_search *s, const struct view *v)
     return !s->full;
 }
 
+/* Goes on from the table of limits to those of values, which all match a key or a fact. */
+static void view_search_values(struct view_search *s, const struct view *v)
+{
+    if (v->scope.limits.map.n > 0) {
+        s->lists = &v->scope.limits;
+        view_search_key(s);
+        view_search_facts(s);
+    }
+}
+
 bool view_path_limits(const struct view *v, const struct view_key *k, const struct view_facts *f,
                       struct slice provider, struct slice model, struct view_path *ret)
 {
@@ -266,7 +276,9 @@ bool view_path_limits(const struct view *v, const struct view_key *k, const stru
                             .model = model,
                             .path = ret};
 
-    return view_search_attempt(&s, v);
+    (void)view_search_attempt(&s, v);
+    view_search_values(&s, v);
+    return !s.full;
 }
 
 bool view_path_find(const struct view *v, const struct view_key *k, const struct view_facts *f,
@@ -336,10 +348,13 @@ static struct slice view_each_value(struct slice each, const struct view_search 
     return SLICE("");
 }
 
-static bool view_has_child(const struct view_path *p, struct slice of)
+/* One that has not followed the last change of @of does not count. Asking for it updates it. */
+static bool view_has_child(const struct view *v, const struct view_path *p,
+                           const struct view_budget *of)
 {
     for (size_t i = 0; i < p->n; i++) {
-        if (slice_eq(p->budgets[i]->spec.of, of)) {
+        if (slice_eq(p->budgets[i]->spec.of, of->name) &&
+            (p->budgets[i]->revision >= of->revision || v->level < QUOTA_EACH_LEVEL)) {
             return true;
         }
     }
@@ -365,10 +380,13 @@ size_t view_each_lacking(const struct view *v, const struct view_key *k, const s
             continue;
         }
         view_search_all(&s, v);
+        if (kinds[i] == KIND_LIMIT) {
+            view_search_values(&s, v);
+        }
         for (size_t e = 0; e < s.n_eaches && n < VIEW_EACH_MAX; e++) {
             struct slice value = view_each_value(s.eaches[e]->spec.each, &s);
             const struct view_budget *prepaid = s.eaches[e]->spec.prepaid ? s.eaches[e] : NULL;
-            if ((value.n > 0 || prepaid != NULL) && !view_has_child(&found, s.eaches[e]->name)) {
+            if ((value.n > 0 || prepaid != NULL) && !view_has_child(v, &found, s.eaches[e])) {
                 ret[n++] = (struct view_each){kinds[i],     s.eaches[e]->name, value,
                                               k->spec.team, prepaid,           0};
             }

@@ -57,6 +57,7 @@ void view_scope_deinit(struct view_scope *s)
     pmap_deinit(&s->teams);
     pmap_deinit(&s->prompts);
     pmap_deinit(&s->budgets.map);
+    pmap_deinit(&s->limits.map);
 }
 
 /* A team that a change may have brought or taken a key. */
@@ -81,6 +82,7 @@ void view_follow_init(struct view_follow *s, struct view_builder *b)
     pmap_init(&s->now.macs, scope_entry_free);
     pmap_init(&s->now.teams, scope_entry_free);
     view_lists_init(&s->now.budgets, view_budget_ref, scope_list_free);
+    view_limits_init(&s->now.limits);
     pmap_init(&s->now.prompts, view_prompts_set_free);
     strmap_init(&s->prompt_drafts);
     strmap_init(&s->orgs);
@@ -123,19 +125,20 @@ static void scope_budget_gone(struct view_follow *s, struct slice name, bool gon
 static struct view_budget_entry *scope_budget_new(struct view_follow *s, struct arena *arena,
                                                   const struct resource *r)
 {
+    struct view_budget_entry *e;
     struct account_view a;
     struct spec spec;
 
     if (!view_parse(arena, r, &spec)) {
         return NULL;
     }
-    if (spec.budget.each.n > 0) {
-        return view_budget_pack(r->name, &spec.budget, NULL);
-    }
-    if (fsm_account_by_budget(s->f, r->name, &a) != 0) {
+    if (spec.budget.each.n == 0 && fsm_account_by_budget(s->f, r->name, &a) != 0) {
         return NULL;
     }
-    return view_budget_pack(r->name, &spec.budget, view_builder_acct_ref(s->builder, &a));
+    e = view_budget_pack(r->name, &spec.budget,
+                         spec.budget.each.n == 0 ? view_builder_acct_ref(s->builder, &a) : NULL);
+    e->pub.revision = r->revision;
+    return e;
 }
 
 /* Puts it on its list, in place of itself if it is there. Takes the reference over. */
@@ -174,10 +177,22 @@ static void scope_budget_drop(struct view_follow *s, struct arena *arena,
                               const struct resource *was)
 {
     char text[VIEW_LIST_NAME_BYTES];
+    const struct view_list *l;
+    struct slice list;
     struct spec spec;
 
-    if (view_parse(arena, was, &spec) &&
-        view_list_edit(&s->now.budgets, view_list_of(&spec.budget.match, text), was->name, NULL)) {
+    if (!view_parse(arena, was, &spec)) {
+        return;
+    }
+    list = view_list_of(&spec.budget.match, text);
+    l = spec_is_child(was->name) ? view_list_find(&s->now.budgets, list) : NULL;
+    for (size_t i = 0; l != NULL && i < l->n; i++) {
+        if (slice_eq(l->budgets[i]->name, was->name) &&
+            atomic_load(&view_budget_acct(l->budgets[i])->is_dormant)) {
+            view_builder_tell_changed(s->builder, view_budget_acct(l->budgets[i]));
+        }
+    }
+    if (view_list_edit(&s->now.budgets, list, was->name, NULL)) {
         s->changed = true;
     }
 }
@@ -210,13 +225,17 @@ static void scope_enter(struct view_follow *s, enum view_list_kind kind, enum ki
 {
     const struct view_budget **list = NULL;
     struct slice by = SLICE("");
-    char text[VIEW_LIST_NAME_BYTES];
+    char text[VIEW_LIST_NAME_BYTES], past[NAME_BYTES_MAX + 1];
     size_t n = 0, room = 0;
     struct resource r;
 
     while (fsm_referrer_next(s->f, of, name, KIND_BUDGET, &by)) {
         struct view_budget_entry *e = NULL;
         struct arena arena;
+        if (kind != VIEW_LIST_KEY && spec_is_child(by)) { /* They are on their values' lists. */
+            by = fsm_each_past(by, past);
+            continue;
+        }
         arena_init(&arena, &s->pool);
         if (fsm_get(s->f, KIND_BUDGET, by, &r)) {
             e = scope_budget_new(s, &arena, &r);
@@ -447,6 +466,18 @@ static bool scope_first_budgets(struct view_follow *s)
     return false;
 }
 
+static bool scope_first_limits(struct view_follow *s)
+{
+    while (s->steps > 0) {
+        if (!fsm_next(s->f, KIND_LIMIT, &s->at)) {
+            return true;
+        }
+        view_limits_change(s, NULL, &s->at);
+        scope_spend(s, SCOPE_STEPS);
+    }
+    return false;
+}
+
 static void scope_prompt(struct view_follow *s, const struct resource *was,
                          const struct resource *is)
 {
@@ -486,6 +517,9 @@ static void scope_look_at_budget(void *arg, const struct resource *was, const st
 
     if ((is != NULL ? is : was)->kind == KIND_BUDGET) {
         scope_budget(s, was, is);
+        scope_spend(s, SCOPE_STEPS);
+    } else if ((is != NULL ? is : was)->kind == KIND_LIMIT) {
+        view_limits_change(s, was, is);
         scope_spend(s, SCOPE_STEPS);
     }
 }
@@ -529,9 +563,13 @@ static bool scope_changed_budgets(struct view_follow *s)
 
 void view_follow_begin(struct view_follow *s, struct fsm *f)
 {
-    static bool (*const first[])(struct view_follow *
-                                 s) = {scope_first_keys,    view_child_follow,   scope_first_teams,
-                                       scope_first_budgets, scope_first_prompts, NULL};
+    static bool (*const first[])(struct view_follow * s) = {scope_first_keys,
+                                                            view_child_follow,
+                                                            scope_first_teams,
+                                                            scope_first_budgets,
+                                                            scope_first_limits,
+                                                            scope_first_prompts,
+                                                            NULL};
     static bool (*const next[])(struct view_follow * s) = {
         scope_changed_keys, view_child_follow, scope_touched_teams, scope_changed_budgets, NULL};
 

@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "raft/state/fsm_quota.h"
 #include "raft/state/ledger.h"
 #include "raft/state/permit.h"
 #include "tests/unit/raft_state/kit.h"
@@ -322,11 +323,15 @@ static void limit_is_dropped_when_no_node_holds_a_share(void **state)
     assert_true(fsm_get(kit.f, KIND_LIMIT, SLICE("plain"), NULL));
 }
 
-static void number_of_values_is_capped(void **state)
+static void number_of_values_is_capped_at_level_8(void **state)
 {
     char value[16];
 
     (void)state;
+    kit_finish(&kit);
+    kit_start(&kit);
+    kit_raise_level_to(&kit, 8);
+    assert_int_equal(fsm_quota_limits(kit.f, SLICE("t")).of[QUOTA_each_values], 1000);
     assert_int_equal(kit_put(&kit, KIND_BUDGET, "devs", DEVS), 0);
     for (int i = 0; i < EACH_MAX; i++) {
         (void)snprintf(value, sizeof value, "u%d", i);
@@ -353,7 +358,7 @@ int main(void)
         T(lifetime_spend_is_dropped_with_its_budget),
         T(a_rolling_window_ages),
         T(limit_is_dropped_when_no_node_holds_a_share),
-        T(number_of_values_is_capped),
+        T(number_of_values_is_capped_at_level_8),
     };
 
     return cmocka_run_group_tests_name("each", tests, NULL, NULL);

@@ -1,0 +1,164 @@
+/* Ends the children of budgets and limits with `each` that are idle, and updates those that a change
+ * of their parent has not reached. A parent can have too many for one command, so they take turns.
+ * In FSM_T_QUOTA, from QUOTA_EACH_LEVEL on:
+ *
+ *   'w' kind, "", parent  -> the child after which the next turn begins */
+#include "raft/state/credit_i.h"
+#include "raft/state/fsm_quota.h"
+#include "raft/state/ledger.h"
+#include "raft/state/permit.h"
+
+#define EACH_IDLE_MS    (10ll * 60 * 1000)
+#define EACH_PRESSED_MS (60ll * 1000) /* Instead, while another value has no room. */
+#define EACH_PREPAID_MS (60ll * 1000) /* And for customers, who have no quota. */
+#define EACH_LOOKS_MAX  2048          /* Children of one parent in one turn. */
+#define EACH_SWEEP_S    10            /* A round over a parent begins once in so many seconds. */
+
+/* No node holds any of it: what was used within its windows has cooled. */
+static bool each_limit_is_free(const struct fsm *f, struct slice name)
+{
+    char bytes[PERMIT_KEY_BYTES];
+
+    for (int m = 0; m < METER_N_; m++) {
+        if (permit_share_next(f, permit_key(bytes, KIND_LIMIT, (enum meter)m, name), NULL) !=
+            NULL) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Of a budget credit may be out: its account stays, gets that back, and is there when the value
+ * comes again. What was used of a limit is known to its nodes only. */
+static bool each_is_idle(const struct fsm *f, enum kind kind, struct slice child, int64_t idle_ms)
+{
+    struct ledger_account a = {.burn_ms = 0};
+    struct resource r;
+
+    if (!fsm_get(f, kind, child, &r) || f->s.now_ms - r.changed_ms <= idle_ms) {
+        return false;
+    }
+    return kind == KIND_LIMIT ? each_limit_is_free(f, child)
+                              : !ledger_account(f, ledger_budget_account(f, child), &a) ||
+                                    f->s.now_ms - a.burn_ms > idle_ms;
+}
+
+static struct quota_key each_place_key(enum kind kind, struct slice parent)
+{
+    struct quota_key k = fsm_quota_key('w', (int)kind, SLICE(""));
+
+    fsm_quota_key_add(&k, parent);
+    return k;
+}
+
+/* Returns "" between two rounds. */
+static struct slice each_place(const struct fsm *f, enum kind kind, struct slice parent)
+{
+    const struct quota_key k = each_place_key(kind, parent);
+    const struct table_rec *rec = table_get(&f->tables[FSM_T_QUOTA], quota_key_slice(&k));
+
+    return rec != NULL ? table_value(rec) : SLICE("");
+}
+
+static void each_place_put(struct fsm *f, enum kind kind, struct slice parent, struct slice child)
+{
+    const struct quota_key k = each_place_key(kind, parent);
+
+    if (child.n > 0) {
+        table_put(&f->tables[FSM_T_QUOTA], quota_key_slice(&k), child);
+    } else {
+        (void)table_remove(&f->tables[FSM_T_QUOTA], quota_key_slice(&k));
+    }
+}
+
+/* A new number rids a customer's account of its leases, which are most of its memory. */
+static void each_end_all(struct fsm *f, struct cmd_resource_op *ops, size_t n, bool are_customers)
+{
+    const struct cmd c = {.type = CMD_RESOURCES, .resources = {ops, n}};
+    struct fsm_result ignored = {.status = 0};
+
+    if (n > 0) {
+        fsm_resource_apply(f, &c, &ignored);
+    }
+    for (size_t i = 0; are_customers && i < n; i++) {
+        (void)ledger_child_renew(f, ops[i].name);
+    }
+}
+
+static bool each_holds_nothing(const struct fsm *f, struct slice child)
+{
+    struct account_view v;
+
+    return fsm_account_by_budget(f, child, &v) == 0 && v.held == 0;
+}
+
+/* Below QUOTA_EACH_LEVEL only customers take turns, and their place is among the credit records. */
+static void each_take_turn(struct fsm *f, enum kind kind, struct slice parent, int64_t idle_ms,
+                           bool are_customers)
+{
+    const bool is_older = f->s.level < QUOTA_EACH_LEVEL, has_older = are_customers && is_older;
+    const size_t looks_max = is_older && !are_customers ? SIZE_MAX : EACH_LOOKS_MAX;
+    struct slice child = has_older ? credit_sweep_get(f, parent) : each_place(f, kind, parent);
+    struct each_ops idle = {.n = 0}, behind = {.n = 0};
+    struct resource of = {.revision = UINT64_MAX}, r;
+    size_t n = 0;
+
+    (void)fsm_get(f, kind, parent, &of);
+    for (; n < looks_max && fsm_referrer_next(f, kind, parent, kind, &child); n++) {
+        if (each_is_idle(f, kind, child, idle_ms) &&
+            (!are_customers || each_holds_nothing(f, child))) {
+            fsm_each_add_end(f, &idle, kind, child);
+        } else if (!is_older && fsm_get(f, kind, child, &r) && r.revision < of.revision) {
+            fsm_each_add_end(f, &behind, kind, child);
+        }
+    }
+    child = n == looks_max ? child : SLICE("");
+    if (!is_older) {
+        each_place_put(f, kind, parent, child);
+    }
+    if (are_customers) {
+        credit_sweep_put(f, parent, is_older ? child : SLICE(""));
+    }
+    each_end_all(f, idle.ops, idle.n, are_customers);
+    for (size_t i = 0; i < behind.n; i++) {
+        fsm_each_refresh(f, kind, behind.ops[i].name);
+    }
+    if (!is_older && !fsm_referrer_next(f, kind, parent, kind, &(struct slice){"", 0})) {
+        each_place_put(f, kind, parent, SLICE("")); /* No later turn would remove it. */
+    }
+}
+
+void fsm_each_press(struct fsm *f, enum kind kind, struct slice parent)
+{
+    each_take_turn(f, kind, parent, EACH_PRESSED_MS, false);
+}
+
+static void each_sweep(struct fsm *f, enum kind kind)
+{
+    uint64_t turn = (uint64_t)(f->s.now_ms / 1000) % EACH_SWEEP_S;
+    char bytes[NAME_BYTES_MAX + 2] = {(char)kind};
+    struct slice key = slice_of(bytes, 1), name;
+    const struct table_rec *rec;
+
+    /* Only children refer to budgets and limits. From one parent to the next: */
+    while ((rec = table_next(&f->tables[FSM_X_REF], key, false)) != NULL &&
+           table_key(rec).p[0] == (char)kind) {
+        name = table_key(rec);
+        name = slice_of(name.p + 1, slice_find(name, 0) - 1);
+        memcpy(bytes + 1, name.p, name.n);
+        name.p = bytes + 1;
+        bytes[1 + name.n] = 1; /* Above all that refer to it. */
+        key = slice_of(bytes, name.n + 2);
+        if (kind == KIND_BUDGET && credit_budget_find(f, name, &(struct credit_budget){0})) {
+            each_take_turn(f, kind, name, EACH_PREPAID_MS, true);
+        } else if (slice_hash(name, 0) % EACH_SWEEP_S == turn || each_place(f, kind, name).n > 0) {
+            each_take_turn(f, kind, name, EACH_IDLE_MS, false);
+        }
+    }
+}
+
+void fsm_each_sweep(struct fsm *f)
+{
+    each_sweep(f, KIND_BUDGET);
+    each_sweep(f, KIND_LIMIT);
+}
