@@ -1,5 +1,5 @@
-/* Ends the children of budgets and limits with `each` that are idle, and updates those that a change
- * of their parent has not reached. A parent can have too many for one command, so they take turns.
+/* Ends the children of budgets and limits with `each` that are idle, and updates those that a
+ * change of their parent has not reached. They can be too many for one command, so they take turns.
  * In FSM_T_QUOTA, from QUOTA_EACH_LEVEL on:
  *
  *   'w' kind, "", parent  -> the child after which the next turn begins */

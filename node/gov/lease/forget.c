@@ -3,8 +3,8 @@
  *
  *   current slot --> retired (retire.c) --> no slots --> not active --> no view has it --> gone
  *
- * One that is alive but unused becomes dormant. It keeps its slot, whose numbers are cumulative, and
- * its standing credit, but nothing looks at it until it is used again, changes or ends. All but
+ * One that is alive but unused becomes dormant. It keeps its slot, whose numbers are cumulative,
+ * and its standing credit, but nothing looks at it until it is used again, changes or ends. All but
  * child keys are also reported in turns, so that the node hears what others have spent. */
 #include "base/check.h"
 #include "node/gov/lease/manager.h"

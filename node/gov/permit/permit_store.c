@@ -32,7 +32,7 @@
 #define STORE_ANCHORS 4096
 #define CHUNK_SLOTS   64
 #define SLOTS_MAX     65536
-/* Values of `each` get no slot beyond these, so that one team's users leave room for other limits. */
+/* Values of `each` get no slot beyond these, so that they leave room for other limits. */
 #define SLOTS_OF_VALUES (SLOTS_MAX / 2)
 
 struct store_anchor {

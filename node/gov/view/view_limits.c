@@ -29,8 +29,9 @@ static void view_limit_fill(struct view_builder *b, struct view_limit *l, enum k
     }
 }
 
-static struct view_limit *view_add_limit(struct view_builder *b, struct view_table *t, enum kind owner,
-                           struct slice name, const struct spec_limit *spec)
+static struct view_limit *view_add_limit(struct view_builder *b, struct view_table *t,
+                                         enum kind owner, struct slice name,
+                                         const struct spec_limit *spec)
 {
     struct view_limit *l = arena_zalloc(&t->arena, sizeof *l);
     char bytes[PERMIT_KEY_BYTES];
@@ -95,7 +96,7 @@ static void view_divide_limit(const struct view_limit *l, const struct view_tabl
 }
 
 struct view_table *view_build_limits(struct view_builder *b, const struct fsm *f,
-                                            const struct view_table *providers, uint64_t stamp)
+                                     const struct view_table *providers, uint64_t stamp)
 {
     struct view_table *t = view_table_new(stamp);
     char past[NAME_BYTES_MAX + 1];
@@ -107,7 +108,8 @@ struct view_table *view_build_limits(struct view_builder *b, const struct fsm *f
         if (spec_is_child(r.name)) {
             r.name = fsm_each_past(r.name, past);
         } else if (view_parse(&t->arena, &r, &s)) {
-            view_add_limit(b, t, KIND_LIMIT, arena_slice(&t->arena, r.name), &s.limit)->pub.revision = r.revision;
+            view_add_limit(b, t, KIND_LIMIT, arena_slice(&t->arena, r.name), &s.limit)
+                ->pub.revision = r.revision;
         }
     }
     for (size_t i = 0; (e = strmap_next(&providers->map, &i)) != NULL;) {
@@ -175,7 +177,8 @@ void view_limits_change(struct view_follow *s, const struct resource *was,
     }
     arena_init(&arena, &s->pool);
     if (was != NULL && view_parse(&arena, was, &spec)) {
-        (void)view_list_edit(&s->now.limits, view_list_of(&spec.limit.match, text), was->name, NULL);
+        (void)view_list_edit(&s->now.limits, view_list_of(&spec.limit.match, text), was->name,
+                             NULL);
     }
     if (is != NULL && view_parse(&arena, is, &spec)) {
         struct view_limit limit = {.pub.revision = is->revision};
@@ -183,7 +186,8 @@ void view_limits_change(struct view_follow *s, const struct resource *was,
 
         view_limit_fill(s->builder, &limit, KIND_LIMIT, is->name, &spec.limit);
         added = &view_limit_pack(&limit)->limit.pub;
-        (void)view_list_edit(&s->now.limits, view_list_of(&spec.limit.match, text), is->name, added);
+        (void)view_list_edit(&s->now.limits, view_list_of(&spec.limit.match, text), is->name,
+                             added);
         view_limit_unref(added);
     }
     s->changed = true;

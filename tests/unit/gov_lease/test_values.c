@@ -11,7 +11,7 @@
 #include "raft/state/fsm_i.h"
 #include "tests/unit/gov_lease/lone.h"
 
-#define DEVS(limit, mode)                                                                  \
+#define DEVS(limit, mode)                                                                 \
     "{\"each\":\"user\",\"limit\":" #limit ",\"match\":{\"team\":\"t\"},\"mode\":\"" mode \
     "\",\"unit\":\"usd\",\"window\":{\"every\":\"once\"}}"
 #define RATE(n) "{\"each\":\"user\",\"match\":{\"team\":\"t\"},\"requests_per_minute\":" #n "}"

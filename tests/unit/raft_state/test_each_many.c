@@ -13,7 +13,7 @@
 
 #define VALUES (EACH_FOLLOW_MAX + 2)
 #define LAST   "devs/u10001"
-#define DEVS(limit)                                                                   \
+#define DEVS(limit)                                                                        \
     "{\"each\":\"user\",\"limit\":" #limit ",\"match\":{\"team\":\"t\"},\"unit\":\"usd\"," \
     "\"window\":{\"every\":\"day\"}}"
 
