@@ -315,7 +315,7 @@ void wire_sync_reply(struct buf *out, const struct sync_reply *m)
     struct packer k;
 
     for (size_t i = 0; i < m->n_grants; i++) {
-        withholds = withholds || m->grants[i].withheld > 0;
+        withholds = withholds || m->grants[i].withheld != 0;
     }
     pack_begin(&k, out, WIRE_SYNC_REPLY, withholds ? 6 : 5);
     pack_i64(&k, m->status);
@@ -327,7 +327,7 @@ void wire_sync_reply(struct buf *out, const struct sync_reply *m)
         wire_grant(&k, &m->grants[i]);
     }
     if (withholds) {
-        pack_array(&k, (uint32_t)m->n_grants);
+        pack_array(&k, (uint32_t)m->n_grants * 2); /* An amount is two fields. */
         for (size_t i = 0; i < m->n_grants; i++) {
             pack_i128(&k, m->grants[i].withheld);
         }
@@ -367,7 +367,7 @@ int wire_read_sync_reply(struct slice body, struct arena *a, struct sync_reply *
     }
     read_end(&f.r, &list);
     if (!f.r.bad && f.r.i < f.r.n) {
-        list = read_array(&f.r, SYNC_ITEMS_MAX);
+        list = read_array(&f.r, SYNC_ITEMS_MAX * 2);
         for (size_t i = 0; i < ret->n_grants; i++) {
             ret->grants[i].withheld = read_i128(&list);
         }

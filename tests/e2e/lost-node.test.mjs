@@ -20,9 +20,12 @@ test('a lost node', { timeout: 240000 }, async (t) => {
     const r = await fetch(`http://127.0.0.1:${c.nodes[0].admin}/metrics`);
     return (await r.text()).includes(`\nquorate_cluster_nodes_presumed ${n}\n`);
   });
+  // The leader and the follower must agree, although only the latter learns what is withheld over the network.
   const refusal = async (tokens) => {
-    const r = await chat('ada', { tokens });
-    return [r.status, JSON.parse(r.text).error.code];
+    const responses = await Promise.all(c.nodes.slice(0, 2).map((node) => chat('ada', { node, tokens })));
+    const [first, second] = responses.map((r) => [r.status, JSON.parse(r.text).error.code]);
+    assert.deepEqual(second, first);
+    return first;
   };
 
   await c.apply(wallet({ release_after: 'never', clamp: false }), ...[...IDLE, 'busy'].flatMap(team));
