@@ -103,7 +103,7 @@ test('the wait ends with a refusal that names what is reserved, and never with a
     await arrived(1);
     const late = await send(node, key, 'POST', '/v1/chat/completions',
       { model: 'xai/plain', max_tokens: 15000, messages: [{ role: 'user', content: 'late' }] }, { 'x-quorate-timeout-ms': '6000' });
-    refused(late, 429, /needs 0\.3 USD, and the budget has 1 USD left, with 0\.8 USD reserved/);
+    refused(late, 429, /needs 0\.3 USD, and the budget has 1 USD left, including 0\.8 USD reserved/);
     assert.equal(late.body.error.code, 'budget_reserved');
     asked[0].release();
     await first;
@@ -112,7 +112,7 @@ test('the wait ends with a refusal that names what is reserved, and never with a
 
 test('a refusal names the amounts, the largest part and the cure', async () => {
   const key = await team({ limit: 2, clamp: true });
-  refused(await ask(key, 'xai/thinker', 'Hi'), 429, /needs 3\.01 USD, and the budget has 2 USD left, with 0 USD reserved/,
+  refused(await ask(key, 'xai/thinker', 'Hi'), 429, /needs 3\.01 USD, and the budget has 2 USD left, including 0 USD reserved/,
     /largest part is 3 USD for hidden reasoning/, /set allowance on the budget t\d+\.$/);
   refused(await greet(await child(await team({ limit: 50 })), 'xai/thinker'), 429, /needs 3\.01 USD/, /run --allowance/);
   refused(await greet(key, 'openrouter/openrouter/auto'), 429, /A router counts as the most expensive model.*set allowance/);

@@ -99,7 +99,7 @@ static const char *refusal_amounts(struct req *r, const struct gov_refusal *why,
                             b->spec.share_millionth > 0 ? "may have" : "the budget has", left);
     }
     return arena_printf(r->arena,
-                        " The request needs %s, and the budget has %s left, with %s reserved.",
+                        " The request needs %s, and the budget has %s left, including %s reserved.",
                         need, left, refusal_amount(r, why->unit, reserved, false));
 }
 
