@@ -293,6 +293,9 @@ struct slice usage_dims_keep_tags(struct slice tags, const struct spec_kv *kept,
     char text[USAGE_TEXT_BYTES_MAX];
     const struct slice own = usage_dims_tags(kept, n, text);
 
+    if (slice_starts(tags, SLICE(USAGE_TAGS_HELD))) { /* Without that mark it would be billed. */
+        return tags;
+    }
     if (folded.n + own.n > USAGE_TEXT_BYTES_MAX) {
         return folded;
     }

@@ -28,6 +28,13 @@ static void booking_open(struct fsm *f, struct booking *b)
     ASSERT(found && b->at.is_cur && a.prepaid);
 }
 
+/* A free model may have overrun before the first top-up. That is on no bill, so it is our cost. */
+static void booking_clear(struct booking *b)
+{
+    b->at.w.posted = b->at.w.overrun = b->at.w.unsure = 0;
+    b->at.a.cur = b->at.w;
+}
+
 /* Returns true if the id is taken. That is an error unless it is the same entry. */
 static bool booking_is_repeated(const struct fsm *f, const struct booking *b,
                                 struct fsm_result *ret)
@@ -104,6 +111,9 @@ static bool booking_find_account(struct fsm *f, struct booking *b, struct fsm_re
                                        .accounts = 1});
     }
     booking_open(f, b);
+    if (!is_known && fsm_level(f) >= USAGE_PAYERS_LEVEL) {
+        booking_clear(b);
+    }
     b->at.a.has_entries = true;
     return true;
 }

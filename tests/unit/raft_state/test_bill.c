@@ -395,6 +395,37 @@ static void invented_tags_do_not_displace_a_pinned_one(void **state)
     assert_string_equal(listed(SEPTEMBER, "tag.n400", ""), " 503, ");
 }
 
+static void the_bound_of_a_job_is_not_billed_when_its_tags_are_folded(void **state)
+{
+    const struct spec_kv pinned = {SLICE("cc"), SLICE("x")};
+    struct sync_cell held = cell("b\n", 40 * USD);
+    char tags[USAGE_TEXT_BYTES_MAX];
+
+    (void)state;
+    open_balance();
+    held.dims.at[USAGE_TAGS] = usage_dims_keep_tags(SLICE(USAGE_TAGS_HELD), &pinned, 1, tags);
+    report(held);
+    assert_true(billed(SEPTEMBER, MONTHLY_TOTAL) == 0);
+}
+
+/* A free model is served without credit, and its provider may bill a fee all the same. */
+static void an_overrun_before_the_first_top_up_is_our_cost(void **state)
+{
+    struct cmd_sync_item item = {.O = USD};
+    struct cmd_sync s = {.node = SLICE("n1"), .inc = 1, .items = &item, .n_items = 1};
+
+    (void)state;
+    assert_int_equal(
+        kit_put(&kit, KIND_BUDGET, "b", "{\"match\":{\"team\":\"t\"},\"prepaid\":true}"), 0);
+    item.acct = kit_view(&kit, "b").acct;
+    item.wid = kit_view(&kit, "b").wid;
+    assert_int_equal(
+        kit_apply(&kit, &(struct cmd){.type = CMD_BATCH, .batch = {.syncs = &s, .n_syncs = 1}}), 0);
+    assert_true(kit_view(&kit, "b").posted == USD);
+    top_up(100 * USD);
+    assert_true(account().balance == 100 * USD && billed(SEPTEMBER, MONTHLY_CLOSING) == 100 * USD);
+}
+
 #define T(name)   cmocka_unit_test_setup_teardown(name, setup, teardown)
 #define OLD(name) cmocka_unit_test_setup_teardown(name, setup_old, teardown)
 
@@ -411,6 +442,8 @@ int main(void)
         T(lines_equal_totals_in_any_order_of_reports),
         T(corrections_are_shared_by_use_and_add_up_to_the_invoice),
         T(invented_tags_do_not_displace_a_pinned_one),
+        T(the_bound_of_a_job_is_not_billed_when_its_tags_are_folded),
+        T(an_overrun_before_the_first_top_up_is_our_cost),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
