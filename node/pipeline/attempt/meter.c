@@ -44,7 +44,8 @@ static void meter_set(struct attempt *a, int64_t output)
  * therefore on only if the operator has set `cancel`, and never by a vendor's default. */
 static bool meter_is_allowed(const struct attempt *a)
 {
-    return a->stream && a->candidate.provider->spec.cancel != SPEC_CANCEL_NONE;
+    return a->stream && !a->api->reserves_nothing &&
+           a->candidate.provider->spec.cancel != SPEC_CANCEL_NONE;
 }
 
 /* A raise cannot give some budgets more than others. */
