@@ -165,3 +165,35 @@ test('child keys inherit an allowance', async () => {
   assert.equal((await greet(run, 'xai/thinker')).status, 200);
   assert.equal((await greet(await child(run, { amount: 1 }), 'xai/endless')).status, 200);
 });
+
+test("a child key's allowance does not make its team pay a router's bound for a reported response", async () => {
+  await cluster.apply(model('xai/router', { output_usd_per_mtok: 1000, reasoning_bounded: true, router: true })); // Its bound is 1 USD.
+  const run = await child(await team({ limit: 1.5 }), { amount: 1, allowance: 0.25 });
+  for (let i = 0; i < 3; i++) {
+    const r = await greet(run, 'xai/router');
+    assert.deepEqual([r.status, r.headers['x-quorate-cost-usd']], [200, '0.01'], JSON.stringify(r.body));
+  }
+});
+
+test('a token count reserves nothing, even if it asks for a stream that could be metered', async () => {
+  const counter = provider('anthropic');
+  await cluster.apply({ ...counter, spec: { ...counter.spec, cancel: 'exact' } });
+  const key = await team({ limit: 1 }), file = { type: 'document', source: { type: 'url', url: `${counter.spec.base_url}/a.pdf` } };
+  await send(node, key, 'POST', '/v1/messages/count_tokens',
+    { model: 'anthropic/unlisted', stream: true, messages: [{ role: 'user', content: 'count' }, { role: 'user', content: [file] }] });
+  assert.deepEqual(asked.map((a) => a.text), ['count']);
+});
+
+test('a client that leaves the line does not hold up those behind it', async () => {
+  const key = await team({ limit: 4, clamp: true }), first = greet(key, 'xai/thinker', 'hold');
+  await arrived(1);
+  const { response: leaver } = await inLine(() => http.request({ host: '127.0.0.1', port: node.gateway, method: 'POST', path: '/v1/chat/completions',
+    headers: { authorization: `Bearer ${key}` } }).on('error', () => {})
+    .end(JSON.stringify({ model: 'xai/thinker', max_tokens: 1000, messages: [{ role: 'user', content: 'gone' }] })));
+  const last = await inLine(() => greet(key, 'xai/thinker', 'last'));
+  const open = () => metric(cluster, node, 'requests_open'), before = await open();
+  leaver.destroy();
+  await cluster.until('it has left', async () => await open() < before);
+  asked[0].release();
+  assert.deepEqual([(await first).status, (await last.response).status, asked.map((a) => a.text)], [200, 200, ['hold', 'last']]);
+});

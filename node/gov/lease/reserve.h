@@ -133,6 +133,7 @@ struct gov_actual {
     /* Told apart in usage: the cost is a bound, since nobody has said what it was; or it is not
      * known at all, since the model has no price. */
     bool is_bound, is_unpriced;
+    bool is_unreported; /* It was not computed from complete usage, so an allowance may be in it. */
 };
 /* Before gov_settle(): asks the cluster for a margin that covers @excess, in those units in which
  * @cost exceeds what @r holds of a hard budget. */

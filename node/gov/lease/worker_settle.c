@@ -109,9 +109,9 @@ static bool worker_settle_one(struct gov_worker *w, struct reservation *r, size_
         return false;
     }
     /* What the allowance stands for may have cost its bound. A balance pays what usage shows. */
-    if (a->is_bound && r->surplus != NULL && !b->spec.prepaid) {
-        cost = i128_to_i64_sat(cost +
-                               i128_max(0, r->amounts[i] - bound_for_budget(&r->bound, &b->spec)));
+    if (a->is_bound && a->is_unreported && r->surplus != NULL && !b->spec.prepaid) {
+        const i128 surplus = r->amounts[i] - bound_for_budget(&r->bound, &b->spec);
+        cost = i128_to_i64_sat(i128_max(cost, i128_min(cost + surplus, r->amounts[i])));
     }
     if (a->is_bound) { /* First: the SYNC that says the cost says that too. */
         slot_add_unsure(s, cost);

@@ -296,6 +296,7 @@ void attempt_settle(struct attempt *a, enum attempt_charge charge, bool error)
         actual.cost.amount[UNIT_USD] = actual.cost.to_cost = actual.cost.to_charged = 0;
     }
     if (charge != CHARGE_USAGE) {
+        actual.is_unreported = true;
         actual.is_bound =
             charge == CHARGE_OBSERVED ? !cost_is_fee(a, &actual) : charge == CHARGE_BOUND;
         actual.is_unpriced = charge != CHARGE_NOTHING && a->price == NULL && !a->byok;
