@@ -1,5 +1,7 @@
 #include "node/pricing/tariff.h"
 
+#include "base/plant.h"
+
 struct spec_tariff tariff_of_card(const struct spec_ratecard *card)
 {
     if (card == NULL) {
@@ -42,7 +44,8 @@ i128 tariff_charge_net(const struct tariff *t, i128 list, i128 cost)
     if (!t->terms.is_rated) {
         return cost;
     }
-    return tariff_scale(t->terms.is_on_cost ? cost : list, t->terms.charge_ppm);
+    return tariff_scale(t->terms.is_on_cost ? cost : list, t->terms.charge_ppm) +
+           PLANTED(overcharges);
 }
 
 i128 tariff_charge(const struct tariff *t, i128 list)

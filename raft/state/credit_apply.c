@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/plant.h"
 #include "raft/state/credit_i.h"
 #include "raft/state/month_account.h"
 
@@ -44,7 +45,7 @@ static bool booking_is_repeated(const struct fsm *f, const struct booking *b,
     struct credit_entry was;
     struct slice name;
 
-    if (!credit_entry_find(f, o->id, &name, &was)) {
+    if (!credit_entry_find(f, o->id, &name, &was) || PLANTED(payment_booked_twice)) {
         return false;
     }
     if (!slice_eq(name, b->name) || was.kind != o->kind ||

@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/plant.h"
 #include "raft/state/credit_i.h"
 #include "raft/state/month.h"
 
@@ -277,6 +278,7 @@ bool credit_account_find(const struct fsm *f, struct slice name, struct credit_a
                                    .leased = a.cur.held,
                                    .released = a.released,
                                    .loss = a.loss};
+    ret->balance += PLANTED(balance_ignores_charges) ? ret->charges : 0;
     if (slice_starts(ret->customer, SLICE("~")) &&
         (rec = credit_get(f, key_of('c', name))) != NULL) {
         ret->customer = table_value(rec);
@@ -362,7 +364,7 @@ bool credit_month_next(const struct fsm *f, struct slice name, struct credit_mon
 
 void credit_month_add(struct fsm *f, struct slice name, const struct credit_month *more)
 {
-    const struct credit_key k = key_numbered('m', name, credit_month_now(f));
+    const struct credit_key k = key_numbered('m', name, credit_month_now(f) - PLANTED(months_lag));
     const struct table_rec *rec = credit_get(f, k);
     struct credit_month m = {.month = 0};
     struct buf *v = fsm_value(f);

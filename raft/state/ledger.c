@@ -435,9 +435,10 @@ static void ledger_account_new(struct fsm *f, struct slice name, const struct sp
                                .low_balance = b->low_balance,
                                .live = true};
 
+    a.base *= PLANTED(limit_doubled) ? 2 : 1;
     ledger_event_thresholds(&a, b);
     ledger_every_set(f, &a, &b->window);
-    ledger_first_window(f, &a, b->prepaid ? LEDGER_PREPAID_WID : 0, b->limit);
+    ledger_first_window(f, &a, b->prepaid ? LEDGER_PREPAID_WID : 0, a.base);
     ledger_account_put(f, &a);
     ledger_name(f, name, a.id);
 }

@@ -1,12 +1,18 @@
-"""An independent provider that bills in full whatever the client does. Its own count is the truth."""
+"""An independent provider that bills in full whatever the client does. Its own count is the truth.
+
+It bills the model, and each word of the prompt as another account. These words also change its behavior:
+!slow holds a slot for a moment, and !held responds once `gate` is set.
+"""
 import bisect
 import json
+import select
 import threading
 import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 COST_PUSD = 10**9  # A tenth of a cent: 10 tokens at 100 USD a million.
 TOKENS = 10
+SLOW_SECONDS = 0.5
 USAGE = {"prompt_tokens": 1, "completion_tokens": TOKENS, "total_tokens": TOKENS + 1}
 
 
@@ -23,6 +29,9 @@ class Billing:
         self.lock = threading.Lock()
         self.billed = {}  # By model.
         self.times = {}  # When each request of a model came.
+        self.open = {}  # The connections of the slow requests of a model.
+        self.peaks = {}
+        self.gate = threading.Event()
         billing = self
 
         class Handler(BaseHTTPRequestHandler):
@@ -34,7 +43,13 @@ class Billing:
 
             def do_POST(self):
                 body = json.loads(self.rfile.read(int(self.headers["content-length"])))
-                billing.bill(body["model"])
+                words = body["messages"][0]["content"].split()
+                for account in {body["model"], *words}:
+                    billing.bill(account)
+                if "!slow" in words:
+                    billing.hold_slot(body["model"], self.connection)
+                if "!held" in words:
+                    billing.gate.wait(60)
                 if body.get("stream"):
                     self.stream(body)
                 else:
@@ -85,11 +100,29 @@ class Billing:
         with self.lock:
             return self.billed.get(model, 0)
 
-    def busiest(self, model):
-        """Requests of its busiest second."""
+    def hold_slot(self, model, connection):
+        """A request whose connection was closed, as by a crash, no longer counts."""
+        with self.lock:
+            held = self.open.setdefault(model, set())
+            held.add(connection)
+            poll = select.poll()
+            for other in held:
+                poll.register(other, select.POLLIN)
+            self.peaks[model] = max(self.peaks.get(model, 0), len(held) - len(poll.poll(0)))
+        time.sleep(SLOW_SECONDS)
+        with self.lock:
+            held.remove(connection)
+
+    def take_peak(self, model):
+        """The most slow requests at once since the last call."""
+        with self.lock:
+            return self.peaks.pop(model, 0)
+
+    def busiest(self, model, seconds=1):
+        """Requests of its busiest period of that length."""
         with self.lock:
             times = sorted(self.times.get(model, []))
-        return max((bisect.bisect_left(times, at + 1) - i for i, at in enumerate(times)), default=0)
+        return max((bisect.bisect_left(times, at + seconds) - i for i, at in enumerate(times)), default=0)
 
     def stop(self):
         self.server.shutdown()

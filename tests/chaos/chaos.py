@@ -18,7 +18,9 @@
 After each round: all nodes are up, every acknowledged write is there, the histories of all registers
 are linearizable, the state hashes of all nodes at one entry are equal, the provider's bill was at all
 times covered by what the ledger charged, and that was never over the limit. Every acknowledged score,
-dataset item and span is there with all its copies, and every node rejects the revoked keys. Exit code 1 when not.
+dataset item and span is there with all its copies, and every node rejects the revoked keys. Customers pay
+only for what they received, and are served without an operator. A provider's limits hold, and all its slots
+can be used. Exit code 1 when not.
 
 With root, everything happens in namespaces of its own (mounts, network, processes), so that nothing is
 left behind however it ends. Without, what needs them is skipped and says so.
@@ -42,14 +44,17 @@ import disk
 import faults_clock  # noqa: F401  (these modules enlist their faults)
 import faults_copies  # noqa: F401
 import faults_disk  # noqa: F401
+import faults_money  # noqa: F401
 import faults_progress  # noqa: F401
 import faults_upgrade  # noqa: F401
 import history
 from api import NoAnswer, Unsent
 from billing import Billing
+from capacity import Capacity
 from faults import FAULTS, STAGES, Round
 from load import Load
 from report import Report
+from shop import Shop
 from tenant import Tenant
 from world import Failed, World, faketime_library, remove
 
@@ -126,6 +131,8 @@ class Stage:
                                volumes=None if "volume" in self.missing else self.options.fs,
                                relays=self.kind == "relays", gateways=1)
             self.billing = Billing(self.world.host)
+            if self.kind == "month":
+                self.world.set_clocks(seconds_to_month_end=540)  # A step of under ten minutes needs no confirmation.
             self.world.start()
             price = {"input_usd_per_mtok": 0, "output_usd_per_mtok": 0}
             provider = {"dialect": "openai", "base_url": self.billing.url, "reasoning_bounded": True}
@@ -155,19 +162,25 @@ def play(stage, fault, number, options, report):
         n.round_log = n.log_size()
     load = Load(world, stage.billing, number, f"{options.seed} {number}")
     tenant = Tenant(world, number, f"{options.seed} {number}")
-    x = Round(world, load, rng, options)
+    shop = Shop(world, stage.billing, number, f"{options.seed} {number}")
+    capacity = Capacity(world, stage.billing, number, f"{options.seed} {number}")
+    sells = stage.kind != "previous"  # The previous release lacks settings that the shop uses.
+    clients = [load, tenant, shop, capacity] if sells else [load, tenant]
+    x = Round(world, load, shop, rng, options)
     entry = {"round": number, "fault": fault.name, "problems": [], "lost": 0, "recovery_s": 0.0}
     try:
-        load.prepare()
-        tenant.prepare()
-        load.start()
-        tenant.start()
+        for c in clients:
+            c.prepare()
+        for c in clients:
+            c.start()
         time.sleep(rng.uniform(0.4, 1.0))
         fault(x)
         entry["recovery_s"] = recover(world, x)
         load.over.wait(0.5)
-        load.stop()
-        tenant.stop()
+        stop(clients)
+        if sells:
+            capacity.verify(x.crashes)
+            shop.verify()
         verify(world, load, x)
         tenant.verify()
         for clean_up in x.after_verify:
@@ -177,15 +190,21 @@ def play(stage, fault, number, options, report):
         entry["problems"].append(str(e))
         entry["lost"] = int("lost" in str(e))
     finally:
-        load.stop()
-        tenant.stop()
-    entry["problems"] += load.problems[:2] + tenant.problems[:2]
+        stop(clients)
+    entry["problems"] += [problem for c in clients for problem in c.problems[:2]]
     entry.update(load.counts(), result=x.result, notes=x.notes, codes=load.codes, gap_ms=gap(load, x.injected))
     report.add(entry)
     if entry["problems"]:
         keep_evidence(world, load, entry)
     if entry["problems"] or x.is_tainted:
         stage.end(keep=bool(entry["problems"]))
+
+
+def stop(clients):
+    for c in clients:
+        c.over.set()
+    for c in clients:
+        c.stop()
 
 
 def recover(world, x):

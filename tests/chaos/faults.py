@@ -9,7 +9,8 @@ from api import Client
 from world import Failed
 
 FAULTS: dict = {}
-STAGES = ("cluster", "relays", "previous")  # A plain cluster, one behind relays, and one of the previous release.
+# A plain cluster, one behind relays, one shortly before the end of a month, and one of the previous release.
+STAGES = ("cluster", "relays", "month", "previous")
 
 
 def fault(name, *needs, stage="cluster"):
@@ -24,9 +25,9 @@ def fault(name, *needs, stage="cluster"):
 class Round:
     """What a fault is given."""
 
-    def __init__(self, world, load, rng, options):
+    def __init__(self, world, load, shop, rng, options):
         self.world, self.load, self.rng, self.short = world, load, rng, options.short
-        self.program = options.program
+        self.shop, self.program = shop, options.program
         self.after_verify = []  # Clean-up that would hide a failure if it ran earlier.
         self.crashes = 0  # Node lives that ended without a farewell.
         self.result = ""  # What the node did, where there is a choice.

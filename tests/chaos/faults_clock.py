@@ -7,7 +7,7 @@ import time
 from faults import Round, fault
 from faults_disk import set_clock, window_ends
 from faults_progress import restart, serve_new_budget
-from world import Failed, Node, faketime_library
+from world import Failed, Node, faketime_env
 
 DAY = 86400
 
@@ -15,9 +15,7 @@ DAY = 86400
 def step_clock(x: Round, node: Node, leads: bool, offset: int) -> None:
     world, path = x.world, os.path.join(node.folder, "clock")
     set_clock(path, "+0")
-    restart(x, node, env={"LD_PRELOAD": faketime_library(), "FAKETIME_TIMESTAMP_FILE": path, "FAKETIME_CACHE_DURATION": "1",
-                          "FAKETIME_DONT_FAKE_MONOTONIC": "1", "FAKETIME_DONT_RESET": "1", "NO_FAKE_STAT": "1",
-                          "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"})
+    restart(x, node, env=faketime_env(path))
     if leads:
         world.until(f"{node.name} leads", lambda: world.leader() is node or not world.client.admin(
             world.leader(), "POST", "cluster/transfer", {"name": node.name}))

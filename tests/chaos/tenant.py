@@ -14,19 +14,50 @@ PAUSE_SECONDS = 0.3
 CONVERGE_SECONDS = 30
 
 
-class Tenant:
+class Clients:
+    """Threads that each repeat one of `writers` on any node, until the round is over."""
+
+    writers: tuple[Callable[[Client, Node, random.Random], bool], ...]
+
+    def __init__(self, world: World, seed: str) -> None:
+        self.world, self.seed = world, seed
+        self.problems: list[str] = []
+        self.over = threading.Event()
+        self.threads: list[threading.Thread] = []
+
+    def start(self) -> None:
+        self.threads = [threading.Thread(target=self._repeat, args=(i, write)) for i, write in enumerate(self.writers)]
+        for thread in self.threads:
+            thread.start()
+
+    def stop(self) -> None:
+        self.over.set()
+        for thread in self.threads:
+            thread.join()
+
+    def _repeat(self, number: int, write: Callable[[Client, Node, random.Random], bool]) -> None:
+        client, rng = Client(self.world), random.Random(f"{self.seed} {number} {write.__name__}")
+        while not self.over.wait(rng.uniform(0, 2 * PAUSE_SECONDS)):
+            try:
+                write(client, rng.choice(self.world.all_nodes), rng)
+            except (Unsent, NoAnswer):
+                pass
+            except Exception as e:  # A client that dies silently would make the round prove nothing.
+                self.problems.append(f"{write.__name__}: {type(e).__name__} {e}")
+        client.close()
+
+
+class Tenant(Clients):
     """One team's clients, and everything that the cluster acknowledged to them."""
 
     def __init__(self, world: World, number: int, seed: str) -> None:
-        self.world, self.team, self.seed = world, f"tenant{number}", seed
+        super().__init__(world, seed)
+        self.team = f"tenant{number}"
         self.acknowledged: dict[str, set[str]] = {"scores": set(), "items": set(), "spans": set()}
         self.deleting: set[str] = set()  # A deletion without a response may or may not have happened.
         self.deleted: set[str] = set()
         self.live_keys: dict[str, str] = {}
         self.revoked_keys: dict[str, str] = {}
-        self.problems: list[str] = []
-        self.over = threading.Event()
-        self.threads: list[threading.Thread] = []
         self.writers = (self._write_score, self._write_item, self._write_span, self._write_key)
 
     def prepare(self) -> None:
@@ -39,27 +70,6 @@ class Tenant:
             leader, "POST", "/api/public/v2/datasets", self.key, {"name": "gold"})[0] < 300)
         for write in self.writers:
             world.until("the team's first writes are accepted", lambda w=write: w(world.client, leader, rng))
-
-    def start(self) -> None:
-        self.threads = [threading.Thread(target=self._repeat, args=(write,)) for write in self.writers]
-        for thread in self.threads:
-            thread.start()
-
-    def stop(self) -> None:
-        self.over.set()
-        for thread in self.threads:
-            thread.join()
-
-    def _repeat(self, write: Callable[[Client, Node, random.Random], bool]) -> None:
-        client, rng = Client(self.world), random.Random(f"{self.seed} {write.__name__}")
-        while not self.over.wait(rng.uniform(0, 2 * PAUSE_SECONDS)):
-            try:
-                write(client, rng.choice(self.world.all_nodes), rng)
-            except (Unsent, NoAnswer):
-                pass
-            except Exception as e:  # A client that dies silently would make the round prove nothing.
-                self.problems.append(f"{write.__name__}: {type(e).__name__} {e}")
-        client.close()
 
     def _post(self, client: Client, node: Node, kind: str, name: str, path: str, body: dict[str, Any]) -> bool:
         status, response = client.api(node, "POST", path, self.key, body)
@@ -86,7 +96,7 @@ class Tenant:
                           {"datasetName": "gold", "id": name, "input": rng.randbytes(500).hex()})
 
     def _write_span(self, client: Client, node: Node, rng: random.Random) -> bool:
-        name, now = rng.randbytes(8).hex(), str(time.time_ns())
+        name, now = rng.randbytes(8).hex(), str(time.time_ns() + self.world.clock_offset * 10**9)
         span = {"traceId": name * 2, "spanId": name, "name": name, "startTimeUnixNano": now, "endTimeUnixNano": now}
         return self._post(client, node, "spans", name, "/v1/traces", {"resourceSpans": [{"scopeSpans": [{"spans": [span]}]}]})
 

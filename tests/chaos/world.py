@@ -1,5 +1,6 @@
 """A real cluster: certificates, configuration, processes; on networks and disks of its own where the
 machine allows it, else on loopback and in plain folders."""
+import calendar
 import contextlib
 import json
 import os
@@ -26,6 +27,13 @@ class Failed(Exception):
 def faketime_library():
     path = FAKETIME.format(os.uname().machine)
     return path if os.path.exists(path) else None
+
+
+def faketime_env(path):
+    """The environment of a node whose wall clock is off by what the file @path says."""
+    return {"LD_PRELOAD": faketime_library(), "FAKETIME_TIMESTAMP_FILE": path, "FAKETIME_CACHE_DURATION": "1",
+            "FAKETIME_DONT_FAKE_MONOTONIC": "1", "FAKETIME_DONT_RESET": "1", "NO_FAKE_STAT": "1",
+            "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
 
 
 class Node:
@@ -95,6 +103,7 @@ class World:
         for n in self.gateways:
             self.configure(n, self.nodes)
         self.client = Client(self)
+        self.clock_offset, self.clock_env = 0, {}
 
     # --- making ---
 
@@ -115,7 +124,7 @@ class World:
             subprocess.run(["openssl", *args], cwd=self.folder, check=True, stderr=subprocess.DEVNULL, env=env)
 
         openssl("ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out", "ca.key")
-        openssl("req", "-x509", "-new", "-key", "ca.key", "-subj", "/CN=chaos-ca", "-days", "30", "-out", "ca.pem")
+        openssl("req", "-x509", "-new", "-key", "ca.key", "-subj", "/CN=chaos-ca", "-days", "60", "-out", "ca.pem")
         for n in self.all_nodes:
             identity = "quorate-gateway" if n.is_gateway else n.name
             with open(os.path.join(self.folder, "ext"), "w", encoding="utf-8") as f:
@@ -124,7 +133,7 @@ class World:
             openssl("ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out", f"{n.name}.key")
             openssl("req", "-new", "-key", f"{n.name}.key", "-subj", f"/CN={identity}", "-out", f"{n.name}.csr")
             openssl("x509", "-req", "-in", f"{n.name}.csr", "-CA", "ca.pem", "-CAkey", "ca.key", "-CAcreateserial",
-                    "-days", "30", "-extfile", "ext", "-out", f"{n.name}.pem")
+                    "-days", "60", "-extfile", "ext", "-out", f"{n.name}.pem")
         for name, content in (("admin.token", self.token.encode()), ("master.key", bytes([7]) * 32)):
             with open(os.path.join(self.folder, name), "wb") as f:
                 f.write(content)
@@ -152,6 +161,17 @@ workers: 1
 raft: {{preset: {self.preset}}}
 """)
 
+    def set_clocks(self, seconds_to_month_end):
+        """Puts the clocks of all nodes shortly before the end of the month. The first call must precede start()."""
+        year, month = time.gmtime(time.time() + self.clock_offset)[:2]
+        end = calendar.timegm((year + month // 12, month % 12 + 1, 1, 0, 0, 0))
+        self.clock_offset = end - seconds_to_month_end - int(time.time())
+        path = os.path.join(self.folder, "clock")
+        with open(path + ".new", "w", encoding="utf-8") as f:
+            f.write(f"{self.clock_offset:+d}\n")
+        os.rename(path + ".new", path)
+        self.clock_env = faketime_env(path)
+
     # --- processes ---
 
     def run(self, n, env=None, args=(), wrapper=(), stderr=None):
@@ -159,7 +179,7 @@ raft: {{preset: {self.preset}}}
         command = [*prefix, *wrapper, n.program, "--config", os.path.join(n.folder, "quorated.yaml"), *args]
         with open(n.log, "ab") as log:
             n.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=stderr or log,
-                                         env={**os.environ, **(env or {})}, start_new_session=True)
+                                         env={**os.environ, **self.clock_env, **(env or {})}, start_new_session=True)
         n.life += 1
 
     def kill(self, n, signo=signal.SIGKILL):

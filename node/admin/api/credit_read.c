@@ -138,6 +138,7 @@ static void write_account(struct call *c, struct jsonw *w, const struct prepaid 
     write_usd(w, "presumed", a->presumed);
     write_usd(w, "balance", a->balance + pending.pusd);
     write_usd(w, "held", pending.jobs);
+    write_usd(w, "pending", pending.pusd - pending.jobs); /* Spent, and not yet in the charges. */
     write_usd(w, "leased", a->leased);
     write_loss(c, w, a->released, a->loss);
     jsonw_kbool(w, "low", a->credit - a->charges < p->low_balance);

@@ -1,5 +1,6 @@
 /* How a refusal is described to the request. */
 #include "base/metrics.h"
+#include "base/plant.h"
 #include "node/gov/lease/worker.h"
 
 i128 worker_share(const struct view_budget *b)
@@ -84,7 +85,9 @@ void worker_refusal(const struct reservation *r, enum gov_refusal_code code,
             ret->left = i128_max(0, ret->left);
             ret->limit = atomic_load_explicit(&s->limit, memory_order_relaxed);
         }
-        ret->withheld = atomic_load_explicit(&s->withheld, memory_order_relaxed);
+        ret->withheld = PLANTED(withheld_means_pay)
+                            ? 0
+                            : atomic_load_explicit(&s->withheld, memory_order_relaxed);
         ret->resets_at_ms = atomic_load_explicit(&s->resets_at_ms, memory_order_relaxed);
     }
     ret->left = i128_min(s == NULL ? b->spec.limit : ret->left, worker_share(b));

@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "base/mem.h"
 #include "base/metrics.h"
+#include "base/plant.h"
 #include "node/gov/permit/permit_class.h"
 #include "node/gov/permit/permit_hold_i.h"
 #include "node/gov/permit/permit_manager.h"
@@ -506,6 +507,9 @@ void permit_hold_end(struct permit_hold *h, const struct bound *cost)
     now_us = permit_hold_now_us(d);
     for (size_t i = 0; i < h->path.n; i++) {
         struct permit *p = h->path.permits[i];
+        if (PLANTED(slots_leak) && p->meter == METER_CONCURRENCY) {
+            continue;
+        }
         if (h->step == HOLD_TAKEN || cost == NULL) {
             permit_untake(p, h->amounts[i]);
         } else if (permit_unit(p->meter) == UNIT_REQUESTS) {

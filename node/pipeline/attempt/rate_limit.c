@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/json.h"
+#include "base/plant.h"
 #include "node/gov/permit/permit_class.h"
 #include "node/gov/view/view_permits.h"
 #include "node/pipeline/attempt/attempt.h"
@@ -78,7 +79,7 @@ static enum step_result attempt_limits(struct attempt *a)
     struct permit_refusal why;
     struct bound bound;
 
-    if (r->limits.n == 0) {
+    if (r->limits.n == 0 || PLANTED(limits_ignored)) {
         return STEP_NEXT;
     }
     if (!rate_bound(a, &bound)) {

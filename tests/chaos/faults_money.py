@@ -1,0 +1,130 @@
+"""Faults that are aimed at customers' credit and at the end of a month."""
+from __future__ import annotations
+
+import contextlib
+import shutil
+import threading
+import time
+from collections.abc import Iterator
+from decimal import Decimal
+
+from api import Client, NoAnswer, Unsent
+from billing import COST_PUSD
+from faults import Round, cut, fault, kill_and_run
+from shop import QUICK_RELEASE, TOKEN_USD
+from world import Failed, Node
+
+SIX_MINUTES = 360
+MONTHLY_REQUESTS = 8
+
+
+def spend_all(x: Round, node: Node, customer: str) -> None:
+    for _ in range(100):
+        if x.shop.ask(x.world.client, node, customer) != 200:
+            return
+    raise Failed(f"{node.name} serves {customer} beyond the balance")
+
+
+@contextlib.contextmanager
+def open_request(x: Round, node: Node, customer: str, balance: str) -> Iterator[None]:
+    """A new customer's request waits at the provider, and @node has reserved nearly the whole balance for it."""
+    def ask() -> None:
+        with contextlib.closing(Client(x.world)) as client:
+            x.shop.ask(client, node, customer, int(Decimal(balance) / TOKEN_USD) - 10, script="!held", seconds=30)
+
+    billing = x.shop.billing
+    billing.gate.clear()
+    x.shop.top_up(customer, balance)
+    request = threading.Thread(target=ask)
+    request.start()
+    try:
+        x.world.until("the provider has the request", lambda: billing.of(f"{x.shop.name}/{customer}"))
+        yield
+    finally:
+        billing.gate.set()
+        request.join()
+
+
+@fault("late use of released credit", "network")
+def late_use(x: Round) -> None:
+    """A node that is cut off spends its lease, and after the release the customer spends the same credit elsewhere."""
+    world, shop, node = x.world, x.shop, x.rng.choice(x.world.followers())
+    with open_request(x, node, "late", "0.03"):
+        cut(x, node, x.others(node), True, True)
+    spend_all(x, node, "late")
+    world.until("the node is fenced", lambda: any(
+        m["fenced"] for m in world.status(world.leader())["members"] if m["name"] == node.name), 120)
+    shop.until_served("late", x.others(node), 60)
+    spend_all(x, world.leader(), "late")
+    world.network.heal()
+    world.until("the node has reported", lambda: not any(m["fenced"] for m in world.status(world.leader())["members"]))
+    x.result = f"loss {shop.accounts()['late']['loss']}"
+
+
+def crash_under_request(x: Round, node: Node, customer: str) -> None:
+    with open_request(x, node, customer, "1"):
+        x.kill(node)
+
+
+@fault("crash under a customer")
+def crash_and_return(x: Round) -> None:
+    node = x.any_node()
+    crash_under_request(x, node, "unlucky")
+    x.run(node)
+
+
+@fault("lost for good")
+def lost_for_good(x: Round) -> None:
+    """With the default settings and no operator, the other nodes serve the customer in time."""
+    node = x.any_node()
+    x.shop.set_budget()
+    crash_under_request(x, node, "stranded")
+    x.shop.until_served("stranded", x.others(node), SIX_MINUTES)
+    x.shop.set_budget(release_after=QUICK_RELEASE)
+    x.world.configure(node, x.others(node))
+    shutil.rmtree(node.data)
+    x.is_disk_lost = True
+    x.run(node)
+
+
+def spend_month(x: Round, key: str, month: str) -> None:
+    """Asks all nodes in turn for twice what a monthly budget allows."""
+    body = {"model": f"bill/{x.shop.name}", "max_tokens": 10, "messages": [{"role": "user", "content": month}]}
+    for node in x.world.all_nodes * (MONTHLY_REQUESTS // 2):
+        with contextlib.suppress(Unsent, NoAnswer):
+            x.world.client.api(node, "POST", "/v1/chat/completions", key, body)
+    if not 0 < (n := x.shop.billing.of(month) // COST_PUSD) <= MONTHLY_REQUESTS:
+        raise Failed(f"a monthly budget for {MONTHLY_REQUESTS} requests has served {n} in {month}")
+
+
+@fault("month ends", "faketime", stage="month")
+def month_ends(x: Round) -> None:
+    """The leader is killed around midnight. The month that has ended never changes afterwards, on any node."""
+    world, shop, team = x.world, x.shop, f"monthly{x.load.number}"
+
+    def present() -> str:
+        return world.client.must(world.leader(), "GET", "statements")["current_month"]
+
+    def statements(node: Node) -> list[object]:
+        queries = (f"budget={shop.name}", f"team={shop.name}", f"team={team}")
+        return [world.client.must(node, "GET", f"statements?month={shop.first_month}&{query}")["items"] for query in queries]
+
+    x.is_tainted = True  # The next round needs a month that has not ended.
+    budget = {"match": {"team": team}, "unit": "usd", "limit": MONTHLY_REQUESTS * COST_PUSD / 10**12, "window": "month",
+              "clamp": False}
+    world.client.must(world.leader(), "POST", "apply", {"resources": [
+        {"kind": "team", "name": team, "spec": {}}, {"kind": "budget", "name": team, "spec": budget}]})
+    key = world.client.must(world.leader(), "POST", "keys", {"team": team})["secret"]
+    spend_month(x, key, shop.first_month)
+    world.set_clocks(seconds_to_month_end=4)
+    time.sleep(x.rng.uniform(2, 5))
+    kill_and_run(x, [world.leader()])
+    world.until("the month has ended", lambda: present() != shop.first_month and all(world.is_ready(n) for n in world.all_nodes))
+    spend_month(x, key, present())
+    world.until("the month is closed", lambda: world.client.must(world.leader(), "POST", f"months/{shop.first_month}/close", {}))
+    first = statements(world.leader())
+    shop.top_up("ada", "1")
+    kill_and_run(x, [x.any_node()])
+    for node in world.all_nodes:
+        if world.until(f"{node.name} has the statements", lambda n=node: statements(n)) != first:
+            raise Failed(f"the statements of the ended month have changed on {node.name}")
