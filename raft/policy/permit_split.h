@@ -5,6 +5,7 @@
 
 #include "base/limits.h"
 #include "base/list.h"
+#include "raft/state/fsm.h"
 #include "raft/state/permit.h"
 
 #define PERMIT_NODES_MAX (MEMBERS_MAX + GATEWAYS_MAX)
