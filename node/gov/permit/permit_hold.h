@@ -72,6 +72,7 @@ struct permit_hold {
     uint64_t short_us; /* Parked: since when it has been short of `short_of`. */
     size_t short_of;   /* Parked: the first that had too little. */
     uint32_t also;     /* Parked: a bit for each further permit that it waits for. */
+    uint32_t lacked;   /* Likewise, for each that it has lacked since it was parked. */
     struct timer timer;
     /* Exactly once after PERMIT_PARKED, never from inside a call. @why NULL: they are taken. */
     void (*cb)(void *owner, const struct permit_refusal *why);

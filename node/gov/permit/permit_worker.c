@@ -259,19 +259,18 @@ static void hold_set_also(struct permit_hold *h, uint32_t also)
     h->also = also;
 }
 
-/* It asks for all that it lacks at once, because recalls in a row would outlast its wait. */
+/* It asks for all that it lacks at once, because recalls in a row would outlast its wait. It
+ * keeps asking for what it has got, or that would be recalled before the rest arrives. */
 static void hold_ask_all(struct permit_hold *h)
 {
-    uint32_t also = h->also;
-
     for (size_t i = 0; i < h->path.n; i++) {
         const struct permit *p = h->path.permits[i];
         const struct permit *pool = p->of_class != NULL ? p->of_class->pool : p;
         if (!permit_hold_is_classed(h, i) && atomic_load(&pool->free) < h->amounts[i]) {
-            also |= 1u << i;
+            h->lacked |= 1u << i;
         }
     }
-    hold_set_also(h, also & ~(1u << h->short_of));
+    hold_set_also(h, h->lacked & ~(1u << h->short_of));
 }
 
 static void hold_arm(struct permit_hold *h)
@@ -427,7 +426,7 @@ enum permit_taken permit_hold_take(struct permit_desk *d, struct permit_hold *h,
     timer_init(&h->timer, d->loop, hold_on_timer);
     list_push_back(&d->holds, &h->link);
     permit_hold_count(h);
-    h->also = 0;
+    h->also = h->lacked = 0;
     hold_ask_all(h);
     hold_arm(h);
     metric_inc(METRIC_limit_parked_total);
