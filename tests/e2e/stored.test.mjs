@@ -5,6 +5,9 @@ import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import test from 'node:test';
+import { checkAllowances } from '../fixtures/sample-allowances.mjs';
+import { checkDiscounts } from '../fixtures/sample-discounts.mjs';
+import { checkInvoices } from '../fixtures/sample-invoices.mjs';
 import { Cluster } from './lib/cluster.mjs';
 import { FakeClock, FAKETIME } from './lib/fake-clock.mjs';
 import { here } from './lib/here.mjs';
@@ -174,6 +177,16 @@ test("format 9 keeps a team's limits, what an admin has set, and the owners of o
     assert.equal(r.status, status, JSON.stringify([call, r.body]));
     assert.match(r.body.error?.message ?? '', message);
   }
+});
+
+test('format 9 keeps allowances, discounts, invoices and bills', needsFakeTime, async (t) => {
+  const { stored, said } = unpack(t, 9), clock = new FakeClock(Date.parse(said.at) + 120000);
+  const c = await clock.lend(() => Cluster.start({ nodes: 1, stored, env: clock.env }));
+  t.after(() => c.stop());
+  await c.caughtUp();
+  await checkAllowances(c, said.allowances);
+  await checkDiscounts(c);
+  await checkInvoices(c, said.invoiced);
 });
 
 test('there is a stored folder', () => assert.ok(formats.includes('1')));
