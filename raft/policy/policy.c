@@ -16,6 +16,7 @@
 #include "base/plant.h"
 #include "raft/policy/policy_i.h"
 #include "raft/state/child/child_tree.h"
+#include "raft/state/credit.h"
 
 #define POLICY_CMD_BYTES  (CMD_BYTES_MAX / 2) /* A command is closed when it may be larger. */
 #define POLICY_ITEM_BYTES 96
@@ -150,7 +151,8 @@ static void policy_grant_now(struct policy *p, const struct account_view *v, str
         .keep = policy_is_gateway(p, node) ? 0 : policy_ample(p, v),
         .left = v->live ? i128_max(0, funds.left) : 0,
         .withheld = v->prepaid && v->live && !v->suspended
-                        ? i128_max(0, v->presumed + i128_min(0, left))
+                        ? i128_max(0, v->presumed + credit_pending_of(p->f, v->budget).jobs +
+                                          i128_min(0, left))
                         : 0,
         .limit = v->limit,
         .win_left_ms = v->ends_at_ms == 0 ? -1 : v->ends_at_ms - fsm_now_ms(p->f),

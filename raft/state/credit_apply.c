@@ -274,7 +274,10 @@ static void credit_open(struct fsm *f, const struct credit_cmd *c, struct fsm_re
         return;
     }
     if (c->customer.n == 0 || !credit_account_find(f, name, &known) ||
-        known.balance + (fsm_level(f) >= CMD_LEVEL_DOUBT ? known.presumed : 0) <= 0) {
+        known.balance + (fsm_level(f) >= CMD_LEVEL_DOUBT
+                             ? known.presumed + credit_pending_of(f, name).jobs
+                             : 0) <=
+            0) {
         fsm_result_fail(ret, Q_ENOSPC, "The customer has no credit.");
         return;
     }

@@ -628,12 +628,21 @@ static struct slice adjust_job_payers(const struct fsm *f, struct slice holds,
     return payers;
 }
 
+/* The bound, without any request, is the bill of a job that its provider has lost. */
+static bool adjust_job_is_lost(const struct fsm *f, const struct spec_bill *b)
+{
+    return fsm_level(f) >= USAGE_PAYERS_LEVEL && b->basis == BASIS_BOUND && b->requests == 0;
+}
+
 void ledger_job_settle(struct fsm *f, const struct cmd *c, const struct resource *old,
                        const struct spec_object *now)
 {
     const struct fsm_member *by = fsm_member_find(f, c->origin);
+    const bool is_lost = adjust_job_is_lost(f, &now->bill);
+    struct spec_bill counted = now->bill, billed;
+    char text[USAGE_TEXT_BYTES_MAX];
+    struct slice payers;
     struct job_hold h;
-    char payers[USAGE_TEXT_BYTES_MAX];
     struct spec was;
     int64_t from_ms;
 
@@ -641,9 +650,16 @@ void ledger_job_settle(struct fsm *f, const struct cmd *c, const struct resource
         return;
     }
     from_ms = (int64_t)i128_max(0, i128_min(was.object.job.at_ms, old->changed_ms) - JOB_SYNC_MS);
-    usage_job(f, by != NULL ? by->node : USAGE_NODE_RECOVERED, &was.object, &now->bill,
-              adjust_job_payers(f, was.object.job.holds, payers));
-    while (adjust_hold_next(f, &was.object.job.holds, &now->bill, &h)) {
+    payers = adjust_job_payers(f, was.object.job.holds, text);
+    counted.requests = is_lost ? was.object.job.bound.requests : counted.requests;
+    billed = counted;
+    if (is_lost && (billed.is_rated || payers.n > 0)) { /* A customer pays nothing for it. */
+        billed.is_rated = true;
+        billed.charged_pusd = billed.requests = billed.input_tokens = billed.output_tokens = 0;
+    }
+    usage_job(f, by != NULL ? by->node : USAGE_NODE_RECOVERED, &was.object, &billed, payers);
+    while (adjust_hold_next(f, &was.object.job.holds, &counted, &h)) {
+        h.back += is_lost && h.account.prepaid ? spec_bill_charged(&counted) : 0;
         adjust_hold(f, &h, h.paid_ms > 0 ? h.paid_ms : from_ms);
     }
 }

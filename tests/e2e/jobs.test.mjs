@@ -67,12 +67,14 @@ test("a customer's prepaid credit pays for a batch at the selling price", async 
   await cluster.caughtUp();
   await assert.rejects(batch(a.ai, TEN), { status: 402 });
   await cluster.admin('POST', 'credit/entries', { budget: 'reseller', customer: 'ada', amount: '2', id: 'payment-1' });
-  const balance = async () => Number((await cluster.admin('GET', 'credit/accounts?budget=reseller')).items[0].balance);
+  const account = async () => (await cluster.admin('GET', 'credit/accounts?budget=reseller')).items[0];
   const { id } = await batch(a.ai, TEN);
-  await cluster.until('the bound is charged', async () => await balance() < 1);
-  await assert.rejects(batch(a.ai, TEN), { status: 402 });
+  await cluster.until('the bound is held', async () => (await account()).held > 1);
+  assert.equal((await account()).charges, '0');
+  await assert.rejects(batch(a.ai.withOptions({ maxRetries: 0 }), TEN), { status: 429 });
   finish(id, SUMS);
-  await cluster.until('the bill has replaced it', async () => await balance() === 1.798);
+  await cluster.until('the bill has replaced it', async () => (await account()).balance === '1.798');
+  assert.equal((await account()).held, '0');
 });
 
 test('a batch is charged its bound, and the next leader settles it after its node dies', async () => {

@@ -183,14 +183,15 @@ test('own prices need no list price under a hard budget, and learn a margin', as
   assert.match((await chat(key, local)).text, /it has no price/);
 });
 
-test('a stream that breaks is charged in the prices of the card, within its reservation', async () => {
+test('a stream that breaks is charged what it delivered in the prices of the card, and its budget counts the bound', async () => {
   const key = await customer('broken', { prices: [OWN] });
   await cluster.apply(budget('broken', { team: 'broken' }, 1));
   await chat(key, { stream: true, messages: [{ role: 'user', content: 'break' }] });
   const sums = await cluster.until('it is counted', () => total('team=broken').then((t) => t.requests === 1 && t));
   assert.equal(pico(sums.charged_usd), BigInt(sums.input_tokens * 10 + sums.output_tokens * 20) * 1000000n);
   assert.equal(pico(sums.cost_usd) * 100n, pico(sums.list_cost_usd) * 87n);
-  await eventually(() => spent('broken'), sums.charged_usd);
+  await cluster.until('the bound is counted', async () => pico(await spent('broken')) > pico(sums.cost_usd));
+  assert.ok(pico(sums.charged_usd) > 0n && pico(sums.charged_usd) < pico(sums.cost_usd));
 });
 
 test('a batch keeps the prices with which it began', async () => {

@@ -2,7 +2,7 @@
  * bill, conditional on the object's revision.
  *
  * Whatever fails is retried on the next round. A job that the provider no longer knows, or that has
- * not ended after POLLER_GIVE_UP_MS, is billed at its bound. */
+ * not ended after POLLER_GIVE_UP_MS, costs its bound, of which a customer pays nothing. */
 #include "node/endpoints/jobs/poller.h"
 
 #include "base/check.h"
@@ -168,6 +168,9 @@ static void poller_wait(struct polled *j, int status)
     }
     j->result = j->object.job.bound;
     j->result.basis = BASIS_BOUND;
+    if (fsm_level(consensus_fsm(j->poller->cfg.consensus)) >= USAGE_PAYERS_LEVEL) {
+        j->result.requests = 0; /* It has delivered nothing: see ledger_job_settle(). */
+    }
     poller_settle(j);
 }
 

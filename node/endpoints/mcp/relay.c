@@ -332,6 +332,7 @@ static enum step_result relay_on_end(struct mcp_leg *leg)
     if (mcp_is_complete(x) || may_resume) {
         return relay_end(x, 200);
     }
+    x->charge.is_lost = true;
     /* Later calls first ask whether the server is alive. */
     if (m->failure.kind == MCP_FAILURE_TIMEOUT && m->status == 0 && !mcp_is_proxied(x)) {
         mcp_note_health(&leg->link, &m->failure);

@@ -240,6 +240,19 @@ static void realtime_done(struct realtime *s, yyjson_val *response)
     buf_deinit(&usage);
 }
 
+/* If the session is lost, a customer pays for the output of a turn that has come so far. */
+static void realtime_count_delta(struct realtime *s, yyjson_val *event)
+{
+    struct realtime_turn *t = realtime_find(s, yyjson_obj_get(event, "response_id"));
+    const size_t n = yyjson_get_len(yyjson_obj_get(event, "delta"));
+
+    if (t != NULL && slice_ends(json_slice(yyjson_obj_get(event, "type")), SLICE("audio.delta"))) {
+        t->attempt->delivery.audio_bytes += n;
+    } else if (t != NULL) {
+        t->attempt->delivery.text_bytes += n;
+    }
+}
+
 /* Handles an event from the provider. Returns false if the client gets @instead rather than
  * @text. */
 static bool realtime_read_event(struct realtime *s, yyjson_doc *doc, struct slice text,
@@ -288,6 +301,8 @@ static bool realtime_read_event(struct realtime *s, yyjson_doc *doc, struct slic
     } else if (yyjson_equals_str(type, "input_audio_buffer.committed") && s->speech_stopped) {
         s->speech_stopped = false;
         realtime_queue(s, SLICE("{\"type\":\"response.create\"}"));
+    } else {
+        realtime_count_delta(s, root);
     }
     return s->phase != REALTIME_OVER;
 }

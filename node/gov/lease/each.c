@@ -117,7 +117,7 @@ static int each_open_customer(struct gov_each *e)
         rv = Q_EPERM;
     } else if (!credit_account_find(f, fsm_each_name(&arena, open.budget, open.customer),
                                     &account) ||
-               account.balance + account.presumed <= 0) {
+               account.balance + account.presumed + credit_pending_of(f, account.name).jobs <= 0) {
         rv = Q_ENOSPC;
     } else {
         if (fsm_level(f) >= CREDIT_LEVEL_SIZED && fsm_account_by_budget(f, account.name, &v) == 0) {

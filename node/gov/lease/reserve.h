@@ -134,7 +134,17 @@ struct gov_actual {
      * known at all, since the model has no price. */
     bool is_bound, is_unpriced;
     bool is_unreported; /* It was not computed from complete usage, so an allowance may be in it. */
+    /* The part of the amount charged that a customer does not pay, because it was not delivered.
+     * Hard budgets that are not prepaid count it all the same. */
+    i128 forgiven_pusd;
 };
+/* Whether a rate card or a balance bills @r. Otherwise its team pays our cost. */
+bool gov_is_for_customer(const struct reservation *r);
+/* Charges a customer at most @delivered_pusd. */
+static inline void gov_actual_forgive(struct gov_actual *a, i128 delivered_pusd)
+{
+    a->forgiven_pusd = i128_max(0, bound_counted(&a->cost, COUNTED_CHARGED) - delivered_pusd);
+}
 /* Before gov_settle(): asks the cluster for a margin that covers @excess, in those units in which
  * @cost exceeds what @r holds of a hard budget. */
 void gov_margin_learn(struct gov_worker *w, const struct reservation *r, const struct bound *cost,

@@ -421,13 +421,12 @@ static void worker_cells_add_amounts(struct usage_sums *to, const struct bound *
 
 void worker_cells_open(const struct reservation *r, struct usage_sums *ret)
 {
-    bool has_dollars = false, has_surplus = false, is_prepaid = false;
+    bool has_dollars = false, has_surplus = false;
 
     for (size_t i = 0; i < r->n_slots; i++) {
         const struct spec_budget *b = &r->path.budgets[i]->spec;
         if (b->mode == SPEC_MODE_HARD && b->unit == UNIT_USD) {
             has_dollars = true;
-            is_prepaid = is_prepaid || b->prepaid;
             has_surplus = has_surplus || worker_surplus(r, r->path.budgets[i]) > 0;
         }
     }
@@ -437,7 +436,7 @@ void worker_cells_open(const struct reservation *r, struct usage_sums *ret)
     if (has_surplus) {
         worker_cells_add_amounts(ret, r->surplus);
     }
-    if (is_prepaid) { /* What is only presumed is not billed to a balance. */
+    if (gov_is_for_customer(r)) { /* Our crash is not billed. */
         ret->markup_pusd = -ret->cost_pusd;
     }
     ret->rated_requests = r->is_rated;
@@ -537,6 +536,7 @@ void worker_cells_count(struct gov_worker *w, const struct reservation *r,
     c->cell.sums.output_tokens += a->output_tokens;
     c->cell.sums.rated_requests += r->is_rated;
     worker_cells_add_amounts(&c->cell.sums, &a->cost);
+    c->cell.sums.markup_pusd -= a->forgiven_pusd;
     worker_cell_changed(w, c);
     w->cells_last_ms = loop_now_ms(w->loop);
     if ((p.inc != GOV_NO_INC || !list_empty(&w->spends)) && w->open_write == NULL &&

@@ -103,6 +103,10 @@ static bool worker_settle_one(struct gov_worker *w, struct reservation *r, size_
     struct slot_totals *totals;
     int64_t over;
 
+    if (a->forgiven_pusd > 0 && budget_counted(&b->spec) == COUNTED_CHARGED &&
+        (b->spec.prepaid || !hard)) {
+        cost = i128_to_i64_sat(bound_for_budget(&a->cost, &b->spec) - a->forgiven_pusd);
+    }
     if (s == NULL) {
         gacct_stray_add(view_budget_acct(b), cost, a->is_bound);
         worker_wake_manager(w, view_budget_acct(b));
@@ -145,6 +149,16 @@ static void worker_count_soft(const struct reservation *r)
             metric_inc(METRIC_budget_soft_exceeded_total);
         }
     }
+}
+
+bool gov_is_for_customer(const struct reservation *r)
+{
+    bool is = r->is_rated;
+
+    for (size_t i = 0; i < r->n_slots && !is; i++) {
+        is = r->path.budgets[i]->spec.prepaid;
+    }
+    return is;
 }
 
 void gov_settle(struct gov_worker *w, struct reservation *r, const struct gov_actual *a)

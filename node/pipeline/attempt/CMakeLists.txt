@@ -13,6 +13,7 @@ q_library(node_attempt
     cost.c
     cost_model.c
     credential.c
+    delivery.c
     document.c
     error_screen.c
     failover.c

@@ -117,6 +117,7 @@ static struct attempt *attempt_new(struct call *call, struct candidate c)
     a->translation.scan = call->scan;
     a->translation.facts = call->facts;
     a->translation.body = &r->body.data;
+    a->delivery.request_bytes = r->body.data.n_bytes;
     a->reservation.long_cache = call->facts->long_cache;
     a->reservation.searches = a->dialect == DIALECT_OPENAI && call->facts->hosted_tools;
     a->relay.hide_usage = a->dialect == DIALECT_OPENAI && a->dialect == r->dialect &&
@@ -317,7 +318,7 @@ static void attempt_give_up(struct attempt *a)
     enum attempt_charge charge = a->must_drain ? CHARGE_BOUND : attempt_cut_charge(a);
 
     attempt_upstream_cancel(a);
-    attempt_settle(a, charge, false);
+    attempt_settle(a, charge, a->worker->idle_cb != NULL); /* A shutdown is our failure. */
     attempt_finish(a, ATTEMPT_CUT);
 }
 
@@ -369,6 +370,12 @@ void attempt_detach(struct attempt *a)
         }
         attempt_free(a);
         return;
+    }
+    if (a->sm.state == ATTEMPT_RELAYING && a->stream && a->reservation.open != NULL &&
+        attempt_stream_has_failed(a)) { /* The client has left because of the provider's error. */
+        a->req->record->client_left = false;
+        attempt_read_error_event(a);
+        attempt_record_stream_error(a);
     }
     attempt_record_call(a);
     attempt_fees_late(a);

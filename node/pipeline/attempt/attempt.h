@@ -14,6 +14,7 @@
 
 #include "base/sm.h"
 #include "node/pipeline/attempt/credential.h"
+#include "node/pipeline/attempt/delivery.h"
 #include "node/pipeline/attempt/reasoning.h"
 #include "node/pipeline/attempt/relay.h"
 #include "node/pipeline/attempt/reservation.h"
@@ -67,6 +68,7 @@ struct attempt {
     struct attempt_reservation reservation;
     struct attempt_upstream upstream;
     struct attempt_relay relay;
+    struct attempt_delivery delivery;
     struct response_filter_link *filters; /* The most recently added comes first. */
 
     bool must_drain;  /* Closing the connection would not stop the provider's work. */

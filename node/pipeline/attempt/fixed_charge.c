@@ -124,8 +124,11 @@ void fixed_charge_settle(struct fixed_charge *c, enum fixed_outcome outcome)
         return;
     }
     actual.cost.amount[UNIT_REQUESTS] = pays;
+    if (c->is_lost && gov_is_for_customer(open)) {
+        gov_actual_forgive(&actual, 0);
+    }
     c->open = NULL;
     c->req->record->cost_pusd += actual.tool_fees_pusd;
-    c->req->record->markup_pusd += actual.cost.to_charged;
+    c->req->record->markup_pusd += actual.cost.to_charged - actual.forgiven_pusd;
     gov_settle(c->req->worker->gov, open, &actual);
 }

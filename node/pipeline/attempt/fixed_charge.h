@@ -16,6 +16,7 @@ struct fixed_charge {
     struct slice provider, model; /* What budgets and limits match, and usage shows. */
     int64_t pusd;
 
+    bool is_lost; /* The server has failed before its response, so a customer pays nothing. */
     struct permit_hold permits;
     struct reservation *pending, *open;
 };

@@ -140,6 +140,7 @@ static void attempt_send_piece(struct attempt *a, const struct response_error *u
     a->call->keepalive.output_ms = loop_now_ms(a->worker->loop);
     if (!exchange_send(a->req->exchange, &a->relay.piece) && !a->relay.paused) {
         a->relay.paused = true;
+        a->delivery.paused_at_ms = loop_now_ms(a->worker->loop);
         if (a->upstream.fetch != NULL) {
             fetch_pause(a->upstream.fetch);
         }
@@ -162,6 +163,7 @@ void attempt_on_writable(struct attempt *a)
         return;
     }
     a->relay.paused = false;
+    a->delivery.paused_ms += loop_now_ms(a->worker->loop) - a->delivery.paused_at_ms;
     if (a->upstream.fetch != NULL && !a->relay.offloaded) {
         fetch_resume(a->upstream.fetch);
     } else if (a->upstream.sim != NULL) {
@@ -356,6 +358,7 @@ void attempt_on_stopped(struct attempt *a, const struct response_error *e)
         a->reservation.facts.metered ? CHARGE_OBSERVED : attempt_cut_charge(a);
     enum attempt_end end = ATTEMPT_CUT;
 
+    a->delivery.is_stopped = e->http != 502;
     attempt_upstream_cancel(a);
     attempt_health_success(a);
     if (a->sm.state == ATTEMPT_RELAYING) {
@@ -444,7 +447,7 @@ bool attempt_holds_document(const struct attempt *a)
     return a->sm.state == ATTEMPT_PEEKING && !a->stream && !a->relay.raw;
 }
 
-static bool attempt_stream_has_failed(const struct attempt *a)
+bool attempt_stream_has_failed(const struct attempt *a)
 {
     return chat_answer_error(a->relay.parser).n > 0 ||
            translate_failure(a->translation.translator) != NULL;

@@ -68,6 +68,8 @@ extern const struct response_error attempt_malformed;
 void attempt_on_stopped(struct attempt *a, const struct response_error *e);
 /* Whether the response is being held, to be sent as one JSON document. */
 bool attempt_holds_document(const struct attempt *a);
+/* Whether the provider has sent an error in its stream. */
+bool attempt_stream_has_failed(const struct attempt *a);
 /* A filter's review() has approved the response. This may free the attempt. */
 void attempt_review_done(struct attempt *a);
 /* Aborts a response that has begun, after an error event if it is a stream. */

@@ -256,7 +256,7 @@ static void attempt_log_cost(struct attempt *a, const struct chat_usage *u,
     const struct req_cost cost = {
         .pusd = bound_counted(&actual->cost, COUNTED_COST),
         .discount_pusd = -actual->cost.to_cost,
-        .markup_pusd = actual->cost.to_charged - actual->cost.to_cost,
+        .markup_pusd = actual->cost.to_charged - actual->cost.to_cost - actual->forgiven_pusd,
         .input_tokens = actual->input_tokens,
         .cached_tokens = actual->cached_tokens,
         .output_tokens = actual->output_tokens,
@@ -309,6 +309,9 @@ void attempt_settle(struct attempt *a, enum attempt_charge charge, bool error)
     }
     if (a->req != NULL && a->req->log.watch != NULL && charge == CHARGE_USAGE && !error) {
         cache_facts_on_usage(a, u);
+    }
+    if (charge != CHARGE_NOTHING && (error || a->req == NULL)) {
+        delivery_settle(a, &actual);
     }
     a->reservation.open = NULL;
     attempt_limits_end(a, charge, &actual.cost);

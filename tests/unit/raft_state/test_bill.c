@@ -246,6 +246,22 @@ static void a_job_holds_its_bound_and_is_billed_its_cost(void **state)
     end_job_in_october();
 }
 
+static void a_job_that_its_provider_has_lost_is_our_cost(void **state)
+{
+    struct month_provider p;
+
+    (void)state;
+    open_balance();
+    begin_job();
+    assert_int_equal(kit_put(&kit, KIND_OBJECT, "job",
+                             "{\"bill\":{\"basis\":\"bound\",\"usd\":40},\"provider\":\"sim\","
+                             "\"team\":\"t\"}"),
+                     0);
+    assert_true(month_provider_get(kit.f, SEPTEMBER, SLICE("sim"), &p) &&
+                p.ledger_pusd == 40 * USD);
+    assert_true(billed(SEPTEMBER, MONTHLY_TOTAL) == 0 && account().balance == 100 * USD);
+}
+
 static void an_upgrade_turns_the_bound_of_a_job_into_a_hold(void **state)
 {
     (void)state;
@@ -437,6 +453,7 @@ int main(void)
         T(what_has_no_line_returns_to_the_balance),
         T(a_line_without_its_lease_is_taken_from_the_balance),
         T(a_job_holds_its_bound_and_is_billed_its_cost),
+        T(a_job_that_its_provider_has_lost_is_our_cost),
         OLD(an_upgrade_turns_the_bound_of_a_job_into_a_hold),
         OLD(an_upgrade_keeps_stored_lines_and_bills_reports_in_flight_once),
         T(lines_equal_totals_in_any_order_of_reports),

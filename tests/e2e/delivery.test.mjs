@@ -1,0 +1,104 @@
+// A customer pays for what reached them when a provider fails, and for everything when they hang up.
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import http from 'node:http';
+import test from 'node:test';
+import { Cluster } from './lib/cluster.mjs';
+
+// A token of output costs us 0.001 USD, and the customer twice as much. A request reserves 1,000 of them.
+const PRICES = { input_usd_per_mtok: 0, output_usd_per_mtok: 1000, max_input_tokens: 1000, max_output_tokens: 1000, reasoning_bounded: true };
+const USAGE = { prompt_tokens: 1, completion_tokens: 100, total_tokens: 101 };
+const event = (body) => `data: ${JSON.stringify({ id: 'x', object: 'chat.completion.chunk', model: 'm', ...body })}\n\n`;
+const WORDS = event({ choices: [{ index: 0, delta: { content: 'Twelve bytes' } }] });
+const END = `${event({ choices: [{ index: 0, delta: {}, finish_reason: 'stop' }] })}${event({ choices: [], usage: USAGE })}data: [DONE]\n\n`;
+const stream = (r) => r.writeHead(200, { 'content-type': 'text/event-stream' });
+const document = (r, message, reason = 'stop') => r.writeHead(200, { 'content-type': 'application/json' })
+  .end(JSON.stringify({ id: 'x', object: 'chat.completion', model: 'm', choices: [{ index: 0, message, finish_reason: reason }], usage: USAGE }));
+
+test('what a customer pays for a failure', { timeout: 120000 }, async (t) => {
+  let respond;
+  const server = http.createServer((q, r) => q.resume().on('end', () => respond(r, q.url.split('/')[1])));
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const c = await Cluster.start({ nodes: 1 });
+  t.after(() => { server.close(); server.closeAllConnections(); return c.stop(); });
+  await c.until('all features are on', async () => {
+    const { feature_level: on, feature_level_known: known } = await c.admin('GET', 'cluster');
+    return on === known;
+  });
+  const cap = (team) => ({ kind: 'budget', name: team, spec: { match: { team }, each: 'user', unit: 'usd', limit: 100, window: { every: 'once' } } });
+  await c.apply(...['shop', 'late', 'staff'].flatMap((name) => [{ kind: 'team', name, spec: {} }, cap(name)]),
+    ...['shop', 'late'].map((team) => ({ kind: 'ratecard', name: team, spec: { match: { team }, markup_percent: 100 } })),
+    { kind: 'budget', name: 'wallet', spec: { match: { team: 'shop' }, each: 'user', prepaid: true } });
+  const keys = {};
+  for (const team of ['shop', 'late', 'staff']) keys[team] = (await c.key({ team })).secret;
+  const addProvider = (name) => c.apply({ kind: 'model', name: `${name}/m`, spec: PRICES },
+    { kind: 'provider', name, spec: { dialect: 'openai', base_url: `http://127.0.0.1:${server.address().port}/${name}`, allow_private: true } });
+
+  // Each case has its own user and provider, so that no circuit breaker opens. `onData` gets the text so far.
+  const checks = [];
+  const run = async (user, handler, expected, { team = 'shop', model = `${user}/m`, path = 'chat/completions', body, headers, onData } = {}) => {
+    respond = handler;
+    await addProvider(user);
+    if (team === 'shop') await c.admin('POST', 'credit/entries', { budget: 'wallet', customer: user, amount: '10', id: user });
+    await new Promise((done) => {
+      const q = http.request(`http://127.0.0.1:${c.nodes[0].gateway}/v1/${path}`,
+        { method: 'POST', agent: false, headers: { authorization: `Bearer ${keys[team]}`, 'x-quorate-user': user, ...headers } }, (r) => {
+          let text = '';
+          r.on('data', (d) => { text += d; onData?.(text, q); }).on('error', () => {}).on('close', done);
+        });
+      q.on('error', done).end(JSON.stringify({ model, max_tokens: 1000, messages: [{ role: 'user', content: 'Hi' }], ...body }));
+    });
+    checks.push({ user, team, expected });
+  };
+  const streamed = { stream: true };
+  let open;
+  const begin = (r) => { open = stream(r); r.write(WORDS); };
+  const draining = (n) => c.until('the client has left', async () => (await (await fetch(`http://127.0.0.1:${c.nodes[0].admin}/metrics`)).text())
+    .includes(`\nquorate_upstream_drained_total ${n}\n`), 15000);
+  const left = (user) => c.until('the request is recorded', async () => (await c.admin('GET', 'requests')).items.find((r) => r.provider === user));
+
+  // Each expects what the customer is charged, our cost, and what a hard budget that is not prepaid has counted.
+  await run('served', (r) => document(r, { content: 'Hi' }), ['0.2', '0.1', '0.2']);
+  await run('reset', (r) => r.destroy(), ['0', '1', '2']);
+  await run('arrears', (r) => r.destroy(), ['0', '1', '2'], { team: 'late' });
+  await run('own', (r) => r.destroy(), ['1', '1', '1'], { team: 'staff' });
+  await run('proxy', (r) => r.writeHead(504, { 'content-type': 'text/html' }).end('Timeout'), ['0', '1', '2']);
+  await run('cut', begin, ['0.006', '1', '2'], { body: streamed, onData: () => open.destroy() });
+  await run('untranslatable', (r) => document(r, { content: null }, 'error'), ['0', '0.1', '0.2'], { path: 'messages' });
+  await addProvider('first');
+  await addProvider('failover');
+  await c.apply({ kind: 'route', name: 'both', spec: { strategy: 'priority', targets: [{ provider: 'first', model: 'm' }, { provider: 'failover', model: 'm' }] } });
+  await run('failover', (r, name) => (name === 'first' ? r.destroy() : document(r, { content: 'Hi' })), ['0.2', '1.1', '2.2'], { model: 'both' });
+
+  await run('error', (r) => { begin(r); r.write(event({ error: { message: 'Overloaded', type: 'server_error' } })); }, ['0.006', '1', '2'],
+    { body: streamed, onData: (text, q) => text.includes('"error"') && q.destroy() });
+  await draining(1);
+  open.destroy();
+  const record = await left('error');
+  assert.deepEqual([record.client_left, record.code], [false, 'upstream_bad_response']);
+
+  await run('hangs-up', begin, ['0.2', '0.1', '0.2'], { body: streamed, onData: (text, q) => q.destroy() });
+  await draining(2);
+  open.end(END);
+  assert.equal((await left('hangs-up')).client_left, true);
+  await run('deadline', (r) => { open = r; }, ['0.2', '0.1', '0.2'], { headers: { 'x-quorate-timeout-ms': '2000' } });
+  await draining(3);
+  document(open, { content: 'Hi' });
+
+  for (const { user, team, expected } of checks) {
+    await t.test(`${user}: charged, cost and counted are ${expected.join(', ')}`, async () => {
+      let found;
+      await c.until('it is booked', async () => {
+        const [statement] = (await c.admin('GET', `statements?team=${team}&by=user&cost=true`)).items.filter(({ value }) => value === user);
+        const counted = await c.admin('GET', `budgets/${team}%2F${user}/status`).catch(() => ({}));
+        found = [statement?.total_usd, statement?.cost_usd, counted.spent];
+        return found.join() === expected.join();
+      }, 15000).catch(() => {});
+      assert.deepEqual(found, expected);
+      if (team === 'shop') {
+        assert.equal((await c.admin('GET', `credit/accounts?budget=wallet&customer=${user}`)).items[0].charges, expected[0]);
+        assert.equal((await c.admin('GET', `budgets/wallet%2F${user}/status`)).spent, expected[0]);
+      }
+    });
+  }
+});
