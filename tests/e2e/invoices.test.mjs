@@ -10,7 +10,7 @@ import { FAKETIME, FakeClock } from './lib/fake-clock.mjs';
 import { provider } from './lib/provider.mjs';
 import { cents, MONTH, november, sum, YEAR } from './lib/reconcile.mjs';
 
-const VENDORS = ['total', 'euro', 'azure', 'prepaid', 'own'];
+const VENDORS = ['total', 'euro', 'azure', 'prepaid', 'own', 'mistral'];
 const COLUMNS = 'ChargeCategory,ChargeDescription,BilledCost,EffectiveCost,ConsumedQuantity';
 
 // At each vendor, search uses 30 USD and support 10.
@@ -65,6 +65,13 @@ test('booking invoices', { skip: !FAKETIME && 'libfaketime is missing' }, async 
   await t.test('any vendor is booked by its total, and tax goes to no team', async () => {
     assert.equal((await book('total', 'T-1', '--total', '50.80', '--lines', 'tax=8.80,credit=2')).amount_usd, '50.8');
     assert.deepEqual([await shares('total'), await shares('total', 'tax'), await shares('total', 'credit')], [[3300, 1100, 680], [0, 0, 880], [0, 0, -200]]);
+  });
+
+  await t.test("the guide's example books a total in euros", async () => {
+    const { code, err } = await clock.lend(() => cluster.ctl('reconcile', 'mistral', '--month', MONTH, '--close', '--invoice', 'M-7', '--total', '61.20',
+      '--lines', 'tax=10.20', '--currency', 'EUR', '--rate', '1.08'));
+    assert.equal(code, 0, err);
+    assert.deepEqual(await shares('mistral'), [4131, 1377, 1102]);
   });
 
   await t.test('further invoices add up, and each can be repeated or replaced', async () => {

@@ -74,6 +74,7 @@ test("Anthropic's files and message batches", { timeout: 120000 }, async (t) => 
 
   await t.test('a cancelled batch without results is free, and lists skip other teams', async () => {
     const { id } = await a.messages.batches.create({ requests: ten });
+    await cluster.until('the bound is charged', async () => await spent() > 0.25);
     for (let i = 0; i < 3; i++) await b.messages.batches.create({ requests: [request('x')] });
     assert.deepEqual(await ids(a.messages.batches.list({ limit: 1 })), [id]);
     assert.equal((await a.messages.batches.cancel(id)).processing_status, 'canceling');

@@ -150,6 +150,10 @@ static void test_stored_format_is_stable(void **state)
     struct account_view v;
 
     (void)state;
+    /* These are the bytes of level 8, which is closed. */
+    kit_finish(&kit);
+    kit_start(&kit);
+    kit_raise_level_to(&kit, 8);
     put("{\"every\":\"rolling 60m\"}");
     v = kit_view(&kit, "b");
     assert_int_equal(kit_sync(&kit, "n1", 1, 1, v.acct, v.wid, 0, 0, 60), 0);
