@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/check.h"
+#include "base/format.h"
 #include "base/mem.h"
 #include "base/pool.h"
 
@@ -202,16 +203,18 @@ struct slice arena_u64_slice(struct arena *a, uint64_t v)
 char *arena_printf(struct arena *a, const char *fmt, ...)
 {
     va_list ap;
-    char *text;
-    int n;
+    char usual[512], *text;
+    size_t n;
 
     va_start(ap, fmt);
-    n = vsnprintf(NULL, 0, fmt, ap);
+    n = format_text(usual, sizeof usual, fmt, ap);
     va_end(ap);
-    ASSERT(n >= 0);
-    text = arena_alloc(a, (size_t)n + 1);
+    text = arena_alloc(a, n + 1);
+    if (n < sizeof usual) {
+        return memcpy(text, usual, n + 1);
+    }
     va_start(ap, fmt);
-    (void)vsnprintf(text, (size_t)n + 1, fmt, ap);
+    (void)format_text(text, n + 1, fmt, ap);
     va_end(ap);
     return text;
 }

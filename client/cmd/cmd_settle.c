@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/jsonw.h"
 #include "client/cmd/cmd.h"
 #include "client/terminal.h"
 

@@ -12,6 +12,7 @@
 #include "base/split.h"
 #include "raft/state/credit_i.h"
 #include "raft/state/month_i.h"
+#include "raft/state/usage.h"
 
 /* A budget is filed under the first of these that it matches on. USAGE_TAGS stands for none. */
 static const enum usage_dim month_scopes[] = {USAGE_KEY, USAGE_USER, USAGE_TEAM, USAGE_ORG,

@@ -2,6 +2,7 @@
  *
  *   GET  status/presumed?node=&spent=&open=
  *   POST cluster/settle  {"name", "spent", "reason"} */
+#include "base/jsonw.h"
 #include "base/strmap.h"
 #include "node/admin/api/api_i.h"
 #include "raft/state/child/child.h"

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/check.h"
+#include "base/format.h"
 #include "base/metrics.h"
 #include "node/gov/view/view_names.h"
 #include "node/pipeline/attempt/closing.h"
@@ -62,7 +63,7 @@ void attempt_error(struct attempt *a, int http, const char *code, const char *fm
         return; /* The client is gone. */
     }
     va_start(ap, fmt);
-    (void)vsnprintf(text, sizeof text, fmt, ap);
+    (void)format_text(text, sizeof text, fmt, ap);
     va_end(ap);
     attempt_error_set(a, http, code, arena_strdup(a->req->arena, slice_str(text)), text);
 }

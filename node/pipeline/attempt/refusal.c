@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/clock.h"
+#include "base/format.h"
 #include "base/json.h"
 #include "node/gov/view/gacct.h"
 #include "node/gov/view/view_child.h"
@@ -22,7 +23,7 @@ struct req_error refusal_error(struct req *r, int http, const char *code, const 
     va_list ap;
 
     va_start(ap, fmt);
-    (void)vsnprintf(text, sizeof text, fmt, ap);
+    (void)format_text(text, sizeof text, fmt, ap);
     va_end(ap);
     return (struct req_error){.http = http,
                               .code = code,
@@ -67,6 +68,9 @@ static const char *refusal_amount(struct req *r, enum unit unit, i128 amount, bo
     char text[AMOUNT_TEXT_BYTES];
     i128 step = unit == UNIT_USD ? PUSD_PER_USD / 100 : 1;
 
+    if (amount == 0) {
+        return unit == UNIT_USD ? "0 USD" : "0 tokens";
+    }
     while (step > 1 && amount < 100 * step) {
         step /= 10;
     }
@@ -415,7 +419,7 @@ static const char *advice_cure(const struct attempt *a, const struct gov_refusal
                             "your operator to set clamp on the budget.",
                             (long long)f->output);
     }
-    if (attempt_need_for(a, &b->spec, ADVICE_SHORT_PROMPT, 1) > why->left) {
+    if (why->left <= 0 || attempt_need_for(a, &b->spec, ADVICE_SHORT_PROMPT, 1) > why->left) {
         return advice_no_room(a, why, &b->spec);
     }
     return output > 0 && (output <= a->translation.facts->thinking || f->prompt < output)
@@ -455,7 +459,8 @@ static void advice_give(struct attempt *a, const struct view_budget *b, struct g
     const int64_t fits = clamp_affordable(a, &b->spec, f->prompt, why->left);
     /* The suggestion must still fit when the client adds it to a request that has no limit. */
     const int64_t added = a->translation.facts->max_output < 0 ? LIMIT_FIELD_BYTES_MAX : 0;
-    const int64_t suggested = clamp_affordable(a, &b->spec, f->prompt + added, why->left);
+    const int64_t suggested =
+        added > 0 ? clamp_affordable(a, &b->spec, f->prompt + added, why->left) : fits;
     const char *cure = advice_cure(a, why, b, fits);
 
     /* With clamp, the request would be served as soon as its lowest limit fits. */

@@ -33,7 +33,9 @@ static void report(const char *node, const char *budget, struct cmd_sync_item it
 
     item.acct = v.acct;
     item.wid = v.wid;
-    assert_int_equal(kit_apply(&kit, &(struct cmd){.type = CMD_BATCH, .batch = {&sync, 1}}), 0);
+    assert_int_equal(
+        kit_apply(&kit, &(struct cmd){.type = CMD_BATCH, .batch = {.syncs = &sync, .n_syncs = 1}}),
+        0);
 }
 
 static void lease_of_ada(const char *node, i128 amount)
