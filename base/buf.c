@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/check.h"
+#include "base/format.h"
 #include "base/mem.h"
 
 #define BUF_FIRST_BYTES 256
@@ -108,27 +109,30 @@ void buf_printf(struct buf *b, const char *fmt, ...)
 {
     const size_t cap = b->cap;
     va_list ap;
-    char *to;
-    int n;
+    char usual[256], *to;
+    size_t n;
 
     va_start(ap, fmt);
-    n = vsnprintf(NULL, 0, fmt, ap);
+    n = format_text(usual, sizeof usual, fmt, ap);
     va_end(ap);
-    ASSERT(n >= 0);
-    if ((size_t)n > b->cap - b->n) {
+    if (n > b->cap - b->n) {
         b->full = true;
         return;
     }
     /* One more for the 0 that vsnprintf writes; it is not counted. */
     b->cap += cap < SIZE_MAX;
-    to = buf_reserve(b, (size_t)n + 1);
+    to = buf_reserve(b, n + 1);
     b->cap = cap;
     /* The extra byte must not count as room: appends that fit in `alloc` do not check the cap. */
     b->alloc = b->alloc > b->cap ? b->cap : b->alloc;
-    va_start(ap, fmt);
-    (void)vsnprintf(to, (size_t)n + 1, fmt, ap);
-    va_end(ap);
-    b->n += (size_t)n;
+    if (n < sizeof usual) {
+        memcpy(to, usual, n + 1);
+    } else {
+        va_start(ap, fmt);
+        (void)format_text(to, n + 1, fmt, ap);
+        va_end(ap);
+    }
+    b->n += n;
 }
 
 void buf_consume(struct buf *b, size_t n)

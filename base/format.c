@@ -21,6 +21,14 @@ static bool format_join(char *out, size_t size, const char *fmt, va_list ap, siz
         } else if (fmt[1] == 's' && (part = va_arg(ap, const char *)) != NULL) {
             fmt += 2;
             length = strlen(part);
+        } else if (fmt[1] == '.' && fmt[2] == '*' && fmt[3] == 's') {
+            const int most = va_arg(ap, int);
+
+            if ((part = va_arg(ap, const char *)) == NULL || most < 0) {
+                return false;
+            }
+            fmt += 4;
+            length = strnlen(part, (size_t)most);
         } else {
             return false;
         }

@@ -460,7 +460,7 @@ static void advice_give(struct attempt *a, const struct view_budget *b, struct g
     /* The suggestion must still fit when the client adds it to a request that has no limit. */
     const int64_t added = a->translation.facts->max_output < 0 ? LIMIT_FIELD_BYTES_MAX : 0;
     const int64_t suggested =
-        added > 0 ? clamp_affordable(a, &b->spec, f->prompt + added, why->left) : fits;
+        added > 0 && fits > 0 ? clamp_affordable(a, &b->spec, f->prompt + added, why->left) : fits;
     const char *cure = advice_cure(a, why, b, fits);
 
     /* With clamp, the request would be served as soon as its lowest limit fits. */

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/crypto.h"
+#include "base/format.h"
 #include "base/metrics.h"
 #include "base/net/loop_thread.h"
 #include "base/sm.h"
@@ -147,7 +148,7 @@ enum step_result req_fail(struct req *r, int http, const char *code, const char 
 
     ASSERT(r->error.http == 0); /* A request fails only once; the close step cannot fail. */
     va_start(ap, fmt);
-    (void)vsnprintf(text, sizeof text, fmt, ap);
+    (void)format_text(text, sizeof text, fmt, ap);
     va_end(ap);
     r->error =
         (struct req_error){.http = http, .code = code, .retry_after_s = -1, .should_retry = -1};

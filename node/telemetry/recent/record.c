@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/format.h"
 #include "base/json.h"
 #include "base/mem.h"
 
@@ -117,7 +118,7 @@ void record_why(struct record *r, const char *fmt, ...)
         r->why[n] = 0;
     }
     va_start(ap, fmt);
-    if ((size_t)vsnprintf(r->why + n, sizeof r->why - n, fmt, ap) >= sizeof r->why - n) {
+    if (format_text(r->why + n, sizeof r->why - n, fmt, ap) >= sizeof r->why - n) {
         memcpy(r->why + sizeof r->why - sizeof "...", "...", sizeof "...");
     }
     va_end(ap);

@@ -147,6 +147,9 @@ static void an_arena_aligns_and_keeps(void **state)
             }
         }
         assert_string_equal(arena_printf(&a, "%s-%d", "n", 7), "n-7");
+        assert_string_equal(arena_printf(&a, "%s, %.*s%.*s%%", "a", 2, "bcd", 9, "e"), "a, bce%");
+        assert_string_equal(arena_printf(&a, "%s, %.*s%.*s.", "a", 2, "bcd", 9, "e"), "a, bce.");
+        assert_int_equal(strlen(arena_printf(&a, "%s.", arena_printf(&a, "%511d", 7))), 512);
         assert_string_equal(arena_strdup(&a, SLICE("abc")), "abc");
         assert_string_equal(arena_strdup(&a, slice_of(NULL, 0)), "");
         for (size_t i = 0; i < 64; i++) { /* reused blocks hold old bytes: zalloc clears them */
