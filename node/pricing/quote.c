@@ -221,35 +221,57 @@ struct bound quote(const struct quote_facts *f, const struct quote_prices *p,
 }
 
 /* A part is what the quote loses without it, once the parts after it are gone. */
+static bool quote_has_further(const struct quote_facts *f)
+{
+    bool has = f->further_tight != NULL || f->further_held != 0 || f->further.to_cost != 0 ||
+               f->further.to_charged != 0;
+
+    for (int u = 0; u < UNIT_N_; u++) {
+        has = has || f->further.amount[u] != 0;
+    }
+    return has;
+}
+
 void quote_parts(const struct quote_facts *f, const struct quote_prices *p,
                  struct quote_policy policy, enum counted what, i128 ret[QUOTE_PARTS])
 {
     static const i128 nothing[UNIT_N_];
     struct quote_facts facts = *f;
     struct quote_prices prices = *p;
+    bool has_changed = true; /* Most parts are absent, and need no quote of their own. */
+    i128 rest = 0;
 
     for (int part = QUOTE_PARTS - 1; part >= 0; part--) {
-        const struct bound with = quote(&facts, &prices, policy);
-        ret[part] = bound_counted(&with, what);
+        if (has_changed) {
+            const struct bound with = quote(&facts, &prices, policy);
+            rest = bound_counted(&with, what);
+        }
+        ret[part] = rest;
         switch ((enum quote_part)part) {
         case QUOTE_MARGIN:
+            has_changed = prices.margin != NULL;
             prices.margin = NULL;
             break;
         case QUOTE_ALLOWANCE:
+            has_changed = policy.allows != ALLOWANCE_NONE;
             policy.allowance = nothing;
             break;
         case QUOTE_FURTHER:
+            has_changed = quote_has_further(&facts);
             facts.further = (struct bound){.to_cost = 0};
             facts.further_held = 0;
             facts.further_tight = NULL;
             break;
         case QUOTE_TOOLS:
+            has_changed = facts.tool_runs != 0;
             facts.tool_runs = 0;
             break;
         case QUOTE_REASONING:
+            has_changed = facts.reasoning != 0;
             facts.reasoning = 0;
             break;
         case QUOTE_OUTPUT:
+            has_changed = true;
             facts.output = facts.metered_output = 0;
             break;
         case QUOTE_PROMPT:
