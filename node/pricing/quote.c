@@ -220,7 +220,6 @@ struct bound quote(const struct quote_facts *f, const struct quote_prices *p,
     return b;
 }
 
-/* A part is what the quote loses without it, once the parts after it are gone. */
 static bool quote_has_further(const struct quote_facts *f)
 {
     bool has = f->further_tight != NULL || f->further_held != 0 || f->further.to_cost != 0 ||
@@ -232,6 +231,7 @@ static bool quote_has_further(const struct quote_facts *f)
     return has;
 }
 
+/* A part is what the quote loses without it, once the parts after it are gone. */
 void quote_parts(const struct quote_facts *f, const struct quote_prices *p,
                  struct quote_policy policy, enum counted what, i128 ret[QUOTE_PARTS])
 {

@@ -21,13 +21,15 @@ struct req_error refusal_error(struct req *r, int http, const char *code, const 
 {
     char text[1024];
     va_list ap;
+    size_t n;
 
     va_start(ap, fmt);
-    (void)format_text(text, sizeof text, fmt, ap);
+    n = format_text(text, sizeof text, fmt, ap);
+    n = n < sizeof text ? n : sizeof text - 1;
     va_end(ap);
     return (struct req_error){.http = http,
                               .code = code,
-                              .message = arena_strdup(r->arena, slice_str(text)),
+                              .message = arena_strdup(r->arena, slice_of(text, n)),
                               .retry_after_s = -1,
                               .should_retry = -1};
 }
@@ -66,17 +68,17 @@ const struct view_budget *refusal_budget(const struct req *r, const struct gov_r
 static const char *refusal_amount(struct req *r, enum unit unit, i128 amount, bool up)
 {
     char text[AMOUNT_TEXT_BYTES];
-    i128 step = unit == UNIT_USD ? PUSD_PER_USD / 100 : 1;
+    int64_t step = unit == UNIT_USD ? (int64_t)(PUSD_PER_USD / 100) : 1;
 
     if (amount == 0) {
         return unit == UNIT_USD ? "0 USD" : "0 tokens";
     }
-    while (step > 1 && amount < 100 * step) {
+    while (step > 1 && amount < (i128)100 * step) {
         step /= 10;
     }
     amount = (amount + (up ? step - 1 : 0)) / step * step;
-    return arena_printf(r->arena, "%s %s", amount_text(amount, unit_decimals(unit), text),
-                        unit == UNIT_USD ? "USD" : "tokens");
+    return arena_printf(r->arena, "%s%s", amount_text(amount, unit_decimals(unit), text),
+                        unit == UNIT_USD ? " USD" : " tokens");
 }
 
 static bool refusal_shows_need(const struct req *r, const struct gov_refusal *why)
@@ -128,6 +130,7 @@ static void attempt_extra(struct req *r, const struct gov_refusal *why,
     struct buf b;
 
     buf_init(&b, 2048);
+    (void)buf_reserve(&b, 256); /* One allocation is enough for most. */
     jsonw_init(&w, &b);
     jsonw_obj(&w);
     jsonw_kstr(&w, "name", why->budget);
