@@ -86,27 +86,29 @@ static bool refusal_shows_need(const struct req *r, const struct gov_refusal *wh
     return why->unit != UNIT_REQUESTS && !view_hides_amounts(r->view, r->caller.key, why->counted);
 }
 
-/* Returns the sentence with the amounts that the caller may see, after a space. */
-static const char *refusal_amounts(struct req *r, const struct gov_refusal *why, i128 reserved)
+/* Returns the sentence with the amounts that the caller may see, after a space and before @rest. */
+static const char *refusal_amounts(struct req *r, const struct gov_refusal *why, i128 reserved,
+                                   const char *rest)
 {
     const struct view_budget *b = refusal_budget(r, why);
     const char *need, *left;
 
     if (!refusal_shows_need(r, why)) {
-        return "";
+        return rest;
     }
     need = refusal_amount(r, why->unit, why->need, true);
     left = refusal_amount(r, why->unit, why->left, false);
     if (b == NULL || !view_personal_sees(r->view, r->caller.key, req_bound_user(r), &b->spec)) {
-        return arena_printf(r->arena, " The request needs %s.", need);
+        return arena_printf(r->arena, " The request needs %s.%s", need, rest);
     }
     if (reserved < 0 || b->spec.share_millionth > 0) {
-        return arena_printf(r->arena, " The request needs %s, and %s %s.", need,
-                            b->spec.share_millionth > 0 ? "may have" : "the budget has", left);
+        return arena_printf(r->arena, " The request needs %s, and %s %s.%s", need,
+                            b->spec.share_millionth > 0 ? "may have" : "the budget has", left,
+                            rest);
     }
-    return arena_printf(r->arena,
-                        " The request needs %s, and the budget has %s left, including %s reserved.",
-                        need, left, refusal_amount(r, why->unit, reserved, false));
+    return arena_printf(
+        r->arena, " The request needs %s, and the budget has %s left, including %s reserved.%s",
+        need, left, refusal_amount(r, why->unit, reserved, false), rest);
 }
 
 static struct req_error attempt_child_exceeded(struct req *r, const struct gov_refusal *why,
@@ -208,8 +210,7 @@ struct req_error refusal_of_budget(struct req *r, const struct gov_refusal *why,
         attempt_extra(r, why, advice, &e);
         return e;
     }
-    advice.sentences =
-        arena_printf(r->arena, "%s%s", refusal_amounts(r, why, advice.reserved), advice.sentences);
+    advice.sentences = refusal_amounts(r, why, advice.reserved, advice.sentences);
     switch (why->code) {
     case GOV_EXCEEDED:
         if (attempt_is_child_amount(r, why)) {
@@ -430,9 +431,9 @@ static const char *advice_cure(const struct attempt *a, const struct gov_refusal
                : advice_prompt(a);
 }
 
-/* Returns the sentence about the largest part of the bound, after a space. */
+/* Returns the sentence about the largest part of the bound, after a space and before @cure. */
 static const char *advice_largest(const struct attempt *a, const struct gov_refusal *why,
-                                  const struct spec_budget *b)
+                                  const struct spec_budget *b, const char *cure)
 {
     static const char *const names[QUOTE_PARTS] = {
         [QUOTE_PROMPT] = "the prompt",          [QUOTE_OUTPUT] = "the output",
@@ -445,14 +446,15 @@ static const char *advice_largest(const struct attempt *a, const struct gov_refu
 
     if (a->api->bound != NULL || a->reservation.facts.choices == 0 ||
         !refusal_shows_need(a->req, why)) {
-        return "";
+        return cure;
     }
     quote_parts(&a->reservation.facts, &prices, attempt_policy(a, b), why->counted, parts);
     for (size_t i = 0; i < QUOTE_PARTS; i++) {
         largest = parts[i] > parts[largest] ? i : largest;
     }
-    return arena_printf(a->req->arena, " The largest part is %s for %s.",
-                        refusal_amount(a->req, why->unit, parts[largest], true), names[largest]);
+    return arena_printf(a->req->arena, " The largest part is %s for %s.%s",
+                        refusal_amount(a->req, why->unit, parts[largest], true), names[largest],
+                        cure);
 }
 
 static void advice_give(struct attempt *a, const struct view_budget *b, struct gov_refusal *why,
@@ -476,7 +478,7 @@ static void advice_give(struct attempt *a, const struct view_budget *b, struct g
     }
     why->need = attempt_need(a, &b->spec);
     ret->output_tokens = suggested;
-    ret->sentences = arena_printf(a->req->arena, "%s%s", advice_largest(a, why, &b->spec), cure);
+    ret->sentences = advice_largest(a, why, &b->spec, cure);
     if (why->code == GOV_EXCEEDED && suggested > 0) {
         ret->clause =
             arena_printf(a->req->arena, "; max_tokens %lld would fit%s", (long long)suggested,
