@@ -67,7 +67,8 @@ static bool delivery_usage(const struct attempt *a, struct chat_usage *ret)
         tokens[BUCKET_OUTPUT] = (text + DELIVERY_TEXT_BYTES - 1) / DELIVERY_TEXT_BYTES;
     }
     tokens[BUCKET_OUTPUT_AUDIO] += d->audio_bytes / DELIVERY_AUDIO_BYTES;
-    usage_supply(ret, (struct usage_part[]){ret->parts[0]}->tokens);
+    usage_supply(
+        ret, (struct usage_part[]) { ret->parts[0] } -> tokens);
     return true;
 }
 

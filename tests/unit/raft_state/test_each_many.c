@@ -30,7 +30,7 @@ static struct cmd each_of(const char *team, const char *value)
 /* The values do not go through kit_apply(), which checks the whole ledger after each. */
 static int setup_all(void **state)
 {
-    char value[16];
+    char value[32];
 
     (void)state;
     kit_start(&kit);
@@ -87,7 +87,7 @@ static bool has_limit(const char *budget, int usd)
 
 static void a_crowd_takes_no_room_from_others(void **state)
 {
-    char value[16];
+    char value[32];
 
     (void)state;
     assert_int_equal(fsm_quota_limits(kit.f, SLICE("t")).of[QUOTA_each_values], 100000);
