@@ -33,6 +33,12 @@ struct permit_class {
     int64_t unlent, missed_before;
 };
 
+/* Returns the pool of which @p is a class, or else @p. */
+static inline struct permit *permit_class_pool(const struct permit *p)
+{
+    return p->of_class != NULL ? p->of_class->pool : (struct permit *)(uintptr_t)p;
+}
+
 struct permit_classes {
     pthread_mutex_t lock; /* Makes the check of the other classes and the taking one step. */
     _Atomic bool is_on;   /* False once the provider's shares have been removed. */

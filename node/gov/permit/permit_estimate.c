@@ -9,14 +9,9 @@
 #define DEBT_BITS             40     /* Of the stored word; the rest is a checksum. */
 #define DEBT_WINDOWS_MAX      100000 /* Keeps the time of an absurd debt within its type. */
 
-static const struct permit *estimate_pool(const struct permit *p)
-{
-    return p->of_class != NULL ? p->of_class->pool : p;
-}
-
 bool permit_estimates(const struct permit *p)
 {
-    return atomic_load_explicit(&estimate_pool(p)->estimates, memory_order_relaxed);
+    return atomic_load_explicit(&permit_class_pool(p)->estimates, memory_order_relaxed);
 }
 
 bool permit_is_providers(const struct permit *p)
@@ -46,7 +41,7 @@ static int64_t estimate_within(const struct permit *pool, int64_t input, int64_t
 int64_t permit_estimate_amount(const struct permit *p, const struct bound *worst,
                                const struct permit_estimate *e)
 {
-    const struct permit *pool = estimate_pool(p);
+    const struct permit *pool = permit_class_pool(p);
     const enum unit unit = permit_unit(pool->meter);
     const int64_t most = i128_to_i64_sat(worst->amount[unit]);
 

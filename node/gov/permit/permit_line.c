@@ -85,8 +85,7 @@ static void line_arm(struct permit_desk *d)
     LIST_EACH (it, &d->lines) {
         const struct permit_line *line = LIST_ENTRY(it, struct permit_line, link);
         const struct permit_hold *h = LIST_FIRST(&line->holds, struct permit_hold, link);
-        const struct permit_class *of_class = line->turn.permit->of_class;
-        struct permit *p = of_class != NULL ? of_class->pool : line->turn.permit;
+        struct permit *p = permit_class_pool(line->turn.permit);
         int64_t lacks = h->amounts[h->short_of] - atomic_load(&p->free);
         uint64_t next_us = 0;
         if (permit_turn_is_next(&line->turn)) {

@@ -30,7 +30,7 @@ void permit_hold_wake(struct permit_desk *d, struct permit *p)
 {
     struct permit_need *n;
 
-    p = p->of_class != NULL ? p->of_class->pool : p;
+    p = permit_class_pool(p);
     if (atomic_exchange_explicit(&p->woken, true, memory_order_acq_rel)) {
         return;
     }
@@ -169,8 +169,7 @@ void permit_hold_refusal(const struct permit_hold *h, struct permit_refusal *ret
 {
     struct permit *p = h->path.permits[h->short_of];
     uint64_t now_us = permit_hold_now_us(h->desk);
-    uint64_t next_us = permit_hold_next_us(p->of_class != NULL ? p->of_class->pool : p, now_us,
-                                           h->amounts[h->short_of]);
+    uint64_t next_us = permit_hold_next_us(permit_class_pool(p), now_us, h->amounts[h->short_of]);
     struct slice name;
     enum kind owner = permit_owner(p, &name);
 
@@ -199,7 +198,7 @@ static void hold_note_size(struct permit *p, int64_t n)
 {
     int64_t least;
 
-    p = p->of_class != NULL ? p->of_class->pool : p;
+    p = permit_class_pool(p);
     least = atomic_load(&p->least);
     while ((least == 0 || n < least) && !atomic_compare_exchange_weak(&p->least, &least, n)) {
     }
@@ -265,7 +264,7 @@ static void hold_ask_all(struct permit_hold *h)
 {
     for (size_t i = 0; i < h->path.n; i++) {
         const struct permit *p = h->path.permits[i];
-        const struct permit *pool = p->of_class != NULL ? p->of_class->pool : p;
+        const struct permit *pool = permit_class_pool(p);
         if (!permit_hold_is_classed(h, i) && atomic_load(&pool->free) < h->amounts[i]) {
             h->lacked |= 1u << i;
         }

@@ -77,6 +77,12 @@ struct attempt {
     struct req_late_cost late;
 };
 
+/* The attempt may have outlived its request. */
+static inline int64_t attempt_wall_ms(const struct attempt *a)
+{
+    return a->req != NULL ? borrow_wall_ms(a->req) : loop_cluster_ms(a->worker->loop);
+}
+
 static inline bool attempt_is_passthrough(const struct attempt *a)
 {
     return a->api->input == CALL_INPUT_PASSTHROUGH;

@@ -9,7 +9,6 @@
 #include "node/gov/view/view_profile.h"
 #include "node/pipeline/attempt/rating.h"
 #include "node/pipeline/attempt/sizing.h"
-#include "node/pipeline/request/borrow.h"
 
 /* Stands for reasoning that nothing limits. It is never reserved, since it needs an allowance. */
 #define BOUND_ENDLESS_TOKENS INT32_MAX
@@ -85,9 +84,7 @@ const struct spec_model *attempt_held_price(const struct attempt *a, struct slic
     if (!a->reservation.hard || approved == NULL || !view_book_has_held(a->view)) {
         return NULL;
     }
-    held = view_book_held_in(a->view, a->candidate.provider->name, model,
-                             a->req != NULL ? borrow_wall_ms(a->req)
-                                            : loop_cluster_ms(a->worker->loop));
+    held = view_book_held_in(a->view, a->candidate.provider->name, model, attempt_wall_ms(a));
     return held != NULL ? held : approved;
 }
 

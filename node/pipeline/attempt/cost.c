@@ -6,7 +6,6 @@
 #include "node/pipeline/attempt/fees.h"
 #include "node/pipeline/attempt/off_peak.h"
 #include "node/pipeline/attempt/rating.h"
-#include "node/pipeline/request/borrow.h"
 
 /* Some models search on every request without reporting it, and some bill all searches as one. */
 static uint64_t cost_searches(const struct attempt *a, const struct spec_model *m,
@@ -60,8 +59,7 @@ static i128 cost_tools(const struct attempt *a, const struct spec_model *m,
     }
     tools.searches = searches;
     return fees_of_tools(a->view, a->candidate.provider->name, m, &tools, &options,
-                         a->req != NULL ? borrow_wall_ms(a->req)
-                                        : loop_cluster_ms(a->worker->loop));
+                         attempt_wall_ms(a));
 }
 
 static i128 cost_fees(const struct attempt *a, const struct spec_model *m,

@@ -5,8 +5,7 @@
 void off_peak_set_tier(const struct attempt *a)
 {
     struct chat_usage *u = answer_amend_usage(a->relay.parser);
-    const int64_t now_ms =
-        a->req != NULL ? borrow_wall_ms(a->req) : loop_cluster_ms(a->worker->loop);
+    const int64_t now_ms = attempt_wall_ms(a);
     const uint64_t now_us = a->req != NULL ? borrow_now_us(a->req) : loop_now_us(a->worker->loop);
     const uint64_t sent_us = a->upstream.sent_us;
     const int64_t took_ms =

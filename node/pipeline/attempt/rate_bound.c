@@ -13,9 +13,8 @@
 
 /* Only a bound above this part of a rate is worth tightening. */
 #define RATE_LARGE_PARTS 16
-/* The margins would eat what a shorter prompt could gain, and no tightened bound is much lower. */
-#define RATE_PROMPT_TOKENS_MIN 2048
-#define RATE_TIGHT_TOKENS_MIN  512
+/* No tightened bound is much lower. */
+#define RATE_TIGHT_TOKENS_MIN 512
 
 /* --- the worst case and the likely one --- */
 
@@ -110,7 +109,7 @@ static enum rate_need rate_need_of(const struct attempt *a, const struct permit 
     if (rate_is_open_ended(a) && prompt + output > limit && permit_is_providers(p)) {
         output = 0; /* See permit_estimate_amount(). */
     }
-    if (prompt < RATE_PROMPT_TOKENS_MIN || prompt + output <= limit / RATE_LARGE_PARTS ||
+    if (prompt < SIZING_PROMPT_TOKENS_MIN || prompt + output <= limit / RATE_LARGE_PARTS ||
         output + RATE_TIGHT_TOKENS_MIN > limit) {
         return RATE_NEEDS_NOTHING;
     }
@@ -186,7 +185,7 @@ bool rate_bound(struct attempt *a, struct bound *ret)
     const struct permit_path *path = &a->req->limits;
     const bool is_open_ended = rate_is_open_ended(a);
     const bool is_short =
-        !a->translation.facts->refers && a->reservation.facts.prompt < RATE_PROMPT_TOKENS_MIN;
+        !a->translation.facts->refers && a->reservation.facts.prompt < SIZING_PROMPT_TOKENS_MIN;
     bool estimates = is_open_ended;
 
     if (!is_short && rate_is_chat(a) &&

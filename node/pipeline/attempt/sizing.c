@@ -10,10 +10,9 @@
 /* Above this part, it does not overtake requests that wait. */
 #define SIZING_IN_LINE 64
 /* Above this part, the prompt's count is remembered, because a later turn may need it. */
-#define SIZING_NOTABLE           1024
-#define SIZING_PROMPT_TOKENS_MIN 2048 /* The margins would eat what a shorter prompt could gain. */
-#define SIZING_RACES_MAX         4
-#define SIZING_REFUSALS_MAX      64
+#define SIZING_NOTABLE      1024
+#define SIZING_RACES_MAX    4
+#define SIZING_REFUSALS_MAX 64
 /* A worker asks the other nodes this often a second only to describe an exhausted budget. */
 #define SIZING_DESCRIPTIONS_MAX 16
 

@@ -18,6 +18,8 @@
 #include "node/llm/bound/prefix.h"
 #include "node/pipeline/attempt/attempt.h"
 
+#define SIZING_PROMPT_TOKENS_MIN 2048 /* The margins would eat what a shorter prompt could gain. */
+
 /* What is known about the size of the prompt. */
 struct sizing_prompt {
     bool is_read;
