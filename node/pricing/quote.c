@@ -81,13 +81,10 @@ static i128 quote_held_fees(const struct quote_prices *p, i128 fees)
 }
 
 /* Returns what one run costs more at the held price. Each run has its own context-length tier. */
-static i128 quote_held_run(const struct quote_facts *f, const struct quote_prices *p, int64_t input,
-                           int64_t output)
+static i128 quote_held_run(const struct quote_facts *f, const struct quote_prices *p,
+                           const struct price_terms *held, int64_t input, int64_t output)
 {
-    const struct price_terms terms = quote_held_terms(f, p);
-
-    return price_max(p->held, &terms, input, output) -
-           price_max(p->listed, &f->terms, input, output);
+    return price_max(p->held, held, input, output) - price_max(p->listed, &f->terms, input, output);
 }
 
 /* Returns what the request's own model costs more at the held price. */
@@ -95,12 +92,14 @@ static i128 quote_held(const struct quote_facts *f, const struct quote_prices *p
                        int64_t tool_runs, i128 fees)
 {
     const struct bound *further = &f->further;
-    const i128 first =
-        quote_held_run(f, p, f->prompt, output) + p->held->request_pusd - p->listed->request_pusd;
+    const struct price_terms held = quote_held_terms(f, p);
+    const i128 first = quote_held_run(f, p, &held, f->prompt, output) + p->held->request_pusd -
+                       p->listed->request_pusd;
 
     return i128_max(0, first) + quote_held_fees(p, fees - p->listed->request_pusd) +
-           tool_runs * i128_max(0, quote_held_run(f, p, p->listed->max_input_tokens, output)) +
-           i128_max(0, quote_held_run(f, p, quote_tokens(further, UNIT_INPUT_TOKENS),
+           tool_runs *
+               i128_max(0, quote_held_run(f, p, &held, p->listed->max_input_tokens, output)) +
+           i128_max(0, quote_held_run(f, p, &held, quote_tokens(further, UNIT_INPUT_TOKENS),
                                       quote_tokens(further, UNIT_OUTPUT_TOKENS)));
 }
 
@@ -209,8 +208,8 @@ struct bound quote(const struct quote_facts *f, const struct quote_prices *p,
             b.to_charged += USAGE_PARTS_MAX; /* The charge for each run is rounded up on its own. */
         }
     }
-    if (policy.allows !=
-        ALLOWANCE_NONE) { /* It is in each budget's dollars, so it has no tariff. */
+    /* The allowance is in each budget's dollars, so it has no tariff. */
+    if (policy.allows != ALLOWANCE_NONE) {
         b.amount[UNIT_USD] += policy.allowance[UNIT_USD];
     }
     if (p->margin != NULL) {

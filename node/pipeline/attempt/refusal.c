@@ -341,7 +341,8 @@ static const char *advice_allowance(const struct attempt *a, const struct gov_re
     const struct quote_facts *f = &a->reservation.facts;
     const char *reason = "A router counts as the most expensive model that it can choose";
 
-    if (attempt_policy(a, b).allows == ALLOWANCE_ALL) {
+    /* An allowance that is set and was not reserved is even larger than the bound. */
+    if (attempt_policy(a, b).allows == ALLOWANCE_ALL || budget_allows(b) == ALLOWANCE_ALL) {
         return NULL;
     }
     if (a->price == NULL || !a->price->routes) {
@@ -354,9 +355,6 @@ static const char *advice_allowance(const struct attempt *a, const struct gov_re
                 ? "The output limit does not cover this model's reasoning"
                 : "The model's reasoning is not known to obey the output limit",
             (long long)f->reasoning);
-    }
-    if (b->allowance > 0 && b->allows_all) {
-        return NULL; /* It is even larger. */
     }
     return arena_printf(a->req->arena, " %s. To reserve a fixed amount instead, %s%s.", reason,
                         attempt_is_child_amount(a->req, why)
@@ -371,12 +369,12 @@ static const char *advice_no_room(const struct attempt *a, const struct gov_refu
 {
     const struct attempt_reservation *r = &a->reservation;
     const struct chat_facts *f = a->translation.facts;
-    const char *allowance = advice_allowance(a, why, b);
+    const char *allowance;
 
     if (why->left <= 0) {
         return advice_more_money(a, why);
     }
-    if (allowance != NULL) {
+    if ((allowance = advice_allowance(a, why, b)) != NULL) {
         return allowance;
     }
     if (r->hosted != NULL) {
