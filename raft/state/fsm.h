@@ -259,9 +259,9 @@ struct calendar_view {
 };
 bool fsm_calendar_next(const struct fsm *f, uint32_t after, struct calendar_view *ret);
 int fsm_account_by_id(const struct fsm *f, uint64_t acct, struct account_view *ret);
-/* Held and presumed by node of the current window. */
 /* How many nodes have presumed leases. */
 unsigned fsm_nodes_presumed(const struct fsm *f);
+/* Held and presumed by node of the current window. */
 struct account_node {
     struct slice node;
     uint32_t inc;

@@ -59,8 +59,8 @@ struct view_keeper {
     void *arg;
 };
 void view_builder_keeper(struct view_builder *b, struct view_keeper k);
-/* Is told once of the account of each child key that has ended, while a view is built. */
-/* Hears of a child key that has ended, and of a dormant account whose budget has changed. */
+/* Is called while a view is built: once for the account of each child key that has ended, and for
+ * a dormant account whose budget has changed. */
 struct view_end_watcher {
     void (*ended)(void *arg, struct gacct *a);
     void *arg;
