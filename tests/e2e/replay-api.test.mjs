@@ -77,7 +77,9 @@ test('the replay API', { timeout: 300000 }, async (t) => {
   });
 
   await t.test('invalid input is refused before the stream', async () => {
-    for (const query of ['since=soon', 'since=1d&until=2d', 'dry_run=false']) assert.equal((await post({ resources: config }, { query })).status, 400);
+    for (const query of ['since=soon', 'since=7', 'since=1d&until=2d', 'dry_run=false']) {
+      assert.equal((await post({ resources: config }, { query })).status, 400, query);
+    }
     assert.equal((await post({ resources: [resource('budget', 'x', { limt: 1 })] })).status, 400);
     assert.deepEqual((await replay({ resources: config }, { query: 'since=3d&until=2d' })).notes.map((n) => n.code), ['no_records']);
   });

@@ -17,6 +17,7 @@
 #define REPLAYS_MAX         4
 #define REPLAYS_TEAMS_MAX   3 /* Teams always leave room for an operator. */
 #define REPLAYS_PROGRESS_MS 500
+#define REPLAYS_UNIX_US_MIN 1000000000000000ll /* In the year 2001. */
 
 struct replay_job { /* In the call's arena. */
     struct call *call;
@@ -180,6 +181,15 @@ void replays_start(struct call *c, struct fsm *after)
 
 /* --- the request --- */
 
+/* A number without a unit is Unix milliseconds, so "7" would replay everything since 1970. */
+static bool replays_read_time(const struct calendar *now, struct slice text, uint64_t *ret_us)
+{
+    i128 us;
+
+    return (amount_parse(text, 3, &us) != 0 || us >= REPLAYS_UNIX_US_MIN) &&
+           calendar_read_time(now, text, ret_us);
+}
+
 static bool replays_read_period(struct call *c, struct replay_cfg *ret)
 {
     const struct calendar now = {.now_us = ((uint64_t)clock_cluster_ms(clock_system()) + 1) * 1000};
@@ -193,8 +203,8 @@ static bool replays_read_period(struct call *c, struct replay_cfg *ret)
             return false;
         }
     }
-    if (!calendar_read_time(&now, since.n > 0 ? since : SLICE("7d"), &ret->since_us) ||
-        !calendar_read_time(&now, until.n > 0 ? until : SLICE("now"), &ret->until_us)) {
+    if (!replays_read_time(&now, since.n > 0 ? since : SLICE("7d"), &ret->since_us) ||
+        !replays_read_time(&now, until.n > 0 ? until : SLICE("now"), &ret->until_us)) {
         call_refuse(c, 400, "invalid_request",
                     "`since` and `until` are each an age such as 7d, a date, or a time such as "
                     "2026-03-01T12:00:00Z.");
