@@ -21,6 +21,7 @@ rm -rf "$dir"
 mkdir -p "$dir/source" "$dir/bin"
 git -C "$QUORATE_ROOT" archive "$commit" | tar -x -C "$dir/source"
 cd "$dir/source"
+script/setup build # An old release may need packages that this one does not.
 cmake --preset release
 cmake --build --preset release -j"$(nproc)" --target quorated quoratectl
 cp build/release/bin/quorated build/release/bin/quoratectl "$dir/bin"
