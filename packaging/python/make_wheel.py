@@ -21,7 +21,7 @@ PHASES = {"dev": ".dev", "alpha": "a", "beta": "b", "rc": "rc"}
 
 
 def python_version(version: str) -> str:
-    """Spells 0.3.0-dev as 0.3.0.dev0, and 1.0.0-rc.2 as 1.0.0rc2 (PEP 440)."""
+    """Spells 1.0.0-dev as 1.0.0.dev0, and 1.0.0-rc.2 as 1.0.0rc2 (PEP 440)."""
     match = re.fullmatch(rf"(\d+\.\d+\.\d+)(?:-({'|'.join(PHASES)})\.?(\d*))?", version)
     if not match:
         sys.exit(f"version {version} has no equivalent in Python packaging")
