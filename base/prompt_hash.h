@@ -6,8 +6,8 @@
 #define BASE_PROMPT_HASH_H_
 
 #include "base/crypto.h"
+#include "base/levels.h"
 
-#define PROMPT_HASH_LEVEL       9
 #define PROMPT_HASH_START_BYTES 64
 #define PROMPT_HASH_HEAD_BYTES  128
 #define PROMPT_HASH_TAIL_BYTES  96

@@ -14,10 +14,9 @@
 
 #include "base/buf.h"
 #include "base/err.h"
+#include "base/levels.h"
 #include "base/limits.h"
 #include "base/slice.h"
-
-#define PRICES_PROFILES_LEVEL 7
 
 struct prices_count {
     unsigned vendors, models, skipped; /* Entries without a usable price or name are skipped. */

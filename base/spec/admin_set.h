@@ -4,11 +4,11 @@
 #ifndef BASE_SPEC_ADMIN_SET_H_
 #define BASE_SPEC_ADMIN_SET_H_
 
+#include "base/levels.h"
 #include "base/limits.h"
 #include "base/spec/managed_by.h"
 
-#define ADMIN_SET       "admin_set"
-#define ADMIN_SET_LEVEL 9
+#define ADMIN_SET "admin_set"
 
 #define ADMIN_SET_ROW                                                                        \
     {                                                                                        \

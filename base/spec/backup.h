@@ -2,9 +2,8 @@
 #ifndef BASE_SPEC_BACKUP_H_
 #define BASE_SPEC_BACKUP_H_
 
+#include "base/levels.h"
 #include "base/spec/secret.h"
-
-#define BACKUP_LEVEL 7
 
 struct spec_backup {
     uint64_t every_ms;

@@ -2,6 +2,7 @@
 #define BASE_SPEC_BUDGET_H_
 
 #include "base/check.h"
+#include "base/levels.h"
 #include "base/money.h"
 #include "base/spec/admin_set.h"
 #include "base/spec/match.h"
@@ -26,7 +27,6 @@ enum allowance {
     ALLOWANCE_TOOLS, /* Work at the provider, such as hosted tools. */
     ALLOWANCE_ALL    /* Also hidden reasoning that no limit covers, and routers. */
 };
-#define ALLOWANCE_ALL_LEVEL 9
 struct spec_budget {
     struct spec_match match;
     struct slice each; /* "user": it holds nothing itself, and each value has one like it. */
@@ -288,7 +288,7 @@ static const struct field budget_rows[] = {
     {"match", FIELD_OBJECT, FIELD_REQUIRED, FIELD_AT(spec_budget, match), .table = &match_table,
      .doc = "Selects the requests that count against this budget."},
     {"each", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_budget, each), NAME_BYTES_MAX + 4,
-     .level = EACH_LEVEL, .values = "user, key, session or tag.<k>",
+     .level = CMD_LEVEL_EACH, .values = "user, key, session or tag.<k>",
      .doc = "Gives each user, key, session or tag value its own budget instead of a shared one."},
     {"of", FIELD_NAME, FIELD_HIDDEN, FIELD_AT(spec_budget, of), .of = KIND_BUDGET},
     {"prepaid", FIELD_BOOL, FIELD_AT(spec_budget, prepaid), .otherwise = "false", .level = 8,

@@ -5,9 +5,8 @@
 
 #include <stdlib.h>
 
+#include "base/levels.h"
 #include "base/spec/field.h"
-
-#define DATASET_LEVEL 6
 
 struct spec_dataset {
     struct slice team, title, description;

@@ -2,11 +2,11 @@
 #ifndef BASE_SPEC_DISCOUNT_H_
 #define BASE_SPEC_DISCOUNT_H_
 
+#include "base/levels.h"
 #include "base/spec/field.h"
 
-#define DISCOUNT_LEVEL 8
-#define DISCOUNTS_MAX  64
-#define SPEC_PPM       INT64_C(1000000) /* 100 %, in parts per million. */
+#define DISCOUNTS_MAX 64
+#define SPEC_PPM      INT64_C(1000000) /* 100 %, in parts per million. */
 
 struct spec_discount {
     struct slice model; /* A pattern. */

@@ -5,6 +5,7 @@
 #include <ctype.h>
 #include <stdlib.h>
 
+#include "base/levels.h"
 #include "base/spec/match.h"
 #include "base/spec/schema_level.h"
 
@@ -12,7 +13,6 @@
 #define GUARD_REGIONS_MAX 32
 #define GUARD_TEXTS_MAX   1000 /* Of one check: patterns, words, hosts. */
 #define GUARD_TOPICS_MAX  64
-#define GUARD_LEVEL       7 /* Of roles, exceptions, topics and the vendors' formats. */
 
 /* What is found by its form and proven by a checksum or by what stands around it. */
 #define GUARD_PII(X)  \

@@ -3,6 +3,7 @@
 #ifndef BASE_SPEC_LABELS_H_
 #define BASE_SPEC_LABELS_H_
 
+#include "base/levels.h"
 #include "base/spec/field.h"
 
 struct spec_labels {
@@ -23,7 +24,6 @@ void labels_read_wanted(struct field_reader *r, const struct field_at *at, const
 struct slice labels_lacking(const struct spec_labels *wanted, struct slice region,
                             const struct spec_labels *a, const struct spec_labels *b);
 
-#define LABELS_LEVEL 6
 #define LABELS_ROW(type, text)                                                               \
     {                                                                                        \
         "labels", FIELD_LIST, .read = labels_read, FIELD_AT(type, labels), .item = &label,   \

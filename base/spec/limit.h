@@ -34,7 +34,7 @@ static const struct field limit_rows[] = {
     {"match", FIELD_OBJECT, FIELD_REQUIRED, FIELD_AT(spec_limit, match), .table = &match_table,
      .doc = "Selects the requests that count against this limit."},
     {"each", FIELD_TEXT, FIELD_FILLED, FIELD_AT(spec_limit, each), NAME_BYTES_MAX + 4,
-     .level = EACH_LEVEL, .values = "user, key, session or tag.<k>",
+     .level = CMD_LEVEL_EACH, .values = "user, key, session or tag.<k>",
      .doc = "Gives each user, key, session or tag value its own limit instead of a shared one."},
     {"of", FIELD_NAME, FIELD_HIDDEN, FIELD_AT(spec_limit, of), .of = KIND_LIMIT},
 #define X(id, name, doc) RATES_ROW(spec_limit, id, name, doc)

@@ -2,6 +2,7 @@
 #ifndef BASE_SPEC_MATCH_H_
 #define BASE_SPEC_MATCH_H_
 
+#include "base/levels.h"
 #include "base/spec/pairs.h"
 
 struct spec_match {              /* "" = not matched on. At least one, enforced as AND. */
@@ -21,7 +22,6 @@ static inline bool spec_is_child(struct slice name)
 }
 
 #ifdef SPEC_TABLES
-#define EACH_LEVEL 5
 
 static bool match_is_each(struct slice s)
 {

@@ -2,11 +2,10 @@
 #ifndef BASE_SPEC_MCP_GRANT_H_
 #define BASE_SPEC_MCP_GRANT_H_
 
+#include "base/levels.h"
 #include "base/limits.h"
 #include "base/spec/field.h"
 
-#define MCP_LEVEL               7
-#define MCP_POLICY_LEVEL        8 /* Of exclusions, rules, toolsets and forwarded headers. */
 #define MCP_PATTERNS_MAX        256
 #define MCP_TOOL_NAME_BYTES_MAX 128
 

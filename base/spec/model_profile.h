@@ -59,7 +59,7 @@ static const struct field_table model_profile_table = {
 /* Returns the feature level that the settings in @obj need. */
 static int model_profile_level(yyjson_val *obj)
 {
-    int highest = PROFILE_FIRST_LEVEL;
+    int highest = PRICES_PROFILES_LEVEL;
     yyjson_val *key, *v;
     size_t i, n;
 

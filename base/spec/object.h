@@ -1,14 +1,10 @@
 #ifndef BASE_SPEC_OBJECT_H_
 #define BASE_SPEC_OBJECT_H_
 
+#include "base/levels.h"
 #include "base/spec/discount.h"
 
-#define OBJECT_LEVEL     6
 #define OBJECT_COUNT_MAX ((int64_t)1 << 61)
-
-#define WORK_LEVEL_CHOICES    8
-#define OBJECT_LEVEL_CUSTOMER 9
-#define WORK_LEVEL_SURVEY     9
 
 #define SURVEY_MODELS_BYTES_MAX 4096
 

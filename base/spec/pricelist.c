@@ -356,7 +356,7 @@ static bool pricelist_is_profile(struct model_profile *profile, struct slice wor
 {
     for (struct slice rest = words; rest.n > 0;) {
         struct slice word = scan_word(&rest);
-        if (profile_level_of(split_next(&word, '=')) > PROFILE_FIRST_LEVEL) {
+        if (profile_level_of(split_next(&word, '=')) > PRICES_PROFILES_LEVEL) {
             return false;
         }
     }

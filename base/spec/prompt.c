@@ -3,9 +3,8 @@
 #include <ctype.h>
 
 #include "base/check.h"
+#include "base/levels.h"
 #include "base/spec/spec.h"
-
-#define PROMPT_LEVEL_PLACEHOLDERS 7
 
 static const struct spec_prompt_text *prompt_no(const struct spec_prompt *p, int64_t no)
 {

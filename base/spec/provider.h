@@ -2,6 +2,7 @@
 #define BASE_SPEC_PROVIDER_H_
 
 #include "base/ip/proxy_url.h"
+#include "base/levels.h"
 #include "base/money.h"
 #include "base/spec/discount.h"
 #include "base/spec/drill.h"
@@ -76,7 +77,6 @@ struct spec_provider {
 };
 
 #ifdef SPEC_TABLES
-#define PROVIDER_LEVEL_PATHS 5 /* gemini and bedrock, as dialects. */
 
 /* Its form depends on the dialect: provider_check(). */
 static void provider_read_url(struct field_reader *r, const struct field_at *at,

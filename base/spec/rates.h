@@ -3,10 +3,10 @@
 #ifndef BASE_SPEC_RATES_H_
 #define BASE_SPEC_RATES_H_
 
+#include "base/levels.h"
 #include "base/spec/field.h"
 
-#define RATES_MAX            ((int64_t)1 << 39) /* The largest limit. */
-#define RATES_ESTIMATE_LEVEL 9
+#define RATES_MAX ((int64_t)1 << 39) /* The largest limit. */
 
 /* id, name, what it counts */
 #define METERS(X)                                                                                 \

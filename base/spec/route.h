@@ -1,15 +1,13 @@
 #ifndef BASE_SPEC_ROUTE_H_
 #define BASE_SPEC_ROUTE_H_
 
+#include "base/levels.h"
 #include "base/spec/cache.h"
 #include "base/spec/failover_on.h"
 #include "base/spec/labels.h"
 #include "base/spec/route_quality.h"
 #include "base/spec/transform.h"
 #include "base/spec/when.h"
-
-#define ROUTE_LEVEL \
-    6 /* Routes in routes, and all that chooses between targets by more than order. */
 
 struct spec_target {
     struct slice provider, model; /* Or else: */

@@ -2,9 +2,9 @@
 #ifndef BASE_SPEC_ROUTE_QUALITY_H_
 #define BASE_SPEC_ROUTE_QUALITY_H_
 
+#include "base/levels.h"
 #include "base/spec/field.h"
 
-#define ROUTE_QUALITY_LEVEL      8
 #define ROUTE_QUALITY_DECIMALS   6
 #define ROUTE_QUALITY_NONE       INT64_MIN
 #define ROUTE_QUALITY_ALL        100000 /* 100 percent, in thousandths. */

@@ -2,11 +2,11 @@
 #ifndef BASE_SPEC_SETTING_H_
 #define BASE_SPEC_SETTING_H_
 
+#include "base/levels.h"
 #include "base/spec/field.h"
 
 #define SETTING_REPORTING        "reporting"
 #define SETTING_SELF_SERVICE     "self_service"
-#define SELF_SERVICE_LEVEL       7
 #define PERSONAL_KEYS_MAX        20
 #define SETTING_ISSUER_BYTES_MAX 1024
 

@@ -4,12 +4,9 @@
 #include <ctype.h>
 
 #include "base/check.h"
+#include "base/levels.h"
 #include "base/mem.h"
 #include "base/split.h"
-
-#define SPEC_LEVEL_EMAIL 3 /* Below it users are named as teams are, */
-#define SPEC_LEVEL_ROUTE 6 /* and routes too; from then on as models may be. */
-#define SPEC_LEVEL_STAR  7 /* A route's name may be a pattern. */
 
 #define SPEC_OLD_TARGETS 32 /* Members below ROUTE_LEVEL refuse a route with more. */
 
@@ -148,7 +145,7 @@ int spec_check_level(enum kind kind, struct slice name, struct slice json, int l
         errmsg_set(err, "name: a pattern is allowed only once all nodes run this version");
         return Q_EINVAL;
     }
-    if (kind == KIND_ROUTE && level < SPEC_LEVEL_ROUTE && spec_check_name(KIND_TEAM, name, err)) {
+    if (kind == KIND_ROUTE && level < ROUTE_LEVEL && spec_check_name(KIND_TEAM, name, err)) {
         errmsg_set(err,
                    "name: '/', ':', '@' and '+' are allowed only once all nodes run this version");
         return Q_EINVAL;

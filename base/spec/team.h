@@ -3,14 +3,13 @@
 
 #include <stdlib.h>
 
+#include "base/levels.h"
 #include "base/spec/labels.h"
 #include "base/spec/mcp_grant.h"
 
-#define QUOTA_LEVEL           7
 #define QUOTA_MAX             ((int64_t)1 << 50)
 #define QUOTA_EACH_VALUES_MAX 1000000
-/* Below this level, each_values has a smaller default and maximum. */
-#define QUOTA_EACH_LEVEL     9
+/* Below QUOTA_EACH_LEVEL, each_values has a smaller default and maximum. */
 #define QUOTA_EACH_OLDER     1000
 #define QUOTA_EACH_OLDER_MAX 10000
 
@@ -24,8 +23,6 @@ struct spec_quotas {
     uint64_t of[QUOTA_N_];
 };
 
-#define TEAM_PROTECT_LEVEL     8
-#define TEAM_LIMITS_LEVEL      9
 #define TEAM_RESPONSES_KEEP_MS 86400000 /* The default of responses_keep. */
 
 enum spec_object_owner { SPEC_OWNER_CUSTOMER, SPEC_OWNER_USER, SPEC_OWNER_KEY, SPEC_OWNER_TEAM };

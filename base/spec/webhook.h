@@ -1,10 +1,10 @@
 #ifndef BASE_SPEC_WEBHOOK_H_
 #define BASE_SPEC_WEBHOOK_H_
 
+#include "base/levels.h"
 #include "base/spec/secret.h"
 
-#define SPEC_EVENTS_ALL     UINT32_MAX
-#define WEBHOOK_AUDIT_LEVEL 9
+#define SPEC_EVENTS_ALL UINT32_MAX
 enum webhook_format { WEBHOOK_JSON, WEBHOOK_SLACK, WEBHOOK_OTLP };
 struct spec_webhook {
     struct slice url;

@@ -173,7 +173,7 @@ static int export_fetch(struct cli *cli, const char *kinds, yyjson_doc **ret, yy
     return rc;
 }
 
-/* Nodes of version 0.2.0 do not know the newest kinds. Other failures are left to
+/* Older nodes do not know the newest kinds. Other failures are left to
  * export_fetch(). */
 static bool export_lacks_kind(struct cli *cli, enum kind kind)
 {

@@ -7,16 +7,16 @@
 #include "base/clock.h"
 #include "base/crypto.h"
 #include "base/jsonw.h"
+#include "base/levels.h"
 #include "base/strmap.h"
 #include "client/cmd/cmd.h"
 #include "client/reconcile/credit_file.h"
 #include "client/terminal.h"
 
-#define IMPORT_BYTES_MAX   (1024u << 20)
-#define IMPORT_BATCH       500 /* The most that one call takes. */
-#define IMPORT_DAY_MS      86400000
-#define IMPORT_DATES_LEVEL 9 /* The feature level from which an entry can have a date. */
-#define IMPORT_HASH_BYTES  12
+#define IMPORT_BYTES_MAX  (1024u << 20)
+#define IMPORT_BATCH      500 /* The most that one call takes. */
+#define IMPORT_DAY_MS     86400000
+#define IMPORT_HASH_BYTES 12
 
 struct credit_import {
     struct cli *cli;
@@ -202,7 +202,7 @@ static int import_batch(struct credit_import *m, size_t *at)
 static int import_warn(struct credit_import *m)
 {
     const struct credit_file *f = &m->file;
-    int level = IMPORT_DATES_LEVEL, rc = CLI_OK;
+    int level = CREDIT_LEVEL_SHOP, rc = CLI_OK;
     size_t i = 0;
 
     while (i < f->n && f->rows[i].at_ms == 0) {
@@ -211,7 +211,7 @@ static int import_warn(struct credit_import *m)
     if (i < f->n) {
         rc = cmd_feature_level(m->cli, &level);
     }
-    m->sends_dates = level >= IMPORT_DATES_LEVEL;
+    m->sends_dates = level >= CREDIT_LEVEL_SHOP;
     if (rc == CLI_OK && !m->sends_dates) {
         (void)cli_fail(CLI_OK, "%s: until the upgrade is final, entries get today's date", m->name);
     }

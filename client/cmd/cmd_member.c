@@ -7,18 +7,18 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/levels.h"
 #include "client/cmd/cmd.h"
 #include "client/cmd/cmd_settle.h"
 #include "client/terminal.h"
 
-#define MEMBER_LOOK_MS         200
-#define MEMBER_WAIT            600   /* Looks: two minutes. */
-#define MEMBER_JOIN            18000 /* An hour: somebody has to start the new node. */
-#define MEMBER_LEVEL_HAND_OVER 7
-#define MEMBER_SAY             10 /* Looks between two lines of progress. */
-#define MEMBER_STUCK           25 /* Looks in a row at a member that cannot hand over. */
-#define MEMBER_SILENT_MS       5000
-#define MEMBER_AWAY            50 /* Looks in a row that nobody answered. */
+#define MEMBER_LOOK_MS   200
+#define MEMBER_WAIT      600   /* Looks: two minutes. */
+#define MEMBER_JOIN      18000 /* An hour: somebody has to start the new node. */
+#define MEMBER_SAY       10    /* Looks between two lines of progress. */
+#define MEMBER_STUCK     25    /* Looks in a row at a member that cannot hand over. */
+#define MEMBER_SILENT_MS 5000
+#define MEMBER_AWAY      50 /* Looks in a row that nobody answered. */
 
 /* POST /admin/v1/cluster/@action */
 static int member_post(struct cli *cli, const char *action, const char *name, const char *role)
@@ -74,7 +74,7 @@ static int member_look(struct cli *cli, const char *name, struct member_look *re
     }
     root = yyjson_doc_get_root(doc);
     (void)snprintf(ret->leader, sizeof ret->leader, "%s", cli_text(root, "leader", ""));
-    ret->hands_over = member_number(root, "feature_level") >= MEMBER_LEVEL_HAND_OVER;
+    ret->hands_over = member_number(root, "feature_level") >= RECORDS_LEVEL_SEGMENTS;
     yyjson_arr_foreach(yyjson_obj_get(root, "gateways"), i, max, m)
     {
         if (strcmp(cli_text(m, "name", ""), name) == 0) {

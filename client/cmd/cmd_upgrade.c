@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "base/jsonw.h"
+#include "base/levels.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
 #include "client/terminal.h"
@@ -58,41 +59,21 @@ static unsigned upgrade_take_level(yyjson_doc *doc)
     return (unsigned)level;
 }
 
-/* A node of level 6 has no route for holds, but can store one (raft/state/fsm_level.h). */
-static int upgrade_hold_on_old_node(struct cli *cli, unsigned level)
-{
-    yyjson_doc *doc = NULL;
-    struct slice name;
-    struct arena a;
-    int rc;
-
-    arena_init(&a, NULL);
-    name = slice_str(arena_printf(&a, "hold-level-%u", level));
-    rc = upgrade_post(cli, "/admin/v1/cluster/add", jsonw_single(&a, "name", name).p, &doc);
-    arena_deinit(&a);
-    yyjson_doc_free(doc);
-    return rc;
-}
-
 int cmd_cluster_hold(struct cli *cli)
 {
     yyjson_doc *doc = NULL;
     int rc = cli_get(cli, "/admin/v1/cluster", &doc);
-    bool is_old;
-    unsigned level;
+    unsigned level = upgrade_take_level(doc);
 
-    if (rc != CLI_OK) {
-        return rc;
+    if (rc == CLI_OK && level < LEVEL_SERVED) {
+        return cli_fail(CLI_REFUSED,
+                        "the cluster is at feature level %u, and this version rolls only from "
+                        "level %d on. Upgrade to 0.3.0 first, or stop all nodes for the upgrade",
+                        level, LEVEL_SERVED);
     }
-    is_old = yyjson_obj_get(yyjson_doc_get_root(doc), "feature_level_hold") == NULL;
-    level = upgrade_take_level(doc);
     doc = NULL;
-    if (is_old) {
-        rc = upgrade_hold_on_old_node(cli, level);
-    } else {
-        rc = upgrade_post(cli, "/admin/v1/cluster/hold", "{}", &doc);
-        level = upgrade_take_level(doc);
-    }
+    rc = rc ? rc : upgrade_post(cli, "/admin/v1/cluster/hold", "{}", &doc);
+    level = upgrade_take_level(doc);
     if (rc == CLI_OK) {
         upgrade_print(cli, level, true);
     }

@@ -4,13 +4,12 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/levels.h"
 #include "base/spec/spec.h"
 #include "base/split.h"
 #include "client/doctor/redact.h"
 
-#define FACTS_BYTES_MAX     (512u << 20)
-#define FACTS_HOLDS_LEVEL   8
-#define FACTS_SETTLES_LEVEL 9
+#define FACTS_BYTES_MAX (512u << 20)
 
 struct facts {
     struct cli *cli;
@@ -206,7 +205,7 @@ yyjson_doc *facts_collect(struct cli *cli, bool resources)
         facts_list(&f, f.source, "budgets", "status/budgets", NULL);
         facts_list(&f, f.source, "credit", "credit", NULL);
     }
-    if (f.level >= FACTS_SETTLES_LEVEL) {
+    if (f.level >= CMD_LEVEL_DOUBT) {
         facts_list(&f, f.source, "presumed", "status/presumed", NULL);
     }
     if (f.level >= FACTS_HOLDS_LEVEL) {

@@ -30,8 +30,6 @@ struct backup_stream {
     struct errmsg err;
 
     bool has_begun;
-    bool is_state_only; /* The cluster can still be rolled back, so the older format is used. */
-    struct snapshot_writer old_writer;
     struct backup_file_writer writer;
     struct buf out;
 };
@@ -48,8 +46,6 @@ static bool stream_write_state(struct backup_stream *s)
     if (!has_chunk) {
         fsm_snapshot_free(s->snapshot);
         s->snapshot = NULL;
-    } else if (s->is_state_only) {
-        snapshot_writer_chunk(&s->old_writer, buf_slice(&plain), &s->out);
     } else {
         backup_file_add_state(&s->writer, buf_slice(&plain), &s->out);
     }
@@ -71,9 +67,7 @@ static bool stream_write_rows(struct backup_stream *s, enum backup_frame type,
 /* Returns whether the file has ended. */
 static bool stream_write(struct backup_stream *s)
 {
-    if (!s->has_begun && s->is_state_only) {
-        snapshot_writer_begin(&s->old_writer, &s->out);
-    } else if (!s->has_begun) {
+    if (!s->has_begun) {
         backup_file_begin(&s->writer, &s->out);
     }
     s->has_begun = true;
@@ -82,8 +76,6 @@ static bool stream_write(struct backup_stream *s)
     } else if (stream_write_state(s) || stream_write_rows(s, BACKUP_FRAME_AUTHORED, &s->authored) ||
                stream_write_rows(s, BACKUP_FRAME_TELEMETRY, &s->telemetry)) {
         return false;
-    } else if (s->is_state_only) {
-        snapshot_writer_end(&s->old_writer, &s->out);
     } else {
         backup_file_end(&s->writer, &s->out);
     }
@@ -188,14 +180,13 @@ struct backup_stream *backup_stream_new(const struct backup_sources *from, bool 
 
     s->raft = from->raft;
     s->snapshot = fsm_snapshot_new(f);
-    s->is_state_only = fsm_level(f) < CMD_LEVEL_AUTHORED;
-    if (!s->is_state_only) {
+    if (fsm_level(f) >= LEVEL_SERVED) {
         s->reader = backup_reader_new(from->authored);
         s->dump = telemetry ? dump_new(from->replication) : NULL;
-    } else if (telemetry) {
+    } else {
         s->status = Q_EVERSION;
-        errmsg_set(&s->err, "records and spans can be saved only from feature level 7 on; leave "
-                            "them out, or finalize the upgrade");
+        errmsg_set(&s->err, "this version saves no backup below feature level 7; finish the "
+                            "upgrade, or ask a node of the previous version");
     }
     buf_init(&s->authored.bytes, BACKUP_FRAME_BYTES_MAX);
     buf_init(&s->telemetry.bytes, BACKUP_FRAME_BYTES_MAX);

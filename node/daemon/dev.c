@@ -122,12 +122,6 @@ static void dev_make_providers(struct dev *d)
     }
 }
 
-/* `quoratectl run` needs the right to delegate, which exists once a new node's level has risen. */
-static bool dev_has_child_keys(const struct dev *d)
-{
-    return fsm_level(consensus_fsm(d->node->consensus)) >= CMD_LEVEL_CHILD;
-}
-
 static void dev_make_key(struct dev *d)
 {
     struct consensus *k = d->node->consensus;
@@ -148,9 +142,7 @@ static void dev_make_key(struct dev *d)
     jsonw_init_obj(&w, &spec);
     jsonw_kstr(&w, "mac", hex);
     jsonw_kstr(&w, "team", DEV_TEAM);
-    if (dev_has_child_keys(d)) {
-        jsonw_kraw(&w, "can", SLICE("[\"delegate\"]"));
-    }
+    jsonw_kraw(&w, "can", SLICE("[\"delegate\"]")); /* For `quoratectl run`. */
     jsonw_obj_end(&w);
     ops[1].name = slice_str(d->key_id);
     ops[1].spec = buf_slice(&spec);
@@ -173,6 +165,7 @@ static void dev_on_answer(struct letter *l)
         return;
     }
     if (!d->ready || (!d->found && coming) ||
+        fsm_level(consensus_fsm(d->node->consensus)) < LEVEL_SERVED ||
         (fsm_level(consensus_fsm(d->node->consensus)) < CMD_LEVEL &&
          d->level_looks++ < DEV_LEVEL_LOOKS)) {
         timer_start(&d->timer, DEV_LOOK_MS);

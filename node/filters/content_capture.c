@@ -236,8 +236,7 @@ static void capture_end(void *state)
 
 static void capture_attach(struct req *r)
 {
-    const size_t limit = view_feature_level(r->view) >= ROW_LEVEL_LONG ? ROW_LONG_TEXT_BYTES_MAX
-                                                                       : ROW_TEXT_BYTES_MAX;
+    const size_t limit = ROW_LONG_TEXT_BYTES_MAX;
     struct capture *c = filter_attach(r, &content_capture_filter, sizeof *c);
 
     c->req = r;

@@ -443,7 +443,7 @@ uint64_t stored_items_keep_ms(const struct req *r)
 {
     const struct view_team *team;
 
-    if (r->worker->items == NULL || view_feature_level(r->view) < ITEM_STORE_LEVEL) {
+    if (r->worker->items == NULL) {
         return 0;
     }
     team = view_team_find(r->view, r->caller.key);

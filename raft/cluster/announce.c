@@ -21,6 +21,9 @@
 #include "raft/state/fsm_level.h"
 
 #define ANNOUNCE_MS 1000 /* Between repetitions. */
+/* Servers that start together have raised the level before the first warning is due. */
+#define ANNOUNCE_TOO_OLD_FIRST_MS 3000
+#define ANNOUNCE_TOO_OLD_MS       60000
 
 void announce_hold(struct consensus *c, uint32_t level)
 {
@@ -66,6 +69,32 @@ static void announce_late_hold(struct consensus *c)
         LOG_WARN("QUORATE_HOLD_LEVEL has no effect, because the cluster is past that feature level",
                  LOG_U64("hold", c->hold_level), LOG_U64("cluster_level", fsm_level(c->fsm)));
         c->hold_level = 0;
+    }
+}
+
+/* Says what keeps the cluster below the level at which this node serves. */
+static void announce_too_old(struct consensus *c, uint64_t now)
+{
+    const uint32_t hold = fsm_level_hold(c->fsm);
+
+    if (c->too_old_at_ms == 0) {
+        c->too_old_at_ms = now + ANNOUNCE_TOO_OLD_FIRST_MS;
+    }
+    if (now < c->too_old_at_ms) {
+        return;
+    }
+    c->too_old_at_ms = now + ANNOUNCE_TOO_OLD_MS;
+    for (const struct member *m = NULL; (m = fsm_member_next(c->fsm, m)) != NULL;) {
+        if (m->raft_id != c->id && m->level < LEVEL_SERVED) {
+            LOG_WARN("a member is too old for a rolling upgrade, so this node does not serve: "
+                     "start this version on every node, or go back and upgrade to 0.3.0 first",
+                     LOG_SLICE("member", m->name), LOG_U64("feature_level", m->level));
+        }
+    }
+    if (hold != 0 && hold < LEVEL_SERVED) {
+        LOG_WARN("the feature level is held below 7, so this node does not serve: run `quoratectl "
+                 "cluster finalize`, or go back to the previous version",
+                 LOG_U64("hold", hold));
     }
 }
 
@@ -142,6 +171,9 @@ void announce_sweep(struct consensus *c)
     if (now < c->announce_at_ms || c->departing || consensus_leader_id(c) == 0 ||
         !fsm_cluster(c->fsm, uuid, check)) {
         return;
+    }
+    if (fsm_level(c->fsm) < LEVEL_SERVED) {
+        announce_too_old(c, now);
     }
     announce_late_hold(c);
     sent = announce_submit_hold(c);

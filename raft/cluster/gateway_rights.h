@@ -4,11 +4,10 @@
 #ifndef RAFT_CLUSTER_GATEWAY_RIGHTS_H_
 #define RAFT_CLUSTER_GATEWAY_RIGHTS_H_
 
+#include "base/levels.h"
 #include "raft/cluster/consensus.h"
 #include "raft/link/wire.h"
 
-/* Below this feature level there may be older gateways, which submit admins' changes themselves. */
-#define GATEWAY_RIGHTS_LEVEL   9
 #define GATEWAY_RIGHTS_REFUSAL "a gateway may not make this change; send it to a server"
 
 bool gateway_rights_allow_frame(enum wire_type type, uint32_t level);

@@ -7,12 +7,12 @@
  *
  * Money needs no special care, because credit is usable only after the journal has it. */
 #include "base/heartbeat.h"
+#include "base/levels.h"
 #include "base/log.h"
 #include "base/metrics.h"
 #include "base/plant.h"
 #include "raft/cluster/consensus_i.h"
 
-#define STALL_LEVEL     8
 #define STALL_PROBE_MS  300
 #define STALL_GAP_MS    500  /* A longer gap between two sweeps was a pause of this process. */
 #define STALL_NOTICE_MS 5000 /* Peers dial, and are refused, at least every two seconds. */

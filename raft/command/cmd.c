@@ -10,6 +10,7 @@
 #include <msgpack.h>
 
 #include "base/check.h"
+#include "base/levels.h"
 #include "base/limits.h"
 #include "base/plant.h"
 #include "raft/command/calendar.h"
@@ -67,9 +68,8 @@ bool cmd_has_fixed_head(struct slice encoded)
            p[CMD_TYPE_AT] < 0x80 && p[CMD_STAMP_AT - 1] == 0xd3;
 }
 
-/* The first operation on MCP sessions, and its level (raft/state/mcp/mcp_sessions.h). */
-#define CMD_MCP_SESSION_OP    64
-#define CMD_LEVEL_MCP_SESSION 8
+/* The first operation on MCP sessions (raft/state/mcp/mcp_sessions.h). */
+#define CMD_MCP_SESSION_OP 64
 
 /* Somebody asked for it: that is one more field. */
 static void cmd_head_who(char *head, const struct cmd *c)
@@ -97,7 +97,7 @@ static void cmd_head_who(char *head, const struct cmd *c)
     }
     if (c->team.n > 0 || c->type == CMD_QUOTAS ||
         (c->type == CMD_TOKEN && c->token.role == TOKEN_ANALYST)) {
-        head[CMD_LEVEL_AT] = CMD_LEVEL_QUOTAS;
+        head[CMD_LEVEL_AT] = QUOTA_LEVEL;
     }
     if (c->type == CMD_CREDIT) {
         head[CMD_LEVEL_AT] = CMD_LEVEL_CREDIT;
@@ -107,7 +107,7 @@ static void cmd_head_who(char *head, const struct cmd *c)
     }
     if (c->type == CMD_MCP_LOGIN && c->mcp_login.n > 0 &&
         (uint8_t)c->mcp_login.p[0] >= CMD_MCP_SESSION_OP) {
-        head[CMD_LEVEL_AT] = CMD_LEVEL_MCP_SESSION;
+        head[CMD_LEVEL_AT] = MCP_SESSIONS_LEVEL;
     }
     if (c->type == CMD_CONDITION && c->condition.kind == KIND_PROVIDER) {
         head[CMD_LEVEL_AT] = CMD_LEVEL_MARGINS;

@@ -12,8 +12,9 @@
  * Levels. The version of a command is the feature level that it needs: a program knows everything
  * up to its CMD_LEVEL, and what is above is Q_EVERSION. The cluster has a level too, in the state
  * (CMD_GATE raises it once every member has said in CMD_MEMBER that it knows that much), and a
- * command above it does not get into the log. So a change of the format is: raise CMD_LEVEL, give
- * what is new that level in cmd_level_of(), and write the old form while fsm_level() is lower. */
+ * command above it does not get into the log. So a change of the format is: raise CMD_LEVEL in
+ * base/levels.h, give what is new that level in cmd_level_of(), and write the old form while
+ * fsm_level() is lower. */
 #ifndef RAFT_CMD_H_
 #define RAFT_CMD_H_
 
@@ -24,72 +25,12 @@
 #include "base/arena.h"
 #include "base/buf.h"
 #include "base/err.h"
+#include "base/levels.h"
 #include "base/money.h"
 #include "base/slice.h"
 #include "raft/command/ops.h"
 #include "raft/command/spec.h"
 #include "raft/command/sync.h"
-
-#define CMD_LEVEL 9
-/* What a level brought to commands that were there before, which replicas below it apply as ever:
- * 2: a budget's unit may change while nothing is spent in its window (ledger_budget_check); the
- * keys of a user are of the user's team (fsm_user_check); a soft budget may become a hard one while
- * something is spent of it (ledger_sync_report, ledger_event_mode); what was spent stays when a
- * budget gets another time zone or a longer window (ledger_every_change).
- * 3: how much of what was spent is a bound, and settling that (ledger_sync_report,
- * adjust_confirm).
- * 5: usage at rest keeps its keys, models and providers; the oldest users and tags go first
- * (usage_rest, usage_fold). */
-#define CMD_LEVEL_UNIT      2
-#define CMD_LEVEL_USER_TEAM 2
-#define CMD_LEVEL_MODE      2
-#define CMD_LEVEL_CARRY     2
-#define CMD_LEVEL_UNSURE    3
-#define CMD_LEVEL_DETAIL    5
-/* 5: providers of the dialects gemini and bedrock; 6: routes in routes, conditions, labels.
- * What the API takes of resources from a level on stands in their tables (`level`, base/spec). */
-/* PERMIT_MOVE, and what REGISTER answers for it (LEDGER_BELIEVED); below it shares of former lives
- * end a window after them. */
-#define CMD_LEVEL_MOVE 4
-/* RELEASE without journal_ok is a part: it closes the leases that it names, and no others. */
-#define CMD_LEVEL_PARTS 5
-/* Circuit breakers; below it each node judges for itself. */
-#define CMD_LEVEL_BREAKERS 2
-/* A command says whose wish it is, and each change has a record in the audit log; tokens. */
-#define CMD_LEVEL_AUDIT 4
-/* Budgets and limits with one of their own for every value. */
-#define CMD_LEVEL_EACH 5
-/* Tokens of operators and team admins; logins that were ended. */
-#define CMD_LEVEL_ROLES 6
-/* Nodes answer each other's questions that are in no log (consensus_call). */
-#define CMD_LEVEL_CALL 6
-/* Dataset rows and scores are written through the log (fsm_authored.h). */
-#define CMD_LEVEL_AUTHORED 7
-/* Quotas per team: CMD_QUOTAS and cmd.team. Also TOKEN_ANALYST. */
-#define CMD_LEVEL_QUOTAS QUOTA_LEVEL
-/* A person is one user under all their names; the items of responses have owners. */
-#define CMD_LEVEL_PERSON 7
-#define CMD_LEVEL_ITEMS  7
-/* Gateways; members that are replaced and forgotten automatically; their records are pruned. */
-#define CMD_LEVEL_GATEWAYS   7
-#define CMD_LEVEL_MASTER_KEY 7
-/* Events about other resources than budgets. */
-#define CMD_LEVEL_CONDITION 7
-#define CMD_LEVEL_CHILD     7 /* Child keys. */
-/* The gateway grants logins. */
-#define CMD_LEVEL_LOGIN 7
-/* A child key's refund goes to each window that paid (fsm_child_pay.c). */
-#define CMD_LEVEL_REFUNDS  8
-#define CMD_LEVEL_CREDIT   8 /* raft/state/credit.h */
-#define CMD_LEVEL_MARGINS  8 /* raft/state/fsm_condition.h */
-#define CMD_LEVEL_MONTH    8 /* raft/state/month.h */
-#define CMD_LEVEL_SET_TIME 8 /* raft/state/fsm_time.c */
-#define CMD_LEVEL_DOUBT    9 /* raft/state/credit_doubt.c and ledger_settle.c */
-/* Tokens of developers, and tokens that are named after an email address. */
-#define CMD_LEVEL_END_USER  9 /* A logout can name a user without an @. */
-#define CMD_LEVEL_DEVELOPER 8
-#define CMD_LEVEL_PRICES    8 /* raft/state/fsm_prices.h */
-#define CMD_LEVEL_SCIM      9 /* raft/state/fsm_scim.h, and TOKEN_SCIM. */
 
 enum cmd_type {
     CMD_NOOP = 1,      /* A barrier; it also moves ledger time. */
@@ -212,7 +153,7 @@ enum token_role {
     TOKEN_OPERATOR, /* This and the next ones from CMD_LEVEL_ROLES on. */
     TOKEN_TEAM,
     TOKEN_LOGOUT,  /* No token: the logins of that person which would expire by then have ended. */
-    TOKEN_ANALYST, /* As TOKEN_READ, without recorded content; from CMD_LEVEL_QUOTAS on. */
+    TOKEN_ANALYST, /* As TOKEN_READ, without recorded content; from QUOTA_LEVEL on. */
     TOKEN_DEVELOPER, /* Of one team; from CMD_LEVEL_DEVELOPER on. */
     TOKEN_SCIM,      /* It can only provision users. */
     TOKEN_ROLE_N_
@@ -273,7 +214,7 @@ struct cmd {
     uint32_t origin_inc;
     uint64_t reqno;
     struct slice who; /* Asked for it: the name of an admin token. "": the cluster itself. */
-    /* The team whose admin or key asked for it, from CMD_LEVEL_QUOTAS on; otherwise "". */
+    /* The team whose admin or key asked for it, from QUOTA_LEVEL on; otherwise "". */
     struct slice team;
     union {
         struct {

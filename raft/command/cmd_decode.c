@@ -614,7 +614,7 @@ int cmd_decode(struct slice bytes, struct arena *arena, struct cmd *ret, struct 
     if (has_who) {
         ret->who = cmd_text(&c, NAME_BYTES_MAX);
     }
-    has_team = fields > 9 && level >= CMD_LEVEL_QUOTAS;
+    has_team = fields > 9 && level >= QUOTA_LEVEL;
     ret->team = has_team ? cmd_text(&c, NAME_BYTES_MAX) : SLICE("");
     cmd_rest(&c, fields, has_team ? 10 : has_who ? 9 : 8);
     if (c.bad || c.n > 0) {

@@ -7,6 +7,7 @@
 #include <stdint.h>
 
 #include "base/arena.h"
+#include "base/levels.h"
 #include "base/money.h"
 #include "base/slice.h"
 #include "base/tz.h"
@@ -46,9 +47,7 @@ enum usage_dim {
     USAGE_PAYERS,
     USAGE_DIMS
 };
-#define USAGE_PAYERS_LEVEL   9
 #define USAGE_DIMS_BASIC     USAGE_TIER
-#define USAGE_DETAIL_LEVEL   7
 #define USAGE_DETAIL_FIELDS  5 /* The tier, the day and the last three sums. */
 #define USAGE_TIER_BYTES_MAX 8
 #define USAGE_ULTRAFAST      "ultra" /* The tier's full name is too long for the stored formats. */

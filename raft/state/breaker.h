@@ -17,6 +17,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "base/levels.h"
 #include "base/limits.h"
 #include "base/slice.h"
 #include "raft/command/ops.h"
@@ -24,9 +25,7 @@
 #define BREAKERS_MAX         4096 /* Open at once; more are not agreed on: nodes judge alone. */
 #define BREAKER_BACKOFF_MS   1000 /* Doubles with each trip in a row, up to: */
 #define BREAKER_BACKOFF_MAX  60000
-#define BREAKER_URGENT_MS    4000  /* The longest back-off before an urgent probe, */
-#define BREAKER_URGENT_LEVEL 6     /* from this feature level on. */
-#define BREAKER_EVENTS_LEVEL 8     /* Breakers emit events, and end with their provider. */
+#define BREAKER_URGENT_MS    4000  /* The longest back-off before an urgent probe. */
 #define BREAKER_PROBE_MS     30000 /* A token's life: a first byte may take long. */
 #define BREAKER_GOOD_PROBES  2
 #define BREAKER_RAMP_MS      6000 /* 5, 25 and 50 percent of the requests, 2 s each. */

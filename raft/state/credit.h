@@ -10,14 +10,12 @@
 #ifndef RAFT_CREDIT_H_
 #define RAFT_CREDIT_H_
 
+#include "base/levels.h"
 #include "raft/state/fsm.h"
 
 #define CREDIT_ENTRIES_MAX 500 /* In one command. */
-#define CREDIT_LEVEL_SHOP  9   /* Chargebacks, dated entries and CREDIT_OP_REFUSED. */
 #define CREDIT_LOSS_REASON "Use that a failed node reported too late to be charged"
 #define CREDIT_AMOUNT_MAX  ((i128)PUSD_PER_USD * 1000000000)
-
-#define CREDIT_LEVEL_SIZED 9 /* From here on, CREDIT_OP_OPEN says how much to grant. */
 
 /* --- reading --- */
 

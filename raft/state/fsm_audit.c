@@ -190,7 +190,7 @@ void fsm_note_end(struct fsm *f, struct fsm_note *n)
 {
     jsonw_obj_end(&n->w);
     ASSERT(!n->text.full);
-    if (f->s.level >= CMD_LEVEL_QUOTAS) {
+    if (f->s.level >= QUOTA_LEVEL) {
         if (fsm_quota_get(f, FSM_T_QUOTA, &note_first_key) == 0) {
             fsm_quota_set(f, FSM_T_QUOTA, &note_first_key, f->s.audit_next);
         }

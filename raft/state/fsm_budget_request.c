@@ -2,10 +2,9 @@
  * approval raises the limit and closes the request in one command, so it takes effect exactly once,
  * however many admins approve it at the same time. */
 #include "base/check.h"
+#include "base/levels.h"
 #include "raft/state/budget_request.h"
 #include "raft/state/ledger.h"
-
-#define REQUEST_DROP_LEVEL 8
 
 const struct table *fsm_budget_requests(const struct fsm *f)
 {

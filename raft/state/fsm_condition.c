@@ -6,9 +6,8 @@
 #include "base/check.h"
 #include "base/crypto.h"
 #include "base/jsonw.h"
+#include "base/levels.h"
 #include "raft/state/fsm_time.h"
-
-#define CONDITION_RESOLVE_LEVEL 8
 
 struct condition_key {
     char bytes[1 + NAME_BYTES_MAX + 1 + CMD_CONDITION_KEY_BYTES_MAX];

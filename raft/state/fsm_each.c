@@ -16,12 +16,12 @@
 
 #include "base/check.h"
 #include "base/crypto.h"
+#include "base/levels.h"
 #include "base/strmap.h"
 #include "raft/state/credit_i.h"
 #include "raft/state/fsm_quota.h"
 #include "raft/state/ledger.h"
 
-#define EACH_LEVEL_MIXED  8 /* One command may delete a key and change the parent of its child. */
 #define EACH_DIGEST_BYTES 16
 
 /* `each` and `of` of a spec that is in the state. */

@@ -116,7 +116,7 @@ struct slice fsm_each_team_of(const struct fsm *f, struct slice team)
     if (team.n == 0 && f->s.level >= QUOTA_EACH_LEVEL) {
         return SLICE("(none)"); /* No team can have this name. */
     }
-    return f->s.level >= CMD_LEVEL_QUOTAS ? team : SLICE("");
+    return f->s.level >= QUOTA_LEVEL ? team : SLICE("");
 }
 
 /* Values are bounded even where quotas only warn, but never more tightly than by default. */

@@ -6,6 +6,7 @@
 #ifndef RAFT_STATE_FSM_PRICES_H_
 #define RAFT_STATE_FSM_PRICES_H_
 
+#include "base/levels.h"
 #include "raft/state/fsm.h"
 
 #define FSM_PRICES_KEY_BYTES_MAX   512
@@ -13,8 +14,7 @@
 
 /* This record exists from the moment that a cluster leaves the level, until the leader has compared
  * the prices of that level's release with its own. */
-#define FSM_PRICES_UPGRADED       "upgraded"
-#define FSM_PRICES_UPGRADED_LEVEL 7
+#define FSM_PRICES_UPGRADED "upgraded"
 
 enum fsm_prices_op {
     FSM_PRICES_EXPECT = 1, /* Fails the command unless fsm_prices_stamp() is `number`. */

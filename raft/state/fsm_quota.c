@@ -4,7 +4,7 @@
  *   'i' quota, team, changed, name    -> whether it is a running job
  *   'j' name                          -> (a running job)
  *
- * FSM_T_QUOTA is stored, from CMD_LEVEL_QUOTAS on. The first byte of a key says whose it is:
+ * FSM_T_QUOTA is stored, from QUOTA_LEVEL on. The first byte of a key says whose it is:
  *
  *   'm'                               -> whether quotas are enforced
  *   'e', 'o'                          fsm_each_team.c
@@ -109,7 +109,7 @@ bool fsm_quota_enforced(const struct fsm *f)
 {
     uint64_t mode = fsm_quota_get(f, FSM_T_QUOTA, &quota_mode_key);
 
-    return mode == QUOTA_UNDECIDED ? f->s.level >= CMD_LEVEL_QUOTAS && f->s.revision == 0
+    return mode == QUOTA_UNDECIDED ? f->s.level >= QUOTA_LEVEL && f->s.revision == 0
                                    : mode == QUOTA_ENFORCE;
 }
 
@@ -124,7 +124,7 @@ void fsm_quota_apply(struct fsm *f, const struct cmd *c)
 {
     struct fsm_note note;
 
-    if (f->s.level < CMD_LEVEL_QUOTAS || c->quotas.enforce == fsm_quota_enforced(f)) {
+    if (f->s.level < QUOTA_LEVEL || c->quotas.enforce == fsm_quota_enforced(f)) {
         return;
     }
     fsm_quota_set(f, FSM_T_QUOTA, &quota_mode_key, c->quotas.enforce ? QUOTA_ENFORCE : QUOTA_WARN);

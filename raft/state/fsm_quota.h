@@ -1,7 +1,7 @@
 /* Quotas per team (base/spec/quotas.def): what a team uses, and whether a change fits.
  *
  * Use is counted at every feature level. Quotas are enforced in a cluster that was at
- * CMD_LEVEL_QUOTAS when its first resource was written, and in any other after CMD_QUOTAS.
+ * QUOTA_LEVEL when its first resource was written, and in any other after CMD_QUOTAS.
  * Thread: raft. */
 #ifndef RAFT_FSM_QUOTA_H_
 #define RAFT_FSM_QUOTA_H_

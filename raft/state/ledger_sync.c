@@ -1,5 +1,6 @@
 /* SYNC at apply: reports and returns are merged by max(), grants are clipped. */
 #include "base/check.h"
+#include "base/levels.h"
 #include "base/plant.h"
 #include "raft/state/child/child.h"
 #include "raft/state/ledger.h"
@@ -151,7 +152,6 @@ void ledger_sync(struct fsm *f, const struct cmd_sync *s)
  * after tau and 95 % after three; posts that come every dt read up to dt / tau too high (0.3 % at
  * one a second); n random requests within 2 tau scatter it by about 1 / sqrt(n) of itself. */
 
-#define TREND_LEVEL  8
 #define TREND_MS_MAX 86400000ll
 
 /* Counts are small next to what is lost by rounding down, pico-dollars are not. */

@@ -8,6 +8,7 @@
 #ifndef RAFT_STATE_MONTH_MONTH_H_
 #define RAFT_STATE_MONTH_MONTH_H_
 
+#include "base/levels.h"
 #include "raft/state/fsm.h"
 
 #define MONTH_KEPT            84   /* Months before the present one. */
@@ -16,8 +17,6 @@
 #define MONTH_CORRECTIONS_MAX 4096
 #define MONTH_ID_BYTES_MAX    128
 #define MONTH_NOTE_BYTES_MAX  200
-#define MONTH_LEVEL_INVOICES  9 /* Categories, currencies and additional invoices. */
-#define MONTH_LEVEL_DETAILS   9 /* Unpriced requests, and the issuer. */
 #define MONTH_RATE_DECIMALS   9
 #define MONTH_TEXT_BYTES      16
 #define PUSD_PER_CENT         (PUSD_PER_USD / 100)

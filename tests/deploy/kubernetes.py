@@ -172,7 +172,7 @@ def check_variants() -> None:
     helm_install("production", *production)
     helm_install("quorate-eu", "--values", EXAMPLES / "multi-region.yaml", "--set", "region=eu,servers.advertise={127.0.1.1}")
     helm_install("edge", "--set", "servers.replicas=0,cluster.join={127.0.1.1:8082},gateways.autoscaling.enabled=false")
-    helm_install("csi", "--set", "peerTLS.source=cert-manager-csi,peerTLS.issuerRef.name=ca,gateways.enabled=false,holdLevel=6")
+    helm_install("csi", "--set", "peerTLS.source=cert-manager-csi,peerTLS.issuerRef.name=ca,gateways.enabled=false,holdLevel=8")
     check_options()
     # The API server accepts a pod template with misspelled fields unless it is asked to be strict.
     run(

@@ -26,7 +26,7 @@ class Deployment:
         self.work, self.secrets, self.pauses = work, work / "secrets", pauses
         self.network = Network()
         self.inventory = ["eu1", "us1", "ap1"]
-        self.package = ROOT / "build/released-54c7916330e9/quorate.deb"
+        self.package = ROOT / "build/released-latest/quorate.deb"
         self.hosts = {
             name: hosts.Host(name, f"127.{REGIONS.index(name[:2]) + 1}.0.{i + 1}", name[:2], work, cgroups)
             for i, name in enumerate([*NODES, *(f"{region}-lb" for region in REGIONS)])
@@ -170,11 +170,11 @@ def upgrade(d: Deployment) -> None:
     d.package = next((ROOT / "build/package").glob("quorate_*.deb"))
     d.play("upgrade.yml")
     d.expect_package()
-    d.expect_level(6, is_held=True)
+    d.expect_level(8, is_held=True)
 
 
 def roll_back(d: Deployment) -> None:
-    d.package = ROOT / "build/released-54c7916330e9/quorate.deb"
+    d.package = ROOT / "build/released-latest/quorate.deb"
     d.play("rollback.yml")
     d.expect_package()
 

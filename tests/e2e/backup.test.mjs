@@ -24,24 +24,11 @@ async function serve(t, handler) {
 }
 
 before(async () => {
-  c = await Cluster.start({ env: { QUORATE_HOLD_LEVEL: '6' } });
+  c = await Cluster.start();
   gold = await dataset(c);
   file = path.join(c.dir, 'saved');
 });
 after(() => c?.stop());
-
-test('a held cluster writes the older format, and says what that lacks', slow, async () => {
-  await gold.add('old');
-  assert.match(succeeded(await c.ctl('snapshot', 'save', file)), /holds NO dataset items/);
-  const { format, resources, authored } = await inspect(c, file);
-  assert.deepEqual([format, resources.datasets, authored.included], [2, 1, false]);
-  assert.match((await c.ctl('snapshot', 'save', file, '--telemetry')).err, /only from feature level 7/);
-  await assert.rejects(c.admin('POST', 'keys', { team: 'a', can: ['delete'] }), /: 400 .*can/);
-  await assert.rejects(schedule('early', { directory: c.dir }), /: 400 /);
-  await assert.rejects(c.admin('DELETE', 'backups/early'), /: 404 /);
-  succeeded(await c.finalize());
-  await c.until('the migration ends', async () => (await c.admin('GET', 'cluster')).data.authored.migrated);
-});
 
 test('a backup taken under writes restores everything that was acknowledged before it', slow, async () => {
   const written = [];
@@ -62,11 +49,11 @@ test('a backup taken under writes restores everything that was acknowledged befo
   while (!out && written.length < 500) await write();
   await saving;
   assert.doesNotMatch(succeeded(out), /LACK|NO |not included/);
-  const items = (await inspect(c, file)).authored.rows - 2; // The other rows are the score and the item "old".
+  const items = (await inspect(c, file)).authored.rows - 1; // The other row is the score.
   assert.ok(items >= acknowledged);
 
   await restore(c, file);
-  assert.deepEqual(await gold.ids(), [...written.slice(0, items), 'old']);
+  assert.deepEqual(await gold.ids(), written.slice(0, items));
   assert.deepEqual((await c.admin('GET', 'requests?kind=score&team=a')).items.map((s) => s.id), ['score']);
   assert.equal(await records(), 5);
   await c.until('every node is a voter with its copies', async () => {

@@ -24,7 +24,7 @@ test('a new cluster is at the current level from its first change', async (t) =>
 });
 
 test('a hold outlasts the variable that set it, and one command ends it', async (t) => {
-  const c = await Cluster.start({ nodes: 1, env: { QUORATE_HOLD_LEVEL: '6' } });
+  const c = await Cluster.start({ nodes: 1, env: { QUORATE_HOLD_LEVEL: '7' } });
   t.after(() => c.stop());
   const [n] = c.nodes;
   const restart = async (env) => {
@@ -40,19 +40,22 @@ test('a hold outlasts the variable that set it, and one command ends it', async 
   await restart({});
   const { applied_index: before } = await c.admin('GET', 'cluster');
   await c.until('the leader has had time to raise the level', async () => (await c.admin('GET', 'cluster')).applied_index >= before + 2);
-  assert.deepEqual(levels(await c.admin('GET', 'cluster')), { level: 6, hold: 6 });
-  assert.match((await c.ctl('cluster', 'status')).out, new RegExp(`^feature level 6 of ${known}, held at 6 `, 'm'));
+  assert.deepEqual(levels(await c.admin('GET', 'cluster')), { level: 7, hold: 7 });
+  assert.match((await c.ctl('cluster', 'status')).out, new RegExp(`^feature level 7 of ${known}, held at 7 `, 'm'));
 
   assert.equal((await c.finalize()).out, `the cluster is at feature level ${known}, without a hold\n`);
   const last = (await c.admin('GET', 'audit')).changes.at(-1);
-  assert.deepEqual([last.what, last.before, last.after], ['finalize', { level: 6 }, { level: known }]);
-  await restart({ QUORATE_HOLD_LEVEL: '6' });
+  assert.deepEqual([last.what, last.before, last.after], ['finalize', { level: 7 }, { level: known }]);
+  await restart({ QUORATE_HOLD_LEVEL: '7' });
   assert.deepEqual(levels(await c.admin('GET', 'cluster')), { level: known, hold: null });
   await c.until('the node warns that the variable has no effect', async () => /QUORATE_HOLD_LEVEL has no effect/.test(c.log(n.name)));
 
   await c.kill(n, 'SIGINT');
-  n.env = { QUORATE_HOLD_LEVEL: 'yes' };
-  c.run(n);
-  assert.equal((await n.gone).code, 1);
-  assert.match(c.log(n.name), /QUORATE_HOLD_LEVEL: expected a feature level/);
+  for (const level of ['yes', '6']) {
+    const logged = c.log(n.name).length;
+    n.env = { QUORATE_HOLD_LEVEL: level };
+    c.run(n);
+    assert.equal((await n.gone).code, 1);
+    assert.match(c.log(n.name).slice(logged), /QUORATE_HOLD_LEVEL: expected a feature level from 7 to .* stop all nodes/);
+  }
 });

@@ -29,6 +29,8 @@ async function statuses(...tokens) {
 }
 const requestsOf = async (query) => Object.fromEntries((await cluster.admin('GET', `usage?by=user${query}`)).rows.map((row) => [row.user, row.requests]));
 
+const released = process.env.QUORATED_RELEASED; // A program of level 6, which keeps the names of a person apart.
+
 before(async () => {
   keys = await generateKeyPair('RS256');
   const served = { ...await exportJWK(keys.publicKey), kid: 'one', alg: 'RS256' };
@@ -36,7 +38,7 @@ before(async () => {
     : { issuer, authorization_endpoint: `${issuer}/authorize`, token_endpoint: `${issuer}/token`, jwks_uri: `${issuer}/keys` })));
   await new Promise((ok) => { server.listen(0, '127.0.0.1', ok); });
   issuer = `http://127.0.0.1:${server.address().port}`;
-  cluster = await Cluster.start({ nodes: 1, env: { QUORATE_HOLD_LEVEL: '6' }, more: `oidc: {issuer: "${issuer}", client_id: quorate, read_group: staff}` });
+  cluster = await Cluster.start({ nodes: 1, program: released, more: `oidc: {issuer: "${issuer}", client_id: quorate, read_group: staff}` });
   const requests = { unit: 'requests', window: { every: 'once' } };
   await cluster.apply(
     { kind: 'team', name: 'a', spec: {} },
@@ -47,18 +49,17 @@ before(async () => {
 });
 after(async () => { server.closeAllConnections(); server.close(); await cluster.stop(); });
 
-test('what was spent under earlier names is summed once the level has risen', async () => {
+test("what was spent under each of a person's names is summed", async () => {
   const [upper, lower, bare] = [verified('u1', 'Pat@Corp.example'), verified('u1', 'pat@corp.example'), { sub: 'u1' }];
   assert.deepEqual(await statuses(upper, upper, lower, bare), [200, 200, 200, 200]);
-  assert.equal(await whoami(upper), 'Pat@Corp.example');
-  await cluster.until('each name has its own account', async () => {
-    const spent = await Promise.all(['Pat@Corp.example', 'pat@corp.example', 'u1@127.0.0.1'].map(async (name) => Number((await cluster.admin('GET', `budgets/head%2F${name}/status`)).spent)));
-    return spent.join() === '2,1,1';
-  });
-  await cluster.kill(cluster.nodes[0], 'SIGINT'); // As in an upgrade.
-  cluster.run(cluster.nodes[0]);
-  await cluster.ready();
-  await cluster.until('the upgrade is finalized', () => cluster.admin('POST', 'cluster/finalize', {}));
+  if (released) {
+    await cluster.until('each name has its own account', async () => {
+      const spent = await Promise.all(['Pat@Corp.example', 'pat@corp.example', 'u1@127.0.0.1'].map(async (name) => Number((await cluster.admin('GET', `budgets/head%2F${name}/status`)).spent)));
+      return spent.join() === '2,1,1';
+    });
+    await cluster.upgradeStopped();
+    await cluster.ready();
+  }
   await cluster.until('names merge', async () => await whoami(verified('u0', 'Early@corp.example')) === 'early@corp.example');
 
   assert.deepEqual(await statuses(upper, lower, bare), [200, 429, 429]);

@@ -6,6 +6,7 @@ import net from 'node:net';
 import test, { after, before } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { Cluster } from './lib/cluster.mjs';
+import { unpack } from './lib/stored.mjs';
 
 const CHAT = '/v1/chat/completions';
 const held = []; // The provider's responses to Anthropic's format, which wait for the test.
@@ -237,13 +238,10 @@ test('an analyst sees figures but no recorded content', async () => {
 });
 
 test('an upgraded cluster only warns until quotas are turned on', async (t) => {
-  const c = await Cluster.start({ nodes: 1, env: { QUORATE_HOLD_LEVEL: '6' } });
+  const c = await Cluster.start({ nodes: 1, stored: unpack(t, 6).stored });
   t.after(() => c.stop());
   const user = (name) => c.apply({ kind: 'user', name, spec: { team: 'old' } });
-  await c.until('the cluster is at level 6', async () => (await c.admin('GET', 'cluster')).feature_level === 6);
   await team('old', undefined, {}, c);
-  assert.match((await c.ctl('quota', 'enforce')).err, /Finish the upgrade first/);
-  assert.equal((await c.finalize()).code, 0);
   await c.until('quotas can be set', () => c.admin('PATCH', 'teams/old', { quotas: { users: 1 } }));
   for (const name of ['u1', 'u2', 'u3']) await user(name);
   assert.equal(await metric('team_quota_warned_total', c), 2);

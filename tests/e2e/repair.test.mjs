@@ -10,7 +10,7 @@ const REGIONS = { n1: 'eu', n2: 'eu', n3: 'us', n4: 'ap', n5: 'eu' };
 const span = (id) => ({ resourceSpans: [{ scopeSpans: [{ spans: [{ traceId: id.padStart(32, '0'), spanId: id.padStart(16, '0'), name: 'step' }] }] }] });
 
 test('records keep two copies through region loss, replacement and removal', { timeout: 300000 }, async (t) => {
-  const c = await Cluster.start({ nodes: 4, region: (n) => REGIONS[n.name], more: 'records: {repair_delay: 1s}', env: { QUORATE_HOLD_LEVEL: '6' } });
+  const c = await Cluster.start({ nodes: 4, region: (n) => REGIONS[n.name], more: 'records: {repair_delay: 1s}' });
   t.after(() => c.stop());
   const [n1, n2, n3, n4] = c.nodes;
   const cluster = () => c.admin('GET', 'cluster', undefined, n3);
@@ -36,17 +36,12 @@ test('records keep two copies through region loss, replacement and removal', { t
     await settled();
   };
 
-  // Half of the records of the team `world` are from before the feature level that has repair.
   await c.apply({ kind: 'team', name: 'world', spec: {} });
   const { secret: world } = await c.key({ team: 'world' });
   await keyIsKnown(c, world);
-  for (let i = 0; i < 6; i++) await chat(c, c.nodes[i % 4], world, 'hello');
-  await stored('world', 6);
-  await assert.rejects(c.apply({ kind: 'team', name: 'home', spec: { residency: ['eu'] } }), /residency/);
-  assert.equal((await c.finalize()).code, 0);
   const keys = await teamsWithKeys(c, { home: { residency: ['e*'] }, asia: { residency: ['ap'] } });
   await settled();
-  for (let i = 0; i < 6; i++) await chat(c, c.nodes[i % 4], world, 'hello');
+  for (let i = 0; i < 12; i++) await chat(c, c.nodes[i % 4], world, 'hello');
   for (let i = 0; i < 12; i++) await chat(c, c.nodes[i % 4], keys.home, 'hello');
   await post(c, n3, keys.home, '/v1/traces', span('1'));
   await stored('world', 12);

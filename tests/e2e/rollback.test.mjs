@@ -8,7 +8,7 @@ import { binary, Cluster } from './lib/cluster.mjs';
 import { here } from './lib/here.mjs';
 import { provider } from './lib/provider.mjs';
 
-const previous = path.join(process.env.QUORATE_PREVIOUS ?? path.resolve(here, '../../build/released-latest/bin'), 'quorated');
+const previous = process.env.QUORATED_RELEASED ?? path.resolve(here, '../../build/released-latest/bin/quorated');
 const skip = fs.existsSync(previous) ? false : 'the previous release is not built: script/test --only rollback';
 
 test('an upgrade can be rolled back until it is finalized', { skip, timeout: 540000 }, async (t) => {
@@ -97,14 +97,12 @@ test('an upgrade can be rolled back until it is finalized', { skip, timeout: 540
     assert.equal((await c.ctl('audit', 'verify')).code, 0);
   }
 
-  // An upgraded node refuses the filters and sums of level 6, whose nodes must then say that it is missing.
   async function checkFilters() {
+    const filter = 'model=sim/echo&team=a&status=200';
     for (const n of c.nodes) {
-      const isNew = n.program === binary || old > 6, filter = `${isNew ? 'model' : 'model_asked'}=sim/echo&team=a&status=200`;
       const list = await c.admin('GET', `requests?${filter}`, undefined, n), sums = await c.admin('GET', `requests/sums?${filter}`, undefined, n);
       for (const [page, count] of [[list, list.items.length], [sums, sums.items[0]?.requests]]) {
-        if (isNew) assert.deepEqual([count, page.missing], [written.length, []], n.name);
-        else assert.deepEqual(page.missing, ['n1', 'n2']);
+        assert.deepEqual([count, page.missing], [written.length, []], n.name);
       }
     }
   }
@@ -161,7 +159,6 @@ test('an upgrade can be rolled back until it is finalized', { skip, timeout: 540
 test('gateway nodes of either version take changes at every stage of an upgrade', { skip, timeout: 240000 }, async (t) => {
   const c = await Cluster.start({ nodes: 1, program: previous });
   t.after(() => c.stop());
-  if ((await c.admin('GET', 'cluster')).feature_level_known < 7) return t.skip('that release has no gateway nodes');
   const [server, early, late] = [c.nodes[0], await c.addGateway('early'), await c.addGateway('late')];
   await c.ready();
   await c.admin('POST', 'cluster/hold', {}, early);

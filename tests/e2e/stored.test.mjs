@@ -1,8 +1,6 @@
 // What earlier versions stored opens whole: resources, money, keys, logins and usage (tests/fixtures/README.md).
 import assert from 'node:assert';
-import { execFileSync } from 'node:child_process';
 import fs from 'node:fs';
-import os from 'node:os';
 import path from 'node:path';
 import test from 'node:test';
 import { checkStatements } from '../fixtures/sample-statements.mjs';
@@ -19,6 +17,7 @@ import { refresh, refusal } from './lib/issuer.mjs';
 import { refreshingProvider } from './lib/refreshing-idp.mjs';
 import {
   ask, callAs, lookAt, lookAtDeparted, lookAtGateways, lookAtJoined, lookAtMcpLogins, lookAtRows, lookAtRunBudgets, lookAtTraces,
+  unpack,
 } from './lib/stored.mjs';
 
 const fixtures = path.resolve(here, '../fixtures');
@@ -39,16 +38,6 @@ const money = ({ items }) => items.map(({ name, unit, limit, spent, presumed }) 
 // Idle children of `each` leave the lists within seconds of the start; their money stays, under their names.
 const parents = ({ items }) => ({ items: items.filter((x) => !x.name.includes('/')) });
 const lasting = (all) => ({ ...all, budgets: parents(all.budgets), limits: parents(all.limits) });
-
-function unpack(t, format) {
-  const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-stored-'));
-  t.after(() => fs.rmSync(dir, { recursive: true, force: true }));
-  execFileSync('tar', ['-xzf', path.join(fixtures, `stored-${format}.tar.gz`), '-C', dir]);
-  const stored = path.join(dir, `stored-${format}`);
-  const said = JSON.parse(fs.readFileSync(path.join(stored, 'said.json'), 'utf8'));
-  fs.rmSync(path.join(stored, 'said.json'));
-  return { stored, said };
-}
 
 for (const format of formats) {
   test(`what format ${format} stored opens whole, and goes on`, { timeout: 120000 }, async (t) => {

@@ -39,7 +39,6 @@ static void fuzz_langfuse(struct slice body, const struct row *like)
     buf_init(&rows, 64u << 20);
     buf_init(&response, 64u << 20);
     spans_begin(&s, &rows, like);
-    s.takes_long = true;
     (void)export_rejected(body);
     (void)langfuse_read_events(&s, body, &response, &err);
     (void)langfuse_read_scores(&s, body, &id, &err);

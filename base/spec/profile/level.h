@@ -2,9 +2,8 @@
 #ifndef BASE_SPEC_PROFILE_LEVEL_H_
 #define BASE_SPEC_PROFILE_LEVEL_H_
 
+#include "base/levels.h"
 #include "base/slice.h"
-
-#define PROFILE_FIRST_LEVEL 7
 
 static inline int profile_level_of(struct slice name)
 {
@@ -18,7 +17,7 @@ static inline int profile_level_of(struct slice name)
             return 8;
         }
     }
-    return PROFILE_FIRST_LEVEL;
+    return PRICES_PROFILES_LEVEL;
 }
 
 #endif /* BASE_SPEC_PROFILE_LEVEL_H_ */

@@ -214,12 +214,30 @@ void call_result(struct call *c, const struct fsm_result *r)
 
 /* --- to the raft loop --- */
 
+/* Below LEVEL_SERVED, only the changes pass that let the level rise. A node that has no state yet
+ * does not know the level. */
+static bool call_needs_upgrade(const struct call *c)
+{
+    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
+    uint8_t uuid[16], check[32];
+
+    return fsm_level(f) < LEVEL_SERVED && fsm_cluster(f, uuid, check) &&
+           !slice_eq(c->method, SLICE("GET")) &&
+           (!slice_starts(c->path, SLICE("cluster/")) || slice_eq(c->path, SLICE("cluster/hold")));
+}
+
 static void call_on_turn(struct team_pace *p, bool late)
 {
     struct call *c = CONTAINER_OF(p, struct call, pace);
 
     if (late) {
         call_error(c, 503, "overloaded", TEAM_PACE_BUSY);
+    } else if (call_needs_upgrade(c)) {
+        call_error(c, 503, "not_ready",
+                   "The cluster is below feature level %d, where this version takes no changes. "
+                   "Start this version on every node, and run `quoratectl cluster finalize` if "
+                   "the level is held.",
+                   LEVEL_SERVED);
     } else {
         c->run(c);
     }
@@ -287,7 +305,7 @@ int call_submit(struct call *c, struct cmd *cmd, void (*done)(struct submit *s))
     if (fsm_level(consensus_fsm(k)) >= CMD_LEVEL_AUDIT) {
         cmd->who = c->who;
     }
-    if (fsm_level(consensus_fsm(k)) >= CMD_LEVEL_QUOTAS) {
+    if (fsm_level(consensus_fsm(k)) >= QUOTA_LEVEL) {
         cmd->team = c->within;
     }
     consensus_origin(k, &cmd->origin, &cmd->origin_inc);
@@ -323,7 +341,7 @@ void call_tell_unconfirmed(const struct call *c, struct jsonw *w)
 /* Who has just been given a secret uses it next, at any node. */
 static bool call_gives_key(const struct call *c)
 {
-    return c->key_text[0] != 0 && fsm_level(consensus_fsm(c->api->cfg.consensus)) >= CMD_LEVEL_CALL;
+    return c->key_text[0] != 0;
 }
 
 static void call_change_done(struct submit *s)

@@ -120,14 +120,7 @@ static void quotas_run_put(struct call *c)
 {
     struct cmd cmd = {.type = CMD_QUOTAS, .quotas = {slice_eq(c->wanted, SLICE("true"))}};
 
-    if (fsm_level(consensus_fsm(c->api->cfg.consensus)) < CMD_LEVEL_QUOTAS) {
-        if (!call_awaits_level(c, quotas_run_put)) {
-            call_error(c, 409, "conflict",
-                       "Quotas only warn until the cluster is at feature level %d. Finish the "
-                       "upgrade first.",
-                       CMD_LEVEL_QUOTAS);
-        }
-    } else if (call_submit(c, &cmd, quotas_done) != 0) {
+    if (call_submit(c, &cmd, quotas_done) != 0) {
         call_too_large(c);
     }
 }

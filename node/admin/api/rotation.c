@@ -257,15 +257,7 @@ static void rotation_run(struct call *c)
     if (rv == Q_EAGAIN && rotation_awaits_kms(c->rotation)) {
         return;
     }
-    if (c->rotation->rotates && fsm_level(rotation_state(c)) < CMD_LEVEL_MASTER_KEY) {
-        if (!call_awaits_level(c, rotation_run)) {
-            call_error(
-                c, 409, "conflict",
-                "Rotating the master key needs feature level %d. Upgrade all nodes, then run "
-                "`quoratectl cluster finalize`.",
-                CMD_LEVEL_MASTER_KEY);
-        }
-    } else if (rv != 0) {
+    if (rv != 0) {
         call_error(c, 409, "conflict", "On %s, %s.", cfg->node_name, err.text);
     } else {
         master_key_survey_start(&c->rotation->survey, cfg->master_key, cfg->consensus, &c->arena);

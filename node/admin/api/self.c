@@ -402,11 +402,9 @@ static void self_ask_for_team(struct call *c)
         !fsm_get(f, KIND_BUDGET, name, &r) ||
         spec_parse(KIND_BUDGET, name, r.spec, &c->arena, &s, NULL) != 0) {
         call_error(c, 404, "not_found", "No budget of that name applies to you.");
-    } else if (fsm_level(f) >= SELF_SERVICE_LEVEL) {
+    } else {
         self_request_submit(c, (struct cmd_budget_request){.budget = name, .value = SLICE("")},
                             s.budget.unit);
-    } else if (!call_awaits_level(c, self_ask_for_team)) {
-        call_error(c, 409, "conflict", "Budget requests need all nodes to run this version.");
     }
 }
 

@@ -198,10 +198,7 @@ static uint32_t token_level(const struct token_edit *e)
                                        spec_check_name(KIND_TEAM, e->name, &err) != 0)) {
         return CMD_LEVEL_DEVELOPER;
     }
-    if (e->role == TOKEN_ANALYST) {
-        return CMD_LEVEL_QUOTAS;
-    }
-    return e->role > TOKEN_READ ? CMD_LEVEL_ROLES : CMD_LEVEL_AUDIT;
+    return LEVEL_SERVED;
 }
 
 static void token_run(struct call *c)

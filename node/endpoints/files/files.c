@@ -21,8 +21,6 @@
 #define LOOKUP_POLL_MS 20
 #define LOOKUP_WAIT_MS 500
 
-#define MESSAGE_BATCHES_LEVEL 7 /* Older nodes cannot bill them. */
-
 #define SETTLE_WAIT_MS 15000 /* A finished job is billed within this time. */
 
 static const struct files_kind {
@@ -171,18 +169,6 @@ static enum step_result files_count(struct files_call *k, struct slice boundary)
 }
 
 /* A message batch has its requests in the body, not in an uploaded file. */
-static enum step_result files_parse_message_batch(struct files_call *k)
-{
-    struct req *r = k->call->req;
-
-    if (view_feature_level(r->view) < MESSAGE_BATCHES_LEVEL) {
-        return req_fail(r, 503, "overloaded",
-                        "Message batches are unavailable until all nodes of the cluster have been "
-                        "upgraded.");
-    }
-    return files_count(k, SLICE(""));
-}
-
 static enum step_result files_parse(struct call *call)
 {
     struct req *r = call->req;
@@ -194,7 +180,7 @@ static enum step_result files_parse(struct call *call)
     call->forwards_type = boundary.n > 0;
     passthrough_set_facts(call, files_kinds[k->kind].name);
     if (k->anthropic) {
-        return k->starts == JOB_BATCH ? files_parse_message_batch(k) : STEP_NEXT;
+        return k->starts == JOB_BATCH ? files_count(k, SLICE("")) : STEP_NEXT;
     }
     if (files_is_upload(k)) {
         return files_count(k, boundary);

@@ -4,13 +4,12 @@
 #include "base/check.h"
 #include "base/http/form.h"
 #include "base/http/sse.h"
+#include "base/levels.h"
 #include "node/endpoints/jobs/batch.h"
 #include "node/endpoints/jobs/bill.h"
 #include "node/gov/view/view_output.h"
 #include "node/pipeline/request/customer.h"
 #include "node/pricing/tariff.h"
-
-#define TRACKER_WINDOW_LEVEL 9
 
 struct tracker {
     struct attempt *attempt;

@@ -126,7 +126,6 @@ yyjson_val *intake_json(struct intake *in)
 void intake_spans_begin(struct intake *in, struct spans *s)
 {
     spans_begin(s, &in->ingest->write.rows, &in->like);
-    s->takes_long = view_feature_level(in->job.view) >= ROW_LEVEL_LONG;
     s->takes_previews = view_feature_level(in->job.view) >= PREVIEW_LEVEL;
     s->hash_prompt =
         view_feature_level(in->job.view) >= PROMPT_HASH_LEVEL ? span_prompt_hash : NULL;

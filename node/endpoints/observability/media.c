@@ -177,10 +177,6 @@ static enum step_result langfuse_media_new(struct sdk_request *t)
     yyjson_doc *doc;
     struct buf out;
 
-    if (view_feature_level(t->req->view) < ROW_LEVEL_LONG) {
-        return req_fail(t->req, 503, "overloaded",
-                        "Media can be stored once the cluster's upgrade is finalized.");
-    }
     if (!sdk_json(t, &doc)) {
         return STEP_REFUSED;
     }
@@ -222,7 +218,7 @@ static enum step_result langfuse_media_upload(struct sdk_request *t)
     struct media_use *use;
     struct intake *in;
 
-    if (view_feature_level(t->req->view) < ROW_LEVEL_LONG || signed_url_key(t->req).n == 0) {
+    if (signed_url_key(t->req).n == 0) {
         return req_fail(t->req, 400, "invalid_request",
                         "Upload to the URL that POST /api/public/media returns, within an hour.");
     }

@@ -10,12 +10,12 @@
 #include <stdint.h>
 
 #include "base/buf.h"
+#include "base/levels.h"
 
 #define PLACEMENT_KEEP_MS     3600000 /* The longest usual lifetime of a prompt cache. */
 #define PLACEMENT_BRANCHES    8       /* A prefix with so many continuations is common. */
 #define PLACEMENT_LOAD_MS_MAX 300000
 #define PLACEMENT_NEWS_MAX    2048
-#define PLACEMENT_LEVEL       8
 #define ASK_PLACEMENTS        72 /* consensus_call.what; the body is from placements_take_news(). */
 
 struct placement {

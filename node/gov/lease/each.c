@@ -168,7 +168,7 @@ static void each_deliver_ask(struct letter *l)
         each_answer(e, Q_EQUOTA);
         return;
     }
-    c.team = fsm_level(f) >= CMD_LEVEL_QUOTAS ? slice_str(e->team) : SLICE("");
+    c.team = fsm_level(f) >= QUOTA_LEVEL ? slice_str(e->team) : SLICE("");
     c.each.kind = e->kind;
     c.each.name = slice_str(e->name);
     c.each.value = slice_str(e->value);

@@ -5,11 +5,11 @@
 #include "node/gov/lease/survey.h"
 
 #include "base/check.h"
+#include "base/levels.h"
 #include "base/mem.h"
 #include "node/gov/lease/manager.h"
 #include "raft/state/child/child_tree.h"
 
-#define SURVEY_LEVEL   7 /* Older nodes would not reply. */
 #define SURVEY_PEAK_MS 60000
 #define SURVEY_FIGURES 4
 #define SURVEY_BYTES   (8 * (1 + 2 * SURVEY_IDS_MAX))

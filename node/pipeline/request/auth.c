@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/crypto.h"
+#include "base/levels.h"
 #include "base/limits.h"
 #include "base/mem.h"
 #include "base/metrics.h"
@@ -362,6 +363,9 @@ static enum step_result req_auth(struct req *r)
     }
     if (stale != READINESS_READY) {
         return req_refuse_stale(r, stale);
+    }
+    if (view_feature_level(view) < LEVEL_SERVED) {
+        return req_refuse_stale(r, READINESS_UPGRADING);
     }
     if (auth_jwt_is_waiting(r)) {
         return STEP_WAIT;

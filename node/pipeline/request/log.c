@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/json.h"
+#include "base/levels.h"
 #include "base/log.h"
 #include "base/memory_budget.h"
 #include "node/gov/child_refusal.h"
@@ -18,8 +19,6 @@
 #include "node/pipeline/request/record_policy.h"
 #include "node/telemetry/formats/export.h"
 #include "node/telemetry/store/row_body.h"
-
-#define CHILD_BUDGET_LEVEL 8
 
 #define META_BYTES (16u << 10)
 #define LATE_BYTES \
@@ -79,16 +78,14 @@ static size_t row_output_bytes(const struct req_output *o)
  * is left for row_add_with_body(), which saves joining a long one. */
 static bool row_content(const struct req *r, struct row *row)
 {
-    const bool is_long = view_feature_level(r->view) >= ROW_LEVEL_LONG;
     const struct chunkq *body = &r->body.data;
-    const size_t n =
-        is_long || body->n_bytes <= ROW_TEXT_BYTES_MAX ? body->n_bytes : ROW_TEXT_BYTES_MAX + 1;
+    const size_t n = body->n_bytes;
     struct record_policy policy;
 
     record_policy_find(r, r->arena, &policy);
     row_set_output(row, &r->log.output, &policy.withhold, r->arena);
-    row->flags |= is_long ? ROW_LONG : 0;
-    if (is_long && n > ROW_TEXT_BYTES_MAX && n <= ROW_LONG_TEXT_BYTES_MAX) {
+    row->flags |= ROW_LONG;
+    if (n > ROW_TEXT_BYTES_MAX && n <= ROW_LONG_TEXT_BYTES_MAX) {
         return true;
     }
     row->input = row_join(body, n, r->arena);
@@ -186,7 +183,6 @@ static bool row_needs_job(const struct req *r)
     const size_t input = r->body.data.n_bytes, output = row_output_bytes(&r->log.output);
 
     return (input > ROW_LONG_TEXT_BYTES_MAX || output > THRESHOLD_PARSE_BYTES) &&
-           view_feature_level(r->view) >= ROW_LEVEL_LONG &&
            r->worker->late_bytes + input + output <= LATE_BYTES / 2;
 }
 

@@ -1,6 +1,7 @@
 #include "node/pipeline/request/readiness.h"
 
 #include "base/json.h"
+#include "base/levels.h"
 #include "node/pipeline/request/worker.h"
 
 static const struct {
@@ -11,6 +12,10 @@ static const struct {
     [READINESS_JOINING] = {"joining", "This node has not joined its cluster yet."},
     [READINESS_DISK_LOW] = {"disk low", "The disk of this node is nearly full."},
     [READINESS_DISK_STALLED] = {"disk stalled", "The disk of this node is stalled."},
+    [READINESS_UPGRADING] = {"upgrading",
+                             "The cluster is below feature level 7, where this version does not "
+                             "serve. Start this version on every node, and run 'quoratectl "
+                             "cluster finalize' if the level is held."},
     [READINESS_NO_LEADER] = {"no leader", "This node has no contact with a leader."},
     [READINESS_COPYING] = {"copying", "This node is still copying data from the other servers."},
     [READINESS_WAITING] = {"waiting", "The cluster cannot lose another server yet. Run "
@@ -63,6 +68,9 @@ enum readiness readiness_of(const struct req_worker *w, struct slice query)
     }
     if (!gov_ready(w->gov)) {
         return READINESS_JOINING;
+    }
+    if (gov_view(w->gov) != NULL && view_feature_level(gov_view(w->gov)) < LEVEL_SERVED) {
+        return READINESS_UPGRADING;
     }
     if (atomic_load(w->disk_low)) {
         return READINESS_DISK_LOW;

@@ -18,6 +18,7 @@ enum readiness {
     READINESS_JOINING,
     READINESS_DISK_LOW,
     READINESS_DISK_STALLED,
+    READINESS_UPGRADING, /* The cluster is below LEVEL_SERVED. */
     /* Only for a probe that asks for a quorum. */
     READINESS_NO_LEADER,
     READINESS_COPYING,

@@ -5,6 +5,7 @@
 #include "node/pipeline/request/signed_url.h"
 
 #include "base/crypto.h"
+#include "base/levels.h"
 #include "base/percent.h"
 #include "node/gov/view/view_logouts.h"
 #include "node/gov/view/view_personal.h"
@@ -13,7 +14,6 @@
 #define SIGNED_PARAM     "&signature="
 #define SIGNED_SIGNER    "&signer="
 #define SIGNED_MAC_CHARS (2 * SHA256_BYTES)
-#define SIGNED_TIE_LEVEL 9 /* Older nodes sign and verify without the secret. */
 
 static int64_t signed_url_logout_ms(const struct req *r, struct slice name)
 {

@@ -6,7 +6,6 @@
 #include "base/buf.h"
 #include "base/net/mailbox.h"
 
-#define ITEM_STORE_LEVEL     7
 #define ITEM_VALUE_BYTES_MAX (16u << 20)
 
 struct consensus;

@@ -2,11 +2,11 @@
  * no room, the last change, rows and bytes, and from feature level 8 on the room in bytes. */
 #include <stdatomic.h>
 
+#include "base/levels.h"
 #include "node/telemetry/authored/authored_i.h"
 
-#define MEMBERS_SILENT_MS  5000
-#define MEMBERS_NUMBERS    5
-#define MEMBERS_LEVEL_ROOM 8
+#define MEMBERS_SILENT_MS 5000
+#define MEMBERS_NUMBERS   5
 
 static struct authored_peer *members_find(struct authored *a, uint64_t raft_id)
 {

@@ -39,7 +39,6 @@ struct write_survey { /* What a batch contains. */
     uint64_t charged[2]; /* What the quotas still have to admit. */
     size_t n_authored, n_other;
     bool too_big, has_history;
-    bool needs_log; /* It has rows that a record store must not get, because older nodes read it. */
 };
 
 /* --- parts --- */
@@ -255,8 +254,6 @@ static struct write_survey write_survey(struct slice rows)
         s.team = r.team;
         s.too_big = s.too_big || !authored_row_fits(&r, bytes);
         s.has_history = s.has_history || write_is_history(&r);
-        s.needs_log = s.needs_log || ROW_IS_ANNOTATION(r.kind) || rowdb_is_removal(&r) ||
-                      (r.flags & ROW_LONG) != 0;
         if (!ROW_IS_PERMANENT(r.kind) || !slice_eq(r.code, SLICE(DATA_DELETED))) {
             s.bytes[ROW_IS_PERMANENT(r.kind)] += bytes.n;
         }
@@ -452,16 +449,12 @@ static void write_on_batch(struct letter *l)
     if (b->survey.has_history) {
         write_limit_history(b);
     }
-    if (!authored_is_active(a) && b->survey.needs_log) {
+    if (!authored_is_active(a)) {
         errmsg_set(b->err, "This needs feature level %d. Upgrade every node of the cluster.",
                    CMD_LEVEL_AUTHORED);
         b->status = Q_EVERSION;
         b->pending = 1;
         write_batch_step(b);
-    } else if (!authored_is_active(a)) {
-        struct records_ingest *k = b->k;
-        write_batch_free(b);
-        records_ingest(a->records, k);
     } else if (b->survey.too_big || authored_is_stalled(a) || write_has_room(a, &b->survey)) {
         write_batch_begin(b);
     } else {

@@ -249,7 +249,7 @@ int langfuse_read_events(struct spans *s, struct slice body, struct buf *respons
             spans_refuse(s, why);
         }
         events_write_outcome(why != NULL ? &bad : &w, json_slice(yyjson_obj_get(one, "id")), why,
-                             s->n_cut > n_cut ? spans_cut_text(s) : NULL);
+                             s->n_cut > n_cut ? SPAN_CUT : NULL);
     }
     jsonw_arr_end(&w);
     jsonw_arr_end(&bad);

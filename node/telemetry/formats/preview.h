@@ -4,10 +4,10 @@
 #ifndef NODE_TELEMETRY_FORMATS_PREVIEW_H_
 #define NODE_TELEMETRY_FORMATS_PREVIEW_H_
 
+#include "base/levels.h"
 #include "node/telemetry/store/row.h"
 
 #define PREVIEW_BYTES_MAX 160
-#define PREVIEW_LEVEL     8 /* The feature level from which rows have previews. */
 
 struct preview {
     char input[PREVIEW_BYTES_MAX], output[PREVIEW_BYTES_MAX];

@@ -108,11 +108,6 @@ void spans_note(struct spans *s, const char *why)
     }
 }
 
-const char *spans_cut_text(const struct spans *s)
-{
-    return s->takes_long ? SPAN_CUT : SPAN_CUT_SHORT;
-}
-
 /* Scores go through the Raft log, which takes no long rows. */
 void spans_put(struct spans *s, const struct row *r)
 {
@@ -129,13 +124,13 @@ void spans_put(struct spans *s, const struct row *r)
     if (s->takes_previews && r->kind <= ROW_TRACE) {
         preview_set(&own, &preview);
     }
-    if (s->takes_long && r->kind != ROW_SCORE && !ROW_IS_PERMANENT(r->kind) && row_is_long(&own)) {
+    if (r->kind != ROW_SCORE && !ROW_IS_PERMANENT(r->kind) && row_is_long(&own)) {
         own.flags |= ROW_LONG;
     }
     if (s->is_cut || row_is_long(&own)) {
         own.flags |= ROW_CUT;
         s->n_cut++;
-        spans_note(s, spans_cut_text(s));
+        spans_note(s, SPAN_CUT);
     }
     s->is_cut = false;
     row_add(s->rows, &own);

@@ -14,9 +14,6 @@
 #define SPAN_CUT                                                                               \
     "a span was shortened to 4 MiB each of input, output, metadata, events and links, and to " \
     "64 KiB of any other text"
-#define SPAN_CUT_SHORT                                                                             \
-    "a span was shortened to 64 KiB per text; longer ones are kept once the cluster's upgrade is " \
-    "finalized"
 
 struct span_attr {
     struct slice key;
@@ -54,7 +51,6 @@ struct spans {
     struct slice scope;
     /* The caller may set the fields from here to `protect_arg` after spans_begin(). */
     bool takes_previews; /* And the ids of span_ids.h: the cluster has PREVIEW_LEVEL. */
-    bool takes_long;     /* The cluster stores rows with ROW_LONG. */
     /* Sees every model call without a cost. Returns false if it has no price. */
     bool (*price)(void *arg, const struct row *r, const struct span_tokens *t,
                   struct span_price *ret);
@@ -89,7 +85,6 @@ void spans_add_event(struct spans *s, struct slice name, uint64_t time_ns);
 void spans_add_link(struct spans *s, struct slice trace, struct slice id);
 /* Sets the tokens, the estimated cost and the details of @r, until the next call. */
 void spans_set_details(struct spans *s, const struct span_details *d, struct row *r);
-const char *spans_cut_text(const struct spans *s);    /* Tells the sender what the limits are. */
 void spans_put(struct spans *s, const struct row *r); /* Adds a row, and notes any truncation. */
 void spans_refuse(struct spans *s, const char *why);  /* @why must be static. */
 void spans_note(struct spans *s, const char *why);    /* The same for a span that is kept. */

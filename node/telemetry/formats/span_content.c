@@ -181,7 +181,7 @@ void span_content_meta(struct spans *s, const struct span *span, struct row *r)
     }
     jsonw_obj_end(&w);
     r->meta = n > 0 ? buf_slice(&s->meta) : SLICE("");
-    r->flags |= s->takes_long ? messages_at << ROW_META_CONTENT_SHIFT : 0;
+    r->flags |= messages_at << ROW_META_CONTENT_SHIFT;
 }
 
 void span_content_mark(struct row *r)

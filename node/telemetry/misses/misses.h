@@ -4,11 +4,11 @@
 #ifndef NODE_TELEMETRY_MISSES_MISSES_H_
 #define NODE_TELEMETRY_MISSES_MISSES_H_
 
+#include "base/levels.h"
 #include "node/telemetry/misses/turn.h"
 #include "node/telemetry/store/records.h"
 
-#define MISSES_LEVEL 8
-#define MISSES_CALL  80 /* As consensus_call.what. */
+#define MISSES_CALL 80 /* As consensus_call.what. */
 
 struct consensus;
 struct consensus_called;

@@ -5,9 +5,9 @@
 #ifndef NODE_TELEMETRY_MODEL_JOINED_H_
 #define NODE_TELEMETRY_MODEL_JOINED_H_
 
+#include "base/levels.h"
 #include "node/telemetry/model/statement.h"
 
-#define JOINED_LEVEL          8 /* The feature level from which they are written. */
 #define JOINED_SUMMARY        (ROW_JOINED + ROW_TRACE)
 #define JOINED_OF_TRACE_BYTES 8192
 /* The bits of row.joined. */

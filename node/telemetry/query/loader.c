@@ -1,5 +1,4 @@
-/* Scores are in the authored store, and below feature level 7 nodes know only the queries of
- * cluster_query.h. Such rows are loaded page by page, and evaluated here. The values of
+/* Scores are in the authored store. They are loaded page by page, and evaluated here. The values of
  * scores come from memory instead, as a column that the nodes get too. */
 #include "base/check.h"
 #include "base/percent.h"
@@ -231,42 +230,4 @@ void loader_scores(struct query_run *r, uint64_t since_us, bool only_values, run
     }
     r->after_load = then;
     loader_begin(r, since_us, &r->score_rows, loader_on_scores);
-}
-
-/* A request without a trace is one of its own. */
-static void loader_on_trace(struct query_run *r)
-{
-    if (r->rows.n > 0) {
-        r->after_load(r);
-        return;
-    }
-    buf_clear(&r->loader.query);
-    buf_add_str(&r->loader.query, "content=1&id=");
-    percent_encode_all(&r->loader.query, r->statement.driver->values->text, PERCENT_LOWER);
-    loader_begin(r, 0, &r->rows, r->after_load);
-}
-
-void loader_records(struct query_run *r, run_step then)
-{
-    const struct statement *s = &r->statement;
-    const struct predicate *p = s->driver;
-    struct buf *query = &r->loader.query;
-
-    buf_clear(query);
-    buf_printf(query, "content=%d", s->with_content || (s->needs.tags & OPERAND_CONTENT) != 0);
-    if (p != NULL && p->operand.field->how == HOW_TRACE && p->n_values == 1 &&
-        p->values->text.n <= LOADER_TERM_BYTES) {
-        buf_add_str(query, "&trace=");
-        percent_encode_all(query, p->values->text, PERCENT_LOWER);
-        r->after_load = then;
-        loader_begin(r, 0, &r->rows, loader_on_trace);
-        return;
-    }
-    if (s->source == FROM_REQUESTS) {
-        buf_add_str(query, "&kind=request");
-        loader_add_terms(r, ~QUERY_BIT(trace));
-    }
-    loader_begin(
-        r, s->source != FROM_AUTHORED ? statement_first_arrival_us(s) + STATEMENT_EARLY_US : 0,
-        &r->rows, then);
 }

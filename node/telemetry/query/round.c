@@ -108,6 +108,9 @@ static void plan_on_raft(struct letter *l)
         census_begin(&r->census, r->by->replication, plan_on_census);
         r->census.spreads = true;
     } else {
+        r->status = Q_ENOQUORUM;
+        errmsg_set(&r->err, "Queries need feature level %d. Finish the upgrade.",
+                   RECORDS_LEVEL_SEGMENTS);
         plan_send(r);
     }
 }

@@ -183,12 +183,7 @@ static void run_complete(struct query_run *r)
     r->assembly = run_assembly(r, &r->collector);
     r->tags = r->statement.with_content ? ROW_TAGS_ALL : ~OPERAND_CONTENT;
     r->n_seeds = r->statement.with_content ? RUN_CONTENT_BATCH : RUN_SEEDS_MIN;
-    if (r->has_segments) {
-        run_complete_next(r);
-    } else {
-        assembly_run(&r->assembly, buf_slice(&r->rows));
-        run_finish(r);
-    }
+    run_complete_next(r);
 }
 
 static void run_on_collected(struct query_run *r)
@@ -243,7 +238,7 @@ static void run_collect_scores(struct query_run *r)
     const struct score_cell *cells = score_index_cells(&r->scores, &n);
     struct row score;
 
-    while (r->statement.needs.needs_trace && r->has_segments && r->n_completed < n &&
+    while (r->statement.needs.needs_trace && r->n_completed < n &&
            r->batch.n < SCAN_SEEDS_MAX / 8 && !run_is_over(r)) {
         score_index_row(&cells[r->n_completed++], &score);
         if (score.trace.n > 0 && statement_covers(&r->statement, score.at_us)) {
@@ -259,12 +254,6 @@ static void run_collect_scores(struct query_run *r)
     run_on_collected(r);
 }
 
-static void run_on_loaded(struct query_run *r)
-{
-    assembly_run(&r->assembly, buf_slice(&r->rows));
-    (r->statement.source == FROM_AUTHORED ? run_collect_scores : run_on_collected)(r);
-}
-
 static void run_on_scores(struct query_run *r)
 {
     const struct statement *s = &r->statement;
@@ -273,8 +262,6 @@ static void run_on_scores(struct query_run *r)
     r->assembly.scored = arena_zalloc(&r->arena, r->scores.cells.n / sizeof(struct score_cell) + 1);
     if (run_is_over(r)) {
         run_finish(r);
-    } else if (!r->has_segments && (s->source != FROM_AUTHORED || s->needs.needs_trace)) {
-        loader_records(r, run_on_loaded);
     } else if (s->source == FROM_AUTHORED) {
         run_collect_scores(r);
     } else if (s->source == FROM_REQUESTS || !r->has_joined_rows ||

@@ -131,7 +131,7 @@ struct query_run {
     bool can_improve; /* See struct result. */
     struct buf missing;
     struct slice lost;
-    /* Where the rows are. Without segments, `rows` has them all. */
+    /* Where the rows are. Without segments, the query fails. */
     bool has_segments, has_loose, has_joined_rows;
     struct census census;
     struct shard shards[MEMBERS_MAX + 1];
@@ -216,8 +216,7 @@ void joiner_end(struct query_run *r); /* A search of the archive that has failed
 /* Loads the scores that arrived since @since_us, or the rows of the query's source. With
  * @only_values, their ids and comments are not needed. */
 void loader_scores(struct query_run *r, uint64_t since_us, bool only_values, run_step then);
-void loader_make_column(struct query_run *r);            /* Call this right after the refresh. */
-void loader_records(struct query_run *r, run_step then); /* Into r->rows, without segments. */
+void loader_make_column(struct query_run *r); /* Call this right after the refresh. */
 
 /* --- batch.c --- */
 /* Reads the traces in r->batch with the fields in r->tags, assembles them, and empties r->batch. */

@@ -357,12 +357,17 @@ static bool link_write(struct records_placer *p, struct slice rows, struct recor
 {
     struct keeper_link *l = CONTAINER_OF(p, struct keeper_link, placer);
 
-    if (l->keeper != NULL && k != NULL) {
+    if (l->keeper == NULL && k == NULL) {
+        return false;
+    }
+    if (l->keeper == NULL) { /* Nothing would replicate the batch, so its sender must keep it. */
+        records_ingest_done(k, Q_ENOQUORUM);
+    } else if (k != NULL) {
         keeper_write(l->keeper, rows, k->is_derived, link_on_written, k);
-    } else if (l->keeper != NULL) {
+    } else {
         keeper_add(l->keeper, rows);
     }
-    return l->keeper != NULL;
+    return true;
 }
 
 static bool link_take(struct records_placer *p, struct buf *row, size_t at)

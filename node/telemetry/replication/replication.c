@@ -11,107 +11,6 @@
 
 #define REPLICATION_POLL_MS 200 /* No event says that a link has come up or gone down. */
 
-/* --- copies below feature level 7; the other nodes are tried in turn --- */
-
-struct replication_out {
-    struct letter letter;
-    struct replication *owner;
-    struct records_copy *copy;
-    struct consensus_call call;
-    uint64_t others[MEMBERS_MAX];
-    size_t n, at;
-};
-
-static void replication_next(struct replication_out *s);
-
-static void replication_done(struct replication_out *s, int status)
-{
-    records_copied(s->copy, status);
-    mem_free(s);
-}
-
-static void replication_on_reply(struct consensus_call *k, int status, struct slice answer)
-{
-    struct replication_out *s = CONTAINER_OF(k, struct replication_out, call);
-
-    (void)answer;
-    if (status == 0 || status == Q_ECANCELED) {
-        replication_done(s, status);
-    } else {
-        replication_next(s);
-    }
-}
-
-static void replication_next(struct replication_out *s)
-{
-    if (s->at == s->n) {
-        replication_done(s, Q_ENOQUORUM);
-        return;
-    }
-    s->call =
-        (struct consensus_call){.to = s->others[s->at++],
-                                .what = s->copy->is_block ? RECORDS_CALL_BLOCK : RECORDS_CALL_ROWS,
-                                .body = buf_slice(&s->copy->rows),
-                                .cb = replication_on_reply};
-    consensus_call(s->owner->consensus, &s->call);
-}
-
-static bool replication_is_alone(struct fsm *f)
-{
-    const struct member *first = fsm_member_next(f, NULL);
-
-    return first == NULL || fsm_member_next(f, first) == NULL;
-}
-
-/* Starts with the node after this one, so that the copies spread evenly. */
-static void replication_order(struct replication_out *s, uint64_t own)
-{
-    uint64_t turned[MEMBERS_MAX];
-    size_t first = 0;
-
-    for (size_t i = 1; i < s->n; i++) { /* An insertion sort by id. */
-        uint64_t v = s->others[i];
-        size_t at = i;
-        for (; at > 0 && s->others[at - 1] > v; at--) {
-            s->others[at] = s->others[at - 1];
-        }
-        s->others[at] = v;
-    }
-    while (first < s->n && s->others[first] < own) {
-        first++;
-    }
-    for (size_t i = 0; i < s->n; i++) {
-        turned[i] = s->others[(first + i) % s->n];
-    }
-    memcpy(s->others, turned, s->n * sizeof *turned);
-}
-
-static void replication_begin(struct letter *l)
-{
-    struct replication_out *s = CONTAINER_OF(l, struct replication_out, letter);
-    struct consensus *c = s->owner->consensus;
-    struct consensus_status status;
-
-    consensus_status(c, &status);
-    if (replication_is_alone(consensus_fsm(c))) {
-        replication_done(s, 0);
-        return;
-    }
-    s->n = consensus_others(c, s->others, MEMBERS_MAX);
-    replication_order(s, status.raft_id);
-    replication_next(s);
-}
-
-static void replication_copy(void *arg, struct records_copy *c)
-{
-    struct replication_out *s = mem_zalloc(sizeof *s);
-
-    s->owner = arg;
-    s->copy = c;
-    s->letter.deliver = replication_begin;
-    mailbox_send(s->owner->mailbox, &s->letter);
-}
-
 /* --- the cluster's state --- */
 
 bool replication_has_segments(const struct replication *n)
@@ -216,18 +115,8 @@ static void replication_tick(void *arg)
 struct replication_in {
     struct replication *owner;
     struct consensus_called from;
-    struct records_ingest keep;
     struct records_query ask;
 };
-
-static void replication_on_stored(struct records_ingest *k)
-{
-    struct replication_in *s = CONTAINER_OF(k, struct replication_in, keep);
-
-    consensus_answer(s->owner->consensus, &s->from, k->status, SLICE(""));
-    buf_deinit(&k->rows);
-    mem_free(s);
-}
 
 static void replication_found(struct records_query *a)
 {
@@ -248,20 +137,8 @@ static void replication_on_served(void *arg, int status, struct slice answer)
     mem_free(s);
 }
 
-static void replication_store(struct replication_in *s, const struct consensus_called *q)
-{
-    buf_init(&s->keep.rows, q->body.n + 1);
-    buf_add_slice(&s->keep.rows, q->body);
-    s->keep.is_copy = true;
-    s->keep.is_block = q->what == RECORDS_CALL_BLOCK;
-    s->keep.reply = s->owner->mailbox;
-    s->keep.done = replication_on_stored;
-    records_ingest(s->owner->records, &s->keep);
-}
-
 void replication_on_called(struct replication *n, const struct consensus_called *q)
 {
-    bool stores = q->what == RECORDS_CALL_ROWS || q->what == RECORDS_CALL_BLOCK;
     struct replication_in *s;
 
     if (n->consensus == NULL || q->what > RECORDS_CALL_ABANDON) {
@@ -282,15 +159,13 @@ void replication_on_called(struct replication *n, const struct consensus_called 
         replication_on_served(s, Q_EDRAINING, SLICE(""));
     } else if (q->what >= RECORDS_CALL_CATALOG && q->what <= RECORDS_CALL_LOOKUP) {
         keeper_link_serve(n, q->what, q->body, replication_on_served, s);
+    } else if (q->what != RECORDS_CALL_QUERY) { /* The caller reports this node as missing. */
+        replication_on_served(s, Q_EINVAL, SLICE(""));
     } else if (n->records == NULL) { /* Without a store, every result is empty. */
-        replication_on_served(s, stores ? Q_ENOSPC : 0, SLICE(""));
-    } else if (stores) {
-        replication_store(s, q);
-    } else if (q->what == RECORDS_CALL_QUERY) {
+        replication_on_served(s, 0, SLICE(""));
+    } else {
         records_query_init(&s->ask, q->body, n->mailbox, replication_found);
         records_query(n->records, &s->ask);
-    } else { /* The caller reports this node as missing. */
-        replication_on_served(s, Q_EINVAL, SLICE(""));
     }
 }
 
@@ -325,7 +200,6 @@ void replication_init(struct replication *n, struct records_cfg *cfg, uint64_t r
                                           consensus_is_gateway(n->consensus) ? n->name : NULL};
 
     memcpy(n->key, cfg->key, sizeof n->key);
-    cfg->copy = replication_copy;
     cfg->tick = replication_tick;
     cfg->arg = n;
     cfg->placer = keeper_link_new(n, &limits);

@@ -2,6 +2,7 @@
 #ifndef NODE_TELEMETRY_SCAN_SCAN_CALL_H_
 #define NODE_TELEMETRY_SCAN_SCAN_CALL_H_
 
+#include "base/levels.h"
 #include "node/telemetry/model/statement.h"
 
 #define SCAN_CALL       70 /* As consensus_call.what, from RECORDS_LEVEL_SEGMENTS on. */
@@ -33,11 +34,10 @@ enum scan_op {
 /* Joined rows stand for the traces with spans. `keys` then has, for each segment, its id and a text
  * with its marks: the current joined rows, and the requests in them. `tangle` has the traces and
  * requests to leave out, because the query has read them. */
-#define SCAN_JOINED       128u
-#define SCAN_AS_SPAN      256u
-#define SCAN_CHARGED      512u /* As STATEMENT_CHARGED. Earlier versions have no rate cards. */
-#define SCAN_SCORES       (1u << 16) /* A last part is a column of model/score_index.h. */
-#define SCAN_SCORES_LEVEL 9
+#define SCAN_JOINED  128u
+#define SCAN_AS_SPAN 256u
+#define SCAN_CHARGED 512u       /* As STATEMENT_CHARGED. Earlier versions have no rate cards. */
+#define SCAN_SCORES  (1u << 16) /* A last part is a column of model/score_index.h. */
 
 enum scan_note_what {
     NOTE_SPANS,    /* `n` spans up to `time_us`, of the team `key`, with the span sum `value`. */

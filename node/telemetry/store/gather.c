@@ -1,25 +1,12 @@
 /* Batches this node's own rows. A quiet node writes and replicates rows as they come. A busy node
  * gathers a whole block first, so that the rows bypass the tail and are compressed and indexed only
- * once for both nodes. */
+ * once for all copies. */
 #include "base/check.h"
-#include "base/metrics.h"
 #include "node/telemetry/store/records_i.h"
 
 #define GATHER_MS 800 /* With a worker's own delay, under the second that a crash may lose. */
 /* Rows with content fill blocks by their size, long before they do by their number. */
 #define GATHER_BUSY_BYTES (2 * STORE_BLOCK_BYTES)
-
-/* Returns whether the replication @queue has room for @bytes. If not, @rows are counted as
- * uncopied. */
-static bool gather_may_copy(const struct records *r, const struct buf *queue, size_t bytes,
-                            struct slice rows)
-{
-    if (r->cfg.copy != NULL && queue->n + bytes > RECORDS_COPIES_BYTES) {
-        metric_add(METRIC_records_uncopied_total, records_count(rows));
-        return false;
-    }
-    return r->cfg.copy != NULL;
-}
 
 static void gather_submit_rows(struct records *r, struct slice rows)
 {
@@ -27,9 +14,6 @@ static void gather_submit_rows(struct records *r, struct slice rows)
         return;
     }
     buf_add_slice(&r->pending, rows);
-    if (gather_may_copy(r, &r->copies, rows.n, rows)) {
-        buf_add_slice(&r->copies, rows);
-    }
     loop_at_turn_end(r->loop, &r->flush);
 }
 
@@ -48,10 +32,6 @@ static bool gather_submit_block(struct records *r, struct slice rows)
     buf_init(&block, 2 * STORE_BLOCK_BYTES);
     store_make_block(r->store, rows, &block);
     written = !block.full && records_write_block(r, buf_slice(&block)) == 0;
-    if (written && gather_may_copy(r, &r->blocks, sizeof(uint32_t) + block.n, rows)) {
-        buf_add_u32le(&r->blocks, (uint32_t)block.n);
-        buf_add_slice(&r->blocks, buf_slice(&block));
-    }
     buf_deinit(&block);
     return written;
 }

@@ -6,11 +6,11 @@
 #define NODE_TELEMETRY_STORE_OWNER_LIST_H_
 
 #include "base/body/body.h"
+#include "base/levels.h"
 #include "base/limits.h"
 #include "node/telemetry/store/erasures.h"
 
-#define OWNER_LIST_LEVEL 8 /* The feature level from which rows have them. */
-#define OWNER_LIST_TEAM  "team"
+#define OWNER_LIST_TEAM "team"
 
 /* Ignores an @id that is listed already, or that no erasure can name. @list may be empty. */
 void owner_list_add(struct slice *list, struct arena *a, enum erase_what what, struct slice id);

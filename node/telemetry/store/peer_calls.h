@@ -3,17 +3,16 @@
 #ifndef NODE_TELEMETRY_STORE_PEER_CALLS_H_
 #define NODE_TELEMETRY_STORE_PEER_CALLS_H_
 
-#define RECORDS_CALL_ROWS  1 /* Store a replica of these rows. */
+#include "base/levels.h"
+
 #define RECORDS_CALL_QUERY 2 /* Run a query; the reply is from search_result(). */
-#define RECORDS_CALL_BLOCK 4 /* Store a replica of a block from store_make_block(). */
 /* From RECORDS_LEVEL_SEGMENTS on. node/telemetry/placement/keeper.h describes them. */
-#define RECORDS_CALL_CATALOG   5
-#define RECORDS_CALL_APPEND    6
-#define RECORDS_CALL_FETCH     7
-#define RECORDS_CALL_LOOKUP    8
-#define RECORDS_CALL_ABANDON   10 /* A member may leave although records are lost with it. */
-#define RECORDS_LEVEL_SEGMENTS 7  /* The feature level from which rows are stored in segments. */
-/* Earlier versions ask for sums with 3 and 9, which are refused.
+#define RECORDS_CALL_CATALOG 5
+#define RECORDS_CALL_APPEND  6
+#define RECORDS_CALL_FETCH   7
+#define RECORDS_CALL_LOOKUP  8
+#define RECORDS_CALL_ABANDON 10 /* A member may leave although records are lost with it. */
+/* Earlier versions send copies with 1 and 4, and ask for sums with 3 and 9. These are refused.
  * node/gov/confirm.h uses 12 and node/gov/renew.h uses 16. */
 
 #endif /* NODE_TELEMETRY_STORE_PEER_CALLS_H_ */

@@ -1,5 +1,5 @@
-/* The records thread's side of a placer, which decides from feature level 7 on where rows are
- * stored. Thread: records, unless noted. */
+/* The records thread's side of a placer, which decides where rows are stored.
+ * Thread: records, unless noted. */
 #ifndef NODE_TELEMETRY_STORE_PLACER_H_
 #define NODE_TELEMETRY_STORE_PLACER_H_
 
@@ -7,7 +7,7 @@
 
 struct records_placer {
     void (*start)(struct records_placer *p, struct records *r, struct loop *l);
-    /* Returns false if the rows are to be stored as at level 6. @k is NULL for the node's own rows,
+    /* Returns false if the rows are to be stored here only. @k is NULL for the node's own rows,
      * which are borrowed. Otherwise this must lead to records_ingest_done(). */
     bool (*write)(struct records_placer *p, struct slice rows, struct records_ingest *k);
     /* The same for one own row that starts at the offset @at. It may take the memory of @row. */

@@ -412,17 +412,12 @@ static void records_on_flush(struct loop_task *t)
     r->waiters = NULL;
     while (k != NULL) {
         struct records_ingest *next = k->next;
-        if (rv == 0) {
-            records_copy_batch(r, k);
-        } else {
-            records_ingest_done(k, rv);
-        }
+        records_ingest_done(k, rv);
         k = next;
     }
     if (r->dirty && !r->closing && !timer_is_running(&r->sync)) {
         timer_start(&r->sync, RECORDS_SYNC_MS);
     }
-    records_copy_more(r);
 }
 
 void records_flush(struct records *r)
@@ -439,16 +434,10 @@ static void records_on_ingest(struct letter *l)
     struct records_ingest *k = CONTAINER_OF(l, struct records_ingest, letter);
     struct records *r = k->records;
 
-    if (k->is_block) {
-        records_ingest_done(k, records_has_room(r, k->rows.n)
-                                   ? records_write_block(r, buf_slice(&k->rows))
-                                   : Q_ENOSPC);
-        return;
-    }
-    if (!k->is_copy && !k->is_derived && r->cfg.on_spans != NULL) {
+    if (!k->is_derived && r->cfg.on_spans != NULL) {
         r->cfg.on_spans(r->cfg.on_rows_arg, buf_slice(&k->rows));
     }
-    if (!k->is_copy && records_place(r, buf_slice(&k->rows), k)) {
+    if (records_place(r, buf_slice(&k->rows), k)) {
         return;
     }
     if (r->pending.n + k->rows.n > RECORDS_PENDING_BYTES - RECORDS_WAITING_BYTES) {
@@ -465,7 +454,7 @@ static void records_on_ingest(struct letter *l)
 void records_ingest(struct records *r, struct records_ingest *k)
 {
     if (records_is_stalled(r)) {
-        records_drop(k->is_block || k->is_derived ? SLICE("") : buf_slice(&k->rows));
+        records_drop(k->is_derived ? SLICE("") : buf_slice(&k->rows));
         records_ingest_done(k, Q_ENOSPC);
         return;
     }
@@ -632,8 +621,6 @@ struct records *records_start(const struct records_cfg *cfg)
     r->loop = loop_new(clock_system());
     r->mailbox = mailbox_new(r->loop);
     buf_init(&r->pending, RECORDS_PENDING_BYTES);
-    buf_init(&r->copies, RECORDS_COPIES_BYTES);
-    buf_init(&r->blocks, RECORDS_COPIES_BYTES);
     gather_init(r);
     buf_init(&r->datasets, 64u << 20);
     loop_task_init(&r->flush, records_on_flush);
@@ -643,7 +630,6 @@ struct records *records_start(const struct records_cfg *cfg)
     timer_init(&r->tidy, r->loop, records_on_tidy);
     timer_init(&r->turn, r->loop, walk_on_turn);
     timer_init(&r->reopen, r->loop, records_on_reopen);
-    timer_init(&r->retry, r->loop, records_copy_again);
     r->heartbeat = heartbeat_new(HEARTBEAT_RECORDS, clock_system());
     space_init(r);
     records_open(r);
@@ -672,10 +658,6 @@ static void records_on_close(struct letter *l)
     if (r->cfg.archive != NULL) {
         r->cfg.archive->stop(r->cfg.archive);
     }
-    if (timer_is_running(&r->retry)) {
-        timer_stop(&r->retry);
-        buf_deinit(&r->copy.rows);
-    }
     r->closing = true;
     mem_free(m);
     records_maybe_end(r);
@@ -701,8 +683,6 @@ void records_free(struct records *r)
     heartbeat_free(r->heartbeat);
     retention_free(r->rules);
     buf_deinit(&r->pending);
-    buf_deinit(&r->copies);
-    buf_deinit(&r->blocks);
     buf_deinit(&r->gather.rows);
     buf_deinit(&r->datasets);
     mem_free(r);

@@ -1,6 +1,5 @@
 /* The records thread. It stores a row for each request and each span that applications report, and
- * replicates them: through a placer (placer.h), or below feature level 7 to one other node. Other
- * threads reach it by message:
+ * replicates them through a placer (placer.h). Other threads reach it by message:
  *
  *     records_add()     a worker's rows, synced within a second
  *     records_ingest()  an SDK's batch, synced and replicated before done()
@@ -18,15 +17,6 @@
 #define RECORDS_PART_BYTES (256u << 10)
 
 struct records;
-struct records_copy { /* Rows on their way to another node. done() runs on the records thread. */
-    struct letter letter;
-    struct buf rows;
-    bool is_block; /* `rows` holds a block from store_make_block(). */
-    void (*done)(struct records_copy *c);
-    int status; /* 0 if another node has them, or there is no other node. */
-    struct records *records;
-    void *owner;
-};
 struct erasures;
 struct records_placer;
 struct records_query;
@@ -48,8 +38,6 @@ struct records_cfg {
     /* Unless @dir is a volume of its own, rows are evicted to keep so much of the disk free, and
      * refused if less than the floor is. May be NULL. */
     const _Atomic uint64_t *reserve_bytes, *floor_bytes;
-    /* Sends @c->rows to another node, then calls records_copied(). Thread: records. */
-    void (*copy)(void *arg, struct records_copy *c);
     /* Called periodically to pass on changes with records_retain(). May be NULL. Thread:
      * records. */
     void (*tick)(void *arg);
@@ -74,7 +62,6 @@ void records_free(struct records *r); /* NULL is fine. */
 bool records_is_stalled(const struct records *r);
 /* Whether the store had no rows when the node started. Thread: any. */
 bool records_began_empty(const struct records *r);
-void records_copied(struct records_copy *c, int status); /* Thread: any. */
 
 /* Passes the names of existing datasets, one per line, to store_datasets(). Thread: any. */
 void records_datasets(struct records *r, struct slice names);
@@ -90,8 +77,6 @@ void records_add_long(struct records *r, struct buf *row);
 struct records_ingest {
     struct letter letter;
     struct buf rows; /* The caller frees it. */
-    bool is_copy;    /* It is another node's replica, and is not replicated again. */
-    bool is_block;   /* As in records_copy. */
     bool is_derived; /* The rows repeat stored ones, so on_spans() does not see them. */
     struct mailbox *reply;
     void (*done)(struct records_ingest *k); /* Called on the loop of `reply`. */
@@ -100,8 +85,6 @@ struct records_ingest {
     int status;
     struct records *records; /* Internal. */
     struct records_ingest *next;
-    size_t n_copied;
-    struct records_copy copy;
 };
 void records_ingest(struct records *r, struct records_ingest *k); /* Thread: any. */
 

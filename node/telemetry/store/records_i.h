@@ -8,8 +8,7 @@
 #include "node/telemetry/store/placer.h"
 #include "node/telemetry/store/store.h"
 
-#define RECORDS_COPIES_BYTES (8u << 20) /* The limit of each replication queue. */
-#define RECORDS_STEP_US      5000       /* The time slice of a search or sweep. */
+#define RECORDS_STEP_US 5000 /* The time slice of a search or sweep. */
 
 struct gather {
     struct buf rows;
@@ -47,7 +46,7 @@ struct records {
     struct buf pending;             /* The rows of this loop turn. */
     struct records_ingest *waiters; /* Callers that wait for them to be synced. */
     struct loop_task flush;
-    struct timer sync, expire, reopen, retry, sweep, tidy, turn;
+    struct timer sync, expire, reopen, sweep, tidy, turn;
     uint64_t n_pauses;       /* Recent ones, before reopening the store. */
     uint64_t opened_ms;      /* When that succeeded. */
     struct retention *rules; /* NULL until they are known. */
@@ -55,11 +54,7 @@ struct records {
     bool dirty;
     struct buf datasets;  /* The names of existing datasets. */
     uint64_t datasets_ms; /* When that list takes effect; 0 if there is none. */
-    struct buf copies;    /* This node's rows that are not yet replicated. */
-    struct buf blocks;    /* Likewise for whole blocks, each prefixed with its length. */
-    struct records_copy copy;
-    bool is_copying;
-    unsigned n_copies; /* Copies and other calls in flight on another thread. */
+    unsigned n_copies;    /* Copies and other calls in flight on another thread. */
     int64_t reported_bytes;
     bool closing;
     struct letter *closed; /* Sent to `closed_to` when the thread ends. */
@@ -73,10 +68,6 @@ bool records_place(struct records *r, struct slice rows, struct records_ingest *
  * first. */
 int records_write_block(struct records *r, struct slice block);
 void records_flush(struct records *r); /* Writes the pending rows now. */
-
-void records_copy_more(struct records *r); /* Sends the next of the queued rows and blocks. */
-void records_copy_again(struct timer *t);
-void records_copy_batch(struct records *r, struct records_ingest *k); /* Leads to its done(). */
 
 void records_reopen(struct records *r);
 void walk_on_turn(struct timer *t);

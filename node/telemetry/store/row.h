@@ -11,6 +11,7 @@
 #include "base/buf.h"
 #include "base/err.h"
 #include "base/json.h"
+#include "base/levels.h"
 #include "base/slice.h"
 
 #define ROW_TEXT_BYTES_MAX (64u << 10) /* Longer text fields are truncated. */
@@ -20,7 +21,6 @@
 #define ROW_LONG_TEXT_BYTES_MAX (4u << 20)
 #define ROW_MEDIA_BYTES_MAX     (12u << 20)
 #define ROW_LONG_BYTES_MAX      (13u << 20)
-#define ROW_LEVEL_LONG          7 /* The feature level from which such rows may be written. */
 
 /* X(id, name in the API). The order is part of the disk format. */
 #define ROW_KINDS(X)                \
@@ -56,7 +56,6 @@ enum row_kind {
 };
 /* These rows belong to their `parent`, and only a query for their kind finds them. */
 #define ROW_IS_AUXILIARY(kind) ((kind) == ROW_MEDIA || (kind) == ROW_ATTEMPT)
-#define ROW_LEVEL_ATTEMPT      8 /* Older nodes would take a ROW_ATTEMPT for a dataset row. */
 /* Dataset rows never expire. */
 #define ROW_IS_PERMANENT(kind) ((kind) >= ROW_ITEM && (kind) < ROW_MEDIA)
 /* These kinds exist from feature level 7 on. Those that belong to no dataset are stored like the

@@ -6,6 +6,7 @@
 #ifndef RAFT_STATE_CHILD_CHILD_H_
 #define RAFT_STATE_CHILD_CHILD_H_
 
+#include "base/levels.h"
 #include "base/limits.h"
 #include "raft/table/record.h"
 #include "raft/table/table.h"
@@ -20,8 +21,7 @@
 #define CHILD_LIFETIME_MS_MAX (30ll * 24 * 3600 * 1000)
 /* A child of a login must not outlast the person's access by much, so it has to be renewed. */
 #define CHILD_LOGIN_LIFETIME_MS_MAX (3600ll * 1000)
-#define CHILD_ACCOUNT_MARK          '@' /* Begins an account's name, and never a budget's. */
-#define CHILD_LEVEL_CREDENTIAL      8
+#define CHILD_ACCOUNT_MARK          '@'      /* Begins an account's name, and never a budget's. */
 #define CHILD_LOGIN_PREFIX          "login:" /* A key's name has no colon. */
 
 enum child_right {

@@ -7,6 +7,7 @@
 #define RAFT_STATE_MCP_MCP_LOGINS_H_
 
 #include "base/buf.h"
+#include "base/levels.h"
 #include "base/limits.h"
 #include "raft/table/table.h"
 
@@ -51,7 +52,6 @@ enum mcp_login_op {
     /* `id` is a filter, so that the log need not name an erased user. */
     MCP_LOGIN_ERASE
 };
-#define MCP_LOGIN_ERASE_LEVEL 8
 
 struct mcp_login_change {
     enum mcp_login_op op;

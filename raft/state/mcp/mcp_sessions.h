@@ -9,9 +9,9 @@
 #define RAFT_STATE_MCP_MCP_SESSIONS_H_
 
 #include "base/buf.h"
+#include "base/levels.h"
 #include "raft/table/table.h"
 
-#define MCP_SESSIONS_LEVEL          8
 #define MCP_SESSION_RECORDS_MAX     100000 /* Beyond it, the oldest go: ends, marks, bindings. */
 #define MCP_SESSION_MARKS_MAX       256 /* Of one session, whose names have the same first byte. */
 #define MCP_SESSION_NONCE_BYTES     16

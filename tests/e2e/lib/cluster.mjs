@@ -171,6 +171,13 @@ ${this.settings.more}
     return n.gone;
   }
 
+  // Stops all nodes, and then starts them as the program under test. They are not waited for.
+  async upgradeStopped() {
+    await Promise.all(this.nodes.filter((n) => n.process).map((n) => this.kill(n, 'SIGINT')));
+    this.settings.program = binary;
+    for (const n of this.nodes) this.run(n);
+  }
+
   scheme() { return this.tls ? 'https' : 'http'; }
   gatewayUrl(n) { return `${this.scheme()}://127.0.0.1:${n.gateway}`; }
 
@@ -243,7 +250,7 @@ ${this.settings.more}
   versionsReported() {
     return this.until('all nodes have reported their version', async () => {
       const { members, feature_level_known: known } = await this.admin('GET', 'cluster');
-      return members.every((m) => m.feature_level === known);
+      return members.length > 0 && members.every((m) => m.feature_level === known);
     });
   }
 

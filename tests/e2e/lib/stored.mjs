@@ -1,5 +1,10 @@
 // What a stored folder must go on saying: asked of the version that wrote it, and of today's.
+import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
+import fs from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { here } from './here.mjs';
 
 // One of each kind, with every field of format 1.
 const once = { every: 'once' };
@@ -95,3 +100,14 @@ export async function lookAt(c) {
 
 export const lookAtJoined = async (c) =>
   (await c.admin('POST', 'query', { filter: 'team=traced kind=request owner=user:device-7', group: 'user,trace', measures: 'count,sum(tokens)' })).groups;
+
+// The data directory of a fixture, and what its version said of it.
+export function unpack(t, format) {
+  const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-stored-'));
+  t.after(() => fs.rmSync(dir, { recursive: true, force: true }));
+  execFileSync('tar', ['-xzf', path.resolve(here, `../fixtures/stored-${format}.tar.gz`), '-C', dir]);
+  const stored = path.join(dir, `stored-${format}`);
+  const said = JSON.parse(fs.readFileSync(path.join(stored, 'said.json'), 'utf8'));
+  fs.rmSync(path.join(stored, 'said.json'));
+  return { stored, said };
+}

@@ -221,6 +221,7 @@ void gateway_init(struct gateway *g, const struct filter *filter)
 
     memset(g, 0, sizeof *g);
     lone_init(&g->lone);
+    kit_raise_level(&g->lone.kit);
     g->lone.watermark = true;
     lone_start(&g->lone);
     g->out = upstream_new(g->lone.loop);

@@ -1,7 +1,6 @@
 q_test(node_records_row SOURCES test_row.c LINKS node_store)
 q_test(node_records_store LONG SOURCES test_store.c LINKS node_store)
 q_test(node_records_clickhouse SOURCES test_clickhouse.c LINKS node_clickhouse)
-q_test(node_records_copies SOURCES test_copies.c LINKS node_store)
 q_test(node_records_size LONG SOURCES test_size.c LINKS node_store)
 q_test(node_records_content LONG SOURCES test_content.c LINKS node_store)
 q_test(node_records_foreign_lists SOURCES test_foreign_lists.c LINKS node_store node_formats)

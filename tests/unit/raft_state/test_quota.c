@@ -232,7 +232,7 @@ static void a_team_displaces_only_its_own_audit_entries(void **state)
 
     (void)state;
     kit_start(&kit);
-    kit.f->s.level = CMD_LEVEL_QUOTAS - 1;
+    kit.f->s.level = QUOTA_LEVEL - 1;
     old = notes("", 1);
     kit_raise_level(&kit);
     team("b", "\"audit_entries\":2");

@@ -34,7 +34,7 @@ quorate_role: server
 quorate_dir: /opt/quorate
 # Where the other nodes and the clients find it, and where it listens.
 quorate_host: "{{ ansible_host | default(inventory_hostname) }}"
-quorate_listen_host: "{{ '::' if quorate_package and not quorate_is_0_2 else '0.0.0.0' }}"
+quorate_listen_host: "{{ '::' if quorate_package else '0.0.0.0' }}"
 quorate_gateway_port: 8080
 quorate_admin_port: 8081
 quorate_peer_port: 8082

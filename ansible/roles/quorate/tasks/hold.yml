@@ -18,10 +18,15 @@
   vars:
     quorate_voters_expected: 1
 
+- name: The cluster is new enough for a rolling upgrade
+  ansible.builtin.assert:
+    that: (quorate_status.stdout | from_json).feature_level >= 7
+    fail_msg: This version does not roll from 0.2. Upgrade to 0.3.0 with its playbooks first, and run its finalize.yml.
+    quiet: true
+
 - name: Hold the feature level
   ansible.builtin.command:
-    # Version 0.2 has no `cluster hold`, and stores a hold as this name.
-    argv: "{{ [quorate_script, 'ctl', 'cluster'] + (['hold'] if status.feature_level > 6 else ['add', 'hold-level-' ~ status.feature_level]) }}"
+    argv: ["{{ quorate_script }}", ctl, cluster, hold]
   changed_when: true
   when: not status.feature_level_hold | default(0, true)
   vars:

@@ -4,8 +4,6 @@ quorate_data_dir: "{{ '/var/lib/quorate' if quorate_package else quorate_dir ~ '
 quorate_programs_dir: "{{ '/usr/bin' if quorate_package else quorate_dir ~ '/bin' }}"
 quorate_script: "{{ '/usr/local/sbin' if quorate_package else quorate_dir ~ '/bin' }}/quorate-node"
 quorate_secret_mode: "{{ '0640' if quorate_package else '0600' }}"
-# Version 0.2 refuses newer settings, so the role leaves out its own while that version is installed.
-quorate_is_0_2: "{{ quorate_version.stdout | default('') is match('quorated 0[.][12][.]') }}"
 # A gateway gets the admin token only while its version requires one.
 quorate_has_token: "{{ quorate_role == 'server' or quorate_forwarding.rc | default(0) != 0 }}"
 

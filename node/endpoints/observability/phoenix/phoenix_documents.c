@@ -8,12 +8,11 @@
 
 #include "node/endpoints/observability/phoenix/phoenix.h"
 
-#define DOCUMENTS_LEVEL      7
 #define DOCUMENTS_META_BYTES (32u << 10)
 
 bool phoenix_has_documents(const struct sdk_request *t)
 {
-    return t->req->worker->rows.to != NULL && view_feature_level(t->req->view) >= DOCUMENTS_LEVEL;
+    return t->req->worker->rows.to != NULL;
 }
 
 /* --- reading --- */

@@ -1,0 +1,122 @@
+/* The feature levels, and what each one brought. A cluster uses a feature only when its level has
+ * reached the feature's (raft/state/fsm_level.h). The spec tables also give levels to fields.
+ *
+ * Levels 1 to 9 are released, and so closed: log entries are replayed by the rules of their level,
+ * and older programs must understand all of theirs. Anything new belongs to level 10. */
+#ifndef BASE_LEVELS_H_
+#define BASE_LEVELS_H_
+
+#define CMD_LEVEL 9 /* The highest level that this program knows. */
+/* Below this level, a node opens stored data and takes part in consensus, so that the level can
+ * rise. It serves no request, and takes no change except to the cluster itself. */
+#define LEVEL_SERVED 7
+
+/* --- Level 2 --- */
+#define CMD_LEVEL_UNIT      2 /* A budget's unit may change while nothing is spent. */
+#define CMD_LEVEL_USER_TEAM 2 /* A user's keys belong to the user's team. */
+#define CMD_LEVEL_MODE      2 /* A soft budget may become hard after spending. */
+#define CMD_LEVEL_CARRY     2 /* Spend survives a new time zone or a longer window. */
+#define CMD_LEVEL_BREAKERS  2 /* Circuit breakers are shared. */
+
+/* --- Level 3 --- */
+#define CMD_LEVEL_UNSURE 3 /* Unconfirmed spend, and settling it. */
+#define SPEC_LEVEL_EMAIL 3 /* Users may be named by email address. */
+
+/* --- Level 4 --- */
+#define CMD_LEVEL_MOVE  4 /* PERMIT_MOVE: rate limit shares survive a restart. */
+#define CMD_LEVEL_AUDIT 4 /* Admin tokens, and an audit record of each change. */
+
+/* --- Level 5 --- */
+#define CMD_LEVEL_DETAIL     5 /* Usage at rest keeps its keys, models and providers. */
+#define CMD_LEVEL_PARTS      5 /* RELEASE in parts, which close only the named leases. */
+#define CMD_LEVEL_EACH       5 /* Budgets and limits with `each`. */
+#define PROVIDER_LEVEL_PATHS 5 /* The dialects gemini and bedrock. */
+
+/* --- Level 6: version 0.2.0 --- */
+#define CMD_LEVEL_ROLES      6 /* Tokens of operators and team admins; logouts. */
+#define CMD_LEVEL_CALL       6 /* Calls between nodes (consensus_call). */
+#define BREAKER_URGENT_LEVEL 6 /* Urgent probes of open breakers. */
+#define DATASET_LEVEL        6 /* Datasets. */
+#define LABELS_LEVEL         6 /* Labels. */
+#define OBJECT_LEVEL         6 /* Objects that providers keep, such as files. */
+#define ROUTE_LEVEL          6 /* Nested routes, conditions, strategies, free names. */
+
+/* --- Level 7: version 0.3.0-dev of commit 271abe01 --- */
+#define FSM_LEVEL_HOLDS           7 /* Holds; a joining node states its level. */
+#define CMD_LEVEL_AUTHORED        7 /* Dataset rows and scores go through the log. */
+#define QUOTA_LEVEL               7 /* Quotas, cmd.team and TOKEN_ANALYST. */
+#define CMD_LEVEL_PERSON          7 /* A person is one user under all their names. */
+#define CMD_LEVEL_ITEMS           7 /* The items of stored responses have owners. */
+#define CMD_LEVEL_GATEWAYS        7 /* Gateway nodes; automatic replacement of members. */
+#define CMD_LEVEL_MASTER_KEY      7 /* Master key rotation. */
+#define CMD_LEVEL_CONDITION       7 /* Events about other resources than budgets. */
+#define CMD_LEVEL_CHILD           7 /* Child keys. */
+#define CMD_LEVEL_LOGIN           7 /* Logins that the gateway grants. */
+#define BACKUP_LEVEL              7 /* Scheduled backups; backups with rows. */
+#define FSM_PRICES_UPGRADED_LEVEL 7 /* Upgrades from this level announce their new prices. */
+#define GUARD_LEVEL               7 /* Guardrail roles, exceptions, topics and vendors. */
+#define MCP_LEVEL                 7 /* MCP servers and grants. */
+#define PRICES_PROFILES_LEVEL     7 /* Model profiles in price lists. */
+#define PROMPT_LEVEL_PLACEHOLDERS 7 /* Message placeholders in prompts. */
+#define RECORDS_LEVEL_SEGMENTS    7 /* Records are stored and repaired in segments. */
+#define SELF_SERVICE_LEVEL        7 /* Self-service and budget requests. */
+#define SPEC_LEVEL_STAR           7 /* A route's name may be a pattern. */
+#define SURVEY_LEVEL              7 /* Nodes report their reservations to each other. */
+#define USAGE_DETAIL_LEVEL        7 /* Usage has tiers, local days, cache writes and fees. */
+
+/* --- Level 8: version 0.3.0 --- */
+#define CMD_LEVEL_REFUNDS       8 /* A child key's refund goes to each window that paid. */
+#define CMD_LEVEL_CREDIT        8 /* Prepaid credit. */
+#define CMD_LEVEL_MARGINS       8 /* Learned margins of reservations. */
+#define CMD_LEVEL_MONTH         8 /* Closed months. */
+#define CMD_LEVEL_SET_TIME      8 /* `cluster set-time`. */
+#define CMD_LEVEL_DEVELOPER     8 /* Developers' tokens; email addresses as token names. */
+#define CMD_LEVEL_PRICES        8 /* Price changes are announced and approved. */
+#define BREAKER_EVENTS_LEVEL    8 /* Breakers emit events, and end with their provider. */
+#define CHILD_BUDGET_LEVEL      8 /* Records name the budget of a child key. */
+#define CHILD_LEVEL_CREDENTIAL  8 /* A child key is tied to its creator's credential. */
+#define CONDITION_RESOLVE_LEVEL 8 /* Deleting an alert resolves its firing groups. */
+#define DISCOUNT_LEVEL          8 /* Discounts and rate cards. */
+#define EACH_LEVEL_MIXED        8 /* One command may delete a key and move its child. */
+#define FACTS_HOLDS_LEVEL       8 /* Nodes list held price changes, for `doctor`. */
+#define JOINED_LEVEL            8 /* Joined rows, such as the summaries of traces. */
+#define MCP_LOGIN_ERASE_LEVEL   8 /* Erasure removes MCP logins. */
+#define MCP_POLICY_LEVEL        8 /* MCP exclusions, rules, toolsets, forwarded headers. */
+#define MCP_SESSIONS_LEVEL      8 /* MCP sessions are in the state. */
+#define MEMBERS_LEVEL_ROOM      8 /* Members report their room for datasets. */
+#define MISSES_LEVEL            8 /* Causes of prompt cache misses. */
+#define OWNER_LIST_LEVEL        8 /* Rows list their owners. */
+#define PLACEMENT_LEVEL         8 /* Nodes share where they have placed sessions. */
+#define PREVIEW_LEVEL           8 /* Rows have previews. */
+#define REQUEST_DROP_LEVEL      8 /* Budget requests end with their budget. */
+#define ROUTE_QUALITY_LEVEL     8 /* Routing by quality. */
+#define ROW_LEVEL_ATTEMPT       8 /* ROW_ATTEMPT, which older nodes take for a dataset row. */
+#define STALL_LEVEL             8 /* A stalled leader's refusal gives its reason. */
+#define TEAM_PROTECT_LEVEL      8 /* A team's protect_records. */
+#define TREND_LEVEL             8 /* Accounts keep the trend of their spend. */
+#define WORK_LEVEL_CHOICES      8 /* Batches are bounded by their number of choices. */
+
+/* --- Level 9: version 0.4.0 --- */
+#define CMD_LEVEL_DOUBT       9 /* Presumed spend is settled, also on prepaid accounts. */
+#define CMD_LEVEL_END_USER    9 /* A logout can name a user without an @. */
+#define CMD_LEVEL_SCIM        9 /* SCIM, and TOKEN_SCIM. */
+#define ADMIN_SET_LEVEL       9 /* Fields are marked as set by an admin. */
+#define ALLOWANCE_ALL_LEVEL   9 /* ALLOWANCE_ALL, and allowances of child keys. */
+#define CREDIT_LEVEL_SHOP     9 /* Chargebacks, dated entries and CREDIT_OP_REFUSED. */
+#define CREDIT_LEVEL_SIZED    9 /* CREDIT_OP_OPEN says how much to grant. */
+#define GATEWAY_RIGHTS_LEVEL  9 /* Gateway nodes forward admins' changes to a server. */
+#define MONTH_LEVEL_DETAILS   9 /* Invoices have unpriced requests and an issuer. */
+#define MONTH_LEVEL_INVOICES  9 /* Categories, currencies and additional invoices. */
+#define OBJECT_LEVEL_CUSTOMER 9 /* Customers own objects. */
+#define PROMPT_HASH_LEVEL     9 /* Rows have a hash of their prompt. */
+#define QUOTA_EACH_LEVEL      9 /* The quota each_values has a larger default and maximum. */
+#define RATES_ESTIMATE_LEVEL  9 /* Token limits can use estimates. */
+#define SCAN_SCORES_LEVEL     9 /* Scans carry a column of scores. */
+#define SIGNED_TIE_LEVEL      9 /* Signed URLs are tied to the key's secret. */
+#define TEAM_LIMITS_LEVEL     9 /* Limits on a team. */
+#define TRACKER_WINDOW_LEVEL  9 /* Jobs keep their completion window. */
+#define USAGE_PAYERS_LEVEL    9 /* Usage names the prepaid accounts that pay for it. */
+#define WEBHOOK_AUDIT_LEVEL   9 /* Webhooks deliver the audit log. */
+#define WORK_LEVEL_SURVEY     9 /* Uploaded batch files are surveyed. */
+
+#endif /* BASE_LEVELS_H_ */
