@@ -60,7 +60,7 @@ struct view_keeper {
 };
 void view_builder_keeper(struct view_builder *b, struct view_keeper k);
 /* Is called while a view is built: once for the account of each child key that has ended, and for
- * a dormant account whose budget has changed. */
+ * each child of a budget that has changed, because the leader reports only on the parent. */
 struct view_end_watcher {
     void (*ended)(void *arg, struct gacct *a);
     void *arg;

@@ -187,8 +187,7 @@ static void scope_budget_drop(struct view_follow *s, struct arena *arena,
     list = view_list_of(&spec.budget.match, text);
     l = spec_is_child(was->name) ? view_list_find(&s->now.budgets, list) : NULL;
     for (size_t i = 0; l != NULL && i < l->n; i++) {
-        if (slice_eq(l->budgets[i]->name, was->name) &&
-            atomic_load(&view_budget_acct(l->budgets[i])->is_dormant)) {
+        if (slice_eq(l->budgets[i]->name, was->name)) {
             view_builder_tell_changed(s->builder, view_budget_acct(l->budgets[i]));
         }
     }

@@ -71,12 +71,17 @@ static void show_changes(void)
 
 /* --- budgets --- */
 
-static void use_and_leave(const char *spec)
+static void use(const char *spec)
 {
     assert_int_equal(kit_put(&n.kit, KIND_BUDGET, "devs", spec), 0);
     make_child(KIND_BUDGET, "ada");
     lone_start(&n);
     lone_settle(&n, 0, lone_admit(&n, 0, LONE_USD / 100), LONE_USD / 200);
+}
+
+static void use_and_leave(const char *spec)
+{
+    use(spec);
     lone_run(&n, is_dormant);
 }
 
@@ -116,6 +121,35 @@ static void a_lower_limit_takes_that_credit_back(void **state)
         lone_run(&n, has_synced_twice);
     }
     assert_true(kit_view(&n.kit, "devs/ada").held == 0);
+    lone_stop(&n, true);
+}
+
+static bool is_quiet(struct lone *l)
+{
+    const struct slot *s = lease_cur(ada());
+
+    return loop_now_ms(l->loop) - s->used_ms > 6000 && standing_is_quiet(l->gov, ada(), s);
+}
+
+static bool holds_nothing(struct lone *l)
+{
+    return kit_view(&l->kit, "devs/ada").held == 0;
+}
+
+static void a_lower_limit_reaches_a_quiet_value_at_once(void **state)
+{
+    uint64_t changed_ms;
+
+    (void)state;
+    n.fine_clock = true;
+    use(DEVS(20, "hard"));
+    lone_run(&n, is_quiet);
+    assert_false(is_dormant(&n) || holds_nothing(&n));
+    assert_int_equal(kit_put(&n.kit, KIND_BUDGET, "devs", DEVS(0.005, "hard")), 0);
+    changed_ms = loop_now_ms(n.loop);
+    show_changes();
+    lone_run(&n, holds_nothing);
+    assert_in_range(loop_now_ms(n.loop) - changed_ms, 0, 500);
     lone_stop(&n, true);
 }
 
@@ -201,6 +235,7 @@ int main(void)
         TEST(a_dormant_value_keeps_its_standing_credit),
         TEST(a_soft_one_is_dormant_too),
         TEST(a_lower_limit_takes_that_credit_back),
+        TEST(a_lower_limit_reaches_a_quiet_value_at_once),
         TEST(it_is_reported_in_its_turn),
         TEST(a_new_value_does_not_rebuild_the_table_of_limits),
         TEST(a_value_that_is_behind_its_parent_is_asked_for_again),
