@@ -368,12 +368,8 @@ int config_hold_level(uint32_t *ret, struct errmsg *err)
     uint64_t level = 0;
 
     if (text != NULL && text[0] != 0 &&
-        (scan_u64(slice_str(text), CMD_LEVEL, &level) != 0 || level < LEVEL_SERVED)) {
-        errmsg_set(err,
-                   "QUORATE_HOLD_LEVEL: expected a feature level from %d to %d. To upgrade an "
-                   "older cluster, go through version 0.3.0, or stop all nodes and start this "
-                   "version without the variable",
-                   LEVEL_SERVED, CMD_LEVEL);
+        (scan_u64(slice_str(text), CMD_LEVEL, &level) != 0 || level == 0)) {
+        errmsg_set(err, "QUORATE_HOLD_LEVEL: expected a feature level from 1 to %d", CMD_LEVEL);
         return Q_EINVAL;
     }
     *ret = (uint32_t)level;

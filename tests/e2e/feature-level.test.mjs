@@ -46,16 +46,13 @@ test('a hold outlasts the variable that set it, and one command ends it', async 
   assert.equal((await c.finalize()).out, `the cluster is at feature level ${known}, without a hold\n`);
   const last = (await c.admin('GET', 'audit')).changes.at(-1);
   assert.deepEqual([last.what, last.before, last.after], ['finalize', { level: 7 }, { level: known }]);
-  await restart({ QUORATE_HOLD_LEVEL: '7' });
+  await restart({ QUORATE_HOLD_LEVEL: '6' }); // A unit file may still have it from the upgrade of 0.2.0.
   assert.deepEqual(levels(await c.admin('GET', 'cluster')), { level: known, hold: null });
   await c.until('the node warns that the variable has no effect', async () => /QUORATE_HOLD_LEVEL has no effect/.test(c.log(n.name)));
 
   await c.kill(n, 'SIGINT');
-  for (const level of ['yes', '6']) {
-    const logged = c.log(n.name).length;
-    n.env = { QUORATE_HOLD_LEVEL: level };
-    c.run(n);
-    assert.equal((await n.gone).code, 1);
-    assert.match(c.log(n.name).slice(logged), /QUORATE_HOLD_LEVEL: expected a feature level from 7 to .* stop all nodes/);
-  }
+  n.env = { QUORATE_HOLD_LEVEL: 'yes' };
+  c.run(n);
+  assert.equal((await n.gone).code, 1);
+  assert.match(c.log(n.name), /QUORATE_HOLD_LEVEL: expected a feature level/);
 });
