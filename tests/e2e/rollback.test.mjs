@@ -97,12 +97,14 @@ test('an upgrade can be rolled back until it is finalized', { skip, timeout: 540
     assert.equal((await c.ctl('audit', 'verify')).code, 0);
   }
 
+  // An upgraded node refuses the filters and sums of level 7, whose nodes must then say that it is missing.
   async function checkFilters() {
-    const filter = 'model=sim/echo&team=a&status=200';
     for (const n of c.nodes) {
+      const isNew = n.program === binary || old > 7, filter = `${isNew ? 'model' : 'model_asked'}=sim/echo&team=a&status=200`;
       const list = await c.admin('GET', `requests?${filter}`, undefined, n), sums = await c.admin('GET', `requests/sums?${filter}`, undefined, n);
       for (const [page, count] of [[list, list.items.length], [sums, sums.items[0]?.requests]]) {
-        assert.deepEqual([count, page.missing], [written.length, []], n.name);
+        if (isNew) assert.deepEqual([count, page.missing], [written.length, []], n.name);
+        else assert.deepEqual(page.missing, ['n1', 'n2']);
       }
     }
   }
