@@ -50,6 +50,7 @@ static int master_keys_decode(struct master_keys *keys, struct slice line,
         errmsg_set(err, "the unwrapped key does not match its fingerprint");
         return Q_EINVAL;
     }
+    keys->n_wrapped++;
     return 0;
 }
 
@@ -92,7 +93,7 @@ int master_keys_parse(struct buf *file, master_keys_unwrap_cb unwrap, struct mas
     struct slice rest, line;
     int rv;
 
-    ret->n = 0;
+    ret->n = ret->n_wrapped = 0;
     if (file->full) {
         errmsg_set(err, "expected a master key file of at most 256 KiB");
         return Q_ETOOBIG;

@@ -14,7 +14,7 @@
 
 struct master_keys { /* The caller wipes it. */
     uint8_t v[MASTER_KEYS_MAX][MASTER_KEY_BYTES];
-    size_t n;
+    size_t n, n_wrapped;
 };
 
 struct master_keys_wrapped {

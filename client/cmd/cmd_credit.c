@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/jsonw.h"
+#include "base/rounded.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
 #include "client/terminal.h"
@@ -147,10 +148,12 @@ static int credit_book(struct cli *cli, const char *type, const char *done)
     root = yyjson_doc_get_root(doc);
     account = yyjson_obj_get(root, "account");
     if (rc == CLI_OK) {
+        char usd[AMOUNT_TEXT_BYTES];
+
         terminal_printf("%s USD %s%s; the balance is %s USD\n",
                         cli_text(yyjson_obj_get(root, "entry"), "amount", "?"),
                         yyjson_is_true(yyjson_obj_get(root, "repeated")) ? "already " : "", done,
-                        cli_text(account, "balance", "?"));
+                        rounded_usd_text(cli_text(account, "balance", "?"), usd));
     }
     if (rc == CLI_OK && yyjson_obj_get(account, "alias_of") != NULL) {
         (void)cli_fail(CLI_OK, "this customer is an alias, and the person's logins do not use its "

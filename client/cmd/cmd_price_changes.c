@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/jsonw.h"
+#include "base/rounded.h"
 #include "base/split.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
@@ -96,6 +97,7 @@ static void changes_show_effect(struct cli *cli, yyjson_val *effect)
         {"charged_usd_per_mtok", "CHARGED/MTOK", true},
         {"cost_usd_per_mtok", "COST/MTOK", true},
     };
+    char usd[3][AMOUNT_TEXT_BYTES];
 
     if (yyjson_arr_size(yyjson_obj_get(effect, "models")) == 0) {
         terminal_printf("No model that was used in the last seven days would change its price.\n");
@@ -107,9 +109,10 @@ static void changes_show_effect(struct cli *cli, yyjson_val *effect)
     terminal_printf(
         "\nLast week's usage of these models would cost %s USD instead of %s, a change of "
         "%s%s.\n",
-        cli_text(effect, "new_cost_usd", "?"), cli_text(effect, "old_cost_usd", "?"),
+        rounded_usd_text(cli_text(effect, "new_cost_usd", "?"), usd[0]),
+        rounded_usd_text(cli_text(effect, "old_cost_usd", "?"), usd[1]),
         yyjson_is_true(yyjson_obj_get(effect, "estimate")) ? "an estimated " : "",
-        cli_text(effect, "change_usd", "?"));
+        rounded_usd_text(cli_text(effect, "change_usd", "?"), usd[2]));
     if (yyjson_obj_get(effect, "losses") != NULL) {
         terminal_printf("\nThese rate cards would sell at a loss:\n");
         cli_show(cli, yyjson_obj_get(effect, "losses"), losses, ARRAY_LEN(losses));

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/jsonw.h"
 #include "base/money.h"
+#include "base/rounded.h"
 #include "base/spec/field.h"
 #include "client/output.h"
 #include "client/table.h"
@@ -119,10 +120,12 @@ void route_quality_print(yyjson_val *quality)
     quality_add_table(&out, table_at(quality, "targets"));
     quality_add_text(&out, "\nRequests, share and cost: since {since}.\n", quality);
     if (table_at(quality, "baseline") != NULL) {
-        quality_add_text(&out,
-                         "Saved: {saved_usd} USD, against the same tokens at {baseline}, the most "
-                         "expensive target.\n",
-                         quality);
+        const char *saved = yyjson_get_str(table_at(quality, "saved_usd"));
+        char usd[AMOUNT_TEXT_BYTES];
+
+        buf_printf(&out, "Saved: %s USD, ", saved != NULL ? rounded_usd_text(saved, usd) : "-");
+        quality_add_text(
+            &out, "against the same tokens at {baseline}, the most expensive target.\n", quality);
     }
     for (size_t i = 0; table_at(quality, "ignored") != NULL && i < ARRAY_LEN(ignored); i++) {
         if (!slice_eq(quality_member(quality, ignored[i][0]), SLICE("0"))) {

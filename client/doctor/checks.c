@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/heartbeat.h"
+#include "base/rounded.h"
 #include "client/cli.h"
 #include "client/doctor/checks_internal.h"
 
@@ -164,7 +165,9 @@ static bool checks_is_lost(const struct checks *c, yyjson_val *member)
 
 static void checks_presumed(struct checks *c, yyjson_val *item)
 {
-    const char *name = cli_text(item, "node", "?"), *usd = cli_text(item, "held_usd", "?");
+    char text[AMOUNT_TEXT_BYTES];
+    const char *name = cli_text(item, "node", "?");
+    const char *usd = rounded_usd_text(cli_text(item, "held_usd", "?"), text);
     const size_t n = yyjson_arr_size(yyjson_obj_get(item, "budgets"));
     yyjson_val *member = checks_named(yyjson_obj_get(c->cluster, "members"), "name", name);
 

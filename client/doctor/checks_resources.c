@@ -1,6 +1,7 @@
 /* The checks of resources: providers, budgets, prepaid credit, prices and backups. */
 #include <stdlib.h>
 
+#include "base/rounded.h"
 #include "client/cli.h"
 #include "client/doctor/checks_internal.h"
 
@@ -22,6 +23,7 @@ static bool checks_is_presumed(const struct checks *c, yyjson_val *item)
 void checks_credit(struct checks *c, yyjson_val *item)
 {
     const char *name = cli_text(item, "budget", "?");
+    char usd[AMOUNT_TEXT_BYTES];
 
     if (yyjson_is_true(yyjson_obj_get(item, "suspended"))) {
         checks_report(c, CHECKS_FAILED, "%s is suspended after a restore. Run 'credit status'.",
@@ -31,7 +33,7 @@ void checks_credit(struct checks *c, yyjson_val *item)
         checks_report(
             c, CHECKS_WARNING,
             "%s holds %s USD that a crash or a restore left in doubt. See 'credit release'.", name,
-            cli_text(item, "presumed", ""));
+            rounded_usd_text(cli_text(item, "presumed", ""), usd));
     }
 }
 
@@ -44,9 +46,13 @@ void checks_budget(struct checks *c, yyjson_val *item)
         checks_report(c, CHECKS_WARNING, "%s is exhausted.", cli_text(item, "name", "?"));
     }
     if (checks_is_presumed(c, item)) {
+        const char *amount = cli_text(item, "presumed", "");
+        char usd[AMOUNT_TEXT_BYTES];
+
         checks_report(c, CHECKS_WARNING,
                       "%s counts %s %s of lost nodes' leases as spent. See 'budget resolve'.",
-                      cli_text(item, "name", "?"), cli_text(item, "presumed", ""),
+                      cli_text(item, "name", "?"),
+                      checks_is(item, "unit", "usd") ? rounded_usd_text(amount, usd) : amount,
                       cli_text(item, "unit", ""));
     }
 }

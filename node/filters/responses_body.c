@@ -102,7 +102,7 @@ enum step_result responses_body_replace(struct req *r, struct body_edit *e, yyjs
     if (items == NULL || body.n_bytes > r->worker->body_bytes_max) {
         (void)req_fail(r, 413, "request_too_large",
                        "With the items that it refers to, the request exceeds the limit of %llu "
-                       "bytes.",
+                       "bytes (the node setting limits.body).",
                        (unsigned long long)r->worker->body_bytes_max);
     } else if (req_body_reserve(r, body.n_bytes, &r->error) && call_take_body(call_of(r), &body)) {
         next = STEP_NEXT;

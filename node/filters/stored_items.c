@@ -353,7 +353,7 @@ static enum step_result stored_accept(struct stored_items *s, struct slice name,
     if (s->bytes > r->worker->body_bytes_max || ++s->n_reads > READS_MAX) {
         return req_fail(r, 413, "request_too_large",
                         "The responses that the request refers to are too many, or exceed the "
-                        "limit of %llu bytes.",
+                        "limit of %llu bytes (the node setting limits.body).",
                         (unsigned long long)r->worker->body_bytes_max);
     }
     if (value.n == 0 || !stored_split(name, value, read)) {

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/log.h"
 #include "base/mem.h"
 #include "node/gov/key_labels.h"
 #include "node/secrets/unwrap.h"
@@ -9,8 +10,11 @@
 static int master_key_adopt(struct master_key *m, const struct master_keys *keys,
                             struct errmsg *err)
 {
-    struct master_key next = {
-        .config = m->config, .loop = m->loop, .n = keys->n, .active = m->active};
+    struct master_key next = {.config = m->config,
+                              .loop = m->loop,
+                              .n = keys->n,
+                              .n_wrapped = keys->n_wrapped,
+                              .active = m->active};
 
     for (size_t i = 0; i < keys->n; i++) {
         crypto_derive(keys->v[i], KEY_LABEL_CHECK, next.checks[i]);
@@ -29,6 +33,11 @@ static int master_key_adopt(struct master_key *m, const struct master_keys *keys
                        m->config->master_key_file);
             return Q_ETOOBIG;
         }
+    }
+    /* Wrapping changes no key, so nothing else shows that it has taken effect. */
+    if (next.n_wrapped != m->n_wrapped || (next.n_wrapped > 0 && next.n != m->n)) {
+        LOG_INFO("master_key_file is read", LOG_U64("wrapped_keys", next.n_wrapped),
+                 LOG_U64("clear_keys", next.n - next.n_wrapped));
     }
     *m = next;
     return 0;

@@ -14,7 +14,7 @@
 struct master_key {
     const struct config *config; /* Borrowed. */
     struct loop *loop; /* The raft loop, for callers that poll. NULL outside a running node. */
-    size_t n;
+    size_t n, n_wrapped;
     /* A check value identifies a key without revealing it. */
     uint8_t checks[MASTER_KEYS_MAX][MASTER_KEY_CHECK_BYTES];
     unsigned slots[MASTER_KEYS_MAX]; /* In the ring. */

@@ -42,6 +42,7 @@ test('running a shop', { timeout: 120000 }, async (t) => {
     assert.equal((await chat('ada')).status, 402);
     const { credit, charges } = await account('ada');
     assert.deepEqual([credit, charges], ['0', '0.01']);
+    assert.match((await c.ctl('credit', 'add', 'wallet', '1.2345', '--customer', 'odd', '--id', 'odd-1')).out, /^1\.2345 USD added; the balance is 1\.23 USD/);
     const { items: [statement] } = await c.admin('GET', 'statements?customer=ada');
     assert.equal(Number(statement.total_usd), 0.01);
     assert.equal((await book({ customer: 'ada', amount: '1', id: 'ada-3' })).account.balance, '0.99');

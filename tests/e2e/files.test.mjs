@@ -180,7 +180,7 @@ test('what is taken and will not work is warned of, all at once', { timeout: 600
   let r = await run('apply', own(''));
   assert.match(r.err, /warning: route smart: own\/llama has no price and counts as 0 USD/);
   r = await run('diff', own('---\nkind: budget\nname: all\nspec: {match: {provider: own}, unit: usd, limit: 5, window: {every: day}}\n'));
-  assert.match(r.err, /route smart: own\/llama cannot be used under the hard budget all: set input_usd_per_mtok, output_usd_per_mtok in a resource of kind model, name own\/llama\n$/);
+  assert.match(r.err, /route smart: own\/llama cannot be used under the hard budget all: set input_usd_per_mtok, output_usd_per_mtok on the provider own, as 'provider add --price' does, or in a resource of kind model, name own\/llama\n$/);
   assert.equal(r.err.match(/warning/g).length, 1, r.err);
   const model = 'kind: model\nname: own/llama\nspec: {input_usd_per_mtok: 0, output_usd_per_mtok: 0, max_output_tokens: 1000}\n';
   r = await run('apply', own(`---\n${model}`));

@@ -107,6 +107,7 @@ test('a body that is too large is refused before it is sent, and once it is', { 
   const said = await raw(head(`POST ${CHAT} HTTP/1.1`, 'Expect: 100-continue', 'Content-Length: 34603008'));
   assert.equal(status(said), 413);
   assert.equal(error(said).code, 'request_too_large');
+  assert.match(error(said).message, /33554432 bytes \(the node setting limits\.body\)/);
   assert.equal(status(await raw(`POST ${CHAT} HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer no\r\nExpect: 100-continue\r\nContent-Length: 10\r\n\r\n`)), 401);
   assert.match(await raw(post(BODY, 'Expect: 100-continue')), /^HTTP\/1\.1 100 Continue\r\n\r\nHTTP\/1\.1 200 OK/);
   const piece = Buffer.alloc(1 << 20, 'a');

@@ -96,6 +96,7 @@ test('a running node', { skip, timeout: 300000 }, async (t) => {
       assert.ok(await works());
     }
     assert.doesNotMatch(c.log('n1'), /unusable/);
+    assert.equal(c.log('n1').match(/master_key_file is read.*wrapped_keys\W+1\b.*clear_keys\W+0\b/g)?.length, 1);
     assert.match((await c.ctlOffline('master-key', 'add', file)).err, /the keys are wrapped.*--wrap-keys/);
   });
 

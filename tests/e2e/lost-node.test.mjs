@@ -53,7 +53,7 @@ test('a lost node', { timeout: 240000 }, async (t) => {
   await t.test('doctor has one line for it, and the alert has its metric', async () => {
     const lines = (await c.ctl('doctor')).out.split('\n').filter((line) => /withholds|presumed|as spent|in doubt|\(voter\)/.test(line));
     assert.equal(lines.length, 1, lines.join('\n'));
-    assert.match(lines[0], /n3 \(voter\) is unreachable, and withholds [\d.]+ USD in 5 budgets. Start it, or run 'cluster remove n3 --lost'/);
+    assert.match(lines[0], /n3 \(voter\) is unreachable, and withholds \d+(\.\d\d)? USD in 5 budgets. Start it, or run 'cluster remove n3 --lost'/);
     await withholding(1);
   });
 

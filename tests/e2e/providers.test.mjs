@@ -12,6 +12,7 @@ const chat = { id: 'c', object: 'chat.completion', created: 1, model: 'm', choic
 test('quoratectl adds and tests providers', { timeout: 120000 }, async (t) => {
   const good = ({ headers }) => headers.authorization === 'Bearer sk-good' || headers['x-api-key'] === 'sk-good';
   const p = await provider(t, {
+    '/open/models': () => ({ object: 'list', data: [{ id: 'm' }] }),
     '/page/': () => '<!doctype html><title>Sign in</title>',
     '/v1/models': (q) => (good(q) ? { object: 'list', data: [{ id: 'gpt-a' }, { id: 'gpt-b' }] } : { status: 401, body: { error: { message: 'Incorrect API key provided: sk-bad', code: 'invalid_api_key' } } }),
     '/v1/chat/completions': (q) => (good(q) ? chat : { status: 401, body: { error: { message: 'no' } } }),
@@ -41,13 +42,14 @@ test('quoratectl adds and tests providers', { timeout: 120000 }, async (t) => {
     assert.match(await outputOf('openai'), /^0 .*accepts the credential, and has 2 models/);
     assert.match(await outputOf('openai', 'gpt-b'), /^0 .*has 2 models, including gpt-b/);
     assert.match(await outputOf('openai', 'gpt-c'), /^1 .*has no model gpt-c among its 2/);
-    for (const args of [['two', '--key-env', 'OPENAI_API_KEY,OTHER_API_KEY', '--url', `${p.url}/v1`], ['short', '--key-env', 'OPENAI_API_KEY', '--url', `${p.url}/v2`], ['gone', '--url', `http://127.0.0.1:${port}/v1`],
+    for (const args of [['two', '--key-env', 'OPENAI_API_KEY,OTHER_API_KEY', '--url', `${p.url}/v1`], ['short', '--key-env', 'OPENAI_API_KEY', '--url', `${p.url}/v2`], ['open', '--url', `${p.url}/open`], ['gone', '--url', `http://127.0.0.1:${port}/v1`],
       ['claude', '--vendor', 'anthropic', '--url', p.url, '--key-env', 'OPENAI_API_KEY']]) { const r = await run('provider', 'add', ...args); assert.equal(r.code, 0, r.err); }
     await w.cluster.until('all are known', async () => (await run('provider', 'test', 'claude')).code === 0);
     const two = await run('provider', 'test', 'two');
     assert.equal(two.code, 1);
     assert.match(two.out, /yes +it is reachable.*\n.*no +it rejects the credential \(401\)/);
     assert.doesNotMatch(two.out, /sk-/);
+    assert.match(await outputOf('open'), /^0 none +yes +it is reachable and has 1 model$/);
     assert.match(await outputOf('short'), /^1 .*nothing found at .*base_url may lack a path/);
     assert.match(await outputOf('gone'), /^1 .*cannot connect to 127\.0\.0\.1/);
     assert.match((await run('provider', 'test', 'nobody')).err, /Provider nobody not found/);

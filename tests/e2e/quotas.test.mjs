@@ -187,7 +187,9 @@ test("copies of a body count against limits.bodies and the team's part of it", a
   await cluster.until('the first waits', async () => held.length === 1);
   assert.ok(await metric('bodies_bytes') > 2 << 20, 'the translation is counted');
   assertRefused(await ask(small, 100000), 429, 'body_memory');
-  assert.equal((await ask(large, 3 << 20)).body.error.code, 'overloaded'); // The body alone would fit.
+  const { error } = (await ask(large, 3 << 20)).body; // The body alone would fit.
+  assert.equal(error.code, 'overloaded');
+  assert.match(error.message, /too many large requests.*limits\.bodies/);
   const spared = send(large, '/v1/messages', chat('x'.repeat(3 << 20), 'either'));
   await cluster.until('it fails over to the target that needs no copy', async () => held.length === 2);
   held.pop()();

@@ -33,6 +33,7 @@ const model = (name, spec) => ({ kind: 'model', name, spec: { input_usd_per_mtok
 await cluster.apply(provider('xai'), provider('openrouter'),
   model('xai/plain', { output_usd_per_mtok: 20, reasoning_bounded: true }), // 16,384 tokens cost 0.33 USD.
   model('xai/thinker', { output_usd_per_mtok: 6, max_input_tokens: 500000 }), // Its reasoning may cost 3 USD.
+  model('xai/fee', { output_usd_per_mtok: 0, request_usd: 3, reasoning_bounded: true }),
   model('xai/endless', { output_usd_per_mtok: 6 }),
   model('xai/vectors', { input_usd_per_mtok: 1000, output_usd_per_mtok: 0 }));
 
@@ -75,7 +76,7 @@ test('other requests never push a limit below 16,384 tokens, and a lowered limit
   assert.ok(limit >= 16384 && limit < 17000, `${limit}`);
   assert.equal(lowered.headers['x-quorate-max-tokens'], String(limit));
   const record = await recordOf(lowered);
-  assert.match(record.why, new RegExp(`lowered to ${limit} tokens`));
+  assert.match(record.why, new RegExp(`lowered to ${limit} tokens to fit the budget \\w+\\.$`));
   assert.equal(Number(record.reserved_usd), limit * 20 / 1e6);
 });
 
@@ -116,7 +117,10 @@ test('a refusal names the amounts, the largest part and the cure', async () => {
   const key = await team({ limit: 2, clamp: true });
   refused(await ask(key, 'xai/thinker', 'Hi'), 429, /needs 3\.01 USD, and the budget has 2 USD left, including 0 USD reserved/,
     /largest part is 3 USD for hidden reasoning/, /set allowance on the budget t\d+\.$/);
-  refused(await greet(await child(await team({ limit: 50 })), 'xai/thinker'), 429, /needs 3\.01 USD/, /run --allowance/);
+  refused(await greet(await child(await team({ limit: 50 })), 'xai/thinker'), 429, /has 2 USD left.*needs 3\.01 USD\. /, /run --allowance/);
+  const fee = await greet(key, 'xai/fee');
+  refused(fee, 429, /largest part is 3 USD for the prompt and the model's fee per request\./);
+  assert.match((await recordOf(fee)).why, /No provider was called\.$/);
   refused(await greet(key, 'openrouter/openrouter/auto'), 429, /A router counts as the most expensive model.*set allowance/);
   refused(await greet(key, 'xai/endless'), 400, /no known limit.*or allowance on the budget/);
 });

@@ -40,7 +40,7 @@ test.after(async () => { vendor.close(); vendor.closeAllConnections(); await clu
 
 async function call(url, secret, method, body) {
   const r = await fetch(url, { method, headers: { authorization: `Bearer ${secret}` }, body: body && JSON.stringify(body) });
-  return { status: r.status, ...await r.json() };
+  return { status: r.status, lowered: r.headers.get('x-quorate-max-tokens'), ...await r.json() };
 }
 const gateway = (secret, method, path, body) => call(cluster.gatewayUrl(cluster.nodes[0]) + path, secret, method, body);
 const chat = (secret, model, more) => gateway(secret, 'POST', '/v1/chat/completions', { model, messages, ...more });
@@ -71,7 +71,8 @@ test("a team's models and output limit hold for every key", async () => {
   assert.equal((await chat(free, 'openai/small', { models: ['large'] })).status, 403, 'a fallback that the provider runs');
   assert.equal((await gateway(wide, 'POST', '/openai/v1/things', {})).status, 403);
   for (const [secret, asked, limit] of [[free, undefined, 50], [wide, 4000, 50], [wide, 10, 10], [narrow, 4000, 20]]) {
-    assert.equal((await chat(secret, 'openai/tiny', { max_tokens: asked })).status, 200);
+    const { status, lowered } = await chat(secret, 'openai/tiny', { max_tokens: asked });
+    assert.deepEqual([status, lowered], [200, asked > limit ? String(limit) : null]);
     assert.equal(sent.at(-1).body.max_tokens ?? sent.at(-1).body.max_completion_tokens, limit);
   }
   const { key } = await gateway(free, 'GET', '/v1/quorate/quota');

@@ -164,8 +164,12 @@ static void advice_model(struct advice *a, const char *who, struct slice name, s
         } else {
             buf_add_str(&text, "has no price and counts as 0 USD");
         }
-        buf_printf(&text, ": set %.*s in a resource of kind model, name %.*s",
-                   SLICE_FMT(buf_slice(&lacks)), SLICE_FMT(name));
+        buf_printf(&text, ": set %.*s ", SLICE_FMT(buf_slice(&lacks)));
+        if (m == NULL && p->is_own_server) {
+            buf_printf(&text, "on the provider %.*s, as 'provider add --price' does, or ",
+                       SLICE_FMT(p->name));
+        }
+        buf_printf(&text, "in a resource of kind model, name %.*s", SLICE_FMT(name));
         meant = m == NULL ? advice_meant(vendor, model) : meant;
         if (meant.n > 0) {
             buf_printf(&text, ". Did you mean %.*s?", SLICE_FMT(meant));

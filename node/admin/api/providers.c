@@ -165,8 +165,13 @@ static const char *providers_connect_error(const struct post *p, struct arena *a
     }
 }
 
-static const char *providers_listed(struct call *c, const struct post *p, struct slice model,
-                                    bool *ret_good)
+static const char *providers_reachable(const struct view_provider *v)
+{
+    return v->n_passes > 0 ? "it is reachable and accepts the credential" : "it is reachable";
+}
+
+static const char *providers_listed(struct call *c, const struct view_provider *v,
+                                    const struct post *p, struct slice model, bool *ret_good)
 {
     struct slice name;
     const size_t n = providers_count(&c->arena, buf_slice(&p->answer), model, &name);
@@ -183,11 +188,11 @@ static const char *providers_listed(struct call *c, const struct post *p, struct
                             SLICE_FMT(model), n);
     }
     if (n == 0) {
-        return "it is reachable and accepts the credential";
+        return providers_reachable(v);
     }
-    return arena_printf(&c->arena,
-                        "it is reachable, accepts the credential, and has %zu model%s%s%.*s", n,
-                        n == 1 ? "" : "s", model.n > 0 ? ", including " : "", SLICE_FMT(model));
+    return arena_printf(&c->arena, "it is reachable%s and has %zu model%s%s%.*s",
+                        v->n_passes > 0 ? ", accepts the credential," : "", n, n == 1 ? "" : "s",
+                        model.n > 0 ? ", including " : "", SLICE_FMT(model));
 }
 
 static enum dialect providers_dialect(const struct view_provider *v)
@@ -212,7 +217,7 @@ static const char *providers_verdict(struct call *c, const struct view_provider 
     *ret_good = false;
     switch (provider_classify(provider_by_dialect(d), p->status, &none, buf_slice(&p->answer))) {
     case PROVIDER_OK:
-        return providers_listed(c, p, lists ? model : SLICE(""), ret_good);
+        return providers_listed(c, v, p, lists ? model : SLICE(""), ret_good);
     case PROVIDER_AUTH:
     case PROVIDER_FORBIDDEN:
         return arena_printf(&c->arena,
@@ -232,7 +237,7 @@ static const char *providers_verdict(struct call *c, const struct view_provider 
                 SLICE_FMT(host), p->rest, p->status);
         }
         *ret_good = model.n == 0;
-        return model.n == 0 ? "it is reachable and accepts the credential"
+        return model.n == 0 ? providers_reachable(v)
                             : arena_printf(&c->arena, "it is reachable, but has no model %.*s",
                                            SLICE_FMT(model));
     case PROVIDER_TOO_LONG:
@@ -240,7 +245,7 @@ static const char *providers_verdict(struct call *c, const struct view_provider 
     case PROVIDER_UNSUPPORTED:
     case PROVIDER_CLIENT_ERROR:
         *ret_good = !lists;
-        return !lists ? "it is reachable and accepts the credential"
+        return !lists ? providers_reachable(v)
                       : arena_printf(&c->arena, "it returned %d when asked to list its models",
                                      p->status);
     case PROVIDER_RATE_LIMITED:

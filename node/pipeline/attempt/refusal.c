@@ -99,7 +99,9 @@ static const char *refusal_amounts(struct req *r, const struct gov_refusal *why,
     }
     need = refusal_amount(r, why->unit, why->need, true);
     left = refusal_amount(r, why->unit, why->left, false);
-    if (b == NULL || !view_personal_sees(r->view, r->caller.key, req_bound_user(r), &b->spec)) {
+    /* attempt_child_exceeded() has already said what is left. */
+    if (b == NULL || (why->code == GOV_EXCEEDED && attempt_is_child_amount(r, why)) ||
+        !view_personal_sees(r->view, r->caller.key, req_bound_user(r), &b->spec)) {
         return arena_printf(r->arena, " The request needs %s.%s", need, rest);
     }
     if (reserved < 0 || b->spec.share_millionth > 0) {
@@ -450,6 +452,7 @@ static const char *advice_largest(const struct attempt *a, const struct gov_refu
     const struct quote_prices prices = attempt_prices(a);
     i128 parts[QUOTE_PARTS];
     size_t largest = 0;
+    bool has_fee;
 
     if (a->api->bound != NULL || a->reservation.facts.choices == 0 ||
         !refusal_shows_need(a->req, why)) {
@@ -459,9 +462,10 @@ static const char *advice_largest(const struct attempt *a, const struct gov_refu
     for (size_t i = 0; i < QUOTE_PARTS; i++) {
         largest = parts[i] > parts[largest] ? i : largest;
     }
-    return arena_printf(a->req->arena, " The largest part is %s for %s.%s",
+    has_fee = largest == QUOTE_PROMPT && why->unit == UNIT_USD && a->reservation.facts.fees > 0;
+    return arena_printf(a->req->arena, " The largest part is %s for %s%s.%s",
                         refusal_amount(a->req, why->unit, parts[largest], true), names[largest],
-                        cure);
+                        has_fee ? " and the model's fee per request" : "", cure);
 }
 
 /* Programs parse "max_tokens N would fit", so any other name of the field follows that. */

@@ -122,12 +122,27 @@ void attempt_record_reserved(const struct attempt *a)
     }
 }
 
+/* Reports an output limit that is below the client's, unless a budget has lowered it further. */
+static void attempt_record_capped(const struct attempt *a)
+{
+    const int64_t sent = a->reservation.facts.output;
+
+    if (a->req != NULL && sent > 0 && sent < a->call->facts->max_output &&
+        a->req->record->lowered_output == 0 && attempt_is_bounded(a)) {
+        a->req->record->lowered_output = sent;
+        record_why(
+            a->req->record, "The output limit was lowered to %lld tokens, the maximum of %s.",
+            (long long)sent, sent == req_output_max(a->req) ? "the key or its team" : "the model");
+    }
+}
+
 static void attempt_on_granted(struct attempt *a)
 {
     attempt_record_reserved(a);
     if (a->reservation.sizing != NULL) {
         sizing_on_reserved(a);
     }
+    attempt_record_capped(a);
 }
 
 static void attempt_reserved(void *owner, struct reservation *res, const struct gov_refusal *why)

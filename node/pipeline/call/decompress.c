@@ -123,7 +123,8 @@ enum step_result call_decompress(struct call *call)
     rv = t->status;
     if (rv == Q_ETOOBIG) {
         (void)req_fail(r, 413, "request_too_large",
-                       "The request body exceeds the limit of %llu bytes when decompressed.",
+                       "The request body exceeds the limit of %llu bytes (the node setting "
+                       "limits.body) when decompressed.",
                        (unsigned long long)max);
     } else if (rv != 0) {
         (void)req_fail(r, 400, "invalid_request",

@@ -4,9 +4,10 @@
 
 enum step_result req_body_too_large(struct req *r, uint64_t bytes_max)
 {
-    return req_fail(r, 413, "request_too_large",
-                    "The request body exceeds the limit of %llu bytes.",
-                    (unsigned long long)bytes_max);
+    return req_fail(
+        r, 413, "request_too_large", "The request body exceeds the limit of %llu bytes%s.",
+        (unsigned long long)bytes_max,
+        bytes_max == r->worker->body_bytes_max ? " (the node setting limits.body)" : "");
 }
 
 static enum step_result req_body_wait(struct req *r)

@@ -80,7 +80,8 @@ static int body_hold_grow_with(struct body_hold *h, uint64_t bytes, uint64_t spa
     others = of_node > own ? of_node - own : 0;
     spare_bytes += own > BODY_LARGE_BYTES ? working_copies_bytes(others) : 0;
     if (of_node > h->all->bytes_max && others > 0) {
-        errmsg_set(err, "This node is receiving too many large requests. Retry shortly.");
+        errmsg_set(err, "This node is receiving too many large requests. Retry shortly, or ask an "
+                        "administrator to raise limits.bodies.");
         rv = Q_EBUSY;
     } else if (!memory_has_room(others + bytes - before + spare_bytes)) {
         /* The others' bodies may still be arriving, so they count once more. */

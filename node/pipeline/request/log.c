@@ -476,6 +476,15 @@ static void req_note_child_refusal(const struct req *r)
     }
 }
 
+/* A target that a budget or a rate limit has ruled out still counts as an attempt. */
+static bool req_called_nobody(const struct req *r)
+{
+    const struct record *rec = r->record;
+
+    return rec->failures.n > 0 && rec->calls == NULL && !rec->is_one_call && r->log.sent_us == 0 &&
+           strstr(rec->code, "upstream") == NULL;
+}
+
 void req_write_log(struct req *r)
 {
     struct record *rec = r->record;
@@ -487,6 +496,8 @@ void req_write_log(struct req *r)
         (void)slice_copy_str(slice_str(r->error.code), rec->code, sizeof rec->code);
         if (!r->error.logged) {
             record_why(rec, "%s", r->error.message);
+        } else if (req_called_nobody(r)) {
+            record_why(rec, "No provider was called.");
         }
     }
     if (r->error.http >= 500) {

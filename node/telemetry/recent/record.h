@@ -61,7 +61,7 @@ struct record {
     uint64_t input_tokens, output_tokens;
     i128 cost_pusd, discount_pusd, markup_pusd; /* As in struct usage_sums. */
     int64_t reserved_pusd;  /* What the last attempt reserved, as it would be charged. */
-    int64_t lowered_output; /* Its output limit, if a budget has lowered that; otherwise 0. */
+    int64_t lowered_output; /* Its output limit, if the gateway has lowered that; otherwise 0. */
     uint64_t total_us, first_byte_us, overhead_us;
     uint64_t wait_us;        /* How long it was deliberately held. */
     const char *wait_reason; /* Static; NULL if it has not waited. */

@@ -108,7 +108,8 @@ static void test_all_that_a_model_lacks_at_once(void **state)
         "{\"dialect\":\"openai\",\"base_url\":\"http://127.0.0.1:1/v1\"}");
     advises(&k, KIND_PROVIDER, "near",
             "near/MODEL cannot be used under the hard budget month: set input_usd_per_mtok, "
-            "output_usd_per_mtok in a resource of kind model, name near/MODEL");
+            "output_usd_per_mtok on the provider near, as 'provider add --price' does, or in a "
+            "resource of kind model, name near/MODEL");
     kit_finish(&k);
 }
 
