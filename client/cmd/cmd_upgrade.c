@@ -68,7 +68,8 @@ int cmd_cluster_hold(struct cli *cli)
     if (rc == CLI_OK && level < LEVEL_SERVED) {
         return cli_fail(CLI_REFUSED,
                         "the cluster is at feature level %u, and this version rolls only from "
-                        "level %d on. Upgrade to 0.3.0 first, or stop all nodes for the upgrade",
+                        "level %d on. First upgrade to 0.3.0 and finalize, or stop all nodes for "
+                        "the upgrade",
                         level, LEVEL_SERVED);
     }
     doc = NULL;

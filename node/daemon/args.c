@@ -52,7 +52,7 @@ static void args_help(void)
                 "  QUORATE_HOLD_LEVEL=N\n"
                 "                  Keep the cluster at feature level N, so that an upgrade\n"
                 "                  can be rolled back, until `quoratectl cluster finalize`.\n"
-                "                  A new cluster starts at that level.\n"
+                "                  A new cluster starts at that level. N is 7 or more.\n"
                 "\n"
                 "Other:\n"
                 "  --wrap-keys KMS_KEY\n"

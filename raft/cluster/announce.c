@@ -87,7 +87,7 @@ static void announce_too_old(struct consensus *c, uint64_t now)
     for (const struct member *m = NULL; (m = fsm_member_next(c->fsm, m)) != NULL;) {
         if (m->raft_id != c->id && m->level < LEVEL_SERVED) {
             LOG_WARN("a member is too old for a rolling upgrade, so this node does not serve: "
-                     "start this version on every node, or go back and upgrade to 0.3.0 first",
+                     "start this version on every node, or first upgrade to 0.3.0 and finalize",
                      LOG_SLICE("member", m->name), LOG_U64("feature_level", m->level));
         }
     }
@@ -151,6 +151,12 @@ static bool announce_gate(struct consensus *c, uint32_t level)
 
 void announce_founder(struct consensus *c)
 {
+    if (c->hold_level != 0 && c->hold_level < LEVEL_SERVED) {
+        LOG_WARN("QUORATE_HOLD_LEVEL has no effect, because a new cluster would not serve at that "
+                 "feature level",
+                 LOG_U64("hold", c->hold_level));
+        c->hold_level = 0;
+    }
     (void)announce_self(c);
     (void)announce_gate(c, cmd_level_known());
     (void)announce_submit_hold(c);

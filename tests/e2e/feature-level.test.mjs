@@ -23,6 +23,14 @@ test('a new cluster is at the current level from its first change', async (t) =>
   }
 });
 
+test('a new cluster ignores a hold at a level where it would not serve', async (t) => {
+  const c = await Cluster.start({ nodes: 1, env: { QUORATE_HOLD_LEVEL: '6' } });
+  t.after(() => c.stop());
+  const status = await c.admin('GET', 'cluster');
+  assert.deepEqual(levels(status), { level: status.feature_level_known, hold: null });
+  assert.match(c.log(c.nodes[0].name), /QUORATE_HOLD_LEVEL has no effect/);
+});
+
 test('a hold outlasts the variable that set it, and one command ends it', async (t) => {
   const c = await Cluster.start({ nodes: 1, env: { QUORATE_HOLD_LEVEL: '7' } });
   t.after(() => c.stop());

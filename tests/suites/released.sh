@@ -17,18 +17,18 @@ if ! git -C "$QUORATE_ROOT" cat-file -e "$commit" 2>/dev/null; then
     echo "This checkout does not have commit $commit in its history. Run: git fetch --unshallow"
     exit 1
 fi
-rm -rf "$dir"
+rm -rf "$dir/source" "$dir/quorate.deb"
 mkdir -p "$dir/source" "$dir/bin"
 git -C "$QUORATE_ROOT" archive "$commit" | tar -x -C "$dir/source"
 cd "$dir/source"
 script/setup build # An old release may need packages that this one does not.
 cmake --preset release
 cmake --build --preset release -j"$(nproc)" --target quorated quoratectl
-cp build/release/bin/quorated build/release/bin/quoratectl "$dir/bin"
 if [ "${2:-}" = --package ]; then
     cmake --build --preset release --target man
     cp "$(script/package --build build/release | tail -n 1)" "$dir/quorate.deb"
 fi
+mv build/release/bin/quorated build/release/bin/quoratectl "$dir/bin" # Other steps may be running the present ones.
 cd "$dir"
 rm -rf source
 echo "$commit" >commit

@@ -234,9 +234,9 @@ static void call_on_turn(struct team_pace *p, bool late)
         call_error(c, 503, "overloaded", TEAM_PACE_BUSY);
     } else if (call_needs_upgrade(c)) {
         call_error(c, 503, "not_ready",
-                   "The cluster is below feature level %d, where this version takes no changes. "
-                   "Start this version on every node, and run `quoratectl cluster finalize` if "
-                   "the level is held.",
+                   "The cluster is below feature level %d, where this version takes no changes or "
+                   "queries. Start this version on every node, and run `quoratectl cluster "
+                   "finalize` if the level is held.",
                    LEVEL_SERVED);
     } else {
         c->run(c);

@@ -168,7 +168,6 @@ static enum step_result files_count(struct files_call *k, struct slice boundary)
     return pure_job_read(r, &q) ? files_end_count(k) : STEP_WAIT;
 }
 
-/* A message batch has its requests in the body, not in an uploaded file. */
 static enum step_result files_parse(struct call *call)
 {
     struct req *r = call->req;
@@ -179,7 +178,7 @@ static enum step_result files_parse(struct call *call)
 
     call->forwards_type = boundary.n > 0;
     passthrough_set_facts(call, files_kinds[k->kind].name);
-    if (k->anthropic) {
+    if (k->anthropic) { /* A message batch has its requests in the body, not in a file. */
         return k->starts == JOB_BATCH ? files_count(k, SLICE("")) : STEP_NEXT;
     }
     if (files_is_upload(k)) {

@@ -145,7 +145,7 @@ void lease_stop(struct gov *g);  /* Admission ends; slots are retired. */
 void lease_sync_soon(struct gov *g, uint64_t ms);
 void lease_report_soon(struct gov *g, uint64_t ms); /* ... of all accounts in use. */
 #define LEASE_LOW_MS   30                           /* Running low, nobody waits yet. */
-#define LEASE_ENDED_MS 10 /* A child key has ended: only its final bill waits. */
+#define LEASE_ENDED_MS 10 /* A child key has ended, or a child budget has changed. */
 struct slot *lease_find(struct gacct *a, uint32_t wid);
 struct slot *lease_cur(const struct gacct *a); /* Of the present window; NULL: none. */
 struct slot *lease_open(struct gov *g, struct gacct *a, uint32_t wid); /* That is it now. */

@@ -54,7 +54,7 @@ struct records {
     bool dirty;
     struct buf datasets;  /* The names of existing datasets. */
     uint64_t datasets_ms; /* When that list takes effect; 0 if there is none. */
-    unsigned n_copies;    /* Copies and other calls in flight on another thread. */
+    unsigned n_copies;    /* Calls in flight on another thread. */
     int64_t reported_bytes;
     bool closing;
     struct letter *closed; /* Sent to `closed_to` when the thread ends. */

@@ -7,7 +7,7 @@
 - name: No rollback is pending
   ansible.builtin.assert:
     that: (quorate_status.stdout | from_json).feature_level >= 7
-    fail_msg: Version 0.2 cannot read a second master key. Run upgrade.yml and finalize.yml first.
+    fail_msg: Version 0.2 cannot read a second master key. Finish the upgrade first, as docs/guides/upgrading.md describes.
     quiet: true
 
 - name: Read which key is active

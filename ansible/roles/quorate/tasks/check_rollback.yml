@@ -4,10 +4,15 @@
   vars:
     quorate_voters_expected: 1
 
-# A node that still runs version 0.2 does not report a hold, and keeps the level from rising by itself.
+- name: The previous version accepts the settings that this role writes
+  ansible.builtin.assert:
+    that: (quorate_status.stdout | from_json).feature_level >= 7
+    fail_msg: To return to version 0.2, use the playbooks of 0.3.0.
+    quiet: true
+
 - name: The previous version can still read the data
   ansible.builtin.assert:
-    that: status.feature_level_hold | default(status.feature_level) is truthy
+    that: status.feature_level_hold is truthy
     fail_msg: >-
       The feature level is {{ status.feature_level }} and is not held, so the upgrade is final. To return to an older
       version, restore a backup that was taken before the upgrade.

@@ -21,7 +21,9 @@
 - name: The cluster is new enough for a rolling upgrade
   ansible.builtin.assert:
     that: (quorate_status.stdout | from_json).feature_level >= 7
-    fail_msg: This version does not roll from 0.2. Upgrade to 0.3.0 with its playbooks first, and run its finalize.yml.
+    fail_msg: >-
+      This version does not roll from 0.2. Upgrade to 0.3.0 with its playbooks first, and run its finalize.yml.
+      Or stop all nodes for the upgrade, as docs/guides/upgrading.md describes.
     quiet: true
 
 - name: Hold the feature level
