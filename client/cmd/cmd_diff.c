@@ -214,7 +214,8 @@ static bool diff_resource(struct buf *out, yyjson_val *item, bool is_replay)
 {
     const bool is_new = yyjson_is_null(yyjson_obj_get(item, "was"));
     const bool is_deleted = yyjson_is_null(yyjson_obj_get(item, "spec"));
-    const char *change = is_new ? "new" : "changed";
+    const char *changed = is_replay ? "would change" : "changed";
+    const char *change = is_new ? "new" : changed;
     const struct field_table *t = NULL;
     struct buf lines;
     enum kind kind;

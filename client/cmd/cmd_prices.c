@@ -73,10 +73,11 @@ int cmd_prices_import(struct cli *cli)
         prices_warn_of_kinds(&count);
     }
     if (rc == CLI_OK && cli->args.output == OUTPUT_TABLE) {
-        terminal_printf("%s %u prices of %u vendors, as of %s; skipped %u entries without a "
+        terminal_printf("%s %u price%s of %u vendor%s, as of %s; skipped %u %s without a "
                         "valid token price\n",
-                        is_preview ? "would import" : "imported", count.models, count.vendors,
-                        today, count.skipped);
+                        is_preview ? "would import" : "imported", count.models,
+                        count.models == 1 ? "" : "s", count.vendors, count.vendors == 1 ? "" : "s",
+                        today, count.skipped, count.skipped == 1 ? "entry" : "entries");
     }
     buf_deinit(&json);
     buf_deinit(&resources);

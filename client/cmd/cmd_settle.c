@@ -15,6 +15,29 @@ static const struct table_column settle_columns[] = {
     {"freed", "FREED", true},
 };
 
+/* A lease looks idle until the node reports its use, which a lost node may never have done. */
+static void settle_warn_of_freed(yyjson_val *budgets, const char *name)
+{
+    bool frees = false, could_count = false;
+    yyjson_val *row;
+    size_t i, n;
+
+    yyjson_arr_foreach(budgets, i, n, row)
+    {
+        if (strcmp(cli_text(row, "freed", "0"), "0") != 0) {
+            frees = true;
+            could_count = could_count || !yyjson_is_true(yyjson_obj_get(row, "prepaid"));
+        }
+    }
+    if (frees) {
+        (void)fflush(stdout);
+        (void)cli_fail(
+            CLI_OK, "warning: %s's last, unreported requests on freed leases are not counted%s",
+            name,
+            could_count ? "; --spent all counts every lease as spent, except prepaid ones" : "");
+    }
+}
+
 int cmd_settle_preview(struct cli *cli, const char *name, bool with_open)
 {
     const char *spent = cli_opt(cli, OPT_SPENT), *reason = cli_opt(cli, OPT_REASON);
@@ -39,6 +62,7 @@ int cmd_settle_preview(struct cli *cli, const char *name, bool with_open)
         terminal_printf("nothing is presumed of %s\n", name);
     } else if (rc == CLI_OK) {
         cli_show(cli, budgets, settle_columns, ARRAY_LEN(settle_columns));
+        settle_warn_of_freed(budgets, name);
     }
     if (rc == CLI_OK && budgets != NULL && !cli_opt(cli, OPT_DRY_RUN) && !terminal_confirm()) {
         rc = cli_fail(CLI_REFUSED, "nothing was changed");

@@ -181,6 +181,7 @@ int update_preview(struct update *u, void *arg, update_cb change)
     buf_deinit(&body);
     mem_wipe(text, n);
     free(text);
+    (void)fflush(stdout); /* The note follows the forecast, also in a pipe. */
     return rc != CLI_OK ? rc : cli_fail(CLI_OK, "nothing was changed; omit --replay to apply it");
 }
 

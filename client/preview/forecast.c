@@ -246,7 +246,8 @@ static void forecast_add_coverage(struct buf *out, yyjson_val *report)
     forecast_add_time(out, " to ", cli_text(report, "until", ""));
     buf_add_str(out, ". The records cover ");
     forecast_add_percent(out, forecast_pusd(report, "coverage.share"), PUSD_PER_USD);
-    buf_add_str(out, " of that period.\n");
+    buf_add_str(out, " of that period.\n"
+                     "Costs compare replays with and without the change, not your past bill.\n");
 }
 
 static void forecast_add_caveats(struct forecast *f, yyjson_val *report)

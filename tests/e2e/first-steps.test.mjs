@@ -81,6 +81,8 @@ test('budget status fits a terminal in plain words, and keeps its columns for sc
   for (const full of [await ctl(['budget', 'status', 'research-day']), await ctl(['budget', 'status', 'research-day', '-o', 'wide'], { prefix: ON_TERMINAL })]) {
     assert.match(full.out, /^NAME +MODE +UNIT +WINDOW +LIMIT +SPENT +HELD +PRESUMED [^]*INCARNATION/);
   }
+  await cluster.apply(budget('per-user', { each: 'user' }));
+  assert.match((await ctl(['budget', 'status', 'per-user'])).err, /is separate for each user\. Name one as per-user\/VALUE/);
 });
 
 test("a team admin asks for more of the team's budget, also without self-service", async () => {

@@ -73,7 +73,8 @@ test('a lost node', { timeout: 240000 }, async (t) => {
     await assert.rejects(c.admin('POST', 'cluster/settle', { name: 'n3', reason: 'x', spend: 'none' }), /no other field/);
     assert.match(did(await c.ctl('cluster', 'remove', 'n3', '--lost', '--spent', 'all', '--dry-run')), /^idle1 +no +1 +usd +(\S+) +\1 +0$/m);
     assert.equal((await c.admin('GET', 'cluster')).members.length, 3);
-    const out = did(await c.ctl('cluster', 'remove', 'n3', '--lost', '--i-know'));
+    const removal = await c.ctl('cluster', 'remove', 'n3', '--lost', '--i-know'), out = did(removal);
+    assert.match(removal.err, /unreported requests .* are not counted; --spent all/);
     assert.match(out, /^idle1 +no +1 +usd +(\S+) +0 +\1\n.*n3 is removed\nn3 is settled\n$/ms);
     const after = await Promise.all([...IDLE, 'busy'].map(status));
     assert.deepEqual(after.map((s) => [s.spent, s.presumed]), [...IDLE.map(() => ['0', '0']), [busy, '0']]);

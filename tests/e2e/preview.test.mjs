@@ -43,6 +43,7 @@ test('previews of recorded requests', async (t) => {
   await t.test('new refusals fail', async () => {
     assert.match(await set('budget calls limit=7 --fail-on refusals', 1),
       /\+ limit: 7\n[^]*budget calls +would have refused (about )?3 more requests of 1 key \(ci\), first on .* UTC\n[^]*refusals failed: 3 requests/);
+    assert.match(await set('budget calls limit=7'), /^budget calls: would change\n[^]*\nCosts compare replays with and without the change/);
     assert.match(await set('key ci models=main/large'), /key ci +loses smart, which it requested 8 times: model_not_allowed/);
     assert.match(await set('budget calls limit=7 --until 30m'), /The effect is unknown/);
   });

@@ -88,9 +88,11 @@ test('a genai-prices import keeps the limits and tiers that it does not specify'
     const r = await fetch(`${url}/v1/chat/completions`, { method: 'POST', headers: { authorization: `Bearer ${secret}` }, body: JSON.stringify({ model, messages: [{ role: 'user', content: 'hi' }], ...more }) });
     return r.ok ? Number(r.headers.get('x-quorate-cost-usd')) : r.text();
   };
+  await cluster.apply({ kind: 'provider', name: 'reserved', spec: { dialect: 'openai', base_url: `${vendor.url}/v1` } });
+  assert.equal((await cluster.ctl('set', 'provider', 'reserved', 'prices=openai')).err, '', 'a price list covers its models');
   const file = path.join(cluster.dir, 'data.json');
   fs.writeFileSync(file, JSON.stringify([{ id: 'openai', models: [{ id: 'gpt-4o', match: { equals: 'gpt-4o' }, context_window: 128000, prices: { input_mtok: 10, output_mtok: 20 } }] }]));
-  assert.equal((await cluster.ctl('prices', 'import', file)).code, 0);
+  assert.match((await cluster.ctl('prices', 'import', file)).out, /imported 1 price of 1 vendor,/);
   await cluster.until('it is billed so', async () => (await cost('openai/gpt-4o', { max_tokens: 1 })) === 0.0001);
   for (const model of ['openai/gpt-4o', 'openai/mine']) assert.equal(await cost(model), 0.0001, 'its output has a bound');
   assert.equal(await cost('openai/gpt-4o', { service_tier: 'priority' }), 0.00017);

@@ -190,6 +190,9 @@ test('telemetry from applications and agents is ingested', { timeout: 240000 }, 
       await c.until(`the key knows of ${where}`, async () => (await c.admin('GET', 'keys/app/status')).last_problem.includes(`Path ${where} not found. `));
     }
     assert.equal((await fetch(`${url}/`)).status, 404);
+    const id = (await call(`/v1/${secret}/models?key=${secret}`, {})).headers.get('x-request-id');
+    const { why } = await c.until('it is recorded', () => c.admin('GET', `requests/${id}`).catch(() => null));
+    assert.equal(why, 'Path /v1/.../models not found. The method was POST.');
   });
 
   await t.test('truncated Langfuse and Helicone content is reported', async () => {

@@ -526,6 +526,14 @@ static void advice_own_model(struct advice *a, struct slice name)
     }
 }
 
+static bool advice_has_price_list(struct advice *a, struct slice vendor)
+{
+    struct spec_pricelist lists[2];
+
+    return vendor.n > 0 &&
+           (catalogue_lists(a->f, vendor, &a->arena, lists) > 1 || lists[0].prices.n > 0);
+}
+
 /* Its credential; and when nothing says yet which models it has, what they need. */
 static void advice_provider(struct advice *a, struct slice provider)
 {
@@ -542,6 +550,7 @@ static void advice_provider(struct advice *a, struct slice provider)
     }
     v = vendor_of_provider(s.provider.behaves_as, slice_str(url.host));
     if (advice_can_ask(a, "", provider, &s.provider, v) && a->hard.n > 0 && v == NULL &&
+        !advice_has_price_list(a, s.provider.prices) &&
         !fsm_referrer_next(a->f, KIND_PROVIDER, provider, KIND_ROUTE, &route) &&
         !fsm_referrer_next(a->f, KIND_PROVIDER, provider, KIND_MODEL, &model)) {
         advice_target(a, "", slice_str(arena_printf(&a->arena, "%.*s/MODEL", SLICE_FMT(provider))));

@@ -61,8 +61,27 @@ static void budget_report_end(struct budget_report *r)
     call_answer(r->call, 200);
 }
 
+static bool budget_has_each(struct call *c, const struct resource *b, struct spec *ret)
+{
+    struct errmsg err = {{0}};
+
+    return spec_parse(KIND_BUDGET, b->name, b->spec, &c->arena, ret, &err) == 0 &&
+           ret->budget.each.n > 0;
+}
+
 static void budget_not_found(struct call *c, struct slice name)
 {
+    struct resource b;
+    struct spec spec;
+
+    if (fsm_get(consensus_fsm(c->api->cfg.consensus), KIND_BUDGET, name, &b) &&
+        subtree_shows(c, KIND_BUDGET, name) && budget_has_each(c, &b, &spec)) {
+        call_error(c, 404, "not_found",
+                   "Budget %.*s is separate for each %.*s. Name one as %.*s/VALUE; "
+                   "`quoratectl budget status` lists those in use.",
+                   SLICE_FMT(name), SLICE_FMT(spec.budget.each), SLICE_FMT(name));
+        return;
+    }
     call_error(c, 404, "not_found", "Budget %.*s not found. `quoratectl get budgets` lists them.",
                SLICE_FMT(name));
 }
@@ -308,14 +327,6 @@ static void budget_values_json(struct budget_report *r, const struct spec *s, st
     jsonw_arr_end(w);
     jsonw_obj_end(w);
     mem_free(values);
-}
-
-static bool budget_has_each(struct call *c, const struct resource *b, struct spec *ret)
-{
-    struct errmsg err = {{0}};
-
-    return spec_parse(KIND_BUDGET, b->name, b->spec, &c->arena, ret, &err) == 0 &&
-           ret->budget.each.n > 0;
 }
 
 static void budget_run_values(struct call *c)

@@ -152,6 +152,10 @@ struct req_error attempt_limits_error(struct req *r, const struct permit_refusal
     const char *rate = permit_meter_name(why->meter);
     const char *owner = provider ? "provider" : "limit";
     const char *code = provider ? "upstream_rate_limited" : "rate_limit_exceeded";
+    /* A learned limit is the vendor's, and without a quorum the limit is not what is short. */
+    const char *raise = why->owner == KIND_MODEL || why->unconnected
+                            ? ""
+                            : arena_printf(r->arena, ", or ask your operator to raise %s", rate);
     struct req_error e;
 
     if (why->limit == 0) {
@@ -164,20 +168,21 @@ struct req_error attempt_limits_error(struct req *r, const struct permit_refusal
                           owner, why->name, (long long)why->limit, rate, (long long)why->asked);
     } else if (provider) {
         e = refusal_error(r, 429, code,
-                          "The provider %s has reached its rate limit (%s: %lld). Retry later.",
-                          why->name, rate, (long long)why->limit);
+                          "The provider %s has reached its rate limit (%s: %lld). Retry later%s.",
+                          why->name, rate, (long long)why->limit, raise);
     } else if (busy) {
         e = refusal_error(r, 429, "concurrency_exceeded",
                           "The limit %s allows %lld concurrent requests, and that many are in "
-                          "flight. Retry when one has finished.",
-                          why->name, (long long)why->limit);
+                          "flight. Retry when one has finished%s.",
+                          why->name, (long long)why->limit, raise);
     } else {
         e = refusal_error(
-            r, 429, code, "The limit %s has been reached (%s: %lld)%s. Retry later.", why->name,
+            r, 429, code, "The limit %s has been reached (%s: %lld)%s. Retry later%s.", why->name,
             rate, (long long)why->limit,
             why->unconnected
                 ? "; this node has no contact with a quorum and allows only its own share"
-                : "");
+                : "",
+            raise);
     }
     e.try_next = provider;
     e.unusable = provider && why->too_large; /* Another target may be worth a retry. */

@@ -2,6 +2,7 @@
  * has, the largest part of the bound, and the step that would help. */
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "base/clock.h"
 #include "base/format.h"
@@ -35,8 +36,27 @@ struct req_error refusal_error(struct req *r, int http, const char *code, const 
                               .should_retry = -1};
 }
 
+/* A refusal ends with its remedy, so a full record shortens its earlier notes instead. */
+static void refusal_make_room(const struct attempt *a, const char *message)
+{
+    char *notes = a->req->record->why;
+    const size_t need =
+        a->candidate.provider->name.n + strlen(message) + sizeof "... :  No provider was called.";
+    size_t n = need < RECORD_WHY_BYTES ? RECORD_WHY_BYTES - need : 0;
+
+    if (strlen(notes) > n) {
+        while (n > 0 && notes[n] != ' ') {
+            n--;
+        }
+        memcpy(notes + n, "...", sizeof "...");
+    }
+}
+
 void refusal_set(struct attempt *a, const struct req_error *e)
 {
+    if (a->req != NULL) {
+        refusal_make_room(a, e->message);
+    }
     attempt_error(a, e->http, e->code, "%s", e->message);
     a->call->last_error = *e;
     a->call->last_error.logged = true;

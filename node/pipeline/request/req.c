@@ -312,6 +312,8 @@ static const struct exchange_ops req_exchange_ops = {
 
 /* --- dispatch --- */
 
+#define REQ_SEGMENT_BYTES_MAX 20 /* With its slash. Credentials are longer. */
+
 /* Stands in for the endpoint of a request whose path has none. */
 static const struct endpoint req_no_endpoint = {.handler = &(const struct handler){.run = NULL}};
 
@@ -362,17 +364,42 @@ static struct req *req_new(struct exchange *e, struct req_worker *w, const struc
     return r;
 }
 
+/* A misconfigured client can put a key into its path, so the record omits long segments. */
+static const char *req_recorded_path(struct req *r, struct slice path)
+{
+    char *text = arena_alloc(r->arena, path.n + 1);
+    size_t n = 0;
+
+    for (size_t at = 0, end = 1; at < path.n; at = end++) {
+        struct slice segment;
+        while (end < path.n && path.p[end] != '/') {
+            end++;
+        }
+        segment =
+            end - at > REQ_SEGMENT_BYTES_MAX ? SLICE("/...") : slice_of(path.p + at, end - at);
+        memcpy(text + n, segment.p, segment.n);
+        n += segment.n;
+    }
+    text[n] = 0;
+    return text;
+}
+
 static enum step_result req_refuse_unmatched(struct req *r, unsigned allowed)
 {
-    struct slice path = exchange_request(r->exchange)->path;
+    const struct exchange_request *q = exchange_request(r->exchange);
+    const char *recorded = req_recorded_path(r, q->path);
 
     if (allowed == 0) {
-        return req_fail(r, 404, "invalid_request", "Path %.*s not found.", SLICE_FMT(path));
+        (void)req_fail(r, 404, "invalid_request", "Path %.*s not found.", SLICE_FMT(q->path));
+        record_why(r->record, "Path %s not found.", recorded);
+    } else {
+        const char *methods = endpoint_method_names(r->arena, allowed & ~(unsigned)METHOD_HEAD);
+        (void)req_fail(r, 405, "invalid_request", "Use %s for %.*s.", methods, SLICE_FMT(q->path));
+        r->error.allow = endpoint_method_names(r->arena, allowed);
+        record_why(r->record, "Use %s for %s.", methods, recorded);
     }
-    (void)req_fail(r, 405, "invalid_request", "Use %s for %.*s.",
-                   endpoint_method_names(r->arena, allowed & ~(unsigned)METHOD_HEAD),
-                   SLICE_FMT(path));
-    r->error.allow = endpoint_method_names(r->arena, allowed);
+    record_why(r->record, "The method was %.*s.", SLICE_FMT(q->method));
+    r->error.logged = true;
     return STEP_REFUSED;
 }
 
