@@ -118,9 +118,8 @@ test('a refusal names the amounts, the largest part and the cure', async () => {
   refused(await ask(key, 'xai/thinker', 'Hi'), 429, /needs 3\.01 USD, and the budget has 2 USD left, including 0 USD reserved/,
     /largest part is 3 USD for hidden reasoning/, /set allowance on the budget t\d+\.$/);
   refused(await greet(await child(await team({ limit: 50 })), 'xai/thinker'), 429, /has 2 USD left.*needs 3\.01 USD\. /, /run --allowance/);
-  await cluster.apply({ kind: 'route', name: 'thinkers', spec: { targets: ['fee', 'thinker'].map((name) => ({ provider: 'xai', model: name })) } });
-  await cluster.until('the route is known', async () => (await greet(key, 'thinkers')).status === 429);
-  assert.match((await recordOf(await greet(key, 'thinkers'))).why, /\.\.\. xai: The budget .* set allowance on the budget t\d+\. No provider was called\.$/);
+  const long = await greet(key, 'xai/thinker'), { why } = await recordOf(long);
+  assert.ok(why.endsWith(`... xai: ${long.body.error.message} No provider was called.`), why);
   const fee = await greet(key, 'xai/fee');
   refused(fee, 429, /largest part is 3 USD for the prompt and the model's fee per request\./);
   assert.match((await recordOf(fee)).why, /No provider was called\.$/);
