@@ -64,6 +64,9 @@ async function run(call, key) {
     body = await response.text();
     assert.equal(response.ok, seed > 0, body);
     call.requests.push(response.headers.get('x-request-id'));
+    // A node times a request after it has sent the response, and may lose its core in between. Beyond PAIRING_SLACK_US, the
+    // request would outlast its call or overlap the next try. The only worker responds to this after it has taken the time.
+    await (await fetch(`${c.gatewayUrl(c.nodes[0])}/readyz`)).text();
   }
   const span = (spanId, parentSpanId, attributes) => ({ traceId: call.trace, spanId, parentSpanId, name: 'chat', status: { code: isOk ? 1 : 2 },
     startTimeUnixNano: `${from + call.skew}000000`, endTimeUnixNano: `${Date.now() + call.skew}000000`,
