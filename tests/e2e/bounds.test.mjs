@@ -151,7 +151,8 @@ test('large requests under a hard budget of 5 USD', { timeout: 300000 }, async (
     await once(vendor, 'count');
     vendor.hold = null;
     vendor.emit('release');
-    assert.deepEqual((await Promise.all(asked)).map((r) => r.ok), [true, true, true]);
+    const responses = await Promise.all(asked);
+    assert.ok(responses.every((r) => r.ok), `limits ${vendor.limits}: ${JSON.stringify(responses.map((r) => r.ok || r))}`);
     assert.equal(vendor.limits[0], 128000, 'the limit is not lowered if the counted prompt fits');
     assert.ok(vendor.limits[1] >= 16384 && vendor.limits[2] >= 4096 && vendor.bill <= 5, `${vendor.limits}: ${vendor.bill} USD`);
   });
