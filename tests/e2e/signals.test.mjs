@@ -7,7 +7,8 @@ import test from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { binary, Cluster } from './lib/cluster.mjs';
 
-const CONTAINER = ['--pid', '--fork', '--kill-child'];
+// With the host's /proc, the leak checker would not find the node's threads, and would report what they still use.
+const CONTAINER = ['--pid', '--fork', '--kill-child', '--mount-proc'];
 const skip = spawnSync('unshare', [...CONTAINER, 'true']).status !== 0 && 'this user cannot create namespaces';
 const options = { skip, timeout: 180000 };
 
