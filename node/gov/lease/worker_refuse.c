@@ -82,7 +82,9 @@ void worker_refusal(const struct reservation *r, enum gov_refusal_code code,
         ret->back_s = worker_back_s(r, s);
         ret->left = 0;
         if (slot_left(s, &ret->left)) { /* Overspent is nothing left; an override may hold. */
-            ret->left = i128_max(0, ret->left);
+            /* slot_left() ignores a grant that answers no SYNC, but that may be what refuses. */
+            const i128 latest = atomic_load_explicit(&s->left, memory_order_relaxed);
+            ret->left = i128_max(0, i128_min(ret->left, latest));
             ret->limit = atomic_load_explicit(&s->limit, memory_order_relaxed);
         }
         ret->withheld = PLANTED(withheld_means_pay)

@@ -314,6 +314,29 @@ static void test_a_refusal_says_the_limit_that_holds(void **state)
     lone_stop(&n, true);
 }
 
+/* Another node has spent most of the budget, and the leader says so unasked. A clamped request that
+ * was told the earlier figure would find no reason to ask for less. */
+static void test_a_refusal_says_what_the_leader_said_last(void **state)
+{
+    struct sync_grant grant = {.left = LONE_USD * 2, .limit = LONE_USD * 10, .win_left_ms = -1};
+    struct reservation *held;
+
+    (void)state;
+    lone_start(&n);
+    held = lone_admit(&n, 0, LONE_USD);
+    grant.acct = kit_view(&n.kit, "b").acct;
+    grant.wid = kit_view(&n.kit, "b").wid;
+    n.silent = true;
+    (void)lone_reserve(&n, 0, LONE_USD * 10, 1500);
+    gov_on_sync_reply(n.gov, &(struct sync_reply){.inc = n.inc, .grants = &grant, .n_grants = 1});
+    lone_run(&n, one_is_refused);
+    assert_int_equal(n.refusal.code, GOV_EXCEEDED);
+    assert_int_equal((int64_t)n.refusal.left, LONE_USD * 2);
+    n.silent = false;
+    lone_settle(&n, 0, held, 0);
+    lone_stop(&n, true);
+}
+
 static bool all_is_given_back(struct lone *l)
 {
     return kit_view(&l->kit, "b").held == 0;
@@ -526,6 +549,7 @@ int main(void)
         T(test_who_lacks_as_much_goes_in_order_of_arrival),
         T(test_the_leader_hears_what_one_of_many_lacks),
         T(test_a_refusal_says_the_limit_that_holds),
+        T(test_a_refusal_says_what_the_leader_said_last),
         T(test_a_lowered_limit_stops_what_is_here),
         T(test_an_old_snapshot_does_not_bring_an_incarnation_back),
         T(test_waiting_is_quiet),
