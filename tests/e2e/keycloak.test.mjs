@@ -48,8 +48,9 @@ test('Keycloak', { skip: keycloakMissing, timeout: 840000 }, async (t) => {
   });
 
   await t.test('a login has its groups from UserInfo on every node, and is refreshed', async () => {
-    const first = await logIn('alice');
-    assert.equal(first.expires_in, 300, JSON.stringify(first));
+    const now = () => Math.floor(Date.now() / 1000), began = now(), first = await logIn('alice');
+    // The lifetime of 300 seconds counts from when Keycloak made the token, and the clock's second may turn after that.
+    assert.ok(first.expires_in <= 300 && first.expires_in >= 300 - (now() - began), JSON.stringify(first));
     assert.deepEqual(await admin(n2, 'whoami', first.token), { status: 200, name: 'alice@corp.example', role: 'admin' });
     const second = await admin(n2, 'oidc', '', { refresh_token: first.refresh_token });
     const third = await admin(n1, 'oidc', '', { refresh_token: second.refresh_token });
