@@ -65,17 +65,31 @@ async function run(call, key) {
     assert.equal(response.ok, seed > 0, body);
     call.requests.push(response.headers.get('x-request-id'));
     // A node times a request after it has sent the response, and may lose its core in between. Beyond PAIRING_SLACK_US, the
-    // request would outlast its call or overlap the next try. The only worker responds to this after it has taken the time.
+    // request would overlap the next try. The only worker responds to this after it has taken the time.
     await (await fetch(`${c.gatewayUrl(c.nodes[0])}/readyz`)).text();
   }
   const span = (spanId, parentSpanId, attributes) => ({ traceId: call.trace, spanId, parentSpanId, name: 'chat', status: { code: isOk ? 1 : 2 },
-    startTimeUnixNano: `${from + call.skew}000000`, endTimeUnixNano: `${Date.now() + call.skew}000000`,
+    startTimeUnixNano: `${from + call.skew}000000`,
     attributes: Object.entries(attributes).map(([k, v]) => ({ key: k, value: typeof v === 'number' ? { intValue: v } : { stringValue: v } })) });
   call.spans = [span(call.root, '', { 'user.id': call.user }),
     span(call.span, call.root, { 'gen_ai.operation.name': 'chat', 'gen_ai.request.model': 'p/m', ...call.input(call.prompt),
       ...(call.names === 'span' && { 'user.id': call.user }),
       ...(isOk && !stream && { 'gen_ai.usage.input_tokens': usage.prompt_tokens, 'gen_ai.usage.output_tokens': usage.completion_tokens }),
       ...(isOk && call.reports === 'id' && { 'gen_ai.response.id': JSON.parse(body).id }) })];
+}
+
+// Ends each call's spans with its last request. If this process took the time, its own lag would add to the planned skew, and
+// could exceed the two seconds that are tolerated.
+async function endSpans(team, calls) {
+  const requests = await c.until('the requests are stored', async () => {
+    const { items } = await c.admin('POST', 'query', { from: 'requests', filter: `team=${team}`, limit: 10000 });
+    const byId = new Map(items.map((x) => [x.id, x]));
+    return calls.every((x) => x.requests.every((id) => byId.has(id))) && byId;
+  });
+  for (const call of calls) {
+    const last = requests.get(call.requests.at(-1)), end = Math.ceil((last.at_us + last.total_us) / 1000);
+    for (const span of call.spans) span.endTimeUnixNano = `${end + call.skew}000000`;
+  }
 }
 
 // Returns the ids of the team's requests and spans.
@@ -88,7 +102,7 @@ async function stored(team) {
 async function check(team, isClear) {
   const calls = Array.from({ length: CALLS }, () => plan(isClear));
   await Promise.all(calls.map((call) => run(call, keys[team])));
-  await c.until('the requests are stored', async () => stored(team).then((ids) => calls.every((x) => x.requests.every((id) => ids.has(id)))));
+  await endSpans(team, calls);
   for (const isLate of [false, true]) {
     await post(c, c.nodes[0], keys[team], '/v1/traces', { resourceSpans: [{ scopeSpans: [{ spans: calls.filter((x) => x.isLate === isLate).flatMap((x) => x.spans) }] }] });
     await untilJoined(c);
@@ -128,7 +142,7 @@ test('equal, altered and missing prompts are reported instead of guessed', () =>
 async function traced(more) {
   const call = { ...plan(true), user: g.hex(8), start: 0, skew: 0, backoff: 0, names: 'span', ...more };
   await run(call, keys.named);
-  await c.until('the requests are stored', async () => stored('named').then((ids) => call.requests.every((id) => ids.has(id))));
+  await endSpans('named', [call]);
   await post(c, c.nodes[0], keys.named, '/v1/traces', { resourceSpans: [{ scopeSpans: [{ spans: call.spans }] }] });
   await untilJoined(c);
   return call;
