@@ -73,7 +73,7 @@ test('a new node among old ones says what to do, serves nothing, and can go back
     n3.program = program;
     c.run(n3);
   };
-  assert.match((await c.ctl('cluster', 'hold')).err, /Upgrade to 0\.3\.0 first, or stop all nodes/);
+  assert.match((await c.ctl('cluster', 'hold')).err, /First upgrade to 0\.3\.0 and finalize, or stop all nodes/);
 
   await restart(binary);
   await w.isUpgrading(n3);
