@@ -87,7 +87,7 @@ class LargeProvider(Provider):
             return super().respond(request)
         size, body = int(self.path.split("/")[2]), json.loads(request)
         if "texts" in body:
-            texts = [f"{t}!" for t in body["texts"]]
+            texts = [t.replace(" ", "  ", 1) for t in body["texts"]]  # A tool's arguments must stay JSON.
             return "application/json", json.dumps({"action": "GUARDRAIL_INTERVENED", "texts": texts}).encode()
         if body.get("method") == "tools/list":
             return "application/json", response("tools", size).replace(b'"id":1', b'"id":%s' % json.dumps(body["id"]).encode(), 1)
