@@ -1,5 +1,6 @@
 /* A turn is filed under several keys, each of which survives another kind of change. A key leads
- * only to the latest turn that has it, so a search takes bounded time. */
+ * only to the latest turn that has it, so a search takes bounded time. A turn that has lost all its
+ * keys to later ones is forgotten. */
 #include "node/telemetry/misses/history.h"
 
 #include "base/list.h"
@@ -33,6 +34,7 @@ struct history_entry {
     } links[KEY_N_];
     struct list link;
     struct turn *turn;
+    unsigned n_keys;   /* How many of its links are in the table. */
     unsigned variants; /* How many requests in a row, up to this one, had a head of their own. */
 };
 
@@ -94,8 +96,15 @@ static void history_remove(struct history *h, struct history_entry *e)
 
 static void history_insert(struct history *h, struct history_entry *e)
 {
-    for (struct history_link *l = e->links; l < e->links + KEY_N_; l++) {
+    /* Only a write to the cache is looked up by its request, which is the last key. */
+    e->n_keys = e->turn->facts.written_tokens > 0 ? KEY_N_ : KEY_REQUEST;
+    for (struct history_link *l = e->links; l < e->links + e->n_keys; l++) {
+        struct history_entry *older = history_get(h, l->key);
+
         history_unlink(h, l->key, NULL);
+        if (older != NULL && --older->n_keys == 0) {
+            history_remove(h, older);
+        }
         l->next = h->buckets[history_bucket(l->key)];
         h->buckets[history_bucket(l->key)] = l;
     }

@@ -258,6 +258,24 @@ static void a_write_is_unread_only_if_that_is_certain(void **state)
     history_free(h);
 }
 
+static void parallel_copies_of_a_prompt_do_not_displace_a_conversation(void **state)
+{
+    struct history *h = history_new(4096);
+    struct turn_verdict v;
+
+    (void)state;
+    history_add(h, turn_of("ST", "a", 0, 0), &v);
+    for (int i = 0; i < 100; i++) {
+        struct turn *copy = turn_of("UV", "x", 1, 3);
+
+        (void)snprintf(copy->facts.id, sizeof copy->facts.id, "copy-%d", i);
+        history_add(h, copy, &v);
+    }
+    history_add(h, turn_of("SU", "abc", 2, 0), &v);
+    assert_int_equal(v.cause, CAUSE_SYSTEM_CHANGED);
+    history_free(h);
+}
+
 static void keep_verdict(void *verdict, struct slice answer)
 {
     assert_true(turn_verdict_read(&answer, verdict));
@@ -315,6 +333,7 @@ int main(void)
         cmocka_unit_test(only_a_turn_that_could_have_hit_is_a_miss),
         cmocka_unit_test(a_difference_is_the_gateways_if_its_rules_have_changed),
         cmocka_unit_test(a_write_is_unread_only_if_that_is_certain),
+        cmocka_unit_test(parallel_copies_of_a_prompt_do_not_displace_a_conversation),
         cmocka_unit_test(a_turn_may_overtake_the_one_before_it),
         cmocka_unit_test(missed_tokens_are_priced_from_the_start_of_the_prompt),
     };
