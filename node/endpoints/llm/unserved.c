@@ -128,11 +128,10 @@ static bool unserved_accepts(const struct req_worker *w, const struct exchange_r
 
 static enum step_result unserved_run(struct req *r)
 {
-    const struct slice path = exchange_request(r->exchange)->path;
-    const struct unserved *row = unserved_find(path);
+    const struct unserved *row = unserved_find(exchange_request(r->exchange)->path);
 
-    return req_fail(r, 404, "invalid_request", "The gateway does not serve %s (%.*s). Instead, %s.",
-                    row->what, SLICE_FMT(path), row->instead);
+    return req_fail(r, 404, "invalid_request", "The gateway does not serve %s (%s). Instead, %s.",
+                    row->what, req_shown_path(r), row->instead);
 }
 
 /* AWS's SDKs show only a message at the top level. */

@@ -25,14 +25,12 @@ static bool misdirected_accepts(const struct req_worker *w, const struct exchang
 
 static enum step_result misdirected_refuse(struct sdk_request *t)
 {
-    struct slice path = exchange_request(t->req->exchange)->path;
-
     return ingest_refuse(
         t->req, 404,
         arena_printf(t->req->arena,
-                     "Path %.*s not found. Send OTLP to /v1/traces, and give Langfuse a "
+                     "Path %s not found. Send OTLP to /v1/traces, and give Langfuse a "
                      "base URL without a path.",
-                     SLICE_FMT(path)));
+                     req_shown_path(t->req)));
 }
 
 const struct handler misdirected_handler = {

@@ -364,9 +364,9 @@ static struct req *req_new(struct exchange *e, struct req_worker *w, const struc
     return r;
 }
 
-/* A misconfigured client can put a key into its path, so the record omits long segments. */
-static const char *req_recorded_path(struct req *r, struct slice path)
+const char *req_shown_path(struct req *r)
 {
+    const struct slice path = exchange_request(r->exchange)->path;
     char *text = arena_alloc(r->arena, path.n + 1);
     size_t n = 0;
 
@@ -386,19 +386,16 @@ static const char *req_recorded_path(struct req *r, struct slice path)
 
 static enum step_result req_refuse_unmatched(struct req *r, unsigned allowed)
 {
-    const struct exchange_request *q = exchange_request(r->exchange);
-    const char *recorded = req_recorded_path(r, q->path);
-
     if (allowed == 0) {
-        (void)req_fail(r, 404, "invalid_request", "Path %.*s not found.", SLICE_FMT(q->path));
-        record_why(r->record, "Path %s not found.", recorded);
+        (void)req_fail(r, 404, "invalid_request", "Path %s not found.", req_shown_path(r));
     } else {
-        const char *methods = endpoint_method_names(r->arena, allowed & ~(unsigned)METHOD_HEAD);
-        (void)req_fail(r, 405, "invalid_request", "Use %s for %.*s.", methods, SLICE_FMT(q->path));
+        (void)req_fail(r, 405, "invalid_request", "Use %s for %s.",
+                       endpoint_method_names(r->arena, allowed & ~(unsigned)METHOD_HEAD),
+                       req_shown_path(r));
         r->error.allow = endpoint_method_names(r->arena, allowed);
-        record_why(r->record, "Use %s for %s.", methods, recorded);
     }
-    record_why(r->record, "The method was %.*s.", SLICE_FMT(q->method));
+    record_why(r->record, "%s The method was %.*s.", r->error.message,
+               SLICE_FMT(exchange_request(r->exchange)->method));
     r->error.logged = true;
     return STEP_REFUSED;
 }

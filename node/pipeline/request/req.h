@@ -190,6 +190,8 @@ enum step_result req_continue_with(struct req *r, const struct req_step *steps);
 /* Sets r->error, with a copy of the message, and returns STEP_REFUSED. */
 enum step_result req_fail(struct req *r, int http, const char *code, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
+/* Returns the path for a message. It omits long segments, where a client may have put its key. */
+const char *req_shown_path(struct req *r);
 /* Fails a waiting request from a callback: cancels its step and sends @e. */
 void req_fail_now(struct req *r, const struct req_error *e);
 /* Makes @view the request's view. The previous one stays valid until the request ends, because the
