@@ -593,7 +593,12 @@ static void checks_credentials(struct checks *c, yyjson_val *node)
                           checks_node_name(node));
         }
     }
-    if (checks_number(node, "metrics.quorate_master_key_pending", 0) > 0) {
+    if (checks_number(node, "metrics.quorate_master_key_unusable", 0) > 0) {
+        checks_report(c, CHECKS_WARNING,
+                      "%s cannot load its master_key_file, so it would fail to restart. Its log "
+                      "has the cause.",
+                      checks_node_name(node));
+    } else if (checks_number(node, "metrics.quorate_master_key_pending", 0) > 0) {
         checks_report(c, CHECKS_WARNING, "%s has a new master key. Run 'master-key rotate'.",
                       checks_node_name(node));
     }

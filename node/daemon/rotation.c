@@ -99,7 +99,11 @@ static void rotation_reload_master_key(struct rotation *r)
         LOG_INFO("master_key_file is usable again");
     }
     r->kms_has_failed = rv == Q_EREFUSED;
-    if (rv != 0 && rv != Q_ETIMEDOUT) { /* A late read is followed by another reload. */
+    if (rv == Q_ETIMEDOUT) { /* A late read is followed by another reload. */
+        return;
+    }
+    metric_set(METRIC_master_key_unusable, rv != 0);
+    if (rv != 0) {
         LOG_ERROR("master_key_file is unusable; repair it before this node restarts",
                   LOG_STR("why", err.text));
     }

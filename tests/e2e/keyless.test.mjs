@@ -106,8 +106,10 @@ test('a running node', { skip, timeout: 300000 }, async (t) => {
     fs.appendFileSync(file, line);
     assert.match((await c.ctl('master-key', 'rotate')).err, /line 2: projects.*status 403: out of order/);
     await logs(/master_key_file is unusable.*status 403/);
+    assert.match((await c.ctl('doctor')).out, /n1 cannot load its master_key_file/);
     s.fault = () => null;
     await c.until('the key arrives', async () => await metric(c, n, 'master_key_pending') === 1);
+    await c.until('the warning ends', async () => await metric(c, n, 'master_key_unusable') === 0);
   });
 
   await t.test('serves and stops while the KMS hangs, and does not start without it', async () => {
