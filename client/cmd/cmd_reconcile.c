@@ -217,6 +217,10 @@ static int reconcile_read_bill(struct reconcile *r)
         if (r->bill.is_total_only) {
             return CLI_OK;
         }
+        if (api == NULL && reconcile_has(r, OPT_PROJECT)) {
+            return cli_fail(CLI_USAGE, "--project needs a FOCUS file with -f, or the cost API of "
+                                       "OpenAI or Anthropic; --vendor names one of them");
+        }
         return api != NULL
                    ? cost_fetch(r->cli, api, &r->bill)
                    : cli_fail(CLI_USAGE,
@@ -293,6 +297,8 @@ static void reconcile_add_notes(struct reconcile *r)
             billed_note(&r->bill,
                         "Outside traffic is shared by use. --team charges it to one team.");
         }
+    } else if (reconcile_has(r, OPT_TEAM)) {
+        billed_note(&r->bill, "--team has no effect, because the bill shows no outside traffic.");
     }
     if (!reconcile_has(r, OPT_ASSIGN) &&
         (reconcile_has_line(r, VARIANCE_PURCHASE) || reconcile_has_line(r, VARIANCE_TAX) ||
@@ -412,6 +418,10 @@ static const char *reconcile_doubt(const struct reconcile *r)
     }
     if (reconcile_has_line(r, VARIANCE_UNREPORTED) && !r->options.has_total) {
         return "the cost report omits Priority Tier; pass the invoice's amount with --total";
+    }
+    if (r->bill.is_total_only && r->options.total_pusd >= 0 &&
+        r->bill.pusd >= r->options.total_pusd + EXACT_CENT) {
+        return "--lines add up to more than --total, so the use would be negative; correct them";
     }
     return NULL;
 }

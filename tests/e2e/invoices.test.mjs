@@ -62,6 +62,12 @@ test('booking invoices', { skip: !FAKETIME && 'libfaketime is missing' }, async 
     return ['search', 'support', ''].map((team) => cents(sum(lines.filter((line) => line.team === team).map((line) => line.cost_usd))));
   }
 
+  await t.test('flags that do not fit a total are reported', async () => {
+    assert.match((await close('total', 'T-0', '--total', '61.20', '--lines', 'tax=102')).err, /--lines add up to more than --total/);
+    assert.match((await reconcile('total', '--total', '50', '--project', 'p')).err, /--project needs a FOCUS file/);
+    assert.match((await reconcile('total', '--total', '50', '--team', 'search')).out, /--team has no effect/);
+  });
+
   await t.test('any vendor is booked by its total, and tax goes to no team', async () => {
     assert.equal((await book('total', 'T-1', '--total', '50.80', '--lines', 'tax=8.80,credit=2')).amount_usd, '50.8');
     assert.deepEqual([await shares('total'), await shares('total', 'tax'), await shares('total', 'credit')], [[3300, 1100, 680], [0, 0, 880], [0, 0, -200]]);
