@@ -220,7 +220,7 @@ static void forecast_add_differences(struct forecast *f, yyjson_val *report)
         buf_add_str(&f->out,
                     yyjson_arr_size(yyjson_obj_get(report, "not_judged")) > 0
                         ? "No difference was found, but some changes could not be judged.\n"
-                        : "No difference in access, budgets, rate limits, routes or prices.\n");
+                        : "No difference for any of the replayed requests.\n");
         return;
     }
     if (more > 0) {

@@ -200,7 +200,9 @@ void erase_report(struct erase *e)
                      "Any usage totals, events and audit entries that name the user, and "
                      "requests that name nobody and have no span in their team");
     }
-    report_plain(&w, "external", "Earlier backups and exports, and whatever providers store");
+    report_plain(&w, "external",
+                 "Earlier backups and exports, whatever providers store, and the records on any "
+                 "node that is down, until it returns");
     jsonw_arr_end(&w);
     e->kept = arena_slice(&e->arena, buf_slice(&out));
     buf_deinit(&out);

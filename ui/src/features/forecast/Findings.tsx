@@ -44,7 +44,7 @@ function Differences({ report }: { report: Report }): JSX.Element {
   if (differences.length === 0) {
     return report.not_judged.length > 0
       ? <p>No difference was found, but some changes could not be judged.</p>
-      : <p>No difference in access, budgets, rate limits, routes or prices.</p>;
+      : <p>No difference for any of the replayed requests.</p>;
   }
   return (
     <ul className="forecast-lines">
