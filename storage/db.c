@@ -244,8 +244,15 @@ void db_flush(struct db *db)
 
     rocksdb_flushoptions_set_wait(options, 0);
     for (int i = 0; i < DB_CF_N_; i++) {
+        uint64_t n_flushing = 0;
         char *why = NULL;
-        rocksdb_flush_cf(db->rocks, options, db->cf[i], &why);
+
+        /* RocksDB would wait for a flush that is under way, and all commits with it. */
+        (void)rocksdb_property_int_cf(db->rocks, db->cf[i], "rocksdb.num-immutable-mem-table",
+                                      &n_flushing);
+        if (n_flushing == 0) {
+            rocksdb_flush_cf(db->rocks, options, db->cf[i], &why);
+        }
         rocksdb_free(why); /* If the disk has failed, the next write fails too. */
     }
     rocksdb_flushoptions_destroy(options);
