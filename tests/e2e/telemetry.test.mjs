@@ -193,7 +193,7 @@ test('telemetry from applications and agents is ingested', { timeout: 240000 }, 
     const id = (await call(`/v1/${secret}/models?key=${secret}`, {})).headers.get('x-request-id');
     const { why } = await c.until('it is recorded', () => c.admin('GET', `requests/${id}`).catch(() => null));
     assert.equal(why, 'Path /v1/.../models not found. The method was POST.');
-    for (const where of [`/v1/${secret}/traces`, `/v1beta/cachedContents/${secret}`, `/v1/${secret}/models`]) {
+    for (const where of [`/v1/${secret}/traces`, `/v1beta/cachedContents/${secret}`, `/v1/${secret}:misspelled`]) {
       const { error } = await (await call(where, {})).json();
       assert.ok(error.message.includes(where.replace(secret, '...')), error.message);
     }

@@ -312,7 +312,7 @@ static const struct exchange_ops req_exchange_ops = {
 
 /* --- dispatch --- */
 
-#define REQ_SEGMENT_BYTES_MAX 20 /* With its slash. Credentials are longer. */
+#define REQ_SEGMENT_BYTES_MAX 20 /* With its slash or colon. Credentials are longer. */
 
 /* Stands in for the endpoint of a request whose path has none. */
 static const struct endpoint req_no_endpoint = {.handler = &(const struct handler){.run = NULL}};
@@ -367,20 +367,19 @@ static struct req *req_new(struct exchange *e, struct req_worker *w, const struc
 const char *req_shown_path(struct req *r)
 {
     const struct slice path = exchange_request(r->exchange)->path;
-    char *text = arena_alloc(r->arena, path.n + 1);
-    size_t n = 0;
+    char *text = arena_alloc(r->arena, path.n + 1), *to = text;
 
     for (size_t at = 0, end = 1; at < path.n; at = end++) {
-        struct slice segment;
-        while (end < path.n && path.p[end] != '/') {
+        bool is_long;
+
+        while (end < path.n && path.p[end] != '/' && path.p[end] != ':') {
             end++;
         }
-        segment =
-            end - at > REQ_SEGMENT_BYTES_MAX ? SLICE("/...") : slice_of(path.p + at, end - at);
-        memcpy(text + n, segment.p, segment.n);
-        n += segment.n;
+        is_long = end - at > REQ_SEGMENT_BYTES_MAX;
+        *to++ = path.p[at];
+        to = slice_put(to, is_long ? SLICE("...") : slice_of(path.p + at + 1, end - at - 1));
     }
-    text[n] = 0;
+    *to = 0;
     return text;
 }
 
