@@ -370,14 +370,15 @@ const char *req_shown_path(struct req *r)
     char *text = arena_alloc(r->arena, path.n + 1), *to = text;
 
     for (size_t at = 0, end = 1; at < path.n; at = end++) {
-        bool is_long;
-
         while (end < path.n && path.p[end] != '/' && path.p[end] != ':') {
             end++;
         }
-        is_long = end - at > REQ_SEGMENT_BYTES_MAX;
-        *to++ = path.p[at];
-        to = slice_put(to, is_long ? SLICE("...") : slice_of(path.p + at + 1, end - at - 1));
+        if (end - at > REQ_SEGMENT_BYTES_MAX) {
+            *to++ = path.p[at];
+            to = slice_put(to, SLICE("..."));
+        } else {
+            to = slice_put(to, slice_of(path.p + at, end - at));
+        }
     }
     *to = 0;
     return text;
