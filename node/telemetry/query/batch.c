@@ -33,6 +33,9 @@ static void batch_assemble(struct query_run *r)
     if (r->rows.full) {
         run_warn(r, RUN_TOO_LARGE);
     }
+    if (r->status != 0) { /* There may be no memory to assemble them. */
+        buf_clear(&r->rows);
+    }
     /* The archive, or a node that lags behind the log, may not have applied an erasure yet. */
     erasures_filter(authored_erasures(r->by->authored), &r->rows, 0);
     r->assembly.traces = &r->batch;

@@ -46,19 +46,21 @@ void run_lose(struct query_run *r, struct slice node)
 }
 
 /* Rows will be assembled, scores will be indexed, and the response will copy the result. */
-static bool run_has_memory(const struct query_run *r)
+static bool run_has_memory(struct query_run *r)
 {
     const size_t growing = r->rows.n + r->collector.page_bytes + r->collector.aggregate.bytes +
                            (r->scores.cells.n == 0 ? r->score_rows.n : 0);
 
+    working_copies_announce(&r->announced_bytes, 3 * growing);
     return growing <= RUN_SMALL_BYTES ||
-           memory_has_room(3 * growing + 2 * RUN_BATCH_BYTES +
+           memory_has_room(2 * RUN_BATCH_BYTES +
                            working_copies_bytes((uint64_t)metric_read(METRIC_bodies_bytes)));
 }
 
 static void run_check_memory(struct query_run *r)
 {
     if (r->status == 0 && !run_has_memory(r)) {
+        working_copies_announce(&r->announced_bytes, 0);
         r->status = Q_EBUSY;
         errmsg_set(&r->err, "This node has too little free memory for the query. Retry, ask for "
                             "less, or raise limits.memory.");
@@ -114,6 +116,10 @@ static void run_finish(struct query_run *r)
     }
     archive_report(r);
     run_check_memory(r);
+    if (r->status != 0) { /* The result would take the memory that may just have been refused. */
+        coordinator_finish(r);
+        return;
+    }
     collector_finish(&r->collector, result);
     if (r->has_counter) {
         collector_finish(&r->counter, &counted);
@@ -131,6 +137,7 @@ static void run_finish(struct query_run *r)
 
 void run_free(struct query_run *r)
 {
+    working_copies_announce(&r->announced_bytes, 0);
     if (r->has_collector) {
         collector_deinit(&r->collector);
     }

@@ -165,6 +165,7 @@ struct query_run {
     struct keymap span_sums; /* Of the spans that the nodes have. */
     struct buf keys, rows;
     size_t batch_bytes, n_completed;
+    uint64_t announced_bytes; /* For working_copies_announce(). */
 };
 
 /* --- coordinator.c, run.c --- */

@@ -13,6 +13,7 @@
 
 #include "base/cgroup.h"
 #include "base/memory_budget.h"
+#include "base/working_copies.h"
 
 #define MIB (1ull << 20)
 
@@ -120,12 +121,27 @@ static void test_room_follows_resident_memory(void **state)
     assert_int_equal(munmap(block, 64 * MIB), 0);
 }
 
+static void test_announced_copies_add_up_until_they_end(void **state)
+{
+    uint64_t first = 0, second = 0;
+
+    (void)state;
+    working_copies_announce(&first, 30 * MIB);
+    working_copies_announce(&second, 20 * MIB);
+    working_copies_announce(&first, 10 * MIB);
+    assert_int_equal(working_copies_bytes(MIB), (30 + WORKING_COPIES) * MIB);
+    working_copies_announce(&first, 0);
+    working_copies_announce(&second, 0);
+    assert_int_equal(working_copies_bytes(0), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_limits_of_version_2), cmocka_unit_test(test_limits_of_version_1),
         cmocka_unit_test(test_given_settings_win_and_the_others_share_the_rest),
-        cmocka_unit_test(test_room_follows_resident_memory)};
+        cmocka_unit_test(test_room_follows_resident_memory),
+        cmocka_unit_test(test_announced_copies_add_up_until_they_end)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
