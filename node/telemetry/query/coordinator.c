@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/memory_budget.h"
 #include "base/thread.h"
+#include "base/working_copies.h"
 #include "node/telemetry/query/run_i.h"
 #include "node/telemetry/scan/scan.h"
 
@@ -93,10 +94,13 @@ void coordinator_free(struct query_engine *e)
 static void coordinator_on_finished(struct letter *l)
 {
     struct query_run *r = CONTAINER_OF(l, struct query_run, letter);
+    uint64_t announced_bytes = r->announced_bytes; /* done() may free the run. */
 
     r->query->status = r->status;
     r->query->err = r->err;
     r->query->done(r->query);
+    /* The response is written by now, however slowly the client reads it. */
+    working_copies_announce(&announced_bytes, 0);
 }
 
 static void coordinator_reply(struct query_run *r)

@@ -137,7 +137,6 @@ static void run_finish(struct query_run *r)
 
 void run_free(struct query_run *r)
 {
-    working_copies_announce(&r->announced_bytes, 0);
     if (r->has_collector) {
         collector_deinit(&r->collector);
     }
@@ -199,12 +198,16 @@ static void run_on_collected(struct query_run *r)
     struct collector *c = &r->collector;
     uint64_t first_us = UINT64_MAX;
 
+    if (r->status != 0) {
+        run_finish(r);
+        return;
+    }
     collector_page(c);
     r->until_ms = clock_mono_ms(clock_system()) + RUN_COMPLETE_MS;
     for (size_t i = 0; i < c->n_entries; i++) {
         first_us = c->entries[i].first_us < first_us ? c->entries[i].first_us : first_us;
     }
-    if (c->n_entries == 0 || (s->source & (FROM_CALLS | FROM_TRACES)) == 0 || r->status != 0) {
+    if (c->n_entries == 0 || (s->source & (FROM_CALLS | FROM_TRACES)) == 0) {
         run_finish(r);
     } else if (s->with_scores) {
         loader_scores(r, first_us, false, run_complete);
@@ -257,7 +260,9 @@ static void run_collect_scores(struct query_run *r)
         batch_begin(r, run_collect_scores);
         return;
     }
-    assembly_finish_scores(&r->assembly);
+    if (r->status == 0) {
+        assembly_finish_scores(&r->assembly);
+    }
     run_on_collected(r);
 }
 
