@@ -333,6 +333,8 @@ struct slice scan_word(struct slice *rest)
     struct slice word = slice_of(rest->p, n);
 
     n = n < rest->n ? n + 1 : n;
-    *rest = slice_of(rest->p + n, rest->n - n);
+    if (n > 0) { /* An empty slice may have no pointer to advance. */
+        *rest = slice_of(rest->p + n, rest->n - n);
+    }
     return word;
 }
