@@ -59,9 +59,10 @@ test('records keep two copies through region loss, replacement and removal', { t
     // Missing records make a count look low, so only the alert on a high one is judged.
     await c.until('there is a leader', () => c.apply({ kind: 'alert', name: 'busy', spec: { measure: 'count', above: 0, window: '1h', every: '1s' } },
       { kind: 'alert', name: 'quiet', spec: { measure: 'count', below: 1, filter: 'team=home', window: '1h', every: '1s' } }));
-    const alerts = await c.until('both are evaluated', async () => {
+    // A window ends two seconds ago, so the first evaluations can find no request at all.
+    const alerts = await c.until('both are evaluated, and the requests are in the window', async () => {
       const { items } = await c.admin('GET', 'status/alerts', undefined, n3);
-      return items.length === 2 && items.every((a) => a.error) && items;
+      return items.length === 2 && items.every((a) => a.error) && items[0].firing.length > 0 && items;
     });
     assert.deepEqual(alerts.map((a) => [a.state, a.firing[0]?.partial]), [['firing', true], ['error', undefined]]);
     const incomplete = await traces(keys.home);
