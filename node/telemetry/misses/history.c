@@ -59,6 +59,11 @@ static size_t history_bucket(uint64_t key)
     return (key / 16 + key % 16) % HISTORY_BUCKETS;
 }
 
+static struct history_entry *history_entry_of(struct history_link *l)
+{
+    return l != NULL ? (struct history_entry *)(void *)(l - l->key % 16) : NULL;
+}
+
 static struct history_entry *history_get(const struct history *h, uint64_t key)
 {
     struct history_link *l = h->buckets[history_bucket(key)];
@@ -66,26 +71,30 @@ static struct history_entry *history_get(const struct history *h, uint64_t key)
     while (l != NULL && l->key != key) {
         l = l->next;
     }
-    return l != NULL ? (struct history_entry *)(void *)(l - key % 16) : NULL;
+    return history_entry_of(l);
 }
 
-/* Removes the link with @key, unless @only is another one. @only may be NULL. */
-static void history_unlink(struct history *h, uint64_t key, const struct history_link *only)
+/* Removes the link with @key, unless @only is another one. @only may be NULL. Returns the entry
+ * that lost the link, or NULL. */
+static struct history_entry *history_unlink(struct history *h, uint64_t key,
+                                            const struct history_link *only)
 {
-    struct history_link **at = &h->buckets[history_bucket(key)];
+    struct history_link **at = &h->buckets[history_bucket(key)], *l;
 
-    while (*at != NULL && (*at)->key != key) {
-        at = &(*at)->next;
+    while ((l = *at) != NULL && l->key != key) {
+        at = &l->next;
     }
-    if (*at != NULL && (only == NULL || *at == only)) {
-        *at = (*at)->next;
+    if (l == NULL || (only != NULL && l != only)) {
+        return NULL;
     }
+    *at = l->next;
+    return history_entry_of(l);
 }
 
 static void history_remove(struct history *h, struct history_entry *e)
 {
     for (size_t k = 0; k < KEY_N_; k++) {
-        history_unlink(h, e->links[k].key, &e->links[k]);
+        (void)history_unlink(h, e->links[k].key, &e->links[k]);
     }
     list_remove(&e->link);
     h->bytes -= sizeof *e + turn_size(e->turn);
@@ -99,9 +108,8 @@ static void history_insert(struct history *h, struct history_entry *e)
     /* Only a write to the cache is looked up by its request, which is the last key. */
     e->n_keys = e->turn->facts.written_tokens > 0 ? KEY_N_ : KEY_REQUEST;
     for (struct history_link *l = e->links; l < e->links + e->n_keys; l++) {
-        struct history_entry *older = history_get(h, l->key);
+        struct history_entry *older = history_unlink(h, l->key, NULL);
 
-        history_unlink(h, l->key, NULL);
         if (older != NULL && --older->n_keys == 0) {
             history_remove(h, older);
         }

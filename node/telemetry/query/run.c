@@ -46,20 +46,18 @@ void run_lose(struct query_run *r, struct slice node)
 }
 
 /* Rows will be assembled, scores will be indexed, and the response will copy the result. */
-static bool run_has_memory(struct query_run *r)
+static void run_check_memory(struct query_run *r)
 {
     const size_t growing = r->rows.n + r->collector.page_bytes + r->collector.aggregate.bytes +
                            (r->scores.cells.n == 0 ? r->score_rows.n : 0);
 
+    if (r->status != 0) {
+        return;
+    }
     working_copies_announce(&r->announced_bytes, 3 * growing);
-    return growing <= RUN_SMALL_BYTES ||
-           memory_has_room(2 * RUN_BATCH_BYTES +
-                           working_copies_bytes((uint64_t)metric_read(METRIC_bodies_bytes)));
-}
-
-static void run_check_memory(struct query_run *r)
-{
-    if (r->status == 0 && !run_has_memory(r)) {
+    if (growing > RUN_SMALL_BYTES &&
+        !memory_has_room(2 * RUN_BATCH_BYTES +
+                         working_copies_bytes((uint64_t)metric_read(METRIC_bodies_bytes)))) {
         working_copies_announce(&r->announced_bytes, 0);
         r->status = Q_EBUSY;
         errmsg_set(&r->err, "This node has too little free memory for the query. Retry, ask for "
