@@ -124,9 +124,9 @@ static void test_an_urgent_sync_names_who_is_in_need(void **state)
         char spec[160];
         (void)snprintf(names[i], sizeof names[i], "u%02d", i);
         (void)snprintf(spec, sizeof spec,
-                       "{\"match\":{\"user\":\"%s\"},\"unit\":\"usd\",\"limit\":0.03,"
+                       "{\"match\":{\"user\":\"u%02d\"},\"unit\":\"usd\",\"limit\":0.03,"
                        "\"window\":{\"every\":\"hour\"}}",
-                       names[i]);
+                       i);
         assert_int_equal(kit_put(&n.kit, KIND_USER, names[i], "{}"), 0);
         assert_int_equal(kit_put(&n.kit, KIND_BUDGET, names[i], spec), 0);
     }
