@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from decimal import Decimal
 
 from api import Client, NoAnswer, Unsent
-from billing import COST_PUSD
+from billing import COST_PUSD, TOKENS
 from faults import Round, cut, fault, kill_and_run
 from shop import FAILURES, QUICK_RELEASE, TOKEN_USD
 from world import Failed, Node
@@ -18,10 +18,11 @@ SIX_MINUTES = 360
 MONTHLY_REQUESTS = 8
 
 
-def spend_all(x: Round, node: Node, customer: str) -> None:
+def spend_all(x: Round, node: Node, customer: str) -> int:
+    """Returns the status of the first refusal. Each request costs its bound, so no remainder is too small to spend."""
     for _ in range(100):
-        if x.shop.ask(x.world.client, node, customer) != 200:
-            return
+        if (status := x.shop.ask(x.world.client, node, customer, TOKENS)) != 200:
+            return status
     raise Failed(f"{node.name} serves {customer} beyond the balance")
 
 
@@ -49,13 +50,17 @@ def open_request(x: Round, node: Node, customer: str, balance: str) -> Iterator[
 def late_use(x: Round) -> None:
     """A node that is cut off spends its lease, and after the release the customer spends the same credit elsewhere."""
     world, shop, node = x.world, x.shop, x.rng.choice(x.world.followers())
-    with open_request(x, node, "late", "0.03"):
+    balance = "0.03"
+    with open_request(x, node, "late", balance):
         cut(x, node, x.others(node), True, True)
     spend_all(x, node, "late")
     world.until("the node is fenced", lambda: any(
         m["fenced"] for m in world.status(world.leader())["members"] if m["name"] == node.name), 120)
     shop.until_served("late", x.others(node), 60)
-    spend_all(x, world.leader(), "late")
+    # The node may have given up its lease at once. With no balance left, even its one open request is a loss.
+    world.until("the balance is spent", lambda: spend_all(x, world.leader(), "late") == 402)
+    if (served := shop.served(f"{shop.name}/late")) <= Decimal(balance):
+        raise Failed(f"no credit was spent twice: {served} of {balance} USD was served")
     world.network.heal()
     world.until("the node has reported", lambda: not any(m["fenced"] for m in world.status(world.leader())["members"]))
     x.result = f"loss {shop.accounts()['late']['loss']}"

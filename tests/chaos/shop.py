@@ -143,11 +143,11 @@ class Shop(Clients):
         names = ("credit", "charges", "unconfirmed", "presumed", "balance", "released", "loss", "pending")
         return {a["customer"]: {name: Decimal(a[name]) for name in names} for a in items}
 
-    def _served(self, account: str) -> Decimal:
+    def served(self, account: str) -> Decimal:
         return self.billing.of(account) // COST_PUSD * PRICE
 
     def verify(self) -> None:
-        if (most := max(map(self._served, self.children), default=0)) > CHILD_USD:
+        if (most := max(map(self.served, self.children), default=0)) > CHILD_USD:
             raise Failed(f"a child key of {CHILD_USD} USD was served for {most}")
         paid = self._payments()
         self.world.until("the customers' accounts are right", lambda: self._check_accounts(paid), 30)
@@ -167,7 +167,7 @@ class Shop(Clients):
 
     def _check_accounts(self, paid: dict[str, Decimal]) -> bool:
         for customer, a in self.accounts().items():
-            served = self._served(f"{self.name}/{customer}")
+            served = self.served(f"{self.name}/{customer}")
             owed = self.received[customer] * PRICE + self.cut_off[customer]
             covered = a["charges"] + a["pending"] + a["presumed"] + a["released"] + a["loss"]
             rules = {
