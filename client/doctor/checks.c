@@ -595,7 +595,7 @@ static void checks_credentials(struct checks *c, yyjson_val *node)
     }
     if (checks_number(node, "metrics.quorate_master_key_unusable", 0) > 0) {
         checks_report(c, CHECKS_WARNING,
-                      "%s cannot load its master_key_file, so it would fail to restart. Its log "
+                      "%s cannot load its master_key_file, so it may fail to restart. Its log "
                       "has the cause.",
                       checks_node_name(node));
     } else if (checks_number(node, "metrics.quorate_master_key_pending", 0) > 0) {

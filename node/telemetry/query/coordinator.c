@@ -99,7 +99,7 @@ static void coordinator_on_finished(struct letter *l)
     r->query->status = r->status;
     r->query->err = r->err;
     r->query->done(r->query);
-    /* The response is written by now, however slowly the client reads it. */
+    /* Do not wait for the run to be freed, which a client that reads slowly can delay. */
     working_copies_announce(&announced_bytes, 0);
 }
 
