@@ -119,9 +119,9 @@ static void the_journal_bills_what_the_ledger_has_not_heard_of(void **state)
     (void)state;
     n.watermark = true;
     lone_start(&n);
+    n.deaf = true; /* A SYNC during the first request would extend the lease. */
     r = first_request(LONE_USD / 100);
     assert_true(kit_view(&n.kit, "wallet/ada").held == 2 * LONE_USD / 100);
-    n.deaf = true;
     lone_settle(&n, 0, r, LONE_USD / 200);
     lone_settle(&n, 1, lone_admit(&n, 1, LONE_USD / 100), LONE_USD / 400);
     n.n_syncs = 0;
