@@ -294,7 +294,7 @@ static void cancel_it(struct got *g)
 
 static void stop_when_closed(struct site *w)
 {
-    if (site_conn(w, 1) == NULL) {
+    if (w->n_conns > 0 && site_conn(w, 1) == NULL) { /* A slow site has yet to accept it. */
         loop_stop(w->loop);
     } else {
         site_after(w, 1, stop_when_closed);
