@@ -138,10 +138,12 @@ static bool settles_until_registered(struct lone *l)
 /* One request ends in every turn, also between the workers' last report and the REGISTER. */
 static void end_requests_while_fenced(void)
 {
+    n.fine_clock = true; /* Otherwise, one pass over so many waiting requests takes seconds. */
     for (size_t i = 0; i < OPEN_AT_END; i++) {
         (void)lone_reserve(&n, 0, COST, LONE_PARK_MS);
     }
     lone_run(&n, all_are_open);
+    n.fine_clock = false;
     lone_fence(&n);
     n_settled = 0;
     lone_run(&n, settles_until_registered);
