@@ -228,28 +228,32 @@ void permit_tell(struct permit_policy *p, struct permit_demand_pool *dp, struct 
     p->ops->answer(p->arg, d->node, &a);
 }
 
-static void permit_hear(struct permit_policy *p, const struct permit_ask *a, uint64_t now_ms)
+/* Notes contact with a node, unless @inc is not its current incarnation. */
+static bool permit_hear(struct permit_policy *p, struct slice node, uint32_t inc, uint64_t now_ms)
 {
-    struct permit_heard *h = strmap_get(&p->heard, a->node);
+    const struct member *m = fsm_member(p->f, node);
+    struct permit_heard *h = strmap_get(&p->heard, node);
 
+    if (m == NULL || m->inc != inc || inc == 0) {
+        return false;
+    }
     if (h == NULL) {
         h = mem_zalloc(sizeof *h);
-        (void)strmap_put(&p->heard, a->node, h);
+        (void)strmap_put(&p->heard, node, h);
     }
-    h->inc = a->inc;
+    h->inc = inc;
     h->ms = now_ms;
+    return true;
 }
 
 void permit_policy_ask(struct permit_policy *p, const struct permit_ask *a, uint64_t now_ms)
 {
-    const struct member *m = fsm_member(p->f, a->node);
     struct permit_grant *grants;
     struct permit_answer answer = {.inc = a->inc, .seq = a->seq};
 
-    if (m == NULL || m->inc != a->inc || a->inc == 0) {
+    if (!permit_hear(p, a->node, a->inc, now_ms)) {
         return; /* We may be behind, or it is: it asks again. */
     }
-    permit_hear(p, a, now_ms);
     grants = mem_zalloc((a->n + 1) * sizeof *grants);
     for (size_t i = 0; i < a->n; i++) {
         const struct permit_wish *w = &a->wishes[i];
@@ -335,6 +339,9 @@ void permit_policy_applied(struct permit_policy *p, const struct cmd *c, uint64_
         const bool is_last = i + 1 == c->permits.n || !slice_eq(op[1].pool, op->pool);
         char key[PERMIT_DEMAND_BYTES];
         struct permit_demand *d;
+        if (op->what == PERMIT_MOVE) { /* The node has a share before its first wish. */
+            (void)permit_hear(p, op->node, op->inc, now_ms);
+        }
         if (dp == NULL) {
             continue;
         }

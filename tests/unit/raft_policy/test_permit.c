@@ -624,6 +624,41 @@ static void test_a_life_that_is_over_cools_and_goes(void **state)
     bench_end(&b);
 }
 
+/* The leader's tick comes between a restarted node's takeover and its first wish. */
+static void test_a_share_that_was_just_taken_over_is_not_cut(void **state)
+{
+    const uint64_t wait_ms = PERMIT_TTL_MS + PERMIT_SLACK_MS + 60000;
+    struct permit_op move = {.what = PERMIT_MOVE,
+                             .pool = rpm(),
+                             .node = SLICE("n1"),
+                             .inc = 2,
+                             .epoch = 1,
+                             .g = 10,
+                             .floor = 1};
+    struct cmd cmd = {.type = CMD_PERMITS, .permits = {&move, 1}};
+    struct bench b;
+
+    (void)state;
+    bench_begin(&b);
+    b.now_ms += 2 * wait_ms;
+    want(&b, 1, 10, 0);
+    assert_int_equal(kit_register(&b.k, "n1", 2), 0);
+    assert_int_equal(kit_apply(&b.k, &cmd), 0);
+    permit_policy_applied(b.p, &cmd, b.now_ms);
+    move.inc = 1; /* A late command of the earlier incarnation changes nothing. */
+    assert_int_equal(kit_apply(&b.k, &cmd), 0);
+    permit_policy_applied(b.p, &cmd, b.now_ms);
+    b.now_ms += wait_ms;
+    permit_policy_tick(b.p, b.now_ms);
+    bench_apply(&b);
+    assert_int_equal(held_by(&b.k, "n1", 2), 10);
+    b.now_ms += 1000;
+    permit_policy_tick(b.p, b.now_ms);
+    bench_apply(&b);
+    assert_int_equal(held_by(&b.k, "n1", 2), 1);
+    bench_end(&b);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -646,6 +681,7 @@ int main(void)
         cmocka_unit_test(test_a_silent_node_is_cut_when_its_last_use_has_cooled),
         cmocka_unit_test(test_a_new_leader_waits_all_the_time_again),
         cmocka_unit_test(test_a_life_that_is_over_cools_and_goes),
+        cmocka_unit_test(test_a_share_that_was_just_taken_over_is_not_cut),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
