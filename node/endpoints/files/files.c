@@ -322,11 +322,7 @@ static void files_on_lookup(void *owner, int status, struct slice text)
         return;
     }
     text = arena_slice(r->arena, text);
-    if (status == Q_EVERSION) {
-        req_resume(r, req_fail(r, 503, "overloaded",
-                               "Files and batches are unavailable until all nodes of the cluster "
-                               "have been upgraded."));
-    } else if (status == Q_EQUOTA) {
+    if (status == Q_EQUOTA) {
         req_resume(r, req_fail(r, 403, "quota_exceeded", "%.*s", SLICE_FMT(text)));
     } else if (status != 0) {
         req_resume(r, files_not_found(k));

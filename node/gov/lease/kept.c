@@ -250,9 +250,7 @@ static void kept_deliver_ask(struct letter *l)
     const struct fsm *f = consensus_fsm(k->gov->consensus);
     struct resource ignored;
 
-    if (fsm_level(f) < OBJECT_LEVEL) {
-        kept_answer(k, Q_EVERSION);
-    } else if (k->what == GOV_KEPT_WHOSE || k->what == GOV_KEPT_LIST) {
+    if (k->what == GOV_KEPT_WHOSE || k->what == GOV_KEPT_LIST) {
         kept_answer(k, kept_read(k, f));
     } else if (k->what == GOV_KEPT_NEW && kept_find(k, f, &ignored)) {
         kept_answer(k, 0); /* It is known: a batch reports its files repeatedly. */

@@ -197,11 +197,10 @@ static struct owners_group *owners_add(struct gov *g, struct owners_group *p,
 static void owners_deliver_record(struct letter *l)
 {
     struct owners_ask *q = CONTAINER_OF(l, struct owners_ask, letter);
-    const bool records = fsm_level(consensus_fsm(q->gov->consensus)) >= CMD_LEVEL_ITEMS;
     const bool is_private = q->who.customer.n > 0;
     struct owners_group *p = NULL;
 
-    for (size_t i = 0; records && i < q->n; i++) {
+    for (size_t i = 0; i < q->n; i++) {
         const size_t room = (q->n - i) * (is_private ? 2 : 1);
         struct item_key k = q->keys[i];
         if (is_private) {

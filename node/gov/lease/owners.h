@@ -1,5 +1,4 @@
-/* The owners of the items of stored responses (raft/state/fsm.h). Below CMD_LEVEL_ITEMS none
- * is recorded. Thread: the worker's. */
+/* The owners of the items of stored responses (raft/state/fsm.h). Thread: the worker's. */
 #ifndef NODE_GOV_LEASE_OWNERS_H_
 #define NODE_GOV_LEASE_OWNERS_H_
 

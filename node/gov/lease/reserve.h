@@ -196,8 +196,7 @@ void gov_credit_refused(struct gov_worker *w, struct slice account);
 const struct view_budget *gov_near_end(struct gov_worker *w, const struct view_path *p);
 /* Whose files and batches are that providers keep. GOV_KEPT_WHOSE: 0 with the object's spec when
  * @id is the caller's, as this node knows it; Q_EPERM: another one's; else Q_ENOTFOUND.
- * GOV_KEPT_LIST: the ids of all that the provider keeps for the caller, each with a line feed.
- * Q_EVERSION: not all nodes know of them yet. */
+ * GOV_KEPT_LIST: the ids of all that the provider keeps for the caller, each with a line feed. */
 enum gov_kept_what { GOV_KEPT_WHOSE, GOV_KEPT_LIST, GOV_KEPT_NEW, GOV_KEPT_GONE };
 struct gov_kept_ask {
     enum gov_kept_what what;
