@@ -155,6 +155,7 @@ struct standing_facts {
 struct timekeeper { /* Offsets are from the monotonic clock, and `since` times are on it. */
     int64_t offset_ms;
     bool is_synced;                 /* The offset comes from a leader. */
+    raft_index told_index;          /* The leader's last entry when it reported the offset. */
     int64_t ledger_ms, rewound_ms;  /* Of the state, when it was last looked at. */
     int64_t held_ms, held_until_ms; /* CONSENSUS_REWIND_HOLD_MS */
     int64_t earlier_since_ms;       /* The leader has been reporting an earlier time. */
@@ -417,6 +418,7 @@ void consensus_status_tell(struct consensus *c);
 void consensus_status_tell_one(struct consensus *c, raft_id to);
 void consensus_status_metrics(struct consensus *c);
 void consensus_status_on_seen(struct consensus *c, raft_id from, struct slice body);
+const struct wire_seen_member *consensus_seen_member(const struct wire_seen *m, raft_id id);
 
 void leader_changed(struct consensus *c);
 void leader_sweep(struct consensus *c);
@@ -433,7 +435,7 @@ void timekeeper_sweep(struct consensus *c);
 void timekeeper_applied(struct consensus *c);
 void timekeeper_stamp(struct consensus *c, char *cmd, size_t n);
 int64_t timekeeper_leader_ms(struct consensus *c); /* For the other nodes; 0 if it is not known. */
-void timekeeper_on_leader(struct consensus *c, int64_t now_ms);
+void timekeeper_on_leader(struct consensus *c, int64_t now_ms, raft_index last_index);
 /* spread.c */
 raft_id spread_extra(const struct consensus *c); /* Whose vote another region needs more, or 0. */
 /* The region of @m has at least two votes fewer than another. */

@@ -100,21 +100,29 @@ static void status_member(struct consensus *c, const struct member *m, struct co
     }
 }
 
+const struct wire_seen_member *consensus_seen_member(const struct wire_seen *m, raft_id id)
+{
+    for (size_t i = 0; i < m->n; i++) {
+        if (m->members[i].raft_id == id) {
+            return &m->members[i];
+        }
+    }
+    return NULL;
+}
+
 /* Members that follow say nothing to each other: of another one the leader knows more than we. */
 static void status_as_seen(const struct consensus *c, struct consensus_peer *p)
 {
+    const struct wire_seen_member *s = consensus_seen_member(&c->seen, p->raft_id);
     int64_t age_ms = (int64_t)(loop_now_ms(c->loop) - c->seen_ms);
 
-    for (size_t i = 0; i < c->seen.n; i++) {
-        const struct wire_seen_member *s = &c->seen.members[i];
-        if (s->raft_id != p->raft_id) {
-            continue;
-        }
-        p->match_known = true;
-        p->match_index = s->match_index;
-        if (p->raft_id != c->seen_by) {
-            p->heard_ms = s->heard_ms >= 0 ? s->heard_ms + age_ms : -1;
-        }
+    if (s == NULL) {
+        return;
+    }
+    p->match_known = true;
+    p->match_index = s->match_index;
+    if (p->raft_id != c->seen_by) {
+        p->heard_ms = s->heard_ms >= 0 ? s->heard_ms + age_ms : -1;
     }
 }
 
@@ -188,7 +196,8 @@ void consensus_status_on_seen(struct consensus *c, raft_id from, struct slice bo
     c->seen_by = from;
     c->seen_ms = loop_now_ms(c->loop);
     if (c->engine != NULL && m.term >= consensus_term(c)) {
-        timekeeper_on_leader(c, m.now_ms);
+        const struct wire_seen_member *leader = consensus_seen_member(&m, from);
+        timekeeper_on_leader(c, m.now_ms, leader != NULL ? leader->match_index : 0);
     }
     if (c->cfg.gateway) {
         follow_on_seen(c, from, &m);

@@ -106,12 +106,9 @@ void follow_on_down(struct consensus *c, raft_id id)
 
 static bool follow_lags(const struct consensus *c, raft_id id)
 {
-    const struct wire_seen_member *it = NULL, *leader = NULL;
+    const struct wire_seen_member *it = consensus_seen_member(&c->seen, id);
+    const struct wire_seen_member *leader = consensus_seen_member(&c->seen, c->seen_by);
 
-    for (const struct wire_seen_member *s = c->seen.members; s < c->seen.members + c->seen.n; s++) {
-        it = s->raft_id == id ? s : it;
-        leader = s->raft_id == c->seen_by ? s : leader;
-    }
     return leader != NULL && (it == NULL || it->match_index == 0 || it->heard_ms < 0 ||
                               it->heard_ms > FOLLOW_SILENT_MS ||
                               it->match_index + FOLLOW_LAG_MAX < leader->match_index);

@@ -18,20 +18,19 @@
 
 void revert_on_seen(struct consensus *c, const struct wire_seen *m)
 {
+    const struct wire_seen_member *s = consensus_seen_member(m, c->id);
+
     if (c->engine == NULL || m->term < consensus_term(c)) {
         return; /* A later leader may have replaced those entries. */
     }
-    for (const struct wire_seen_member *s = m->members; s < m->members + m->n; s++) {
-        if (s->raft_id == c->id && s->match_index > engine_last(c->engine) &&
-            s->match_index > c->revert.lost_index) {
-            c->revert.lost_index = s->match_index;
-            c->revert.lost_term = m->term;
-            LOG_WARN("the data directory is an older copy: this node catches up from the leader. "
-                     "If it stays behind, start the other servers, or start it with --rejoin",
-                     LOG_STR("data_dir", db_dir(c->db)),
-                     LOG_U64("last_index", engine_last(c->engine)),
-                     LOG_U64("acknowledged_index", s->match_index));
-        }
+    if (s != NULL && s->match_index > engine_last(c->engine) &&
+        s->match_index > c->revert.lost_index) {
+        c->revert.lost_index = s->match_index;
+        c->revert.lost_term = m->term;
+        LOG_WARN("the data directory is an older copy: this node catches up from the leader. "
+                 "If it stays behind, start the other servers, or start it with --rejoin",
+                 LOG_STR("data_dir", db_dir(c->db)), LOG_U64("last_index", engine_last(c->engine)),
+                 LOG_U64("acknowledged_index", s->match_index));
     }
 }
 

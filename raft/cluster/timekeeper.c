@@ -90,17 +90,27 @@ static bool timekeeper_steers(struct consensus *c)
     return c->engine != NULL && leader_is_current(c) && !c->time.is_setting;
 }
 
+/* Entries that are older than the leader's last report may be from a wrong future, from which the
+ * cluster has been set back since. They do not move the time. */
+static bool timekeeper_replays(struct consensus *c)
+{
+    return c->time.is_synced && !engine_is_leader(c->engine) &&
+           engine_applied(c->engine) < c->time.told_index;
+}
+
 static void timekeeper_follow_ledger(struct consensus *c, const struct reading *r)
 {
     struct timekeeper *k = &c->time;
     const int64_t ledger_ms = fsm_now_ms(c->fsm), rewound_ms = fsm_rewound_ms(c->fsm);
+    const bool is_rewound = rewound_ms != k->rewound_ms || ledger_ms < k->ledger_ms;
 
-    if (rewound_ms != k->rewound_ms || ledger_ms < k->ledger_ms) {
+    if (is_rewound) {
         k->held_ms = k->ledger_ms;
         k->held_until_ms = r->mono_ms + CONSENSUS_REWIND_HOLD_MS;
-        k->offset_ms = ledger_ms - r->mono_ms;
         k->has_trusted = false;
-    } else if (k->ledger_ms == 0 || ledger_ms - r->mono_ms > k->offset_ms) {
+    }
+    if ((is_rewound || k->ledger_ms == 0 || ledger_ms - r->mono_ms > k->offset_ms) &&
+        !timekeeper_replays(c)) {
         k->offset_ms = ledger_ms - r->mono_ms;
     }
     k->ledger_ms = ledger_ms;
@@ -113,7 +123,8 @@ static void timekeeper_follow_ledger(struct consensus *c, const struct reading *
 static void timekeeper_publish(struct consensus *c, const struct reading *r)
 {
     const struct timekeeper *k = &c->time;
-    const int64_t latest_ms = r->mono_ms + (r->has_majority ? r->high : r->own);
+    const int64_t clocks = r->has_majority ? r->high : r->own;
+    const int64_t latest_ms = r->mono_ms + (clocks < k->offset_ms ? clocks : k->offset_ms);
     const int64_t confirmed_ms = k->ledger_ms < latest_ms ? k->ledger_ms : latest_ms;
     const struct clock_report report = {
         .offset_ms = k->offset_ms,
@@ -136,7 +147,7 @@ void timekeeper_applied(struct consensus *c)
 }
 
 /* A frame that has waited in a queue makes the time seem earlier, so one such frame is ignored. */
-void timekeeper_on_leader(struct consensus *c, int64_t now_ms)
+void timekeeper_on_leader(struct consensus *c, int64_t now_ms, raft_index last_index)
 {
     struct timekeeper *k = &c->time;
     const int64_t mono_ms = (int64_t)clock_mono_ms(loop_clock(c->loop));
@@ -152,6 +163,7 @@ void timekeeper_on_leader(struct consensus *c, int64_t now_ms)
         k->earlier_since_ms = 0;
         k->offset_ms = now_ms - mono_ms;
         k->is_synced = true;
+        k->told_index = last_index;
         timekeeper_applied(c);
     }
 }

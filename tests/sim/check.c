@@ -101,6 +101,9 @@ void check_node(struct sim_node *n)
     if (engine_is_leader(n->consensus->engine)) {
         check_leader(n);
     }
+    if (sim.check_more != NULL) {
+        sim.check_more(n);
+    }
 }
 
 /* --- entries --- */

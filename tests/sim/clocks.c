@@ -352,6 +352,7 @@ void clocks_run(uint64_t seed, bool verbose)
                                    .snapshot_entries = 200,
                                    .trailing = 40,
                                    .think_us = 300 * SIM_MS};
+    sim.check_more = clocks_check_node; /* Replaying a wrong future takes only milliseconds. */
     if (!run_form()) {
         return;
     }

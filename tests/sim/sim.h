@@ -171,7 +171,8 @@ struct sim {
     uint64_t check_ns;               /* Likewise: time that the checks took. */
     unsigned n_names;                /* That gateways have had. */
     unsigned n_crowds;
-    int64_t ahead_ms; /* Of all wall clocks: each.c. */
+    int64_t ahead_ms;                       /* Of all wall clocks: each.c. */
+    void (*check_more)(struct sim_node *n); /* After each step of a node, or NULL. */
 };
 extern struct sim sim;
 
