@@ -126,11 +126,12 @@ static void timekeeper_publish(struct consensus *c, const struct reading *r)
     const int64_t clocks = r->has_majority ? r->high : r->own;
     const int64_t latest_ms = r->mono_ms + (clocks < k->offset_ms ? clocks : k->offset_ms);
     const int64_t confirmed_ms = k->ledger_ms < latest_ms ? k->ledger_ms : latest_ms;
+    const int64_t held_ms = r->mono_ms < k->held_until_ms ? k->held_ms : 0;
     const struct clock_report report = {
         .offset_ms = k->offset_ms,
         .is_synced = k->is_synced,
         .confirmed_ms = k->is_synced || r->has_majority ? confirmed_ms : 0,
-        .expired_ms = r->mono_ms < k->held_until_ms ? k->held_ms : 0,
+        .expired_ms = held_ms > k->ledger_ms ? held_ms : k->ledger_ms,
         .rewound_ms = k->rewound_ms};
 
     if (k->ledger_ms != 0) {

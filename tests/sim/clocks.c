@@ -47,9 +47,10 @@ static void clocks_check_node(struct sim_node *n)
 {
     struct clock *clock = &n->clock.clock;
     const int64_t true_ms = clocks_true_ms();
+    const int64_t state_ms = clock->is_synced ? n->consensus->time.ledger_ms - CLOCKS_NEAR_MS : 0;
 
     if (clock_expiry_ms(clock) < clock_wall_ms(clock) ||
-        clock_expiry_ms(clock) < clock_confirmed_ms(clock)) {
+        clock_expiry_ms(clock) < clock_confirmed_ms(clock) || clock_expiry_ms(clock) < state_ms) {
         sim_fail("%s accepts credentials that have expired", n->name);
     } else if (clocks.may_be_ahead) {
         return;
