@@ -231,13 +231,11 @@ void policy_sync(struct policy *p, const struct sync_req *r, uint64_t now_ms)
         policy_refuse(p, r->node, r->seq);
         return;
     }
-    n = policy_node(p, r->node, now_ms);
+    n = policy_node_heard(p, r->node, now_ms);
     s = mem_zalloc(sizeof *s);
     s->repeated = n->inc == r->inc && r->seq <= n->seq;
     n->seq = s->repeated ? n->seq : r->seq;
     n->inc = r->inc;
-    n->heard_ms = now_ms;
-    n->fence = false;
     arena_init(&s->arena, NULL);
     policy_copy(s, r);
     list_push_back(&p->pending, &s->link);
@@ -573,6 +571,9 @@ void policy_applied(struct policy *p, uint64_t index, const struct cmd *c, uint6
         if (p->n_pending > 0) {
             policy_arm(p, 1, now_ms);
         }
+    }
+    if (c->type == CMD_REGISTER && policy_current(p, c->reg.node, c->reg.inc)) {
+        (void)policy_node_heard(p, c->reg.node, now_ms); /* Its first SYNC may follow a tick. */
     }
     if (c->type == CMD_BATCH && p->is_ready) {
         policy_applied_batch(p, c, now_ms);

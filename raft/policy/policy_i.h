@@ -142,6 +142,7 @@ void policy_credit_tick(struct policy *p, uint64_t now_ms);
 
 /* policy_node.c */
 struct policy_node *policy_node(struct policy *p, struct slice name, uint64_t now_ms);
+struct policy_node *policy_node_heard(struct policy *p, struct slice name, uint64_t now_ms);
 void policy_node_free(struct policy *p, struct policy_node *n);
 bool policy_nodes_look(struct policy *p, uint64_t now_ms); /* Whether a fence is due. */
 void policy_batch_fences(struct policy *p, struct policy_batch *b, struct arena *arena);

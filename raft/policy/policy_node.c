@@ -16,6 +16,15 @@ struct policy_node *policy_node(struct policy *p, struct slice name, uint64_t no
     return n;
 }
 
+struct policy_node *policy_node_heard(struct policy *p, struct slice name, uint64_t now_ms)
+{
+    struct policy_node *n = policy_node(p, name, now_ms);
+
+    n->heard_ms = now_ms;
+    n->fence = false;
+    return n;
+}
+
 void policy_node_free(struct policy *p, struct policy_node *n)
 {
     (void)strmap_remove(&p->nodes, n->name);

@@ -334,6 +334,31 @@ static void test_a_silent_node_is_fenced(void **state)
     assert_int_equal(b->last.inc, 1);
 }
 
+/* The leader's tick comes between the REGISTER and the first SYNC. */
+static void test_a_node_that_returns_is_not_fenced_again(void **state)
+{
+    struct bench *b = *state;
+    struct cmd again = {.type = CMD_REGISTER, .reg = {.node = SLICE("n3"), .inc = 2}};
+
+    bench_commit(b);
+    policy_tick(b->p, b->now_ms);
+    b->now_ms += 60000;
+    policy_tick(b->p, b->now_ms);
+    bench_turn(b);
+    assert_true(fsm_member(b->k.f, SLICE("n3"))->fenced);
+    assert_int_equal(kit_register(&b->k, "n3", 2), 0);
+    policy_applied(b->p, b->k.index, &again, b->now_ms);
+    b->now_ms += 1000;
+    policy_tick(b->p, b->now_ms);
+    policy_flush(b->p, b->now_ms);
+    bench_commit(b);
+    assert_false(fsm_member(b->k.f, SLICE("n3"))->fenced);
+    b->now_ms += 30000;
+    policy_tick(b->p, b->now_ms);
+    bench_turn(b);
+    assert_true(fsm_member(b->k.f, SLICE("n3"))->fenced);
+}
+
 static void test_an_item_of_an_old_window_learns_of_the_new_one(void **state)
 {
     struct bench *b = *state;
@@ -406,6 +431,7 @@ int main(void)
         T(test_another_incarnation_is_refused_with_the_ledgers),
         T(test_an_incarnation_that_is_under_way_is_not_refused),
         T(test_a_silent_node_is_fenced),
+        T(test_a_node_that_returns_is_not_fenced_again),
         T(test_an_item_of_an_old_window_learns_of_the_new_one),
         T(test_a_large_sync_is_split),
     };
