@@ -54,9 +54,10 @@ static void permit_on_timer(struct timer *t)
     }
 }
 
+/* A new leader's log may hold a cut that it has not applied yet. */
 void permit_on_ask(struct consensus *c, const struct permit_ask *a)
 {
-    if (c->permits != NULL) {
+    if (c->permits != NULL && leader_is_current(c)) {
         permit_policy_ask(c->permits, a, loop_now_ms(c->loop));
     }
 }

@@ -246,12 +246,14 @@ static bool permit_hear(struct permit_policy *p, struct slice node, uint32_t inc
     return true;
 }
 
+static bool permit_awaits_cut(struct permit_policy *p, struct slice node, uint64_t now_ms);
+
 void permit_policy_ask(struct permit_policy *p, const struct permit_ask *a, uint64_t now_ms)
 {
     struct permit_grant *grants;
     struct permit_answer answer = {.inc = a->inc, .seq = a->seq};
 
-    if (!permit_hear(p, a->node, a->inc, now_ms)) {
+    if (permit_awaits_cut(p, a->node, now_ms) || !permit_hear(p, a->node, a->inc, now_ms)) {
         return; /* We may be behind, or it is: it asks again. */
     }
     grants = mem_zalloc((a->n + 1) * sizeof *grants);
@@ -393,6 +395,42 @@ static uint64_t permit_since(struct permit_policy *p, const struct permit_share 
     return seen->since_ms;
 }
 
+/* Whether the share is to be cut or closed. */
+static bool permit_is_due(struct permit_policy *p, const struct permit_share *s, bool lives,
+                          struct slice node, uint64_t now_ms)
+{
+    const struct permit_pool *pool;
+    uint64_t silent_ms;
+
+    if (lives && s->G - s->R == s->floor) {
+        return false;
+    }
+    silent_ms = now_ms - permit_since(p, s, lives, node, now_ms);
+    pool = lives && silent_ms <= PERMIT_TTL_MS ? NULL : permit_pool_get(p->f, s->pool);
+    /* Its requests may still run, so slots are cut only when the node is given up for lost. */
+    return pool != NULL && silent_ms > permit_wait_ms(pool, lives) &&
+           (!lives || pool->meter != METER_CONCURRENCY || fsm_member(p->f, node)->fenced);
+}
+
+/* The cut may be in the log already. A reply would let the node use permits that go to others. */
+static bool permit_awaits_cut(struct permit_policy *p, struct slice node, uint64_t now_ms)
+{
+    const struct permit_heard *h = strmap_get(&p->heard, node);
+    const struct permit_share *s = NULL;
+
+    if (now_ms - (h != NULL ? h->ms : p->began_ms) <= PERMIT_TTL_MS + PERMIT_SLACK_MS) {
+        return false;
+    }
+    while ((s = permit_share_any(p->f, s)) != NULL) {
+        bool lives;
+        if (slice_eq(permit_share_owner(p->f, s, &lives), node) && lives &&
+            permit_is_due(p, s, true, node, now_ms)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void permit_forget_old(struct permit_policy *p, uint64_t now_ms)
 {
     struct strmap_entry *e;
@@ -437,28 +475,16 @@ void permit_policy_tick(struct permit_policy *p, uint64_t now_ms)
     b.ops = mem_alloc(PERMIT_OPS_MAX * sizeof *b.ops);
     b.cmd.permits.ops = b.ops;
     while ((s = permit_share_any(p->f, s)) != NULL) {
-        const struct permit_pool *pool;
-        uint64_t silent_ms;
         bool lives;
-        struct slice node = permit_share_owner(p->f, s, &lives);
-        if (lives && s->G - s->R == s->floor) {
-            continue;
+        const struct slice node = permit_share_owner(p->f, s, &lives);
+        if (permit_is_due(p, s, lives, node, now_ms)) {
+            permit_add(p, &b,
+                       &(struct permit_op){.what = lives ? PERMIT_CUT : PERMIT_CLOSE,
+                                           .pool = s->pool,
+                                           .node = node,
+                                           .inc = s->inc,
+                                           .ver = s->ver});
         }
-        silent_ms = now_ms - permit_since(p, s, lives, node, now_ms);
-        pool = lives && silent_ms <= PERMIT_TTL_MS ? NULL : permit_pool_get(p->f, s->pool);
-        if (pool == NULL || silent_ms <= permit_wait_ms(pool, lives)) {
-            continue;
-        }
-        /* Its requests may still run, so slots are cut only when the node is given up for lost. */
-        if (lives && pool->meter == METER_CONCURRENCY && !fsm_member(p->f, node)->fenced) {
-            continue;
-        }
-        permit_add(p, &b,
-                   &(struct permit_op){.what = lives ? PERMIT_CUT : PERMIT_CLOSE,
-                                       .pool = s->pool,
-                                       .node = node,
-                                       .inc = s->inc,
-                                       .ver = s->ver});
     }
     permit_submit(p, &b);
     mem_free(b.ops);

@@ -352,6 +352,15 @@ void permit_learn(struct permit *p, uint64_t epoch, uint64_t ver, int64_t G, int
     permit_set_total(p, p->G - p->R > 0 ? p->G - p->R : 0);
 }
 
+bool permit_doubt(struct permit *p)
+{
+    if (atomic_load_explicit(&p->total, memory_order_relaxed) <= p->floor) {
+        return false;
+    }
+    permit_set_total(p, p->floor);
+    return true;
+}
+
 void permit_drop(struct permit *p)
 {
     p->epoch = p->ver = 0;

@@ -120,6 +120,8 @@ uint64_t permit_next_us(const struct permit *p, int64_t n, uint64_t now_us);
 
 /* Thread: raft. T changes by grants, returns, and by a share's new epoch. */
 void permit_learn(struct permit *p, uint64_t epoch, uint64_t ver, int64_t G, int64_t floor);
+/* The share may have been cut, so T is the floor until permit_learn(). Returns whether T fell. */
+bool permit_doubt(struct permit *p);
 /* This life of the node has ended: nothing is held; what cools still counts against the next. */
 void permit_drop(struct permit *p);
 /* Gives back what is free above @keep, at most; gives how much that was. */

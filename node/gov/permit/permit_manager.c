@@ -422,22 +422,39 @@ static bool permits_grant(struct permit_manager *m, const struct permit_grant *r
     return atomic_load(&p->waiters) > 0;
 }
 
+/* Contact returns for all shares at once, but any of them may have been cut without notice. */
+static void permits_doubt(struct permit_manager *m)
+{
+    LIST_EACH (it, &m->permits) {
+        struct permit *p = LIST_ENTRY(it, struct permit, active);
+        if (permit_doubt(p)) {
+            p->news = p->is_polled = true;
+            permits_note_urgent(m, p);
+            permit_manager_soon(m);
+        }
+    }
+}
+
 void permit_manager_hear(struct permit_manager *m, const struct permit_answer *a)
 {
+    const size_t at = a->seq % PERMIT_SENT_RING;
+    const bool is_reply = a->seq != 0 && m->sent_seq[at] == a->seq;
+    const uint64_t now_us = loop_now_us(m->loop), before_us = atomic_load(&m->contact->until_us);
+    const uint64_t until_us = is_reply ? m->sent_us[at] + PERMIT_TTL_MS * 1000 : 0;
     bool waiters = false, ends = false;
 
     if (a->inc != m->ops->life(m->arg, &ends) || ends) {
         return;
     }
+    if (before_us <= now_us && until_us > now_us) {
+        permits_doubt(m);
+    }
     for (size_t i = 0; i < a->n; i++) {
         waiters = permits_grant(m, &a->grants[i]) || waiters;
     }
-    if (a->seq != 0 && m->sent_seq[a->seq % PERMIT_SENT_RING] == a->seq) {
-        m->heard_us = loop_now_us(m->loop);
-        uint64_t until_us = m->sent_us[a->seq % PERMIT_SENT_RING] + PERMIT_TTL_MS * 1000;
-        if (until_us > atomic_load(&m->contact->until_us)) {
-            atomic_store(&m->contact->until_us, until_us);
-        }
+    m->heard_us = is_reply ? now_us : m->heard_us;
+    if (until_us > before_us) {
+        atomic_store(&m->contact->until_us, until_us);
     }
     if (waiters) {
         m->ops->retry(m->arg);

@@ -583,6 +583,29 @@ static void test_a_silent_node_is_cut_when_its_last_use_has_cooled(void **state)
     bench_end(&b);
 }
 
+/* A reply would let it use permits that the cut gives to others. */
+static void test_a_node_gets_no_reply_while_its_share_is_being_cut(void **state)
+{
+    struct bench b;
+    size_t n_answers;
+
+    (void)state;
+    bench_begin(&b);
+    want(&b, 1, 10, 0);
+    n_answers = b.n_answers;
+    b.now_ms += PERMIT_TTL_MS + PERMIT_SLACK_MS + 61000;
+    permit_policy_tick(b.p, b.now_ms);
+    assert_int_equal(b.n_queued, 1);
+    permit_policy_ask(b.p, &(struct permit_ask){.node = SLICE("n1"), .inc = 1, .seq = ++b.seq},
+                      b.now_ms);
+    assert_int_equal(b.n_answers, n_answers);
+    bench_apply(&b);
+    assert_int_equal(held_by(&b.k, "n1", 1), 1);
+    want(&b, 1, 10, 0);
+    assert_int_equal(held_by(&b.k, "n1", 1), 10);
+    bench_end(&b);
+}
+
 static void test_a_new_leader_waits_all_the_time_again(void **state)
 {
     struct bench b;
@@ -679,6 +702,7 @@ int main(void)
         cmocka_unit_test(test_no_is_said_only_after_the_holders_have_reported),
         cmocka_unit_test(test_a_new_leader_polls_idle_holders),
         cmocka_unit_test(test_a_silent_node_is_cut_when_its_last_use_has_cooled),
+        cmocka_unit_test(test_a_node_gets_no_reply_while_its_share_is_being_cut),
         cmocka_unit_test(test_a_new_leader_waits_all_the_time_again),
         cmocka_unit_test(test_a_life_that_is_over_cools_and_goes),
         cmocka_unit_test(test_a_share_that_was_just_taken_over_is_not_cut),
