@@ -335,7 +335,8 @@ void submit_lost_leadership(struct consensus *c);
 void submit_leader_changed(struct consensus *c);
 void submit_sweep(struct consensus *c);
 void submit_fail_all(struct consensus *c, int status);
-void submit_own(struct consensus *c, const struct cmd *cmd); /* Ours, fire and forget. */
+/* Ours, fire and forget. It is dropped if we lose leadership. */
+void submit_own(struct consensus *c, const struct cmd *cmd);
 void submit_own_encoded(struct consensus *c, struct slice cmd);
 
 /* pace.c */

@@ -390,6 +390,11 @@ void submit_applied_all(struct consensus *c)
     submit_pump_soon(c); /* There may be room in the log again. */
 }
 
+static void submit_own_done(struct submit *s)
+{
+    mem_free(s);
+}
+
 void submit_lost_leadership(struct consensus *c)
 {
     while (!list_empty(&c->proposals)) {
@@ -405,6 +410,13 @@ void submit_lost_leadership(struct consensus *c)
     while (!list_empty(&c->remotes)) {
         struct remote_submit *r = LIST_FIRST(&c->remotes, struct remote_submit, link);
         submit_remote_over(c, r, &(struct fsm_result){.status = Q_ENOTLEADER}, 0);
+    }
+    /* A leader's decisions end with its term. One that was frozen takes all others for silent. */
+    LIST_EACH_SAFE (it, &c->submits) {
+        struct submit *s = LIST_ENTRY(it, struct submit, link);
+        if (s->cb == submit_own_done) {
+            submit_finish(c, s);
+        }
     }
 }
 
@@ -497,22 +509,13 @@ void submit_fail_all(struct consensus *c, int status)
 
 /* --- ours --- */
 
-struct own_submit {
-    struct submit submit;
-};
-
-static void submit_own_done(struct submit *s)
-{
-    mem_free(CONTAINER_OF(s, struct own_submit, submit));
-}
-
 void submit_own_encoded(struct consensus *c, struct slice cmd)
 {
-    struct own_submit *o = mem_zalloc(sizeof *o);
+    struct submit *s = mem_zalloc(sizeof *s);
 
-    o->submit.cmd = cmd;
-    o->submit.cb = submit_own_done;
-    consensus_submit(c, &o->submit);
+    s->cmd = cmd;
+    s->cb = submit_own_done;
+    consensus_submit(c, s);
 }
 
 void submit_own(struct consensus *c, const struct cmd *cmd)

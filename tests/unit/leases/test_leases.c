@@ -277,6 +277,36 @@ static void test_a_node_is_quiet_after_its_load(void **state)
     run_seeds(load_ends_suddenly, 3);
 }
 
+/* When it resumes, it still takes itself for the leader, and finds that a share is due to be cut.
+ * Only the new leader can know that, and it has not waited long enough. */
+static void leader_is_frozen(void)
+{
+    char key[PERMIT_KEY_BYTES];
+    struct permit_op op = {.what = PERMIT_SHARE,
+                           .pool = permit_key(key, KIND_LIMIT, METER_REQUESTS_MINUTE, SLICE("l")),
+                           .node = SLICE("n3"),
+                           .inc = 1,
+                           .g = 10};
+
+    if (cluster_put(KIND_LIMIT, "l", "{\"match\":{\"org\":\"o\"},\"requests_per_minute\":10}") !=
+            0 ||
+        cluster_write(&(struct cmd){.type = CMD_PERMITS, .permits = {&op, 1}}) != 0) {
+        sim_fail("the share cannot be written");
+    }
+    (void)sim_run(60 * SIM_S);
+    node_leader()->paused_until_us = 85 * SIM_S;
+    (void)sim_run(100 * SIM_S);
+    if (permit_held(check_reference(), op.pool) != op.g) {
+        sim_fail("a deposed leader has cut the share");
+    }
+}
+
+static void test_a_deposed_leader_decides_nothing(void **state)
+{
+    (void)state;
+    run_seeds(leader_is_frozen, 6);
+}
+
 static void test_overlapping_child_commands_share_rounds(void **state)
 {
     (void)state;
@@ -302,6 +332,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_a_stream_outlives_its_window),
         cmocka_unit_test(test_budgets_change_under_load),
         cmocka_unit_test(test_a_node_is_quiet_after_its_load),
+        cmocka_unit_test(test_a_deposed_leader_decides_nothing),
         cmocka_unit_test(test_overlapping_child_commands_share_rounds),
         cmocka_unit_test(test_a_revocation_gets_its_bill_promptly),
         cmocka_unit_test(test_an_unused_child_key_is_not_looked_at),
