@@ -198,11 +198,19 @@ static bool permits_look(struct permit *p, uint64_t now_us)
            p->pressure != PERMIT_CALM;
 }
 
-static bool permits_is_over(const struct permit *p, uint64_t now_us)
+/* The leader polls no idle holder of a pool with classes. So such a node reports until its share is
+ * gone: a new leader must learn what is in use, and a return may be lost. */
+static bool permits_must_report(const struct permit *p)
+{
+    return permit_classes_of(p) != NULL && p->epoch != 0;
+}
+
+static bool permits_is_over(const struct permit_manager *m, const struct permit *p, uint64_t now_us)
 {
     return atomic_load(&p->total) == 0 && atomic_load(&p->free) == 0 && p->want == 0 &&
            p->said_want == 0 && p->said_R == p->R && !p->is_polled &&
-           now_us - p->offered_us > PERMIT_FORGET_US;
+           now_us - p->offered_us > PERMIT_FORGET_US &&
+           (!permits_must_report(p) || m->ops->find(m->arg, permit_key_of(p)) != p);
 }
 
 /* Gives p->news. @p may be gone afterwards. */
@@ -212,7 +220,7 @@ static bool permits_visit(struct permit_manager *m, struct permit *p, uint64_t n
 
     p->news = news;
     permits_note_urgent(m, p);
-    if (permits_is_over(p, now_us)) {
+    if (permits_is_over(m, p, now_us)) {
         permits_unwatch(p);
     }
     return news;
@@ -264,11 +272,9 @@ static void permits_wish(struct permit_ask *ask, struct permit *p)
     p->news = p->is_polled = false;
 }
 
-/* A new leader must also learn what the classes of an idle node still have in use. */
 static bool permits_is_worth_repeating(const struct permit *p)
 {
-    return p->R != p->said_R || p->want != p->said_want || p->want > 0 ||
-           (permit_classes_of(p) != NULL && atomic_load(&p->total) > 0);
+    return p->R != p->said_R || p->want != p->said_want || p->want > 0 || permits_must_report(p);
 }
 
 /* What does not fit is first next time. */

@@ -1,10 +1,11 @@
-/* What a node may use after the leader's replies. */
+/* What a node may use, and what it repeats, when messages to and from the leader are lost. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 
 #include <cmocka.h>
 
+#include "node/gov/permit/permit_class.h"
 #include "node/gov/permit/permit_manager.h"
 
 #define SHARE 30
@@ -16,6 +17,9 @@ struct bench {
     struct permit_contact contact;
     struct permit_manager manager;
     struct permit *permit;
+    char key[PERMIT_KEY_BYTES];
+    struct permit_grant grant;
+    size_t n_returns; /* Wishes that return the whole share. */
 };
 
 static uint64_t bench_mono_us(struct clock *c)
@@ -64,49 +68,106 @@ static int64_t usable(struct bench *b)
     return n;
 }
 
-static void test_a_share_is_confirmed_again_after_a_silence(void **state)
+/* The consensus of this program is the bench. */
+int consensus_permit(struct consensus *c, const struct permit_ask *a)
+{
+    struct bench *b = (void *)c;
+
+    b->n_returns += a->n > 0 && a->wishes[0].R == SHARE;
+    return 0;
+}
+
+static void pass(struct bench *b, uint64_t seconds)
+{
+    for (uint64_t i = 0; i < 5 * seconds; i++) {
+        b->now_us += 200000;
+        b->manager.timer.cb(&b->manager.timer);
+    }
+}
+
+static int setup(void **state)
 {
     static const struct clock_ops clock_ops = {bench_mono_us, bench_wall_ms};
     static const struct permit_manager_ops ops = {.life = bench_life, .find = bench_find};
-    char key[PERMIT_KEY_BYTES];
-    const struct permit_grant grant = {
-        .pool = permit_key(key, KIND_LIMIT, METER_REQUESTS_SECOND, SLICE("l")),
+    static struct bench b;
+
+    b = (struct bench){.clock = {.ops = &clock_ops}, .now_us = 1000000000};
+    b.grant = (struct permit_grant){
+        .pool = permit_key(b.key, KIND_PROVIDER, METER_REQUESTS_SECOND, SLICE("p")),
         .epoch = 5,
         .ver = 5,
         .G = SHARE,
         .floor = FLOOR,
         .cap = -1,
         .due = PERMIT_UNDECIDED};
-    struct bench b = {.clock = {.ops = &clock_ops}, .now_us = 1000000000};
-
-    (void)state;
-    b.permit = permit_new(grant.pool, METER_REQUESTS_SECOND, 40, SPEC_LOSS_STATIC);
-    b.manager = (struct permit_manager){
-        .ops = &ops, .arg = &b, .loop = loop_new(&b.clock), .name = "n1", .contact = &b.contact};
+    b.permit = permit_new(b.grant.pool, METER_REQUESTS_SECOND, 40, SPEC_LOSS_STATIC);
+    b.manager = (struct permit_manager){.ops = &ops,
+                                        .arg = &b,
+                                        .loop = loop_new(&b.clock),
+                                        .name = "n1",
+                                        .consensus = (void *)&b,
+                                        .contact = &b.contact,
+                                        .store = permit_store_new(NULL, &b.clock)};
     permit_manager_init(&b.manager);
-    reply(&b, 0, &grant);
-    b.now_us += 4000000;
-    reply(&b, 0, NULL);
-    assert_int_equal(usable(&b), SHARE);
+    *state = &b;
+    return 0;
+}
 
-    b.now_us += 22000000; /* The share may have been cut, and the notice lost. */
-    assert_int_equal(usable(&b), FLOOR);
-    reply(&b, 21000, &grant); /* This one has waited in the connection. */
-    reply(&b, 0, NULL);
-    assert_int_equal(usable(&b), FLOOR);
-    assert_true(b.permit->news);
-    reply(&b, 0, &grant);
-    assert_int_equal(usable(&b), SHARE);
+static int teardown(void **state)
+{
+    struct bench *b = *state;
 
-    permit_manager_deinit(&b.manager);
-    loop_free(b.manager.loop);
-    permit_unref(b.permit);
+    permit_manager_deinit(&b->manager);
+    permit_store_free(b->manager.store);
+    loop_free(b->manager.loop);
+    permit_unref(b->permit);
+    return 0;
+}
+
+static void test_a_share_is_confirmed_again_after_a_silence(void **state)
+{
+    struct bench *b = *state;
+
+    reply(b, 0, &b->grant);
+    b->now_us += 4000000;
+    reply(b, 0, NULL);
+    assert_int_equal(usable(b), SHARE);
+
+    b->now_us += 22000000; /* The share may have been cut, and the notice lost. */
+    assert_int_equal(usable(b), FLOOR);
+    reply(b, 21000, &b->grant); /* This one has waited in the connection. */
+    reply(b, 0, NULL);
+    assert_int_equal(usable(b), FLOOR);
+    assert_true(b->permit->news);
+    reply(b, 0, &b->grant);
+    assert_int_equal(usable(b), SHARE);
+}
+
+/* The leader does not poll the idle holders of a pool with classes. */
+static void test_a_return_is_repeated_until_the_share_is_gone(void **state)
+{
+    struct spec_share all = {.name = SLICE("all"), .priority = SHARE_PRIORITY_LAST};
+    struct bench *b = *state;
+
+    permit_classes_set(b->permit, &(struct spec_shares){&all, 1}, false);
+    reply(b, 0, &b->grant);
+    pass(b, 40);
+    assert_true(b->n_returns >= 5);
+    b->grant.epoch = 0;
+    b->grant.G = b->grant.floor = 0;
+    b->grant.ver++;
+    reply(b, 0, &b->grant);
+    pass(b, 2);
+    assert_true(list_empty(&b->manager.permits));
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_share_is_confirmed_again_after_a_silence),
+        cmocka_unit_test_setup_teardown(test_a_share_is_confirmed_again_after_a_silence, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_a_return_is_repeated_until_the_share_is_gone, setup,
+                                        teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
