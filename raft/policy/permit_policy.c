@@ -261,7 +261,9 @@ void permit_policy_ask(struct permit_policy *p, const struct permit_ask *a, uint
         const struct permit_wish *w = &a->wishes[i];
         struct permit_demand_pool *dp;
         struct permit_demand *d;
-        if (permit_pool_get(p->f, w->pool) == NULL) {
+        if (permit_pool_get(p->f, w->pool) == NULL) { /* Nor is there a share, then. */
+            grants[answer.n++] = (struct permit_grant){
+                .pool = w->pool, .ver = fsm_applied(p->f), .cap = -1, .due = PERMIT_UNDECIDED};
             continue;
         }
         dp = permit_demand_pool(p, w->pool);

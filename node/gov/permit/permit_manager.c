@@ -198,11 +198,11 @@ static bool permits_look(struct permit *p, uint64_t now_us)
            p->pressure != PERMIT_CALM;
 }
 
-/* The leader polls no idle holder of a pool with classes. So such a node reports until its share is
- * gone: a new leader must learn what is in use, and a return may be lost. */
+/* A return may be lost, so it is repeated until the share is gone. With classes, a new leader must
+ * also learn what an idle node still has in use. */
 static bool permits_must_report(const struct permit *p)
 {
-    return permit_classes_of(p) != NULL && p->epoch != 0;
+    return p->epoch != 0 && (atomic_load(&p->total) == 0 || permit_classes_of(p) != NULL);
 }
 
 static bool permits_is_over(const struct permit_manager *m, const struct permit *p, uint64_t now_us)

@@ -5,7 +5,6 @@
 
 #include <cmocka.h>
 
-#include "node/gov/permit/permit_class.h"
 #include "node/gov/permit/permit_manager.h"
 
 #define SHARE 30
@@ -143,13 +142,10 @@ static void test_a_share_is_confirmed_again_after_a_silence(void **state)
     assert_int_equal(usable(b), SHARE);
 }
 
-/* The leader does not poll the idle holders of a pool with classes. */
 static void test_a_return_is_repeated_until_the_share_is_gone(void **state)
 {
-    struct spec_share all = {.name = SLICE("all"), .priority = SHARE_PRIORITY_LAST};
     struct bench *b = *state;
 
-    permit_classes_set(b->permit, &(struct spec_shares){&all, 1}, false);
     reply(b, 0, &b->grant);
     pass(b, 40);
     assert_true(b->n_returns >= 5);

@@ -606,6 +606,20 @@ static void test_a_node_gets_no_reply_while_its_share_is_being_cut(void **state)
     bench_end(&b);
 }
 
+static void test_a_wish_for_a_deleted_pool_learns_that_its_share_is_gone(void **state)
+{
+    struct bench b;
+
+    (void)state;
+    bench_begin(&b);
+    b.last[1].epoch = 5;
+    assert_int_equal(kit_delete(&b.k, KIND_LIMIT, "l"), 0);
+    want(&b, 1, 0, 0);
+    assert_int_equal(b.last[1].epoch, 0);
+    assert_int_equal(b.last[1].ver, fsm_applied(b.k.f));
+    bench_end(&b);
+}
+
 static void test_a_new_leader_waits_all_the_time_again(void **state)
 {
     struct bench b;
@@ -703,6 +717,7 @@ int main(void)
         cmocka_unit_test(test_a_new_leader_polls_idle_holders),
         cmocka_unit_test(test_a_silent_node_is_cut_when_its_last_use_has_cooled),
         cmocka_unit_test(test_a_node_gets_no_reply_while_its_share_is_being_cut),
+        cmocka_unit_test(test_a_wish_for_a_deleted_pool_learns_that_its_share_is_gone),
         cmocka_unit_test(test_a_new_leader_waits_all_the_time_again),
         cmocka_unit_test(test_a_life_that_is_over_cools_and_goes),
         cmocka_unit_test(test_a_share_that_was_just_taken_over_is_not_cut),
