@@ -91,8 +91,10 @@ static void policy_be_ready(struct policy *p, uint64_t now_ms)
     if (p->is_ready || (p->noop_sent && now_ms - p->noop_ms < POLICY_NOOP_MS)) {
         return;
     }
-    (void)snprintf(p->token, sizeof p->token, "policy %" PRIx64 " %" PRIx64, fsm_applied(p->f),
-                   now_ms);
+    if (p->token[0] == 0) { /* Any of the tries will do, however slow commits are. */
+        (void)snprintf(p->token, sizeof p->token, "policy %" PRIx64 " %" PRIx64, fsm_applied(p->f),
+                       now_ms);
+    }
     c.origin = slice_str(p->token);
     buf_init(&b, 256);
     if (cmd_encode(&c, &b) == 0) {

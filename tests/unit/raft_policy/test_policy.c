@@ -334,6 +334,20 @@ static void test_a_silent_node_is_fenced(void **state)
     assert_int_equal(b->last.inc, 1);
 }
 
+static void test_a_new_leader_becomes_ready_while_commits_are_slow(void **state)
+{
+    struct bench *b = *state;
+
+    b->now_ms += 3000;
+    policy_tick(b->p, b->now_ms);
+    assert_int_equal(b->n_queued, 2);
+    buf_deinit(&b->queue[--b->n_queued]); /* Only the first of its entries is committed by now. */
+    bench_commit(b);
+    bench_send(b, "n1", 1, bench_item(b, 0, 0, 10, 10));
+    bench_turn(b);
+    assert_true(b->n_replies > 0 && b->grants[0].G >= 10);
+}
+
 /* The leader's tick comes between the REGISTER and the first SYNC. */
 static void test_a_node_that_returns_is_not_fenced_again(void **state)
 {
@@ -431,6 +445,7 @@ int main(void)
         T(test_another_incarnation_is_refused_with_the_ledgers),
         T(test_an_incarnation_that_is_under_way_is_not_refused),
         T(test_a_silent_node_is_fenced),
+        T(test_a_new_leader_becomes_ready_while_commits_are_slow),
         T(test_a_node_that_returns_is_not_fenced_again),
         T(test_an_item_of_an_old_window_learns_of_the_new_one),
         T(test_a_large_sync_is_split),
