@@ -60,6 +60,11 @@ void stall_sweep(struct consensus *c)
     const uint64_t progress = db_progress(c->db);
 
     s->swept_ms = now;
+    if (c->policy != NULL && (s->is_stalled || gap_ms >= HEARTBEAT_STALL_MS)) {
+        /* An only voter still leads after its stall or pause, which is not the others' silence. */
+        c->led_ms = now;
+        policy_forget_silences(c->policy, now);
+    }
     if (progress == 0 || progress != s->progress) {
         if (s->is_stalled) {
             stall_set(c, false);

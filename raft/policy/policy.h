@@ -50,6 +50,8 @@ void policy_child_applied(struct policy *p, const struct cmd *c, const struct fs
 /* The same for CMD_CREDIT. */
 void policy_credit_applied(struct policy *p, const struct cmd *c, const struct fsm_result *r,
                            uint64_t now_ms);
+/* The leader itself could not listen, so every node's silence counts from now. */
+void policy_forget_silences(struct policy *p, uint64_t now_ms);
 /* Once per second: fencing and idle work. */
 void policy_tick(struct policy *p, uint64_t now_ms);
 

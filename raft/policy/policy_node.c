@@ -25,6 +25,15 @@ struct policy_node *policy_node_heard(struct policy *p, struct slice name, uint6
     return n;
 }
 
+void policy_forget_silences(struct policy *p, uint64_t now_ms)
+{
+    struct strmap_entry *e;
+
+    for (size_t i = 0; (e = strmap_next(&p->nodes, &i)) != NULL;) {
+        (void)policy_node_heard(p, slice_of(e->key, e->key_n), now_ms);
+    }
+}
+
 void policy_node_free(struct policy *p, struct policy_node *n)
 {
     (void)strmap_remove(&p->nodes, n->name);

@@ -307,6 +307,33 @@ static void test_a_deposed_leader_decides_nothing(void **state)
     run_seeds(leader_is_frozen, 6);
 }
 
+/* Nobody can depose an only voter, and the others' first messages come a moment after it wakes. */
+static void only_voter_is_frozen(void)
+{
+    for (unsigned i = 1; i < CLUSTER_NODES; i++) {
+        struct cmd demote = {
+            .type = CMD_MEMBER,
+            .member = {.name = slice_str(sim.nodes[i]->name), .wish = WISH_STANDBY}};
+        ASSERT(cluster_write(&demote) == 0);
+    }
+    (void)sim_run(15 * SIM_S);
+    for (unsigned i = 0; i < CLUSTER_NODES; i++) {
+        sim.nodes[i]->paused_until_us = 55 * SIM_S + i * 300 * SIM_MS;
+    }
+    (void)sim_run(70 * SIM_S);
+    for (const struct member *m = NULL; (m = fsm_member_next(check_reference(), m)) != NULL;) {
+        if (m->fenced || m->inc != 1) {
+            sim_fail("%.*s was fenced", SLICE_FMT(m->name));
+        }
+    }
+}
+
+static void test_a_leader_does_not_take_its_own_pause_for_silence(void **state)
+{
+    (void)state;
+    run_seeds(only_voter_is_frozen, 3);
+}
+
 static void test_overlapping_child_commands_share_rounds(void **state)
 {
     (void)state;
@@ -333,6 +360,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(test_budgets_change_under_load),
         cmocka_unit_test(test_a_node_is_quiet_after_its_load),
         cmocka_unit_test(test_a_deposed_leader_decides_nothing),
+        cmocka_unit_test(test_a_leader_does_not_take_its_own_pause_for_silence),
         cmocka_unit_test(test_overlapping_child_commands_share_rounds),
         cmocka_unit_test(test_a_revocation_gets_its_bill_promptly),
         cmocka_unit_test(test_an_unused_child_key_is_not_looked_at),
