@@ -14,6 +14,7 @@
 
 #define MEMBER_LOOK_MS   200
 #define MEMBER_WAIT      600   /* Looks: two minutes. */
+#define MEMBER_LEAVE     3600  /* Twelve minutes: a node may drain for ten. */
 #define MEMBER_JOIN      18000 /* An hour: somebody has to start the new node. */
 #define MEMBER_SAY       10    /* Looks between two lines of progress. */
 #define MEMBER_STUCK     25    /* Looks in a row at a member that cannot hand over. */
@@ -226,7 +227,7 @@ static int member_remove(struct cli *cli, const char *name)
             "removing another node before that may lose some",
             name);
     }
-    rc = rc ? rc : member_wait(cli, name, "", MEMBER_WAIT);
+    rc = rc ? rc : member_wait(cli, name, "", MEMBER_LEAVE);
     if (rc == CLI_OK) {
         terminal_printf("%s is removed\n", name);
     }

@@ -250,15 +250,15 @@ struct consensus {
     struct timer policy_timer;
     uint64_t next_tick_ms, next_duty_ms;
     bool change_busy;
-    uint64_t leave_ms;        /* When those that are leaving have had their time; 0: nobody is. */
+    unsigned n_leaving;
+    uint64_t leave_ms;        /* When the last of them began to leave. */
     uint64_t members_said_ms; /* When it was said last that a change waits. */
     bool left;                /* We have been told to go. */
     bool gone;                /* ... by somebody who says that we are gone already. */
     bool departing;           /* A gateway that stops has asked to be forgotten. */
     bool staying;             /* We stop when the configuration is without us. */
-    struct list own_submits;  /* Fire and forget. */
     raft_id told_leader;
-    uint64_t led_ms;        /* Since when we lead. */
+    uint64_t led_ms;        /* Since when we lead without a pause. */
     uint64_t appended_ms;   /* When a leader last sent us entries or a heartbeat. */
     uint64_t leaderless_ms; /* Since when told_leader is 0. */
     struct wire_seen seen;  /* What a leader said last of the members, and when. */

@@ -23,7 +23,7 @@
 #include "base/log.h"
 #include "base/metrics.h"
 
-#define MEMBERS_LEAVE_MS      120000
+#define MEMBERS_LEAVE_MS      630000 /* Above the defaults of limits.lame_duck plus limits.drain. */
 #define MEMBERS_SAY_MS        5000
 #define MEMBERS_CAUGHT_UP     1000 /* Entries that a standby may lag when it is promoted. */
 #define MEMBERS_ADDRESS_BYTES (NAME_BYTES_MAX + 260)
@@ -93,13 +93,16 @@ static bool members_holds_data(struct consensus *c, const struct member *m)
 
 static bool members_is_leaving(struct consensus *c, const struct member *m)
 {
+    const uint64_t now = loop_now_ms(c->loop);
+
     if (m->wish != WISH_LEAVE || m->raft_id == c->id) {
         return false; /* We ourselves hand over first. */
     }
     if (members_holds_data(c, m)) {
         return false;
     }
-    if (c->leave_ms != 0 && loop_now_ms(c->loop) >= c->leave_ms) {
+    if (c->n_leaving > 0 && now >= c->leave_ms + MEMBERS_LEAVE_MS &&
+        now >= c->led_ms + MEMBERS_LEAVE_MS) {
         return true;
     }
     if (members_linked(c, m->raft_id) || members_heard(c, m->raft_id)) {
@@ -434,10 +437,10 @@ static struct members_view members_look(struct consensus *c)
 static void members_finish_leaving(struct consensus *c)
 {
     const struct member *m = NULL;
-    bool leaving = false;
+    unsigned n_leaving = 0;
 
     while ((m = fsm_member_next(c->fsm, m)) != NULL) {
-        leaving = leaving || (m->wish == WISH_LEAVE && !members_holds_data(c, m));
+        n_leaving += m->wish == WISH_LEAVE && !members_holds_data(c, m);
         if (m->wish == WISH_LEAVE && m->raft_id != c->id &&
             members_server(engine_conf(c->engine), m->raft_id) == NULL) {
             struct cmd cmd = {.type = CMD_MEMBER};
@@ -447,11 +450,10 @@ static void members_finish_leaving(struct consensus *c)
             submit_own(c, &cmd);
         }
     }
-    if (!leaving) {
-        c->leave_ms = 0;
-    } else if (c->leave_ms == 0) {
-        c->leave_ms = loop_now_ms(c->loop) + MEMBERS_LEAVE_MS;
+    if (n_leaving > c->n_leaving) {
+        c->leave_ms = loop_now_ms(c->loop);
     }
+    c->n_leaving = n_leaving;
 }
 
 /* We are in no configuration any more, as far as we know. */

@@ -1,4 +1,4 @@
-/* When a member that has caught up is given a vote. The engine and the links are played; we are n1,
+/* When a member that has caught up is given a vote, and when one that leaves is dropped. The engine and the links are played; we are n1,
  * lead, and are the only voter. */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -24,6 +24,7 @@ static struct engine engine;
 static struct peer other = {.id = 2};
 static struct kit kit;
 static int promoted; /* The second server's role in what was asked for. */
+static bool is_dropped;
 
 struct raft *engine_raft(struct engine *e)
 {
@@ -49,8 +50,8 @@ const struct raft_configuration *engine_conf(const struct engine *e)
 int engine_change(struct engine *e, const struct raft_configuration *conf)
 {
     (void)e;
-    assert_int_equal(conf->n, 2);
-    promoted = conf->servers[1].role;
+    is_dropped = conf->n == 1;
+    promoted = is_dropped ? -1 : conf->servers[1].role;
     return 0;
 }
 
@@ -162,6 +163,7 @@ static int set_up(void **state)
     other.heard_ms = 0;
     other.caught_up_ms = 0;
     promoted = -1;
+    is_dropped = false;
     return 0;
 }
 
@@ -246,6 +248,36 @@ static void no_change_makes_the_quorum_depend_on_a_server_that_is_behind(void **
     assert_int_equal(promoted, RAFT_VOTER);
 }
 
+static void remove_while_it_holds_leases(void)
+{
+    struct cmd leave = {.type = CMD_MEMBER, .member = {.name = SLICE("n2"), .wish = WISH_LEAVE}};
+
+    assert_int_equal(kit_register(&kit, "n2", 1), 0);
+    assert_int_equal(kit_apply(&kit, &leave), 0);
+}
+
+/* The defaults of limits.lame_duck and limits.drain add up to 610 s. */
+static void who_leaves_has_time_to_drain(void **state)
+{
+    (void)state;
+    remove_while_it_holds_leases();
+    pass(615000, true);
+    assert_false(is_dropped);
+    pass(60000, true);
+    assert_true(is_dropped);
+}
+
+static void a_deadline_of_an_earlier_term_drops_nobody(void **state)
+{
+    (void)state;
+    remove_while_it_holds_leases();
+    pass(1000, true);
+    now_us += 3600000000;
+    node.led_ms = now_us / 1000;
+    pass(60000, true);
+    assert_false(is_dropped);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -254,6 +286,8 @@ int main(void)
         TEST(who_falls_silent_begins_anew),
         TEST(who_lags_begins_anew),
         TEST(a_second_voter_needs_a_copy_of_the_authored_data),
+        TEST(who_leaves_has_time_to_drain),
+        TEST(a_deadline_of_an_earlier_term_drops_nobody),
         TEST(no_change_makes_the_quorum_depend_on_a_server_that_is_behind),
     };
 
