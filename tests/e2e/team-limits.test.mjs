@@ -53,6 +53,7 @@ async function team(name, spec = {}, c = cluster) {
   return async (status, method, path, body) => {
     const r = await call(`http://127.0.0.1:${c.nodes[0].admin}/admin/v1/${path}`, secret, method, body);
     assert.equal(r.status, status, `${method} ${path} ${JSON.stringify(body)}: ${JSON.stringify(r)}`);
+    if (method !== 'GET') await c.viewIsSent(c.nodes[0]);
     return r;
   };
 }
