@@ -9,16 +9,17 @@
  * came meanwhile is read first. A leader that falls silent without a broken connection (a
  * partition) is given up after the election timeout; a node that has not heard it for so long
  * agrees at once to whoever asks first, instead of waiting for a timer of its own. When votes split
- * or the first to ask lacks entries, the next try is some tens of milliseconds later, not an
- * election timeout. */
+ * or the first to ask lacks entries, the next try is at first some tens of milliseconds later, not
+ * an election timeout. */
 #include "base/rng.h"
 #include "raft/cluster/consensus_i.h"
 
-#define FAILOVER_FIRST_MS 40   /* The first try: at random within. */
-#define FAILOVER_RETRY_MS 30   /* Between tries: so long, and as much again at random. */
-#define FAILOVER_VOTE_MS  200  /* An election under way is given so long before it is disturbed. */
-#define FAILOVER_SLOW_MS  3000 /* A longer write is no guide to the other disks. */
-#define FAILOVER_STANDBY  3    /* Election timeouts; a voter has given up after two. */
+#define FAILOVER_FIRST_MS  40   /* The first try: at random within. */
+#define FAILOVER_RETRY_MS  30   /* Between tries: so long, and as much again at random. */
+#define FAILOVER_DOUBLINGS 5    /* The random part grows to about a second. */
+#define FAILOVER_VOTE_MS   200  /* An election under way is given so long before it is disturbed. */
+#define FAILOVER_SLOW_MS   3000 /* A longer write is no guide to the other disks. */
+#define FAILOVER_STANDBY   3    /* Election timeouts; a voter has given up after two. */
 
 static bool failover_hears(struct consensus *c, raft_id id)
 {
@@ -78,9 +79,16 @@ bool failover_waits(struct consensus *c)
     return c->was_late;
 }
 
+/* Votes split for as long as the candidates stand within one trip of each other, which between
+ * regions is longer than the first spread. So each further term doubles the spread. */
 static void failover_again(struct consensus *c)
 {
-    timer_start(&c->lost_timer, FAILOVER_RETRY_MS + rng_below(&c->peers.rng, FAILOVER_RETRY_MS));
+    const raft_term terms = raft_current_term(engine_raft(c->engine)) - c->lost_term;
+    const raft_term splits = terms > 0 ? terms - 1 : 0;
+    const uint64_t spread_ms = (uint64_t)FAILOVER_RETRY_MS
+                               << (splits < FAILOVER_DOUBLINGS ? splits : FAILOVER_DOUBLINGS);
+
+    timer_start(&c->lost_timer, FAILOVER_RETRY_MS + rng_below(&c->peers.rng, spread_ms));
 }
 
 void failover_inbound_lost(struct consensus *c, raft_id id)

@@ -200,6 +200,30 @@ static void a_vote_is_not_free_while_the_leader_speaks(void **state)
     assert_int_equal(engine.n_forgotten, 1);
 }
 
+static uint64_t longest_retry_ms(raft_term terms)
+{
+    uint64_t longest = 0;
+
+    engine.raft.current_term = node.lost_term + terms;
+    for (int i = 0; i < 50; i++) {
+        node.lost_timer.cb(&node.lost_timer);
+        const uint64_t ms = node.lost_timer.at_ms - loop_now_ms(node.loop);
+        longest = ms > longest ? ms : longest;
+    }
+    return longest;
+}
+
+/* A trip between regions takes up to 125 ms. */
+static void split_votes_spread_the_next_tries_beyond_a_trip(void **state)
+{
+    (void)state;
+    list_remove(&link_in.link);
+    failover_inbound_lost(&node, 1);
+    assert_in_range(longest_retry_ms(1), 30, 61);
+    assert_in_range(longest_retry_ms(5), 250, 511);
+    assert_in_range(longest_retry_ms(100), 500, 1000);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -209,6 +233,7 @@ int main(void)
         TEST(what_others_send_is_no_sign_of_life),
         TEST(what_came_while_the_thread_was_busy_is_read_first),
         TEST(whoever_fetches_a_snapshot_asks_for_no_votes),
+        TEST(split_votes_spread_the_next_tries_beyond_a_trip),
         TEST(a_vote_is_not_free_while_the_leader_speaks),
     };
 
