@@ -180,7 +180,7 @@ test('a saved state begins a new cluster; a lost majority is recovered from what
   t.after(() => c.stop());
   await c.apply(
     { kind: 'team', name: 'a', spec: {} },
-    { kind: 'budget', name: 'a', spec: { match: { team: 'a' }, unit: 'usd', limit: 10, window: { every: 'month' }, mode: 'hard' } });
+    { kind: 'budget', name: 'a', spec: { match: { team: 'a' }, unit: 'usd', limit: 10, window: { every: 'once' }, mode: 'hard' } });
   const { secret } = await c.key({ team: 'a' });
   const chat = (n) => fetch(`${c.gatewayUrl(n)}/v1/chat/completions`, { method: 'POST', headers: { authorization: `Bearer ${secret}` },
     body: JSON.stringify({ model: 'sim/echo', messages: [{ role: 'user', content: 'hello' }] }) }).then((r) => r.status);
