@@ -1,5 +1,5 @@
-/* When a member that has caught up is given a vote, and when one that leaves is dropped. The engine and the links are played; we are n1,
- * lead, and are the only voter. */
+/* When a member that has caught up is given a vote, and when one that leaves is dropped. The engine
+ * and the links are played; we are n1, lead, and are the only voter. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
