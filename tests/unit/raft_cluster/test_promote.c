@@ -50,6 +50,7 @@ const struct raft_configuration *engine_conf(const struct engine *e)
 int engine_change(struct engine *e, const struct raft_configuration *conf)
 {
     (void)e;
+    assert_int_equal(conf->n, fsm_member(kit.f, SLICE("n2"))->wish == WISH_LEAVE ? 1 : 2);
     is_dropped = conf->n == 1;
     promoted = is_dropped ? -1 : conf->servers[1].role;
     return 0;
