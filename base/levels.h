@@ -6,7 +6,7 @@
 #ifndef BASE_LEVELS_H_
 #define BASE_LEVELS_H_
 
-#define CMD_LEVEL 9 /* The highest level that this program knows. */
+#define CMD_LEVEL 10 /* The highest level that this program knows. */
 /* Below this level, a node opens stored data and takes part in consensus, so that the level can
  * rise. It serves no request, and takes no change except to the cluster itself. */
 #define LEVEL_SERVED 7
@@ -118,5 +118,8 @@
 #define USAGE_PAYERS_LEVEL    9 /* Usage names the prepaid accounts that pay for it. */
 #define WEBHOOK_AUDIT_LEVEL   9 /* Webhooks deliver the audit log. */
 #define WORK_LEVEL_SURVEY     9 /* Uploaded batch files are surveyed. */
+
+/* --- Level 10 --- */
+#define ROUTE_LEVEL_REJECTED 10 /* `rejected: any`, and the event about rejected requests. */
 
 #endif /* BASE_LEVELS_H_ */
