@@ -120,6 +120,7 @@
 #define WORK_LEVEL_SURVEY     9 /* Uploaded batch files are surveyed. */
 
 /* --- Level 10 --- */
+#define LEDGER_LEVEL_DOUBT   10 /* Hard budgets keep doubt apart from cost. */
 #define ROUTE_LEVEL_REJECTED 10 /* `rejected: any`, and the event about rejected requests. */
 
 #endif /* BASE_LEVELS_H_ */

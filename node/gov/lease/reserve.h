@@ -12,6 +12,7 @@
 
 #include "base/money.h"
 #include "base/net/loop.h"
+#include "node/gov/lease/doubt.h"
 #include "node/gov/permit/permit_hold.h"
 #include "node/gov/view/view.h"
 
@@ -119,22 +120,21 @@ bool gov_raise(struct gov_worker *w, struct reservation *r, const struct bound *
 bool gov_is_raised(const struct reservation *r);
 
 struct gov_actual {
-    struct bound
-        /* What the attempt used, per unit. More than the bound: posted truthfully, alarmed as
-         * overrun. */
-        cost;
+    /* What the attempt used, as reported or estimated. What exceeds the bound is an overrun. */
+    struct bound cost;
+    struct doubt doubt; /* Zero unless the cost is an estimate. */
     uint64_t input_tokens, cached_tokens, output_tokens;
     uint64_t cache_write_tokens;
     i128 cache_write_pusd, tool_fees_pusd; /* Parts of the cost, which usage shows apart. */
     const char *tier;                      /* The service tier; NULL for the standard one. */
     struct slice priced_as; /* The model that responded, if it has set the price; otherwise "". */
     bool error;             /* Counts as an error in usage. */
-    /* Told apart in usage: the cost is a bound, since nobody has said what it was; or it is not
-     * known at all, since the model has no price. */
-    bool is_bound, is_unpriced;
+    /* Told apart in usage: the provider has not reported the cost; or it is not known at all,
+     * since the model has no price. */
+    bool is_estimate, is_unpriced;
     bool is_unreported; /* It was not computed from complete usage, so an allowance may be in it. */
     /* The part of the amount charged that a customer does not pay, because it was not delivered.
-     * Hard budgets that are not prepaid count it all the same. */
+     * Hard budgets that are not prepaid count it as doubt. */
     i128 forgiven_pusd;
 };
 /* Whether a rate card or a balance bills @r. Otherwise its team pays our cost. */

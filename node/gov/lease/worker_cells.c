@@ -505,7 +505,7 @@ void worker_cells_count(struct gov_worker *w, const struct reservation *r,
     struct worker_cell *c;
 
     worker_cells_dims(r, &dims);
-    if (a->is_bound || a->is_unpriced) {
+    if (a->is_estimate || a->is_unpriced) {
         dims.at[USAGE_TAGS] = usage_dims_mark(
             dims.at[USAGE_TAGS],
             a->is_unpriced ? SLICE(USAGE_MARK_UNPRICED) : SLICE(USAGE_MARK_BOUND), tags);

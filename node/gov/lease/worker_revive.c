@@ -13,7 +13,7 @@ struct deferred_cost {
     const struct view_budget *budget;
     struct slot *slot; /* Of the old account, and still entered. May be NULL. */
     int64_t cost;
-    bool is_bound;
+    bool is_estimate;
     struct timer timer;
 };
 
@@ -107,10 +107,10 @@ static void revive_charge(struct deferred_cost *d, const struct view_budget *is)
     struct gacct *a = view_budget_acct(is != NULL ? is : d->budget);
 
     if (d->slot != NULL && a == view_budget_acct(d->budget)) {
-        slot_add_unsure(d->slot, d->is_bound ? d->cost : 0);
+        slot_add_unsure(d->slot, d->is_estimate ? d->cost : 0);
         slot_add_over(d->slot, d->cost);
     } else {
-        gacct_stray_add(a, d->cost, d->is_bound);
+        gacct_stray_add(a, d->cost, d->is_estimate);
     }
     if (d->slot != NULL) {
         slot_untake(d->slot, 0);
@@ -149,7 +149,7 @@ static void revive_defer(struct reservation *r, size_t i, const struct gov_actua
                                 .budget = b,
                                 .slot = r->slots[i],
                                 .cost = i128_to_i64_sat(bound_for_budget(&a->cost, &b->spec)),
-                                .is_bound = a->is_bound};
+                                .is_estimate = a->is_estimate};
     view_budget_ref(b);
     list_init(&d->link);
     list_push_back(&r->worker->deferred, &d->link);

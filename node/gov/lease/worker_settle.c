@@ -107,17 +107,20 @@ static bool worker_settle_one(struct gov_worker *w, struct reservation *r, size_
         (b->spec.prepaid || !hard)) {
         cost = i128_to_i64_sat(bound_for_budget(&a->cost, &b->spec) - a->forgiven_pusd);
     }
+    if (budget_counts_doubt(&b->spec)) {
+        cost = i128_to_i64_sat(cost + a->doubt.of[budget_counted(&b->spec)]);
+    }
     if (s == NULL) {
-        gacct_stray_add(view_budget_acct(b), cost, a->is_bound);
+        gacct_stray_add(view_budget_acct(b), cost, a->is_estimate);
         worker_wake_manager(w, view_budget_acct(b));
         return false;
     }
     /* What the allowance stands for may have cost its bound. A balance pays what usage shows. */
-    if (a->is_bound && a->is_unreported && r->surplus != NULL && !b->spec.prepaid) {
+    if (a->is_estimate && a->is_unreported && r->surplus != NULL && !b->spec.prepaid) {
         const i128 surplus = r->amounts[i] - bound_for_budget(&r->bound, &b->spec);
         cost = i128_to_i64_sat(i128_max(cost, i128_min(cost + surplus, r->amounts[i])));
     }
-    if (a->is_bound) { /* First: the SYNC that says the cost says that too. */
+    if (a->is_estimate) { /* First: the SYNC that says the cost says that too. */
         slot_add_unsure(s, cost);
     }
     over = worker_pay(w, view_budget_acct(b), s, r->amounts[i], cost);

@@ -123,8 +123,8 @@ void cost_of_usage(const struct attempt *a, const struct chat_usage *u, struct g
         ret->tool_fees_pusd = c.tool_fees;
     }
     if (!a->byok && !u->cost_told) {
-        ret->is_bound = u->estimated || (usage_has_image(&u->tools) && !u->tools.image_told) ||
-                        (m != NULL && m->routes);
+        ret->is_estimate = u->estimated || (usage_has_image(&u->tools) && !u->tools.image_told) ||
+                           (m != NULL && m->routes);
         ret->is_unpriced = m == NULL;
         ret->priced_as = m != NULL && m != a->price ? slice_str(u->model) : SLICE("");
     }

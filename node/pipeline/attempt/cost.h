@@ -8,7 +8,7 @@
 
 /* Whether @u says enough to be priced. */
 bool cost_is_reported(const struct attempt *a, const struct chat_usage *u);
-/* Also sets @ret->is_unpriced, and @ret->is_bound if a part of the cost is an estimate. */
+/* Also sets @ret->is_unpriced, and @ret->is_estimate if a part of the cost is an estimate. */
 void cost_of_usage(const struct attempt *a, const struct chat_usage *u, struct gov_actual *ret);
 /* Returns what the provider's prompt cache has saved. */
 uint64_t cost_discount_pusd(const struct attempt *a, const struct chat_usage *u, enum counted what);

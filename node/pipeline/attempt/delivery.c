@@ -87,7 +87,7 @@ void delivery_settle(struct attempt *a, struct gov_actual *actual)
     }
     actual->error = true;
     gov_actual_forgive(actual, bound_counted(&delivered.cost, COUNTED_CHARGED));
-    if (actual->is_bound) { /* Statements show these, and a bound is no count. */
+    if (actual->is_estimate) { /* Statements show these, and a bound is no count. */
         actual->input_tokens = delivered.input_tokens;
         actual->cached_tokens = delivered.cached_tokens;
         actual->cache_write_tokens = delivered.cache_write_tokens;

@@ -109,7 +109,7 @@ void fixed_charge_settle(struct fixed_charge *c, enum fixed_outcome outcome)
     struct reservation *open = c->open;
     struct gov_actual actual = {.error = outcome != FIXED_COMPLETE && outcome != FIXED_CONTINUED,
                                 .tool_fees_pusd = pays ? c->pusd : 0,
-                                .is_bound = outcome == FIXED_UNCONFIRMED && c->pusd > 0};
+                                .is_estimate = outcome == FIXED_UNCONFIRMED && c->pusd > 0};
 
     if (c->pending != NULL) {
         gov_cancel(c->req->worker->gov, c->pending);

@@ -306,14 +306,14 @@ void attempt_settle(struct attempt *a, enum attempt_charge charge, bool error)
     }
     if (charge != CHARGE_USAGE) {
         actual.is_unreported = true;
-        actual.is_bound =
+        actual.is_estimate =
             charge == CHARGE_OBSERVED ? !cost_is_fee(a, &actual) : charge == CHARGE_BOUND;
         actual.is_unpriced = charge != CHARGE_NOTHING && a->price == NULL && !a->byok;
     }
     if (actual.is_unpriced) {
         attempt_warn_unpriced(a);
     }
-    if (charge == CHARGE_USAGE && !actual.is_bound) {
+    if (charge == CHARGE_USAGE && !actual.is_estimate) {
         cost_learn_margin(a, &actual.cost);
     }
     if (a->req != NULL && a->req->log.watch != NULL && charge == CHARGE_USAGE && !error) {
