@@ -171,12 +171,17 @@ static bool fill_awaits_only_verdict(const struct cache_filler *f)
     return only;
 }
 
+static void fill_end(void *state);
+
 static bool fill_on_client_gone(void *state)
 {
     struct cache_filler *f = state;
     struct attempt *a = f->attempt;
     const struct chunkq *rest = f->rest;
 
+    if (a->relay.discards) {
+        fill_end(f);
+    }
     if (fill_awaits_only_verdict(f)) {
         f->rest = NULL;
         fill_on_output(f, rest);

@@ -41,17 +41,22 @@ static const struct response_error *guard_stop(struct guard_response *g, int rv)
                          : attempt_stop_error(a, 502, "upstream_bad_response",
                                               "Guardrails cannot read the response.");
     }
+    if (a->stream && attempt_stream_has_failed(a)) { /* Half a response fails many checks. */
+        return attempt_stop_error(a, 502, "upstream_bad_response",
+                                  "The provider ended its stream with an error.");
+    }
     metric_inc(METRIC_guard_blocked_total);
     if (a->req != NULL) {
         guardrails_note_refusal(filter_state(a->req, &guardrails_filter), c, true);
     }
-    return attempt_stop_error(
+    a->relay.block = attempt_stop_error(
         a, 403, "guardrail_blocked",
         c->blocked_by == NULL
             ? "Guardrails cannot inspect the response: it is nested too deeply or "
               "too large."
             : arena_printf(&a->arena, "The guardrail %.*s blocked the response: %s.",
                            SLICE_FMT(guard_rules_name(c->blocked_by)), c->what));
+    return a->relay.block;
 }
 
 static void guard_record(struct guard_response *g)

@@ -4,6 +4,7 @@
 #include "node/gov/view/view_names.h"
 #include "node/pipeline/attempt/bound.h"
 #include "node/pipeline/attempt/rating.h"
+#include "node/pricing/guess.h"
 
 /* The sizes that image models choose themselves are at most this large. */
 #define IMAGE_PIXELS         (1536 * 1024)
@@ -23,6 +24,11 @@
 #define SPEECH_BYTES_PER_SECOND 4
 #define SPEECH_BYTES_USUAL      12 /* Each second, for an estimate. */
 #define SPEECH_PCM_BYTES_PER_MS 48 /* 24 kHz with 16 bits. */
+
+/* These are for estimates. */
+#define IMAGE_INPUT_USUAL  194 /* Tokens of an image of one tile. */
+#define AUDIO_TOKENS_USUAL 10  /* For each second, at OpenAI. */
+#define AUDIO_RATE_USUAL   10  /* A recording has about this many times the lowest bit rate. */
 
 #define RESPONSE_START_BYTES 2048
 
@@ -268,23 +274,51 @@ static void bill_image(const struct media_bill *b, struct chat_usage *u, uint64_
     }
 }
 
-/* Completes the usage. A hard budget pays the bound for tokens whose number nothing indicates. */
+/* Returns @most with likely counts in place of those that are upper bounds. */
+static const struct chat_usage *bill_likely(const struct media_bill *b,
+                                            const struct chat_usage *most, bool has_duration)
+{
+    struct chat_usage *u = arena_dup(&b->attempt->arena, most, sizeof *most);
+    uint64_t tokens[BUCKET_N_];
+
+    memcpy(tokens, most->parts[0].tokens, sizeof tokens);
+    tokens[BUCKET_INPUT] =
+        (tokens[BUCKET_INPUT] + LIKELY_BYTES_PER_TOKEN - 1) / LIKELY_BYTES_PER_TOKEN;
+    tokens[BUCKET_INPUT_IMAGE] =
+        tokens[BUCKET_INPUT_IMAGE] / IMAGE_INPUT_TOKENS * IMAGE_INPUT_USUAL;
+    tokens[BUCKET_OUTPUT] =
+        (uint64_t)i128_min(tokens[BUCKET_OUTPUT], b->n_bytes / LIKELY_BYTES_PER_TOKEN);
+    if (b->work.kind == MEDIA_TRANSCRIPTION && !has_duration) {
+        u->units.input_ms =
+            bill_max(u->units.input_ms / AUDIO_RATE_USUAL, bill_minimum_ms(b->attempt));
+    }
+    if (b->attempt->dialect != DIALECT_GEMINI) {
+        tokens[BUCKET_INPUT_AUDIO] = (uint64_t)i128_min(
+            tokens[BUCKET_INPUT_AUDIO], (i128)bill_seconds(u->units.input_ms) * AUDIO_TOKENS_USUAL);
+    }
+    usage_supply(u, tokens);
+    return u;
+}
+
+/* Completes the usage. Tokens whose number nothing indicates are in doubt up to the bound. */
 static bool bill_on_settle(void *state, enum attempt_charge *charge)
 {
     struct media_bill *b = state;
     struct attempt *a = b->attempt;
     uint64_t tokens[BUCKET_N_] = {0};
     struct chat_usage *u;
+    bool has_duration;
 
     if (*charge == CHARGE_NOTHING || a->relay.parser == NULL) {
         return false;
     }
     u = answer_amend_usage(a->relay.parser);
     b->is_whole = b->is_whole || chat_answer_terminal_seen(a->relay.parser);
+    *charge = CHARGE_USAGE;
     if (a->reservation.hard && bill_is_by_token(a) && (u->odd || !(b->is_whole || u->known))) {
         *charge = CHARGE_BOUND;
-        return false;
     }
+    has_duration = u->units.input_ms > 0 || bill_reported_ms(b) > 0 || b->work.audio.ms > 0;
     u->known = u->known && !u->total_only && !u->odd;
     if (b->work.kind == MEDIA_SPEECH) {
         bill_speech(b, u, tokens);
@@ -296,8 +330,8 @@ static bool bill_on_settle(void *state, enum attempt_charge *charge)
     u->estimated = u->estimated || (!b->is_whole && !u->known);
     if (!u->known) {
         usage_supply(u, tokens);
+        a->estimate.supplied = u->estimated ? bill_likely(b, u, has_duration) : NULL;
     }
-    *charge = CHARGE_USAGE;
     return false;
 }
 

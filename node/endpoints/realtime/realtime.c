@@ -531,6 +531,9 @@ static void realtime_bind(struct realtime_turn *t, struct attempt *a)
     if (t->attempt != a) { /* An attempt is sent again when it changes credentials. */
         *(struct realtime_turn **)response_filter_add(a, &filter, sizeof(struct realtime_turn *)) =
             t;
+        estimate_read_request(a);
+        a->estimate.cached = t->session->voice.reported;
+        a->estimate.prompt = a->estimate.gauged += a->estimate.cached;
     }
     t->attempt = a;
     t->session->voice.hard = a->reservation.hard;

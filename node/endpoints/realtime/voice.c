@@ -192,6 +192,7 @@ void voice_usage(struct voice *v, yyjson_val *response, struct buf *out)
         return;
     }
     v->tokens += voice_tokens(usage, "output_tokens");
+    v->reported = voice_tokens(usage, "input_tokens") + voice_tokens(usage, "output_tokens");
     jsonw_init_obj(&w, out);
     jsonw_kstr(&w, "object", "realtime.response");
     jsonw_kobj(&w, "usage");

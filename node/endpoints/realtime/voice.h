@@ -18,6 +18,7 @@ struct voice {   /* The settings and size of the client's session. */
     /* It references content of unknown size, which could fill the context. */
     bool refers;
     uint64_t tokens;     /* Otherwise, an upper bound on the conversation's tokens. */
+    uint64_t reported;   /* The tokens of the last response and its prompt. */
     uint64_t max_output; /* 0 means the model's limit. */
 };
 struct voice_event {

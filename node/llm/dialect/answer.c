@@ -58,7 +58,7 @@ void chat_answer_begin(struct chat_answer *a, bool stream, bool hide_usage, int6
     hosted_begin(&a->hosted);
     a->content_seen = a->content_sent = a->finish_seen = a->terminal_seen = a->done_sent = false;
     a->choices = a->finished = 0;
-    a->text_bytes = a->output_bytes = a->output_events = 0;
+    a->text_bytes = a->output_bytes = a->output_events = a->media_bytes = 0;
     a->observers = NULL;
     a->stop = NULL;
     a->skim.saw_error = false;
@@ -170,6 +170,7 @@ static void answer_read_event(struct chat_answer *a, struct chat_event *e)
     }
     if (e->output_bytes > 0) {
         a->output_bytes += e->output_bytes;
+        a->media_bytes += a->skim.has_media ? e->output_bytes : 0;
         a->output_events++;
         a->content_seen = true;
         e->found |= CHAT_OUTPUT;
@@ -267,7 +268,8 @@ static bool answer_is_text_only(const struct chat_answer *a, const struct chat_e
     const struct skim *s = &a->skim;
 
     return e->found == CHAT_OUTPUT && s->n_texts == 1 && s->usage.text.n == 0 && !s->has_tools &&
-           a->error.n == 0 && a->event_n == 0 && bytes.p[0] != '\xef' && /* A byte-order mark. */
+           !s->has_media && a->error.n == 0 && a->event_n == 0 &&
+           bytes.p[0] != '\xef' && /* A byte-order mark. */
            bytes.p[bytes.n - 1] == '\n';
 }
 

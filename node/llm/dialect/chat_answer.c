@@ -46,6 +46,11 @@ bool chat_answer_terminal_seen(const struct chat_answer *a)
            (a->dialect != DIALECT_ANTHROPIC && __builtin_popcountll(a->finished) >= n);
 }
 
+bool chat_answer_is_done(const struct chat_answer *a)
+{
+    return a->terminal_seen;
+}
+
 bool chat_answer_is_between(const struct chat_answer *a)
 {
     return !a->passing;
@@ -84,6 +89,11 @@ uint64_t chat_answer_text_bytes(const struct chat_answer *a)
 uint64_t chat_answer_output_bytes(const struct chat_answer *a)
 {
     return a->output_bytes;
+}
+
+uint64_t chat_answer_prose_bytes(const struct chat_answer *a)
+{
+    return a->output_bytes - a->media_bytes;
 }
 
 /* An event has at least one token, unless a proxy sends single characters. A token has about four

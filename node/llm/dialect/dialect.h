@@ -190,6 +190,8 @@ bool chat_answer_content_sent(const struct chat_answer *a);
 bool chat_answer_is_empty(const struct chat_answer *a);
 /* [DONE], message_stop, or every choice that was asked for has ended. */
 bool chat_answer_terminal_seen(const struct chat_answer *a);
+/* Streams: the final event has come, so not even usage can follow. */
+bool chat_answer_is_done(const struct chat_answer *a);
 /* Streams: what has been appended ends with a whole event. */
 bool chat_answer_is_between(const struct chat_answer *a);
 /* Streams: how much has been appended of a long event that is not complete yet. */
@@ -219,6 +221,8 @@ void chat_answer_add_cost(const struct chat_answer *a, struct slice cost, struct
 /* The bytes of what the model has put out in a stream: texts, reasoning, calls; at least as many as
  * tokens. */
 uint64_t chat_answer_output_bytes(const struct chat_answer *a);
+/* The same without images, audio and encrypted data. */
+uint64_t chat_answer_prose_bytes(const struct chat_answer *a);
 /* Whether a stream that has not finished has clearly delivered more than @tokens. */
 bool chat_answer_exceeds(const struct chat_answer *a, uint64_t tokens);
 uint64_t chat_answer_text_bytes(

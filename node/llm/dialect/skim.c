@@ -77,7 +77,7 @@ void skim_begin(struct skim *s)
     s->next = SKIM_ROOT;
     s->is_key = s->in_string = s->escaped = s->whole = false;
     s->kept = NULL;
-    s->has_tools = false;
+    s->has_tools = s->has_media = false;
     s->gaps.n = 0;
 }
 
@@ -399,6 +399,10 @@ static void skim_string_end(struct skim *s, struct slice text, size_t n, size_t 
         s->is_key = false;
         s->next = (uint8_t)skim_member(*skim_container(s), text);
         s->index = s->next == SKIM_INDEX || s->next == SKIM_COUNT ? 0 : s->index;
+        if (s->next == SKIM_OUTPUT &&
+            (slice_eq(text, SLICE("data")) || slice_eq(text, SLICE("url")))) {
+            s->has_media = true;
+        }
         return;
     }
     if (s->next == SKIM_OTHER) { /* Most of them. */

@@ -41,6 +41,7 @@ struct skim {
     unsigned n_choices;
     uint64_t choices, finished; /* A bit for each index (modulo 64). */
     bool has_tools;             /* Something in it was passed to @hosted. */
+    bool has_media;             /* Its output has an image, audio or encrypted data. */
     bool saw_error;             /* Here or in an earlier event: skim_begin() leaves it. */
     struct shape_gaps gaps;     /* What may differ in another event that means the same. */
 

@@ -15,7 +15,9 @@ q_library(node_attempt
     credential.c
     delivery.c
     document.c
+    earlier_turn.c
     error_screen.c
+    estimate.c
     failover.c
     fees.c
     first_lease.c
@@ -48,5 +50,6 @@ q_library(node_attempt
     upstream_health.c
     upstream_platform.c
     upstream_wait.c
+    worst.c
   LINKS base base_spec base_net base_http node_http_server node_http_client node_bound node_dialect node_fields node_translate node_provider
         node_credentials node_gov node_guardrails node_pricing node_prompts node_routing node_recent node_request node_call)

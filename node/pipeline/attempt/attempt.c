@@ -118,7 +118,6 @@ static struct attempt *attempt_new(struct call *call, struct candidate c)
     a->translation.scan = call->scan;
     a->translation.facts = call->facts;
     a->translation.body = &r->body.data;
-    a->delivery.request_bytes = r->body.data.n_bytes;
     a->reservation.long_cache = call->facts->long_cache;
     a->reservation.searches = a->dialect == DIALECT_OPENAI && call->facts->hosted_tools;
     a->relay.hide_usage = a->dialect == DIALECT_OPENAI && a->dialect == r->dialect &&
@@ -145,6 +144,15 @@ static struct attempt *attempt_new(struct call *call, struct candidate c)
     return a;
 }
 
+/* A failure's time is no overhead. */
+static void attempt_count_time(struct attempt *a)
+{
+    if (a->req->log.sent_us > 0) {
+        a->req->log.upstream_us += loop_now_us(a->worker->loop) - a->req->log.sent_us;
+        a->req->log.sent_us = 0;
+    }
+}
+
 static void attempt_free(struct attempt *a)
 {
     struct req_worker *w = a->worker;
@@ -154,11 +162,13 @@ static void attempt_free(struct attempt *a)
     ASSERT(a->reservation.pending == NULL);
     if (a->req != NULL) {
         attempt_record_call(a);
-        if (a->req->log.sent_us > 0) { /* A failure's time is no overhead. */
-            a->req->log.upstream_us += loop_now_us(w->loop) - a->req->log.sent_us;
-            a->req->log.sent_us = 0;
-        }
+        attempt_count_time(a);
     }
+    if (a->upstream.sim_alive != NULL) {
+        *a->upstream.sim_alive = false;
+    }
+    delivery_end(a, false);
+    chat_answer_free(a->delivery.reader);
     sizing_end(a);
     attempt_translate_end(a);
     permit_hold_end(&a->permits, NULL);
@@ -321,7 +331,7 @@ static bool attempt_is_wanted(struct attempt *a)
     return wanted;
 }
 
-/* Ends a drain early. Unless that stops the billing, the unread rest is charged at its bound. */
+/* Ends a drain early. Unless that stops the billing, the unread rest is in doubt. */
 static void attempt_give_up(struct attempt *a)
 {
     enum attempt_charge charge = a->must_drain ? CHARGE_BOUND : attempt_cut_charge(a);
@@ -388,6 +398,10 @@ void attempt_detach(struct attempt *a)
     }
     attempt_record_call(a);
     attempt_fees_late(a);
+    /* Many clients disconnect after the final event, and need no estimate. */
+    if (a->reservation.open != NULL && !attempt_is_free(a) && !attempt_has_result(a)) {
+        estimate_read_request(a);
+    }
     req_late_cost_begin(&a->late, a->req);
     /* The response is complete, and only a filter or another thread was still working on it. */
     if (a->relay.reviewer != NULL || relay_borrow_is_for_client(a)) {
@@ -416,6 +430,22 @@ void attempt_detach(struct attempt *a)
         return;
     }
     attempt_upstream_cancel(a);
-    attempt_settle(a, CHARGE_USAGE, false); /* This is an estimate if no usage has arrived. */
+    attempt_settle(a, attempt_cut_charge(a), false);
     attempt_free(a);
+}
+
+void attempt_abandon(struct attempt *a, enum attempt_end end)
+{
+    struct call *call = a->call;
+
+    a->relay.discards = true;
+    chunkq_deinit(&a->relay.piece);
+    (void)attempt_is_wanted(a);
+    if (call != NULL) {
+        attempt_count_time(a);
+        attempt_detach(a);
+        failover_on_attempt_end(call, end);
+    } else if (closing_is_better(a)) {
+        attempt_give_up(a);
+    }
 }

@@ -7,7 +7,8 @@
  * try the next target. After it the client gets an error event and an aborted stream.
  *
  * An attempt settles its own cost exactly once, on every path. It outlives its request when the
- * client disconnects and the provider keeps billing ("draining"), so it has its own arena and view.
+ * response is no longer wanted and the provider keeps billing ("draining"), so it has its own arena
+ * and view.
  * Thread: worker. */
 #ifndef NODE_PIPELINE_ATTEMPT_ATTEMPT_H_
 #define NODE_PIPELINE_ATTEMPT_ATTEMPT_H_
@@ -15,6 +16,7 @@
 #include "base/sm.h"
 #include "node/pipeline/attempt/credential.h"
 #include "node/pipeline/attempt/delivery.h"
+#include "node/pipeline/attempt/estimate.h"
 #include "node/pipeline/attempt/reasoning.h"
 #include "node/pipeline/attempt/relay.h"
 #include "node/pipeline/attempt/reservation.h"
@@ -69,6 +71,7 @@ struct attempt {
     struct attempt_upstream upstream;
     struct attempt_relay relay;
     struct attempt_delivery delivery;
+    struct attempt_estimate estimate;
     struct response_filter_link *filters; /* The most recently added comes first. */
 
     bool must_drain;  /* Closing the connection would not stop the provider's work. */
@@ -107,6 +110,8 @@ void attempt_done(struct attempt *a, enum attempt_charge charge, enum attempt_en
 /* The client has disconnected or its deadline has passed. The attempt lets go of the request, and
  * either cancels the provider's request or drains it. */
 void attempt_detach(struct attempt *a);
+/* The same while the request goes on without this response: its call gets the outcome @end. */
+void attempt_abandon(struct attempt *a, enum attempt_end end);
 /* Yields to other connections if the request is large. */
 extern const struct attempt_step attempt_yield_step;
 

@@ -3,10 +3,12 @@
 #include "base/spec/vendor/billing.h"
 #include "node/gov/view/view_profile.h"
 #include "node/llm/fields/tools.h"
+#include "node/pipeline/attempt/worst.h"
 #include "node/pipeline/request/borrow.h"
+#include "node/pricing/guess.h"
 
-/* A closed stream is charged upper bounds for what it has not reported. If those come to more than
- * this many output tokens, reading on is likely to cost the budget less, and its cost is exact. */
+/* What a closed stream has not reported must be estimated. If that can come to more than this many
+ * output tokens, the stream is read on for its exact cost. */
 #define CLOSING_UNKNOWN_TOKENS_MAX 8192
 #define CLOSING_PROMPT_PER_OUTPUT  4 /* About this many prompt tokens cost one output token. */
 
@@ -95,10 +97,10 @@ void closing_on_client_gone(struct attempt *a)
     }
 }
 
+/* No budget has a say in this, because it changes the bill. */
 bool closing_is_better(const struct attempt *a)
 {
-    const struct attempt_reservation *r = &a->reservation;
-    int64_t prompt;
+    uint64_t unknown = 0;
 
     if (a->must_drain || !closing_stops_billing(a)) {
         return false;
@@ -109,7 +111,11 @@ bool closing_is_better(const struct attempt *a)
     if (a->relay.offloaded) {
         return false;
     }
-    prompt = answer_partial_usage(a->relay.parser) != NULL ? 0 : r->facts.prompt;
-    return prompt >= 0 && (uint64_t)prompt / CLOSING_PROMPT_PER_OUTPUT + attempt_output_unseen(a) <=
-                              CLOSING_UNKNOWN_TOKENS_MAX;
+    if (answer_partial_usage(a->relay.parser) == NULL) {
+        if (a->estimate.refers) {
+            return false;
+        }
+        unknown = a->estimate.gauged * LIKELY_BYTES_PER_TOKEN / CLOSING_PROMPT_PER_OUTPUT;
+    }
+    return unknown + worst_output_unseen(a) <= CLOSING_UNKNOWN_TOKENS_MAX;
 }

@@ -13,9 +13,4 @@ bool closing_stops_billing(const struct attempt *a);
 /* Whether to close the connection after the client has left, instead of reading on. */
 bool closing_is_better(const struct attempt *a);
 
-/* --- settle.c --- */
-
-/* Returns a bound on the tokens that the model may have generated so far without showing them. */
-uint64_t attempt_output_unseen(const struct attempt *a);
-
 #endif /* NODE_PIPELINE_ATTEMPT_CLOSING_H_ */

@@ -1,96 +1,118 @@
 #include "node/pipeline/attempt/delivery.h"
 
+#include "base/check.h"
 #include "base/plant.h"
 #include "node/pipeline/attempt/cost.h"
 
-/* These are averages. The bounds that budgets count would be several times too much for a bill. */
-#define DELIVERY_TEXT_BYTES  4    /* Of a token. */
-#define DELIVERY_AUDIO_BYTES 3200 /* 50 ms of 16-bit samples at 24 kHz, in base64. */
+struct delivery_due {
+    struct reservation *reservation;
+    struct gov_actual actual;
+};
 
-#define DELIVERY_SLOW_MS 1000 /* A provider that has waited so long may have given up on us. */
+/* --- counting --- */
 
-bool delivery_is_for_customer(const struct attempt *a)
+void delivery_begin(struct attempt *a)
 {
-    return gov_is_for_customer(a->reservation.open);
+    struct attempt_delivery *d = &a->delivery;
+
+    d->is_counted = a->reservation.open != NULL && gov_is_for_customer(a->reservation.open);
+    /* A stream that has been held is complete, and can no longer fail. */
+    if (d->is_counted && !a->relay.raw && attempt_reads_events(a) &&
+        (!a->relay.hold_stream || attempt_stream_has_failed(a))) {
+        d->reader = chat_answer_new(a->req->dialect);
+        chat_answer_begin(d->reader, true, false, 1);
+    }
 }
+
+/* The reader gets a copy, because another thread may edit the blocks of @q while it keeps some. */
+static void delivery_read(struct chat_answer *reader, const struct chunkq *q)
+{
+    struct block *copy = block_new(q->n_bytes);
+    const size_t n = chunkq_peek(q, 0, copy->data, q->n_bytes);
+    struct chunkq unused;
+
+    chunkq_init(&unused);
+    (void)chat_answer_feed(reader, copy, copy->data, n, &unused);
+    chunkq_deinit(&unused);
+    block_unref(copy);
+}
+
+void delivery_count(struct attempt *a, const struct chunkq *q)
+{
+    struct attempt_delivery *d = &a->delivery;
+    const struct chat_answer *sent = a->relay.parser;
+
+    if (q->n_bytes == 0) {
+        return;
+    }
+    if (d->reader != NULL) {
+        delivery_read(d->reader, q);
+        sent = d->reader;
+    }
+    d->text_bytes = chat_answer_prose_bytes(sent);
+    d->has_media = a->relay.raw || chat_answer_output_bytes(sent) > d->text_bytes;
+}
+
+/* --- charging --- */
 
 static bool delivery_has_failed(const struct attempt *a, bool is_error)
 {
-    const struct attempt_delivery *d = &a->delivery;
-    const uint64_t paused_ms =
-        d->paused_ms + (a->relay.paused ? loop_now_ms(a->worker->loop) - d->paused_at_ms : 0);
-
-    if (d->is_stopped || a->upstream.client_gave_up) {
+    if (PLANTED(failure_is_billed)) {
         return false;
     }
     /* SDKs close the connection at the provider's error event, which is no hanging up. */
-    if (a->relay.parser != NULL && a->stream && attempt_stream_has_failed(a)) {
-        return true;
-    }
-    return is_error && paused_ms < DELIVERY_SLOW_MS;
-}
-
-/* Only a bound on the prompt is known. Stored context and media can make that far too large. */
-static uint64_t delivery_prompt_tokens(const struct attempt *a)
-{
-    const int64_t bound = a->reservation.facts.prompt;
-
-    return (uint64_t)i128_min(i128_max(bound, 0), a->delivery.request_bytes) / DELIVERY_TEXT_BYTES;
-}
-
-/* Returns false if nothing was delivered. A client that has left is served by the drain. */
-static bool delivery_usage(const struct attempt *a, struct chat_usage *ret)
-{
-    const struct attempt_delivery *d = &a->delivery;
-    const struct chat_usage *told = NULL;
-    uint64_t text = d->text_bytes, *tokens = ret->parts[0].tokens;
-
-    usage_clear(ret);
-    if (a->relay.parser != NULL && a->upstream.verdict == PROVIDER_OK &&
-        (a->sm.state == ATTEMPT_RELAYING || a->sm.state == ATTEMPT_DRAINING)) {
-        text += chat_answer_output_bytes(a->relay.parser);
-        told = answer_partial_usage(a->relay.parser);
-        told = told != NULL ? told : chat_answer_usage(a->relay.parser);
-    }
-    if (text + d->audio_bytes == 0 && !(a->sm.state == ATTEMPT_RELAYING && a->relay.raw)) {
-        return false;
-    }
-    if (told != NULL && told->input_tokens > 0 && told->n_parts > 0 && !told->odd &&
-        !told->total_only) {
-        ret->parts[0] = told->parts[0];
-        ret->tier = told->tier;
-        ret->write_told = told->write_told;
-    } else {
-        ret->parts[0] = (struct usage_part){.tokens[BUCKET_INPUT] = delivery_prompt_tokens(a)};
-    }
-    /* A count from the start of a stream says nothing of its output. */
-    if (ret->parts[0].tokens[BUCKET_OUTPUT] < text / DELIVERY_TEXT_BYTES / 2 + 1) {
-        tokens[BUCKET_OUTPUT] = (text + DELIVERY_TEXT_BYTES - 1) / DELIVERY_TEXT_BYTES;
-    }
-    tokens[BUCKET_OUTPUT_AUDIO] += d->audio_bytes / DELIVERY_AUDIO_BYTES;
-    usage_supply(
-        ret, (struct usage_part[]) { ret->parts[0] } -> tokens);
-    return true;
+    return (is_error && !a->delivery.is_stopped) || (a->stream && attempt_stream_has_failed(a));
 }
 
 void delivery_settle(struct attempt *a, struct gov_actual *actual)
 {
+    const struct attempt_delivery *d = &a->delivery;
     struct gov_actual delivered = {.error = true};
     struct chat_usage u;
 
-    if (!delivery_is_for_customer(a) || !delivery_has_failed(a, actual->error) ||
-        PLANTED(failure_is_billed)) {
+    if (!gov_is_for_customer(a->reservation.open) || !delivery_has_failed(a, actual->error)) {
         return;
     }
-    if (delivery_usage(a, &u)) {
+    if (d->text_bytes + d->audio_bytes > 0 || d->has_media) {
+        estimate_delivered(a, &u);
         cost_of_usage(a, &u, &delivered);
     }
     actual->error = true;
     gov_actual_forgive(actual, bound_counted(&delivered.cost, COUNTED_CHARGED));
-    if (actual->is_estimate) { /* Statements show these, and a bound is no count. */
+    ASSERT(bound_counted(&actual->cost, COUNTED_CHARGED) - actual->forgiven_pusd <=
+           bound_counted(&delivered.cost, COUNTED_CHARGED));
+    if (actual->is_estimate) { /* Statements show these beside the amount charged. */
         actual->input_tokens = delivered.input_tokens;
         actual->cached_tokens = delivered.cached_tokens;
         actual->cache_write_tokens = delivered.cache_write_tokens;
         actual->output_tokens = delivered.output_tokens;
     }
+}
+
+void delivery_post(struct attempt *a, struct reservation *r, const struct gov_actual *actual)
+{
+    if ((a->filters != NULL || a->translation.translator != NULL) && !actual->error &&
+        attempt_holds_document(a) && gov_is_for_customer(r)) {
+        const struct delivery_due due = {r, *actual};
+        a->delivery.due = arena_dup(&a->arena, &due, sizeof due);
+    } else {
+        gov_settle(a->worker->gov, r, actual);
+    }
+}
+
+void delivery_end(struct attempt *a, bool is_error)
+{
+    struct delivery_due *due = a->delivery.due;
+
+    if (due == NULL) {
+        return;
+    }
+    a->delivery.due = NULL;
+    if (delivery_has_failed(a, is_error)) {
+        due->actual.error = true;
+        gov_actual_forgive(&due->actual, 0);
+        req_add_cost(a->req, &(struct req_cost){.markup_pusd = -due->actual.forgiven_pusd,
+                                                .is_unpriced = due->actual.is_unpriced});
+    }
+    gov_settle(a->worker->gov, due->reservation, &due->actual);
 }

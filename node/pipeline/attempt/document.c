@@ -32,6 +32,7 @@ void attempt_send_document(struct attempt *a)
                                            .next = document_on_edited};
     bool has_work;
 
+    delivery_end(a, false);
     attempt_show_last_output(a, &a->relay.hold);
     /* Even freeing a large tree is too much for the worker. */
     has_work = call_filters_output(a->call) || body_document_is_parsed(&a->relay.document);
@@ -90,9 +91,6 @@ static const struct response_error *document_convert(struct attempt *a)
 static void document_on_converted(struct attempt *a, const struct response_error *e)
 {
     if (e == NULL) {
-        if (a->reservation.open != NULL) {
-            attempt_settle(a, attempt_end_charge(a), false);
-        }
         attempt_review(a, a->filters);
     } else if (e->is_fault) {
         attempt_unusable_error(a);
@@ -125,17 +123,13 @@ static void document_add_cost(struct attempt *a)
     }
 }
 
-/* A JSON response is settled before it is sent, so that its cost can go into a header. A customer's
- * waits for its translation, which may fail, unless the cost goes into the body. */
+/* A JSON response is settled before it is sent, so that its cost can go into a header. */
 static void document_settle(struct attempt *a)
 {
     static const struct relay_step step = {.run = document_convert, .next = document_on_converted};
     const struct response_error *e;
 
-    if (a->translation.translator == NULL || a->call->include_cost ||
-        a->api->finish_document != NULL || !delivery_is_for_customer(a)) {
-        attempt_settle(a, attempt_end_charge(a), false);
-    }
+    attempt_settle(a, attempt_end_charge(a), false);
     document_add_cost(a);
     a->relay.document = body_document_of(&a->relay.hold);
     e = a->api->finish_document != NULL ? a->api->finish_document(a, &a->relay.hold) : NULL;

@@ -114,6 +114,9 @@ static void attempt_show_output(struct attempt *a, const struct chunkq *q)
     if (a->worker->exports && a->req != NULL && call_generates_text(a->call)) {
         exported_note_output(a->req, q);
     }
+    if (a->delivery.is_counted && a->req != NULL) {
+        delivery_count(a, q);
+    }
     RESPONSE_FILTER_EACH (it, a, on_output) {
         it->filter->on_output(it->state, q);
     }
@@ -146,7 +149,6 @@ static void attempt_send_piece(struct attempt *a, const struct response_error *u
     a->call->keepalive.output_ms = loop_now_ms(a->worker->loop);
     if (!exchange_send(a->req->exchange, &a->relay.piece) && !a->relay.paused) {
         a->relay.paused = true;
-        a->delivery.paused_at_ms = loop_now_ms(a->worker->loop);
         if (a->upstream.fetch != NULL) {
             fetch_pause(a->upstream.fetch);
         }
@@ -169,7 +171,6 @@ void attempt_on_writable(struct attempt *a)
         return;
     }
     a->relay.paused = false;
-    a->delivery.paused_ms += loop_now_ms(a->worker->loop) - a->delivery.paused_at_ms;
     if (a->upstream.fetch != NULL && !a->relay.offloaded) {
         fetch_resume(a->upstream.fetch);
     } else if (a->upstream.sim != NULL) {
@@ -201,18 +202,17 @@ static void attempt_commit(struct attempt *a, const struct relay_step *step)
     attempt_health_success(a);
     attempt_health_first_token(a);
     attempt_respond(a, -1, false);
+    delivery_begin(a);
     chunkq_move(&a->relay.piece, &a->relay.hold);
     attempt_relay(a, step);
 }
 
 void attempt_done(struct attempt *a, enum attempt_charge charge, enum attempt_end end)
 {
-    if (a->upstream.sim_alive != NULL) {
-        *a->upstream.sim_alive = false;
-    }
     if (a->reservation.open != NULL) {
         attempt_settle(a, charge, end != ATTEMPT_OK);
     }
+    delivery_end(a, end != ATTEMPT_OK);
     if (end != ATTEMPT_OK && a->upstream.verdict != PROVIDER_CLIENT_ERROR) {
         metric_inc(METRIC_upstream_failures_total);
     }
@@ -227,6 +227,7 @@ void attempt_on_head(struct attempt *a, int status, const struct headers *h)
 
     if (a->req != NULL) {
         a->req->log.work_us = 0;
+        a->estimate.turn = earlier_turn_of(a);
     }
     a->upstream.status = status;
     headers_init(&a->upstream.headers, &a->arena);
@@ -358,24 +359,32 @@ struct response_error *attempt_stop_error(struct attempt *a, int http, const cha
     return arena_dup(&a->arena, &e, sizeof e);
 }
 
-/* The piece that caused the stop is not forwarded. */
-void attempt_on_stopped(struct attempt *a, const struct response_error *e)
+/* Tells the client, if there still is one. */
+static enum attempt_end attempt_report_stop(struct attempt *a, const struct response_error *e)
 {
-    enum attempt_charge charge =
-        a->reservation.facts.metered ? CHARGE_OBSERVED : attempt_cut_charge(a);
-    enum attempt_end end = ATTEMPT_CUT;
-
-    a->delivery.is_stopped = e->http != 502;
-    attempt_upstream_cancel(a);
-    attempt_health_success(a);
+    if (!a->stream || !attempt_stream_has_failed(a)) {
+        attempt_health_success(a);
+    } else if (!a->upstream.failed) {
+        attempt_health_failure(a);
+    }
     if (a->sm.state == ATTEMPT_RELAYING) {
         attempt_abort(a, e->http, e->code, e->message);
     } else if (a->sm.state != ATTEMPT_DRAINING) {
         attempt_error(a, e->http, e->code, "%s", e->message);
         a->call->last_error.http_is_set = e->http_is_set;
-        end = ATTEMPT_REFUSED;
+        return ATTEMPT_REFUSED;
     }
-    attempt_done(a, charge, end);
+    return ATTEMPT_CUT;
+}
+
+/* The piece that caused the stop is not forwarded. */
+void attempt_on_stopped(struct attempt *a, const struct response_error *e)
+{
+    const enum attempt_charge charge = attempt_cut_charge(a);
+
+    a->delivery.is_stopped = e->http < 500 || e->http_is_set;
+    attempt_upstream_cancel(a);
+    attempt_done(a, charge, attempt_report_stop(a, e));
 }
 
 void attempt_on_body(struct attempt *a, struct block *block, const char *p, size_t n)
@@ -394,6 +403,10 @@ void attempt_on_parsed(struct attempt *a, const struct response_error *e)
 {
     if (e != NULL && e->is_fault) {
         attempt_bad_body(a);
+        return;
+    }
+    if (e != NULL && e == a->relay.block && !attempt_has_result(a)) {
+        attempt_abandon(a, attempt_report_stop(a, e));
         return;
     }
     if (e != NULL) {
@@ -604,8 +617,8 @@ void attempt_on_fail(struct attempt *a, const struct fetch_failure *why)
         attempt_on_cut(a, attempt_cut_charge(a), why->why);
         return;
     }
-    /* Neither this node's limit (Q_EBUSY) nor a client's impatience is the provider's fault. */
-    if (why->status != Q_EBUSY && !a->upstream.client_gave_up) {
+    /* This node's limit (Q_EBUSY) is not the provider's fault. */
+    if (why->status != Q_EBUSY) {
         attempt_health_failure(a);
     }
     attempt_failure_error(a, why);

@@ -36,6 +36,7 @@ struct attempt_relay {
     struct chunkq last;        /* The end of a relayed response, while filters review it. */
     bool offloaded;            /* Another thread is working on the response (relay_borrow.c). */
     bool paused;               /* The client is slow, so the provider is not being read. */
+    bool discards;             /* The rest is read only for its usage, and no filter sees it. */
     struct relay_borrow *work; /* NULL until something is offloaded. */
 
     /* Response filters may set these before the response arrives. */
@@ -43,6 +44,8 @@ struct attempt_relay {
     bool hold_document; /* A JSON response is held until it is complete, however large. */
     bool hold_stream;   /* A stream is held until it is complete and has been reviewed. */
 
+    /* Set by a filter whose error only rejects the content, so that the usage is still read. */
+    const struct response_error *block;
     struct response_filter_link *reviewer; /* The filter whose review() is pending, or NULL. */
 };
 
@@ -158,6 +161,8 @@ void attempt_parse_end(struct attempt *a);
 /* @e is NULL if the response goes on. All four may free the attempt. */
 void attempt_on_parsed(struct attempt *a, const struct response_error *e);
 void attempt_on_parsed_end(struct attempt *a, const struct response_error *e);
+/* Whether a translator or a filter parses the events of a stream, and may hold some back. */
+bool attempt_reads_events(const struct attempt *a);
 /* Returns how much call_filter_output() has to process when it is given @q. */
 size_t attempt_output_work(const struct attempt *a, const struct chunkq *q);
 

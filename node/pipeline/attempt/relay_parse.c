@@ -96,8 +96,7 @@ static int attempt_raw_end(struct attempt *a)
 
 /* --- how much work a piece of a stream is --- */
 
-/* Whether something puts the events together and parses them. */
-static bool attempt_reads_events(const struct attempt *a)
+bool attempt_reads_events(const struct attempt *a)
 {
     RESPONSE_FILTER_EACH (it, a, on_events) {
         return a->stream;
@@ -177,6 +176,10 @@ static const struct response_error *attempt_filter_events(struct attempt *a, boo
     struct chunkq *q = &a->relay.piece;
     const struct response_error *e = NULL;
 
+    if (a->relay.discards) {
+        chunkq_deinit(q);
+        return NULL;
+    }
     attempt_screen_errors(a, q, end);
     if (a->translation.translator != NULL && attempt_translate_stream(a, q, end) != 0) {
         return &attempt_malformed;

@@ -22,8 +22,8 @@ struct prefixes;
 enum attempt_charge {
     CHARGE_NOTHING,
     CHARGE_USAGE,    /* The usage that the response reports. */
-    CHARGE_OBSERVED, /* An upper estimate from what was seen; marked as unconfirmed. */
-    CHARGE_BOUND     /* Everything that was reserved; marked as unconfirmed. */
+    CHARGE_OBSERVED, /* An estimate. The provider has stopped, which limits the doubt. */
+    CHARGE_BOUND     /* An estimate. The rest of the reservation is in doubt. */
 };
 
 /* The allowance that an attempt reserves in place of a part of its bound. */
@@ -138,6 +138,8 @@ void attempt_meter_learn(struct attempt *a, uint64_t output_tokens);
 
 /* --- settle.c --- */
 
+/* Whether a stream has come to its end with usage, so that reading on would add nothing. */
+bool attempt_has_result(const struct attempt *a);
 /* What to charge for a response that ended normally. */
 enum attempt_charge attempt_end_charge(const struct attempt *a);
 /* What to charge for a response that broke off. */

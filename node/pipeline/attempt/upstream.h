@@ -26,7 +26,6 @@ struct attempt_upstream {
     uint64_t delay_us; /* That delay, which counts as the provider's latency. */
 
     struct timer first_timer; /* Limits the wait for the first content. */
-    bool client_gave_up;      /* It has fired at the client's limit, not the route's. */
     bool was_paused;          /* It has fired while the relay was offloaded. */
     bool kept_alive;          /* The provider has sent a keep-alive. */
 

@@ -11,6 +11,21 @@ static bool wait_is_over(const struct attempt *a)
            a->relay.reviewer != NULL || (a->stream && chat_answer_content_sent(a->relay.parser));
 }
 
+/* The provider is not read during a step on another thread, so it gets time after that. */
+static bool wait_has_expired(struct attempt *a)
+{
+    if (a->relay.offloaded) {
+        a->upstream.was_paused = borrow_postpones_timer(a->req, &a->upstream.first_timer);
+        return false;
+    }
+    if (a->upstream.was_paused) {
+        a->upstream.was_paused = false;
+        timer_start(&a->upstream.first_timer, WAIT_AGAIN_MS);
+        return false;
+    }
+    return !wait_is_over(a);
+}
+
 static void wait_on_timer(struct timer *t)
 {
     struct attempt *a = CONTAINER_OF(t, struct attempt, upstream.first_timer);
@@ -18,28 +33,29 @@ static void wait_on_timer(struct timer *t)
         .status = Q_ETIMEDOUT,
         .stage = FETCH_SENT,
         .maybe_processed = a->upstream.sent || a->upstream.sim != NULL,
-        .why = a->upstream.client_gave_up
-                   ? "it sent no content within the timeout that the request sets"
-                   : "it sent no content within the route's first_token timeout"};
+        .why = "it sent no content within the route's first_token timeout"};
 
-    /* The provider is not read during a step on another thread, so it gets time after that. */
-    if (a->relay.offloaded) {
-        a->upstream.was_paused = borrow_postpones_timer(a->req, t);
-    } else if (a->upstream.was_paused) {
-        a->upstream.was_paused = false;
-        timer_start(t, WAIT_AGAIN_MS);
-    } else if (!wait_is_over(a)) {
+    if (wait_has_expired(a)) {
         attempt_upstream_cancel(a);
         attempt_on_fail(a, &late);
     }
 }
 
+/* A client's impatience is not the provider's fault, and does not stop its bill. */
 static void wait_on_client_timer(struct timer *t)
 {
     struct attempt *a = CONTAINER_OF(t, struct attempt, upstream.first_timer);
 
-    a->upstream.client_gave_up = !a->relay.offloaded && !wait_is_over(a);
-    wait_on_timer(t);
+    if (!wait_has_expired(a)) {
+        return;
+    }
+    if (a->upstream.status != 0 && a->upstream.verdict != PROVIDER_OK) {
+        wait_on_timer(t); /* The status is the outcome, and only its body is late. */
+        return;
+    }
+    attempt_upstream_error(a, 504, "upstream_timeout",
+                           "it sent no content within the timeout that the request sets");
+    attempt_abandon(a, ATTEMPT_FAILED);
 }
 
 void attempt_wait_begin(struct attempt *a)

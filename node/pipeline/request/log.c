@@ -507,6 +507,9 @@ void req_write_log(struct req *r)
     }
     if (r->log.late != NULL) {
         r->log.late->req = NULL;
+        LIST_EACH (it, &r->log.late->peers) {
+            LIST_ENTRY(it, struct req_late_cost, peers)->req = NULL;
+        }
     }
     if (r->endpoint->handler->unlogged || (r->log.only_errors && rec->code[0] == 0)) {
         return;
@@ -541,16 +544,52 @@ void req_add_cost(struct req *r, const struct req_cost *cost)
 
 void req_late_cost_begin(struct req_late_cost *l, struct req *r)
 {
-    ASSERT(r->log.late == NULL); /* No attempt follows a detached one. */
+    list_init(&l->peers);
+    if (r->log.late != NULL) {
+        list_push_back(&r->log.late->peers, &l->peers);
+    }
     l->req = r;
     r->log.late = l;
+}
+
+void req_late_cost_add(struct req_late_cost *l, const struct req_cost *cost)
+{
+    l->cost.pusd += cost->pusd;
+    l->cost.discount_pusd += cost->discount_pusd;
+    l->cost.markup_pusd += cost->markup_pusd;
+    l->cost.input_tokens += cost->input_tokens;
+    l->cost.output_tokens += cost->output_tokens;
+    l->cost.cached_tokens += cost->cached_tokens;
+    l->cost.cache_write_tokens += cost->cache_write_tokens;
+    l->cost.saved_pusd += cost->saved_pusd;
+    l->cost.saved_markup_pusd += cost->saved_markup_pusd;
+    l->cost.is_unpriced = l->cost.is_unpriced || cost->is_unpriced;
+}
+
+static void req_late_cost_pass_on(struct req_late_cost *l)
+{
+    struct req_late_cost *next = LIST_FIRST(&l->peers, struct req_late_cost, peers);
+
+    req_late_cost_add(next, &l->cost);
+    if (l->row.n > 0) {
+        next->row = l->row;
+    }
+    if (l->req != NULL) {
+        l->req->log.late = next;
+    }
+    list_remove(&l->peers);
 }
 
 void req_late_cost_end(struct req_late_cost *l, struct req_worker *w)
 {
     struct row row;
 
+    if (l->peers.next != NULL && !list_empty(&l->peers)) {
+        req_late_cost_pass_on(l);
+        return;
+    }
     if (l->req != NULL) {
+        l->cost.is_unpriced = l->cost.is_unpriced || l->req->record->unpriced;
         req_add_cost(l->req, &l->cost);
         l->req->log.late = NULL;
     }

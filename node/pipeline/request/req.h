@@ -76,6 +76,7 @@ struct req_late_cost {
     struct req *req; /* Set until the request is logged. */
     struct buf row;  /* From then on, its encoded row. */
     struct req_cost cost;
+    struct list peers; /* A ring of those of one request. The last one to end stores the row. */
 };
 
 /* The content of a response for the record, in one of two forms. It is decoded only when the row is
@@ -302,6 +303,7 @@ void req_write_log(struct req *r);
 void req_add_cost(struct req *r, const struct req_cost *cost);
 /* Makes the row of @r wait for req_late_cost_end(), which adds the cost and stores it. */
 void req_late_cost_begin(struct req_late_cost *l, struct req *r);
+void req_late_cost_add(struct req_late_cost *l, const struct req_cost *cost);
 void req_late_cost_end(struct req_late_cost *l, struct req_worker *w);
 
 #endif /* NODE_PIPELINE_REQUEST_REQ_H_ */

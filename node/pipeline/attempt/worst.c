@@ -1,0 +1,143 @@
+#include "node/pipeline/attempt/worst.h"
+
+#include "node/gov/view/view_output.h"
+#include "node/gov/view/view_profile.h"
+#include "node/pipeline/attempt/cost.h"
+#include "node/pipeline/attempt/sizing.h"
+
+/* No model that hides its output generates faster than this. */
+#define HIDDEN_TOKENS_PER_SECOND 1000
+
+/* Returns the reservation at the approved prices. A job's is no quote, and is left as it is. */
+static struct bound worst_reserved(const struct attempt *a)
+{
+    const struct attempt_reservation *r = &a->reservation;
+    struct quote_prices prices = attempt_prices(a);
+
+    if (prices.held == NULL || r->facts.choices == 0 ||
+        quote(&r->facts, &prices, attempt_policy(a, NULL)).amount[UNIT_USD] !=
+            r->bound.amount[UNIT_USD]) {
+        return r->bound;
+    }
+    prices.held = NULL;
+    return quote(&r->facts, &prices, attempt_policy(a, NULL));
+}
+
+static struct bound worst_quote(const struct attempt *a, struct quote_unreported u)
+{
+    const struct attempt_reservation *r = &a->reservation;
+    const struct quote_prices prices = attempt_prices(a);
+    const struct bound reserved = worst_reserved(a);
+    struct quote_facts facts = r->facts;
+
+    facts.terms = attempt_terms(a);
+    facts.fees = attempt_fees(a, NULL);
+    u.reserved = r->hard ? &reserved : NULL;
+    return quote_estimate(&facts, &prices, attempt_policy(a, NULL), &u);
+}
+
+/* Goes by the prompt's bound and one token for each byte of output. @u is what little the response
+ * has reported. */
+static struct bound worst_of_seen(const struct attempt *a, const struct chat_usage *u,
+                                  uint64_t output_tokens)
+{
+    const struct attempt_reservation *r = &a->reservation;
+    int64_t input = r->facts.prompt >= 0 ? r->facts.prompt : 0;
+    int64_t output = output_tokens > INT32_MAX ? INT32_MAX : (int64_t)output_tokens;
+
+    if (u->total_only) { /* Hidden reasoning is what the prompt cannot account for. */
+        i128 total = u->input_tokens;
+        output = (int64_t)i128_min(total, i128_max(output, total - input));
+        input = (int64_t)total - output;
+    }
+    return worst_quote(
+        a, (struct quote_unreported){NULL, input, output, attempt_fees(a, &u->tools),
+                                     .ran_further = r->hosted != NULL || r->facts.other_models});
+}
+
+/* Returns a bound on what the model has generated without showing it. */
+static uint64_t worst_hidden_output(const struct attempt *a)
+{
+    return answer_shows_all(a->relay.parser)
+               ? 0
+               : (loop_now_us(a->worker->loop) - a->upstream.sent_us) / 1000 *
+                     HIDDEN_TOKENS_PER_SECOND / 1000;
+}
+
+static bool worst_model_reasons(const struct attempt *a)
+{
+    struct model_profile profile;
+
+    if (a->api->output != CALL_OUTPUT_TEXT) {
+        return false;
+    }
+    view_profile(a->view, a->candidate.provider, a->dialect, a->candidate.model, &profile);
+    return profile.family[0] != 0 && profile.maker != PROFILE_OTHER && profile.reasoning != 0;
+}
+
+/* Whether a hard budget must count hidden output when a response reports no usage. A token for
+ * each byte of the prompt leaves some room for it, but not for a model that is known to reason. */
+static bool worst_needs_hidden_output(const struct attempt *a)
+{
+    const struct attempt_reservation *r = &a->reservation;
+
+    return r->facts.reasoning > 0 || (r->sizing != NULL && r->sizing->prompt.is_tight) ||
+           (r->hard && worst_model_reasons(a));
+}
+
+uint64_t worst_output_unseen(const struct attempt *a)
+{
+    if (answer_partial_usage(a->relay.parser) != NULL || worst_model_reasons(a) ||
+        view_output_reasoning(a->candidate.provider, a->candidate.model, a->price) != 0) {
+        return worst_hidden_output(a);
+    }
+    return 0;
+}
+
+/* Returns a bound on the output of a stream that has stopped. */
+static int64_t worst_output_so_far(const struct attempt *a, const struct chat_usage *partial)
+{
+    const struct attempt_reservation *r = &a->reservation;
+    i128 output = i128_max(attempt_output_seen(a), partial->output_tokens) + CANCEL_MARGIN_TOKENS;
+
+    output += worst_hidden_output(a);
+    return (int64_t)i128_min(
+        output, r->hard ? r->facts.choices * (r->facts.output + r->facts.reasoning) : INT32_MAX);
+}
+
+/* A broken stream may cost what it has reported, plus a bound for the rest of its output. */
+static struct bound worst_of_broken(const struct attempt *a, const struct chat_usage *partial,
+                                    enum attempt_charge charge)
+{
+    const struct attempt_reservation *r = &a->reservation;
+    const int64_t most = charge == CHARGE_BOUND ? r->facts.choices * r->facts.output
+                                                : worst_output_so_far(a, partial);
+    struct gov_actual known = {.error = false};
+
+    cost_of_usage(a, partial, &known);
+    return worst_quote(
+        a, (struct quote_unreported){&known.cost, (int64_t)partial->input_tokens,
+                                     (int64_t)i128_max(most, (int64_t)partial->output_tokens),
+                                     .ran_further = charge == CHARGE_BOUND || r->hosted != NULL});
+}
+
+struct bound worst_case(struct attempt *a, enum attempt_charge charge)
+{
+    const struct chat_usage *partial = answer_partial_usage(a->relay.parser);
+    uint64_t output = attempt_output_seen(a) + CANCEL_MARGIN_TOKENS;
+
+    if (!a->reservation.hard) { /* No bound was computed. */
+        charge = CHARGE_OBSERVED;
+    }
+    if (partial != NULL && !attempt_is_passthrough(a)) {
+        return worst_of_broken(a, partial, charge);
+    }
+    if (charge == CHARGE_BOUND) {
+        return worst_reserved(a);
+    }
+    if (worst_needs_hidden_output(a)) {
+        output += worst_hidden_output(a);
+    }
+    attempt_bound_late(a);
+    return worst_of_seen(a, chat_answer_usage(a->relay.parser), output);
+}

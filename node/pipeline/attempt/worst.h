@@ -1,0 +1,14 @@
+/* The most that a response without usage can have cost. Rate limits count it, and hard budgets
+ * count as doubt what it has beyond the estimate. It is never billed. Thread: worker. */
+#ifndef NODE_PIPELINE_ATTEMPT_WORST_H_
+#define NODE_PIPELINE_ATTEMPT_WORST_H_
+
+#include "node/pipeline/attempt/attempt.h"
+
+/* @charge is CHARGE_OBSERVED or CHARGE_BOUND. */
+struct bound worst_case(struct attempt *a, enum attempt_charge charge);
+/* Returns a bound on the tokens that the model may have generated so far without showing them. It
+ * does not depend on budgets. */
+uint64_t worst_output_unseen(const struct attempt *a);
+
+#endif /* NODE_PIPELINE_ATTEMPT_WORST_H_ */
