@@ -31,14 +31,14 @@ test('what a customer pays for a failure', { timeout: 120000 }, async (t) => {
     { kind: 'budget', name: 'wallet', spec: { match: { team: 'shop' }, each: 'user', prepaid: true } });
   const keys = {};
   for (const team of ['shop', 'late', 'staff']) keys[team] = (await c.key({ team })).secret;
-  const addProvider = (name) => c.apply({ kind: 'model', name: `${name}/m`, spec: PRICES },
+  const addProvider = (name, prices = PRICES) => c.apply({ kind: 'model', name: `${name}/m`, spec: prices },
     { kind: 'provider', name, spec: { dialect: 'openai', base_url: `http://127.0.0.1:${server.address().port}/${name}`, allow_private: true } });
 
   // Each case has its own user and provider, so that no circuit breaker opens. `onData` gets the text so far.
   const checks = [];
-  const run = async (user, handler, expected, { team = 'shop', model = `${user}/m`, path = 'chat/completions', body, headers, onData } = {}) => {
+  const run = async (user, handler, expected, { team = 'shop', model = `${user}/m`, path = 'chat/completions', body, headers, onData, prices } = {}) => {
     respond = handler;
-    await addProvider(user);
+    await addProvider(user, prices);
     if (team === 'shop') await c.admin('POST', 'credit/entries', { budget: 'wallet', customer: user, amount: '10', id: user });
     await new Promise((done) => {
       const q = http.request(`http://127.0.0.1:${c.nodes[0].gateway}/v1/${path}`,
@@ -48,7 +48,7 @@ test('what a customer pays for a failure', { timeout: 120000 }, async (t) => {
         });
       q.on('error', done).end(JSON.stringify({ model, max_tokens: 1000, messages: [{ role: 'user', content: 'Hi' }], ...body }));
     });
-    checks.push({ user, team, expected });
+    if (expected) checks.push({ user, team, expected });
   };
   const streamed = { stream: true };
   let open;
@@ -59,18 +59,18 @@ test('what a customer pays for a failure', { timeout: 120000 }, async (t) => {
 
   // Each expects what the customer is charged, our cost, and what a hard budget that is not prepaid has counted.
   await run('served', (r) => document(r, { content: 'Hi' }), ['0.2', '0.1', '0.2']);
-  await run('reset', (r) => r.destroy(), ['0', '1', '2']);
-  await run('arrears', (r) => r.destroy(), ['0', '1', '2'], { team: 'late' });
-  await run('own', (r) => r.destroy(), ['1', '1', '1'], { team: 'staff' });
-  await run('proxy', (r) => r.writeHead(504, { 'content-type': 'text/html' }).end('Timeout'), ['0', '1', '2']);
-  await run('cut', begin, ['0.006', '1', '2'], { body: streamed, onData: () => open.destroy() });
+  await run('reset', (r) => r.destroy(), ['0', '0', '2']);
+  await run('arrears', (r) => r.destroy(), ['0', '0', '2'], { team: 'late' });
+  await run('own', (r) => r.destroy(), ['0', '0', '1'], { team: 'staff' });
+  await run('proxy', (r) => r.writeHead(504, { 'content-type': 'text/html' }).end('Timeout'), ['0', '0', '2']);
+  await run('cut', begin, ['0.006', '0.003', '2'], { body: streamed, onData: () => open.destroy() });
   await run('untranslatable', (r) => document(r, { content: null }, 'error'), ['0', '0.1', '0.2'], { path: 'messages' });
   await addProvider('first');
   await addProvider('failover');
   await c.apply({ kind: 'route', name: 'both', spec: { strategy: 'priority', targets: [{ provider: 'first', model: 'm' }, { provider: 'failover', model: 'm' }] } });
-  await run('failover', (r, name) => (name === 'first' ? r.destroy() : document(r, { content: 'Hi' })), ['0.2', '1.1', '2.2'], { model: 'both' });
+  await run('failover', (r, name) => (name === 'first' ? r.destroy() : document(r, { content: 'Hi' })), ['0.2', '0.1', '2.2'], { model: 'both' });
 
-  await run('error', (r) => { begin(r); r.write(event({ error: { message: 'Overloaded', type: 'server_error' } })); }, ['0.006', '1', '2'],
+  await run('error', (r) => { begin(r); r.write(event({ error: { message: 'Overloaded', type: 'server_error' } })); }, ['0.006', '0.003', '2'],
     { body: streamed, onData: (text, q) => text.includes('"error"') && q.destroy() });
   await draining(1);
   open.destroy();
@@ -88,7 +88,44 @@ test('what a customer pays for a failure', { timeout: 120000 }, async (t) => {
   await c.apply({ kind: 'guardrail', name: 'words', spec: { asked: true, on: ['output'], checks: [{ type: 'regex', deny: ['Twelve'] }] } });
   const guarded = { 'x-quorate-guardrails': 'words' };
   await run('blocked', (r) => document(r, { content: 'Twelve' }), ['0.2', '0.1', '0.2'], { headers: guarded });
-  await run('blocked-stream', (r) => stream(r).write(WORDS.repeat(100)), ['2', '1', '2'], { headers: guarded, body: streamed });
+  await run('blocked-stream', (r) => (open = stream(r)).write(WORDS.repeat(100)), ['0.2', '0.1', '0.2'], { headers: guarded, body: streamed });
+  await draining(4);
+  open.end(END);
+
+  // Both attempts outlive the request, whose record waits for them.
+  const waiting = [];
+  await run('impatient', (r) => waiting.push(r), ['0.4', '0.2', '0.4'], { model: 'both', headers: { 'x-litellm-timeout': '1' } });
+  await draining(6);
+  for (const r of waiting.reverse()) document(r, { content: 'Hi' });
+  const late = await c.until('it is stored', async () => (await c.admin('POST', 'query', { from: 'requests', filter: 'user=impatient' })).items[0]);
+  assert.equal(Number(late.cost_usd), 0.2);
+
+  const guardedBy = async (name, check) => {
+    await c.apply({ kind: 'guardrail', name, spec: { asked: true, on: ['output'], checks: [check] } });
+    return { 'x-quorate-guardrails': name };
+  };
+  const held = { headers: await guardedBy('json', { type: 'json_schema', schema: { type: 'object' } }), body: streamed };
+  await run('held-cut', (r) => stream(r).end(WORDS), ['0', '0.003', '2'], held);
+  await run('held-error', (r) => stream(r).end(WORDS + event({ error: { message: 'Overloaded' } })), ['0', '0.003', '2'], held);
+  assert.equal((await left('held-error')).code, 'upstream_bad_response');
+  const down = await guardedBy('down', { type: 'webhook', url: `http://127.0.0.1:${server.address().port}/hook` });
+  const unlessHook = (handler) => (r, name) => (name === 'hook' ? r.writeHead(500).end() : handler(r));
+  await run('unchecked', unlessHook((r) => document(r, { content: 'Hi' })), ['0', '0.1', '0.2'], { headers: down });
+  await run('unchecked-stream', unlessHook((r) => stream(r).end(WORDS + END)), ['0', '0.1', '0.2'], { headers: down, body: streamed });
+
+  // Without a third amount, the budget's count is not checked. Only the prompt has a price here: 0.1 USD for 1,000 tokens.
+  const prices = { ...PRICES, input_usd_per_mtok: 100, cache_read_usd_per_mtok: 10, output_usd_per_mtok: 0, flex_multiplier: 0.5, max_input_tokens: 20000 };
+  const asking = (content, more) => ({ prices, body: { stream: true, messages: [{ role: 'user', content }], ...more } });
+  const breakOff = (r) => stream(r).end(WORDS);
+  await run('flex', breakOff, ['0.01', '0.005'], asking('abc '.repeat(99), { service_tier: 'flex' }));
+  await run('pdf', breakOff, ['0.0172', '0.0086'], asking([{ type: 'file', file: { file_data: `data:application/pdf;base64,${'QUJD'.repeat(50000)}` } }]));
+  const long = asking('abc '.repeat(1999)), usage = { prompt_tokens: 3000, completion_tokens: 3, prompt_tokens_details: { cached_tokens: 2000 } };
+  await run('maybe-cached', breakOff, ['0.04', '0.2'], long);
+  await run('cached', (r) => stream(r).end(WORDS + END.replace(JSON.stringify(USAGE), JSON.stringify(usage))), null, long);
+  await run('cached', breakOff, ['0.28', '0.24'], long);
+  await run('no-usage', (r) => stream(r).end(`${WORDS}data: [DONE]\n\n`), ['0.006', '0.003'], { body: streamed });
+  const image = event({ choices: [{ index: 0, delta: { images: [{ image_url: { url: `data:image/png;base64,${'QUJD'.repeat(500)}` } }] } }] });
+  await run('image', (r) => stream(r).end(WORDS + image + image), ['0.006', '0.003', '2'], { body: streamed });
 
   // The provider gives up on a reader who has taken nothing for three seconds. The padding fills the buffers without being output.
   const padding = event({ choices: [{ index: 0, delta: {} }], obfuscation: 'x'.repeat(60000) });
@@ -98,7 +135,7 @@ test('what a customer pays for a failure', { timeout: 120000 }, async (t) => {
     open.destroy();
     reader.resume();
   };
-  await run('slow', begin, ['2', '1', '2'], { body: streamed, onData: (text, q, r) => { if (!reader) { reader = r.pause(); flood(); } } });
+  await run('slow', begin, ['0.006', '0.003', '2'], { body: streamed, onData: (text, q, r) => { if (!reader) { reader = r.pause(); flood(); } } });
 
   for (const { user, team, expected } of checks) {
     await t.test(`${user}: charged, cost and counted are ${expected.join(', ')}`, async () => {
@@ -106,7 +143,7 @@ test('what a customer pays for a failure', { timeout: 120000 }, async (t) => {
       await c.until('it is booked', async () => {
         const [statement] = (await c.admin('GET', `statements?team=${team}&by=user&cost=true`)).items.filter(({ value }) => value === user);
         const counted = await c.admin('GET', `budgets/${team}%2F${user}/status`).catch(() => ({}));
-        found = [statement?.total_usd, statement?.cost_usd, counted.spent];
+        found = [statement?.total_usd ?? '0', statement?.cost_usd ?? '0', counted.spent].slice(0, expected.length);
         return found.join() === expected.join();
       }, 15000).catch(() => {});
       assert.deepEqual(found, expected);

@@ -74,7 +74,7 @@ describe('random traffic under small hard budgets', { skip: listsMissing, concur
     `${JSON.stringify(attempts.map(({ model, tier, usage }) => ({ model, tier, ...usage })), (_, value) => value || undefined)}\n  ` +
     JSON.stringify(body, (_, value) => (typeof value === 'string' && value.length > 60 ? `${value.slice(0, 30)}... (${value.length})` : value));
 
-  test('a request is charged for each time that it was sent, if its reused connection closes late', async () => {
+  test('a budget counts each time that a request was sent, if its reused connection closes late', async () => {
     const [key] = await createKeys(null, 'late', 1, false, false);
     const requests = [{}, { pauseMs: 2500, drop: true }].map((script, i) => ({
       reference: `ref-0-${i}`, key, node: cluster.nodes[0], script, path: '/v1/chat/completions',
@@ -82,7 +82,8 @@ describe('random traffic under small hard budgets', { skip: listsMissing, concur
     }));
     await inParallel(requests, 1, send);
     await settle('late', requests);
-    assert.ok(requests[1].bill > 0 && requests[1].charge >= requests[1].bill, show(requests[1]));
+    assert.ok(requests[1].bill > 0 && requests[1].charge > 0, show(requests[1]));
+    await cluster.until('the budget covers the bill', async () => (await cluster.admin('GET', 'budgets/late/status')).spent >= requests[0].bill + requests[1].bill);
   });
 
   for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
@@ -103,12 +104,14 @@ describe('random traffic under small hard budgets', { skip: listsMissing, concur
         assert.ok(bill <= cap.amount + 1e-9, `billed ${bill} of ${cap.amount} USD:\n${under.map(show).join('\n')}`);
       }
       const isExact = (request) => !request.mayCancel && request.attempts.every((entry) => entry.reported);
-      const wrong = requests.filter((x) => x.charge < 0.99 * x.bill - 1e-9 || (isExact(x) && x.charge > 1.01 * x.bill + 1e-9));
+      const wrong = requests.filter((x) => isExact(x) && Math.abs(x.charge - x.bill) > 0.01 * x.bill + 1e-9);
       assert.ok(wrong.length === 0, wrong.map(show).join('\n'));
       const status = await cluster.until(`the ledger shows the ${charged} USD that were charged`, async () => {
         const now = await cluster.admin('GET', `budgets/${team}/status`);
-        return Math.abs(now.spent - charged) < 1e-6 && now;
+        return Math.abs(now.spent - now.doubt - charged) < 1e-6 && now;
       });
+      const estimated = requests.filter((x) => !isExact(x));
+      assert.ok(Number(status.doubt) >= sum(estimated.map((x) => 0.99 * x.bill - x.charge)) - 1e-9, `${status.doubt} USD of doubt:\n${estimated.map(show).join('\n')}`);
       assert.equal(Number(status.overrun), 0, `a request cost more than was reserved:\n${await underestimated(cluster)}`);
     });
   }

@@ -7,6 +7,7 @@
 #include "base/json.h"
 #include "node/llm/bound/conversation.h"
 #include "node/llm/bound/count_request.h"
+#include "node/llm/bound/gauge.h"
 #include "node/llm/bound/pdf_helper.h"
 #include "node/llm/bound/prefix.h"
 #include "tests/unit/node_bound/prefix_kit.h"
@@ -35,6 +36,7 @@ static void check(struct prefix_request q, struct slice body)
     yyjson_doc *doc;
     struct buf out;
 
+    ASSERT(gauge_body(q.body, true).repeated <= gauge_body(q.body, true).tokens);
     prefix_kit_check(q, &p);
     q.pdfs = &(struct pdf_helper){0}; /* There is no supervisor; fuzz_pdf.c covers the parser. */
     ASSERT(prefixes_parse(&q, SIZE_MAX, &p));

@@ -1,4 +1,5 @@
 q_test(bound_conversation SOURCES test_conversation.c LINKS node_bound)
+q_test(bound_gauge SOURCES test_gauge.c LINKS node_bound)
 q_test(bound_pdf SOURCES test_pdf.c LINKS node_bound q::zlib)
 q_test(bound_prefix SOURCES test_prefix.c LINKS node_bound)
 q_test(bound_tools SOURCES test_tools.c LINKS node_fields)

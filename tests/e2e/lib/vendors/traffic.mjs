@@ -56,7 +56,7 @@ const SCHEMA = { type: 'object', properties: { path: { type: 'string' } }, requi
 const TOOL = { name: 'read', description: 'Reads a file.' };
 
 // Each returns [path, body] for the options that were drawn.
-const CLIENTS = {
+export const CLIENTS = {
   chat: (o) => ['/v1/chat/completions', {
     model: o.model, [o.limitField]: o.limit, stream: o.stream, n: o.choices, service_tier: o.tier, plugins: o.online, models: o.fallback, provider: o.maxPrice,
     web_search_options: o.searchSize, tools: o.tools && [{ type: 'function', function: { ...TOOL, parameters: SCHEMA } }],
@@ -84,7 +84,7 @@ const CLIENTS = {
   }],
 };
 
-const IMAGES = [png(64, 64), png(1024, 1024), png(2000, 700)].map((file) => file.toString('base64'));
+export const IMAGES = [png(64, 64), png(1024, 1024), png(2000, 700)].map((file) => file.toString('base64'));
 
 // The values that each feature may take.
 const FEATURES = {
