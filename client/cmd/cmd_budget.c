@@ -29,7 +29,8 @@ static const struct table_column budget_columns[] = {
     {"burn_per_hour", "BURN/H", true},
     {"exhausted_at", "EXHAUSTED AT", false},
     {"resets_at", "RESETS AT", false},
-    {"unconfirmed", "UNCONFIRMED", true}, /* The last: scripts count columns. */
+    {"unconfirmed", "UNCONFIRMED", true},
+    {"doubt", "DOUBT", true}, /* New ones go last: scripts count columns. */
 };
 static const struct table_column budget_node_columns[] = {
     {"node", "NODE", false},        {"incarnation", "INCARNATION", true},

@@ -109,6 +109,10 @@ static const char *brief_notes(struct arena *a, yyjson_val *status, int64_t now_
         notes = arena_printf(a, "  The limit is overridden, and returns to %s in %s.\n",
                              brief_amount(a, status, "stated_limit"), overridden);
     }
+    if (brief_number(status, "doubt") > 0) {
+        notes = arena_printf(a, "%s  %s of it is doubt, which providers may not have billed.\n",
+                             notes, brief_amount(a, status, "doubt"));
+    }
     if (brief_number(status, "presumed") > 0) {
         notes = arena_printf(
             a, "%s  Another %s counts as spent, because a node that held it is gone.\n", notes,

@@ -15,10 +15,24 @@ static void bill_copy(char *out, size_t cap, const char *text)
     }
 }
 
+static void bill_note_cost(struct bill_line *line, yyjson_val *key)
+{
+    const char *text = cli_text(key, "spent", "?");
+    char usd[AMOUNT_TEXT_BYTES];
+    i128 spent, doubt;
+
+    line->doubt = 0;
+    if (amount_parse(slice_str(text), 12, &spent) == 0 &&
+        amount_parse(slice_str(cli_text(key, "doubt", "0")), 12, &doubt) == 0) {
+        line->doubt = doubt;
+        text = rounded_usd(spent - doubt, usd);
+    }
+    bill_copy(line->spent, sizeof line->spent, text);
+}
+
 static void bill_note(struct bill *b, yyjson_val *key, int parent, unsigned depth)
 {
     const char *id = cli_text(key, "id", "");
-    char usd[AMOUNT_TEXT_BYTES];
     struct bill_line *line;
     yyjson_val *child;
     size_t i, n;
@@ -38,7 +52,7 @@ static void bill_note(struct bill *b, yyjson_val *key, int parent, unsigned dept
         bill_copy(line->id, sizeof line->id, id);
         bill_copy(line->name, sizeof line->name, cli_text(key, "name", id));
     }
-    bill_copy(line->spent, sizeof line->spent, rounded_usd_text(cli_text(key, "spent", "?"), usd));
+    bill_note_cost(line, key);
     bill_copy(line->amount, sizeof line->amount, cli_text(key, "amount", "?"));
     yyjson_arr_foreach(yyjson_obj_get(key, "children"), i, n, child)
     {
@@ -81,6 +95,7 @@ void bill_write(const struct bill *b, struct buf *out)
 {
     const struct bill_line *run = b->lines;
     const bool is_refused = b->refusal.at[0] != 0;
+    char usd[AMOUNT_TEXT_BYTES];
 
     if (is_refused) {
         buf_printf(out, "quoratectl: last refusal: %s (%s, request %s)\n", b->refusal.message,
@@ -89,8 +104,14 @@ void bill_write(const struct bill *b, struct buf *out)
     buf_printf(out, "quoratectl: %s spent %s%s of %s USD (%s)\n", run->name,
                b->is_settled ? "" : "at least ", run->spent, run->amount, run->id);
     bill_write_children(b, 0, 2, out);
+    if (run->doubt > 0) {
+        buf_printf(
+            out,
+            "quoratectl: the cap also counted %s USD of doubt for calls without reported usage\n",
+            rounded_usd(run->doubt, usd));
+    }
     /* The gateway counts a key's money, not its requests. */
-    if (b->is_settled && !is_refused && strcmp(run->spent, "0") == 0) {
+    if (b->is_settled && !is_refused && run->doubt == 0 && strcmp(run->spent, "0") == 0) {
         buf_add_str(out,
                     "quoratectl: warning: the run's key received no request, or only free and "
                     "refused ones. If a paid model did answer, the program bypassed the cap.\n");

@@ -4,11 +4,13 @@
 #define CLIENT_RUN_BILL_H_
 
 #include "base/json.h"
+#include "base/money.h"
 
 #define BILL_KEYS_MAX 100 /* Further keys appear only in the sums of their ancestors. */
 
 struct bill_line {
     char name[64], spent[48], amount[48];
+    i128 doubt; /* The cap has counted it too, but it is no cost. */
     int parent; /* The index of its line; -1 for the run itself. */
     char id[32];
 };

@@ -104,6 +104,7 @@ void child_json_members(struct jsonw *w, struct child_tree t, const struct child
     jsonw_kstr(w, "status", statuses[c->status]);
     write_usd(w, "amount", n.own.amount);
     write_usd(w, "spent", total.spent);
+    write_usd(w, "doubt", total.doubt);
     write_usd(w, "reserved", total.used - total.spent);
     write_usd(w, "remaining", child_tree_funds(t, n.no).left);
     jsonw_kbool(w, "settled", c->status != CHILD_ACTIVE && total.out == 0);

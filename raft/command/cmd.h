@@ -74,7 +74,7 @@ enum cmd_type {
  * (test_cmd_largest.c). */
 #define CMD_CELL_FIELDS         (USAGE_DIMS_BASIC + 8) /* Without the details. */
 #define CMD_PART_CELLS          416
-#define CMD_PART_SYNC_CELLS     224 /* Beside SYNC_ITEMS_MAX items. */
+#define CMD_PART_SYNC_CELLS     192 /* Beside SYNC_ITEMS_MAX items. */
 #define CMD_PART_FINALS         8192
 #define CMD_PART_BREAKERS       64
 #define CMD_PART_ROWS_BYTES     (1020u << 10)
@@ -100,11 +100,11 @@ struct cmd_resource_op {
 struct cmd_sync_item {
     uint64_t acct;
     uint32_t wid;
-    i128 S, R, O; /* As in sync_item. */
-    i128 unsure;  /* Likewise. */
-    i128 g;       /* What the leader's policy wants to grant; the ledger clips it. */
-    bool refused; /* As in sync_item. */
-    bool busy;    /* Requests reserve or await some of it. Older levels ignore this. */
+    i128 S, R, O;       /* As in sync_item. */
+    i128 unsure, doubt; /* Likewise. */
+    i128 g;             /* What the leader's policy wants to grant; the ledger clips it. */
+    bool refused;       /* As in sync_item. */
+    bool busy;          /* Requests reserve or await some of it. Older levels ignore this. */
 };
 struct cmd_sync { /* One node's SYNC as the leader's policy decided it. */
     struct slice node;
@@ -122,6 +122,8 @@ struct cmd_final { /* What a closed incarnation really used. */
     i128 over;  /* And what went beyond all credit. */
     /* How much of what its closing charges may be a bound that stands for an unknown cost. */
     i128 unsure;
+    /* Cumulative, as in sync_item. The doubt includes the open requests of a strict journal. */
+    i128 settled_unsure, doubt;
 };
 struct cmd_fence {
     struct slice node;

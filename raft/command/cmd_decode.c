@@ -93,7 +93,8 @@ static void cmd_read_sync(struct cmd_cursor *c, struct cmd_sync *s)
         it->refused = item_fields > 6 && cmd_bool(c);
         it->unsure = item_fields > 7 ? cmd_amount(c) : 0;
         it->busy = item_fields > 8 && cmd_bool(c);
-        cmd_rest(c, item_fields, 9);
+        it->doubt = item_fields > 9 ? cmd_amount(c) : 0;
+        cmd_rest(c, item_fields, 10);
     }
     s->n_items = n;
     s->cells = cmd_read_cells(c, &s->n_cells);
@@ -133,7 +134,9 @@ static struct cmd_final *cmd_read_finals(struct cmd_cursor *c, size_t *ret_n)
         finals[i].spent = cmd_amount(c);
         finals[i].over = fields > 3 ? cmd_amount(c) : 0;
         finals[i].unsure = fields > 4 ? cmd_amount(c) : 0;
-        cmd_rest(c, fields, fields < 5 ? fields : 5);
+        finals[i].settled_unsure = fields > 5 ? cmd_amount(c) : 0;
+        finals[i].doubt = fields > 6 ? cmd_amount(c) : 0;
+        cmd_rest(c, fields, 7);
     }
     *ret_n = c->bad ? 0 : n;
     return finals;

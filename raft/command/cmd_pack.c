@@ -98,8 +98,9 @@ static void cmd_pack_sync(msgpack_packer *k, const struct cmd_sync *s)
     msgpack_pack_array(k, s->n_items);
     for (size_t i = 0; i < s->n_items; i++) {
         const struct cmd_sync_item *it = &s->items[i];
-        const bool has_unsure = it->unsure > 0 || it->busy;
-        msgpack_pack_array(k, 7u + has_unsure + it->busy);
+        const bool has_doubt = it->doubt > 0, has_busy = it->busy || has_doubt;
+        const bool has_unsure = it->unsure > 0 || has_busy;
+        msgpack_pack_array(k, 7u + has_unsure + has_busy + has_doubt);
         msgpack_pack_uint64(k, it->acct);
         msgpack_pack_uint32(k, it->wid);
         cmd_pack_i128(k, it->S);
@@ -110,8 +111,11 @@ static void cmd_pack_sync(msgpack_packer *k, const struct cmd_sync *s)
         if (has_unsure) {
             cmd_pack_i128(k, it->unsure);
         }
-        if (it->busy) {
-            cmd_pack_bool(k, true);
+        if (has_busy) {
+            cmd_pack_bool(k, it->busy);
+        }
+        if (has_doubt) {
+            cmd_pack_i128(k, it->doubt);
         }
     }
     cmd_pack_cells(k, s->cells, s->n_cells);
@@ -136,13 +140,19 @@ static void cmd_pack_finals(msgpack_packer *k, const struct cmd_final *finals, s
 {
     msgpack_pack_array(k, n);
     for (size_t i = 0; i < n; i++) {
-        msgpack_pack_array(k, finals[i].unsure > 0 ? 5 : 4);
+        const bool has_parts = finals[i].settled_unsure > 0 || finals[i].doubt > 0;
+        const bool has_unsure = finals[i].unsure > 0 || has_parts;
+        msgpack_pack_array(k, 4u + has_unsure + 2u * has_parts);
         msgpack_pack_uint64(k, finals[i].acct);
         msgpack_pack_uint32(k, finals[i].wid);
         cmd_pack_i128(k, finals[i].spent);
         cmd_pack_i128(k, finals[i].over);
-        if (finals[i].unsure > 0) {
+        if (has_unsure) {
             cmd_pack_i128(k, finals[i].unsure);
+        }
+        if (has_parts) {
+            cmd_pack_i128(k, finals[i].settled_unsure);
+            cmd_pack_i128(k, finals[i].doubt);
         }
     }
 }

@@ -21,7 +21,8 @@ struct sync_item { /* node -> leader, one account and window */
     uint64_t acct;
     uint32_t wid;
     i128 S, R, O; /* Settled, returned, overrun. */
-    i128 unsure;  /* Of S and O: what is a bound, since no answer said what it was. */
+    i128 unsure;  /* Of S and O: what no response has reported. */
+    i128 doubt;   /* Of that: what is no cost, but might have been billed. */
     i128 free;    /* Credit that could be returned now. */
     i128 gross;   /* Reserved per second (EWMA), for sizing. */
     i128 refund;  /* Given back by settlements per second (EWMA). */

@@ -104,13 +104,32 @@ static void wire_payers(struct packer *k, const struct sync_req *m)
     }
 }
 
+static bool wire_has_doubt(const struct sync_req *m)
+{
+    for (size_t i = 0; i < m->n_items; i++) {
+        if (m->items[i].doubt > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void wire_doubt(struct packer *k, const struct sync_req *m)
+{
+    pack_array(k, (uint32_t)m->n_items * 2);
+    for (size_t i = 0; i < m->n_items; i++) {
+        pack_i128(k, m->items[i].doubt);
+    }
+}
+
+/* Each optional field needs all that come before it. */
 void wire_sync(struct buf *out, const struct sync_req *m)
 {
-    const bool detailed = wire_has_detail(m), priced = wire_has_prices(m);
-    const bool paid = wire_has_payers(m);
+    const bool has_doubt = wire_has_doubt(m), paid = has_doubt || wire_has_payers(m);
+    const bool priced = paid || wire_has_prices(m), detailed = priced || wire_has_detail(m);
     struct packer k;
 
-    pack_begin(&k, out, WIRE_SYNC, 7u + detailed + priced + paid);
+    pack_begin(&k, out, WIRE_SYNC, 7u + detailed + priced + paid + has_doubt);
     pack_bin(&k, m->node);
     pack_u64(&k, m->inc);
     pack_u64(&k, m->seq);
@@ -140,6 +159,9 @@ void wire_sync(struct buf *out, const struct sync_req *m)
     }
     if (paid) {
         wire_payers(&k, m);
+    }
+    if (has_doubt) {
+        wire_doubt(&k, m);
     }
     pack_end(&k);
 }
@@ -183,7 +205,7 @@ static void wire_read_unsure(struct reader *r, struct sync_req *ret)
     struct reader list;
 
     for (size_t i = 0; i < ret->n_items; i++) {
-        ret->items[i].unsure = 0;
+        ret->items[i].unsure = ret->items[i].doubt = 0;
     }
     if (r->bad || r->i == r->n) {
         return;
@@ -250,6 +272,21 @@ static void wire_read_payers(struct reader *r, struct arena *a, struct sync_req 
     read_end(r, &list);
 }
 
+static void wire_read_doubt(struct reader *r, struct sync_req *ret)
+{
+    struct reader list;
+
+    if (r->bad || r->i == r->n) {
+        return;
+    }
+    list = read_array(r, SYNC_ITEMS_MAX * 2);
+    for (size_t i = 0; i < ret->n_items; i++) {
+        ret->items[i].doubt = read_i128(&list);
+        list.bad = list.bad || ret->items[i].doubt < 0;
+    }
+    read_end(r, &list);
+}
+
 static void wire_read_tickets(struct reader *r, struct arena *a, struct sync_req *ret)
 {
     struct reader list = read_array(r, SYNC_TICKETS_MAX * TICKET_FIELDS);
@@ -293,6 +330,7 @@ int wire_read_sync(struct slice body, struct arena *a, struct sync_req *ret)
     wire_read_detail(&f.r, a, ret);
     wire_read_prices(&f.r, ret);
     wire_read_payers(&f.r, a, ret);
+    wire_read_doubt(&f.r, ret);
     return frame_close(&f);
 }
 

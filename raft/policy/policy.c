@@ -350,6 +350,7 @@ static void policy_batch_item(struct policy *p, const struct policy_pending *s, 
                                   .R = it->R,
                                   .O = it->O,
                                   .unsure = it->unsure,
+                                  .doubt = it->doubt,
                                   .refused = it->refused,
                                   .busy = policy_is_busy(p, &s->r, it)};
     if (s->repeated || fsm_account_by_id(p->f, it->acct, &v) != 0) {

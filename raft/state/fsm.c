@@ -534,8 +534,10 @@ int fsm_account_by_id(const struct fsm *f, uint64_t acct, struct account_view *r
         ret->posted -= aged.posted;
         ret->overrun -= aged.over;
         w.unsure -= aged.unsure;
+        w.doubt -= aged.doubt;
     }
     ret->unsure = i128_min(w.unsure, ret->posted);
+    ret->doubt = i128_min(w.doubt, ret->posted);
     ret->spent_at_ms = fsm_account_forecast(f, &a, ret);
     return 0;
 }

@@ -111,7 +111,8 @@ struct account_view { /* A budget's ledger account. */
     bool suspended; /* It is prepaid, and grants nothing since a restore. */
     uint32_t wid;
     i128 limit, posted, held, presumed, overrun;
-    i128 unsure;               /* Of posted: bounds that nobody has confirmed. */
+    i128 unsure;               /* Of posted: estimates and doubt. */
+    i128 doubt;                /* Of that: what is no cost, but might have been billed. */
     i128 base;                 /* The limit that the budget states, */
     int64_t override_until_ms; /* and until when another one holds; 0: none does. */
     int64_t ends_at_ms;        /* 0: never */

@@ -55,8 +55,8 @@ static void child_update(struct fsm *f, const struct child *c)
 
 void fsm_child_books(struct fsm *f, const struct ledger_account *a, const struct ledger_window *w)
 {
-    const struct child_books books = {a->base, w->posted,   w->overrun,
-                                      w->held, w->presumed, a->live};
+    const struct child_books books = {a->base,     w->posted,       w->overrun, w->held,
+                                      w->presumed, ledger_doubt(w), a->live};
 
     child_tree_set_books(&f->tables[FSM_X_CHILD], a->id, &books);
 }
@@ -126,15 +126,22 @@ static bool child_may_go(const struct fsm *f, const struct child *c)
            !child_next(&f->tables[FSM_T_CHILD], c, &below);
 }
 
-/* What is still presumed counts as spent. */
+/* What is still presumed counts as spent. No usage shows it, so it is doubt. */
 static void child_remove(struct fsm *f, struct child *c)
 {
     const struct child_node n = child_node_of(f, child_no(c));
     const i128 spent = n.own.posted + n.own.presumed;
+    i128 unsure = 0, doubt = 0;
     char key[CHILD_KEY_BYTES];
     struct ledger_at at;
 
     fsm_child_pay(f, c, spent - c->paid);
+    if (fsm_level(f) >= LEDGER_LEVEL_DOUBT) {
+        child_open(f, n.no, &at);
+        unsure = i128_min(at.w.unsure, at.w.posted) + at.w.presumed;
+        doubt = ledger_doubt(&at.w) + at.w.presumed;
+        fsm_child_pass_unsure(f, c, unsure, doubt);
+    }
     child_tree_remove(&f->tables[FSM_X_CHILD], c);
     (void)table_remove(&f->tables[FSM_T_CHILD], child_key(c, key));
     child_open(f, n.no, &at);
@@ -145,6 +152,7 @@ static void child_remove(struct fsm *f, struct child *c)
         within = at.w.limit - (at.w.posted - at.w.overrun + at.w.held + at.w.presumed);
         within = i128_max(0, i128_min(within, spent - n.own.overrun));
         ledger_post(f, &at, within, spent - within);
+        ledger_post_unsure(f, &at, unsure, doubt, f->s.now_ms);
         ledger_save(f, &at);
     }
 }

@@ -182,6 +182,36 @@ void fsm_child_pay(struct fsm *f, struct child *c, i128 more)
     c->paid = i128_min(c->paid + more, CHILD_AMOUNT_MAX);
 }
 
+static void child_mark_charges(struct fsm *f, uint64_t acct, const struct child_charges *all,
+                               i128 unsure, i128 doubt)
+{
+    for (size_t i = all->n; i-- > 0 && unsure > 0;) {
+        const i128 part = i128_min(unsure, all->of[i].amount), in_doubt = i128_min(doubt, part);
+        struct ledger_at at;
+
+        if (ledger_open(f, acct, all->of[i].wid, &at)) {
+            ledger_post_unsure(f, &at, part, in_doubt, all->of[i].at_ms);
+            ledger_save(f, &at);
+        }
+        unsure -= part;
+        doubt -= in_doubt;
+    }
+}
+
+void fsm_child_pass_unsure(struct fsm *f, const struct child *c, i128 unsure, i128 doubt)
+{
+    struct child_charges all;
+    struct child_payment p;
+    struct account_view v;
+
+    for (struct slice rest = c->payments; unsure > 0 && child_payment_next(&rest, &p);) {
+        if (child_budget(f, p.budget, &v)) {
+            child_charges_of(c, &p, &all);
+            child_mark_charges(f, v.acct, &all, unsure, doubt);
+        }
+    }
+}
+
 struct slice fsm_child_payments(struct fsm *f, struct slice budgets)
 {
     uint64_t seen[PATH_BUDGETS_MAX];

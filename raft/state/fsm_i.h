@@ -332,6 +332,8 @@ bool fsm_child_can_claim(struct fsm *f, const struct child *c, i128 more, struct
 /* Charges @more to the budgets that @c is set aside from, or refunds it if it is negative. The
  * caller stores @c. */
 void fsm_child_pay(struct fsm *f, struct child *c, i128 more);
+/* Passes the estimates and doubt of an ended tree to those budgets, where they can be resolved. */
+void fsm_child_pass_unsure(struct fsm *f, const struct child *c, i128 unsure, i128 doubt);
 
 /* ledger_event.c */
 int fsm_hook_bind(void *head, struct slice key, struct slice value);

@@ -187,15 +187,21 @@ void ledger_post(struct fsm *f, struct ledger_at *at, i128 amount, i128 over)
     at->w.posted += amount + over;
     at->w.overrun += over;
     if (at->is_cur && at->a.every == WINDOW_ROLLING) {
-        ledger_bucket_add(f, &at->a, amount + over, over, 0);
+        (void)ledger_bucket_add(f, &at->a, f->s.now_ms,
+                                (struct ledger_bucket){.posted = amount + over, .over = over});
     }
 }
 
-void ledger_post_unsure(struct fsm *f, struct ledger_at *at, i128 amount)
+void ledger_post_unsure(struct fsm *f, struct ledger_at *at, i128 amount, i128 doubt, int64_t at_ms)
 {
-    at->w.unsure += amount;
-    if (at->is_cur && at->a.every == WINDOW_ROLLING) {
-        ledger_bucket_add(f, &at->a, 0, 0, amount);
+    const struct ledger_bucket more = {.unsure = amount, .doubt = doubt};
+    const bool rolls = at->is_cur && at->a.every == WINDOW_ROLLING;
+
+    ASSERT(doubt >= 0 && doubt <= amount);
+    ASSERT(doubt == 0 || (!at->a.prepaid && fsm_level(f) >= LEDGER_LEVEL_DOUBT));
+    if (amount > 0 && (!rolls || ledger_bucket_add(f, &at->a, at_ms, more))) {
+        at->w.unsure += amount;
+        at->w.doubt += doubt;
     }
 }
 
@@ -354,6 +360,7 @@ static void ledger_carry(const struct fsm *f, struct ledger_account *a, enum win
         a->cur.posted = was->posted;
         a->cur.overrun = was->overrun;
         a->cur.unsure = was->unsure;
+        a->cur.doubt = was->doubt;
         a->cur.marks = was->marks;
         a->cur.over_bits = was->over_bits;
         a->cur.ceil = i128_max(a->cur.limit, was->posted - was->overrun);

@@ -40,8 +40,9 @@ struct ledger_window {
     uint32_t wid;
     int64_t end_ms; /* INT64_MAX: once, rolling. LEDGER_PENDING: its calendar is not known yet. */
     i128 limit, posted, held, presumed, overrun, ceil;
-    /* Of what was posted: bounds that nobody has confirmed. Of the present one only. */
+    /* Of what was posted: estimates and doubt. An earlier window keeps only the doubt. */
     i128 unsure;
+    i128 doubt;        /* Of that: what is no cost, but might have been billed. */
     uint8_t marks;     /* ledger_event.c: thresholds that were told, bit by bit; */
     uint8_t over_bits; /* and how long a number the overrun was when it was last told. */
 };
@@ -74,7 +75,7 @@ struct ledger_lease {
     uint64_t acct;
     uint32_t wid, node, inc;
     i128 G, S, R, O;
-    i128 unsure; /* Of S and O. */
+    i128 unsure, doubt; /* Of S and O, as in its window. */
     bool presumed;
     bool in_doubt; /* Presumed, of a prepaid account, although its journal has been read. */
     /* From CMD_LEVEL_DOUBT on. */
@@ -97,6 +98,12 @@ static inline i128 ledger_out(const struct ledger_lease *l)
 static inline i128 ledger_avail(const struct ledger_window *w)
 {
     return i128_max(0, w->limit - w->posted - w->held - w->presumed);
+}
+
+/* A refund by hand can leave less posted than was in doubt. */
+static inline i128 ledger_doubt(const struct ledger_window *w)
+{
+    return i128_min(w->doubt, w->posted);
 }
 
 /* ledger_record.c */
@@ -175,8 +182,9 @@ bool ledger_window_now(const struct fsm *f, const struct ledger_account *a, uint
                        int64_t *ret_end_ms);
 /* Posts spending (of it @over beyond all credit) into the window; rolling ones remember when. */
 void ledger_post(struct fsm *f, struct ledger_at *at, i128 amount, i128 over);
-/* So much more of what was posted is a bound. */
-void ledger_post_unsure(struct fsm *f, struct ledger_at *at, i128 amount);
+/* Marks @amount of what was posted at @at_ms as unsure, and @doubt of that as doubt. */
+void ledger_post_unsure(struct fsm *f, struct ledger_at *at, i128 amount, i128 doubt,
+                        int64_t at_ms);
 
 /* Moves what is posted in one account's present window to another's, if both exist. */
 void ledger_move_spent(struct fsm *f, uint64_t from, uint64_t to);
@@ -245,10 +253,12 @@ struct ledger_bucket {
     int64_t no; /* Since 1970, each rolling_ms / LEDGER_BUCKETS long. */
     i128 posted, over;
     i128 unsure; /* Bounds among them; a report of one may come later than that it was posted. */
+    i128 doubt;
 };
 int ledger_bucket_bind(void *head, struct slice key, struct slice value);
-void ledger_bucket_add(struct fsm *f, const struct ledger_account *a, i128 amount, i128 over,
-                       i128 unsure);
+/* Adds the amounts of @more to the bucket of @at_ms. False if that has left the window. */
+bool ledger_bucket_add(struct fsm *f, const struct ledger_account *a, int64_t at_ms,
+                       struct ledger_bucket more);
 /* Takes that much out of the newest ones; @amount is at most what all of them hold. */
 void ledger_bucket_take(struct fsm *f, struct ledger_at *at, i128 amount);
 /* Takes back up to @amount that was posted at or after @from_ms, oldest first, so that no later

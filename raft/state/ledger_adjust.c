@@ -6,7 +6,7 @@
  *   OVERRIDE  another limit holds until a time of the ledger
  *   RESOLVE   what is presumed of a node that is gone: so much of it was spent, by the provider's
  *             records, and the rest is free again; or all of it was. Without a node: the same of
- *             bounds that stand for costs which no answer told
+ *             estimates and doubt
  *
  * The key of a change makes it happen once: the same again answers as the first time.
  *
@@ -154,6 +154,17 @@ static void adjust_give_back(struct fsm *f, struct ledger_at *at, i128 amount)
     }
 }
 
+/* Gives back @amount, and takes what remains as confirmed. */
+static void adjust_clear_unsure(struct fsm *f, struct ledger_at *at, i128 amount)
+{
+    if (at->a.every == WINDOW_ROLLING) {
+        ledger_bucket_confirm(f, at, amount);
+    } else {
+        adjust_give_back(f, at, amount);
+    }
+    at->w.unsure = at->w.doubt = 0;
+}
+
 /* Beyond the limit it is an overrun. */
 static void adjust_charge(struct fsm *f, struct ledger_at *at, i128 amount)
 {
@@ -174,7 +185,7 @@ void ledger_move_spent(struct fsm *f, uint64_t from, uint64_t to)
 {
     struct ledger_account a;
     struct ledger_at at;
-    i128 amount;
+    i128 amount, unsure = 0, doubt = 0;
 
     if (from == to || !ledger_account(f, to, &a) || !ledger_account(f, from, &a)) {
         return;
@@ -184,11 +195,18 @@ void ledger_move_spent(struct fsm *f, uint64_t from, uint64_t to)
     if (amount == 0) {
         return;
     }
-    adjust_give_back(f, &at, amount);
+    if (fsm_level(f) >= LEDGER_LEVEL_DOUBT) {
+        unsure = i128_min(at.w.unsure, amount);
+        doubt = ledger_doubt(&at.w);
+        adjust_clear_unsure(f, &at, amount);
+    } else {
+        adjust_give_back(f, &at, amount);
+    }
     ledger_save(f, &at);
     (void)ledger_account(f, to, &a);
     adjust_open_present(f, &a, &at);
     adjust_charge(f, &at, amount);
+    ledger_post_unsure(f, &at, unsure, at.a.prepaid ? 0 : doubt, f->s.now_ms);
     ledger_save(f, &at);
 }
 
@@ -242,8 +260,7 @@ static i128 adjust_resolve_old(struct fsm *f, uint64_t acct, uint32_t node)
     return all;
 }
 
-/* Bounds that were charged because no answer said what it had cost: so much of them was spent, or
- * all of it. */
+/* Replaces estimates and doubt with what was really spent, which by default is all of them. */
 static i128 adjust_confirm(struct fsm *f, struct ledger_at *at, const struct cmd *c,
                            struct fsm_result *ret)
 {
@@ -257,12 +274,7 @@ static i128 adjust_confirm(struct fsm *f, struct ledger_at *at, const struct cmd
         fsm_result_fail(ret, Q_EINVAL, "budget %.*s: less than that is unconfirmed",
                         SLICE_FMT(c->adjust.budget));
     } else {
-        if (at->a.every == WINDOW_ROLLING) {
-            ledger_bucket_confirm(f, at, sum - spent);
-        } else {
-            adjust_give_back(f, at, sum - spent);
-        }
-        at->w.unsure = 0;
+        adjust_clear_unsure(f, at, sum - spent);
     }
     return spent;
 }
@@ -421,6 +433,7 @@ struct job_hold {
     uint32_t wid;
     i128 back;       /* What was charged, less what was used. */
     int64_t paid_ms; /* When a child key's tree was charged to this budget; otherwise 0. */
+    i128 used;
 };
 
 /* The account that a hold with this @name is of now; 0 if there is none. That of a child key is
@@ -468,6 +481,7 @@ static bool adjust_hold_next(const struct fsm *f, struct slice *holds, const str
             ret->account.unit == (unit == COUNTED_CHARGED ? UNIT_USD : unit) &&
             (!ret->account.prepaid || ret->account.cur.wid == wid)) {
             ret->wid = (uint32_t)wid;
+            ret->used = used[unit];
             ret->back = amount - used[unit];
             ret->paid_ms = fsm_level(f) >= CMD_LEVEL_REFUNDS && child_is_account(line) &&
                                    !child_is_account(ret->account.budget)
@@ -557,7 +571,7 @@ static void adjust_hold(struct fsm *f, const struct job_hold *h, int64_t from_ms
 
 void ledger_correct(struct fsm *f, uint64_t acct, uint32_t wid, i128 more, int64_t from_ms)
 {
-    adjust_hold(f, &(struct job_hold){{.id = acct}, wid, -more, 0}, from_ms);
+    adjust_hold(f, &(struct job_hold){{.id = acct}, wid, .back = -more}, from_ms);
 }
 
 /* Cuts the next hold on a prepaid account off @holds. Its `back` is all that it holds. */
@@ -634,6 +648,26 @@ static bool adjust_job_is_lost(const struct fsm *f, const struct spec_bill *b)
     return fsm_level(f) >= USAGE_PAYERS_LEVEL && b->basis == BASIS_BOUND && b->requests == 0;
 }
 
+/* The bill is an estimate, so a hard budget keeps the rest of its hold as doubt. */
+static void adjust_hold_estimated(struct fsm *f, const struct job_hold *h, int64_t from_ms)
+{
+    const bool keeps = h->back > 0 && h->account.mode == SPEC_MODE_HARD && !h->account.prepaid;
+    const i128 doubt = keeps ? h->back : 0;
+    struct ledger_at at;
+
+    if (!keeps) {
+        adjust_hold(f, h, from_ms);
+    }
+    if (h->back < 0) { /* It was charged just now. */
+        adjust_open_present(f, &h->account, &at);
+        from_ms = f->s.now_ms;
+    } else if (!ledger_open(f, h->account.id, h->wid, &at)) {
+        return;
+    }
+    ledger_post_unsure(f, &at, h->used + doubt, doubt, from_ms);
+    ledger_save(f, &at);
+}
+
 void ledger_job_settle(struct fsm *f, const struct cmd *c, const struct resource *old,
                        const struct spec_object *now)
 {
@@ -659,7 +693,15 @@ void ledger_job_settle(struct fsm *f, const struct cmd *c, const struct resource
     }
     usage_job(f, by != NULL ? by->node : USAGE_NODE_RECOVERED, &was.object, &billed, payers);
     while (adjust_hold_next(f, &was.object.job.holds, &counted, &h)) {
-        h.back += is_lost && h.account.prepaid ? spec_bill_charged(&counted) : 0;
-        adjust_hold(f, &h, h.paid_ms > 0 ? h.paid_ms : from_ms);
+        const int64_t paid_ms = h.paid_ms > 0 ? h.paid_ms : from_ms;
+
+        if (is_lost && h.account.prepaid) {
+            h.back += spec_bill_charged(&counted);
+            adjust_hold(f, &h, paid_ms);
+        } else if (counted.basis == BASIS_BOUND && fsm_level(f) >= LEDGER_LEVEL_DOUBT) {
+            adjust_hold_estimated(f, &h, paid_ms);
+        } else {
+            adjust_hold(f, &h, paid_ms);
+        }
     }
 }

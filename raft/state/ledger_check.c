@@ -25,7 +25,8 @@ static int ledger_check_window(const struct fsm *f, const struct ledger_account 
         what = "held is not the sum of the open leases";
     } else if (presumed != w->presumed) {
         what = "presumed is not the sum of the presumed leases";
-    } else if (w->posted < w->overrun || w->overrun < 0 || w->limit < 0 || w->ceil < w->limit) {
+    } else if (w->posted < w->overrun || w->overrun < 0 || w->limit < 0 || w->ceil < w->limit ||
+               w->doubt > w->unsure) {
         what = "a term is out of its range";
     } else if (w->posted - w->overrun + w->held + w->presumed > w->ceil) {
         what = "posted + held + presumed is above the limit";
@@ -47,7 +48,7 @@ static int ledger_check_every(const struct fsm *f, const struct ledger_account *
 
     ledger_bucket_sums(f, a->id, &sums);
     if (sums.posted != (rolls ? a->cur.posted : 0) || sums.over != (rolls ? a->cur.overrun : 0) ||
-        sums.unsure != (rolls ? a->cur.unsure : 0)) {
+        sums.unsure != (rolls ? a->cur.unsure : 0) || sums.doubt != (rolls ? a->cur.doubt : 0)) {
         errmsg_set(err, "account %llu: posted is not the sum of its buckets",
                    (unsigned long long)a->id);
         return Q_ECORRUPT;

@@ -73,8 +73,30 @@ static i128 ledger_proven(const struct cmd_final *c, bool prepaid)
     return prepaid && !PLANTED(doubt_is_billed) ? i128_max(0, c->spent - c->unsure) : c->spent;
 }
 
+struct ledger_unsure {
+    i128 all, doubt;
+};
+
+/* Returns the parts of @more, which closing @l at @c posts, that no response has reported. */
+static struct ledger_unsure ledger_final_unsure(const struct fsm *f, const struct ledger_lease *l,
+                                                const struct cmd_final *c, i128 more, bool prepaid)
+{
+    struct ledger_unsure u = {0, 0};
+
+    if (!prepaid && fsm_level(f) >= CMD_LEVEL_UNSURE) {
+        u.all = c->unsure;
+    }
+    if (fsm_level(f) >= LEDGER_LEVEL_DOUBT) {
+        u.all += i128_max(0, c->settled_unsure - l->unsure);
+        u.doubt = prepaid ? 0 : i128_max(0, c->doubt - l->doubt);
+    }
+    u.all = i128_min(u.all, more);
+    u.doubt = i128_min(u.doubt, u.all);
+    return u;
+}
+
 /* Posts a lease at @spent, which is clamped between what was settled and what was granted, and
- * @over as it is: it is beyond all credit. Gives how much that was beyond what was posted. The next
+ * @over as it is: it is beyond all credit. Returns the cost that this adds, without doubt. The next
  * REGISTER tells the same overruns again, from the journal: until then (not @is_told) a lease that
  * has any stays, with nothing out. */
 static i128 ledger_close_lease(struct fsm *f, struct ledger_at *at, const struct ledger_lease *l,
@@ -83,6 +105,7 @@ static i128 ledger_close_lease(struct fsm *f, struct ledger_at *at, const struct
     i128 most = i128_max(l->S, i128_min(c->spent, l->G - l->R));
     const i128 final = i128_max(l->S, i128_min(ledger_proven(c, at->a.prepaid), most));
     i128 more_over = i128_max(0, c->over - l->O), more = final - l->S + more_over;
+    const struct ledger_unsure unsure = ledger_final_unsure(f, l, c, more, at->a.prepaid);
     struct ledger_lease rest = *l;
 
     if (l->presumed) {
@@ -93,9 +116,7 @@ static i128 ledger_close_lease(struct fsm *f, struct ledger_at *at, const struct
     if (more > 0) {
         ledger_post(f, at, final - l->S, more_over);
     }
-    if (more > 0 && c->unsure > 0 && !at->a.prepaid && fsm_level(f) >= CMD_LEVEL_UNSURE) {
-        ledger_post_unsure(f, at, i128_min(more, c->unsure));
-    }
+    ledger_post_unsure(f, at, unsure.all, unsure.doubt, f->s.now_ms);
     if (most > final && credit_release_doubt(f, at, most - final)) {
         most = final;
     }
@@ -103,6 +124,7 @@ static i128 ledger_close_lease(struct fsm *f, struct ledger_at *at, const struct
         rest.S = final;
         rest.R = l->G - most;
         rest.O = l->O + more_over;
+        rest.doubt += unsure.doubt;
         rest.presumed = true;
         rest.in_doubt = most > final;
         at->w.presumed += most - final;
@@ -110,7 +132,7 @@ static i128 ledger_close_lease(struct fsm *f, struct ledger_at *at, const struct
     } else {
         ledger_lease_remove(f, l);
     }
-    return more;
+    return more - unsure.doubt;
 }
 
 static void ledger_presume(struct fsm *f, struct ledger_at *at, const struct ledger_lease *l)
@@ -237,7 +259,7 @@ bool ledger_holds(struct fsm *f, uint32_t node, uint32_t inc)
 
 /* What a life that ended with its process was charged in dollars, in all its windows, and its usage
  * does not explain. Reports of leases and of usage travel apart, and either may be ahead: only the
- * sums of the whole life, both from its journal, can be compared. */
+ * sums of the whole life, both from its journal, can be compared. Doubt is no charge. */
 static i128 ledger_unexplained(struct fsm *f, const struct fsm_member *m,
                                const struct ledger_finals *fs, const struct cmd *cmd)
 {
@@ -249,6 +271,7 @@ static i128 ledger_unexplained(struct fsm *f, const struct fsm_member *m,
         struct account_view v;
         bool held = ledger_lease(f, c->acct, c->wid, m->node, m->pub.inc, &l);
         i128 spent = held ? i128_max(l.S, i128_min(c->spent, l.G - l.R)) : c->spent;
+        const i128 more = spent - l.S + i128_max(0, c->over - l.O);
         if (i == 0 || fs->of[i - 1].acct != c->acct) {
             of_acct = 0;
         } else if (fs->of[i - 1].wid == c->wid) {
@@ -257,6 +280,9 @@ static i128 ledger_unexplained(struct fsm *f, const struct fsm_member *m,
         if (fsm_account_by_id(f, c->acct, &v) == 0 && v.unit == UNIT_USD) {
             of_acct +=
                 i128_min(spent, i128_max(held ? l.S : 0, ledger_proven(c, v.prepaid))) + c->over;
+            if (!PLANTED(doubt_is_recovered)) {
+                of_acct -= l.doubt + ledger_final_unsure(f, &l, c, more, v.prepaid).doubt;
+            }
         }
         largest = i128_max(largest, of_acct);
     }

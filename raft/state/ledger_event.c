@@ -11,6 +11,8 @@
  * time. An overrun is told when it begins and again when it has doubled: never silent, never a
  * flood. Exhausted is told when a node has refused for good under a budget of which nine tenths are
  * used, and again after the use was less. The last LEDGER_EVENTS_MAX events are kept. */
+#include <stdio.h>
+
 #include "base/check.h"
 #include "base/err.h"
 #include "raft/state/ledger.h"
@@ -40,9 +42,7 @@ int ledger_event_bind(void *head, struct slice key, struct slice value)
     e->limit = record_amount(&v);
     e->amount = record_amount(&v);
     e->budget = record_text(&v);
-    e->details = what >= EVENT_CONDITION_FIRST || (what == EVENT_OVERRUN && v.rest.n > 0)
-                     ? record_text(&v)
-                     : SLICE("");
+    e->details = what >= EVENT_CONDITION_FIRST || v.rest.n > 0 ? record_text(&v) : SLICE("");
     if (what < EVENT_ALERT || what > EVENT_LAST || unit >= UNIT_N_ || mode > SPEC_MODE_SHADOW ||
         record_end(&k) != 0) {
         return Q_EPROTO;
@@ -97,6 +97,12 @@ static void event_put(struct fsm *f, const struct event_view *e)
 static void event_add(struct fsm *f, const struct ledger_account *a, const struct ledger_window *w,
                       enum event_what what, uint8_t percent)
 {
+    char text[AMOUNT_TEXT_BYTES], details[AMOUNT_TEXT_BYTES + 16] = "";
+
+    if (w->doubt > 0 && what != EVENT_OVERRUN) {
+        (void)snprintf(details, sizeof details, "{\"doubt\":\"%s\"}",
+                       amount_text(ledger_doubt(w), unit_decimals(a->unit), text));
+    }
     event_put(f, &(struct event_view){.what = what,
                                       .unit = a->unit,
                                       .mode = a->mode,
@@ -105,7 +111,8 @@ static void event_add(struct fsm *f, const struct ledger_account *a, const struc
                                       .ends_at_ms = w->end_ms,
                                       .limit = w->limit,
                                       .amount = what == EVENT_OVERRUN ? w->overrun : w->posted,
-                                      .budget = a->budget});
+                                      .budget = a->budget,
+                                      .details = slice_str(details)});
 }
 
 void ledger_event_condition(struct fsm *f, enum event_what what, struct slice name,

@@ -8,6 +8,18 @@
 
 /* --- windows --- */
 
+static void ledger_window_add_doubt(struct buf *b, const struct ledger_window *w)
+{
+    if (w->doubt > 0) {
+        record_add_i128(b, w->doubt);
+    }
+}
+
+static void ledger_window_read_doubt(struct record_reader *r, struct ledger_window *w)
+{
+    w->unsure = w->doubt = r->rest.n > 0 ? record_amount(r) : 0;
+}
+
 static void ledger_window_add(struct buf *b, const struct ledger_window *w)
 {
     buf_add_u64le(b, (uint64_t)w->end_ms);
@@ -19,6 +31,7 @@ static void ledger_window_add(struct buf *b, const struct ledger_window *w)
     record_add_i128(b, w->ceil);
     buf_add_u8(b, w->marks);
     buf_add_u8(b, w->over_bits);
+    ledger_window_add_doubt(b, w);
 }
 
 static void ledger_window_read(struct record_reader *r, struct ledger_window *w)
@@ -32,7 +45,7 @@ static void ledger_window_read(struct record_reader *r, struct ledger_window *w)
     w->ceil = record_amount(r);
     w->marks = record_u8(r);
     w->over_bits = record_u8(r);
-    w->unsure = 0; /* Of a window that is over nobody asks. */
+    ledger_window_read_doubt(r, w);
 }
 
 static void ledger_window_key(struct fsm *f, uint64_t acct, uint32_t wid)
@@ -72,6 +85,7 @@ int ledger_history_bind(void *head, struct slice key, struct slice value)
     w->limit = record_amount(&v);
     w->posted = record_amount(&v);
     w->overrun = record_amount(&v);
+    ledger_window_read_doubt(&v, w);
     return record_end(&k) != 0 ? Q_EPROTO : record_end(&v);
 }
 
@@ -84,6 +98,7 @@ void ledger_history_put(struct fsm *f, uint64_t acct, const struct ledger_window
     record_add_i128(v, w->limit);
     record_add_i128(v, w->posted);
     record_add_i128(v, w->overrun);
+    ledger_window_add_doubt(v, w);
     fsm_put(f, FSM_T_HISTORY);
 }
 
@@ -120,6 +135,8 @@ const struct ledger_window *ledger_old_next(const struct fsm *f, uint64_t acct, 
 /* Accounts are many and mostly idle: numbers take the bytes that they need, and what is as the
  * budget states it takes none. */
 #define LEDGER_ACCOUNT_BYTES_MAX (8 + UINT8_MAX + SPEC_ALERTS_MAX + 25 * RECORD_VAR_BYTES)
+/* Doubt follows this byte, where the fields of a prepaid account begin with 0 or 1. */
+#define LEDGER_DOUBT_MARK 2
 
 static void ledger_account_read(struct record_reader *k, struct record_reader *v,
                                 struct ledger_account *a)
@@ -159,6 +176,12 @@ static void ledger_account_read(struct record_reader *k, struct record_reader *v
     w->over_bits = record_u8(v);
     w->unsure = v->rest.n > 0 ? record_var_amount(v) : 0;
     a->trend = v->rest.n > 0 ? (int64_t)record_var(v) : 0;
+    w->doubt = 0;
+    if (v->rest.n > 0 && v->rest.p[0] == LEDGER_DOUBT_MARK) {
+        (void)record_u8(v);
+        w->doubt = record_var_amount(v);
+        v->bad = v->bad || v->rest.n > 0;
+    }
     a->prepaid = v->rest.n > 0;
     a->has_entries = a->prepaid && record_bool(v);
     a->low_told = a->prepaid && record_bool(v);
@@ -280,8 +303,13 @@ void ledger_account_put_at(struct fsm *f, const struct ledger_account *a,
     if (w->unsure > 0 || a->trend > 0 || a->prepaid) {
         at = record_put_var(at, (unsigned __int128)w->unsure);
     }
-    if (a->trend > 0 || a->prepaid) {
+    if (a->trend > 0 || a->prepaid || w->doubt > 0) {
         at = record_put_var(at, (uint64_t)a->trend);
+    }
+    if (w->doubt > 0) {
+        ASSERT(!a->prepaid && w->doubt <= w->unsure);
+        *at++ = LEDGER_DOUBT_MARK;
+        at = record_put_var(at, (unsigned __int128)w->doubt);
     }
     if (a->prepaid) {
         *at++ = (char)a->has_entries;
@@ -318,6 +346,7 @@ static int ledger_lease_read_amounts(struct slice value, struct ledger_lease *l)
     l->unsure = v.rest.n > 0 ? record_amount(&v) : 0;
     l->active_ms = v.rest.n > 0 ? (int64_t)record_var(&v) : 0;
     l->presumed_ms = v.rest.n > 0 ? (int64_t)record_var(&v) : 0;
+    l->doubt = v.rest.n > 0 ? record_var_amount(&v) : 0;
     v.bad = v.bad || l->active_ms < 0 || l->presumed_ms < 0;
     return ledger_out(l) < 0 || state > LEASE_IN_DOUBT ? Q_EPROTO : record_end(&v);
 }
@@ -369,7 +398,7 @@ bool ledger_lease_find(const struct fsm *f, struct ledger_lease *l, struct table
     int rv;
 
     if (rec == NULL) {
-        l->G = l->S = l->R = l->O = l->unsure = 0;
+        l->G = l->S = l->R = l->O = l->unsure = l->doubt = 0;
         l->presumed = l->in_doubt = false;
         l->active_ms = l->presumed_ms = 0;
         return false;
@@ -444,8 +473,8 @@ void ledger_lease_put_at(struct fsm *f, const struct ledger_lease *l, bool found
                          const struct table_place *place)
 {
     struct buf *v = fsm_value(f);
-    char *at = buf_reserve(v, LEDGER_LEASE_BYTES + 16 + 2 * RECORD_VAR_BYTES);
-    const bool has_times = l->active_ms > 0 || l->presumed_ms > 0;
+    char *at = buf_reserve(v, LEDGER_LEASE_BYTES + 16 + 3 * RECORD_VAR_BYTES);
+    const bool has_times = l->active_ms > 0 || l->presumed_ms > 0 || l->doubt > 0;
     char key[LEDGER_LEASE_KEY_BYTES];
 
     ASSERT(ledger_out(l) >= 0);
@@ -461,6 +490,9 @@ void ledger_lease_put_at(struct fsm *f, const struct ledger_lease *l, bool found
     if (has_times) {
         at = record_put_var(at, (uint64_t)l->active_ms);
         at = record_put_var(at, (uint64_t)l->presumed_ms);
+    }
+    if (l->doubt > 0) {
+        at = record_put_var(at, (unsigned __int128)l->doubt);
     }
     v->n = (size_t)(at - v->p);
     fsm_put_at(f, FSM_T_LEASE, place);

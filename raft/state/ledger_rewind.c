@@ -44,20 +44,22 @@ bool ledger_has_skipped(const struct fsm *f, const struct ledger_account *a)
     return a->cur.posted > 0 && fsm_time_has_skipped(f, a->cur.end_ms);
 }
 
-static void rewind_add(struct ledger_window *to, i128 posted, i128 overrun)
+static void rewind_add(struct ledger_window *to, i128 posted, i128 overrun, i128 doubt)
 {
     if (!PLANTED(rewind_frees_spending)) {
         to->posted += posted;
         to->overrun += overrun;
+        to->unsure += doubt;
+        to->doubt += doubt;
         to->ceil = i128_max(to->ceil, to->posted - to->overrun + to->held + to->presumed);
     }
 }
 
 void ledger_carry_over(struct ledger_account *a, struct ledger_window *w)
 {
-    rewind_add(&a->cur, w->posted, w->overrun);
+    rewind_add(&a->cur, w->posted, w->overrun, ledger_doubt(w));
     w->posted = 0;
-    w->overrun = 0;
+    w->overrun = w->unsure = w->doubt = 0;
 }
 
 static void rewind_closed_windows(struct fsm *f, struct ledger_account *a, bool carries)
@@ -72,7 +74,7 @@ static void rewind_closed_windows(struct fsm *f, struct ledger_account *a, bool 
             continue;
         }
         if (carries) {
-            rewind_add(&a->cur, w.posted, w.overrun);
+            rewind_add(&a->cur, w.posted, w.overrun, ledger_doubt(&w));
         }
         (void)table_remove(&f->tables[FSM_T_HISTORY], rewind_key(a->id, w.wid, space));
         a->n_history--;
@@ -90,7 +92,7 @@ static void rewind_open_windows(struct fsm *f, struct ledger_account *a, bool ca
         if (w.end_ms > f->s.now_ms) {
             w.end_ms = f->s.now_ms;
             if (carries) {
-                rewind_add(&a->cur, w.presumed, 0);
+                rewind_add(&a->cur, w.presumed, 0, 0);
                 ledger_carry_over(a, &w);
                 w.end_ms += w.held > 0 || w.presumed == 0 ? LEDGER_LATE_MS : 0;
             }

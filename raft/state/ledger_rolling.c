@@ -26,7 +26,9 @@ int ledger_bucket_bind(void *head, struct slice key, struct slice value)
     b->posted = record_amount(&v);
     b->over = record_amount(&v);
     b->unsure = v.rest.n > 0 ? record_amount(&v) : 0;
-    if (record_end(&k) != 0 || b->no < 0 || b->no > FSM_TIME_MS_MAX || b->over > b->posted) {
+    b->doubt = v.rest.n > 0 ? record_amount(&v) : 0;
+    if (record_end(&k) != 0 || b->no < 0 || b->no > FSM_TIME_MS_MAX || b->over > b->posted ||
+        b->doubt > b->unsure) {
         return Q_EPROTO;
     }
     return record_end(&v);
@@ -65,6 +67,9 @@ static void bucket_put(struct fsm *f, const struct ledger_bucket *b)
     if (b->unsure > 0) {
         record_add_i128(v, b->unsure);
     }
+    if (b->doubt > 0) {
+        record_add_i128(v, b->doubt);
+    }
     fsm_put(f, FSM_T_BUCKET);
 }
 
@@ -82,15 +87,21 @@ static void bucket_merge(struct fsm *f, struct ledger_bucket b)
         b.posted += found->posted;
         b.over += found->over;
         b.unsure += found->unsure;
+        b.doubt += found->doubt;
     }
     bucket_put(f, &b);
 }
 
-void ledger_bucket_add(struct fsm *f, const struct ledger_account *a, i128 amount, i128 over,
-                       i128 unsure)
+bool ledger_bucket_add(struct fsm *f, const struct ledger_account *a, int64_t at_ms,
+                       struct ledger_bucket more)
 {
-    bucket_merge(f,
-                 (struct ledger_bucket){a->id, f->s.now_ms / bucket_ms(a), amount, over, unsure});
+    more.acct = a->id;
+    more.no = (int64_t)i128_min(at_ms, f->s.now_ms) / bucket_ms(a);
+    if (bucket_gone_ms(a, &more) <= f->s.now_ms) {
+        return false;
+    }
+    bucket_merge(f, more);
+    return true;
 }
 
 static void bucket_set_sums(const struct fsm *f, struct ledger_at *at)
@@ -101,6 +112,7 @@ static void bucket_set_sums(const struct fsm *f, struct ledger_at *at)
     at->w.posted = sums.posted;
     at->w.overrun = sums.over;
     at->w.unsure = sums.unsure;
+    at->w.doubt = sums.doubt;
 }
 
 void ledger_bucket_take(struct fsm *f, struct ledger_at *at, i128 amount)
@@ -148,7 +160,7 @@ void ledger_bucket_confirm(struct fsm *f, struct ledger_at *at, i128 amount)
         struct ledger_bucket b = *found;
         i128 part = i128_min(amount, i128_min(b.unsure, b.posted));
         if (b.unsure > 0) {
-            b.unsure = 0;
+            b.unsure = b.doubt = 0;
             b.posted -= part;
             b.over = i128_min(b.over, b.posted);
             amount -= part;
@@ -168,6 +180,7 @@ bool ledger_bucket_age(struct fsm *f, struct ledger_account *a)
         a->cur.posted -= b->posted;
         a->cur.overrun -= b->over;
         a->cur.unsure -= b->unsure;
+        a->cur.doubt -= b->doubt;
         fsm_time_keep_bucket(f, a, b, bucket_gone_ms(a, b));
         bucket_remove(f, b);
         any = true;
@@ -180,6 +193,7 @@ static void bucket_sum(struct ledger_bucket *sums, const struct ledger_bucket *b
     sums->posted += b->posted;
     sums->over += b->over;
     sums->unsure += b->unsure;
+    sums->doubt += b->doubt;
 }
 
 void ledger_bucket_aged(const struct fsm *f, const struct ledger_account *a,
@@ -219,7 +233,7 @@ void ledger_bucket_rewind(struct fsm *f, const struct ledger_account *a)
     while ((found = bucket_next(f, a->id, f->s.now_ms / bucket_ms(a) + 1)) != NULL) {
         const struct ledger_bucket b = *found;
         bucket_remove(f, &b);
-        ledger_bucket_add(f, a, b.posted, b.over, b.unsure);
+        (void)ledger_bucket_add(f, a, f->s.now_ms, b);
     }
 }
 

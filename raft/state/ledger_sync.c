@@ -14,6 +14,21 @@ static bool ledger_sync_is_odd(const struct fsm *f, const struct ledger_at *at,
     return over > 0 && l->G == 0 && at->a.mode == SPEC_MODE_HARD && fsm_level(f) < CMD_LEVEL_MODE;
 }
 
+/* Doubt that was reported below its level stays unconfirmed, since it may have been resolved. */
+static void ledger_sync_unsure(struct fsm *f, struct ledger_at *at, struct ledger_lease *l,
+                               const struct cmd_sync_item *it)
+{
+    const i128 unsure = i128_max(0, it->unsure - l->unsure);
+    i128 doubt = 0;
+
+    if (!at->a.prepaid && fsm_level(f) >= LEDGER_LEVEL_DOUBT) {
+        doubt = i128_max(0, it->doubt - l->doubt);
+    }
+    ledger_post_unsure(f, at, unsure, i128_min(doubt, unsure), f->s.now_ms);
+    l->unsure += unsure;
+    l->doubt += doubt;
+}
+
 /* Takes over what the node reports of one lease. False when it claims more than it was granted:
  * then nothing of the item counts. */
 static bool ledger_sync_report(struct fsm *f, struct ledger_at *at, struct ledger_lease *l,
@@ -37,9 +52,8 @@ static bool ledger_sync_report(struct fsm *f, struct ledger_at *at, struct ledge
     l->S = settled;
     l->R = returned;
     l->O = over;
-    if (it->unsure > l->unsure && fsm_level(f) >= CMD_LEVEL_UNSURE) {
-        ledger_post_unsure(f, at, it->unsure - l->unsure);
-        l->unsure = it->unsure;
+    if (it->unsure > 0 && fsm_level(f) >= CMD_LEVEL_UNSURE) {
+        ledger_sync_unsure(f, at, l, it);
     }
     return true;
 }
@@ -98,9 +112,10 @@ static void ledger_sync_item(struct fsm *f, const struct fsm_member *m,
     }
     told = it->refused && at.is_cur && !child_is_account(at.a.budget) &&
            ledger_event_refused(f, &at.a, &at.w);
-    moved = found ? l.G != old.G || l.S != old.S || l.R != old.R || l.O != old.O ||
-                        l.unsure != old.unsure || l.active_ms != old.active_ms
-                  : l.G > 0 || l.O > 0;
+    moved = found
+                ? l.G != old.G || l.S != old.S || l.R != old.R || l.O != old.O ||
+                      l.unsure != old.unsure || l.doubt != old.doubt || l.active_ms != old.active_ms
+                : l.G > 0 || l.O > 0;
     if (moved) {
         ledger_lease_put_at(f, &l, found, lease);
     }

@@ -8,7 +8,7 @@
 
 struct budget_period {
     int64_t ends_at_ms;
-    i128 limit, spent;
+    i128 limit, spent, doubt;
 };
 
 /* Returns when the current window began, or 0 if it has no start or that is not known yet. */

@@ -100,6 +100,21 @@ static void client_bound(const struct client_request *q, struct bound *ret)
     ret->amount[UNIT_TOKENS] = q->bound_usd / 1000000000;
 }
 
+/* Turns the bound in @a into an estimate and doubt. The estimate is too low, so that only the doubt
+ * keeps a hard budget true. A balance counts no doubt, so its estimate is the bill. Below the level
+ * of doubt, the node plays an older version. */
+static void client_estimate(const struct client_request *q, struct gov_actual *a)
+{
+    const struct bound worst = a->cost;
+
+    if (view_feature_level(q->view) < LEDGER_LEVEL_DOUBT) {
+        return;
+    }
+    a->cost.amount[UNIT_USD] = gov_is_for_customer(q->r) ? q->cost_usd : q->cost_usd / 2;
+    a->doubt = doubt_beyond(&a->cost, &worst);
+    a->is_estimate = true;
+}
+
 static void client_on_answer(struct sim_event *e)
 {
     struct client_request *q = CONTAINER_OF(e, struct client_request, answer);
@@ -111,6 +126,8 @@ static void client_on_answer(struct sim_event *e)
         for (int u = 0; u < UNIT_N_; u++) {
             a.cost.amount[u] = client_cost_in(q, (enum unit)u);
         }
+    } else {
+        client_estimate(q, &a);
     }
     if (q->is_held) {
         sim_credit_settled(q->value, a.cost.amount[UNIT_USD]);

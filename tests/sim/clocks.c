@@ -295,6 +295,14 @@ static i128 clocks_spent(struct slice budget)
     return v.posted + v.presumed;
 }
 
+static i128 clocks_cost(struct slice budget)
+{
+    struct account_view v;
+
+    ASSERT(fsm_account_by_budget(check_reference(), budget, &v) == 0);
+    return clocks_spent(budget) - v.doubt;
+}
+
 static i128 clocks_used(void)
 {
     const uint32_t next_hour = (uint32_t)(clocks_true_ms() / 3600000) + 1;
@@ -319,7 +327,7 @@ static bool clocks_is_at_rest(void)
 /* What a crashed node held when the time was set back may be counted twice, but never lost. */
 static void clocks_check_money(void)
 {
-    const i128 all = clocks_spent(clocks_budgets[0].name), org = clocks_spent(SLICE("b-org"));
+    const i128 all = clocks_spent(clocks_budgets[0].name), org = clocks_cost(SLICE("b-org"));
 
     if (all == 0) {
         sim_fail("nothing was spent");

@@ -210,22 +210,19 @@ static bool credit_has_entries(const struct credit_account *a)
     return (acknowledged & ~found) == 0 && sum == a->charges + a->presumed + a->balance;
 }
 
-/* The strict journal shows a request that was open at a crash as a failed one, at its bound. The
- * ledger may or may not have heard that it was settled. */
 static bool credit_matches_usage(const struct credit_account *a)
 {
     struct usage_scan *scan = usage_scan_new(check_reference(), 0, UINT32_MAX);
-    i128 settled = 0, open = 0;
+    i128 settled = 0;
     struct usage_row row;
 
     while (usage_scan_next(scan, &row)) {
         if (slice_eq(row.dims.at[USAGE_USER], a->customer)) {
-            *(slice_starts(row.dims.at[USAGE_TAGS], SLICE(USAGE_MARK)) ? &open : &settled) +=
-                row.sums.cost_pusd;
+            settled += row.sums.cost_pusd;
         }
     }
     usage_scan_free(scan);
-    return a->charges + a->loss >= settled && a->charges <= settled + open;
+    return a->charges + a->loss >= settled && a->charges <= settled;
 }
 
 bool sim_credit_adds_up(char *why, size_t cap)

@@ -20,8 +20,9 @@ struct money_book {
     uint32_t wid;
     i128 billed, open; /* Open: bounds of admitted requests that are not billed yet. */
     i128 carried;      /* From the window before, when the budget got another one. */
-    i128 cover;        /* As the ledger last said. */
-    size_t next;       /* Of the same head. */
+    i128 carried_doubt;
+    i128 cover;  /* As the ledger last said. */
+    size_t next; /* Of the same head. */
 };
 
 #define MONEY_HEADS    1024
@@ -141,6 +142,7 @@ static void money_carry(const struct fsm *f, bool may)
                                    : may && a.cur.wid + 1 != money.wids[a.id])) {
             struct money_book *b = money_book(a.id, a.cur.wid);
             b->carried = a.cur.posted;
+            b->carried_doubt = a.cur.doubt;
             money_check(f, b); /* A customer's account may get another number before its turn. */
         }
         money.wids[a.id] = a.cur.wid + 1;
@@ -236,7 +238,7 @@ static bool money_window_is_back(const struct fsm *f, const struct ledger_accoun
                        (long long)i128_to_i64_sat(w->presumed));
         return false;
     }
-    if (sim.shape.calm && w->posted != b->billed + b->carried) {
+    if (sim.shape.calm && (w->posted != b->billed + b->carried || w->doubt != 0)) {
         (void)snprintf(why, cap, "account %llu (%.*s) window %u: posted %lld, billed %lld",
                        (unsigned long long)a->id, SLICE_FMT(a->budget), w->wid,
                        (long long)i128_to_i64_sat(w->posted),
@@ -248,7 +250,7 @@ static bool money_window_is_back(const struct fsm *f, const struct ledger_accoun
 
 /* --- usage --- */
 
-/* Of all windows, with what is presumed; those that nothing was admitted in have nothing. */
+/* The cost in all windows, and what is presumed; those that nothing was admitted in have nothing. */
 static i128 money_charged(const struct fsm *f, uint64_t acct, i128 *presumed)
 {
     struct ledger_window cur;
@@ -258,7 +260,7 @@ static i128 money_charged(const struct fsm *f, uint64_t acct, i128 *presumed)
         const struct money_book *b = &money.books[i];
         const struct ledger_window *w =
             b->acct == acct ? money_window(f, acct, b->wid, &cur) : NULL;
-        sum += w != NULL ? w->posted - b->carried : 0;
+        sum += w != NULL ? w->posted - w->doubt - (b->carried - b->carried_doubt) : 0;
         *presumed += w != NULL ? w->presumed : 0;
     }
     return sum;
@@ -278,7 +280,7 @@ static i128 money_used(const struct fsm *f)
     return sum;
 }
 
-/* Usage is what was posted: nothing is missing, nothing is counted twice, whatever was lost,
+/* Usage is what was posted, less doubt: nothing is missing, nothing is counted twice, whatever was lost,
  * repeated, or recovered from a journal. All requests are under b-org. What a life had told of its
  * usage, and not yet of its credit, when it was closed without its journal is presumed and not
  * posted. By watermark a life that ends unheard is charged up to the marks of the account whose

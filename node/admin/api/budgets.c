@@ -220,7 +220,8 @@ static void budget_json(struct budget_report *r, const struct account_view *a)
         budget_time(w, "override_until", a->override_until_ms);
     }
     budget_amount(w, "spent", a->posted, a->unit);
-    budget_amount(w, "unconfirmed", a->unsure, a->unit);
+    budget_amount(w, "unconfirmed", a->unsure - a->doubt, a->unit);
+    budget_amount(w, "doubt", a->doubt, a->unit);
     jsonw_ku64(w, "used_percent", budget_percent(a));
     budget_amount(w, "held", a->held, a->unit);
     budget_amount(w, "presumed", a->presumed, a->unit);
@@ -283,7 +284,7 @@ static void budget_values_json(struct budget_report *r, const struct spec *s, st
     struct jsonw *w = &r->w;
     struct credit_budget totals = {.accounts = 0};
     struct account_view a = {0};
-    i128 spent = 0;
+    i128 spent = 0, doubt = 0;
 
     prefix =
         slice_str(arena_printf(&r->call->arena, "%.*s/%.*s", SLICE_FMT(name), SLICE_FMT(prefix)));
@@ -299,6 +300,7 @@ static void budget_values_json(struct budget_report *r, const struct spec *s, st
             (struct budget_value){a.acct, budget_percent(&a), a.posted, budget_is_refusing(r, &a)};
         n_refusing += values[n++].is_refusing;
         spent += a.posted;
+        doubt += a.doubt;
     }
     qsort(values, n, sizeof *values, budget_value_compare);
     jsonw_obj(w);
@@ -315,6 +317,7 @@ static void budget_values_json(struct budget_report *r, const struct spec *s, st
     }
     budget_amount(w, "limit", b->limit, b->unit);
     budget_amount(w, "spent", b->prepaid ? totals.charges : spent, b->unit);
+    budget_amount(w, "doubt", doubt, b->unit);
     jsonw_ku64(w, "values", b->prepaid ? totals.accounts : n);
     jsonw_ku64(w, "refusing_values", n_refusing);
     jsonw_key(w, "items");
@@ -419,6 +422,9 @@ static void budget_own_json(struct budget_report *r, const struct self_budget *b
     if (b->shows_amounts) {
         budget_amount(w, "limit", a.limit, a.unit);
         budget_amount(w, "spent", a.posted, a.unit);
+        if (a.doubt > 0) {
+            budget_amount(w, "doubt", a.doubt, a.unit);
+        }
         budget_amount(w, "left", i128_max(0, a.limit - a.posted - a.presumed), a.unit);
         jsonw_ku64(w, "used_percent", budget_percent(&a));
     }
@@ -460,6 +466,9 @@ static void budget_periods(struct jsonw *w, const char *key, const struct budget
         budget_time(w, "ends_at", list[i].ends_at_ms);
         budget_amount(w, "limit", list[i].limit, unit);
         budget_amount(w, "spent", list[i].spent, unit);
+        if (list[i].doubt > 0) {
+            budget_amount(w, "doubt", list[i].doubt, unit);
+        }
         jsonw_obj_end(w);
     }
     jsonw_arr_end(w);

@@ -21,7 +21,8 @@ static const struct {
     {"budget *: all that was spent is confirmed",
      "budget $1: there is no unconfirmed spending to resolve"},
     {"budget *: less than that is unconfirmed",
-     "budget $1: the actual amount exceeds the unconfirmed spending; charge the excess with "
+     "budget $1: the actual amount exceeds the unconfirmed spending and the doubt; charge the "
+     "excess with "
      "`budget adjust`"},
     {"budget *: less than that is presumed of * in this window",
      "budget $1: the actual amount exceeds the presumed spending of node $2 in this window; "

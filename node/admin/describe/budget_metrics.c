@@ -12,13 +12,14 @@ static const struct {
 } budget_metrics_gauges[] = {
     {"limit", "A budget's limit in its unit, including an override."},
     {"spent", "What has been spent in a budget's current window."},
+    {"doubt", "The part of what is spent that providers might have billed beyond the cost."},
     {"presumed", "Leases of unreachable nodes that count as spent."},
     {"remaining", "The limit minus what is spent or presumed spent, and at least 0."},
 };
 
 static void budget_metrics_sample(size_t gauge, const struct account_view *a, struct buf *out)
 {
-    const i128 values[] = {a->limit, a->posted, a->presumed,
+    const i128 values[] = {a->limit, a->posted, a->doubt, a->presumed,
                            i128_max(0, a->limit - a->posted - a->presumed)};
     char text[AMOUNT_TEXT_BYTES];
 

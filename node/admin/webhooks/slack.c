@@ -137,6 +137,9 @@ static void slack_text(yyjson_val *event, struct buf *out)
     for (size_t i = 0; i < ARRAY_LEN(patterns); i++) {
         if (slice_eq(type, slice_str(patterns[i][0]))) {
             slack_fill(patterns[i][1], event, out);
+            if (yyjson_obj_get(event, "doubt") != NULL) {
+                slack_fill(" That includes {doubt} {unit} of doubt.", event, out);
+            }
             return;
         }
     }

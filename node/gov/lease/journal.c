@@ -147,9 +147,19 @@ void journal_put_sum(struct batch *b, uint32_t inc, unsigned worker, uint64_t ac
 }
 
 void journal_put_over(struct batch *b, uint32_t inc, unsigned worker, uint64_t acct, uint32_t wid,
-                      i128 over)
+                      const struct journal_over *o)
 {
-    journal_put_total(b, 'O', inc, worker, acct, wid, over);
+    struct record r;
+
+    journal_begin(&r, 'O', inc, worker);
+    journal_be(&r, acct, 8);
+    journal_be(&r, wid, 4);
+    journal_le128(&r, o->over);
+    if (o->estimated > 0 || o->doubt > 0) {
+        journal_le128(&r, o->estimated);
+        journal_le128(&r, o->doubt);
+    }
+    journal_put(b, &r);
 }
 
 void journal_put_settled(struct batch *b, uint32_t inc, unsigned worker, uint64_t acct,
@@ -375,6 +385,8 @@ static void journal_final_add(struct journal_reader *l, const struct cmd_final *
     c->spent += more->spent;
     c->over += more->over;
     c->unsure += more->unsure;
+    c->settled_unsure += more->settled_unsure;
+    c->doubt += more->doubt;
     l->settled[*place - 1] += settled;
 }
 
@@ -386,9 +398,9 @@ static void journal_cell_add(struct journal_reader *l, const struct sync_cell *c
     p->cells[p->n_cells++] = *c;
 }
 
-/* What an open reservation is charged for must be in the usage too: as a request that failed, at
- * its bound, in a cell of no worker. These records are the first with cells. */
-static void journal_load_open(struct journal_reader *l, struct cursor *v)
+/* An open reservation is in the usage as a request that failed, in a cell of no worker. These
+ * records are the first with cells. Returns its cost, which only older versions have set. */
+static i128 journal_load_open(struct journal_reader *l, struct cursor *v)
 {
     struct journal_past *p = l->past;
     struct sync_cell c = {.worker = JOURNAL_NO_WORKER, .hour = (uint32_t)journal_get(v, 4, false)};
@@ -403,29 +415,46 @@ static void journal_load_open(struct journal_reader *l, struct cursor *v)
     for (size_t i = 0; i < p->n_cells && !v->bad; i++) {
         if (p->cells[i].hour == c.hour && usage_dims_equal(&p->cells[i].dims, &c.dims)) {
             usage_sums_add(&p->cells[i].sums, &c.sums);
-            return;
+            return c.sums.cost_pusd;
         }
     }
     if (!v->bad) {
         journal_cell_add(l, &c);
     }
+    return c.sums.cost_pusd;
 }
 
 static void journal_load_res(struct journal_reader *l, struct cursor *v)
 {
-    size_t n = journal_get(v, 1, false);
+    const size_t n = journal_get(v, 1, false);
+    struct journal_item items[UINT8_MAX];
+    bool is_doubt;
 
-    for (size_t i = 0; i < n && !v->bad; i++) {
-        struct cmd_final c = {.acct = journal_get(v, 8, false)};
-        c.wid = (uint32_t)journal_get(v, 4, false);
-        c.spent = c.unsure = journal_get128(v);
-        v->bad = v->bad || !journal_amount_ok(c.spent);
-        if (!v->bad) {
-            journal_final_add(l, &c, 0);
-        }
+    for (size_t i = 0; i < n; i++) {
+        items[i].acct = journal_get(v, 8, false);
+        items[i].wid = (uint32_t)journal_get(v, 4, false);
+        items[i].bound = journal_get128(v);
+        v->bad = v->bad || !journal_amount_ok(items[i].bound);
     }
-    journal_load_open(l, v);
+    is_doubt = journal_load_open(l, v) == 0;
+    for (size_t i = 0; i < n && !v->bad; i++) {
+        struct cmd_final c = {.acct = items[i].acct, .wid = items[i].wid};
+        c.spent = c.unsure = items[i].bound;
+        c.doubt = is_doubt ? c.spent : 0;
+        journal_final_add(l, &c, 0);
+    }
     l->past->n_open++;
+}
+
+static void journal_load_unsure(struct cursor *v, struct cmd_final *c)
+{
+    const i128 estimated = journal_get128(v);
+
+    c->doubt = journal_get128(v);
+    v->bad = v->bad || !journal_amount_ok(estimated) || !journal_amount_ok(c->doubt);
+    if (!v->bad) {
+        c->settled_unsure = estimated + c->doubt;
+    }
 }
 
 static void journal_load_cell(struct journal_reader *l, unsigned worker, struct cursor *k,
@@ -496,6 +525,9 @@ bool journal_read(struct journal_reader *l, struct slice key, struct slice value
         c.over = type == 'O' ? amount : 0;
         c.unsure = type == 'W' ? amount : 0; /* Nobody knows how much of a mark was used. */
         v.bad = v.bad || !journal_amount_ok(amount);
+        if (type == 'O' && v.p != v.end) {
+            journal_load_unsure(&v, &c);
+        }
         if (!k.bad && !v.bad) {
             journal_final_add(l, &c, type == 'T' ? amount : 0);
         }

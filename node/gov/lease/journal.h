@@ -8,8 +8,9 @@
  *   a reservation that is open, and whose it is
  *   S | inc u32 | worker u16 | acct u64 | wid u32 -> spent i128
  *   settled by that worker, cumulative
- *   O | inc u32 | worker u16 | acct u64 | wid u32 -> over i128
- *   ... and what went beyond all credit: overruns, and all of soft budgets
+ *   O | inc u32 | worker u16 | acct u64 | wid u32 -> over i128 [| estimated i128 | doubt i128]
+ *   ... and what went beyond all credit: overruns, and all of soft budgets; then two parts of all
+ *   that the worker has settled, which older versions ignore
  *   T | inc u32 | worker u16 | acct u64 | wid u32 -> settled i128
  *   as S, but within the mark: how much of it a prepaid account may be billed for
  *   W | inc u32 | 0 u16 | acct u64 | wid u32 -> mark i128
@@ -49,8 +50,11 @@ void journal_put_res(struct batch *b, uint32_t inc, unsigned worker, uint64_t ri
 void journal_del_res(struct batch *b, uint32_t inc, unsigned worker, uint64_t rid);
 void journal_put_sum(struct batch *b, uint32_t inc, unsigned worker, uint64_t acct, uint32_t wid,
                      i128 spent);
+struct journal_over {
+    i128 over, estimated, doubt;
+};
 void journal_put_over(struct batch *b, uint32_t inc, unsigned worker, uint64_t acct, uint32_t wid,
-                      i128 over);
+                      const struct journal_over *o);
 void journal_put_settled(struct batch *b, uint32_t inc, unsigned worker, uint64_t acct,
                          uint32_t wid, i128 settled);
 /* Deletes a record of the type 'S', 'O', 'T' or 'W'. */

@@ -172,7 +172,7 @@ static i128 lease_least(struct gov *g, struct gacct *a)
 
 static void lease_item(struct gov *g, struct gacct *a, struct slot *s, struct sync_item *out)
 {
-    i128 avail, need = 0, ask = 0, wmax;
+    i128 avail, need = 0, ask = 0, wmax, doubt;
 
     s->item_ms = loop_now_ms(g->loop);
     stray_gather(g, a, s);
@@ -200,12 +200,14 @@ static void lease_item(struct gov *g, struct gacct *a, struct slot *s, struct sy
     if (wmax == 0 && need > 0) { /* Streams alone: a part of it is enough for one. */
         wmax = atomic_load_explicit(&a->raise_one, memory_order_relaxed);
     }
+    doubt = atomic_load(&s->doubt);
     *out = (struct sync_item){.acct = s->acct,
                               .wid = s->wid,
                               .S = s->S,
                               .R = s->R,
                               .O = s->O,
-                              .unsure = atomic_load_explicit(&s->unsure, memory_order_relaxed),
+                              .unsure = atomic_load(&s->estimated) + doubt,
+                              .doubt = doubt,
                               .free = avail,
                               .gross = s->gross_ps,
                               .refund = s->refund_ps,
@@ -514,8 +516,10 @@ void lease_finals(struct gov *g, struct arena *a, struct cmd *ret)
         i128 open = 0;
         LIST_EACH (l, &LIST_ENTRY(it, struct gacct, active)->slots) {
             struct slot *s = LIST_ENTRY(l, struct slot, link);
+            i128 doubt;
             slot_harvest(s, loop_now_ms(g->loop));
             mark_stop(g, s);
+            doubt = atomic_load(&s->doubt);
             open += s->unit == UNIT_USD && !LIST_ENTRY(it, struct gacct, active)->policy->is_prepaid
                         ? s->G - s->R - s->S
                         : 0;
@@ -523,7 +527,9 @@ void lease_finals(struct gov *g, struct arena *a, struct cmd *ret)
                                              .wid = s->wid,
                                              .spent = s->G - s->R,
                                              .over = s->O,
-                                             .unsure = s->G - s->R - s->S};
+                                             .unsure = s->G - s->R - s->S,
+                                             .settled_unsure = atomic_load(&s->estimated) + doubt,
+                                             .doubt = doubt};
         }
         ret->reg.open = i128_max(ret->reg.open, open); /* A request is under several budgets. */
     }

@@ -96,7 +96,7 @@ i128 parts_open(const struct gov *g)
         const struct cmd_final *c = &g->parts.finals[i];
         of_acct = i > 0 && c[-1].acct == c->acct ? of_acct : 0;
         if (fsm_account_by_id(f, c->acct, &v) == 0 && v.unit == UNIT_USD) {
-            of_acct += c->spent + c->over - (v.prepaid ? c->unsure : 0);
+            of_acct += c->spent + c->over - (v.prepaid ? c->unsure : c->doubt);
         }
         largest = i128_max(largest, of_acct);
     }

@@ -58,7 +58,7 @@ static void retire_drop_records(struct gov *g, const struct slot *s)
                 journal_del_total(g->dropped, g->shared.watermark ? 'T' : 'S', s->inc, t->worker,
                                   s->acct, s->wid);
             }
-            if (t->over > 0) {
+            if (t->over + t->estimated + t->doubt > 0) {
                 journal_del_total(g->dropped, 'O', s->inc, t->worker, s->acct, s->wid);
             }
         }

@@ -137,9 +137,10 @@ void slot_add_over(struct slot *s, int64_t over)
     }
 }
 
-void slot_add_unsure(struct slot *s, int64_t cost)
+void slot_add_unsure(struct slot *s, int64_t estimated, int64_t doubt)
 {
-    gacct_add_sat(&s->unsure, cost);
+    gacct_add_sat(&s->estimated, estimated);
+    gacct_add_sat(&s->doubt, doubt);
 }
 
 int64_t slot_pay(struct slot *s, int64_t w, int64_t cost)

@@ -40,7 +40,8 @@ struct slot_stripe {
 
 /* What one worker's journal says of a slot, cumulative. Most slots need none. */
 struct slot_totals {
-    i128 sum, over; /* Settled within the credit, and beyond it. */
+    i128 sum, over;        /* Settled within the credit, and beyond it. */
+    i128 estimated, doubt; /* Two parts of those. */
     struct slot_totals *next;
     unsigned worker;
 };
@@ -59,7 +60,7 @@ struct slot {
     _Atomic int64_t idle;        /* Known, and usable as soon as the disk says so (mark.c). */
     _Atomic int64_t back_ps;     /* What settlements give back a second. */
     _Atomic uint64_t left_at_us; /* When that came; 0: never. */
-    _Atomic int64_t unsure; /* Of what was settled here, how much is a bound only. Cumulative. */
+    _Atomic int64_t estimated, doubt; /* Two parts of what was settled here. Cumulative. */
     _Atomic int64_t resets_at_ms;
     _Atomic int64_t withheld; /* As in the last grant. */
     _Atomic uint32_t flags;   /* sync_flag of the last grant. */
@@ -117,7 +118,7 @@ void slot_report(struct slot *s, int64_t spent, int64_t over, uint32_t n);
 /* A reservation of nothing, of a budget that refuses nothing: the slot stays until then. */
 void slot_enter(struct slot *s);
 void slot_add_over(struct slot *s, int64_t over);
-void slot_add_unsure(struct slot *s, int64_t cost);
+void slot_add_unsure(struct slot *s, int64_t estimated, int64_t doubt);
 /* Reservations open. Thread: any. */
 uint32_t slot_inflight(const struct slot *s);
 /* Nothing was reserved or settled since the last harvest. Thread: any. */

@@ -22,12 +22,13 @@ void stray_gather(struct gov *g, struct gacct *a, struct slot *s)
         return;
     }
     slot_add_over(s, cost);
-    slot_add_unsure(s, unsure);
+    slot_add_unsure(s, unsure, 0);
     s->stray += cost;
     w = mem_zalloc(sizeof *w);
     w->write.batch = batch_new();
     w->write.reply = g->mailbox;
     w->write.cb = stray_durable;
-    journal_put_over(w->write.batch, s->inc, JOURNAL_NO_WORKER, s->acct, s->wid, s->stray);
+    journal_put_over(w->write.batch, s->inc, JOURNAL_NO_WORKER, s->acct, s->wid,
+                     &(struct journal_over){.over = s->stray});
     db_write(g->shared.db, &w->write);
 }

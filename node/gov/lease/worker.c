@@ -88,7 +88,7 @@ void worker_journal_res(struct gov_worker *w, struct reservation *r)
 {
     struct gov_write *gw = worker_write(w);
     struct journal_item items[PATH_BUDGETS_MAX];
-    struct sync_cell open = {.hour = r->hour};
+    struct sync_cell open = {.hour = r->hour, .sums.rated_requests = r->is_rated};
     size_t n = 0;
 
     worker_cells_dims(r, &open.dims);
@@ -97,7 +97,6 @@ void worker_journal_res(struct gov_worker *w, struct reservation *r)
             items[n++] = (struct journal_item){r->slots[i]->acct, r->slots[i]->wid, r->amounts[i]};
         }
     }
-    worker_cells_open(r, &open.sums);
     if (!PLANTED(journal_lazy)) {
         journal_put_res(gw->write.batch, r->inc, w->no, r->rid, items, n, &open);
     }

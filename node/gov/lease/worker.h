@@ -151,6 +151,14 @@ static inline i128 worker_need(const struct reservation *r, const struct view_bu
     return bound_for_budget(&r->bound, &b->spec) + worker_surplus(r, b);
 }
 
+/* What usage shows of an attempt, in the terms of the budget @b. */
+static inline int64_t worker_cost(const struct gov_actual *a, const struct spec_budget *b)
+{
+    const i128 forgiven = budget_counted(b) == COUNTED_CHARGED ? a->forgiven_pusd : 0;
+
+    return i128_to_i64_sat(bound_for_budget(&a->cost, b) - forgiven);
+}
+
 /* What was settled on a slot since the last write: reported when the journal has its usage. */
 struct gov_spend {
     struct list link;
@@ -248,8 +256,6 @@ void worker_cells_journal(struct gov_worker *w, struct batch *b);
 void worker_cells_written(struct gov_worker *w, struct list *cells);
 void worker_cells_dims(const struct reservation *r, struct usage_dims *ret);
 /* Usage of one settled attempt: counts it, marks it for the journal and the manager. */
-/* Sets the amounts that usage shows for @r if the node crashes before it is settled. */
-void worker_cells_open(const struct reservation *r, struct usage_sums *ret);
 void worker_cells_count(struct gov_worker *w, const struct reservation *r,
                         const struct gov_actual *a);
 

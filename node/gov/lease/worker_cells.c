@@ -419,29 +419,6 @@ static void worker_cells_add_amounts(struct usage_sums *to, const struct bound *
     to->markup_pusd += b->to_charged - b->to_cost;
 }
 
-void worker_cells_open(const struct reservation *r, struct usage_sums *ret)
-{
-    bool has_dollars = false, has_surplus = false;
-
-    for (size_t i = 0; i < r->n_slots; i++) {
-        const struct spec_budget *b = &r->path.budgets[i]->spec;
-        if (b->mode == SPEC_MODE_HARD && b->unit == UNIT_USD) {
-            has_dollars = true;
-            has_surplus = has_surplus || worker_surplus(r, r->path.budgets[i]) > 0;
-        }
-    }
-    if (has_dollars) {
-        worker_cells_add_amounts(ret, &r->bound);
-    }
-    if (has_surplus) {
-        worker_cells_add_amounts(ret, r->surplus);
-    }
-    if (gov_is_for_customer(r)) { /* Our crash is not billed. */
-        ret->markup_pusd = -ret->cost_pusd;
-    }
-    ret->rated_requests = r->is_rated;
-}
-
 /* Returns the incarnation that counts the usage of @r. A REGISTER accounts for an open request that
  * holds dollars. The usage of any other moves on, because a closed incarnation reports nothing. */
 static uint32_t worker_cells_inc(const struct gov_worker *w, const struct reservation *r)

@@ -107,7 +107,7 @@ static void revive_charge(struct deferred_cost *d, const struct view_budget *is)
     struct gacct *a = view_budget_acct(is != NULL ? is : d->budget);
 
     if (d->slot != NULL && a == view_budget_acct(d->budget)) {
-        slot_add_unsure(d->slot, d->is_estimate ? d->cost : 0);
+        slot_add_unsure(d->slot, d->is_estimate ? d->cost : 0, 0);
         slot_add_over(d->slot, d->cost);
     } else {
         gacct_stray_add(a, d->cost, d->is_estimate);
@@ -148,7 +148,7 @@ static void revive_defer(struct reservation *r, size_t i, const struct gov_actua
     *d = (struct deferred_cost){.worker = r->worker,
                                 .budget = b,
                                 .slot = r->slots[i],
-                                .cost = i128_to_i64_sat(bound_for_budget(&a->cost, &b->spec)),
+                                .cost = worker_cost(a, &b->spec),
                                 .is_estimate = a->is_estimate};
     view_budget_ref(b);
     list_init(&d->link);

@@ -3,7 +3,7 @@
  * The ledger hears of a cost no sooner than the journal has its usage. Else a crash in between
  * leaves money that was posted and that no usage explains: the next life tells what its journal
  * has, and what was posted before counts as explained. In strict mode the journal has the open
- * reservation until then, and that is its usage. */
+ * reservation until then. */
 #include "base/check.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -92,52 +92,72 @@ static int64_t worker_pay(struct gov_worker *w, struct gacct *a, struct slot *s,
     return over;
 }
 
+/* Returns the cost and the doubt together, which is what the hard budget @i must count. */
+static int64_t worker_worst(const struct reservation *r, size_t i, const struct gov_actual *a)
+{
+    const struct spec_budget *b = &r->path.budgets[i]->spec;
+    const i128 doubt = a->doubt.of[budget_counted(b)];
+    i128 worst = bound_for_budget(&a->cost, b) + doubt;
+
+    ASSERT(doubt == 0 || (doubt > 0 && a->is_estimate));
+    /* What the allowance stands for may have cost its bound. */
+    if (a->is_estimate && a->is_unreported && r->surplus != NULL) {
+        const i128 surplus = r->amounts[i] - bound_for_budget(&r->bound, b);
+        worst = i128_max(worst, i128_min(worst + surplus, r->amounts[i]));
+    }
+    return i128_to_i64_sat(worst);
+}
+
+static void worker_journal_settled(struct gov_worker *w, uint32_t inc, struct slot *s,
+                                   const struct slot_totals *more)
+{
+    struct slot_totals *t = slot_totals(s, w->no);
+
+    t->sum += more->sum;
+    if (!w->shared->watermark && more->sum > 0) {
+        worker_write_sum(w, &(struct gov_sum){t->sum, s->acct, inc, s->wid});
+    }
+    if (more->over + more->estimated + more->doubt > 0) {
+        t->over += more->over;
+        t->estimated += more->estimated;
+        t->doubt += more->doubt;
+        journal_put_over(worker_write(w)->write.batch, inc, w->no, s->acct, s->wid,
+                         &(struct journal_over){t->over, t->estimated, t->doubt});
+    }
+}
+
 /* Settles one budget; gives whether the cost went beyond the bound. */
 static bool worker_settle_one(struct gov_worker *w, struct reservation *r, size_t i,
                               const struct gov_actual *a)
 {
     const struct view_budget *b = r->path.budgets[i];
-    bool hard = b->spec.mode == SPEC_MODE_HARD;
-    int64_t cost = i128_to_i64_sat(bound_for_budget(&a->cost, &b->spec));
+    const int64_t cost = worker_cost(a, &b->spec);
+    int64_t counted = cost, estimated = 0, doubt = 0, over;
     struct slot *s = r->slots[i];
-    struct slot_totals *totals;
-    int64_t over;
 
-    if (a->forgiven_pusd > 0 && budget_counted(&b->spec) == COUNTED_CHARGED &&
-        (b->spec.prepaid || !hard)) {
-        cost = i128_to_i64_sat(bound_for_budget(&a->cost, &b->spec) - a->forgiven_pusd);
-    }
-    if (budget_counts_doubt(&b->spec)) {
-        cost = i128_to_i64_sat(cost + a->doubt.of[budget_counted(&b->spec)]);
-    }
     if (s == NULL) {
         gacct_stray_add(view_budget_acct(b), cost, a->is_estimate);
         worker_wake_manager(w, view_budget_acct(b));
         return false;
     }
-    /* What the allowance stands for may have cost its bound. A balance pays what usage shows. */
-    if (a->is_estimate && a->is_unreported && r->surplus != NULL && !b->spec.prepaid) {
-        const i128 surplus = r->amounts[i] - bound_for_budget(&r->bound, &b->spec);
-        cost = i128_to_i64_sat(i128_max(cost, i128_min(cost + surplus, r->amounts[i])));
+    if (budget_counts_doubt(&b->spec)) {
+        counted = worker_worst(r, i, a);
     }
-    if (a->is_estimate) { /* First: the SYNC that says the cost says that too. */
-        slot_add_unsure(s, cost);
+    /* This comes first, so that the SYNC with the amount has its parts. For a closed incarnation,
+     * REGISTER finds the request open. */
+    if ((a->is_estimate || counted > cost) && s->inc > w->closed_inc) {
+        estimated = a->is_estimate ? cost : 0;
+        doubt = counted - cost;
+        slot_add_unsure(s, estimated, doubt);
     }
-    over = worker_pay(w, view_budget_acct(b), s, r->amounts[i], cost);
-    if (w->shared->watermark && over == 0 && !s->policy->is_prepaid) {
-        return hard && cost > r->amounts[i]; /* The mark is all that the journal has of it. */
+    over = worker_pay(w, view_budget_acct(b), s, r->amounts[i], counted);
+    /* Otherwise the mark is all that the journal needs. */
+    if (!w->shared->watermark || over > 0 || estimated + doubt > 0 || s->policy->is_prepaid) {
+        const struct slot_totals more = {
+            .sum = counted - over, .over = over, .estimated = estimated, .doubt = doubt};
+        worker_journal_settled(w, r->inc, s, &more);
     }
-    totals = slot_totals(s, w->no);
-    totals->sum += cost - over;
-    totals->over += over;
-    if (!w->shared->watermark && cost > over) {
-        worker_write_sum(w, &(struct gov_sum){totals->sum, s->acct, r->inc, s->wid});
-    }
-    if (over > 0) {
-        journal_put_over(worker_write(w)->write.batch, r->inc, w->no, s->acct, s->wid,
-                         totals->over);
-    }
-    return hard && cost > r->amounts[i];
+    return b->spec.mode == SPEC_MODE_HARD && counted > r->amounts[i];
 }
 
 /* How often a budget that refuses nothing would have refused. */

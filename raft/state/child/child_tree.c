@@ -100,6 +100,7 @@ struct child_sums child_tree_total(const struct child_node *n)
                                .firm = n->below.firm + own->posted + own->presumed,
                                .spent = n->below.spent + own->posted,
                                .overrun = n->below.overrun + own->overrun,
+                               .doubt = n->below.doubt + own->doubt,
                                .out = n->below.out + own->held + own->presumed,
                                .keys = n->below.keys + own->live};
 }
@@ -119,7 +120,8 @@ static struct child_sums node_claim(const struct child_node *n)
 static bool sums_equal(const struct child_sums *a, const struct child_sums *b)
 {
     return a->used == b->used && a->firm == b->firm && a->spent == b->spent &&
-           a->overrun == b->overrun && a->out == b->out && a->keys == b->keys;
+           a->overrun == b->overrun && a->doubt == b->doubt && a->out == b->out &&
+           a->keys == b->keys;
 }
 
 void child_tree_set_books(struct table *index, uint64_t no, const struct child_books *books)
@@ -147,6 +149,7 @@ void child_tree_set_books(struct table *index, uint64_t no, const struct child_b
         n.below.firm += is.firm - was.firm;
         n.below.spent += is.spent - was.spent;
         n.below.overrun += is.overrun - was.overrun;
+        n.below.doubt += is.doubt - was.doubt;
         n.below.out += is.out - was.out;
         n.below.keys += is.keys - was.keys;
         was = parent_was;

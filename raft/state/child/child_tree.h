@@ -16,13 +16,13 @@ struct child_tree {
 };
 
 struct child_books { /* Of a child's own account. */
-    i128 amount, posted, overrun, held, presumed;
+    i128 amount, posted, overrun, held, presumed, doubt;
     bool live;
 };
 struct child_sums { /* Of a subtree. */
     i128 used;
     i128 firm; /* The same without held credit, which nodes may still return. */
-    i128 spent, overrun;
+    i128 spent, overrun, doubt;
     i128 out; /* Held and presumed credit. */
     int64_t keys;
 };

@@ -289,7 +289,8 @@ static void die_and_live_again(bool before, bool after)
     lone_settle(&n, 0, lone_admit(&n, 0, LONE_USD), LONE_USD);
     lone_stop(&n, true);
     assert_true(kit_view(&n.kit, "b").posted == charge + LONE_USD);
-    assert_true(usage_of(n.kit.f, &charge) == kit_view(&n.kit, "b").posted);
+    assert_true(usage_of(n.kit.f, &charge) ==
+                kit_view(&n.kit, "b").posted - kit_view(&n.kit, "b").doubt);
     lone_deinit(&n);
 }
 
@@ -302,8 +303,45 @@ static void test_the_next_life_charges_what_the_disk_says(void **state)
     die_and_live_again(true, false);
 }
 
-/* A request that was in flight is charged at its bound: in the usage it is its team's too. */
-static void test_usage_after_a_crash_is_what_was_posted(void **state)
+/* The node ends before a SYNC has reported the doubt. */
+static void end_with_doubt(bool watermark, bool gracefully)
+{
+    struct gov_actual actual = {.cost.amount[UNIT_USD] = LONE_USD / 100, .is_estimate = true};
+    struct reservation *r;
+    struct account_view v;
+    i128 recovered, used;
+
+    lone_init(&n);
+    kit_raise_level(&n.kit);
+    n.watermark = watermark;
+    lone_start(&n);
+    r = lone_admit(&n, 0, LONE_USD);
+    n.deaf = true;
+    n.no_quorum = !gracefully;
+    actual.doubt = doubt_beyond(&actual.cost, &(struct bound){.amount[UNIT_USD] = LONE_USD});
+    gov_settle(n.workers[0], r, &actual);
+    lone_stop(&n, gracefully);
+    n.deaf = n.no_quorum = false;
+    lone_start(&n);
+    v = kit_view(&n.kit, "b");
+    used = usage_of(n.kit.f, &recovered);
+    assert_int_equal(v.doubt, LONE_USD - LONE_USD / 100);
+    assert_int_equal(v.unsure, v.posted);
+    assert_int_equal(used, v.posted - v.doubt);
+    assert_int_equal(used - recovered, LONE_USD / 100);
+    lone_stop(&n, true);
+    lone_deinit(&n);
+}
+
+static void test_doubt_does_not_become_usage_at_a_restart(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 4; i++) {
+        end_with_doubt(i % 2, i / 2);
+    }
+}
+
+static void test_a_request_in_flight_at_a_crash_is_doubt(void **state)
 {
     i128 recovered;
     size_t at;
@@ -311,6 +349,7 @@ static void test_usage_after_a_crash_is_what_was_posted(void **state)
 
     (void)state;
     lone_init(&n);
+    kit_raise_level(&n.kit);
     lone_start(&n);
     lone_settle(&n, 0, lone_admit(&n, 0, LONE_USD), LONE_USD / 4);
     r = lone_admit(&n, 1, LONE_USD / 2);
@@ -322,7 +361,8 @@ static void test_usage_after_a_crash_is_what_was_posted(void **state)
     n.deaf = false;
     lone_start(&n);
     assert_true(kit_view(&n.kit, "b").posted == LONE_USD * 3 / 4);
-    assert_true(usage_of(n.kit.f, &recovered) == LONE_USD * 3 / 4 && recovered == 0);
+    assert_true(usage_of(n.kit.f, &recovered) == LONE_USD / 4 && recovered == 0);
+    assert_true(kit_view(&n.kit, "b").doubt == LONE_USD / 2);
     lone_stop(&n, true);
     lone_deinit(&n);
 }
@@ -576,7 +616,8 @@ int main(void)
         cmocka_unit_test(test_a_busy_worker_writes_every_settlement),
         cmocka_unit_test(test_a_crash_costs_two_chunks_at_most),
         cmocka_unit_test(test_the_next_life_charges_what_the_disk_says),
-        cmocka_unit_test(test_usage_after_a_crash_is_what_was_posted),
+        cmocka_unit_test(test_a_request_in_flight_at_a_crash_is_doubt),
+        cmocka_unit_test(test_doubt_does_not_become_usage_at_a_restart),
         cmocka_unit_test(test_usage_is_told_when_the_disk_has_it),
         cmocka_unit_test(test_usage_costs_no_write_a_request),
         cmocka_unit_test(test_usage_waits_20_ms_or_under_load_100),

@@ -77,6 +77,7 @@ static void test_batch(void **state)
                                       .R = INT64_MAX,
                                       .O = 0,
                                       .unsure = 3,
+                                      .doubt = 2,
                                       .g = 128}};
     struct sync_cell cells[1] = {{.worker = 1,
                                   .hour = 2,
@@ -103,6 +104,7 @@ static void test_batch(void **state)
     assert_true(back.batch.syncs[0].items[0].R == INT64_MAX);
     assert_true(back.batch.syncs[0].items[0].g == 128);
     assert_true(back.batch.syncs[0].items[0].unsure == 3);
+    assert_true(back.batch.syncs[0].items[0].doubt == 2);
     assert_true(slice_eq(back.batch.syncs[0].cells[0].dims.at[USAGE_USER], SLICE("u")));
     assert_true(back.batch.syncs[0].cells[0].sums.cost_pusd == (i128)1 << 80);
     assert_int_equal(back.batch.fence[0].inc, 70000);
@@ -110,7 +112,7 @@ static void test_batch(void **state)
 
 static void test_register(void **state)
 {
-    struct cmd_final final = {5, 6, 7, 8, 9};
+    struct cmd_final final = {5, 6, 7, 8, 9, 10, 11};
     struct cmd c = {.type = CMD_REGISTER}, back;
 
     (void)state;
@@ -123,6 +125,7 @@ static void test_register(void **state)
     back = there_and_back(&c);
     assert_true(back.reg.journal_ok && back.reg.last_seq == 9 && back.reg.finals[0].spent == 7);
     assert_true(back.reg.finals[0].unsure == 9);
+    assert_true(back.reg.finals[0].settled_unsure == 10 && back.reg.finals[0].doubt == 11);
     assert_false(back.reg.has_open);
     buf_clear(&bytes);
     c.reg.has_open = true;

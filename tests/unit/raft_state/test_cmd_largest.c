@@ -78,7 +78,7 @@ static void quotas(struct cmd *c)
 
 static struct cmd_final *finals(size_t n)
 {
-    const struct cmd_final f = {UINT64_MAX, UINT32_MAX, WIDE, WIDE, WIDE};
+    const struct cmd_final f = {UINT64_MAX, UINT32_MAX, WIDE, WIDE, WIDE, WIDE, WIDE};
 
     return times(n, &f, sizeof f);
 }
@@ -87,7 +87,7 @@ static struct cmd_final *finals(size_t n)
 static void batch(struct cmd *c, bool stops)
 {
     const struct cmd_sync_item item = {UINT64_MAX, UINT32_MAX, WIDE, WIDE, WIDE,
-                                       WIDE,       WIDE,       true, true};
+                                       WIDE,       WIDE,       WIDE, true, true};
     const struct cmd_fence fence = {NAME, UINT32_MAX};
     struct cmd_sync s = {.node = NAME, .inc = UINT32_MAX, .seq = UINT64_MAX};
 

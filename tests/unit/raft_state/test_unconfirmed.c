@@ -1,5 +1,4 @@
-/* Tests unconfirmed spend, which is charged at its bound because no response reported the cost, and
- * how an operator resolves it. */
+/* Tests estimates and doubt, and how an operator resolves them. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -9,6 +8,7 @@
 
 #include "base/crypto.h"
 #include "raft/state/ledger.h"
+#include "raft/usage/budget_history.h"
 #include "tests/unit/raft_state/kit.h"
 
 static struct kit kit;
@@ -199,6 +199,87 @@ static void test_spend_in_flight_at_a_crash_is_unconfirmed(void **state)
     kit_replay(&kit);
 }
 
+static void report(uint64_t seq, i128 settled, i128 unsure, i128 doubt)
+{
+    const struct account_view v = kit_view(&kit, "b");
+    struct cmd_sync_item item = {v.acct,           v.wid,          .S = settled,
+                                 .unsure = unsure, .doubt = doubt, .g = 100};
+    struct cmd_sync s = {.node = SLICE("n1"), .inc = 1, .seq = seq, .items = &item, .n_items = 1};
+    struct cmd c = {.type = CMD_BATCH, .batch = {.syncs = &s, .n_syncs = 1}};
+
+    assert_int_equal(kit_apply(&kit, &c), 0);
+}
+
+static void expect(i128 posted, i128 unsure, i128 doubt)
+{
+    const struct account_view v = kit_view(&kit, "b");
+
+    assert_int_equal(v.posted, posted);
+    assert_int_equal(v.unsure, unsure);
+    assert_int_equal(v.doubt, doubt);
+    fsm_free(kit_copy(kit.f));
+}
+
+static void check_doubt(const char *window)
+{
+    put(window);
+    report(1, 0, 0, 0);
+    report(3, 60, 50, 45);
+    report(2, 30, 20, 18); /* It was overtaken. */
+    expect(60, 50, 45);
+    assert_int_equal(resolve(51, ""), Q_EINVAL);
+    assert_int_equal(resolve(8, ""), 0); /* That is more than the estimate. */
+    report(4, 60, 50, 45);
+    expect(18, 0, 0);
+    report(5, 70, 60, 54);
+    expect(28, 10, 9);
+    pass(2 * 3600000);
+    expect(0, 0, 0);
+    kit_replay(&kit);
+}
+
+static void test_doubt_is_resolved_with_the_estimates(void **state)
+{
+    struct budget_period ended[BUDGET_HISTORY_MAX];
+    struct account_view v;
+
+    (void)state;
+    check_doubt("{\"every\":\"hour\"}");
+    v = kit_view(&kit, "b");
+    assert_true(budget_history_windows(kit.f, &v, ended) > 0);
+    assert_true(ended[0].spent == 28 && ended[0].doubt == 9);
+}
+
+static void test_doubt_leaves_a_rolling_window(void **state)
+{
+    (void)state;
+    check_doubt("{\"every\":\"rolling 60m\"}");
+}
+
+/* Older replicas ignore the doubt of a report, so it must not change the state. */
+static void test_doubt_waits_for_its_level(void **state)
+{
+    uint64_t hashes[2], index;
+
+    (void)state;
+    for (int i = 0; i < 2; i++) {
+        kit_finish(&kit);
+        kit_start(&kit);
+        kit_raise_level_to(&kit, LEDGER_LEVEL_DOUBT - 1);
+        put("{\"every\":\"hour\"}");
+        report(1, 0, 0, 0);
+        report(2, 60, 50, 45 * i);
+        fsm_tick_hash(kit.f, &index, &hashes[i]);
+    }
+    assert_int_equal(hashes[0], hashes[1]);
+    expect(60, 50, 0);
+    assert_int_equal(resolve(5, ""), 0);
+    kit_raise_level(&kit);
+    report(3, 60, 50, 45);
+    report(4, 70, 60, 54);
+    expect(25, 10, 9);
+}
+
 #define T(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void)
@@ -207,6 +288,9 @@ int main(void)
         T(test_unconfirmed_spend_is_tracked_and_resolved),
         T(test_unconfirmed_spend_ages_in_a_rolling_window),
         T(test_spend_in_flight_at_a_crash_is_unconfirmed),
+        T(test_doubt_is_resolved_with_the_estimates),
+        T(test_doubt_leaves_a_rolling_window),
+        T(test_doubt_waits_for_its_level),
         T(test_stored_format_is_stable),
     };
 
