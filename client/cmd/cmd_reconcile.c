@@ -287,7 +287,7 @@ static void reconcile_add_notes(struct reconcile *r)
         billed_note(&r->bill,
                     "The vendor's figures can change until a day after the month has ended.");
     }
-    if (r->ledger.has_own_days) {
+    if (r->ledger.has_own_days && !r->bill.is_total_only) {
         billed_note(&r->bill, "The ledger's days are not the vendor's days in UTC, so only the "
                               "whole month is compared.");
     }

@@ -1,9 +1,9 @@
 #include "client/reconcile/corrections.h"
 
 #include "base/buf.h"
+#include "base/correction_note.h"
 
 #define CORRECTIONS_KEY_BYTES 4096
-#define CORRECTIONS_SHARED    ", shared by use"
 
 enum corrections_detail { CORRECTIONS_BY_LINE, CORRECTIONS_BY_CAUSE, CORRECTIONS_BY_TEAM };
 
@@ -46,7 +46,8 @@ static const char *corrections_note(const struct corrections *c, const struct va
         [VARIANCE_ROUNDING] = "Fractions of cents",
     };
 
-    return arena_printf(c->arena, "%s%s", notes[line->cause], is_shared ? CORRECTIONS_SHARED : "");
+    return arena_printf(c->arena, "%s%s", notes[line->cause],
+                        is_shared ? CORRECTION_NOTE_SHARED : "");
 }
 
 static void corrections_add(struct corrections *c, struct correction one)

@@ -21,6 +21,7 @@ struct recorded_row {
     i128 tokens[SKU_TOKEN_KINDS];
     i128 pusd, list_pusd;
     i128 write_pusd, fee_pusd; /* Parts of pusd: cache writes and tool fees. */
+    i128 room_pusd; /* How much more than its estimate an unconfirmed row can have cost. */
     /* The model's price today for a million tokens of each kind but cache writes, or NULL. */
     const i128 *prices;
 };
@@ -31,6 +32,7 @@ struct recorded_use {
     struct slice team, provider, model;
     bool is_late; /* It was used in an earlier month, which had been closed. */
     i128 pusd;
+    i128 unconfirmed_pusd; /* A part of it. */
 };
 
 struct recorded {

@@ -4,11 +4,12 @@
 #include "base/split.h"
 #include "raft/command/usage_dims.h"
 
-#define RECORDED_HOUR_MS   3600000ll
-#define RECORDED_HOURLY_MS (30 * BILLED_DAY_MS) /* Usage this recent is still stored by the hour. */
-#define RECORDED_DAILY_MS  (13 * 31 * BILLED_DAY_MS) /* Only the books outlast this. */
-#define RECORDED_PAGE      10000
-#define RECORDED_MARK      "tag." USAGE_MARK /* It separates unconfirmed and unpriced requests. */
+#define RECORDED_HOUR_MS        3600000ll
+#define RECORDED_HOURLY_MS      (30 * BILLED_DAY_MS) /* Usage this recent is still stored by the hour. */
+#define RECORDED_DAILY_MS       (13 * 31 * BILLED_DAY_MS) /* Only the books outlast this. */
+#define RECORDED_PAGE           10000
+#define RECORDED_MARK           "tag." USAGE_MARK /* It separates unconfirmed and unpriced requests. */
+#define RECORDED_TOKENS_ASSUMED 128000            /* For a limit that a model does not state. */
 
 struct recorded_reader {
     struct cli *cli;
@@ -138,7 +139,8 @@ static void recorded_read_books(struct recorded_reader *r, yyjson_val *month,
                 .provider = recorded_text(r, line, "provider"),
                 .model = recorded_text(r, line, "model"),
                 .is_late = strcmp(cli_text(line, "used_in", ""), cli_text(month, "month", "")) != 0,
-                .pusd = pusd};
+                .pusd = pusd,
+                .unconfirmed_pusd = recorded_fetch_usd(line, "unconfirmed_usd")};
             end = &(*end)->next;
             r->ledger->pusd += pusd;
         }
@@ -147,8 +149,21 @@ static void recorded_read_books(struct recorded_reader *r, yyjson_val *month,
 
 /* --- usage --- */
 
-/* Prices only help to name the kind of token that differs, so a model may have none. */
-static const i128 *recorded_prices(struct recorded_reader *r, const struct recorded_row *row)
+struct recorded_model {
+    i128 prices[SKU_TOKEN_KINDS];
+    i128 request_pusd; /* The most that the tokens of one request can cost. */
+};
+
+static i128 recorded_most(yyjson_val *model, const char *limit, i128 price)
+{
+    const i128 tokens = recorded_count(model, limit);
+
+    return exact_scale(price, tokens > 0 ? tokens : RECORDED_TOKENS_ASSUMED, 1000000);
+}
+
+/* Prices only help to explain a difference, so a model may have none. */
+static const struct recorded_model *recorded_model(struct recorded_reader *r,
+                                                   const struct recorded_row *row)
 {
     char name[2 * USAGE_TEXT_BYTES_MAX];
     struct http_call c = {.method = "GET"};
@@ -156,12 +171,13 @@ static const i128 *recorded_prices(struct recorded_reader *r, const struct recor
     struct errmsg ignored;
     yyjson_val *model;
     struct buf path;
+    struct recorded_model *m;
     i128 *prices;
 
     (void)snprintf(name, sizeof name, "%.*s/%.*s", SLICE_FMT(row->provider), SLICE_FMT(row->model));
-    prices = strmap_get(&r->prices, slice_str(name));
-    if (prices != NULL) {
-        return prices;
+    m = strmap_get(&r->prices, slice_str(name));
+    if (m != NULL) {
+        return m;
     }
     buf_init(&path, CLI_PATH_BYTES_MAX);
     buf_add_str(&path, "/admin/v1/prices?model=");
@@ -172,17 +188,20 @@ static const i128 *recorded_prices(struct recorded_reader *r, const struct recor
         (void)json_parse_loose_raw(buf_slice(&c.reply), &doc);
     }
     model = yyjson_ptr_get(yyjson_doc_get_root(doc), "/items/0");
-    prices = arena_zalloc(&r->bill->arena, SKU_TOKEN_KINDS * sizeof *prices);
+    m = arena_zalloc(&r->bill->arena, sizeof *m);
+    prices = m->prices;
     prices[SKU_INPUT] = recorded_fetch_usd(model, "input_usd_per_mtok");
     prices[SKU_OUTPUT] = recorded_fetch_usd(model, "output_usd_per_mtok");
     prices[SKU_CACHE_READ] = yyjson_obj_get(model, "cache_read_usd_per_mtok") != NULL
                                  ? recorded_fetch_usd(model, "cache_read_usd_per_mtok")
                                  : prices[SKU_INPUT];
-    (void)strmap_put(&r->prices, slice_str(name), prices);
+    m->request_pusd = recorded_most(model, "max_input_tokens", prices[SKU_INPUT]) +
+                      recorded_most(model, "max_output_tokens", prices[SKU_OUTPUT]);
+    (void)strmap_put(&r->prices, slice_str(name), m);
     yyjson_doc_free(doc);
     http_call_deinit(&c);
     buf_deinit(&path);
-    return prices;
+    return m;
 }
 
 static unsigned recorded_day(const struct recorded_reader *r, yyjson_val *row)
@@ -204,6 +223,7 @@ static void recorded_add_row(struct recorded_reader *r, yyjson_val *v, enum reco
                                .list_pusd = recorded_fetch_usd(v, "list_cost_usd"),
                                .write_pusd = recorded_fetch_usd(v, "cache_write_usd"),
                                .fee_pusd = recorded_fetch_usd(v, "tool_fees_usd")};
+    const struct recorded_model *model;
 
     if (row.provider.n == 0) {
         r->ledger->presumed_days[row.day] += row.pusd;
@@ -228,10 +248,18 @@ static void recorded_add_row(struct recorded_reader *r, yyjson_val *v, enum reco
     row.tokens[SKU_INPUT] =
         i128_max(0, recorded_count(v, "input_tokens") - row.tokens[SKU_CACHE_READ] -
                         row.tokens[SKU_CACHE_WRITE]);
-    if (row.pusd == 0 && row.tokens[SKU_INPUT] + row.tokens[SKU_OUTPUT] == 0) {
+    if (row.pusd == 0 && row.tokens[SKU_INPUT] + row.tokens[SKU_OUTPUT] == 0 &&
+        row.basis != RECORDED_UNCONFIRMED) {
         return; /* Failed requests, perhaps for models that do not exist. */
     }
-    row.prices = recorded_prices(r, &row);
+    model = recorded_model(r, &row);
+    row.prices = model->prices;
+    /* Tokens without a cost are those of clients with their own keys. */
+    if (row.basis == RECORDED_UNCONFIRMED && (row.pusd > 0 || row.tokens[SKU_INPUT] == 0)) {
+        const i128 most = exact_scale(model->request_pusd, recorded_count(v, "requests"), 1);
+
+        row.room_pusd = i128_max(0, most - row.pusd);
+    }
     if (row.pusd == 0 && row.basis == RECORDED_REPORTED && row.prices[SKU_INPUT] > 0) {
         return; /* Clients have paid for these with their own keys. */
     }
@@ -324,7 +352,7 @@ int recorded_fetch(struct cli *cli, yyjson_val *month, struct slice providers, s
                              .is_shifted = start_ms != bill->start_ms || end_ms != bill->end_ms};
     r.zone = start.missing_ms == 0 && bill->start_ms != start_ms ? "UTC" : ret->zone;
     recorded_read_books(&r, month, providers);
-    if (bill->is_total_only) {
+    if (start.ms < now_ms - RECORDED_DAILY_MS) {
         return CLI_OK;
     }
     strmap_init(&r.prices);

@@ -282,6 +282,20 @@ static void variance_explain_books(struct variance_work *w)
     variance_line_share(w, presumed, SLICE(""), SLICE(""), 1);
 }
 
+/* Lets presumed and estimated amounts take their part of @rest. If it is
+ * still a shortfall, nothing is left of the estimates, so only reported cost shares it. */
+static void variance_explain_difference(struct variance_work *w, struct variance_line *rest)
+{
+    rest->pusd = variance_unsure_take(w, rest->pusd);
+    for (const struct recorded_use *use = w->ledger->uses;
+         rest->pusd < 0 && w->estimates != NULL && use != NULL; use = use->next) {
+        if (!use->is_late) {
+            variance_line_share(w, rest, use->team, use->provider,
+                                i128_max(use->pusd - use->unconfirmed_pusd, 0));
+        }
+    }
+}
+
 /* What the invoice has beyond the report is first of all what the report is known to omit. */
 static void variance_explain_total(struct variance_work *w)
 {
@@ -300,7 +314,27 @@ static void variance_explain_total(struct variance_work *w)
             variance_line_share(w, &beyond, s->team, s->provider, s->weight);
         }
     }
+    if (beyond.cause == VARIANCE_UNEXPLAINED) {
+        variance_explain_difference(w, &beyond);
+    }
     (void)variance_line(w, &beyond);
+}
+
+/* The books have the estimates, but only usage knows how many requests they are of. */
+static void variance_find_estimates(struct variance_work *w)
+{
+    for (const struct recorded_use *use = w->ledger->uses; use != NULL; use = use->next) {
+        if (!use->is_late) {
+            variance_unsure_add(w, (struct variance_estimate){NULL, use->team, use->provider,
+                                                              .pusd = use->unconfirmed_pusd});
+        }
+    }
+    for (const struct recorded_row *row = w->ledger->rows; row != NULL; row = row->next) {
+        if (row->place == RECORDED_INSIDE) {
+            variance_unsure_add(w, (struct variance_estimate){NULL, row->team, row->provider,
+                                                              .room_pusd = row->room_pusd});
+        }
+    }
 }
 
 /* Without the vendor's figures, or once an earlier invoice has the ledger's use, there is nothing
@@ -332,10 +366,12 @@ static void variance_explain_sums(struct variance_work *w)
         rest.pusd -= is_additional || use->is_late ? 0 : use->pusd;
     }
     strmap_deinit(&charged);
-    (void)variance_line(w, &rest);
     if (!is_additional) {
+        variance_find_estimates(w);
+        variance_explain_difference(w, &rest);
         variance_explain_books(w);
     }
+    (void)variance_line(w, &rest);
 }
 
 static void variance_explain_models(struct variance_work *w)

@@ -38,6 +38,13 @@ struct variance_model {
     bool has_units; /* Some of its cost is for something else than tokens. */
 };
 
+/* A team's unconfirmed cost, after the lines so far. */
+struct variance_estimate {
+    struct variance_estimate *next;
+    struct slice team, provider;
+    i128 pusd, room_pusd; /* How far it can fall, and how far it can rise. */
+};
+
 struct variance_work {
     struct billed *bill;
     const struct recorded *ledger;
@@ -47,6 +54,8 @@ struct variance_work {
     struct strmap lines;
     struct variance_item *items;
     i128 presumed_days[BILLED_DAYS]; /* What no model has used yet. */
+    i128 presumed_billed_pusd;       /* What the models have used. */
+    struct variance_estimate *estimates;
     unsigned n_days, n_days_settled;
     bool has_days;
 };
@@ -65,5 +74,9 @@ struct variance_line *variance_line_outside(struct variance_work *w, struct slic
 void variance_keys_find(struct variance_work *w);
 /* Adds the lines of one model. */
 void variance_model_explain(struct variance_work *w, const struct variance_model *m);
+
+void variance_unsure_add(struct variance_work *w, struct variance_estimate e);
+/* Adds lines for as much of @pusd as presumed and estimated amounts explain. Returns the rest. */
+i128 variance_unsure_take(struct variance_work *w, i128 pusd);
 
 #endif /* CLIENT_RECONCILE_VARIANCE_I_H_ */

@@ -34,7 +34,8 @@ struct variance_state {
     bool counts_tokens;                    /* Otherwise only money can be compared. */
     bool is_mixed[BILLED_DAYS][SKU_TIERS]; /* Today's prices do not give the recorded cost. */
     struct variance_price prices[VARIANCE_PRICES];
-    i128 volume[BILLED_DAYS], unconfirmed[BILLED_DAYS];
+    i128 volume[BILLED_DAYS], unconfirmed[BILLED_DAYS], room[BILLED_DAYS];
+    i128 within[BILLED_DAYS], beyond[BILLED_DAYS]; /* What was billed of those two. */
     i128 reported_pusd, may_be_billed_pusd, may_be_unbilled_pusd;
 };
 
@@ -348,7 +349,7 @@ static void variance_explain_price(struct variance_state *s)
 
 /* --- volume --- */
 
-/* Returns a line that is shared by the cost of the model's unconfirmed or of its other requests. */
+/* Returns a line that is shared by the cost of the model's reported requests. */
 static struct variance_line *variance_model_line(struct variance_state *s,
                                                  enum variance_cause cause, const char *detail)
 {
@@ -358,8 +359,7 @@ static struct variance_line *variance_model_line(struct variance_state *s,
     for (const struct variance_row *at = s->m->rows; at != NULL; at = at->next) {
         const struct recorded_row *row = at->recorded;
 
-        if (row->place == RECORDED_INSIDE &&
-            (row->basis == RECORDED_UNCONFIRMED) == (cause == VARIANCE_UNCONFIRMED)) {
+        if (variance_row_is_reported(row)) {
             variance_line_share(s->w, line, row->team, row->provider,
                                 i128_max(variance_row_cost(s, row), 0));
         }
@@ -405,24 +405,53 @@ static void variance_explain_pending(struct variance_state *s)
     }
 }
 
-/* The ledger has an upper bound for these requests, and the excess is what they really cost. */
+/* Takes up to @most of each day out of the excess, and stores it in @ret. */
+static void variance_take_excess(struct variance_state *s, const i128 *most, i128 *ret)
+{
+    for (unsigned day = 0; day < s->w->n_days; day++) {
+        ret[day] = i128_min(most[day], variance_excess(s, day));
+        s->volume[day] -= ret[day];
+    }
+}
+
+/* Returns the part of @amounts that falls to @weight, which is one of the @weights of @day. */
+static i128 variance_day_part(const struct variance_state *s, const i128 *amounts,
+                              const i128 *weights, unsigned day, i128 weight)
+{
+    const unsigned first = s->w->has_days ? day : 0, n = s->w->has_days ? 1 : BILLED_DAYS;
+    const i128 all = variance_total(weights + first, n);
+
+    return all > 0 ? exact_scale(variance_total(amounts + first, n), weight, all) : 0;
+}
+
+/* The ledger has estimates for these requests, and the excess is what they really cost. */
 static void variance_explain_unconfirmed(struct variance_state *s)
 {
     const i128 recorded = variance_total(s->unconfirmed, BILLED_DAYS);
+    struct variance_line line = {.cause = VARIANCE_UNCONFIRMED, .model = s->m->name};
     char texts[2][AMOUNT_TEXT_BYTES];
-    struct variance_line *line;
 
-    if (recorded == 0) {
-        return;
-    }
-    line = variance_model_line(s, VARIANCE_UNCONFIRMED, "");
     for (unsigned day = 0; day < s->w->n_days; day++) {
-        variance_move(s, line, day, i128_min(s->unconfirmed[day], variance_excess(s, day)));
-        variance_line_add(line, day, -s->unconfirmed[day]);
+        variance_line_add(&line, day, s->within[day] + s->beyond[day] - s->unconfirmed[day]);
     }
-    line->detail = arena_printf(s->w->arena, "interrupted requests: billed %s, recorded %s",
-                                exact_cents(recorded + line->pusd, false, texts[0]),
-                                exact_cents(recorded, false, texts[1]));
+    for (const struct variance_row *at = s->m->rows; at != NULL; at = at->next) {
+        const struct recorded_row *row = at->recorded;
+
+        if (row->place == RECORDED_INSIDE && row->basis == RECORDED_UNCONFIRMED) {
+            const i128 billed =
+                variance_day_part(s, s->within, s->unconfirmed, row->day, row->pusd) +
+                variance_day_part(s, s->beyond, s->room, row->day, row->room_pusd);
+
+            variance_line_share(s->w, &line, row->team, row->provider, billed - row->pusd);
+            variance_unsure_add(s->w,
+                                (struct variance_estimate){NULL, row->team, row->provider, billed,
+                                                           row->pusd + row->room_pusd - billed});
+        }
+    }
+    line.detail = arena_printf(s->w->arena, "interrupted requests: billed %s, recorded %s",
+                               exact_cents(recorded + line.pusd, false, texts[0]),
+                               exact_cents(recorded, false, texts[1]));
+    (void)variance_line(s->w, &line);
 }
 
 /* A crash is charged when the node is back, which may be on the next day. */
@@ -440,6 +469,7 @@ static void variance_explain_presumed(struct variance_state *s)
 
             variance_move(s, variance_line(s->w, &like), day, pusd);
             *presumed -= pusd;
+            s->w->presumed_billed_pusd += pusd;
         }
     }
 }
@@ -499,6 +529,7 @@ static void variance_sum_ledger(struct variance_state *s)
             s->may_be_unbilled_pusd += pusd;
         } else if (row->basis == RECORDED_UNCONFIRMED) {
             s->unconfirmed[row->day] += pusd;
+            s->room[row->day] += row->room_pusd;
         } else {
             s->reported_pusd += pusd;
         }
@@ -517,9 +548,11 @@ void variance_model_explain(struct variance_work *w, const struct variance_model
     variance_take_foreign(s);
     variance_explain_price(s);
     variance_explain_pending(s);
-    variance_explain_unconfirmed(s);
+    variance_take_excess(s, s->unconfirmed, s->within);
     variance_explain_presumed(s);
     variance_explain_edges(s);
+    variance_take_excess(s, s->room, s->beyond);
+    variance_explain_unconfirmed(s);
     variance_explain_rest(s);
     mem_free(s);
 }

@@ -57,6 +57,8 @@ struct month_sums {
     i128 unconfirmed_pusd; /* A part of cost_pusd. */
     i128 unpriced;         /* Requests whose cost is unknown. */
     i128 uncharged;        /* Those of them that no rate card has priced either. */
+    /* The unconfirmed cost that was booked from level 10 on, which subjects have too. */
+    i128 estimated_pusd;
 };
 
 struct month_line {

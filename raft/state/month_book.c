@@ -23,6 +23,7 @@ void month_sums_add(struct month_sums *to, const struct month_sums *s)
     to->unconfirmed_pusd += s->unconfirmed_pusd;
     to->unpriced += s->unpriced;
     to->uncharged += s->uncharged;
+    to->estimated_pusd += s->estimated_pusd;
 }
 
 static void month_add_to_provider(struct fsm *f, const struct month_line *l)
@@ -104,6 +105,9 @@ static bool month_line_of(const struct fsm *f, const struct usage_cell *c,
                                .sums = sums,
                                .note = SLICE(""),
                                .is_rated = s->rated_requests > 0 || s->markup_pusd != 0};
+    if (f->s.level >= LEDGER_LEVEL_DOUBT) {
+        ret->sums.estimated_pusd = sums.unconfirmed_pusd;
+    }
     return !slice_starts(tags, SLICE(USAGE_TAGS_HELD)) &&
            (sums.requests != 0 || sums.input_tokens != 0 || sums.output_tokens != 0 ||
             sums.cost_pusd != 0 || sums.charged_pusd != 0);

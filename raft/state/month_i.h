@@ -37,7 +37,7 @@ const struct table_rec *month_next(const struct fsm *f, const struct month_key *
 const struct table_rec *month_get(const struct fsm *f, const struct month_key *k);
 void month_put(struct fsm *f, const struct month_key *k); /* With the value in f->value. */
 void month_add_signed(struct buf *b, i128 v);
-/* The counts of requests in @s. Without unpriced ones they are one number, as at level 8. */
+/* The counts of requests in @s, and its estimated cost. Usually that is one number. */
 void month_requests_add(struct buf *b, const struct month_sums *s);
 void month_requests_read(struct record_reader *r, struct month_sums *s);
 /* Terms end a command or a record, and take no bytes if there are none. */

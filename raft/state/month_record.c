@@ -2,7 +2,8 @@
 #include "raft/state/month_i.h"
 
 /* No count of requests has this value, so it announces the counts of unpriced ones. */
-#define MONTH_HAS_UNPRICED (-((i128)1 << 96))
+#define MONTH_HAS_UNPRICED  (-((i128)1 << 96))
+#define MONTH_HAS_ESTIMATED (MONTH_HAS_UNPRICED - 1) /* Likewise, the estimated cost. */
 
 static const struct {
     const char *name, *title;
@@ -97,6 +98,10 @@ void month_add_signed(struct buf *b, i128 v)
 
 void month_requests_add(struct buf *b, const struct month_sums *s)
 {
+    if (s->estimated_pusd > 0) {
+        month_add_signed(b, MONTH_HAS_ESTIMATED);
+        month_add_signed(b, s->estimated_pusd);
+    }
     if (s->unpriced > 0) {
         month_add_signed(b, MONTH_HAS_UNPRICED);
         month_add_signed(b, s->unpriced);
@@ -107,8 +112,12 @@ void month_requests_add(struct buf *b, const struct month_sums *s)
 
 void month_requests_read(struct record_reader *r, struct month_sums *s)
 {
-    s->unpriced = s->uncharged = 0;
+    s->unpriced = s->uncharged = s->estimated_pusd = 0;
     s->requests = record_signed(r);
+    if (s->requests == MONTH_HAS_ESTIMATED) {
+        s->estimated_pusd = record_signed(r);
+        s->requests = record_signed(r);
+    }
     if (s->requests == MONTH_HAS_UNPRICED) {
         s->unpriced = record_signed(r);
         s->uncharged = record_signed(r);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/check.h"
+#include "base/rounded.h"
 #include "node/admin/statements/month_json.h"
 #include "node/admin/statements/monthly_subject.h"
 #include "node/admin/statements/monthly_tally.h"
@@ -93,7 +94,7 @@ static struct monthly_line *monthly_add(struct monthly *s, enum monthly_type typ
 static struct slice monthly_describe(const struct monthly *s, const struct monthly_line *line)
 {
     const struct month_line *l = &line->source;
-    char used[MONTH_TEXT_BYTES];
+    char used[MONTH_TEXT_BYTES], usd[AMOUNT_TEXT_BYTES];
     struct slice text;
     struct buf b;
 
@@ -112,9 +113,28 @@ static struct slice monthly_describe(const struct monthly *s, const struct month
     if (monthly_unpriced(s, line) > 0) {
         buf_printf(&b, " (%s)", month_unpriced_text(monthly_unpriced(s, line), s->arena));
     }
+    if (line->unconfirmed_pusd > 0) {
+        buf_printf(&b, " (%s USD of the cost unconfirmed)",
+                   rounded_usd(line->unconfirmed_pusd, usd));
+    } else if (line->is_estimated) {
+        buf_add_str(&b, " (partly unconfirmed)");
+    }
     text = arena_slice(s->arena, buf_slice(&b));
     buf_deinit(&b);
     return text;
+}
+
+/* A final statement from before level 10 keeps its text. */
+static void monthly_mark_estimate(const struct monthly *s, struct monthly_line *l)
+{
+    const struct month_sums *sums = &l->source.sums;
+    const i128 pusd = i128_max(sums->estimated_pusd, sums->unconfirmed_pusd);
+
+    l->is_estimated =
+        sums->estimated_pusd > 0 || (pusd > 0 && !month_close_get(s->fsm, s->month, NULL));
+    if (l->is_estimated && (s->shows_cost || sums->charged_pusd == sums->cost_pusd)) {
+        l->unconfirmed_pusd = i128_min(pusd, sums->cost_pusd);
+    }
 }
 
 static void monthly_add_source(struct monthly *s, const struct month_line *source)
@@ -125,6 +145,7 @@ static void monthly_add_source(struct monthly *s, const struct month_line *sourc
     if (is_use || s->shows_cost || source->sums.charged_pusd != 0) {
         l = monthly_add(s, is_use ? MONTHLY_USE : MONTHLY_CORRECTION, source->sums.charged_pusd);
         l->source = *source;
+        monthly_mark_estimate(s, l);
         l->description = monthly_describe(s, l);
         l->cost.exact = source->sums.cost_pusd;
     }
@@ -174,6 +195,7 @@ static struct monthly_line monthly_sum(const struct monthly *s)
     for (const struct monthly_line *l = s->lines; l < s->lines + s->n_lines; l++) {
         sum.amount.exact += monthly_is_charge(l) ? l->amount.exact : 0;
         sum.cost.exact += l->cost.exact;
+        sum.unconfirmed_pusd += l->unconfirmed_pusd;
         sum.source.sums.unpriced += l->source.sums.unpriced;
         sum.source.sums.uncharged += l->source.sums.uncharged;
     }
@@ -186,6 +208,7 @@ static struct monthly_line *monthly_add_total(struct monthly *s)
     struct monthly_line *total = monthly_add(s, MONTHLY_TOTAL, sum.amount.exact);
 
     total->source.sums = sum.source.sums;
+    total->unconfirmed_pusd = sum.unconfirmed_pusd;
     total->cost = (struct monthly_amount){sum.cost.exact, month_round(sum.cost.exact)};
     monthly_round(s, total, true);
     return total;
@@ -266,7 +289,7 @@ static void monthly_close(struct monthly *s, struct slice account, const struct 
 static void monthly_tally_charge(struct table *t, struct month_line l, int sign)
 {
     l.provider = SLICE("");
-    l.sums.cost_pusd = l.sums.unpriced = l.sums.uncharged = 0;
+    l.sums.cost_pusd = l.sums.unpriced = l.sums.uncharged = l.sums.estimated_pusd = 0;
     l.sums.requests = l.sums.charged_pusd != 0 ? l.sums.requests : 0;
     monthly_tally_add(t, &l, sign);
 }

@@ -36,6 +36,8 @@ struct monthly_line {
     struct slice description;
     struct month_line source; /* Of use and corrections. The total has the unpriced requests. */
     struct monthly_amount amount, cost;
+    bool is_estimated;     /* No provider has reported a part of its cost. */
+    i128 unconfirmed_pusd; /* That part, or 0 if the reader may not see our cost. */
 };
 
 struct monthly_payment { /* A part of the line of credit, or of that of refunds. */

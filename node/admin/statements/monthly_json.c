@@ -1,6 +1,15 @@
 #include "node/admin/statements/month_json.h"
 #include "node/admin/statements/monthly.h"
 
+static void monthly_json_marks(const struct monthly *s, const struct monthly_line *l,
+                               struct jsonw *w)
+{
+    month_json_unpriced(w, monthly_unpriced(s, l));
+    if (l->unconfirmed_pusd > 0) {
+        month_json_usd(w, "unconfirmed_usd", l->unconfirmed_pusd);
+    }
+}
+
 static void monthly_json_line(const struct monthly *s, const struct monthly_line *l,
                               struct jsonw *w)
 {
@@ -12,7 +21,7 @@ static void monthly_json_line(const struct monthly *s, const struct monthly_line
     if (l->type == MONTHLY_USE || l->type == MONTHLY_CORRECTION) {
         month_json_source(&l->source, w);
     }
-    month_json_unpriced(w, monthly_unpriced(s, l));
+    monthly_json_marks(s, l, w);
     month_json_usd(w, "amount_usd", l->amount.exact);
     jsonw_kstr(w, "rounded_usd", monthly_cents(l->amount.rounded, text));
     if (s->shows_cost && (monthly_is_charge(l) || l->type == MONTHLY_TOTAL)) {
@@ -90,7 +99,7 @@ void monthly_json(const struct monthly *s, struct jsonw *w)
             month_json_usd(w, sums[l->type], l->amount.exact);
         }
         if (l->type == MONTHLY_TOTAL) {
-            month_json_unpriced(w, monthly_unpriced(s, l));
+            monthly_json_marks(s, l, w);
         }
         if (l->type == MONTHLY_TOTAL && s->shows_cost) {
             month_json_usd(w, "cost_usd", l->cost.exact);

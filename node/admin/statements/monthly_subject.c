@@ -1,6 +1,7 @@
 /* The lines of a key, a user or a cost centre: its use, and its share of its teams' corrections. */
 #include "node/admin/statements/monthly_subject.h"
 
+#include "base/correction_note.h"
 #include "node/admin/statements/monthly_tally.h"
 #include "raft/state/month_subject.h"
 
@@ -46,15 +47,32 @@ bool monthly_subjects_next(const struct monthly_subjects *s, struct slice *value
 /* The use by which a correction is shared: the first of these of which the team had any. */
 enum subject_basis { BASIS_OF_MODEL, BASIS_OF_PROVIDER, BASIS_OF_TEAM, BASIS_OF_N_ };
 
-static void subject_weigh(const struct month_line *correction, const struct month_line *use,
-                          i128 costs[BASIS_OF_N_])
-{
-    const bool is_provider = slice_eq(use->provider, correction->provider);
-    const i128 cost = use->kind == MONTH_USE ? use->sums.cost_pusd : 0;
+struct subject_weight {
+    i128 cost, unconfirmed, estimated;
+};
 
-    costs[BASIS_OF_MODEL] += is_provider && slice_eq(use->model, correction->model) ? cost : 0;
-    costs[BASIS_OF_PROVIDER] += is_provider ? cost : 0;
-    costs[BASIS_OF_TEAM] += cost;
+static void subject_weigh(const struct month_line *correction, const struct month_line *use,
+                          struct subject_weight weights[BASIS_OF_N_])
+{
+    size_t basis = BASIS_OF_TEAM;
+
+    if (slice_eq(use->provider, correction->provider)) {
+        basis = slice_eq(use->model, correction->model) ? BASIS_OF_MODEL : BASIS_OF_PROVIDER;
+    }
+    for (; basis < BASIS_OF_N_; basis++) {
+        weights[basis].cost += use->sums.cost_pusd;
+        weights[basis].unconfirmed += use->sums.unconfirmed_pusd;
+        weights[basis].estimated += use->sums.estimated_pusd;
+    }
+}
+
+/* A correction of estimates goes to those who had them, if that is known of all of them. */
+static bool subject_shares_by_estimate(const struct month_line *correction,
+                                       const struct subject_weight *team)
+{
+    return correction->kind == MONTH_UNCONFIRMED && team->estimated > 0 &&
+           team->estimated == team->unconfirmed &&
+           !slice_ends(correction->note, SLICE(CORRECTION_NOTE_SHARED));
 }
 
 /* Returns @amount * @part / @whole, towards zero. Huge sums lose their last bits first. */
@@ -72,11 +90,12 @@ static void subject_share(const struct fsm *f, const struct month_subject *subje
                           struct month_line *correction)
 {
     struct month_subject_lines own = month_subject_lines(f, correction->used_in, subject);
-    i128 parts[BASIS_OF_N_] = {0}, wholes[BASIS_OF_N_] = {0};
+    struct subject_weight parts[BASIS_OF_N_] = {{0}}, wholes[BASIS_OF_N_] = {{0}};
     struct month_sums *sums = &correction->sums;
     struct slice at = SLICE("");
     struct month_line use;
     size_t basis = 0;
+    i128 part, whole;
 
     while (month_subject_line_next(&own, &use)) {
         subject_weigh(correction, &use, parts);
@@ -85,11 +104,17 @@ static void subject_share(const struct fsm *f, const struct month_subject *subje
            use.kind == MONTH_USE) {
         subject_weigh(correction, &use, wholes);
     }
-    while (basis < BASIS_OF_TEAM && wholes[basis] <= 0) {
+    while (basis < BASIS_OF_TEAM && wholes[basis].cost <= 0) {
         basis++;
     }
-    sums->cost_pusd = subject_part(sums->cost_pusd, parts[basis], i128_max(1, wholes[basis]));
-    sums->charged_pusd = subject_part(sums->charged_pusd, parts[basis], i128_max(1, wholes[basis]));
+    part = parts[basis].cost;
+    whole = i128_max(1, wholes[basis].cost);
+    if (subject_shares_by_estimate(correction, &wholes[basis])) {
+        part = parts[basis].estimated;
+        whole = wholes[basis].estimated;
+    }
+    sums->cost_pusd = subject_part(sums->cost_pusd, part, whole);
+    sums->charged_pusd = subject_part(sums->charged_pusd, part, whole);
 }
 
 /* --- lines --- */

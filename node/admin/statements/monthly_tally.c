@@ -43,6 +43,7 @@ void monthly_tally_add(struct table *t, const struct month_line *l, int sign)
     s->charged_pusd += sign * l->sums.charged_pusd;
     s->unpriced += sign * l->sums.unpriced;
     s->uncharged += sign * l->sums.uncharged;
+    s->estimated_pusd += sign * l->sums.estimated_pusd;
     if (s->requests != 0 || s->unpriced != 0 || s->cost_pusd != 0 || s->charged_pusd != 0) {
         table_put(t, buf_slice(&k), slice_of((const char *)&sum, sizeof sum));
     } else {

@@ -54,7 +54,13 @@ static void bills(const char *model, const char *key, unsigned day, int input, i
 
 static struct recorded_row *add_row(struct recorded_row row)
 {
-    const struct recorded_use use = {ledger.uses, row.team, SLICE("p"), row.model, false, row.pusd};
+    const struct recorded_use use = {ledger.uses,
+                                     row.team,
+                                     SLICE("p"),
+                                     row.model,
+                                     false,
+                                     row.pusd,
+                                     row.basis == RECORDED_UNCONFIRMED ? row.pusd : 0};
 
     row.next = ledger.rows;
     row.provider = use.provider;
@@ -329,6 +335,60 @@ static void test_priority_tier_tax_and_tool_fees(void **state)
     expect_corrected("", "a", 3 + 2);
 }
 
+/* Team a has reported 20 USD. Team b has an estimate of 4, which may have been 10. */
+static void records_an_estimate(void)
+{
+    records("a", "m", 3, 10, 0, 10);
+    add_row((struct recorded_row){.team = SLICE("b"),
+                                  .model = SLICE("m"),
+                                  .day = 3,
+                                  .basis = RECORDED_UNCONFIRMED,
+                                  .pusd = USD(4),
+                                  .room_pusd = USD(6)});
+}
+
+static void test_the_difference_to_a_total_goes_to_estimates_first(void **state)
+{
+    static const struct {
+        int total, a, b;
+    } cases[] = {{20, 0, -4}, {23, 0, -1}, {29, 0, 5}, {36, 5, 7}, {14, -6, -4}};
+
+    for (size_t i = 0; i < 2 * ARRAY_LEN(cases); i++) {
+        records_an_estimate();
+        bill.is_total_only = i % 2 == 0;
+        if (!bill.is_total_only) {
+            bills("m", "ours", 3, 11, 0);
+        }
+        options.has_total = true;
+        options.total_pusd = USD(cases[i / 2].total);
+        variance_explain(&bill, &ledger, &options, &variance);
+        expect_corrected("", "a", cases[i / 2].a);
+        expect_corrected("", "b", cases[i / 2].b);
+        (void)end(state);
+        (void)begin(state);
+    }
+}
+
+static void test_a_total_that_equals_the_ledger_leaves_estimates_alone(void **state)
+{
+    (void)state;
+    records_an_estimate();
+    ledger.presumed_pusd = USD(6);
+    ledger.pusd += USD(6);
+    bill.is_total_only = options.has_total = true;
+    options.total_pusd = ledger.pusd;
+    expect_lines("-6 presumed [] \n6 presumed [] \n");
+}
+
+static void test_an_estimate_that_was_too_low_is_no_outside_traffic(void **state)
+{
+    (void)state;
+    records_an_estimate();
+    bills("m", "ours", 3, 16, 0);
+    expect_lines("2 outside [m] \n6 unconfirmed [m] \n");
+    expect_corrected("c", "b", 6);
+}
+
 static void test_scaling_is_exact(void **state)
 {
     struct rng rng;
@@ -362,6 +422,7 @@ static void test_everything_adds_up(void **state)
                         (int)(r >> 14 & 3), (int)(r >> 16 & 15));
 
             row->basis = (enum recorded_basis)rng_below(&rng, 3);
+            row->room_pusd = USD(row->basis == RECORDED_UNCONFIRMED);
             row->tier = (enum sku_tier)rng_below(&rng, SKU_TIERS);
             row->fee_pusd = row->pusd / 7 * (i128)rng_below(&rng, 2);
             ledger.uses->is_late = rng_below(&rng, 9) == 0;
@@ -501,29 +562,33 @@ static void test_unusable_pages_are_refused(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {TEST(test_three_causes_on_one_model_and_day),
-                                       TEST(test_outside_traffic_on_the_gateways_own_key),
-                                       TEST(test_a_second_key_of_the_gateway_is_not_blamed),
-                                       TEST(test_keys_that_look_alike_are_not_named),
-                                       TEST(test_days_tell_keys_apart),
-                                       TEST(test_a_key_whose_only_request_was_interrupted),
-                                       TEST(test_a_price_that_has_changed_since_names_no_kind),
-                                       TEST(test_a_wrong_price_goes_to_those_who_got_it),
-                                       TEST(test_rounding_a_line_does_not_scale_its_opposite_parts),
-                                       TEST(test_a_wrong_hourly_cost_is_a_price),
-                                       TEST(test_fractions_of_cents_go_to_one_team),
-                                       TEST(test_midnight_is_no_difference),
-                                       TEST(test_presumed_charges),
-                                       TEST(test_fewer_tokens_are_pending_only_while_figures_lag),
-                                       TEST(test_an_edge_explains_at_most_its_day),
-                                       TEST(test_unmatched_names_are_not_called_outside_traffic),
-                                       TEST(test_counts_in_another_unit_are_not_trusted),
-                                       TEST(test_priority_tier_tax_and_tool_fees),
-                                       TEST(test_scaling_is_exact),
-                                       TEST(test_everything_adds_up),
-                                       TEST(test_many_teams_fit_one_invoice),
-                                       TEST(test_line_items_of_openai),
-                                       TEST(test_unusable_pages_are_refused)};
+    const struct CMUnitTest tests[] = {
+        TEST(test_three_causes_on_one_model_and_day),
+        TEST(test_outside_traffic_on_the_gateways_own_key),
+        TEST(test_a_second_key_of_the_gateway_is_not_blamed),
+        TEST(test_keys_that_look_alike_are_not_named),
+        TEST(test_days_tell_keys_apart),
+        TEST(test_a_key_whose_only_request_was_interrupted),
+        TEST(test_a_price_that_has_changed_since_names_no_kind),
+        TEST(test_a_wrong_price_goes_to_those_who_got_it),
+        TEST(test_rounding_a_line_does_not_scale_its_opposite_parts),
+        TEST(test_a_wrong_hourly_cost_is_a_price),
+        TEST(test_fractions_of_cents_go_to_one_team),
+        TEST(test_midnight_is_no_difference),
+        TEST(test_presumed_charges),
+        TEST(test_fewer_tokens_are_pending_only_while_figures_lag),
+        TEST(test_an_edge_explains_at_most_its_day),
+        TEST(test_unmatched_names_are_not_called_outside_traffic),
+        TEST(test_counts_in_another_unit_are_not_trusted),
+        TEST(test_priority_tier_tax_and_tool_fees),
+        TEST(test_the_difference_to_a_total_goes_to_estimates_first),
+        TEST(test_a_total_that_equals_the_ledger_leaves_estimates_alone),
+        TEST(test_an_estimate_that_was_too_low_is_no_outside_traffic),
+        TEST(test_scaling_is_exact),
+        TEST(test_everything_adds_up),
+        TEST(test_many_teams_fit_one_invoice),
+        TEST(test_line_items_of_openai),
+        TEST(test_unusable_pages_are_refused)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -62,11 +62,11 @@ function Terms({ budget, spec }: { budget: BudgetStatus; spec: BudgetSpec }): JS
 
 // The ledger's internals. They are open while one of them needs an operator's attention.
 function Details({ budget }: { budget: BudgetStatus }): JSX.Element {
-  const { unit, unconfirmed, presumed, overrun } = budget;
+  const { unit, unconfirmed, doubt = '0', presumed, overrun } = budget;
   const ifAny = (value: string): ReactNode => Number(value) > 0 && amount(value, unit);
   const resolveButton = mayOperate() && <Button small onClick={() => resolve(budget)}>Resolve</Button>;
   return (
-    <details className="budget-details" open={[unconfirmed, presumed, overrun].some(ifAny)}>
+    <details className="budget-details" open={[unconfirmed, doubt, presumed, overrun].some(ifAny)}>
       <summary>Details</summary>
       <div className="main-and-aside">
         <NodeCredits budget={budget} />
@@ -80,7 +80,8 @@ function Details({ budget }: { budget: BudgetStatus }): JSX.Element {
               ['Held by nodes', amount(budget.held, unit)],
               ['Presumed', ifAny(presumed)],
               ['Overrun', ifAny(overrun)],
-              ['Unconfirmed', ifAny(unconfirmed) && <span className="row">{ifAny(unconfirmed)}{resolveButton}</span>],
+              ['Unconfirmed', ifAny(unconfirmed) && <span className="row">{ifAny(unconfirmed)}{!ifAny(doubt) && resolveButton}</span>],
+              ['Doubt', ifAny(doubt) && <span className="row">{ifAny(doubt)}{resolveButton}</span>],
             ]}
           />
         </Card>

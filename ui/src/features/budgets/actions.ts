@@ -65,10 +65,11 @@ export function clearOverride(budget: BudgetStatus): void {
 
 // Without a node, it settles the spending that no provider has confirmed.
 export function resolve(budget: BudgetStatus, credit?: NodeCredit): void {
+  const doubt = Number(budget.doubt) > 0 ? ` and ${amount(budget.doubt ?? '0', budget.unit)} of doubt` : '';
   const cause = credit
     ? `${amount(credit.presumed, budget.unit)} count as spent, because ${credit.node} was lost with its journal. ` +
       'Make sure that the node is permanently stopped.'
-    : `${amount(budget.unconfirmed, budget.unit)} were charged at an upper bound, because providers reported no usage.`;
+    : `${amount(budget.unconfirmed, budget.unit)} of estimated cost${doubt} count as spent, because providers reported no usage.`;
   openDialog({
     title: credit ? `Resolve presumed spending of ${credit.node}` : 'Resolve unconfirmed spending',
     button: 'Resolve',

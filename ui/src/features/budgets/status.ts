@@ -31,6 +31,7 @@ export interface BudgetStatus extends Terms {
   stated_limit?: string;
   override_until?: string;
   unconfirmed: string;
+  doubt?: string; // Nodes of earlier versions lack it.
   used_percent: number;
   held: string;
   presumed: string;
