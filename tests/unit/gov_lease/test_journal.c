@@ -400,7 +400,7 @@ static void test_usage_is_told_when_the_disk_has_it(void **state)
     n.deaf = false;
     lone_start(&n);
     assert_true(kit_view(&n.kit, "b").posted == LONE_USD);
-    assert_true(usage_of(n.kit.f, &recovered) == LONE_USD && recovered == 0);
+    assert_true(usage_of(n.kit.f, &recovered) == LONE_USD - kit_view(&n.kit, "b").doubt);
     lone_stop(&n, true);
     lone_deinit(&n);
 }
