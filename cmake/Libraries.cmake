@@ -2,9 +2,26 @@
 # script/setup installs them. Their headers are system headers: our warnings are not for them.
 find_package(PkgConfig QUIET)
 find_package(Threads REQUIRED)
-set(Q_HOW_TO_INSTALL "on Debian run script/setup, elsewhere see docs/guides/installing.md")
+
+# Stops with all that Q_MISSING lists, so that one installation is enough.
+function(q_report_missing)
+    if(NOT Q_MISSING)
+        return()
+    endif()
+    list(JOIN Q_MISSING "\n  " lines)
+    set(setup "script/setup")
+    if(BUILD_TESTING)
+        set(setup "script/setup test")
+    endif()
+    message(FATAL_ERROR "The build needs these, which are missing:\n  ${lines}\n"
+                        "On Debian 12 or 13, `${setup}` installs them. Elsewhere, install them with their headers, "
+                        "or build in a container with `script/server` or `docker compose up`.")
+endfunction()
+
+set(Q_MISSING "")
 if(NOT PKG_CONFIG_FOUND)
-    message(FATAL_ERROR "pkg-config is missing; ${Q_HOW_TO_INSTALL}")
+    list(APPEND Q_MISSING "pkg-config, which finds the libraries")
+    q_report_missing()
 endif()
 
 # q_third_party(NAME MODULE [STATIC archive]): takes the first pkg-config module that is there of
@@ -18,7 +35,9 @@ function(q_third_party name modules)
         endif()
     endforeach()
     if(NOT Q_${name}_FOUND)
-        message(FATAL_ERROR "library ${modules}${arg_AT_LEAST} is missing; ${Q_HOW_TO_INSTALL}")
+        list(JOIN modules " or " names)
+        set(Q_MISSING ${Q_MISSING} "library ${names}${arg_AT_LEAST}" PARENT_SCOPE)
+        return()
     endif()
     # Debian 13's msgpack-c.pc names a relative directory, which CMake refuses.
     list(FILTER Q_${name}_INCLUDE_DIRS INCLUDE REGEX "^/")
@@ -51,6 +70,7 @@ q_third_party(yaml yaml-0.1)
 q_third_party(curl libcurl)
 q_third_party(zlib zlib)
 if(Q_CLIENT_ONLY)
+    q_report_missing()
     return()
 endif()
 
@@ -60,7 +80,10 @@ q_third_party(nghttp2 libnghttp2)
 if(Q_PORTABLE)
     set(Q_WSLAY wslay)
 endif()
-find_library(Q_WSLAY NAMES wslay REQUIRED) # It has no pkg-config file.
+find_library(Q_WSLAY NAMES wslay) # It has no pkg-config file.
+if(NOT Q_WSLAY)
+    list(APPEND Q_MISSING "library wslay")
+endif()
 add_library(q_wslay INTERFACE)
 add_library(q::wslay ALIAS q_wslay)
 target_link_libraries(q_wslay INTERFACE ${Q_WSLAY})
@@ -72,3 +95,12 @@ q_third_party(pcre2 libpcre2-8)
 if(BUILD_TESTING)
     q_third_party(cmocka cmocka)
 endif()
+
+find_package(Python3 QUIET COMPONENTS Interpreter)
+if(NOT Python3_FOUND)
+    list(APPEND Q_MISSING python3)
+endif()
+execute_process(COMMAND ${PROJECT_SOURCE_DIR}/ui/bundle --missing OUTPUT_VARIABLE Q_UI_MISSING COMMAND_ERROR_IS_FATAL ANY)
+string(REPLACE "\n" ", for the dashboard;" Q_UI_MISSING "${Q_UI_MISSING}")
+list(APPEND Q_MISSING ${Q_UI_MISSING})
+q_report_missing()

@@ -8,9 +8,7 @@
 #   # node/daemon/CMakeLists.txt
 #   q_executable(quorated SOURCES main.c config.c LINKS node_request node_admin)
 #
-# A library's LINKS are what the layer table (tests/tidy/layers.txt) allows. Modules land one by one:
-# what links to a library that is not there yet is left out with a notice, unless Q_STRICT is on,
-# as it is in script/test, where it is an error.
+# A library's LINKS are what the layer table (tests/tidy/layers.txt) allows.
 
 # Warnings, sanitizers and hardening for our own code, by Q_MODE.
 add_library(q_options INTERFACE)
@@ -88,9 +86,11 @@ endif()
 if(NOT Q_MODE STREQUAL "release")
     list(APPEND Q_FLAGS -fno-omit-frame-pointer)
 endif()
-# A newer or different compiler may know more warnings: only the usual one makes them errors.
+# A newer or different compiler may know more warnings, which must not stop somebody who only wants the programs.
+string(COMPARE NOTEQUAL ${Q_MODE} release Q_FOR_TESTS)
+option(Q_WERROR "make GCC's warnings errors, as the presets do" ${Q_FOR_TESTS})
 if(CMAKE_C_COMPILER_ID STREQUAL "GNU")
-    if(NOT Q_CLIENT_ONLY)
+    if(Q_WERROR)
         list(APPEND Q_FLAGS -Werror)
     endif()
     if(NOT Q_MODE STREQUAL "release" OR Q_OPTIMIZE STREQUAL "-O0")
@@ -105,21 +105,6 @@ endif()
 target_compile_options(q_options INTERFACE ${Q_FLAGS})
 target_link_options(q_options INTERFACE ${Q_LINK_FLAGS})
 
-# Sets @ret_ok to whether every target among the remaining arguments exists.
-function(q_links_exist name ret_ok)
-    foreach(link IN LISTS ARGN)
-        if(NOT TARGET ${link} AND NOT link MATCHES "^-")
-            if(Q_STRICT)
-                message(FATAL_ERROR "${name} links to '${link}', which does not exist")
-            endif()
-            message(NOTICE "-- left out: ${name}, which links to '${link}'; that does not exist yet")
-            set(${ret_ok} FALSE PARENT_SCOPE)
-            return()
-        endif()
-    endforeach()
-    set(${ret_ok} TRUE PARENT_SCOPE)
-endfunction()
-
 # q_library(NAME SOURCES file... [LINKS target...])
 function(q_library name)
     cmake_parse_arguments(PARSE_ARGV 1 arg "" "" "SOURCES;LINKS")
@@ -128,14 +113,10 @@ function(q_library name)
     q_unity(${name})
 endfunction()
 
-# q_executable(NAME SOURCES file... [LINKS target...]): build/<preset>/bin/NAME, and for the release
-# a link to it in build/bin/.
+# q_executable(NAME SOURCES file... [LINKS target...]): build/<preset>/bin/NAME, and for the preset
+# `release` a link to it in build/bin/.
 function(q_executable name)
     cmake_parse_arguments(PARSE_ARGV 1 arg "" "" "SOURCES;LINKS")
-    q_links_exist(${name} ok ${arg_LINKS})
-    if(NOT ok)
-        return()
-    endif()
     add_executable(${name} ${arg_SOURCES})
     target_link_libraries(${name} PRIVATE q_options ${arg_LINKS})
     q_unity(${name})
@@ -143,7 +124,7 @@ function(q_executable name)
     if(Q_PORTABLE)
         q_make_portable(${name})
     endif()
-    if(Q_MODE STREQUAL "release" AND NOT CMAKE_CROSSCOMPILING AND NOT Q_CLIENT_ONLY)
+    if(PROJECT_BINARY_DIR STREQUAL "${PROJECT_SOURCE_DIR}/build/release")
         set(bin ${PROJECT_SOURCE_DIR}/build/bin)
         file(MAKE_DIRECTORY ${bin})
         file(RELATIVE_PATH target ${bin} ${PROJECT_BINARY_DIR}/bin/${name})

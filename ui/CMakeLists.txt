@@ -1,6 +1,4 @@
 # Builds the dashboard served at /ui/. Its files are bundled, compressed and compiled in.
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
-
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/src/*)
 set(out ${CMAKE_CURRENT_BINARY_DIR})
 add_custom_command(

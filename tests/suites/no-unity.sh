@@ -4,6 +4,6 @@
 set -euo pipefail
 cd "${QUORATE_ROOT:-$(dirname "$0")/../..}"
 
-cmake --preset dev -B build/no-unity -DQ_UNITY=OFF -DQ_STRICT=ON -DQ_OPTIMIZE=-O2 -DQ_DEBUG_INFO=-g0
+cmake --preset dev -B build/no-unity -DQ_UNITY=OFF -DQ_OPTIMIZE=-O2 -DQ_DEBUG_INFO=-g0
 cmake --build build/no-unity -j"$(nproc)" -- -k 0
 cc -O2 -Wall -Werror -shared -fPIC -o build/no-unity/stall_probe.so tests/bench/stall_probe.c
