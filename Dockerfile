@@ -1,0 +1,56 @@
+# Builds Quorate from source.
+#
+#   dev   The compiler and the tools of the tests, for a mounted checkout: script/container and the dev container.
+#   run   The default: one node that creates its own certificates and keys. compose.yaml starts it.
+ARG BASE=debian:13
+
+FROM ${BASE} AS tools
+ENV LANG=C.UTF-8
+COPY script/setup /usr/local/lib/quorate/setup
+RUN /usr/local/lib/quorate/setup build && apt-get clean
+
+FROM tools AS dev
+ARG PACKAGES=test
+RUN /usr/local/lib/quorate/setup ${PACKAGES} && apt-get update && \
+    apt-get install -qy --no-install-recommends socat sudo && apt-get clean
+# With the user ID of the checkout's owner, what the build writes there belongs to that owner.
+ARG USER_ID=1000
+RUN useradd --non-unique --uid ${USER_ID} --no-log-init --create-home --shell /bin/bash developer && \
+    echo 'developer ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/developer && \
+    git config --system safe.directory '*'
+CMD ["bash"]
+
+FROM tools AS build
+WORKDIR /src
+COPY CMakeLists.txt ./
+COPY cmake cmake
+COPY packaging/man packaging/man
+COPY base base
+COPY storage storage
+COPY raft raft
+COPY node node
+COPY client client
+COPY ui ui
+RUN cmake -S . -B build -DQ_WHOLE=OFF && cmake --build build -j "$(nproc)"
+# These come later, so that a change of the manual compiles nothing.
+COPY README.md CHANGELOG.md LICENSE NOTICE ./
+COPY docs docs
+COPY packaging packaging
+RUN cmake --install build --prefix /opt/quorate && \
+    ldd /opt/quorate/bin/* | awk '$2 == "=>" && $3 !~ "^/opt/" { print "*" $3 }' | \
+    xargs dpkg-query --search | cut -d: -f1 | sort -u >/packages
+
+FROM ${BASE} AS run
+COPY --from=build /packages /opt/quorate/packages
+RUN apt-get update && DEBIAN_FRONTEND=noninteractive xargs -a /opt/quorate/packages \
+    apt-get install -qy --no-install-recommends ca-certificates tzdata curl socat && \
+    apt-get clean && rm -rf /var/lib/apt/lists/* && \
+    useradd --uid 65532 --key UID_MAX=65532 --no-log-init --create-home --home-dir /var/lib/quorate quorate
+COPY --from=build /opt/quorate /opt/quorate
+COPY packaging/container/ /usr/local/bin/
+RUN chmod 755 /usr/local/bin/* && ln -s /opt/quorate/bin/quorated /usr/local/bin/
+USER 65532
+WORKDIR /var/lib/quorate
+VOLUME /var/lib/quorate
+EXPOSE 8080 8081
+CMD ["forward-ports", "8080 8081", "quorated", "--dev", "--dir", "/var/lib/quorate"]

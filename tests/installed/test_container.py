@@ -1,0 +1,114 @@
+"""Tests the Dockerfile, compose.yaml, and the README's commands outside Debian. tests/suites/podman.sh runs it in a clone."""
+import json
+import os
+import re
+import signal
+import subprocess
+import tempfile
+import unittest
+import urllib.error
+import urllib.request
+from pathlib import Path
+
+KEY = re.compile(r"^key +(qk-\S+)", re.M)
+
+
+def run(*command, code=0, **options):
+    done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False, **options)
+    assert done.returncode == code, f"{command} exited with {done.returncode}:\n{done.stdout[-4000:]}"
+    return done.stdout
+
+
+def fetch(port, path, key="", body=None):
+    data = body and json.dumps(body).encode()
+    headers = {"Authorization": f"Bearer {key}", "Content-Type": "application/json"}
+    request = urllib.request.Request(f"http://127.0.0.1:{port}{path}", data, headers)
+    try:
+        with urllib.request.urlopen(request, timeout=60) as response:
+            return response.status, response.read().decode()
+    except urllib.error.HTTPError as error:
+        return error.code, error.read().decode()
+
+
+def chat(port, key):
+    return fetch(port, "/v1/chat/completions", key, {"model": "sim/echo", "messages": [{"role": "user", "content": "Hello"}]})
+
+
+def containers():
+    return run("podman", "ps", "--all", "--quiet").split()
+
+
+class ContainerTest(unittest.TestCase):
+    def setUp(self):
+        self.scratch = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.addCleanup(run, "podman", "rm", "--all", "--force", "--volumes")
+        (self.scratch / "os-release").write_text('PRETTY_NAME="Fedora 42"\nID=fedora\n')
+        run("mount", "--bind", self.scratch / "os-release", "/etc/os-release")
+        self.addCleanup(run, "umount", "/etc/os-release")
+
+    def start(self, *command):
+        """Returns the process, and the key that it has printed when it is ready."""
+        process = self.enterContext(subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True))
+        self.addCleanup(process.terminate)
+        output = ""
+        for line in process.stdout:
+            output += line
+            if "Press Ctrl-C" in line:
+                return process, KEY.search(output)[1]
+        raise AssertionError(output[-4000:])
+
+    def assert_published(self, *ports):
+        self.assertEqual(sorted(re.findall(r"-> (\S+)", run("podman", "port", *containers()))), [f"127.0.0.1:{p}" for p in ports])
+
+    def test_compose_serves_under_a_budget_and_keeps_its_state(self):
+        self.addCleanup(run, "podman-compose", "down", "--volumes")
+        run("podman-compose", "up", "--build", "--detach")
+        _, key = self.start("podman", "logs", "--follow", *containers())
+        self.assert_published(8080, 8081)
+        self.assertEqual(chat(8080, key)[0], 200)
+        self.assertIn("<title>", fetch(8081, "/ui/")[1])
+        self.assertEqual(fetch(8081, "/admin/v1/teams")[0], 401)
+
+        shell = ("podman", "exec", *containers(), "bash", "-ec")
+        example = re.search(r"```sh\n(quoratectl run .*?)```", Path("README.md").read_text(), re.S)[1]
+        self.assertRegex(run(*shell, example), r"(?s)Hello.*spent 0\.0*[1-9]\d* of 2 USD")
+        created = run(*shell, "quoratectl team create small --budget 2requests/year; quoratectl key create --team small")
+        capped = re.search(r"qk-[\w-]+", created)[0]
+        self.assertEqual([chat(8080, capped)[0] for _ in range(3)], [200, 200, 429])
+
+        run("podman-compose", "down")
+        run("podman-compose", "up", "--detach")
+        self.assertEqual(self.start("podman", "logs", "--follow", *containers())[1], key)
+        self.assertIn("budget_exceeded", chat(8080, capped)[1])
+
+    def test_server_detaches_stops_and_starts_again(self):
+        state = self.scratch / "a state"
+        server = ("script/server", "--dir", state)
+        output = run(*server, "--base-port", "9000", "--detach", env=os.environ | {"GROQ_API_KEY": "gsk_4f9d27c1b8e35a60d2c7"})
+        key = KEY.search(output)[1]
+        self.assert_published(9000, 9001, 9010, 9011, 9020, 9021)
+        self.assertEqual([chat(port, key)[0] for port in (9000, 9010, 9020)], [200] * 3)
+        self.assertEqual(fetch(9001, "/admin/v1/providers/groq", (state / "admin.token").read_text().strip())[0], 200)
+        shell = re.search(r"^podman exec .*", output, re.M)[0].replace(" -it ", " ")
+        self.assertIn("default", run("bash", "-c", f"{shell} -ic 'quoratectl get teams'"))
+        self.assertIn(key, run(*server, "--detach"))
+        self.assertIn("--stop", run(*server, "--nodes", "5", code=1))
+        for _ in range(2):
+            run(*server, "--stop")
+            self.assertEqual(containers(), [])
+
+        process, again = self.start(*server)
+        self.assertEqual((again, chat(9010, key)[0]), (key, 200))
+        process.send_signal(signal.SIGTERM)
+        self.assertEqual((process.wait(), containers()), (0, []))
+
+    def test_steps_run_and_their_exit_code_comes_back(self):
+        output = run("script/test", "--only", "interface", "--only", "fuzz-table", "--only", "chaos-self")
+        self.assertRegex(output, r"(?s)Preparing a container.* passed, 0 failed\n$")
+        self.assertIn("no step named", run("script/test", "--only", "absent", code=2))
+
+
+if __name__ == "__main__":
+    if "QUORATE_TEST_RUN" not in os.environ:
+        raise SystemExit("It mounts over /etc/os-release, so it needs namespaces of its own: script/test --only container")
+    unittest.main()
