@@ -10,14 +10,11 @@ permissions:
 
 jobs:
   long:
-    name: ${{ matrix.name }}
     runs-on: ubuntu-24.04
     strategy:
       fail-fast: false
       matrix:
-        include:
-          - {name: slow-suites, run: script/test --all}
-          - {name: fuzzers, run: script/setup fuzz && script/fuzz --minutes 3}
+        part: ["1", "2", "3", "4", "5", "6", "7", "8", fuzzers]
     container:
       image: debian:12
       options: --privileged --init # The tests create network and mount namespaces.
@@ -33,11 +30,14 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2 # Vault, SeaweedFS and llama.cpp come from conda-forge.
         with:
           init-shell: none
-      - run: ${{ matrix.run }}
+      - if: matrix.part != 'fuzzers'
+        run: script/test --all --shard ${{ matrix.part }}/8
+      - if: matrix.part == 'fuzzers'
+        run: script/setup fuzz && script/fuzz --minutes 3
       - if: failure()
         uses: actions/upload-artifact@v4
         with:
-          name: logs-${{ matrix.name }}
+          name: logs-${{ matrix.part }}
           path: |
             build/test/*.log
             build/fuzz/**/crash-*

@@ -20,18 +20,23 @@ jobs:
     container:
       image: debian:12
       options: --privileged --init # The tests create network and mount namespaces.
-    timeout-minutes: 240
+    timeout-minutes: 360
     steps:
-      - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git
+      - run: apt-get update && apt-get install -y --no-install-recommends bzip2 ca-certificates git
       - uses: actions/checkout@v4
         with:
+          fetch-depth: 0 # The upgrade tests build the previous release.
           persist-credentials: false
       - run: git config --global --add safe.directory "$PWD"
+      - uses: mamba-org/setup-micromamba@v2 # The tools that test the chart come from conda-forge.
+        with:
+          init-shell: none
       - name: Check that the tag is the version
         run: grep -Fx "#define QUORATE_VERSION \"${GITHUB_REF_NAME#v}\"" base/version/version.h
       # A skipped step would count as a success, so what the steps need is fetched here, where it must succeed.
       - run: script/setup release && tests/suites/release.sh tools && script/sysroot amd64 && script/sysroot arm64
-      - run: script/test --only release --only release-twice --only release-instructions
+      - run: script/test --release
+      - run: script/test --only release-twice --only release-instructions
       - name: Sign
         env:
           KEY: ${{ secrets.RELEASE_SIGNING_KEY }}

@@ -17,7 +17,7 @@ const cost = (list) => 0.8 * list, retail = (list) => 2 * list;
 
 // The team `a` pays our cost, and the team `shop` sells credit. Ann has some, and Bob has none left.
 async function setUp(t, c, simulator) {
-  const own = await teamKey(c), zone = new Date().getUTCHours() === 23 ? 'Asia/Tokyo' : 'UTC'; // No month ends there soon.
+  const own = await teamKey(c), zone = 'UTC';
   await c.apply({ kind: 'team', name: 'shop', spec: {} }, { kind: 'user', name: 'ann', spec: { team: 'shop' } },
     { kind: 'setting', name: 'self_service', spec: { enabled: true } },
     { kind: 'setting', name: 'reporting', spec: { time_zone: zone, issuer: 'Acme Ltd\n1 High Street, London\nVAT GB 123 4567 89' } },

@@ -1,24 +1,16 @@
-"""Keeps tests/passed.tsv, the last pass of each step, and chooses the slow steps that are due."""
+"""Remembers the commit on which each slow step last passed in this checkout, and chooses the steps that are due."""
 import functools
+import math
 import subprocess
 import time
 from dataclasses import dataclass
 from pathlib import Path
 
-from plan import PlanError, Step, with_prerequisites
+from plan import Step, duration, with_prerequisites
 
-TABLE = "tests/passed.tsv"
-HEADER = "step\tcommit\tseconds\n"
+PASSES = "build/passed"  # It has a file for each step, so runs at the same time lose nothing.
 OVERDUE_DAYS = 30
 DAY_SECONDS = 86400
-TIMEOUT_MARGIN = 4  # A timeout allows for a machine four times slower.
-SIDE_BY_SIDE = 2  # Steps that wait for servers overlap at least this well.
-
-
-@dataclass
-class Pass:
-    commit: str
-    seconds: int
 
 
 @dataclass
@@ -48,66 +40,63 @@ def git(root: Path, *arguments: str) -> str | None:
         return None
 
 
-def load(root: Path) -> dict[str, Pass]:
-    lines = (root / TABLE).read_text().splitlines()[1:] if (root / TABLE).exists() else []
-    try:
-        return {name: Pass(commit, int(seconds)) for name, commit, seconds in (line.split() for line in lines if line.strip())}
-    except ValueError as e:
-        raise PlanError(f"{TABLE}: each line needs a step, a commit and whole seconds ({e})") from e
+def last_pass(root: Path, step: Step) -> str:
+    """Returns the commit, or nothing."""
+    file = root / PASSES / step.name
+    return file.read_text().strip() if file.exists() else ""
 
 
-def save(root: Path, passes: dict[str, Pass], steps: list[Step]) -> None:
-    names = sorted(step.name for step in steps if step.name in passes)
-    (root / TABLE).write_text(HEADER + "".join(f"{name}\t{passes[name].commit}\t{passes[name].seconds}\n" for name in names))
+def record(root: Path, step: Step, commit: str) -> None:
+    (root / PASSES).mkdir(parents=True, exist_ok=True)
+    (root / PASSES / step.name).write_text(commit + "\n")
 
 
-def record(root: Path, steps: list[Step], step: Step, commit: str, seconds: float) -> None:
-    passes = load(root)
-    # A prerequisite that finds its work done says nothing about the time that it can take.
-    least = passes[step.name].seconds if step.name in passes and not step.is_test else 0
-    passes[step.name] = Pass(commit, max(least, round(seconds)))
-    save(root, passes, steps)
+def forget(root: Path, step: Step) -> None:
+    (root / PASSES / step.name).unlink(missing_ok=True)
 
 
 def clean_commit(root: Path) -> str | None:
     """Returns the commit that is checked out, unless the files differ from it."""
     git.cache_clear()
-    if git(root, "status", "--porcelain", "--", ".", f":!{TABLE}") != "":
+    if git(root, "status", "--porcelain") != "":
         return None
     return (git(root, "rev-parse", "HEAD") or "")[:12] or None
 
 
-def standing(root: Path, step: Step, last: Pass | None) -> Standing:
-    if not last or not (date := git(root, "log", "-1", "--format=%ct", last.commit, "--")):
+def changed_since(root: Path, commit: str) -> list[str]:
+    return (git(root, "diff", "--name-only", "--no-renames", commit, "--") or "").splitlines()
+
+
+def standing(root: Path, step: Step) -> Standing:
+    commit = last_pass(root, step)
+    if not commit or not (date := git(root, "log", "-1", "--format=%ct", commit, "--")):
         return Standing(step, [], None)
-    files = (git(root, "diff", "--name-only", "--no-renames", last.commit, "--", ".", f":!{TABLE}") or "").splitlines()
-    changed = [path for path in step.covers if any(Path(file).is_relative_to(path) for file in files)]
-    return Standing(step, changed, (time.time() - int(date)) / DAY_SECONDS)
+    return Standing(step, covered(step, changed_since(root, commit)), (time.time() - int(date)) / DAY_SECONDS)
 
 
-def by_urgency(root: Path, steps: list[Step], passes: dict[str, Pass]) -> list[Standing]:
-    """Returns the slow tests: those whose folders changed or that never passed, then the others. The oldest come first."""
-    slow = [standing(root, step, passes.get(step.name)) for step in steps if step.is_test and step.tier == "slow"]
-    return sorted(slow, key=lambda s: (False, -float("inf")) if s.days is None else (not s.changed, -s.days))
+def covered(step: Step, files: list[str]) -> list[str]:
+    return [path for path in step.covers if any(f"{file}/".startswith(f"{path}/") for file in files)]
 
 
-def expected_seconds(step: Step, passes: dict[str, Pass]) -> float:
-    return passes[step.name].seconds if step.name in passes else step.timeout / TIMEOUT_MARGIN
+def last_release(root: Path) -> str:
+    return (root / "tests/last-release").read_text().strip()
 
 
-def choose(root: Path, steps: list[Step], passes: dict[str, Pass], seconds: float) -> list[str]:
+def by_urgency(root: Path, steps: list[Step]) -> list[Standing]:
+    """Returns the slow tests: those whose folders changed, then the others. The oldest come first.
+
+    A fresh clone knows no pass, so there the changes since the last release count.
+    """
+    files = changed_since(root, last_release(root))
+    slow = [standing(root, step) for step in steps if step.is_test and step.tier == "slow"]
+    return sorted(slow, key=lambda s: (not covered(s.step, files), -math.inf) if s.days is None else (not s.changed, -s.days))
+
+
+def choose(root: Path, steps: list[Step], seconds: float) -> list[str]:
     """Returns the most urgent steps that fit into the time, together with what they need."""
     head = clean_commit(root)
     chosen: list[str] = []
-    counted: set[str] = set()
-    for candidate in by_urgency(root, steps, passes):
-        name = candidate.step.name
-        if name in passes and passes[name].commit == head:
-            continue
-        more = [step for step in with_prerequisites(steps, [name]) if step.name not in counted]
-        cost = sum(expected_seconds(step, passes) / (SIDE_BY_SIDE if step.pool == "waiting" else 1) for step in more)
-        if cost <= seconds:
-            seconds -= cost
-            chosen.append(name)
-            counted |= {step.name for step in more}
+    for step in (candidate.step for candidate in by_urgency(root, steps)):
+        if last_pass(root, step) != head and duration(with_prerequisites(steps, [*chosen, step.name])) <= seconds:
+            chosen.append(step.name)
     return chosen

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 E2E_SUFFIX = ".test.mjs"
+SIDE_BY_SIDE = 2  # Steps that wait for servers overlap at least this well.
 TIERS = ("quick", "ci", "slow")
 CHOICES = {"tier": TIERS, "pool": ("waiting", "computing", "alone"), "result": ("count", "ctest", "unittest", "exit", "none")}
 
@@ -42,6 +43,8 @@ class Step:
     network: bool = False
     priority: bool = False
     timeout: int = 600
+    seconds: int = 10
+    zones: list[str] = field(default_factory=list)
 
     @property
     def is_test(self) -> bool:
@@ -97,19 +100,32 @@ def variant_steps(variant: str, fields: dict[str, Any], e2e: dict[str, Step]) ->
         yield make_step(f"{variant}-{name}", vars(e2e[name]), own, {"run": f"{fields.get('prefix', '')} {e2e[name].run}".strip()})
 
 
+def section_steps(table: dict[str, Any], section: str, steps: list[Step]) -> Iterator[tuple[str, Step]]:
+    """Yields each key of a section with the steps that its shell patterns match."""
+    for key, patterns in table.get(section, {}).items():
+        for pattern in patterns:
+            if not (matching := [step for step in steps if fnmatchcase(step.name, pattern)]):
+                raise PlanError(f"[{section}] lists {pattern} for {key}, which matches no step")
+            yield from ((key, step) for step in matching)
+
+
 def load(root: Path) -> list[Step]:
     table = read_table(root)
     e2e = {step.name: step for step in e2e_steps(root, table)}
     steps = [*(make_step(name, fields) for name, fields in table.get("step", {}).items()), *e2e.values()]
+    originals = {step.name: step.name for step in steps}
     for variant, fields in table.get("e2e-variant", {}).items():
-        steps += variant_steps(variant, fields, e2e)
+        for step in variant_steps(variant, fields, e2e):
+            steps.append(step)
+            originals[step.name] = step.name.removeprefix(f"{variant}-")
     names = [step.name for step in steps]
-    for path, patterns in table.get("covered", {}).items():
-        for pattern in patterns:
-            if not (matching := [step for step in steps if fnmatchcase(step.name, pattern)]):
-                raise PlanError(f"{path} is covered by {pattern}, which matches no step")
-            for step in matching:
-                step.covers.append(path)
+    for path, step in section_steps(table, "covered", steps):
+        step.covers.append(path)
+    for zone, step in section_steps(table, "zones", steps):
+        step.zones.append(zone)
+    times = {step.name: int(seconds) for seconds, step in section_steps(table, "seconds", steps)}
+    for step in steps:
+        step.seconds = times.get(step.name) or times.get(originals[step.name], step.seconds)
     for step in steps:
         if names.count(step.name) > 1:
             raise PlanError(f"there are two steps named {step.name}")
@@ -154,3 +170,25 @@ def with_prerequisites(steps: list[Step], names: Iterable[str]) -> list[Step]:
 def up_to(steps: list[Step], tier: str) -> list[Step]:
     """Returns the tests of a tier and of those before it."""
     return [step for step in steps if step.is_test and TIERS.index(step.tier) <= TIERS.index(tier)]
+
+
+def longest_first(steps: Iterable[Step]) -> list[str]:
+    """Returns the names in the order in which no long step runs by itself at the end."""
+    return [step.name for step in sorted(steps, key=lambda step: -step.seconds)]
+
+
+def duration(steps: Iterable[Step]) -> float:
+    """Estimates the seconds that the steps take together."""
+    return sum(step.seconds / (SIDE_BY_SIDE if step.pool == "waiting" else 1) for step in steps)
+
+
+def shards(steps: list[Step], names: list[str], count: int) -> list[list[str]]:
+    """Divides the named steps into parts that take about equally long, each with its own prerequisites."""
+    needed = {name: {step.name: step for step in with_prerequisites(steps, [name])} for name in names}
+    loads: list[dict[str, Step]] = [{} for _ in range(count)]
+    place = {}
+    for name in sorted(names, key=lambda name: -duration(needed[name].values())):
+        totals = [duration((load | needed[name]).values()) for load in loads]
+        place[name] = totals.index(min(totals))
+        loads[place[name]] |= needed[name]
+    return [[name for name in names if place[name] == i] for i in range(count)]

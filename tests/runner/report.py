@@ -52,8 +52,11 @@ class Report:
             for line in excerpt(outcome.output):
                 show(f"[{outcome.step.name}] {line}")
 
-    def show_running(self, running: list[Execution]) -> None:
-        show(f"{self.position()} running {', '.join(f'{e.step.name} {e.progress}'.strip() for e in running)}")
+    def show_running(self, running: list[Execution], held: list[Step]) -> None:
+        if held:
+            show(f"{self.position()} {len(held)} steps wait until midnight has passed, so that no day ends while they run")
+        if running:
+            show(f"{self.position()} running {', '.join(f'{e.step.name} {e.progress}'.strip() for e in running)}")
 
     def show_omissions(self, steps: list[Step]) -> None:
         show("\nNot run:")

@@ -4,6 +4,7 @@ import time
 from collections.abc import Callable, Generator
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 
+import midnight
 from execute import SLOTS_MAX, Execution, Outcome
 from plan import Step
 from results import Count
@@ -34,12 +35,12 @@ def run_all(
     sizes: dict[str, int],
     prepare: Callable[[Step, int], Execution],
     review: Callable[[Outcome], Outcome],
-    on_quiet: Callable[[list[Execution]], None],
+    on_quiet: Callable[[list[Execution], list[Step]], None],
     deadline: float = math.inf,
 ) -> Generator[Outcome, None, None]:
     """Yields each outcome as its step ends. `sizes` says how many steps of a pool may run at once.
 
-    Each step must come after its prerequisites. None starts after the deadline.
+    Each step must come after its prerequisites. None starts after the deadline, and no test just before midnight.
     """
     # A step that runs alone leaves cores idle, so it waits until nothing else is left.
     pending = sorted(steps, key=lambda step: (step.pool == "alone", step.is_test))
@@ -48,19 +49,24 @@ def run_all(
     with ThreadPoolExecutor(SLOTS_MAX) as threads:
         try:
             while running or (pending and time.monotonic() < deadline):
+                held = []
                 for step in list(pending):
                     is_ready = all(need in done for need in step.prerequisites) and time.monotonic() < deadline
                     if outcome := inherited_outcome(step, done):
                         pending.remove(step)
                         done[step.name] = outcome
                         yield outcome
+                    elif is_ready and midnight.delay(step, time.time()):
+                        held.append(step)
                     elif is_ready and has_room(step, [e.step for e in running.values()], sizes):
                         pending.remove(step)
                         execution = prepare(step, min(set(range(SLOTS_MAX)) - {e.slot for e in running.values()}))
                         running[threads.submit(execution.run)] = execution
                 ended = wait(running, QUIET_SECONDS, FIRST_COMPLETED).done
-                if running and not ended:
-                    on_quiet(list(running.values()))
+                if (running or held) and not ended:
+                    on_quiet(list(running.values()), held)
+                if held and not running:
+                    time.sleep(min(QUIET_SECONDS, *(midnight.delay(step, time.time()) for step in held)))
                 for future in ended:
                     outcome = done[running.pop(future).step.name] = review(future.result())
                     yield outcome

@@ -10,6 +10,8 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 TABLE = """
+    seconds.50 = ["old", "recent", "edited"]
+    release.all = ["old", "edited"]
     step.npm = { run = "test ! -e offline || exit 77", result = "none", network = true }
     step.quick = { run = "true", result = "exit", network = true, needs = ["npm"] }
     step.lint = { run = "true", result = "exit", network = true, tier = "ci" }
@@ -30,7 +32,7 @@ class CommandTest(unittest.TestCase):
         self.root = Path(self.enterContext(tempfile.TemporaryDirectory()))
         shutil.copytree(ROOT / "tests/runner", self.root / "tests/runner")
         for file, text in {"tests/steps.toml": textwrap.dedent(TABLE), ".gitignore": "build\n__pycache__\n",
-                           "script/setup": "#!/bin/sh\n", ".ci/run": "",
+                           "script/setup": "#!/bin/sh\n", ".ci/run": "", "tests/last-release": "released",
                            "old/file": "", "recent/file": "", "edited/file": ""}.items():
             self.write(file, text)
         (self.root / "script/setup").chmod(0o755)
@@ -39,7 +41,7 @@ class CommandTest(unittest.TestCase):
         self.git("init")
 
     def write(self, file, text):
-        (self.root / file).parent.mkdir(exist_ok=True)
+        (self.root / file).parent.mkdir(parents=True, exist_ok=True)
         (self.root / file).write_text(text)
 
     def git(self, *arguments, env=None):
@@ -57,11 +59,12 @@ class CommandTest(unittest.TestCase):
         return done.returncode, done.stdout, {log.stem for log in self.root.glob("build/test/*.log")}
 
     def passes(self):
-        return {line.split()[0]: line.split()[1] for line in (self.root / "tests/passed.tsv").read_text().splitlines()[1:]}
+        return {file.name: file.read_text().strip() for file in sorted(self.root.glob("build/passed/*"))}
 
     def age_the_steps(self):
         old, recent = self.commit(40), self.commit(2)
-        self.write("tests/passed.tsv", f"step\tcommit\tseconds\nedited\t{recent}\t50\nold\t{old}\t50\nrecent\t{recent}\t50\n")
+        for step, commit in (("edited", recent), ("old", old), ("recent", recent)):
+            self.write(f"build/passed/{step}", commit)
         self.write("edited/file", "new")
         return old, recent, self.commit()
 
@@ -95,22 +98,60 @@ class CommandTest(unittest.TestCase):
         before = self.passes()
         self.write("edited/file", "uncommitted")
         self.assertEqual(self.command("script/test", "--only", "edited")[0], 0)
+        self.assertEqual(self.passes(), before)
         self.write("edited/file", "bug")
         self.commit()
         self.assertEqual(self.command("script/test", "--only", "edited")[0], 1)
-        self.assertEqual(self.passes(), before)
+        self.assertEqual(set(self.passes()), {"old", "recent"})
+
+    def test_a_fresh_clone_starts_with_what_changed_since_the_release(self):
+        self.git("tag", "released", self.commit())
+        self.write("edited/file", "new")
+        self.commit()
+        self.assertEqual(self.command("script/test", "--due", "1")[::2], (0, {"edited"}))
+        self.assertEqual(self.git("status", "--porcelain"), "")
+
+    def test_a_release_resumes_until_its_own_code_has_passed_every_step(self):
+        self.write("tests/steps.toml", textwrap.dedent(TABLE).replace("! grep -q bug edited/file", ". build/behaviour"))
+        self.assertEqual(self.command("script/test", "--release")[::2], (2, set()))
+        self.commit()
+        self.write("build/behaviour", "until [ -s build/passed/old ]; do sleep 0.01; done; kill $PPID; sleep 600")
+        self.assertEqual(self.command("script/test", "--release")[::2], (130, {"old", "edited"}))
+        code, output, _ = self.command("script/test", "--release-status")
+        self.assertEqual(code, 1)
+        self.assertRegex(output, r"edited +no pass is known\n.*NOT passed 1 of the release's 2 steps")
+        for behaviour, code in (("false", 1), ("true", 0)):
+            self.write("build/behaviour", behaviour)
+            self.assertEqual(self.command("script/test", "--release")[::2], (code, {"edited"}))
+
+        self.write("CHANGELOG.md", "Released.")
+        self.commit()
+        for option in ("--release", "--release-status"):
+            self.assertEqual(self.command("script/test", option)[:2], (0, "This code has passed all 2 steps of a release.\n"))
+        self.write("node/covered-by-no-step.c", "")
+        self.commit()
+        self.assertRegex(self.command("script/test", "--release-status")[1], r"old +node/covered-by-no-step.c changed")
+        self.assertEqual(self.command("script/test", "--release")[::2], (0, {"old", "edited"}))
+
+    def test_shards_run_every_test_once(self):
+        first, second = (self.command("script/test", "--all", "--shard", part)[2] - {"npm"} for part in ("1/2", "2/2"))
+        self.assertEqual(sorted([*first, *second]), ["edited", "lint", "old", "quick", "recent"])
+        self.assertTrue(first and second)
+        self.assertEqual(self.command("script/test", "--shard", "0/2")[0], 2)
 
     def test_a_step_that_lacked_its_data_stays_due(self):
         self.write("tests/steps.toml", """
+            release.all = ["part"]
             skip = [{ message = "no data", reason = "No data.", incomplete = true }]
             step.part = { run = "echo SKIP no data; echo 1 passed, 0 failed, 1 skipped", tier = "slow", network = true }""")
         self.commit()
         code, output, _ = self.command("script/test", "--due", "10")
         self.assertEqual(code, 0)
         self.assertRegex(output, r"(?s)1 slow steps are still overdue.*No data. Tests skipped in: part")
+        self.assertEqual(self.command("script/test", "--release")[0], 1)
 
     def test_a_commit_that_the_clone_lacks_counts_as_no_pass(self):
-        self.write("tests/passed.tsv", "step\tcommit\tseconds\nold\t0123456789ab\t5\n")
+        self.write("build/passed/old", "0123456789ab")
         self.commit()
         self.assertRegex(self.command("script/test", "--overdue")[1], r"old +no pass is known")
 

@@ -3,16 +3,25 @@ import os
 import subprocess
 import tempfile
 import textwrap
+import time
 import unittest
+from datetime import datetime
 from pathlib import Path
+from unittest import mock
 
+import midnight
 import plan
+import release
 import skips
 from execute import Execution, can_isolate, processes_with
 from results import Count, judge
 from schedule import run_all
 
 E2E = Path(__file__).resolve().parents[1] / "e2e"
+
+
+def instant(text):
+    return datetime.fromisoformat(text).timestamp()
 
 
 class RunnerTest(unittest.TestCase):
@@ -22,6 +31,8 @@ class RunnerTest(unittest.TestCase):
         for directory in ("tests/e2e", "build/test"):
             (self.root / directory).mkdir(parents=True)
         self.shown, self.allowed = [], []
+        self.clock = self.enterContext(mock.patch("schedule.time", wraps=time))
+        self.clock.time.return_value = instant("2030-06-15T12:00Z")
 
     def load(self, table):
         (self.root / "tests/steps.toml").write_text(textwrap.dedent(table))
@@ -67,6 +78,29 @@ class RunnerTest(unittest.TestCase):
         self.assertEqual(again, plan.Step("again-new", f"A=1 {plain.run}", tier="slow", build="asan", timeout=7,
                                           covers=["tests/e2e/new.test.mjs", "build"]))
         self.assertEqual((plain.tier, plain.prerequisites, again.prerequisites), ("quick", ["build"], ["build-asan"]))
+
+    def test_a_release_and_each_nightly_shard_fit_into_three_hours(self):
+        steps = plan.load(E2E.parents[1])
+        needed = plan.longest_first(release.steps_of(E2E.parents[1], steps))
+        for names in (needed, *plan.shards(steps, plan.longest_first(plan.up_to(steps, "slow")), 8)):
+            self.assertLessEqual(plan.duration(plan.with_prerequisites(steps, names)), 3 * 3600, names[0])
+
+    def test_a_test_is_delayed_only_if_one_of_its_days_could_end(self):
+        short, long, paris = plan.Step("a", ""), plan.Step("a", "", seconds=180), plan.Step("a", "", zones=["Europe/Paris"])
+        for step, now, start in ((short, "12-30T23:54:00", None), (long, "12-30T23:54:00", "12-31T00:00:05"),
+                                 (short, "12-31T00:00:01", "12-31T00:00:05"), (long, "12-31T00:00:05", None),
+                                 (short, "03-31T21:59:00", None), (paris, "03-31T21:59:00", "03-31T22:00:05")):
+            at = instant(f"2030-{now}Z")
+            self.assertEqual(at + midnight.delay(step, at), instant(f"2030-{start or now}Z"))
+
+    def test_builds_go_on_while_tests_wait_for_the_new_year(self):
+        def sleep(seconds):
+            self.assertEqual(((self.root / "built").exists(), (self.root / "tested").exists()), (True, False))
+            self.clock.time.return_value += seconds
+
+        self.clock.time.return_value, self.clock.sleep = instant("2030-12-31T23:59Z"), sleep
+        done = self.run_steps(plan.Step("a", "touch tested", result="exit"), plan.Step("b", "touch built", result="none"))
+        self.assertEqual((done["a"].count, self.clock.time()), (Count(1), instant("2031-01-01T00:00:05Z")))
 
     def test_mistakes_in_the_table_are_refused(self):
         for table, message in (('step.a = { run = "true", needs = ["b"] }', "needs b"),

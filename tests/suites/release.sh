@@ -10,7 +10,7 @@ key=$PWD/build/release-key/key
 
 case ${1:-} in
 tools)
-    if [ "$(id -u)" != 0 ] || [ "$(uname -m)" != x86_64 ] || [ -n "$(git status --porcelain -- . ':!tests/passed.tsv')" ]; then
+    if [ "$(id -u)" != 0 ] || [ "$(uname -m)" != x86_64 ] || [ -n "$(git status --porcelain)" ]; then
         echo "This needs root on x86-64, and a checkout without uncommitted changes." && exit 1
     fi
     script/setup release deploy || exit 77

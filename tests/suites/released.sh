@@ -5,9 +5,8 @@
 #
 # NAME is a commit, or `latest`. --package also makes its Debian package, build/released-NAME/quorate.deb.
 set -euo pipefail
-readonly LATEST=c0a5adca
 name=${1:?name a commit, or latest}
-commit=${name/#latest/$LATEST}
+commit=${name/#latest/$(<"${QUORATE_ROOT:?}/tests/last-release")}
 dir=${QUORATE_ROOT:?}/build/released-$name
 
 if [ "$(cat "$dir/commit" 2>/dev/null)" = "$commit" ] && { [ "${2:-}" != --package ] || [ -s "$dir/quorate.deb" ]; }; then
