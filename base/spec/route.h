@@ -45,7 +45,7 @@ struct spec_route {
     int64_t retries_max, attempts_max;                     /* attempts_max 0: no limit */
     enum { SPEC_UNSUPPORTED_REFUSE, SPEC_UNSUPPORTED_DROP } unsupported;
     enum { SPEC_FILTERED_REFUSE, SPEC_FILTERED_NEXT } filtered;
-    enum { SPEC_REJECTED_NEXT, SPEC_REJECTED_REFUSE } rejected;
+    enum { SPEC_REJECTED_NEXT, SPEC_REJECTED_REFUSE, SPEC_REJECTED_ANY } rejected;
     struct spec_failover_on failover_on;
     struct spec_cache cache;
     struct spec_prompt_cache prompt_cache;
@@ -310,13 +310,13 @@ static const struct field route_rows[] = {
             "rejects the request, and drop removes the parameter."},
     {"filtered", FIELD_WORD, FIELD_AT(spec_route, filtered), .values = "refuse next",
      .otherwise = "refuse", .level = ROUTE_LEVEL,
-     .doc = "What happens when a provider's content filter rejects a request: refuse returns the "
+     .doc = "What happens when a provider's filter or policy blocks a request: refuse returns the "
             "error, and next fails over to another target."},
-    {"rejected", FIELD_WORD, FIELD_AT(spec_route, rejected), .values = "next refuse",
-     .otherwise = "next", .level = 9,
+    {"rejected", FIELD_WORD, FIELD_AT(spec_route, rejected), .values = "next refuse any",
+     .otherwise = "next", .level = 9, .newer = "any", .newer_level = ROUTE_LEVEL_REJECTED,
      .doc = "What happens when a provider rejects a request as invalid, such as with status 400: "
-            "next tries one other credential and one other provider, and refuse returns the error "
-            "at once."},
+            "next fails over if there is evidence that the content is not the cause, any tries one "
+            "other provider without evidence, and refuse returns the error at once."},
     {"failover_on", FIELD_OBJECT, FIELD_AT(spec_route, failover_on), .table = &failover_on_table,
      .level = 8,
      .doc = "Further errors that mean that a target cannot serve the request, in addition to the "

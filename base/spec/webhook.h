@@ -75,7 +75,7 @@ static void webhook_check(struct field_reader *r, const struct field_at *at, yyj
 #define WEBHOOK_EVENTS                                                                    \
     "budget.alert budget.soft_exceeded budget.overrun budget.exhausted " WEBHOOK_EVENTS_7 \
     " breaker.opened breaker.closed price.changed price.held model.retiring credit.low"   \
-    " route.target_changed audit"
+    " route.target_changed audit route.target_rejecting"
 
 static int webhook_event_level(yyjson_val *v)
 {
@@ -83,6 +83,9 @@ static int webhook_event_level(yyjson_val *v)
 
     if (slice_eq(type, SLICE("audit"))) {
         return WEBHOOK_AUDIT_LEVEL;
+    }
+    if (slice_eq(type, SLICE("route.target_rejecting"))) {
+        return ROUTE_LEVEL_REJECTED;
     }
     return slice_starts(type, SLICE("breaker.")) || slice_starts(type, SLICE("price.")) ||
                    slice_starts(type, SLICE("model.")) || slice_starts(type, SLICE("credit.")) ||

@@ -82,6 +82,9 @@ static bool rights_is_observation(const struct cmd_condition *c)
     if (c->kind == KIND_PROVIDER) {
         return c->active;
     }
+    if (c->kind == KIND_ROUTE) { /* The empty key is that of the route's ranking. */
+        return c->active && c->event == EVENT_TARGET_REJECTING && c->key.n > 0;
+    }
     return c->kind == KIND_MCP_SERVER && (c->event == 0 || c->event == EVENT_TOOL_CHANGED);
 }
 

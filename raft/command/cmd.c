@@ -113,7 +113,7 @@ static void cmd_head_who(char *head, const struct cmd *c)
         head[CMD_LEVEL_AT] = CMD_LEVEL_MARGINS;
     }
     if (c->type == CMD_CONDITION && c->condition.kind == KIND_ROUTE) {
-        head[CMD_LEVEL_AT] = ROUTE_QUALITY_LEVEL;
+        head[CMD_LEVEL_AT] = c->condition.key.n > 0 ? ROUTE_LEVEL_REJECTED : ROUTE_QUALITY_LEVEL;
     }
     if (c->type == CMD_ADJUST && c->adjust.what == CMD_ADJUST_SETTLE) {
         head[CMD_LEVEL_AT] = CMD_LEVEL_DOUBT;

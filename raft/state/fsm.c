@@ -275,6 +275,8 @@ static void fsm_apply_condition(struct fsm *f, const struct cmd *c, struct fsm_r
 {
     if (c->condition.kind == KIND_PROVIDER && f->s.level >= CMD_LEVEL_MARGINS) {
         fsm_margin_apply(f, c, ret);
+    } else if (c->condition.event == EVENT_TARGET_REJECTING) {
+        fsm_condition_repeat(f, &c->condition, ret);
     } else if (c->condition.kind == KIND_ROUTE && f->s.level >= ROUTE_QUALITY_LEVEL) {
         fsm_ranking_apply(f, &c->condition, ret);
     } else {

@@ -185,10 +185,11 @@ enum event_what {
     EVENT_PRICE_HELD = 13,
     EVENT_MODEL_RETIRING = 14,
     EVENT_CREDIT_LOW = 15,
-    EVENT_TARGET_CHANGED = 16 /* fsm_ranking.h */
+    EVENT_TARGET_CHANGED = 16,  /* fsm_ranking.h */
+    EVENT_TARGET_REJECTING = 17 /* From ROUTE_LEVEL_REJECTED on. */
 };
 #define EVENT_CONDITION_FIRST EVENT_FIRING
-#define EVENT_LAST            EVENT_TARGET_CHANGED
+#define EVENT_LAST            EVENT_TARGET_REJECTING
 struct event_view { /* What happened to a budget; the last LEDGER_EVENTS_MAX are kept. */
     uint64_t no;    /* Rising by one; the same on every node. */
     int64_t t_ms;

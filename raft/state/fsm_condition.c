@@ -9,6 +9,8 @@
 #include "base/levels.h"
 #include "raft/state/fsm_time.h"
 
+#define CONDITION_REPEAT_MS 3600000
+
 struct condition_key {
     char bytes[1 + NAME_BYTES_MAX + 1 + CMD_CONDITION_KEY_BYTES_MAX];
     size_t n_prefix, n;
@@ -120,6 +122,19 @@ void fsm_condition_apply(struct fsm *f, const struct cmd_condition *c, struct fs
     if (c->event >= EVENT_CONDITION_FIRST && c->event <= EVENT_LAST) {
         ledger_event_condition(f, (enum event_what)c->event, c->name, c->details);
     }
+}
+
+void fsm_condition_repeat(struct fsm *f, const struct cmd_condition *c, struct fsm_result *ret)
+{
+    struct condition_key k;
+    struct condition was;
+
+    if (fsm_condition(f, c->kind, c->name, c->key, &was) &&
+        f->s.now_ms - was.since_ms >= CONDITION_REPEAT_MS) {
+        (void)table_remove(&f->tables[FSM_T_CONDITION],
+                           condition_key(&k, c->kind, c->name, c->key));
+    }
+    fsm_condition_apply(f, c, ret);
 }
 
 /* Receivers would otherwise keep the alert open. The event is like that of a group without rows. */

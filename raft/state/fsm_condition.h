@@ -23,6 +23,8 @@ bool fsm_condition_next(const struct fsm *f, enum kind kind, struct slice name,
 /* For the state machine. */
 int fsm_condition_bind(void *head, struct slice key, struct slice value);
 void fsm_condition_apply(struct fsm *f, const struct cmd_condition *c, struct fsm_result *ret);
+/* For a condition whose end nobody reports: its event is emitted again after an hour. */
+void fsm_condition_repeat(struct fsm *f, const struct cmd_condition *c, struct fsm_result *ret);
 void fsm_condition_drop(struct fsm *f, enum kind kind, struct slice name);
 
 /* --- margins --- */

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/json.h"
 #include "node/llm/dialect/error_class.h"
+#include "node/llm/dialect/error_feature.h"
 #include "node/llm/dialect/finish.h"
 #include "node/llm/dialect/signature.h"
 #include "node/llm/profile/profile.h"
@@ -287,6 +288,7 @@ static void fuzz_error(struct arena *a, struct slice body)
     struct dialect_error e;
 
     error_read(a, body, SLICE(""), &report);
+    (void)error_feature_of(&report, body_of_text(body), body.n % 2 == 0);
     (void)error_is_about_reasoning(body);
     (void)error_classify("bedrock", 400, body);
     (void)error_matches(body, slice_of(body.p, body.n / 2));

@@ -21,6 +21,7 @@ const char *event_type(const struct event_view *e)
                                         [EVENT_BREAKER_OPENED] = "breaker.opened",
                                         [EVENT_BREAKER_CLOSED] = "breaker.closed",
                                         [EVENT_TARGET_CHANGED] = "route.target_changed",
+                                        [EVENT_TARGET_REJECTING] = "route.target_rejecting",
                                         [EVENT_PRICE_CHANGED] = "price.changed",
                                         [EVENT_PRICE_HELD] = "price.held",
                                         [EVENT_MODEL_RETIRING] = "model.retiring"};
@@ -44,7 +45,7 @@ static const char *event_subject(enum event_what what)
     if (what == EVENT_BREAKER_OPENED || what == EVENT_BREAKER_CLOSED) {
         return "provider";
     }
-    if (what == EVENT_TARGET_CHANGED) {
+    if (what == EVENT_TARGET_CHANGED || what == EVENT_TARGET_REJECTING) {
         return "route";
     }
     return what == EVENT_TOOL_CHANGED ? "server" : "budget";

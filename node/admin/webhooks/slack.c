@@ -111,6 +111,8 @@ static void slack_text(yyjson_val *event, struct buf *out)
          "{requester} asks for {amount} {unit} more of budget {budget}: {reason}"},
         {"budget.request_decided", "The request of {requester} for more of budget {budget} was "
                                    "{status} by {decided_by}."},
+        {"route.target_rejecting",
+         "Route {route}: {fallback} keeps serving requests that {target} rejects ({reason})."},
         {"route.target_changed", "Route {route} now prefers {target} to {previous} ({reason})."},
         {"webhook.test", "This is a test of the webhook {webhook}."},
         {"mcp.tool_changed", "The tool {tool} of MCP server {server} is hidden until its new "

@@ -93,6 +93,12 @@ struct learn *learn_person(struct gov_worker *w, const struct cmd_person *news,
     return learn_send(w, l, learn_submit);
 }
 
+void learn_condition(struct gov_worker *w, const struct cmd_condition *c)
+{
+    (void)learn_send(w, learn_new(w->gov, &(struct cmd){.type = CMD_CONDITION, .condition = *c}),
+                     learn_submit);
+}
+
 void learn_cancel(struct learn *l)
 {
     l->cb = NULL;

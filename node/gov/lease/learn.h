@@ -18,4 +18,7 @@ void learn_cancel(struct learn *l); /* Instead of the callback. */
 /* The same without waiting. Thread: raft. */
 void learn_person_here(struct gov *g, const struct cmd_person *news);
 
+/* Reports a condition that a worker has observed. It is not repeated if that fails. */
+void learn_condition(struct gov_worker *w, const struct cmd_condition *c);
+
 #endif /* NODE_GOV_LEASE_LEARN_H_ */

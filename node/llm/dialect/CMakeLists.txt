@@ -11,6 +11,8 @@ q_library(node_dialect
     duration.c
     error.c
     error_class.c
+    error_feature.c
+    error_policy.c
     error_read.c
     finish.c
     hosted.c

@@ -8,6 +8,7 @@
 #include "base/body/plain.h"
 #include "base/check.h"
 #include "base/split.h"
+#include "node/llm/dialect/error_policy.h"
 
 #define SEARCHED_BYTES 4096
 #define MEMBER_BYTES   128
@@ -23,6 +24,7 @@ static const struct error_rule {
     const char *begins; /* The error's message begins with it. */
     bool only;          /* The provider is this vendor. */
     bool repairable;
+    bool unexplained;
 } error_rules[] = {
 #define X(name, meaning, ...) {.vendor = name, .kind = ERROR_KIND_##meaning, __VA_ARGS__},
 #include "node/llm/dialect/errors.def"
@@ -99,7 +101,7 @@ static bool error_has_code(const struct error_text *t, const char *code)
 
 static bool error_has_text(const struct error_text *t, const struct error_rule *r)
 {
-    return (r->says == NULL || error_contains(t->body, r->says)) &&
+    return (r->says == NULL || error_has_phrase(t->body, r->says)) &&
            (r->code == NULL || error_has_code(t, r->code)) &&
            (r->begins == NULL ||
             slice_starts(slice_of(t->message.text, t->message.n), slice_str(r->begins)));
@@ -115,18 +117,38 @@ static bool error_has_status(const struct error_rule *r, int status)
     return status < 500 || (status == 500 && (r->kind == ERROR_KIND_TOO_LONG || r->repairable));
 }
 
+static bool error_text_says(const struct error_text *t, enum error_kind kind)
+{
+    for (const struct error_rule *r = error_rules; r < error_rules + ARRAY_LEN(error_rules); r++) {
+        if (r->kind == kind && r->status <= IN_STREAM && !r->only && error_has_text(t, r)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool error_text_is_policy(const struct error_text *t)
+{
+    return error_text_says(t, ERROR_KIND_FILTERED) || error_policy_is_named(t->body);
+}
+
 struct error_class error_classify(const char *vendor, int status, struct slice body)
 {
+    struct error_class class = {status < 500 ? ERROR_KIND_INVALID : ERROR_KIND_FAILED,
+                                .unexplained = status < 500};
     struct error_text text;
 
     error_text_init(&text, body);
     for (const struct error_rule *r = error_rules; r < error_rules + ARRAY_LEN(error_rules); r++) {
         if (r->kind < ERROR_KIND_REASONING && error_has_status(r, status) &&
             (!r->only || strcmp(r->vendor, vendor) == 0) && error_has_text(&text, r)) {
-            return (struct error_class){r->kind, r->repairable};
+            class = (struct error_class){r->kind, r->repairable, .unexplained = r->unexplained};
+            break;
         }
     }
-    return (struct error_class){.kind = status < 500 ? ERROR_KIND_INVALID : ERROR_KIND_FAILED};
+    class.is_policy = error_text_is_policy(&text);
+    class.unexplained = class.unexplained && !class.is_policy;
+    return class;
 }
 
 bool error_says(struct slice body, enum error_kind kind)
@@ -134,12 +156,15 @@ bool error_says(struct slice body, enum error_kind kind)
     struct error_text text;
 
     error_text_init(&text, body);
-    for (const struct error_rule *r = error_rules; r < error_rules + ARRAY_LEN(error_rules); r++) {
-        if (r->kind == kind && r->status <= IN_STREAM && !r->only && error_has_text(&text, r)) {
-            return true;
-        }
-    }
-    return false;
+    return error_text_says(&text, kind);
+}
+
+bool error_is_policy(struct slice body)
+{
+    struct error_text text;
+
+    error_text_init(&text, body);
+    return error_text_is_policy(&text);
 }
 
 bool error_is_about_reasoning(struct slice body)

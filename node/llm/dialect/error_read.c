@@ -90,6 +90,67 @@ static enum error_cause error_cause_of_type(yyjson_val *error, struct slice even
     return cause;
 }
 
+/* OpenRouter says only "Provider returned error", and has the host's own error in a string. */
+static struct slice error_full_message(struct arena *a, yyjson_val *error)
+{
+    const struct slice raw = json_slice(yyjson_obj_get(yyjson_obj_get(error, "metadata"), "raw"));
+    struct slice own = error_message(error, 0), inner = raw;
+    yyjson_doc *doc = NULL;
+
+    if (raw.n > 0 && json_parse_loose(raw, &doc) == 0) {
+        inner = error_message(error_object(yyjson_doc_get_root(doc)), 0);
+    }
+    if (inner.n > 0) {
+        own = slice_str(arena_printf(a, "%.*s: %.*s", SLICE_FMT(own), SLICE_FMT(inner)));
+    } else {
+        own = arena_slice(a, own);
+    }
+    yyjson_doc_free(doc);
+    return own;
+}
+
+static int error_status(yyjson_val *error)
+{
+    static const char *const members[] = {"code", "status_code", "status", "type"};
+    int status = 0;
+
+    for (size_t i = 0; i < ARRAY_LEN(members); i++) {
+        yyjson_val *v = yyjson_obj_get(error, members[i]);
+        const struct slice name = json_slice(v);
+        uint64_t number = yyjson_get_uint(v);
+
+        if ((number > 0 || scan_u64(name, 599, &number) == 0) && number >= 400 && number <= 599) {
+            return (int)number;
+        }
+        if (slice_eq(name, SLICE("authentication_error")) ||
+            slice_eq(name, SLICE("invalid_api_key"))) {
+            return 401;
+        }
+        if (name.n >= 7 && slice_ieq(slice_of(name.p, 7), SLICE("invalid"))) {
+            status = 400;
+        }
+    }
+    return status;
+}
+
+/* A failed response also repeats the request's instructions, so only the error itself is read. */
+static void error_read_wording(yyjson_val *error, struct slice event, struct error_report *ret)
+{
+    size_t n = 0;
+    char *json = yyjson_val_write(error, YYJSON_WRITE_ALLOW_INVALID_UNICODE, &n);
+    const struct slice text = json != NULL ? slice_of(json, n) : SLICE("");
+
+    if (error_is_policy(text) || error_is_policy(ret->message)) {
+        ret->cause = ERROR_FILTERED;
+    } else if (ret->cause == ERROR_OTHER && ret->status != 0) {
+        ret->unexplained = error_classify("", ret->status, text).unexplained;
+    } else if (ret->cause == ERROR_OTHER) {
+        ret->unexplained =
+            !error_says(text, ERROR_KIND_FAILED) && !error_says(event, ERROR_KIND_FAILED);
+    }
+    mem_free(json);
+}
+
 void error_read(struct arena *a, struct slice body, struct slice event, struct error_report *ret)
 {
     yyjson_doc *doc = NULL;
@@ -100,19 +161,20 @@ void error_read(struct arena *a, struct slice body, struct slice event, struct e
     }
     *ret = (struct error_report){
         .cause = error_cause_of_type(error, event),
-        .message = arena_slice(a, error_message(error, 0)),
+        .message = error_full_message(a, error),
+        .param = arena_slice(a, json_slice(yyjson_obj_get(error, "param"))),
+        .status = error_status(error),
         .policy_code = yyjson_equals_str(yyjson_obj_get(error, "code"), "content_policy_violation"),
         .retry_after_ms = error_retry_delay_ms(error)};
-    yyjson_doc_free(doc);
-    if (ret->cause != ERROR_OTHER) {
-        return;
-    }
     /* JSON may escape the wording, so both are searched. */
-    if (error_says(body, ERROR_KIND_TOO_LONG) || error_says(ret->message, ERROR_KIND_TOO_LONG)) {
+    if (ret->cause == ERROR_OTHER &&
+        (error_says(body, ERROR_KIND_TOO_LONG) || error_says(ret->message, ERROR_KIND_TOO_LONG))) {
         ret->cause = ERROR_TOO_LONG;
-    } else if (error_says(body, ERROR_KIND_FILTERED)) {
+    } else if (ret->cause == ERROR_OTHER && error_says(body, ERROR_KIND_FILTERED)) {
         ret->cause = ERROR_FILTERED;
     }
+    error_read_wording(error, event, ret);
+    yyjson_doc_free(doc);
 }
 
 /* --- toward the client --- */

@@ -18,8 +18,11 @@ enum error_cause {
 
 struct error_report {
     enum error_cause cause;
-    struct slice message;   /* The provider's own text, or empty. */
-    bool policy_code;       /* The provider's code is `content_policy_violation`. */
+    struct slice message; /* The provider's own text, or empty. */
+    struct slice param;   /* The request field that it blames, or empty. */
+    int status;           /* The HTTP status that its code or type stands for, or 0. */
+    bool unexplained; /* Nothing in it shows that the provider has failed, rather than refused. */
+    bool policy_code; /* The provider's code is `content_policy_violation`. */
     int64_t retry_after_ms; /* The delay that Google names in the body, or -1. */
 };
 

@@ -34,6 +34,19 @@ static void tools_name(struct chat_tools *t, struct slice name)
     t->name[n] = 0;
 }
 
+static bool tools_only_reads(struct slice name)
+{
+    static const char *const stems[] = {"search",      "Search",     "fetch",       "retrieval",
+                                        "url_context", "urlContext", "google_maps", "googleMaps"};
+
+    for (size_t i = 0; i < ARRAY_LEN(stems); i++) {
+        if (slice_search(name, slice_str(stems[i])) < name.n) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Adds a tool that makes the model run up to @runs more times; -1 if nothing limits that. */
 static void tools_add_hosted(struct chat_tools *t, struct slice name, int64_t runs,
                              const char *limit)
@@ -44,6 +57,7 @@ static void tools_add_hosted(struct chat_tools *t, struct slice name, int64_t ru
         t->is_field = false;
     }
     t->hosted = true;
+    t->acts = t->acts || !tools_only_reads(name);
     t->unlimited = t->unlimited || runs < 0;
     t->runs = runs > t->runs ? runs : t->runs;
 }
@@ -51,8 +65,10 @@ static void tools_add_hosted(struct chat_tools *t, struct slice name, int64_t ru
 void chat_tools_add_field(struct chat_tools *t, struct slice name, int64_t runs)
 {
     const bool is_named = !t->hosted || (runs < 0 && !t->unlimited);
+    const bool acts = t->acts || slice_eq(name, SLICE("mcp_servers"));
 
     tools_add_hosted(t, name, runs, NULL);
+    t->acts = acts;
     t->is_field = t->is_field || is_named;
 }
 

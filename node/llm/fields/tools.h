@@ -9,6 +9,7 @@
 
 struct chat_tools {
     bool hosted;    /* The provider does such work. Unknown types of tools count. */
+    bool acts;      /* Some of it is more than a search, so running it twice can do harm. */
     bool unlimited; /* The request does not limit some of it. */
     /* Gemini's Google Search, which older models bill once however often it is used. It does not
      * set @unlimited. */

@@ -34,7 +34,7 @@ q_library(node_attempt
     rate_bound.c rate_limit.c
     rating.c
     reasoning.c
-    refusal.c rejection.c
+    refusal.c rejection.c rejection_event.c best_error.c probe.c probe_request.c
     relay.c
     relay_error.c
     relay_parse.c

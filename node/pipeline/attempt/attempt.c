@@ -39,11 +39,6 @@ static void attempt_error_set(struct attempt *a, int http, const char *code, cha
     struct call *call = a->call;
     struct req *r = a->req;
 
-    if (call->last_error.code != NULL && !call->last_error.unusable) {
-        call->earlier_error = call->last_error;
-        /* If it becomes the final error, the record repeats it. */
-        call->earlier_error.logged = false;
-    }
     call->last_error = (struct req_error){.http = http,
                                           .code = code,
                                           .message = message,
@@ -336,6 +331,9 @@ static void attempt_give_up(struct attempt *a)
 {
     enum attempt_charge charge = a->must_drain ? CHARGE_BOUND : attempt_cut_charge(a);
 
+    if (a->upstream.probe != NULL) {
+        charge = CHARGE_NOTHING; /* The request was refused. */
+    }
     attempt_upstream_cancel(a);
     attempt_settle(a, charge, a->worker->idle_cb != NULL); /* A shutdown is our failure. */
     attempt_finish(a, ATTEMPT_CUT);
@@ -418,6 +416,11 @@ void attempt_detach(struct attempt *a)
     closing_on_client_gone(a);
     a->req = NULL;
     a->call = NULL;
+    if (a->upstream.probe != NULL) { /* Other requests may be waiting for its result. */
+        a->must_drain = true;
+        attempt_drain(a);
+        return;
+    }
     /* Reading on would not change the cost. */
     if (unsent || attempt_is_free(a) || a->reservation.open == NULL) {
         attempt_upstream_cancel(a);

@@ -273,14 +273,29 @@ static bool credential_may_retry(const struct attempt *a)
            a->candidate.provider->spec.drill.until_ms <= loop_cluster_ms(a->worker->loop);
 }
 
-bool attempt_credential_retry_rejected(struct attempt *a)
+bool attempt_credential_has_other(const struct attempt *a)
 {
-    /* Stored objects belong to one account. */
-    if (!credential_may_retry(a) || a->candidate.provider->n_passes == 1 ||
-        a->call->object != NULL || a->call->first_account ||
-        (attempt_is_free(a) && attempt_is_passthrough(a))) {
+    const size_t n = a->candidate.provider->n_passes;
+
+    if (!credential_may_retry(a) || a->upstream.status < 400 || n == 1 ||
+        (size_t)__builtin_popcount(a->credential.tried) >= n) {
         return false;
     }
+    if (a->upstream.verdict != PROVIDER_CLIENT_ERROR) {
+        return a->upstream.verdict == PROVIDER_FORBIDDEN;
+    }
+    /* Stored objects belong to one account. */
+    return !a->credential.was_rejected && a->call->object == NULL && !a->call->first_account &&
+           !(attempt_is_free(a) && attempt_is_passthrough(a));
+}
+
+static bool credential_retry_rejected(struct attempt *a)
+{
+    if (upstream_must_stay(&a->upstream) || a->upstream.listed_error ||
+        !attempt_credential_has_other(a)) {
+        return false;
+    }
+    a->credential.was_rejected = true;
     record_why(a->req->record, "One credential of %.*s got status %d%s.",
                SLICE_FMT(a->candidate.provider->name), a->upstream.status, attempt_error_quote(a));
     return attempt_credential_switch(a);
@@ -290,7 +305,10 @@ bool attempt_credential_retry(struct attempt *a)
 {
     struct credential *refused = a->credential.current;
 
-    if (!credential_may_retry(a) ||
+    if (a->upstream.verdict == PROVIDER_CLIENT_ERROR) {
+        return credential_retry_rejected(a);
+    }
+    if (!credential_may_retry(a) || a->upstream.probe_bill != NULL ||
         (a->upstream.verdict != PROVIDER_AUTH && a->upstream.verdict != PROVIDER_FORBIDDEN &&
          a->upstream.verdict != PROVIDER_QUOTA && a->upstream.verdict != PROVIDER_RATE_LIMITED)) {
         return false;
@@ -299,5 +317,8 @@ bool attempt_credential_retry(struct attempt *a)
         return credential_resend(a, refused);
     }
     credential_on_rejected(a);
-    return attempt_credential_switch(a);
+    if (a->upstream.verdict == PROVIDER_RATE_LIMITED && a->candidate.provider->n_passes > 1) {
+        attempt_keep_rate_limit(a);
+    }
+    return !upstream_must_stay(&a->upstream) && attempt_credential_switch(a);
 }

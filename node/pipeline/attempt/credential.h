@@ -21,6 +21,7 @@ struct attempt_secret {
     uint32_t tried;             /* One bit for each of the provider's credentials. */
     int issuer;        /* The result of attempt_reasoning_credential(), for the first pick. */
     uint64_t moved;    /* The account to which the conversation has moved, or 0; see affinity.c. */
+    bool was_rejected; /* An earlier credential was, as if the request were invalid. */
     bool signed_again; /* The request was signed again using the provider's clock. */
     uint64_t until_ms; /* When to stop waiting for a token. */
     struct timer timer;
@@ -36,8 +37,8 @@ void attempt_credential_on_head(struct attempt *a);
 /* After an error that may be the credential's fault: returns true if the request has been sent
  * again with another one. */
 bool attempt_credential_retry(struct attempt *a);
-/* The same after the first rejection of a call; see rejection.h. */
-bool attempt_credential_retry_rejected(struct attempt *a);
+/* Whether there may be another one for that. */
+bool attempt_credential_has_other(const struct attempt *a);
 /* Sends the request again with a credential that has not been tried. Returns false if there is
  * none. */
 bool attempt_credential_switch(struct attempt *a);

@@ -201,30 +201,18 @@ static bool screen_is_about_request(struct error_class class, const struct error
 
 /* Returns the status that an error would have had as a response of its own. */
 static int screen_status_of(const struct error_screen *s, const struct error_report *report,
-                            struct slice text, struct body error)
+                            struct slice text)
 {
-    static const char *const members[] = {"code", "status_code", "status", "type"};
-    int status = 500;
-
-    for (size_t i = 0; i < ARRAY_LEN(members); i++) {
-        const struct body v = body_get(error, members[i]);
-        char space[64];
-        const struct slice name = body_string_in(v, space, sizeof space);
-        uint64_t number = 0;
-
-        if ((body_u64(v, 599, &number) || scan_u64(name, 599, &number) == 0) && number >= 400) {
-            return (int)number;
-        }
-        if (slice_eq(name, SLICE("authentication_error")) ||
-            slice_eq(name, SLICE("invalid_api_key"))) {
-            return 401;
-        }
-        status = name.n >= 7 && slice_ieq(slice_of(name.p, 7), SLICE("invalid")) ? 400 : status;
+    if (report->status > 400) {
+        return report->status;
     }
     if (report->cause == ERROR_RATE_LIMITED) {
         return 429;
     }
-    return error_classify(s->vendor, 403, text).kind == ERROR_KIND_QUOTA ? 402 : status;
+    if (error_classify(s->vendor, 403, text).kind == ERROR_KIND_QUOTA) {
+        return 402;
+    }
+    return report->status != 0 ? report->status : 500;
 }
 
 static const char *screen_judge(const struct error_screen *s, int status, struct slice text,
@@ -235,8 +223,8 @@ static const char *screen_judge(const struct error_screen *s, int status, struct
 
     error = body_type(error) == BODY_ARRAY ? body_get(error, "0") : error;
     error = body_type(body_get(error, "error")) == BODY_OBJECT ? body_get(error, "error") : error;
-    class = error_classify(s->vendor,
-                           status >= 400 ? status : screen_status_of(s, report, text, error), text);
+    class =
+        error_classify(s->vendor, status >= 400 ? status : screen_status_of(s, report, text), text);
     if (class.kind == ERROR_KIND_AUTH) { /* These often repeat parts of the credential. */
         return "The provider rejected the gateway's credential.";
     }

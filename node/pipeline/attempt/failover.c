@@ -58,7 +58,7 @@ static bool failover_is_within_limits(const struct route_plan *p, const struct c
 
 /* Retries of retries keep a failing provider down, so they are limited to a tenth of the requests.
  * A move to a healthy provider that has not been tried is free, if it is the request's first move
- * or the first attempt at a fallback. So is the one move after a rejection, or else invalid
+ * or the first attempt at a fallback. So is the move after a rejection, or else invalid
  * requests would use up the retries of the others. */
 static bool failover_is_free(const struct call *call, const struct candidate *c)
 {
@@ -73,7 +73,7 @@ enum failover_likeness { LIKE_NOTHING, LIKE_VENDOR_AND_MODEL, LIKE_PROVIDER, LIK
 
 static enum failover_likeness failover_likeness(const struct call *call, const struct candidate *c)
 {
-    const struct candidate *was = call->rejection != NULL ? call->rejection->candidate : NULL;
+    const struct candidate *was = call->rejection != NULL ? call->rejection->latest : NULL;
     bool same_model;
 
     if (was == NULL) {
@@ -172,12 +172,12 @@ static bool failover_route_lists(const struct view_route *route, int status, str
     return listed;
 }
 
-bool failover_is_listed(const struct attempt *a, struct slice body)
+bool failover_is_listed(const struct attempt *a, int status, struct slice body)
 {
     const struct route_chain own = {a->candidate.route, a->candidate.outer};
 
     for (const struct route_chain *r = &own; a->req != NULL && r != NULL; r = r->outer) {
-        if (r->route != NULL && failover_route_lists(r->route, a->upstream.status, body)) {
+        if (r->route != NULL && failover_route_lists(r->route, status, body)) {
             return true;
         }
     }
@@ -189,6 +189,9 @@ static bool failover_may_help(const struct attempt *a, const struct candidate *c
 {
     enum provider_verdict verdict = a->upstream.verdict;
 
+    if (a->upstream.evidence == EVIDENCE_TOOLS_RAN) {
+        return false;
+    }
     if (a->call->plan.any_error && c->entry != a->candidate.entry) {
         return true;
     }
@@ -198,9 +201,11 @@ static bool failover_may_help(const struct attempt *a, const struct candidate *c
     if (a->upstream.listed_error) {
         return true;
     }
+    if (upstream_must_stay(&a->upstream)) {
+        return false;
+    }
     if (verdict == PROVIDER_CLIENT_ERROR) {
-        return rejection_is_current(a->call) && c->entry == a->candidate.entry &&
-               failover_likeness(a->call, c) != LIKE_TARGET;
+        return c->entry == a->candidate.entry && failover_likeness(a->call, c) != LIKE_TARGET;
     }
     return verdict != PROVIDER_TOO_LONG || failover_is_larger(a, c);
 }
@@ -247,10 +252,15 @@ bool failover_after_error(struct attempt *a)
     for (struct candidate *c = p->candidates; c < p->candidates + p->n; c++) {
         if ((c->standing == CANDIDATE_IF_TOO_LONG && verdict == PROVIDER_TOO_LONG) ||
             (c->standing == CANDIDATE_IF_FILTERED && verdict == PROVIDER_FILTERED)) {
-            c->standing = CANDIDATE_OPEN;
+            c->standing =
+                a->upstream.evidence == EVIDENCE_TOOLS_RAN ? CANDIDATE_SKIPPED : CANDIDATE_OPEN;
         } else if (c->standing == CANDIDATE_OPEN && !failover_may_help(a, c)) {
             c->standing = CANDIDATE_SKIPPED;
         }
+    }
+    /* A target that lacks a feature uses up no retry, but a client's own limit counts every call. */
+    if (a->upstream.evidence == EVIDENCE_FEATURE && p->attempts_max == 0) {
+        p->candidates[a->call->candidate_index].standing = CANDIDATE_SKIPPED;
     }
     if (a->upstream.status >= 300) {
         failover_apply_statuses(a->call, a->upstream.status);
@@ -267,11 +277,12 @@ bool failover_after_content_filter(struct attempt *a)
         return false;
     }
     if (a->stream && a->translation.translator != NULL) {
-        return translate_is_filtered(a->translation.translator);
+        return translate_is_filtered(a->translation.translator) && !rejection_has_hosted_tools(a);
     }
     flat = arena_alloc(&a->arena, FILTERED_LOOK_BYTES);
     return finish_is_filtered_in(
-        slice_of(flat, chunkq_peek(&a->relay.hold, 0, flat, FILTERED_LOOK_BYTES)));
+               slice_of(flat, chunkq_peek(&a->relay.hold, 0, flat, FILTERED_LOOK_BYTES))) &&
+           !rejection_has_hosted_tools(a);
 }
 
 /* --- the step --- */
@@ -279,13 +290,6 @@ bool failover_after_content_filter(struct attempt *a)
 bool failover_allows_next(const struct req_error *refusal)
 {
     return refusal->try_next || (refusal->http >= 500 && !refusal->is_final);
-}
-
-/* The client gets the error of the target that came closest to serving it. */
-static const struct req_error *failover_error(const struct call *call)
-{
-    return call->last_error.unusable && call->earlier_error.code != NULL ? &call->earlier_error
-                                                                         : &call->last_error;
 }
 
 /* Returns false if @c is NULL. */
@@ -300,6 +304,7 @@ static bool failover_move(struct call *call, const struct candidate *c)
 static enum step_result failover_run(struct req *r)
 {
     struct call *call = call_of(r);
+    const struct req_error *error;
     enum step_result next;
     struct candidate *c;
 
@@ -315,14 +320,16 @@ static enum step_result failover_run(struct req *r)
         return next;
     }
     c->standing = CANDIDATE_SKIPPED; /* Nothing was sent, so this does not count as a retry. */
+    best_error_offer_last(call, false);
     if (failover_allows_next(&call->last_error) &&
         failover_move(call, failover_pick(call, false))) {
         return STEP_AGAIN;
     }
-    if (rejection_respond(call)) {
+    error = best_error_respond(call);
+    if (error == NULL) {
         return STEP_RESPONDED;
     }
-    r->error = *failover_error(call);
+    r->error = *error;
     return STEP_REFUSED;
 }
 
@@ -338,9 +345,11 @@ static void failover_cancel(struct req *r)
     }
 }
 
-static void failover_fail(struct call *call, const struct req_error *e)
+static void failover_fail(struct call *call)
 {
-    if (!rejection_respond(call)) {
+    const struct req_error *e = best_error_respond(call);
+
+    if (e != NULL) {
         req_fail_now(call->req, e);
     }
 }
@@ -372,15 +381,16 @@ static void failover_next(struct call *call)
         return;
     }
     failover_give_up(call);
-    if (call->last_error.http == 429) {
-        call->last_error.retry_after_s = call->retry_after_min_s;
-    }
-    failover_fail(call, failover_error(call));
+    failover_fail(call);
 }
 
 void failover_on_attempt_end(struct call *call, enum attempt_end end)
 {
     call->attempt = NULL;
+    if (end == ATTEMPT_FAILED || end == ATTEMPT_REFUSED) {
+        best_error_offer_last(call, call->plan.candidates[call->candidate_index].standing ==
+                                        CANDIDATE_TRIED);
+    }
     switch (end) {
     case ATTEMPT_OK:
     case ATTEMPT_CUT:
@@ -389,7 +399,7 @@ void failover_on_attempt_end(struct call *call, enum attempt_end end)
         failover_next(call);
         break;
     case ATTEMPT_REFUSED:
-        failover_fail(call, &call->last_error);
+        failover_fail(call);
         break;
     }
 }

@@ -13,8 +13,9 @@ bool failover_has_next(const struct call *call);
 /* After an error response: rules out the candidates that would not help, and returns whether
  * another may be tried. */
 bool failover_after_error(struct attempt *a);
-/* Whether the `failover_on` of a route that leads to the target has the error response @body. */
-bool failover_is_listed(const struct attempt *a, struct slice body);
+/* Whether the `failover_on` of a route that leads to the target has @status, which may be 0, or
+ * the error @body. */
+bool failover_is_listed(const struct attempt *a, int status, struct slice body);
 /* After an error response: whether the target is to get the request again, through the translator.
  * If so, the attempt must end with ATTEMPT_FAILED. */
 bool failover_wants_repair(struct attempt *a);

@@ -111,6 +111,20 @@ const char *output_limit_field(const struct attempt *a)
     return output_limit_name(output_limit_has_choice(a) && output_limit_is_newer(a));
 }
 
+const char *output_limit_own_field(const struct attempt *a)
+{
+    if (a->dialect != DIALECT_OPENAI) {
+        return a->provider->max_output_field;
+    }
+    if (a->api->input == CALL_INPUT_PROMPT) {
+        return output_limit_name(false);
+    }
+    if (a->candidate.provider->spec.max_tokens_field.n > 0) {
+        return output_limit_field(a);
+    }
+    return output_limit_name(a->candidate.provider->vendor != NULL || output_limit_is_newer(a));
+}
+
 static bool output_limit_says(struct slice body, const char *const *phrases, size_t n)
 {
     for (size_t i = 0; i < n; i++) {

@@ -10,6 +10,8 @@
 
 /* Returns the only field that may carry the limit, or NULL if the client's choice stays. */
 const char *output_limit_field(const struct attempt *a);
+/* Returns the field for a request that the gateway writes itself. */
+const char *output_limit_own_field(const struct attempt *a);
 /* Whether the target is one of OpenAI's reasoning models, which reject `max_tokens`. */
 bool output_limit_needs_newer(const struct attempt *a);
 /* If the error @body rejects that field, sends the request with the other and returns true. */

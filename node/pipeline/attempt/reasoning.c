@@ -216,6 +216,7 @@ bool attempt_reasoning_retry(struct attempt *a, struct slice body)
     /* A compacted conversation cannot be left out, but another target may be able to read it. */
     if (a->reasoning.removed == NULL && (c.has_unknown || c.has_foreign)) {
         a->upstream.verdict = PROVIDER_NO_MODEL;
+        a->upstream.unexplained = false;
     }
     return false;
 }

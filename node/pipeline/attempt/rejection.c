@@ -1,112 +1,248 @@
 #include "node/pipeline/attempt/rejection.h"
 
-#include <stdio.h>
+#include "node/llm/dialect/error_feature.h"
+#include "node/llm/fields/tools.h"
+#include "node/pipeline/attempt/failover.h"
+#include "node/pipeline/attempt/probe.h"
 
-#include "base/check.h"
+/* --- evidence --- */
 
-static bool rejection_may_move(const struct attempt *a)
+/* Returns the `rejected` that applies. The default yields to a route that sets another value. */
+static int rejection_setting(const struct attempt *a)
 {
     const struct route_chain own = {a->candidate.route, a->candidate.outer};
-    const struct route_plan *p = &a->call->plan;
+    int setting = SPEC_REJECTED_NEXT;
 
     for (const struct route_chain *r = &own; r != NULL; r = r->outer) {
-        if (r->route != NULL && r->route->spec.rejected == SPEC_REJECTED_REFUSE) {
-            return false;
+        if (r->route != NULL && r->route->spec.rejected != SPEC_REJECTED_NEXT &&
+            setting != SPEC_REJECTED_REFUSE) {
+            setting = (int)r->route->spec.rejected;
         }
     }
-    /* A client's own list of models is tried to its end, as other gateways do. */
-    for (const struct candidate *c = p->candidates; p->any_error && c < p->candidates + p->n; c++) {
-        if (c->standing == CANDIDATE_OPEN && c->entry != a->candidate.entry) {
-            return false;
-        }
-    }
-    return true;
+    return setting;
 }
 
-bool rejection_note(struct attempt *a, struct slice body)
+/* A client's own list of models is tried to its end, as other gateways do. */
+static bool rejection_has_next_entry(const struct attempt *a)
 {
-    const enum provider_verdict verdict = a->upstream.verdict;
-    struct call *call = a->call;
-    struct rejection *first;
-    struct headers h;
+    const struct route_plan *p = &a->call->plan;
 
-    if (call == NULL) {
+    for (const struct candidate *c = p->candidates; p->any_error && c < p->candidates + p->n; c++) {
+        if (c->standing == CANDIDATE_OPEN && c->entry != a->candidate.entry) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static struct chat_tools rejection_tools(const struct attempt *a)
+{
+    struct chat_tools tools = {.hosted = false};
+
+    if (call_is_chat(a->call)) {
+        chat_tools_read(a->translation.scan, a->translation.body, &tools);
+    }
+    return tools;
+}
+
+bool rejection_has_hosted_tools(const struct attempt *a)
+{
+    const struct chat_tools tools = rejection_tools(a);
+
+    return tools.hosted && (tools.acts || !tools.is_field);
+}
+
+static enum error_feature rejection_feature(const struct attempt *a)
+{
+    const struct headers *h = &exchange_request(a->req->exchange)->headers;
+    const enum error_feature named =
+        error_feature_of(&a->upstream.original, attempt_body(a),
+                         headers_has(h, "anthropic-beta") || headers_has(h, "openai-beta"));
+
+    return named == ERROR_FEATURE_NONE && a->upstream.repairable ? ERROR_FEATURE_INVALID : named;
+}
+
+/* A provider checks the account and the settings before the model runs. Other refusals can come at
+ * any time, and a tool's own error can name anything. */
+static bool rejection_tools_may_have_run(const struct attempt *a, enum error_feature feature)
+{
+    const struct attempt_upstream *u = &a->upstream;
+
+    if (u->verdict == PROVIDER_FILTERED) {
+        return rejection_has_hosted_tools(a);
+    }
+    if (u->verdict != PROVIDER_TOO_LONG && (!u->unexplained || u->closed_account)) {
         return false;
     }
-    if (rejection_is_current(call) &&
-        (verdict == PROVIDER_TOO_LONG || verdict == PROVIDER_FILTERED)) {
+    if (feature != ERROR_FEATURE_NONE && u->status >= 400 &&
+        !error_says(u->original.message, ERROR_KIND_TOOL_RAN)) {
+        return false;
+    }
+    return rejection_tools(a).acts;
+}
+
+static enum upstream_evidence rejection_evidence(const struct attempt *a)
+{
+    const struct attempt_upstream *u = &a->upstream;
+    const bool is_invalid =
+        u->verdict == PROVIDER_CLIENT_ERROR && (u->status >= 400 || u->error.status != 0);
+    const int setting = rejection_setting(a);
+    enum error_feature feature = ERROR_FEATURE_NONE;
+
+    if (is_invalid || u->unexplained || u->verdict == PROVIDER_UNSUPPORTED) {
+        feature = rejection_feature(a);
+    }
+    if (!u->drilled && rejection_tools_may_have_run(a, feature)) {
+        return EVIDENCE_TOOLS_RAN;
+    }
+    if (is_invalid && (setting == SPEC_REJECTED_REFUSE || rejection_has_next_entry(a))) {
+        return EVIDENCE_UNWANTED;
+    }
+    if (feature == ERROR_FEATURE_MISSING) {
+        return EVIDENCE_FEATURE;
+    }
+    if (!is_invalid && (!u->unexplained || setting == SPEC_REJECTED_ANY)) {
+        return EVIDENCE_KNOWN;
+    }
+    /* Simulated errors do not depend on the content. */
+    if (feature == ERROR_FEATURE_INVALID || setting == SPEC_REJECTED_ANY || a->provider == NULL) {
+        return EVIDENCE_INVALID;
+    }
+    if (u->drilled || (u->closed_account && (!probe_is_possible(a) || rejection_tools(a).acts))) {
+        return EVIDENCE_TARGET;
+    }
+    /* A status such as 404 has a meaning of its own, which only a probe could refute. */
+    if (u->verdict != PROVIDER_CLIENT_ERROR && u->verdict != PROVIDER_FORBIDDEN &&
+        !probe_is_possible(a)) {
+        return EVIDENCE_KNOWN;
+    }
+    return EVIDENCE_NONE;
+}
+
+void rejection_judge(struct attempt *a)
+{
+    a->upstream.evidence = EVIDENCE_KNOWN;
+    if (a->req != NULL && !a->upstream.listed_error) {
+        a->upstream.evidence = rejection_evidence(a);
+    }
+}
+
+enum best_error_kind rejection_kind(const struct attempt *a)
+{
+    const enum provider_verdict v = a->upstream.verdict;
+
+    if (a->upstream.evidence == EVIDENCE_FEATURE || v == PROVIDER_UNSUPPORTED) {
+        return BEST_ERROR_FEATURE;
+    }
+    if (v == PROVIDER_CLIENT_ERROR && a->upstream.evidence != EVIDENCE_KNOWN) {
+        return a->upstream.evidence == EVIDENCE_TARGET ? BEST_ERROR_CLOSED : BEST_ERROR_INVALID;
+    }
+    if (!upstream_must_stay(&a->upstream) && (v == PROVIDER_AUTH || v == PROVIDER_QUOTA ||
+                                              v == PROVIDER_FORBIDDEN || v == PROVIDER_NO_MODEL)) {
+        return BEST_ERROR_ACCOUNT;
+    }
+    return BEST_ERROR_OTHER;
+}
+
+/* --- moving on --- */
+
+static struct rejection *rejection_new(struct attempt *a, enum best_error_kind kind)
+{
+    struct rejection first = {.candidate = &a->call->plan.candidates[a->call->candidate_index],
+                              .kind = kind,
+                              .status = a->upstream.status};
+
+    /* An open breaker sends all content past the target's filters, so one feature opens none. */
+    if (kind == BEST_ERROR_CLOSED ||
+        (kind == BEST_ERROR_INVALID && rejection_setting(a) == SPEC_REJECTED_ANY)) {
+        first.credential = a->credential.current;
+        first.health = !a->byok && a->call->plan.n > 1 ? attempt_health_record(a) : NULL;
+    }
+    return arena_dup(a->req->arena, &first, sizeof first);
+}
+
+static void rejection_note(struct attempt *a)
+{
+    const enum best_error_kind kind = rejection_kind(a);
+    const enum provider_verdict v = a->upstream.verdict;
+    struct call *call = a->call;
+    const struct candidate *c = &call->plan.candidates[call->candidate_index];
+    struct rejection *first;
+
+    if (rejection_is_current(call) && (v == PROVIDER_TOO_LONG || v == PROVIDER_FILTERED)) {
         call->rejection = NULL; /* The same model has named the cause to another credential. */
     }
-    if (call->rejection != NULL || verdict != PROVIDER_CLIENT_ERROR || a->upstream.listed_error ||
-        !rejection_may_move(a)) {
-        return false;
+    /* The breaker reports a credential that is invalid or has no funds. */
+    if (upstream_must_stay(&a->upstream) || kind == BEST_ERROR_OTHER || v == PROVIDER_AUTH ||
+        v == PROVIDER_QUOTA) {
+        return;
     }
-    first = call->rejection = arena_zalloc(a->req->arena, sizeof *first);
-    first->candidate = &call->plan.candidates[call->candidate_index];
-    first->credential = a->credential.current;
-    first->health = !a->byok && call->plan.n > 1 ? attempt_health_record(a) : NULL;
-    first->status = a->upstream.status;
-    if (attempt_error_for_client(a, &body)) {
-        first->body = arena_slice(a->req->arena, body);
-        headers_init(&h, &a->arena);
-        provider_response_headers(&a->upstream.headers, attempt_secret(a), &h);
-        headers_init(&first->headers, a->req->arena);
-        headers_copy(&first->headers, &h);
+    if (call->rejection == NULL) {
+        call->rejection = rejection_new(a, kind);
     }
-    return true;
+    first = call->rejection;
+    if (v == PROVIDER_CLIENT_ERROR) {
+        first->latest = c;
+    }
+    if (kind == BEST_ERROR_INVALID && first->accuser == NULL) {
+        first->accuser = c;
+    } else if (kind == BEST_ERROR_INVALID && first->accuser != c) {
+        a->upstream.evidence = EVIDENCE_UNWANTED;
+    }
+}
+
+static void rejection_on_probe(struct attempt *a, enum probe_result result)
+{
+    const char *outcome = "gave no evidence of the cause, so the request went nowhere else";
+
+    if (result == PROBE_REJECTED) {
+        a->upstream.evidence = EVIDENCE_TARGET;
+        outcome = "also rejects a probe";
+    } else if (result == PROBE_SERVED) {
+        a->upstream.verdict = PROVIDER_CLIENT_ERROR;
+        a->upstream.serves_others = true;
+        outcome = "serves a probe, so the content may be the cause and went nowhere else";
+    }
+    if (a->req != NULL) {
+        record_why(a->req->record, "%.*s %s.", SLICE_FMT(a->candidate.provider->name), outcome);
+        rejection_note(a);
+    }
+    a->upstream.on_confirmed(a);
+}
+
+static bool rejection_has_alternative(struct attempt *a)
+{
+    return failover_has_next(a->call) || attempt_credential_has_other(a);
+}
+
+void rejection_confirm(struct attempt *a, void (*done)(struct attempt *a))
+{
+    if (a->req == NULL) {
+        done(a);
+        return;
+    }
+    /* At the last target, the result still decides which error the client gets. */
+    if (a->upstream.evidence == EVIDENCE_NONE &&
+        (rejection_has_alternative(a) || (best_error_outranks(a->call, BEST_ERROR_CLOSED) &&
+                                          !best_error_outranks(a->call, BEST_ERROR_INVALID)))) {
+        a->upstream.on_confirmed = done;
+        probe_ask(a, rejection_on_probe);
+        return;
+    }
+    if (a->upstream.evidence == EVIDENCE_TOOLS_RAN && rejection_has_alternative(a)) {
+        record_why(a->req->record, "It was not sent again, because hosted tools may have run.");
+    }
+    rejection_note(a);
+    done(a);
 }
 
 bool rejection_is_current(const struct call *call)
 {
     return call->rejection != NULL &&
-           call->rejection->candidate == &call->plan.candidates[call->candidate_index];
+           call->rejection->latest == &call->plan.candidates[call->candidate_index];
 }
 
-bool rejection_has_response(const struct call *call)
-{
-    return call->rejection != NULL && call->rejection->body.n > 0;
-}
-
-static void rejection_send(struct req *r, struct rejection *first)
-{
-    struct headers *h = &first->headers;
-    struct chunkq body;
-
-    req_response_headers(r, h);
-    req_cost_headers(r, h);
-    headers_set(h, "content-type", SLICE("application/json"));
-    chunkq_init(&body);
-    chunkq_add_copy(&body, first->body.p, first->body.n);
-    exchange_respond(r->exchange, first->status, h, (int64_t)body.n_bytes);
-    (void)exchange_send(r->exchange, &body);
-    chunkq_deinit(&body);
-    exchange_end(r->exchange, NULL);
-}
-
-bool rejection_respond(struct call *call)
-{
-    struct rejection *first = call->rejection;
-    struct req *r = call->req;
-
-    if (!rejection_has_response(call)) {
-        return false;
-    }
-    ASSERT(!r->responded);
-    r->responded = true;
-    r->record->status = first->status;
-    (void)snprintf(r->record->code, sizeof r->record->code, "upstream_%d", first->status);
-    (void)slice_copy_str(first->candidate->provider->name, r->record->provider,
-                         sizeof r->record->provider);
-    (void)slice_copy_str(first->candidate->model, r->record->model, sizeof r->record->model);
-    record_why(r->record, "The client got the first error, from %.*s.",
-               SLICE_FMT(first->candidate->provider->name));
-    if (r->head_sent) {
-        call_abort_stream(call, NULL, first->body);
-    } else {
-        rejection_send(r, first);
-    }
-    return true;
-}
+/* --- when another credential or target serves it --- */
 
 static void rejection_blame_credential(const struct rejection *first, uint64_t now_us)
 {
@@ -139,12 +275,15 @@ void rejection_on_success(struct attempt *a)
     const struct rejection *first = a->call->rejection;
     const uint64_t now_us = loop_now_us(a->worker->loop);
 
-    if (rejection_is_current(a->call)) {
+    if (first->candidate == &a->call->plan.candidates[a->call->candidate_index]) {
         if (first->credential != NULL && first->credential != a->credential.current) {
             rejection_blame_credential(first, now_us);
         }
-    } else if (first->health != NULL) {
-        rejection_blame_target(first, a->req, now_us);
+    } else {
+        if (first->health != NULL) {
+            rejection_blame_target(first, a->req, now_us);
+        }
+        rejection_event_note(a, first);
     }
     a->call->rejection = NULL;
 }

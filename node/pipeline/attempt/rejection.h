@@ -1,34 +1,42 @@
-/* A rejection is a 4xx response that errors.def does not blame on the target. Usually the request
- * is wrong, but vendors also report a disabled account or a missing feature in this way.
+/* Decides whether a request that a provider has refused may be sent again.
  *
- * One other credential and then one other target get the request. If neither serves it, the client
- * gets the first error. If one does, that counts against the first, but only while it serves
- * nobody. Thread: worker. */
+ * A refusal can be a filter's block in words that nobody has listed, and the content must then
+ * reach no other vendor. So a request moves on only with evidence that its content is not the
+ * cause: a known error (errors.def), an error that names one of its features (error_feature.h), or
+ * a target that also rejects a probe (probe.h). Thread: worker. */
 #ifndef NODE_PIPELINE_ATTEMPT_REJECTION_H_
 #define NODE_PIPELINE_ATTEMPT_REJECTION_H_
 
-#include "node/pipeline/attempt/attempt.h"
+#include "node/pipeline/attempt/best_error.h"
 
-/* It lives in the request's arena. */
+/* The first refusal after which a call has moved on. It lives in the request's arena. */
 struct rejection {
     const struct candidate *candidate; /* In the call's plan. */
-    struct credential *credential;     /* NULL if the gateway has sent none of its own. */
+    struct credential *credential;     /* NULL if no credential is to blame. */
     struct health_record *health;      /* NULL if the target's health is not affected. */
+    enum best_error_kind kind;
     int status;
-    struct headers headers;
-    struct slice body; /* As the client would get it; empty if it cannot be forwarded. */
+
+    const struct candidate *latest; /* The last target that has refused the call, or NULL. */
+    /* The first that has blamed the request, or NULL. If another agrees, no third is tried. */
+    const struct candidate *accuser;
 };
 
-/* Sets call->rejection and returns true if the error response @body is the call's first rejection,
- * and its routes allow another try. */
-bool rejection_note(struct attempt *a, struct slice body);
-/* Whether the call's current candidate is the one that has rejected it. */
+/* Sets a->upstream.evidence from the error in a->upstream, without a probe. */
+void rejection_judge(struct attempt *a);
+/* Probes the target if that can change the outcome, and then calls @done, possibly at once. */
+void rejection_confirm(struct attempt *a, void (*done)(struct attempt *a));
+/* Whether the provider may have run tools of its own before it filtered the response. */
+bool rejection_has_hosted_tools(const struct attempt *a);
+enum best_error_kind rejection_kind(const struct attempt *a);
+/* Whether the call's current candidate has refused it. */
 bool rejection_is_current(const struct call *call);
-/* Whether the client gets the first rejection instead of any later error. */
-bool rejection_has_response(const struct call *call);
-/* Sends that response. Returns false if there is none. */
-bool rejection_respond(struct call *call);
-/* @a has served a request that was rejected before. */
+/* @a has served a request that was refused before. */
 void rejection_on_success(struct attempt *a);
+
+/* --- rejection_event.c --- */
+
+/* Counts that success, and emits route.target_rejecting if it keeps happening. */
+void rejection_event_note(struct attempt *a, const struct rejection *first);
 
 #endif /* NODE_PIPELINE_ATTEMPT_REJECTION_H_ */

@@ -578,7 +578,9 @@ void attempt_on_parsed_end(struct attempt *a, const struct response_error *e)
         attempt_on_unusable_end(a, e);
         return;
     }
-    if (chat_answer_error(a->relay.parser).n > 0 && !attempt_is_free(a)) {
+    /* Blocks must open no breaker, which would send the next such request past the filter. */
+    if (chat_answer_error(a->relay.parser).n > 0 && !attempt_is_free(a) &&
+        !error_is_policy(chat_answer_error(a->relay.parser))) {
         attempt_health_failure(a);
     } else {
         attempt_health_success(a); /* This counts even if the client is gone. */

@@ -19,6 +19,7 @@ struct relay_borrow;
 struct response_filter_link;
 
 struct attempt_relay {
+    enum attempt_charge error_charge; /* For a 2xx response that held only an error. */
     struct chat_answer *parser; /* Finds events, usage and errors in the provider's dialect. */
     bool hide_usage;            /* The gateway asked for the usage event, but the client did not. */
     bool raw;                   /* A passthrough response that is relayed without parsing. */
@@ -126,6 +127,8 @@ static inline void relay_borrow_run(struct attempt *a, const struct relay_step *
 
 /* The fetch has ended during a step. @why is NULL if it has succeeded. */
 void relay_borrow_defer_end(struct attempt *a, const struct fetch_failure *why);
+/* The response is not read any further, so an end that was deferred must not arrive. */
+void relay_borrow_forget_end(struct attempt *a);
 /* Whether a step is pending that is of no use without the client. */
 bool relay_borrow_is_for_client(const struct attempt *a);
 /* Whether the provider has finished, and only steps are left. */

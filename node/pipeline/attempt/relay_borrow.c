@@ -115,6 +115,14 @@ void relay_borrow_defer_end(struct attempt *a, const struct fetch_failure *why)
     }
 }
 
+void relay_borrow_forget_end(struct attempt *a)
+{
+    if (a->relay.work != NULL) {
+        a->relay.work->has_end = false;
+        loop_task_cancel(&a->relay.work->end_task);
+    }
+}
+
 bool relay_borrow_is_for_client(const struct attempt *a)
 {
     return a->relay.offloaded && !a->relay.work->step->drains;

@@ -2,6 +2,7 @@
  * error on to the client. */
 #include <stdio.h>
 
+#include "base/check.h"
 #include "node/pipeline/attempt/attempt.h"
 #include "node/pipeline/attempt/failover.h"
 #include "node/pipeline/attempt/output_limit.h"
@@ -44,25 +45,39 @@ static bool attempt_may_forward(const struct attempt *a)
            (a->byok || (v != PROVIDER_AUTH && v != PROVIDER_QUOTA && v != PROVIDER_RATE_LIMITED));
 }
 
-/* The record has the same code as if the error had been forwarded. */
-static void attempt_end_rejected(struct attempt *a, int status)
+/* Ends the attempt, and leaves it to failover.c whether the client gets its error. */
+static void attempt_end_with_error(struct attempt *a, struct slice body, enum attempt_charge charge)
 {
-    const char *code = arena_printf(a->req->arena, "upstream_%d", status);
+    const int status = a->upstream.status;
 
-    attempt_upstream_error(a, status, code, "it returned status %d%s", status,
-                           attempt_error_quote(a));
-    attempt_done(a, attempt_error_charge(a), ATTEMPT_FAILED);
+    if (a->upstream.verdict != PROVIDER_CLIENT_ERROR) {
+        attempt_verdict_error(a);
+    } else if (status < 400) {
+        attempt_upstream_error(a, a->upstream.error.status != 0 ? 400 : 502,
+                               a->upstream.error.status != 0 ? "upstream_error"
+                                                             : "no_healthy_upstream",
+                               "it returned an error event%s", attempt_error_quote(a));
+    } else if (a->req != NULL && (a->upstream.error.message.n > 0 || a->upstream.serves_others)) {
+        /* The record has the same code as if the error had been forwarded. */
+        attempt_upstream_error(a, status, arena_printf(a->req->arena, "upstream_%d", status),
+                               "it returned status %d%s", status, attempt_error_quote(a));
+    } else {
+        attempt_verdict_error(a);
+    }
+    if (a->req != NULL) {
+        /* The outcome of a repair is more useful than the error that has caused it. */
+        best_error_offer(a, a->call->repairs ? BEST_ERROR_SKIPPED : rejection_kind(a),
+                         &a->call->last_error, attempt_may_forward(a) ? body : SLICE(""));
+    }
+    attempt_done(a, charge, ATTEMPT_FAILED);
 }
 
-void attempt_on_error_end(struct attempt *a)
+static void attempt_on_error_confirmed(struct attempt *a)
 {
-    struct slice body = attempt_read_error(a);
-    int status = a->upstream.status;
-    enum attempt_charge charge;
-    bool repairs, is_first;
+    struct slice body = a->upstream.error_body;
+    const int status = a->upstream.status;
 
-    if (output_limit_retry(a, body) || attempt_reasoning_retry(a, body) ||
-        attempt_credential_retry(a)) {
+    if (attempt_credential_retry(a)) {
         return;
     }
     if (a->req != NULL && a->api->on_error != NULL && a->api->on_error(a, body)) {
@@ -70,60 +85,76 @@ void attempt_on_error_end(struct attempt *a)
         return;
     }
     attempt_health_error(a);
-    repairs = failover_wants_repair(a);
-    is_first = !repairs && rejection_note(a, body);
-    if (is_first && attempt_credential_retry_rejected(a)) {
-        return;
-    }
-    if (!repairs && !failover_after_error(a) && attempt_may_forward(a) &&
-        (is_first || !rejection_has_response(a->call)) && attempt_error_for_client(a, &body)) {
+    if (!failover_after_error(a) && attempt_may_forward(a) &&
+        !best_error_outranks(a->call, rejection_kind(a)) && attempt_error_for_client(a, &body)) {
         attempt_forward_error(a, status, body);
+    } else if (a->upstream.verdict == PROVIDER_BAD && status < 300) {
+        attempt_end_with_error(a, SLICE(""), attempt_unread_charge(a));
+    } else {
+        attempt_end_with_error(a, a->upstream.error_body, attempt_error_charge(a));
+    }
+}
+
+/* Returns true if the same target gets a corrected request. */
+static bool attempt_correct(struct attempt *a, struct slice body)
+{
+    if (output_limit_retry(a, body) || attempt_reasoning_retry(a, body)) {
+        return true;
+    }
+    rejection_judge(a);
+    if (a->upstream.evidence != EVIDENCE_TOOLS_RAN && failover_wants_repair(a)) {
+        attempt_end_with_error(a, body, CHARGE_NOTHING);
+        return true;
+    }
+    return false;
+}
+
+void attempt_on_error_end(struct attempt *a)
+{
+    a->upstream.error_body = attempt_read_error(a);
+    if (a->upstream.verdict == PROVIDER_FILTERED) {
+        rejection_judge(a);
+    } else if (attempt_correct(a, a->upstream.error_body)) {
         return;
     }
-    if (a->req != NULL && a->upstream.verdict == PROVIDER_CLIENT_ERROR &&
-        rejection_has_response(a->call)) {
-        attempt_end_rejected(a, status);
-        return;
-    }
-    charge = a->upstream.verdict == PROVIDER_BAD && a->upstream.status < 300
-                 ? attempt_unread_charge(a)
-                 : attempt_error_charge(a);
-    attempt_verdict_error(a);
-    attempt_done(a, charge, ATTEMPT_FAILED);
+    rejection_confirm(a, attempt_on_error_confirmed);
+}
+
+static void attempt_on_event_confirmed(struct attempt *a)
+{
+    attempt_health_error(a);
+    (void)failover_after_error(a);
+    attempt_end_with_error(a, SLICE(""), a->relay.error_charge);
 }
 
 bool attempt_on_error_event(struct attempt *a, enum attempt_charge charge)
 {
-    bool final;
+    static const enum provider_verdict verdicts[] = {[ERROR_OTHER] = PROVIDER_CLIENT_ERROR,
+                                                     [ERROR_TOO_LONG] = PROVIDER_TOO_LONG,
+                                                     [ERROR_FILTERED] = PROVIDER_FILTERED,
+                                                     [ERROR_RATE_LIMITED] = PROVIDER_RATE_LIMITED};
+    struct attempt_upstream *u = &a->upstream;
 
     attempt_read_error_event(a);
-    switch (a->upstream.error.cause) {
-    case ERROR_OTHER:
-    case ERROR_OVERLOADED:
+    if (u->error.cause == ERROR_OVERLOADED || (u->error.cause == ERROR_OTHER && !u->unexplained)) {
         return false;
-    case ERROR_TOO_LONG:
-        a->upstream.verdict = PROVIDER_TOO_LONG;
-        break;
-    case ERROR_FILTERED:
-        a->upstream.verdict = PROVIDER_FILTERED;
-        break;
-    case ERROR_RATE_LIMITED:
-        a->upstream.verdict = PROVIDER_RATE_LIMITED;
-        break;
     }
+    u->verdict = verdicts[u->error.cause];
+    a->relay.error_charge = charge;
     attempt_upstream_cancel(a);
-    attempt_health_error(a);
-    final = a->upstream.verdict != PROVIDER_RATE_LIMITED && !failover_after_error(a);
-    attempt_verdict_error(a);
-    attempt_done(a, charge, final ? ATTEMPT_REFUSED : ATTEMPT_FAILED);
+    relay_borrow_forget_end(a);
+    rejection_judge(a);
+    rejection_confirm(a, attempt_on_event_confirmed);
     return true;
 }
 
 void attempt_send_again(struct attempt *a)
 {
+    ASSERT(a->upstream.probe_bill == NULL); /* The reservation pays for one response. */
     chunkq_consume(&a->relay.hold, a->relay.hold.n_bytes);
     a->relay.truncated = false;
     a->upstream.status = 0;
+    a->upstream.unexplained = a->upstream.drilled = false;
     a->upstream.error = (struct error_report){0};
     attempt_drop_early(a); /* A drill leaves it unsent, and the body may have changed since. */
     sm_move(&a->sm, ATTEMPT_SENDING);

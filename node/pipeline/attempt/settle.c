@@ -7,6 +7,7 @@
 #include "node/pipeline/attempt/closing.h"
 #include "node/pipeline/attempt/cost.h"
 #include "node/pipeline/attempt/off_peak.h"
+#include "node/pipeline/attempt/probe.h"
 #include "node/pipeline/attempt/rate_limit.h"
 #include "node/pipeline/attempt/sizing.h"
 #include "node/pipeline/attempt/worst.h"
@@ -128,6 +129,32 @@ static void settle_estimated(struct attempt *a, enum attempt_charge charge, stru
     attempt_limits_end(a, charge, &worst.cost);
 }
 
+/* The request itself was refused, so its probe is all that the provider bills. */
+static void settle_probe(struct attempt *a, struct gov_actual *ret)
+{
+    struct probe_bill *bill = a->upstream.probe_bill;
+    const bool is_reported = cost_is_reported(a, &bill->usage);
+
+    a->reservation.searches = false;
+    if (!is_reported) {
+        const uint64_t tokens[BUCKET_N_] = {
+            [BUCKET_INPUT] = PROBE_PROMPT_TOKENS, [BUCKET_OUTPUT] = (uint64_t)bill->output_limit};
+        usage_clear(&bill->usage);
+        usage_supply(&bill->usage, tokens);
+    }
+    settle_price(a, &bill->usage, ret);
+    if (!is_reported && !a->byok) {
+        const struct bound worst = worst_of_probe(a);
+        ret->is_estimate = true;
+        ret->doubt = doubt_beyond(&ret->cost, &worst);
+    }
+    ret->error = true;
+    if (gov_is_for_customer(a->reservation.open)) {
+        gov_actual_forgive(ret, 0);
+    }
+    attempt_limits_end(a, CHARGE_USAGE, &ret->cost);
+}
+
 static void settle_check(const struct attempt *a, enum attempt_charge charge,
                          const struct gov_actual *actual)
 {
@@ -137,7 +164,8 @@ static void settle_check(const struct attempt *a, enum attempt_charge charge,
     ASSERT(actual->forgiven_pusd == 0 || actual->error);
     ASSERT(actual->is_estimate || actual->doubt.of[COUNTED_COST] == 0);
     ASSERT(actual->is_estimate || charge != CHARGE_BOUND);
-    ASSERT(charged == 0 || (charge != CHARGE_NOTHING && !a->byok));
+    ASSERT(charged == 0 ||
+           ((charge != CHARGE_NOTHING || a->upstream.probe_bill != NULL) && !a->byok));
     /* Output that was neither seen nor reported is never part of a cost. */
     ASSERT(a->upstream.status != 0 || charge == CHARGE_USAGE || a->estimate.supplied != NULL ||
            actual->output_tokens <= a->delivery.text_bytes + a->delivery.audio_bytes);
@@ -212,7 +240,10 @@ void attempt_settle(struct attempt *a, enum attempt_charge charge, bool error)
         charge = u->odd ? CHARGE_BOUND : CHARGE_OBSERVED;
     }
     off_peak_apply(a);
-    if (charge == CHARGE_NOTHING) {
+    if (a->upstream.probe_bill != NULL) {
+        ASSERT(charge == CHARGE_NOTHING);
+        settle_probe(a, &actual);
+    } else if (charge == CHARGE_NOTHING) {
         attempt_limits_end(a, charge, &actual.cost);
     } else if (charge == CHARGE_USAGE && a->estimate.supplied == NULL) {
         settle_reported(a, u, &actual);
@@ -220,7 +251,7 @@ void attempt_settle(struct attempt *a, enum attempt_charge charge, bool error)
         settle_estimated(a, charge, &actual);
     }
     sizing_end(a);
-    actual.is_unreported = charge != CHARGE_USAGE;
+    actual.is_unreported = charge != CHARGE_USAGE && a->upstream.probe_bill == NULL;
     if (actual.is_unpriced) {
         attempt_warn_unpriced(a);
     }

@@ -12,6 +12,7 @@
 #include "node/llm/translate/embed.h"
 #include "node/pipeline/attempt/attempt.h"
 #include "node/pipeline/attempt/output_limit.h"
+#include "node/pipeline/attempt/probe.h"
 #include "node/pipeline/attempt/rate_limit.h"
 #include "node/pipeline/request/pure_job.h"
 
@@ -305,7 +306,7 @@ static enum step_result attempt_write_again(struct attempt *a)
 
 const struct attempt_step attempt_write_again_step = {"write again", .run = attempt_write_again};
 
-/* Before its state is sending, the attempt sends only a token count, which has its own body. */
+/* In other states than sending, the attempt sends a token count or a probe with its own body. */
 static void attempt_take_body(struct attempt *a, struct chunkq *out)
 {
     struct early_body *e = a->sm.state == ATTEMPT_SENDING ? a->upstream.early : NULL;
@@ -364,6 +365,8 @@ static void attempt_passthrough_headers(const struct attempt *a, struct headers 
 static bool attempt_provider_headers(struct attempt *a, struct headers *h, struct slice target,
                                      const struct chunkq *body)
 {
+    static const struct headers none;
+    const struct headers *client = &exchange_request(a->req->exchange)->headers;
     const struct view_provider *p = a->candidate.provider;
     bool as_is =
         a->byok ? view_key_is_plain(p)
@@ -371,7 +374,7 @@ static bool attempt_provider_headers(struct attempt *a, struct headers *h, struc
 
     headers_init(h, &a->arena);
     a->provider->headers(h, as_is ? attempt_secret(a) : SLICE(""),
-                         &exchange_request(a->req->exchange)->headers, a->stream);
+                         a->api->omits_client_headers ? &none : client, a->stream);
     if (attempt_is_passthrough(a)) {
         attempt_passthrough_headers(a, h);
     }
@@ -568,12 +571,16 @@ void attempt_upstream_cancel(struct attempt *a)
     if (f != NULL) {
         fetch_cancel(f);
     }
+    if (a->upstream.probe != NULL) {
+        probe_cancel(a);
+    }
     attempt_drop_unsigned(a);
     timer_stop(&a->upstream.timer);
 }
 
 void attempt_upstream_end(struct attempt *a)
 {
+    ASSERT(a->upstream.probe == NULL);
     attempt_drop_unsigned(a);
     attempt_drop_early(a);
     attempt_health_end(a);

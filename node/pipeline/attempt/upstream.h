@@ -14,6 +14,18 @@
 #include "node/pipeline/attempt/error_screen.h"
 #include "node/pipeline/request/step.h"
 
+/* Why a request may or may not be sent again after an error; see rejection.h. */
+enum upstream_evidence {
+    EVIDENCE_KNOWN,   /* The verdict is certain, and decides. */
+    EVIDENCE_TARGET,  /* The target rejects everything. */
+    EVIDENCE_FEATURE, /* It lacks a feature that the request uses. */
+    EVIDENCE_INVALID, /* It blames a setting, or the route has `rejected: any`. */
+    /* With the rest, the request stays where it is. */
+    EVIDENCE_NONE,
+    EVIDENCE_UNWANTED, /* The route has `rejected: refuse`, or two targets blame the request. */
+    EVIDENCE_TOOLS_RAN /* Hosted tools may have run. */
+};
+
 struct attempt_upstream {
     struct fetch *fetch;
     struct sim *sim;
@@ -39,6 +51,17 @@ struct attempt_upstream {
     struct error_report error; /* Its message has passed the screen, or is empty. */
     struct headers headers;    /* A copy, because they are needed after the fetch has ended. */
 
+    struct error_report original; /* @error before the screen. It must never be shown. */
+    struct slice error_body;
+    bool unexplained;    /* See struct error_class. */
+    bool closed_account; /* The error has the wording of one. */
+    bool drilled;        /* A drill has made the error. */
+    bool serves_others;  /* The target has served a probe. */
+    enum upstream_evidence evidence;
+    void (*on_confirmed)(struct attempt *a);
+    struct probe_request *probe;   /* Set while the attempt waits for one; see probe.h. */
+    struct probe_bill *probe_bill; /* Set if the provider may bill the attempt's probe. */
+
     bool failed;               /* The provider is at fault. */
     const char *code, *reason; /* From attempt_record_failure(), in the request's arena; or NULL. */
 
@@ -46,6 +69,11 @@ struct attempt_upstream {
     bool reported;   /* An outcome has been reported to the target's health record. */
     uint32_t streak; /* What health_good() returned, so that a later failure can revoke it. */
 };
+
+static inline bool upstream_must_stay(const struct attempt_upstream *u)
+{
+    return u->evidence >= EVIDENCE_NONE;
+}
 
 /* --- upstream.c --- */
 
@@ -87,6 +115,8 @@ void attempt_platform_convert(struct attempt *a, struct chunkq *body);
 void attempt_platform_begin(struct attempt *a);
 /* @path is the dialect's usual path. */
 struct slice attempt_platform_target(struct attempt *a, struct slice path);
+/* Returns the `anthropic_version` that the platform needs in the body, or NULL. */
+const char *attempt_platform_version(const struct attempt *a);
 void attempt_platform_rewrite(struct attempt *a, struct chat_change *c);
 void attempt_platform_headers(struct attempt *a, struct headers *h);
 
@@ -96,6 +126,8 @@ void attempt_platform_headers(struct attempt *a, struct headers *h);
 struct error_screen attempt_error_screen(const struct attempt *a);
 /* Sets a->upstream.error and refines the verdict from an error response, and returns its body. */
 struct slice attempt_read_error(struct attempt *a);
+/* Returns the data of the first of @events that has no nested `error`, but is one. */
+struct slice attempt_find_error_event(struct slice events);
 /* Sets a->upstream.error from a response with status 200 that holds an error or has failed. */
 void attempt_read_error_event(struct attempt *a);
 /* Returns ": " and the start of the provider's message for a record, or an empty string. */
@@ -110,6 +142,8 @@ void attempt_record_stream_error(struct attempt *a);
 /* Whether @body is a complete JSON object, or a list of one, that does not reveal the credential.
  * If so, it becomes the error in the form that the client's SDK recognizes. */
 bool attempt_error_for_client(struct attempt *a, struct slice *body);
+/* Keeps one credential's 429 for the client, in case the next credential is out of service. */
+void attempt_keep_rate_limit(struct attempt *a);
 /* Sets call->last_error from the verdict on an error response. */
 void attempt_verdict_error(struct attempt *a);
 /* Sets call->last_error from a transport failure. */

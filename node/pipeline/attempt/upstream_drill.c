@@ -13,6 +13,7 @@ static void drill_respond(struct attempt *a, int status)
     struct block *block = block_new(sizeof body - 1);
     struct headers h;
 
+    a->upstream.drilled = true;
     headers_init(&h, &a->arena);
     headers_add_static(&h, SLICE("content-type"), SLICE("application/json"));
     attempt_on_head(a, status, &h);

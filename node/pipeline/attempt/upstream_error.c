@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "base/spec/vendor/vendor.h"
 #include "node/llm/translate/response.h"
-#include "node/pipeline/attempt/attempt.h"
+#include "node/pipeline/attempt/best_error.h"
 #include "node/pipeline/attempt/failover.h"
 #include "node/pipeline/request/borrow.h"
 #include "node/pricing/tariff.h"
@@ -55,7 +55,8 @@ static void attempt_keep_error(struct attempt *a, const struct error_report *rep
     const char *own = error_screen_judge(&screen, a->upstream.status, error);
     struct error_report *e = &a->upstream.error;
 
-    *e = *report;
+    *e = a->upstream.original = *report;
+    a->upstream.closed_account = error_says(error, ERROR_KIND_ACCOUNT);
     if (a->req == NULL || error_screen_shows_secret(&screen, e->message)) {
         e->message = SLICE("");
     } else if (own != NULL && e->message.n > 0) {
@@ -80,6 +81,22 @@ static struct slice attempt_held(struct attempt *a, size_t max)
     return slice_of(flat, chunkq_peek(&a->relay.hold, all - n, flat, n));
 }
 
+/* An operator's pattern outweighs the mere mention of a policy, but not a vendor's known block. */
+static void attempt_set_verdict(struct attempt *a, struct slice body, bool is_policy)
+{
+    struct attempt_upstream *u = &a->upstream;
+    struct error_class class = error_classify(attempt_error_vendor(a), u->status, body);
+
+    if ((is_policy || class.is_policy) &&
+        (error_says(body, ERROR_KIND_FILTERED) || !failover_is_listed(a, 0, body))) {
+        class = (struct error_class){.kind = ERROR_KIND_FILTERED};
+    }
+    u->verdict = provider_verdict_of(class.kind);
+    u->repairable = class.repairable;
+    u->unexplained = class.unexplained;
+    u->listed_error = class.kind != ERROR_KIND_FILTERED && failover_is_listed(a, u->status, body);
+}
+
 struct slice attempt_read_error(struct attempt *a)
 {
     struct slice body = attempt_held(a, SIZE_MAX);
@@ -88,15 +105,12 @@ struct slice attempt_read_error(struct attempt *a)
 
     error_read(&a->arena, body, SLICE(""), &report);
     if (a->upstream.status >= 400 && *verdict != PROVIDER_BAD) {
-        const struct error_class class =
-            error_classify(attempt_error_vendor(a), a->upstream.status, body);
-        *verdict = provider_verdict_of(class.kind);
-        a->upstream.repairable = class.repairable;
-        a->upstream.listed_error = failover_is_listed(a, body);
+        attempt_set_verdict(a, body, report.cause == ERROR_FILTERED);
     }
     if ((*verdict == PROVIDER_CLIENT_ERROR || *verdict == PROVIDER_UNSUPPORTED) &&
         report.cause == ERROR_TOO_LONG) {
         *verdict = PROVIDER_TOO_LONG;
+        a->upstream.unexplained = false;
     }
     /* A status is more reliable than the type that a body names. */
     report.cause = *verdict == PROVIDER_TOO_LONG       ? ERROR_TOO_LONG
@@ -110,12 +124,11 @@ struct slice attempt_read_error(struct attempt *a)
     return body;
 }
 
-/* Returns the data of the held event that has no nested `error`, but is one. */
-static struct slice attempt_held_error_event(struct attempt *a)
+struct slice attempt_find_error_event(struct slice events)
 {
-    struct slice rest = attempt_held(a, EVENT_BYTES_MAX), line;
+    struct slice line;
 
-    while (scan_token(&rest, '\n', rest.n, &line) == 0) {
+    while (scan_token(&events, '\n', events.n, &line) == 0) {
         if (slice_starts(line, SLICE("data:")) && body_may_have(body_of_text(line), "error")) {
             return slice_of(line.p + 5, line.n - 5);
         }
@@ -130,13 +143,16 @@ void attempt_read_error_event(struct attempt *a)
     struct error_report report;
 
     if (failure == NULL) {
-        error = slice_eq(error, SLICE(ERROR_IN_EVENT)) ? attempt_held_error_event(a) : error;
+        if (slice_eq(error, SLICE(ERROR_IN_EVENT))) {
+            error = attempt_find_error_event(attempt_held(a, EVENT_BYTES_MAX));
+        }
         error_read(&a->arena, error, SLICE(""), &report);
         failure = &report;
     } else if (error.n == 0 || slice_eq(error, SLICE(ERROR_IN_EVENT))) {
         error = jsonw_single(&a->arena, "message", failure->message);
     }
     attempt_keep_error(a, failure, error);
+    a->upstream.unexplained = failure->unexplained && !failover_is_listed(a, 0, error);
 }
 
 /* Returns ": " and the message on one line, without its final period. */
@@ -330,24 +346,36 @@ static void attempt_request_error(struct attempt *a, const char *why)
     }
 }
 
-static void attempt_rate_limit_error(struct attempt *a)
+static void attempt_describe_rate_limit(struct attempt *a, struct req_error *e)
 {
     int64_t ms = provider_retry_after_ms(&a->upstream.headers, loop_wall_ms(a->worker->loop));
 
-    if (a->req == NULL) {
-        return;
-    }
-    attempt_upstream_error(a, 429, "upstream_rate_limited", "it is rate limited%s",
-                           attempt_error_quote(a));
     /* Clients read the delay from the end of the provider's text, so they get all of it. */
-    a->call->last_error.message =
+    e->message =
         arena_printf(a->req->arena, "The provider %.*s failed: it is rate limited%s.",
                      SLICE_FMT(a->candidate.provider->name), attempt_quote(a, MESSAGE_BYTES_MAX));
-    a->call->last_error.retry_after_s = ms >= 0 ? (ms + 999) / 1000 : 1;
+    e->retry_after_s = ms >= 0 ? (ms + 999) / 1000 : 1;
     if (ms > 0 && (a->call->retry_after_ms == 0 || ms < a->call->retry_after_ms)) {
         a->call->retry_after_ms = ms;
     }
-    a->call->last_error.should_retry = 1;
+    e->should_retry = 1;
+}
+
+static void attempt_rate_limit_error(struct attempt *a)
+{
+    if (a->req != NULL) {
+        attempt_upstream_error(a, 429, "upstream_rate_limited", "it is rate limited%s",
+                               attempt_error_quote(a));
+        attempt_describe_rate_limit(a, &a->call->last_error);
+    }
+}
+
+void attempt_keep_rate_limit(struct attempt *a)
+{
+    struct req_error e = {.http = 429, .code = "upstream_rate_limited"};
+
+    attempt_describe_rate_limit(a, &e);
+    best_error_offer(a, BEST_ERROR_OTHER, &e, SLICE(""));
 }
 
 void attempt_verdict_error(struct attempt *a)

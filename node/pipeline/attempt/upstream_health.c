@@ -78,6 +78,9 @@ void attempt_health_error(struct attempt *a)
     int64_t ms = provider_retry_after_ms(&a->upstream.headers, loop_wall_ms(a->worker->loop));
     struct health_record *r;
 
+    if (upstream_must_stay(&a->upstream) && a->upstream.verdict == PROVIDER_FAILED) {
+        return; /* The content may be the cause. */
+    }
     if (a->byok && a->upstream.status > 0 && a->upstream.status < 500) {
         return; /* The error concerns the client's own account. */
     }

@@ -112,6 +112,14 @@ struct slice attempt_platform_target(struct attempt *a, struct slice path)
     UNREACHABLE();
 }
 
+const char *attempt_platform_version(const struct attempt *a)
+{
+    if (a->candidate.provider->form == VIEW_FORM_VERTEX) {
+        return VERTEX_VERSION;
+    }
+    return a->candidate.provider->form == VIEW_FORM_INVOKE ? BEDROCK_VERSION : NULL;
+}
+
 void attempt_platform_rewrite(struct attempt *a, struct chat_change *c)
 {
     enum view_form form = a->candidate.provider->form;
@@ -121,7 +129,7 @@ void attempt_platform_rewrite(struct attempt *a, struct chat_change *c)
         return;
     }
     version = attempt_later_version(a);
-    c->version = form == VIEW_FORM_VERTEX ? VERTEX_VERSION : BEDROCK_VERSION;
+    c->version = attempt_platform_version(a);
     if (version.n > 0) { /* Only the first version has a name for each platform. */
         c->version = arena_strdup(&a->arena, version);
     }

@@ -7,7 +7,8 @@
 /* A stream can have content and still be held, for a guardrail. */
 static bool wait_is_over(const struct attempt *a)
 {
-    return (a->sm.state != ATTEMPT_SENDING && a->sm.state != ATTEMPT_PEEKING) ||
+    return a->upstream.probe != NULL ||
+           (a->sm.state != ATTEMPT_SENDING && a->sm.state != ATTEMPT_PEEKING) ||
            a->relay.reviewer != NULL || (a->stream && chat_answer_content_sent(a->relay.parser));
 }
 

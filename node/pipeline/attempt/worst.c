@@ -3,6 +3,7 @@
 #include "node/gov/view/view_output.h"
 #include "node/gov/view/view_profile.h"
 #include "node/pipeline/attempt/cost.h"
+#include "node/pipeline/attempt/probe.h"
 #include "node/pipeline/attempt/sizing.h"
 
 /* No model that hides its output generates faster than this. */
@@ -34,6 +35,14 @@ static struct bound worst_quote(const struct attempt *a, struct quote_unreported
     facts.fees = attempt_fees(a, NULL);
     u.reserved = r->hard ? &reserved : NULL;
     return quote_estimate(&facts, &prices, attempt_policy(a, NULL), &u);
+}
+
+struct bound worst_of_probe(const struct attempt *a)
+{
+    const int64_t output = a->upstream.probe_bill->output_limit + a->reservation.facts.reasoning;
+
+    return worst_quote(a, (struct quote_unreported){NULL, PROBE_PROMPT_TOKENS_MAX, output,
+                                                    .fees = attempt_fees(a, NULL)});
 }
 
 /* Goes by the prompt's bound and one token for each byte of output. @u is what little the response

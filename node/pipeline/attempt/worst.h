@@ -7,6 +7,8 @@
 
 /* @charge is CHARGE_OBSERVED or CHARGE_BOUND. */
 struct bound worst_case(struct attempt *a, enum attempt_charge charge);
+/* The same for the attempt's probe. */
+struct bound worst_of_probe(const struct attempt *a);
 /* Returns a bound on the tokens that the model may have generated so far without showing them. It
  * does not depend on budgets. */
 uint64_t worst_output_unseen(const struct attempt *a);

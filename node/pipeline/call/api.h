@@ -51,6 +51,7 @@ struct call_api {
     const char *operation;     /* The default for call->operation. */
     bool reserves_nothing;     /* The default bound is one request, with no tokens and no cost. */
     bool forwards_method;      /* The provider gets the client's HTTP method instead of POST. */
+    bool omits_client_headers; /* The provider gets none of them, not even those of its API. */
     bool account_level;        /* At Azure, the path does not name a deployment. */
     /* write_body() edits the whole body and changes nothing else, so it may run before the send
      * step and on another thread. */

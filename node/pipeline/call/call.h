@@ -65,11 +65,12 @@ struct call {
     struct attempt *attempt; /* The attempt in flight, or NULL. */
     unsigned candidate_index;
     bool repairs; /* The next attempt goes through the translator, even within one API. */
-    struct rejection *rejection;    /* See attempt/rejection.h; usually NULL. */
-    struct req_error last_error;    /* Why the latest attempt failed. */
-    struct req_error earlier_error; /* The latest error before that one from a usable target. */
-    int64_t retry_after_min_s;      /* The shortest Retry-After of all attempts; -1 if none. */
-    int64_t retry_after_ms;         /* The shortest pause that a provider has named; 0 if none. */
+    struct rejection *rejection;   /* See attempt/rejection.h; usually NULL. */
+    struct req_error last_error;   /* Why the latest attempt failed. */
+    struct best_error *best_error; /* See attempt/best_error.h; NULL until an attempt fails. */
+    const char *offered_error;     /* The message of the error that was last offered there. */
+    int64_t retry_after_min_s;     /* The shortest Retry-After of all attempts; -1 if none. */
+    int64_t retry_after_ms;        /* The shortest pause that a provider has named; 0 if none. */
 
     struct call_keepalive keepalive;
 };

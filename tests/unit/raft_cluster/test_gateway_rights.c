@@ -113,6 +113,10 @@ static void add_client_work(void)
     REFUSED(CMD_CONDITION, .condition = {.kind = KIND_MCP_SERVER, .name = ANY, .event = 1});
     REFUSED(CMD_CONDITION, .condition = {.kind = KIND_ALERT, .name = ANY});
     REFUSED(CMD_CONDITION, .condition = {.kind = KIND_ROUTE, .name = ANY});
+    ACCEPTED(CMD_CONDITION, .condition = {KIND_ROUTE, ANY, .key = ANY, .active = true,
+                                          .event = EVENT_TARGET_REJECTING});
+    REFUSED(CMD_CONDITION,
+            .condition = {KIND_ROUTE, ANY, .active = true, .event = EVENT_TARGET_REJECTING});
     ACCEPTED(CMD_CHILD, .child = revocation(ANY));
     REFUSED(CMD_CHILD, .child = revocation(SLICE("")));
     ACCEPTED(CMD_PERSON, .person.name = ANY);

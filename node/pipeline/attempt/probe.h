@@ -1,0 +1,48 @@
+/* A probe shows whether a target that has refused a request refuses everything. It is a fixed
+ * greeting with the smallest output limit, and has nothing of the client's body or headers.
+ *
+ * It uses the attempt's credential and reservation. A probe that is rejected costs nothing, and
+ * after any other the attempt ends, so the reservation pays for one response at most.
+ * Thread: worker. */
+#ifndef NODE_PIPELINE_ATTEMPT_PROBE_H_
+#define NODE_PIPELINE_ATTEMPT_PROBE_H_
+
+#include "node/http/client/whole.h"
+#include "node/pipeline/attempt/attempt.h"
+
+#define PROBE_PROMPT_TOKENS     8    /* The greeting in a usual chat template. */
+#define PROBE_PROMPT_TOKENS_MAX 1024 /* Some hosts add a system prompt. */
+
+enum probe_result { PROBE_UNKNOWN, PROBE_SERVED, PROBE_REJECTED };
+typedef void (*probe_cb)(struct attempt *a, enum probe_result result);
+
+/* Calls @done with a recent result at once, or with that of a probe later. */
+void probe_ask(struct attempt *a, probe_cb done);
+/* Whether the attempt has sent a probe that has not ended. */
+bool probe_is_in_flight(const struct attempt *a);
+/* Stops the probe, or the wait for another attempt's. No callback follows. */
+void probe_cancel(struct attempt *a);
+
+/* --- probe_request.c --- */
+
+/* What the provider may bill for a probe. */
+struct probe_bill {
+    int64_t output_limit;
+    struct chat_usage usage;
+};
+
+struct probe_request {
+    struct whole_fetch fetch; /* The caller sets its `done`. */
+    struct buf response;
+    int64_t output_limit;
+};
+
+/* Whether the attempt's API has a probe. */
+bool probe_is_possible(const struct attempt *a);
+/* Sends a->upstream.probe. */
+void probe_request_send(struct attempt *a);
+/* Reads and frees the response, also after a cancellation. Sets a->upstream.probe_bill unless the
+ * provider has done no work. */
+enum probe_result probe_request_end(struct attempt *a);
+
+#endif /* NODE_PIPELINE_ATTEMPT_PROBE_H_ */
