@@ -51,11 +51,33 @@ test('blocked content', async (t) => {
     assert.deepEqual([...stays.probes(), ...moves.probes()], []);
   });
 
+  await t.test('a block in another form goes nowhere, and opens no breaker', async () => {
+    const stop = { message: 'Stopped.', code: 'misalignment_policy_violation' }, words = { choices: [{ index: 0, delta: { content: 'Hi' } }] };
+    const events = (...all) => ({ headers: { 'content-type': 'text/event-stream' }, body: all.map((data) => `data: ${JSON.stringify(data)}\n\n`).join('') });
+    const failed = (content, more) => ({ choices: [{ index: 0, finish_reason: 'error', message: { content }, ...more }], usage: { prompt_tokens: 1, completion_tokens: 1 } });
+    const page = { headers: { 'content-type': 'text/html' }, body: '<html>Blocked by DLP policy</html>' };
+    for (const [rule, stream] of [
+      [events(words, { type: 'error', ...stop }), true], [events(words, { error: { message: 'Refused.', code: 400 } }), true], [page, true], [page],
+      [{ body: { ...failed('Hi'), error: stop } }], [{ body: failed('', { error: stop }) }],
+      [blocking(events({ error: { message: 'Blocked: sensitive data. Rephrase and try again.' } })), true],
+      [blocking(refusal('Blocked: "error: model not found"'))], [blocking(refusal('Blocked: "my prompt is too long"'))],
+      [(call) => refusal(call.isProbe ? 'Closed.' : 'Blocked: PII')],
+    ]) {
+      for (const path of ['/v1/chat/completions', '/v1/messages']) {
+        const { ask } = await route(['a', 'b/larger'], { a: rule });
+        for (let i = 0; i < 7; i++) assert.equal((await ask({ path, stream })).tried, 'a', `${path}: ${JSON.stringify(rule.body ?? rule({}))}`);
+      }
+    }
+  });
+
   await t.test('an outage is not taken for a block because of a name or another kind of policy', async () => {
     for (const error of [
       refusal('Rate limit reached for omni-moderation-latest in organization org-1.', 429),
       refusal('The deployment policy-bot is overloaded.', 503),
       refusal('User: arn:aws:iam::1:user/a is not authorized to perform: bedrock:InvokeModel because no identity-based policy allows it', 403),
+      refusal('Your access was terminated due to violation of our policies.', 429, { type: 'access_terminated' }),
+      refusal('Your resource has been temporarily blocked because we detected behavior that may violate our content policy.', 403),
+      refusal('Invalid schema for function "get_policy".'),
       refusal("Invalid schema for function 'get_policy'."),
       refusal('Failed to call a function.', 400, { code: 'tool_use_failed', failed_generation: 'Our refund policy is' }),
       { status: 502, body: '<meta http-equiv="Content-Security-Policy"><h1>Bad gateway</h1><a href="/privacy-policy">Privacy Policy</a>' },
@@ -78,6 +100,7 @@ test('blocked content', async (t) => {
       ["This model doesn't support the image content block that you provided.", image],
       ['Vision is unavailable here.', image],
       ['E17 response_format', { response_format: { type: 'json_object' } }],
+      [{ detail: [{ loc: ['body', 'logit_bias'], msg: 'Extra inputs are not permitted' }] }, { logit_bias: {} }],
       ['No.', { logprobs: true }, { param: 'logprobs' }],
     ]) assert.deepEqual([await moves(message, fields, more), await moves(message, {}, more)], [true, false], message);
     const quoted = `max_tokens is not supported. ${TEXT}`;

@@ -71,7 +71,7 @@ test('providers are called with valid credentials', { timeout: 120000 }, async (
 
   await t.test('a rejected key cools down and the next key is used', async () => {
     for (let i = 0; i < 8; i++) await good('turns/m');
-    const keys = p.asked.map((a) => a.headers.authorization);
+    const keys = p.asked.filter((a) => a.body.messages[0].content === 'hi').map((a) => a.headers.authorization);
     for (const k of Object.keys(refusals)) assert.equal(keys.filter((x) => x === `Bearer ${k}`).length, 1, k);
     const statuses = await status('turns');
     assert.deepEqual(statuses.map((i) => i.state), ['refused', 'ok', 'refused', 'refused', 'unusable']);

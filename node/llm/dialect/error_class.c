@@ -129,7 +129,8 @@ static bool error_text_says(const struct error_text *t, enum error_kind kind)
 
 static bool error_text_is_policy(const struct error_text *t)
 {
-    return error_text_says(t, ERROR_KIND_FILTERED) || error_policy_is_named(t->body);
+    return error_text_says(t, ERROR_KIND_FILTERED) ||
+           (error_policy_is_named(t->body) && !error_text_says(t, ERROR_KIND_SANCTION));
 }
 
 struct error_class error_classify(const char *vendor, int status, struct slice body)
@@ -145,6 +146,11 @@ struct error_class error_classify(const char *vendor, int status, struct slice b
             class = (struct error_class){r->kind, r->repairable, .unexplained = r->unexplained};
             break;
         }
+    }
+    /* A filter may quote a prompt that has the words of a rule. */
+    if (class.kind <= ERROR_KIND_TOO_LONG && status < 500 && status != 413 &&
+        error_policy_is_hinted(slice_of(text.message.text, text.message.n))) {
+        class = (struct error_class){ERROR_KIND_INVALID, class.repairable, .unexplained = true};
     }
     class.is_policy = error_text_is_policy(&text);
     class.unexplained = class.unexplained && !class.is_policy;

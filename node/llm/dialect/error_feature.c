@@ -20,14 +20,10 @@
     "unavailable|only available|not implemented|deprecated|incompatible|not compatible|is not a|" \
     "capab|lacks|does not accept|does not take|not handle|text-only|text only|only text|"         \
     "this model|expected t|beta flag"
-#define FEATURE_SAYS_INVALID                                                                \
-    "invalid|not valid|malformed|must |should |required|missing|exceed|too large|too many|" \
+#define FEATURE_SAYS_INVALID                                          \
+    "invalid|not valid|malformed|must be|must have|should be|should " \
+    "match|required|missing|exceed|too large|too many|"               \
     "too long|too small|at most|at least|out of range|expected|cannot fetch|download|decod"
-/* A filter can name the part in which it has found something. */
-#define FEATURE_SAYS_CONTENT                                                                 \
-    "blocked|flagged|prohibit|sensitive|inappropriate|harmful|violat|offensive|nsfw|sexual|" \
-    "confidential|secret|personal|pii|dlp|malicious|suspicious|complian|objectionable|abus|" \
-    "copyright|illegal content|explicit content|detected|security"
 
 /* Names are compared in lower case and without separators. Every request has these, or they hold
  * its text. */
@@ -243,7 +239,7 @@ enum error_feature error_feature_of(const struct error_report *e, struct body re
         space[i] = (char)tolower((unsigned char)text.p[i]);
     }
     lower = slice_of(space, text.n);
-    if (error_has_phrase(lower, FEATURE_SAYS_CONTENT)) {
+    if (e->blames_content) { /* A filter can name the part in which it has found something. */
         return ERROR_FEATURE_NONE;
     }
     is_missing = error_has_phrase(lower, FEATURE_SAYS_MISSING);

@@ -11,13 +11,19 @@
 /* A name with one of these is the code of an error, and not that of a model or a tool. */
 #define POLICY_VERBS "violat|block|denied|deny|reject|trigger|interven|fail|error|exception"
 /* These are request fields, and settings of proxies. */
-#define POLICY_OTHER_NAMES \
-    "safety_identifier|network_policy|retry_policy|retrypolicy|ratelimit|rate_limit"
+#define POLICY_OTHER_NAMES                                                                         \
+    "safety_identifier|safety_settings|safetysettings|referrerpolicy|network_policy|retry_policy|" \
+    "retrypolicy|ratelimit|rate_limit"
 /* A policy of these kinds concerns the account or the connection, whatever the content is. */
 #define POLICY_OTHER_KINDS                                                                   \
     "identity-based |resource-based |service control |resource control |session |endpoint |" \
     "iam |rate limit |rate-limit |rate limiting |throttling |quota |billing |retry |"        \
     "deprecation |cookie "
+#define POLICY_HINTS                                                                           \
+    "blocked|banned|flagged|prohibit|sensitive|inappropriate|harmful|violat|offensive|nsfw|"   \
+    "sexual|confidential|secret|personal|pii|dlp|malicious|suspicious|complian|objectionable|" \
+    "abus|copyright|illegal content|explicit content|detected|security|not be sent"
+#define POLICY_HINT_BYTES 1024
 
 bool error_has_phrase(struct slice text, const char *phrases)
 {
@@ -47,7 +53,8 @@ static bool policy_is_other_kind(struct slice before)
             return true;
         }
     }
-    return slice_ends(before, SLICE(">privacy ")); /* This is a link in a page's footer. */
+    /* This is a link in the footer of an error page. */
+    return slice_starts(before, SLICE("<")) && slice_ends(before, SLICE("privacy "));
 }
 
 /* Errors also name models, tools and addresses, such as omni-moderation-latest or 'get_policy'. */
@@ -55,6 +62,10 @@ static bool policy_is_name(struct slice before, struct slice word, struct slice 
 {
     if (slice_ends(before, SLICE("'")) || slice_ends(before, SLICE("`"))) {
         return slice_starts(after, SLICE("'")) || slice_starts(after, SLICE("`"));
+    }
+    if (slice_ends(before, SLICE(" \\\"")) && before.n > 3 &&
+        isalpha((unsigned char)before.p[before.n - 4])) {
+        return slice_starts(after, SLICE("\\\""));
     }
     return error_has_phrase(word, "-|.|/") && !slice_starts(word, SLICE("content-policy")) &&
            !slice_eq(word, SLICE("content-safety")) && !slice_ends(word, SLICE("guardrail"));
@@ -91,4 +102,28 @@ bool error_policy_is_named(struct slice text)
         }
     }
     return error_has_phrase(text, POLICY_PHRASES);
+}
+
+bool error_policy_is_hinted(struct slice message)
+{
+    char lower[POLICY_HINT_BYTES];
+    size_t n = 0;
+
+    for (; n < message.n && n < sizeof lower; n++) {
+        lower[n] = (char)tolower((unsigned char)message.p[n]);
+    }
+    return error_has_phrase(error_before_echo(slice_of(lower, n)), POLICY_HINTS);
+}
+
+uint64_t error_wording(struct slice message)
+{
+    uint64_t hash = 0;
+
+    while (message.n > 0) {
+        const struct slice word = split_next(&message, ' ');
+        if (!error_has_phrase(word, "0|1|2|3|4|5|6|7|8|9")) {
+            hash = slice_hash(word, hash);
+        }
+    }
+    return hash;
 }

@@ -5,6 +5,7 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "node/llm/dialect/error_class.h"
+#include "node/llm/dialect/error_policy.h"
 
 #define RETRY_DELAY_MAX_S 300
 
@@ -109,6 +110,16 @@ static struct slice error_full_message(struct arena *a, yyjson_val *error)
     return own;
 }
 
+/* Servers built on FastAPI name the field as in {"detail": [{"loc": ["body", "seed"]}]}. */
+static struct slice error_param(yyjson_val *error)
+{
+    yyjson_val *message = yyjson_obj_get(error, "message");
+    yyjson_val *detail = yyjson_obj_get(yyjson_is_obj(message) ? message : error, "detail");
+    yyjson_val *place = yyjson_obj_get(yyjson_arr_get_first(detail), "loc");
+
+    return json_slice(place != NULL ? yyjson_arr_get_last(place) : yyjson_obj_get(error, "param"));
+}
+
 static int error_status(yyjson_val *error)
 {
     static const char *const members[] = {"code", "status_code", "status", "type"};
@@ -140,13 +151,13 @@ static void error_read_wording(yyjson_val *error, struct slice event, struct err
     char *json = yyjson_val_write(error, YYJSON_WRITE_ALLOW_INVALID_UNICODE, &n);
     const struct slice text = json != NULL ? slice_of(json, n) : SLICE("");
 
-    if (error_is_policy(text) || error_is_policy(ret->message)) {
+    if (error_is_policy(text)) {
         ret->cause = ERROR_FILTERED;
     } else if (ret->cause == ERROR_OTHER && ret->status != 0) {
         ret->unexplained = error_classify("", ret->status, text).unexplained;
     } else if (ret->cause == ERROR_OTHER) {
-        ret->unexplained =
-            !error_says(text, ERROR_KIND_FAILED) && !error_says(event, ERROR_KIND_FAILED);
+        ret->unexplained = ret->blames_content || (!error_says(text, ERROR_KIND_FAILED) &&
+                                                   !error_says(event, ERROR_KIND_FAILED));
     }
     mem_free(json);
 }
@@ -162,12 +173,13 @@ void error_read(struct arena *a, struct slice body, struct slice event, struct e
     *ret = (struct error_report){
         .cause = error_cause_of_type(error, event),
         .message = error_full_message(a, error),
-        .param = arena_slice(a, json_slice(yyjson_obj_get(error, "param"))),
+        .param = arena_slice(a, error_param(error)),
         .status = error_status(error),
         .policy_code = yyjson_equals_str(yyjson_obj_get(error, "code"), "content_policy_violation"),
         .retry_after_ms = error_retry_delay_ms(error)};
+    ret->blames_content = error_policy_is_hinted(ret->message);
     /* JSON may escape the wording, so both are searched. */
-    if (ret->cause == ERROR_OTHER &&
+    if (ret->cause == ERROR_OTHER && !ret->blames_content &&
         (error_says(body, ERROR_KIND_TOO_LONG) || error_says(ret->message, ERROR_KIND_TOO_LONG))) {
         ret->cause = ERROR_TOO_LONG;
     } else if (ret->cause == ERROR_OTHER && error_says(body, ERROR_KIND_FILTERED)) {

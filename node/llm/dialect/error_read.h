@@ -22,7 +22,8 @@ struct error_report {
     struct slice param;   /* The request field that it blames, or empty. */
     int status;           /* The HTTP status that its code or type stands for, or 0. */
     bool unexplained; /* Nothing in it shows that the provider has failed, rather than refused. */
-    bool policy_code; /* The provider's code is `content_policy_violation`. */
+    bool blames_content; /* Its message hints at a filter, so nothing that it quotes is trusted. */
+    bool policy_code;    /* The provider's code is `content_policy_violation`. */
     int64_t retry_after_ms; /* The delay that Google names in the body, or -1. */
 };
 

@@ -107,6 +107,9 @@ void best_error_offer_last(struct call *call, bool was_sent)
 
     if (e->unusable) {
         kind = BEST_ERROR_UNUSABLE;
+        if (best_error_is_among(call, ~BEST_REJECTIONS)) {
+            call->best_error->body.n = 0; /* Clients know this case by the gateway's own code. */
+        }
     } else if (!was_sent && e->try_next && e->http != 429 && e->http != 503 && e->budget == NULL) {
         kind = BEST_ERROR_SKIPPED;
     }

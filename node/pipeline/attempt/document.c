@@ -92,11 +92,11 @@ static void document_on_converted(struct attempt *a, const struct response_error
 {
     if (e == NULL) {
         attempt_review(a, a->filters);
-    } else if (e->is_fault) {
+    } else if (!e->is_fault) {
+        attempt_on_stopped(a, e);
+    } else if (!attempt_was_refused(a) || !attempt_on_error_event(a, attempt_end_charge(a))) {
         attempt_unusable_error(a);
         attempt_done(a, attempt_end_charge(a), ATTEMPT_FAILED);
-    } else {
-        attempt_on_stopped(a, e);
     }
 }
 

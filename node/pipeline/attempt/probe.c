@@ -2,11 +2,11 @@
  * is in flight. */
 #include "node/pipeline/attempt/probe.h"
 
-#include <ctype.h>
 #include <pthread.h>
 
 #include "base/check.h"
 #include "base/crypto.h"
+#include "node/llm/dialect/error_policy.h"
 #include "node/pipeline/attempt/sizing.h"
 
 #define PROBE_SLOTS      1024
@@ -50,16 +50,16 @@ static uint64_t probe_target(const struct attempt *a)
     return id.v[0];
 }
 
-/* Only the text before the first digit counts, because errors often end with an id. */
-static uint64_t probe_wording(const struct attempt *a)
+/* Returns what the @result of a probe after an error with @wording means for @p. A filter can stand
+ * in front of a dead account, so an error that hints at one needs a probe of its own. */
+static enum probe_result probe_share(const struct probe *p, enum probe_result result,
+                                     uint64_t wording)
 {
-    const struct slice text = a->upstream.original.message;
-    size_t n = 0;
-
-    while (n < text.n && !isdigit((unsigned char)text.p[n])) {
-        n++;
+    if (result == PROBE_REJECTED && wording != p->wording &&
+        p->attempt->upstream.original.blames_content) {
+        return PROBE_UNKNOWN;
     }
-    return slice_hash(slice_of(text.p, n), (uint64_t)a->upstream.status);
+    return result;
 }
 
 /* Whether the attempt's account has served a request since @at_us. */
@@ -85,7 +85,7 @@ static bool probe_recall(const struct probe *p, enum probe_result *ret)
     if (s.target != p->target || loop_now_us(p->attempt->worker->loop) >= s.until_us) {
         return false;
     }
-    *ret = s.result;
+    *ret = probe_share(p, s.result, s.wording);
     if (s.result == PROBE_REJECTED && probe_is_outdated(p->attempt, s.at_us)) {
         *ret = PROBE_UNKNOWN;
     }
@@ -117,7 +117,7 @@ static enum probe_result probe_land(struct probe *p)
     LIST_EACH_SAFE (it, &p->waiters) {
         struct probe *waiter = LIST_ENTRY(it, struct probe, link);
         list_remove(it);
-        waiter->result = result;
+        waiter->result = probe_share(waiter, result, p->wording);
         loop_at_turn_end(p->attempt->worker->loop, &waiter->wake);
     }
     return result;
@@ -166,7 +166,7 @@ void probe_ask(struct attempt *a, probe_cb done)
                         .attempt = a,
                         .done = done,
                         .target = probe_target(a),
-                        .wording = probe_wording(a)};
+                        .wording = error_wording(a->upstream.original.message)};
     if (!probe_is_possible(a) || probe_recall(p, &result)) {
         done(a, result);
         return;

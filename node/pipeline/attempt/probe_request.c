@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "base/jsonw.h"
 #include "base/metrics.h"
+#include "node/llm/dialect/error_policy.h"
 #include "node/llm/provider/cohere.h"
 #include "node/pipeline/attempt/output_limit.h"
 #include "node/pipeline/attempt/probe.h"
@@ -228,6 +229,7 @@ static struct slice probe_parse(struct attempt *a, struct slice text, struct cha
 /* A probe can pass a filter and then fail for a reason of its own, which shows nothing. */
 static enum probe_result probe_judge(struct attempt *a, int status, struct slice error)
 {
+    const struct error_report *first = &a->upstream.original;
     struct error_report report;
     bool is_unexplained;
 
@@ -237,8 +239,8 @@ static enum probe_result probe_judge(struct attempt *a, int status, struct slice
     } else {
         is_unexplained = report.unexplained;
     }
-    if (is_unexplained && (slice_eq(report.message, a->upstream.original.message) ||
-                           !error_says(error, ERROR_KIND_PROBE))) {
+    if (is_unexplained && (error_wording(report.message) == error_wording(first->message) ||
+                           (!first->blames_content && !error_says(error, ERROR_KIND_PROBE)))) {
         return PROBE_REJECTED;
     }
     return PROBE_UNKNOWN;

@@ -108,7 +108,9 @@ static enum upstream_evidence rejection_evidence(const struct attempt *a)
     if (feature == ERROR_FEATURE_INVALID || setting == SPEC_REJECTED_ANY || a->provider == NULL) {
         return EVIDENCE_INVALID;
     }
-    if (u->drilled || (u->closed_account && (!probe_is_possible(a) || rejection_tools(a).acts))) {
+    /* An API with its own way of sending is refused at the handshake, before any content. */
+    if (u->drilled || a->api->send != NULL ||
+        (u->closed_account && (!probe_is_possible(a) || rejection_tools(a).acts))) {
         return EVIDENCE_TARGET;
     }
     /* A status such as 404 has a meaning of its own, which only a probe could refute. */

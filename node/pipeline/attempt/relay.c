@@ -331,17 +331,30 @@ void attempt_unusable_error(struct attempt *a)
                            attempt_error_quote(a));
 }
 
+/* Counts a broken response against its target. Returns false if it was a refusal instead, which has
+ * ended the attempt. Refusals open no breaker, since that would send content past the filter. */
+static bool attempt_count_failure(struct attempt *a, enum attempt_charge charge)
+{
+    if (!attempt_was_refused(a)) {
+        attempt_health_failure(a);
+        return true;
+    }
+    return a->sm.state != ATTEMPT_PEEKING || !attempt_on_error_event(a, charge);
+}
+
 static void attempt_bad_body(struct attempt *a)
 {
     attempt_upstream_cancel(a);
-    attempt_health_failure(a);
+    a->relay.truncated = true; /* The body was not empty, even if nothing is held. */
+    if (!attempt_count_failure(a, attempt_unread_charge(a))) {
+        return;
+    }
     if (a->sm.state == ATTEMPT_RELAYING) {
         enum attempt_charge charge = attempt_cut_charge(a);
         attempt_abort(a, 502, "upstream_bad_response", "The provider's stream is malformed.");
         attempt_done(a, charge, ATTEMPT_CUT);
         return;
     }
-    a->relay.truncated = true; /* The body was not empty, even if nothing is held. */
     attempt_unusable_error(a);
     attempt_done(a, attempt_unread_charge(a), ATTEMPT_FAILED);
 }
@@ -436,7 +449,9 @@ void attempt_on_parsed(struct attempt *a, const struct response_error *e)
 
 static void attempt_on_cut(struct attempt *a, enum attempt_charge charge, const char *why)
 {
-    attempt_health_failure(a);
+    if (!attempt_count_failure(a, charge)) {
+        return;
+    }
     if (a->sm.state == ATTEMPT_RELAYING) {
         attempt_abort(a, 502, "upstream_bad_response", "The provider's stream was cut off.");
         attempt_done(a, charge, ATTEMPT_CUT);
@@ -578,9 +593,8 @@ void attempt_on_parsed_end(struct attempt *a, const struct response_error *e)
         attempt_on_unusable_end(a, e);
         return;
     }
-    /* Blocks must open no breaker, which would send the next such request past the filter. */
     if (chat_answer_error(a->relay.parser).n > 0 && !attempt_is_free(a) &&
-        !error_is_policy(chat_answer_error(a->relay.parser))) {
+        !attempt_was_refused(a)) {
         attempt_health_failure(a);
     } else {
         attempt_health_success(a); /* This counts even if the client is gone. */

@@ -19,6 +19,7 @@ struct relay_borrow;
 struct response_filter_link;
 
 struct attempt_relay {
+    struct slice error_event;         /* An error that the parser does not keep, or empty. */
     enum attempt_charge error_charge; /* For a 2xx response that held only an error. */
     struct chat_answer *parser; /* Finds events, usage and errors in the provider's dialect. */
     bool hide_usage;            /* The gateway asked for the usage event, but the client did not. */
@@ -153,6 +154,8 @@ void attempt_on_error_end(struct attempt *a);
 bool attempt_on_error_event(struct attempt *a, enum attempt_charge charge);
 /* Discards an error response and sends the request again. */
 void attempt_send_again(struct attempt *a);
+/* Whether a 2xx response that has failed was refused, rather than broken. */
+bool attempt_was_refused(struct attempt *a);
 
 /* --- relay_parse.c --- */
 

@@ -148,6 +148,18 @@ bool attempt_on_error_event(struct attempt *a, enum attempt_charge charge)
     return true;
 }
 
+bool attempt_was_refused(struct attempt *a)
+{
+    const struct error_report *e = &a->upstream.error;
+
+    if (a->relay.error_event.n == 0 && !attempt_stream_has_failed(a)) {
+        return false;
+    }
+    attempt_read_error_event(a);
+    return e->cause == ERROR_FILTERED ||
+           (a->upstream.unexplained && (e->status != 0 || e->blames_content));
+}
+
 void attempt_send_again(struct attempt *a)
 {
     ASSERT(a->upstream.probe_bill == NULL); /* The reservation pays for one response. */

@@ -167,6 +167,7 @@ static void attempt_screen_errors(struct attempt *a, struct chunkq *q, bool end)
     } else if (relay->raw_events || (chat_answer_may_have_error(relay->parser) &&
                                      (a->stream || a->sm.state == ATTEMPT_RELAYING))) {
         const struct error_screen screen = attempt_error_screen(a);
+        attempt_keep_error_event(a, q);
         error_screen_events(&screen, &relay->unscreened, q, end);
     }
 }
@@ -216,6 +217,9 @@ void attempt_parse(struct attempt *a, struct block *block, const char *p, size_t
     struct chunkq *out = &a->relay.piece;
     int rv;
 
+    if (n > 0 && p[0] == '<') {
+        attempt_keep_block_page(a, slice_of(p, n));
+    }
     if (a->relay.raw || !a->translation.framed) {
         RESPONSE_FILTER_EACH (it, a, on_upstream) {
             it->filter->on_upstream(it->state, p, n);

@@ -128,6 +128,9 @@ struct error_screen attempt_error_screen(const struct attempt *a);
 struct slice attempt_read_error(struct attempt *a);
 /* Returns the data of the first of @events that has no nested `error`, but is one. */
 struct slice attempt_find_error_event(struct slice events);
+/* These set a->relay.error_event if @events has such an error, or @page is a proxy's block. */
+void attempt_keep_error_event(struct attempt *a, const struct chunkq *events);
+void attempt_keep_block_page(struct attempt *a, struct slice page);
 /* Sets a->upstream.error from a response with status 200 that holds an error or has failed. */
 void attempt_read_error_event(struct attempt *a);
 /* Returns ": " and the start of the provider's message for a record, or an empty string. */

@@ -72,13 +72,13 @@ static void attempt_keep_error(struct attempt *a, const struct error_report *rep
     }
 }
 
-/* Returns the last @max bytes that are held. */
-static struct slice attempt_held(struct attempt *a, size_t max)
+/* Returns the last @max bytes of @q. */
+static struct slice attempt_tail(struct attempt *a, const struct chunkq *q, size_t max)
 {
-    size_t all = a->relay.hold.n_bytes, n = all < max ? all : max;
+    size_t all = q->n_bytes, n = all < max ? all : max;
     char *flat = arena_alloc(&a->arena, n + 1);
 
-    return slice_of(flat, chunkq_peek(&a->relay.hold, all - n, flat, n));
+    return slice_of(flat, chunkq_peek(q, all - n, flat, n));
 }
 
 /* An operator's pattern outweighs the mere mention of a policy, but not a vendor's known block. */
@@ -99,7 +99,7 @@ static void attempt_set_verdict(struct attempt *a, struct slice body, bool is_po
 
 struct slice attempt_read_error(struct attempt *a)
 {
-    struct slice body = attempt_held(a, SIZE_MAX);
+    struct slice body = attempt_tail(a, &a->relay.hold, SIZE_MAX);
     enum provider_verdict *verdict = &a->upstream.verdict;
     struct error_report report;
 
@@ -136,23 +136,46 @@ struct slice attempt_find_error_event(struct slice events)
     return SLICE("");
 }
 
+void attempt_keep_error_event(struct attempt *a, const struct chunkq *events)
+{
+    if (a->relay.error_event.p == NULL && events->n_bytes > 0 &&
+        slice_eq(chat_answer_error(a->relay.parser), SLICE(ERROR_IN_EVENT))) {
+        a->relay.error_event = attempt_find_error_event(attempt_tail(a, events, EVENT_BYTES_MAX));
+    }
+}
+
+void attempt_keep_block_page(struct attempt *a, struct slice page)
+{
+    if (a->sm.state == ATTEMPT_PEEKING &&
+        slice_starts(headers_get(&a->upstream.headers, "content-type"), SLICE("text/html")) &&
+        error_is_policy(page)) {
+        a->relay.error_event = SLICE("{\"message\":\"A proxy's policy blocked the request.\"}");
+    }
+}
+
 void attempt_read_error_event(struct attempt *a)
 {
     const struct error_report *failure = translate_failure(a->translation.translator);
     struct slice error = chat_answer_error(a->relay.parser);
     struct error_report report;
 
-    if (failure == NULL) {
-        if (slice_eq(error, SLICE(ERROR_IN_EVENT))) {
-            error = attempt_find_error_event(attempt_held(a, EVENT_BYTES_MAX));
-        }
-        error_read(&a->arena, error, SLICE(""), &report);
-        failure = &report;
-    } else if (error.n == 0 || slice_eq(error, SLICE(ERROR_IN_EVENT))) {
+    if (error.n == 0 || slice_eq(error, SLICE(ERROR_IN_EVENT))) {
+        error = a->relay.error_event;
+    }
+    error_read(&a->arena, error, SLICE(""), &report);
+    /* The translator also knows the event's name, but a failed finish hides the error from it. */
+    if (failure != NULL && report.cause != ERROR_FILTERED && (a->stream || error.n == 0)) {
+        report = *failure;
+    }
+    if (failure != NULL && error.n == 0) {
         error = jsonw_single(&a->arena, "message", failure->message);
     }
-    attempt_keep_error(a, failure, error);
-    a->upstream.unexplained = failure->unexplained && !failover_is_listed(a, 0, error);
+    if (failover_is_listed(a, 0, error) && !error_says(error, ERROR_KIND_FILTERED)) {
+        report.unexplained = false;
+        report.cause = report.cause == ERROR_FILTERED ? ERROR_OTHER : report.cause;
+    }
+    attempt_keep_error(a, &report, error);
+    a->upstream.unexplained = report.unexplained;
 }
 
 /* Returns ": " and the message on one line, without its final period. */

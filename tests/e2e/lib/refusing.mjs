@@ -16,7 +16,7 @@ const event = (data) => `data: ${JSON.stringify(data)}\n\n`;
 function respond(r, { stream }, error) {
   const choices = [{ index: 0, finish_reason: 'stop', [stream ? 'delta' : 'message']: { role: 'assistant', content: 'Hi' } }];
   const { status = 200, body = { choices, usage }, headers } = error ?? {};
-  if (stream && status === 200) r.writeHead(200, { 'content-type': 'text/event-stream' }).end(`${event(body)}data: [DONE]\n\n`);
+  if (stream && status === 200 && typeof body !== 'string') r.writeHead(200, { 'content-type': 'text/event-stream' }).end(`${event(body)}data: [DONE]\n\n`);
   else r.writeHead(status, { 'content-type': 'application/json', ...headers }).end(typeof body === 'string' ? body : JSON.stringify(body));
 }
 

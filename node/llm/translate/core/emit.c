@@ -544,7 +544,7 @@ void emit_error(struct translate *t, struct slice message)
     emit_failure(t, &report);
 }
 
-void emit_provider_error(struct translate *t, struct slice event, yyjson_val *error)
+struct error_report emit_read_error(struct translate *t, struct slice event, yyjson_val *error)
 {
     struct error_report report;
     size_t n = 0;
@@ -552,6 +552,13 @@ void emit_provider_error(struct translate *t, struct slice event, yyjson_val *er
 
     error_read(t->arena, text != NULL ? slice_of(text, n) : SLICE(""), event, &report);
     mem_free(text);
+    return report;
+}
+
+void emit_provider_error(struct translate *t, struct slice event, yyjson_val *error)
+{
+    const struct error_report report = emit_read_error(t, event, error);
+
     emit_failure(t, &report);
 }
 

@@ -269,6 +269,8 @@ enum stop_reason emit_end_with_refusal(const struct choice_state *c);
 void emit_error(struct translate *t, struct slice message);
 /* The same for the provider's own @error, which arrived in the event named @event. */
 void emit_provider_error(struct translate *t, struct slice event, yyjson_val *error);
+/* Only reads such an error. */
+struct error_report emit_read_error(struct translate *t, struct slice event, yyjson_val *error);
 /* Finishes any open choices and ends the response. */
 void emit_end(struct translate *t);
 

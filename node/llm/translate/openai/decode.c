@@ -239,6 +239,9 @@ static int openai_decode_choices(struct translate *t, yyjson_val *root, const ch
             }
             openai_decode_results(t, at, root);
             rv = emit_stop(t, at, reason, member_str(t, error, "message"));
+            if (rv != 0 && yyjson_is_obj(error)) {
+                t->failure = emit_read_error(t, SLICE(""), error);
+            }
         }
     }
     return rv;
