@@ -72,6 +72,7 @@ const TARGETS = {
   'openrouter': ['openrouter', 'anthropic/claude-sonnet-4.6'], 'vercel': ['vercel', 'anthropic/claude-sonnet-4.6'],
   'databricks': ['databricks', 'databricks-claude-sonnet-4-5'], 'deepseek': ['deepseek', 'deepseek-v4-pro', { dialect: 'anthropic' }],
   'openai': ['openai', 'gpt-4o'], 'mistral': ['mistral', 'mistral-small-latest'],
+  'gemini-chat': ['gemini', 'gemini-3.8-flash'], 'kimi': ['moonshot', 'kimi-k2.6'],
   'flat-router': ['openrouter', 'anthropic/claude-sonnet-4.6'],
   'flat-price': ['vercel', 'anthropic/claude-sonnet-4.6'],
 };
@@ -122,13 +123,17 @@ const RULES = [
   { rule: "a late system message becomes the user's", predicted: true, at: 'anthropic mistral', from: NOT_GEMINI, turns: [HELLO, HI, ['system', { text: 'Hurry.' }], HELLO], holds: (sent) => /Hurry/.test(JSON.stringify(lastTurn(sent))) },
   { rule: 'the role developer becomes system', at: 'mistral', role: 'developer', lacks: /developer/ },
   { rule: 'the output limit is clamped', at: 'anthropic openai vertex', limit: 987654, lacks: /987654/ },
-  { rule: 'a rejected sampling parameter goes', at: 'anthropic-new', temperature: 0.5, lacks: /temperature/, reports: 'temperature' },
+  { rule: 'a rejected sampling parameter goes', at: 'anthropic-new kimi', temperature: 0.5, lacks: /temperature/, reports: 'temperature' },
   { rule: 'a model without reasoning gets no effort', at: 'openai', effort: 'high', lacks: /effort/ },
   { rule: 'surplus stop sequences go', predicted: true, at: 'openai', from: 'messages chat gemini', stop: [...'abcde'], has: /"stop":\["a","b","c","d"\]/ },
   { rule: 'a long user id is hashed', at: 'anthropic openai', from: NOT_GEMINI, user: 'u'.repeat(300), lacks: /uuu/ },
   { rule: 'an invalid call id is replaced', at: 'anthropic openai mistral', turns: [HELLO, ...loop(LONG_ID)], lacks: new RegExp(LONG_ID.replace('.', '\\.')) },
   { rule: 'an invalid tool name is replaced', predicted: true, at: 'anthropic openai', tools: ['files.read'], lacks: /files\.read/ },
-  { rule: 'an unsigned call gets a placeholder', at: 'vertex', turns: [HELLO, ...loop('a')], has: /thoughtSignature/ },
+  { rule: 'an unsigned call gets a placeholder', at: 'vertex gemini-chat', turns: [HELLO, ...loop('a')], has: /skip_thought_signature_validator/ },
+  {
+    rule: 'Claude gets four marks at a reseller', at: 'openrouter', from: NOT_GEMINI, marks: 'never', turns: [user(...[...'abcde'].map((letter) => ({ text: letter, mark: true })))],
+    holds: ({ body }) => JSON.stringify(body).match(/cache_control|cache_breakpoint/g).length === 4, reports: 'cache_control',
+  },
 ];
 
 test('each rule of fitting holds on every path', { skip: listsMissing, timeout: 300000 }, async (t) => {

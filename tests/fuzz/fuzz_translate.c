@@ -17,11 +17,11 @@
 #include "node/llm/translate/fit/beta.h"
 #include "node/llm/translate/fit/billing_line.h"
 #include "node/llm/translate/fit/cache.h"
-#include "node/llm/translate/fit/native.h"
 #include "node/llm/translate/fit/reasoning_native.h"
 #include "node/llm/translate/fit/rejects.h"
 #include "node/llm/translate/images.h"
 #include "node/llm/translate/interactions/interactions.h"
+#include "node/llm/translate/repair/sampling.h"
 #include "node/llm/translate/response.h"
 #include "node/llm/translate/strip.h"
 
@@ -43,11 +43,14 @@ static struct translate *fuzz_request(struct arena *a, enum dialect from, enum d
     static const char *const models[] = {"claude-opus-4-5", "claude-opus-5-5", "gpt-5.4",
                                          "gemini-2.5-pro",  "gemini-3-pro",    "deepseek-v4",
                                          "mistral-large",   "unknown"};
+    struct model_profile profile;
     const struct translate_target to = {.dialect = provider,
                                         .model = slice_str(models[body.n / 2 % ARRAY_LEN(models)]),
+                                        .profile = &profile,
                                         .max_output = 9000,
                                         .stream = stream,
-                                        .repairs = from == provider,
+                                        .repairs = from == provider ? FIT_ALL : 0,
+                                        .was_rejected = body.n % 3 == 0,
                                         .cache = {.marks = (unsigned)(body.n / 16 % 16)},
                                         .lenient = (body.n & 1) != 0};
     struct translate_error err = {0};
@@ -55,11 +58,13 @@ static struct translate *fuzz_request(struct arena *a, enum dialect from, enum d
     struct buf out;
 
     buf_init(&out, 64u << 20);
+    profile_find(NULL, provider, to.model, &profile);
     t = translate_request(a, from, body, &to, &out, &err);
     if (t != NULL) {
         /* A repair keeps members for which the gateway would have refused the request. */
         ASSERT(is_scanned(provider, buf_slice(&out)) ||
-               (to.repairs && !is_scanned(from, body) && body_is_valid(buf_slice(&out))));
+               (to.repairs && !is_scanned(from, body) &&
+                (!body_is_valid(body) || body_is_valid(buf_slice(&out)))));
     } else {
         ASSERT(err.text.text[0] != 0);
     }
@@ -374,7 +379,7 @@ static void fuzz_controls(struct arena *a, struct slice body, struct buf *out)
                               "reasoning_off=a.b=false effort_field=a.c.d budget_field=e"));
     buf_clear(out);
     if (fit_native_reasoning(a, body, &to, body.n % 2 == 0, out) != NULL) {
-        ASSERT(body_is_valid(buf_slice(out)));
+        ASSERT(!body_is_valid(body) || body_is_valid(buf_slice(out)));
     }
 }
 
@@ -399,7 +404,7 @@ static void fuzz_native(enum dialect d, struct slice body, struct buf *out)
 {
     const char *claude = body.n % 2 == 0 ? "claude-haiku-4-5" : "claude-opus-5-5";
     struct model_profile profile;
-    const struct translate_target to = {.dialect = d, .profile = &profile};
+    struct translate_target to = {.dialect = d, .profile = &profile};
     yyjson_doc *doc = NULL;
     struct arena a;
 
@@ -407,12 +412,18 @@ static void fuzz_native(enum dialect d, struct slice body, struct buf *out)
     profile.output_max = 2000;
     arena_init(&a, NULL);
     buf_clear(out);
-    (void)fit_native_suspects_ids(body_of_text(body), &to);
+    (void)sampling_is_named(body, (enum sampling_setting)(body.n % SAMPLING_N_));
+    (void)fit_rejects_call_ids(body_of_text(body), &to);
+    (void)fit_rejects_signatures(body_of_text(body), &to);
     (void)fit_rejects_history(body_of_text(body), &to);
     (void)fit_rejects_tool_types(body_of_text(body), &to);
     (void)fit_rejects_options(body_of_text(body), &to);
     translate_free(fuzz_request(&a, d, d, false, body));
-    if (fit_native(&a, body, &to, FIT_SETTINGS | FIT_CALL_IDS, out) != NULL) {
+    to.repairs = body.n % 5 == 0 ? FIT_SETTINGS : 1 + (unsigned)(slice_hash(body, 0) % FIT_ALL);
+    if (d == DIALECT_RESPONSES && body.n % 3 == 0) {
+        to.repairs |= FIT_TOOL_TYPES | FIT_HISTORY;
+    }
+    if (translate_repair(&a, body, NULL, &to, out) != NULL) {
         ASSERT(json_parse_loose_raw(buf_slice(out), &doc) == 0);
     }
     yyjson_doc_free(doc);

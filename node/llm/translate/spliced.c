@@ -42,7 +42,11 @@ static bool spliced_pass(struct spliced_request *s, struct arena *a, enum dialec
     c.edit = &s->edit;
     body_edit_write_to(&s->edit, &text);
     spliced_reserve(&parts, text.n);
-    rv = spliced_parse(&c, &text, &doc);
+    if (to->repairs != 0) {
+        rv = translate_parse_own(&c, buf_slice(&text), to, &doc);
+    } else {
+        rv = spliced_parse(&c, &text, &doc);
+    }
     rv = rv != 0 ? rv : translate_read(&c, from, doc, to);
     buf_clear(&s->edit.out);
     if (text.n <

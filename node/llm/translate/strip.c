@@ -5,7 +5,7 @@
 #include "base/check.h"
 #include "base/json.h"
 #include "base/json_iter.h"
-#include "base/mem.h"
+#include "node/llm/translate/core/verbatim.h"
 #include "node/llm/translate/gemini/gemini.h"
 
 #define OUR_PREFIX        "quorate-"
@@ -351,8 +351,6 @@ static bool strip_body(struct strip *s, bool (*edit)(const struct strip *, yyjso
 {
     yyjson_doc *doc = NULL;
     yyjson_mut_val *root;
-    size_t n = 0;
-    char *text;
     bool any;
 
     if (json_parse_raw_numbers(body, &doc, NULL) != 0) {
@@ -362,9 +360,7 @@ static bool strip_body(struct strip *s, bool (*edit)(const struct strip *, yyjso
     root = yyjson_mut_doc_get_root(s->doc);
     any = edit(s, root);
     if (any) {
-        text = yyjson_mut_write(s->doc, YYJSON_WRITE_ALLOW_INVALID_UNICODE, &n);
-        buf_add(out, text, n);
-        mem_free(text);
+        verbatim_write(body, doc, s->doc, out);
     }
     yyjson_mut_doc_free(s->doc);
     yyjson_doc_free(doc);
@@ -434,52 +430,4 @@ bool strip_cached_search(struct slice body, struct buf *out)
     struct strip s = {.dialect = DIALECT_RESPONSES};
 
     return strip_body(&s, strip_search_tools, body, out);
-}
-
-/* --- calls that another model made --- */
-
-/* Only the first of a message's calls has a signature. */
-static bool strip_sign_message(yyjson_mut_doc *doc, yyjson_mut_val *m)
-{
-    yyjson_mut_val *call = yyjson_mut_arr_get_first(yyjson_mut_obj_get(m, "tool_calls")), *part;
-    size_t i, n;
-
-    if (yyjson_mut_is_obj(call) && yyjson_mut_obj_get(call, "extra_content") == NULL) {
-        yyjson_mut_val *extra = yyjson_mut_obj_add_obj(doc, call, "extra_content");
-        return yyjson_mut_obj_add_str(doc, yyjson_mut_obj_add_obj(doc, extra, "google"),
-                                      "thought_signature", GEMINI_SIGNATURE_PLACEHOLDER);
-    }
-    yyjson_mut_arr_foreach(yyjson_mut_obj_get(m, "parts"), i, n, part)
-    {
-        if (yyjson_mut_obj_get(part, "functionCall") != NULL ||
-            yyjson_mut_obj_get(part, "function_call") != NULL) {
-            return yyjson_mut_obj_get(part, "thoughtSignature") == NULL &&
-                   yyjson_mut_obj_get(part, "thought_signature") == NULL &&
-                   yyjson_mut_obj_add_str(doc, part, "thoughtSignature",
-                                          GEMINI_SIGNATURE_PLACEHOLDER);
-        }
-    }
-    return false;
-}
-
-static bool strip_sign_messages(const struct strip *s, yyjson_mut_val *root)
-{
-    yyjson_mut_val *list =
-        yyjson_mut_obj_get(root, s->dialect == DIALECT_GEMINI ? "contents" : "messages");
-    yyjson_mut_val *m;
-    bool any = false;
-    size_t i, n;
-
-    yyjson_mut_arr_foreach(list, i, n, m)
-    {
-        any = strip_sign_message(s->doc, m) || any;
-    }
-    return any;
-}
-
-bool strip_sign_calls(enum dialect d, struct slice body, struct buf *out)
-{
-    struct strip s = {.dialect = d};
-
-    return strip_body(&s, strip_sign_messages, body, out);
 }

@@ -11,9 +11,6 @@ typedef bool (*strip_cb)(void *arg, struct slice signature);
  * it. Returns false, and leaves @out unchanged, if there is nothing to remove. */
 bool strip_reasoning(enum dialect d, struct slice body, strip_cb rejects, void *arg,
                      struct buf *out);
-/* Gives unsigned tool calls in a Chat Completions or Gemini request Google's placeholder signature.
- * Returns false, and appends nothing to @out, if there are none. */
-bool strip_sign_calls(enum dialect d, struct slice body, struct buf *out);
 /* Removes a web search that may use only OpenAI's cached index from a Responses request, unless the
  * request demands a tool. Returns false, and appends nothing to @out, if it removes none. */
 bool strip_cached_search(struct slice body, struct buf *out);

@@ -7,10 +7,12 @@
 #include "node/llm/profile/profile.h"
 #include "node/llm/translate/anthropic/anthropic.h"
 #include "node/llm/translate/bedrock/bedrock.h"
+#include "node/llm/translate/core/origin.h"
 #include "node/llm/translate/core/take.h"
 #include "node/llm/translate/fit/fit.h"
 #include "node/llm/translate/gemini/gemini.h"
 #include "node/llm/translate/openai/openai.h"
+#include "node/llm/translate/repair/repair.h"
 #include "node/llm/translate/responses/responses.h"
 #include "node/llm/translate/translate_i.h"
 
@@ -93,10 +95,37 @@ static void translate_keep_tools(struct translate *t, const struct conv *c,
     }
 }
 
+static bool translate_must_undo(const struct conv *c, const struct fit_result *fitted)
+{
+    return fitted->n_aliases > 0 || fitted->schema_wrapped || fitted->stops != NULL ||
+           c->schema_as_tool || origin_repairs(c, FIT_TOOL_TYPES);
+}
+
+/* Returns the repaired request, or an empty slice if c->error has been set. */
+static struct slice translate_fit_own(struct conv *c, struct fit_result *fitted)
+{
+    const struct translate_target *to = c->origin->to;
+    yyjson_val *request = (yyjson_val *)(uintptr_t)c->request;
+    const struct conv read = *c;
+
+    if (fit_request(c, to->dialect, to, fitted) != 0) {
+        return SLICE("");
+    }
+    if (translate_must_undo(c, fitted) &&
+        (c->origin->has_own_calls || yyjson_is_true(yyjson_obj_get(request, "background")) ||
+         conv_count(yyjson_obj_get(request, "n")) > CONV_CHOICES_MAX ||
+         yyjson_is_obj(yyjson_obj_get(request, "audio")))) {
+        (void)conv_refuse_always(c, "model", "its response could not be translated back");
+        return SLICE("");
+    }
+    return repair_write(c, &read, translate_format(to->dialect), translate_must_undo(c, fitted));
+}
+
 struct translate *translate_write(struct conv *c, enum dialect from, struct translate_target to,
                                   struct buf *out)
 {
     struct model_profile builtin;
+    struct slice repaired = SLICE("");
     struct fit_result fitted;
     struct translate *t;
     struct jsonw w;
@@ -109,14 +138,21 @@ struct translate *translate_write(struct conv *c, enum dialect from, struct tran
     c->stream = c->stream || to.stream;
     c->model = to.model;
     jsonw_init(&w, out);
-    if (fit_request(c, from, &to, &fitted) != 0 ||
-        translate_format(to.dialect)->write(c, &to, &w) != 0 || c->error.text[0] != 0) {
+    if (c->origin != NULL) {
+        repaired = translate_fit_own(c, &fitted);
+        if (repaired.n == 0) {
+            return NULL;
+        }
+        buf_add_slice(out, repaired);
+    } else if (fit_request(c, from, &to, &fitted) != 0 ||
+               translate_format(to.dialect)->write(c, &to, &w) != 0 || c->error.text[0] != 0) {
         return NULL;
     }
-    if (c->same_dialect) {
-        take_pass_on(c, &w);
-    }
     t = translate_new(c, from, to.dialect);
+    if (c->origin != NULL) {
+        t->is_relayed = !translate_must_undo(c, &fitted);
+        t->is_unchanged = repaired.p == c->origin->text.p;
+    }
     t->convert = to.counts ? count_response : NULL;
     t->billing = fitted.billing;
     t->stops = fitted.stops;
@@ -135,14 +171,63 @@ int translate_parse(struct conv *c, struct slice body, yyjson_doc **ret_doc)
     return 0;
 }
 
+/* The provider may accept JSON that a translation refuses. */
+int translate_parse_own(struct conv *c, struct slice body, const struct translate_target *to,
+                        yyjson_doc **ret_doc)
+{
+    ASSERT(to->profile != NULL);
+    c->origin = arena_zalloc(c->arena, sizeof *c->origin);
+    c->origin->to = to;
+    c->origin->text = body;
+    if (json_parse_loose_raw(body, ret_doc) != 0 && translate_parse(c, body, ret_doc) != 0) {
+        return Q_EPROTO;
+    }
+    return yyjson_is_obj(yyjson_doc_get_root(*ret_doc)) ? 0 : conv_invalid(c, "an object", "body");
+}
+
 int translate_read(struct conv *c, enum dialect from, yyjson_doc *doc,
                    const struct translate_target *to)
 {
-    c->same_dialect = to->repairs;
-    c->lenient = to->lenient;
+    int rv;
+
+    c->lenient = to->lenient && c->origin == NULL; /* A repair carries what the reader refuses. */
     c->stores = to->stores;
     c->previous_response = to->previous_response;
-    return translate_format(from)->read(c, yyjson_doc_get_root(doc));
+    rv = translate_format(from)->read(c, yyjson_doc_get_root(doc));
+    c->lenient = to->lenient;
+    return rv;
+}
+
+const char *translate_repair(struct arena *a, struct slice body, struct body_edit *edit,
+                             const struct translate_target *to, struct buf *out)
+{
+    struct slice repaired = SLICE("");
+    const char *fields = NULL;
+    struct fit_result fitted;
+    yyjson_doc *doc = NULL;
+    struct arena parts;
+    struct conv c;
+
+    arena_init(&parts, NULL);
+    conv_init(&c, &parts);
+    c.edit = edit;
+    if (translate_parse_own(&c, body, to, &doc) == 0) {
+        /* Of all settings, only the value of a new budget for Claude depends on the history. */
+        c.origin->skips_history =
+            to->repairs == FIT_SETTINGS && (out == NULL || to->dialect != DIALECT_ANTHROPIC);
+        if (translate_read(&c, to->dialect, doc, to) == 0) {
+            repaired = translate_fit_own(&c, &fitted);
+        }
+    }
+    if (repaired.n > 0 && repaired.p != body.p) {
+        fields = arena_strdup(a, slice_str(c.ignored));
+        if (out != NULL) {
+            buf_add_slice(out, repaired);
+        }
+    }
+    yyjson_doc_free(doc);
+    arena_deinit(&parts);
+    return fields;
 }
 
 struct translate *translate_request(struct arena *a, enum dialect from, struct slice body,
@@ -152,9 +237,15 @@ struct translate *translate_request(struct arena *a, enum dialect from, struct s
     struct translate *t = NULL;
     yyjson_doc *doc = NULL;
     struct conv c;
+    int rv;
 
     conv_init(&c, a);
-    if (translate_parse(&c, body, &doc) == 0 && translate_read(&c, from, doc, to) == 0) {
+    if (to->repairs != 0) {
+        rv = translate_parse_own(&c, body, to, &doc);
+    } else {
+        rv = translate_parse(&c, body, &doc);
+    }
+    if (rv == 0 && translate_read(&c, from, doc, to) == 0) {
         t = translate_write(&c, from, *to, out);
     }
     translate_fault(&c, err);
@@ -167,11 +258,14 @@ struct translate_billing translate_billing(const struct translate *t)
     return t != NULL ? t->billing : (struct translate_billing){0};
 }
 
-/* A Responses request is sent with `store: false`, so the gateway must give the response its id. */
+bool translate_changes_request(const struct translate *t)
+{
+    return !t->is_unchanged;
+}
+
 bool translate_changes_response(const struct translate *t)
 {
-    return t->client == DIALECT_RESPONSES || t->n_aliases > 0 || t->custom != NULL ||
-           t->functions || t->schema_as_tool || t->schema_wrapped || t->stops != NULL;
+    return !t->is_relayed;
 }
 
 unsigned translate_events(const struct translate *t)

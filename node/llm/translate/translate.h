@@ -21,6 +21,7 @@ struct translate_error {
     struct errmsg text;
 };
 
+struct body_edit;
 struct translate;
 
 /* Translates @body from dialect @from and appends the request for @to to @out. On failure it
@@ -28,6 +29,11 @@ struct translate;
 struct translate *translate_request(struct arena *a, enum dialect from, struct slice body,
                                     const struct translate_target *to, struct buf *out,
                                     struct translate_error *err);
+/* Repairs @body by the rules in to->repairs, without preparing for the response. Returns NULL if
+ * nothing changes. Otherwise it returns the fields to report, and appends the new body to @out
+ * unless that is NULL. @edit is where @body comes from; it may be NULL. @to must have a profile. */
+const char *translate_repair(struct arena *a, struct slice body, struct body_edit *edit,
+                             const struct translate_target *to, struct buf *out);
 /* Like translate_request(), for embeddings between the OpenAI and Gemini dialects. */
 struct translate *translate_embed(struct arena *a, enum dialect from, struct slice body,
                                   const struct translate_target *to, struct buf *out,
@@ -39,7 +45,8 @@ void translate_free(struct translate *t); /* Accepts NULL. */
 const char *translate_ignored(const struct translate *t);
 /* Returns zeros if @t is NULL. */
 struct translate_billing translate_billing(const struct translate *t);
-/* For a request that was translated within one dialect: whether the response must be too. */
+/* For a repair: whether the request has changed, and whether the response must be translated. */
+bool translate_changes_request(const struct translate *t);
 bool translate_changes_response(const struct translate *t);
 /* Returns how many numbered events the client has been sent, or 0 if @t is NULL. */
 unsigned translate_events(const struct translate *t);

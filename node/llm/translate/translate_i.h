@@ -8,6 +8,9 @@
 struct translate *translate_new(const struct conv *c, enum dialect from, enum dialect to);
 /* Parses @body into *@ret_doc, which the caller frees, or sets c->error. */
 int translate_parse(struct conv *c, struct slice body, yyjson_doc **ret_doc);
+/* Makes @c a repair of @body, which must outlive it, and parses that. */
+int translate_parse_own(struct conv *c, struct slice body, const struct translate_target *to,
+                        yyjson_doc **ret_doc);
 int translate_read(struct conv *c, enum dialect from, yyjson_doc *doc,
                    const struct translate_target *to);
 /* Fits and writes the request. Returns NULL if c->error has been set. */

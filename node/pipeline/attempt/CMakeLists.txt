@@ -39,6 +39,7 @@ q_library(node_attempt
     relay_error.c
     relay_parse.c
     relay_borrow.c
+    repair.c
     reservation.c response_id.c
     settle.c
     sizing.c

@@ -108,8 +108,8 @@ static struct attempt *attempt_new(struct call *call, struct candidate c)
         c.provider->spec.dialect == SPEC_DIALECT_SIM ? NULL : provider_by_dialect(c.dialect);
     a->stream = call->facts->stream;
     a->byok = call->byok;
-    a->translation.repair = call->repairs ? REPAIR_REJECTED : REPAIR_NONE;
-    call->repairs = false;
+    a->translation.plan = call->repairs;
+    call->repairs = NULL;
     a->translation.scan = call->scan;
     a->translation.facts = call->facts;
     a->translation.body = &r->body.data;

@@ -7,7 +7,6 @@
 #include "base/metrics.h"
 #include "node/llm/dialect/finish.h"
 #include "node/llm/translate/response.h"
-#include "node/pipeline/attempt/fitting.h"
 #include "node/pipeline/attempt/rejection.h"
 
 #define RETRY_COST          10 /* This many routed requests pay for one retry. */
@@ -208,17 +207,6 @@ static bool failover_may_help(const struct attempt *a, const struct candidate *c
         return c->entry == a->candidate.entry && failover_likeness(a->call, c) != LIKE_TARGET;
     }
     return verdict != PROVIDER_TOO_LONG || failover_is_larger(a, c);
-}
-
-bool failover_wants_repair(struct attempt *a)
-{
-    if (!a->upstream.repairable || a->req == NULL || a->provider == NULL ||
-        attempt_history_is_partial(a) || a->translation.repair != REPAIR_NONE ||
-        a->dialect != a->req->dialect || a->api->always_translates || !call_is_chat(a->call)) {
-        return false;
-    }
-    a->call->repairs = true;
-    return true;
 }
 
 /* A client that lists statuses wants its other models only after one of them. Candidates behind one

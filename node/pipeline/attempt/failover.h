@@ -16,9 +16,6 @@ bool failover_after_error(struct attempt *a);
 /* Whether the `failover_on` of a route that leads to the target has @status, which may be 0, or
  * the error @body. */
 bool failover_is_listed(const struct attempt *a, int status, struct slice body);
-/* After an error response: whether the target is to get the request again, through the translator.
- * If so, the attempt must end with ATTEMPT_FAILED. */
-bool failover_wants_repair(struct attempt *a);
 /* Whether the held response is a content filter's refusal, and the route wants another target to be
  * tried. */
 bool failover_after_content_filter(struct attempt *a);

@@ -8,13 +8,13 @@
 #include "node/gov/view/view_profile.h"
 #include "node/llm/fields/tools.h"
 #include "node/llm/translate/fit/billing_line.h"
-#include "node/llm/translate/fit/native.h"
 #include "node/llm/translate/fit/reasoning_native.h"
 #include "node/llm/translate/fit/rejects.h"
 #include "node/llm/translate/strip.h"
 #include "node/pipeline/attempt/betas.h"
 #include "node/pipeline/attempt/parameters.h"
 #include "node/pipeline/attempt/prompt_cache.h"
+#include "node/pipeline/attempt/repair.h"
 
 /* Whether a Chat Completions request makes the model reason. */
 static bool fitting_chat_reasons(struct attempt *a, const struct model_profile *p)
@@ -104,8 +104,7 @@ void attempt_describe_target(const struct attempt *a, struct attempt_target *ret
  * has written a profile for it. One that names a route cannot know which model will answer. */
 static bool fitting_owns_settings(const struct attempt *a)
 {
-    return (a->candidate.route != NULL &&
-            !slice_eq(a->candidate.model, slice_str(a->call->facts->model))) ||
+    return a->candidate.route != NULL ||
            view_has_custom_profile(a->view, a->candidate.provider, a->candidate.model);
 }
 
@@ -203,58 +202,45 @@ static struct slice fitting_settings(struct attempt *a)
     return text;
 }
 
-/* Whether earlier tool calls may have IDs that the model rejects. They come from whichever model
- * answered then. Other servers with the Messages API need their own IDs back. */
-static bool fitting_suspects_ids(struct attempt *a, const struct translate_target *to, bool routed)
+/* This repair is frequent and leaves the response alone, so it is made in place. */
+static enum step_result fitting_repair_settings(struct attempt *a,
+                                                const struct translate_target *to)
 {
-    const struct model_profile *p = to->profile;
-
-    if (p->call_id_chars == PROFILE_CHARS_NINE) {
-        return a->dialect == DIALECT_OPENAI;
-    }
-    return routed && a->dialect != DIALECT_GEMINI &&
-           (p->call_id_max > 0 || p->call_id_chars != PROFILE_CHARS_ANY) &&
-           (a->dialect != DIALECT_ANTHROPIC || strcmp(p->family, "claude") == 0) &&
-           fit_native_suspects_ids(attempt_body(a), to);
-}
-
-static enum step_result fitting_settings_and_ids(struct attempt *a,
-                                                 const struct translate_target *to)
-{
-    const bool routed = fitting_is_routed(a, to);
+    struct translate_target own;
     struct body_edit e;
     struct slice body;
-    unsigned what = 0;
 
-    if (routed && fit_native(&a->arena, fitting_settings(a), to, FIT_SETTINGS, NULL) != NULL) {
-        what = FIT_SETTINGS;
-    }
-    if (fitting_has_history(a) && fitting_suspects_ids(a, to, routed)) {
-        what |= FIT_CALL_IDS;
-    }
-    if (what == 0) {
+    if (!fitting_is_routed(a, to)) {
         return STEP_NEXT;
     }
-    body = attempt_edit_signed(a, &e);
-    return fitting_end(a, &e, fit_native(&a->arena, body, to, what, &e.out));
+    own = *to;
+    own.repairs = FIT_SETTINGS;
+    if (translate_repair(&a->arena, fitting_settings(a), NULL, &own, NULL) == NULL) {
+        return STEP_NEXT;
+    }
+    if (a->dialect == DIALECT_ANTHROPIC) {
+        body = attempt_edit_signed(a, &e);
+    } else {
+        body = body_edit_begin(&e, attempt_body(a), BODY_SETTINGS);
+    }
+    return fitting_end(a, &e, translate_repair(&a->arena, body, NULL, &own, &e.out));
 }
 
-/* Gemini 3 rejects a call that another model made, or whose signature the client has dropped.
- * Resellers with the Chat Completions API add the placeholder themselves. */
-static enum step_result fitting_sign_calls(struct attempt *a, const struct translate_target *to)
+/* Earlier calls come from whichever model answered then. A client of Chat Completions cannot be
+ * expected to know Mistral's IDs or Gemini's signatures, even if it names the model. */
+static unsigned fitting_predict_calls(struct attempt *a, const struct translate_target *to,
+                                      bool routed)
 {
-    const char *vendor = to->vendor != NULL ? to->vendor->name : "";
-    struct body_edit e;
-    bool changed;
+    const bool chat = a->dialect == DIALECT_OPENAI;
+    unsigned rules = 0;
 
-    if (to->profile->call_signatures != PROFILE_SIGNATURES_REQUIRED || !fitting_has_history(a) ||
-        (a->dialect == DIALECT_GEMINI
-             ? !fitting_is_routed(a, to)
-             : strcmp(vendor, "gemini") != 0 && strcmp(vendor, "vertex") != 0)) {
-        return STEP_NEXT;
+    if (routed || (chat && to->profile->call_id_chars == PROFILE_CHARS_NINE)) {
+        rules |= fit_rejects_call_ids(attempt_body(a), to);
     }
-    changed = strip_sign_calls(a->dialect, attempt_edit_signed(a, &e), &e.out);
-    return fitting_end(a, &e, changed ? "thought_signature" : NULL);
+    if (routed || (chat && to->vendor != NULL)) {
+        rules |= fit_rejects_signatures(attempt_body(a), to);
+    }
+    return rules;
 }
 
 /* Whether the history and the tools are checked although the client knows its model. */
@@ -266,21 +252,27 @@ static bool fitting_checks_named(const struct attempt *a)
            (a->dialect == DIALECT_RESPONSES && a->translation.facts->n_tools > 0);
 }
 
-/* Sends the request through the translator if the model would still reject it. */
+/* Chooses the rules by which the translator repairs the request. */
 static enum step_result fitting_predict(struct attempt *a, const struct translate_target *to)
 {
     const bool routed = fitting_is_routed(a, to);
+    unsigned rules = a->translation.plan != NULL ? a->translation.plan->rules : 0;
 
+    if (fitting_has_history(a)) {
+        rules |= fitting_predict_calls(a, to, routed);
+    }
     if ((routed || fitting_checks_named(a)) && to->profile->family[0] != 0 &&
-        a->translation.repair == REPAIR_NONE && call_generates_text(a->call) &&
-        !attempt_history_is_partial(a)) {
+        call_generates_text(a->call) && !attempt_history_is_partial(a)) {
         const struct body request = attempt_body(a);
-        if (fit_rejects_tool_types(request, to) ||
-            (a->translation.facts->n_messages > 1 && fit_rejects_history(request, to)) ||
-            (routed && fit_rejects_options(request, to))) {
-            a->translation.repair = REPAIR_PREDICTED;
+        rules |= fit_rejects_tool_types(request, to);
+        if (a->translation.facts->n_messages > 1) {
+            rules |= fit_rejects_history(request, to);
+        }
+        if (routed) {
+            rules |= fit_rejects_options(request, to);
         }
     }
+    a->translation.repair = rules;
     return STEP_NEXT;
 }
 
@@ -290,6 +282,17 @@ static enum step_result fitting_beta_fields(struct attempt *a, const struct tran
 {
     (void)to;
     return a->translation.betas != NULL ? attempt_betas_fit_body(a) : STEP_NEXT;
+}
+
+static bool fitting_drops_sampling(const struct attempt *a)
+{
+    return a->translation.plan != NULL && a->translation.plan->sampling != 0;
+}
+
+static enum step_result fitting_sampling(struct attempt *a, const struct translate_target *to)
+{
+    (void)to;
+    return fitting_drops_sampling(a) ? repair_drop_sampling(a) : STEP_NEXT;
 }
 
 static bool fitting_lacks_developer(const struct attempt *a)
@@ -326,11 +329,11 @@ static const struct fitting_rule {
     {FITTING_CLIENT_BODY, IN(ANTHROPIC), fitting_billing_line},
     {FITTING_CLIENT_BODY, IN_ANY, fitting_strip},
     {FITTING_CLIENT_BODY, IN(OPENAI), fitting_reasoning},
-    {FITTING_CLIENT_BODY, IN_ANY, fitting_settings_and_ids},
-    {FITTING_CLIENT_BODY, IN(OPENAI) | IN(GEMINI), fitting_sign_calls},
+    {FITTING_CLIENT_BODY, IN_ANY, fitting_repair_settings},
     {FITTING_CLIENT_BODY, IN_ANY, fitting_predict},
     {FITTING_EVERY_BODY, IN(ANTHROPIC), fitting_beta_fields},
     {FITTING_EVERY_BODY, IN(OPENAI), fitting_roles},
+    {FITTING_EVERY_BODY, IN_ANY, fitting_sampling},
     {FITTING_EVERY_BODY, IN(RESPONSES), attempt_convert_marks},
     {FITTING_EVERY_BODY, IN_ANY, attempt_add_marks},
 };
@@ -362,9 +365,8 @@ static enum step_result fitting_run_native(struct attempt *a, const struct trans
 {
     const enum step_result next = fitting_run(a, to, FITTING_CLIENT_BODY);
 
-    return next == STEP_NEXT && a->translation.repair == REPAIR_NONE
-               ? fitting_run(a, to, FITTING_EVERY_BODY)
-               : next;
+    return next == STEP_NEXT && a->translation.repair == 0 ? fitting_run(a, to, FITTING_EVERY_BODY)
+                                                           : next;
 }
 
 static enum step_result fitting_run_large(struct attempt *a)
@@ -406,6 +408,7 @@ static enum step_result fitting_run_translated(struct attempt *a)
 enum step_result attempt_fit_translated(struct attempt *a, attempt_fn then)
 {
     const bool may_change = attempt_is_native(a) || fitting_lacks_developer(a) ||
+                            fitting_drops_sampling(a) ||
                             (a->dialect == DIALECT_ANTHROPIC && a->translation.betas != NULL);
 
     return may_change && fitting_applies(a) ? attempt_borrow(a, fitting_run_translated, then)

@@ -5,7 +5,8 @@
  *   repaired     the rules for a client's body -> translator -> the rules for every body
  *   translated                                    translator -> the rules for every body
  *
- * A request that no rule changes keeps its bytes.
+ * The translator repairs with the rules of a translation, and whatever they do not change keeps
+ * its bytes.
  * Thread: worker. */
 #ifndef NODE_PIPELINE_ATTEMPT_FITTING_H_
 #define NODE_PIPELINE_ATTEMPT_FITTING_H_

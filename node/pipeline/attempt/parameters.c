@@ -66,16 +66,28 @@ static enum step_result parameters_write(struct attempt *a)
     return STEP_NEXT;
 }
 
-struct body attempt_parameter(const struct attempt *a, const char *name)
+static struct body parameters_find(const struct attempt *a, struct slice name)
 {
     const struct view_target *t = a->candidate.target;
 
     for (size_t i = 0; t != NULL && i < t->spec->set.n; i++) {
-        if (slice_eq(t->spec->set.of[i].name, slice_str(name))) {
+        if (slice_eq(t->spec->set.of[i].name, name)) {
             return body_of_text(t->spec->set.of[i].json);
         }
     }
-    return body_get(attempt_body(a), name);
+    return (struct body){0};
+}
+
+bool attempt_sets_parameter(const struct attempt *a, const char *path)
+{
+    return body_is_given(parameters_find(a, slice_of(path, strcspn(path, "."))));
+}
+
+struct body attempt_parameter(const struct attempt *a, const char *name)
+{
+    const struct body set = parameters_find(a, slice_str(name));
+
+    return body_type(set) != BODY_ABSENT ? set : body_get(attempt_body(a), name);
 }
 
 static enum step_result parameters_run(struct attempt *a)

@@ -7,6 +7,7 @@
 #include "node/pipeline/attempt/failover.h"
 #include "node/pipeline/attempt/output_limit.h"
 #include "node/pipeline/attempt/rejection.h"
+#include "node/pipeline/attempt/repair.h"
 
 /* Sends the provider's own error to the client. @status is the one that the provider returned. */
 static void attempt_forward_error(struct attempt *a, int status, struct slice body)
@@ -102,7 +103,7 @@ static bool attempt_correct(struct attempt *a, struct slice body)
         return true;
     }
     rejection_judge(a);
-    if (a->upstream.evidence != EVIDENCE_TOOLS_RAN && failover_wants_repair(a)) {
+    if (a->upstream.evidence != EVIDENCE_TOOLS_RAN && repair_after_error(a, body)) {
         attempt_end_with_error(a, body, CHARGE_NOTHING);
         return true;
     }

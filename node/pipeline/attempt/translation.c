@@ -12,6 +12,7 @@
 #include "node/pipeline/attempt/fitting.h"
 #include "node/pipeline/attempt/memory.h"
 #include "node/pipeline/attempt/prompt_cache.h"
+#include "node/pipeline/attempt/repair.h"
 #include "node/pipeline/call/translation_job.h"
 
 #define BYTES_PER_TOKEN  4
@@ -166,8 +167,10 @@ static void translate_end_repair(struct attempt *a)
 {
     struct attempt_translation *t = &a->translation;
 
-    record_why(a->req->record, "The request was rewritten, because the model %s it.",
-               t->repair == REPAIR_REJECTED ? "rejected" : "would reject");
+    if (translate_changes_request(t->translator)) {
+        record_why(a->req->record, "The request was rewritten, because the model %s it.",
+                   t->plan != NULL ? "rejected" : "would reject");
+    }
     if (translate_changes_response(t->translator)) {
         a->relay.hide_usage = false; /* The translator leaves out usage that is not wanted. */
         return;
@@ -182,14 +185,14 @@ static enum step_result translate_on_result(struct attempt *a, const struct tran
     enum step_result next;
 
     /* The provider knows its own API better, but may ignore a tool choice that it cannot honor. */
-    if (err != NULL && a->translation.repair != REPAIR_NONE &&
+    if (err != NULL && a->translation.repair != 0 &&
         !(err->unsupported && err->param != NULL && strcmp(err->param, "tool_choice") == 0)) {
         return translate_finish(a);
     }
     next = err != NULL ? translate_refuse(a, err) : translate_end_scan(a);
     a->translation.added_marks_ttl_s =
         translate_billing(a->translation.translator).added_marks_ttl_s;
-    if (a->translation.repair != REPAIR_NONE && err == NULL) {
+    if (a->translation.repair != 0 && err == NULL) {
         translate_end_repair(a);
     }
     return next == STEP_NEXT ? translate_finish(a) : next;
@@ -278,7 +281,8 @@ static enum step_result translate_with(struct attempt *a, struct translate_targe
     to->beta_flags = attempt_betas_in_body(a);
     to->max_output = translate_bound(a);
     to->limited = a->req->budgets.hard_bounds || req_output_max(a->req) > 0;
-    to->repairs = a->translation.repair != REPAIR_NONE;
+    to->repairs = a->translation.repair;
+    to->was_rejected = a->translation.plan != NULL && a->translation.plan->rules != 0;
     to->lenient = a->candidate.lenient;
     to->stores = a->call->stores_items;
     to->previous_response = a->call->previous_response;
@@ -298,7 +302,7 @@ static enum step_result translate_after_native(struct attempt *a)
 {
     struct attempt_target target;
 
-    if (a->translation.repair == REPAIR_NONE) {
+    if (a->translation.repair == 0) {
         return translate_respond_locally(a);
     }
     attempt_describe_target(a, &target);

@@ -13,13 +13,6 @@
 #include "node/llm/translate/translate.h"
 #include "node/pipeline/request/step.h"
 
-/* Why a request in the provider's own API goes through the translator. */
-enum attempt_repair {
-    REPAIR_NONE,
-    REPAIR_PREDICTED, /* The model's profile says that it would be rejected. */
-    REPAIR_REJECTED   /* The provider has rejected it. */
-};
-
 struct attempt_translation {
     /* The body, its scan and its facts: the client's own, or those of the translation. */
     const struct chunkq *body;
@@ -29,7 +22,8 @@ struct attempt_translation {
     struct chunkq own_body;       /* Storage for a body that differs from the client's. */
     struct chat_scan *own_scan;
     const char *fitted; /* The fields that were changed without a translation, or NULL. */
-    enum attempt_repair repair;
+    unsigned repair;    /* The rules (FIT_*) that a request in the provider's own API needs. */
+    const struct repair_plan *plan;    /* See repair.h; NULL unless the target has rejected it. */
     const struct attempt_betas *betas; /* See betas.h; NULL if the headers pass unchanged. */
     uint64_t input_estimate; /* The tokens that a stream's first event reports by default. */
     bool reasoning_removed;  /* Signed reasoning was left out of the body. */

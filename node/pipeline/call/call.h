@@ -64,7 +64,7 @@ struct call {
     /* The state of failover.c. */
     struct attempt *attempt; /* The attempt in flight, or NULL. */
     unsigned candidate_index;
-    bool repairs; /* The next attempt goes through the translator, even within one API. */
+    struct repair_plan *repairs;   /* If set, the same target gets a changed request next. */
     struct rejection *rejection;   /* See attempt/rejection.h; usually NULL. */
     struct req_error last_error;   /* Why the latest attempt failed. */
     struct best_error *best_error; /* See attempt/best_error.h; NULL until an attempt fails. */

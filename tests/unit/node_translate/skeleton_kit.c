@@ -42,8 +42,7 @@ static void kit_check_structure(yyjson_doc *whole, struct slice skeleton)
 static bool kit_edit(enum dialect d, bool of_settings, struct slice body, struct buf *ret)
 {
     buf_init(ret, KIT_BYTES_MAX);
-    return of_settings ? strip_cached_search(body, ret)
-                       : translate_strip(d, body, true, ret) || strip_sign_calls(d, body, ret);
+    return of_settings ? strip_cached_search(body, ret) : translate_strip(d, body, true, ret);
 }
 
 static void kit_check_equal(struct slice expected, const struct chunkq *got)

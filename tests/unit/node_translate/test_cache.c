@@ -197,13 +197,17 @@ static void test_a_repair_keeps_the_price_fields(void **state)
                                        "\"prompt_cache_options\":{\"mode\":\"explicit\"}",
                                        "\"metadata\":{\"a\":\"b\"}",
                                        "\"cache_control\":{\"type\":\"ephemeral\",\"ttl\":\"1h\"}"};
-    const struct translate_target to = {
-        .dialect = DIALECT_OPENAI, .model = SLICE("unknown"), .repairs = true};
+    struct model_profile profile;
+    const struct translate_target to = {.dialect = DIALECT_OPENAI,
+                                        .model = SLICE("unknown"),
+                                        .profile = &profile,
+                                        .repairs = FIT_ALL};
     struct translate_error err = {0};
     struct buf body, out;
     struct arena a;
 
     (void)state;
+    profile_find(NULL, to.dialect, to.model, &profile);
     arena_init(&a, NULL);
     buf_init(&body, 4096);
     buf_init(&out, 4096);

@@ -1,7 +1,7 @@
 /* Tests that requests are fitted to the model, and that each lossy change is reported. JSON is
  * written with single quotes here. */
 #include "node/llm/profile/profile.h"
-#include "node/llm/translate/fit/native.h"
+#include "node/llm/translate/fit/rejects.h"
 #include "node/llm/translate/response.h"
 #include "tests/unit/node_translate/kit.h"
 
@@ -103,9 +103,9 @@ static void check(const struct fit_case *c)
     arena_init(&a, NULL);
     buf_init(&out, 1u << 20);
     if (c->from == c->to) {
-        unsigned ids =
-            fit_native_suspects_ids(body_of_text(quoted(&a, c->body)), &to) ? FIT_CALL_IDS : 0;
-        ignored = fit_native(&a, quoted(&a, c->body), &to, FIT_SETTINGS | ids, &out);
+        struct translate_target own = to;
+        own.repairs = FIT_SETTINGS | fit_rejects_call_ids(body_of_text(quoted(&a, c->body)), &to);
+        ignored = translate_repair(&a, quoted(&a, c->body), NULL, &own, &out);
         assert_int_equal(ignored != NULL, out.n > 0);
         check_sent(&a, c, buf_slice(&out), ignored != NULL ? ignored : "");
     } else if ((t = translate_request(&a, c->from, quoted(&a, c->body), &to, &out, &err)) != NULL) {
@@ -370,14 +370,17 @@ static struct fit_case same_dialect[] = {
      {"{'reasoning':{'effort':'minimal','summary':'auto'}}"},
      .ignored = "reasoning_effort, temperature"},
     {CHAT, CHAT, "mistral-large",
-     TURNS("{'tool_calls':[{'id':'abcDEF123'},{'id':'a'}]},{'tool_call_id':'a'}", ""),
-     {"'abcDEF123'", "'ca978112c'", "'ca978112c'"}, .ignored = "tool_call_id"},
+     TURNS("{'role':'assistant','tool_calls':[{'id':'abcDEF123','function':{'name':'f'}},"
+           "{'id':'a','function':{'name':'f'}}]},{'role':'tool','tool_call_id':'a'}", ""),
+     {"'abcDEF123'", "'q00000000'", "'q00000000'"}, .ignored = "tool_call_id"},
     {MESSAGES, MESSAGES, "claude-opus-5",
-     TURNS(ASSISTANT("[{'id':'f:0'},{'id':'ok'}]") "," USER("[{'tool_use_id' : 'f:0'}]"), ""),
-     {"'id':'ebff85250728f0de6847c8bf'", "'id':'ok'", "'tool_use_id':'ebff85250728f0de6847c8bf'"},
+     TURNS(ASSISTANT("[{'type':'tool_use','name':'f','id':'f:0'},{ 'id':'f:1' }]") ","
+           USER("[{'type':'tool_result','tool_use_id' : 'f:0'}]"), ""),
+     {"'id':'call_quorate_0'", "{ 'id':'f:1' }", "'tool_use_id':'call_quorate_0'"},
      .ignored = "tool_call_id"},
-    {RESPONSES, RESPONSES, "gpt-5", "{'input':[{'call_id':'" LONG "'}],'max_output_tokens':1}",
-     {"'max_output_tokens':16"}, "mcp__", .ignored = "max_tokens, tool_call_id"},
+    {RESPONSES, RESPONSES, "gpt-5",
+     "{'input':[{'type':'function_call','name':'f','call_id':'" LONG "'}],'max_output_tokens':1}",
+     {"'max_output_tokens':16"}, "mcp__", .ignored = "tool_call_id, max_tokens"},
     {CHAT, CHAT, "gpt-4o", ASK("'user':'ada','safety_identifier':'" LONG "'"), {"'user':'ada'"},
      "mcp__", .ignored = "user"},
     {MESSAGES, MESSAGES, "claude-opus-5", ASK("'metadata':{'user_id':'ab'}"), {"'user_id':'f'"},
@@ -393,7 +396,7 @@ static struct fit_case same_dialect[] = {
      .ignored = "thinkingConfig"},
     {GEMINI, GEMINI, "gemini-3.1-pro", THINK("'thinkingBudget':0"), {"{'thinkingLevel':'low'}"},
      .ignored = "thinkingConfig"},
-    {GEMINI, GEMINI, "gemini-2.0-flash", THINK("'thinkingBudget':500"), {"'generationConfig':{}"},
+    {GEMINI, GEMINI, "gemini-2.0-flash", THINK("'thinkingBudget':500"), .not_sent = "think",
      .ignored = "thinkingConfig"},
     {GEMINI, GEMINI, "gemini-3.1-pro", THINK("'thinkingBudget':500"), .not_sent = "think"},
     {GEMINI, GEMINI, "gemini-2.5-pro", THINK("'thinkingBudget':-1"), .not_sent = "think"},

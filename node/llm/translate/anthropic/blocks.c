@@ -145,6 +145,9 @@ static int anthropic_read_tool_change(struct conv *c, struct conv_part *p, yyjso
         return defines ? 0 : anthropic_bad_block(c, p, "the name of a tool", "tool.name");
     }
     conv_change_tool(c, name, removed);
+    if (c->origin != NULL) {
+        origin_set(c, p, NULL);
+    }
     p->text = slice_str(arena_printf(
         c->arena, removed ? "The tool %.*s is no longer available." : TOOL_FOUND, SLICE_FMT(name)));
     conv_ignore(c, "messages.tool_change");
@@ -211,9 +214,13 @@ static const struct anthropic_block *anthropic_block_of(struct slice type)
 static bool anthropic_is_translated(const struct conv *c, const struct anthropic_block *row,
                                     bool nested)
 {
-    /* The writer lacks these blocks, so a repair could not leave them as they are. */
-    if (c->same_dialect &&
+    if (c->origin != NULL &&
         (row->read == anthropic_read_compaction || row->read == anthropic_read_search_result)) {
+        return false;
+    }
+    /* A repair applies a change of tools only if the system message that has it cannot stay. */
+    if (c->origin != NULL && row->read == anthropic_read_tool_change &&
+        (c->origin->to->profile->late_system || !origin_repairs(c, FIT_HISTORY))) {
         return false;
     }
     /* What a tool returns must not change the tools or the history. */
@@ -233,6 +240,9 @@ static int anthropic_read_block(struct conv *c, struct conv_turn *t, struct conv
         p->at = within != NULL ? within->at : (unsigned)at;
         settings_cache(c, b, &p->cache_breakpoint, &p->cache_long);
         return row->read(c, p, b);
+    }
+    if (c->origin != NULL) {
+        return 0;
     }
     (void)take_value(c, b); /* It is reported or refused as a whole. */
     if (t != NULL && t->role == CONV_ASSISTANT &&
@@ -269,7 +279,8 @@ static int anthropic_read_blocks(struct conv *c, struct conv_turn *t, struct con
     }
     yyjson_arr_foreach(blocks, i, n, b)
     {
-        rv = rv != 0 ? rv : anthropic_read_block(c, t, within, b, i);
+        struct conv_part ***last = within != NULL ? &within->last : &t->last, **end = *last;
+        rv = rv != 0 ? rv : origin_part(c, last, end, b, anthropic_read_block(c, t, within, b, i));
     }
     return rv;
 }
@@ -308,6 +319,21 @@ static void anthropic_apply_summary(struct conv *c)
     }
 }
 
+static int anthropic_read_message(struct conv *c, yyjson_val *m, size_t at)
+{
+    const struct slice name = take_str(c, m, "role");
+    enum conv_role role = CONV_USER;
+
+    if (slice_eq(name, SLICE("assistant"))) {
+        role = CONV_ASSISTANT;
+    } else if (slice_eq(name, SLICE("system"))) {
+        role = CONV_SYSTEM;
+    } else if (!slice_eq(name, SLICE("user"))) {
+        return conv_invalid(c, "user or assistant", "messages[%zu].role", at);
+    }
+    return anthropic_read_blocks(c, conv_add_turn(c, role, at), NULL, take_peek(c, m, "content"));
+}
+
 int anthropic_read_messages(struct conv *c, yyjson_val *messages)
 {
     yyjson_val *m;
@@ -319,16 +345,8 @@ int anthropic_read_messages(struct conv *c, yyjson_val *messages)
     }
     yyjson_arr_foreach(messages, i, n, m)
     {
-        struct slice role = take_str(c, m, "role");
-        enum conv_role r = slice_eq(role, SLICE("assistant")) ? CONV_ASSISTANT
-                           : slice_eq(role, SLICE("system"))  ? CONV_SYSTEM
-                                                              : CONV_USER;
-        if (r == CONV_USER && !slice_eq(role, SLICE("user"))) {
-            return conv_invalid(c, "user or assistant", "messages[%zu].role", i);
-        }
-        rv = rv != 0 ? rv
-                     : anthropic_read_blocks(c, conv_add_turn(c, r, i), NULL,
-                                             take_peek(c, m, "content"));
+        struct conv_turn **end = c->last;
+        rv = rv != 0 ? rv : origin_message(c, end, m, anthropic_read_message(c, m, i));
     }
     if (c->summary != NULL) {
         anthropic_apply_summary(c);

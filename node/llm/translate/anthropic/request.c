@@ -77,8 +77,7 @@ static void anthropic_read_tool_options(struct conv *c, struct conv_tool *t, yyj
 static int anthropic_read_builtin(struct conv *c, yyjson_val *tool, struct slice type,
                                   struct slice name, size_t at)
 {
-    struct conv_tool *t =
-        name.n > 0 && !c->same_dialect ? anthropic_add_client_tool(c, type, name) : NULL;
+    struct conv_tool *t = name.n > 0 ? anthropic_add_client_tool(c, type, name) : NULL;
     char field[48];
 
     (void)snprintf(field, sizeof field, "tools[%zu].type", at);
@@ -100,14 +99,14 @@ static int anthropic_read_builtin(struct conv *c, yyjson_val *tool, struct slice
     return conv_refuse(c, field, "only Anthropic models support this tool");
 }
 
-int anthropic_read_tool(struct conv *c, yyjson_val *tool, size_t at)
+static int anthropic_read_definition(struct conv *c, yyjson_val *tool, size_t at)
 {
     struct slice type = take_str(c, tool, "type");
     struct slice name = take_str(c, tool, "name");
     struct conv_tool *t;
 
     if (type.n > 0 && !slice_eq(type, SLICE("custom"))) {
-        return anthropic_read_builtin(c, tool, type, name, at);
+        return c->origin != NULL ? 0 : anthropic_read_builtin(c, tool, type, name, at);
     }
     if (name.n == 0) {
         return conv_invalid(c, "the tool's name", "tools[%zu].name", at);
@@ -119,6 +118,13 @@ int anthropic_read_tool(struct conv *c, yyjson_val *tool, size_t at)
     return yyjson_is_obj(t->schema)
                ? 0
                : conv_invalid(c, "a JSON Schema", "tools[%zu].input_schema", at);
+}
+
+int anthropic_read_tool(struct conv *c, yyjson_val *tool, size_t at)
+{
+    struct conv_tool **end = c->last_tool;
+
+    return origin_tool(c, end, tool, anthropic_read_definition(c, tool, at));
 }
 
 static int anthropic_read_tools(struct conv *c, yyjson_val *tools)
@@ -201,9 +207,7 @@ static int anthropic_read_request(struct conv *c, yyjson_val *request)
     int rv;
 
     (void)take_any(c, request, "model");
-    if (!c->same_dialect) {
-        anthropic_read_billing(c, request);
-    }
+    anthropic_read_billing(c, request);
     c->include_usage = true;
     c->stream = take_flag(c, request, "stream");
     c->user = take_str(c, take_peek(c, request, "metadata"), "user_id");

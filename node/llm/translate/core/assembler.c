@@ -305,7 +305,7 @@ static bool assembler_emit_call(struct translate *t, unsigned choice, struct ass
     /* Until arguments arrive, the rest of the name or the ID may still follow. */
     if (!call->opened && (over || call->announced || call->text.n > 0)) {
         emit_call_open(t, choice, assembler_client_id(&t->choices[choice].calls, call), call->name,
-                       call->signature);
+                       call->signature, call->plain_text);
         call->opened = true;
     }
     if (call->opened && call->sent < call->text.n &&

@@ -3,10 +3,9 @@
 #include "base/jsonw.h"
 #include "node/llm/translate/core/take.h"
 
-/* Within one API these fields stay unread, so that they are passed on as they are. */
 void billing_read_tier(struct conv *c, yyjson_val *request, const char *field)
 {
-    const struct slice tier = c->same_dialect ? SLICE("") : take_str(c, request, field);
+    const struct slice tier = take_str(c, request, field);
 
     if (tier.n > 0 && !slice_eq(tier, SLICE("auto"))) { /* That is the default everywhere. */
         c->billing.tier = tier;
@@ -16,12 +15,8 @@ void billing_read_tier(struct conv *c, yyjson_val *request, const char *field)
 
 void billing_read_openai(struct conv *c, yyjson_val *request)
 {
-    yyjson_val *options;
+    yyjson_val *options = take_peek(c, request, "prompt_cache_options");
 
-    if (c->same_dialect) {
-        return;
-    }
-    options = take_peek(c, request, "prompt_cache_options");
     billing_read_tier(c, request, "service_tier");
     c->billing.cache_key = take_str(c, request, "prompt_cache_key");
     c->billing.cache_retention = take_str(c, request, "prompt_cache_retention");

@@ -72,12 +72,14 @@ struct conv_part {
     enum conv_phase phase;
     bool redacted; /* The THINKING is redacted: only its signature is known. */
     bool cites;    /* The client wants citations from this FILE. */
+    bool carried;  /* A repair passes the part on unread. */
     /* Set for IMAGE, FILE and AUDIO. The content is either base64 in `data`, which may be
      * abridged too, or at `url`. */
     struct slice mime, data, url, name, detail;
     /* The title of a FILE and a note about it. Both are meant for the model. `name` repeats the
      * title if the client gave no file name. */
     struct slice title, context;
+    struct origin_part *origin; /* See origin.h. It is NULL in a translation. */
 };
 
 struct conv_turn {
@@ -97,7 +99,9 @@ struct conv_tool {
     bool custom;        /* The tool takes plain text instead of JSON. */
     bool strict, cache_breakpoint, cache_long;
     bool deferred; /* The model sees the tool only after a tool search has found it. */
-    bool removed;  /* An entry of `tool_changes` withdraws the tool. */
+    bool removed;  /* A message withdraws the tool, or the choice in a repair excludes it. */
+    bool carried;  /* A repair passes the tool on unread. */
+    struct origin_tool *origin;
 };
 
 /* Options for web search run by the provider. */
@@ -215,8 +219,8 @@ struct conv {
     const yyjson_val *request;
     uint8_t *marks;
     size_t n_marks;
-    bool same_dialect; /* The provider has the client's API, so it gets the unread fields. */
-    bool snake_case;   /* A camelCase member may also be spelled in snake_case. */
+    struct origin *origin; /* It is set in a repair, which passes the unread values on. */
+    bool snake_case;       /* A camelCase member may also be spelled in snake_case. */
 
     /* These fields report what could not be translated. */
     bool lenient; /* The route has `unsupported: drop`, so unsupported fields are dropped. */

@@ -3,6 +3,7 @@
  * that the model would see. */
 #include "base/strmap.h"
 #include "node/llm/translate/core/format.h"
+#include "node/llm/translate/core/origin.h"
 
 void conv_find_tool(struct conv *c, struct slice name)
 {
@@ -42,6 +43,7 @@ static void deferred_withdraw(struct conv *c)
         if (change != NULL && change->removed) {
             conv_withhold_tool(c, at);
         } else {
+            (*at)->deferred = (*at)->deferred && change == NULL;
             at = &(*at)->next;
         }
     }
@@ -107,9 +109,15 @@ void conv_load_tools(struct conv *c)
         deferred_withdraw(c);
         has_loaded = true; /* The client decides which tools are within reach. */
     }
+    if (c->origin != NULL && !origin_repairs(c, FIT_TOOL_TYPES)) {
+        if (c->tool_changes != NULL) {
+            deferred_filter(c, true);
+        }
+        return; /* The provider defers tools itself. */
+    }
     for (const struct conv_tool *t = c->tools; t != NULL; t = t->next) {
         has_deferred = has_deferred || t->deferred;
-        has_loaded = has_loaded || !t->deferred;
+        has_loaded = has_loaded || (!t->deferred && !t->carried);
     }
     /* Without a search that the model can call, a deferred tool would be out of its reach. */
     shows_all = has_deferred && (c->provider_searches_tools || !has_loaded);

@@ -162,8 +162,11 @@ static void emit_buffered(struct translate *t, struct choice_state *c, unsigned 
 
     if (c->wrapped) {
         text = text.n > 0 ? conv_unwrap(t, text) : SLICE("{}");
-    } else if (!c->is_structured && json_parse_loose(text, &doc) == 0) {
-        yyjson_val *input = yyjson_obj_get(yyjson_doc_get_root(doc), "input");
+    } else if (!c->is_structured && !c->is_plain && json_parse_loose(text, &doc) == 0) {
+        yyjson_val *args = yyjson_doc_get_root(doc), *input = yyjson_obj_get(args, "input");
+        if (yyjson_obj_size(args) == 1) { /* Models also use another name, such as `patch`. */
+            input = yyjson_obj_iter_get_val(unsafe_yyjson_get_first(args));
+        }
         text = yyjson_is_str(input) ? json_slice(input) : text;
     }
     emit_delta(t, c, choice, text);
@@ -298,7 +301,7 @@ static bool emit_sign_reasoning(struct translate *t, unsigned choice, struct sli
 }
 
 void emit_call_open(struct translate *t, unsigned choice, struct slice id, struct slice tool,
-                    struct slice signature)
+                    struct slice signature, bool is_plain)
 {
     struct choice_state *c = emit_unstopped(t, choice);
     const struct translate_alias *alias = conv_find_alias(t->aliases, t->n_aliases, tool);
@@ -314,7 +317,10 @@ void emit_call_open(struct translate *t, unsigned choice, struct slice id, struc
     c->is_structured = t->schema_as_tool && slice_eq(tool, SLICE(SCHEMA_TOOL));
     c->wrapped = c->is_structured ? t->schema_wrapped : alias != NULL && alias->wrapped;
     tool = conv_client_tool(t, tool);
-    c->held = c->is_structured || c->wrapped || emit_is_custom(t, tool);
+    c->is_plain = is_plain;
+    /* A repair carries custom tools unread. */
+    c->held =
+        c->is_structured || c->wrapped || emit_is_custom(t, tool) || (is_plain && t->from == t->to);
     if (c->is_structured) {
         s.part = CONV_TEXT;
     } else {

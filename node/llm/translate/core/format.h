@@ -58,8 +58,9 @@ struct choice_state {
     bool held;       /* The open part is buffered until it is complete. */
     /* The buffered call carries structured output, not a custom tool's input. */
     bool is_structured;
-    bool wrapped; /* The buffered part needs conv_unwrap(). */
-    bool stopped; /* The gateway has found the stop sequence `sequence`, and drops the rest. */
+    bool wrapped;  /* The buffered part needs conv_unwrap(). */
+    bool is_plain; /* The provider sends the open call's input as plain text. */
+    bool stopped;  /* The gateway has found the stop sequence `sequence`, and drops the rest. */
     struct slice sequence;
     enum conv_kind kind;
     int64_t key;                /* The provider's index of the open part. */
@@ -117,6 +118,8 @@ struct translate {
     struct slice model, echo;
     bool stream, include_usage, logprobs, functions;
     bool client_searches_tools;     /* A call of TOOL_SEARCH is the client's tool search. */
+    bool is_relayed;                /* The response to this repair has nothing to undo. */
+    bool is_unchanged;              /* The repair has found nothing to change. */
     struct translate_tool *custom;  /* Custom tools, which may have been sent as functions. */
     struct translate_tool *grouped; /* Namespaced tools, whose names were flattened. */
     bool schema_as_tool;            /* Structured output was requested as a call of SCHEMA_TOOL. */
@@ -242,7 +245,7 @@ void emit_text(struct translate *t, unsigned choice, enum conv_kind kind, int64_
                struct slice text);
 /* Only the assembler calls these three. An empty @id is replaced by a generated one. */
 void emit_call_open(struct translate *t, unsigned choice, struct slice id, struct slice tool,
-                    struct slice signature);
+                    struct slice signature, bool is_plain);
 void emit_call_args(struct translate *t, unsigned choice, struct slice text);
 void emit_call_close(struct translate *t, unsigned choice, struct slice signature);
 void emit_image(struct translate *t, unsigned choice, struct slice mime, struct slice base64);

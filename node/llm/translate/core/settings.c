@@ -36,6 +36,7 @@ int settings_stops(struct conv *c, yyjson_val *list, const char *field)
     c->stops = arena_alloc(c->arena, STOPS_MAX * sizeof *c->stops);
     CONV_FOREACH (list, i, n, one) {
         if (!yyjson_is_str(one)) {
+            c->n_stops = 0;
             return conv_invalid(c, "a string", "%s[%zu]", field, i);
         }
         c->stops[c->n_stops++] = json_slice(take_value(c, one));
@@ -66,7 +67,11 @@ void settings_cache(struct conv *c, yyjson_val *obj, bool *breakpoint, bool *is_
 int settings_thinking(struct conv *c, yyjson_val *v)
 {
     if (take_word(c, v, "type", "disabled")) {
-        c->effort = CONV_EFFORT_NONE;
+        if (c->origin != NULL) {
+            c->thinking = 0; /* The effort stays in the request, so it must be read too. */
+        } else {
+            c->effort = CONV_EFFORT_NONE;
+        }
         return 0;
     }
     c->thinking = take_count(c, v, "budget_tokens");
@@ -171,11 +176,17 @@ void settings_allow_tools(struct conv *c, struct slice *names, size_t n)
 {
     struct conv_tool **at = &c->tools;
 
+    if (c->origin != NULL) {
+        c->origin->limits_tools = true;
+    }
     qsort(names, n, sizeof *names, settings_name_order);
     while (*at != NULL) {
         if (settings_has_name(names, n, (*at)->name) ||
             settings_has_name(names, n, (*at)->local_name) ||
             settings_has_name(names, n, (*at)->group)) {
+            at = &(*at)->next;
+        } else if (c->origin != NULL) {
+            (*at)->removed = true;
             at = &(*at)->next;
         } else {
             conv_withhold_tool(c, at);

@@ -143,6 +143,9 @@ bool splice_confirm(const struct conv *c)
     bool confirmed = true;
     size_t no;
 
+    if (c->origin != NULL) {
+        memset(m.seen, true, n); /* A repair copies what it has not read. */
+    }
     for (const struct conv_turn *t = c->turns; t != NULL; t = t->next) {
         splice_mark_parts(&m, t->parts);
     }

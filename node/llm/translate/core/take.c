@@ -8,9 +8,8 @@
 #include "base/check.h"
 #include "base/jsonw.h"
 
-#define TAKE_PATH_BYTES  160
-#define TAKE_KEY_MAX     64
-#define TAKE_WRITTEN_MAX 64
+#define TAKE_PATH_BYTES 160
+#define TAKE_KEY_MAX    64
 
 /* --- reading --- */
 
@@ -56,6 +55,9 @@ bool take_text(struct conv *c, struct conv_part *p, yyjson_val *v)
         return false;
     }
     p->text = json_slice(take_value(c, v));
+    if (c->origin != NULL) {
+        origin_set(c, p, v);
+    }
     return true;
 }
 
@@ -65,7 +67,14 @@ int take_members(struct conv *c, yyjson_val *obj, const struct take_member *rows
 
     for (size_t i = 0; i < n && rv == 0; i++) {
         yyjson_val *v = take_peek(c, obj, rows[i].name);
-        rv = v != NULL ? rows[i].read(c, v) : 0;
+        if (v == NULL) {
+            continue;
+        }
+        if (c->origin == NULL) {
+            rv = rows[i].read(c, v);
+        } else if (origin_needs(c, rows[i].name) && rows[i].read(c, v) != 0) {
+            origin_forget_error(c);
+        }
     }
     return rv;
 }
@@ -150,9 +159,6 @@ static int take_left(struct conv *c, const struct take_step *s, yyjson_val *v)
     const struct take_rule *rule = yyjson_is_false(v) ? NULL : take_rule_of(json_slice(s->key));
     char path[TAKE_PATH_BYTES];
 
-    if (c->same_dialect && s->parent == NULL) {
-        return 0; /* take_pass_on() writes it. */
-    }
     (void)take_path(s, path);
     if (rule != NULL && rule->safety) {
         return conv_refuse_always(c, path, rule->why);
@@ -207,43 +213,6 @@ static int take_rest(struct conv *c, const struct take_step *at, yyjson_val *v)
     return rv;
 }
 
-void take_pass_on(struct conv *c, struct jsonw *w)
-{
-    struct slice written[TAKE_WRITTEN_MAX][2]; /* The writer's own keys and values. */
-    size_t i, n, n_written = 0;
-    yyjson_val *key, *v;
-    struct body_iter it;
-
-    if (w->out->full) {
-        return;
-    }
-    for (body_iter_init(&it, body_of_text(buf_slice(w->out))); body_next(&it); n_written++) {
-        const size_t size = body_size(it.value);
-        ASSERT(n_written < TAKE_WRITTEN_MAX);
-        written[n_written][0] = arena_slice(c->arena, it.key);
-        written[n_written][1] = arena_slice(
-            c->arena, slice_of(w->out->p + body_offset(it.value), size <= TAKE_KEY_MAX ? size : 0));
-    }
-    jsonw_reopen(w);
-    yyjson_obj_foreach((yyjson_val *)(uintptr_t)c->request, i, n, key, v)
-    {
-        size_t k = 0;
-        if (take_is_done(c, v) || take_is_opened(c, v)) {
-            continue;
-        }
-        while (k < n_written && !slice_eq(written[k][0], json_slice(key))) {
-            k++;
-        }
-        if (k == n_written) {
-            jsonw_key_slice(w, json_slice(key));
-            jsonw_raw(w, conv_json(c, v));
-        } else if (!slice_eq(written[k][1], conv_json(c, v))) {
-            conv_ignore(c, yyjson_get_str(key));
-        }
-    }
-    jsonw_obj_end(w);
-}
-
 int take_request(struct conv *c, yyjson_val *request, int (*read)(struct conv *c, yyjson_val *v))
 {
     int rv;
@@ -252,5 +221,9 @@ int take_request(struct conv *c, yyjson_val *request, int (*read)(struct conv *c
     c->n_marks = (size_t)(unsafe_yyjson_get_next(request) - request);
     c->marks = arena_zalloc(c->arena, c->n_marks);
     rv = read(c, request);
+    if (c->origin != NULL) {
+        origin_end_reading(c);
+        return rv;
+    }
     return rv != 0 || take_is_done(c, request) ? rv : take_rest(c, NULL, request);
 }

@@ -9,12 +9,10 @@
 
 #include "base/check.h"
 #include "node/llm/translate/core/conv.h"
+#include "node/llm/translate/core/origin.h"
 
 /* Runs @read on @request, the root of its document, and then deals with the rest. */
 int take_request(struct conv *c, yyjson_val *request, int (*read)(struct conv *c, yyjson_val *v));
-/* With c->same_dialect: adds the top-level members that no reader has looked at to the request
- * that @w has written. */
-void take_pass_on(struct conv *c, struct jsonw *w);
 
 /* These are internal. */
 #define TAKE_INLINE inline __attribute__((always_inline))

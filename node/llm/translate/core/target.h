@@ -26,6 +26,23 @@ struct translate_billing {
     const char *vertex_tier;    /* The service tier, which Vertex AI takes in a header, or NULL. */
 };
 
+/* The groups of fitting rules. A translation gets all, and a repair those that it needs. */
+enum {
+    FIT_SETTINGS = 1 << 0, /* The output limit, reasoning, sampling and the user ID. */
+    FIT_HISTORY = 1 << 1,  /* The order of turns, blank texts, and unpaired calls and results. */
+    FIT_CALL_IDS = 1 << 2,
+    FIT_CALL_REASONING = 1 << 3, /* The signature or the reasoning that a call must have. */
+    FIT_MEDIA = 1 << 4,
+    FIT_CHOICE = 1 << 5,
+    FIT_TOOLS = 1 << 6, /* Their names and schemas. */
+    FIT_OUTPUT = 1 << 7,
+    FIT_STOPS = 1 << 8,
+    FIT_MARKS = 1 << 9,
+    FIT_ALL = (1 << 10) - 1,
+    /* The provider has the Responses API without its namespaces, custom tools or tool search. */
+    FIT_TOOL_TYPES = 1 << 10
+};
+
 /* What fitting and the request writer need to know about the target. */
 struct translate_target {
     enum dialect dialect;
@@ -42,8 +59,9 @@ struct translate_target {
     bool no_user; /* The vendor rejects the end user's ID. */
     /* The response will not be translated back, so tools cannot be renamed or output wrapped. */
     bool one_way;
-    /* The client wrote the request for this API, so fields without a translation are passed on. */
-    bool repairs;
+    bool was_rejected; /* The provider has rejected the request that is repaired. */
+    /* If the client wrote the request for this API: the groups of rules that may change it. */
+    unsigned repairs;
     const struct vendor *vendor;     /* Who bills the request; NULL for an unknown server. */
     bool lacks_flex, lacks_priority; /* These service tiers must not be requested. */
     /* A platform hosts the API in a form that has no fields for tiers and cache options. */

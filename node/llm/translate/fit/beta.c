@@ -2,9 +2,9 @@
 
 #include "base/check.h"
 #include "base/json_iter.h"
-#include "base/mem.h"
 #include "base/split.h"
 #include "node/llm/translate/core/conv.h"
+#include "node/llm/translate/core/verbatim.h"
 
 #define FLAG_BYTES_MAX 96
 #define KEPT_BYTES_MAX 1024 /* Several times what any client sends. */
@@ -346,33 +346,34 @@ static bool beta_move_format(yyjson_mut_doc *doc, yyjson_mut_val *format)
            yyjson_mut_obj_add_val(doc, config, "format", format);
 }
 
-/* Makes the members of @request that stay the root of @doc, and returns whether any has gone.
- * Removing them one by one would take quadratic time. */
-static bool beta_copy_members(const struct beta_flags *f, yyjson_val *request, yyjson_mut_doc *doc,
-                              struct conv *report)
+/* Refills the root of @doc with the members that stay, and returns whether any has gone. Removing
+ * them one by one would take quadratic time. */
+static bool beta_filter_members(const struct beta_flags *f, yyjson_mut_doc *doc,
+                                struct conv *report)
 {
-    yyjson_mut_val *root = yyjson_mut_obj(doc);
-    yyjson_val *key, *v, *format = NULL;
-    size_t i, n;
+    yyjson_mut_val *root = yyjson_mut_doc_get_root(doc), *format = NULL;
+    yyjson_mut_obj_iter it = yyjson_mut_obj_iter_with(root);
+    yyjson_mut_val *next = yyjson_mut_obj_iter_next(&it);
+    const size_t n = yyjson_mut_obj_size(root);
 
-    yyjson_mut_doc_set_root(doc, root);
-    yyjson_obj_foreach(request, i, n, key, v)
-    {
-        if (!beta_drops_member(f, json_slice(key))) {
-            (void)yyjson_mut_obj_add(root, yyjson_val_mut_copy(doc, key),
-                                     yyjson_val_mut_copy(doc, v));
-        } else if (yyjson_is_null(v)) {
+    (void)yyjson_mut_obj_clear(root);
+    for (size_t i = 0; i < n && next != NULL; i++) {
+        yyjson_mut_val *key = next, *v = key->next;
+        next = v->next;
+        if (!beta_drops_member(f, slice_of(yyjson_mut_get_str(key), yyjson_mut_get_len(key)))) {
+            (void)yyjson_mut_obj_add(root, key, v);
+        } else if (yyjson_mut_is_null(v)) {
             continue;
-        } else if (yyjson_equals_str(key, "output_format")) {
+        } else if (yyjson_mut_equals_str(key, "output_format")) {
             format = v;
         } else {
-            conv_ignore(report, yyjson_get_str(key));
+            conv_ignore(report, yyjson_mut_get_str(key));
         }
     }
-    if (format != NULL && !beta_move_format(doc, yyjson_val_mut_copy(doc, format))) {
+    if (format != NULL && !beta_move_format(doc, format)) {
         conv_ignore(report, "output_format");
     }
-    return yyjson_mut_obj_size(root) < yyjson_obj_size(request);
+    return format != NULL || yyjson_mut_obj_size(root) < n;
 }
 
 const char *beta_fit_fields(struct arena *a, const struct beta_flags *f, struct slice body,
@@ -382,16 +383,14 @@ const char *beta_fit_fields(struct arena *a, const struct beta_flags *f, struct 
     yyjson_doc *source = NULL;
     yyjson_mut_doc *doc;
     struct conv report;
-    char *text = NULL;
-    size_t n = 0;
     bool changed;
 
     if (json_parse_loose_raw(body, &source) != 0) {
         return NULL;
     }
     conv_init(&report, a);
-    doc = yyjson_mut_doc_new(NULL);
-    changed = beta_copy_members(f, yyjson_doc_get_root(source), doc, &report);
+    doc = yyjson_doc_mut_copy(source, NULL);
+    changed = beta_filter_members(f, doc, &report);
     while (beta_next_path(&paths)) {
         if (beta_remove(yyjson_mut_doc_get_root(doc), paths.path)) {
             beta_report_path(&report, paths.path);
@@ -399,11 +398,9 @@ const char *beta_fit_fields(struct arena *a, const struct beta_flags *f, struct 
         }
     }
     if (changed) {
-        text = yyjson_mut_write(doc, YYJSON_WRITE_ALLOW_INVALID_UNICODE, &n);
-        buf_add(out, text, n);
+        verbatim_write(body, source, doc, out);
     }
-    mem_free(text);
     yyjson_mut_doc_free(doc);
     yyjson_doc_free(source);
-    return n > 0 ? arena_strdup(a, slice_str(report.ignored)) : NULL;
+    return changed ? arena_strdup(a, slice_str(report.ignored)) : NULL;
 }

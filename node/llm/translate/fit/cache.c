@@ -44,6 +44,12 @@ static void cache_move(struct conv_part *from, struct conv_part *to)
     from->cache_breakpoint = from->cache_long = false;
 }
 
+/* A repair moves a mark only off a blank text, which will be removed. */
+static bool cache_stays(const struct fit *f, const struct conv_part *p)
+{
+    return fit_is_repair(f) && (p->kind != CONV_TEXT || slice_trim(p->text).n > 0);
+}
+
 int fit_cache_places(struct fit *f)
 {
     struct conv_part *carrier = NULL;
@@ -51,11 +57,13 @@ int fit_cache_places(struct fit *f)
     for (const struct conv_turn *t = f->c->turns; t != NULL; t = t->next) {
         for (struct conv_part *p = t->parts; p != NULL; p = p->next) {
             for (struct conv_part *nested = p->parts; nested != NULL; nested = nested->next) {
-                cache_move(nested, p);
+                if (!cache_stays(f, nested)) {
+                    cache_move(nested, p);
+                }
             }
             if (cache_can_carry(f, t, p)) {
                 carrier = p;
-            } else {
+            } else if (!cache_stays(f, p)) {
                 f->c->cache_breakpoint |= p->cache_breakpoint && carrier == NULL;
                 cache_move(p, carrier);
             }
@@ -102,6 +110,10 @@ static struct cache_mark *cache_collect(struct fit *f)
     }
     for (const struct conv_turn *t = f->c->turns; t != NULL; t = t->next) {
         for (struct conv_part *p = t->parts; p != NULL; p = p->next) {
+            for (struct conv_part *q = p->parts;
+                 fit_is_repair(f) && p->kind == CONV_RESULT && q != NULL; q = q->next) {
+                cache_push(f, &latest, &q->cache_breakpoint, &q->cache_long, false);
+            }
             cache_push(f, &latest, &p->cache_breakpoint, &p->cache_long, false);
         }
     }
@@ -143,10 +155,10 @@ static void cache_fit_own(struct fit *f, enum cache_form form, const struct cach
     const bool was_breakpoint = f->c->billing.breakpoints;
     /* OpenAI's long lifetime costs more than Anthropic's, so only its own clients ask for it. */
     const bool has_long =
-        f->c->same_dialect || (form == CACHE_FORM_BREAKPOINT ? was_breakpoint : f->p->cache_hour);
-    const bool has_tool_marks = fit_is_claude_api(f) && (f->p->cache_tools || f->c->same_dialect);
+        fit_is_repair(f) || (form == CACHE_FORM_BREAKPOINT ? was_breakpoint : f->p->cache_hour);
+    const bool has_tool_marks = fit_is_repair(f) || (fit_is_claude_api(f) && f->p->cache_tools);
     bool hour = all_long;
-    int64_t n = 0;
+    int64_t n = f->c->cache_breakpoint; /* A repair leaves a mark on the whole request. */
 
     for (const struct cache_mark *m = marks; m != NULL; m = m->earlier) {
         if (form == CACHE_FORM_NONE || (m->on_tool && !has_tool_marks) ||
@@ -238,7 +250,7 @@ static enum cache_form cache_form_of(const struct fit *f)
     const enum cache_form form = fit_cache_form(f->to);
     const bool may_take = fit_is_moved(f) || (f->to->vendor == NULL && f->p->cache_breakpoints);
 
-    if (f->c->same_dialect) {
+    if (fit_is_repair(f)) {
         return f->c->billing.breakpoints ? CACHE_FORM_BREAKPOINT : CACHE_FORM_CONTROL;
     }
     return form == CACHE_FORM_NONE && f->c->billing.breakpoints && may_take ? CACHE_FORM_BREAKPOINT
@@ -254,6 +266,10 @@ int fit_cache_marks(struct fit *f)
                             slice_eq(c->billing.cache_ttl, SLICE("12h"));
     const struct cache_mark *own;
 
+    if (fit_is_repair(f)) {
+        cache_fit_own(f, form, cache_collect(f), false);
+        return 0;
+    }
     /* Beside its explicit breakpoints, a client of OpenAI relies on an implicit one at the end. */
     if (c->cache_breakpoint ||
         (c->billing.breakpoints && !is_explicit && form == CACHE_FORM_CONTROL &&

@@ -72,7 +72,14 @@ static void calls_call(struct calls *all, struct conv_part *p)
         slot->last->next_same_id = p;
     }
     slot->last = p;
+    /* A model that restarts its numbering in each response takes its own IDs back. */
+    if (slot->waiting == p && all->c->origin != NULL && !origin_repairs(all->c, FIT_CALL_IDS)) {
+        return;
+    }
     if (seen || !calls_is_accepted(all, p->id)) {
+        if (all->c->origin != NULL) {
+            conv_ignore(all->c, "tool_call_id");
+        }
         p->id = calls_make_id(all);
     }
 }
@@ -112,10 +119,14 @@ static void calls_end_exchange(struct calls *all, const struct conv_turn *t)
     all->exchange++;
 }
 
-void fit_pair_calls(struct fit *f)
+int fit_pair_calls(struct fit *f)
 {
     struct conv *c = f->c;
     struct calls all = {.c = c, .profile = f->p};
+
+    if (!fit_is_repair(f)) {
+        conv_restore_signatures(c);
+    }
 
     for (const struct conv_turn *t = c->turns; t != NULL; t = t->next) {
         for (const struct conv_part *p = t->parts; p != NULL; p = p->next) {
@@ -123,7 +134,7 @@ void fit_pair_calls(struct fit *f)
         }
     }
     if (all.n_slots == 0) {
-        return;
+        return 0;
     }
     all.slots = arena_zalloc(c->arena, all.n_slots * sizeof *all.slots);
     for (const struct conv_turn *t = c->turns; t != NULL; t = t->next) {
@@ -138,6 +149,7 @@ void fit_pair_calls(struct fit *f)
             calls_end_exchange(&all, t->next);
         }
     }
+    return 0;
 }
 
 void fit_sort_results(struct conv *c)

@@ -2,12 +2,50 @@
 #include "base/check.h"
 #include "node/llm/translate/fit/fit_i.h"
 
+/* The writer of a repair reports these under the client's names for them. */
+static int fit_settings(struct fit *f)
+{
+    const size_t reported = strlen(f->c->ignored);
+    int rv;
+
+    if (fit_is_repair(f) && !(f->to->repairs & FIT_SETTINGS) && f->answer == NULL) {
+        return 0;
+    }
+    (void)fit_reasoning(f);
+    rv = fit_sampling(f);
+    if (fit_is_repair(f)) {
+        f->c->ignored[reported] = 0;
+    }
+    return rv;
+}
+
 /* Later steps depend on earlier ones: emulated output adds a tool, a forced tool can rule out
- * reasoning, and reasoning rules out sampling parameters. */
-static int (*const fit_steps[])(struct fit *f) = {
-    fit_safety,   fit_search,     fit_tool_choice, fit_cache_places, fit_billing_line, fit_order,
-    fit_media,    fit_fill_turns, fit_output,      fit_tool_schemas, fit_reasoning,    fit_phases,
-    fit_sampling, fit_names,      fit_cache_marks, fit_billing};
+ * reasoning, and reasoning rules out sampling parameters. A step without a group converts between
+ * APIs, so no repair needs it. */
+static const struct fit_step {
+    int (*run)(struct fit *f);
+    unsigned groups;
+} fit_steps[] = {
+    {fit_safety, 0},
+    {fit_search, 0},
+    {fit_tool_choice, FIT_CHOICE | FIT_TOOL_TYPES},
+    {fit_cache_places, FIT_HISTORY},
+    {fit_billing_line, 0},
+    {fit_pair_calls, FIT_HISTORY | FIT_CALL_IDS | FIT_TOOLS | FIT_TOOL_TYPES | FIT_OUTPUT},
+    {fit_order, FIT_HISTORY},
+    {fit_media, FIT_MEDIA},
+    {fit_fill_turns, FIT_HISTORY},
+    {fit_output, FIT_OUTPUT},
+    {fit_tool_schemas, FIT_TOOLS | FIT_TOOL_TYPES | FIT_OUTPUT},
+    {fit_settings, FIT_SETTINGS | FIT_OUTPUT},
+    {fit_stops, FIT_STOPS},
+    {fit_phases, 0},
+    {fit_signatures, FIT_CALL_REASONING},
+    {fit_user, FIT_SETTINGS},
+    {fit_names, FIT_TOOLS | FIT_TOOL_TYPES | FIT_OUTPUT},
+    {fit_cache_marks, FIT_MARKS},
+    {fit_billing, 0},
+};
 
 int fit_request(struct conv *c, enum dialect client, const struct translate_target *to,
                 struct fit_result *ret)
@@ -22,7 +60,9 @@ int fit_request(struct conv *c, enum dialect client, const struct translate_targ
 
     *ret = (struct fit_result){0};
     for (size_t i = 0; i < ARRAY_LEN(fit_steps) && rv == 0; i++) {
-        rv = fit_steps[i](&f);
+        if (c->origin == NULL || (to->repairs & fit_steps[i].groups)) {
+            rv = fit_steps[i].run(&f);
+        }
     }
     return rv;
 }

@@ -2,6 +2,7 @@
 #ifndef NODE_LLM_TRANSLATE_FIT_FIT_I_H_
 #define NODE_LLM_TRANSLATE_FIT_FIT_I_H_
 
+#include "node/llm/translate/core/origin.h"
 #include "node/llm/translate/fit/fit.h"
 #include "node/llm/translate/fit/schema.h"
 
@@ -26,6 +27,9 @@ int fit_tool_choice(struct fit *f);
 int fit_cache_places(struct fit *f);
 /* billing_line.c */
 int fit_billing_line(struct fit *f);
+/* calls.c: links tool calls to their results and gives them unique IDs that the provider
+ * accepts. */
+int fit_pair_calls(struct fit *f);
 /* order.c: gives the turns an order that the provider accepts. */
 int fit_order(struct fit *f);
 /* media.c: documents, images and tool results. */
@@ -40,10 +44,13 @@ int fit_tool_schemas(struct fit *f);
 int fit_reasoning(struct fit *f);
 /* reasoning_history.c */
 int fit_phases(struct fit *f);
+int fit_signatures(struct fit *f);
 /* sampling.c */
 int fit_sampling(struct fit *f);
+int fit_stops(struct fit *f);
 /* names.c: tool names and the end user's ID. */
 int fit_names(struct fit *f);
+int fit_user(struct fit *f);
 /* cache.c: the number and lifetimes of cache marks. */
 int fit_cache_marks(struct fit *f);
 /* billing.c: the service tier and the options of the prompt cache. */
@@ -51,10 +58,7 @@ int fit_billing(struct fit *f);
 
 /* --- helpers --- */
 
-/* calls.c: links tool calls to their results and gives them unique IDs that the provider
- * accepts. */
-void fit_pair_calls(struct fit *f);
-/* Sorts results into call order, for providers that match by position. */
+/* calls.c: sorts results into call order, for providers that match by position. */
 void fit_sort_results(struct conv *c);
 /* names.c: returns whether @name has only characters of @chars and at most @max bytes. */
 bool fit_is_name(struct slice name, enum profile_chars chars, int64_t max);
@@ -62,6 +66,8 @@ bool fit_is_name(struct slice name, enum profile_chars chars, int64_t max);
 struct slice fit_hash(struct arena *a, struct slice text, size_t digits);
 /* reasoning_history.c: removes the reasoning and signatures that the model cannot read. */
 void fit_earlier_reasoning(struct fit *f);
+/* Whether the first call of each turn must have a signature. */
+bool fit_needs_signatures(const struct translate_target *to);
 /* reasoning.c: @effort may be any number. */
 bool fit_accepts_effort(const struct model_profile *p, int effort);
 /* tools.c: returns the strict form of @schema, or NULL if the provider cannot enforce it. */
@@ -73,6 +79,13 @@ bool fit_has_part(const struct conv_turn *t, enum conv_kind kind);
 /* Reports a member of the client's messages, such as "messages.name". */
 void fit_report_member(struct fit *f, const char *member);
 yyjson_val *fit_parse(struct fit *f, const char *json);
+
+/* Whether the client wrote the request for the provider's API. A value that the provider accepts
+ * then stays, even if a translation would have another. */
+static inline bool fit_is_repair(const struct fit *f)
+{
+    return f->c->origin != NULL;
+}
 
 static inline bool fit_is_openai(const struct fit *f)
 {

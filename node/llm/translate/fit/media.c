@@ -225,7 +225,16 @@ static int media_check_output(struct fit *f)
 int fit_media(struct fit *f)
 {
     struct media m = {.f = f};
-    int rv = media_check_output(f);
+    int rv;
+
+    if (fit_is_repair(f)) { /* The API has a place for everything else. */
+        for (struct conv_turn *t = f->c->turns; t != NULL && f->dialect != DIALECT_GEMINI;
+             t = t->next) {
+            media_fit_results(f, t);
+        }
+        return 0;
+    }
+    rv = media_check_output(f);
 
     if (f->c->cites && !fit_is_claude_api(f)) {
         conv_ignore(f->c, "citations");

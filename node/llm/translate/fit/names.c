@@ -147,7 +147,7 @@ static int names_fit_tools(struct fit *f)
         n++;
     }
     for (struct conv_tool *t = c->tools; t != NULL; t = t->next) {
-        struct slice name = t != f->answer ? names_tool(f, t->name) : t->name;
+        struct slice name = t != f->answer && !t->carried ? names_tool(f, t->name) : t->name;
         bool wrapped = names_needs_wrapping(f, t);
         t->schema = wrapped ? schema_wrap(c->arena, t->schema, SCHEMA_MEMBER) : t->schema;
         r->schema_wrapped = r->schema_wrapped || (wrapped && t == f->answer);
@@ -172,7 +172,7 @@ static int names_fit_tools(struct fit *f)
 }
 
 /* The ID only tells users apart, so its hash serves as well. */
-static void names_fit_user(struct fit *f)
+int fit_user(struct fit *f)
 {
     struct conv *c = f->c;
     int64_t max = f->p->user_id_max;
@@ -187,13 +187,13 @@ static void names_fit_user(struct fit *f)
         (f->dialect == DIALECT_ANTHROPIC && slice_find(c->user, '@') < c->user.n)) {
         c->user = fit_hash(c->arena, c->user, max > 0 ? (size_t)max : SIZE_MAX);
     }
+    return 0;
 }
 
 int fit_names(struct fit *f)
 {
     struct conv *c = f->c;
 
-    names_fit_user(f);
     if (!fit_is_name(c->schema_name, PROFILE_CHARS_WORD, ALIAS_BYTES_MAX)) {
         c->schema_name = names_alias(c->arena, c->schema_name, ALIAS_BYTES_MAX);
     }

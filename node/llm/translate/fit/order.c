@@ -42,7 +42,7 @@ static void order_drop_blank(struct conv *c, struct conv_part **at)
         while (p != NULL && order_is_blank(p)) {
             p = p->next;
         }
-        if (p != *at && p != NULL && p->kind == CONV_TEXT && after_text) {
+        if (p != *at && p != NULL && p->kind == CONV_TEXT && !p->carried && after_text) {
             order_keep_blank(c, *at, p);
         }
         *at = p;
@@ -221,6 +221,12 @@ static void order_unwrap_results(struct fit *f, const struct conv_turn *before, 
         if (p->kind != CONV_RESULT || order_ids_match(f->c->arena, &calls, p)) {
             continue;
         }
+        for (struct conv_part *q = p->parts; q != NULL; q = q->next) {
+            if (q->origin != NULL && q->kind == CONV_TEXT && !q->carried &&
+                yyjson_obj_get(q->origin->value, "text") == NULL) {
+                q->origin = NULL; /* It was read from a form that only a result can have. */
+            }
+        }
         *fit_end_of(&p->parts) = p->next;
         *p = (struct conv_part){.next = p->parts,
                                 .kind = CONV_TEXT,
@@ -253,12 +259,20 @@ static size_t order_count_waiting(const struct conv_turn *t, size_t waiting)
     return waiting;
 }
 
+static bool order_keeps_late_system(const struct fit *f)
+{
+    if (fit_is_repair(f)) {
+        return f->p->late_system || (f->p->tolerates_late_system && !f->to->was_rejected);
+    }
+    return f->p->late_system && fit_is_openai(f);
+}
+
 static int order_merge(struct fit *f)
 {
     struct conv *c = f->c;
     struct conv_turn *prev = NULL, **at = &c->turns;
     struct conv_part **end = NULL; /* A position near the end of the parts of @prev. */
-    bool late_system = f->p->late_system && fit_is_openai(f);
+    const bool late_system = order_keeps_late_system(f);
     size_t waiting = 0;
 
     for (struct conv_turn *t = c->turns; t != NULL; t = t->next) {
@@ -267,10 +281,15 @@ static int order_merge(struct fit *f)
         if (t->parts == NULL && t->role == CONV_USER && t->next == NULL) {
             return conv_invalid(c, "non-empty", "%s[%u].%s", c->turns_name, t->at, c->parts_name);
         }
-        order_drop_blank(c, &t->parts);
+        if (!fit_is_repair(f) || !fit_is_openai(f) || f->p->maker != PROFILE_OPENAI) {
+            order_drop_blank(c, &t->parts);
+        }
         if (t->parts == NULL && t->role == CONV_USER) {
             fit_report_member(f, "empty_message"); /* It is merged, or gets a filler. */
         } else if (order_is_empty(t)) {
+            if (t->parts != NULL && fit_is_repair(f)) {
+                fit_report_member(f, "reasoning");
+            }
             continue;
         }
         if (t->role != CONV_USER && fit_has_part(t, CONV_RESULT)) {
@@ -304,28 +323,45 @@ static int order_merge(struct fit *f)
     return 0;
 }
 
+/* Claude and DeepSeek reject text after a call, but signed reasoning must keep its place. So must
+ * a part whose meaning is unknown. */
+static bool order_puts_calls_last(const struct fit *f, const struct conv_turn *t)
+{
+    if (!fit_is_claude_api(f) && !(fit_is_repair(f) && f->dialect == DIALECT_RESPONSES)) {
+        return false;
+    }
+    for (const struct conv_part *p = t->parts; p != NULL; p = p->next) {
+        if (p->kind == CONV_THINKING || (fit_is_repair(f) && p->carried)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 int fit_order(struct fit *f)
 {
     struct conv *c = f->c;
     int rv;
 
     for (struct conv_turn *t = c->turns; t != NULL; t = t->next) {
-        if (t->name.n > 0) { /* Only Chat Completions has names, and its clients have set them. */
+        /* Only Chat Completions has names, and its clients have set them. */
+        if (t->name.n > 0 && !fit_is_repair(f)) {
             fit_report_member(f, "name");
         }
     }
-    conv_restore_signatures(c);
-    fit_pair_calls(f);
-    fit_earlier_reasoning(f);
+    if (!fit_is_repair(f)) {
+        fit_earlier_reasoning(f);
+    }
     rv = order_merge(f);
     for (struct conv_turn *t = c->turns, *before = NULL; t != NULL && rv == 0;
          before = t, t = t->next) {
         if (t->role == CONV_USER) {
-            order_unwrap_results(f, before, t);
-            order_gather(t, CONV_RESULT, true);
-        } else if ((fit_is_claude_api(f) || c->same_dialect) && !fit_has_part(t, CONV_THINKING)) {
-            /* Claude and DeepSeek reject text after a call, but signed reasoning must keep its
-             * place. */
+            /* A result may belong to a call that a repair has not read. */
+            if (!fit_is_repair(f) || !(c->origin->has_references || c->origin->open_calls > 0)) {
+                order_unwrap_results(f, before, t);
+                order_gather(t, CONV_RESULT, true);
+            }
+        } else if (order_puts_calls_last(f, t)) {
             order_gather(t, CONV_CALL, false);
         }
     }
@@ -366,14 +402,17 @@ static void order_fit_prefill(struct fit *f, struct conv_turn *t)
 {
     struct conv_part *last = t->parts;
 
+    while (last->next != NULL) {
+        last = last->next;
+    }
+    if (last->carried) {
+        return; /* For example, the provider has paused while it ran a tool. */
+    }
     if (!f->p->prefill) {
         (void)order_insert(f, &t->next, CONV_USER,
                            SLICE("Continue your last message exactly where it ends."));
         conv_ignore(f->c, "prefill");
         return;
-    }
-    while (last->next != NULL) {
-        last = last->next;
     }
     if (f->p->maker == PROFILE_ANTHROPIC && last->kind == CONV_TEXT) {
         struct slice trimmed = slice_trim(last->text); /* Claude rejects trailing white space. */

@@ -113,7 +113,7 @@ static void output_fit_json(struct fit *f)
 static bool output_natively(struct fit *f, yyjson_val *schema)
 {
     struct conv *c = f->c;
-    bool always_strict = fit_is_claude_api(f);
+    bool always_strict = fit_is_claude_api(f) || f->p->schema == PROFILE_SCHEMA_ANTHROPIC;
     yyjson_val *strict = NULL;
 
     if (fit_is_openai(f) && f->p->maker == PROFILE_OPENAI) {
@@ -167,12 +167,13 @@ int fit_output(struct fit *f)
 
     /* A request that forces a tool call gets no text, so a format need not be emulated. Gemini
      * rejects the combination. */
-    if (c->tools != NULL && c->choice >= CONV_CHOICE_ANY && (!native || !fit_is_openai(f))) {
+    if (c->tools != NULL && c->choice >= CONV_CHOICE_ANY &&
+        (!native || !(fit_is_openai(f) || (fit_is_repair(f) && fit_is_claude_api(f))))) {
         c->output_format = CONV_OUTPUT_TEXT;
     }
     if (c->output_format == CONV_OUTPUT_JSON) {
         output_fit_json(f);
-    } else if (c->output_format == CONV_OUTPUT_SCHEMA) {
+    } else if (c->output_format == CONV_OUTPUT_SCHEMA && yyjson_is_obj(c->response_schema)) {
         output_fit_schema(f);
     }
     return 0;

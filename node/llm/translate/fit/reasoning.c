@@ -16,7 +16,8 @@ static void reasoning_fit_limit(struct fit *f)
         c->max_output = p->output_min;
         conv_ignore(c, "max_tokens");
     }
-    if (c->max_output >= 0 || (!p->output_required && f->dialect != DIALECT_ANTHROPIC)) {
+    if (c->max_output >= 0 || fit_is_repair(f) ||
+        (!p->output_required && f->dialect != DIALECT_ANTHROPIC)) {
         return;
     }
     if (f->to->max_output > 0 || p->output_max > 0) {
@@ -293,13 +294,85 @@ static bool reasoning_turn_off(struct fit *f)
     return f->p->thinking == PROFILE_THINKING_OFF;
 }
 
+/* --- controls that the client wrote for the provider's API --- */
+
+static bool reasoning_accepts_budget(const struct fit *f, int64_t limit)
+{
+    const struct model_profile *p = f->p;
+    const struct conv *c = f->c;
+
+    if (!(p->reasoning & PROFILE_BY_BUDGET)) {
+        return f->dialect == DIALECT_GEMINI && p->reasoning != 0; /* It maps budgets to levels. */
+    }
+    if (c->thinking < p->budget_min || (p->budget_max > 0 && c->thinking > p->budget_max)) {
+        return false;
+    }
+    /* Interleaved thinking allows a budget above the client's own @limit. */
+    return f->dialect == DIALECT_GEMINI ||
+           ((c->max_output == limit || c->thinking < c->max_output) &&
+            (!f->to->was_rejected ||
+             reasoning_budget(f, &(struct wish){.budget = c->thinking}) >= 0));
+}
+
+/* Also sets f->reasons. @limit is the output limit before fitting. */
+static bool reasoning_is_accepted(struct fit *f, int64_t limit)
+{
+    const struct model_profile *p = f->p;
+    const struct conv *c = f->c;
+    const bool claude = f->dialect == DIALECT_ANTHROPIC;
+    const bool off = c->thinking == 0 || c->effort == CONV_EFFORT_NONE;
+    const bool has_effort = c->effort > (fit_is_openai(f) ? CONV_EFFORT_UNSET : CONV_EFFORT_NONE);
+
+    f->reasons = !off && (p->thinking != PROFILE_THINKING_OFF || c->thinking > 0 ||
+                          c->thinking_auto || (has_effort && !claude));
+    if (has_effort &&
+        !((p->reasoning & PROFILE_BY_EFFORT) && fit_accepts_effort(p, (int)c->effort))) {
+        return false;
+    }
+    if (off) {
+        return fit_is_openai(f) || p->thinking != PROFILE_THINKING_ALWAYS;
+    }
+    if (f->reasons && ((c->tools != NULL && !p->effort_with_tools) ||
+                       (c->choice >= CONV_CHOICE_ANY &&
+                        (!p->forced_with_reasoning || (claude && c->thinking > 0)) &&
+                        (f->to->was_rejected || f->answer != NULL)))) {
+        return false;
+    }
+    if (c->thinking > 0) {
+        return reasoning_accepts_budget(f, limit);
+    }
+    return !claude || !c->thinking_auto || (p->reasoning & PROFILE_BY_ADAPTIVE);
+}
+
+/* Returns false if the controls must be mapped like those of a translation. */
+static bool reasoning_keep(struct fit *f, int64_t limit)
+{
+    struct conv *c = f->c;
+
+    if (reasoning_is_accepted(f, limit)) {
+        return true;
+    }
+    /* In the Messages API, an effort alone does not control thinking. */
+    if (f->dialect == DIALECT_ANTHROPIC && c->thinking <= 0 && !c->thinking_auto &&
+        c->effort > CONV_EFFORT_NONE) {
+        c->effort = (f->p->reasoning & PROFILE_BY_EFFORT) ? reasoning_nearest(f, c->effort)
+                                                          : CONV_EFFORT_UNSET;
+        return reasoning_is_accepted(f, limit);
+    }
+    return false;
+}
+
 int fit_reasoning(struct fit *f)
 {
     struct conv *c = f->c;
     const struct wish w = {c->effort, c->thinking, c->thinking_auto};
+    const int64_t limit = c->max_output;
     bool on = fit_wants_reasoning(c), off = w.effort == CONV_EFFORT_NONE || w.budget == 0;
 
     reasoning_fit_limit(f);
+    if (fit_is_repair(f) && reasoning_keep(f, limit)) {
+        return 0;
+    }
     c->effort = CONV_EFFORT_UNSET;
     c->thinking = -1;
     c->thinking_auto = false;

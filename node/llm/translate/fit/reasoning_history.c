@@ -124,3 +124,33 @@ int fit_phases(struct fit *f)
     }
     return 0;
 }
+
+/* A router adds the placeholder itself. */
+bool fit_needs_signatures(const struct translate_target *to)
+{
+    return to->profile->call_signatures == PROFILE_SIGNATURES_REQUIRED &&
+           (to->dialect == DIALECT_GEMINI ||
+            (to->dialect == DIALECT_OPENAI && !to->profile->reasoning_details));
+}
+
+/* Gemini 3 rejects a call that another model made, or whose signature the client has dropped. */
+int fit_signatures(struct fit *f)
+{
+    if (!fit_needs_signatures(f->to)) {
+        return 0;
+    }
+    for (const struct conv_turn *t = f->c->turns; t != NULL; t = t->next) {
+        struct conv_part *p = t->parts;
+        while (p != NULL && p->kind != CONV_CALL) {
+            p = p->next;
+        }
+        if (p != NULL && (p->signature.n == 0 || p->vendor != CONV_VENDOR_GOOGLE)) {
+            p->signature = SLICE(GEMINI_SIGNATURE_PLACEHOLDER);
+            p->vendor = CONV_VENDOR_GOOGLE;
+            if (fit_is_repair(f)) {
+                conv_ignore(f->c, "thought_signature");
+            }
+        }
+    }
+    return 0;
+}

@@ -1,7 +1,7 @@
 #include "node/llm/translate/fit/reasoning_native.h"
 
-#include "base/mem.h"
 #include "base/split.h"
+#include "node/llm/translate/core/verbatim.h"
 #include "node/llm/translate/fit/fit_i.h"
 
 /* Whether @request has the field of a "path" or "path=value". */
@@ -86,13 +86,12 @@ struct controls {
     bool effort, reasoning, thinking;
 };
 
-static void controls_write(struct fit *f, yyjson_doc *source, struct controls read, struct buf *out)
+static void controls_write(struct fit *f, struct slice text, yyjson_doc *source,
+                           struct controls read, struct buf *out)
 {
     struct reasoning_field fields[REASONING_FIELDS_MAX];
     yyjson_mut_doc *doc = yyjson_doc_mut_copy(source, NULL);
     yyjson_mut_val *root = yyjson_mut_doc_get_root(doc);
-    size_t len = 0;
-    char *text;
 
     (void)yyjson_mut_obj_remove_key(root, read.effort ? "reasoning_effort" : NULL);
     (void)yyjson_mut_obj_remove_key(root, read.reasoning ? "reasoning" : NULL);
@@ -100,14 +99,13 @@ static void controls_write(struct fit *f, yyjson_doc *source, struct controls re
     for (size_t i = reasoning_fields(f->c, f->p, fields); i > 0; i--) { /* The first prevails. */
         controls_set(doc, fields[i - 1]);
     }
-    text = yyjson_mut_write(doc, YYJSON_WRITE_ALLOW_INVALID_UNICODE, &len);
-    buf_add(out, text, len);
-    mem_free(text);
+    verbatim_write(text, source, doc, out);
     yyjson_mut_doc_free(doc);
 }
 
 /* Returns whether it has written new settings. */
-static bool controls_fit(struct fit *f, yyjson_doc *source, bool routed, struct buf *out)
+static bool controls_fit(struct fit *f, struct slice text, yyjson_doc *source, bool routed,
+                         struct buf *out)
 {
     yyjson_val *request = yyjson_doc_get_root(source);
     const enum conv_effort effort =
@@ -123,7 +121,7 @@ static bool controls_fit(struct fit *f, yyjson_doc *source, bool routed, struct 
             return false;
         }
         conv_ignore(c, "reasoning_effort");
-        controls_write(f, source, read, out);
+        controls_write(f, text, source, read, out);
         return true;
     }
     read.reasoning = controls_read_object(c, request, "reasoning");
@@ -140,7 +138,7 @@ static bool controls_fit(struct fit *f, yyjson_doc *source, bool routed, struct 
         }
     }
     (void)fit_reasoning(f);
-    controls_write(f, source, read, out);
+    controls_write(f, text, source, read, out);
     return true;
 }
 
@@ -157,7 +155,7 @@ const char *fit_native_reasoning(struct arena *a, struct slice settings,
         return NULL;
     }
     conv_init(&c, a);
-    changed = controls_fit(&f, source, routed, out);
+    changed = controls_fit(&f, settings, source, routed, out);
     yyjson_doc_free(source);
     return changed ? arena_strdup(a, slice_str(c.ignored)) : NULL;
 }

@@ -67,7 +67,7 @@ static bool rejects_gemini_end(struct body request, const struct translate_targe
     return !to->profile->prefill && !to->counts && body_is(body_get(last, "role"), SLICE("model"));
 }
 
-bool fit_rejects_history(struct body request, const struct translate_target *to)
+static bool rejects_history(struct body request, const struct translate_target *to)
 {
     const struct model_profile *p = to->profile;
     const bool responses = to->dialect == DIALECT_RESPONSES;
@@ -103,9 +103,96 @@ bool fit_rejects_history(struct body request, const struct translate_target *to)
            body_type(body_get(last, "prefix")) != BODY_TRUE;
 }
 
+unsigned fit_rejects_history(struct body request, const struct translate_target *to)
+{
+    return rejects_history(request, to) ? FIT_HISTORY : 0;
+}
+
+/* --- earlier calls --- */
+
+static bool rejects_id(void *profile, struct body value)
+{
+    const struct model_profile *p = profile;
+    char space[BODY_KEY_BYTES];
+    const struct slice id = body_string_in(value, space, sizeof space);
+
+    if (id.n == 0) { /* It may be too long to judge here. */
+        return body_type(value) == BODY_STRING && !body_is(value, id);
+    }
+    return !fit_is_name(id, p->call_id_chars, p->call_id_max);
+}
+
+unsigned fit_rejects_call_ids(struct body request, const struct translate_target *to)
+{
+    static const char *const keys[DIALECT_N_] = {[DIALECT_OPENAI] = "tool_call_id",
+                                                 [DIALECT_RESPONSES] = "call_id",
+                                                 [DIALECT_ANTHROPIC] = "tool_use_id"};
+    struct model_profile p = *to->profile;
+
+    /* Other servers with the Messages API need their own IDs back. */
+    if (keys[to->dialect] == NULL || (p.call_id_max == 0 && p.call_id_chars == PROFILE_CHARS_ANY) ||
+        (to->dialect == DIALECT_ANTHROPIC && strcmp(p.family, "claude") != 0)) {
+        return 0;
+    }
+    return body_is_given(body_find(request, keys[to->dialect], rejects_id, &p)) ? FIT_CALL_IDS : 0;
+}
+
+static struct body rejects_either(struct body v, const char *camel, const char *snake)
+{
+    const struct body member = body_get(v, camel);
+
+    return body_is_given(member) ? member : body_get(v, snake);
+}
+
+/* Only the first of a message's calls has a signature. */
+static bool rejects_unsigned(struct body message)
+{
+    const struct body call = body_get(message, "tool_calls.0");
+    struct body_iter it;
+
+    if (body_is_given(call)) {
+        return !body_is_given(body_get(call, "extra_content.google.thought_signature"));
+    }
+    for (body_iter_init(&it, body_get(message, "parts")); body_next(&it);) {
+        if (body_is_given(rejects_either(it.value, "functionCall", "function_call"))) {
+            return !body_is_given(
+                rejects_either(it.value, "thoughtSignature", "thought_signature"));
+        }
+    }
+    return false;
+}
+
+unsigned fit_rejects_signatures(struct body request, const struct translate_target *to)
+{
+    const char *list = to->dialect == DIALECT_GEMINI ? "contents" : "messages";
+    struct body_iter it;
+
+    if (!fit_needs_signatures(to)) {
+        return 0;
+    }
+    for (body_iter_init(&it, body_get(request, list)); body_next(&it);) {
+        if (rejects_unsigned(it.value)) {
+            return FIT_CALL_REASONING;
+        }
+    }
+    return 0;
+}
+
 /* --- tools --- */
 
-bool fit_rejects_tool_types(struct body request, const struct translate_target *to)
+static bool rejects_has_type(struct body request, const char *list, const char *type)
+{
+    struct body_iter it;
+
+    for (body_iter_init(&it, body_get(request, list)); body_next(&it);) {
+        if (body_is(body_get(it.value, "type"), slice_str(type))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool rejects_tool_types(struct body request, const struct translate_target *to)
 {
     static const struct {
         unsigned bit;
@@ -113,22 +200,30 @@ bool fit_rejects_tool_types(struct body request, const struct translate_target *
     } rows[] = {{PROFILE_TOOL_CUSTOM, "custom", "custom_tool_call"},
                 {PROFILE_TOOL_NAMESPACE, "namespace", "additional_tools"},
                 {PROFILE_TOOL_SEARCH, "tool_search", "tool_search_output"}};
-    struct body_iter it;
 
     for (size_t i = 0; i < ARRAY_LEN(rows) && to->dialect == DIALECT_RESPONSES; i++) {
         if (to->profile->tool_types & rows[i].bit) {
             continue;
         }
-        for (body_iter_init(&it, body_get(request, "tools")); body_next(&it);) {
-            if (body_is(body_get(it.value, "type"), slice_str(rows[i].type))) {
-                return true;
-            }
-        }
-        if (body_may_have(request, rows[i].item)) {
+        if (rejects_has_type(request, "tools", rows[i].type) ||
+            (body_may_have(request, rows[i].item) &&
+             rejects_has_type(request, "input", rows[i].item))) {
             return true;
         }
     }
     return false;
+}
+
+/* Items that become calls and results may then be out of order. */
+unsigned fit_rejects_tool_types(struct body request, const struct translate_target *to)
+{
+    return rejects_tool_types(request, to) ? FIT_TOOL_TYPES | FIT_HISTORY : 0;
+}
+
+/* Whether the model has Claude's limits behind an API whose clients do not know them. */
+static bool rejects_as_claude(const struct translate_target *to)
+{
+    return to->dialect != DIALECT_ANTHROPIC && to->profile->schema == PROFILE_SCHEMA_ANTHROPIC;
 }
 
 static bool rejects_tools(struct body request, const struct translate_target *to)
@@ -144,7 +239,8 @@ static bool rejects_tools(struct body request, const struct translate_target *to
         const struct slice text = body_string_in(name, space, sizeof space);
         if (!fit_is_name(text, p->tool_name_chars, p->tool_name_max) ||
             (text.n == 0 && body_size(name) >= sizeof space && p->tool_name_max > 0) ||
-            (!p->strict_tools && body_type(body_get(tool, "strict")) == BODY_TRUE)) {
+            ((!p->strict_tools || rejects_as_claude(to)) &&
+             body_type(body_get(tool, "strict")) == BODY_TRUE)) {
             return true;
         }
     }
@@ -185,7 +281,8 @@ static bool rejects_format(struct body request, const struct translate_target *t
     const struct model_profile *p = to->profile;
     const struct body type = body_get(request, paths[to->dialect]);
 
-    return (!p->structured_output && body_is(type, SLICE("json_schema"))) ||
+    return ((!p->structured_output || rejects_as_claude(to)) &&
+            body_is(type, SLICE("json_schema"))) ||
            (!p->json_mode && body_is(type, SLICE("json_object")));
 }
 
@@ -220,10 +317,41 @@ static bool rejects_missing_reasoning(struct body request, const struct translat
     return false;
 }
 
-bool fit_rejects_options(struct body request, const struct translate_target *to)
+static bool rejects_surplus_mark(void *allowed, struct body value)
 {
-    return to->dialect != DIALECT_GEMINI &&
-           (rejects_tools(request, to) || rejects_choice(request, to) ||
-            rejects_effort(request, to) || rejects_format(request, to) ||
-            rejects_stops(request, to) || rejects_missing_reasoning(request, to));
+    int64_t *left = allowed;
+
+    return body_is_given(value) && --*left < 0;
+}
+
+static bool rejects_marks(struct body request, const struct translate_target *to)
+{
+    int64_t left = to->profile->cache_marks_max;
+
+    return left > 0 && rejects_as_claude(to) &&
+           (body_is_given(body_find(request, "cache_control", rejects_surplus_mark, &left)) ||
+            body_is_given(
+                body_find(request, "prompt_cache_breakpoint", rejects_surplus_mark, &left)));
+}
+
+unsigned fit_rejects_options(struct body request, const struct translate_target *to)
+{
+    static const struct {
+        bool (*rejects)(struct body request, const struct translate_target *to);
+        unsigned groups;
+    } rows[] = {{rejects_tools, FIT_TOOLS},
+                {rejects_choice, FIT_CHOICE},
+                {rejects_effort, FIT_SETTINGS | FIT_CHOICE},
+                {rejects_format, FIT_OUTPUT},
+                {rejects_stops, FIT_STOPS},
+                {rejects_marks, FIT_MARKS},
+                {rejects_missing_reasoning, FIT_CALL_REASONING}};
+    unsigned groups = 0;
+
+    for (size_t i = 0; i < ARRAY_LEN(rows) && to->dialect != DIALECT_GEMINI; i++) {
+        if (rows[i].rejects(request, to)) {
+            groups |= rows[i].groups;
+        }
+    }
+    return groups;
 }

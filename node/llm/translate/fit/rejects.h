@@ -1,5 +1,6 @@
-/* Predicts from the profile whether a model rejects a request in its own API for a reason that the
- * translator repairs. It does not parse, and reads only what the profile restricts. */
+/* Predicts from the profile whether a model may reject a request in its own API. Each function
+ * returns the groups of rules (FIT_*) that must look at it. They do not parse, and read only what
+ * the profile restricts. */
 #ifndef NODE_LLM_TRANSLATE_FIT_REJECTS_H_
 #define NODE_LLM_TRANSLATE_FIT_REJECTS_H_
 
@@ -7,11 +8,14 @@
 #include "node/llm/translate/core/target.h"
 
 /* The order of the messages. @to must have a profile. */
-bool fit_rejects_history(struct body request, const struct translate_target *to);
+unsigned fit_rejects_history(struct body request, const struct translate_target *to);
 /* The types of a Responses request's tools. */
-bool fit_rejects_tool_types(struct body request, const struct translate_target *to);
+unsigned fit_rejects_tool_types(struct body request, const struct translate_target *to);
+/* The IDs of earlier calls, and their signatures. */
+unsigned fit_rejects_call_ids(struct body request, const struct translate_target *to);
+unsigned fit_rejects_signatures(struct body request, const struct translate_target *to);
 /* Tool names, strict tools, the tool choice, an effort beside tools, the output format, stop
- * sequences, and earlier calls without reasoning. */
-bool fit_rejects_options(struct body request, const struct translate_target *to);
+ * sequences, cache marks, and earlier calls without reasoning. */
+unsigned fit_rejects_options(struct body request, const struct translate_target *to);
 
 #endif /* NODE_LLM_TRANSLATE_FIT_REJECTS_H_ */

@@ -23,6 +23,27 @@ static unsigned sampling_of_dialect(enum dialect d)
     return ~0u;
 }
 
+static unsigned sampling_accepted(const struct fit *f)
+{
+    return sampling_of_dialect(f->dialect) & f->p->sampling &
+           (f->reasons ? f->p->sampling_reasoning : ~0u);
+}
+
+/* Returns what a client of the provider's API may send although a translation would not. */
+static unsigned sampling_tolerated(const struct fit *f)
+{
+    const struct conv *c = f->c;
+    /* Many servers with OpenAI's APIs accept more than any profile says. */
+    unsigned tolerated = fit_is_openai(f) ? PROFILE_TOP_K | ~sampling_of_dialect(f->dialect) : 0;
+
+    /* A model that takes no other temperature still accepts the default. */
+    if (c->top_p.n == 0 &&
+        (slice_eq(c->temperature, SLICE("1")) || slice_eq(c->temperature, SLICE("1.0")))) {
+        tolerated |= PROFILE_TEMPERATURE;
+    }
+    return tolerated;
+}
+
 static void sampling_fit_numbers(struct fit *f, unsigned accepted)
 {
     struct conv *c = f->c;
@@ -58,8 +79,9 @@ static void sampling_fit_numbers(struct fit *f, unsigned accepted)
 }
 
 /* The gateway enforces the sequences that the provider does not take. */
-static int sampling_fit_stops(struct fit *f, unsigned accepted)
+int fit_stops(struct fit *f)
 {
+    const unsigned accepted = sampling_accepted(f);
     struct conv *c = f->c;
     /* Claude rejects blank stop sequences, and every provider rejects empty ones. */
     bool visible = fit_is_claude_api(f) || f->p->maker == PROFILE_ANTHROPIC;
@@ -109,10 +131,13 @@ static int sampling_fit_choices(struct fit *f, unsigned accepted)
 int fit_sampling(struct fit *f)
 {
     const struct model_profile *p = f->p;
-    unsigned accepted =
-        sampling_of_dialect(f->dialect) & p->sampling & (f->reasons ? p->sampling_reasoning : ~0u);
+    const unsigned accepted = sampling_accepted(f);
     struct conv *c = f->c;
 
+    if (fit_is_repair(f)) { /* The rest shapes the response, so the provider judges it. */
+        sampling_fit_numbers(f, accepted | sampling_tolerated(f));
+        return 0;
+    }
     sampling_fit_numbers(f, accepted);
     /* Only GPT models that reason have a verbosity. */
     if (c->verbosity.n > 0 && !f->to->one_way &&
@@ -120,5 +145,5 @@ int fit_sampling(struct fit *f)
         conv_ignore(c, "verbosity");
         c->verbosity = SLICE("");
     }
-    return sampling_fit_choices(f, accepted) != 0 ? Q_EINVAL : sampling_fit_stops(f, accepted);
+    return sampling_fit_choices(f, accepted);
 }

@@ -34,7 +34,7 @@ static int tools_check_unique(struct conv *c)
 
     strmap_init(&seen);
     for (struct conv_tool *t = c->tools; t != NULL && rv == 0; t = t->next, i++) {
-        if (strmap_put(&seen, t->name, t) != NULL) {
+        if (!t->carried && strmap_put(&seen, t->name, t) != NULL) {
             rv = conv_invalid(c, "a tool with a unique name", "tools[%zu]", i);
         }
     }
@@ -71,15 +71,16 @@ int fit_tool_choice(struct fit *f)
             named = true;
         }
     }
-    if (!named) {
+    if (!named && !fit_is_repair(f)) { /* A carried namespace may have it. */
         return conv_invalid(c, "the name of one of the tools", "tool_choice");
     }
-    if (f->p->tools_max > 0 && n > f->p->tools_max) { /* No tool can safely be dropped. */
+    if (f->p->tools_max > 0 && n > f->p->tools_max &&
+        !fit_is_repair(f)) { /* No tool can safely be dropped. */
         return conv_refuse_always(
             c, "tools",
             arena_printf(c->arena, "it accepts at most %lld tools", (long long)f->p->tools_max));
     }
-    if (n == 0) {
+    if (n == 0 && !(fit_is_repair(f) && c->origin->has_own_calls)) {
         tools_none(f);
     }
     if (c->choice >= CONV_CHOICE_ANY && !f->p->forced_tool_use) {
@@ -167,11 +168,13 @@ int fit_tool_schemas(struct fit *f)
     unsigned n_strict = 0;
 
     if (f->dialect == DIALECT_RESPONSES && !(f->p->tool_types & PROFILE_TOOL_CUSTOM) &&
-        f->p->family[0] != 0) {
+        (fit_is_repair(f) ? (f->to->repairs & FIT_TOOL_TYPES) != 0 : f->p->family[0] != 0)) {
         tools_custom_as_functions(f);
     }
     for (struct conv_tool *t = f->c->tools; t != NULL; t = t->next) {
-        if (t->custom) {
+        if (t->custom || t->carried ||
+            (fit_is_repair(f) && !(f->to->repairs & (FIT_TOOLS | FIT_TOOL_TYPES)) &&
+             t != f->answer)) {
             continue;
         }
         if (gemini && schema_is_empty(t->schema)) {

@@ -285,9 +285,11 @@ static int contents_result(struct contents *r, yyjson_val *result, size_t at)
     yyjson_arr_foreach(take_peek(r->c, result, "parts"), i, n, part)
     {
         yyjson_val *file = take_peek(r->c, part, "fileData");
+        struct conv_part **end = p->last;
         if (rv == 0) {
             rv = file != NULL ? contents_file(r, p, file, at)
                               : contents_blob(r, p, take_peek(r->c, part, "inlineData"), at);
+            rv = origin_part(r->c, &p->last, end, part, rv);
         }
     }
     return rv;
@@ -315,6 +317,10 @@ static int contents_part(struct contents *r, yyjson_val *part, size_t at)
     contents_reasoning_end(r);
     if (call) {
         return contents_call(r, v, at, signature);
+    }
+    if (r->c->origin != NULL && signature.n > 0 && yyjson_is_str(text) &&
+        slice_trim(json_slice(text)).n == 0) {
+        return 0; /* A repair carries it for its signature. */
     }
     if (yyjson_is_str(text)) {
         (void)take_text(r->c, contents_add(r, CONV_TEXT, at), text);
@@ -349,7 +355,8 @@ static int contents_parts(struct contents *r, yyjson_val *content)
         return 0;
     }
     CONV_FOREACH (parts, i, n, part) {
-        rv = rv != 0 ? rv : contents_part(r, part, i);
+        struct conv_part **end = r->turn->last;
+        rv = rv != 0 ? rv : origin_part(r->c, &r->turn->last, end, part, contents_part(r, part, i));
     }
     return rv;
 }
@@ -381,20 +388,22 @@ int gemini_read_contents(struct conv *c, yyjson_val *contents)
     {
         struct slice role = take_str(c, content, "role");
         bool model = slice_eq(role, SLICE("model"));
+        struct conv_turn **end = c->last;
         if (rv != 0) {
             break;
         }
         if (!model && role.n > 0 && !slice_eq(role, SLICE("user")) &&
             !slice_eq(role, SLICE("function")) && !slice_eq(role, SLICE("tool"))) {
             rv = conv_invalid(c, "user or model", "contents[%zu].role", i);
-            break;
+            rv = origin_message(c, end, content, rv);
+            continue;
         }
         if (!model) {
             r.in_results = true; /* Even without results, the next call begins a new group. */
             contents_reasoning_end(&r);
         }
         r.turn = conv_add_turn(c, model ? CONV_ASSISTANT : CONV_USER, i);
-        rv = contents_parts(&r, content);
+        rv = origin_message(c, end, content, contents_parts(&r, content));
     }
     contents_reasoning_end(&r);
     buf_deinit(&r.text);

@@ -75,7 +75,7 @@ static void write_id(struct jsonw *w, struct slice id)
     }
 }
 
-static void write_call(struct jsonw *w, const struct conv_part *p, bool first)
+static void write_call(struct jsonw *w, const struct conv_part *p)
 {
     jsonw_obj(w);
     jsonw_key(w, "functionCall");
@@ -91,7 +91,7 @@ static void write_call(struct jsonw *w, const struct conv_part *p, bool first)
         jsonw_raw(w, p->args);
     }
     jsonw_obj_end(w);
-    write_signature(w, p, first);
+    write_signature(w, p, false);
     jsonw_obj_end(w);
 }
 
@@ -159,7 +159,6 @@ static void write_parts(const struct conv *c, struct jsonw *w, const struct conv
                         const struct conv_turn *before, bool needs_signatures)
 {
     const struct conv_part *at = before != NULL ? before->parts : NULL;
-    bool called = false;
 
     jsonw_key(w, "parts");
     jsonw_arr(w);
@@ -175,8 +174,7 @@ static void write_parts(const struct conv *c, struct jsonw *w, const struct conv
             write_media(w, p, needs_signatures && t->role == CONV_ASSISTANT);
             break;
         case CONV_CALL:
-            write_call(w, p, needs_signatures && !called);
-            called = true;
+            write_call(w, p);
             break;
         case CONV_RESULT:
             write_result(c, w, p, before, &at);

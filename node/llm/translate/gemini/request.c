@@ -167,7 +167,7 @@ static int gemini_read_request(struct conv *c, yyjson_val *request)
 
     (void)take_any(c, request, "model");
     (void)take_any(c, inner, "model");
-    request = inner != NULL ? inner : request;
+    request = inner != NULL && c->origin == NULL ? inner : request;
     billing_read_tier(c, request, "serviceTier");
     c->guardrail_config = take_object(c, request, "guardrailConfig");
     return take_members(c, request, gemini_members, ARRAY_LEN(gemini_members));

@@ -15,7 +15,8 @@ static int tools_function(struct conv *c, yyjson_val *f, size_t tool, size_t at)
     t = conv_add_tool(c, name);
     t->description = take_str(c, f, "description");
     t->schema = take_object(c, f, "parametersJsonSchema");
-    if (t->schema == NULL && (own = take_object(c, f, "parameters")) != NULL) {
+    /* A repair leaves a schema in Google's own form as it is. */
+    if (t->schema == NULL && c->origin == NULL && (own = take_object(c, f, "parameters")) != NULL) {
         t->schema = gemini_read_schema(c, own);
     }
     return 0;
@@ -36,12 +37,14 @@ static int tools_read_one(struct conv *c, yyjson_val *tool, size_t at)
     }
     yyjson_obj_foreach(tool, i, n, key, v)
     {
-        if (rv == 0 && v != functions && v != search && !yyjson_is_null(take_value(c, v))) {
+        if (rv == 0 && c->origin == NULL && v != functions && v != search &&
+            !yyjson_is_null(take_value(c, v))) {
             rv = conv_refuse(c, name, "only Google runs tools of this kind");
         }
     }
     CONV_FOREACH (functions, i, n, v) {
-        rv = rv != 0 ? rv : tools_function(c, v, at, i);
+        struct conv_tool **end = c->last_tool;
+        rv = rv != 0 ? rv : origin_tool(c, end, v, tools_function(c, v, at, i));
     }
     return rv;
 }
@@ -86,7 +89,9 @@ int gemini_read_tool_config(struct conv *c, yyjson_val *config)
         c->choice = CONV_CHOICE_ANY;
     } else if (slice_ieq(mode, SLICE("VALIDATED"))) {
         /* Other providers validate only schemas that were written for their strict mode. */
-        conv_ignore(c, "toolConfig.functionCallingConfig.mode");
+        if (c->origin == NULL) {
+            conv_ignore(c, "toolConfig.functionCallingConfig.mode");
+        }
     } else if (mode.n > 0 && !slice_ieq(mode, SLICE("AUTO")) &&
                !slice_ieq(mode, SLICE("MODE_UNSPECIFIED"))) {
         return conv_invalid(c, "AUTO, ANY, NONE or VALIDATED",

@@ -130,7 +130,7 @@ static int openai_read_part(struct conv *c, struct conv_turn *t, struct conv_par
         yyjson_is_arr(take_peek(c, part, "thinking"))) {
         return openai_read_thinking(c, t, part);
     }
-    if (slice_eq(type, SLICE("document_url")) && !c->same_dialect) {
+    if (slice_eq(type, SLICE("document_url"))) {
         return openai_read_document(
             c, within != NULL ? conv_add_within(c, within, CONV_FILE) : conv_add(c, t, CONV_FILE),
             part, at);
@@ -163,7 +163,9 @@ static int openai_read_content(struct conv *c, struct conv_turn *t, struct conv_
     }
     yyjson_arr_foreach(content, i, n, part)
     {
-        rv = rv != 0 ? rv : openai_read_part(c, t, within, part, i);
+        struct conv_part ***last = within != NULL ? &within->last : &t->last, **end = *last;
+        rv =
+            rv != 0 ? rv : origin_part(c, last, end, part, openai_read_part(c, t, within, part, i));
     }
     return rv;
 }
@@ -261,6 +263,9 @@ static int openai_read_call(struct conv *c, struct conv_turn *t, yyjson_val *cal
     struct conv_part *p = conv_add(c, t, CONV_CALL);
 
     p->at = (unsigned)at;
+    if (c->origin != NULL) {
+        origin_set(c, p, call);
+    }
     (void)take_word(c, call, "type", custom != NULL ? "custom" : "function");
     (void)take_any(c, call, "index"); /* Clients that assemble a stream keep it. */
     settings_cache(c, call, &p->cache_breakpoint, &p->cache_long);
@@ -289,7 +294,7 @@ static int openai_read_assistant(struct conv *c, struct conv_turn *t, yyjson_val
     int rv = 0;
 
     openai_read_reasoning(c, t, m);
-    if (take_object(c, m, "audio") != NULL) {
+    if (take_object(c, m, "audio") != NULL && c->origin == NULL) {
         rv = conv_refuse(c, "audio",
                          "an audio ID works only with the provider that generated the audio");
     }
@@ -309,7 +314,12 @@ static int openai_read_assistant(struct conv *c, struct conv_turn *t, yyjson_val
     {
         rv = rv != 0 ? rv : openai_read_call(c, t, call, i);
     }
-    if (yyjson_is_obj(old) && rv == 0) {
+    if (c->origin != NULL) {
+        /* These members stay where they are, and so the message must too. */
+        if (old != NULL || take_peek(c, m, "audio") != NULL || take_flag(c, m, "prefix")) {
+            origin_carry_part(c, conv_add(c, t, CONV_TEXT), NULL);
+        }
+    } else if (yyjson_is_obj(old) && rv == 0) {
         struct conv_part *p = conv_add(c, t, CONV_CALL);
         /* A legacy function call has no ID. */
         p->id = slice_str(arena_printf(c->arena, "call_%u", t->at));
@@ -368,7 +378,7 @@ static int openai_read_message(struct conv *c, yyjson_val *m, size_t at)
     if (slice_eq(role, SLICE("tool"))) {
         return openai_read_result(c, at, m, "tool_call_id");
     }
-    if (slice_eq(role, SLICE("function"))) {
+    if (slice_eq(role, SLICE("function")) && c->origin == NULL) {
         return openai_read_result(c, at, m, "name");
     }
     return conv_invalid(c, "system, developer, user, assistant or tool", "messages[%zu].role", at);
@@ -385,7 +395,8 @@ int openai_read_messages(struct conv *c, yyjson_val *messages)
     }
     yyjson_arr_foreach(messages, i, n, m)
     {
-        rv = rv != 0 ? rv : openai_read_message(c, m, i);
+        struct conv_turn **end = c->last;
+        rv = rv != 0 ? rv : origin_message(c, end, m, openai_read_message(c, m, i));
     }
     return rv;
 }

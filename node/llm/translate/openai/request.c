@@ -141,7 +141,9 @@ void openai_read_common(struct conv *c, yyjson_val *request)
     c->no_parallel_calls = take_bool(c, request, "parallel_tool_calls", false);
     (void)take_bool(c, request, "parallel_tool_calls", true);
     c->user = take_str(c, request, "safety_identifier");
-    if (c->user.n == 0 || slice_eq(c->user, json_slice(take_peek(c, request, "user")))) {
+    /* A repair keeps both IDs, so it must check the longer one. */
+    if (c->user.n == 0 || slice_eq(c->user, json_slice(take_peek(c, request, "user"))) ||
+        (c->origin != NULL && json_slice(take_peek(c, request, "user")).n > c->user.n)) {
         c->user = take_str(c, request, "user");
     }
     /* Providers store translated requests only if asked. Translated streams are never padded. */
@@ -179,10 +181,8 @@ static int openai_read_request(struct conv *c, yyjson_val *request)
 {
     openai_read_common(c, request);
     c->include_usage = take_flag(c, take_peek(c, request, "stream_options"), "include_usage");
-    if (!c->same_dialect) {
-        c->billing.store = take_flag(c, request, "store");
-        c->billing.metadata = take_object(c, request, "metadata");
-    }
+    c->billing.store = take_flag(c, request, "store");
+    c->billing.metadata = take_object(c, request, "metadata");
     c->logprobs = take_flag(c, request, "logprobs");
     c->top_logprobs = c->logprobs ? take_count(c, request, "top_logprobs") : -1;
     c->verbosity = settings_level(c, request, "verbosity");

@@ -67,7 +67,8 @@ int openai_read_tools(struct conv *c, yyjson_val *tools)
     }
     yyjson_arr_foreach(tools, i, n, tool)
     {
-        rv = rv != 0 ? rv : openai_read_tool(c, tool, i);
+        struct conv_tool **end = c->last_tool;
+        rv = rv != 0 ? rv : origin_tool(c, end, tool, openai_read_tool(c, tool, i));
     }
     return rv;
 }

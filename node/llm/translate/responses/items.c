@@ -138,7 +138,9 @@ static int responses_read_content(struct conv *c, struct conv_turn *t, struct co
     }
     yyjson_arr_foreach(content, i, n, part)
     {
-        rv = rv != 0 ? rv : responses_read_part(c, t, within, part, i);
+        struct conv_part ***last = within != NULL ? &within->last : &t->last, **end = *last;
+        rv = rv != 0 ? rv
+                     : origin_part(c, last, end, part, responses_read_part(c, t, within, part, i));
     }
     return rv;
 }
@@ -339,6 +341,35 @@ static int responses_read_item(struct conv *c, yyjson_val *item, size_t at)
     return conv_refuse(c, name, "only OpenAI models support this item type");
 }
 
+/* A repair reads only the items that a rule can change. */
+static void responses_read_own_item(struct conv *c, yyjson_val *item, size_t at)
+{
+    const struct slice type = take_str(c, item, "type");
+    const bool is_message =
+        type.n == 0 ? take_peek(c, item, "role") != NULL : slice_eq(type, SLICE("message"));
+    const bool is_result =
+        slice_ends(type, SLICE("_output")) || slice_ends(type, SLICE("_response"));
+    const bool declares_tools =
+        origin_repairs(c, FIT_TOOL_TYPES) &&
+        (slice_starts(type, SLICE("tool_search_")) || slice_eq(type, SLICE("additional_tools")));
+    struct conv_turn **end = c->last;
+
+    if (is_message || declares_tools || slice_starts(type, SLICE("function_call")) ||
+        slice_starts(type, SLICE("custom_tool_call")) || slice_eq(type, SLICE("reasoning"))) {
+        const int rv = responses_read_item(c, item, at);
+        if (rv != 0 || !declares_tools) { /* Otherwise it is written anew, for a function. */
+            (void)origin_message(c, end, item, rv);
+        }
+        return;
+    }
+    c->origin->has_references |= type.n == 0 || slice_eq(type, SLICE("item_reference"));
+    c->origin->has_own_calls |= take_peek(c, item, "tools") != NULL;
+    if (take_str(c, item, "call_id").n > 0) {
+        c->origin->open_calls += is_result ? -1 : 1;
+    }
+    origin_carry_message(c, item, is_result);
+}
+
 int responses_read_input(struct conv *c, yyjson_val *input)
 {
     yyjson_val *item;
@@ -355,7 +386,11 @@ int responses_read_input(struct conv *c, yyjson_val *input)
     }
     yyjson_arr_foreach(input, i, n, item)
     {
-        rv = rv != 0 ? rv : responses_read_item(c, item, i);
+        if (c->origin != NULL) {
+            responses_read_own_item(c, item, i);
+        } else if (rv == 0) {
+            rv = responses_read_item(c, item, i);
+        }
     }
     return rv;
 }

@@ -177,18 +177,20 @@ static int responses_read_request(struct conv *c, yyjson_val *request)
     }
     (void)take_object(c, request, "metadata"); /* It is echoed in the response. */
     (void)take_word(c, request, "truncation", "disabled");
-    if (take_flag(c, request, "background") &&
+    if (take_flag(c, request, "background") && c->origin == NULL &&
         conv_refuse(c, "background", "it does not support background mode") != 0) {
         return Q_EINVAL;
     }
     rv = take_members(c, request, responses_members, ARRAY_LEN(responses_members));
-    if (rv == 0 && yyjson_obj_get(request, "input") == NULL) {
+    if (rv == 0 && yyjson_obj_get(request, "input") == NULL && c->origin == NULL) {
         return conv_invalid(c, "a string or a list of at least one item", "input");
     }
     c->provider_searches_tools = !c->client_searches_tools;
     billing_end_reading(c);
     conv_load_tools(c);
-    responses_echo(c, request);
+    if (c->origin == NULL || c->origin->to->repairs != FIT_SETTINGS) {
+        responses_echo(c, request);
+    }
     return rv;
 }
 

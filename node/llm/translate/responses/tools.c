@@ -11,8 +11,8 @@ struct slice responses_tool_name(struct conv *c, struct slice group, struct slic
 }
 
 /* @field names the entry of the list in errors, such as "tools[2]". */
-static int responses_read_function(struct conv *c, yyjson_val *tool, struct slice group,
-                                   const char *field)
+static int responses_read_definition(struct conv *c, yyjson_val *tool, struct slice group,
+                                     const char *field)
 {
     struct slice name = take_str(c, tool, "name");
     struct conv_tool *t;
@@ -29,6 +29,14 @@ static int responses_read_function(struct conv *c, yyjson_val *tool, struct slic
     return openai_read_definition(c, t, tool)
                ? 0
                : conv_invalid(c, "a JSON Schema", "%s.parameters", field);
+}
+
+static int responses_read_function(struct conv *c, yyjson_val *tool, struct slice group,
+                                   const char *field)
+{
+    struct conv_tool **end = c->last_tool;
+
+    return origin_tool(c, end, tool, responses_read_definition(c, tool, group, field));
 }
 
 /* The description of a namespace goes to one of its tools: the first that is not deferred. */
@@ -74,9 +82,34 @@ static int responses_read_tool_search(struct conv *c, yyjson_val *tool, const ch
         return 0;
     }
     c->client_searches_tools = true;
-    return openai_read_definition(c, conv_add_tool(c, SLICE(TOOL_SEARCH)), tool)
+    return openai_read_definition(c, conv_add_tool(c, SLICE(TOOL_SEARCH)), tool) ||
+                   c->origin != NULL
                ? 0
                : conv_invalid(c, "a JSON Schema", "%s.parameters", field);
+}
+
+/* Whether a repair leaves @tool, which is no function, as it is. */
+static bool responses_carries_tool(struct conv *c, yyjson_val *tool, struct slice type)
+{
+    return c->origin != NULL &&
+           !(origin_repairs(c, FIT_TOOL_TYPES) &&
+             (slice_eq(type, SLICE("namespace")) || slice_eq(type, SLICE("tool_search")) ||
+              take_bool(c, tool, "external_web_access", false)));
+}
+
+/* A translated response can have only the output of functions and searches. */
+static void responses_carry_tool(struct conv *c, yyjson_val *tool, struct slice type,
+                                 const char *field)
+{
+    const bool is_search =
+        slice_starts(type, SLICE("web_search")) || slice_eq(type, SLICE("x_search"));
+
+    if (!is_search && origin_repairs(c, FIT_TOOL_TYPES) && c->origin->to->lenient) {
+        conv_ignore(c, field);
+        return;
+    }
+    c->origin->has_own_calls |= !is_search;
+    origin_carry_tool(c, tool);
 }
 
 static int responses_read_tool(struct conv *c, yyjson_val *tool, const char *field)
@@ -85,6 +118,10 @@ static int responses_read_tool(struct conv *c, yyjson_val *tool, const char *fie
 
     if (slice_eq(type, SLICE("function")) || slice_eq(type, SLICE("custom"))) {
         return responses_read_function(c, tool, SLICE(""), field);
+    }
+    if (responses_carries_tool(c, tool, type)) {
+        responses_carry_tool(c, tool, type, field);
+        return 0;
     }
     if (slice_eq(type, SLICE("namespace"))) {
         return responses_read_group(c, tool, field);

@@ -104,6 +104,8 @@ const VENDORS = {
   zhipu: { paths: { openai: '/api/paas/v4' }, ignores: 'max_completion_tokens' },
 };
 
+export const HOSTS = Object.keys(VENDORS);
+
 const PLAIN = { paths: { openai: '/v1' }, apis: [], rejects: () => false, extraReasoning: () => 0, stopsBilling: () => false, usage: (usage) => usage };
 
 export const rulesOf = (vendor) => ({ vendor, ...PLAIN, ...VENDORS[vendor] });

@@ -1,0 +1,138 @@
+#include "node/pipeline/attempt/repair.h"
+
+#include "node/llm/translate/core/splice.h"
+#include "node/llm/translate/fit/rejects.h"
+#include "node/llm/translate/repair/patch.h"
+#include "node/llm/translate/repair/sampling.h"
+#include "node/pipeline/attempt/fitting.h"
+#include "node/pipeline/attempt/parameters.h"
+
+/* A worker parses no more than this to see whether a repair changes a request, not counting long
+ * texts and media. A larger one is repaired on another thread and sent again regardless. */
+#define REPAIR_CHECK_BYTES_MAX (1u << 20)
+#define REPAIR_HISTORY         (FIT_HISTORY | FIT_CALL_IDS | FIT_CALL_REASONING)
+
+/* --- sampling settings --- */
+
+/* An error may repeat the whole request, so only its message and its place count. */
+static bool repair_error_names(struct attempt *a, struct slice body, struct slice message,
+                               enum sampling_setting s)
+{
+    static const char *const places[] = {"error.param", "param", "detail.0.loc.1",
+                                         "message.detail.0.loc.1"};
+    bool named = sampling_is_named(message, s);
+
+    for (size_t i = 0; i < ARRAY_LEN(places) && !named; i++) {
+        named =
+            sampling_is_named(body_string(body_get(body_of_text(body), places[i]), &a->arena), s);
+    }
+    return named;
+}
+
+/* Returns the settings that the error names and the client has sent. */
+static unsigned repair_named_sampling(struct attempt *a, struct slice body)
+{
+    struct error_report report;
+    unsigned named = 0;
+
+    error_read(&a->arena, body, SLICE(""), &report);
+    for (enum sampling_setting s = 0; s < SAMPLING_N_; s++) {
+        const char *path = sampling_path(&a->arena, a->dialect, s);
+        if (repair_error_names(a, body, report.message, s) && !attempt_sets_parameter(a, path) &&
+            patch_get(body_text(attempt_body(a), BODY_SETTINGS, &a->arena), path).n > 0) {
+            named |= 1u << s;
+        }
+    }
+    return named;
+}
+
+enum step_result repair_drop_sampling(struct attempt *a)
+{
+    struct body_edit e;
+    struct slice settings = body_edit_begin(&e, attempt_body(a), BODY_SETTINGS);
+
+    for (enum sampling_setting s = 0; s < SAMPLING_N_; s++) {
+        if (a->translation.plan->sampling & 1u << s) {
+            settings =
+                patch_set(&a->arena, settings, sampling_path(&a->arena, a->dialect, s), SLICE(""));
+            attempt_report_fitted(a, sampling_name(a->req->dialect, s));
+        }
+    }
+    buf_add_slice(&e.out, settings);
+    return attempt_edit_end(a, &e, true);
+}
+
+/* --- the rules of fitting --- */
+
+static bool repair_would_change(struct attempt *a, struct translate_target *to, unsigned rules)
+{
+    struct body_edit e;
+    bool changes;
+
+    to->repairs = rules;
+    splice_init(&e, a->dialect, attempt_body(a));
+    changes = body_edit_size(&e) > REPAIR_CHECK_BYTES_MAX ||
+              translate_repair(&a->arena, body_edit_write(&e), &e, to, NULL) != NULL;
+    body_edit_deinit(&e);
+    return changes;
+}
+
+/* Returns the rules for the next attempt, or those that were @tried if no others would help. */
+static unsigned repair_choose_rules(struct attempt *a, unsigned tried)
+{
+    unsigned all = FIT_ALL;
+    struct attempt_target target;
+
+    if (!attempt_is_native(a) || attempt_history_is_partial(a) || (tried & FIT_TOOLS)) {
+        return tried;
+    }
+    attempt_describe_target(a, &target);
+    target.to.was_rejected = true;
+    target.to.lenient = a->candidate.lenient;
+    if (tried == 0 && repair_would_change(a, &target.to, REPAIR_HISTORY)) {
+        return REPAIR_HISTORY;
+    }
+    all |= fit_rejects_tool_types(attempt_body(a), &target.to);
+    if (target.profile.family[0] == 0) {
+        all &= ~(unsigned)FIT_SETTINGS; /* The profile of an unknown model is a guess. */
+    }
+    if ((tried == 0 && a->upstream.repairable) || repair_would_change(a, &target.to, all)) {
+        return all;
+    }
+    return tried;
+}
+
+/* A request that a filter has blocked is never sent again. */
+static bool repair_may_help(const struct attempt *a)
+{
+    const struct attempt_upstream *u = &a->upstream;
+
+    return a->req != NULL && a->provider != NULL && call_is_chat(a->call) &&
+           (u->verdict == PROVIDER_CLIENT_ERROR || u->verdict == PROVIDER_UNSUPPORTED) &&
+           (u->repairable || u->status == 400 || u->status == 422);
+}
+
+bool repair_after_error(struct attempt *a, struct slice body)
+{
+    struct repair_plan tried = {0}, plan;
+
+    if (!repair_may_help(a)) {
+        return false;
+    }
+    if (a->translation.plan != NULL) {
+        tried = *a->translation.plan;
+    }
+    plan = tried;
+    /* A known complaint about a tool may quote a parameter with the name of a setting. */
+    if (tried.sampling == 0 && !a->upstream.repairable) {
+        plan.sampling = repair_named_sampling(a, body);
+    }
+    if (plan.sampling == tried.sampling) {
+        plan.rules = repair_choose_rules(a, tried.rules);
+        if (plan.rules == tried.rules) {
+            return false;
+        }
+    }
+    a->call->repairs = arena_dup(a->req->arena, &plan, sizeof plan);
+    return true;
+}

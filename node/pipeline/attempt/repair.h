@@ -1,0 +1,27 @@
+/* Decides whether a target that has rejected a request gets a changed one. There are three changes,
+ * and each is tried at most once, so that a request loses no more than it must:
+ *
+ *   - the sampling settings that the error names are left out;
+ *   - the history is fitted;
+ *   - everything is fitted.
+ *
+ * The last two concern a request in the provider's own API, since a translation is always fitted.
+ * Thread: worker. */
+#ifndef NODE_PIPELINE_ATTEMPT_REPAIR_H_
+#define NODE_PIPELINE_ATTEMPT_REPAIR_H_
+
+#include "node/pipeline/attempt/attempt.h"
+
+/* What the target's rejections have led to so far. */
+struct repair_plan {
+    unsigned rules;    /* FIT_* */
+    unsigned sampling; /* A bit for each enum sampling_setting that is left out. */
+};
+
+/* After the error response @body: whether the target is to get the request again. If so, the
+ * attempt must end with ATTEMPT_FAILED. */
+bool repair_after_error(struct attempt *a, struct slice body);
+/* Removes the planned sampling settings from the provider's request, and reports them. */
+enum step_result repair_drop_sampling(struct attempt *a);
+
+#endif /* NODE_PIPELINE_ATTEMPT_REPAIR_H_ */
