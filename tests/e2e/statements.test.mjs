@@ -24,7 +24,7 @@ const parseCsv = (text) => {
 
 test('a month from its first request to its close', { timeout: 240000, skip: !FAKETIME && 'it needs libfaketime' }, async (t) => {
   const clock = new FakeClock(Date.parse('2031-03-31T10:00:00Z'));
-  const c = await Cluster.start({ nodes: 1, env: clock.env });
+  const c = await clock.lend(() => Cluster.start({ nodes: 1, env: clock.env }));
   t.after(() => c.stop());
   const [node] = c.nodes, vendor = await chatProvider(t), ours = await teamKey(c);
   const ask = async (token, where, body) => {

@@ -68,7 +68,7 @@ test('quota: a key sees what it may use and what is left, on every node, and not
     budget('org-total', { org: 'o' }, 50), budget('mine-month', { team: 'mine' }, 10, { window: { every: 'month', tz: 'Europe/Paris' } }),
     budget('mine-soft', { team: 'mine' }, 1000, { unit: 'tokens', mode: 'soft' }),
     budget('theirs-secret', { team: 'theirs' }, 77), budget('theirs-m', { team: 'theirs', model: 'm' }, 78), budget('m-total', { model: 'm' }, 79)] });
-  const mine = await c.key({ team: 'mine', models: ['bill/*'], expires: '2031-01-02T03:04:05Z' });
+  const mine = await c.key({ team: 'mine', models: ['bill/*'], expires: '2099-01-02T03:04:05Z' });
   const theirs = await c.key({ team: 'theirs' });
   for (const n of c.nodes) for (const k of [mine, theirs]) await known(c, k.secret, n);
   assert.equal((await ask(c, theirs.secret)).status, 200);
@@ -78,7 +78,7 @@ test('quota: a key sees what it may use and what is left, on every node, and not
       const now = await quota(c, mine.secret, {}, n);
       return now.body.budgets.find((b) => b.name === 'mine-month').remaining === '9.999' ? now : null;
     });
-    assert.deepEqual(q.body.key, { id: mine.id, team: 'mine', org: 'o', models: ['bill/*'], expires_at: '2031-01-02T03:04:05Z' });
+    assert.deepEqual(q.body.key, { id: mine.id, team: 'mine', org: 'o', models: ['bill/*'], expires_at: '2099-01-02T03:04:05Z' });
     const by = Object.fromEntries(q.body.budgets.map((b) => [b.name, b]));
     assert.deepEqual(Object.keys(by).sort(), ['m-total', 'mine-month', 'mine-soft', 'org-total']);
     const { resets_at: resets, ...month } = by['mine-month'];
