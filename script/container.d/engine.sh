@@ -50,6 +50,10 @@ prepare_image() {
         repository=$(cd "$root" && cd "$(git rev-parse --git-common-dir)" && pwd)
         options+=(--volume "$repository:$repository")
     fi
+    if "$root/script/setup" --supported; then # This system has builds of its own, with other libraries.
+        mkdir -p "$root/build/in-container"
+        options+=(--volume "$root/build/in-container:$root/build")
+    fi
 
     image=localhost/quorate-dev:$1-${user%:*}
     mkdir -p "$root/build"

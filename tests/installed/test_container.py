@@ -1,4 +1,5 @@
 """Tests the Dockerfile, compose.yaml, and the README's commands outside Debian. tests/suites/podman.sh runs it in a clone."""
+import gzip
 import json
 import os
 import re
@@ -25,7 +26,8 @@ def fetch(port, path, key="", body=None):
     request = urllib.request.Request(f"http://127.0.0.1:{port}{path}", data, headers)
     try:
         with urllib.request.urlopen(request, timeout=60) as response:
-            return response.status, response.read().decode()
+            content = gzip.open(response) if response.headers["Content-Encoding"] == "gzip" else response
+            return response.status, content.read().decode()
     except urllib.error.HTTPError as error:
         return error.code, error.read().decode()
 
@@ -35,13 +37,13 @@ def chat(port, key):
 
 
 def containers():
-    return run("podman", "ps", "--all", "--quiet").split()
+    return run("podman", "ps", "--all", "--quiet", "--filter", "name=quorate").split()
 
 
 class ContainerTest(unittest.TestCase):
     def setUp(self):
         self.scratch = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.addCleanup(run, "podman", "rm", "--all", "--force", "--volumes")
+        self.addCleanup(lambda: [run("podman", "rm", "--force", "--volumes", container) for container in containers()])
         (self.scratch / "os-release").write_text('PRETTY_NAME="Fedora 42"\nID=fedora\n')
         run("mount", "--bind", self.scratch / "os-release", "/etc/os-release")
         self.addCleanup(run, "umount", "/etc/os-release")
@@ -111,4 +113,5 @@ class ContainerTest(unittest.TestCase):
 if __name__ == "__main__":
     if "QUORATE_TEST_RUN" not in os.environ:
         raise SystemExit("It mounts over /etc/os-release, so it needs namespaces of its own: script/test --only container")
+    run("mount", "--bind", tempfile.gettempdir(), "/var/tmp")  # Podman 4 does not always use TMPDIR.
     unittest.main()
