@@ -122,5 +122,7 @@
 /* --- Level 10 --- */
 #define LEDGER_LEVEL_DOUBT   10 /* Hard budgets keep doubt apart from cost. */
 #define ROUTE_LEVEL_REJECTED 10 /* `rejected: any`, and the event about rejected requests. */
+#define ALLOWANCE_RISE_LEVEL 10 /* Allowances rise to what requests have cost. */
+#define SURVEY_LEVEL_SPENT   10 /* Surveys report what is spent and not yet in the ledger. */
 
 #endif /* BASE_LEVELS_H_ */

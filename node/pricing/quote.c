@@ -4,9 +4,10 @@
 
 #include "base/check.h"
 
-/* A margin multiplies a quote by at most this. Whatever one tenant's requests have cost, the others
- * can therefore still use the model. */
-#define MARGIN_TIMES_MAX 4
+/* A listed router has the prices of its dearest model, at which an agent's prompt would need tens
+ * of dollars. Beside an allowance, each token of the prompt's bound counts at most this much. That
+ * bound has a token for each byte, so it pays for 40 USD per million tokens of usual text. */
+#define ROUTER_TOKEN_PUSD_MAX 10000000
 
 void quote_set(struct bound *b, i128 usd, int64_t input, int64_t output)
 {
@@ -166,6 +167,34 @@ static void quote_add_margin(const struct quote_facts *f, const struct quote_pri
     }
 }
 
+/* --- allowances --- */
+
+i128 quote_router_prompt(const struct spec_model *m, const struct price_terms *t, int64_t prompt)
+{
+    const i128 most = price_max(m, t, prompt, 0);
+
+    ASSERT(m->routes);
+    return m->source.n > 0 ? i128_min(most, (i128)prompt * ROUTER_TOKEN_PUSD_MAX) : most;
+}
+
+/* Tokens that were quoted and not used cover nothing, because the next request may be clamped. */
+struct bound quote_allowance_used(const struct quote_facts *f, const struct quote_prices *p,
+                                  enum allowance allows, const struct bound *cost)
+{
+    static const i128 nothing[UNIT_N_];
+    const struct quote_prices approved = {p->listed, .tariff = p->tariff};
+    struct quote_facts used = *f;
+    struct bound covered;
+
+    ASSERT(allows != ALLOWANCE_NONE);
+    used.prompt = (int64_t)i128_min(f->prompt, cost->amount[UNIT_INPUT_TOKENS]);
+    used.metered = true;
+    used.metered_output =
+        (int64_t)i128_min((i128)f->choices * f->output, cost->amount[UNIT_OUTPUT_TOKENS]);
+    covered = quote(&used, &approved, (struct quote_policy){allows, nothing});
+    return quote_excess(cost, &covered);
+}
+
 /* --- the quote --- */
 
 struct bound quote(const struct quote_facts *f, const struct quote_prices *p,
@@ -187,6 +216,13 @@ struct bound quote(const struct quote_facts *f, const struct quote_prices *p,
               output);
     quote_add(&b, further, 1);
     if (policy.allows != ALLOWANCE_NONE) {
+        ASSERT(policy.allowance[UNIT_USD] >= 0);
+        if (p->listed != NULL && !has_price) {
+            b.amount[UNIT_USD] += quote_router_prompt(p->listed, &f->terms, f->prompt);
+        }
+        /* An allowance never replaces the prompt. */
+        ASSERT(b.amount[UNIT_USD] > 0 || p->listed == NULL ||
+               price_max(p->listed, &f->terms, f->prompt, 0) == 0);
         for (int u = 0; u < UNIT_N_; u++) {
             b.amount[u] += u != UNIT_USD ? policy.allowance[u] : 0;
         }

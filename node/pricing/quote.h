@@ -8,6 +8,10 @@
 
 #include "node/pricing/tariff.h"
 
+/* A margin multiplies a quote by at most this, and an allowance rises as far. Whatever one request
+ * has cost, later ones can therefore still be served. */
+#define MARGIN_TIMES_MAX 4
+
 /* The most that a request may use. Dollars are at list prices. */
 struct quote_facts {
     int64_t prompt;    /* In tokens; -1 while it is not known. */
@@ -42,6 +46,12 @@ struct quote_policy {
 
 struct bound quote(const struct quote_facts *f, const struct quote_prices *p,
                    struct quote_policy policy);
+
+/* Returns the list price that is reserved beside an allowance for a prompt to the router @m. */
+i128 quote_router_prompt(const struct spec_model *m, const struct price_terms *t, int64_t prompt);
+/* Returns the part of @cost that an allowance for @allows had to cover. */
+struct bound quote_allowance_used(const struct quote_facts *f, const struct quote_prices *p,
+                                  enum allowance allows, const struct bound *cost);
 
 enum quote_part {
     QUOTE_PROMPT, /* With the request's fees. */

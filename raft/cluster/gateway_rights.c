@@ -76,9 +76,12 @@ static bool rights_are_own_permits(const struct cmd *c, struct slice name)
     return true;
 }
 
-/* A response can raise a margin, or show that a pinned tool has changed. */
+/* A response can raise a margin or an allowance, or show that a pinned tool has changed. */
 static bool rights_is_observation(const struct cmd_condition *c)
 {
+    if (c->kind == KIND_BUDGET) {
+        return c->active && c->event == 0;
+    }
     if (c->kind == KIND_PROVIDER) {
         return c->active;
     }

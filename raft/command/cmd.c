@@ -109,6 +109,9 @@ static void cmd_head_who(char *head, const struct cmd *c)
         (uint8_t)c->mcp_login.p[0] >= CMD_MCP_SESSION_OP) {
         head[CMD_LEVEL_AT] = MCP_SESSIONS_LEVEL;
     }
+    if (c->type == CMD_CONDITION && c->condition.kind == KIND_BUDGET) {
+        head[CMD_LEVEL_AT] = ALLOWANCE_RISE_LEVEL;
+    }
     if (c->type == CMD_CONDITION && c->condition.kind == KIND_PROVIDER) {
         head[CMD_LEVEL_AT] = CMD_LEVEL_MARGINS;
     }

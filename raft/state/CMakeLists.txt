@@ -12,6 +12,7 @@ q_library(raft_state
           fsm_condition.c
           fsm_ranking.c
           fsm.c
+          fsm_allowance.c
           fsm_audit.c
           fsm_authored.c
           fsm_backup.c

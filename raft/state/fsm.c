@@ -10,6 +10,7 @@
 #include "raft/state/budget_request.h"
 #include "raft/state/child/child.h"
 #include "raft/state/credit_i.h"
+#include "raft/state/fsm_allowance.h"
 #include "raft/state/fsm_condition.h"
 #include "raft/state/fsm_i.h"
 #include "raft/state/fsm_prices.h"
@@ -196,6 +197,7 @@ static void fsm_apply_tick(struct fsm *f, const struct cmd *c, struct fsm_result
     fsm_child_sweep(f);
     fsm_token_sweep_logins(f);
     fsm_margin_sweep(f);
+    fsm_allowance_sweep(f);
     fsm_time_sweep(f);
     month_sweep(f);
     credit_pending_sweep(f);
@@ -277,6 +279,8 @@ static void fsm_apply_condition(struct fsm *f, const struct cmd *c, struct fsm_r
         fsm_margin_apply(f, c, ret);
     } else if (c->condition.event == EVENT_TARGET_REJECTING) {
         fsm_condition_repeat(f, &c->condition, ret);
+    } else if (c->condition.kind == KIND_BUDGET && f->s.level >= ALLOWANCE_RISE_LEVEL) {
+        fsm_allowance_apply(f, &c->condition);
     } else if (c->condition.kind == KIND_ROUTE && f->s.level >= ROUTE_QUALITY_LEVEL) {
         fsm_ranking_apply(f, &c->condition, ret);
     } else {
@@ -601,6 +605,7 @@ bool fsm_lease(const struct fsm *f, uint64_t acct, uint32_t wid, struct slice no
                                  .G = l.G,
                                  .S = l.S,
                                  .R = l.R,
+                                 .O = l.O,
                                  .presumed = l.presumed ? ledger_out(&l) : 0};
     return true;
 }

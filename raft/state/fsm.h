@@ -269,7 +269,7 @@ unsigned fsm_nodes_presumed(const struct fsm *f);
 struct account_node {
     struct slice node;
     uint32_t inc;
-    i128 G, S, R, presumed;
+    i128 G, S, R, O, presumed;
 };
 size_t fsm_account_nodes(const struct fsm *f, uint64_t acct, struct account_node *out, size_t max);
 /* The same, but only the leases of which something is held. */

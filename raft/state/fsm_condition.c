@@ -87,6 +87,41 @@ bool fsm_condition_next(const struct fsm *f, enum kind kind, struct slice name,
                         &k, at);
 }
 
+bool fsm_condition_next_of_kind(const struct fsm *f, enum kind kind, struct slice *name,
+                                struct condition *at)
+{
+    struct condition_key k;
+    const struct table_rec *rec =
+        table_next(&f->tables[FSM_T_CONDITION], condition_key(&k, kind, *name, at->key), false);
+
+    if (rec == NULL || table_key(rec).p[0] != (char)kind) {
+        return false;
+    }
+    *name = slice_str(table_key(rec).p + 1); /* fsm_condition_bind() has found its end. */
+    if (name->n > NAME_BYTES_MAX) {
+        return false;
+    }
+    (void)condition_key(&k, kind, *name, SLICE(""));
+    return condition_of(rec, &k, at);
+}
+
+void fsm_condition_put(struct fsm *f, const struct cmd_condition *c)
+{
+    struct condition_key k;
+
+    buf_add_slice(fsm_key(f), condition_key(&k, c->kind, c->name, c->key));
+    buf_add_u64le(fsm_value(f), (uint64_t)f->s.now_ms);
+    record_add_text(&f->value, c->details);
+    fsm_put(f, FSM_T_CONDITION);
+}
+
+void fsm_condition_remove(struct fsm *f, enum kind kind, struct slice name, struct slice key)
+{
+    struct condition_key k;
+
+    (void)table_remove(&f->tables[FSM_T_CONDITION], condition_key(&k, kind, name, key));
+}
+
 static size_t condition_count(const struct fsm *f, enum kind kind, struct slice name)
 {
     size_t n = 0;
@@ -99,7 +134,6 @@ static size_t condition_count(const struct fsm *f, enum kind kind, struct slice 
 
 void fsm_condition_apply(struct fsm *f, const struct cmd_condition *c, struct fsm_result *ret)
 {
-    struct condition_key k;
     struct resource r;
 
     /* A report may arrive after the resource has changed or gone. */
@@ -108,13 +142,9 @@ void fsm_condition_apply(struct fsm *f, const struct cmd_condition *c, struct fs
         return;
     }
     if (!c->active) {
-        (void)table_remove(&f->tables[FSM_T_CONDITION],
-                           condition_key(&k, c->kind, c->name, c->key));
+        fsm_condition_remove(f, c->kind, c->name, c->key);
     } else if (condition_count(f, c->kind, c->name) < CONDITIONS_MAX) {
-        buf_add_slice(fsm_key(f), condition_key(&k, c->kind, c->name, c->key));
-        buf_add_u64le(fsm_value(f), (uint64_t)f->s.now_ms);
-        record_add_text(&f->value, c->details);
-        fsm_put(f, FSM_T_CONDITION);
+        fsm_condition_put(f, c);
     } else {
         fsm_result_fail(ret, Q_EQUOTA, "too many active conditions");
         return;

@@ -19,12 +19,18 @@ bool fsm_condition(const struct fsm *f, enum kind kind, struct slice name, struc
 /* In order of keys: for (struct condition c = {0}; fsm_condition_next(f, kind, name, &c);) */
 bool fsm_condition_next(const struct fsm *f, enum kind kind, struct slice name,
                         struct condition *at);
+/* Advances *@name and @at through the conditions of all resources of @kind. Both start as "". */
+bool fsm_condition_next_of_kind(const struct fsm *f, enum kind kind, struct slice *name,
+                                struct condition *at);
 
 /* For the state machine. */
 int fsm_condition_bind(void *head, struct slice key, struct slice value);
 void fsm_condition_apply(struct fsm *f, const struct cmd_condition *c, struct fsm_result *ret);
 /* For a condition whose end nobody reports: its event is emitted again after an hour. */
 void fsm_condition_repeat(struct fsm *f, const struct cmd_condition *c, struct fsm_result *ret);
+/* These two check nothing, and emit no event. */
+void fsm_condition_put(struct fsm *f, const struct cmd_condition *c);
+void fsm_condition_remove(struct fsm *f, enum kind kind, struct slice name, struct slice key);
 void fsm_condition_drop(struct fsm *f, enum kind kind, struct slice name);
 
 /* --- margins --- */

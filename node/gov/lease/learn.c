@@ -5,6 +5,7 @@
 #include "node/gov/lease/manager.h"
 #include "node/gov/lease/worker.h"
 #include "node/gov/view/view_margin.h"
+#include "raft/state/fsm_allowance.h"
 #include "raft/state/fsm_condition.h"
 
 #define LEARN_POLL_MS 10
@@ -143,6 +144,12 @@ static void learn_await_cost(struct letter *letter)
     learn_poll(&l->wait.timer);
 }
 
+/* Adds a quarter, so that slightly dearer responses fit too. */
+static i128 learn_with_room(i128 needed)
+{
+    return needed + needed / 4;
+}
+
 /* Returns whether @m now has more of @unit than the margin that is @known. */
 static bool learn_raise(struct margin *m, const struct bound *known, const struct bound *excess,
                         enum unit unit)
@@ -152,8 +159,7 @@ static bool learn_raise(struct margin *m, const struct bound *known, const struc
     if (needed <= (known != NULL ? known->amount[unit] : 0)) {
         return false;
     }
-    /* A quarter more, so that slightly dearer responses fit too. */
-    m->amount[unit] = needed + needed / 4;
+    m->amount[unit] = learn_with_room(needed);
     return true;
 }
 
@@ -195,4 +201,39 @@ void gov_margin_learn(struct gov_worker *w, const struct reservation *r, const s
     l->wait.acct = m.acct;
     (void)learn_send(w, l, learn_await_cost);
     buf_deinit(&details);
+}
+
+/* --- allowances --- */
+
+/* Dollar budgets may count our cost or the amount charged, and one allowance serves them all. */
+static i128 learn_largest(const struct view_path *path, const struct bound *needed, enum unit unit)
+{
+    i128 most = 0;
+
+    for (size_t i = 0; i < path->n; i++) {
+        const struct spec_budget *b = &path->budgets[i]->spec;
+        if (b->unit == unit && b->allowance > 0) {
+            most = i128_max(most, bound_for_budget(needed, b));
+        }
+    }
+    return most;
+}
+
+void gov_allowance_learn(struct gov_worker *w, const struct reservation *r,
+                         const struct bound *needed)
+{
+    char text[AMOUNT_TEXT_BYTES];
+
+    if (view_feature_level(w->view) < ALLOWANCE_RISE_LEVEL) {
+        return;
+    }
+    for (enum unit u = 0; u < UNIT_N_; u++) {
+        const struct view_allowance x = view_margin_allowance(w->view, &r->path, u);
+        const i128 amount = learn_largest(&r->path, needed, u);
+        if (amount > x.amount && x.amount < x.most) {
+            const struct cmd cmd = fsm_allowance_raise_cmd(
+                x.account->name, i128_min(learn_with_room(amount), x.most), text);
+            (void)learn_send(w, learn_new(w->gov, &cmd), learn_submit);
+        }
+    }
 }

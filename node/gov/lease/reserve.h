@@ -148,6 +148,9 @@ static inline void gov_actual_forgive(struct gov_actual *a, i128 delivered_pusd)
  * @cost exceeds what @r holds of a hard budget. */
 void gov_margin_learn(struct gov_worker *w, const struct reservation *r, const struct bound *cost,
                       const struct bound *excess);
+/* The same for a request whose allowance had to cover @needed. */
+void gov_allowance_learn(struct gov_worker *w, const struct reservation *r,
+                         const struct bound *needed);
 /* Exactly once. @r is gone afterwards. */
 void gov_settle(struct gov_worker *w, struct reservation *r, const struct gov_actual *a);
 /* In its place, when a job has begun: hard budgets are charged all that was reserved, and @ret

@@ -240,6 +240,26 @@ int64_t slot_soon(const struct slot *s)
            atomic_load_explicit(&s->idle, memory_order_relaxed);
 }
 
+uint64_t slot_used(const struct slot *s)
+{
+    uint64_t used = 0;
+
+    for (size_t i = 0; i < SLOT_STRIPES; i++) {
+        used += atomic_load_explicit(&s->stripes[i].used, memory_order_relaxed);
+    }
+    return used;
+}
+
+i128 slot_over(const struct slot *s)
+{
+    i128 over = s->O;
+
+    for (size_t i = 0; i < SLOT_STRIPES; i++) {
+        over += atomic_load_explicit(&s->stripes[i].over_d, memory_order_relaxed);
+    }
+    return over;
+}
+
 bool slot_left(const struct slot *s, i128 *ret)
 {
     uint64_t left;
@@ -248,10 +268,7 @@ bool slot_left(const struct slot *s, i128 *ret)
         return false;
     }
     left = atomic_load_explicit(&s->left_used, memory_order_acquire);
-    for (size_t i = 0; i < SLOT_STRIPES; i++) {
-        left -= atomic_load_explicit(&s->stripes[i].used, memory_order_relaxed);
-    }
-    *ret = (int64_t)left;
+    *ret = (int64_t)(left - slot_used(s));
     return true;
 }
 

@@ -127,6 +127,10 @@ bool slot_is_harvested(const struct slot *s);
 int64_t slot_withdraw(struct slot *s, int64_t most);
 /* What can be reserved now or as soon as the disk allows it. Thread: any. */
 int64_t slot_soon(const struct slot *s);
+/* All that was settled here, harvested or not. It may wrap. Thread: any. */
+uint64_t slot_used(const struct slot *s);
+/* The part of that which went beyond all credit. Thread: raft. */
+i128 slot_over(const struct slot *s);
 /* What the budget has left: as of the last answer, less what was settled here since. False: nobody
  * has said yet. Thread: any. */
 bool slot_left(const struct slot *s, i128 *ret);

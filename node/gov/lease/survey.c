@@ -1,7 +1,9 @@
 /* A survey goes from its worker to the raft loop, from there to the other nodes, and back.
  *
  * Both messages are lists of 64-bit little-endian words. The question is the account and two words
- * for each id. The reply is busy, holders, seekers, peak and a count for each id. */
+ * for each id. The reply is busy, holders, seekers, peak and a count for each id. From
+ * SURVEY_LEVEL_SPENT on, the question ends with one more word, and the reply then ends with the
+ * members of struct survey_spent. */
 #include "node/gov/lease/survey.h"
 
 #include "base/check.h"
@@ -12,8 +14,21 @@
 
 #define SURVEY_PEAK_MS 60000
 #define SURVEY_FIGURES 4
-#define SURVEY_BYTES   (8 * (1 + 2 * SURVEY_IDS_MAX))
+#define SURVEY_BYTES   (8 * (2 + 2 * SURVEY_IDS_MAX))
 #define SURVEY_SUM_MAX (INT64_MAX / (MEMBERS_MAX + GATEWAYS_MAX + 1))
+
+#define SURVEY_SPENT_WORDS 4
+/* Within this time of the leader's last answer, other nodes are assumed to leave this part. */
+#define SURVEY_FRESH_US   2000000
+#define SURVEY_FRESH_PART 64
+
+/* What a node has spent of its lease. The sums are cumulative and may wrap. Each node's copy of the
+ * ledger has its own age, so only the one that asks can tell how much of it is posted. */
+struct survey_spent {
+    uint64_t wid, inc;
+    uint64_t used;
+    uint64_t heard; /* The part that the leader has acknowledged. */
+};
 
 struct survey {
     struct letter letter;
@@ -25,10 +40,13 @@ struct survey {
     size_t n_ids;
     struct sip_id ids[SURVEY_IDS_MAX];
     struct survey_result result;
-    size_t n_pending;
+    i128 enough; /* Of survey_check(); otherwise 0. */
+    struct survey_spent spent;
+    size_t n_calls, n_pending;
     struct survey_call {
         struct consensus_call call;
         struct survey *survey;
+        struct survey_spent spent;
     } * calls;
 };
 
@@ -111,6 +129,19 @@ i128 survey_room(struct gov_worker *w, const struct view_budget *b)
     return i128_min(left, worker_share(b));
 }
 
+bool survey_is_ample(struct gov_worker *w, const struct view_budget *b, i128 enough)
+{
+    const struct slot *s = atomic_load_explicit(&view_budget_acct(b)->cur, memory_order_acquire);
+    i128 left;
+
+    if (s == NULL || !worker_slot_usable(w, s)) {
+        return false;
+    }
+    return slot_soon(s) >= enough ||
+           (slot_left(s, &left) && left >= SURVEY_FRESH_PART * enough &&
+            loop_now_us(w->loop) < atomic_load(&s->left_at_us) + SURVEY_FRESH_US);
+}
+
 struct counts *survey_counts(struct gov_worker *w)
 {
     return &w->shared->counts;
@@ -123,20 +154,34 @@ static int64_t survey_peak(const struct gov *g, uint64_t acct)
     return peak->acct == acct && loop_now_ms(g->loop) < peak->until_ms ? peak->n : 0;
 }
 
+/* Returns the part of @spent that this node's copy of the ledger does not count yet. */
+static i128 survey_unposted(const struct fsm *f, uint64_t acct, struct slice node,
+                            const struct survey_spent *spent)
+{
+    uint64_t posted = spent->heard;
+    struct account_node lease;
+
+    if (fsm_lease(f, acct, (uint32_t)spent->wid, node, (uint32_t)spent->inc, &lease)) {
+        posted = (uint64_t)(lease.S + lease.O + lease.presumed);
+    }
+    return i128_max(0, (int64_t)(spent->used - posted));
+}
+
 static void survey_here(struct gov *g, uint64_t acct, const struct sip_id *ids, size_t n_ids,
-                        struct survey_result *ret)
+                        struct survey_result *ret, struct survey_spent *ret_spent)
 {
     const struct gacct *a = view_builder_acct(g->builder, acct);
     const struct slot *s = a != NULL ? lease_cur(a) : NULL;
-    struct account_node lease;
 
     *ret = (struct survey_result){
         .holders = atomic_load(survey_crowd(&g->shared, acct, SURVEY_HOLDER)),
         .seekers = atomic_load(survey_crowd(&g->shared, acct, SURVEY_SEEKER)),
         .peak = survey_peak(g, acct)};
-    if (s != NULL &&
-        fsm_lease(consensus_fsm(g->consensus), acct, s->wid, slice_str(g->name), s->inc, &lease)) {
-        ret->busy = i128_max(0, s->G - s->R - mark_free(g, s) - lease.S);
+    *ret_spent = (struct survey_spent){0};
+    if (s != NULL) {
+        const i128 taken = s->G - s->R - mark_free(g, s) + slot_over(s);
+        *ret_spent = (struct survey_spent){s->wid, s->inc, slot_used(s), (uint64_t)s->heard};
+        ret->busy = i128_max(0, (int64_t)((uint64_t)taken - ret_spent->used));
     }
     for (size_t i = 0; i < n_ids; i++) {
         ret->tokens[i] = counts_get(&g->shared.counts, ids[i], loop_now_ms(g->loop));
@@ -165,19 +210,25 @@ static int64_t survey_figure(struct slice message, size_t i)
 
 void survey_called(struct gov *g, const struct consensus_called *q)
 {
-    size_t n_ids = q->body.n / 16;
+    const bool wants_spent = q->body.n % 16 == 0;
+    const size_t n_ids = q->body.n >= 8 ? (q->body.n - 8) / 16 : SIZE_MAX;
+    struct survey_spent spent;
     struct sip_id ids[SURVEY_IDS_MAX];
     struct survey_result here;
     struct buf reply;
 
-    if (g->consensus == NULL || q->body.n % 16 != 8 || n_ids > SURVEY_IDS_MAX) {
+    if (g->consensus == NULL || q->body.n % 8 != 0 || n_ids > SURVEY_IDS_MAX) {
         return;
     }
     for (size_t i = 0; i < n_ids; i++) {
         ids[i] =
             (struct sip_id){{survey_word(q->body, 1 + 2 * i), survey_word(q->body, 2 + 2 * i)}};
     }
-    survey_here(g, survey_word(q->body, 0), ids, n_ids, &here);
+    survey_here(g, survey_word(q->body, 0), ids, n_ids, &here, &spent);
+    if (!wants_spent) {
+        here.busy += survey_unposted(consensus_fsm(g->consensus), survey_word(q->body, 0),
+                                     slice_str(g->name), &spent);
+    }
     buf_init(&reply, SURVEY_BYTES);
     buf_add_u64le(&reply, (uint64_t)i128_min(here.busy, SURVEY_SUM_MAX));
     buf_add_u64le(&reply, (uint64_t)here.holders);
@@ -185,6 +236,12 @@ void survey_called(struct gov *g, const struct consensus_called *q)
     buf_add_u64le(&reply, (uint64_t)here.peak);
     for (size_t i = 0; i < n_ids; i++) {
         buf_add_u64le(&reply, (uint64_t)here.tokens[i]);
+    }
+    if (wants_spent) {
+        buf_add_u64le(&reply, spent.wid);
+        buf_add_u64le(&reply, spent.inc);
+        buf_add_u64le(&reply, spent.used);
+        buf_add_u64le(&reply, spent.heard);
     }
     consensus_answer(g->consensus, q, 0, buf_slice(&reply));
     buf_deinit(&reply);
@@ -206,30 +263,67 @@ static void survey_deliver_result(struct letter *l)
     worker_maybe_closed(w);
 }
 
+static i128 survey_left(const struct survey *s)
+{
+    const struct fsm *f = consensus_fsm(s->gov->consensus);
+    struct account_view v;
+    i128 left;
+
+    if (fsm_account_by_id(f, s->acct, &v) != 0) {
+        return INT64_MAX;
+    }
+    left = child_is_account(v.budget) ? child_tree_funds(fsm_children(f), v.acct).left
+                                      : v.limit - v.posted - v.presumed;
+    if (s->spent.wid == v.wid) {
+        left -= survey_unposted(f, s->acct, slice_str(s->gov->name), &s->spent);
+    }
+    for (size_t i = 0; i < s->n_calls; i++) {
+        const struct survey_call *k = &s->calls[i];
+        const struct member *m = fsm_member_by_raft_id(f, k->call.to);
+        if (m != NULL && k->spent.used != 0 && k->spent.wid == v.wid) {
+            left -= survey_unposted(f, s->acct, m->name, &k->spent);
+        }
+    }
+    return left;
+}
+
+/* Whether a check succeeds even if all leases have been spent. */
+static bool survey_is_certain(const struct survey *s)
+{
+    const struct fsm *f = consensus_fsm(s->gov->consensus);
+    struct account_view v;
+
+    return s->enough > 0 && fsm_account_by_id(f, s->acct, &v) == 0 &&
+           survey_left(s) - v.held >= s->enough;
+}
+
 static void survey_finish(struct survey *s)
 {
     struct gov *g = s->gov;
-    const struct fsm *f = consensus_fsm(g->consensus);
     struct survey_result *r = &s->result;
-    struct account_view v;
 
-    if (s->acct != 0 && r->holders + r->seekers >= survey_peak(g, s->acct)) {
+    if (s->acct != 0 && s->enough == 0 && r->holders + r->seekers >= survey_peak(g, s->acct)) {
         g->peaks[s->acct % GOV_CROWDS] = (struct gov_peak){s->acct, r->holders + r->seekers,
                                                            loop_now_ms(g->loop) + SURVEY_PEAK_MS};
     }
-    r->left = fsm_account_by_id(f, s->acct, &v) != 0 ? (i128)INT64_MAX
-              : child_is_account(v.budget) ? child_tree_funds(fsm_children(f), v.acct).left
-                                           : v.limit - v.posted - v.presumed;
+    r->left = survey_left(s);
     s->letter.deliver = survey_deliver_result;
     mailbox_send(s->worker->mailbox, &s->letter);
 }
 
 static void survey_on_reply(struct consensus_call *k, int status, struct slice reply)
 {
-    struct survey *s = CONTAINER_OF(k, struct survey_call, call)->survey;
+    struct survey_call *call = CONTAINER_OF(k, struct survey_call, call);
+    struct survey *s = call->survey;
     struct survey_result *r = &s->result;
+    const size_t n = SURVEY_FIGURES + s->n_ids;
 
-    if (status == 0 && reply.n == 8 * (SURVEY_FIGURES + s->n_ids)) {
+    if (status == 0 && reply.n == 8 * (n + SURVEY_SPENT_WORDS)) {
+        call->spent = (struct survey_spent){survey_word(reply, n), survey_word(reply, n + 1),
+                                            survey_word(reply, n + 2), survey_word(reply, n + 3)};
+        reply.n = 8 * n;
+    }
+    if (status == 0 && reply.n == 8 * n) {
         int64_t peak = survey_figure(reply, 3);
         r->busy += survey_figure(reply, 0);
         r->holders += survey_figure(reply, 1);
@@ -273,8 +367,8 @@ static void survey_deliver_question(struct letter *l)
     size_t n = survey_others(c, others, ARRAY_LEN(others));
     struct buf question;
 
-    survey_here(s->gov, s->acct, s->ids, s->n_ids, &s->result);
-    if (n == 0) {
+    survey_here(s->gov, s->acct, s->ids, s->n_ids, &s->result, &s->spent);
+    if (n == 0 || survey_is_certain(s)) {
         survey_finish(s);
         return;
     }
@@ -284,7 +378,10 @@ static void survey_deliver_question(struct letter *l)
         buf_add_u64le(&question, s->ids[i].v[0]);
         buf_add_u64le(&question, s->ids[i].v[1]);
     }
-    s->n_pending = n;
+    if (fsm_level(consensus_fsm(c)) >= SURVEY_LEVEL_SPENT) {
+        buf_add_u64le(&question, 0);
+    }
+    s->n_calls = s->n_pending = n;
     s->calls = mem_alloc(n * sizeof *s->calls);
     for (size_t i = 0; i < n; i++) {
         s->calls[i] = (struct survey_call){{.to = others[i],
@@ -292,10 +389,24 @@ static void survey_deliver_question(struct letter *l)
                                             .body = buf_slice(&question),
                                             .wait_ms = SURVEY_WAIT_MS,
                                             .cb = survey_on_reply},
-                                           s};
+                                           .survey = s};
         consensus_call(c, &s->calls[i].call);
     }
     buf_deinit(&question);
+}
+
+static struct survey *survey_send(struct survey *s, struct gov_worker *w,
+                                  const struct view_budget *b, survey_cb cb, void *owner)
+{
+    s->gov = w->gov;
+    s->worker = w;
+    s->cb = cb;
+    s->owner = owner;
+    s->acct = b != NULL ? b->acct : 0;
+    s->letter.deliver = survey_deliver_question;
+    w->n_eaches++;
+    mailbox_send(w->shared->mailbox, &s->letter);
+    return s;
 }
 
 struct survey *survey_start(struct gov_worker *w, const struct view_budget *b,
@@ -304,17 +415,19 @@ struct survey *survey_start(struct gov_worker *w, const struct view_budget *b,
     struct survey *s = mem_zalloc(sizeof *s);
 
     ASSERT(n_ids <= SURVEY_IDS_MAX);
-    s->gov = w->gov;
-    s->worker = w;
-    s->cb = cb;
-    s->owner = owner;
-    s->acct = b != NULL ? b->acct : 0;
     s->n_ids = n_ids;
     memcpy(s->ids, ids, n_ids * sizeof *ids);
-    s->letter.deliver = survey_deliver_question;
-    w->n_eaches++;
-    mailbox_send(w->shared->mailbox, &s->letter);
-    return s;
+    return survey_send(s, w, b, cb, owner);
+}
+
+struct survey *survey_check(struct gov_worker *w, const struct view_budget *b, i128 enough,
+                            survey_cb cb, void *owner)
+{
+    struct survey *s = mem_zalloc(sizeof *s);
+
+    ASSERT(enough > 0);
+    s->enough = enough;
+    return survey_send(s, w, b, cb, owner);
 }
 
 void survey_cancel(struct survey *s)

@@ -15,8 +15,10 @@
 #define SURVEY_WAIT_MS 500
 
 struct survey_result {
-    i128 left; /* The limit minus what the ledger counts as spent. */
-    i128 busy; /* The part of it that is reserved, or spent and not yet in the ledger. */
+    i128 left; /* The limit minus what is spent, even if the ledger has not heard of it yet. */
+    /* The part of it that is reserved. Below SURVEY_LEVEL_SPENT, it also has what other nodes have
+     * spent and not yet reported. */
+    i128 busy;
     int64_t holders, seekers; /* See enum survey_role. */
     int64_t peak; /* The most holders and seekers that a survey of the last minute has found. */
     int64_t tokens[SURVEY_IDS_MAX]; /* For each id; -1 if no node knows it. */
@@ -28,6 +30,10 @@ typedef void (*survey_cb)(void *owner, const struct survey_result *result);
  * NULL, only the tokens of the result have a meaning. */
 struct survey *survey_start(struct gov_worker *w, const struct view_budget *b,
                             const struct sip_id *ids, size_t n_ids, survey_cb cb, void *owner);
+/* The same, to find out whether @b has @enough left. If so, the rest of the result has no meaning,
+ * because other nodes are asked only if their leases could make the difference. */
+struct survey *survey_check(struct gov_worker *w, const struct view_budget *b, i128 enough,
+                            survey_cb cb, void *owner);
 void survey_cancel(struct survey *s);
 
 /* Only requests that are large for a budget are counted. */
@@ -54,6 +60,8 @@ size_t survey_ahead(struct gov_worker *w, uint64_t acct, uint64_t arrived_us);
 
 /* Returns the most that one request could reserve of @b, as far as this node knows. */
 i128 survey_room(struct gov_worker *w, const struct view_budget *b);
+/* Whether this node can tell without survey_check() that @b has @enough left. */
+bool survey_is_ample(struct gov_worker *w, const struct view_budget *b, i128 enough);
 /* Returns this node's own counts. */
 struct counts *survey_counts(struct gov_worker *w);
 

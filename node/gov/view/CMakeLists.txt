@@ -32,5 +32,5 @@ q_library(node_gov_view
           view_connection.c view_secret.c
           view_show.c
           view_zone.c
-  LINKS base base_net base_http raft_core node_auth node_credentials node_gov_permit node_guardrails node_profile node_quality)
+  LINKS base base_net base_http raft_core node_auth node_credentials node_gov_permit node_guardrails node_pricing node_profile node_quality)
 target_sources(node_gov_view PRIVATE view_mcp.c view_mcp_health.c view_members.c view_prompts.c)

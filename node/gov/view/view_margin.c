@@ -1,7 +1,10 @@
 #include "node/gov/view/view_margin.h"
 
+#include "base/check.h"
 #include "node/gov/permit/permit_hold.h"
 #include "node/gov/view/view_i.h"
+#include "node/pricing/quote.h"
+#include "raft/state/fsm_allowance.h"
 #include "raft/state/fsm_condition.h"
 
 #define MARGIN_NAME_BYTES (NAME_BYTES_MAX + 1 + CMD_CONDITION_KEY_BYTES_MAX)
@@ -25,6 +28,11 @@ struct view_table *view_build_margins(const struct fsm *f, uint64_t stamp)
         memcpy(b->amount, m.amount, sizeof b->amount);
         (void)strmap_put(&t->map, margin_name(name, m.provider, m.model), b);
     }
+    /* No provider has an empty name, so allowances can share the table. */
+    for (struct raised_allowance r = {0}; fsm_allowance_next(f, &r);) {
+        (void)strmap_put(&t->map, margin_name(name, SLICE(""), r.account),
+                         arena_dup(&t->arena, &r.amount, sizeof r.amount));
+    }
     return t;
 }
 
@@ -37,4 +45,61 @@ const struct bound *view_margin_find(const struct view *v, struct slice provider
         return NULL;
     }
     return strmap_get(&v->margins->map, margin_name(name, provider, model));
+}
+
+/* The fewer callers share @b, the lower its rank. A balance goes first, because its customer could
+ * otherwise start afresh with each session or child key. */
+static size_t margin_rank(const struct view_budget *b)
+{
+    const struct spec_match *m = &b->spec.match;
+    const bool is[] = {b->spec.prepaid && spec_is_child(b->name),
+                       view_budget_acct(b)->policy->is_in_tree,
+                       m->user.n > 0,
+                       m->session.n > 0,
+                       m->key.n > 0,
+                       m->n_tags > 0 && (m->team.n > 0 || spec_is_child(b->name)),
+                       m->team.n > 0,
+                       m->org.n > 0};
+    size_t rank = 0;
+
+    while (rank < ARRAY_LEN(is) && !is[rank]) {
+        rank++;
+    }
+    return rank;
+}
+
+/* Names break ties, so that all nodes choose the same budget. */
+static bool margin_is_narrower(const struct view_budget *b, const struct view_budget *than)
+{
+    if (margin_rank(b) != margin_rank(than)) {
+        return margin_rank(b) < margin_rank(than);
+    }
+    return slice_cmp(b->name, than->name) < 0;
+}
+
+struct view_allowance view_margin_allowance(const struct view *v, const struct view_path *path,
+                                            enum unit unit)
+{
+    struct view_allowance x = {.account = NULL};
+    char name[MARGIN_NAME_BYTES];
+    const i128 *raised;
+
+    for (size_t i = 0; i < path->n; i++) {
+        const struct view_budget *b = path->budgets[i];
+        if (b->spec.unit != unit || b->spec.mode != SPEC_MODE_HARD) {
+            continue;
+        }
+        x.configured = i128_max(x.configured, b->spec.allowance);
+        if (x.account == NULL || margin_is_narrower(b, x.account)) {
+            x.account = b;
+        }
+    }
+    if (x.account == NULL || x.configured == 0) {
+        return (struct view_allowance){.account = NULL};
+    }
+    ASSERT(x.account->name.n <= CMD_CONDITION_KEY_BYTES_MAX);
+    raised = strmap_get(&v->margins->map, margin_name(name, SLICE(""), x.account->name));
+    x.most = MARGIN_TIMES_MAX * x.configured;
+    x.amount = i128_max(x.configured, raised != NULL ? i128_min(*raised, x.most) : 0);
+    return x;
 }

@@ -25,6 +25,7 @@ q_library(node_attempt
     fixed_charge.c
     gate.c
     hide_cost_text.c
+    margin.c
     memory.c
     off_peak.c
     output_limit.c

@@ -1,6 +1,7 @@
-/* Decides where a fixed allowance is reserved in place of a bound. A provider can bill more than an
+/* Decides where an allowance is reserved in place of a bound. A provider can bill more than an
  * allowance, so a budget that has none always reserves the bound. */
 #include "node/gov/view/view_child.h"
+#include "node/gov/view/view_margin.h"
 #include "node/pipeline/attempt/attempt.h"
 
 static bool allowance_applies(const struct spec_budget *b)
@@ -66,9 +67,12 @@ static struct attempt_allowance allowance_widen(const struct attempt *a, enum al
 
     x.kind = kind > x.kind ? kind : x.kind;
     x.others = kind > x.others && attempt_forbids(a, kind) == NULL ? kind : x.others;
-    for (size_t i = 0; i < path->n; i++) {
-        const struct spec_budget *b = &path->budgets[i]->spec;
-        x.amount[b->unit] = i128_max(x.amount[b->unit], b->allowance);
+    for (enum unit u = 0; u < UNIT_N_; u++) {
+        const struct view_allowance found = view_margin_allowance(a->view, path, u);
+        x.amount[u] = found.amount;
+        if (found.amount > found.configured) {
+            x.raised_for = found.account;
+        }
     }
     return x;
 }

@@ -121,6 +121,10 @@ void attempt_bound_finish(struct attempt *a)
     if (r->allowance != NULL && r->allowance->kind == ALLOWANCE_ALL) {
         record_why(a->req->record, "Reserved the allowance for what has no tight bound.");
     }
+    if (r->allowance != NULL && r->allowance->raised_for != NULL) {
+        record_why(a->req->record, "The allowance has risen to what requests under %.*s have cost.",
+                   SLICE_FMT(r->allowance->raised_for->name));
+    }
     if (r->facts.reasoning > 0 && (r->allowance == NULL || r->allowance->others < ALLOWANCE_ALL)) {
         record_why(a->req->record,
                    "Reserved %lld more tokens for reasoning, which the output limit %s cover.",

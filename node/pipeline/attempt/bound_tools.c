@@ -246,7 +246,10 @@ static void bound_add_other(void *arg, const struct chat_other_model *other)
     reasoning = view_output_reasoning(a->candidate.provider, other->name, m);
     input += profile.preamble_tokens;
     tight = bound_of_run(a, m, input, output * r->facts.choices);
-    tight.amount[UNIT_USD] = m->routes ? 0 : tight.amount[UNIT_USD];
+    if (m->routes) {
+        const struct price_terms terms = bound_terms(a, m);
+        tight.amount[UNIT_USD] = quote_router_prompt(m, &terms, input);
+    }
     o->has_loose = o->has_loose || reasoning > 0 || m->routes;
     output = (output + reasoning) * r->facts.choices;
     run = bound_of_run(a, m, input, output);

@@ -6,7 +6,7 @@
 
 #define CLAMP_AMPLE_TOKENS 4096  /* It may have these even if they take all that is left. */
 #define CLAMP_FLOOR_TOKENS 16384 /* Other requests never push a limit below this. */
-/* A response that breaks off may be charged its whole reservation. So that the caller can go on,
+/* A response that breaks off may leave its whole reservation in doubt. So that the caller can go on,
  * the output takes only this part of what the prompt leaves. */
 #define CLAMP_OUTPUT_PART 3
 #define CLAMP_WAYS_MAX    16
@@ -53,16 +53,20 @@ bool clamp_is_allowed(const struct attempt *a, const struct view_budget *b)
     return b->spec.clamp || a->reservation.clamps_all;
 }
 
+/* A client's own limit stays if it fits, except in a run, which has no next window. */
+bool clamp_chooses(const struct attempt *a, const struct view_budget *b)
+{
+    return clamp_is_allowed(a, b) &&
+           (a->translation.facts->max_output < 0 || a->req->caller.key->child != NULL);
+}
+
 /* Returns the part of @share that the request may put at risk when its budget has @unspent. */
 static i128 clamp_stake(const struct attempt *a, const struct view_budget *b, i128 unspent,
                         i128 share)
 {
-    const bool keeps_limit =
-        a->translation.facts->max_output >= 0 && a->req->caller.key->child == NULL;
     const i128 prompt = attempt_need_for(a, &b->spec, a->reservation.facts.prompt, 0);
 
-    /* A client's own limit stays if it fits, except in a run, which has no next window. */
-    if (!clamp_is_allowed(a, b) || (keeps_limit && attempt_need(a, &b->spec) <= share) ||
+    if (!clamp_is_allowed(a, b) || (!clamp_chooses(a, b) && attempt_need(a, &b->spec) <= share) ||
         unspent <= prompt) {
         return share;
     }

@@ -31,7 +31,8 @@ struct attempt_allowance {
     enum allowance kind;
     enum allowance others; /* What the budgets that do not allow @kind go by. */
     i128 amount[UNIT_N_];
-    struct bound surplus; /* What those budgets reserve in addition. */
+    const struct view_budget *raised_for; /* Its recent requests have raised it; or NULL. */
+    struct bound surplus;                 /* What those budgets reserve in addition. */
 };
 
 struct attempt_reservation {
@@ -106,6 +107,11 @@ const struct view_budget *attempt_forbids(const struct attempt *a, enum allowanc
 void attempt_allow(struct attempt *a, enum allowance kind);
 /* Reserves it for @kind, which has no bound. Returns false if a hard budget forbids that. */
 bool attempt_allow_unbounded(struct attempt *a, enum allowance kind);
+
+/* --- margin.c --- */
+
+/* Makes later requests reserve more, if the reported @cost shows that this one had too little. */
+void attempt_margin_learn(struct attempt *a, const struct bound *cost);
 
 /* --- bound_terms.c --- */
 

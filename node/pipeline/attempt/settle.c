@@ -171,29 +171,6 @@ static void settle_check(const struct attempt *a, enum attempt_charge charge,
            actual->output_tokens <= a->delivery.text_bytes + a->delivery.audio_bytes);
 }
 
-/* After a response has cost more than was reserved, the cluster adds the excess to the bounds of
- * that model for a while (raft/state/fsm_condition.h). An allowance is not a bound, and a caller's
- * own account may have other terms, so neither says anything about other requests. */
-static void cost_learn_margin(struct attempt *a, const struct bound *cost)
-{
-    const struct attempt_reservation *r = &a->reservation;
-    bool is_exceeded = false;
-
-    for (size_t u = 0; r->hard && u < UNIT_N_; u++) {
-        is_exceeded = is_exceeded || cost->amount[u] > r->bound.amount[u];
-    }
-    if (is_exceeded && r->allowance == NULL && !a->byok && r->facts.choices > 0) {
-        struct quote_prices prices = attempt_prices(a);
-        struct quote_facts facts = r->facts;
-        struct bound plain, excess;
-        prices.margin = NULL;
-        facts.metered = false; /* A metered stream has reserved only a part of its bound. */
-        plain = quote(&facts, &prices, attempt_policy(a, NULL));
-        excess = quote_excess(cost, &plain);
-        gov_margin_learn(a->worker->gov, r->open, cost, &excess);
-    }
-}
-
 static void attempt_log_cost(struct attempt *a, const struct chat_usage *u,
                              const struct gov_actual *actual)
 {
@@ -256,7 +233,7 @@ void attempt_settle(struct attempt *a, enum attempt_charge charge, bool error)
         attempt_warn_unpriced(a);
     }
     if (charge == CHARGE_USAGE && !actual.is_estimate) {
-        cost_learn_margin(a, &actual.cost);
+        attempt_margin_learn(a, &actual.cost);
     }
     if (a->req != NULL && a->req->log.watch != NULL && charge == CHARGE_USAGE && !error) {
         cache_facts_on_usage(a, u);

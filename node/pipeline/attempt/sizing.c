@@ -170,7 +170,33 @@ static double sizing_room(const struct attempt *a, const struct view_budget *b)
     return need > 0 ? (double)survey_room(a->worker->gov, b) / (double)need : SIZING_NOTABLE;
 }
 
-/* Aims at the tightest budget that has not had its turn. Returns false if none is tight. */
+/* Returns what @b must have left so that the request is not large for it. */
+static i128 sizing_enough(const struct attempt *a, const struct view_budget *b)
+{
+    return SIZING_LARGE * attempt_need(a, &b->spec);
+}
+
+/* The ledger grants whatever fits, so a request that may risk only a part cannot go by an old
+ * figure. Returns false if no budget needs a check. */
+static bool sizing_find_unsure(struct attempt *a, uint64_t visited)
+{
+    const struct view_path *path = &a->req->budgets;
+
+    for (size_t i = 0; i < path->n; i++) {
+        const struct view_budget *b = path->budgets[i];
+        if (clamp_chooses(a, b) && (visited >> i & 1) == 0 && sizing_can_help(a, b) &&
+            sizing_enough(a, b) > 0 && !survey_is_ample(a->worker->gov, b, sizing_enough(a, b))) {
+            struct attempt_sizing *s = sizing_of(a);
+            s->visited |= 1ull << i;
+            s->checked = b;
+            s->needs = SIZING_CHECK;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Aims at the tightest budget that has not had its turn. Returns false if none may be tight. */
 static bool sizing_aim_at_next(struct attempt *a)
 {
     const struct view_path *path = &a->req->budgets;
@@ -194,7 +220,7 @@ static bool sizing_aim_at_next(struct attempt *a)
         (void)sizing_of(a);
     }
     if (fewest >= SIZING_LARGE) {
-        return false;
+        return sizing_find_unsure(a, visited);
     }
     a->reservation.sizing->visited |= 1ull << tightest;
     sizing_aim_at(a->reservation.sizing, path->budgets[tightest]);
@@ -229,6 +255,20 @@ static void sizing_on_survey(void *owner, const struct survey_result *result)
     /* Later surveys include this request's own first one, and would hide that the crowd grows. */
     s->crowd.peak = peak >= 0 ? peak : result->peak;
     s->needs = SIZING_DECISION;
+    attempt_resume(s->attempt, STEP_AGAIN);
+}
+
+static void sizing_on_check(void *owner, const struct survey_result *result)
+{
+    struct attempt_sizing *s = owner;
+
+    s->survey = NULL;
+    s->needs = SIZING_NOTHING;
+    if (result->left < sizing_enough(s->attempt, s->checked)) {
+        sizing_aim_at(s, s->checked);
+    } else {
+        (void)sizing_aim_at_next(s->attempt);
+    }
     attempt_resume(s->attempt, STEP_AGAIN);
 }
 
@@ -278,8 +318,13 @@ static void sizing_pin_tier(struct attempt_sizing *s)
 static enum step_result sizing_survey(struct attempt_sizing *s)
 {
     static_assert(PREFIXES_MAX <= SURVEY_IDS_MAX, "one survey asks for all prefixes");
-    s->survey = survey_start(s->attempt->worker->gov, s->budget, s->prompt.prefixes->ids,
-                             s->prompt.prefixes->n, sizing_on_survey, s);
+    if (s->needs == SIZING_CHECK) {
+        s->survey = survey_check(s->attempt->worker->gov, s->checked,
+                                 sizing_enough(s->attempt, s->checked), sizing_on_check, s);
+    } else {
+        s->survey = survey_start(s->attempt->worker->gov, s->budget, s->prompt.prefixes->ids,
+                                 s->prompt.prefixes->n, sizing_on_survey, s);
+    }
     return s->has_waited ? req_wait(s->attempt->req, REQ_WAIT_BUDGET) : STEP_WAIT;
 }
 
@@ -353,7 +398,7 @@ static void sizing_clamp(struct attempt_sizing *s, i128 left)
 
 static enum step_result sizing_refuse(struct attempt_sizing *s)
 {
-    /* The ledger's copy counts what was spent a moment ago as busy; the refusal does not. */
+    /* Older nodes count what was spent a moment ago as busy; the refusal does not. */
     const i128 reserved = s->crowd.busy - i128_max(0, s->crowd.left - s->why.left);
 
     attempt_budget_refused(s->attempt, &s->why,

@@ -41,13 +41,15 @@ struct attempt_sizing {
     bool is_for_limits; /* Only rate limits have used it so far. */
     enum {
         SIZING_NOTHING,  /* The bound goes to the ledger as it is. */
+        SIZING_CHECK,    /* Other nodes may have spent so much of @checked that it is large. */
         SIZING_SURVEY,   /* @crowd is missing or out of date. */
         SIZING_DECISION, /* @crowd is fresh. */
     } needs;
     const struct view_budget *budget; /* The one that it must fit. */
     uint64_t visited;                 /* A bit for each budget of the path that has had its turn. */
-    bool joined;                      /* It counts as a seeker of @budget. */
-    uint64_t *held;                   /* The accounts of which it counts as a holder. */
+    const struct view_budget *checked;
+    bool joined;    /* It counts as a seeker of @budget. */
+    uint64_t *held; /* The accounts of which it counts as a holder. */
     size_t n_held;
     struct survey *survey;
     struct survey_result crowd;
@@ -104,6 +106,8 @@ bool sizing_prompt_measure(struct attempt *a, bool reads_pdfs);
 
 /* Whether the output limit may be lowered to fit @b. */
 bool clamp_is_allowed(const struct attempt *a, const struct view_budget *b);
+/* Whether it is lowered even if it fits, so that the request risks only a part of what is left. */
+bool clamp_chooses(const struct attempt *a, const struct view_budget *b);
 /* Returns the part of @left that one of the requests in @crowd should take of @b. */
 i128 clamp_share(const struct attempt *a, const struct view_budget *b,
                  const struct survey_result *crowd, i128 left);
