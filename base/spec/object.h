@@ -76,6 +76,8 @@ struct spec_object { /* name is the provider's own id: "file-abc". */
     struct spec_work work;
     struct spec_job job;
     struct spec_bill bill;
+    /* The most that an estimated @bill can be, where the provider has reported its tokens. */
+    struct spec_bill worst;
 };
 
 /* Whether a provider's id can be a name, and stand in a path as it is. */
@@ -194,6 +196,8 @@ static const struct field object_rows[] = {
     OBJECT_PART(spec_object, work, work_table),
     OBJECT_PART(spec_object, job, job_table),
     OBJECT_PART(spec_object, bill, bill_table),
+    {"worst", FIELD_OBJECT, FIELD_HIDDEN, FIELD_AT(spec_object, worst), .table = &bill_table,
+     .level = LEDGER_LEVEL_DOUBT},
 };
 static const struct field_table object_table = {
     .doc = "A file, batch, response or video stored at a provider. Nodes create and delete these "

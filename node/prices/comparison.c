@@ -108,7 +108,7 @@ static struct effect_price comparison_known(struct comparison_run *r, const stru
             return is;
         }
         /* Earlier releases recorded no completion windows, which is no news about a price. */
-        if (is.list != NULL && list->window_2h_times + list->window_8h_times == 0) {
+        if (is.list != NULL && list->window_2h_times == 0 && list->window_8h_times == 0) {
             list->window_2h_times = is.list->window_2h_times;
             list->window_8h_times = is.list->window_8h_times;
         }

@@ -5,6 +5,7 @@
 #include "node/gov/view/view_rates.h"
 #include "node/prices/losses.h"
 #include "node/prices/price_diff.h"
+#include "node/pricing/likely.h"
 #include "raft/state/fsm_prices.h"
 
 #define EFFECT_EVENT_TEAMS  50
@@ -36,21 +37,26 @@ struct effect_price effect_price_in(const struct view_book *book, const struct i
                                      (SPEC_TIMES_ONE / SPEC_PPM)};
 }
 
+struct tariff effect_tariff(struct effect_price p, const struct spec_ratecard *card)
+{
+    struct tariff t = {.terms = tariff_of_card(card)};
+
+    t.terms.discount_ppm = SPEC_PPM - p.share / (SPEC_TIMES_ONE / SPEC_PPM);
+    return t;
+}
+
 i128 effect_list_cost(const struct spec_model *list, const struct in_use_part *part)
 {
     const struct usage_sums *s = &part->sums;
-    const i128 plain = (i128)s->input_tokens - s->cached_tokens - s->cache_write_tokens;
-    struct price_rates r;
+    struct likely_usage u = {.tokens[BUCKET_OUTPUT] = s->output_tokens, .tier = part->tier};
 
     if (list == NULL) {
         return 0;
     }
-    r = price_diff_rates(list, part->tier);
-    return effect_multiply(i128_max(0, plain) * r.input + (i128)s->cached_tokens * r.cache_read +
-                               (i128)s->cache_write_tokens * r.cache_write +
-                               (i128)s->output_tokens * r.output,
-                           r.times) +
-           i128_max(0, (i128)s->requests - s->errors) * list->request_pusd;
+    /* Usage does not say which prompts were long; effect_of_part() accounts for those. */
+    likely_set_prompt(&u, s->input_tokens, s->cached_tokens, s->cache_write_tokens);
+    return likely_price_of_sum(list, &u,
+                               i128_to_i64_sat(i128_max(0, (i128)s->requests - s->errors)), 0);
 }
 
 /* Usage has the fees after the discount. */
@@ -158,6 +164,7 @@ static struct effect_entry *effect_entry(struct effect *e, struct strmap *in, st
 bool effect_add(struct effect *e, const struct in_use_model *m, struct effect_price was,
                 struct effect_price is)
 {
+    const struct tariff before = effect_tariff(was, NULL), after = effect_tariff(is, NULL);
     struct effect_trend trends[PRICE_UNCOUNTED + 1] = {{0}};
     struct effect_entry *entry;
 
@@ -170,8 +177,8 @@ bool effect_add(struct effect *e, const struct in_use_model *m, struct effect_pr
     price_diff_each(was.list, is.list, effect_note_item, trends);
     for (const struct in_use_part *part = m->parts; part != NULL; part = part->next) {
         struct effect_sum sum = effect_of_part(part, was.list, is.list, trends);
-        sum.was = effect_multiply(sum.was, was.share);
-        sum.is = effect_multiply(sum.is, is.share);
+        sum.was = tariff_cost(&before, sum.was);
+        sum.is = tariff_cost(&after, sum.is);
         effect_sum_add(&entry->sum, sum);
         effect_sum_add(&effect_entry(e, &e->teams, part->team)->sum, sum);
     }

@@ -5,6 +5,7 @@
 
 #include "base/jsonw.h"
 #include "node/prices/in_use.h"
+#include "node/pricing/tariff.h"
 
 struct effect_price {
     const struct spec_model *list; /* NULL: the model has no price. */
@@ -17,6 +18,8 @@ static inline bool effect_is_custom(struct effect_price p)
 /* Returns what @m costs by @book, with its provider's discount there. */
 struct effect_price effect_price_in(const struct view_book *book, const struct in_use_model *m,
                                     int64_t now_ms);
+/* Returns the discount of @p with the markup of @card, which may be NULL. */
+struct tariff effect_tariff(struct effect_price p, const struct spec_ratecard *card);
 /* Returns what the tokens and requests of @part cost at the list prices @list. */
 i128 effect_list_cost(const struct spec_model *list, const struct in_use_part *part);
 /* Returns what was recorded for the same, at list prices and without the fees of tools. */

@@ -51,26 +51,6 @@ static struct in_use_record in_use_record_read(struct slice bytes)
 
 /* --- usage --- */
 
-static enum spec_tier in_use_tier(struct slice name)
-{
-    static const char *const names[SPEC_TIER_N_] = {[SPEC_TIER_PRIORITY] = "priority",
-                                                    [SPEC_TIER_FLEX] = "flex",
-                                                    [SPEC_TIER_FAST] = "fast",
-                                                    [SPEC_TIER_BATCH] = "batch",
-                                                    [SPEC_TIER_ULTRAFAST] = USAGE_ULTRAFAST,
-                                                    [SPEC_TIER_BALANCED] = "balanced",
-                                                    [SPEC_TIER_OFF_PEAK] = "off_peak",
-                                                    [SPEC_TIER_WINDOW_2H] = "2h",
-                                                    [SPEC_TIER_WINDOW_8H] = "8h"};
-
-    for (enum spec_tier t = 0; name.n > 0 && t < SPEC_TIER_N_; t++) {
-        if (slice_eq(name, slice_str(names[t]))) {
-            return t;
-        }
-    }
-    return PRICE_TIER_STANDARD;
-}
-
 struct in_use_model *in_use_add(struct in_use *u, struct slice provider, struct slice model)
 {
     const struct view_provider *p = view_book_provider(&u->book, provider);
@@ -102,7 +82,7 @@ static void in_use_count(struct in_use *u, const struct usage_row *r, struct str
     struct in_use_model *m = in_use_add(u, r->dims.at[USAGE_PROVIDER], other.n > 0 ? other : sent);
     const struct slice mark = usage_dims_mark_of(&r->dims);
     struct in_use_part first = {.team = r->dims.at[USAGE_TEAM],
-                                .tier = in_use_tier(r->dims.at[USAGE_TIER])};
+                                .tier = price_tier_named(r->dims.at[USAGE_TIER])};
     struct in_use_part *part;
 
     if (m == NULL) {

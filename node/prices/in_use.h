@@ -7,6 +7,7 @@
 
 #include "base/strmap.h"
 #include "node/gov/view/view_book.h"
+#include "node/pricing/price.h"
 #include "raft/command/usage_dims.h"
 
 #define IN_USE_HOURS (7 * 24)
@@ -28,7 +29,7 @@ struct slice in_use_record_write(const struct in_use_record *r, struct arena *ar
 struct in_use_part { /* The usage of one team in one tier. */
     struct in_use_part *next;
     struct slice team;
-    enum spec_tier tier;
+    enum usage_tier tier;
     bool is_earlier; /* It may have been charged before the announced price took effect. */
     bool is_later;   /* It may have been charged at the price that is being announced. */
     bool has_bound, has_unpriced;

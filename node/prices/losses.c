@@ -2,10 +2,11 @@
 
 #include "base/check.h"
 #include "node/gov/view/view_rates.h"
-#include "node/prices/price_diff.h"
+#include "node/pricing/likely.h"
 #include "raft/state/fsm.h"
 
 #define LOSSES_KINDS      4
+#define LOSSES_TOKENS     1000000
 #define LOSSES_ROUTES_MAX 32 /* Of one model. */
 
 static const char *const losses_kinds[LOSSES_KINDS] = {"output", "input", "cache_read",
@@ -22,7 +23,7 @@ struct losses_target { /* A card may name a model by its route. */
     struct slice route, provider, model;
 };
 
-/* What a token costs us and what the card charges for it, in pico-dollars times SPEC_TIMES_ONE. */
+/* What LOSSES_TOKENS cost us, and what the card charges for them. */
 struct losses_margin {
     i128 cost, charged;
 };
@@ -61,10 +62,12 @@ void losses_begin(struct losses *l, const struct fsm *f, size_t max, struct aren
 
 static i128 losses_price(const struct spec_model *m, size_t kind)
 {
-    const struct price_rates r = price_diff_rates(m, PRICE_TIER_STANDARD);
-    const int64_t prices[LOSSES_KINDS] = {r.output, r.input, r.cache_read, r.cache_write};
+    static const enum usage_bucket buckets[LOSSES_KINDS] = {BUCKET_OUTPUT, BUCKET_INPUT,
+                                                            BUCKET_CACHE_READ, BUCKET_CACHE_WRITE};
+    struct likely_usage u = {.tier = USAGE_TIER_STANDARD};
 
-    return prices[kind];
+    u.tokens[buckets[kind]] = LOSSES_TOKENS;
+    return likely_price_of_sum(m, &u, 0, 0);
 }
 
 static struct losses_margin losses_margin(const struct spec_ratecard *card,
@@ -72,12 +75,11 @@ static struct losses_margin losses_margin(const struct spec_ratecard *card,
                                           size_t kind)
 {
     const i128 list = p.list != NULL ? losses_price(p.list, kind) : 0;
-    const i128 basis = list * (card->basis == SPEC_BASIS_COST ? p.share : SPEC_TIMES_ONE);
+    const struct tariff t = effect_tariff(p, card);
 
-    return (struct losses_margin){
-        list * p.share,
-        rate != NULL ? losses_price(&rate->prices, kind) * SPEC_TIMES_ONE
-                     : basis / SPEC_PPM * (SPEC_PPM + card->markup_ppm - card->discount_ppm)};
+    return (struct losses_margin){tariff_cost(&t, list), rate != NULL
+                                                             ? losses_price(&rate->prices, kind)
+                                                             : tariff_charge(&t, list)};
 }
 
 static void losses_write(struct losses *l, struct slice card, const struct in_use_model *m,
@@ -96,8 +98,8 @@ static void losses_write(struct losses *l, struct slice card, const struct in_us
     jsonw_kslice(l->w, "provider", m->provider->name);
     jsonw_kslice(l->w, "model", m->model);
     jsonw_kstr(l->w, "tokens", losses_kinds[kind]);
-    jsonw_kstr(l->w, "charged_usd_per_mtok", amount_text(margin.charged / SPEC_TIMES_ONE, 6, text));
-    jsonw_kstr(l->w, "cost_usd_per_mtok", amount_text(margin.cost / SPEC_TIMES_ONE, 6, text));
+    jsonw_kstr(l->w, "charged_usd_per_mtok", amount_text(margin.charged / LOSSES_TOKENS, 6, text));
+    jsonw_kstr(l->w, "cost_usd_per_mtok", amount_text(margin.cost / LOSSES_TOKENS, 6, text));
     jsonw_obj_end(l->w);
 }
 

@@ -7,7 +7,7 @@
 #include "base/money.h"
 #include "base/spec/peak_hours.h"
 
-/* The first four are those of struct price_rates. */
+/* The first four are those that usage counts. */
 enum { DIFF_INPUT, DIFF_OUTPUT, DIFF_READ, DIFF_WRITE };
 static const struct diff_token {
     const char *name;
@@ -152,17 +152,6 @@ static const struct spec_price *diff_length(const struct spec_model *m, int64_t 
         p = &m->long_price;
     }
     return p;
-}
-
-struct price_rates price_diff_rates(const struct spec_model *m, enum spec_tier tier)
-{
-    const struct spec_price *p = &diff_in_tier(m, tier)->price;
-    const int64_t times = diff_times(m, tier);
-
-    return (struct price_rates){diff_token(p, DIFF_INPUT), diff_token(p, DIFF_READ),
-                                diff_token(p, DIFF_WRITE), diff_token(p, DIFF_OUTPUT),
-                                m->region_times > 0 ? diff_multiply(times, m->region_times)
-                                                    : times};
 }
 
 /* --- both sides --- */

@@ -35,9 +35,4 @@ bool price_diff_exceeds(const struct spec_model *was, const struct spec_model *i
 void price_diff_write(const struct spec_model *was, const struct spec_model *is, size_t max,
                       struct jsonw *w);
 
-struct price_rates { /* Per token of a short prompt, before `times`. */
-    int64_t input, cache_read, cache_write, output, times;
-};
-struct price_rates price_diff_rates(const struct spec_model *m, enum spec_tier tier);
-
 #endif /* NODE_PRICES_PRICE_DIFF_H_ */

@@ -4,6 +4,7 @@
 
 #define RATE_OUTPUT_GUESS        1024 /* What an exact rate takes for output that nothing limits. */
 #define LIKELY_OUTPUT_TOKENS     4096 /* A typical long response. */
+#define LIKELY_SHORT_TOKENS      256  /* A response of which nothing is known. */
 #define LIKELY_BYTES_PER_TOKEN   4
 #define CLAMP_USEFUL_TOKENS      256  /* Clamping stops here, unless the request asked for fewer. */
 #define SIZING_PROMPT_TOKENS_MIN 2048 /* The margins would eat what a shorter prompt could gain. */

@@ -1,5 +1,7 @@
 #include "node/pricing/price.h"
 
+#include <string.h>
+
 #include "base/check.h"
 #include "base/spec/peak_hours.h"
 #include "raft/command/usage_dims.h"
@@ -63,6 +65,9 @@ static int64_t price_bucket(const struct spec_price *p, enum usage_bucket b)
 /* Rounds up, and works in two steps to avoid overflow. */
 static i128 price_multiply(i128 amount, int64_t times)
 {
+    if (times == SPEC_TIMES_ONE) {
+        return amount;
+    }
     return amount / SPEC_TIMES_ONE * times +
            (amount % SPEC_TIMES_ONE * times + SPEC_TIMES_ONE - 1) / SPEC_TIMES_ONE;
 }
@@ -199,22 +204,92 @@ static void price_part_tokens(const struct chat_usage *u, const struct usage_par
     }
 }
 
+/* Where a list has a higher price for reasoning, it is that of Qwen's thinking mode, which also
+ * applies to the answer. */
+static bool price_has_thinking_mode(const struct spec_model *m)
+{
+    return m->price.reasoning_pusd > m->price.output_pusd && m->source.n > 0;
+}
+
+i128 price_of_run(const struct spec_model *m, const uint64_t tokens[BUCKET_N_],
+                  enum usage_tier tier, bool in_us)
+{
+    uint64_t thinking[BUCKET_N_];
+    struct spec_model space;
+
+    m = price_in_tier(m, tier, &space);
+    if (tokens[BUCKET_REASONING] > 0 && price_has_thinking_mode(m)) {
+        memcpy(thinking, tokens, sizeof thinking);
+        thinking[BUCKET_REASONING] += thinking[BUCKET_OUTPUT];
+        thinking[BUCKET_OUTPUT] = 0;
+        tokens = thinking;
+    }
+    return price_of(m, tokens, price_times(m, tier, in_us));
+}
+
 i128 price_of_part(const struct spec_model *m, const struct chat_usage *u,
                    const struct usage_part *part, bool lasting)
 {
     uint64_t tokens[BUCKET_N_];
+
+    price_part_tokens(u, part, lasting, tokens);
+    return price_of_run(m, tokens, u->tier, u->in_us);
+}
+
+/* Sums tell only cached and reasoning tokens apart from the rest. */
+bool price_is_additive(const struct spec_model *m, enum usage_tier tier)
+{
     struct spec_model space;
 
-    m = price_in_tier(m, u->tier, &space);
-    price_part_tokens(u, part, lasting, tokens);
-    /* Where a list has a higher price for reasoning, it is that of Qwen's thinking mode, which also
-     * applies to the answer. */
-    if (m->price.reasoning_pusd > m->price.output_pusd && m->source.n > 0 &&
-        tokens[BUCKET_REASONING] > 0) {
-        tokens[BUCKET_REASONING] += tokens[BUCKET_OUTPUT];
-        tokens[BUCKET_OUTPUT] = 0;
+    m = price_in_tier(m, tier, &space);
+    return m->long_above <= 0 && !m->routes && !price_has_thinking_mode(m) &&
+           m->price.output_audio_pusd == 0 && m->price.output_image_pusd == 0 &&
+           m->price.cache_write_pusd <= m->price.input_pusd;
+}
+
+struct spec_model price_for_sum(const struct spec_model *m, enum usage_tier tier, int64_t requests,
+                                uint64_t prompt)
+{
+    struct spec_model space, sum;
+    const struct spec_price *longer;
+
+    ASSERT(requests >= 0);
+    m = price_in_tier(m, tier, &space);
+    sum = *m;
+    while ((longer = price_longer(&m, prompt)) != NULL) {
+        sum.price = *longer;
     }
-    return price_of(m, tokens, price_times(m, u->tier, u->in_us));
+    sum.long_above = 0;
+    sum.request_pusd = i128_to_i64_sat((i128)requests * sum.request_pusd);
+    memset((void *)sum.tiers, 0, sizeof sum.tiers);
+    return sum;
+}
+
+i128 price_of_tools(const struct spec_model *m, const struct usage_tools *tools,
+                    int64_t container_gb)
+{
+    /* Google lists the queries to Maps as web searches, if it lists them at all. */
+    const i128 search = tools->maps > 0 && m->maps_pusd > 0
+                            ? i128_max(tools->searches, 1) * m->maps_pusd
+                            : (i128)tools->searches * m->search_pusd;
+
+    return search + (i128)tools->file_searches * i128_max(m->file_search_pusd, 0) +
+           i128_max(container_gb, 1) * tools->containers * i128_max(m->container_pusd, 0);
+}
+
+i128 price_of_text(const struct spec_model *m, int64_t tokens)
+{
+    return (i128)tokens * m->price.output_pusd;
+}
+
+i128 price_speech_tokens(const struct spec_model *m, uint64_t ms)
+{
+    const int64_t token = price_greater(m->price.output_audio_pusd, m->price.output_pusd);
+
+    if (token <= 0 || m->output_second_pusd <= 0) {
+        return -1;
+    }
+    return (i128)ms * m->output_second_pusd / 1000 / token + 1;
 }
 
 i128 price_of_cache_writes(const struct spec_model *m, const struct chat_usage *u,
@@ -261,6 +336,16 @@ const char *price_tier_name(enum usage_tier tier)
                                         [USAGE_TIER_WINDOW_8H] = "8h"};
 
     return names[tier];
+}
+
+enum usage_tier price_tier_named(struct slice name)
+{
+    for (enum usage_tier t = USAGE_TIER_FLEX; name.n > 0 && t <= USAGE_TIER_WINDOW_8H; t++) {
+        if (slice_eq(name, slice_str(price_tier_name(t)))) {
+            return t;
+        }
+    }
+    return USAGE_TIER_STANDARD;
 }
 
 enum usage_tier price_tier_in_window(const struct spec_model *m, enum usage_tier tier,

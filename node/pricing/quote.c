@@ -40,6 +40,27 @@ struct bound quote_excess(const struct bound *b, const struct bound *less)
     return excess;
 }
 
+struct quote_facts quote_plain_facts(const struct spec_model *m, enum usage_tier tier,
+                                     int64_t prompt, int64_t output)
+{
+    struct quote_facts f = {prompt, output, .choices = 1, .terms = {SPEC_TIMES_ONE, .brief = true}};
+
+    if (m != NULL) {
+        f.terms.times = price_times_most(m, tier, false);
+        f.fees = m->request_pusd;
+    }
+    return f;
+}
+
+struct bound quote_run(const struct spec_model *m, const struct price_terms *t, int64_t input,
+                       int64_t output)
+{
+    struct bound run;
+
+    quote_set(&run, price_max(m, t, input, output) + m->request_pusd, input, output);
+    return run;
+}
+
 static int64_t quote_tokens(const struct bound *b, enum unit unit)
 {
     return i128_to_i64_sat(b->amount[unit]);

@@ -47,6 +47,13 @@ struct quote_policy {
 struct bound quote(const struct quote_facts *f, const struct quote_prices *p,
                    struct quote_policy policy);
 
+/* Returns the facts of one choice of text without tools. @m may be NULL. */
+struct quote_facts quote_plain_facts(const struct spec_model *m, enum usage_tier tier,
+                                     int64_t prompt, int64_t output);
+/* Returns the most that one run of @m can use, at list prices and with the fee of a request. */
+struct bound quote_run(const struct spec_model *m, const struct price_terms *t, int64_t input,
+                       int64_t output);
+
 /* Returns the list price that is reserved beside an allowance for a prompt to the router @m. */
 i128 quote_router_prompt(const struct spec_model *m, const struct price_terms *t, int64_t prompt);
 /* Returns the part of @cost that an allowance for @allows had to cover. */

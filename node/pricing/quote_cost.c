@@ -85,6 +85,8 @@ struct quote_cost quote_cost(const struct quote_prices *p, const struct quote_us
     if (p->tariff != NULL) {
         cost_rate(p, u, &c);
     }
+    ASSERT(bound_counted(&c.total, COUNTED_COST) >= 0 && c.total.to_cost <= 0);
+    ASSERT(bound_counted(&c.total, COUNTED_CHARGED) >= 0);
     return c;
 }
 

@@ -1,5 +1,6 @@
 #include "node/pricing/tariff.h"
 
+#include "base/check.h"
 #include "base/plant.h"
 
 struct spec_tariff tariff_of_card(const struct spec_ratecard *card)
@@ -31,6 +32,9 @@ void tariff_inherit(struct spec_model *own, const struct spec_model *listed)
 /* Rounds up, and works in two steps to avoid overflow. */
 static i128 tariff_scale(i128 amount, int64_t ppm)
 {
+    if (ppm == SPEC_PPM) {
+        return amount;
+    }
     return amount / SPEC_PPM * ppm + (amount % SPEC_PPM * ppm + SPEC_PPM - 1) / SPEC_PPM;
 }
 
@@ -53,6 +57,29 @@ i128 tariff_charge(const struct tariff *t, i128 list)
     return tariff_charge_net(t, list, tariff_cost(t, list));
 }
 
+/* A price that is not set stays so. */
+static void tariff_convert(const struct tariff *t, int64_t *pusd)
+{
+    if (*pusd > 0) { /* It is computed for a million, so that it is rounded only once. */
+        *pusd = i128_to_i64_sat(tariff_scale(tariff_charge(t, (i128)*pusd * SPEC_PPM), 1));
+    }
+}
+
+struct spec_model tariff_prices(const struct tariff *t, const struct spec_model *listed)
+{
+    struct spec_model m = *listed;
+    struct spec_price *const lengths[] = {&m.price, &m.long_price};
+
+    m.longer = NULL;
+    tariff_convert(t, &m.request_pusd);
+    for (size_t i = 0; i < ARRAY_LEN(lengths); i++) {
+        tariff_convert(t, &lengths[i]->input_pusd);
+        tariff_convert(t, &lengths[i]->output_pusd);
+        tariff_convert(t, &lengths[i]->cache_read_pusd);
+    }
+    return m;
+}
+
 static i128 tariff_cost_at_most(const struct tariff *t, i128 list)
 {
     return t->reports_net ? list : tariff_cost(t, list);
@@ -71,4 +98,5 @@ void tariff_bound(const struct tariff *t, const struct tariff_work *w, struct bo
     }
     b->to_cost = tariff_cost_at_most(t, list) - list;
     b->to_charged = charged - list;
+    ASSERT(b->to_cost <= 0 && charged >= 0);
 }

@@ -29,7 +29,7 @@ static void price_set_cost(struct replay_attempt *a, int64_t output)
                                         [BUCKET_OUTPUT] = (uint64_t)output};
     const bool has_tokens = m != NULL && view_price_unit(m, NULL) == NULL;
     struct chat_usage reported;
-    const struct quote_usage usage = {&reported, m, {m}, .fees = m != NULL ? m->request_pusd : 0};
+    const struct quote_usage usage = {&reported, m, {m}, .fees = a->most.fees};
 
     usage_clear(&reported);
     reported.cost_pusd = i128_to_i64_sat(c->list_pusd);
@@ -61,6 +61,7 @@ static const struct replay_target *price_find_target(const struct replay_attempt
         t->day = at_ms / PRICE_DAY_MS;
         t->price = view_model_find(a->side->view, to->provider->name, to->model, at_ms);
         t->margin = view_margin_find(a->side->view, to->provider->name, to->model);
+        t->searches = vendor_searches(to->provider->biller, to->provider->spec.dialect, to->model);
         t->reasoning =
             (int64_t)i128_max(0, view_output_reasoning(to->provider, to->model, t->price));
     }
@@ -82,13 +83,13 @@ void replay_price(struct replay_attempt *a)
     if (route_has_tariff(to, a->facts.card)) {
         a->prices.tariff = route_tariff(to, a->facts.card, m, a->arena);
     }
-    a->most = (struct quote_facts){
-        .prompt = chat_prompt_bound(&a->chat),
-        .output = (c->flags & ROW_EMBEDS) == 0 ? price_output_limit(a, a->chat.max_output) : 0,
-        .reasoning = target->reasoning,
-        .choices = 1,
-        .terms = {.times = SPEC_TIMES_ONE, .brief = true},
-        .fees = m != NULL ? m->request_pusd : 0};
+    a->most = quote_plain_facts(
+        m, USAGE_TIER_STANDARD, chat_prompt_bound(&a->chat),
+        (c->flags & ROW_EMBEDS) == 0 ? price_output_limit(a, a->chat.max_output) : 0);
+    a->most.reasoning = target->reasoning;
+    if (m != NULL) {
+        a->most.fees = price_of_request(m, target->searches);
+    }
     /* So many bytes are media, whose bound does not follow from their size. */
     a->most.prompt =
         a->chat.media ? (int64_t)c->usage.input * LIKELY_BYTES_PER_TOKEN : a->most.prompt;
@@ -124,6 +125,7 @@ i128 replay_need(const struct replay_attempt *a, const struct spec_budget *b)
     const i128 cost = bound_for_budget(&a->cost, b);
     struct quote_facts f = a->most;
     struct bound most;
+    i128 need;
 
     if (a->is_free || b->unit == UNIT_REQUESTS || a->call->usage.output == 0) {
         return cost;
@@ -135,9 +137,15 @@ i128 replay_need(const struct replay_attempt *a, const struct spec_budget *b)
         ((a->call->flags & ROW_STREAM) != 0 && to->provider->spec.cancel != SPEC_CANCEL_NONE)) {
         f.output = (int64_t)i128_min(f.output, CLAMP_USEFUL_TOKENS);
     }
-    f.reasoning = budget_allows(b) != ALLOWANCE_ALL ? f.reasoning : 0;
     most = quote(&f, &a->prices, (struct quote_policy){ALLOWANCE_NONE, NULL});
-    return i128_max(cost, bound_for_budget(&most, b));
+    need = bound_for_budget(&most, b);
+    if (budget_allows(b) == ALLOWANCE_ALL) {
+        i128 allowance[UNIT_N_] = {0};
+        allowance[b->unit] = b->allowance;
+        most = quote(&f, &a->prices, (struct quote_policy){ALLOWANCE_ALL, allowance});
+        need = i128_min(need, bound_for_budget(&most, b));
+    }
+    return i128_max(cost, need);
 }
 
 int64_t replay_permit_amount(const struct replay_attempt *a, const struct permit *p)

@@ -53,6 +53,7 @@ struct replay_target { /* What is slow to look up about a provider's model. */
     uint64_t hash;
     int64_t day; /* Prices change between days. */
     const struct spec_model *price;
+    bool searches; /* It searches the web on every request. */
     const struct bound *margin;
     int64_t reasoning;
 };

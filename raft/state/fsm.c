@@ -575,6 +575,7 @@ static size_t fsm_account_leases(const struct fsm *f, uint64_t acct, bool held_o
             .G = l.G,
             .S = l.S,
             .R = l.R,
+            .O = l.O,
             .presumed = l.presumed ? ledger_out(&l) : 0,
         };
     }

@@ -70,7 +70,8 @@ void fsm_allowance_apply(struct fsm *f, const struct cmd_condition *c)
 
     if (!c->active || c->name.n > NAME_BYTES_MAX || allowance_amount(c->details) == 0 ||
         slice_find(c->name, 0) < c->name.n || !slice_eq(c->name, allowance_budget(c->key)) ||
-        !(child_tree_find(fsm_children(f), c->name, &child) || fsm_get(f, KIND_BUDGET, c->name, NULL))) {
+        !(child_tree_find(fsm_children(f), c->name, &child) ||
+          fsm_get(f, KIND_BUDGET, c->name, NULL))) {
         return;
     }
     if (!fsm_condition(f, KIND_BUDGET, c->name, c->key, &was)) {

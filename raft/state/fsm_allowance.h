@@ -1,9 +1,9 @@
-/* Raised allowances: what an account reserves in place of the configured allowance, after one of its
- * requests needed more. Like a margin, one only grows, and ends MARGIN_LIFETIME_MS after it last
- * did, or with its budget.
+/* Raised allowances: what an account reserves in place of the configured allowance, after one of
+ * its requests needed more. Like a margin, one only grows, and ends MARGIN_LIFETIME_MS after it
+ * last did, or with its budget.
  *
- * It is stored as a condition of the budget or child key. The key is the account's name, which stays the same
- * when an idle account is opened again, and the details are the amount as a whole number. */
+ * It is stored as a condition of the budget or child key. The key is the account's name, which
+ * outlasts an idle account, and the details are the amount as a whole number. */
 #ifndef RAFT_STATE_FSM_ALLOWANCE_H_
 #define RAFT_STATE_FSM_ALLOWANCE_H_
 

@@ -648,16 +648,18 @@ static bool adjust_job_is_lost(const struct fsm *f, const struct spec_bill *b)
     return fsm_level(f) >= USAGE_PAYERS_LEVEL && b->basis == BASIS_BOUND && b->requests == 0;
 }
 
-/* The bill is an estimate, so a hard budget keeps the rest of its hold as doubt. */
-static void adjust_hold_estimated(struct fsm *f, const struct job_hold *h, int64_t from_ms)
+/* The bill is an estimate, so a hard budget keeps the rest of its hold as doubt, except for the
+ * part that is @spare even in the worst case. */
+static void adjust_hold_estimated(struct fsm *f, const struct job_hold *h, i128 spare,
+                                  int64_t from_ms)
 {
     const bool keeps = h->back > 0 && h->account.mode == SPEC_MODE_HARD && !h->account.prepaid;
-    const i128 doubt = keeps ? h->back : 0;
+    const i128 doubt = keeps ? i128_max(0, h->back - spare) : 0;
+    struct job_hold rest = *h;
     struct ledger_at at;
 
-    if (!keeps) {
-        adjust_hold(f, h, from_ms);
-    }
+    rest.back -= doubt;
+    adjust_hold(f, &rest, from_ms);
     if (h->back < 0) { /* It was charged just now. */
         adjust_open_present(f, &h->account, &at);
         from_ms = f->s.now_ms;
@@ -666,6 +668,17 @@ static void adjust_hold_estimated(struct fsm *f, const struct job_hold *h, int64
     }
     ledger_post_unsure(f, &at, h->used + doubt, doubt, from_ms);
     ledger_save(f, &at);
+}
+
+/* Returns by how much the first of @holds exceeds @worst, or 0 if that is not known. */
+static i128 adjust_hold_spare(const struct fsm *f, struct slice holds,
+                              const struct spec_bill *worst)
+{
+    struct job_hold h;
+
+    return worst->basis != BASIS_NONE && adjust_hold_next(f, &holds, worst, &h)
+               ? i128_max(0, h.back)
+               : 0;
 }
 
 void ledger_job_settle(struct fsm *f, const struct cmd *c, const struct resource *old,
@@ -692,14 +705,15 @@ void ledger_job_settle(struct fsm *f, const struct cmd *c, const struct resource
         billed.charged_pusd = billed.requests = billed.input_tokens = billed.output_tokens = 0;
     }
     usage_job(f, by != NULL ? by->node : USAGE_NODE_RECOVERED, &was.object, &billed, payers);
-    while (adjust_hold_next(f, &was.object.job.holds, &counted, &h)) {
+    for (struct slice holds = was.object.job.holds, rest = holds;
+         adjust_hold_next(f, &rest, &counted, &h); holds = rest) {
         const int64_t paid_ms = h.paid_ms > 0 ? h.paid_ms : from_ms;
 
         if (is_lost && h.account.prepaid) {
             h.back += spec_bill_charged(&counted);
             adjust_hold(f, &h, paid_ms);
         } else if (counted.basis == BASIS_BOUND && fsm_level(f) >= LEDGER_LEVEL_DOUBT) {
-            adjust_hold_estimated(f, &h, paid_ms);
+            adjust_hold_estimated(f, &h, adjust_hold_spare(f, holds, &now->worst), paid_ms);
         } else {
             adjust_hold(f, &h, paid_ms);
         }

@@ -242,6 +242,32 @@ test('a batch whose output was deleted is billed at audio rates for audio, and n
   }
 });
 
+test('a batch has the price of the same calls: thinking mode, and a search for each request', async () => {
+  await cluster.apply({ kind: 'model', name: 'openai/qwen', spec: { same_as: 'alibaba/qwen-plus' } });
+  const used = { prompt_tokens: 1000, completion_tokens: 10000, completion_tokens_details: { reasoning_tokens: 1000 } };
+  for (const [name, model, usd] of [['thinks', 'qwen', 0.0404], // 1,000 at $0.40, and all 10,000 at $4.
+    ['searches', 'gpt-4o-search-preview', 0.07625]]) { // Half of 1,000 at $2.50 and 10,000 at $10, and $0.025.
+    const t = await team(name, { limit: 50, mode: 'soft' }), { id } = await batch(t.ai, line({ model }));
+    stored.set(`file-${name}`, { account: stored.get(id).account, text: JSON.stringify({ response: { status_code: 200, body: { usage: used } } }) });
+    finish(id, { request_counts: { completed: 1 }, output_file_id: `file-${name}` });
+    await t.comesTo(usd);
+  }
+});
+
+test('a job without usage has the same estimate under any budget, and a hard one keeps its bound as doubt', async () => {
+  const [hard, soft] = await Promise.all(['hard', 'soft'].map(async (mode) => {
+    const t = await team(mode, { limit: 50, mode });
+    finish((await batch(t.ai, TEN)).id, { request_counts: { completed: 10 } });
+    finish((await t.ai.responses.create({ model: 'openai/gpt-4o', input: 'Hi', background: true })).id,
+      { output: [{ type: 'message', content: [{ type: 'output_text', text: 'word'.repeat(1000) }] }] });
+    const row = await cluster.until('both are billed', async () => (await usage(mode)).find((r) => r.requests === 11));
+    return { ...await cluster.admin('GET', `budgets/${mode}/status`), cost: Number(row.cost_usd), output: row.output_tokens };
+  }));
+  assert.deepEqual([hard.cost, hard.output, Number(soft.spent)], [soft.cost, 10 * 256 + 1000, soft.cost]);
+  assert.ok(hard.cost < 0.03 && hard.spent > 0.66, `${hard.cost} of ${hard.spent} USD`);
+  assert.equal((hard.spent - hard.doubt).toFixed(9), hard.cost.toFixed(9));
+});
+
 test('a batch is charged the batch prices of its model, which need not be one multiple of the standard ones', async () => {
   const t = await team('exact', { limit: 50 }), { id } = await batch(t.ai, `${line({ model: 'ft:gpt-4o-2024-08-06' })}\n`.repeat(10));
   finish(id, SUMS);

@@ -67,7 +67,7 @@ test('however dear one response was, others reserve at most four times their bou
   await cluster.admin('DELETE', 'margins?name=p');
 });
 
-test("nothing is learned from an allowance or from a caller's own key", async () => {
+test("no margin is learned from an allowance or from a caller's own key", async () => {
   assert.equal((await chat(server, 'allowing', 'other', 10, 900, { web_search_options: {} })).status, 200);
   assert.equal((await chat(server, 'tokens', 'other', 10, 900, {}, { 'authorization': 'Bearer sk-own', 'x-portkey-api-key': key.secret })).status, 200);
   assert.equal(vendor.asked.at(-1).headers.authorization, 'Bearer sk-own');

@@ -17,8 +17,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     struct slice all = slice_of((const char *)data, n);
     yyjson_doc *doc = NULL;
     struct arena arena;
-    struct bound bound;
+    struct quote_batch most;
     struct spec read;
+    struct bill_result result;
     struct bill b;
 
     arena_init(&arena, NULL);
@@ -26,15 +27,18 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
         batch_read(all, &arena, &o);
         ASSERT(!batch_is_input(all) || o.work.requests > 0 || o.work.unbounded.n > 0);
     }
-    ASSERT(batch_bound(&o.work, &m, &bound) != NULL || bound.amount[UNIT_USD] >= 0);
+    ASSERT(batch_bound(&o.work, &m, &most) != NULL ||
+           quote_batch(&most, &(struct quote_prices){.listed = &m}).amount[UNIT_USD] >= 0);
     (void)json_parse_loose(all, &doc);
     for (int kind = JOB_BATCH; kind <= JOB_VIDEO; kind++) {
         o.job.kind = (enum job_kind)kind;
-        bill_init(&b, &o, &m);
+        bill_init(&b, &o, &m, NULL);
         if (bill_read(&b, yyjson_doc_get_root(doc)) != BILL_DONE) {
             bill_feed(&b, all);
         }
-        o.bill = bill_end(&b);
+        result = bill_end(&b);
+        o.bill = result.cost;
+        o.worst = result.worst;
         bill_deinit(&b);
         /* The result is stored in the Raft log, so it must be a valid resource. */
         ASSERT(spec_parse(KIND_OBJECT, SLICE("o"), spec_object_text(&o, &arena), &arena, &read,

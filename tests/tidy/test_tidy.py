@@ -2,6 +2,7 @@
 """Each rule fires on a bad sample, and stays silent on its good neighbour."""
 import json
 import os
+import re
 import subprocess
 import sys
 import tempfile
@@ -80,6 +81,33 @@ class Bodies(Tree):
     def test_other_searches_are_fine(self):
         for statement in ('g(slice_search(s, SLICE("://")));', "/* p[0] == '\"' */", 'g(body_may_have(v, "id"));'):
             self.silent("node/filters/a.c", self.in_function(statement))
+
+
+class Prices(Tree):
+    def in_function(self, statement: str) -> str:
+        return "static void f(const struct spec_price *p)\n{\n    %s\n}\n" % statement
+
+    def test_only_the_core_computes_with_prices(self) -> None:
+        for statement in ("g(n * (double)p->input_pusd);", "sum += m->request_pusd;", "g(m->flex_times / 2);",
+                          "g(n *\n      i128_max(m->search_pusd, 0));", "g(SPEC_PPM + card->markup_ppm);",
+                          "g(n * p->cache_write_pusd);", "g(n * p->output_pusd > left);",
+                          "int64_t each = p->output_pusd; g(n * each);", "g(price_of(m, tokens, times));"):
+            self.fires("price", "node/filters/a.c", self.in_function(statement), line=3)
+            self.silent("node/pricing/a.c", self.in_function(statement))
+
+    def test_prices_may_be_compared_copied_and_shown(self) -> None:
+        for statement in ("g(p->input_pusd > 0 ? n + 1 : -1);", "*ret = p->output_pusd;", "g(w, m->request_pusd, -1);",
+                          "sum->cache_write_pusd += more;", "bool has = n < p->input_pusd; g(has + 1);",
+                          "g(n * likely_price(m, u));"):
+            self.silent("node/filters/a.c", self.in_function(statement))
+        self.silent("node/filters/a.c", self.in_function("n = p->input_pusd;") + self.in_function("g(n + 1);"))
+
+    def test_every_price_of_a_model_is_known(self) -> None:
+        with open(os.path.join(HERE, "../../base/spec/model.h"), encoding="utf-8") as f:
+            fields = set(re.findall(r"\w+_(?:pusd|times)\b", f.read()))
+        self.assertGreater(len(fields), 30)
+        for field in fields:
+            self.fires("price", "node/filters/a.c", self.in_function(f"g(2 * p->{field});"), line=3)
 
 
 class Layers(Tree):

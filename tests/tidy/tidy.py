@@ -24,6 +24,7 @@ import json_text
 import layers
 import names
 import parsers
+import prices
 import sizes
 from problem import Allow
 from source import Source
@@ -33,7 +34,7 @@ SKIPPED = {"build", "node_modules", "corpus", "__pycache__"}
 RULES = [
     "layer-table", "layer", "declaration", "include", "third-party", "self-contained", "file-size", "folder-size",
     "line-length", "function-size", "banned-call", "world", "goto", "state", "float", "prefix",
-    "dead-code", "todo", "parser", "body-private", "json-search", "json-text", "allow",
+    "dead-code", "todo", "parser", "body-private", "json-search", "json-text", "price", "allow",
 ]
 
 
@@ -76,6 +77,7 @@ def check_all(root, with_headers=True):
         if product:
             problems += bodies.check(source)
             problems += json_text.check(source)
+            problems += prices.check(source)
             nouns = {s.stem for s in sources if s.path.endswith(".h") and s.directory == source.directory}
             problems += names.check(source, header.code if header else None, nouns)
     problems += declarations.check([s for s in sources if table.owns(s.path)])

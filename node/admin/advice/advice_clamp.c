@@ -6,6 +6,7 @@
 #include "base/spec/profile/profile.h"
 #include "node/gov/view/catalogue.h"
 #include "node/gov/view/view_output.h"
+#include "node/pricing/price.h"
 
 /* The raft loop has more to do than this. */
 #define CLAMP_MODELS_MAX    2000
@@ -13,7 +14,8 @@
 
 struct clamp_model {
     struct slice name; /* provider/model */
-    int64_t tokens, token_pusd;
+    int64_t tokens;
+    const struct spec_model *price;
 };
 
 struct clamp_advice {
@@ -37,7 +39,7 @@ static void clamp_add(struct clamp_advice *c, struct slice name, const struct sp
     if (c->n < CLAMP_MODELS_MAX && m->max_output_tokens > 0 && m->price.output_pusd > 0 &&
         !m->routes) {
         c->models[c->n++] =
-            (struct clamp_model){name, view_output_limit(m, 0), m->price.output_pusd};
+            (struct clamp_model){name, view_output_limit(m, 0), arena_dup(c->arena, m, sizeof *m)};
     }
 }
 
@@ -139,8 +141,8 @@ static struct slice clamp_too_large(struct clamp_advice *c, const struct spec_bu
     }
     for (const struct clamp_model *m = c->models; m < c->models + c->n; m++) {
         const int64_t most = team.team.max_output_tokens;
-        const i128 needed = i128_min(m->tokens, most > 0 ? most : m->tokens) *
-                            (b->unit == UNIT_USD ? m->token_pusd : 1);
+        const int64_t tokens = most > 0 && most < m->tokens ? most : m->tokens;
+        const i128 needed = b->unit == UNIT_USD ? price_of_text(m->price, tokens) : tokens;
         if (needed > room && (found.n == 0 || needed < *ret_needed) &&
             clamp_may_use(&b->match, &team.team, m->name)) {
             found = m->name;

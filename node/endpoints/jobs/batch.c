@@ -350,14 +350,14 @@ struct spec_survey batch_survey_of(const struct spec_object *file)
                                 w->open_outputs > 0};
 }
 
-const char *batch_bound(const struct spec_work *w, const struct spec_model *m, struct bound *ret)
+const char *batch_bound(const struct spec_work *w, const struct spec_model *m,
+                        struct quote_batch *ret)
 {
     int64_t context = m != NULL ? m->max_input_tokens : 0;
     /* Lines are sent unchanged, so without a limit only the context window ends their output. */
     int64_t max_output = m != NULL && m->max_output_tokens > 0 ? m->max_output_tokens : context;
     i128 input = w->input_tokens + (i128)w->open_inputs * context;
     i128 output = w->output_tokens + (i128)w->open_outputs * max_output;
-    i128 usd = 0;
 
     if (w->requests == 0) {
         return "no requests were counted in its file; upload it here with the purpose batch";
@@ -371,13 +371,7 @@ const char *batch_bound(const struct spec_work *w, const struct spec_model *m, s
     if (input + output > OBJECT_COUNT_MAX) {
         return "it asks for too many tokens";
     }
-    if (m != NULL) {
-        const struct price_terms t = {price_times(m, USAGE_TIER_BATCH, false), w->media, false};
-        usd = price_max_many(m, &t, w->open_inputs > 0 ? INT32_MAX : w->longest, (int64_t)input,
-                             (int64_t)output) +
-              (i128)w->requests * m->request_pusd;
-    }
-    quote_set(ret, usd, (int64_t)input, (int64_t)output);
-    ret->amount[UNIT_REQUESTS] = w->requests;
+    *ret = (struct quote_batch){w->requests, (int64_t)input, (int64_t)output,
+                                w->open_inputs > 0 ? INT32_MAX : w->longest, .media = w->media};
     return NULL;
 }

@@ -5,7 +5,7 @@
 #define NODE_ENDPOINTS_JOBS_BATCH_H_
 
 #include "base/arena.h"
-#include "node/gov/permit/permit_hold.h"
+#include "node/pricing/quote_job.h"
 #include "raft/command/spec.h"
 
 #define BATCH_REQUESTS_MAX 100000 /* This is Azure's limit; OpenAI's is half of it. */
@@ -20,8 +20,9 @@ void batch_read(struct slice file, struct arena *a, struct spec_object *ret);
 bool batch_read_messages(struct slice body, struct arena *a, struct spec_object *ret);
 /* Returns the survey of a stored file. Without one, it is derived from the counts if possible. */
 struct spec_survey batch_survey_of(const struct spec_object *file);
-/* Computes the most that the batch can use with the model @m, which is NULL if unknown. Returns
+/* Counts the most that the batch can use with the model @m, which is NULL if unknown. Returns
  * NULL, or the reason why there is no bound. */
-const char *batch_bound(const struct spec_work *w, const struct spec_model *m, struct bound *ret);
+const char *batch_bound(const struct spec_work *w, const struct spec_model *m,
+                        struct quote_batch *ret);
 
 #endif /* NODE_ENDPOINTS_JOBS_BATCH_H_ */

@@ -1,17 +1,23 @@
 #include "node/endpoints/jobs/bill.h"
 
 #include "base/check.h"
+#include "node/endpoints/jobs/unreported.h"
+#include "node/gov/view/view.h"
 #include "node/pipeline/attempt/fees.h"
-#include "node/pricing/tariff.h"
 
-void bill_init(struct bill *b, const struct spec_object *of, const struct spec_model *price)
+void bill_init(struct bill *b, const struct spec_object *of, const struct spec_model *price,
+               const struct view *view)
 {
-    *b = (struct bill){.of = of, .price = price, .times = SPEC_TIMES_ONE};
+    const struct view_provider *p = view != NULL ? view_provider_find(view, of->provider) : NULL;
+
+    *b = (struct bill){of, view, {price, .tariff = &b->tariff}, .tariff.terms = of->job.tariff};
+    b->searches = p != NULL && vendor_searches(p->biller, p->spec.dialect, of->model);
+    b->sum.is_rated = of->job.tariff.is_rated;
     buf_init(&b->line, BILL_LINE_BYTES_MAX);
     if (of->job.tariff.rate.n > 0) {
         struct arena arena; /* It gets only the pattern, which is not needed again. */
         arena_init(&arena, NULL);
-        b->has_own = spec_rate_parse(of->job.tariff.rate, &arena, &b->own);
+        b->tariff.own = spec_rate_parse(of->job.tariff.rate, &arena, &b->own) ? &b->own : NULL;
         b->own.model = SLICE("");
         tariff_inherit(&b->own, price);
         arena_deinit(&arena);
@@ -23,101 +29,169 @@ void bill_deinit(struct bill *b)
     buf_deinit(&b->line);
 }
 
+/* --- adding up --- */
+
 static void bill_add(int64_t *to, i128 more)
 {
+    ASSERT(more >= 0);
     *to = (int64_t)i128_min(*to + more, OBJECT_COUNT_MAX);
 }
 
-static void bill_fees(struct bill *b, i128 pusd)
+static void bill_add_total(struct spec_bill *sum, const struct bound *total)
 {
-    bill_add(&b->sum.pusd, pusd);
-    bill_add(&b->sum.tool_fees_pusd, pusd);
+    bill_add(&sum->requests, total->amount[UNIT_REQUESTS]);
+    bill_add(&sum->input_tokens, total->amount[UNIT_INPUT_TOKENS]);
+    bill_add(&sum->output_tokens, total->amount[UNIT_OUTPUT_TOKENS]);
+    bill_add(&sum->pusd, bound_counted(total, COUNTED_COST));
+    bill_add(&sum->discount_pusd, -total->to_cost);
+    if (sum->is_rated) {
+        bill_add(&sum->charged_pusd, bound_counted(total, COUNTED_CHARGED));
+    }
 }
 
-static i128 bill_tools(const struct bill *b, yyjson_val *response)
+static void bill_add_cost(struct bill *b, const struct chat_usage *u, struct quote_cost c)
 {
+    if (c.total.amount[UNIT_TOKENS] == 0 && c.total.amount[UNIT_USD] == 0) {
+        c.total.to_charged = 0; /* A failure does not pay the rate card's fee for a request. */
+    }
+    bill_add_total(&b->sum, &c.total);
+    bill_add(&b->sum.cached_tokens, u->cache_read_tokens);
+    bill_add(&b->sum.cache_write_tokens, u->cache_write_tokens);
+    bill_add(&b->sum.cache_write_pusd, c.cache_write);
+    bill_add(&b->sum.tool_fees_pusd, c.tool_fees);
+    b->sum.tier = u->tier != USAGE_TIER_STANDARD ? slice_str(price_tier_name(u->tier)) : SLICE("");
+}
+
+/* --- one response --- */
+
+static enum usage_tier bill_tier(const struct bill *b, yyjson_val *response)
+{
+    const uint64_t ended_s = yyjson_get_uint(yyjson_obj_get(response, "completed_at"));
+    const struct spec_model *m = b->prices.listed;
+    const struct spec_job *job = &b->of->job;
+    enum usage_tier tier;
+
+    if (job->kind == JOB_BATCH) {
+        return USAGE_TIER_BATCH;
+    }
+    tier =
+        usage_tier_named(json_slice(yyjson_obj_get(response, "service_tier")), USAGE_TIER_STANDARD);
+    tier = price_tier_in_window(m, tier, job->bound.tier);
+    if (m == NULL || m->peak_hours.n == 0) {
+        return tier;
+    }
+    return price_tier_between(m, tier, job->at_ms,
+                              i128_to_i64_sat(i128_max(job->at_ms, (i128)ended_s * 1000)));
+}
+
+/* Returns the prices of the model @name, or else those of the job's own. */
+static const struct spec_model *bill_model(const struct bill *b, struct slice name)
+{
+    const struct spec_model *m = NULL;
+
+    if (b->view != NULL && name.n > 0 && name.n < USAGE_MODEL_BYTES) {
+        m = view_model_find(b->view, b->of->provider, name, b->of->job.at_ms);
+    }
+    return m != NULL ? m : b->prices.listed;
+}
+
+/* Adds @response, whose usage is @u. It may be NULL if it could not be read. */
+static void bill_one(struct bill *b, yyjson_val *response, struct chat_usage *u, bool long_cache)
+{
+    struct quote_usage usage = {u, b->prices.listed, .long_cache = long_cache};
     struct hosted_options options;
-    struct usage_tools tools;
 
-    hosted_count(response, &tools);
-    hosted_read_options(yyjson_obj_get(response, "tools"), &options);
-    return fees_of_tools(NULL, b->of->provider, b->price, &tools, &options, b->of->job.at_ms);
-}
-
-static void bill_tokens(struct bill *b, const struct chat_usage *u)
-{
-    const struct spec_model *m;
-    struct spec_model space;
-
-    if (b->of->job.kind != JOB_BATCH) {
-        bill_add(&b->sum.pusd, price_of_part(b->price, u, &u->parts[0], false));
-        return;
+    if (!u->known || u->odd) {
+        unreported_usage(b->of, 1, response, u);
+        b->certainty = BILL_GUESSED;
     }
-    m = spec_model_in_tier(b->price, SPEC_TIER_BATCH, &space);
-    b->times = price_times(m, USAGE_TIER_BATCH, false);
-    b->list_pusd =
-        i128_min(b->list_pusd + price_of(m, u->parts[0].tokens, SPEC_TIMES_ONE), OBJECT_COUNT_MAX);
-}
-
-static void bill_own_tokens(struct bill *b, const struct chat_usage *u, bool lasting)
-{
-    struct chat_usage plain = *u;
-
-    plain.tier = b->of->job.kind == JOB_BATCH ? USAGE_TIER_STANDARD : u->tier;
-    for (size_t i = 0; i < u->n_parts && b->has_own; i++) {
-        b->own_pusd = i128_min(b->own_pusd + price_of_part(&b->own, &plain, &u->parts[i], lasting),
-                               OBJECT_COUNT_MAX);
+    u->tier = bill_tier(b, response);
+    if (usage.model != NULL && usage.model->routes) {
+        usage.model = bill_model(b, json_slice(yyjson_obj_get(response, "model")));
     }
+    if (usage.model != NULL) {
+        if (usage.model->routes && b->certainty == BILL_EXACT) {
+            b->certainty = BILL_COUNTED;
+        }
+        u->tools.searches += b->searches && u->tools.searches == 0;
+        hosted_read_options(yyjson_obj_get(response, "tools"), &options);
+        usage.fees =
+            price_of_fees(usage.model, fees_of_tools(b->view, b->of->provider, usage.model,
+                                                     &u->tools, &options, b->of->job.at_ms));
+    }
+    for (size_t i = 0; usage.model != NULL && i < u->n_parts; i++) {
+        const struct slice name = slice_str(u->parts[i].model);
+        usage.parts[i] = name.n > 0 ? bill_model(b, name) : usage.model;
+    }
+    bill_add_cost(b, u, quote_cost(&b->prices, &usage));
 }
 
-/* Adds the usage in @response, which covers @requests requests. */
-static void bill_usage(struct bill *b, yyjson_val *response, uint64_t requests)
+static void bill_response(struct bill *b, yyjson_val *response)
 {
-    struct chat_usage u = {.tier = USAGE_TIER_STANDARD};
-    const struct spec_model *m = b->price;
+    struct chat_usage u = {.known = false};
 
+    hosted_count(response, &u.tools);
     usage_read_openai(&u, yyjson_obj_get(response, "usage"));
-    usage_read_tier(&u, json_slice(yyjson_obj_get(response, "service_tier")));
-    u.tier = price_tier_in_window(m, u.tier, b->of->job.bound.tier);
-    b->unreadable = b->unreadable || !u.known || u.odd;
-    bill_add(&b->sum.requests, requests);
-    bill_add(&b->sum.input_tokens, u.input_tokens);
-    bill_add(&b->sum.cached_tokens, u.cache_read_tokens);
-    bill_add(&b->sum.output_tokens, u.output_tokens);
-    b->sum.tier = u.tier != USAGE_TIER_STANDARD ? slice_str(price_tier_name(u.tier)) : SLICE("");
-    if (m != NULL) {
-        bill_tokens(b, &u);
-        bill_add(&b->sum.pusd, (i128)requests * m->request_pusd);
-        bill_fees(b, bill_tools(b, response));
-    }
-    bill_own_tokens(b, &u, false);
+    bill_one(b, response, &u, false);
 }
 
-/* Adds the usage of one of Anthropic's messages. Its region can differ from that of the others. */
+/* Adds one of Anthropic's messages. */
 static void bill_message(struct bill *b, yyjson_val *message)
 {
-    struct chat_usage u = {.tier = USAGE_TIER_BATCH};
-    const struct hosted_options options = {.container_gb = 0};
-    const struct spec_model *m = b->price;
+    struct chat_usage u = {.known = false};
 
     usage_read_anthropic(&u, yyjson_obj_get(message, "usage"));
-    u.tier = USAGE_TIER_BATCH;
-    b->unreadable = b->unreadable || !u.known || u.odd;
-    bill_add(&b->sum.requests, 1);
-    bill_add(&b->sum.input_tokens, u.input_tokens);
-    bill_add(&b->sum.cached_tokens, u.cache_read_tokens);
-    bill_add(&b->sum.output_tokens, u.output_tokens);
-    bill_add(&b->sum.cache_write_tokens, u.cache_write_tokens);
-    bill_own_tokens(b, &u, true);
-    if (m == NULL) {
-        return;
+    bill_one(b, message, &u, true);
+}
+
+static void bill_video(struct bill *b, yyjson_val *video)
+{
+    struct bound cost;
+    uint64_t seconds;
+
+    if (scan_u64(json_slice(yyjson_obj_get(video, "seconds")), INT32_MAX, &seconds) != 0) {
+        seconds = (uint64_t)b->of->work.seconds;
     }
-    for (size_t i = 0; i < u.n_parts; i++) {
-        bill_add(&b->sum.cache_write_pusd, price_of_cache_writes(m, &u, &u.parts[i], true));
-        bill_add(&b->sum.pusd, price_of_part(m, &u, &u.parts[i], true));
+    if (!quote_video(&b->prices, (int64_t)seconds, b->of->work.pixels, &cost)) {
+        b->prices.listed = NULL;
     }
-    bill_add(&b->sum.pusd, m->request_pusd);
-    bill_fees(b, fees_of_tools(NULL, b->of->provider, m, &u.tools, &options, b->of->job.at_ms));
+    bill_add_total(&b->sum, &cost);
+}
+
+/* --- a batch's totals --- */
+
+static bool bill_totals_are_exact(const struct bill *b)
+{
+    const struct spec_model *m = b->prices.listed;
+
+    return !b->of->work.media && b->of->work.unbounded.n == 0 &&
+           (m == NULL || price_is_additive(m, USAGE_TIER_BATCH)) &&
+           (b->tariff.own == NULL || price_is_additive(b->tariff.own, USAGE_TIER_BATCH));
+}
+
+/* Adds the @usage of the requests that are @done. Either may be missing. */
+static void bill_totals(struct bill *b, yyjson_val *usage, yyjson_val *done)
+{
+    const i128 n =
+        yyjson_get_uint(done) > 0 ? yyjson_get_uint(done) : i128_max(1, b->of->work.requests);
+    const int64_t requests = (int64_t)i128_min(n, INT32_MAX);
+    const struct spec_model *m = b->prices.listed;
+    struct chat_usage u = {.known = false};
+
+    usage_read_openai(&u, usage);
+    if (!u.known || u.odd || u.input_tokens == 0) {
+        unreported_usage(b->of, requests, NULL, &u);
+        b->certainty = BILL_GUESSED;
+    } else if (!bill_totals_are_exact(b)) {
+        b->certainty = BILL_COUNTED;
+    }
+    /* Totals hide audio, which is the likely output of such a batch. */
+    if (b->of->work.media && m != NULL && m->price.output_audio_pusd > 0 &&
+        u.parts[0].tokens[BUCKET_OUTPUT_AUDIO] == 0) {
+        usage_reclassify(&u, BUCKET_OUTPUT, BUCKET_OUTPUT_AUDIO);
+    }
+    u.tier = bill_tier(b, NULL);
+    bill_add_cost(b, &u, quote_cost_of_sum(&b->prices, &u, requests, b->searches));
 }
 
 /* Only the results of a message batch have its usage. */
@@ -125,29 +199,11 @@ static enum bill_next bill_message_batch(struct bill *b, yyjson_val *batch)
 {
     yyjson_val *done = yyjson_obj_get(yyjson_obj_get(batch, "request_counts"), "succeeded");
 
-    b->unreadable = !yyjson_is_uint(done) || yyjson_get_uint(done) > 0;
-    return b->unreadable ? BILL_RESULTS : BILL_DONE;
-}
-
-/* The fallback if the output file is gone: every token at the highest price that any line
- * allowed. */
-static void bill_coarse(struct bill *b)
-{
-    const struct spec_work *w = &b->of->work;
-    bool uncounted = w->unbounded.n > 0;
-    const struct price_terms t = {SPEC_TIMES_ONE, w->media || uncounted, false};
-    const int64_t longest = w->open_inputs > 0 || uncounted ? INT32_MAX : w->longest;
-    const int64_t input = b->sum.input_tokens, output = b->sum.output_tokens;
-
-    if (b->price != NULL) {
-        b->times = price_times(b->price, USAGE_TIER_BATCH, false);
-        b->list_pusd =
-            i128_min(price_max_many(b->price, &t, longest, input, output), OBJECT_COUNT_MAX);
+    if (yyjson_is_uint(done) && yyjson_get_uint(done) == 0) {
+        return BILL_DONE;
     }
-    if (b->has_own) {
-        b->own_pusd =
-            i128_min(price_max_many(&b->own, &t, longest, input, output), OBJECT_COUNT_MAX);
-    }
+    bill_totals(b, NULL, done);
+    return BILL_RESULTS;
 }
 
 /* A batch's totals do not distinguish long prompts, audio or searches, and older batches have no
@@ -156,34 +212,15 @@ static enum bill_next bill_batch(struct bill *b, yyjson_val *batch, bool failed)
 {
     yyjson_val *done = yyjson_obj_get(yyjson_obj_get(batch, "request_counts"), "completed");
     bool has_output = json_slice(yyjson_obj_get(batch, "output_file_id")).n > 0;
-    const struct spec_model *m = b->price;
-    bool coarse = b->of->work.media || b->own.long_above > 0 || b->of->work.unbounded.n > 0 ||
-                  (m != NULL && (m->long_above > 0 || m->price.output_audio_pusd > 0));
 
     if (!has_output && yyjson_get_uint(done) == 0 && (failed || yyjson_is_uint(done))) {
         return BILL_DONE;
     }
-    bill_usage(b, batch, yyjson_get_uint(done));
-    b->unreadable = b->unreadable || b->sum.input_tokens == 0;
-    if (coarse) {
-        bill_coarse(b);
-    }
-    return has_output && (coarse || b->unreadable) ? BILL_OUTPUT : BILL_DONE;
+    bill_totals(b, yyjson_obj_get(batch, "usage"), done);
+    return has_output && b->certainty != BILL_EXACT ? BILL_OUTPUT : BILL_DONE;
 }
 
-static void bill_video(struct bill *b, yyjson_val *video)
-{
-    uint64_t seconds;
-    i128 usd;
-
-    if (scan_u64(json_slice(yyjson_obj_get(video, "seconds")), INT32_MAX, &seconds) != 0) {
-        seconds = (uint64_t)b->of->work.seconds;
-    }
-    usd = price_of_video(b->price, (int64_t)seconds, b->of->work.pixels);
-    b->sum.requests = 1;
-    b->price = usd < 0 ? NULL : b->price;
-    bill_add(&b->sum.pusd, i128_max(usd, 0));
-}
+/* --- reading --- */
 
 bool bill_is_over(yyjson_val *job)
 {
@@ -215,7 +252,7 @@ enum bill_next bill_read(struct bill *b, yyjson_val *job)
     } else if (b->of->job.kind == JOB_VIDEO) {
         bill_video(b, job);
     } else {
-        bill_usage(b, job, 1);
+        bill_response(b, job);
     }
     return BILL_DONE;
 }
@@ -228,15 +265,16 @@ static void bill_line(struct bill *b)
     yyjson_val *response, *result;
 
     if (b->line.n > 1) { /* Ignore a lone CR. */
-        b->unreadable =
-            b->unreadable || b->line.full || json_parse_loose(buf_slice(&b->line), &doc) != 0;
+        if (!b->line.full) {
+            (void)json_parse_loose(buf_slice(&b->line), &doc);
+        }
         response = yyjson_obj_get(yyjson_doc_get_root(doc), "response");
         result = yyjson_obj_get(yyjson_doc_get_root(doc), "result");
         if (yyjson_equals_str(yyjson_obj_get(result, "type"), "succeeded")) {
             bill_message(b, yyjson_obj_get(result, "message"));
         } else if (!yyjson_is_str(yyjson_obj_get(result, "type")) && !yyjson_is_null(response) &&
                    yyjson_get_uint(yyjson_obj_get(response, "status_code")) < 400) {
-            bill_usage(b, yyjson_obj_get(response, "body"), 1);
+            bill_response(b, yyjson_obj_get(response, "body"));
         }
         yyjson_doc_free(doc);
     }
@@ -255,52 +293,60 @@ void bill_feed(struct bill *b, struct slice bytes)
     buf_add_slice(&b->line, bytes);
 }
 
-static i128 bill_own_charge(const struct bill *b, const struct tariff *t,
-                            const struct spec_bill *sum)
+void bill_give_up(struct bill *b)
 {
-    const int64_t times = b->of->job.kind == JOB_BATCH
-                              ? price_times(&b->own, USAGE_TIER_BATCH, false)
-                              : SPEC_TIMES_ONE;
-    const i128 requests =
-        sum->input_tokens > 0 || sum->pusd > 0 ? sum->requests : 0; /* Not a failure. */
-    const i128 fees =
-        sum->tool_fees_pusd + (b->price != NULL ? requests * b->price->request_pusd : 0);
-
-    return (b->own_pusd * times + SPEC_TIMES_ONE - 1) / SPEC_TIMES_ONE +
-           requests * b->own.request_pusd +
-           tariff_charge(t, b->of->job.kind == JOB_VIDEO ? sum->pusd : fees);
-}
-
-/* Turns @sum, which is at list prices, into our cost and the amount charged. */
-static void bill_rate(const struct bill *b, struct spec_bill *sum)
-{
-    const struct tariff t = {.terms = b->of->job.tariff};
-    const int64_t list = sum->pusd;
-
-    sum->is_rated = t.terms.is_rated;
-    if (sum->is_rated) {
-        bill_add(&sum->charged_pusd,
-                 b->has_own ? bill_own_charge(b, &t, sum) : tariff_charge(&t, list));
+    b->sum = (struct spec_bill){.is_rated = b->sum.is_rated};
+    buf_clear(&b->line);
+    if (b->of->job.kind == JOB_VIDEO) {
+        bill_video(b, NULL);
+    } else {
+        bill_totals(b, NULL, NULL);
     }
-    sum->pusd = (int64_t)tariff_cost(&t, list);
-    sum->discount_pusd = list - sum->pusd;
-    sum->cache_write_pusd = (int64_t)tariff_cost(&t, sum->cache_write_pusd);
-    sum->tool_fees_pusd = (int64_t)tariff_cost(&t, sum->tool_fees_pusd);
+    b->certainty = BILL_GUESSED;
 }
 
-struct spec_bill bill_end(struct bill *b)
+/* --- the result --- */
+
+/* Prices every token of a batch's totals at the highest price that any of its lines allowed. */
+static struct spec_bill bill_dearest(const struct bill *b)
 {
-    struct spec_bill ret = b->of->job.bound;
+    const struct spec_work *w = &b->of->work;
+    const bool is_uncounted = w->unbounded.n > 0;
+    const struct quote_batch counted = {
+        b->sum.requests,          b->sum.input_tokens,
+        b->sum.output_tokens,     w->open_inputs > 0 || is_uncounted ? INT32_MAX : w->longest,
+        w->media || is_uncounted, .searches = b->searches};
+    const struct bound most = quote_batch(&counted, &b->prices);
+    struct spec_bill worst = {BASIS_RESULT, .cached_tokens = b->sum.cached_tokens,
+                              .is_rated = b->sum.is_rated};
+
+    bill_add_total(&worst, &most);
+    return worst;
+}
+
+struct bill_result bill_end(struct bill *b)
+{
+    const struct spec_bill *bound = &b->of->job.bound;
+    const struct spec_model *m = b->prices.listed;
+    struct bill_result r;
 
     bill_line(b);
-    if (b->unreadable ||
-        (b->price == NULL && ret.pusd + ret.discount_pusd > 0 && b->sum.requests > 0)) {
-        ret.basis = BASIS_BOUND;
-        return ret;
+    r.cost = b->sum;
+    r.cost.basis = m != NULL ? BASIS_RESULT : BASIS_UNPRICED;
+    r.worst = r.cost;
+    if (m == NULL && bound->pusd + bound->discount_pusd > 0 && b->sum.requests > 0) {
+        quote_prorate(bound, &r.cost);
+        b->certainty = BILL_GUESSED;
     }
-    ret = b->sum;
-    bill_add(&ret.pusd, (b->list_pusd * b->times + SPEC_TIMES_ONE - 1) / SPEC_TIMES_ONE);
-    bill_rate(b, &ret);
-    ret.basis = b->price != NULL ? BASIS_RESULT : BASIS_UNPRICED;
-    return ret;
+    if (b->certainty == BILL_GUESSED) {
+        r.worst = *bound;
+        r.cost.basis = r.worst.basis = BASIS_BOUND;
+    } else if (b->certainty == BILL_COUNTED && m != NULL) {
+        r.cost.basis = BASIS_BOUND;
+        if (b->of->job.kind == JOB_BATCH) {
+            r.worst = bill_dearest(b);
+        }
+    }
+    ASSERT(r.cost.basis == BASIS_BOUND || r.cost.pusd == r.worst.pusd);
+    return r;
 }

@@ -1,26 +1,34 @@
-/* Computes what a job cost from the provider's report. Anything that cannot be read is charged at
- * the job's bound. The functions are pure and fuzzed. */
+/* Reads what a job has used from the provider's report, and has node/pricing price it like a direct
+ * call. Whatever cannot be read is estimated. The functions are pure and fuzzed. */
 #ifndef NODE_ENDPOINTS_JOBS_BILL_H_
 #define NODE_ENDPOINTS_JOBS_BILL_H_
 
 #include "base/json.h"
-#include "raft/command/spec.h"
+#include "node/pricing/quote_job.h"
 
 #define BILL_LINE_BYTES_MAX (128u << 20) /* One line can hold the embeddings of 2,048 texts. */
 
+struct view;
+
 struct bill {
     const struct spec_object *of;
-    const struct spec_model *price; /* NULL if the model has no price. */
+    const struct view *view; /* It has the provider, and the models of a router. May be NULL. */
+    struct quote_prices prices;
+    struct tariff tariff;
+    struct spec_model own; /* The rate card's own prices. */
+    bool searches;         /* The model searches the web on every request. */
     struct spec_bill sum;
-    /* The token cost before the tier's multiplier, so that it is rounded once, like the bound. */
-    i128 list_pusd;
-    int64_t times;   /* The tier's multiplier. */
+    enum {
+        BILL_EXACT,
+        BILL_COUNTED, /* All tokens are reported, but not which prices they have. */
+        BILL_GUESSED
+    } certainty;
     struct buf line; /* The incomplete last line of an output file. */
-    bool unreadable;
-    /* The rate card's own prices, and the tokens at those, before a batch's multiplier. */
-    bool has_own;
-    struct spec_model own;
-    i128 own_pusd;
+};
+/* @cost has BASIS_BOUND if it is an estimate. The provider has then billed at most @worst, which
+ * has BASIS_RESULT if its tokens are reported. Otherwise both are the same. */
+struct bill_result {
+    struct spec_bill cost, worst;
 };
 enum bill_next {
     BILL_RUNNING,
@@ -30,12 +38,16 @@ enum bill_next {
     BILL_RESULTS /* The same for the results of a message batch. */
 };
 
-void bill_init(struct bill *b, const struct spec_object *of, const struct spec_model *price);
+/* @price is NULL if the model has none. @b must not be moved afterwards. */
+void bill_init(struct bill *b, const struct spec_object *of, const struct spec_model *price,
+               const struct view *view);
 void bill_deinit(struct bill *b);
 bool bill_is_over(yyjson_val *job); /* Goes by the job's `status`. */
 /* @job is the provider's batch, response or video object. */
 enum bill_next bill_read(struct bill *b, yyjson_val *job);
 void bill_feed(struct bill *b, struct slice bytes);
-struct spec_bill bill_end(struct bill *b);
+/* Estimates the whole job, for a provider that will never report it. */
+void bill_give_up(struct bill *b);
+struct bill_result bill_end(struct bill *b);
 
 #endif /* NODE_ENDPOINTS_JOBS_BILL_H_ */

@@ -2,7 +2,7 @@
  * bill, conditional on the object's revision.
  *
  * Whatever fails is retried on the next round. A job that the provider no longer knows, or that has
- * not ended after POLLER_GIVE_UP_MS, costs its bound, of which a customer pays nothing. */
+ * not ended after POLLER_GIVE_UP_MS, gets an estimate, of which a customer pays nothing. */
 #include "node/endpoints/jobs/poller.h"
 
 #include "base/check.h"
@@ -51,7 +51,7 @@ struct polled {
     bool warned;
     struct view *view; /* Holds the provider and price during a poll; otherwise NULL. */
     struct bill bill;
-    struct spec_bill result;
+    struct bill_result result;
     char files[2][NAME_BYTES_MAX + 1]; /* The ids of a batch's output and error files. */
     struct submit submit;
 };
@@ -102,7 +102,8 @@ static void poller_submitted(struct submit *s)
 static struct spec_bill poller_bill(const struct polled *j, const struct fsm *f, struct arena *a)
 {
     const struct slice zone = view_zone_name(f, a);
-    struct spec_bill b = j->result;
+    /* An older ledger has no doubt, so only the worst case keeps its budgets safe. */
+    struct spec_bill b = fsm_level(f) >= LEDGER_LEVEL_DOUBT ? j->result.cost : j->result.worst;
     struct errmsg err = {{0}};
     struct tz tz;
 
@@ -135,6 +136,9 @@ static void poller_settle(struct polled *j)
     arena_init(&arena, NULL);
     billed.job = (struct spec_job){.kind = JOB_NONE};
     billed.bill = poller_bill(j, consensus_fsm(consensus), &arena);
+    if (billed.bill.basis == BASIS_BOUND && j->result.worst.basis == BASIS_RESULT) {
+        billed.worst = j->result.worst;
+    }
     ops[n++] = (struct cmd_resource_op){false, KIND_OBJECT, j->id,
                                         spec_object_text(&billed, &arena), (int64_t)j->revision};
     for (size_t i = 0; i < ARRAY_LEN(j->files); i++) {
@@ -166,10 +170,11 @@ static void poller_wait(struct polled *j, int status)
         poller_rest(j);
         return;
     }
-    j->result = j->object.job.bound;
-    j->result.basis = BASIS_BOUND;
+    bill_give_up(&j->bill);
+    j->result = bill_end(&j->bill);
     if (fsm_level(consensus_fsm(j->poller->cfg.consensus)) >= USAGE_PAYERS_LEVEL) {
-        j->result.requests = 0; /* It has delivered nothing: see ledger_job_settle(). */
+        /* It has delivered nothing: see ledger_job_settle(). */
+        j->result.cost.requests = j->result.worst.requests = 0;
     }
     poller_settle(j);
 }
@@ -230,17 +235,20 @@ static void poller_downloaded(struct post *p)
 {
     struct polled *j = p->owner;
     int status = p->whole ? p->status : 0;
-    struct spec_bill read = bill_end(&j->bill);
+    const struct bill_result read = bill_end(&j->bill);
 
     post_free(p);
-    if (status == 200 && read.basis != BASIS_BOUND && read.requests > 0) {
+    /* Lines with gaps are better than no totals, if there is one for each request. */
+    if (status == 200 && read.cost.requests > 0 &&
+        (read.worst.basis != BASIS_BOUND ||
+         (j->result.worst.basis == BASIS_BOUND && read.cost.requests == j->result.cost.requests))) {
         j->result = read;
     }
     /* If the client has deleted the file, the totals are used. */
     if (status == 200 || status == 404) {
         poller_settle(j);
     } else {
-        j->result.basis = BASIS_NONE;
+        j->result.cost.basis = BASIS_NONE;
         poller_wait(j, status);
     }
 }
@@ -250,12 +258,12 @@ static void poller_download(struct polled *j, const char *what, struct slice id,
     struct post *p = poller_get(j, what, id, tail, poller_downloaded);
 
     if (p == NULL) {
-        j->result.basis = BASIS_NONE;
+        j->result.cost.basis = BASIS_NONE;
         poller_wait(j, 0);
         return;
     }
     bill_deinit(&j->bill);
-    bill_init(&j->bill, &j->object, j->bill.price);
+    bill_init(&j->bill, &j->object, j->bill.prices.listed, j->view);
     p->on_bytes = poller_on_output;
     p->answer_max = SIZE_MAX;
     p->total_ms = POLLER_DOWNLOAD_MS;
@@ -304,8 +312,8 @@ static void poller_poll(struct polled *j, const struct view *view)
 
     j->poller->n_busy++;
     j->view = view_ref((struct view *)(uintptr_t)view);
-    bill_init(&j->bill, o, view_model_find(view, o->provider, o->model, o->job.at_ms));
-    if (j->result.basis != BASIS_NONE) { /* The ledger has not accepted the bill yet. */
+    bill_init(&j->bill, o, view_model_find(view, o->provider, o->model, o->job.at_ms), view);
+    if (j->result.cost.basis != BASIS_NONE) { /* The ledger has not accepted the bill yet. */
         poller_settle(j);
     } else if ((p = poller_get(j, paths[o->job.kind], j->id, "", poller_heard)) == NULL) {
         poller_wait(j, 0);

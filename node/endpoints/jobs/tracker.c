@@ -7,9 +7,10 @@
 #include "base/levels.h"
 #include "node/endpoints/jobs/batch.h"
 #include "node/endpoints/jobs/bill.h"
+#include "node/endpoints/jobs/unreported.h"
 #include "node/gov/view/view_output.h"
 #include "node/pipeline/request/customer.h"
-#include "node/pricing/tariff.h"
+#include "node/pricing/quote_job.h"
 
 struct tracker {
     struct attempt *attempt;
@@ -137,6 +138,28 @@ static void tracker_on_upstream(void *state, const char *p, size_t n)
     }
 }
 
+/* The provider has accepted the job, but without its id nobody will learn what it cost. */
+static void tracker_estimate(struct tracker *j)
+{
+    const struct spec_object *o = &j->object;
+    struct attempt *a = j->attempt;
+    struct chat_usage *u = arena_zalloc(&a->arena, sizeof *u);
+
+    u->known = u->estimated = true;
+    if (o->job.kind == JOB_VIDEO) {
+        u->cost_pusd = i128_to_i64_sat(price_of_video(a->price, o->work.seconds, o->work.pixels));
+    } else {
+        const int64_t n = (int64_t)i128_max(1, i128_min(o->work.requests, BATCH_REQUESTS_MAX));
+        const struct quote_prices listed = {.listed = a->price};
+        u->tier = USAGE_TIER_BATCH;
+        unreported_usage(o, n, NULL, u);
+        u->cost_pusd =
+            i128_to_i64_sat(quote_cost_of_sum(&listed, u, n, false).total.amount[UNIT_USD]);
+    }
+    u->cost_told = a->price != NULL && u->cost_pusd >= 0; /* It is not the price of one call. */
+    a->estimate.supplied = u;
+}
+
 static bool tracker_on_settle(void *state, enum attempt_charge *charge)
 {
     struct tracker *j = state;
@@ -155,6 +178,10 @@ static bool tracker_on_settle(void *state, enum attempt_charge *charge)
     if (*charge != CHARGE_NOTHING && j->object.job.kind != JOB_NONE &&
         !((j->synchronous || a->stream) && chat_answer_usage(a->relay.parser)->known)) {
         *charge = CHARGE_BOUND;
+        if (a->reservation.open != NULL && j->object.job.kind != JOB_RESPONSE &&
+            a->upstream.status / 100 == 2) {
+            tracker_estimate(j);
+        }
     }
     return a->reservation.open == NULL;
 }
@@ -219,6 +246,17 @@ static void tracker_read_window(struct attempt *a)
     }
 }
 
+/* A response that never reports usage is estimated from this, with or without a hard budget. */
+static struct spec_work tracker_work_of(const struct chat_facts *f)
+{
+    return (struct spec_work){.requests = 1,
+                              .input_tokens = f->refers ? 0 : (int64_t)f->body_bytes,
+                              .open_inputs = f->refers,
+                              .output_tokens =
+                                  (int64_t)i128_min(i128_max(0, f->max_output), INT32_MAX),
+                              .open_outputs = f->max_output <= 0};
+}
+
 void tracker_begin(struct attempt *a, enum job_kind kind, const struct spec_work *work)
 {
     struct spec_object *o = tracker_add(a, work);
@@ -231,6 +269,7 @@ void tracker_begin(struct attempt *a, enum job_kind kind, const struct spec_work
         o->job.tariff = a->tariff->terms;
     }
     if (kind == JOB_RESPONSE) {
+        o->work = tracker_work_of(a->call->facts);
         tracker_read_window(a);
     }
     a->must_drain = kind != JOB_NONE;
@@ -281,78 +320,31 @@ static const char *tracker_add_reasoning(const struct attempt *a, struct spec_wo
 }
 
 /* Computes the bound of a batch. Returns NULL, or the reason why it has none. */
-static const char *tracker_bound_batch(struct attempt *a)
+static const char *tracker_bound_batch(struct attempt *a, const struct quote_prices *prices)
 {
+    const struct view_provider *p = a->candidate.provider;
     struct spec_work work = tracker_object(a)->work, *w = &work;
-    const struct spec_model *m = a->price;
     const char *no_reasoning_bound = a->reservation.hard ? tracker_add_reasoning(a, w) : NULL;
-    const char *why = w->unbounded.n > 0 ? arena_strdup(&a->arena, w->unbounded)
-                                         : batch_bound(w, m, &a->reservation.bound);
+    struct quote_batch most;
+    const char *why;
 
-    if (why != NULL || !a->reservation.hard) {
+    if (w->unbounded.n > 0) {
+        return arena_strdup(&a->arena, w->unbounded);
+    }
+    why = batch_bound(w, a->price, &most);
+    if (why != NULL) {
         return why;
     }
-    if (m != NULL && a->dialect == DIALECT_ANTHROPIC) { /* The account may be kept in the US. */
-        int64_t anywhere = price_times(m, USAGE_TIER_BATCH, false);
-        i128 *usd = &a->reservation.bound.amount[UNIT_USD];
-        *usd = anywhere > 0
-                   ? (*usd * price_times(m, USAGE_TIER_BATCH, true) + anywhere - 1) / anywhere
-                   : *usd;
-    }
-    if (m != NULL) { /* Some models charge a search for every request. */
-        a->reservation.bound.amount[UNIT_USD] +=
-            w->requests * (attempt_fees(a, NULL) - m->request_pusd);
-    }
+    most.may_be_us = a->dialect == DIALECT_ANTHROPIC; /* The account may be kept in the US. */
+    most.searches = vendor_searches(p->biller, p->spec.dialect, a->candidate.model);
+    a->reservation.bound = quote_batch(&most, prices);
     return no_reasoning_bound;
-}
-
-static i128 tracker_list_bound(const struct spec_object *o, const struct spec_model *m,
-                               const struct bound *b)
-{
-    const struct spec_work *w = &o->work;
-    const struct price_terms t = {price_times(m, USAGE_TIER_BATCH, true), w->media, false};
-
-    if (o->job.kind == JOB_VIDEO) {
-        return price_of_video(m, w->seconds, w->pixels);
-    }
-    return price_max_many(m, &t, w->open_inputs > 0 ? INT32_MAX : w->longest,
-                          i128_to_i64_sat(b->amount[UNIT_INPUT_TOKENS]),
-                          i128_to_i64_sat(b->amount[UNIT_OUTPUT_TOKENS])) +
-           (i128)w->requests * m->request_pusd;
-}
-
-/* Adds what the job would cost more at a price that awaits approval. */
-static void tracker_add_held(struct attempt *a, const struct spec_object *o)
-{
-    const struct spec_model *held = attempt_prices(a).held;
-    struct bound *b = &a->reservation.bound;
-
-    if (held != NULL) {
-        b->amount[UNIT_USD] +=
-            i128_max(0, tracker_list_bound(o, held, b) - tracker_list_bound(o, a->price, b));
-    }
-}
-
-static void tracker_rate(struct attempt *a, const struct spec_object *o)
-{
-    const struct spec_work *w = &o->work;
-    struct bound *b = &a->reservation.bound;
-    struct tariff_work work = {
-        {.times = SPEC_TIMES_ONE}, .requests = 1, .fees = b->amount[UNIT_USD]};
-
-    if (o->job.kind == JOB_BATCH && a->tariff->own != NULL) {
-        work = (struct tariff_work){
-            {price_times(a->tariff->own, USAGE_TIER_BATCH, false), w->media, false},
-            .longest = w->open_inputs > 0 ? INT32_MAX : w->longest,
-            .requests = w->requests,
-            .fees = w->requests * attempt_fees(a, NULL)};
-    }
-    tariff_bound(a->tariff, &work, b);
 }
 
 bool tracker_bound(struct attempt *a)
 {
     const struct spec_object *o = tracker_object(a);
+    const struct quote_prices prices = attempt_prices(a);
     bool priced = a->price != NULL;
     const char *why = NULL;
 
@@ -362,15 +354,9 @@ bool tracker_bound(struct attempt *a)
     a->reservation.facts.terms = (struct price_terms){.times = SPEC_TIMES_ONE};
     quote_set(&a->reservation.bound, 0, 0, 0);
     if (o->job.kind == JOB_VIDEO) {
-        i128 usd = price_of_video(a->price, o->work.seconds, o->work.pixels);
-        priced = usd >= 0;
-        a->reservation.bound.amount[UNIT_USD] = i128_max(usd, 0);
+        priced = quote_video(&prices, o->work.seconds, o->work.pixels, &a->reservation.bound);
     } else {
-        why = tracker_bound_batch(a);
-    }
-    tracker_add_held(a, o);
-    if (a->tariff != NULL) {
-        tracker_rate(a, o);
+        why = tracker_bound_batch(a, &prices);
     }
     if (why != NULL && a->req->budgets.n_hard > 0) {
         attempt_error(a, 400, "invalid_request", "This batch cannot run under a hard budget: %s.",

@@ -143,7 +143,7 @@ static i128 bill_most_extra(const struct attempt *a, const struct spec_model *m,
                             const struct usage_units *units)
 {
     return price_of_units(m, units, bound_terms(a, m).times) +
-           (bill_has_text(m) ? (i128)units->images * IMAGE_TEXT_TOKENS * m->price.output_pusd : 0);
+           (bill_has_text(m) ? units->images * price_of_text(m, IMAGE_TEXT_TOKENS) : 0);
 }
 
 /* Whether the model's price is for a unit that this API does not count. */
@@ -247,11 +247,8 @@ static void bill_speech(const struct media_bill *b, struct chat_usage *u,
     } else if (u->known) {
         usage_reclassify(u, BUCKET_OUTPUT, BUCKET_OUTPUT_AUDIO);
     } else {
-        const i128 token =
-            m != NULL ? i128_max(m->price.output_audio_pusd, m->price.output_pusd) : 0;
-        const i128 n = token > 0 && m->output_second_pusd > 0
-                           ? (i128)ms * m->output_second_pusd / 1000 / token + 1
-                           : (i128)bill_seconds(ms) * AUDIO_TOKENS_PER_SECOND;
+        const i128 priced = m != NULL ? price_speech_tokens(m, ms) : -1;
+        const i128 n = priced >= 0 ? priced : (i128)bill_seconds(ms) * AUDIO_TOKENS_PER_SECOND;
         tokens[BUCKET_INPUT] = most.input;
         tokens[BUCKET_OUTPUT_AUDIO] = (uint64_t)i128_min(n, most.output);
         u->estimated = true;

@@ -3,9 +3,10 @@
 #include <pthread.h>
 
 #include "base/check.h"
+#include "base/json.h"
 #include "node/gov/view/catalogue.h"
 #include "node/gov/view/view_names.h"
-#include "node/pricing/price.h"
+#include "node/pricing/likely.h"
 
 #define ESTIMATE_NAME_BYTES 120
 #define ESTIMATE_NAMES      8    /* The models whose prices one batch remembers. */
@@ -152,10 +153,35 @@ static uint64_t estimate_take(uint64_t *whole, uint64_t part)
     return part;
 }
 
-bool estimate_call(void *estimator, const struct row *r, const struct span_tokens *t,
+/* Returns the service tier that the object @json names, or else @otherwise. */
+static enum usage_tier estimate_tier_in(struct slice json, enum usage_tier otherwise)
+{
+    yyjson_doc *doc = NULL;
+    enum usage_tier tier;
+
+    if (json.n == 0 || slice_search(json, SLICE("service_tier")) == json.n) {
+        return otherwise;
+    }
+    (void)json_parse_loose(json, &doc);
+    tier = usage_tier_named(json_slice(yyjson_obj_get(yyjson_doc_get_root(doc), "service_tier")),
+                            otherwise);
+    yyjson_doc_free(doc);
+    return tier;
+}
+
+static enum usage_tier estimate_tier(const struct span_details *d)
+{
+    const enum usage_tier asked = estimate_tier_in(d->parameters, USAGE_TIER_STANDARD);
+
+    return estimate_tier_in(d->usage, usage_tier_named(d->tier, asked));
+}
+
+bool estimate_call(void *estimator, const struct row *r, const struct span_details *d,
                    struct span_price *ret)
 {
-    uint64_t tokens[BUCKET_N_] = {[BUCKET_INPUT] = t->input};
+    const struct span_tokens *t = &d->tokens;
+    struct likely_usage u = {.sent_ms = (int64_t)((r->at_us > 0 ? r->at_us : r->seen_us) / 1000)};
+    uint64_t *tokens = u.tokens;
     char recalled[ESTIMATE_NAME_BYTES] = "";
     const struct spec_model *m = NULL;
     struct slice model;
@@ -169,22 +195,24 @@ bool estimate_call(void *estimator, const struct row *r, const struct span_token
         m = estimate_model(estimator, r->provider.n < ESTIMATE_NAME_BYTES ? r->provider : SLICE(""),
                            model);
     }
-    m = m != NULL ? view_model_now(m, (int64_t)((r->at_us > 0 ? r->at_us : r->seen_us) / 1000)) : m;
+    m = m != NULL ? view_model_now(m, u.sent_ms) : m;
     if (m == NULL || m->price.input_pusd < 0 || m->price.output_pusd < 0 ||
         view_price_unit(m, NULL) != NULL) {
         return false;
     }
-    tokens[BUCKET_CACHE_READ] = estimate_take(&tokens[BUCKET_INPUT], t->cache_read);
-    tokens[BUCKET_CACHE_WRITE] = estimate_take(&tokens[BUCKET_INPUT], t->cache_write);
+    u.ended_ms = (int64_t)i128_max(u.sent_ms, r->end_us / 1000);
+    u.tier = estimate_tier(d);
+    u.searches = vendor_searches(NULL, SPEC_DIALECT_OPENAI, model);
+    likely_set_prompt(&u, t->input, t->cache_read, t->cache_write);
     tokens[BUCKET_CACHE_WRITE_LONG] =
         estimate_take(&tokens[BUCKET_CACHE_WRITE], t->cache_write_long);
     tokens[BUCKET_INPUT_AUDIO] = estimate_take(&tokens[BUCKET_INPUT], t->input_audio);
-    input = price_of(m, tokens, SPEC_TIMES_ONE);
+    input = likely_price(m, &u) - price_of_request(m, u.searches);
     tokens[BUCKET_OUTPUT] = t->output;
     tokens[BUCKET_REASONING] = estimate_take(&tokens[BUCKET_OUTPUT], t->reasoning);
     tokens[BUCKET_OUTPUT_AUDIO] = estimate_take(&tokens[BUCKET_OUTPUT], t->output_audio);
-    all = price_of(m, tokens, SPEC_TIMES_ONE) + m->request_pusd;
-    ret->input_pusd = (uint64_t)i128_to_i64_sat(input);
+    all = likely_price(m, &u);
+    ret->prompt_pusd = (uint64_t)i128_to_i64_sat(input);
     ret->total_pusd = (uint64_t)i128_to_i64_sat(all);
     return true;
 }

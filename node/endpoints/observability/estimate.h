@@ -10,7 +10,7 @@ struct estimator;
 /* @view must outlive the batch. The estimator is in @a. */
 struct estimator *estimator_new(const struct view *view, struct arena *a);
 /* A spans.price() whose argument is an estimator. */
-bool estimate_call(void *estimator, const struct row *r, const struct span_tokens *t,
+bool estimate_call(void *estimator, const struct row *r, const struct span_details *d,
                    struct span_price *ret);
 
 #endif /* NODE_ENDPOINTS_OBSERVABILITY_ESTIMATE_H_ */

@@ -173,6 +173,7 @@ struct view_target {
     uint64_t hash;                          /* Of its names. */
     struct permit **permits;                /* Of the rates in its provider's spec. */
     size_t n_permits;
+    bool searches; /* Its model searches the web on every request. */
 };
 struct view_route {
     struct slice name;

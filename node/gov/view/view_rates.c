@@ -6,6 +6,7 @@
 #include "base/split.h"
 #include "node/gov/view/view_i.h"
 #include "node/gov/view/view_names.h"
+#include "node/pricing/tariff.h"
 
 struct view_card {
     struct slice name;
@@ -200,23 +201,14 @@ const struct spec_rate *view_card_rate(const struct spec_ratecard *card, struct 
     return NULL;
 }
 
-/* @times is in millionths of millionths. A price that is not set stays so. */
-static void card_convert(int64_t *pusd, i128 times)
-{
-    const i128 one = (i128)SPEC_PPM * SPEC_PPM;
-
-    *pusd = *pusd > 0 ? i128_to_i64_sat((*pusd * times + one - 1) / one) : *pusd;
-}
-
 const struct spec_model *view_card_quote(const struct view *v, const struct spec_ratecard *card,
                                          struct slice name, const struct spec_model *listed,
                                          struct spec_model *space)
 {
-    struct spec_price *const tiers[] = {&space->price, &space->long_price};
     struct slice model = name, provider = split_next(&model, '/');
     const struct view_provider *p = view_provider_find(v, provider);
     const struct spec_rate *rate;
-    i128 times;
+    struct tariff tariff = {.terms = tariff_of_card(card)};
 
     if (card == NULL) {
         return listed;
@@ -228,16 +220,8 @@ const struct spec_model *view_card_quote(const struct view *v, const struct spec
     if (listed == NULL || p == NULL) {
         return NULL;
     }
-    times = (i128)(SPEC_PPM + card->markup_ppm - card->discount_ppm) *
-            (SPEC_PPM - (card->basis == SPEC_BASIS_COST ? view_discount_ppm(&p->spec, model) : 0));
-    *space = *listed;
-    space->longer = NULL;
-    card_convert(&space->request_pusd, times);
-    for (size_t i = 0; i < ARRAY_LEN(tiers); i++) {
-        card_convert(&tiers[i]->input_pusd, times);
-        card_convert(&tiers[i]->output_pusd, times);
-        card_convert(&tiers[i]->cache_read_pusd, times);
-    }
+    tariff.terms.discount_ppm = view_discount_ppm(&p->spec, model);
+    *space = tariff_prices(&tariff, listed);
     return space;
 }
 

@@ -58,6 +58,7 @@ static void view_link_target(struct view_routes *b, struct view_route *r,
     }
     if (t->provider != NULL) {
         t->price = view_table_model(b->models, spec->provider, spec->model);
+        t->searches = vendor_searches(t->provider->biller, t->provider->spec.dialect, spec->model);
         view_link_permits(b, t);
     }
     r->picky = r->picky || spec->when.is_said || spec->region.n > 0 ||

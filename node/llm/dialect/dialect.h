@@ -59,6 +59,7 @@ struct chat_facts {
         hosted_tools;
     /* The tier that it names. Cheaper ones count as standard, because a provider may fall back. */
     enum usage_tier tier;
+    enum usage_tier likely_tier; /* The same with the cheaper ones. */
     bool tier_open;  /* It names none, or `auto`, so a default of the account may apply. */
     bool tier_odd;   /* One that we do not know. */
     bool may_be_us;  /* Inference may be kept in the US. */

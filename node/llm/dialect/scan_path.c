@@ -131,7 +131,9 @@ static void path_bedrock_tier(struct chat_facts *f, const struct jsonscan_value 
     }
     f->tier_odd = !tier->captured;
     if (tier->captured && body_may_have(jsonscan_captured(tier), "priority")) {
-        f->tier = USAGE_TIER_PRIORITY;
+        f->tier = f->likely_tier = USAGE_TIER_PRIORITY;
+    } else if (tier->captured && body_may_have(jsonscan_captured(tier), "flex")) {
+        f->likely_tier = USAGE_TIER_FLEX;
     }
 }
 

@@ -10,9 +10,9 @@ static const struct {
 } scan_tiers[] = {
     {"default", USAGE_TIER_STANDARD},       {"standard", USAGE_TIER_STANDARD},
     {"standard_only", USAGE_TIER_STANDARD}, {"on_demand", USAGE_TIER_STANDARD},
-    {"unspecified", USAGE_TIER_STANDARD},   {"flex", USAGE_TIER_STANDARD},
+    {"unspecified", USAGE_TIER_STANDARD},   {"flex", USAGE_TIER_FLEX},
     {"priority", USAGE_TIER_PRIORITY},      {"fast", USAGE_TIER_PRIORITY},
-    {"ultrafast", USAGE_TIER_ULTRAFAST},    {"balanced", USAGE_TIER_STANDARD},
+    {"ultrafast", USAGE_TIER_ULTRAFAST},    {"balanced", USAGE_TIER_BALANCED},
 };
 
 /* Returns "" unless @v is a short string. */
@@ -39,7 +39,10 @@ void scan_tier_name(struct chat_facts *f, const struct jsonscan_value *tier)
     }
     for (size_t i = 0; i < ARRAY_LEN(scan_tiers); i++) {
         if (slice_ieq(name, slice_str(scan_tiers[i].name))) {
-            f->tier = scan_tiers[i].tier;
+            f->tier = f->likely_tier = scan_tiers[i].tier;
+            if (f->tier == USAGE_TIER_FLEX || f->tier == USAGE_TIER_BALANCED) {
+                f->tier = USAGE_TIER_STANDARD;
+            }
             return;
         }
     }
@@ -57,7 +60,7 @@ void scan_tier(struct chat_scan *s)
     if (scan_given(s, FIELD_SPEED)) {
         const struct slice speed = scan_tier_word(jsonscan_get(s->json, FIELD_SPEED), text);
         if (anthropic && slice_eq(speed, SLICE("fast"))) {
-            f->tier = USAGE_TIER_FAST;
+            f->tier = f->likely_tier = USAGE_TIER_FAST;
         } else if (!slice_eq(speed, SLICE("standard")) && !slice_eq(speed, SLICE("default"))) {
             f->tier_odd = true;
         }

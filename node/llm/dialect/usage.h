@@ -108,6 +108,7 @@ void usage_read_bedrock(struct chat_usage *u, struct yyjson_val *usage);
 void usage_read_cost(struct chat_usage *u, struct slice usage, const char *member, int decimals);
 /* OpenAI tells the tier beside the usage: "priority", "flex", ... */
 void usage_read_tier(struct chat_usage *u, struct slice service_tier);
+enum usage_tier usage_tier_named(struct slice service_tier, enum usage_tier otherwise);
 
 /* Counts the tokens of the bucket @from as those of @to, for an API that has only one kind. */
 void usage_reclassify(struct chat_usage *u, enum usage_bucket from, enum usage_bucket to);

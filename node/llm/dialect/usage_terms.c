@@ -5,7 +5,7 @@
 #include "node/llm/dialect/usage.h"
 
 /* Other names, such as "auto", leave the tier open. */
-void usage_read_tier(struct chat_usage *u, struct slice service_tier)
+enum usage_tier usage_tier_named(struct slice service_tier, enum usage_tier otherwise)
 {
     static const struct {
         struct slice name;
@@ -26,10 +26,15 @@ void usage_read_tier(struct chat_usage *u, struct slice service_tier)
 
     for (size_t i = 0; service_tier.n > 0 && i < ARRAY_LEN(names); i++) {
         if (slice_eq(service_tier, names[i].name)) {
-            u->tier = names[i].tier;
-            return;
+            return names[i].tier;
         }
     }
+    return otherwise;
+}
+
+void usage_read_tier(struct chat_usage *u, struct slice service_tier)
+{
+    u->tier = usage_tier_named(service_tier, u->tier);
 }
 
 static bool usage_amount(yyjson_val *v, int decimals, i128 *ret)

@@ -185,10 +185,8 @@ static struct bound bound_of_run(const struct attempt *a, const struct spec_mode
                                  int64_t output)
 {
     const struct price_terms terms = bound_terms(a, m);
-    struct bound run;
 
-    quote_set(&run, price_max(m, &terms, input, output) + m->request_pusd, input, output);
-    return run;
+    return quote_run(m, &terms, input, output);
 }
 
 static int64_t bound_context_of(const struct attempt *a, const struct spec_model *m)

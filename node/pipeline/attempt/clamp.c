@@ -6,8 +6,8 @@
 
 #define CLAMP_AMPLE_TOKENS 4096  /* It may have these even if they take all that is left. */
 #define CLAMP_FLOOR_TOKENS 16384 /* Other requests never push a limit below this. */
-/* A response that breaks off may leave its whole reservation in doubt. So that the caller can go on,
- * the output takes only this part of what the prompt leaves. */
+/* A response that breaks off may leave its whole reservation in doubt. So that the caller can go
+ * on, the output takes only this part of what the prompt leaves. */
 #define CLAMP_OUTPUT_PART 3
 #define CLAMP_WAYS_MAX    16
 #define CLAMP_TOKENS_MAX  (1ll << 40)

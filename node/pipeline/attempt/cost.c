@@ -71,7 +71,7 @@ static i128 cost_fees(const struct attempt *a, const struct spec_model *m,
         !usage_has_image(tools)) {
         return m->request_pusd;
     }
-    return m->request_pusd + cost_tools(a, m, *tools, searches);
+    return price_of_fees(m, cost_tools(a, m, *tools, searches));
 }
 
 i128 attempt_fees(const struct attempt *a, const struct usage_tools *tools)

@@ -47,23 +47,6 @@ static void estimate_from_earlier(struct attempt_estimate *e, struct gauge g)
     }
 }
 
-/* The scanner's facts have only the tiers that cost more. */
-static enum usage_tier estimate_cheaper_tier(struct body body)
-{
-    static const char *const paths[] = {"service_tier", "serviceTier", "serviceTier.type"};
-
-    for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
-        const struct body name = body_get(body, paths[i]);
-        if (body_is(name, SLICE("flex")) || body_is(name, SLICE("SERVICE_TIER_FLEX"))) {
-            return USAGE_TIER_FLEX;
-        }
-        if (body_is(name, SLICE("balanced"))) {
-            return USAGE_TIER_BALANCED;
-        }
-    }
-    return USAGE_TIER_STANDARD;
-}
-
 void estimate_read_request(struct attempt *a)
 {
     struct attempt_estimate *e = &a->estimate;
@@ -79,7 +62,7 @@ void estimate_read_request(struct attempt *a)
     e->prompt = e->gauged = g.tokens;
     e->cached = g.repeated;
     e->choices = (uint64_t)i128_max(f->n, 1);
-    e->tier = f->tier_open ? USAGE_TIER_STANDARD : estimate_cheaper_tier(attempt_body(a));
+    e->tier = f->tier == USAGE_TIER_STANDARD ? f->likely_tier : USAGE_TIER_STANDARD;
     if (e->turn.key == 0) {
         e->turn = earlier_turn_of(a);
     }

@@ -21,7 +21,7 @@ static i128 fees_of_image(const struct view *view, struct slice provider, struct
                       catalogue_find(SLICE("openai"), SLICE(FEES_IMAGE_MODEL), &arena, &listed))) {
         m = view_model_now(&listed, now_ms);
     }
-    cost = m != NULL ? price_of(m, tokens, SPEC_TIMES_ONE) : 0;
+    cost = m != NULL ? price_of_run(m, tokens, USAGE_TIER_STANDARD, false) : 0;
     arena_deinit(&arena);
     return cost;
 }
@@ -30,13 +30,7 @@ i128 fees_of_tools(const struct view *view, struct slice provider, const struct 
                    const struct usage_tools *tools, const struct hosted_options *options,
                    int64_t now_ms)
 {
-    i128 gb = options->container_gb > 0 ? options->container_gb : 1;
-    /* Google lists the queries to Maps as web searches, if it lists them at all. */
-    const i128 search = tools->maps > 0 && m->maps_pusd > 0
-                            ? i128_max(tools->searches, 1) * m->maps_pusd
-                            : (i128)tools->searches * m->search_pusd;
-    i128 fees = search + (i128)tools->file_searches * i128_max(m->file_search_pusd, 0) +
-                gb * tools->containers * i128_max(m->container_pusd, 0);
+    const i128 fees = price_of_tools(m, tools, (int64_t)options->container_gb);
 
     return usage_has_image(tools)
                ? fees + fees_of_image(view, provider, slice_str(options->image_model), tools->image,

@@ -1,8 +1,8 @@
 #include "node/pipeline/attempt/first_lease.h"
 
-#include "node/gov/view/view_rates.h"
 #include "node/pipeline/call/call.h"
-#include "node/pricing/tariff.h"
+#include "node/policy/routing/route_terms.h"
+#include "node/pricing/quote.h"
 
 /* Translation and the provider's own framing add a little to a prompt. */
 #define FIRST_LEASE_SLACK_PERCENT 10
@@ -44,35 +44,32 @@ static int64_t first_lease_output(const struct req *r, const struct spec_model *
             least = limits[i];
         }
     }
-    return call_generates_text(call_of(r)) ? least : 0;
+    return call_generates_text(call_of(r)) ? (int64_t)i128_min(least, INT32_MAX) : 0;
 }
 
 static i128 first_lease_estimate(struct req *r)
 {
-    const struct price_terms terms = {.times = SPEC_TIMES_ONE};
     const struct spec_ratecard *card = r->caller.attribution.card;
+    const struct chat_facts *chat = call_of(r)->facts;
     const struct candidate *c = first_lease_target(r);
-    const struct tariff tariff = {.terms = tariff_of_card(card)};
-    const struct spec_model *price;
-    const struct spec_rate *own = NULL;
-    int64_t output;
+    struct quote_prices prices = {.listed = NULL};
+    struct quote_facts facts;
+    struct bound most;
     i128 amount;
 
     if (c == NULL) {
         return 0;
     }
-    price = view_model_find(r->view, c->provider->name, c->model, loop_cluster_ms(r->worker->loop));
-    output = first_lease_output(r, price);
-    if (card != NULL) {
-        own = view_card_rate(card, c->provider->name, c->model, &c->named, c->route != NULL);
+    prices.listed =
+        view_model_find(r->view, c->provider->name, c->model, loop_cluster_ms(r->worker->loop));
+    if (route_has_tariff(c, card)) {
+        prices.tariff = route_tariff(c, card, prices.listed, r->arena);
     }
-    price = own != NULL ? &own->prices : price;
-    if (price == NULL) {
-        return 0;
-    }
-    amount = price->request_pusd +
-             price_max(price, &terms, chat_prompt_bound(call_of(r)->facts), output);
-    amount = own != NULL ? amount : tariff_charge(&tariff, amount);
+    facts = quote_plain_facts(prices.listed, chat->tier, chat_prompt_bound(chat),
+                              first_lease_output(r, prices.listed));
+    facts.terms.brief = !chat->long_cache;
+    most = quote(&facts, &prices, (struct quote_policy){ALLOWANCE_NONE, NULL});
+    amount = bound_counted(&most, COUNTED_CHARGED);
     return amount + amount * FIRST_LEASE_SLACK_PERCENT / 100;
 }
 

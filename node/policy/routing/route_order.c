@@ -9,15 +9,18 @@
 #include "node/llm/bound/conversation.h"
 #include "node/policy/routing/route_i.h"
 #include "node/policy/routing/route_quality.h"
+#include "node/pricing/guess.h"
+#include "node/pricing/likely.h"
+#include "node/pricing/tariff.h"
 
-#define ORDER_OUTPUT_DEFAULT 256      /* Output tokens assumed without history. */
-#define ORDER_EXPLORE_EVERY  32       /* One request in this many tries a stale target. */
-#define ORDER_STALE_US       2000000  /* The age at which a latency measurement is stale. */
-#define ORDER_UNKNOWN_US     100000   /* The latency assumed before a first response. */
-#define ORDER_LAST           INFINITY /* Sorts after every other score. */
-#define ORDER_BLOCK          16       /* As many counters as fit in registers. */
-#define ORDER_FEW            8        /* Longer lists are presorted without branches. */
-#define ORDER_WARM_MS        300000   /* The shortest usual lifetime of a prompt cache. */
+#define ORDER_MEAN_OF       1000     /* Means are priced as sums, to keep their fractions. */
+#define ORDER_EXPLORE_EVERY 32       /* One request in this many tries a stale target. */
+#define ORDER_STALE_US      2000000  /* The age at which a latency measurement is stale. */
+#define ORDER_UNKNOWN_US    100000   /* The latency assumed before a first response. */
+#define ORDER_LAST          INFINITY /* Sorts after every other score. */
+#define ORDER_BLOCK         16       /* As many counters as fit in registers. */
+#define ORDER_FEW           8        /* Longer lists are presorted without branches. */
+#define ORDER_WARM_MS       300000   /* The shortest usual lifetime of a prompt cache. */
 
 static const struct spec_target *order_spec(const struct view_route *r, size_t i)
 {
@@ -85,7 +88,7 @@ static inline uint64_t order_output(struct route_walk *w, const struct view_targ
     if (q->gov != NULL) {
         w->output = gov_output_usual(q->gov, q->key->id, t->spec->model);
     }
-    w->output = w->output > 0 ? w->output : ORDER_OUTPUT_DEFAULT;
+    w->output = w->output > 0 ? w->output : LIKELY_SHORT_TOKENS;
     if (q->chat->max_output > 0 && (uint64_t)q->chat->max_output < w->output) {
         w->output = (uint64_t)q->chat->max_output;
     }
@@ -123,7 +126,7 @@ static double order_latency(struct route_walk *w, const struct view_target *t)
 }
 
 /* Returns the tokens of the prompt that @t has in its cache. */
-static double order_warm_tokens(struct route_walk *w, const struct view_target *t)
+static uint64_t order_warm_tokens(struct route_walk *w, const struct view_target *t)
 {
     const uint64_t bytes = w->q->chat->body_bytes;
     const struct placement *p;
@@ -136,54 +139,68 @@ static double order_warm_tokens(struct route_walk *w, const struct view_target *
     if (p->place != route_place_of(t) || w->q->now_us / 1000 > p->used_ms + ORDER_WARM_MS) {
         return 0;
     }
-    return (double)(p->bytes < bytes ? p->bytes : bytes) / 4;
+    return (p->bytes < bytes ? p->bytes : bytes) / LIKELY_BYTES_PER_TOKEN;
 }
 
-/* Returns the factor for the service tier that the target sets. */
-static double order_tier(const struct spec_model *m, const struct spec_members *set)
+/* Returns the service tier that the target sets, or else the one that was @asked for. */
+static enum usage_tier order_tier(const struct spec_members *set, enum usage_tier asked)
 {
-    int64_t times = 0;
-
     for (const struct spec_member *it = set->of; it != NULL && it < set->of + set->n; it++) {
-        const struct body tier = body_of_text(it->json);
-        if (slice_eq(it->name, SLICE("service_tier")) && body_is(tier, SLICE("flex"))) {
-            times = m->flex_times;
-        } else if (slice_eq(it->name, SLICE("service_tier")) && body_is(tier, SLICE("priority"))) {
-            times = m->priority_times;
+        if (slice_eq(it->name, SLICE("speed")) && body_is(body_of_text(it->json), SLICE("fast"))) {
+            return USAGE_TIER_FAST;
+        }
+        if (slice_eq(it->name, SLICE("service_tier")) && it->json.n > 2) {
+            asked = usage_tier_named(slice_of(it->json.p + 1, it->json.n - 2), USAGE_TIER_STANDARD);
         }
     }
-    return times > 0 ? (double)times / SPEC_TIMES_ONE : 1;
+    return asked;
 }
 
-/* Returns what we pay for a request whose tokens have the list price @tokens_pusd. */
-static inline double order_bill(const struct view_target *t, const struct spec_model *m,
-                                double tokens_pusd)
+/* Sets all but the tokens of @ret. */
+static void order_set_terms(const struct view_target *t, enum usage_tier asked, int64_t wall_ms,
+                            struct likely_usage *ret)
 {
-    return (tokens_pusd * order_tier(m, &t->spec->set) + (double)m->request_pusd) *
-           (double)(SPEC_PPM - view_discount_ppm(&t->provider->spec, t->spec->model)) / SPEC_PPM;
+    ret->tier = order_tier(&t->spec->set, asked);
+    ret->sent_ms = ret->ended_ms = wall_ms;
+    ret->searches = t->searches;
+}
+
+/* Returns what we pay at @t for the list price @list. */
+static double order_bill(const struct view_target *t, i128 list)
+{
+    const struct tariff tariff = {.terms.discount_ppm =
+                                      view_discount_ppm(&t->provider->spec, t->spec->model)};
+
+    return (double)i128_to_i64_sat(tariff_cost(&tariff, list));
 }
 
 static double order_cost(struct route_walk *w, const struct view_target *t)
 {
     const struct spec_model *m = view_model_now(t->price, w->q->wall_ms);
-    double input = (double)w->q->chat->body_bytes / 4, warm, tokens_pusd;
-    const struct spec_price *p;
+    const struct chat_facts *chat = w->q->chat;
+    struct likely_usage u = {.tokens = {0}};
 
     if (m == NULL) {
         return ORDER_LAST; /* Its price is unknown. */
     }
-    p = m->long_above > 0 && input > (double)m->long_above ? &m->long_price : &m->price;
-    warm = p->cache_read_pusd >= 0 ? order_warm_tokens(w, t) : 0;
-    tokens_pusd = (input - warm) * (double)p->input_pusd + warm * (double)p->cache_read_pusd +
-                  (double)order_output(w, t) * (double)p->output_pusd;
-    return order_bill(t, m, tokens_pusd);
+    order_set_terms(t, chat->likely_tier, w->q->wall_ms, &u);
+    likely_set_prompt(&u, chat->body_bytes / LIKELY_BYTES_PER_TOKEN,
+                      m->price.cache_read_pusd >= 0 ? order_warm_tokens(w, t) : 0, 0);
+    u.tokens[chat->thinking > 0 ? BUCKET_REASONING : BUCKET_OUTPUT] = order_output(w, t);
+    return order_bill(t, likely_price(m, &u));
+}
+
+static uint64_t order_sum_of(double mean)
+{
+    return (uint64_t)llround(fmin(fmax(mean, 0), UINT32_MAX) * ORDER_MEAN_OF);
 }
 
 double route_price(const struct view_target *t, const struct quality_usage *usage, int64_t wall_ms)
 {
     const struct spec_model *m = view_model_now(t->price, wall_ms);
-    double cheapest = ORDER_LAST, cached, tokens_pusd;
-    const struct spec_price *p;
+    const uint64_t input = order_sum_of(usage->input);
+    struct likely_usage u = {.tokens[BUCKET_OUTPUT] = order_sum_of(usage->output)};
+    double cheapest = ORDER_LAST;
 
     for (size_t i = 0; t->route != NULL && i < t->route->spec.targets.n; i++) {
         if (t->route->targets[i].spec->weight > 0) {
@@ -193,11 +210,10 @@ double route_price(const struct view_target *t, const struct quality_usage *usag
     if (m == NULL) {
         return cheapest;
     }
-    p = m->long_above > 0 && usage->input > (double)m->long_above ? &m->long_price : &m->price;
-    cached = p->cache_read_pusd >= 0 ? fmin(usage->cached, usage->input) : 0;
-    tokens_pusd = (usage->input - cached) * (double)p->input_pusd +
-                  cached * (double)p->cache_read_pusd + usage->output * (double)p->output_pusd;
-    return order_bill(t, m, tokens_pusd);
+    order_set_terms(t, USAGE_TIER_STANDARD, wall_ms, &u);
+    likely_set_prompt(&u, input, order_sum_of(usage->cached), 0);
+    return order_bill(t, likely_price_of_sum(m, &u, ORDER_MEAN_OF, input / ORDER_MEAN_OF)) /
+           ORDER_MEAN_OF;
 }
 
 /* Returns a random number in [0, 1). */

@@ -294,12 +294,12 @@ void spans_set_details(struct spans *s, const struct span_details *d, struct row
     if (d->states_cost) {
         span_write_object(&w, "cost", d->cost);
     } else if (s->price != NULL && (r->kind == ROW_GENERATION || r->kind == ROW_EMBEDDING) &&
-               s->price(s->price_arg, r, &d->tokens, &price)) {
+               s->price(s->price_arg, r, d, &price)) {
         r->estimated_pusd = price.total_pusd;
         jsonw_key(&w, "cost");
         jsonw_obj(&w);
-        span_write_usd(&w, "input", price.input_pusd);
-        span_write_usd(&w, "output", price.total_pusd - price.input_pusd);
+        span_write_usd(&w, "input", price.prompt_pusd);
+        span_write_usd(&w, "output", price.total_pusd - price.prompt_pusd);
         span_write_usd(&w, "total", price.total_pusd);
         jsonw_obj_end(&w);
     }
@@ -307,12 +307,28 @@ void spans_set_details(struct spans *s, const struct span_details *d, struct row
     r->details = s->details.n > 2 ? buf_slice(&s->details) : SLICE("");
 }
 
+/* The tier that served a call counts, or else the one that it asked for. */
+static struct slice span_tier(const struct span *span)
+{
+    struct slice tier = SLICE("");
+
+    for (size_t i = 0; i < span->n_attrs; i++) {
+        const struct slice key = span->attrs[i].key;
+        if (slice_ends(key, SLICE(".service_tier")) &&
+            (tier.n == 0 || slice_ends(key, SLICE("response.service_tier")))) {
+            tier = span->attrs[i].value;
+        }
+    }
+    return tier;
+}
+
 static void span_set_usage(struct spans *s, const struct span_found *f, const struct span *span,
                            struct row *r)
 {
     struct span_details d = {.usage = span_text(f, SPAN_USAGE),
                              .cost = span_text(f, SPAN_COST_DETAILS),
-                             .parameters = span_text(f, SPAN_PARAMETERS)};
+                             .parameters = span_text(f, SPAN_PARAMETERS),
+                             .tier = span_tier(span)};
 
     if (d.usage.n > 0) {
         span_usage(d.usage, &d.tokens);

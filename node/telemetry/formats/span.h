@@ -32,11 +32,12 @@ struct span {
 };
 
 struct span_price {
-    uint64_t input_pusd, total_pusd;
+    uint64_t prompt_pusd, total_pusd;
 };
 struct span_details { /* What a call reports beside the fields of its row. */
     struct span_tokens tokens;
     struct slice usage, cost, parameters; /* JSON objects, as they were sent. */
+    struct slice tier;                    /* The service tier that an attribute names, or "". */
     bool states_cost;                     /* Even if it is 0. */
 };
 
@@ -52,7 +53,7 @@ struct spans {
     /* The caller may set the fields from here to `protect_arg` after spans_begin(). */
     bool takes_previews; /* And the ids of span_ids.h: the cluster has PREVIEW_LEVEL. */
     /* Sees every model call without a cost. Returns false if it has no price. */
-    bool (*price)(void *arg, const struct row *r, const struct span_tokens *t,
+    bool (*price)(void *arg, const struct row *r, const struct span_details *d,
                   struct span_price *ret);
     void *price_arg;
     uint64_t (*hash_prompt)(const uint8_t *key, const struct row *r);

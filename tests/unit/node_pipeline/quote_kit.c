@@ -1,7 +1,8 @@
 #include "tests/unit/node_pipeline/quote_kit.h"
 
 #include "base/check.h"
-#include "node/pricing/quote.h"
+#include "node/pricing/likely.h"
+#include "node/pricing/quote_job.h"
 
 #define KIT_PRICE_MAX 90000000
 #define KIT_RUNS_MAX  4
@@ -320,6 +321,43 @@ static void kit_check_estimate(struct kit *k, struct quote_policy policy, const 
     }
 }
 
+/* Routing and spans get the price that settlement does. */
+static void kit_check_likely(const struct kit *k)
+{
+    const struct spec_model *m = &k->listed;
+    struct likely_usage likely = {.tier = k->reported.tier};
+    struct chat_usage first = k->reported;
+    const struct quote_usage usage = {&first, m, {m}, .fees = m->request_pusd};
+
+    first.n_parts = 1;
+    first.in_us = first.cost_told = false;
+    memcpy(likely.tokens, first.parts[0].tokens, sizeof likely.tokens);
+    ASSERT(likely_price(m, &likely) ==
+           quote_cost(&(struct quote_prices){.listed = m}, &usage).total.amount[UNIT_USD]);
+}
+
+/* A batch's bound covers its requests, although each of them is rounded up. */
+static void kit_check_batch(struct kit *k)
+{
+    const int64_t n = 1 + kit_upto(k, 50000), input = kit_upto(k, k->facts.prompt),
+                  output = k->facts.output;
+    const struct quote_batch batch = {
+        n, n * input, n * output, input, k->facts.terms.media, k->may_be_us, kit_flip(k)};
+    const struct bound most = quote_batch(&batch, &k->prices);
+    struct bound one;
+
+    k->reported =
+        (struct chat_usage){.known = true, .tier = USAGE_TIER_BATCH, .in_us = k->may_be_us};
+    k->usage = (struct quote_usage){&k->reported, &k->listed,
+                                    .fees = price_of_request(&k->listed, batch.searches)};
+    kit_pass(k, &k->listed, input, output);
+    one = quote_cost(&k->prices, &k->usage).total;
+    for (int what = 0; what <= COUNTED_CHARGED; what++) {
+        ASSERT(n * bound_counted(&one, (enum counted)what) <=
+               bound_counted(&most, (enum counted)what));
+    }
+}
+
 bool quote_kit_check(struct slice bytes)
 {
     const struct quote_policy strict = {ALLOWANCE_NONE, NULL};
@@ -349,5 +387,7 @@ bool quote_kit_check(struct slice bytes)
     kit_check_parts(&k, strict);
     kit_check_remedies(&k, strict);
     kit_check_allowance(&k);
+    kit_check_likely(&k);
+    kit_check_batch(&k);
     return 2 * cost.amount[UNIT_USD] > most.amount[UNIT_USD];
 }

@@ -4,7 +4,7 @@
 
 #include "base/slice.h"
 
-#define QUOTE_KIT_BYTES 2048 /* No case needs more. */
+#define QUOTE_KIT_BYTES 2304 /* No case needs more. */
 
 /* Draws prices, a request and a response within its limits from @bytes, and asserts that the cost
  * does not exceed the quote. Returns whether the cost came to more than half of it. */

@@ -27,6 +27,7 @@ static void no_bill_is_above_its_bound(void **state)
         struct spec_object o = {.job.kind = JOB_BATCH};
         struct buf in, out;
         struct arena arena;
+        struct quote_batch facts;
         struct bound bound;
         struct bill b;
         struct rng rng;
@@ -47,17 +48,18 @@ static void no_bill_is_above_its_bound(void **state)
                        "{\"response\":{\"status_code\":200,\"body\":{\"usage\":{\"prompt_tokens\":%"
                        "d,\"completion_tokens\":%d}}}}\n",
                        prompt, used);
-            list += prompt > 200 ? 5 * prompt + 11 * used : 3 * prompt + 7 * used;
+            list += ((prompt > 200 ? 5 * prompt + 11 * used : 3 * prompt + 7 * used) + 1) / 2;
         }
         batch_read(buf_slice(&in), &arena, &o);
-        assert_null(batch_bound(&o.work, &m, &bound));
-        bill_init(&b, &o, &m);
+        assert_null(batch_bound(&o.work, &m, &facts));
+        bound = quote_batch(&facts, &(struct quote_prices){.listed = &m});
+        bill_init(&b, &o, &m, NULL);
         for (size_t at = 0, n; at < out.n; at += n) {
             n = rng_below(&rng, out.n - at) + 1;
             bill_feed(&b, slice_of(out.p + at, n));
         }
-        o.bill = bill_end(&b);
-        assert_int_equal(o.bill.pusd, (list + 1) / 2);
+        o.bill = bill_end(&b).cost;
+        assert_int_equal(o.bill.pusd, list);
         assert_true(o.bill.pusd <= bound.amount[UNIT_USD]);
         assert_true(o.bill.output_tokens == bound.amount[UNIT_OUTPUT_TOKENS]);
         bill_deinit(&b);

@@ -3,9 +3,11 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 
 #include <cmocka.h>
 
+#include "raft/state/fsm_allowance.h"
 #include "raft/state/fsm_condition.h"
 #include "tests/unit/raft_state/kit.h"
 
@@ -122,10 +124,64 @@ static void test_a_margin_ends_by_a_reset_or_with_its_provider(void **state)
     assert_int_equal(count(), 0);
 }
 
+static void raise_allowance(const char *account, i128 amount)
+{
+    char text[AMOUNT_TEXT_BYTES];
+    struct cmd c = fsm_allowance_raise_cmd(slice_str(account), amount, text);
+
+    assert_int_equal(kit_apply(&k, &c), 0);
+}
+
+static int64_t allowance_of(const char *account)
+{
+    for (struct raised_allowance r = {0}; fsm_allowance_next(k.f, &r);) {
+        if (slice_eq(r.account, slice_str(account))) {
+            return (int64_t)r.amount;
+        }
+    }
+    return 0;
+}
+
+static void test_an_allowance_stays_raised_for_a_day(void **state)
+{
+    (void)state;
+    raise_allowance("b/ada", 50);
+    raise_allowance("b/bob", 7);
+    raise_allowance("gone", 7);
+    assert_int_equal(allowance_of("gone"), 0);
+    pass(MARGIN_LIFETIME_MS - 1000);
+    raise_allowance("b/ada", 20);
+    raise_allowance("b/bob", 8);
+    assert_int_equal(allowance_of("b/ada"), 50);
+    pass(1000);
+    assert_int_equal(allowance_of("b/ada"), 0);
+    assert_int_equal(allowance_of("b/bob"), 8);
+    assert_int_equal(kit_delete(&k, KIND_BUDGET, "b"), 0);
+    assert_int_equal(allowance_of("b/bob"), 0);
+}
+
+static void test_the_oldest_allowance_makes_room(void **state)
+{
+    char name[32];
+
+    (void)state;
+    raise_allowance("b/oldest", 1);
+    pass(1000);
+    for (int i = 0; i < RAISED_ALLOWANCES_MAX; i++) {
+        (void)snprintf(name, sizeof name, "b/%d", i);
+        raise_allowance(name, 2);
+    }
+    assert_int_equal(allowance_of("b/oldest"), 0);
+    assert_int_equal(allowance_of("b/0") + allowance_of(name), 4);
+}
+
 int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_an_allowance_stays_raised_for_a_day, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(test_the_oldest_allowance_makes_room, set_up, tear_down),
         TEST(test_only_growth_changes_a_margin),
         TEST(test_a_margin_expires_after_it_last_grew),
         TEST(test_a_margin_ends_by_a_reset_or_with_its_provider),
