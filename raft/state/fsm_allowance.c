@@ -1,13 +1,25 @@
 #include "raft/state/fsm_allowance.h"
 
+#include <stdio.h>
+
 #include "base/levels.h"
 #include "raft/state/child/child_tree.h"
 #include "raft/state/fsm_condition.h"
 #include "raft/state/fsm_i.h"
 
-/* Returns the budget of an instance such as "credit/ada", or else @account. */
-static struct slice allowance_budget(struct slice account)
+struct slice fsm_allowance_key(struct slice account, struct slice provider, struct slice model,
+                               char out[CMD_CONDITION_KEY_BYTES_MAX])
 {
+    (void)snprintf(out, CMD_CONDITION_KEY_BYTES_MAX, "%.*s\n%.*s/%.*s", SLICE_FMT(account),
+                   SLICE_FMT(provider), SLICE_FMT(model));
+    return slice_str(out);
+}
+
+/* An account is named like its budget, or as an instance of it, such as "credit/ada". */
+static struct slice allowance_budget(struct slice key)
+{
+    const struct slice account = slice_of(key.p, slice_find(key, '\n'));
+
     return slice_of(account.p, slice_find(account, '/'));
 }
 
@@ -21,7 +33,7 @@ static i128 allowance_amount(struct slice details)
 
 bool fsm_allowance_next(const struct fsm *f, struct raised_allowance *at)
 {
-    struct condition c = {.key = at->account.n > 0 ? at->account : SLICE("")};
+    struct condition c = {.key = at->key.n > 0 ? at->key : SLICE("")};
     struct slice budget = allowance_budget(c.key);
 
     /* A record under another budget's name would make the next step start in the wrong place. */
@@ -34,20 +46,20 @@ bool fsm_allowance_next(const struct fsm *f, struct raised_allowance *at)
     return true;
 }
 
-struct cmd fsm_allowance_raise_cmd(struct slice account, i128 amount, char text[AMOUNT_TEXT_BYTES])
+struct cmd fsm_allowance_raise_cmd(struct slice key, i128 amount, char text[AMOUNT_TEXT_BYTES])
 {
     return (struct cmd){
         .type = CMD_CONDITION,
         .condition = {.kind = KIND_BUDGET,
-                      .name = allowance_budget(account),
-                      .key = account,
+                      .name = allowance_budget(key),
+                      .key = key,
                       .active = true,
                       .details = slice_str(amount_text(i128_to_i64_sat(amount), 0, text))}};
 }
 
 static void allowance_make_room(struct fsm *f)
 {
-    struct raised_allowance oldest = {.account = SLICE(""), .since_ms = INT64_MAX};
+    struct raised_allowance oldest = {.key = SLICE(""), .since_ms = INT64_MAX};
     size_t n = 0;
 
     if (f->tables[FSM_T_CONDITION].n < RAISED_ALLOWANCES_MAX) {
@@ -59,7 +71,7 @@ static void allowance_make_room(struct fsm *f)
         }
     }
     if (n >= RAISED_ALLOWANCES_MAX) {
-        fsm_condition_remove(f, KIND_BUDGET, allowance_budget(oldest.account), oldest.account);
+        fsm_condition_remove(f, KIND_BUDGET, allowance_budget(oldest.key), oldest.key);
     }
 }
 
@@ -89,8 +101,8 @@ void fsm_allowance_sweep(struct fsm *f)
     }
     for (struct raised_allowance r = {0}; fsm_allowance_next(f, &r);) {
         if (f->s.now_ms - r.since_ms >= MARGIN_LIFETIME_MS) {
-            r.account = arena_slice(&f->arena, r.account); /* It must outlive its record. */
-            fsm_condition_remove(f, KIND_BUDGET, allowance_budget(r.account), r.account);
+            r.key = arena_slice(&f->arena, r.key); /* It must outlive its record. */
+            fsm_condition_remove(f, KIND_BUDGET, allowance_budget(r.key), r.key);
         }
     }
 }

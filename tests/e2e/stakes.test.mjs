@@ -21,11 +21,12 @@ const cluster = await Cluster.start({ nodes: 3 });
 after(async () => { closeConnections(); vendor.close(); vendor.closeAllConnections(); await cluster.stop(); });
 await allFeatures(cluster);
 
-const PRICE = { input_usd_per_mtok: 1, output_usd_per_mtok: 10, max_output_tokens: 120000 };
+const PRICE = { input_usd_per_mtok: 1, output_usd_per_mtok: 10, max_output_tokens: 120000, web_search_usd: 0.001 };
 const provider = (name, more) => ({ kind: 'provider', name,
   spec: { dialect: 'openai', base_url: `http://127.0.0.1:${vendor.address().port}/v1`, reasoning_bounded: true, ...more } });
 await cluster.apply(provider('p'), provider('broken'), provider('listed', { prices: 'openrouter' }),
-  ...['p/m', 'broken/m'].map((name) => ({ kind: 'model', name, spec: PRICE })), { kind: 'model', name: 'p/router', spec: { ...PRICE, router: true } });
+  ...['p/m', 'p/other', 'broken/m'].map((name) => ({ kind: 'model', name, spec: PRICE })),
+  { kind: 'model', name: 'p/router', spec: { ...PRICE, router: true } });
 
 async function team(name, ...budgets) {
   await cluster.apply({ kind: 'team', name, spec: {} }, ...budgets.map((spec, i) =>
@@ -68,8 +69,8 @@ test("an allowance does not replace a router's prompt, and still serves an agent
   }
 });
 
-async function search(node, secret, user, usd) {
-  const r = await ask(node, secret, 'p/router', says(usd * 1e6), { 'x-quorate-user': user });
+async function search(node, secret, user, usd, model = 'p/m') {
+  const r = await ask(node, secret, model, { ...says(usd * 1e6), web_search_options: {} }, { 'x-quorate-user': user });
   assert.equal(r.status, 200);
   const record = await cluster.until('it is recorded', () => cluster.admin('GET', `requests/${r.headers['x-request-id']}`));
   return Number(record.reserved_usd).toFixed(2);
@@ -78,7 +79,7 @@ async function reserves(secret, user, usd) {
   for (const node of cluster.nodes) await cluster.until(`${user} reserves ${usd}`, async () => await search(node, secret, user, 0) === usd);
 }
 
-test('an allowance rises at most fourfold, on all nodes, and only for the account that exceeded it', async () => {
+test('an allowance rises at most fourfold, on all nodes, and only for the account and model that exceeded it', async () => {
   const secret = await team('shop', { limit: 100, allowance: 0.1 }, { each: 'user', allowance: 0.1 });
   assert.equal(await search(cluster.nodes[0], secret, 'bob', 0.09), '0.10');
   await search(cluster.nodes[0], secret, 'ada', 0.2);
@@ -86,6 +87,7 @@ test('an allowance rises at most fourfold, on all nodes, and only for the accoun
   await search(cluster.nodes[1], secret, 'ada', 2);
   await reserves(secret, 'ada', '0.40');
   assert.equal(await search(cluster.nodes[2], secret, 'bob', 0), '0.10');
+  assert.equal(await search(cluster.nodes[2], secret, 'ada', 0, 'p/other'), '0.10');
 });
 
 test("a child key's allowance rises without its parent's", async () => {

@@ -222,17 +222,20 @@ static i128 learn_largest(const struct view_path *path, const struct bound *need
 void gov_allowance_learn(struct gov_worker *w, const struct reservation *r,
                          const struct bound *needed)
 {
-    char text[AMOUNT_TEXT_BYTES];
+    const struct slice provider = slice_str(r->provider), model = slice_str(r->model);
+    char text[AMOUNT_TEXT_BYTES], key[CMD_CONDITION_KEY_BYTES_MAX];
 
     if (view_feature_level(w->view) < ALLOWANCE_RISE_LEVEL) {
         return;
     }
     for (enum unit u = 0; u < UNIT_N_; u++) {
-        const struct view_allowance x = view_margin_allowance(w->view, &r->path, u);
+        const struct view_allowance x =
+            view_margin_allowance(w->view, &r->path, provider, model, u);
         const i128 amount = learn_largest(&r->path, needed, u);
         if (amount > x.amount && x.amount < x.most) {
-            const struct cmd cmd = fsm_allowance_raise_cmd(
-                x.account->name, i128_min(learn_with_room(amount), x.most), text);
+            const struct cmd cmd =
+                fsm_allowance_raise_cmd(fsm_allowance_key(x.account->name, provider, model, key),
+                                        i128_min(learn_with_room(amount), x.most), text);
             (void)learn_send(w, learn_new(w->gov, &cmd), learn_submit);
         }
     }

@@ -30,7 +30,7 @@ struct view_table *view_build_margins(const struct fsm *f, uint64_t stamp)
     }
     /* No provider has an empty name, so allowances can share the table. */
     for (struct raised_allowance r = {0}; fsm_allowance_next(f, &r);) {
-        (void)strmap_put(&t->map, margin_name(name, SLICE(""), r.account),
+        (void)strmap_put(&t->map, margin_name(name, SLICE(""), r.key),
                          arena_dup(&t->arena, &r.amount, sizeof r.amount));
     }
     return t;
@@ -78,11 +78,13 @@ static bool margin_is_narrower(const struct view_budget *b, const struct view_bu
 }
 
 struct view_allowance view_margin_allowance(const struct view *v, const struct view_path *path,
+                                            struct slice provider, struct slice model,
                                             enum unit unit)
 {
     struct view_allowance x = {.account = NULL};
     char name[MARGIN_NAME_BYTES];
-    const i128 *raised;
+    char text[CMD_CONDITION_KEY_BYTES_MAX];
+    const i128 *raised = NULL;
 
     for (size_t i = 0; i < path->n; i++) {
         const struct view_budget *b = path->budgets[i];
@@ -97,8 +99,10 @@ struct view_allowance view_margin_allowance(const struct view *v, const struct v
     if (x.account == NULL || x.configured == 0) {
         return (struct view_allowance){.account = NULL};
     }
-    ASSERT(x.account->name.n <= CMD_CONDITION_KEY_BYTES_MAX);
-    raised = strmap_get(&v->margins->map, margin_name(name, SLICE(""), x.account->name));
+    if (v->margins->map.n_live > 0) {
+        const struct slice key = fsm_allowance_key(x.account->name, provider, model, text);
+        raised = strmap_get(&v->margins->map, margin_name(name, SLICE(""), key));
+    }
     x.most = MARGIN_TIMES_MAX * x.configured;
     x.amount = i128_max(x.configured, raised != NULL ? i128_min(*raised, x.most) : 0);
     return x;

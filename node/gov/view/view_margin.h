@@ -21,6 +21,7 @@ struct view_allowance {
 };
 /* Returns the allowance in @unit of a request under the budgets of @path. */
 struct view_allowance view_margin_allowance(const struct view *v, const struct view_path *path,
+                                            struct slice provider, struct slice model,
                                             enum unit unit);
 
 #endif /* NODE_GOV_VIEW_MARGIN_H_ */

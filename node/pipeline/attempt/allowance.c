@@ -68,7 +68,8 @@ static struct attempt_allowance allowance_widen(const struct attempt *a, enum al
     x.kind = kind > x.kind ? kind : x.kind;
     x.others = kind > x.others && attempt_forbids(a, kind) == NULL ? kind : x.others;
     for (enum unit u = 0; u < UNIT_N_; u++) {
-        const struct view_allowance found = view_margin_allowance(a->view, path, u);
+        const struct view_allowance found = view_margin_allowance(
+            a->view, path, a->candidate.provider->name, a->candidate.model, u);
         x.amount[u] = found.amount;
         if (found.amount > found.configured) {
             x.raised_for = found.account;

@@ -408,6 +408,12 @@ static const char *advice_no_room(const struct attempt *a, const struct gov_refu
     if ((allowance = advice_allowance(a, b)) != NULL) {
         return allowance;
     }
+    if (r->allowance != NULL && r->allowance->raised_for != NULL) {
+        return arena_printf(
+            a->req->arena,
+            " The allowance for this model has risen for a day, because a response cost more.%s",
+            advice_more_money(a, why));
+    }
     if (r->hosted != NULL) {
         return advice_hosted(a, b);
     }

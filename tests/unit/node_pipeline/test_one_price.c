@@ -62,11 +62,14 @@ static i128 in_a_call(struct sweep *s, bool stream, const char *tier)
                                       {s->now},
                                       .fees = s->now->request_pusd +
                                               (s->searches ? s->now->search_pusd : 0)};
+    struct block *block = block_new(text.n);
     struct chunkq out;
 
+    memcpy(block->data, text.p, text.n);
     chunkq_init(&out);
     chat_answer_begin(answer, stream, false, 1);
-    assert_int_equal(chat_answer_feed(answer, NULL, text.p, text.n, &out), 0);
+    assert_int_equal(chat_answer_feed(answer, block, block->data, text.n, &out), 0);
+    block_unref(block);
     (void)chat_answer_end(answer, &out);
     u = *chat_answer_usage(answer);
     assert_true(u.known);

@@ -135,7 +135,7 @@ static void raise_allowance(const char *account, i128 amount)
 static int64_t allowance_of(const char *account)
 {
     for (struct raised_allowance r = {0}; fsm_allowance_next(k.f, &r);) {
-        if (slice_eq(r.account, slice_str(account))) {
+        if (slice_eq(r.key, slice_str(account))) {
             return (int64_t)r.amount;
         }
     }
