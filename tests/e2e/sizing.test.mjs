@@ -142,7 +142,7 @@ test('an allowance stands for reasoning and routers, and the actual cost is char
   assert.equal((await recordOf(thought)).reserved_usd, '0.256');
   assert.equal((await recordOf(await greet(key, 'xai/plain'))).reserved_usd, '0.02', 'a tight bound stays');
   assert.equal((await greet(key, 'xai/endless')).status, 200);
-  assert.equal((await recordOf(await greet(key, 'openrouter/openrouter/auto'))).reserved_usd, '0.25');
+  assert.equal((await recordOf(await greet(key, 'openrouter/openrouter/auto'))).reserved_usd, '0.25148', 'with its prompt');
   const dropped = await recordOf(await greet(await team({ limit: 5, allowance: 0.25 }), 'xai/thinker', 'drop'));
   assert.equal(Number(dropped.cost_usd).toFixed(3), (0.256 * dropped.attempts).toFixed(3));
   const larger = await team({ limit: 50, allowance: 10 });
