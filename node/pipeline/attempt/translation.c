@@ -50,6 +50,10 @@ static struct chat_scan *translate_begin_scan(struct attempt *a)
 {
     struct chat_scan *scan = call_scan_take(a->worker, a->dialect);
 
+    if (a->translation.repair != 0 && a->call->facts->named) { /* A repair adds no `model`. */
+        (void)chat_scan_named(scan, a->candidate.model);
+    }
+
     (void)chat_scan_path(scan, a->candidate.model, a->call->facts->stream);
     if (a->api->output == CALL_OUTPUT_EMBEDDINGS ||
         (a->api->output == CALL_OUTPUT_TOKEN_COUNT && a->provider->target != NULL)) {
