@@ -5,6 +5,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { test } from 'node:test';
 import { binary, Cluster } from './lib/cluster.mjs';
+import { addCuttingProvider, CUT } from './lib/cutting-provider.mjs';
 import { here } from './lib/here.mjs';
 import { provider } from './lib/provider.mjs';
 
@@ -31,6 +32,8 @@ test('an upgrade can be rolled back until it is finalized', { skip, timeout: 540
     { kind: 'route', name: 'cached', spec: { targets: [{ provider: 'p', model: 'm' }], cache: { ttl: '1h' } } },
     { kind: 'budget', name: 'calls', spec: { match: { team: 'a', model: 'sim/echo' }, each: 'user', unit: 'requests', limit: 1000, window: { every: 'once' } } },
     { kind: 'limit', name: 'daily', spec: { match: { team: 'a' }, requests_per_day: 100000 } });
+  await addCuttingProvider(t, c);
+  await c.apply({ kind: 'budget', name: 'cuts', spec: { match: { provider: 'cutting' }, unit: 'usd', limit: 1000, window: { every: 'once' } } });
   const { secret } = await c.key({ team: 'a', can: ['read', 'prompts'] });
   const outsider = (await c.key({ name: 'outsider' })).secret;
 
@@ -62,6 +65,8 @@ test('an upgrade can be rolled back until it is finalized', { skip, timeout: 540
       await ok(n, '/api/public/dataset-items', { datasetName: 'set', id, input: { id } });
       await ok(n, '/api/public/dataset-run-items', { runName: id, datasetItemId: id, traceId: id });
       await ok(n, '/api/public/scores', { id: `score-${id}`, name: id, traceId: id, value: 1 });
+      await ok(n, '/v1/chat/completions', { ...chat('cutting/m', id), max_tokens: CUT.max_tokens }); // This keeps the breaker closed.
+      assert.equal((await call(n, '/v1/chat/completions', { model: 'cutting/m', ...CUT })).status, 502);
       written.push({ id, node: n, token, request, cached });
     }
   }
@@ -77,6 +82,7 @@ test('an upgrade can be rolled back until it is finalized', { skip, timeout: 540
     assert.deepEqual(await listed('v2/prompts?limit=100', 'name'), all, 'prompts');
     const audited = (await c.admin('GET', 'audit', undefined, n)).changes.filter((x) => x.kind === 'team').map((x) => x.name);
     const usage = (await c.admin('GET', 'usage?by=user', undefined, n)).rows;
+    assert.equal(Math.floor((await c.admin('GET', 'budgets/cuts/status', undefined, n)).spent), 2 * written.length, 'a cut counts at its worst case');
     for (const { id, token, request } of written) {
       assert.ok(audited.includes(id), `${id} is audited`);
       assert.equal(usage.find((row) => row.user === id)?.requests, 1, `usage of ${id}`);
