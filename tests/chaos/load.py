@@ -21,6 +21,7 @@ SPEND_CLIENTS = 6
 ANSWER_SECONDS = 2.5
 WORST_PUSD = USD // 200  # 50 tokens of output at 100 USD a million.
 LIMIT_USD = "0.4"
+DOUBT_LEVEL = 10
 MIX = {"read": 40, "stale": 8, WRITE: 18, CAS: 16, DELETE: 4, CAS_DELETE: 4, "add": 10}
 
 
@@ -49,11 +50,13 @@ class Load:
         self.model = f"m{number}"
         self.budget = f"b{number}"
         self.threads = []
+        self.keeps_doubt = False
 
     # --- life ---
 
     def prepare(self):
         c, node = self.world.client, self.world.leader()
+        self.keeps_doubt = self.world.status(node)["feature_level"] >= DOUBT_LEVEL
         price = {"input_usd_per_mtok": 0, "output_usd_per_mtok": 100, "max_output_tokens": 50}
         window = {"every": "once"}
         resources = [
@@ -209,13 +212,13 @@ class Load:
     def _spend(self, client, rng, _):
         while not self.over.is_set():
             node = rng.choice(self.world.all_nodes)
-            code = self._ask(client, node, rng.random() < 0.5, rng.random() < 0.1)
+            code = self._ask(client, node, rng.random() < 0.5, rng.random() < 0.1, rng.random() < 0.03)
             self._count(code)
             self.over.wait(0.1 if code[0] == "4" else rng.uniform(0, 0.1))
 
-    def _ask(self, client, node, stream, leave):
+    def _ask(self, client, node, stream, leave, is_reset):
         body = {"model": f"bill/{self.model}", "max_tokens": 50, "stream": stream,
-                "messages": [{"role": "user", "content": "x"}]}
+                "messages": [{"role": "user", "content": f"{self.model}-reset !reset" if is_reset else "x"}]}
         headers = {"authorization": f"Bearer {self.key}", "content-type": "application/json"}
         try:
             answer = client.open(node.gateway, "POST", "/v1/chat/completions", json.dumps(body), headers, ANSWER_SECONDS)
@@ -254,6 +257,8 @@ class Load:
             self._problem(f"billed {billed} pico-dollars, charged only {charged}: {s}")
         if charged > pusd(LIMIT_USD):
             self._problem(f"charged {charged} pico-dollars, more than the limit: {s}")
+        if pusd(s["unconfirmed"]) + pusd(s.get("doubt", "0")) > pusd(s["spent"]):  # An older release has no doubt.
+            self._problem(f"estimates and doubt are more than what was spent: {s}")
         self.checks += 1
         return s
 
@@ -303,11 +308,29 @@ class Load:
 
         s = self.world.until(f"the budget {self.budget} is settled", done, 30)
         over = pusd(s["spent"]) - self.billing.of(self.model)
-        left = self.codes.get("left", 0) + self.codes.get("broken", 0)
+        resets = self.billing.of(f"{self.model}-reset") // COST_PUSD
+        left = self.codes.get("left", 0) + self.codes.get("broken", 0) + resets
         chunk = WORST_PUSD * max(4, -(-self.billing.busiest(self.model) // 2))
         allowed = crashes * (SPEND_CLIENTS * WORST_PUSD + 2 * chunk) + left * (WORST_PUSD - COST_PUSD)
         if over > allowed and not is_disk_lost:
             raise Failed(f"charged {over} pico-dollars more than billed; {allowed} are explained")
+        if self.keeps_doubt:
+            self._check_doubt(crashes == 0 and not is_disk_lost)
+
+    def _check_doubt(self, is_exact: bool) -> None:
+        """No doubt is in the team's usage. Without a crash, usage and doubt explain all that was spent."""
+        def adds_up() -> bool:
+            c, node = self.world.client, self.world.leader()
+            rows = c.must(node, "GET", "usage?by=team,node")["rows"]
+            cost = sum(pusd(row["cost_usd"]) for row in rows if row["team"] == f"t{self.number}")
+            recovered = sum(pusd(row["cost_usd"]) for row in rows if row["node"] == "recovered")
+            s = c.must(node, "GET", f"budgets/{self.budget}/status")
+            counted = pusd(s["spent"]) - pusd(s["doubt"])
+            if cost > counted + pusd(s["presumed"]) or (is_exact and cost + recovered < counted):
+                raise RuntimeError(f"usage has {cost} pico-dollars, and {recovered} were recovered: {s}")
+            return True
+
+        self.world.until(f"usage is what {self.budget} has spent, less its doubt", adds_up, 30)
 
     def counts(self):
         ops = [o for many in self.histories.values() for o in many]

@@ -101,7 +101,7 @@ static void client_bound(const struct client_request *q, struct bound *ret)
 }
 
 /* Turns the bound in @a into an estimate and doubt. The estimate is too low, so that only the doubt
- * keeps a hard budget true. A balance counts no doubt, so its estimate is the bill. Below the level
+ * keeps a hard budget true. A balance counts no doubt, so its estimate covers the bill. Below the level
  * of doubt, the node plays an older version. */
 static void client_estimate(const struct client_request *q, struct gov_actual *a)
 {
@@ -110,7 +110,11 @@ static void client_estimate(const struct client_request *q, struct gov_actual *a
     if (view_feature_level(q->view) < LEDGER_LEVEL_DOUBT) {
         return;
     }
-    a->cost.amount[UNIT_USD] = gov_is_for_customer(q->r) ? q->cost_usd : q->cost_usd / 2;
+    if (!gov_is_for_customer(q->r)) {
+        a->cost.amount[UNIT_USD] = q->cost_usd / 2;
+    } else if (q->ending == CLIENT_SILENT) { /* Otherwise the provider has not billed it yet. */
+        a->cost.amount[UNIT_USD] = q->cost_usd;
+    }
     a->doubt = doubt_beyond(&a->cost, &worst);
     a->is_estimate = true;
 }

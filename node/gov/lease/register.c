@@ -237,7 +237,7 @@ static void register_submit(struct gov *g)
         timer_start(&g->register_timer, REGISTER_RETRY_MS * 10);
     } else {
         if (g->past.found && !g->past_used && g->past.n_open > 0) {
-            LOG_WARN("requests that were in flight are charged at their bound",
+            LOG_WARN("requests that were in flight count against hard budgets at their bound",
                      LOG_U64("requests", g->past.n_open));
         }
         g->submit = (struct submit){.cmd = buf_slice(&g->submit_cmd), .cb = register_done};

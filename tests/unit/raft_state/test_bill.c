@@ -344,6 +344,27 @@ static void a_job_that_its_provider_has_lost_is_our_cost(void **state)
     assert_true(billed(SEPTEMBER, MONTHLY_TOTAL) == 0 && account().balance == 100 * USD);
 }
 
+static void a_job_with_an_estimated_bill_leaves_doubt_in_a_hard_budget(void **state)
+{
+    struct account_view v;
+
+    (void)state;
+    assert_int_equal(kit_put(&kit, KIND_BUDGET, "b",
+                             "{\"match\":{\"team\":\"t\"},\"unit\":\"usd\",\"limit\":100,"
+                             "\"window\":{\"every\":\"rolling 60m\"}}"),
+                     0);
+    lease(0, 0, 100 * USD);
+    begin_job();
+    rest(10 * MINUTE_MS);
+    assert_int_equal(kit_put(&kit, KIND_OBJECT, "job",
+                             "{\"bill\":{\"basis\":\"bound\",\"usd\":3},\"provider\":\"sim\","
+                             "\"team\":\"t\"}"),
+                     0);
+    v = kit_view(&kit, "b");
+    assert_true(v.posted == 40 * USD && v.unsure == 40 * USD && v.doubt == 37 * USD);
+    assert_true(billed(SEPTEMBER, MONTHLY_TOTAL) == 3 * USD);
+}
+
 static void an_upgrade_turns_the_bound_of_a_job_into_a_hold(void **state)
 {
     (void)state;
@@ -540,6 +561,7 @@ int main(void)
         T(use_counts_once_if_its_line_is_reported_late),
         T(a_job_holds_its_bound_and_is_billed_its_cost),
         T(a_job_that_its_provider_has_lost_is_our_cost),
+        T(a_job_with_an_estimated_bill_leaves_doubt_in_a_hard_budget),
         OLD(an_upgrade_turns_the_bound_of_a_job_into_a_hold),
         OLD(an_upgrade_keeps_stored_lines_and_bills_reports_in_flight_once),
         T(lines_equal_totals_in_any_order_of_reports),
