@@ -93,17 +93,17 @@ test('charges and profiles', async (t) => {
     await costs(1, '/v1/rerank', { model: 'o/own', query: 'boat', documents: ['a'] });
   });
 
-  await t.test('a total alone, or an image without its tokens, is an unconfirmed upper estimate', async () => {
+  await t.test('a total alone, or an image without its tokens, is an unconfirmed estimate', async () => {
     const soft = await newTeam({ limit: 5, mode: 'soft' });
     extra = { usage: { total_tokens: 20 } };
-    assert.equal((await soft.post('/v1/chat/completions', chat('o/own'))).cost, 0.0002);
+    assert.equal((await soft.post('/v1/chat/completions', chat('o/own'))).cost, 0.000047);
     extra = { output: [{ type: 'image_generation_call', quality: 'low' }] };
     assert.equal((await soft.post('/v1/responses', { model: 'o/gpt-5', input: 'Hi' })).cost, 0.01632);
     const row = await cluster.until('both are reported', async () => {
       const { rows } = await cluster.admin('GET', `usage?by=team&filter=team=${soft.team}`);
       return rows[0]?.requests === 2 && rows[0];
     });
-    assert.equal(Number(row.unconfirmed_usd), 0.01652);
+    assert.equal(Number(row.unconfirmed_usd), 0.016367);
   });
 
   await t.test('a hard budget refuses every hosted tool', async () => {

@@ -31,14 +31,14 @@ test('what a customer pays for a failure', { timeout: 120000 }, async (t) => {
     { kind: 'budget', name: 'wallet', spec: { match: { team: 'shop' }, each: 'user', prepaid: true } });
   const keys = {};
   for (const team of ['shop', 'late', 'staff']) keys[team] = (await c.key({ team })).secret;
-  const addProvider = (name, prices = PRICES) => c.apply({ kind: 'model', name: `${name}/m`, spec: prices },
-    { kind: 'provider', name, spec: { dialect: 'openai', base_url: `http://127.0.0.1:${server.address().port}/${name}`, allow_private: true } });
+  const addProvider = (name, prices = PRICES, spec = {}) => c.apply({ kind: 'model', name: `${name}/m`, spec: prices },
+    { kind: 'provider', name, spec: { dialect: 'openai', ...spec, base_url: `http://127.0.0.1:${server.address().port}/${name}`, allow_private: true } });
 
   // Each case has its own user and provider, so that no circuit breaker opens. `onData` gets the text so far.
   const checks = [];
-  const run = async (user, handler, expected, { team = 'shop', model = `${user}/m`, path = 'chat/completions', body, headers, onData, prices } = {}) => {
+  const run = async (user, handler, expected, { team = 'shop', model = `${user}/m`, path = 'chat/completions', body, headers, onData, prices, spec } = {}) => {
     respond = handler;
-    await addProvider(user, prices);
+    await addProvider(user, prices, spec);
     if (team === 'shop') await c.admin('POST', 'credit/entries', { budget: 'wallet', customer: user, amount: '10', id: user });
     await new Promise((done) => {
       const q = http.request(`http://127.0.0.1:${c.nodes[0].gateway}/v1/${path}`,
@@ -123,6 +123,10 @@ test('what a customer pays for a failure', { timeout: 120000 }, async (t) => {
   await run('maybe-cached', breakOff, ['0.04', '0.2'], long);
   await run('cached', (r) => stream(r).end(WORDS + END.replace(JSON.stringify(USAGE), JSON.stringify(usage))), null, long);
   await run('cached', breakOff, ['0.28', '0.24'], long);
+  const turn = (more) => ({ prices, spec: { responses: true }, path: 'responses', body: { messages: undefined, max_tokens: undefined, input: 'More', ...more } });
+  await run('stored', (r) => r.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify({ id: 'resp_12345678901234567890123', object: 'response',
+    status: 'completed', output: [], usage: { input_tokens: 3000, output_tokens: 3, input_tokens_details: { cached_tokens: 2000 } } })), null, turn());
+  await run('stored', (r) => r.destroy(), ['0.24', '0.2408'], turn({ previous_response_id: 'resp_12345678901234567890123' }));
   await run('no-usage', (r) => stream(r).end(`${WORDS}data: [DONE]\n\n`), ['0.006', '0.003'], { body: streamed });
   const image = event({ choices: [{ index: 0, delta: { images: [{ image_url: { url: `data:image/png;base64,${'QUJD'.repeat(500)}` } }] } }] });
   await run('image', (r) => stream(r).end(WORDS + image + image), ['0.006', '0.003', '2'], { body: streamed });

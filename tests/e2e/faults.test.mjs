@@ -94,20 +94,25 @@ test('every fault of a provider has its code, and none shows the credential', { 
   assert.deepEqual(shown.filter((s) => s.includes(SECRET)).map((s) => s.slice(0, 300)), []);
 });
 
-test('what is not reported is charged in full, and the usage agrees with the budget', { timeout: 120000 }, async (t) => {
+test('what is not reported is estimated, and the usage agrees with the budget', { timeout: 120000 }, async (t) => {
   const { cluster, ask } = await world(t);
-  const bound = async (way, stream) => Number((await ask(`bad/${way}`, { stream })).headers.get('x-quorate-cost-usd'));
-  assert.equal(await bound('ok', false), (3 * 1 + 2 * 10) / 1e6);
+  const cost = async (way, stream) => Number((await ask(`bad/${way}`, { stream })).headers.get('x-quorate-cost-usd'));
+  assert.equal(await cost('ok', false), (3 * 1 + 2 * 10) / 1e6);
   for (const way of ['no-usage', 'odd-usage', 'truncated-json']) {
-    assert.ok(await bound(way, false) >= 200 / 1e6, way); // Twenty tokens of output, and the prompt.
+    const usd = await cost(way, false);
+    assert.ok(usd > 0 && usd < 200 / 1e6, `${way}: ${usd}`); // The bound has twenty tokens of output.
   }
-  for (const way of ['echo-401', 'html-200']) assert.equal(await bound(way, false), 0, way);
+  for (const way of ['echo-401', 'html-200']) assert.equal(await cost(way, false), 0, way);
   await ask('bad/no-usage', { stream: true });
   const rows = await cluster.until('it is in the usage', async () => {
     const { rows: all } = await cluster.admin('GET', 'usage?by=model');
     return all.find((r) => r.model === 'no-usage')?.requests === 2 ? all : null;
   });
-  assert.equal(rows.find((r) => r.model === 'no-usage').output_tokens, 40);
+  const { output_tokens: tokens } = rows.find((r) => r.model === 'no-usage');
+  assert.ok(tokens >= 2 && tokens < 10, `${tokens}`);
   const spent = rows.reduce((sum, r) => sum + Math.round(Number(r.cost_usd) * 1e12), 0);
-  await cluster.until('the budget says the same', async () => Math.round(Number((await cluster.admin('GET', 'budgets/a/status')).spent) * 1e12) === spent);
+  await cluster.until('the budget says the same', async () => {
+    const status = await cluster.admin('GET', 'budgets/a/status');
+    return Math.round((status.spent - status.doubt) * 1e12) === spent && status.spent >= 4 * 200 / 1e6;
+  });
 });

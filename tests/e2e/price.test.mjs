@@ -135,7 +135,7 @@ test('requests are priced as their provider bills them', { timeout: 240000 }, as
     provider.answer = openai({ prompt_tokens: M, completion_tokens: 0 });
     await ask(hard.key, 'o/m');
     const s = await cluster.until('both are posted', async () => { const b = await cluster.admin('GET', `budgets/${hard.name}/status`); return Number(b.spent) > 1 && b; });
-    assert.ok(Math.abs(Number(s.spent) - 1 - Number(s.unconfirmed)) < 1e-9, JSON.stringify(s));
+    assert.ok(Math.abs(Number(s.spent) - 1 - Number(s.unconfirmed) - Number(s.doubt)) < 1e-9, JSON.stringify(s));
     const usage = await cluster.until('usage has them', async () => {
       const { rows } = await cluster.admin('GET', `usage?by=team&filter=team=${hard.name}`);
       return rows[0]?.requests === 2 && rows[0];

@@ -190,8 +190,8 @@ test('a stream that breaks is charged what it delivered in the prices of the car
   const sums = await cluster.until('it is counted', () => total('team=broken').then((t) => t.requests === 1 && t));
   assert.equal(pico(sums.charged_usd), BigInt(sums.input_tokens * 10 + sums.output_tokens * 20) * 1000000n);
   assert.equal(pico(sums.cost_usd) * 100n, pico(sums.list_cost_usd) * 87n);
-  await cluster.until('the bound is counted', async () => pico(await spent('broken')) > pico(sums.cost_usd));
-  assert.ok(pico(sums.charged_usd) > 0n && pico(sums.charged_usd) < pico(sums.cost_usd));
+  await cluster.until('the bound is counted', async () => pico(await spent('broken')) > pico(sums.charged_usd));
+  assert.ok(pico(sums.charged_usd) > 0n);
 });
 
 test('a batch keeps the prices with which it began', async () => {

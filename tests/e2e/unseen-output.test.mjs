@@ -101,7 +101,8 @@ test('unseen output', async (t) => {
       const team = await budgetedTeam(cluster, { limit: 1000 });
       await team.interrupt(name, { max_tokens: 100000, user });
       await mock.asked.at(-1).closed;
-      const usd = await team.charged();
+      assert.equal(await team.charged(), 0.004);
+      const usd = await team.spent();
       assert.ok(usd > 0.064 && usd < 0.5, `${name}: ${usd}`);
     }
   });
@@ -125,10 +126,10 @@ test('unseen output', async (t) => {
     }
   });
 
-  await t.test('a stream that must be closed is charged for the dearest model that may have responded', async () => {
+  await t.test('a stream that must be closed counts in its budget as the dearest model that may have responded', async () => {
     const team = await budgetedTeam(cluster, { limit: 1000 });
     await team.interrupt('closing/m', { max_tokens: 1000, models: ['dear'] });
-    assert.ok(await team.charged() >= 10); // The mock's 100 prompt tokens, at 0.1 USD each.
+    assert.ok(await team.spent() >= 10); // The mock's 100 prompt tokens, at 0.1 USD each.
   });
 
   await t.test('the requested tier is charged although the client has left before the response began', async () => {

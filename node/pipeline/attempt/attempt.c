@@ -162,6 +162,9 @@ static void attempt_free(struct attempt *a)
     if (a->upstream.sim_alive != NULL) {
         *a->upstream.sim_alive = false;
     }
+    if (a->estimate.stored_key != 0 && a->relay.parser != NULL) {
+        estimate_remember_stored(a);
+    }
     delivery_end(a, false);
     chat_answer_free(a->delivery.reader);
     sizing_end(a);

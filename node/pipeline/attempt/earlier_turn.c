@@ -80,3 +80,8 @@ struct earlier_turn earlier_turn_get(const struct earlier_turn *t)
     pthread_mutex_unlock(&earlier_lock);
     return earlier_is_before(&was, t) ? was : (struct earlier_turn){0};
 }
+
+uint64_t earlier_turn_stored(const struct attempt *a, uint64_t response)
+{
+    return response != 0 ? slice_hash(a->req->caller.key->id, response) : 0;
+}

@@ -21,5 +21,7 @@ struct earlier_turn earlier_turn_of(const struct attempt *a);
 void earlier_turn_put(struct earlier_turn t, const struct chat_usage *u);
 /* Returns the turn before @t, which has no tokens if none is known. */
 struct earlier_turn earlier_turn_get(const struct earlier_turn *t);
+/* Returns the key of the turn that the provider stores under the row_response_key() @response. */
+uint64_t earlier_turn_stored(const struct attempt *a, uint64_t response);
 
 #endif /* NODE_PIPELINE_ATTEMPT_EARLIER_TURN_H_ */

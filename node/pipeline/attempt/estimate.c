@@ -47,6 +47,27 @@ static void estimate_from_earlier(struct attempt_estimate *e, struct gauge g)
     }
 }
 
+void estimate_remember_stored(const struct attempt *a)
+{
+    earlier_turn_put(
+        (struct earlier_turn){.key = a->estimate.stored_key, .at_ms = loop_now_ms(a->worker->loop)},
+        chat_answer_usage(a->relay.parser));
+}
+
+/* The request has only what is new, and the provider adds the rest. */
+static void estimate_add_stored(struct attempt *a)
+{
+    const struct slice id =
+        body_string(body_get(req_body(a->req), "previous_response_id"), &a->arena);
+    const struct earlier_turn was =
+        earlier_turn_get(&(struct earlier_turn){.key = earlier_turn_stored(a, row_response_key(id)),
+                                                .at_ms = loop_now_ms(a->worker->loop)});
+
+    a->estimate.prompt += was.tokens;
+    a->estimate.gauged += was.tokens;
+    a->estimate.cached += was.cached;
+}
+
 void estimate_read_request(struct attempt *a)
 {
     struct attempt_estimate *e = &a->estimate;
@@ -67,6 +88,9 @@ void estimate_read_request(struct attempt *a)
         e->turn = earlier_turn_of(a);
     }
     estimate_from_earlier(e, g);
+    if (f->state) {
+        estimate_add_stored(a);
+    }
 }
 
 static void estimate_set_prompt(const struct attempt *a, uint64_t prompt, uint64_t cached,

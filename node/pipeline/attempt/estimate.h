@@ -10,6 +10,7 @@
 
 struct attempt_estimate {
     struct earlier_turn turn; /* This request, for the next one. */
+    uint64_t stored_key;      /* Its key for one that names its response; or 0. */
 
     /* These are set by estimate_read_request(). Endpoints may then correct them. */
     bool is_read;
@@ -24,6 +25,8 @@ struct attempt_estimate {
 
 /* Keeps what an estimate needs of the request, once. This must happen before that is gone. */
 void estimate_read_request(struct attempt *a);
+/* The attempt, which has a @stored_key, has ended. */
+void estimate_remember_stored(const struct attempt *a);
 /* Estimates what the provider bills. */
 void estimate_usage(struct attempt *a, struct chat_usage *ret);
 /* Estimates what the client has received. Whatever is uncertain is decided in its favor. */

@@ -100,6 +100,9 @@ void attempt_respond(struct attempt *a, int64_t length, bool with_cost)
     }
     if (a->upstream.status < 300) {
         response_id_note(a);
+        if (a->dialect == DIALECT_RESPONSES) {
+            a->estimate.stored_key = earlier_turn_stored(a, r->log.response_key);
+        }
     }
     r->responded = true;
     r->record->status = a->upstream.status;

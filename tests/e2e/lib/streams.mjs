@@ -57,5 +57,7 @@ export async function budgetedTeam(cluster, budget) {
     await cluster.until('the request is charged', async () => ([row] = (await cluster.admin('GET', `usage?by=team&filter=team=${name}`)).rows).length > 0);
     return Number(row.cost_usd);
   }
-  return { ask, interrupt, charged };
+  // What the budget counts, with the doubt.
+  const spent = () => cluster.until('the request is posted', async () => Number((await cluster.admin('GET', `budgets/${name}/status`)).spent));
+  return { ask, interrupt, charged, spent };
 }
