@@ -144,7 +144,9 @@ test('an allowance stands for reasoning and routers, and the actual cost is char
   assert.equal((await greet(key, 'xai/endless')).status, 200);
   assert.equal((await recordOf(await greet(key, 'openrouter/openrouter/auto'))).reserved_usd, '0.25148', 'with its prompt');
   const dropped = await recordOf(await greet(await team({ limit: 5, allowance: 0.25 }), 'xai/thinker', 'drop'));
-  assert.equal(Number(dropped.cost_usd).toFixed(3), (0.256 * dropped.attempts).toFixed(3));
+  assert.equal(Number(dropped.cost_usd), 0);
+  await cluster.until('the allowance is in doubt', async () =>
+    Number((await cluster.admin('GET', `budgets/t${teams - 1}/status`)).doubt).toFixed(3) === (0.256 * dropped.attempts).toFixed(3));
   const larger = await team({ limit: 50, allowance: 10 });
   assert.equal((await recordOf(await greet(larger, 'xai/thinker'))).reserved_usd, '3.006', 'a bound below the allowance stays');
 });

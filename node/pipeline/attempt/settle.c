@@ -3,6 +3,7 @@
  * What its worst case (worst.h) has beyond that is doubt, which only hard budgets count. */
 #include "base/check.h"
 #include "base/metrics.h"
+#include "base/plant.h"
 #include "node/pipeline/attempt/cache_facts.h"
 #include "node/pipeline/attempt/closing.h"
 #include "node/pipeline/attempt/cost.h"
@@ -118,6 +119,9 @@ static void settle_estimated(struct attempt *a, enum attempt_charge charge, stru
     }
     estimate_usage(a, &likely);
     settle_price(a, &likely, ret);
+    if (PLANTED(failure_is_billed)) {
+        ret->cost = worst.cost;
+    }
     /* For a model that is priced per request, the cost is exact without any usage. */
     if (charge == CHARGE_OBSERVED && attempt_is_passthrough(a) && a->price != NULL &&
         worst.cost.amount[UNIT_USD] == attempt_fees(a, NULL)) {
