@@ -85,13 +85,14 @@ test('a feed changes prices', { timeout: 300000 }, async (t) => {
     assert.match((await cluster.ctl('doctor')).out, /Price changes await approval: 2, of which 1 affect/);
   });
 
-  await t.test('a response that breaks off is charged its reservation at the approved price', async () => {
+  await t.test('a response that breaks off leaves its reservation in doubt, at the approved price', async () => {
     const { usage } = vendor;
     await cluster.apply({ kind: 'budget', name: 'roomy', spec: { match: { team: 'support' }, unit: 'usd', limit: 100, window: { every: 'once' } } });
     vendor.usage = null;
     const { cost } = await vendor.chat(support, 'main/acme-1');
     vendor.usage = usage;
-    assert.ok(cost > 0.27 && cost < 0.28, cost);
+    const doubt = await cluster.until('it is posted', async () => Number((await cluster.admin('GET', 'budgets/roomy/status')).doubt));
+    assert.ok(cost < 0.001 && doubt > 0.27 && doubt < 0.28, `${cost} and ${doubt}`);
   });
 
   await t.test('a rejected change is not proposed again', async () => {
