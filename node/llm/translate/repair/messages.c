@@ -10,6 +10,7 @@ struct messages_run {
     const struct conv_part *first, *end;
     enum conv_role role;
     const struct origin_part *origin; /* Of the first part that comes from a message, or NULL. */
+    struct slice name;                /* The participant of that message. */
     bool is_merged, has_calls;
 };
 
@@ -48,8 +49,7 @@ static bool messages_must_join(const struct repair *r, const struct messages_run
     }
     /* A chat template that allows no late system message may need alternating roles too. */
     return r->dialect == DIALECT_OPENAI && r->to->was_rejected && !profile->late_system &&
-           slice_eq(json_slice(yyjson_obj_get(run->origin->message, "name")),
-                    json_slice(yyjson_obj_get(p->origin->message, "name")));
+           slice_eq(run->name, json_slice(yyjson_obj_get(p->origin->message, "name")));
 }
 
 static struct messages_run messages_run_at(const struct repair *r, const struct conv_part *p,
@@ -63,6 +63,7 @@ static struct messages_run messages_run_at(const struct repair *r, const struct 
         if (source != NULL && source != latest) {
             if (latest == NULL) {
                 run.origin = p->origin;
+                run.name = json_slice(yyjson_obj_get(p->origin->message, "name"));
             } else if (messages_must_join(r, &run, p)) {
                 run.is_merged = true;
             } else {
