@@ -196,9 +196,9 @@ test('the list has what a provider offers and the key can call, and follows chan
 });
 
 test('fine-tuned models are listed only where they are named', async (t) => {
-  const ids = ['base', 'ft:gpt-4.1:corp:merger:a1', 'gpt-4.1.ft-b2'];
+  const ids = ['base', 'ft:gpt-4.1:corp:merger:a1', 'gpt-4.1.ft-b2', 'accounts/corp/models/merger', 'tunedModels/merger', 'accounts/fireworks/models/public'];
   await add(t, 'tuned', '--url', `${(await provider(t, { '/models': () => listOf(...ids) })).url}/v1`, '--price', '1');
-  assert.deepEqual(await (await capped(cluster, 1)).list('tuned'), ['base']);
+  assert.deepEqual((await (await capped(cluster, 1)).list('tuned')).sort(), [ids.at(-1), 'base']);
   assert.deepEqual(await (await capped(cluster, 1, { models: [`tuned/${ids[1]}`] })).list('tuned'), [ids[1]]);
 });
 

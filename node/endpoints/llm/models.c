@@ -181,6 +181,15 @@ static bool models_is_named(const struct req *r, struct slice id)
     return is_named;
 }
 
+/* Whether @model is the account's own, as OpenAI, Azure, Google or Fireworks name it. */
+static bool models_is_tuned(struct slice model)
+{
+    return slice_starts(model, SLICE("ft:")) || slice_search(model, SLICE(".ft-")) < model.n ||
+           slice_starts(model, SLICE("tunedModels/")) ||
+           (slice_starts(model, SLICE("accounts/")) &&
+            !slice_starts(model, SLICE("accounts/fireworks/")));
+}
+
 /* Adds the names that @p itself lists. A fine-tuned model may be another team's. */
 static void models_add_offered(struct listing *l, const struct view_provider *p, struct slice names)
 {
@@ -190,9 +199,7 @@ static void models_add_offered(struct listing *l, const struct view_provider *p,
         const struct slice model = split_next(&names, '\n');
         const struct slice id =
             slice_str(arena_printf(r->arena, "%.*s/%.*s", SLICE_FMT(p->name), SLICE_FMT(model)));
-        const bool is_tuned =
-            slice_starts(model, SLICE("ft:")) || slice_search(model, SLICE(".ft-")) < model.n;
-        if ((!is_tuned || models_is_named(r, id)) &&
+        if ((!models_is_tuned(model) || models_is_named(r, id)) &&
             !view_model_is_retired(r->view, p, model, loop_cluster_ms(r->worker->loop)) &&
             !models_lacks_price(r, p, model, id)) {
             models_add(l, id, p->name);
