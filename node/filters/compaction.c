@@ -85,27 +85,51 @@ static enum step_result compaction_expand(struct req *r, struct body_edit *e, yy
     return responses_body_replace(r, e, request, replaced, &items);
 }
 
-/* Output items have a type and a list of parts, which the short form of a message leaves out. */
-static void compaction_add_message(struct buf *items, yyjson_val *content)
+static void compaction_add_part(struct jsonw *w, yyjson_val *part)
 {
-    struct jsonw w;
+    static const char *const replaced[] = {"image_url", "detail", NULL};
+    const struct slice detail = json_slice(yyjson_obj_get(part, "detail"));
 
+    if (!responses_body_is(part, "type", "input_image")) {
+        jsonw_val(w, part);
+        return;
+    }
+    jsonw_obj(w);
+    responses_body_members(w, part, replaced);
+    jsonw_key(w, "image_url");
+    jsonw_val(w, yyjson_obj_get(part, "image_url"));
+    jsonw_kslice(w, "detail", detail.n > 0 ? detail : SLICE("auto"));
+    jsonw_obj_end(w);
+}
+
+/* Output items have an id, a type and a list of parts, which an input message may leave out. */
+static void compaction_add_message(const struct req *r, size_t index, struct buf *items,
+                                   yyjson_val *content)
+{
+    char id[sizeof "msg__" + sizeof r->id + SLICE_U64_BYTES];
+    yyjson_val *part;
+    struct jsonw w;
+    size_t i, n;
+
+    (void)snprintf(id, sizeof id, "msg_%s_%zu", r->id, index);
     jsonw_init_obj(&w, responses_body_next(items));
+    jsonw_kstr(&w, "id", id);
     jsonw_kstr(&w, "type", "message");
     jsonw_kstr(&w, "status", "completed");
     jsonw_kstr(&w, "role", "user");
-    jsonw_key(&w, "content");
+    jsonw_karr(&w, "content");
     if (yyjson_is_str(content)) {
-        jsonw_arr(&w);
         jsonw_obj(&w);
         jsonw_kstr(&w, "type", "input_text");
         jsonw_key(&w, "text");
         jsonw_val(&w, content);
         jsonw_obj_end(&w);
-        jsonw_arr_end(&w);
-    } else {
-        jsonw_val(&w, content);
     }
+    yyjson_arr_foreach(content, i, n, part)
+    {
+        compaction_add_part(&w, part);
+    }
+    jsonw_arr_end(&w);
     jsonw_obj_end(&w);
 }
 
@@ -120,12 +144,12 @@ static struct slice compaction_messages(struct req *r, struct body_edit *e, yyjs
 
     buf_init(&items, INT32_MAX); /* It is at most a few times as large as the body. */
     if (yyjson_is_str(input)) {
-        compaction_add_message(&items, input);
+        compaction_add_message(r, 0, &items, input);
     }
     yyjson_arr_foreach(input, i, n, item)
     {
         if (responses_body_is(item, "role", "user")) {
-            compaction_add_message(&items, yyjson_obj_get(item, "content"));
+            compaction_add_message(r, i, &items, yyjson_obj_get(item, "content"));
         }
     }
     chunkq_init(&whole);
@@ -409,13 +433,15 @@ static void compaction_close_event(struct jsonw *w)
 static void compaction_write_events(const struct compaction *c, yyjson_val *response,
                                     struct slice item, struct buf *out)
 {
-    static const char *const replaced[] = {"output", "status", "usage", NULL};
+    static const char *const replaced[] = {"output", "status", "usage", "completed_at", NULL};
     struct jsonw w;
 
     compaction_open_event(&w, out, "response.created", 0);
     jsonw_kobj(&w, "response");
     responses_body_members(&w, response, replaced);
     jsonw_kstr(&w, "status", "in_progress");
+    jsonw_kraw(&w, "completed_at", SLICE("null"));
+    jsonw_kraw(&w, "usage", SLICE("null"));
     responses_body_list(&w, "output", SLICE(""));
     jsonw_obj_end(&w);
     compaction_close_event(&w);

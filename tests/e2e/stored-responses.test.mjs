@@ -105,10 +105,10 @@ test('the Responses API with Claude', { timeout: 300000 }, async (t) => {
     await assert.rejects(client('a').responses.compact({ model, input: 'Plums?' }), { status: 502 });
   });
 
-  await t.test("a compacted response has the null members that OpenRouter's SDK requires", async () => {
+  await t.test("a compacted response has the members that OpenRouter's SDK requires", async () => {
     const router = client('a').withOptions({ baseURL: `${cluster.gatewayUrl(n1)}/api/v1` });
     const compacted = await router.responses.create({ model, input: [user('Plums?'), { type: 'compaction_trigger' }] });
-    assert.deepEqual([compacted.output.map((i) => i.type), compacted.frequency_penalty], [['compaction'], null]);
+    assert.deepEqual([compacted.output.map((i) => i.type), compacted.frequency_penalty], [['compaction'], 0]);
   });
 
   await t.test("OpenAI's compaction is forwarded and charged", async () => {

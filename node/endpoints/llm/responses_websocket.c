@@ -148,6 +148,11 @@ static void ws_empty_response(struct buf *out, const char *lane, const char *eve
     jsonw_ki64(&w, "created_at", at_s);
     jsonw_kstr(&w, "status", status);
     jsonw_kslice(&w, "model", model);
+    jsonw_items(&w, dialect_default_settings());
+    jsonw_kstr(&w, "service_tier", "auto");
+    jsonw_kraw(&w, "completed_at", SLICE("null"));
+    jsonw_kraw(&w, "error", SLICE("null"));
+    jsonw_kraw(&w, "incomplete_details", SLICE("null"));
     jsonw_key(&w, "output");
     jsonw_raw(&w, SLICE("[]"));
     jsonw_key(&w, "usage");

@@ -74,6 +74,8 @@ struct chat_facts {
     bool begins_thread; /* Asks Anthropic to keep its answer for that. */
     bool background;    /* Responses API: the provider works on after it has answered. */
     bool thoughts;      /* With signatures, which only one maker's models can read. */
+    bool mcp_tools;     /* Some tool has the type `mcp`. */
+    bool audio;         /* It asks for speech, or refers to earlier speech. */
     bool inline_tools;  /* Its messages may declare further tools. */
     size_t n_fallbacks; /* Models that may be asked after the first. */
 };
@@ -240,11 +242,16 @@ struct dialect_error {
          * object; "" none. */
         extra;
     const char *request_id;
-    const char *type;     /* Replaces the type that follows from the status; may be NULL. */
-    const char *quota_id; /* Gemini: names the exhausted quota; may be NULL. */
-    unsigned n_events;    /* Of the stream so far, for the Responses API, which numbers them. */
-    bool numbered;        /* `code` is the status: OpenRouter's own client reads nothing else. */
+    const char *type;      /* Replaces the type that follows from the status; may be NULL. */
+    const char *quota_id;  /* Gemini: names the exhausted quota; may be NULL. */
+    unsigned n_events;     /* Of the stream so far, for the Responses API, which numbers them. */
+    struct slice response; /* Responses API: see translate_response_head(). It may be empty. */
+    const char *model;     /* These two are used if it is. @model may be NULL. */
+    int64_t now_s;
+    bool numbered; /* `code` is the status: OpenRouter's own client reads nothing else. */
 };
+/* Returns the settings that a response of the Responses API must have, as JSON members. */
+struct slice dialect_default_settings(void);
 /* A whole body. */
 void dialect_error_body(enum dialect d, const struct dialect_error *e, struct buf *out);
 /* An error event for a stream that has begun; never followed by [DONE] or message_stop. */

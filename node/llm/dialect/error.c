@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "base/json.h"
+#include "base/jsonw.h"
 #include "base/mem.h"
 #include "node/llm/dialect/dialect.h"
 
@@ -46,6 +46,16 @@ static const char *error_type_anthropic(const struct dialect_error *e)
     }
 }
 
+static void error_write_param(struct jsonw *w, const struct dialect_error *e)
+{
+    jsonw_key(w, "param");
+    if (e->param != NULL) {
+        jsonw_str(w, e->param);
+    } else {
+        jsonw_null(w);
+    }
+}
+
 static void error_members(struct jsonw *w, enum dialect d, const struct dialect_error *e)
 {
     jsonw_kstr(w, "message", e->message);
@@ -54,12 +64,7 @@ static void error_members(struct jsonw *w, enum dialect d, const struct dialect_
                : d == DIALECT_ANTHROPIC ? error_type_anthropic(e)
                                         : error_type_openai(e));
     if (d != DIALECT_ANTHROPIC) {
-        jsonw_key(w, "param");
-        if (e->param != NULL) {
-            jsonw_str(w, e->param);
-        } else {
-            jsonw_null(w);
-        }
+        error_write_param(w, e);
     }
     if (e->numbered && d == DIALECT_OPENAI) {
         jsonw_ki64(w, "code", e->http);
@@ -181,6 +186,39 @@ void dialect_error_body(enum dialect d, const struct dialect_error *e, struct bu
     jsonw_obj_end(&w);
 }
 
+struct slice dialect_default_settings(void)
+{
+    static const char defaults[] =
+        "{\"background\":false,\"frequency_penalty\":0,\"instructions\":null,\"metadata\":{},"
+        "\"max_output_tokens\":null,\"max_tool_calls\":null,\"parallel_tool_calls\":true,"
+        "\"presence_penalty\":0,\"previous_response_id\":null,\"prompt_cache_key\":null,"
+        "\"reasoning\":null,\"safety_identifier\":null,\"store\":false,\"temperature\":1,"
+        "\"text\":{\"format\":{\"type\":\"text\"}},\"tool_choice\":\"auto\",\"tools\":[],"
+        "\"top_logprobs\":0,\"top_p\":1,\"truncation\":\"disabled\"}";
+
+    return slice_of(defaults + 1, sizeof defaults - sizeof "{}");
+}
+
+/* Only a translation keeps the request's own settings. */
+static void error_failed_response(struct jsonw *w, const struct dialect_error *e)
+{
+    if (e->response.n > 0) {
+        jsonw_items(w, e->response);
+    } else {
+        jsonw_kstr(w, "id", e->request_id != NULL ? e->request_id : "");
+        jsonw_kstr(w, "object", "response");
+        jsonw_ki64(w, "created_at", e->now_s);
+        jsonw_kstr(w, "model", e->model != NULL ? e->model : "");
+        jsonw_items(w, dialect_default_settings());
+    }
+    jsonw_kstr(w, "status", "failed");
+    jsonw_kstr(w, "service_tier", "auto");
+    jsonw_kraw(w, "completed_at", SLICE("null"));
+    jsonw_kraw(w, "incomplete_details", SLICE("null"));
+    jsonw_kraw(w, "usage", SLICE("null"));
+    jsonw_kraw(w, "output", SLICE("[]"));
+}
+
 /* Writes an `error` event and then `response.failed`, because Codex reads only the final
  * response. */
 static void error_responses(const struct dialect_error *e, struct slice json, struct buf *out)
@@ -196,11 +234,11 @@ static void error_responses(const struct dialect_error *e, struct slice json, st
         if (last) {
             jsonw_key(&w, "response");
             jsonw_obj(&w);
-            jsonw_kstr(&w, "id", e->request_id != NULL ? e->request_id : "");
-            jsonw_kstr(&w, "object", "response");
-            jsonw_kstr(&w, "status", "failed");
-            jsonw_key(&w, "output");
-            jsonw_raw(&w, SLICE("[]"));
+            error_failed_response(&w, e);
+        } else if (json.n == 0) { /* OpenAI's schema has these here, and Open Responses' inside. */
+            jsonw_kstr(&w, "code", e->code);
+            jsonw_kstr(&w, "message", e->message);
+            error_write_param(&w, e);
         }
         jsonw_key(&w, "error");
         if (json.n > 0) {

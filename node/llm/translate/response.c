@@ -2,7 +2,9 @@
  * the client's encoder writes. */
 #include "node/llm/translate/response.h"
 
+#include "base/jsonw.h"
 #include "base/mem.h"
+#include "node/llm/translate/responses/responses.h"
 #include "node/llm/translate/translate_i.h"
 
 void translate_begin_response(struct translate *t, const char *id, const struct chat_usage *usage,
@@ -12,6 +14,22 @@ void translate_begin_response(struct translate *t, const char *id, const struct 
     t->usage = usage;
     t->now_s = now_s;
     t->keep = !t->stream || t->to->needs_whole_parts;
+}
+
+void translate_use_clock(struct translate *t, struct clock *clock)
+{
+    t->clock = clock;
+}
+
+struct slice translate_response_head(const struct translate *t)
+{
+    struct jsonw_object o;
+
+    if (t == NULL || t->client != DIALECT_RESPONSES || t->id == NULL) {
+        return SLICE("");
+    }
+    responses_head(t, jsonw_begin(&o));
+    return jsonw_finish_members(&o, t->arena);
 }
 
 void translate_expect_input(struct translate *t, uint64_t tokens)

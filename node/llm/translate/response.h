@@ -16,5 +16,11 @@ bool translate_is_uncertain(const struct translate *t);
 const char *translate_left_out(const struct translate *t);
 /* Returns the size of the output that earlier batches have left for translate_document(). */
 size_t translate_held_bytes(const struct translate *t);
+/* Sets the clock that says when the response was completed. Without one it takes no time. */
+struct clock;
+void translate_use_clock(struct translate *t, struct clock *clock);
+/* For a client of the Responses API, returns the JSON members that name the response and repeat its
+ * settings. Returns "" for other clients, or if @t is NULL. */
+struct slice translate_response_head(const struct translate *t);
 
 #endif /* NODE_LLM_TRANSLATE_RESPONSE_H_ */

@@ -187,6 +187,7 @@ void attempt_abort(struct attempt *a, int http, const char *code, const char *me
                                     .code = code,
                                     .message = message,
                                     .request_id = a->req->id,
+                                    .response = translate_response_head(a->translation.translator),
                                     .n_events = translate_events(a->translation.translator)};
 
     record_why(a->req->record, "%s", message);

@@ -8,6 +8,7 @@
 #include "node/gov/view/view_profile.h"
 #include "node/llm/provider/cohere.h"
 #include "node/llm/translate/core/splice.h"
+#include "node/llm/translate/response.h"
 #include "node/pipeline/attempt/betas.h"
 #include "node/pipeline/attempt/fitting.h"
 #include "node/pipeline/attempt/memory.h"
@@ -442,6 +443,7 @@ void attempt_translate_begin(struct attempt *a)
         translate_begin_response(
             a->translation.translator, arena_strdup(&a->arena, slice_str(a->req->id)),
             chat_answer_usage(a->relay.parser), loop_wall_ms(a->worker->loop) / 1000);
+        translate_use_clock(a->translation.translator, loop_clock(a->worker->loop));
         translate_expect_input(a->translation.translator, a->translation.input_estimate);
     }
 }

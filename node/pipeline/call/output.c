@@ -100,12 +100,14 @@ void call_abort_stream(struct call *call, const struct dialect_error *e, struct 
     struct chunkq q;
     struct buf b;
 
-    buf_init(&b, 256u << 10);
+    buf_init(&b, (256u << 10) + (event.n > 0 ? 0 : e->response.n));
     chunkq_init(&q);
     if (event.n > 0) {
         dialect_own_error_event(r->dialect, event, &b);
     } else {
         struct dialect_error shaped = *e;
+        shaped.model = call->facts != NULL ? call->facts->model : NULL;
+        shaped.now_s = loop_wall_ms(r->worker->loop) / 1000;
         agent_shape_event(r, &shaped);
         dialect_error_event(r->dialect, &shaped, &b);
     }

@@ -5,6 +5,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { keepLogs, watchLogs } from './logs.mjs';
 import { freePorts } from './ports.mjs';
+import { watchResponses } from './schemas/watch.mjs';
 import { parseUnique } from './strict-json.mjs';
 
 const root = process.env.QUORATE_ROOT ?? path.resolve(import.meta.dirname, '../../..');
@@ -40,6 +41,12 @@ function makeCertificates(dir, names, authority = dir) {
   }
 }
 
+// An error in a hook would skip the later hooks, whose servers would then keep the process alive.
+function failRun(what, lines) {
+  fs.writeSync(1, `FAIL ${what}\n${lines.map((line) => `  | ${line}\n`).join('')}`);
+  process.exitCode = 1;
+}
+
 export class Cluster {
   // A folder with an authority of its own, for processes that must know it before the cluster starts.
   static async makeAuthority() {
@@ -64,6 +71,7 @@ export class Cluster {
     for (const name of c.names) await c.configure(name);
     if (stored) fs.cpSync(stored, path.join(c.dir, 'n1-data'), { recursive: true }); // The first node goes on from there.
     watchLogs(c);
+    c.endWatch = watchResponses((port) => c.nodes.some((n) => n.gateway === port && n.process?.spawnfile === binary));
     for (const n of c.nodes) c.run(n);
     try {
       await c.ready();
@@ -279,12 +287,14 @@ ${this.settings.more}
     return this.names.map((n) => `--- ${n}\n${this.log(n).slice(-3000)}`).join('\n');
   }
 
-  // Fails if a sanitizer reported anything, even on a node that the test did not miss.
+  // Fails if a sanitizer reported anything, even on a node that the test did not miss, or if a translated response broke its schema.
   async stop() {
     await Promise.all(this.nodes.filter((n) => n.process).map((n) => this.kill(n)));
     const report = this.names.map((n) => SANITIZER_REPORT.exec(this.log(n))?.[0]).find(Boolean);
     keepLogs(this);
     fs.rmSync(this.dir, { recursive: true, force: true });
     if (report) throw new Error(`a sanitizer reported:\n${report}`);
+    const { faults = [] } = await this.endWatch?.() ?? {};
+    if (faults.length > 0) failRun('translated responses break their schemas', faults.slice(0, 20));
   }
 }

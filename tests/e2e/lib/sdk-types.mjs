@@ -5,7 +5,7 @@
 //   for (const { path, value, others } of probes(chat)) ...
 //
 // A shape is one of {kind: 'string' | 'number' | 'boolean' | 'any'}, {kind: 'literal', value}, {kind: 'array', of},
-// {kind: 'union', of: [shapes]} and {kind: 'object', name, open, fields: [{name, required, shape}]}. `null` is left out of unions.
+// {kind: 'union', of: [shapes]} and {kind: 'object', name, open, fields: [{name, required, nullable, shape}]}. `null` is left out of unions.
 // An `open` object may have other fields too. A map, and a type that contains itself, is `any`.
 import path from 'node:path';
 import ts from 'typescript';
@@ -29,6 +29,7 @@ function shapeOf(checker, type, parents) {
   const fields = checker.getPropertiesOfType(type).filter((p) => p.flags & ts.SymbolFlags.Property).map((p) => ({
     name: p.name,
     required: !(p.flags & ts.SymbolFlags.Optional),
+    nullable: checker.isTypeAssignableTo(checker.getNullType(), checker.getTypeOfSymbol(p)),
     shape: shapeOf(checker, checker.getTypeOfSymbol(p), [...parents, type]),
   }));
   const open = checker.getIndexInfosOfType(type).length > 0, empty = type.flags & F.Object && !open;

@@ -1,4 +1,5 @@
 /* Encodes responses for a client of Anthropic's Messages API. */
+#include "base/jsonw.h"
 #include "node/llm/translate/anthropic/anthropic.h"
 
 static const char *anthropic_reason(enum stop_reason end)
@@ -21,8 +22,16 @@ static const char *anthropic_reason(enum stop_reason end)
     return "end_turn";
 }
 
+/* The schema requires these members even where there is nothing to report. */
+static JSONW_INLINE void anthropic_null(struct jsonw *w, const char *key)
+{
+    jsonw_key(w, key);
+    jsonw_null(w);
+}
+
 /* In this dialect, input_tokens excludes cache reads and writes. */
-static void anthropic_usage(struct jsonw *w, const struct chat_usage *u, struct slice cost)
+static void anthropic_usage(struct jsonw *w, const struct chat_usage *u, struct slice cost,
+                            bool is_delta)
 {
     uint64_t cached = u->cache_read_tokens + u->cache_write_tokens;
 
@@ -32,6 +41,14 @@ static void anthropic_usage(struct jsonw *w, const struct chat_usage *u, struct 
     jsonw_ku64(w, "cache_creation_input_tokens", u->cache_write_tokens);
     jsonw_ku64(w, "cache_read_input_tokens", u->cache_read_tokens);
     jsonw_ku64(w, "output_tokens", u->output_tokens);
+    anthropic_null(w, "output_tokens_details");
+    anthropic_null(w, "server_tool_use");
+    if (!is_delta) {
+        anthropic_null(w, "cache_creation");
+        anthropic_null(w, "inference_geo");
+        anthropic_null(w, "service_tier");
+        anthropic_null(w, "speed");
+    }
     conv_write_number(w, "cost", cost);
     jsonw_obj_end(w);
 }
@@ -42,6 +59,8 @@ static void anthropic_head(const struct translate *t, struct jsonw *w)
     jsonw_kstr(w, "type", "message");
     jsonw_kstr(w, "role", "assistant");
     jsonw_kslice(w, "model", t->model);
+    anthropic_null(w, "container");
+    anthropic_null(w, "diagnostics");
 }
 
 static void anthropic_stop(struct jsonw *w, enum stop_reason end, struct slice text)
@@ -61,6 +80,8 @@ static void anthropic_stop(struct jsonw *w, enum stop_reason end, struct slice t
         jsonw_null(w);
         jsonw_kslice(w, "explanation", text);
         jsonw_obj_end(w);
+    } else {
+        anthropic_null(w, "stop_details");
     }
 }
 
@@ -123,7 +144,9 @@ static void anthropic_encode_start(struct translate *t)
     jsonw_null(&w);
     jsonw_key(&w, "stop_sequence");
     jsonw_null(&w);
-    anthropic_usage(&w, &early, SLICE("")); /* Most providers report usage only at the end. */
+    anthropic_null(&w, "stop_details");
+    /* Most providers report usage only at the end. */
+    anthropic_usage(&w, &early, SLICE(""), false);
     jsonw_obj_end(&w);
     anthropic_event_end(t, &w);
 }
@@ -255,8 +278,9 @@ static void anthropic_encode_end(struct translate *t)
     jsonw_key(&w, "delta");
     jsonw_obj(&w);
     anthropic_stop(&w, emit_end_with_refusal(&t->choices[0]), t->choices[0].end_text);
+    anthropic_null(&w, "container");
     jsonw_obj_end(&w);
-    anthropic_usage(&w, t->usage, t->cost);
+    anthropic_usage(&w, t->usage, t->cost, true);
     anthropic_event_end(t, &w);
     anthropic_event(t, &w, "message_stop");
     anthropic_event_end(t, &w);
@@ -351,6 +375,6 @@ void anthropic_encode_document(struct translate *t, struct jsonw *w)
     }
     jsonw_arr_end(w);
     anthropic_stop(w, emit_end_with_refusal(&t->choices[0]), t->choices[0].end_text);
-    anthropic_usage(w, t->usage, t->cost);
+    anthropic_usage(w, t->usage, t->cost, false);
     jsonw_obj_end(w);
 }

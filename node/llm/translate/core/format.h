@@ -142,6 +142,7 @@ struct translate {
     /* These fields describe the response. */
     const char *id;
     int64_t now_s;
+    struct clock *clock; /* Or NULL. */
     const struct chat_usage *usage;
     struct slice cost; /* The cost in the provider's usage as a JSON number, or empty. */
     struct sse sse;

@@ -5,36 +5,33 @@
  *   {"chosenCandidates": [{"token", "logProbability"}], "topCandidates": [{"candidates"}]} */
 #include "base/jsonw.h"
 #include "base/limits.h"
-#include "base/mem.h"
 #include "node/llm/translate/core/format.h"
 
-static struct buf *logprobs_buffer(struct translate *t, unsigned choice)
+/* The Responses API requires the bytes, which other APIs may omit. */
+static void logprobs_write_bytes(const struct translate *t, struct jsonw *w, yyjson_val *v)
 {
-    return choice < CONV_CHOICES_MAX ? &t->choices[choice].token_logprobs : NULL;
+    const struct slice token = json_slice(yyjson_obj_get(v, "token"));
+    yyjson_val *bytes = yyjson_obj_get(v, "bytes");
+
+    jsonw_key(w, "bytes");
+    if (yyjson_is_arr(bytes)) {
+        jsonw_val(w, bytes);
+    } else if (t->client != DIALECT_RESPONSES) {
+        jsonw_null(w);
+    } else {
+        jsonw_arr(w);
+        for (size_t i = 0; i < token.n; i++) {
+            jsonw_i64(w, (unsigned char)token.p[i]);
+        }
+        jsonw_arr_end(w);
+    }
 }
 
-void emit_logprobs(struct translate *t, unsigned choice, yyjson_val *list)
+/* @key names the log probability in @v. */
+static void logprobs_decode_one(const struct translate *t, struct jsonw *w, yyjson_val *v,
+                                const char *key)
 {
-    struct buf *b = logprobs_buffer(t, choice);
-    size_t n = 0;
-    char *text;
-
-    if (b == NULL || yyjson_arr_size(list) == 0) {
-        return;
-    }
-    text = yyjson_val_write(list, YYJSON_WRITE_ALLOW_INVALID_UNICODE, &n);
-    if (text != NULL) {
-        buf_add_str(b, b->n > 0 ? "," : "");
-        buf_add(b, text + 1, n - 2); /* Strip the brackets. */
-    }
-    mem_free(text);
-}
-
-/* --- Gemini --- */
-
-static void logprobs_decode_one(struct jsonw *w, yyjson_val *v)
-{
-    yyjson_val *logprob = yyjson_obj_get(v, "logProbability");
+    yyjson_val *logprob = yyjson_obj_get(v, key);
 
     jsonw_kslice(w, "token", json_slice(yyjson_obj_get(v, "token")));
     if (logprob != NULL) {
@@ -42,39 +39,59 @@ static void logprobs_decode_one(struct jsonw *w, yyjson_val *v)
     } else {
         jsonw_ki64(w, "logprob", 0); /* Gemini omits zero values. */
     }
-    jsonw_key(w, "bytes");
-    jsonw_null(w);
+    logprobs_write_bytes(t, w, v);
 }
+
+static void logprobs_add(struct translate *t, unsigned choice, yyjson_val *chosen,
+                         yyjson_val *others, const char *key)
+{
+    yyjson_val *one;
+    struct jsonw w;
+    struct buf *b;
+    size_t i, n;
+
+    if (choice >= CONV_CHOICES_MAX) {
+        return;
+    }
+    b = &t->choices[choice].token_logprobs;
+    buf_add_str(b, b->n > 0 ? "," : "");
+    jsonw_init_obj(&w, b);
+    logprobs_decode_one(t, &w, chosen, key);
+    jsonw_karr(&w, "top_logprobs");
+    yyjson_arr_foreach(others, i, n, one)
+    {
+        jsonw_obj(&w);
+        logprobs_decode_one(t, &w, one, key);
+        jsonw_obj_end(&w);
+    }
+    jsonw_arr_end(&w);
+    jsonw_obj_end(&w);
+}
+
+void emit_logprobs(struct translate *t, unsigned choice, yyjson_val *list)
+{
+    yyjson_val *chosen;
+    size_t i, n;
+
+    yyjson_arr_foreach(list, i, n, chosen)
+    {
+        logprobs_add(t, choice, chosen, yyjson_obj_get(chosen, "top_logprobs"), "logprob");
+    }
+}
+
+/* --- Gemini --- */
 
 void emit_logprobs_google(struct translate *t, unsigned choice, yyjson_val *result)
 {
-    yyjson_val *tops = yyjson_obj_get(result, "topCandidates"), *chosen, *one;
-    struct buf *b = logprobs_buffer(t, choice);
+    yyjson_val *tops = yyjson_obj_get(result, "topCandidates"), *chosen;
     yyjson_arr_iter top = {0};
-    size_t i, n, k, m;
-    struct jsonw w;
+    size_t i, n;
 
-    if (b == NULL) {
-        return;
-    }
     (void)yyjson_arr_iter_init(tops, &top);
     yyjson_arr_foreach(yyjson_obj_get(result, "chosenCandidates"), i, n, chosen)
     {
-        yyjson_val *others = yyjson_obj_get(yyjson_arr_iter_next(&top), "candidates");
-        buf_add_str(b, b->n > 0 ? "," : "");
-        jsonw_init(&w, b);
-        jsonw_obj(&w);
-        logprobs_decode_one(&w, chosen);
-        jsonw_key(&w, "top_logprobs");
-        jsonw_arr(&w);
-        yyjson_arr_foreach(others, k, m, one)
-        {
-            jsonw_obj(&w);
-            logprobs_decode_one(&w, one);
-            jsonw_obj_end(&w);
-        }
-        jsonw_arr_end(&w);
-        jsonw_obj_end(&w);
+        logprobs_add(t, choice, chosen, yyjson_obj_get(yyjson_arr_iter_next(&top), "candidates"),
+                     "logProbability");
     }
 }
 

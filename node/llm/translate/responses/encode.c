@@ -1,5 +1,6 @@
 /* Encodes responses for a client of OpenAI's Responses API. A stream contains the full lifecycle of
  * numbered events, because the SDKs and Codex depend on nearly all of them. */
+#include "base/clock.h"
 #include "base/jsonw.h"
 #include "node/llm/translate/openai/openai.h"
 #include "node/llm/translate/responses/responses.h"
@@ -49,20 +50,49 @@ static const char *responses_incomplete(const struct translate *t)
     return NULL;
 }
 
+/* Returns the tier that the provider has reported, in OpenAI's terms. */
+static const char *responses_served_tier(enum usage_tier tier)
+{
+    if (tier == USAGE_TIER_PRIORITY || tier == USAGE_TIER_FAST || tier == USAGE_TIER_ULTRAFAST) {
+        return "priority";
+    }
+    return tier == USAGE_TIER_FLEX ? "flex" : "default";
+}
+
+static int64_t responses_now_s(const struct translate *t)
+{
+    const int64_t now_s = t->clock != NULL ? clock_wall_ms(t->clock) / 1000 : 0;
+
+    return now_s > t->now_s ? now_s : t->now_s;
+}
+
+void responses_head(const struct translate *t, struct jsonw *w)
+{
+    jsonw_kstr(w, "id", arena_join(t->arena, SLICE("resp_"), slice_str(t->id)));
+    jsonw_kstr(w, "object", "response");
+    jsonw_ki64(w, "created_at", t->now_s);
+    jsonw_kbool(w, "background", false);
+    jsonw_kslice(w, "model", t->model);
+    jsonw_items(w, t->echo);
+}
+
 static void responses_response(const struct translate *t, struct jsonw *w, bool done)
 {
     const char *why = done ? responses_incomplete(t) : NULL;
 
     jsonw_obj(w);
-    jsonw_kstr(w, "id", arena_join(t->arena, SLICE("resp_"), slice_str(t->id)));
-    jsonw_kstr(w, "object", "response");
-    jsonw_ki64(w, "created_at", t->now_s);
+    responses_head(t, w);
+    jsonw_key(w, "completed_at");
+    if (done && why == NULL) {
+        jsonw_i64(w, responses_now_s(t));
+    } else {
+        jsonw_null(w);
+    }
     if (done) {
         jsonw_kstr(w, "status", why != NULL ? "incomplete" : "completed");
     } else {
         jsonw_kstr(w, "status", "in_progress");
     }
-    jsonw_kbool(w, "background", false);
     jsonw_key(w, "error");
     jsonw_null(w);
     jsonw_key(w, "incomplete_details");
@@ -73,8 +103,7 @@ static void responses_response(const struct translate *t, struct jsonw *w, bool 
     } else {
         jsonw_null(w);
     }
-    jsonw_kslice(w, "model", t->model);
-    jsonw_items(w, t->echo);
+    jsonw_kstr(w, "service_tier", done ? responses_served_tier(t->usage->tier) : "auto");
     jsonw_key(w, "output");
     if (done) {
         responses_output(t, w);
@@ -266,6 +295,8 @@ static void responses_encode_close(struct translate *t, const struct emit_event 
         jsonw_kslice(&w, names->whole, buf_slice(&p->text));
         if (s->part == CONV_TEXT) {
             logprobs_write(&w, "logprobs", buf_slice(&p->token_logprobs));
+        } else if (s->part == CONV_CALL && !p->custom) {
+            responses_name(t, &w, p->name);
         }
         responses_event_end(t, &w);
         if (s->part != CONV_CALL) {

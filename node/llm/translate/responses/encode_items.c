@@ -75,8 +75,7 @@ static void responses_reasoning_item(const struct translate *t, struct jsonw *w,
     }
 }
 
-/* Restores the namespace and name that the client uses for the tool. */
-static void responses_name(const struct translate *t, struct jsonw *w, struct slice name)
+void responses_name(const struct translate *t, struct jsonw *w, struct slice name)
 {
     const struct translate_tool *o = t->grouped;
 

@@ -1,12 +1,9 @@
 /* Reads Responses API requests. A table maps each top-level member to its reader. */
 #include "base/check.h"
-#include "base/jsonw.h"
 #include "node/llm/translate/core/billing.h"
 #include "node/llm/translate/core/take.h"
 #include "node/llm/translate/openai/openai.h"
 #include "node/llm/translate/responses/responses.h"
-
-#define ECHO_BYTES_MAX (16u << 20)
 
 static int responses_read_max(struct conv *c, yyjson_val *v)
 {
@@ -121,48 +118,6 @@ static const struct take_member responses_members[] = {
     {"text", responses_read_format},
     {"include", responses_read_include},
 };
-
-/* A response repeats the request's settings, with defaults for those that were omitted. */
-static void responses_echo(struct conv *c, yyjson_val *request)
-{
-    static const struct {
-        const char *name, *otherwise;
-    } rows[] = {{"instructions", "null"},
-                {"max_output_tokens", "null"},
-                {"max_tool_calls", "null"},
-                {"metadata", "{}"},
-                {"parallel_tool_calls", "true"},
-                {"prompt_cache_key", "null"},
-                {"reasoning", "{\"effort\":null,\"summary\":null}"},
-                {"safety_identifier", "null"},
-                {"temperature", "1.0"},
-                {"text", "{\"format\":{\"type\":\"text\"}}"},
-                {"tool_choice", "\"auto\""},
-                {"tools", "[]"},
-                {"top_logprobs", "0"},
-                {"top_p", "1.0"},
-                {"truncation", "\"disabled\""},
-                {"user", "null"}};
-    struct jsonw w;
-    struct buf b;
-
-    buf_init(&b, ECHO_BYTES_MAX);
-    jsonw_resume(&w, &b, false);
-    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        yyjson_val *v = yyjson_obj_get(request, rows[i].name);
-        bool is_set = v != NULL && !yyjson_is_null(v);
-        jsonw_kraw(&w, rows[i].name, is_set ? conv_json(c, v) : slice_str(rows[i].otherwise));
-    }
-    jsonw_kbool(&w, "store", c->stores);
-    jsonw_key(&w, "previous_response_id");
-    if (c->previous_response.n > 0) {
-        jsonw_slice(&w, c->previous_response);
-    } else {
-        jsonw_null(&w);
-    }
-    c->echo = b.full ? SLICE("") : arena_slice(c->kept, buf_slice(&b));
-    buf_deinit(&b);
-}
 
 static int responses_read_request(struct conv *c, yyjson_val *request)
 {

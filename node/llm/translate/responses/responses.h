@@ -60,4 +60,11 @@ struct slice responses_signature(struct arena *a, enum conv_vendor vendor,
 enum conv_vendor responses_signature_of(struct slice *signature,
                                         enum responses_signature *ret_kind);
 
+/* Writes the namespace and name that the client uses for the tool. */
+void responses_name(const struct translate *t, struct jsonw *w, struct slice name);
+/* Sets c->echo. */
+void responses_echo(struct conv *c, yyjson_val *request);
+/* Writes the members of a response that do not depend on its outcome. */
+void responses_head(const struct translate *t, struct jsonw *w);
+
 #endif /* NODE_LLM_TRANSLATE_RESPONSES_RESPONSES_H_ */
