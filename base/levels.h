@@ -120,9 +120,11 @@
 #define WORK_LEVEL_SURVEY     9 /* Uploaded batch files are surveyed. */
 
 /* --- Level 10 --- */
-#define LEDGER_LEVEL_DOUBT   10 /* Hard budgets keep doubt apart from cost. */
-#define ROUTE_LEVEL_REJECTED 10 /* `rejected: any`, and the event about rejected requests. */
-#define ALLOWANCE_RISE_LEVEL 10 /* Allowances rise to what requests have cost. */
-#define SURVEY_LEVEL_SPENT   10 /* Surveys report what is spent and not yet in the ledger. */
+#define LEDGER_LEVEL_DOUBT    10 /* Hard budgets keep doubt apart from cost. */
+#define ROUTE_LEVEL_REJECTED  10 /* `rejected: any`, and the event about rejected requests. */
+#define ALLOWANCE_RISE_LEVEL  10 /* Allowances rise to what requests have cost. */
+#define SURVEY_LEVEL_SPENT    10 /* Surveys report what is spent and not yet in the ledger. */
+#define ISSUER_LEVEL          10 /* The accounts that have issued ids are recorded. */
+#define PROVIDER_LEVEL_HONORS 10 /* Providers declare the restrictions that they honor. */
 
 #endif /* BASE_LEVELS_H_ */

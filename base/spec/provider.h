@@ -58,8 +58,9 @@ struct spec_provider {
     bool stream_usage;             /* Understands stream_options.include_usage; default true. */
     struct slice region;           /* "" not said. */
     struct spec_labels labels;
-    struct slice prices;     /* Of whom its models' built-in prices are; "": by its address. */
-    struct slice behaves_as; /* A vendor, or one of its hosts; "": base_url decides. */
+    struct spec_labels honors; /* Kinds of node/llm/fields/restriction.def. */
+    struct slice prices;       /* Of whom its models' built-in prices are; "": by its address. */
+    struct slice behaves_as;   /* A vendor, or one of its hosts; "": base_url decides. */
     enum { SPEC_UNPRICED_NONE, SPEC_UNPRICED_FAMILY } unpriced;
     bool has_price; /* One price holds for all models that have none in a resource. */
     int64_t input_pusd, output_pusd, max_input_tokens;
@@ -130,6 +131,20 @@ static void provider_read_bound(struct field_reader *r, const struct field_at *a
         field_value(r, at, f, v, &word);
     }
     p->max_tokens_field = arena_slice(r->arena, json_slice(v));
+}
+
+static void provider_read_honors(struct field_reader *r, const struct field_at *at,
+                                 const struct field *f, yyjson_val *v, void *to)
+{
+    yyjson_val *word;
+    size_t i, n;
+    int unused;
+
+    yyjson_arr_foreach(v, i, n, word)
+    {
+        field_value(r, &(struct field_at){at, NULL, i}, f->item, word, &unused);
+    }
+    labels_read(r, at, f, v, to);
 }
 
 static void provider_read_responses(struct field_reader *r, const struct field_at *at,
@@ -345,6 +360,8 @@ static const struct field provider_key = {.type = FIELD_OBJECT, .table = &secret
 static const struct field provider_path = {
     "", FIELD_TEXT, FIELD_FILLED, 0, 256, .values = "a path such as \"/v1/vector_stores*\""};
 
+static const struct field provider_restriction = {"", FIELD_WORD,
+                                                  .values = "residency zdr no_training mcp"};
 static const struct field provider_beta_flag = {
     "", FIELD_TEXT, FIELD_FILLED, 0, NAME_BYTES_MAX, .values = "a flag such as \"compact-*\""};
 
@@ -416,6 +433,11 @@ static const struct field provider_rows[] = {
      .values = "a list of at most 16 beta flags or patterns",
      .doc = "Flags of the anthropic-beta header that this provider accepts, in addition to those "
             "that Bedrock or Vertex AI is known to accept. * passes all flags."},
+    {"honors", FIELD_LIST, .read = provider_read_honors, FIELD_AT(spec_provider, honors),
+     .item = &provider_restriction, .level = PROVIDER_LEVEL_HONORS,
+     .values = "a list of residency, zdr, no_training, mcp",
+     .doc = "The restrictions in a request that this provider enforces, in addition to those that "
+            "its vendor is known to. Routes skip it for requests that have others."},
     {"max_tokens_field", FIELD_WORD, .read = provider_read_bound,
      .values = "max_tokens max_completion_tokens", PROVIDER_OPENAI,
      .doc = "The request field in which the provider expects the output token limit."},

@@ -295,9 +295,9 @@ static size_t assign_index_of(yyjson_mut_val *list, yyjson_mut_val *wanted)
 static bool assign_starts_empty(const struct field *f)
 {
     static const char *const names[] = {
-        "alerts",  "aliases", "beta_flags",      "blocklists", "can",   "deny",
-        "drop",    "except",  "forward_headers", "labels",     "paths", "patterns",
-        "regions", "require", "require_targets", "statuses",   "tags"};
+        "alerts",   "aliases", "beta_flags",      "blocklists",      "can",      "deny",
+        "drop",     "except",  "forward_headers", "honors",          "labels",   "paths",
+        "patterns", "regions", "require",         "require_targets", "statuses", "tags"};
 
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         if (strcmp(f->name, names[i]) == 0) {

@@ -272,8 +272,9 @@ struct cache_semantic *cache_semantic_start(struct attempt *a, const struct spec
     struct jsonw w;
     struct buf b;
 
-    if (spec->embeddings.n == 0 || a->worker->nearby == NULL || a->api->input != CALL_INPUT_CHAT ||
-        exchange_is_subrequest(a->req->exchange)) {
+    /* The embedding model is not known to honor a request's restrictions. */
+    if (spec->embeddings.n == 0 || a->call->restrictions != 0 || a->worker->nearby == NULL ||
+        a->api->input != CALL_INPUT_CHAT || exchange_is_subrequest(a->req->exchange)) {
         return NULL;
     }
     s = arena_zalloc(a->req->arena, sizeof *s);

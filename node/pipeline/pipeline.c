@@ -74,6 +74,7 @@ static void pipeline_build_attempt(struct pipeline *p)
     STEP(p->attempt_steps, attempt_prepare_step);
     STEP(p->attempt_steps, attempt_translate_step);
     STEP(p->attempt_steps, attempt_parameters_step);
+    STEP(p->attempt_steps, attempt_restrictions_step);
     STEP(p->attempt_steps, attempt_memory_step);
     STEP(p->attempt_steps, attempt_yield_step);
     STEP(p->attempt_steps, attempt_credential_step);

@@ -9,6 +9,7 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "node/llm/dialect/dialect.h"
+#include "node/llm/fields/restriction.h"
 #include "node/llm/fields/tools.h"
 #include "node/pipeline/request/last_prompt.h"
 
@@ -95,6 +96,8 @@ static void fuzz_variant(enum dialect d, struct block *b, size_t n)
 
         (void)last_prompt_hash((const uint8_t *)"sixteen byte key", SLICE("team"), &whole);
         (void)tools_models_each(s, &body, fuzz_on_name, NULL);
+        /* The scanner's shortcut loses none. */
+        ASSERT((restriction_find(NULL, &body) & ~restriction_find(s, &body)) == 0);
         (void)body_edit_begin(&e, chat_body(s, &body), BODY_STRUCTURE);
         (void)roles_plain(&e);
         body_edit_deinit(&e);

@@ -36,7 +36,8 @@ static const char *const chat_deep_keys[] = {"image_url",
                                              "extra_content",
                                              "previous_message_id",
                                              "tools"};
-#define CHAT_DEEP_FILE 1 /* And the next. */
+#define CHAT_DEEP_FILE  1 /* And the next. */
+#define CHAT_DEEP_AUDIO 5
 /* The last are no such parts. */
 #define CHAT_DEEP_TTL     (ARRAY_LEN(chat_deep_keys) - 8)
 #define CHAT_DEEP_SIGN    (ARRAY_LEN(chat_deep_keys) - 7)
@@ -46,14 +47,15 @@ static const char *const chat_deep_keys[] = {"image_url",
 #define CHAT_DEEP_EXTRA   (ARRAY_LEN(chat_deep_keys) - 3)
 #define CHAT_DEEP_THREAD  (ARRAY_LEN(chat_deep_keys) - 2)
 #define CHAT_DEEP_TOOLS   (ARRAY_LEN(chat_deep_keys) - 1)
-static const char *const chat_deep_types_openai[] = {
-    "image_url", "input_image", "input_audio", "file", "input_file", "video_url", "document_url"};
+/* The last type of each list is no such part. */
+static const char *const chat_deep_types_openai[] = {"image_url",    "input_image", "input_audio",
+                                                     "file",         "input_file",  "video_url",
+                                                     "document_url", "mcp"};
 static const char *const chat_deep_types_anthropic[] = {
     "image", "document", "container_upload", "search_result", "url",
     "file",  "video",    "tool_definition"};
-#define CHAT_DEEP_DEFINITION (ARRAY_LEN(chat_deep_types_anthropic) - 1) /* It is no such part. */
 static const char *const chat_deep_types_responses[] = {"input_image", "input_audio", "input_file",
-                                                        "item_reference"};
+                                                        "item_reference", "mcp"};
 
 static const struct chat_deep_types {
     const char *const *names;
@@ -93,7 +95,7 @@ struct chat_scan *chat_scan_new(enum dialect d)
         scan_path_init(s);
         return s;
     }
-    s->n_deep_types = d == DIALECT_ANTHROPIC ? CHAT_DEEP_DEFINITION : types->n;
+    s->n_deep_types = types->n - 1;
     s->json = jsonscan_new(chat_fields, FIELD_N_, chat_deep_keys, ARRAY_LEN(chat_deep_keys),
                            types->names, types->n);
     jsonscan_ignore_spelling(s->json, ~CHAT_BULKY_FIELDS);
@@ -427,6 +429,10 @@ static void chat_scan_references(struct chat_scan *s)
     s->facts.files =
         jsonscan_deep(s->json, CHAT_DEEP_FILE) + jsonscan_deep(s->json, CHAT_DEEP_FILE + 1) > 0;
     s->facts.media = refers;
+    s->facts.audio =
+        refers && s->dialect == DIALECT_OPENAI && jsonscan_deep(s->json, CHAT_DEEP_AUDIO) > 0;
+    s->facts.mcp_tools =
+        s->dialect != DIALECT_ANTHROPIC && jsonscan_deep_type(s->json, s->n_deep_types) > 0;
     s->facts.long_cache =
         ttls > 1 || (ttls == 1 && !chat_has_default_ttl(s)) || chat_has_long_cache_ttl(s);
     s->facts.thoughts =
@@ -435,7 +441,7 @@ static void chat_scan_references(struct chat_scan *s)
                                                                  : CHAT_DEEP_DETAILS) > 0 ||
         jsonscan_deep(s->json, CHAT_DEEP_INDEX) > 0 || jsonscan_deep(s->json, CHAT_DEEP_EXTRA) > 0;
     s->facts.inline_tools = s->dialect == DIALECT_ANTHROPIC
-                                ? jsonscan_deep_type(s->json, CHAT_DEEP_DEFINITION) > 0
+                                ? jsonscan_deep_type(s->json, s->n_deep_types) > 0
                                 : jsonscan_deep(s->json, CHAT_DEEP_TOOLS) >
                                       (chat_get(s, FIELD_TOOLS)->kind != JSONSCAN_ABSENT ? 1u : 0u);
     s->facts.hosted_tools = scan_given(s, FIELD_WEB_SEARCH_OPTIONS) || has_servers;

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "node/pipeline/call/restricted.h"
 #include "node/pricing/tariff.h"
 
 bool attempt_gate_other_models(struct attempt *a, chat_other_model_cb cb, void *arg)
@@ -105,3 +106,24 @@ static enum step_result attempt_gate(struct attempt *a)
 }
 
 const struct attempt_step attempt_gate_step = {"gate", .run = attempt_gate};
+
+static enum step_result gate_check_body(struct attempt *a)
+{
+    struct call *call = a->call;
+    const struct restriction *unmet;
+
+    if (call->restrictions == 0 || call_is_passthrough(call)) {
+        return STEP_NEXT;
+    }
+    unmet = restricted_unmet(call, &a->candidate,
+                             restriction_find(a->translation.scan, a->translation.body));
+    if (unmet == NULL) {
+        return STEP_NEXT;
+    }
+    attempt_error(a, 400, "unsupported_parameter", "%s", restricted_message(call, unmet));
+    call->last_error.param = unmet->member.p;
+    call->last_error.try_next = call->last_error.unusable = true;
+    return STEP_REFUSED;
+}
+
+const struct attempt_step attempt_restrictions_step = {"restrictions", .run = gate_check_body};

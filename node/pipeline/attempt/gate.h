@@ -8,6 +8,8 @@
 #include "node/pipeline/attempt/attempt.h"
 
 extern const struct attempt_step attempt_gate_step;
+/* Skips a target if the body that it would get breaks one of the request's restrictions. */
+extern const struct attempt_step attempt_restrictions_step;
 
 /* Passes to @cb each other model that the request asks the provider itself to use, as Anthropic's
  * `fallbacks` and OpenRouter's `models` do. A translation drops those members. Returns false,

@@ -49,6 +49,7 @@ struct call {
      * is tried first. */
     const struct spec_object *object;
     bool object_account_only; /* No other account may be tried. */
+    struct issuer *issuer;    /* See attempt/issuer.h; usually NULL. */
     /* The gateway stores a translated response unless the request has `store: false`. */
     bool stores_items;
     struct slice previous_response; /* The id that was replaced by its conversation, if any. */
@@ -60,6 +61,9 @@ struct call {
     struct route_plan plan;  /* The candidates, in the order in which they are tried. */
     const char *route_trace; /* The x-quorate-route-trace header; NULL unless requested. */
     bool byok; /* The client's own key goes to the provider, which bills the client directly. */
+    /* See restricted.h. */
+    uint32_t restrictions;
+    const struct view_provider *trusted; /* It gets them, although it is not known to honor them. */
 
     /* The state of failover.c. */
     struct attempt *attempt; /* The attempt in flight, or NULL. */

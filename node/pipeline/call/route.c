@@ -3,6 +3,7 @@
 #include "base/metrics.h"
 #include "node/gov/view/view_names.h"
 #include "node/pipeline/call/call.h"
+#include "node/pipeline/call/restricted.h"
 #include "node/pipeline/request/origin.h"
 #include "node/policy/routing/route_gemini.h"
 #include "node/policy/routing/route_terms.h"
@@ -216,6 +217,9 @@ static bool route_near_end(struct req *r, const struct route_request *q)
     for (size_t i = 0; i < call->plan.n; i++) {
         call->plan.candidates[i].named = SLICE(""); /* The operator chose it, not the client. */
     }
+    if (restricted_prune(call, NULL) != NULL) {
+        return false;
+    }
     record_why(r->record, "The budget %.*s is nearly exhausted, so the route %.*s is used.",
                SLICE_FMT(b->name), SLICE_FMT(cheaper.model));
     return true;
@@ -249,6 +253,26 @@ static const struct view_facts *route_facts(const struct call *call)
     all->tags = tags;
     all->n_tags = n;
     return all;
+}
+
+/* Removes the candidates that must not get the request. Returns false after req_fail(). */
+static bool route_restrict(struct req *r, struct route_notes *notes)
+{
+    struct call *call = call_of(r);
+    const struct restriction *unmet =
+        call->plan.route != NULL ? restricted_prune(call, notes) : NULL;
+
+    if (unmet != NULL) {
+        (void)req_fail(r, 400, "unsupported_parameter", "%s", restricted_message(call, unmet));
+        r->error.param = unmet->member.p;
+        return false;
+    }
+    FILTER_EACH (it, r, restrict_plan) {
+        if (it->filter->restrict_plan(it->state) != STEP_NEXT) {
+            return false;
+        }
+    }
+    return true;
 }
 
 static enum step_result call_route(struct req *r)
@@ -293,10 +317,8 @@ static enum step_result call_route(struct req *r)
     if (r->caller.vendor_key.n > 0 && !route_apply_byok(call)) {
         return STEP_REFUSED;
     }
-    FILTER_EACH (it, r, restrict_plan) {
-        if (it->filter->restrict_plan(it->state) != STEP_NEXT) {
-            return STEP_REFUSED;
-        }
+    if (!route_restrict(r, q.notes)) {
+        return STEP_REFUSED;
     }
     /* An interaction is translated in any case, and the compatible API has no hosted tools. */
     if (call->api->always_translates) {
