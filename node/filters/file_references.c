@@ -11,6 +11,7 @@
 #include "base/json.h"
 #include "base/split.h"
 #include "node/filters/filters.h"
+#include "node/pipeline/attempt/issuer.h"
 #include "node/pipeline/call/call.h"
 #include "node/pipeline/request/customer.h"
 #include "node/pipeline/request/pure_job.h"
@@ -171,6 +172,10 @@ static void references_on_lookup(void *owner, int status, struct slice text)
     }
     if (status == 0) {
         f->provider = text;
+    } else if (!f->is_batch) {
+        struct issuer *s = issuer_of(call);
+        issuer_ids_add(&s->needed, f->ids[f->at]);
+        s->continues = s->continues || slice_starts(f->ids[f->at], SLICE("resp"));
     }
     f->at++;
     req_resume(r, references_next(f));

@@ -1,6 +1,6 @@
 /* Records which team or customer is given the items of a stored response, or one of Anthropic's
  * threads or containers, so that item_references.c can refuse them to others. They come from the
- * provider, or from a cache that several teams share. */
+ * provider, or from a cache that several teams share. Their issuer is recorded too. */
 #include "base/body/bulk.h"
 #include "base/http/sse.h"
 #include "base/json.h"
@@ -8,6 +8,7 @@
 #include "node/gov/lease/owners.h"
 #include "node/llm/fields/tools.h"
 #include "node/pipeline/attempt/attempt.h"
+#include "node/pipeline/attempt/issuer.h"
 #include "node/pipeline/call/call.h"
 #include "node/pipeline/request/customer.h"
 #include "node/policy/items/stored_id.h"
@@ -27,16 +28,26 @@ struct items_reader {
     const struct attempt *attempt; /* NULL for the cache's response. */
     struct sse events;
     bool is_stream;
-    bool is_message, is_thread; /* The response is Anthropic's, and can be continued. */
-    bool is_off;                /* Nothing more is recorded. */
+    void (*read)(struct items_reader *t, yyjson_val *root);
+    bool is_thread; /* The response is Anthropic's, and can be continued. */
+    bool records_issuer;
+    bool is_off; /* Nothing more is recorded. */
 };
 
 /* --- reading a response --- */
+
+static void items_record_issuer(const struct items_reader *t, const struct slice *ids, size_t n)
+{
+    if (t->records_issuer && ids[0].n > 0) {
+        owners_record_issuer(t->gov, issuer_account(t->attempt), ids, n);
+    }
+}
 
 static void items_flush(struct items_found *f)
 {
     if (f->n > 0) {
         owners_record(f->reader->gov, f->reader->owner, f->reader->customer, f->ids, f->n);
+        items_record_issuer(f->reader, f->ids, f->n);
     }
     f->n = 0;
 }
@@ -79,6 +90,8 @@ static void items_read_response(struct items_reader *t, yyjson_val *root)
     list = list != NULL ? list : yyjson_obj_get(root, "data");
     t->is_off = yyjson_is_false(yyjson_obj_get(response, "store"));
     if (!t->is_off) {
+        const struct slice id = json_slice(yyjson_obj_get(response, "id"));
+        items_record_issuer(t, &id, 1);
         yyjson_arr_foreach(list, i, n, item)
         {
             items_add(&f, item);
@@ -88,9 +101,18 @@ static void items_read_response(struct items_reader *t, yyjson_val *root)
     }
 }
 
-static void items_read_tree(struct items_reader *t, yyjson_val *root)
+/* @root is a chat completion, or a chunk of one. */
+static void items_read_speech(struct items_reader *t, yyjson_val *root)
 {
-    (t->is_message ? items_read_message : items_read_response)(t, root);
+    yyjson_val *choice;
+    size_t i, n;
+
+    yyjson_arr_foreach(yyjson_obj_get(root, "choices"), i, n, choice)
+    {
+        yyjson_val *message = yyjson_obj_get(choice, t->is_stream ? "delta" : "message");
+        const struct slice id = json_slice(yyjson_obj_get(yyjson_obj_get(message, "audio"), "id"));
+        items_record_issuer(t, &id, 1);
+    }
 }
 
 static void items_read(struct items_reader *t, struct slice text)
@@ -100,7 +122,7 @@ static void items_read(struct items_reader *t, struct slice text)
     /* Deltas, which are most of a stream, have no member with this name. */
     if (!t->is_off && body_may_have(body_of_text(text), "id") &&
         json_parse_loose(text, &doc) == 0) {
-        items_read_tree(t, yyjson_doc_get_root(doc));
+        t->read(t, yyjson_doc_get_root(doc));
     }
     yyjson_doc_free(doc);
 }
@@ -122,6 +144,7 @@ static void items_begin(struct items_reader *t, const struct req *r, struct aren
     t->customer = arena_slice(arena, retrieves ? call->object->customer : customer_of(r));
     t->owner = arena_slice(arena, req_owner(r));
     t->is_stream = is_stream;
+    t->read = items_read_response;
     buf_init(&t->document.text, UPSTREAM_JSON_BYTES_MAX);
     sse_init(&t->events, UPSTREAM_JSON_BYTES_MAX);
 }
@@ -162,7 +185,9 @@ static bool items_on_settle(void *state, enum attempt_charge *charge)
 
 static const struct response_error *items_on_held(void *state, struct body_document *doc)
 {
-    items_read_tree(state, body_document_root(doc));
+    struct items_reader *t = state;
+
+    t->read(t, body_document_root(doc));
     return NULL;
 }
 
@@ -197,7 +222,7 @@ static void items_on_send(struct attempt *a)
     struct req *r = a->req;
     struct items_reader *cached = filter_state(r, &item_owners_filter);
     const char *operation = a->call->operation;
-    bool is_message;
+    bool is_message, is_speech;
 
     if (cached != NULL) {
         cached->is_off = true;
@@ -206,13 +231,19 @@ static void items_on_send(struct attempt *a)
         return;
     }
     is_message = items_message_is_kept(a);
+    is_speech = a->call->facts->audio && a->dialect == DIALECT_OPENAI &&
+                issuer_is_recorded(a->view, a->dialect);
     /* The last kind retrieves a response or its input items. */
-    if (is_message || (cached != NULL && a->dialect == DIALECT_RESPONSES) ||
+    if (is_message || is_speech || (cached != NULL && a->dialect == DIALECT_RESPONSES) ||
         (operation != NULL && slice_starts(slice_str(operation), SLICE("responses/")))) {
         struct items_reader *t = response_filter_add(a, &items_response_filter, sizeof *t);
         items_begin(t, r, &a->arena, a->stream);
         t->attempt = a;
-        t->is_message = is_message;
+        t->records_issuer = issuer_is_recorded(
+            a->view, call_is_passthrough(a->call) ? DIALECT_RESPONSES : a->dialect);
+        if (is_message || is_speech) {
+            t->read = is_message ? items_read_message : items_read_speech;
+        }
         t->is_thread = a->call->facts->begins_thread || a->call->facts->thread;
     }
 }
@@ -241,7 +272,7 @@ static void items_on_document(void *state, struct body_document *doc)
     struct items_reader *t = state;
 
     if (!t->is_off) {
-        items_read_tree(t, body_document_root(doc));
+        t->read(t, body_document_root(doc));
     }
 }
 

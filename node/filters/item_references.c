@@ -10,7 +10,9 @@
 #include "base/limits.h"
 #include "base/split.h"
 #include "node/filters/filters.h"
+#include "node/filters/responses_body.h"
 #include "node/gov/lease/owners.h"
+#include "node/pipeline/attempt/issuer.h"
 #include "node/pipeline/call/call.h"
 #include "node/pipeline/request/customer.h"
 #include "node/pipeline/request/pure_job.h"
@@ -27,6 +29,7 @@ struct item_refs {
     bool is_too_deep;    /* A provider may read a line of the batch that the gateway cannot. */
     struct arena *arena; /* Set while the ids are being found. */
     struct item_ids items, conversations;
+    struct issuer issuer;
     struct owners_caller who;
     size_t n_asked;            /* The ids that are being looked up. */
     struct owners_ask *lookup; /* That lookup, or NULL. */
@@ -111,6 +114,56 @@ static void item_refs_find(struct item_refs *f, yyjson_val *body)
     }
 }
 
+/* Notes that only one account can resolve @v, which is an id or an object with an `id`. */
+static bool item_refs_need(struct item_refs *f, yyjson_val *v)
+{
+    const struct slice id = json_slice(yyjson_is_obj(v) ? yyjson_obj_get(v, "id") : v);
+
+    if (id.n > 0) {
+        issuer_ids_add(&f->issuer.needed, arena_slice(f->arena, id));
+    }
+    return id.n > 0;
+}
+
+/* The same for an id that a response has brought. */
+static void item_refs_continue(struct item_refs *f, yyjson_val *v)
+{
+    f->issuer.continues = item_refs_need(f, v) || f->issuer.continues;
+}
+
+static void item_refs_find_needed(struct item_refs *f, yyjson_val *body)
+{
+    static const char *const members[] = {"prompt", "conversation", "cachedContent",
+                                          "cached_content"};
+    yyjson_val *container = yyjson_obj_get(body, "container"), *entry;
+    yyjson_val *input = yyjson_obj_get(body, "input"), *tools = yyjson_obj_get(body, "tools");
+    size_t i, n;
+
+    for (i = 0; i < ARRAY_LEN(members); i++) {
+        (void)item_refs_need(f, yyjson_obj_get(body, members[i]));
+    }
+    yyjson_arr_foreach(yyjson_obj_get(container, "skills"), i, n, entry)
+    {
+        (void)item_refs_need(f, yyjson_obj_get(entry, "skill_id"));
+    }
+    yyjson_arr_foreach(tools, i, n, entry)
+    {
+        (void)item_refs_need(f, yyjson_arr_get_first(yyjson_obj_get(entry, "vector_store_ids")));
+        item_refs_continue(f, yyjson_obj_get(entry, "container"));
+        item_refs_continue(f, yyjson_obj_get(yyjson_obj_get(entry, "environment"), "container_id"));
+    }
+    item_refs_continue(f, container);
+    item_refs_continue(f, yyjson_obj_get(yyjson_obj_get(body, "thread"), "previous_message_id"));
+    yyjson_arr_foreach(yyjson_obj_get(body, "messages"), i, n, entry)
+    {
+        item_refs_continue(f, yyjson_obj_get(yyjson_obj_get(entry, "audio"), "id"));
+    }
+    yyjson_arr_foreach(input, i, n, entry)
+    {
+        item_refs_continue(f, responses_body_is_reference(entry) ? entry : NULL);
+    }
+}
+
 /* Each entry of a batch has a request as one of its members. */
 static void item_refs_find_in_members(struct item_refs *f, yyjson_val *entry)
 {
@@ -166,6 +219,7 @@ static void item_refs_read(void *state, const struct pure_input *from)
     if (json_parse_loose(from->text, &doc) == 0) {
         (f->is_batch ? item_refs_find_in_message_batch : item_refs_find)(f,
                                                                          yyjson_doc_get_root(doc));
+        item_refs_find_needed(f, yyjson_doc_get_root(doc));
         yyjson_doc_free(doc);
     }
     f->arena = NULL;
@@ -206,6 +260,11 @@ static enum step_result item_refs_next(struct item_refs *f)
                         "A line of the batch is nested more than %d levels deep.", JSON_DEPTH_MAX);
     }
     if (left == 0) {
+        if (!f->is_batch && f->issuer.needed.n + f->items.n > 0) {
+            f->issuer.items = f->items.of;
+            f->issuer.n_items = f->items.n;
+            call_of(r)->issuer = &f->issuer;
+        }
         return STEP_NEXT;
     }
     if (f->who.team.n == 0) {
@@ -229,7 +288,8 @@ static enum step_result item_refs_run(struct req *r)
     const struct call *call = call_of(r);
     struct item_refs *f;
 
-    if (r->dialect != DIALECT_RESPONSES && !call->is_batch_upload && !call->facts->state) {
+    if (r->dialect != DIALECT_RESPONSES && !call->is_batch_upload && !call->facts->state &&
+        !call->facts->audio) {
         return STEP_NEXT;
     }
     f = filter_attach(r, &item_references_filter, sizeof *f);

@@ -13,6 +13,14 @@ bool responses_body_is(yyjson_val *obj, const char *key, const char *word)
     return yyjson_equals_str(yyjson_obj_get(obj, key), word);
 }
 
+bool responses_body_is_reference(yyjson_val *item)
+{
+    yyjson_val *type = yyjson_obj_get(item, "type");
+
+    return yyjson_is_str(type) ? yyjson_equals_str(type, "item_reference")
+                               : yyjson_obj_get(item, "role") == NULL;
+}
+
 yyjson_val *responses_body_final(yyjson_val *event)
 {
     return responses_body_is(event, "type", "response.completed") ||

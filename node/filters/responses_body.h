@@ -9,6 +9,8 @@
 bool responses_body_applies(const struct req *r);
 /* Whether the member @key of @obj is the string @word. */
 bool responses_body_is(yyjson_val *obj, const char *key, const char *word);
+/* Whether @item is an `item_reference`, whose `type` is optional. */
+bool responses_body_is_reference(yyjson_val *item);
 /* Returns the `response` of a stream's last event, or NULL if @event is another one. */
 yyjson_val *responses_body_final(yyjson_val *event);
 

@@ -115,8 +115,7 @@ static yyjson_val *stored_output(struct stored_items *s, struct slice id)
 static struct slice stored_reference(yyjson_val *item)
 {
     yyjson_val *type = yyjson_obj_get(item, "type");
-    bool refers = yyjson_is_str(type) ? yyjson_equals_str(type, "item_reference")
-                                      : yyjson_obj_get(item, "role") == NULL;
+    bool refers = responses_body_is_reference(item);
 
     /* Reasoning that is sent without its signature is looked up too. */
     refers = refers || (yyjson_equals_str(type, "reasoning") &&

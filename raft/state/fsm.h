@@ -247,6 +247,8 @@ static_assert(sizeof(struct item_key) == CMD_ITEM_BYTES, "the format of CMD_ITEM
 struct item_key fsm_item_key(struct slice id, struct slice team); /* Thread: any. */
 enum item_owner { ITEM_UNKNOWN, ITEM_OWN, ITEM_FOREIGN };
 enum item_owner fsm_item_owner(const struct fsm *f, const struct item_key *k);
+/* Returns false unless exactly one key starts with @prefix, which is a part of an id. */
+bool fsm_item_find(const struct fsm *f, struct slice prefix, struct item_key *ret);
 
 /* The child keys, to be read with child/child_tree.h. */
 struct child_tree fsm_children(const struct fsm *f);

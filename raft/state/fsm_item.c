@@ -3,6 +3,7 @@
  *   'i' id, team       -> nothing
  *   'o' team, number   -> id            a team's items in the order of their arrival
  *   't' team           -> first, next   the range of these numbers */
+#include "base/check.h"
 #include "base/crypto.h"
 #include "raft/state/fsm_i.h"
 
@@ -49,6 +50,24 @@ enum item_owner fsm_item_owner(const struct fsm *f, const struct item_key *k)
         return ITEM_UNKNOWN;
     }
     return table_get(t, slice_of(key, sizeof key)) != NULL ? ITEM_OWN : ITEM_FOREIGN;
+}
+
+bool fsm_item_find(const struct fsm *f, struct slice prefix, struct item_key *ret)
+{
+    const struct table *t = &f->tables[FSM_T_ITEM];
+    char key[1 + ITEM_ID_BYTES] = {'i'};
+    const struct slice any = slice_of(key, 1 + prefix.n);
+    const struct table_rec *rec;
+
+    ASSERT(prefix.n <= ITEM_ID_BYTES);
+    memcpy(key + 1, prefix.p, prefix.n);
+    rec = table_next(t, any, true);
+    if (rec == NULL || !slice_starts(table_key(rec), any)) {
+        return false;
+    }
+    memcpy(ret, table_key(rec).p + 1, sizeof *ret);
+    rec = table_next(t, table_key(rec), false);
+    return rec == NULL || !slice_starts(table_key(rec), any);
 }
 
 /* Begins a key in the scratch buffer. */

@@ -3,7 +3,10 @@
  *
  * An item of a customer has two keys, both of a stand-in for the team's customers: its id, which
  * makes it foreign to everybody, and a hash of its id and the customer, which admits that one. So
- * the table's room is still shared between teams, however many customers each has. */
+ * the table's room is still shared between teams, however many customers each has.
+ *
+ * An id's issuer is another key, whose last bytes are the account. All of those belong to one
+ * stand-in, so together they take no more room than one team. */
 #include "node/gov/lease/owners.h"
 
 #include "base/check.h"
@@ -14,8 +17,9 @@
 #include "node/gov/lease/worker.h"
 #include "raft/state/fsm.h"
 
-#define OWNERS_GROUP_MS  100
-#define OWNERS_SUBMIT_MS 5000 /* A node that stops waits for it. */
+#define OWNERS_GROUP_MS     100
+#define OWNERS_PREFIX_BYTES (ITEM_ID_BYTES - sizeof(uint32_t))
+#define OWNERS_SUBMIT_MS    5000 /* A node that stops waits for it. */
 
 static_assert(2 * OWNERS_IDS_MAX <= CMD_PART_ITEMS, "one call fits into a group");
 
@@ -24,13 +28,13 @@ struct owners_ask {
     struct gov *gov;
     struct gov_worker *worker;
     struct owners_ask *next; /* In its group. */
-    void (*cb)(void *owner, size_t foreign);
+    void (*cb)(void *owner, size_t result);
     void *owner;
     struct arena arena;
     struct owners_caller who;
     struct slice customers; /* The team's stand-in. */
-    size_t foreign, n;
-    bool claims;
+    size_t result, n;
+    bool claims, is_issuer;
     struct item_key keys[];
 };
 
@@ -41,7 +45,8 @@ struct owners_group {
     struct submit submit; /* Has a callback once the group is closed. */
     struct owners_ask *asks;
     struct buf keys;
-    struct strmap known; /* Each key, and each key's id alone. */
+    struct strmap known;   /* Each key, and each key's id alone. */
+    struct strmap issuers; /* Maps the prefix of an issuer's key to that key, in one of @asks. */
 };
 
 static void owners_deliver_answer(struct letter *l)
@@ -50,7 +55,7 @@ static void owners_deliver_answer(struct letter *l)
     struct gov_worker *w = q->worker;
 
     if (q->cb != NULL) {
-        q->cb(q->owner, q->foreign);
+        q->cb(q->owner, q->result);
     }
     arena_deinit(&q->arena);
     mem_free(q);
@@ -137,6 +142,7 @@ static void owners_submitted(struct submit *s)
         owners_answer(q);
     }
     strmap_deinit(&p->known);
+    strmap_deinit(&p->issuers);
     buf_deinit(&p->keys);
     mem_free(p);
 }
@@ -176,6 +182,7 @@ static struct owners_group *owners_group(struct gov *g, size_t n)
     g->owners_groups = p;
     buf_init(&p->keys, CMD_BYTES_MAX);
     strmap_init(&p->known);
+    strmap_init(&p->issuers);
     timer_init(&p->timer, g->loop, owners_close);
     timer_start(&p->timer, OWNERS_GROUP_MS);
     return p;
@@ -210,6 +217,9 @@ static void owners_deliver_record(struct letter *l)
             k = own;
         }
         p = owners_add(q->gov, p, &k, room);
+        if (q->is_issuer && p != NULL) {
+            (void)strmap_put(&p->issuers, slice_of(k.id, OWNERS_PREFIX_BYTES), &q->keys[i]);
+        }
     }
     if (p == NULL) {
         owners_answer(q);
@@ -228,16 +238,45 @@ static void owners_deliver_check(struct letter *l)
     struct owners_ask *q = CONTAINER_OF(l, struct owners_ask, letter);
     size_t n_new = 0;
 
-    while (q->foreign < q->n && owners_admits(q, &q->keys[q->foreign])) {
-        q->foreign++;
+    while (q->result < q->n && owners_admits(q, &q->keys[q->result])) {
+        q->result++;
     }
-    for (size_t i = 0; q->claims && q->foreign == q->n && i < q->n; i++) {
+    for (size_t i = 0; q->claims && q->result == q->n && i < q->n; i++) {
         if (owners_look_up(q->gov, &q->keys[i]) == ITEM_UNKNOWN) {
             q->keys[n_new++] = q->keys[i];
         }
     }
     q->n = n_new;
     owners_deliver_record(l);
+}
+
+/* Returns 0 if no account has issued the id, or several have: some servers repeat their ids. */
+static uint32_t owners_issuer_of(const struct gov *g, const struct item_key *k)
+{
+    const struct slice prefix = slice_of(k->id, OWNERS_PREFIX_BYTES);
+    struct item_key stored;
+    const struct item_key *found =
+        fsm_item_find(consensus_fsm(g->consensus), prefix, &stored) ? &stored : NULL;
+    uint32_t account = 0;
+
+    for (const struct owners_group *p = g->owners_groups; p != NULL && found == NULL;
+         p = p->older) {
+        found = strmap_get(&p->issuers, prefix);
+    }
+    for (size_t i = OWNERS_PREFIX_BYTES; found != NULL && i < ITEM_ID_BYTES; i++) {
+        account = account << 8 | (uint8_t)found->id[i];
+    }
+    return account;
+}
+
+static void owners_deliver_find(struct letter *l)
+{
+    struct owners_ask *q = CONTAINER_OF(l, struct owners_ask, letter);
+
+    for (size_t i = q->n; i > 0 && q->result == 0; i--) {
+        q->result = owners_issuer_of(q->gov, &q->keys[i - 1]);
+    }
+    owners_answer(q);
 }
 
 /* --- on the worker --- */
@@ -282,6 +321,42 @@ struct owners_ask *owners_check(struct gov_worker *w, const struct owners_caller
     q->cb = cb;
     q->owner = owner;
     q->letter.deliver = owners_deliver_check;
+    mailbox_send(w->shared->mailbox, &q->letter);
+    return q;
+}
+
+static struct owners_ask *owners_issuer_ask(struct gov_worker *w, uint32_t account,
+                                            const struct slice *ids, size_t n)
+{
+    const struct owners_caller stand_in = {SLICE("all issuers"), SLICE(""), SLICE("")};
+    struct owners_ask *q = owners_ask_new(w, &stand_in, ids, n);
+
+    q->is_issuer = true;
+    for (struct item_key *k = q->keys; k < q->keys + n; k++) {
+        k->id[0] = (char)~k->id[0]; /* The keys of the id's owners must not have the prefix. */
+        for (size_t i = 0; i < sizeof account; i++) {
+            k->id[ITEM_ID_BYTES - 1 - i] = (char)(account >> 8 * i);
+        }
+    }
+    return q;
+}
+
+void owners_record_issuer(struct gov_worker *w, uint32_t account, const struct slice *ids, size_t n)
+{
+    struct owners_ask *q = owners_issuer_ask(w, account, ids, n);
+
+    q->letter.deliver = owners_deliver_record;
+    mailbox_send(w->shared->mailbox, &q->letter);
+}
+
+struct owners_ask *owners_find_issuer(struct gov_worker *w, const struct slice *ids, size_t n,
+                                      void (*cb)(void *owner, size_t account), void *owner)
+{
+    struct owners_ask *q = owners_issuer_ask(w, 0, ids, n);
+
+    q->cb = cb;
+    q->owner = owner;
+    q->letter.deliver = owners_deliver_find;
     mailbox_send(w->shared->mailbox, &q->letter);
     return q;
 }

@@ -26,6 +26,14 @@ struct owners_caller {
 struct owners_ask *owners_check(struct gov_worker *w, const struct owners_caller *who,
                                 const struct slice *ids, size_t n, bool claims,
                                 void (*cb)(void *owner, size_t foreign), void *owner);
+
+/* Like owners_record(), for the provider's @account that has issued the ids. It is not 0. */
+void owners_record_issuer(struct gov_worker *w, uint32_t account, const struct slice *ids,
+                          size_t n);
+/* Calls @cb once, never before returning, with the account of the last id that has one, or 0. */
+struct owners_ask *owners_find_issuer(struct gov_worker *w, const struct slice *ids, size_t n,
+                                      void (*cb)(void *owner, size_t account), void *owner);
+
 void owners_cancel(struct owners_ask *q); /* Instead of the callback. */
 
 #endif /* NODE_GOV_LEASE_OWNERS_H_ */

@@ -26,6 +26,7 @@ q_library(node_attempt
     gate.c
     hide_cost_text.c
     margin.c
+    issuer.c
     memory.c
     off_peak.c
     output_limit.c

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/http/date.h"
 #include "node/pipeline/attempt/affinity.h"
+#include "node/pipeline/attempt/issuer.h"
 
 #define TOKEN_WAIT_MS            5000 /* For the first token of a new credential. */
 #define TOKEN_POLL_MS            20
@@ -132,8 +133,10 @@ static enum step_result credential_take(struct attempt *a)
 
 static enum step_result credential_choose(struct attempt *a)
 {
-    a->credential.issuer = -1;
-    return !a->byok && a->candidate.provider->n_passes > 1 && attempt_reasoning_is_present(a)
+    a->credential.issuer =
+        a->call->issuer != NULL ? issuer_credential(a->call, a->candidate.provider) : -1;
+    return a->credential.issuer < 0 && !a->byok && a->candidate.provider->n_passes > 1 &&
+                   attempt_reasoning_is_present(a)
                ? attempt_borrow(a, credential_find_issuer, credential_take)
                : credential_take(a);
 }
@@ -181,6 +184,9 @@ void attempt_credential_on_head(struct attempt *a)
     if (a->call != NULL && (a->call->plan.affinity.key | a->call->plan.affinity.sticky |
                             a->call->plan.affinity.placement) != 0) {
         attempt_affinity_remember(a);
+    }
+    if (a->call != NULL && a->call->issuer != NULL) {
+        attempt_issuer_accepted(a);
     }
     if (a->credential.suspect != NULL) {
         credential_reject(a->credential.suspect, 403, loop_now_us(a->worker->loop),

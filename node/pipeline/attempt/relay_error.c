@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "node/pipeline/attempt/attempt.h"
 #include "node/pipeline/attempt/failover.h"
+#include "node/pipeline/attempt/issuer.h"
 #include "node/pipeline/attempt/output_limit.h"
 #include "node/pipeline/attempt/rejection.h"
 #include "node/pipeline/attempt/repair.h"
@@ -96,10 +97,11 @@ static void attempt_on_error_confirmed(struct attempt *a)
     }
 }
 
-/* Returns true if the same target gets a corrected request. */
+/* Returns true if the same target gets a corrected request, or another account is asked. */
 static bool attempt_correct(struct attempt *a, struct slice body)
 {
-    if (output_limit_retry(a, body) || attempt_reasoning_retry(a, body)) {
+    if (attempt_issuer_retry(a, body) || output_limit_retry(a, body) ||
+        attempt_reasoning_retry(a, body)) {
         return true;
     }
     rejection_judge(a);
