@@ -10,6 +10,7 @@ import subprocess
 import sys
 import tomllib
 from dataclasses import dataclass, replace
+from fnmatch import fnmatchcase
 from pathlib import Path
 
 import due
@@ -50,7 +51,7 @@ def excuse(outcome: Outcome, corrections: list[Correction]) -> Outcome:
     for failure in failures:
         test, *lines = failure.splitlines()
         error = "\n".join(line for line in lines if line.startswith("  | "))
-        if not (matching := [c for c in own if c.test == test and c.error in error]):
+        if not (matching := [c for c in own if (c.test == test or fnmatchcase(test, c.test)) and c.error in error]):
             outcome.problems.append(f"not in tests/corrected.toml: {test}")
         unused = [c for c in unused if c not in matching]
     if failures and not outcome.problems:
