@@ -1,4 +1,4 @@
-# Certificates live for 30 days and are made by the build, so none is committed.
+# The build makes the certificates, so none is committed. It makes them once, so they must outlast it.
 set(certs ${CMAKE_CURRENT_BINARY_DIR}/certs)
 add_custom_command(
     OUTPUT ${certs}/done

@@ -6,7 +6,7 @@ mkdir -p "$dir"
 cd "$dir"
 
 authority() { # name
-    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 30 \
+    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 36500 \
         -subj "/CN=$1" -keyout "$1.key" -out "$1.pem" \
         -addext "keyUsage=critical,keyCertSign,cRLSign" >/dev/null 2>&1
 }
@@ -15,7 +15,7 @@ leaf() { # name, authority, alternative names
     openssl req -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj "/CN=$1" \
         -keyout "$1.key" -out "$1.csr" >/dev/null 2>&1
     printf 'subjectAltName=%s\nbasicConstraints=CA:FALSE\n' "$3" >"$1.ext"
-    openssl x509 -req -in "$1.csr" -CA "$2.pem" -CAkey "$2.key" -CAcreateserial -days 30 \
+    openssl x509 -req -in "$1.csr" -CA "$2.pem" -CAkey "$2.key" -CAcreateserial -days 36500 \
         -extfile "$1.ext" -out "$1.pem" >/dev/null 2>&1
 }
 
