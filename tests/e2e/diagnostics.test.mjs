@@ -54,6 +54,8 @@ test('the remaining budget agrees with its status, and accounts for each user ha
 
 test('the OpenAPI description has every route, and all of its references resolve', async () => {
   const api = await cluster.admin('GET', 'openapi.json');
+  const scim = api.paths['/admin/v1/scim/v2/{name}'].get.responses;
+  for (const { content } of [scim['2XX'], api.components.responses[scim['4XX'].$ref.split('/').pop()]]) assert.ok(content['application/scim+json']);
   const table = fs.readFileSync(path.join(import.meta.dirname, '../../node/admin/api/calls.def'), 'utf8');
   const rows = [...table.matchAll(/^X\((\w+), "(.*?)"/gm)];
   assert.ok(rows.length > 40);

@@ -10,7 +10,7 @@
 #include "base/split.h"
 
 static const struct openapi_details {
-    const char *route, *names, *query, *body, *schema, *returns, *result, *media;
+    const char *route, *names, *query, *body, *schema, *returns, *result, *media, *error;
 } openapi_details[] = {
 #define X(name, ...) {.route = name, __VA_ARGS__},
 #include "node/admin/describe/details.def"
@@ -249,7 +249,9 @@ static void openapi_body(struct openapi *o, const struct openapi_operation *op)
 
 static void openapi_responses(struct openapi *o, const struct openapi_details *d)
 {
-    static const char error[] = "{\"$ref\":\"#/components/responses/Error\"}";
+    const char *error =
+        arena_printf(&o->arena, "#/components/responses/%s", d->error != NULL ? d->error : "Error");
+    const struct slice ref = jsonw_single(&o->arena, "$ref", slice_str(error));
 
     jsonw_key(&o->w, "responses");
     jsonw_obj(&o->w);
@@ -258,8 +260,8 @@ static void openapi_responses(struct openapi *o, const struct openapi_details *d
     jsonw_kstr(&o->w, "description", "Success.");
     openapi_content(o, d->result, d->returns, d->media);
     jsonw_obj_end(&o->w);
-    openapi_raw(o, "4XX", error);
-    openapi_raw(o, "5XX", error);
+    jsonw_kraw(&o->w, "4XX", ref);
+    jsonw_kraw(&o->w, "5XX", ref);
     jsonw_obj_end(&o->w);
 }
 
@@ -359,7 +361,9 @@ static void openapi_components(struct openapi *o)
     openapi_raw(o, "responses",
                 "{\"Error\":{\"description\":\"An error. Test its code, not its message.\","
                 "\"content\":{\"application/json\":{\"schema\":"
-                "{\"$ref\":\"#/components/schemas/Error\"}}}}}");
+                "{\"$ref\":\"#/components/schemas/Error\"}}}},"
+                "\"ScimError\":{\"description\":\"An error of SCIM, or of authentication.\","
+                "\"content\":{\"application/scim+json\":{},\"application/json\":{}}}}");
     openapi_schemas(o);
     jsonw_obj_end(&o->w);
 }
