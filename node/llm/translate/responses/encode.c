@@ -66,14 +66,24 @@ static int64_t responses_now_s(const struct translate *t)
     return now_s > t->now_s ? now_s : t->now_s;
 }
 
-void responses_head(const struct translate *t, struct jsonw *w)
+static void responses_identity(const struct translate *t, struct jsonw *w)
 {
     jsonw_kstr(w, "id", arena_join(t->arena, SLICE("resp_"), slice_str(t->id)));
     jsonw_kstr(w, "object", "response");
     jsonw_ki64(w, "created_at", t->now_s);
+}
+
+static void responses_settings(const struct translate *t, struct jsonw *w)
+{
     jsonw_kbool(w, "background", false);
     jsonw_kslice(w, "model", t->model);
     jsonw_items(w, t->echo);
+}
+
+void responses_head(const struct translate *t, struct jsonw *w)
+{
+    responses_identity(t, w);
+    responses_settings(t, w);
 }
 
 static void responses_response(const struct translate *t, struct jsonw *w, bool done)
@@ -81,7 +91,7 @@ static void responses_response(const struct translate *t, struct jsonw *w, bool 
     const char *why = done ? responses_incomplete(t) : NULL;
 
     jsonw_obj(w);
-    responses_head(t, w);
+    responses_identity(t, w);
     jsonw_key(w, "completed_at");
     if (done && why == NULL) {
         jsonw_i64(w, responses_now_s(t));
@@ -104,6 +114,7 @@ static void responses_response(const struct translate *t, struct jsonw *w, bool 
         jsonw_null(w);
     }
     jsonw_kstr(w, "service_tier", done ? responses_served_tier(t->usage->tier) : "auto");
+    responses_settings(t, w);
     jsonw_key(w, "output");
     if (done) {
         responses_output(t, w);
