@@ -29,8 +29,12 @@ static void reply_message(struct jsonw *w, const char *key, struct slice text, c
     if (text.n > 0) {
         jsonw_kstr(w, "role", "assistant");
         jsonw_kslice(w, "content", text);
+        jsonw_key(w, "refusal");
+        jsonw_null(w);
     }
     jsonw_obj_end(w);
+    jsonw_key(w, "logprobs");
+    jsonw_null(w);
     jsonw_key(w, "finish_reason");
     if (finish != NULL) {
         jsonw_str(w, finish);

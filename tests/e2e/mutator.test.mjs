@@ -55,6 +55,7 @@ class Run {
   async start(t) {
     this.provider = await mutatingProvider(t);
     this.cluster = await Cluster.start({ nodes: 1 });
+    await this.cluster.endWatch(); // Responses repeat mutated values, which no schema allows.
     t.after(() => { agent.destroy(); return this.cluster.stop(); });
     [this.node] = this.cluster.nodes;
     this.keys = await teamsWithKeys(this.cluster, Object.fromEntries(TEAMS.map((name) => [name, {}])));

@@ -56,8 +56,10 @@ export function watchResponses(hasPort) {
     for (const { api, chunks, isWhole } of watch.responses) {
       const text = Buffer.concat(chunks).toString();
       if (!TRANSLATED.test(text) || !(isWhole || /^data: /m.test(text))) continue;
+      // The gateway may end a provider's own stream with an event. Only that one is its work.
+      const own = api === 'responses' && !text.includes('"resp_req_') ? text.slice(text.lastIndexOf('event: ')) : text;
       const { schemaFaults } = await import('./check.mjs');
-      for (const fault of schemaFaults(api, text)) faults.add(fault);
+      for (const fault of schemaFaults(api, own)) faults.add(fault);
       checked++;
     }
     watch.responses.clear();
