@@ -208,7 +208,7 @@ test('filters on responses', { timeout: 300000 }, async (t) => {
     assert.deepEqual(await work('plain', 'chat', 'chat/m', false), [0, 0]);
     // A guardrail, the cache, the record and the stored response read it.
     assert.deepEqual(await work('guarded', 'responses', 'cached-chat', false, { text: 'One' }), [1, 0]);
-    assert.deepEqual(await work('guarded', 'responses', 'cached-chat', false, { text: 'Two', prefix: '/api' }), [1, 1]);
+    assert.deepEqual(await work('guarded', 'chat', 'cached-chat', false, { text: 'Two', prefix: '/api' }), [1, 1]);
     script.next = answer('chat', { text: `${mail} and bob@mail.de` }, false);
     assert.deepEqual(await work('guarded', 'responses', 'cached-chat', false, { text: 'Three' }), [1, 1]);
     // The form that is cached and recorded differs from the one that this client gets.
