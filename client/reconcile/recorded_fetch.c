@@ -4,12 +4,13 @@
 #include "base/split.h"
 #include "raft/command/usage_dims.h"
 
-#define RECORDED_HOUR_MS        3600000ll
-#define RECORDED_HOURLY_MS      (30 * BILLED_DAY_MS) /* Usage this recent is still stored by the hour. */
-#define RECORDED_DAILY_MS       (13 * 31 * BILLED_DAY_MS) /* Only the books outlast this. */
-#define RECORDED_PAGE           10000
-#define RECORDED_MARK           "tag." USAGE_MARK /* It separates unconfirmed and unpriced requests. */
-#define RECORDED_TOKENS_ASSUMED 128000            /* For a limit that a model does not state. */
+#define RECORDED_HOUR_MS   3600000ll
+#define RECORDED_HOURLY_MS (30 * BILLED_DAY_MS) /* Usage this recent is still stored by the hour. */
+#define RECORDED_DAILY_MS  (13 * 31 * BILLED_DAY_MS) /* Only the books outlast this. */
+#define RECORDED_PAGE      10000
+#define RECORDED_MARK      "tag." USAGE_MARK /* It separates unconfirmed and unpriced requests. */
+
+#define RECORDED_TOKENS_ASSUMED 128000 /* For a limit that a model does not state. */
 
 struct recorded_reader {
     struct cli *cli;

@@ -11,8 +11,6 @@
  * time. An overrun is told when it begins and again when it has doubled: never silent, never a
  * flood. Exhausted is told when a node has refused for good under a budget of which nine tenths are
  * used, and again after the use was less. The last LEDGER_EVENTS_MAX events are kept. */
-#include <stdio.h>
-
 #include "base/check.h"
 #include "base/err.h"
 #include "raft/state/ledger.h"
@@ -97,11 +95,16 @@ static void event_put(struct fsm *f, const struct event_view *e)
 static void event_add(struct fsm *f, const struct ledger_account *a, const struct ledger_window *w,
                       enum event_what what, uint8_t percent)
 {
-    char text[AMOUNT_TEXT_BYTES], details[AMOUNT_TEXT_BYTES + 16] = "";
+    char text[AMOUNT_TEXT_BYTES];
+    struct buf details;
+    struct jsonw json;
 
+    buf_init(&details, AMOUNT_TEXT_BYTES + 16);
     if (w->doubt > 0 && what != EVENT_OVERRUN) {
-        (void)snprintf(details, sizeof details, "{\"doubt\":\"%s\"}",
-                       amount_text(ledger_doubt(w), unit_decimals(a->unit), text));
+        jsonw_init(&json, &details);
+        jsonw_obj(&json);
+        jsonw_kstr(&json, "doubt", amount_text(ledger_doubt(w), unit_decimals(a->unit), text));
+        jsonw_obj_end(&json);
     }
     event_put(f, &(struct event_view){.what = what,
                                       .unit = a->unit,
@@ -112,7 +115,8 @@ static void event_add(struct fsm *f, const struct ledger_account *a, const struc
                                       .limit = w->limit,
                                       .amount = what == EVENT_OVERRUN ? w->overrun : w->posted,
                                       .budget = a->budget,
-                                      .details = slice_str(details)});
+                                      .details = buf_slice(&details)});
+    buf_deinit(&details);
 }
 
 void ledger_event_condition(struct fsm *f, enum event_what what, struct slice name,

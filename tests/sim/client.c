@@ -101,8 +101,8 @@ static void client_bound(const struct client_request *q, struct bound *ret)
 }
 
 /* Turns the bound in @a into an estimate and doubt. The estimate is too low, so that only the doubt
- * keeps a hard budget true. A balance counts no doubt, so its estimate covers the bill. Below the level
- * of doubt, the node plays an older version. */
+ * keeps a hard budget true. A balance counts no doubt, so its estimate covers the bill. Below the
+ * level of doubt, the node plays an older version. */
 static void client_estimate(const struct client_request *q, struct gov_actual *a)
 {
     const struct bound worst = a->cost;

@@ -250,7 +250,7 @@ static bool money_window_is_back(const struct fsm *f, const struct ledger_accoun
 
 /* --- usage --- */
 
-/* The cost in all windows, and what is presumed; those that nothing was admitted in have nothing. */
+/* The cost in all windows, and what is presumed; those without requests have nothing. */
 static i128 money_charged(const struct fsm *f, uint64_t acct, i128 *presumed)
 {
     struct ledger_window cur;
@@ -280,7 +280,7 @@ static i128 money_used(const struct fsm *f)
     return sum;
 }
 
-/* Usage is what was posted, less doubt: nothing is missing, nothing is counted twice, whatever was lost,
+/* Usage is what was posted, less doubt: nothing is missing or counted twice, whatever was lost,
  * repeated, or recovered from a journal. All requests are under b-org. What a life had told of its
  * usage, and not yet of its credit, when it was closed without its journal is presumed and not
  * posted. By watermark a life that ends unheard is charged up to the marks of the account whose

@@ -3,7 +3,7 @@
 #ifndef NODE_GOV_LEASE_DOUBT_H_
 #define NODE_GOV_LEASE_DOUBT_H_
 
-#include "base/spec/spec.h"
+#include "raft/command/spec.h"
 
 struct doubt {
     i128 of[COUNTED_CHARGED + 1]; /* By enum counted. None is negative. */
