@@ -6,6 +6,7 @@ import test from 'node:test';
 import { checkStatements } from '../fixtures/sample-statements.mjs';
 import { checkAllowances } from '../fixtures/sample-allowances.mjs';
 import { checkDiscounts } from '../fixtures/sample-discounts.mjs';
+import { checkDoubt } from '../fixtures/sample-doubt.mjs';
 import { lookAtClaim } from '../fixtures/sample-gateways.mjs';
 import { checkInvoices } from '../fixtures/sample-invoices.mjs';
 import { checkOwnServer } from '../fixtures/sample-providers.mjs';
@@ -184,6 +185,14 @@ test('format 9 keeps allowances, discounts, invoices and bills', needsFakeTime, 
   await checkInvoices(c, said.invoiced);
   await checkStatements(c, said.statements);
   assert.deepEqual(await lookAtClaim(c), said.claim);
+});
+
+test('format 10 keeps doubt, estimates and raised allowances', needsFakeTime, async (t) => {
+  const { stored, said } = unpack(t, 10), clock = new FakeClock(Date.parse(said.at) + 120000);
+  const c = await clock.lend(() => Cluster.start({ nodes: 1, stored, env: clock.env }));
+  t.after(() => c.stop());
+  await c.caughtUp();
+  await checkDoubt(t, c, said.doubt);
 });
 
 test('there is a stored folder', () => assert.ok(formats.includes('1')));
