@@ -2,6 +2,7 @@
 # Runs a command with a Podman whose images are in build/container. No registry is used.
 #
 #   podman.sh images       makes a base image with mmdebstrap, and builds the Dockerfile of HEAD from a git URL
+#   podman.sh images dev   the same for the stage `dev` alone, which compiles nothing
 #   podman.sh COMMAND...   runs it in build/container/checkout, the clone of HEAD that `images` made
 set -euo pipefail
 root=$(cd "$(dirname "$0")/../.." && pwd)
@@ -45,4 +46,4 @@ until git ls-remote "$url" >/dev/null 2>&1; do kill -0 $! && sleep 0.1 || exit; 
 
 build() { podman build --pull=never --network host --build-arg BASE=$QUORATE_BASE_IMAGE "$@" "$url"; }
 build --target dev --build-arg PACKAGES=test --build-arg USER_ID=0 --tag localhost/quorate-dev:test-0
-build --tag localhost/quorate
+[ "${2:-}" = dev ] || build --tag localhost/quorate
