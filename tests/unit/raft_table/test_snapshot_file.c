@@ -12,12 +12,13 @@
 #include "base/mem.h"
 #include "base/rng.h"
 #include "raft/table/snapshot_file.h"
+#include "tests/unit/scratch.h"
 
 #define CHUNKS 3
 
 struct fixture {
     struct buf plain[CHUNKS], file, got;
-    char name[64];
+    char dir[SCRATCH_DIR_BYTES], name[SCRATCH_PATH_BYTES];
     unsigned n_got;
     bool ended;
 };
@@ -42,7 +43,8 @@ static int setup(void **state)
     }
     snapshot_writer_end(&w, &f->file);
     assert_false(f->file.full);
-    (void)snprintf(f->name, sizeof f->name, "snapshot-%d.tmp", (int)getpid());
+    assert_true(scratch_create(f->dir));
+    (void)snprintf(f->name, sizeof f->name, "%s/snapshot", f->dir);
     *state = f;
     return 0;
 }
@@ -56,7 +58,7 @@ static int teardown(void **state)
     }
     buf_deinit(&f->file);
     buf_deinit(&f->got);
-    (void)unlink(f->name);
+    assert_true(scratch_remove(f->dir));
     mem_free(f);
     return 0;
 }
