@@ -346,6 +346,7 @@ static void a_job_that_its_provider_has_lost_is_our_cost(void **state)
 
 static void a_job_with_an_estimated_bill_leaves_doubt_in_a_hard_budget(void **state)
 {
+    struct month_provider p;
     struct account_view v;
 
     (void)state;
@@ -362,7 +363,7 @@ static void a_job_with_an_estimated_bill_leaves_doubt_in_a_hard_budget(void **st
                      0);
     v = kit_view(&kit, "b");
     assert_true(v.posted == 40 * USD && v.unsure == 40 * USD && v.doubt == 37 * USD);
-    assert_true(billed(SEPTEMBER, MONTHLY_TOTAL) == 3 * USD);
+    assert_true(month_provider_get(kit.f, SEPTEMBER, SLICE("sim"), &p) && p.ledger_pusd == 3 * USD);
 }
 
 static void an_upgrade_turns_the_bound_of_a_job_into_a_hold(void **state)
