@@ -246,7 +246,7 @@ bool failover_after_error(struct attempt *a)
             c->standing = CANDIDATE_SKIPPED;
         }
     }
-    /* A target that lacks a feature uses up no retry, but a client's own limit counts every call. */
+    /* A missing feature uses up no retry, but a client's own limit counts every call. */
     if (a->upstream.evidence == EVIDENCE_FEATURE && p->attempts_max == 0) {
         p->candidates[a->call->candidate_index].standing = CANDIDATE_SKIPPED;
     }

@@ -54,15 +54,17 @@ static void attempt_end_with_error(struct attempt *a, struct slice body, enum at
 
     if (a->upstream.verdict != PROVIDER_CLIENT_ERROR) {
         attempt_verdict_error(a);
+    } else if (status < 400 && a->upstream.error.status != 0) {
+        attempt_upstream_error(a, 400, "upstream_error", "it returned an error event%s",
+                               attempt_error_quote(a));
     } else if (status < 400) {
-        attempt_upstream_error(a, a->upstream.error.status != 0 ? 400 : 502,
-                               a->upstream.error.status != 0 ? "upstream_error"
-                                                             : "no_healthy_upstream",
-                               "it returned an error event%s", attempt_error_quote(a));
+        attempt_upstream_error(a, 502, "no_healthy_upstream", "it returned an error event%s",
+                               attempt_error_quote(a));
     } else if (a->req != NULL && (a->upstream.error.message.n > 0 || a->upstream.serves_others)) {
         /* The record has the same code as if the error had been forwarded. */
-        attempt_upstream_error(a, status, arena_printf(a->req->arena, "upstream_%d", status),
-                               "it returned status %d%s", status, attempt_error_quote(a));
+        const char *code = arena_printf(a->req->arena, "upstream_%d", status);
+        attempt_upstream_error(a, status, code, "it returned status %d%s", status,
+                               attempt_error_quote(a));
     } else {
         attempt_verdict_error(a);
     }

@@ -12,7 +12,7 @@
 #define THREADS 4
 #define ROUNDS  20000
 
-static i128 slot_used(struct slot *s)
+static i128 used_of(struct slot *s)
 {
     return s->G - s->R - atomic_load(&s->avail);
 }
@@ -194,7 +194,7 @@ static void test_threads_never_use_more_than_is_granted(void **state)
             slot_harvest(s[i], now);
             assert_true(s[i]->S + s[i]->R <= s[i]->G);
             s[i]->R += now % 7 == 0 ? slot_withdraw(s[i], 20) : 0;
-            assert_true(slot_used(s[i]) >= s[i]->S);
+            assert_true(used_of(s[i]) >= s[i]->S);
         }
     }
     for (size_t i = 0; i < THREADS; i++) {
