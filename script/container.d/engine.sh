@@ -12,8 +12,8 @@ explain_missing_engine() {
     die "Quorate is compiled on Debian 12 or 13 or in a container, and this is $system.
 Install and start Docker or Podman, and run the command again:
 
-    sudo apt install podman                               # Ubuntu and Debian
-    sudo dnf install podman                               # Fedora and RHEL
+    sudo apt install podman                                    # Ubuntu and Debian
+    sudo dnf install podman                                    # Fedora and RHEL
     brew install podman && podman machine init --now -m 8192   # macOS
 
 If you have the archive of a release, it runs on any Linux without them:
