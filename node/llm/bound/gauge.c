@@ -5,11 +5,13 @@
 #include "base/check.h"
 #include "node/llm/bound/members.h"
 
-#define GAUGE_TOKEN_BYTES  4
-#define GAUGE_SAMPLE_BYTES (256u << 10)
-#define GAUGE_VALUES_MAX   65536
-#define GAUGE_DEPTH_MAX    10
-#define GAUGE_HEAD_BYTES   128 /* Prose has a space within so many bytes. */
+#define GAUGE_TOKEN_BYTES   4
+#define GAUGE_SAMPLE_BYTES  (256u << 10)
+#define GAUGE_SAMPLE_TEXT   (GAUGE_SAMPLE_BYTES / 4) /* With less, it says little of the rest. */
+#define GAUGE_SAMPLE_VALUES 1024 /* Many short values are a good sample all the same. */
+#define GAUGE_VALUES_MAX    65536
+#define GAUGE_DEPTH_MAX     10
+#define GAUGE_HEAD_BYTES    128 /* Prose has a space within so many bytes. */
 
 struct gauge_reader {
     uint64_t bytes; /* Of text. Whatever else has tokens is converted. */
@@ -98,6 +100,9 @@ static void gauge_add(struct gauge_reader *r, struct slice key, struct body v, u
     } else if (type == BODY_NUMBER && key.n == 0) { /* A prompt can be a list of token ids. */
         r->bytes += GAUGE_TOKEN_BYTES;
     }
+    if (is_data && depth == GAUGE_DEPTH_MAX && (type == BODY_OBJECT || type == BODY_ARRAY)) {
+        r->bytes += body_size(v); /* It is too deep to be read, but the provider bills it. */
+    }
     body_iter_init(&it, v);
     while (depth < GAUGE_DEPTH_MAX && r->values < GAUGE_VALUES_MAX && body_next(&it)) {
         const uint64_t before = r->bytes;
@@ -122,7 +127,10 @@ struct gauge gauge_body(struct body whole, bool may_have_media)
     struct gauge g = {0};
 
     gauge_add(&r, SLICE(""), is_sampled ? body_head(whole, GAUGE_SAMPLE_BYTES) : whole, 0, false);
-    if (is_sampled) {
+    if (is_sampled && r.bytes < GAUGE_SAMPLE_TEXT && r.values < GAUGE_SAMPLE_VALUES) {
+        r = (struct gauge_reader){0};
+        gauge_add(&r, SLICE(""), whole, 0, false);
+    } else if (is_sampled) {
         r.bytes = r.bytes * size / GAUGE_SAMPLE_BYTES;
     }
     ASSERT(r.fresh <= r.bytes);

@@ -62,11 +62,23 @@ static void what_precedes_the_last_reply_is_repeated(void **state)
     assert_int_equal(gauge_of(first, "abc ", 99, more, false).repeated, 100);
 }
 
+static void deep_schemas_and_text_after_padding_count(void **state)
+{
+    const char *deep =
+        "{\"tools\":[{\"function\":{\"parameters\":{\"properties\":{\"a\":{\"items\":"
+        "{\"properties\":{\"b\":{\"enum\":[\"";
+
+    (void)state;
+    assert_in_range(gauge_of(deep, "abc ", 5000, "\"]}}}}}}}}]}", false).tokens, 5000, 5050);
+    assert_int_equal(gauge_of("{", " ", 300000, "\"input\":\"Twelve bytes\"}", false).tokens, 3);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(text_counts_by_its_length_and_media_do_not),
         cmocka_unit_test(token_ids_and_users_data_count),
+        cmocka_unit_test(deep_schemas_and_text_after_padding_count),
         cmocka_unit_test(what_precedes_the_last_reply_is_repeated),
     };
 
