@@ -190,7 +190,8 @@ static void capture_on_event(void *arg, const struct sse_event *e)
     if (e->is_comment || c->output.escaped.n == c->output.escaped.cap) {
         return;
     }
-    if (c->shape.n > 0 && e->data.n > 0 && shape_match(&c->shape, e->data, &text) == e->data.n) {
+    if (c->shape.n > 0 && e->data.n > 0 &&
+        shape_match(&c->shape, e->data, &text, NULL) == e->data.n) {
         capture_add_escaped(c, slice_of(text.p - 1, text.n + 2));
         return;
     }

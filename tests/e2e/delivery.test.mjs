@@ -128,6 +128,9 @@ test('what a customer pays for a failure', { timeout: 120000 }, async (t) => {
     status: 'completed', output: [], usage: { input_tokens: 3000, output_tokens: 3, input_tokens_details: { cached_tokens: 2000 } } })), null, turn());
   await run('stored', (r) => r.destroy(), ['0.24', '0.2408'], turn({ previous_response_id: 'resp_12345678901234567890123' }));
   await run('no-usage', (r) => stream(r).end(`${WORDS}data: [DONE]\n\n`), ['0.006', '0.003'], { body: streamed });
+  // These are twelve bytes too, from a server that writes only ASCII.
+  const escaped = WORDS.replace('Twelve bytes', String.raw`\u043f\u4E16\ud83d\ude00\u003c\\u`);
+  await run('escaped', (r) => stream(r).end(escaped.repeat(40)), ['0.24', '0.12', '2'], { body: streamed });
   const image = event({ choices: [{ index: 0, delta: { images: [{ image_url: { url: `data:image/png;base64,${'QUJD'.repeat(500)}` } }] } }] });
   await run('image', (r) => stream(r).end(WORDS + image + image), ['0.006', '0.003', '2'], { body: streamed });
 

@@ -24,6 +24,7 @@ q_library(node_dialect
     scan.c
     scan_path.c
     scan_tier.c
+    escapes.c
     shape.c
     signature.c
     skim.c

@@ -58,7 +58,8 @@ void chat_answer_begin(struct chat_answer *a, bool stream, bool hide_usage, int6
     hosted_begin(&a->hosted);
     a->content_seen = a->content_sent = a->finish_seen = a->terminal_seen = a->done_sent = false;
     a->choices = a->finished = 0;
-    a->text_bytes = a->output_bytes = a->output_events = a->media_bytes = 0;
+    a->text_bytes = a->output_bytes = a->output_events = a->media_bytes = a->escape_bytes = 0;
+    a->skim.counts_escapes = stream;
     a->observers = NULL;
     a->stop = NULL;
     a->skim.saw_error = false;
@@ -170,7 +171,11 @@ static void answer_read_event(struct chat_answer *a, struct chat_event *e)
     }
     if (e->output_bytes > 0) {
         a->output_bytes += e->output_bytes;
-        a->media_bytes += a->skim.has_media ? e->output_bytes : 0;
+        if (a->skim.has_media) {
+            a->media_bytes += e->output_bytes;
+        } else {
+            a->escape_bytes += a->skim.escape_bytes;
+        }
         a->output_events++;
         a->content_seen = true;
         e->found |= CHAT_OUTPUT;
@@ -301,16 +306,24 @@ static int answer_event_end(struct chat_answer *a, struct answer_piece *w, size_
 /* Forwards the events from *@at on that have the shape of the last one, without parsing them. */
 static int answer_repeat(struct chat_answer *a, struct answer_piece *w, size_t *at, size_t n)
 {
+    bool has_escapes = false;
     struct slice text;
     size_t length;
     int rv = 0;
 
     while (rv == 0 && *at < n &&
-           (length = shape_match(&a->shape, slice_of(w->p + *at, n - *at), &text)) > 0) {
+           (length = shape_match(&a->shape, slice_of(w->p + *at, n - *at), &text, &has_escapes)) >
+               0) {
         struct chat_event e = {.found = CHAT_OUTPUT, .output_bytes = text.n};
         e.text_at = (size_t)(text.p - w->p) - *at;
         e.text_end = e.text_at + text.n;
         a->output_bytes += text.n;
+        if (has_escapes) {
+            struct escapes escapes = {0};
+            escapes_feed(&escapes, text);
+            a->escape_bytes += escapes.extra;
+            has_escapes = false;
+        }
         a->output_events++;
         a->after_cr = false;
         rv = answer_forward(a, w, &e, *at, *at + length);

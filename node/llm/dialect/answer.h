@@ -22,8 +22,9 @@ struct chat_answer {
     bool finish_seen, terminal_seen, done_sent;
     uint64_t choices, finished; /* Bits as in struct skim. */
     uint64_t text_bytes, output_bytes, output_events;
-    uint64_t media_bytes; /* The part of @output_bytes that came in events with media. */
-    struct buf error;     /* Of an error event or object. */
+    uint64_t media_bytes;  /* The part of @output_bytes that came in events with media. */
+    uint64_t escape_bytes; /* The part of the rest that decoding would remove. */
+    struct buf error;      /* Of an error event or object. */
     struct skim skim;
     struct shape shape; /* Of the last event, if that held only text. */
     unsigned n_parsed;  /* Events that did not have it. It wraps around. */

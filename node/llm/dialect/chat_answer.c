@@ -93,7 +93,7 @@ uint64_t chat_answer_output_bytes(const struct chat_answer *a)
 
 uint64_t chat_answer_prose_bytes(const struct chat_answer *a)
 {
-    return a->output_bytes - a->media_bytes;
+    return a->output_bytes - a->media_bytes - a->escape_bytes;
 }
 
 /* An event has at least one token, unless a proxy sends single characters. A token has about four

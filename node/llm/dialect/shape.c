@@ -4,7 +4,7 @@
 
 /* Returns where the inside of a string that starts at @i ends, or s.n if it does not end on this
  * line. */
-static size_t shape_string_end(struct slice s, size_t i)
+static size_t shape_string_end(struct slice s, size_t i, bool *has_escapes)
 {
     for (;; i += 2) {
         i += jsonscan_plain_run(s.p + i, s.n - i);
@@ -14,13 +14,17 @@ static size_t shape_string_end(struct slice s, size_t i)
         if (s.n - i < 2 || s.p[i] != '\\' || (unsigned char)s.p[i + 1] < ' ') {
             return s.n;
         }
+        if (has_escapes != NULL) {
+            *has_escapes = true;
+        }
     }
 }
 
-static size_t shape_filler_end(struct slice s, size_t i, enum shape_filler filler)
+static size_t shape_filler_end(struct slice s, size_t i, enum shape_filler filler,
+                               bool *has_escapes)
 {
     if (filler == SHAPE_TEXT || filler == SHAPE_STRING) {
-        return shape_string_end(s, i);
+        return shape_string_end(s, i, has_escapes);
     }
     while (i < s.n && (filler == SHAPE_SPACES ? s.p[i] == ' ' : s.p[i] >= '0' && s.p[i] <= '9')) {
         i++;
@@ -51,7 +55,7 @@ void shape_learn(struct shape *s, struct slice event, const struct shape_gaps *g
             return;
         }
         s->gaps.v[k] = (struct shape_gap){(uint32_t)n, gaps->v[k].filler};
-        i = shape_filler_end(event, gaps->v[k].at, gaps->v[k].filler);
+        i = shape_filler_end(event, gaps->v[k].at, gaps->v[k].filler, NULL);
     }
     s->gaps.n = gaps->n;
     s->n = i < event.n && shape_add(s, &n, event, i, event.n) ? n : 0;
@@ -62,7 +66,8 @@ static bool shape_has(const struct shape *s, size_t from, size_t to, struct slic
     return to - from <= input.n - i && memcmp(input.p + i, s->bytes + from, to - from) == 0;
 }
 
-size_t shape_match(const struct shape *s, struct slice input, struct slice *ret_text)
+size_t shape_match(const struct shape *s, struct slice input, struct slice *ret_text,
+                   bool *has_escapes)
 {
     struct slice text = {NULL, 0};
     size_t from = 0, i = 0;
@@ -73,7 +78,7 @@ size_t shape_match(const struct shape *s, struct slice input, struct slice *ret_
             return 0;
         }
         from = g->at;
-        i = shape_filler_end(input, start, g->filler);
+        i = shape_filler_end(input, start, g->filler, has_escapes);
         text = g->filler == SHAPE_TEXT ? slice_of(input.p + start, i - start) : text;
     }
     if (text.n == 0 || !shape_has(s, from, s->n, input, i)) {

@@ -47,7 +47,8 @@ static inline void shape_gap_add(struct shape_gaps *g, enum shape_filler filler,
 /* Makes @s the shape of @event. If that is too long, @s has no shape afterwards. */
 void shape_learn(struct shape *s, struct slice event, const struct shape_gaps *gaps);
 /* If @input starts with a whole event of this shape whose text is not empty, returns its length and
- * the text. Otherwise returns 0. */
-size_t shape_match(const struct shape *s, struct slice input, struct slice *ret_text);
+ * the text. Otherwise returns 0. An escape sets *@has_escapes, unless that is NULL. */
+size_t shape_match(const struct shape *s, struct slice input, struct slice *ret_text,
+                   bool *has_escapes);
 
 #endif /* NODE_LLM_DIALECT_SHAPE_H_ */

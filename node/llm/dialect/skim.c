@@ -67,7 +67,7 @@ void skim_begin(struct skim *s)
     buf_clear(&s->usage.text);
     buf_clear(&s->error.text);
     s->type[0] = s->tier[0] = 0;
-    s->output_bytes = s->counted = 0;
+    s->output_bytes = s->escape_bytes = s->counted = 0;
     s->n_texts = 0;
     s->has_choices = s->is_text = false;
     s->n_choices = 0;
@@ -467,6 +467,13 @@ static void skim_string_part(struct skim *s, const char *p, size_t n)
     s->word_n += n;
 }
 
+static void skim_count_escapes(struct skim *s, struct slice piece)
+{
+    if (s->counts_escapes && !s->is_key && s->next == SKIM_OUTPUT) {
+        escapes_feed(&s->escapes, piece);
+    }
+}
+
 /* Reads on at @i in a string whose part in this piece starts at @from. Returns where to go on. */
 static size_t skim_string(struct skim *s, const char *p, size_t from, size_t i, size_t n, size_t at)
 {
@@ -480,6 +487,8 @@ static size_t skim_string(struct skim *s, const char *p, size_t from, size_t i, 
         if (i < n && p[i] == '"') {
             struct slice text = slice_of(p + from, i - from);
             s->in_string = false;
+            skim_count_escapes(s, text);
+            s->escape_bytes += s->escapes.extra;
             if (s->word_n > 0) {
                 s->gaps.n = SHAPE_GAPS_MAX + 1; /* Its offsets may span lines. */
                 skim_string_part(s, text.p, text.n);
@@ -495,6 +504,7 @@ static size_t skim_string(struct skim *s, const char *p, size_t from, size_t i, 
             i++;
         }
     }
+    skim_count_escapes(s, slice_of(p + from, n - from));
     skim_string_part(s, p + from, n - from);
     return n;
 }
@@ -506,6 +516,7 @@ static size_t skim_new_string(struct skim *s, const char *p, size_t i, size_t n,
 
     if (end == n || p[end] != '"') {
         s->in_string = true;
+        s->escapes = (struct escapes){0};
         s->word_n = 0;
         return skim_string(s, p, i, end, n, at);
     }

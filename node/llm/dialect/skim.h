@@ -9,6 +9,7 @@
 #include <stdint.h>
 
 #include "base/buf.h"
+#include "node/llm/dialect/escapes.h"
 #include "node/llm/dialect/shape.h"
 #include "node/llm/dialect/usage.h"
 
@@ -33,7 +34,8 @@ struct skim {
     char type[SKIM_WORD_BYTES]; /* Of the top level; "" none. */
     char tier[SKIM_WORD_BYTES]; /* Its `service_tier`. */
     uint64_t output_bytes;    /* Of strings that the model has made: at least as many as tokens. */
-    size_t text_at, text_end; /* Where the first of them that says something stands, */
+    uint64_t escape_bytes;    /* The part of that which decoding would remove. */
+    size_t text_at, text_end; /* Where the first string that says something stands, */
     unsigned n_texts;         /* and how many do. */
     uint64_t counted; /* The sum of the token counts of Vertex AI's or Titan's embeddings. */
     bool has_choices; /* OpenAI: `choices` is there, if only an empty array. */
@@ -51,8 +53,10 @@ struct skim {
     uint8_t next;                   /* What the next value is. */
     bool is_key;                    /* The next string is a key. */
     bool in_string, escaped;
-    bool finish; /* The open choice has a reason to end. */
-    bool whole;  /* The outermost container has been closed. */
+    bool counts_escapes;    /* Only streams need @escape_bytes. skim_begin() leaves it. */
+    struct escapes escapes; /* Of the open string. */
+    bool finish;            /* The open choice has a reason to end. */
+    bool whole;             /* The outermost container has been closed. */
     uint64_t index;
     char word[SKIM_PIECES_BYTES]; /* The beginning of a string that came in pieces. */
     size_t word_n;                /* All of its bytes so far. */

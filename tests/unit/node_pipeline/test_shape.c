@@ -107,6 +107,8 @@ static void read_stream(enum dialect d, struct slice stream, size_t step, bool w
                (unsigned long long)a->output_bytes, (unsigned long long)a->usage.input_tokens,
                (unsigned long long)a->usage.output_tokens, (int)a->usage.tier,
                (unsigned long long)a->usage.tools.searches, a->error.n);
+    assert_true(chat_answer_prose_bytes(a) <= a->output_bytes);
+    buf_printf(log, "%llu of text\n", (unsigned long long)chat_answer_prose_bytes(a));
     log->n += chunkq_peek(&out, 0, buf_reserve(log, out.n_bytes), out.n_bytes);
     buf_add_u8(log, 0);
     chat_answer_over(a);
@@ -169,12 +171,13 @@ static void the_text_events_of_vendors_share_a_shape(void **state)
         for (int i = 0; i < 20; i++) {
             buf_clear(&event);
             add_event(&event, vendors[v].text, &rng, false);
-            assert_int_equal(shape_match(&a->shape, buf_slice(&event), &text), event.n);
-            assert_int_equal(shape_match(&a->shape, slice_of(event.p, event.n - 1), &text), 0);
+            assert_int_equal(shape_match(&a->shape, buf_slice(&event), &text, NULL), event.n);
+            assert_int_equal(shape_match(&a->shape, slice_of(event.p, event.n - 1), &text, NULL),
+                             0);
         }
         buf_clear(&event);
         add_event(&event, vendors[v].last, &rng, false);
-        assert_int_equal(shape_match(&a->shape, buf_slice(&event), &text), 0);
+        assert_int_equal(shape_match(&a->shape, buf_slice(&event), &text, NULL), 0);
         buf_deinit(&event);
         chunkq_deinit(&out);
         block_unref(b);
