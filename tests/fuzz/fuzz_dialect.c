@@ -1,5 +1,5 @@
-/* Chat requests and answers of all dialects, in two pieces. Answers go through skim_feed(),
- * requests with the model in their path through scan_path_feed(). */
+/* Chat requests and answers of all dialects, in two pieces. Answers go through skim_feed() and
+ * escapes_feed(), requests with the model in their path through scan_path_feed(). */
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
