@@ -23,6 +23,10 @@ test('probes', async (t) => {
     for (const error of [refusal('max_tokens must be above 15.'), refusal('Busy.', 503), refusal('Busy.', 429), refusal('No.', 401), refusal('Against our policy.')]) {
       assert.equal(await (await route(['a', 'b'], { a: (call) => (call.isProbe ? error : NO) })).outcome(), '400 a', JSON.stringify(error));
     }
+    const strict = await route(['a', 'b']);
+    assert.equal(await strict.outcome(), '200 a');
+    strict.refuses.a = (call) => (call.isProbe ? refusal('Invalid request.') : NO);
+    assert.equal(await strict.outcome(), '400 a');
   });
 
   await t.test('none is sent if the request has nowhere else to go', async () => {
@@ -67,10 +71,12 @@ test('probes', async (t) => {
     await cluster.apply({ kind: 'team', name: 'shop', spec: {} }, { kind: 'budget', name: 'wallet', spec: { match: { team: 'shop' }, each: 'user', prepaid: true } },
       ...[served, silent].map(({ name }) => ({ kind: 'model', name: `a/${name}`, spec: { input_usd_per_mtok: 1000, output_usd_per_mtok: 1000, reasoning_bounded: true } })));
     const { secret } = await cluster.key({ team: 'shop' });
-    for (const { name: user, outcome } of [served, silent]) {
+    for (const { name: user, ask } of [served, silent]) {
       await cluster.admin('POST', 'credit/entries', { budget: 'wallet', customer: user, amount: '10', id: user });
       await cluster.caughtUp();
-      assert.equal(await outcome({ headers: { authorization: `Bearer ${secret}`, 'x-quorate-user': user } }), '400 a');
+      const r = await ask({ headers: { authorization: `Bearer ${secret}`, 'x-quorate-user': user } });
+      const record = await cluster.until('it is recorded', () => cluster.admin('GET', `requests/${r.headers['x-request-id']}`));
+      assert.deepEqual([r.status, r.tried, /cost is an estimate/.test(JSON.stringify(record))], [400, 'a', user === silent.name]);
       const statement = await cluster.until('it is booked', async () => (await cluster.admin('GET', 'statements?team=shop&by=user&cost=true')).items.find(({ value }) => value === user));
       assert.deepEqual([statement.total_usd, statement.cost_usd, (await cluster.admin('GET', `budgets/wallet%2F${user}/status`)).spent], ['0', '0.009', '0']);
     }

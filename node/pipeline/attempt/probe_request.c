@@ -226,7 +226,16 @@ static struct slice probe_parse(struct attempt *a, struct slice text, struct cha
     return slice_eq(error, SLICE(ERROR_IN_EVENT)) ? attempt_find_error_event(text) : error;
 }
 
-/* A probe can pass a filter and then fail for a reason of its own, which shows nothing. */
+static bool probe_target_has_served(struct attempt *a)
+{
+    const struct health_record *r = attempt_health_record(a);
+
+    return r == NULL || atomic_load(&r->serving_until_us) != 0 ||
+           health_is_serving(r, loop_now_us(a->worker->loop));
+}
+
+/* A probe can pass a filter and then fail for a reason of its own, such as a field that a proxy
+ * requires. So another wording counts only at a target that is not known to have worked. */
 static enum probe_result probe_judge(struct attempt *a, int status, struct slice error)
 {
     const struct error_report *first = &a->upstream.original;
@@ -240,7 +249,8 @@ static enum probe_result probe_judge(struct attempt *a, int status, struct slice
         is_unexplained = report.unexplained;
     }
     if (is_unexplained && (error_wording(report.message) == error_wording(first->message) ||
-                           (!first->blames_content && !error_says(error, ERROR_KIND_PROBE)))) {
+                           (!first->blames_content && !probe_target_has_served(a) &&
+                            !error_says(error, ERROR_KIND_PROBE)))) {
         return PROBE_REJECTED;
     }
     return PROBE_UNKNOWN;

@@ -198,6 +198,9 @@ static void attempt_log_cost(struct attempt *a, const struct chat_usage *u,
     }
     if (a->req != NULL) {
         req_add_cost(a->req, &cost);
+        if (actual->is_estimate && cost.pusd > 0) {
+            record_why(a->req->record, "The cost is an estimate.");
+        }
     } else {
         req_late_cost_add(&a->late, &cost);
     }
