@@ -197,8 +197,7 @@ static void feature_walk(struct feature_search *s, struct body v, unsigned depth
     }
 }
 
-/* A filter may quote the prompt, whose author must not be able to supply the evidence. */
-static bool feature_is_quoted(struct slice text, struct slice word, struct body request)
+bool error_quotes_request(struct slice text, struct slice word, struct body request)
 {
     const size_t at = (size_t)(word.p - text.p), n = word.n + FEATURE_ECHO_BYTES;
     struct slice json;
@@ -224,7 +223,7 @@ static bool feature_is_used(struct slice text, struct slice param, bool complain
     if (s.n_words > 0) {
         feature_walk(&s, request, 0);
     }
-    return s.found.n > 0 && (s.found.p == param.p || !feature_is_quoted(text, s.found, request));
+    return s.found.n > 0 && (s.found.p == param.p || !error_quotes_request(text, s.found, request));
 }
 
 enum error_feature error_feature_of(const struct error_report *e, struct body request,

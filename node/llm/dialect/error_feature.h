@@ -15,5 +15,8 @@ enum error_feature {
 /* @has_betas says whether the request's headers ask for beta features. */
 enum error_feature error_feature_of(const struct error_report *e, struct body request,
                                     bool has_betas);
+/* Whether @word, which lies within @text, is part of a quotation from @request. A filter may quote
+ * the prompt, whose author must not be able to supply the evidence. */
+bool error_quotes_request(struct slice text, struct slice word, struct body request);
 
 #endif /* NODE_LLM_DIALECT_ERROR_FEATURE_H_ */

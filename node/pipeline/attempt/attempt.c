@@ -11,6 +11,7 @@
 #include "node/pipeline/attempt/cost.h"
 #include "node/pipeline/attempt/failover.h"
 #include "node/pipeline/attempt/rating.h"
+#include "node/pipeline/attempt/repair.h"
 #include "node/pipeline/attempt/sizing.h"
 #include "node/pipeline/request/borrow.h"
 #include "node/pipeline/request/pure_job.h"
@@ -274,6 +275,13 @@ enum step_result attempt_borrow_start(struct attempt *a, attempt_fn run, attempt
     return borrow_step_start(a->req, &a->arena, attempt_on_thread, attempt_on_returned);
 }
 
+static void attempt_end_repair(const struct attempt *a)
+{
+    if (a->call != NULL && a->translation.plan != NULL) {
+        repair_on_end(a);
+    }
+}
+
 enum step_result attempt_start(struct call *call, struct candidate c)
 {
     struct req *r = call->req;
@@ -298,6 +306,7 @@ enum step_result attempt_start(struct call *call, struct candidate c)
     next = attempt_walk(a, STEP_AGAIN);
     if (next != STEP_WAIT) {
         call->attempt = NULL;
+        attempt_end_repair(a);
         attempt_free(a);
     }
     return next;
@@ -310,6 +319,7 @@ void attempt_finish(struct attempt *a, enum attempt_end end)
     if (call != NULL && (a->sm.state == ATTEMPT_RESERVING || call->last_error.unusable)) {
         call->plan.candidates[call->candidate_index].standing = CANDIDATE_SKIPPED;
     }
+    attempt_end_repair(a);
     attempt_free(a);
     if (call != NULL) {
         failover_on_attempt_end(call, end);
@@ -449,6 +459,7 @@ void attempt_abandon(struct attempt *a, enum attempt_end end)
     (void)attempt_is_wanted(a);
     if (call != NULL) {
         attempt_count_time(a);
+        attempt_end_repair(a);
         attempt_detach(a);
         failover_on_attempt_end(call, end);
     } else if (closing_is_better(a)) {

@@ -5,8 +5,11 @@
 #include "base/check.h"
 #include "node/gov/lease/owners.h"
 #include "node/llm/dialect/error_class.h"
+#include "node/llm/dialect/error_feature.h"
+#include "node/llm/dialect/error_policy.h"
 #include "node/pipeline/attempt/best_error.h"
 #include "node/pipeline/attempt/failover.h"
+#include "node/pipeline/attempt/rejection.h"
 
 /* An account is a hash of the provider's name and one of the credential, so the provider is still
  * found after its key has been replaced. */
@@ -109,24 +112,67 @@ static bool issuer_says(struct slice error, const char *const *patterns)
     return *patterns != NULL;
 }
 
+/* Whether the message has @id, and neither quotes the request there nor hints at a filter. A random
+ * id can itself spell such a hint. */
+static bool issuer_is_named(const struct attempt *a, struct slice id)
+{
+    const struct slice text = error_before_echo(a->upstream.original.message);
+    const size_t at = slice_search(text, id), end = at + id.n;
+
+    return at < text.n && !error_policy_is_hinted(slice_of(text.p, at)) &&
+           !error_policy_is_hinted(slice_of(text.p + end, text.n - end)) &&
+           !error_quotes_request(text, slice_of(text.p + at, id.n), attempt_body(a));
+}
+
+/* A prompt cannot supply the code of an error. */
+static bool issuer_has_known_code(struct slice body)
+{
+    const struct body code = body_get(body_of_text(body), "error.code");
+
+    return body_is(code, SLICE("previous_response_not_found"));
+}
+
+/* These errors need not name the id. A wording that the request has too may be a quotation. */
+static bool issuer_has_known_wording(struct attempt *a, struct slice body)
+{
+    static const char *const wordings[] = {"created under a different",
+                                           "previous_response_not_found", "thread_not_found",
+                                           "cachedcontent not found", "container not found"};
+
+    for (size_t i = 0; i < ARRAY_LEN(wordings) && !a->upstream.original.blames_content; i++) {
+        const struct slice wording = slice_str(wordings[i]);
+        for (size_t at = 0; at + wording.n <= body.n; at++) {
+            const struct slice said = slice_of(body.p + at, wording.n);
+            if (slice_ieq(said, wording)) {
+                const struct slice request = body_text(attempt_body(a), BODY_WHOLE, &a->arena);
+                return slice_search(request, said) == request.n;
+            }
+        }
+    }
+    return false;
+}
+
 /* Returns the id of the request that the error @body says is not in the account, or "". */
-static struct slice issuer_missing_id(const struct attempt *a, struct slice body)
+static struct slice issuer_missing_id(struct attempt *a, struct slice body)
 {
     static const char *const with_id[] = {"not found", "not_found",    "no such", "not exist",
                                           "not find",  "not be found", NULL};
-    static const char *const without_id[] = {
-        "created under a different", "previous_response_not_found", "thread_not_found",
-        "cachedcontent not found",   "container not found",         NULL};
     const struct issuer *s = a->call->issuer;
     const struct slice message = a->upstream.original.message;
+    const bool tool_ran = rejection_may_be_from_tool(a);
 
     for (const struct slice *id = s->needed.of; id < s->needed.of + s->needed.n; id++) {
-        if (id->n >= ISSUER_ID_BYTES_MIN && slice_search(message, *id) < message.n &&
-            (a->upstream.status == 404 || issuer_says(body, with_id))) {
+        if (id->n < ISSUER_ID_BYTES_MIN || slice_search(message, *id) == message.n) {
+            continue;
+        }
+        /* No tool looks up a response. */
+        if ((a->upstream.status == 404 || issuer_says(body, with_id)) &&
+            (!tool_ran || slice_starts(*id, SLICE("resp"))) && issuer_is_named(a, *id)) {
             return *id;
         }
+        break; /* The request is searched only once. */
     }
-    if (!issuer_says(body, without_id)) {
+    if (!issuer_has_known_code(body) && (tool_ran || !issuer_has_known_wording(a, body))) {
         return SLICE("");
     }
     ASSERT(s->needed.n + s->n_items > 0);
@@ -154,7 +200,7 @@ static bool issuer_may_search(const struct attempt *a)
     const enum provider_verdict v = a->upstream.verdict;
 
     return a->req != NULL && a->call->issuer != NULL && a->call->object == NULL && !a->byok &&
-           a->sm.state == ATTEMPT_PEEKING &&
+           a->sm.state == ATTEMPT_PEEKING && !rejection_is_final(a) &&
            (v == PROVIDER_CLIENT_ERROR || v == PROVIDER_NO_MODEL || v == PROVIDER_UNSUPPORTED ||
             v == PROVIDER_FORBIDDEN);
 }

@@ -214,7 +214,8 @@ bool attempt_reasoning_retry(struct attempt *a, struct slice body)
         return true;
     }
     /* A compacted conversation cannot be left out, but another target may be able to read it. */
-    if (a->reasoning.removed == NULL && (c.has_unknown || c.has_foreign)) {
+    if (a->reasoning.removed == NULL && (c.has_unknown || c.has_foreign) &&
+        !a->upstream.original.blames_content) {
         a->upstream.verdict = PROVIDER_NO_MODEL;
         a->upstream.unexplained = false;
     }

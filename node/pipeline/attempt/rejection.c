@@ -52,6 +52,17 @@ bool rejection_has_hosted_tools(const struct attempt *a)
     return tools.hosted && (tools.acts || !tools.is_field);
 }
 
+bool rejection_may_be_from_tool(const struct attempt *a)
+{
+    return error_says(a->upstream.original.message, ERROR_KIND_TOOL_RAN) && rejection_tools(a).acts;
+}
+
+bool rejection_is_final(const struct attempt *a)
+{
+    return a->upstream.verdict == PROVIDER_CLIENT_ERROR && !a->upstream.listed_error &&
+           rejection_setting(a) == SPEC_REJECTED_REFUSE;
+}
+
 static enum error_feature rejection_feature(const struct attempt *a)
 {
     const struct headers *h = &exchange_request(a->req->exchange)->headers;

@@ -28,6 +28,10 @@ void rejection_judge(struct attempt *a);
 void rejection_confirm(struct attempt *a, void (*done)(struct attempt *a));
 /* Whether the provider may have run tools of its own before it filtered the response. */
 bool rejection_has_hosted_tools(const struct attempt *a);
+/* Whether the error reads like that of a hosted tool that does more than search. */
+bool rejection_may_be_from_tool(const struct attempt *a);
+/* Whether `rejected: refuse` applies to the error. */
+bool rejection_is_final(const struct attempt *a);
 enum best_error_kind rejection_kind(const struct attempt *a);
 /* Whether the call's current candidate has refused it. */
 bool rejection_is_current(const struct call *call);

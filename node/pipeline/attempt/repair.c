@@ -133,6 +133,31 @@ bool repair_after_error(struct attempt *a, struct slice body)
             return false;
         }
     }
+    plan.may_be_blocked =
+        upstream_must_stay(&a->upstream) && a->upstream.unexplained && !a->upstream.repairable;
     a->call->repairs = arena_dup(a->req->arena, &plan, sizeof plan);
     return true;
+}
+
+static bool repair_was_judged(const struct attempt_upstream *u)
+{
+    const enum provider_verdict v = u->verdict;
+
+    return u->status != 0 &&
+           (v == PROVIDER_OK || v == PROVIDER_CLIENT_ERROR || v == PROVIDER_UNSUPPORTED ||
+            v == PROVIDER_TOO_LONG || v == PROVIDER_FILTERED);
+}
+
+void repair_on_end(const struct attempt *a)
+{
+    const struct route_plan *p = &a->call->plan;
+
+    if (!a->translation.plan->may_be_blocked || repair_was_judged(&a->upstream)) {
+        return;
+    }
+    for (struct candidate *c = p->candidates; c < p->candidates + p->n; c++) {
+        if (c->standing == CANDIDATE_OPEN && !(p->any_error && c->entry != a->candidate.entry)) {
+            c->standing = CANDIDATE_SKIPPED;
+        }
+    }
 }

@@ -14,13 +14,17 @@
 
 /* What the target's rejections have led to so far. */
 struct repair_plan {
-    unsigned rules;    /* FIT_* */
-    unsigned sampling; /* A bit for each enum sampling_setting that is left out. */
+    unsigned rules;      /* FIT_* */
+    unsigned sampling;   /* A bit for each enum sampling_setting that is left out. */
+    bool may_be_blocked; /* There is no evidence that the content has not caused the last one. */
 };
 
 /* After the error response @body: whether the target is to get the request again. If so, the
  * attempt must end with ATTEMPT_FAILED. */
 bool repair_after_error(struct attempt *a, struct slice body);
+/* The attempt with a changed request is ending. If the target has not judged that request, for
+ * example in an outage, the earlier rejection still decides whether other targets may get it. */
+void repair_on_end(const struct attempt *a);
 /* Removes the planned sampling settings from the provider's request, and reports them. */
 enum step_result repair_drop_sampling(struct attempt *a);
 
