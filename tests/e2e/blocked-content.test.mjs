@@ -121,6 +121,9 @@ test('blocked content', async (t) => {
     for (const error of [refusal('That cannot be done now.'), refusal('No.', 403), refusal('A tool returned an unsupported file.'), refusal('prompt is too long'), refusal('Against our policy.')]) {
       assert.match(await tried(error, mcp), /^c\d$/, JSON.stringify(error));
     }
+    const thought = { role: 'assistant', content: [{ type: 'thinking', thinking: 'Hm.', signature: 'c2lnbmVkIGJ5IGFub3RoZXI=' }, { type: 'text', text: 'Yes?' }] };
+    const messages = [{ role: 'user', content: 'Hello' }, thought, { role: 'user', content: TEXT }];
+    assert.match(await tried(refusal('The shop returned a bad signature.'), { ...mcp, messages }), /^c\d$/);
     assert.match(await tried(refusal('This organization has been disabled.'), mcp), /spare$/);
     assert.match(await tried(refusal('That cannot be done now.'), search), /spare$/);
   });

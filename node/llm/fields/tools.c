@@ -3,6 +3,7 @@
 #include <ctype.h>
 
 #include "base/body/bulk.h"
+#include "base/check.h"
 #include "base/json.h"
 #include "node/llm/dialect/scan.h"
 #include "node/llm/fields/fields.h"

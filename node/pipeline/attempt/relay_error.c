@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "base/check.h"
+#include "node/llm/dialect/error_policy.h"
 #include "node/pipeline/attempt/attempt.h"
 #include "node/pipeline/attempt/failover.h"
 #include "node/pipeline/attempt/issuer.h"
@@ -99,11 +100,19 @@ static void attempt_on_error_confirmed(struct attempt *a)
     }
 }
 
+/* A hosted tool's own error can also speak of a signature. */
+static bool attempt_may_be_tool_error(const struct attempt *a, struct slice body)
+{
+    return a->req != NULL && error_is_about_reasoning(body) &&
+           !error_has_phrase(body, "thinking|thought|Thought|reasoning|encrypted|bound to|'rs_") &&
+           rejection_has_hosted_tools(a);
+}
+
 /* Returns true if the same target gets a corrected request, or another account is asked. */
 static bool attempt_correct(struct attempt *a, struct slice body)
 {
     if (attempt_issuer_retry(a, body) || output_limit_retry(a, body) ||
-        attempt_reasoning_retry(a, body)) {
+        (!attempt_may_be_tool_error(a, body) && attempt_reasoning_retry(a, body))) {
         return true;
     }
     rejection_judge(a);
