@@ -89,6 +89,33 @@ static yyjson_val *verbatim_restore(const struct verbatim *d, yyjson_mut_val *v,
     return source;
 }
 
+/* Whether the writer spells @text as it is: without white space, and with only the short escapes.
+ * Most clients send that, and its length shows it far faster than a search for each value. */
+static bool verbatim_is_canonical(struct slice text, yyjson_val *values, size_t n)
+{
+    const char *end = text.p + text.n;
+    size_t bytes = n - 1; /* A separator or a bracket follows each value but the root. */
+
+    for (yyjson_val *v = values; v < values + n; v++) {
+        if (unsafe_yyjson_is_str(v)) {
+            bytes += unsafe_yyjson_get_len(v) + 2;
+        } else if (unsafe_yyjson_is_ctn(v)) {
+            bytes += unsafe_yyjson_get_len(v) > 0 ? 1 : 2;
+        } else if (unsafe_yyjson_is_raw(v)) {
+            bytes += unsafe_yyjson_get_len(v);
+        } else {
+            bytes += unsafe_yyjson_is_false(v) ? 5 : 4;
+        }
+    }
+    for (const char *p = text.p; (p = memchr(p, '\\', (size_t)(end - p))) != NULL; p += 2) {
+        if (p[1] == 'u' || p[1] == '/') {
+            return false;
+        }
+        bytes++;
+    }
+    return bytes == text.n;
+}
+
 void verbatim_write(struct slice text, yyjson_doc *source, yyjson_mut_doc *edited, struct buf *out)
 {
     struct verbatim d = {.source = yyjson_doc_get_root(source),
@@ -99,8 +126,10 @@ void verbatim_write(struct slice text, yyjson_doc *source, yyjson_mut_doc *edite
     char *json;
 
     arena_init(&a, NULL);
-    d.spans = verbatim_spans(&a, text, d.source);
-    (void)verbatim_restore(&d, yyjson_mut_doc_get_root(edited), false);
+    if (!verbatim_is_canonical(text, d.source, d.n)) {
+        d.spans = verbatim_spans(&a, text, d.source);
+        (void)verbatim_restore(&d, yyjson_mut_doc_get_root(edited), false);
+    }
     json = yyjson_mut_write(edited, YYJSON_WRITE_ALLOW_INVALID_UNICODE, &n);
     buf_add(out, json, n);
     mem_free(json);
