@@ -261,6 +261,8 @@ test('a job without usage has the same estimate under any budget, and a hard one
     finish((await t.ai.responses.create({ model: 'openai/gpt-4o', input: 'Hi', background: true })).id,
       { output: [{ type: 'message', content: [{ type: 'output_text', text: 'word'.repeat(1000) }] }] });
     const row = await cluster.until('both are billed', async () => (await usage(mode)).find((r) => r.requests === 11));
+    // A bill can reach the ledger before the node has reported the job's bound.
+    await cluster.until('both bounds are reported', async () => (mode === 'hard' ? await t.spent() > 0.66 : await t.spent() === Number(row.cost_usd)));
     return { ...await cluster.admin('GET', `budgets/${mode}/status`), cost: Number(row.cost_usd), output: row.output_tokens };
   }));
   assert.deepEqual([hard.cost, hard.output, Number(soft.spent)], [soft.cost, 10 * 256 + 1000, soft.cost]);
