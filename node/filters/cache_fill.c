@@ -66,12 +66,16 @@ static bool fill_has_content(struct attempt *a, struct slice response)
     return has;
 }
 
-/* A response is not stored if it failed, was filtered or is empty, if a budget shortened it, or, by
+/* A response is not stored if it failed, was filtered or is empty, if the gateway shortened it, or, by
  * default, if it calls tools. */
 static bool fill_is_worth_storing(const struct cache_filler *f, struct slice response)
 {
     struct attempt *a = f->attempt;
+    const uint64_t added = (uint64_t)a->reservation.added_output;
 
+    if (added > 0 && chat_answer_usage(a->relay.parser)->output_tokens >= added) {
+        return false;
+    }
     if (a->reservation.lowered_for != NULL || cache_has_failed(body_of_text(response)) ||
         finish_is_filtered_in(response) || translate_is_uncertain(a->translation.translator)) {
         return false;

@@ -61,6 +61,21 @@ struct bound quote_run(const struct spec_model *m, const struct price_terms *t, 
     return run;
 }
 
+bool quote_is_free(const struct quote_facts *f, const struct quote_prices *p, enum unit unit)
+{
+    const struct spec_model *all[] = {p->listed, p->held,
+                                      p->tariff != NULL ? p->tariff->own : NULL};
+    const int64_t input = unit == UNIT_INPUT_TOKENS ? INT32_MAX : 0;
+    bool is_free = p->listed != NULL && !p->listed->routes && !f->other_models &&
+                   (p->margin == NULL || p->margin->amount[UNIT_USD] == 0);
+
+    for (size_t i = 0; i < ARRAY_LEN(all) && is_free; i++) {
+        is_free = all[i] == NULL ||
+                  price_max_many(all[i], &f->terms, INT32_MAX, input, INT32_MAX - input) == 0;
+    }
+    return is_free;
+}
+
 static int64_t quote_tokens(const struct bound *b, enum unit unit)
 {
     return i128_to_i64_sat(b->amount[unit]);

@@ -47,6 +47,9 @@ struct quote_policy {
 struct bound quote(const struct quote_facts *f, const struct quote_prices *p,
                    struct quote_policy policy);
 
+/* Whether tokens of @unit, which is input or output, add nothing to any amount in dollars. */
+bool quote_is_free(const struct quote_facts *f, const struct quote_prices *p, enum unit unit);
+
 /* Returns the facts of one choice of text without tools. @m may be NULL. */
 struct quote_facts quote_plain_facts(const struct spec_model *m, enum usage_tier tier,
                                      int64_t prompt, int64_t output);

@@ -73,7 +73,7 @@ test("a team's models and output limit hold for every key", async () => {
   assert.equal((await gateway(wide, 'POST', '/openai/v1/things', {})).status, 403);
   for (const [secret, asked, limit] of [[free, undefined, 50], [wide, 4000, 50], [wide, 10, 10], [narrow, 4000, 20]]) {
     const { status, lowered } = await chat(secret, 'openai/tiny', { max_tokens: asked });
-    assert.deepEqual([status, lowered], [200, asked > limit ? String(limit) : null]);
+    assert.deepEqual([status, lowered], [200, asked !== limit ? String(limit) : null]);
     assert.equal(sent.at(-1).body.max_tokens ?? sent.at(-1).body.max_completion_tokens, limit);
   }
   const { key } = await gateway(free, 'GET', '/v1/quorate/quota');

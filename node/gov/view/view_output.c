@@ -64,8 +64,8 @@ int64_t view_output_limit(const struct spec_model *m, int64_t prompt)
                    ? OUTPUT_DEFAULT_MIN
                    : view_output_max(share, view_output_min(context - prompt, OUTPUT_DEFAULT_MIN));
     }
-    /* Lists give the whole window, or most of it, for models that have no separate limit. */
-    if (m->source.n > 0 && own > context / 2 && own <= context) {
+    /* A model without a separate limit is given the whole window, or in lists most of it. */
+    if (own == context || (m->source.n > 0 && own > context / 2 && own < context)) {
         return view_output_min(own, view_output_max(share, context - prompt));
     }
     return own;

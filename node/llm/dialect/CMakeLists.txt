@@ -12,6 +12,7 @@ q_library(node_dialect
     error.c
     error_class.c
     error_feature.c
+    error_limit.c
     error_policy.c
     error_read.c
     finish.c

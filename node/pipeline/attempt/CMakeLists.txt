@@ -1,5 +1,6 @@
 q_library(node_attempt
   SOURCES
+    added_limit.c
     affinity.c
     allowance.c
     attempt.c

@@ -7,6 +7,7 @@
 #include "node/gov/view/view_margin.h"
 #include "node/gov/view/view_output.h"
 #include "node/gov/view/view_profile.h"
+#include "node/pipeline/attempt/added_limit.h"
 #include "node/pipeline/attempt/rating.h"
 #include "node/pipeline/attempt/sizing.h"
 
@@ -160,22 +161,46 @@ bool bound_refuse_part(struct attempt *a, const char *what)
     return false;
 }
 
+/* Whether tokens of @unit, which is input or output, cost nothing and count in no hard budget. */
+static bool bound_is_free(const struct attempt *a, enum unit unit)
+{
+    const struct view_path *path = &a->req->budgets;
+    struct quote_prices prices;
+
+    if (a->price == NULL || a->price->price.output_pusd > 0 || a->reservation.hosted != NULL ||
+        a->api->output != CALL_OUTPUT_TEXT || attempt_is_passthrough(a)) {
+        return false;
+    }
+    for (size_t i = 0; i < path->n; i++) {
+        const struct spec_budget *b = &path->budgets[i]->spec;
+        if (b->mode == SPEC_MODE_HARD && (b->unit == unit || b->unit == UNIT_TOKENS)) {
+            return false;
+        }
+    }
+    prices = attempt_prices(a);
+    prices.margin = view_margin_find(a->view, a->candidate.provider->name, a->candidate.model);
+    return quote_is_free(&a->reservation.facts, &prices, unit);
+}
+
 /* A hard budget needs an output limit, so a request that sets none is given one. */
 static void bound_default_output(struct attempt *a)
 {
     struct attempt_reservation *r = &a->reservation;
     const struct chat_facts *f = a->translation.facts;
-    int64_t limit;
+    int64_t limit, prompt = r->facts.prompt;
 
-    /* A limit of the model's own needs no field, which some APIs do not have. */
     if (f->max_output >= 0 || a->api->output != CALL_OUTPUT_TEXT ||
-        (r->facts.output >= 0 && a->call->operation != NULL && a->api->write_body != NULL)) {
+        (r->facts.output >= 0 && added_limit_is_optional(a))) {
         return;
     }
     if (r->facts.output >= 0 && (a->price == NULL || a->price->max_output_tokens <= 0)) {
         return; /* The key has set the limit. */
     }
-    limit = view_output_limit(a->price, r->facts.prompt) + f->thinking;
+    /* The bound would leave little of a small window, and a refusal is cheap at an own server. */
+    if (a->candidate.provider->biller == NULL) {
+        prompt = bound_least(prompt, added_limit_likely_prompt(a));
+    }
+    limit = view_output_limit(a->price, prompt) + f->thinking;
     if (r->facts.output < 0 || limit < r->facts.output) {
         record_why(a->req->record, "The output was limited to %lld tokens, because %s.",
                    (long long)limit,
@@ -210,6 +235,11 @@ bool bound_reasoning(struct attempt *a)
 /* Refuses the attempt if the model or provider is not described well enough for a bound. */
 static bool bound_is_known(struct attempt *a)
 {
+    const bool is_free = bound_is_free(a, UNIT_OUTPUT_TOKENS);
+
+    if (a->reservation.facts.prompt < 0 && bound_is_free(a, UNIT_INPUT_TOKENS)) {
+        a->reservation.facts.prompt = chat_prompt_bound(a->translation.facts);
+    }
     if (a->reservation.facts.prompt < 0) {
         return bound_refuse(a, "the request refers to external content and the model's "
                                "max_input_tokens is not known; set it on the model");
@@ -218,15 +248,24 @@ static bool bound_is_known(struct attempt *a)
         attempt_error(a, 400, "invalid_request", "The output token limit must be at least 1.");
         return false;
     }
+    if (is_free && a->translation.facts->max_output < 0 && req_output_max(a->req) == 0) {
+        a->reservation.limit_rule = LIMIT_OMITTED;
+        a->reservation.facts.output = view_output_limit(a->price, 0); /* For rate limits. */
+        return true;
+    }
     bound_default_output(a);
+    added_limit_fit(a);
     if (a->reservation.facts.output < 0) {
         return bound_refuse(a, "its output limit is not known; set max_output_tokens on the model");
     }
-    return a->api->output != CALL_OUTPUT_TEXT || bound_reasoning(a);
+    return a->api->output != CALL_OUTPUT_TEXT || is_free || bound_reasoning(a);
 }
 
 bool attempt_is_bounded(const struct attempt *a)
 {
+    if (a->reservation.limit_rule != LIMIT_IF_NEEDED) {
+        return a->reservation.limit_rule == LIMIT_FITTED;
+    }
     return a->reservation.facts.output >= 0 && a->api->output == CALL_OUTPUT_TEXT &&
            (a->reservation.hard || req_output_max(a->req) > 0);
 }
@@ -267,6 +306,7 @@ bool attempt_bound(struct attempt *a)
     }
     /* Only the request itself is counted. */
     if (!a->reservation.hard || a->api->reserves_nothing) {
+        added_limit_fit(a);
         quote_set(&a->reservation.bound, 0, 0, 0);
         return true;
     }

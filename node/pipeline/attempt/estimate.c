@@ -115,7 +115,7 @@ static uint64_t estimate_within_limit(const struct attempt *a, uint64_t output)
     if (f->metered) {
         return estimate_min(output, (uint64_t)f->metered_output);
     }
-    if (f->output >= 0) {
+    if (f->output >= 0 && a->reservation.limit_rule != LIMIT_OMITTED) {
         return (uint64_t)i128_min(output, (i128)f->output * estimate_max(a->estimate.choices, 1));
     }
     return output;

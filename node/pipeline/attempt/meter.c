@@ -5,6 +5,7 @@
  * The invariant is: seen + margin <= metered_durable <= metered_output. */
 #include "base/check.h"
 #include "base/metrics.h"
+#include "node/pipeline/attempt/added_limit.h"
 #include "node/pipeline/attempt/closing.h"
 #include "node/pipeline/attempt/output_limit.h"
 
@@ -15,6 +16,7 @@
 void attempt_meter_learn(struct attempt *a, uint64_t output_tokens)
 {
     output_limit_check_usage(a, output_tokens);
+    added_limit_learn(a);
     if (a->req != NULL) {
         gov_output_was(a->worker->gov, a->req->caller.key->id, a->candidate.model, output_tokens);
     }
@@ -46,7 +48,7 @@ static void meter_set(struct attempt *a, int64_t output)
  * therefore on only if the operator has set `cancel`, and never by a vendor's default. */
 static bool meter_is_allowed(const struct attempt *a)
 {
-    return a->stream && !a->api->reserves_nothing &&
+    return a->stream && !a->api->reserves_nothing && a->reservation.limit_rule != LIMIT_OMITTED &&
            a->candidate.provider->spec.cancel != SPEC_CANCEL_NONE;
 }
 
@@ -144,7 +146,7 @@ static const struct response_error *meter_on_event(struct chat_observer *o, stru
         a->reservation.metered_durable = a->reservation.facts.metered_output;
     }
     /* Once the whole bound is reserved, the provider enforces the limit itself. */
-    if (seen <= a->reservation.metered_durable || a->reservation.metered_durable == total) {
+    if (seen <= a->reservation.metered_durable || a->reservation.metered_durable >= total) {
         return NULL;
     }
     metric_inc(METRIC_budget_cut_total);

@@ -17,8 +17,7 @@
 static _Atomic uint64_t output_limit_newer[OUTPUT_LIMIT_SLOTS];
 static _Atomic bool output_limit_has_newer;
 
-/* The models behind one proxy can differ, so each is a target of its own. */
-static uint64_t output_limit_target(const struct attempt *a)
+uint64_t output_limit_target(const struct attempt *a)
 {
     return slice_hash(a->candidate.model, slice_hash(a->candidate.provider->spec.base_url, 0));
 }

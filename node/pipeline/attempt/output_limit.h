@@ -8,6 +8,8 @@
 
 #include "node/pipeline/attempt/attempt.h"
 
+/* Returns a hash of the target. The models behind one proxy can differ, so each has its own. */
+uint64_t output_limit_target(const struct attempt *a);
 /* Returns the only field that may carry the limit, or NULL if the client's choice stays. */
 const char *output_limit_field(const struct attempt *a);
 /* Returns the field for a request that the gateway writes itself. */

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "node/llm/dialect/error_policy.h"
+#include "node/pipeline/attempt/added_limit.h"
 #include "node/pipeline/attempt/attempt.h"
 #include "node/pipeline/attempt/failover.h"
 #include "node/pipeline/attempt/issuer.h"
@@ -116,6 +117,10 @@ static bool attempt_correct(struct attempt *a, struct slice body)
         return true;
     }
     rejection_judge(a);
+    if (added_limit_lower(a)) {
+        attempt_send_again(a);
+        return true;
+    }
     if (a->upstream.evidence != EVIDENCE_TOOLS_RAN && repair_after_error(a, body)) {
         attempt_end_with_error(a, body, CHARGE_NOTHING);
         return true;
@@ -158,7 +163,14 @@ bool attempt_on_error_event(struct attempt *a, enum attempt_charge charge)
     attempt_upstream_cancel(a);
     relay_borrow_forget_end(a);
     rejection_judge(a);
-    rejection_confirm(a, attempt_on_event_confirmed);
+    /* The parser and the filters have seen this response, so it takes a new attempt. */
+    if (charge == CHARGE_NOTHING && added_limit_lower(a)) {
+        a->call->repairs =
+            arena_dup(a->req->arena, a->translation.plan, sizeof(struct repair_plan));
+        attempt_end_with_error(a, SLICE(""), charge);
+    } else {
+        rejection_confirm(a, attempt_on_event_confirmed);
+    }
     return true;
 }
 

@@ -10,6 +10,7 @@
 #ifndef NODE_PIPELINE_ATTEMPT_REPAIR_H_
 #define NODE_PIPELINE_ATTEMPT_REPAIR_H_
 
+#include "node/llm/dialect/error_limit.h"
 #include "node/pipeline/attempt/attempt.h"
 
 /* What the target's rejections have led to so far. */
@@ -17,6 +18,8 @@ struct repair_plan {
     unsigned rules;      /* FIT_* */
     unsigned sampling;   /* A bit for each enum sampling_setting that is left out. */
     bool may_be_blocked; /* There is no evidence that the content has not caused the last one. */
+    struct error_limit limit; /* See added_limit.h. */
+    unsigned limit_tries;
 };
 
 /* After the error response @body: whether the target is to get the request again. If so, the

@@ -1,5 +1,6 @@
 /* Finds the budgets that apply to an attempt, and reserves its bound from them. */
 #include "base/log.h"
+#include "node/pipeline/attempt/added_limit.h"
 #include "node/pipeline/attempt/rate_limit.h"
 #include "node/pipeline/attempt/sizing.h"
 
@@ -145,6 +146,7 @@ static void attempt_on_granted(struct attempt *a)
         sizing_on_reserved(a);
     }
     attempt_record_capped(a);
+    added_limit_report(a);
 }
 
 static void attempt_reserved(void *owner, struct reservation *res, const struct gov_refusal *why)

@@ -26,6 +26,13 @@ enum attempt_charge {
     CHARGE_BOUND     /* An estimate. The rest of the reservation is in doubt. */
 };
 
+/* Whether the provider is sent the output limit of the reservation's facts. */
+enum attempt_limit_rule {
+    LIMIT_IF_NEEDED, /* Under a hard budget, or if the key has a limit. */
+    LIMIT_OMITTED,   /* No: the output is free. */
+    LIMIT_FITTED     /* Yes: the target refuses a higher one. */
+};
+
 /* The allowance that an attempt reserves in place of a part of its bound. */
 struct attempt_allowance {
     enum allowance kind;
@@ -54,6 +61,8 @@ struct attempt_reservation {
     const struct view_budget *lowered_for; /* The output limit was lowered to fit it; or NULL. */
     bool clamps_all;                       /* It may be lowered also for budgets without `clamp`. */
     bool tier_pinned; /* The provider is told to use its standard service tier. */
+    enum attempt_limit_rule limit_rule;
+    int64_t added_output; /* The limit that is sent although the client has set none; or 0. */
 
     enum call_billing billing;
     bool names_others;       /* The client lets the provider use other models too. */

@@ -110,8 +110,9 @@ static int64_t worst_output_so_far(const struct attempt *a, const struct chat_us
     i128 output = i128_max(attempt_output_seen(a), partial->output_tokens) + CANCEL_MARGIN_TOKENS;
 
     output += worst_hidden_output(a);
-    return (int64_t)i128_min(
-        output, r->hard ? r->facts.choices * (r->facts.output + r->facts.reasoning) : INT32_MAX);
+    return (int64_t)i128_min(output, r->hard && r->limit_rule != LIMIT_OMITTED
+                                         ? r->facts.choices * (r->facts.output + r->facts.reasoning)
+                                         : INT32_MAX);
 }
 
 /* A broken stream may cost what it has reported, plus a bound for the rest of its output. */

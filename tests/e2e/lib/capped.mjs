@@ -31,7 +31,7 @@ export async function capped(cluster, usd, key = {}) {
       } catch {
         text += '(aborted)';
       }
-      return { status: r.status, text, cost: Number(r.headers.get('x-quorate-cost-usd') ?? NaN) };
+      return { status: r.status, text, cost: Number(r.headers.get('x-quorate-cost-usd') ?? NaN), limit: r.headers.get('x-quorate-max-tokens') };
     },
     async list(provider) {
       const { data } = await (await fetch(`${url}/v1/models`, { headers })).json();

@@ -10,7 +10,7 @@ function read(outer, { path, headers, rules }) {
     stream: path.endsWith(':streamGenerateContent'), limit: config.maxOutputTokens, choices: config.candidateCount,
     tier: (rules.vendor === 'vertex' ? headers['x-vertex-ai-llm-shared-request-type'] : body.serviceTier ?? body.service_tier)?.toLowerCase(),
     modalities: config.responseModalities?.map((modality) => modality.toLowerCase()) ?? ['image'], // An image model draws unless it is told otherwise.
-    searches: body.tools?.some((tool) => tool.googleSearch ?? tool.google_search) ? UNLIMITED_SEARCHES : 0,
+    searches: [body.tools ?? []].flat().some((tool) => tool.googleSearch ?? tool.google_search) ? UNLIMITED_SEARCHES : 0,
     withoutReasoning: config.thinkingConfig?.thinkingBudget === 0,
   };
 }
