@@ -58,6 +58,7 @@
 #include "node/gov/health/health.h"
 #include "node/gov/health/placement.h"
 #include "node/gov/key_labels.h"
+#include "node/gov/lease/release_watch.h"
 #include "node/gov/lease/survey.h"
 #include "node/gov/permit/permit_store.h"
 #include "node/gov/quota/quota_meter.h"
@@ -104,7 +105,6 @@ static void node_on_applied(void *arg)
     }
     disk_rejoin_done(n);
     gov_on_applied(n->gov);
-    confirmer_on_applied(&n->confirmer);
     events_on_applied(&n->events);
     atomic_store(&n->feature_level, fsm_level(consensus_fsm(n->consensus)));
     replication_on_applied(&n->replication);
@@ -162,6 +162,8 @@ static void node_on_called(void *arg, const struct consensus_called *q)
         worker_on_forwarded(arg, q);
     } else if (q->what == ASK_SURVEY) {
         survey_called(((struct node *)arg)->gov, q);
+    } else if (q->what == ASK_RELEASED) {
+        release_watch_called(((struct node *)arg)->gov, q);
     } else if (q->what == ASK_MASTER_KEY) {
         struct node *n = arg;
         master_key_survey_answer(rotation_master_key(n->rotation), n->consensus, q);

@@ -271,6 +271,7 @@ static void worker_init_mcp(struct worker *w)
     w->mcp_host = (struct mcp_host){.loop = w->loop,
                                     .raft_mailbox = w->node->mailbox,
                                     .consensus = w->node->consensus,
+                                    .waits = gov_waits(w->node->gov),
                                     .hold = worker_hold,
                                     .arg = w};
     poster_init(&w->mcp_host.poster, w->upstream, w->mailbox);

@@ -6,14 +6,11 @@
 
 #define ISSUERS_ITEMS 8 /* The last items of a request may be the client's own. */
 /* Nodes record ids in groups, so an agent's next turn can arrive before the record does. */
-#define ISSUERS_POLL_MS 20
-#define ISSUERS_POLLS   15
+#define ISSUERS_WAIT_MS 350
 
 struct item_issuers {
     struct req *req;
     struct owners_ask *lookup; /* Or NULL. */
-    struct timer timer;
-    unsigned polls_left;
     uint32_t account;
 };
 
@@ -23,17 +20,11 @@ static void issuers_on_lookup(void *owner, size_t account)
 
     f->lookup = NULL;
     f->account = (uint32_t)account;
-    if (account == 0 && f->polls_left > 0) {
-        f->polls_left--;
-        timer_start(&f->timer, ISSUERS_POLL_MS);
-    } else {
-        req_resume(f->req, STEP_NEXT);
-    }
+    req_resume(f->req, STEP_NEXT);
 }
 
-static void issuers_look_up(struct timer *t)
+static void issuers_look_up(struct item_issuers *f)
 {
-    struct item_issuers *f = CONTAINER_OF(t, struct item_issuers, timer);
     const struct issuer *s = call_of(f->req)->issuer;
     const struct slice *ids = s->needed.of;
     size_t n = s->needed.n;
@@ -42,7 +33,8 @@ static void issuers_look_up(struct timer *t)
         n = s->n_items < ISSUERS_ITEMS ? s->n_items : ISSUERS_ITEMS;
         ids = s->items + s->n_items - n;
     }
-    f->lookup = owners_find_issuer(f->req->worker->gov, ids, n, issuers_on_lookup, f);
+    f->lookup = owners_find_issuer(f->req->worker->gov, ids, n, s->continues ? ISSUERS_WAIT_MS : 0,
+                                   issuers_on_lookup, f);
 }
 
 /* Returns false if the client names a provider at which it can reach only one account. */
@@ -67,9 +59,7 @@ static enum step_result issuers_run(struct req *r)
     }
     f = filter_attach(r, &item_issuers_filter, sizeof *f);
     f->req = r;
-    f->polls_left = call->issuer->continues ? ISSUERS_POLLS : 0;
-    timer_init(&f->timer, r->worker->loop, issuers_look_up);
-    issuers_look_up(&f->timer);
+    issuers_look_up(f);
     return STEP_WAIT;
 }
 
@@ -77,7 +67,6 @@ static void issuers_cancel(struct req *r)
 {
     struct item_issuers *f = filter_state(r, &item_issuers_filter);
 
-    timer_stop(&f->timer);
     if (f->lookup != NULL) {
         owners_cancel(f->lookup);
         f->lookup = NULL;

@@ -26,8 +26,8 @@ struct child_call {
     struct child_cmd cmd; /* It points into `body`. */
     struct submit submit;
     struct barrier barrier;
-    struct timer timer;
-    struct list link; /* In gov.revocations. */
+    struct waitlist_entry wait; /* For credit to come back. */
+    bool was_short;             /* The ledger here showed why the last try has failed. */
     uint64_t until_ms;
     struct buf json;
     struct child_call_result result;
@@ -122,21 +122,19 @@ static bool call_may_wait(const struct child_call *c)
 }
 
 /* After a revocation, nodes report their last spending when they return their credit. */
-static bool call_awaits_bill(const struct child_call *c)
+static bool call_is_billed(struct waitlist_entry *e)
 {
+    const struct child_call *c = CONTAINER_OF(e, struct child_call, wait);
     struct child_node n;
 
-    return c->cmd.op == CHILD_REVOKE &&
-           child_tree_node(call_tree(c), c->submit.result.revision, &n) &&
-           child_tree_total(&n).used > child_tree_total(&n).firm;
+    return !child_tree_node(call_tree(c), c->submit.result.revision, &n) ||
+           child_tree_total(&n).used <= child_tree_total(&n).firm;
 }
 
 static void call_finish(struct child_call *c)
 {
     struct child child;
 
-    list_remove(&c->link);
-    timer_stop(&c->timer);
     if (child_tree_get(call_tree(c), c->submit.result.revision, &child)) {
         call_describe(c, &child);
     } else {
@@ -144,14 +142,10 @@ static void call_finish(struct child_call *c)
     }
 }
 
-static void call_on_applied(struct child_call *c)
+static void call_on_billed(struct waitlist_entry *e, bool is_billed)
 {
-    if (call_awaits_bill(c) && call_may_wait(c)) {
-        list_push_back(&c->gov->revocations, &c->link);
-        timer_start(&c->timer, c->until_ms - loop_now_ms(c->gov->loop));
-    } else {
-        call_finish(c);
-    }
+    (void)is_billed;
+    call_finish(CONTAINER_OF(e, struct child_call, wait));
 }
 
 /* Whether the account that has refused to set the amount aside has that much free now. */
@@ -170,30 +164,33 @@ static bool call_fits(const struct child_call *c)
 
 static void call_submit(struct child_call *c);
 
-void child_call_look(struct gov *g)
+static bool call_is_credit_back(struct waitlist_entry *e)
 {
-    LIST_EACH_SAFE (it, &g->revocations) {
-        struct child_call *c = LIST_ENTRY(it, struct child_call, link);
-        if (c->submit.result.status == 0 && !call_awaits_bill(c)) {
-            call_finish(c);
-        } else if (c->submit.result.status != 0 && call_fits(c)) {
-            call_submit(c);
-        }
-    }
+    const struct child_call *c = CONTAINER_OF(e, struct child_call, wait);
+
+    return c->was_short && call_fits(c);
+}
+
+static void call_retry(struct waitlist_entry *e, bool is_credit_back)
+{
+    (void)is_credit_back;
+    call_submit(CONTAINER_OF(e, struct child_call, wait));
 }
 
 static void call_on_submitted(struct submit *s)
 {
     struct child_call *c = CONTAINER_OF(s, struct child_call, submit);
+    struct waitlist *waits = &c->gov->shared.waits;
 
-    if (s->result.status == 0) {
-        call_on_applied(c);
+    if (s->result.status == 0 && c->cmd.op == CHILD_REVOKE && !call_is_billed(&c->wait)) {
+        waitlist_add(waits, &c->wait, c->until_ms, call_is_billed, call_on_billed);
+    } else if (s->result.status == 0) {
+        call_finish(c);
     } else if (s->result.status == Q_EAGAIN && call_may_wait(c)) {
         /* It goes on when the recalled credit is back. Until then, each try recalls more. */
-        if (!call_fits(c)) {
-            list_push_back(&c->gov->revocations, &c->link);
-        }
-        timer_start(&c->timer, CALL_RETRY_MS);
+        c->was_short = !call_fits(c);
+        waitlist_add(waits, &c->wait, loop_now_ms(c->gov->loop) + CALL_RETRY_MS,
+                     call_is_credit_back, call_retry);
     } else {
         c->result.why = s->result.err.text;
         call_answer(c, s->result.status);
@@ -202,8 +199,6 @@ static void call_on_submitted(struct submit *s)
 
 static void call_submit(struct child_call *c)
 {
-    list_remove(&c->link);
-    timer_stop(&c->timer);
     c->submit = (struct submit){
         .cmd = buf_slice(&c->entry),
         .deadline_ms = loop_now_ms(c->gov->loop) +
@@ -213,23 +208,10 @@ static void call_submit(struct child_call *c)
     consensus_submit(c->gov->consensus, &c->submit);
 }
 
-static void call_on_timer(struct timer *t)
-{
-    struct child_call *c = CONTAINER_OF(t, struct child_call, timer);
-
-    if (c->submit.result.status == 0) {
-        call_finish(c);
-    } else {
-        call_submit(c);
-    }
-}
-
 static void call_deliver_ask(struct letter *l)
 {
     struct child_call *c = CONTAINER_OF(l, struct child_call, letter);
 
-    list_init(&c->link);
-    timer_init(&c->timer, c->gov->loop, call_on_timer);
     c->until_ms = loop_now_ms(c->gov->loop) + CALL_WAIT_MS;
     if (c->what != CHILD_CALL_CHANGE) {
         c->barrier.cb = call_on_barrier;

@@ -23,8 +23,4 @@ struct child_call *child_call_start(struct gov_worker *w, enum child_call_what w
                                     const struct child_cmd *cmd, child_call_cb cb, void *owner);
 void child_call_cancel(struct child_call *c);
 
-struct gov;
-/* Answers the revocations whose final bill is known. Thread: raft, after entries are applied. */
-void child_call_look(struct gov *g);
-
 #endif /* NODE_GOV_CHILD_CALL_H_ */

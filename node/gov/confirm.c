@@ -3,7 +3,6 @@
 #include "base/check.h"
 #include "base/json.h"
 #include "base/mem.h"
-#include "base/net/wakeup.h"
 #include "node/gov/lease/manager.h"
 
 struct confirm_member {
@@ -17,9 +16,9 @@ struct confirm_wait {
     uint64_t revision, until_ms;
     struct confirm_member *own; /* Who asks: this node, or if NULL, */
     struct consensus_called from;
-    struct list link; /* In by->waits until the view is there. */
-    struct timer timer;
-    size_t n_letters; /* Under way; they may outlast the answer. */
+    struct waitlist_entry view;
+    struct timer timer; /* The deadline for the letters. */
+    size_t n_letters;   /* Under way; they may outlast the answer. */
     bool answered;
 };
 struct confirm_letter {
@@ -44,7 +43,6 @@ static void confirm_count(struct confirm_member *m, int status)
 
 static void confirm_finish(struct confirm_wait *w, int status)
 {
-    list_remove(&w->link);
     timer_stop(&w->timer);
     if (!w->answered && w->own != NULL) {
         confirm_count(w->own, status);
@@ -75,14 +73,23 @@ static void confirm_on_worker(struct letter *letter)
     mailbox_send(CONTAINER_OF(letter, struct confirm_letter, letter)->reply, letter);
 }
 
-static void confirm_look(struct confirm_wait *w)
+static bool confirm_has_view(struct waitlist_entry *e)
 {
+    const struct confirm_wait *w = CONTAINER_OF(e, struct confirm_wait, view);
+
+    return w->by->stopped || view_builder_published(w->by->gov->builder) >= w->revision;
+}
+
+static void confirm_on_view(struct waitlist_entry *e, bool has_view)
+{
+    struct confirm_wait *w = CONTAINER_OF(e, struct confirm_wait, view);
     struct gov *g = w->by->gov;
 
-    if (view_builder_published(g->builder) < w->revision) {
+    if (!has_view || w->by->stopped) {
+        confirm_finish(w, has_view ? Q_ECANCELED : Q_EBUSY);
         return;
     }
-    list_remove(&w->link);
+    timer_start(&w->timer, (uint64_t)i128_max(1, (i128)w->until_ms - loop_now_ms(g->loop)));
     LIST_EACH (it, &g->workers) {
         struct confirm_letter *l = mem_alloc(sizeof *l);
         *l = (struct confirm_letter){{.deliver = confirm_on_worker}, w, w->by->mailbox};
@@ -96,16 +103,7 @@ static void confirm_look(struct confirm_wait *w)
 
 static void confirm_on_timer(struct timer *t)
 {
-    struct confirm_wait *w = CONTAINER_OF(t, struct confirm_wait, timer);
-
-    if (loop_now_ms(w->by->gov->loop) >= w->until_ms) {
-        confirm_finish(w, Q_EBUSY);
-        return;
-    }
-    wakeup_wait(t, w->until_ms);
-    if (w->n_letters == 0) {
-        confirm_look(w);
-    }
+    confirm_finish(CONTAINER_OF(t, struct confirm_wait, timer), Q_EBUSY);
 }
 
 static struct confirm_wait *confirm_wait_start(struct confirmer *by, uint64_t revision)
@@ -115,9 +113,8 @@ static struct confirm_wait *confirm_wait_start(struct confirmer *by, uint64_t re
     w->by = by;
     w->revision = revision;
     w->until_ms = loop_now_ms(by->gov->loop) + CONFIRM_MS;
-    list_push_back(&by->waits, &w->link);
     timer_init(&w->timer, by->gov->loop, confirm_on_timer);
-    wakeup_wait(&w->timer, WAKEUP_NOW);
+    waitlist_add(gov_waits(by->gov), &w->view, w->until_ms, confirm_has_view, confirm_on_view);
     consensus_tell_commit(by->gov->consensus); /* The leader is among those who are asked. */
     return w;
 }
@@ -125,7 +122,6 @@ static struct confirm_wait *confirm_wait_start(struct confirmer *by, uint64_t re
 void confirmer_init(struct confirmer *by, struct gov *g, struct mailbox *raft_mailbox)
 {
     *by = (struct confirmer){.gov = g, .loop = g->loop, .mailbox = raft_mailbox};
-    list_init(&by->waits);
 }
 
 void confirmer_called(struct confirmer *by, const struct consensus_called *q)
@@ -141,19 +137,10 @@ void confirmer_called(struct confirmer *by, const struct consensus_called *q)
     }
 }
 
-void confirmer_on_applied(struct confirmer *by)
-{
-    LIST_EACH_SAFE (it, &by->waits) {
-        confirm_look(LIST_ENTRY(it, struct confirm_wait, link));
-    }
-}
-
 void confirmer_stop(struct confirmer *by)
 {
     by->stopped = true;
-    LIST_EACH_SAFE (it, &by->waits) {
-        confirm_finish(LIST_ENTRY(it, struct confirm_wait, link), Q_ECANCELED);
-    }
+    waitlist_check(gov_waits(by->gov));
 }
 
 /* --- all nodes --- */

@@ -18,13 +18,11 @@ struct confirmer { /* One a node. */
     struct gov *gov;
     struct loop *loop;       /* The raft loop. */
     struct mailbox *mailbox; /* Of the raft loop. */
-    struct list waits;       /* For a view. */
     bool stopped;
 };
 void confirmer_init(struct confirmer *by, struct gov *g, struct mailbox *raft_mailbox);
 void confirmer_called(struct confirmer *by, const struct consensus_called *q); /* ASK_CONFIRM */
-void confirmer_on_applied(struct confirmer *by); /* After gov_on_applied(). */
-void confirmer_stop(struct confirmer *by);       /* The workers have ended. */
+void confirmer_stop(struct confirmer *by); /* The workers have ended. */
 
 struct confirm {
     struct slice *missing; /* For done(): the names of members that have not confirmed. */

@@ -6,8 +6,6 @@
 #include "base/crypto.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/net/wakeup.h"
-#include "node/gov/child_call.h"
 #include "node/gov/child_refusal.h"
 #include "node/gov/key_labels.h"
 #include "node/gov/lease/manager.h"
@@ -102,7 +100,8 @@ int gov_new(const struct gov_cfg *cfg, struct gov **ret, struct errmsg *err)
     view_builder_store(g->builder, cfg->permits);
     view_builder_keeper(g->builder, cfg->keeper);
     view_builder_end_watcher(g->builder, (struct view_end_watcher){gov_on_child_ended, g});
-    list_init(&g->revocations);
+    waitlist_init(&g->shared.waits, g->loop, g->mailbox);
+    strmap_init(&g->watches);
     counts_init(&g->shared.counts, cfg->master_key);
     pthread_mutex_init(&g->shared.lines_lock, NULL);
     g->child_refusals = child_refusals_new();
@@ -110,7 +109,6 @@ int gov_new(const struct gov_cfg *cfg, struct gov **ret, struct errmsg *err)
         list_init(&g->shared.lines[i]);
     }
     lease_init(g);
-    each_init(g);
     forget_init(g);
     overdraft_init(g);
     register_init(g);
@@ -169,7 +167,6 @@ static void gov_build(struct gov *g)
     LIST_EACH (it, &g->workers) {
         gov_send_view(g, LIST_ENTRY(it, struct gov_worker, link));
     }
-    wakeup_all(); /* For confirm.c. A view may follow its entry late, as when built in slices. */
 }
 
 /* Setting the time back fences every node, which stops using its credit at once. */
@@ -197,10 +194,8 @@ void gov_on_applied(struct gov *g)
     if (g->caught_up && !g->building && g->sm.state != GOV_STATE_STOPPED) {
         gov_build(g);
     }
-    each_look(g);
     gov_look_rewound(g);
-    child_call_look(g);
-    learn_look(g);
+    waitlist_check(&g->shared.waits);
     health_manager_applied(&g->health);
     register_look(g);
     permit_manager_on_applied(&g->permits);
@@ -288,10 +283,11 @@ void gov_free(struct gov *g)
     if (g->sm.state != GOV_STATE_STOPPED) {
         sm_move(&g->sm, GOV_STATE_STOPPED);
     }
+    waitlist_deinit(&g->shared.waits);
     mailbox_close(g->mailbox); /* First: what is still in it, such as a write's end, needs us. */
     timer_stop(&g->register_timer);
     timer_stop(&g->overdraft_due);
-    each_deinit(g);
+    strmap_deinit(&g->watches);
     lease_deinit(g);
     counts_deinit(&g->shared.counts);
     pthread_mutex_destroy(&g->shared.lines_lock);
@@ -312,6 +308,11 @@ void gov_free(struct gov *g)
 struct health *gov_health_of(struct gov *g)
 {
     return g->shared.health;
+}
+
+struct waitlist *gov_waits(struct gov *g)
+{
+    return &g->shared.waits;
 }
 
 const uint8_t *gov_pepper(const struct gov *g)

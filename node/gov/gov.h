@@ -82,5 +82,7 @@ struct slice gov_key_of_hash(const struct gov *g, const uint8_t hash[32], uint8_
 const struct view *gov_newest(const struct gov *g);
 /* Where resources may point for credentials on this node. */
 const struct view_secrets *gov_secrets(const struct gov *g);
+/* For waits on the raft loop until the replicated state or the view has changed. */
+struct waitlist *gov_waits(struct gov *g);
 
 #endif /* NODE_GOV_GOV_H_ */

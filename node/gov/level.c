@@ -4,7 +4,6 @@
 #include "node/gov/lease/manager.h"
 #include "raft/state/fsm_level.h"
 
-#define LEVEL_LOOK_MS 20
 #define LEVEL_WAIT_MS 8000 /* Members repeat their announcements every second. */
 
 /* A member that has not spoken yet counts as one of this version. */
@@ -44,16 +43,19 @@ bool level_is_lacking(const struct fsm *f, const struct cmd_resource_op *ops, si
     return false;
 }
 
-static void level_on_timer(struct timer *t)
+static bool level_is_stable(struct waitlist_entry *e)
 {
-    struct level_wait *w = CONTAINER_OF(t, struct level_wait, timer);
+    const struct level_wait *w = CONTAINER_OF(e, struct level_wait, entry);
 
-    if (level_is_rising(consensus_fsm(w->gov->consensus)) &&
-        loop_now_ms(w->gov->loop) < w->until_ms) {
-        timer_start(t, LEVEL_LOOK_MS);
-    } else {
-        w->then(w);
-    }
+    return !level_is_rising(consensus_fsm(w->gov->consensus));
+}
+
+static void level_on_stable(struct waitlist_entry *e, bool is_stable)
+{
+    struct level_wait *w = CONTAINER_OF(e, struct level_wait, entry);
+
+    (void)is_stable;
+    w->then(w);
 }
 
 bool level_wait(struct level_wait *w, struct gov *g, void (*then)(struct level_wait *w))
@@ -61,9 +63,8 @@ bool level_wait(struct level_wait *w, struct gov *g, void (*then)(struct level_w
     if (w->then != NULL || !level_is_rising(consensus_fsm(g->consensus))) {
         return false;
     }
-    *w = (struct level_wait){
-        .gov = g, .until_ms = loop_now_ms(g->loop) + LEVEL_WAIT_MS, .then = then};
-    timer_init(&w->timer, g->loop, level_on_timer);
-    timer_start(&w->timer, LEVEL_LOOK_MS);
+    *w = (struct level_wait){.gov = g, .then = then};
+    waitlist_add(&g->shared.waits, &w->entry, loop_now_ms(g->loop) + LEVEL_WAIT_MS, level_is_stable,
+                 level_on_stable);
     return true;
 }

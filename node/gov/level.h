@@ -3,6 +3,7 @@
 #ifndef NODE_GOV_LEVEL_H_
 #define NODE_GOV_LEVEL_H_
 
+#include "base/net/waitlist.h"
 #include "node/gov/gov.h"
 
 /* An older member would refuse a key with a field that it does not know: Q_EINVAL names the field.
@@ -13,9 +14,8 @@ int level_check_key(const struct fsm *f, struct slice id, struct slice spec, str
 bool level_is_lacking(const struct fsm *f, const struct cmd_resource_op *ops, size_t n);
 
 struct level_wait { /* Zeroed at first. */
-    struct timer timer;
+    struct waitlist_entry entry;
     struct gov *gov;
-    uint64_t until_ms;
     void (*then)(struct level_wait *w);
 };
 /* True: the level is rising; @then is called when that is over, or after some seconds. False:

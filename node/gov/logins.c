@@ -53,6 +53,38 @@ void gov_login_read(struct gov_worker *w, struct gov_login *g, struct arena *a)
     mailbox_send(w->shared->mailbox, &g->letter);
 }
 
+static bool login_has_changed(struct waitlist_entry *e)
+{
+    const struct gov_login *g = CONTAINER_OF(e, struct gov_login, wait);
+    const struct login_record *seen = &g->change.record;
+    struct login_record now;
+
+    return !logins_find(fsm_logins(consensus_fsm(g->worker->gov->consensus)), seen->person,
+                        seen->id, &now) ||
+           now.version != seen->version;
+}
+
+static void login_on_changed(struct waitlist_entry *e, bool has_changed)
+{
+    (void)has_changed;
+    login_answer(CONTAINER_OF(e, struct gov_login, wait), 0);
+}
+
+static void login_await(struct letter *letter)
+{
+    struct gov_login *g = CONTAINER_OF(letter, struct gov_login, letter);
+
+    waitlist_add(&g->worker->shared->waits, &g->wait, g->until_ms, login_has_changed,
+                 login_on_changed);
+}
+
+void gov_login_await(struct gov_login *g, uint64_t wait_ms)
+{
+    g->until_ms = loop_now_ms(g->worker->loop) + wait_ms;
+    g->letter.deliver = login_await;
+    mailbox_send(g->worker->shared->mailbox, &g->letter);
+}
+
 static void login_on_result(struct submit *s)
 {
     struct gov_login *g = CONTAINER_OF(s, struct gov_login, submit);

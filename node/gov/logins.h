@@ -3,6 +3,7 @@
 #ifndef NODE_GOV_LOGINS_H_
 #define NODE_GOV_LOGINS_H_
 
+#include "base/net/waitlist.h"
 #include "node/gov/gov.h"
 #include "raft/state/login/logins.h"
 
@@ -17,6 +18,8 @@ struct gov_login {
     struct arena *arena;
     struct letter letter;
     struct barrier barrier;
+    struct waitlist_entry wait;
+    uint64_t until_ms;
     struct submit submit;
     struct buf cmd;
 };
@@ -25,6 +28,8 @@ struct gov_login {
  * texts are copied into @a, which nothing else may use meanwhile. The status is Q_ENOTFOUND if
  * there is no such login. */
 void gov_login_read(struct gov_worker *w, struct gov_login *g, struct arena *a);
+/* After a successful read, calls back when the login has another version, or after @wait_ms. */
+void gov_login_await(struct gov_login *g, uint64_t wait_ms);
 /* Submits the change. The status is that of a `struct submit`. After a successful LOGIN_PUT, the
  * record has its new version. */
 void gov_login_write(struct gov_worker *w, struct gov_login *g);

@@ -80,6 +80,29 @@ test('a waiter that can no longer fit holds nobody up', async () => {
   assert.equal(await holder, 200);
 });
 
+// Without an event, a waiter surveys again after a second. Only the fastest try counts, as the machine may be busy.
+for (const [name, event, node, cause] of [
+  ['remote', 'a settlement at another node', b, () => asked[0].release()],
+  ['local', 'a settlement at its own node', a, () => asked[0].release()],
+  ['raised', 'a higher limit', b, (budget) => cluster.admin('PATCH', `budgets/${budget}`, { limit: 3 })],
+]) {
+  test(`the first waiter is woken by ${event}`, async (t) => {
+    const delays = [];
+    for (const budget of [1, 2, 3].map((n) => `${name}${n}`)) {
+      const key = await team(budget), holder = ask(a, key, 'hold', 40);
+      await arrived(1);
+      const { response } = await inLine(node, () => ask(node, key, 'large', 170)), start = performance.now();
+      await cause(budget);
+      assert.equal(await response, 200);
+      delays.push(Math.round(performance.now() - start));
+      if (name === 'raised') asked[0].release();
+      assert.equal(await holder, 200);
+    }
+    t.diagnostic(`served after ${delays.join(', ')} ms`);
+    assert.ok(Math.min(...delays) < 500);
+  });
+}
+
 test('a stream gets no status before it is admitted, and keep-alives afterwards', async () => {
   const key = await team('streams'), holder = ask(a, key, 'hold', 100);
   const stream = (text, headers) => fetch(`${cluster.gatewayUrl(b)}/v1/chat/completions`, { method: 'POST',

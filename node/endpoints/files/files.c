@@ -16,9 +16,8 @@
 #include "node/pipeline/request/pure_job.h"
 #include "node/policy/guardrails/text.h"
 
-/* An object that was just created on another node may not be known here yet, so the lookup is
- * repeated for a moment. */
-#define LOOKUP_POLL_MS 20
+/* An object that was just created on another node may not be known here yet, so the lookup
+ * waits for a moment. */
 #define LOOKUP_WAIT_MS 500
 
 #define SETTLE_WAIT_MS 15000 /* A finished job is billed within this time. */
@@ -281,6 +280,8 @@ static bool files_check_guardrails(struct files_call *k)
     return true;
 }
 
+static void files_lookup(struct files_call *k);
+
 /* A job cannot be deleted before it is billed, because its cost would be lost. */
 static void files_found(struct files_call *k)
 {
@@ -301,8 +302,9 @@ static void files_found(struct files_call *k)
         req_resume(r, STEP_REFUSED);
     } else if (!k->deletes || k->input->job.kind == JOB_NONE) {
         req_resume(r, files_route(k, k->input->provider));
-    } else if (loop_now_ms(r->worker->loop) < k->until_ms + SETTLE_WAIT_MS) {
-        timer_start(&k->timer, LOOKUP_WAIT_MS);
+    } else if (!k->awaits_bill) {
+        k->awaits_bill = true;
+        files_lookup(k);
     } else {
         req_resume(r, req_fail(r, 409, "invalid_request",
                                "This %s has not been charged yet. Delete it after it has finished.",
@@ -316,15 +318,10 @@ static void files_on_lookup(void *owner, int status, struct slice text)
     struct req *r = k->call->req;
 
     k->lookup = NULL;
-    status = status == Q_EPERM ? Q_ENOTFOUND : status; /* Do not reveal that it exists. */
-    if (status == Q_ENOTFOUND && loop_now_ms(r->worker->loop) < k->until_ms) {
-        timer_start(&k->timer, LOOKUP_POLL_MS);
-        return;
-    }
     text = arena_slice(r->arena, text);
     if (status == Q_EQUOTA) {
         req_resume(r, req_fail(r, 403, "quota_exceeded", "%.*s", SLICE_FMT(text)));
-    } else if (status != 0) {
+    } else if (status != 0) { /* Do not reveal that another team has it. */
         req_resume(r, files_not_found(k));
     } else if (k->lists) {
         k->own = text;
@@ -348,17 +345,14 @@ static void files_lookup(struct files_call *k)
                              .id = k->id,
                              .team = req_owner(r),
                              .provider = k->provider,
-                             .attributes = k->attributes};
+                             .attributes = k->attributes,
+                             .wait_ms = k->awaits_bill ? SETTLE_WAIT_MS : LOOKUP_WAIT_MS,
+                             .awaits_bill = k->awaits_bill};
 
     q.adds = k->starts == JOB_BATCH                        ? GOV_KEPT_BATCH
              : files_is_upload(k) || k->starts != JOB_NONE ? GOV_KEPT_FILE
                                                            : GOV_KEPT_NOTHING;
     k->lookup = gov_kept(r->worker->gov, &q, files_on_lookup, k);
-}
-
-static void files_on_timer(struct timer *t)
-{
-    files_lookup(CONTAINER_OF(t, struct files_call, timer));
 }
 
 static enum step_result files_resolve(struct call *call)
@@ -381,8 +375,6 @@ static enum step_result files_resolve(struct call *call)
     }
     k->attributes = customer_attributes(r);
     k->upload.customer = customer_of(r);
-    timer_init(&k->timer, r->worker->loop, files_on_timer);
-    k->until_ms = loop_now_ms(r->worker->loop) + LOOKUP_WAIT_MS;
     files_lookup(k);
     return STEP_WAIT;
 }
@@ -395,7 +387,6 @@ static void files_cancel_resolve(struct call *call)
         gov_kept_cancel(k->lookup);
         k->lookup = NULL;
     }
-    timer_stop(&k->timer);
 }
 
 /* --- the attempt --- */

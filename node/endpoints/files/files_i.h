@@ -18,8 +18,7 @@ struct files_call {
     const struct spec_object *input; /* The object that the request is about, or @upload. */
 
     struct gov_kept *lookup; /* The lookup of the owner, or NULL. */
-    struct timer timer;
-    uint64_t until_ms;
+    bool awaits_bill;        /* The lookup is the second one, for a job that is to be deleted. */
 
     struct slice own;  /* For a list: the ids of the team's objects, one on each line. */
     size_t pages;      /* How many pages were skipped. */

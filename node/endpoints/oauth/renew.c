@@ -19,7 +19,6 @@
 #define REFRESH_PURPOSE "refresh token"
 #define RENEW_CLAIM_MS  30000 /* Twice the longest call to the identity provider. */
 #define RENEW_RETRY_MS  1000  /* The pause after a failure there. */
-#define RENEW_POLL_MS   100
 #define RENEW_WAIT_MS   15000
 #define RENEW_BYTES     16384
 
@@ -39,7 +38,6 @@ struct renewal { /* In the visit's arena. */
     struct login_record *login; /* In `store`. */
     struct slice grant[GRANT_N_];
     struct provider_check check;
-    struct timer timer;
     const char *why; /* For the response that follows a write. */
 };
 
@@ -297,6 +295,23 @@ static void renew_ask(struct renewal *r)
     renew_write(r, LOGIN_PUT, renew_on_rotated);
 }
 
+static void renew_on_changed(struct gov_login *store)
+{
+    renew_read(renew_of(store));
+}
+
+/* Waits for the pause between refreshes, or for the request that has claimed the login. */
+static void renew_await(struct renewal *r)
+{
+    const i128 free_ms = r->login->claimed_until_ms > renew_now_ms(r)
+                             ? r->login->claimed_until_ms
+                             : r->login->issued_ms[0] + ROTATION_PAUSE_MS;
+    const i128 until_ms = i128_min(free_ms, r->visit->sealer.now_ms + RENEW_WAIT_MS);
+
+    r->store.cb = renew_on_changed;
+    gov_login_await(&r->store, (uint64_t)i128_max(0, until_ms - renew_now_ms(r)) + 1);
+}
+
 static void renew_take_step(struct renewal *r, enum rotation_step step)
 {
     switch (step) {
@@ -304,7 +319,7 @@ static void renew_take_step(struct renewal *r, enum rotation_step step)
         renew_ask(r);
         break;
     case ROTATION_WAIT:
-        timer_start(&r->timer, RENEW_POLL_MS);
+        renew_await(r);
         break;
     case ROTATION_SHARE:
         renew_respond(r);
@@ -361,11 +376,6 @@ static void renew_read(struct renewal *r)
     gov_login_read(v->worker->gov, &r->store, &v->arena);
 }
 
-static void renew_on_timer(struct timer *t)
-{
-    renew_read(CONTAINER_OF(t, struct renewal, timer));
-}
-
 void renew(struct visit *v, const struct renew_request *q)
 {
     struct renewal *r = arena_zalloc(&v->arena, sizeof *r);
@@ -375,6 +385,5 @@ void renew(struct visit *v, const struct renew_request *q)
     r->store.change =
         (struct login_change){.record = {.person = q->person, .id = q->login}, .code = SLICE("")};
     r->login = &r->store.change.record;
-    timer_init(&r->timer, v->worker->loop, renew_on_timer);
     renew_read(r);
 }

@@ -21,6 +21,7 @@ q_library(node_gov_lease
           raise.c
           refused.c
           register.c
+          release_watch.c
           retire.c
           sizes.c
           slot.c

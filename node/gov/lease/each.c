@@ -40,10 +40,9 @@ struct gov_each {
     struct barrier barrier;
     struct buf cmd;
     uint64_t deadline_ms;
-    uint64_t sent_us;   /* When the command was submitted. */
-    struct list link;   /* In gov.eaches, from when the command is applied until the answer. */
-    struct timer timer; /* The deadline, for that time. */
-    gov_each_cb cb;     /* NULL: nobody waits any more. */
+    uint64_t sent_us; /* When the command was submitted. */
+    struct waitlist_entry wait;
+    gov_each_cb cb; /* NULL: nobody waits any more. */
     void *owner;
     struct gov_each_result result;
     struct errmsg err;
@@ -73,8 +72,6 @@ static void each_answer(struct gov_each *e, int status)
 {
     metric_add(METRIC_team_quota_refused_total, status == Q_EQUOTA);
     metric_add(METRIC_budget_refused_total, status == Q_ENOSPC);
-    timer_stop(&e->timer);
-    list_remove(&e->link);
     for (size_t i = 0; i < e->n; i++) {
         gacct_unref(e->items[i].acct);
     }
@@ -84,8 +81,10 @@ static void each_answer(struct gov_each *e, int status)
 }
 
 /* A request that came back before its marks are durable would park, and cause a needless SYNC. */
-static bool each_is_ready(const struct gov_each *e)
+static bool each_is_ready(struct waitlist_entry *w)
 {
+    const struct gov_each *e = CONTAINER_OF(w, struct gov_each, wait);
+
     for (size_t i = 0; i < e->n; i++) {
         const struct slot *s = e->items[i].acct != NULL ? lease_cur(e->items[i].acct) : NULL;
         if (s != NULL && s->wm_busy && s->wm == 0) {
@@ -95,19 +94,9 @@ static bool each_is_ready(const struct gov_each *e)
     return view_builder_published(e->gov->builder) >= e->submit.result.revision;
 }
 
-void each_look(struct gov *g)
+static void each_on_ready(struct waitlist_entry *w, bool is_ready)
 {
-    LIST_EACH_SAFE (it, &g->eaches) {
-        struct gov_each *e = LIST_ENTRY(it, struct gov_each, link);
-        if (each_is_ready(e)) {
-            each_answer(e, 0);
-        }
-    }
-}
-
-static void each_on_deadline(struct timer *t)
-{
-    each_answer(CONTAINER_OF(t, struct gov_each, timer), Q_ENOQUORUM);
+    each_answer(CONTAINER_OF(w, struct gov_each, wait), is_ready ? 0 : Q_ENOQUORUM);
 }
 
 /* --- the command --- */
@@ -153,7 +142,6 @@ static void each_submitted(struct submit *s)
 {
     struct gov_each *e = CONTAINER_OF(s, struct gov_each, submit);
     struct gov *g = e->gov;
-    const uint64_t now_ms = loop_now_ms(g->loop);
 
     if (s->result.status != 0) {
         each_failed(e, &s->result);
@@ -167,10 +155,7 @@ static void each_submitted(struct submit *s)
             permit_manager_adopt(&g->permits, item->child);
         }
     }
-    list_push_back(&g->eaches, &e->link);
-    timer_start(&e->timer, e->deadline_ms > now_ms ? e->deadline_ms - now_ms : 1);
-    /* The view follows when all committed entries are applied, unless that has happened. */
-    loop_at_turn_end(g->loop, &g->eaches_task);
+    waitlist_add(&g->shared.waits, &e->wait, e->deadline_ms, each_is_ready, each_on_ready);
 }
 
 /* A request whose cost is unknown gets a lease like the bounds that this node has seen. */
@@ -302,7 +287,6 @@ static void each_deliver_ask(struct letter *l)
     const int status = each_check(e);
 
     e->deadline_ms = loop_now_ms(g->loop) + g->shared.permits.leader_wait_ms;
-    timer_init(&e->timer, g->loop, each_on_deadline);
     if (status == 0) {
         each_submit(e);
     } else if (e->items[e->result.failed].asked.is_customer) {
@@ -312,25 +296,6 @@ static void each_deliver_ask(struct letter *l)
     } else {
         each_answer(e, status);
     }
-}
-
-/* --- the manager's part --- */
-
-static void each_on_turn_end(struct loop_task *t)
-{
-    each_look(CONTAINER_OF(t, struct gov, eaches_task));
-}
-
-void each_init(struct gov *g)
-{
-    list_init(&g->eaches);
-    loop_task_init(&g->eaches_task, each_on_turn_end);
-}
-
-void each_deinit(struct gov *g)
-{
-    ASSERT(list_empty(&g->eaches)); /* Their workers would not have closed. */
-    loop_task_cancel(&g->eaches_task);
 }
 
 /* --- the worker's part --- */
@@ -365,7 +330,6 @@ struct gov_each *gov_each(struct gov_worker *w, const struct view_each *what, si
         e->items[e->n] = each_item_of(&e->arena, &what[e->n]);
     }
     buf_init(&e->cmd, CMD_BYTES_MAX);
-    list_init(&e->link);
     e->cb = cb;
     e->owner = owner;
     e->letter.deliver = each_deliver_ask;

@@ -35,6 +35,10 @@ struct gov_kept {
     void *owner;
     int status;
     bool grouped, adds_file, adds_batch;
+    struct waitlist_entry wait;
+    uint64_t wait_ms, until_ms;
+    uint64_t revision; /* Of the object at the last lookup; 0 if it was not in the state. */
+    bool awaits_bill, has_job;
 };
 
 struct kept_group {
@@ -97,6 +101,7 @@ static bool kept_look(struct gov_kept *k, const struct resource *r, struct arena
         (list && !slice_eq(s.object.provider, slice_str(k->provider)))) {
         return false;
     }
+    k->has_job = s.object.job.kind != JOB_NONE;
     buf_add_slice(&k->text, list ? r->name : r->spec);
     if (list) {
         buf_add_u8(&k->text, '\n');
@@ -147,6 +152,36 @@ static int kept_read(struct gov_kept *k, const struct fsm *f)
     }
     arena_deinit(&arena);
     return rv;
+}
+
+static uint64_t kept_revision(const struct gov_kept *k)
+{
+    struct resource r;
+
+    return fsm_get(consensus_fsm(k->gov->consensus), KIND_OBJECT, slice_str(k->id), &r) ? r.revision
+                                                                                        : 0;
+}
+
+static bool kept_has_changed(struct waitlist_entry *e)
+{
+    const struct gov_kept *k = CONTAINER_OF(e, struct gov_kept, wait);
+
+    return kept_revision(k) != k->revision;
+}
+
+static void kept_look_up(struct waitlist_entry *e, bool may_wait)
+{
+    struct gov_kept *k = CONTAINER_OF(e, struct gov_kept, wait);
+    int rv;
+
+    buf_clear(&k->text);
+    rv = kept_read(k, consensus_fsm(k->gov->consensus));
+    if (may_wait && (k->awaits_bill ? rv == 0 && k->has_job : rv == Q_ENOTFOUND || rv == Q_EPERM)) {
+        k->revision = kept_revision(k);
+        waitlist_add(&k->gov->shared.waits, e, k->until_ms, kept_has_changed, kept_look_up);
+    } else {
+        kept_answer(k, rv);
+    }
 }
 
 static void kept_submitted(struct submit *s)
@@ -251,7 +286,8 @@ static void kept_deliver_ask(struct letter *l)
     struct resource ignored;
 
     if (k->what == GOV_KEPT_WHOSE || k->what == GOV_KEPT_LIST) {
-        kept_answer(k, kept_read(k, f));
+        k->until_ms = loop_now_ms(k->gov->loop) + k->wait_ms;
+        kept_look_up(&k->wait, k->wait_ms > 0);
     } else if (k->what == GOV_KEPT_NEW && kept_find(k, f, &ignored)) {
         kept_answer(k, 0); /* It is known: a batch reports its files repeatedly. */
     } else if (k->grouped) {
@@ -279,6 +315,8 @@ struct gov_kept *gov_kept(struct gov_worker *w, const struct gov_kept_ask *q, go
     k->grouped = q->what == GOV_KEPT_NEW && cb == NULL && slice_starts(q->id, SLICE("resp"));
     k->adds_file = q->adds == GOV_KEPT_FILE;
     k->adds_batch = q->adds == GOV_KEPT_BATCH;
+    k->wait_ms = q->wait_ms;
+    k->awaits_bill = q->awaits_bill;
     k->cb = cb;
     k->owner = owner;
     k->letter.deliver = kept_deliver_ask;
@@ -290,4 +328,5 @@ struct gov_kept *gov_kept(struct gov_worker *w, const struct gov_kept_ask *q, go
 void gov_kept_cancel(struct gov_kept *k)
 {
     k->cb = NULL;
+    waitlist_abandon(&k->gov->shared.waits, &k->wait);
 }

@@ -19,8 +19,8 @@ struct learn {
     struct { /* A margin waits until the cost that caused it is posted to this account. */
         uint64_t acct;
         i128 posted;      /* What the account had posted when the wait began. */
-        struct list link; /* In the write that has the cost, and then in gov.margins. */
-        struct timer deadline;
+        struct list link; /* In the write that has the cost. */
+        struct waitlist_entry entry;
     } wait;
 };
 
@@ -120,26 +120,17 @@ static i128 learn_posted(const struct learn *l)
                                                                                       : -1;
 }
 
-static void learn_end_wait(struct learn *l)
+static bool learn_is_posted(struct waitlist_entry *e)
 {
-    list_remove(&l->wait.link);
-    timer_stop(&l->wait.deadline);
-    learn_submit(&l->letter);
+    const struct learn *l = CONTAINER_OF(e, struct learn, wait.entry);
+
+    return learn_posted(l) != l->wait.posted;
 }
 
-static void learn_on_deadline(struct timer *t)
+static void learn_on_posted(struct waitlist_entry *e, bool is_posted)
 {
-    learn_end_wait(CONTAINER_OF(t, struct learn, wait.deadline));
-}
-
-void learn_look(struct gov *g)
-{
-    LIST_EACH_SAFE (it, &g->margins) {
-        struct learn *l = LIST_ENTRY(it, struct learn, wait.link);
-        if (learn_posted(l) != l->wait.posted) {
-            learn_end_wait(l);
-        }
-    }
+    (void)is_posted;
+    learn_submit(&CONTAINER_OF(e, struct learn, wait.entry)->letter);
 }
 
 /* A receiver of the event must find the cost in the budget's status. */
@@ -153,9 +144,8 @@ static void learn_await_cost(struct letter *letter)
         return;
     }
     l->wait.posted = learn_posted(l);
-    list_push_back(&g->margins, &l->wait.link);
-    timer_init(&l->wait.deadline, g->loop, learn_on_deadline);
-    timer_start(&l->wait.deadline, PARK_MS);
+    waitlist_add(&g->shared.waits, &l->wait.entry, loop_now_ms(g->loop) + PARK_MS, learn_is_posted,
+                 learn_on_posted);
     lease_sync_all(g);
 }
 

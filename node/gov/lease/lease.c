@@ -438,7 +438,6 @@ void lease_init(struct gov *g)
     list_init(&g->wanted);
     list_init(&g->retired);
     list_init(&g->tickets);
-    list_init(&g->margins);
     mark_init(g);
     standing_init(g);
     timer_init(&g->tick, g->loop, lease_on_tick);

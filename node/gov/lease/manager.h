@@ -58,8 +58,6 @@ struct gov {
         uint64_t hash, until_ms;
         struct errmsg err;
     } each_refusals[16];
-    struct list eaches;           /* each.c: applied commands whose requests wait for a view. */
-    struct loop_task eaches_task; /* Looks at them. */
     size_t values_max; /* forget.c: how many children of `each` the memory should hold. */
     size_t n_workers;
     struct sm sm;
@@ -110,9 +108,6 @@ struct gov {
     struct mark_write *marks; /* The write of this turn, or NULL. */
     struct loop_task marks_flush;
 
-    struct list revocations; /* child_call.c: calls that wait for credit to come back. */
-    struct list margins;     /* learn.c: margins that wait until their cost is posted. */
-
     struct timer overdraft_due; /* overdraft.c: wakes parked requests when overdrafts open. */
 
     /* standing.c */
@@ -133,6 +128,7 @@ struct gov {
         int64_t n;
         uint64_t until_ms;
     } peaks[GOV_SURVEY_BUCKETS];
+    struct strmap watches; /* release_watch.c: by account and node. */
 
     /* mcells.c */
     struct strmap cells;
@@ -209,16 +205,8 @@ void overdraft_on_leader(struct gov *g, bool known);
 /* stray.c */
 void stray_gather(struct gov *g, struct gacct *a, struct slot *s);
 
-/* learn.c */
-void learn_look(struct gov *g); /* Entries have been applied. */
-
 /* lost.c */
 void lost_look(struct gov *g); /* Every second. */
-
-/* each.c */
-void each_init(struct gov *g);
-void each_deinit(struct gov *g);
-void each_look(struct gov *g); /* A view was published, or marks have become durable. */
 
 /* forget.c */
 void forget_init(struct gov *g);

@@ -117,7 +117,7 @@ static void mark_on_written(struct db_write *w)
     if (has_waiters) {
         gov_ping_workers(m->gov, gov_deliver_retry);
     }
-    each_look(m->gov);
+    waitlist_check(&m->gov->shared.waits);
     mark_write_free(m);
 }
 

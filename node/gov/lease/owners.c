@@ -1,5 +1,5 @@
 /* New items share one log entry per OWNERS_GROUP_MS. Until it is applied, checks look at the groups
- * too.
+ * too. A group for which a request waits is held back only while another is in flight.
  *
  * An item of a customer has two keys, both of a stand-in for the team's customers: its id, which
  * makes it foreign to everybody, and a hash of its id and the customer, which admits that one. So
@@ -35,6 +35,8 @@ struct owners_ask {
     struct slice customers; /* The team's stand-in. */
     size_t result, n;
     bool claims, is_issuer;
+    uint64_t wait_ms;
+    struct waitlist_entry wait;
     struct item_key keys[];
 };
 
@@ -44,6 +46,7 @@ struct owners_group {
     struct timer timer;
     struct submit submit; /* Has a callback once the group is closed. */
     struct owners_ask *asks;
+    bool is_awaited;
     struct buf keys;
     struct strmap known;   /* Each key, and each key's id alone. */
     struct strmap issuers; /* Maps the prefix of an issuer's key to that key, in one of @asks. */
@@ -122,6 +125,17 @@ static bool owners_admits(const struct owners_ask *q, const struct item_key *k)
 
 /* --- recording --- */
 
+static void owners_close(struct timer *t);
+
+static void owners_hurry(struct gov *g)
+{
+    struct owners_group *p = g->owners_groups;
+
+    if (p != NULL && p->is_awaited && p->submit.cb == NULL && p->older == NULL) {
+        owners_close(&p->timer);
+    }
+}
+
 static void owners_submitted(struct submit *s)
 {
     struct owners_group *p = CONTAINER_OF(s, struct owners_group, submit);
@@ -144,6 +158,7 @@ static void owners_submitted(struct submit *s)
     strmap_deinit(&p->known);
     strmap_deinit(&p->issuers);
     buf_deinit(&p->keys);
+    owners_hurry(p->gov);
     mem_free(p);
 }
 
@@ -227,6 +242,11 @@ static void owners_deliver_record(struct letter *l)
     }
     q->next = p->asks;
     p->asks = q;
+    p->is_awaited = p->is_awaited || q->claims;
+    if (q->is_issuer && !list_empty(&q->gov->shared.waits.entries)) {
+        waitlist_notify(&q->gov->shared.waits);
+    }
+    owners_hurry(q->gov);
 }
 
 /* --- checking --- */
@@ -269,14 +289,32 @@ static uint32_t owners_issuer_of(const struct gov *g, const struct item_key *k)
     return account;
 }
 
-static void owners_deliver_find(struct letter *l)
+static bool owners_find(struct waitlist_entry *e)
 {
-    struct owners_ask *q = CONTAINER_OF(l, struct owners_ask, letter);
+    struct owners_ask *q = CONTAINER_OF(e, struct owners_ask, wait);
 
     for (size_t i = q->n; i > 0 && q->result == 0; i--) {
         q->result = owners_issuer_of(q->gov, &q->keys[i - 1]);
     }
-    owners_answer(q);
+    return q->result != 0;
+}
+
+static void owners_on_found(struct waitlist_entry *e, bool is_found)
+{
+    (void)is_found;
+    owners_answer(CONTAINER_OF(e, struct owners_ask, wait));
+}
+
+static void owners_deliver_find(struct letter *l)
+{
+    struct owners_ask *q = CONTAINER_OF(l, struct owners_ask, letter);
+
+    if (owners_find(&q->wait) || q->wait_ms == 0) {
+        owners_answer(q);
+    } else {
+        waitlist_add(&q->gov->shared.waits, &q->wait, loop_now_ms(q->gov->loop) + q->wait_ms,
+                     owners_find, owners_on_found);
+    }
 }
 
 /* --- on the worker --- */
@@ -350,12 +388,14 @@ void owners_record_issuer(struct gov_worker *w, uint32_t account, const struct s
 }
 
 struct owners_ask *owners_find_issuer(struct gov_worker *w, const struct slice *ids, size_t n,
-                                      void (*cb)(void *owner, size_t account), void *owner)
+                                      uint64_t wait_ms, void (*cb)(void *owner, size_t account),
+                                      void *owner)
 {
     struct owners_ask *q = owners_issuer_ask(w, 0, ids, n);
 
     q->cb = cb;
     q->owner = owner;
+    q->wait_ms = wait_ms;
     q->letter.deliver = owners_deliver_find;
     mailbox_send(w->shared->mailbox, &q->letter);
     return q;

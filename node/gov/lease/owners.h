@@ -30,9 +30,11 @@ struct owners_ask *owners_check(struct gov_worker *w, const struct owners_caller
 /* Like owners_record(), for the provider's @account that has issued the ids. It is not 0. */
 void owners_record_issuer(struct gov_worker *w, uint32_t account, const struct slice *ids,
                           size_t n);
-/* Calls @cb once, never before returning, with the account of the last id that has one, or 0. */
+/* Calls @cb once, never before returning, with the account of the last id that has one, or with
+ * 0 if none gets one within @wait_ms. */
 struct owners_ask *owners_find_issuer(struct gov_worker *w, const struct slice *ids, size_t n,
-                                      void (*cb)(void *owner, size_t account), void *owner);
+                                      uint64_t wait_ms, void (*cb)(void *owner, size_t account),
+                                      void *owner);
 
 void owners_cancel(struct owners_ask *q); /* Instead of the callback. */
 

@@ -210,6 +210,10 @@ struct gov_kept_ask {
     /* What the request will create. A lookup fails with Q_EQUOTA and a message if the team has no
      * room for it. A lookup for GOV_KEPT_FILE lists nothing. */
     enum { GOV_KEPT_NOTHING, GOV_KEPT_FILE, GOV_KEPT_BATCH } adds;
+    /* GOV_KEPT_WHOSE waits this long for the object to be the caller's, or with @awaits_bill for
+     * its job to be billed. Another's object takes as long as a missing one. */
+    uint64_t wait_ms;
+    bool awaits_bill;
 };
 struct gov_kept;
 typedef void (*gov_kept_cb)(void *owner, int status, struct slice text);

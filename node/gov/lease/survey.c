@@ -10,6 +10,7 @@
 #include "base/levels.h"
 #include "base/mem.h"
 #include "node/gov/lease/manager.h"
+#include "node/gov/lease/release_watch.h"
 #include "raft/state/child/child_tree.h"
 
 #define SURVEY_PEAK_MS 60000
@@ -126,13 +127,18 @@ static void survey_wake_first(struct gov_shared *shared, uint64_t acct)
     }
 }
 
+void survey_wake(struct gov *g, uint64_t acct)
+{
+    pthread_mutex_lock(&g->shared.lines_lock);
+    survey_wake_first(&g->shared, acct);
+    pthread_mutex_unlock(&g->shared.lines_lock);
+}
+
 void survey_leave(struct gov_worker *w, uint64_t acct, enum survey_role role)
 {
     atomic_fetch_sub(survey_counter(w->shared, acct, role), 1);
-    if (role == SURVEY_HOLDER && atomic_load(survey_counter(w->shared, acct, SURVEY_SEEKER)) > 0) {
-        pthread_mutex_lock(&w->shared->lines_lock);
-        survey_wake_first(w->shared, acct);
-        pthread_mutex_unlock(&w->shared->lines_lock);
+    if (role == SURVEY_HOLDER) {
+        release_watch_notify(w->shared, acct);
     }
 }
 
@@ -169,6 +175,7 @@ void survey_stop_waiting(struct gov_worker *w, struct survey_waiter *x)
         list_remove(&x->link);
         if (was_first) {
             survey_wake_first(w->shared, x->acct);
+            release_watch_notify(w->shared, x->acct);
         }
         pthread_mutex_unlock(&w->shared->lines_lock);
         x->is_waiting = false;
@@ -329,6 +336,10 @@ void survey_called(struct gov *g, const struct consensus_called *q)
         ids[i] =
             (struct sip_id){{survey_word(q->body, 1 + 2 * i), survey_word(q->body, 2 + 2 * i)}};
     }
+    if (wants_spent && survey_word(q->body, 1 + 2 * n_ids) != 0) {
+        survey_note_remote_waiter(g, survey_word(q->body, 0));
+        release_watch_start(g, survey_word(q->body, 0), q->from);
+    }
     survey_here(g, survey_word(q->body, 0), ids, n_ids, &here, &spent);
     if (!wants_spent) {
         here.busy += survey_unposted(consensus_fsm(g->consensus), survey_word(q->body, 0),
@@ -344,9 +355,6 @@ void survey_called(struct gov *g, const struct consensus_called *q)
     }
     if (wants_spent) {
         const struct survey_first first = survey_first_here(&g->shared, survey_word(q->body, 0));
-        if (survey_word(q->body, 1 + 2 * n_ids) != 0) {
-            survey_note_remote_waiter(g, survey_word(q->body, 0));
-        }
         buf_add_u64le(&reply, spent.wid);
         buf_add_u64le(&reply, spent.inc);
         buf_add_u64le(&reply, spent.used);
@@ -490,6 +498,9 @@ static void survey_deliver_question(struct letter *l)
     size_t n = survey_others(c, others, ARRAY_LEN(others));
     struct buf question;
 
+    if (s->is_waiting) {
+        release_watch_start(s->gov, s->acct, RELEASE_WATCH_HERE);
+    }
     survey_here(s->gov, s->acct, s->ids, s->n_ids, &s->result, &s->spent);
     if (n == 0 || survey_is_certain(s)) {
         survey_finish(s);

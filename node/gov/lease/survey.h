@@ -13,6 +13,9 @@
 #define ASK_SURVEY     64 /* consensus_call.what */
 #define SURVEY_IDS_MAX 64
 #define SURVEY_WAIT_MS 500
+/* The first waiter surveys this often without cause. That shows other nodes that it still waits,
+ * and finds those that have died. */
+#define SURVEY_RENEW_MS 1000
 
 struct survey_result {
     i128 left; /* The limit minus what is spent, even if the ledger has not heard of it yet. */
@@ -27,11 +30,11 @@ struct survey_result {
 };
 
 /* A request that waits, or may have to, for reserved money. Each node keeps its waiters in order of
- * arrival, and its replies name the first, which joins the lines into one. Nothing is stored about
- * another node's waiter, so one whose node dies holds nobody up. */
+ * arrival, and its replies name the first, which joins the lines into one. No node stores the place
+ * of another's waiter, so one whose node dies holds nobody up. */
 struct survey_waiter {
     uint64_t arrived_us; /* The owner sets this and @wake, and zeroes the rest. */
-    /* It has become this node's first, or is that and a holder here has ended. */
+    /* It has become this node's first, or is that and should survey again (release_watch.h). */
     void (*wake)(struct survey_waiter *x);
     bool is_waiting; /* It is in the line, and the members below are valid. */
     struct list link;
@@ -77,6 +80,9 @@ i128 survey_room(struct gov_worker *w, const struct view_budget *b);
 bool survey_is_ample(struct gov_worker *w, const struct view_budget *b, i128 enough);
 /* Returns this node's own counts. */
 struct counts *survey_counts(struct gov_worker *w);
+
+/* Wakes this node's first waiter for @acct. Thread: any. */
+void survey_wake(struct gov *g, uint64_t acct);
 
 struct consensus_called;
 /* Replies to another node's ASK_SURVEY. Thread: raft. */

@@ -6,6 +6,7 @@
 
 #include "base/arena.h"
 #include "base/limits.h"
+#include "base/net/waitlist.h"
 #include "base/strmap.h"
 #include "node/gov/lease/counts.h"
 #include "node/gov/lease/journal.h"
@@ -44,6 +45,11 @@ struct gov_shared {
         _Atomic uint64_t acct;
         _Atomic uint64_t until_us; /* It is forgotten then, unless the waiter asks again. */
     } remote_lines[GOV_SURVEY_BUCKETS];
+    /* By account. It is odd while a waiter watches, and the next release then advances it. */
+    _Atomic uint32_t releases[GOV_SURVEY_BUCKETS];
+    /* Waits on the raft loop. They are checked after entries are applied, a view is published or
+     * marks become durable. */
+    struct waitlist waits;
     struct counts counts;
 };
 

@@ -10,6 +10,7 @@
 #include "base/metrics.h"
 #include "base/pool.h"
 #include "node/gov/lease/overdraft.h"
+#include "node/gov/lease/release_watch.h"
 #include "node/gov/lease/worker.h"
 #include "node/gov/view/view_child.h"
 #include "raft/state/child/child.h"
@@ -226,6 +227,7 @@ void gov_settle(struct gov_worker *w, struct reservation *r, const struct gov_ac
     }
     for (size_t i = 0; i < r->n_slots; i++) {
         struct gacct *acct = view_budget_acct(r->path.budgets[i]);
+        release_watch_notify(w->shared, acct->id);
         if (worker_is_awaited(acct)) {
             worker_wake_manager(w, acct); /* It mails every worker that has waiters, us too. */
         }

@@ -7,7 +7,6 @@
 #include "base/percent.h"
 #include "node/llm/credentials/cred.h"
 
-#define POLL_MS        25
 #define WAIT_MS        (2 * MCP_LOGIN_CLAIM_MS)
 #define STORE_RETRY_MS 250
 #define STORE_MS       30000
@@ -19,7 +18,7 @@ struct mcp_access_job {
     struct mcp_access_request q;
     struct mcp_txn txn;
     struct timer timer;
-    bool has_refreshed, is_storing;
+    bool has_refreshed;
     uint64_t until_ms, claimed_ms;
 
     bool found;
@@ -78,6 +77,7 @@ static void access_change(struct mcp_access_job *j, enum mcp_login_op op,
 }
 
 static void access_read(struct mcp_access_job *j);
+static void access_await(struct mcp_access_job *j, uint64_t wait_ms);
 
 /* --- refreshing --- */
 
@@ -85,8 +85,7 @@ static void access_on_stored(struct mcp_txn *t)
 {
     struct mcp_access_job *j = job_of(t);
 
-    j->is_storing = t->status != 0 && t->status != Q_ECONFLICT;
-    if (!j->is_storing) {
+    if (t->status == 0 || t->status == Q_ECONFLICT) {
         access_read(j);
         return;
     }
@@ -148,7 +147,7 @@ static void access_on_claimed(struct mcp_txn *t)
     struct buf form;
 
     if (t->status == Q_EBUSY || t->status == Q_ECONFLICT || (t->status == 0 && is_late)) {
-        timer_start(&j->timer, POLL_MS);
+        access_await(j, STORE_RETRY_MS); /* The login has changed, unless clocks disagree. */
         return;
     }
     if (t->status != 0) {
@@ -175,7 +174,8 @@ static void access_refresh(struct mcp_access_job *j)
         errmsg_set(&j->err, "the user's token is still being refreshed");
         access_give_up(j);
     } else if (is_claimed) {
-        timer_start(&j->timer, POLL_MS);
+        access_await(
+            j, (uint64_t)i128_min(j->login.claim_until_ms - j->txn.now_ms, j->until_ms - now_ms));
     } else {
         j->claimed_ms = now_ms;
         access_change(j, MCP_LOGIN_CLAIM, access_on_claimed);
@@ -232,15 +232,14 @@ static void access_read(struct mcp_access_job *j)
     mcp_txn_read(&j->txn, access_on_raft, access_on_read);
 }
 
+static void access_await(struct mcp_access_job *j, uint64_t wait_ms)
+{
+    mcp_txn_await(&j->txn, &j->login, wait_ms, access_on_raft, access_on_read);
+}
+
 static void access_on_timer(struct timer *t)
 {
-    struct mcp_access_job *j = CONTAINER_OF(t, struct mcp_access_job, timer);
-
-    if (j->is_storing) {
-        access_store(j);
-    } else {
-        access_read(j);
-    }
+    access_store(CONTAINER_OF(t, struct mcp_access_job, timer));
 }
 
 struct mcp_access_job *mcp_access_start(const struct mcp_access_request *q)
@@ -263,5 +262,6 @@ void mcp_access_cancel(struct mcp_access_job *j)
 {
     if (j != NULL) {
         j->q.done = NULL;
+        mcp_txn_abandon(&j->txn);
     }
 }

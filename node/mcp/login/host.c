@@ -204,6 +204,47 @@ void mcp_txn_read(struct mcp_txn *t, void (*read)(struct mcp_txn *t, const struc
     txn_start(t, done);
 }
 
+static bool txn_has_changed(struct waitlist_entry *e)
+{
+    const struct mcp_txn *t = CONTAINER_OF(e, struct mcp_txn, wait);
+    struct mcp_login now;
+
+    return !mcp_logins_get(fsm_mcp_logins(consensus_fsm(t->host->consensus)), &t->seen->id, &now) ||
+           now.version != t->seen->version || now.claim != t->seen->claim ||
+           now.claim_until_ms != t->seen->claim_until_ms;
+}
+
+static void txn_on_changed(struct waitlist_entry *e, bool has_changed)
+{
+    (void)has_changed;
+    txn_run(CONTAINER_OF(e, struct mcp_txn, wait), 0);
+}
+
+static void txn_await_on_raft(struct letter *l)
+{
+    struct mcp_txn *t = CONTAINER_OF(l, struct mcp_txn, letter);
+
+    waitlist_add(t->host->waits, &t->wait, t->deadline_ms, txn_has_changed, txn_on_changed);
+}
+
+void mcp_txn_await(struct mcp_txn *t, const struct mcp_login *seen, uint64_t wait_ms,
+                   void (*read)(struct mcp_txn *t, const struct table *logins),
+                   void (*done)(struct mcp_txn *t))
+{
+    buf_clear(&t->changes);
+    t->seen = seen;
+    t->read = read;
+    t->done = done;
+    t->deadline_ms = loop_now_ms(t->host->loop) + wait_ms;
+    t->letter.deliver = txn_await_on_raft;
+    mailbox_send(t->host->raft_mailbox, &t->letter);
+}
+
+void mcp_txn_abandon(struct mcp_txn *t)
+{
+    waitlist_abandon(t->host->waits, &t->wait);
+}
+
 void mcp_txn_commit(struct mcp_txn *t, void (*done)(struct mcp_txn *t))
 {
     t->read = NULL;

@@ -3,6 +3,7 @@
 #ifndef NODE_MCP_LOGIN_HOST_H_
 #define NODE_MCP_LOGIN_HOST_H_
 
+#include "base/net/waitlist.h"
 #include "node/gov/view/view_mcp.h"
 #include "node/http/client/post.h"
 #include "node/mcp/login/oauth.h"
@@ -14,6 +15,7 @@ struct mcp_host {
     struct loop *loop;
     struct mailbox *raft_mailbox;
     struct consensus *consensus; /* Used on the raft loop only. */
+    struct waitlist *waits;      /* Of the raft loop; checked when entries are applied. */
     struct poster poster;        /* It returns requests to this worker. */
     /* Work outlives the request that began it, and the worker does not stop while it is held. */
     void (*hold)(void *arg, bool is_held);
@@ -61,12 +63,20 @@ struct mcp_txn {
     uint64_t deadline_ms;
     struct letter letter;
     struct barrier barrier;
+    struct waitlist_entry wait;
+    const struct mcp_login *seen; /* While it waits for that login to change. */
     struct submit submit;
 };
 void mcp_txn_init(struct mcp_txn *t, struct mcp_host *host);
 void mcp_txn_deinit(struct mcp_txn *t);
 void mcp_txn_read(struct mcp_txn *t, void (*read)(struct mcp_txn *t, const struct table *logins),
                   void (*done)(struct mcp_txn *t));
+/* Reads this node's state when the login differs from @seen, or after @wait_ms. */
+void mcp_txn_await(struct mcp_txn *t, const struct mcp_login *seen, uint64_t wait_ms,
+                   void (*read)(struct mcp_txn *t, const struct table *logins),
+                   void (*done)(struct mcp_txn *t));
+/* Ends such waits early, from now on. */
+void mcp_txn_abandon(struct mcp_txn *t);
 void mcp_txn_change(struct mcp_txn *t, const struct mcp_login_change *c,
                     void (*done)(struct mcp_txn *t));
 /* Commits the changes that the caller has written. */

@@ -1,7 +1,9 @@
 #include "node/pipeline/attempt/sizing.h"
 
 #include "base/check.h"
+#include "base/levels.h"
 #include "base/metrics.h"
+#include "base/net/wakeup.h"
 #include "node/gov/view/view_child.h"
 #include "node/pipeline/attempt/rate_limit.h"
 
@@ -16,10 +18,9 @@
 /* A worker asks the other nodes this often a second only to describe an exhausted budget. */
 #define SIZING_DESCRIPTIONS_MAX 16
 
-#define SIZING_WAIT_MS      60000 /* Most turns of an agent end within this. */
-#define SIZING_PAUSE_MS     50
-#define SIZING_PAUSE_MS_MAX 250
-#define SIZING_WAITERS_MAX  1024
+#define SIZING_WAIT_MS     60000 /* Most turns of an agent end within this. */
+#define SIZING_POLL_MS     100   /* Below SURVEY_LEVEL_LINE, other nodes wake nobody. */
+#define SIZING_WAITERS_MAX 1024
 
 static bool sizing_has_long_prompt(const struct attempt *a)
 {
@@ -68,13 +69,14 @@ static void sizing_on_pause(struct timer *t)
     attempt_resume(CONTAINER_OF(t, struct attempt_sizing, timer)->attempt, STEP_AGAIN);
 }
 
-/* Unless it is paused, it is about to decide anyway. */
+/* Unless it is paused, it is about to decide, but perhaps by figures from before the event. */
 static void sizing_wake(struct survey_waiter *x)
 {
     struct attempt_sizing *s = CONTAINER_OF(x, struct attempt_sizing, waiter);
 
+    s->is_watching = false;
     if (timer_is_running(&s->timer)) {
-        timer_start(&s->timer, 0);
+        wakeup_wait(&s->timer, WAKEUP_NOW);
     }
 }
 
@@ -93,7 +95,6 @@ static struct attempt_sizing *sizing_of(struct attempt *a)
         s->wait_until_ms =
             loop_now_ms(a->worker->loop) +
             (client_ms > 0 && client_ms < SIZING_WAIT_MS ? client_ms : SIZING_WAIT_MS);
-        s->pause_ms = SIZING_PAUSE_MS;
         timer_init(&s->timer, a->worker->loop, sizing_on_pause);
     }
     return s;
@@ -331,6 +332,7 @@ static enum step_result sizing_survey(struct attempt_sizing *s)
         s->survey = survey_check(s->attempt->worker->gov, s->checked,
                                  sizing_enough(s->attempt, s->checked), sizing_on_check, s);
     } else {
+        s->is_watching = s->waiter.is_waiting;
         s->survey =
             survey_start(s->attempt->worker->gov, s->budget, &s->waiter, s->prompt.prefixes->ids,
                          s->prompt.prefixes->n, sizing_on_survey, s);
@@ -338,12 +340,12 @@ static enum step_result sizing_survey(struct attempt_sizing *s)
     return s->has_waited ? req_wait(s->attempt->req, REQ_WAIT_BUDGET) : STEP_WAIT;
 }
 
-/* Reserved money is not spent money, so the request waits in line for it. One that @fits waits only
- * for its turn, which may come at any moment. */
-static enum step_result sizing_pause(struct attempt_sizing *s, bool fits)
+/* Reserved money is not spent money, so the request waits in line for it. */
+static enum step_result sizing_pause(struct attempt_sizing *s)
 {
     struct attempt *a = s->attempt;
-    const uint64_t now_ms = loop_now_ms(a->worker->loop);
+    const uint64_t left_ms = s->wait_until_ms - loop_now_ms(a->worker->loop);
+    const bool is_woken = view_feature_level(a->req->view) >= SURVEY_LEVEL_LINE;
 
     if (!s->has_waited) {
         metric_inc(METRIC_budget_waits_total);
@@ -352,14 +354,13 @@ static enum step_result sizing_pause(struct attempt_sizing *s, bool fits)
     }
     s->has_waited = true;
     survey_wait(a->worker->gov, &s->waiter, s->budget->acct, sizing_need(s));
-    /* Events on this node wake it. Only the first in line polls, for what other nodes release. */
     if (sizing_ahead(a, s->budget) > 0) {
-        timer_start(&s->timer, s->wait_until_ms > now_ms ? s->wait_until_ms - now_ms : 1);
-    } else if (fits) {
-        timer_start(&s->timer, SIZING_PAUSE_MS);
+        timer_start(&s->timer, left_ms);
+    } else if (s->is_watching) {
+        timer_start(&s->timer,
+                    (uint64_t)i128_min(left_ms, is_woken ? SURVEY_RENEW_MS : SIZING_POLL_MS));
     } else {
-        timer_start(&s->timer, s->pause_ms);
-        s->pause_ms = (uint64_t)i128_min(s->pause_ms * 3 / 2, SIZING_PAUSE_MS_MAX);
+        wakeup_wait(&s->timer, WAKEUP_NOW);
     }
     s->refused = 0;
     s->races = 0;
@@ -454,7 +455,7 @@ static enum step_result sizing_decide(struct attempt_sizing *s)
     if (sizing_need(s) > left) { /* No wait makes it fit, so nobody should wait behind it. */
         survey_stop_waiting(a->worker->gov, &s->waiter);
     } else if (can_wait && (sizing_need(s) > unused || sizing_must_yield(s))) {
-        return sizing_pause(s, sizing_need(s) <= unused);
+        return sizing_pause(s);
     }
     s->needs = SIZING_NOTHING;
     if (s->refused == 0) {

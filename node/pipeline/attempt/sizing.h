@@ -61,7 +61,7 @@ struct attempt_sizing {
     struct survey_waiter waiter;
     bool has_waited;
     uint64_t wait_until_ms;
-    uint64_t pause_ms;
+    bool is_watching; /* Its last survey left watches, and none has woken it yet. */
     struct timer timer;
 
     unsigned refusals;
