@@ -22,14 +22,24 @@ static yyjson_val *update_spec(yyjson_doc *item)
     return yyjson_obj_get(yyjson_doc_get_root(item), "spec");
 }
 
+/* To users, settings and providers' models exist without a resource. A route is created only by
+ * naming its first provider first, so that a mistyped name is otherwise an error. */
+static bool update_may_create(const struct update *u)
+{
+    const struct args *args = &u->cli->args;
+
+    return u->kind == KIND_SETTING || u->kind == KIND_MODEL ||
+           (u->kind == KIND_ROUTE && args->n_words > 3 &&
+            slice_starts(slice_str(args->words[2]), SLICE("targets.0.provider=")));
+}
+
 /* After a failure @u is unchanged. */
 static int update_read(struct update *u, bool *ret_has_changed)
 {
     yyjson_doc *item = NULL;
     int rc;
 
-    /* To users, settings and providers' models exist without a resource. */
-    u->cli->probes = u->kind == KIND_SETTING || u->kind == KIND_MODEL;
+    u->cli->probes = update_may_create(u);
     rc = cli_get(u->cli, u->path.p, &item);
     u->cli->probes = false;
     if (rc != CLI_OK && rc != CLI_NO_MATCH) {
@@ -112,7 +122,7 @@ static int update_send(struct update *u, yyjson_mut_val *spec, struct http_call 
 /* The stored form is shown, because the node completes values and encrypts secrets. */
 static void update_show_difference(struct update *u, const char *revision)
 {
-    const char *change = u->item == NULL && u->kind == KIND_MODEL ? "new" : "changed";
+    const char *change = u->item == NULL && u->kind != KIND_SETTING ? "new" : "changed";
     yyjson_doc *now = NULL;
     struct buf lines;
     bool is_ours;

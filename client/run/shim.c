@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/check.h"
+#include "base/cure.h"
 #include "base/os/os.h"
 #include "client/run/agent.h"
 #include "client/run/codex.h"
@@ -73,16 +74,6 @@ const char *shim_find_program(const char *command, struct arena *a)
 
 /* --- the directory --- */
 
-static const char *shim_quote(const char *text, struct arena *a)
-{
-    const char *quoted = "", *quote;
-
-    for (; (quote = strchr(text, '\'')) != NULL; text = quote + 1) {
-        quoted = arena_printf(a, "%s%.*s'\\''", quoted, (int)(quote - text), text);
-    }
-    return arena_printf(a, "'%s%s'", quoted, text);
-}
-
 const char *shim_self(struct arena *a)
 {
     char self[PATH_MAX];
@@ -93,9 +84,9 @@ const char *shim_self(struct arena *a)
 static bool shim_write(const struct plan *p, const char *command, struct arena *a)
 {
     const char *file = arena_printf(a, "%s/bin/%s", p->directory, command);
-    const char *script =
-        arena_printf(a, "#!/bin/sh\nexec %s __shim %s %s \"$@\"\n", shim_quote(shim_self(a), a),
-                     shim_quote(p->directory, a), command);
+    const char *script = arena_printf(a, "#!/bin/sh\nexec %s __shim %s %s \"$@\"\n",
+                                      cure_quote(a, slice_str(shim_self(a))),
+                                      cure_quote(a, slice_str(p->directory)), command);
 
     /* On a file system that is mounted with noexec, a shell would silently skip the shim. */
     return config_create(file, slice_str(script), true) && shim_is_program(file);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/money.h"
 #include "base/spec/spec.h"
 #include "base/yaml.h"
 
@@ -316,10 +317,31 @@ static int assign_check_filled(const struct assign_place *p, yyjson_mut_val *v)
                : 0;
 }
 
+/* Raises an amount for someone who was not told what it is. */
+static int assign_add(struct assign_place *p, struct slice more)
+{
+    yyjson_mut_val *v = assign_get(p);
+    const char *was = yyjson_mut_is_raw(v) ? yyjson_mut_get_raw(v) : yyjson_mut_get_str(v);
+    const int decimals = unit_decimals(UNIT_USD);
+    char sum[AMOUNT_TEXT_BYTES];
+    i128 a, b;
+
+    if (was == NULL ||
+        amount_parse_number(slice_of(was, strspn(was, "0123456789.eE+-")), decimals, &a) != 0 ||
+        amount_parse(more, decimals, &b) != 0) {
+        return assign_fail(p->err, "+= needs an amount that is set, and a number without a unit");
+    }
+    assign_put(p, assign_json(p->doc, slice_str(amount_text(a + b, decimals, sum))));
+    return 0;
+}
+
 static int assign_change_list(struct assign_place *p, const struct assign *a)
 {
     yyjson_mut_val *list = assign_get(p), *items, *item;
 
+    if (a->op == ASSIGN_APPEND && p->field != NULL && p->field->type == FIELD_DECIMAL) {
+        return assign_add(p, a->value);
+    }
     if (list == NULL && (p->field == NULL || p->field->type == FIELD_LIST)) {
         if (p->field != NULL && !assign_starts_empty(p->field)) {
             return assign_fail(p->err, "the list is not set, so its default applies; use = with "

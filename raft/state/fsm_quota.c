@@ -371,7 +371,8 @@ static bool quota_change_fits(const struct fsm *f, struct slice team,
         }
         used = fsm_quota_used(f, team, q);
         if (used + (uint64_t)change->more[q] > limits.of[q]) {
-            *ret = (struct quota_breach){.quota = q, .used = used, .limit = limits.of[q]};
+            *ret = (struct quota_breach){
+                .quota = q, .used = used, .limit = limits.of[q], .more = (uint64_t)change->more[q]};
             (void)slice_copy_str(team, ret->team, sizeof ret->team);
             return false;
         }

@@ -12,6 +12,7 @@ struct quota_breach {
     enum quota quota;
     char team[NAME_BYTES_MAX + 1];
     uint64_t used, limit;
+    uint64_t more; /* What was asked for beyond `used`; 0 if that is not known. */
 };
 
 const char *fsm_quota_name(enum quota q);

@@ -65,7 +65,7 @@ test('token rates', { timeout: 120000 }, async (t) => {
     await serves(key, words(80000));
     const third = await ask(key, words(80000));
     assert.deepEqual([third.status, third.code, third.retry[0]], [429, 'rate_limit_exceeded', 'true']);
-    assert.match(third.message, /Retry later, or ask your operator to raise tokens_per_minute\.$/);
+    assert.match(third.message, /Retry later, or ask your operator to raise tokens_per_minute\. .* can run: /);
     await serves(key, 'Hello');
   });
 

@@ -116,10 +116,10 @@ test('the wait ends with a refusal that names what is reserved, and never with a
 test('a refusal names the amounts, the largest part and the cure', async () => {
   const key = await team({ limit: 2, clamp: true });
   refused(await ask(key, 'xai/thinker', 'Hi'), 429, /needs 3\.01 USD, and the budget has 2 USD left, including 0 USD reserved/,
-    /largest part is 3 USD for hidden reasoning/, /set allowance on the budget t\d+\.$/);
+    /largest part is 3 USD for hidden reasoning/, /set allowance on the budget t\d+\. An admin can run: /);
   refused(await greet(await child(await team({ limit: 50 })), 'xai/thinker'), 429, /has 2 USD left.*needs 3\.01 USD\. /, /run --allowance/);
   const long = await greet(key, 'xai/thinker'), { why } = await recordOf(long);
-  assert.ok(why.endsWith(`... xai: ${long.body.error.message} No provider was called.`), why);
+  assert.ok(why.endsWith(`... xai: ${long.body.error.message.split(' An admin')[0]} No provider was called.`), why);
   const fee = await greet(key, 'xai/fee');
   refused(fee, 429, /largest part is 3 USD for the prompt and the model's fee per request\./);
   assert.match((await recordOf(fee)).why, /No provider was called\.$/);

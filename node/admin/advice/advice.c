@@ -598,6 +598,16 @@ static void advice_find_hard(struct advice *a)
 static void advice_budget(struct advice *a, struct slice name)
 {
     const struct slice team = advice_prepaid_team(a->f, name, &a->arena);
+    struct spec s;
+
+    if (advice_read(a, KIND_BUDGET, name, &s) && s.budget.limit > 0 &&
+        s.budget.allowance >= s.budget.limit) {
+        advice_say(a,
+                   slice_str(arena_printf(&a->arena,
+                                          "budget %.*s: its allowance is not below its limit, so "
+                                          "requests that need the allowance are refused; lower it",
+                                          SLICE_FMT(name))));
+    }
 
     if (team.n > 0 && advice_is_new(a, arena_printf(&a->arena, "team %.*s: ", SLICE_FMT(team)))) {
         const char *text = advice_prepaid(a->f, team, &a->arena);

@@ -3,6 +3,7 @@
 #include "base/split.h"
 #include "node/endpoints/jobs/batch.h"
 #include "node/gov/view/view_names.h"
+#include "node/pipeline/request/key_cure.h"
 
 static bool admit_model(struct req *r, struct slice provider, struct slice model)
 {
@@ -15,6 +16,11 @@ static bool admit_model(struct req *r, struct slice provider, struct slice model
                        ? "A job needs the provider's own name of an allowed model, not a route or "
                          "provider/model."
                        : "GET /v1/models lists the allowed models.");
+    if (!view_key_allows_name(r->view, r->caller.key, model)) {
+        r->error.cure = key_cure_model(
+            r,
+            slice_str(arena_printf(r->arena, "%.*s/%.*s", SLICE_FMT(provider), SLICE_FMT(model))));
+    }
     return false;
 }
 

@@ -4,6 +4,7 @@
 #include "node/gov/view/view_names.h"
 #include "node/pipeline/attempt/bound.h"
 #include "node/pipeline/attempt/rating.h"
+#include "node/pipeline/attempt/target_cure.h"
 #include "node/pricing/guess.h"
 
 /* The sizes that image models choose themselves are at most this large. */
@@ -366,7 +367,20 @@ bool media_bill_bound(struct attempt *a)
         return true;
     }
     if (a->req->budgets.hard_usd && a->price == NULL) {
-        return attempt_bound_unpriced(a);
+        static const char *const prices[] = {[MEDIA_SPEECH] = "character_usd",
+                                             [MEDIA_TRANSCRIPTION] = "input_audio_second_usd",
+                                             [MEDIA_IMAGE] = "image_usd"};
+        (void)attempt_bound_unpriced(a);
+        /* The prices that a model has for another API must not be set to zero. */
+        if (w->kind == MEDIA_OTHER ||
+            view_model_find(a->view, a->candidate.provider->name, a->candidate.model,
+                            attempt_wall_ms(a)) != NULL) {
+            return false;
+        }
+        target_cure_model(a, arena_printf(&a->arena,
+                                          "input_usd_per_mtok=0 output_usd_per_mtok=0 %s=PRICE",
+                                          prices[w->kind]));
+        return false;
     }
     if (w->is_remote) {
         return bound_refuse_part(a, "Audio that is not uploaded as a file");

@@ -5,6 +5,7 @@
 #include "node/gov/view/view_output.h"
 #include "node/llm/translate/images.h"
 #include "node/pipeline/attempt/bound.h"
+#include "node/pipeline/attempt/target_cure.h"
 
 /* The Images API has no output limit, so this one is set. The largest image has about 2,500 tokens,
  * and the rest is for thoughts and text. */
@@ -69,6 +70,9 @@ static enum step_result drawing_translate(struct attempt *a)
         buf_deinit(&out);
         attempt_error(a, 400, err.unsupported ? "unsupported_parameter" : "invalid_request", "%s",
                       err.text.text);
+        if (err.droppable) {
+            target_cure_drop(a);
+        }
         a->call->last_error.param =
             err.param != NULL ? arena_strdup(r->arena, slice_str(err.param)) : NULL;
         a->call->last_error.try_next = true;

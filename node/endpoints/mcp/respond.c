@@ -230,7 +230,7 @@ static void respond_write_error(const struct mcp_exchange *x, struct buf *out)
     jsonw_key(&w, "error");
     jsonw_obj(&w);
     jsonw_ki64(&w, "code", x->rpc_code != 0 ? x->rpc_code : e->http);
-    jsonw_kstr(&w, "message", e->message);
+    jsonw_kstr(&w, "message", req_error_text(x->req));
     jsonw_key(&w, "data");
     jsonw_obj(&w);
     jsonw_kstr(&w, "code", e->code);
@@ -326,7 +326,7 @@ bool mcp_send_error(struct req *r)
     }
     buf_init(&body, ERROR_BYTES_MAX);
     if (form == ERROR_AS_RESULT && !mcp_is_complete(x)) {
-        respond_write_refusal(x, answer != NULL ? answer : e->message, &body);
+        respond_write_refusal(x, answer != NULL ? answer : req_error_text(x->req), &body);
     } else if (!r->head_sent || (x->id.n > 0 && !mcp_is_complete(x))) {
         respond_write_error(x, &body);
     }

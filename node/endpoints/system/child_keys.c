@@ -11,6 +11,8 @@
 #include "node/gov/view/view_personal.h"
 #include "node/mcp/tools.h"
 #include "node/pipeline/request/auth.h"
+#include "node/pipeline/request/budget_cure.h"
+#include "node/pipeline/request/key_cure.h"
 #include "node/pipeline/request/validity.h"
 
 struct keys_request {
@@ -33,7 +35,9 @@ static enum step_result keys_refuse(struct req *r, int status, const char *why)
     case Q_EPERM:
         return req_fail(r, 403, "not_allowed", "%s", why);
     case Q_EQUOTA:
-        return req_fail(r, 403, "quota_exceeded", "%s", why);
+        (void)req_fail(r, 403, "quota_exceeded", "%s", why);
+        r->error.cure = key_cure_quota(r, "child_keys", why, "child_keys of ");
+        return STEP_REFUSED;
     case Q_ENOMEM:
         return req_fail(r, 503, "overloaded", "%s", why);
     case Q_EEXIST:
@@ -205,11 +209,13 @@ static enum step_result keys_may_delegate(struct req *r)
                         "[delegate]`, or is at the last level that `depth` and its root key's "
                         "`delegate_depth` allow.");
     }
-    return req_fail(r, 403, "not_allowed",
-                    "This key may not manage child keys. That requires `can: [delegate]` on the "
-                    "key. An admin can create one with: quoratectl key create --team %.*s --can "
-                    "delegate",
-                    SLICE_FMT(k->spec.team.n > 0 ? k->spec.team : SLICE("TEAM")));
+    (void)req_fail(r, 403, "not_allowed",
+                   "This key may not manage child keys. That requires `can: [delegate]` on the "
+                   "key. An admin can create one with `quoratectl key create --team %.*s --can "
+                   "delegate`.",
+                   SLICE_FMT(k->spec.team.n > 0 ? k->spec.team : SLICE("TEAM")));
+    r->error.cure = key_cure_right(r, "delegate");
+    return STEP_REFUSED;
 }
 
 /* --- creating --- */
@@ -228,7 +234,9 @@ static bool keys_check_lists(struct req *r, const struct child_terms *t)
 
     while (child_list_next(&rest, &pattern)) {
         if (!view_key_allows_name(r->view, r->caller.key, pattern)) {
-            return keys_lacks(r, "models", "", pattern);
+            (void)keys_lacks(r, "models", "", pattern);
+            r->error.cure = key_cure_model(r, pattern);
+            return false;
         }
     }
     for (rest = t->tools; child_list_next(&rest, &pattern);) {
@@ -301,6 +309,7 @@ static bool keys_lacks_allowance(struct req *r, const char *param, const struct 
         (void)req_fail(r, 403, "not_allowed",
                        "%s: the budget %.*s has no %s. Ask your operator to set one.", param,
                        SLICE_FMT(b->name), is_all ? param : "hosted_tool_allowance");
+        r->error.cure = budget_cure_unbounded(r, &(struct view_path){{b}, .n = 1}, ALLOWANCE_ALL);
     }
     r->error.param = param;
     return false;

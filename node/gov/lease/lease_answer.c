@@ -2,6 +2,17 @@
 #include "base/metrics.h"
 #include "node/gov/lease/manager.h"
 
+/* A grant lacks two amounts that a refusal needs, so they come from this node's ledger. */
+static void lease_describe_window(const struct gov *g, uint64_t acct, struct slot *s)
+{
+    struct account_view v;
+
+    if (fsm_account_by_id(consensus_fsm(g->consensus), acct, &v) == 0 && v.wid == s->wid) {
+        atomic_store(&s->window_doubt, i128_to_i64_sat(v.doubt));
+        atomic_store(&s->overspent, i128_to_i64_sat(i128_max(0, v.posted + v.presumed - v.limit)));
+    }
+}
+
 static uint64_t lease_sent_us(const struct gov *g, uint64_t seq)
 {
     return seq != 0 && g->sent_seq[seq % GOV_SENT_RING] == seq ? g->sent_us[seq % GOV_SENT_RING]
@@ -75,6 +86,7 @@ static void lease_grant(struct gov *g, const struct sync_grant *r, uint64_t seq,
     lease_wake(g, a);
     s->keep = r->keep;
     atomic_store(&s->limit, i128_to_i64_sat(r->limit));
+    lease_describe_window(g, r->acct, s);
     atomic_store(&s->withheld, i128_to_i64_sat(r->withheld));
     atomic_store(&s->left, i128_to_i64_sat(r->left));
     slot_heard(s, seq, i128_to_i64_sat(r->left));

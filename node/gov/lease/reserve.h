@@ -70,6 +70,8 @@ struct gov_refusal {
     /* What the budget has left after settled spend as far as this node knows, or what one request
      * may hold of it, if that is less. */
     i128 left;
+    i128 unspent;  /* The same without that share. It is negative if the budget is overspent. */
+    i128 doubt;    /* What the window counts beyond its cost. */
     i128 withheld; /* A customer's credit beyond `left` that comes back without a payment. */
     i128 limit;
     i128 need; /* What the request asked of this budget. */

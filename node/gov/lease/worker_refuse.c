@@ -76,23 +76,25 @@ void worker_refusal(const struct reservation *r, enum gov_refusal_code code,
     ret->need = worker_need(r, b);
     ret->prepaid = b->spec.prepaid;
     ret->too_large = r->too_large;
-    ret->limit = b->spec.limit;
+    ret->unspent = ret->limit = b->spec.limit;
     if (s != NULL) {
         ret->suspended = (atomic_load(&s->flags) & SYNC_SUSPENDED) != 0;
         ret->back_s = worker_back_s(r, s);
-        ret->left = 0;
-        if (slot_left(s, &ret->left)) { /* Overspent is nothing left; an override may hold. */
+        ret->unspent = 0;
+        if (slot_left(s, &ret->unspent)) { /* An override may hold. */
             /* slot_left() ignores a grant that answers no SYNC, but that may be what refuses. */
             const i128 latest = atomic_load_explicit(&s->left, memory_order_relaxed);
-            ret->left = i128_max(0, i128_min(ret->left, latest));
+            ret->unspent = i128_min(ret->unspent, latest);
+            ret->unspent -= latest <= 0 ? atomic_load(&s->overspent) : 0;
             ret->limit = atomic_load_explicit(&s->limit, memory_order_relaxed);
         }
+        ret->doubt = atomic_load_explicit(&s->window_doubt, memory_order_relaxed);
         ret->withheld = PLANTED(withheld_means_pay)
                             ? 0
                             : atomic_load_explicit(&s->withheld, memory_order_relaxed);
         ret->resets_at_ms = atomic_load_explicit(&s->resets_at_ms, memory_order_relaxed);
     }
-    ret->left = i128_min(s == NULL ? b->spec.limit : ret->left, worker_share(b));
+    ret->left = i128_min(i128_max(0, ret->unspent), worker_share(b));
 }
 
 void worker_count_refusal(enum gov_refusal_code code)

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/clock.h"
+#include "base/cure.h"
 #include "base/log.h"
 #include "base/metrics.h"
 
@@ -37,6 +38,28 @@ static bool team_quota_may_log(const struct quota_breach *b, bool enforced)
     return now_ms >= due_ms && atomic_compare_exchange_strong(slot, &due_ms, now_ms + QUOTA_LOG_MS);
 }
 
+static void team_quota_add_cure(const struct quota_breach *b, struct errmsg *err)
+{
+    const size_t n = strlen(err->text);
+    uint64_t enough = b->limit > 0 ? 2 * b->limit : 1;
+    char amount[QUOTA_AMOUNT_BYTES];
+    const char *change, *cure;
+    struct arena a;
+
+    while (enough < b->used + b->more) {
+        enough *= 2;
+    }
+    arena_init(&a, NULL);
+    (void)team_quota_amount(b->quota, enough, amount);
+    change = arena_printf(&a, "quotas.%s=%.*s", fsm_quota_name(b->quota), (int)strcspn(amount, " "),
+                          amount);
+    cure = cure_sentence(&a, CURE_ADMIN, cure_set(&a, "team", slice_str(b->team), change));
+    if (n + strlen(cure) < sizeof err->text) {
+        memcpy(err->text + n, cure, strlen(cure) + 1);
+    }
+    arena_deinit(&a);
+}
+
 int team_quota_exceeded(const struct quota_breach *b, bool enforced, struct errmsg *err)
 {
     const char *name = fsm_quota_name(b->quota);
@@ -63,13 +86,16 @@ int team_quota_exceeded(const struct quota_breach *b, bool enforced, struct errm
                "This would exceed the quota %s of team %s, which is %s. %s, or ask an admin to "
                "raise quotas.%s in the team's spec.",
                name, b->team, team_quota_amount(b->quota, b->limit, limit), remedy, name);
+    if (err != NULL) {
+        team_quota_add_cure(b, err);
+    }
     return Q_EQUOTA;
 }
 
 int team_quota_admit(const struct fsm *f, struct slice team, enum quota q, uint64_t used,
                      uint64_t more, struct errmsg *err)
 {
-    struct quota_breach b = {.quota = q, .used = used};
+    struct quota_breach b = {.quota = q, .used = used, .more = more};
 
     if (!fsm_get(f, KIND_TEAM, team, NULL)) {
         return 0;

@@ -98,6 +98,11 @@ uint32_t view_feature_level(const struct view *v)
     return v->level;
 }
 
+bool view_has_self_service(const struct view *v)
+{
+    return v->has_self_service;
+}
+
 bool view_enforces_quotas(const struct view *v)
 {
     return v->enforces_quotas;

@@ -34,6 +34,7 @@ struct view_team {
 };
 uint32_t view_feature_level(const struct view *v); /* The cluster's feature level. */
 bool view_enforces_quotas(const struct view *v);
+bool view_has_self_service(const struct view *v);
 struct view_budget {
     struct slice name;
     uint64_t acct;
@@ -83,6 +84,8 @@ struct view_customer {
 };
 struct view_customer view_customer(const struct view *v, const struct view_key *k,
                                    const struct view_facts *f);
+/* Whether a prepaid budget applies, even if the customer has no balance in it yet. */
+bool view_is_prepaid(const struct view *v, const struct view_key *k, const struct view_facts *f);
 /* A value that a budget or limit with `each` has none of its own for yet. */
 struct view_each {
     enum kind kind;

@@ -328,6 +328,15 @@ static uint64_t view_limits_stamp(struct view_builder *b, const struct fsm *f)
     return b->scope.limit_changes + b->learned;
 }
 
+static bool view_read_self_service(const struct fsm *f, struct arena *arena)
+{
+    struct resource r;
+    struct spec s;
+
+    return fsm_get(f, KIND_SETTING, SLICE(SETTING_SELF_SERVICE), &r) && view_parse(arena, &r, &s) &&
+           s.setting.enabled;
+}
+
 /* The view of the moment of @f, where the scope is. NULL: workers know all of it. */
 static struct view *view_make(struct view_builder *b, const struct fsm *f)
 {
@@ -401,6 +410,9 @@ static struct view *view_make(struct view_builder *b, const struct fsm *f)
     v->zone = old != NULL ? old->zone : NULL;
     v->settings = SHARED(settings, settings) ? view_table_ref(old->settings)
                                              : view_build_zone(f, settings, &v->zone);
+    v->has_self_service = SHARED(settings, settings)
+                              ? old->has_self_service
+                              : view_read_self_service(f, &v->settings->arena);
     v->toolsets = SHARED(toolsets, toolsets) ? view_table_ref(old->toolsets)
                                              : view_build_toolsets(f, toolsets);
     v->cards = SHARED(cards, cards) ? view_table_ref(old->cards) : view_build_cards(f, cards);

@@ -203,7 +203,7 @@ struct view {
     const struct view_zone *zone; /* In `settings`; NULL for UTC. */
     struct view_scope scope;
     uint32_t level;
-    bool enforces_quotas;
+    bool enforces_quotas, has_self_service;
     uint8_t pepper[32];
     uint8_t mcp_key[32], login_key[32];
     struct table mcp_sessions; /* A clone. */

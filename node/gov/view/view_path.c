@@ -535,6 +535,27 @@ struct view_customer view_customer(const struct view *v, const struct view_key *
     return c;
 }
 
+bool view_is_prepaid(const struct view *v, const struct view_key *k, const struct view_facts *f)
+{
+    struct view_path found;
+    struct view_search s = {.lists = &v->scope.budgets,
+                            .key = k,
+                            .facts = f,
+                            .provider = SLICE(""),
+                            .model = SLICE(""),
+                            .path = &found};
+    bool is_prepaid = false;
+
+    (void)view_search_attempt(&s, v);
+    for (size_t i = 0; i < s.n_eaches; i++) {
+        is_prepaid = is_prepaid || s.eaches[i]->spec.prepaid;
+    }
+    for (size_t i = 0; i < found.n; i++) {
+        is_prepaid = is_prepaid || found.budgets[i]->spec.prepaid;
+    }
+    return is_prepaid;
+}
+
 /* --- guardrails --- */
 
 /* Routes in routes have no circles (raft/state/fsm_route.c). */

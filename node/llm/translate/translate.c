@@ -41,6 +41,7 @@ void translate_fault(const struct conv *c, struct translate_error *err)
 {
     err->param = c->param;
     err->unsupported = c->unsupported;
+    err->droppable = c->droppable;
     err->text = c->error;
 }
 

@@ -18,6 +18,7 @@
 struct translate_error {
     const char *param; /* The offending field, allocated in the arena, or NULL. */
     bool unsupported;  /* The request is valid, and another provider may accept it. */
+    bool droppable;    /* A route with `unsupported: drop` would have dropped the field. */
     struct errmsg text;
 };
 

@@ -47,6 +47,7 @@ q_library(node_attempt
     settle.c
     sizing.c
     sizing_prompt.c
+    target_cure.c
     translation.c
     upstream.c
     upstream_drill.c

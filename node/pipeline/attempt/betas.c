@@ -4,6 +4,7 @@
 
 #include "node/llm/translate/fit/beta.h"
 #include "node/pipeline/attempt/fitting.h"
+#include "node/pipeline/attempt/target_cure.h"
 
 #define ANTHROPIC_BETA    "anthropic-beta"
 #define ANTHROPIC_VERSION "anthropic-version"
@@ -176,6 +177,7 @@ enum step_result attempt_betas_fit_body(struct attempt *a)
                       "`%s` cannot be used with the provider %.*s: its platform lacks this beta "
                       "feature.",
                       refused, SLICE_FMT(a->candidate.provider->name));
+        target_cure_drop(a);
         a->call->last_error.param = refused;
         a->call->last_error.try_next = true;
         return STEP_REFUSED;

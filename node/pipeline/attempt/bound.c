@@ -10,6 +10,8 @@
 #include "node/pipeline/attempt/added_limit.h"
 #include "node/pipeline/attempt/rating.h"
 #include "node/pipeline/attempt/sizing.h"
+#include "node/pipeline/attempt/target_cure.h"
+#include "node/pipeline/request/budget_cure.h"
 
 /* Stands for reasoning that nothing limits. It is never reserved, since it needs an allowance. */
 #define BOUND_ENDLESS_TOKENS INT32_MAX
@@ -149,6 +151,13 @@ bool bound_refuse(struct attempt *a, const char *why)
     return false;
 }
 
+static bool bound_refuse_unknown(struct attempt *a, const char *why, const char *changes)
+{
+    (void)bound_refuse(a, why);
+    target_cure_model(a, changes);
+    return false;
+}
+
 bool attempt_bound_unpriced(struct attempt *a)
 {
     return bound_refuse(a, "it has no price for this kind of request");
@@ -225,11 +234,13 @@ bool bound_reasoning(struct attempt *a)
     } else if (view_output_is_uncovered(c->provider, c->model, a->price)) {
         cure = "set its prices and max_input_tokens in a model resource";
     }
-    return bound_refuse(
+    (void)bound_refuse(
         a,
         arena_printf(&a->arena,
                      "its hidden reasoning has no known limit; %s, or allowance on the budget %.*s",
                      cure, SLICE_FMT(attempt_forbids(a, ALLOWANCE_ALL)->name)));
+    a->call->last_error.cure = budget_cure_unbounded(a->req, &a->req->budgets, ALLOWANCE_ALL);
+    return false;
 }
 
 /* Refuses the attempt if the model or provider is not described well enough for a bound. */
@@ -241,8 +252,10 @@ static bool bound_is_known(struct attempt *a)
         a->reservation.facts.prompt = chat_prompt_bound(a->translation.facts);
     }
     if (a->reservation.facts.prompt < 0) {
-        return bound_refuse(a, "the request refers to external content and the model's "
-                               "max_input_tokens is not known; set it on the model");
+        return bound_refuse_unknown(a,
+                                    "the request refers to external content and the model's "
+                                    "max_input_tokens is not known; set it on the model",
+                                    "max_input_tokens=TOKENS");
     }
     if (a->translation.facts->max_output == 0) { /* Some servers read 0 as unlimited. */
         attempt_error(a, 400, "invalid_request", "The output token limit must be at least 1.");
@@ -256,7 +269,9 @@ static bool bound_is_known(struct attempt *a)
     bound_default_output(a);
     added_limit_fit(a);
     if (a->reservation.facts.output < 0) {
-        return bound_refuse(a, "its output limit is not known; set max_output_tokens on the model");
+        return bound_refuse_unknown(
+            a, "its output limit is not known; set max_output_tokens on the model",
+            "max_output_tokens=TOKENS");
     }
     return a->api->output != CALL_OUTPUT_TEXT || is_free || bound_reasoning(a);
 }
@@ -311,9 +326,12 @@ bool attempt_bound(struct attempt *a)
         return true;
     }
     if (a->req->budgets.hard_usd && m == NULL && !rating_is_enough(a)) {
-        return bound_refuse(a, "it has no price; a model resource can state one, or name a listed "
-                               "model with same_as, or the provider can set input_usd_per_mtok and "
-                               "output_usd_per_mtok for all its models");
+        return bound_refuse_unknown(
+            a,
+            "it has no price; a model resource can state one, or name a listed "
+            "model with same_as, or the provider can set input_usd_per_mtok and "
+            "output_usd_per_mtok for all its models",
+            TARGET_CURE_PRICES);
     }
     if (!bound_set_terms(a) || !bound_hosted(a, &tools) || !bound_is_known(a)) {
         return false;

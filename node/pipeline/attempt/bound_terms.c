@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "node/pipeline/attempt/bound.h"
+#include "node/pipeline/attempt/target_cure.h"
 
 /* Whether the owner of an account can make priority processing its default. OpenAI's projects and
  * Azure's deployments have that setting. Other vendors use such a tier only on request. */
@@ -105,6 +106,7 @@ bool bound_set_terms(struct attempt *a)
                       "not known. Leave out service_tier and speed, or ask your operator to set "
                       "the tier's multiplier on the model, beside same_as or its prices.",
                       SLICE_FMT(a->candidate.model));
+        target_cure_tier(a);
         return false;
     }
     return true;

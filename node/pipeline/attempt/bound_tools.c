@@ -6,7 +6,9 @@
 #include "node/pipeline/attempt/fees.h"
 #include "node/pipeline/attempt/fitting.h"
 #include "node/pipeline/attempt/rate_limit.h"
+#include "node/pipeline/attempt/target_cure.h"
 #include "node/pipeline/request/borrow.h"
+#include "node/pipeline/request/budget_cure.h"
 
 /* The name of the work that a model does by itself. */
 #define BOUND_OWN_WORK "model"
@@ -43,6 +45,7 @@ static void bound_refuse_work(struct attempt *a, const struct chat_tools *tools)
                       tools->name, step);
         a->call->last_error.param = arena_strdup(a->req->arena, slice_str(tools->name));
     }
+    a->call->last_error.cure = budget_cure_unbounded(a->req, &a->req->budgets, ALLOWANCE_TOOLS);
 }
 
 /* --- hosted work --- */
@@ -279,8 +282,10 @@ bool bound_further_runs(struct attempt *a)
     if (a->translation.facts->compacts) { /* The output limit may not cover the summary. */
         struct bound run;
         if (m == NULL || m->max_output_tokens == 0) {
-            return bound_refuse_part(a, "Compaction with a model whose max_output_tokens is "
-                                        "not known");
+            (void)bound_refuse_part(a, "Compaction with a model whose max_output_tokens is "
+                                       "not known");
+            target_cure_model(a, "max_output_tokens=TOKENS");
+            return false;
         }
         run = bound_of_run(a, m, r->facts.prompt, m->max_output_tokens + r->facts.reasoning);
         quote_add(&r->facts.further, &run, 1);

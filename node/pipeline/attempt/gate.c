@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "node/pipeline/call/restricted.h"
+#include "node/pipeline/request/key_cure.h"
 #include "node/pricing/tariff.h"
 
 bool attempt_gate_other_models(struct attempt *a, chat_other_model_cb cb, void *arg)
@@ -23,6 +24,7 @@ static enum step_result gate_refuse_model(struct attempt *a, struct slice model)
     attempt_error(a, 403, "model_not_allowed",
                   "This key may not use the model %.*s. GET /v1/models lists the allowed models.",
                   SLICE_FMT(model));
+    a->call->last_error.cure = key_cure_model(a->req, model);
     a->call->last_error.try_next = true;
     return STEP_REFUSED;
 }

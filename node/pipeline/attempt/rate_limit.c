@@ -11,6 +11,7 @@
 #include "node/pipeline/attempt/attempt.h"
 #include "node/pipeline/attempt/failover.h"
 #include "node/pipeline/attempt/rate_bound.h"
+#include "node/pipeline/request/key_cure.h"
 
 static void attempt_permitted(void *owner, const struct permit_refusal *why)
 {
@@ -227,6 +228,25 @@ static struct req_error attempt_limits_undecided(struct req *r, const struct per
     return e;
 }
 
+/* A learned limit is the vendor's, and what a share or a lone node gets is not one field. */
+static const char *attempt_limits_cure(const struct req *r, const struct permit_refusal *why)
+{
+    const i128 rate = cure_round(why->limit + i128_max(why->limit, (i128)2 * why->asked), 1);
+    struct slice name = slice_str(why->name);
+    const char *command;
+
+    if (why->owner == KIND_MODEL || why->of_class != NULL || why->degraded || rate > RATES_MAX) {
+        return "";
+    }
+    name.n = slice_find(name, '/'); /* One value of a limit with `each` has no rate of its own. */
+    command = cure_set(r->arena, kind_name(why->owner), name,
+                       arena_printf(r->arena, "%s=%s", permit_meter_name(why->meter),
+                                    arena_u64(r->arena, (uint64_t)rate)));
+    return why->owner == KIND_LIMIT
+               ? key_cure_by_admin(r, command)
+               : key_cure_of_target(r, "If the vendor allows that much, an admin", command);
+}
+
 struct req_error attempt_limits_error(struct req *r, const struct permit_refusal *why)
 {
     bool busy = why->meter == METER_CONCURRENCY,
@@ -270,6 +290,7 @@ struct req_error attempt_limits_error(struct req *r, const struct permit_refusal
         e = refusal_error(r, 429, code, "The limit %s has been reached (%s: %lld). Retry later%s.",
                           why->name, rate, (long long)why->limit, raise);
     }
+    e.cure = attempt_limits_cure(r, why);
     e.try_next = provider;
     e.unusable = provider && why->too_large; /* Another target may be worth a retry. */
     e.should_retry = !why->too_large;

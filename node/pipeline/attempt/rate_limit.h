@@ -5,6 +5,7 @@
 
 #include "node/gov/permit/permit_hold.h"
 #include "node/pipeline/attempt/reservation.h"
+#include "node/pipeline/request/budget_cure.h"
 #include "node/pipeline/request/req.h"
 
 extern const struct attempt_step attempt_limits_step;
@@ -27,10 +28,11 @@ void attempt_limits_learn(struct attempt *a);
 
 /* What a model call adds to the error of an exceeded budget. */
 struct refusal_advice {
-    const char *clause;    /* It continues the sentence; "" if there is none. */
-    const char *sentences; /* They follow it, each after a space. */
-    int64_t output_tokens; /* How many would fit; 0 or less if none would. */
-    i128 reserved;         /* By requests in flight; -1 if that is not known. */
+    const char *clause;      /* It continues the sentence; "" if there is none. */
+    const char *sentences;   /* They follow it, each after a space. */
+    int64_t output_tokens;   /* How many would fit; 0 or less if none would. */
+    i128 reserved;           /* By requests in flight; -1 if that is not known. */
+    struct budget_cure cure; /* Zero if only more money helps. */
 };
 
 /* Returns the request's budget that @why is about, or NULL. */

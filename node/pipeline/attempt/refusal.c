@@ -16,13 +16,14 @@
 #include "node/pipeline/attempt/output_limit.h"
 #include "node/pipeline/attempt/rate_limit.h"
 #include "node/pipeline/attempt/sizing.h"
+#include "node/pipeline/request/key_cure.h"
 
 #define RESERVED_RETRY_S_MAX  5  /* Reservations are rarely held for longer. */
 #define LIMIT_FIELD_BYTES_MAX 64 /* With the object around it in the Gemini API. */
 
 struct req_error refusal_error(struct req *r, int http, const char *code, const char *fmt, ...)
 {
-    char text[1024];
+    char text[1536];
     va_list ap;
     size_t n;
 
@@ -262,9 +263,27 @@ static struct req_error refusal_unavailable(struct req *r, const struct gov_refu
                              : "");
 }
 
+/* Returns @rest, after a sentence about doubt if the request would fit without that. */
+static const char *refusal_doubt(struct req *r, const struct view_budget *b,
+                                 const struct gov_refusal *why, const char *rest)
+{
+    if (why->need <= why->unspent || why->need > why->unspent + why->doubt ||
+        key_cure_is_customer(r)) {
+        return rest;
+    }
+    return arena_printf(
+        r->arena,
+        " It would fit without %s of doubt, which calls without reported usage may have cost%s.%s",
+        view_personal_sees(r->view, r->caller.key, req_bound_user(r), &b->spec)
+            ? refusal_amount(r, why->unit, why->doubt, true)
+            : "an amount",
+        attempt_is_child_amount(r, why) ? "" : " (see quoratectl budget resolve --help)", rest);
+}
+
 struct req_error refusal_of_budget(struct req *r, const struct gov_refusal *why,
                                    struct refusal_advice advice)
 {
+    const struct view_budget *b = gov_refusal_is_for_credit(why) ? refusal_budget(r, why) : NULL;
     struct req_error e = {0};
 
     if (why->suspended) {
@@ -281,6 +300,9 @@ struct req_error refusal_of_budget(struct req *r, const struct gov_refusal *why,
         e.retry_after_s = RESERVED_RETRY_S_MAX;
         attempt_extra(r, why, advice, &e);
         return e;
+    }
+    if (b != NULL) {
+        advice.sentences = refusal_doubt(r, b, why, advice.sentences);
     }
     advice.sentences = refusal_amounts(r, why, advice.reserved, advice.sentences);
     switch (why->code) {
@@ -312,6 +334,10 @@ struct req_error refusal_of_budget(struct req *r, const struct gov_refusal *why,
         e.is_final = true; /* Each further target would wait as long for the quorum. */
         break;
     }
+    if (b != NULL && e.http != 401) {
+        advice.cure.need = advice.cure.need > 0 ? advice.cure.need : why->need;
+        e.cure = budget_cure_shortage(r, b, why, &advice.cure);
+    }
     attempt_extra(r, why, advice, &e);
     return e;
 }
@@ -320,6 +346,8 @@ struct req_error refusal_of_budget(struct req *r, const struct gov_refusal *why,
 
 /* If even a prompt of this size does not fit, the budget is spent and no advice helps. */
 #define ADVICE_SHORT_PROMPT 256
+/* Where a limit can be lowered, a cure pays for this much output. */
+#define ADVICE_AMPLE_OUTPUT 16384
 
 static const char *advice_prompt(const struct attempt *a)
 {
@@ -352,13 +380,59 @@ const char *refusal_allowance_step(struct req *r, const struct view_budget *b)
         budget_allows(&b->spec) == ALLOWANCE_TOOLS ? " in place of hosted_tool_allowance" : "");
 }
 
-static const char *advice_hosted(const struct attempt *a, const struct view_budget *b)
+static int64_t advice_ample_output(const struct attempt *a, const struct view_budget *b)
+{
+    const int64_t ample = ADVICE_AMPLE_OUTPUT + a->translation.facts->thinking;
+
+    return clamp_is_allowed(a, b) && !attempt_is_passthrough(a) &&
+                   ample < a->reservation.facts.output
+               ? ample
+               : a->reservation.facts.output;
+}
+
+/* Makes an allowance the cure. A request reserves the largest allowance of all its budgets. */
+static void advice_allow(const struct attempt *a, const struct view_budget *b, enum allowance kind,
+                         i128 allowance, struct budget_cure *ret)
+{
+    const struct view_path *path = &a->req->budgets;
+    const struct quote_prices prices = attempt_prices(a);
+    struct quote_facts facts = a->reservation.facts;
+    i128 amounts[UNIT_N_] = {0};
+    struct bound bound;
+
+    for (size_t i = 0; i < path->n; i++) {
+        const struct spec_budget *s = &path->budgets[i]->spec;
+        amounts[s->unit] = i128_max(amounts[s->unit], s == &b->spec ? allowance : s->allowance);
+    }
+    facts.output = advice_ample_output(a, b);
+    bound = quote(&facts, &prices, (struct quote_policy){kind, amounts});
+    *ret = (struct budget_cure){
+        .allows = kind, .allowance = allowance, .need = bound_for_budget(&bound, &b->spec)};
+}
+
+/* Whether the request could use the budget's allowance, if that were not as large as its limit. */
+static bool advice_allowance_never_fits(const struct attempt *a, const struct gov_refusal *why,
+                                        const struct view_budget *b)
+{
+    const bool is_loose =
+        a->reservation.facts.reasoning > 0 || (a->price != NULL && a->price->routes);
+
+    return b->spec.allowance >= why->limit && !why->prepaid &&
+           !attempt_is_child_amount(a->req, why) &&
+           (a->reservation.hosted != NULL || (is_loose && b->spec.allows_all));
+}
+
+static const char *advice_hosted(const struct attempt *a, const struct view_budget *b,
+                                 struct budget_cure *cure)
 {
     if (attempt_policy(a, &b->spec).allows != ALLOWANCE_NONE) {
         return arena_printf(a->req->arena,
                             " The allowance for the hosted tool %s does not fit. Remove the tool, "
                             "or lower the allowance.",
                             a->reservation.hosted);
+    }
+    if (b->spec.allowance == 0) {
+        advice_allow(a, b, ALLOWANCE_ALL, budget_cure_usual_allowance(b->spec.unit), cure);
     }
     return arena_printf(a->req->arena,
                         " The hosted tool %s is too expensive: its results may fill the model's "
@@ -369,7 +443,7 @@ static const char *advice_hosted(const struct attempt *a, const struct view_budg
 static const char *advice_more_money(const struct attempt *a, const struct gov_refusal *why)
 {
     if (attempt_is_child_amount(a->req, why)) {
-        return " Give the child key a larger amount, as with `quoratectl run --budget`.";
+        return " Give the child key a larger amount.";
     }
     if (why->too_large) {
         return " Ask your operator to raise max_request_share.";
@@ -378,7 +452,8 @@ static const char *advice_more_money(const struct attempt *a, const struct gov_r
 }
 
 /* Returns the reason and the cure if an allowance would replace a part of the bound, or NULL. */
-static const char *advice_allowance(const struct attempt *a, const struct view_budget *b)
+static const char *advice_allowance(const struct attempt *a, const struct view_budget *b,
+                                    struct budget_cure *cure)
 {
     const struct quote_facts *f = &a->reservation.facts;
     const char *reason = "A router counts as the most expensive model that it can choose";
@@ -399,13 +474,15 @@ static const char *advice_allowance(const struct attempt *a, const struct view_b
                 : "The model's reasoning is not known to obey the output limit",
             (long long)f->reasoning);
     }
+    advice_allow(a, b, ALLOWANCE_ALL,
+                 i128_max(b->spec.allowance, budget_cure_usual_allowance(b->spec.unit)), cure);
     return arena_printf(a->req->arena, " %s. To reserve a fixed amount instead, %s.", reason,
                         refusal_allowance_step(a->req, b));
 }
 
 /* The request would not fit even with a short prompt. */
 static const char *advice_no_room(const struct attempt *a, const struct gov_refusal *why,
-                                  const struct view_budget *b)
+                                  const struct view_budget *b, struct budget_cure *cure)
 {
     const struct attempt_reservation *r = &a->reservation;
     const struct chat_facts *f = a->translation.facts;
@@ -414,7 +491,12 @@ static const char *advice_no_room(const struct attempt *a, const struct gov_refu
     if (why->left <= 0) {
         return advice_more_money(a, why);
     }
-    if ((allowance = advice_allowance(a, b)) != NULL) {
+    if (advice_allowance_never_fits(a, why, b)) {
+        advice_allow(a, b, budget_allows(&b->spec),
+                     i128_min(b->spec.allowance, budget_cure_usual_allowance(why->unit)), cure);
+        return " The budget's allowance is not below its limit, so it never fits.";
+    }
+    if ((allowance = advice_allowance(a, b, cure)) != NULL) {
         return allowance;
     }
     if (r->allowance != NULL && r->allowance->raised_for != NULL) {
@@ -424,7 +506,7 @@ static const char *advice_no_room(const struct attempt *a, const struct gov_refu
             advice_more_money(a, why));
     }
     if (r->hosted != NULL) {
-        return advice_hosted(a, b);
+        return advice_hosted(a, b, cure);
     }
     if (f->compacts || f->n_fallbacks > 0) {
         return " Compaction and provider-side fallbacks each reserve another run of a model. "
@@ -439,7 +521,8 @@ static const char *advice_no_room(const struct attempt *a, const struct gov_refu
 
 /* @output is the limit that would fit. */
 static const char *advice_cure(const struct attempt *a, const struct gov_refusal *why,
-                               const struct view_budget *b, int64_t output)
+                               const struct view_budget *b, int64_t output,
+                               struct budget_cure *cure)
 {
     const struct quote_facts *f = &a->reservation.facts;
     const char *allowance;
@@ -454,7 +537,7 @@ static const char *advice_cure(const struct attempt *a, const struct gov_refusal
                                       : advice_more_money(a, why);
     }
     if (why->code == GOV_RESERVED) {
-        if ((allowance = advice_allowance(a, b)) != NULL) {
+        if ((allowance = advice_allowance(a, b, cure)) != NULL) {
             return allowance;
         }
         return !clamp_is_allowed(a, b) && output > 0 ? " More requests fit at once with a lower "
@@ -462,13 +545,18 @@ static const char *advice_cure(const struct attempt *a, const struct gov_refusal
                                                      : "";
     }
     if (output > 0 && !clamp_is_allowed(a, b)) {
+        /* Neither a customer nor the parent of a child key can set clamp. */
+        if (!why->prepaid && !attempt_is_child_amount(a->req, why) && clamp_useful(a) < f->output) {
+            cure->clamp = true;
+            cure->need = attempt_need_for(a, &b->spec, f->prompt, clamp_useful(a));
+        }
         return arena_printf(a->req->arena,
                             " The output limit of %lld tokens is too expensive. Lower it, or ask "
                             "your operator to set clamp on the budget.",
                             (long long)f->output);
     }
     if (why->left <= 0 || attempt_need_for(a, &b->spec, ADVICE_SHORT_PROMPT, 1) > why->left) {
-        return advice_no_room(a, why, b);
+        return advice_no_room(a, why, b, cure);
     }
     return output > 0 && (output <= a->translation.facts->thinking || f->prompt < output)
                ? advice_more_money(a, why)
@@ -526,7 +614,14 @@ static void advice_give(struct attempt *a, const struct view_budget *b, struct g
     const int64_t added = a->translation.facts->max_output < 0 ? LIMIT_FIELD_BYTES_MAX : 0;
     const int64_t suggested =
         added > 0 && fits > 0 ? clamp_affordable(a, &b->spec, f->prompt + added, why->left) : fits;
-    const char *cure = advice_cure(a, why, b, fits);
+    const char *cure = advice_cure(a, why, b, fits, &ret->cure);
+
+    if (ret->cure.need == 0 && why->code == GOV_EXCEEDED) {
+        const int64_t ample = advice_ample_output(a, b);
+        ret->cure.need = ample < f->output && f->choices > 0
+                             ? attempt_need_for(a, &b->spec, f->prompt, ample)
+                             : attempt_need(a, &b->spec);
+    }
 
     /* With clamp, the request would be served as soon as its lowest limit fits. */
     if (why->code == GOV_EXCEEDED && clamp_is_allowed(a, b) && !attempt_is_passthrough(a) &&

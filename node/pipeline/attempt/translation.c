@@ -14,6 +14,7 @@
 #include "node/pipeline/attempt/memory.h"
 #include "node/pipeline/attempt/prompt_cache.h"
 #include "node/pipeline/attempt/repair.h"
+#include "node/pipeline/attempt/target_cure.h"
 #include "node/pipeline/call/translation_job.h"
 
 #define BYTES_PER_TOKEN  4
@@ -43,6 +44,9 @@ static enum step_result translate_refuse(struct attempt *a, const struct transla
     a->call->last_error.param =
         err->param != NULL ? arena_strdup(a->req->arena, slice_str(err->param)) : NULL;
     a->call->last_error.try_next = err->unsupported; /* Another provider may support it. */
+    if (err->droppable && !a->candidate.lenient) {
+        target_cure_drop(a);
+    }
     return STEP_REFUSED;
 }
 

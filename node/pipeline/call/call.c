@@ -9,6 +9,7 @@
 #include "node/gov/view/view_names.h"
 #include "node/http/server/subrequest.h"
 #include "node/pipeline/request/borrow.h"
+#include "node/pipeline/request/key_cure.h"
 #include "node/pipeline/request/offload.h"
 #include "node/policy/prompts/transform.h"
 
@@ -345,10 +346,12 @@ static enum step_result call_authorize(struct req *r)
         origin_read_body(r);
     }
     if (!call_allows_model(call, model)) {
-        return req_fail(r, 403, "model_not_allowed",
-                        "This key may not use the model %.*s. GET /v1/models lists the "
-                        "allowed models.",
-                        SLICE_FMT(model));
+        (void)req_fail(r, 403, "model_not_allowed",
+                       "This key may not use the model %.*s. GET /v1/models lists the "
+                       "allowed models.",
+                       SLICE_FMT(model));
+        r->error.cure = key_cure_model(r, model);
+        return STEP_REFUSED;
     }
     return call_has_prompt(call) && view_transform_find(r->view, model) != NULL
                ? borrow_step(r, r->body.data.n_bytes, call_transform, req_resume)

@@ -115,7 +115,7 @@ static void agent_shape_for_claude(struct req *r, struct headers *h)
 /* Codex drops a header that is not ASCII, and continues the sentence. */
 static const char *agent_codex_text(struct req *r)
 {
-    struct slice message = slice_str(r->error.message);
+    struct slice message = slice_str(req_error_text(r));
     char *text;
 
     message.n -= slice_ends(message, SLICE("."));

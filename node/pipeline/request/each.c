@@ -5,6 +5,7 @@
 #include "base/json.h"
 #include "base/limits.h"
 #include "node/gov/view/view_free.h"
+#include "node/pipeline/request/key_cure.h"
 #include "node/pipeline/request/req.h"
 
 /* Older levels create one instance at a time, and one may end before the request comes back. */
@@ -38,6 +39,8 @@ static enum step_result each_fail(struct req *r, const struct view_each *what, i
                        SLICE_FMT(what->prepaid->spec.each), SLICE_FMT(what->value),
                        SLICE_FMT(what->name));
         gov_credit_refused(r->worker->gov, fsm_each_name(r->arena, what->name, what->value));
+        r->error.cure = key_cure_credit(r, what->name, what->value,
+                                        cure_round(i128_max(1, 2 * what->bound), PUSD_PER_USD));
         r->error.http_is_set = true;
         r->error.should_retry = 0;
         return STEP_REFUSED;
@@ -51,6 +54,7 @@ static enum step_result each_fail(struct req *r, const struct view_each *what, i
     if (status == Q_ETOOBIG || status == Q_EQUOTA) {
         (void)req_fail(r, 429, what->kind == KIND_LIMIT ? "rate_limit_exceeded" : "budget_exceeded",
                        "%s%s", why, status == Q_ETOOBIG ? ". Ask your operator." : "");
+        r->error.cure = key_cure_quota(r, "each_values", why, " has ");
         r->error.should_retry = 0;
         return STEP_REFUSED;
     }

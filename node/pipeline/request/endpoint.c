@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "node/pipeline/request/key_cure.h"
 #include "node/pipeline/request/req.h"
 
 /* In the order of the bits of enum endpoint_method. */
@@ -128,14 +129,18 @@ static enum step_result endpoint_check(struct req *r)
     const struct endpoint *e = r->endpoint;
 
     if (e->permission == PERMISSION_WRITE && !r->caller.key->spec.can_prompts) {
-        return req_fail(r, 403, "not_allowed",
-                        "This key may not change its team's prompts or datasets. That "
-                        "requires `can: [prompts]` on the key.");
+        (void)req_fail(r, 403, "not_allowed",
+                       "This key may not change its team's prompts or datasets. That "
+                       "requires `can: [prompts]` on the key.");
+        r->error.cure = key_cure_right(r, "prompts");
+        return STEP_REFUSED;
     }
     if (e->permission == PERMISSION_READ && !r->caller.key->spec.can_read) {
-        return req_fail(r, 403, "not_allowed",
-                        "This key may not read its team's traces, prompts or datasets. That "
-                        "requires `can: [read]` on the key.");
+        (void)req_fail(r, 403, "not_allowed",
+                       "This key may not read its team's traces, prompts or datasets. That "
+                       "requires `can: [read]` on the key.");
+        r->error.cure = key_cure_right(r, "read");
+        return STEP_REFUSED;
     }
     return e->handler->check != NULL ? e->handler->check(r) : STEP_NEXT;
 }

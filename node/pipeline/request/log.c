@@ -468,7 +468,7 @@ static void req_note_child_refusal(const struct req *r)
                                           .status = rec->status,
                                           .request_id = r->id,
                                           .code = rec->code,
-                                          .message = r->error.http != 0 ? r->error.message
+                                          .message = r->error.http != 0 ? req_error_text(r)
                                                                         : req_forwarded_message(r)};
 
     if (!rec->internal && !rec->client_left && (rec->status != 404 || rec->model_asked[0] != 0)) {

@@ -21,7 +21,10 @@ struct req_error {
     int http; /* The HTTP status; 0 means no error. */
     const char *code;
     const char *message; /* Static, or in the request's arena. */
-    const char *param;   /* The request field at fault, or NULL. */
+    /* What follows the message for the client (base/cure.h), or NULL. Records leave it out, because
+     * they shorten what they keep. */
+    const char *cure;
+    const char *param; /* The request field at fault, or NULL. */
     /* More members of the error object, as JSON without braces, or NULL. */
     const char *extra;
     const char *allow;     /* The Allow header of a 405, or NULL. */
@@ -302,6 +305,8 @@ const struct view_path *req_visible_budgets(const struct req *r, struct view_pat
 void req_limit_headers(struct req *r, struct headers *h);
 /* Returns r->error in the form that the dialect writers take. */
 struct dialect_error req_dialect_error(const struct req *r);
+/* Returns the message of the request's error, with its cure. */
+const char *req_error_text(const struct req *r);
 void req_send_error(struct req *r);
 /* Completes the record and writes it to the request log. */
 void req_write_log(struct req *r);

@@ -150,6 +150,13 @@ void req_begin_upgrade(struct req *r, struct headers *h)
 
 /* --- errors --- */
 
+const char *req_error_text(const struct req *r)
+{
+    const struct req_error *e = &r->error;
+
+    return e->cure != NULL ? arena_printf(r->arena, "%s%s", e->message, e->cure) : e->message;
+}
+
 struct dialect_error req_dialect_error(const struct req *r)
 {
     struct slice agent = headers_get(&exchange_request(r->exchange)->headers, "user-agent");
@@ -157,7 +164,7 @@ struct dialect_error req_dialect_error(const struct req *r)
 
     return (struct dialect_error){.http = e->http,
                                   .code = e->code,
-                                  .message = e->message,
+                                  .message = req_error_text(r),
                                   .param = e->param,
                                   .request_id = r->id,
                                   .quota_id = e->quota_id,

@@ -66,7 +66,9 @@ static void words_change_a_spec_or_are_refused(void **state)
         {KIND_KEY, {"models=a", "models-=b"}, "does not have"},
         {KIND_KEY, {"models=a", "models-=a"}, "would be empty"},
         {KIND_KEY, {"team.a=b"}, "has no fields"},
-        {KIND_BUDGET, {"limit+=1"}, "need a list"},
+        {KIND_BUDGET, {"limit-=1"}, "need a list"},
+        {KIND_BUDGET, {"limit+=1"}, "an amount that is set"},
+        {KIND_BUDGET, {"limit=0.5usd", "limit+=1"}, "{'limit':1.5}"},
     };
 
     (void)state;

@@ -228,6 +228,7 @@ struct conv {
     struct errmsg error;              /* A complete sentence, or empty if there is no error. */
     const char *param;                /* The field that caused the error, or NULL. */
     bool unsupported; /* The request is valid, and another provider may accept it. */
+    bool droppable;   /* A lenient route would have dropped the field. */
     /* The client's names for the two lists, such as "messages" and "content". */
     const char *turns_name, *parts_name;
 };

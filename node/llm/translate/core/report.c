@@ -68,6 +68,7 @@ int conv_refuse(struct conv *c, const char *field, const char *why)
         conv_ignore(c, field);
         return 0;
     }
+    c->droppable = c->droppable || c->error.text[0] == 0;
     return conv_refuse_always(c, field, why);
 }
 

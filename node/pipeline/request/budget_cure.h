@@ -1,0 +1,25 @@
+/* The cures (base/cure.h) for the refusals of budgets. They reveal no amount that the caller could
+ * not read otherwise. Each is for req_error.cure, and may be "". Thread: worker. */
+#ifndef NODE_PIPELINE_REQUEST_BUDGET_CURE_H_
+#define NODE_PIPELINE_REQUEST_BUDGET_CURE_H_
+
+#include "node/gov/lease/reserve.h"
+#include "node/pipeline/request/req.h"
+
+/* What should change in a budget beside its limit, which rises only if it still has to. */
+struct budget_cure {
+    bool clamp;
+    enum allowance allows; /* The kind of allowance to set, if any. */
+    i128 allowance;
+    i128 need; /* What the request needs after these changes. */
+};
+
+/* Returns the allowance that is suggested for a budget of @unit. */
+i128 budget_cure_usual_allowance(enum unit unit);
+const char *budget_cure_shortage(const struct req *r, const struct view_budget *b,
+                                 const struct gov_refusal *why, const struct budget_cure *c);
+/* Gives an allowance to all budgets of @path that lack one of @kind. */
+const char *budget_cure_unbounded(const struct req *r, const struct view_path *path,
+                                  enum allowance kind);
+
+#endif /* NODE_PIPELINE_REQUEST_BUDGET_CURE_H_ */
