@@ -6,7 +6,8 @@ export function textTokens(text) {
   return Math.ceil(ascii / 4) + Buffer.byteLength(text) - ascii;
 }
 
-export const wavSeconds = (bytes) => (bytes.length - 44) / bytes.readUInt32LE(28);
+// Audio that is not an inline WAV file counts as a second.
+export const wavSeconds = (bytes) => (bytes?.length >= 44 && bytes.toString('latin1', 0, 4) === 'RIFF' ? (bytes.length - 44) / bytes.readUInt32LE(28) : 1);
 
 // An image that is not an inline PNG counts as a large one.
 function imageTokens(bytes, { name }, detail) {
