@@ -131,6 +131,7 @@
 #define EACH_LEVEL_SLICES     10 /* Commands change a bounded number of accounts. */
 #define SURVEY_LEVEL_LINE     10 /* Surveys report the request that has waited longest. */
 #define BUDGET_LEVEL_OFFLINE  10 /* A budget can keep serving without a quorum. */
+#define MODEL_LEVEL_UNITS     10 /* A model with a price per unit needs none per token. */
 #define LIMIT_LEVEL_CACHED    10 /* A token limit can exempt cache reads. */
 #define PERSON_LEVEL_ID       10 /* A person has a stable id, and credentials name their creator. */
 #define AUDIT_LEVEL_ACCESS    10 /* The audit log has access and refusals, and keeps the unsent. */

@@ -77,6 +77,9 @@ struct spec_model {               /* name is "provider/model" */
 const struct spec_model *spec_model_in_tier(const struct spec_model *m, enum spec_tier tier,
                                             struct spec_model *space);
 
+/* The prices that can stand in for those of tokens. */
+#define MODEL_UNITS "character_usd input_audio_second_usd output_audio_second_usd image_usd"
+
 #ifdef SPEC_TABLES
 #include "base/spec/model_profile.h"
 #include "base/spec/peak_hours.h"
@@ -166,9 +169,6 @@ static void model_check_unpriced(struct field_reader *r, const struct field_at *
     yyjson_val *key, *v;
     size_t i, n;
 
-    if (yyjson_obj_get(obj, "profile") == NULL) {
-        return;
-    }
     yyjson_obj_foreach(obj, i, n, key, v)
     {
         struct field_at here = {at, yyjson_get_str(key), 0};
@@ -216,7 +216,11 @@ static void model_check(struct field_reader *r, const struct field_at *at, yyjso
     size_t slash = slice_find(r->name, '/');
     struct spec_model *m = to;
 
-    if (m->same_as.n == 0 && (m->price.input_pusd < 0 || m->price.output_pusd < 0)) {
+    /* The zeros are not stored, so that removing the unit's price cannot make the model free. */
+    if (m->same_as.n == 0 && m->price.input_pusd < 0 && m->price.output_pusd < 0 &&
+        (m->character_pusd | m->input_second_pusd | m->output_second_pusd | m->image_pusd) > 0) {
+        m->price.input_pusd = m->price.output_pusd = 0;
+    } else if (m->same_as.n == 0 && (m->price.input_pusd < 0 || m->price.output_pusd < 0)) {
         model_check_unpriced(r, at, obj);
     } else if (m->same_as.n > 0 && (m->price.input_pusd >= 0 || m->price.output_pusd >= 0)) {
         field_fail(r, &same, "cannot be combined with prices; set either same_as or prices");
@@ -232,7 +236,7 @@ static void model_check(struct field_reader *r, const struct field_at *at, yyjso
     m->model = arena_slice(r->arena, slice_of(r->name.p + slash + 1, r->name.n - slash - 1));
 }
 
-#define MODEL_NEEDED FIELD_REQUIRED | FIELD_GIVEN, .unless = "same_as profile"
+#define MODEL_NEEDED FIELD_REQUIRED | FIELD_GIVEN, .unless = "same_as profile " MODEL_UNITS
 
 static const struct field model_rows[] = {
     MODEL_PRICE("input_usd_per_mtok", MODEL_NEEDED, price.input_pusd,

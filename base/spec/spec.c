@@ -129,6 +129,23 @@ int spec_parse_new(enum kind kind, struct slice name, struct slice json, struct 
     return spec_parse_as(true, kind, name, json, arena, ret, err);
 }
 
+static void spec_require_token_prices(struct field_reader *r, const struct field_at *at,
+                                      yyjson_val *model)
+{
+    if (field_text(yyjson_obj_get(model, "input_usd_per_mtok")).n > 0 ||
+        json_slice(yyjson_obj_get(model, "same_as")).n > 0) {
+        return;
+    }
+    for (struct slice rest = SLICE(MODEL_UNITS); rest.n > 0;) {
+        const struct slice unit = scan_word(&rest);
+        if (yyjson_obj_getn(model, unit.p, unit.n) != NULL) {
+            field_fail(r, at,
+                       "set input_usd_per_mtok and output_usd_per_mtok to 0; they can be left out "
+                       "once all nodes run this version");
+        }
+    }
+}
+
 int spec_check_level(enum kind kind, struct slice name, struct slice json, int level,
                      struct errmsg *err)
 {
@@ -159,6 +176,9 @@ int spec_check_level(enum kind kind, struct slice name, struct slice json, int l
         return Q_EINVAL;
     }
     field_check_level(&r, &top, kind_table(kind), yyjson_doc_get_root(doc), level);
+    if (kind == KIND_MODEL && level < MODEL_LEVEL_UNITS) {
+        spec_require_token_prices(&r, &top, yyjson_doc_get_root(doc));
+    }
     if (kind == KIND_ROUTE && level < ROUTE_LEVEL &&
         yyjson_arr_size(yyjson_obj_get(yyjson_doc_get_root(doc), "targets")) > SPEC_OLD_TARGETS) {
         errmsg_set(err,
