@@ -29,6 +29,10 @@ static enum step_result detect_in_head(struct req *r)
     bool foreign = r->alias.n > 0 && compat_rewrite_path(r->alias, r->arena, &path, &provider, &of);
     struct compat_options *h;
 
+    if (r->alias.n > 0 && !foreign && slice_ends(exchange_request(r->exchange)->path, r->alias)) {
+        of = COMPAT_LITELLM; /* The path came without /v1. */
+        foreign = true;
+    }
     for (size_t i = 0; i < from->n && !foreign; i++) {
         foreign = from->v[i].name.n >= 7 && detect_is_foreign(from->v[i].name);
     }

@@ -331,6 +331,36 @@ static struct slice req_resolve_alias(struct exchange *e, const struct pipeline 
     return SLICE("");
 }
 
+/* LiteLLM also serves the model APIs without /v1. If the path is one of those, this replaces it
+ * and @m, and returns the original. The SDKs' telemetry and the catch-all rows are left out. */
+static struct slice req_find_unversioned(struct exchange *e, const struct req_worker *w,
+                                         enum endpoint_method method, struct endpoint_match *m)
+{
+    struct exchange_request q = *exchange_request(e);
+    const struct slice sent = q.path;
+    struct endpoint_match found;
+    struct slice root;
+
+    if (sent.n < 2) {
+        return SLICE("");
+    }
+    q.path = slice_str(arena_join(exchange_arena(e), SLICE("/v1"), sent));
+    root = slice_of(q.path.p, strlen("/v1/") + slice_find(slice_of(sent.p + 1, sent.n - 1), '/'));
+    endpoint_find(w, &q, method, &found);
+    if (found.endpoint == NULL || found.endpoint->permission != PERMISSION_KEY ||
+        found.endpoint->handler->basic_auth) {
+        return SLICE("");
+    }
+    for (size_t i = 0; i < ENDPOINT_PATHS_MAX && found.endpoint->paths[i] != NULL; i++) {
+        if (slice_starts(slice_str(found.endpoint->paths[i]), root)) {
+            exchange_set_path(e, q.path);
+            *m = found;
+            return sent;
+        }
+    }
+    return SLICE("");
+}
+
 static struct req *req_new(struct exchange *e, struct req_worker *w, const struct endpoint_match *m)
 {
     struct req *r = arena_zalloc(exchange_arena(e), sizeof *r);
@@ -411,6 +441,9 @@ void req_on_request(struct exchange *e, void *arg)
     bool found;
 
     endpoint_find(w, exchange_request(e), method, &m);
+    if (m.endpoint == NULL && alias.n == 0) {
+        alias = req_find_unversioned(e, w, method, &m);
+    }
     found = m.endpoint != NULL && m.allowed == 0;
     if (found && m.endpoint->permission == PERMISSION_PUBLIC) {
         m.endpoint->handler->serve(e, w);

@@ -61,9 +61,6 @@ static bool path_cloudflare(struct slice path, struct arena *a, struct slice *re
 bool compat_rewrite_path(struct slice path, struct arena *a, struct slice *ret_path,
                          struct slice *ret_provider, enum compat_gateway *ret)
 {
-    static const char *const bare[] = {"/chat/completions", "/completions", "/embeddings",
-                                       "/messages",         "/models",      "/responses"};
-
     *ret_provider = SLICE("");
     if (slice_starts(path, SLICE("/v1/"))) {
         if (path.n < 37 || path.p[36] != '/' || !path_cloudflare(path, a, ret_path, ret_provider)) {
@@ -77,13 +74,10 @@ bool compat_rewrite_path(struct slice path, struct arena *a, struct slice *ret_p
         *ret = COMPAT_OPENROUTER;
         return true;
     }
-    for (size_t i = 0; i < sizeof bare / sizeof *bare; i++) {
-        struct slice name = slice_str(bare[i]);
-        if (slice_starts(path, name) && (path.n == name.n || path.p[name.n] == '/')) {
-            *ret_path = slice_str(arena_join(a, SLICE("/v1"), path));
-            *ret = COMPAT_LITELLM;
-            return true;
-        }
+    if (slice_eq(path, SLICE("/v2/rerank"))) { /* Cohere's SDK sends it there. */
+        *ret_path = SLICE("/v1/rerank");
+        *ret = COMPAT_LITELLM;
+        return true;
     }
     return false;
 }
