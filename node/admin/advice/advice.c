@@ -8,7 +8,9 @@
 #include "base/net/listener.h"
 #include "base/spec/profile/profile.h"
 #include "base/strmap.h"
+#include "node/admin/advice/advice_address.h"
 #include "node/admin/advice/advice_clamp.h"
+#include "node/admin/advice/advice_grants.h"
 #include "node/admin/advice/advice_prepaid.h"
 #include "node/admin/advice/advice_reasoning.h"
 #include "node/admin/advice/advice_shares.h"
@@ -33,6 +35,8 @@ struct advice_known {
 struct advice {
     const struct fsm *f;
     const struct view_secrets *secrets;
+    const struct view *newest;
+    struct view *names; /* NULL until advice_names() builds it. */
     struct arena arena;
     struct jsonw *w;     /* NULL: warnings are only collected in `known`. */
     struct strmap known; /* Warnings that are not written. */
@@ -134,6 +138,14 @@ static void advice_model(struct advice *a, const char *who, struct slice name, s
             vendor = slice_of(stated->same_as.p, cut);
             model = slice_of(stated->same_as.p + cut + 1, stated->same_as.n - cut - 1);
         }
+    }
+    if (view_price_unit(stated, NULL) != NULL &&
+        catalogue_price(a->f, vendor, model, &a->arena, &known) && known.price.output_pusd > 0) {
+        advice_say(
+            a, slice_str(arena_printf(&a->arena,
+                                      "%s%.*s loses its listed token prices, so chat has no price: "
+                                      "set input_usd_per_mtok and output_usd_per_mtok too",
+                                      who, SLICE_FMT(name))));
     }
     if (stated != NULL && stated->price.input_pusd >= 0) {
         known = *stated;
@@ -290,42 +302,45 @@ static void advice_target(struct advice *a, const char *who, struct slice name)
 
 /* --- names that lead nowhere --- */
 
-/* Whether a route's pattern or a provider's price list covers a name. */
-static bool advice_is_covered(struct advice *a, struct slice model)
+static const struct view *advice_names(struct advice *a)
 {
-    struct spec_model known;
-    struct errmsg ignored;
-    struct spec s;
-    struct url url;
-
-    for (struct resource r = {0}; fsm_next(a->f, KIND_ROUTE, &r);) {
-        if (slice_glob(r.name, model)) {
-            return true;
-        }
-    }
-    for (struct resource r = {0}; fsm_next(a->f, KIND_PROVIDER, &r);) {
-        if (advice_read(a, KIND_PROVIDER, r.name, &s) &&
-            url_parse(s.provider.base_url, &url, &ignored) == 0 &&
-            (catalogue_price(a->f, advice_vendor(&s.provider, &url), model, &a->arena, &known) ||
-             fsm_get(a->f, KIND_MODEL, advice_full_name(a, r.name, model), NULL))) {
-            return true;
-        }
-    }
-    return false;
+    a->names = a->names != NULL ? a->names : view_build_names(a->f, a->newest);
+    return a->names;
 }
 
-/* As node/policy/routing finds it; "": none is named. */
+/* An empty @model means that none is named. */
 static void advice_asks(struct advice *a, const char *who, struct slice model)
 {
-    struct slice provider = slice_of(model.p, slice_find(model, '/'));
+    struct view_offers offers;
 
-    if (model.n > 0 && !fsm_get(a->f, KIND_ROUTE, model, NULL) &&
-        (provider.n == model.n ||
-         (!slice_eq(provider, SLICE("sim")) && !fsm_get(a->f, KIND_PROVIDER, provider, NULL))) &&
-        !advice_is_covered(a, model)) {
+    if (model.n > 0 && !view_name_resolve(advice_names(a), NULL, model, &offers)) {
         advice_say(a, slice_str(arena_printf(
                           &a->arena, "%smodel %.*s not found; use a route name or provider/model",
                           who, SLICE_FMT(model))));
+    }
+}
+
+/* Checks the `models` of a key or a team. */
+static void advice_grants(struct advice *a, const struct cmd_resource_op *op)
+{
+    const bool is_key = op->kind == KIND_KEY;
+    struct spec s, team;
+
+    if (op->is_delete || body_type(body_get(body_of_text(op->spec), "models")) != BODY_ARRAY ||
+        !advice_may_look(a) || !advice_read(a, op->kind, op->name, &s) ||
+        (is_key && s.key.revoked)) {
+        return;
+    }
+    const bool has_team = is_key && advice_read(a, KIND_TEAM, s.key.team, &team);
+    for (size_t i = 0; i < (is_key ? s.key.n_models : s.team.models.n) && advice_may_look(a); i++) {
+        const struct slice entry = is_key ? s.key.models[i] : s.team.models.of[i];
+        const char *fault = advice_grants_fault(a->f, advice_names(a), entry,
+                                                has_team ? &team.team.models : NULL, &a->arena);
+        if (fault != NULL) {
+            advice_say(
+                a, slice_str(arena_printf(&a->arena, "%s %.*s: model %.*s %s", kind_name(op->kind),
+                                          SLICE_FMT(op->name), SLICE_FMT(entry), fault)));
+        }
     }
 }
 
@@ -548,6 +563,11 @@ static void advice_provider(struct advice *a, struct slice provider)
         url_parse(s.provider.base_url, &url, &ignored) != 0) {
         return; /* sim, or deleted. */
     }
+    const char *own = advice_address_fault(a->f, provider, &url, &a->arena);
+    if (own != NULL) {
+        advice_say(
+            a, slice_str(arena_printf(&a->arena, "provider %.*s: %s", SLICE_FMT(provider), own)));
+    }
     v = vendor_of_provider(s.provider.behaves_as, slice_str(url.host));
     if (advice_can_ask(a, "", provider, &s.provider, v) && a->hard.n > 0 && v == NULL &&
         !advice_has_price_list(a, s.provider.prices) &&
@@ -608,7 +628,6 @@ static void advice_budget(struct advice *a, struct slice name)
                                           "requests that need the allowance are refused; lower it",
                                           SLICE_FMT(name))));
     }
-
     if (team.n > 0 && advice_is_new(a, arena_printf(&a->arena, "team %.*s: ", SLICE_FMT(team)))) {
         const char *text = advice_prepaid(a->f, team, &a->arena);
         if (text != NULL) {
@@ -656,6 +675,11 @@ static void advice_written(struct advice *a, const struct advice_change *c)
     const char *clamp = advice_clamp(a->f, c->ops, c->n, &a->arena);
     if (clamp != NULL) {
         advice_say(a, slice_str(clamp));
+    }
+    for (size_t i = 0; i < c->n; i++) {
+        if (c->ops[i].kind == KIND_KEY || c->ops[i].kind == KIND_TEAM) {
+            advice_grants(a, &c->ops[i]);
+        }
     }
 }
 
@@ -715,7 +739,7 @@ static void advice_others(struct advice *a, const struct advice_change *c)
 static void advice_init(struct advice *a, const struct fsm *f, const struct advice_change *c,
                         struct jsonw *w)
 {
-    *a = (struct advice){.f = f, .secrets = c->secrets, .w = w};
+    *a = (struct advice){.f = f, .secrets = c->secrets, .newest = c->newest, .w = w};
     arena_init(&a->arena, NULL);
     strmap_init(&a->seen);
     strmap_init(&a->known);
@@ -730,6 +754,7 @@ static void advice_init(struct advice *a, const struct fsm *f, const struct advi
 
 static void advice_deinit(struct advice *a)
 {
+    view_unref(a->names);
     strmap_deinit(&a->known);
     strmap_deinit(&a->seen);
     arena_deinit(&a->arena);
@@ -780,10 +805,11 @@ void advice_write(const struct fsm *after, const struct advice_change *change, s
 }
 
 void advice_write_standing(const struct fsm *f, const struct resource *r,
-                           const struct view_secrets *secrets, struct jsonw *w)
+                           const struct view_secrets *secrets, const struct view *newest,
+                           struct jsonw *w)
 {
     const struct cmd_resource_op op = {.kind = r->kind, .name = r->name, .spec = r->spec};
-    const struct advice_change same = {.ops = &op, .n = 1, .secrets = secrets};
+    const struct advice_change same = {.ops = &op, .n = 1, .secrets = secrets, .newest = newest};
     struct advice a;
 
     advice_init(&a, f, &same, w);

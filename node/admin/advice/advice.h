@@ -8,12 +8,14 @@
 #include "base/json.h"
 #include "raft/state/fsm.h"
 
+struct view;
 struct view_secrets;
 struct advice_change {
     const struct cmd_resource_op *ops;
     size_t n;
     const struct view_secrets *secrets;
-    bool is_by_team; /* Its author must not learn of routes, providers or other teams. */
+    const struct view *newest; /* The node's at the time of the call, to save work; or NULL. */
+    bool is_by_team;           /* Its author must not learn of routes, providers or other teams. */
     struct advice_known *known;
 };
 
@@ -24,6 +26,7 @@ void advice_write(const struct fsm *after, const struct advice_change *change, s
                   struct jsonw *w);
 /* The same for a resource as it is. */
 void advice_write_standing(const struct fsm *f, const struct resource *r,
-                           const struct view_secrets *secrets, struct jsonw *w);
+                           const struct view_secrets *secrets, const struct view *newest,
+                           struct jsonw *w);
 
 #endif /* NODE_ADMIN_ADVICE_ADVICE_H_ */

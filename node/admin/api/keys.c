@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/crypto.h"
 #include "base/mem.h"
+#include "node/admin/advice/advice.h"
 #include "node/admin/api/listing.h"
 #include "node/gov/child_json.h"
 
@@ -41,7 +42,10 @@ static void key_made(struct call *c)
     if (c->n_ops > 1 && c->ops[1].kind == KIND_USER) {
         jsonw_kslice(&w, "created_user", c->ops[1].name);
     }
-    if (c->warning.n > 0) {
+    if (c->advice != NULL) {
+        c->advice->newest = gov_newest(c->api->cfg.gov);
+        advice_write(consensus_fsm(c->api->cfg.consensus), c->advice, c->warning, &w);
+    } else if (c->warning.n > 0) {
         jsonw_key(&w, "warnings");
         jsonw_arr(&w);
         jsonw_slice(&w, c->warning);
@@ -231,6 +235,13 @@ static void key_run(struct call *c)
     if (e.what == KEY_CREATE && spec.key.user.n > 0 &&
         !fsm_get(f, KIND_USER, spec.key.user, NULL)) {
         c->ops[c->n_ops++] = key_new_user(c, &spec.key);
+    }
+    if (e.what == KEY_CREATE && spec.key.n_models > 0) {
+        c->advice = arena_alloc(&c->arena, sizeof *c->advice);
+        *c->advice = (struct advice_change){.ops = c->ops,
+                                            .n = 1,
+                                            .secrets = gov_secrets(c->api->cfg.gov),
+                                            .is_by_team = c->within.n > 0};
     }
     if (key_add_cap(c, KIND_BUDGET, e.budget, &spec.key) &&
         key_add_cap(c, KIND_LIMIT, e.limit, &spec.key)) {

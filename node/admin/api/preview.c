@@ -47,6 +47,7 @@ static void preview_answer(struct call *c, const struct fsm *before, struct fsm 
         jsonw_obj_end(&w);
     }
     jsonw_arr_end(&w);
+    c->advice->newest = gov_newest(c->api->cfg.gov);
     advice_write(after, c->advice, c->warning, &w);
     if (preview_wants_prices(c)) {
         price_changes_finish(c, after);

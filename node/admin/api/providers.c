@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/percent.h"
 #include "base/split.h"
+#include "node/admin/advice/advice_address.h"
 #include "node/admin/api/api_i.h"
 #include "node/admin/api/limit_check.h"
 #include "node/llm/provider/provider.h"
@@ -361,7 +362,11 @@ static void providers_on_response(struct post *p)
         const char *says = p->status == 0
                                ? providers_connect_error(p, &c->arena)
                                : providers_verdict(c, v, p, call_param(c, "model"), &good);
-        providers_add_result(c, pass, good, says);
+        const char *own = p->status == 401
+                              ? advice_address_fault(consensus_fsm(c->api->cfg.consensus), v->name,
+                                                     &v->url, &c->arena)
+                              : NULL;
+        providers_add_result(c, pass, good, own != NULL ? own : says);
     }
     if (good && limit_check_applies(v)) {
         (void)providers_count(&c->arena, buf_slice(&p->answer), call_param(c, "model"), &c->wanted);

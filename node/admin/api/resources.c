@@ -63,7 +63,7 @@ static void resource_json(struct call *c, struct jsonw *w, const struct resource
     }
     if (warns) {
         advice_write_standing(consensus_fsm(c->api->cfg.consensus), r, gov_secrets(c->api->cfg.gov),
-                              w);
+                              gov_newest(c->api->cfg.gov), w);
     }
     jsonw_obj_end(w);
     buf_deinit(&spec);
@@ -384,6 +384,7 @@ static void resource_written(struct call *c)
     jsonw_ku64(&w, "applied", c->n_ops);
     declare_write_secrets(c, &w);
     call_tell_unconfirmed(c, &w);
+    c->advice->newest = gov_newest(c->api->cfg.gov);
     advice_write(consensus_fsm(c->api->cfg.consensus), c->advice, c->warning, &w);
     jsonw_obj_end(&w);
     call_answer(c, 200);
@@ -414,6 +415,7 @@ static void resource_run_write(struct call *c)
     *c->advice = (struct advice_change){.ops = c->ops,
                                         .n = c->n_ops,
                                         .secrets = gov_secrets(c->api->cfg.gov),
+                                        .newest = gov_newest(c->api->cfg.gov),
                                         .is_by_team = c->within.n > 0};
     advice_prepare(consensus_fsm(c->api->cfg.consensus), c->advice, &c->arena);
     if (c->dry_run) {

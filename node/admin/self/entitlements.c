@@ -1,4 +1,5 @@
 #include "node/admin/self/entitlements.h"
+#include "base/strmap.h"
 #include "node/gov/view/view_names.h"
 #include "node/gov/view/view_profile.h"
 
@@ -133,6 +134,7 @@ struct model_listing {
     struct self_keys keys;
     const struct self_caller *who;
     struct jsonw *out;
+    struct strmap written;
 };
 
 static void models_write_price(struct jsonw *out, const char *key, int64_t pusd)
@@ -166,30 +168,22 @@ static bool models_is_current(const struct self_world *w, struct slice id, struc
                           !view_model_is_retired(w->view, p, model, w->now_ms)));
 }
 
-static bool models_write_one(void *arg, struct slice id, struct slice owner)
+static void models_write_one(struct model_listing *l, const struct view_key *key, struct slice id)
 {
-    const struct model_listing *l = arg;
-    const struct view_route *route = view_route_find(l->world->view, id);
-    const bool is_route = route != NULL;
-    const struct spec_model *m = NULL, *quoted;
-    const struct view_key *key = NULL;
+    const struct spec_model *m, *quoted;
+    struct view_offers offers;
     struct spec_model space;
 
-    for (size_t i = 0; i < l->keys.n && key == NULL; i++) {
-        key = view_key_allows_model(l->world->view, l->keys.v[i], id) ? l->keys.v[i] : NULL;
+    if (id.n == 0 || strmap_put(&l->written, id, l) != NULL ||
+        !view_name_resolve(l->world->view, key, id, &offers)) {
+        return;
     }
-    if (key == NULL ||
-        !((is_route && slice_eq(route->name, id)) || models_is_current(l->world, id, owner))) {
-        return true;
-    }
-    if (!is_route && owner.n < id.n) {
-        m = view_model_find(l->world->view, owner, slice_of(id.p + owner.n + 1, id.n - owner.n - 1),
-                            l->world->now_ms);
-    }
-    quoted = view_card_quote(l->world->view, models_card(l, key), id, m, &space);
+    m = view_offers_price(l->world->view, &offers, l->world->now_ms);
+    quoted = view_card_quote(l->world->view, models_card(l, key),
+                             view_offers_target(&offers, l->world->arena), m, &space);
     jsonw_obj(l->out);
     jsonw_kslice(l->out, "id", id);
-    jsonw_kstr(l->out, "type", is_route ? "route" : "model");
+    jsonw_kstr(l->out, "type", offers.route != NULL ? "route" : "model");
     if (quoted != NULL && view_price_unit(quoted, NULL) == NULL) {
         models_write_price(l->out, "input_usd_per_million", quoted->price.input_pusd);
         models_write_price(l->out, "output_usd_per_million", quoted->price.output_pusd);
@@ -198,6 +192,18 @@ static bool models_write_one(void *arg, struct slice id, struct slice owner)
         jsonw_ki64(l->out, "max_input_tokens", m->max_input_tokens);
     }
     jsonw_obj_end(l->out);
+}
+
+static bool models_write_known(void *arg, struct slice id, struct slice owner)
+{
+    struct model_listing *l = arg;
+    const struct view_route *route = view_route_find(l->world->view, id);
+
+    if ((route != NULL && slice_eq(route->name, id)) || models_is_current(l->world, id, owner)) {
+        for (size_t i = 0; i < l->keys.n; i++) {
+            models_write_one(l, l->keys.v[i], view_name_for_key(l->world->view, l->keys.v[i], id));
+        }
+    }
     return true;
 }
 
@@ -207,6 +213,15 @@ void self_models_write(const struct self_world *w, const struct self_caller *who
 
     self_caller_keys(w, who, &l.keys);
     jsonw_arr(out);
-    view_models_each(w->view, models_write_one, &l);
+    strmap_init(&l.written);
+    view_models_each(w->view, models_write_known, &l);
+    for (size_t i = 0; i < l.keys.n; i++) {
+        struct view_offers o;
+        struct slice name;
+        for (size_t at = 0; (name = view_name_next_granted(w->view, l.keys.v[i], &at, &o)).n > 0;) {
+            models_write_one(&l, l.keys.v[i], name);
+        }
+    }
+    strmap_deinit(&l.written);
     jsonw_arr_end(out);
 }

@@ -40,16 +40,15 @@ static void models_write_price(struct jsonw *w, const char *key, int64_t pusd, i
 /* Adds the members that OpenRouter's SDK requires. */
 static void models_write_openrouter(struct listing *l, struct slice id)
 {
-    size_t slash = slice_find(id, '/');
+    struct view_offers offers;
     const struct spec_model *listed =
-        slash == id.n || view_route_find(l->r->view, id) != NULL
-            ? NULL
-            : view_model_find(l->r->view, slice_of(id.p, slash),
-                              slice_of(id.p + slash + 1, id.n - slash - 1),
-                              loop_cluster_ms(l->r->worker->loop));
+        view_name_resolve(l->r->view, l->r->caller.key, id, &offers)
+            ? view_offers_price(l->r->view, &offers, loop_cluster_ms(l->r->worker->loop))
+            : NULL;
+    const struct slice target = view_offers_target(&offers, l->r->arena);
     struct spec_model space;
     const struct spec_model *m =
-        view_card_quote(l->r->view, l->r->caller.attribution.card, id, listed, &space);
+        view_card_quote(l->r->view, l->r->caller.attribution.card, target, listed, &space);
     const bool by_token = m != NULL && view_price_unit(m, NULL) == NULL;
     int64_t input = by_token ? m->price.input_pusd : -1;
     int64_t context = listed != NULL ? listed->max_input_tokens : 0;
@@ -133,8 +132,7 @@ static void models_write_page(struct listing *l)
 
 static void models_add(struct listing *l, struct slice id, struct slice owner)
 {
-    if ((l->only.n == 0 || slice_eq(l->only, id)) &&
-        view_key_allows_model(l->r->view, l->r->caller.key, id) &&
+    if (id.n > 0 && (l->only.n == 0 || slice_eq(l->only, id)) &&
         strmap_put(&l->written, id, l) == NULL) {
         models_write_json(l, id, owner);
         l->last = arena_slice(l->r->arena, id);
@@ -202,7 +200,7 @@ static void models_add_offered(struct listing *l, const struct view_provider *p,
         if ((!models_is_tuned(model) || models_is_named(r, id)) &&
             !view_model_is_retired(r->view, p, model, loop_cluster_ms(r->worker->loop)) &&
             !models_lacks_price(r, p, model, id)) {
-            models_add(l, id, p->name);
+            models_add(l, view_name_for_key(r->view, r->caller.key, id), p->name);
         }
     }
 }
@@ -230,9 +228,29 @@ static bool models_add_known(void *arg, struct slice id, struct slice owner)
 
     if (l->only.n > 0 || (route != NULL && slice_eq(route->name, id)) ||
         models_is_current(l, id, owner)) {
-        models_add(l, id, owner);
+        models_add(l, view_name_for_key(l->r->view, l->r->caller.key, id), owner);
     }
     return true;
+}
+
+/* Other bare names, and those that match a route's pattern, are listed if the key names them. */
+static void models_add_granted(struct listing *l)
+{
+    const struct req *r = l->r;
+    struct view_offers o;
+    struct slice name;
+
+    for (size_t at = 0; (name = view_name_next_granted(r->view, r->caller.key, &at, &o)).n > 0;) {
+        if (o.route != NULL) {
+            models_add(l, name, SLICE("quorate"));
+        }
+        for (size_t i = 0; i < o.n; i++) {
+            if (models_may_use(r, o.providers[i]) &&
+                !models_lacks_price(r, o.providers[i], name, name)) {
+                models_add(l, name, o.providers[i]->name);
+            }
+        }
+    }
 }
 
 static void models_add_all(struct listing *l)
@@ -250,6 +268,7 @@ static void models_add_all(struct listing *l)
         }
     }
     view_models_each(r->view, models_add_known, l);
+    models_add_granted(l);
     for (size_t at = 0; (e = strmap_next(&l->answered, &at)) != NULL;) {
         models_add_offered(l, view_provider_find(r->view, slice_of(e->key, e->key_n)),
                            *(const struct slice *)e->value);
@@ -258,21 +277,16 @@ static void models_add_all(struct listing *l)
     strmap_deinit(&l->written);
 }
 
-/* Bare names and those that match a pattern are not listed, but can be looked up. */
+/* Every bare name and every name that matches a pattern can be looked up. */
 static void models_write_unlisted(struct listing *l)
 {
     const struct req *r = l->r;
     struct view_offers offers;
 
-    if (!view_key_allows_name(r->view, r->caller.key, l->only)) {
-        return;
-    }
-    view_offers_find(r->view, r->caller.key, l->only, &offers);
-    if (view_route_find(r->view, l->only) != NULL) {
-        models_write_json(l, l->only, SLICE("quorate"));
-        l->n++;
-    } else if (offers.n > 0 && offers.model.n == l->only.n) {
-        models_write_json(l, l->only, offers.providers[0]->name);
+    if (view_key_allows_name(r->view, r->caller.key, l->only) &&
+        view_name_resolve(r->view, r->caller.key, l->only, &offers) &&
+        offers.model.n == l->only.n) {
+        models_write_json(l, l->only, offers.n > 0 ? offers.providers[0]->name : SLICE("quorate"));
         l->n++;
     }
 }

@@ -24,6 +24,7 @@
 #include "node/gov/permit/permit_table.h"
 #include "node/gov/view/view_accts.h"
 #include "node/gov/view/view_i.h"
+#include "node/gov/view/view_names.h"
 #include "node/gov/view/view_output.h"
 #include "raft/state/child/child_tree.h"
 #include "raft/state/fsm_condition.h"
@@ -337,6 +338,30 @@ static bool view_read_self_service(const struct fsm *f, struct arena *arena)
            s.setting.enabled;
 }
 
+static uint64_t view_names_revision(const struct fsm *f)
+{
+    return fsm_kind_revision(f, KIND_PROVIDER) + fsm_kind_revision(f, KIND_MODEL) +
+           fsm_kind_revision(f, KIND_PRICELIST) + fsm_kind_revision(f, KIND_ROUTE);
+}
+
+struct view *view_build_names(const struct fsm *f, const struct view *last)
+{
+    struct view *v = mem_zalloc(sizeof *v);
+
+    atomic_store(&v->refs, 1);
+    v->limits = view_table_new(0);
+    if (last != NULL && last->names_revision == view_names_revision(f)) {
+        v->providers = view_table_ref(last->providers);
+        v->models = view_table_ref(last->models);
+        v->routes = view_table_ref(last->routes);
+    } else {
+        v->providers = view_build_providers(&(struct view_builder){.is_offline = true}, f, 0);
+        v->models = view_build_models(f, v->providers, CATALOGUE_CURRENT, 0);
+        v->routes = view_build_routes(f, v->providers, v->models, v->limits, 0);
+    }
+    return v;
+}
+
 /* The view of the moment of @f, where the scope is. NULL: workers know all of it. */
 static struct view *view_make(struct view_builder *b, const struct fsm *f)
 {
@@ -371,6 +396,7 @@ static struct view *view_make(struct view_builder *b, const struct fsm *f)
     v = mem_zalloc(sizeof *v);
     atomic_store(&v->refs, 2); /* The caller's and ours. */
     v->epoch = ++b->epoch;
+    v->names_revision = view_names_revision(f);
     v->level = fsm_level(f);
     v->enforces_quotas = fsm_quota_enforced(f);
     memcpy(v->pepper, b->pepper, sizeof v->pepper);

@@ -39,17 +39,14 @@ bool view_free_model(const struct view *v, const struct view_key *k, const struc
                      int64_t now_ms, struct arena *a)
 {
     const struct free_search s = {v, f, now_ms};
-    const struct view_route *route;
     struct view_offers offers;
 
     if (f->asked.n == 0 || view_feature_level(v) < CREDIT_LEVEL_SHOP) {
         return false;
     }
-    route = view_route_find(v, f->asked);
-    if (route != NULL) {
-        return free_route(&s, view_route_bind(v, route, f->asked, a), 0);
+    if (view_name_resolve(v, k, f->asked, &offers) && offers.route != NULL) {
+        return free_route(&s, view_route_bind(v, offers.route, f->asked, a), 0);
     }
-    view_offers_find(v, k, f->asked, &offers);
     for (size_t i = 0; i < offers.n; i++) {
         if (free_target(&s, offers.providers[i]->name, offers.model)) {
             return true;

@@ -232,8 +232,8 @@ static void view_offers_of_bare(const struct view *v, const struct view_key *key
     }
 }
 
-void view_offers_find(const struct view *v, const struct view_key *key, struct slice name,
-                      struct view_offers *ret)
+static void view_offers_find(const struct view *v, const struct view_key *key, struct slice name,
+                             struct view_offers *ret)
 {
     const size_t slash = slice_find(name, '/');
 
@@ -246,6 +246,68 @@ void view_offers_find(const struct view *v, const struct view_key *key, struct s
     if (ret->n == 0 && key != NULL) { /* The gateway's own calls are not limited by the key. */
         view_offers_of_bare(v, NULL, ret);
     }
+}
+
+bool view_name_resolve(const struct view *v, const struct view_key *key, struct slice name,
+                       struct view_offers *ret)
+{
+    ret->route = view_route_find(v, name);
+    ret->n = 0;
+    ret->model = name;
+    if (ret->route == NULL) {
+        view_offers_find(v, key, name, ret);
+    }
+    return ret->route != NULL || ret->n > 0;
+}
+
+const struct spec_model *view_offers_price(const struct view *v, const struct view_offers *o,
+                                           int64_t now_ms)
+{
+    return o->n > 0 ? view_model_find(v, o->providers[0]->name, o->model, now_ms) : NULL;
+}
+
+struct slice view_offers_target(const struct view_offers *o, struct arena *a)
+{
+    return o->n == 0 ? o->model
+                     : slice_str(arena_printf(a, "%.*s/%.*s", SLICE_FMT(o->providers[0]->name),
+                                              SLICE_FMT(o->model)));
+}
+
+struct slice view_name_for_key(const struct view *v, const struct view_key *key, struct slice id)
+{
+    const struct view_provider *p = view_named_provider(v, id);
+    struct view_offers offers;
+    struct slice bare;
+
+    if (view_key_allows_model(v, key, id)) {
+        return id;
+    }
+    if (p == NULL) {
+        return SLICE("");
+    }
+    bare = slice_of(id.p + p->name.n + 1, id.n - p->name.n - 1);
+    return view_key_allows_target(v, key, p->name, bare) && view_key_allows_name(v, key, bare) &&
+                   view_name_resolve(v, key, bare, &offers)
+               ? bare
+               : SLICE("");
+}
+
+struct slice view_name_next_granted(const struct view *v, const struct view_key *key, size_t *at,
+                                    struct view_offers *ret)
+{
+    const struct view_team *team = view_team_find(v, key);
+    const size_t n_own = key->spec.n_models;
+
+    while (*at < n_own || (team != NULL && *at < n_own + team->models.n)) {
+        const struct slice name =
+            *at < n_own ? key->spec.models[*at] : team->models.of[*at - n_own];
+        ++*at;
+        if (name.n > 0 && !view_name_is_glob(name) && view_key_allows_name(v, key, name) &&
+            view_name_resolve(v, key, name, ret) && ret->model.n == name.n) {
+            return name;
+        }
+    }
+    return SLICE("");
 }
 
 bool view_key_allows_name(const struct view *v, const struct view_key *key, struct slice name)

@@ -6,7 +6,7 @@
  *   3. the route with the longest matching pattern
  *   4. a bare name, at a provider whose vendor offers it
  *
- * view_route_find() covers 1 and 3. Thread: any. */
+ * Calls, lists of models and warnings all ask view_name_resolve(). Thread: any. */
 #ifndef NODE_GOV_VIEW_NAMES_H_
 #define NODE_GOV_VIEW_NAMES_H_
 
@@ -15,16 +15,39 @@
 
 #define VIEW_OFFERS_MAX 8
 
-/* The providers that can serve a name which is not a route, best first. */
+struct fsm;
+
+/* The route that serves a name, or else the providers that can, best first. */
 struct view_offers {
+    const struct view_route *route;
     const struct view_provider *providers[VIEW_OFFERS_MAX];
     size_t n;
     struct slice model; /* Their name for it, which is part of the requested name. */
 };
-/* A bare name leads to the providers at which @key may use it, if there are any. This does not
- * authorize the name: view_key_allows_name() does. */
-void view_offers_find(const struct view *v, const struct view_key *key, struct slice name,
-                      struct view_offers *ret);
+/* Returns whether anything serves @name. A bare name leads to the providers at which @key may use
+ * it, if there are any. This does not authorize the name: view_key_allows_name() does. */
+bool view_name_resolve(const struct view *v, const struct view_key *key, struct slice name,
+                       struct view_offers *ret);
+/* Returns the name by which @key can call @id, a route or `provider/model`: @id itself, the bare
+ * name if only that is allowed, or "". */
+struct slice view_name_for_key(const struct view *v, const struct view_key *key, struct slice id);
+/* Returns the next name that the key or its team spells out, and that the key can call as a bare
+ * name or through a route; "" after the last. *@at starts at 0. No price list may have it. */
+struct slice view_name_next_granted(const struct view *v, const struct view_key *key, size_t *at,
+                                    struct view_offers *ret);
+/* Returns the price of the model that @o leads to, or NULL, as for a route. */
+const struct spec_model *view_offers_price(const struct view *v, const struct view_offers *o,
+                                           int64_t now_ms);
+/* Returns the `provider/model` that @o leads to, in @a, or else the requested name. */
+struct slice view_offers_target(const struct view_offers *o, struct arena *a);
+/* Whether @name, an entry of a key's or team's `models`, has wildcards. */
+static inline bool view_name_is_glob(struct slice name)
+{
+    return slice_find(name, '*') < name.n || slice_find(name, '?') < name.n;
+}
+/* Returns a view of @f that can only resolve names; view_unref() it. It shares the tables of @last,
+ * which may be NULL, if they are current. Thread: the owner of @f. */
+struct view *view_build_names(const struct fsm *f, const struct view *last);
 /* Whether the key may use @name, or a `provider/model` that it stands for. */
 bool view_key_allows_name(const struct view *v, const struct view_key *key, struct slice name);
 /* Whether the key may use @model, a name of @provider's own, at that provider. */

@@ -210,9 +210,10 @@ struct slice route_lacking_label(const struct view *v, const struct view_key *ke
 
 int route_plan(const struct route_request *q, struct arena *a, struct route_plan *ret)
 {
-    const struct view_route *route = view_route_find(q->view, q->model);
     struct route_walk w = {.q = q, .plan = ret, .arena = a};
     struct view_offers offers;
+    const bool is_served = view_name_resolve(q->view, q->key, q->model, &offers);
+    const struct view_route *route = offers.route;
 
     *ret = (struct route_plan){.retries_max = ROUTE_RETRIES_DEFAULT, .route = route};
     route_require(&w);
@@ -232,8 +233,7 @@ int route_plan(const struct route_request *q, struct arena *a, struct route_plan
         }
         return 0;
     }
-    view_offers_find(q->view, q->key, q->model, &offers);
-    if (offers.n == 0) {
+    if (!is_served) {
         return Q_ENOTFOUND;
     }
     ret->candidates = arena_alloc(a, sizeof *ret->candidates);

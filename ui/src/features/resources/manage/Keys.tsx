@@ -9,6 +9,7 @@ import { Snippets } from '../../setup';
 import { EditorButton } from '../editor/buttons';
 import { ModelInput } from '../editor/pickers';
 import { NewSecret } from '../editor/ResourceEditor';
+import { Warning } from '../Warnings';
 import { useActivityColumns } from './activity';
 import { capFields, capsOf, deleteKey } from './keyCaps';
 
@@ -50,11 +51,14 @@ function mayEdit(key: KeySpec): boolean {
   return !key.revoked && !key.personal && (isPrivileged ? mayChange() : mayManage(key.team ?? ''));
 }
 
-function NewKey({ secret, models }: { secret: string; models: string[] }): JSX.Element {
+interface Created { secret: string; warnings?: string[] }
+
+function NewKey({ secret, warnings, models }: Created & { models: string[] }): JSX.Element {
   const [model, setModel] = useState(models.find((name) => !name.includes('*')) ?? '');
   return (
     <>
       <NewSecret secret={secret} label="Key secret" />
+      {warnings?.map((text) => <Warning key={text} kind="key" text={text} />)}
       <details>
         <summary>Code that uses this key</summary>
         <div className="stack key-snippets">
@@ -90,8 +94,8 @@ function openCreation(team: string | undefined, teams: string[]): void {
       const { name, user, expires, can } = values;
       const all = Object.entries({ team: team ?? values.team, name, user, expires, models, can: can ? [can] : [] });
       const body = { ...Object.fromEntries(all.filter(([, value]) => value?.length)), ...await capsOf(values) };
-      const { secret } = await call<{ secret: string }>('POST', 'keys', body);
-      return <NewKey secret={secret} models={models} />;
+      const { secret, warnings = [] } = await call<Created>('POST', 'keys', body);
+      return <NewKey secret={secret} warnings={warnings} models={models} />;
     },
   });
 }
