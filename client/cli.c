@@ -2,6 +2,7 @@
 
 #include "base/spec/spec.h"
 #include "base/textfile.h"
+#include "client/local.h"
 #include "client/output.h"
 #include "client/suggest.h"
 #include "client/terminal.h"
@@ -188,8 +189,12 @@ int cli_fail_reply(struct cli *cli, const struct http_call *c)
 int cli_connect(struct cli *cli)
 {
     struct errmsg err = {0};
-    int rc = args_env(&cli->args, &err);
+    int rc;
 
+    if (!cli->has_gateway) {
+        (void)local_use_running(&cli->args);
+    }
+    rc = args_env(&cli->args, &err);
     rc = rc ? rc : http_init(&cli->http, &cli->args, &err);
     return rc ? cli_fail_err(rc, &err) : CLI_OK;
 }

@@ -30,6 +30,7 @@ struct cli {
     void *place_arg;
     bool splits; /* The caller can send less at a time: that a request is too large is not said. */
     bool probes; /* The caller has another way: statuses 400 to 404 are not reported. */
+    bool has_gateway; /* The command has chosen one, so a local cluster is not the default. */
 };
 
 /* "models" and "model" -> "model"; NULL when there is no such kind, which has then been said. */

@@ -116,7 +116,8 @@ int http_init(struct http *h, const struct args *a, struct errmsg *err)
 {
     *h = (struct http){.endpoints = a->endpoints, .n_endpoints = a->n_endpoints};
     if (a->n_endpoints == 0) {
-        errmsg_set(err, "no endpoint: pass --endpoint URL or set QUORATE_ENDPOINT");
+        errmsg_set(err, "no endpoint: pass --endpoint URL or set QUORATE_ENDPOINT. To try Quorate, "
+                        "start 'quorated --dev'");
         return Q_EINVAL;
     }
     if (!a->value[OPT_TOKEN_FILE]) {

@@ -29,6 +29,7 @@ int cmd_get(struct cli *cli);
 int cmd_describe(struct cli *cli);
 int cmd_delete(struct cli *cli);
 int cmd_team_create(struct cli *cli);
+int cmd_budget_create(struct cli *cli);
 int cmd_key_create(struct cli *cli);
 /* Creates the key that the flags describe, and gives the node's response. */
 int cmd_key_request(struct cli *cli, yyjson_doc **ret);

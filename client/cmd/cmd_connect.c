@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/crypto.h"
 #include "base/spec/field.h"
 #include "client/cmd/cmd.h"
 #include "client/connect/files.h"
@@ -16,6 +17,8 @@
 #include "client/terminal.h"
 
 #define CONNECT_NO_KEY "YOUR_KEY"
+#define CONNECT_ID_CHARS \
+    6 /* A new key is named after the agent, with this many random characters. */
 
 struct connect {
     struct cli *cli;
@@ -25,7 +28,20 @@ struct connect {
     const char *directory;
     struct gateway gateway;
     bool is_reachable;
+    const char *created;  /* The name of a new key that nothing holds yet, or NULL. */
+    const char *replaced; /* The name of an earlier key that may still be valid, or NULL. */
 };
+
+static struct files_plan connect_plan(struct connect *c)
+{
+    struct files_plan plan = {.arena = &c->arena, .directory = c->directory};
+    struct agent_target t = c->target;
+
+    t.key = t.key != NULL ? t.key : CONNECT_NO_KEY;
+    t.model = t.model == NULL && c->agent->default_model == NULL ? "MODEL" : t.model;
+    c->agent->connect(&plan, &t);
+    return plan;
+}
 
 /* --- the gateway and the key --- */
 
@@ -45,7 +61,7 @@ static int connect_check_plain(const char *what, const char *text)
 
 static int connect_find_url(struct connect *c)
 {
-    const char *given = gateway_urls(c->cli, &c->arena);
+    const char *given = gateway_urls(c->cli);
     struct slice url;
 
     if (given == NULL) {
@@ -57,6 +73,9 @@ static int connect_find_url(struct connect *c)
         return cli_fail(CLI_USAGE, "the gateway's URL: expected %s", field_url_fault(url));
     }
     c->target.url = arena_strdup(&c->arena, url);
+    c->cli->has_gateway = true;
+    c->gateway = (struct gateway){
+        .cli = c->cli, .urls = {c->target.url}, .n_urls = 1, .proxy = cli_opt(c->cli, OPT_PROXY)};
     return connect_check_plain("the gateway's URL", c->target.url);
 }
 
@@ -72,19 +91,95 @@ static int connect_read_key(struct connect *c)
                                                  : connect_check_plain("the key", c->target.key);
 }
 
+static int connect_get_quota(struct connect *c, const char *key, struct gateway_call *ret)
+{
+    *ret = (struct gateway_call){.method = "GET", .path = "/v1/quorate/quota"};
+    c->gateway.key = key;
+    c->gateway.cacert = cli_opt(c->cli, OPT_CACERT);
+    return gateway_call(&c->gateway, ret);
+}
+
+/* Returns the key that an earlier --team wrote for this gateway, or NULL. One for another URL is
+ * only noted in c->replaced, because it must not be sent to this one. */
+static const char *connect_earlier_key(struct connect *c)
+{
+    const struct files_plan plan = connect_plan(c);
+    const char *prefix = arena_printf(&c->arena, "qk-%s-", c->agent->name), *key, *url, *text = "";
+    const size_t id_end = strlen(prefix) + CONNECT_ID_CHARS;
+    struct buf files;
+    size_t n = 0;
+
+    buf_init(&files, FILES_MAX * (SETTINGS_BYTES_MAX + 1));
+    if (files_read(&plan, &files) == CLI_OK) {
+        text = arena_strdup(&c->arena, buf_slice(&files));
+    }
+    buf_deinit(&files);
+    key = strstr(text, prefix);
+    while (key != NULL && (isalnum((unsigned char)key[n]) || key[n] == '-')) {
+        n++;
+    }
+    if (key == NULL || n <= id_end || key[id_end] != '-') {
+        return NULL;
+    }
+    c->replaced = arena_strdup(&c->arena, slice_of(key + strlen("qk-"), id_end - strlen("qk-")));
+    url = strstr(text, c->target.url);
+    return url != NULL && strchr("\"'/\r\n", url[strlen(c->target.url)]) != NULL
+               ? arena_strdup(&c->arena, slice_of(key, n))
+               : NULL;
+}
+
+static bool connect_keep_key(struct connect *c)
+{
+    const char *key = connect_earlier_key(c), *user = cli_opt(c->cli, OPT_USER);
+    struct gateway_call call = {0};
+
+    if (key != NULL && connect_get_quota(c, key, &call) == CLI_OK) {
+        yyjson_val *owner = yyjson_obj_get(yyjson_doc_get_root(call.doc), "key");
+        if (strcmp(cli_text(owner, "team", ""), cli_opt(c->cli, OPT_TEAM)) == 0 &&
+            strcmp(cli_text(owner, "user", ""), user != NULL ? user : "") == 0) {
+            terminal_eprintf("key %s: kept\n", c->replaced);
+            c->target.key = key;
+        }
+    }
+    if (c->target.key != NULL || call.status == 401) {
+        c->replaced = NULL;
+    }
+    yyjson_doc_free(call.doc);
+    return c->target.key != NULL;
+}
+
+/* Printed settings may be for somebody else, so they never get this user's earlier key. */
 static int connect_create_key(struct connect *c)
 {
+    char random[CONNECT_ID_CHARS + 1] = "";
     yyjson_doc *doc = NULL;
     int rc = cli_connect(c->cli);
 
-    rc = rc ? rc : cmd_key_request(c->cli, &doc);
+    if (rc != CLI_OK || (cli_opt(c->cli, OPT_WRITE) != NULL && connect_keep_key(c))) {
+        return rc;
+    }
+    base62_random(random, CONNECT_ID_CHARS);
+    c->cli->args.value[OPT_NAME] = arena_printf(&c->arena, "%s-%s", c->agent->name, random);
+    rc = cmd_key_request(c->cli, &doc);
     if (rc == CLI_OK) {
         yyjson_val *root = yyjson_doc_get_root(doc);
         c->target.key = arena_strdup(&c->arena, slice_str(cli_text(root, "secret", "")));
-        terminal_eprintf("key %s: created\n", cli_text(root, "id", ""));
+        c->created = cli_opt(c->cli, OPT_NAME);
+        terminal_eprintf("key %s: created\n", c->created);
     }
     yyjson_doc_free(doc);
     return rc;
+}
+
+static void connect_delete_key(struct connect *c)
+{
+    const char *path = arena_printf(&c->arena, "/admin/v1/keys/%s", c->created);
+    yyjson_doc *doc = NULL;
+
+    if (cli_call(c->cli, "DELETE", path, NULL, &doc) == CLI_OK) {
+        terminal_eprintf("key %s: deleted\n", c->created);
+    }
+    yyjson_doc_free(doc);
 }
 
 /* --- what the key may do --- */
@@ -121,17 +216,31 @@ static void connect_advise(struct connect *c, yyjson_val *budgets)
     }
 }
 
+static void connect_warn_of_no_cap(yyjson_val *quota)
+{
+    const char *id = cli_text(yyjson_obj_get(quota, "key"), "id", "");
+    bool may_have_cap =
+        yyjson_obj_get(quota, "more") != NULL || yyjson_obj_get(quota, "unopened") != NULL;
+    yyjson_val *b;
+    size_t i, n;
+
+    yyjson_arr_foreach(yyjson_obj_get(quota, "budgets"), i, n, b)
+    {
+        may_have_cap |= strcmp(cli_text(b, "mode", ""), "hard") == 0;
+    }
+    if (!may_have_cap) {
+        (void)cli_fail(CLI_OK,
+                       "warning: the key %s has no spending cap. An admin can set one: "
+                       "quoratectl budget create --key %s --budget 20usd/day",
+                       id, id);
+    }
+}
+
 static int connect_ask_gateway(struct connect *c)
 {
-    struct gateway_call call = {.method = "GET", .path = "/v1/quorate/quota"};
+    struct gateway_call call;
 
-    c->gateway = (struct gateway){.cli = c->cli,
-                                  .urls = {c->target.url},
-                                  .n_urls = 1,
-                                  .key = c->target.key,
-                                  .cacert = cli_opt(c->cli, OPT_CACERT),
-                                  .proxy = cli_opt(c->cli, OPT_PROXY)};
-    c->is_reachable = gateway_call(&c->gateway, &call) == CLI_OK;
+    c->is_reachable = connect_get_quota(c, c->target.key, &call) == CLI_OK;
     if (call.status == 401) {
         return cli_fail(CLI_REFUSED, "%s rejects the key: %s", c->target.url, call.err.text);
     }
@@ -139,6 +248,7 @@ static int connect_ask_gateway(struct connect *c)
         return cli_fail(CLI_OK, "warning: %s does not respond as a gateway, so nothing was checked",
                         c->target.url);
     }
+    connect_warn_of_no_cap(yyjson_doc_get_root(call.doc));
     connect_advise(c, yyjson_obj_get(yyjson_doc_get_root(call.doc), "budgets"));
     yyjson_doc_free(call.doc);
     return CLI_OK;
@@ -149,6 +259,15 @@ static int connect_choose_model(struct connect *c)
     struct agent_target *t = &c->target;
     const char *own = c->agent->default_model;
 
+    /* Agents remove a suffix such as [1m]. A provider may serve names that it does not list. */
+    if (c->is_reachable && t->model != NULL &&
+        !served_has(&c->gateway,
+                    arena_strdup(&c->arena, slice_of(t->model, strcspn(t->model, "["))))) {
+        (void)cli_fail(CLI_OK,
+                       "warning: the model %s was not found, or this key may not use it; "
+                       "'quoratectl models' lists the key's models",
+                       t->model);
+    }
     t->has_own_models = own != NULL && (!c->is_reachable || served_has(&c->gateway, own));
     if (c->is_reachable && !t->has_own_models && t->model == NULL) {
         t->model = served_choose(&c->gateway, c->agent, &c->arena);
@@ -185,12 +304,8 @@ static int connect_find_agent(struct connect *c)
 
 static int connect_apply(struct connect *c, int (*action)(const struct files_plan *p))
 {
-    struct files_plan plan = {.arena = &c->arena, .directory = c->directory};
-    struct agent_target t = c->target;
+    const struct files_plan plan = connect_plan(c);
 
-    t.key = t.key != NULL ? t.key : CONNECT_NO_KEY;
-    t.model = t.model == NULL && c->agent->default_model == NULL ? "MODEL" : t.model;
-    c->agent->connect(&plan, &t);
     return action(&plan);
 }
 
@@ -237,9 +352,18 @@ int cmd_connect(struct cli *cli)
     rc = rc || c.target.key == NULL ? rc : connect_ask_gateway(&c);
     rc = rc ? rc : connect_choose_model(&c);
     rc = rc || !writes ? rc : connect_apply(&c, files_check);
+    if (rc != CLI_OK && c.created != NULL) {
+        connect_delete_key(&c);
+    }
     rc = rc ? rc : connect_apply(&c, writes ? files_merge : files_print);
     if (rc == CLI_OK) {
         connect_warn_of_overrides(&c);
+    }
+    if (rc == CLI_OK && c.replaced != NULL) {
+        (void)cli_fail(CLI_OK,
+                       "note: the agent's earlier key was not revoked. If nothing else uses it, "
+                       "run: quoratectl key revoke %s",
+                       c.replaced);
     }
     if (rc == CLI_OK && writes) {
         terminal_printf("Run %s to use %s.\n", c.agent->command, c.target.url);

@@ -4,55 +4,13 @@
 #include <string.h>
 
 #include "base/jsonw.h"
-#include "base/money.h"
 #include "base/slice.h"
 #include "base/spec/spec.h"
 #include "client/cmd/cmd.h"
+#include "client/cmd/new_budget.h"
 #include "client/terminal.h"
 
 #define TEAM_BODY_BYTES_MAX (64u << 10)
-
-struct team_budget {
-    struct slice limit;    /* "500" */
-    struct slice unit;     /* "usd" */
-    struct slice every;    /* "month" */
-    const char *allowance; /* "0.5usd", or NULL. */
-    bool clamp;
-};
-
-static bool team_is_word(struct slice s)
-{
-    for (size_t i = 0; i < s.n; i++) {
-        if (!((s.p[i] >= 'a' && s.p[i] <= 'z') || s.p[i] == '_')) {
-            return false;
-        }
-    }
-    return s.n > 0;
-}
-
-/* "500usd/month" */
-static int team_parse_budget(const char *text, struct team_budget *ret)
-{
-    struct slice s = slice_str(text);
-    size_t digits = strspn(text, "0123456789.");
-    size_t slash = slice_find(s, '/');
-    i128 amount;
-
-    if (slash == s.n || digits >= slash) {
-        return Q_EINVAL;
-    }
-    ret->limit = slice_of(text, digits);
-    ret->unit = slice_of(text + digits, slash - digits);
-    ret->every = slice_of(text + slash + 1, s.n - slash - 1);
-    if (amount_parse(ret->limit, 12, &amount) != 0 || text[0] == '.' || text[digits - 1] == '.') {
-        return Q_EINVAL;
-    }
-    /* JSON knows no leading zeros. */
-    if (text[0] == '0' && digits > 1 && text[1] != '.') {
-        return Q_EINVAL;
-    }
-    return team_is_word(ret->unit) && team_is_word(ret->every) ? 0 : Q_EINVAL;
-}
 
 /* Begins a resource whose spec matches @team; two jsonw_obj_end() end it. */
 static void team_open(struct jsonw *w, const char *kind, const char *name, const char *team)
@@ -65,32 +23,6 @@ static void team_open(struct jsonw *w, const char *kind, const char *name, const
     jsonw_key(w, "match");
     jsonw_obj(w);
     jsonw_kstr(w, "team", team);
-    jsonw_obj_end(w);
-}
-
-/* @tz: of the window, NULL is UTC. */
-static void team_add_budget(struct jsonw *w, const char *team, const char *name,
-                            const struct team_budget *b, const char *tz)
-{
-    team_open(w, "budget", name, team);
-    jsonw_kslice(w, "unit", b->unit);
-    jsonw_key(w, "limit");
-    jsonw_raw(w, b->limit);
-    jsonw_key(w, "window");
-    jsonw_obj(w);
-    jsonw_kslice(w, "every", b->every);
-    if (tz) {
-        jsonw_kstr(w, "tz", tz);
-    }
-    jsonw_obj_end(w);
-    jsonw_kstr(w, "mode", "hard");
-    if (b->clamp) {
-        jsonw_kbool(w, "clamp", true);
-    }
-    if (b->allowance != NULL) {
-        jsonw_kstr(w, "allowance", b->allowance);
-    }
-    jsonw_obj_end(w);
     jsonw_obj_end(w);
 }
 
@@ -147,9 +79,6 @@ static int team_check_options(const struct cli *cli)
                             args_option_name(of_budget[i]));
         }
     }
-    if (cli_opt(cli, OPT_CLAMP) && cli_opt(cli, OPT_NO_CLAMP)) {
-        return cli_fail(CLI_USAGE, "--clamp and --no-clamp contradict each other; remove one");
-    }
     return CLI_OK;
 }
 
@@ -179,7 +108,7 @@ static void team_add_limit(struct jsonw *w, const struct cli *cli, const char *n
     jsonw_obj_end(w);
 }
 
-static void team_write_body(struct cli *cli, int level, const struct team_budget *budget,
+static void team_write_body(struct cli *cli, int level, const struct new_budget *budget,
                             const char *budget_name, const char *limit_name, struct buf *body)
 {
     const char *team = cli->args.words[0];
@@ -191,7 +120,10 @@ static void team_write_body(struct cli *cli, int level, const struct team_budget
     jsonw_arr(&w);
     team_add(&w, cli, team, level);
     if (budget) {
-        team_add_budget(&w, team, budget_name, budget, cli_opt(cli, OPT_TZ));
+        team_open(&w, "budget", budget_name, team);
+        new_budget_write(&w, budget);
+        jsonw_obj_end(&w);
+        jsonw_obj_end(&w);
     }
     if (team_has_limit(cli)) {
         team_add_limit(&w, cli, limit_name, level);
@@ -205,21 +137,13 @@ int cmd_team_create(struct cli *cli)
     const char *team = cli->args.words[0];
     const char *text = cli_opt(cli, OPT_BUDGET);
     char name[CLI_PATH_BYTES_MAX] = "", limit[CLI_PATH_BYTES_MAX] = "";
-    struct team_budget budget = {.allowance = cli_opt(cli, OPT_ALLOWANCE)};
+    struct new_budget budget = {0};
     yyjson_doc *doc = NULL;
     struct buf body;
     int level = 0, rc = team_check_options(cli);
 
+    rc = rc || !text ? rc : new_budget_read(cli, &budget);
     if (rc == CLI_OK && text) {
-        if (team_parse_budget(text, &budget) != 0) {
-            return cli_fail(CLI_USAGE,
-                            "--budget must be AMOUNT/PERIOD, such as 500usd/month, not '%s'", text);
-        }
-        /* A shorter response does not help a budget that counts no output. */
-        budget.clamp =
-            cli_opt(cli, OPT_CLAMP) != NULL ||
-            (cli_opt(cli, OPT_NO_CLAMP) == NULL && !slice_eq(budget.unit, SLICE("requests")) &&
-             !slice_eq(budget.unit, SLICE("input_tokens")));
         (void)snprintf(name, sizeof(name), "%s-%.*s", team, SLICE_FMT(budget.every));
         rc = cli_refuse_existing(cli, "budget", name);
     }
@@ -242,11 +166,13 @@ int cmd_team_create(struct cli *cli)
     if (rc == CLI_OK) {
         terminal_printf("team %s: created\n", team);
         if (text) {
-            terminal_printf("budget %s: created, %.*s %.*s, hard\n", name, SLICE_FMT(budget.limit),
-                            SLICE_FMT(budget.unit));
+            new_budget_report(name, &budget);
         }
         if (limit[0]) {
             terminal_printf("limit %s: created\n", limit);
+        }
+        if (cli_opt(cli, OPT_MODELS) != NULL) {
+            cli_warn(yyjson_doc_get_root(doc));
         }
     }
     yyjson_doc_free(doc);

@@ -180,6 +180,17 @@ static int files_each(const struct files_plan *p, bool writes)
     return rc;
 }
 
+int files_read(const struct files_plan *p, struct buf *text)
+{
+    int rc = CLI_OK;
+
+    for (size_t i = 0; i < p->n && rc == CLI_OK; i++) {
+        rc = files_load(files_path(p, &p->files[i]), text);
+        buf_add_u8(text, '\n');
+    }
+    return rc;
+}
+
 int files_check(const struct files_plan *p)
 {
     return files_each(p, false);

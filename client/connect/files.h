@@ -31,6 +31,8 @@ void files_add(struct files_plan *p, struct setting s);
 
 /* The rest return exit codes. */
 int files_print(const struct files_plan *p);
+/* Appends what the plan's files contain now. */
+int files_read(const struct files_plan *p, struct buf *text);
 /* Changes nothing, but fails if files_merge() could not understand or change a file. */
 int files_check(const struct files_plan *p);
 /* Replaces each file atomically, and keeps its first version as FILE.before-quorate. */

@@ -2,43 +2,15 @@
 
 #include <poll.h>
 #include <stdlib.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include "base/spec/field.h"
-#include "base/textfile.h"
+#include "client/local.h"
 #include "client/login/login.h"
 
-#define LOCAL_ENV  "run/env" /* Written by script/server. */
 #define TIMEOUT_MS 10000
 #define PAUSE_MS   500
 
 /* --- the gateway and the key --- */
-
-/* Loads the settings of a cluster that script/server has started in this directory. A file that
- * came with somebody's repository is not private, and must not redirect an agent. */
-static void gateway_load_local_env(struct arena *a)
-{
-    char space[4096];
-    struct slice text, line, name;
-    struct stat st;
-
-    if (stat(LOCAL_ENV, &st) != 0 || st.st_uid != geteuid() || (st.st_mode & 077) != 0 ||
-        textfile_read(LOCAL_ENV, space, sizeof space, &text) != 0 ||
-        !slice_starts(text, SLICE("export QUORATE_GATEWAYS=\"http://127.0.0.1:")) ||
-        slice_find(slice_of(text.p, slice_find(text, '\n')), '@') < slice_find(text, '\n')) {
-        return;
-    }
-    text = slice_str(arena_join(a, text, SLICE("\n")));
-    while (scan_token(&text, '\n', text.n, &line) == 0) {
-        if (slice_eq(scan_word(&line), SLICE("export")) &&
-            scan_token(&line, '=', line.n, &name) == 0 && slice_starts(name, SLICE("QUORATE_")) &&
-            line.n > 2) {
-            (void)setenv(arena_strdup(a, name), arena_strdup(a, slice_of(line.p + 1, line.n - 2)),
-                         0);
-        }
-    }
-}
 
 const char *gateway_env(const char *name)
 {
@@ -47,13 +19,13 @@ const char *gateway_env(const char *name)
     return value != NULL && value[0] != 0 ? value : NULL;
 }
 
-const char *gateway_urls(const struct cli *cli, struct arena *a)
+const char *gateway_urls(const struct cli *cli)
 {
     if (cli_opt(cli, OPT_URL) != NULL) {
         return cli_opt(cli, OPT_URL);
     }
-    if (gateway_env("QUORATE_GATEWAYS") == NULL) {
-        gateway_load_local_env(a);
+    if (getenv("QUORATE_GATEWAYS") == NULL && !local_use_running(&cli->args)) {
+        local_use_checkout();
     }
     return gateway_env("QUORATE_GATEWAYS");
 }
@@ -125,7 +97,7 @@ int gateway_open(struct gateway *g, struct cli *cli, struct arena *a)
     if (!has_key && login_exists()) {
         return gateway_open_login(g, a);
     }
-    urls = gateway_urls(cli, a);
+    urls = gateway_urls(cli);
     rc = gateway_key(cli, a, &g->key);
     if (rc == CLI_OK && g->key == NULL) {
         rc = cli_fail(CLI_USAGE,

@@ -10,7 +10,7 @@
 const char *gateway_env(const char *name);
 /* Returns --url or QUORATE_GATEWAYS, or NULL. Without either, the variables of a cluster that
  * script/server runs in this directory are loaded first. */
-const char *gateway_urls(const struct cli *cli, struct arena *a);
+const char *gateway_urls(const struct cli *cli);
 /* Reads --key-file or QUORATE_KEY. *@ret is NULL without either. */
 int gateway_key(const struct cli *cli, struct arena *a, const char **ret);
 

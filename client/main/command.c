@@ -18,7 +18,8 @@ const size_t command_count = ARRAY_LEN(command_all);
 const struct command_flag command_global_flags[] = {
     {OPT_ENDPOINT, "URL",
      "Admin address of a node. Repeat it to fail over to the next node when one is down. Default: "
-     "the URLs in QUORATE_ENDPOINT, separated by spaces."},
+     "the URLs in QUORATE_ENDPOINT, separated by spaces. If no cluster or token is named: the "
+     "running cluster of script/server in this directory, or of quorated --dev."},
     {OPT_TOKEN_FILE, "FILE", "File that holds the admin token. Default: QUORATE_TOKEN_FILE."},
     {OPT_CACERT, "FILE", "CA certificate for verifying the nodes. Default: QUORATE_CACERT."},
     {OPT_PROXY, "URL",

@@ -11,6 +11,9 @@
 
 #define HELP_SUMMARY_COLUMN 21
 #define HELP_FLAG_COLUMN    24
+#define HELP_INTRODUCTION                                                         \
+    "quoratectl manages a Quorate cluster through the admin API of any node.\n\n" \
+    "Usage:\n  quoratectl COMMAND [arguments] [flags]\n"
 
 const char *const help_exit_codes[CLI_UNREACHABLE + 1] = {
     [CLI_OK] = "Success.",
@@ -82,8 +85,7 @@ static void help_add_kinds(struct buf *out)
 
 void help_add_overview(struct buf *out)
 {
-    buf_add_str(out, "quoratectl manages a Quorate cluster through the admin API of any node.\n\n"
-                     "Usage:\n  quoratectl COMMAND [arguments] [flags]\n");
+    buf_add_str(out, HELP_INTRODUCTION);
     for (int group = 0; group < COMMAND_GROUP_N_; group++) {
         buf_printf(out, "\n%s:\n", command_group_title((enum command_group)group));
         for (size_t i = 0; i < command_count; i++) {
@@ -99,6 +101,26 @@ void help_add_overview(struct buf *out)
         buf_printf(out, "  %zu  %s\n", code, help_exit_codes[code]);
     }
     buf_add_str(out, "\nRun 'quoratectl COMMAND --help' for a command's flags and examples.\n");
+}
+
+/* Without arguments, only the commands that a new user needs are shown, in their usual order. */
+static void help_add_first_steps(struct buf *out)
+{
+    static const char *const first[] = {
+        "provider add", "models",  "team create", "key create", "budget create", "budget status",
+        "run",          "connect", "usage",       "requests",   "set",           "doctor"};
+
+    buf_add_str(out, HELP_INTRODUCTION "\nCommon commands:\n");
+    for (size_t k = 0; k < ARRAY_LEN(first); k++) {
+        for (size_t i = 0; i < command_count; i++) {
+            if (strcmp(command_all[i].words, first[k]) == 0) {
+                help_add_summary(out, &command_all[i]);
+            }
+        }
+    }
+    buf_add_str(
+        out,
+        "\nRun 'quoratectl --help' for all commands, and 'quoratectl COMMAND --help' for one.\n");
 }
 
 static void help_add_subcommands(struct buf *out, struct slice noun)
@@ -253,7 +275,7 @@ int help_fail_command(const struct args *a)
 
     buf_init(&text, OUTPUT_BYTES_MAX);
     if (a->n_words == 0) {
-        help_add_overview(&text);
+        help_add_first_steps(&text);
         return help_fail_with(&text);
     }
     s = help_suggest_command(a);

@@ -122,3 +122,40 @@ test('what does not go together is refused', async () => {
     assert.equal((await refused(...args)).code, 2, args.join(' '));
   }
 });
+
+test('quoratectl finds the node, but only while it runs and no other cluster is named', { timeout: 120000 }, async (t) => {
+  const home = folder(t), base = await freeBase(), dir = path.join(home, '.local/state/quorate/dev');
+  const node = await start(['--dir', dir, '--base-port', `${base}`]);
+  const bare = (line, env) => exec(quoratectl, line.split(' '), { cwd: home, env: { HOME: home, ...env } }).catch((e) => e);
+  const finds = async (line, env) => /using the development cluster of (.*)\/env/.exec((await bare(line, env)).stderr)?.[1];
+
+  assert.match((await bare('get teams')).stdout, /^default/m);
+  assert.match((await bare('models')).stdout, /^sim\/echo/m);
+  assert.equal(await finds('get teams'), dir);
+  const url = `http://127.0.0.1:${base}`;
+  for (const env of [{ QUORATE_ENDPOINT: '' }, { QUORATE_GATEWAYS: url }, { QUORATE_TOKEN_FILE: `${dir}/admin.token` }]) {
+    assert.match((await bare('get teams', env)).stderr, /no endpoint/);
+  }
+  assert.match((await bare(`get teams --endpoint ${url}`)).stderr, /no admin token/);
+  assert.match((await bare(`connect codex --team default --url ${url}`)).stderr, /no endpoint/);
+  const inRun = await exec(quoratectl, ['run', '--budget', '1usd', '--', quoratectl, 'get', 'teams'], { cwd: home, env: { HOME: home } }).catch((e) => e);
+  assert.match(inRun.stderr, /no endpoint/, "a run's program is no admin");
+
+  // This is the layout of script/server.
+  const file = path.join(home, 'run/env'), text = fs.readFileSync(`${dir}/env`, 'utf8');
+  fs.mkdirSync(path.dirname(file));
+  fs.symlinkSync(dir, path.join(home, 'run/n1'));
+  fs.copyFileSync(`${dir}/admin.token`, path.join(home, 'run/admin.token'));
+  for (const damaged of ['', text.slice(0, 30), text.replace(`:${base + 1}"`, `:1@127.0.0.1:${base + 1}"`)]) {
+    fs.writeFileSync(file, damaged, { mode: 0o600 });
+    assert.equal(await finds('get teams'), dir);
+  }
+  fs.writeFileSync(file, text);
+  assert.equal(await finds('get teams'), 'run');
+  fs.chmodSync(file, 0o644);
+  assert.equal(await finds('get teams'), dir);
+  fs.chmodSync(file, 0o600);
+
+  await node.stop();
+  assert.match((await bare('get teams')).stderr, /^quoratectl: no endpoint/);
+});

@@ -56,7 +56,7 @@ test('a mistake exits with 2 and gets a suggestion on stderr', async () => {
     ['--version', /Did you mean 'version'\?/],
     ['key rotate', /'key rotate' is missing an argument\.\nUsage: quoratectl key rotate NAME/],
     ['xylophone', /unknown command 'xylophone'\.\nRun 'quoratectl --help'/],
-    ['', /^quoratectl manages/],
+    ['', /^quoratectl manages[^]*\nCommon commands:\n( {2}\S.*\n){12}\nRun 'quoratectl --help' for all/],
   ]) {
     const r = await offline(line);
     assert.deepEqual([r.code, r.out], [2, ''], line);

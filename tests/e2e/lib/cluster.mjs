@@ -162,7 +162,8 @@ ${this.settings.more}
 
   ctlOffline(...args) {
     return new Promise((ok) => {
-      execFile(ctl, args, { encoding: 'utf8' }, (e, out, err) => ok({ code: e ? e.code : 0, out, err }));
+      // The empty variable keeps it away from a cluster that the developer runs.
+      execFile(ctl, args, { encoding: 'utf8', env: { ...process.env, QUORATE_ENDPOINT: '' } }, (e, out, err) => ok({ code: e ? e.code : 0, out, err }));
     });
   }
 
