@@ -297,7 +297,7 @@ static void run_print_bill(const struct run *r)
     struct buf text;
 
     buf_init(&text, RUN_BODY_BYTES_MAX);
-    bill_write(&r->bill, &text);
+    bill_write(&r->bill, r->process.exit_code, &text);
     terminal_eprintf("%.*s", (int)text.n, text.p);
     buf_deinit(&text);
 }

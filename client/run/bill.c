@@ -91,7 +91,23 @@ static void bill_write_children(const struct bill *b, int parent, int indent, st
     }
 }
 
-void bill_write(const struct bill *b, struct buf *out)
+static void bill_explain_no_cost(const struct bill_line *run, int exit_code, struct buf *out)
+{
+    buf_add_str(
+        out,
+        "quoratectl: warning: the run's key received no request, or only free and refused ones. ");
+    if (exit_code != 0) {
+        buf_printf(out, "The program ended with status %d, perhaps before its first request. ",
+                   exit_code);
+    }
+    buf_printf(out,
+               "If a paid model did answer, the program bypassed the cap. If it refuses to have "
+               "both ANTHROPIC_API_KEY and ANTHROPIC_AUTH_TOKEN, leave one out: "
+               "quoratectl run --budget %susd -- env -u ANTHROPIC_AUTH_TOKEN COMMAND\n",
+               run->amount);
+}
+
+void bill_write(const struct bill *b, int exit_code, struct buf *out)
 {
     const struct bill_line *run = b->lines;
     const bool is_refused = b->refusal.at[0] != 0;
@@ -112,9 +128,7 @@ void bill_write(const struct bill *b, struct buf *out)
     }
     /* The gateway counts a key's money, not its requests. */
     if (b->is_settled && !is_refused && run->doubt == 0 && strcmp(run->spent, "0") == 0) {
-        buf_add_str(out,
-                    "quoratectl: warning: the run's key received no request, or only free and "
-                    "refused ones. If a paid model did answer, the program bypassed the cap.\n");
+        bill_explain_no_cost(run, exit_code, out);
     }
     if (b->is_cut) {
         buf_printf(out, "  Only the first %d keys are listed.\n", BILL_KEYS_MAX);

@@ -26,6 +26,7 @@ struct bill {
 
 /* Takes the gateway's report of the run's key, with its children. */
 void bill_update(struct bill *b, yyjson_val *key);
-void bill_write(const struct bill *b, struct buf *out);
+/* @exit_code is that of the program. */
+void bill_write(const struct bill *b, int exit_code, struct buf *out);
 
 #endif /* CLIENT_RUN_BILL_H_ */

@@ -64,6 +64,15 @@ const cases = {
     await isRefused(key);
   },
 
+  async 'a program that fails without a request gets a hint that works'() {
+    const picky = 'test -n "$ANTHROPIC_API_KEY" -a -z "$ANTHROPIC_AUTH_TOKEN" || exit 3', { err } = await run(picky, { budget: '1.5usd' }).done;
+    assert.match(err, /ended with status 3, perhaps before its first request/);
+    const hint = /leave one out: quoratectl (.*) COMMAND\n/.exec(err)[1].split(' '), r = await start([ctl, ...hint, 'sh', '-c', picky]).done;
+    assert.equal(r.code, 0, r.err);
+    assert.match(r.err, /of 1.5 USD/);
+    assert.doesNotMatch(r.err, /ended with status/);
+  },
+
   async 'the variables of all vendors are removed or redirected, but not general tokens'() {
     const table = fs.readFileSync(path.join(process.env.QUORATE_ROOT, 'base/spec/vendor/vendor.def'), 'utf8').split(/^X\(/m), { see } = machine();
     const namesIn = (rows) => rows.flatMap((row) => [...row.matchAll(/_env = "(.*?)"/g)].flatMap((m) => m[1].split(' '))).sort();
