@@ -220,9 +220,10 @@ static struct probe_reply probe_tools(struct probe *p)
 
     p->check = "tools";
     forced = probe_send(p, SLICE(WEATHER ",\"tool_choice\":\"required\""), LIMIT_USUAL);
-    if (forced.error != NULL && !forced.was_sent &&
-        probe_contains(slice_str(forced.error), "tool_choice")) {
-        /* The gateway refuses what the profile rules out. */
+    if (probe_contains(forced.ignored, "tool_choice.as_structured_output") ||
+        (forced.error != NULL && !forced.was_sent &&
+         probe_contains(slice_str(forced.error), "tool_choice"))) {
+        /* The gateway emulates or refuses what the profile rules out. */
         forced = probe_send(p, SLICE(WEATHER), LIMIT_USUAL);
         forced.ignored = SLICE("tool_choice");
     }

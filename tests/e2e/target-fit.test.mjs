@@ -161,7 +161,7 @@ test('fitting to the target', async (t) => {
     const r = await complete('chat/house', [user('Go')], { reasoning_effort: 'low' });
     assert.deepEqual([r.sent.body.reasoning_effort, r.ignored], [undefined, ['reasoning_effort']]);
     const forced = await complete('chat/house', [user('Go')], { tools: [{ type: 'function', function: { name: 'f' } }], tool_choice: 'required' });
-    assert.deepEqual([forced.status, forced.body.error.param, forced.calls], [400, 'tool_choice', 0]);
+    assert.deepEqual([forced.sent.body.tool_choice, forced.sent.body.response_format.type, forced.ignored], ['auto', 'json_schema', ['tool_choice.as_structured_output']]);
   });
 
   await t.test('a provider without stream_options does not get them', async () => {

@@ -113,6 +113,12 @@ static void fuzz_response(enum dialect client, enum dialect provider, bool strea
         t = fuzz_request(&a, client, provider, stream, minimal_request(client, stream));
     }
     ASSERT(t != NULL);
+    if (n % 5 == 1) { /* The text stands for a forced call. */
+        t->text_call = text_call_new(&a, 1);
+        t->text_call->tools[t->text_call->n_tools++] = SLICE("f");
+        t->text_call->has_envelope = n % 3 == 0;
+        t->text_call->may_call = n % 7 < 3;
+    }
     translate_begin_response(t, "req_1", &usage, 1);
     chunkq_add_copy(&in, data, n);
     if (stream) {

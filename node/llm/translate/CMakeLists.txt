@@ -6,7 +6,7 @@ q_library(node_translate
           fit/cache.c fit/calls.c fit/fit.c fit/media.c fit/names.c fit/order.c fit/output.c fit/reasoning.c fit/safety.c fit/sampling.c
           fit/schema.c fit/schema_root.c fit/schema_strict.c fit/tools.c
           core/reasoning_fields.c fit/reasoning_history.c fit/reasoning_native.c
-          fit/beta.c fit/rejects.c
+          core/text_call.c fit/forced.c fit/beta.c fit/rejects.c
           core/origin.c core/verbatim.c
           repair/messages.c repair/parts.c repair/patch.c repair/repair.c repair/sampling.c repair/settings.c repair/tools.c
           openai/decode.c openai/format.c openai/messages.c openai/messages_write.c openai/request.c openai/request_write.c openai/encode.c openai/tools.c

@@ -99,7 +99,7 @@ static void translate_keep_tools(struct translate *t, const struct conv *c,
 static bool translate_must_undo(const struct conv *c, const struct fit_result *fitted)
 {
     return fitted->n_aliases > 0 || fitted->schema_wrapped || fitted->stops != NULL ||
-           c->schema_as_tool || origin_repairs(c, FIT_TOOL_TYPES);
+           fitted->text_call != NULL || c->schema_as_tool || origin_repairs(c, FIT_TOOL_TYPES);
 }
 
 /* Returns the repaired request, or an empty slice if c->error has been set. */
@@ -157,7 +157,8 @@ struct translate *translate_write(struct conv *c, enum dialect from, struct tran
     t->convert = to.counts ? count_response : NULL;
     t->billing = fitted.billing;
     t->stops = fitted.stops;
-    t->wants_json = wants_json;
+    t->text_call = fitted.text_call;
+    t->wants_json = wants_json || fitted.text_call != NULL;
     t->issuer = reasoning_issuer(t->arena, &to);
     translate_keep_tools(t, c, &fitted);
     return t;

@@ -252,6 +252,15 @@ static bool fitting_checks_named(const struct attempt *a)
            (a->dialect == DIALECT_RESPONSES && a->translation.facts->n_tools > 0);
 }
 
+/* Anthropic's verdict on a forced call is known, so asking for it would only double the requests. */
+static bool fitting_checks_choice(const struct attempt *a, const struct translate_target *to)
+{
+    return !to->profile->forced_tool_use && to->profile->structured_output &&
+           a->dialect == DIALECT_ANTHROPIC && to->vendor != NULL &&
+           a->translation.facts->n_tools > 0 && !a->translation.facts->hosted_tools &&
+           call_generates_text(a->call) && !attempt_history_is_partial(a);
+}
+
 /* Chooses the rules by which the translator repairs the request. */
 static enum step_result fitting_predict(struct attempt *a, const struct translate_target *to)
 {
@@ -271,6 +280,9 @@ static enum step_result fitting_predict(struct attempt *a, const struct translat
         if (routed) {
             rules |= fit_rejects_options(request, to);
         }
+    }
+    if (!routed && fitting_checks_choice(a, to)) {
+        rules |= fit_rejects_choice(attempt_body(a), to);
     }
     a->translation.repair = rules;
     return STEP_NEXT;

@@ -320,7 +320,7 @@ static struct fit_case schemas[] = {
      .sent = {"JSON", "json_object"}},
     {CHAT, RESPONSES, "gpt-5", ASK(FORMAT("{'type':'array','items':{'$ref':'#'}}", "")),
      .sent = {"'properties':{'value':{'type':'array','items':{'$ref':'#/$defs/quorate_root'}"}},
-    {CHAT, MESSAGES, "claude-opus-5-5", ASK(FUNCTION(CITY, "") ",'tool_choice':'required'"),
+    {CHAT, CONVERSE, "claude-opus-5-5", ASK(FUNCTION(CITY, "") ",'tool_choice':'required'"),
      .refused = "tool_choice"},
     {0}};
 

@@ -37,6 +37,9 @@ void emit_deinit(struct translate *t)
         buf_deinit(&t->choices[i].all_text);
         buf_deinit(&t->choices[i].encrypted);
     }
+    if (t->text_call != NULL) {
+        text_call_deinit(t->text_call);
+    }
     buf_deinit(&t->out);
     buf_deinit(&t->commentary);
     sse_deinit(&t->sse);
@@ -240,6 +243,9 @@ void emit_text(struct translate *t, unsigned choice, enum conv_kind kind, int64_
 
     if (c == NULL || text.n == 0) {
         return; /* Many streams begin with an empty delta. */
+    }
+    if (t->text_call != NULL && kind == CONV_TEXT && text_call_feed(t, choice, key, text)) {
+        return;
     }
     if (c->calls.head != NULL &&
         assembler_defer(t, choice, &(struct deferred_output){.kind = kind, .key = key}, text)) {
@@ -450,6 +456,9 @@ void emit_finish(struct translate *t, unsigned choice, enum stop_reason end, str
 
     if (c == NULL) {
         return;
+    }
+    if (t->text_call != NULL) {
+        text_call_finish(t, choice, end);
     }
     assembler_flush(t, choice, end == STOP_REASON_LENGTH);
     emit_close_part(t, choice);

@@ -10,6 +10,7 @@
 #include "node/llm/translate/core/emit.h"
 #include "node/llm/translate/core/stops.h"
 #include "node/llm/translate/core/target.h"
+#include "node/llm/translate/core/text_call.h"
 
 #define LEFT_OUT_BYTES 200
 
@@ -125,10 +126,11 @@ struct translate {
     bool schema_as_tool;            /* Structured output was requested as a call of SCHEMA_TOOL. */
     const struct translate_alias *aliases; /* Sorted by the provider's name. */
     size_t n_aliases;
-    bool schema_wrapped; /* The structured output needs conv_unwrap(). */
-    bool wants_json;     /* The client has asked for structured output or JSON mode. */
-    struct slice issuer; /* See reasoning_issuer(). */
-    struct stops *stops; /* The stop sequences that the provider was not given. */
+    bool schema_wrapped;         /* The structured output needs conv_unwrap(). */
+    bool wants_json;             /* The client has asked for structured output or JSON mode. */
+    struct slice issuer;         /* See reasoning_issuer(). */
+    struct stops *stops;         /* The stop sequences that the provider was not given. */
+    struct text_call *text_call; /* It is set if the text stands for a forced tool call. */
     struct translate_billing billing;
 
     /* Converts an embedding or token count response. It is NULL for chat. */

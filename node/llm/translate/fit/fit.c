@@ -43,6 +43,7 @@ static const struct fit_step {
     {fit_signatures, FIT_CALL_REASONING},
     {fit_user, FIT_SETTINGS},
     {fit_names, FIT_TOOLS | FIT_TOOL_TYPES | FIT_OUTPUT},
+    {fit_forced_output, FIT_CHOICE | FIT_TOOL_TYPES},
     {fit_cache_marks, FIT_MARKS},
     {fit_billing, 0},
 };

@@ -16,6 +16,7 @@ struct fit_result {
     size_t n_aliases;
     bool schema_wrapped; /* The structured output is the member SCHEMA_MEMBER of an object. */
     struct stops *stops; /* The stop sequences that the gateway must enforce. */
+    struct text_call *text_call; /* It is set if the text stands for a forced tool call. */
     struct translate_billing billing;
 };
 

@@ -6,6 +6,9 @@
 #include "node/llm/translate/fit/fit.h"
 #include "node/llm/translate/fit/schema.h"
 
+#define FIT_EMPTY_SCHEMA \
+    "{\"type\":\"object\",\"properties\":{},\"required\":[],\"additionalProperties\":false}"
+
 struct fit {
     struct conv *c;
     enum dialect client, dialect;
@@ -13,9 +16,11 @@ struct fit {
     const struct model_profile *p;
     struct fit_result *result;
 
-    bool reasons;                /* The model will reason, by request or by default. */
-    struct conv_tool *answer;    /* The tool that emulates structured output, or NULL. */
-    struct schema_totals totals; /* Of the schemas that the provider is to enforce. */
+    bool reasons;                  /* The model will reason, by request or by default. */
+    struct conv_tool *answer;      /* The tool that emulates structured output, or NULL. */
+    struct schema_totals totals;   /* Of the schemas that the provider is to enforce. */
+    const struct conv_tool *named; /* The tool that the client has forced by name, or NULL. */
+    bool forces_by_output;         /* Structured output stands in for the forced call. */
 };
 
 /* safety.c: passes safety settings and web search on, or refuses them. */
@@ -51,6 +56,8 @@ int fit_stops(struct fit *f);
 /* names.c: tool names and the end user's ID. */
 int fit_names(struct fit *f);
 int fit_user(struct fit *f);
+/* forced.c: asks for a forced call as structured output, once the tools have their final form. */
+int fit_forced_output(struct fit *f);
 /* cache.c: the number and lifetimes of cache marks. */
 int fit_cache_marks(struct fit *f);
 /* billing.c: the service tier and the options of the prompt cache. */
@@ -58,6 +65,8 @@ int fit_billing(struct fit *f);
 
 /* --- helpers --- */
 
+/* forced.c: replaces or refuses a forced choice that the model does not accept. */
+int fit_forced_choice(struct fit *f);
 /* calls.c: sorts results into call order, for providers that match by position. */
 void fit_sort_results(struct conv *c);
 /* names.c: returns whether @name has only characters of @chars and at most @max bytes. */
@@ -102,6 +111,12 @@ static inline bool fit_is_moved(const struct fit *f)
 static inline bool fit_is_claude_api(const struct fit *f)
 {
     return f->dialect == DIALECT_ANTHROPIC || f->dialect == DIALECT_BEDROCK;
+}
+
+/* Whether structured output takes only the schemas that the provider can enforce. */
+static inline bool fit_output_is_strict(const struct fit *f)
+{
+    return fit_is_claude_api(f) || f->p->schema == PROFILE_SCHEMA_ANTHROPIC;
 }
 
 static inline bool fit_wants_reasoning(const struct conv *c)

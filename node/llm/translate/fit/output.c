@@ -113,7 +113,7 @@ static void output_fit_json(struct fit *f)
 static bool output_natively(struct fit *f, yyjson_val *schema)
 {
     struct conv *c = f->c;
-    bool always_strict = fit_is_claude_api(f) || f->p->schema == PROFILE_SCHEMA_ANTHROPIC;
+    bool always_strict = fit_output_is_strict(f);
     yyjson_val *strict = NULL;
 
     if (fit_is_openai(f) && f->p->maker == PROFILE_OPENAI) {

@@ -252,10 +252,18 @@ static bool rejects_tools(struct body request, const struct translate_target *to
 static bool rejects_choice(struct body request, const struct translate_target *to)
 {
     const struct body choice = body_get(request, "tool_choice");
-    const struct body type = body_type(choice) == BODY_OBJECT ? body_get(choice, "type") : choice;
+    struct body type = body_type(choice) == BODY_OBJECT ? body_get(choice, "type") : choice;
 
+    if (body_is(type, SLICE("allowed_tools"))) {
+        type = body_get(choice, to->dialect == DIALECT_OPENAI ? "allowed_tools.mode" : "mode");
+    }
     return body_is_given(type) && !body_is(type, SLICE("auto")) && !body_is(type, SLICE("none")) &&
-           !body_is(type, SLICE("allowed_tools")) && !to->profile->forced_tool_use;
+           !to->profile->forced_tool_use;
+}
+
+unsigned fit_rejects_choice(struct body request, const struct translate_target *to)
+{
+    return rejects_choice(request, to) ? FIT_CHOICE : 0;
 }
 
 static bool rejects_effort(struct body request, const struct translate_target *to)

@@ -17,5 +17,7 @@ unsigned fit_rejects_signatures(struct body request, const struct translate_targ
 /* Tool names, strict tools, the tool choice, an effort beside tools, the output format, stop
  * sequences, cache marks, and earlier calls without reasoning. */
 unsigned fit_rejects_options(struct body request, const struct translate_target *to);
+/* Checks only `tool_choice`, which is one of the options. */
+unsigned fit_rejects_choice(struct body request, const struct translate_target *to);
 
 #endif /* NODE_LLM_TRANSLATE_FIT_REJECTS_H_ */

@@ -61,17 +61,17 @@ static void tools_none(struct fit *f)
 int fit_tool_choice(struct fit *f)
 {
     struct conv *c = f->c;
-    bool named = c->choice != CONV_CHOICE_ONE;
     int64_t n = 0;
 
     for (const struct conv_tool *t = c->tools; t != NULL; t = t->next, n++) {
-        if (!named &&
+        if (c->choice == CONV_CHOICE_ONE && f->named == NULL &&
             (slice_eq(t->name, c->choice_name) || slice_eq(t->local_name, c->choice_name))) {
             c->choice_name = t->name;
-            named = true;
+            f->named = t;
         }
     }
-    if (!named && !fit_is_repair(f)) { /* A carried namespace may have it. */
+    /* In a repair, a carried namespace may have it. */
+    if (c->choice == CONV_CHOICE_ONE && f->named == NULL && !fit_is_repair(f)) {
         return conv_invalid(c, "the name of one of the tools", "tool_choice");
     }
     if (f->p->tools_max > 0 && n > f->p->tools_max &&
@@ -83,11 +83,8 @@ int fit_tool_choice(struct fit *f)
     if (n == 0 && !(fit_is_repair(f) && c->origin->has_own_calls)) {
         tools_none(f);
     }
-    if (c->choice >= CONV_CHOICE_ANY && !f->p->forced_tool_use) {
-        c->choice = CONV_CHOICE_AUTO;
-        if (conv_refuse(c, "tool_choice", "it cannot be forced to call a tool") != 0) {
-            return Q_EINVAL;
-        }
+    if (c->choice >= CONV_CHOICE_ANY && !f->p->forced_tool_use && fit_forced_choice(f) != 0) {
+        return Q_EINVAL;
     }
     if (c->no_parallel_calls && (f->dialect == DIALECT_GEMINI || f->dialect == DIALECT_BEDROCK)) {
         conv_ignore(c, "parallel_tool_calls");
@@ -124,8 +121,7 @@ static void tools_fit_strict(struct fit *f, struct conv_tool *t, unsigned *n_str
     if (f->p->strict_tools && f->dialect != DIALECT_GEMINI && !full) {
         strict =
             schema_is_empty(t->schema)
-                ? fit_parse(f, "{\"type\":\"object\",\"properties\":{},\"required\":[],"
-                               "\"additionalProperties\":false}")
+                ? fit_parse(f, FIT_EMPTY_SCHEMA)
                 : fit_strict_schema(f, t->schema,
                                     t == f->answer ? "response_format.schema" : "tools.parameters");
     }

@@ -107,15 +107,15 @@ export const messages = {
     checkMarks(parts.filter((x) => x.cache_control).map((x) => x.cache_control.ttl ?? '5m'), model);
   },
 
-  write({ text, calls, serial, reasons }, b, model) {
+  write({ text, calls, serial, reasons, stop, split = halves }, b, model) {
     const content = [...(reasons ? [{ type: 'thinking', thinking: THOUGHT, signature: SIGNATURE }] : []), ...(text ? [{ type: 'text', text }] : []),
       ...calls.map((c, i) => ({ type: 'tool_use', id: `toolu_${serial}x${i}`, name: c.name, input: c.args }))];
-    const end = { stop_reason: calls.length > 0 ? 'tool_use' : 'end_turn', stop_sequence: null }, usage = { input_tokens: 9, output_tokens: 4 };
+    const end = { stop_reason: stop ?? (calls.length > 0 ? 'tool_use' : 'end_turn'), stop_sequence: null }, usage = { input_tokens: 9, output_tokens: 4 };
     const message = { id: `msg_${serial}`, type: 'message', role: 'assistant', model: model.name, content, ...end, usage };
     if (!b.stream) return message;
     const pieces = content.flatMap((x, index) => {
       const [empty, deltas] = x.thinking ? [{ thinking: '', signature: '' }, [{ type: 'thinking_delta', thinking: x.thinking }, { type: 'signature_delta', signature: x.signature }]]
-        : x.text ? [{ text: '' }, halves(x.text).map((piece) => ({ type: 'text_delta', text: piece }))]
+        : x.text ? [{ text: '' }, split(x.text).map((piece) => ({ type: 'text_delta', text: piece }))]
           : [{ input: {} }, ['', ...(Object.keys(x.input).length > 0 ? halves(JSON.stringify(x.input)) : [])].map((partial_json) => ({ type: 'input_json_delta', partial_json }))];
       return [{ type: 'content_block_start', index, content_block: { ...x, ...empty } }, ...deltas.map((delta) => ({ type: 'content_block_delta', index, delta })), { type: 'content_block_stop', index }];
     });

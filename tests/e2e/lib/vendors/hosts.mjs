@@ -1,4 +1,5 @@
 // What a host refuses although the model's maker accepts it: beta flags, fields, tool types, endings and another account's reasoning.
+import { subschemas } from '../strict/check.mjs';
 import { Refusal } from './rules.mjs';
 
 const words = (text) => text.trim().split(/\s+/);
@@ -62,6 +63,17 @@ function checkBillingLine({ system }) {
   }
 }
 
+// The message is Anthropic's own. Its guide to structured outputs has the rules for schemas.
+function checkStructure({ tool_choice: choice, output_config: config }, { requested }) {
+  if (['tool', 'any'].includes(choice?.type) && /claude-((fable|mythos)-5-[1-9]|(opus|sonnet)-5-[5-9])\b/.test(requested)) {
+    throw new Refusal(400, 'tool_choice: type "tool" and "any" are not supported for this model.');
+  }
+  for (const s of config?.format ? subschemas(config.format.schema) : []) {
+    const keyword = s.type === 'object' && s.additionalProperties !== false ? 'additionalProperties' : words('minimum maximum multipleOf maxItems oneOf').find((k) => k in s);
+    if (keyword) throw new Refusal(400, `output_config.format.schema: this '${keyword}' is not supported`);
+  }
+}
+
 const CHECKS = {
   // Google's guide withdraws the prefill. Only Vertex AI has been reported to refuse text after a result.
   gemini(body, headers, { vendor, requested }) {
@@ -74,6 +86,7 @@ const CHECKS = {
   messages(body, headers, entry) {
     const flags = entry.vendor === 'bedrock' ? body.anthropic_beta ?? [] : headers['anthropic-beta']?.split(/\s*,\s*/) ?? [];
     if (entry.vendor === 'bedrock') checkBillingLine(body);
+    checkStructure(body, entry);
     if (FLAGS[entry.vendor]) {
       checkFlags(entry.vendor, flags);
       checkFields(body, flags);
