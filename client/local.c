@@ -52,7 +52,7 @@ static const char *local_dev_directory(struct arena *a)
 
 static const char *local_value(struct slice text, const char *name, struct arena *a)
 {
-    const size_t at = slice_search(text, slice_str(arena_printf(a, "export %s=\"", name)));
+    const size_t at = slice_search(text, slice_str(arena_printf(a, "export %s=", name)));
     struct slice rest = slice_of(text.p + at, text.n - at);
 
     (void)split_next(&rest, '"');
