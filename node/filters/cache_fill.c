@@ -66,7 +66,7 @@ static bool fill_has_content(struct attempt *a, struct slice response)
     return has;
 }
 
-/* A response is not stored if it failed, was filtered or is empty, if the gateway shortened it, or, by
+/* A response is not stored if it failed, was filtered or is empty, if the gateway cut it, or, by
  * default, if it calls tools. */
 static bool fill_is_worth_storing(const struct cache_filler *f, struct slice response)
 {

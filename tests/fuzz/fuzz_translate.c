@@ -9,6 +9,7 @@
 #include "base/json.h"
 #include "node/llm/dialect/error_class.h"
 #include "node/llm/dialect/error_feature.h"
+#include "node/llm/dialect/error_limit.h"
 #include "node/llm/dialect/finish.h"
 #include "node/llm/dialect/signature.h"
 #include "node/llm/profile/profile.h"
@@ -300,6 +301,7 @@ static void fuzz_error(struct arena *a, struct slice body)
 
     error_read(a, body, SLICE(""), &report);
     (void)error_feature_of(&report, body_of_text(body), body.n % 2 == 0);
+    (void)error_limit_read(&report, 1 + (int64_t)body.n * 31, body.n % 4);
     (void)error_is_about_reasoning(body);
     (void)error_classify("bedrock", 400, body);
     (void)error_matches(body, slice_of(body.p, body.n / 2));
