@@ -252,7 +252,7 @@ static bool fitting_checks_named(const struct attempt *a)
            (a->dialect == DIALECT_RESPONSES && a->translation.facts->n_tools > 0);
 }
 
-/* Anthropic's verdict on a forced call is known, so asking for it would only double the requests. */
+/* Anthropic's verdict on a forced call is known, so asking would only double the requests. */
 static bool fitting_checks_choice(const struct attempt *a, const struct translate_target *to)
 {
     return !to->profile->forced_tool_use && to->profile->structured_output &&

@@ -51,29 +51,30 @@ bool text_call_feed(struct translate *t, unsigned choice, int64_t key, struct sl
 {
     struct text_call *call = t->text_call;
     struct text_call_choice *c = &call->choices[choice];
-    const struct slice start = c->state == TEXT_CALL_BLANK ? text_call_skip_space(text) : SLICE("");
+    const struct slice start =
+        c->treatment == TEXT_CALL_BLANK ? text_call_skip_space(text) : SLICE("");
 
     if (slice_starts(start, SLICE("{"))) {
         buf_clear(&c->text);
         text = start;
-        c->state = TEXT_CALL_HELD;
+        c->treatment = TEXT_CALL_HELD;
         if (!call->has_envelope && !call->may_call && t->choices[choice].calls.n_calls == 0) {
-            c->state = TEXT_CALL_STREAMED;
+            c->treatment = TEXT_CALL_STREAMED;
             text_call_start(t, choice, call->tools[0]);
         }
     } else if (start.n > 0) {
-        c->state = TEXT_CALL_PROSE;
+        c->treatment = TEXT_CALL_PROSE;
         emit_text(t, choice, CONV_TEXT, key, buf_slice(&c->text));
     }
-    if (c->state == TEXT_CALL_STREAMED) {
+    if (c->treatment == TEXT_CALL_STREAMED) {
         text_call_continue(t, choice, text);
-    } else if (c->state != TEXT_CALL_PROSE) {
+    } else if (c->treatment != TEXT_CALL_PROSE) {
         buf_add_slice(&c->text, text);
     }
     if (c->text.full) {
         emit_error(t, SLICE("its tool calls are too large"));
     }
-    return c->state != TEXT_CALL_PROSE;
+    return c->treatment != TEXT_CALL_PROSE;
 }
 
 /* Returns false unless @text is an envelope that names one of the tools. */
@@ -101,10 +102,10 @@ void text_call_finish(struct translate *t, unsigned choice, enum stop_reason end
 {
     struct text_call *call = t->text_call;
     struct text_call_choice *c = &call->choices[choice];
-    const bool is_held = c->state == TEXT_CALL_HELD;
+    const bool is_held = c->treatment == TEXT_CALL_HELD;
     const struct slice text = buf_slice(&c->text);
 
-    c->state = TEXT_CALL_PROSE;
+    c->treatment = TEXT_CALL_PROSE;
     if (!is_held) {
         return;
     }

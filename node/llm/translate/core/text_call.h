@@ -11,7 +11,7 @@
 
 struct translate;
 
-enum text_call_state {
+enum text_call_treatment {
     TEXT_CALL_BLANK,    /* There has been only white space. */
     TEXT_CALL_STREAMED, /* The text goes to the client as arguments. */
     TEXT_CALL_HELD,     /* The text waits for the end of the choice. */
@@ -24,7 +24,7 @@ struct text_call {
     bool has_envelope; /* Otherwise the text is the arguments of the only tool. */
     bool may_call;     /* The model may make real calls, which then replace the text. */
     struct text_call_choice {
-        enum text_call_state state;
+        enum text_call_treatment treatment;
         struct buf text;
     } choices[CONV_CHOICES_MAX];
 };
