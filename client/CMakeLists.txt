@@ -15,6 +15,7 @@ q_library(client
             cmd/cmd_comment.c cmd/titles.c cmd/cmd_connect.c connect/files.c
             cmd/cmd_budget_brief.c cmd/cmd_budget_request.c cmd/cmd_margin.c cmd/cmd_statement.c cmd/cmd_price_changes.c cmd/cmd_login.c login/login.c
             cmd/cmd_run.c cmd/cmd_shim.c login/gateway.c run/agent.c run/aider.c run/bill.c run/claude.c run/codex.c run/config.c
+            run/rerun.c
             run/environment.c run/gemini.c run/opencode.c run/plan.c run/process.c run/served.c run/shim.c
             cmd/cmd_models.c cmd/cmd_provider_full.c probe/checks.c probe/request.c
             cmd/cmd_doctor.c cmd/cmd_erase.c doctor/checks.c doctor/checks_resources.c

@@ -15,6 +15,7 @@
 #include "client/run/bill.h"
 #include "client/run/environment.h"
 #include "client/run/process.h"
+#include "client/run/rerun.h"
 #include "client/run/served.h"
 #include "client/run/shim.h"
 #include "client/terminal.h"
@@ -339,6 +340,7 @@ int cmd_run(struct cli *cli)
     if (rc == CLI_OK && run_start(&r)) {
         run_watch(&r);
         run_revoke(&r);
+        rerun_complete(&r.bill, &cli->args, &r.arena);
         run_print_bill(&r);
     } else if (rc == CLI_OK) {
         run_revoke(&r);

@@ -20,7 +20,7 @@ struct bill {
     int n;
     bool is_cut, is_settled;
     struct {
-        char at[32], code[64], request_id[64], message[1024];
+        char at[32], code[64], request_id[64], message[4096];
     } refusal; /* The latest that any node has reported. `at` is empty without one. */
 };
 

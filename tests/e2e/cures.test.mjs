@@ -7,7 +7,7 @@ import { json } from 'node:stream/consumers';
 import test, { after } from 'node:test';
 import { allFeatures, ask, closeConnections, keys, send } from './lib/children.mjs';
 import { Cluster } from './lib/cluster.mjs';
-import { curesOf, runCure } from './lib/cures.mjs';
+import { curesOf, paste, runCure } from './lib/cures.mjs';
 import { refusesList } from './lib/provider.mjs';
 
 const server = http.createServer(async (req, res) => {
@@ -83,7 +83,7 @@ const CASES = {
   'a budget that the caller cannot read': { budgets: [usd(0.77, { match: { user: 'eve' } })], user: 'eve', model: 'openai/fee', cure: /limit\+=7`/ },
   'hidden reasoning': { budgets: [usd(2, { clamp: true })], model: 'xai/thinker', body: OPEN, cure: /allowance=0\.25`/ },
   'hidden reasoning under a tiny budget': { budgets: [usd(0.1, { hosted_tool_allowance: 0.01 })], model: 'xai/thinker', cure: /allowance- allowance=0\.25 limit=/ },
-  'an allowance above the limit': { budgets: [usd(2, { allowance: 5 })], model: 'xai/thinker', cure: /not below its limit.*allowance=0\.25`/ },
+  'an allowance above the limit': { budgets: [usd(2, { allowance: 5 })], model: 'xai/thinker', cure: /not below the budget's limit.*allowance=0\.25`/ },
   'a router': { budgets: [usd(2)], model: 'openrouter/openrouter/auto', cure: /allowance=0\.25`/ },
   'endless reasoning': { budgets: [usd(2)], model: 'xai/endless', cure: /allowance=0\.25`/ },
   'a hosted tool under two budgets': { budgets: [usd(2), usd(1e6, { unit: 'tokens' })], body: SEARCH, cure: / && / },
@@ -140,6 +140,20 @@ test('a team admin raises the budget of a user, or the user asks', async () => {
 test('a parent tops up its child', async () => {
   const { secret } = await setUp({}), { key } = (await keys(node, secret, 'POST', '', { amount: '1usd' })).body;
   await cured(() => ask(node, key, 'openai/fee'), /top-up/, { who: /parent/, env: { QUORATE_KEY: secret, QUORATE_TOKEN_FILE: '' } });
+});
+
+test('run prints the command that repeats it, but no secret', async () => {
+  const env = { QUORATE_KEY: (await setUp({})).secret, MY_TOKEN: 'kept-to-myself' };
+  const program = (name, more) => `sh -c 'curl -sf "$OPENAI_BASE_URL/chat/completions" --oauth2-bearer "$OPENAI_API_KEY" -d "$0"' '${
+    JSON.stringify({ model: name, messages: [{ role: 'user', content: 'Hi' }], ...more })}'`;
+  for (const [flags, name, more] of [['', 'openai/fee'], ['', 'xai/thinker'], ['', 'openai/plain', SEARCH], ["--models 'xai/*'", 'openai/plain']]) {
+    const { code, err } = await paste(cluster, `quoratectl run --budget 0.5usd --name job ${flags} -- ${program(name, more)}`, env);
+    assert.notEqual(code, 0);
+    assert.match(await runCure(cluster, err, { env }), /^quoratectl run --budget [\d.]+usd .*--name job -- sh /);
+  }
+  const { err } = await paste(cluster, `quoratectl run --budget 1usd -- ${program('openai/fee')} $MY_TOKEN`, env);
+  assert.match(err, /-- COMMAND`/);
+  assert.doesNotMatch(err, /myself/);
 });
 
 test('rights and quotas', async () => {

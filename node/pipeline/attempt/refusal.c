@@ -494,7 +494,9 @@ static const char *advice_no_room(const struct attempt *a, const struct gov_refu
     if (advice_allowance_never_fits(a, why, b)) {
         advice_allow(a, b, budget_allows(&b->spec),
                      i128_min(b->spec.allowance, budget_cure_usual_allowance(why->unit)), cure);
-        return " The budget's allowance is not below its limit, so it never fits.";
+        return arena_printf(
+            a->req->arena, " The allowance%s%s does not fit: it is not below the budget's limit.",
+            r->hosted != NULL ? " for the hosted tool " : "", r->hosted != NULL ? r->hosted : "");
     }
     if ((allowance = advice_allowance(a, b, cure)) != NULL) {
         return allowance;
