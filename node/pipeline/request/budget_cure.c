@@ -2,9 +2,9 @@
 
 #include "base/clock.h"
 #include "base/jsonw.h"
+#include "node/gov/lease/each.h"
 #include "node/gov/view/view_personal.h"
 #include "node/pipeline/request/key_cure.h"
-#include "raft/state/fsm.h"
 
 #define USUAL_ALLOWANCE_TOKENS 50000
 
