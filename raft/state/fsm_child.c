@@ -122,7 +122,7 @@ static bool child_may_go(const struct fsm *f, const struct child *c)
     struct child below = *c;
 
     return c->status != CHILD_ACTIVE && age_ms >= CHILD_LINGER_MS && n.own.held == 0 &&
-           (n.own.presumed == 0 || age_ms >= CHILD_PRESUMED_MS) &&
+           (n.own.presumed == 0 || fsm_time_has_waited(f, c->ended_ms + CHILD_PRESUMED_MS)) &&
            !child_next(&f->tables[FSM_T_CHILD], c, &below);
 }
 

@@ -179,6 +179,12 @@ bool fsm_time_has_skipped(const struct fsm *f, int64_t end_ms)
     return now_ms < end_ms;
 }
 
+bool fsm_time_has_waited(const struct fsm *f, int64_t end_ms)
+{
+    return end_ms <= f->s.now_ms &&
+           (f->s.level < LEDGER_LEVEL_DOUBT || !fsm_time_has_skipped(f, end_ms));
+}
+
 int64_t fsm_time_settled_ms(const struct fsm *f)
 {
     int64_t now_ms = f->s.now_ms;

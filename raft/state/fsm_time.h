@@ -18,6 +18,8 @@ void fsm_time_sweep(struct fsm *f);
  * have counted without the jump, for a week at most. This tells whether @end_ms has passed, but
  * only because of such a jump. */
 bool fsm_time_has_skipped(const struct fsm *f, int64_t end_ms);
+/* Whether nodes have had their time to report, up to @end_ms. A jump gives them none. */
+bool fsm_time_has_waited(const struct fsm *f, int64_t end_ms);
 /* The time without the jumps of the last seconds, during which nodes still report by the former. */
 int64_t fsm_time_settled_ms(const struct fsm *f);
 int64_t fsm_time_rewound_to_ms(const struct fsm *f); /* 0 if it was never set back. */

@@ -578,6 +578,12 @@ static bool ledger_keeps_override(const struct fsm *f, const struct ledger_accou
            fsm_budget_rests(f, a->budget);
 }
 
+/* Whether it is too late for a node to prove what it spent of @w. */
+static bool ledger_is_final(const struct fsm *f, const struct ledger_window *w)
+{
+    return w->end_ms <= f->s.now_ms && fsm_time_has_waited(f, w->end_ms + LEDGER_CLOSE_MS);
+}
+
 static void ledger_sweep_account(struct fsm *f, uint64_t acct)
 {
     const struct ledger_window *w = ledger_old_next(f, acct, 0, true);
@@ -588,10 +594,10 @@ static void ledger_sweep_account(struct fsm *f, uint64_t acct)
         uint32_t wid = w->wid;
         if (w->held == 0 && w->presumed == 0 && w->end_ms <= f->s.now_ms - LEDGER_LATE_MS &&
             ledger_open(f, acct, wid, &at)) {
-            if (at.w.end_ms <= f->s.now_ms - LEDGER_CLOSE_MS || !ledger_has_overdraft(f, &at.a)) {
+            if (ledger_is_final(f, &at.w) || !ledger_has_overdraft(f, &at.a)) {
                 ledger_close_old(f, &at);
             }
-        } else if (w->presumed > 0 && w->end_ms <= f->s.now_ms - LEDGER_CLOSE_MS) {
+        } else if (w->presumed > 0 && ledger_is_final(f, w)) {
             ledger_post_presumed(f, acct, wid);
         }
         w = ledger_old_next(f, acct, wid, false);

@@ -129,18 +129,49 @@ static void usage_redate(const struct fsm *f, struct usage_cell *c)
     c->dims.at[USAGE_DAY] = SLICE("");
 }
 
+/* Like usage_find(), for open cells, and without the scratch space of @f. */
+static const struct usage_cell *usage_peek(const struct fsm *f, const struct usage_cell *c,
+                                           struct usage_cell *ret)
+{
+    const struct usage_cell *found;
+    struct buf k;
+
+    buf_init(&k, 4096);
+    usage_key(&k, c);
+    found = usage_read(table_get(&f->tables[FSM_T_USAGE], buf_slice(&k)), ret);
+    buf_deinit(&k);
+    return found;
+}
+
 /* The hour may turn while the nodes are making their last reports from the wrong future. */
+static bool usage_is_ahead(const struct fsm *f, uint32_t hour, int64_t rewound_to_ms)
+{
+    const int64_t now_ms = f->s.now_ms;
+    const int64_t at_ms = now_ms < rewound_to_ms + USAGE_REPORTS_MS ? rewound_to_ms : now_ms;
+
+    return hour >= now_ms / 3600000 + USAGE_HOURS_EARLY &&
+           hour > at_ms / 3600000 + USAGE_HOURS_EARLY;
+}
+
+/* A closed incarnation may report only when the time has reached its wrong future again. */
+static bool usage_was_redated(const struct fsm *f, const struct usage_cell *c)
+{
+    const struct fsm_member *m = fsm_member_by_node(f, c->node);
+    struct usage_cell moved = *c, stored;
+
+    if (fsm_level(f) < LEDGER_LEVEL_DOUBT || m == NULL ||
+        (c->inc == m->pub.inc && !m->pub.fenced) || c->hour == SYNC_HOUR_REST) {
+        return false;
+    }
+    usage_redate(f, &moved);
+    return usage_peek(f, &moved, &stored) != NULL && usage_peek(f, c, &stored) == NULL;
+}
+
 static void usage_redate_report(const struct fsm *f, struct usage_cell *c)
 {
-    int64_t to_ms;
+    const int64_t to_ms = fsm_time_rewound_to_ms(f);
 
-    if (c->hour < f->s.now_ms / 3600000 + USAGE_HOURS_EARLY) {
-        return;
-    }
-    to_ms = fsm_time_rewound_to_ms(f);
-    if (to_ms > 0 &&
-        c->hour > (f->s.now_ms < to_ms + USAGE_REPORTS_MS ? to_ms : f->s.now_ms) / 3600000 +
-                      USAGE_HOURS_EARLY) {
+    if (to_ms > 0 && (usage_is_ahead(f, c->hour, to_ms) || usage_was_redated(f, c))) {
         usage_redate(f, c);
     }
 }
@@ -228,13 +259,9 @@ bool usage_known(const struct fsm *f, struct slice node, uint32_t inc, const str
                              .worker = c->worker,
                              .dims = c->dims};
     const struct usage_cell *known;
-    struct buf k;
 
     usage_redate_report(f, &key);
-    buf_init(&k, 4096);
-    usage_key(&k, &key);
-    known = usage_read(table_get(&f->tables[FSM_T_USAGE], buf_slice(&k)), &stored);
-    buf_deinit(&k);
+    known = usage_peek(f, &key, &stored);
     if (m == NULL || known == NULL) {
         return false;
     }

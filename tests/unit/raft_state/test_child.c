@@ -400,6 +400,10 @@ static void test_credit_of_a_lost_node_counts_as_spent(void **state)
     pass(LINGER_MS);
     assert_true(exists(leaf));
     pass(3600 * 1000);
+    assert_true(exists(leaf)); /* A jump gives the node no time to report. */
+    for (int64_t ms = 0; ms < 3600 * 1000; ms += CMD_JUMP_MS_MAX) {
+        pass(CMD_JUMP_MS_MAX);
+    }
     assert_false(exists(leaf));
     assert_int_equal(total(k.f, top).spent, 30);
 }

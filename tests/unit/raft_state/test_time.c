@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "raft/state/fsm_time.h"
+#include "raft/usage/usage_scan.h"
 #include "tests/unit/raft_state/kit.h"
 
 #define HOUR_MS 3600000ll
@@ -156,6 +157,18 @@ static void test_frozen_accounts_outlast_a_jump_but_not_their_true_windows(void 
     assert_int_equal(kit.f->tables[FSM_T_TIME].n, 1); /* Only the sum of what was set back. */
 }
 
+static void register_again(struct cmd_final *final, struct sync_cell *cell)
+{
+    struct cmd c = {.type = CMD_REGISTER,
+                    .reg = {.node = SLICE("n1"), .inc = 2, .journal_ok = true, .last_seq = seq}};
+
+    c.reg.finals = final;
+    c.reg.n_finals = final != NULL;
+    c.reg.cells = cell;
+    c.reg.n_cells = cell != NULL;
+    assert_int_equal(kit_apply(&kit, &c), 0);
+}
+
 static void test_credit_that_was_out_is_carried_when_it_is_reported(void **state)
 {
     struct cmd_final final = {.spent = 4};
@@ -171,15 +184,54 @@ static void test_credit_that_was_out_is_carried_when_it_is_reported(void **state
     assert_true(fsm_member(kit.f, SLICE("n1"))->fenced);
     final.acct = v.acct;
     final.wid = v.wid;
-    assert_int_equal(kit_apply(&kit, &(struct cmd){.type = CMD_REGISTER,
-                                                   .reg = {.node = SLICE("n1"),
-                                                           .inc = 2,
-                                                           .journal_ok = true,
-                                                           .last_seq = seq,
-                                                           .finals = &final,
-                                                           .n_finals = 1}}),
-                     0);
+    register_again(&final, NULL);
     assert_int_equal(kit_view(&kit, "day").posted, 5);
+}
+
+static void test_a_jump_does_not_post_presumed_credit(void **state)
+{
+    struct account_view v;
+
+    (void)state;
+    budget("day", windows[0]);
+    v = kit_view(&kit, "day");
+    assert_int_equal(kit_sync(&kit, "n1", 1, ++seq, v.acct, v.wid, 0, 0, 9), 0);
+    jump_to(KIT_T0 + HOUR_MS);
+    set_time(KIT_T0 + 1000);
+    jump_to(KIT_T0 + 900 * DAY_MS);
+    assert_int_equal(kit_delete(&kit, KIND_BUDGET, "day"), 0); /* This rolls the window. */
+    jump_to(kit.t_ms + 1000);
+    register_again(&(struct cmd_final){.acct = v.acct, .wid = v.wid, .spent = 4}, NULL);
+    set_time(KIT_T0 + 2000);
+    assert_int_equal(kit_view(&kit, "day").posted, 4);
+}
+
+static void test_usage_of_a_wrong_future_counts_once_when_that_time_comes(void **state)
+{
+    const int64_t future_ms = KIT_T0 + 5 * HOUR_MS;
+    struct sync_cell cell = {.hour = (uint32_t)(future_ms / HOUR_MS), .sums.cost_pusd = 7};
+    struct cmd_sync sync = {
+        .node = SLICE("n1"), .inc = 1, .seq = ++seq, .cells = &cell, .n_cells = 1};
+    struct cmd batch = {.type = CMD_BATCH, .batch = {.syncs = &sync, .n_syncs = 1}};
+    struct usage_scan *scan;
+    i128 cost = 0;
+
+    (void)state;
+    for (int i = 0; i < USAGE_DIMS; i++) {
+        cell.dims.at[i] = SLICE("");
+    }
+    jump_to(future_ms);
+    assert_int_equal(kit_apply(&kit, &batch), 0);
+    set_time(KIT_T0 + 1000);
+    jump_to(future_ms);
+    cell.sums.cost_pusd = 9;
+    register_again(NULL, &cell);
+    scan = usage_scan_new(kit.f, 0, UINT32_MAX);
+    for (struct usage_row row; usage_scan_next(scan, &row);) {
+        cost += row.sums.cost_pusd;
+    }
+    usage_scan_free(scan);
+    assert_int_equal(cost, 9);
 }
 
 static void key(const char *name, const char *expires)
@@ -283,6 +335,8 @@ int main(void)
         TEST(test_setting_it_by_a_clock_that_is_behind_frees_nothing),
         TEST(test_frozen_accounts_outlast_a_jump_but_not_their_true_windows),
         TEST(test_credit_that_was_out_is_carried_when_it_is_reported),
+        TEST(test_a_jump_does_not_post_presumed_credit),
+        TEST(test_usage_of_a_wrong_future_counts_once_when_that_time_comes),
         TEST(test_keys_are_neither_revived_nor_prolonged),
         TEST(test_a_logout_outlasts_a_jump),
         TEST(test_an_override_that_had_ended_stays_ended),
