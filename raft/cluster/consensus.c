@@ -123,7 +123,7 @@ static void consensus_on_raft_timer(struct timer *t)
 
     if (engine_timeout_ms(c->engine) > consensus_now(c)) {
         consensus_rearm(c);
-    } else if (!failover_waits(c)) {
+    } else if (consensus_is_alone(c) || !failover_waits(c)) {
         consensus_check(c, engine_tick(c->engine));
     }
 }

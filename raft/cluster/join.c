@@ -228,7 +228,7 @@ static void join_on_timer(struct timer *t)
     if (c->join_call.stream != NULL) { /* Its host may have lost its power: nobody answers. */
         stream_close(c->join_call.stream);
     } else if (c->peers.is_suspended || (!join_is_asking(c) && !join_is_lost(c))) {
-        timer_start(t, JOIN_HELLO_MS);
+        timer_start_on_beat(t, JOIN_HELLO_MS);
     } else if (join_is_asking(c) && c->join_addr[0] != 0) {
         join_dial(c, c->join_addr);
         c->join_addr[0] = 0;

@@ -84,8 +84,10 @@ static void warmup_on_done(struct trace_query *q)
     trace_query_end(q);
     if (w->stopped != NULL) {
         w->stopped(w->stopped_arg);
+    } else if (w->is_behind) {
+        timer_start(&w->next, WARMUP_PAUSE_MS);
     } else {
-        timer_start(&w->next, w->is_behind ? WARMUP_PAUSE_MS : WARMUP_EVERY_MS);
+        timer_start_on_beat(&w->next, WARMUP_EVERY_MS);
     }
 }
 

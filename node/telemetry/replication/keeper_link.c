@@ -231,8 +231,13 @@ static void link_report(void *arg, const struct keeper_status *s)
 static void link_on_tick(struct timer *t)
 {
     struct keeper_link *l = CONTAINER_OF(t, struct keeper_link, tick);
+    const uint64_t wait_ms = keeper_tick(l->keeper);
 
-    timer_start(t, keeper_tick(l->keeper));
+    if (wait_ms % LOOP_SLOW_BEAT_MS == 0) {
+        timer_start_on_beat(t, wait_ms);
+    } else {
+        timer_start(t, wait_ms);
+    }
     records_wrote(l->records);
 }
 

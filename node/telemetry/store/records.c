@@ -180,16 +180,21 @@ static void records_failed(struct records *r, const struct errmsg *err)
     records_close_store(r);
 }
 
+static void records_sync_soon(struct records *r)
+{
+    if (r->store != NULL && store_needs_sync(r->store) && !r->closing &&
+        !timer_is_running(&r->sync)) {
+        timer_start(&r->sync, RECORDS_SYNC_MS);
+    }
+}
+
 void records_wrote(struct records *r)
 {
     if (r->store != NULL && store_failure(r->store) != NULL) {
         records_failed(r, store_failure(r->store));
     }
     space_check_aside(r);
-    r->dirty = true;
-    if (!r->closing && !timer_is_running(&r->sync)) {
-        timer_start(&r->sync, RECORDS_SYNC_MS);
-    }
+    records_sync_soon(r);
 }
 
 bool records_place(struct records *r, struct slice rows, struct records_ingest *k)
@@ -227,7 +232,6 @@ int records_write_block(struct records *r, struct slice block)
         }
         return n;
     }
-    r->dirty = true;
     metric_add(METRIC_records_kept_total, n);
     loop_at_turn_end(r->loop, &r->flush);
     return 0;
@@ -244,7 +248,6 @@ static int records_write(struct records *r, struct slice rows, bool sync)
         records_failed(r, &err);
         return Q_ENOSPC;
     }
-    r->dirty = !sync;
     metric_add(METRIC_records_kept_total, records_count(rows));
     return 0;
 }
@@ -254,10 +257,9 @@ static void records_on_sync(struct timer *t)
     struct records *r = CONTAINER_OF(t, struct records, sync);
     struct errmsg err = {{0}};
 
-    if (r->dirty && r->store != NULL && store_sync(r->store, &err) != 0) {
+    if (r->store != NULL && store_sync(r->store, &err) != 0) {
         records_failed(r, &err);
     }
-    r->dirty = false;
 }
 
 static void records_on_sweep(struct timer *t)
@@ -415,9 +417,7 @@ static void records_on_flush(struct loop_task *t)
         records_ingest_done(k, rv);
         k = next;
     }
-    if (r->dirty && !r->closing && !timer_is_running(&r->sync)) {
-        timer_start(&r->sync, RECORDS_SYNC_MS);
-    }
+    records_sync_soon(r);
 }
 
 void records_flush(struct records *r)

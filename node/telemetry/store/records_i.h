@@ -51,7 +51,6 @@ struct records {
     uint64_t opened_ms;      /* When that succeeded. */
     struct retention *rules; /* NULL until they are known. */
     uint64_t sweep_ms;       /* When the next sweep is due. */
-    bool dirty;
     struct buf datasets;  /* The names of existing datasets. */
     uint64_t datasets_ms; /* When that list takes effect; 0 if there is none. */
     unsigned n_copies;    /* Calls in flight on another thread. */

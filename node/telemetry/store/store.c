@@ -312,9 +312,14 @@ int store_commit(struct store *s)
     return s->failed ? Q_EIO : 0;
 }
 
+bool store_needs_sync(const struct store *s)
+{
+    return s->unsynced && !s->failed;
+}
+
 int store_sync(struct store *s, struct errmsg *err)
 {
-    if (s->unsynced && !s->failed) {
+    if (store_needs_sync(s)) {
         s->unsynced = false;
         (void)store_check(s, shelf_sync(s->shelf, &s->failure));
     }

@@ -34,6 +34,7 @@ int store_add(struct store *s, struct slice rows, bool sync, struct errmsg *err)
 void store_make_block(struct store *s, struct slice rows, struct buf *out);
 /* Returns the block's row count, or an error. On Q_EPROTO nothing was written. */
 int store_add_block(struct store *s, struct slice block, struct errmsg *err);
+bool store_needs_sync(const struct store *s);
 int store_sync(struct store *s, struct errmsg *err);
 /* Sets the existing datasets, one name per line. Rows of other datasets are then removed. Before
  * the first call, and after store_keep_datasets(), all dataset rows are kept. */
