@@ -48,6 +48,7 @@ q_library(raft_state
           ledger_close.c
           ledger_each.c
           ledger_event.c
+          ledger_loss.c
           ledger_record.c
           ledger_rewind.c
           ledger_rolling.c

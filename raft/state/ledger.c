@@ -9,6 +9,7 @@
 #include "raft/state/child/child_tree.h"
 #include "raft/state/credit_i.h"
 #include "raft/state/fsm_time.h"
+#include "raft/state/ledger_loss.h"
 
 /* --- windows --- */
 
@@ -373,27 +374,23 @@ static bool ledger_every_holds(enum window_every to, enum window_every was)
 }
 
 /* Another time zone or anchor, or a longer window, is no second budget. */
-static void ledger_carry(const struct fsm *f, struct ledger_account *a, enum window_every every,
-                         const struct ledger_window *was)
+static void ledger_carry(struct ledger_account *a, const struct ledger_window *was)
 {
-    if (fsm_level(f) >= CMD_LEVEL_CARRY && ledger_every_holds(a->every, every)) {
-        a->cur.posted = was->posted;
-        a->cur.overrun = was->overrun;
-        a->cur.unsure = was->unsure;
-        a->cur.doubt = was->doubt;
-        a->cur.marks = was->marks;
-        a->cur.over_bits = was->over_bits;
-        a->cur.ceil = i128_max(a->cur.limit, was->posted - was->overrun);
-    }
+    a->cur.posted = was->posted;
+    a->cur.overrun = was->overrun;
+    a->cur.unsure = was->unsure;
+    a->cur.doubt = was->doubt;
+    a->cur.marks = was->marks;
+    a->cur.over_bits = was->over_bits;
+    a->cur.ceil = i128_max(a->cur.limit, was->posted - was->overrun);
 }
 
 /* Another rule of windows: the present one is cut short. What a rolling one was made of is known
  * only to its account, so it cannot go on as an earlier window: it is posted there as it stands. */
 static void ledger_every_change(struct fsm *f, struct ledger_account *a,
-                                const struct spec_window *w, i128 limit)
+                                const struct spec_window *w, i128 limit, enum ledger_fate fate)
 {
     uint32_t old_cal = a->cal, wid = a->cur.wid + 1;
-    enum window_every every = a->every;
     const struct ledger_window was = a->cur;
 
     a->cur.end_ms = i128_to_i64_sat(i128_min(a->cur.end_ms, f->s.now_ms));
@@ -402,7 +399,9 @@ static void ledger_every_change(struct fsm *f, struct ledger_account *a,
     ledger_every_set(f, a, w);
     ledger_calendar_leave(f, old_cal);
     ledger_first_window(f, a, wid, limit);
-    ledger_carry(f, a, every, &was);
+    if (fate == LEDGER_FATE_CARRIED) {
+        ledger_carry(a, &was);
+    }
 }
 
 static bool ledger_every_same(const struct fsm *f, const struct ledger_account *a,
@@ -415,6 +414,20 @@ static bool ledger_every_same(const struct fsm *f, const struct ledger_account *
         return false;
     }
     return plain || slice_eq(ledger_calendar(f, a->cal)->name, calendar_name(w, name));
+}
+
+enum ledger_fate ledger_fate_of(const struct fsm *f, const struct ledger_account *a,
+                                const struct spec_budget *b)
+{
+    if (a->unit != b->unit || a->prepaid != b->prepaid) {
+        return LEDGER_FATE_REPLACED;
+    }
+    if (ledger_every_same(f, a, &b->window)) {
+        return LEDGER_FATE_KEPT;
+    }
+    return fsm_level(f) >= CMD_LEVEL_CARRY && ledger_every_holds(b->window.every, a->every)
+               ? LEDGER_FATE_CARRIED
+               : LEDGER_FATE_RESET;
 }
 
 void ledger_name(struct fsm *f, struct slice name, uint64_t id)
@@ -479,9 +492,11 @@ void ledger_budget_set(struct fsm *f, struct slice name, const struct spec_budge
 {
     struct ledger_at at;
     uint64_t id = ledger_child_renew(f, name);
+    const enum ledger_fate fate =
+        ledger_account(f, id, &at.a) ? ledger_fate_of(f, &at.a, b) : LEDGER_FATE_KEPT;
     bool found;
 
-    if (ledger_account(f, id, &at.a) && (at.a.unit != b->unit || at.a.prepaid != b->prepaid)) {
+    if (fate == LEDGER_FATE_REPLACED) {
         ledger_account_leave(f, id); /* ledger_budget_check() has seen that nothing is lost. */
         id = 0;
     }
@@ -501,8 +516,8 @@ void ledger_budget_set(struct fsm *f, struct slice name, const struct spec_budge
     at.a.base = b->prepaid ? at.a.base : b->limit;
     at.a.low_balance = b->low_balance;
     ledger_event_thresholds(&at.a, b);
-    if (!ledger_every_same(f, &at.a, &b->window)) {
-        ledger_every_change(f, &at.a, &b->window, ledger_limit(f, &at.a));
+    if (fate != LEDGER_FATE_KEPT) {
+        ledger_every_change(f, &at.a, &b->window, ledger_limit(f, &at.a), fate);
     }
     at.is_cur = true;
     at.w = at.a.cur;

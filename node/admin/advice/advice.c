@@ -15,6 +15,7 @@
 #include "node/admin/advice/advice_reasoning.h"
 #include "node/admin/advice/advice_shares.h"
 #include "node/admin/advice/advice_spelling.h"
+#include "node/admin/advice/advice_spending.h"
 #include "node/admin/advice/advice_stop.h"
 #include "node/admin/advice/advice_tools.h"
 #include "node/gov/view/catalogue.h"
@@ -765,6 +766,7 @@ void advice_prepare(const struct fsm *before, struct advice_change *change, stru
     const struct strmap_entry *e;
     struct advice a;
 
+    change->spending = advice_spending(before, change, arena);
     advice_init(&a, before, change, NULL);
     advice_traffic(&a, change);
     if (!change->is_by_team) {
@@ -786,6 +788,9 @@ void advice_write(const struct fsm *after, const struct advice_change *change, s
     advice_init(&a, after, change, w);
     jsonw_key(w, "warnings");
     jsonw_arr(w);
+    for (const char **text = change->spending; text != NULL && *text != NULL; text++) {
+        jsonw_str(w, *text);
+    }
     if (omitted.n > 0) {
         advice_say(&a, omitted);
     }

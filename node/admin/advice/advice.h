@@ -17,6 +17,7 @@ struct advice_change {
     const struct view *newest; /* The node's at the time of the call, to save work; or NULL. */
     bool is_by_team;           /* Its author must not learn of routes, providers or other teams. */
     struct advice_known *known;
+    const char **spending; /* From advice_spending(), or NULL. */
 };
 
 /* Notes in @change which of its possible effects hold already, allocating from @arena. */

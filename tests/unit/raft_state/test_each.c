@@ -9,6 +9,7 @@
 
 #include "raft/state/fsm_quota.h"
 #include "raft/state/ledger.h"
+#include "raft/state/ledger_loss.h"
 #include "raft/state/permit.h"
 #include "tests/unit/raft_state/kit.h"
 
@@ -345,6 +346,38 @@ static void number_of_values_is_capped_at_level_8(void **state)
     assert_false(budget_exists("devs/u7"));
 }
 
+static struct ledger_loss loss_of_window(enum window_every from, enum window_every to, size_t room)
+{
+    struct spec_budget was = {.unit = UNIT_TOKENS, .each = SLICE("user"), .window.every = from};
+    struct spec_budget is = was;
+
+    is.window.every = to;
+    return ledger_loss_of(kit.f, SLICE("devs"), &was, &is, &room);
+}
+
+static void a_loss_includes_idle_values_and_reads_a_bounded_number(void **state)
+{
+    struct ledger_loss loss;
+
+    (void)state;
+    assert_int_equal(kit_put(&kit, KIND_BUDGET, "devs",
+                             "{\"each\":\"user\",\"limit\":20,\"match\":{\"team\":\"t\"},"
+                             "\"unit\":\"tokens\",\"window\":{\"every\":\"day\"}}"),
+                     0);
+    assert_int_equal(each(KIND_BUDGET, "devs", "ann"), 0);
+    assert_int_equal(each(KIND_BUDGET, "devs", "bob"), 0);
+    charge("devs/ann", 3);
+    charge("devs/bob", 4);
+    assert_int_equal(kit_delete(&kit, KIND_BUDGET, "devs/bob"), 0); /* As when it is idle. */
+    loss = loss_of_window(WINDOW_DAY, WINDOW_HOUR, 2);
+    assert_true(loss.amount[LEDGER_FATE_RESET] == 7 && !loss.is_partial);
+    loss = loss_of_window(WINDOW_DAY, WINDOW_HOUR, 1);
+    assert_true(loss.amount[LEDGER_FATE_RESET] == 3 && loss.is_partial);
+    loss = loss_of_window(WINDOW_DAY, WINDOW_MONTH, 2);
+    assert_true(loss.amount[LEDGER_FATE_CARRIED] == 0 && loss.amount[LEDGER_FATE_DEFERRED] == 4);
+    assert_false(loss_of_window(WINDOW_DAY, WINDOW_DAY, 1).is_partial);
+}
+
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -358,6 +391,7 @@ int main(void)
         T(spend_of_an_idle_value_still_counts),
         T(lifetime_spend_is_dropped_with_its_budget),
         T(a_rolling_window_ages),
+        T(a_loss_includes_idle_values_and_reads_a_bounded_number),
         T(limit_is_dropped_when_no_node_holds_a_share),
         T(number_of_values_is_capped_at_level_8),
     };

@@ -7,6 +7,7 @@ import { createPortal } from 'react-dom';
 import { call, identity, mayChange, mayDevelopAny, mayManage } from '../../../api';
 import { Button, ButtonProps, openDialog } from '../../../design';
 import { deletionForecast } from '../../forecast';
+import { BudgetWarnings } from '../Warnings';
 import { resourcePath } from './requests';
 import { ResourceEditor, ResourceEditorProps } from './ResourceEditor';
 import { labelOf, wordsOf } from './schema';
@@ -59,7 +60,12 @@ export function confirmDeletion(kind: string, name: string, onDeleted?: () => vo
     button: `Delete ${wordsOf(kind)}`,
     danger: true,
     confirmWith: name,
-    preview: deletionForecast(kind, name),
+    preview: () => (
+      <>
+        {kind === 'budget' && <BudgetWarnings id={name} changeOf={() => ({ resources: [], delete: [{ kind, name }] })} />}
+        {deletionForecast(kind, name)?.()}
+      </>
+    ),
     done: `${labelOf(kind)} ${name} deleted`,
     run: async () => {
       await call('DELETE', resourcePath(kind, name));

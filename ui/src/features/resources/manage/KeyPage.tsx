@@ -5,7 +5,7 @@ import { count, link, Period, usePeriod } from '../../../lib';
 import { BudgetMeter, BudgetStatus, BudgetValues, healthOf } from '../../budgets';
 import { formForecast } from '../../forecast';
 import { resourcePath } from '../editor/requests';
-import { Warnings } from '../Warnings';
+import { BudgetWarnings, Warnings } from '../Warnings';
 import { Cap, capFields, capsChange, ownCaps, saveCaps } from './keyCaps';
 import { accessOf, Key, KeyActions, KeyState, userOf } from './Keys';
 import { Spend } from './TeamSpend';
@@ -60,7 +60,13 @@ function Caps({ of: key }: { of: Key }): JSX.Element {
       fields: capFields(own),
       button: 'Save',
       done: 'Budget and limits saved',
-      preview: formForecast((values) => capsChange(key, own, values)),
+      preview: (values) => (
+        <>
+          {values && own.budget && (!values.budget || values.every !== own.budget.spec.window?.every)
+            && <BudgetWarnings id={JSON.stringify([key.name, values])} changeOf={() => capsChange(key, own, values)} />}
+          {formForecast((typed) => capsChange(key, own, typed))?.(values)}
+        </>
+      ),
       run: (values) => saveCaps(key, own, values),
     });
   };
