@@ -13,15 +13,16 @@ static bool loss_is_same_window(const struct spec_window *a, const struct spec_w
            (window_is_plain(a) || slice_eq(calendar_name(a, name_a), calendar_name(b, name_b)));
 }
 
-static void loss_add(const struct fsm *f, struct slice account, const struct spec_budget *was, const struct spec_budget *is, struct ledger_loss *loss)
+static void loss_add(const struct fsm *f, struct slice account, const struct spec_budget *was,
+                     const struct spec_budget *is, struct ledger_loss *loss)
 {
     struct ledger_account a;
     struct account_view now;
     enum ledger_fate fate;
 
     /* A balance is kept for good. An idle value may still show what an earlier change forgot. */
-    if (fsm_account_by_budget(f, account, &now) != 0 || !ledger_account(f, now.acct, &a) || a.prepaid ||
-        (was != NULL && ledger_fate_of(f, &a, was) >= LEDGER_FATE_RESET)) {
+    if (fsm_account_by_budget(f, account, &now) != 0 || !ledger_account(f, now.acct, &a) ||
+        a.prepaid || (was != NULL && ledger_fate_of(f, &a, was) >= LEDGER_FATE_RESET)) {
         return;
     }
     ASSERT(now.posted >= 0 && now.presumed >= 0);
@@ -36,7 +37,9 @@ static void loss_add(const struct fsm *f, struct slice account, const struct spe
     }
 }
 
-struct ledger_loss ledger_loss_of(const struct fsm *f, struct slice name, const struct spec_budget *was, const struct spec_budget *is, size_t *room)
+struct ledger_loss ledger_loss_of(const struct fsm *f, struct slice name,
+                                  const struct spec_budget *was, const struct spec_budget *is,
+                                  size_t *room)
 {
     char bytes[NAME_BYTES_MAX + 1];
     const struct slice prefix = slice_of(bytes, name.n + 1);
@@ -59,7 +62,9 @@ struct ledger_loss ledger_loss_of(const struct fsm *f, struct slice name, const 
     memcpy(bytes, name.p, name.n);
     bytes[name.n] = '/';
     *room += *room == 0;
-    for (rec = table_next(&f->tables[FSM_X_BUDGET], prefix, false); rec != NULL && slice_starts(table_key(rec), prefix); rec = table_next(&f->tables[FSM_X_BUDGET], table_key(rec), false)) {
+    for (rec = table_next(&f->tables[FSM_X_BUDGET], prefix, false);
+         rec != NULL && slice_starts(table_key(rec), prefix);
+         rec = table_next(&f->tables[FSM_X_BUDGET], table_key(rec), false)) {
         if (*room == 0) {
             loss.is_partial = true;
             break;

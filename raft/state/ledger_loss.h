@@ -5,7 +5,8 @@
 
 #include "raft/state/fsm.h"
 
-enum ledger_fate {        /* Of what an account has spent in its present window. */
+/* What happens to the spending of an account's present window. */
+enum ledger_fate {
     LEDGER_FATE_KEPT,     /* The window goes on. */
     LEDGER_FATE_CARRIED,  /* A new window takes over what is posted, but not what is presumed. */
     LEDGER_FATE_DEFERRED, /* The same, but only if this idle value is used before its window ends. */
@@ -16,7 +17,8 @@ enum ledger_fate {        /* Of what an account has spent in its present window.
 };
 struct ledger_account;
 /* Returns what ledger_budget_set() does to @a. */
-enum ledger_fate ledger_fate_of(const struct fsm *f, const struct ledger_account *a, const struct spec_budget *b);
+enum ledger_fate ledger_fate_of(const struct fsm *f, const struct ledger_account *a,
+                                const struct spec_budget *b);
 
 struct ledger_loss {
     enum unit unit;
@@ -27,6 +29,8 @@ struct ledger_loss {
 };
 /* The budget @name changes from @was to @is, of which one may be NULL. Reads at least one account,
  * and then up to *@room, which it counts down. */
-struct ledger_loss ledger_loss_of(const struct fsm *f, struct slice name, const struct spec_budget *was, const struct spec_budget *is, size_t *room);
+struct ledger_loss ledger_loss_of(const struct fsm *f, struct slice name,
+                                  const struct spec_budget *was, const struct spec_budget *is,
+                                  size_t *room);
 
 #endif /* RAFT_STATE_LEDGER_LOSS_H_ */

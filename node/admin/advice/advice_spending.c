@@ -8,7 +8,8 @@
 
 /* Deleting one value's budget leaves its account. A team must not learn what a deleted budget has
  * spent, which may have been another's. */
-static struct ledger_loss spending_loss(const struct fsm *f, const struct cmd_resource_op *op, bool is_by_team, size_t *room)
+static struct ledger_loss spending_loss(const struct fsm *f, const struct cmd_resource_op *op,
+                                        bool is_by_team, size_t *room)
 {
     struct ledger_loss loss = {.unit = UNIT_USD};
     struct spec was, is;
@@ -26,7 +27,8 @@ static struct ledger_loss spending_loss(const struct fsm *f, const struct cmd_re
     arena_init(&a, NULL);
     if ((!exists || spec_parse(KIND_BUDGET, op->name, old.spec, &a, &was, NULL) == 0) &&
         (op->is_delete || spec_parse(KIND_BUDGET, op->name, op->spec, &a, &is, NULL) == 0)) {
-        loss = ledger_loss_of(f, op->name, exists ? &was.budget : NULL, op->is_delete ? NULL : &is.budget, room);
+        loss = ledger_loss_of(f, op->name, exists ? &was.budget : NULL,
+                              op->is_delete ? NULL : &is.budget, room);
     }
     arena_deinit(&a);
     return loss;
@@ -35,48 +37,69 @@ static struct ledger_loss spending_loss(const struct fsm *f, const struct cmd_re
 /* Values that were not read may have spent something, but presumed credit is rare. */
 static bool spending_is_lost(const struct ledger_loss *loss, enum ledger_fate fate)
 {
-    return loss->amount[fate] > 0 || (loss->is_partial && loss->occurs[fate] && fate != LEDGER_FATE_CARRIED);
+    return loss->amount[fate] > 0 ||
+           (loss->is_partial && loss->occurs[fate] && fate != LEDGER_FATE_CARRIED);
 }
 
-static const char *spending_amount(const struct ledger_loss *loss, enum ledger_fate fate, struct arena *a)
+static const char *spending_amount(const struct ledger_loss *loss, enum ledger_fate fate,
+                                   struct arena *a)
 {
     char digits[AMOUNT_TEXT_BYTES];
 
     if (loss->amount[fate] == 0) {
         return "an unknown amount";
     }
-    return arena_printf(a, "%s%s %s", loss->is_partial ? "at least " : "", amount_text(loss->amount[fate], unit_decimals(loss->unit), digits), loss->unit == UNIT_USD ? "USD" : unit_name(loss->unit));
+    return arena_printf(a, "%s%s %s", loss->is_partial ? "at least " : "",
+                        amount_text(loss->amount[fate], unit_decimals(loss->unit), digits),
+                        loss->unit == UNIT_USD ? "USD" : unit_name(loss->unit));
 }
 
-static const char *spending_effect(const struct cmd_resource_op *op, const struct ledger_loss *loss, enum ledger_fate fate, struct arena *a)
+static const char *spending_effect(const struct cmd_resource_op *op, const struct ledger_loss *loss,
+                                   enum ledger_fate fate, struct arena *a)
 {
     const char *amount = spending_amount(loss, fate, a);
     const char *whose = loss->is_of_values ? "its values have" : "it has";
     const char *cause = fate == LEDGER_FATE_RESET ? "the window" : "prepaid";
 
     if (fate == LEDGER_FATE_CARRIED) {
-        return arena_printf(a, "the new window keeps what is spent, but forgets %s that lost nodes are presumed to have spent", amount);
+        return arena_printf(a,
+                            "the new window keeps what is spent, but forgets %s that lost nodes "
+                            "are presumed to have spent",
+                            amount);
     }
     if (fate == LEDGER_FATE_DEFERRED) {
-        return arena_printf(a, "the new window forgets %s that idle values have spent, unless they are used before the old window ends", amount);
+        return arena_printf(a,
+                            "the new window forgets %s that idle values have spent, unless they "
+                            "are used before the old window ends",
+                            amount);
     }
     if (op->is_delete) {
-        return arena_printf(a, "deleting it stops counting %s that %s spent; a budget with another name starts at zero", amount, whose);
+        return arena_printf(a,
+                            "deleting it stops counting %s that %s spent; a budget with another "
+                            "name starts at zero",
+                            amount, whose);
     }
-    return arena_printf(a, "this change of %s forgets %s that %s spent, and starts again at zero", fate == LEDGER_FATE_DETACHED ? "each" : cause, amount, whose);
+    return arena_printf(a, "this change of %s forgets %s that %s spent, and starts again at zero",
+                        fate == LEDGER_FATE_DETACHED ? "each" : cause, amount, whose);
 }
 
-static const char *spending_cure(struct slice name, const struct ledger_loss *loss, enum ledger_fate fate, struct arena *a)
+static const char *spending_cure(struct slice name, const struct ledger_loss *loss,
+                                 enum ledger_fate fate, struct arena *a)
 {
     char digits[AMOUNT_TEXT_BYTES];
 
     if (fate != LEDGER_FATE_RESET || loss->is_of_values) {
         return "";
     }
-    return arena_printf(a, "; to count that again afterwards, run `quoratectl budget adjust %.*s -%s --reason 'window changed'`", SLICE_FMT(name), amount_text(loss->amount[fate], unit_decimals(loss->unit), digits));
+    return arena_printf(a,
+                        "; to count that again afterwards, run `quoratectl budget adjust %.*s -%s "
+                        "--reason 'window changed'`",
+                        SLICE_FMT(name),
+                        amount_text(loss->amount[fate], unit_decimals(loss->unit), digits));
 }
 
-const char **advice_spending(const struct fsm *before, const struct advice_change *change, struct arena *a)
+const char **advice_spending(const struct fsm *before, const struct advice_change *change,
+                             struct arena *a)
 {
     const char **texts = arena_zalloc(a, (SPENDING_WARNINGS_MAX + 2) * sizeof *texts);
     size_t n = 0, room = SPENDING_VALUES_MAX;
@@ -87,12 +110,17 @@ const char **advice_spending(const struct fsm *before, const struct advice_chang
 
         for (enum ledger_fate fate = 0; fate < LEDGER_FATE_N_; fate++) {
             if (spending_is_lost(&loss, fate) && n++ < SPENDING_WARNINGS_MAX) {
-                texts[n - 1] = arena_printf(a, "budget %.*s: %s%s", SLICE_FMT(op->name), spending_effect(op, &loss, fate, a), change->is_by_team ? "" : spending_cure(op->name, &loss, fate, a));
+                texts[n - 1] =
+                    arena_printf(a, "budget %.*s: %s%s", SLICE_FMT(op->name),
+                                 spending_effect(op, &loss, fate, a),
+                                 change->is_by_team ? "" : spending_cure(op->name, &loss, fate, a));
             }
         }
     }
     if (n > SPENDING_WARNINGS_MAX) {
-        texts[SPENDING_WARNINGS_MAX] = arena_printf(a, "only %d of %zu warnings about forgotten spending are shown", SPENDING_WARNINGS_MAX, n);
+        texts[SPENDING_WARNINGS_MAX] =
+            arena_printf(a, "only %d of %zu warnings about forgotten spending are shown",
+                         SPENDING_WARNINGS_MAX, n);
     }
     return texts;
 }

@@ -192,7 +192,7 @@ static const char *cure_visible(const struct req *r, const struct view_budget *b
     const char *changes = cure_changes(r, b, c), *override = NULL, *cure;
     bool may_ask;
 
-    if (s->share_millionth > 0 && c->need > limit * s->share_millionth / 1000000) {
+    if (s->share_millionth > 0 && limit > 0 && c->need > limit * s->share_millionth / 1000000) {
         char text[AMOUNT_TEXT_BYTES];
         changes = arena_printf(r->arena, "%s max_request_share=%s", changes,
                                amount_text(i128_min(100, 110 * c->need / limit + 1), 2, text));

@@ -51,9 +51,9 @@ struct records {
     uint64_t opened_ms;      /* When that succeeded. */
     struct retention *rules; /* NULL until they are known. */
     uint64_t sweep_ms;       /* When the next sweep is due. */
-    struct buf datasets;  /* The names of existing datasets. */
-    uint64_t datasets_ms; /* When that list takes effect; 0 if there is none. */
-    unsigned n_copies;    /* Calls in flight on another thread. */
+    struct buf datasets;     /* The names of existing datasets. */
+    uint64_t datasets_ms;    /* When that list takes effect; 0 if there is none. */
+    unsigned n_copies;       /* Calls in flight on another thread. */
     int64_t reported_bytes;
     bool closing;
     struct letter *closed; /* Sent to `closed_to` when the thread ends. */
