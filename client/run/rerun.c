@@ -7,13 +7,18 @@
 #include "client/run/process.h"
 
 #define RERUN_START            " " CURE_RUNNER " can run: `"
+#define RERUN_PLAIN            "abcdefghijklmnopqrstuvwxyz0123456789. -"
 #define RERUN_SECRET_BYTES_MIN 8
 
 /* Whether the shell has expanded a secret into @word. The bill often ends up in a log. */
 static bool rerun_has_secret(const char *word)
 {
     static const char *const signs[] = {"KEY=", "TOKEN=", "SECRET=", "PASSWORD="};
+    const char *url = strstr(word, "://");
 
+    if (url != NULL && strchr(url, '@') != NULL) {
+        return true;
+    }
     for (size_t i = 0; i < ARRAY_LEN(signs); i++) {
         if (strstr(word, signs[i]) != NULL) {
             return true;
@@ -47,6 +52,14 @@ static const char *rerun_add_flags(const char *command, const struct args *args,
     return all;
 }
 
+/* A refusal can quote a provider or a client, whose text must not become a command. */
+static bool rerun_is_own(struct slice command)
+{
+    return slice_starts(command, SLICE("quoratectl run --budget ")) &&
+           strspn(command.p, RERUN_PLAIN) >= command.n &&
+           slice_search(command, SLICE(" -- ")) >= command.n;
+}
+
 void rerun_complete(struct bill *b, const struct args *args, struct arena *a)
 {
     char *message = b->refusal.message, *start = strstr(message, RERUN_START);
@@ -57,7 +70,14 @@ void rerun_complete(struct bill *b, const struct args *args, struct arena *a)
         return;
     }
     head = start + strlen(RERUN_START);
-    head = rerun_add_flags(arena_strdup(a, slice_of(head, (size_t)(end - head))), args, a);
+    head = arena_strdup(a, slice_of(head, (size_t)(end - head)));
+    if (!rerun_is_own(slice_str(head))) {
+        return;
+    }
+    head = rerun_add_flags(head, args, a);
+    if (rerun_has_secret(head)) {
+        return;
+    }
     whole = arena_printf(a, "%s --", head);
     for (char **word = args->program; *word != NULL && strlen(whole) < sizeof b->refusal.message;
          word++) {

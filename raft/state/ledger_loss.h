@@ -9,7 +9,7 @@
 enum ledger_fate {
     LEDGER_FATE_KEPT,     /* The window goes on. */
     LEDGER_FATE_CARRIED,  /* A new window takes over what is posted, but not what is presumed. */
-    LEDGER_FATE_DEFERRED, /* The same, but only if this idle value is used before its window ends. */
+    LEDGER_FATE_DEFERRED, /* The same, if this idle value is used before its window ends. */
     LEDGER_FATE_RESET,    /* A new window starts at zero. */
     LEDGER_FATE_REPLACED, /* A new account does. */
     LEDGER_FATE_DETACHED, /* The account stays, but no request counts toward it. */

@@ -57,9 +57,14 @@ void target_cure_drop(struct attempt *a)
 {
     const struct candidate *c = &a->candidate;
     const struct req *r = a->req;
+    const char *who = "To have a route drop such parameters, an admin";
 
+    if (c->route == NULL && slice_eq(c->named, c->model)) {
+        who = "To have a route drop such parameters (other keys and teams with a list of models "
+              "must then list the route too), an admin";
+    }
     a->call->last_error.cure = key_cure_of_target(
-        r, "To have a route drop such parameters, an admin",
+        r, who,
         c->route != NULL ? cure_set(r->arena, "route", c->route->name, "unsupported=drop")
                          : target_new_route(r, c));
 }

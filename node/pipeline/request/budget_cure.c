@@ -130,7 +130,7 @@ static const char *cure_child(const struct req *r, const struct view_budget *b,
     }
     top_up = arena_printf(
         r->arena,
-        "curl \"${QUORATE_GATEWAYS%%%%,*}/v1/quorate/keys/%.*s/top-up\" "
+        "curl \"${QUORATE_GATEWAYS%%%%[ ,]*}/v1/quorate/keys/%.*s/top-up\" "
         "--oauth2-bearer \"$QUORATE_KEY\" -d '%s'",
         SLICE_FMT(b->name),
         jsonw_single(r->arena, "amount", slice_str(cure_amount(r, UNIT_USD, limit - why->limit)))

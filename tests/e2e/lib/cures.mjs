@@ -11,7 +11,8 @@ export const curesOf = (message) => [...message.matchAll(/([A-Z][^.`]*) can run:
 export function paste(cluster, command, env = {}) {
   const node = cluster.nodes.find((n) => n.process);
   const own = { PATH: `${path.dirname(process.env.QUORATECTL ?? binary)}:/usr/bin:/bin`, HOME: cluster.dir, TMPDIR: cluster.dir,
-    QUORATE_ENDPOINT: `${cluster.scheme()}://127.0.0.1:${node.admin}`, QUORATE_GATEWAYS: cluster.gatewayUrl(node),
+    QUORATE_ENDPOINT: `${cluster.scheme()}://127.0.0.1:${node.admin}`,
+    QUORATE_GATEWAYS: cluster.nodes.filter((n) => n.process).map((n) => cluster.gatewayUrl(n)).join(' '),
     QUORATE_TOKEN_FILE: path.join(cluster.dir, 'admin.token') };
   return new Promise((ok) => {
     execFile('sh', ['-c', command], { cwd: cluster.dir, env: { ...own, ...env } }, (e, out, err) => ok({ code: e ? e.code : 0, out, err }));
