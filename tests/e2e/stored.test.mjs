@@ -14,6 +14,7 @@ import { checkInvoices } from '../fixtures/sample-invoices.mjs';
 import { checkPeople, peopleIssuer } from '../fixtures/sample-people.mjs';
 import { checkOwnServer } from '../fixtures/sample-providers.mjs';
 import { checkProvisioned } from '../fixtures/sample-scim.mjs';
+import { checkUnitPrice } from '../fixtures/sample-unit-prices.mjs';
 import { Cluster } from './lib/cluster.mjs';
 import { FakeClock, FAKETIME } from './lib/fake-clock.mjs';
 import { here } from './lib/here.mjs';
@@ -190,12 +191,13 @@ test('format 9 keeps allowances, discounts, invoices and bills', needsFakeTime, 
   assert.deepEqual(await lookAtClaim(c), said.claim);
 });
 
-test('format 10 keeps doubt, estimates and raised allowances', needsFakeTime, async (t) => {
+test('format 10 keeps doubt, estimates, raised allowances and prices without tokens', needsFakeTime, async (t) => {
   const { stored, said } = unpack(t, 10), clock = new FakeClock(Date.parse(said.at) + 120000);
   const c = await clock.lend(() => Cluster.start({ nodes: 1, stored, env: clock.env }));
   t.after(() => c.stop());
   await c.caughtUp();
   await checkDoubt(t, c, said.doubt);
+  await checkUnitPrice(c);
 });
 
 // An idle user's limit ends after a minute, so this node runs sooner than the others.
