@@ -151,9 +151,11 @@ test('run prints the command that repeats it, but no secret', async () => {
     assert.notEqual(code, 0);
     assert.match(await runCure(cluster, err, { env }), /^quoratectl run --budget [\d.]+usd .*--name job -- sh /);
   }
-  const { err } = await paste(cluster, `quoratectl run --budget 1usd -- ${program('openai/fee')} $MY_TOKEN`, env);
-  assert.match(err, /-- COMMAND`/);
-  assert.doesNotMatch(err, /myself/);
+  for (const secret of ['$MY_TOKEN', 'http://ann:for-myself@127.0.0.1']) {
+    const { err } = await paste(cluster, `quoratectl run --budget 1usd -- ${program('openai/fee')} ${secret}`, env);
+    assert.match(err, /-- COMMAND`/);
+    assert.doesNotMatch(err, /myself/);
+  }
 });
 
 test('rights and quotas', async () => {
