@@ -2,15 +2,45 @@
 
 #include <string.h>
 
+#include "base/check.h"
+
 #define CURE_BYTES_MAX 1024
-#define CURE_PLAIN     "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-/:@+,"
+
+static bool cure_is_plain(struct slice text)
+{
+    for (size_t i = 0; i < text.n; i++) {
+        const char c = text.p[i];
+        if (!(c >= 'a' && c <= 'z') && !(c >= 'A' && c <= 'Z') && !(c >= '0' && c <= '9') &&
+            (c == 0 || strchr("._-/:@+,", c) == NULL)) {
+            return false;
+        }
+    }
+    return text.n > 0;
+}
+
+/* A spent budget refuses every request, so the usual cure is made without a format string. */
+static const char *cure_join(struct arena *a, const struct slice *parts, size_t n)
+{
+    size_t bytes = 1;
+    char *text, *p;
+
+    for (size_t i = 0; i < n; i++) {
+        bytes += parts[i].n;
+    }
+    p = text = arena_alloc(a, bytes);
+    for (size_t i = 0; i < n; i++) {
+        p = slice_put(p, parts[i]);
+    }
+    *p = 0;
+    return text;
+}
 
 const char *cure_quote(struct arena *a, struct slice text)
 {
     const char *plain = arena_strdup(a, text);
     char *quoted, *p;
 
-    if (text.n > 0 && strspn(plain, CURE_PLAIN) == text.n) {
+    if (cure_is_plain(text)) {
         return plain;
     }
     p = quoted = arena_alloc(a, 4 * text.n + sizeof "''");
@@ -29,10 +59,14 @@ const char *cure_quote(struct arena *a, struct slice text)
 
 const char *cure_set(struct arena *a, const char *kind, struct slice name, const char *changes)
 {
+    const struct slice parts[] = {
+        SLICE("quoratectl set "),       slice_str(kind), SLICE(" "),
+        slice_str(cure_quote(a, name)), SLICE(" "),      slice_str(changes)};
+
     if (slice_starts(name, SLICE("-"))) {
         return NULL; /* It would be read as a flag. */
     }
-    return arena_printf(a, "quoratectl set %s %s %s", kind, cure_quote(a, name), changes);
+    return cure_join(a, parts, ARRAY_LEN(parts));
 }
 
 const char *cure_both(struct arena *a, const char *first, const char *second)
@@ -54,9 +88,12 @@ const char *cure_sentence(struct arena *a, const char *who, const char *command)
     while (command[n] >= ' ' && command[n] <= '~' && command[n] != '`') {
         n++;
     }
-    return command[n] == 0 && n <= CURE_BYTES_MAX
-               ? arena_printf(a, " %s can run: `%s`.", who, command)
-               : "";
+    if (command[n] == 0 && n <= CURE_BYTES_MAX) {
+        const struct slice parts[] = {SLICE(" "), slice_str(who), SLICE(" can run: `"),
+                                      slice_of(command, n), SLICE("`.")};
+        return cure_join(a, parts, ARRAY_LEN(parts));
+    }
+    return "";
 }
 
 i128 cure_round(i128 amount, i128 step)

@@ -100,8 +100,8 @@ static const char *refusal_amount(struct req *r, enum unit unit, i128 amount, bo
         step /= 10;
     }
     amount = (amount + (up ? step - 1 : 0)) / step * step;
-    return arena_printf(r->arena, "%s%s", amount_text(amount, unit_decimals(unit), text),
-                        unit == UNIT_USD ? " USD" : " tokens");
+    return arena_join(r->arena, slice_str(amount_text(amount, unit_decimals(unit), text)),
+                      unit == UNIT_USD ? SLICE(" USD") : SLICE(" tokens"));
 }
 
 static bool refusal_shows_need(const struct req *r, const struct gov_refusal *why)

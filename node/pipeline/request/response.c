@@ -154,7 +154,8 @@ const char *req_error_text(const struct req *r)
 {
     const struct req_error *e = &r->error;
 
-    return e->cure != NULL ? arena_printf(r->arena, "%s%s", e->message, e->cure) : e->message;
+    return e->cure != NULL ? arena_join(r->arena, slice_str(e->message), slice_str(e->cure))
+                           : e->message;
 }
 
 struct dialect_error req_dialect_error(const struct req *r)
