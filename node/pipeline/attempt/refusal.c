@@ -611,7 +611,7 @@ static void advice_give(struct attempt *a, const struct view_budget *b, struct g
                         struct refusal_advice *ret)
 {
     struct quote_facts *f = &a->reservation.facts;
-    const int64_t fits = clamp_affordable(a, &b->spec, f->prompt, why->left);
+    const int64_t fits = why->left > 0 ? clamp_affordable(a, &b->spec, f->prompt, why->left) : -1;
     /* The suggestion must still fit when the client adds it to a request that has no limit. */
     const int64_t added = a->translation.facts->max_output < 0 ? LIMIT_FIELD_BYTES_MAX : 0;
     const int64_t suggested =
