@@ -184,8 +184,9 @@ static void test_a_new_window_does_not_renew_it(void **state)
     lone_start(&n); /* Its journal reports both windows again. */
     assert_true(ledger_open(n.kit.f, ended.acct, ended.wid, &at) && at.w.posted == HALF);
     lone_stop(&n, true);
-    for (int i = 0; i < 49; i++) {
-        lone_pass_hour(&n);
+    for (int64_t ms = 0; ms < 49 * 3600000; ms += CMD_JUMP_MS_MAX) { /* A jump would not count. */
+        n.kit.t_ms += CMD_JUMP_MS_MAX;
+        assert_int_equal(kit_apply(&n.kit, &(struct cmd){.type = CMD_TICK}), 0);
     }
     assert_false(ledger_open(n.kit.f, ended.acct, ended.wid, &at));
 }
