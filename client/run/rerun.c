@@ -6,8 +6,10 @@
 #include "base/cure.h"
 #include "client/run/process.h"
 
-#define RERUN_START            " " CURE_RUNNER " can run: `"
-#define RERUN_PLAIN            "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-/:@+,*' "
+#define RERUN_START " " CURE_RUNNER " can run: `"
+#define RERUN_PLAIN                                        \
+    "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ" \
+    "0123456789._-/:@+,*' "
 #define RERUN_SECRET_BYTES_MIN 8
 
 /* Whether the shell has expanded a secret into @word. The bill often ends up in a log. */
