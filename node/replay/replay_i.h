@@ -17,6 +17,15 @@ enum replay_note {
     REPLAY_NOTE_N_
 };
 
+enum replay_doubts { DOUBTS_REFUSAL = 1, DOUBTS_COST = 2, DOUBTS_ALL = 3 };
+enum replay_unknown {
+#define X(code, doubts, message) REPLAY_UNKNOWN_##code,
+#include "node/replay/unknown.def"
+#undef X
+    REPLAY_UNKNOWN_N_
+};
+#define REPLAY_UNKNOWN(code) (1u << REPLAY_UNKNOWN_##code)
+
 struct replay_usage {
     uint64_t input, cached, written, output, bytes, total_us;
 };
@@ -42,6 +51,9 @@ struct replay_outcome {
     struct slice name;
     struct slice provider, model;
     i128 pusd, list_pusd, charged_pusd; /* The first is in the reader's prices. */
+    i128 less_pusd, more_pusd;          /* By how much the cost may be below or above `pusd`. */
+    unsigned unknown;                   /* REPLAY_UNKNOWN() bits. The rest is then a guess. */
+    bool is_shortened; /* `kind` and `name` then say what cuts the recorded response short. */
     bool is_unpriced;
     struct slice *exceeded; /* The soft budgets that it is over. */
     size_t n_exceeded;
