@@ -89,8 +89,7 @@ def check_all(root, with_headers=True):
 
     granted = [p for p in problems if allow.covers(p)]
     problems = [p for p in problems if p not in set(granted)]
-    if with_headers:
-        problems += allow.problems(list(by_path), RULES)
+    problems += allow.problems(list(by_path), [rule for rule in RULES if with_headers or rule != "self-contained"])
     return sorted(set(problems)), sorted(set(granted)), len(sources)
 
 
