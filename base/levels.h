@@ -135,5 +135,6 @@
 #define LIMIT_LEVEL_CACHED    10 /* A token limit can exempt cache reads. */
 #define PERSON_LEVEL_ID       10 /* A person has a stable id, and credentials name their creator. */
 #define AUDIT_LEVEL_ACCESS    10 /* The audit log has access and refusals, and keeps the unsent. */
+#define PARTS_LEVEL           10 /* Rows divide their cost among the parts of the request. */
 
 #endif /* BASE_LEVELS_H_ */
