@@ -11,6 +11,7 @@ import { curesOf, paste, runCure } from './lib/cures.mjs';
 import { refusesList } from './lib/provider.mjs';
 
 const server = http.createServer(async (req, res) => {
+  if (req.url.startsWith('/v1/files')) { res.writeHead(200, { 'content-type': 'application/json' }).end('{"object":"list","data":[]}'); return; }
   if (refusesList(req, res)) return;
   const { model, messages } = await json(req);
   if (!messages) { res.writeHead(200, { 'content-type': 'application/json' }).end('{"data":[{"b64_json":"AAAA"}]}'); return; }
@@ -28,6 +29,7 @@ const provider = (name, vendor, more) => ({ kind: 'provider', name, spec: { beha
 const model = (name, spec) => ({ kind: 'model', name, spec: { input_usd_per_mtok: 1, output_usd_per_mtok: 20, max_output_tokens: 128000, ...spec } });
 await cluster.apply(provider('xai', 'xai'), provider('openrouter', 'openrouter'), provider('anthropic', 'anthropic'), provider('openai', 'openai'),
   provider('slow', 'openai', { requests_per_hour: 1 }),
+  provider('shared', 'openai', { requests_per_hour: 2, shares: [{ match: { 'tag.class': 'gold' }, guaranteed: 50, unlent: 100 }] }),
   model('openai/plain'), model('openai/blind'), model('openai/fee', { request_usd: 3 }), model('xai/thinker', { max_input_tokens: 500000 }), model('xai/endless'),
   { kind: 'route', name: 'strict', spec: { targets: [{ provider: 'anthropic', model: 'claude-haiku-4-5' }] } },
   { kind: 'setting', name: 'self_service', spec: { enabled: true } });
@@ -97,6 +99,7 @@ const CASES = {
   'a rate of requests': { limit: { requests_per_hour: 1 }, first: true, cure: /requests_per_hour=3`/ },
   'a rate of tokens for each key': { limit: { each: 'key', tokens_per_hour: 100 }, body: OPEN, cure: /tokens_per_hour=\d+`/ },
   "a provider's rate": { model: 'slow/gpt-4o-mini', first: true, cure: /set provider slow/ },
+  "a share of a provider's rate": { model: 'shared/gpt-4o-mini', first: true, cure: /the share other.*set provider shared/ },
   'the models of a key and its team': { team: { models: ['xai/*'] }, key: { models: ['xai/thinker'] }, cure: /set team .* && .*set key/ },
   'a parameter on a route': { model: 'strict', body: BIAS, cure: /set route strict unsupported=drop/ },
   'a parameter without a route': { budgets: [usd(2)], model: 'anthropic/claude-haiku-4-5', body: BIAS, cure: /unsupported=drop`/ },
@@ -140,6 +143,18 @@ test('a team admin raises the budget of a user, or the user asks', async () => {
 test('a parent tops up its child', async () => {
   const { secret } = await setUp({}), { key } = (await keys(node, secret, 'POST', '', { amount: '1usd' })).body;
   await cured(() => ask(node, key, 'openai/fee'), /top-up/, { who: /parent/, env: { QUORATE_KEY: secret, QUORATE_TOKEN_FILE: '' } });
+});
+
+test('an amount that cannot be set aside', async () => {
+  for (const each of [undefined, 'key']) {
+    const { secret } = await setUp({ budgets: [usd(100), usd(1, { each })] });
+    await cured(() => keys(node, secret, 'POST', '', { amount: '3usd', set_aside: true }), /set budget t\d+x limit\+=6`/);
+  }
+});
+
+test("a list of the team's files", async () => {
+  const { secret } = await setUp({ key: { models: ['openai/plain'] } });
+  await cured(() => send(node, secret, 'GET', '/v1/files'), /models\+=files/);
 });
 
 test('run prints the command that repeats it, but no secret', async () => {

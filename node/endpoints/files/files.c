@@ -13,6 +13,7 @@
 #include "node/endpoints/llm/passthrough.h"
 #include "node/filters/guardrails.h"
 #include "node/pipeline/request/customer.h"
+#include "node/pipeline/request/key_cure.h"
 #include "node/pipeline/request/pure_job.h"
 #include "node/policy/guardrails/text.h"
 
@@ -364,10 +365,12 @@ static enum step_result files_resolve(struct call *call)
     /* A key that is limited to some models does not learn of the rest of its team's work. */
     if (k->lists && !files_is_result(k) &&
         !view_key_lists(r->caller.key, slice_str(files_kinds[k->kind].name))) {
-        return req_fail(r, 403, "model_not_allowed",
-                        "A key with a list of models can list the team's %s only if `%s` is in "
-                        "that list.",
-                        files_kinds[k->kind].name, files_kinds[k->kind].name);
+        (void)req_fail(r, 403, "model_not_allowed",
+                       "A key with a list of models can list the team's %s only if `%s` is in "
+                       "that list.",
+                       files_kinds[k->kind].name, files_kinds[k->kind].name);
+        r->error.cure = key_cure_add(r, "models", files_kinds[k->kind].name);
+        return STEP_REFUSED;
     }
     k->provider = named.n > 0 ? named : slice_str(k->anthropic ? "anthropic" : "openai");
     if (k->id.n > NAME_BYTES_MAX || k->provider.n > NAME_BYTES_MAX) {

@@ -47,6 +47,7 @@ static enum step_result keys_refuse(struct req *r, int status, const char *why)
         return STEP_REFUSED;
     case Q_ENOSPC:
         (void)req_fail(r, 429, "budget_exceeded", "%s", why);
+        r->error.cure = budget_cure_set_aside(r, why, ((struct keys_request *)r->ctx)->cmd.amount);
         r->error.should_retry = 0;
         return STEP_REFUSED;
     case Q_EAGAIN:
@@ -214,7 +215,7 @@ static enum step_result keys_may_delegate(struct req *r)
                    "key. An admin can create one with `quoratectl key create --team %.*s --can "
                    "delegate`.",
                    SLICE_FMT(k->spec.team.n > 0 ? k->spec.team : SLICE("TEAM")));
-    r->error.cure = key_cure_right(r, "delegate");
+    r->error.cure = key_cure_add(r, "can", "delegate");
     return STEP_REFUSED;
 }
 

@@ -228,21 +228,21 @@ static struct req_error attempt_limits_undecided(struct req *r, const struct per
     return e;
 }
 
-/* A learned limit is the vendor's, and what a share or a lone node gets is not one field. */
+/* A learned limit is the vendor's, and what a lone node gets is not one field. */
 static const char *attempt_limits_cure(const struct req *r, const struct permit_refusal *why)
 {
     const i128 rate = cure_round(why->limit + i128_max(why->limit, (i128)2 * why->asked), 1);
     struct slice name = slice_str(why->name);
     const char *command;
 
-    if (why->owner == KIND_MODEL || why->of_class != NULL || why->degraded || rate > RATES_MAX) {
+    if (why->owner == KIND_MODEL || why->degraded || rate > RATES_MAX) {
         return "";
     }
     name.n = slice_find(name, '/'); /* One value of a limit with `each` has no rate of its own. */
     command = cure_set(r->arena, kind_name(why->owner), name,
                        arena_printf(r->arena, "%s=%s", permit_meter_name(why->meter),
                                     arena_u64(r->arena, (uint64_t)rate)));
-    return why->owner == KIND_LIMIT
+    return why->owner == KIND_LIMIT && why->of_class == NULL
                ? key_cure_by_admin(r, command)
                : key_cure_of_target(r, "If the vendor allows that much, an admin", command);
 }

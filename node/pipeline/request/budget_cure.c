@@ -251,3 +251,23 @@ const char *budget_cure_shortage(const struct req *r, const struct view_budget *
                ? cure_visible(r, b, why, c)
                : cure_hidden(r, b, why, c);
 }
+
+/* The Raft log fixes the message, which alone names the budget. */
+const char *budget_cure_set_aside(const struct req *r, const char *why, i128 amount)
+{
+    struct view_path path;
+
+    (void)view_path_find(r->view, r->caller.key, &r->caller.attribution, SLICE(""), SLICE(""),
+                         &path);
+    for (size_t i = 0; i < path.n && !key_cure_is_customer(r); i++) {
+        const struct view_budget *b = path.budgets[i];
+        const char *start = arena_printf(r->arena, "The budget %.*s has ", SLICE_FMT(b->name));
+
+        if (slice_starts(slice_str(why), slice_str(start))) {
+            const char *more = cure_amount(r, UNIT_USD, cure_round(2 * amount, PUSD_PER_USD));
+            return cure_sentence(r->arena, "Unless the budget has an override, an admin",
+                                 cure_set_budget(r, b, arena_printf(r->arena, " limit+=%s", more)));
+        }
+    }
+    return "";
+}

@@ -132,14 +132,14 @@ static enum step_result endpoint_check(struct req *r)
         (void)req_fail(r, 403, "not_allowed",
                        "This key may not change its team's prompts or datasets. That "
                        "requires `can: [prompts]` on the key.");
-        r->error.cure = key_cure_right(r, "prompts");
+        r->error.cure = key_cure_add(r, "can", "prompts");
         return STEP_REFUSED;
     }
     if (e->permission == PERMISSION_READ && !r->caller.key->spec.can_read) {
         (void)req_fail(r, 403, "not_allowed",
                        "This key may not read its team's traces, prompts or datasets. That "
                        "requires `can: [read]` on the key.");
-        r->error.cure = key_cure_right(r, "read");
+        r->error.cure = key_cure_add(r, "can", "read");
         return STEP_REFUSED;
     }
     return e->handler->check != NULL ? e->handler->check(r) : STEP_NEXT;

@@ -94,9 +94,9 @@ const char *key_cure_model(const struct req *r, struct slice model)
                         arena_printf(r->arena, " --models %s", cure_quote(r->arena, list)));
 }
 
-const char *key_cure_right(const struct req *r, const char *right)
+const char *key_cure_add(const struct req *r, const char *list, const char *word)
 {
-    const char *add = arena_printf(r->arena, "can+=%s", right);
+    const char *add = arena_printf(r->arena, "%s+=%s", list, word);
 
     return r->caller.key->child == NULL
                ? key_cure_by_admin(r, cure_set(r->arena, "key", r->caller.key->id, add))

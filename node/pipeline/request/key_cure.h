@@ -23,7 +23,8 @@ bool key_cure_is_name(struct slice model);
 /* Returns the command that adds @model to the lists of the root key and its team, or NULL. */
 const char *key_cure_model_command(const struct req *r, struct slice model);
 const char *key_cure_model(const struct req *r, struct slice model);
-const char *key_cure_right(const struct req *r, const char *right);
+/* Adds @word, which needs no quotes, to a @list of the key, such as `can`. */
+const char *key_cure_add(const struct req *r, const char *list, const char *word);
 /* Doubles @quota. Its size follows @before in @why, a message whose text the Raft log fixes. */
 const char *key_cure_quota(const struct req *r, const char *quota, const char *why,
                            const char *before);
