@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "node/filters/cache_i.h"
 #include "node/http/server/subrequest.h"
+#include "node/llm/dialect/dialog.h"
 #include "node/policy/guardrails/texts.h"
 
 #define SEMANTIC_BODY_BYTES (64u << 10)
@@ -41,8 +42,8 @@ static yyjson_val *semantic_text_of(yyjson_val *content)
 /* Returns the text of the last turn, if that turn is the user's and holds nothing else. */
 static yyjson_val *semantic_last(enum dialect d, yyjson_val *root)
 {
-    static const char *const lists[DIALECT_N_] = {"messages", "messages", "input", "contents", "-"};
-    yyjson_val *list = yyjson_obj_get(root, lists[d]), *last = yyjson_arr_get_last(list);
+    yyjson_val *list = yyjson_obj_get(root, dialog_apis[d].messages.p);
+    yyjson_val *last = yyjson_arr_get_last(list);
 
     if (yyjson_is_str(list)) {
         return list;
@@ -50,7 +51,7 @@ static yyjson_val *semantic_last(enum dialect d, yyjson_val *root)
     if (!yyjson_equals_str(yyjson_obj_get(last, "role"), "user")) {
         return NULL;
     }
-    return semantic_text_of(yyjson_obj_get(last, d == DIALECT_GEMINI ? "parts" : "content"));
+    return semantic_text_of(yyjson_obj_get(last, dialog_apis[d].content.p));
 }
 
 static void semantic_add_part(struct body_parts *parts, size_t i, struct buf *out)

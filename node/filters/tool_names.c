@@ -7,6 +7,7 @@
 #include "base/http/sse.h"
 #include "base/thresholds.h"
 #include "node/filters/filters.h"
+#include "node/llm/dialect/dialog.h"
 #include "node/pipeline/attempt/attempt.h"
 
 #define TOOL_NAMES_MAX   32
@@ -57,7 +58,7 @@ static void tool_names_find(struct tool_names *t, yyjson_val *v, unsigned depth)
     {
         tool_names_find(t, item, depth + 1);
     }
-    if (slice_ends(type, SLICE("tool_use")) || slice_ends(type, SLICE("_call"))) {
+    if (dialog_kind_of_type(type) == DIALOG_CALL) {
         tool_names_add(t, json_slice(yyjson_obj_get(v, "name")));
     }
     for (i = 0; i < ARRAY_LEN(calls); i++) {

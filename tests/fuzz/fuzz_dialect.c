@@ -8,12 +8,32 @@
 #include "base/check.h"
 #include "base/json.h"
 #include "base/mem.h"
-#include "node/llm/dialect/dialect.h"
+#include "node/llm/dialect/dialog.h"
 #include "node/llm/fields/restriction.h"
 #include "node/llm/fields/tools.h"
 #include "node/pipeline/request/last_prompt.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
+
+static void fuzz_on_part(void *size, const struct dialog_part *p)
+{
+    const struct body values[] = {p->value, dialog_id(p), dialog_name(p), dialog_content(p)};
+
+    for (size_t i = 0; i < ARRAY_LEN(values); i++) {
+        ASSERT(body_offset(values[i]) + body_size(values[i]) <= *(size_t *)size);
+    }
+}
+
+static void fuzz_dialog(enum dialect d, struct slice json)
+{
+    struct body_iter it;
+
+    dialog_each_part(dialog_system(d, body_of_text(json)), fuzz_on_part, &json.n);
+    for (body_iter_init(&it, dialog_messages(d, body_of_text(json))); body_next(&it);) {
+        (void)dialog_role_name(dialog_role_of(d, it.value));
+        dialog_each_part(it.value, fuzz_on_part, &json.n);
+    }
+}
 
 static void fuzz_request(enum dialect d, struct block *b, size_t n)
 {
@@ -28,6 +48,7 @@ static void fuzz_request(enum dialect d, struct block *b, size_t n)
     chunkq_init(&body);
     chunkq_init(&out);
     chunkq_add(&body, b, b->data, n);
+    fuzz_dialog(d, slice_of(b->data, n));
     if (d == DIALECT_GEMINI || d == DIALECT_BEDROCK) {
         ASSERT(chat_scan_path(s, SLICE("m"), false));
     }

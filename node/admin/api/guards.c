@@ -11,6 +11,7 @@
 #include "base/thread.h"
 #include "node/admin/api/api_i.h"
 #include "node/gov/view/view_guards.h"
+#include "node/llm/dialect/dialog.h"
 #include "node/policy/guardrails/finding.h"
 #include "node/policy/guardrails/inspect.h"
 #include "node/policy/review/review.h"
@@ -381,7 +382,7 @@ static bool trial_is_role(struct slice role)
     bool known = slice_eq(role, SLICE("response"));
 
     for (unsigned bit = SPEC_ROLE_SYSTEM; bit <= SPEC_ROLE_TOOL; bit <<= 1) {
-        known = known || slice_eq(role, slice_str(turns_role_name(bit)));
+        known = known || slice_eq(role, slice_str(dialog_role_name(bit)));
     }
     return known;
 }

@@ -2,7 +2,7 @@
 
 #include "base/body/bulk.h"
 #include "base/check.h"
-#include "node/llm/bound/members.h"
+#include "node/llm/dialect/dialog.h"
 
 /* These limits are part of the identity, so they are not thresholds that a test may change. */
 #define CONVERSATION_TEXT_BYTES    (32u << 10)
@@ -11,13 +11,6 @@
 #define CONVERSATION_VALUES_MAX    1024
 #define CONVERSATION_SYSTEMS_MAX   8
 #define CONVERSATION_DEPTH_MAX     6
-
-enum conversation_role {
-    CONVERSATION_SYSTEM,
-    CONVERSATION_USER,
-    CONVERSATION_REPLY,
-    CONVERSATION_TOOL
-};
 
 struct conversation_reader {
     const struct conversation_request *q;
@@ -84,12 +77,6 @@ static bool conversation_is_framing(struct slice key)
            slice_eq(key, SLICE("prompt_cache_breakpoint"));
 }
 
-static bool conversation_is_tool_result(struct slice key)
-{
-    return slice_eq(key, SLICE("tool_use_id")) || slice_eq(key, SLICE("toolResult")) ||
-           slice_eq(key, SLICE("functionResponse")) || slice_eq(key, SLICE("function_response"));
-}
-
 static void conversation_add_value(struct conversation_reader *r, struct body v, unsigned depth)
 {
     struct body_iter it;
@@ -103,7 +90,8 @@ static void conversation_add_value(struct conversation_reader *r, struct body v,
     }
     body_iter_init(&it, v);
     while (depth < CONVERSATION_DEPTH_MAX && conversation_wants_text(r) && body_next(&it)) {
-        if (r->out->has_replies && conversation_is_tool_result(it.key)) {
+        if (r->out->has_replies && (dialog_kind_of_key(it.key) == DIALOG_RESULT ||
+                                    slice_eq(it.key, SLICE("tool_use_id")))) {
             r->has_tool_result = true;
             r->n = 0;
         } else if (!conversation_is_framing(it.key)) {
@@ -112,22 +100,16 @@ static void conversation_add_value(struct conversation_reader *r, struct body v,
     }
 }
 
-static enum conversation_role conversation_role_of(enum dialect d, struct body message)
+/* An identity ends at a call of the Responses API, and goes on after a legacy function's result. */
+static enum dialog_role conversation_role_of(enum dialect d, struct body message)
 {
-    const struct body role = body_member(message, SLICE("role"));
+    const struct body name = body_member(message, SLICE("role"));
+    const enum dialog_role role = body_is_given(name) ? dialog_role_in(name) : DIALOG_USER;
 
-    if (!body_is_given(role) && d == DIALECT_RESPONSES) {
-        return body_is_given(body_member(message, SLICE("call_id"))) ? CONVERSATION_TOOL
-                                                                     : CONVERSATION_REPLY;
+    if (d == DIALECT_RESPONSES && !body_is_given(name)) {
+        return body_is_given(body_member(message, SLICE("call_id"))) ? DIALOG_TOOL : DIALOG_NO_ROLE;
     }
-    if (!body_is_given(role) || body_is(role, SLICE("user"))) {
-        return CONVERSATION_USER;
-    }
-    if (body_is(role, SLICE("tool"))) {
-        return CONVERSATION_TOOL;
-    }
-    return body_is(role, SLICE("system")) || body_is(role, SLICE("developer")) ? CONVERSATION_SYSTEM
-                                                                               : CONVERSATION_REPLY;
+    return role == DIALOG_TOOL && !body_is(name, SLICE("tool")) ? DIALOG_NO_ROLE : role;
 }
 
 static void conversation_note_system(struct conversation_reader *r, struct body part)
@@ -135,20 +117,6 @@ static void conversation_note_system(struct conversation_reader *r, struct body 
     if (body_is_given(part) && r->n_systems < ARRAY_LEN(r->systems)) {
         r->systems[r->n_systems++] = part;
         r->out->system_bytes += body_size(part);
-    }
-}
-
-static void conversation_note_system_member(struct conversation_reader *r)
-{
-    const struct conversation_request *q = r->q;
-
-    if (q->dialect == DIALECT_GEMINI) {
-        conversation_note_system(r, body_member(q->body, SLICE("systemInstruction")));
-        conversation_note_system(r, body_member(q->body, SLICE("system_instruction")));
-    } else if (q->dialect == DIALECT_RESPONSES) {
-        conversation_note_system(r, body_member(q->body, SLICE("instructions")));
-    } else if (q->dialect != DIALECT_OPENAI) {
-        conversation_note_system(r, body_member(q->body, SLICE("system")));
     }
 }
 
@@ -162,14 +130,14 @@ static void conversation_add_messages(struct conversation_reader *r, struct body
     while (bytes < CONVERSATION_JSON_BYTES && r->values++ < CONVERSATION_VALUES_MAX &&
            (conversation_wants_text(r) || !c->has_replies) && body_next(&it)) {
         const struct body message = body_head(it.value, CONVERSATION_MESSAGE_BYTES);
-        const enum conversation_role role = conversation_role_of(r->q->dialect, message);
+        const enum dialog_role role = conversation_role_of(r->q->dialect, message);
         bytes += body_size(message);
-        if (role == CONVERSATION_REPLY || role == CONVERSATION_TOOL) {
+        if (role != DIALOG_USER && role != DIALOG_SYSTEM) {
             conversation_end_step(r);
             r->is_within_turn = false;
             c->has_replies = c->n > 0;
-            r->has_tool_result = c->has_replies && role == CONVERSATION_TOOL;
-        } else if (role == CONVERSATION_USER) {
+            r->has_tool_result = c->has_replies && role == DIALOG_TOOL;
+        } else if (role == DIALOG_USER) {
             conversation_add_value(r, message, 0);
         } else if (c->n == 0 && r->n == 0) {
             conversation_note_system(r, message);
@@ -205,13 +173,13 @@ static uint64_t conversation_hash_system(const struct conversation_reader *from)
 
 void conversation_read(const struct conversation_request *q, struct conversation *ret)
 {
-    struct body turns = body_member(q->body, slice_str(members_turns(q->dialect)));
+    struct body turns = dialog_messages(q->dialect, q->body);
     struct conversation_reader r;
 
     ASSERT(q->steps_max >= 1 && q->steps_max <= CONVERSATION_STEPS_MAX);
     conversation_begin(&r, q, ret);
     if (q->steps_max > 1) {
-        conversation_note_system_member(&r);
+        conversation_note_system(&r, dialog_system(q->dialect, q->body));
     }
     if (body_type(turns) == BODY_ARRAY) {
         conversation_add_messages(&r, turns);

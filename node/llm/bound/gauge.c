@@ -4,6 +4,7 @@
 #include "base/body/data.h"
 #include "base/check.h"
 #include "node/llm/bound/members.h"
+#include "node/llm/dialect/dialog.h"
 
 #define GAUGE_TOKEN_BYTES   4
 #define GAUGE_SAMPLE_BYTES  (256u << 10)
@@ -75,7 +76,7 @@ static void gauge_add_string(struct gauge_reader *r, struct slice key, struct bo
         return;
     }
     if (slice_eq(key, SLICE("role"))) {
-        r->is_in_reply = body_is(v, SLICE("assistant")) || body_is(v, SLICE("model"));
+        r->is_in_reply = dialog_role_in(v) == DIALOG_ASSISTANT;
     }
     body_string_each(v, gauge_add_text, r);
 }

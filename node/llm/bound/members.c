@@ -45,8 +45,3 @@ bool members_is_remote(struct slice name)
     return members_has("conversation prompt container mcp_servers cachedContent cached_content",
                        name);
 }
-
-const char *members_turns(enum dialect d)
-{
-    return d == DIALECT_RESPONSES ? "input" : d == DIALECT_GEMINI ? "contents" : "messages";
-}

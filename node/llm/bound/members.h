@@ -10,7 +10,5 @@ bool members_is_setting(struct slice name);
 bool members_is_counted(enum dialect d, bool vertex, struct slice name);
 /* Whether the member refers to something at the provider that can change. */
 bool members_is_remote(struct slice name);
-/* Returns the name of the list that grows from turn to turn. */
-const char *members_turns(enum dialect d);
 
 #endif /* NODE_LLM_BOUND_MEMBERS_H_ */

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "node/llm/bound/members.h"
 #include "node/llm/bound/prefix_memo.h"
+#include "node/llm/dialect/dialog.h"
 
 #define PREFIX_MESSAGE_TOKENS  64   /* A message's role and framing. */
 #define PREFIX_PREAMBLE_TOKENS 1024 /* The instructions that come with tools or citations. */
@@ -31,7 +32,7 @@ struct prefix_reader {
 /* Returns @name as a constant if agents repeat that member, and otherwise NULL. */
 static const char *prefix_repeated(enum dialect d, struct slice name)
 {
-    const char *const names[] = {members_turns(d), "tools", "system", "instructions"};
+    const char *const names[] = {dialog_apis[d].messages.p, "tools", "system", "instructions"};
 
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         if (slice_eq(name, slice_str(names[i]))) {
@@ -213,7 +214,7 @@ static void prefix_read_head(struct prefix_reader *r, yyjson_val *root, yyjson_v
 /* Returns a bound on the message's tokens, or -1. */
 static int64_t prefix_read_message(struct prefix_reader *r, yyjson_val *message)
 {
-    const struct prefix_part p = prefix_count(r, slice_str(members_turns(r->q->dialect)), message);
+    const struct prefix_part p = prefix_count(r, dialog_apis[r->q->dialect].messages, message);
     const struct prompt media = {.tokens = p.media_tokens,
                                  .bytes = p.media_bytes,
                                  .cites = p.cites,
@@ -255,7 +256,7 @@ static void prefix_read_messages(struct prefix_reader *r, yyjson_val *turns)
 static void prefix_read_request(struct prefix_reader *r, yyjson_val *root)
 {
     const struct prefix_request *q = r->q;
-    yyjson_val *turns = yyjson_obj_get(root, members_turns(q->dialect));
+    yyjson_val *turns = yyjson_obj_get(root, dialog_apis[q->dialect].messages.p);
     struct prefixes *out = r->out;
 
     turns = yyjson_is_arr(turns) ? turns : NULL;

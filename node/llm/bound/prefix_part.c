@@ -2,8 +2,8 @@
 
 #include "base/body/data.h"
 #include "base/check.h"
-#include "node/llm/bound/members.h"
 #include "node/llm/bound/pdf_helper.h"
+#include "node/llm/dialect/dialog.h"
 #include "node/llm/dialect/media.h"
 
 #define PREFIX_TEXT_BYTES_MAX (1u << 30)
@@ -146,14 +146,6 @@ static bool prefix_is_stored(yyjson_val *item)
            yyjson_equals_str(type, "image_generation_call");
 }
 
-static bool prefix_is_reply(yyjson_val *message)
-{
-    yyjson_val *role = yyjson_obj_get(message, "role");
-
-    return !yyjson_equals_str(role, "user") && !yyjson_equals_str(role, "system") &&
-           !yyjson_equals_str(role, "developer");
-}
-
 void prefix_part_reader_init(struct prefix_part_reader *r, const struct prefix_request *q)
 {
     *r = (struct prefix_part_reader){.q = q};
@@ -170,6 +162,8 @@ void prefix_part_reader_deinit(struct prefix_part_reader *r)
 struct prefix_part prefix_part_of(struct prefix_part_reader *r, struct slice name, yyjson_val *v)
 {
     const struct prefix_request *q = r->q;
+    const enum dialog_role role =
+        dialog_role_named(json_slice(yyjson_obj_get(v, "role")), SLICE(""));
 
     r->media = (struct prompt){.dialect = q->dialect, .images = q->images, .pdf = prefix_pdf};
     r->references = r->signature_bytes = 0;
@@ -178,7 +172,7 @@ struct prefix_part prefix_part_of(struct prefix_part_reader *r, struct slice nam
     buf_clear(&r->skipped);
     prompt_measure(&r->media, name, v);
     if (yyjson_is_obj(v)) {
-        prefix_write_object(r, v, slice_eq(name, slice_str(members_turns(q->dialect))), &r->text);
+        prefix_write_object(r, v, slice_eq(name, dialog_apis[q->dialect].messages), &r->text);
     } else {
         prefix_write(r, v, &r->text);
     }
@@ -194,7 +188,7 @@ struct prefix_part prefix_part_of(struct prefix_part_reader *r, struct slice nam
                                 .remote = r->media.remote || r->text.full || r->skipped.full,
                                 .has_pdfs = r->has_pdfs,
                                 .is_volatile = prefix_is_volatile(v),
-                                .is_reply = prefix_is_reply(v),
+                                .is_reply = role != DIALOG_USER && role != DIALOG_SYSTEM,
                                 .is_stored = q->dialect == DIALECT_RESPONSES && prefix_is_stored(v),
                                 .has_tools = yyjson_obj_get(v, "tools") != NULL};
 }

@@ -8,6 +8,7 @@ q_library(node_dialect
     answer_responses.c
     attachment.c
     chat_answer.c
+    dialog.c
     duration.c
     error.c
     error_class.c

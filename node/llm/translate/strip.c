@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/json.h"
 #include "base/json_iter.h"
+#include "node/llm/dialect/dialog.h"
 #include "node/llm/translate/core/verbatim.h"
 #include "node/llm/translate/gemini/gemini.h"
 
@@ -316,16 +317,16 @@ static bool strip_message(const struct strip *s, yyjson_mut_val *m, yyjson_mut_v
 
 static bool strip_messages(const struct strip *s, yyjson_mut_val *root)
 {
-    bool gemini = s->dialect == DIALECT_GEMINI, any = false;
+    const struct dialog_api *api = &dialog_apis[s->dialect];
+    bool any = false;
     yyjson_mut_arr_iter it;
     yyjson_mut_val *m;
 
-    if (!yyjson_mut_arr_iter_init(yyjson_mut_obj_get(root, gemini ? "contents" : "messages"),
-                                  &it)) {
+    if (!yyjson_mut_arr_iter_init(yyjson_mut_obj_get(root, api->messages.p), &it)) {
         return false;
     }
     while ((m = yyjson_mut_arr_iter_next(&it)) != NULL) {
-        yyjson_mut_val *content = yyjson_mut_obj_get(m, gemini ? "parts" : "content");
+        yyjson_mut_val *content = yyjson_mut_obj_get(m, api->content.p);
         if (strip_message(s, m, content)) {
             any = true;
             if (yyjson_mut_is_arr(content) && yyjson_mut_arr_size(content) == 0 &&

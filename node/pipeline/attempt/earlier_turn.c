@@ -4,7 +4,7 @@
 
 #include "base/body/bulk.h"
 #include "node/llm/bound/conversation.h"
-#include "node/llm/bound/members.h"
+#include "node/llm/dialect/dialog.h"
 #include "node/pipeline/attempt/attempt.h"
 
 #define EARLIER_TURNS      16384
@@ -18,7 +18,7 @@ static struct earlier_turn earlier_turns[EARLIER_TURNS];
 /* Every long request pays for this, so it reads only the start of the first message. */
 static uint64_t earlier_hash_opening(const struct attempt *a)
 {
-    const struct body turns = body_member(attempt_body(a), slice_str(members_turns(a->dialect)));
+    const struct body turns = dialog_messages(a->dialect, attempt_body(a));
     char head[EARLIER_HEAD_BYTES];
     struct slice text;
 

@@ -5,6 +5,7 @@
 
 #include "base/body/bulk.h"
 #include "base/prompt_hash.h"
+#include "node/llm/dialect/dialog.h"
 
 #define LAST_MESSAGES      6           /* Of a longer list, only the last message is read. */
 #define LAST_MESSAGE_BYTES (16u << 10) /* Nothing is passed over in a longer message. */
@@ -57,7 +58,7 @@ static struct body last_content(struct body message)
             if (!body_is(it.value, SLICE("user"))) {
                 break;
             }
-        } else if (slice_eq(it.key, SLICE("content")) || slice_eq(it.key, SLICE("parts"))) {
+        } else if (dialog_is_content(it.key)) {
             const struct body role = has_role
                                          ? (struct body){0}
                                          : body_get(body_head(message, LAST_MESSAGE_BYTES), "role");
@@ -68,16 +69,6 @@ static struct body last_content(struct body message)
         }
     }
     return (struct body){0};
-}
-
-static bool last_is_result(struct body parts)
-{
-    struct body_iter it;
-
-    body_iter_init(&it, body_get(parts, "0"));
-    return body_next(&it) &&
-           (slice_eq(it.key, SLICE("tool_use_id")) || slice_eq(it.key, SLICE("functionResponse")) ||
-            body_is(it.value, SLICE("tool_result")));
 }
 
 /* Some SDKs report several parts as one text. */
@@ -113,7 +104,7 @@ static struct body last_text(struct body list, bool *is_loose)
         if (body_type(content) == BODY_STRING) {
             return content;
         }
-        if (body_type(content) == BODY_ARRAY && !last_is_result(content)) {
+        if (body_type(content) == BODY_ARRAY && !dialog_opens_with_result(content)) {
             return body_size(message) <= LAST_MESSAGE_BYTES ? last_text_part(content, is_loose)
                                                             : (struct body){0};
         }
@@ -127,8 +118,7 @@ static uint64_t last_hash_any(const uint8_t *key, struct slice team, const struc
     struct body_iter it;
 
     for (body_iter_init(&it, *whole); body_next(&it);) {
-        if (slice_eq(it.key, SLICE("messages")) || slice_eq(it.key, SLICE("input")) ||
-            slice_eq(it.key, SLICE("contents")) || slice_eq(it.key, SLICE("prompt"))) {
+        if (dialog_is_list(it.key) || slice_eq(it.key, SLICE("prompt"))) {
             const uint64_t hash = last_hash_string(key, team, last_text(it.value, &is_loose));
 
             return hash != 0 && is_loose ? hash | PROMPT_HASH_LOOSE : hash;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "node/llm/dialect/dialog.h"
 #include "node/policy/guardrails/blocks.h"
 #include "node/policy/guardrails/doc_definitions.h"
 #include "node/policy/guardrails/doc_fields.h"
@@ -449,8 +450,7 @@ static bool doc_is_data(const struct doc_context *p, struct slice type, struct s
            (slice_eq(key, SLICE("data")) && slice_eq(type, SLICE("input_json"))) ||
            (slice_eq(key, SLICE("arguments")) && yyjson_is_obj(value)) ||
            (slice_eq(key, SLICE("input")) && type.n > 0 && yyjson_is_obj(value)) ||
-           (slice_eq(key, SLICE("response")) && (slice_eq(p->key, SLICE("functionResponse")) ||
-                                                 slice_eq(p->key, SLICE("function_response")))) ||
+           (slice_eq(key, SLICE("response")) && dialog_kind_of_key(p->key) == DIALOG_RESULT) ||
            (slice_eq(p->key, SLICE("variables")) && yyjson_is_str(value));
 }
 
@@ -567,7 +567,7 @@ static size_t doc_count_elements(struct doc_walk *w, yyjson_val *v)
 
 static void doc_array(struct doc_walk *w, yyjson_val *v, const struct doc_context *p)
 {
-    bool is_list = p->depth == 2 && w->edit->places && turns_is_list(p->key);
+    bool is_list = p->depth == 2 && w->edit->places && dialog_is_list(p->key);
     bool seams = w->edit->seams && !p->text.data &&
                  (yyjson_arr_size(v) > 1 || p->text.after.n > 0) && blocks_is_list(p->key);
     size_t last = is_list ? turns_last(v) : 0;

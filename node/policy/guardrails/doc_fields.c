@@ -3,6 +3,7 @@
 #include <ctype.h>
 
 #include "base/check.h"
+#include "node/llm/dialect/dialog.h"
 #include "node/policy/guardrails/doc.h"
 
 bool doc_in(struct slice s, const char *const *words, size_t n)
@@ -124,7 +125,7 @@ bool doc_is_file(struct slice key, struct slice text)
 bool doc_holds_loose_data(const struct doc_labels *o, struct slice key)
 {
     if (slice_eq(key, SLICE("content"))) {
-        return slice_eq(o->role, SLICE("tool")) || slice_eq(o->role, SLICE("function"));
+        return dialog_role_named(o->role, SLICE("")) == DIALOG_TOOL;
     }
     if (slice_eq(key, SLICE("output"))) {
         return slice_eq(o->type, SLICE("function_call_output")) ||

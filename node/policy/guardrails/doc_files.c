@@ -1,24 +1,14 @@
 #include "node/policy/guardrails/doc_files.h"
 
 #include "base/check.h"
+#include "node/llm/dialect/dialog.h"
 #include "node/policy/guardrails/doc_fields.h"
 
 #define FILES_IS(word, list) slice_is_among(word, list, ARRAY_LEN(list))
 
-static const struct slice files_images[] = {SLICE_INIT("image"), SLICE_INIT("image_url"),
-                                            SLICE_INIT("input_image"),
-                                            SLICE_INIT("computer_screenshot")};
 static const struct slice files_recordings[] = {SLICE_INIT("audio"), SLICE_INIT("audio_url"),
                                                 SLICE_INIT("input_audio"), SLICE_INIT("video"),
                                                 SLICE_INIT("video_url")};
-/* The other types of a block, and names of a member, that stand for a file. */
-static const struct slice files_others[] = {
-    SLICE_INIT("file"),        SLICE_INIT("input_file"),
-    SLICE_INIT("document"),    SLICE_INIT("source"),
-    SLICE_INIT("inlineData"),  SLICE_INIT("inline_data"),
-    SLICE_INIT("fileData"),    SLICE_INIT("file_data"),
-    SLICE_INIT("s3Location"),  SLICE_INIT("container_upload"),
-    SLICE_INIT("document_url")};
 static const struct slice files_data[] = {SLICE_INIT("data"), SLICE_INIT("file_data"),
                                           SLICE_INIT("bytes")};
 static const struct slice files_references[] = {
@@ -29,12 +19,14 @@ static const struct slice files_references[] = {
 
 static bool files_is_media(struct slice name)
 {
-    return FILES_IS(name, files_images) || FILES_IS(name, files_recordings);
+    return dialog_kind_of_type(name) == DIALOG_IMAGE || FILES_IS(name, files_recordings);
 }
 
 static bool files_is_holder(struct slice name)
 {
-    return files_is_media(name) || FILES_IS(name, files_others);
+    return files_is_media(name) || dialog_kind_of_type(name) == DIALOG_MEDIA ||
+           dialog_kind_of_key(name) == DIALOG_MEDIA || slice_eq(name, SLICE("source")) ||
+           slice_eq(name, SLICE("s3Location"));
 }
 
 /* In the other members that hold a file, `type` means nothing. */
@@ -67,7 +59,8 @@ bool doc_files_find(struct slice outer, const struct doc_labels *o, struct slice
         ret->content.data = text;
     }
     ret->is_image = slice_starts(ret->content.mime, SLICE("image/")) ||
-                    FILES_IS(outer, files_images) || FILES_IS(type, files_images);
+                    dialog_kind_of_type(outer) == DIALOG_IMAGE ||
+                    dialog_kind_of_type(type) == DIALOG_IMAGE;
     /* Citations and search results have ids and URLs too, but bring no content. */
     return ret->is_url || o->has_mime || files_is_holder(outer) || files_is_holder(type);
 }

@@ -4,6 +4,7 @@
 #include "base/body/bulk.h"
 #include "base/check.h"
 #include "base/jsonw.h"
+#include "node/llm/dialect/dialog.h"
 #include "node/policy/guardrails/clean_cache.h"
 #include "node/policy/guardrails/doc_fields.h"
 #include "node/policy/guardrails/inspect.h"
@@ -123,7 +124,7 @@ static void unseen_members(struct unseen_walk *w, struct body request)
     for (body_iter_init(&it, request); body_next(&it);) {
         if (doc_is_setting(it.key) && !w->needs_settings) {
             body_edit_omit(&w->u->edit, it.value);
-        } else if (turns_is_list(it.key) && body_type(it.value) == BODY_ARRAY) {
+        } else if (dialog_is_list(it.key) && body_type(it.value) == BODY_ARRAY) {
             unseen_list(w, it.key, it.value);
         }
     }

@@ -1,10 +1,11 @@
 #include "node/policy/guardrails/turns.h"
 
-bool turns_is_list(struct slice key)
-{
-    return slice_eq(key, SLICE("messages")) || slice_eq(key, SLICE("input")) ||
-           slice_eq(key, SLICE("contents"));
-}
+#include "node/llm/dialect/dialog.h"
+
+_Static_assert(SPEC_ROLE_SYSTEM == (int)DIALOG_SYSTEM && SPEC_ROLE_USER == (int)DIALOG_USER &&
+                   SPEC_ROLE_ASSISTANT == (int)DIALOG_ASSISTANT &&
+                   SPEC_ROLE_TOOL == (int)DIALOG_TOOL,
+               "a role is its bit in a guardrail");
 
 struct turns_place turns_of_member(struct slice key)
 {
@@ -18,19 +19,9 @@ static uint8_t turns_role(yyjson_val *message)
 {
     struct slice role = json_slice(yyjson_obj_get(message, "role"));
     struct slice type = role.n == 0 ? json_slice(yyjson_obj_get(message, "type")) : SLICE("");
+    const enum dialog_role known = dialog_role_named(role, type);
 
-    if (slice_eq(role, SLICE("system")) || slice_eq(role, SLICE("developer"))) {
-        return SPEC_ROLE_SYSTEM;
-    }
-    if (slice_eq(role, SLICE("assistant")) || slice_eq(role, SLICE("model")) ||
-        slice_eq(type, SLICE("reasoning")) || slice_ends(type, SLICE("_call"))) {
-        return SPEC_ROLE_ASSISTANT;
-    }
-    if (slice_eq(role, SLICE("tool")) || slice_eq(role, SLICE("function")) ||
-        slice_ends(type, SLICE("_output"))) {
-        return SPEC_ROLE_TOOL;
-    }
-    return SPEC_ROLE_USER;
+    return (uint8_t)(known != DIALOG_NO_ROLE ? known : DIALOG_USER);
 }
 
 size_t turns_last(yyjson_val *list)
@@ -61,15 +52,7 @@ struct turns_place turns_of_message(yyjson_val *message, size_t index, size_t la
 
 bool turns_is_result(yyjson_val *block)
 {
-    return slice_ends(json_slice(yyjson_obj_get(block, "type")), SLICE("tool_result")) ||
+    return dialog_kind_of_type(json_slice(yyjson_obj_get(block, "type"))) == DIALOG_RESULT ||
            yyjson_obj_get(block, "functionResponse") != NULL ||
            yyjson_obj_get(block, "function_response") != NULL;
-}
-
-const char *turns_role_name(unsigned role)
-{
-    return role == SPEC_ROLE_SYSTEM      ? "system"
-           : role == SPEC_ROLE_ASSISTANT ? "assistant"
-           : role == SPEC_ROLE_TOOL      ? "tool"
-                                         : "user";
 }

@@ -23,8 +23,6 @@ static inline bool turns_is_read(const struct spec_guardrail *g, const struct sp
            spec_check_reads(g, c, place.role, place.earlier);
 }
 
-/* Whether the top-level member @key holds the list of messages. */
-bool turns_is_list(struct slice key);
 /* The place of the top-level member @key. */
 struct turns_place turns_of_member(struct slice key);
 /* Returns the index at which the last turn of @list starts: after the latest model response that
@@ -34,7 +32,5 @@ size_t turns_last(yyjson_val *list);
 struct turns_place turns_of_message(yyjson_val *message, size_t index, size_t last);
 /* Whether @block is a tool result inside a message of the user. */
 bool turns_is_result(yyjson_val *block);
-/* Returns "system", "user", "assistant" or "tool". */
-const char *turns_role_name(unsigned role);
 
 #endif /* NODE_POLICY_GUARDRAILS_TURNS_H_ */

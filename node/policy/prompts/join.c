@@ -1,6 +1,7 @@
 #include "node/policy/prompts/join.h"
 
 #include "base/check.h"
+#include "node/llm/dialect/dialog.h"
 #include "node/policy/prompts/param.h"
 #include "node/policy/prompts/template.h"
 
@@ -150,14 +151,11 @@ static void join_config(struct join *j, yyjson_val *prompt, yyjson_val *request)
 
 void join_write(const struct join_parts *p, struct buf *out)
 {
-    struct join j = {.dialect = p->dialect, .list = {.name = SLICE("messages")}};
+    struct join j = {.dialect = p->dialect, .list = {.name = dialog_apis[p->dialect].messages}};
 
-    if (p->dialect == DIALECT_RESPONSES) {
-        j.list.name = SLICE("input");
-    } else if (p->dialect == DIALECT_ANTHROPIC) {
+    if (p->dialect == DIALECT_ANTHROPIC) {
         j.system.name = SLICE("system");
     } else if (p->dialect == DIALECT_GEMINI) {
-        j.list.name = SLICE("contents");
         j.system = param_key(p->dialect, SLICE("systemInstruction"));
         j.config = param_key(p->dialect, SLICE("generationConfig"));
     }

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/mem.h"
+#include "node/llm/dialect/dialog.h"
 
 struct template
 {
@@ -127,8 +128,7 @@ static void template_message(struct template *t, yyjson_val *message, bool is_li
     size_t i, n;
 
     t->last_role = json_slice(yyjson_obj_get(message, "role"));
-    t->has_turn = t->has_turn || !(slice_eq(t->last_role, SLICE("system")) ||
-                                   slice_eq(t->last_role, SLICE("developer")));
+    t->has_turn = t->has_turn || dialog_role_named(t->last_role, SLICE("")) != DIALOG_SYSTEM;
     jsonw_obj(&t->w);
     yyjson_obj_foreach(message, i, n, key, value)
     {

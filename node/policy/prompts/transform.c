@@ -3,6 +3,7 @@
 #include "base/body/body.h"
 #include "base/check.h"
 #include "base/jsonw.h"
+#include "node/llm/dialect/dialog.h"
 #include "node/policy/prompts/param.h"
 
 static bool transform_sets(const struct spec_transform *t, struct param_key meaning)
@@ -126,15 +127,10 @@ static void transform_instruction(const struct spec_transform *t, struct body or
 
 /* --- the body --- */
 
-struct transform_names {
-    /* The member for messages, and two spellings of the system prompt's. */
-    const char *list, *system, *system_alias;
-};
-
-static void transform_system(const struct spec_transform *t, enum dialect d, const char *name,
-                             struct body original, struct jsonw *w)
+static void transform_system(const struct spec_transform *t, enum dialect d, struct body original,
+                             struct jsonw *w)
 {
-    jsonw_key_slice(w, slice_str(name));
+    jsonw_key_slice(w, dialog_apis[d].system);
     if (d == DIALECT_GEMINI) {
         transform_instruction(t, original, w);
     } else {
@@ -269,13 +265,7 @@ static void transform_config(const struct spec_transform *t, struct body body, s
 static void transform_outer(const struct spec_transform *t, enum dialect d, bool bare,
                             struct body body, struct jsonw *w)
 {
-    static const struct transform_names names[DIALECT_N_] = {
-        [DIALECT_OPENAI] = {"messages", "", ""},
-        [DIALECT_ANTHROPIC] = {"messages", "system", ""},
-        [DIALECT_RESPONSES] = {"input", "", ""},
-        [DIALECT_GEMINI] = {"contents", "systemInstruction", "system_instruction"},
-        [DIALECT_BEDROCK] = {"", "", ""}};
-    const struct transform_names *n = &names[d];
+    const struct dialog_api *n = &dialog_apis[d];
     bool add_messages = !bare && transform_has_messages(t, d, false);
     bool add_system = !bare && transform_has_messages(t, d, true);
     struct body_iter it;
@@ -283,25 +273,24 @@ static void transform_outer(const struct spec_transform *t, enum dialect d, bool
     jsonw_obj(w);
     for (body_iter_init(&it, body); body_next(&it);) {
         const struct body original = it.value;
-        if (add_messages && slice_eq(it.key, slice_str(n->list))) {
-            jsonw_key_slice(w, slice_str(n->list));
+        if (add_messages && slice_eq(it.key, n->messages)) {
+            jsonw_key_slice(w, n->messages);
             transform_list(t, d, false, original, w);
             add_messages = false;
         } else if (add_system && it.key.n > 0 &&
-                   (slice_eq(it.key, slice_str(n->system)) ||
-                    slice_eq(it.key, slice_str(n->system_alias)))) {
-            transform_system(t, d, n->system, original, w);
+                   (slice_eq(it.key, n->system) || slice_eq(it.key, n->system_alias))) {
+            transform_system(t, d, original, w);
             add_system = false;
         } else if (!transform_has(&t->drop, it.key) && !transform_replaces(t, d, it.key)) {
             transform_copy(&it, w);
         }
     }
     if (add_messages) {
-        jsonw_key_slice(w, slice_str(n->list));
+        jsonw_key_slice(w, n->messages);
         transform_list(t, d, false, (struct body){0}, w);
     }
     if (add_system) {
-        transform_system(t, d, n->system, (struct body){0}, w);
+        transform_system(t, d, (struct body){0}, w);
     }
     transform_parameters(t, d, false, body, w);
     jsonw_obj_end(w);

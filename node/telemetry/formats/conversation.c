@@ -48,7 +48,7 @@ static bool conversation_is_prompt(struct body holder, struct slice key)
 {
     return (slice_eq(key, SLICE("input")) || slice_eq(key, SLICE("prompt")) ||
             slice_eq(key, SLICE("contents"))) &&
-           body_is_given(message_member(holder, "model system instructions"));
+           body_is_given(dialog_member(holder, "model system instructions"));
 }
 
 /* The members are tried before the object itself, so that a long request is passed over once. */
@@ -155,18 +155,18 @@ static void conversation_add_tools(struct buf *tools, struct body v, unsigned de
     for (body_iter_init(&it, v); depth > 0 && body_type(v) == BODY_ARRAY && body_next(&it);) {
         conversation_add_tools(tools, it.value, depth - 1, a);
     }
-    inner = message_member(v, "function toolSpec functionDeclarations function_declarations");
+    inner = dialog_member(v, "function toolSpec functionDeclarations function_declarations");
     inner = body_is_given(inner) ? inner : body_member(v, SLICE("tool.json_schema"));
     if (body_is_given(inner) && depth > 0) {
         conversation_add_tools(tools, inner, depth - 1, a);
         return;
     }
-    schema = conversation_decode(
-        message_member(v, "parameters input_schema inputSchema.json inputSchema "
-                          "parametersJsonSchema parameters_json_schema"),
-        a);
-    t = (struct conversation_tool){body_string(message_member(v, "name"), a),
-                                   body_string(message_member(v, "description"), a),
+    schema =
+        conversation_decode(dialog_member(v, "parameters input_schema inputSchema.json inputSchema "
+                                             "parametersJsonSchema parameters_json_schema"),
+                            a);
+    t = (struct conversation_tool){body_string(dialog_member(v, "name"), a),
+                                   body_string(dialog_member(v, "description"), a),
                                    message_plain(schema, a)};
     t.schema = body_is_valid(t.schema) ? t.schema : SLICE("");
     if (t.name.n > 0) {
@@ -179,13 +179,13 @@ static void conversation_find_tools(struct buf *tools, const struct row *r, stru
 {
     const struct body meta = body_of_text(r->meta);
     const struct body places[] = {
-        message_member(holder, "tools functions toolConfig.tools config.tools"),
+        dialog_member(holder, "tools functions toolConfig.tools config.tools"),
         body_member(meta, SLICE("gen_ai.tool.definitions")),
         body_member(meta, SLICE("ai.prompt.tools")),
         conversation_unflatten(r->meta, SLICE("llm.tools."), a),
         conversation_unflatten(r->meta, SLICE("llm.request.functions."), a),
         body_get(body_member(meta, SLICE("llm.invocation_parameters")), "tools"),
-        message_member(meta, "tools model_request_parameters.function_tools"),
+        dialog_member(meta, "tools model_request_parameters.function_tools"),
         body_get(body_of_text(r->details), "parameters.tools")};
 
     for (size_t i = 0; i < ARRAY_LEN(places) && tools->n == 0; i++) {
@@ -200,9 +200,9 @@ static bool conversation_is_definition(struct body v)
 
     return body_is(body_get(v, "role"), SLICE("tool")) &&
            !body_is_given(body_get(v, "tool_call_id")) &&
-           (body_is_given(message_member(content, "function.name function_declarations")) ||
-            (body_is_given(message_member(content, "name")) &&
-             body_is_given(message_member(content, "input_schema parameters"))));
+           (body_is_given(dialog_member(content, "function.name function_declarations")) ||
+            (body_is_given(dialog_member(content, "name")) &&
+             body_is_given(dialog_member(content, "input_schema parameters"))));
 }
 
 /* --- reading --- */
@@ -212,7 +212,7 @@ static void conversation_add(struct buf *messages, struct body v, struct arena *
     struct message m;
 
     if (!message_read(v, a, &m)) {
-        m.role = MESSAGE_USER;
+        m.role = DIALOG_USER;
         message_add_content(&m, v, a);
     }
     if (m.first != NULL) {
@@ -242,12 +242,12 @@ static void conversation_add_list(struct buf *messages, struct buf *tools, struc
 static void conversation_add_system(struct buf *messages, const struct row *r,
                                     const struct source *from, struct arena *a)
 {
-    struct body v = message_member(from->holder, "system instructions systemInstruction "
-                                                 "system_instruction config.system_instruction");
-    struct message m = {.role = MESSAGE_SYSTEM}, first;
+    struct body v = dialog_member(from->holder, "system instructions systemInstruction "
+                                                "system_instruction config.system_instruction");
+    struct message m = {.role = DIALOG_SYSTEM}, first;
 
     if (!body_is_given(v) &&
-        !(message_read(body_get(from->list, "0"), a, &first) && first.role == MESSAGE_SYSTEM)) {
+        !(message_read(body_get(from->list, "0"), a, &first) && first.role == DIALOG_SYSTEM)) {
         v = body_member(body_of_text(r->meta), SLICE("gen_ai.system_instructions"));
     }
     message_add_content(&m, v, a);
@@ -281,7 +281,7 @@ bool conversation_read_input(const struct row *r, struct arena *a, struct conver
 static struct body conversation_completion(struct body output)
 {
     const struct body text =
-        message_member(output, "choices.0.text choices.0.message.content generations.0.0.text");
+        dialog_member(output, "choices.0.text choices.0.message.content generations.0.0.text");
 
     return body_type(text) == BODY_STRING ? text : (struct body){0};
 }
@@ -290,7 +290,7 @@ static struct body conversation_completion(struct body output)
 static void conversation_skip_steps(struct message *m)
 {
     for (const struct message_part *p = m->first; p != NULL; p = p->next) {
-        if (m->role == MESSAGE_ASSISTANT && p->type == MESSAGE_RESULT && p->next != NULL) {
+        if (m->role == DIALOG_ASSISTANT && p->type == DIALOG_RESULT && p->next != NULL) {
             m->first = p->next;
         }
     }
@@ -299,7 +299,7 @@ static void conversation_skip_steps(struct message *m)
 /* Gemini CLI reports the chunks of a stream. */
 static bool conversation_read_chunks(struct body list, struct arena *a, struct conversation *ret)
 {
-    struct message m = {.role = MESSAGE_ASSISTANT};
+    struct message m = {.role = DIALOG_ASSISTANT};
     struct body_iter it;
 
     if (body_type(list) != BODY_ARRAY || !body_is_given(body_get(list, "0.candidates"))) {
@@ -337,8 +337,8 @@ bool conversation_read_output(const struct row *r, struct arena *a, struct conve
         return body_is_given(from.holder) || body_is_given(body_get(from.list, "content"));
     }
     at = ret->n - 1;
-    while (at > 0 && ret->messages[at].role == MESSAGE_ASSISTANT &&
-           ret->messages[at - 1].role == MESSAGE_ASSISTANT) {
+    while (at > 0 && ret->messages[at].role == DIALOG_ASSISTANT &&
+           ret->messages[at - 1].role == DIALOG_ASSISTANT) {
         at--;
     }
     ret->messages += at;
@@ -356,8 +356,8 @@ static struct slice conversation_user_text(struct body v, struct arena *a)
     if (!message_read(v, a, &m)) {
         return body_string(v, a);
     }
-    for (const struct message_part *p = m.first; p != NULL && m.role == MESSAGE_USER; p = p->next) {
-        if (p->type == MESSAGE_TEXT && !slice_starts(p->text, SLICE("<system-reminder>"))) {
+    for (const struct message_part *p = m.first; p != NULL && m.role == DIALOG_USER; p = p->next) {
+        if (p->type == DIALOG_TEXT && !slice_starts(p->text, SLICE("<system-reminder>"))) {
             text = p->text;
         }
     }
@@ -371,18 +371,14 @@ static bool conversation_is_step(struct body v)
 
     for (body_iter_init(&it, v); body_next(&it);) {
         if (slice_eq(it.key, SLICE("role")) &&
-            (body_is(it.value, SLICE("assistant")) || body_is(it.value, SLICE("tool")) ||
-             body_is(it.value, SLICE("model")))) {
+            (dialog_role_in(it.value) & (DIALOG_ASSISTANT | DIALOG_TOOL))) {
             return true;
         }
         if (slice_eq(it.key, SLICE("call_id")) || slice_eq(it.key, SLICE("tool_call_id"))) {
             return body_is_given(it.value);
         }
-        if (slice_eq(it.key, SLICE("content")) || slice_eq(it.key, SLICE("parts"))) {
-            body_iter_init(&it, body_get(it.value, "0"));
-            return body_next(&it) && (slice_eq(it.key, SLICE("tool_use_id")) ||
-                                      slice_eq(it.key, SLICE("functionResponse")) ||
-                                      body_is(it.value, SLICE("tool_result")));
+        if (dialog_is_content(it.key)) {
+            return dialog_opens_with_result(it.value);
         }
     }
     return false;
@@ -425,8 +421,8 @@ static struct body conversation_inner(struct body v)
 {
     const struct body args = body_get(v, "args"), kwargs = body_get(v, "kwargs");
     const struct body named =
-        message_member(v, "answer final_output outputs output result response question query "
-                          "inputs input prompt message text content");
+        dialog_member(v, "answer final_output outputs output result response question query "
+                         "inputs input prompt message text content");
     struct body_iter it;
 
     if (body_type(args) == BODY_ARRAY && body_type(kwargs) == BODY_OBJECT) {

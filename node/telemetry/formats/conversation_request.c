@@ -54,7 +54,7 @@ bool conversation_request_is_ready(struct slice input)
     const struct body root = body_of_text(input), messages = body_get(root, "messages");
 
     if (body_is_given(messages)) {
-        return body_is_given(message_member(root, "model max_tokens"))
+        return body_is_given(dialog_member(root, "model max_tokens"))
                    ? body_is_given(body_get(messages, "0.role"))
                    : request_is_chat(messages);
     }
@@ -77,25 +77,25 @@ static void request_write_id(struct request *q, const char *key, struct slice id
 
 static bool request_is_content(const struct message_part *p)
 {
-    return p->type != MESSAGE_CALL && p->type != MESSAGE_RESULT;
+    return p->type != DIALOG_CALL && p->type != DIALOG_RESULT;
 }
 
 static void request_write_part(struct request *q, const struct message_part *p)
 {
-    const struct body other = body_of_text(p->type == MESSAGE_OTHER ? p->text : SLICE(""));
+    const struct body other = body_of_text(p->type == DIALOG_OTHER ? p->text : SLICE(""));
 
-    if (body_is_given(message_member(other, "input_audio file")) &&
+    if (body_is_given(dialog_member(other, "input_audio file")) &&
         span_is_json(p->text, YYJSON_TYPE_OBJ)) {
         jsonw_raw(q->w, p->text);
         return;
     }
     jsonw_obj(q->w);
-    jsonw_kstr(q->w, "type", p->type == MESSAGE_IMAGE ? "image_url" : "text");
-    if (p->type == MESSAGE_IMAGE) {
+    jsonw_kstr(q->w, "type", p->type == DIALOG_IMAGE ? "image_url" : "text");
+    if (p->type == DIALOG_IMAGE) {
         jsonw_kobj(q->w, "image_url");
         jsonw_kslice(q->w, "url", p->text);
         jsonw_obj_end(q->w);
-    } else if (p->type == MESSAGE_OTHER) {
+    } else if (p->type == DIALOG_OTHER) {
         jsonw_kstr(q->w, "text", arena_printf(q->arena, "[%.*s]", SLICE_FMT(p->name)));
     } else {
         jsonw_kslice(q->w, "text", p->text);
@@ -136,19 +136,19 @@ static void request_write_turn(struct request *q, const struct message *m, size_
 
     REQUEST_EACH_PART(p, m, n)
     {
-        if (p->type == MESSAGE_RESULT) {
+        if (p->type == DIALOG_RESULT) {
             request_write_result(q, p);
         }
         content = request_is_content(p) ? p : content;
         n_content += request_is_content(p);
-        n_calls += p->type == MESSAGE_CALL;
+        n_calls += p->type == DIALOG_CALL;
     }
     if (n_content + n_calls == 0) {
         return;
     }
     jsonw_obj(q->w);
-    jsonw_kstr(q->w, "role", message_role_text(m->role == MESSAGE_TOOL ? MESSAGE_USER : m->role));
-    if (n_content == 1 && content->type == MESSAGE_TEXT) {
+    jsonw_kstr(q->w, "role", dialog_role_name(m->role == DIALOG_TOOL ? DIALOG_USER : m->role));
+    if (n_content == 1 && content->type == DIALOG_TEXT) {
         jsonw_kslice(q->w, "content", content->text);
     } else if (n_content > 0) {
         jsonw_karr(q->w, "content");
@@ -164,7 +164,7 @@ static void request_write_turn(struct request *q, const struct message *m, size_
         jsonw_karr(q->w, "tool_calls");
         REQUEST_EACH_PART(p, m, n)
         {
-            if (p->type == MESSAGE_CALL) {
+            if (p->type == DIALOG_CALL) {
                 request_write_call(q, p);
             }
         }
@@ -190,7 +190,7 @@ static void request_write_messages(const struct conversation *c, struct jsonw *w
         const struct message *m = &c->messages[i];
 
         n = 1;
-        while (m->role == MESSAGE_ASSISTANT && i + n < c->n && m[n].role == MESSAGE_ASSISTANT) {
+        while (m->role == DIALOG_ASSISTANT && i + n < c->n && m[n].role == DIALOG_ASSISTANT) {
             n++;
         }
         request_write_turn(&q, m, n);
@@ -255,7 +255,7 @@ static void request_write_parameters(const struct conversation *c, const struct 
 {
     const struct body meta = body_of_text(r->meta);
     const struct body places[] = {
-        c->settings, message_member(c->settings, "generationConfig config inferenceConfig"),
+        c->settings, dialog_member(c->settings, "generationConfig config inferenceConfig"),
         body_get(body_of_text(r->details), "parameters"),
         body_member(meta, SLICE("llm.invocation_parameters"))};
 
@@ -266,7 +266,7 @@ static void request_write_parameters(const struct conversation *c, const struct 
         struct slice json;
 
         for (size_t k = 0; k < ARRAY_LEN(places) && !body_is_given(v); k++) {
-            v = message_member(places[k], p->spellings);
+            v = dialog_member(places[k], p->spellings);
         }
         json = body_is_given(v) ? body_text(v, BODY_WHOLE, a) : SLICE("");
         if (span_is_json(json, p->type) && !slice_eq(json, slice_str(p->neutral)) &&

@@ -87,17 +87,17 @@ static void text_add_message(struct buf *out, const struct message *m, struct ar
     const struct message_part *before = NULL;
 
     for (const struct message_part *p = m->first; p != NULL; p = p->next) {
-        if (p->type == MESSAGE_IMAGE || p->type == MESSAGE_OTHER) {
+        if (p->type == DIALOG_IMAGE || p->type == DIALOG_OTHER) {
             continue;
         }
-        if (before != NULL && (before->type != MESSAGE_TEXT || p->type != MESSAGE_TEXT)) {
+        if (before != NULL && (before->type != DIALOG_TEXT || p->type != DIALOG_TEXT)) {
             buf_add_u8(out, '\n');
         }
-        if (p->type == MESSAGE_CALL) {
+        if (p->type == DIALOG_CALL) {
             text_add_call(out, p, a);
         } else {
-            buf_add_slice(out, p->type == MESSAGE_RESULT ? conversation_text_unescape(p->text, a)
-                                                         : p->text);
+            buf_add_slice(out, p->type == DIALOG_RESULT ? conversation_text_unescape(p->text, a)
+                                                        : p->text);
         }
         before = p;
     }
@@ -109,7 +109,7 @@ struct slice conversation_text_of_response(const struct conversation *c, struct 
 
     buf_init(&out, TEXT_BYTES_MAX);
     for (size_t i = 0; i < c->n; i++) {
-        buf_add_str(&out, out.n > 0 && c->messages[i].first->type != MESSAGE_OTHER ? "\n" : "");
+        buf_add_str(&out, out.n > 0 && c->messages[i].first->type != DIALOG_OTHER ? "\n" : "");
         text_add_message(&out, &c->messages[i], a);
     }
     return text_keep(&out, a);
@@ -130,7 +130,7 @@ static struct slice text_line(const struct conversation *c, size_t i, struct are
     buf_init(&out, TEXT_BYTES_MAX);
     if (c->n > 1) {
         buf_add_str(&out,
-                    message_role_text(m->first->type == MESSAGE_RESULT ? MESSAGE_TOOL : m->role));
+                    dialog_role_name(m->first->type == DIALOG_RESULT ? DIALOG_TOOL : m->role));
         buf_add_str(&out, ": ");
     }
     text_add_message(&out, m, a);
@@ -155,7 +155,7 @@ static size_t text_find_question(const struct conversation *c)
     for (size_t i = c->n; i > 0; i--) {
         const struct message *m = &c->messages[i - 1];
 
-        if (m->role == MESSAGE_USER && m->first->type != MESSAGE_RESULT) {
+        if (m->role == DIALOG_USER && m->first->type != DIALOG_RESULT) {
             return i - 1;
         }
     }

@@ -5,22 +5,6 @@
 #define MESSAGE_WORD_BYTES 64
 #define MESSAGE_FLAT_MAX   256 /* The parts and the tool calls of a flattened message. */
 
-struct body message_member(struct body v, const char *paths)
-{
-    char path[MESSAGE_WORD_BYTES];
-
-    for (struct slice rest = slice_str(paths); rest.n > 0 && body_type(v) == BODY_OBJECT;) {
-        struct body found;
-
-        (void)slice_copy_str(scan_word(&rest), path, sizeof path);
-        found = body_get(v, path);
-        if (body_is_given(found)) {
-            return found;
-        }
-    }
-    return (struct body){0};
-}
-
 struct slice message_plain(struct body v, struct arena *a)
 {
     if (!body_is_given(v)) {
@@ -31,7 +15,7 @@ struct slice message_plain(struct body v, struct arena *a)
 
 static struct slice message_text_of(struct body v, const char *paths, struct arena *a)
 {
-    return message_plain(message_member(v, paths), a);
+    return message_plain(dialog_member(v, paths), a);
 }
 
 static bool message_is_among(struct slice word, const char *words)
@@ -48,7 +32,7 @@ static void message_add(struct message *m, struct message_part part, struct aren
 {
     struct message_part *p;
 
-    if (part.type == MESSAGE_TEXT && part.text.n == 0) {
+    if (part.type == DIALOG_TEXT && part.text.n == 0) {
         return;
     }
     p = arena_dup(a, &part, sizeof part);
@@ -58,24 +42,10 @@ static void message_add(struct message *m, struct message_part part, struct aren
 
 static void message_add_text(struct message *m, struct slice text, struct arena *a)
 {
-    message_add(m, (struct message_part){.type = MESSAGE_TEXT, .text = text}, a);
+    message_add(m, (struct message_part){.type = DIALOG_TEXT, .text = text}, a);
 }
 
 /* --- tool calls and their results --- */
-
-static void message_add_call(struct message *m, struct body v, struct arena *a)
-{
-    const struct body inner = message_member(v, "function custom");
-    const struct body call = body_type(inner) == BODY_OBJECT ? inner : v;
-
-    message_add(
-        m,
-        (struct message_part){.type = MESSAGE_CALL,
-                              .id = message_text_of(v, "call_id toolCallId toolUseId id", a),
-                              .name = message_text_of(call, "name toolName", a),
-                              .text = message_text_of(call, "arguments args input", a)},
-        a);
-}
 
 /* A result is text, any JSON, or a list of text parts. */
 static struct slice message_result_text(struct body v, struct arena *a)
@@ -103,17 +73,15 @@ static struct slice message_result_text(struct body v, struct arena *a)
     return text;
 }
 
-static void message_add_result(struct message *m, struct body v, struct arena *a)
+static void message_add_step(struct message *m, enum dialog_kind kind, struct body v,
+                             struct arena *a)
 {
-    const char *ids = "tool_call_id tool_use_id call_id toolCallId toolUseId id";
+    const struct dialog_part p = {.kind = kind, .fields = v};
+    struct message_part step = {.type = kind, .id = message_plain(dialog_id(&p), a)};
 
-    message_add(m,
-                (struct message_part){.type = MESSAGE_RESULT,
-                                      .id = message_text_of(v, ids, a),
-                                      .name = message_text_of(v, "name toolName", a),
-                                      .text = message_result_text(
-                                          message_member(v, "response result output content"), a)},
-                a);
+    step.name = message_plain(dialog_name(&p), a);
+    step.text = (kind == DIALOG_CALL ? message_plain : message_result_text)(dialog_content(&p), a);
+    message_add(m, step, a);
 }
 
 /* --- parts --- */
@@ -122,7 +90,7 @@ static void message_add_result(struct message *m, struct body v, struct arena *a
 static struct slice message_image_url(struct body v, struct slice type, struct arena *a)
 {
     const struct body inner =
-        message_member(v, "source inlineData inline_data fileData file_data image_url");
+        dialog_member(v, "source inlineData inline_data fileData file_data image_url");
     const struct body holder = body_type(inner) == BODY_OBJECT ? inner : v;
     const struct slice media =
         message_text_of(holder, "media_type mime_type mimeType mediaType", a);
@@ -134,7 +102,7 @@ static struct slice message_image_url(struct body v, struct slice type, struct a
         return SLICE("");
     }
     data = body_string(
-        message_member(holder, "url uri fileUri file_uri image_url image data base64 content"), a);
+        dialog_member(holder, "url uri fileUri file_uri image_url image data base64 content"), a);
     if (data.n == 0 || slice_find(data, ':') < data.n) { /* Base64 has no colon. */
         return data;
     }
@@ -145,63 +113,35 @@ static struct slice message_image_url(struct body v, struct slice type, struct a
 
 static void message_add_media(struct message *m, struct body v, struct slice type, struct arena *a)
 {
-    struct message_part part = {.type = MESSAGE_IMAGE, .text = message_image_url(v, type, a)};
+    struct message_part part = {.type = DIALOG_IMAGE, .text = message_image_url(v, type, a)};
 
     if (part.text.n == 0) {
-        part = (struct message_part){.type = MESSAGE_OTHER,
-                                     .name = type.n > 0 ? arena_slice(a, type) : SLICE("file"),
+        part = (struct message_part){.type = DIALOG_OTHER,
+                                     .name = type.n > 0 ? type : SLICE("file"),
                                      .text = message_plain(v, a)};
     }
     message_add(m, part, a);
 }
 
-/* Gemini and Bedrock tell their parts apart by a member's name. */
-static void message_add_untyped(struct message *m, struct body v, struct arena *a)
-{
-    const struct body call = message_member(v, "functionCall function_call toolUse");
-    const struct body result = message_member(v, "functionResponse function_response toolResult");
-
-    if (body_type(body_get(v, "thought")) == BODY_TRUE ||
-        body_is_given(message_member(v, "reasoningContent cachePoint thinking"))) {
-        return;
-    }
-    if (body_is_given(call)) {
-        message_add_call(m, call, a);
-    } else if (body_is_given(result)) {
-        message_add_result(m, result, a);
-    } else if (body_type(body_get(v, "text")) == BODY_STRING) {
-        message_add_text(m, body_string(body_get(v, "text"), a), a);
-    } else {
-        message_add_media(m, v, SLICE(""), a);
-    }
-}
-
 static void message_add_part(struct message *m, struct body v, struct arena *a)
 {
-    char space[MESSAGE_WORD_BYTES];
-    const struct slice type = body_string_in(body_get(v, "type"), space, sizeof space);
+    const struct dialog_part p = dialog_part_of(v);
 
     if (body_type(v) != BODY_OBJECT) {
         message_add_text(m, message_plain(v, a), a);
-    } else if (type.n == 0) {
-        message_add_untyped(m, v, a);
-    } else if (message_is_among(type, "text input_text output_text refusal")) {
-        message_add_text(m, message_text_of(v, "text content refusal", a), a);
-    } else if (message_is_among(type,
-                                "tool_call tool-call tool_use function_call custom_tool_call")) {
-        message_add_call(m, v, a);
-    } else if (message_is_among(type, "tool_call_response tool-result tool_result "
-                                      "function_call_output custom_tool_call_output")) {
-        message_add_result(m, v, a);
-    } else if (!message_is_among(type, "reasoning thinking redacted_thinking")) {
-        message_add_media(m, v, type, a);
+    } else if (p.kind == DIALOG_TEXT) {
+        message_add_text(m, message_plain(dialog_content(&p), a), a);
+    } else if ((p.kind == DIALOG_CALL || p.kind == DIALOG_RESULT) && !p.is_builtin) {
+        message_add_step(m, p.kind, p.fields, a);
+    } else if (p.kind != DIALOG_REASONING && p.kind != DIALOG_MARK) {
+        message_add_media(m, v, body_string(body_get(v, "type"), a), a);
     }
 }
 
 /* Content that was a string of JSON may have been stored as that JSON. */
 static bool message_is_part(struct body v)
 {
-    return body_is_given(message_member(
+    return body_is_given(dialog_member(
         v, "type text functionCall function_call functionResponse function_response inlineData "
            "inline_data fileData file_data toolUse toolResult reasoningContent image document "
            "thinking"));
@@ -238,7 +178,7 @@ static struct message_part *message_flat_part(struct message *m, struct message_
         return NULL;
     }
     if (parts[index] == NULL) {
-        message_add(m, (struct message_part){.type = MESSAGE_CALL}, a);
+        message_add(m, (struct message_part){.type = DIALOG_CALL}, a);
         parts[index] = m->last;
     }
     return parts[index];
@@ -260,7 +200,7 @@ static void message_add_flat(struct message *m, struct body v, struct arena *a)
             message_add_text(m, message_plain(it.value, a), a);
         } else if (slice_eq(list, SLICE("contents")) && slice_ends(key, SLICE(".image.url"))) {
             message_add(
-                m, (struct message_part){.type = MESSAGE_IMAGE, .text = body_string(it.value, a)},
+                m, (struct message_part){.type = DIALOG_IMAGE, .text = body_string(it.value, a)},
                 a);
         }
         if (call != NULL && slice_ends(key, SLICE("arguments"))) {
@@ -275,27 +215,21 @@ static void message_add_flat(struct message *m, struct body v, struct arena *a)
 
 /* --- messages --- */
 
-static const struct {
-    const char *text, *names;
-} message_roles[] = {
-    [MESSAGE_USER] = {"user", "user human HumanMessage HumanMessageChunk"},
-    [MESSAGE_SYSTEM] = {"system", "system developer SystemMessage"},
-    [MESSAGE_ASSISTANT] = {"assistant", "assistant ai model chatbot AIMessage AIMessageChunk"},
-    [MESSAGE_TOOL] = {"tool", "tool function ToolMessage FunctionMessage"}};
+/* Frameworks have more names than the APIs, and spell them in either case. */
+static const char *const message_roles[] = {
+    [DIALOG_USER] = "user human HumanMessage HumanMessageChunk",
+    [DIALOG_SYSTEM] = "system developer SystemMessage",
+    [DIALOG_ASSISTANT] = "assistant ai model chatbot AIMessage AIMessageChunk",
+    [DIALOG_TOOL] = "tool function ToolMessage FunctionMessage"};
 
-const char *message_role_text(enum message_role role)
-{
-    return message_roles[role].text;
-}
-
-static bool message_role_of(struct body name, enum message_role *ret)
+static bool message_role_of(struct body name, enum dialog_role *ret)
 {
     char space[MESSAGE_WORD_BYTES];
     const struct slice word = body_string_in(name, space, sizeof space);
 
-    for (size_t i = 0; i < ARRAY_LEN(message_roles); i++) {
-        if (message_is_among(word, message_roles[i].names)) {
-            *ret = (enum message_role)i;
+    for (size_t i = 1; i < ARRAY_LEN(message_roles); i <<= 1) {
+        if (message_is_among(word, message_roles[i])) {
+            *ret = (enum dialog_role)i;
             return true;
         }
     }
@@ -305,12 +239,12 @@ static bool message_role_of(struct body name, enum message_role *ret)
 enum message_shape { SHAPE_NONE, SHAPE_FIELDS, SHAPE_PAIR, SHAPE_ITEM };
 
 /* An item of the Responses API is a single part. */
-static enum message_shape message_item_shape(struct body type, enum message_role *ret_role)
+static enum message_shape message_item_shape(struct body type, enum dialog_role *ret_role)
 {
     char space[MESSAGE_WORD_BYTES];
     const struct slice word = body_string_in(type, space, sizeof space);
 
-    *ret_role = slice_ends(word, SLICE("_output")) ? MESSAGE_TOOL : MESSAGE_ASSISTANT;
+    *ret_role = slice_ends(word, SLICE("_output")) ? DIALOG_TOOL : DIALOG_ASSISTANT;
     return slice_ends(word, SLICE("_call")) || slice_ends(word, SLICE("_call_output")) ||
                    message_is_among(word, "reasoning tool-call item_reference")
                ? SHAPE_ITEM
@@ -318,12 +252,12 @@ static enum message_shape message_item_shape(struct body type, enum message_role
 }
 
 /* Finds the role, and moves @v to the object that has the content. */
-static enum message_shape message_shape(struct body *v, enum message_role *ret_role)
+static enum message_shape message_shape(struct body *v, enum dialog_role *ret_role)
 {
     const struct body role = body_get(*v, "role");
     struct body type, inner;
 
-    *ret_role = MESSAGE_USER;
+    *ret_role = DIALOG_USER;
     if (body_type(*v) == BODY_ARRAY) { /* LangChain's ["user", "text"]. */
         return message_role_of(body_get(*v, "0"), ret_role) && body_count(*v) == 2 ? SHAPE_PAIR
                                                                                    : SHAPE_NONE;
@@ -333,35 +267,35 @@ static enum message_shape message_shape(struct body *v, enum message_role *ret_r
 
         inner = body_get(*v, "message"); /* The event gen_ai.choice. */
         *v = body_type(inner) == BODY_OBJECT ? inner : *v;
-        return is_known || body_is_given(message_member(*v, "content parts")) ? SHAPE_FIELDS
-                                                                              : SHAPE_NONE;
+        return is_known || body_is_given(dialog_member(*v, "content parts")) ? SHAPE_FIELDS
+                                                                             : SHAPE_NONE;
     }
     type = body_get(*v, "type");
-    inner = message_member(*v, "kwargs data");
+    inner = dialog_member(*v, "kwargs data");
     if (body_is(type, SLICE("constructor"))) {
-        type = message_member(*v, "id.3 id.2");
+        type = dialog_member(*v, "id.3 id.2");
     }
     if (message_role_of(type, ret_role)) {
         *v = body_type(inner) == BODY_OBJECT ? inner : *v;
-        return body_is_given(message_member(*v, "content tool_calls")) ? SHAPE_FIELDS : SHAPE_NONE;
+        return body_is_given(dialog_member(*v, "content tool_calls")) ? SHAPE_FIELDS : SHAPE_NONE;
     }
     if (message_is_part(body_get(*v, "parts.0")) || /* Gemini's role is optional. */
         (!body_is_given(type) && body_is_given(body_get(*v, "content.0.text")))) {
         return SHAPE_FIELDS;
     }
-    return body_is_given(message_member(*v, "call_id toolCallId id"))
+    return body_is_given(dialog_member(*v, "call_id toolCallId id"))
                ? message_item_shape(type, ret_role)
                : SHAPE_NONE;
 }
 
 bool message_is_one(struct body v)
 {
-    enum message_role role;
+    enum dialog_role role;
 
     return message_shape(&v, &role) != SHAPE_NONE;
 }
 
-static bool message_has(const struct message *m, enum message_part_type type)
+static bool message_has(const struct message *m, enum dialog_kind type)
 {
     const struct message_part *p = m->first;
 
@@ -377,42 +311,42 @@ static void message_add_calls(struct message *m, struct body v, struct arena *a)
     const struct body single = body_get(v, "function_call");
     struct body_iter it;
 
-    if (message_has(m, MESSAGE_CALL)) {
+    if (message_has(m, DIALOG_CALL)) {
         return;
     }
-    for (body_iter_init(&it, message_member(v, "tool_calls additional_kwargs.tool_calls"));
+    for (body_iter_init(&it, dialog_member(v, "tool_calls additional_kwargs.tool_calls"));
          body_next(&it);) {
-        message_add_call(m, it.value, a);
+        message_add_step(m, DIALOG_CALL, it.value, a);
     }
     if (body_type(single) == BODY_OBJECT) {
-        message_add_call(m, single, a);
+        message_add_step(m, DIALOG_CALL, single, a);
     }
 }
 
 static void message_add_fields(struct message *m, struct body v, struct arena *a)
 {
-    const struct body content = message_member(v, "content parts blocks refusal audio.transcript");
+    const struct body content = dialog_member(v, "content parts blocks refusal audio.transcript");
 
     message_add_content(m, content, a);
     message_add_flat(m, v, a);
-    if (m->role == MESSAGE_ASSISTANT) {
+    if (m->role == DIALOG_ASSISTANT) {
         message_add_calls(m, v, a);
     }
-    if (m->role != MESSAGE_TOOL || message_has(m, MESSAGE_RESULT)) {
+    if (m->role != DIALOG_TOOL || message_has(m, DIALOG_RESULT)) {
         return;
     }
     if (!body_is_given(body_get(v, "content")) && m->first != NULL) {
-        m->first->type = MESSAGE_RESULT;
+        m->first->type = DIALOG_RESULT;
         m->first->id = message_text_of(v, "tool_call_id id", a);
         return;
     }
     m->first = m->last = NULL;
-    message_add_result(m, v, a);
+    message_add_step(m, DIALOG_RESULT, v, a);
 }
 
 bool message_read(struct body v, struct arena *a, struct message *ret)
 {
-    enum message_role role;
+    enum dialog_role role;
     const enum message_shape shape = message_shape(&v, &role);
 
     *ret = (struct message){.role = role};

@@ -4,26 +4,18 @@
 #ifndef NODE_TELEMETRY_FORMATS_MESSAGE_H_
 #define NODE_TELEMETRY_FORMATS_MESSAGE_H_
 
-#include "base/body/body.h"
+#include "node/llm/dialect/dialog.h"
 
-enum message_role { MESSAGE_USER, MESSAGE_SYSTEM, MESSAGE_ASSISTANT, MESSAGE_TOOL };
-
-enum message_part_type {
-    MESSAGE_TEXT,
-    MESSAGE_IMAGE,  /* `text` is its URL, which may be a data URL. */
-    MESSAGE_CALL,   /* `text` has the arguments. */
-    MESSAGE_RESULT, /* Of the call with that `id`. */
-    MESSAGE_OTHER   /* Audio, a file or the like. `text` is the part's JSON, and `name` its type. */
-};
-
+/* `text` is a text, an image's URL or data URL, a call's arguments, or a result. All else is
+ * DIALOG_OTHER, with its JSON as `text` and its type as `name`. */
 struct message_part {
-    enum message_part_type type;
+    enum dialog_kind type;
     struct slice text, id, name;
     struct message_part *next;
 };
 
 struct message { /* Reasoning is left out, so a message can have no parts. */
-    enum message_role role;
+    enum dialog_role role;
     struct message_part *first, *last;
 };
 
@@ -33,10 +25,7 @@ bool message_read(struct body v, struct arena *a, struct message *ret);
 bool message_is_one(struct body v);
 /* Adds the parts of @content, which is a string, a part or a list of parts. */
 void message_add_content(struct message *m, struct body content, struct arena *a);
-const char *message_role_text(enum message_role role);
 
-/* Returns the first member of @v that is not null, trying the space-separated @paths in order. */
-struct body message_member(struct body v, const char *paths);
 /* Returns the text of a string, "" for null, and the JSON of any other value. */
 struct slice message_plain(struct body v, struct arena *a);
 

@@ -103,8 +103,8 @@ bool otlp_messages_take(struct spans *s)
         (body_is_given(body_of_text(body)) && !span_is_json(body, YYJSON_TYPE_OBJ))) {
         return false;
     }
-    if (body_is_given(message_member(body_of_text(body),
-                                     "content tool_calls message.content message.tool_calls"))) {
+    if (body_is_given(dialog_member(body_of_text(body),
+                                    "content tool_calls message.content message.tool_calls"))) {
         messages_begin(s, is_choice);
         messages_add(s, is_choice ? SLICE("assistant") : slice_of(name.p + 7, name.n - 15), body);
     }

@@ -80,15 +80,15 @@ static void preview_add_messages(struct preview_line *l, const struct message *m
         bool follows_text = false; /* Adjacent texts are pieces of one. */
 
         for (const struct message_part *p = messages[i].first; p != NULL; p = p->next) {
-            line_add(l, follows_text && p->type == MESSAGE_TEXT ? SLICE("") : SLICE(" "));
-            follows_text = p->type == MESSAGE_TEXT;
-            if (p->type == MESSAGE_CALL) {
+            line_add(l, follows_text && p->type == DIALOG_TEXT ? SLICE("") : SLICE(" "));
+            follows_text = p->type == DIALOG_TEXT;
+            if (p->type == DIALOG_CALL) {
                 line_add(l, p->name);
                 line_add(l, SLICE(": "));
                 line_add_json(l, p->text);
-            } else if (p->type == MESSAGE_IMAGE || p->type == MESSAGE_OTHER) {
+            } else if (p->type == DIALOG_IMAGE || p->type == DIALOG_OTHER) {
                 line_add(l, SLICE("["));
-                line_add(l, p->type == MESSAGE_IMAGE ? SLICE("image") : p->name);
+                line_add(l, p->type == DIALOG_IMAGE ? SLICE("image") : p->name);
                 line_add(l, SLICE("]"));
             } else {
                 line_add(l, p->text);

@@ -244,7 +244,7 @@ static struct slice content_without(struct slice meta,
     return meta.n > 2 ? meta : SLICE("");
 }
 
-static bool content_is_message_member(struct slice key, struct body value)
+static bool content_is_dialog_member(struct slice key, struct body value)
 {
     (void)value;
     return key.n > 0 && content_is_message(key);
@@ -255,8 +255,8 @@ struct slice span_content_without_messages(struct slice meta, struct arena *a)
     struct body_iter it;
 
     for (body_iter_init(&it, body_of_text(meta)); body_next(&it);) {
-        if (content_is_message_member(it.key, it.value)) {
-            return content_without(meta, content_is_message_member, a);
+        if (content_is_dialog_member(it.key, it.value)) {
+            return content_without(meta, content_is_dialog_member, a);
         }
     }
     return meta;
@@ -272,7 +272,7 @@ void span_content_drop(struct spans *s, struct row *r)
 
 /* --- lists of messages: "gen_ai.prompt.0.role", "llm.input_messages.0.message.content" --- */
 
-static void content_add_message_member(struct spans *s, const struct span_attr *a, size_t prefix)
+static void content_add_dialog_member(struct spans *s, const struct span_attr *a, size_t prefix)
 {
     struct slice rest = slice_of(a->key.p + prefix, a->key.n - prefix), no;
     uint64_t index;
@@ -302,7 +302,7 @@ struct slice span_content_messages(struct spans *s, const struct span *span, con
 
     for (size_t i = 0; i < span->n_attrs; i++) {
         if (slice_starts(span->attrs[i].key, start)) {
-            content_add_message_member(s, &span->attrs[i], start.n);
+            content_add_dialog_member(s, &span->attrs[i], start.n);
         }
     }
     v = members_take(s, &n);

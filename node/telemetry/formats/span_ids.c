@@ -18,13 +18,13 @@ static uint64_t ids_key(struct body v)
 /* Frameworks give their messages ids of their own, so a bare `id` must be a provider's. */
 static uint64_t ids_of_output(struct body output)
 {
-    if (body_is_given(message_member(output, "choices object stop_reason"))) {
+    if (body_is_given(dialog_member(output, "choices object stop_reason"))) {
         return ids_key(body_get(output, "id"));
     }
-    return ids_key(message_member(output,
-                                  "responseId response_id llm_output.id response_metadata.id "
-                                  "generations.0.0.message.kwargs.response_metadata.id "
-                                  "generations.0.0.message.response_metadata.id raw.id"));
+    return ids_key(dialog_member(output,
+                                 "responseId response_id llm_output.id response_metadata.id "
+                                 "generations.0.0.message.kwargs.response_metadata.id "
+                                 "generations.0.0.message.response_metadata.id raw.id"));
 }
 
 static uint64_t ids_of_meta(struct body meta)

@@ -7,7 +7,7 @@
 #include "base/buf_fixed.h"
 #include "base/check.h"
 #include "base/mem.h"
-#include "node/llm/bound/members.h"
+#include "node/llm/dialect/dialog.h"
 
 #define USUAL_BLOCKS 200
 #define EDGE_BYTES   48
@@ -148,13 +148,6 @@ static uint64_t fingerprint_summarize(struct fingerprint *f, struct body block,
     return (uint32_t)fingerprint_end(f) | (f->saw_mark ? SUMMARY_MARKED : 0);
 }
 
-static bool fingerprint_is_system_message(struct body message)
-{
-    const struct body role = body_get(message, "role");
-
-    return body_is(role, SLICE("system")) || body_is(role, SLICE("developer"));
-}
-
 static inline void fingerprint_append(struct fingerprint *f, uint64_t summary, size_t bytes,
                                       enum fingerprint_section section)
 {
@@ -174,7 +167,8 @@ static inline void fingerprint_append(struct fingerprint *f, uint64_t summary, s
 static enum fingerprint_section fingerprint_place(struct fingerprint *f, struct body block,
                                                   enum fingerprint_section section)
 {
-    if (section == SECTION_MESSAGES && f->n[section] == 0 && fingerprint_is_system_message(block)) {
+    if (section == SECTION_MESSAGES && f->n[section] == 0 &&
+        dialog_role_in(body_get(block, "role")) == DIALOG_SYSTEM) {
         section = SECTION_SYSTEM;
     }
     if (section == SECTION_SYSTEM && body_size(block) > f->longest_system_bytes) {
@@ -279,7 +273,7 @@ static void fingerprint_find(struct fingerprint *f, struct body body, struct fin
         SLICE_INIT("response_format"),  SLICE_INIT("text"),
         SLICE_INIT("output_config"),    SLICE_INIT("speed"),
         SLICE_INIT("prompt_cache_key"), SLICE_INIT("additionalModelRequestFields")};
-    const struct slice messages = slice_str(members_turns(f->q->dialect));
+    const struct slice messages = dialog_apis[f->q->dialect].messages;
     struct body_iter it;
 
     for (body_iter_init(&it, body); body_next(&it);) {

@@ -1,3 +1,5 @@
 q_test(node_formats SOURCES test_spans.c LINKS node_formats node_phoenix_formats)
 q_test(node_span_usage SOURCES test_usage.c LINKS node_formats)
 q_test(prompt_hash SOURCES test_prompt_hash.c LINKS node_observability)
+q_test(dialog SOURCES test_dialog.c LINKS node_dialect)
+q_test(dialog_pins SOURCES test_dialog_pins.c LINKS node_observability)

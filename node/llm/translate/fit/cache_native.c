@@ -2,6 +2,7 @@
  * keeps its bytes. */
 #include "base/check.h"
 #include "base/jsonw.h"
+#include "node/llm/dialect/dialog.h"
 #include "node/llm/translate/fit/cache.h"
 
 /* In the order of the bits of CACHE_AT_*. */
@@ -92,20 +93,14 @@ static void native_find(const struct translate_target *to, struct body request,
     struct body_iter it;
 
     places[PLACE_SYSTEM] = body_get(request, "system");
-    for (body_iter_init(&it, body_get(request, d == DIALECT_RESPONSES ? "input" : "messages"));
-         body_next(&it);) {
-        const struct body role = body_get(it.value, "role");
-        const bool is_system = body_is(role, SLICE("system")) || body_is(role, SLICE("developer"));
-        /* In Responses, calls, their outputs and reasoning have no role. */
-        const struct body output =
-            body_is_given(role) ? (struct body){0} : body_get(it.value, "output");
-        is_leading = is_leading && is_system;
+    for (body_iter_init(&it, dialog_messages(d, request)); body_next(&it);) {
+        const enum dialog_role role = dialog_role_of(d, it.value);
+        is_leading = is_leading && role == DIALOG_SYSTEM;
         if (is_leading) {
             places[PLACE_SYSTEM] = body_get(it.value, "content");
-        } else if (body_is(role, SLICE("assistant")) ||
-                   (!body_is_given(role) && !body_is_given(output))) {
+        } else if (role == DIALOG_ASSISTANT) {
             has_reply = true;
-        } else if (!is_system) {
+        } else if (role != DIALOG_SYSTEM) {
             places[PLACE_PREVIOUS] = has_reply ? places[PLACE_END] : places[PLACE_PREVIOUS];
             places[PLACE_END] = body_get(it.value, "content");
             has_reply = false;

@@ -1,6 +1,7 @@
 /* Measures the beginning of a request, in any client's dialect. */
 #include "base/body/bulk.h"
 #include "base/check.h"
+#include "node/llm/dialect/dialog.h"
 #include "node/llm/translate/fit/cache.h"
 
 #define SHAPE_MESSAGES_MAX      64
@@ -9,24 +10,6 @@
 #define SHAPE_ENDS_MESSAGES_MAX 1024
 #define SHAPE_HASH_BYTES_MAX    (128u << 10) /* Of each part of a prompt. */
 #define SHAPE_QUESTION_BYTES    1024
-
-enum shape_role { SHAPE_SYSTEM, SHAPE_CLIENT, SHAPE_MODEL };
-
-static enum shape_role shape_role_of(enum dialect d, struct body message)
-{
-    char space[32];
-    const struct slice role = body_string_in(body_get(message, "role"), space, sizeof space);
-
-    if (slice_eq(role, SLICE("system")) || slice_eq(role, SLICE("developer"))) {
-        return SHAPE_SYSTEM;
-    }
-    if (role.n == 0 && d == DIALECT_RESPONSES) { /* A call, its output, or reasoning. */
-        const struct slice type = body_string_in(body_get(message, "type"), space, sizeof space);
-        return slice_ends(type, SLICE("_output")) ? SHAPE_CLIENT : SHAPE_MODEL;
-    }
-    return slice_eq(role, SLICE("assistant")) || slice_eq(role, SLICE("model")) ? SHAPE_MODEL
-                                                                                : SHAPE_CLIENT;
-}
 
 static size_t shape_size(struct body v)
 {
@@ -40,18 +23,19 @@ static void shape_read_messages(enum dialect d, struct body list, struct cache_s
 
     for (body_iter_init(&it, list);
          s->turn != CACHE_TURN_LATER && body_next(&it) && it.no < SHAPE_MESSAGES_MAX;) {
-        const enum shape_role role = shape_role_of(d, it.value);
-        if (role == SHAPE_SYSTEM && !body_is_given(s->first)) {
+        const enum dialog_role role = dialog_role_of(d, it.value);
+        const bool is_client = role != DIALOG_SYSTEM && role != DIALOG_ASSISTANT;
+        if (role == DIALOG_SYSTEM && !body_is_given(s->first)) {
             s->system = s->system_bytes > 0 ? s->system : it.value;
             s->system_bytes += body_size(it.value);
             continue;
         }
         s->first = body_is_given(s->first) ? s->first : it.value;
-        if (role == SHAPE_CLIENT && has_reply) {
+        if (is_client && has_reply) {
             s->turn = s->turn == CACHE_TURN_FIRST ? CACHE_TURN_SECOND : CACHE_TURN_LATER;
         }
-        has_question = has_question || role == SHAPE_CLIENT;
-        has_reply = role == SHAPE_SYSTEM ? has_reply : role == SHAPE_MODEL && has_question;
+        has_question = has_question || is_client;
+        has_reply = role == DIALOG_SYSTEM ? has_reply : role == DIALOG_ASSISTANT && has_question;
         if (s->turn == CACHE_TURN_FIRST && !has_reply) {
             s->opening_bytes += body_size(it.value);
         }
@@ -60,25 +44,12 @@ static void shape_read_messages(enum dialect d, struct body list, struct cache_s
 
 void cache_shape_read(enum dialect d, struct body request, struct cache_shape *ret)
 {
-    const char *list = "messages";
-    struct body messages;
+    const struct body messages = dialog_messages(d, request);
 
     *ret = (struct cache_shape){.tools = body_get(request, "tools")};
-    if (d == DIALECT_GEMINI) {
-        list = "contents";
-        ret->system = body_get(request, "systemInstruction");
-        if (!body_is_given(ret->system)) {
-            ret->system = body_get(request, "system_instruction");
-        }
-    } else if (d == DIALECT_RESPONSES) {
-        list = "input";
-        ret->system = body_get(request, "instructions");
-    } else if (d == DIALECT_ANTHROPIC) {
-        ret->system = body_get(request, "system");
-    }
+    ret->system = dialog_system(d, request);
     ret->tools_bytes = body_is_given(body_get(ret->tools, "0")) ? body_size(ret->tools) : 0;
     ret->system_bytes = shape_size(ret->system);
-    messages = body_get(request, list);
     if (body_type(messages) == BODY_STRING) {
         ret->first = messages;
         ret->opening_bytes = body_size(messages);
@@ -99,8 +70,7 @@ static struct body shape_first_text(struct body v, unsigned depth)
         return body_starts(v, SLICE("x-anthropic-billing-header:")) ? (struct body){0} : v;
     }
     for (body_iter_init(&it, v); depth < SHAPE_DEPTH_MAX && body_next(&it);) {
-        if (type == BODY_ARRAY || slice_eq(it.key, SLICE("text")) ||
-            slice_eq(it.key, SLICE("content")) || slice_eq(it.key, SLICE("parts"))) {
+        if (type == BODY_ARRAY || slice_eq(it.key, SLICE("text")) || dialog_is_content(it.key)) {
             const struct body text = shape_first_text(it.value, depth + 1);
             if (body_is_given(text)) {
                 return text;
@@ -151,13 +121,13 @@ static bool shape_read_ends(const struct cache_shape *s, size_t messages_max, st
     }
     for (body_iter_init(&it, s->messages); body_next(&it);) {
         const size_t end = body_offset(it.value) + body_size(it.value) - body_offset(s->messages);
-        const enum shape_role role = shape_role_of(s->dialect, it.value);
+        const enum dialog_role role = dialog_role_of(s->dialect, it.value);
         if (it.no >= messages_max) {
             return false;
         }
-        if (role == SHAPE_MODEL) {
+        if (role == DIALOG_ASSISTANT) {
             reply = end;
-        } else if (role == SHAPE_CLIENT) {
+        } else if (role != DIALOG_SYSTEM) {
             if (reply > e->client[0]) {
                 e->client[2] = e->client[1];
                 e->client[1] = e->client[0];

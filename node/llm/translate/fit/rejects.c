@@ -1,25 +1,17 @@
 #include "node/llm/translate/fit/rejects.h"
 
 #include "base/check.h"
+#include "node/llm/dialect/dialog.h"
 #include "node/llm/translate/fit/fit_i.h"
 
 /* --- the history --- */
 
-enum rejects_role { ROLE_NONE, ROLE_SYSTEM, ROLE_USER, ROLE_ASSISTANT, ROLE_TOOL };
-
-static enum rejects_role rejects_role_of(struct body message)
+/* In the order of turns, every item without a known role stands where a tool's result does. */
+static enum dialog_role rejects_role_of(struct body message)
 {
-    char space[16];
-    const struct slice role = body_string_in(body_get(message, "role"), space, sizeof space);
+    const enum dialog_role role = dialog_role_in(body_get(message, "role"));
 
-    if (slice_eq(role, SLICE("user"))) {
-        return ROLE_USER;
-    }
-    if (slice_eq(role, SLICE("assistant"))) {
-        return ROLE_ASSISTANT;
-    }
-    return slice_eq(role, SLICE("system")) || slice_eq(role, SLICE("developer")) ? ROLE_SYSTEM
-                                                                                 : ROLE_TOOL;
+    return role != DIALOG_NO_ROLE ? role : DIALOG_TOOL;
 }
 
 static bool rejects_late_system(const struct model_profile *p)
@@ -27,20 +19,20 @@ static bool rejects_late_system(const struct model_profile *p)
     return !p->late_system && !p->tolerates_late_system;
 }
 
-static bool rejects_succession(const struct model_profile *p, enum rejects_role before,
-                               enum rejects_role role)
+static bool rejects_succession(const struct model_profile *p, enum dialog_role before,
+                               enum dialog_role role)
 {
     switch (role) {
-    case ROLE_SYSTEM:
-        return before != ROLE_NONE && rejects_late_system(p);
-    case ROLE_USER:
-        return (before == ROLE_USER && p->alternate) ||
-               (before == ROLE_TOOL && !p->user_after_result);
-    case ROLE_ASSISTANT:
-        return (before == ROLE_ASSISTANT && p->alternate) ||
-               (before <= ROLE_SYSTEM && p->user_first);
-    case ROLE_TOOL:
-    case ROLE_NONE:
+    case DIALOG_SYSTEM:
+        return before != DIALOG_NO_ROLE && rejects_late_system(p);
+    case DIALOG_USER:
+        return (before == DIALOG_USER && p->alternate) ||
+               (before == DIALOG_TOOL && !p->user_after_result);
+    case DIALOG_ASSISTANT:
+        return (before == DIALOG_ASSISTANT && p->alternate) ||
+               (before <= DIALOG_SYSTEM && p->user_first);
+    case DIALOG_TOOL:
+    case DIALOG_NO_ROLE:
         break;
     }
     return false;
@@ -57,8 +49,7 @@ static bool rejects_gemini_end(struct body request, const struct translate_targe
         last = it.value;
     }
     for (body_iter_init(&it, body_get(last, "parts")); body_next(&it);) {
-        is_result = body_is_given(body_get(it.value, "functionResponse")) ||
-                    body_is_given(body_get(it.value, "function_response"));
+        is_result = dialog_part_of(it.value).kind == DIALOG_RESULT;
         has_result = has_result || is_result;
     }
     if (has_result) {
@@ -70,10 +61,9 @@ static bool rejects_gemini_end(struct body request, const struct translate_targe
 static bool rejects_history(struct body request, const struct translate_target *to)
 {
     const struct model_profile *p = to->profile;
-    const bool responses = to->dialect == DIALECT_RESPONSES;
     const bool reads_roles =
         rejects_late_system(p) || p->alternate || p->user_first || !p->user_after_result;
-    enum rejects_role before = ROLE_NONE;
+    enum dialog_role before = DIALOG_NO_ROLE;
     struct body last = {0};
     struct body_iter it;
 
@@ -83,15 +73,13 @@ static bool rejects_history(struct body request, const struct translate_target *
     if (!reads_roles && p->prefill) {
         return false;
     }
-    if (to->dialect == DIALECT_ANTHROPIC ||
-        (responses && body_is_given(body_get(request, "instructions")))) {
-        before = ROLE_SYSTEM; /* The system prompt has a field of its own. */
+    if (to->dialect == DIALECT_ANTHROPIC || body_is_given(dialog_system(to->dialect, request))) {
+        before = DIALOG_SYSTEM; /* The system prompt has a field of its own. */
     }
-    for (body_iter_init(&it, body_get(request, responses ? "input" : "messages"));
-         body_next(&it);) {
+    for (body_iter_init(&it, dialog_messages(to->dialect, request)); body_next(&it);) {
         last = it.value;
         if (reads_roles) {
-            const enum rejects_role role = rejects_role_of(it.value);
+            const enum dialog_role role = rejects_role_of(it.value);
             if (rejects_succession(p, before, role)) {
                 return true;
             }
@@ -99,7 +87,7 @@ static bool rejects_history(struct body request, const struct translate_target *
         }
     }
     /* Mistral and DeepSeek continue a message that is marked as a prefix. */
-    return !p->prefill && !to->counts && rejects_role_of(last) == ROLE_ASSISTANT &&
+    return !p->prefill && !to->counts && rejects_role_of(last) == DIALOG_ASSISTANT &&
            body_type(body_get(last, "prefix")) != BODY_TRUE;
 }
 
@@ -124,24 +112,15 @@ static bool rejects_id(void *profile, struct body value)
 
 unsigned fit_rejects_call_ids(struct body request, const struct translate_target *to)
 {
-    static const char *const keys[DIALECT_N_] = {[DIALECT_OPENAI] = "tool_call_id",
-                                                 [DIALECT_RESPONSES] = "call_id",
-                                                 [DIALECT_ANTHROPIC] = "tool_use_id"};
+    const struct slice key = dialog_apis[to->dialect].result_id;
     struct model_profile p = *to->profile;
 
     /* Other servers with the Messages API need their own IDs back. */
-    if (keys[to->dialect] == NULL || (p.call_id_max == 0 && p.call_id_chars == PROFILE_CHARS_ANY) ||
+    if (key.n == 0 || (p.call_id_max == 0 && p.call_id_chars == PROFILE_CHARS_ANY) ||
         (to->dialect == DIALECT_ANTHROPIC && strcmp(p.family, "claude") != 0)) {
         return 0;
     }
-    return body_is_given(body_find(request, keys[to->dialect], rejects_id, &p)) ? FIT_CALL_IDS : 0;
-}
-
-static struct body rejects_either(struct body v, const char *camel, const char *snake)
-{
-    const struct body member = body_get(v, camel);
-
-    return body_is_given(member) ? member : body_get(v, snake);
+    return body_is_given(body_find(request, key.p, rejects_id, &p)) ? FIT_CALL_IDS : 0;
 }
 
 /* Only the first of a message's calls has a signature. */
@@ -154,9 +133,8 @@ static bool rejects_unsigned(struct body message)
         return !body_is_given(body_get(call, "extra_content.google.thought_signature"));
     }
     for (body_iter_init(&it, body_get(message, "parts")); body_next(&it);) {
-        if (body_is_given(rejects_either(it.value, "functionCall", "function_call"))) {
-            return !body_is_given(
-                rejects_either(it.value, "thoughtSignature", "thought_signature"));
+        if (body_is_given(dialog_member(it.value, "functionCall function_call"))) {
+            return !body_is_given(dialog_member(it.value, "thoughtSignature thought_signature"));
         }
     }
     return false;
@@ -164,13 +142,12 @@ static bool rejects_unsigned(struct body message)
 
 unsigned fit_rejects_signatures(struct body request, const struct translate_target *to)
 {
-    const char *list = to->dialect == DIALECT_GEMINI ? "contents" : "messages";
     struct body_iter it;
 
     if (!fit_needs_signatures(to)) {
         return 0;
     }
-    for (body_iter_init(&it, body_get(request, list)); body_next(&it);) {
+    for (body_iter_init(&it, dialog_messages(to->dialect, request)); body_next(&it);) {
         if (rejects_unsigned(it.value)) {
             return FIT_CALL_REASONING;
         }

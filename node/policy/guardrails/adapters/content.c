@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "base/strmap.h"
+#include "node/llm/dialect/dialog.h"
 #include "node/policy/guardrails/events.h"
 
 #define CONTENT_BYTES_MAX (256u << 20)
@@ -281,7 +282,7 @@ static void content_request(struct content_walk *w, yyjson_val *root, struct con
 
     yyjson_obj_foreach(root, i, n, key, value)
     {
-        size_t last = turns_is_list(json_slice(key)) ? turns_last(value) : SIZE_MAX;
+        size_t last = dialog_is_list(json_slice(key)) ? turns_last(value) : SIZE_MAX;
         yyjson_arr_foreach(last != SIZE_MAX ? value : NULL, k, m, message)
         {
             content_value(w, message, SLICE(""), turns_of_message(message, k, last), 0, 0);

@@ -1,6 +1,7 @@
 /* Services that were written for another gateway: LiteLLM's generic guardrail API and Portkey's
  * webhook. */
 #include "base/mem.h"
+#include "node/llm/dialect/dialog.h"
 #include "node/policy/guardrails/adapters/adapter_i.h"
 
 /* --- LiteLLM --- */
@@ -78,7 +79,7 @@ static void litellm_write_message(const struct content_item *items, size_t n, st
         return;
     }
     jsonw_obj(w);
-    jsonw_kstr(w, "role", turns_role_name(items[0].place.role));
+    jsonw_kstr(w, "role", dialog_role_name(items[0].place.role));
     if (items[0].place.role == SPEC_ROLE_TOOL) {
         jsonw_kstr(w, "tool_call_id", ""); /* The format requires the member. */
     }

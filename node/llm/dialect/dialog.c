@@ -1,0 +1,220 @@
+#include "node/llm/dialect/dialog.h"
+
+#include <ctype.h>
+
+#define DIALOG_WORD_BYTES 64
+
+#define S SLICE_INIT
+const struct dialog_api dialog_apis[DIALECT_N_] = {
+    [DIALECT_OPENAI] = {S("messages"), S("content"), S(""), S(""), S("tool_call_id")},
+    [DIALECT_ANTHROPIC] = {S("messages"), S("content"), S("system"), S(""), S("tool_use_id")},
+    [DIALECT_RESPONSES] = {S("input"), S("content"), S("instructions"), S(""), S("call_id")},
+    [DIALECT_GEMINI] = {S("contents"), S("parts"), S("systemInstruction"), S("system_instruction"),
+                        S("")},
+    [DIALECT_BEDROCK] = {S("messages"), S("content"), S("system"), S(""), S("")}};
+#undef S
+
+enum dialog_place {
+    ROLE = 1,   /* A message's role. */
+    FIELD = 2,  /* A member of a message, beside its content. */
+    TYPE = 4,   /* The type of a part or an item. */
+    SUFFIX = 8, /* The end of any other type, which belongs to a built-in tool. */
+    KEY = 16    /* A member of a part that has no type. */
+};
+
+/* It is inlined, so that only comparisons with the constants of one @place remain. */
+static inline __attribute__((always_inline)) unsigned dialog_find(enum dialog_place place,
+                                                                  struct slice s)
+{
+#define X(places, word, meaning)                                                         \
+    if (((places)&place) && (place == SUFFIX ? slice_ends : slice_eq)(s, SLICE(word))) { \
+        return DIALOG_##meaning;                                                         \
+    }
+#include "node/llm/dialect/dialog.def"
+#undef X
+    return 0;
+}
+
+struct body dialog_member(struct body v, const char *paths)
+{
+    char path[DIALOG_WORD_BYTES];
+
+    for (struct slice rest = slice_str(paths); rest.n > 0 && body_type(v) == BODY_OBJECT;) {
+        struct body found;
+
+        (void)slice_copy_str(scan_word(&rest), path, sizeof path);
+        found = body_get(v, path);
+        if (body_is_given(found)) {
+            return found;
+        }
+    }
+    return (struct body){0};
+}
+
+struct body dialog_system(enum dialect d, struct body request)
+{
+    const struct dialog_api *api = &dialog_apis[d];
+    const struct body v = api->system.n > 0 ? body_member(request, api->system) : (struct body){0};
+
+    return api->system_alias.n == 0 || body_is_given(v) ? v
+                                                        : body_member(request, api->system_alias);
+}
+
+bool dialog_is_list(struct slice key)
+{
+    return slice_eq(key, dialog_apis[DIALECT_OPENAI].messages) ||
+           slice_eq(key, dialog_apis[DIALECT_RESPONSES].messages) ||
+           slice_eq(key, dialog_apis[DIALECT_GEMINI].messages);
+}
+
+enum dialog_role dialog_role_named(struct slice role, struct slice type)
+{
+    const enum dialog_kind kind = role.n == 0 ? dialog_kind_of_type(type) : DIALOG_OTHER;
+
+    if (kind == DIALOG_CALL || kind == DIALOG_REASONING) {
+        return DIALOG_ASSISTANT;
+    }
+    return kind == DIALOG_RESULT ? DIALOG_TOOL : (enum dialog_role)dialog_find(ROLE, role);
+}
+
+enum dialog_role dialog_role_in(struct body role)
+{
+    char space[DIALOG_WORD_BYTES];
+
+    return (enum dialog_role)dialog_find(ROLE, body_string_in(role, space, sizeof space));
+}
+
+enum dialog_role dialog_role_of(enum dialect d, struct body message)
+{
+    const struct body role = body_member(message, SLICE("role"));
+
+    if (body_is_given(role)) {
+        return dialog_role_in(role);
+    }
+    if (d != DIALECT_RESPONSES) {
+        return DIALOG_USER;
+    }
+    return dialog_part_of(message).kind == DIALOG_RESULT ? DIALOG_TOOL : DIALOG_ASSISTANT;
+}
+
+const char *dialog_role_name(enum dialog_role role)
+{
+    static const char *const names[] = {
+        [DIALOG_SYSTEM] = "system", [DIALOG_ASSISTANT] = "assistant", [DIALOG_TOOL] = "tool"};
+
+    return names[role] != NULL ? names[role] : "user";
+}
+
+enum dialog_kind dialog_kind_of_type(struct slice type)
+{
+    const unsigned kind = dialog_find(TYPE, type);
+
+    return (enum dialog_kind)(kind != DIALOG_OTHER ? kind : dialog_find(SUFFIX, type));
+}
+
+enum dialog_kind dialog_kind_of_key(struct slice key)
+{
+    return (enum dialog_kind)dialog_find(KEY, key);
+}
+
+struct dialog_part dialog_part_of(struct body block)
+{
+    struct dialog_part p = {body_type(block) == BODY_STRING ? DIALOG_TEXT : DIALOG_OTHER, false,
+                            block, block};
+    char space[DIALOG_WORD_BYTES];
+    struct body_iter it;
+    struct slice type;
+
+    for (body_iter_init(&it, block); body_next(&it);) {
+        const enum dialog_kind kind = dialog_kind_of_key(it.key);
+
+        if (slice_eq(it.key, SLICE("type")) &&
+            (type = body_string_in(it.value, space, sizeof space)).n > 0) {
+            for (size_t i = 0; i < type.n; i++) { /* Some SDKs' spans have capitals. */
+                space[i] = (char)tolower((unsigned char)space[i]);
+            }
+            p.kind = dialog_kind_of_type(type);
+            return (struct dialog_part){p.kind, p.kind != dialog_find(TYPE, type), block, block};
+        }
+        if (slice_eq(it.key, SLICE("thought")) && body_type(it.value) == BODY_TRUE) {
+            p.kind = DIALOG_REASONING;
+        } else if (kind > p.kind && (kind == DIALOG_TEXT ? body_type(it.value) == BODY_STRING
+                                                         : body_is_given(it.value))) {
+            p = (struct dialog_part){kind, false, block, it.value};
+        }
+    }
+    return p;
+}
+
+/* Stored hashes of prompts depend on exactly these words. */
+bool dialog_opens_with_result(struct body content)
+{
+    struct body_iter it;
+
+    body_iter_init(&it, body_get(content, "0"));
+    return body_next(&it) &&
+           (slice_eq(it.key, SLICE("tool_use_id")) || slice_eq(it.key, SLICE("functionResponse")) ||
+            body_is(it.value, SLICE("tool_result")));
+}
+
+struct body dialog_id(const struct dialog_part *p)
+{
+    return dialog_member(p->fields,
+                         p->kind == DIALOG_CALL
+                             ? "call_id toolCallId toolUseId id"
+                             : "tool_call_id tool_use_id call_id toolCallId toolUseId id");
+}
+
+struct body dialog_name(const struct dialog_part *p)
+{
+    return dialog_member(p->fields, "name function.name custom.name toolSpec.name toolName");
+}
+
+struct body dialog_content(const struct dialog_part *p)
+{
+    if (p->kind == DIALOG_CALL) {
+        const struct body inner = dialog_member(p->fields, "function custom");
+        return dialog_member(body_type(inner) == BODY_OBJECT ? inner : p->fields,
+                             "arguments args input");
+    }
+    if (p->kind == DIALOG_RESULT) {
+        return dialog_member(p->fields, "response result output content");
+    }
+    return body_type(p->fields) == BODY_STRING ? p->fields
+                                               : dialog_member(p->fields, "text content refusal");
+}
+
+/* Visits @v or its elements. Without a @kind, each shows its own. */
+static void dialog_each(struct body v, enum dialog_kind kind, dialog_cb cb, void *arg)
+{
+    const bool is_list = body_type(v) == BODY_ARRAY;
+    struct body_iter it;
+
+    body_iter_init(&it, v);
+    for (bool more = is_list ? body_next(&it) : body_is_given(v); more;
+         more = is_list && body_next(&it)) {
+        const struct body one = is_list ? it.value : v;
+        const struct dialog_part p = kind != DIALOG_OTHER
+                                         ? (struct dialog_part){kind, false, one, one}
+                                         : dialog_part_of(one);
+        cb(arg, &p);
+    }
+}
+
+void dialog_each_part(struct body message, dialog_cb cb, void *arg)
+{
+    const struct body role = body_member(message, SLICE("role"));
+    const bool is_tool = dialog_role_in(role) == DIALOG_TOOL;
+    struct body_iter it;
+
+    if ((is_tool || !body_is_given(role)) && !body_is_given(body_member(message, SLICE("parts")))) {
+        dialog_each(message, is_tool ? DIALOG_RESULT : DIALOG_OTHER, cb, arg);
+        return;
+    }
+    for (body_iter_init(&it, message); body_next(&it);) {
+        const enum dialog_kind kind = (enum dialog_kind)dialog_find(FIELD, it.key);
+        if (kind != DIALOG_OTHER || dialog_is_content(it.key)) {
+            dialog_each(it.value, kind, cb, arg);
+        }
+    }
+}

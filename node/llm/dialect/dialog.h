@@ -1,0 +1,81 @@
+/* The one reader of conversations beside the translators: where a request has its messages, who
+ * wrote each, and what its parts are. dialog.def has the words of each API. No word has two
+ * meanings, so a part can be read without knowing its API. Pure, and safe on any bytes. */
+#ifndef NODE_LLM_DIALECT_DIALOG_H_
+#define NODE_LLM_DIALECT_DIALOG_H_
+
+#include "node/llm/dialect/dialect.h"
+
+/* The names of an API's members. Each ends with a 0, and is empty if the API lacks it. */
+extern const struct dialog_api {
+    struct slice messages, content, system, system_alias, result_id;
+} dialog_apis[DIALECT_N_];
+
+/* Returns the first member of @v that is not null, trying the space-separated @paths in order. */
+struct body dialog_member(struct body v, const char *paths);
+/* Each can be absent. The messages and the system prompt can be a string. */
+static inline struct body dialog_messages(enum dialect d, struct body request)
+{
+    return body_member(request, dialog_apis[d].messages);
+}
+struct body dialog_system(enum dialect d, struct body request);
+/* Whether some API has a request's messages, or a message's parts, in the member @key. */
+bool dialog_is_list(struct slice key);
+static inline bool dialog_is_content(struct slice key)
+{
+    return slice_eq(key, SLICE("content")) || slice_eq(key, SLICE("parts"));
+}
+
+/* They are bits, like a guardrail's `roles`. */
+enum dialog_role {
+    DIALOG_NO_ROLE,
+    DIALOG_SYSTEM,
+    DIALOG_USER,
+    DIALOG_ASSISTANT = 4,
+    DIALOG_TOOL = 8
+};
+
+/* For a message with this `role`, or else this `type`. Unknown words give DIALOG_NO_ROLE. */
+enum dialog_role dialog_role_named(struct slice role, struct slice type);
+enum dialog_role dialog_role_in(struct body role);
+/* Without a role, an unknown item of the Responses API is the model's, and a message the user's. */
+enum dialog_role dialog_role_of(enum dialect d, struct body message);
+const char *dialog_role_name(enum dialog_role role);
+
+enum dialog_kind { /* If a part has members of several kinds, the last of these counts. */
+                   DIALOG_OTHER,
+                   DIALOG_IMAGE,
+                   DIALOG_MEDIA, /* Audio, video or a file. Gemini's can be an image too. */
+                   DIALOG_TEXT,
+                   DIALOG_RESULT,
+                   DIALOG_CALL,
+                   DIALOG_REASONING,
+                   DIALOG_MARK /* A cache mark that is a block of its own. */
+};
+
+struct dialog_part {
+    enum dialog_kind kind;
+    bool is_builtin;   /* A call or result of a tool that the vendor defines. It may lack a name. */
+    struct body value; /* All of it. */
+    struct body fields; /* The object that has its id. */
+};
+
+/* The kind of a part with this `type`, or without a type and with a member of this name. */
+enum dialog_kind dialog_kind_of_type(struct slice type);
+enum dialog_kind dialog_kind_of_key(struct slice key);
+struct dialog_part dialog_part_of(struct body block);
+/* Whether the first member of @content's first part shows a tool result. It reads no further. */
+bool dialog_opens_with_result(struct body content);
+
+/* The id that pairs a call with its result, and the tool's name. Few results have a name. */
+struct body dialog_id(const struct dialog_part *p);
+struct body dialog_name(const struct dialog_part *p);
+/* The string of a text, the arguments of a call, or what a tool has returned. */
+struct body dialog_content(const struct dialog_part *p);
+
+typedef void (*dialog_cb)(void *arg, const struct dialog_part *p);
+/* Visits the parts of a message, or of a list of blocks such as a result's content. A string, a
+ * tool's message and an item of the Responses API are one part each. */
+void dialog_each_part(struct body message, dialog_cb cb, void *arg);
+
+#endif /* NODE_LLM_DIALECT_DIALOG_H_ */
