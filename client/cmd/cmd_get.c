@@ -3,11 +3,14 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/jsonw.h"
 #include "client/cmd/cmd.h"
+#include "client/cmd/cmd_diff.h"
 #include "client/cmd/cmd_model.h"
 #include "client/cmd/cmd_quota.h"
 #include "client/cmd/titles.h"
 #include "client/output.h"
+#include "client/preview/preview.h"
 #include "client/terminal.h"
 
 #define GET_COLUMNS_MAX    6
@@ -327,6 +330,29 @@ int cmd_describe(struct cli *cli)
                    cli->args.output);
 }
 
+static int get_preview_deletion(struct cli *cli, const char *kind, const char *name)
+{
+    struct buf body;
+    struct jsonw w;
+    int rc;
+
+    buf_init(&body, CLI_FILE_BYTES_MAX);
+    jsonw_init_obj(&w, &body);
+    jsonw_karr(&w, "resources");
+    jsonw_arr_end(&w);
+    jsonw_karr(&w, "delete");
+    jsonw_obj(&w);
+    jsonw_kstr(&w, "kind", kind);
+    jsonw_kstr(&w, "name", name);
+    jsonw_obj_end(&w);
+    jsonw_arr_end(&w);
+    jsonw_obj_end(&w);
+    rc = cmd_diff_run(cli, &body);
+    buf_deinit(&body);
+    (void)fflush(stdout); /* The note follows the forecast, also in a pipe. */
+    return rc != CLI_OK ? rc : cli_fail(CLI_OK, "nothing was deleted; omit --replay to delete it");
+}
+
 int cmd_delete(struct cli *cli)
 {
     const char *kind = cli_kind(cli->args.words[0]);
@@ -336,7 +362,7 @@ int cmd_delete(struct cli *cli)
     struct buf path;
     int rc;
 
-    if (!kind) {
+    if (!kind || preview_check_flags(cli) != CLI_OK) {
         return CLI_USAGE;
     }
     /* A title is not enough, or repeating the command would delete another team's resource. */
@@ -347,6 +373,9 @@ int cmd_delete(struct cli *cli)
     if (name != cli->args.words[1]) {
         return cli_fail(CLI_REFUSED, "%s %s has the resource name %s; use that name to delete it",
                         kind, cli->args.words[1], name);
+    }
+    if (cli_opt(cli, OPT_REPLAY) != NULL) {
+        return get_preview_deletion(cli, kind, name);
     }
     get_path(&path, kind, cli->args.words[1], "");
     rc = path.full ? cli_fail(CLI_USAGE, "the name is too long")

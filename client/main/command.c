@@ -120,7 +120,7 @@ int command_check(const struct command *c, const struct args *a, struct errmsg *
         return Q_EINVAL;
     }
     if (a->is_markdown && a->value[OPT_REPLAY] == NULL) {
-        errmsg_set(err, "-o markdown is only available for 'diff' and 'set' with --replay");
+        errmsg_set(err, "-o markdown is only available with --replay");
         return Q_EINVAL;
     }
     if (a->output == OUTPUT_CSV && !c->has_csv) {

@@ -17,6 +17,10 @@ static bool conditions_add(struct conditions *c, struct slice word)
         c->on_refusals = true;
         return true;
     }
+    if (slice_eq(word, SLICE("unknown"))) {
+        c->on_unknown = true;
+        return true;
+    }
     if (c->on_cost || !slice_starts(word, prefix) || !slice_ends(word, SLICE("%"))) {
         return false;
     }
@@ -35,8 +39,8 @@ int conditions_init(struct conditions *c, const struct args *args)
             const struct slice word = slice_of(next, strcspn(next, ","));
             if (!conditions_add(c, slice_trim(word))) {
                 return cli_fail(CLI_USAGE,
-                                "invalid --fail-on '%.*s': use refusals, or one increase such as "
-                                "cost=+10%%",
+                                "invalid --fail-on '%.*s': use refusals, unknown, or one increase "
+                                "such as cost=+10%%",
                                 SLICE_FMT(word));
             }
             next += word.n;
@@ -54,6 +58,25 @@ static const char *conditions_doubt(yyjson_val *report)
     return forecast_replayed(report) == 0 ? "the period has no requests to replay" : NULL;
 }
 
+/* Whether some unknown requests have the flag @risk. Released checks pass without older records'
+ * facts, MCP calls and balances, so only --fail-on unknown fails for those. */
+static bool conditions_has_risk(yyjson_val *report, const char *risk)
+{
+    yyjson_val *group;
+    size_t i, n;
+
+    yyjson_arr_foreach(yyjson_obj_get(report, "unknown_requests"), i, n, group)
+    {
+        yyjson_val *code = yyjson_obj_get(group, "code");
+        if (yyjson_is_true(yyjson_obj_get(group, risk)) &&
+            !yyjson_equals_str(code, "older_record") && !yyjson_equals_str(code, "tool_call") &&
+            !yyjson_equals_str(code, "balance")) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* A new prepaid budget, for one, stops every request that it matches. */
 static const char *conditions_refusal_doubt(yyjson_val *report)
 {
@@ -67,10 +90,14 @@ static const char *conditions_refusal_doubt(yyjson_val *report)
             return "a change of a budget could not be judged";
         }
     }
+    if (forecast_count(report, "newly_refused") == 0 &&
+        conditions_has_risk(report, "may_be_refused")) {
+        return "some requests could not be judged, and may be refused";
+    }
     return conditions_doubt(report);
 }
 
-static const char *conditions_cost_doubt(yyjson_val *report)
+static const char *conditions_cost_doubt(yyjson_val *report, bool has_failed)
 {
     bool is_unpriced =
         forecast_count(report, "proposed.unpriced") > forecast_count(report, "present.unpriced");
@@ -84,8 +111,13 @@ static const char *conditions_cost_doubt(yyjson_val *report)
             strcmp(effect, "refused") != 0 && strcmp(effect, "exceeded") != 0;
         is_unpriced = is_unpriced || (may_cost_more && forecast_count(d, "unpriced") > 0);
     }
-    return is_unpriced ? "the change affects requests whose model has no price"
-                       : conditions_doubt(report);
+    if (is_unpriced) {
+        return "the change affects requests whose model has no price";
+    }
+    if (!has_failed && conditions_has_risk(report, "may_cost_more")) {
+        return "some requests could not be judged, and may cost more";
+    }
+    return conditions_doubt(report);
 }
 
 static void conditions_add_unjudged(struct buf *message, yyjson_val *report)
@@ -96,6 +128,8 @@ static void conditions_add_unjudged(struct buf *message, yyjson_val *report)
         buf_add_str(message, "; ");
         forecast_add_count(message, n, "change");
         buf_add_str(message, " could not be judged");
+    } else if (yyjson_arr_size(yyjson_obj_get(report, "unknown_requests")) > 0) {
+        buf_add_str(message, "; some requests could not be judged");
     }
 }
 
@@ -126,15 +160,24 @@ void conditions_write(const struct conditions *c, yyjson_val *report, struct jso
         conditions_write_one(w, "refusals", n > 0, conditions_refusal_doubt(report), &message);
     }
     if (c->on_cost) {
-        const i128 was = forecast_pusd(report, "present.usd");
-        const i128 is = forecast_pusd(report, "proposed.usd");
+        const struct forecast_cost cost = forecast_total(report);
+        const bool has_failed =
+            (cost.high - cost.was) * CONDITIONS_MILLION > cost.was * c->increase_ppm;
         char allowed[AMOUNT_TEXT_BYTES];
-        forecast_add_cost(&message, was, is);
+        forecast_add_cost(&message, cost);
         buf_printf(&message, "; the limit is +%s%%",
                    amount_text(c->increase_ppm, CONDITIONS_DECIMALS, allowed));
         conditions_add_unjudged(&message, report);
-        conditions_write_one(w, "cost", (is - was) * CONDITIONS_MILLION > was * c->increase_ppm,
-                             conditions_cost_doubt(report), &message);
+        conditions_write_one(w, "cost", has_failed, conditions_cost_doubt(report, has_failed),
+                             &message);
+    }
+    if (c->on_unknown) {
+        const bool has_failed = forecast_add_unknown(&message, "", report);
+        const bool is_reported = has_failed || yyjson_obj_get(report, "unknown") != NULL;
+        buf_add_str(&message, has_failed ? "" : "everything was judged");
+        conditions_write_one(w, "unknown", has_failed,
+                             is_reported ? NULL : "the node is too old to report that; upgrade it",
+                             &message);
     }
     jsonw_arr_end(w);
     buf_deinit(&message);

@@ -7,7 +7,7 @@
 #include "client/args.h"
 
 struct conditions {
-    bool on_refusals, on_cost;
+    bool on_refusals, on_cost, on_unknown;
     i128 increase_ppm; /* By how much the cost may rise. */
 };
 

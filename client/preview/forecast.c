@@ -13,6 +13,7 @@ struct forecast {
     struct buf out;
     bool is_markdown;
     const char *item; /* What starts a line of a list. */
+    const char *endpoint;
 };
 
 static i128 forecast_figure(yyjson_val *obj, const char *path, int decimals)
@@ -40,6 +41,22 @@ uint64_t forecast_replayed(yyjson_val *report)
     return forecast_count(report, "present.served") + forecast_count(report, "present.refused");
 }
 
+/* An older node reports no range. */
+static struct forecast_cost forecast_cost_at(yyjson_val *obj, const char *was, const char *is,
+                                             const char *low, const char *high)
+{
+    const bool has_range = table_at(obj, high) != NULL;
+
+    return (struct forecast_cost){forecast_pusd(obj, was), forecast_pusd(obj, has_range ? low : is),
+                                  forecast_pusd(obj, has_range ? high : is)};
+}
+
+struct forecast_cost forecast_total(yyjson_val *report)
+{
+    return forecast_cost_at(report, "present.usd", "proposed.usd", "proposed.usd_low",
+                            "proposed.usd_high");
+}
+
 static void forecast_add_grouped(struct buf *out, const char *number)
 {
     for (size_t left = strspn(number, "0123456789"); left > 0; left--) {
@@ -64,21 +81,45 @@ static void forecast_add_percent(struct buf *out, i128 part, i128 whole)
     buf_printf(out, "%s%%", permille == 0 ? "under 0.1" : amount_text(permille, 1, text));
 }
 
-void forecast_add_cost(struct buf *out, i128 was_pusd, i128 is_pusd)
+void forecast_add_cost(struct buf *out, struct forecast_cost cost)
 {
-    const i128 change = i128_max(is_pusd - was_pusd, was_pusd - is_pusd);
-    char text[AMOUNT_TEXT_BYTES];
+    const i128 change = i128_max(cost.high - cost.was, cost.was - cost.high);
+    char low[AMOUNT_TEXT_BYTES], text[AMOUNT_TEXT_BYTES];
+    const char *from = rounded_usd(cost.low, low), *to = rounded_usd(cost.high, text);
+    const bool is_range = strcmp(from, to) != 0;
 
-    forecast_add_grouped(out, rounded_usd(is_pusd, text));
-    buf_add_str(out, change == 0 ? " USD, as before" : " USD instead of ");
-    if (change > 0) {
-        forecast_add_grouped(out, rounded_usd(was_pusd, text));
+    if (is_range) {
+        forecast_add_grouped(out, from);
+        buf_add_str(out, " to ");
     }
-    if (was_pusd > 0 && 1000 * change >= was_pusd) {
-        buf_add_str(out, is_pusd > was_pusd ? " (+" : " (-");
-        forecast_add_percent(out, change, was_pusd);
+    forecast_add_grouped(out, to);
+    if (change == 0 && !is_range) {
+        buf_add_str(out, " USD, as before");
+        return;
+    }
+    buf_add_str(out, " USD instead of ");
+    forecast_add_grouped(out, rounded_usd(cost.was, text));
+    if (cost.was > 0 && 1000 * change >= cost.was) {
+        buf_printf(out, " (%s%c", is_range ? "at worst " : "", cost.high > cost.was ? '+' : '-');
+        forecast_add_percent(out, change, cost.was);
         buf_add_u8(out, ')');
     }
+}
+
+bool forecast_add_unknown(struct buf *out, const char *before, yyjson_val *report)
+{
+    yyjson_val *reason;
+    size_t i, n;
+
+    yyjson_arr_foreach(yyjson_obj_get(report, "unknown"), i, n, reason)
+    {
+        buf_printf(out, "%s%s", i == 0 ? before : "; ", cli_text(reason, "message", ""));
+    }
+    if (n == 0 && yyjson_arr_size(yyjson_obj_get(report, "not_judged")) > 0) { /* An older node. */
+        buf_printf(out, "%ssome changes could not be judged", before);
+        return true;
+    }
+    return n > 0;
 }
 
 /* Appends at least @n backticks, and more than @text has in a row. */
@@ -176,51 +217,114 @@ static void forecast_add_spending(struct forecast *f, yyjson_val *d, const char 
         return;
     }
     buf_printf(&f->out, "; %s", about);
-    forecast_add_cost(&f->out, forecast_pusd(d, "present_usd"), forecast_pusd(d, "proposed_usd"));
+    forecast_add_cost(&f->out, forecast_cost_at(d, "present_usd", "proposed_usd",
+                                                "proposed_usd_low", "proposed_usd_high"));
     forecast_add_unpriced(&f->out, unpriced);
+}
+
+static void forecast_add_keys(struct forecast *f, yyjson_val *group)
+{
+    buf_add_str(&f->out, " of ");
+    forecast_add_count(&f->out, forecast_count(group, "keys"), "key");
+    forecast_add_names(f, yyjson_obj_get(group, "key_names"), forecast_count(group, "keys"));
+}
+
+static void forecast_add_link(struct forecast *f, yyjson_val *group)
+{
+    const char *scheme_end = strstr(f->endpoint, "://"), *at = strrchr(f->endpoint, '@');
+    const char *authority = scheme_end != NULL ? scheme_end + 3 : f->endpoint;
+    struct slice host = slice_str(at != NULL ? at + 1 : authority); /* Never print a password. */
+
+    host.n -= slice_ends(host, SLICE("/"));
+    buf_printf(&f->out, "%s%.*s%.*s/ui/#/requests?since=", scheme_end != NULL ? "" : "http://",
+               (int)(authority - f->endpoint), f->endpoint, SLICE_FMT(host));
+    http_add_query(&f->out, cli_text(group, "first", ""));
+    buf_add_str(&f->out, "&filter=");
+    http_add_query(&f->out, cli_text(group, "filter", ""));
+}
+
+/* Appends the lines below a finding: its users and, with @links, where their requests are. */
+static void forecast_add_affected(struct forecast *f, yyjson_val *group, bool links)
+{
+    const uint64_t users = forecast_count(group, "users");
+
+    if (users > 0) {
+        buf_printf(&f->out, "  %sAffects ", f->item);
+        forecast_add_count(&f->out, users, "user");
+        forecast_add_names(f, yyjson_obj_get(group, "user_names"), users);
+        buf_add_u8(&f->out, '\n');
+    }
+    if (links && *cli_text(group, "filter", "") != 0) {
+        buf_add_str(&f->out, f->is_markdown ? "  * [Their requests](" : "  Their requests: ");
+        forecast_add_link(f, group);
+        buf_add_str(&f->out, f->is_markdown ? ")\n" : "\n");
+    }
+}
+
+static void forecast_add_access(struct forecast *f, yyjson_val *d, bool is_refused)
+{
+    if (strcmp(cli_text(d, "kind", ""), "key") == 0) {
+        forecast_add_name(f, is_refused ? "loses " : "gains ", yyjson_obj_get(d, "model"));
+        buf_add_str(&f->out, ", which it requested ");
+        forecast_add_count(&f->out, forecast_count(d, "requests"), "time");
+    } else {
+        buf_add_str(&f->out, is_refused ? "would fail " : "would no longer fail ");
+        forecast_add_count(&f->out, forecast_count(d, "requests"), "request");
+        forecast_add_keys(f, d);
+        forecast_add_name(f, " for ", yyjson_obj_get(d, "model"));
+    }
+    forecast_add_name(f, ": ", yyjson_obj_get(d, "code"));
 }
 
 static void forecast_add_difference(struct forecast *f, yyjson_val *d)
 {
     const char *effect = cli_text(d, "effect", "");
     const char *about = yyjson_is_true(yyjson_obj_get(d, "estimate")) ? "about " : "";
+    const char *cause = cli_text(d, "cause", "");
+    const bool is_refused = strcmp(effect, "refused") == 0;
+    const bool is_shortened = strcmp(effect, "shortened") == 0;
 
     forecast_add_subject(f, cli_text(d, "kind", ""), yyjson_obj_get(d, "name"));
     if (strcmp(effect, "moved") == 0 || strcmp(effect, "repriced") == 0) {
         forecast_add_spending(f, d, about);
-    } else if (strcmp(cli_text(d, "cause", ""), "access") == 0) {
-        forecast_add_name(f, strcmp(effect, "refused") == 0 ? "loses " : "gains ",
-                          yyjson_obj_get(d, "model"));
-        buf_add_str(&f->out, ", which it requested ");
-        forecast_add_count(&f->out, forecast_count(d, "requests"), "time");
-        forecast_add_name(f, ": ", yyjson_obj_get(d, "code"));
+    } else if (strcmp(cause, "access") == 0) {
+        forecast_add_access(f, d, is_refused);
     } else {
         buf_printf(&f->out, "would have %s %s",
                    strcmp(effect, "exceeded") == 0 ? "been exceeded by" : effect, about);
-        forecast_add_count(&f->out, forecast_count(d, "requests"), "more request");
-        buf_add_str(&f->out, " of ");
-        forecast_add_count(&f->out, forecast_count(d, "keys"), "key");
-        forecast_add_names(f, yyjson_obj_get(d, "key_names"), forecast_count(d, "keys"));
+        forecast_add_count(&f->out, forecast_count(d, "requests"),
+                           is_shortened ? "response" : "more request");
+        forecast_add_keys(f, d);
         forecast_add_time(&f->out, ", first on ", cli_text(d, "first", ""));
     }
     buf_add_u8(&f->out, '\n');
+    if (is_refused && strcmp(cause, "limit") == 0) {
+        buf_printf(&f->out, "  %sClients that retry are delayed instead, which saves nothing\n",
+                   f->item);
+    } else if (is_refused && strcmp(cause, "budget") == 0 &&
+               strcmp(cli_text(d, "code", ""), "budget_exceeded") != 0) {
+        buf_printf(&f->out, "  %sTheir cost has no known bound, so a higher limit does not help\n",
+                   f->item);
+    }
+    forecast_add_affected(f, d, is_refused || is_shortened || f->is_markdown);
 }
 
 static void forecast_add_differences(struct forecast *f, yyjson_val *report)
 {
     const uint64_t more = forecast_count(report, "more_differences");
+    const bool has_unknown =
+        forecast_add_unknown(&f->out, "The effect is partly unknown: ", report);
     yyjson_val *d;
     size_t i, n;
 
+    buf_add_str(&f->out, has_unknown ? ".\n\n" : "");
     yyjson_arr_foreach(yyjson_obj_get(report, "differences"), i, n, d)
     {
         forecast_add_difference(f, d);
     }
     if (n == 0) {
-        buf_add_str(&f->out,
-                    yyjson_arr_size(yyjson_obj_get(report, "not_judged")) > 0
-                        ? "No difference was found, but some changes could not be judged.\n"
-                        : "No difference for any of the replayed requests.\n");
+        buf_add_str(&f->out, has_unknown ? "What could be judged stays the same.\n"
+                                         : "No difference for any of the replayed requests.\n");
         return;
     }
     if (more > 0) {
@@ -231,8 +335,7 @@ static void forecast_add_differences(struct forecast *f, yyjson_val *report)
     forecast_add_subject(f, "total", NULL);
     forecast_add_count(&f->out, forecast_count(report, "newly_refused"), "request");
     buf_add_str(&f->out, " newly refused; about ");
-    forecast_add_cost(&f->out, forecast_pusd(report, "present.usd"),
-                      forecast_pusd(report, "proposed.usd"));
+    forecast_add_cost(&f->out, forecast_total(report));
     forecast_add_unpriced(&f->out, (uint64_t)i128_max(forecast_count(report, "present.unpriced"),
                                                       forecast_count(report, "proposed.unpriced")));
     buf_add_u8(&f->out, '\n');
@@ -250,6 +353,15 @@ static void forecast_add_coverage(struct buf *out, yyjson_val *report)
                      "Costs compare replays with and without the change, not your past bill.\n");
 }
 
+static void forecast_add_message(struct forecast *f, yyjson_val *v)
+{
+    for (const char *p = cli_text(v, "message", ""); *p != 0; p++) {
+        const bool is_markup = f->is_markdown && strchr("\\`*_[]<>&~$", *p) != NULL;
+        buf_printf(&f->out, "%s%c", is_markup ? "\\" : "", *p == '\n' ? ' ' : *p);
+    }
+    buf_add_u8(&f->out, '\n');
+}
+
 static void forecast_add_caveats(struct forecast *f, yyjson_val *report)
 {
     yyjson_val *v;
@@ -262,20 +374,26 @@ static void forecast_add_caveats(struct forecast *f, yyjson_val *report)
         forecast_add_names(f, yyjson_obj_get(v, "fields"), 0);
         buf_add_u8(&f->out, '\n');
     }
+    yyjson_arr_foreach(yyjson_obj_get(report, "unknown_requests"), i, n, v)
+    {
+        buf_printf(&f->out, "%sNot judged: ", f->item);
+        forecast_add_count(&f->out, forecast_count(v, "requests"), "request");
+        forecast_add_keys(f, v);
+        buf_add_str(&f->out, ". ");
+        forecast_add_message(f, v);
+        forecast_add_affected(f, v, true);
+    }
     yyjson_arr_foreach(yyjson_obj_get(report, "notes"), i, n, v)
     {
         buf_add_str(&f->out, i == 0 ? "\nAssumptions and limits:\n* " : "* ");
-        for (const char *p = cli_text(v, "message", ""); *p != 0; p++) {
-            const bool is_markup = f->is_markdown && strchr("\\`*_[]<>&~$", *p) != NULL;
-            buf_printf(&f->out, "%s%c", is_markup ? "\\" : "", *p == '\n' ? ' ' : *p);
-        }
-        buf_add_u8(&f->out, '\n');
+        forecast_add_message(f, v);
     }
 }
 
-void forecast_print(yyjson_val *result, struct slice diff, bool is_markdown)
+void forecast_print(yyjson_val *result, struct slice diff, bool is_markdown, const char *endpoint)
 {
-    struct forecast f = {.is_markdown = is_markdown, .item = is_markdown ? "* " : ""};
+    struct forecast f = {
+        .is_markdown = is_markdown, .item = is_markdown ? "* " : "", .endpoint = endpoint};
     yyjson_val *report = yyjson_obj_get(result, "replay"), *check;
     const char *bold = is_markdown ? "**" : "";
     size_t i, n;

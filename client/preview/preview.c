@@ -174,7 +174,7 @@ static int preview_show(const struct cli *cli, yyjson_val *result, struct slice 
         return cli_fail(CLI_REFUSED, "the report is too large to print");
     }
     if (cli->args.output == OUTPUT_TABLE) {
-        forecast_print(result, diff, cli->args.is_markdown);
+        forecast_print(result, diff, cli->args.is_markdown, cli->http.endpoints[cli->http.at]);
     } else {
         output_print(cli->args.output, result);
     }

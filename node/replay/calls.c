@@ -125,6 +125,22 @@ static void calls_learn(struct replay *r, const struct replay_call *c)
     }
 }
 
+static void calls_skip_tool_call(struct replay *r, const struct row *row)
+{
+    struct replay_call c = {
+        .at_us = row->at_us,
+        .key = row->key,
+        .user = row->user,
+        .provider = row->provider,
+        .model = row->model,
+        .facts = {.user = row->user, .session = row->session, .asked = row->model_asked}};
+
+    calls_read_tags(r, row->meta, &c.facts);
+    if (row->at_us >= r->cfg.since_us && replay_affects_tool_call(r, &c)) {
+        replay_tally_unknown(r, &c, REPLAY_UNKNOWN(tool_call));
+    }
+}
+
 void replay_add(struct replay *r, const struct row *row)
 {
     const enum replay_note why = calls_why_skipped(r, row);
@@ -133,6 +149,9 @@ void replay_add(struct replay *r, const struct row *row)
 
     t->oldest_us = t->oldest_us > 0 && t->oldest_us < row->at_us ? t->oldest_us : row->at_us;
     replay_set_covered(r, row->at_us);
+    if (why == REPLAY_NOTE_tool_calls) {
+        calls_skip_tool_call(r, row);
+    }
     if (why != REPLAY_NOTE_N_) {
         t->skipped += row->at_us >= r->cfg.since_us;
         t->notes[why] |= row->at_us >= r->cfg.since_us;
@@ -145,6 +164,7 @@ void replay_add(struct replay *r, const struct row *row)
                               .output_limit = calls_count(row->output_limit),
                               .list_pusd = row_list_cost(row),
                               .key = calls_copy(r, row->key),
+                              .user = calls_copy(r, row->user),
                               .provider = calls_copy(r, row->provider),
                               .model = calls_copy(r, row->model),
                               .client_ip = calls_copy(r, row->client_ip),

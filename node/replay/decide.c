@@ -25,7 +25,7 @@ static struct replay_outcome decide_deny(const struct replay_attempt *a, const c
 static bool decide_refuse(const struct view_rule *by, const char *code, struct replay_outcome *ret)
 {
     *ret = (struct replay_outcome){by->owner == KIND_BUDGET ? CAUSE_BUDGET : CAUSE_LIMIT, code,
-                                   by->owner, .name = by->of->name};
+                                   by->owner, .name = by->of->name, .retry_pusd = ret->pusd};
     return false;
 }
 
@@ -123,6 +123,7 @@ static bool decide_scope(const struct replay_attempt *a, struct view_rules *budg
         }
         if (b->prepaid) {
             REPLAY_NOTE(a->side->replay, prepaid);
+            ret->balances += slice_hash(it->value, slice_hash(it->of->name, 0)) | 1;
         } else if ((a->call->flags & ROW_CACHE_HIT) == 0 && !(a->is_byok && b->unit == UNIT_USD)) {
             budgets->v[n++] = *it;
         }

@@ -25,12 +25,17 @@ struct replay *replay_new(const struct replay_cfg *cfg)
     strmap_init(&r->openings);
     buf_init(&r->batch, SIZE_MAX / 2);
     buf_init(&r->unjudged, SIZE_MAX / 2);
+    buf_init(&r->guardrails, SIZE_MAX / 2);
     return r;
 }
 
 void replay_free(struct replay *r)
 {
     replay_tally_clear(&r->tally);
+    for (size_t i = 0; i < KIND_N_; i++) {
+        strmap_deinit(&r->changed[i]);
+    }
+    buf_deinit(&r->guardrails);
     buf_deinit(&r->unjudged);
     buf_deinit(&r->batch);
     strmap_deinit(&r->openings);
@@ -162,6 +167,8 @@ int replay_run(struct replay *r, struct errmsg *err)
             "This node has too little free memory for a replay. Retry, or raise limits.memory.");
         return Q_EBUSY;
     }
+    replay_find_changes(r);
+    replay_find_guardrails(r);
     rv = replay_pass(r, since_us, r->cfg.is_until_now);
     if (rv == 0 && r->openings.n_live > 0) {
         rv = replay_pass(r, since_us, false);
@@ -169,6 +176,5 @@ int replay_run(struct replay *r, struct errmsg *err)
     replay_tally_net(&r->tally);
     replay_conclude(&r->tally);
     r->tally.notes[REPLAY_NOTE_time_zone] = r->lacks_zone;
-    replay_write_unjudged(&r->cfg, &r->unjudged);
     return rv;
 }

@@ -33,6 +33,7 @@ struct replay_usage {
 struct replay_call { /* What a record says about a request. */
     uint64_t at_us, seed, flags, output_limit, list_pusd;
     struct slice key, provider, model, client_ip;
+    struct slice user; /* As the record names them, even if no rule can match that name. */
     struct view_facts facts;
     struct replay_usage usage;
     bool is_estimated, is_internal;
@@ -52,9 +53,11 @@ struct replay_outcome {
     struct slice provider, model;
     i128 pusd, list_pusd, charged_pusd; /* The first is in the reader's prices. */
     i128 less_pusd, more_pusd;          /* By how much the cost may be below or above `pusd`. */
-    unsigned unknown;                   /* REPLAY_UNKNOWN() bits. The rest is then a guess. */
+    i128 retry_pusd;   /* What it costs if a rate limit has refused it, and the client retries. */
+    unsigned unknown;  /* REPLAY_UNKNOWN() bits. The rest is then a guess. */
     bool is_shortened; /* `kind` and `name` then say what cuts the recorded response short. */
     bool is_unpriced;
+    uint64_t balances;      /* A hash of the prepaid balances that pay for it, or 0. */
     struct slice *exceeded; /* The soft budgets that it is over. */
     size_t n_exceeded;
     struct replay_account *awaited; /* It has `need`, but others have reserved that. */
@@ -127,6 +130,7 @@ struct replay_attempt {
 
 enum replay_effect {
     EFFECT_REFUSED,
+    EFFECT_SHORTENED,
     EFFECT_ADMITTED,
     EFFECT_EXCEEDED,
     EFFECT_MOVED,
@@ -140,13 +144,14 @@ struct replay_difference {
     enum kind kind;
     struct slice name, other; /* The second is the model that was refused, or the new target. */
     uint64_t requests, unpriced, first_us;
-    i128 pusd[2];
-    struct strmap keys; /* The number of requests of each. */
+    uint64_t counted; /* The requests before refusals and admissions were offset. */
+    i128 pusd[2], less_pusd, more_pusd;
+    struct strmap keys, users, models; /* The number of requests of each. */
 };
 
 struct replay_totals {
     uint64_t by_cause[REPLAY_CAUSES], unpriced;
-    i128 pusd;
+    i128 pusd, less_pusd, more_pusd;
 };
 
 struct replay_tally { /* What one pass over the records has found. */
@@ -158,7 +163,9 @@ struct replay_tally { /* What one pass over the records has found. */
     i128 recorded_pusd, modelled_pusd; /* List prices of the requests that kept their target. */
     struct strmap models, differences;
     struct replay_model all_models;
-    size_t n_keys;
+    struct replay_difference unknown[REPLAY_UNKNOWN_N_];
+    uint64_t n_unknown; /* A request counts once, however many reasons it has. */
+    size_t n_names;
     bool notes[REPLAY_NOTE_N_];
 };
 
@@ -173,6 +180,10 @@ struct replay {
     struct arena batch_arena;
     struct replay_tally tally;
     struct buf unjudged; /* A JSON array. */
+    size_t n_unjudged;
+    bool has_change;
+    struct strmap changed[KIND_N_]; /* The resources whose change can affect a request. */
+    struct buf guardrails;          /* The struct spec_match of each proposed one. */
 };
 
 #define REPLAY_NOTE(r, code) ((r)->tally.notes[REPLAY_NOTE_##code] = true)
@@ -212,8 +223,17 @@ void replay_wake(struct replay_side *s, uint64_t until_us);        /* Ends the w
 /* --- tally.c, unjudged.c --- */
 void replay_tally(struct replay *r, const struct replay_call *c, const struct replay_outcome o[2],
                   struct arena *arena);
+void replay_tally_unknown(struct replay *r, const struct replay_call *c, unsigned unknown);
 void replay_tally_net(struct replay_tally *t); /* Offsets refusals against admissions. */
 void replay_tally_clear(struct replay_tally *t);
-void replay_write_unjudged(const struct replay_cfg *cfg, struct buf *out);
+void replay_find_changes(struct replay *r); /* Fills in `changed` and `unjudged`. */
+bool replay_is_changed(const struct replay *r, enum kind kind, struct slice name);
+
+/* --- unreplayed.c --- */
+void replay_find_guardrails(struct replay *r);
+/* Returns REPLAY_UNKNOWN() bits for a request that both sides serve. */
+unsigned replay_unreplayed(const struct replay *r, const struct replay_call *c,
+                           const struct replay_outcome o[2]);
+bool replay_affects_tool_call(const struct replay *r, const struct replay_call *c);
 
 #endif /* NODE_REPLAY_REPLAY_I_H_ */

@@ -2,7 +2,7 @@
 #include "node/replay/replay_i.h"
 
 #define TALLY_DIFFERENCES_MAX 4096
-#define TALLY_KEYS_MAX        65536 /* Of all differences together, beyond the first of each. */
+#define TALLY_NAMES_MAX       65536 /* Of all groups together. Keys have as many again. */
 #define TALLY_CHANCE          9     /* Three standard deviations, squared. */
 
 struct tally_request {
@@ -36,37 +36,68 @@ static struct replay_difference *tally_find(struct replay *r, const struct repla
         d = arena_dup(&r->arena, like, sizeof *like);
         d->name = arena_slice(&r->arena, like->name);
         d->other = arena_slice(&r->arena, like->other);
-        strmap_init(&d->keys);
         (void)strmap_put(&r->tally.differences, key, d);
     }
     return d;
+}
+
+static void tally_name(struct replay *r, struct strmap *counts, struct slice name, size_t max)
+{
+    uint64_t *n = name.n > 0 ? strmap_get(counts, name) : NULL;
+
+    if (n != NULL) {
+        ++*n;
+    } else if (name.n > 0 && (r->tally.n_names < max || counts->n_live == 0)) {
+        (void)strmap_put(counts, name, arena_dup(&r->arena, &(uint64_t){1}, sizeof *n));
+        r->tally.n_names++;
+    } else if (name.n > 0) {
+        REPLAY_NOTE(r, many_differences);
+    }
+}
+
+static void tally_count(struct replay *r, struct replay_difference *d, const struct replay_call *c)
+{
+    d->first_us = d->requests++ == 0 || c->at_us < d->first_us ? c->at_us : d->first_us;
+    d->counted++;
+    tally_name(r, &d->keys, c->key, 2 * TALLY_NAMES_MAX);
+    tally_name(r, &d->users, c->user, TALLY_NAMES_MAX);
+    tally_name(r, &d->models, c->facts.asked, TALLY_NAMES_MAX);
+}
+
+static void tally_free_names(struct replay_difference *d)
+{
+    strmap_deinit(&d->keys);
+    strmap_deinit(&d->users);
+    strmap_deinit(&d->models);
+}
+
+void replay_tally_unknown(struct replay *r, const struct replay_call *c, unsigned unknown)
+{
+    r->tally.n_unknown += unknown != 0;
+    for (size_t i = 0; unknown >> i != 0; i++) {
+        if ((unknown >> i & 1) != 0) {
+            tally_count(r, &r->tally.unknown[i], c);
+        }
+    }
 }
 
 static void tally_add(const struct tally_request *q, struct replay_difference like)
 {
     struct replay_tally *t = &q->replay->tally;
     struct replay_difference *d = tally_find(q->replay, &like);
-    uint64_t *of_key;
 
     t->by_effect[like.effect]++;
     if (d == NULL) {
         REPLAY_NOTE(q->replay, many_differences);
         return;
     }
-    d->first_us = d->requests++ == 0 || q->call->at_us < d->first_us ? q->call->at_us : d->first_us;
+    tally_count(q->replay, d, q->call);
     d->unpriced += q->outcomes[0].is_unpriced || q->outcomes[1].is_unpriced;
     d->pusd[0] += q->outcomes[0].pusd;
     d->pusd[1] += q->outcomes[1].pusd;
-    of_key = strmap_get(&d->keys, q->call->key);
-    if (of_key != NULL) {
-        ++*of_key;
-    } else if (t->n_keys < TALLY_KEYS_MAX || d->keys.n_live == 0) {
-        (void)strmap_put(&d->keys, q->call->key,
-                         arena_dup(&q->replay->arena, &(uint64_t){1}, sizeof *of_key));
-        t->n_keys++;
-    } else {
-        REPLAY_NOTE(q->replay, many_differences);
-    }
+    d->less_pusd += q->outcomes[1].less_pusd;
+    d->more_pusd +=
+        q->outcomes[1].cause == CAUSE_LIMIT ? q->outcomes[1].retry_pusd : q->outcomes[1].more_pusd;
 }
 
 static void tally_refusal(const struct tally_request *q, enum replay_effect effect,
@@ -83,23 +114,38 @@ static struct slice tally_target(const struct tally_request *q, const struct rep
         arena_join(q->arena, slice_str(arena_join(q->arena, o->provider, SLICE("/"))), o->model));
 }
 
-static void tally_served(const struct tally_request *q)
+/* Returns whether the request is served differently. */
+static bool tally_served(const struct tally_request *q)
 {
     const struct replay_outcome *was = &q->outcomes[0], *is = &q->outcomes[1];
     const struct slice asked = q->call->facts.asked;
+    const bool is_shortened = is->is_shortened && (!was->is_shortened || is->pusd < was->pusd);
 
+    if (is_shortened) {
+        tally_add(q, (struct replay_difference){EFFECT_SHORTENED, .kind = is->kind,
+                                                .name = is->name, .other = SLICE("")});
+    }
     if (!slice_eq(was->provider, is->provider) || !slice_eq(was->model, is->model)) {
         const bool is_route = view_route_find(q->replay->sides[1].view, asked) != NULL;
 
         tally_add(q, (struct replay_difference){EFFECT_MOVED,
                                                 .kind = is_route ? KIND_ROUTE : KIND_MODEL,
                                                 .name = asked, .other = tally_target(q, is)});
-    } else if (was->pusd != is->pusd || was->is_unpriced != is->is_unpriced) {
+        return true;
+    }
+    if (is_shortened) {
+        return true;
+    }
+    if (was->pusd != is->pusd || was->is_unpriced != is->is_unpriced ||
+        is->less_pusd + is->more_pusd > 0) {
         tally_add(q, (struct replay_difference){EFFECT_REPRICED, .kind = KIND_MODEL,
                                                 .name = tally_target(q, is), .other = SLICE("")});
-    } else if (was->charged_pusd != is->charged_pusd) {
+        return true;
+    }
+    if (was->charged_pusd != is->charged_pusd) {
         REPLAY_NOTE(q->replay, charges);
     }
+    return false;
 }
 
 static void tally_exceeded(const struct tally_request *q, struct slice budget)
@@ -132,6 +178,8 @@ void replay_tally(struct replay *r, const struct replay_call *c, const struct re
 {
     const struct tally_request q = {r, c, o, arena};
     struct replay_tally *t = &r->tally;
+    unsigned unknown = o[1].unknown;
+    bool may_cost_more = false;
 
     t->first_us = t->requests++ == 0 || c->at_us < t->first_us ? c->at_us : t->first_us;
     t->last_us = c->at_us > t->last_us ? c->at_us : t->last_us;
@@ -141,16 +189,24 @@ void replay_tally(struct replay *r, const struct replay_call *c, const struct re
         t->totals[i].unpriced += o[i].is_unpriced;
         t->totals[i].pusd += o[i].pusd;
     }
+    t->totals[1].less_pusd += o[1].less_pusd;
+    t->totals[1].more_pusd += o[1].more_pusd;
     if (o[0].cause == CAUSE_SERVED) {
         tally_present(t, c, &o[0]);
     }
     if (o[0].cause == CAUSE_SERVED && o[1].cause == CAUSE_SERVED) {
-        tally_served(&q);
+        may_cost_more = tally_served(&q);
+        unknown |= replay_unreplayed(r, c, o);
     } else if (o[0].cause == CAUSE_SERVED) {
         tally_refusal(&q, EFFECT_REFUSED, &o[1]);
     } else if (o[1].cause == CAUSE_SERVED) {
         tally_refusal(&q, EFFECT_ADMITTED, &o[0]);
+        may_cost_more = true;
     }
+    if (may_cost_more && (o[0].is_unpriced || o[1].is_unpriced)) {
+        unknown |= REPLAY_UNKNOWN(unpriced);
+    }
+    replay_tally_unknown(r, c, unknown);
     for (size_t i = 0; i < o[1].n_exceeded; i++) {
         tally_exceeded(&q, o[1].exceeded[i]);
     }
@@ -183,11 +239,13 @@ static void tally_deduct(struct replay_tally *t, struct replay_difference *d, ui
 
     d->pusd[0] -= d->pusd[0] * n / d->requests;
     d->pusd[1] -= d->pusd[1] * n / d->requests;
+    d->less_pusd -= d->less_pusd * n / d->requests;
+    d->more_pusd -= d->more_pusd * n / d->requests;
     d->requests -= n;
     d->unpriced = d->unpriced < d->requests ? d->unpriced : d->requests;
     t->by_effect[d->effect] -= n;
     if (d->requests == 0) {
-        strmap_deinit(&d->keys);
+        tally_free_names(d);
         (void)strmap_remove(&t->differences, tally_identify(d, d->effect, &id));
     }
 }
@@ -210,6 +268,10 @@ void replay_tally_net(struct replay_tally *t)
             tally_deduct(t, admitted, n);
             t->notes[REPLAY_NOTE_net_refusals] |= n > 0;
         }
+        /* A client that retries is only delayed by a rate limit, so the saving may not happen. */
+        if (d->effect == EFFECT_REFUSED && d->cause == CAUSE_LIMIT) {
+            t->totals[1].more_pusd += d->more_pusd;
+        }
     }
 }
 
@@ -218,7 +280,10 @@ void replay_tally_clear(struct replay_tally *t)
     const struct strmap_entry *e;
 
     for (size_t at = 0; (e = strmap_next(&t->differences, &at)) != NULL;) {
-        strmap_deinit(&((struct replay_difference *)e->value)->keys);
+        tally_free_names(e->value);
+    }
+    for (size_t i = 0; i < REPLAY_UNKNOWN_N_; i++) {
+        tally_free_names(&t->unknown[i]);
     }
     strmap_deinit(&t->differences);
     strmap_deinit(&t->models);

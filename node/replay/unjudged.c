@@ -6,29 +6,57 @@
 #include "base/split.h"
 #include "node/replay/replay_i.h"
 
-#define UNJUDGED_RATES  "requests_per_* *tokens_per_* concurrency estimate_tokens "
-#define UNJUDGED_TOKENS "input_usd_per_mtok output_usd_per_mtok "
+#define UNJUDGED_RATES      "requests_per_* *tokens_per_* concurrency estimate_tokens "
+#define UNJUDGED_HORIZON_MS (32 * 86400000ll) /* A forecast says nothing about a later time. */
 
-/* The fields that are modelled, or that cannot affect a request. */
-static const char *const unjudged_known[KIND_N_] = {
-    [KIND_PROVIDER] =
-        UNJUDGED_RATES UNJUDGED_TOKENS "labels prices unpriced discount_percent model_discounts",
-    [KIND_MODEL] = UNJUDGED_TOKENS "cache_read_usd_per_mtok cache_write_usd_per_mtok request_usd "
-                                   "same_as long_context off_peak_multiplier peak_hours",
-    [KIND_ROUTE] = "targets fallbacks strategy",
-    [KIND_ORG] = "",
-    [KIND_TEAM] = "org blocked models require_targets max_output_tokens",
-    [KIND_KEY] = "team models allowed_ips disabled revoked require_targets max_output_tokens",
-    [KIND_BUDGET] =
-        "match each unit counts limit window mode clamp max_request_share near_end alerts status "
-        "on_quorum_loss overdraft_per_node",
-    [KIND_LIMIT] = UNJUDGED_RATES "match each exempt_cache_reads",
-    [KIND_PRICELIST] = "source date prices",
+static const struct unjudged_kind {
+    const char *judged;   /* The replay models these, or reports their requests as unknown. */
+    const char *harmless; /* These cannot refuse a request or change its cost. */
+    const char *ceilings; /* Raising these is harmless. */
+} unjudged_kinds[KIND_N_] = {
+    [KIND_PROVIDER] = {.judged = UNJUDGED_RATES "input_usd_per_mtok output_usd_per_mtok labels "
+                                                "prices unpriced discount_percent model_discounts"},
+    [KIND_MODEL] = {.judged = "*_usd_per_mtok request_usd web_search_usd same_as long_context "
+                              "priority_multiplier flex_multiplier fast_multiplier us_multiplier "
+                              "ultrafast_multiplier balanced_multiplier off_peak_multiplier "
+                              "peak_hours max_input_tokens max_output_tokens reasoning_bounded"},
+    [KIND_ROUTE] = {.judged = "targets fallbacks strategy sticky unsupported retries prompt_cache",
+                    .ceilings = "timeouts"},
+    [KIND_ORG] = {.judged = ""},
+    [KIND_TEAM] =
+        {.judged = "org blocked models tools require_targets max_output_tokens",
+         .harmless =
+             "record_content record_content_keep record_keep record_size protect_records residency",
+         .ceilings = "quotas responses_keep"},
+    [KIND_USER] = {.judged = "team"},
+    [KIND_KEY] = {.judged = "team user models tools allowed_ips expires disabled revoked require "
+                            "pin byok require_targets max_output_tokens",
+                  .harmless = "see_amounts",
+                  .ceilings = "can delegate_depth"},
+    [KIND_BUDGET] = {.judged = "match each unit counts limit window mode clamp max_request_share "
+                               "allowance hosted_tool_allowance near_end prepaid",
+                     .harmless = "alerts low_balance status on_quorum_loss overdraft_per_node"},
+    [KIND_LIMIT] = {.judged = UNJUDGED_RATES "match each exempt_cache_reads",
+                    .harmless = "on_quorum_loss"},
+    [KIND_PRICELIST] = {.judged = "date prices", .harmless = "source"},
+    [KIND_RATECARD] = {.judged =
+                           "match trust_headers markup_percent discount_percent basis prices"},
+    [KIND_WEBHOOK] = {.judged = "", .harmless = "*"},
+    [KIND_DATASET] = {.judged = "", .harmless = "*"},
+    [KIND_BACKUP] = {.judged = "", .harmless = "*"},
+    [KIND_ALERT] = {.judged = "", .harmless = "*"},
+};
+
+struct unjudged_change {
+    struct replay *replay;
+    enum kind kind;
+    struct slice name;
+    yyjson_val *before, *after; /* NULL where the resource does not exist. */
 };
 
 static bool unjudged_is_listed(const char *patterns, struct slice name)
 {
-    for (struct slice rest = slice_str(patterns); rest.n > 0;) {
+    for (struct slice rest = slice_str(patterns != NULL ? patterns : ""); rest.n > 0;) {
         if (slice_glob(split_next(&rest, ' '), name)) {
             return true;
         }
@@ -44,48 +72,140 @@ static bool unjudged_has_odd_target(yyjson_val *targets)
 
     yyjson_arr_foreach(targets, i, n, t)
     {
-        yyjson_val *when = yyjson_obj_get(t, "when");
-
-        if (yyjson_obj_get(t, "set") != NULL || yyjson_obj_get(t, "region") != NULL ||
-            yyjson_obj_get(when, "tools") != NULL || yyjson_obj_get(when, "media") != NULL) {
+        if (yyjson_obj_get(t, "set") != NULL || yyjson_obj_get(t, "region") != NULL) {
             return true;
         }
     }
     return false;
 }
 
-static int64_t unjudged_limit(yyjson_val *v)
+/* Returns the value or the default of a numeric field, or 0 if it has neither. */
+static int64_t unjudged_number(const struct field *f, yyjson_val *v, struct arena *arena)
 {
+    const bool is_number = f->type == FIELD_COUNT || f->type == FIELD_SIZE ||
+                           f->type == FIELD_DURATION || f->type == FIELD_TIME;
+    const struct slice otherwise = slice_str(f->otherwise != NULL ? f->otherwise : "");
     int64_t n;
 
-    return v != NULL && scan_i64(field_text(v), 1, INT64_MAX, &n) == 0 ? n : INT64_MAX;
+    return is_number && field_scalar(f, v != NULL ? field_text(v) : otherwise, arena, &n) ? n : 0;
 }
 
-static bool unjudged_is_field(enum kind kind, struct slice name, yyjson_val *before,
-                              yyjson_val *after)
+static bool unjudged_has_item(yyjson_val *list, yyjson_val *item)
 {
-    yyjson_val *was = yyjson_obj_getn(before, name.p, name.n),
-               *is = yyjson_obj_getn(after, name.p, name.n);
+    bool has = false;
+
+    for (size_t i = 0; i < yyjson_arr_size(list); i++) {
+        has = has || yyjson_equals(yyjson_arr_get(list, i), item);
+    }
+    return has;
+}
+
+/* Whether no number in the field has fallen, and no list has lost an item. */
+static bool unjudged_is_raised(const struct field *f, yyjson_val *was, yyjson_val *is,
+                               struct arena *arena)
+{
+    bool is_raised = true;
+
+    if (f->type == FIELD_OBJECT) {
+        for (const struct field *row = f->table->rows; row < f->table->rows + f->table->n; row++) {
+            is_raised = is_raised && unjudged_is_raised(row, yyjson_obj_get(was, row->name),
+                                                        yyjson_obj_get(is, row->name), arena);
+        }
+    } else if (f->type == FIELD_LIST) {
+        for (size_t i = 0; i < yyjson_arr_size(was); i++) {
+            is_raised = is_raised && unjudged_has_item(is, yyjson_arr_get(was, i));
+        }
+    } else if (was != is && !yyjson_equals(was, is)) {
+        const int64_t from = unjudged_number(f, was, arena);
+
+        is_raised = from > 0 && unjudged_number(f, is, arena) >= from;
+    }
+    return is_raised;
+}
+
+static bool unjudged_is_harmless(const struct unjudged_change *c, const struct field *f,
+                                 yyjson_val *was, yyjson_val *is)
+{
+    const struct slice name = slice_str(f->name);
+
+    if (slice_eq(name, SLICE("record_content")) && yyjson_is_true(is) &&
+        fsm_next(c->replay->cfg.proposed, KIND_EVALUATOR, &(struct resource){0})) {
+        return false; /* A judge would start to score that content, which costs money. */
+    }
+    return unjudged_is_listed(unjudged_kinds[c->kind].harmless, name) ||
+           (unjudged_is_listed(unjudged_kinds[c->kind].ceilings, name) &&
+            unjudged_is_raised(f, was, is, &c->replay->arena));
+}
+
+/* Whether this change of a judged field depends on something that the replay lacks. */
+static bool unjudged_is_exception(const struct unjudged_change *c, const struct field *f,
+                                  yyjson_val *was, yyjson_val *is)
+{
+    const int64_t until_ms = (int64_t)(c->replay->cfg.until_us / 1000);
+    const struct slice name = slice_str(f->name);
+    struct arena *arena = &c->replay->arena;
+
+    /* A request that was refused for its key has no model in its record. */
+    if (unjudged_is_listed("blocked disabled allowed_ips", name)) {
+        return was != NULL && !yyjson_is_false(was);
+    }
+    /* Past requests precede an expiry that will stop the next ones. */
+    if (slice_eq(name, SLICE("expires"))) {
+        return (was != NULL && unjudged_number(f, was, arena) <= until_ms) ||
+               (is != NULL && unjudged_number(f, is, arena) < until_ms + UNJUDGED_HORIZON_MS);
+    }
+    if (unjudged_is_listed(UNJUDGED_RATES, name)) {
+        return yyjson_obj_get(c->after, "queue") != NULL ||
+               yyjson_obj_get(c->after, "shares") != NULL;
+    }
+    if (unjudged_is_listed("targets strategy", name) &&
+        yyjson_arr_size(yyjson_obj_get(c->after, "targets")) > 1) {
+        yyjson_val *strategy = yyjson_obj_get(c->after, "strategy");
+
+        if (strategy != NULL &&
+            !unjudged_is_listed("weighted priority cost", json_slice(strategy))) {
+            return true;
+        }
+    }
+    return unjudged_has_odd_target(was) || unjudged_has_odd_target(is);
+}
+
+static bool unjudged_is_judged(const struct unjudged_change *c, const struct field *f,
+                               yyjson_val *was, yyjson_val *is)
+{
+    const char *judged = unjudged_kinds[c->kind].judged;
+
+    if (judged == NULL || yyjson_is_true(yyjson_obj_get(c->before, "prepaid")) ||
+        yyjson_is_true(yyjson_obj_get(c->after, "prepaid"))) {
+        return false;
+    }
+    /* Without its resource, a model is still served, with other values for the same fields. */
+    if (c->after == NULL && c->kind != KIND_MODEL && c->kind != KIND_PRICELIST) {
+        return true;
+    }
+    /* A new key has no requests, unless it takes over those of a group. */
+    if (c->before == NULL && c->kind == KIND_KEY) {
+        return !slice_eq(slice_str(f->name), SLICE("oidc_group"));
+    }
+    return unjudged_is_listed(judged, slice_str(f->name)) && !unjudged_is_exception(c, f, was, is);
+}
+
+/* Notes a change of the field. Returns whether it is one whose effect is unknown. */
+static bool unjudged_compare(const struct unjudged_change *c, struct slice name)
+{
+    const struct field *f = field_find(kind_table(c->kind), name);
+    yyjson_val *was = yyjson_obj_getn(c->before, name.p, name.n),
+               *is = yyjson_obj_getn(c->after, name.p, name.n);
 
     if (yyjson_equals(was, is) || slice_eq(name, SLICE("managed_by"))) {
         return false;
     }
-    if (yyjson_is_true(yyjson_obj_get(before, "prepaid")) ||
-        yyjson_is_true(yyjson_obj_get(after, "prepaid")) || unjudged_known[kind] == NULL) {
-        return true;
+    c->replay->has_change = true;
+    if (f != NULL && unjudged_is_harmless(c, f, was, is)) {
+        return false;
     }
-    /* A request that was refused for its key has no model in its record. */
-    if (after != NULL && was != NULL && !yyjson_is_false(was) &&
-        unjudged_is_listed("blocked disabled allowed_ips", name)) {
-        return true;
-    }
-    /* A record does not say how long a response would have been without its limit. */
-    if (after != NULL && slice_eq(name, SLICE("max_output_tokens")) &&
-        unjudged_limit(is) > unjudged_limit(was)) {
-        return true;
-    }
-    return after != NULL && (!unjudged_is_listed(unjudged_known[kind], name) ||
-                             unjudged_has_odd_target(was) || unjudged_has_odd_target(is));
+    (void)strmap_put(&c->replay->changed[c->kind], c->name, c->replay);
+    return f == NULL || !unjudged_is_judged(c, f, was, is);
 }
 
 /* Secrets are compared by their fingerprints. Returns NULL if the resource does not exist. */
@@ -104,10 +224,10 @@ static yyjson_doc *unjudged_read(const struct fsm *f, const struct cmd_resource_
     return doc;
 }
 
-static void unjudged_write(const struct cmd_resource_op *op, yyjson_val *before, yyjson_val *after,
-                           struct jsonw *w)
+static void unjudged_write(const struct unjudged_change *c, struct jsonw *w)
 {
-    const bool is_whole = unjudged_known[op->kind] == NULL;
+    const bool is_whole = unjudged_kinds[c->kind].judged == NULL;
+    const bool comes_or_goes = (c->before == NULL) != (c->after == NULL);
     const struct strmap_entry *e;
     yyjson_val *key, *value;
     struct strmap fields;
@@ -115,17 +235,19 @@ static void unjudged_write(const struct cmd_resource_op *op, yyjson_val *before,
 
     strmap_init(&fields);
     for (int side = 0; side < 2; side++) {
-        yyjson_obj_foreach(side == 0 ? before : after, i, n, key, value)
+        yyjson_obj_foreach(side == 0 ? c->before : c->after, i, n, key, value)
         {
-            if (unjudged_is_field(op->kind, json_slice(key), before, after)) {
+            if (unjudged_compare(c, json_slice(key))) {
                 (void)strmap_put(&fields, json_slice(key), value);
             }
         }
     }
-    if (fields.n_live > 0 || (is_whole && (before == NULL) != (after == NULL))) {
+    c->replay->has_change |= comes_or_goes;
+    if (fields.n_live > 0 || (is_whole && comes_or_goes)) {
+        c->replay->n_unjudged++;
         jsonw_obj(w);
-        jsonw_kstr(w, "kind", kind_name(op->kind));
-        jsonw_kslice(w, "name", op->name);
+        jsonw_kstr(w, "kind", kind_name(c->kind));
+        jsonw_kslice(w, "name", c->name);
         jsonw_karr(w, "fields");
         for (size_t at = 0; !is_whole && (e = strmap_next(&fields, &at)) != NULL;) {
             jsonw_slice(w, slice_of(e->key, e->key_n));
@@ -136,17 +258,25 @@ static void unjudged_write(const struct cmd_resource_op *op, yyjson_val *before,
     strmap_deinit(&fields);
 }
 
-void replay_write_unjudged(const struct replay_cfg *cfg, struct buf *out)
+bool replay_is_changed(const struct replay *r, enum kind kind, struct slice name)
 {
+    return name.n > 0 && strmap_get(&r->changed[kind], name) != NULL;
+}
+
+void replay_find_changes(struct replay *r)
+{
+    const struct replay_cfg *cfg = &r->cfg;
     struct jsonw w;
 
-    jsonw_init(&w, out);
+    jsonw_init(&w, &r->unjudged);
     jsonw_arr(&w);
     for (size_t i = 0; i < cfg->n_ops; i++) {
         yyjson_doc *before = unjudged_read(cfg->present, &cfg->ops[i]),
                    *after = unjudged_read(cfg->proposed, &cfg->ops[i]);
+        const struct unjudged_change c = {r, cfg->ops[i].kind, cfg->ops[i].name,
+                                          yyjson_doc_get_root(before), yyjson_doc_get_root(after)};
 
-        unjudged_write(&cfg->ops[i], yyjson_doc_get_root(before), yyjson_doc_get_root(after), &w);
+        unjudged_write(&c, &w);
         yyjson_doc_free(before);
         yyjson_doc_free(after);
     }

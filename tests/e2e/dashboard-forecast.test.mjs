@@ -28,6 +28,15 @@ test('forecasts before saving', { skip: !BROWSER && browserMissing, timeout: 500
     await p.press('Delete');
     await forecasts('Key ci loses smart, which it requested 8 times');
     await forecasts('8 requests newly refused');
+    await forecasts('The effect is partly unknown: the records cover less than half of the period.');
+    await check('forecast-deletion');
+    const requests = await p.tab.getByRole('dialog').getByRole('link', { name: 'ada' }).getAttribute('href');
+    await p.press('Cancel');
+    await p.go(requests.slice(2));
+    await cluster.until("ada's requests are listed", async () => await p.tab.getByRole('row').filter({ hasText: '$0.30' }).count() === 6);
+    await p.go('providers/main');
+    await p.press('Delete');
+    await forecasts(/There is no forecast: .*(route|model)/i);
     await p.press('Cancel');
     await p.go('budgets/calls');
     await p.press('Override limit');

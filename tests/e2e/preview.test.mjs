@@ -1,4 +1,4 @@
-// `diff --replay` and `set --replay`: what they print, and when --fail-on fails.
+// `--replay` of `diff`, `set` and `delete`: what they print, and when --fail-on fails.
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
@@ -32,13 +32,13 @@ test('a check does not pass without records', async () => {
 });
 
 test('previews of recorded requests', async (t) => {
-  await recordSupport(t, cluster);
+  const since = await recordSupport(t, cluster);
   const configuration = await ctl('export');
 
   await t.test('an unchanged configuration passes', async () => {
     const file = path.join(cluster.dir, 'same.yaml');
     fs.writeFileSync(file, configuration);
-    assert.match(await ctl(`diff -f ${file} --replay 1h --fail-on refusals --fail-on cost=+0% --exit-code`), /No difference.*\n\nReplayed 10 requests/);
+    assert.match(await ctl(`diff -f ${file} --replay 1h --fail-on refusals --fail-on cost=+0% --fail-on unknown --exit-code`), /No difference.*\n\nReplayed 10 requests/);
   });
   await t.test('new refusals fail', async () => {
     assert.match(await set('budget calls limit=7 --fail-on refusals', 1),
@@ -59,15 +59,41 @@ test('previews of recorded requests', async (t) => {
   });
   await t.test('Markdown keeps names as text, and shows no credentials', async () => {
     const name = '```<b>@all', text = await set(`route smart targets.0.model=${name} -o markdown`);
-    assert.match(text, /^### .*\n\n````text\n[^]*\n````\n\n\* route `smart`: .* to ```` main\/```<b>@all ````;/);
+    assert.match(text, /^### .*\n\n````text\n[^]*\n````\n\nThe effect is partly unknown: .*\n\n\* route `smart`: .* to ```` main\/```<b>@all ````;/);
     const hidden = await set('provider main headers.x-token=swordfish api_key=swordfish --fail-on refusals -o markdown');
-    assert.match(hidden, /but some changes could not be judged[^]*Not judged: provider `main`[^]*refusals passed.*1 change could not be judged/);
+    assert.match(hidden, /partly unknown: some changes could not be judged[^]*Not judged: provider `main`[^]*refusals passed.*1 change could not be judged/);
     assert.doesNotMatch(hidden, /swordfish/);
   });
   await t.test('Markdown has the warnings, and a budget that is not judged does not pass', async () => {
     const file = fileOf({ kind: 'budget', name: 'wallet', spec: { match: { team: 'support' }, prepaid: true } });
     assert.match(await ctl(`diff -f ${file} --replay 1h -o markdown`), /\nwarning: budget wallet: it has no credit/);
     assert.match(await ctl(`diff -f ${file} --replay 1h --fail-on refusals`, 1), /refusals inconclusive: a change of a budget/);
+  });
+  await t.test('what is unknown comes first, and fails only its own check', async () => {
+    assert.match(await ctl(`set budget calls limit=200 --replay ${since} --fail-on unknown`), /change\n\nNo difference[^]*unknown passed/);
+    for (const [line, reason] of [
+      ['set budget calls limit=200 --replay 7d', 'the records cover less than half of the period'],
+      [`set route smart timeouts.total=1ms --replay ${since}`, 'some changes could not be judged'],
+    ]) {
+      const text = await ctl(`${line} --fail-on refusals,cost=0%`);
+      assert.ok(text.includes(`change\n\nThe effect is partly unknown: ${reason}.\n`) && !/no difference/i.test(text), text);
+      assert.match(await ctl(`${line} --fail-on unknown`, 1), new RegExp(`unknown failed: ${reason}`));
+    }
+  });
+  await t.test('a rate limit saves nothing for certain, and the upper end of a cost is judged', async () => {
+    assert.match(await set('provider main requests_per_hour=5'), /are delayed instead[^]*1.50 to 3 USD instead of 3\n/);
+    const file = fileOf({ kind: 'limit', name: 'slow', spec: { match: { team: 'support' }, requests_per_hour: 2 } });
+    fs.appendFileSync(file, `\n---\n${JSON.stringify({ kind: 'model', name: 'main/large', spec: { input_usd_per_mtok: 4, output_usd_per_mtok: 20 } })}`);
+    assert.match(await ctl(`diff -f ${file} --replay 1h --fail-on cost=+10%`, 1), /cost failed: 1.20 to 6 USD instead of 3 \(at worst \+100%\)/);
+  });
+  await t.test('a deletion has a preview, which names the users and links to their requests', async () => {
+    const text = await ctl('delete route smart --replay 1h --fail-on refusals', 1);
+    assert.match(text, /loses smart, .*\n {2}Affects 2 users \(ada, "bob" \(x\)\*\)\n/);
+    const query = Object.fromEntries(new URLSearchParams(/Their requests: http:\S+\/ui\/#\/requests\?(\S+)/.exec(text)[1]));
+    assert.equal((await cluster.admin('POST', 'query', { from: 'requests', ...query })).items.length, 8);
+    assert.match(await ctl('delete key ci --replay 1h -o markdown'), /\(`ada`, `"bob" \(x\)\*`\)\n {2}\* \[Their requests\]\([^() ]+\)\n/);
+    assert.match(await ctl('delete route smart --fail-on refusals', 2), /needs --replay/);
+    await ctl('delete route misspelt --replay 1h', 1);
   });
   await t.test('mistaken flags are refused', async () => {
     for (const flag of ['--fail-on refusals', '--until 1h', '-o markdown']) assert.match(await ctl(`set budget calls limit=1 ${flag}`, 2), /--replay/);
@@ -89,13 +115,14 @@ test('an unfinished or partial replay never passes', async (t) => {
   const server = http.createServer((q, r) => q.resume().on('end', () => (q.url.includes('/replay') ? respond(r) : r.end('{"resources":[]}'))));
   await once(server.listen(0, '127.0.0.1'), 'listening');
   t.after(() => { server.close(); server.closeAllConnections(); });
-  const args = ['diff', '-f', newTeam(), '--replay', '7d', '--fail-on', 'refusals', '--token-file', path.join(cluster.dir, 'admin.token'),
+  const args = ['diff', '-f', newTeam(), '--replay', '7d', '--fail-on', 'refusals,unknown', '--token-file', path.join(cluster.dir, 'admin.token'),
     '--endpoint', `http://127.0.0.1:${server.address().port}`];
   for (const [how, expected, message] of [
     [(r) => r.end(PROGRESS), 3, /^quoratectl: the connection closed/],
     [(r) => r.write(`${PROGRESS}{"report":{`, () => r.destroy()), 3, /nothing was changed/],
     [(r) => r.end('{"error":{"code":"overloaded","message":"busy"}}\n'), 1, /the replay failed: busy/],
     [(r) => r.end('{"report":{"coverage":{"partial":true},"present":{"served":5}}}\n'), 1, /could not be read/],
+    [(r) => r.end('{"report":{"present":{"served":5}}}\n'), 1, /unknown: the node is too old/],
     [(r) => r.writeHead(404).end(), 1, /too old/],
   ]) {
     respond = how;

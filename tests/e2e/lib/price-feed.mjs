@@ -32,8 +32,8 @@ export async function priceFeed(t, cluster) {
   const url = `http://127.0.0.1:${server.address().port}`;
   it.provider = (name, more) => ({ kind: 'provider', name, spec: { dialect: 'openai', base_url: `${url}/v1`, prices: 'openai', ...more } });
   it.feed = (more) => ({ kind: 'pricefeed', name: 'litellm', spec: { url: `${url}/prices.json`, every: '1s', ...more } });
-  it.chat = async (key, model, node = cluster.nodes.find((n) => n.process)) => {
-    const r = await fetch(`${cluster.gatewayUrl(node)}/v1/chat/completions`, { method: 'POST', headers: { authorization: `Bearer ${key.secret}` },
+  it.chat = async (key, model, node = cluster.nodes.find((n) => n.process), headers = {}) => {
+    const r = await fetch(`${cluster.gatewayUrl(node)}/v1/chat/completions`, { method: 'POST', headers: { authorization: `Bearer ${key.secret}`, ...headers },
       body: JSON.stringify({ model, max_tokens: 10000, service_tier: 'default', messages: [{ role: 'user', content: 'Hi' }] }) });
     return { status: r.status, cost: r.headers.get('x-quorate-cost-usd'), body: await r.json() };
   };

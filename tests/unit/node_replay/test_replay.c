@@ -387,18 +387,42 @@ static void test_prices(void **state)
 static void test_not_judged(void **state)
 {
     (void)state;
-    propose(
-        KIND_ROUTE, "r",
-        "{'retries':{'max':1},'targets':[{'provider':'p','model':'big','when':{'tools':true}}]}");
-    EXPECT("/not_judged/0/fields", "['targets','retries']");
+    propose(KIND_ROUTE, "r",
+            "{'cache':{},'targets':[{'provider':'p','model':'big','set':{'seed':1}}]}");
+    EXPECT("/not_judged/0/fields", "['targets','cache']");
     EXPECT_NOTE("no_records");
     propose(KIND_BUDGET, "b", TEAM "'prepaid':true}");
     EXPECT("/not_judged/0/name", "'b'");
-    put(KIND_TEAM, "t", "{'max_output_tokens':1000}");
-    propose(KIND_TEAM, "t", "{'max_output_tokens':500}");
+    propose(KIND_TEAM, "t", "{'record_keep':'1d','quotas':{'body_memory':'1GiB'}}");
     EXPECT("/not_judged", "[]");
-    propose(KIND_TEAM, "t", "{'max_output_tokens':2000}");
-    EXPECT("/not_judged/0/fields", "['max_output_tokens']");
+    propose(KIND_TEAM, "t", "{'record_keep':'1d','quotas':{'body_memory':'1MiB'}}");
+    EXPECT("/not_judged/0/fields", "['quotas']");
+    propose(KIND_KEY, "k", "{'team':'t','expires':'2099-01-01T00:00:00Z'," KIT_MAC "}");
+    EXPECT("/not_judged", "[]");
+    propose(KIND_KEY, "k", "{'team':'t','expires':'2026-09-23T00:00:00Z'," KIT_MAC "}");
+    EXPECT("/not_judged/0/fields", "['expires']");
+}
+
+static void test_a_judged_field_meets_what_is_not_replayed(void **state)
+{
+    (void)state;
+    put(KIND_TEAM, "guarded", "{}");
+    put(KIND_TEAM, "shop", "{}");
+    put(KIND_GUARDRAIL, "g", "{'match':{'team':'guarded'},'checks':[{'type':'pii'}]}");
+    put(KIND_BUDGET, "wallet", "{'match':{'team':'shop'},'prepaid':true}");
+    record(3, MIDNIGHT_US, SECOND_US);
+    propose(KIND_KEY, "k", "{'team':'guarded'," KIT_MAC "}");
+    EXPECT("/unknown/0/code", "'requests'");
+    assert_non_null(strstr(found("/unknown_requests"), json("'guardrail'")));
+    propose(KIND_KEY, "k", "{'team':'shop'," KIT_MAC "}");
+    assert_non_null(strstr(found("/unknown_requests"), json("'balance'")));
+    t.like.rpc_method = SLICE("tools/call");
+    record(2, MIDNIGHT_US, SECOND_US);
+    propose(KIND_LIMIT, "l", "{'match':{'team':'shop'},'requests_per_day':4}");
+    EXPECT("/unknown", "[]");
+    propose(KIND_LIMIT, "l", TEAM "'requests_per_day':4}");
+    EXPECT("/unknown_requests/0/code", "'tool_call'");
+    EXPECT("/unknown_requests/0/requests", "2");
 }
 
 static void test_a_quality_route_follows_its_records(void **state)
@@ -429,6 +453,7 @@ int main(void)
         TEST(test_earlier_refusals),
         TEST(test_prices),
         TEST(test_not_judged),
+        TEST(test_a_judged_field_meets_what_is_not_replayed),
         TEST(test_waiting),
         TEST(test_a_quiet_start_is_covered),
         TEST(test_a_key_loses_to_another),

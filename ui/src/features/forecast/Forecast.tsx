@@ -8,9 +8,9 @@ import './forecast.css';
 
 const PERIODS = [{ value: '24h', label: '1 day' }, { value: '7d', label: '7 days' }, { value: '30d', label: '30 days' }];
 
-// A team or a key has past requests only if it exists already.
+// A provider, team or key has past requests only if it exists already.
 export const hasForecast = (kind: string, isEdit = false): boolean =>
-  ['budget', 'limit', 'route', 'model', ...isEdit ? ['team', 'key'] : []].includes(kind);
+  ['budget', 'limit', 'route', 'model', 'pricelist', ...isEdit ? ['provider', 'team', 'key'] : []].includes(kind);
 
 function Stopped({ why, onRestart }: { why: string; onRestart(): void }): JSX.Element {
   return <div className="row"><p className="grow muted">{why}</p><Button small onClick={onRestart}>Run again</Button></div>;

@@ -23,7 +23,7 @@ export const formForecast = (changeOf: ChangeOf): Preview =>
 
 export function deletionForecast(kind: string, name: string): Preview {
   const change = JSON.stringify({ resources: [], delete: [{ kind, name }] });
-  return () => hasForecast(kind) && <div className="forecast-slot"><Forecast change={change} /></div>;
+  return () => hasForecast(kind, true) && <div className="forecast-slot"><Forecast change={change} /></div>;
 }
 
 // Replays the period as if the form's `limit` had applied to the budget throughout.

@@ -2,25 +2,31 @@
 import { useEffect, useState } from 'react';
 import { apiPath, messageOf, send } from '../../api';
 
-export interface Difference {
-  effect: 'refused' | 'admitted' | 'exceeded' | 'moved' | 'repriced';
+export interface Affected {
+  requests: number;
+  keys: number;
+  key_names: string[];
+  users: number;
+  user_names: string[];
+  first: string;
+  filter: string;
+}
+export interface Difference extends Affected {
+  effect: 'refused' | 'shortened' | 'admitted' | 'exceeded' | 'moved' | 'repriced';
   cause?: string;
   code?: string;
   kind: string;
   name: string;
   model?: string;
   to?: string;
-  requests: number;
   of?: number;
-  keys: number;
-  key_names: string[];
-  first: string;
   present_usd: string;
-  proposed_usd: string;
+  proposed_usd_low: string;
+  proposed_usd_high: string;
   unpriced: number;
   estimate: boolean;
 }
-interface Totals { served: number; refused: number; usd: string; unpriced: number }
+interface Totals { served: number; refused: number; usd: string; usd_low: string; usd_high: string; unpriced: number }
 export interface Report {
   coverage: { share: number; partial: boolean };
   present: Totals;
@@ -29,6 +35,8 @@ export interface Report {
   newly_refused: number;
   more_differences: number;
   not_judged: { kind: string; name: string; fields: string[] }[];
+  unknown: { message: string }[];
+  unknown_requests: (Affected & { message: string })[];
   notes: { message: string }[];
 }
 // One line of the response.
