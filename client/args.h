@@ -10,7 +10,7 @@
 
 #define ARGS_WORDS_MAX      35
 #define ARGS_ENDPOINTS_MAX  16
-#define ARGS_CONDITIONS_MAX 2
+#define ARGS_CONDITIONS_MAX 3
 
 /* id, name on the command line, takes a value */
 #define ARGS_OPTIONS(X)                          \

@@ -34,9 +34,10 @@ test('forecasts before saving', { skip: !BROWSER && browserMissing, timeout: 500
     await p.press('Cancel');
     await p.go(requests.slice(2));
     await cluster.until("ada's requests are listed", async () => await p.tab.getByRole('row').filter({ hasText: '$0.30' }).count() === 6);
-    await p.go('providers/main');
+    await cluster.apply({ kind: 'provider', name: 'spare', spec: { dialect: 'sim' } });
+    await p.go('providers/spare');
     await p.press('Delete');
-    await forecasts(/There is no forecast: .*(route|model)/i);
+    await forecasts('What could be judged stays the same.');
     await p.press('Cancel');
     await p.go('budgets/calls');
     await p.press('Override limit');

@@ -19,7 +19,7 @@ import { listsMissing, Simulator } from './lib/vendors/simulator.mjs';
 import { CLIENTS, IMAGES } from './lib/vendors/traffic.mjs';
 
 const FIRST_SEED = Number(process.env.SEED ?? 1), SEEDS = Number(process.env.SEEDS ?? 1);
-const SWEEP_SEEDS = 40, WORKLOADS = 4, TURNS = 4, ATTEMPTS = 30;
+const SWEEP_SEEDS = 40, WORKLOADS = 4, TURNS = 3, ATTEMPTS = 30;
 const COMMON_KINDS = ['budget', 'limit', 'route', 'key', 'team', 'model'];
 
 // In a name, this stands for the number of the configuration's copy.
@@ -66,7 +66,7 @@ function drawWorkload(r, i) {
     text: `${api} ${provider}/${model} ${words} ${JSON.stringify({ ...options, ...headers }, (_, v) => (v?.length > 60 ? '...' : v))}`,
     route: resource('route', name, { targets: [targetOf(provider, model)], ...spare }),
     requests: Array.from({ length: TURNS }, (_, turn) => ({ key: `key${i % 2}-COPY`, headers,
-      call: APIS[api]({ ...options, text: `Story ${i}. ${'Tell me more. '.repeat(words)}${turn === 2 ? 'unlucky' : ''}` }) })),
+      call: APIS[api]({ ...options, text: `Story ${i}. ${'Tell me more. '.repeat(words)}${turn === 2 ? `unlucky at ${provider} ${model}` : ''}` }) })),
   };
 }
 
@@ -97,10 +97,11 @@ function drawWorld(r, simulator, directory) {
     targets, fallbacks: targets, model: MODELS.map((m) => m[1]), models: ['route*', 'route0-COPY'], same_as: ['openai/gpt-4o-mini', 'anthropic/claude-opus-5'],
     user: ['ada', 'user-COPY'], session: ['one'], each: ['user', 'key', 'session', 'tag.tier'], require: ['user', 'session', 'tag.tier'], team: names.team,
     allowed_ips: ['127.0.0.1', '127.0.0.2'], status: [402], statuses: [422], tools: ['quorate', true, false], hash: ['ab'.repeat(32)], behaves_as: ['groq'],
+    require_targets: ['zdr'], labels: ['zdr'], above: [5], below: [5], measure: ['sum(cost)'], pins: [{ pay: 'ab'.repeat(32) }],
     // Nothing may lead outside the test.
     identity: ['none'], proxy: ['none'], directory: [path.join(directory, 'other')],
   };
-  return { workloads, resources, subjects, known: { names, url, values } };
+  return { workloads, resources, subjects, known: { names, url: `${url}/other`, values } };
 }
 
 // Returns a valid change of one field, or undefined. The node's error says which other fields the next attempt may change.
@@ -117,22 +118,27 @@ async function drawChange(r, cluster, world, kind, fields) {
   return undefined;
 }
 
-// Returns the response to each request, and their recorded cost.
+// Returns the response to each request, and the vendors' bill.
 async function serve(cluster, simulator, world, copy, changed) {
   const others = world.resources.filter((x) => x.kind !== changed?.kind || x.name !== changed.name);
   const { keys } = await cluster.apply(...inCopy(copy, changed?.spec ? [...others, changed] : others)), responses = [];
   simulator.startCaching();
+  simulator.log.length = 0;
   for (const { key, headers, call: [where, body] } of inCopy(copy, world.workloads.flatMap((w) => w.requests))) {
     const authorization = `Bearer ${keys.find((k) => k.id === key)?.secret}`;
     responses.push(await post(cluster.nodes[0].gateway, where, { authorization, 'anthropic-version': '2023-06-01', ...headers }, body));
   }
+  if (changed && !changed.name.includes('-COPY')) await cluster.admin('POST', 'apply', { resources: [], delete: [{ kind: changed.kind, name: changed.name }] });
+  return { responses, bill: simulator.bill() };
+}
+
+async function recordedCost(cluster, { responses }) {
   const ids = responses.filter((x) => x.status !== 401).map((x) => x.headers['x-request-id']);
   const { items } = await cluster.until('the requests are recorded', async () => {
-    const found = await cluster.admin('POST', 'query', { from: 'requests', filter: `id=(none,${ids})`.replace(',)', ')') });
+    const found = await cluster.admin('POST', 'query', { from: 'requests', filter: { field: 'id', op: 'in', value: ids } });
     return found.items.length === ids.length && found;
   });
-  if (changed && !changed.name.includes('-COPY')) await cluster.admin('POST', 'apply', { resources: [], delete: [{ kind: changed.kind, name: changed.name }] });
-  return { responses, usd: items.reduce((usd, item) => usd + Number(item.cost_usd ?? 0), 0) };
+  return items.reduce((usd, item) => usd + Number(item.cost_usd ?? 0), 0);
 }
 
 // A change without a spec is a deletion. Returns undefined if another resource still needs that one.
@@ -145,11 +151,13 @@ async function forecast(cluster, since, changed) {
   return out === '' ? undefined : { changed, passed: code === 0, report: JSON.parse(out).replay };
 }
 
-function harmOf(before, after, { spec = {} }) {
+async function harmOf(cluster, before, after, { kind, spec = {} }) {
   const isTimed = (x) => x.status === 429 && Object.keys(spec).some((field) => field.endsWith('_per_second'));
   const i = after.responses.findIndex((x, at) => x.status !== 200 && before.responses[at].status === 200 && !isTimed(x));
   if (i >= 0) return `route${Math.floor(i / TURNS)} gets ${after.responses[i].status} ${after.responses[i].text}`;
-  return after.usd > 1.15 * before.usd ? `the cost rises from ${before.usd} to ${after.usd} USD` : undefined;
+  // A team can turn its records off, but it has no prices of its own.
+  const [was, is] = kind === 'team' ? [before.bill, after.bill] : [before.usd, await recordedCost(cluster, after)];
+  return is > 1.15 * was ? `the cost rises from ${was} to ${is} USD` : undefined;
 }
 
 async function runSeed(t, seed, simulator, totals) {
@@ -161,6 +169,7 @@ async function runSeed(t, seed, simulator, totals) {
   });
   const { kinds } = await cluster.admin('GET', 'schema'), world = drawWorld(r, simulator, cluster.dir);
   const since = Date.now(), before = await serve(cluster, simulator, world, 0);
+  before.usd = await recordedCost(cluster, before);
   const named = (name) => kinds.find((kind) => kind.name === name), route = named('route');
   const draws = [
     ...[...COMMON_KINDS, ...COMMON_KINDS].map(named).map((kind) => ({ kind, fields: randomPath(r, kind), group: 'common' })),
@@ -172,9 +181,10 @@ async function runSeed(t, seed, simulator, totals) {
     const changed = draw.kind ? await drawChange(r, cluster, world, draw.kind, draw.fields) : { ...r.pick(world.resources), spec: undefined };
     totals.push(Object.assign(draw, changed && await forecast(cluster, since, changed)));
   }
-  const faults = [];
-  for (const [i, { changed, report }] of draws.filter((draw) => draw.passed).entries()) {
-    const harm = harmOf(before, await serve(cluster, simulator, world, i + 1, changed), changed);
+  const passed = draws.filter((draw) => draw.passed), faults = [], results = [];
+  for (const [i, { changed }] of passed.entries()) results.push(await serve(cluster, simulator, world, i + 1, changed));
+  for (const [i, { changed, report }] of passed.entries()) {
+    const harm = await harmOf(cluster, before, results[i], changed);
     if (harm) faults.push(`${JSON.stringify(changed)} passed with ${report.proposed.usd_high} for ${report.present.usd} USD, but ${harm}`);
   }
   const rules = world.resources.filter((x) => ['model', 'budget', 'key'].includes(x.kind));
@@ -184,8 +194,9 @@ async function runSeed(t, seed, simulator, totals) {
 test('a preview that passes does no harm', { skip: listsMissing }, async (t) => {
   const simulator = await Simulator.start(), totals = [];
   t.after(() => simulator.stop());
+  // A target fails again for the same requests. No forecast can know that of one which was never tried.
   simulator.respond = ({ headers, body }) =>
-    (headers.authorization?.endsWith('.flaky') && JSON.stringify(body).includes('unlucky') ? { status: 503 } : { outputTokens: 400, searches: 1 });
+    (headers.authorization?.endsWith('.flaky') && JSON.stringify(body).includes(`unlucky at flaky ${body.model}`) ? { status: 503 } : { outputTokens: 400, searches: 1 });
   for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) await t.test(`seed ${seed}`, (one) => runSeed(one, seed, simulator, totals));
 
   const isJudged = (draw) => draw.report?.unknown.length === 0, groups = Object.groupBy(totals, (draw) => draw.group);
@@ -193,10 +204,10 @@ test('a preview that passes does no harm', { skip: listsMissing }, async (t) => 
   for (const [group, draws] of Object.entries(groups)) {
     console.log(`${group}: ${draws.length} drawn, ${count(draws, (x) => x.report)} valid, ${count(draws, isJudged)} judged, ${count(draws, (x) => x.passed)} passed`);
   }
-  const reasons = groups.common.filter((x) => x.report && !isJudged(x))
+  const reasons = totals.filter((x) => x.group === 'common' && x.report && !isJudged(x))
     .map(({ kind, report }) => `${kind.name}.${report.not_judged[0]?.fields ?? `(${(report.unknown_requests[0] ?? report.unknown[0]).code})`}`);
   console.log(`Not judged: ${Object.entries(Object.groupBy(reasons.sort(), String)).map(([reason, all]) => `${reason} ${all.length}`).join(', ')}`);
-  console.log(`No valid value was found for: ${groups.sweep.filter((x) => !x.report).map(nameOf).join(' ')}`);
+  console.log(`No valid value was found for: ${totals.filter((x) => x.group === 'sweep' && !x.report).map(nameOf).join(' ')}`);
   assert.ok(totals.some((draw) => draw.passed), 'no change passed');
   if (SEEDS >= SWEEP_SEEDS) {
     assert.ok(count(groups.common, isJudged) >= 0.8 * count(groups.common, (x) => x.report), 'fewer than four of five common changes were judged');
