@@ -99,6 +99,7 @@ set(Q_FOLDERS
     node/telemetry/export
     node/telemetry/placement
     node/telemetry/replication
+    node/telemetry/parts
     node/telemetry/misses
     node/backup
     node/prices

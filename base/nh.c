@@ -100,9 +100,13 @@ static nh_fn nh_vectorized(void)
 
 static NH_AVX2 uint64_t nh_avx2_pass(const char *key, const char *p, size_t n)
 {
+    const size_t run = (size_t)NH_PASSES * NH_RUN_UNITS * NH_UNIT_BYTES, in_runs = n - n % run;
     __m256i sum = _mm256_setzero_si256();
 
-    nh_avx2_all(&sum, 1, key, p, n);
+    for (size_t at = 0; at < in_runs; at += run) { /* One pass leaves room for longer runs. */
+        nh_avx2_run(&sum, 1, key + at, p + at, run / NH_UNIT_BYTES);
+    }
+    nh_avx2_all(&sum, 1, key + in_runs, p + in_runs, n - in_runs);
     return (uint64_t)_mm_cvtsi128_si64(nh_avx2_totals(sum, sum));
 }
 

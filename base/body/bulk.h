@@ -23,6 +23,11 @@ void body_clone_free(struct body clone); /* Accepts an absent body. */
 
 /* Returns the first @bytes of @v's JSON text, as a truncated value. */
 struct body body_head(struct body v, size_t bytes);
+/* Returns the value that starts @offset bytes into @v. It is absent if @v is shorter. */
+struct body body_inside(struct body v, size_t offset);
+/* Returns @n bytes of *@v from the body's offset @at, in @space if they are not contiguous. After
+ * that, *@v serves only for further calls, with no lower offset. */
+const char *body_peek(struct body *v, size_t at, size_t n, char *space);
 /* Like body_string_each(), but it stops when @cb returns false. */
 void body_string_while(struct body v, bool (*cb)(void *arg, struct slice piece), void *arg);
 /* Appends the end of a string's text to @out: at least @bytes, or else all of it. What precedes

@@ -54,6 +54,31 @@ void body_string_tail(struct body v, size_t bytes, struct buf *out)
     }
 }
 
+struct body body_inside(struct body v, size_t offset)
+{
+    if (offset >= v.end_ - v.at_) {
+        return (struct body){0};
+    }
+    body_seek(&v, v.at_ + offset);
+    v.is_root_ = v.is_measured_ = false;
+    return v;
+}
+
+const char *body_peek(struct body *v, size_t at, size_t n, char *space)
+{
+    ASSERT(at >= v->at_ && at + n <= v->end_);
+    body_seek(v, at);
+    if (n <= v->here_) {
+        return v->p_;
+    }
+    for (struct body c = body_range(v, at, at + n); c.at_ < c.end_;) {
+        const struct slice piece = body_piece(&c);
+        memcpy(space + (c.at_ - at), piece.p, piece.n);
+        body_seek(&c, c.at_ + piece.n);
+    }
+    return space;
+}
+
 /* --- clones --- */
 
 static void parts_copy_list(struct buf *to, const struct buf *from)

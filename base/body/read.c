@@ -162,26 +162,18 @@ struct body body_of_chunks(const struct chunkq *json)
     return v;
 }
 
+static inline enum body_type read_type(char first)
+{
+    static const uint8_t types[UINT8_MAX + 1] = {
+        ['{'] = BODY_OBJECT, ['['] = BODY_ARRAY, ['"'] = BODY_STRING, ['n'] = BODY_NULL,
+        ['t'] = BODY_TRUE,   ['f'] = BODY_FALSE, ['-'] = BODY_NUMBER, ['0' ... '9'] = BODY_NUMBER};
+
+    return (enum body_type)types[(uint8_t)first];
+}
+
 enum body_type body_type(struct body v)
 {
-    const char byte = read_token(&v);
-
-    switch (byte) {
-    case '{':
-        return BODY_OBJECT;
-    case '[':
-        return BODY_ARRAY;
-    case '"':
-        return BODY_STRING;
-    case 'n':
-        return BODY_NULL;
-    case 't':
-        return BODY_TRUE;
-    case 'f':
-        return BODY_FALSE;
-    default:
-        return byte == '-' || (byte >= '0' && byte <= '9') ? BODY_NUMBER : BODY_ABSENT;
-    }
+    return read_type(read_token(&v));
 }
 
 bool body_u64(struct body v, uint64_t max, uint64_t *ret)
@@ -435,13 +427,12 @@ static bool read_has_members(const struct body *v)
 
 void body_iter_init(struct body_iter *it, struct body v)
 {
-    it->type_ = body_type(v);
+    it->rest_ = v;
+    it->type_ = read_type(read_token(&it->rest_));
     it->no = SIZE_MAX;
     it->key = SLICE("");
     it->name = (struct body){0};
     it->item_ = it->type_ == BODY_ARRAY && v.index_ != NULL ? body_first_item(v.index_, v.at_) : 0;
-    (void)read_token(&v);
-    it->rest_ = v;
 }
 
 struct body body_after_key(struct body c)
@@ -486,9 +477,14 @@ static bool read_next_member(struct body_iter *it)
         return false;
     }
     it->name = body_range(c, c->at_, c->end_);
-    read_skip_string(c);
-    it->name.end_ = c->at_;
-    read_key(it);
+    if (read_plain_string(c, &it->key) && it->key.n < sizeof it->space_) { /* It is read once. */
+        body_seek(c, c->at_ + it->key.n + 2);
+        it->name.end_ = c->at_;
+    } else {
+        read_skip_string(c);
+        it->name.end_ = c->at_;
+        read_key(it);
+    }
     it->value = body_after_key(*c);
     return true;
 }
@@ -530,7 +526,7 @@ bool body_next(struct body_iter *it)
             more = read_next_member(it);
         }
     }
-    if (!more || body_type(it->value) == BODY_ABSENT) {
+    if (!more || read_type(read_peek(&it->value)) == BODY_ABSENT) {
         it->type_ = BODY_ABSENT;
         return false;
     }

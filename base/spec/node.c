@@ -416,7 +416,8 @@ static const struct field node_records_rows[] = {
     {"client_ip", FIELD_BOOL, FIELD_AT(config, records_client_ip), .otherwise = "true",
      .doc = "Stores the client's IP address in the record of each request."},
     {"cache_misses", FIELD_BOOL, FIELD_AT(config, records_cache_misses), .otherwise = "true",
-     .doc = "Records the cause and the loss of each prompt cache miss among this node's requests."},
+     .doc = "Records the cause and the loss of each prompt cache miss among this node's requests, "
+            "and the parts of their cost."},
     {"repair_delay", FIELD_DURATION, FIELD_AT(config, records_repair_delay_ms), .otherwise = "20s",
      .doc = "How long another node may be unreachable before this node replaces its copies of "
             "records."},

@@ -109,6 +109,8 @@ int cmd_month_show(struct cli *cli);
 int cmd_month_close(struct cli *cli);
 int cmd_events(struct cli *cli);
 int cmd_usage(struct cli *cli);
+/* `usage --by part` and `--by turn`. @period has the parameters `since` and `until`. */
+int cmd_parts(struct cli *cli, struct slice period);
 int cmd_query(struct cli *cli);
 int cmd_query_fields(struct cli *cli);
 int cmd_trace(struct cli *cli);

@@ -2,39 +2,13 @@
 #include <string.h>
 
 #include "base/arena.h"
-#include "base/check.h"
+#include "base/cache_fix.h"
 #include "base/split.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
 
 #define MISSES_BODY_BYTES (1u << 20)
 #define MISSES_KEYS_MAX   5 /* A query groups by six fields at most, and one is the detail. */
-
-/* The dashboard has the same advice, in ui/src/features/misses/causes.ts. */
-static const char *const misses_fixes[][2] = {
-    {"system_changed", "Move text that varies, such as the time, into the last message."},
-    {"tools_changed", "Send the same tools in the same order in every request."},
-    {"model_changed", "Keep one model per conversation; on a route, set sticky: prefix."},
-    {"messages_changed", "Only append messages, and trim the history rarely, in large steps."},
-    {"parameters_changed", "Keep reasoning, tool choice, output format and cache key the same."},
-    {"expired", "Ask for a longer lifetime, such as prompt_cache.ttl: 1h on the route."},
-    {"too_short", "Lengthen the repeated part, or use a model with a lower minimum."},
-    {"not_marked", "Add cache marks, or set prompt_cache.marks: always on the route."},
-    {"account_changed", "Keep conversations on one account with sticky: prefix on the route."},
-    {"failover", "Fix the target that failed, or raise its limits."},
-    {"gateway_changed", "Change routes, guardrails and stored prompts less often."},
-    {"never_read", "Mark only what later requests repeat, such as the system prompt."},
-    {"unexplained", "If it is frequent, ask the provider or enlarge the server's cache."}};
-
-static const char *misses_fix(const char *cause)
-{
-    for (size_t i = 0; i < ARRAY_LEN(misses_fixes); i++) {
-        if (strcmp(cause, misses_fixes[i][0]) == 0) {
-            return misses_fixes[i][1];
-        }
-    }
-    return "";
-}
 
 struct misses_report {
     struct arena arena;
@@ -159,7 +133,7 @@ static void misses_write_rows(const struct misses_report *r, yyjson_val *groups,
         jsonw_kstr(&w, "detail",
                    r->by_detail ? cli_text(group, "cache_miss_detail", "")
                                 : misses_top_detail(r, group, details));
-        jsonw_kstr(&w, "fix", misses_fix(cause));
+        jsonw_kstr(&w, "fix", cache_fix(cause));
         jsonw_obj_end(&w);
     }
     jsonw_arr_end(&w);

@@ -31,6 +31,8 @@
 #define WATCH_TIMEOUT_MS   2000 /* Signals wait during a call. */
 #define RETRY_ROUNDS       4
 #define RETRY_PAUSE_MS     500
+#define PARTS_PAUSE_MS     500 /* The last request is usually recorded by then. */
+#define PARTS_AGE_S_MAX    (30 * 86400ll)
 
 struct run {
     struct cli *cli;
@@ -144,6 +146,21 @@ static int run_renew(struct run *r)
         (void)cli_fail(rc, "the run's key cannot be renewed: %s", call.err.text);
     }
     return rc;
+}
+
+/* Only the run's own key may ask, so this precedes its revocation. The bill does without it. */
+static void run_read_parts(struct run *r, int64_t began_ms)
+{
+    const long long age_s = llabs(clock_wall_ms(clock_system()) - began_ms) / 1000 + 60;
+    struct gateway_call call = {.method = "GET", .key = r->key, .timeout_ms = WATCH_TIMEOUT_MS};
+
+    call.path = arena_printf(&r->arena, KEYS_PATH "/self/parts?since=%llds",
+                             age_s < PARTS_AGE_S_MAX ? age_s : PARTS_AGE_S_MAX);
+    if (isatty(STDERR_FILENO) && process_pause(PARTS_PAUSE_MS) &&
+        gateway_call(&r->gateway, &call) == CLI_OK) {
+        bill_update_parts(&r->bill, yyjson_doc_get_root(call.doc));
+    }
+    yyjson_doc_free(call.doc);
 }
 
 static void run_revoke(struct run *r)
@@ -338,7 +355,9 @@ int cmd_run(struct cli *cli)
     rc = rc ? rc : run_create_key(&r);
     process_hold_signals(&r.process);
     if (rc == CLI_OK && run_start(&r)) {
+        const int64_t began_ms = clock_wall_ms(clock_system());
         run_watch(&r);
+        run_read_parts(&r, began_ms);
         run_revoke(&r);
         rerun_complete(&r.bill, &cli->args, &r.arena);
         run_print_bill(&r);

@@ -280,10 +280,10 @@ static bool usage_needs_ledger(const struct cli *cli)
            usage_mentions(cli, "month") || usage_mentions(cli, "tier");
 }
 
-static int usage_get_records(struct cli *cli, yyjson_doc **ret)
+/* Adds the period of a report from the request log, unless the flags need the ledger. */
+static int usage_add_period(const struct cli *cli, struct buf *path)
 {
     const char *since = cli_opt(cli, OPT_SINCE) ? cli_opt(cli, OPT_SINCE) : "7d";
-    struct buf path;
     int rc;
 
     if (usage_needs_ledger(cli)) {
@@ -291,14 +291,23 @@ static int usage_get_records(struct cli *cli, yyjson_doc **ret)
                                    "be combined with org, month, "
                                    "tier, --tz or -o focus; see 'quoratectl query'");
     }
+    rc = usage_add_time(path, "since", OPT_SINCE, since, false);
+    if (rc == CLI_OK && cli_opt(cli, OPT_UNTIL)) {
+        rc = usage_add_time(path, "until", OPT_UNTIL, cli_opt(cli, OPT_UNTIL), false);
+    }
+    return rc;
+}
+
+static int usage_get_records(struct cli *cli, yyjson_doc **ret)
+{
+    struct buf path;
+    int rc;
+
     buf_init(&path, CLI_PATH_BYTES_MAX);
     buf_add_str(&path, "/admin/v1/requests/sums?by=");
     http_add_query(&path, cli_opt(cli, OPT_BY) ? cli_opt(cli, OPT_BY) : USAGE_BY_DEFAULT);
     cmd_requests_add_filter(cli, &path);
-    rc = usage_add_time(&path, "since", OPT_SINCE, since, false);
-    if (rc == CLI_OK && cli_opt(cli, OPT_UNTIL)) {
-        rc = usage_add_time(&path, "until", OPT_UNTIL, cli_opt(cli, OPT_UNTIL), false);
-    }
+    rc = usage_add_period(cli, &path);
     buf_add_u8(&path, 0);
     if (rc == CLI_OK) {
         rc = path.full ? cli_fail(CLI_USAGE, "the flag values are too long")
@@ -470,8 +479,11 @@ int cmd_usage(struct cli *cli)
                         by_text);
     }
     buf_init(&question, CLI_PATH_BYTES_MAX);
-    if (usage_mentions(cli, "session") || usage_mentions(cli, "agent") ||
-        usage_mentions(cli, "subagent")) {
+    if (usage_names(by_text, "part") || usage_names(by_text, "turn")) {
+        rc = usage_add_period(cli, &question);
+        rc = rc ? rc : cmd_parts(cli, buf_slice(&question));
+    } else if (usage_mentions(cli, "session") || usage_mentions(cli, "agent") ||
+               usage_mentions(cli, "subagent")) {
         rc = usage_from_records(cli, &by); /* Nodes of earlier versions do not say so. */
     } else {
         rc = usage_add_question(cli, by_text, &question);

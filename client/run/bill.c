@@ -5,7 +5,8 @@
 #include "base/rounded.h"
 #include "client/cli.h"
 
-#define DEPTH_MAX 32
+#define DEPTH_MAX  32
+#define BILL_PARTS 3
 
 static void bill_copy(char *out, size_t cap, const char *text)
 {
@@ -24,6 +25,7 @@ static void bill_note_cost(struct bill_line *line, yyjson_val *key)
     line->doubt = 0;
     if (amount_parse(slice_str(text), 12, &spent) == 0 &&
         amount_parse(slice_str(cli_text(key, "doubt", "0")), 12, &doubt) == 0) {
+        line->cost = spent - doubt;
         line->doubt = doubt;
         text = rounded_usd(spent - doubt, usd);
     }
@@ -78,6 +80,26 @@ void bill_update(struct bill *b, yyjson_val *key)
     b->is_settled = yyjson_is_true(yyjson_obj_get(key, "settled"));
 }
 
+void bill_update_parts(struct bill *b, yyjson_val *report)
+{
+    yyjson_val *parts = yyjson_obj_get(report, "parts");
+    char usd[AMOUNT_TEXT_BYTES];
+    bool is_divided = false;
+    struct buf text;
+
+    (void)amount_parse(slice_str(cli_text(report, "cost_usd", "0")), 12, &b->divided);
+    buf_init(&text, SIZE_MAX / 2);
+    for (size_t i = 0; i < BILL_PARTS && i < yyjson_arr_size(parts); i++) {
+        yyjson_val *part = yyjson_arr_get(parts, i);
+        is_divided = is_divided || strcmp(cli_text(part, "kind", ""), "undivided") != 0;
+        buf_printf(&text, "%s%s (%s USD)", i > 0 ? ", " : "", cli_text(part, "part", ""),
+                   rounded_usd_text(cli_text(part, "cost_usd", ""), usd));
+    }
+    buf_add_u8(&text, 0);
+    bill_copy(b->parts, sizeof b->parts, is_divided && b->divided > 0 ? text.p : "");
+    buf_deinit(&text);
+}
+
 /* A line comes after its parent's, so the recursion ends. */
 static void bill_write_children(const struct bill *b, int parent, int indent, struct buf *out)
 {
@@ -120,6 +142,13 @@ void bill_write(const struct bill *b, int exit_code, struct buf *out)
     buf_printf(out, "quoratectl: %s spent %s%s of %s USD (%s)\n", run->name,
                b->is_settled ? "" : "at least ", run->spent, run->amount, run->id);
     bill_write_children(b, 0, 2, out);
+    if (b->parts[0] != 0) {
+        buf_add_str(out, "quoratectl: the largest parts");
+        if (b->divided < run->cost) {
+            buf_printf(out, " of the %s USD recorded so far", rounded_usd(b->divided, usd));
+        }
+        buf_printf(out, " are about: %s\n", b->parts);
+    }
     if (run->doubt > 0) {
         buf_printf(
             out,

@@ -132,13 +132,12 @@ static const struct spec_price *price_longer(const struct spec_model **m, uint64
     return &at->long_price;
 }
 
-/* Prices the buckets [from, to). All input buckets together select the context-length tier. */
-static i128 price_of_buckets(const struct spec_model *m, const uint64_t tokens[BUCKET_N_],
-                             int64_t times, int from, int to)
+/* All input buckets together select the context-length tier. */
+static inline const struct spec_price *price_for_context(const struct spec_model *m,
+                                                         const uint64_t tokens[BUCKET_N_])
 {
     const struct spec_price *p = &m->price, *longer;
     uint64_t input = 0;
-    i128 sum = 0;
 
     for (int b = 0; b < BUCKET_OUTPUT; b++) {
         input += tokens[b];
@@ -146,6 +145,16 @@ static i128 price_of_buckets(const struct spec_model *m, const uint64_t tokens[B
     while ((longer = price_longer(&m, input)) != NULL) {
         p = longer;
     }
+    return p;
+}
+
+/* Prices the buckets [from, to). */
+static i128 price_of_buckets(const struct spec_model *m, const uint64_t tokens[BUCKET_N_],
+                             int64_t times, int from, int to)
+{
+    const struct spec_price *p = price_for_context(m, tokens);
+    i128 sum = 0;
+
     for (int b = from; b < to; b++) {
         if (tokens[b] > 0) {
             sum += (i128)tokens[b] * price_bucket(p, (enum usage_bucket)b);
@@ -234,6 +243,32 @@ i128 price_of_part(const struct spec_model *m, const struct chat_usage *u,
 
     price_part_tokens(u, part, lasting, tokens);
     return price_of_run(m, tokens, u->tier, u->in_us);
+}
+
+i128 price_add_buckets(const struct spec_model *m, const struct chat_usage *u,
+                       const struct usage_part *part, bool lasting, uint64_t sums[BUCKET_N_])
+{
+    struct spec_model space;
+    const struct spec_model *tier = price_in_tier(m, u->tier, &space);
+    const struct spec_price *p = price_for_context(tier, part->tokens);
+    const int64_t times = price_times(tier, u->tier, u->in_us);
+    const bool thinks = part->tokens[BUCKET_REASONING] > 0 && price_has_thinking_mode(tier);
+
+    for (enum usage_bucket b = 0; b < BUCKET_N_; b++) {
+        enum usage_bucket as = b;
+
+        if (part->tokens[b] == 0) {
+            continue;
+        }
+        if (b == BUCKET_CACHE_WRITE && lasting && !u->write_told) {
+            as = BUCKET_CACHE_WRITE_LONG;
+        } else if (b == BUCKET_OUTPUT && thinks) {
+            as = BUCKET_REASONING;
+        }
+        sums[b] = (uint64_t)i128_to_i64_sat(
+            sums[b] + price_multiply((i128)part->tokens[b] * price_bucket(p, as), times));
+    }
+    return price_of_part(m, u, part, lasting);
 }
 
 /* Sums tell only cached and reasoning tokens apart from the rest. */

@@ -68,6 +68,9 @@ enum usage_tier price_tier_between(const struct spec_model *m, enum usage_tier t
  * prompt caching of an hour or more; this decides if the usage does not. */
 i128 price_of_part(const struct spec_model *m, const struct chat_usage *u,
                    const struct usage_part *part, bool lasting);
+/* The same, and it adds the cost of each of the part's buckets to @sums. */
+i128 price_add_buckets(const struct spec_model *m, const struct chat_usage *u,
+                       const struct usage_part *part, bool lasting, uint64_t sums[BUCKET_N_]);
 
 /* The most expensive terms under which a request may be served. */
 struct price_terms {

@@ -86,7 +86,7 @@ test('an API key cannot use the admin API, and needs permissions to read or writ
 test('with self-service, an API key is refused on every route that is not listed for it', async (t) => {
   await cluster.admin('PUT', 'settings/self_service', { enabled: true });
   t.after(() => cluster.admin('DELETE', 'settings/self_service'));
-  const reads = ['whoami', 'gateway', 'usage', 'statements', 'query', 'query/fields', 'query/values', 'self', 'self/models'];
+  const reads = ['whoami', 'gateway', 'usage', 'usage/parts', 'statements', 'query', 'query/fields', 'query/values', 'self', 'self/models'];
   const listed = [...reads.map((where) => `GET ${where}`), 'POST query', 'POST logout', 'POST playground', 'POST self/keys', 'DELETE self/keys/*',
     'POST self/budget_requests', 'DELETE self/budget_requests/*'];
   assert.deepEqual(CALLS.filter((c) => c.rest.includes('MAY_SELF')).map((c) => `${c.method} ${c.where}`).sort(), listed.toSorted());

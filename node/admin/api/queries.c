@@ -7,6 +7,7 @@
 #include "node/telemetry/formats/pairing.h"
 #include "node/telemetry/formats/url_params.h"
 #include "node/telemetry/model/output.h"
+#include "node/telemetry/parts/savings.h"
 #include "node/telemetry/query/cluster_query.h"
 #include "node/telemetry/query/trace_query.h"
 
@@ -17,6 +18,7 @@ struct asking { /* In the call's arena. */
     struct call *call;
     void (*write)(struct asking *a); /* Responds to a query that has succeeded. */
     struct asking *session;          /* For the traces of a session, the query for that session. */
+    struct savings *savings;         /* If it is set, it gets the rows. */
 };
 
 /* --- what an analyst may not see --- */
@@ -114,6 +116,9 @@ static void queries_end(struct asking *a)
     if (a->session != NULL) {
         trace_query_end(&a->session->query);
     }
+    if (a->savings != NULL) {
+        savings_deinit(a->savings);
+    }
 }
 
 static void queries_reply(struct asking *a)
@@ -154,26 +159,36 @@ static void queries_on_done(struct trace_query *q)
     queries_refuse(a->call, q->status, &q->err);
 }
 
-/* Runs the query in c->out, and empties that. */
-static void queries_run(struct call *c, void (*write)(struct asking *a), struct asking *session)
+/* Thread: query. */
+static void queries_on_each(void *q, const struct row *r)
 {
-    struct asking *a = arena_alloc(&c->arena, sizeof *a);
+    savings_add(CONTAINER_OF(q, struct asking, query)->savings, r);
+}
+
+/* Runs the query in c->out, and empties that. */
+static void queries_begin(struct call *c, struct asking how)
+{
+    struct asking *a = arena_dup(&c->arena, &how, sizeof how);
 
     /* The query for a session's traces is this file's own, and reads no content. */
-    if (c->role == TOKEN_ANALYST && session == NULL && !queries_allow_analyst(c)) {
+    if (c->role == TOKEN_ANALYST && a->session == NULL && !queries_allow_analyst(c)) {
         return;
     }
-    *a = (struct asking){.query = {.by = c->api->cfg.finder,
-                                   .reply = c->api->mailbox,
-                                   .done = queries_on_done,
-                                   .all_teams = c->within.n == 0,
-                                   .sees_cost = call_sees_cost(c),
-                                   .team = c->within},
-                         .call = c,
-                         .write = write,
-                         .session = session};
+    a->call = c;
+    a->query = (struct trace_query){.by = c->api->cfg.finder,
+                                    .reply = c->api->mailbox,
+                                    .done = queries_on_done,
+                                    .all_teams = c->within.n == 0,
+                                    .sees_cost = call_sees_cost(c),
+                                    .team = c->within,
+                                    .each = a->savings != NULL ? queries_on_each : NULL};
     trace_query_begin(&a->query, buf_slice(&c->out));
     buf_clear(&c->out);
+}
+
+static void queries_run(struct call *c, void (*write)(struct asking *a), struct asking *session)
+{
+    queries_begin(c, (struct asking){.write = write, .session = session});
 }
 
 static void queries_on_row(void *call, struct jsonw *w, const struct row *r, bool content)
@@ -324,6 +339,61 @@ void queries_values(struct call *c)
     jsonw_arr_end(&w);
     jsonw_obj_end(&w);
     queries_run(c, queries_write_values, NULL);
+}
+
+/* --- the parts of requests --- */
+
+static void queries_write_parts(struct asking *a)
+{
+    savings_write(a->savings, &a->query.result, &a->call->out);
+    queries_reply(a);
+}
+
+static bool queries_read_parts_option(const struct url_param *p, struct savings *s,
+                                      struct errmsg *err)
+{
+    uint64_t limit = 0;
+
+    if (slice_eq(p->name, SLICE("group"))) {
+        return savings_group_by(s, p->value, err) == 0;
+    }
+    if (slice_eq(p->name, SLICE("limit"))) {
+        errmsg_set(err, "limit: expected a whole number from 1 to %d.", STATEMENT_ITEMS_MAX);
+        s->limit = scan_u64(p->value, STATEMENT_ITEMS_MAX, &limit) == 0 ? (size_t)limit : 0;
+        return s->limit > 0;
+    }
+    if (slice_eq(p->name, SLICE("turns"))) {
+        errmsg_set(err, "turns: expected true or false.");
+        s->has_turns = url_params_is_listed(SLICE("true 1"), p->value);
+        return url_params_is_listed(SLICE("true false 1 0"), p->value);
+    }
+    errmsg_set(err, "This call takes since, until, zone, filter, group, limit and turns.");
+    return url_params_is_listed(SLICE("since until zone filter"), p->name);
+}
+
+void queries_parts(struct call *c)
+{
+    const struct url_params all = url_params_read(c->query, &c->arena);
+    struct savings *s = arena_alloc(&c->arena, sizeof *s);
+    struct errmsg err = {{0}};
+    struct jsonw w;
+
+    savings_init(s, call_sees_cost(c) ? PART_COST : PART_CHARGED);
+    for (size_t i = 0; i < all.n; i++) {
+        if (all.v[i].is_repeat) {
+            errmsg_set(&err, "A parameter is given twice.");
+        }
+        if (all.v[i].is_repeat || !queries_read_parts_option(&all.v[i], s, &err)) {
+            queries_refuse(c, Q_EINVAL, &err);
+            return;
+        }
+    }
+    queries_open(c, "group limit turns since", &w);
+    jsonw_kstr(&w, "from", "requests");
+    jsonw_kslice(&w, "since",
+                 queries_param(c, "since").n > 0 ? queries_param(c, "since") : SLICE("7d"));
+    jsonw_obj_end(&w);
+    queries_begin(c, (struct asking){.write = queries_write_parts, .savings = s});
 }
 
 /* --- one trace or session --- */

@@ -9,6 +9,7 @@ void queries_post(struct call *c);
 void queries_get(struct call *c);
 void queries_fields(struct call *c);
 void queries_values(struct call *c);
+void queries_parts(struct call *c);
 void queries_trace(struct call *c, struct slice id);
 void queries_session(struct call *c, struct slice id);
 /* Whether @s reads what an analyst may not see. */

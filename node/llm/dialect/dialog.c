@@ -2,6 +2,8 @@
 
 #include <ctype.h>
 
+#include "base/check.h"
+
 #define DIALOG_WORD_BYTES 64
 
 #define S SLICE_INIT
@@ -157,12 +159,51 @@ bool dialog_opens_with_result(struct body content)
             body_is(it.value, SLICE("tool_result")));
 }
 
+/* Returns the position of @key in @names if that is below @n, and otherwise @n. */
+static inline size_t dialog_rank(struct slice key, const struct slice *names, size_t n)
+{
+    size_t i = 0;
+
+    while (i < n && !slice_eq(key, names[i])) {
+        i++;
+    }
+    return i;
+}
+
+/* The earlier names take precedence. */
+struct body dialog_result(const struct dialog_part *p, struct body *ret_id)
+{
+    static const struct slice ids[] = {SLICE_INIT("tool_call_id"), SLICE_INIT("tool_use_id"),
+                                       SLICE_INIT("call_id"),      SLICE_INIT("toolCallId"),
+                                       SLICE_INIT("toolUseId"),    SLICE_INIT("id")};
+    static const struct slice contents[] = {SLICE_INIT("response"), SLICE_INIT("result"),
+                                            SLICE_INIT("output"), SLICE_INIT("content")};
+    size_t id_rank = ARRAY_LEN(ids), content_rank = ARRAY_LEN(contents), rank;
+    struct body content = *ret_id = (struct body){0};
+    struct body_iter it;
+
+    for (body_iter_init(&it, p->fields); body_next(&it);) {
+        if ((rank = dialog_rank(it.key, ids, id_rank)) < id_rank && body_is_given(it.value)) {
+            id_rank = rank;
+            *ret_id = it.value;
+        } else if ((rank = dialog_rank(it.key, contents, content_rank)) < content_rank &&
+                   body_is_given(it.value)) {
+            content_rank = rank;
+            content = it.value;
+        }
+    }
+    return content;
+}
+
 struct body dialog_id(const struct dialog_part *p)
 {
-    return dialog_member(p->fields,
-                         p->kind == DIALOG_CALL
-                             ? "call_id toolCallId toolUseId id"
-                             : "tool_call_id tool_use_id call_id toolCallId toolUseId id");
+    struct body id;
+
+    if (p->kind == DIALOG_CALL) {
+        return dialog_member(p->fields, "call_id toolCallId toolUseId id");
+    }
+    (void)dialog_result(p, &id);
+    return id;
 }
 
 struct body dialog_name(const struct dialog_part *p)
@@ -178,7 +219,7 @@ struct body dialog_content(const struct dialog_part *p)
                              "arguments args input");
     }
     if (p->kind == DIALOG_RESULT) {
-        return dialog_member(p->fields, "response result output content");
+        return dialog_result(p, &(struct body){0});
     }
     return body_type(p->fields) == BODY_STRING ? p->fields
                                                : dialog_member(p->fields, "text content refusal");

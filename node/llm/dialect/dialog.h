@@ -72,6 +72,8 @@ struct body dialog_id(const struct dialog_part *p);
 struct body dialog_name(const struct dialog_part *p);
 /* The string of a text, the arguments of a call, or what a tool has returned. */
 struct body dialog_content(const struct dialog_part *p);
+/* Returns the content of a result, and finds its id in the same pass. */
+struct body dialog_result(const struct dialog_part *p, struct body *ret_id);
 
 typedef void (*dialog_cb)(void *arg, const struct dialog_part *p);
 /* Visits the parts of a message, or of a list of blocks such as a result's content. A string, a

@@ -8,7 +8,7 @@ q_library(node_attempt
     bound.c
     bound_terms.c
     bound_tools.c
-    cache_facts.c
+    cache_facts.c part_facts.c
     clamp.c
     closing.c
     cost.c

@@ -196,6 +196,6 @@ void cache_facts_on_usage(struct attempt *a, const struct chat_usage *u)
     if (f->lifetime_ms == 0 && (f->min_tokens > 0 || f->written_tokens > 0)) {
         f->lifetime_ms = cache_facts_lifetime_ms(a, &c, u);
     }
-    cache_facts_price(a, a->byok ? NULL : m, u, &w->prices);
+    cache_facts_price(a, a->byok ? NULL : m, u, &w->known.prices);
     miss_watch_settle(a->req);
 }

@@ -163,6 +163,26 @@ uint64_t cost_discount_pusd(const struct attempt *a, const struct chat_usage *u,
     return rating_amount(a, sum, what);
 }
 
+uint64_t cost_of_tokens(const struct attempt *a, const struct chat_usage *u, enum counted what,
+                        i128 total, uint64_t ret[BUCKET_N_])
+{
+    const struct spec_model *listed = cost_model(a, u);
+    i128 sum = 0;
+
+    memset(ret, 0, BUCKET_N_ * sizeof *ret);
+    for (const struct usage_part *p = u->parts; p < u->parts + u->n_parts; p++) {
+        const struct spec_model *m = rating_model(a, cost_part_model(a, listed, p), what);
+        sum += m != NULL ? price_add_buckets(m, u, p, a->reservation.long_cache, ret) : 0;
+    }
+    /* The provider's own figure replaces our prices, which then give only the shares. */
+    if (u->cost_told && listed != NULL && rating_model(a, listed, what) == listed) {
+        sum = total - rating_amount(a, cost_fees(a, listed, &u->tools), what);
+    } else {
+        sum = rating_amount(a, sum, what);
+    }
+    return (uint64_t)i128_to_i64_sat(i128_max(0, i128_min(sum, total)));
+}
+
 /* Formats the request's total charge for a usage event. */
 static struct slice cost_text(void *arg, const struct chat_usage *u, char space[CHAT_COST_BYTES])
 {

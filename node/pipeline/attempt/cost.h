@@ -12,6 +12,10 @@ bool cost_is_reported(const struct attempt *a, const struct chat_usage *u);
 void cost_of_usage(const struct attempt *a, const struct chat_usage *u, struct gov_actual *ret);
 /* Returns what the provider's prompt cache has saved. */
 uint64_t cost_discount_pusd(const struct attempt *a, const struct chat_usage *u, enum counted what);
+/* Returns how much of @total, the amount for @u, pays for tokens rather than fees. @ret gets the
+ * price of each bucket, before discounts and markups. */
+uint64_t cost_of_tokens(const struct attempt *a, const struct chat_usage *u, enum counted what,
+                        i128 total, uint64_t ret[BUCKET_N_]);
 /* Tells the parser what the response's headers say about the service tier. */
 void cost_on_head(struct attempt *a);
 

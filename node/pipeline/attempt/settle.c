@@ -8,6 +8,7 @@
 #include "node/pipeline/attempt/closing.h"
 #include "node/pipeline/attempt/cost.h"
 #include "node/pipeline/attempt/off_peak.h"
+#include "node/pipeline/attempt/part_facts.h"
 #include "node/pipeline/attempt/probe.h"
 #include "node/pipeline/attempt/rate_limit.h"
 #include "node/pipeline/attempt/sizing.h"
@@ -241,8 +242,11 @@ void attempt_settle(struct attempt *a, enum attempt_charge charge, bool error)
     if (charge == CHARGE_USAGE && !actual.is_estimate) {
         attempt_margin_learn(a, &actual.cost);
     }
-    if (a->req != NULL && a->req->log.watch != NULL && charge == CHARGE_USAGE && !error) {
-        cache_facts_on_usage(a, u);
+    if (a->req != NULL && charge == CHARGE_USAGE && !error) {
+        if (a->req->log.watch != NULL) {
+            cache_facts_on_usage(a, u);
+        }
+        part_facts_on_usage(a, u, &actual.cost);
     }
     if (charge != CHARGE_NOTHING && (error || a->req == NULL)) {
         delivery_settle(a, &actual);

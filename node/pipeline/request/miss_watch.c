@@ -19,19 +19,30 @@ uint64_t miss_watch_hash(const struct miss_watch *w, struct slice text, uint64_t
         .v[0];
 }
 
+/* A verdict needs a shortfall of more than a tenth. */
+static bool watch_may_have_missed(const struct miss_watch *w)
+{
+    return w->is_settled && w->facts.read_tokens * 11 < w->facts.input_tokens * 10;
+}
+
 static void watch_release(struct miss_watch *w)
 {
+    struct misses_request *k = &w->known;
+
     if (--w->holds > 0) {
         return;
     }
-    if (w->turn != NULL && w->is_settled) {
-        w->turn->facts = w->facts;
-        misses_ask(w->worker->misses, w->turn, &w->prices, &w->row);
+    if (k->turn != NULL && w->is_settled) {
+        k->turn->facts = w->facts;
     } else {
-        mem_free(w->turn);
+        mem_free(k->turn);
+        k->turn = NULL;
     }
-    if (w->row.n > 0) {
-        records_out_take_long(&w->worker->rows, &w->row);
+    if (w->is_settled || k->bill != NULL) {
+        k->awaits_verdict = watch_may_have_missed(w);
+        misses_ask(w->worker->misses, k);
+    } else {
+        outline_deinit(&k->outline);
     }
     mem_free(w);
 }
@@ -42,6 +53,7 @@ struct watch_job {
     struct pure_job job;
     struct fingerprint_request request;
     struct turn *turn;
+    struct outline outline;
     struct miss_watch *watch; /* Only for the worker. */
     size_t bytes;
 };
@@ -50,14 +62,15 @@ static void watch_job_run(struct pure_job *job)
 {
     struct watch_job *j = (struct watch_job *)job;
 
-    j->turn = fingerprint_make(&j->request, job->json);
+    j->turn = fingerprint_make(&j->request, job->json, &j->outline);
 }
 
 static void watch_job_done(void *owner)
 {
     struct watch_job *j = owner;
 
-    j->watch->turn = j->turn;
+    j->watch->known.turn = j->turn;
+    j->watch->known.outline = j->outline;
     j->job.worker->watch_bytes -= j->bytes;
     watch_release(j->watch);
     pure_job_release(&j->job);
@@ -156,10 +169,19 @@ void miss_watch_settle(struct req *r)
     watch_job_start(r->log.watch, r);
 }
 
-/* A verdict needs a shortfall of more than a tenth. */
+struct divide_bill *miss_watch_divide(struct req *r)
+{
+    struct misses_request *k = &r->log.watch->known;
+
+    mem_free(k->bill); /* The cost of an earlier attempt stays undivided. */
+    k->bill = mem_alloc(sizeof *k->bill);
+    watch_job_start(r->log.watch, r);
+    return k->bill;
+}
+
 bool miss_watch_wants_row(const struct miss_watch *w)
 {
-    return w != NULL && w->is_settled && w->facts.read_tokens * 11 < w->facts.input_tokens * 10;
+    return w != NULL && (w->known.bill != NULL || watch_may_have_missed(w));
 }
 
 void miss_watch_expect_row(struct miss_watch *w)
@@ -169,7 +191,7 @@ void miss_watch_expect_row(struct miss_watch *w)
 
 void miss_watch_add_row(struct miss_watch *w, struct buf *row)
 {
-    w->row = *row;
+    w->known.row = *row;
     buf_init(row, 0);
     watch_release(w);
 }
@@ -184,8 +206,10 @@ void miss_watch_end(struct req *r)
     if (w->is_settled) {
         watch_read_caller(w, r);
     }
-    if (w->is_settled && w->is_hashed_late) { /* That costs less than a job would. */
-        w->turn = fingerprint_make(&w->request, body_of_chunks(&r->body.data));
+    /* That costs less than a job would. */
+    if ((w->is_settled || w->known.bill != NULL) && w->is_hashed_late) {
+        w->known.turn =
+            fingerprint_make(&w->request, body_of_chunks(&r->body.data), &w->known.outline);
     }
     r->log.watch = NULL;
     watch_release(w);

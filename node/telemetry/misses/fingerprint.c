@@ -1,5 +1,6 @@
 #include "node/telemetry/misses/fingerprint.h"
 
+#include <assert.h>
 #include <endian.h>
 #include <string.h>
 
@@ -14,9 +15,12 @@
 /* Marks lie no deeper than this. The rest is hashed as it is spelled, in one pass. */
 #define DEPTH_MAX 5
 
-/* A summary of a block is its id in the low half, and these two flags. */
-#define SUMMARY_MARKED  (1ull << 32)
-#define SUMMARY_SKIPPED (1ull << 33) /* The block is no part of the prompt. */
+/* A block's last piece in the outline has its id, and these flags. */
+#define PIECE_LAST    OUTLINE_FREE
+#define PIECE_MARKED  (OUTLINE_FREE << 1)
+#define PIECE_SKIPPED (OUTLINE_FREE << 2) /* The block is no part of the prompt. */
+
+static_assert(sizeof(struct outline_piece) == BODY_MEMO_VALUE_BYTES, "the memo holds pieces");
 
 enum fingerprint_section { SECTION_TOOLS, SECTION_SYSTEM, SECTION_MESSAGES };
 
@@ -26,6 +30,7 @@ struct fingerprint {
     struct bulk_hash *hash;
     struct buf scratch;
     bool saw_mark;
+    struct outline outline;
     struct buf out; /* The turn. Its head is written last. */
     size_t n[SECTION_MESSAGES + 1], n_marked;
     struct body longest_system;
@@ -49,12 +54,16 @@ static uint64_t fingerprint_end(struct fingerprint *f)
  * moved on. Returns that text, or @content. */
 static struct body fingerprint_plain(struct fingerprint *f, struct body content)
 {
-    const struct body block = body_get(content, "0");
-    struct body text = content;
+    struct body block, text = content;
     struct body_iter it;
 
-    if (body_type(content) != BODY_ARRAY || !body_is(body_get(block, "type"), SLICE("text")) ||
-        body_is_given(body_get(content, "1"))) {
+    body_iter_init(&it, content);
+    if (body_type(content) != BODY_ARRAY || !body_next(&it)) {
+        return content;
+    }
+    block = it.value;
+    if (!body_is(body_member(block, SLICE("type")), SLICE("text")) ||
+        (body_next(&it) && body_is_given(it.value))) {
         return content;
     }
     for (body_iter_init(&it, block); body_next(&it);) {
@@ -68,19 +77,23 @@ static struct body fingerprint_plain(struct fingerprint *f, struct body content)
 }
 
 /* Bedrock's mark is a block of its own, whose only member is this. */
-static bool fingerprint_is_cache_point(struct body v)
+static bool fingerprint_is_cache_point(const struct fingerprint *f, struct body v)
 {
     struct body_iter it;
 
+    if (f->q->dialect != DIALECT_BEDROCK) {
+        return false;
+    }
     body_iter_init(&it, v);
-    return body_type(v) == BODY_OBJECT && body_next(&it) && slice_eq(it.key, SLICE("cachePoint"));
+    return body_type(v) == BODY_OBJECT && body_next(&it) &&
+           dialog_kind_of_key(it.key) == DIALOG_MARK;
 }
 
-static bool fingerprint_is_mark(const struct body_iter *it)
+static bool fingerprint_is_mark(const struct fingerprint *f, const struct body_iter *it)
 {
     return slice_eq(it->key, SLICE("cache_control")) ||
            slice_eq(it->key, SLICE("prompt_cache_breakpoint")) ||
-           (it->key.n == 0 && fingerprint_is_cache_point(it->value));
+           (it->key.n == 0 && fingerprint_is_cache_point(f, it->value));
 }
 
 /* Appends @v without marks to the scratch buffer. The separators are bytes that UTF-8 does not use.
@@ -94,7 +107,7 @@ static void fingerprint_add(struct fingerprint *f, struct body v, unsigned depth
     } else {
         buf_add_u8(&f->scratch, 0xfe);
         for (body_iter_init(&it, v); body_next(&it);) {
-            if (fingerprint_is_mark(&it)) {
+            if (fingerprint_is_mark(f, &it)) {
                 f->saw_mark = f->saw_mark || body_is_given(it.value);
                 continue;
             }
@@ -128,36 +141,48 @@ static struct body fingerprint_system_text(struct body block)
     return block;
 }
 
-static uint64_t fingerprint_summarize(struct fingerprint *f, struct body block,
-                                      enum fingerprint_section section)
+/* Adds @block to the outline, and returns its last piece. */
+static struct outline_piece fingerprint_summarize(struct fingerprint *f, struct body block,
+                                                  enum fingerprint_section section)
 {
+    static const enum part_kind kinds[] = {PART_DEFINITIONS, PART_SYSTEM, PART_HISTORY};
+    struct outline_piece none = {.flags = PIECE_LAST | PIECE_SKIPPED}, *last;
     struct body text = {0};
+    size_t n;
 
-    if (fingerprint_is_cache_point(block)) {
-        return SUMMARY_SKIPPED | SUMMARY_MARKED;
+    if (fingerprint_is_cache_point(f, block)) {
+        none.flags |= PIECE_MARKED;
+        return none;
     }
     if (section == SECTION_SYSTEM) {
         text = body_type(block) == BODY_STRING ? block : body_get(block, "text");
     }
     if (body_type(block) == BODY_OBJECT &&
         body_starts(text, SLICE("x-anthropic-billing-header:"))) {
-        return SUMMARY_SKIPPED;
+        return none;
     }
     f->saw_mark = body_is_given(text) && body_is_given(body_get(block, "cache_control"));
     fingerprint_add(f, body_is_given(text) ? text : block, 0);
-    return (uint32_t)fingerprint_end(f) | (f->saw_mark ? SUMMARY_MARKED : 0);
+    if (!f->outline.pieces.full) {
+        outline_add(&f->outline, block, kinds[section]);
+    }
+    last = outline_pieces(&f->outline, &n);
+    last += n - 1; /* In a full outline it is another block's, but that outline is not used. */
+    last->block = (uint32_t)fingerprint_end(f);
+    last->flags =
+        (last->flags & (OUTLINE_FREE - 1)) | PIECE_LAST | (f->saw_mark ? PIECE_MARKED : 0);
+    return *last;
 }
 
-static inline void fingerprint_append(struct fingerprint *f, uint64_t summary, size_t bytes,
-                                      enum fingerprint_section section)
+static inline void fingerprint_append(struct fingerprint *f, const struct outline_piece *last,
+                                      size_t bytes, enum fingerprint_section section)
 {
-    if ((summary & SUMMARY_SKIPPED) == 0) {
-        const struct turn_block b = {(uint32_t)turn_mix(f->q->team, (uint32_t)summary),
-                                     (uint32_t)bytes};
+    if ((last->flags & PIECE_SKIPPED) == 0) {
+        const struct turn_block b = {(uint32_t)turn_mix(f->q->team, last->block), (uint32_t)bytes};
         buf_add_fixed(&f->out, &b, sizeof b);
         f->n[section]++;
     }
-    if ((summary & SUMMARY_MARKED) != 0) {
+    if ((last->flags & PIECE_MARKED) != 0) {
         f->n_marked = f->n[SECTION_TOOLS] + f->n[SECTION_SYSTEM] + f->n[SECTION_MESSAGES];
     }
 }
@@ -168,7 +193,7 @@ static enum fingerprint_section fingerprint_place(struct fingerprint *f, struct 
                                                   enum fingerprint_section section)
 {
     if (section == SECTION_MESSAGES && f->n[section] == 0 &&
-        dialog_role_in(body_get(block, "role")) == DIALOG_SYSTEM) {
+        dialog_role_of(f->q->dialect, block) == DIALOG_SYSTEM) {
         section = SECTION_SYSTEM;
     }
     if (section == SECTION_SYSTEM && body_size(block) > f->longest_system_bytes) {
@@ -181,8 +206,10 @@ static enum fingerprint_section fingerprint_place(struct fingerprint *f, struct 
 static void fingerprint_add_block(struct fingerprint *f, struct body block,
                                   enum fingerprint_section section)
 {
-    section = fingerprint_place(f, block, section);
-    fingerprint_append(f, fingerprint_summarize(f, block, section), body_size(block), section);
+    const enum fingerprint_section own = fingerprint_place(f, block, section);
+    const struct outline_piece last = fingerprint_summarize(f, block, own);
+
+    fingerprint_append(f, &last, body_size(block), own);
 }
 
 /* Adds the elements of a list, or any other value as one block. */
@@ -210,10 +237,52 @@ static bool fingerprint_has_all_parts(struct body member, struct body_parts *par
                body_offset(body_part(parts, last)) + body_part_size(parts, last) + strlen(",0]");
 }
 
-/* The same for a top-level member, whose elements may be in the memo. */
+/* Adds the part @i to the outline from the memo. Returns its last piece, or NULL if any is gone. */
+static inline const struct outline_piece *fingerprint_recall(struct fingerprint *f,
+                                                             struct body_parts *parts, size_t i,
+                                                             uint64_t key)
+{
+    struct buf *all = &f->outline.pieces;
+
+    for (size_t end = all->n + sizeof(struct outline_piece);; end += sizeof(struct outline_piece)) {
+        struct outline_piece *p;
+
+        if (end > all->alloc && buf_reserve(all, end - all->n) == NULL) {
+            return NULL;
+        }
+        p = (void *)(all->p + end - sizeof *p);
+        if (!body_memo_get(f->q->memo, key++, p)) {
+            return NULL;
+        }
+        if (p->name != 0 && outline_find(&f->outline, p->name) == NULL) {
+            outline_add_name(&f->outline, p, body_part(parts, i));
+        }
+        if ((p->flags & PIECE_LAST) != 0) {
+            all->n = end;
+            return p;
+        }
+    }
+}
+
+/* Adds a part that the memo lacks, and remembers its pieces. */
+static void fingerprint_learn(struct fingerprint *f, struct body part, uint64_t key,
+                              enum fingerprint_section section)
+{
+    const struct buf *all = &f->outline.pieces;
+    const size_t first = all->n;
+    const struct outline_piece last = fingerprint_summarize(f, part, section);
+
+    for (size_t at = first; at < all->n && !all->full; at += sizeof last) {
+        body_memo_put(f->q->memo, key++, all->p + at);
+    }
+    fingerprint_append(f, &last, body_size(part), section);
+}
+
+/* Adds the blocks of a top-level member, whose elements may be in the memo. */
 static void fingerprint_add_member(struct fingerprint *f, struct body member,
                                    enum fingerprint_section section)
 {
+    const uint64_t scope = turn_mix(f->q->team, f->q->dialect);
     struct body_parts parts = {.n = 0};
 
     if (f->has_parts && body_is_given(member)) {
@@ -228,13 +297,13 @@ static void fingerprint_add_member(struct fingerprint *f, struct body member,
             section != SECTION_TOOLS && f->n[SECTION_MESSAGES] == 0
                 ? fingerprint_place(f, body_part(&parts, i), section)
                 : section;
-        const uint64_t key = body_memo_key(f->q->memo, &parts, i, f->q->team + own);
-        uint64_t summary;
-        if (!body_memo_get(f->q->memo, key, &summary)) {
-            summary = fingerprint_summarize(f, body_part(&parts, i), own);
-            body_memo_put(f->q->memo, key, summary);
+        const uint64_t key = body_memo_key(f->q->memo, &parts, i, scope + own);
+        const struct outline_piece *last = fingerprint_recall(f, &parts, i, key);
+        if (last != NULL) {
+            fingerprint_append(f, last, body_part_size(&parts, i), own);
+        } else {
+            fingerprint_learn(f, body_part(&parts, i), key, own);
         }
-        fingerprint_append(f, summary, body_part_size(&parts, i), own);
     }
 }
 
@@ -260,7 +329,7 @@ static void fingerprint_edges(struct fingerprint *f, struct turn *t)
 /* The top-level members that a fingerprint reads. */
 struct fingerprint_members {
     struct body tools, system, messages;
-    struct body tool_config, system_instruction; /* Bedrock's and Gemini's. */
+    struct body tool_config; /* Bedrock's. */
     uint64_t parameters;
     bool marks_all;
 };
@@ -273,21 +342,19 @@ static void fingerprint_find(struct fingerprint *f, struct body body, struct fin
         SLICE_INIT("response_format"),  SLICE_INIT("text"),
         SLICE_INIT("output_config"),    SLICE_INIT("speed"),
         SLICE_INIT("prompt_cache_key"), SLICE_INIT("additionalModelRequestFields")};
-    const struct slice messages = dialog_apis[f->q->dialect].messages;
+    const struct dialog_api *api = &dialog_apis[f->q->dialect];
     struct body_iter it;
 
     for (body_iter_init(&it, body); body_next(&it);) {
-        if (slice_eq(it.key, messages)) {
+        if (slice_eq(it.key, api->messages)) {
             m->messages = it.value;
         } else if (slice_eq(it.key, SLICE("tools"))) {
             m->tools = it.value;
-        } else if (slice_eq(it.key, SLICE("system")) || slice_eq(it.key, SLICE("instructions"))) {
+        } else if (it.key.n > 0 &&
+                   (slice_eq(it.key, api->system) || slice_eq(it.key, api->system_alias))) {
             m->system = it.value;
         } else if (slice_eq(it.key, SLICE("toolConfig"))) {
             m->tool_config = it.value;
-        } else if (slice_eq(it.key, SLICE("systemInstruction")) ||
-                   slice_eq(it.key, SLICE("system_instruction"))) {
-            m->system_instruction = it.value;
         } else if (slice_eq(it.key, SLICE("cache_control"))) {
             m->marks_all = body_is_given(it.value);
         } else if (slice_is_among(it.key, parameters, ARRAY_LEN(parameters)) &&
@@ -299,13 +366,15 @@ static void fingerprint_find(struct fingerprint *f, struct body body, struct fin
     }
 }
 
-struct turn *fingerprint_make(const struct fingerprint_request *q, struct body body)
+struct turn *fingerprint_make(const struct fingerprint_request *q, struct body body,
+                              struct outline *ret)
 {
     struct fingerprint f = {.q = q, .has_parts = body_is_bulky(body)};
     struct fingerprint_members m = {.parameters = 0};
     struct turn head = {.n_marked = 0}, *t = NULL;
 
     f.hash = body_hash_new(q->key);
+    outline_init(&f.outline);
     buf_init(&f.scratch, SIZE_MAX / 2);
     buf_init(&f.out, sizeof head + TURN_BLOCKS_MAX * sizeof *head.blocks);
     (void)buf_reserve(&f.out, sizeof head + USUAL_BLOCKS * sizeof *head.blocks);
@@ -313,8 +382,11 @@ struct turn *fingerprint_make(const struct fingerprint_request *q, struct body b
     fingerprint_find(&f, body, &m);
     fingerprint_add_member(&f, m.tools, SECTION_TOOLS);
     fingerprint_add_blocks(&f, body_get(m.tool_config, "tools"), SECTION_TOOLS);
-    fingerprint_add_member(&f, m.system, SECTION_SYSTEM);
-    fingerprint_add_blocks(&f, body_get(m.system_instruction, "parts"), SECTION_SYSTEM);
+    if (q->dialect == DIALECT_GEMINI) { /* Its system prompt is a message. */
+        fingerprint_add_blocks(&f, body_get(m.system, "parts"), SECTION_SYSTEM);
+    } else {
+        fingerprint_add_member(&f, m.system, SECTION_SYSTEM);
+    }
     fingerprint_add_member(&f, m.messages, SECTION_MESSAGES);
     if (!f.out.full && f.n[SECTION_MESSAGES] > 0) {
         t = mem_dup(f.out.p, f.out.n);
@@ -324,7 +396,10 @@ struct turn *fingerprint_make(const struct fingerprint_request *q, struct body b
         t->n_marked = m.marks_all ? turn_n_blocks(t) : f.n_marked;
         t->parameters = m.parameters;
         fingerprint_edges(&f, t);
+        f.outline.conversation = turn_messages(t)->id;
     }
+    f.outline.pieces.full = f.outline.pieces.full || f.out.full;
+    *ret = f.outline;
     buf_deinit(&f.out);
     buf_deinit(&f.scratch);
     crypto_bulk_hash_free(f.hash);

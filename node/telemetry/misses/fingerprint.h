@@ -6,6 +6,7 @@
 #include "base/body/memo.h"
 #include "node/llm/dialect/dialect.h"
 #include "node/telemetry/misses/turn.h"
+#include "node/telemetry/parts/outline.h"
 
 struct fingerprint_request {
     enum dialect dialect;
@@ -15,7 +16,8 @@ struct fingerprint_request {
 };
 
 /* Returns a turn without facts, which the caller frees with mem_free(). Returns NULL if @body has
- * no messages, or more than TURN_BLOCKS_MAX blocks. */
-struct turn *fingerprint_make(const struct fingerprint_request *q, struct body body);
+ * no messages, or more than TURN_BLOCKS_MAX blocks. In any case, it initializes @ret. */
+struct turn *fingerprint_make(const struct fingerprint_request *q, struct body body,
+                              struct outline *ret);
 
 #endif /* NODE_TELEMETRY_MISSES_FINGERPRINT_H_ */

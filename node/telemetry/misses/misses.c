@@ -58,8 +58,10 @@ struct misses_question {
     struct list link;
     struct misses *misses;
     enum judge_question kind;
-    struct turn *turn;
+    struct turn *turn; /* If it is NULL, the row only needs its parts. */
     struct misses_prices prices;
+    struct divide_bill *bill;
+    struct outline outline;
     struct buf row; /* For JUDGE_UNREAD, the event that is recorded if the answer is yes. */
     size_t bytes;
     uint64_t due_ms;
@@ -108,6 +110,18 @@ static void misses_store_row(struct misses *m, struct buf *row)
     buf_deinit(row);
 }
 
+static void misses_add_parts(struct misses_question *q)
+{
+    struct buf parts;
+
+    if (q->bill != NULL && q->row.n > RECORDS_HEADROOM_BYTES) {
+        buf_init(&parts, ROW_TEXT_BYTES_MAX);
+        divide_write(&q->outline, q->bill, &parts);
+        row_extend(&q->row, RECORDS_HEADROOM_BYTES, &(struct row){.parts = buf_slice(&parts)});
+        buf_deinit(&parts);
+    }
+}
+
 static void misses_question_free(struct misses_question *q)
 {
     if (q->kind == JUDGE_MISSED) {
@@ -117,6 +131,8 @@ static void misses_question_free(struct misses_question *q)
     }
     list_remove(&q->link);
     buf_deinit(&q->row);
+    outline_deinit(&q->outline);
+    mem_free(q->bill);
     mem_free(q->turn);
     mem_free(q);
 }
@@ -234,10 +250,9 @@ static void misses_record_unread(struct misses *m, const struct misses_question 
 static void misses_finish(struct misses_question *q, const struct turn_verdict *v)
 {
     struct misses *m = q->misses;
-    const struct turn_facts *f = &q->turn->facts;
 
     if (v == NULL) {
-        metric_inc(METRIC_prompt_cache_unchecked_total);
+        metric_add(METRIC_prompt_cache_unchecked_total, q->turn != NULL);
     } else if (q->kind == JUDGE_UNREAD) {
         if (v->cause == CAUSE_NEVER_READ) {
             misses_record_unread(m, q);
@@ -250,10 +265,11 @@ static void misses_finish(struct misses_question *q, const struct turn_verdict *
                                  .ROW_MISS_EARLIER = slice_str(v->earlier),
                                  .ROW_MISS_PUSD = loss.charged_pusd,
                                  .miss_markup_pusd = loss.charged_pusd - loss.cost_pusd});
-    } else if (f->written_tokens > 0 && f->read_tokens == 0) {
+    } else if (q->turn->facts.written_tokens > 0 && q->turn->facts.read_tokens == 0) {
         misses_await_read(m, q);
     }
     if (q->kind == JUDGE_MISSED) {
+        misses_add_parts(q);
         misses_store_row(m, &q->row);
     }
     misses_question_free(q);
@@ -417,6 +433,23 @@ static void misses_send_batch(struct misses *m, struct list *questions)
     }
 }
 
+/* Rows that need no verdict go straight to the query thread. */
+static void misses_send_rows(struct misses *m, struct list *questions)
+{
+    struct misses_batch *b = NULL;
+
+    LIST_EACH_SAFE (at, questions) {
+        if (CONTAINER_OF(at, struct misses_question, link)->turn == NULL) {
+            b = b != NULL ? b : misses_batch_new(m);
+            list_remove(at);
+            list_push_back(&b->questions, at);
+        }
+    }
+    if (b != NULL) {
+        misses_pass(&b->letter, m->cfg.query_mailbox, misses_on_answer);
+    }
+}
+
 static void misses_send(struct timer *t)
 {
     struct misses *m = CONTAINER_OF(t, struct misses, batch_timer);
@@ -427,6 +460,7 @@ static void misses_send(struct timer *t)
     list_splice_back(&questions, &m->unsent);
     m->is_woken = m->stopped != NULL; /* The letter may still be on its way then. */
     (void)pthread_mutex_unlock(&m->lock);
+    misses_send_rows(m, &questions);
     while (!list_empty(&questions)) {
         misses_send_batch(m, &questions);
     }
@@ -472,23 +506,32 @@ static void misses_on_writes_timer(struct timer *t)
     }
 }
 
-void misses_ask(struct misses *m, struct turn *turn, const struct misses_prices *prices,
-                struct buf *row)
+static void misses_submit(struct misses *m, const struct misses_request *r, struct turn *turn)
 {
     struct misses_question *q = mem_alloc(sizeof *q);
 
     *q = (struct misses_question){.misses = m,
                                   .kind = JUDGE_MISSED,
                                   .turn = turn,
-                                  .prices = *prices,
-                                  .row = *row,
-                                  .bytes = sizeof *q + turn_size(turn) + row->alloc};
-    buf_init(row, 0);
+                                  .prices = r->prices,
+                                  .bill = r->bill,
+                                  .outline = r->outline,
+                                  .row = r->row};
+    q->bytes = sizeof *q + sizeof *q->bill + (turn != NULL ? turn_size(turn) : 0) + r->row.alloc +
+               r->outline.pieces.alloc + r->outline.names.alloc;
     list_init(&q->link);
     if (atomic_fetch_add(&m->waiting_bytes, q->bytes) > MISSES_WAITING_BYTES) {
         misses_finish(q, NULL);
     } else {
         misses_enqueue(m, &q->link);
+    }
+}
+
+void misses_ask(struct misses *m, const struct misses_request *r)
+{
+    misses_submit(m, r, r->awaits_verdict ? r->turn : NULL);
+    if (!r->awaits_verdict && r->turn != NULL) { /* Later turns are compared with it. */
+        misses_submit(m, &(struct misses_request){.turn = NULL}, r->turn);
     }
 }
 

@@ -6,6 +6,7 @@
 
 #include "base/levels.h"
 #include "node/telemetry/misses/turn.h"
+#include "node/telemetry/parts/divide.h"
 #include "node/telemetry/store/records.h"
 
 #define MISSES_CALL 80 /* As consensus_call.what. */
@@ -46,9 +47,16 @@ struct misses_prices {
 /* Returns the cost of not reading the first @tokens of those. */
 struct misses_amount misses_loss(const struct misses_prices *p, uint64_t tokens);
 
-/* Takes @turn, and takes @row, which is empty or from records_out_init_long(). The row is stored
- * once it has its verdict. Thread: any. */
-void misses_ask(struct misses *m, struct turn *turn, const struct misses_prices *prices,
-                struct buf *row);
+/* What is known of a request when it has ended. */
+struct misses_request {
+    struct turn *turn; /* NULL if it cannot be compared with others. */
+    struct misses_prices prices;
+    struct divide_bill *bill; /* NULL if its cost is not divided. */
+    struct outline outline;
+    struct buf row; /* It is empty, or from records_out_init_long(). */
+    bool awaits_verdict;
+};
+/* Takes all that @r owns, and stores the row once it has its parts and its verdict. Thread: any. */
+void misses_ask(struct misses *m, const struct misses_request *r);
 
 #endif /* NODE_TELEMETRY_MISSES_MISSES_H_ */

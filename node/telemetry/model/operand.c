@@ -524,7 +524,8 @@ static void values_of_list(const struct operand *o, const struct item *item,
     const struct row *r = &item->row;
 
     if (o->field->how == HOW_SEARCH) {
-#define SEARCH_TEXT(member) values_add(to, r->member, false);
+/* The parts are binary, and a match in them would reveal our cost. */
+#define SEARCH_TEXT(member) values_add(to, &r->member != &r->parts ? r->member : SLICE(""), false);
 #define SEARCH_NUM(member)
 #define X(tag, type, member) SEARCH_##type(member)
 #include "node/telemetry/store/row.def"

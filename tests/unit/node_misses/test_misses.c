@@ -18,6 +18,15 @@
 
 /* --- fingerprints --- */
 
+static struct turn *turn_of_body(const struct fingerprint_request *q, struct body body)
+{
+    struct outline outline;
+    struct turn *t = fingerprint_make(q, body, &outline);
+
+    outline_deinit(&outline);
+    return t;
+}
+
 static struct turn *fingerprint_of(enum dialect d, uint64_t team, const char *quoted)
 {
     const struct fingerprint_request q = {.dialect = d, .team = team};
@@ -27,7 +36,7 @@ static struct turn *fingerprint_of(enum dialect d, uint64_t team, const char *qu
     for (; quoted[n] != 0; n++) {
         json[n] = quoted[n] == '\'' ? '"' : quoted[n];
     }
-    return fingerprint_make(&q, body_of_text(slice_of(json, n)));
+    return turn_of_body(&q, body_of_text(slice_of(json, n)));
 }
 
 static bool is_same(struct turn *a, struct turn *b)
@@ -89,12 +98,12 @@ static void a_long_conversation_is_read_only_once(void **state)
     memcpy(block->data, json.p, json.n);
     chunkq_add(&bytes, block, block->data, json.n);
     body_hash(chat_body(scan, &bytes), q.key);
-    first = fingerprint_make(&q, chat_body(scan, &bytes));
+    first = turn_of_body(&q, chat_body(scan, &bytes));
     assert_int_equal(first->n_messages, 2000);
     for (size_t i = 0; i < json.n; i++) {
         block->data[i] = json.p[i] == 'X' ? 'Y' : json.p[i];
     }
-    assert_true(is_same(first, fingerprint_make(&q, chat_body(scan, &bytes))));
+    assert_true(is_same(first, turn_of_body(&q, chat_body(scan, &bytes))));
     chunkq_deinit(&bytes);
     block_unref(block);
     chat_scan_free(scan);

@@ -1,0 +1,249 @@
+/* `usage --by part` shows what the money bought, and `usage --by turn` how a context grew. */
+#include <ctype.h>
+
+#include "base/check.h"
+#include "base/filter_list.h"
+#include "base/jsonw.h"
+#include "base/rounded.h"
+#include "base/split.h"
+#include "client/cmd/cmd.h"
+#include "client/output.h"
+#include "client/terminal.h"
+
+#define PARTS_GROUPS_MAX 10000
+
+static const struct table_column parts_columns[] = {{"part", "PART", false},
+                                                    {"tokens", "TOKENS", true},
+                                                    {"cost_usd", "ESTIMATED USD", true},
+                                                    {"percent", "%", true}};
+static const struct table_column parts_turn_columns[] = {
+    {"at", "TIME", false},
+    {"subagent", "SUBAGENT", false},
+    {"tokens.definitions", "DEFINITIONS", true},
+    {"tokens.system", "SYSTEM", true},
+    {"tokens.results", "RESULTS", true},
+    {"tokens.history", "HISTORY", true},
+    {"tokens.media", "MEDIA", true},
+    {"tokens.undivided", "NOT DIVIDED", true},
+    {"input_tokens", "INPUT", true},
+    {"cached_tokens", "CACHED", true},
+    {"cost_usd", "COST USD", true}};
+
+struct parts_report {
+    struct cli *cli;
+    struct arena arena;
+    struct table_column columns[TABLE_COLUMNS_MAX]; /* The fields to group by come first. */
+    unsigned n_keys;
+    bool by_turn;
+};
+
+/* --- the question --- */
+
+/* The caller has checked that --by has at most eight names. */
+static void parts_add_group(struct parts_report *r, struct buf *path)
+{
+    for (struct slice rest = slice_str(cli_opt(r->cli, OPT_BY)); rest.n > 0;) {
+        const struct slice name = split_next(&rest, ',');
+        char *key = arena_strdup(&r->arena, name), *title = arena_strdup(&r->arena, name);
+
+        if (slice_eq(name, SLICE("turn"))) {
+            r->by_turn = true;
+        } else if (!slice_eq(name, SLICE("part"))) {
+            for (char *c = title; *c != 0; c++) {
+                *c = (char)toupper((unsigned char)*c);
+            }
+            buf_add_str(path, r->n_keys == 0 ? "&group=" : ",");
+            http_add_query(path, key);
+            r->columns[r->n_keys++] = (struct table_column){key, title, false};
+        }
+    }
+    buf_add_str(path, r->by_turn ? "&turns=true" : "");
+}
+
+/* A value is quoted, so that it may have spaces. A pattern cannot be. */
+static void parts_add_filter(const char *list, struct buf *path)
+{
+    struct slice rest = slice_str(list);
+    struct filter_entry e;
+    struct buf text;
+    struct jsonw w;
+
+    buf_init(&text, SIZE_MAX / 2);
+    while (filter_list_next(&rest, &e)) {
+        buf_printf(&text, " (%.*s%s", SLICE_FMT(e.name), e.name.n > 0 ? "=" : "");
+        if (e.name.n > 0 && slice_find(e.value, '*') == e.value.n) {
+            jsonw_init(&w, &text);
+            jsonw_slice(&w, e.value);
+        } else {
+            buf_add_slice(&text, e.value);
+        }
+        buf_add_u8(&text, ')');
+    }
+    buf_add_u8(&text, 0);
+    buf_add_str(path, "&filter=");
+    http_add_query(path, text.p);
+    buf_deinit(&text);
+}
+
+/* --- the report --- */
+
+static i128 parts_number(yyjson_val *object, const char *key, int decimals)
+{
+    i128 v;
+
+    return amount_parse(slice_str(cli_text(object, key, "0")), decimals, &v) == 0 ? v : 0;
+}
+
+/* An estimate does not deserve twelve decimals in a table. Other formats add up exactly. */
+static void parts_write_rows(const struct parts_report *r, yyjson_val *group, struct jsonw *w)
+{
+    const i128 total = parts_number(group, "cost_usd", 12);
+    const bool is_unknown = total == 0 && parts_number(group, "unpriced_requests", 0) > 0;
+    yyjson_val *part, *key, *v;
+    char text[AMOUNT_TEXT_BYTES];
+    size_t i, n, k, n_members;
+
+    yyjson_arr_foreach(yyjson_obj_get(group, "parts"), i, n, part)
+    {
+        const i128 pusd = parts_number(part, "cost_usd", 12);
+
+        jsonw_obj(w);
+        for (k = 0; k < r->n_keys; k++) {
+            jsonw_kstr(w, r->columns[k].key, cli_text(group, r->columns[k].key, ""));
+        }
+        yyjson_obj_foreach(part, k, n_members, key, v)
+        {
+            jsonw_key_slice(w, json_slice(key));
+            if (r->cli->args.output == OUTPUT_TABLE && yyjson_equals_str(key, "cost_usd")) {
+                jsonw_str(w, is_unknown ? "unknown" : rounded_usd(pusd, text));
+            } else {
+                jsonw_val(w, v);
+            }
+        }
+        if (total > 0) {
+            jsonw_ku64(w, "percent", (uint64_t)((pusd * 100 + total / 2) / total));
+        }
+        jsonw_kbool(w, "estimated", true);
+        jsonw_obj_end(w);
+    }
+}
+
+static void parts_show(struct cli *cli, yyjson_val *rows, const struct table_column *columns,
+                       unsigned n)
+{
+    struct buf out;
+
+    if (cli->args.output != OUTPUT_CSV) {
+        cli_show(cli, rows, columns, n);
+        return;
+    }
+    buf_init(&out, OUTPUT_BYTES_MAX);
+    table_add_csv(&out, columns, n, rows, true);
+    output_flush(&out);
+    buf_deinit(&out);
+}
+
+static void parts_show_parts(struct parts_report *r, yyjson_val *report)
+{
+    yyjson_doc *rows;
+    yyjson_val *group;
+    struct buf json;
+    struct jsonw w;
+    size_t i, n;
+
+    buf_init(&json, SIZE_MAX / 2);
+    jsonw_init(&w, &json);
+    jsonw_arr(&w);
+    if (r->n_keys == 0) {
+        parts_write_rows(r, report, &w);
+    }
+    yyjson_arr_foreach(yyjson_obj_get(report, "groups"), i, n, group)
+    {
+        parts_write_rows(r, group, &w);
+    }
+    jsonw_arr_end(&w);
+    rows = yyjson_read(json.p, json.n, YYJSON_READ_NUMBER_AS_RAW);
+    memcpy(r->columns + r->n_keys, parts_columns, sizeof parts_columns);
+    parts_show(r->cli, yyjson_doc_get_root(rows), r->columns,
+               r->n_keys + (unsigned)ARRAY_LEN(parts_columns));
+    yyjson_doc_free(rows);
+    buf_deinit(&json);
+}
+
+static void parts_show_advice(yyjson_val *report)
+{
+    char usd[AMOUNT_TEXT_BYTES];
+    yyjson_val *advice;
+    size_t i, n;
+
+    yyjson_arr_foreach(yyjson_obj_get(report, "advice"), i, n, advice)
+    {
+        terminal_printf("\n%s\n  %s That would have saved about %s USD.\n",
+                        cli_text(advice, "finding", ""), cli_text(advice, "fix", ""),
+                        rounded_usd_text(cli_text(advice, "saving_usd", ""), usd));
+    }
+}
+
+static int parts_show_report(struct parts_report *r, yyjson_val *report)
+{
+    const bool is_table = r->cli->args.output == OUTPUT_TABLE;
+    const char *list = r->by_turn ? "turns" : "groups";
+    const size_t n = yyjson_arr_size(yyjson_obj_get(report, list));
+    int rc = cmd_query_check_complete(r->cli, report);
+
+    if (rc == CLI_OK && parts_number(report, r->by_turn ? "total_turns" : "total", 0) > n) {
+        rc = cli_fail(is_table ? CLI_OK : CLI_REFUSED,
+                      "only %zu %s can be listed; narrow --filter or the period", n, list);
+    }
+    if (rc != CLI_OK) {
+        return rc;
+    }
+    if (r->by_turn) {
+        parts_show(r->cli, yyjson_obj_get(report, list), parts_turn_columns,
+                   ARRAY_LEN(parts_turn_columns));
+    } else {
+        parts_show_parts(r, report);
+    }
+    if (is_table && r->by_turn) {
+        terminal_printf("\nThe division of the input tokens is an estimate.\n");
+    } else if (is_table) {
+        parts_show_advice(report);
+    }
+    if (parts_number(report, "unpriced_requests", 0) > 0) {
+        (void)cli_fail(CLI_OK, "warning: requests without a price, whose cost is unknown: %s",
+                       cli_text(report, "unpriced_requests", ""));
+    }
+    if (cli_text(report, "warning", NULL) != NULL) {
+        (void)cli_fail(CLI_OK, "warning: %s", cli_text(report, "warning", ""));
+    }
+    return CLI_OK;
+}
+
+int cmd_parts(struct cli *cli, struct slice period)
+{
+    struct parts_report r = {.cli = cli};
+    yyjson_doc *doc = NULL;
+    struct buf path;
+    int rc;
+
+    arena_init(&r.arena, NULL);
+    buf_init(&path, CLI_PATH_BYTES_MAX);
+    buf_printf(&path, "/admin/v1/usage/parts?limit=%d%.*s", PARTS_GROUPS_MAX, SLICE_FMT(period));
+    parts_add_group(&r, &path);
+    if (cli_opt(cli, OPT_FILTER) != NULL) {
+        parts_add_filter(cli_opt(cli, OPT_FILTER), &path);
+    }
+    buf_add_u8(&path, 0);
+    if (r.by_turn && (r.n_keys > 0 || cli_opt(cli, OPT_FILTER) == NULL)) {
+        rc = cli_fail(CLI_USAGE, "--by turn takes no other dimension, and needs a filter such as "
+                                 "--filter session=ID");
+    } else {
+        rc = path.full ? cli_fail(CLI_USAGE, "the flag values are too long")
+                       : cli_get(cli, path.p, &doc);
+    }
+    rc = rc == CLI_OK ? parts_show_report(&r, yyjson_doc_get_root(doc)) : rc;
+    yyjson_doc_free(doc);
+    buf_deinit(&path);
+    arena_deinit(&r.arena);
+    return rc;
+}

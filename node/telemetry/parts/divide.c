@@ -1,0 +1,288 @@
+/* The pieces are stretched to the reported number of tokens, and laid over the buckets in the order
+ * of a prompt. Every share is the difference of two running totals, so rounding loses nothing. */
+#include "node/telemetry/parts/divide.h"
+
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "base/money.h"
+
+/* No tokenizer differs from the estimate by this factor, so the prompt has something else. */
+#define DIVIDE_STRETCH_MAX          4
+#define DIVIDE_STRETCH_BESIDE_MEDIA 2 /* An image is the likelier cause of more. */
+#define DIVIDE_PARTS_MAX            (2 * OUTLINE_NAMES_MAX + 2 * PART_KIND_N_)
+#define DIVIDE_CALLS_BACK           256 /* How far a result looks for its call. */
+
+static const enum usage_bucket divide_order[] = {BUCKET_CACHE_READ_EXPLICIT, BUCKET_CACHE_READ,
+                                                 BUCKET_CACHE_WRITE_LONG, BUCKET_CACHE_WRITE,
+                                                 BUCKET_INPUT};
+
+struct division {
+    const struct outline *outline;
+    const struct outline_piece *pieces;
+    size_t n_pieces;
+    const struct divide_bill *bill;
+    uint64_t pusd[BUCKET_N_][PART_PRICES_N_];
+    uint64_t tokens;   /* Of the buckets in divide_order. */
+    bool counts_media; /* The provider has counted the media apart. */
+    struct divide_stretch {
+        uint64_t estimate, tokens, done; /* `done` is a running total of the estimate. */
+    } text, media;
+    size_t hidden_at;
+    struct part done; /* The running totals. */
+    size_t n;
+    struct part *parts;
+};
+
+static uint64_t divide_share(uint64_t whole, i128 part, i128 of)
+{
+    return part >= of ? whole : (uint64_t)(whole * part / of);
+}
+
+static struct part *divide_part(struct division *d, enum part_kind kind, struct slice name)
+{
+    for (struct part *p = d->parts; p < d->parts + d->n; p++) {
+        if (p->kind == kind && slice_eq(p->name, name)) {
+            return p;
+        }
+    }
+    ASSERT(d->n < DIVIDE_PARTS_MAX);
+    d->parts[d->n] = (struct part){.kind = kind, .name = name};
+    return &d->parts[d->n++];
+}
+
+static void divide_add(struct part *to, uint64_t tokens, const uint64_t pusd[PART_PRICES_N_])
+{
+    to->tokens += tokens;
+    to->pusd[PART_COST] += pusd[PART_COST];
+    to->pusd[PART_CHARGED] += pusd[PART_CHARGED];
+}
+
+/* --- buckets --- */
+
+static void divide_price_buckets(struct division *d, enum part_prices prices)
+{
+    const struct divide_amount *a = &d->bill->amounts[prices];
+    i128 all = 0, sum = 0;
+    uint64_t done = 0;
+
+    for (size_t b = 0; b < BUCKET_N_; b++) {
+        all += d->bill->tokens[b] > 0 ? a->weights[b] : 0;
+    }
+    for (size_t b = 0; b < BUCKET_N_ && all > 0 && all <= INT64_MAX; b++) {
+        sum += d->bill->tokens[b] > 0 ? a->weights[b] : 0;
+        d->pusd[b][prices] = divide_share(a->pusd, sum, all) - done;
+        done += d->pusd[b][prices];
+    }
+    divide_part(d, PART_UNDIVIDED, SLICE(""))->pusd[prices] = a->pusd - done;
+}
+
+/* Output, and media that the provider counts apart, need no estimate. */
+static void divide_known(struct division *d)
+{
+    for (enum usage_bucket b = 0; b < BUCKET_N_; b++) {
+        enum part_kind kind = b == BUCKET_REASONING ? PART_REASONING : PART_ANSWER;
+        bool is_text = false;
+
+        for (size_t i = 0; i < ARRAY_LEN(divide_order); i++) {
+            is_text = is_text || divide_order[i] == b;
+        }
+        if (is_text) {
+            d->tokens += d->bill->tokens[b];
+        } else if (d->bill->tokens[b] > 0) {
+            kind = b < BUCKET_OUTPUT ? PART_MEDIA : kind;
+            d->counts_media = d->counts_media || kind == PART_MEDIA;
+            divide_add(divide_part(d, kind, SLICE("")), d->bill->tokens[b], d->pusd[b]);
+        }
+    }
+}
+
+/* --- the prompt --- */
+
+/* Decides how many tokens the text and the media get. The rest is not divided. */
+static void divide_stretch(struct division *d)
+{
+    const enum divide_hidden hidden = d->bill->hidden;
+    uint64_t text = 0, media = 0;
+    bool has_unsized = false;
+
+    for (size_t i = 0; i < d->n_pieces; i++) {
+        const struct outline_piece *p = &d->pieces[i];
+        *(p->kind == PART_MEDIA ? &media : &text) += p->tokens;
+        has_unsized = has_unsized || (p->flags & OUTLINE_UNSIZED) != 0;
+        d->hidden_at +=
+            d->hidden_at == i && (p->kind <= PART_SYSTEM || hidden == DIVIDE_HIDDEN_AFTER);
+    }
+    d->text.estimate = text;
+    d->media.estimate = media = d->counts_media ? 0 : media;
+    if (d->tokens <= text + media) {
+        text = divide_share(d->tokens, text, text + media);
+        media = d->tokens - text;
+    } else if (hidden == DIVIDE_HIDDEN_NONE && media > 0 &&
+               (has_unsized || d->tokens - media > text * DIVIDE_STRETCH_BESIDE_MEDIA)) {
+        media = d->tokens - text;
+    } else if (hidden == DIVIDE_HIDDEN_NONE && d->tokens - media <= text * DIVIDE_STRETCH_MAX) {
+        text = d->tokens - media;
+    }
+    d->text.tokens = text;
+    d->media.tokens = media;
+}
+
+static uint64_t divide_next_tokens(struct division *d, const struct outline_piece *p)
+{
+    struct divide_stretch *s = p->kind == PART_MEDIA ? &d->media : &d->text;
+    const uint64_t before = divide_share(s->tokens, s->done, s->estimate);
+
+    s->done += p->tokens;
+    return divide_share(s->tokens, s->done, s->estimate) - before;
+}
+
+/* Gives the next @tokens of the prompt to @to. */
+static void divide_take(struct division *d, uint64_t tokens, uint64_t age, struct part *to)
+{
+    struct part end = {.tokens = d->done.tokens + tokens};
+
+    for (size_t k = 0; k < PART_PRICES_N_; k++) {
+        i128 left = end.tokens;
+        uint64_t pusd;
+
+        for (size_t i = 0; i < ARRAY_LEN(divide_order) && left > 0; i++) {
+            const enum usage_bucket b = divide_order[i];
+            end.pusd[k] += divide_share(d->pusd[b][k], left, d->bill->tokens[b]);
+            left -= d->bill->tokens[b];
+        }
+        pusd = end.pusd[k] - d->done.pusd[k];
+        to->pusd[k] += pusd;
+        if (to->kind == PART_RESULTS && tokens > PART_LARGE_TOKENS) {
+            to->excess_pusd[k] += divide_share(pusd, tokens - PART_LARGE_TOKENS, tokens);
+            to->age = age > to->age ? age : to->age;
+        }
+    }
+    to->tokens += tokens;
+    d->done = end;
+}
+
+static bool divide_is_call(const struct division *d, size_t i)
+{
+    return (d->pieces[i].flags & OUTLINE_CALL) != 0;
+}
+
+/* Parallel calls are one turn. */
+static bool divide_starts_turn(const struct division *d, size_t i)
+{
+    return divide_is_call(d, i) && (i == 0 || !divide_is_call(d, i - 1));
+}
+
+/* A result without a name has that of the nearest call with its id. */
+static struct slice divide_name(const struct division *d, size_t i)
+{
+    const struct outline_piece *p = &d->pieces[i];
+    const struct outline_name *name;
+    uint32_t hash = p->name;
+
+    for (size_t k = i; hash == 0 && p->id != 0 && i - k < DIVIDE_CALLS_BACK && k-- > 0;) {
+        hash = divide_is_call(d, k) && d->pieces[k].id == p->id ? d->pieces[k].name : 0;
+    }
+    if (hash == 0) {
+        return SLICE("");
+    }
+    name = outline_find(d->outline, hash);
+    return name != NULL ? slice_of(name->text, name->n) : SLICE(PART_OTHER);
+}
+
+/* A call whose name was lost may have gone to any server. */
+static void divide_note_call(struct division *d, struct slice tool)
+{
+    const struct slice server = part_server_of(tool);
+
+    for (struct part *p = d->parts; p < d->parts + d->n; p++) {
+        if (p->kind == PART_DEFINITIONS &&
+            (slice_eq(p->name, server) || slice_eq(tool, SLICE(PART_OTHER)))) {
+            p->is_called = true;
+        }
+    }
+}
+
+static void divide_prompt(struct division *d)
+{
+    uint64_t age = 0;
+
+    for (size_t i = 0; i < d->n_pieces; i++) {
+        age += divide_starts_turn(d, i);
+    }
+    for (size_t i = 0;; i++) {
+        struct slice name;
+
+        if (i == d->hidden_at) {
+            divide_take(d, d->tokens - d->text.tokens - d->media.tokens, 0,
+                        divide_part(d, PART_UNDIVIDED, SLICE("")));
+        }
+        if (i == d->n_pieces) {
+            return;
+        }
+        name = divide_name(d, i);
+        age -= divide_starts_turn(d, i);
+        if (divide_is_call(d, i)) {
+            divide_note_call(d, name);
+            name = SLICE("");
+        }
+        divide_take(d, divide_next_tokens(d, &d->pieces[i]), age,
+                    divide_part(d, (enum part_kind)d->pieces[i].kind, name));
+    }
+}
+
+/* --- the result --- */
+
+/* The amount charged decides, so that the order reveals nothing of our cost. */
+static int divide_compare(const void *a, const void *b)
+{
+    const struct part *x = a, *y = b;
+
+    if (x->pusd[PART_CHARGED] != y->pusd[PART_CHARGED]) {
+        return x->pusd[PART_CHARGED] > y->pusd[PART_CHARGED] ? -1 : 1;
+    }
+    return (x->tokens < y->tokens) - (x->tokens > y->tokens);
+}
+
+static void divide_finish(struct division *d, struct parts *ret)
+{
+    struct part sum = {.tokens = 0};
+    size_t n_named = 0;
+
+    qsort(d->parts, d->n, sizeof *d->parts, divide_compare);
+    for (struct part *p = d->parts; p < d->parts + d->n; p++) {
+        if (p->name.n > 0 && !slice_eq(p->name, SLICE(PART_OTHER)) && ++n_named > PART_NAMED_MAX) {
+            divide_add(divide_part(d, p->kind, SLICE(PART_OTHER)), p->tokens, p->pusd);
+            p->tokens = 0;
+        }
+    }
+    ret->conversation = d->outline->conversation;
+    ret->n = 0;
+    for (const struct part *p = d->parts; p < d->parts + d->n; p++) {
+        if (p->tokens > 0 || p->kind == PART_UNDIVIDED) {
+            divide_add(&sum, p->tokens, p->pusd);
+        }
+        if (p->tokens > 0 && p->kind != PART_UNDIVIDED) {
+            ret->v[ret->n++] = *p;
+        }
+    }
+    ASSERT(sum.pusd[PART_COST] == d->bill->amounts[PART_COST].pusd);
+    ASSERT(sum.pusd[PART_CHARGED] == d->bill->amounts[PART_CHARGED].pusd);
+}
+
+void divide_write(const struct outline *o, const struct divide_bill *bill, struct buf *out)
+{
+    struct part space[DIVIDE_PARTS_MAX];
+    struct division d = {.outline = o, .bill = bill, .parts = space};
+    struct parts parts;
+
+    d.pieces = outline_pieces(o, &d.n_pieces);
+    d.n_pieces = o->pieces.full ? 0 : d.n_pieces;
+    divide_price_buckets(&d, PART_COST);
+    divide_price_buckets(&d, PART_CHARGED);
+    divide_known(&d);
+    divide_stretch(&d);
+    divide_prompt(&d);
+    divide_finish(&d, &parts);
+    parts_write(&parts, out);
+}

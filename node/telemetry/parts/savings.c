@@ -1,0 +1,247 @@
+#include "node/telemetry/parts/savings.h"
+
+#include "base/body/body.h"
+#include "base/clock.h"
+#include "base/memory_budget.h"
+#include "base/split.h"
+#include "node/telemetry/formats/url_params.h"
+
+#define SAVINGS_BYTES_MAX   memory_scaled(128u << 20)
+#define SAVINGS_ENTRY_BYTES 112 /* About what a map takes for an entry. */
+#define SAVINGS_KEY_BYTES   1024
+#define SAVINGS_GROUPS      50
+#define SAVINGS_FIELDS      "team user key agent subagent session model provider day"
+
+/* What one session has spent on a server's definitions, or on the excess of a tool's results. */
+struct savings_use {
+    i128 pusd;
+    bool has_evidence; /* Of a call, or of many turns. */
+    bool is_wasteful;
+};
+
+void savings_init(struct savings *s, enum part_prices prices)
+{
+    *s = (struct savings){.limit = SAVINGS_GROUPS, .prices = prices};
+    strmap_init(&s->groups);
+    strmap_init(&s->sums);
+    strmap_init(&s->uses);
+    buf_init(&s->turns, SIZE_MAX / 2);
+    buf_init(&s->key, SIZE_MAX / 2);
+    arena_init(&s->arena, NULL);
+}
+
+void savings_deinit(struct savings *s)
+{
+    strmap_deinit(&s->groups);
+    strmap_deinit(&s->sums);
+    strmap_deinit(&s->uses);
+    buf_deinit(&s->turns);
+    buf_deinit(&s->key);
+    arena_deinit(&s->arena);
+}
+
+/* Every reader of requests may see these fields. The operand for `day` has no field. */
+int savings_group_by(struct savings *s, struct slice names, struct errmsg *err)
+{
+    for (struct slice name; split_next_trimmed(&names, ',', &name);) {
+        struct operand o = {.name = name};
+        bool ok = s->n_group < SAVINGS_GROUP_MAX &&
+                  (url_params_is_listed(SLICE(SAVINGS_FIELDS), name) ||
+                   slice_starts(name, SLICE("tag."))) &&
+                  (slice_eq(name, SLICE("day")) || operand_find(name, FROM_REQUESTS, &o, err) == 0);
+
+        for (size_t i = 0; i < s->n_group; i++) {
+            ok = ok && !slice_eq(s->group[i].name, name);
+        }
+        if (!ok) {
+            errmsg_set(err, "Parts can be grouped by up to %d of these, each once: %s tag.NAME.",
+                       SAVINGS_GROUP_MAX, SAVINGS_FIELDS);
+            return Q_EINVAL;
+        }
+        s->group[s->n_group++] = o;
+    }
+    return 0;
+}
+
+static struct slice savings_keep(struct savings *s, struct slice text)
+{
+    return text.n > 0 ? arena_slice(&s->arena, text) : SLICE("");
+}
+
+/* --- groups --- */
+
+static void savings_add_key(struct savings *s, const struct operand *o, const struct entity *e)
+{
+    char at[CIVIL_TEXT_BYTES];
+    struct operand_values values;
+    struct slice text;
+
+    if (o->field == NULL) {
+        civil_text((int64_t)(e->item.row.at_us / 1000), at);
+        row_add_text(&s->key, slice_of(at, strcspn(at, "T")));
+        return;
+    }
+    operand_values(o, e, &values);
+    text = values.n > 0 ? values.v->text : SLICE("");
+    text.n = text.n < SAVINGS_KEY_BYTES ? text.n : SAVINGS_KEY_BYTES;
+    row_add_text(&s->key, text);
+    operand_values_end(&values);
+}
+
+static struct savings_group *savings_group_of(struct savings *s, const struct row *r)
+{
+    const struct entity e = {.item.row = *r};
+    struct savings_group *g;
+
+    buf_clear(&s->key);
+    for (size_t i = 0; i < s->n_group; i++) {
+        savings_add_key(s, &s->group[i], &e);
+    }
+    g = strmap_get(&s->groups, buf_slice(&s->key));
+    if (g == NULL) {
+        struct slice key = savings_keep(s, buf_slice(&s->key));
+        g = arena_zalloc(&s->arena, sizeof *g);
+        (void)strmap_put(&s->groups, key, g);
+        for (size_t i = 0; i < s->n_group; i++) {
+            (void)row_text(&key, &g->keys[i]);
+        }
+    }
+    return g;
+}
+
+static struct savings_sum *savings_sum_of(struct savings *s, struct savings_group *g,
+                                          enum part_kind kind, struct slice name)
+{
+    struct savings_sum *sum;
+
+    buf_clear(&s->key);
+    buf_add_u64le(&s->key, (uintptr_t)g);
+    buf_add_u8(&s->key, (uint8_t)kind);
+    buf_add_slice(&s->key, name);
+    sum = strmap_get(&s->sums, buf_slice(&s->key));
+    if (sum == NULL) {
+        sum = arena_alloc(&s->arena, sizeof *sum);
+        *sum = (struct savings_sum){.next = g->sums, .kind = kind, .name = savings_keep(s, name)};
+        g->sums = sum;
+        g->n_sums++;
+        (void)strmap_put(&s->sums, buf_slice(&s->key), sum);
+    }
+    return sum;
+}
+
+/* --- sessions --- */
+
+/* A session's last response is in no history, but the row of an agent names its calls. */
+static bool savings_calls(const struct row *r, struct slice server)
+{
+    char space[4 * PART_NAME_BYTES];
+    struct body_iter it;
+    bool does = false;
+
+    for (body_iter_init(&it, body_of_text(r->tools)); !does && body_next(&it);) {
+        does = slice_eq(part_server_of(body_string_in(it.value, space, sizeof space)), server);
+    }
+    return does;
+}
+
+/* A later row can change the verdict on the session, so its share of @sum is replaced. */
+static void savings_add_use(struct savings *s, const struct row *r, uint64_t session,
+                            const struct part *p, struct savings_sum *sum)
+{
+    const uint64_t words[] = {session, (uintptr_t)sum};
+    const struct slice key = slice_of((const char *)words, sizeof words);
+    struct savings_use *u = strmap_get(&s->uses, key);
+
+    if (u == NULL) {
+        u = arena_zalloc(&s->arena, sizeof *u);
+        (void)strmap_put(&s->uses, key, u);
+        sum->n++;
+    }
+    sum->n_wasteful -= u->is_wasteful;
+    sum->saving_pusd -= u->is_wasteful ? u->pusd : 0;
+    if (p->kind == PART_DEFINITIONS) {
+        u->pusd += p->pusd[s->prices];
+        u->has_evidence = u->has_evidence || p->is_called || savings_calls(r, p->name);
+        u->is_wasteful = !u->has_evidence;
+    } else {
+        u->pusd += p->excess_pusd[s->prices];
+        u->is_wasteful = u->has_evidence = u->has_evidence || p->age >= SAVINGS_AGE_MIN;
+    }
+    sum->n_wasteful += u->is_wasteful;
+    sum->saving_pusd += u->is_wasteful ? u->pusd : 0;
+}
+
+/* --- rows --- */
+
+static uint64_t savings_amount(const struct savings *s, const struct row *r)
+{
+    return s->prices == PART_COST ? row_cost(r) : row_charged(r);
+}
+
+static void savings_add_to(struct savings *s, struct savings_group *g, const struct row *r,
+                           const struct parts *parts)
+{
+    const uint64_t session = slice_hash(
+        r->team, r->session.n > 0 ? slice_hash(r->session, 0)
+                                  : slice_hash(r->key, slice_hash(r->user, parts->conversation)));
+
+    g->requests++;
+    g->unpriced += s->prices == PART_COST ? (r->flags & ROW_UNPRICED) != 0 : row_is_uncharged(r);
+    g->pusd += savings_amount(s, r);
+    for (const struct part *p = parts->v; p < parts->v + parts->n; p++) {
+        struct savings_sum *sum = savings_sum_of(s, g, p->kind, p->name);
+
+        sum->tokens += p->tokens;
+        sum->pusd += p->pusd[s->prices];
+        if (g == &s->total && p->name.n > 0 && !slice_eq(p->name, SLICE(PART_OTHER)) &&
+            (p->kind == PART_DEFINITIONS || p->excess_pusd[s->prices] > 0)) {
+            savings_add_use(s, r, session, p, sum);
+        }
+    }
+}
+
+static void savings_add_turn(struct savings *s, const struct row *r, const struct parts *parts)
+{
+    struct savings_turn t = {.id = savings_keep(s, r->id),
+                             .subagent = savings_keep(s, r->subagent),
+                             .model = savings_keep(s, r->model),
+                             .at_us = r->at_us,
+                             .pusd = savings_amount(s, r),
+                             .input_tokens = r->input_tokens,
+                             .cached_tokens = r->cached_tokens,
+                             .tokens[PART_UNDIVIDED] = r->input_tokens};
+
+    for (const struct part *p = parts->v; p < parts->v + parts->n; p++) {
+        if (p->kind < PART_REASONING && p->tokens <= t.tokens[PART_UNDIVIDED]) {
+            t.tokens[PART_UNDIVIDED] -= p->tokens;
+            t.tokens[p->kind] += p->tokens;
+        }
+    }
+    buf_add(&s->turns, &t, sizeof t);
+}
+
+void savings_add(struct savings *s, const struct row *request)
+{
+    const size_t entries = s->groups.n_live + s->sums.n_live + s->uses.n_live;
+    struct parts parts;
+
+    if (s->arena.used_bytes + s->turns.alloc + entries * SAVINGS_ENTRY_BYTES > SAVINGS_BYTES_MAX) {
+        s->is_full = true;
+        return;
+    }
+    parts_read(request, s->prices, &parts);
+    savings_add_to(s, &s->total, request, &parts);
+    if (s->n_group > 0) {
+        savings_add_to(s, savings_group_of(s, request), request, &parts);
+    }
+    if (s->has_turns && request->input_tokens > 0) {
+        savings_add_turn(s, request, &parts);
+    }
+    if (row_has_miss(request)) {
+        struct savings_sum *cause =
+            savings_sum_of(s, &s->misses, PART_UNDIVIDED, request->ROW_MISS_CAUSE);
+        cause->n_wasteful++;
+        cause->saving_pusd +=
+            s->prices == PART_COST ? row_cache_loss(request) : request->ROW_MISS_PUSD;
+    }
+}
