@@ -158,6 +158,10 @@ static rocksdb_options_t *shelf_options(enum shelf_cf cf, uint64_t unit)
     if (cf == SHELF_TAIL) { /* Its files hold little but rows that are in blocks by now. */
         rocksdb_options_set_level0_slowdown_writes_trigger(o, 3);
         rocksdb_options_set_level0_stop_writes_trigger(o, 4);
+        /* It stays in level 1. RocksDB would move rows down for free, but never their deletion,
+         * which overlaps all of them. */
+        rocksdb_options_set_level_compaction_dynamic_level_bytes(o, 0);
+        rocksdb_options_set_max_bytes_for_level_base(o, 1ull << 40);
     }
     rocksdb_options_set_compression(o, rocksdb_no_compression); /* All is sealed. */
     return o;
@@ -230,6 +234,32 @@ static int shelf_opened(const char *dir, struct shelf *s, int rv, struct shelf *
     return 0;
 }
 
+static bool shelf_tail_has_sunk(struct shelf *s)
+{
+    const rocksdb_livefiles_t *files = rocksdb_livefiles(s->rocks);
+    bool has_sunk = false;
+
+    for (int i = 0; i < rocksdb_livefiles_count(files); i++) {
+        has_sunk |= rocksdb_livefiles_level(files, i) > 1 &&
+                    strcmp(rocksdb_livefiles_column_family_name(files, i), "default") == 0;
+    }
+    rocksdb_livefiles_destroy(files);
+    return has_sunk;
+}
+
+/* Older versions left deleted rows of the tail below level 1, where nothing else reaches them. */
+static void shelf_raise_tail(struct shelf *s)
+{
+    rocksdb_compactoptions_t *o = rocksdb_compactoptions_create();
+
+    rocksdb_compactoptions_set_change_level(o, 1);
+    rocksdb_compactoptions_set_target_level(o, 1);
+    files_begin();
+    rocksdb_compact_range_cf_opt(s->rocks, s->cf[SHELF_TAIL], o, NULL, 0, NULL, 0);
+    files_end();
+    rocksdb_compactoptions_destroy(o);
+}
+
 int shelf_open(const char *dir, const uint8_t key[32], uint64_t unit, struct shelf **ret,
                struct errmsg *err)
 {
@@ -239,7 +269,11 @@ int shelf_open(const char *dir, const uint8_t key[32], uint64_t unit, struct she
     files_begin();
     (void)mkdir(dir, 0700);
     files_end();
-    return shelf_opened(dir, s, rv != 0 ? rv : shelf_open_once(dir, s, err), ret, err);
+    rv = rv != 0 ? rv : shelf_open_once(dir, s, err);
+    if (rv == 0 && shelf_has_room(dir, 4 * unit) && shelf_tail_has_sunk(s)) {
+        shelf_raise_tail(s);
+    }
+    return shelf_opened(dir, s, rv, ret, err);
 }
 
 /* --- damage --- */
