@@ -16,9 +16,8 @@
 #define EACH_LOOKS_MAX   2048          /* Children of one parent in one turn. */
 #define EACH_SWEEP_S     10            /* A round over a parent begins once in so many seconds. */
 /* From EACH_LEVEL_SLICES on, the parents whose turn it is share the looks and changes of a TICK. */
-#define EACH_TICK_LOOKS   8192
-#define EACH_TICK_CHANGES EACH_SLICE_MAX
-#define EACH_CHANGED_MS   3000 /* For so long after a change, it is always the parent's turn. */
+#define EACH_TICK_LOOKS 8192
+#define EACH_CHANGED_MS 3000 /* For so long after a change, it is always the parent's turn. */
 /* While a node is short of memory, one new child in so many takes a turn of so many looks. */
 #define EACH_ROOM_EVERY 16
 #define EACH_ROOM_LOOKS 128

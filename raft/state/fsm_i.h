@@ -221,6 +221,8 @@ void fsm_quota_apply(struct fsm *f, const struct cmd *c);
 #define EACH_FOLLOW_MAX 10000 /* From then on, the children that follow a change in its command. */
 /* From EACH_LEVEL_SLICES on, the children of all parents that one command ends or updates. */
 #define EACH_SLICE_MAX 1000
+/* The same for a TICK, two of which can be applied in one turn. */
+#define EACH_TICK_CHANGES (EACH_SLICE_MAX / 2)
 void fsm_each_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret);
 /* If @child exists and has not followed the last change of its parent, it does so now, or ends. */
 void fsm_each_refresh(struct fsm *f, enum kind kind, struct slice child);

@@ -122,7 +122,8 @@ static void so_does_a_deletion_whose_turn_begins_at_once(void **state)
 {
     (void)state;
     assert_int_equal(kit_delete(&kit, KIND_BUDGET, "devs"), 0);
-    for (uint64_t left = VALUES - EACH_SLICE_MAX; left > EACH_SLICE_MAX; left -= EACH_SLICE_MAX) {
+    for (uint64_t left = VALUES - EACH_SLICE_MAX; left > EACH_TICK_CHANGES;
+         left -= EACH_TICK_CHANGES) {
         assert_int_equal(in_use(), left);
         tick();
     }
@@ -167,8 +168,9 @@ static void parents_share_the_slice_of_a_command_and_of_a_tick(void **state)
                      0);
     assert_int_equal(values_of(KIND_LIMIT, "rate"), EACH_SLICE_MAX);
     tick();
-    assert_int_equal(values_of(KIND_LIMIT, "rate"), EACH_SLICE_MAX / 2);
-    assert_int_equal(values_of(KIND_BUDGET, "devs"), VALUES - EACH_SLICE_MAX * 3 / 2);
+    assert_int_equal(values_of(KIND_LIMIT, "rate"), EACH_SLICE_MAX - EACH_TICK_CHANGES / 2);
+    assert_int_equal(values_of(KIND_BUDGET, "devs"),
+                     VALUES - EACH_SLICE_MAX - EACH_TICK_CHANGES / 2);
 }
 
 static void values_that_are_behind_do_not_keep_their_team(void **state)
@@ -178,7 +180,7 @@ static void values_that_are_behind_do_not_keep_their_team(void **state)
     assert_int_equal(kit_delete(&kit, KIND_BUDGET, "devs"), 0);
     assert_int_equal(kit_delete(&kit, KIND_TEAM, "t"), 0);
     fsm_free(kit_copy(kit.f));
-    for (int i = 0; i < VALUES / EACH_SLICE_MAX; i++) {
+    for (int i = 0; i < VALUES / EACH_TICK_CHANGES; i++) {
         tick();
     }
     assert_false(fsm_next(kit.f, KIND_BUDGET, &(struct resource){.name = SLICE("")}));
@@ -213,10 +215,10 @@ static void idle_values_end_a_part_at_a_time(void **state)
 {
     (void)state;
     kit.t_ms += 11 * 60 * 1000;
-    for (int i = 0; i < 25 && in_use() > 0; i++) {
+    for (int i = 0; i < 15 + VALUES / EACH_TICK_CHANGES && in_use() > 0; i++) {
         const uint64_t before = in_use();
         tick();
-        assert_in_range(before - in_use(), 0, EACH_SLICE_MAX);
+        assert_in_range(before - in_use(), 0, EACH_TICK_CHANGES);
     }
     assert_int_equal(in_use(), 0);
 }
