@@ -106,6 +106,7 @@ set(Q_FOLDERS
     node/auth
     node/mcp
     node/pricing
+    node/admission
     node/replay
     node/pipeline/request
     node/pipeline/call

@@ -76,7 +76,7 @@ static bool fill_is_worth_storing(const struct cache_filler *f, struct slice res
     if (added > 0 && chat_answer_usage(a->relay.parser)->output_tokens >= added) {
         return false;
     }
-    if (a->reservation.lowered_for != NULL || cache_has_failed(body_of_text(response)) ||
+    if (a->admission.lowered_for != NULL || cache_has_failed(body_of_text(response)) ||
         finish_is_filtered_in(response) || translate_is_uncertain(a->translation.translator)) {
         return false;
     }

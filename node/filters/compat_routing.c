@@ -221,6 +221,7 @@ static int routing_plan(struct req *r, struct compat_options *h, const struct ro
         routing_limit(h, q, 0, &call->plan);
         return rv;
     }
+    FACT_SET(&r->log.facts, is_steered, true);
     all.candidates = arena_alloc(r->arena, ROUTE_PLAN_MAX * sizeof *all.candidates);
     if (h->targets.n > 0) {
         routing_add_targets(r, h, q,

@@ -9,6 +9,8 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "node/llm/dialect/dialog.h"
+#include "node/admission/parameters.h"
+#include "node/llm/dialect/dialect.h"
 #include "node/llm/fields/restriction.h"
 #include "node/llm/fields/tools.h"
 #include "node/pipeline/request/last_prompt.h"
@@ -58,6 +60,7 @@ static void fuzz_request(enum dialect d, struct block *b, size_t n)
         struct chat_tools tools;
         chat_tools_read(s, &body, &tools);
         ASSERT(tools.hosted == (tools.name[0] != 0));
+        ASSERT(parameters_read(s, &body) < 2 * PARAMETER_OTHER);
         ASSERT(prompt_bound_of_media(s, &body, MEDIA_IMAGES_UNKNOWN) >= -1);
         chat_rewrite(s, &change, &body, &out);
         (void)chat_scan_path(again, SLICE("m"), false);

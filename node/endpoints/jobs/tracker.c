@@ -95,8 +95,8 @@ static void tracker_on_object(struct tracker *j, yyjson_val *made)
         j->object.job.kind = JOB_NONE;
         a->must_drain = false;
     } else {
-        quote_set(&rate, 0, a->reservation.facts.prompt > 0 ? a->reservation.facts.prompt : 0,
-                  a->reservation.facts.output > 0 ? a->reservation.facts.output : 0);
+        quote_set(&rate, 0, a->admission.facts.prompt > 0 ? a->admission.facts.prompt : 0,
+                  a->admission.facts.output > 0 ? a->admission.facts.output : 0);
         permit_hold_end(&a->permits, &rate);
         gov_settle_job(a->worker->gov, a->reservation.open, &a->arena, &j->object.job);
         a->reservation.open = NULL;
@@ -324,7 +324,7 @@ static const char *tracker_bound_batch(struct attempt *a, const struct quote_pri
 {
     const struct view_provider *p = a->candidate.provider;
     struct spec_work work = tracker_object(a)->work, *w = &work;
-    const char *no_reasoning_bound = a->reservation.hard ? tracker_add_reasoning(a, w) : NULL;
+    const char *no_reasoning_bound = a->admission.hard ? tracker_add_reasoning(a, w) : NULL;
     struct quote_batch most;
     const char *why;
 
@@ -337,24 +337,24 @@ static const char *tracker_bound_batch(struct attempt *a, const struct quote_pri
     }
     most.may_be_us = a->dialect == DIALECT_ANTHROPIC; /* The account may be kept in the US. */
     most.searches = vendor_searches(p->biller, p->spec.dialect, a->candidate.model);
-    a->reservation.bound = quote_batch(&most, prices);
+    a->admission.bound = quote_batch(&most, prices);
     return no_reasoning_bound;
 }
 
 bool tracker_bound(struct attempt *a)
 {
     const struct spec_object *o = tracker_object(a);
-    const struct quote_prices prices = attempt_prices(a);
+    const struct quote_prices prices = admission_prices(&a->admission);
     bool priced = a->price != NULL;
     const char *why = NULL;
 
     /* A job counts no tokens toward rate limits and cannot be clamped. */
-    a->reservation.facts.prompt = a->reservation.facts.output = 0;
-    a->reservation.facts.choices = 1;
-    a->reservation.facts.terms = (struct price_terms){.times = SPEC_TIMES_ONE};
-    quote_set(&a->reservation.bound, 0, 0, 0);
+    a->admission.facts.prompt = a->admission.facts.output = 0;
+    a->admission.facts.choices = 1;
+    a->admission.facts.terms = (struct price_terms){.times = SPEC_TIMES_ONE};
+    quote_set(&a->admission.bound, 0, 0, 0);
     if (o->job.kind == JOB_VIDEO) {
-        priced = quote_video(&prices, o->work.seconds, o->work.pixels, &a->reservation.bound);
+        priced = quote_video(&prices, o->work.seconds, o->work.pixels, &a->admission.bound);
     } else {
         why = tracker_bound_batch(a, &prices);
     }

@@ -64,7 +64,7 @@ static bool batches_settle(void *state, enum attempt_charge *charge)
         all += n;
         bytes += i < served ? n : 0;
     }
-    a->reservation.facts.prompt = a->reservation.facts.prompt * (int64_t)bytes / (int64_t)all;
+    a->admission.facts.prompt = a->admission.facts.prompt * (int64_t)bytes / (int64_t)all;
     estimate_read_request(a);
     a->estimate.prompt = a->estimate.prompt * bytes / all;
     *charge = CHARGE_OBSERVED;

@@ -156,7 +156,9 @@ static bool gemini_json_begin(struct call *call)
 
 static enum step_result gemini_embed_prepare(struct attempt *a)
 {
-    if (a->provider == NULL || a->dialect == DIALECT_GEMINI || a->provider->embed_path != NULL) {
+    const struct fitness_target target = attempt_fitness_target(a);
+
+    if (fitness_serves_embeddings(&target, DIALECT_GEMINI)) {
         return STEP_NEXT;
     }
     attempt_error(a, 400, "unsupported_parameter",

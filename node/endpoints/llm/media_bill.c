@@ -143,7 +143,7 @@ static struct bill_most bill_most_image(const struct attempt *a, const struct me
 static i128 bill_most_extra(const struct attempt *a, const struct spec_model *m,
                             const struct usage_units *units)
 {
-    return price_of_units(m, units, bound_terms(a, m).times) +
+    return price_of_units(m, units, admission_terms(&a->admission, m).times) +
            (bill_has_text(m) ? units->images * price_of_text(m, IMAGE_TEXT_TOKENS) : 0);
 }
 
@@ -313,7 +313,7 @@ static bool bill_on_settle(void *state, enum attempt_charge *charge)
     u = answer_amend_usage(a->relay.parser);
     b->is_whole = b->is_whole || chat_answer_terminal_seen(a->relay.parser);
     *charge = CHARGE_USAGE;
-    if (a->reservation.hard && bill_is_by_token(a) && (u->odd || !(b->is_whole || u->known))) {
+    if (a->admission.hard && bill_is_by_token(a) && (u->odd || !(b->is_whole || u->known))) {
         *charge = CHARGE_BOUND;
     }
     has_duration = u->units.input_ms > 0 || bill_reported_ms(b) > 0 || b->work.audio.ms > 0;
@@ -354,7 +354,7 @@ bool media_bill_bound(struct attempt *a)
     const struct bill_most most = w->kind == MEDIA_SPEECH          ? bill_most_speech(a, w)
                                   : w->kind == MEDIA_TRANSCRIPTION ? bill_most_transcription(a, w)
                                                                    : bill_most_image(a, w);
-    struct attempt_reservation *r = &a->reservation;
+    struct admission *r = &a->admission;
 
     if (!r->hard && w->kind != MEDIA_IMAGE) {
         return attempt_bound(a); /* Rate limits need an estimate, not the worst case. */
@@ -385,11 +385,11 @@ bool media_bill_bound(struct attempt *a)
     if (w->is_remote) {
         return bound_refuse_part(a, "Audio that is not uploaded as a file");
     }
-    if (!bound_set_terms(a)) {
+    if (!bound_accept(a, admission_set_terms(r), NULL)) {
         return false;
     }
     if (a->price != NULL) {
-        const struct spec_model *held = attempt_prices(a).held;
+        const struct spec_model *held = admission_prices(&a->admission).held;
         const i128 extra = bill_most_extra(a, a->price, &most.units);
         r->facts.fees = attempt_fees(a, NULL);
         r->facts.further.amount[UNIT_USD] = extra;

@@ -115,10 +115,11 @@ enum step_result media_gemini_prepare(struct attempt *a)
 /* Unlike other images, these come with reasoning, which the limit may not cover. */
 bool media_gemini_bound(struct attempt *a)
 {
-    if (!attempt_bound(a) || (a->reservation.hard && !bound_reasoning(a))) {
+    if (!attempt_bound(a) ||
+        (a->admission.hard && !bound_accept(a, admission_bound_reasoning(&a->admission), NULL))) {
         return false;
     }
-    if (a->reservation.hard) {
+    if (a->admission.hard) {
         attempt_bound_finish(a);
     }
     return true;

@@ -28,7 +28,9 @@ static bool completions_begin(struct call *call)
 
 static enum step_result completions_prepare(struct attempt *a)
 {
-    if (a->provider != NULL && a->dialect == DIALECT_OPENAI) {
+    const struct fitness_target target = attempt_fitness_target(a);
+
+    if (fitness_serves_completions(&target)) {
         return STEP_NEXT;
     }
     attempt_error(a, 400, "unsupported_parameter",
@@ -56,10 +58,12 @@ static bool embeddings_begin(struct call *call)
 
 static enum step_result embeddings_prepare(struct attempt *a)
 {
+    const struct fitness_target target = attempt_fitness_target(a);
+
     if (a->provider != NULL && a->dialect == DIALECT_OPENAI) {
         llm_embeddings_keep_encoding(a);
     }
-    if (a->provider == NULL || a->dialect == DIALECT_OPENAI || a->provider->embed_path != NULL) {
+    if (fitness_serves_embeddings(&target, DIALECT_OPENAI)) {
         return STEP_NEXT;
     }
     attempt_error(a, 400, "unsupported_parameter",

@@ -22,10 +22,10 @@ const struct handler responses_handler = CALL_HANDLER(DIALECT_RESPONSES, &respon
 static bool compact_write_body(struct attempt *a, struct chunkq *out)
 {
     const struct chat_change change = {
-        .model = a->candidate.model, .max_output = -1, .standard_tier = a->reservation.tier_pinned};
+        .model = a->candidate.model, .max_output = -1, .standard_tier = a->admission.tier_pinned};
 
     if (a->call->operation == NULL || a->price == NULL || a->price->max_output_tokens == 0 ||
-        a->reservation.facts.output < a->price->max_output_tokens) {
+        a->admission.facts.output < a->price->max_output_tokens) {
         return false;
     }
     chat_rewrite(a->translation.scan, &change, a->translation.body, out);

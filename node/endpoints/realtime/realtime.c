@@ -555,12 +555,12 @@ static void realtime_bind(struct realtime_turn *t, struct attempt *a)
         a->estimate.prompt = a->estimate.gauged += a->estimate.cached;
     }
     t->attempt = a;
-    t->session->voice.hard = a->reservation.hard;
+    t->session->voice.hard = a->admission.hard;
     a->must_drain = true;
     a->reservation.billing = t->opens ? BILLING_FREE : BILLING_BOUND;
-    a->reservation.searches = false;
+    a->admission.searches = false;
     a->reservation.assumed_output =
-        a->reservation.facts.output > 0 ? (uint64_t)a->reservation.facts.output : 0;
+        a->admission.facts.output > 0 ? (uint64_t)a->admission.facts.output : 0;
 }
 
 void realtime_send(struct attempt *a, struct fetch_request *q, struct headers *h)
@@ -581,12 +581,12 @@ void realtime_send(struct attempt *a, struct fetch_request *q, struct headers *h
             SLICE_FMT(percent_encode_copy(&a->arena, a->candidate.model, PERCENT_UNRESERVED))));
         s->provider = websocket_open(a->worker->upstream, q, &ops, s);
     } else if (s->provider != NULL) {
-        bool all = a->price != NULL && a->reservation.facts.output == a->price->max_output_tokens &&
+        bool all = a->price != NULL && a->admission.facts.output == a->price->max_output_tokens &&
                    a->price->source.n > 0;
         struct buf out;
         buf_init(&out, INT32_MAX);
         base62_random(t->id, 24);
-        voice_create(buf_slice(&t->create), t->id, all ? 0 : a->reservation.facts.output, &out);
+        voice_create(buf_slice(&t->create), t->id, all ? 0 : a->admission.facts.output, &out);
         websocket_send(s->provider, buf_slice(&out));
         buf_deinit(&out);
     }

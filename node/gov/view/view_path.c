@@ -152,11 +152,7 @@ static void view_found(struct view_search *s, const struct view_budget *b)
     }
     p->budgets[at] = b;
     p->n++;
-    if (b->spec.mode == SPEC_MODE_HARD) {
-        p->n_hard++;
-        p->hard_usd = p->hard_usd || b->spec.unit == UNIT_USD;
-        p->hard_bounds = p->hard_bounds || b->spec.unit != UNIT_REQUESTS;
-    }
+    view_path_count(p, b);
 }
 
 static void view_met(struct view_search *s, const struct view_budget *b)
@@ -246,8 +242,7 @@ static void view_search_facts(struct view_search *s)
 static bool view_search_of(struct view_search *s, const struct view *v)
 {
     s->team = view_team_find(v, s->key);
-    s->path->n = s->path->n_hard = 0;
-    s->path->hard_usd = s->path->hard_bounds = false;
+    view_path_clear(s->path);
     if (s->of_child) { /* The ledger applies the amounts of its ancestors to this one. */
         view_found(s, s->key->child->budget);
     }

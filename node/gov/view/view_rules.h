@@ -22,6 +22,28 @@ bool view_rules_find(const struct view *v, const struct view_key *k, const struc
                      struct slice provider, struct slice model, enum kind kind,
                      struct view_rules *ret);
 
+static inline void view_path_clear(struct view_path *p)
+{
+    p->n = p->n_hard = 0;
+    p->hard_usd = p->hard_bounds = false;
+}
+
+/* Notes what @b, which has joined @p, requires of a request. */
+static inline void view_path_count(struct view_path *p, const struct view_budget *b)
+{
+    if (b->spec.mode == SPEC_MODE_HARD) {
+        p->n_hard++;
+        p->hard_usd = p->hard_usd || b->spec.unit == UNIT_USD;
+        p->hard_bounds = p->hard_bounds || b->spec.unit != UNIT_REQUESTS;
+    }
+}
+
+static inline void view_path_append(struct view_path *p, const struct view_budget *b)
+{
+    p->budgets[p->n++] = b;
+    view_path_count(p, b);
+}
+
 /* Whether requests go to the cheaper route of @b, of which @left remains. */
 static inline bool view_rules_is_near_end(const struct spec_budget *b, i128 left)
 {

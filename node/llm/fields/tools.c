@@ -5,6 +5,7 @@
 #include "base/body/bulk.h"
 #include "base/check.h"
 #include "base/json.h"
+#include "base/thresholds.h"
 #include "node/llm/dialect/scan.h"
 #include "node/llm/fields/fields.h"
 
@@ -58,6 +59,7 @@ static void tools_add_hosted(struct chat_tools *t, struct slice name, int64_t ru
         t->is_field = false;
     }
     t->hosted = true;
+    t->only_cached_search = false;
     t->acts = t->acts || !tools_only_reads(name);
     t->unlimited = t->unlimited || runs < 0;
     t->runs = runs > t->runs ? runs : t->runs;
@@ -158,7 +160,10 @@ static void tools_responses(struct tools_reader *r, yyjson_val *tools)
         } else if (class == FIELDS_FREE || tools_responses_is_local(tool, type)) {
             continue;
         } else if (class == FIELDS_LIMITED && slice_starts(type, SLICE("web_search"))) {
+            const bool is_alone = !r->out->hosted || r->out->only_cached_search;
             tools_add_hosted(r->out, type, runs, "max_tool_calls");
+            r->out->only_cached_search =
+                is_alone && yyjson_is_false(yyjson_obj_get(tool, "external_web_access"));
             r->out->searches = runs < 0 ? 0 : r->calls_max;
         } else if (slice_eq(type, SLICE("file_search"))) {
             tools_add_hosted(r->out, type, runs, "max_tool_calls");
@@ -201,6 +206,7 @@ static void tools_gemini(struct chat_tools *t, yyjson_val *tool)
             t->google_search = true;
         } else if (class == FIELDS_PREAMBLE) {
             t->hidden_tokens += TOOLS_TOOLSET_TOKENS;
+            t->built_in = true;
         } else if (class != FIELDS_FREE) {
             tools_add_hosted(t, json_slice(key), -1, NULL);
         }
@@ -212,6 +218,12 @@ static void tools_list(enum dialect d, yyjson_val *tools, struct chat_tools *t)
     yyjson_val *tool;
     size_t i, n;
 
+    yyjson_arr_foreach(tools, i, n, tool)
+    {
+        yyjson_val *type = yyjson_obj_get(tool, "type");
+        t->built_in = t->built_in || (type != NULL && !yyjson_equals_str(type, "function") &&
+                                      !yyjson_equals_str(type, "custom"));
+    }
     if (d == DIALECT_RESPONSES) {
         tools_responses(&(struct tools_reader){t, -1}, tools);
         return;
@@ -291,7 +303,7 @@ static yyjson_doc *tools_parse(struct body v)
     return doc;
 }
 
-static void tools_read_list(const struct chat_scan *s, const struct chunkq *body,
+static bool tools_read_list(const struct chat_scan *s, const struct chunkq *body, size_t bytes_max,
                             struct chat_tools *ret)
 {
     const struct jsonscan_value *v =
@@ -301,11 +313,14 @@ static void tools_read_list(const struct chat_scan *s, const struct chunkq *body
     yyjson_val *root;
 
     if (v->kind == JSONSCAN_ABSENT || v->kind == JSONSCAN_NULL || s->dialect == DIALECT_BEDROCK) {
-        return;
+        return true;
     }
     list = jsonscan_value(chat_body(s, body), v);
     if (s->path == NULL && tools_are_functions(s->dialect, list, v->n_items)) {
-        return;
+        return true;
+    }
+    if (v->end - v->at > bytes_max) {
+        return false;
     }
     doc = tools_parse(list);
     root = yyjson_doc_get_root(doc);
@@ -317,6 +332,7 @@ static void tools_read_list(const struct chat_scan *s, const struct chunkq *body
         tools_add_hosted(ret, SLICE(""), -1, NULL);
     }
     yyjson_doc_free(doc);
+    return true;
 }
 
 static bool tools_have_limit(const struct chat_scan *s, const struct chunkq *body)
@@ -324,15 +340,22 @@ static bool tools_have_limit(const struct chat_scan *s, const struct chunkq *bod
     return body_type(body_get(chat_body(s, body), "max_tool_calls")) != BODY_ABSENT;
 }
 
-static void tools_read(const struct chat_scan *s, const struct chunkq *body, struct chat_tools *ret)
+/* Returns false rather than parse more than @bytes_max. */
+static bool tools_read(const struct chat_scan *s, const struct chunkq *body, size_t bytes_max,
+                       struct chat_tools *ret)
 {
     const bool responses = s->dialect == DIALECT_RESPONSES;
     yyjson_doc *doc;
 
     *ret = (struct chat_tools){.hosted = false};
-    tools_read_list(s, body, ret);
+    if (!tools_read_list(s, body, bytes_max, ret)) {
+        return false;
+    }
     if (!s->facts.inline_tools && !(responses && ret->hosted && tools_have_limit(s, body))) {
-        return;
+        return true;
+    }
+    if (body->n_bytes > bytes_max) {
+        return false;
     }
     doc = tools_parse(chat_body(s, body)); /* Only now is the whole body worth parsing. */
     if (doc == NULL) {
@@ -344,18 +367,33 @@ static void tools_read(const struct chat_scan *s, const struct chunkq *body, str
         tools_in_messages(s->dialect, yyjson_doc_get_root(doc), ret);
     }
     yyjson_doc_free(doc);
+    ret->built_in = true;
+    return true;
 }
 
 void chat_tools_read(const struct chat_scan *s, const struct chunkq *body, struct chat_tools *ret)
 {
-    tools_read(s, body, ret);
+    (void)tools_read(s, body, SIZE_MAX, ret);
     tools_fields_read(s, body, ret);
+}
+
+bool chat_tools_read_quickly(const struct chat_scan *s, const struct chunkq *body,
+                             bool reads_fields, struct chat_tools *ret)
+{
+    if (body->n_bytes > (reads_fields ? THRESHOLD_SCAN_BYTES : THRESHOLD_EDIT_BYTES) ||
+        !tools_read(s, body, THRESHOLD_PARSE_BYTES, ret)) {
+        return false;
+    }
+    if (reads_fields) {
+        tools_fields_read(s, body, ret);
+    }
+    return true;
 }
 
 bool chat_tools_hosted(const struct chat_scan *s, const struct chunkq *body)
 {
     struct chat_tools tools;
 
-    tools_read(s, body, &tools);
+    (void)tools_read(s, body, SIZE_MAX, &tools);
     return tools.hosted || s->facts.hosted_tools;
 }

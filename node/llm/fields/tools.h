@@ -8,16 +8,18 @@
 #define TOOLS_NAME_BYTES 64
 
 struct chat_tools {
-    bool hosted;    /* The provider does such work. Unknown types of tools count. */
+    char name[TOOLS_NAME_BYTES]; /* What asks for the work; an unlimited part if there is any. */
+    bool built_in;               /* Some tool may be other than a function of the client's. */
+    bool hosted;                 /* The provider does such work. Unknown types of tools count. */
     bool acts;      /* Some of it is more than a search, so running it twice can do harm. */
     bool unlimited; /* The request does not limit some of it. */
     /* Gemini's Google Search, which older models bill once however often it is used. It does not
      * set @unlimited. */
     bool google_search;
-    bool is_field;               /* @name is a field, not a tool. */
-    char name[TOOLS_NAME_BYTES]; /* What asks for the work; an unlimited part if there is any. */
-    const char *limit;           /* The field that would limit that tool, or NULL. */
-    int64_t runs;                /* How often the model may run again to read the results. */
+    bool only_cached_search; /* All of the work is a search without `external_web_access`. */
+    bool is_field;           /* @name is a field, not a tool. */
+    const char *limit;       /* The field that would limit that tool, or NULL. */
+    int64_t runs;            /* How often the model may run again to read the results. */
     int64_t searches, file_searches;
     int64_t search_results; /* Those of OpenRouter's web plugin, which each have a fee. */
     int64_t hidden_tokens;  /* Of the definitions and instructions that the provider supplies. */
@@ -29,6 +31,10 @@ struct chat_tools {
 
 /* Call after chat_scan_end(). This parses the tools and the fields that may add to the cost. */
 void chat_tools_read(const struct chat_scan *s, const struct chunkq *body, struct chat_tools *ret);
+/* The same on a worker, without the fields unless @reads_fields. Returns false if there is too much
+ * to parse. */
+bool chat_tools_read_quickly(const struct chat_scan *s, const struct chunkq *body,
+                             bool reads_fields, struct chat_tools *ret);
 /* Whether the request has a tool that the provider runs. Unlike the above, it ignores fields. */
 bool chat_tools_hosted(const struct chat_scan *s, const struct chunkq *body);
 /* Adds a field whose work makes the model run up to @runs more times; -1 if nothing limits that. */
@@ -51,7 +57,7 @@ void tools_fields_each_model(const struct chat_scan *s, const struct chunkq *bod
 bool tools_models_each(const struct chat_scan *s, const struct chunkq *body, chat_other_model_cb cb,
                        void *arg);
 
-/* Internal: whether all @n members of the request are common ones that need not be read. */
+/* Whether all @n members of the request are common ones that need not be read. */
 bool tools_fields_are_ordinary(const struct chat_scan *s, size_t n);
 /* Internal: the part of chat_tools_read() that reads the fields. */
 void tools_fields_read(const struct chat_scan *s, const struct chunkq *body, struct chat_tools *t);

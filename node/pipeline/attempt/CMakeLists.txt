@@ -2,14 +2,11 @@ q_library(node_attempt
   SOURCES
     added_limit.c
     affinity.c
-    allowance.c
     attempt.c
     betas.c
     bound.c
-    bound_terms.c
     bound_tools.c
     cache_facts.c part_facts.c
-    clamp.c
     closing.c
     cost.c
     cost_model.c
@@ -56,5 +53,5 @@ q_library(node_attempt
     upstream_platform.c
     upstream_wait.c
     worst.c
-  LINKS base base_spec base_net base_http node_http_server node_http_client node_bound node_dialect node_fields node_translate node_provider
+  LINKS base base_spec base_net base_http node_http_server node_http_client node_admission node_bound node_dialect node_fields node_translate node_provider
         node_credentials node_gov node_guardrails node_pricing node_prompts node_routing node_recent node_request node_call)

@@ -8,10 +8,9 @@
 #include "node/pipeline/attempt/rejection.h"
 #include "node/pipeline/attempt/repair.h"
 
-#define ADDED_SLOTS           1024
-#define ADDED_KEEP_US         60000000 /* A server may be restarted with a larger window. */
-#define ADDED_RESPONSES_MIN   16       /* The Responses API takes no lower limit. */
-#define ADDED_TEMPLATE_TOKENS 128
+#define ADDED_SLOTS         1024
+#define ADDED_KEEP_US       60000000 /* A server may be restarted with a larger window. */
+#define ADDED_RESPONSES_MIN 16       /* The Responses API takes no lower limit. */
 /* If the prompt seems to leave less than this part of the window, the server is left to judge. */
 #define ADDED_WINDOW_PARTS 4
 
@@ -29,24 +28,20 @@ static int64_t added_limit_of(const struct attempt *a)
     if (a->call->facts->max_output >= 0 || a->api->output != CALL_OUTPUT_TEXT ||
         attempt_is_passthrough(a) ||
         (added_limit_is_optional(a) && a->price != NULL &&
-         a->reservation.facts.output == a->price->max_output_tokens)) {
+         a->admission.facts.output == a->price->max_output_tokens)) {
         return -1;
     }
-    return attempt_is_bounded(a) ? a->reservation.facts.output : a->translation.facts->max_output;
+    return admission_is_bounded(&a->admission) ? a->admission.facts.output
+                                               : a->translation.facts->max_output;
 }
 
 static void added_limit_set(struct attempt *a, int64_t limit)
 {
-    struct attempt_reservation *r = &a->reservation;
+    struct admission *r = &a->admission;
 
     ASSERT(limit > 0 && (!r->hard || limit < r->facts.output)); /* The reservation still holds. */
     r->facts.output = limit;
     r->limit_rule = LIMIT_FITTED;
-}
-
-int64_t added_limit_likely_prompt(const struct attempt *a)
-{
-    return (int64_t)a->translation.facts->body_bytes * 2 / 7 + ADDED_TEMPLATE_TOKENS;
 }
 
 /* Returns @limit, or less if the target is known to refuse that. */
@@ -62,7 +57,7 @@ static int64_t added_limit_recall(const struct attempt *a, int64_t limit)
         return limit;
     }
     if (s.window > 0 && !a->translation.facts->refers) { /* The bytes of media say nothing. */
-        limit = (int64_t)i128_min(limit, i128_max(s.window - added_limit_likely_prompt(a),
+        limit = (int64_t)i128_min(limit, i128_max(s.window - admission_likely_prompt(&a->admission),
                                                   s.window / ADDED_WINDOW_PARTS));
     }
     return s.ceiling > 0 && s.ceiling < limit ? s.ceiling : limit;
@@ -138,7 +133,7 @@ void added_limit_learn(const struct attempt *a)
 
     /* Another account, or another model that the client has named, may have other sizes. */
     if (plan == NULL || a->req == NULL || plan->limit.window + plan->limit.ceiling == 0 ||
-        a->byok || a->reservation.facts.other_models) {
+        a->byok || a->admission.facts.other_models) {
         return;
     }
     s = (struct added_sizes){output_limit_target(a), loop_now_us(a->worker->loop) + ADDED_KEEP_US,

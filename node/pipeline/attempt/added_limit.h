@@ -1,7 +1,7 @@
 /* Keeps an output limit that the client did not set from failing its request. A budget, a key or a
  * translation adds such a limit. If the target refuses it, the request is sent again with a lower
  * one, and the node remembers the target's sizes for a while.
- * Thread: worker, except added_limit_fit() and added_limit_likely_prompt(). */
+ * Thread: worker, except added_limit_fit(). */
 #ifndef NODE_PIPELINE_ATTEMPT_ADDED_LIMIT_H_
 #define NODE_PIPELINE_ATTEMPT_ADDED_LIMIT_H_
 
@@ -13,8 +13,6 @@ static inline bool added_limit_is_optional(const struct attempt *a)
     return a->call->operation != NULL && a->api->write_body != NULL;
 }
 
-/* Returns the tokens to leave for the prompt in a context window. This is no bound. */
-int64_t added_limit_likely_prompt(const struct attempt *a);
 /* Lowers the limit to what the target's refusals have shown. The bound is computed afterwards. */
 void added_limit_fit(struct attempt *a);
 /* Reports the limit, if there is one, when the attempt has been admitted. */

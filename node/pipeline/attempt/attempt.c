@@ -115,7 +115,7 @@ static struct attempt *attempt_new(struct call *call, struct candidate c)
     a->translation.facts = call->facts;
     a->translation.body = &r->body.data;
     a->reservation.long_cache = call->facts->long_cache;
-    a->reservation.searches = a->dialect == DIALECT_OPENAI && call->facts->hosted_tools;
+    a->admission.searches = a->dialect == DIALECT_OPENAI && call->facts->hosted_tools;
     a->relay.hide_usage = a->dialect == DIALECT_OPENAI && a->dialect == r->dialect &&
                           !call->facts->include_usage && !call->include_cost;
     a->price = cost_model_asked(a);

@@ -67,6 +67,7 @@ struct attempt {
     struct attempt_secret credential;
     struct attempt_reasoning reasoning;
     struct permit_hold permits; /* What it holds of rate limits; see rate_limit.h. */
+    struct admission admission;
     struct attempt_reservation reservation;
     struct attempt_upstream upstream;
     struct attempt_relay relay;
@@ -89,6 +90,12 @@ static inline int64_t attempt_wall_ms(const struct attempt *a)
 static inline bool attempt_is_passthrough(const struct attempt *a)
 {
     return a->api->input == CALL_INPUT_PASSTHROUGH;
+}
+
+static inline struct fitness_target attempt_fitness_target(const struct attempt *a)
+{
+    return (struct fitness_target){a->view, a->candidate.provider, a->candidate.model, a->dialect,
+                                   a->price};
 }
 
 static inline bool attempt_is_free(const struct attempt *a)

@@ -1,125 +1,60 @@
-/* The most that an attempt can cost, assuming the most expensive choice wherever the request leaves
- * one open. A request whose cost has no bound is refused under a hard budget. */
+/* Gives node/admission what only the body of a request shows, and words its refusals. */
 #include "node/pipeline/attempt/bound.h"
 
 #include "base/check.h"
-#include "node/gov/view/view_book.h"
-#include "node/gov/view/view_margin.h"
+#include "node/admission/parameters.h"
 #include "node/gov/view/view_output.h"
-#include "node/gov/view/view_profile.h"
 #include "node/pipeline/attempt/added_limit.h"
-#include "node/pipeline/attempt/rating.h"
+#include "node/pipeline/attempt/fitting.h"
 #include "node/pipeline/attempt/sizing.h"
 #include "node/pipeline/attempt/target_cure.h"
 #include "node/pipeline/request/budget_cure.h"
 
-/* Stands for reasoning that nothing limits. It is never reserved, since it needs an allowance. */
-#define BOUND_ENDLESS_TOKENS INT32_MAX
-
-static int64_t bound_least(int64_t a, int64_t b)
-{
-    return a < 0 ? b : b < 0 ? a : a < b ? a : b;
-}
-
-static int64_t bound_known(int64_t v)
-{
-    return v > 0 ? v : -1;
-}
-
-/* Content that the request only references can fill the model's context. Images have a smaller
- * known bound. */
-static int64_t bound_pictures(const struct attempt *a, int64_t context)
+/* Returns the bound of a prompt with media, or -1 if they may fill the model's context. */
+static int64_t bound_pictures(const struct attempt *a)
 {
     struct model_profile profile;
 
     if (a->reservation.media_bound != 0) {
-        return bound_least(a->reservation.media_bound, context);
+        return a->reservation.media_bound;
     }
     if (a->reservation.measured != NULL && a->reservation.measured->is_valid) {
-        return bound_least(a->reservation.measured->whole, context);
+        return a->reservation.measured->whole;
     }
-    view_profile(a->view, a->candidate.provider, a->dialect, a->candidate.model, &profile);
-    return bound_least(
-        prompt_bound_of_media(a->translation.scan, a->translation.body, profile.image_tokens),
-        context);
-}
-
-static int64_t bound_prompt(const struct attempt *a, const struct spec_model *m)
-{
-    const struct chat_facts *f = a->translation.facts;
-    int64_t context = m != NULL ? bound_known(m->max_input_tokens) : -1;
-
-    if (!f->refers) {
-        return chat_prompt_bound(f);
-    }
-    return a->reservation.hard && !attempt_is_passthrough(a) ? bound_pictures(a, context) : context;
+    fitness_profile(&a->admission.in.to, &profile);
+    return prompt_bound_of_media(a->translation.scan, a->translation.body, profile.image_tokens);
 }
 
 void attempt_bound_late(struct attempt *a)
 {
-    if (a->req != NULL && !a->reservation.hard && a->translation.facts->refers &&
+    if (a->req != NULL && !a->admission.hard && a->translation.facts->refers &&
         !attempt_is_passthrough(a)) {
-        a->reservation.facts.prompt = bound_pictures(a, a->reservation.facts.prompt);
+        admission_lower_prompt(&a->admission, bound_pictures(a));
     }
-}
-
-static void bound_measure(struct attempt *a)
-{
-    const struct chat_facts *f = a->translation.facts;
-    const struct spec_model *m = a->price;
-
-    a->reservation.facts.output = view_output_least(f->max_output, req_output_max(a->req), m);
-    a->reservation.facts.prompt = bound_prompt(a, m);
 }
 
 /* --- the amount --- */
 
-const struct spec_model *attempt_held_price(const struct attempt *a, struct slice model,
-                                            const struct spec_model *approved)
+struct price_terms attempt_terms(const struct attempt *a)
 {
-    const struct spec_model *held;
-
-    if (!a->reservation.hard || approved == NULL || !view_book_has_held(a->view)) {
-        return NULL;
+    if (a->admission.facts.terms.times > 0) {
+        return a->admission.facts.terms;
     }
-    held = view_book_held_in(a->view, a->candidate.provider->name, model, attempt_wall_ms(a));
-    return held != NULL ? held : approved;
-}
-
-struct quote_prices attempt_prices(const struct attempt *a)
-{
-    return (struct quote_prices){a->price, attempt_held_price(a, a->candidate.model, a->price),
-                                 a->tariff, a->reservation.margin};
-}
-
-void attempt_requote(struct attempt *a)
-{
-    struct attempt_reservation *r = &a->reservation;
-    struct attempt_allowance *x = r->allowance;
-    const struct quote_prices prices = attempt_prices(a);
-
-    r->bound = quote(&r->facts, &prices, attempt_policy(a, NULL));
-    if (x != NULL) {
-        const struct bound full =
-            quote(&r->facts, &prices, (struct quote_policy){x->others, x->amount});
-        x->surplus = quote_excess(&full, &r->bound);
-    }
+    return (struct price_terms){.times = SPEC_TIMES_ONE,
+                                .media = true,
+                                .brief =
+                                    a->dialect == DIALECT_ANTHROPIC && !a->reservation.long_cache};
 }
 
 void attempt_bound_finish(struct attempt *a)
 {
-    struct attempt_reservation *r = &a->reservation;
-    const struct bound *margin =
-        view_margin_find(a->view, a->candidate.provider->name, a->candidate.model);
+    struct admission *r = &a->admission;
+    const struct bound *margin = r->margin;
 
-    if (margin != NULL && r->margin == NULL) {
+    admission_finish(r);
+    if (r->margin != NULL && margin == NULL) {
         record_why(a->req->record, "The reservation includes the margin of %.*s/%.*s.",
                    SLICE_FMT(a->candidate.provider->name), SLICE_FMT(a->candidate.model));
-    }
-    r->margin = margin;
-    if (r->facts.reasoning > 0 || r->facts.tool_runs > 0 || r->facts.further_tight != NULL ||
-        (a->price != NULL && a->price->routes)) {
-        attempt_allow(a, ALLOWANCE_ALL);
     }
     if (r->allowance != NULL && r->allowance->kind == ALLOWANCE_ALL) {
         record_why(a->req->record, "Reserved the allowance for what has no tight bound.");
@@ -136,7 +71,6 @@ void attempt_bound_finish(struct attempt *a)
                        ? "does not"
                        : "is not known to");
     }
-    attempt_requote(a);
 }
 
 /* --- requests without a bound --- */
@@ -151,11 +85,10 @@ bool bound_refuse(struct attempt *a, const char *why)
     return false;
 }
 
-static bool bound_refuse_unknown(struct attempt *a, const char *why, const char *changes)
+static void bound_refuse_unknown(struct attempt *a, const char *why, const char *changes)
 {
     (void)bound_refuse(a, why);
     target_cure_model(a, changes);
-    return false;
 }
 
 bool attempt_bound_unpriced(struct attempt *a)
@@ -170,65 +103,11 @@ bool bound_refuse_part(struct attempt *a, const char *what)
     return false;
 }
 
-/* Whether tokens of @unit, which is input or output, cost nothing and count in no hard budget. */
-static bool bound_is_free(const struct attempt *a, enum unit unit)
-{
-    const struct view_path *path = &a->req->budgets;
-    struct quote_prices prices;
-
-    if (a->price == NULL || a->price->price.output_pusd > 0 || a->reservation.hosted != NULL ||
-        a->api->output != CALL_OUTPUT_TEXT || attempt_is_passthrough(a)) {
-        return false;
-    }
-    for (size_t i = 0; i < path->n; i++) {
-        const struct spec_budget *b = &path->budgets[i]->spec;
-        if (b->mode == SPEC_MODE_HARD && (b->unit == unit || b->unit == UNIT_TOKENS)) {
-            return false;
-        }
-    }
-    prices = attempt_prices(a);
-    prices.margin = view_margin_find(a->view, a->candidate.provider->name, a->candidate.model);
-    return quote_is_free(&a->reservation.facts, &prices, unit);
-}
-
-/* A hard budget needs an output limit, so a request that sets none is given one. */
-static void bound_default_output(struct attempt *a)
-{
-    struct attempt_reservation *r = &a->reservation;
-    const struct chat_facts *f = a->translation.facts;
-    int64_t limit, prompt = r->facts.prompt;
-
-    if (f->max_output >= 0 || a->api->output != CALL_OUTPUT_TEXT ||
-        (r->facts.output >= 0 && added_limit_is_optional(a))) {
-        return;
-    }
-    if (r->facts.output >= 0 && (a->price == NULL || a->price->max_output_tokens <= 0)) {
-        return; /* The key has set the limit. */
-    }
-    /* The bound would leave little of a small window, and a refusal is cheap at an own server. */
-    if (a->candidate.provider->biller == NULL) {
-        prompt = bound_least(prompt, added_limit_likely_prompt(a));
-    }
-    limit = view_output_limit(a->price, prompt) + f->thinking;
-    if (r->facts.output < 0 || limit < r->facts.output) {
-        record_why(a->req->record, "The output was limited to %lld tokens, because %s.",
-                   (long long)limit,
-                   r->facts.output < 0 ? "a hard budget needs a limit and the model's is not known"
-                                       : "the prompt shares the model's context window with it");
-        r->facts.output = limit;
-    }
-}
-
-bool bound_reasoning(struct attempt *a)
+static void bound_refuse_reasoning(struct attempt *a)
 {
     const struct candidate *c = &a->candidate;
-    const int64_t tokens = view_output_reasoning(c->provider, c->model, a->price);
     const char *cure = "set reasoning_bounded on the provider if max_tokens covers it";
 
-    if (tokens >= 0 || attempt_allow_unbounded(a, ALLOWANCE_ALL)) {
-        a->reservation.facts.reasoning = tokens >= 0 ? tokens : BOUND_ENDLESS_TOKENS;
-        return true;
-    }
     if (a->price != NULL) {
         cure = "set max_input_tokens on the model";
     } else if (view_output_is_uncovered(c->provider, c->model, a->price)) {
@@ -238,51 +117,99 @@ bool bound_reasoning(struct attempt *a)
         a,
         arena_printf(&a->arena,
                      "its hidden reasoning has no known limit; %s, or allowance on the budget %.*s",
-                     cure, SLICE_FMT(attempt_forbids(a, ALLOWANCE_ALL)->name)));
+                     cure, SLICE_FMT(admission_forbids(&a->admission, ALLOWANCE_ALL)->name)));
     a->call->last_error.cure = budget_cure_unbounded(a->req, &a->req->budgets, ALLOWANCE_ALL);
+}
+
+bool bound_accept(struct attempt *a, enum admission_verdict verdict, const struct chat_tools *tools)
+{
+    switch (verdict) {
+    case ADMISSION_OK:
+        return true;
+    case ADMISSION_NO_PRICE:
+        bound_refuse_unknown(a,
+                             "it has no price; a model resource can state one, or name a listed "
+                             "model with same_as, or the provider can set input_usd_per_mtok and "
+                             "output_usd_per_mtok for all its models",
+                             TARGET_CURE_PRICES);
+        break;
+    case ADMISSION_NO_CONTEXT:
+        bound_refuse_unknown(a,
+                             "the request refers to external content and the model's "
+                             "max_input_tokens is not known; set it on the model",
+                             "max_input_tokens=TOKENS");
+        break;
+    case ADMISSION_NO_OUTPUT_LIMIT:
+        bound_refuse_unknown(a, "its output limit is not known; set max_output_tokens on the model",
+                             "max_output_tokens=TOKENS");
+        break;
+    case ADMISSION_ENDLESS_REASONING:
+        bound_refuse_reasoning(a);
+        break;
+    case ADMISSION_THINKS_TOO_LONG:
+        attempt_error(a, 400, "invalid_request",
+                      "This request is limited to %lld output tokens, but budget_tokens "
+                      "asks for %lld thinking tokens. Lower budget_tokens.",
+                      (long long)a->admission.facts.output,
+                      (long long)a->translation.facts->thinking);
+        break;
+    case ADMISSION_ENDLESS_MODEL:
+    case ADMISSION_ENDLESS_WORK:
+        bound_refuse_work(a, tools);
+        break;
+    case ADMISSION_ENDLESS_COMPACTION:
+        (void)bound_refuse_part(a, "Compaction with a model whose max_output_tokens is not known");
+        target_cure_model(a, "max_output_tokens=TOKENS");
+        break;
+    case ADMISSION_NO_TIER_PRICE:
+        attempt_error(a, 400, "invalid_request",
+                      "This service tier cannot be used under a hard budget: its price for %.*s is "
+                      "not known. Leave out service_tier and speed, or ask your operator to set "
+                      "the tier's multiplier on the model, beside same_as or its prices.",
+                      SLICE_FMT(a->candidate.model));
+        target_cure_tier(a);
+        break;
+    case ADMISSION_ZERO_OUTPUT:
+        attempt_error(a, 400, "invalid_request", "The output token limit must be at least 1.");
+        break;
+    case ADMISSION_TOO_LARGE:
+        attempt_error(a, 400, "invalid_request", "`n` or the output token limit is too large.");
+        break;
+    }
+    a->call->last_error.try_next = admission_tries_next(verdict);
     return false;
 }
 
-/* Refuses the attempt if the model or provider is not described well enough for a bound. */
-static bool bound_is_known(struct attempt *a)
-{
-    const bool is_free = bound_is_free(a, UNIT_OUTPUT_TOKENS);
+/* --- the step --- */
 
-    if (a->reservation.facts.prompt < 0 && bound_is_free(a, UNIT_INPUT_TOKENS)) {
-        a->reservation.facts.prompt = chat_prompt_bound(a->translation.facts);
-    }
-    if (a->reservation.facts.prompt < 0) {
-        return bound_refuse_unknown(a,
-                                    "the request refers to external content and the model's "
-                                    "max_input_tokens is not known; set it on the model",
-                                    "max_input_tokens=TOKENS");
-    }
-    if (a->translation.facts->max_output == 0) { /* Some servers read 0 as unlimited. */
-        attempt_error(a, 400, "invalid_request", "The output token limit must be at least 1.");
-        return false;
-    }
-    if (is_free && a->translation.facts->max_output < 0 && req_output_max(a->req) == 0) {
-        a->reservation.limit_rule = LIMIT_OMITTED;
-        a->reservation.facts.output = view_output_limit(a->price, 0); /* For rate limits. */
-        return true;
-    }
-    bound_default_output(a);
-    added_limit_fit(a);
-    if (a->reservation.facts.output < 0) {
-        return bound_refuse_unknown(
-            a, "its output limit is not known; set max_output_tokens on the model",
-            "max_output_tokens=TOKENS");
-    }
-    return a->api->output != CALL_OUTPUT_TEXT || is_free || bound_reasoning(a);
-}
-
-bool attempt_is_bounded(const struct attempt *a)
+void attempt_bound_begin(struct attempt *a)
 {
-    if (a->reservation.limit_rule != LIMIT_IF_NEEDED) {
-        return a->reservation.limit_rule == LIMIT_FITTED;
+    const struct translate *translator = a->translation.translator;
+    const char *tier = translator != NULL ? translate_billing(translator).vertex_tier : NULL;
+    struct admission *x = &a->admission;
+
+    x->in = (struct admission_input){.to = attempt_fitness_target(a),
+                                     .tariff = a->tariff,
+                                     .key = a->req->caller.key,
+                                     .budgets = &a->req->budgets,
+                                     .chat = a->translation.facts,
+                                     .output_max = req_output_max(a->req),
+                                     .is_chat = a->api->input == CALL_INPUT_CHAT,
+                                     .generates_text = a->api->output == CALL_OUTPUT_TEXT,
+                                     .is_passthrough = attempt_is_passthrough(a),
+                                     .has_own_bound = a->api->bound != NULL,
+                                     .reserves_nothing = a->api->reserves_nothing,
+                                     .is_open_ended = a->call->facts->max_output < 0,
+                                     .limit_is_optional = added_limit_is_optional(a),
+                                     .has_priority_header =
+                                         FACT(&a->req->log.facts, has_priority_header) ||
+                                         (tier != NULL && strcmp(tier, "priority") == 0)};
+    FACT_SET(&a->req->log.facts, was_lenient, a->candidate.lenient);
+    x->arena = &a->arena;
+    x->hard = a->req->budgets.hard_bounds;
+    if (x->hard) {
+        x->in.held = admission_held_price(x, a->candidate.model, a->price, attempt_wall_ms(a));
     }
-    return a->reservation.facts.output >= 0 && a->api->output == CALL_OUTPUT_TEXT &&
-           (a->reservation.hard || req_output_max(a->req) > 0);
 }
 
 /* PDFs are read only if the model's context cannot serve as their bound. */
@@ -290,12 +217,12 @@ bool attempt_bound_prepare(struct attempt *a)
 {
     const bool has_context = a->price != NULL && a->price->max_input_tokens > 0;
 
-    if (!a->translation.facts->refers || !a->reservation.hard || a->api->input != CALL_INPUT_CHAT ||
+    if (!a->translation.facts->refers || !a->admission.hard || a->api->input != CALL_INPUT_CHAT ||
         a->reservation.measured != NULL) {
         return true;
     }
     if (a->translation.body->n_bytes <= THRESHOLD_SCAN_BYTES) {
-        const int64_t bound = bound_pictures(a, -1);
+        const int64_t bound = bound_pictures(a);
         if (bound >= 0 || has_context || a->api->reserves_nothing) {
             a->reservation.media_bound = bound;
             return true;
@@ -304,50 +231,75 @@ bool attempt_bound_prepare(struct attempt *a)
     return sizing_prompt_measure(a, !has_context);
 }
 
-bool attempt_bound(struct attempt *a)
+/* The record gets what a hard budget would need, as far as the worker can read that quickly. */
+static void bound_note_unneeded(struct attempt *a)
 {
-    const struct chat_facts *f = a->translation.facts;
-    const struct spec_model *m = a->price;
+    const struct attempt_translation *t = &a->translation;
+    struct facts *facts = &a->req->log.facts;
+    const bool reads_fields = (FACT(facts, parameters) & PARAMETERS_COSTLY) != 0 ||
+                              t->facts->state || route_variant_of(&a->candidate).n > 0;
     struct chat_tools tools;
 
-    bound_measure(a);
-    if (f->thinking > 0 && attempt_is_bounded(a) && a->reservation.facts.output <= f->thinking) {
-        attempt_error(a, 400, "invalid_request",
-                      "This request is limited to %lld output tokens, but budget_tokens "
-                      "asks for %lld thinking tokens. Lower budget_tokens.",
-                      (long long)a->reservation.facts.output, (long long)f->thinking);
-        a->call->last_error.try_next = true; /* Another model may allow longer output. */
+    if (a->worker->rows.to == NULL || !call_has_prompt(a->call) || a->api->reserves_nothing) {
+        return;
+    }
+    if (t->facts->refers && a->api->input == CALL_INPUT_CHAT &&
+        t->body->n_bytes <= THRESHOLD_PARSE_BYTES) {
+        a->reservation.media_bound = bound_pictures(a);
+        facts_set_media(facts, a->reservation.media_bound);
+    }
+    if (chat_tools_read_quickly(t->scan, t->body, reads_fields, &tools)) {
+        facts_set_tools(facts, &tools);
+    }
+}
+
+static bool bound_complete(struct attempt *a)
+{
+    struct admission *x = &a->admission;
+    const int64_t asked = x->facts.output;
+    enum admission_verdict verdict;
+    struct chat_tools tools;
+
+    bound_read_tools(a, &tools);
+    facts_set_tools(&a->req->log.facts, &tools);
+    verdict = admission_bound(x, &tools);
+    if (verdict == ADMISSION_ENDLESS_WORK && attempt_drop_cached_search(a)) {
+        bound_read_tools(a, &tools);
+        verdict = admission_bound(x, &tools);
+    }
+    if (!bound_accept(a, verdict, &tools)) {
         return false;
     }
-    /* Only the request itself is counted. */
-    if (!a->reservation.hard || a->api->reserves_nothing) {
-        added_limit_fit(a);
-        quote_set(&a->reservation.bound, 0, 0, 0);
-        return true;
+    if (x->facts.output != asked && x->limit_rule != LIMIT_OMITTED) {
+        record_why(a->req->record, "The output was limited to %lld tokens, because %s.",
+                   (long long)x->facts.output,
+                   asked < 0 ? "a hard budget needs a limit and the model's is not known"
+                             : "the prompt shares the model's context window with it");
     }
-    if (a->req->budgets.hard_usd && m == NULL && !rating_is_enough(a)) {
-        return bound_refuse_unknown(
-            a,
-            "it has no price; a model resource can state one, or name a listed "
-            "model with same_as, or the provider can set input_usd_per_mtok and "
-            "output_usd_per_mtok for all its models",
-            TARGET_CURE_PRICES);
-    }
-    if (!bound_set_terms(a) || !bound_hosted(a, &tools) || !bound_is_known(a)) {
-        return false;
-    }
-    a->reservation.hidden_tokens = tools.hidden_tokens;
-    a->reservation.facts.prompt += tools.hidden_tokens;
-    f = a->translation.facts; /* The body has been scanned again if a tool was removed. */
-    a->reservation.facts.choices = f->n > 1 ? f->n : 1;
-    if (a->reservation.facts.choices > 1024 || a->reservation.facts.output > (1ll << 40)) {
-        attempt_error(a, 400, "invalid_request", "`n` or the output token limit is too large.");
-        return false;
-    }
-    a->reservation.facts.fees = attempt_fees(a, NULL);
-    if (!bound_further_runs(a)) {
-        return false;
+    added_limit_fit(a);
+    if (x->facts.other_models) {
+        bound_other_models(a);
     }
     attempt_bound_finish(a);
+    return true;
+}
+
+bool attempt_bound(struct attempt *a)
+{
+    struct admission *x = &a->admission;
+    int64_t media = -1;
+
+    if (a->translation.facts->refers && x->hard && !attempt_is_passthrough(a)) {
+        media = bound_pictures(a);
+        facts_set_media(&a->req->log.facts, media);
+    }
+    if (!bound_accept(a, admission_measure(x, media), NULL)) {
+        return false;
+    }
+    if (admission_needs_bound(x)) {
+        return bound_complete(a);
+    }
+    added_limit_fit(a);
+    bound_note_unneeded(a);
     return true;
 }

@@ -2,28 +2,9 @@
 
 #include "base/json.h"
 #include "base/mem.h"
-#include "node/gov/view/view_profile.h"
 #include "node/pipeline/attempt/fees.h"
 #include "node/pipeline/attempt/off_peak.h"
 #include "node/pipeline/attempt/rating.h"
-
-/* Some models search on every request without reporting it, and some bill all searches as one. */
-static uint64_t cost_searches(const struct attempt *a, const struct spec_model *m,
-                              uint64_t reported)
-{
-    const struct view_provider *p = a->candidate.provider;
-    struct model_profile profile;
-
-    if (reported == 0 && !a->reservation.searches) {
-        return vendor_searches(p->biller, p->spec.dialect, a->candidate.model);
-    }
-    view_profile(a->view, p, a->dialect, a->candidate.model, &profile);
-    if ((profile.work == PROFILE_WORK_SONAR || profile.work == PROFILE_WORK_PRO_SEARCH) &&
-        m->request_pusd > 0) {
-        return 0; /* The fee for the request pays for them. */
-    }
-    return profile.search_per_prompt || reported == 0 ? 1 : reported;
-}
 
 static void cost_read_options(const struct attempt *a, struct hosted_options *ret)
 {
@@ -65,7 +46,7 @@ static i128 cost_tools(const struct attempt *a, const struct spec_model *m,
 static i128 cost_fees(const struct attempt *a, const struct spec_model *m,
                       const struct usage_tools *tools)
 {
-    const uint64_t searches = cost_searches(a, m, tools->searches);
+    const uint64_t searches = admission_searches(&a->admission, m, tools->searches);
 
     if (searches + tools->file_searches + tools->containers + tools->maps == 0 &&
         !usage_has_image(tools)) {
@@ -76,9 +57,8 @@ static i128 cost_fees(const struct attempt *a, const struct spec_model *m,
 
 i128 attempt_fees(const struct attempt *a, const struct usage_tools *tools)
 {
-    static const struct usage_tools none;
-
-    return a->price != NULL ? cost_fees(a, a->price, tools != NULL ? tools : &none) : 0;
+    return a->price != NULL && tools != NULL ? cost_fees(a, a->price, tools)
+                                             : admission_fees(&a->admission);
 }
 
 /* A total alone does not say how many tokens have the output price, unless none do. Rerankers

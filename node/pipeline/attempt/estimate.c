@@ -96,8 +96,8 @@ void estimate_read_request(struct attempt *a)
 static void estimate_set_prompt(const struct attempt *a, uint64_t prompt, uint64_t cached,
                                 uint64_t tokens[BUCKET_N_])
 {
-    if (a->reservation.facts.prompt >= 0) {
-        prompt = estimate_min(prompt, (uint64_t)a->reservation.facts.prompt);
+    if (a->admission.facts.prompt >= 0) {
+        prompt = estimate_min(prompt, (uint64_t)a->admission.facts.prompt);
     }
     if (prompt >= ESTIMATE_CACHEABLE_TOKENS && a->price != NULL &&
         a->price->price.cache_read_pusd >= 0) {
@@ -110,12 +110,12 @@ static void estimate_set_prompt(const struct attempt *a, uint64_t prompt, uint64
 
 static uint64_t estimate_within_limit(const struct attempt *a, uint64_t output)
 {
-    const struct quote_facts *f = &a->reservation.facts;
+    const struct quote_facts *f = &a->admission.facts;
 
     if (f->metered) {
         return estimate_min(output, (uint64_t)f->metered_output);
     }
-    if (f->output >= 0 && a->reservation.limit_rule != LIMIT_OMITTED) {
+    if (f->output >= 0 && a->admission.limit_rule != LIMIT_OMITTED) {
         return (uint64_t)i128_min(output, (i128)f->output * estimate_max(a->estimate.choices, 1));
     }
     return output;

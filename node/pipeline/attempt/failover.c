@@ -8,6 +8,7 @@
 #include "node/llm/dialect/finish.h"
 #include "node/llm/translate/response.h"
 #include "node/pipeline/attempt/rejection.h"
+#include "node/policy/routing/route_terms.h"
 
 #define RETRY_COST          10 /* This many routed requests pay for one retry. */
 #define RETRY_BURST         20 /* This many retries can be made before any is paid for. */
@@ -16,52 +17,13 @@
 
 /* --- choosing the next candidate --- */
 
-/* What has been sent so far that matters to one candidate. */
-struct failover_tally {
-    unsigned all, in_group;
-    bool same_provider;
-};
-
-/* Here and below, the candidate @without is treated as if it had been skipped. It may be NULL. */
-static struct failover_tally failover_tally(const struct route_plan *p, const struct candidate *c,
-                                            const struct candidate *without)
-{
-    struct failover_tally t = {0};
-
-    for (const struct candidate *was = p->candidates; was < p->candidates + p->n; was++) {
-        if (was->standing == CANDIDATE_TRIED && was != without) {
-            t.all++;
-            t.in_group += was->group == c->group;
-            /* Another service tier has capacity of its own. */
-            t.same_provider =
-                t.same_provider || (was->provider == c->provider &&
-                                    slice_eq(route_variant_of(was), route_variant_of(c)));
-        }
-    }
-    return t;
-}
-
-/* Retries are counted for each group, so the first attempt at a fallback is not a retry. */
-static bool failover_is_within_limits(const struct route_plan *p, const struct candidate *c,
-                                      const struct candidate *without)
-{
-    struct failover_tally t;
-
-    if (c->standing != CANDIDATE_OPEN || c == without) {
-        return false;
-    }
-    t = failover_tally(p, c, without);
-    return t.in_group <= (c->group == 0 ? p->retries_max : c->retries) &&
-           (p->attempts_max == 0 || t.all < p->attempts_max);
-}
-
 /* Retries of retries keep a failing provider down, so they are limited to a tenth of the requests.
  * A move to a healthy provider that has not been tried is free, if it is the request's first move
  * or the first attempt at a fallback. So is the move after a rejection, or else invalid
  * requests would use up the retries of the others. */
 static bool failover_is_free(const struct call *call, const struct candidate *c)
 {
-    struct failover_tally t = failover_tally(&call->plan, c, NULL);
+    struct route_tally t = route_tally(&call->plan, c, NULL);
 
     return call->last_error.unusable || t.all == 0 || rejection_is_current(call) ||
            (c->way == HEALTH_FINE && !t.same_provider && (t.all == 1 || t.in_group == 0));
@@ -99,7 +61,7 @@ static struct candidate *failover_pick(const struct call *call, bool budgeted)
     for (struct candidate *c = p->candidates; c < p->candidates + p->n; c++) {
         if ((best == NULL || (c->way == HEALTH_FINE &&
                               failover_likeness(call, c) < failover_likeness(call, best))) &&
-            failover_is_within_limits(p, c, NULL) && (affords || failover_is_free(call, c))) {
+            route_is_within_limits(p, c, NULL) && (affords || failover_is_free(call, c))) {
             best = c;
         }
     }
@@ -111,7 +73,7 @@ bool failover_has_next(const struct call *call)
     const struct route_plan *p = &call->plan;
 
     for (const struct candidate *c = p->candidates; c < p->candidates + p->n; c++) {
-        if (failover_is_within_limits(p, c, &p->candidates[call->candidate_index])) {
+        if (route_is_within_limits(p, c, &p->candidates[call->candidate_index])) {
             return true;
         }
     }

@@ -12,37 +12,18 @@
 #include "node/llm/translate/fit/rejects.h"
 #include "node/llm/translate/strip.h"
 #include "node/pipeline/attempt/betas.h"
-#include "node/pipeline/attempt/parameters.h"
 #include "node/pipeline/attempt/prompt_cache.h"
 #include "node/pipeline/attempt/repair.h"
+#include "node/policy/routing/route_terms.h"
 
-/* Whether a Chat Completions request makes the model reason. */
-static bool fitting_chat_reasons(struct attempt *a, const struct model_profile *p)
-{
-    const struct body effort = attempt_parameter(a, "reasoning_effort");
-
-    return body_type(effort) == BODY_STRING ? !body_is(effort, SLICE("none"))
-                                            : p->thinking != PROFILE_THINKING_OFF;
-}
-
-/* Routing prefers the client's own API. The model may be served only by the other one, or may need
- * Responses to reason with tools or to search the web. */
 void attempt_choose_api(struct attempt *a)
 {
-    enum dialect d = a->dialect;
-    struct model_profile p;
+    const struct fitness_target target = attempt_fitness_target(a);
+    const struct fitness_request q = {a->req->dialect, a->translation.facts, a->translation.scan,
+                                      a->translation.body,
+                                      route_parameter(&a->candidate, SLICE("reasoning_effort"))};
+    const enum dialect d = fitness_choose_api(&target, &q);
 
-    view_profile(a->view, a->candidate.provider, DIALECT_OPENAI, a->candidate.model, &p);
-    if (p.api != PROFILE_API_ANY) {
-        d = p.api == PROFILE_API_RESPONSES ? DIALECT_RESPONSES : DIALECT_OPENAI;
-    } else if (d == DIALECT_OPENAI && !p.effort_with_tools && a->translation.facts->n_tools > 0 &&
-               (a->req->dialect != DIALECT_OPENAI || fitting_chat_reasons(a, &p))) {
-        d = DIALECT_RESPONSES;
-    } else if (d == DIALECT_OPENAI && a->req->dialect != DIALECT_OPENAI &&
-               p.web_search == PROFILE_SEARCH_NONE && p.maker == PROFILE_OPENAI &&
-               chat_tools_hosted(a->translation.scan, a->translation.body)) {
-        d = DIALECT_RESPONSES;
-    }
     if (d != a->dialect) {
         a->dialect = a->candidate.dialect = d;
         a->provider = provider_by_dialect(d);
@@ -85,17 +66,10 @@ bool attempt_history_is_partial(const struct attempt *a)
 
 void attempt_describe_target(const struct attempt *a, struct attempt_target *ret)
 {
-    const struct view_provider *p = a->candidate.provider;
+    const struct fitness_target target = attempt_fitness_target(a);
 
-    view_profile(a->view, p, a->dialect, a->candidate.model, &ret->profile);
-    ret->to = (struct translate_target){.dialect = a->dialect,
-                                        .model = a->candidate.model,
-                                        .profile = &ret->profile,
-                                        .vendor = p->biller,
-                                        .vertex = attempt_is_vertex(a),
-                                        .lacks_options = p->form != VIEW_FORM_OWN &&
-                                                         a->dialect != DIALECT_RESPONSES,
-                                        .counts = a->api->output == CALL_OUTPUT_TOKEN_COUNT};
+    fitness_describe(&target, &ret->profile, &ret->to);
+    ret->to.counts = a->api->output == CALL_OUTPUT_TOKEN_COUNT;
 }
 
 /* --- the rules for a client's body --- */

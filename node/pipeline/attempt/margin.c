@@ -4,30 +4,30 @@
 
 static void margin_learn_for_model(struct attempt *a, const struct bound *cost)
 {
-    const struct attempt_reservation *r = &a->reservation;
-    struct quote_prices prices = attempt_prices(a);
+    const struct admission *r = &a->admission;
+    struct quote_prices prices = admission_prices(&a->admission);
     struct quote_facts facts = r->facts;
     struct bound plain, excess;
 
     prices.margin = NULL;
     facts.metered = false; /* A metered stream has reserved only a part of its bound. */
-    plain = quote(&facts, &prices, attempt_policy(a, NULL));
+    plain = quote(&facts, &prices, admission_policy(&a->admission, NULL));
     excess = quote_excess(cost, &plain);
-    gov_margin_learn(a->worker->gov, r->open, cost, &excess);
+    gov_margin_learn(a->worker->gov, a->reservation.open, cost, &excess);
 }
 
 static void margin_learn_for_account(struct attempt *a, const struct bound *cost)
 {
-    const struct attempt_reservation *r = &a->reservation;
-    const struct quote_prices prices = attempt_prices(a);
+    const struct admission *r = &a->admission;
+    const struct quote_prices prices = admission_prices(&a->admission);
     const struct bound needed = quote_allowance_used(&r->facts, &prices, r->allowance->kind, cost);
 
-    gov_allowance_learn(a->worker->gov, r->open, &needed);
+    gov_allowance_learn(a->worker->gov, a->reservation.open, &needed);
 }
 
 void attempt_margin_learn(struct attempt *a, const struct bound *cost)
 {
-    const struct attempt_reservation *r = &a->reservation;
+    const struct admission *r = &a->admission;
 
     /* A caller's own account at the provider may have other terms. */
     if (!r->hard || a->byok || r->facts.choices == 0) {

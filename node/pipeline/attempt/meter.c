@@ -9,9 +9,7 @@
 #include "node/pipeline/attempt/closing.h"
 #include "node/pipeline/attempt/output_limit.h"
 
-#define METER_AHEAD     1024 /* Output bytes, each counted as a token; about 256 real tokens. */
-#define METER_AHEAD_MAX 16384
-#define METER_LEAST     128
+#define METER_LEAST 128
 
 void attempt_meter_learn(struct attempt *a, uint64_t output_tokens)
 {
@@ -24,56 +22,21 @@ void attempt_meter_learn(struct attempt *a, uint64_t output_tokens)
 
 static int64_t meter_total(const struct attempt *a)
 {
-    return a->reservation.facts.choices * a->reservation.facts.output;
-}
-
-/* The first piece covers the usual response of this key and model, at four bytes per token.
- * Correctness does not depend on this guess. */
-static int64_t meter_first(const struct attempt *a)
-{
-    int64_t usual =
-        4 * (int64_t)gov_output_usual(a->worker->gov, a->req->caller.key->id, a->candidate.model);
-
-    usual = usual < METER_AHEAD ? METER_AHEAD : usual;
-    return usual < METER_AHEAD_MAX ? usual : METER_AHEAD_MAX;
+    return a->admission.facts.choices * a->admission.facts.output;
 }
 
 static void meter_set(struct attempt *a, int64_t output)
 {
-    a->reservation.facts.metered_output = output;
-    attempt_requote(a);
+    a->admission.facts.metered_output = output;
+    admission_requote(&a->admission);
 }
 
-/* Metering can cut a stream, and makes the budget depend on how soon the provider stops. It is
- * therefore on only if the operator has set `cancel`, and never by a vendor's default. */
-static bool meter_is_allowed(const struct attempt *a)
-{
-    return a->stream && !a->api->reserves_nothing && a->reservation.limit_rule != LIMIT_OMITTED &&
-           a->candidate.provider->spec.cancel != SPEC_CANCEL_NONE;
-}
-
-/* A raise cannot give some budgets more than others. */
-static bool meter_is_one_run(const struct attempt *a)
-{
-    const struct attempt_allowance *x = a->reservation.allowance;
-
-    return x != NULL ? x->others == x->kind : a->reservation.facts.tool_runs == 0;
-}
-
-/* Nodes hold little spare credit of a child key, so a stream would be cut while more is coming. */
 void attempt_meter_begin(struct attempt *a)
 {
-    int64_t first;
-
-    a->reservation.facts.metered = a->reservation.hard && meter_is_allowed(a) && !a->must_drain &&
-                                   meter_is_one_run(a) && a->req->caller.key->child == NULL;
-    if (!a->reservation.facts.metered) {
-        return;
+    if (a->stream && !a->must_drain && admission_can_meter(&a->admission)) {
+        admission_meter(&a->admission, gov_output_usual(a->worker->gov, a->req->caller.key->id,
+                                                        a->candidate.model));
     }
-    first = meter_first(a) + CANCEL_MARGIN_TOKENS;
-    /* Otherwise everything is reserved at once. */
-    a->reservation.facts.metered = first < meter_total(a);
-    meter_set(a, a->reservation.facts.metered ? first : meter_total(a));
 }
 
 uint64_t attempt_output_seen(const struct attempt *a)
@@ -88,17 +51,17 @@ uint64_t attempt_output_seen(const struct attempt *a)
 /* A nearly exhausted budget may still have room for a smaller piece. */
 static void meter_raise(struct attempt *a, int64_t seen)
 {
-    int64_t total = meter_total(a), held = a->reservation.facts.metered_output;
+    int64_t total = meter_total(a), held = a->admission.facts.metered_output;
 
     for (int64_t ahead = METER_AHEAD; ahead >= METER_LEAST && seen + ahead > held; ahead /= 2) {
-        const struct bound was = a->reservation.bound;
+        const struct bound was = a->admission.bound;
         meter_set(a, seen + ahead < total ? seen + ahead : total);
-        if (gov_raise(a->worker->gov, a->reservation.open, &a->reservation.bound)) {
+        if (gov_raise(a->worker->gov, a->reservation.open, &a->admission.bound)) {
             attempt_record_reserved(a);
             return;
         }
-        a->reservation.bound = was;
-        a->reservation.facts.metered_output = held;
+        a->admission.bound = was;
+        a->admission.facts.metered_output = held;
     }
 }
 
@@ -132,7 +95,7 @@ static const struct response_error *meter_cut(struct attempt *a)
 static const struct response_error *meter_on_event(struct chat_observer *o, struct chat_event *e)
 {
     struct attempt *a = CONTAINER_OF(o, struct attempt, reservation.meter);
-    int64_t seen, total = meter_total(a), held = a->reservation.facts.metered_output;
+    int64_t seen, total = meter_total(a), held = a->admission.facts.metered_output;
 
     (void)e;
     if (a->reservation.open == NULL) {
@@ -143,7 +106,7 @@ static const struct response_error *meter_on_event(struct chat_observer *o, stru
         meter_raise(a, seen);
     }
     if (gov_is_raised(a->reservation.open)) {
-        a->reservation.metered_durable = a->reservation.facts.metered_output;
+        a->reservation.metered_durable = a->admission.facts.metered_output;
     }
     /* Once the whole bound is reserved, the provider enforces the limit itself. */
     if (seen <= a->reservation.metered_durable || a->reservation.metered_durable >= total) {
@@ -155,8 +118,8 @@ static const struct response_error *meter_on_event(struct chat_observer *o, stru
 
 void attempt_meter_observe(struct attempt *a)
 {
-    a->reservation.metered_durable = a->reservation.facts.metered_output;
-    if (a->reservation.facts.metered) {
+    a->reservation.metered_durable = a->admission.facts.metered_output;
+    if (a->admission.facts.metered) {
         a->reservation.meter =
             (struct chat_observer){.wants = CHAT_OUTPUT, .on_event = meter_on_event};
         chat_answer_observe(a->relay.parser, &a->reservation.meter);

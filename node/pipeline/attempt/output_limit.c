@@ -82,7 +82,7 @@ static bool output_limit_is_newer(const struct attempt *a)
 static bool output_limit_is_unverified(const struct attempt *a)
 {
     return a->candidate.provider->vendor == NULL && a->dialect == DIALECT_OPENAI &&
-           a->provider != NULL && attempt_is_bounded(a);
+           a->provider != NULL && admission_is_bounded(&a->admission);
 }
 
 /* Text completions and predictions take only the older field. */
@@ -180,7 +180,7 @@ bool output_limit_retry(struct attempt *a, struct slice body)
 
 static uint64_t output_limit_total(const struct attempt *a)
 {
-    const struct quote_facts *f = &a->reservation.facts;
+    const struct quote_facts *f = &a->admission.facts;
 
     return (uint64_t)f->choices * (uint64_t)(f->output + f->reasoning);
 }
@@ -188,7 +188,7 @@ static uint64_t output_limit_total(const struct attempt *a)
 /* The limit applies to each run of a model, and hosted tools cause further runs. */
 static bool output_limit_is_whole(const struct attempt *a)
 {
-    const struct attempt_reservation *r = &a->reservation;
+    const struct admission *r = &a->admission;
 
     return r->hard && r->facts.choices > 0 && r->facts.tool_runs == 0 && r->hosted == NULL &&
            output_limit_is_unverified(a);
@@ -202,7 +202,7 @@ static void output_limit_report(struct attempt *a)
     output_limit_remember(a, false); /* Another server may have taken over the address. */
     if (a->req != NULL) {
         record_why(a->req->record, "%.*s ignored the output limit of %lld tokens.",
-                   SLICE_FMT(a->candidate.provider->name), (long long)a->reservation.facts.output);
+                   SLICE_FMT(a->candidate.provider->name), (long long)a->admission.facts.output);
     }
     if (now_ms >= quiet_until_ms) {
         quiet_until_ms = now_ms + OUTPUT_LIMIT_WARN_MS;
@@ -229,7 +229,7 @@ const struct response_error *output_limit_check_stream(struct attempt *a)
 
 void output_limit_check_usage(struct attempt *a, uint64_t output_tokens)
 {
-    if (a->reservation.hard && output_tokens > output_limit_total(a) && output_limit_is_whole(a)) {
+    if (a->admission.hard && output_tokens > output_limit_total(a) && output_limit_is_whole(a)) {
         output_limit_report(a);
     }
 }

@@ -4,6 +4,7 @@
 #include "base/jsonw.h"
 #include "node/pipeline/attempt/attempt.h"
 #include "node/policy/prompts/transform.h"
+#include "node/policy/routing/route_terms.h"
 
 /* Either of OpenAI's APIs may serve a target, and Responses has these fields inside objects. */
 static const struct parameter_nested {
@@ -66,28 +67,9 @@ static enum step_result parameters_write(struct attempt *a)
     return STEP_NEXT;
 }
 
-static struct body parameters_find(const struct attempt *a, struct slice name)
-{
-    const struct view_target *t = a->candidate.target;
-
-    for (size_t i = 0; t != NULL && i < t->spec->set.n; i++) {
-        if (slice_eq(t->spec->set.of[i].name, name)) {
-            return body_of_text(t->spec->set.of[i].json);
-        }
-    }
-    return (struct body){0};
-}
-
 bool attempt_sets_parameter(const struct attempt *a, const char *path)
 {
-    return body_is_given(parameters_find(a, slice_of(path, strcspn(path, "."))));
-}
-
-struct body attempt_parameter(const struct attempt *a, const char *name)
-{
-    const struct body set = parameters_find(a, slice_str(name));
-
-    return body_type(set) != BODY_ABSENT ? set : body_get(attempt_body(a), name);
+    return body_is_given(route_parameter(&a->candidate, slice_of(path, strcspn(path, "."))));
 }
 
 static enum step_result parameters_run(struct attempt *a)

@@ -11,7 +11,5 @@ extern const struct attempt_step attempt_parameters_step;
 
 /* Whether the target sets the field at @path, or the object that holds it. */
 bool attempt_sets_parameter(const struct attempt *a, const char *path);
-/* Before that step: returns the value that the field @name will have. */
-struct body attempt_parameter(const struct attempt *a, const char *name);
 
 #endif /* NODE_PIPELINE_ATTEMPT_PARAMETERS_H_ */

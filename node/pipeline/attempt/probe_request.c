@@ -98,7 +98,7 @@ static void probe_write_settings(const struct attempt *a, struct jsonw *w)
     if (a->dialect == DIALECT_RESPONSES && !vendor_refuses(p->vendor, SLICE("store"))) {
         jsonw_kbool(w, "store", false);
     }
-    if (a->reservation.tier_pinned && a->dialect != DIALECT_ANTHROPIC) {
+    if (a->admission.tier_pinned && a->dialect != DIALECT_ANTHROPIC) {
         jsonw_kstr(w, "service_tier", "default");
     }
 }
@@ -138,7 +138,7 @@ static int64_t probe_output_limit(const struct attempt *a)
     if (a->api->output != CALL_OUTPUT_TEXT) {
         return 0;
     }
-    return a->reservation.hard ? (int64_t)i128_min(least, a->reservation.facts.output) : least;
+    return a->admission.hard ? (int64_t)i128_min(least, a->admission.facts.output) : least;
 }
 
 /* The attempt poses as the probe for a moment, to get the same path, credential and signature. */

@@ -10,6 +10,7 @@
 #include "node/llm/translate/fit/cache_history.h"
 #include "node/pipeline/attempt/fitting.h"
 #include "node/pipeline/request/agent.h"
+#include "node/policy/routing/route_terms.h"
 
 #define PROMPT_DEPTH_MAX 64
 
@@ -26,21 +27,6 @@ struct prompt_cache {
     struct cache_request request; /* Its `ttl_s` is 0 if the history does not follow it. */
     struct cache_plan in_place;   /* For a request in the provider's own API. */
 };
-
-/* The innermost route that has a setting decides. */
-static struct spec_prompt_cache prompt_cache_settings(const struct attempt *a)
-{
-    struct spec_prompt_cache s = {0};
-
-    if (a->candidate.route != NULL) {
-        s = a->candidate.route->spec.prompt_cache;
-    }
-    for (const struct route_chain *c = a->candidate.outer; c != NULL; c = c->outer) {
-        s.marks = s.marks != SPEC_MARKS_INHERIT ? s.marks : c->route->spec.prompt_cache.marks;
-        s.ttl = s.ttl != SPEC_TTL_INHERIT ? s.ttl : c->route->spec.prompt_cache.ttl;
-    }
-    return s;
-}
 
 static struct sip_id prompt_cache_hash(const struct attempt *a, struct sip_id id, struct slice part)
 {
@@ -285,54 +271,19 @@ static void prompt_cache_plan(struct attempt *a, struct spec_prompt_cache settin
     }
 }
 
-/* A provider rejects a tier that the model lacks, and a hard budget one that has no price. */
-static void prompt_cache_describe_tiers(const struct attempt *a, struct translate_target *to)
-{
-    const struct view_provider *p = a->candidate.provider;
-    const struct spec_model *m = a->price;
-    const bool is_claude = to->profile->maker == PROFILE_ANTHROPIC;
-    /* For the other vendors, the price lists omit tiers that exist. */
-    const bool is_listed =
-        m != NULL && m->source.n > 0 && p->biller != NULL &&
-        (to->vertex || a->dialect == DIALECT_BEDROCK || vendor_may_be_openai(p->biller));
-
-    to->lacks_flex = is_claude || (is_listed && m->flex_times == 0) ||
-                     (to->vertex && p->biller != NULL &&
-                      vendor_is_regional(p->biller, p->vendor_host, slice_str(p->url.path)));
-    to->lacks_priority = is_claude || (m != NULL && m->priority_times == 0 &&
-                                       (is_listed || a->req->budgets.hard_usd));
-}
-
-/* By default, a client that uses the model's own API is left to cache as it likes. OpenAI's APIs
- * count as one, and they are not those of a model that needs marks. An unknown server gets such a
- * request as it is. A reseller gets no marks without a price for writes, which a budget
- * would not cover. Released programs rely on the marks of their translations for OpenRouter. */
-static bool prompt_cache_is_default(const struct attempt *a, const struct translate_target *to)
-{
-    const bool is_moved = a->req->dialect == DIALECT_OPENAI && a->dialect == DIALECT_RESPONSES;
-    const bool is_translated = !attempt_is_native(a) && !is_moved;
-    const bool is_resold = (a->dialect == DIALECT_OPENAI || a->dialect == DIALECT_RESPONSES) &&
-                           to->profile->cache == PROFILE_CACHE_MARKS;
-
-    if (is_resold && a->price != NULL && a->price->price.cache_write_pusd < 0) {
-        return is_translated && to->vendor != NULL && strcmp(to->vendor->name, "openrouter") == 0;
-    }
-    return is_translated || (is_resold && to->vendor != NULL);
-}
-
 void attempt_plan_billing(struct attempt *a, struct translate_target *to)
 {
-    const struct spec_prompt_cache settings = prompt_cache_settings(a);
+    const struct spec_prompt_cache settings = route_prompt_cache(&a->candidate);
+    const struct fitness_target target = attempt_fitness_target(a);
     const struct chat_facts *facts = a->translation.facts;
 
     if (!prompt_cache_applies(a)) {
         return;
     }
     if (!facts->tier_open || facts->tier != USAGE_TIER_STANDARD) {
-        prompt_cache_describe_tiers(a, to);
+        fitness_describe_tiers(&target, a->req->budgets.hard_usd, to);
     }
-    if (settings.marks == SPEC_MARKS_ALWAYS ||
-        (settings.marks != SPEC_MARKS_NEVER && prompt_cache_is_default(a, to))) {
+    if (fitness_adds_marks(&target, to, settings, a->req->dialect, attempt_is_native(a))) {
         prompt_cache_plan(a, settings, to);
     }
     if (attempt_is_native(a) && (to->cache.marks != 0 || to->cache.key[0] != 0)) {

@@ -3,38 +3,10 @@
 #include "node/pipeline/attempt/sizing.h"
 #include "node/pricing/guess.h"
 
-#define RATE_CHOICES_MAX 1024
-#define RATE_OUTPUT_MAX  ((int64_t)1 << 40)
-
-#define LIKELY_MEDIA_TOKENS          1600 /* An image, or what a request only refers to. */
-#define LIKELY_MEDIA_BYTES_PER_TOKEN 256
-
 /* Only a bound above this part of a rate is worth tightening. */
 #define RATE_LARGE_PARTS 16
 /* No tightened bound is much lower. */
 #define RATE_TIGHT_TOKENS_MIN 512
-
-/* --- the worst case and the likely one --- */
-
-static int64_t rate_choices(const struct attempt *a)
-{
-    const int64_t n = a->translation.facts->n;
-
-    return n > 1 ? (int64_t)i128_min(n, RATE_CHOICES_MAX) : 1;
-}
-
-static int64_t rate_worst_input(const struct attempt *a)
-{
-    return a->reservation.facts.prompt > 0 ? a->reservation.facts.prompt : 0;
-}
-
-static int64_t rate_worst_output(const struct attempt *a)
-{
-    const int64_t limit = a->reservation.facts.output;
-
-    return rate_choices(a) *
-           (limit >= 0 ? (int64_t)i128_min(limit, RATE_OUTPUT_MAX) : RATE_OUTPUT_GUESS);
-}
 
 /* Whether node/llm/bound can read the request. */
 static bool rate_is_chat(const struct attempt *a)
@@ -42,35 +14,13 @@ static bool rate_is_chat(const struct attempt *a)
     return a->api->input == CALL_INPUT_CHAT && a->api->bound == NULL;
 }
 
-static int64_t rate_likely_input(const struct attempt *a)
+static struct permit_estimate rate_estimate(const struct attempt *a)
 {
     const struct attempt_sizing *s = a->reservation.sizing;
-    const int64_t most = a->reservation.facts.prompt;
-    const int64_t bytes = (int64_t)a->translation.facts->body_bytes;
-    int64_t text = bytes, tokens = 1;
+    const bool is_read = s != NULL && s->prompt.prefixes->is_valid;
 
-    if (a->api->bound != NULL) { /* Its bound does not come from the size of the body. */
-        return rate_worst_input(a);
-    }
-    if (a->translation.facts->refers) {
-        if (s != NULL && s->prompt.prefixes->is_valid) {
-            text = (int64_t)i128_min(s->prompt.prefixes->text_bytes, bytes);
-        }
-        tokens = LIKELY_MEDIA_TOKENS + (bytes - text) / LIKELY_MEDIA_BYTES_PER_TOKEN;
-    }
-    tokens += text / LIKELY_BYTES_PER_TOKEN;
-    return most >= 0 && most < tokens ? most : tokens;
-}
-
-static int64_t rate_likely_output(const struct attempt *a)
-{
-    const int64_t limit = a->reservation.facts.output;
-
-    if (a->api->output != CALL_OUTPUT_TEXT && a->api->bound == NULL) {
-        return 0;
-    }
-    return rate_choices(a) *
-           (limit >= 0 && limit < LIKELY_OUTPUT_TOKENS ? limit : LIKELY_OUTPUT_TOKENS);
+    return admission_estimate(&a->admission,
+                              is_read ? (int64_t)s->prompt.prefixes->text_bytes : INT64_MAX);
 }
 
 static bool rate_is_open_ended(const struct attempt *a)
@@ -90,7 +40,7 @@ enum rate_need {
 static enum rate_need rate_need_of(const struct attempt *a, const struct permit *p)
 {
     const int64_t limit = atomic_load_explicit(&p->limit, memory_order_relaxed);
-    const int64_t prompt = rate_worst_input(a);
+    const int64_t prompt = admission_worst_input(&a->admission);
     const enum unit unit = permit_unit(p->meter);
     int64_t output, room;
 
@@ -98,12 +48,12 @@ static enum rate_need rate_need_of(const struct attempt *a, const struct permit 
         return RATE_NEEDS_NOTHING;
     }
     if (permit_estimates(p)) {
-        if (limit > RATE_TIGHT_TOKENS_MIN && rate_likely_input(a) > limit) {
+        if (limit > RATE_TIGHT_TOKENS_MIN && rate_estimate(a).input > limit) {
             return RATE_NEEDS_COUNT; /* A guess must not refuse it for good. */
         }
         return a->translation.facts->refers ? RATE_NEEDS_MEDIA : RATE_NEEDS_NOTHING;
     }
-    output = unit == UNIT_TOKENS ? rate_worst_output(a) : 0;
+    output = unit == UNIT_TOKENS ? admission_worst_output(&a->admission) : 0;
     if (rate_is_open_ended(a) && prompt + output > limit && permit_is_providers(p)) {
         output = 0; /* See permit_estimate_amount(). */
     }
@@ -152,7 +102,7 @@ static bool rate_tighten(struct attempt *a)
         return false;
     }
     prefixes = s->prompt.prefixes;
-    if (a->reservation.measured == NULL && a->reservation.facts.prompt >= 0) {
+    if (a->reservation.measured == NULL && a->admission.facts.prompt >= 0) {
         a->reservation.measured = prefixes;
         attempt_bound_late(a);
     }
@@ -170,8 +120,8 @@ static bool rate_tighten(struct attempt *a)
             sizing_prompt_apply(s);
         }
     }
-    if (a->reservation.hard && s->prompt.is_tight && !a->api->reserves_nothing) {
-        attempt_requote(a);
+    if (a->admission.hard && s->prompt.is_tight && !a->api->reserves_nothing) {
+        admission_requote(&a->admission);
     }
     return true;
 }
@@ -183,22 +133,19 @@ bool rate_bound(struct attempt *a, struct bound *ret)
     const struct permit_path *path = &a->req->limits;
     const bool is_open_ended = rate_is_open_ended(a);
     const bool is_short =
-        !a->translation.facts->refers && a->reservation.facts.prompt < SIZING_PROMPT_TOKENS_MIN;
+        !a->translation.facts->refers && a->admission.facts.prompt < SIZING_PROMPT_TOKENS_MIN;
     bool estimates = is_open_ended;
 
     if (!is_short && rate_is_chat(a) &&
         (a->reservation.sizing != NULL || rate_need(a) != RATE_NEEDS_NOTHING) && !rate_tighten(a)) {
         return false;
     }
-    quote_set(ret, 0, rate_worst_input(a), rate_worst_output(a));
+    quote_set(ret, 0, admission_worst_input(&a->admission), admission_worst_output(&a->admission));
     for (size_t i = 0; i < path->n && !estimates; i++) {
         estimates = atomic_load_explicit(&path->permits[i]->estimates, memory_order_relaxed);
     }
     if (estimates) {
-        a->permits.estimate = (struct permit_estimate){.is_set = true,
-                                                       .is_open_ended = is_open_ended,
-                                                       .input = rate_likely_input(a),
-                                                       .output = rate_likely_output(a)};
+        a->permits.estimate = rate_estimate(a);
     }
     return true;
 }
@@ -227,10 +174,10 @@ void rate_bound_observe(struct attempt *a)
 const char *rate_bound_advice(const struct attempt *a, const struct permit_refusal *why)
 {
     const enum unit unit = permit_unit(why->meter);
-    const int64_t input = unit != UNIT_OUTPUT_TOKENS ? rate_worst_input(a) : 0;
-    const bool has_output = unit != UNIT_INPUT_TOKENS && rate_worst_output(a) > 0;
-    const bool estimate_fits = unit == UNIT_OUTPUT_TOKENS || rate_likely_input(a) <= why->limit;
-    const int64_t fits = (why->limit - input) / rate_choices(a);
+    const int64_t input = unit != UNIT_OUTPUT_TOKENS ? admission_worst_input(&a->admission) : 0;
+    const bool has_output = unit != UNIT_INPUT_TOKENS && admission_worst_output(&a->admission) > 0;
+    const bool estimate_fits = unit == UNIT_OUTPUT_TOKENS || rate_estimate(a).input <= why->limit;
+    const int64_t fits = (why->limit - input) / admission_choices(&a->admission);
     const char *client = "Shorten the prompt";
 
     if (!estimate_fits) {

@@ -11,18 +11,6 @@ void rating_begin(struct attempt *a)
     }
 }
 
-bool rating_is_enough(const struct attempt *a)
-{
-    const struct view_path *path = &a->req->budgets;
-    bool is = rating_has_own(a);
-
-    for (size_t i = 0; i < path->n && is; i++) {
-        const struct spec_budget *b = &path->budgets[i]->spec;
-        is = b->mode != SPEC_MODE_HARD || budget_counted(b) != COUNTED_COST;
-    }
-    return is;
-}
-
 void rating_record_saving(const struct attempt *a, i128 list)
 {
     struct req_log *log = &a->req->log;

@@ -10,8 +10,6 @@
 
 /* Sets a->tariff, after a->price. */
 void rating_begin(struct attempt *a);
-/* Whether own prices bound all that the hard budgets count, so that no list price is needed. */
-bool rating_is_enough(const struct attempt *a);
 /* Records that the response cache has saved @list. Own prices leave the caller's saving open. */
 void rating_record_saving(const struct attempt *a, i128 list);
 

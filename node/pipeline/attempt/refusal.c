@@ -351,7 +351,7 @@ struct req_error refusal_of_budget(struct req *r, const struct gov_refusal *why,
 
 static const char *advice_prompt(const struct attempt *a)
 {
-    const struct attempt_reservation *r = &a->reservation;
+    const struct admission *r = &a->admission;
     long long tokens = r->facts.prompt - r->hidden_tokens;
 
     if (a->translation.facts->refers && a->price != NULL && tokens == a->price->max_input_tokens) {
@@ -384,10 +384,10 @@ static int64_t advice_ample_output(const struct attempt *a, const struct view_bu
 {
     const int64_t ample = ADVICE_AMPLE_OUTPUT + a->translation.facts->thinking;
 
-    return clamp_is_allowed(a, b) && !attempt_is_passthrough(a) &&
-                   ample < a->reservation.facts.output
+    return clamp_is_allowed(&a->admission, b) && !attempt_is_passthrough(a) &&
+                   ample < a->admission.facts.output
                ? ample
-               : a->reservation.facts.output;
+               : a->admission.facts.output;
 }
 
 /* Makes an allowance the cure. A request reserves the largest allowance of all its budgets. */
@@ -395,8 +395,8 @@ static void advice_allow(const struct attempt *a, const struct view_budget *b, e
                          i128 allowance, struct budget_cure *ret)
 {
     const struct view_path *path = &a->req->budgets;
-    const struct quote_prices prices = attempt_prices(a);
-    struct quote_facts facts = a->reservation.facts;
+    const struct quote_prices prices = admission_prices(&a->admission);
+    struct quote_facts facts = a->admission.facts;
     i128 amounts[UNIT_N_] = {0};
     struct bound bound;
 
@@ -415,21 +415,21 @@ static bool advice_allowance_never_fits(const struct attempt *a, const struct go
                                         const struct view_budget *b)
 {
     const bool is_loose =
-        a->reservation.facts.reasoning > 0 || (a->price != NULL && a->price->routes);
+        a->admission.facts.reasoning > 0 || (a->price != NULL && a->price->routes);
 
     return b->spec.allowance >= why->limit && !why->prepaid &&
            !attempt_is_child_amount(a->req, why) &&
-           (a->reservation.hosted != NULL || (is_loose && b->spec.allows_all));
+           (a->admission.hosted != NULL || (is_loose && b->spec.allows_all));
 }
 
 static const char *advice_hosted(const struct attempt *a, const struct view_budget *b,
                                  struct budget_cure *cure)
 {
-    if (attempt_policy(a, &b->spec).allows != ALLOWANCE_NONE) {
+    if (admission_policy(&a->admission, &b->spec).allows != ALLOWANCE_NONE) {
         return arena_printf(a->req->arena,
                             " The allowance for the hosted tool %s does not fit. Remove the tool, "
                             "or lower the allowance.",
-                            a->reservation.hosted);
+                            a->admission.hosted);
     }
     if (b->spec.allowance == 0) {
         advice_allow(a, b, ALLOWANCE_ALL, budget_cure_usual_allowance(b->spec.unit), cure);
@@ -437,7 +437,7 @@ static const char *advice_hosted(const struct attempt *a, const struct view_budg
     return arena_printf(a->req->arena,
                         " The hosted tool %s is too expensive: its results may fill the model's "
                         "context several times. Remove it, or %s.",
-                        a->reservation.hosted, refusal_allowance_step(a->req, b));
+                        a->admission.hosted, refusal_allowance_step(a->req, b));
 }
 
 static const char *advice_more_money(const struct attempt *a, const struct gov_refusal *why)
@@ -455,11 +455,11 @@ static const char *advice_more_money(const struct attempt *a, const struct gov_r
 static const char *advice_allowance(const struct attempt *a, const struct view_budget *b,
                                     struct budget_cure *cure)
 {
-    const struct quote_facts *f = &a->reservation.facts;
+    const struct quote_facts *f = &a->admission.facts;
     const char *reason = "A router counts as the most expensive model that it can choose";
 
     /* An allowance that is set and was not reserved is even larger than the bound. */
-    if (attempt_policy(a, &b->spec).allows == ALLOWANCE_ALL ||
+    if (admission_policy(&a->admission, &b->spec).allows == ALLOWANCE_ALL ||
         budget_allows(&b->spec) == ALLOWANCE_ALL) {
         return NULL;
     }
@@ -484,7 +484,7 @@ static const char *advice_allowance(const struct attempt *a, const struct view_b
 static const char *advice_no_room(const struct attempt *a, const struct gov_refusal *why,
                                   const struct view_budget *b, struct budget_cure *cure)
 {
-    const struct attempt_reservation *r = &a->reservation;
+    const struct admission *r = &a->admission;
     const struct chat_facts *f = a->translation.facts;
     const char *allowance;
 
@@ -526,7 +526,7 @@ static const char *advice_cure(const struct attempt *a, const struct gov_refusal
                                const struct view_budget *b, int64_t output,
                                struct budget_cure *cure)
 {
-    const struct quote_facts *f = &a->reservation.facts;
+    const struct quote_facts *f = &a->admission.facts;
     const char *allowance;
 
     if (attempt_is_passthrough(a) || f->choices == 0) {
@@ -542,22 +542,26 @@ static const char *advice_cure(const struct attempt *a, const struct gov_refusal
         if ((allowance = advice_allowance(a, b, cure)) != NULL) {
             return allowance;
         }
-        return !clamp_is_allowed(a, b) && output > 0 ? " More requests fit at once with a lower "
-                                                       "max_tokens, or with clamp on the budget."
-                                                     : "";
+        return !clamp_is_allowed(&a->admission, b) && output > 0
+                   ? " More requests fit at once with a lower "
+                     "max_tokens, or with clamp on the budget."
+                   : "";
     }
-    if (output > 0 && !clamp_is_allowed(a, b)) {
+    if (output > 0 && !clamp_is_allowed(&a->admission, b)) {
         /* Neither a customer nor the parent of a child key can set clamp. */
-        if (!why->prepaid && !attempt_is_child_amount(a->req, why) && clamp_useful(a) < f->output) {
+        if (!why->prepaid && !attempt_is_child_amount(a->req, why) &&
+            clamp_useful(&a->admission) < f->output) {
             cure->clamp = true;
-            cure->need = attempt_need_for(a, &b->spec, f->prompt, clamp_useful(a));
+            cure->need =
+                admission_need_for(&a->admission, &b->spec, f->prompt, clamp_useful(&a->admission));
         }
         return arena_printf(a->req->arena,
                             " The output limit of %lld tokens is too expensive. Lower it, or ask "
                             "your operator to set clamp on the budget.",
                             (long long)f->output);
     }
-    if (why->left <= 0 || attempt_need_for(a, &b->spec, ADVICE_SHORT_PROMPT, 1) > why->left) {
+    if (why->left <= 0 ||
+        admission_need_for(&a->admission, &b->spec, ADVICE_SHORT_PROMPT, 1) > why->left) {
         return advice_no_room(a, why, b, cure);
     }
     return output > 0 && (output <= a->translation.facts->thinking || f->prompt < output)
@@ -574,20 +578,21 @@ static const char *advice_largest(const struct attempt *a, const struct gov_refu
         [QUOTE_REASONING] = "hidden reasoning", [QUOTE_TOOLS] = "hosted tools",
         [QUOTE_FURTHER] = "further model runs", [QUOTE_ALLOWANCE] = "the allowance",
         [QUOTE_MARGIN] = "the model's margin"};
-    const struct quote_prices prices = attempt_prices(a);
+    const struct quote_prices prices = admission_prices(&a->admission);
     i128 parts[QUOTE_PARTS];
     size_t largest = 0;
     bool has_fee;
 
-    if (a->api->bound != NULL || a->reservation.facts.choices == 0 ||
+    if (a->api->bound != NULL || a->admission.facts.choices == 0 ||
         !refusal_shows_need(a->req, why)) {
         return cure;
     }
-    quote_parts(&a->reservation.facts, &prices, attempt_policy(a, b), why->counted, parts);
+    quote_parts(&a->admission.facts, &prices, admission_policy(&a->admission, b), why->counted,
+                parts);
     for (size_t i = 0; i < QUOTE_PARTS; i++) {
         largest = parts[i] > parts[largest] ? i : largest;
     }
-    has_fee = largest == QUOTE_PROMPT && why->unit == UNIT_USD && a->reservation.facts.fees > 0;
+    has_fee = largest == QUOTE_PROMPT && why->unit == UNIT_USD && a->admission.facts.fees > 0;
     return arena_printf(a->req->arena, " The largest part is %s for %s%s.%s",
                         refusal_amount(a->req, why->unit, parts[largest], true), names[largest],
                         has_fee ? " and the model's fee per request" : "", cure);
@@ -610,30 +615,34 @@ static const char *advice_limit_field(const struct attempt *a)
 static void advice_give(struct attempt *a, const struct view_budget *b, struct gov_refusal *why,
                         struct refusal_advice *ret)
 {
-    struct quote_facts *f = &a->reservation.facts;
-    const int64_t fits = why->left > 0 ? clamp_affordable(a, &b->spec, f->prompt, why->left) : -1;
+    struct quote_facts *f = &a->admission.facts;
+    const int64_t fits =
+        why->left > 0 ? clamp_affordable(&a->admission, &b->spec, f->prompt, why->left) : -1;
     /* The suggestion must still fit when the client adds it to a request that has no limit. */
     const int64_t added = a->translation.facts->max_output < 0 ? LIMIT_FIELD_BYTES_MAX : 0;
-    const int64_t suggested =
-        added > 0 && fits > 0 ? clamp_affordable(a, &b->spec, f->prompt + added, why->left) : fits;
+    const int64_t suggested = added > 0 && fits > 0 ? clamp_affordable(&a->admission, &b->spec,
+                                                                       f->prompt + added, why->left)
+                                                    : fits;
     const char *cure = advice_cure(a, why, b, fits, &ret->cure);
 
     if (ret->cure.need == 0 && why->code == GOV_EXCEEDED) {
         const int64_t ample = advice_ample_output(a, b);
         ret->cure.need = ample < f->output && f->choices > 0
-                             ? attempt_need_for(a, &b->spec, f->prompt, ample)
-                             : attempt_need(a, &b->spec);
+                             ? admission_need_for(&a->admission, &b->spec, f->prompt, ample)
+                             : admission_need(&a->admission, &b->spec);
     }
 
     /* With clamp, the request would be served as soon as its lowest limit fits. */
-    if (why->code == GOV_EXCEEDED && clamp_is_allowed(a, b) && !attempt_is_passthrough(a) &&
-        f->choices > 0 && fits < clamp_useful(a) && clamp_useful(a) < f->output &&
-        attempt_need_for(a, &b->spec, f->prompt, clamp_useful(a)) > why->left) {
-        f->output = clamp_useful(a);
+    if (why->code == GOV_EXCEEDED && clamp_is_allowed(&a->admission, b) &&
+        !attempt_is_passthrough(a) && f->choices > 0 && fits < clamp_useful(&a->admission) &&
+        clamp_useful(&a->admission) < f->output &&
+        admission_need_for(&a->admission, &b->spec, f->prompt, clamp_useful(&a->admission)) >
+            why->left) {
+        f->output = clamp_useful(&a->admission);
         f->metered = false;
-        attempt_requote(a);
+        admission_requote(&a->admission);
     }
-    why->need = attempt_need(a, &b->spec);
+    why->need = admission_need(&a->admission, &b->spec);
     ret->output_tokens = suggested;
     ret->sentences = advice_largest(a, why, &b->spec, cure);
     if (why->code == GOV_EXCEEDED && suggested > 0) {

@@ -232,7 +232,7 @@ void attempt_parse(struct attempt *a, struct block *block, const char *p, size_t
         attempt_on_parsed(a, attempt_parser_error(a, rv));
         return;
     }
-    if (a->stream && a->reservation.hard && (cut = output_limit_check_stream(a)) != NULL) {
+    if (a->stream && a->admission.hard && (cut = output_limit_check_stream(a)) != NULL) {
         attempt_on_parsed(a, cut);
         return;
     }

@@ -1,5 +1,6 @@
 /* Finds the budgets that apply to an attempt, and reserves its bound from them. */
 #include "base/log.h"
+#include "node/gov/view/view_rules.h"
 #include "node/pipeline/attempt/added_limit.h"
 #include "node/pipeline/attempt/rate_limit.h"
 #include "node/pipeline/attempt/sizing.h"
@@ -43,21 +44,15 @@ static bool attempt_limit_is_callers(const struct permit *p)
 static void attempt_scope_byok(struct req *r)
 {
     struct view_path *p = &r->budgets;
+    const size_t n_budgets = p->n;
     size_t n = 0;
 
-    p->n_hard = 0;
-    p->hard_usd = p->hard_bounds = false;
-    for (size_t i = 0; i < p->n; i++) {
-        const struct view_budget *b = p->budgets[i];
-        if (b->spec.unit != UNIT_USD) {
-            p->budgets[n++] = b;
-            p->n_hard += b->spec.mode == SPEC_MODE_HARD;
-            p->hard_bounds =
-                p->hard_bounds || (b->spec.mode == SPEC_MODE_HARD && b->spec.unit != UNIT_REQUESTS);
+    view_path_clear(p);
+    for (size_t i = 0; i < n_budgets; i++) {
+        if (p->budgets[i]->spec.unit != UNIT_USD) {
+            view_path_append(p, p->budgets[i]);
         }
     }
-    p->n = n;
-    n = 0;
     for (size_t i = 0; i < r->limits.n; i++) {
         if (attempt_limit_is_callers(r->limits.permits[i])) {
             r->limits.permits[n++] = r->limits.permits[i];
@@ -91,7 +86,7 @@ static enum step_result attempt_match(struct attempt *a)
     if (call->byok) {
         attempt_scope_byok(r);
     }
-    a->reservation.hard = r->budgets.hard_bounds;
+    attempt_bound_begin(a);
     r->record->lowered_output = 0;
     if (!whole) {
         return STEP_REFUSED;
@@ -103,7 +98,7 @@ static enum step_result attempt_match(struct attempt *a)
         return a->api->bound(a) ? STEP_NEXT : STEP_REFUSED;
     }
     /* Only a hard budget makes it read the tools, and perhaps remove one. */
-    return a->reservation.hard && !attempt_is_passthrough(a)
+    return a->admission.hard && !attempt_is_passthrough(a)
                ? attempt_borrow(a, attempt_bound_default, NULL)
                : attempt_bound_default(a);
 }
@@ -114,7 +109,7 @@ const struct attempt_step attempt_bound_step = {"bound", .run = attempt_match};
 
 void attempt_record_reserved(const struct attempt *a)
 {
-    const struct attempt_reservation *r = &a->reservation;
+    const struct admission *r = &a->admission;
     const i128 surplus =
         r->allowance != NULL ? bound_counted(&r->allowance->surplus, COUNTED_CHARGED) : 0;
 
@@ -127,10 +122,10 @@ void attempt_record_reserved(const struct attempt *a)
 /* Reports an output limit that is below the client's, unless a budget has lowered it further. */
 static void attempt_record_capped(const struct attempt *a)
 {
-    const int64_t sent = a->reservation.facts.output;
+    const int64_t sent = a->admission.facts.output;
 
     if (a->req != NULL && sent > 0 && sent < a->call->facts->max_output &&
-        a->req->record->lowered_output == 0 && attempt_is_bounded(a)) {
+        a->req->record->lowered_output == 0 && admission_is_bounded(&a->admission)) {
         a->req->record->lowered_output = sent;
         record_why(
             a->req->record, "The output limit was lowered to %lld tokens, the maximum of %s.",
@@ -176,17 +171,17 @@ static enum step_result attempt_reserve(struct attempt *a)
                             .timeout_ms = r->timeout_ms,
                             .cb = attempt_reserved,
                             .owner = a};
-    const struct attempt_allowance *allowance;
+    const struct admission_allowance *allowance;
     enum step_result next;
 
     attempt_meter_begin(a);
-    next = a->reservation.hard ? sizing_run(a) : STEP_NEXT;
+    next = a->admission.hard ? sizing_run(a) : STEP_NEXT;
     if (next != STEP_NEXT) {
         return next;
     }
-    allowance = a->reservation.allowance;
+    allowance = a->admission.allowance;
     q.path = r->budgets;
-    q.bound = a->reservation.bound;
+    q.bound = a->admission.bound;
     if (allowance != NULL && allowance->others < allowance->kind) {
         q.surplus = &allowance->surplus;
         q.surplus_below = allowance->kind;

@@ -139,7 +139,7 @@ static void settle_probe(struct attempt *a, struct gov_actual *ret)
     struct probe_bill *bill = a->upstream.probe_bill;
     const bool is_reported = cost_is_reported(a, &bill->usage);
 
-    a->reservation.searches = false;
+    a->admission.searches = false;
     if (!is_reported) {
         const uint64_t tokens[BUCKET_N_] = {
             [BUCKET_INPUT] = PROBE_PROMPT_TOKENS, [BUCKET_OUTPUT] = (uint64_t)bill->output_limit};
@@ -175,6 +175,23 @@ static void settle_check(const struct attempt *a, enum attempt_charge charge,
            actual->output_tokens <= a->delivery.text_bytes + a->delivery.audio_bytes);
 }
 
+static uint64_t settle_usage_facts(const struct attempt *a, const struct chat_usage *u,
+                                   const struct gov_actual *actual)
+{
+    const int64_t limit = a->admission.facts.output;
+    struct facts f = {{0}};
+
+    if (u == NULL || actual->is_unreported) {
+        return 0;
+    }
+    facts_set_usage(&f, u, a->reservation.long_cache);
+    if (actual->is_estimate || actual->priced_as.n > 0) {
+        FACT_SET(&f, is_irregular, true);
+    }
+    FACT_SET(&f, was_cut, limit > 0 && u->output_tokens >= (uint64_t)limit);
+    return f.words[FACTS_USAGE];
+}
+
 static void attempt_log_cost(struct attempt *a, const struct chat_usage *u,
                              const struct gov_actual *actual)
 {
@@ -186,6 +203,7 @@ static void attempt_log_cost(struct attempt *a, const struct chat_usage *u,
                             .cached_tokens = actual->cached_tokens,
                             .cache_write_tokens = actual->cache_write_tokens,
                             .output_tokens = actual->output_tokens,
+                            .usage_facts = settle_usage_facts(a, u, actual),
                             .is_unpriced = actual->is_unpriced};
 
     if (actual->cached_tokens > 0 && u != NULL) {

@@ -7,8 +7,6 @@
 #include "node/gov/view/view_child.h"
 #include "node/pipeline/attempt/rate_limit.h"
 
-/* A bound above this part of what is left is sized before it is reserved. */
-#define SIZING_LARGE 4
 /* Above this part, it does not overtake requests that wait. */
 #define SIZING_IN_LINE 64
 /* Above this part, the prompt's count is remembered, because a later turn may need it. */
@@ -22,33 +20,9 @@
 #define SIZING_POLL_MS     100   /* Below SURVEY_LEVEL_LINE, other nodes wake nobody. */
 #define SIZING_WAITERS_MAX 1024
 
-static bool sizing_has_long_prompt(const struct attempt *a)
-{
-    return a->api->input == CALL_INPUT_CHAT &&
-           a->reservation.facts.prompt >= SIZING_PROMPT_TOKENS_MIN;
-}
-
-static bool sizing_can_help(const struct attempt *a, const struct view_budget *b)
-{
-    return b->spec.mode == SPEC_MODE_HARD && b->spec.unit != UNIT_REQUESTS &&
-           (clamp_is_allowed(a, b) || a->reservation.facts.tool_runs > 0 ||
-            a->reservation.facts.terms.times > SPEC_TIMES_ONE || sizing_has_long_prompt(a)) &&
-           a->api->output == CALL_OUTPUT_TEXT && a->api->bound == NULL &&
-           !attempt_is_passthrough(a);
-}
-
 static i128 sizing_need(const struct attempt_sizing *s)
 {
-    return attempt_need(s->attempt, &s->budget->spec);
-}
-
-/* Recomputes the bound for @output tokens in each choice. */
-static void sizing_set_output(struct attempt *a, int64_t output)
-{
-    a->reservation.facts.output = output;
-    a->reservation.facts.metered = false;
-    attempt_requote(a);
-    attempt_meter_begin(a);
+    return admission_need(&s->attempt->admission, &s->budget->spec);
 }
 
 /* --- start and end --- */
@@ -124,8 +98,8 @@ static void sizing_aim_at(struct attempt_sizing *s, const struct view_budget *b)
         sizing_leave(s);
         s->budget = b;
         s->demand.peak = -1;
-        s->wanted_output = s->attempt->reservation.facts.output;
-        s->wanted_for = s->attempt->reservation.lowered_for;
+        s->wanted_output = s->attempt->admission.facts.output;
+        s->wanted_for = s->attempt->admission.lowered_for;
     }
     if (!s->joined) {
         survey_join(s->attempt->worker->gov, b->acct, SURVEY_SEEKER);
@@ -139,11 +113,11 @@ void sizing_on_reserved(struct attempt *a)
     const struct view_path *path = &a->req->budgets;
     struct attempt_sizing *s = a->reservation.sizing;
 
-    if (a->reservation.lowered_for != NULL) {
-        a->req->record->lowered_output = a->reservation.facts.output;
-        record_why(
-            a->req->record, "The output limit was lowered to %lld tokens to fit the budget %.*s.",
-            (long long)a->reservation.facts.output, SLICE_FMT(a->reservation.lowered_for->name));
+    if (a->admission.lowered_for != NULL) {
+        a->req->record->lowered_output = a->admission.facts.output;
+        record_why(a->req->record,
+                   "The output limit was lowered to %lld tokens to fit the budget %.*s.",
+                   (long long)a->admission.facts.output, SLICE_FMT(a->admission.lowered_for->name));
     }
     sizing_leave(s);
     s->held = arena_alloc(&a->arena, path->n * sizeof *s->held);
@@ -175,7 +149,8 @@ void sizing_end(struct attempt *a)
 /* Returns how many requests like this one @b has room for. */
 static double sizing_room(const struct attempt *a, const struct view_budget *b)
 {
-    const i128 need = sizing_can_help(a, b) ? attempt_need(a, &b->spec) : 0;
+    const i128 need =
+        admission_can_shrink(&a->admission, b) ? admission_need(&a->admission, &b->spec) : 0;
 
     return need > 0 ? (double)survey_room(a->worker->gov, b) / (double)need : SIZING_NOTABLE;
 }
@@ -183,7 +158,7 @@ static double sizing_room(const struct attempt *a, const struct view_budget *b)
 /* Returns what @b must have left so that the request is not large for it. */
 static i128 sizing_enough(const struct attempt *a, const struct view_budget *b)
 {
-    return SIZING_LARGE * attempt_need(a, &b->spec);
+    return SIZING_LARGE * admission_need(&a->admission, &b->spec);
 }
 
 /* The ledger grants whatever fits, so a request that may risk only a part cannot go by an old
@@ -194,8 +169,9 @@ static bool sizing_find_unsure(struct attempt *a, uint64_t visited)
 
     for (size_t i = 0; i < path->n; i++) {
         const struct view_budget *b = path->budgets[i];
-        if (clamp_chooses(a, b) && (visited >> i & 1) == 0 && sizing_can_help(a, b) &&
-            sizing_enough(a, b) > 0 && !survey_is_ample(a->worker->gov, b, sizing_enough(a, b))) {
+        if (clamp_chooses(&a->admission, b) && (visited >> i & 1) == 0 &&
+            admission_can_shrink(&a->admission, b) && sizing_enough(a, b) > 0 &&
+            !survey_is_ample(a->worker->gov, b, sizing_enough(a, b))) {
             struct attempt_sizing *s = sizing_of(a);
             s->visited |= 1ull << i;
             s->checked = b;
@@ -218,7 +194,8 @@ static bool sizing_aim_at_next(struct attempt *a)
     for (size_t i = 0; i < path->n; i++) {
         double room = visited >> i & 1 ? fewest : sizing_room(a, path->budgets[i]);
         if (room < SIZING_IN_LINE && (visited >> i & 1) == 0 &&
-            clamp_is_allowed(a, path->budgets[i]) && sizing_may_be_behind(a, path->budgets[i])) {
+            clamp_is_allowed(&a->admission, path->budgets[i]) &&
+            sizing_may_be_behind(a, path->budgets[i])) {
             room = 0;
         }
         if (room < fewest) {
@@ -294,37 +271,6 @@ static i128 sizing_left(const struct attempt_sizing *s)
     return s->refusals > 0 && s->why.code == GOV_EXCEEDED ? i128_min(left, s->why.left) : left;
 }
 
-static bool sizing_fits(const struct attempt_sizing *s, i128 amount)
-{
-    return sizing_need(s) <= amount && (s->refused == 0 || sizing_need(s) < s->refused);
-}
-
-static bool sizing_fits_share(const struct attempt_sizing *s, i128 left)
-{
-    return sizing_fits(s, clamp_share(s->attempt, s->budget, &s->demand, left));
-}
-
-/* If not even an empty prompt fits, the request is not worth showing to the provider. */
-static bool sizing_is_hopeless(const struct attempt_sizing *s, i128 left)
-{
-    const struct attempt *a = s->attempt;
-    const struct spec_budget *b = &s->budget->spec;
-
-    return b->unit == UNIT_OUTPUT_TOKENS ||
-           (a->reservation.facts.tool_runs == 0 &&
-            attempt_need_for(a, b, SIZING_PROMPT_TOKENS_MIN / 4, 1) > left);
-}
-
-static void sizing_pin_tier(struct attempt_sizing *s)
-{
-    struct attempt *a = s->attempt;
-
-    if (s->budget->spec.unit == UNIT_USD && attempt_pin_tier(a)) {
-        record_why(a->req->record, "service_tier was set to default to fit the budget %.*s.",
-                   SLICE_FMT(s->budget->name));
-    }
-}
-
 static enum step_result sizing_survey(struct attempt_sizing *s)
 {
     static_assert(PREFIXES_MAX <= SURVEY_IDS_MAX, "one survey asks for all prefixes");
@@ -368,49 +314,30 @@ static enum step_result sizing_pause(struct attempt_sizing *s)
     return req_wait(a->req, REQ_WAIT_BUDGET);
 }
 
-/* Applies the remedies that leave the response as long as it was asked for. Returns false if the
- * step has to wait for one. */
-static bool sizing_tighten(struct attempt_sizing *s, i128 left, i128 unused)
+/* Applies the remedies. Returns false if the step has to wait for one. */
+static bool sizing_shrink(struct attempt_sizing *s, i128 left)
 {
-    struct attempt *a = s->attempt;
+    const struct admission_room room = {s->budget, &s->demand, left, s->refused, s->races > 0};
+    struct admission *x = &s->attempt->admission;
+    const bool was_pinned = x->tier_pinned;
 
-    a->reservation.lowered_for = s->wanted_for;
+    x->lowered_for = s->wanted_for;
     sizing_prompt_apply(s);
-    sizing_set_output(a, s->wanted_output);
-    if (!sizing_fits_share(s, left) && !sizing_is_hopeless(s, left)) {
+    admission_set_output(x, s->wanted_output);
+    if (admission_wants_count(x, &room)) {
         if (sizing_prompt_count(s) || !sizing_prompt_read_pdfs(s)) {
             return false;
         }
         sizing_prompt_apply(s);
-        sizing_set_output(a, s->wanted_output);
+        admission_requote(x);
     }
-    if (clamp_is_allowed(a, s->budget) ? !sizing_fits_share(s, left) : !sizing_fits(s, unused)) {
-        sizing_pin_tier(s);
-        sizing_set_output(a, s->wanted_output);
-    }
-    if (!sizing_fits(s, unused) && a->reservation.facts.tool_runs > 0 &&
-        s->budget->spec.allowance > 0) {
-        attempt_allow(a, ALLOWANCE_TOOLS);
-        sizing_set_output(a, s->wanted_output);
+    admission_shrink(x, &room);
+    if (x->tier_pinned && !was_pinned) {
+        record_why(s->attempt->req->record,
+                   "service_tier was set to default to fit the budget %.*s.",
+                   SLICE_FMT(s->budget->name));
     }
     return true;
-}
-
-/* After a refusal of what seemed free, the request asks for no more than it is sure of. */
-static void sizing_clamp(struct attempt_sizing *s, i128 left)
-{
-    struct attempt *a = s->attempt;
-    const i128 share =
-        s->races > 0 ? i128_min(left, 0) : clamp_share(a, s->budget, &s->demand, left);
-    const int64_t limit = sizing_need(s) > share
-                              ? clamp_limit(a, s->budget, s->demand.left, left, share)
-                              : s->wanted_output;
-
-    ASSERT(limit <= s->wanted_output);
-    if (limit < s->wanted_output) {
-        a->reservation.lowered_for = s->budget;
-        sizing_set_output(a, limit);
-    }
 }
 
 static enum step_result sizing_refuse(struct attempt_sizing *s)
@@ -438,19 +365,17 @@ static enum step_result sizing_decide(struct attempt_sizing *s)
 {
     struct attempt *a = s->attempt;
     const i128 left = sizing_left(s), unused = i128_min(left, s->demand.left - s->demand.busy);
-    const bool can_shrink = sizing_can_help(a, s->budget), clamps = clamp_is_allowed(a, s->budget);
+    const bool can_shrink = admission_can_shrink(&a->admission, s->budget),
+               clamps = clamp_is_allowed(&a->admission, s->budget);
     const bool can_wait = clamps && loop_now_ms(a->worker->loop) < s->wait_until_ms &&
                           s->demand.seekers <= SIZING_WAITERS_MAX;
 
     if (s->refusals == SIZING_REFUSALS_MAX) {
         return sizing_refuse(s);
     }
-    if (can_shrink && !sizing_tighten(s, left, unused)) {
+    if (can_shrink && !sizing_shrink(s, left)) {
         s->needs = SIZING_SURVEY;
         return STEP_WAIT;
-    }
-    if (can_shrink && clamps) {
-        sizing_clamp(s, left);
     }
     if (sizing_need(s) > left) { /* No wait makes it fit, so nobody should wait behind it. */
         survey_stop_waiting(a->worker->gov, &s->waiter);
@@ -473,14 +398,14 @@ enum step_result sizing_run(struct attempt *a)
     struct attempt_sizing *s = a->reservation.sizing;
 
     if (s == NULL || s->is_for_limits) {
-        a->reservation.clamps_all = sizing_clamps_all(a);
+        a->admission.clamps_all = sizing_clamps_all(a);
         (void)sizing_aim_at_next(a);
     }
     s = a->reservation.sizing;
     if (s != NULL) {
         s->is_for_limits = false;
     }
-    if (s != NULL && sizing_has_long_prompt(a) && !sizing_prompt_read(s)) {
+    if (s != NULL && admission_has_long_prompt(&a->admission) && !sizing_prompt_read(s)) {
         return STEP_WAIT;
     }
     if (s == NULL || s->needs == SIZING_NOTHING) {
@@ -510,7 +435,7 @@ enum step_result sizing_after_refusal(struct attempt *a, const struct gov_refusa
     struct attempt_sizing *s;
 
     if (!gov_refusal_is_for_credit(why) || b == NULL ||
-        !(sizing_can_help(a, b) || sizing_describes(a, why))) {
+        !(admission_can_shrink(&a->admission, b) || sizing_describes(a, why))) {
         attempt_budget_refused(a, why, why->left <= 0 ? 0 : -1);
         return STEP_REFUSED;
     }

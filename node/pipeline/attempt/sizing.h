@@ -102,23 +102,4 @@ void sizing_prompt_learn(struct attempt_sizing *s, const struct chat_usage *u);
 /* Like sizing_prompt_read(), into a->reservation.measured. */
 bool sizing_prompt_measure(struct attempt *a, bool reads_pdfs);
 
-/* --- clamp.c --- */
-
-/* Whether the output limit may be lowered to fit @b. */
-bool clamp_is_allowed(const struct attempt *a, const struct view_budget *b);
-/* Whether it is lowered even if it fits, so that the request risks only a part of what is left. */
-bool clamp_chooses(const struct attempt *a, const struct view_budget *b);
-/* Returns the part of @left that one of the requests in @demand should take of @b. */
-i128 clamp_share(const struct attempt *a, const struct view_budget *b,
-                 const struct survey_result *demand, i128 left);
-/* Returns the output limit for a request that may reserve @left of the @unspent that @b has, and
- * whose share is @share. It is never above the present limit, but may exceed the share. */
-int64_t clamp_limit(const struct attempt *a, const struct view_budget *b, i128 unspent, i128 left,
-                    i128 share);
-/* Returns the output limit that @amount of @b pays for, or -1 if no limit would help. */
-int64_t clamp_affordable(const struct attempt *a, const struct spec_budget *b, int64_t prompt,
-                         i128 amount);
-/* Returns the lowest limit that is worth sending. It leaves room for text after reasoning. */
-int64_t clamp_useful(const struct attempt *a);
-
 #endif /* NODE_PIPELINE_ATTEMPT_SIZING_H_ */

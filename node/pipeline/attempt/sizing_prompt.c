@@ -21,7 +21,7 @@ static struct counts *sizing_counts(const struct attempt *a)
 
 static void sizing_lower(struct attempt_sizing *s, int64_t tokens)
 {
-    struct attempt_reservation *r = &s->attempt->reservation;
+    struct admission *r = &s->attempt->admission;
 
     if (tokens >= 0 && tokens < r->facts.prompt) {
         r->facts.prompt = tokens;
@@ -160,7 +160,7 @@ void sizing_prompt_apply(struct attempt_sizing *s)
 
     sizing_lower(s, prefixes_bound(p->prefixes, s->demand.tokens));
     if (p->pdfs_tried && p->prefixes->whole >= 0) {
-        sizing_lower(s, p->prefixes->whole + s->attempt->reservation.hidden_tokens);
+        sizing_lower(s, p->prefixes->whole + s->attempt->admission.hidden_tokens);
     }
 }
 
@@ -266,7 +266,7 @@ static bool sizing_count_could_help(const struct attempt_sizing *s)
         known = s->demand.tokens[i] >= 0 ? s->demand.tokens[i] : known;
     }
     return p->is_read && !p->prefixes->remote &&
-           a->reservation.facts.prompt > count_with_margin(known);
+           a->admission.facts.prompt > count_with_margin(known);
 }
 
 bool sizing_prompt_count(struct attempt_sizing *s)
@@ -318,7 +318,7 @@ void sizing_prompt_learn(struct attempt_sizing *s, const struct chat_usage *u)
     const struct sip_id *ids = p->prefixes->ids;
     int64_t tokens = (int64_t)u->input_tokens;
     uint64_t now_ms = loop_now_ms(a->worker->loop);
-    bool one_run = a->reservation.hosted == NULL;
+    bool one_run = a->admission.hosted == NULL;
     size_t n = p->prefixes->n;
 
     /* Another model may have answered, with another tokenizer. */

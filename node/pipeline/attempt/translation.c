@@ -5,7 +5,7 @@
 #include "base/check.h"
 #include "base/jsonw.h"
 #include "base/thresholds.h"
-#include "node/gov/view/view_profile.h"
+#include "node/gov/view/view_output.h"
 #include "node/llm/provider/cohere.h"
 #include "node/llm/translate/core/splice.h"
 #include "node/llm/translate/response.h"
@@ -21,15 +21,6 @@
 #define TOKENS_PER_IMAGE 1600
 
 /* --- the request --- */
-
-/* Returns the output limit for dialects that require one when the client has set none. */
-static int64_t translate_bound(const struct attempt *a)
-{
-    int64_t key = req_output_max(a->req);
-    int64_t model = a->price != NULL ? a->price->max_output_tokens : 0;
-
-    return key > 0 && (model <= 0 || key < model) ? key : model > 0 ? model : -1;
-}
 
 static enum step_result translate_refuse(struct attempt *a, const struct translate_error *err)
 {
@@ -79,8 +70,9 @@ static enum step_result translate_end_scan(struct attempt *a)
                       chat_scan_error(a->translation.own_scan));
         return STEP_REFUSED;
     }
+    a->admission.in.chat = a->translation.facts;
     a->reservation.long_cache = a->translation.facts->long_cache;
-    a->reservation.searches = a->dialect == DIALECT_OPENAI && a->translation.facts->hosted_tools;
+    a->admission.searches = a->dialect == DIALECT_OPENAI && a->translation.facts->hosted_tools;
     return STEP_NEXT;
 }
 
@@ -142,23 +134,18 @@ static bool translate_lacks_thread(const struct attempt *a)
                                       (v != NULL && strcmp(v->name, "anthropic") != 0));
 }
 
-/* Vertex AI serves Gemini under the path of a publisher. */
 bool attempt_is_vertex(const struct attempt *a)
 {
-    return a->dialect == DIALECT_GEMINI &&
-           strstr(a->candidate.provider->url.path, "/publishers/") != NULL;
+    const struct fitness_target target = attempt_fitness_target(a);
+
+    return fitness_is_vertex(&target);
 }
 
 bool attempt_can_count(const struct attempt *a)
 {
-    struct model_profile profile;
+    const struct fitness_target target = attempt_fitness_target(a);
 
-    if (a->provider == NULL || a->provider->count_path == NULL ||
-        a->candidate.provider->form == VIEW_FORM_INVOKE) {
-        return false;
-    }
-    view_profile(a->view, a->candidate.provider, a->dialect, a->candidate.model, &profile);
-    return profile.counts_tokens;
+    return fitness_can_count(&target);
 }
 
 static enum step_result translate_respond_locally(struct attempt *a)
@@ -288,7 +275,7 @@ static enum step_result translate_with(struct attempt *a, struct translate_targe
 {
     to->stream = a->call->facts->stream;
     to->beta_flags = attempt_betas_in_body(a);
-    to->max_output = translate_bound(a);
+    to->max_output = view_output_least(-1, req_output_max(a->req), a->price);
     to->limited = a->req->budgets.hard_bounds || req_output_max(a->req) > 0;
     to->repairs = a->translation.repair;
     to->was_rejected = a->translation.plan != NULL && a->translation.plan->rules != 0;
@@ -384,10 +371,7 @@ const struct attempt_step attempt_translate_step = {"translate", .run = translat
 
 static enum step_result attempt_prepare(struct attempt *a)
 {
-    const struct spec_provider *spec = &a->candidate.provider->spec;
-
-    if (spec->responses && spec->dialect == SPEC_DIALECT_OPENAI &&
-        a->api->input == CALL_INPUT_CHAT) {
+    if (fitness_has_two_apis(a->candidate.provider) && a->api->input == CALL_INPUT_CHAT) {
         attempt_choose_api(a);
     }
     return a->api->prepare != NULL ? a->api->prepare(a) : STEP_NEXT;

@@ -207,7 +207,7 @@ static void attempt_send_sim(struct attempt *a)
 
     a->upstream.sim =
         sim_new(a->dialect, body_text(attempt_body(a), BODY_WHOLE, &a->arena), a->candidate.model,
-                metadata, attempt_is_bounded(a) ? a->reservation.facts.output : -1,
+                metadata, admission_is_bounded(&a->admission) ? a->admission.facts.output : -1,
                 loop_wall_ms(a->worker->loop) / 1000);
     timer_init(&a->upstream.timer, a->worker->loop, attempt_sim_step);
     attempt_sim_start(a);
@@ -241,7 +241,7 @@ static void attempt_rewrite(struct attempt *a, struct chunkq *out)
 {
     const struct vendor *v = a->candidate.provider->vendor;
     const struct vendor *biller = a->candidate.provider->biller;
-    struct chat_change c = {.max_output = -1, .standard_tier = a->reservation.tier_pinned};
+    struct chat_change c = {.max_output = -1, .standard_tier = a->admission.tier_pinned};
 
     if (a->translation.facts->named ||
         !slice_eq(slice_str(a->translation.facts->model), a->candidate.model)) {
@@ -249,8 +249,8 @@ static void attempt_rewrite(struct attempt *a, struct chunkq *out)
     }
     c.include_usage =
         a->dialect == DIALECT_OPENAI && a->stream && a->candidate.provider->spec.stream_usage;
-    if (attempt_is_bounded(a)) {
-        attempt_rewrite_bound(a, a->reservation.facts.output, &c);
+    if (admission_is_bounded(&a->admission)) {
+        attempt_rewrite_bound(a, a->admission.facts.output, &c);
     } else if (a->candidate.provider->spec.max_tokens_field.n > 0 &&
                a->api->output == CALL_OUTPUT_TEXT) { /* Rename the field. */
         attempt_rewrite_bound(a, a->translation.facts->max_output, &c);
@@ -287,8 +287,8 @@ static enum step_result attempt_write_early(struct attempt *a)
     struct early_body *e = a->upstream.early = arena_alloc(&a->arena, sizeof *e);
 
     chunkq_init(&e->body);
-    e->output_bound = a->reservation.facts.output;
-    e->tier_pinned = a->reservation.tier_pinned;
+    e->output_bound = a->admission.facts.output;
+    e->tier_pinned = a->admission.tier_pinned;
     attempt_write_body(a, &e->body);
     return STEP_NEXT;
 }
@@ -324,8 +324,8 @@ void attempt_drop_early(struct attempt *a)
 
 static bool attempt_early_is_current(const struct attempt *a)
 {
-    return a->upstream.early->output_bound == a->reservation.facts.output &&
-           a->upstream.early->tier_pinned == a->reservation.tier_pinned;
+    return a->upstream.early->output_bound == a->admission.facts.output &&
+           a->upstream.early->tier_pinned == a->admission.tier_pinned;
 }
 
 static enum step_result attempt_write_again(struct attempt *a)

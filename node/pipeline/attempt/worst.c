@@ -12,34 +12,34 @@
 /* Returns the reservation at the approved prices. A job's is no quote, and is left as it is. */
 static struct bound worst_reserved(const struct attempt *a)
 {
-    const struct attempt_reservation *r = &a->reservation;
-    struct quote_prices prices = attempt_prices(a);
+    const struct admission *r = &a->admission;
+    struct quote_prices prices = admission_prices(&a->admission);
 
     if (prices.held == NULL || r->facts.choices == 0 ||
-        quote(&r->facts, &prices, attempt_policy(a, NULL)).amount[UNIT_USD] !=
+        quote(&r->facts, &prices, admission_policy(&a->admission, NULL)).amount[UNIT_USD] !=
             r->bound.amount[UNIT_USD]) {
         return r->bound;
     }
     prices.held = NULL;
-    return quote(&r->facts, &prices, attempt_policy(a, NULL));
+    return quote(&r->facts, &prices, admission_policy(&a->admission, NULL));
 }
 
 static struct bound worst_quote(const struct attempt *a, struct quote_unreported u)
 {
-    const struct attempt_reservation *r = &a->reservation;
-    const struct quote_prices prices = attempt_prices(a);
+    const struct admission *r = &a->admission;
+    const struct quote_prices prices = admission_prices(&a->admission);
     const struct bound reserved = worst_reserved(a);
     struct quote_facts facts = r->facts;
 
     facts.terms = attempt_terms(a);
     facts.fees = attempt_fees(a, NULL);
     u.reserved = r->hard ? &reserved : NULL;
-    return quote_estimate(&facts, &prices, attempt_policy(a, NULL), &u);
+    return quote_estimate(&facts, &prices, admission_policy(&a->admission, NULL), &u);
 }
 
 struct bound worst_of_probe(const struct attempt *a)
 {
-    const int64_t output = a->upstream.probe_bill->output_limit + a->reservation.facts.reasoning;
+    const int64_t output = a->upstream.probe_bill->output_limit + a->admission.facts.reasoning;
 
     return worst_quote(a, (struct quote_unreported){NULL, PROBE_PROMPT_TOKENS_MAX, output,
                                                     .fees = attempt_fees(a, NULL)});
@@ -50,7 +50,7 @@ struct bound worst_of_probe(const struct attempt *a)
 static struct bound worst_of_seen(const struct attempt *a, const struct chat_usage *u,
                                   uint64_t output_tokens)
 {
-    const struct attempt_reservation *r = &a->reservation;
+    const struct admission *r = &a->admission;
     int64_t input = r->facts.prompt >= 0 ? r->facts.prompt : 0;
     int64_t output = output_tokens > INT32_MAX ? INT32_MAX : (int64_t)output_tokens;
 
@@ -88,9 +88,10 @@ static bool worst_model_reasons(const struct attempt *a)
  * each byte of the prompt leaves some room for it, but not for a model that is known to reason. */
 static bool worst_needs_hidden_output(const struct attempt *a)
 {
-    const struct attempt_reservation *r = &a->reservation;
+    const struct admission *r = &a->admission;
 
-    return r->facts.reasoning > 0 || (r->sizing != NULL && r->sizing->prompt.is_tight) ||
+    return r->facts.reasoning > 0 ||
+           (a->reservation.sizing != NULL && a->reservation.sizing->prompt.is_tight) ||
            (r->hard && worst_model_reasons(a));
 }
 
@@ -106,7 +107,7 @@ uint64_t worst_output_unseen(const struct attempt *a)
 /* Returns a bound on the output of a stream that has stopped. */
 static int64_t worst_output_so_far(const struct attempt *a, const struct chat_usage *partial)
 {
-    const struct attempt_reservation *r = &a->reservation;
+    const struct admission *r = &a->admission;
     i128 output = i128_max(attempt_output_seen(a), partial->output_tokens) + CANCEL_MARGIN_TOKENS;
 
     output += worst_hidden_output(a);
@@ -119,7 +120,7 @@ static int64_t worst_output_so_far(const struct attempt *a, const struct chat_us
 static struct bound worst_of_broken(const struct attempt *a, const struct chat_usage *partial,
                                     enum attempt_charge charge)
 {
-    const struct attempt_reservation *r = &a->reservation;
+    const struct admission *r = &a->admission;
     const int64_t most = charge == CHARGE_BOUND ? r->facts.choices * r->facts.output
                                                 : worst_output_so_far(a, partial);
     struct gov_actual known = {.error = false};
@@ -136,7 +137,7 @@ struct bound worst_case(struct attempt *a, enum attempt_charge charge)
     const struct chat_usage *partial = answer_partial_usage(a->relay.parser);
     uint64_t output = attempt_output_seen(a) + CANCEL_MARGIN_TOKENS;
 
-    if (!a->reservation.hard) { /* No bound was computed. */
+    if (!a->admission.hard) { /* No bound was computed. */
         charge = CHARGE_OBSERVED;
     }
     if (partial != NULL && !attempt_is_passthrough(a)) {

@@ -312,7 +312,11 @@ static enum step_result call_transform(struct req *r)
 
     transform_body(t, r->dialect, call->api->input == CALL_INPUT_PROMPT,
                    body_edit_begin(&e, req_body(r), BODY_SETTINGS), &e.out);
-    return call_edit_end(call, &e, true) ? STEP_NEXT : STEP_REFUSED;
+    if (!call_edit_end(call, &e, true)) {
+        return STEP_REFUSED;
+    }
+    call_note_facts(call);
+    return STEP_NEXT;
 }
 
 bool call_is_internal(const struct call *call)
@@ -335,8 +339,7 @@ static enum step_result call_authorize(struct req *r)
 
     (void)slice_copy_str(model, r->record->model_asked, sizeof r->record->model_asked);
     r->record->stream = call->facts->stream;
-    r->log.request_bytes = call->facts->body_bytes;
-    r->log.output_limit = call->facts->max_output > 0 ? (uint64_t)call->facts->max_output : 0;
+    call_note_facts(call);
     r->caller.attribution.asked = model;
     if (!req_attribute(r)) {
         return STEP_REFUSED;

@@ -168,6 +168,9 @@ void call_set_object(struct call *call, struct slice id, struct slice spec);
 struct chat_scan *call_scan_take(struct req_worker *w, enum dialect d);
 void call_scan_release(struct req_worker *w, enum dialect d, struct chat_scan *scan);
 
+/* Sets the facts in r->log from the present body (note.c). */
+void call_note_facts(struct call *call);
+
 /* --- compressed bodies (decompress.c) --- */
 
 /* Sets call->compressed from the Content-Encoding header. Returns false after req_fail(). */

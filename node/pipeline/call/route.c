@@ -151,6 +151,7 @@ static bool route_apply_byok(struct call *call)
     }
     p->n = n;
     call->byok = true;
+    FACT_SET(&r->log.facts, is_byok, true);
     record_why(r->record, "The client's own provider key is sent to %.*s.",
                SLICE_FMT(first->provider->name));
     return true;
@@ -297,6 +298,9 @@ static enum step_result call_route(struct req *r)
     bool found;
     int rv;
 
+    FACT_SET(&r->log.facts, is_steered,
+             call->plan.n > 0 || call->object != NULL || call->issuer != NULL ||
+                 call->n_route_tags > 0);
     if (call->plan.n > 0) {
         return STEP_NEXT; /* The target is pinned. */
     }

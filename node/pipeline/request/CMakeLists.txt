@@ -4,4 +4,4 @@ q_library(node_request
           limit_headers.c log.c miss_watch.c offload.c origin.c pure_job.c readiness.c record_policy.c signed_url.c req.c response.c
           validity.c validity_watch.c wait.c worker.c
   LINKS base base_net base_http node_http_server node_http_client node_dialect node_gov node_auth node_guardrails
-        node_recent node_store node_authored node_misses)
+        node_admission node_recent node_store node_authored node_misses)

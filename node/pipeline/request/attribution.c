@@ -4,6 +4,7 @@
 
 #include "base/json.h"
 #include "base/limits.h"
+#include "node/admission/access.h"
 #include "node/gov/view/view_rates.h"
 #include "node/http/server/subrequest.h"
 #include "node/pipeline/request/agent.h"
@@ -20,16 +21,6 @@ static bool facts_text(struct req *r, const char *header, struct slice pinned, s
 {
     *ret = pinned.n > 0 ? pinned : req_own_header(r, header);
     return ret->n <= NAME_BYTES_MAX || facts_refuse(r, header, "is longer than 128 bytes");
-}
-
-static const struct spec_kv *facts_tag(const struct spec_kv *tags, size_t n, struct slice key)
-{
-    for (size_t i = 0; i < n; i++) {
-        if (slice_eq(tags[i].key, key)) {
-            return &tags[i];
-        }
-    }
-    return NULL;
 }
 
 static bool facts_read_tags(struct req *r, yyjson_val *root, struct spec_kv *tags, size_t *n)
@@ -51,7 +42,7 @@ static bool facts_read_tags(struct req *r, yyjson_val *root, struct spec_kv *tag
             return facts_refuse(r, header,
                                 "has more than 32 members, or one longer than 128 bytes");
         }
-        if (facts_tag(tags, *n, k) == NULL) { /* A pinned or earlier tag wins. */
+        if (access_find_tag(tags, *n, k) == NULL) { /* A pinned or earlier tag wins. */
             tags[*n].key = arena_slice(r->arena, k);
             tags[(*n)++].value = arena_slice(r->arena, text);
         }
@@ -89,24 +80,9 @@ static bool facts_tags(struct req *r)
 
 static bool facts_required(struct req *r)
 {
-    const struct spec_key *k = &r->caller.key->spec;
-    const struct view_facts *f = &r->caller.attribution;
+    const char *what = access_missing(&r->caller.key->spec, &r->caller.attribution, r->arena);
 
-    if (k->require_user && f->user.n == 0) {
-        return facts_refuse(r, "x-quorate-user", "is required by this key");
-    }
-    if (k->require_session && f->session.n == 0) {
-        return facts_refuse(r, "x-quorate-session", "is required by this key");
-    }
-    for (size_t i = 0; i < k->n_require_tags; i++) {
-        const struct spec_kv *tag = facts_tag(f->tags, f->n_tags, k->require_tags[i]);
-        if (tag == NULL || tag->value.n == 0) {
-            const char *what = arena_printf(r->arena, "The member %.*s of x-quorate-metadata",
-                                            SLICE_FMT(k->require_tags[i]));
-            return facts_refuse(r, what, "is required by this key");
-        }
-    }
-    return true;
+    return what == NULL || facts_refuse(r, what, "is required by this key");
 }
 
 bool req_attribution_read(struct req *r)

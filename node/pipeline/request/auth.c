@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "base/metrics.h"
 #include "base/split.h"
+#include "node/admission/access.h"
 #include "node/auth/jwt.h"
 #include "node/auth/oauth/access.h"
 #include "node/gov/access_log.h"
@@ -290,14 +291,11 @@ static enum step_result req_auth_other(struct req *r, struct presented *p, enum 
     return next == STEP_NEXT && v != KEY_OK ? req_auth_refused(r, v) : next;
 }
 
-/* The node's own requests, such as an evaluator's, have no address and are allowed. */
 static enum step_result req_auth_address(struct req *r)
 {
     const struct slice text = exchange_request(r->exchange)->client_ip;
-    struct ip address;
 
-    if (text.n == 0 || (ip_parse(text, &address) &&
-                        ip_ranges_contain(&r->caller.key->spec.allowed_ips, &address))) {
+    if (access_allows_address(&r->caller.key->spec, text)) {
         return STEP_NEXT;
     }
     metric_inc(METRIC_auth_refused_total);

@@ -373,6 +373,9 @@ static void row_write(struct req *r)
                       .cache_write_tokens = r->log.cache_write_tokens,
                       .request_bytes = r->log.request_bytes,
                       .output_limit = r->log.output_limit,
+                      .request_facts = r->log.facts.words[FACTS_REQUEST],
+                      .bound_facts = r->log.facts.words[FACTS_BOUND],
+                      .usage_facts = r->log.facts.words[FACTS_USAGE],
                       .reserved_pusd = (uint64_t)rec->reserved_pusd,
                       .saved_pusd = r->log.saved_pusd,
                       .saved_markup_pusd = r->log.saved_markup_pusd,
@@ -523,8 +526,20 @@ void req_write_log(struct req *r)
     }
 }
 
+/* No single usage explains the sum of several attempts' costs. */
+static uint64_t req_usage_facts(i128 earlier_pusd, uint64_t earlier, const struct req_cost *cost)
+{
+    if (earlier_pusd == 0) {
+        return cost->usage_facts;
+    }
+    return cost->pusd == 0 ? earlier : 0;
+}
+
 void req_add_cost(struct req *r, const struct req_cost *cost)
 {
+    uint64_t *usage = &r->log.facts.words[FACTS_USAGE];
+
+    *usage = req_usage_facts(r->record->cost_pusd, *usage, cost);
     r->record->cost_pusd += cost->pusd;
     r->record->discount_pusd += cost->discount_pusd;
     r->record->markup_pusd += cost->markup_pusd;
@@ -554,6 +569,7 @@ void req_late_cost_begin(struct req_late_cost *l, struct req *r)
 
 void req_late_cost_add(struct req_late_cost *l, const struct req_cost *cost)
 {
+    l->cost.usage_facts = req_usage_facts(l->cost.pusd, l->cost.usage_facts, cost);
     l->cost.pusd += cost->pusd;
     l->cost.discount_pusd += cost->discount_pusd;
     l->cost.markup_pusd += cost->markup_pusd;
@@ -597,6 +613,7 @@ void req_late_cost_end(struct req_late_cost *l, struct req_worker *w)
         return;
     }
     if (row_decode(&l->row, &row)) {
+        row.usage_facts = req_usage_facts(row.cost_pusd, row.usage_facts, &l->cost);
         row.cost_pusd = (uint64_t)i128_to_i64_sat(row.cost_pusd + l->cost.pusd);
         row.discount_pusd += (uint64_t)i128_to_i64_sat(l->cost.discount_pusd);
         row.markup_pusd += (uint64_t)i128_to_i64_sat(l->cost.markup_pusd);

@@ -13,6 +13,7 @@
 
 #include "base/arena.h"
 #include "base/chunkq.h"
+#include "node/admission/facts.h"
 #include "node/gov/permit/permit_hold.h"
 #include "node/pipeline/request/worker.h"
 
@@ -73,6 +74,7 @@ struct req_cost {
     i128 pusd, discount_pusd, markup_pusd; /* As in struct usage_sums. */
     uint64_t input_tokens, cached_tokens, cache_write_tokens, output_tokens;
     uint64_t saved_pusd, saved_markup_pusd; /* As in a row. */
+    uint64_t usage_facts;                   /* As in a row. */
     bool is_unpriced;                       /* The price is not known, so @pusd is too low. */
 };
 
@@ -132,6 +134,7 @@ struct req_log {
     struct slice share; /* As in a row, like @priority. */
     uint64_t priority;
     uint64_t cached_tokens, cache_write_tokens, request_bytes, output_limit;
+    struct facts facts;
     uint64_t saved_pusd, saved_markup_pusd; /* As in a row. */
     bool cache_hit;                         /* The response came from the response cache. */
     bool is_hashed;

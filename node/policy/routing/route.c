@@ -166,7 +166,7 @@ static void route_walk(struct route_walk *w, const struct view_route *r, int dep
                 route_note(w->q->notes, t, "skipped: %s does not match", failed);
             }
         } else if (t->provider != NULL) {
-            route_add_target(w, r, t, k < n ? why : "as a fallback");
+            route_add_target(w, r, t, k < n ? why : ROUTE_WHY_FALLBACK);
         } else if (t->route != NULL && depth < ROUTE_DEPTH_MAX) {
             route_walk_nested(w, r, t->route, depth);
         }

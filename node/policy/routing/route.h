@@ -109,6 +109,7 @@ struct route_plan {
 };
 
 #define ROUTE_RETRIES_DEFAULT 2
+#define ROUTE_WHY_FALLBACK    "as a fallback" /* A replay looks for this in records. */
 
 struct conversation;
 struct gov_worker;

@@ -50,3 +50,62 @@ void route_keep_listed(struct route_plan *p, const struct view *v, const struct 
     }
     p->n = n;
 }
+
+struct body route_parameter(const struct candidate *to, struct slice name)
+{
+    const struct view_target *t = to->target;
+
+    for (size_t i = 0; t != NULL && i < t->spec->set.n; i++) {
+        if (slice_eq(t->spec->set.of[i].name, name)) {
+            return body_of_text(t->spec->set.of[i].json);
+        }
+    }
+    return (struct body){0};
+}
+
+/* The innermost route that has a setting decides. */
+struct spec_prompt_cache route_prompt_cache(const struct candidate *to)
+{
+    struct spec_prompt_cache s = {0};
+
+    if (to->route != NULL) {
+        s = to->route->spec.prompt_cache;
+    }
+    for (const struct route_chain *c = to->outer; c != NULL; c = c->outer) {
+        s.marks = s.marks != SPEC_MARKS_INHERIT ? s.marks : c->route->spec.prompt_cache.marks;
+        s.ttl = s.ttl != SPEC_TTL_INHERIT ? s.ttl : c->route->spec.prompt_cache.ttl;
+    }
+    return s;
+}
+
+struct route_tally route_tally(const struct route_plan *p, const struct candidate *c,
+                               const struct candidate *without)
+{
+    struct route_tally t = {0};
+
+    for (const struct candidate *was = p->candidates; was < p->candidates + p->n; was++) {
+        if (was->standing == CANDIDATE_TRIED && was != without) {
+            t.all++;
+            t.in_group += was->group == c->group;
+            /* Another service tier has capacity of its own. */
+            t.same_provider =
+                t.same_provider || (was->provider == c->provider &&
+                                    slice_eq(route_variant_of(was), route_variant_of(c)));
+        }
+    }
+    return t;
+}
+
+/* Retries are counted for each group, so the first attempt at a fallback is not a retry. */
+bool route_is_within_limits(const struct route_plan *p, const struct candidate *c,
+                            const struct candidate *without)
+{
+    struct route_tally t;
+
+    if (c->standing != CANDIDATE_OPEN || c == without) {
+        return false;
+    }
+    t = route_tally(p, c, without);
+    return t.in_group <= (c->group == 0 ? p->retries_max : c->retries) &&
+           (p->attempts_max == 0 || t.all < p->attempts_max);
+}

@@ -17,4 +17,20 @@ const struct tariff *route_tariff(const struct candidate *c, const struct spec_r
 void route_keep_listed(struct route_plan *p, const struct view *v, const struct view_key *k,
                        struct arena *a);
 
+/* Returns the value that the route's target sets for the field @name. It may be absent. */
+struct body route_parameter(const struct candidate *to, struct slice name);
+struct spec_prompt_cache route_prompt_cache(const struct candidate *to);
+
+/* What has been sent so far that matters to one candidate. */
+struct route_tally {
+    unsigned all, in_group;
+    bool same_provider;
+};
+
+/* These two treat the candidate @without as if it had been skipped. It may be NULL. */
+struct route_tally route_tally(const struct route_plan *p, const struct candidate *c,
+                               const struct candidate *without);
+bool route_is_within_limits(const struct route_plan *p, const struct candidate *c,
+                            const struct candidate *without);
+
 #endif /* NODE_POLICY_ROUTING_ROUTE_TERMS_H_ */

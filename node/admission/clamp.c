@@ -1,7 +1,7 @@
 /* Clamping: lowers a request's output limit to what a budget can pay for. The table in
  * docs/explanations/reservations.md has the rule. */
 #include "base/check.h"
-#include "node/pipeline/attempt/sizing.h"
+#include "node/admission/admission.h"
 #include "node/pricing/guess.h"
 
 #define CLAMP_AMPLE_TOKENS 4096  /* It may have these even if they take all that is left. */
@@ -23,50 +23,48 @@ static int64_t clamp_max(int64_t a, int64_t b)
 }
 
 /* The bound only grows with the output, so bisection finds the largest that fits. */
-int64_t clamp_affordable(const struct attempt *a, const struct spec_budget *b, int64_t prompt,
+int64_t clamp_affordable(const struct admission *x, const struct spec_budget *b, int64_t prompt,
                          i128 amount)
 {
     int64_t low = 0, high = CLAMP_TOKENS_MAX;
 
     /* An output limit cannot be added to a passthrough request, and does not help where output is
      * free. */
-    if (attempt_is_passthrough(a) || a->reservation.facts.choices == 0 ||
-        attempt_need_for(a, b, prompt, low) > amount ||
-        attempt_need_for(a, b, prompt, high) <= amount) {
+    if (x->in.is_passthrough || x->facts.choices == 0 ||
+        admission_need_for(x, b, prompt, low) > amount ||
+        admission_need_for(x, b, prompt, high) <= amount) {
         return -1;
     }
     while (high - low > 1) {
         int64_t middle = low + (high - low) / 2;
-        *(attempt_need_for(a, b, prompt, middle) <= amount ? &low : &high) = middle;
+        *(admission_need_for(x, b, prompt, middle) <= amount ? &low : &high) = middle;
     }
     return low;
 }
 
-int64_t clamp_useful(const struct attempt *a)
+int64_t clamp_useful(const struct admission *x)
 {
-    return clamp_max(clamp_min(a->reservation.facts.output, CLAMP_USEFUL_TOKENS),
-                     a->translation.facts->thinking + 1);
+    return clamp_max(clamp_min(x->facts.output, CLAMP_USEFUL_TOKENS), x->in.chat->thinking + 1);
 }
 
-bool clamp_is_allowed(const struct attempt *a, const struct view_budget *b)
+bool clamp_is_allowed(const struct admission *x, const struct view_budget *b)
 {
-    return b->spec.clamp || a->reservation.clamps_all;
+    return b->spec.clamp || x->clamps_all;
 }
 
 /* A client's own limit stays if it fits, except in a run, which has no next window. */
-bool clamp_chooses(const struct attempt *a, const struct view_budget *b)
+bool clamp_chooses(const struct admission *x, const struct view_budget *b)
 {
-    return clamp_is_allowed(a, b) &&
-           (a->translation.facts->max_output < 0 || a->req->caller.key->child != NULL);
+    return clamp_is_allowed(x, b) && (x->in.chat->max_output < 0 || x->in.key->child != NULL);
 }
 
 /* Returns the part of @share that the request may put at risk when its budget has @unspent. */
-static i128 clamp_stake(const struct attempt *a, const struct view_budget *b, i128 unspent,
+static i128 clamp_stake(const struct admission *x, const struct view_budget *b, i128 unspent,
                         i128 share)
 {
-    const i128 prompt = attempt_need_for(a, &b->spec, a->reservation.facts.prompt, 0);
+    const i128 prompt = admission_need_for(x, &b->spec, x->facts.prompt, 0);
 
-    if (!clamp_is_allowed(a, b) || (!clamp_chooses(a, b) && attempt_need(a, &b->spec) <= share) ||
+    if (!clamp_is_allowed(x, b) || (!clamp_chooses(x, b) && admission_need(x, &b->spec) <= share) ||
         unspent <= prompt) {
         return share;
     }
@@ -75,7 +73,7 @@ static i128 clamp_stake(const struct attempt *a, const struct view_budget *b, i1
 
 /* An agent's subagents come back turn after turn, so room is left for as many as there were
  * recently. While their number is growing, it is left for one more. */
-i128 clamp_share(const struct attempt *a, const struct view_budget *b,
+i128 clamp_share(const struct admission *x, const struct view_budget *b,
                  const struct survey_result *demand, i128 left)
 {
     const int64_t present = demand->holders + clamp_max(demand->seekers, 1);
@@ -84,22 +82,22 @@ i128 clamp_share(const struct attempt *a, const struct view_budget *b,
     const i128 share = i128_min(demand->left / clamp_min(ways, CLAMP_WAYS_MAX),
                                 unused / clamp_min(ways - demand->holders, CLAMP_WAYS_MAX));
 
-    return clamp_stake(a, b, demand->left, i128_min(left, share));
+    return clamp_stake(x, b, demand->left, i128_min(left, share));
 }
 
-int64_t clamp_limit(const struct attempt *a, const struct view_budget *b, i128 unspent, i128 left,
+int64_t clamp_limit(const struct admission *x, const struct view_budget *b, i128 unspent, i128 left,
                     i128 share)
 {
-    const struct quote_facts *f = &a->reservation.facts;
-    const int64_t thinking = a->translation.facts->thinking;
-    const int64_t most = clamp_affordable(a, &b->spec, f->prompt, left);
+    const struct quote_facts *f = &x->facts;
+    const int64_t thinking = x->in.chat->thinking;
+    const int64_t most = clamp_affordable(x, &b->spec, f->prompt, left);
     const int64_t alone =
-        clamp_max(clamp_affordable(a, &b->spec, f->prompt, clamp_stake(a, b, unspent, left)),
+        clamp_max(clamp_affordable(x, &b->spec, f->prompt, clamp_stake(x, b, unspent, left)),
                   clamp_min(most, CLAMP_AMPLE_TOKENS + thinking));
-    const int64_t limit = clamp_max(clamp_affordable(a, &b->spec, f->prompt, share),
+    const int64_t limit = clamp_max(clamp_affordable(x, &b->spec, f->prompt, share),
                                     clamp_min(alone, CLAMP_FLOOR_TOKENS + thinking));
 
     ASSERT(share <= left);
     /* If too little fits, the refusal is the ledger's to give. */
-    return limit >= clamp_useful(a) ? clamp_min(limit, f->output) : f->output;
+    return limit >= clamp_useful(x) ? clamp_min(limit, f->output) : f->output;
 }

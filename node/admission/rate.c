@@ -1,0 +1,65 @@
+/* The worst and the likely number of tokens of an attempt, for rate limits. */
+#include "node/admission/admission.h"
+#include "node/pricing/guess.h"
+
+#define RATE_CHOICES_MAX 1024
+#define RATE_OUTPUT_MAX  ((int64_t)1 << 40)
+
+#define LIKELY_MEDIA_TOKENS          1600 /* An image, or what a request only refers to. */
+#define LIKELY_MEDIA_BYTES_PER_TOKEN 256
+
+int64_t admission_choices(const struct admission *x)
+{
+    const int64_t n = x->in.chat->n;
+
+    return n > 1 ? (int64_t)i128_min(n, RATE_CHOICES_MAX) : 1;
+}
+
+int64_t admission_worst_input(const struct admission *x)
+{
+    return x->facts.prompt > 0 ? x->facts.prompt : 0;
+}
+
+int64_t admission_worst_output(const struct admission *x)
+{
+    const int64_t limit = x->facts.output;
+
+    return admission_choices(x) *
+           (limit >= 0 ? (int64_t)i128_min(limit, RATE_OUTPUT_MAX) : RATE_OUTPUT_GUESS);
+}
+
+static int64_t rate_likely_input(const struct admission *x, int64_t text_bytes)
+{
+    const int64_t most = x->facts.prompt;
+    const int64_t bytes = (int64_t)x->in.chat->body_bytes;
+    int64_t text = bytes, tokens = 1;
+
+    if (x->in.has_own_bound) { /* Its bound does not come from the size of the body. */
+        return admission_worst_input(x);
+    }
+    if (x->in.chat->refers) {
+        text = (int64_t)i128_min(text_bytes, bytes);
+        tokens = LIKELY_MEDIA_TOKENS + (bytes - text) / LIKELY_MEDIA_BYTES_PER_TOKEN;
+    }
+    tokens += text / LIKELY_BYTES_PER_TOKEN;
+    return most >= 0 && most < tokens ? most : tokens;
+}
+
+static int64_t rate_likely_output(const struct admission *x)
+{
+    const int64_t limit = x->facts.output;
+
+    if (!x->in.generates_text && !x->in.has_own_bound) {
+        return 0;
+    }
+    return admission_choices(x) *
+           (limit >= 0 && limit < LIKELY_OUTPUT_TOKENS ? limit : LIKELY_OUTPUT_TOKENS);
+}
+
+struct permit_estimate admission_estimate(const struct admission *x, int64_t text_bytes)
+{
+    return (struct permit_estimate){.is_set = true,
+                                    .is_open_ended = x->in.is_open_ended && !x->in.has_own_bound,
+                                    .input = rate_likely_input(x, text_bytes),
+                                    .output = rate_likely_output(x)};
+}

@@ -1,0 +1,115 @@
+/* The ways to reserve less than the whole bound: metering, and the remedies for a tight budget. */
+#include "base/check.h"
+#include "node/admission/admission.h"
+#include "node/pricing/guess.h"
+
+#define METER_AHEAD_MAX 16384
+
+/* Metering can cut a stream, and makes the budget depend on how soon the provider stops. It is
+ * therefore on only if the operator has set `cancel`, and never by a vendor's default. Nodes hold
+ * little spare credit of a child key, so its stream would be cut while more is coming. */
+bool admission_can_meter(const struct admission *x)
+{
+    return admission_needs_bound(x) && x->limit_rule != LIMIT_OMITTED &&
+           x->in.to.provider->spec.cancel != SPEC_CANCEL_NONE && x->in.key->child == NULL;
+}
+
+/* The first piece covers the usual response. Correctness does not depend on this guess. */
+void admission_meter(struct admission *x, uint64_t usual_tokens)
+{
+    const i128 bytes = (i128)usual_tokens * LIKELY_BYTES_PER_TOKEN;
+
+    x->first_piece =
+        (int64_t)i128_min(i128_max(bytes, METER_AHEAD), METER_AHEAD_MAX) + CANCEL_MARGIN_TOKENS;
+    admission_set_output(x, x->facts.output);
+}
+
+/* A raise cannot give some budgets more than others. */
+static bool shrink_is_one_run(const struct admission *x)
+{
+    const struct admission_allowance *w = x->allowance;
+
+    return w != NULL ? w->others == w->kind : x->facts.tool_runs == 0;
+}
+
+void admission_set_output(struct admission *x, int64_t output)
+{
+    x->facts.output = output;
+    x->facts.metered = false;
+    if (x->first_piece > 0 && shrink_is_one_run(x)) {
+        const int64_t total = x->facts.choices * output;
+
+        x->facts.metered = x->first_piece < total; /* Otherwise everything is reserved at once. */
+        x->facts.metered_output = x->facts.metered ? x->first_piece : total;
+    }
+    admission_requote(x);
+}
+
+bool admission_has_long_prompt(const struct admission *x)
+{
+    return x->in.is_chat && x->facts.prompt >= SIZING_PROMPT_TOKENS_MIN;
+}
+
+bool admission_can_shrink(const struct admission *x, const struct view_budget *b)
+{
+    return b->spec.mode == SPEC_MODE_HARD && b->spec.unit != UNIT_REQUESTS &&
+           (clamp_is_allowed(x, b) || x->facts.tool_runs > 0 ||
+            x->facts.terms.times > SPEC_TIMES_ONE || admission_has_long_prompt(x)) &&
+           x->in.generates_text && !x->in.has_own_bound && !x->in.is_passthrough;
+}
+
+static bool shrink_fits(const struct admission *x, const struct admission_room *room, i128 amount)
+{
+    const i128 need = admission_need(x, &room->budget->spec);
+
+    return need <= amount && (room->refused == 0 || need < room->refused);
+}
+
+static i128 shrink_share(const struct admission *x, const struct admission_room *room)
+{
+    return clamp_share(x, room->budget, room->demand, room->left);
+}
+
+/* A count cannot help if not even an empty prompt fits. */
+bool admission_wants_count(const struct admission *x, const struct admission_room *room)
+{
+    const struct spec_budget *b = &room->budget->spec;
+
+    return !shrink_fits(x, room, shrink_share(x, room)) && b->unit != UNIT_OUTPUT_TOKENS &&
+           (x->facts.tool_runs > 0 ||
+            admission_need_for(x, b, SIZING_PROMPT_TOKENS_MIN / 4, 1) <= room->left);
+}
+
+/* After a refusal of what seemed free, the request asks for no more than it is sure of. */
+static void shrink_clamp(struct admission *x, const struct admission_room *room)
+{
+    const i128 share = room->is_racing ? i128_min(room->left, 0) : shrink_share(x, room);
+    const int64_t limit = admission_need(x, &room->budget->spec) > share
+                              ? clamp_limit(x, room->budget, room->demand->left, room->left, share)
+                              : x->facts.output;
+
+    ASSERT(limit <= x->facts.output);
+    if (limit < x->facts.output) {
+        x->lowered_for = room->budget;
+        admission_set_output(x, limit);
+    }
+}
+
+void admission_shrink(struct admission *x, const struct admission_room *room)
+{
+    const i128 unused = i128_min(room->left, room->demand->left - room->demand->busy);
+    const struct spec_budget *b = &room->budget->spec;
+    const bool clamps = clamp_is_allowed(x, room->budget);
+
+    if (b->unit == UNIT_USD && !shrink_fits(x, room, clamps ? shrink_share(x, room) : unused)) {
+        admission_pin_tier(x);
+        admission_requote(x);
+    }
+    if (!shrink_fits(x, room, unused) && x->facts.tool_runs > 0 && b->allowance > 0) {
+        admission_allow(x, ALLOWANCE_TOOLS);
+        admission_set_output(x, x->facts.output);
+    }
+    if (clamps) {
+        shrink_clamp(x, room);
+    }
+}
