@@ -49,6 +49,7 @@ static const struct chat_tools facts_no_tools = {"", FACTS_OF_TOOLS(FACTS_ZERO, 
 #pragma GCC diagnostic pop
 
 #define FACTS_SKIP(member)
+#define FACTS_OR(type, member)    | (int64_t)from->member
 #define FACTS_WRITE(type, member) fits &= FACT_SET(&to, member, from->member);
 #define FACTS_READ(type, member)  ret->member = (type)FACT(f, member);
 
@@ -79,9 +80,12 @@ void facts_set_tools(struct facts *f, const struct chat_tools *tools)
     struct facts to = *f;
     bool fits = tools->search_results == 0 && !tools->other_models;
 
-    FACTS_OF_TOOLS(FACTS_WRITE, FACTS_SKIP)
-    fits &= FACT_SET(&to, hidden_steps,
-                     (tools->hidden_tokens + FACTS_HIDDEN_STEP - 1) / FACTS_HIDDEN_STEP);
+    /* Most requests have none of this. What an earlier target was sent then stays. */
+    if ((tools->hidden_tokens FACTS_OF_TOOLS(FACTS_OR, FACTS_SKIP)) != 0) {
+        FACTS_OF_TOOLS(FACTS_WRITE, FACTS_SKIP)
+        fits &= FACT_SET(&to, hidden_steps,
+                         (tools->hidden_tokens + FACTS_HIDDEN_STEP - 1) / FACTS_HIDDEN_STEP);
+    }
     FACT_SET(&to, has_tools, fits);
     *f = to;
 }

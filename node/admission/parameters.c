@@ -1,6 +1,7 @@
 #include "node/admission/parameters.h"
 
 #include "base/check.h"
+#include "base/thresholds.h"
 #include "node/llm/fields/tools.h"
 
 #define PARAMETERS_MEMBERS_MAX 32
@@ -131,5 +132,9 @@ unsigned parameters_read(const struct chat_scan *s, const struct chunkq *body)
 {
     const struct body request = chat_body(s, body);
 
+    if (body->n_bytes >
+        THRESHOLD_EDIT_BYTES) { /* With many members, it would all be passed over. */
+        return PARAMETER_OTHER;
+    }
     return tools_fields_are_ordinary(s, body_count(request)) ? 0 : parameters_of(request, false);
 }

@@ -162,6 +162,7 @@ static void accounts_roll(struct replay_side *s, struct replay_account *a)
             a->buckets[no % ACCOUNTS_BUCKETS] = 0;
         }
     }
+    a->unsure = a->spent > 0 ? a->unsure : 0;
     if (a->spent == 0 && a->to_ms > (int64_t)(r->cfg.since_us / 1000) &&
         accounts_predates(a, r->tally.covered_us)) {
         REPLAY_NOTE(r, earlier_spend);

@@ -1,31 +1,43 @@
 /* Turns records into calls, and estimates the usage of those that were refused at the time. */
 #include "base/check.h"
 #include "node/pricing/guess.h"
-#include "node/replay/replay_i.h"
+#include "node/replay/attempt.h"
 #include "node/telemetry/recent/record.h"
 
-#define CALLS_MODELS_MAX   4096
-#define CALLS_OUTPUT_GUESS 256 /* Tokens, if no request has been served. */
+#define CALLS_MODELS_MAX           4096
+#define CALLS_OUTPUT_GUESS         256 /* Tokens, if no request has been served. */
+#define CALLS_TEXT_BYTES_PER_TOKEN 16  /* A large request with more than this has media. */
+#define CALLS_MEDIA_BYTES_MIN      16384
 
 /* Whether another configuration might have served the request. */
 static bool calls_was_refused(const struct row *row)
 {
     static const char *const codes[] = {
-        "budget_exceeded",       "budget_reserved",   "rate_limit_exceeded", "concurrency_exceeded",
-        "upstream_rate_limited", "model_not_allowed", "model_not_found",     "unpriced_model"};
+        "budget_exceeded",      "budget_reserved",       "rate_limit_exceeded",
+        "concurrency_exceeded", "upstream_rate_limited", "model_not_allowed",
+        "model_not_found",      "unpriced_model",        "no_healthy_upstream",
+        "upstream_timeout",     "upstream_unreachable",  "upstream_tls",
+        "upstream_auth",        "upstream_quota"};
+    const struct facts f = {{row->request_facts, row->bound_facts}};
 
     for (size_t i = 0; i < ARRAY_LEN(codes); i++) {
         if (slice_eq(row->code, slice_str(codes[i]))) {
             return true;
         }
     }
-    return false;
+    /* This is also the code for what a key requires, and for a request without a bound. */
+    if (slice_eq(row->code, SLICE("invalid_request"))) {
+        return row->attempts == 0 || FACT(&f, has_tools) || FACT(&f, thinking) > 0;
+    }
+    return slice_eq(row->code, SLICE("unsupported_parameter")) && row->failures.n > 0;
 }
 
 static bool calls_lacks_usage(const struct row *row)
 {
-    return (row->status >= 400 || row->code.n > 0) &&
-           (row->input_tokens | row->output_tokens | row->cost_pusd) == 0;
+    /* A timeout has an estimated cost, although nothing was served. */
+    return (row->status >= 500 && row->output_tokens == 0) ||
+           ((row->status >= 400 || row->code.n > 0) &&
+            (row->input_tokens | row->output_tokens | row->cost_pusd) == 0);
 }
 
 /* Returns why the record is not replayed, or REPLAY_NOTE_N_. */
@@ -53,6 +65,12 @@ static enum replay_note calls_why_skipped(const struct replay *r, const struct r
         return REPLAY_NOTE_child_keys;
     }
     return calls_was_refused(row) ? REPLAY_NOTE_N_ : REPLAY_NOTE_failed_requests;
+}
+
+void replay_skip(struct replay *r, uint64_t at_us, enum replay_note why)
+{
+    r->tally.skipped += at_us >= r->cfg.since_us;
+    r->tally.notes[why] |= at_us >= r->cfg.since_us;
 }
 
 static struct slice calls_copy(struct replay *r, struct slice text)
@@ -100,6 +118,29 @@ static struct replay_usage calls_usage(const struct row *row)
     return u;
 }
 
+/* An older record is guessed to be plain chat, and whatever depends on that is reported as unknown.
+ * So is one of a later version, with an API that this one does not know. */
+static struct facts calls_facts(const struct row *row, const struct replay_usage *u)
+{
+    struct facts f = {{row->request_facts, row->bound_facts, row->usage_facts}};
+    const bool has_media =
+        u->input > 0 && u->bytes > CALLS_MEDIA_BYTES_MIN + u->input * CALLS_TEXT_BYTES_PER_TOKEN;
+    enum facts_endpoint endpoint = (row->flags & ROW_EMBEDS) != 0 ? FACTS_EMBEDDINGS : FACTS_CHAT;
+
+    if (FACT(&f, has_request) && FACT(&f, dialect) < DIALECT_BEDROCK &&
+        FACT(&f, endpoint) <= FACTS_OTHER) {
+        return f;
+    }
+    if (u->input + u->output == 0 && !calls_lacks_usage(row)) {
+        endpoint = FACTS_OTHER;
+    }
+    f = facts_of_request(
+        DIALECT_OPENAI, endpoint,
+        &(struct chat_facts){.n = 1, .n_messages = 1, .refers = has_media, .media = has_media});
+    FACT_SET(&f, has_request, false);
+    return f;
+}
+
 static void calls_add_usage(struct replay_model *m, const struct replay_usage *u)
 {
     m->n++;
@@ -119,7 +160,7 @@ static void calls_learn(struct replay *r, const struct replay_call *c)
         m = arena_zalloc(&r->arena, sizeof *m);
         (void)strmap_put(&r->tally.models, c->facts.asked, m);
     }
-    if (m != NULL && c->usage.input > 0) {
+    if (m != NULL && c->usage.input > 0 && !c->is_estimated) {
         calls_add_usage(m, &c->usage);
         calls_add_usage(&r->tally.all_models, &c->usage);
     }
@@ -153,8 +194,7 @@ void replay_add(struct replay *r, const struct row *row)
         calls_skip_tool_call(r, row);
     }
     if (why != REPLAY_NOTE_N_) {
-        t->skipped += row->at_us >= r->cfg.since_us;
-        t->notes[why] |= row->at_us >= r->cfg.since_us;
+        replay_skip(r, row->at_us, why);
         return;
     }
     c = arena_alloc(&r->batch_arena, sizeof *c);
@@ -174,6 +214,9 @@ void replay_add(struct replay *r, const struct row *row)
                                         .session = calls_copy(r, row->session),
                                         .asked = calls_copy(r, row->model_asked)},
                               .usage = calls_usage(row),
+                              .cost_pusd = row_cost(row),
+                              .reserved_pusd = row->reserved_pusd,
+                              .variant = SLICE(""),
                               .is_estimated = calls_lacks_usage(row),
                               .is_internal = slice_eq(row->name, SLICE(RECORD_INTERNAL))};
     if (row->request_bytes == 0 && row->input_tokens > 0) { /* An earlier version has written it. */
@@ -182,6 +225,9 @@ void replay_add(struct replay *r, const struct row *row)
     }
     t->notes[REPLAY_NOTE_child_keys] |= row->child_path.n > 0;
     calls_read_tags(r, row->meta, &c->facts);
+    c->recorded = calls_facts(row, &c->usage);
+    replay_read_failures(r, row, c);
+    replay_learn_served(r, c);
     calls_learn(r, c);
     buf_add(&r->batch, &c, sizeof(struct replay_call *));
 }

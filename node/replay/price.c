@@ -1,165 +1,252 @@
-/* Gives node/pricing the facts of a recorded request, for its bound and its cost at one target. */
+/* What a recorded request costs at one target. A doubt about its cache makes that a range. */
 #include "base/check.h"
-#include "node/gov/view/view_margin.h"
 #include "node/gov/view/view_names.h"
 #include "node/gov/view/view_output.h"
-#include "node/llm/bound/count_request.h"
-#include "node/policy/routing/route_terms.h"
-#include "node/pricing/guess.h"
-#include "node/replay/replay_i.h"
+#include "node/replay/attempt.h"
 
-#define PRICE_DAY_MS 86400000
+struct price_tokens {
+    uint64_t cached, written, output;
+};
 
-static bool price_is_as_recorded(const struct replay_attempt *a)
+static bool price_is_free(const struct replay_call *c)
 {
-    return slice_eq(a->candidate->provider->name, a->call->provider) &&
-           slice_eq(a->candidate->model, a->call->model);
+    return (c->flags & ROW_CACHE_HIT) != 0 || replay_endpoint(c) == FACTS_COUNT ||
+           (!c->is_estimated && (c->flags & ROW_UNPRICED) == 0 &&
+            c->list_pusd + c->usage.input + c->usage.output == 0);
 }
 
-/* Records count no images, characters or seconds, so such a call keeps its recorded list price. */
-static void price_set_cost(struct replay_attempt *a, int64_t output)
+/* Whether the record has all that its cost was computed from. */
+static bool price_is_regular(const struct replay_call *c)
+{
+    return c->is_estimated || (FACT(&c->recorded, has_usage) && !FACT(&c->recorded, is_irregular) &&
+                               replay_endpoint(c) != FACTS_OTHER);
+}
+
+/* Prices the usage at @m. Unless @list is negative, it stands for the list price. */
+static struct bound price_usage(const struct replay_attempt *a, const struct spec_model *m,
+                                struct price_tokens t, i128 list)
+{
+    const struct replay_call *c = a->call;
+    const int64_t at_ms = (int64_t)(c->at_us / 1000);
+    uint64_t tokens[BUCKET_N_] = {[BUCKET_INPUT] = c->usage.input - t.cached - t.written,
+                                  [BUCKET_CACHE_READ] = t.cached,
+                                  [BUCKET_CACHE_WRITE] = t.written,
+                                  [BUCKET_OUTPUT] = t.output};
+    struct quote_prices prices = {m, .tariff = a->admission.in.tariff};
+    struct chat_usage u;
+    struct quote_usage usage = {&u, m, {m}, .long_cache = a->sent.long_cache};
+    struct tariff gross;
+
+    ASSERT(t.cached + t.written <= c->usage.input);
+    facts_get_usage(&c->recorded, tokens, &u);
+    if (!a->is_as_recorded) {
+        u.tier = a->sent.likely_tier;
+    } else if (a->fit->caching.adds_hour == c->caching.adds_hour) {
+        usage.long_cache = FACT(&c->recorded, wrote_long);
+    }
+    if (m != NULL) {
+        u.tier = price_tier_between(m, u.tier == USAGE_TIER_OFF_PEAK ? USAGE_TIER_STANDARD : u.tier,
+                                    at_ms, at_ms + (int64_t)(c->usage.total_us / 1000));
+        u.tools.searches = admission_searches(&a->admission, m, u.tools.searches);
+        usage.fees = price_of_fees(m, price_of_tools(m, &u.tools, 0));
+    }
+    u.cost_told = list >= 0;
+    u.cost_pusd = i128_to_i64_sat(list);
+    if (u.cost_told && prices.tariff != NULL && prices.tariff->reports_net) {
+        gross = *prices.tariff;
+        gross.reports_net = FACT(&c->recorded, cost_told);
+        u.cost_pusd = i128_to_i64_sat(
+            gross.reports_net && c->list_pusd > 0 ? list * c->cost_pusd / c->list_pusd : list);
+        prices.tariff = &gross;
+    }
+    return quote_cost(&prices, &usage).total;
+}
+
+/* Whether the cost is that of the record, because it cannot be computed again. */
+static bool price_is_kept(const struct replay_attempt *a)
+{
+    const struct replay_call *c = a->call;
+
+    return a->is_as_recorded && (c->flags & ROW_UNPRICED) == 0 &&
+           (FACT(&c->recorded, cost_told) ||
+            (!price_is_regular(c) && (a->target->price != NULL || !a->target->is_repriced)));
+}
+
+/* A kept cost changes by as much as that of its tokens. */
+static struct bound price_tokens(const struct replay_attempt *a, struct price_tokens t)
+{
+    const struct replay_usage *u = &a->call->usage;
+    const struct spec_model *m = a->admission.in.to.price;
+    const struct bound computed = price_usage(a, m, t, -1);
+    struct bound was;
+
+    if (!price_is_kept(a)) {
+        return computed;
+    }
+    was = price_usage(a, FACT(&a->call->recorded, cost_told) ? m : a->target->present_price,
+                      (struct price_tokens){u->cached, u->written, u->output}, -1);
+    return price_usage(
+        a, m, t,
+        i128_max(0, a->call->list_pusd + computed.amount[UNIT_USD] - was.amount[UNIT_USD]));
+}
+
+/* --- the prompt cache --- */
+
+static bool price_caches_alike(const struct replay_attempt *a, const struct replay_caching *is)
+{
+    const struct replay_caching *was = &a->call->caching;
+
+    if (is->adds_marks != was->adds_marks || is->adds_hour != was->adds_hour ||
+        is->stays < was->stays) {
+        return false;
+    }
+    /* A later candidate gets only some turns of a conversation. */
+    return a->is_as_recorded ||
+           (a->candidate == a->plan.candidates && is->of_model.kind != PROFILE_CACHE_NONE &&
+            is->of_model.kind == was->of_model.kind && is->of_model.ttl_s >= was->of_model.ttl_s &&
+            (is->of_model.min_tokens == was->of_model.min_tokens ||
+             (int64_t)a->call->usage.cached >= is->of_model.min_tokens));
+}
+
+static void price_widen(struct replay_attempt *a, struct price_tokens t)
+{
+    const struct bound cost = price_tokens(a, t);
+
+    if (cost.amount[UNIT_USD] < a->least.amount[UNIT_USD]) {
+        a->least = cost;
+    }
+    if (cost.amount[UNIT_USD] > a->most.amount[UNIT_USD]) {
+        a->most = cost;
+    }
+}
+
+/* The recorded hits show how much of the prompt was a repeat. At best the target finds as much, and
+ * at worst it writes all of the prompt and never reads it. */
+static void price_set_cost(struct replay_attempt *a, uint64_t output)
 {
     const struct replay_call *c = a->call;
     const struct replay_usage *u = &c->usage;
-    const struct spec_model *m = a->prices.listed;
-    const int64_t at_ms = (int64_t)(c->at_us / 1000);
-    const uint64_t tokens[BUCKET_N_] = {[BUCKET_INPUT] = u->input - u->cached - u->written,
-                                        [BUCKET_CACHE_READ] = u->cached,
-                                        [BUCKET_CACHE_WRITE] = u->written,
-                                        [BUCKET_OUTPUT] = (uint64_t)output};
-    const bool has_tokens = m != NULL && view_price_unit(m, NULL) == NULL;
-    struct chat_usage reported;
-    const struct quote_usage usage = {&reported, m, {m}, .fees = a->most.fees};
+    const struct replay_caching is = replay_caching(a);
+    const bool needs_marks = is.of_model.kind == PROFILE_CACHE_MARKS;
+    const bool took_marks = c->caching.of_model.kind == PROFILE_CACHE_MARKS;
+    const bool was_cached = u->cached + u->written > 0;
+    const bool has_marks = is.adds_marks || (took_marks && was_cached && !c->caching.adds_marks);
+    struct price_tokens t = {u->cached, u->written, output};
+    bool is_sure = c->served_by == 0 || price_caches_alike(a, &is);
 
-    usage_clear(&reported);
-    reported.cost_pusd = i128_to_i64_sat(c->list_pusd);
-    usage_supply(&reported, tokens);
-    if (m != NULL) {
-        reported.cost_told =
-            (!has_tokens || m->routes) && !c->is_estimated && price_is_as_recorded(a);
-        reported.tier = price_tier_between(m, USAGE_TIER_STANDARD, at_ms,
-                                           at_ms + (int64_t)(u->total_us / 1000));
+    if (!is_sure &&
+        ((is.of_model.kind != PROFILE_CACHE_NONE && (int64_t)u->input < is.of_model.min_tokens) ||
+         (needs_marks && took_marks && !has_marks && !was_cached))) {
+        t.cached = t.written = 0;
+        is_sure = true;
+    } else if (!is_sure && needs_marks) {
+        t.cached = has_marks ? u->cached : 0;
+        t.written = has_marks && was_cached ? u->input - u->cached : 0;
     }
-    a->cost = quote_cost(&a->prices, &usage).total;
-    a->is_unpriced = !has_tokens && !reported.cost_told;
-}
-
-static int64_t price_output_limit(const struct replay_attempt *a, int64_t asked)
-{
-    return view_output_least(asked, view_key_output_max(a->side->view, a->key), a->prices.listed);
-}
-
-static const struct replay_target *price_find_target(const struct replay_attempt *a)
-{
-    const struct candidate *to = a->candidate;
-    const uint64_t hash = slice_hash(to->model, slice_hash(to->provider->name, 0));
-    const int64_t at_ms = (int64_t)(a->call->at_us / 1000);
-    struct replay_target *t = &a->side->targets[hash % ARRAY_LEN(a->side->targets)];
-
-    if (t->hash != hash || t->day != at_ms / PRICE_DAY_MS) {
-        t->hash = hash;
-        t->day = at_ms / PRICE_DAY_MS;
-        t->price = view_model_find(a->side->view, to->provider->name, to->model, at_ms);
-        t->margin = view_margin_find(a->side->view, to->provider->name, to->model);
-        t->searches = vendor_searches(to->provider->biller, to->provider->spec.dialect, to->model);
-        t->reasoning =
-            (int64_t)i128_max(0, view_output_reasoning(to->provider, to->model, t->price));
+    a->cached = t.cached;
+    a->least = a->most = a->cost = price_tokens(a, t);
+    if (!is_sure) {
+        price_widen(a, (struct price_tokens){u->cached, 0, output});
+        price_widen(a, (struct price_tokens){0, 0, output});
+        price_widen(a, (struct price_tokens){0, u->input, output});
     }
-    return t;
 }
 
-void replay_price(struct replay_attempt *a)
+/* --- the outcome --- */
+
+static void price_note_shortened(const struct replay_attempt *a, struct replay_outcome *ret)
+{
+    const struct admission *x = &a->admission;
+
+    ret->is_shortened = true;
+    if (x->lowered_for != NULL) {
+        ret->kind = KIND_BUDGET;
+        ret->name = x->lowered_for->name;
+    } else if (x->facts.output != x->in.output_max) {
+        ret->kind = KIND_MODEL;
+        ret->name = slice_str(
+            arena_printf(a->arena, "%.*s/%.*s", SLICE_FMT(ret->provider), SLICE_FMT(ret->model)));
+    } else if (a->key->spec.max_output_tokens == x->in.output_max) {
+        ret->kind = KIND_KEY;
+        ret->name = a->key->id;
+    } else {
+        ret->kind = KIND_TEAM;
+        ret->name = a->key->spec.team;
+    }
+}
+
+/* Returns the output tokens under the attempt's limit. */
+static uint64_t price_output(const struct replay_attempt *a, struct replay_outcome *ret)
+{
+    const struct admission *x = &a->admission;
+    const uint64_t output = a->call->usage.output;
+    /* A model's own limit ends a response too, but the recorded one has fitted it. */
+    const bool applies =
+        x->in.generates_text && x->facts.output > 0 && x->limit_rule != LIMIT_OMITTED &&
+        (admission_is_bounded(x) || !a->is_as_recorded || a->sent.max_output != a->chat.max_output);
+    uint64_t most = (uint64_t)admission_worst_output(x);
+
+    ret->output_limit = x->in.generates_text && x->facts.output > 0 ? x->facts.output : INT64_MAX;
+    if (!applies || output <= most || x->facts.output == a->chat.max_output) {
+        return output;
+    }
+    if (view_output_reasoning(x->in.to.provider, x->in.to.model, x->in.to.price) != 0) {
+        most += FACT(&a->call->recorded, reasoning_tokens); /* The limit does not cover them. */
+    }
+    if (output <= most) {
+        return output;
+    }
+    price_note_shortened(a, ret);
+    return most;
+}
+
+static bool price_is_unknown(const struct replay_attempt *a)
 {
     const struct replay_call *c = a->call;
-    const struct candidate *to = a->candidate;
-    const struct view *v = a->side->view;
-    const struct replay_target *target = price_find_target(a);
-    const struct spec_model *m = target->price;
-    const bool was_free = !c->is_estimated && c->list_pusd == 0 && (c->flags & ROW_UNPRICED) == 0;
-    const int64_t output =
-        view_output_least((int64_t)c->usage.output, view_key_output_max(v, a->key), NULL);
+    const struct spec_model *m = a->admission.in.to.price;
 
-    a->prices = (struct quote_prices){m, .margin = target->margin};
-    if (route_has_tariff(to, a->facts.card)) {
-        a->prices.tariff = route_tariff(to, a->facts.card, m, a->arena);
+    if (a->is_as_recorded) {
+        return a->target->is_repriced && !price_is_regular(c) && !FACT(&c->recorded, cost_told);
     }
-    a->most = quote_plain_facts(
-        m, USAGE_TIER_STANDARD, chat_prompt_bound(&a->chat),
-        (c->flags & ROW_EMBEDS) == 0 ? price_output_limit(a, a->chat.max_output) : 0);
-    a->most.reasoning = target->reasoning;
-    if (m != NULL) {
-        a->most.fees = price_of_request(m, target->searches);
+    if (!price_is_regular(c) || (m != NULL && m->routes) || replay_endpoint(c) == FACTS_OTHER) {
+        return true;
     }
-    /* So many bytes are media, whose bound does not follow from their size. */
-    a->most.prompt =
-        a->chat.media ? (int64_t)c->usage.input * LIKELY_BYTES_PER_TOKEN : a->most.prompt;
-    a->is_free =
-        (c->flags & ROW_CACHE_HIT) != 0 || (was_free && c->usage.input + c->usage.output == 0);
-    a->is_byok = was_free && a->key->spec.byok == SPEC_BYOK_ALLOW && to->route == NULL;
-    a->is_unpriced = false;
-    if (a->is_free) {
-        quote_set(&a->cost, 0, 0, 0);
-    } else if (a->is_byok) {
-        quote_set(&a->cost, 0, (int64_t)c->usage.input, output);
-    } else {
-        price_set_cost(a, output);
+    if (c->is_estimated) {
+        return FACT(&c->recorded, hosted);
     }
+    /* Models differ widely in their tokens for media, for the results of tools, and for reasoning. */
+    return !slice_eq(c->model, a->candidate->model) &&
+           (a->chat.media || FACT(&c->recorded, hosted) || (a->fit->reasons && !c->reasoned));
 }
 
-bool replay_tighten(struct replay_attempt *a)
+void replay_price(struct replay_attempt *a, struct replay_outcome *ret)
 {
-    const int64_t counted = count_with_margin((int64_t)a->call->usage.input);
-    const struct candidate *to = a->candidate;
+    const enum counted shown = a->side->replay->cfg.team.n > 0 ? COUNTED_CHARGED : COUNTED_COST;
+    const struct admission_input *in = &a->admission.in;
+    const struct replay_call *c = a->call;
+    const uint64_t output = price_output(a, ret);
 
-    if (a->most.prompt < SIZING_PROMPT_TOKENS_MIN || counted >= a->most.prompt ||
-        (to->dialect == DIALECT_OPENAI && !to->provider->spec.responses)) {
-        return false;
-    }
-    a->most.prompt = counted;
-    return true;
-}
+    if (price_is_free(c) || FACT(&c->recorded, is_byok)) {
+        const bool uses = !price_is_free(c);
 
-i128 replay_need(const struct replay_attempt *a, const struct spec_budget *b)
-{
-    const struct candidate *to = a->candidate;
-    const i128 cost = bound_for_budget(&a->cost, b);
-    struct quote_facts f = a->most;
-    struct bound most;
-    i128 need;
-
-    if (a->is_free || b->unit == UNIT_REQUESTS || a->call->usage.output == 0) {
-        return cost;
+        quote_set(&a->cost, 0, uses ? (int64_t)c->usage.input : 0, uses ? (int64_t)output : 0);
+        a->least = a->most = a->cost;
+        a->cached = uses ? c->usage.cached : 0;
+        return;
     }
-    if (a->chat.max_output < 0) {
-        f.output = price_output_limit(a, view_output_limit(a->prices.listed, f.prompt));
+    price_set_cost(a, output);
+    if (price_is_unknown(a)) {
+        a->unknown |= replay_why_unknown(c, REPLAY_UNKNOWN(price));
     }
-    if (b->clamp ||
-        ((a->call->flags & ROW_STREAM) != 0 && to->provider->spec.cancel != SPEC_CANCEL_NONE)) {
-        f.output = (int64_t)i128_min(f.output, CLAMP_USEFUL_TOKENS);
+    ret->is_repriced = a->target->is_repriced;
+    ret->list_pusd = a->cost.amount[UNIT_USD];
+    ret->charged_pusd = bound_counted(&a->cost, COUNTED_CHARGED);
+    ret->is_unpriced = (in->to.price == NULL || view_price_unit(in->to.price, NULL) != NULL) &&
+                       !price_is_kept(a) &&
+                       (shown == COUNTED_COST || in->tariff == NULL || in->tariff->own == NULL);
+    if (!ret->is_unpriced) {
+        ret->pusd = bound_counted(&a->cost, shown);
+        ret->less_pusd = i128_max(0, ret->pusd - bound_counted(&a->least, shown));
+        ret->more_pusd = i128_max(0, bound_counted(&a->most, shown) - ret->pusd);
     }
-    most = quote(&f, &a->prices, (struct quote_policy){ALLOWANCE_NONE, NULL});
-    need = bound_for_budget(&most, b);
-    if (budget_allows(b) == ALLOWANCE_ALL) {
-        i128 allowance[UNIT_N_] = {0};
-        allowance[b->unit] = b->allowance;
-        most = quote(&f, &a->prices, (struct quote_policy){ALLOWANCE_ALL, allowance});
-        need = i128_min(need, bound_for_budget(&most, b));
-    }
-    return i128_max(cost, need);
-}
-
-int64_t replay_permit_amount(const struct replay_attempt *a, const struct permit *p)
-{
-    const int64_t limit = a->most.output;
-    const struct permit_estimate likely = {
-        .is_set = true,
-        .is_open_ended = a->chat.max_output < 0,
-        .input = (int64_t)i128_min(a->most.prompt,
-                                   a->chat.media ? a->call->usage.input
-                                                 : 1 + a->chat.body_bytes / LIKELY_BYTES_PER_TOKEN),
-        .output = view_output_least(limit, LIKELY_OUTPUT_TOKENS, NULL)};
-    struct bound worst;
-
-    quote_set(&worst, 0, a->most.prompt, limit >= 0 ? limit : RATE_OUTPUT_GUESS);
-    return permit_estimate_amount(p, &worst, &likely);
 }

@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "base/memory_budget.h"
 #include "node/gov/view/view_builder.h"
-#include "node/replay/replay_i.h"
+#include "node/replay/attempt.h"
 
 #define REPLAY_PRICES_PERCENT   2    /* A larger gap to the recorded cost gets a note. */
 #define REPLAY_REFUSALS_PERCENT 5    /* Likewise for the recorded refusals, of all requests. */
@@ -96,6 +96,8 @@ static void replay_open_side(struct replay *r, struct replay_side *s, const stru
 
     *s = (struct replay_side){.replay = r,
                               .fsm = f,
+                              .names_users = s != r->sides && replay_names_users(r),
+                              .memo = mem_zalloc(sizeof *s->memo),
                               .builder = view_builder_new(NULL, no_key, no_key),
                               .health = health_new()};
     s->view = view_build(s->builder, f);
@@ -109,6 +111,7 @@ static void replay_close_side(struct replay_side *s)
     view_unref(s->view);
     view_builder_free(s->builder);
     health_free(s->health);
+    mem_free(s->memo);
 }
 
 static int replay_pass(struct replay *r, uint64_t since_us, bool finds_openings)

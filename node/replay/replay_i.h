@@ -4,8 +4,10 @@
 
 #include "base/list.h"
 #include "base/strmap.h"
+#include "node/admission/facts.h"
 #include "node/gov/permit/permit_estimate.h"
 #include "node/gov/view/view_rules.h"
+#include "node/llm/profile/caching.h"
 #include "node/policy/routing/route.h"
 #include "node/pricing/quote.h"
 #include "node/replay/replay.h"
@@ -30,6 +32,24 @@ struct replay_usage {
     uint64_t input, cached, written, output, bytes, total_us;
 };
 
+struct replay_caching { /* How a target caches the prompts of a request's conversation. */
+    struct caching of_model;
+    bool adds_marks, adds_hour;
+    double stays; /* The chance that the next turn goes to the same target. */
+};
+
+enum replay_fault {
+    FAULT_OUTAGE,
+    FAULT_REQUEST,     /* The provider rejected only this request. */
+    FAULT_UNSUPPORTED, /* The gateway did. */
+    FAULT_SKIPPED      /* It was known to be down, and was not called. */
+};
+struct replay_failed { /* A target that did not serve a request at the time. */
+    const struct replay_failed *next;
+    uint64_t target;
+    enum replay_fault fault;
+};
+
 struct replay_call { /* What a record says about a request. */
     uint64_t at_us, seed, flags, output_limit, list_pusd;
     struct slice key, provider, model, client_ip;
@@ -37,11 +57,29 @@ struct replay_call { /* What a record says about a request. */
     struct view_facts facts;
     struct replay_usage usage;
     bool is_estimated, is_internal;
+    struct facts recorded;
+    uint64_t cost_pusd, reserved_pusd;
+    /* history.c */
+    uint64_t first_tried, served_by; /* Ids of targets, or 0. */
+    const struct replay_failed *failed;
+    bool began_at_fallback;
+    bool was_invalid;  /* It counts only if its key or its route explains that refusal. */
+    bool is_off_route; /* The present configuration does not lead to the target that served it. */
+    struct replay_caching caching; /* These three are of that target. */
+    struct slice variant;
+    bool reasoned;
 };
 
 struct replay_model { /* Of the requests that asked for one name. */
     struct replay_usage sum;
     uint64_t n, n_served;
+};
+
+#define REPLAY_ROOM_AMPLE 1e300
+struct replay_risk {  /* What might refuse a request for something that its record lacks. */
+    double room;      /* How often it fits the tightest budget or limit that may be too small. */
+    unsigned demands; /* A bit for each thing that hard budgets ask of a bound. */
+    bool is_lenient, may_need_leniency;
 };
 
 enum replay_cause { CAUSE_SERVED, CAUSE_ACCESS, CAUSE_BUDGET, CAUSE_LIMIT, REPLAY_CAUSES };
@@ -62,15 +100,10 @@ struct replay_outcome {
     size_t n_exceeded;
     struct replay_account *awaited; /* It has `need`, but others have reserved that. */
     int64_t need;
-};
-
-struct replay_target { /* What is slow to look up about a provider's model. */
-    uint64_t hash;
-    int64_t day; /* Prices change between days. */
-    const struct spec_model *price;
-    bool searches; /* It searches the web on every request. */
-    const struct bound *margin;
-    int64_t reasoning;
+    /* compare.c reads these. */
+    struct replay_risk risk;
+    int64_t output_limit;
+    bool is_repriced;
 };
 
 struct replay_side { /* One configuration, as a single node that holds every budget and limit. */
@@ -79,7 +112,8 @@ struct replay_side { /* One configuration, as a single node that holds every bud
     struct view_builder *builder;
     struct view *view;
     struct health *health;
-    struct replay_target targets[512]; /* A cache, by their hash. */
+    struct replay_memo *memo;
+    bool names_users; /* It is the proposal, and matches users anew. */
     /* accounts.c */
     struct strmap accounts, limits;
     struct list values[2]; /* The limits and budgets of `each`, the least recently used first. */
@@ -100,6 +134,7 @@ struct replay_account {
     /* A budget has these. */
     int64_t from_ms, to_ms; /* The window, or the newest bucket of a rolling one. */
     i128 spent, held, *buckets;
+    i128 unsure; /* How much more may be spent, where costs are ranges. */
     /* A limit has these. */
     struct permit **permits;
     size_t n_permits;
@@ -111,21 +146,6 @@ struct replay_flight {
     struct permit *permit; /* NULL for a budget. */
     int64_t amount, used;
     uint32_t bucket;
-};
-
-struct replay_attempt {
-    struct replay_side *side;
-    const struct replay_call *call;
-    struct arena *arena;
-    const struct view_key *key;
-    struct view_facts facts;
-    struct chat_facts chat;
-    const struct candidate *candidate;
-    /* price.c */
-    struct quote_prices prices;
-    struct quote_facts most;
-    struct bound cost;
-    bool is_free, is_byok, is_unpriced;
 };
 
 enum replay_effect {
@@ -204,21 +224,20 @@ uint64_t replay_lead_in_us(struct replay *r, const struct fsm *f);
 void replay_find_openings(struct replay *r);
 
 /* --- calls.c --- */
+void replay_skip(struct replay *r, uint64_t at_us, enum replay_note why);
 void replay_estimate(struct replay *r, struct replay_call *c); /* Fills in its usage. */
 
-/* --- decide.c, price.c --- */
+/* --- history.c, decide.c, compare.c: in this order for each call --- */
+/* Returns false if the call is not replayed. */
+bool replay_recall(struct replay *r, struct replay_call *c, struct arena *arena);
 struct replay_outcome replay_decide(struct replay_side *s, const struct replay_call *c,
                                     struct arena *arena);
-void replay_price(struct replay_attempt *a); /* For a->candidate. */
-/* Lowers the prompt's bound as the provider's counter would. Returns false if it cannot. */
-bool replay_tighten(struct replay_attempt *a);
-/* Returns the least that the hard budget @b must reserve. */
-i128 replay_need(const struct replay_attempt *a, const struct spec_budget *b);
-int64_t replay_permit_amount(const struct replay_attempt *a, const struct permit *p);
+/* Leaves in o[1] the doubts about the change. */
+void replay_compare(const struct replay_call *c, struct replay_outcome o[2]);
 
 /* --- waiting.c --- */
-void replay_submit(struct replay *r, const struct replay_call *c); /* @c must outlast its wait. */
-void replay_wake(struct replay_side *s, uint64_t until_us);        /* Ends the waits until then. */
+void replay_submit(struct replay *r, struct replay_call *c); /* @c must outlast its wait. */
+void replay_wake(struct replay_side *s, uint64_t until_us);  /* Ends the waits until then. */
 
 /* --- tally.c, unjudged.c --- */
 void replay_tally(struct replay *r, const struct replay_call *c, const struct replay_outcome o[2],

@@ -30,6 +30,7 @@ static void waiting_release(struct replay *r, struct waiting_call *w)
         return;
     }
     if (w->call->at_us >= r->cfg.since_us) {
+        replay_compare(w->call, w->outcomes);
         replay_tally(r, w->call, w->outcomes, &w->arena);
     }
     arena_deinit(&w->arena);
@@ -87,13 +88,19 @@ void replay_wake(struct replay_side *s, uint64_t until_us)
     }
 }
 
-void replay_submit(struct replay *r, const struct replay_call *c)
+void replay_submit(struct replay *r, struct replay_call *c)
 {
     struct waiting_call *w = mem_alloc(sizeof *w);
 
     w->call = c;
     w->n_open = 1;
     arena_init(&w->arena, &r->pool);
+    if (!replay_recall(r, c, &w->arena)) {
+        replay_skip(r, c->at_us, REPLAY_NOTE_failed_requests);
+        arena_deinit(&w->arena);
+        mem_free(w);
+        return;
+    }
     for (size_t i = 0; i < ARRAY_LEN(r->sides); i++) {
         struct replay_side *s = &r->sides[i];
         /* The waits of the previous batch may have ended after this call began. */

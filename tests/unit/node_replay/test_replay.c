@@ -10,6 +10,9 @@
 
 #include "base/check.h"
 #include "base/memory_budget.h"
+#include "base/rng.h"
+#include "node/admission/facts.h"
+#include "node/admission/parameters.h"
 #include "node/replay/replay.h"
 #include "tests/unit/raft_state/kit.h"
 
@@ -47,6 +50,34 @@ static void put(enum kind kind, const char *name, const char *spec)
     }
 }
 
+/* Gives the next records the facts of a request with these further @members. */
+static void sent(enum dialect d, const char *members)
+{
+    const char *text =
+        json(arena_printf(&t.arena, "{'model':'r','messages':[],'contents':[]%s}", members));
+    struct chat_scan *scan = chat_scan_new(d);
+    const struct chat_facts *chat;
+    struct chat_tools tools;
+    struct chunkq body;
+    struct facts f;
+
+    chunkq_init(&body);
+    chunkq_add_copy(&body, text, strlen(text));
+    (void)chat_scan_feed_all(scan, &body);
+    assert_int_equal(chat_scan_end(scan, &chat), 0);
+    chat_tools_read(scan, &body, &tools);
+    f = facts_of_request(d, FACTS_CHAT, chat);
+    facts_set_tools(&f, &tools);
+    FACT_SET(&f, parameters, parameters_read(scan, &body));
+    FACT_SET(&f, has_usage, true);
+    FACT_SET(&f, billed_tier, chat->likely_tier);
+    t.like.request_facts = f.words[FACTS_REQUEST];
+    t.like.bound_facts = f.words[FACTS_BOUND];
+    t.like.usage_facts = f.words[FACTS_USAGE];
+    chunkq_deinit(&body);
+    chat_scan_free(scan);
+}
+
 static int setup(void **state)
 {
     (void)state;
@@ -72,6 +103,7 @@ static int setup(void **state)
                           .request_bytes = 400,
                           .output_limit = 1000,
                           .cost_pusd = PUSD_PER_USD};
+    sent(DIALECT_OPENAI, "");
     return 0;
 }
 
@@ -288,6 +320,207 @@ static void test_memory_is_short(void **state)
     assert_non_null(strstr(found(""), "limits.memory"));
 }
 
+#define AMPLE     TEAM "'unit':'usd','limit':'1000','window':{'every':'day'}"
+#define TO_SMALL  "{'targets':[{'provider':'q','model':'small'}]"
+#define TO_CLAUDE "{'targets':[{'provider':'a','model':'claude-haiku-4-5'}]"
+#define CLAUDE    "{'dialect':'anthropic','base_url':'http://127.0.0.1:1','behaves_as':'anthropic'}"
+
+static void test_older_records(void **state)
+{
+    (void)state;
+    t.like.request_facts = t.like.bound_facts = t.like.usage_facts = 0;
+    t.like.cost_pusd = 2 * PUSD_PER_USD;
+    record(3, MIDNIGHT_US, SECOND_US);
+    propose(KIND_LIMIT, "l", TEAM "'requests_per_day':9}");
+    EXPECT("/unknown_requests", "[]");
+    EXPECT("/proposed/usd", "'6'");
+    propose(KIND_BUDGET, "b", AMPLE "}");
+    EXPECT("/unknown_requests/0/code", "'older_record'");
+    propose(KIND_ROUTE, "r", TO_SMALL "}");
+    EXPECT("/unknown_requests/0/requests", "3");
+    put(KIND_BUDGET, "b", TEAM "'unit':'usd','limit':'50','window':{'every':'day'}}");
+    propose(KIND_BUDGET, "b", AMPLE "}");
+    EXPECT("/unknown_requests", "[]");
+}
+
+static void test_the_bound_has_the_recorded_facts(void **state)
+{
+    (void)state;
+    sent(DIALECT_OPENAI, ",'web_search_options':{}");
+    record(1, MIDNIGHT_US, 0);
+    sent(DIALECT_OPENAI, ",'service_tier':'priority'");
+    record(2, MIDNIGHT_US, 0);
+    sent(DIALECT_OPENAI, ",'n':8");
+    record(4, MIDNIGHT_US, 0);
+    propose(KIND_BUDGET, "b", AMPLE "}");
+    EXPECT("/newly_refused", "3");
+    put(KIND_MODEL, "p/big",
+        "{'input_usd_per_mtok':'0','output_usd_per_mtok':'1000','priority_multiplier':2}");
+    propose(KIND_BUDGET, "b", AMPLE ",'allowance':'1'}");
+    EXPECT("/newly_refused", "0");
+    EXPECT("/unknown_requests", "[]");
+    propose(KIND_BUDGET, "b", AMPLE ",'allowance':'1','max_request_share':0.005}");
+    EXPECT("/newly_refused", "4");
+}
+
+static void test_the_translator_judges_a_move(void **state)
+{
+    static const struct {
+        enum dialect dialect;
+        const char *members, *refused, *unknown;
+    } cases[] = {
+        {DIALECT_OPENAI, ",'logprobs':true", "1", ""},
+        {DIALECT_OPENAI, ",'n':2", "1", ""},
+        {DIALECT_OPENAI,
+         ",'logprobs':false,'stop':'x','reasoning_effort':'low','response_format':{},'tool_choice':"
+         "'required','service_tier':'flex','tools':[{'type':'function','function':{'name':'look_up_"
+         "the_weather'}}]",
+         "0", ""},
+        {DIALECT_OPENAI, ",'guided_regex':'a'", "0", "'features'"},
+        {DIALECT_ANTHROPIC,
+         ",'stop_sequences':['x'],'thinking':{'type':'adaptive'},'tools':[{'name':'f'}]", "0", ""},
+        {DIALECT_RESPONSES,
+         ",'text':{'format':{}},'reasoning':{'effort':'low'},'tool_choice':'required','tools':[{'"
+         "type':'function','name':'f'}]",
+         "0", ""},
+        {DIALECT_RESPONSES, ",'top_logprobs':2", "1", ""},
+        {DIALECT_RESPONSES, ",'previous_response_id':'x'", "0", "'features'"},
+        {DIALECT_GEMINI,
+         ",'generationConfig':{'responseSchema':{},'thinkingConfig':{}},'serviceTier':'flex','"
+         "toolConfig':{'functionCallingConfig':{'mode':'ANY'}},'tools':[{'functionDeclarations':[{'"
+         "name':'f'}]}]",
+         "0", ""},
+        {DIALECT_GEMINI, ",'generationConfig':{'responseLogprobs':true}", "1", ""},
+    };
+
+    (void)state;
+    put(KIND_PROVIDER, "a", CLAUDE);
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        print_message("%s\n", cases[i].members);
+        t.n = 0;
+        sent(cases[i].dialect, cases[i].members);
+        record(1, MIDNIGHT_US, 0);
+        propose(KIND_ROUTE, "r", TO_CLAUDE "}");
+        EXPECT("/newly_refused", cases[i].refused);
+        EXPECT("/unknown_requests/0/code", cases[i].unknown);
+        propose(KIND_ROUTE, "r", TO_CLAUDE ",'unsupported':'drop'}");
+        EXPECT("/newly_refused", "0");
+    }
+}
+
+static void test_failures_happen_again(void **state)
+{
+    static const char alone[] = "{'targets':[{'provider':'p','model':'big'}]}";
+    static const char backed[] = "{'targets':[{'provider':'p','model':'big'}],'fallbacks':[{'"
+                                 "provider':'q','model':'small'}]}";
+
+    (void)state;
+    put(KIND_ROUTE, "r", backed);
+    record(4, MIDNIGHT_US, HOUR_US);
+    t.like.provider = SLICE("q");
+    t.like.model = SLICE("small");
+    t.like.chosen = SLICE("as a fallback"); /* The circuit breaker was open. */
+    record(2, MIDNIGHT_US + DAY_US, 0);
+    t.like.chosen = SLICE("");
+    t.like.failures = slice_str(json(
+        "[{'attempt':1,'provider':'p','model':'big','status':503,'code':'no_healthy_upstream'}]"));
+    record(1, MIDNIGHT_US + SECOND_US, 0);
+    propose(KIND_ROUTE, "r", alone);
+    EXPECT("/newly_refused", "3");
+    EXPECT("/differences/0/code", "'upstream_error'");
+    put(KIND_ROUTE, "r", alone);
+    t.n = 4;
+    t.like.input_tokens = t.like.output_tokens = t.like.cost_pusd = 0;
+    t.like.code = SLICE("no_healthy_upstream");
+    record(5, MIDNIGHT_US + SECOND_US, 0);
+    propose(KIND_ROUTE, "r", backed);
+    EXPECT("/newly_served", "5");
+}
+
+static void test_scattered_conversations_may_miss(void **state)
+{
+    static const char price[] =
+        "{'input_usd_per_mtok':'100','cache_read_usd_per_mtok':'10','output_usd_per_mtok':'0'}";
+
+    (void)state;
+    put(KIND_MODEL, "p/big", price);
+    put(KIND_MODEL, "q/big", price);
+    t.like.input_tokens = t.like.cached_tokens = 10000;
+    record(10, MIDNIGHT_US, SECOND_US);
+    propose(KIND_ROUTE, "r",
+            "{'targets':[{'provider':'p','model':'big'},{'provider':'q','model':'big'}]}");
+    EXPECT("/proposed/usd_low", "'1'");
+    EXPECT("/proposed/usd_high", "'10'");
+    propose(KIND_ROUTE, "r", "{'targets':[{'provider':'p','model':'big'}]}");
+    EXPECT("/proposed/usd_high", "'1'");
+}
+
+static void test_output_limits(void **state)
+{
+    (void)state;
+    t.like.output_limit = 0;
+    record(2, MIDNIGHT_US, SECOND_US);
+    propose(KIND_BUDGET, "b", AMPLE ",'clamp':true,'max_request_share':0.0005}");
+    EXPECT("/shortened", "2");
+    EXPECT("/proposed/usd", "'1'");
+    put(KIND_TEAM, "t", "{'max_output_tokens':1000}");
+    propose(KIND_TEAM, "t", "{'max_output_tokens':100}");
+    EXPECT("/differences/0/kind", "'team'");
+    propose(KIND_TEAM, "t", "{}");
+    EXPECT("/unknown_requests/0/code", "'longer_output'");
+}
+
+static void test_required_and_pinned(void **state)
+{
+    static const char pinned[] = "{'team':'t','require':['user'],'pin':{'user':'ann'}," KIT_MAC "}";
+
+    (void)state;
+    record(2, MIDNIGHT_US, SECOND_US);
+    t.like.user = SLICE("ann");
+    record(1, MIDNIGHT_US, SECOND_US);
+    propose(KIND_KEY, "k", "{'team':'t','require':['user']," KIT_MAC "}");
+    EXPECT("/newly_refused", "2");
+    propose(KIND_KEY, "k", pinned);
+    EXPECT("/newly_refused", "0");
+    put(KIND_KEY, "k", pinned);
+    propose(KIND_KEY, "k", "{'team':'t'," KIT_MAC "}");
+    EXPECT("/unknown_requests/0/code", "'attribution'");
+    put(KIND_KEY, "k", "{'team':'t','require':['user']," KIT_MAC "}");
+    t.n = 0;
+    t.like.input_tokens = t.like.output_tokens = t.like.cost_pusd = 0;
+    t.like.code = SLICE("invalid_request");
+    record(1, MIDNIGHT_US, 0);
+    t.like.user = SLICE("");
+    record(4, MIDNIGHT_US, 0);
+    propose(KIND_KEY, "k", "{'team':'t'," KIT_MAC "}");
+    EXPECT("/newly_served", "4");
+    EXPECT("/coverage/skipped", "1");
+}
+
+/* Records come from disks and from other nodes. */
+static void test_any_facts_are_safe(void **state)
+{
+    struct rng rng;
+
+    (void)state;
+    rng_init_seed(&rng, 1);
+    put(KIND_PROVIDER, "a", CLAUDE);
+    put(KIND_BUDGET, "b", AMPLE ",'clamp':true,'allowance':'1'}");
+    put(KIND_LIMIT, "l", TEAM "'tokens_per_minute':100000}");
+    for (size_t i = 0; i < 500; i++) {
+        t.like.request_facts = rng_u64(&rng) | 1;
+        t.like.bound_facts = rng_u64(&rng);
+        t.like.usage_facts = rng_u64(&rng);
+        t.like.output_limit = rng_below(&rng, 3) * 200000;
+        t.like.cached_tokens = rng_below(&rng, 200);
+        record(1, MIDNIGHT_US + i * 600 * SECOND_US, 0);
+    }
+    propose(KIND_ROUTE, "r", TO_CLAUDE ",'unsupported':'drop'}");
+    propose(KIND_TEAM, "unrelated", "{}");
+    EXPECT("/changed", "false");
+    EXPECT("/unknown_requests", "[]");
+}
+
 static void test_each(void **state)
 {
     (void)state;
@@ -446,6 +679,14 @@ int main(void)
         TEST(test_windows),
         TEST(test_ledger_knows_more_than_records),
         TEST(test_reservations),
+        TEST(test_older_records),
+        TEST(test_the_bound_has_the_recorded_facts),
+        TEST(test_the_translator_judges_a_move),
+        TEST(test_failures_happen_again),
+        TEST(test_scattered_conversations_may_miss),
+        TEST(test_output_limits),
+        TEST(test_required_and_pinned),
+        TEST(test_any_facts_are_safe),
         TEST(test_each),
         TEST(test_a_raise_refuses_nothing),
         TEST(test_a_limit_cools_in_a_long_pause),
