@@ -191,7 +191,8 @@ bool replay_recall(struct replay *r, struct replay_call *c, struct arena *arena)
     if (history_outage(r, c->served_by)->target == c->served_by) {
         history_outage(r, c->served_by)->target = 0;
     }
-    if (replay_begin(&a, &r->sides[0], c, arena) != NULL) {
+    if ((c->first_tried == 0 && !c->was_invalid) ||
+        replay_begin(&a, &r->sides[0], c, arena) != NULL) {
         return true;
     }
     if (replay_plan(&a, c->facts.asked, c->seed)) {

@@ -77,12 +77,17 @@ static struct bound price_tokens(const struct replay_attempt *a, struct price_to
 {
     const struct replay_usage *u = &a->call->usage;
     const struct spec_model *m = a->admission.in.to.price;
-    const struct bound computed = price_usage(a, m, t, -1);
-    struct bound was;
+    struct bound was, computed;
 
     if (!price_is_kept(a)) {
-        return computed;
+        return price_usage(a, m, t, -1);
     }
+    if (!a->target->is_repriced && t.cached == u->cached && t.written == u->written &&
+        t.output == u->output) {
+        quote_set(&was, i128_to_i64_sat(a->call->list_pusd), (int64_t)u->input, (int64_t)u->output);
+        return a->admission.in.tariff != NULL ? price_usage(a, m, t, a->call->list_pusd) : was;
+    }
+    computed = price_usage(a, m, t, -1);
     was = price_usage(a, FACT(&a->call->recorded, cost_told) ? m : a->target->present_price,
                       (struct price_tokens){u->cached, u->written, u->output}, -1);
     return price_usage(
@@ -126,6 +131,7 @@ static void price_set_cost(struct replay_attempt *a, uint64_t output)
 {
     const struct replay_call *c = a->call;
     const struct replay_usage *u = &c->usage;
+    const struct spec_model *m = a->admission.in.to.price;
     const struct replay_caching is = replay_caching(a);
     const bool needs_marks = is.of_model.kind == PROFILE_CACHE_MARKS;
     const bool took_marks = c->caching.of_model.kind == PROFILE_CACHE_MARKS;
@@ -145,9 +151,11 @@ static void price_set_cost(struct replay_attempt *a, uint64_t output)
     }
     a->cached = t.cached;
     a->least = a->most = a->cost = price_tokens(a, t);
-    if (!is_sure) {
+    if (!is_sure && was_cached) {
         price_widen(a, (struct price_tokens){u->cached, 0, output});
         price_widen(a, (struct price_tokens){0, 0, output});
+    }
+    if (!is_sure && m != NULL && (needs_marks || m->price.cache_write_pusd > 0)) {
         price_widen(a, (struct price_tokens){0, u->input, output});
     }
 }

@@ -33,6 +33,22 @@ static const struct replay_target *target_find(const struct replay_attempt *a, u
 
 /* --- the fit --- */
 
+/* Some clients compute a new output limit for each request. Only reasoning depends on its exact
+ * value, so other requests share the fit of the next power of 16. */
+static int64_t target_rounded_limit(const struct replay_attempt *a)
+{
+    int64_t limit = 1;
+
+    if (a->chat.max_output < 0 || a->chat.thinking > 0 ||
+        (FACT(&a->call->recorded, parameters) & PARAMETER_REASONING) != 0) {
+        return a->chat.max_output;
+    }
+    while (limit < a->chat.max_output) {
+        limit *= 16;
+    }
+    return limit;
+}
+
 /* The caller frees the result. *@ret_facts is NULL if @json is not valid. */
 static struct chat_scan *target_scan(enum dialect d, struct slice json,
                                      const struct chat_facts **ret_facts)
@@ -111,9 +127,7 @@ static bool target_is_doubtful(const struct replay_attempt *a, const struct repl
     /* Without a translation, the provider gets even what its model is not known to take. */
     return fit->verdict != FIT_SERVES || a->chat.compacts ||
            (tier == USAGE_TIER_FLEX ? to->lacks_flex
-                                    : tier != USAGE_TIER_STANDARD && to->lacks_priority) ||
-           (!to->limited && to->profile->family[0] == 0 && to->max_output > 0 &&
-            a->chat.max_output > to->max_output);
+                                    : tier != USAGE_TIER_STANDARD && to->lacks_priority);
 }
 
 static void target_fit_chat(const struct replay_attempt *a, struct replay_fit *fit)
@@ -127,7 +141,7 @@ static void target_fit_chat(const struct replay_attempt *a, struct replay_fit *f
     struct buf specimen;
 
     buf_init(&specimen, SIZE_MAX / 2);
-    replay_write_specimen(a->call, &a->chat, &specimen);
+    replay_write_specimen(a->call, &fit->sent, &specimen);
     if (fitness_has_two_apis(target.provider)) {
         fit->dialect = target.dialect = target_choose_api(a, buf_slice(&specimen));
     }
@@ -142,6 +156,7 @@ static void target_fit_chat(const struct replay_attempt *a, struct replay_fit *f
             target_translate(a, buf_slice(&specimen), &to, fit) ? FIT_IF_LENIENT : FIT_REFUSES;
     }
     fit->is_doubtful = target_is_doubtful(a, fit, &to);
+    fit->output_max = fit->is_native && !to.limited && profile.family[0] == 0 ? to.max_output : 0;
     fit->reasons = profile.thinking != PROFILE_THINKING_OFF;
     fit->caching.of_model = profile_caching(&profile);
     fit->caching.adds_marks = profile.cache == PROFILE_CACHE_MARKS &&
@@ -157,7 +172,7 @@ static uint64_t target_fit_hash(const struct replay_attempt *a)
     struct facts f = a->call->recorded;
     uint64_t id[] = {0,
                      0,
-                     a->call->output_limit,
+                     (uint64_t)target_rounded_limit(a),
                      (uint64_t)a->admission.in.output_max,
                      a->budgets.hard_usd,
                      a->budgets.hard_bounds,
@@ -185,6 +200,7 @@ static const struct replay_fit *target_fit(const struct replay_attempt *a)
         return fit;
     }
     *fit = (struct replay_fit){hash, to->dialect, .sent = a->chat};
+    fit->sent.max_output = target_rounded_limit(a);
     if (a->admission.in.is_chat) {
         target_fit_chat(a, fit);
     } else if ((endpoint == FACTS_COMPLETION && !fitness_serves_completions(to)) ||
@@ -225,6 +241,9 @@ void replay_aim(struct replay_attempt *a, const struct candidate *to)
                             .hard = a->budgets.hard_bounds};
     a->fit = target_fit(a);
     a->sent = a->fit->sent;
+    if (a->sent.max_output > a->chat.max_output && a->sent.max_output <= target_rounded_limit(a)) {
+        a->sent.max_output = a->chat.max_output;
+    }
     a->sent.body_bytes = a->chat.body_bytes;
     a->sent.n_messages = a->chat.n_messages;
     a->sent.refers = a->chat.refers;
@@ -272,7 +291,8 @@ static bool target_may_refuse(const struct replay_attempt *a)
     if (target_is_twin(a) || replay_has_served(a)) {
         return false;
     }
-    return !target_knows_request(a) || a->fit->is_doubtful;
+    return !target_knows_request(a) || a->fit->is_doubtful ||
+           (a->fit->output_max > 0 && a->chat.max_output > a->fit->output_max);
 }
 
 static bool target_is_too_small(struct replay_attempt *a)
