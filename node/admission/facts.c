@@ -112,6 +112,17 @@ bool facts_get_media(const struct facts *f, int64_t *ret)
     return steps > 0;
 }
 
+void facts_set_own_bound(struct facts *f, uint64_t input, uint64_t output, int64_t pusd,
+                         bool is_for_rates)
+{
+    FACT_SET(f, has_own_bound, true);
+    FACT_SET(f, own_is_for_rates, is_for_rates);
+    if (!FACT_SET(f, own_input, input) || !FACT_SET(f, own_output, output) ||
+        !FACT_SET(f, own_steps, pusd / FACTS_PUSD_STEP + (pusd % FACTS_PUSD_STEP > 0))) {
+        f->words[FACTS_OWN_BOUND] = 0;
+    }
+}
+
 void facts_set_usage(struct facts *f, const struct chat_usage *u, bool long_cache)
 {
     const uint64_t *t = u->parts[0].tokens;

@@ -6,7 +6,7 @@
 
 #include "node/llm/fields/tools.h"
 
-enum { FACTS_REQUEST, FACTS_BOUND, FACTS_USAGE, FACTS_WORDS };
+enum { FACTS_REQUEST, FACTS_BOUND, FACTS_USAGE, FACTS_WORDS, FACTS_OWN_BOUND = FACTS_BOUND };
 struct facts {
     uint64_t words[FACTS_WORDS];
 };
@@ -26,8 +26,11 @@ enum facts_endpoint {
     FACTS_COMPLETION,
     FACTS_EMBEDDINGS,
     FACTS_COUNT,
-    FACTS_OTHER
+    FACTS_OTHER,
+    FACTS_PASSTHROUGH /* Like FACTS_OTHER, but node/admission computes its bound. */
 };
+
+#define FACTS_PUSD_STEP 10000000
 
 #define FACT_MAX(name) ((2ull << (FACT_LAST_##name - FACT_FIRST_##name)) - 1)
 #define FACT(f, name) \
@@ -49,6 +52,8 @@ struct facts facts_of_request(enum dialect d, enum facts_endpoint endpoint,
 void facts_set_tools(struct facts *f, const struct chat_tools *tools);
 /* @tokens is the bound of a prompt with media, or -1 if they may fill the context. */
 void facts_set_media(struct facts *f, int64_t tokens);
+void facts_set_own_bound(struct facts *f, uint64_t input, uint64_t output, int64_t pusd,
+                         bool is_for_rates);
 /* @long_cache is as in struct quote_usage. */
 void facts_set_usage(struct facts *f, const struct chat_usage *u, bool long_cache);
 

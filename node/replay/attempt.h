@@ -16,8 +16,9 @@ struct replay_fit { /* What a target makes of requests with the same facts. */
     uint64_t hash;
     enum dialect dialect;
     enum { FIT_SERVES, FIT_IF_LENIENT, FIT_REFUSES } verdict;
-    bool is_native;     /* No translation is needed, so only the provider can refuse. */
-    bool is_doubtful;   /* The provider may refuse what the gateway sends. */
+    bool is_native;   /* No translation is needed, so only the provider can refuse. */
+    bool is_doubtful; /* The provider may refuse what the gateway sends. */
+    int64_t output_min;
     int64_t output_max; /* If it is positive, a higher limit would reach the provider unchanged. */
     bool reasons;       /* The model does so without being asked. */
     struct chat_facts sent; /* Without the request's sizes. */
@@ -27,6 +28,10 @@ struct replay_fit { /* What a target makes of requests with the same facts. */
 struct replay_memo { /* An entry that loses its slot is computed again, or counts as not seen. */
     struct replay_target targets[512];
     struct replay_fit fits[512];
+    uint64_t probed[4096]; /* Kinds of requests that have met all targets of their route. */
+    struct replay_draws {
+        uint64_t route, n;
+    } draws[1024];
     /* The present side has these for both. */
     uint64_t served[8192];
     struct replay_outage {
@@ -70,7 +75,7 @@ static inline uint64_t replay_candidate_id(const struct candidate *c)
 
 static inline enum facts_endpoint replay_endpoint(const struct replay_call *c)
 {
-    return (enum facts_endpoint)FACT(&c->recorded, endpoint);
+    return (enum facts_endpoint)i128_min(FACT(&c->recorded, endpoint), FACTS_OTHER);
 }
 
 /* Returns the reason @unknown, unless the record lacks all facts. */
@@ -92,6 +97,8 @@ struct slice replay_served_name(const struct replay_attempt *a); /* As provider/
 /* --- history.c --- */
 struct candidate *replay_find_candidate(const struct route_plan *p, uint64_t target);
 void replay_read_failures(struct replay *r, const struct row *row, struct replay_call *c);
+/* Returns a hash that the requests of one key with the same features share. */
+uint64_t replay_kind(const struct replay_call *c, uint64_t seed);
 void replay_learn_served(struct replay *r, const struct replay_call *c);
 /* Whether the candidate has served this key a request with the same features. */
 bool replay_has_served(const struct replay_attempt *a);

@@ -128,7 +128,7 @@ static struct facts calls_facts(const struct row *row, const struct replay_usage
     enum facts_endpoint endpoint = (row->flags & ROW_EMBEDS) != 0 ? FACTS_EMBEDDINGS : FACTS_CHAT;
 
     if (FACT(&f, has_request) && FACT(&f, dialect) < DIALECT_BEDROCK &&
-        FACT(&f, endpoint) <= FACTS_OTHER) {
+        FACT(&f, endpoint) <= FACTS_PASSTHROUGH) {
         return f;
     }
     if (u->input + u->output == 0 && !calls_lacks_usage(row)) {
@@ -226,6 +226,10 @@ void replay_add(struct replay *r, const struct row *row)
     t->notes[REPLAY_NOTE_child_keys] |= row->child_path.n > 0;
     calls_read_tags(r, row->meta, &c->facts);
     c->recorded = calls_facts(row, &c->usage);
+    if (FACT(&c->recorded, has_own_bound)) {
+        c->own_bound = c->recorded;
+        c->recorded.words[FACTS_BOUND] = 0;
+    }
     replay_read_failures(r, row, c);
     replay_learn_served(r, c);
     calls_learn(r, c);

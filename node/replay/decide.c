@@ -8,6 +8,8 @@
 #include "node/policy/routing/route_terms.h"
 #include "node/replay/attempt.h"
 
+#define DECIDE_FEW_DRAWS 30
+
 static struct replay_outcome decide_deny(const struct replay_attempt *a, const char *code)
 {
     return (struct replay_outcome){CAUSE_ACCESS, code, KIND_KEY, .name = a->call->key};
@@ -58,8 +60,9 @@ static struct replay_outcome decide_unbounded(const struct replay_attempt *a,
     return (struct replay_outcome){CAUSE_BUDGET, code, KIND_BUDGET, .name = by->name};
 }
 
+/* A probe takes nothing of budgets and limits. */
 static enum decide_next decide_attempt(struct replay_attempt *a, const struct candidate *to,
-                                       struct replay_outcome *ret)
+                                       bool is_probe, struct replay_outcome *ret)
 {
     const struct slice provider = to->provider->name;
     struct view_rules budgets, limits;
@@ -88,7 +91,7 @@ static enum decide_next decide_attempt(struct replay_attempt *a, const struct ca
         return admission_tries_next(verdict) ? DECIDE_SKIP : DECIDE_STOP;
     }
     code = replay_failure(a);
-    if (!replay_reserve(a, &budgets, &limits, code == NULL, ret)) {
+    if (!replay_reserve(a, &budgets, &limits, code == NULL && !is_probe, ret)) {
         return ret->cause == CAUSE_LIMIT && ret->kind != KIND_LIMIT ? DECIDE_SKIP : DECIDE_STOP;
     }
     if (code != NULL) {
@@ -213,6 +216,55 @@ static void decide_follow_record(struct replay_attempt *a)
     }
 }
 
+/* Returns the part of its requests that @r, which may be NULL, sends to @t first. */
+static double decide_share(const struct view_route *r, const struct view_target *t)
+{
+    double own = 0, all = 0;
+
+    for (size_t i = 0;
+         r != NULL && r->spec.strategy == SPEC_ROUTE_WEIGHTED && i < r->spec.targets.n; i++) {
+        all += (double)r->targets[i].spec->weight;
+        own += r->targets[i].hash == t->hash ? (double)r->targets[i].spec->weight : 0;
+    }
+    return own > 0 ? own / all : 0;
+}
+
+/* Draws can miss a target that gains weight. So each kind of request meets every such target once,
+ * and while a route has had few requests, their cost may be that of any. Returns the highest. */
+static i128 decide_probe_others(struct replay_attempt *a)
+{
+    const struct route_plan *p = &a->plan;
+    const uint64_t route = slice_hash(a->facts.asked, 0),
+                   kind = replay_kind(a->call, (uint64_t)__builtin_clzll(a->call->usage.input | 1));
+    struct replay_memo *memo = a->side->memo;
+    struct replay_draws *draws = &memo->draws[route % ARRAY_LEN(memo->draws)];
+    uint64_t *probed = &memo->probed[kind % ARRAY_LEN(memo->probed)];
+    i128 most = 0;
+
+    *draws = (struct replay_draws){route, draws->route == route ? draws->n + 1 : 1};
+    if (draws->n > DECIDE_FEW_DRAWS && *probed == kind) {
+        return 0;
+    }
+    *probed = kind;
+    for (const struct candidate *to = p->candidates + 1; to < p->candidates + p->n; to++) {
+        const struct view_route *was =
+            view_route_find(a->side->replay->sides[0].view, to->route->name);
+        struct replay_outcome o;
+
+        if (to->group > 0 || to->tight ||
+            decide_share(to->route, to->target) <= decide_share(was, to->target)) {
+            continue;
+        }
+        if (decide_attempt(a, to, true, &o) == DECIDE_STOP && o.cause != CAUSE_SERVED &&
+            o.awaited == NULL) {
+            a->unknown |= REPLAY_UNKNOWN(rare_target);
+        }
+        a->unknown |= o.is_unpriced ? REPLAY_UNKNOWN(unpriced) : 0;
+        most = i128_max(most, o.pusd + o.more_pusd);
+    }
+    return draws->n <= DECIDE_FEW_DRAWS ? most : 0;
+}
+
 static struct replay_outcome decide_route(struct replay_attempt *a)
 {
     const struct replay_call *c = a->call;
@@ -221,6 +273,7 @@ static struct replay_outcome decide_route(struct replay_attempt *a)
     const struct route_plan *p = &a->plan;
     struct replay_outcome outcome;
     enum decide_next next = DECIDE_SKIP;
+    i128 most = 0;
 
     if (has_own_target && (!view_key_allows_name(a->side->view, a->key, name) ||
                            decide_is_changed(a, KIND_ROUTE, c->facts.asked))) {
@@ -233,12 +286,18 @@ static struct replay_outcome decide_route(struct replay_attempt *a)
     if (p->n > 0) {
         decide_follow_record(a);
     }
+    if (p->n > 1 && c->at_us >= a->side->replay->cfg.since_us && decide_has_changed_route(a)) {
+        most = decide_probe_others(a);
+    }
     for (struct candidate *to = p->candidates; to < p->candidates + p->n && next != DECIDE_STOP;
          to++) {
         if (route_is_within_limits(p, to, NULL)) {
-            next = decide_attempt(a, to, &outcome);
+            next = decide_attempt(a, to, false, &outcome);
             to->standing = next == DECIDE_SKIP ? CANDIDATE_SKIPPED : CANDIDATE_TRIED;
         }
+    }
+    if (outcome.cause == CAUSE_SERVED) {
+        outcome.more_pusd = i128_max(outcome.more_pusd, most - outcome.pusd);
     }
     return outcome;
 }

@@ -96,20 +96,20 @@ const char *replay_failure(const struct replay_attempt *a)
 /* --- what targets have served --- */
 
 /* The key stands for the application, whose unrecorded features are likely to be the same. */
-static uint64_t history_kind(const struct replay_call *c, uint64_t target)
+uint64_t replay_kind(const struct replay_call *c, uint64_t seed)
 {
     struct facts f = c->recorded;
 
     FACT_SET(&f, n_messages, 0);
     FACT_SET(&f, media_steps, 0);
-    f.words[FACTS_USAGE] = slice_hash(c->facts.asked, target);
+    f.words[FACTS_USAGE] = slice_hash(c->facts.asked, seed);
     return slice_hash(slice_of((const char *)&f, sizeof f), slice_hash(c->key, 0));
 }
 
 void replay_learn_served(struct replay *r, const struct replay_call *c)
 {
     struct replay_memo *memo = r->sides[0].memo;
-    const uint64_t kind = history_kind(c, c->served_by);
+    const uint64_t kind = replay_kind(c, c->served_by);
 
     if (c->served_by != 0 && FACT(&c->recorded, has_request)) {
         memo->served[kind % ARRAY_LEN(memo->served)] = kind;
@@ -119,7 +119,7 @@ void replay_learn_served(struct replay *r, const struct replay_call *c)
 bool replay_has_served(const struct replay_attempt *a)
 {
     const struct replay_memo *memo = a->side->replay->sides[0].memo;
-    const uint64_t kind = history_kind(a->call, a->target->hash);
+    const uint64_t kind = replay_kind(a->call, a->target->hash);
 
     return memo->served[kind % ARRAY_LEN(memo->served)] == kind;
 }

@@ -21,7 +21,7 @@
 INPUTS(admission_input,
        RECORDED(to), RECORDED(held), RECORDED(tariff), RECORDED(key), RECORDED(budgets),
        RECORDED(chat), RECORDED(output_max), RECORDED(is_chat), RECORDED(generates_text),
-       UNKNOWN(is_passthrough, reservation), UNKNOWN(has_own_bound, reservation),
+       RECORDED(is_passthrough), UNKNOWN(has_own_bound, reservation),
        RECORDED(reserves_nothing), RECORDED(is_open_ended),
        UNKNOWN(limit_is_optional, reservation), RECORDED(has_priority_header))
 

@@ -57,7 +57,7 @@ struct replay_call { /* What a record says about a request. */
     struct view_facts facts;
     struct replay_usage usage;
     bool is_estimated, is_internal;
-    struct facts recorded;
+    struct facts recorded, own_bound; /* FACTS_OWN_BOUND is only in the second. */
     uint64_t cost_pusd, reserved_pusd;
     /* history.c */
     uint64_t first_tried, served_by; /* Ids of targets, or 0. */

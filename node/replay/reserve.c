@@ -58,6 +58,25 @@ static enum admission_verdict reserve_bound_other(struct replay_attempt *a)
                : ADMISSION_OK;
 }
 
+static enum admission_verdict reserve_bound_recorded(struct replay_attempt *a)
+{
+    const struct facts *own = &a->call->own_bound;
+    struct admission *x = &a->admission;
+    enum admission_verdict verdict;
+
+    if (!x->hard && !FACT(own, own_is_for_rates)) {
+        return admission_measure(x, -1);
+    }
+    x->facts = (struct quote_facts){(int64_t)FACT(own, own_input), (int64_t)FACT(own, own_output),
+                                    .choices = 1, .fees = admission_fees(x),
+                                    .further.amount[UNIT_USD] =
+                                        (i128)FACT(own, own_steps) * FACTS_PUSD_STEP};
+    a->sent.n = 1;
+    verdict = admission_set_terms(x);
+    admission_finish(x);
+    return verdict;
+}
+
 enum admission_verdict replay_bound(struct replay_attempt *a)
 {
     const struct facts *f = &a->call->recorded;
@@ -68,13 +87,20 @@ enum admission_verdict replay_bound(struct replay_attempt *a)
 
     a->bound = BOUND_EXACT;
     if (x->in.has_own_bound) {
-        return reserve_bound_other(a);
+        return FACT(&a->call->own_bound, has_own_bound) &&
+                       slice_eq(a->call->model, a->candidate->model) && x->in.to.price != NULL &&
+                       !a->target->is_repriced
+                   ? reserve_bound_recorded(a)
+                   : reserve_bound_other(a);
     }
-    if (a->chat.refers && !a->chat.state && !facts_get_media(f, &media)) {
+    if (a->chat.refers && !a->chat.state && !x->in.is_passthrough && !facts_get_media(f, &media)) {
         media = (int64_t)a->call->usage.input * LIKELY_BYTES_PER_TOKEN;
         a->bound = BOUND_LACKS_MEDIA;
     }
     verdict = admission_measure(x, media);
+    if (admission_is_bounded(x) && x->facts.output < a->fit->output_min) {
+        a->unknown |= REPLAY_UNKNOWN(low_output);
+    }
     if (verdict != ADMISSION_OK || !admission_needs_bound(x)) {
         return verdict;
     }

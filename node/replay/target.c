@@ -156,6 +156,7 @@ static void target_fit_chat(const struct replay_attempt *a, struct replay_fit *f
             target_translate(a, buf_slice(&specimen), &to, fit) ? FIT_IF_LENIENT : FIT_REFUSES;
     }
     fit->is_doubtful = target_is_doubtful(a, fit, &to);
+    fit->output_min = profile.output_min;
     fit->output_max = fit->is_native && !to.limited && profile.family[0] == 0 ? to.max_output : 0;
     fit->reasons = profile.thinking != PROFILE_THINKING_OFF;
     fit->caching.of_model = profile_caching(&profile);
@@ -214,6 +215,7 @@ void replay_aim(struct replay_attempt *a, const struct candidate *to)
 {
     const struct replay_call *c = a->call;
     const enum facts_endpoint endpoint = replay_endpoint(c);
+    const bool has_own_bound = FACT(&c->recorded, endpoint) == FACTS_OTHER;
     const uint64_t id = replay_candidate_id(to);
     struct admission *x = &a->admission;
     const struct spec_model *m;
@@ -222,7 +224,7 @@ void replay_aim(struct replay_attempt *a, const struct candidate *to)
     a->is_as_recorded = id == c->served_by;
     a->target = target_find(a, id);
     m = a->target->price;
-    m = endpoint != FACTS_OTHER && view_price_unit(m, NULL) != NULL ? NULL : m;
+    m = !has_own_bound && view_price_unit(m, NULL) != NULL ? NULL : m;
     *x = (struct admission){{{a->side->view, to->provider, to->model, to->dialect, m},
                              .tariff = route_has_tariff(to, a->facts.card)
                                            ? route_tariff(to, a->facts.card, m, a->arena)
@@ -234,7 +236,7 @@ void replay_aim(struct replay_attempt *a, const struct candidate *to)
                              .is_chat = endpoint <= FACTS_INTERACTION,
                              .generates_text = endpoint <= FACTS_COMPLETION,
                              .is_passthrough = endpoint == FACTS_OTHER,
-                             .has_own_bound = endpoint == FACTS_OTHER,
+                             .has_own_bound = has_own_bound,
                              .reserves_nothing = endpoint == FACTS_COUNT,
                              .is_open_ended = a->chat.max_output < 0},
                             .arena = a->arena,

@@ -354,14 +354,22 @@ bool media_bill_bound(struct attempt *a)
     const struct bill_most most = w->kind == MEDIA_SPEECH          ? bill_most_speech(a, w)
                                   : w->kind == MEDIA_TRANSCRIPTION ? bill_most_transcription(a, w)
                                                                    : bill_most_image(a, w);
+    const uint64_t input = bill_is_by_unit(a) ? 0 : most.input,
+                   output = bill_is_by_unit(a) ? 0 : most.output;
+    const uint64_t choices = w->kind == MEDIA_IMAGE ? w->images : 1;
+    const i128 extra = a->price != NULL ? bill_most_extra(a, a->price, &most.units) : 0;
     struct admission *r = &a->admission;
 
+    if (!w->is_remote && a->price != NULL) {
+        facts_set_own_bound(&a->req->log.facts, input, choices * output, i128_to_i64_sat(extra),
+                            w->kind == MEDIA_IMAGE);
+    }
     if (!r->hard && w->kind != MEDIA_IMAGE) {
         return attempt_bound(a); /* Rate limits need an estimate, not the worst case. */
     }
-    r->facts.prompt = bill_is_by_unit(a) ? 0 : (int64_t)most.input;
-    r->facts.output = bill_is_by_unit(a) ? 0 : (int64_t)most.output;
-    r->facts.choices = w->kind == MEDIA_IMAGE ? (int64_t)w->images : 1;
+    r->facts.prompt = (int64_t)input;
+    r->facts.output = (int64_t)output;
+    r->facts.choices = (int64_t)choices;
     if (!r->hard) {
         quote_set(&r->bound, 0, 0, 0);
         return true;
@@ -390,7 +398,6 @@ bool media_bill_bound(struct attempt *a)
     }
     if (a->price != NULL) {
         const struct spec_model *held = admission_prices(&a->admission).held;
-        const i128 extra = bill_most_extra(a, a->price, &most.units);
         r->facts.fees = attempt_fees(a, NULL);
         r->facts.further.amount[UNIT_USD] = extra;
         r->facts.further_held =

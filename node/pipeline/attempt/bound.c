@@ -205,6 +205,9 @@ void attempt_bound_begin(struct attempt *a)
                                          FACT(&a->req->log.facts, has_priority_header) ||
                                          (tier != NULL && strcmp(tier, "priority") == 0)};
     FACT_SET(&a->req->log.facts, was_lenient, a->candidate.lenient);
+    if (x->in.has_own_bound) { /* That of an earlier target no longer holds. */
+        a->req->log.facts.words[FACTS_OWN_BOUND] = 0;
+    }
     x->arena = &a->arena;
     x->hard = a->req->budgets.hard_bounds;
     if (x->hard) {

@@ -5,7 +5,7 @@
 static enum facts_endpoint note_endpoint(const struct call_api *api)
 {
     if (api->bound != NULL || api->input == CALL_INPUT_PASSTHROUGH) {
-        return FACTS_OTHER;
+        return api->bound == NULL && !api->reserves_nothing ? FACTS_PASSTHROUGH : FACTS_OTHER;
     }
     if (api->output == CALL_OUTPUT_TOKEN_COUNT) {
         return FACTS_COUNT;
@@ -46,7 +46,7 @@ void call_note_facts(struct call *call)
     FACT_SET(f, has_priority_header,
              note_has_priority_header(&exchange_request(r->exchange)->headers));
     FACT_SET(f, has_aliases, r->caller.attribution.n_aliases > 0);
-    if (endpoint != FACTS_OTHER) {
+    if (endpoint < FACTS_OTHER) {
         FACT_SET(f, parameters, parameters_read(call->scan, &r->body.data));
     }
 }

@@ -455,6 +455,18 @@ static void test_scattered_conversations_may_miss(void **state)
     EXPECT("/proposed/usd_high", "'1'");
 }
 
+static void test_a_rare_target_is_not_missed(void **state)
+{
+    (void)state;
+    put(KIND_MODEL, "q/dear", "{'input_usd_per_mtok':'0','output_usd_per_mtok':'9000'}");
+    record(2, MIDNIGHT_US, SECOND_US);
+    propose(KIND_ROUTE, "r",
+            "{'targets':[{'provider':'p','model':'big','weight':1000},{'provider':'q','model':'"
+            "dear'}]}");
+    EXPECT("/proposed/usd", "'2'");
+    EXPECT("/proposed/usd_high", "'18'");
+}
+
 static void test_output_limits(void **state)
 {
     (void)state;
@@ -685,6 +697,7 @@ int main(void)
         TEST(test_failures_happen_again),
         TEST(test_scattered_conversations_may_miss),
         TEST(test_output_limits),
+        TEST(test_a_rare_target_is_not_missed),
         TEST(test_required_and_pinned),
         TEST(test_any_facts_are_safe),
         TEST(test_each),
