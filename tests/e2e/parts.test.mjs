@@ -8,6 +8,7 @@ import { promisify } from 'node:util';
 import { awaitKey, prose } from './lib/cache-misses.mjs';
 import { allFeatures, closeConnections } from './lib/children.mjs';
 import { binary, Cluster } from './lib/cluster.mjs';
+import { ON_TERMINAL } from './lib/on-terminal.mjs';
 import { APIS, partOf, pico, reportOf, sumOf } from './lib/parts.mjs';
 import { seeded } from './lib/respell.mjs';
 import { post } from './lib/vendors/client.mjs';
@@ -99,6 +100,11 @@ describe('parts of the cost', { skip: listsMissing }, () => {
     }
   });
 
+  test('a result whose call only the provider has is no evidence of an unused server', async () => {
+    const input = [{ type: 'function_call_output', call_id: 'earlier', output: 'Found.' }];
+    assert.deepEqual((await one('kept', job({ api: 'responses', model: MODELS.responses, more: { input } }))).advice, []);
+  });
+
   test('names are bounded, and erased with their user', async () => {
     const steps = [step(`secret\u001b${'x'.repeat(500)}`, 500), ...Array.from({ length: 200 }, (_, i) => step(`secret${i}`, 5)), step('mcp__jira__search', 5)];
     const report = await one('many', job({ steps, headers: { 'x-quorate-user': 'ada' } }));
@@ -132,10 +138,12 @@ describe('parts of the cost', { skip: listsMissing }, () => {
 
   test('a run prints its own three largest parts, but only on a terminal', async () => {
     fs.writeFileSync(path.join(cluster.dir, 'turn.json'), JSON.stringify(APIS.messages(job({ steps: [step('Read', 3000)] }))[1]));
-    const argv = [path.join(path.dirname(binary), 'quoratectl'), 'run', '--budget', '2', '--', 'sh', '-c', 'curl -s "$ANTHROPIC_BASE_URL/v1/messages" -H "x-api-key: $OPENAI_API_KEY" -d @turn.json'];
+    const argv = [path.join(path.dirname(binary), 'quoratectl'), 'run', '--budget', '2', '--', 'sh', '-c', `
+      curl -sf "$OPENAI_BASE_URL/messages" -H "x-api-key: $OPENAI_API_KEY" -d @turn.json &&
+      while curl -s "$OPENAI_BASE_URL/quorate/keys/self/parts" -H "x-api-key: $OPENAI_API_KEY" | grep -qF '"parts":[]'; do sleep 0.1; done`];
     const run = (...words) => promisify(execFile)(words[0], words.slice(1), { cwd: cluster.dir,
       env: { PATH: '/usr/bin:/bin', HOME: cluster.dir, TMPDIR: cluster.dir, QUORATE_GATEWAYS: cluster.gatewayUrl(cluster.nodes[0]), QUORATE_KEY: red } });
-    assert.match((await run('python3', '-c', 'import pty, sys; pty.spawn(sys.argv[1:])', ...argv)).stdout,
+    assert.match((await run('python3', '-c', ON_TERMINAL, ...argv)).stdout,
       /largest parts are about: tool results: Read \(0\.\d+ USD\), system prompt \(.*\), definitions: mcp__jira \(/);
     assert.doesNotMatch((await run(...argv)).stderr, /parts/);
   });

@@ -10,6 +10,7 @@ import { send } from './lib/children.mjs';
 import { Cluster } from './lib/cluster.mjs';
 import { here } from './lib/here.mjs';
 import { LeanClient } from './lib/lean-http.mjs';
+import { ON_TERMINAL } from './lib/on-terminal.mjs';
 import { USER } from './lib/scim.mjs';
 
 const SCALE = Number(process.env.SCALE ?? 0.003);
@@ -28,15 +29,6 @@ const SPARE = 10; // What the test itself adds must still fit the quotas.
 const CHAT = { model: 'sim/echo', max_tokens: 5, messages: [{ role: 'user', content: 'Hi' }] };
 const MATCH = { team: 'crowd' };
 const BUDGET = { unit: 'usd', limit: 20, window: { every: 'once' } };
-// pty.spawn() drops the output that it has buffered when the program exits.
-const ON_TERMINAL = `import contextlib, os, pty, sys
-pid, terminal = pty.fork()
-if pid == 0:
-    os.execvp(sys.argv[1], sys.argv[1:])
-with contextlib.suppress(OSError):
-    while data := os.read(terminal, 65536):
-        sys.stdout.buffer.write(data)
-os.waitpid(pid, 0)`;
 const times = (n, make) => Array.from({ length: n }, (_, i) => make(i));
 
 async function inParallel(n, run) {

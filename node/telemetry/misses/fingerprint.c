@@ -396,7 +396,6 @@ struct turn *fingerprint_make(const struct fingerprint_request *q, struct body b
         t->n_marked = m.marks_all ? turn_n_blocks(t) : f.n_marked;
         t->parameters = m.parameters;
         fingerprint_edges(&f, t);
-        f.outline.conversation = turn_messages(t)->id;
     }
     f.outline.pieces.full = f.outline.pieces.full || f.out.full;
     *ret = f.outline;

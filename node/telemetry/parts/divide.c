@@ -190,14 +190,14 @@ static struct slice divide_name(const struct division *d, size_t i)
     return name != NULL ? slice_of(name->text, name->n) : SLICE(PART_OTHER);
 }
 
-/* A call whose name was lost may have gone to any server. */
+/* A call may have gone to any server if its name is lost, or only its result is in the prompt. */
 static void divide_note_call(struct division *d, struct slice tool)
 {
     const struct slice server = part_server_of(tool);
 
     for (struct part *p = d->parts; p < d->parts + d->n; p++) {
         if (p->kind == PART_DEFINITIONS &&
-            (slice_eq(p->name, server) || slice_eq(tool, SLICE(PART_OTHER)))) {
+            (slice_eq(p->name, server) || tool.n == 0 || slice_eq(tool, SLICE(PART_OTHER)))) {
             p->is_called = true;
         }
     }
@@ -222,10 +222,10 @@ static void divide_prompt(struct division *d)
         }
         name = divide_name(d, i);
         age -= divide_starts_turn(d, i);
-        if (divide_is_call(d, i)) {
+        if (divide_is_call(d, i) || d->pieces[i].kind == PART_RESULTS) {
             divide_note_call(d, name);
-            name = SLICE("");
         }
+        name = divide_is_call(d, i) ? SLICE("") : name;
         divide_take(d, divide_next_tokens(d, &d->pieces[i]), age,
                     divide_part(d, (enum part_kind)d->pieces[i].kind, name));
     }
@@ -256,7 +256,6 @@ static void divide_finish(struct division *d, struct parts *ret)
             p->tokens = 0;
         }
     }
-    ret->conversation = d->outline->conversation;
     ret->n = 0;
     for (const struct part *p = d->parts; p < d->parts + d->n; p++) {
         if (p->tokens > 0 || p->kind == PART_UNDIVIDED) {

@@ -27,7 +27,6 @@ void outline_init(struct outline *o)
     buf_init(&o->pieces, OUTLINE_PIECES_MAX * sizeof(struct outline_piece));
     (void)buf_reserve(&o->pieces, OUTLINE_PIECES_USUAL * sizeof(struct outline_piece));
     buf_init(&o->names, OUTLINE_NAMES_MAX * sizeof(struct outline_name));
-    o->conversation = 0;
 }
 
 void outline_deinit(struct outline *o)

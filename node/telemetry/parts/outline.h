@@ -27,7 +27,6 @@ struct outline_name {
 };
 struct outline {
     struct buf pieces, names; /* Arrays of those structs. Either can be `full`. */
-    uint32_t conversation;    /* As in struct parts. */
 };
 
 void outline_init(struct outline *o);

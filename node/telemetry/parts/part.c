@@ -1,12 +1,11 @@
-/* The encoding is the conversation, and then each part's name and numbers. An amount charged is
- * XORed with the cost, so that it usually takes one byte. */
+/* The encoding is each part's name and numbers. An amount charged is XORed with the cost,
+ * so that it usually takes one byte. */
 #include "node/telemetry/parts/part.h"
 
 #define PART_NUMBERS 8
 
 void parts_write(const struct parts *p, struct buf *out)
 {
-    row_add_varint(out, p->conversation);
     for (const struct part *v = p->v; v < p->v + p->n; v++) {
         const uint64_t *excess = v->excess_pusd;
         const uint64_t numbers[PART_NUMBERS] = {v->kind,
@@ -50,12 +49,11 @@ void parts_read(const struct row *r, enum part_prices prices, struct parts *ret)
 {
     struct part whole = {.name = SLICE(""), .tokens = r->input_tokens + r->output_tokens}, left, p;
     struct slice rest = r->parts;
-    bool ok;
+    bool ok = true;
 
     whole.pusd[prices] = prices == PART_COST ? row_cost(r) : row_charged(r);
     left = whole;
-    ret->conversation = ret->n = 0;
-    ok = row_varint(&rest, &ret->conversation);
+    ret->n = 0;
     while (ok && rest.n > 0) {
         /* The amount charged is too small if a part of it was forgiven after the settlement. */
         ok = ret->n + 1 < PARTS_MAX && part_next(&rest, &p) && p.tokens <= left.tokens &&

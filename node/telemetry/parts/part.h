@@ -39,7 +39,6 @@ struct part {
 };
 
 struct parts {
-    uint64_t conversation; /* A keyed hash of the first message. It stands in for a session. */
     size_t n;
     struct part v[PARTS_MAX];
 };

@@ -181,9 +181,10 @@ static uint64_t savings_amount(const struct savings *s, const struct row *r)
 static void savings_add_to(struct savings *s, struct savings_group *g, const struct row *r,
                            const struct parts *parts)
 {
-    const uint64_t session = slice_hash(
-        r->team, r->session.n > 0 ? slice_hash(r->session, 0)
-                                  : slice_hash(r->key, slice_hash(r->user, parts->conversation)));
+    /* Without a session, any request of the caller may be the one that shows a call. */
+    const uint64_t session =
+        slice_hash(r->team, r->session.n > 0 ? slice_hash(r->session, 0)
+                                             : slice_hash(r->key, slice_hash(r->user, 1)));
 
     g->requests++;
     g->unpriced += s->prices == PART_COST ? (r->flags & ROW_UNPRICED) != 0 : row_is_uncharged(r);

@@ -115,8 +115,10 @@ static void parts_add_up_even_if_they_are_damaged(void **state)
         }
         r = row_of(&o, &bill);
         check_sums(&r, has_text);
-        ((char *)(uintptr_t)r.parts.p)[draw(r.parts.n)] = (char)draw(256);
-        check_sums(&r, false);
+        if (r.parts.n > 0) {
+            ((char *)(uintptr_t)r.parts.p)[draw(r.parts.n)] = (char)draw(256);
+            check_sums(&r, false);
+        }
     }
 }
 
