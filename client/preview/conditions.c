@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/check.h"
 #include "client/cli.h"
 #include "client/preview/forecast.h"
 
@@ -58,8 +59,21 @@ static const char *conditions_doubt(yyjson_val *report)
     return forecast_replayed(report) == 0 ? "the period has no requests to replay" : NULL;
 }
 
-/* Whether some unknown requests have the flag @risk. Released checks pass without older records'
- * facts, MCP calls and balances, so only --fail-on unknown fails for those. */
+/* Released checks pass in spite of these, so only --fail-on unknown fails for them. */
+static bool conditions_tolerates(yyjson_val *code)
+{
+    static const char *const codes[] = {"older_record", "tool_call", "balance",
+                                        "failover",     "timeout",   "stored"};
+
+    for (size_t i = 0; i < ARRAY_LEN(codes); i++) {
+        if (yyjson_equals_str(code, codes[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whether some unknown requests have the flag @risk. */
 static bool conditions_has_risk(yyjson_val *report, const char *risk)
 {
     yyjson_val *group;
@@ -67,10 +81,8 @@ static bool conditions_has_risk(yyjson_val *report, const char *risk)
 
     yyjson_arr_foreach(yyjson_obj_get(report, "unknown_requests"), i, n, group)
     {
-        yyjson_val *code = yyjson_obj_get(group, "code");
         if (yyjson_is_true(yyjson_obj_get(group, risk)) &&
-            !yyjson_equals_str(code, "older_record") && !yyjson_equals_str(code, "tool_call") &&
-            !yyjson_equals_str(code, "balance")) {
+            !conditions_tolerates(yyjson_obj_get(group, "code"))) {
             return true;
         }
     }

@@ -166,7 +166,8 @@ static void calls_learn(struct replay *r, const struct replay_call *c)
     }
 }
 
-static void calls_skip_tool_call(struct replay *r, const struct row *row)
+/* A skipped record is unknown if the change may affect it. */
+static void calls_doubt_skipped(struct replay *r, const struct row *row, enum replay_note why)
 {
     struct replay_call c = {
         .at_us = row->at_us,
@@ -176,9 +177,11 @@ static void calls_skip_tool_call(struct replay *r, const struct row *row)
         .model = row->model,
         .facts = {.user = row->user, .session = row->session, .asked = row->model_asked}};
 
-    calls_read_tags(r, row->meta, &c.facts);
-    if (row->at_us >= r->cfg.since_us && replay_affects_tool_call(r, &c)) {
-        replay_tally_unknown(r, &c, REPLAY_UNKNOWN(tool_call));
+    if (why == REPLAY_NOTE_tool_calls) {
+        calls_read_tags(r, row->meta, &c.facts);
+        replay_tally_unknown(r, &c, replay_unreplayed_tool_call(r, &c));
+    } else if (why == REPLAY_NOTE_failed_requests && row->attempts > 0) {
+        replay_tally_unknown(r, &c, replay_unreplayed_failure(r, &c));
     }
 }
 
@@ -190,8 +193,8 @@ void replay_add(struct replay *r, const struct row *row)
 
     t->oldest_us = t->oldest_us > 0 && t->oldest_us < row->at_us ? t->oldest_us : row->at_us;
     replay_set_covered(r, row->at_us);
-    if (why == REPLAY_NOTE_tool_calls) {
-        calls_skip_tool_call(r, row);
+    if (why != REPLAY_NOTE_N_ && row->at_us >= r->cfg.since_us) {
+        calls_doubt_skipped(r, row, why);
     }
     if (why != REPLAY_NOTE_N_) {
         replay_skip(r, row->at_us, why);

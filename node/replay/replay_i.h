@@ -201,7 +201,8 @@ struct replay {
     struct replay_tally tally;
     struct buf unjudged; /* A JSON array. */
     size_t n_unjudged;
-    bool has_change;
+    bool has_change, changes_failover;
+    uint64_t timeout_ms;            /* The shortest of the routes' lowered timeouts, or 0. */
     struct strmap changed[KIND_N_]; /* The resources whose change can affect a request. */
     struct buf guardrails;          /* The struct spec_match of each proposed one. */
 };
@@ -250,9 +251,11 @@ bool replay_is_changed(const struct replay *r, enum kind kind, struct slice name
 
 /* --- unreplayed.c --- */
 void replay_find_guardrails(struct replay *r);
-/* Returns REPLAY_UNKNOWN() bits for a request that both sides serve. */
+/* These return REPLAY_UNKNOWN() bits: for a request that both sides serve, for one that a provider
+ * has failed, and for an MCP call. */
 unsigned replay_unreplayed(const struct replay *r, const struct replay_call *c,
                            const struct replay_outcome o[2]);
-bool replay_affects_tool_call(const struct replay *r, const struct replay_call *c);
+unsigned replay_unreplayed_failure(const struct replay *r, const struct replay_call *c);
+unsigned replay_unreplayed_tool_call(const struct replay *r, const struct replay_call *c);
 
 #endif /* NODE_REPLAY_REPLAY_I_H_ */

@@ -7,6 +7,7 @@
 #include "node/replay/replay_i.h"
 
 #define UNJUDGED_RATES      "requests_per_* *tokens_per_* concurrency estimate_tokens "
+#define UNJUDGED_FAILOVER   "timeouts filtered rejected failover_on "
 #define UNJUDGED_HORIZON_MS (32 * 86400000ll) /* A forecast says nothing about a later time. */
 
 static const struct unjudged_kind {
@@ -16,15 +17,14 @@ static const struct unjudged_kind {
 } unjudged_kinds[KIND_N_] = {
     [KIND_PROVIDER] = {.judged = UNJUDGED_RATES "input_usd_per_mtok output_usd_per_mtok labels "
                                                 "prices unpriced discount_percent model_discounts"},
-    [KIND_MODEL] = {.judged = "*_usd_per_mtok request_usd web_search_usd same_as long_context "
-                              "priority_multiplier flex_multiplier fast_multiplier us_multiplier "
-                              "ultrafast_multiplier balanced_multiplier off_peak_multiplier "
-                              "peak_hours max_input_tokens max_output_tokens reasoning_bounded"},
-    [KIND_ROUTE] = {.judged = "targets fallbacks strategy sticky unsupported retries prompt_cache",
-                    .ceilings = "timeouts"},
+    [KIND_MODEL] = {.judged = "*_usd_per_mtok *_usd *_multiplier same_as long_context peak_hours "
+                              "max_input_tokens max_output_tokens reasoning_bounded"},
+    [KIND_ROUTE] = {.judged = UNJUDGED_FAILOVER
+                    "targets fallbacks strategy sticky unsupported retries prompt_cache"},
     [KIND_ORG] = {.judged = ""},
     [KIND_TEAM] =
-        {.judged = "org blocked models tools require_targets max_output_tokens",
+        {.judged = "org blocked models tools require_targets max_output_tokens object_owner "
+                   "responses_keep",
          .harmless =
              "record_content record_content_keep record_keep record_size protect_records residency",
          .ceilings = "quotas responses_keep"},
@@ -132,6 +132,9 @@ static bool unjudged_is_harmless(const struct unjudged_change *c, const struct f
         fsm_next(c->replay->cfg.proposed, KIND_EVALUATOR, &(struct resource){0})) {
         return false; /* A judge would start to score that content, which costs money. */
     }
+    if (slice_eq(name, SLICE("delegate_depth")) && yyjson_obj_get(c->before, "can") == NULL) {
+        return true; /* The key has no child keys. */
+    }
     return unjudged_is_listed(unjudged_kinds[c->kind].harmless, name) ||
            (unjudged_is_listed(unjudged_kinds[c->kind].ceilings, name) &&
             unjudged_is_raised(f, was, is, &c->replay->arena));
@@ -167,7 +170,9 @@ static bool unjudged_is_exception(const struct unjudged_change *c, const struct 
             return true;
         }
     }
-    return unjudged_has_odd_target(was) || unjudged_has_odd_target(is);
+    /* Batches and videos are billed after their requests have been recorded. */
+    return unjudged_is_listed("batch_multiplier video_*", name) || unjudged_has_odd_target(was) ||
+           unjudged_has_odd_target(is);
 }
 
 static bool unjudged_is_judged(const struct unjudged_change *c, const struct field *f,
@@ -190,6 +195,20 @@ static bool unjudged_is_judged(const struct unjudged_change *c, const struct fie
     return unjudged_is_listed(judged, slice_str(f->name)) && !unjudged_is_exception(c, f, was, is);
 }
 
+static void unjudged_note_timeouts(struct replay *r, const struct field_table *t, yyjson_val *was,
+                                   yyjson_val *is)
+{
+    for (const struct field *f = t->rows; f < t->rows + t->n; f++) {
+        yyjson_val *to = yyjson_obj_get(is, f->name);
+        const uint64_t ms = (uint64_t)unjudged_number(f, to, &r->arena);
+
+        if (ms > 0 && (r->timeout_ms == 0 || ms < r->timeout_ms) &&
+            !unjudged_is_raised(f, yyjson_obj_get(was, f->name), to, &r->arena)) {
+            r->timeout_ms = ms;
+        }
+    }
+}
+
 /* Notes a change of the field. Returns whether it is one whose effect is unknown. */
 static bool unjudged_compare(const struct unjudged_change *c, struct slice name)
 {
@@ -205,6 +224,11 @@ static bool unjudged_compare(const struct unjudged_change *c, struct slice name)
         return false;
     }
     (void)strmap_put(&c->replay->changed[c->kind], c->name, c->replay);
+    if (c->kind == KIND_ROUTE && f != NULL && slice_eq(name, SLICE("timeouts"))) {
+        unjudged_note_timeouts(c->replay, f->table, was, is);
+    }
+    c->replay->changes_failover |=
+        c->kind == KIND_ROUTE && unjudged_is_listed(UNJUDGED_FAILOVER, name);
     return f == NULL || !unjudged_is_judged(c, f, was, is);
 }
 

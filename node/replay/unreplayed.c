@@ -1,6 +1,8 @@
-/* Guardrails, prepaid balances and MCP calls are not replayed. This finds the requests for which
- * that matters, although the changed fields themselves are judged. */
+/* Guardrails, prepaid balances, timeouts, rules for failover, stored objects and MCP calls are not
+ * replayed. This finds the requests for which that matters. */
 #include "node/replay/replay_i.h"
+
+#define UNREPLAYED_JITTER_US 500000
 
 struct unreplayed_scope { /* What a guardrail can select a request by, on one side. */
     const struct view_key *key;
@@ -27,13 +29,17 @@ static bool unreplayed_has_same_pins(const struct view_key *a, const struct view
            spec_key_pins_tags(&a->spec, b->spec.pin_tags, b->spec.n_pin_tags);
 }
 
+static bool unreplayed_is_moved(const struct replay_outcome o[2])
+{
+    return !slice_eq(o[0].provider, o[1].provider) || !slice_eq(o[0].model, o[1].model);
+}
+
 /* A guardrail's model also selects the routes on the way, so any move may be into its scope. */
 static bool unreplayed_may_meet_guardrail(const struct replay *r, const struct replay_call *c,
                                           const struct replay_outcome o[2])
 {
     const struct spec_match *all = (const void *)r->guardrails.p;
-    const bool is_moved =
-        !slice_eq(o[0].provider, o[1].provider) || !slice_eq(o[0].model, o[1].model);
+    const bool is_moved = unreplayed_is_moved(o);
     struct unreplayed_scope s[2];
 
     for (size_t i = 0; i < 2; i++) {
@@ -70,6 +76,49 @@ void replay_find_guardrails(struct replay *r)
     }
 }
 
+static bool unreplayed_is_changed_route(const struct replay *r, const struct view_route *route)
+{
+    bool is = route != NULL && replay_is_changed(r, KIND_ROUTE, route->name);
+
+    for (size_t i = 0; route != NULL && i < route->n && !is; i++) {
+        is = unreplayed_is_changed_route(r, route->targets[i].route);
+    }
+    return is;
+}
+
+static bool unreplayed_may_take_changed_route(const struct replay *r, const struct replay_call *c)
+{
+    return r->has_near_end || FACT(&c->recorded, is_steered) ||
+           unreplayed_is_changed_route(r, view_route_find(r->sides[1].view, c->facts.asked));
+}
+
+unsigned replay_unreplayed_failure(const struct replay *r, const struct replay_call *c)
+{
+    return r->changes_failover && unreplayed_may_take_changed_route(r, c) ? REPLAY_UNKNOWN(failover)
+                                                                          : 0;
+}
+
+static bool unreplayed_may_lose_object(const struct replay *r, const struct replay_call *c)
+{
+    const struct view_team *t[2];
+
+    if (r->changed[KIND_TEAM].n_live == 0 ||
+        (FACT(&c->recorded, has_request) && FACT(&c->recorded, dialect) != DIALECT_RESPONSES &&
+         FACT(&c->recorded, endpoint) != FACTS_OTHER &&
+         FACT(&c->recorded, endpoint) != FACTS_INTERACTION && !FACT(&c->recorded, refers) &&
+         !FACT(&c->recorded, files))) {
+        return false;
+    }
+    for (size_t i = 0; i < 2; i++) {
+        const struct view_key *k = view_key_find(r->sides[i].view, c->key);
+
+        t[i] = k != NULL ? view_team_find(r->sides[i].view, k) : NULL;
+    }
+    return t[0] != NULL && t[1] != NULL &&
+           (t[1]->responses_keep_ms < t[0]->responses_keep_ms ||
+            t[1]->object_owner != t[0]->object_owner);
+}
+
 unsigned replay_unreplayed(const struct replay *r, const struct replay_call *c,
                            const struct replay_outcome o[2])
 {
@@ -81,6 +130,16 @@ unsigned replay_unreplayed(const struct replay *r, const struct replay_call *c,
     if (o[1].balances != 0 &&
         (o[1].balances != o[0].balances || o[1].charged_pusd > o[0].charged_pusd)) {
         unknown |= REPLAY_UNKNOWN(balance);
+    }
+    /* The next response may well take twice as long as the recorded one. */
+    if (r->timeout_ms > 0 &&
+        (2 * c->usage.total_us + UNREPLAYED_JITTER_US >= r->timeout_ms * 1000 ||
+         unreplayed_is_moved(o)) &&
+        unreplayed_may_take_changed_route(r, c)) {
+        unknown |= REPLAY_UNKNOWN(timeout);
+    }
+    if (unreplayed_may_lose_object(r, c)) {
+        unknown |= REPLAY_UNKNOWN(stored);
     }
     return unknown;
 }
@@ -99,13 +158,15 @@ static bool unreplayed_has_changed_rule(const struct replay *r, const struct vie
     return false;
 }
 
-bool replay_affects_tool_call(const struct replay *r, const struct replay_call *c)
+unsigned replay_unreplayed_tool_call(const struct replay *r, const struct replay_call *c)
 {
     const struct view_key *k = view_key_find(r->sides[1].view, c->key);
+    const bool is_affected = replay_is_changed(r, KIND_KEY, c->key) ||
 
-    return replay_is_changed(r, KIND_KEY, c->key) ||
-           (k != NULL && (replay_is_changed(r, KIND_TEAM, k->spec.team) ||
-                          replay_is_changed(r, KIND_USER, k->user) ||
-                          unreplayed_has_changed_rule(r, k, c, KIND_BUDGET) ||
-                          unreplayed_has_changed_rule(r, k, c, KIND_LIMIT)));
+                             (k != NULL && (replay_is_changed(r, KIND_TEAM, k->spec.team) ||
+                                            replay_is_changed(r, KIND_USER, k->user) ||
+                                            unreplayed_has_changed_rule(r, k, c, KIND_BUDGET) ||
+                                            unreplayed_has_changed_rule(r, k, c, KIND_LIMIT)));
+
+    return is_affected ? REPLAY_UNKNOWN(tool_call) : 0;
 }

@@ -24,6 +24,10 @@ test('forecasts before saving', { skip: !BROWSER && browserMissing, timeout: 500
     await forecasts(/Limit key-ci would have refused/);
     await check('forecast-key');
     await p.press('Cancel');
+    await p.press('Actions for ci');
+    await p.press('Delete');
+    await forecasts('10 requests newly refused');
+    await p.press('Cancel');
     await p.go('routes/smart');
     await p.press('Delete');
     await forecasts('Key ci loses smart, which it requested 8 times');

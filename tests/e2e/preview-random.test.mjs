@@ -80,7 +80,7 @@ function drawWorld(r, simulator, directory) {
     resource('limit', 'limit-COPY', { match, requests_per_minute: 1000 }),
   ];
   const resources = [
-    ...Object.entries(providers).map(([name, args]) => resource('provider', `${name}-COPY`, simulator.provider(...args))),
+    ...Object.entries(providers).map(([name, args]) => resource('provider', `${name}-COPY`, { ...simulator.provider(...args), labels: r.some(['zdr']) })),
     ...workloads.map((w) => w.route), resource('org', 'org-COPY', {}), resource('team', 'lab-COPY', {}), resource('team', 'guarded-COPY', {}),
     resource('guardrail', 'guardrail-COPY', { match: { team: 'guarded-COPY' }, checks: [{ type: 'regex', deny: ['unlucky'] }] }),
     resource('user', 'user-COPY', match), resource('key', 'key0-COPY', match),
@@ -90,26 +90,35 @@ function drawWorld(r, simulator, directory) {
   const samples = Object.entries(JSON.parse(JSON.stringify(sampleSpecs(url, directory)).replaceAll('"lab"', '"lab-COPY"')));
   const subjects = Object.groupBy([...new Set([...resources, ...optional])].filter((x) => x.name !== 'guarded-COPY'), (x) => x.kind);
   for (const [kind, spec] of samples) subjects[kind] ??= [resource(kind, sampleName(kind), spec)];
-  subjects.setting.push(resource('setting', 'self_service', {}), resource('setting', 'offboarding', {}));
+  // Some fields are valid only in a resource of another sort.
+  const variants = [
+    resource('model', subjects.model[0].name, { same_as: 'openai/gpt-4o' }), resource('key', 'new-COPY', match),
+    resource('budget', 'new-COPY', { match, prepaid: true }), resource('budget', 'new-COPY', { match, unit: 'usd', limit: 500, window: { every: 'month' } }),
+    resource('provider', 'new-COPY', { dialect: 'openai', base_url: url, input_usd_per_mtok: 1, output_usd_per_mtok: 2 }),
+    resource('backup', 'sample', { url, access_key_id: 'id', secret_access_key: { value: 'secret' } }),
+    resource('setting', 'self_service', {}), resource('setting', 'offboarding', {}),
+  ];
   const targets = MODELS.map(([provider, model]) => targetOf(provider, model));
   const names = Object.fromEntries(Object.entries(Object.groupBy(resources, (x) => x.kind)).map(([kind, all]) => [kind, all.map((x) => x.name)]));
   const values = {
     targets, fallbacks: targets, model: MODELS.map((m) => m[1]), models: ['route*', 'route0-COPY'], same_as: ['openai/gpt-4o-mini', 'anthropic/claude-opus-5'],
     user: ['ada', 'user-COPY'], session: ['one'], each: ['user', 'key', 'session', 'tag.tier'], require: ['user', 'session', 'tag.tier'], team: names.team,
     allowed_ips: ['127.0.0.1', '127.0.0.2'], status: [402], statuses: [422], tools: ['quorate', true, false], hash: ['ab'.repeat(32)], behaves_as: ['groq'],
-    require_targets: ['zdr'], labels: ['zdr'], above: [5], below: [5], measure: ['sum(cost)'], pins: [{ pay: 'ab'.repeat(32) }],
+    require_targets: ['zdr'], labels: ['zdr'], source: ['attempts'], group_by: ['team'], span_kind: ['tool'],
+    hours: ['08:00-18:00'], above: [5], below: [5], measure: ['sum(cost)'], pins: [{ pay: 'ab'.repeat(32) }],
     // Nothing may lead outside the test.
     identity: ['none'], proxy: ['none'], directory: [path.join(directory, 'other')],
   };
-  return { workloads, resources, subjects, known: { names, url: `${url}/other`, values } };
+  return { workloads, resources, subjects, variants, known: { names, url: `${url}/other`, values } };
 }
 
 // Returns a valid change of one field, or undefined. The node's error says which other fields the next attempt may change.
 async function drawChange(r, cluster, world, kind, fields) {
   const isLocal = ({ spec }) => kind.name !== 'provider' || spec.base_url !== undefined;
   for (let i = 0, companions = []; i < ATTEMPTS; i++) {
-    const was = r.pick(world.subjects[kind.name] ?? [resource(kind.name, 'sample', {})]), is = structuredClone(was);
-    change(r, kind, is.spec, fields, world.known, i < ATTEMPTS / 5 ? [] : companions);
+    const variants = i < ATTEMPTS / 2 ? [] : world.variants.filter((x) => x.kind === kind.name);
+    const was = r.pick(variants.length > 0 ? variants : world.subjects[kind.name] ?? [resource(kind.name, 'sample', {})]), is = structuredClone(was);
+    change(r, kind, is.spec, fields, world.known, i < ATTEMPTS / 5 || variants.length > 0 ? [] : companions);
     if (isDeepStrictEqual(was, is) || !isLocal(is)) continue;
     const error = await cluster.request('POST', 'apply?dry_run=true', { resources: inCopy(0, [is]) }, cluster.nodes[0]).then(() => null, (e) => e);
     if (!error) return is;

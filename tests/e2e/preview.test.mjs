@@ -8,6 +8,7 @@ import path from 'node:path';
 import test, { after, before } from 'node:test';
 import { Cluster } from './lib/cluster.mjs';
 import { recordSupport } from './lib/preview.mjs';
+import { priceFeed } from './lib/price-feed.mjs';
 
 let cluster;
 before(async () => { cluster = await Cluster.start({ nodes: 1 }); });
@@ -45,6 +46,7 @@ test('previews of recorded requests', async (t) => {
       /\+ limit: 7\n[^]*budget calls +would have refused (about )?3 more requests of 1 key \(ci\), first on .* UTC\n[^]*refusals failed: 3 requests/);
     assert.match(await set('budget calls limit=7'), /^budget calls: would change\n[^]*\nCosts compare replays with and without the change/);
     assert.match(await set('key ci models=main/large'), /key ci +loses smart, which it requested 8 times: model_not_allowed/);
+    assert.match(await set('key ci max_output_tokens=100 --fail-on refusals'), /key ci +would have shortened about 10 responses/);
     assert.match(await set('budget calls limit=7 --until 30m'), /The effect is unknown/);
   });
   await t.test('the cost may rise exactly to its limit', async () => {
@@ -73,7 +75,8 @@ test('previews of recorded requests', async (t) => {
     assert.match(await ctl(`set budget calls limit=200 --replay ${since} --fail-on unknown`), /change\n\nNo difference[^]*unknown passed/);
     for (const [line, reason] of [
       ['set budget calls limit=200 --replay 7d', 'the records cover less than half of the period'],
-      [`set route smart timeouts.total=1ms --replay ${since}`, 'some changes could not be judged'],
+      [`set route smart cache.ttl=1m --replay ${since}`, 'some changes could not be judged'],
+      [`set route smart timeouts.total=1ms --replay ${since}`, 'some requests could not be judged'],
     ]) {
       const text = await ctl(`${line} --fail-on refusals,cost=0%`);
       assert.ok(text.includes(`change\n\nThe effect is partly unknown: ${reason}.\n`) && !/no difference/i.test(text), text);
@@ -106,6 +109,18 @@ test('previews of recorded requests', async (t) => {
     assert.match(await ctl('set budget calls limit=1 --replay 0d', 1), /in the past/);
   });
   assert.equal(await ctl('export'), configuration);
+});
+
+test('calls without a model count too', async (t) => {
+  const vendor = await priceFeed(t, cluster);
+  const { keys: [key] } = await cluster.apply(vendor.provider('plain', { paths: ['/stores'] }),
+    { kind: 'team', name: 'tools', spec: {} }, { kind: 'key', name: 'script', spec: { team: 'tools' } });
+  const response = await fetch(`${cluster.gatewayUrl(cluster.nodes[0])}/plain/stores`, { method: 'POST', body: '{}', headers: { authorization: `Bearer ${key.secret}` } });
+  assert.equal(response.status, 200, await response.text());
+  await cluster.until('it is recorded', async () => (await cluster.admin('POST', 'query', { from: 'requests', filter: 'key=script' })).items.length > 0);
+  assert.match(await ctl('delete provider plain --replay 1h --fail-on refusals', 1), /key script +loses/);
+  assert.match(await set('team tools object_owner=user'), /Not judged: 1 request of 1 key \(script\)/);
+  assert.doesNotMatch(await set('budget calls limit=200'), /Not judged/);
 });
 
 // A real replay of a few records ends too soon to be interrupted, so this server stands in for the node.

@@ -648,6 +648,27 @@ static void test_not_judged(void **state)
     EXPECT("/not_judged/0/fields", "['expires']");
 }
 
+#define ROUTE_WITH(field) "{'targets':[{'provider':'p','model':'big'}]," field "}"
+
+static void test_failover_rules_are_unknown_where_they_apply(void **state)
+{
+    (void)state;
+    t.like.total_us = 20 * SECOND_US;
+    record(3, MIDNIGHT_US, HOUR_US);
+    propose(KIND_ROUTE, "r", ROUTE_WITH("'timeouts':{'total':'1m'},'rejected':'any'"));
+    EXPECT("/unknown", "[]");
+    propose(KIND_ROUTE, "r", ROUTE_WITH("'timeouts':{'total':'30s'}"));
+    EXPECT("/unknown_requests/0/code", "'timeout'");
+    propose(KIND_ROUTE, "other", ROUTE_WITH("'timeouts':{'total':'30s'}"));
+    EXPECT("/unknown", "[]");
+    t.like =
+        (struct row){.key = SLICE("k"), .model_asked = SLICE("r"), .status = 400, .attempts = 1};
+    record(1, MIDNIGHT_US, HOUR_US);
+    propose(KIND_ROUTE, "r", ROUTE_WITH("'rejected':'any'"));
+    EXPECT("/unknown_requests/0/code", "'failover'");
+    EXPECT("/unknown_requests/0/requests", "1");
+}
+
 static void test_a_judged_field_meets_what_is_not_replayed(void **state)
 {
     (void)state;
@@ -707,6 +728,7 @@ int main(void)
         TEST(test_earlier_refusals),
         TEST(test_prices),
         TEST(test_not_judged),
+        TEST(test_failover_rules_are_unknown_where_they_apply),
         TEST(test_a_judged_field_meets_what_is_not_replayed),
         TEST(test_waiting),
         TEST(test_a_quiet_start_is_covered),

@@ -21,9 +21,14 @@ function FormForecast({ values, changeOf }: { values?: Values; changeOf: ChangeO
 export const formForecast = (changeOf: ChangeOf): Preview =>
   (values) => <FormForecast values={values} changeOf={changeOf} />;
 
+// For a dialog without fields, whose change has to be looked up. `id` tells such changes apart.
+export const fixedForecast = (id: string, changeOf: ChangeOf): Preview =>
+  () => <FormForecast values={{ id }} changeOf={changeOf} />;
+
 export function deletionForecast(kind: string, name: string): Preview {
   const change = JSON.stringify({ resources: [], delete: [{ kind, name }] });
-  return () => hasForecast(kind, true) && <div className="forecast-slot"><Forecast change={change} /></div>;
+  // A team can be deleted only after its keys, so it has no requests left.
+  return () => hasForecast(kind, kind !== 'team') && <div className="forecast-slot"><Forecast change={change} /></div>;
 }
 
 // Replays the period as if the form's `limit` had applied to the budget throughout.

@@ -1,2 +1,2 @@
-export { deletionForecast, formForecast, limitForecast } from './dialogs';
+export { deletionForecast, fixedForecast, formForecast, limitForecast } from './dialogs';
 export { Forecast, hasForecast } from './Forecast';

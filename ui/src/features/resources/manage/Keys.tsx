@@ -5,13 +5,14 @@ import { useMemo, useState } from 'react';
 import { apiPath, call, identity, mayChange, mayManage, mayOperate, Resource, useList } from '../../../api';
 import { Badge, Button, Column, Empty, Field, FormField, Loaded, Menu, openDialog, Table, Time } from '../../../design';
 import { link, navigate } from '../../../lib';
+import { fixedForecast } from '../../forecast';
 import { Snippets } from '../../setup';
 import { EditorButton } from '../editor/buttons';
 import { ModelInput } from '../editor/pickers';
 import { NewSecret } from '../editor/ResourceEditor';
 import { Warning } from '../Warnings';
 import { useActivityColumns } from './activity';
-import { capFields, capsOf, deleteKey } from './keyCaps';
+import { capFields, capsOf, keyDeletion } from './keyCaps';
 
 export interface KeySpec {
   team?: string;
@@ -149,9 +150,10 @@ function openDeletion({ name }: Key): void {
     button: 'Delete key',
     danger: true,
     confirmWith: name,
+    preview: fixedForecast(`delete key ${name}`, () => keyDeletion(name)),
     done: `Key ${name} deleted`,
     run: async () => {
-      await deleteKey(name);
+      await call('POST', 'apply', await keyDeletion(name));
       if (location.hash.startsWith(link(['keys', name]))) navigate(link(['keys']));
     },
   });

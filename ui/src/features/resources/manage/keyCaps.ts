@@ -92,7 +92,7 @@ async function capsOn(key: string, kind: string, after = ''): Promise<object[]> 
   return next ? [...own, ...await capsOn(key, kind, next)] : own;
 }
 
-export async function deleteKey(name: string): Promise<void> {
+export async function keyDeletion(name: string): Promise<object> {
   const caps = await Promise.all(['budget', 'limit'].map((kind) => capsOn(name, kind)));
-  await call('POST', 'apply', { resources: [], delete: [...caps.flat(), { kind: 'key', name }] });
+  return { resources: [], delete: [...caps.flat(), { kind: 'key', name }] };
 }
