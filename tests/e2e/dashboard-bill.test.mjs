@@ -83,6 +83,12 @@ test("the money screens agree with the vendor's bill", { skip: browserMissing ||
   const saved = cacheRead * (rate(4, 'input') - rate(1, 'cacheRead'));
   const lost = (cacheRead + cacheWrite) * (rate(0, 'cacheWrite') - rate(1, 'cacheRead'));
   const row = (name, cells) => Object.fromEntries(Object.entries(cells).map(([column, usd]) => [`${name} / ${column}`, usd]));
+  // The division is an estimate, so only its sum can be compared with the bill.
+  const parts = async (filter, price, list) => {
+    const report = await c.admin('GET', `usage/parts?since=24h&filter=${encodeURIComponent(filter)}`);
+    const sum = report.parts.reduce((usd, part) => usd + Number(part.cost_usd), 0);
+    return Object.fromEntries(report.parts.map(({ part, cost_usd: usd }) => [`${part[0].toUpperCase()}${part.slice(1)} / Cost`, price(list) * usd / sum]));
+  };
   const statement = (column) => Object.fromEntries([['Opening balance', 0], ['Credit added', 60], ['Credit refunded', -10], [MODEL, -retail(ofShop)],
     ['Total charges', -retail(ofShop)], ['Closing balance', balance], ['ann-top_up', 60], ['ann-refund', -10]].map(([name, usd]) => [`${name} / ${column}`, usd]));
   const shows = (p, where, expected, options) => t.test(where.replace(/open=[^&]{9,}/, 'open=ID'), async () => {
@@ -102,8 +108,9 @@ test("the money screens agree with the vendor's bill", { skip: browserMissing ||
     'shop': cost(ofShop), 'a': cost(ofA), [MODEL]: cost(all), 'new': UNKNOWN, 'ann': cost(ofShop), 'text': cost(lost) });
   assert.equal(await p.tab.getByText('Refusing').count(), 0, 'Bob has no credit, which is no fault');
   await p.sees('1 call without a price');
-  await shows(p, 'cache-misses?since=24h',
-    { 'Cache loss': cost(lost), 'System prompt changed': cost(lost), 'System prompt changed / Cache loss': cost(lost) });
+  await shows(p, 'savings?since=24h', { 'Cost': cost(all), ...await parts('', cost, all), 'Not divided / Cost': UNKNOWN,
+    'shop / Cost': cost(ofShop), 'a / Cost': cost(ofA),
+    'Cache loss': cost(lost), 'System prompt changed': cost(lost), 'System prompt changed / Cache loss': cost(lost) });
   const usage = (name, list, price) => row(name, { 'Cost': cost(list), 'List price': list, 'Charged': price });
   await shows(p, 'usage?since=24h&by=team', { 'Cost': cost(all), 'List price': all, 'Charged': [charged, charged - cost(all)],
     ...usage('shop', ofShop, retail(ofShop)), ...usage('a', ofA, cost(ofA)), ...usage('Total', all, charged) });
@@ -125,7 +132,8 @@ test("the money screens agree with the vendor's bill", { skip: browserMissing ||
   await prints(p, 'of a customer', statement('Amount (USD)'));
 
   const ann = await open(keys.ann);
-  await shows(ann, 'me?since=24h', { Balance: balance, Credit: 50, Spent: retail(ofShop), Cost: retail(ofAnn) });
+  await shows(ann, 'me?since=24h', { Balance: balance, Credit: 50, Spent: retail(ofShop), Cost: retail(ofAnn),
+    ...await parts(ids.slice(0, 3).map((id) => `id=${id}`).join(' or '), retail, ofAnn), 'What to change': retail(lost) });
   await ann.sees('Requests for ann through other keys are not included.');
   await ann.isUsable("a customer's page");
   await shows(ann, 'my-requests?since=24h', { Cost: [ofAnn, miss, hit, write].map(retail) });

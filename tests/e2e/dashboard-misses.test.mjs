@@ -29,8 +29,8 @@ test('a team sees its own causes, and a request its own', { skip: BROWSER ? list
   const { secret } = await cluster.admin('POST', 'tokens', { name: 'green', role: 'team', team: 'green' });
   const p = await Page.open(t, `http://127.0.0.1:${cluster.nodes[0].admin}`, { token: secret });
   await p.go('usage');
-  await p.tab.getByRole('link', { name: 'Cache misses' }).click();
-  const list = p.tab.getByRole('list', { name: 'Causes' });
+  await p.tab.getByRole('link', { name: 'Savings', exact: true }).click();
+  const list = p.tab.getByRole('list', { name: 'Changes' });
   await list.waitFor();
   assert.deepEqual(await list.getByRole('link').allTextContents(), ['Expired', 'Written but never read']);
   await p.sees(JSON.parse((await cluster.ctl('cache', 'misses', 'cache_miss=expired', '-o', 'json')).out)[0].fix);

@@ -12,7 +12,7 @@ const STAFF: Record<string, Layout[]> = {
   '': [entry('overview'), entry('me')],
   'Observe': [entry('requests', 'compare'), entry('traces', 'sessions', 'runs'), entry('users')],
   'Spend': [
-    entry('usage', 'cache-misses'), entry('budgets', 'limits'),
+    entry('usage', 'savings'), entry('budgets', 'limits'),
     { title: 'Billing', paths: ['statements', 'credit', 'rate-cards'] },
   ],
   'Develop': [entry('playground'), entry('prompts'), { title: 'Evaluation', paths: ['scores', 'datasets', 'review'] }],

@@ -14,7 +14,7 @@ export { ExperimentList, ExperimentPage } from '../features/evaluation/datasets/
 export { QueueList } from '../features/evaluation/review/QueueList';
 export { QueuePage } from '../features/evaluation/review/QueuePage';
 export { ScoresPage } from '../features/evaluation/scores/ScoresPage';
-export { MissesScreen } from '../features/misses/MissesScreen';
+export { SavingsScreen } from '../features/savings/SavingsScreen';
 export { Opener as Playground } from '../features/playground/Opener';
 export { PromptList } from '../features/prompts/PromptList';
 export { PromptPage } from '../features/prompts/PromptPage';

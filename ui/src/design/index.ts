@@ -8,6 +8,7 @@ import './table/table.css';
 import './chart/chart.css';
 
 export * from './Button';
+export * from './chart/BarChart';
 export * from './chart/series';
 export * from './chart/TimeChart';
 export * from './classes';

@@ -1,4 +1,4 @@
-// Draws a chart with Chart.js. The legend, the tooltip and all input are handled by TimeChart, as accessible HTML.
+// Draws a chart with Chart.js. The legend, the tooltip and all input are handled by BarChart, as accessible HTML.
 import { BarController, BarElement, CategoryScale, Chart, ChartConfiguration, ChartDataset, LinearScale, LineController,
   LineElement, PointElement } from 'chart.js';
 import '../../main'; // This keeps the first download in one file. See ui/bundle.
@@ -6,8 +6,8 @@ import { Series } from './series';
 
 Chart.register(BarController, BarElement, CategoryScale, LinearScale, LineController, LineElement, PointElement);
 
-export interface Drawn extends Series { color: string; values: (number | null)[] }
-// `labels` has an empty text where the time axis shows nothing.
+export interface Drawn extends Omit<Series, 'points'> { color: string; values: (number | null)[] }
+// `labels` has an empty text where the horizontal axis shows nothing.
 export interface Plot { labels: string[]; series: Drawn[]; most?: number; format(value: number): string }
 export type Drawing = Chart<'bar' | 'line', (number | null)[], string>;
 type Configuration = ChartConfiguration<'bar' | 'line', (number | null)[], string>;

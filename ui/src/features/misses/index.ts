@@ -1,1 +1,2 @@
+export * from './Misses';
 export { MissNotice } from './MissNotice';

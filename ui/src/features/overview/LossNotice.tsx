@@ -10,7 +10,7 @@ const LOSS = 'sum(cache_loss)';
 
 export function LossNotice({ period, totals }: { period: Period; totals?: Group }): JSX.Element | null {
   const [cost, filter] = [Number(totals?.['sum(gateway_cost)']), userFilter()];
-  // These are the records of the screen of cache misses, which include writes that were never read.
+  // These are the records of the screen of savings, which include writes that were never read.
   const misses = useGroups(cost >= NOTABLE_USD
     ? { from: 'records', ...during(period), filter: ['cache_miss=*', filter], measures: [LOSS] } : null, { every: 60_000 });
   const loss = String(misses.data?.groups[0]?.[LOSS] ?? 0);
@@ -18,7 +18,7 @@ export function LossNotice({ period, totals }: { period: Period; totals?: Group 
   return (
     <Notice tone="neutral">
       Prompt cache misses added <strong><Money value={loss} /></strong>, which is {percent(Number(loss) / cost)} of the
-      cost. <a href={link(['cache-misses'], { ...period.params, filter })}>View causes and fixes</a>
+      cost. <a href={link(['savings'], { ...period.params, filter })}>View causes and fixes</a>
     </Notice>
   );
 }

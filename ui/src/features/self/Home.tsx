@@ -1,6 +1,7 @@
 import { hasRole, useGroups } from '../../api';
 import { Card, Caveats, Loaded, Money, Stat, Stats, TimeChart, TimePicker } from '../../design';
 import { compact, count, during, link, money, navigate, NONE, Period, time, usePeriod } from '../../lib';
+import { OwnParts } from '../savings';
 import { reportStart, spendNote, useChartPeriod, useReport, useSpendSeries } from '../usage';
 import { ownFilter, Self } from './model';
 import { OwnBudgetRequests, OwnBudgets } from './OwnBudgets';
@@ -71,6 +72,7 @@ export function Home(): JSX.Element {
           <OwnBudgets self={self} />
           <OwnBudgetRequests self={self} />
           <Spend self={self} period={period} />
+          <OwnParts period={period} filter={ownFilter(self)} />
         </>
       )}
     </SelfPage>

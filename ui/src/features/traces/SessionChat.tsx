@@ -5,6 +5,7 @@ import { Button, Loaded, Money, Time } from '../../design';
 import { count, duration, link, plural } from '../../lib';
 import { Conversation, MediaTeam, Message, toMessages, withoutHistory, withStreamedCalls } from '../conversation';
 import { asComment, Comments, commentsLabel, isNote, mayReadComments, useComments } from '../evaluation';
+import { SessionContext } from '../savings';
 import { ErrorsBadge, linkTo, ScoreBadges } from './badges';
 import { Figures } from './details/Figures';
 import { Scores } from './details/Scores';
@@ -79,6 +80,7 @@ export function SessionChat({ session }: { session: Totals }): JSX.Element {
         ['Team', linkTo('teams', team)],
         ['User', linkTo('users', session.user)],
       ]} />
+      <SessionContext session={session} />
       {ownScores.length > 0 && <Scores scores={ownScores} />}
       {mayReadComments() && <SessionComments session={session} notes={given.filter(isNote)} />}
       <Loaded of={pages}>

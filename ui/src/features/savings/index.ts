@@ -1,0 +1,3 @@
+export type { Change } from './Changes';
+export { OwnParts } from './OwnParts';
+export { SessionContext } from './SessionContext';
