@@ -5,6 +5,8 @@
 #include "node/admission/admission.h"
 #include "node/replay/replay_i.h"
 
+#define REPLAY_TOKENS_PART 3 /* Another model may count this part more tokens. */
+
 struct replay_target { /* What is slow to look up about a provider's model. */
     uint64_t hash;
     int64_t day; /* Prices change between days. */
@@ -20,7 +22,8 @@ struct replay_fit { /* What a target makes of requests with the same facts. */
     bool is_doubtful; /* The provider may refuse what the gateway sends. */
     int64_t output_min;
     int64_t output_max; /* If it is positive, a higher limit would reach the provider unchanged. */
-    bool reasons;       /* The model does so without being asked. */
+    enum profile_maker maker;
+    bool reasons;           /* The model does so without being asked. */
     struct chat_facts sent; /* Without the request's sizes. */
     struct replay_caching caching;
 };
@@ -58,7 +61,8 @@ struct replay_attempt {
     struct chat_facts sent;
     struct view_path budgets;
     struct admission admission;
-    enum { BOUND_EXACT, BOUND_LACKS_MEDIA, BOUND_UNKNOWN } bound;
+    enum { BOUND_EXACT, BOUND_LACKS_PROMPT, BOUND_UNKNOWN } bound;
+    int64_t most_prompt; /* What the bound of the prompt may be, if it is a guess; otherwise 0. */
     uint64_t cached;
     struct bound cost, least, most;
 };

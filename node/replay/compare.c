@@ -22,8 +22,11 @@ static unsigned compare_served(const struct replay_call *c, struct replay_outcom
         (is_moved && is->risk.room < REPLAY_ROOM_AMPLE)) {
         unknown |= replay_why_unknown(c, REPLAY_UNKNOWN(reservation));
     }
-    if (was->risk.may_need_leniency && !is->risk.is_lenient) {
+    if (was->risk.may_need_leniency && (!is->risk.is_lenient || !slice_eq(was->model, is->model))) {
         unknown |= replay_why_unknown(c, REPLAY_UNKNOWN(features));
+    }
+    if (was->risk.drops_search && !is->risk.drops_search) {
+        unknown |= REPLAY_UNKNOWN(price);
     }
     if (may_be_cut && !c->is_estimated && is->output_limit > was->output_limit &&
         !is->is_shortened && (FACT(&c->recorded, was_cut) || !was->is_shortened)) {

@@ -1,5 +1,7 @@
 /* One request under one configuration, in the pipeline's order: the key, the model, the route, and
  * then limits and budgets for each candidate. */
+#include <math.h>
+
 #include "base/check.h"
 #include "node/admission/access.h"
 #include "node/gov/view/view_names.h"
@@ -216,43 +218,53 @@ static void decide_follow_record(struct replay_attempt *a)
     }
 }
 
-/* Returns the part of its requests that @r, which may be NULL, sends to @t first. */
-static double decide_share(const struct view_route *r, const struct view_target *t)
+/* Returns the part of its requests that @r, which may be NULL, draws @t for. */
+static double decide_share(const struct view_route *r, const struct view_target *t, int depth)
 {
     double own = 0, all = 0;
 
-    for (size_t i = 0;
-         r != NULL && r->spec.strategy == SPEC_ROUTE_WEIGHTED && i < r->spec.targets.n; i++) {
-        all += (double)r->targets[i].spec->weight;
-        own += r->targets[i].hash == t->hash ? (double)r->targets[i].spec->weight : 0;
+    for (size_t i = 0; r != NULL && depth <= ROUTE_DEPTH_MAX && i < r->spec.targets.n; i++) {
+        const struct view_target *it = &r->targets[i];
+        const double weight =
+            r->spec.strategy == SPEC_ROUTE_WEIGHTED ? (double)it->spec->weight : i == 0;
+
+        all += weight;
+        own += weight * (it->hash == t->hash ? 1 : decide_share(it->route, t, depth + 1));
     }
     return own > 0 ? own / all : 0;
 }
 
+struct decide_chance { /* That a request goes to a target where it costs so much. */
+    int64_t ppm;
+    i128 pusd;
+};
+
 /* Draws can miss a target that gains weight. So each kind of request meets every such target once,
- * and while a route has had few requests, their cost may be that of any. Returns the highest. */
-static i128 decide_probe_others(struct replay_attempt *a)
+ * and while a route has had few requests, their cost is in doubt. Returns the dearest chance. */
+static struct decide_chance decide_probe_others(struct replay_attempt *a)
 {
     const struct route_plan *p = &a->plan;
     const uint64_t route = slice_hash(a->facts.asked, 0),
                    kind = replay_kind(a->call, (uint64_t)__builtin_clzll(a->call->usage.input | 1));
+    const struct view_route *was = view_route_find(a->side->replay->sides[0].view, p->route->name);
     struct replay_memo *memo = a->side->memo;
     struct replay_draws *draws = &memo->draws[route % ARRAY_LEN(memo->draws)];
     uint64_t *probed = &memo->probed[kind % ARRAY_LEN(memo->probed)];
-    i128 most = 0;
+    struct decide_chance most = {0};
 
     *draws = (struct replay_draws){route, draws->route == route ? draws->n + 1 : 1};
     if (draws->n > DECIDE_FEW_DRAWS && *probed == kind) {
-        return 0;
+        return most;
     }
     *probed = kind;
     for (const struct candidate *to = p->candidates + 1; to < p->candidates + p->n; to++) {
-        const struct view_route *was =
-            view_route_find(a->side->replay->sides[0].view, to->route->name);
+        const double share = decide_share(p->route, to->target, 1);
+        /* Over all of these requests, that adds three standard deviations. */
+        const int64_t ppm =
+            (int64_t)(SPEC_PPM * fmin(1, share + 1.5 * sqrt(share / (double)draws->n)));
         struct replay_outcome o;
 
-        if (to->group > 0 || to->tight ||
-            decide_share(to->route, to->target) <= decide_share(was, to->target)) {
+        if (to->group > 0 || to->tight || share <= decide_share(was, to->target, 1)) {
             continue;
         }
         if (decide_attempt(a, to, true, &o) == DECIDE_STOP && o.cause != CAUSE_SERVED &&
@@ -260,9 +272,11 @@ static i128 decide_probe_others(struct replay_attempt *a)
             a->unknown |= REPLAY_UNKNOWN(rare_target);
         }
         a->unknown |= o.is_unpriced ? REPLAY_UNKNOWN(unpriced) : 0;
-        most = i128_max(most, o.pusd + o.more_pusd);
+        if (draws->n <= DECIDE_FEW_DRAWS && o.pusd + o.more_pusd > most.pusd) {
+            most = (struct decide_chance){(int64_t)i128_max(most.ppm, ppm), o.pusd + o.more_pusd};
+        }
     }
-    return draws->n <= DECIDE_FEW_DRAWS ? most : 0;
+    return most;
 }
 
 static struct replay_outcome decide_route(struct replay_attempt *a)
@@ -273,7 +287,7 @@ static struct replay_outcome decide_route(struct replay_attempt *a)
     const struct route_plan *p = &a->plan;
     struct replay_outcome outcome;
     enum decide_next next = DECIDE_SKIP;
-    i128 most = 0;
+    struct decide_chance most = {0};
 
     if (has_own_target && (!view_key_allows_name(a->side->view, a->key, name) ||
                            decide_is_changed(a, KIND_ROUTE, c->facts.asked))) {
@@ -297,7 +311,8 @@ static struct replay_outcome decide_route(struct replay_attempt *a)
         }
     }
     if (outcome.cause == CAUSE_SERVED) {
-        outcome.more_pusd = i128_max(outcome.more_pusd, most - outcome.pusd);
+        outcome.more_pusd =
+            i128_max(outcome.more_pusd, (most.pusd - outcome.pusd) * most.ppm / SPEC_PPM);
     }
     return outcome;
 }

@@ -208,6 +208,7 @@ bool replay_recall(struct replay *r, struct replay_call *c, struct arena *arena)
         replay_aim(&a, served);
         c->caching = replay_caching(&a);
         c->variant = route_variant_of(served);
+        c->maker = a.fit->maker;
         c->reasoned = a.fit->reasons || FACT(&c->recorded, reasoning_tokens) > 0;
     }
     return !c->was_invalid || a.plan.n == 0;

@@ -25,6 +25,10 @@ INPUTS(admission_input,
        RECORDED(reserves_nothing), RECORDED(is_open_ended),
        UNKNOWN(limit_is_optional, reservation), RECORDED(has_priority_header))
 
+INPUTS(admission_room,
+       RECORDED(budget), RECORDED(demand), RECORDED(left), NOTED(refused, other_refusals),
+       NOTED(is_racing, other_refusals))
+
 INPUTS(fitness_target,
        RECORDED(view), RECORDED(provider), RECORDED(model), RECORDED(dialect), RECORDED(price))
 

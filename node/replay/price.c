@@ -162,6 +162,16 @@ static void price_set_cost(struct replay_attempt *a, uint64_t output)
 
 /* --- the outcome --- */
 
+/* Another maker's tokenizer counts the same text differently. */
+static void price_widen_tokens(struct replay_attempt *a)
+{
+    for (int u = 0; u < UNIT_N_; u++) {
+        a->most.amount[u] += a->most.amount[u] / REPLAY_TOKENS_PART;
+    }
+    a->most.to_cost += a->most.to_cost / REPLAY_TOKENS_PART;
+    a->most.to_charged += a->most.to_charged / REPLAY_TOKENS_PART;
+}
+
 static void price_note_shortened(const struct replay_attempt *a, struct replay_outcome *ret)
 {
     const struct admission *x = &a->admission;
@@ -222,7 +232,7 @@ static bool price_is_unknown(const struct replay_attempt *a)
     if (c->is_estimated) {
         return FACT(&c->recorded, hosted);
     }
-    /* Models differ widely in their tokens for media, for the results of tools, and for reasoning. */
+    /* Models differ widely in their tokens for media, the results of tools and reasoning. */
     return !slice_eq(c->model, a->candidate->model) &&
            (a->chat.media || FACT(&c->recorded, hosted) || (a->fit->reasons && !c->reasoned));
 }
@@ -243,6 +253,9 @@ void replay_price(struct replay_attempt *a, struct replay_outcome *ret)
         return;
     }
     price_set_cost(a, output);
+    if (c->served_by != 0 && a->fit->maker != c->maker && !slice_eq(c->model, in->to.model)) {
+        price_widen_tokens(a);
+    }
     if (price_is_unknown(a)) {
         a->unknown |= replay_why_unknown(c, REPLAY_UNKNOWN(price));
     }

@@ -65,9 +65,10 @@ struct replay_call { /* What a record says about a request. */
     bool began_at_fallback;
     bool was_invalid;  /* It counts only if its key or its route explains that refusal. */
     bool is_off_route; /* The present configuration does not lead to the target that served it. */
-    struct replay_caching caching; /* These three are of that target. */
+    struct replay_caching caching; /* From here on, of that target. */
     struct slice variant;
     bool reasoned;
+    enum profile_maker maker;
 };
 
 struct replay_model { /* Of the requests that asked for one name. */
@@ -80,6 +81,7 @@ struct replay_risk {  /* What might refuse a request for something that its reco
     double room;      /* How often it fits the tightest budget or limit that may be too small. */
     unsigned demands; /* A bit for each thing that hard budgets ask of a bound. */
     bool is_lenient, may_need_leniency;
+    bool drops_search; /* For a hard budget. */
 };
 
 enum replay_cause { CAUSE_SERVED, CAUSE_ACCESS, CAUSE_BUDGET, CAUSE_LIMIT, REPLAY_CAUSES };

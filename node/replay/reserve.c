@@ -29,6 +29,14 @@ static void reserve_doubt(struct replay_attempt *a, i128 room, i128 need)
     a->risk.room = times < a->risk.room ? times : a->risk.room;
 }
 
+/* Returns the most tokens that a prompt with unknown media can have. */
+static int64_t reserve_context(const struct replay_attempt *a)
+{
+    const struct spec_model *m = a->admission.in.to.price;
+
+    return m != NULL && m->max_input_tokens > 0 ? m->max_input_tokens : INT32_MAX;
+}
+
 static void reserve_lacks_bound(struct replay_attempt *a)
 {
     const struct admission *x = &a->admission;
@@ -51,6 +59,7 @@ static enum admission_verdict reserve_bound_other(struct replay_attempt *a)
     x->facts.prompt = (int64_t)c->usage.input;
     x->facts.output = (int64_t)c->usage.output;
     a->sent.n = 1;
+    a->most_prompt = reserve_context(a);
     reserve_lacks_bound(a);
     return a->budgets.hard_usd && x->in.to.price == NULL &&
                    (c->list_pusd > 0 || c->is_estimated || (c->flags & ROW_UNPRICED) != 0)
@@ -86,6 +95,7 @@ enum admission_verdict replay_bound(struct replay_attempt *a)
     int64_t media = -1;
 
     a->bound = BOUND_EXACT;
+    a->most_prompt = 0;
     if (x->in.has_own_bound) {
         return FACT(&a->call->own_bound, has_own_bound) &&
                        slice_eq(a->call->model, a->candidate->model) && x->in.to.price != NULL &&
@@ -95,7 +105,8 @@ enum admission_verdict replay_bound(struct replay_attempt *a)
     }
     if (a->chat.refers && !a->chat.state && !x->in.is_passthrough && !facts_get_media(f, &media)) {
         media = (int64_t)a->call->usage.input * LIKELY_BYTES_PER_TOKEN;
-        a->bound = BOUND_LACKS_MEDIA;
+        a->bound = BOUND_LACKS_PROMPT;
+        a->most_prompt = reserve_context(a);
     }
     verdict = admission_measure(x, media);
     if (admission_is_bounded(x) && x->facts.output < a->fit->output_min) {
@@ -106,14 +117,15 @@ enum admission_verdict replay_bound(struct replay_attempt *a)
     }
     if ((!facts_get_tools(f, &tools) && x->in.generates_text) || FACT(f, is_inexact) ||
         route_variant_of(a->candidate).n > 0 ||
-        (a->bound == BOUND_LACKS_MEDIA &&
+        (a->bound == BOUND_LACKS_PROMPT &&
          (x->in.to.price == NULL || x->in.to.price->max_input_tokens == 0))) {
         reserve_lacks_bound(a);
     }
     verdict = admission_bound(x, &tools);
     if (verdict == ADMISSION_ENDLESS_WORK && tools.only_cached_search &&
         (FACT(f, parameters) & PARAMETER_FORCED_CALL) == 0) {
-        verdict = admission_bound(x, &(struct chat_tools){.hosted = false}); /* It is dropped. */
+        verdict = admission_bound(x, &(struct chat_tools){.hidden_tokens = tools.hidden_tokens});
+        a->risk.drops_search = true;
     }
     if (verdict == ADMISSION_OK) {
         admission_finish(x);
@@ -124,29 +136,31 @@ enum admission_verdict replay_bound(struct replay_attempt *a)
     return verdict;
 }
 
-/* Lowers the prompt's bound as the provider's counter would. Returns false if it cannot. */
+/* Lowers the prompt's bound as the provider's counter would, or else the count of an earlier turn,
+ * which nodes may or may not have had. Returns false if neither can. */
 static bool reserve_count(struct replay_attempt *a)
 {
     struct admission *x = &a->admission;
+    const int64_t loose = x->facts.prompt;
+    bool has_counter;
 
     if (!admission_has_long_prompt(x) || a->chat.state ||
-        (a->chat.refers && FACT(&a->call->recorded, media_steps) == FACT_MAX(media_steps)) ||
-        !fitness_can_count(&x->in.to) ||
+        FACT(&a->call->recorded, media_steps) == FACT_MAX(media_steps)) {
+        return false;
+    }
+    has_counter = fitness_can_count(&x->in.to);
+    if ((!has_counter && (a->chat.n_messages <= 2 || a->call->is_estimated)) ||
         !admission_lower_prompt(x, count_with_margin((int64_t)a->call->usage.input))) {
         return false;
+    }
+    if (!has_counter) {
+        a->bound = a->bound == BOUND_EXACT ? BOUND_LACKS_PROMPT : a->bound;
+        a->most_prompt = (int64_t)i128_max(a->most_prompt, loose);
     }
     if (admission_needs_bound(x)) {
         admission_requote(x);
     }
     return true;
-}
-
-/* Returns the most tokens that a prompt with unknown media can have. */
-static int64_t reserve_context(const struct replay_attempt *a)
-{
-    const struct spec_model *m = a->admission.in.to.price;
-
-    return m != NULL && m->max_input_tokens > 0 ? m->max_input_tokens : INT32_MAX;
 }
 
 /* --- limits --- */
@@ -170,10 +184,9 @@ static bool reserve_take(struct replay_attempt *a, struct replay_flight *f)
             return false;
         }
     }
-    if (a->bound != BOUND_EXACT && (a->chat.refers || x->in.has_own_bound) &&
-        permit_unit(p->meter) != UNIT_REQUESTS && !permit_estimates(p)) {
+    if (a->most_prompt > 0 && permit_unit(p->meter) != UNIT_REQUESTS && !permit_estimates(p)) {
         (void)permit_cool(p, a->side->now_us);
-        if (atomic_load(&p->free) < reserve_context(a)) {
+        if (atomic_load(&p->free) < a->most_prompt) {
             reserve_doubt(a, atomic_load(&p->free), f->amount);
         }
     }
@@ -273,8 +286,8 @@ static bool reserve_surely_fits(const struct replay_attempt *a, const struct spe
     if (a->bound == BOUND_EXACT || b->unit == UNIT_REQUESTS || x->in.reserves_nothing) {
         return need <= room;
     }
-    if (a->bound == BOUND_LACKS_MEDIA) {
-        return admission_need_for(x, b, reserve_context(a), x->facts.output) <= room;
+    if (a->bound == BOUND_LACKS_PROMPT) {
+        return admission_need_for(x, b, a->most_prompt, x->facts.output) <= room;
     }
     return b->unit == UNIT_USD && a->is_as_recorded && !a->target->is_repriced &&
            a->call->reserved_pusd > 0 && a->call->reserved_pusd <= room;

@@ -10,7 +10,6 @@
 
 #define TARGET_DAY_MS       86400000
 #define TARGET_SHORT_TOKENS 4096 /* Such a conversation fits every model. */
-#define TARGET_TOKENS_PART  3    /* Another model may count this part more tokens. */
 
 static const struct replay_target *target_find(const struct replay_attempt *a, uint64_t id)
 {
@@ -158,6 +157,7 @@ static void target_fit_chat(const struct replay_attempt *a, struct replay_fit *f
     fit->is_doubtful = target_is_doubtful(a, fit, &to);
     fit->output_min = profile.output_min;
     fit->output_max = fit->is_native && !to.limited && profile.family[0] == 0 ? to.max_output : 0;
+    fit->maker = profile.maker;
     fit->reasons = profile.thinking != PROFILE_THINKING_OFF;
     fit->caching.of_model = profile_caching(&profile);
     fit->caching.adds_marks = profile.cache == PROFILE_CACHE_MARKS &&
@@ -309,7 +309,7 @@ static bool target_is_too_small(struct replay_attempt *a)
     if (window > 0 && input > window) {
         return true;
     }
-    if ((window > 0 ? input + input / TARGET_TOKENS_PART > window : input > TARGET_SHORT_TOKENS) &&
+    if ((window > 0 ? input + input / REPLAY_TOKENS_PART > window : input > TARGET_SHORT_TOKENS) &&
         !target_is_twin(a)) {
         a->unknown |= REPLAY_UNKNOWN(context_window);
     }

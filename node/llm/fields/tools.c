@@ -5,11 +5,13 @@
 #include "base/body/bulk.h"
 #include "base/check.h"
 #include "base/json.h"
+#include "base/jsonw.h"
 #include "base/thresholds.h"
 #include "node/llm/dialect/scan.h"
 #include "node/llm/fields/fields.h"
 
-#define TOOLS_USES_MAX 10000
+#define TOOLS_USES_MAX         10000
+#define TOOLS_OTHERS_BYTES_MAX (64u << 10)
 /* Anthropic pauses a turn after this many runs of the model. A model that has used up `max_uses`
  * can keep trying until then. */
 #define TOOLS_ANTHROPIC_RUNS 10
@@ -272,22 +274,59 @@ static void tools_in_messages(enum dialect d, yyjson_val *body, struct chat_tool
     }
 }
 
-/* An agent sends dozens of large tools with each turn. This shows without parsing them whether all
- * are the client's own functions. */
-static bool tools_are_functions(enum dialect d, struct body list, size_t n)
+static bool tools_are_declarations(struct body list)
 {
-    struct body_parts tools;
-    bool all;
+    struct body_iter tool, member;
+    bool all = body_type(list) == BODY_ARRAY;
 
-    body_parts_init(&tools, list);
-    all = body_type(list) == BODY_ARRAY && tools.n == n;
-    for (size_t i = 0; all && i < n; i++) {
-        const struct body type = body_part_type(&tools, i);
-        all = (d == DIALECT_ANTHROPIC ? body_type(type) == BODY_ABSENT
-                                      : body_is(type, SLICE("function"))) ||
-              body_is(type, SLICE("custom"));
+    for (body_iter_init(&tool, list); all && body_next(&tool);) {
+        for (body_iter_init(&member, tool.value); all && body_next(&member);) {
+            all = member.no == 0 && slice_eq(member.key, SLICE("functionDeclarations"));
+        }
     }
     return all;
+}
+
+/* An agent sends dozens of large tools with each turn, and the client's own functions need not be
+ * parsed. Returns a list with at least the others, perhaps in @space; or else nothing. */
+static struct body tools_without_functions(enum dialect d, struct body list, size_t n,
+                                           struct buf *space)
+{
+    struct body_parts tools;
+    struct jsonw w;
+
+    if (d == DIALECT_GEMINI) {
+        return tools_are_declarations(list) ? (struct body){0} : list;
+    }
+    jsonw_init(&w, space);
+    body_parts_init(&tools, list);
+    if (body_type(list) != BODY_ARRAY || tools.n != n) {
+        return list;
+    }
+    for (size_t i = 0; i < n; i++) {
+        const struct body type = body_part_type(&tools, i);
+        const bool is_function = d == DIALECT_ANTHROPIC ? body_type(type) == BODY_ABSENT
+                                                        : body_is(type, SLICE("function"));
+        struct arena a;
+
+        if (is_function || body_is(type, SLICE("custom"))) {
+            continue;
+        }
+        if (space->n + body_part_size(&tools, i) > TOOLS_OTHERS_BYTES_MAX) {
+            return list;
+        }
+        if (space->n == 0) {
+            jsonw_arr(&w);
+        }
+        arena_init(&a, NULL);
+        jsonw_raw(&w, body_text(body_part(&tools, i), BODY_WHOLE, &a));
+        arena_deinit(&a);
+    }
+    if (space->n == 0) {
+        return (struct body){0};
+    }
+    jsonw_arr_end(&w);
+    return body_of_text(buf_slice(space));
 }
 
 /* Returns NULL if @v is not strict JSON: a provider might use either value of a duplicate key.
@@ -308,6 +347,7 @@ static bool tools_read_list(const struct chat_scan *s, const struct chunkq *body
 {
     const struct jsonscan_value *v =
         s->path != NULL ? scan_path_tools(s) : jsonscan_get(s->json, FIELD_TOOLS);
+    struct buf others;
     struct body list;
     yyjson_doc *doc;
     yyjson_val *root;
@@ -315,14 +355,16 @@ static bool tools_read_list(const struct chat_scan *s, const struct chunkq *body
     if (v->kind == JSONSCAN_ABSENT || v->kind == JSONSCAN_NULL || s->dialect == DIALECT_BEDROCK) {
         return true;
     }
-    list = jsonscan_value(chat_body(s, body), v);
-    if (s->path == NULL && tools_are_functions(s->dialect, list, v->n_items)) {
-        return true;
-    }
-    if (v->end - v->at > bytes_max) {
-        return false;
+    buf_init(&others, SIZE_MAX / 2);
+    list = tools_without_functions(s->dialect, jsonscan_value(chat_body(s, body), v), v->n_items,
+                                   &others);
+    if (body_type(list) == BODY_ABSENT || body_size(list) > bytes_max) {
+        const bool has_none = body_type(list) == BODY_ABSENT;
+        buf_deinit(&others);
+        return has_none;
     }
     doc = tools_parse(list);
+    buf_deinit(&others);
     root = yyjson_doc_get_root(doc);
     if (yyjson_is_arr(root)) {
         tools_list(s->dialect, root, ret);

@@ -46,7 +46,7 @@ void call_note_facts(struct call *call)
     FACT_SET(f, has_priority_header,
              note_has_priority_header(&exchange_request(r->exchange)->headers));
     FACT_SET(f, has_aliases, r->caller.attribution.n_aliases > 0);
-    if (endpoint < FACTS_OTHER) {
+    if (endpoint < FACTS_OTHER && r->worker->rows.to != NULL) {
         FACT_SET(f, parameters, parameters_read(call->scan, &r->body.data));
     }
 }

@@ -458,13 +458,30 @@ static void test_scattered_conversations_may_miss(void **state)
 static void test_a_rare_target_is_not_missed(void **state)
 {
     (void)state;
-    put(KIND_MODEL, "q/dear", "{'input_usd_per_mtok':'0','output_usd_per_mtok':'9000'}");
-    record(2, MIDNIGHT_US, SECOND_US);
+    put(KIND_MODEL, "q/dear", "{'input_usd_per_mtok':'0','output_usd_per_mtok':'51000'}");
+    put(KIND_ROUTE, "premium", "{'targets':[{'provider':'q','model':'dear'}]}");
+    record(1, MIDNIGHT_US, 0);
     propose(KIND_ROUTE, "r",
-            "{'targets':[{'provider':'p','model':'big','weight':1000},{'provider':'q','model':'"
-            "dear'}]}");
-    EXPECT("/proposed/usd", "'2'");
-    EXPECT("/proposed/usd_high", "'18'");
+            "{'targets':[{'provider':'p','model':'big','weight':255},{'route':'premium'}]}");
+    EXPECT("/proposed/usd", "'1'");
+    EXPECT("/proposed/usd_high", "'5.8828'");
+}
+
+static void test_an_earlier_turn_may_tighten_the_bound(void **state)
+{
+    struct facts f = {{t.like.request_facts}};
+
+    (void)state;
+    FACT_SET(&f, n_messages, 9);
+    t.like.request_facts = f.words[FACTS_REQUEST];
+    t.like.input_tokens = 100000;
+    t.like.request_bytes = 400000;
+    record(1, MIDNIGHT_US, 0);
+    put(KIND_LIMIT, "l", TEAM "'tokens_per_minute':300000}");
+    propose(KIND_LIMIT, "l", TEAM "'tokens_per_minute':200000}");
+    EXPECT("/unknown_requests/0/code", "'reservation'");
+    propose(KIND_LIMIT, "l", TEAM "'tokens_per_minute':90000}");
+    EXPECT("/newly_refused", "1");
 }
 
 static void test_output_limits(void **state)
@@ -718,6 +735,7 @@ int main(void)
         TEST(test_failures_happen_again),
         TEST(test_scattered_conversations_may_miss),
         TEST(test_output_limits),
+        TEST(test_an_earlier_turn_may_tighten_the_bound),
         TEST(test_a_rare_target_is_not_missed),
         TEST(test_required_and_pinned),
         TEST(test_any_facts_are_safe),
