@@ -17,22 +17,27 @@ static const char *const cases[][2] = {
     {"{'content':'Hi','r\\u006fle':'user'}", "text Hi;"},
     {"{'role':'assistant','content':null,'reasoning_content':'Hm','tool_calls':["
      "{'id':'1','type':'function','function':{'name':'f','arguments':'a'}},"
-     "{'id':'2','custom':{'name':'g','input':'b'}}]}", "reasoning Hm;call 1 f a;call 2 g b;"},
+     "{'id':'2','custom':{'name':'g','input':'b'}}]}",
+     "reasoning Hm;call 1 f a;call 2 g b;"},
     {"{'role':'tool','tool_call_id':'1','content':'7'}", "result 1 7;"},
     {"{'role':'assistant','content':[{'type':'thinking'},"
      "{'input':{'type':'image','name':'x'},'type':'tool_use','id':'1','name':'f'},"
-     "{'type':'web_search_tool_result','tool_use_id':'2'}]}", "reasoning;call 1 f;built-in result 2;"},
+     "{'type':'web_search_tool_result','tool_use_id':'2'}]}",
+     "reasoning;call 1 f;built-in result 2;"},
     {"[{'type':'image'},{'type':'document'},{'type':'new'}]", "image;media;other;"},
     {"{'type':'function_call','id':'fc','call_id':'1','name':'f','arguments':'a'}", "call 1 f a;"},
     {"{'type':'shell_call_output','call_id':'1','output':'7'}", "built-in result 1 7;"},
     {"{'type':'reasoning','content':[{'type':'reasoning_text'}]}", "reasoning;"},
     {"{'parts':[{'text':'Hm','thought':true},{'function_call':null,'text':'Hi'},"
-     "{'functionResponse':{'name':'f'}},{'inlineData':{}}]}", "reasoning Hm;text Hi;result f;media;"},
-    {"{'role':'user','content':[{'toolResult':{'toolUseId':'1'}},{'cachePoint':{}}]}", "result 1;mark;"}};
+     "{'functionResponse':{'name':'f'}},{'inlineData':{}}]}",
+     "reasoning Hm;text Hi;result f;media;"},
+    {"{'role':'user','content':[{'toolResult':{'toolUseId':'1'}},{'cachePoint':{}}]}",
+     "result 1;mark;"}};
 
 static void describe(void *out, const struct dialog_part *p)
 {
-    static const char *const kinds[] = {"other", "image", "media", "text", "result", "call", "reasoning", "mark"};
+    static const char *const kinds[] = {"other",  "image", "media",     "text",
+                                        "result", "call",  "reasoning", "mark"};
     const struct body fields[] = {dialog_id(p), dialog_name(p), dialog_content(p)};
     char space[16];
 
@@ -102,7 +107,9 @@ static void test_parts_of_damaged_messages_never_overlap(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_parts), cmocka_unit_test(test_parts_of_damaged_messages_never_overlap)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_parts),
+        cmocka_unit_test(test_parts_of_damaged_messages_never_overlap)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

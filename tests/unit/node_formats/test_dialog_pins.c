@@ -28,7 +28,8 @@ static void add_affinity(enum dialect d, struct body body, uint64_t *digest)
 {
     struct conversation c;
 
-    conversation_read(&(struct conversation_request){d, body, key, SLICE("t"), CONVERSATION_STEPS_MAX}, &c);
+    conversation_read(
+        &(struct conversation_request){d, body, key, SLICE("t"), CONVERSATION_STEPS_MAX}, &c);
     for (size_t i = 0; i < c.n; i++) {
         mix(digest, c.steps[i]);
     }
@@ -78,14 +79,18 @@ static void expect(const uint64_t digests[PINS], const char *expected)
 {
     char text[80];
 
-    (void)snprintf(text, sizeof text, "%08x %08x %08x %08x", (unsigned)digests[0], (unsigned)digests[1], (unsigned)digests[2], (unsigned)digests[3]);
+    (void)snprintf(text, sizeof text, "%08x %08x %08x %08x", (unsigned)digests[0],
+                   (unsigned)digests[1], (unsigned)digests[2], (unsigned)digests[3]);
     assert_string_equal(text, expected);
 }
 
 /* Every API gets every sequence of three of these, also of those that it would refuse. */
 static void test_sequences(void **state)
 {
-    static const char *const heads[] = {"'messages'", "'system':'S','messages'", "'instructions':'S','input'", "'system_instruction':{'parts':[{'text':'S'}]},'contents'", "'system':[{'text':'S'}],'messages'"};
+    static const char *const heads[] = {"'messages'", "'system':'S','messages'",
+                                        "'instructions':'S','input'",
+                                        "'system_instruction':{'parts':[{'text':'S'}]},'contents'",
+                                        "'system':[{'text':'S'}],'messages'"};
     static const char *const m[] = {
         "{'role':'user','content':'The question'}",
         "{'content':[{'text':'Another','type':'TEXT'}],'role':'user'}",
@@ -108,7 +113,8 @@ static void test_sequences(void **state)
     (void)state;
     for (size_t i = 0; i < DIALECT_N_ * n * n * n; i++) {
         const enum dialect d = (enum dialect)(i / n / n / n);
-        (void)snprintf(json, sizeof json, "{'model':'m',%s:[%s,%s,%s]}", heads[d], m[i % n], m[i / n % n], m[i / n / n % n]);
+        (void)snprintf(json, sizeof json, "{'model':'m',%s:[%s,%s,%s]}", heads[d], m[i % n],
+                       m[i / n % n], m[i / n / n % n]);
         for (char *p = json; (p = strchr(p, '\'')) != NULL;) {
             *p = '"';
         }
@@ -137,7 +143,8 @@ static void test_recorded_traffic(void **state)
         const struct body one = body_of_text(slice_str(line)), request = body_get(one, "request");
         for (size_t d = 0; d < ARRAY_LEN(apis); d++) {
             if (body_is(body_get(one, "api"), slice_str(apis[d]))) {
-                add_request((enum dialect)d, slice_of(line + body_offset(request), body_size(request)), digests);
+                add_request((enum dialect)d,
+                            slice_of(line + body_offset(request), body_size(request)), digests);
             }
         }
     }
@@ -148,7 +155,8 @@ static void test_recorded_traffic(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_sequences), cmocka_unit_test(test_recorded_traffic)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_sequences),
+                                       cmocka_unit_test(test_recorded_traffic)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
