@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "base/check.h"
 #include "client/cli.h"
 #include "client/preview/forecast.h"
 
@@ -59,36 +58,6 @@ static const char *conditions_doubt(yyjson_val *report)
     return forecast_replayed(report) == 0 ? "the period has no requests to replay" : NULL;
 }
 
-/* Released checks pass in spite of these, so only --fail-on unknown fails for them. */
-static bool conditions_tolerates(yyjson_val *code)
-{
-    static const char *const codes[] = {"older_record", "tool_call", "balance",
-                                        "failover",     "timeout",   "stored"};
-
-    for (size_t i = 0; i < ARRAY_LEN(codes); i++) {
-        if (yyjson_equals_str(code, codes[i])) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Whether some unknown requests have the flag @risk. */
-static bool conditions_has_risk(yyjson_val *report, const char *risk)
-{
-    yyjson_val *group;
-    size_t i, n;
-
-    yyjson_arr_foreach(yyjson_obj_get(report, "unknown_requests"), i, n, group)
-    {
-        if (yyjson_is_true(yyjson_obj_get(group, risk)) &&
-            !conditions_tolerates(yyjson_obj_get(group, "code"))) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* A new prepaid budget, for one, stops every request that it matches. */
 static const char *conditions_refusal_doubt(yyjson_val *report)
 {
@@ -102,14 +71,10 @@ static const char *conditions_refusal_doubt(yyjson_val *report)
             return "a change of a budget could not be judged";
         }
     }
-    if (forecast_count(report, "newly_refused") == 0 &&
-        conditions_has_risk(report, "may_be_refused")) {
-        return "some requests could not be judged, and may be refused";
-    }
     return conditions_doubt(report);
 }
 
-static const char *conditions_cost_doubt(yyjson_val *report, bool has_failed)
+static const char *conditions_cost_doubt(yyjson_val *report)
 {
     bool is_unpriced =
         forecast_count(report, "proposed.unpriced") > forecast_count(report, "present.unpriced");
@@ -123,13 +88,8 @@ static const char *conditions_cost_doubt(yyjson_val *report, bool has_failed)
             strcmp(effect, "refused") != 0 && strcmp(effect, "exceeded") != 0;
         is_unpriced = is_unpriced || (may_cost_more && forecast_count(d, "unpriced") > 0);
     }
-    if (is_unpriced) {
-        return "the change affects requests whose model has no price";
-    }
-    if (!has_failed && conditions_has_risk(report, "may_cost_more")) {
-        return "some requests could not be judged, and may cost more";
-    }
-    return conditions_doubt(report);
+    return is_unpriced ? "the change affects requests whose model has no price"
+                       : conditions_doubt(report);
 }
 
 static void conditions_add_unjudged(struct buf *message, yyjson_val *report)
@@ -180,8 +140,7 @@ void conditions_write(const struct conditions *c, yyjson_val *report, struct jso
         buf_printf(&message, "; the limit is +%s%%",
                    amount_text(c->increase_ppm, CONDITIONS_DECIMALS, allowed));
         conditions_add_unjudged(&message, report);
-        conditions_write_one(w, "cost", has_failed, conditions_cost_doubt(report, has_failed),
-                             &message);
+        conditions_write_one(w, "cost", has_failed, conditions_cost_doubt(report), &message);
     }
     if (c->on_unknown) {
         const bool has_failed = forecast_add_unknown(&message, "", report);

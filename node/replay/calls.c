@@ -180,8 +180,9 @@ static void calls_doubt_skipped(struct replay *r, const struct row *row, enum re
     if (why == REPLAY_NOTE_tool_calls) {
         calls_read_tags(r, row->meta, &c.facts);
         replay_tally_unknown(r, &c, replay_unreplayed_tool_call(r, &c));
-    } else if (why == REPLAY_NOTE_failed_requests && row->attempts > 0) {
-        replay_tally_unknown(r, &c, replay_unreplayed_failure(r, &c));
+    } else if (why == REPLAY_NOTE_failed_requests && row->attempts > 0 &&
+               replay_may_take_changed_route(r, &c)) {
+        replay_tally_unknown(r, &c, REPLAY_UNKNOWN(rejected));
     }
 }
 

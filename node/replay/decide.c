@@ -100,6 +100,8 @@ static enum decide_next decide_attempt(struct replay_attempt *a, const struct ca
         *ret = (struct replay_outcome){CAUSE_ACCESS, code, KIND_PROVIDER, .name = provider};
         return replay_had_fault(a, FAULT_SKIPPED) ? DECIDE_SKIP : DECIDE_RETRY;
     }
+    ret->timeouts = route_timeouts(&a->plan, to);
+    ret->first_token_ms = route_first_token_ms(&a->plan, to);
     a->risk.is_lenient = to->lenient;
     a->risk.may_need_leniency = replay_may_need_leniency(a);
     return DECIDE_STOP;

@@ -7,8 +7,9 @@
 #include "node/gov/view/view_builder.h"
 #include "node/replay/attempt.h"
 
-#define REPLAY_PRICES_PERCENT   2    /* A larger gap to the recorded cost gets a note. */
-#define REPLAY_REFUSALS_PERCENT 5    /* Likewise for the recorded refusals, of all requests. */
+#define REPLAY_PRICES_PERCENT   2 /* A larger gap to the recorded cost gets a note. */
+#define REPLAY_REFUSALS_PERCENT 5 /* Likewise for the recorded refusals, of all requests. */
+#define REPLAY_REJECTED_PERCENT 2 /* Every route has a few, which would hardly add to the cost. */
 #define REPLAY_RESOURCE_BYTES   2048 /* About what two views take for a key, budget or limit. */
 #define REPLAY_SMALL_BYTES      (1u << 20) /* Such views are built even if memory is short. */
 
@@ -134,7 +135,12 @@ static void replay_conclude(struct replay_tally *t)
 {
     const i128 gap = t->recorded_pusd - t->modelled_pusd;
     const i128 refusals = (i128)t->requests - t->totals[0].by_cause[CAUSE_SERVED] - t->estimated;
+    uint64_t *rejected = &t->unknown[REPLAY_UNKNOWN_rejected].requests;
 
+    if (*rejected * 100 < t->requests * REPLAY_REJECTED_PERCENT) {
+        t->n_unknown -= *rejected;
+        *rejected = 0;
+    }
     t->notes[REPLAY_NOTE_other_refusals] =
         i128_max(refusals, -refusals) * 100 > (i128)t->requests * REPLAY_REFUSALS_PERCENT;
     t->notes[REPLAY_NOTE_no_records] = t->requests + t->skipped == 0;

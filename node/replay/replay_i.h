@@ -102,6 +102,8 @@ struct replay_outcome {
     size_t n_exceeded;
     struct replay_account *awaited; /* It has `need`, but others have reserved that. */
     int64_t need;
+    struct fetch_timeouts timeouts;
+    uint64_t first_token_ms;
     /* compare.c reads these. */
     struct replay_risk risk;
     int64_t output_limit;
@@ -204,7 +206,6 @@ struct replay {
     struct buf unjudged; /* A JSON array. */
     size_t n_unjudged;
     bool has_change, changes_failover;
-    uint64_t timeout_ms;            /* The shortest of the routes' lowered timeouts, or 0. */
     struct strmap changed[KIND_N_]; /* The resources whose change can affect a request. */
     struct buf guardrails;          /* The struct spec_match of each proposed one. */
 };
@@ -253,11 +254,10 @@ bool replay_is_changed(const struct replay *r, enum kind kind, struct slice name
 
 /* --- unreplayed.c --- */
 void replay_find_guardrails(struct replay *r);
-/* These return REPLAY_UNKNOWN() bits: for a request that both sides serve, for one that a provider
- * has failed, and for an MCP call. */
+bool replay_may_take_changed_route(const struct replay *r, const struct replay_call *c);
+/* These return REPLAY_UNKNOWN() bits: for a request that both sides serve, and for an MCP call. */
 unsigned replay_unreplayed(const struct replay *r, const struct replay_call *c,
                            const struct replay_outcome o[2]);
-unsigned replay_unreplayed_failure(const struct replay *r, const struct replay_call *c);
 unsigned replay_unreplayed_tool_call(const struct replay *r, const struct replay_call *c);
 
 #endif /* NODE_REPLAY_REPLAY_I_H_ */

@@ -206,8 +206,8 @@ void replay_tally(struct replay *r, const struct replay_call *c, const struct re
     if (may_cost_more && (o[0].is_unpriced || o[1].is_unpriced)) {
         unknown |= REPLAY_UNKNOWN(unpriced);
     }
-    if (c->failed != NULL) {
-        unknown |= replay_unreplayed_failure(r, c);
+    if (c->failed != NULL && r->changes_failover && replay_may_take_changed_route(r, c)) {
+        unknown |= REPLAY_UNKNOWN(failover);
     }
     replay_tally_unknown(r, c, unknown);
     for (size_t i = 0; i < o[1].n_exceeded; i++) {

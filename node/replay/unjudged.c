@@ -184,8 +184,9 @@ static bool unjudged_is_judged(const struct unjudged_change *c, const struct fie
         yyjson_is_true(yyjson_obj_get(c->after, "prepaid"))) {
         return false;
     }
-    /* Without its resource, a model is still served, with other values for the same fields. */
-    if (c->after == NULL && c->kind != KIND_MODEL && c->kind != KIND_PRICELIST) {
+    /* Without its resource, a model's or route's name may still be served, in another way. */
+    if (c->after == NULL && c->kind != KIND_MODEL && c->kind != KIND_ROUTE &&
+        c->kind != KIND_PRICELIST) {
         return true;
     }
     /* A new key has no requests, unless it takes over those of a group. */
@@ -193,20 +194,6 @@ static bool unjudged_is_judged(const struct unjudged_change *c, const struct fie
         return !slice_eq(slice_str(f->name), SLICE("oidc_group"));
     }
     return unjudged_is_listed(judged, slice_str(f->name)) && !unjudged_is_exception(c, f, was, is);
-}
-
-static void unjudged_note_timeouts(struct replay *r, const struct field_table *t, yyjson_val *was,
-                                   yyjson_val *is)
-{
-    for (const struct field *f = t->rows; f < t->rows + t->n; f++) {
-        yyjson_val *to = yyjson_obj_get(is, f->name);
-        const uint64_t ms = (uint64_t)unjudged_number(f, to, &r->arena);
-
-        if (ms > 0 && (r->timeout_ms == 0 || ms < r->timeout_ms) &&
-            !unjudged_is_raised(f, yyjson_obj_get(was, f->name), to, &r->arena)) {
-            r->timeout_ms = ms;
-        }
-    }
 }
 
 /* Notes a change of the field. Returns whether it is one whose effect is unknown. */
@@ -224,9 +211,6 @@ static bool unjudged_compare(const struct unjudged_change *c, struct slice name)
         return false;
     }
     (void)strmap_put(&c->replay->changed[c->kind], c->name, c->replay);
-    if (c->kind == KIND_ROUTE && f != NULL && slice_eq(name, SLICE("timeouts"))) {
-        unjudged_note_timeouts(c->replay, f->table, was, is);
-    }
     c->replay->changes_failover |=
         c->kind == KIND_ROUTE && unjudged_is_listed(UNJUDGED_FAILOVER, name);
     return f == NULL || !unjudged_is_judged(c, f, was, is);

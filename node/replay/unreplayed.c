@@ -1,14 +1,30 @@
 /* Guardrails, prepaid balances, timeouts, rules for failover, stored objects and MCP calls are not
  * replayed. This finds the requests for which that matters. */
+#include "base/check.h"
 #include "node/replay/replay_i.h"
 
-#define UNREPLAYED_JITTER_US 500000
+#define UNREPLAYED_JITTER_MS 500
 
-struct unreplayed_scope { /* What a guardrail can select a request by, on one side. */
+struct unreplayed_scope { /* Whose a request is and where it goes, on one side. */
     const struct view_key *key;
     const struct view_team *team;
     const struct replay_outcome *outcome;
 };
+
+static bool unreplayed_find_scopes(const struct replay *r, const struct replay_call *c,
+                                   const struct replay_outcome o[2], struct unreplayed_scope s[2])
+{
+    for (size_t i = 0; i < 2; i++) {
+        const struct view *v = r->sides[i].view;
+
+        if (view_key_of_id(v, c->key, (int64_t)(c->at_us / 1000), &s[i].key) != KEY_OK) {
+            return false;
+        }
+        s[i].team = view_team_find(v, s[i].key);
+        s[i].outcome = &o[i];
+    }
+    return true;
+}
 
 static bool unreplayed_allows(struct slice wanted, struct slice value)
 {
@@ -42,14 +58,8 @@ static bool unreplayed_may_meet_guardrail(const struct replay *r, const struct r
     const bool is_moved = unreplayed_is_moved(o);
     struct unreplayed_scope s[2];
 
-    for (size_t i = 0; i < 2; i++) {
-        const struct view *v = r->sides[i].view;
-
-        if (view_key_of_id(v, c->key, (int64_t)(c->at_us / 1000), &s[i].key) != KEY_OK) {
-            return false;
-        }
-        s[i].team = view_team_find(v, s[i].key);
-        s[i].outcome = &o[i];
+    if (!unreplayed_find_scopes(r, c, o, s)) {
+        return false;
     }
     for (const struct spec_match *m = all; m < all + r->guardrails.n / sizeof *m; m++) {
         const bool selects_pins = m->user.n + m->session.n + m->n_tags > 0;
@@ -86,42 +96,67 @@ static bool unreplayed_is_changed_route(const struct replay *r, const struct vie
     return is;
 }
 
-static bool unreplayed_may_take_changed_route(const struct replay *r, const struct replay_call *c)
+bool replay_may_take_changed_route(const struct replay *r, const struct replay_call *c)
 {
-    return r->has_near_end || FACT(&c->recorded, is_steered) ||
-           unreplayed_is_changed_route(r, view_route_find(r->sides[1].view, c->facts.asked));
+    return r->changed[KIND_ROUTE].n_live > 0 &&
+           (r->has_near_end || FACT(&c->recorded, is_steered) ||
+            unreplayed_is_changed_route(r, view_route_find(r->sides[1].view, c->facts.asked)));
 }
 
-unsigned replay_unreplayed_failure(const struct replay *r, const struct replay_call *c)
+static bool unreplayed_may_store(const struct facts *f)
 {
-    return r->changes_failover && unreplayed_may_take_changed_route(r, c) ? REPLAY_UNKNOWN(failover)
-                                                                          : 0;
+    return !FACT(f, has_request) || FACT(f, dialect) == DIALECT_RESPONSES || FACT(f, refers) ||
+           FACT(f, files) || FACT(f, endpoint) == FACTS_OTHER ||
+           FACT(f, endpoint) == FACTS_INTERACTION;
 }
 
-static bool unreplayed_may_lose_object(const struct replay *r, const struct replay_call *c)
+/* Files and stored responses belong to a team, or to a customer within it. */
+static bool unreplayed_may_lose_object(const struct replay_outcome *o,
+                                       const struct unreplayed_scope s[2])
 {
-    const struct view_team *t[2];
+    const struct view_team *was = s[0].team, *is = s[1].team;
 
-    if (r->changed[KIND_TEAM].n_live == 0 ||
-        (FACT(&c->recorded, has_request) && FACT(&c->recorded, dialect) != DIALECT_RESPONSES &&
-         FACT(&c->recorded, endpoint) != FACTS_OTHER &&
-         FACT(&c->recorded, endpoint) != FACTS_INTERACTION && !FACT(&c->recorded, refers) &&
-         !FACT(&c->recorded, files))) {
-        return false;
+    if (was == NULL || is == NULL) {
+        return was != is;
     }
-    for (size_t i = 0; i < 2; i++) {
-        const struct view_key *k = view_key_find(r->sides[i].view, c->key);
+    return !slice_eq(was->name, is->name) || is->responses_keep_ms < was->responses_keep_ms ||
+           is->object_owner != was->object_owner ||
+           ((is->object_owner == SPEC_OWNER_USER || o->balances != 0) &&
+            !unreplayed_has_same_pins(s[0].key, s[1].key));
+}
 
-        t[i] = k != NULL ? view_team_find(r->sides[i].view, k) : NULL;
+/* The next response may well take twice as long as the recorded one, or any time elsewhere. */
+static bool unreplayed_may_time_out(const struct replay_call *c, const struct replay_outcome o[2])
+{
+    const struct {
+        uint64_t was, is, unset; /* The last is 0 for a default, which may be shorter or longer. */
+    } limits[] = {
+        {o[0].timeouts.connect_ms, o[1].timeouts.connect_ms, 0},
+        {o[0].timeouts.first_byte_ms, o[1].timeouts.first_byte_ms, 0},
+        {o[0].timeouts.idle_ms, o[1].timeouts.idle_ms, 0},
+        {o[0].timeouts.total_ms, o[1].timeouts.total_ms, UINT64_MAX},
+        {o[0].first_token_ms, o[1].first_token_ms, UINT64_MAX},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(limits); i++) {
+        const uint64_t was = limits[i].was > 0 ? limits[i].was : limits[i].unset;
+        const uint64_t is = limits[i].is > 0 ? limits[i].is : limits[i].unset;
+
+        if (is != was && (is < was || was == 0) &&
+            (is <= 2 * c->usage.total_us / 1000 + UNREPLAYED_JITTER_MS || unreplayed_is_moved(o))) {
+            return true;
+        }
     }
-    return t[0] != NULL && t[1] != NULL &&
-           (t[1]->responses_keep_ms < t[0]->responses_keep_ms ||
-            t[1]->object_owner != t[0]->object_owner);
+    return false;
 }
 
 unsigned replay_unreplayed(const struct replay *r, const struct replay_call *c,
                            const struct replay_outcome o[2])
 {
+    const bool may_change_owner =
+        r->changed[KIND_TEAM].n_live + r->changed[KIND_USER].n_live + r->changed[KIND_KEY].n_live >
+        0;
+    struct unreplayed_scope s[2];
     unsigned unknown = 0;
 
     if (r->guardrails.n > 0 && unreplayed_may_meet_guardrail(r, c, o)) {
@@ -131,14 +166,11 @@ unsigned replay_unreplayed(const struct replay *r, const struct replay_call *c,
         (o[1].balances != o[0].balances || o[1].charged_pusd > o[0].charged_pusd)) {
         unknown |= REPLAY_UNKNOWN(balance);
     }
-    /* The next response may well take twice as long as the recorded one. */
-    if (r->timeout_ms > 0 &&
-        (2 * c->usage.total_us + UNREPLAYED_JITTER_US >= r->timeout_ms * 1000 ||
-         unreplayed_is_moved(o)) &&
-        unreplayed_may_take_changed_route(r, c)) {
+    if (unreplayed_may_time_out(c, o)) {
         unknown |= REPLAY_UNKNOWN(timeout);
     }
-    if (unreplayed_may_lose_object(r, c)) {
+    if (may_change_owner && unreplayed_may_store(&c->recorded) &&
+        unreplayed_find_scopes(r, c, o, s) && unreplayed_may_lose_object(&o[1], s)) {
         unknown |= REPLAY_UNKNOWN(stored);
     }
     return unknown;

@@ -120,6 +120,7 @@ test('calls without a model count too', async (t) => {
   await cluster.until('it is recorded', async () => (await cluster.admin('POST', 'query', { from: 'requests', filter: 'key=script' })).items.length > 0);
   assert.match(await ctl('delete provider plain --replay 1h --fail-on refusals', 1), /key script +loses/);
   assert.match(await set('team tools object_owner=user'), /Not judged: 1 request of 1 key \(script\)/);
+  assert.match(await set('key script team=support'), /another owner/);
   assert.doesNotMatch(await set('budget calls limit=200'), /Not judged/);
 });
 

@@ -676,13 +676,18 @@ static void test_failover_rules_are_unknown_where_they_apply(void **state)
     EXPECT("/unknown", "[]");
     propose(KIND_ROUTE, "r", ROUTE_WITH("'timeouts':{'total':'30s'}"));
     EXPECT("/unknown_requests/0/code", "'timeout'");
+    put(KIND_ROUTE, "fast", ROUTE_WITH("'timeouts':{'total':'2s'},'cache':{}"));
+    propose(KIND_ROUTE, "r", "{'targets':[{'route':'fast'}]}");
+    EXPECT("/unknown_requests/0/code", "'timeout'");
+    propose(KIND_ROUTE, "fast", NULL);
+    EXPECT("/not_judged/0/fields", "['cache']");
     propose(KIND_ROUTE, "other", ROUTE_WITH("'timeouts':{'total':'30s'}"));
     EXPECT("/unknown", "[]");
     t.like =
         (struct row){.key = SLICE("k"), .model_asked = SLICE("r"), .status = 400, .attempts = 1};
     record(1, MIDNIGHT_US, HOUR_US);
     propose(KIND_ROUTE, "r", ROUTE_WITH("'rejected':'any'"));
-    EXPECT("/unknown_requests/0/code", "'failover'");
+    EXPECT("/unknown_requests/0/code", "'rejected'");
     EXPECT("/unknown_requests/0/requests", "1");
 }
 
