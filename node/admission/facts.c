@@ -1,6 +1,6 @@
 #include "node/admission/facts.h"
 
-#include "base/check.h"
+#include <assert.h>
 
 #define FACTS_MEDIA_STEP  32 /* Tokens. Bounds are rounded up. */
 #define FACTS_HIDDEN_STEP 1024
