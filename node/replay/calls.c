@@ -13,17 +13,18 @@
 static bool calls_was_refused(const struct row *row)
 {
     static const char *const codes[] = {
-        "budget_exceeded",      "budget_reserved",       "rate_limit_exceeded",
-        "concurrency_exceeded", "upstream_rate_limited", "model_not_allowed",
-        "model_not_found",      "unpriced_model",        "no_healthy_upstream",
-        "upstream_timeout",     "upstream_unreachable",  "upstream_tls",
-        "upstream_auth",        "upstream_quota"};
+        "budget_exceeded",       "budget_reserved",   "rate_limit_exceeded", "concurrency_exceeded",
+        "upstream_rate_limited", "model_not_allowed", "model_not_found",     "unpriced_model"};
     const struct facts f = {{row->request_facts, row->bound_facts}};
 
     for (size_t i = 0; i < ARRAY_LEN(codes); i++) {
         if (slice_eq(row->code, slice_str(codes[i]))) {
             return true;
         }
+    }
+    if (row->failures.n > 0 && (row->status >= 500 || row->status == 429) &&
+        (row->code.n == 0 || slice_search(row->code, SLICE("upstream")) < row->code.n)) {
+        return true;
     }
     /* This is also the code for what a key requires, and for a request without a bound. */
     if (slice_eq(row->code, SLICE("invalid_request"))) {
@@ -248,6 +249,7 @@ void replay_estimate(struct replay *r, struct replay_call *c)
     struct replay_usage *u = &c->usage;
 
     if (m == NULL || m->n == 0) {
+        c->is_guessed = true;
         m = r->tally.all_models.n > 0 ? &r->tally.all_models : &guess;
     }
     u->bytes = u->bytes > 0 ? u->bytes : m->sum.bytes / m->n;

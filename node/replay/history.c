@@ -34,8 +34,8 @@ static void history_read_failure(struct replay *r, yyjson_val *entry, struct rep
     }
     if (status == 0 && slice_eq(code, SLICE("unsupported_parameter"))) {
         history_add(r, c, target, FAULT_UNSUPPORTED);
-    } else if (slice_eq(code, SLICE("upstream_error")) ||
-               (status >= 400 && status < 429 && status != 401)) {
+    } else if (status < 429 && status != 401 &&
+               (status >= 400 || slice_eq(code, SLICE("upstream_error")))) {
         history_add(r, c, target, FAULT_REQUEST);
     } else if (status > 400 || (slice_search(code, SLICE("upstream")) < code.n &&
                                 !slice_eq(code, SLICE("upstream_rate_limited")))) {

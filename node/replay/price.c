@@ -230,7 +230,7 @@ static bool price_is_unknown(const struct replay_attempt *a)
         return true;
     }
     if (c->is_estimated) {
-        return FACT(&c->recorded, hosted);
+        return c->is_guessed || a->chat.media || FACT(&c->recorded, hosted);
     }
     /* Models differ widely in their tokens for media, the results of tools and reasoning. */
     return !slice_eq(c->model, a->candidate->model) &&

@@ -57,6 +57,7 @@ struct replay_call { /* What a record says about a request. */
     struct view_facts facts;
     struct replay_usage usage;
     bool is_estimated, is_internal;
+    bool is_guessed; /* No request for its model was served, so the estimate is that of others. */
     struct facts recorded, own_bound; /* FACTS_OWN_BOUND is only in the second. */
     uint64_t cost_pusd, reserved_pusd;
     /* history.c */

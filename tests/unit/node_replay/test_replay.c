@@ -431,7 +431,8 @@ static void test_failures_happen_again(void **state)
     put(KIND_ROUTE, "r", alone);
     t.n = 4;
     t.like.input_tokens = t.like.output_tokens = t.like.cost_pusd = 0;
-    t.like.code = SLICE("no_healthy_upstream");
+    t.like.code = SLICE("upstream_error");
+    t.like.status = 503;
     record(5, MIDNIGHT_US + SECOND_US, 0);
     propose(KIND_ROUTE, "r", backed);
     EXPECT("/newly_served", "5");
