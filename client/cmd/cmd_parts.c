@@ -94,6 +94,22 @@ static i128 parts_number(yyjson_val *object, const char *key, int decimals)
     return amount_parse(slice_str(cli_text(object, key, "0")), decimals, &v) == 0 ? v : 0;
 }
 
+/* Scripts get the advice in the row of its part. Only the whole report has any. */
+static void parts_write_advice(yyjson_val *report, yyjson_val *part, struct jsonw *w)
+{
+    yyjson_val *advice;
+    size_t i, n;
+
+    yyjson_arr_foreach(yyjson_obj_get(report, "advice"), i, n, advice)
+    {
+        if (strcmp(cli_text(advice, "name", ""), cli_text(part, "name", "")) == 0 &&
+            strstr(cli_text(advice, "kind", ""), cli_text(part, "kind", "")) != NULL) {
+            jsonw_key(w, "advice");
+            jsonw_val(w, advice);
+        }
+    }
+}
+
 /* An estimate does not deserve twelve decimals in a table. Other formats add up exactly. */
 static void parts_write_rows(const struct parts_report *r, yyjson_val *group, struct jsonw *w)
 {
@@ -123,6 +139,7 @@ static void parts_write_rows(const struct parts_report *r, yyjson_val *group, st
         if (total > 0) {
             jsonw_ku64(w, "percent", (uint64_t)((pusd * 100 + total / 2) / total));
         }
+        parts_write_advice(group, part, w);
         jsonw_kbool(w, "estimated", true);
         jsonw_obj_end(w);
     }

@@ -100,9 +100,26 @@ describe('parts of the cost', { skip: listsMissing }, () => {
     }
   });
 
-  test('a result whose call only the provider has is no evidence of an unused server', async () => {
+  test('a session that does not show its calls is no evidence of an unused server', async () => {
     const input = [{ type: 'function_call_output', call_id: 'earlier', output: 'Found.' }];
-    assert.deepEqual((await one('kept', job({ api: 'responses', model: MODELS.responses, more: { input } }))).advice, []);
+    for (const report of [await one('kept', job({ api: 'responses', model: MODELS.responses, more: { input } })), await one('single', job({ steps: [] }))]) {
+      assert.deepEqual([report.advice, partOf(report, 'definitions: mcp__jira').sessions], [[], undefined]);
+    }
+  });
+
+  test('a reference loads a deferred definition, and a hosted tool may add to the prompt', async () => {
+    const tools = ['mcp__jira__search', 'mcp__wiki__search'].map((name) => ({ ...tool(name, 900), defer_loading: true }));
+    const report = await one('loaded', job({ tools: [tool('Search'), ...tools], steps: [{ name: 'Search', result: [{ type: 'tool_reference', tool_name: tools[0].name }] }] }));
+    assertNear(partOf(report, 'definitions: mcp__jira').tokens, partOf(report, 'system prompt').tokens, 0.25);
+    assert.ok(!partOf(report, 'definitions: mcp__wiki'));
+    assert.ok(partOf(await one('fetches', job({ more: { tools: [{ type: 'web_fetch_20250910', name: 'web_fetch' }] } })), 'not divided').tokens > 0);
+  });
+
+  test('a large result also ages in turns without calls', async () => {
+    const request = APIS.messages(job({ tools: [tool('Bash')], steps: [step('Bash', 5000)] }));
+    for (let i = 0; i < 5; i++) request[1].messages.push({ role: 'assistant', content: 'Yes.' }, { role: 'user', content: 'Sure?' });
+    await one('chatty', { request });
+    assert.equal(JSON.parse((await cluster.ctl('usage', '--by', 'part', '--filter', 'session=chatty', '-o', 'json')).out)[0].advice.kind, 'large_results');
   });
 
   test('names are bounded, and erased with their user', async () => {

@@ -3,22 +3,25 @@
 
 #include "base/jsonw.h"
 #include "base/mem.h"
+#include "base/memory_budget.h"
 #include "node/gov/view/view_child.h"
 #include "node/pipeline/request/req.h"
 #include "node/telemetry/formats/url_params.h"
 #include "node/telemetry/parts/savings.h"
 #include "node/telemetry/query/trace_query.h"
 
-#define CHILD_PARTS_AGE_MS_MAX  (30 * UINT64_C(86400000))
-#define CHILD_PARTS_BYTES_MAX   (1u << 20)
-#define CHILD_PARTS_RUNNING_MAX 4 /* This leaves half of the node's queries to its operators. */
+#define CHILD_PARTS_AGE_MS_MAX (30 * UINT64_C(86400000))
+#define CHILD_PARTS_BYTES_MAX  (1u << 20)
+#define CHILD_PARTS_SLOTS      4
 
-static _Atomic unsigned child_parts_running;
+/* A team's reports share one of these, which leaves most of the node's queries to others. */
+static _Atomic bool child_parts_slots[CHILD_PARTS_SLOTS];
 
 struct child_parts {
     struct trace_query query;
     struct savings savings;
     struct req_worker *worker;
+    size_t slot;
     struct req *req; /* NULL if the client has left. */
 };
 
@@ -50,7 +53,7 @@ static void child_parts_on_done(struct trace_query *query)
     struct req_worker *worker = p->worker;
     struct req *r = p->req;
 
-    atomic_fetch_sub(&child_parts_running, 1);
+    atomic_store(&child_parts_slots[p->slot], false);
     if (r != NULL) {
         req_resume(r, child_parts_respond(p));
     }
@@ -80,6 +83,8 @@ static enum step_result child_parts_run(struct req *r)
 {
     const struct url_params all = url_params_read(exchange_request(r->exchange)->query, r->arena);
     const struct slice since = all.n > 0 ? url_params_get(&all, SLICE("since")) : SLICE("1d");
+    const size_t slot =
+        slice_hash(r->caller.key->spec.team, 0) % memory_scaled(CHILD_PARTS_SLOTS);
     struct child_parts *p;
     uint64_t ms;
 
@@ -92,9 +97,8 @@ static enum step_result child_parts_run(struct req *r)
         return req_fail(r, 400, "invalid_request",
                         "This call takes only `since`, an age of up to 30d.");
     }
-    if (atomic_fetch_add(&child_parts_running, 1) >= CHILD_PARTS_RUNNING_MAX) {
-        atomic_fetch_sub(&child_parts_running, 1);
-        return req_fail(r, 503, "overloaded", "Too many such reports are running. Retry shortly.");
+    if (atomic_exchange(&child_parts_slots[slot], true)) {
+        return req_fail(r, 503, "overloaded", "Another such report is running. Retry shortly.");
     }
     p = r->ctx = mem_alloc(sizeof *p);
     *p = (struct child_parts){.query = {.by = r->worker->finder,
@@ -103,6 +107,7 @@ static enum step_result child_parts_run(struct req *r)
                                         .team = r->caller.key->spec.team,
                                         .each = child_parts_on_row},
                               .worker = r->worker,
+                              .slot = slot,
                               .req = r};
     savings_init(&p->savings, PART_CHARGED);
     r->worker->n_background++;

@@ -326,7 +326,7 @@ void sql_texts(struct buf *out)
 {
     buf_add_str(out, "array(''");
     for (size_t i = 0; i < ARRAY_LEN(sql_columns); i++) {
-        if (sql_columns[i].text) {
+        if (sql_columns[i].text && sql_columns[i].tag != QUERY_TAG_parts) {
             buf_add_str(out, ", ");
             sql_value(&sql_columns[i], out);
         }

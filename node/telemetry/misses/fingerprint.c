@@ -164,7 +164,7 @@ static struct outline_piece fingerprint_summarize(struct fingerprint *f, struct 
     f->saw_mark = body_is_given(text) && body_is_given(body_get(block, "cache_control"));
     fingerprint_add(f, body_is_given(text) ? text : block, 0);
     if (!f->outline.pieces.full) {
-        outline_add(&f->outline, block, kinds[section]);
+        outline_add(&f->outline, f->q->dialect, block, kinds[section]);
     }
     last = outline_pieces(&f->outline, &n);
     last += n - 1; /* In a full outline it is another block's, but that outline is not used. */

@@ -11,6 +11,7 @@
 #define DIVIDE_STRETCH_MAX          4
 #define DIVIDE_STRETCH_BESIDE_MEDIA 2 /* An image is the likelier cause of more. */
 #define DIVIDE_PARTS_MAX            (2 * OUTLINE_NAMES_MAX + 2 * PART_KIND_N_)
+#define DIVIDE_DEFERRED_MAX         1024
 #define DIVIDE_CALLS_BACK           256 /* How far a result looks for its call. */
 
 static const enum usage_bucket divide_order[] = {BUCKET_CACHE_READ_EXPLICIT, BUCKET_CACHE_READ,
@@ -99,17 +100,38 @@ static void divide_known(struct division *d)
 
 /* --- the prompt --- */
 
+/* A reference has the tokens of its deferred definition, which has none itself. */
+static uint64_t divide_estimate(const struct division *d, const struct outline_piece *p)
+{
+    if ((p->flags & OUTLINE_DEFERRED) != 0) {
+        return 0;
+    }
+    for (size_t i = 0;
+         p->kind == PART_DEFINITIONS && p->id != 0 && i < d->n_pieces && i < DIVIDE_DEFERRED_MAX;
+         i++) {
+        const struct outline_piece *tool = &d->pieces[i];
+        if ((tool->flags & OUTLINE_DEFERRED) != 0 && tool->id == p->id && tool->name == p->name) {
+            return tool->tokens;
+        }
+    }
+    return p->tokens;
+}
+
 /* Decides how many tokens the text and the media get. The rest is not divided. */
 static void divide_stretch(struct division *d)
 {
-    const enum divide_hidden hidden = d->bill->hidden;
+    enum divide_hidden hidden = d->bill->hidden;
     uint64_t text = 0, media = 0;
     bool has_unsized = false;
 
     for (size_t i = 0; i < d->n_pieces; i++) {
         const struct outline_piece *p = &d->pieces[i];
-        *(p->kind == PART_MEDIA ? &media : &text) += p->tokens;
+        *(p->kind == PART_MEDIA ? &media : &text) += divide_estimate(d, p);
         has_unsized = has_unsized || (p->flags & OUTLINE_UNSIZED) != 0;
+        if ((p->flags & OUTLINE_UNSIZED) != 0 && p->kind == PART_DEFINITIONS &&
+            hidden == DIVIDE_HIDDEN_NONE) {
+            hidden = DIVIDE_HIDDEN_AFTER;
+        }
         d->hidden_at +=
             d->hidden_at == i && (p->kind <= PART_SYSTEM || hidden == DIVIDE_HIDDEN_AFTER);
     }
@@ -133,7 +155,7 @@ static uint64_t divide_next_tokens(struct division *d, const struct outline_piec
     struct divide_stretch *s = p->kind == PART_MEDIA ? &d->media : &d->text;
     const uint64_t before = divide_share(s->tokens, s->done, s->estimate);
 
-    s->done += p->tokens;
+    s->done += divide_estimate(d, p);
     return divide_share(s->tokens, s->done, s->estimate) - before;
 }
 
@@ -167,10 +189,9 @@ static bool divide_is_call(const struct division *d, size_t i)
     return (d->pieces[i].flags & OUTLINE_CALL) != 0;
 }
 
-/* Parallel calls are one turn. */
 static bool divide_starts_turn(const struct division *d, size_t i)
 {
-    return divide_is_call(d, i) && (i == 0 || !divide_is_call(d, i - 1));
+    return (d->pieces[i].flags & ~(i > 0 ? d->pieces[i - 1].flags : 0u) & OUTLINE_REPLY) != 0;
 }
 
 /* A result without a name has that of the nearest call with its id. */
@@ -180,7 +201,8 @@ static struct slice divide_name(const struct division *d, size_t i)
     const struct outline_name *name;
     uint32_t hash = p->name;
 
-    for (size_t k = i; hash == 0 && p->id != 0 && i - k < DIVIDE_CALLS_BACK && k-- > 0;) {
+    for (size_t k = i;
+         hash == 0 && p->kind == PART_RESULTS && i - k < DIVIDE_CALLS_BACK && k-- > 0;) {
         hash = divide_is_call(d, k) && d->pieces[k].id == p->id ? d->pieces[k].name : 0;
     }
     if (hash == 0) {
@@ -196,9 +218,11 @@ static void divide_note_call(struct division *d, struct slice tool)
     const struct slice server = part_server_of(tool);
 
     for (struct part *p = d->parts; p < d->parts + d->n; p++) {
-        if (p->kind == PART_DEFINITIONS &&
-            (slice_eq(p->name, server) || tool.n == 0 || slice_eq(tool, SLICE(PART_OTHER)))) {
-            p->is_called = true;
+        if (p->kind == PART_DEFINITIONS && slice_eq(p->name, server)) {
+            p->calls = PART_CALLS_SOME;
+        } else if (p->calls != PART_CALLS_SOME &&
+                   (tool.n == 0 || slice_eq(tool, SLICE(PART_OTHER)))) {
+            p->calls = PART_CALLS_UNKNOWN;
         }
     }
 }
@@ -206,10 +230,12 @@ static void divide_note_call(struct division *d, struct slice tool)
 static void divide_prompt(struct division *d)
 {
     uint64_t age = 0;
+    bool has_reply;
 
     for (size_t i = 0; i < d->n_pieces; i++) {
         age += divide_starts_turn(d, i);
     }
+    has_reply = age > 0;
     for (size_t i = 0;; i++) {
         struct slice name;
 
@@ -218,7 +244,7 @@ static void divide_prompt(struct division *d)
                         divide_part(d, PART_UNDIVIDED, SLICE("")));
         }
         if (i == d->n_pieces) {
-            return;
+            break;
         }
         name = divide_name(d, i);
         age -= divide_starts_turn(d, i);
@@ -228,6 +254,9 @@ static void divide_prompt(struct division *d)
         name = divide_is_call(d, i) ? SLICE("") : name;
         divide_take(d, divide_next_tokens(d, &d->pieces[i]), age,
                     divide_part(d, (enum part_kind)d->pieces[i].kind, name));
+    }
+    for (struct part *p = d->parts; p < d->parts + d->n && has_reply; p++) {
+        p->calls = p->calls == PART_CALLS_UNSEEN ? PART_CALLS_NONE : p->calls;
     }
 }
 

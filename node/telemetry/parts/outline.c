@@ -122,17 +122,54 @@ static void outline_put_text(struct outline_reader *r, uint32_t tokens)
     outline_put(r, p);
 }
 
+/* Returns 0 if @id is absent. */
+static uint16_t outline_id(struct body id)
+{
+    char space[OUTLINE_ID_BYTES];
+    size_t n = body_type(id) == BODY_STRING ? body_size(id) : 0;
+
+    n = n < sizeof space ? n : sizeof space;
+    if (n == 0) {
+        return 0;
+    }
+    return (uint16_t)(slice_hash(slice_of(body_peek(&id, body_offset(id), n, space), n), 0) | 1);
+}
+
+/* Whether the provider runs @tool, and its usage may not say so. */
+static bool outline_is_hosted(struct body tool, struct body name)
+{
+    if (!body_is_given(name)) {
+        return body_is_given(
+            dialog_member(tool, "urlContext url_context codeExecution code_execution"));
+    }
+    return (body_is(name, SLICE("web_fetch")) || body_is(name, SLICE("code_execution"))) &&
+           !body_is_given(dialog_member(tool, "description function input_schema parameters"));
+}
+
 /* A deferred definition is not in the prompt until the model has searched for it. */
 static void outline_put_tool(struct outline_reader *r, struct body space, struct body tool)
 {
-    struct outline_piece p = {.kind = PART_DEFINITIONS};
+    const struct body name = dialog_name(&(struct dialog_part){.fields = tool});
+    struct outline_piece p = {.kind = PART_DEFINITIONS, .tokens = weigh_text(tool)};
 
-    if (r->of_text.kind != PART_DEFINITIONS ||
-        body_type(body_get(tool, "defer_loading")) != BODY_TRUE) {
-        p.tokens = weigh_text(tool);
-        outline_name(r, &p, space, dialog_name(&(struct dialog_part){.fields = tool}));
-        outline_put(r, p);
+    if (r->of_text.kind == PART_DEFINITIONS &&
+        body_type(body_get(tool, "defer_loading")) == BODY_TRUE) {
+        p.flags = OUTLINE_DEFERRED;
+        p.id = outline_id(name);
+    } else if (outline_is_hosted(tool, name)) {
+        p.flags = OUTLINE_UNSIZED;
     }
+    outline_name(r, &p, space, name);
+    outline_put(r, p);
+}
+
+/* The provider puts the deferred definition in place of a reference to it. */
+static void outline_put_reference(struct outline_reader *r, struct body name)
+{
+    struct outline_piece p = {.kind = PART_DEFINITIONS, .id = outline_id(name)};
+
+    outline_name(r, &p, (struct body){0}, name);
+    outline_put(r, p);
 }
 
 static void outline_put_tools(struct outline_reader *r, struct body entry)
@@ -165,19 +202,6 @@ static void outline_put_media(struct outline_reader *r, const struct dialog_part
     outline_put(r, p);
 }
 
-/* Returns 0 if @id is absent. */
-static uint16_t outline_id(struct body id)
-{
-    char space[OUTLINE_ID_BYTES];
-    size_t n = body_type(id) == BODY_STRING ? body_size(id) : 0;
-
-    n = n < sizeof space ? n : sizeof space;
-    if (n == 0) {
-        return 0;
-    }
-    return (uint16_t)(slice_hash(slice_of(body_peek(&id, body_offset(id), n, space), n), 0) | 1);
-}
-
 static void outline_put_call(struct outline_reader *r, const struct dialog_part *part)
 {
     const struct body name = dialog_name(part);
@@ -198,6 +222,9 @@ static void outline_on_content(void *reader, const struct dialog_part *part)
         outline_put_media(reader, part);
     } else if (part->kind == DIALOG_REASONING) {
         outline_put_text(reader, (uint32_t)(body_size(part->value) / OUTLINE_SEALED_BYTES));
+    } else if (part->kind == DIALOG_OTHER &&
+               body_is(body_get(part->value, "type"), SLICE("tool_reference"))) {
+        outline_put_reference(reader, body_get(part->value, "tool_name"));
     } else if (part->kind != DIALOG_MARK) {
         const struct body text = part->kind == DIALOG_TEXT ? dialog_content(part) : part->value;
         outline_put_text(reader, OUTLINE_FRAME_TOKENS + weigh_text(text));
@@ -222,6 +249,8 @@ static void outline_put_result(struct outline_reader *r, const struct dialog_par
     if (type == BODY_ARRAY) {
         outline_put_text(r, OUTLINE_CALL_TOKENS);
         dialog_each_part(content, outline_on_content, r);
+    } else if (part->is_builtin && body_is_given(body_get(content, "tool_references"))) {
+        dialog_each_part(body_get(content, "tool_references"), outline_on_content, r);
     } else if (type == BODY_OBJECT && dialog_part_of(content).kind == DIALOG_IMAGE) {
         outline_put_media(r, &(struct dialog_part){.kind = DIALOG_IMAGE, .value = content});
     } else {
@@ -255,7 +284,21 @@ static void outline_on_part(void *reader, const struct dialog_part *part)
     }
 }
 
-void outline_add(struct outline *o, struct body block, enum part_kind kind)
+/* No reply starts with a result, so the role of most large messages need not be read. */
+static void outline_mark_reply(const struct outline_reader *r, enum dialect d)
+{
+    size_t n, i = r->first / sizeof(struct outline_piece);
+    struct outline_piece *v = outline_pieces(r->outline, &n);
+
+    if (i < n && v[i].kind == PART_HISTORY && body_type(r->block) == BODY_OBJECT &&
+        dialog_role_of(d, r->block) == DIALOG_ASSISTANT) {
+        for (; i < n; i++) {
+            v[i].flags |= OUTLINE_REPLY;
+        }
+    }
+}
+
+void outline_add(struct outline *o, enum dialect d, struct body block, enum part_kind kind)
 {
     struct outline_reader r = {o, block, o->pieces.n, {.kind = (uint8_t)kind}};
 
@@ -271,4 +314,5 @@ void outline_add(struct outline *o, struct body block, enum part_kind kind)
     if (o->pieces.n == r.first) {
         outline_put_text(&r, 0);
     }
+    outline_mark_reply(&r, d);
 }

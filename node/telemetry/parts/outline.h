@@ -3,14 +3,16 @@
 #ifndef NODE_TELEMETRY_PARTS_OUTLINE_H_
 #define NODE_TELEMETRY_PARTS_OUTLINE_H_
 
-#include "base/body/body.h"
+#include "node/llm/dialect/dialect.h"
 #include "node/telemetry/parts/part.h"
 
 #define OUTLINE_NAMES_MAX 128
 
-#define OUTLINE_CALL    1u /* History that ends with a call of a tool. */
-#define OUTLINE_UNSIZED 2u /* Media whose bytes say nothing about its tokens. */
-#define OUTLINE_FREE    4u /* The flags from this one on are the caller's. */
+#define OUTLINE_CALL     1u  /* History that ends with a call of a tool. */
+#define OUTLINE_UNSIZED  2u  /* Media of unknown length, or a tool that adds to the prompt. */
+#define OUTLINE_REPLY    4u  /* The model has written it. */
+#define OUTLINE_DEFERRED 8u  /* A definition that counts only where another has its id. */
+#define OUTLINE_FREE     16u /* The flags from this one on are the caller's. */
 
 /* It depends only on its block, so that it can be remembered for later turns. */
 struct outline_piece {
@@ -32,7 +34,7 @@ struct outline {
 void outline_init(struct outline *o);
 void outline_deinit(struct outline *o); /* Accepts a zeroed one. */
 /* Adds at least one piece. @kind is PART_DEFINITIONS, PART_SYSTEM or PART_HISTORY. */
-void outline_add(struct outline *o, struct body block, enum part_kind kind);
+void outline_add(struct outline *o, enum dialect d, struct body block, enum part_kind kind);
 /* Adds the name of a remembered piece of @block, which outline_find() lacks. */
 void outline_add_name(struct outline *o, const struct outline_piece *p, struct body block);
 

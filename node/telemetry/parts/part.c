@@ -9,7 +9,7 @@ void parts_write(const struct parts *p, struct buf *out)
     for (const struct part *v = p->v; v < p->v + p->n; v++) {
         const uint64_t *excess = v->excess_pusd;
         const uint64_t numbers[PART_NUMBERS] = {v->kind,
-                                                v->is_called,
+                                                v->calls,
                                                 v->tokens,
                                                 v->pusd[PART_COST],
                                                 v->pusd[PART_COST] ^ v->pusd[PART_CHARGED],
@@ -32,11 +32,11 @@ static bool part_next(struct slice *rest, struct part *ret)
     for (size_t i = 0; i < PART_NUMBERS && ok; i++) {
         ok = row_varint(rest, &v[i]);
     }
-    if (!ok || v[0] == PART_UNDIVIDED || v[0] >= PART_KIND_N_) {
+    if (!ok || v[0] == PART_UNDIVIDED || v[0] >= PART_KIND_N_ || v[1] > PART_CALLS_SOME) {
         return false;
     }
     *ret = (struct part){.kind = (enum part_kind)v[0],
-                         .is_called = v[1] != 0,
+                         .calls = (enum part_calls)v[1],
                          .name = name,
                          .tokens = v[2],
                          .pusd = {v[3], v[3] ^ v[4]},

@@ -29,10 +29,18 @@ enum part_kind {
 
 enum part_prices { PART_COST, PART_CHARGED, PART_PRICES_N_ };
 
+/* What a prompt shows of the calls to a server. In a session, the highest value counts. */
+enum part_calls {
+    PART_CALLS_UNSEEN, /* It has no reply of the model yet. */
+    PART_CALLS_NONE,
+    PART_CALLS_UNKNOWN, /* Some call's name is missing. */
+    PART_CALLS_SOME
+};
+
 struct part {
     enum part_kind kind;
-    bool is_called;    /* For definitions: the history may have a call of one of these tools. */
-    struct slice name; /* The MCP server or the tool; "" if there is none. */
+    enum part_calls calls; /* For definitions. */
+    struct slice name;     /* The MCP server or the tool; "" if there is none. */
     uint64_t tokens, pusd[PART_PRICES_N_];
     uint64_t excess_pusd[PART_PRICES_N_];
     uint64_t age; /* How many turns have followed the oldest result with an excess. */

@@ -15,8 +15,8 @@
 /* What one session has spent on a server's definitions, or on the excess of a tool's results. */
 struct savings_use {
     i128 pusd;
-    bool has_evidence; /* Of a call, or of many turns. */
-    bool is_wasteful;
+    enum part_calls calls;
+    bool is_judged, is_wasteful;
 };
 
 void savings_init(struct savings *s, enum part_prices prices)
@@ -132,16 +132,18 @@ static struct savings_sum *savings_sum_of(struct savings *s, struct savings_grou
 /* --- sessions --- */
 
 /* A session's last response is in no history, but the row of an agent names its calls. */
-static bool savings_calls(const struct row *r, struct slice server)
+static enum part_calls savings_calls(const struct row *r, const struct part *p)
 {
     char space[4 * PART_NAME_BYTES];
     struct body_iter it;
-    bool does = false;
 
-    for (body_iter_init(&it, body_of_text(r->tools)); !does && body_next(&it);) {
-        does = slice_eq(part_server_of(body_string_in(it.value, space, sizeof space)), server);
+    for (body_iter_init(&it, body_of_text(r->tools)); body_next(&it);) {
+        if (slice_eq(part_server_of(body_string_in(it.value, space, sizeof space)), p->name)) {
+            return PART_CALLS_SOME;
+        }
     }
-    return does;
+    return p->calls == PART_CALLS_UNSEEN && r->agent.n > 0 && r->tools.n == 0 ? PART_CALLS_NONE
+                                                                              : p->calls;
 }
 
 /* A later row can change the verdict on the session, so its share of @sum is replaced. */
@@ -155,18 +157,20 @@ static void savings_add_use(struct savings *s, const struct row *r, uint64_t ses
     if (u == NULL) {
         u = arena_zalloc(&s->arena, sizeof *u);
         (void)strmap_put(&s->uses, key, u);
-        sum->n++;
     }
+    sum->n -= u->is_judged;
     sum->n_wasteful -= u->is_wasteful;
     sum->saving_pusd -= u->is_wasteful ? u->pusd : 0;
     if (p->kind == PART_DEFINITIONS) {
         u->pusd += p->pusd[s->prices];
-        u->has_evidence = u->has_evidence || p->is_called || savings_calls(r, p->name);
-        u->is_wasteful = !u->has_evidence;
+        u->calls = (enum part_calls)i128_max(u->calls, savings_calls(r, p));
+        u->is_wasteful = u->calls == PART_CALLS_NONE;
+        u->is_judged = u->is_wasteful || u->calls == PART_CALLS_SOME;
     } else {
         u->pusd += p->excess_pusd[s->prices];
-        u->is_wasteful = u->has_evidence = u->has_evidence || p->age >= SAVINGS_AGE_MIN;
+        u->is_wasteful = u->is_wasteful || p->age >= SAVINGS_AGE_MIN;
     }
+    sum->n += u->is_judged;
     sum->n_wasteful += u->is_wasteful;
     sum->saving_pusd += u->is_wasteful ? u->pusd : 0;
 }
@@ -178,6 +182,11 @@ static uint64_t savings_amount(const struct savings *s, const struct row *r)
     return s->prices == PART_COST ? row_cost(r) : row_charged(r);
 }
 
+static bool savings_is_unpriced(const struct savings *s, const struct row *r)
+{
+    return s->prices == PART_COST ? (r->flags & ROW_UNPRICED) != 0 : row_is_uncharged(r);
+}
+
 static void savings_add_to(struct savings *s, struct savings_group *g, const struct row *r,
                            const struct parts *parts)
 {
@@ -187,7 +196,7 @@ static void savings_add_to(struct savings *s, struct savings_group *g, const str
                                              : slice_hash(r->key, slice_hash(r->user, 1)));
 
     g->requests++;
-    g->unpriced += s->prices == PART_COST ? (r->flags & ROW_UNPRICED) != 0 : row_is_uncharged(r);
+    g->unpriced += savings_is_unpriced(s, r);
     g->pusd += savings_amount(s, r);
     for (const struct part *p = parts->v; p < parts->v + parts->n; p++) {
         struct savings_sum *sum = savings_sum_of(s, g, p->kind, p->name);
@@ -206,6 +215,7 @@ static void savings_add_turn(struct savings *s, const struct row *r, const struc
     struct savings_turn t = {.id = savings_keep(s, r->id),
                              .subagent = savings_keep(s, r->subagent),
                              .model = savings_keep(s, r->model),
+                             .is_unpriced = savings_is_unpriced(s, r),
                              .at_us = r->at_us,
                              .pusd = savings_amount(s, r),
                              .input_tokens = r->input_tokens,

@@ -31,6 +31,7 @@ struct savings_group {
 struct savings_turn {
     struct slice id, subagent, model;
     uint64_t at_us, pusd, input_tokens, cached_tokens, tokens[PART_REASONING];
+    bool is_unpriced;
 };
 
 struct savings {

@@ -227,6 +227,7 @@ static void savings_write_turns(struct savings *s, struct jsonw *w)
         jsonw_kslice(w, "subagent", v[i].subagent);
         jsonw_kslice(w, "model", v[i].model);
         savings_write_usd(w, "cost_usd", v[i].pusd);
+        jsonw_kbool(w, "unpriced", v[i].is_unpriced);
         jsonw_ku64(w, "input_tokens", v[i].input_tokens);
         jsonw_ku64(w, "cached_tokens", v[i].cached_tokens);
         jsonw_kobj(w, "tokens");
