@@ -22,7 +22,7 @@ static const struct table_column parts_turn_columns[] = {
     {"tokens.definitions", "DEFINITIONS", true},
     {"tokens.system", "SYSTEM", true},
     {"tokens.results", "RESULTS", true},
-    {"tokens.history", "HISTORY", true},
+    {"tokens.history", "MESSAGES", true},
     {"tokens.media", "MEDIA", true},
     {"tokens.undivided", "NOT DIVIDED", true},
     {"input_tokens", "INPUT", true},
@@ -111,6 +111,17 @@ static void parts_write_advice(yyjson_val *report, yyjson_val *part, struct json
 }
 
 /* An estimate does not deserve twelve decimals in a table. Other formats add up exactly. */
+static const char *parts_aligned(i128 pusd, i128 total, char out[AMOUNT_TEXT_BYTES])
+{
+    int decimals = 2;
+
+    for (; decimals < 8 && total > 0 && total < (i128)1e13; total *= 100) {
+        decimals += 2;
+    }
+    (void)snprintf(out, AMOUNT_TEXT_BYTES, "%.*f", decimals, (double)pusd / 1e12);
+    return out;
+}
+
 static void parts_write_rows(const struct parts_report *r, yyjson_val *group, struct jsonw *w)
 {
     const i128 total = parts_number(group, "cost_usd", 12);
@@ -131,7 +142,7 @@ static void parts_write_rows(const struct parts_report *r, yyjson_val *group, st
         {
             jsonw_key_slice(w, json_slice(key));
             if (r->cli->args.output == OUTPUT_TABLE && yyjson_equals_str(key, "cost_usd")) {
-                jsonw_str(w, is_unknown ? "unknown" : rounded_usd(pusd, text));
+                jsonw_str(w, is_unknown ? "unknown" : parts_aligned(pusd, total, text));
             } else {
                 jsonw_val(w, v);
             }
@@ -193,11 +204,25 @@ static void parts_show_advice(yyjson_val *report)
     yyjson_val *advice;
     size_t i, n;
 
+    if (parts_number(report, "cost_usd", 12) > 0) {
+        terminal_printf("\nThe parts add up to %s USD.%s\n",
+                        rounded_usd_text(cli_text(report, "cost_usd", ""), usd),
+                        yyjson_arr_size(yyjson_obj_get(report, "advice")) > 1
+                            ? " These savings can overlap:"
+                            : "");
+    }
     yyjson_arr_foreach(yyjson_obj_get(report, "advice"), i, n, advice)
     {
+        yyjson_val *largest = yyjson_obj_get(advice, "largest");
+        const char *field = cli_text(largest, "session", "")[0] != 0 ? "session" : "key";
+
         terminal_printf("\n%s\n  %s That would have saved about %s USD.\n",
                         cli_text(advice, "finding", ""), cli_text(advice, "fix", ""),
                         rounded_usd_text(cli_text(advice, "saving_usd", ""), usd));
+        if (largest != NULL) {
+            terminal_printf("  The largest case: team=%s,%s=%s\n", cli_text(largest, "team", ""),
+                            field, cli_text(largest, field, ""));
+        }
     }
 }
 
@@ -252,8 +277,9 @@ int cmd_parts(struct cli *cli, struct slice period)
     }
     buf_add_u8(&path, 0);
     if (r.by_turn && (r.n_keys > 0 || cli_opt(cli, OPT_FILTER) == NULL)) {
-        rc = cli_fail(CLI_USAGE, "--by turn takes no other dimension, and needs a filter such as "
-                                 "--filter session=ID");
+        rc = cli_fail(CLI_USAGE,
+                      "--by turn lists parts without other dimensions, and needs a filter such as "
+                      "--filter session=ID");
     } else {
         rc = path.full ? cli_fail(CLI_USAGE, "the flag values are too long")
                        : cli_get(cli, path.p, &doc);

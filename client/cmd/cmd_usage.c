@@ -287,7 +287,7 @@ static int usage_add_period(const struct cli *cli, struct buf *path)
     int rc;
 
     if (usage_needs_ledger(cli)) {
-        return cli_fail(CLI_USAGE, "fields of the request log, such as session and status, cannot "
+        return cli_fail(CLI_USAGE, "fields of the request log, such as session and part, cannot "
                                    "be combined with org, month, "
                                    "tier, --tz or -o focus; see 'quoratectl query'");
     }

@@ -59,8 +59,8 @@ describe('parts of the cost', { skip: listsMissing }, () => {
   test('every API has the same parts, and they add up to the recorded cost', () => Promise.all([...Object.entries(MODELS), ['chat', CLAUDE, { stream: true }],
     ['chat', 'bedrock/global.anthropic.claude-sonnet-4-6'], ['messages', MODELS.responses, { stream: true }], ['chat', 'openrouter/anthropic/claude-sonnet-4.6']].map(async ([api, model, more], i) => {
     const c = job({ api, model, more }), report = await play(`api-${i}`, c);
-    assert.deepEqual(report.parts.map(({ part }) => part).filter((part) => !part.startsWith('output')).sort(), ['definitions', 'definitions: mcp__git',
-      'definitions: mcp__jira', 'other history', 'system prompt', 'tool results: Bash', 'tool results: mcp__git__log'], `${api} at ${model}`);
+    assert.deepEqual(report.parts.map(({ part }) => part).filter((part) => !part.startsWith('output')).sort(), ['definitions: mcp__git',
+      'definitions: mcp__jira', 'definitions: own tools', 'messages', 'system prompt', 'tool results: Bash', 'tool results: mcp__git__log'], `${api} at ${model}`);
     assertNear(partOf(report, 'tool results: Bash').tokens, 2 * c.steps[0].result.length / 4, 0.2);
     assert.deepEqual(report.advice.filter((a) => a.kind !== 'cache_miss').map((a) => [a.name, a.saving_usd]), [['mcp__jira', partOf(report, 'definitions: mcp__jira').cost_usd]]);
     assert.deepEqual(report.turns.map((t) => [t.tokens.results > 0, t.tokens.undivided]), [[false, 0], [true, 0], [true, 0]]);
@@ -147,7 +147,7 @@ describe('parts of the cost', { skip: listsMissing }, () => {
 
   test('quoratectl shows parts, advice and turns', async () => {
     const usage = async (by, filter, ...more) => (await cluster.ctl('usage', '--by', by, '--filter', filter, ...more)).out;
-    assert.match(await usage('part', 'session=(wasteful,brief)'), /^PART +TOKENS +ESTIMATED USD +%\ntool results: Bash [^]*mcp__jira was never called in 1 of 2 sessions\.\n.* saved about 0\.\d+ USD/);
+    assert.match(await usage('part', 'session=(wasteful,brief)'), /^PART +TOKENS +ESTIMATED USD +%\ntool results: Bash [^]*mcp__jira was never called in 1 of 2 sessions\.\n.* saved about 0\.\d+ USD\.\n.* team=red,session=wasteful/);
     const rows = JSON.parse(await usage('session,part,day', 'team=red,session=api-*', '-o', 'json'));
     assert.deepEqual([new Set(rows.map((row) => row.session)).size, sumOf(rows)], [8, pico((await reportOf(cluster, 'session=api-*', 24)).cost_usd)]);
     assert.equal((await usage('turn', 'session=wasteful', '-o', 'csv')).trim().split('\n').length, 8);

@@ -83,8 +83,7 @@ static enum step_result child_parts_run(struct req *r)
 {
     const struct url_params all = url_params_read(exchange_request(r->exchange)->query, r->arena);
     const struct slice since = all.n > 0 ? url_params_get(&all, SLICE("since")) : SLICE("1d");
-    const size_t slot =
-        slice_hash(r->caller.key->spec.team, 0) % memory_scaled(CHILD_PARTS_SLOTS);
+    const size_t slot = slice_hash(r->caller.key->spec.team, 0) % memory_scaled(CHILD_PARTS_SLOTS);
     struct child_parts *p;
     uint64_t ms;
 

@@ -15,7 +15,7 @@
     X(UNDIVIDED, "undivided", "not divided")       \
     X(DEFINITIONS, "definitions", "definitions")   \
     X(SYSTEM, "system", "system prompt")           \
-    X(HISTORY, "history", "other history")         \
+    X(HISTORY, "history", "messages")              \
     X(RESULTS, "results", "tool results")          \
     X(MEDIA, "media", "media")                     \
     X(REASONING, "reasoning", "output: reasoning") \

@@ -12,13 +12,6 @@
 #define SAVINGS_GROUPS      50
 #define SAVINGS_FIELDS      "team user key agent subagent session model provider day"
 
-/* What one session has spent on a server's definitions, or on the excess of a tool's results. */
-struct savings_use {
-    i128 pusd;
-    enum part_calls calls;
-    bool is_judged, is_wasteful;
-};
-
 void savings_init(struct savings *s, enum part_prices prices)
 {
     *s = (struct savings){.limit = SAVINGS_GROUPS, .prices = prices};
@@ -155,7 +148,11 @@ static void savings_add_use(struct savings *s, const struct row *r, uint64_t ses
     struct savings_use *u = strmap_get(&s->uses, key);
 
     if (u == NULL) {
-        u = arena_zalloc(&s->arena, sizeof *u);
+        u = arena_alloc(&s->arena, sizeof *u);
+        *u = (struct savings_use){.sum = sum,
+                                  .team = savings_keep(s, r->team),
+                                  .key = savings_keep(s, r->key),
+                                  .session = savings_keep(s, r->session)};
         (void)strmap_put(&s->uses, key, u);
     }
     sum->n -= u->is_judged;

@@ -20,6 +20,15 @@ struct savings_sum { /* Of one part in a group, or of one cause of cache misses.
     /* Only the total has these. They count sessions, or for a cause, requests. */
     uint64_t n, n_wasteful;
     i128 saving_pusd;
+    const struct savings_use *worst; /* It is found when the advice is written. */
+};
+/* What one session has spent on a server's definitions, or on the excess of a tool's results. */
+struct savings_use {
+    struct savings_sum *sum;
+    struct slice team, key, session;
+    i128 pusd;
+    enum part_calls calls;
+    bool is_judged, is_wasteful;
 };
 struct savings_group {
     struct slice keys[SAVINGS_GROUP_MAX];

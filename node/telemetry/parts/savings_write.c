@@ -90,10 +90,13 @@ static void savings_write_parts(const struct savings_group *g, struct jsonw *w)
     jsonw_ku64(w, "unpriced_requests", g->unpriced);
     jsonw_karr(w, "parts");
     for (size_t n = savings_rank(v, savings_list(g, v)); n > 0; n--, v++) {
+        const bool is_own = v->kind == PART_DEFINITIONS && v->name.n == 0;
+        const struct slice name = is_own ? SLICE("own tools") : v->name;
+
         jsonw_obj(w);
         jsonw_kstr(w, "part",
                    arena_printf(&a, "%s%s%.*s", savings_kinds[v->kind].label,
-                                v->name.n > 0 ? ": " : "", SLICE_FMT(v->name)));
+                                name.n > 0 ? ": " : "", SLICE_FMT(name)));
         jsonw_kstr(w, "kind", savings_kinds[v->kind].name);
         jsonw_kslice(w, "name", v->name);
         jsonw_ku64(w, "tokens", v->tokens);
@@ -188,7 +191,14 @@ static void savings_write_advice(struct savings *s, struct jsonw *w)
 {
     const size_t n = s->total.n_sums + s->misses.n_sums;
     struct savings_sum *v = arena_alloc(&s->arena, (n + 1) * sizeof *v);
+    const struct strmap_entry *e;
 
+    for (size_t at = 0; (e = strmap_next(&s->uses, &at)) != NULL;) {
+        const struct savings_use *u = e->value;
+        if (u->is_wasteful && (u->sum->worst == NULL || u->pusd > u->sum->worst->pusd)) {
+            u->sum->worst = u;
+        }
+    }
     (void)savings_list(&s->misses, v + savings_list(&s->total, v));
     qsort(v, n, sizeof *v, savings_by_saving);
     jsonw_karr(w, "advice");
@@ -196,6 +206,13 @@ static void savings_write_advice(struct savings *s, struct jsonw *w)
         jsonw_obj(w);
         savings_write_words(&v[i], &s->arena, w);
         savings_write_usd(w, "saving_usd", v[i].saving_pusd);
+        if (v[i].worst != NULL) {
+            jsonw_kobj(w, "largest");
+            jsonw_kslice(w, "team", v[i].worst->team);
+            jsonw_kslice(w, "key", v[i].worst->key);
+            jsonw_kslice(w, "session", v[i].worst->session);
+            jsonw_obj_end(w);
+        }
         jsonw_obj_end(w);
     }
     jsonw_arr_end(w);
