@@ -173,12 +173,16 @@ static uint64_t conversation_hash_system(const struct conversation_reader *from)
 
 void conversation_read(const struct conversation_request *q, struct conversation *ret)
 {
+    const struct dialog_api *api = &dialog_apis[q->dialect];
     struct body turns = dialog_messages(q->dialect, q->body);
     struct conversation_reader r;
 
     ASSERT(q->steps_max >= 1 && q->steps_max <= CONVERSATION_STEPS_MAX);
     conversation_begin(&r, q, ret);
-    if (q->steps_max > 1) {
+    if (q->steps_max > 1 && api->system_alias.n > 0) { /* Both spellings count. */
+        conversation_note_system(&r, body_member(q->body, api->system));
+        conversation_note_system(&r, body_member(q->body, api->system_alias));
+    } else if (q->steps_max > 1) {
         conversation_note_system(&r, dialog_system(q->dialect, q->body));
     }
     if (body_type(turns) == BODY_ARRAY) {

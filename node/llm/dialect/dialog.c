@@ -69,14 +69,16 @@ bool dialog_is_list(struct slice key)
            slice_eq(key, dialog_apis[DIALECT_GEMINI].messages);
 }
 
+/* Only the types of items count, because the others say nothing about a whole message. */
 enum dialog_role dialog_role_named(struct slice role, struct slice type)
 {
-    const enum dialog_kind kind = role.n == 0 ? dialog_kind_of_type(type) : DIALOG_OTHER;
-
-    if (kind == DIALOG_CALL || kind == DIALOG_REASONING) {
+    if (role.n > 0) {
+        return (enum dialog_role)dialog_find(ROLE, role);
+    }
+    if (slice_ends(type, SLICE("_call")) || slice_eq(type, SLICE("reasoning"))) {
         return DIALOG_ASSISTANT;
     }
-    return kind == DIALOG_RESULT ? DIALOG_TOOL : (enum dialog_role)dialog_find(ROLE, role);
+    return slice_ends(type, SLICE("_output")) ? DIALOG_TOOL : DIALOG_NO_ROLE;
 }
 
 enum dialog_role dialog_role_in(struct body role)

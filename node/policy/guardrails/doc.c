@@ -450,7 +450,8 @@ static bool doc_is_data(const struct doc_context *p, struct slice type, struct s
            (slice_eq(key, SLICE("data")) && slice_eq(type, SLICE("input_json"))) ||
            (slice_eq(key, SLICE("arguments")) && yyjson_is_obj(value)) ||
            (slice_eq(key, SLICE("input")) && type.n > 0 && yyjson_is_obj(value)) ||
-           (slice_eq(key, SLICE("response")) && dialog_kind_of_key(p->key) == DIALOG_RESULT) ||
+           (slice_eq(key, SLICE("response")) && (slice_eq(p->key, SLICE("functionResponse")) ||
+                                                 slice_eq(p->key, SLICE("function_response")))) ||
            (slice_eq(p->key, SLICE("variables")) && yyjson_is_str(value));
 }
 
