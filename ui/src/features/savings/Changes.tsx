@@ -1,11 +1,19 @@
 // What to change, ranked by what that would have saved.
+import { ReactNode } from 'react';
 import { Money, Precision } from '../../design';
 import { decimalsOf } from '../../lib';
 import { Advice } from './parts';
 import { useFirst } from './useFirst';
 import './savings.css';
 
-export interface Change { title: string; href?: string; fix: string; usd: string; isUnpriced?: boolean; note: string }
+export interface Change {
+  title: string;
+  href?: string;
+  fix: ReactNode;
+  usd: string;
+  isUnpriced?: boolean;
+  note: string;
+}
 
 export const changeOf = ({ finding, fix, saving_usd: usd }: Advice): Change => ({ title: finding, fix, usd, note: 'estimated saving' });
 

@@ -5,8 +5,8 @@ import { allOf, Remote } from '../../api';
 import { Card, Caveats, Empty, FilterBar, Loaded, Loading, Page, Segmented, TimePicker } from '../../design';
 import { count, during, link, linkHere, plural, setParams, useParam, usePeriod } from '../../lib';
 import { MissDetails, MissStats, termOf, useCauses } from '../misses';
-import { ABOUT_CHANGES, changeOf, Changes } from './Changes';
-import { DividedGroup, Report, useParts } from './parts';
+import { ABOUT_CHANGES, Change, changeOf, Changes } from './Changes';
+import { Advice, DividedGroup, Report, useParts } from './parts';
 import { ABOUT_PARTS, GroupsTable, PartsTable } from './tables';
 
 const MOST_GROUPS = 20;
@@ -21,6 +21,12 @@ const NothingToChange = ({ unpriced = 0 }: { unpriced?: number }): JSX.Element =
     {unpriced > 0 && ` The savings are unknown for ${plural(unpriced, 'request')} without a price.`}
   </Empty>
 );
+
+function withExample(advice: Advice): Change {
+  const { team, session } = advice.largest ?? {};
+  const example = session && <a href={link(['sessions', session], { team })}>View the session with the largest saving</a>;
+  return { ...changeOf(advice), fix: <>{advice.fix} {example}</> };
+}
 
 // The totals do not depend on the breakdown, so they stay on the screen while another one loads.
 function useKept(report: Remote<Report>, scope: string): Remote<Report> {
@@ -40,7 +46,7 @@ export function SavingsScreen(): JSX.Element {
   const report = useKept(grouped, JSON.stringify(scope));
   const [misses, causes] = useCauses(period, filter);
   // Unlike the report's advice, the causes include writes that were never read.
-  const changes = [...report.data?.advice.filter(({ kind }) => kind !== 'cache_miss').map(changeOf) ?? [], ...causes];
+  const changes = [...report.data?.advice.filter(({ kind }) => kind !== 'cache_miss').map(withExample) ?? [], ...causes];
   const { groups, total = 0 } = grouped.data ?? {};
   const hrefOf = (group: DividedGroup): string => (group.session
     ? link(['sessions', String(group.session)], { team: String(group.team) })

@@ -7,9 +7,6 @@ import { changeOf, Changes } from './Changes';
 import { isDivided, KINDS, Turn, useParts } from './parts';
 import { PartsTable } from './tables';
 
-// The server returns no more than these.
-const MOST_TURNS = 2000;
-
 function barsOf(turns: Turn[]): Bars[] {
   const all: Bars[] = [
     ...KINDS.map(({ kind, label, color }) => ({ key: kind, label, color, values: turns.map(({ tokens }) => tokens[kind] ?? 0) })),
@@ -19,7 +16,7 @@ function barsOf(turns: Turn[]): Bars[] {
 }
 
 // Each subagent has a context of its own.
-function Growth({ all, hrefOf }: { all: Turn[]; hrefOf(turn: Turn): string }): JSX.Element {
+function Growth({ all, total = 0, hrefOf }: { all: Turn[]; total?: number; hrefOf(turn: Turn): string }): JSX.Element {
   const agents = [...new Set(all.map(({ subagent }) => subagent))].sort();
   const [agent = agents[0] ?? '', setAgent] = useState<string>();
   const turns = all.filter(({ subagent }) => subagent === agent);
@@ -29,7 +26,7 @@ function Growth({ all, hrefOf }: { all: Turn[]; hrefOf(turn: Turn): string }): J
         <div className="grow">
           <h2>Context</h2>
           <p className="muted small">
-            The input tokens of {all.length < MOST_TURNS ? 'each request' : `the first ${count(all.length)} requests`}. Their
+            The input tokens of {all.length >= total ? 'each request' : `the first ${count(all.length)} requests`}. Their
             division is an estimate.
           </p>
         </div>
@@ -56,7 +53,7 @@ export function SessionContext({ session }: { session: { id: string; team: strin
   return (
     <section className="stack tight session-context" aria-label="Context">
       <Caveats of={remote} />
-      <Growth all={report.turns ?? []} hrefOf={({ id }) => link(['requests'], { ...scope, open: id })} />
+      <Growth all={report.turns ?? []} total={report.total_turns} hrefOf={({ id }) => link(['requests'], { ...scope, open: id })} />
       <details>
         <summary>Cost by part{report.advice.length > 0 && ', and what to change'}</summary>
         <PartsTable of={report} brief />

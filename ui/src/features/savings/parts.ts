@@ -13,7 +13,14 @@ export interface Part {
 }
 export interface Division { requests: number; unpriced_requests: number; cost_usd: string; parts: Part[] }
 export type DividedGroup = Division & Record<string, unknown>;
-export interface Advice { kind: string; name: string; saving_usd: string; finding: string; fix: string }
+export interface Advice {
+  kind: string;
+  saving_usd: string;
+  finding: string;
+  fix: string;
+  // Where the change would have saved most.
+  largest?: { team: string; session: string };
+}
 export interface Turn {
   id: string;
   at_us: number;
@@ -27,13 +34,14 @@ export interface Report extends Division, Completeness {
   groups?: DividedGroup[];
   total?: number;
   turns?: Turn[];
+  total_turns?: number;
 }
 
 // In the order of a prompt and its response.
 export const KINDS = [
   { kind: 'definitions', label: 'Definitions', color: '1' },
   { kind: 'system', label: 'System', color: '2' },
-  { kind: 'history', label: 'History', color: '4' },
+  { kind: 'history', label: 'Messages', color: '4' },
   { kind: 'results', label: 'Tool results', color: '3' },
   { kind: 'media', label: 'Media', color: '5' },
   { kind: 'reasoning', label: 'Reasoning', color: '7' },

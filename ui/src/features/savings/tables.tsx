@@ -8,9 +8,9 @@ import './savings.css';
 export const ABOUT_PARTS = 'Estimated from the size of each part. The parts add up to the cost of the recorded requests.';
 
 function noteOf({ kind, name, sessions = 0, unused_sessions: unused }: Part): string {
-  if (kind === 'undivided') return 'Small, failed or older requests, other endpoints and fees';
+  if (kind === 'undivided') return 'Context at the provider, fees, and small or other requests';
   if (kind === 'definitions' && !name) return 'Tools outside MCP servers';
-  if (kind === 'history') return 'Messages and tool calls';
+  if (kind === 'history') return 'Questions, earlier answers and tool calls';
   return unused ? `Never called in ${count(unused)} of ${plural(sessions, 'session')}` : '';
 }
 
