@@ -58,7 +58,7 @@ test('the dashboard shows what the money bought', { skip: browserMissing || list
     await p.go('cache-misses?since=1h');
     await partsAddUpTo(p, simulator.bill());
     await p.row('Definitions: mcp__jira').getByText('Never called in 1 of 1 session').waitFor();
-    await p.tab.getByRole('list', { name: 'Changes' }).getByText(/mcp__wiki/).first().waitFor();
+    await p.tab.getByRole('listitem').filter({ hasText: 'mcp__wiki' }).locator('a[href*="sessions/"][href*="team=red"]').waitFor();
     await p.isUsable('savings');
     await p.shot('savings');
     for (const [by, group] of [['Agent', 'No agent'], ['Model', /claude-sonnet/], ['User', 'ann']]) {
