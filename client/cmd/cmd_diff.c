@@ -215,6 +215,7 @@ static bool diff_resource(struct buf *out, yyjson_val *item, bool is_replay)
     const bool is_new = yyjson_is_null(yyjson_obj_get(item, "was"));
     const bool is_deleted = yyjson_is_null(yyjson_obj_get(item, "spec"));
     const char *changed = is_replay ? "would change" : "changed";
+    const char *deleted = is_replay ? "would be deleted" : "deleted";
     const char *change = is_new ? "new" : changed;
     const struct field_table *t = NULL;
     struct buf lines;
@@ -232,7 +233,7 @@ static bool diff_resource(struct buf *out, yyjson_val *item, bool is_replay)
     differs = lines.n > 0 || is_new || is_deleted;
     if (differs) {
         buf_printf(out, "%s %s: %s\n", cli_text(item, "kind", ""), cli_text(item, "name", ""),
-                   is_deleted ? "deleted" : change);
+                   is_deleted ? deleted : change);
         buf_add_slice(out, buf_slice(&lines));
     }
     buf_deinit(&lines);

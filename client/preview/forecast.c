@@ -299,7 +299,7 @@ static void forecast_add_difference(struct forecast *f, yyjson_val *d)
     }
     buf_add_u8(&f->out, '\n');
     if (is_refused && strcmp(cause, "limit") == 0) {
-        buf_printf(&f->out, "  %sClients that retry are delayed instead, which saves nothing\n",
+        buf_printf(&f->out, "  %sClients that retry may be delayed instead, which saves nothing\n",
                    f->item);
     } else if (is_refused && strcmp(cause, "budget") == 0 &&
                strcmp(cli_text(d, "code", ""), "budget_exceeded") != 0) {
@@ -334,10 +334,13 @@ static void forecast_add_differences(struct forecast *f, yyjson_val *report)
     }
     forecast_add_subject(f, "total", NULL);
     forecast_add_count(&f->out, forecast_count(report, "newly_refused"), "request");
+    if (forecast_count(report, "proposed.unpriced") > forecast_count(report, "present.unpriced")) {
+        buf_add_str(&f->out, " newly refused; the cost is unknown, because a price is missing\n");
+        return;
+    }
     buf_add_str(&f->out, " newly refused; about ");
     forecast_add_cost(&f->out, forecast_total(report));
-    forecast_add_unpriced(&f->out, (uint64_t)i128_max(forecast_count(report, "present.unpriced"),
-                                                      forecast_count(report, "proposed.unpriced")));
+    forecast_add_unpriced(&f->out, forecast_count(report, "present.unpriced"));
     buf_add_u8(&f->out, '\n');
 }
 

@@ -191,6 +191,7 @@ void replay_tally(struct replay *r, const struct replay_call *c, const struct re
     }
     t->totals[1].less_pusd += o[1].less_pusd;
     t->totals[1].more_pusd += o[1].more_pusd;
+    t->notes[REPLAY_NOTE_cost_range] |= o[1].more_pusd > 0;
     if (o[0].cause == CAUSE_SERVED) {
         tally_present(t, c, &o[0]);
     }

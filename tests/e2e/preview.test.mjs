@@ -57,7 +57,7 @@ test('previews of recorded requests', async (t) => {
   });
   await t.test('a model without a price is not free', async () => {
     assert.match(await set('route smart targets.0.model=small --fail-on cost=+0%'), /8 requests \(100%\) would move to main\/small; (about )?0.24 USD instead of 2.40/);
-    assert.match(await set('route smart targets.0.model=unpriced --fail-on cost=+10%', 1), /cost inconclusive: .* no price/);
+    assert.match(await set('route smart targets.0.model=unpriced --fail-on cost=+10%', 1), /the cost is unknown[^]*cost inconclusive: .* no price/);
   });
   await t.test('Markdown keeps names as text, and shows no credentials', async () => {
     const name = '```<b>@all', text = await set(`route smart targets.0.model=${name} -o markdown`);
@@ -84,14 +84,14 @@ test('previews of recorded requests', async (t) => {
     }
   });
   await t.test('a rate limit saves nothing for certain, and the upper end of a cost is judged', async () => {
-    assert.match(await set('provider main requests_per_hour=5'), /are delayed instead[^]*1.50 to 3 USD instead of 3\n/);
+    assert.match(await set('provider main requests_per_hour=5'), /may be delayed instead[^]*1.50 to 3 USD instead of 3\n/);
     const file = fileOf({ kind: 'limit', name: 'slow', spec: { match: { team: 'support' }, requests_per_hour: 2 } });
     fs.appendFileSync(file, `\n---\n${JSON.stringify({ kind: 'model', name: 'main/large', spec: { input_usd_per_mtok: 4, output_usd_per_mtok: 20 } })}`);
     assert.match(await ctl(`diff -f ${file} --replay 1h --fail-on cost=+10%`, 1), /cost failed: 1.20 to 6 USD instead of 3 \(at worst \+100%\)/);
   });
   await t.test('a deletion has a preview, which names the users and links to their requests', async () => {
     const text = await ctl('delete route smart --replay 1h --fail-on refusals', 1);
-    assert.match(text, /loses smart, .*\n {2}Affects 2 users \(ada, "bob" \(x\)\*\)\n/);
+    assert.match(text, /^route smart: would be deleted[^]*loses smart, .*\n {2}Affects 2 users \(ada, "bob" \(x\)\*\)\n/);
     const query = Object.fromEntries(new URLSearchParams(/Their requests: http:\S+\/ui\/#\/requests\?(\S+)/.exec(text)[1]));
     assert.equal((await cluster.admin('POST', 'query', { from: 'requests', ...query })).items.length, 8);
     assert.match(await ctl('delete key ci --replay 1h -o markdown'), /\(`ada`, `"bob" \(x\)\*`\)\n {2}\* \[Their requests\]\([^() ]+\)\n/);

@@ -62,7 +62,7 @@ function Effect({ of: d }: { of: Difference }): JSX.Element {
     <>
       would have {d.effect === 'exceeded' ? 'been exceeded by' : d.effect} {about}{plural(d.requests, 'more request')}
       {' '}of {keysOf(d)}, first on <Time at={d.first} />.
-      {refusedBy === 'limit' && ' Clients that retry are delayed instead, which saves nothing.'}
+      {refusedBy === 'limit' && ' Clients that retry may be delayed instead, which saves nothing.'}
       {refusedBy === 'budget' && d.code !== 'budget_exceeded'
         && ' Their cost has no known bound, so a higher limit does not help.'}
     </>
@@ -82,7 +82,9 @@ function Differences({ report }: { report: Report }): JSX.Element {
         <Badge>Total</Badge>
         <span>
           {refused > 0 && `${plural(refused, 'request')} newly refused. `}
-          About {costs(present.usd, proposed.usd_low, proposed.usd_high, Math.max(present.unpriced, proposed.unpriced))}.
+          {proposed.unpriced > present.unpriced
+            ? 'The cost is unknown, because a price is missing.'
+            : `About ${costs(present.usd, proposed.usd_low, proposed.usd_high, present.unpriced)}.`}
         </span>
       </li>
       {differences.map((d, i) => (
