@@ -179,6 +179,10 @@ async function runSeed(t, seed, simulator, totals) {
   const { kinds } = await cluster.admin('GET', 'schema'), world = drawWorld(r, simulator, cluster.dir);
   const since = Date.now(), before = await serve(cluster, simulator, world, 0);
   before.usd = await recordedCost(cluster, before);
+  // Some changes are valid only until the ledger knows of the spending.
+  for (const { name } of inCopy(0, world.resources.filter((x) => x.kind === 'budget' && before.usd > 0))) {
+    await cluster.until('the spending is reported', async () => (await cluster.admin('GET', `budgets/${name}/status`)).spent > 0);
+  }
   const named = (name) => kinds.find((kind) => kind.name === name), route = named('route');
   const draws = [
     ...[...COMMON_KINDS, ...COMMON_KINDS].map(named).map((kind) => ({ kind, fields: randomPath(r, kind), group: 'common' })),
