@@ -265,7 +265,11 @@ const char *budget_cure_set_aside(const struct req *r, const char *why, i128 amo
 
         if (slice_starts(slice_str(why), slice_str(start))) {
             const char *more = cure_amount(r, UNIT_USD, cure_round(2 * amount, PUSD_PER_USD));
-            return cure_sentence(r->arena, "Unless the budget has an override, an admin",
+            const char *who = arena_printf(r->arena,
+                                           "To raise the budget%s, which is enough unless it is "
+                                           "overspent or has an override, an admin",
+                                           b->spec.of.n > 0 ? " for everyone" : "");
+            return cure_sentence(r->arena, who,
                                  cure_set_budget(r, b, arena_printf(r->arena, " limit+=%s", more)));
         }
     }
