@@ -65,9 +65,12 @@ test('an unused budget changes nothing unannounced', { timeout: 3_000_000, skip:
   const targets = await addTargets(t, cluster), keys = {};
   for (const [team, ...flags] of [['plain'], ['capped', '--budget', '1000usd/day']]) {
     assert.equal((await cluster.ctl('team', 'create', team, ...flags)).code, 0);
-    keys[team] = (await cluster.key({ team })).secret;
   }
-  await cluster.caughtUp();
+  async function renewKeys() {
+    for (const team of ['plain', 'capped']) keys[team] = (await cluster.key({ team })).secret;
+    await cluster.caughtUp();
+  }
+  await renewKeys();
   const budgets = (await cluster.admin('GET', 'budgets')).items.map(({ name, spec }) => ({ kind: 'budget', name, spec }));
 
   async function send({ recording: { api, request, stream }, model, log }, team) {
@@ -80,6 +83,14 @@ test('an unused budget changes nothing unannounced', { timeout: 3_000_000, skip:
     return { status, headers, sent, got: summarize(api, documentsOf({ api, stream: /event-stream/.test(headers['content-type']), body: text })) };
   }
 
+  // A key learns which cache marks pay, and refusals give the two keys different histories. Only new keys must mark alike.
+  async function faultOf(c, plain, capped) {
+    const fault = unreported(plain, capped);
+    if (!fault?.includes('cache_control')) return fault;
+    await renewKeys();
+    return unreported(await send(c, 'plain'), await send(c, 'capped'));
+  }
+
   const recordings = loadRecordings().filter((r) => r.status === 200 && r.request && r.api in PATHS);
   const cases = targets.flatMap(({ name, models, log }, at) => recordings.map((recording, i) => ({ recording, log, model: `${name}/${models[i % models.length]}` }))
     .filter((c, i) => (i + 7 * at) % EVERY === 0 && ONLY.test(`${c.model} ${c.recording.name}`)));
@@ -88,7 +99,7 @@ test('an unused budget changes nothing unannounced', { timeout: 3_000_000, skip:
     const plain = await send(c, 'plain');
     if (plain.status !== 200) continue;
     const capped = await send(c, 'capped'), [cure] = curesOf(capped.message ?? '');
-    served.push(Object.assign(c, { fault: unreported(plain, capped) }));
+    served.push(Object.assign(c, { fault: await faultOf(c, plain, capped) }));
     if (cure) refused.push(Object.assign(c, { cure: cure.command }));
   }
   // Cures come last, and each starts from the original budget, so that none hides another refusal.
@@ -100,7 +111,7 @@ test('an unused budget changes nothing unannounced', { timeout: 3_000_000, skip:
         commands.push(await runCure(cluster, capped.message));
         capped = await send(c, 'capped');
       }
-      c.fault = unreported(capped.status === 200 ? await send(c, 'plain') : { status: 200 }, capped);
+      c.fault = await faultOf(c, capped.status === 200 ? await send(c, 'plain') : { status: 200 }, capped);
     }
     if (commands.some((command) => command.includes(' budget '))) await cluster.apply(...budgets).then(() => cluster.caughtUp());
   }
