@@ -53,8 +53,8 @@ test.before(async () => {
 });
 test.after(async () => { await cluster.stop(); vendor.close(); });
 
-async function call(team, limit, { model = 'openai/gpt-realtime-mini', key = {}, more = [] } = {}) {
-  await cluster.apply({ kind: 'team', name: team, spec: {} }, { kind: 'budget', name: team, spec: { match: { team }, unit: 'usd', limit, window: { every: 'once' } } }, ...more);
+async function call(team, limit, { model = 'openai/gpt-realtime-mini', key = {}, more = [], mode } = {}) {
+  await cluster.apply({ kind: 'team', name: team, spec: {} }, { kind: 'budget', name: team, spec: { match: { team }, unit: 'usd', limit, mode, window: { every: 'once' } } }, ...more);
   const headers = { authorization: `Bearer ${(await cluster.key({ team, ...key })).secret}` }, url = cluster.gatewayUrl(cluster.nodes[0]);
   await cluster.until('the key is known', async () => (await fetch(`${url}/v1/models`, { method: 'HEAD', headers })).ok);
   const ws = new WebSocket(`${url}/v1/realtime?model=${encodeURIComponent(model)}`, { headers });
@@ -154,6 +154,19 @@ test('an idle session is closed when its key is revoked', async () => {
   await cluster.admin('POST', 'keys/leaver/revoke', {});
   assert.equal((await c.next('error')).error.code, 'key_revoked');
   await Promise.all([c.closed, last.closed]);
+});
+
+test('a budget that becomes hard stops a session with transcription', async () => {
+  const budget = (mode) => ({ kind: 'budget', name: 'late', spec: { match: { team: 'late' }, unit: 'usd', limit: 5, window: { every: 'once' }, mode } });
+  const c = await call('late', 5, { mode: 'soft' });
+  c.send('session.update', { session: { type: 'realtime', audio: { input: { transcription: { model: 'whisper-1' } } } } });
+  await c.next('session.updated');
+  await cluster.apply(budget('hard'));
+  await cluster.caughtUp();
+  c.send('response.create', { response: { instructions: 'wrong' } });
+  const { error } = await c.next('error');
+  c.ws.close();
+  assert.match(error.message, /hard budget/);
 });
 
 test('model allowlists and guardrails refuse a session, and rate limits refuse a response', async () => {

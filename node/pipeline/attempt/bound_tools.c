@@ -77,7 +77,7 @@ void bound_read_tools(struct attempt *a, struct chat_tools *ret)
     const struct chat_facts *f = a->translation.facts;
 
     if (attempt_is_passthrough(a)) {
-        *ret = (struct chat_tools){"them", .hosted = f->hosted_tools, .acts = f->hosted_tools};
+        *ret = (struct chat_tools){"them", .hosted = f->hosted_tools, .unlimited = f->hosted_tools};
         return;
     }
     chat_tools_read(a->translation.scan, a->translation.body, ret);
