@@ -10,6 +10,7 @@ import { expectAudit } from '../fixtures/sample-audit.mjs';
 import { checkDiscounts } from '../fixtures/sample-discounts.mjs';
 import { checkDoubt } from '../fixtures/sample-doubt.mjs';
 import { lookAtClaim } from '../fixtures/sample-gateways.mjs';
+import { checkFacts } from '../fixtures/sample-facts.mjs';
 import { checkInvoices } from '../fixtures/sample-invoices.mjs';
 import { checkPeople, peopleIssuer } from '../fixtures/sample-people.mjs';
 import { checkOwnServer } from '../fixtures/sample-providers.mjs';
@@ -191,13 +192,14 @@ test('format 9 keeps allowances, discounts, invoices and bills', needsFakeTime, 
   assert.deepEqual(await lookAtClaim(c), said.claim);
 });
 
-test('format 10 keeps doubt, estimates, raised allowances and prices without tokens', needsFakeTime, async (t) => {
+test('format 10 keeps doubt, estimates, raised allowances, prices without tokens and the facts of requests', needsFakeTime, async (t) => {
   const { stored, said } = unpack(t, 10), clock = new FakeClock(Date.parse(said.at) + 120000);
   const c = await clock.lend(() => Cluster.start({ nodes: 1, stored, env: clock.env }));
   t.after(() => c.stop());
   await c.caughtUp();
   await checkDoubt(t, c, said.doubt);
   await checkUnitPrice(c);
+  await checkFacts(c, said.parts);
 });
 
 // An idle user's limit ends after a minute, so this node runs sooner than the others.
