@@ -204,6 +204,7 @@ static void call_submit(struct child_call *c)
         .deadline_ms = loop_now_ms(c->gov->loop) +
                        (uint64_t)i128_max(CALL_SUBMIT_MS, c->gov->shared.permits.leader_wait_ms),
         .needs_leader = true,
+        .follows_hooks = true,
         .cb = call_on_submitted};
     consensus_submit(c->gov->consensus, &c->submit);
 }

@@ -122,8 +122,10 @@ static void login_write(struct letter *letter)
         login_answer(g, rv);
         return;
     }
-    g->submit =
-        (struct submit){.cmd = buf_slice(&g->cmd), .needs_leader = true, .cb = login_on_result};
+    g->submit = (struct submit){.cmd = buf_slice(&g->cmd),
+                                .needs_leader = true,
+                                .follows_hooks = true,
+                                .cb = login_on_result};
     consensus_submit(c, &g->submit);
 }
 

@@ -145,8 +145,10 @@ static void txn_run(struct txn *c)
         txn_finish(c, Q_EINVAL);
         return;
     }
-    c->submit =
-        (struct submit){.cmd = buf_slice(&c->cmd), .needs_leader = true, .cb = txn_submitted};
+    c->submit = (struct submit){.cmd = buf_slice(&c->cmd),
+                                .needs_leader = true,
+                                .follows_hooks = true,
+                                .cb = txn_submitted};
     consensus_submit(k, &c->submit);
 }
 

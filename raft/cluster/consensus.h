@@ -124,6 +124,9 @@ struct submit {
     struct slice cmd;     /* Encoded by cmd_encode(); copied. */
     uint64_t deadline_ms; /* On the loop's clock; 0: 10 s from now. */
     bool needs_leader;    /* Ends as soon as it is known that there is none to wait for. */
+    /* On success, @cb follows the hooks that pass the change on to the workers. Otherwise a
+     * client's next request could overtake the change that it has just been told of. */
+    bool follows_hooks;
     void (*cb)(struct submit *s);
     struct fsm_result
         /* For cb. result.status: of the command; or it is surely in no log: Q_ENOQUORUM, Q_EBUSY,

@@ -228,6 +228,7 @@ static void consensus_op_apply(void *ctx, raft_index index, raft_term term, uint
     }
     submit_applied(c, index, &result);
     c->applied_dirty = true;
+    loop_task_cancel(&c->applied_task); /* It goes behind the leader's mail about this entry. */
     loop_at_turn_end(c->loop, &c->applied_task);
 }
 

@@ -295,6 +295,11 @@ static void submit_remote_over(struct consensus *c, struct remote_submit *r,
 
 /* --- back --- */
 
+static bool submit_awaits_hooks(const struct submit *s)
+{
+    return s->follows_hooks && s->result.status == 0;
+}
+
 void submit_on_result(struct consensus *c, const struct wire_result *m)
 {
     struct submit *s = NULL;
@@ -322,7 +327,7 @@ void submit_on_result(struct consensus *c, const struct wire_result *m)
     (void)slice_copy_str(m->err, s->result.err.text, sizeof s->result.err.text);
     s->index = m->index;
     submit_move(s, &c->applying, SUBMIT_APPLYING);
-    if (engine_applied(c->engine) >= s->index) {
+    if (engine_applied(c->engine) >= s->index && !(c->applied_dirty && submit_awaits_hooks(s))) {
         submit_finish(c, s);
     }
 }
@@ -339,7 +344,10 @@ void submit_applied(struct consensus *c, raft_index index, const struct fsm_resu
         if (p->local != NULL) {
             p->local->result = *r;
             p->local->index = index;
-            submit_finish(c, p->local);
+            submit_move(p->local, &c->applying, SUBMIT_APPLYING);
+            if (!submit_awaits_hooks(p->local)) {
+                submit_finish(c, p->local);
+            }
         } else {
             submit_remote_over(c, p->remote, r, index);
         }

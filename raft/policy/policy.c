@@ -514,6 +514,26 @@ static void policy_meet_holders(struct policy *p, const struct account_view *v, 
     mem_free(nodes);
 }
 
+/* A node that opens an account and gets no credit refuses requests before its first SYNC arrives.
+ * It is no holder, but must also hear of a top-up. */
+static void policy_meet_opener(struct policy *p, const struct cmd_open *open, uint64_t now_ms)
+{
+    struct arena arena;
+
+    arena_init(&arena, NULL);
+    for (const struct cmd_open_item *it = open->items; it < open->items + open->n; it++) {
+        struct account_node lease;
+        struct account_view v;
+
+        if (it->kind == KIND_BUDGET &&
+            fsm_account_by_budget(p->f, fsm_each_name(&arena, it->name, it->value), &v) == 0 &&
+            (!fsm_lease(p->f, v.acct, v.wid, open->node, open->inc, &lease) || lease.G == 0)) {
+            (void)policy_demand(p, policy_acct(p, v.acct), open->node, open->inc, now_ms);
+        }
+    }
+    arena_deinit(&arena);
+}
+
 void policy_tell_budget(struct policy *p, struct slice budget, uint64_t now_ms)
 {
     struct account_view v;
@@ -542,6 +562,9 @@ static void policy_tell_changes(struct policy *p, const struct cmd *c, uint64_t 
 void policy_applied(struct policy *p, uint64_t index, const struct cmd *c, uint64_t now_ms)
 {
     (void)index;
+    if (c->type == CMD_OPEN && p->is_ready && policy_current(p, c->open.node, c->open.inc)) {
+        policy_meet_opener(p, &c->open, now_ms);
+    }
     if (c->type == CMD_OPEN || c->type == CMD_EACH || policy_credit_is_first_request(c)) {
         policy_calendars(p, now_ms); /* The first user of a time zone waits for its calendar. */
         return; /* It frees nothing, and there are too many to look at all waiters after each. */

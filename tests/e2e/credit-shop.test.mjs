@@ -65,6 +65,17 @@ test('running a shop', { timeout: 120000 }, async (t) => {
     assert.equal(paid.status, 200, paid.text);
   });
 
+  await t.test('the request right after a top-up is served, and the one right after a new budget is under it', async () => {
+    for (let i = 0; i < 40; i++) {
+      const customer = `quick-${i}`;
+      assert.equal(await ask(customer, 'trial'), 200);
+      await book({ customer, amount: '1', id: customer });
+      assert.equal((await chat(customer)).status, 200, customer);
+      await c.request('PUT', `budgets/${customer}`, { match: { team: 'shop', user: customer }, unit: 'usd', limit: 0.001, window: { every: 'once' } }, c.nodes[0]);
+      assert.equal((await chat(customer)).status, 429, customer);
+    }
+  });
+
   await t.test('an entry of an ended month keeps its date, and is booked in the open one', async () => {
     const { entry } = await book({ customer: 'eve', amount: '7', id: 'eve-1', at: '2024-01-31T23:00:00Z' });
     const { current_month: month } = await c.admin('GET', 'statements?customer=eve');

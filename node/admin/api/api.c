@@ -346,7 +346,8 @@ int call_submit(struct call *c, struct cmd *cmd, void (*done)(struct submit *s))
     if (cmd_encode(cmd, &c->cmd) != 0) {
         return Q_ETOOBIG;
     }
-    c->submit = (struct submit){.cmd = buf_slice(&c->cmd), .needs_leader = true, .cb = done};
+    c->submit = (struct submit){
+        .cmd = buf_slice(&c->cmd), .needs_leader = true, .follows_hooks = true, .cb = done};
     consensus_submit(k, &c->submit);
     return 0;
 }

@@ -227,7 +227,7 @@ ${this.settings.more}
     await Promise.all(nodes.map((n) => this.viewIsSent(n)));
   }
 
-  // A node acknowledges most writes just before it sends the new view to its workers, in the same turn of its raft loop.
+  // A node may respond to a read just before it sends the new view to its workers, in the same turn of its raft loop.
   // The response to a later call to that loop therefore follows the view. The write may have stopped the node.
   viewIsSent(n) { return this.request('GET', 'teams?limit=1&stale=true', undefined, n).catch(() => null); }
 

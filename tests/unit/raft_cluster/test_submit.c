@@ -165,6 +165,22 @@ static void a_result_ends_its_submit(void **state)
     die();
 }
 
+static void a_client_hears_of_a_change_after_the_workers(void **state)
+{
+    struct submit s;
+    uint64_t seq = live(&s);
+
+    (void)state;
+    s.follows_hooks = true;
+    c.applied_dirty = true;
+    submit_on_result(&c, &(struct wire_result){.seq = seq, .index = 7});
+    assert_int_equal(n_done, 0);
+    submit_applied_all(&c);
+    assert_int_equal(n_done, 1);
+    assert_int_equal(s.result.status, 0);
+    die();
+}
+
 /* The leader answers what it was sent before we crashed: our new life has sent as many. */
 static void a_result_of_an_earlier_life_is_not_ours(void **state)
 {
@@ -263,6 +279,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_result_ends_its_submit),
+        cmocka_unit_test(a_client_hears_of_a_change_after_the_workers),
         cmocka_unit_test(a_result_of_an_earlier_life_is_not_ours),
         cmocka_unit_test(what_nobody_took_is_surely_not_done),
         cmocka_unit_test(what_a_leader_had_may_be_done),

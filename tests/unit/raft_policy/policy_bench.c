@@ -86,6 +86,19 @@ void bench_commit(struct bench *b)
     b->n_queued = 0;
 }
 
+void bench_raise_level(struct bench *b)
+{
+    for (uint64_t id = 2; id <= 3; id++) {
+        struct cmd c = {.type = CMD_MEMBER};
+        c.member.name = id == 2 ? SLICE("n2") : SLICE("n3");
+        c.member.raft_id = id;
+        c.member.peer_addr = SLICE("127.0.0.1:8082");
+        c.member.level = CMD_LEVEL;
+        assert_int_equal(kit_apply(&b->k, &c), 0);
+    }
+    kit_raise_level(&b->k);
+}
+
 void bench_turn(struct bench *b)
 {
     assert_true(b->armed);

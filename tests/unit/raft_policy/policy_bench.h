@@ -30,6 +30,7 @@ int bench_setup(void **state);
 int bench_teardown(void **state);
 /* Commits and applies what was submitted. */
 void bench_commit(struct bench *b);
+void bench_raise_level(struct bench *b);
 /* Runs the armed timer and commits. */
 void bench_turn(struct bench *b);
 void bench_send(struct bench *b, const char *node, uint64_t seq, struct sync_item item);

@@ -42,15 +42,7 @@ static void expect_recall(struct bench *b, bool is_held_by_parent)
     uint64_t parent, sibling, child, holder;
 
     bench_commit(b);
-    for (uint64_t id = 2; id <= 3; id++) {
-        struct cmd c = {.type = CMD_MEMBER};
-        c.member.name = id == 2 ? SLICE("n2") : SLICE("n3");
-        c.member.raft_id = id;
-        c.member.peer_addr = SLICE("127.0.0.1:8082");
-        c.member.level = CMD_LEVEL;
-        assert_int_equal(kit_apply(&b->k, &c), 0);
-    }
-    kit_raise_level(&b->k);
+    bench_raise_level(b);
     assert_int_equal(
         kit_put(&b->k, KIND_KEY, "root", "{\"team\":\"t\",\"can\":[\"delegate\"]," KIT_MAC "}"), 0);
     parent = create(b, 0, 1000);

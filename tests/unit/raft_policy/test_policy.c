@@ -63,6 +63,32 @@ static void test_a_change_by_hand_is_told_at_once(void **state)
     assert_true(kit_view(&b->k, "b").held == 10);
 }
 
+static void test_a_change_reaches_a_node_that_opened_an_account_without_credit(void **state)
+{
+    struct bench *b = *state;
+    struct cmd_open_item item = {KIND_BUDGET, SLICE("day"), SLICE("ada"), false, 0};
+    struct cmd open = {.type = CMD_OPEN, .open = {SLICE("n1"), 1, false, &item, 1}};
+    struct cmd raise = {.type = CMD_ADJUST,
+                        .adjust = {.what = CMD_ADJUST_OVERRIDE,
+                                   .budget = SLICE("day/ada"),
+                                   .amount = 5000,
+                                   .until_ms = b->k.t_ms + 1000000}};
+
+    bench_commit(b);
+    bench_raise_level(b);
+    assert_int_equal(kit_put(&b->k, KIND_BUDGET, "day",
+                             "{\"each\":\"user\",\"limit\":20,\"match\":{\"team\":\"t\"},"
+                             "\"unit\":\"tokens\",\"window\":{\"every\":\"once\"}}"),
+                     0);
+    assert_int_equal(kit_apply(&b->k, &open), 0);
+    policy_applied(b->p, b->k.index, &open, b->now_ms);
+    b->n_replies = 0;
+    assert_int_equal(kit_apply(&b->k, &raise), 0);
+    policy_applied(b->p, b->k.index, &raise, b->now_ms);
+    assert_int_equal(b->n_replies, 1);
+    assert_true(b->grants[0].left == 5000);
+}
+
 /* A batch is dropped if it waits too long for room in the log, or for a transfer of leadership. */
 static void test_a_lost_batch_does_not_stall_the_budget(void **state)
 {
@@ -464,6 +490,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         T(test_the_leader_gives_calendars),
         T(test_a_change_by_hand_is_told_at_once),
+        T(test_a_change_reaches_a_node_that_opened_an_account_without_credit),
         T(test_a_lost_batch_does_not_stall_the_budget),
         T(test_nothing_is_granted_before_the_leader_is_ready),
         T(test_a_need_is_answered_by_the_next_batch),
