@@ -4,8 +4,9 @@
 #include "base/spec/spec.h"
 #include "client/rules/rules.h"
 
-#define EXPLAIN_BYTES_MAX      4096 /* Of what a field may be: a hundred names. */
-#define EXPLAIN_PATH_BYTES_MAX 256
+#define EXPLAIN_BYTES_MAX       4096 /* Of what a field may be: a hundred names. */
+#define EXPLAIN_PATH_BYTES_MAX  256
+#define EXPLAIN_TABLE_BYTES_MAX (1u << 20)
 
 static const struct field_table *explain_below(const struct field *f)
 {
@@ -228,42 +229,49 @@ static bool explain_is_known(const struct field_table *t, size_t at)
     return false;
 }
 
-/* @before: "match."; the fields of a field follow it. */
-static void explain_lines(const struct field_table *t, const char *before, struct buf *out)
+static enum explain_page explain_page_of(const char *path)
+{
+    const char *pattern;
+
+    for (size_t i = 0; (pattern = rules_advanced_at(i)) != NULL; i++) {
+        if (slice_glob(slice_str(pattern), slice_str(path))) {
+            return EXPLAIN_ADVANCED;
+        }
+    }
+    return EXPLAIN_COMMON;
+}
+
+/* @parent is the path of @t, such as "route.targets", and @before its prefix: "targets[].". */
+static void explain_lines(const struct field_table *t, const char *parent, const char *before,
+                          enum explain_page page, struct buf *out)
 {
     for (size_t i = 0; i < t->n; i++) {
         const struct field *f = &t->rows[i];
-        char below[EXPLAIN_PATH_BYTES_MAX];
+        char path[EXPLAIN_PATH_BYTES_MAX], below[EXPLAIN_PATH_BYTES_MAX];
         struct buf value;
         if (!field_is_told(f)) {
             continue;
         }
-        buf_init(&value, EXPLAIN_BYTES_MAX);
-        explain_value(f, &value);
-        buf_printf(out, "| `%s%s` | ", before, f->name);
-        explain_cell(out, buf_slice(&value));
-        buf_add_str(out, " | ");
-        explain_cell(out, slice_str(f->doc));
-        buf_add_str(out, " |\n");
-        buf_deinit(&value);
+        (void)snprintf(path, sizeof path, "%s.%s", parent, f->name);
+        if (explain_page_of(path) == page) {
+            buf_init(&value, EXPLAIN_BYTES_MAX);
+            explain_value(f, &value);
+            buf_printf(out, "| `%s%s` | ", before, f->name);
+            explain_cell(out, buf_slice(&value));
+            buf_add_str(out, " | ");
+            explain_cell(out, slice_str(f->doc));
+            buf_add_str(out, " |\n");
+            buf_deinit(&value);
+        }
         if (explain_below(f) != NULL && !explain_is_known(t, i)) {
             (void)snprintf(below, sizeof below, "%s%s%s.", before, f->name,
                            f->item != NULL ? "[]" : "");
-            explain_lines(explain_below(f), below, out);
+            explain_lines(explain_below(f), path, below, page, out);
         }
     }
 }
 
-static void explain_section(const char *title, const struct field_table *t, struct buf *out)
-{
-    buf_printf(out, "\n## %s\n\n%s\n", title, t->doc);
-    if (t->n > 0) {
-        buf_add_str(out, "\n| Field | Value | Description |\n|---|---|---|\n");
-        explain_lines(t, "", out);
-    }
-}
-
-static void explain_section_rules(const char *kind, struct buf *out)
+static void explain_section_rules(const char *kind, enum explain_page page, struct buf *out)
 {
     const struct rule *r;
     bool first = true;
@@ -271,7 +279,7 @@ static void explain_section_rules(const char *kind, struct buf *out)
     for (size_t i = 0; (r = rules_at(i)) != NULL; i++) {
         struct slice path = slice_str(r->path);
         size_t n = slice_find(path, '.');
-        if (!slice_eq(slice_of(path.p, n), slice_str(kind))) {
+        if (!slice_eq(slice_of(path.p, n), slice_str(kind)) || explain_page_of(r->path) != page) {
             continue;
         }
         if (first) {
@@ -290,7 +298,7 @@ static void explain_vendors(struct buf *out)
 {
     const struct vendor *v;
 
-    buf_add_str(out, "\nVendors:\n\n| vendor | dialect | base_url |\n|---|---|---|\n");
+    buf_add_str(out, "\n## Vendors\n\n| vendor | dialect | base_url |\n|---|---|---|\n");
     for (size_t i = 0; (v = vendor_at(i)) != NULL; i++) {
         if (v->retired != NULL) {
             continue;
@@ -306,23 +314,66 @@ static void explain_vendors(struct buf *out)
     }
 }
 
-void explain_add_reference(struct buf *out)
+static bool explain_has_advanced(const char *kind, const struct field_table *t)
 {
-    buf_add_str(
-        out,
-        "# Configuration reference\n\nThis page lists every field of a cluster file (`quoratectl "
-        "apply -f FILE`) and of the node configuration\n(`quorated --config FILE`). `quoratectl "
-        "explain budget.window` shows the same text, and `quoratectl schema` prints a\nJSON Schema "
-        "for editors.\n\nCommon spellings are accepted where they are unambiguous: `500 USD`, "
-        "`\"600\"`, `yes`, `Month`, `10 minutes`,\n`europe/berlin`, and a single string for a list "
-        "of one. `targets[].model` is a field of each item of `targets`.\n");
-    for (int k = 0; k < KIND_N_; k++) {
-        explain_section(kind_name((enum kind)k), kind_table((enum kind)k), out);
-        if (k == KIND_PROVIDER) {
-            explain_vendors(out);
-        }
-        explain_section_rules(kind_name((enum kind)k), out);
+    struct buf rows;
+    bool has;
+
+    buf_init(&rows, EXPLAIN_TABLE_BYTES_MAX);
+    explain_lines(t, kind, "", EXPLAIN_ADVANCED, &rows);
+    has = rows.n > 0;
+    buf_deinit(&rows);
+    return has;
+}
+
+static void explain_section(const char *kind, const struct field_table *t, enum explain_page page,
+                            struct buf *out)
+{
+    const char *title = t == &node_table ? "Configuration of a node" : kind;
+    const char *anchor = t == &node_table ? "configuration-of-a-node" : kind;
+    const bool has_advanced = explain_has_advanced(kind, t);
+
+    if (page == EXPLAIN_ADVANCED && !has_advanced) {
+        return;
     }
-    explain_section("Configuration of a node", &node_table, out);
-    explain_section_rules("node", out);
+    buf_printf(out, "\n## %s\n\n%s\n", title, t->doc);
+    if (page == EXPLAIN_ADVANCED) {
+        buf_printf(out, "Start with its [common settings](configuration.md#%s).\n", anchor);
+    } else if (has_advanced) {
+        buf_printf(out, "It also has [advanced settings](advanced-configuration.md#%s).\n", anchor);
+    }
+    if (t->n > 0) {
+        buf_add_str(out, "\n| Field | Value | Description |\n|---|---|---|\n");
+        explain_lines(t, kind, "", page, out);
+    }
+    explain_section_rules(kind, page, out);
+}
+
+void explain_add_reference(enum explain_page page, struct buf *out)
+{
+    static const char *const introductions[] = {
+        [EXPLAIN_COMMON] =
+            "# Configuration reference\n\n"
+            "This page lists the common fields of a cluster file (`quoratectl apply -f FILE`) and "
+            "of the node configuration\n(`quorated --config FILE`). [Advanced configuration]"
+            "(advanced-configuration.md) has the others, and the vendors.\n`quoratectl explain "
+            "budget.window` shows the same text, and `quoratectl schema` prints a JSON Schema for "
+            "editors.\n\n"
+            "Common spellings are accepted where they are unambiguous: `500 USD`, `\"600\"`, "
+            "`yes`, `Month`, `10 minutes`,\n`europe/berlin`, and a single string for a list of "
+            "one. `targets[].model` is a field of each item of `targets`.\n",
+        [EXPLAIN_ADVANCED] =
+            "# Advanced configuration\n\n"
+            "Most clusters need none of these fields. The [configuration reference]"
+            "(configuration.md) has the common ones.\n",
+    };
+
+    buf_add_str(out, introductions[page]);
+    for (int k = 0; k < KIND_N_; k++) {
+        explain_section(kind_name((enum kind)k), kind_table((enum kind)k), page, out);
+    }
+    explain_section("node", &node_table, page, out);
+    if (page == EXPLAIN_ADVANCED) {
+        explain_vendors(out);
+    }
 }

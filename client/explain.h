@@ -13,7 +13,12 @@ bool explain_is_path(struct slice path);
 int explain_add(struct slice path, struct buf *out, struct errmsg *err);
 /* A line for each path that goes on what is @begun, by one name: "budget.w" -> "budget.window". */
 void explain_add_paths(struct slice begun, struct buf *out);
-/* docs/reference/configuration.md */
-void explain_add_reference(struct buf *out);
+
+enum explain_page {
+    EXPLAIN_COMMON,   /* docs/reference/configuration.md */
+    EXPLAIN_ADVANCED, /* docs/reference/advanced-configuration.md */
+};
+
+void explain_add_reference(enum explain_page page, struct buf *out);
 
 #endif /* CLIENT_EXPLAIN_H_ */

@@ -32,8 +32,8 @@ void checks_credit(struct checks *c, yyjson_val *item)
     if (checks_is_presumed(c, item)) {
         checks_report(
             c, CHECKS_WARNING,
-            "%s holds %s USD that a crash or a restore left in doubt. See 'credit release'.", name,
-            rounded_usd_text(cli_text(item, "presumed", ""), usd));
+            "%s holds %s USD that is presumed after a crash or a restore. See 'credit release'.",
+            name, rounded_usd_text(cli_text(item, "presumed", ""), usd));
     }
 }
 

@@ -1,5 +1,5 @@
-/* Clamping: lowers a request's output limit to what a budget can pay for. The table in
- * docs/explanations/reservations.md has the rule. */
+/* Clamping: lowers a request's output limit to what a budget can pay for. The rule is in
+ * docs/explanations/reservations.md#clamping. */
 #include "base/check.h"
 #include "node/admission/admission.h"
 #include "node/pricing/guess.h"

@@ -98,16 +98,41 @@ test('the manual stays short', () => {
   const long = writtenPages().filter((page) => wordsIn(page) > limitOf(page));
   assert.deepEqual(long.map((page) => `${page}: ${wordsIn(page)} words, at most ${limitOf(page)}`), []);
   const total = writtenPages().reduce((sum, page) => sum + wordsIn(page), 0);
-  assert.ok(total <= 45000, `${total} words in all`);
+  assert.ok(total <= 43000, `${total} words in all`);
+});
+
+test('the reference has at most 268 rules', () => {
+  const rules = trackedFiles().filter((f) => f.startsWith('client/rules/')).flatMap((f) => read(f).match(/^RULE\(/gm) ?? []);
+  assert.ok(rules.length <= 268, `${rules.length} rules`);
+  const pages = ['configuration', 'advanced-configuration'].map((page) => read(`docs/reference/${page}.md`));
+  assert.equal(pages.join('').match(/^\* /gm).length, rules.length, 'each rule is on one page');
+});
+
+// The format is that of llmstxt.org: a title, a quoted summary, notes, and lists of links under second-level headings.
+test('llms.txt has the summary of the README and the pages of the index', () => {
+  const optional = /advanced-configuration|benchmarks|CHANGELOG/, sections = new Map(), skippable = [];
+  for (const section of read('docs/README.md').split(/^##+ /m).slice(1)) {
+    const links = [...section.matchAll(/^\* (\[.+\])\((.+)\)$/gm)].map(([, title, file]) => `- ${title}(${path.join('docs', file)})`);
+    skippable.push(...links.filter((link) => optional.test(link)));
+    if (links.length > 0) sections.set(section.split('\n')[0], links.filter((link) => !optional.test(link)));
+  }
+  sections.set('Optional', skippable);
+  const [title, summary] = read('README.md').split('\n\n');
+  const text = `${[title, `> ${summary.replaceAll('\n', ' ')}`,
+    '`quoratectl explain KIND.FIELD` describes a setting, and `quoratectl COMMAND --help` a command. Neither needs a cluster.',
+    ...[...sections].map(([heading, links]) => `## ${heading}\n\n${links.join('\n')}`)].join('\n\n')}\n`;
+  if (process.env.UPDATE) fs.writeFileSync(path.join(root, 'llms.txt'), text);
+  assert.equal(read('llms.txt'), text, 'llms.txt is out of date: UPDATE=1 writes it');
 });
 
 test('a limitation stands beside its feature, not under a heading', () => {
   assert.deepEqual(['README.md', ...pagesOf(root)].filter((page) => /^#+ .*\blimitations\b/im.test(withoutFences(read(page)))), []);
 });
 
-test('only the upgrade guide, the glossary and the generated reference mention feature levels', () => {
+test('only the upgrade guide, the glossary and the commands for upgrades mention feature levels', () => {
   const allowed = ['docs/guides/upgrading.md', 'docs/explanations/glossary.md'];
-  const pages = [...writtenPages(), 'docs/reference/compatibility.md'].filter((page) => !allowed.includes(page));
+  const pages = [...writtenPages(), ...pagesOf(root).filter((page) => /compatibility|configuration/.test(page))]
+    .filter((page) => !allowed.includes(page));
   assert.deepEqual(pages.filter((page) => /feature\s+level/i.test(read(page))), []);
 });
 

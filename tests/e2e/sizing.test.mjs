@@ -1,5 +1,6 @@
 // Tests how requests are fitted into a small hard budget: the floor of a lowered limit, waiting in line, the allowance and refusals.
 import assert from 'node:assert/strict';
+import fs from 'node:fs';
 import http from 'node:http';
 import test, { after } from 'node:test';
 import { metric } from './lib/chat.mjs';
@@ -206,4 +207,18 @@ test('a client that leaves the line does not hold up those behind it', async () 
   await cluster.until('it has left', async () => await open() < before);
   asked[0].release();
   assert.deepEqual([(await first).status, (await last.response).status, asked.map((a) => a.text)], [200, 200, ['hold', 'last']]);
+});
+
+test("the manual's example of clamping is what the gateway sends", async () => {
+  const page = fs.readFileSync(new URL('../../docs/explanations/reservations.md', import.meta.url), 'utf8').replaceAll(',', '');
+  const [, prompt, price, wanted] = /worst case is ([\d.]+) USD output costs (\d+) USD[^:]+ is (\d+):/.exec(page).map(Number);
+  const rows = [...page.matchAll(/^\| ([\d.]+) \| (\d+) \| (\w+) \|$/gm)];
+  assert.equal(rows.length, 5);
+  // A fee stands for the prompt, so that its worst case is exact.
+  await cluster.apply(model('xai/example', { request_usd: prompt, output_usd_per_mtok: price, reasoning_bounded: true }));
+  for (const [, left, fit, sent] of rows) {
+    assert.equal(Math.round((left - prompt) / price * 1e6), Number(fit));
+    const { status } = await ask(await team({ limit: left, clamp: true }), 'xai/example', 'Hi', { max_tokens: wanted });
+    assert.deepEqual([status, asked[0]?.limit], sent === 'Rejected' ? [429, undefined] : [200, Number(sent)], `${left} USD left`);
+  }
 });

@@ -61,8 +61,9 @@ def source(root: Path, *folders: str) -> str:
 
 
 def names_in(root: Path) -> Iterator[Name]:
-    for page in ("cli", "configuration", "http-api", "admin-api", "metrics"):
-        yield from names_in_page((root / f"docs/reference/{page}.md").read_text())
+    for page in ("cli", "*configuration", "http-api", "admin-api", "metrics"):
+        for file in root.glob(f"docs/reference/{page}.md"):
+            yield from names_in_page(file.read_text())
     product = source(root, "base", "client", "node", "raft", "storage")
     for group, pattern, text in (
         ("command", r"(?m)^### (.+)", (root / "docs/reference/cli.md").read_text()),

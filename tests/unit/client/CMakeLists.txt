@@ -12,5 +12,5 @@ q_test(client_focus SOURCES test_focus.c LINKS client_reconcile)
 q_test(client_variance SOURCES test_variance.c LINKS client_reconcile)
 target_compile_definitions(unit_client PRIVATE
     MANUAL_FILE="${PROJECT_SOURCE_DIR}/docs/reference/cli.md"
-    REFERENCE_FILE="${PROJECT_SOURCE_DIR}/docs/reference/configuration.md"
+    REFERENCE_DIR="${PROJECT_SOURCE_DIR}/docs/reference/"
     FIXTURES="${PROJECT_SOURCE_DIR}/tests/fixtures/focus/")

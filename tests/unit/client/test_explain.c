@@ -129,31 +129,36 @@ static void test_schemas_are_json(void **state)
 }
 
 /* UPDATE=1 writes it. */
-static void test_the_reference_is_what_the_tables_give(void **state)
+static void check_reference_page(enum explain_page page, const char *file)
 {
     static char stored[TEXT_BYTES_MAX];
     struct buf out;
     size_t n;
     FILE *f;
 
-    (void)state;
     buf_init(&out, TEXT_BYTES_MAX);
-    explain_add_reference(&out);
+    explain_add_reference(page, &out);
     if (getenv("UPDATE") != NULL) {
-        f = fopen(REFERENCE_FILE, "we");
+        f = fopen(file, "we");
         assert_non_null(f);
         assert_int_equal(fwrite(out.p, 1, out.n, f), out.n);
         (void)fclose(f);
     }
-    f = fopen(REFERENCE_FILE, "re");
+    f = fopen(file, "re");
     assert_non_null(f);
     n = fread(stored, 1, sizeof stored, f);
     (void)fclose(f);
     if (!slice_eq(slice_of(stored, n), buf_slice(&out))) {
-        fail_msg("docs/reference/configuration.md is old: UPDATE=1 ctest --test-dir build/dev -R "
-                 "client_explain");
+        fail_msg("%s is old: UPDATE=1 ctest --test-dir build/dev -R client_explain", file);
     }
     buf_deinit(&out);
+}
+
+static void test_the_reference_is_what_the_tables_give(void **state)
+{
+    (void)state;
+    check_reference_page(EXPLAIN_COMMON, REFERENCE_DIR "configuration.md");
+    check_reference_page(EXPLAIN_ADVANCED, REFERENCE_DIR "advanced-configuration.md");
 }
 
 int main(void)
