@@ -194,6 +194,9 @@ static const char *attempt_quote(struct attempt *a, size_t max)
 
 const char *attempt_error_quote(struct attempt *a)
 {
+    if (a->upstream.error.message.n == 0) {
+        return "";
+    }
     /* These errors are about the credential, and often repeat parts of it. */
     return a->upstream.verdict == PROVIDER_AUTH ? "" : attempt_quote(a, QUOTE_BYTES_MAX);
 }

@@ -276,6 +276,19 @@ static bool route_restrict(struct req *r, struct route_notes *notes)
     return true;
 }
 
+static void route_record_avoided(struct req *r, const struct candidate *c)
+{
+    static const char *const reasons[] = {[HEALTH_FINE] = "probe",
+                                          [HEALTH_PROBE] = "probe",
+                                          [HEALTH_ILL] = "circuit_breaker",
+                                          [HEALTH_COOLING] = "cooldown"};
+    const struct record_attempt avoided = {.provider = arena_strdup(r->arena, c->provider->name),
+                                           .model = arena_strdup(r->arena, c->model),
+                                           .code = reasons[c->way]};
+
+    r->log.avoided = arena_dup(r->arena, &avoided, sizeof avoided);
+}
+
 static enum step_result call_route(struct req *r)
 {
     struct call *call = call_of(r);
@@ -332,7 +345,12 @@ static enum step_result call_route(struct req *r)
     if (call->byok) {
         call->plan.n_all = call->plan.n; /* Cooldowns apply to the operator's account only. */
     } else {
-        route_by_health(&call->plan, gov_health(r->worker->gov), q.now_us, q.rng);
+        const size_t first =
+            route_by_health(&call->plan, gov_health(r->worker->gov), q.now_us, q.rng);
+
+        if (first > 0) {
+            route_record_avoided(r, &call->plan.candidates[first]);
+        }
     }
     if (q.notes != NULL) {
         call->route_trace = route_trace_line(r, q.notes);

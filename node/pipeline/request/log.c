@@ -324,6 +324,19 @@ static void row_describe_child(const struct req *r, struct row *row)
     row->child_root_pusd = row_child_budget(top);
 }
 
+static void row_name_diversion(struct req *r, struct row *row)
+{
+    const struct record_attempt *first =
+        r->log.avoided != NULL ? r->log.avoided : r->record->earlier;
+    const struct slice provider = slice_str(first->provider), model = slice_str(first->model);
+
+    if (row->provider.n > 0 &&
+        !(slice_eq(row->provider, provider) && slice_eq(row->model, model))) {
+        row->diverted_from = slice_str(arena_printf(r->arena, "%s/%s", provider.p, model.p));
+        row->diverted_reason = slice_str(first->code);
+    }
+}
+
 /* A request that the gateway refused says nothing about the target that was chosen for it. */
 static void row_name_called(const struct record *rec, struct row *row)
 {
@@ -415,6 +428,9 @@ static void row_write(struct req *r)
     }
     if (rec->failures.n > 0) {
         row_name_called(rec, &row);
+    }
+    if (r->log.avoided != NULL || rec->earlier != NULL) {
+        row_name_diversion(r, &row);
     }
     if (r->error.budget != NULL) {
         row.budget = slice_str(r->error.budget);

@@ -126,6 +126,8 @@ struct req_log {
     struct slice body_user;     /* The user that the body names. Nothing is charged to it. */
     struct slice owners;        /* As in a row. */
     struct slice route_targets; /* As in a row, for the latest attempt. */
+    /* The first choice, if health has put another target before it. */
+    const struct record_attempt *avoided;
     uint64_t prompt_version;
     uint64_t response_key;     /* As in a row. */
     uint64_t prompt_hash;      /* As in a row, once @is_hashed is set. */

@@ -149,8 +149,9 @@ int route_plan(const struct route_request *q, struct arena *a, struct route_plan
 void route_identify(const struct route_request *q, struct route_affinity *ret);
 
 /* Moves healthy candidates to the front and omits those that are cooling down. If all are, and
- * other requests are already probing them, @p becomes empty and cool_us is set. */
-void route_by_health(struct route_plan *p, struct health *h, uint64_t now_us, struct rng *rng);
+ * other requests are already probing them, @p becomes empty and cool_us is set. Returns where the
+ * first candidate is now, which can be beyond p->n. */
+size_t route_by_health(struct route_plan *p, struct health *h, uint64_t now_us, struct rng *rng);
 /* Gives the same order for a dry run: it claims no probe and omits no candidate. */
 void route_preview_health(struct route_plan *p, struct health *h, uint64_t now_us);
 

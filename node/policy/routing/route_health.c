@@ -20,9 +20,11 @@ static enum route_rank route_rank(const struct candidate *c)
     UNREACHABLE();
 }
 
-/* By rank; the order of the strategy stays within one. */
-static void route_sort(struct route_plan *p)
+/* By rank; the order of the strategy stays within one. Returns where the first one is now. */
+static size_t route_sort(struct route_plan *p)
 {
+    size_t first = 0;
+
     for (size_t i = 1; i < p->n; i++) {
         struct candidate c = p->candidates[i];
         size_t at = i;
@@ -30,7 +32,9 @@ static void route_sort(struct route_plan *p)
             p->candidates[at] = p->candidates[at - 1];
         }
         p->candidates[at] = c;
+        first += at <= first;
     }
+    return first;
 }
 
 /* Looked up once for a target of a view. */
@@ -91,8 +95,9 @@ static bool route_ask_ways(struct route_plan *p, struct health *h, uint64_t now_
     return troubled;
 }
 
-/* Every one has said "too many requests": some request finds out whether that is over. */
-static void route_all_cool(struct route_plan *p, struct health *h, uint64_t now_us)
+/* Every one has said "too many requests": some request finds out whether that is over. Returns
+ * where the first candidate is now. */
+static size_t route_all_cool(struct route_plan *p, struct health *h, uint64_t now_us)
 {
     uint64_t soonest_us = UINT64_MAX;
 
@@ -103,30 +108,31 @@ static void route_all_cool(struct route_plan *p, struct health *h, uint64_t now_
             p->candidates[i] = p->candidates[0];
             p->candidates[0] = c;
             p->n = 1;
-            return;
+            return i;
         }
         soonest_us = until_us < soonest_us ? until_us : soonest_us;
     }
     p->n = 0;
     p->cool_us = soonest_us > now_us ? soonest_us - now_us : 1;
+    return 0;
 }
 
-void route_by_health(struct route_plan *p, struct health *h, uint64_t now_us, struct rng *rng)
+size_t route_by_health(struct route_plan *p, struct health *h, uint64_t now_us, struct rng *rng)
 {
     bool was_home;
+    size_t first;
 
     p->n_all = p->n;
     if (!route_ask_ways(p, h, now_us, rng)) {
-        return;
+        return 0;
     }
     was_home = p->candidates[0].is_home && p->candidates[0].way != HEALTH_FINE;
-    route_sort(p);
+    first = route_sort(p);
     if (was_home && !p->candidates[0].is_home) {
         p->candidates[0].why = "because the conversation's target is failing or paused";
     }
     if (p->n > 0 && p->candidates[0].way == HEALTH_COOLING) {
-        route_all_cool(p, h, now_us);
-        return;
+        return route_all_cool(p, h, now_us);
     }
     while (p->n > 0 && p->candidates[p->n - 1].way == HEALTH_COOLING) {
         p->n--; /* It would say no. */
@@ -140,6 +146,7 @@ void route_by_health(struct route_plan *p, struct health *h, uint64_t now_us, st
             atomic_fetch_add(&p->candidates[i].health->wanted, 1);
         }
     }
+    return first;
 }
 
 void route_preview_health(struct route_plan *p, struct health *h, uint64_t now_us)
@@ -149,6 +156,6 @@ void route_preview_health(struct route_plan *p, struct health *h, uint64_t now_u
         c->health = c->provider->spec.dialect != SPEC_DIALECT_SIM ? route_record(h, c) : NULL;
         c->way = health_way(h, c->health, now_us, 99);
     }
-    route_sort(p);
+    (void)route_sort(p);
     p->n_all = p->n;
 }

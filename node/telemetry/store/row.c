@@ -548,6 +548,8 @@ void row_json(struct jsonw *w, const struct row *r, bool content)
     jsonw_ku64(w, "status", r->status);
     jsonw_kslice(w, "code", r->code);
     row_json_text(w, "chosen", r->chosen);
+    row_json_text(w, "diverted_from", r->diverted_from);
+    row_json_text(w, "diverted_reason", r->diverted_reason);
     jsonw_kslice(w, "why", r->why);
     jsonw_ku64(w, "attempts", r->attempts);
     if (r->kind == ROW_ATTEMPT) {
