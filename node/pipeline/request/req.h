@@ -81,8 +81,9 @@ struct req_cost {
 /* A cost that becomes known only after the client has left. The request's row waits for it, so that
  * the request log agrees with the ledger. It belongs to the attempt, and starts zeroed. */
 struct req_late_cost {
-    struct req *req; /* Set until the request is logged. */
-    struct buf row;  /* From then on, its encoded row. */
+    struct req *req;          /* Set until the request is logged. */
+    struct buf row;           /* From then on, its encoded row, */
+    struct miss_watch *watch; /* and the request's watch, if it had one. */
     struct req_cost cost;
     struct list peers; /* A ring of those of one request. The last one to end stores the row. */
 };
