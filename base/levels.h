@@ -124,6 +124,8 @@
 #define ROUTE_LEVEL_REJECTED  10 /* `rejected: any`, and the event about rejected requests. */
 #define ALLOWANCE_RISE_LEVEL  10 /* Allowances rise to what requests have cost. */
 #define SURVEY_LEVEL_SPENT    10 /* Surveys report what is spent and not yet in the ledger. */
+#define FORECAST_LEVEL        10 /* Accounts keep their pace, and warn before they run out. */
+#define ALERT_LEVEL_TEAMS     10 /* Relative alerts, teams' alerts, Teams and PagerDuty. */
 #define ISSUER_LEVEL          10 /* The accounts that have issued ids are recorded. */
 #define PROVIDER_LEVEL_HONORS 10 /* Providers declare the restrictions that they honor. */
 #define EACH_LEVEL_OPEN       10 /* One command creates accounts, and grants leases and permits. */

@@ -8,7 +8,7 @@ q_library(client
     SOURCES args.c cli.c explain.c file.c http.c local.c output.c prune.c suggest.c table.c terminal.c
             cmd/cmd_adjust.c cmd/cmd_apply.c cmd/cmd_audit.c cmd/cmd_budget.c cmd/cmd_change.c
             cmd/cmd_budget_create.c cmd/new_budget.c cmd/cmd_credit.c cmd/cmd_credit_import.c
-            cmd/cmd_cluster.c cmd/cmd_dataset.c cmd/cmd_diff.c cmd/cmd_events.c cmd/cmd_experiment.c cmd/cmd_explain.c
+            cmd/cmd_cluster.c cmd/cmd_dataset.c cmd/cmd_diff.c cmd/cmd_events.c cmd/cmd_forecast.c cmd/cmd_experiment.c cmd/cmd_explain.c
             cmd/cmd_get.c cmd/cmd_health.c cmd/cmd_key.c cmd/cmd_limit.c cmd/cmd_mcp.c cmd/cmd_member.c cmd/cmd_settle.c cmd/cmd_model.c
             cmd/cmd_cache_misses.c cmd/cmd_parts.c cmd/cmd_prices.c cmd/cmd_provider.c cmd/cmd_provider_discover.c cmd/cmd_query.c cmd/cmd_quota.c cmd/cmd_requests.c cmd/cmd_route.c cmd/route_quality.c cmd/cmd_guardrail.c cmd/cmd_team.c
             cmd/cmd_master_key.c cmd/cmd_snapshot.c cmd/cmd_time.c cmd/cmd_token.c cmd/cmd_top.c cmd/cmd_upgrade.c cmd/cmd_usage.c

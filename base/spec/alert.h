@@ -2,12 +2,14 @@
 #ifndef BASE_SPEC_ALERT_H_
 #define BASE_SPEC_ALERT_H_
 
+#include "base/levels.h"
 #include "base/spec/field.h"
 
 struct spec_alert {
     struct slice source, filter, measure, group_by, description;
     uint64_t window_ms, every_ms;
     struct slice above, below; /* One of them is "". They are read as values of a filter are. */
+    struct slice min_value, team, webhook;
     int64_t min_count;
 };
 
@@ -41,13 +43,22 @@ static void alert_read_threshold(struct field_reader *r, const struct field_at *
     }
 }
 
+static int alert_threshold_level(yyjson_val *v)
+{
+    const struct slice text = slice_trim(json_slice(v));
+
+    return text.n > 0 && (text.p[text.n - 1] | 0x20) == 'x' ? ALERT_LEVEL_TEAMS : 0;
+}
+
 static const struct field alert_rows[] = {
     {"measure", FIELD_TEXT, FIELD_REQUIRED | FIELD_FILLED, FIELD_AT(spec_alert, measure), 256,
      .doc = "What is measured, as in a query: avg(error), p95(latency) or sum(cost)."},
     {"above", FIELD_TEXT, FIELD_AT(spec_alert, above), 64, .read = alert_read_threshold,
-     .values = "a number, a percentage or a duration",
+     .level_of = alert_threshold_level,
+     .values = "a number, a percentage, a duration or a multiple",
      .doc = "The alert fires while the measure is greater than this number, percentage or "
-            "duration: 100, 5% or 2s."},
+            "duration: 100, 5% or 2s. A multiple such as 3x compares each group with its own usual "
+            "hour."},
     {"below", FIELD_TEXT, FIELD_AT(spec_alert, below), 64, .read = alert_read_threshold,
      .values = "a number, a percentage or a duration",
      .doc = "The alert fires while the measure is less than this."},
@@ -65,6 +76,15 @@ static const struct field alert_rows[] = {
      .doc = "The time between two evaluations."},
     {"min_count", FIELD_COUNT, FIELD_AT(spec_alert, min_count), 1000000000, .otherwise = "0",
      .doc = "The alert does not fire for a group that has fewer rows in the window."},
+    {"min_value", FIELD_TEXT, FIELD_AT(spec_alert, min_value), 64, .read = alert_read_threshold,
+     .level = ALERT_LEVEL_TEAMS, .values = "a number, a percentage or a duration",
+     .doc = "With a multiple, the alert does not fire while the measure is less than this."},
+    {"team", FIELD_NAME, FIELD_AT(spec_alert, team), .of = KIND_TEAM, .level = ALERT_LEVEL_TEAMS,
+     .doc = "The team whose admins manage the alert. It then measures only that team's records, at "
+            "the prices that it is charged, and notifies only that team's webhooks."},
+    {"webhook", FIELD_NAME, FIELD_AT(spec_alert, webhook), .of = KIND_WEBHOOK,
+     .level = ALERT_LEVEL_TEAMS,
+     .doc = "The only webhook to notify. It must have the same team as the alert."},
     {"description", FIELD_TEXT, FIELD_AT(spec_alert, description), 1024,
      .doc = "A text that is sent with the alert, such as a link to a runbook."},
     MANAGED_BY_ROW,

@@ -301,7 +301,7 @@ void field_read(struct field_reader *r, const struct field_at *at, const struct 
     field_check_idle(r, at, t, obj);
 }
 
-static bool field_is_word(const char *words, struct slice word)
+bool field_is_word(const char *words, struct slice word)
 {
     struct slice rest = slice_str(words);
 

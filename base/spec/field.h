@@ -123,6 +123,8 @@ struct field_table {
     }
 #define FIELD_ROWS(array) .rows = (array), .n = sizeof(array) / sizeof((array)[0])
 
+/* Returns whether @word is one of @words, which are separated by spaces. */
+bool field_is_word(const char *words, struct slice word);
 /* The first error stays, later ones are dropped. "spec.match.team: ..." */
 void field_fail(struct field_reader *r, const struct field_at *at, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));

@@ -4,8 +4,10 @@
 #include "base/levels.h"
 #include "base/spec/secret.h"
 
-#define SPEC_EVENTS_ALL UINT32_MAX
-enum webhook_format { WEBHOOK_JSON, WEBHOOK_SLACK, WEBHOOK_OTLP };
+#define SPEC_EVENTS_ALL      UINT32_MAX
+#define SPEC_EVENTS_ALERTS   (3u << 4) /* alert.firing and alert.resolved */
+#define SPEC_EVENTS_BREAKERS (3u << 9)
+enum webhook_format { WEBHOOK_JSON, WEBHOOK_SLACK, WEBHOOK_OTLP, WEBHOOK_TEAMS, WEBHOOK_PAGERDUTY };
 struct spec_webhook {
     struct slice url;
     struct spec_secret secret; /* Sealed. */
@@ -15,9 +17,17 @@ struct spec_webhook {
     bool audit;      /* It gets the entries of the audit log. */
     enum webhook_format format;
     struct slice names; /* Patterns, separated by commas; "" for all. */
+    struct slice team;
 };
 
+static inline bool webhook_has_secret_url(enum webhook_format format)
+{
+    return format == WEBHOOK_SLACK || format == WEBHOOK_TEAMS;
+}
+
 #ifdef SPEC_TABLES
+#define WEBHOOK_AUDIT_PLACE 16 /* In WEBHOOK_EVENTS. */
+
 static void webhook_read_events(struct field_reader *r, const struct field_at *at,
                                 const struct field *f, yyjson_val *v, void *to)
 {
@@ -38,8 +48,8 @@ static void webhook_read_events(struct field_reader *r, const struct field_at *a
         }
         if (yyjson_equals_str(item, "audit")) {
             w->audit = true;
-        } else {
-            w->events |= 1u << bit;
+        } else { /* The word audit has no event, so those after it are one place ahead. */
+            w->events |= 1u << (bit - (bit > WEBHOOK_AUDIT_PLACE));
         }
     }
 }
@@ -49,24 +59,36 @@ static void webhook_check(struct field_reader *r, const struct field_at *at, yyj
 {
     struct field_at secret = {at, "secret", 0};
     struct spec_webhook *w = to;
+    const bool is_generic = w->format == WEBHOOK_JSON || w->format == WEBHOOK_OTLP;
 
     if (yyjson_obj_get(obj, "events") == NULL) {
         w->audit = w->format == WEBHOOK_OTLP;
         w->events = w->audit ? 0 : SPEC_EVENTS_ALL;
+        if (w->team.n > 0) {
+            w->events &= SPEC_EVENTS_ALERTS;
+        } else if (w->format == WEBHOOK_PAGERDUTY) { /* Only these incidents end by themselves. */
+            w->events = SPEC_EVENTS_ALERTS | SPEC_EVENTS_BREAKERS;
+        }
     }
     if (w->secret.from != SPEC_SECRET_SEALED &&
         (w->format != WEBHOOK_OTLP || w->secret.from != SPEC_SECRET_NONE)) {
-        field_fail(r, &secret, "expected {\"value\": ...} with the secret that signs events");
-    } else if (w->format == WEBHOOK_SLACK && w->url.n > 0) {
+        field_fail(r, &secret, "expected {\"value\": ...} with %s",
+                   w->format == WEBHOOK_PAGERDUTY ? "the integration key"
+                                                  : "the secret that signs events");
+    } else if (webhook_has_secret_url(w->format) && w->url.n > 0) {
         field_fail(r, &(struct field_at){at, "url", 0},
-                   "the URL of a Slack webhook is a credential: give it as secret, not as url");
-    } else if (w->format != WEBHOOK_SLACK && w->url.n == 0) {
+                   "the URL of a %s webhook is a credential: give it as secret, not as url",
+                   w->format == WEBHOOK_SLACK ? "Slack" : "Teams");
+    } else if (is_generic && w->url.n == 0) {
         field_fail(r, &(struct field_at){at, "url", 0}, "expected the URL that receives events");
     } else if (w->format == WEBHOOK_OTLP && w->events != 0) {
         field_fail(r, &(struct field_at){at, "events", 0}, "the format otlp carries only audit");
-    } else if (w->audit && (w->format == WEBHOOK_SLACK || w->names.n > 0)) {
+    } else if (w->audit && (!is_generic || w->names.n > 0)) {
         field_fail(r, &(struct field_at){at, "events", 0},
                    "audit sends the whole log, so it needs the format json or otlp, and no names");
+    } else if (w->team.n > 0 && (w->audit || (w->events & ~SPEC_EVENTS_ALERTS) != 0)) {
+        field_fail(r, &(struct field_at){at, "events", 0},
+                   "a team's webhook gets only alert.firing and alert.resolved");
     }
 }
 
@@ -75,7 +97,7 @@ static void webhook_check(struct field_reader *r, const struct field_at *at, yyj
 #define WEBHOOK_EVENTS                                                                    \
     "budget.alert budget.soft_exceeded budget.overrun budget.exhausted " WEBHOOK_EVENTS_7 \
     " breaker.opened breaker.closed price.changed price.held model.retiring credit.low"   \
-    " route.target_changed audit route.target_rejecting"
+    " route.target_changed audit route.target_rejecting budget.running_out"
 
 static int webhook_event_level(yyjson_val *v)
 {
@@ -87,11 +109,20 @@ static int webhook_event_level(yyjson_val *v)
     if (slice_eq(type, SLICE("route.target_rejecting"))) {
         return ROUTE_LEVEL_REJECTED;
     }
+    if (slice_eq(type, SLICE("budget.running_out"))) {
+        return FORECAST_LEVEL;
+    }
     return slice_starts(type, SLICE("breaker.")) || slice_starts(type, SLICE("price.")) ||
                    slice_starts(type, SLICE("model.")) || slice_starts(type, SLICE("credit.")) ||
                    slice_starts(type, SLICE("route."))
                ? 8
                : 0;
+}
+
+static int webhook_format_level(yyjson_val *v)
+{
+    return yyjson_equals_str(v, "teams") || yyjson_equals_str(v, "pagerduty") ? ALERT_LEVEL_TEAMS
+                                                                              : 0;
 }
 
 static const struct field webhook_event = {"",
@@ -103,16 +134,21 @@ static const struct field webhook_event = {"",
 
 static const struct field webhook_rows[] = {
     {"url", FIELD_URL, FIELD_REQUIRED, FIELD_AT(spec_webhook, url), .unless = "format",
-     .doc = "The URL to which events are sent with POST. A Slack URL is a credential, so it is "
-            "stored as secret."},
+     .doc = "The URL to which events are sent with POST. A Slack or Teams URL is a credential, so "
+            "it is stored as secret. For pagerduty, the default is that of its US region."},
     {"secret", FIELD_OBJECT, FIELD_REQUIRED, FIELD_AT(spec_webhook, secret), .table = &secret_table,
      .unless = "format", .values = "{value: ...}, which events are signed with",
-     .doc =
-         "The secret with which events are signed, or the URL of a Slack webhook. For otlp it "
-         "is optional, and holds headers as `NAME=VALUE,NAME=VALUE`. It must be given as value."},
-    {"format", FIELD_WORD, FIELD_AT(spec_webhook, format), .level = 7, .values = "json slack otlp",
-     .newer = "otlp", .newer_level = WEBHOOK_AUDIT_LEVEL, .otherwise = "json",
-     .doc = "The payload: the event as JSON, a Slack message, or audit entries as OTLP logs."},
+     .doc = "The secret with which events are signed, the URL of a Slack or Teams webhook, or "
+            "PagerDuty's integration key. For otlp it is optional, and holds headers as "
+            "`NAME=VALUE,NAME=VALUE`. It must be given as value."},
+    {"format", FIELD_WORD, FIELD_AT(spec_webhook, format), .level = 7,
+     .values = "json slack otlp teams pagerduty", .level_of = webhook_format_level, .newer = "otlp",
+     .newer_level = WEBHOOK_AUDIT_LEVEL, .otherwise = "json",
+     .doc = "The payload: the event as JSON, a Slack message, audit entries as OTLP logs, a card "
+            "for Microsoft Teams, or a PagerDuty event."},
+    {"team", FIELD_NAME, FIELD_AT(spec_webhook, team), .of = KIND_TEAM, .level = ALERT_LEVEL_TEAMS,
+     .doc = "Gives the webhook to a team. It then gets only that team's alerts, and the team's "
+            "admins can see and test it."},
     {"names", FIELD_TEXT, FIELD_AT(spec_webhook, names), 4096, .level = 7,
      .doc = "Sends only the events of the budgets, alerts, providers and servers with these names, "
             "separated by commas. `*` is a wildcard. Events about prices and retirements then "
@@ -120,7 +156,7 @@ static const struct field webhook_rows[] = {
     {"events", FIELD_LIST, .read = webhook_read_events, .item = &webhook_event,
      .values = "a list of: " WEBHOOK_EVENTS,
      .doc = "The event types to send. By default all except audit are sent; with the format otlp, "
-            "only audit."},
+            "only audit; with pagerduty, those of alerts and breakers."},
     {"allow_private", FIELD_BOOL, FIELD_AT(spec_webhook, allow_private), .otherwise = "false",
      .doc = "Allows a public host name to resolve to a private address, which SSRF protection "
             "otherwise rejects."},

@@ -99,6 +99,7 @@ int cmd_audit_verify(struct cli *cli);
 int cmd_token_create(struct cli *cli);
 int cmd_token_list(struct cli *cli);
 int cmd_token_delete(struct cli *cli);
+int cmd_forecast(struct cli *cli);
 int cmd_alert_status(struct cli *cli);
 int cmd_webhook_test(struct cli *cli);
 int cmd_margin_list(struct cli *cli);

@@ -23,11 +23,10 @@ static double brief_number(yyjson_val *status, const char *key)
     return strtod(cli_text(status, key, "0"), NULL);
 }
 
-static const char *brief_amount(struct arena *a, yyjson_val *status, const char *key)
+static const char *brief_format(struct arena *a, yyjson_val *status, double v)
 {
     const bool is_usd = strcmp(cli_text(status, "unit", ""), "usd") == 0;
     const char *sign = is_usd ? "$" : "", *scale = "MBT";
-    double v = brief_number(status, key);
 
     if (v >= 1e6) {
         for (v /= 1e6; v >= 1000 && scale[1] != 0; v /= 1000) {
@@ -42,6 +41,11 @@ static const char *brief_amount(struct arena *a, yyjson_val *status, const char 
         return v < 1e-6 ? "<$0.000001" : arena_printf(a, "$%.6f", v);
     }
     return arena_printf(a, "$%.2f", v);
+}
+
+static const char *brief_amount(struct arena *a, yyjson_val *status, const char *key)
+{
+    return brief_format(a, status, brief_number(status, key));
 }
 
 static const char *brief_limit(struct arena *a, yyjson_val *status)
@@ -93,7 +97,7 @@ static const char *brief_status(struct arena *a, yyjson_val *status, int64_t now
         return brief_number(status, "overrun") > 0 ? "over, not enforced" : "not enforced";
     }
     if (ends != NULL) {
-        return arena_printf(a, "empty in %s", ends);
+        return arena_printf(a, "empty in ~%s", ends);
     }
     /* A rolling window frees its spending bit by bit. */
     return resets != NULL && strncmp(cli_text(status, "window", ""), "rolling", 7) != 0
@@ -104,6 +108,7 @@ static const char *brief_status(struct arena *a, yyjson_val *status, int64_t now
 static const char *brief_notes(struct arena *a, yyjson_val *status, int64_t now_ms)
 {
     const char *overridden = brief_wait(a, status, "override_until", now_ms), *notes = "";
+    yyjson_val *forecast = yyjson_obj_get(status, "forecast");
 
     if (overridden != NULL) {
         notes = arena_printf(a, "  The limit is overridden, and returns to %s in %s.\n",
@@ -117,6 +122,14 @@ static const char *brief_notes(struct arena *a, yyjson_val *status, int64_t now_
         notes = arena_printf(
             a, "%s  Another %s counts as spent, because a node that held it is gone.\n", notes,
             brief_amount(a, status, "presumed"));
+    }
+    if (brief_number(forecast, "rise_per_hour") > 0 && brief_number(status, "left") > 0) {
+        notes = arena_printf(a, "%s  The last minute's rate was about %s an hour.\n", notes,
+                             brief_format(a, status, brief_number(forecast, "rise_per_hour")));
+    }
+    if (brief_number(forecast, "estimated_total") > 0 && brief_number(status, "left") > 0) {
+        notes = arena_printf(a, "%s  It needs an estimated %s in this window.\n", notes,
+                             brief_format(a, status, brief_number(forecast, "estimated_total")));
     }
     return notes;
 }

@@ -291,7 +291,7 @@ static void events_add_alert_row(struct jsonw *w, yyjson_val *alert, yyjson_val 
     events_write_group(w, firing);
     jsonw_kstr(w, "value", cli_text(firing, "value", ""));
     jsonw_kstr(w, "since", cli_text(firing, "since", ""));
-    jsonw_kstr(w, "error", cli_text(alert, "error", ""));
+    jsonw_kstr(w, "error", cli_text(alert, "error", cli_text(alert, "note", "")));
     jsonw_obj_end(w);
 }
 

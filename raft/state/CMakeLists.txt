@@ -8,6 +8,7 @@ q_library(raft_state
           credit_ledger.c
           credit_pending.c
           credit_record.c
+          forecast.c
           fsm_budget_request.c
           fsm_condition.c
           fsm_ranking.c
@@ -48,6 +49,7 @@ q_library(raft_state
           ledger_close.c
           ledger_each.c
           ledger_event.c
+          ledger_forecast.c
           ledger_loss.c
           ledger_record.c
           ledger_rewind.c

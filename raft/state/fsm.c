@@ -475,20 +475,6 @@ bool fsm_cluster(const struct fsm *f, uint8_t uuid[16], uint8_t key_check[32])
     return f->s.has_cluster;
 }
 
-/* At the present trend; of a rolling window as if nothing aged out of it, which is early. */
-static int64_t fsm_account_forecast(const struct fsm *f, const struct ledger_account *a,
-                                    const struct account_view *v)
-{
-    const i128 lasts_ms =
-        ledger_trend_lasts_ms(f, a, i128_max(0, v->limit - v->posted - v->presumed));
-    const i128 at_ms = f->s.now_ms + lasts_ms;
-
-    if (lasts_ms < 0) {
-        return 0;
-    }
-    return at_ms >= (v->ends_at_ms > 0 ? v->ends_at_ms : FSM_TIME_MS_MAX) ? 0 : (int64_t)at_ms;
-}
-
 /* The window of now is the stored one, or an empty one when nothing has touched the account since
  * that one ended; of a rolling one what has aged out since is not in it any more. */
 int fsm_account_by_id(const struct fsm *f, uint64_t acct, struct account_view *ret)
@@ -530,8 +516,6 @@ int fsm_account_by_id(const struct fsm *f, uint64_t acct, struct account_view *r
     ret->suspended = a.prepaid && credit_suspended_ms(f) > 0;
     ret->resets_at_ms = ret->ends_at_ms;
     ret->burn_ph = ledger_burn_per_hour(&a, f->s.now_ms);
-    ret->trend_ph = ledger_trend_per_hour(f, &a);
-    ret->trend_ms = ledger_trend_ms(f, &a);
     if (a.every == WINDOW_ROLLING) {
         ledger_bucket_aged(f, &a, &aged, &ret->resets_at_ms);
         ret->posted -= aged.posted;
@@ -541,7 +525,6 @@ int fsm_account_by_id(const struct fsm *f, uint64_t acct, struct account_view *r
     }
     ret->unsure = i128_min(w.unsure, ret->posted);
     ret->doubt = i128_min(w.doubt, ret->posted);
-    ret->spent_at_ms = fsm_account_forecast(f, &a, ret);
     return 0;
 }
 

@@ -117,10 +117,7 @@ struct account_view { /* A budget's ledger account. */
     int64_t override_until_ms; /* and until when another one holds; 0: none does. */
     int64_t ends_at_ms;        /* 0: never */
     int64_t resets_at_ms; /* When something of it is free again; 0: never, or nothing is used. */
-    i128 burn_ph;         /* Settled per hour of late, in its unit: see ledger_sync.c. */
-    i128 trend_ph;        /* The same over a period that suits the window, */
-    int64_t trend_ms;     /* which is this long. */
-    int64_t spent_at_ms;  /* When that will have used up what is left; 0: not before it resets. */
+    i128 burn_ph;         /* Settled per hour of late, in its unit: see ledger_forecast.c. */
 };
 /* The current window at ledger time @at_ms (>= fsm_now_ms; pass the leader-synchronised time for
  * display). */
@@ -185,11 +182,12 @@ enum event_what {
     EVENT_PRICE_HELD = 13,
     EVENT_MODEL_RETIRING = 14,
     EVENT_CREDIT_LOW = 15,
-    EVENT_TARGET_CHANGED = 16,  /* fsm_ranking.h */
-    EVENT_TARGET_REJECTING = 17 /* From ROUTE_LEVEL_REJECTED on. */
+    EVENT_TARGET_CHANGED = 16,   /* fsm_ranking.h */
+    EVENT_TARGET_REJECTING = 17, /* From ROUTE_LEVEL_REJECTED on. */
+    EVENT_RUNNING_OUT = 18       /* From FORECAST_LEVEL on. */
 };
 #define EVENT_CONDITION_FIRST EVENT_FIRING
-#define EVENT_LAST            EVENT_TARGET_REJECTING
+#define EVENT_LAST            EVENT_RUNNING_OUT
 struct event_view { /* What happened to a budget; the last LEDGER_EVENTS_MAX are kept. */
     uint64_t no;    /* Rising by one; the same on every node. */
     int64_t t_ms;

@@ -17,6 +17,7 @@
 #ifndef RAFT_LEDGER_H_
 #define RAFT_LEDGER_H_
 
+#include "raft/state/forecast.h"
 #include "raft/state/fsm_i.h"
 
 #define LEDGER_CLOSE_MS (48ll * 3600 * 1000)
@@ -31,7 +32,7 @@
 #define LEDGER_SWEEP_ACCOUNTS        16   /* Looked at by each TICK and BATCH, at least. */
 #define LEDGER_SWEEP_TICKS           256  /* In so many TICKs all are looked at. */
 #define LEDGER_EVENTS_MAX            4096 /* The oldest goes. */
-#define LEDGER_BURN_MS               (5ll * 60 * 1000) /* tau of ledger_sync.c */
+#define LEDGER_BURN_MS               (5ll * 60 * 1000) /* tau of the burn rate */
 #define LEDGER_AMOUNT_MAX            ((i128)1 << 120)
 #define LEDGER_BUCKET_MS(rolling_ms) (((rolling_ms) + LEDGER_BUCKETS - 1) / LEDGER_BUCKETS)
 #define LEDGER_G_MAX                 ((i128)1 << 110) /* Of one lease: sums stay far below 2^127. */
@@ -62,7 +63,8 @@ struct ledger_account {
     int64_t wid_base; /* wid = wid_base + window_id(every, t): grows also when `every` changes. */
     uint32_t n_history, n_old;
     uint8_t n_alerts, alerts[SPEC_ALERTS_MAX]; /* Percent of the limit, rising. */
-    int64_t burn, trend, burn_ms;              /* ledger_sync.c */
+    int64_t burn, burn_ms, warned_ms;          /* ledger_forecast.c */
+    struct forecast_pace pace;
     /* credit.h. Then `base` is its credit, and with an entry it is kept for good. */
     bool prepaid, has_entries;
     bool low_told; /* Since the last top-up. */
@@ -241,14 +243,11 @@ void ledger_event_rearm(const struct ledger_account *a, struct ledger_window *w)
 bool ledger_event_refused(struct fsm *f, const struct ledger_account *a, struct ledger_window *w);
 void ledger_event_look(struct fsm *f, const struct ledger_account *a, struct ledger_window *w);
 
-/* ledger_sync.c */
+/* ledger_forecast.c */
 void ledger_burn_add(const struct fsm *f, struct ledger_account *a, i128 amount);
 i128 ledger_burn_per_hour(const struct ledger_account *a, int64_t now_ms);
-/* The rate for forecasts, and the period over which it is averaged. */
-i128 ledger_trend_per_hour(const struct fsm *f, const struct ledger_account *a);
-int64_t ledger_trend_ms(const struct fsm *f, const struct ledger_account *a);
-/* Returns how long @amount lasts at that rate, before it is rounded; -1 if for ever. */
-i128 ledger_trend_lasts_ms(const struct fsm *f, const struct ledger_account *a, i128 amount);
+/* Emits budget.running_out if that is due. The caller saves the account. */
+void ledger_forecast_warn(struct fsm *f, struct ledger_at *at);
 
 /* ledger_rolling.c: what a rolling window holds, by the time when it was posted. */
 struct ledger_bucket {

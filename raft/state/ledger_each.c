@@ -120,6 +120,9 @@ uint64_t ledger_child_renew(struct fsm *f, struct slice name)
     each_drop_leases(f, &a, true);
     a.id = ++f->s.acct_next;
     a.budget = name;
+    if (f->s.level >= FORECAST_LEVEL) {
+        ledger_burn_add(f, &a, 0); /* The idle time counts in its averages. */
+    }
     a.burn_ms = f->s.now_ms;
     each_move(f, FSM_T_HISTORY, was, a.id);
     each_move(f, FSM_T_BUCKET, was, a.id);

@@ -134,9 +134,10 @@ const struct ledger_window *ledger_old_next(const struct fsm *f, uint64_t acct, 
 
 /* Accounts are many and mostly idle: numbers take the bytes that they need, and what is as the
  * budget states it takes none. */
-#define LEDGER_ACCOUNT_BYTES_MAX (8 + UINT8_MAX + SPEC_ALERTS_MAX + 25 * RECORD_VAR_BYTES)
+#define LEDGER_ACCOUNT_BYTES_MAX (8 + UINT8_MAX + SPEC_ALERTS_MAX + 31 * RECORD_VAR_BYTES)
 /* Doubt follows this byte, where the fields of a prepaid account begin with 0 or 1. */
 #define LEDGER_DOUBT_MARK 2
+#define LEDGER_PACE_MARK  3 /* The same for the pace, which comes before both. */
 
 static void ledger_account_read(struct record_reader *k, struct record_reader *v,
                                 struct ledger_account *a)
@@ -175,7 +176,16 @@ static void ledger_account_read(struct record_reader *k, struct record_reader *v
     w->marks = record_u8(v);
     w->over_bits = record_u8(v);
     w->unsure = v->rest.n > 0 ? record_var_amount(v) : 0;
-    a->trend = v->rest.n > 0 ? (int64_t)record_var(v) : 0;
+    a->pace = (struct forecast_pace){.trend.sum = v->rest.n > 0 ? (int64_t)record_var(v) : 0};
+    a->warned_ms = 0;
+    if (v->rest.n > 0 && v->rest.p[0] == LEDGER_PACE_MARK) {
+        (void)record_u8(v);
+        a->pace.trend.us = (int64_t)record_var(v);
+        a->pace.recent.sum = (int64_t)record_var(v);
+        a->pace.recent.us = (int64_t)record_var(v);
+        a->pace.busy_ms = (uint16_t)record_var(v);
+        a->warned_ms = (int64_t)record_var(v);
+    }
     w->doubt = 0;
     if (v->rest.n > 0 && v->rest.p[0] == LEDGER_DOUBT_MARK) {
         (void)record_u8(v);
@@ -204,7 +214,8 @@ int ledger_account_bind(void *head, struct slice key, struct slice value)
     if (a.id == 0 || (unsigned)a.unit >= UNIT_N_ || (unsigned)a.every > WINDOW_ROLLING ||
         (a.every == WINDOW_ROLLING) != (a.rolling_ms > 0) || a.rolling_ms < 0 ||
         (unsigned)a.mode > SPEC_MODE_SHADOW || a.cur.limit < 0 || a.cur.limit > LEDGER_AMOUNT_MAX ||
-        a.n_alerts > SPEC_ALERTS_MAX || a.burn < 0 || a.trend < 0 || a.burn_ms < 0 ||
+        a.n_alerts > SPEC_ALERTS_MAX || a.burn < 0 || a.pace.trend.sum < 0 || a.pace.trend.us < 0 ||
+        a.pace.recent.sum < 0 || a.pace.recent.us < 0 || a.warned_ms < 0 || a.burn_ms < 0 ||
         a.cur.end_ms < 0 || (a.prepaid && a.every != WINDOW_ONCE) || record_end(&k) != 0) {
         return Q_EPROTO;
     }
@@ -267,6 +278,7 @@ void ledger_account_put_at(struct fsm *f, const struct ledger_account *a,
     const struct ledger_window *w = &a->cur;
     struct buf *v = fsm_value(f);
     char *at = buf_reserve(v, LEDGER_ACCOUNT_BYTES_MAX);
+    const bool has_trend = a->pace.trend.sum > 0 || a->pace.trend.us > 0;
 
     ASSERT(a->budget.n <= UINT8_MAX && a->n_alerts <= SPEC_ALERTS_MAX && w->ceil >= w->limit);
     record_key_u64(fsm_key(f), a->id);
@@ -300,11 +312,19 @@ void ledger_account_put_at(struct fsm *f, const struct ledger_account *a,
     at = record_put_var(at, (unsigned __int128)(w->ceil - w->limit));
     *at++ = (char)w->marks;
     *at++ = (char)w->over_bits;
-    if (w->unsure > 0 || a->trend > 0 || a->prepaid) {
+    if (w->unsure > 0 || has_trend || a->prepaid) {
         at = record_put_var(at, (unsigned __int128)w->unsure);
     }
-    if (a->trend > 0 || a->prepaid || w->doubt > 0) {
-        at = record_put_var(at, (uint64_t)a->trend);
+    if (has_trend || a->prepaid || w->doubt > 0) {
+        at = record_put_var(at, (uint64_t)a->pace.trend.sum);
+    }
+    if (a->pace.trend.us > 0) {
+        *at++ = LEDGER_PACE_MARK;
+        at = record_put_var(at, (uint64_t)a->pace.trend.us);
+        at = record_put_var(at, (uint64_t)a->pace.recent.sum);
+        at = record_put_var(at, (uint64_t)a->pace.recent.us);
+        at = record_put_var(at, a->pace.busy_ms);
+        at = record_put_var(at, (uint64_t)a->warned_ms);
     }
     if (w->doubt > 0) {
         ASSERT(!a->prepaid && w->doubt <= w->unsure);

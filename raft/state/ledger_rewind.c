@@ -122,6 +122,7 @@ static void rewind_account(struct fsm *f, struct ledger_account *a, const struct
     const bool is_calendar = a->every != WINDOW_ONCE && a->every != WINDOW_ROLLING;
 
     a->burn_ms = rewind_past(r, a->burn_ms);
+    a->warned_ms = rewind_past(r, a->warned_ms);
     a->ovr_until_ms = rewind_end(r, a->ovr_until_ms);
     rewind_closed_windows(f, a, is_calendar);
     rewind_open_windows(f, a, is_calendar);

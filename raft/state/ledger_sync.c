@@ -47,6 +47,7 @@ static bool ledger_sync_report(struct fsm *f, struct ledger_at *at, struct ledge
     if (settled > l->S || over > l->O) {
         ledger_post(f, at, settled - l->S, over - l->O);
         ledger_burn_add(f, &at->a, settled - l->S + over - l->O);
+        ledger_forecast_warn(f, at);
     }
     at->w.held -= (settled - l->S) + (returned - l->R);
     l->S = settled;
@@ -153,96 +154,4 @@ void ledger_sync(struct fsm *f, const struct cmd_sync *s)
         ledger_sync_item(f, found, &s->items[i], may_grant, &ahead.accounts[at], &ahead.leases[at]);
     }
     (void)usage_merge(f, found->node, s->inc, s->cells, s->n_cells);
-}
-
-/* --- how fast it is being spent --- */
-
-/* How fast a budget is being spent. Part of the state, so every replica says the same: one number
- * an account, which each SYNC moves.
- *
- *   burn(t + dt) = burn(t) * tau / (tau + dt),  plus what is posted;   rate = burn / tau
- *
- * In integers, with no exponential: under steady posting it is the usual moving average; after a
- * pause of tau half of it is left, after nine a tenth. Error: a rate that changes is seen to 63 %
- * after tau and 95 % after three; posts that come every dt read up to dt / tau too high (0.3 % at
- * one a second); n random requests within 2 tau scatter it by about 1 / sqrt(n) of itself. */
-
-#define TREND_MS_MAX 86400000ll
-
-/* Counts are small next to what is lost by rounding down, pico-dollars are not. */
-static i128 burn_scale(const struct ledger_account *a)
-{
-    return a->unit == UNIT_USD ? 1 : (i128)1 << 20;
-}
-
-static i128 burn_left(const struct ledger_account *a, int64_t sum, int64_t tau_ms, int64_t now_ms)
-{
-    int64_t dt_ms = now_ms > a->burn_ms ? now_ms - a->burn_ms : 0;
-
-    if (sum <= INT64_MAX / TREND_MS_MAX) { /* The same, without a division of 128 bits. */
-        return sum * tau_ms / (tau_ms + dt_ms);
-    }
-    return (i128)sum * tau_ms / (tau_ms + dt_ms);
-}
-
-/* One batch must not decide the forecast of a month. So forecasts use a second average, whose tau
- * is a thirtieth of the window. A day is enough to even out days and nights. */
-int64_t ledger_trend_ms(const struct fsm *f, const struct ledger_account *a)
-{
-    int64_t window_ms = INT64_MAX;
-
-    if (f->s.level < TREND_LEVEL || a->every == WINDOW_HOUR) {
-        return LEDGER_BURN_MS;
-    }
-    if (a->every == WINDOW_ROLLING) {
-        window_ms = a->rolling_ms;
-    } else if (a->every == WINDOW_DAY || a->every == WINDOW_WEEK) {
-        window_ms = (a->every == WINDOW_WEEK ? 7 : 1) * TREND_MS_MAX;
-    }
-    return (int64_t)i128_max(LEDGER_BURN_MS, i128_min(window_ms / 30, TREND_MS_MAX));
-}
-
-/* An account that has no trend yet begins with its burn, which is the recent part of it. */
-static i128 trend_left(const struct ledger_account *a, int64_t tau_ms, int64_t now_ms)
-{
-    return burn_left(a, a->trend > 0 ? a->trend : a->burn, tau_ms, now_ms);
-}
-
-void ledger_burn_add(const struct fsm *f, struct ledger_account *a, i128 amount)
-{
-    const int64_t trend_ms = ledger_trend_ms(f, a);
-    const i128 more = amount * burn_scale(a);
-
-    a->trend = trend_ms > LEDGER_BURN_MS
-                   ? i128_to_i64_sat(trend_left(a, trend_ms, f->s.now_ms) + more)
-                   : 0;
-    a->burn = i128_to_i64_sat(burn_left(a, a->burn, LEDGER_BURN_MS, f->s.now_ms) + more);
-    a->burn_ms = f->s.now_ms;
-}
-
-i128 ledger_burn_per_hour(const struct ledger_account *a, int64_t now_ms)
-{
-    return burn_left(a, a->burn, LEDGER_BURN_MS, now_ms) * 3600000 / LEDGER_BURN_MS / burn_scale(a);
-}
-
-/* In the unit of burn_scale(). */
-static i128 trend_per_hour(const struct fsm *f, const struct ledger_account *a)
-{
-    const int64_t tau_ms = ledger_trend_ms(f, a);
-    const i128 sum = tau_ms > LEDGER_BURN_MS ? trend_left(a, tau_ms, f->s.now_ms)
-                                             : burn_left(a, a->burn, tau_ms, f->s.now_ms);
-
-    return sum * 3600000 / tau_ms;
-}
-
-i128 ledger_trend_per_hour(const struct fsm *f, const struct ledger_account *a)
-{
-    return (trend_per_hour(f, a) + burn_scale(a) / 2) / burn_scale(a);
-}
-
-i128 ledger_trend_lasts_ms(const struct fsm *f, const struct ledger_account *a, i128 amount)
-{
-    const i128 rate = trend_per_hour(f, a);
-
-    return rate > 0 ? i128_min(amount, (i128)1 << 80) * burn_scale(a) * 3600000 / rate : -1;
 }

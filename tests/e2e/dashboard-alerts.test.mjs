@@ -57,12 +57,12 @@ test('alerts in the dashboard', { skip: !BROWSER && 'there is no browser', timeo
   const { secret } = await cluster.key({ team: 'shop' });
   const chat = async (model) => (await fetch(`${cluster.gatewayUrl(node)}/v1/chat/completions`, { method: 'POST',
     headers: { authorization: `Bearer ${secret}` }, body: JSON.stringify({ model, messages: [{ role: 'user', content: 'Hi' }] }) })).text();
-  for (let i = 0; i < 48; i++) await chat(i % 2 ? 'down/m' : 'sim/echo');
+  for (let i = 0; i < 48; i++) await chat(i < 24 ? 'down/m' : 'sim/echo');
   await cluster.until('Slack has the outage', async () => slack.messages.some((m) => m.text.startsWith('Provider down')));
   await cluster.until('the batch is settled', async () => Number((await cluster.admin('GET', 'budgets/month/status')).spent) >= 24);
   await p.go('overview');
   await p.sees('Breaker opened: down/m');
-  assert.equal(await p.tab.getByText('will run out').count(), 0);
+  assert.equal(await p.tab.getByText('to run out').count(), 0);
   await check('overview-outage');
   await p.go('budgets/month');
   await p.sees('the rate of the last 24 hours');

@@ -53,6 +53,8 @@ before(async () => {
     await cluster.apply(
       { kind: 'team', name: team, spec: { record_content: true } },
       { kind: 'user', name: team, spec: { team } },
+      { kind: 'alert', name: team, spec: { team, measure: 'count', above: 1000000, description: text } },
+      { kind: 'webhook', name: team, spec: { team, url: `${cluster.gatewayUrl(cluster.nodes[0])}/${text}`, secret: { value: text } } },
       { kind: 'dataset', name: team, spec: { team, title: text } },
       { kind: 'prompt', name: team, spec: { team, model: 'sim/echo', note: text } },
       { kind: 'evaluator', name: team, spec: { team, type: 'contains', value: text, percent: 0 } },

@@ -310,7 +310,6 @@ test('status: limit, spent, held by node, burn and forecast, as a table, JSON an
   const { c } = await world(t, { resources: [budget('b', { team: 'a' }, 1), budget('idle', { team: 'a' }, 5, { mode: 'soft', window: { every: 'day' } })] });
   const { secret } = await c.key({ team: 'a' });
   await known(c, secret);
-  const from = Date.now();
   for (let i = 0; i < 20; i++) assert.equal((await ask(c, secret)).status, 200);
   const s = await c.until('it is settled', async () => {
     const now = await c.admin('GET', 'budgets/b/status');
@@ -320,15 +319,13 @@ test('status: limit, spent, held by node, burn and forecast, as a table, JSON an
   assert.equal(Number(s.held), s.nodes.reduce((sum, n) => sum + Number(n.held), 0));
   // 2 cents within the averaging time of five minutes: at most 24 cents an hour, a little less by now.
   assert.ok(Number(s.burn_per_hour) > 0.2 && Number(s.burn_per_hour) <= 0.24, s.burn_per_hour);
-  // The forecast spreads them over a day.
-  assert.equal(s.forecast_period_s, 86400);
-  assert.ok(Math.abs(Number(s.forecast_per_hour) * 24 - 0.02) < 0.0001, s.forecast_per_hour);
-  const forecast = Date.parse(s.exhausted_at), expected = from + 0.98 / Number(s.forecast_per_hour) * 3600000;
-  assert.ok(Math.abs(forecast - expected) < 60000, `${s.exhausted_at}, not ${new Date(expected).toISOString()}`);
+  // A few seconds are too little for a trend.
+  assert.deepEqual([s.forecast.trend_per_hour, s.forecast.estimated_total], [null, null]);
+  assert.equal(s.exhausted_at === null, s.forecast.basis === 'unknown');
   const ctl = async (...args) => { const r = await c.ctl(...args); assert.equal(r.code, 0, r.err); return r.out; };
   const table = (await ctl('budget', 'status', 'b')).split('\n');
   assert.match(table[0], /NAME +MODE +UNIT +WINDOW +LIMIT +SPENT +HELD +PRESUMED +LEFT +% +BURN\/H +EXHAUSTED AT +RESETS AT/);
-  assert.match(table[1], /^b +hard +usd +once +1 +0\.02 .* 2 +0\.2\d+ +20\d\d-/);
+  assert.match(table[1], /^b +hard +usd +once +1 +0\.02 .* 2 +0\.2\d+ /);
   assert.match(table[3], /NODE +INCARNATION +GRANTED +SETTLED +RETURNED +HELD +PRESUMED/);
   assert.equal(JSON.parse(await ctl('budget', 'status', 'b', '-o', 'json')).spent, '0.02');
   assert.match(await ctl('budget', 'status', 'b', '-o', 'yaml'), /^spent: .?0\.02/m);

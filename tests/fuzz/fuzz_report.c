@@ -1,6 +1,6 @@
 /* The period of a usage report and the rule of an alert. The input is six lines: a zone, a start,
  * an end, a stored day, a threshold and the fields to group by. As a whole, it is also the filter
- * of a report. */
+ * of a report, and a webhook's response. */
 #include <stddef.h>
 #include <stdint.h>
 
@@ -8,6 +8,7 @@
 #include "node/admin/alerts/rule.h"
 #include "node/admin/usage/period.h"
 #include "node/admin/usage/usage_filter.h"
+#include "node/admin/webhooks/payload.h"
 
 #define NOW_MS 1790000000000
 
@@ -73,11 +74,13 @@ static void fuzz_rule(struct slice measure, struct slice threshold, struct slice
     }
     buf_init(&group, 8192);
     buf_init(&out, 16384);
-    ASSERT(rule_fires(&rule, &g) == (rule.threshold < 1000000000000));
+    ASSERT(rule_fires(&rule, &g, NULL) == (rule.threshold < 1000000000000));
+    ASSERT(rule.times == 0 || !rule_persists(&rule, &g, &(i128){1000000000000}));
     rule_group(&rule, &g, false, &group);
-    rule_details(&rule, buf_slice(&group), &g, &out);
+    rule_details(&rule, buf_slice(&group), &g, &rule.threshold, &out);
     ASSERT(out.n <= 8192);
     rule_query(&rule, NOW_MS, &out);
+    rule_query_hours(&rule, 0, NOW_MS, &out);
     ASSERT(!out.full);
     buf_deinit(&group);
     buf_deinit(&out);
@@ -108,6 +111,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     struct slice rest = n > 0 ? slice_of((const char *)data, n) : SLICE(""), threshold, group_by;
 
     fuzz_filter(rest);
+    ASSERT(payload_status(200, rest) <= 599 && payload_status(202, rest) == 202);
     fuzz_period(&rest);
     threshold = next_line(&rest, 64);
     group_by = next_line(&rest, 256);

@@ -558,7 +558,17 @@ static bool mend_is_slack_webhook(struct slice url)
     return slice_starts(mend_slack_path(url), SLICE("/services/"));
 }
 
-/* Returns the Slack URL that @obj has in `url` or in `secret`, or "". */
+/* Whether @obj is for Microsoft Teams: it says so, or has the signed URL of a workflow. */
+static bool mend_is_teams(yyjson_val *obj)
+{
+    const struct slice url = json_slice(yyjson_obj_get(obj, "url"));
+    const struct slice format = slice_trim(json_slice(yyjson_obj_get(obj, "format")));
+
+    return format.n > 0 ? slice_ieq(format, SLICE("teams"))
+                        : slice_glob(SLICE("*/triggers/manual/paths/invoke*sig=*"), url);
+}
+
+/* Returns the Slack or Teams URL that @obj has in `url` or in `secret`, or "". */
 static struct slice mend_slack_url(yyjson_val *obj)
 {
     yyjson_val *given = yyjson_obj_get(obj, "secret");
@@ -575,6 +585,9 @@ static struct slice mend_slack_url(yyjson_val *obj)
     if (secret_is_url && !slice_eq(secret, pasted)) {
         return SLICE(""); /* Either may be meant. */
     }
+    if (mend_is_teams(obj)) {
+        return pasted;
+    }
     if (format.n > 0) {
         return slice_ieq(format, SLICE("slack")) ? pasted : SLICE("");
     }
@@ -585,7 +598,7 @@ static struct slice mend_slack_url(yyjson_val *obj)
                : SLICE("");
 }
 
-/* A Slack URL is a credential, so it becomes the secret, which is encrypted and never shown. */
+/* Such a URL is a credential, so it becomes the secret, which is encrypted and never shown. */
 static bool mend_slack(struct jsonw *w, yyjson_val *obj)
 {
     const struct slice url = mend_slack_url(obj);
@@ -601,7 +614,7 @@ static bool mend_slack(struct jsonw *w, yyjson_val *obj)
             mend_copy(w, value);
         }
     }
-    jsonw_kstr(w, "format", "slack");
+    jsonw_kstr(w, "format", mend_is_teams(obj) ? "teams" : "slack");
     jsonw_key(w, "secret");
     jsonw_obj(w);
     jsonw_kslice(w, "value", url);

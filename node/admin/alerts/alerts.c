@@ -6,8 +6,9 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/strmap.h"
-#include "node/admin/alerts/rule.h"
+#include "node/admin/alerts/verdict.h"
 #include "node/admin/webhooks/condition.h"
+#include "node/telemetry/query/coordinator.h"
 #include "node/telemetry/query/trace_query.h"
 #include "raft/state/fsm_condition.h"
 
@@ -16,11 +17,15 @@
 #define ALERTS_LAG_MS          2000
 #define ALERTS_QUERY_BYTES_MAX 65536
 /* The key of the condition that the alert cannot be evaluated. Groups have a SHA-256 as theirs. */
-#define ALERTS_TROUBLE    "trouble"
-#define ALERTS_GROUPS_MAX (CONDITIONS_MAX - 1)
+#define ALERTS_TROUBLE "trouble"
+#define ALERTS_UNKNOWN "unknown" /* That some group has no usual hour. */
+/* When several are due, the admins' alerts go ahead of the teams' by this much. */
+#define ALERTS_HEAD_START_MS 600000
 
 struct alerts_due {
     uint64_t revision, at_ms;
+    bool has_team;
+    struct usual usual;
 };
 
 struct alerts_run {
@@ -29,7 +34,14 @@ struct alerts_run {
     struct slice name;
     uint64_t revision;
     struct rule rule;
+    int64_t until_ms;
     struct trace_query query;
+    struct usual *usual;
+    bool reads_usual;
+    struct letter letter;
+    bool is_away; /* The query thread has the run. */
+    struct strmap firing;
+    struct verdict verdict;
 };
 
 struct alerts {
@@ -73,125 +85,36 @@ static void alerts_report_trouble(const struct alerts_run *r, const char *why)
     buf_deinit(&details);
 }
 
-static void alerts_report_group(const struct alerts_run *r, struct slice key, bool fires,
-                                struct slice group, const struct result_group *g)
+static void alerts_report_verdict(const struct alerts_run *r)
 {
-    struct buf details;
-    struct jsonw w;
-
-    buf_init(&details, CMD_CONDITION_DETAILS_BYTES_MAX);
-    rule_details(&r->rule, group, g, &details);
-    if (r->query.result.warning != NULL && !details.full) {
-        jsonw_init(&w, &details);
-        jsonw_reopen(&w);
-        jsonw_kbool(&w, "partial", true);
-        jsonw_obj_end(&w);
+    for (const struct verdict_change *c = r->verdict.changes; c != NULL; c = c->next) {
+        alerts_report(r, c->key, c->fires, c->fires ? EVENT_FIRING : EVENT_RESOLVED, c->details);
     }
-    alerts_report(r, key, fires, fires ? EVENT_FIRING : EVENT_RESOLVED,
-                  details.full ? SLICE("{}") : buf_slice(&details));
-    buf_deinit(&details);
-}
-
-/* Reports the groups of the result that have changed. @seen gets the keys of those that fired
- * before. Returns false if more fire than the state can hold. */
-static bool alerts_judge_groups(const struct alerts_run *r, const struct fsm *f,
-                                struct strmap *seen)
-{
-    const struct result *result = &r->query.result;
-    uint8_t hash[SHA256_BYTES];
-    const struct slice key = slice_of((const char *)hash, sizeof hash);
-    size_t n_active = 0;
-    struct buf group;
-    bool fits = true;
-
-    for (struct condition c = {0}; fsm_condition_next(f, KIND_ALERT, r->name, &c);) {
-        n_active += c.key.n == sizeof hash;
-    }
-    buf_init(&group, ALERTS_QUERY_BYTES_MAX);
-    for (size_t i = 0; i < result->n_groups; i++) {
-        const struct result_group *g = &result->groups[i];
-        bool fires = rule_fires(&r->rule, g), fired;
-        if (!fires && seen->n_live == n_active) {
-            continue;
-        }
-        buf_clear(&group);
-        rule_group(&r->rule, g, true, &group);
-        crypto_sha256(buf_slice(&group), hash);
-        fired = fsm_condition(f, KIND_ALERT, r->name, key, NULL);
-        fires = fired ? rule_persists(&r->rule, g) : fires;
-        if (fires && !fired && n_active >= ALERTS_GROUPS_MAX) {
-            fits = false;
-            continue;
-        }
-        if (fires || fired) {
-            n_active += !fired;
-            (void)strmap_put(seen, key, seen);
-        }
-        /* Missing rows can make a measure look low, but they seldom make it look high. */
-        if (fires != fired && (result->warning == NULL || (fires && r->rule.spec.above.n > 0))) {
-            buf_clear(&group);
-            rule_group(&r->rule, g, false, &group);
-            alerts_report_group(r, key, fires, buf_slice(&group), g);
-        }
-    }
-    buf_deinit(&group);
-    return fits;
-}
-
-/* Resolves the groups that fired and have no rows any more. */
-static void alerts_resolve_absent(struct alerts_run *r, const struct fsm *f,
-                                  const struct strmap *seen)
-{
-    for (struct condition c = {0}; fsm_condition_next(f, KIND_ALERT, r->name, &c);) {
-        yyjson_doc *doc = NULL;
-        struct buf group;
-        struct jsonw w;
-        yyjson_val *was;
-        c.key = arena_slice(&r->arena, c.key);
-        if (c.key.n != SHA256_BYTES || strmap_get(seen, c.key) != NULL) {
-            continue;
-        }
-        (void)json_parse_raw_numbers(c.details, &doc, NULL);
-        was = yyjson_obj_get(yyjson_doc_get_root(doc), "group");
-        buf_init(&group, CMD_CONDITION_DETAILS_BYTES_MAX);
-        jsonw_init(&w, &group);
-        if (was != NULL) {
-            spec_write(&w, was);
-        }
-        alerts_report_group(r, c.key, false, was != NULL ? buf_slice(&group) : SLICE("{}"), NULL);
-        buf_deinit(&group);
-        yyjson_doc_free(doc);
-    }
-}
-
-static void alerts_judge(struct alerts_run *r)
-{
-    const struct fsm *f = consensus_fsm(r->owner->finder->consensus);
-    const char *trouble = r->query.result.warning;
-    struct strmap seen;
-
-    strmap_init(&seen);
-    if (!alerts_judge_groups(r, f, &seen) && trouble == NULL) {
-        trouble = "More than 999 groups fire. The others are not reported.";
-    }
-    if (r->query.result.warning == NULL) {
-        alerts_resolve_absent(r, f, &seen);
-    }
-    strmap_deinit(&seen);
-    alerts_report_trouble(r, trouble);
+    alerts_report(r, SLICE(ALERTS_UNKNOWN), r->verdict.has_unknown && r->verdict.trouble == NULL, 0,
+                  SLICE("{}"));
+    alerts_report_trouble(r, r->verdict.trouble);
 }
 
 /* --- the schedule --- */
 
-static void alerts_forget(struct alerts *a)
+/* Forgets the alerts that are not in @f, or all if it is NULL. None may be running. */
+static void alerts_forget(struct alerts *a, const struct fsm *f)
 {
+    struct strmap was = a->due;
     struct strmap_entry *e;
 
-    for (size_t i = 0; (e = strmap_next(&a->due, &i)) != NULL;) {
-        mem_free(e->value);
-    }
-    strmap_deinit(&a->due);
     strmap_init(&a->due);
+    for (size_t i = 0; (e = strmap_next(&was, &i)) != NULL;) {
+        struct alerts_due *due = e->value;
+
+        if (f != NULL && fsm_get(f, KIND_ALERT, slice_of(e->key, e->key_n), NULL)) {
+            (void)strmap_put(&a->due, slice_of(e->key, e->key_n), due);
+        } else {
+            usual_clear(&due->usual);
+            mem_free(due);
+        }
+    }
+    strmap_deinit(&was);
 }
 
 static void alerts_finish_stop(struct alerts *a)
@@ -199,7 +122,7 @@ static void alerts_finish_stop(struct alerts *a)
     void (*done)(void *arg) = a->stopped;
     void *arg = a->stopped_arg;
 
-    alerts_forget(a);
+    alerts_forget(a, NULL);
     strmap_deinit(&a->due);
     mem_free(a);
     done(arg);
@@ -207,6 +130,7 @@ static void alerts_finish_stop(struct alerts *a)
 
 static void alerts_end_run(struct alerts *a)
 {
+    strmap_deinit(&a->run->firing);
     arena_deinit(&a->run->arena);
     mem_free(a->run);
     a->run = NULL;
@@ -217,34 +141,95 @@ static void alerts_end_run(struct alerts *a)
     }
 }
 
+static void alerts_ask(struct alerts_run *r);
+
+static void alerts_on_digested(struct letter *l)
+{
+    struct alerts_run *r = CONTAINER_OF(l, struct alerts_run, letter);
+
+    r->is_away = false;
+    if (r->owner->stopped == NULL && r->query.status != 0) {
+        usual_clear(r->usual);
+        alerts_report_trouble(r, r->query.err.text);
+    } else if (r->owner->stopped == NULL && r->reads_usual) {
+        alerts_ask(r);
+        return;
+    } else if (r->owner->stopped == NULL) {
+        alerts_report_verdict(r);
+    }
+    alerts_end_run(r->owner);
+}
+
+/* Thread: query. A result can have a group for every user. */
+static void alerts_digest(struct letter *l)
+{
+    struct alerts_run *r = CONTAINER_OF(l, struct alerts_run, letter);
+
+    if (r->query.status == 0 && r->reads_usual) {
+        usual_add(r->usual, &r->rule, &r->query.result, r->until_ms);
+    } else if (r->query.status == 0) {
+        r->verdict = verdict_make(&r->rule, r->usual, &r->query.result, &r->firing, &r->arena);
+    }
+    trace_query_end(&r->query);
+    l->deliver = alerts_on_digested;
+    mailbox_send(r->query.reply, l);
+}
+
 static void alerts_on_result(struct trace_query *q)
 {
     struct alerts_run *r = CONTAINER_OF(q, struct alerts_run, query);
+    const struct fsm *f = consensus_fsm(q->by->consensus);
 
-    if (r->owner->stopped == NULL && q->status == 0) {
-        alerts_judge(r);
-    } else if (r->owner->stopped == NULL) {
-        alerts_report_trouble(r, q->err.text);
+    for (struct condition c = {0};
+         !r->reads_usual && fsm_condition_next(f, KIND_ALERT, r->name, &c);) {
+        if (c.key.n == SHA256_BYTES) {
+            (void)strmap_put(&r->firing, c.key, arena_strdup(&r->arena, c.details));
+        }
     }
-    trace_query_end(q);
-    alerts_end_run(r->owner);
+    r->is_away = true;
+    r->letter.deliver = alerts_digest;
+    mailbox_send(coordinator_mailbox(q->by->engine), &r->letter);
+}
+
+/* Runs the next query: those for the usual hours if they are due, and then that of the window. */
+static void alerts_ask(struct alerts_run *r)
+{
+    const struct cluster_query_env *finder = r->owner->finder;
+    const struct slice team = r->rule.spec.team;
+    struct buf query;
+
+    r->query = (struct trace_query){.by = finder,
+                                    .reply = finder->raft_mailbox,
+                                    .done = alerts_on_result,
+                                    .all_teams = team.n == 0,
+                                    .sees_cost = team.n == 0,
+                                    .team = team};
+    buf_init(&query, ALERTS_QUERY_BYTES_MAX);
+    r->reads_usual = r->rule.times > 0 && usual_query(r->usual, &r->rule, r->until_ms, &query);
+    if (!r->reads_usual) {
+        rule_query(&r->rule, r->until_ms, &query);
+    }
+    trace_query_begin(&r->query, buf_slice(&query));
+    buf_deinit(&query);
 }
 
 static void alerts_begin_run(struct alerts *a, const struct resource *alert, struct alerts_due *due)
 {
     struct alerts_run *r = a->run = mem_zalloc(sizeof *r);
     struct errmsg err = {{0}};
-    struct buf query;
     struct spec s;
     int rv;
 
     arena_init(&r->arena, NULL);
+    strmap_init(&r->firing);
     r->owner = a;
+    r->usual = &due->usual;
+    r->until_ms = loop_cluster_ms(a->tick.loop) - ALERTS_LAG_MS;
     r->name = arena_slice(&r->arena, alert->name);
     r->revision = alert->revision;
     rv = spec_parse(KIND_ALERT, alert->name, alert->spec, &r->arena, &s, &err);
     ASSERT(rv == 0); /* The state machine has parsed it. */
-    *due = (struct alerts_due){alert->revision, loop_now_ms(a->tick.loop) + s.alert.every_ms};
+    due->at_ms = loop_now_ms(a->tick.loop) + s.alert.every_ms;
     if (a->finder->records == NULL) {
         errmsg_set(&err, "The leader keeps no records, because its records.size is 0.");
     }
@@ -253,22 +238,14 @@ static void alerts_begin_run(struct alerts *a, const struct resource *alert, str
         alerts_end_run(a);
         return;
     }
-    r->query = (struct trace_query){.by = a->finder,
-                                    .reply = a->finder->raft_mailbox,
-                                    .done = alerts_on_result,
-                                    .all_teams = true,
-                                    .sees_cost = true,
-                                    .team = SLICE("")};
-    buf_init(&query, ALERTS_QUERY_BYTES_MAX);
-    rule_query(&r->rule, loop_cluster_ms(a->tick.loop) - ALERTS_LAG_MS, &query);
-    trace_query_begin(&r->query, buf_slice(&query));
-    buf_deinit(&query);
+    alerts_ask(r);
 }
 
 /* Begins the evaluation that has been due the longest. A changed alert is due at once. */
 static void alerts_begin_due(struct alerts *a, const struct fsm *f)
 {
-    uint64_t before_ms = loop_now_ms(a->tick.loop) + 1;
+    const uint64_t now_ms = loop_now_ms(a->tick.loop);
+    uint64_t before_ms = UINT64_MAX, turn_ms;
     struct alerts_due *first = NULL;
     struct resource alert = {0};
     size_t n = 0;
@@ -279,17 +256,24 @@ static void alerts_begin_due(struct alerts *a, const struct fsm *f)
             due = mem_zalloc(sizeof *due);
             (void)strmap_put(&a->due, r.name, due);
         }
-        due->at_ms = due->revision == r.revision ? due->at_ms : 0;
-        if (due->at_ms < before_ms) {
-            before_ms = due->at_ms;
+        if (due->revision != r.revision) {
+            usual_clear(&due->usual);
+            *due = (struct alerts_due){.revision = r.revision,
+                                       .at_ms = now_ms,
+                                       .has_team = !condition_has(r.spec, "team", SLICE(""))};
+        }
+        turn_ms = due->at_ms + (due->has_team ? ALERTS_HEAD_START_MS : 0);
+        if (due->at_ms <= now_ms && turn_ms < before_ms) {
+            before_ms = turn_ms;
             first = due;
             alert = r;
         }
     }
+    if (a->due.n_live > n) {
+        alerts_forget(a, f);
+    }
     if (first != NULL) {
         alerts_begin_run(a, &alert, first);
-    } else if (a->due.n_live > 2 * n + 100) {
-        alerts_forget(a); /* Most entries are those of deleted alerts. */
     }
 }
 
@@ -308,7 +292,7 @@ static void alerts_on_tick(struct timer *t)
     if (status.is_leader) {
         alerts_begin_due(a, f);
     } else if (a->due.n_live > 0) {
-        alerts_forget(a);
+        alerts_forget(a, NULL);
     }
 }
 
@@ -328,10 +312,10 @@ void alerts_stop(struct alerts *a, void (*done)(void *arg), void *arg)
     timer_stop(&a->tick);
     a->stopped = done;
     a->stopped_arg = arg;
-    if (a->run != NULL) {
-        trace_query_cancel(&a->run->query);
-    } else {
+    if (a->run == NULL) {
         alerts_finish_stop(a);
+    } else if (!a->run->is_away) {
+        trace_query_cancel(&a->run->query);
     }
 }
 
@@ -382,29 +366,31 @@ static void alerts_write_condition(const struct condition *c, struct jsonw *w)
     jsonw_obj_end(w);
 }
 
-void alerts_write_status(const struct fsm *f, struct jsonw *w)
+void alerts_write_status(const struct fsm *f, struct slice name, struct slice team, struct jsonw *w)
 {
+    const char *state = "ok";
+    struct condition trouble;
+
+    jsonw_obj(w);
+    jsonw_kslice(w, "name", name);
+    if (fsm_condition(f, KIND_ALERT, name, SLICE(ALERTS_UNKNOWN), NULL)) {
+        state = "unknown";
+        jsonw_kstr(w, "note", "Some groups have no usual hour yet, and cannot fire.");
+    }
+    if (fsm_condition(f, KIND_ALERT, name, SLICE(ALERTS_TROUBLE), &trouble)) {
+        state = "error";
+        condition_write_details(trouble.details, w);
+    }
+    jsonw_key(w, "firing");
     jsonw_arr(w);
-    for (struct resource r = {0}; fsm_next(f, KIND_ALERT, &r);) {
-        struct condition trouble;
-        const bool troubled = fsm_condition(f, KIND_ALERT, r.name, SLICE(ALERTS_TROUBLE), &trouble);
-        size_t n = 0;
-        jsonw_obj(w);
-        jsonw_kslice(w, "name", r.name);
-        jsonw_key(w, "firing");
-        jsonw_arr(w);
-        for (struct condition c = {0}; fsm_condition_next(f, KIND_ALERT, r.name, &c);) {
-            if (c.key.n == SHA256_BYTES) {
-                alerts_write_condition(&c, w);
-                n++;
-            }
+    for (struct condition c = {0}; fsm_condition_next(f, KIND_ALERT, name, &c);) {
+        /* A group may have begun to fire before the alert was given to the team. */
+        if (c.key.n == SHA256_BYTES && (team.n == 0 || condition_has(c.details, "team", team))) {
+            alerts_write_condition(&c, w);
+            state = "firing";
         }
-        jsonw_arr_end(w);
-        jsonw_kstr(w, "state", n > 0 ? "firing" : troubled ? "error" : "ok");
-        if (troubled) {
-            condition_write_details(trouble.details, w);
-        }
-        jsonw_obj_end(w);
     }
     jsonw_arr_end(w);
+    jsonw_kstr(w, "state", state);
+    jsonw_obj_end(w);
 }

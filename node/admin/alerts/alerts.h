@@ -12,7 +12,8 @@ void alerts_stop(struct alerts *a, void (*done)(void *arg), void *arg);
 
 /* Returns Q_EINVAL if the alert could never be evaluated. */
 int alerts_check(const struct spec_alert *spec, struct errmsg *err);
-/* Writes an array with the state of every alert. */
-void alerts_write_status(const struct fsm *f, struct jsonw *w);
+/* Writes the state of an alert, as @team may see it. That is "" for a role in the cluster. */
+void alerts_write_status(const struct fsm *f, struct slice name, struct slice team,
+                         struct jsonw *w);
 
 #endif /* NODE_ADMIN_ALERTS_ALERTS_H_ */

@@ -60,15 +60,51 @@ static bool rule_read_threshold(struct slice text, struct rule *r)
     return true;
 }
 
+static int rule_read_multiple(struct slice text, struct rule *r, struct errmsg *err)
+{
+    const struct slice measure = r->spec.measure;
+    i128 thousandths;
+
+    r->is_sum = slice_eq(measure, SLICE("count")) || slice_starts(measure, SLICE("sum("));
+    if (r->spec.above.n == 0) {
+        errmsg_set(err, "spec.below: only above takes a multiple of the usual hour");
+    } else if (amount_parse_number(text, 3, &thousandths) != 0 || thousandths <= 1000) {
+        errmsg_set(err, "spec.above: expected a multiple greater than 1, such as 3x");
+    } else if (field_is_word("sessions users", r->spec.source)) {
+        errmsg_set(
+            err, "spec.source: a %s has no hourly totals; for a multiple, use traces with group_by",
+            r->spec.source.p[0] == 's' ? "session" : "user");
+    } else if (r->spec.window_ms > RULE_HOUR_MS) {
+        errmsg_set(err, "spec.window: expected at most 1h, to compare it with the usual hour");
+    } else if (r->spec.window_ms < RULE_HOUR_MS && slice_starts(measure, SLICE("distinct("))) {
+        errmsg_set(err, "spec.window: expected 1h, to compare distinct values with the usual hour");
+    } else {
+        r->times = (double)thousandths / 1000;
+        return 0;
+    }
+    return Q_EINVAL;
+}
+
 int rule_read(const struct spec_alert *spec, struct rule *ret, struct errmsg *err)
 {
     const char *field = spec->above.n > 0 ? "above" : "below";
     const bool is_time = rule_measures_time(slice_trim(spec->measure));
+    struct slice text = slice_trim(spec->above.n > 0 ? spec->above : spec->below);
 
     *ret = (struct rule){.spec = *spec};
     ret->spec.measure = slice_trim(spec->measure);
-    if (!rule_read_threshold(slice_trim(spec->above.n > 0 ? spec->above : spec->below), ret) ||
-        (ret->unit == RULE_DURATION) != is_time) {
+    if (rule_cut_suffix(&text, SLICE("x"))) {
+        if (rule_read_multiple(text, ret, err) != 0) {
+            return Q_EINVAL;
+        }
+        field = "min_value";
+        text =
+            spec->min_value.n > 0 ? slice_trim(spec->min_value) : slice_str(is_time ? "0s" : "0");
+    } else if (spec->min_value.n > 0) {
+        errmsg_set(err, "spec.min_value: it has an effect only with a multiple, such as above: 3x");
+        return Q_EINVAL;
+    }
+    if (!rule_read_threshold(text, ret) || (ret->unit == RULE_DURATION) != is_time) {
         errmsg_set(err, "spec.%s: expected %s", field,
                    is_time ? "a duration with its unit, such as 800ms or 2.5s"
                            : "a number such as 100 or 0.8, or a percentage such as 5%");
@@ -89,12 +125,11 @@ int rule_read(const struct spec_alert *spec, struct rule *ret, struct errmsg *er
     return 0;
 }
 
-static void rule_query_period(const struct rule *r, int64_t until_ms, struct jsonw *w)
+static void rule_query_period(const struct rule *r, int64_t since_ms, int64_t until_ms,
+                              bool is_hourly, struct jsonw *w)
 {
-    const int64_t since_ms = until_ms - (int64_t)r->spec.window_ms;
-    const bool by_arrival = slice_eq(r->spec.source, SLICE("requests")) ||
-                            slice_eq(r->spec.source, SLICE("records")) ||
-                            slice_eq(r->spec.source, SLICE("attempts"));
+    const bool by_arrival =
+        !is_hourly && field_is_word("requests records attempts", r->spec.source);
     char text[96];
 
     jsonw_ku64(w, "since", (uint64_t)(since_ms - (by_arrival ? RULE_LONGEST_MS : 0)));
@@ -112,7 +147,8 @@ static void rule_query_period(const struct rule *r, int64_t until_ms, struct jso
     jsonw_arr_end(w);
 }
 
-void rule_query(const struct rule *r, int64_t until_ms, struct buf *out)
+static void rule_write_query(const struct rule *r, int64_t since_ms, int64_t until_ms,
+                             bool is_hourly, struct buf *out)
 {
     char sort[2 + 256];
     struct jsonw w;
@@ -120,7 +156,10 @@ void rule_query(const struct rule *r, int64_t until_ms, struct buf *out)
     jsonw_init(&w, out);
     jsonw_obj(&w);
     jsonw_kslice(&w, "from", r->spec.source);
-    rule_query_period(r, until_ms, &w);
+    rule_query_period(r, since_ms, until_ms, is_hourly, &w);
+    if (is_hourly) {
+        jsonw_kstr(&w, "bucket", "hour");
+    }
     jsonw_key(&w, "measures");
     jsonw_arr(&w);
     jsonw_str(&w, "count");
@@ -147,8 +186,17 @@ void rule_query(const struct rule *r, int64_t until_ms, struct buf *out)
     jsonw_obj_end(&w);
 }
 
-/* Returns false if the group has no value. */
-static bool rule_value(const struct rule *r, const struct result_group *g, i128 *ret)
+void rule_query(const struct rule *r, int64_t until_ms, struct buf *out)
+{
+    rule_write_query(r, until_ms - (int64_t)r->spec.window_ms, until_ms, false, out);
+}
+
+void rule_query_hours(const struct rule *r, int64_t since_ms, int64_t until_ms, struct buf *out)
+{
+    rule_write_query(r, since_ms, until_ms, true, out);
+}
+
+bool rule_value(const struct rule *r, const struct result_group *g, i128 *ret)
 {
     const struct value *v = &g->measures[!slice_eq(r->spec.measure, SLICE("count"))];
 
@@ -162,23 +210,33 @@ static bool rule_value(const struct rule *r, const struct result_group *g, i128 
     return v->type == VALUE_NUMBER;
 }
 
-static bool rule_crosses(const struct rule *r, const struct result_group *g)
+static bool rule_crosses(const struct rule *r, const struct result_group *g, const i128 *usual,
+                         double times)
 {
     i128 value;
 
-    return rule_value(r, g, &value) &&
-           (r->spec.above.n > 0 ? value > r->threshold : value < r->threshold);
+    if (!rule_value(r, g, &value)) {
+        return false;
+    }
+    if (r->times > 0) {
+        return value > 0 && value >= r->threshold &&
+               (usual == NULL || (double)value > times * (double)*usual);
+    }
+    return r->spec.above.n > 0 ? value > r->threshold : value < r->threshold;
 }
 
-bool rule_fires(const struct rule *r, const struct result_group *g)
+bool rule_fires(const struct rule *r, const struct result_group *g, const i128 *usual)
 {
-    return g->measures[0].number >= r->spec.min_count && rule_crosses(r, g);
+    return g->measures[0].number >= r->spec.min_count && rule_crosses(r, g, usual, r->times);
 }
 
-/* Requests avoid a failing provider, so few attempts are no sign that it has recovered. */
-bool rule_persists(const struct rule *r, const struct result_group *g)
+/* Requests avoid a failing provider, so few attempts are no sign that it has recovered. A multiple
+ * resolves a quarter of the way back to the usual, so that a value near it does not flap. */
+bool rule_persists(const struct rule *r, const struct result_group *g, const i128 *usual)
 {
-    return slice_eq(r->spec.source, SLICE("attempts")) ? rule_crosses(r, g) : rule_fires(r, g);
+    return (g->measures[0].number >= r->spec.min_count ||
+            slice_eq(r->spec.source, SLICE("attempts"))) &&
+           rule_crosses(r, g, usual, r->times - (r->times - 1) / 4);
 }
 
 static struct slice rule_shorten(struct slice text, size_t n)
@@ -230,7 +288,7 @@ static void rule_write_value(const struct rule *r, i128 value, struct jsonw *w)
 }
 
 void rule_details(const struct rule *r, struct slice group, const struct result_group *g,
-                  struct buf *out)
+                  const i128 *usual, struct buf *out)
 {
     struct jsonw w;
     i128 value;
@@ -248,6 +306,16 @@ void rule_details(const struct rule *r, struct slice group, const struct result_
     }
     jsonw_kslice(&w, r->spec.above.n > 0 ? "above" : "below",
                  r->spec.above.n > 0 ? r->spec.above : r->spec.below);
+    if (usual != NULL) {
+        jsonw_key(&w, "usual");
+        rule_write_value(r, *usual, &w);
+    }
+    if (r->spec.team.n > 0) {
+        jsonw_kslice(&w, "team", r->spec.team);
+    }
+    if (r->spec.webhook.n > 0) {
+        jsonw_kslice(&w, "webhook", r->spec.webhook);
+    }
     jsonw_ku64(&w, "count", g != NULL ? (uint64_t)g->measures[0].number : 0);
     jsonw_ku64(&w, "window_s", r->spec.window_ms / 1000);
     if (r->spec.description.n > 0) {

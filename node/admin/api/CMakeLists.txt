@@ -66,6 +66,7 @@ q_library(node_admin
     ui.c
     upgrade.c
     usage.c
+    usage_forecast.c
     usage_parse.c
     usage_sum.c
     usage_write.c

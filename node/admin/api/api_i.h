@@ -352,6 +352,7 @@ void cluster_time_write(struct consensus *k, struct jsonw *w);
 void upgrade_write_hold(const struct fsm *f, struct jsonw *w); /* `feature_level_hold` */
 /* usage.c */
 void usage_get(struct call *c);
+void usage_forecast(struct call *c); /* usage_forecast.c */
 /* members.c: @action is what follows "cluster/". */
 void members_post(struct call *c, struct slice action);
 const char *members_wish_text(enum member_wish w);

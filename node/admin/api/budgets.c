@@ -11,6 +11,7 @@
 #include "node/admin/self/entitlements.h"
 #include "raft/state/child/child.h"
 #include "raft/state/credit.h"
+#include "raft/state/ledger_forecast.h"
 #include "raft/usage/budget_history.h"
 
 #define BUDGET_VALUES 100 /* How many values of a budget with `each` are listed by default. */
@@ -157,14 +158,16 @@ static uint64_t budget_percent(const struct account_view *a)
     return a->limit <= 0 ? (used > 0 ? 100 : 0) : (uint64_t)i128_min(used * 100 / a->limit, 999999);
 }
 
-/* How fast it goes, and where to. Computed from the replicated state
- * (raft/state/ledger_sync.c): every node says the same. */
-static void budget_burn(struct jsonw *w, const struct account_view *a)
+static void budget_burn(const struct fsm *f, struct jsonw *w, const struct account_view *a)
 {
+    const struct forecast forecast = ledger_forecast(f, a);
+
     budget_amount(w, "burn_per_hour", a->burn_ph, a->unit);
-    budget_amount(w, "forecast_per_hour", a->trend_ph, a->unit);
-    jsonw_ki64(w, "forecast_period_s", a->trend_ms / 1000);
-    budget_time(w, "exhausted_at", a->limit > a->posted + a->presumed ? a->spent_at_ms : 0);
+    budget_amount(w, "forecast_per_hour",
+                  i128_max(0, i128_max(forecast.trend_ph, forecast.rise_ph)), a->unit);
+    jsonw_ki64(w, "forecast_period_s", forecast.period_ms / 1000);
+    budget_time(w, "exhausted_at", forecast.runs_out_ms);
+    forecast_write(&forecast, unit_decimals(a->unit), w);
 }
 
 /* A hard budget rarely reaches 0, because the rest is too small for a request. So it also counts as
@@ -228,7 +231,7 @@ static void budget_json(const struct budget_report *r, const struct account_view
     budget_amount(w, "overrun",
                   a->mode == SPEC_MODE_HARD ? a->overrun : i128_max(0, a->posted - a->limit),
                   a->unit); /* Of others the ledger counts all as beyond credit: none is granted. */
-    budget_burn(w, a);
+    budget_burn(r->fsm, w, a);
     budget_time(w, "resets_at", a->pending ? 0 : a->resets_at_ms);
     budget_time(w, "changed_at", budget_changed_ms(r, a));
     jsonw_kbool(w, "refusing", budget_is_refusing(r, a));

@@ -288,7 +288,7 @@ static void events_webhook_run(struct call *c)
     uint64_t told, last = fsm_event_last(f);
     struct jsonw w;
 
-    if (!fsm_hook(f, c->if_match, &told)) {
+    if (!fsm_hook(f, c->if_match, &told) || !subtree_shows(c, KIND_WEBHOOK, c->if_match)) {
         call_error(c, 404, "not_found",
                    "Webhook %.*s not found. `quoratectl get webhooks` lists them.",
                    SLICE_FMT(c->if_match));
@@ -314,12 +314,19 @@ void events_webhook(struct call *c, struct slice name)
 
 static void events_alerts_run(struct call *c)
 {
+    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
     struct jsonw w;
 
     jsonw_init(&w, &c->out);
     jsonw_obj(&w);
     jsonw_key(&w, "items");
-    alerts_write_status(consensus_fsm(c->api->cfg.consensus), &w);
+    jsonw_arr(&w);
+    for (struct resource r = {0}; fsm_next(f, KIND_ALERT, &r);) {
+        if (subtree_shows(c, KIND_ALERT, r.name)) {
+            alerts_write_status(f, r.name, c->within, &w);
+        }
+    }
+    jsonw_arr_end(&w);
     jsonw_obj_end(&w);
     call_answer(c, 200);
 }

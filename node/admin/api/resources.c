@@ -9,13 +9,16 @@
 #include "node/admin/advice/advice.h"
 #include "node/admin/advice/advice_omitted.h"
 #include "node/admin/alerts/alerts.h"
+#include "node/admin/alerts/rule.h"
 #include "node/admin/api/listing.h"
 #include "node/admin/api/people.h"
+#include "node/admin/api/queries.h"
 #include "node/admin/api/quotas.h"
 #include "node/admin/api/relief.h"
 #include "node/admin/webhooks/hooks.h"
 #include "node/resources/ownership.h"
 #include "node/resources/prompt_versions.h"
+#include "node/telemetry/model/statement.h"
 #include "node/telemetry/store/row.h"
 
 void resources_show(const struct call *c, const struct resource *r, struct buf *out)
@@ -284,6 +287,30 @@ struct slice resources_mend(struct call *c, enum kind k, struct slice spec)
     return mended;
 }
 
+/* Events are kept in the state, where analysts read them and erasure does not reach. */
+static int resource_check_team_alert(const struct spec_alert *alert, struct errmsg *err)
+{
+    const int64_t now_ms = clock_cluster_ms(clock_system());
+    struct statement s;
+    struct rule rule;
+    struct buf query;
+    int rv;
+
+    (void)rule_read(alert, &rule, err);
+    rule.spec.filter = SLICE("");
+    buf_init(&query, SPEC_BYTES_MAX);
+    rule_query(&rule, now_ms, &query);
+    rv = statement_read(&s, buf_slice(&query), (uint64_t)now_ms * 1000, err);
+    if (rv == 0 && queries_read_content(&s)) {
+        errmsg_set(err, "spec.group_by: only an admin can group by content, messages or the "
+                        "metadata of spans");
+        rv = Q_EINVAL;
+    }
+    statement_end(&s);
+    buf_deinit(&query);
+    return rv;
+}
+
 /* Checks what the state machine cannot, because it depends on this machine or this version. */
 static int resource_check(struct call *c, struct slice name, const struct spec *s,
                           struct errmsg *err)
@@ -297,7 +324,9 @@ static int resource_check(struct call *c, struct slice name, const struct spec *
         return Q_EINVAL;
     }
     if (s->kind == KIND_ALERT) {
-        return alerts_check(&s->alert, err);
+        const int rv = alerts_check(&s->alert, err);
+
+        return rv == 0 && c->within.n > 0 ? resource_check_team_alert(&s->alert, err) : rv;
     }
     if (s->kind == KIND_WEBHOOK) {
         return hooks_check(name, &s->webhook, gov_seal_key(c->api->cfg.gov), err);

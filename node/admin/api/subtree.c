@@ -5,8 +5,8 @@
  *                   evaluators
  *   both change:    its prompts, datasets and evaluators
  *   admins read:    its users and personal keys; budgets and limits that match the team or one of
- *                   its keys, but no budget that counts our cost
- *   admins change:  users and keys; budgets and limits that cover a part of the team
+ *                   its keys, but no budget that counts our cost; its webhooks
+ *   admins change:  users, keys and alerts; budgets and limits that cover a part of the team
  *
  * Only an admin of the cluster changes the team itself, team-wide budgets and limits, and what
  * teams share. admin_set.c protects what such an admin has set on a key. Thread: Raft loop, or for
@@ -15,7 +15,7 @@
 #include "node/admin/api/admin_set.h"
 #include "node/admin/api/listing.h"
 
-#define SUBTREE_EVALUATORS_MAX 100 /* No quota counts them. */
+#define SUBTREE_EACH_KIND_MAX 100 /* Of evaluators, and of alerts. No quota counts them. */
 
 static bool subtree_find(const struct call *c, enum kind k, struct slice name, struct resource *ret)
 {
@@ -34,6 +34,8 @@ static struct slice subtree_team(const struct spec *s)
 {
     const struct spec_match *m = subtree_match(s);
     const struct slice *const teams[KIND_N_] = {[KIND_KEY] = &s->key.team,
+                                                [KIND_ALERT] = &s->alert.team,
+                                                [KIND_WEBHOOK] = &s->webhook.team,
                                                 [KIND_USER] = &s->user.team,
                                                 [KIND_PROMPT] = &s->prompt.team,
                                                 [KIND_DATASET] = &s->dataset.team,
@@ -52,8 +54,9 @@ static bool subtree_is_development(enum kind k)
 
 static bool subtree_may_write_kind(const struct call *c, enum kind k)
 {
-    return subtree_is_development(k) || (!c->is_developer && (k == KIND_KEY || k == KIND_USER ||
-                                                              k == KIND_BUDGET || k == KIND_LIMIT));
+    return subtree_is_development(k) ||
+           (!c->is_developer && (k == KIND_KEY || k == KIND_USER || k == KIND_ALERT ||
+                                 k == KIND_BUDGET || k == KIND_LIMIT));
 }
 
 /* Applies @test to the parsed resource. It uses its own arena, because lists can be long. */
@@ -248,7 +251,7 @@ static const char *subtree_hint(struct call *c, enum kind k, struct slice name, 
         }
         /* The reason must reveal nothing of a resource that the caller cannot read. */
         if (subtree_is_development(k) || !subtree_shows(c, k, name)) {
-            return k == KIND_BUDGET || k == KIND_LIMIT
+            return k == KIND_BUDGET || k == KIND_LIMIT || k == KIND_ALERT
                        ? "This name belongs to another team or to an admin. Choose another one."
                        : "This name belongs to another team or is shared by all teams. Choose "
                          "another one.";
@@ -321,40 +324,69 @@ static bool subtree_inherits(const struct call *c, const struct cmd_resource_op 
            (a.posted != 0 || a.held != 0 || a.presumed != 0);
 }
 
-/* Returns whether the change adds evaluators, and leaves the team with too many. */
-static bool subtree_has_too_many_evaluators(const struct call *c)
+/* Returns whether the change adds some of kind @k, and leaves the team with too many. */
+static bool subtree_has_too_many(const struct call *c, enum kind k)
 {
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
     size_t added = 0, removed = 0, n = 0;
 
     for (size_t i = 0; i < c->n_ops; i++) {
-        if (c->ops[i].kind == KIND_EVALUATOR) {
-            const bool exists = fsm_get(f, KIND_EVALUATOR, c->ops[i].name, NULL);
+        if (c->ops[i].kind == k) {
+            const bool exists = fsm_get(f, k, c->ops[i].name, NULL);
             added += !exists && !c->ops[i].is_delete;
             removed += exists && c->ops[i].is_delete;
         }
     }
-    for (struct resource r = {0}; added > 0 && fsm_next(f, KIND_EVALUATOR, &r);) {
+    for (struct resource r = {0}; added > 0 && fsm_next(f, k, &r);) {
         n += subtree_test(c, &r, subtree_may_replace);
     }
-    return added > removed && n + added - removed > SUBTREE_EVALUATORS_MAX;
+    return added > removed && n + added - removed > SUBTREE_EACH_KIND_MAX;
 }
 
-/* Returns the team that @user has once the change is applied, or "". */
-static struct slice subtree_team_of_user(struct call *c, struct slice user)
+/* Reads a resource as it is once the change is applied. Returns false if there is none. */
+static bool subtree_read_changed(struct call *c, enum kind k, struct slice name, struct spec *ret)
 {
     struct resource r = {.spec = SLICE("")};
-    struct spec s;
 
-    (void)subtree_find(c, KIND_USER, user, &r);
-    for (size_t i = 0; i < c->n_ops && user.n > 0; i++) {
-        if (c->ops[i].kind == KIND_USER && slice_eq(c->ops[i].name, user)) {
+    (void)subtree_find(c, k, name, &r);
+    for (size_t i = 0; i < c->n_ops && name.n > 0; i++) {
+        if (c->ops[i].kind == k && slice_eq(c->ops[i].name, name)) {
             r.spec = c->ops[i].is_delete ? SLICE("") : c->ops[i].spec;
         }
     }
-    return r.spec.n > 0 && spec_parse(KIND_USER, user, r.spec, &c->arena, &s, NULL) == 0
-               ? s.user.team
-               : SLICE("");
+    return r.spec.n > 0 && spec_parse(k, name, r.spec, &c->arena, ret, NULL) == 0;
+}
+
+/* A webhook ignores the alerts of other teams, so such an alert would notify nobody. */
+static bool subtree_check_alert(struct call *c, struct slice name)
+{
+    struct spec s, hook;
+
+    if (!subtree_read_changed(c, KIND_ALERT, name, &s) ||
+        !subtree_read_changed(c, KIND_WEBHOOK, s.alert.webhook, &hook) ||
+        slice_eq(s.alert.team, hook.webhook.team)) {
+        return true;
+    }
+    call_error(c, 400, "invalid_request",
+               "alert %.*s: spec.webhook: the alert and the webhook %.*s must have the same team. "
+               "An admin gives a webhook to a team with its field team.",
+               SLICE_FMT(name), SLICE_FMT(s.alert.webhook));
+    return false;
+}
+
+static bool subtree_check_alerts(struct call *c)
+{
+    bool is_valid = true, has_webhook = false;
+
+    for (size_t i = 0; i < c->n_ops && is_valid; i++) {
+        has_webhook = has_webhook || c->ops[i].kind == KIND_WEBHOOK;
+        is_valid = c->ops[i].kind != KIND_ALERT || subtree_check_alert(c, c->ops[i].name);
+    }
+    for (struct resource r = {0};
+         has_webhook && is_valid && fsm_next(listing_fsm(c), KIND_ALERT, &r);) {
+        is_valid = subtree_check_alert(c, r.name);
+    }
+    return is_valid;
 }
 
 /* A user's keys belong to the user's team. The state machine checks that for `user`. It cannot for
@@ -363,14 +395,15 @@ static bool subtree_check_pins(struct call *c)
 {
     for (const struct cmd_resource_op *op = c->ops; op < c->ops + c->n_ops; op++) {
         struct resource old;
-        struct spec was, is;
+        struct spec was, is, user;
         struct slice team;
         if (op->kind != KIND_KEY || op->is_delete ||
             body_type(body_get(body_of_text(op->spec), "pin")) != BODY_OBJECT ||
             spec_parse(KIND_KEY, op->name, op->spec, &c->arena, &is, NULL) != 0) {
             continue;
         }
-        team = subtree_team_of_user(c, is.key.pin_user);
+        team =
+            subtree_read_changed(c, KIND_USER, is.key.pin_user, &user) ? user.user.team : SLICE("");
         if (team.n == 0 || slice_eq(team, is.key.team) ||
             (subtree_find(c, KIND_KEY, op->name, &old) &&
              spec_parse(KIND_KEY, op->name, old.spec, &c->arena, &was, NULL) == 0 &&
@@ -388,11 +421,15 @@ static bool subtree_check_pins(struct call *c)
 
 bool subtree_may_change(struct call *c)
 {
-    if (c->within.n > 0 && subtree_has_too_many_evaluators(c)) {
-        call_error(c, 403, "quota_exceeded",
-                   "The team %.*s can have at most %d evaluators. Delete one, or ask an admin.",
-                   SLICE_FMT(c->within), SUBTREE_EVALUATORS_MAX);
-        return false;
+    static const enum kind capped[] = {KIND_EVALUATOR, KIND_ALERT};
+
+    for (size_t i = 0; i < ARRAY_LEN(capped) && c->within.n > 0; i++) {
+        if (subtree_has_too_many(c, capped[i])) {
+            call_error(c, 403, "quota_exceeded",
+                       "The team %.*s can have at most %d %ss. Delete one, or ask an admin.",
+                       SLICE_FMT(c->within), SUBTREE_EACH_KIND_MAX, kind_name(capped[i]));
+            return false;
+        }
     }
     for (size_t i = 0; i < c->n_ops && c->within.n > 0 && !c->is_own_change; i++) {
         struct cmd_resource_op *op = &c->ops[i];
@@ -423,5 +460,5 @@ bool subtree_may_change(struct call *c)
         }
         op->expect_revision = checked;
     }
-    return subtree_check_pins(c) && admin_set_change(c);
+    return subtree_check_pins(c) && subtree_check_alerts(c) && admin_set_change(c);
 }

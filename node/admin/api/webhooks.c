@@ -1,6 +1,7 @@
 /* Tests a webhook with an event that is not part of the event stream. */
 #include "node/admin/api/api_i.h"
 #include "node/admin/webhooks/hooks.h"
+#include "node/admin/webhooks/payload.h"
 
 #define WEBHOOKS_CODE_BYTES_MAX 64
 
@@ -48,9 +49,12 @@ static const char *webhooks_failure(const struct post *p, struct arena *a)
 static void webhooks_on_response(struct post *p)
 {
     struct call *c = p->owner;
-    const bool good = p->status >= 200 && p->status < 300;
-    const char *says = good ? "the receiver accepted a test event" : webhooks_failure(p, &c->arena);
+    const char *says;
+    bool good;
 
+    p->status = payload_status(p->status, buf_slice(&p->answer));
+    good = p->status >= 200 && p->status < 300;
+    says = good ? "the receiver accepted a test event" : webhooks_failure(p, &c->arena);
     post_free(p);
     webhooks_answer(c, good, says);
 }
@@ -66,7 +70,8 @@ static void webhooks_run_test(struct call *c)
     struct errmsg err = {{0}};
     struct resource webhook;
 
-    if (!fsm_get(consensus_fsm(cfg.consensus), KIND_WEBHOOK, c->member, &webhook)) {
+    if (!fsm_get(consensus_fsm(cfg.consensus), KIND_WEBHOOK, c->member, &webhook) ||
+        !subtree_shows(c, KIND_WEBHOOK, c->member)) {
         call_error(c, 404, "not_found",
                    "Webhook %.*s not found. `quoratectl get webhooks` lists them.",
                    SLICE_FMT(c->member));

@@ -61,3 +61,14 @@ void condition_write_details(struct slice details, struct jsonw *w)
     }
     yyjson_doc_free(doc);
 }
+
+bool condition_has(struct slice details, const char *key, struct slice text)
+{
+    yyjson_doc *doc = NULL;
+    bool has;
+
+    (void)json_parse_raw_numbers(details, &doc, NULL);
+    has = slice_eq(json_slice(yyjson_obj_get(yyjson_doc_get_root(doc), key)), text);
+    yyjson_doc_free(doc);
+    return has;
+}

@@ -12,5 +12,7 @@ void condition_report(struct consensus *consensus, const struct cmd_condition *c
 void condition_submit(struct consensus *consensus, const struct cmd_condition *c);
 /* Writes the members of a condition's details into an open object. Thread: any. */
 void condition_write_details(struct slice details, struct jsonw *w);
+/* Returns whether the member @key of @details is @text. A missing one is "". */
+bool condition_has(struct slice details, const char *key, struct slice text);
 
 #endif /* NODE_ADMIN_WEBHOOKS_CONDITION_H_ */

@@ -12,6 +12,7 @@ const char *event_type(const struct event_view *e)
                                         [EVENT_SOFT_EXCEEDED] = "budget.soft_exceeded",
                                         [EVENT_OVERRUN] = "budget.overrun",
                                         [EVENT_EXHAUSTED] = "budget.exhausted",
+                                        [EVENT_RUNNING_OUT] = "budget.running_out",
                                         [EVENT_CREDIT_LOW] = "credit.low",
                                         [EVENT_FIRING] = "alert.firing",
                                         [EVENT_RESOLVED] = "alert.resolved",

@@ -16,9 +16,9 @@
 #include "node/admin/webhooks/audit_event.h"
 #include "node/admin/webhooks/backlog.h"
 #include "node/admin/webhooks/event.h"
+#include "node/admin/webhooks/payload.h"
 #include "node/admin/webhooks/price_event.h"
 #include "node/admin/webhooks/retry.h"
-#include "node/admin/webhooks/slack.h"
 #include "raft/state/fsm_audit.h"
 
 #define HOOKS_BACKOFF_MS_MIN     1000
@@ -30,6 +30,10 @@
 #define HOOKS_REFUSALS_FREE      3 /* After more in a row, each entry waits for a backoff. */
 #define HOOKS_RETRY_AFTER_MS_MAX (3600 * 1000)
 #define HOOKS_GAUGES_MS          1000
+
+static_assert(SPEC_EVENTS_ALERTS == 3u << (EVENT_FIRING - 1) &&
+                  SPEC_EVENTS_BREAKERS == 3u << (EVENT_BREAKER_OPENED - 1),
+              "an event has the bit below its number");
 
 enum hook_state { HOOK_IDLE, HOOK_POSTING, HOOK_WAITING, HOOK_TELLING };
 #define TO(s) SM_BIT(HOOK_##s)
@@ -44,7 +48,7 @@ struct hook {
     struct list link;
     struct hooks *all;
     struct sm sm;
-    char name[NAME_BYTES_MAX + 1];
+    char name[NAME_BYTES_MAX + 1], team[NAME_BYTES_MAX + 1];
     uint64_t revision; /* Of its resource, as read. */
     struct url url;
     struct tls_ctx *tls; /* With its own `ca`; NULL: the default. */
@@ -53,6 +57,7 @@ struct hook {
     enum webhook_format format;
     char *names;         /* As in the resource. */
     struct slice secret; /* In memory that is wiped. */
+    struct slice query;  /* The part of the secret that follows the URL's path. */
     uint64_t passed;     /* Newest event that it does not want, or that was given up. */
     uint64_t at;         /* The event under way. */
     bool at_audit;       /* It is an entry of the audit log, which has its own numbers. */
@@ -145,16 +150,24 @@ static int hook_open_ca(struct hook *k, struct slice ca, struct errmsg *err)
     return rv;
 }
 
-/* The parser's message could quote the secret, so it is not passed on. */
-static int hook_secret_url(struct slice secret, struct url *ret, struct errmsg *err)
+/* The parser's message could quote the secret, so it is not passed on. A workflow of Teams has its
+ * signature in the query. */
+static int hook_secret_url(enum webhook_format format, struct slice secret, struct url *ret,
+                           struct slice *ret_query, struct errmsg *err)
 {
-    struct errmsg hidden = {{0}};
+    const struct slice text = slice_trim(secret);
+    const size_t n = format == WEBHOOK_TEAMS ? slice_find(text, '?') : text.n;
+    bool is_valid = url_parse(slice_of(text.p, n), ret, &(struct errmsg){{0}}) == 0;
 
-    if (url_parse(slice_trim(secret), ret, &hidden) != 0) {
-        errmsg_set(err,
-                   "spec.secret: expected the URL of a Slack webhook, beginning with https://");
+    for (size_t i = n; i < text.n && is_valid; i++) {
+        is_valid = ret->path[0] != 0 && text.p[i] > ' ' && text.p[i] < 0x7f && text.p[i] != '#';
+    }
+    if (!is_valid) {
+        errmsg_set(err, "spec.secret: expected the URL of a %s webhook, beginning with https://",
+                   format == WEBHOOK_SLACK ? "Slack" : "Teams");
         return Q_EINVAL;
     }
+    *ret_query = slice_of(text.p + n, text.n - n);
     return 0;
 }
 
@@ -187,8 +200,15 @@ int hooks_check(struct slice name, const struct spec_webhook *w, const uint8_t *
     buf_init(&secret, HOOKS_SECRET_MAX);
     if (w->format != WEBHOOK_JSON && w->secret.from == SPEC_SECRET_SEALED &&
         spec_unseal_of(KIND_WEBHOOK, name, &w->secret, seal_key, &secret) == 0) {
-        rv = w->format == WEBHOOK_SLACK ? hook_secret_url(buf_slice(&secret), &url, err)
-                                        : hook_secret_headers(buf_slice(&secret), &headers, err);
+        if (webhook_has_secret_url(w->format)) {
+            rv = hook_secret_url(w->format, buf_slice(&secret), &url, &(struct slice){0}, err);
+        } else if (w->format == WEBHOOK_OTLP) {
+            rv = hook_secret_headers(buf_slice(&secret), &headers, err);
+        } else if (slice_trim(buf_slice(&secret)).n != PAYLOAD_PAGERDUTY_KEY_BYTES) {
+            errmsg_set(err, "spec.secret: expected the 32 characters of an integration key for "
+                            "PagerDuty's Events API v2");
+            rv = Q_EINVAL;
+        }
         mem_wipe(secret.p, secret.n);
         mem_wipe(&url, sizeof url);
     }
@@ -199,10 +219,12 @@ int hooks_check(struct slice name, const struct spec_webhook *w, const uint8_t *
 
 static bool hook_open(struct hook *k, const struct spec_webhook *w, struct errmsg *err)
 {
+    const struct slice url =
+        w->url.n == 0 && w->format == WEBHOOK_PAGERDUTY ? SLICE(PAYLOAD_PAGERDUTY_URL) : w->url;
     struct buf secret;
     int rv;
 
-    if ((w->url.n > 0 && url_parse(w->url, &k->url, err) != 0) ||
+    if ((url.n > 0 && url_parse(url, &k->url, err) != 0) ||
         (w->ca.n > 0 && hook_open_ca(k, w->ca, err) != 0)) {
         return false;
     }
@@ -215,7 +237,9 @@ static bool hook_open(struct hook *k, const struct spec_webhook *w, struct errms
     if (rv == 0) {
         k->secret = slice_of(mem_strndup(secret.p, secret.n), secret.n);
         mem_wipe(secret.p, secret.n);
-        rv = w->format == WEBHOOK_SLACK ? hook_secret_url(k->secret, &k->url, err) : 0;
+        rv = webhook_has_secret_url(w->format)
+                 ? hook_secret_url(w->format, k->secret, &k->url, &k->query, err)
+                 : 0;
     } else {
         errmsg_set(err, "its secret cannot be decrypted with this node's master key");
     }
@@ -242,6 +266,7 @@ static struct hook *hook_add(struct hooks *h, const struct resource *r, struct e
         k->events = s.webhook.events;
         k->format = s.webhook.format;
         k->names = s.webhook.names.n > 0 ? mem_strndup(s.webhook.names.p, s.webhook.names.n) : NULL;
+        (void)slice_copy_str(s.webhook.team, k->team, sizeof k->team);
         k->allow_private = s.webhook.allow_private;
         k->usable = hook_open(k, &s.webhook, err);
     }
@@ -341,7 +366,7 @@ static void hook_submit(struct hook *k, struct hook_job *j, const char *error,
     int rv;
 
     cmd.notified.webhook = slice_str(k->name);
-    if (k->at_audit || error == NULL) {
+    if (k->at_audit || k->sm.state == HOOK_TELLING) {
         cmd.notified.upto = k->at_audit ? k->audit.done : k->at;
     }
     cmd.notified.is_audit = k->at_audit;
@@ -421,7 +446,12 @@ static void hook_judge(struct hook *k, const struct post *p)
                        step == RETRY_REFUSED ? k->retry.refusal : p->status);
     }
     k->failures = step == RETRY_DELIVERED || step == RETRY_REFUSED ? 0 : k->failures;
-    if (step == RETRY_LATER) {
+    if (k->format == WEBHOOK_PAGERDUTY && p->status == 400) { /* It forbids a retry. */
+        metric_inc(METRIC_webhook_given_up_total);
+        LOG_ERROR("PagerDuty refused an event, which is dropped; check the integration key",
+                  LOG_STR("name", k->name), LOG_U64("event", k->at));
+        hook_tell(k, error);
+    } else if (step == RETRY_LATER) {
         hook_failed(k, p, error);
     } else if (step == RETRY_DELIVERED) {
         metric_inc(METRIC_webhook_delivered_total);
@@ -448,6 +478,7 @@ static void hook_posted(struct post *p)
     struct hook *k = hook_job_end(j);
 
     if (k != NULL && !stopped) {
+        p->status = payload_status(p->status, buf_slice(&p->answer));
         hook_judge(k, p);
     }
     post_free(p);
@@ -495,13 +526,20 @@ static void hook_send(struct hook *k, struct post *p, uint64_t no, const char *t
     char uuid[33];
 
     buf_init(&message, HOOKS_BODY_MAX);
-    if (k->format == WEBHOOK_SLACK) {
-        slack_message(event, &message);
-        event = buf_slice(&message);
-    } else if (k->format == WEBHOOK_OTLP) {
+    if (k->format == WEBHOOK_OTLP) {
         audit_event_otlp(event, hook_cluster(k, uuid), &message);
         event = buf_slice(&message);
         p->keeps = k->at_audit;
+    } else if (k->format != WEBHOOK_JSON) {
+        const struct payload_receiver to = {k->format, slice_trim(k->secret),
+                                            slice_str(hook_cluster(k, uuid))};
+
+        payload_write(&to, event, &message);
+        event = buf_slice(&message);
+        p->keeps = webhook_has_secret_url(k->format);
+    }
+    if (k->query.n > 0) {
+        p->rest = arena_strdup(&p->arena, k->query);
     }
     p->body = arena_slice(&p->arena, event);
     buf_deinit(&message);
@@ -569,7 +607,6 @@ static void hook_send_test(struct hook *k, struct post *p)
     jsonw_kstr(&w, "at", at);
     jsonw_kstr(&w, "webhook", k->name);
     jsonw_obj_end(&w);
-    p->keeps = k->format == WEBHOOK_SLACK;
     hook_send(k, p, 0, HOOKS_TEST_EVENT, buf_slice(&event));
     buf_deinit(&event);
 }
@@ -592,6 +629,15 @@ int hooks_test(const struct hooks_cfg *cfg, const struct resource *webhook,
 }
 
 /* --- what is next --- */
+
+/* An alert notifies only webhooks of its own team, so that no team can page another's on-call. */
+static bool hook_is_addressed(const struct hook *k, const struct event_view *e)
+{
+    return (e->what != EVENT_FIRING && e->what != EVENT_RESOLVED) ||
+           (condition_has(e->details, "team", slice_str(k->team)) &&
+            (condition_has(e->details, "webhook", SLICE("")) ||
+             condition_has(e->details, "webhook", slice_str(k->name))));
+}
 
 /* Returns whether the `names` of @k select @e. Gives @e the details that @k may see, in @space. */
 static bool hook_follows(const struct hook *k, struct event_view *e, struct buf *space)
@@ -622,7 +668,8 @@ static bool hook_find_event(struct hook *k, const struct fsm *f, struct event_vi
     }
     k->passed = k->passed > told ? k->passed : told;
     while (fsm_event_next(f, k->passed, ret)) {
-        bool wanted = (k->events >> (ret->what - 1) & 1) != 0 && hook_follows(k, ret, space);
+        bool wanted = (k->events >> (ret->what - 1) & 1) != 0 && hook_is_addressed(k, ret) &&
+                      hook_follows(k, ret, space);
         if (wanted && ret->t_ms > fsm_now_ms(f) - HOOKS_GIVE_UP_MS) {
             return true;
         }

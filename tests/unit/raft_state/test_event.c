@@ -9,6 +9,7 @@
 #include <cmocka.h>
 
 #include "raft/state/ledger.h"
+#include "raft/state/ledger_forecast.h"
 #include "tests/unit/raft_state/kit.h"
 
 static struct kit kit;
@@ -74,7 +75,8 @@ static void pass(int64_t ms)
 /* The events since the last call: "alert 50:50 overrun 100:7", threshold and amount. */
 static void expect(const char *events)
 {
-    static const char *const names[] = {"", "alert", "soft", "overrun", "exhausted"};
+    static const char *const names[] = {
+        "", "alert", "soft", "overrun", "exhausted", [EVENT_RUNNING_OUT] = "running out"};
     struct event_view e;
     char text[512] = "";
     size_t at = 0;
@@ -309,6 +311,15 @@ static void test_a_webhook_is_told_what_comes_after_it(void **state)
 
 /* --- burn --- */
 
+#define HOUR_MS 3600000ll
+
+static struct forecast ahead(void)
+{
+    const struct account_view v = kit_view(&kit, "b");
+
+    return ledger_forecast(kit.f, &v);
+}
+
 /* Steady use reads true to a third of a percent, a pause of tau halves it. */
 static void test_burn_of_steady_use(void **state)
 {
@@ -317,7 +328,7 @@ static void test_burn_of_steady_use(void **state)
     (void)state;
     put("1000000", "once", "");
     report(0, 0);
-    assert_true(kit_view(&kit, "b").burn_ph == 0 && kit_view(&kit, "b").spent_at_ms == 0);
+    assert_true(kit_view(&kit, "b").burn_ph == 0 && ahead().runs_out_ms == 0);
     for (int s = 0; s < 3600; s++) {
         kit.t_ms += 1000;
         report(settled += 10, 0);
@@ -325,7 +336,7 @@ static void test_burn_of_steady_use(void **state)
     burn = kit_view(&kit, "b").burn_ph;
     assert_in_range((uint64_t)burn, 36000, 36000 + 36000 / 250);
     /* 964 000 left at that burn: in 26.7 hours. */
-    assert_in_range(kit_view(&kit, "b").spent_at_ms - fsm_now_ms(kit.f),
+    assert_in_range(ahead().runs_out_ms - fsm_now_ms(kit.f),
                     (int64_t)((1000000 - settled) * 3600000 / (burn + 1)),
                     (int64_t)((1000000 - settled) * 3600000 / burn));
     pass(LEDGER_BURN_MS);
@@ -344,49 +355,107 @@ static void test_a_forecast_beyond_the_window_is_none(void **state)
     kit.t_ms += 1000;
     report(50, 0);
     v = kit_view(&kit, "b");
-    assert_true(v.burn_ph > 0 && v.spent_at_ms == 0);
+    assert_true(v.burn_ph > 0 && ahead().runs_out_ms == 0);
     kit.t_ms += 1000;
     report(500000, 0);
     v = kit_view(&kit, "b");
-    assert_true(v.spent_at_ms > fsm_now_ms(kit.f) && v.spent_at_ms < v.ends_at_ms);
+    assert_true(ahead().runs_out_ms > fsm_now_ms(kit.f) && ahead().runs_out_ms < v.ends_at_ms);
+}
+
+static i128 paid;
+
+static void pay(int n, int64_t every_ms, i128 amount)
+{
+    for (int i = 0; i < n; i++) {
+        pass(every_ms);
+        report(paid += amount, 0);
+    }
+}
+
+static void begin_paying(const char *limit, const char *every)
+{
+    paid = 0;
+    put(limit, every, "");
+    report(0, 0);
 }
 
 static void test_a_batch_does_not_decide_the_forecast_of_a_long_window(void **state)
 {
-    const int64_t hour_ms = 3600000;
-    i128 settled = 34000;
-    struct account_view v;
-
     (void)state;
     kit_raise_level(&kit);
-    put("1000000", "rolling 30d", "");
-    report(0, 0);
-    report(settled, 0);
-    v = kit_view(&kit, "b");
-    assert_int_equal(v.trend_ms, 24 * hour_ms);
-    assert_int_equal((int64_t)v.burn_ph, 12 * 34000);
-    assert_in_range((v.spent_at_ms - fsm_now_ms(kit.f)) / (24 * hour_ms), 28, 29);
-    for (int i = 0; i < 5 * 24 * 4; i++) { /* Steady spending is forecast as it is. */
-        pass(hour_ms / 4);
-        report(settled += 1000, 0);
-    }
-    assert_in_range((int64_t)kit_view(&kit, "b").trend_ph, 3950, 4050);
-    put("1000000", "day", "");
-    assert_int_equal(kit_view(&kit, "b").trend_ms, 48 * 60000);
-    put("1000000", "hour", "");
-    v = kit_view(&kit, "b");
-    assert_true(v.trend_ms == LEDGER_BURN_MS && v.trend_ph >= v.burn_ph &&
-                v.trend_ph <= v.burn_ph + 1);
+    begin_paying("1000000", "month");
+    pay(3, 1000, 10000);
+    assert_true(ahead().trend_ph < 0 && ahead().rise_ph < 0 && ahead().total < 0);
+    assert_int_equal(ahead().runs_out_ms, 0);
+    expect("");
 }
 
 static void test_less_than_one_an_hour_has_a_forecast(void **state)
 {
     (void)state;
     kit_raise_level(&kit);
-    put("20", "rolling 30d", "");
-    report(0, 0);
-    report(5, 0);
-    assert_int_equal((kit_view(&kit, "b").spent_at_ms - fsm_now_ms(kit.f)) / 3600000, 72);
+    begin_paying("100", "once");
+    pay(40, 2 * HOUR_MS, 1);
+    assert_in_range((ahead().runs_out_ms - kit.t_ms) / HOUR_MS, 114, 120);
+    expect("");
+    pay(50, 2 * HOUR_MS, 1); /* It warns 84 hours ahead, and once. */
+    assert_int_equal(fsm_event_last(kit.f), 1);
+}
+
+static void test_the_forecast_follows_a_rise_within_a_minute(void **state)
+{
+    struct event_view e;
+    i128 total;
+
+    (void)state;
+    kit_raise_level(&kit);
+    begin_paying("1000000", "month");
+    pay(2 * 24 * 4, HOUR_MS / 4, 100);
+    total = paid + 400 * (kit_view(&kit, "b").ends_at_ms - kit.t_ms) / HOUR_MS;
+    assert_in_range((int64_t)(ahead().total * 100 / total), 99, 100);
+    pay(10, 1000, 1000); /* A short burst is no reason to warn. */
+    pay(100, 9000, 1);
+    expect("");
+    pay(60, 1000, 1000);
+    assert_in_range((ahead().runs_out_ms - kit.t_ms) * 100 / (int64_t)(1000000 - paid), 100, 107);
+    assert_true(fsm_event_next(kit.f, 0, &e) && e.what == EVENT_RUNNING_OUT);
+    pay(60, 1000, 1000);
+    assert_int_equal(fsm_event_last(kit.f), 1);
+    pass(FORECAST_RECENT_MS + 1);
+    assert_true(ahead().rise_ph < 0);
+    kit_replay(&kit);
+}
+
+static void test_a_new_budget_knows_its_rate_but_not_its_month(void **state)
+{
+    (void)state;
+    kit_raise_level(&kit);
+    begin_paying("5200", "month");
+    pay(30, 1000, 100);
+    assert_in_range(ahead().runs_out_ms - kit.t_ms, 21900, 22100);
+    assert_true(ahead().total < 0);
+    assert_int_equal(fsm_event_last(kit.f), 1);
+}
+
+static void test_a_rolling_window_that_keeps_up_does_not_run_out(void **state)
+{
+    (void)state;
+    kit_raise_level(&kit);
+    begin_paying("7000", "rolling 1h");
+    pay(400, 30000, 50);
+    assert_int_equal(ahead().runs_out_ms, 0);
+    expect("");
+}
+
+static void test_the_trend_outlasts_an_upgrade(void **state)
+{
+    (void)state;
+    begin_paying("1000000", "hour");
+    pay(300, 5000, 10);
+    kit_raise_level(&kit);
+    pay(1, 5000, 10);
+    assert_in_range((int64_t)ahead().trend_ph, 7000, 7400);
+    kit_replay(&kit);
 }
 
 #define T(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
@@ -405,6 +474,10 @@ int main(void)
         T(test_the_oldest_events_go),
         T(test_a_webhook_is_told_what_comes_after_it),
         T(test_burn_of_steady_use),
+        T(test_the_forecast_follows_a_rise_within_a_minute),
+        T(test_a_new_budget_knows_its_rate_but_not_its_month),
+        T(test_a_rolling_window_that_keeps_up_does_not_run_out),
+        T(test_the_trend_outlasts_an_upgrade),
         T(test_a_forecast_beyond_the_window_is_none),
         T(test_less_than_one_an_hour_has_a_forecast),
         T(test_a_batch_does_not_decide_the_forecast_of_a_long_window),

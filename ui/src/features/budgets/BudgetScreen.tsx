@@ -11,7 +11,7 @@ import { HistoryChart } from './HistoryChart';
 import { countsCost, describeMatch, matchOf } from './scope';
 import { Spenders } from './Spenders';
 import {
-  BudgetSpec, BudgetStatus, forecastBasis, forecastRate, healthOf, perWindow, presumedNote, runsOut, shareOf, useRefusals,
+  BudgetSpec, BudgetStatus, forecastBasis, forecastFigure, healthOf, perWindow, presumedNote, runsOut, shareOf, useRefusals,
 } from './status';
 import { Changes, NodeCredits, PastWindows } from './tables';
 import { History } from './useSpending';
@@ -20,8 +20,10 @@ import { ValuesScreen } from './ValuesScreen';
 const exactly = (value: string, unit: string): string => (unit === 'usd' ? exactMoney(value) : amount(value, unit));
 
 function Figures({ budget, isRefusing }: { budget: BudgetStatus; isRefusing: boolean }): JSX.Element {
-  const { unit, limit, spent, left, window, resets_at: resetsAt } = budget;
-  const end = Number(left) <= 0 || isRefusing ? 'Now' : (runsOut(budget) ?? 'Not in this window');
+  const { unit, limit, spent, left, window, forecast, resets_at: resetsAt } = budget;
+  const isOut = Number(left) <= 0 || isRefusing;
+  const otherwise = (forecast?.trend_per_hour ?? forecast?.estimated_total) ? 'Not in this window' : 'Unknown';
+  const end = isOut ? 'Now' : (runsOut(budget) ?? otherwise);
   const resets = resetsAt && !window.startsWith('rolling') && `Resets ${relativeTime(resetsAt)}`;
   return (
     <Stats>
@@ -31,8 +33,9 @@ function Figures({ budget, isRefusing }: { budget: BudgetStatus; isRefusing: boo
       <Stat
         label="Runs out"
         value={end.replace(/^\w/, (c) => c.toUpperCase())}
-        note={`At ${forecastBasis(budget)}`}
+        note={!isOut && forecastBasis(forecast, unit)}
       />
+      {resets && !isRefusing && <Stat label="Needed in this window" {...forecastFigure(forecast, unit)} />}
     </Stats>
   );
 }
@@ -75,7 +78,6 @@ function Details({ budget }: { budget: BudgetStatus }): JSX.Element {
             items={[
               ['Spent (exact)', exactly(budget.spent, unit)],
               ['Left (exact)', exactly(budget.left, unit)],
-              ['Forecast rate', `${amount(forecastRate(budget), unit)} per hour`],
               ['Last 5 minutes', `${amount(budget.burn_per_hour, unit)} per hour`],
               ['Held by nodes', amount(budget.held, unit)],
               ['Presumed', ifAny(presumed)],

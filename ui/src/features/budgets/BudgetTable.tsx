@@ -58,7 +58,7 @@ const COLUMNS: Column<BudgetEntry>[] = [
   { id: 'mode', title: 'Mode', width: 72, value: (entry) => entry.mode },
   {
     id: 'end',
-    title: 'Runs out',
+    title: 'Runs out (est.)',
     width: 124,
     value: (entry) => own(entry)?.exhausted_at,
     cell: ({ health, status, values }) => {

@@ -1,4 +1,4 @@
-// What a budget had spent at each point of its window, and forecasts up to the window's end.
+// What a budget had spent at each point of its window, and its forecast up to the window's end.
 import { Card, Caveats, Series, TimeChart } from '../../design';
 import {
   amount,
@@ -14,10 +14,9 @@ import {
   startOf,
   toMs,
 } from '../../lib';
-import { HOUR } from '../usage';
 import { Curve, curveOf, forecastOf, Point } from './curve';
 import { Match, recordFilter } from './scope';
-import { BudgetStatus, forecastRate } from './status';
+import { BudgetStatus, spendingUntil } from './status';
 import { History, TOLERANCE, useSpending } from './useSpending';
 
 const DAYS_WITHOUT_WINDOW = 60;
@@ -30,27 +29,17 @@ function periodOf(budget: BudgetStatus, history: History): Period {
   return period.bucket === '30m' ? { ...period, bucket: 'hour' } : period;
 }
 
-// Returns the mean rate since spending began, once it has gone on for three buckets.
-function averageRate({ points, undated }: Curve, spent: number, now: number): number {
-  const first = points.findIndex(([, value]) => value > undated);
-  const since = points[first]?.[0];
-  return since === undefined || points.length - first < 3 ? 0 : Math.max(0, spent - undated) / (now - since);
-}
-
 function seriesFor(budget: BudgetStatus, curve: Curve, period: Period, isRefusing: boolean): Series[] {
   const [now, spent, limit] = [Date.now(), Number(budget.spent), Number(budget.limit)];
   const starts = bucketStarts(period);
-  const forecast = (label: string, color: string, perMs: number): Series[] => {
-    if (perMs <= 0 || isRefusing || period.until === undefined) return [];
-    const cap = budget.mode === 'hard' ? limit : 2 * Math.max(limit, spent);
-    return [
-      { label, color, kind: 'line', dashed: true, points: forecastOf(spent, perMs, now, [...starts, period.to], cap) },
-    ];
-  };
+  const cap = budget.mode === 'hard' ? limit : 2 * Math.max(limit, spent);
+  const { forecast } = budget;
+  const points = forecast && !isRefusing && period.until !== undefined
+    ? forecastOf((at) => spent + spendingUntil(forecast, now, at), now, [...starts, period.to], cap) : [];
+  const estimate: Series = { label: 'Forecast (estimate)', color: '3', kind: 'line', dashed: true, points };
   return [
     { label: 'Spent so far', color: '1', points: curve.points },
-    ...forecast('Forecast at the average rate', '2', averageRate(curve, spent, now)),
-    ...forecast('Forecast at the recent rate', '3', Number(forecastRate(budget)) / HOUR),
+    ...(points.length > 0 ? [estimate] : []),
     { label: 'Current limit', color: 'bad', kind: 'line', points: starts.map((at): Point => [at, limit]) },
   ];
 }

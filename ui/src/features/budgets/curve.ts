@@ -27,13 +27,14 @@ export function curveOf(spent: number, starts: number[], changes: Point[]): Curv
   return { points, undated: Math.max(0, level) };
 }
 
-// Continues from the current bucket at a constant rate. It stops at `cap`.
-export function forecastOf(spent: number, perMs: number, now: number, bounds: number[], cap: number): Point[] {
+// Continues from the current bucket with the values of `valueAt`. It stops at `cap`, or where they are unknown.
+export function forecastOf(valueAt: (at: number) => number, now: number, bounds: number[], cap: number): Point[] {
   const points: Point[] = [];
   for (const [i, start] of bounds.entries()) {
     const end = bounds[i + 1];
     if (end === undefined || end <= now) continue;
-    const value = spent + perMs * (end - now);
+    const value = valueAt(end);
+    if (Number.isNaN(value)) break;
     points.push([start, Math.min(cap, value)]);
     if (value >= cap) break;
   }

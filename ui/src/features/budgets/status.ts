@@ -27,6 +27,14 @@ interface Terms {
   suspended?: boolean;
 }
 
+export interface SpendingForecast {
+  basis: 'unknown' | 'trend' | 'rise';
+  estimated_total: string | null;
+  trend_per_hour: string | null;
+  rise_per_hour?: string;
+  rise_until?: string;
+}
+
 export interface BudgetStatus extends Terms {
   stated_limit?: string;
   override_until?: string;
@@ -38,9 +46,7 @@ export interface BudgetStatus extends Terms {
   left: string;
   overrun: string;
   burn_per_hour: string;
-  // Nodes of earlier versions lack these two.
-  forecast_per_hour?: string;
-  forecast_period_s?: number;
+  forecast?: SpendingForecast; // Nodes of earlier versions lack it.
   exhausted_at: string | null;
   resets_at: string | null;
   changed_at: string | null;
@@ -79,7 +85,8 @@ const RUNNING_OUT: Health = { label: 'Running out', tone: 'warn', rank: 2 };
 const FINE: Health = { label: 'OK', tone: 'good', rank: 1 };
 const IDLE: Health = { label: 'Idle', tone: 'neutral', rank: 0 };
 
-const SOON_MS = 86_400_000;
+const HOUR_MS = 3_600_000;
+const SOON_MS = 24 * HOUR_MS;
 export const REFUSALS_SINCE = '5m';
 
 // When each budget last refused a request, in Unix milliseconds. A large request fails long before nothing is left.
@@ -106,7 +113,9 @@ const refusedSinceChange = (status: Rated, refusals?: Refusals): boolean =>
 
 export function healthOf(status: Rated, refusals?: Refusals): Health {
   const refuses = status.refusing || (status.mode === 'hard' && refusedSinceChange(status, refusals));
-  const endsSoon = toMs(status.exhausted_at) < Date.now() + SOON_MS;
+  // Most rises are short, so one counts only if it leaves less than an hour.
+  const endsSoon = toMs(status.exhausted_at) < Date.now() + (status.forecast?.basis === 'rise' ? HOUR_MS : SOON_MS)
+    || Number(status.left) < Number(status.forecast?.trend_per_hour) * SOON_MS / HOUR_MS && Boolean(status.exhausted_at);
   if (status.suspended) return REFUSING;
   if (status.prepaid && (refuses || Number(status.left) <= 0)) return NO_CREDIT;
   if (status.prepaid) return endsSoon ? RUNNING_OUT : FINE;
@@ -170,13 +179,23 @@ export function perWindow(window: string): string {
   return window.startsWith('rolling ') ? `in any ${window.slice('rolling '.length)}` : `per ${window}`;
 }
 
-// Says which spending the forecast follows, such as "the rate of the last 24 hours".
-export function forecastBasis({ forecast_period_s: seconds = 300 }: BudgetStatus): string {
-  const period = seconds >= 7200 ? `${Math.round(seconds / 3600)} hours` : `${Math.round(seconds / 60)} minutes`;
-  return `the rate of the last ${period}`;
+export function forecastBasis(forecast: SpendingForecast | undefined, unit: string): string {
+  if (forecast?.basis === 'rise') return `Estimate; ${amount(forecast.rise_per_hour, unit)} per hour in the last minute`;
+  return forecast?.trend_per_hour ? `Estimate at ${amount(forecast.trend_per_hour, unit)} per hour` : 'Too little data';
 }
 
-export const forecastRate = (status: BudgetStatus): string => status.forecast_per_hour ?? status.burn_per_hour;
+// The value and note of a figure that shows the forecast's total.
+export const forecastFigure = (forecast: SpendingForecast | undefined, unit: string): { value: string; note: string } =>
+  forecast?.estimated_total
+    ? { value: `~${amount(forecast.estimated_total, unit)}`, note: forecastBasis(forecast, unit) }
+    : { value: 'Unknown', note: 'Too little data' };
+
+// What the node's forecast spends between two times, or NaN where it is unknown.
+export function spendingUntil(forecast: SpendingForecast, now: number, at: number): number {
+  const turn = forecast.rise_until ? Math.min(at, toMs(forecast.rise_until)) : now;
+  const later = at > turn ? Number(forecast.trend_per_hour ?? NaN) * (at - turn) : 0;
+  return (Number(forecast.rise_per_hour ?? 0) * (turn - now) + later) / HOUR_MS;
+}
 
 // The forecast dates from the last report of a node, so it can lie just in the past.
 export function runsOut({ exhausted_at: at }: BudgetStatus): string | undefined {

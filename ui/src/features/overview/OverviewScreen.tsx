@@ -84,7 +84,7 @@ export function OverviewScreen(): JSX.Element {
   const budgets = useBudgets();
   const cluster = useApi<Cluster>(seesAll() ? 'cluster' : null);
   const targets = useList<TargetHealth>(seesAll() ? 'health' : null);
-  const alerts = useList<Alert>(seesAll() ? 'status/alerts' : null, { every: 15_000 });
+  const alerts = useList<Alert>(seesManagement() ? 'status/alerts' : null, { every: 15_000 });
   const prices = useList<{ effect?: object }>(seesAll() ? 'price_changes' : null, { every: 300_000 });
   const totals = useRequests(period, { measures: TOTALS });
   const unit = timeDimension(period);

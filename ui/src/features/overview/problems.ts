@@ -28,7 +28,7 @@ export interface Problem {
 function creditText({ name, health, status, suspended, balance }: BudgetEntry): string | undefined {
   if (suspended) return `The prepaid credit of ${name} is suspended after a restore.`;
   if (!status || health.rank < 2) return undefined;
-  const end = health.rank === 2 ? `will run out ${runsOut(status)} at the recent rate` : 'is too low for its requests';
+  const end = health.rank === 2 ? `is estimated to run out ${runsOut(status)}` : 'is too low for its requests';
   return `The balance of ${name}, ${amount(balance, 'usd')}, ${end}.`;
 }
 
@@ -41,7 +41,7 @@ function budgetText({ name, health, status, values }: BudgetEntry): string | und
     return `Budget ${name} is refusing requests.${resets}`;
   }
   const end = runsOut(status);
-  const forecast = end ? `, and will run out ${end} at the recent rate` : '';
+  const forecast = end ? `, and is estimated to run out ${end}` : '';
   return `Budget ${status.name} is at ${percent(shareOf(status))} of its limit${forecast}.`;
 }
 

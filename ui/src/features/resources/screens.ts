@@ -41,7 +41,7 @@ export const screens: Screen[] = [
   },
   { roles: MANAGEMENT_ROLES, path: 'keys', title: 'Keys', icon: key, List: 'Keys', Detail: 'KeyPage', searchable: 'keys' },
   { ...common, path: 'rate-cards', title: 'Rate cards', icon: tags, List: 'RateCards', searchable: 'ratecards' },
-  { ...common, path: 'alerts', title: 'Alerts', icon: bell, List: 'Alerts', searchable: 'alerts' },
+  { roles: MANAGEMENT_ROLES, path: 'alerts', title: 'Alerts', icon: bell, List: 'Alerts', searchable: 'alerts' },
   { ...common, path: 'cluster', title: 'Cluster', icon: network, List: 'Cluster' },
   { ...common, path: 'audit', title: 'Audit log', icon: journal, List: 'Audit' },
   { ...common, path: 'settings', title: 'Settings', icon: gear, List: 'Settings' },

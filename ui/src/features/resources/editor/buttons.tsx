@@ -12,7 +12,7 @@ import { resourcePath } from './requests';
 import { ResourceEditor, ResourceEditorProps } from './ResourceEditor';
 import { labelOf, wordsOf } from './schema';
 
-const TEAM_KINDS = ['key', 'user', 'budget', 'limit'];
+const TEAM_KINDS = ['key', 'user', 'budget', 'limit', 'alert'];
 
 export function mayWrite(kind: string): boolean {
   if (kind === 'evaluator') return mayDevelopAny();

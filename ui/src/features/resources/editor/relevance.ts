@@ -17,7 +17,7 @@ const isCustom = without('vendor');
 
 // The server refuses these combinations. The schema's `when` cannot express them.
 const ACCEPTED: Rules = {
-  'alert': { above: without('below'), below: without('above') },
+  'alert': { above: without('below'), below: without('above'), min_value: ({ above }) => /x\s*$/i.test(String(above)) },
   'backup': {
     'directory': without('url'),
     'url prefix region access_key_id secret_access_key allow_private': without('directory'),
@@ -59,7 +59,7 @@ const ACCEPTED: Rules = {
   'route.quality': { floor: without('ceiling'), ceiling: without('floor') },
   'route.targets': { 'provider model set': without('route'), 'route': without('provider model') },
   'route.fallbacks': { 'provider model set': without('route'), 'route': without('provider model') },
-  'webhook': { url: ({ format }) => format !== 'slack' },
+  'webhook': { url: ({ format }) => format !== 'slack' && format !== 'teams' },
 };
 
 // These have no use otherwise, are beyond the role, or are written by the cluster or another screen.

@@ -62,7 +62,7 @@ const COMMON: Record<string, string> = {
   'budget.window': 'every tz',
   'limit': 'match requests_per_minute tokens_per_minute estimate_tokens concurrency each',
   'limit.match': MATCH,
-  'webhook': 'url secret format events',
+  'webhook': 'url secret format events team',
   'guardrail': 'checks on applies_to match',
   'guardrail.match': MATCH,
   'guardrail.checks': 'type action entities deny words allow_hosts max schema url provider model question',
@@ -75,7 +75,7 @@ const COMMON: Record<string, string> = {
   'ratecard': 'match markup_percent prices',
   'ratecard.match': MATCH,
   'ratecard.prices': 'model input_usd_per_mtok output_usd_per_mtok cache_read_usd_per_mtok',
-  'alert': 'measure above below source filter group_by window',
+  'alert': 'measure above min_value below source filter group_by window team webhook',
 };
 const COMMON_OTHERWISE = 4;
 

@@ -1,7 +1,7 @@
 // Alerts with their state, and the webhooks that deliver their events.
 import icon from 'icons/bell.svg';
 import { useMemo } from 'react';
-import { apiPath, call, mayOperate, Paged, Resource, useApi, useList } from '../../../api';
+import { apiPath, call, identity, mayChange, mayOperate, Paged, Resource, seesAll, useApi, useList } from '../../../api';
 import { Badge, Button, Card, Caveats, Column, Loaded, Notice, openDialog, Table, Time, Tone } from '../../../design';
 import { count, plural } from '../../../lib';
 import { EditorButton } from '../editor/buttons';
@@ -17,27 +17,30 @@ interface AlertSpec {
   filter?: string;
   group_by?: string;
   window?: string;
+  team?: string;
 }
 type Alert = Resource<AlertSpec>;
-interface Firing { since: string; group?: object; value?: string | number | null; count?: number }
-interface Status { name: string; state: string; firing: Firing[]; error?: string }
+interface Firing { since: string; group?: object; value?: string | number | null; usual?: string; count?: number }
+interface Status { name: string; state: string; firing: Firing[]; error?: string; note?: string }
 
-const TONES: Record<string, Tone> = { firing: 'bad', error: 'warn', ok: 'good' };
+const TONES: Record<string, Tone> = { firing: 'bad', error: 'warn', unknown: 'neutral', ok: 'good' };
 
 const conditionOf = ({ spec: { measure, above, below } }: Alert): string =>
-  `${measure} ${above === undefined ? `< ${below ?? ''}` : `> ${above}`}`;
+  `${measure} ${above === undefined ? `< ${below ?? ''}` : `> ${String(above).replace(/x$/i, 'x the usual')}`}`;
 
 function FiringGroups({ status }: { status?: Status }): JSX.Element | null {
   if (!status) return null;
   const columns: Column<Firing>[] = [
     { id: 'group', title: 'Group', value: (f) => summary(f.group) || 'all' },
     { id: 'value', title: 'Value', numeric: true, value: (f) => f.value },
+    ...(status.firing.some((f) => f.usual) ? [{ id: 'usual', title: 'Usual', numeric: true, value: (f: Firing) => f.usual }] : []),
     { id: 'count', title: 'Rows', numeric: true, value: (f) => f.count, cell: (f) => count(f.count) },
     { id: 'since', title: 'Since', width: 150, value: (f) => f.since, cell: (f) => <Time at={f.since} /> },
   ];
   return (
     <>
       {status.error && <Notice tone="warn">It could not be evaluated in full: {status.error}</Notice>}
+      {status.note && <Notice tone="neutral">{status.note}</Notice>}
       {status.state === 'ok' && <Notice tone="good">This alert is not firing.</Notice>}
       {status.firing.length > 0 && (
         <Card flush title="Firing" description="The values are those at the time when each group began to fire.">
@@ -49,10 +52,13 @@ function FiringGroups({ status }: { status?: Status }): JSX.Element | null {
 }
 
 function NoWebhook(): JSX.Element | null {
-  if (useList('webhooks').data?.length !== 0) return null;
+  const webhooks = useList<Webhook>('webhooks').data;
+  const unheard = useList<Alert>('alerts').data?.find((a) => webhooks?.every((w) => w.spec.team !== a.spec.team));
+  if (!unheard) return null;
+  const why = unheard.spec.team ? `no admin has given a webhook to the team ${unheard.spec.team}` : 'there is no webhook';
   return (
     <Notice tone="warn" action={<EditorButton small kind="webhook">Add a webhook</EditorButton>}>
-      Nobody is notified when an alert fires, because there is no webhook.
+      Nobody is notified when an alert fires, because {why}.
     </Notice>
   );
 }
@@ -77,6 +83,7 @@ function AlertTable(): JSX.Element {
       { id: 'filter', title: 'Filter', value: (a) => a.spec.filter },
       { id: 'group', title: 'For each', width: 140, value: (a) => a.spec.group_by },
       { id: 'window', title: 'Window', width: 90, value: (a) => a.spec.window ?? '5m' },
+      { id: 'team', title: 'Team', width: 110, value: (a) => a.spec.team },
     ];
   }, [byName]);
   return (
@@ -91,12 +98,12 @@ function AlertTable(): JSX.Element {
   );
 }
 
-type Webhook = Resource<{ url?: string; format?: string; events?: string[] }>;
+type Webhook = Resource<{ url?: string; format?: string; events?: string[]; team?: string }>;
 
 function openTest(name: string): void {
   openDialog({
     title: `Test ${name}`,
-    text: 'This sends one test event to the receiver. In Slack it appears as a message.',
+    text: 'This sends one test event to the receiver. Slack and Teams show a message, and PagerDuty opens an incident.',
     button: 'Send a test event',
     run: async () => {
       const result = await call<Omit<TestResult, 'credential'>>('POST', apiPath(['webhooks', name, 'test']));
@@ -105,14 +112,20 @@ function openTest(name: string): void {
   });
 }
 
+function defaultEvents({ spec: { team, format } }: Webhook): string {
+  if (team) return "the team's alerts";
+  return format === 'pagerduty' ? 'alerts and outages' : 'all';
+}
+
 const WEBHOOKS: Column<Webhook>[] = [
   nameColumn('Webhook'),
   {
     id: 'url', title: 'URL', value: (w) => w.spec.url,
-    cell: (w) => w.spec.url ?? <span className="muted">Stored as a secret</span>,
+    cell: (w) => w.spec.url ?? <span className="muted">{w.spec.format === 'pagerduty' ? 'Default' : 'Stored as a secret'}</span>,
   },
   { id: 'format', title: 'Format', width: 90, value: (w) => w.spec.format ?? 'json' },
-  { id: 'events', title: 'Events', value: (w) => w.spec.events?.join(', ') ?? 'all' },
+  { id: 'events', title: 'Events', value: (w) => w.spec.events?.join(', ') ?? defaultEvents(w) },
+  { id: 'team', title: 'Team', width: 110, value: (w) => w.spec.team },
 ];
 const TESTED_WEBHOOKS: Column<Webhook>[] = [...WEBHOOKS, {
   id: 'test', title: 'Test', width: 80,
@@ -130,14 +143,15 @@ function Delivery({ name }: { name: string }): JSX.Element {
 }
 
 export function Alerts(): JSX.Element {
+  const own = mayChange() ? undefined : { team: identity()?.team };
   const webhooks = (
-    <ResourceTable kind="webhook" columns={mayOperate() ? TESTED_WEBHOOKS : WEBHOOKS}
-      about="A webhook delivers alerts, provider outages and budget events. For Slack, paste its URL and save."
+    <ResourceTable kind="webhook" columns={mayOperate() || !seesAll() ? TESTED_WEBHOOKS : WEBHOOKS}
+      about="A webhook delivers alerts, provider outages and budget events. For Slack or Teams, paste its URL and save."
       details={({ name }) => <Delivery name={name} />} />
   );
   return (
     <TabbedPage title="Alerts" path="alerts" tabs={[
-      { value: 'alerts', label: 'Alerts', actions: <EditorButton kind="alert" />, content: <AlertTable /> },
+      { value: 'alerts', label: 'Alerts', actions: <EditorButton kind="alert" initial={own} />, content: <AlertTable /> },
       { value: 'webhooks', label: 'Webhooks', actions: <EditorButton kind="webhook" />, content: webhooks },
     ]} />
   );

@@ -1,11 +1,30 @@
 // What a team or a key has spent, and how much a team's budgets have left.
 import { ReactNode } from 'react';
-import { mayManage } from '../../../api';
+import { apiPath, mayManage, useApi } from '../../../api';
 import { Card, Loaded, TimeChart } from '../../../design';
-import { link, money, navigate, Period } from '../../../lib';
-import { BudgetMeter, useBudgets, useMatches } from '../../budgets';
+import { link, money, navigate, Period, plural } from '../../../lib';
+import { BudgetMeter, forecastFigure, SpendingForecast, useBudgets, useMatches } from '../../budgets';
 import { UsageTotals, useChartPeriod, useReport, useSpendSeries } from '../../usage';
 import { EditorButton, partOfOwnTeam } from '../editor/buttons';
+
+interface Outlook { spent: string; unpriced_requests: number; forecast: SpendingForecast; warning?: string }
+
+function MonthForecast({ team }: { team: string }): JSX.Element {
+  const outlook = useApi<Outlook>(apiPath(['usage', 'forecast'], { team }), { every: 30_000 });
+  return (
+    <Loaded of={outlook}>{({ spent, unpriced_requests: unpriced, forecast, warning }) => {
+      const { value, note } = forecastFigure(forecast, 'usd');
+      return (
+        <div>
+          <p>Forecast for this month: <strong>{value}</strong></p>
+          <p className="muted small">
+            {note}. Spent so far: {money(spent)}{unpriced > 0 && `, and ${plural(unpriced, 'request')} without a price`}. {warning}
+          </p>
+        </div>
+      );
+    }}</Loaded>
+  );
+}
 
 function Budgets({ team }: { team: string }): JSX.Element {
   const [budgets, matches] = [useBudgets(), useMatches()];
@@ -19,6 +38,7 @@ function Budgets({ team }: { team: string }): JSX.Element {
             href={link(['budgets', entry.name])} />
         ))
       )}</Loaded>
+      <MonthForecast team={team} />
     </Card>
   );
 }

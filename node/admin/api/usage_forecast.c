@@ -1,0 +1,251 @@
+/* GET usage/forecast: each team's estimated spending at the end of the month. A team has no account
+ * in the ledger, so its trend comes from hourly usage, and its last minute from the request log.
+ * Thread: the admin API's worker, once the Raft loop has copied the usage. */
+#include <stdlib.h>
+
+#include "node/admin/api/usage_i.h"
+#include "node/gov/view/view_zone.h"
+#include "raft/state/forecast.h"
+
+#define OUTLOOK_HOUR_MS     3600000ll
+#define OUTLOOK_HOURS       (32 * 24) /* They cover the month in any zone. */
+#define OUTLOOK_ROWS_A_TURN 4096
+
+struct outlook_team {
+    struct slice name;
+    struct forecast_input input;
+    uint64_t n_unpriced;
+    /* The requests of the last minute. */
+    i128 n_recent, recent_pusd, first_us, last_us;
+};
+
+struct outlook {
+    struct call *call;
+    struct slice team; /* "" for all. */
+    struct period month;
+    struct slice month_name;
+    int64_t now_ms;
+    struct strmap teams;
+    struct outlook_team all;
+    struct trace_query recent;
+};
+
+static struct outlook *outlook_of(struct call *c)
+{
+    return (struct outlook *)(void *)c->ops;
+}
+
+static struct outlook_team outlook_new_team(const struct outlook *o, struct slice name)
+{
+    return (struct outlook_team){.name = name,
+                                 .input = {.scale = 1,
+                                           .trend_ms = FORECAST_TREND_MS_MAX,
+                                           .now_ms = o->now_ms,
+                                           .end_ms = o->month.to_ms},
+                                 .first_us = INT64_MAX};
+}
+
+static struct outlook_team *outlook_team(struct outlook *o, struct slice name)
+{
+    struct outlook_team *t = strmap_get(&o->teams, name);
+
+    if (t == NULL) {
+        t = arena_alloc(&o->call->arena, sizeof *t);
+        *t = outlook_new_team(o, arena_slice(&o->call->arena, name));
+        (void)strmap_put(&o->teams, name, t);
+    }
+    return t;
+}
+
+static void outlook_pay(struct forecast_input *in, int64_t at_ms, i128 pusd)
+{
+    at_ms = (int64_t)i128_max(in->paid_ms, i128_min(at_ms, in->now_ms));
+    forecast_pace_add(&in->pace, in->trend_ms, at_ms - in->paid_ms, i128_max(0, pusd));
+    in->paid_ms = at_ms;
+}
+
+static void outlook_add_row(struct outlook *o, const struct usage_row *r)
+{
+    struct outlook_team *const both[] = {&o->all, outlook_team(o, r->dims.at[USAGE_TEAM])};
+    const i128 pusd = call_sees_cost(o->call) ? r->sums.cost_pusd : usage_sums_charged(&r->sums);
+    const bool is_in_month = period_place(&o->month, r, &(struct period_place){0});
+    const bool is_unpriced =
+        pusd == 0 && slice_eq(usage_dims_mark_of(&r->dims), SLICE(USAGE_MARK_UNPRICED));
+
+    for (size_t i = 0; i < ARRAY_LEN(both); i++) {
+        outlook_pay(&both[i]->input, r->hour * OUTLOOK_HOUR_MS + OUTLOOK_HOUR_MS / 2, pusd);
+        both[i]->input.spent += is_in_month ? pusd : 0;
+        both[i]->n_unpriced += is_in_month && is_unpriced ? r->sums.requests : 0;
+    }
+}
+
+static void outlook_add_recent(struct outlook_team *t, const struct value *measures)
+{
+    t->n_recent += measures[0].number;
+    t->recent_pusd += (i128)(result_number(&measures[1]) * (double)PUSD_PER_USD);
+    t->first_us = i128_min(t->first_us, (i128)result_number(&measures[2]));
+    t->last_us = i128_max(t->last_us, (i128)result_number(&measures[3]));
+}
+
+static void outlook_write_team(struct outlook_team *t, struct jsonw *w)
+{
+    const int decimals = unit_decimals(UNIT_USD);
+    char text[AMOUNT_TEXT_BYTES];
+    struct forecast forecast;
+
+    outlook_pay(&t->input, t->input.now_ms, 0);
+    t->input.pace.busy_ms = 0;
+    if (t->n_recent > 0) { /* The first request only starts the clock. */
+        const i128 span_ms = i128_min((t->last_us - t->first_us) / 1000, FORECAST_RECENT_MS);
+
+        t->input.pace.busy_ms =
+            (uint16_t)i128_min(span_ms, (t->n_recent - 1) * FORECAST_PAYMENT_MS);
+        t->input.pace.recent =
+            (struct forecast_mean){i128_to_i64_sat(t->recent_pusd - t->recent_pusd / t->n_recent),
+                                   (int64_t)(t->last_us - t->first_us)};
+    }
+    forecast = forecast_make(&t->input);
+    jsonw_kstr(w, "spent", amount_text(t->input.spent, decimals, text));
+    jsonw_ku64(w, "unpriced_requests", t->n_unpriced);
+    forecast_write(&forecast, decimals, w);
+}
+
+static int outlook_by_spent(const void *a, const void *b)
+{
+    const struct outlook_team *x = a, *y = b;
+
+    return (x->input.spent < y->input.spent) - (x->input.spent > y->input.spent);
+}
+
+static void outlook_write(struct outlook *o, const char *doubt)
+{
+    struct call *c = o->call;
+    struct outlook_team *teams = arena_alloc(&c->arena, (o->teams.n_live + 1) * sizeof *teams);
+    const struct strmap_entry *e;
+    struct jsonw w;
+    size_t n = 0;
+
+    for (size_t i = 0; (e = strmap_next(&o->teams, &i)) != NULL;) {
+        teams[n++] = *(struct outlook_team *)e->value;
+    }
+    qsort(teams, n, sizeof *teams, outlook_by_spent);
+    jsonw_init_obj(&w, &c->out);
+    jsonw_kslice(&w, "month", o->month_name);
+    jsonw_kslice(&w, "time_zone", o->month.zone);
+    outlook_write_team(&o->all, &w);
+    if (doubt != NULL) {
+        jsonw_kstr(&w, "warning",
+                   arena_printf(&c->arena, "A sudden rise may be missing. %s", doubt));
+    }
+    jsonw_key(&w, "items");
+    jsonw_arr(&w);
+    for (size_t i = 0; i < n; i++) {
+        jsonw_obj(&w);
+        jsonw_kslice(&w, "team", teams[i].name);
+        outlook_write_team(&teams[i], &w);
+        jsonw_obj_end(&w);
+    }
+    jsonw_arr_end(&w);
+    jsonw_obj_end(&w);
+}
+
+static void outlook_on_recent(struct trace_query *q)
+{
+    struct outlook *o = CONTAINER_OF(q, struct outlook, recent);
+
+    for (size_t i = 0; q->status == 0 && i < q->result.n_groups; i++) {
+        const struct result_group *g = &q->result.groups[i];
+
+        outlook_add_recent(&o->all, g->measures);
+        outlook_add_recent(
+            outlook_team(o, g->keys[0].type == VALUE_TEXT ? g->keys[0].text : SLICE("")),
+            g->measures);
+    }
+    outlook_write(o, q->status != 0 ? q->err.text : q->result.warning);
+    trace_query_end(q);
+    strmap_deinit(&o->teams);
+    call_reply(o->call, 200);
+}
+
+static void outlook_read_usage(struct letter *l)
+{
+    struct call *c = CONTAINER_OF(l, struct call, letter);
+    struct outlook *o = outlook_of(c);
+    struct usage_row r;
+    size_t n = 0;
+
+    for (; n < OUTLOOK_ROWS_A_TURN && c->exchange != NULL && usage_scan_next(c->usage, &r); n++) {
+        if (o->team.n == 0 || slice_eq(o->team, r.dims.at[USAGE_TEAM])) {
+            outlook_add_row(o, &r);
+        }
+    }
+    if (n == OUTLOOK_ROWS_A_TURN) {
+        mailbox_send(c->api->mailbox, &c->letter);
+        return;
+    }
+    o->recent = (struct trace_query){.by = c->api->cfg.finder,
+                                     .reply = c->api->mailbox,
+                                     .done = outlook_on_recent,
+                                     .all_teams = o->team.n == 0,
+                                     .sees_cost = call_sees_cost(c),
+                                     .team = o->team};
+    trace_query_begin(
+        &o->recent,
+        SLICE("{\"from\":\"requests\",\"since\":\"1h\",\"filter\":\"received>=1m cost>0\","
+              "\"group\":[\"team\"],\"limit\":100000,\"measures\":"
+              "[\"count\",\"sum(cost)\",\"min(received)\",\"max(received)\"]}"));
+}
+
+/* Returns NULL, or why the present month of @zone is not known. */
+static const char *outlook_find_month(struct outlook *o, struct slice zone)
+{
+    struct arena *a = &o->call->arena;
+    const char *wrong = period_parse(zone, SLICE(""), SLICE(""), o->now_ms, a, &o->month);
+    char text[CIVIL_TEXT_BYTES];
+    int64_t today_ms = 0, start_ms, end_ms;
+
+    if (wrong == NULL) {
+        const struct slice now = period_hour_text(&o->month, o->now_ms, text);
+
+        o->month_name = arena_slice(a, slice_of(now.p, sizeof "2026-11" - 1));
+        (void)civil_parse_any(arena_join(a, o->month_name, SLICE("-01")), &today_ms);
+        window_bounds(WINDOW_MONTH, today_ms, &start_ms, &end_ms);
+        o->month.from_ms = 1000 * tz_from_local_s(&o->month.tz, start_ms / 1000);
+        o->month.to_ms = 1000 * tz_from_local_s(&o->month.tz, end_ms / 1000);
+    }
+    return wrong;
+}
+
+static void outlook_run(struct call *c)
+{
+    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
+    struct outlook *o = outlook_of(c);
+    const char *wrong = outlook_find_month(o, view_zone_name(f, &c->arena));
+    const uint32_t hour = (uint32_t)(o->now_ms / OUTLOOK_HOUR_MS);
+
+    if (wrong != NULL) {
+        call_error(c, 503, "unavailable", "%s", wrong);
+    } else if (o->team.n > 0 &&
+               (!subtree_shows(c, KIND_TEAM, o->team) || !fsm_get(f, KIND_TEAM, o->team, NULL))) {
+        call_error(c, 404, "not_found", "Team %.*s not found. `quoratectl get teams` lists them.",
+                   SLICE_FMT(o->team));
+    } else {
+        strmap_init(&o->teams);
+        o->all = outlook_new_team(o, SLICE(""));
+        c->usage = usage_scan_new(f, hour > OUTLOOK_HOURS ? hour - OUTLOOK_HOURS : 0, hour + 1);
+        c->letter.deliver = outlook_read_usage;
+        mailbox_send(c->api->mailbox, &c->letter);
+    }
+}
+
+void usage_forecast(struct call *c)
+{
+    struct outlook *o = arena_zalloc(&c->arena, sizeof *o);
+    const struct slice team = call_param(c, "team");
+
+    o->call = c;
+    o->team = team.n > 0 ? arena_slice(&c->arena, team) : c->within;
+    o->now_ms = clock_cluster_ms(clock_system());
+    c->ops = (struct cmd_resource_op *)(void *)o;
+    call_to_raft(c, outlook_run, !slice_eq(call_param(c, "stale"), SLICE("true")));
+}
