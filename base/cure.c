@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/percent.h"
 
 #define CURE_BYTES_MAX 1024
 
@@ -94,6 +95,12 @@ const char *cure_sentence(struct arena *a, const char *who, const char *command)
         return cure_join(a, parts, ARRAY_LEN(parts));
     }
     return "";
+}
+
+const char *cure_approval_url(struct arena *a, const char *admin_url, struct slice budget)
+{
+    return arena_printf(a, "%s/ui/#/approve/%s", admin_url,
+                        percent_encode_copy(a, budget, PERCENT_UNRESERVED).p);
 }
 
 i128 cure_round(i128 amount, i128 step)

@@ -20,6 +20,8 @@ const char *cure_both(struct arena *a, const char *first, const char *second);
 /* Returns the sentence, after a space. It is "" if @command is NULL, or might not reach its reader
  * unchanged, because a damaged command can do something else. */
 const char *cure_sentence(struct arena *a, const char *who, const char *command);
+/* Returns the page of the dashboard at @admin_url on which its user can raise @budget. */
+const char *cure_approval_url(struct arena *a, const char *admin_url, struct slice budget);
 /* Rounds up to two significant digits, and to a multiple of @step, which is a power of ten. */
 i128 cure_round(i128 amount, i128 step);
 

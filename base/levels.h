@@ -133,6 +133,7 @@
 #define EACH_LEVEL_SLICES     10 /* Commands change a bounded number of accounts. */
 #define SURVEY_LEVEL_LINE     10 /* Surveys report the request that has waited longest. */
 #define BUDGET_LEVEL_OFFLINE  10 /* A budget can keep serving without a quorum. */
+#define BUDGET_LEVEL_STEPS    10 /* A budget's user can approve increases of it. */
 #define MODEL_LEVEL_UNITS     10 /* A model with a price per unit needs none per token. */
 #define LIMIT_LEVEL_CACHED    10 /* A token limit can exempt cache reads. */
 #define PERSON_LEVEL_ID       10 /* A person has a stable id, and credentials name their creator. */

@@ -92,6 +92,9 @@
     X(TELEMETRY, "--telemetry", false)           \
     X(CLAMP, "--clamp", false)                   \
     X(NO_CLAMP, "--no-clamp", false)             \
+    X(EACH, "--each", true)                      \
+    X(STEP, "--self-approve", true)              \
+    X(STEPS_MAX, "--self-approve-max", true)     \
     X(ALLOWANCE, "--allowance", true)            \
     X(RECORD_CONTENT, "--record-content", false) \
     X(DRY_RUN, "--dry-run", false)               \

@@ -107,3 +107,21 @@ struct slice url_host_text(bool https, const char *host, uint16_t port, struct a
     return slice_str(arena_join(
         arena, text, slice_str(arena_join(arena, SLICE(":"), slice_str(arena_u64(arena, port))))));
 }
+
+const char *url_reachable(const char *listener, struct slice authority, struct arena *arena)
+{
+    struct slice url = slice_str(listener), host = authority;
+
+    url.n -= slice_ends(url, SLICE("/"));
+    listener = arena_strdup(arena, url);
+    if (strstr(listener, "://0.0.0.0:") == NULL && strstr(listener, "://[::]:") == NULL) {
+        return listener;
+    }
+    if (!slice_starts(authority, SLICE("["))) {
+        host.n = slice_find(authority, ':');
+    } else if (slice_find(authority, ']') < authority.n) {
+        host.n = slice_find(authority, ']') + 1;
+    }
+    return arena_printf(arena, "%.*s://%.*s%s", (int)slice_find(url, ':'), listener,
+                        SLICE_FMT(host), strrchr(listener, ':'));
+}

@@ -22,5 +22,8 @@ int url_parse(struct slice text, struct url *ret, struct errmsg *err);
 struct arena;
 /* As a Host header has it: "[::1]:8080", "api.example.com". */
 struct slice url_host_text(bool https, const char *host, uint16_t port, struct arena *arena);
+/* Returns the URL @listener without a trailing slash. A listener on all addresses gets the host of
+ * @authority, under which a client has reached this node. */
+const char *url_reachable(const char *listener, struct slice authority, struct arena *arena);
 
 #endif /* BASE_HTTP_URL_H_ */

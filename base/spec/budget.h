@@ -45,6 +45,7 @@ struct spec_budget {
     bool allows_all; /* It is `allowance` rather than `hosted_tool_allowance`. */
     enum budget_quorum_loss on_loss;
     i128 overdraft; /* What a node without a leader may spend beyond its lease; 0 unless open. */
+    i128 step, steps_max; /* What its user may add at once, and in a window; 0 if nothing. */
     struct spec_window window;
     uint8_t n_alerts, alerts[SPEC_ALERTS_MAX]; /* Percent of the limit, rising. */
     struct spec_near {
@@ -137,6 +138,18 @@ static void budget_read_overdraft(struct field_reader *r, const struct field_at 
     struct spec_budget *b = to;
 
     budget_read_amount(r, at, f, v, b->unit, &b->overdraft);
+}
+
+static void budget_read_step(struct field_reader *r, const struct field_at *at,
+                             const struct field *f, yyjson_val *v, void *to)
+{
+    struct spec_budget *b = to;
+    i128 *amount = slice_ends(slice_str(f->name), SLICE("_max")) ? &b->steps_max : &b->step;
+
+    budget_read_amount(r, at, f, v, b->unit, amount);
+    if (*amount == 0) {
+        field_fail(r, at, "expected an amount above 0");
+    }
 }
 
 static void budget_read_low(struct field_reader *r, const struct field_at *at,
@@ -280,6 +293,29 @@ static void budget_check_overdraft(struct field_reader *r, const struct field_at
     }
 }
 
+/* Nobody may raise a budget that others spend from, or raise one without end. */
+static void budget_check_steps(struct field_reader *r, const struct field_at *at,
+                               const struct spec_budget *b)
+{
+    const struct field_at step = {at, "self_approve", 0}, max = {at, "self_approve_max", 0};
+
+    if (b->step == 0) {
+        if (b->steps_max > 0) {
+            field_fail(r, &max, "only with self_approve, the amount of one step");
+        }
+    } else if (b->prepaid) {
+        field_fail(r, &step, "does not apply to a prepaid budget, which has a balance; remove it");
+    } else if (b->each.n > 0 ? !slice_eq(b->each, SLICE("user")) : b->match.user.n == 0) {
+        field_fail(r, &step,
+                   "only for one person's budget: set each to user, or set match.user "
+                   "without each");
+    } else if (b->steps_max < b->step) {
+        field_fail(r, &max,
+                   "expected the most that a user may add in one window, which is at "
+                   "least self_approve");
+    }
+}
+
 static void budget_check(struct field_reader *r, const struct field_at *at, yyjson_val *obj,
                          void *to)
 {
@@ -297,6 +333,7 @@ static void budget_check(struct field_reader *r, const struct field_at *at, yyjs
                    "allowance covers hosted tools too; remove one of the two");
     }
     budget_check_overdraft(r, at, b);
+    budget_check_steps(r, at, b);
     match_check_each(r, at, b->each, b->of, &b->match);
     if (yyjson_obj_get(obj, "counts") == NULL && budget_is_for_targets(b)) {
         b->counts = SPEC_COUNTS_COST;
@@ -376,6 +413,16 @@ static const struct field budget_rows[] = {
      .level = BUDGET_LEVEL_OFFLINE, BUDGET_HARD,
      .doc = "With `on_quorum_loss: open`: how much each node may spend beyond its lease until the "
             "quorum returns. That is then booked as overrun, and can exceed the limit."},
+    {"self_approve", FIELD_DECIMAL, .read = budget_read_step, .level = BUDGET_LEVEL_STEPS,
+     BUDGET_HARD,
+     .doc = "The step by which the budget's user may raise it until the window ends. Each step "
+            "needs self-service and a fresh single sign-on login. Only with `each: user` or "
+            "`match.user`."},
+    {"self_approve_max", FIELD_DECIMAL, .read = budget_read_step, .level = BUDGET_LEVEL_STEPS,
+     BUDGET_HARD,
+     .doc = "Required with `self_approve`: how far steps may raise the budget above `limit`. An "
+            "admin's increases count too. An override that is below `limit`, or outlasts the "
+            "window, allows no steps."},
     {"alerts", FIELD_LIST, .read = budget_read_alerts, .item = &budget_percent,
      .values = "a list of at most 7 percentages", .unit = "percent",
      .doc =

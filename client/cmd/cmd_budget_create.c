@@ -7,12 +7,26 @@
 
 #define BUDGET_CREATE_BYTES_MAX (64u << 10)
 
-/* The narrowest comes first, and gives the budget its name. */
-static const struct {
+struct budget_create_flag {
     enum args_option option;
     const char *field;
-} budget_create_scopes[] = {
+};
+/* The narrowest comes first, and gives the budget its name. */
+static const struct budget_create_flag budget_create_scopes[] = {
     {OPT_KEY, "key"}, {OPT_USER, "user"}, {OPT_TEAM, "team"}, {OPT_ORG, "org"}};
+static const struct budget_create_flag budget_create_fields[] = {
+    {OPT_EACH, "each"}, {OPT_STEP, "self_approve"}, {OPT_STEPS_MAX, "self_approve_max"}};
+
+static void budget_create_write_flags(const struct cli *cli, const struct budget_create_flag *flags,
+                                      size_t n, struct jsonw *w)
+{
+    for (size_t i = 0; i < n; i++) {
+        const char *value = cli_opt(cli, flags[i].option);
+        if (value != NULL) {
+            jsonw_kstr(w, flags[i].field, value);
+        }
+    }
+}
 
 static void budget_create_write(const struct cli *cli, const char *name, const struct new_budget *b,
                                 struct buf *body)
@@ -26,13 +40,9 @@ static void budget_create_write(const struct cli *cli, const char *name, const s
     jsonw_kstr(&w, "name", name);
     jsonw_kobj(&w, "spec");
     jsonw_kobj(&w, "match");
-    for (size_t i = 0; i < ARRAY_LEN(budget_create_scopes); i++) {
-        const char *value = cli_opt(cli, budget_create_scopes[i].option);
-        if (value != NULL) {
-            jsonw_kstr(&w, budget_create_scopes[i].field, value);
-        }
-    }
+    budget_create_write_flags(cli, budget_create_scopes, ARRAY_LEN(budget_create_scopes), &w);
     jsonw_obj_end(&w);
+    budget_create_write_flags(cli, budget_create_fields, ARRAY_LEN(budget_create_fields), &w);
     new_budget_write(&w, b);
     jsonw_obj_end(&w);
     jsonw_obj_end(&w);

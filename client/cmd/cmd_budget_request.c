@@ -7,11 +7,15 @@
 
 static void request_print(const struct cli *cli, yyjson_val *request)
 {
-    static const struct table_column facts[] = {
-        {"id", "id", false},         {"status", "status", false},
-        {"budget", "budget", false}, {"requester", "requester", false},
-        {"amount", "amount", false}, {"granted", "granted", false},
-        {"unit", "unit", false},     {"until", "until", false}};
+    static const struct table_column facts[] = {{"id", "id", false},
+                                                {"status", "status", false},
+                                                {"budget", "budget", false},
+                                                {"requester", "requester", false},
+                                                {"amount", "amount", false},
+                                                {"granted", "granted", false},
+                                                {"unit", "unit", false},
+                                                {"until", "until", false},
+                                                {"approval_url", "link", false}};
     struct buf out;
 
     if (cli->args.output != OUTPUT_TABLE) {

@@ -9,7 +9,6 @@
 #include "node/auth/userinfo.h"
 
 #define OIDC_LABEL_HASH_BYTES 4
-#define OIDC_TOKEN_SEPARATOR  '~' /* It cannot occur in a JWT. */
 
 struct oidc_source {
     struct issuer issuer;

@@ -87,7 +87,8 @@ bool oidc_fetch(const struct oidc_user *p, struct oidc_wait *w);
 /* The group "*" matches everyone at the issuer that people log in with. NULL matches no one. */
 bool oidc_in_group(const struct oidc_user *p, const char *group);
 
-struct oidc_grant { /* Its slices are valid during the callback. */
+#define OIDC_TOKEN_SEPARATOR '~' /* It cannot occur in a JWT. */
+struct oidc_grant {              /* Its slices are valid during the callback. */
     /* The bearer token for the admin API. It is the ID token, followed by "~" and the access token
      * if groups come from UserInfo, so that any node can ask for them. */
     struct slice token;

@@ -205,6 +205,7 @@ static int worker_start_admin(struct worker *w, struct errmsg *err)
                           .is_gateway = n->cfg.role == CONFIG_ROLE_GATEWAY,
                           .node_name = n->cfg.name,
                           .public_url = n->cfg.public_url,
+                          .admin_url = n->cfg.advertise_admin,
                           .version = QUORATE_VERSION,
                           .is_draining = worker_is_draining,
                           .is_disk_low = worker_is_disk_low,

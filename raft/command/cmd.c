@@ -139,6 +139,9 @@ static void cmd_head_who(char *head, const struct cmd *c)
         (c->type == CMD_TOKEN && c->token.owner.n > 0)) {
         head[CMD_LEVEL_AT] = PERSON_LEVEL_ID;
     }
+    if (c->type == CMD_BUDGET_REQUEST && c->budget_request.what == CMD_BUDGET_STEP) {
+        head[CMD_LEVEL_AT] = BUDGET_LEVEL_STEPS;
+    }
     if (c->type == CMD_OPEN) {
         head[CMD_LEVEL_AT] = EACH_LEVEL_OPEN;
     }

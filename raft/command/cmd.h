@@ -201,6 +201,8 @@ struct cmd_condition { /* raft/state/fsm_condition.h */
     struct slice details; /* A JSON object, whose members become members of the event. */
 };
 
+/* As `what`: the user approves the step that raises `budget` to the limit `amount`. */
+#define CMD_BUDGET_STEP 100
 struct cmd_budget_request { /* raft/state/fsm_budget_request.c */
     uint32_t what;          /* The enum budget_request_status that the request is to have. */
     uint64_t id;            /* 0 for a new request. */

@@ -15,6 +15,7 @@
 #include "base/mem.h"
 #include "base/plant.h"
 #include "raft/policy/policy_i.h"
+#include "raft/state/budget_request.h"
 #include "raft/state/child/child_tree.h"
 #include "raft/state/credit.h"
 
@@ -547,10 +548,30 @@ void policy_tell_budget(struct policy *p, struct slice budget, uint64_t now_ms)
     policy_tell_account(p, v.acct);
 }
 
+static void policy_tell_approval(struct policy *p, const struct cmd_budget_request *c,
+                                 uint64_t now_ms)
+{
+    struct budget_request r;
+    struct arena a;
+
+    if (c->what == CMD_BUDGET_STEP) {
+        arena_init(&a, NULL);
+        policy_tell_budget(p, c->value.n > 0 ? fsm_each_name(&a, c->budget, c->value) : c->budget,
+                           now_ms);
+        arena_deinit(&a);
+    } else if (c->what == BUDGET_REQUEST_APPROVED &&
+               budget_request_get(fsm_budget_requests(p->f), fsm_now_ms(p->f), c->id, &r)) {
+        policy_tell_budget(p, r.budget, now_ms);
+    }
+}
+
 static void policy_tell_changes(struct policy *p, const struct cmd *c, uint64_t now_ms)
 {
     if (c->type == CMD_ADJUST) {
         policy_tell_budget(p, c->adjust.budget, now_ms);
+    }
+    if (c->type == CMD_BUDGET_REQUEST) {
+        policy_tell_approval(p, &c->budget_request, now_ms);
     }
     for (size_t i = 0; c->type == CMD_RESOURCES && i < c->resources.n; i++) {
         if (c->resources.ops[i].kind == KIND_BUDGET) {

@@ -1,7 +1,7 @@
 q_library(raft_state
   SOURCES account_policy.c
           breaker.c
-          budget_request.c
+          budget_request.c budget_step.c
           credit_apply.c
           credit_cmd.c
           credit_doubt.c

@@ -53,6 +53,7 @@ static int request_read(struct slice key, struct slice value, struct budget_requ
     r->decided_ms = request_read_time(&v);
     r->granted = record_amount(&v);
     r->until_ms = request_read_time(&v);
+    r->is_self_approved = v.rest.n > 0 && record_u8(&v) != 0;
     if (status >= BUDGET_REQUEST_STATUS_N_ || unit >= UNIT_N_ || record_end(&k) != 0 ||
         value.n > REQUEST_RECORD_BYTES) {
         return Q_EPROTO;
@@ -96,6 +97,9 @@ void budget_request_put(struct table *t, const struct budget_request *r)
     buf_add_u64le(&v, (uint64_t)r->decided_ms);
     record_add_i128(&v, r->granted);
     buf_add_u64le(&v, (uint64_t)r->until_ms);
+    if (r->is_self_approved) {
+        buf_add_u8(&v, 1);
+    }
     table_put(t, request_key(r->id, &key), buf_slice(&v));
     buf_deinit(&v);
 }
@@ -144,7 +148,9 @@ enum budget_request_room budget_request_admit(struct table *t, const struct budg
     uint64_t oldest_decided = 0;
 
     for (struct budget_request at = {0}; request_next_stored(t, &at);) {
-        const bool is_own = slice_eq(at.requester, r->requester);
+        /* These bounds protect admins, who have no work with what is self-approved. */
+        const bool counts = !r->is_self_approved && !at.is_self_approved;
+        const bool is_own = counts && slice_eq(at.requester, r->requester);
 
         if (request_has_expired(&at, r->created_ms)) {
             request_remove(t, at.id);
@@ -156,7 +162,7 @@ enum budget_request_room budget_request_admit(struct table *t, const struct budg
         } else if (is_own && slice_eq(at.budget, r->budget)) {
             return BUDGET_REQUEST_REPEATS;
         } else {
-            n_of_team += slice_eq(at.team, r->team);
+            n_of_team += counts && slice_eq(at.team, r->team);
         }
     }
     if (n_today >= BUDGET_REQUESTS_DAY_MAX) {
@@ -217,5 +223,8 @@ void budget_request_write(const struct budget_request *r, struct jsonw *w)
     if (r->status == BUDGET_REQUEST_APPROVED) {
         jsonw_kstr(w, "granted", amount_text(r->granted, unit_decimals(r->unit), text));
         request_write_time(w, "until", r->until_ms);
+    }
+    if (r->is_self_approved) {
+        jsonw_kbool(w, "self_approved", true);
     }
 }

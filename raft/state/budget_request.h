@@ -34,6 +34,7 @@ struct budget_request {
     int64_t decided_ms;
     i128 granted;
     int64_t until_ms; /* When the grant ends; 0 if it does not. */
+    bool is_self_approved;
 };
 
 int budget_request_bind(void *head, struct slice key, struct slice value);

@@ -18,13 +18,14 @@ import { refusals, useIssuer } from './lib/issuer.mjs';
 import { keycloakMissing, mapper, startKeycloak, user } from './lib/keycloak.mjs';
 import { says, tool } from './lib/mcp-fixture.mjs';
 import { mcpServer } from './lib/mcp-server.mjs';
+import { browserMissing, Page } from './lib/page.mjs';
 import { strictVendors } from './lib/strict/vendors.mjs';
 
 const CODEX = ['check_for_update_on_startup = false', 'analytics.enabled = false', 'feedback.enabled = false', 'features.plugins = false', 'mcp_oauth_credentials_store = "file"'];
 const ESCAPE = '\x1b';
 const MODEL = 'claude-sonnet-4-5';
 
-let cluster, url, keycloak, oidc, resources, secure;
+let cluster, url, keycloak, oidc, resources, secure, vendors;
 
 const managed = (gateway) => ({ 'etc/claude-code/managed-settings.json': { forceLoginMethod: 'gateway', forceLoginGatewayUrl: gateway } });
 const total = async (name) => (await Promise.all(cluster.nodes.map((n) => metric(cluster, n, name)))).reduce((a, b) => a + b);
@@ -61,6 +62,33 @@ async function secureCluster(t) {
   await teamKey(c);
   await c.apply(...resources);
   return c;
+}
+
+// Runs @command until a brake with @amounts stops it, and approves a step at the link that it prints. Returns its computer.
+async function brakeAndRelease(t, name, amounts, command) {
+  const pc = new Computer(t, name, { '.claude/settings.json': { apiKeyHelper: 'quoratectl token print', env: { ANTHROPIC_BASE_URL: url } },
+    '.codex/config.toml': codexProvider('auth = { command = "quoratectl", args = ["token", "print"], timeout_ms = 30000 }') });
+  await cluster.apply({ kind: 'setting', name: 'self_service', spec: { enabled: true } },
+    { kind: 'budget', name, spec: { match: { user: `${name}@corp.example` }, window: { every: 'once' }, self_approve: 20, self_approve_max: 40, ...amounts } });
+  await cluster.caughtUp();
+  await pc.logInWithCli(url);
+  const { code, text } = await pc.start(command).done;
+  assert.notEqual(code, 0, text);
+  const [link, dashboard] = /(http\S+)\/ui\/#\/approve\/\S+/.exec(text) ?? assert.fail(text);
+  const headers = { authorization: `Bearer ${await pc.run('quoratectl token print')}` };
+  assert.equal((await fetch(`${dashboard}/admin/v1/self/approvals`, { method: 'POST', headers })).status, 401);
+
+  const p = await Page.open(t, dashboard);
+  await p.tab.goto(link);
+  for (const button of ['Log in at', 'Log in and approve']) {
+    await p.tab.getByRole('button', { name: button }).click();
+    if (button === 'Log in at') await p.tab.locator('#username').fill(name);
+    await p.tab.locator('#password').fill('password');
+    await p.press('Sign In');
+  }
+  await p.sees('You approved');
+  await cluster.caughtUp();
+  return pc;
 }
 
 const cases = {
@@ -129,6 +157,21 @@ const cases = {
     assert.match(await pc.run('codex exec --skip-git-repo-check go'), /Finished did-it/);
   },
 
+  async 'Claude Code loops into a brake, and continues after an approval'(t) {
+    vendors.play = ({ calls }) => (calls.length < 5 ? { text: 'Again.', calls: [{ name: 'Bash', args: { command: 'true' } }] } : { text: 'Finished looping', calls: [] });
+    t.after(() => { vendors.play = play; });
+    const command = `claude --print go --model ${MODEL} --allowedTools 'Bash(true)'`;
+    const pc = await brakeAndRelease(t, 'gil', { unit: 'requests', limit: 3 }, command);
+    assert.match(await pc.run(`${command} --continue`), /Finished looping/);
+  },
+
+  async 'Codex and a run stop at a brake in dollars, and work after an approval'(t) {
+    for (const [name, command] of [['hal', 'codex exec --skip-git-repo-check go'], ['ida', `quoratectl run --budget 2usd --model ${MODEL} -- claude --print go`]]) {
+      const pc = await brakeAndRelease(t, name, { unit: 'usd', limit: 0.0001, clamp: true }, command);
+      assert.match(await pc.run(command), /Finished talking/);
+    }
+  },
+
   async 'someone who is disabled at Keycloak cannot refresh'(t) {
     const pc = new Computer(t, 'dee');
     await pc.logInWithCli(url);
@@ -142,7 +185,7 @@ const cases = {
   },
 };
 
-test('real agents log in', { skip: keycloakMissing || agentsMissing, timeout: 1400000 }, async (t) => {
+test('real agents log in', { skip: keycloakMissing || agentsMissing || browserMissing, timeout: 1400000 }, async (t) => {
   const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-login-'));
   t.after(() => fs.rmSync(dir, { recursive: true }));
   fs.writeFileSync(path.join(dir, 'secret'), 'secret');
@@ -150,16 +193,17 @@ test('real agents log in', { skip: keycloakMissing || agentsMissing, timeout: 14
   secure = await tlsBalancer(t);
   ({ cluster, url } = await loginCluster(t, async (front) => {
     ({ staff: keycloak } = await startKeycloak(t, [{ realm: 'staff', revokeRefreshToken: true, groups: [{ name: 'dev' }],
-      clients: [{ clientId: 'manager', secret: 'manager', serviceAccountsEnabled: true }, { clientId: 'quorate', secret: 'secret', redirectUris: [front, secure.url].map((base) => `${base}/oauth/callback`),
+      clients: [{ clientId: 'manager', secret: 'manager', serviceAccountsEnabled: true }, { clientId: 'quorate', secret: 'secret', redirectUris: [...[front, secure.url].map((base) => `${base}/oauth/callback`), 'http://127.0.0.1/ui/'],
         protocolMappers: [mapper('group-membership', { 'claim.name': 'groups', 'full.path': 'false', 'id.token.claim': 'true' })] }],
-      users: [...['ann', 'bob', 'cy', 'dee', 'eve', 'fay'].map((name) => user(name, { id: name, groups: ['dev'], realmRoles: ['offline_access'] })),
+      users: [...['ann', 'bob', 'cy', 'dee', 'eve', 'fay', 'gil', 'hal', 'ida'].map((name) => user(name, { id: name, groups: ['dev'], realmRoles: ['offline_access'] })),
         { username: 'service-account-manager', enabled: true, serviceAccountClientId: 'manager', clientRoles: { 'realm-management': ['manage-users'] } }] }]));
     // Claude Code refreshes such a short token before each request.
     oidc = { issuer: keycloak.issuer, client_id: 'quorate', client_secret_file: path.join(dir, 'secret'),
       login: { enabled: true, token_lifetime: '4m', redirect_uris: ['editor://login'], scope: 'openid email profile offline_access', claude_settings_file: path.join(dir, 'settings.json') } };
     return oidc;
   }, { preset: 'lan' }));
-  const vendors = Object.assign(await strictVendors(t), { play }), server = await mcpServer(t, {});
+  vendors = Object.assign(await strictVendors(t), { play });
+  const server = await mcpServer(t, {});
   server.tools = [{ ...tool('step', ({ text }) => says(`did-${text}`), { text: { type: 'string' } }), annotations: { readOnlyHint: true } }];
   await teamKey(cluster);
   resources = [{ kind: 'provider', name: 'vendor', spec: vendors.providers['openai-chat'] }, { kind: 'mcp_server', name: 'steps', spec: { url: server.url } },

@@ -237,6 +237,7 @@ test(`with ${VALUES} users`, { timeout: 3400000 }, async (t) => {
     await ok('DELETE', `self/budget_requests/${await request()}`, undefined, own);
     await ok('POST', `budget_requests/${await request()}/decline`, {});
     await ok('POST', `budget_requests/${await request()}/approve`, {});
+    for (const where of ['self/approvals', 'self/approvals/confirm']) assert.equal((await ask('POST', where, {}, own)).status, 403);
   });
 
   await step('money', async () => {

@@ -90,7 +90,7 @@ test('with self-service, an API key is refused on every route that is not listed
   t.after(() => cluster.admin('DELETE', 'settings/self_service'));
   const reads = ['whoami', 'gateway', 'usage', 'usage/parts', 'statements', 'query', 'query/fields', 'query/values', 'self', 'self/models'];
   const listed = [...reads.map((where) => `GET ${where}`), 'POST query', 'POST logout', 'POST playground', 'POST self/keys', 'DELETE self/keys/*',
-    'POST self/budget_requests', 'DELETE self/budget_requests/*'];
+    'POST self/budget_requests', 'DELETE self/budget_requests/*', 'POST self/approvals', 'POST self/approvals/confirm'];
   assert.deepEqual(CALLS.filter((c) => c.rest.includes('MAY_SELF')).map((c) => `${c.method} ${c.where}`).sort(), listed.toSorted());
   assert.deepEqual(await walk(key, (call, status, text) => !/private|plain/.test(text)
     && (call === 'GET self/models' || !text.includes('theirs')) // Routes belong to no team.

@@ -9,14 +9,14 @@ import { here } from './lib/here.mjs';
 const root = path.resolve(here, '../..');
 const read = (file) => fs.readFileSync(path.join(root, file), 'utf8');
 const STRING = String.raw`"(?:[^"\\]|\\.)*"`;
-const CALL = new RegExp(String.raw`(?:fsm_result_fail\(|errmsg_set\(|snprintf\(l->why)(?:${STRING}|[^";])*;`, 'g');
+const CALL = new RegExp(String.raw`(?:fsm_result_fail\(|errmsg_set\(|snprintf\(l->why|\.refusal =)(?:${STRING}|[^";])*;`, 'g');
 
 // Returns the string literals in C source text, with adjacent ones joined.
 const literalsOf = (source) => [...source.matchAll(new RegExp(String.raw`${STRING}(?:\s*${STRING})*`, 'g'))]
   .map(([text]) => text.slice(1, -1).replace(/"\s+"/g, ''));
 
 // The errors of snapshot decoding and of the invariant checks are not stored.
-const sources = fs.readdirSync(path.join(root, 'raft/state')).filter((f) => /^(fsm|ledger|credit_apply|month_close)(?!_snapshot|_check).*\.c$/.test(f));
+const sources = fs.readdirSync(path.join(root, 'raft/state')).filter((f) => /^(fsm|ledger|credit_apply|month_close|budget_step)(?!_snapshot|_check).*\.c$/.test(f));
 const messages = sources.flatMap((f) => read(`raft/state/${f}`).match(CALL) ?? []).flatMap(literalsOf).filter((text) => text !== '');
 
 test('the error messages in the replicated state are unchanged', () => {

@@ -637,6 +637,26 @@ static void advice_budget(struct advice *a, struct slice name)
     }
 }
 
+static void advice_steps(struct advice *a, struct slice name, bool lacks_sso)
+{
+    const char *cure = "configure single sign-on (oidc) on the nodes";
+    struct spec s;
+
+    if (!advice_read(a, KIND_BUDGET, name, &s) || s.budget.step == 0) {
+        return;
+    }
+    if (!lacks_sso) {
+        if (advice_read(a, KIND_SETTING, SLICE(SETTING_SELF_SERVICE), &s) && s.setting.enabled) {
+            return;
+        }
+        cure = "enable the setting self_service";
+    }
+    advice_say(a, slice_str(arena_printf(
+                      &a->arena,
+                      "budget %.*s: nobody can use self_approve, so only admins can raise it; %s",
+                      SLICE_FMT(name), cure)));
+}
+
 static void advice_on_warning(void *advice, struct slice text)
 {
     advice_say(advice, text);
@@ -672,6 +692,10 @@ static void advice_written(struct advice *a, const struct advice_change *c)
     }
     for (size_t i = 0; i < c->n; i++) {
         advice_op(a, &c->ops[i]);
+        if (c->ops[i].kind == KIND_BUDGET && !c->ops[i].is_delete &&
+            slice_search(c->ops[i].spec, SLICE("self_approve")) < c->ops[i].spec.n) {
+            advice_steps(a, c->ops[i].name, c->lacks_sso);
+        }
     }
     const char *clamp = advice_clamp(a->f, c->ops, c->n, &a->arena);
     if (clamp != NULL) {

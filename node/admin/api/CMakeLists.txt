@@ -60,6 +60,7 @@ q_library(node_admin
     scim.c
     second_key.c
     self.c
+    self_approval.c
     statements.c
     subtree.c
     tokens.c

@@ -44,7 +44,7 @@ struct api_cfg {
     struct ip_ranges allowed_ips;  /* Empty for any address. */
     bool is_gateway;
     const char *node_name;
-    const char *public_url;
+    const char *public_url, *admin_url;
     const char *version;
     bool (*is_draining)(void *arg);
     bool (*is_disk_low)(void *arg);

@@ -253,6 +253,11 @@ void tokens_list_agents(struct call *c);
 void tokens_end_agent(struct call *c, struct slice id);
 /* self.c */
 struct self_world self_world_of(struct call *c); /* Raft loop. */
+/* Worker. Parses the body into @to. On false, the error response has been sent. */
+bool self_read_body(struct call *c, const struct field_table *t, void *to);
+/* Raft loop. Responds with the request that the call's CMD_BUDGET_REQUEST has made or decided.
+ * @approval_url may be NULL. */
+void self_request_respond(struct call *c, int status, const char *approval_url);
 void self_get(struct call *c);
 void self_models(struct call *c);
 void self_key_create(struct call *c);
@@ -264,6 +269,10 @@ void self_request_withdraw(struct call *c, struct slice id);
 void self_requests_list(struct call *c);
 void self_request_approve(struct call *c, struct slice id);
 void self_request_decline(struct call *c, struct slice id);
+
+/* self_approval.c */
+void self_approval_begin(struct call *c);
+void self_approval_confirm(struct call *c);
 /* audit.c: @rest is what follows "audit/". */
 void audit_get(struct call *c, struct slice rest);
 

@@ -556,19 +556,59 @@ static void budget_run_statuses(struct call *c)
 
 /* --- self-service --- */
 
-static void budget_own_json(struct budget_report *r, const struct self_budget *b, struct jsonw *w)
+/* Returns false if @b has no account yet, and then describes the one that it would get. */
+static bool budget_own_account(const struct fsm *f, const struct self_budget *b,
+                               struct account_view *ret)
+{
+    const bool has_account = fsm_account_by_budget(f, b->name, ret) == 0;
+
+    if (!has_account) {
+        *ret = (struct account_view){.unit = b->spec.unit, .limit = b->spec.limit};
+    }
+    if (!ret->live) {
+        budget_follow(ret, &b->spec);
+    }
+    return has_account;
+}
+
+struct budget_step budgets_own_step(const struct call *c, const struct self_budget *b)
+{
+    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
+    struct account_view a;
+
+    if (c->api->cfg.oidc == NULL || slice_find(c->self->user, '@') == c->self->user.n) {
+        return (struct budget_step){
+            .refusal = "Without single sign-on, only an admin can raise this budget."};
+    }
+    if (!b->shows_amounts) {
+        return (struct budget_step){.refusal = "Only an admin can raise this budget."};
+    }
+    (void)budget_own_account(f, b, &a);
+    return budget_step_next(&b->spec, &a, fsm_now_ms(f));
+}
+
+static void budget_step_json(struct budget_step step, const struct spec_budget *spec,
+                             struct jsonw *w)
+{
+    jsonw_kobj(w, "self_approve");
+    budget_amount(w, "max_limit", spec->limit + spec->steps_max, spec->unit);
+    if (step.refusal != NULL) {
+        jsonw_kstr(w, "refusal", step.refusal);
+    } else {
+        budget_amount(w, "step", step.amount, spec->unit);
+        budget_amount(w, "next_limit", step.limit, spec->unit);
+    }
+    jsonw_obj_end(w);
+}
+
+static void budget_own_json(const struct call *c, struct budget_report *r,
+                            const struct self_budget *b, struct jsonw *w)
 {
     const struct spec_budget *spec = &b->spec;
     char window[WINDOW_TEXT_BYTES];
     struct account_view a;
-    const bool has_account = fsm_account_by_budget(r->fsm, b->name, &a) == 0;
+    const bool has_account = budget_own_account(r->fsm, b, &a);
 
-    if (!has_account) {
-        a = (struct account_view){.unit = spec->unit, .limit = spec->limit};
-    }
-    if (!a.live) {
-        budget_follow(&a, spec);
-    }
     jsonw_obj(w);
     jsonw_kslice(w, "name", b->name);
     if (spec->prepaid) {
@@ -593,6 +633,9 @@ static void budget_own_json(struct budget_report *r, const struct self_budget *b
         budget_amount(w, "left", i128_max(0, a.limit - a.posted - a.presumed), a.unit);
         jsonw_ku64(w, "used_percent", budget_percent(&a));
     }
+    if (b->shows_amounts && spec->step > 0) {
+        budget_step_json(budgets_own_step(c, b), spec, w);
+    }
     if (b->shows_amounts && spec->prepaid) {
         const struct credit_pending pending = credit_pending_of(r->fsm, b->name);
         const i128 charges = a.posted - pending.pusd;
@@ -612,7 +655,7 @@ void budgets_write_own(struct call *c, const struct self_budgets *own, struct js
     budget_report_begin(&r, c);
     jsonw_arr(w);
     for (size_t i = 0; i < own->n; i++) {
-        budget_own_json(&r, &own->v[i], w);
+        budget_own_json(c, &r, &own->v[i], w);
     }
     jsonw_arr_end(w);
     budget_report_end(&r);

@@ -445,7 +445,8 @@ static void resource_run_write(struct call *c)
                                         .n = c->n_ops,
                                         .secrets = gov_secrets(c->api->cfg.gov),
                                         .newest = gov_newest(c->api->cfg.gov),
-                                        .is_by_team = c->within.n > 0};
+                                        .is_by_team = c->within.n > 0,
+                                        .lacks_sso = c->api->cfg.oidc == NULL};
     advice_prepare(consensus_fsm(c->api->cfg.consensus), c->advice, &c->arena);
     if (c->dry_run) {
         preview_run(c);

@@ -3,7 +3,10 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/cure.h"
+#include "base/http/url.h"
 #include "node/admin/api/api_i.h"
+#include "node/admin/api/budgets.h"
 #include "node/admin/self/entitlements.h"
 #include "node/admin/self/personal_key.h"
 #include "node/auth/oidc.h"
@@ -17,6 +20,7 @@ struct self_input { /* The members of all bodies. */
     struct slice budget, amount, reason;
     enum budget_request_status status;
     uint64_t id;
+    const char *dashboard, *approval_url; /* For the response to a new request. */
 };
 
 static void self_read_amount(struct field_reader *r, const struct field_at *at,
@@ -55,28 +59,34 @@ static struct self_input *self_input_of(const struct call *c)
     return (struct self_input *)(void *)c->ops;
 }
 
+bool self_read_body(struct call *c, const struct field_table *t, void *to)
+{
+    struct errmsg err = {{0}};
+    struct field_reader r = {.arena = &c->arena, .err = &err, .is_new = true, .name = SLICE("")};
+    yyjson_doc *doc = NULL;
+
+    if (json_parse_raw_numbers(c->body.n > 0 ? buf_slice(&c->body) : SLICE("{}"), &doc, &err) !=
+        0) {
+        call_refuse(c, 400, "invalid_request", "Expected a JSON object. %s", err.text);
+        return false;
+    }
+    field_read(&r, &(struct field_at){NULL, "body", 0}, t, yyjson_doc_get_root(doc), to);
+    yyjson_doc_free(doc);
+    if (r.rv != 0) {
+        call_refuse(c, 400, "invalid_request", "%s", err.text);
+    }
+    return r.rv == 0;
+}
+
 /* Parses the body into self_input_of(). On false, the error response has been sent. */
 static bool self_read(struct call *c, const struct field_table *t)
 {
     const struct slice none = SLICE("");
     const struct self_input empty = {none, none, .budget = none, .amount = none, .reason = none};
     struct self_input *in = arena_dup(&c->arena, &empty, sizeof empty);
-    struct errmsg err = {{0}};
-    struct field_reader r = {.arena = &c->arena, .err = &err, .is_new = true, .name = none};
-    yyjson_doc *doc = NULL;
 
     c->ops = (struct cmd_resource_op *)(void *)in;
-    if (json_parse_raw_numbers(c->body.n > 0 ? buf_slice(&c->body) : SLICE("{}"), &doc, &err) !=
-        0) {
-        call_refuse(c, 400, "invalid_request", "Expected a JSON object. %s", err.text);
-        return false;
-    }
-    field_read(&r, &(struct field_at){NULL, "body", 0}, t, yyjson_doc_get_root(doc), in);
-    yyjson_doc_free(doc);
-    if (r.rv != 0) {
-        call_refuse(c, 400, "invalid_request", "%s", err.text);
-    }
-    return r.rv == 0;
+    return self_read_body(c, t, in);
 }
 
 struct self_world self_world_of(struct call *c)
@@ -356,9 +366,9 @@ void self_keys_end(struct call *c, struct slice person, void (*then)(struct call
 
 /* --- requests for more budget --- */
 
-static void self_request_done(struct submit *s)
+void self_request_respond(struct call *c, int status, const char *approval_url)
 {
-    struct call *c = CONTAINER_OF(s, struct call, submit);
+    const struct submit *s = &c->submit;
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
     struct budget_request r;
     struct jsonw w;
@@ -373,8 +383,19 @@ static void self_request_done(struct submit *s)
     }
     jsonw_init(&w, &c->out);
     self_open_request(&r, &c->arena, &w);
+    if (approval_url != NULL) {
+        jsonw_kstr(&w, "approval_url", approval_url);
+    }
     jsonw_obj_end(&w);
-    call_answer(c, self_input_of(c)->id == 0 ? 201 : 200);
+    call_answer(c, status);
+}
+
+static void self_request_done(struct submit *s)
+{
+    struct call *c = CONTAINER_OF(s, struct call, submit);
+    const struct self_input *in = self_input_of(c);
+
+    self_request_respond(c, in->id == 0 ? 201 : 200, in->approval_url);
 }
 
 /* Adds the caller's input to @r, and submits it. */
@@ -421,10 +442,14 @@ static void self_run_request_create(struct call *c)
 {
     const struct self_world world = self_world_of(c);
     const struct self_budgets *own = c->self != NULL ? self_budgets_find(&world, c->self) : NULL;
+    struct self_input *in = self_input_of(c);
 
     for (size_t i = 0; own != NULL && i < own->n; i++) {
         const struct self_budget *b = &own->v[i];
-        if (slice_eq(b->name, self_input_of(c)->budget)) {
+        if (slice_eq(b->name, in->budget)) {
+            if (budgets_own_step(c, b).refusal == NULL) {
+                in->approval_url = cure_approval_url(&c->arena, in->dashboard, b->name);
+            }
             c->who = self_requester(c);
             c->within = arena_slice(&c->arena, b->team);
             self_request_submit(c,
@@ -439,6 +464,8 @@ static void self_run_request_create(struct call *c)
 void self_request_create(struct call *c)
 {
     if ((self_leads_team(c) || self_has_caller(c)) && self_read(c, &self_request_table)) {
+        self_input_of(c)->dashboard = url_reachable(
+            c->api->cfg.admin_url, exchange_request(c->exchange)->authority, &c->arena);
         call_to_raft(c, self_run_request_create, true);
     }
 }

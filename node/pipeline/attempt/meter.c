@@ -8,6 +8,7 @@
 #include "node/pipeline/attempt/added_limit.h"
 #include "node/pipeline/attempt/closing.h"
 #include "node/pipeline/attempt/output_limit.h"
+#include "node/pipeline/request/budget_cure.h"
 
 #define METER_LEAST 128
 
@@ -83,9 +84,10 @@ static int meter_status(const struct attempt *a)
 static const struct response_error *meter_cut(struct attempt *a)
 {
     const int status = meter_status(a);
-    struct response_error *e =
-        attempt_stop_error(a, status > 0 ? status : SPEC_BUDGET_STATUS, "budget_exceeded",
-                           "The budget is exhausted, so the response was cut off.");
+    struct response_error *e = attempt_stop_error(
+        a, status > 0 ? status : SPEC_BUDGET_STATUS, "budget_exceeded",
+        arena_printf(&a->arena, "The budget is exhausted, so the response was cut off.%s",
+                     a->req != NULL ? budget_cure_cut(a->req) : ""));
 
     e->http_is_set = status > 0;
     return e;

@@ -1,6 +1,7 @@
 #include "node/pipeline/request/budget_cure.h"
 
 #include "base/clock.h"
+#include "base/http/url.h"
 #include "base/jsonw.h"
 #include "node/gov/lease/each.h"
 #include "node/gov/view/view_personal.h"
@@ -182,6 +183,34 @@ static const char *cure_ask(const struct req *r, const struct view_budget *b, i1
                      cure_quote(r->arena, b->name), cure_amount(r, b->spec.unit, more), r->id));
 }
 
+/* Whether the caller's user could log in, and would find @b among their budgets. */
+static bool cure_has_steps(const struct req *r, const struct view_budget *b)
+{
+    const struct slice user = r->caller.key->user.n > 0 ? r->caller.key->user : r->caller.subject;
+
+    return b->spec.step > 0 && r->worker->oidc != NULL && view_has_self_service(r->view) &&
+           slice_find(user, '@') < user.n && r->exchange != NULL &&
+           !view_hides_amounts(r->view, r->caller.key, budget_counted(&b->spec));
+}
+
+/* Words follow the link, because a terminal may take a full stop for a part of it. */
+static const char *cure_step(const struct req *r, const struct view_budget *b)
+{
+    const char *dashboard =
+        url_reachable(r->worker->admin_url, exchange_request(r->exchange)->authority, r->arena);
+
+    return arena_printf(r->arena, " To approve more yourself, open %s in a browser and log in.",
+                        cure_approval_url(r->arena, dashboard, b->name));
+}
+
+static bool cure_steps_suffice(const struct spec_budget *b, const struct gov_refusal *why)
+{
+    const i128 room = b->limit + b->steps_max - why->limit;
+
+    return why->code == GOV_EXCEEDED && !why->too_large && why->limit >= b->limit && room > 0 &&
+           why->need <= why->unspent + room;
+}
+
 static const char *cure_visible(const struct req *r, const struct view_budget *b,
                                 const struct gov_refusal *why, const struct budget_cure *c)
 {
@@ -244,12 +273,27 @@ const char *budget_cure_shortage(const struct req *r, const struct view_budget *
         return key_cure_credit(r, b->spec.of.n > 0 ? b->spec.of : b->name, cure_customer(r, b),
                                cure_increase(why, i128_max(c->need, why->need)));
     }
+    if (cure_has_steps(r, b) && cure_steps_suffice(&b->spec, why)) {
+        return cure_step(r, b);
+    }
     if (key_cure_is_customer(r) || view_hides_amounts(r->view, r->caller.key, why->counted)) {
         return "";
     }
     return view_personal_sees(r->view, r->caller.key, req_bound_user(r), &b->spec)
                ? cure_visible(r, b, why, c)
                : cure_hidden(r, b, why, c);
+}
+
+const char *budget_cure_cut(const struct req *r)
+{
+    for (size_t i = 0; i < r->budgets.n; i++) {
+        const struct view_budget *b = r->budgets.budgets[i];
+        if (cure_has_steps(r, b)) {
+            return arena_printf(r->arena, " That budget may be %.*s.%s", SLICE_FMT(b->name),
+                                cure_step(r, b));
+        }
+    }
+    return "";
 }
 
 /* The Raft log fixes the message, which alone names the budget. */
@@ -269,8 +313,10 @@ const char *budget_cure_set_aside(const struct req *r, const char *why, i128 amo
                                            "To raise the budget%s, which is enough unless it is "
                                            "overspent or has an override, an admin",
                                            b->spec.of.n > 0 ? " for everyone" : "");
-            return cure_sentence(r->arena, who,
-                                 cure_set_budget(r, b, arena_printf(r->arena, " limit+=%s", more)));
+            const char *cure = cure_sentence(
+                r->arena, who, cure_set_budget(r, b, arena_printf(r->arena, " limit+=%s", more)));
+            return cure_has_steps(r, b) ? arena_printf(r->arena, "%s%s", cure_step(r, b), cure)
+                                        : cure;
         }
     }
     return "";

@@ -31,6 +31,7 @@ export async function identityProvider(t, gatewayUrl, groups) {
     rotateRefreshToken: true,
     findAccount: (ctx, id) => groups[id] && { accountId: id, claims: () => ({ sub: id, email: `${id}@corp.example`, email_verified: true, groups: groups[id] }) },
   });
+  idp.provider = provider;
   provider.on('refresh_token.consumed', () => { idp.refreshes++; });
   provider.on('refresh_token.saved', (token) => { idp.lastRefreshToken = token.jti; });
   const answer = provider.callback();

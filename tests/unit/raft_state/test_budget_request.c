@@ -187,6 +187,63 @@ static void test_pending_requests_are_bounded_and_never_displaced(void **state)
     table_deinit(&t);
 }
 
+#define STEPS "\"each\":\"user\",\"self_approve\":5,\"self_approve_max\":62,"
+
+static int step_to(i128 limit)
+{
+    struct cmd c = {
+        .type = CMD_BUDGET_REQUEST,
+        .who = SLICE("ada"),
+        .team = SLICE("t"),
+        .budget_request = {CMD_BUDGET_STEP, 0, SLICE("e"), SLICE("ada"), limit, SLICE("")}};
+
+    return kit_apply(&kit, &c);
+}
+
+static void test_steps_count_once_up_to_the_maximum_of_each_window(void **state)
+{
+    static const char *const specs[] = {BUDGET(STEPS, DAILY),
+                                        BUDGET(STEPS, "{\"every\":\"rolling 1h\"}")};
+
+    (void)state;
+    for (size_t day = 0; day < 4; day++) {
+        assert_int_equal(kit_put(&kit, KIND_BUDGET, "e", specs[day / 2]), 0);
+        kit_calendars(&kit);
+        for (i128 limit = 15; limit <= 70; limit += 5) {
+            assert_int_equal(step_to(limit + 5), Q_ECONFLICT);
+            assert_int_equal(step_to(limit), 0);
+            assert_int_equal(step_to(limit), Q_ECONFLICT);
+        }
+        assert_int_equal(step_to(72), 0);
+        assert_int_equal(step_to(77), Q_ECONFLICT);
+        assert_true(kit_view(&kit, "e/ada").limit == 72);
+        /* Steps use up none of the day's requests to an admin. */
+        assert_int_equal(decide(ask("ada", "e", "ada"), BUDGET_REQUEST_APPROVED, 0), 0);
+        pass(DAY_MS);
+    }
+}
+
+static void test_a_step_respects_an_admins_override(void **state)
+{
+    struct cmd c = {.type = CMD_ADJUST};
+    uint64_t id;
+
+    (void)state;
+    assert_int_equal(kit_put(&kit, KIND_BUDGET, "e", BUDGET(STEPS, DAILY)), 0);
+    id = ask("ada", "e", "ada");
+    assert_int_equal(step_to(15), 0);
+    assert_int_equal(decide(id, BUDGET_REQUEST_APPROVED, 0), Q_ECONFLICT);
+    c.adjust.what = CMD_ADJUST_OVERRIDE;
+    c.adjust.budget = SLICE("e/ada");
+    c.adjust.until_ms = kit.t_ms + 60000;
+    assert_int_equal(kit_apply(&kit, &c), 0);
+    assert_int_equal(step_to(5), Q_ECONFLICT);
+    c.adjust.amount = 20;
+    c.adjust.until_ms = kit.t_ms + 2 * DAY_MS;
+    assert_int_equal(kit_apply(&kit, &c), 0);
+    assert_int_equal(step_to(25), Q_ECONFLICT);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -196,6 +253,8 @@ int main(void)
         TEST(test_an_approval_does_not_prolong_an_override),
         TEST(test_a_value_that_has_spent_nothing_keeps_its_grant_while_idle),
         TEST(test_a_request_is_declined_when_its_budget_is_deleted),
+        TEST(test_steps_count_once_up_to_the_maximum_of_each_window),
+        TEST(test_a_step_respects_an_admins_override),
         TEST(test_a_requester_has_a_daily_limit_and_requests_expire),
         cmocka_unit_test(test_pending_requests_are_bounded_and_never_displaced)};
 

@@ -33,6 +33,7 @@ export { Settings, TokensTab as Tokens } from '../features/resources/manage/Sett
 export { KeysTab as Keys, TeamDetail, Teams } from '../features/resources/manage/Teams';
 export { RunPage } from '../features/runs/RunPage';
 export { Runs } from '../features/runs/Runs';
+export { Approval as OwnApproval } from '../features/self/Approval';
 export { Home as OwnHome } from '../features/self/Home';
 export { Keys as OwnKeys } from '../features/self/Keys';
 export { Models as OwnModels } from '../features/self/Models';

@@ -1,6 +1,7 @@
 /* Clients of Langfuse and Phoenix build links to a web interface from their base URL, which is the
  * gateway's. The links are redirected to the dashboard, which authenticates the reader. */
 #include "base/crypto.h"
+#include "base/http/url.h"
 #include "base/percent.h"
 #include "base/split.h"
 #include "node/pipeline/request/worker.h"
@@ -18,27 +19,6 @@ static struct slice link_segment(struct slice *path)
         *path = SLICE("");
     }
     return segment;
-}
-
-/* A listener on all addresses is reached by the name under which the gateway was. */
-static void link_base(struct buf *out, const char *admin_url, struct slice authority)
-{
-    struct slice url = slice_str(admin_url);
-    const char *port = strrchr(admin_url, ':');
-    size_t host_n = authority.n;
-
-    if (strstr(admin_url, "://0.0.0.0:") == NULL && strstr(admin_url, "://[::]:") == NULL) {
-        url.n -= slice_ends(url, SLICE("/"));
-        buf_add_slice(out, url);
-        return;
-    }
-    if (!slice_starts(authority, SLICE("["))) {
-        host_n = slice_find(authority, ':');
-    } else if (slice_find(authority, ']') < authority.n) {
-        host_n = slice_find(authority, ']') + 1;
-    }
-    buf_printf(out, "%.*s://%.*s%s", (int)slice_find(url, ':'), admin_url, (int)host_n, authority.p,
-               port);
 }
 
 static void link_redirect(struct exchange *e, struct buf *url)
@@ -65,7 +45,7 @@ static void link_serve(struct exchange *e, struct req_worker *w)
     struct buf url;
 
     buf_init(&url, LINK_BYTES_MAX);
-    link_base(&url, w->admin_url, q->authority);
+    buf_add_str(&url, url_reachable(w->admin_url, q->authority, exchange_arena(e)));
     if (slice_eq(screen, SLICE("experiments"))) {
         buf_add_str(&url, "/ui/#/experiments/");
         percent_encode(&url, url_params_get(&params, SLICE("baseline")), "-._");
@@ -97,7 +77,7 @@ static void link_serve_phoenix(struct exchange *e, struct req_worker *w)
     struct buf url;
 
     buf_init(&url, LINK_BYTES_MAX);
-    link_base(&url, w->admin_url, q->authority);
+    buf_add_str(&url, url_reachable(w->admin_url, q->authority, exchange_arena(e)));
     buf_printf(&url, "/ui/#/%.*s/", SLICE_FMT(screen));
     percent_encode(&url, percent_decode(exchange_arena(e), link_segment(&path)), "-._");
     link_redirect(e, &url);
@@ -115,7 +95,7 @@ static void link_serve_phoenix_dataset(struct exchange *e, struct req_worker *w)
     struct buf url;
 
     buf_init(&url, LINK_BYTES_MAX);
-    link_base(&url, w->admin_url, q->authority);
+    buf_add_str(&url, url_reachable(w->admin_url, q->authority, exchange_arena(e)));
     buf_add_str(&url, "/ui/#/datasets/");
     percent_encode(&url, phoenix_read_id(percent_decode(a, id), "Dataset", a), "-._");
     while (query.n > 0) {

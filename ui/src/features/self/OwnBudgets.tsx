@@ -2,6 +2,7 @@
 import wallet from 'icons/wallet2.svg';
 import { apiPath, call, refreshAll } from '../../api';
 import { Badge, Button, Card, Empty, Notice } from '../../design';
+import { link } from '../../lib';
 import { BudgetMeter, Health, healthOf, useRefusals } from '../budgets';
 import { askForMore } from './askForMore';
 import { BudgetRequest, OwnBudget, Self } from './model';
@@ -12,6 +13,8 @@ const MOST_REQUESTS_SHOWN = 5;
 function BudgetItem(props: { budget: OwnBudget; health: Health; isPending: boolean }): JSX.Element {
   const { budget, health, isPending } = props;
   const { name, limit, spent, mode } = budget;
+  const hasStep = budget.self_approve?.step !== undefined;
+  const variant = health.tone === 'bad' ? 'primary' : undefined;
   return (
     <li className="self-budget">
       {limit !== undefined && spent !== undefined ? (
@@ -28,9 +31,10 @@ function BudgetItem(props: { budget: OwnBudget; health: Health; isPending: boole
       <div><Badge>{budget.shared ? 'Shared' : 'Yours'}</Badge></div>
       <div className="self-budget-action">
         {mode !== 'hard' && <span className="muted small">Not enforced</span>}
-        {mode === 'hard' && isPending && <Badge tone="warn">Request pending</Badge>}
-        {mode === 'hard' && !isPending && !budget.prepaid && (
-          <Button small variant={health.tone === 'bad' ? 'primary' : undefined} label={`Ask for more of ${name}`}
+        {hasStep && <Button small variant={variant} href={link(['approve', name])}>Approve more</Button>}
+        {mode === 'hard' && !hasStep && isPending && <Badge tone="warn">Request pending</Badge>}
+        {mode === 'hard' && !hasStep && !isPending && !budget.prepaid && (
+          <Button small variant={variant} label={`Ask for more of ${name}`}
             onClick={() => askForMore(budget)}>
             Ask for more
           </Button>

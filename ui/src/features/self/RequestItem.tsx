@@ -16,10 +16,11 @@ export const exactAmount = (value: string, unit: string): string =>
 
 function Outcome({ request }: { request: BudgetRequest }): JSX.Element | null {
   const { status, decided_by: by, granted, unit, until, comment } = request;
+  const verb = request.self_approved ? 'self-approved' : 'granted';
   if (status === 'pending' || status === 'withdrawn') return null;
   return (
     <p className="muted small">
-      {granted === undefined ? `Declined by ${by ?? ''}` : `${exactAmount(granted, unit)} granted by ${by ?? ''}`}
+      {granted === undefined ? `Declined by ${by ?? ''}` : `${exactAmount(granted, unit)} ${verb} by ${by ?? ''}`}
       {until && <> until <Time at={until} /></>}
       {comment && <>: <bdi>{comment}</bdi></>}
     </p>

@@ -23,6 +23,8 @@ export interface OwnBudget {
   charges?: string;
   held?: string;
   low?: boolean;
+  // It has either the next step, or the reason why there is none.
+  self_approve?: { max_limit: string; step?: string; next_limit?: string; refusal?: string };
 }
 
 export interface OwnKey {
@@ -48,6 +50,7 @@ export interface BudgetRequest {
   comment?: string;
   granted?: string;
   until?: string;
+  self_approved?: boolean;
   // Only in the admins' list of pending requests.
   may_decide?: boolean;
   limit?: string;

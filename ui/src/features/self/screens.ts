@@ -4,6 +4,7 @@ import list from 'icons/list-ul.svg';
 import person from 'icons/person-circle.svg';
 import { identity } from '../../api';
 import { ALL_ROLES, Screen, TEAM_ROLES } from '../../app/screen';
+import { place } from '../../lib';
 
 const when = (): boolean => identity()?.self_service === true;
 
@@ -17,4 +18,9 @@ const PARTS: Omit<Screen, 'roles'>[] = [
 export const screens: Screen[] = [
   { path: 'me', title: 'My usage', icon: person, roles: ALL_ROLES, when, List: 'OwnHome' },
   ...PARTS.flatMap((part): Screen[] => [{ ...part, roles: ['self'] }, { ...part, roles: TEAM_ROLES, when }]),
+  // Refusals link to it. The search does not offer it, because it needs a budget's name.
+  {
+    path: 'approve', title: 'Approve more budget', icon: person, roles: ALL_ROLES, when: () => place().path[0] === 'approve',
+    List: 'OwnHome', Detail: 'OwnApproval',
+  },
 ];

@@ -17,7 +17,7 @@ const FOR_SERVER = /^\d+((\.\d+)?( ?[%x]|e[+-]?\d+)| ?\w*(tokens|requests))$/i;
 function kindOf({ type, name }: FieldSchema, place: string, siblings: Spec): AmountRule['kind'] | undefined {
   if (/^alert\.(above|below|min_value)$/.test(place)) return /cost|charged/.test(String(siblings.measure)) ? 'money' : undefined;
   if (type !== 'decimal') return type === 'integer' ? 'count' : undefined;
-  if (/^budget\.(limit|.*allowance)$/.test(place)) return (siblings.unit ?? 'usd') === 'usd' ? 'money' : 'count';
+  if (/^budget\.(limit|.*allowance|self_approve.*)$/.test(place)) return (siblings.unit ?? 'usd') === 'usd' ? 'money' : 'count';
   if (name === 'low_balance' || name === 'flat_usd_per_hour') return 'money';
   return name === 'min' || name === 'max' ? 'number' : 'rate';
 }

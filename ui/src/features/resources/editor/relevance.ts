@@ -31,6 +31,8 @@ const ACCEPTED: Rules = {
     'hosted_tool_allowance': without('allowance'),
     'on_quorum_loss': without('prepaid each'),
     'overdraft_per_node': ({ on_quorum_loss: choice }) => choice === 'open',
+    'self_approve': ({ prepaid, each, match }) => !prepaid && (each ? each === 'user' : Boolean((match as Spec | undefined)?.user)),
+    'self_approve_max': beside('self_approve'),
   },
   'budget.match': { 'provider model': (_, root) => !root.prepaid },
   'key': { user: without('oidc_group'), oidc_group: without('user') },

@@ -1,0 +1,2 @@
+export { startLogin, takeProof } from './oidc';
+export type { Demand, Issuer } from './oidc';
