@@ -442,7 +442,7 @@ static const struct field budget_rows[] = {
     MANAGED_BY_ROW,
 };
 static const struct field_table budget_table = {
-    .doc = "A spend limit (quota) for a period of time, enforced across all nodes.",
+    .doc = "A cap on spending in a period, or a prepaid balance, enforced across all nodes.",
     FIELD_ROWS(budget_rows),
     .check = budget_check};
 _Static_assert(SPEC_ALERTS_MAX == 7, "what `alerts` expects says so");

@@ -43,7 +43,7 @@ static const struct field limit_rows[] = {
 #undef X
         {"on_quorum_loss", FIELD_WORD, FIELD_AT(spec_limit, on_loss),
          .values = "static closed open", .otherwise = "static",
-         .doc = "What a node admits when it cannot reach the leader: its own share of the limit "
+         .doc = "What a node admits when it cannot reach the leader: its floor "
                 "(static), nothing (closed) or everything (open)."},
     {"exempt_cache_reads", FIELD_BOOL, FIELD_AT(spec_limit, exempts_cache_reads),
      .otherwise = "false", .level = LIMIT_LEVEL_CACHED,

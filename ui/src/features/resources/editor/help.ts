@@ -3,7 +3,6 @@ import { sentence } from '../../../lib';
 
 const REWORDED: [RegExp, string][] = [
   [/`quoratectl credit add` tops up/, 'you top up'],
-  [/^A spend limit \(quota\) for a period of time/, 'A spend limit for a period of time, or a prepaid balance'],
   [/With `each`, requests/, 'With one for each customer, requests'],
   [/^For a prepaid budget: the first charge .* arms it again/, 'Sends an alert when a balance falls below this many USD'],
   [/for `credit release`/, 'until you release it'],
