@@ -51,13 +51,14 @@ test('alerts in the dashboard', { skip: !BROWSER && 'there is no browser', timeo
   await check('alert-list');
 
   await cluster.apply({ kind: 'team', name: 'shop', spec: {} },
-    { kind: 'budget', name: 'month', spec: { match: { team: 'shop' }, unit: 'requests', limit: 700, window: { every: 'rolling 30d' } } },
     { kind: 'provider', name: 'down', spec: { dialect: 'openai', base_url: slack.url } });
   await cluster.admin('POST', 'providers/down/drill', { fault: '500', for: '5m' });
   const { secret } = await cluster.key({ team: 'shop' });
   const chat = async (model) => (await fetch(`${cluster.gatewayUrl(node)}/v1/chat/completions`, { method: 'POST',
     headers: { authorization: `Bearer ${secret}` }, body: JSON.stringify({ model, messages: [{ role: 'user', content: 'Hi' }] }) })).text();
-  for (let i = 0; i < 48; i++) await chat(i < 24 ? 'down/m' : 'sim/echo');
+  for (let i = 0; i < 24; i++) await chat('down/m');
+  await cluster.apply({ kind: 'budget', name: 'month', spec: { match: { team: 'shop' }, unit: 'requests', limit: 700, window: { every: 'rolling 30d' } } });
+  await Promise.all(Array.from({ length: 24 }, () => chat('sim/echo')));
   await cluster.until('Slack has the outage', async () => slack.messages.some((m) => m.text.startsWith('Provider down')));
   await cluster.until('the batch is settled', async () => Number((await cluster.admin('GET', 'budgets/month/status')).spent) >= 24);
   await p.go('overview');
@@ -65,6 +66,23 @@ test('alerts in the dashboard', { skip: !BROWSER && 'there is no browser', timeo
   assert.equal(await p.tab.getByText('to run out').count(), 0);
   await check('overview-outage');
   await p.go('budgets/month');
-  await p.sees('the rate of the last 24 hours');
+  await p.sees('Too little data');
   await check('budget-forecast');
+
+  const { secret: token } = await cluster.admin('POST', 'tokens', { name: 'lead', team: 'shop' });
+  const lead = await Page.open(t, `http://127.0.0.1:${node.admin}`, { token });
+  await lead.go('teams/shop');
+  await lead.sees('Forecast for this month');
+  await lead.shot('team-forecast');
+  await lead.go('alerts');
+  await lead.press('New alert');
+  await lead.press('Runaway key');
+  await lead.tab.getByRole('dialog').getByLabel('Above', { exact: true }).fill('4x');
+  await lead.shot('team-alert-form');
+  await lead.press('Review changes');
+  await lead.press('Save');
+  await lead.row('runaway').getByText('4x the usual').waitFor();
+  await lead.sees('no admin has given a webhook to the team shop');
+  await lead.isUsable('team-alerts');
+  await lead.shot('team-alerts');
 });

@@ -235,7 +235,7 @@ static void relative_alerts_find_the_runaways(void **state)
         bool has_office_hours;
         int n_right_min, n_false_max;
     } cases[] = {
-        {1, 15, false, 9, 0}, {20, 15, false, 9, 0}, {20, 60, true, 7, 5}, {20, 15, true, 8, 5}};
+        {1, 15, false, 9, 0}, {20, 15, false, 9, 0}, {20, 60, true, 8, 0}, {20, 15, true, 9, 1}};
 
     (void)state;
     read_requests();
@@ -320,7 +320,7 @@ static void the_forecast_warns_before_a_budget_runs_out(void **state)
     }
     print_message("budget.running_out: %d right, %d missed, %d false\n", n_right, n_missed,
                   n_false);
-    assert_true(n_right == 5 && n_missed == 0 && n_false <= 1);
+    assert_true(n_right == 5 && n_missed == 0 && n_false == 0);
     kit_deinit(&k);
 }
 

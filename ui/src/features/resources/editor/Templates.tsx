@@ -18,6 +18,10 @@ const TEMPLATES: Record<string, (Draft & { title: string })[]> = {
       title: 'Spend spike', name: 'spend-spike',
       spec: { measure: 'sum(cost)', above: 50, group_by: 'team', window: '1h' },
     },
+    {
+      title: 'Runaway key', name: 'runaway',
+      spec: { measure: 'sum(cost)', above: '3x', min_value: 5, group_by: 'key', window: '15m' },
+    },
     { title: 'No traffic', name: 'no-traffic', spec: { measure: 'count', below: 1, window: '15m' } },
   ],
   evaluator: [
@@ -39,14 +43,16 @@ interface Props { kind: KindSchema; draft: Draft; onChoose(draft: Draft): void }
 // They are offered only while choosing one would replace nothing that the user has entered.
 export function Templates({ kind, draft, onChoose }: Props): JSX.Element | null {
   const templates = TEMPLATES[kind.name];
-  const chosen = templates?.find(({ spec }) => isSame(spec, draft.spec));
-  if (!templates || !(chosen || isSame(draft.spec, blank(rootOf(kind))))) return null;
+  const { team, ...entered } = draft.spec;
+  const kept: Draft['spec'] = team === undefined ? {} : { team };
+  const chosen = templates?.find(({ spec }) => isSame(spec, entered));
+  if (!templates || !(chosen || isSame(entered, blank(rootOf(kind))))) return null;
   const ownName = draft.name === chosen?.name ? '' : draft.name;
   return (
     <div className="row" role="group" aria-label="Templates">
       <span className="muted">Start from</span>
       {templates.map(({ title, name, spec }) => (
-        <Button key={name} small onClick={() => onChoose({ name: ownName || name, spec })}>{title}</Button>
+        <Button key={name} small onClick={() => onChoose({ name: ownName || name, spec: { ...spec, ...kept } })}>{title}</Button>
       ))}
     </div>
   );

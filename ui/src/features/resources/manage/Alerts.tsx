@@ -3,7 +3,7 @@ import icon from 'icons/bell.svg';
 import { useMemo } from 'react';
 import { apiPath, call, identity, mayChange, mayOperate, Paged, Resource, seesAll, useApi, useList } from '../../../api';
 import { Badge, Button, Card, Caveats, Column, Loaded, Notice, openDialog, Table, Time, Tone } from '../../../design';
-import { count, plural } from '../../../lib';
+import { count } from '../../../lib';
 import { EditorButton } from '../editor/buttons';
 import { TestResult, TestResults } from '../gateway/health';
 import { TabbedPage } from '../ResourcePage';
@@ -133,11 +133,11 @@ const TESTED_WEBHOOKS: Column<Webhook>[] = [...WEBHOOKS, {
 }];
 
 function Delivery({ name }: { name: string }): JSX.Element {
-  const status = useApi<{ told: number; newest: number }>(apiPath(['webhooks', name, 'status']));
+  const status = useApi<{ failing?: boolean; last_error?: string }>(apiPath(['webhooks', name, 'status']));
   return (
-    <Loaded of={status}>{({ told, newest }) => (told < newest
-      ? <Notice tone="warn">Delivery is {plural(newest - told, 'event')} behind.</Notice>
-      : <Notice tone="good">No event is waiting for delivery.</Notice>
+    <Loaded of={status}>{({ failing, last_error: error }) => (failing
+      ? <Notice tone="warn">The last delivery failed: {error}</Notice>
+      : <Notice tone="good">No delivery is failing.</Notice>
     )}</Loaded>
   );
 }
