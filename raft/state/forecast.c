@@ -71,7 +71,7 @@ struct forecast forecast_make(const struct forecast_input *in)
     f.trend_ph = forecast_unscale(in, trend);
     f.period_ms = trend >= 0 ? now.trend.us / 1000 : 0;
     if (now.busy_ms >= FORECAST_BUSY_MS_MIN) {
-        rise = forecast_per_hour(in->pace.recent, 1);
+        rise = forecast_per_hour(in->pace.recent, FORECAST_PAYMENT_MS * 1000ll);
     }
     if (rise > 0 && 2 * rise > 3 * trend) {
         rise_ms = i128_min(rest_ms, FORECAST_RISE_MS);

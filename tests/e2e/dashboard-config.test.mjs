@@ -414,7 +414,7 @@ async function gatewayScreens() {
 }
 
 async function templates() {
-  for (const [kind, number] of [['alert', 4], ['guardrail', 2]]) {
+  for (const [kind, number] of [['alert', 5], ['guardrail', 2]]) {
     await p.go(`${kind}s`);
     await p.press(`New ${kind}`);
     for (let i = 0; i < number; i++) {

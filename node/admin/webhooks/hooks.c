@@ -15,6 +15,7 @@
 #include "node/admin/webhooks/audit_cursor.h"
 #include "node/admin/webhooks/audit_event.h"
 #include "node/admin/webhooks/backlog.h"
+#include "node/admin/webhooks/condition.h"
 #include "node/admin/webhooks/event.h"
 #include "node/admin/webhooks/payload.h"
 #include "node/admin/webhooks/price_event.h"
