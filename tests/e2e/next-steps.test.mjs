@@ -44,6 +44,8 @@ test('next steps', { timeout: 200000 }, async (t) => {
     assert.equal((await priced.json()).data[0].pricing.prompt, '0.00000015');
     assert.doesNotMatch((await ctl('key create --team a --models *,own/*,*/llama*,la*,own/anything')).err, /warning/);
     assert.match((await ctl('key create --team a --models openai/gpt-4o-mni')).err, /Did you mean openai\/gpt-4o-mini\?/);
+    await cluster.apply({ kind: 'model', name: 'own/mistral', spec: { input_usd_per_mtok: 1, output_usd_per_mtok: 1 } });
+    assert.match((await ctl('key create --team a --models own/mistrl')).err, /Did you mean own\/mistral\?/);
     assert.match((await ctl('team create typo --models smrt')).err, /team typo: model smrt not found/);
     const resources = [team('later', { models: ['new'] }), { kind: 'route', name: 'new', spec: { targets: [{ provider: 'sim', model: 'echo' }] } }];
     assert.deepEqual((await cluster.admin('POST', 'apply?dry_run=true', { resources })).warnings, []);

@@ -3,6 +3,8 @@
 #include "node/admin/advice/advice_spelling.h"
 #include "raft/state/fsm.h"
 
+#define GRANTS_SPELT_BYTES_MIN 5 /* Shorter names are all alike. */
+
 struct grants_search {
     const struct view *view;
     struct view_key key;
@@ -67,6 +69,14 @@ const char *advice_grants_fault(const struct fsm *f, const struct view *v, struc
     }
     if (o.n > 0 && o.providers[0]->biller != NULL && view_offers_price(v, &o, 0) == NULL) {
         meant = advice_meant(slice_str(o.providers[0]->biller->name), o.model);
+    } else if (o.n > 0 && o.model.n >= GRANTS_SPELT_BYTES_MIN &&
+               view_offers_price(v, &o, 0) == NULL) {
+        const struct slice listed = advice_meant_listed(v, entry, a);
+        const size_t start = entry.n - o.model.n;
+
+        if (slice_starts(listed, slice_of(entry.p, start))) {
+            meant = slice_of(listed.p + start, listed.n - start);
+        }
     }
     return meant.n == 0 ? NULL
                         : arena_printf(a, "is not in the price list. Did you mean %.*s%.*s?",

@@ -1,6 +1,7 @@
 #include "node/admin/advice/advice_spelling.h"
 
 #include "node/gov/view/catalogue.h"
+#include "node/gov/view/view.h"
 
 #define ADVICE_WORD_MAX   64
 #define ADVICE_TYPING_MAX 2 /* Letters that a misspelt name may be off. */
@@ -32,6 +33,7 @@ static unsigned advice_distance(struct slice a, struct slice b)
 struct advice_nearest {
     struct slice wanted, found;
     unsigned distance;
+    struct arena *arena; /* Set if the names do not outlast the search. */
 };
 
 static bool advice_compare(void *arg, struct slice model, struct slice text)
@@ -44,15 +46,23 @@ static bool advice_compare(void *arg, struct slice model, struct slice text)
     (void)text;
     if (distance < n->distance) {
         n->distance = distance;
-        n->found = model;
+        n->found = n->arena != NULL ? arena_slice(n->arena, model) : model;
     }
     return true;
 }
 
 struct slice advice_meant(struct slice vendor, struct slice model)
 {
-    struct advice_nearest n = {model, SLICE(""), ADVICE_TYPING_MAX + 1};
+    struct advice_nearest n = {model, SLICE(""), ADVICE_TYPING_MAX + 1, NULL};
 
     catalogue_each(vendor, advice_compare, &n);
     return n.found;
+}
+
+struct slice advice_meant_listed(const struct view *v, struct slice name, struct arena *a)
+{
+    struct advice_nearest n = {name, SLICE(""), ADVICE_TYPING_MAX + 1, a};
+
+    view_models_each(v, advice_compare, &n);
+    return n.distance > 0 ? n.found : SLICE("");
 }

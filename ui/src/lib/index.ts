@@ -9,4 +9,5 @@ export * from './preferences';
 export * from './store';
 export * from './titles';
 export * from './typedAmount';
+export * from './typedDuration';
 export * from './zone';

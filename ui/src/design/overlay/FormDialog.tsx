@@ -1,7 +1,7 @@
 // Short forms and confirmations that an event handler opens with one call.
 import { isValidElement, ReactNode, useEffect, useState } from 'react';
 import { asApiError, refreshAll } from '../../api';
-import { AmountRule, createStore, plainError, useStore } from '../../lib';
+import { AmountRule, createStore, readDuration, plainError, useStore } from '../../lib';
 import { Button } from '../Button';
 import { amountIn, Field, FieldError, Input, Option, Select, TextArea } from '../input/fields';
 import { Form } from '../input/Form';
@@ -20,6 +20,8 @@ export interface FormField {
   options?: readonly Option[];
   // The field takes an amount as people type it, or the word `or`. `run` gets a plain decimal.
   amount?: AmountRule & { or?: string };
+  // The field also takes a duration in words, such as "90 days".
+  isDuration?: boolean;
   // The field is shown, and passed to `run`, only while this holds.
   when?(values: Record<string, string>): boolean;
   // Such fields follow each other, and two of them share a line.
@@ -63,7 +65,8 @@ function initialValue({ initial, options }: FormField): string {
   return initial ?? (typeof first === 'object' ? first.value : first) ?? '';
 }
 
-function readValue({ label, amount, initial }: FormField, typed = ''): string {
+function readValue({ label, amount, initial, isDuration }: FormField, typed = ''): string {
+  if (isDuration) return readDuration(typed);
   if (!amount || typed === initial) return typed;
   return typed.trim().toLowerCase() === amount.or ? amount.or : amountIn(label, typed, amount);
 }

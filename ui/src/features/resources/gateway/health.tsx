@@ -114,7 +114,7 @@ export function openDrill(name: string, faults: string[]): void {
         hint: 'A connection failure, a delay of 5 s, or an HTTP status.',
       },
       { name: 'percent', label: 'Percentage of requests', initial: '100', required: true },
-      { name: 'for', label: 'Duration', initial: '60s', required: true, hint: 'The drill then ends by itself.' },
+      { name: 'for', label: 'Duration', initial: '60s', isDuration: true, required: true, hint: 'The drill then ends by itself.' },
     ],
     button: 'Start the drill',
     danger: true,

@@ -84,7 +84,7 @@ function openCreation(team: string | undefined, teams: string[]): void {
       name: 'can', label: 'Access', options: rights.map((value) => ({ value, label: accessOf(value ? [value] : []) })),
     },
     ...capFields({}),
-    { name: 'expires', label: 'Expires after', placeholder: 'Never', hint: 'A duration such as 90d.' },
+    { name: 'expires', label: 'Expires after', placeholder: 'Never', isDuration: true, hint: 'Such as 90 days, or a date.' },
   ];
   openDialog({
     title: team === undefined ? 'New key' : `New key for ${team}`,
@@ -117,7 +117,7 @@ function openRotation({ name }: Key): void {
   openDialog({
     title: `Rotate the secret of ${name}`,
     fields: [{
-      name: 'overlap', label: 'Old secret stays valid for', initial: '24h', required: true,
+      name: 'overlap', label: 'Old secret stays valid for', initial: '24h', isDuration: true, required: true,
       hint: 'Use 0s to invalidate it immediately.',
     }],
     button: 'Rotate',

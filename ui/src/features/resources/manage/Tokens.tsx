@@ -47,7 +47,7 @@ function openCreation(): void {
       },
       { name: 'team', label: 'Team', required: true, when: ({ role }) => role === 'developer' || role === 'team' },
       { name: 'for', label: 'Owner', hint: 'The email address of the person with whose departure it ends.' },
-      { name: 'expires', label: 'Expires after', initial: '90d', placeholder: 'Never' },
+      { name: 'expires', label: 'Expires after', initial: '90d', isDuration: true, placeholder: 'Never' },
     ],
     button: 'Create',
     run: async (values) => {
