@@ -2,7 +2,7 @@
 import { call } from './client';
 import { Polling, Remote, useRemote } from './useApi';
 
-export type Source = 'records' | 'requests' | 'traces' | 'sessions' | 'users' | 'scores';
+export type Source = 'records' | 'requests' | 'attempts' | 'traces' | 'sessions' | 'users' | 'scores';
 
 export interface Query {
   // `item` and `queue_item` are the items of datasets and of annotation queues.

@@ -1,7 +1,7 @@
 // The columns of the lists. Each `id` is the query field by which the server sorts.
 import { allOf, seesAll, term } from '../../api';
 import { Badge, Column, Time } from '../../design';
-import { causeOf, count, duration, iso, plural, sentence } from '../../lib';
+import { causeOf, count, duration, failureOf, iso, plural, sentence } from '../../lib';
 import { ErrorsBadge, KindIcon, ScoreBadges, scoreValue, StatusBadge } from './badges';
 import { costOf, errorText, isError, isOwnResponse, nameOf, servedBy, tokensOf } from './record';
 import { Row, Totals } from './types';
@@ -126,6 +126,7 @@ const callColumns = (name: Column<Row>): Column<Row>[] => [
   elapsed('latency', 'Latency', (row) => row.total_us, { width: 92 }),
   elapsed('first_byte', 'First token', (row) => row.first_byte_us, { hidden: true, width: 116 }),
   elapsed('wait', 'Wait', (row) => row.wait_us ?? 0, HIDDEN),
+  text('diverted_from', 'Diverted from', (row) => row.diverted_from, HIDDEN),
   text('wait_reason', 'Wait reason', (row) => row.wait_reason, HIDDEN),
   text('share', 'Share', (row) => row.share, HIDDEN),
   ...tokenDetails,
@@ -197,4 +198,18 @@ export const USER_COLUMNS: Column<Totals>[] = [
   },
   traces, counter<Totals>('errors', 'Errors', (row) => row.errors), tokens, cost,
   ...tokenDetails,
+];
+
+export const ATTEMPT_COLUMNS: Column<Row>[] = [
+  start('Time'),
+  text('code', 'Outcome', (row) => row.code, {
+    width: 200,
+    cell: (row) => <Badge tone={row.code ? 'bad' : 'good'}>{row.code ? failureOf(row.code, row.status) : 'OK'}</Badge>,
+  }),
+  text('model', 'Target', servedBy, { width: 200, filter: servedFilter }),
+  { id: 'message', title: 'Message', sort: false, value: (row) => row.code && row.why },
+  team,
+  elapsed('latency', 'Latency', (row) => row.total_us),
+  counter('attempts', 'Attempt', (row) => row.attempts, HIDDEN),
+  text('model_asked', 'Requested', (row) => row.model_asked, HIDDEN),
 ];

@@ -3,10 +3,11 @@ import traceIcon from 'icons/diagram-3.svg';
 import searchIcon from 'icons/search.svg';
 import { useEffect } from 'react';
 import { apiPath, call, hasRole, Items, mayChange, Remote, runQuery, Source, term, useRemote } from '../../api';
-import { Button, Card, Empty, Loaded, Page, SavedViews, Segmented, SidePanel, TimePicker } from '../../design';
-import { link, navigate, Period, setParams, useParam, usePeriod } from '../../lib';
+import { Button, Card, Empty, FilterBar, Loaded, Page, QueryTable, SavedViews, Segmented, SidePanel,
+  TimePicker } from '../../design';
+import { during, link, navigate, Period, setParams, useParam, usePeriod } from '../../lib';
 import { StatusBadge } from './badges';
-import { FAILURE_COLUMNS, REQUEST_COLUMNS, SPAN_COLUMNS } from './columns';
+import { ATTEMPT_COLUMNS, FAILURE_COLUMNS, REQUEST_COLUMNS, SPAN_COLUMNS } from './columns';
 import { RecordActions } from './details/RecordActions';
 import { RecordDetails } from './details/RecordDetails';
 import { List, OpenAsPage, Opened } from './List';
@@ -75,10 +76,26 @@ export function RequestList({ filter, period, withSpans = false }: RequestListPr
   );
 }
 
-export function Requests(): JSX.Element {
-  const views = <SavedViews table={useParam('from') === 'records' ? 'Spans' : 'Requests'} />;
+// A request's only attempt is stored as the request itself.
+const requestOf = (row: Row): string => link(['requests', row.kind === 'attempt' ? row.parent ?? '' : row.id]);
+
+function Attempts({ period }: { period: Period }): JSX.Element {
+  const filter = [useParam('filter')];
   return (
-    <Page fill title="Requests" actions={<>{views}<TimePicker period={usePeriod()} /></>}>
+    <Page fill title="Attempts" parent={{ title: 'Requests', href: link(['requests'], period.params) }}
+      description="Calls to providers. A request that fails over has several." actions={<TimePicker period={period} />}>
+      <QueryTable fill label="Attempts" columns={ATTEMPT_COLUMNS} query={{ from: 'attempts', ...during(period), filter }}
+        rowKey={(row) => row.id} href={requestOf} toolbar={<FilterBar source="attempts" period={period} />} />
+    </Page>
+  );
+}
+
+export function Requests(): JSX.Element {
+  const [from, period] = [useParam('from'), usePeriod()];
+  if (from === 'attempts') return <Attempts period={period} />;
+  const views = <SavedViews table={from === 'records' ? 'Spans' : 'Requests'} />;
+  return (
+    <Page fill title="Requests" actions={<>{views}<TimePicker period={period} /></>}>
       <RequestList withSpans />
     </Page>
   );

@@ -54,6 +54,8 @@ export interface Row {
   code: string;
   why: string;
   chosen?: string;
+  diverted_from?: string;
+  diverted_reason?: string;
   attempts: number;
   failures?: Failure[];
   findings?: Finding[];

@@ -1,13 +1,14 @@
 import icon from 'icons/plug.svg';
 import { useMemo } from 'react';
-import { mayChange, mayOperate, Paged, refreshAll, Resource, term, useApi } from '../../../api';
-import { Badge, Button, Card, Column, Facts, Loaded, Money, Notice, Page, Select, Series, Time, TimeChart,
+import { mayChange, mayOperate, Paged, refreshAll, Resource, useApi } from '../../../api';
+import { Badge, Button, Card, Column, Facts, Loaded, Money, Notice, Page, Select, Series, Stat, Time, TimeChart,
   TimePicker } from '../../../design';
-import { count, link, navigate, Params, percent, Period, plural, setParams, useParam,
+import { count, link, navigate, NONE, percent, Period, plural, setParams, useParam,
   usePeriod } from '../../../lib';
-import { bucketFinder, timeDimension, UsageRow, UsageTotals, useChartPeriod, useReport } from '../../usage';
+import { bucketFinder, spendNote, timeDimension, UsageRow, UsageTotals, useChartPeriod, useReport } from '../../usage';
 import { EditorButton } from '../editor/buttons';
 import { useSchema } from '../editor/schema';
+import { ProviderActivity } from '../outage/ProviderActivity';
 import { ResourcePage } from '../ResourcePage';
 import { Definition, nameColumn, ResourceTable } from '../ResourceTable';
 import { HealthBadge, HealthCard, openDrill, openTest, setDrill, useHealth, worstState } from './health';
@@ -25,10 +26,7 @@ type Provider = Resource<ProviderSpec>;
 
 const isDrilling = ({ spec }: Provider): boolean => Date.parse(spec.drill?.until ?? '') > Date.now();
 
-const COUNTED = 'Counted by the hour. Failures include calls that then failed over to another target.';
-
-const requestsOf = (provider: string, range: Params): string =>
-  link(['requests'], { filter: term('provider', provider), ...range });
+const COUNTED = 'Counted by the hour. Failures include invalid requests, and calls that then failed over.';
 
 function History({ period, provider }: { period: Period; provider: string }): JSX.Element {
   const only = [`provider=${provider}`];
@@ -44,7 +42,7 @@ function History({ period, provider }: { period: Period; provider: string }): JS
           <TimeChart label="Calls" period={buckets} series={[
             { label: 'Succeeded', points: points((row) => row.requests - row.errors) },
             { label: 'Failed', color: 'bad', points: points((row) => row.errors) },
-          ]} onSelect={(range) => navigate(requestsOf(provider, range))} />
+          ]} onSelect={(range) => navigate(link(['providers', provider], range))} />
         </>
       );
     }}</Loaded>
@@ -142,12 +140,19 @@ export function ProviderDetail({ name }: { name: string }): JSX.Element {
     .find((field) => field.name === 'drill')?.fields?.find((field) => field.name === 'fault')?.values;
   const range = { since: period.since, ...period.params };
   const report = useReport(period, { by: ['provider'], only: [`provider=${name}`], limit: 1 });
-  const links = (
+  const total = report.data?.total;
+  const usage = link(['usage'], { ...range, by: 'model', only: `provider=${name}` });
+  const cost = (
+    <Stat label="Cost" href={usage} note={total && spendNote(total)} hint="Counted by whole hours."
+      value={total ? <Money value={total.cost_usd} isUnpriced={total.unpriced_requests > 0} /> : report.error && NONE} />
+  );
+  const byTheHour = (
     <>
-      <Button small href={requestsOf(name, range)}>View requests</Button>
-      <Button small href={link(['models'], { q: `provider=${name}` })}>View models</Button>
+      <UsageTotals of={report} href={usage} />
+      <Card title="History" description={COUNTED}><History period={period} provider={name} /></Card>
     </>
   );
+  const models = <Button small href={link(['models'], { q: `provider=${name}` })}>View models</Button>;
   const actions = (): JSX.Element => (
     <>
       <TimePicker period={period} />
@@ -161,15 +166,12 @@ export function ProviderDetail({ name }: { name: string }): JSX.Element {
       {(provider) => (
         <>
           <DrillNotice provider={provider} />
-          <UsageTotals of={report} href={link(['usage'], { ...range, by: 'model', only: `provider=${name}` })} />
-          <Card title="History" description={COUNTED} actions={links}>
-            <History period={period} provider={name} />
-          </Card>
+          <ProviderActivity provider={name} period={period} cost={cost} withoutRecords={byTheHour} />
           {provider.spec.shares && <ProviderShares provider={name} shares={provider.spec.shares} />}
           <HealthCard health={health} provider={name} />
           <div className="grid top">
             <Credentials provider={name} />
-            <Card title="Definition"><Definition resource={provider} /></Card>
+            <Card title="Definition" actions={models}><Definition resource={provider} /></Card>
           </div>
         </>
       )}

@@ -3,13 +3,17 @@ import { useState } from 'react';
 import { apiPath, messageOf, Paged, Resource, term, useApi, useGroups } from '../../../api';
 import { Badge, Button, Card, Checkbox, Column, Empty, Field, Input, Loaded, Meter, Page, Table, TimePicker,
   useSettled } from '../../../design';
-import { count, during, link, percent, plural, readAmount, usePeriod } from '../../../lib';
+import { link, NONE, percent, plural, readAmount, usePeriod } from '../../../lib';
 import { EditorButton } from '../editor/buttons';
 import { ResourcePicker } from '../editor/pickers';
+import { Diversions } from '../outage/Diversions';
+import { Counted, narrow, queryOf, REFRESH, Selection } from '../outage/selection';
 import { ResourcePage } from '../ResourcePage';
 import { Definition, nameColumn, ResourceTable, summary } from '../ResourceTable';
 import { HealthBadge, useHealth } from './health';
 import { Configured, RouteQuality } from './RouteQuality';
+import { ShareReasons, Weighted } from './ShareReasons';
+import { isTarget, servedBy, SHARE_FIELDS, sumOf } from './shares';
 
 interface Target { provider?: string; model?: string; route?: string; weight?: number; when?: object; set?: Record<string, unknown> }
 interface RouteSpec { targets: Target[]; fallbacks?: Target[]; strategy?: string; cache?: { ttl?: string } }
@@ -79,17 +83,32 @@ function linesOf(spec: RouteSpec): Line[] {
 // A route's name has no character that needs quotes, and its * has to stay a wildcard.
 const askedFor = (name: string): string => (name.includes('*') ? `model_asked=${name}` : term('model_asked', name));
 
+const modelOf = ({ model = '*' }: Target): string => (model.includes('*') ? '*' : model);
+const patternOf = (t: Target): string => `${t.provider ?? ''}/${modelOf(t)}`;
+const termsOf = (t: Target): string[] =>
+  [term('provider', t.provider ?? ''), modelOf(t) === '*' ? '' : term('model_served', modelOf(t))];
+
+// Records do not tell the variants of one model apart, so their weights are added.
+function weightsOf(spec: RouteSpec): Weighted[] {
+  const all = new Map<string, Weighted>();
+  for (const t of spec.targets) {
+    const [pattern, share] = [patternOf(t), shareOf(spec, t)];
+    if (share === undefined || t.route !== undefined) continue;
+    all.set(pattern, { pattern, terms: termsOf(t), share: share + (all.get(pattern)?.share ?? 0) });
+  }
+  return [...all.values()];
+}
+
 function Targets({ route }: { route: Route }): JSX.Element {
   const period = usePeriod();
   const health = useHealth().data;
-  const asked = askedFor(route.name);
-  const query = { from: 'requests' as const, ...during(period), filter: [asked, 'error=false', 'attempts>0'] };
-  const traffic = useGroups({ ...query, group: ['provider', 'model'] }, { every: 15_000 });
+  const requests: Selection = { from: 'requests', period, filter: [askedFor(route.name)] };
+  const answered = narrow(requests, 'error=false', 'attempts>0', 'cache_hit=false');
+  const traffic = useGroups({ ...queryOf(answered), group: SHARE_FIELDS, limit: 10_000 }, REFRESH);
   const groups = traffic.data?.groups ?? [];
-  const total = groups.reduce((sum, group) => sum + Number(group.count), 0);
-  const served = ({ target: t }: Line): number | undefined => (t.route !== undefined ? undefined : groups
-    .filter((g) => g.provider === t.provider && (t.model === undefined || t.model.includes('*') || g.model === t.model))
-    .reduce((sum, group) => sum + Number(group.count), 0));
+  const total = sumOf(groups);
+  const served = ({ target: t }: Line): number | undefined =>
+    (t.route !== undefined ? undefined : sumOf(groups.filter((group) => isTarget(patternOf(t), servedBy(group)))));
   const state = ({ target }: Line): string | undefined => health?.find((h) => h.name === nameOf(target))?.state;
   const columns: Column<Line>[] = [
     { id: 'target', title: 'Target', width: 220, value: (line) => nameOf(line.target) },
@@ -99,20 +118,30 @@ function Targets({ route }: { route: Route }): JSX.Element {
       id: 'state', title: 'Status', width: 170, value: state,
       cell: (line) => state(line) && <HealthBadge state={state(line)} />,
     },
-    { id: 'served', title: 'Served', numeric: true, value: served, cell: (line) => count(served(line)) },
+    {
+      id: 'served', title: 'Served', numeric: true, value: served,
+      cell: (line) => (served(line) === undefined ? NONE
+        : <Counted n={served(line)} of={narrow(answered, ...termsOf(line.target))} />),
+    },
     {
       id: 'share', title: 'Share', width: 160, value: served,
       cell: (line) => <Meter value={(served(line) ?? 0) / total} label={`Share of ${nameOf(line.target)}`} />,
     },
   ];
   return (
-    <Card flush title="Targets"
-      description={traffic.data && `Providers served ${plural(total, 'request')} for this route.`}>
-      <Loaded of={traffic}>{() => (
-        <Table label="Targets" columns={columns} rows={linesOf(route.spec)} rowKey={(line) => line.key}
-          href={({ target: t }) => (t.route === undefined ? undefined : link(['routes', t.route]))} />
-      )}</Loaded>
-    </Card>
+    <>
+      <Card flush title="Targets"
+        description={traffic.data && `Providers served ${plural(total, 'request')} for this route.`}>
+        <Loaded of={traffic}>{() => (
+          <Table label="Targets" columns={columns} rows={linesOf(route.spec)} rowKey={(line) => line.key}
+            href={({ target: t }) => (t.route === undefined ? undefined : link(['routes', t.route]))} />
+        )}</Loaded>
+      </Card>
+      <ShareReasons targets={weightsOf(route.spec)} groups={groups} served={answered} />
+      {traffic.data && (
+        <Diversions of={narrow(requests, 'diverted_from=*')} description="Requests that did not end at the route’s first choice." />
+      )}
+    </>
   );
 }
 
