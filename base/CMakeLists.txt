@@ -4,7 +4,7 @@ q_library(base
           metrics.c money.c rounded.c plant.c pmap.c prompt.c rng.c slice.c sm.c strmap.c textfile.c tz.c
           yaml.c ip/forwarded.c ip/ip.c master_keys.c ip/proxy_url.c nh.c heartbeat.c turn_time.c
           cgroup.c descriptors.c memory_budget.c working_copies.c fileread.c filter_list.c
-          cache_fix.c cure.c format.c log_queue.c
+          cache_fix.c cure.c format.c log_queue.c named_period.c reporting_zone.c csv_guard.c
           reclaim/reclaim.c backoff.c controls.c csv.c csv_reader.c text_decoder.c
           html.c percent.c thread.c bundled/roots.c os/${system}.c
   LINKS q::ssl q::yyjson q::yaml Threads::Threads)

@@ -4,10 +4,16 @@
 #include <unistd.h>
 
 #include "base/controls.h"
+#include "base/csv.h"
+#include "base/csv_guard.h"
 #include "base/mem.h"
 
 /* A download to stdout may be split within a character. */
 static struct controls terminal_stdout_controls;
+static struct {
+    bool is_on, has_begun;
+    struct csv_guard guard;
+} terminal_sheet;
 
 static bool terminal_put(FILE *stream, struct slice text)
 {
@@ -63,10 +69,34 @@ void terminal_eprintf(const char *fmt, ...)
     va_end(ap);
 }
 
-bool terminal_write(struct slice data)
+static bool terminal_put_data(struct slice data)
 {
     return isatty(STDOUT_FILENO) ? terminal_put_escaped(stdout, &terminal_stdout_controls, data)
                                  : terminal_put(stdout, data);
+}
+
+void terminal_write_for_spreadsheet(void)
+{
+    terminal_sheet.is_on = true;
+}
+
+bool terminal_write(struct slice data)
+{
+    struct buf safe;
+    bool is_written;
+
+    if (!terminal_sheet.is_on || data.n == 0) {
+        return terminal_put_data(data);
+    }
+    buf_init(&safe, SIZE_MAX / 2);
+    if (!terminal_sheet.has_begun && data.p[0] != CSV_BOM[0]) { /* A statement has its own mark. */
+        buf_add_str(&safe, CSV_BOM);
+    }
+    terminal_sheet.has_begun = true;
+    csv_guard_add(&terminal_sheet.guard, data, &safe);
+    is_written = terminal_put_data(buf_slice(&safe));
+    buf_deinit(&safe);
+    return is_written;
 }
 
 void terminal_control(FILE *stream, const char *sequence)

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "base/jsonw.h"
+#include "base/named_period.h"
 #include "base/spec/vendor/vendor.h"
 #include "base/split.h"
 #include "client/cmd/cmd.h"
@@ -90,16 +91,15 @@ static int reconcile_check_values(struct reconcile *r)
 static int reconcile_read_month(struct reconcile *r)
 {
     const char *text = cli_opt(r->cli, OPT_MONTH);
+    struct slice month = slice_str(text != NULL ? text : "last-month");
+    char named[CIVIL_TEXT_BYTES];
     struct civil first;
     int64_t start_ms;
 
-    if (text == NULL) {
-        civil_from_ms(r->now_ms, &first);
-        civil_text(r->now_ms - first.day * BILLED_DAY_MS, r->month);
-        memcpy(r->month + strlen("2026-11"), "-01", sizeof "-01");
-    } else {
-        (void)snprintf(r->month, sizeof r->month, "%.10s-01", text);
+    if (cli_opt(r->cli, OPT_CLOSE) == NULL) { /* Closing cannot be undone, so it takes no name. */
+        month = named_period_month(month, r->now_ms, &(struct tz){0}, named);
     }
+    (void)snprintf(r->month, sizeof r->month, "%.*s-01", month.n < 10 ? (int)month.n : 10, month.p);
     if (civil_parse(r->month, &start_ms) != 0) {
         return cli_fail(CLI_USAGE, "--month takes a month such as 2026-11");
     }

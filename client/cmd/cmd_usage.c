@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/named_period.h"
 #include "base/split.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
@@ -40,12 +41,19 @@ static const struct table_column usage_amounts[] = {
     {"flat_cost_usd", "FLAT USD", true},
 };
 
+/* Only a report with corrections has these. The last one needs an amount charged. */
+static const struct table_column usage_corrected[] = {
+    {"corrections_usd", "CORRECTIONS", true},
+    {"corrected_cost_usd", "CORRECTED COST", true},
+    {"corrected_charged_usd", "CORRECTED CHARGE", true},
+};
+
 /* The names in --by, as columns. */
 struct usage_by {
     char key[USAGE_BY_MAX][USAGE_NAME_BYTES];
     char title[USAGE_BY_MAX][USAGE_NAME_BYTES];
     unsigned n;
-    bool shows_zone, shows_traced, shows_amounts;
+    bool shows_zone, shows_traced, shows_amounts, shows_corrections;
     bool from_records; /* The ledger does not have one of the dimensions or filters. */
 };
 
@@ -82,7 +90,8 @@ static int usage_add_time(struct buf *path, const char *key, enum args_option o,
     int64_t at;
 
     buf_printf(path, "&%s=", key);
-    if (scan_duration_ms(slice_str(text), &ms) == 0 ||
+    if (named_period_is(slice_str(text)) || strcmp(text, "now") == 0 ||
+        scan_duration_ms(slice_str(text), &ms) == 0 ||
         (keeps_dates && strlen(text) == USAGE_DATE_CHARS && civil_parse(text, &at) == 0) ||
         (scan_u64(slice_str(text), INT64_MAX, &ms) == 0 && strlen(text) >= USAGE_MS_DIGITS)) {
         http_add_query(path, text);
@@ -92,10 +101,10 @@ static int usage_add_time(struct buf *path, const char *key, enum args_option o,
         buf_printf(path, "%lld", (long long)at);
         return CLI_OK;
     }
-    return cli_fail(
-        CLI_USAGE,
-        "%s must be a duration or time such as 7d, 2026-11-01 or 2026-11-01T10:00:00Z, not '%s'",
-        args_option_name(o), text);
+    return cli_fail(CLI_USAGE,
+                    "%s must be a duration or time such as 7d, 2026-11-01 or 2026-11-01T10:00:00Z, "
+                    "not '%s'; it can also be " NAMED_PERIOD_EXAMPLES,
+                    args_option_name(o), text);
 }
 
 /* JSON of one page: the array goes on over all of them. */
@@ -156,6 +165,19 @@ static unsigned usage_columns(const struct cli *cli, const struct usage_by *by,
         memcpy(ret + n, usage_amounts, sizeof usage_amounts);
         n += (unsigned)ARRAY_LEN(usage_amounts) - by->from_records;
     }
+    if (by->shows_corrections) { /* A table has them beside the cost. In a file, no column moves. */
+        const unsigned more = (unsigned)ARRAY_LEN(usage_corrected) - 1;
+        const size_t at = cli->args.output == OUTPUT_TABLE
+                              ? by->n + ARRAY_LEN(usage_sums) - USAGE_LEDGER_SUMS
+                              : n;
+
+        memmove(ret + at + more, ret + at, (n - at) * sizeof *ret);
+        memcpy(ret + at, usage_corrected, more * sizeof *ret);
+        n += more;
+        if (by->shows_amounts) {
+            ret[n++] = usage_corrected[more];
+        }
+    }
     return n;
 }
 
@@ -210,6 +232,9 @@ static int usage_add_question(const struct cli *cli, const char *by, struct buf 
         http_add_query(path, cli_opt(cli, OPT_FILTER));
     }
     buf_add_str(path, cli_opt(cli, OPT_NO_SPANS) ? "&spans=false" : "");
+    if (cli->args.output == OUTPUT_TABLE || usage_output_is(cli, "excel")) {
+        buf_add_str(path, "&corrections=true");
+    }
     rc = usage_add_time(path, "from", OPT_SINCE, since, true);
     if (rc == CLI_OK && cli_opt(cli, OPT_UNTIL)) {
         rc = usage_add_time(path, "to", OPT_UNTIL, cli_opt(cli, OPT_UNTIL), true);
@@ -227,6 +252,7 @@ static int usage_read_head(const struct cli *cli, yyjson_val *root, struct usage
         return cli_fail(CLI_REFUSED, "this node's version supports neither --tz nor -o focus");
     }
     by->shows_traced = yyjson_obj_get(row, "traced_cost_usd") != NULL;
+    by->shows_corrections = yyjson_obj_get(row, "corrections_usd") != NULL;
     by->shows_amounts =
         yyjson_is_true(yyjson_obj_get(root, "amounts_differ")) || usage_output_is(cli, "excel");
     by->shows_zone = yyjson_obj_get(row, "time_zone") != NULL &&

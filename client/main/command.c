@@ -27,7 +27,7 @@ const struct command_flag command_global_flags[] = {
     {OPT_OUTPUT, "FORMAT",
      "Output format: table (default), wide for all columns, json or yaml; also csv for usage and "
      "exports, or "
-     "excel for CSV with a byte order mark; markdown with --replay. "
+     "excel for CSV that a spreadsheet can open safely; markdown with --replay. "
      "Commands that only confirm a change, such as team create, delete and budget adjust, print "
      "plain text in every format."},
     {OPT_HELP, "", "Show the help for a command. Short form: -h."},

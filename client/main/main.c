@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/csv.h"
 #include "client/cmd/cmd.h"
 #include "client/main/cmd_help.h"
 #include "client/main/command.h"
@@ -46,7 +45,7 @@ static int main_run(struct cli *cli)
     }
     rc = c->is_local ? CLI_OK : cli_connect(cli);
     if (rc == CLI_OK && a->output == OUTPUT_CSV && strcmp(a->value[OPT_OUTPUT], "excel") == 0) {
-        terminal_printf("%s", CSV_BOM);
+        terminal_write_for_spreadsheet();
     }
     rc = rc ? rc : c->run(cli);
     http_deinit(&cli->http);

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/jsonw.h"
+#include "base/named_period.h"
 #include "client/output.h"
 #include "client/preview/conditions.h"
 #include "client/preview/forecast.h"
@@ -23,8 +24,9 @@ static bool preview_may_be_time(const char *text)
 {
     const size_t digits = strspn(text, "0123456789.");
 
-    return text[digits] == 0 ? digits >= PREVIEW_UNIX_MS_DIGITS
-                             : digits > 0 || strcmp(text, "now") == 0;
+    return text[digits] == 0
+               ? digits >= PREVIEW_UNIX_MS_DIGITS
+               : digits > 0 || strcmp(text, "now") == 0 || named_period_is(slice_str(text));
 }
 
 int preview_check_flags(const struct cli *cli)

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/csv.h"
+#include "base/csv_guard.h"
 #include "base/mem.h"
 #include "client/reconcile/csv_stream.h"
 #include "client/reconcile/exact.h"
@@ -185,7 +186,7 @@ static int credit_file_check(const struct credit_reader *r, const struct slice *
 
 static struct slice credit_file_text(struct credit_file *f, struct slice cell)
 {
-    return arena_slice(&f->arena, csv_unguard(cell));
+    return arena_slice(&f->arena, csv_unguard(csv_guard_remove(cell, &f->arena)));
 }
 
 static int credit_file_on_row(void *arg, const struct csv_stream_row *in, struct errmsg *err)

@@ -6,9 +6,11 @@
 #include "base/crypto.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/reporting_zone.h"
 #include "node/gov/child_refusal.h"
 #include "node/gov/key_labels.h"
 #include "node/gov/lease/manager.h"
+#include "node/gov/view/view_zone.h"
 
 /* waiting -> registering -> active -> fenced -> registering ...;  active -> releasing -> stopped */
 #define TO(s) SM_BIT(GOV_STATE_##s)
@@ -164,6 +166,7 @@ static void gov_build(struct gov *g)
     }
     view_unref(g->view);
     g->view = fresh;
+    reporting_zone_set(view_zone_of(fresh));
     LIST_EACH (it, &g->workers) {
         gov_send_view(g, LIST_ENTRY(it, struct gov_worker, link));
     }

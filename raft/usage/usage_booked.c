@@ -86,31 +86,39 @@ void usage_booked_mark(struct usage_booked *b, struct usage_row *use)
     use->booking = k.invoice.n > 0 && b->shows_cost ? booked_text(b, &k) : SLICE("");
 }
 
-/* Dates an entry to the last day of its month of use, or else to the first of a later @month. */
-static void booked_row(struct usage_booked *b, enum usage_entry entry, uint32_t month,
-                       struct usage_row *ret)
+struct usage_row usage_booked_row(const struct fsm *f, const struct month_line *l, uint32_t month,
+                                  int sign, struct slice zone, char space[USAGE_DAY_BYTES_MAX])
 {
-    const struct month_line *l = &b->line;
     const int64_t day_ms =
         month == l->used_in ? month_start_ms(month + 1) - BOOKED_DAY_MS : month_start_ms(month);
     const uint32_t day = (uint32_t)(day_ms / BOOKED_DAY_MS);
     const struct slice none = SLICE("");
-    const int sign = entry == USAGE_ENTRY_MOVED_OUT ? -1 : 1;
+    struct month_team team;
+    struct usage_row r;
+
+    (void)month_team_get(f, l->month, l->team, &team);
+    r = (struct usage_row){.hour = day * 24,
+                           .is_day = true,
+                           .node = none,
+                           .dims = {{team.org, l->team, none, none, l->model, l->provider, none,
+                                     none, usage_dims_day(day, zone, space)}},
+                           .sums.cost_pusd = sign * l->sums.cost_pusd};
+    usage_sums_set_prices(&r.sums, r.sums.cost_pusd, sign * l->sums.charged_pusd);
+    return r;
+}
+
+static void booked_row(struct usage_booked *b, enum usage_entry entry, uint32_t month,
+                       struct usage_row *ret)
+{
+    const struct month_line *l = &b->line;
     const struct usage_booking k = {entry, l->kind, l->used_in,
                                     l->kind == MONTH_USE
                                         ? booked_invoice(b, month, l->provider)
                                         : month_invoice_id(b->fsm, l->used_in, l->invoice)};
-    struct month_team team;
 
-    (void)month_team_get(b->fsm, l->month, l->team, &team);
-    *ret = (struct usage_row){.hour = day * 24,
-                              .is_day = true,
-                              .node = none,
-                              .dims = {{team.org, l->team, none, none, l->model, l->provider, none,
-                                        none, usage_dims_day(day, slice_str(b->zone), b->day)}},
-                              .sums.cost_pusd = sign * l->sums.cost_pusd,
-                              .booking = booked_text(b, &k)};
-    usage_sums_set_prices(&ret->sums, ret->sums.cost_pusd, sign * l->sums.charged_pusd);
+    *ret = usage_booked_row(b->fsm, l, month, entry == USAGE_ENTRY_MOVED_OUT ? -1 : 1,
+                            slice_str(b->zone), b->day);
+    ret->booking = booked_text(b, &k);
 }
 
 static bool booked_next_line(struct usage_booked *b)

@@ -31,5 +31,9 @@ void usage_booked_free(struct usage_booked *b);
 /* The texts that these two set are valid until the next call. */
 void usage_booked_mark(struct usage_booked *b, struct usage_row *use);
 bool usage_booked_next(struct usage_booked *b, struct usage_row *ret);
+/* Returns the amounts of @l as a row of @month. It is dated to the last day of the line's month of
+ * use, or else to the first of a later month, in @zone. */
+struct usage_row usage_booked_row(const struct fsm *f, const struct month_line *l, uint32_t month,
+                                  int sign, struct slice zone, char space[USAGE_DAY_BYTES_MAX]);
 
 #endif /* RAFT_USAGE_USAGE_BOOKED_H_ */

@@ -3,7 +3,7 @@ import assert from 'node:assert';
 import test from 'node:test';
 import { importUi } from './lib/ui-modules.mjs';
 
-const ui = await importUi(['lib/index', 'design/table/columns', 'design/changedWords', 'design/chart/colors'], '#/?tz=Asia/Tokyo');
+const ui = await importUi(['lib/index', 'design/table/columns', 'design/changedWords', 'design/chart/colors', 'features/resources/outage/timeline'], '#/?tz=Asia/Tokyo');
 
 const ZONES = ['UTC', 'Asia/Tokyo', 'Asia/Kathmandu', 'Europe/Berlin', 'America/Santiago', 'America/Havana', 'Australia/Lord_Howe', 'Pacific/Kiritimati'];
 const HOUR = 3600000;
@@ -99,4 +99,18 @@ test("a value keeps its colour from chart to chart, and no two of a chart's seri
   assert.deepEqual(colorsOf('cba'), [c, b, a]);
   for (const keys of ['defghijk', 'akbjcidh', 'hdicjbka']) assert.equal(new Set(colorsOf(keys)).size, 8, keys);
   assert.deepEqual(ui.colorsOf([{ label: 'Spend' }, { label: 'Other', color: 'other' }]), ['1', 'other']);
+});
+
+test('a spreadsheet file has no formula after a semicolon or a line break within a text', () => {
+  assert.equal(ui.forSpreadsheet('x,"a;=1;"" +2\n@b"\r\n-1,"c;",-2\r\n'), '\ufeffx,"a;\u2060=1;"" \u2060+2\n\u2060@b"\r\n-1,"c;",-2\r\n');
+});
+
+test('a duration may be typed in words', () => {
+  assert.deepEqual(['90 days', ' 2 Weeks', '1 hour', '5m', '3 M', '2031-01-01', ''].map(ui.readDuration), ['90d', '14d', '1h', '5m', '3 M', '2031-01-01', '']);
+});
+
+test('an outage spans its quiet minutes, and neither stray nor usual failures are one', () => {
+  const minutes = [[9, 1, 1], [0, 50, 20], [4, 1, 1], [12, 1000, 5], [30, 1, 1], [60, 1000, 30]]
+    .map(([minute, attempts, failures]) => ({ at: minute * ui.MINUTE, attempts, failures }));
+  assert.deepEqual(ui.findOutages(minutes), [{ from: 0, to: 10 * ui.MINUTE, failures: 22 }]);
 });

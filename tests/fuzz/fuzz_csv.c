@@ -3,6 +3,7 @@
  *
  * Input: any file. */
 #include "base/check.h"
+#include "base/csv_guard.h"
 #include "base/csv_reader.h"
 #include "client/reconcile/credit_file.h"
 
@@ -71,11 +72,25 @@ static void read_entries(struct slice file)
     credit_file_deinit(&f);
 }
 
+static void guard_and_restore(struct slice file)
+{
+    struct buf guarded;
+    struct arena a;
+
+    arena_init(&a, NULL);
+    buf_init(&guarded, 4 * file.n + 1);
+    csv_guard_add(&(struct csv_guard){0}, file, &guarded);
+    ASSERT(slice_eq(csv_guard_remove(buf_slice(&guarded), &a), csv_guard_remove(file, &a)));
+    buf_deinit(&guarded);
+    arena_deinit(&a);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
     const struct slice file = slice_of((const char *)data, n);
 
     ASSERT(read_in_pieces(file, n + 1, n % 2) == read_in_pieces(file, 1 + n % 7, n % 2));
     read_entries(file);
+    guard_and_restore(file);
     return 0;
 }

@@ -5,6 +5,7 @@
 #include <stdint.h>
 
 #include "base/check.h"
+#include "base/named_period.h"
 #include "node/admin/alerts/rule.h"
 #include "node/admin/usage/period.h"
 #include "node/admin/usage/usage_filter.h"
@@ -35,6 +36,8 @@ static void fuzz_period(struct slice *rest)
 
     row.dims.at[USAGE_DAY] = next_line(rest, USAGE_DAY_BYTES_MAX);
     arena_init(&arena, NULL);
+    ASSERT(named_period_is(named_period_month(from, NOW_MS, &(struct tz){0}, text)) ==
+           named_period_is(from));
     if (period_parse(zone, from, to, NOW_MS, &arena, &p) == NULL) {
         uint32_t first, last;
         period_hours(&p, &first, &last);

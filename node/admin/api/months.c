@@ -2,6 +2,8 @@
 #include "node/admin/api/months.h"
 
 #include "base/check.h"
+#include "base/named_period.h"
+#include "base/reporting_zone.h"
 #include "node/admin/statements/invoice_body.h"
 #include "node/admin/statements/month_json.h"
 #include "node/admin/statements/monthly.h"
@@ -23,13 +25,30 @@ static struct months_call *months_call(struct call *c)
     return (struct months_call *)(void *)c->ops;
 }
 
-bool months_parse(struct call *c, struct slice name, uint32_t *ret)
+/* A write takes no name such as last-month, because a retry could then close another month. */
+static bool months_parse_exact(struct call *c, struct slice name, uint32_t *ret)
 {
     if (!month_parse(name, ret)) {
         call_refuse(c, 400, "invalid_request", "month: expected a month such as 2026-11.");
         return false;
     }
     return true;
+}
+
+bool months_parse(struct call *c, struct slice name, uint32_t *ret)
+{
+    const struct tz zone = reporting_zone_load(&c->arena);
+    char text[CIVIL_TEXT_BYTES];
+
+    name = named_period_month(name, loop_cluster_ms(c->api->cfg.loop), &zone, text);
+    if (named_period_is(name) && !month_parse(name, ret)) {
+        call_refuse(c, 400, "invalid_request",
+                    "month: expected a month such as 2026-11. For the total of several statements, "
+                    "run `quoratectl usage --since %.*s`.",
+                    SLICE_FMT(name));
+        return false;
+    }
+    return months_parse_exact(c, name, ret);
 }
 
 bool months_has(struct call *c, uint32_t month, void (*again)(struct call *c))
@@ -278,7 +297,7 @@ void months_close(struct call *c, struct slice name)
     if (!is_empty) {
         call_refuse(c, 400, "invalid_request",
                     "Send an empty object. An invoice goes to months/MONTH/invoices.");
-    } else if (months_parse(c, name, &m->report.month)) {
+    } else if (months_parse_exact(c, name, &m->report.month)) {
         call_to_raft(c, months_run_close, true);
     }
 }
@@ -290,7 +309,7 @@ void months_add_invoice(struct call *c, struct slice name)
 
     if (invoice_body_read(buf_slice(&c->body), &c->arena, &m->cmd, &err) != 0) {
         call_refuse(c, 400, "invalid_request", "%s", err.text);
-    } else if (months_parse(c, name, &m->report.month)) {
+    } else if (months_parse_exact(c, name, &m->report.month)) {
         call_to_raft(c, months_run_close, true);
     }
 }

@@ -8,6 +8,8 @@
 
 #include "base/clock.h"
 #include "base/jsonw.h"
+#include "base/named_period.h"
+#include "base/reporting_zone.h"
 #include "base/thread.h"
 #include "node/replay/reader.h"
 #include "node/telemetry/formats/url_params.h"
@@ -194,7 +196,7 @@ static bool replays_read_period(struct call *c, struct replay_cfg *ret)
 {
     const struct calendar now = {.now_us = ((uint64_t)clock_cluster_ms(clock_system()) + 1) * 1000};
     const struct url_params all = url_params_read(c->query, &c->arena);
-    const struct slice since = call_param(c, "since"), until = call_param(c, "until");
+    struct slice since = call_param(c, "since"), until = call_param(c, "until");
 
     for (size_t i = 0; i < all.n; i++) {
         if (all.v[i].is_repeat || !url_params_is_listed(SLICE("since until"), all.v[i].name)) {
@@ -203,11 +205,12 @@ static bool replays_read_period(struct call *c, struct replay_cfg *ret)
             return false;
         }
     }
+    (void)reporting_zone_resolve(&since, &until, &c->arena); /* An empty one is refused below. */
     if (!replays_read_time(&now, since.n > 0 ? since : SLICE("7d"), &ret->since_us) ||
         !replays_read_time(&now, until.n > 0 ? until : SLICE("now"), &ret->until_us)) {
         call_refuse(c, 400, "invalid_request",
-                    "`since` and `until` are each an age such as 7d, a date, or a time such as "
-                    "2026-03-01T12:00:00Z.");
+                    "`since` and `until` are each an age such as 7d, a date, a time such as "
+                    "2026-03-01T12:00:00Z, or " NAMED_PERIOD_EXAMPLES ".");
         return false;
     }
     ret->is_until_now = ret->until_us >= now.now_us;

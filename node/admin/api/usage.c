@@ -73,6 +73,7 @@ static void usage_on_records(struct trace_query *t)
     if (goes_on) {
         usage_ask_records(q, q->source);
     } else if (why.text[0] != 0 && q->is_csv) {
+        usage_corrections_end(&q->corrections);
         usage_found_free(q->found);
         call_refuse(c, 503, "unavailable", "%s With spans=false, the report leaves them out.",
                     why.text);
@@ -146,7 +147,10 @@ static void usage_slice(struct letter *l)
         if (any) {
             usage_sum_row(q, &r);
         } else {
-            any = usage_sum_traced(q);
+            const size_t work = usage_corrections_step(&q->corrections);
+
+            i += work;
+            any = work > 0 || usage_sum_traced(q);
         }
     }
     if (any) {
@@ -154,6 +158,7 @@ static void usage_slice(struct letter *l)
         return;
     }
     usage_booked_free(q->booked);
+    usage_corrections_end(&q->corrections);
     usage_end_spans(q);
     q->found->lacks_model = q->found->lacks_model || q->n_routes > 0;
     if (c->exchange != NULL && (q->is_sorted || q->is_csv)) {
@@ -173,8 +178,9 @@ static void usage_run(struct call *c)
 {
     const struct fsm *fsm = consensus_fsm(c->api->cfg.consensus);
     struct usage_query *q = usage_query(c);
-    const char *wrong = period_parse(q->zone.n > 0 ? q->zone : view_zone_name(fsm, &c->arena),
-                                     q->from, q->to, q->now_ms, &c->arena, &q->period);
+    const struct slice zone = view_zone_name(fsm, &c->arena);
+    const char *wrong = period_parse(q->zone.n > 0 ? q->zone : zone, q->from, q->to, q->now_ms,
+                                     &c->arena, &q->period);
     uint8_t uuid[16] = {0}, check[32];
     uint32_t first, last;
 
@@ -189,12 +195,16 @@ static void usage_run(struct call *c)
     q->found = usage_found_new(q->question, q->after);
     q->found->notes = q->period.notes;
     (void)slice_copy_str(q->period.zone, q->found->zone, sizeof q->found->zone);
+    (void)slice_copy_str(zone.n > 0 ? zone : SLICE("UTC"), q->found->reporting_zone,
+                         sizeof q->found->reporting_zone);
     (void)fsm_cluster(fsm, uuid, check);
     hex_encode(uuid, sizeof uuid, q->found->cluster);
     period_hours(&q->period, &first, &last);
     c->usage = usage_scan_new(fsm, first, last);
     if (q->is_focus) {
         q->booked = usage_booked_new(fsm, first, last, q->period.zone, call_sees_cost(c));
+    } else if (q->reads_corrections) {
+        usage_corrections_begin(&q->corrections, fsm, q->now_ms);
     }
     q->found->lacks_model = usage_lists(q->filtered, q->filter.n_names, FIELD_DIM, USAGE_MODEL);
     for (struct resource r = {0}; q->found->lacks_model && q->n_routes < USAGE_ROUTES_MAX &&

@@ -6,6 +6,7 @@
 #include "node/admin/self/scope.h"
 #include "node/admin/usage/focus.h"
 #include "node/admin/usage/period.h"
+#include "node/admin/usage/usage_corrections.h"
 #include "node/admin/usage/usage_filter.h"
 #include "node/admin/usage/usage_order.h"
 #include "node/admin/usage/usage_spans.h"
@@ -41,6 +42,9 @@ struct usage_query {
     struct usage_by filtered[USAGE_FILTER_NAMES]; /* The dimensions of filter.names. */
     bool needs_records; /* It was refused for a field that only the records of requests have. */
     bool reads_spans, has_traced;
+    bool reads_corrections, has_corrections;
+    bool is_undivided; /* The report has a dimension by which corrections cannot be divided. */
+    struct usage_corrections corrections;
     struct usage_spans spans;
     enum usage_spans_source source; /* Of the running query. */
     struct trace_query records;
@@ -83,6 +87,7 @@ bool usage_question(struct usage_query *q, struct arena *a);
 /* --- usage_sum.c --- */
 
 void usage_sum_row(struct usage_query *q, struct usage_row *r);
+void usage_sum_correction(struct usage_corrections *c, struct usage_row *r, struct slice value);
 /* Adds the next group of calls that only spans report. Returns false if there is none. */
 bool usage_sum_traced(struct usage_query *q);
 

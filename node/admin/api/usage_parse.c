@@ -1,6 +1,7 @@
 /* Reads the parameters of a usage report. */
 #include "base/check.h"
 #include "base/crypto.h"
+#include "base/named_period.h"
 #include "base/split.h"
 #include "node/admin/api/usage_i.h"
 
@@ -129,11 +130,39 @@ static bool usage_wants_spans(struct call *c, const struct usage_query *q)
            c->api->cfg.finder->records != NULL && !slice_eq(call_param(c, "spans"), SLICE("false"));
 }
 
+/* Statements divide a team's corrections by key, by user or by one tag, so the first one counts. */
+static void usage_choose_subject(struct usage_query *q, const struct usage_by *list, size_t n,
+                                 struct arena *a)
+{
+    for (const struct usage_by *by = list; by < list + n; by++) {
+        struct slice name = by->name;
+
+        if (by->field == FIELD_TAG) {
+            name = slice_str(arena_join(a, SLICE("tag."), by->tag));
+        }
+        if (by->field == FIELD_TAG ||
+            (by->field == FIELD_DIM && (by->dim == USAGE_KEY || by->dim == USAGE_USER))) {
+            q->corrections.by = q->corrections.by.n > 0 ? q->corrections.by : name;
+            q->is_undivided = q->is_undivided || !slice_eq(q->corrections.by, name);
+        }
+        q->is_undivided = q->is_undivided || by->field == FIELD_NODE || by->field == FIELD_TIER;
+    }
+}
+
 static struct slice usage_param(struct call *c, const char *name, const char *also)
 {
     struct slice s = call_param(c, name);
 
     return s.n > 0 ? s : call_param(c, also);
+}
+
+/* Corrections add rows and columns, which programs for released versions do not expect. */
+static bool usage_wants_corrections(struct call *c)
+{
+    const struct slice wish = call_param(c, "corrections");
+
+    return wish.n > 0 ? !slice_eq(wish, SLICE("false"))
+                      : named_period_is(usage_param(c, "from", "since"));
 }
 
 static const char *usage_parse_order(struct call *c, struct usage_query *q)
@@ -194,6 +223,11 @@ const char *usage_parse(struct call *c, struct usage_query *q)
         return wrong;
     }
     q->reads_spans = !q->is_focus && usage_wants_spans(c, q);
+    q->reads_corrections = !q->is_focus && !c->is_self && usage_wants_corrections(c);
+    q->corrections = (struct usage_corrections){
+        .period = &q->period, .by = SLICE(""), .add = usage_sum_correction};
+    usage_choose_subject(q, q->filtered, q->filter.n_names, &c->arena);
+    usage_choose_subject(q, q->by, q->n_by, &c->arena);
     q->zone = usage_param(c, "tz", "zone");
     q->from = usage_param(c, "from", "since");
     q->to = usage_param(c, "to", "until");
@@ -227,6 +261,7 @@ bool usage_question(struct usage_query *q, struct arena *a)
     }
     buf_add_u64le(&b, q->call->is_self ? (uint64_t)q->call->self->since_ms : 0);
     buf_add_u8(&b, q->reads_spans);
+    buf_add_u8(&b, q->reads_corrections);
     buf_add_u32le(&b, (uint32_t)q->filter_text.n);
     buf_add_slice(&b, q->filter_text);
     buf_add_slice(&b, q->search);

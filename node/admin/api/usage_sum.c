@@ -55,8 +55,9 @@ static bool usage_matches(const struct usage_query *q, const struct usage_row *r
     return usage_filter_matches(&q->filter, values);
 }
 
-/* Adds the sums of @r to its group, or else @traced_pusd if that is not NULL. */
-static void usage_add(struct usage_query *q, const struct usage_row *r, const i128 *traced_pusd)
+enum usage_amount { USAGE_OF_USE, USAGE_OF_TRACES, USAGE_OF_CORRECTION };
+
+static void usage_add(struct usage_query *q, const struct usage_row *r, enum usage_amount what)
 {
     char space[CIVIL_TEXT_BYTES];
     struct period_place at;
@@ -74,8 +75,12 @@ static void usage_add(struct usage_query *q, const struct usage_row *r, const i1
         buf_add_u8(&key, 0);
         is_found = is_found || (q->by[i].field != FIELD_ZONE_NAME && usage_has(value, q->search));
     }
-    if (is_found && traced_pusd != NULL) {
-        usage_found_add_traced(q->found, buf_slice(&key), *traced_pusd);
+    if (is_found && what == USAGE_OF_TRACES) {
+        usage_found_add_traced(q->found, buf_slice(&key), r->sums.cost_pusd);
+    } else if (is_found && what == USAGE_OF_CORRECTION) {
+        q->found->notes |=
+            slice_eq(q->period.zone, slice_str(q->found->reporting_zone)) ? 0 : PERIOD_OTHER_MONTHS;
+        usage_found_add_correction(q->found, buf_slice(&key), &r->sums);
     } else if (is_found) {
         q->found->notes |= at.notes;
         usage_found_add(q->found, buf_slice(&key), r);
@@ -123,12 +128,39 @@ void usage_sum_row(struct usage_query *q, struct usage_row *r)
     while (q->reads_spans && !is_flat && !usage_is_empty(&r->sums) &&
            period_place(&q->period, r, &at) && usage_spans_split(&q->spans, r, &part)) {
         part.dims.at[USAGE_USER] = usage_scan_user(q->call->usage, part.dims.at[USAGE_USER]);
-        usage_add(q, &part, NULL);
+        usage_add(q, &part, USAGE_OF_USE);
         is_split = true;
     }
     if (!is_split || !usage_is_empty(&r->sums)) {
-        usage_add(q, r, NULL);
+        usage_add(q, r, USAGE_OF_USE);
     }
+}
+
+void usage_sum_correction(struct usage_corrections *c, struct usage_row *r, struct slice value)
+{
+    struct usage_query *q = CONTAINER_OF(c, struct usage_query, corrections);
+    const struct slice prefix = SLICE("tag.");
+    char space[USAGE_TEXT_BYTES_MAX];
+
+    if (!call_sees_cost(q->call)) {
+        usage_sums_as_charged(&r->sums);
+    }
+    if (usage_is_empty(&r->sums) ||
+        (q->call->within.n > 0 && !slice_eq(q->call->within, r->dims.at[USAGE_TEAM]))) {
+        return;
+    }
+    if (slice_eq(c->by, SLICE("key"))) {
+        r->dims.at[USAGE_KEY] = value;
+    } else if (slice_eq(c->by, SLICE("user"))) {
+        r->dims.at[USAGE_USER] = usage_scan_user(q->call->usage, value);
+    } else if (value.n > 0) {
+        const struct spec_kv tag = {slice_of(c->by.p + prefix.n, c->by.n - prefix.n), value};
+
+        r->dims.at[USAGE_TAGS] = usage_dims_tags(&tag, 1, space);
+    }
+    r->dims.at[USAGE_TIER] = SLICE("unknown"); /* An empty one is the standard tier. */
+    q->found->notes |= q->is_undivided ? PERIOD_UNDIVIDED : 0;
+    usage_add(q, r, USAGE_OF_CORRECTION);
 }
 
 bool usage_sum_traced(struct usage_query *q)
@@ -143,6 +175,7 @@ bool usage_sum_traced(struct usage_query *q)
     org = strmap_get(&q->orgs, r.dims.at[USAGE_TEAM]);
     r.dims.at[USAGE_ORG] = slice_str(org != NULL ? org : "");
     r.dims.at[USAGE_USER] = usage_scan_user(q->call->usage, r.dims.at[USAGE_USER]);
-    usage_add(q, &r, &pusd);
+    r.sums.cost_pusd = pusd;
+    usage_add(q, &r, USAGE_OF_TRACES);
     return true;
 }

@@ -1,6 +1,7 @@
 /* Writes the groups of a usage report as JSON or CSV. */
 #include "base/crypto.h"
 #include "base/csv.h"
+#include "base/csv_guard.h"
 #include "base/mem.h"
 #include "node/admin/api/usage_i.h"
 #include "node/admin/usage/usage_csv.h"
@@ -11,7 +12,8 @@
     "Usage is stored by the model that was served. For a name that clients asked for, such as a " \
     "route, query the requests."
 
-static void usage_write_sums(struct jsonw *w, const struct usage_group *g, bool has_traced)
+static void usage_write_sums(struct jsonw *w, const struct usage_group *g,
+                             const struct usage_query *q)
 {
     const int decimals = unit_decimals(UNIT_USD);
     char cost[AMOUNT_TEXT_BYTES];
@@ -27,12 +29,20 @@ static void usage_write_sums(struct jsonw *w, const struct usage_group *g, bool 
     jsonw_ku64(w, "cache_write_tokens", g->sums.cache_write_tokens);
     jsonw_kstr(w, "cache_write_usd", amount_text(g->sums.cache_write_pusd, decimals, cost));
     jsonw_kstr(w, "tool_fees_usd", amount_text(g->sums.tool_fees_pusd, decimals, cost));
-    if (has_traced) {
+    if (q->has_traced) {
         jsonw_kstr(w, "traced_cost_usd", amount_text(g->traced_pusd, decimals, cost));
     }
     jsonw_kstr(w, "list_cost_usd", amount_text(usage_sums_list(&g->sums), decimals, cost));
     jsonw_kstr(w, "charged_usd", amount_text(usage_sums_charged(&g->sums), decimals, cost));
     jsonw_kstr(w, "flat_cost_usd", amount_text(g->flat_pusd, decimals, cost));
+    if (q->has_corrections) {
+        jsonw_kstr(w, "corrections_usd", amount_text(g->cost_corrections_pusd, decimals, cost));
+        jsonw_kstr(w, "corrected_cost_usd",
+                   amount_text(g->sums.cost_pusd + g->cost_corrections_pusd, decimals, cost));
+        jsonw_kstr(w, "corrected_charged_usd",
+                   amount_text(usage_sums_charged(&g->sums) + g->charged_corrections_pusd, decimals,
+                               cost));
+    }
 }
 
 static void usage_write_group(struct jsonw *w, struct usage_query *q, struct slice key,
@@ -54,7 +64,7 @@ static void usage_write_group(struct jsonw *w, struct usage_query *q, struct sli
         jsonw_key_slice(w, q->by[i].name);
         jsonw_slice(w, values[i]);
     }
-    usage_write_sums(w, g, q->has_traced);
+    usage_write_sums(w, g, q);
     jsonw_obj_end(w);
 }
 
@@ -66,10 +76,13 @@ static void usage_write_notes(const struct usage_query *q, const struct usage_fo
     if (q->wants_total) {
         jsonw_key(w, "total");
         jsonw_obj(w);
-        usage_write_sums(w, &found->total, found->has_traced);
+        usage_write_sums(w, &found->total, q);
         jsonw_obj_end(w);
     }
     jsonw_kstr(w, "time_zone", found->zone);
+    if ((found->notes & PERIOD_OTHER_MONTHS) != 0) {
+        jsonw_kstr(w, "reporting_time_zone", found->reporting_zone);
+    }
     if (found->amounts_differ) {
         jsonw_kbool(w, "amounts_differ", true);
     }
@@ -100,6 +113,7 @@ void usage_write(struct call *c, const struct usage_found *found)
     bool end;
 
     q->has_traced = found->has_traced;
+    q->has_corrections = found->has_corrections;
     q->focus = (struct focus){.arena = &c->arena, .account = slice_str(found->cluster)};
     jsonw_init(&w, &c->out);
     jsonw_obj(&w);
@@ -140,6 +154,7 @@ static void usage_end_sorted(struct call *c, bool fits)
 
 static void usage_write_line(struct call *c, const struct usage_sorted *s, bool names)
 {
+    const size_t start = c->out.n;
     struct jsonw w;
     struct buf row;
 
@@ -147,6 +162,9 @@ static void usage_write_line(struct call *c, const struct usage_sorted *s, bool 
     jsonw_init(&w, &row);
     usage_write_group(&w, usage_query(c), s->key, &s->group);
     usage_csv_line(buf_slice(&row), names, &c->out);
+    if (!usage_query(c)->is_focus) {
+        csv_guard_rows(&c->out, start);
+    }
     buf_deinit(&row);
 }
 
@@ -178,6 +196,7 @@ void usage_write_sorted(struct call *c)
     }
     q->focus = (struct focus){.arena = &c->arena, .account = slice_str(q->found->cluster)};
     q->has_traced = q->found->has_traced;
+    q->has_corrections = q->found->has_corrections;
     q->sorted = usage_order_sort(q->found, &q->order, &q->n_sorted);
     if (q->is_csv) {
         buf_add_str(&c->out, q->is_focus ? "" : CSV_BOM);

@@ -119,9 +119,8 @@ static void subject_share(const struct fsm *f, const struct month_subject *subje
 
 /* --- lines --- */
 
-/* Adds what @subject, which had use in the month @used_in, has on the statement. */
-static void subject_tally_team(const struct monthly_subjects *s, uint32_t used_in,
-                               const struct month_subject *subject, int sign, struct table *ret)
+void monthly_subjects_tally_team(const struct monthly_subjects *s, uint32_t used_in,
+                                 const struct month_subject *subject, int sign, struct table *ret)
 {
     struct month_subject_lines own = month_subject_lines(s->fsm, used_in, subject);
     struct month_line l;
@@ -146,7 +145,7 @@ static void subject_tally(const struct monthly_subjects *s, struct slice value, 
         bool found = month_subject_seek(s->fsm, s->months[i], &at);
 
         while (found && slice_eq(at.value, value) && (!s->has_team || slice_eq(at.team, s->team))) {
-            subject_tally_team(s, s->months[i], &at, sign, ret);
+            monthly_subjects_tally_team(s, s->months[i], &at, sign, ret);
             found = month_subject_next(s->fsm, s->months[i], &at);
         }
     }

@@ -2,7 +2,7 @@
 #ifndef NODE_ADMIN_STATEMENTS_MONTHLY_SUBJECT_H_
 #define NODE_ADMIN_STATEMENTS_MONTHLY_SUBJECT_H_
 
-#include "raft/state/month.h"
+#include "raft/state/month_subject.h"
 #include "raft/table/table.h"
 
 struct monthly_subjects {
@@ -22,5 +22,8 @@ bool monthly_subjects_next(const struct monthly_subjects *s, struct slice *value
 /* Adds the lines of @value to a tally (monthly_tally.h). "" stands for what has no value. */
 void monthly_subjects_tally(const struct monthly_subjects *s, struct slice value,
                             struct table *ret);
+/* Adds only the lines of one team's @subject that follow from its use in the month @used_in. */
+void monthly_subjects_tally_team(const struct monthly_subjects *s, uint32_t used_in,
+                                 const struct month_subject *subject, int sign, struct table *ret);
 
 #endif /* NODE_ADMIN_STATEMENTS_MONTHLY_SUBJECT_H_ */

@@ -5,6 +5,9 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/named_period.h"
+#include "raft/state/month.h"
+#include "raft/state/usage.h"
 
 #define HOUR_MS       3600000ll
 #define DAY_S         86400ll
@@ -38,9 +41,9 @@ static bool period_is_whole_hour(const struct period *p, int64_t ms)
 static bool period_time(const struct period *p, struct slice text, int64_t now_ms,
                         struct arena *arena, int64_t *ret)
 {
-    uint64_t ms;
+    uint64_t ms = 0;
 
-    if (scan_duration_ms(text, &ms) == 0) {
+    if (slice_eq(text, SLICE("now")) || scan_duration_ms(text, &ms) == 0) {
         *ret = ms < (uint64_t)now_ms ? now_ms - (int64_t)ms : 0;
         return true;
     }
@@ -60,6 +63,7 @@ const char *period_parse(struct slice zone, struct slice from, struct slice to, 
                          struct arena *arena, struct period *ret)
 {
     char name[TZ_NAME_BYTES_MAX + 1] = "UTC";
+    const bool is_named = named_period_is(from);
     struct errmsg err = {{0}};
 
     *ret = (struct period){.to_ms = PERIOD_MS_MAX};
@@ -68,10 +72,13 @@ const char *period_parse(struct slice zone, struct slice from, struct slice to, 
         return "tz: expected the name of a time zone, such as Europe/Paris.";
     }
     ret->zone = arena_slice(arena, slice_str(name));
+    if (!named_period_resolve(&from, &to, now_ms, &ret->tz, arena)) {
+        return NAMED_PERIOD_EMPTY;
+    }
     if ((from.n > 0 && !period_time(ret, from, now_ms, arena, &ret->from_ms)) ||
         (to.n > 0 && !period_time(ret, to, now_ms, arena, &ret->to_ms))) {
-        return "Invalid time: expected 7d (ago), 2026-11-24, 2026-11-24T10:00:00Z or Unix "
-               "milliseconds.";
+        return "Invalid time: expected 7d (ago), 2026-11-24, 2026-11-24T10:00:00Z, Unix "
+               "milliseconds, or " NAMED_PERIOD_EXAMPLES ".";
     }
     if (ret->from_ms > ret->to_ms) {
         return "Invalid time range: it starts after it ends.";
@@ -79,6 +86,9 @@ const char *period_parse(struct slice zone, struct slice from, struct slice to, 
     if (ret->to_ms < now_ms - 60000 &&
         (!period_is_whole_hour(ret, ret->from_ms) || !period_is_whole_hour(ret, ret->to_ms))) {
         ret->notes = PERIOD_ROUNDED;
+    }
+    if (is_named && ret->from_ms < now_ms - USAGE_DAYS_KEPT * DAY_S * 1000) {
+        ret->notes |= PERIOD_EXPIRED;
     }
     if (!period_is_whole_hour(ret, ret->from_ms)) {
         ret->from_ms -= ret->from_ms % HOUR_MS; /* "The last ten minutes" must not be empty. */
@@ -92,6 +102,16 @@ void period_hours(const struct period *p, uint32_t *ret_first, uint32_t *ret_las
 
     *ret_first = first > 0 ? (uint32_t)first : 0;
     *ret_last = (uint32_t)(p->to_ms / HOUR_MS + PERIOD_MARGIN_HOURS);
+}
+
+bool period_has_month(const struct period *p, uint32_t month, int64_t now_ms)
+{
+    const int64_t start_ms = period_day_start(p, month_start_ms(month) / (1000 * DAY_S));
+    const int64_t end_ms = period_day_start(p, month_start_ms(month + 1) / (1000 * DAY_S));
+
+    return p->from_ms <= start_ms && start_ms <= now_ms &&
+           p->to_ms >= (end_ms < now_ms ? end_ms : now_ms) &&
+           start_ms >= now_ms - USAGE_DAYS_KEPT * DAY_S * 1000;
 }
 
 bool period_place(const struct period *p, const struct usage_row *r, struct period_place *ret)
@@ -145,6 +165,9 @@ void period_explain(unsigned notes, struct buf *out)
         "Usage is stored by the hour, so the period was extended to whole hours.",
         "Usage older than 31 days is reported by the days of the time zone in which it is stored.",
         "An hour that spans midnight in this time zone counts toward the day in which it starts.",
+        "Usage is kept for 13 months, so the start of this period is missing. Statements have it.",
+        "Statements go by the reporting time zone, so their totals can differ from this report's.",
+        "Corrections are divided by only one of key, user and a tag, and never by node or tier.",
     };
 
     for (size_t i = 0; i < ARRAY_LEN(sentences); i++) {

@@ -23,6 +23,9 @@ enum period_note { /* Why a report differs from what was asked for. */
                    PERIOD_ROUNDED = 1,
                    PERIOD_OTHER_DAYS = 2,
                    PERIOD_SPLIT_HOUR = 4,
+                   PERIOD_EXPIRED = 8,
+                   PERIOD_OTHER_MONTHS = 16,
+                   PERIOD_UNDIVIDED = 32,
 };
 
 struct period_place {
@@ -37,6 +40,8 @@ const char *period_parse(struct slice zone, struct slice from, struct slice to, 
                          struct arena *arena, struct period *ret);
 /* The first and last hour under which a row of the period can be stored. */
 void period_hours(const struct period *p, uint32_t *ret_first, uint32_t *ret_last);
+/* Whether the report has all usage that @month has had so far. */
+bool period_has_month(const struct period *p, uint32_t month, int64_t now_ms);
 /* Returns false if @r is outside the period. */
 bool period_place(const struct period *p, const struct usage_row *r, struct period_place *ret);
 /* "2026-11-24T10:00:00+09:00", or with Z where the offset is 0. */

@@ -60,28 +60,26 @@ static void usage_found_halve(struct usage_found *f)
     buf_add_slice(&f->until, table_key(rec));
 }
 
-static void usage_group_add(struct usage_group *g, const struct usage_row *r, i128 traced_pusd)
+static void usage_group_add(struct usage_group *g, const struct usage_group *more)
 {
-    struct slice mark = usage_dims_tag(r->dims.at[USAGE_TAGS], SLICE(USAGE_MARK));
-
-    usage_sums_add(&g->sums, &r->sums);
-    if (slice_eq(mark, SLICE(USAGE_MARK_BOUND)) || slice_eq(r->node, SLICE("recovered"))) {
-        g->bound_pusd += r->sums.cost_pusd;
-    }
-    g->unpriced += slice_eq(mark, SLICE(USAGE_MARK_UNPRICED)) ? r->sums.requests : 0;
-    g->flat_pusd += slice_eq(mark, SLICE(USAGE_MARK_FLAT)) ? r->sums.cost_pusd : 0;
-    g->traced_pusd += traced_pusd;
+    usage_sums_add(&g->sums, &more->sums);
+    g->bound_pusd += more->bound_pusd;
+    g->unpriced += more->unpriced;
+    g->flat_pusd += more->flat_pusd;
+    g->traced_pusd += more->traced_pusd;
+    g->cost_corrections_pusd += more->cost_corrections_pusd;
+    g->charged_corrections_pusd += more->charged_corrections_pusd;
+    g->has_use = g->has_use || more->has_use;
 }
 
-static void usage_found_enter(struct usage_found *f, struct slice key, const struct usage_row *r,
-                              i128 traced_pusd)
+static void usage_found_enter(struct usage_found *f, struct slice key,
+                              const struct usage_group *more)
 {
     struct usage_group g = {.unpriced = 0};
     const struct table_rec *rec;
     struct table_place place;
 
-    usage_group_add(&f->total, r, traced_pusd);
-    f->amounts_differ = f->amounts_differ || r->sums.discount_pusd != 0 || r->sums.markup_pusd != 0;
+    usage_group_add(&f->total, more);
     if (!usage_found_in_range(f, key)) {
         return;
     }
@@ -89,7 +87,12 @@ static void usage_found_enter(struct usage_found *f, struct slice key, const str
     if (rec != NULL) {
         memcpy(&g, table_value(rec).p, sizeof g);
     }
-    usage_group_add(&g, r, traced_pusd);
+    usage_group_add(&g, more);
+    if (!g.has_use && g.cost_corrections_pusd == 0 && g.charged_corrections_pusd == 0) {
+        (void)table_remove(&f->groups, key);
+        f->n -= rec != NULL;
+        return;
+    }
     table_put_at(&f->groups, &place, key, slice_of((const char *)&g, sizeof g));
     f->n += rec == NULL;
     if (f->n == USAGE_FOUND_MAX) {
@@ -99,14 +102,32 @@ static void usage_found_enter(struct usage_found *f, struct slice key, const str
 
 void usage_found_add(struct usage_found *f, struct slice key, const struct usage_row *r)
 {
-    usage_found_enter(f, key, r, 0);
+    const struct slice mark = usage_dims_tag(r->dims.at[USAGE_TAGS], SLICE(USAGE_MARK));
+    struct usage_group g = {.sums = r->sums, .has_use = true};
+
+    if (slice_eq(mark, SLICE(USAGE_MARK_BOUND)) || slice_eq(r->node, SLICE("recovered"))) {
+        g.bound_pusd = r->sums.cost_pusd;
+    }
+    g.unpriced = slice_eq(mark, SLICE(USAGE_MARK_UNPRICED)) ? r->sums.requests : 0;
+    g.flat_pusd = slice_eq(mark, SLICE(USAGE_MARK_FLAT)) ? r->sums.cost_pusd : 0;
+    f->amounts_differ = f->amounts_differ || r->sums.discount_pusd != 0 || r->sums.markup_pusd != 0;
+    usage_found_enter(f, key, &g);
 }
 
 void usage_found_add_traced(struct usage_found *f, struct slice key, i128 pusd)
 {
     f->has_traced = true;
-    usage_found_enter(
-        f, key, &(struct usage_row){.dims.at[USAGE_TAGS] = SLICE(""), .node = SLICE("")}, pusd);
+    usage_found_enter(f, key, &(struct usage_group){.traced_pusd = pusd, .has_use = true});
+}
+
+void usage_found_add_correction(struct usage_found *f, struct slice key, const struct usage_sums *s)
+{
+    const struct usage_group g = {.cost_corrections_pusd = s->cost_pusd,
+                                  .charged_corrections_pusd = usage_sums_charged(s)};
+
+    f->has_corrections = true;
+    f->amounts_differ = f->amounts_differ || s->markup_pusd != 0;
+    usage_found_enter(f, key, &g);
 }
 
 bool usage_found_next(const struct usage_found *f, struct slice key, struct slice *ret_key,

@@ -24,6 +24,8 @@ struct usage_group {
     uint64_t unpriced; /* Requests whose price is unknown. */
     i128 flat_pusd;    /* The part of the cost that is a share of a flat hourly cost. */
     i128 traced_pusd;  /* The cost of calls that did not pass the gateway. */
+    i128 cost_corrections_pusd, charged_corrections_pusd; /* They are not part of `sums`. */
+    bool has_use;
 };
 struct usage_found {
     struct list link;
@@ -36,16 +38,20 @@ struct usage_found {
     unsigned notes;           /* Of enum period_note. */
     struct usage_group total; /* Of all rows, also those outside @after and @until. */
     bool has_traced;          /* Some group has such calls, although perhaps without a price. */
-    bool amounts_differ;      /* Some row has a list price or a charge that is not its cost. */
+    bool has_corrections;
+    bool amounts_differ; /* Some row has a list price or a charge that is not its cost. */
     bool lacks_model;    /* The filter may mean a name that clients asked for, which rows lack. */
     struct errmsg doubt; /* If not "", why the users that spans name are missing. */
     char zone[TZ_NAME_BYTES_MAX + 1], cluster[33];
+    char reporting_zone[TZ_NAME_BYTES_MAX + 1];
 };
 
 struct usage_found *usage_found_new(struct slice query, struct slice after);
 void usage_found_free(struct usage_found *f);
 void usage_found_add(struct usage_found *f, struct slice key, const struct usage_row *r);
 void usage_found_add_traced(struct usage_found *f, struct slice key, i128 pusd);
+void usage_found_add_correction(struct usage_found *f, struct slice key,
+                                const struct usage_sums *s);
 /* Returns the first group above @key; its key is valid as long as @f. On false, *@ret_end says
  * whether the groups have really ended or the result was truncated. */
 bool usage_found_next(const struct usage_found *f, struct slice key, struct slice *ret_key,

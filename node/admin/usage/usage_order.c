@@ -26,6 +26,9 @@ static bool usage_order_sum(struct slice name, const struct usage_group *g, i128
         {"cache_write_usd", g->sums.cache_write_pusd},
         {"tool_fees_usd", g->sums.tool_fees_pusd},
         {"traced_cost_usd", g->traced_pusd},
+        {"corrections_usd", g->cost_corrections_pusd},
+        {"corrected_cost_usd", g->sums.cost_pusd + g->cost_corrections_pusd},
+        {"corrected_charged_usd", usage_sums_charged(&g->sums) + g->charged_corrections_pusd},
     };
 
     for (size_t i = 0; i < ARRAY_LEN(sums); i++) {

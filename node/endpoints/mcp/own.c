@@ -2,6 +2,7 @@
  * them exactly what it may read through the HTTP API. */
 #include "base/jsonw.h"
 #include "base/mem.h"
+#include "base/named_period.h"
 #include "node/endpoints/mcp/policy.h"
 #include "node/endpoints/system/quota.h"
 #include "node/pipeline/request/auth.h"
@@ -271,8 +272,12 @@ static void own_prompts(struct mcp_own *o, yyjson_mut_val *arguments)
 static const struct own_argument own_name = {"name", "The prompt to return.", NULL};
 static const struct own_argument own_version = {"version", "A version number or a label.", NULL};
 static const struct own_argument own_since = {
-    "since", "The start of the period: a date, an RFC 3339 time, or an age such as 7d.", NULL};
-static const struct own_argument own_until = {"until", "The end of the period.", NULL};
+    "since",
+    "The start of the period: a date, an RFC 3339 time, or an age such as 7d. Or all "
+    "of " NAMED_PERIOD_EXAMPLES ".",
+    NULL};
+static const struct own_argument own_until = {"until", "The end of the period, which is excluded.",
+                                              NULL};
 static const struct own_argument own_filter = {
     "filter",
     "Terms that must all match, such as: model=gpt-4o* user=ada error=true "
@@ -286,8 +291,8 @@ static const struct own_argument own_content = {"content", "Adds recorded inputs
                                                 "{\"type\":\"boolean\"}"};
 static const struct own_argument own_spans = {"spans", "Adds each trace's spans.",
                                               "{\"type\":\"boolean\"}"};
-static const struct own_argument own_bucket = {"bucket",
-                                               "Groups by time: hour, day, week or month.", NULL};
+static const struct own_argument own_bucket = {
+    "bucket", "Groups by time: hour, day, week, month or quarter.", NULL};
 static const struct own_argument own_group = {
     "group", "The fields to group by, such as model, provider, key, user or session.",
     "{\"type\":\"array\",\"items\":{\"type\":\"string\"}}"};

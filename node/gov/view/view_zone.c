@@ -37,6 +37,11 @@ struct view_table *view_build_zone(const struct fsm *f, uint64_t stamp,
     return t;
 }
 
+struct slice view_zone_of(const struct view *v)
+{
+    return v->zone != NULL ? v->zone->name : SLICE("");
+}
+
 uint32_t view_zone_day_of(const struct tz *t, int64_t unix_ms)
 {
     return (uint32_t)((unix_ms / 1000 + tz_offset_s(t, unix_ms / 1000)) / 86400);

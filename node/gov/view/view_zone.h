@@ -9,6 +9,8 @@ struct view;
 
 /* Returns the zone's name, or "" if it is UTC. Thread: raft. */
 struct slice view_zone_name(const struct fsm *f, struct arena *arena);
+/* The same for a view, on any thread. */
+struct slice view_zone_of(const struct view *v);
 /* Returns the day, counted from 1970, that @t has at @unix_ms. */
 uint32_t view_zone_day_of(const struct tz *t, int64_t unix_ms);
 /* Returns the zone's name and stores the day of @unix_ms in it. Returns "" if it is UTC, or if this

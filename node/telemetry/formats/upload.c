@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/csv.h"
+#include "base/csv_guard.h"
 #include "base/csv_reader.h"
 #include "base/split.h"
 
@@ -257,6 +258,7 @@ static struct slice upload_cell_json(struct upload_reader *r, struct slice text)
     yyjson_doc *doc;
     struct jsonw w;
 
+    text = csv_guard_remove(text, r->arena);
     if ((text.p[0] == '{' || text.p[0] == '[') && json_parse_raw_numbers(text, &doc, NULL) == 0) {
         size_t n;
         char *json = yyjson_write(doc, 0, &n);

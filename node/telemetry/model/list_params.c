@@ -3,6 +3,8 @@
 #include "base/check.h"
 #include "base/crypto.h"
 #include "base/jsonw.h"
+#include "base/named_period.h"
+#include "base/reporting_zone.h"
 #include "base/split.h"
 #include "node/telemetry/formats/url_params.h"
 #include "node/telemetry/model/sort_key.h"
@@ -114,7 +116,7 @@ static int list_read_option(struct list_reader *r, struct slice name, struct sli
     int rv = Q_ENOTFOUND;
 
     if (list_is(name, "since until")) {
-        rv = query_read_time(v, &n);
+        rv = query_read_time(list_is(v, "now") ? SLICE("0s") : v, &n);
         if (n > 0) {
             term_write_arrival(&r->terms, list_is(name, "since") ? "gte" : "lt", n);
         }
@@ -222,11 +224,32 @@ static void list_add_sources(const struct list_reader *r, struct errmsg *err)
 static int list_read_all(struct list_reader *r, struct slice query, struct errmsg *err)
 {
     const struct url_params all = url_params_read(query, r->params->arena);
+    struct slice since = url_params_get(&all, SLICE("since"));
+    struct slice until = url_params_get(&all, SLICE("until"));
+    const bool has_until = until.n > 0;
 
-    for (const struct url_param *v = all.v; v < all.v + all.n; v++) {
-        int rv = v->name.n > 0 ? list_read_option(r, v->name, v->value) : 0;
+    if (!reporting_zone_resolve(&since, &until, r->params->arena)) {
+        errmsg_set(err, NAMED_PERIOD_EMPTY);
+        return Q_EINVAL;
+    }
+    if (!has_until && until.n > 0) {
+        (void)list_read_option(r, SLICE("until"), until);
+    }
+    for (struct url_param *v = all.v; v < all.v + all.n; v++) {
+        int rv;
 
+        if (!v->is_repeat && list_is(v->name, "since until")) {
+            v->value = list_is(v->name, "since") ? since : until;
+        }
+        rv = v->name.n > 0 ? list_read_option(r, v->name, v->value) : 0;
         rv = rv == Q_ENOTFOUND ? list_read_filter(r, v->name, v->value) : rv;
+        if (rv != 0 && list_is(v->name, "since until")) {
+            errmsg_set(err,
+                       "%.*s: the value is not valid. Use an age such as 7d, a date, a time, "
+                       "or " NAMED_PERIOD_EXAMPLES ".",
+                       SLICE_FMT(v->name));
+            return Q_EINVAL;
+        }
         if (rv != 0) {
             errmsg_set(err,
                        rv == Q_ENOTFOUND ? "Requests cannot be filtered by %.*s."

@@ -2,6 +2,8 @@
 
 #include "base/check.h"
 #include "base/jsonw.h"
+#include "base/named_period.h"
+#include "base/reporting_zone.h"
 #include "base/split.h"
 #include "node/telemetry/model/sort_key.h"
 
@@ -100,15 +102,31 @@ bool statement_source(struct slice name, enum query_source *ret, enum row_kind *
     return row_kind_parse(name, ret_kind) && ROW_IS_PERMANENT(*ret_kind);
 }
 
-static bool statement_time(struct statement *s, const char *name, uint64_t *ret)
+static bool statement_time(struct statement *s, const char *name, struct slice text, uint64_t *ret)
 {
-    yyjson_val *v = statement_member(s, name);
-
-    return v == NULL || calendar_read_time(&s->calendar, statement_scalar(v), ret) ||
+    return (text.n == 0 && statement_member(s, name) == NULL) ||
+           calendar_read_time(&s->calendar, text, ret) ||
            REFUSE(s,
-                  "%s: expected a time such as 2026-03-01T12:00:00Z, a date, Unix milliseconds, or "
-                  "an age such as 7d.",
+                  "%s: expected a time such as 2026-03-01T12:00:00Z, a date, Unix milliseconds, "
+                  "an age such as 7d, or " NAMED_PERIOD_EXAMPLES ".",
                   name);
+}
+
+static bool statement_period(struct statement *s)
+{
+    struct slice since = statement_scalar(statement_member(s, "since"));
+    struct slice until = statement_scalar(statement_member(s, "until"));
+    struct calendar *c = &s->calendar;
+
+    if (statement_member(s, "zone") == NULL && (named_period_is(since) || named_period_is(until))) {
+        c->zone = reporting_zone_load(&s->arena);
+    }
+    if (!named_period_resolve(&since, &until, (int64_t)(c->now_us / 1000), &c->zone, &s->arena)) {
+        return REFUSE(s, NAMED_PERIOD_EMPTY);
+    }
+    return statement_time(s, "since", since, &s->since_us) &&
+           statement_time(s, "until", until, &s->until_us) &&
+           (s->since_us <= s->until_us || REFUSE(s, "`since` is later than `until`."));
 }
 
 static bool statement_scope(struct statement *s)
@@ -126,8 +144,7 @@ static bool statement_scope(struct statement *s)
          tz_load(slice_str(name), &s->arena, &s->calendar.zone, NULL) != 0)) {
         return REFUSE(s, "zone: expected the name of a time zone, such as Europe/Berlin.");
     }
-    return statement_time(s, "since", &s->since_us) && statement_time(s, "until", &s->until_us) &&
-           (s->since_us <= s->until_us || REFUSE(s, "`since` is later than `until`."));
+    return statement_period(s);
 }
 
 /* --- the filter --- */

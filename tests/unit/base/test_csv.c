@@ -6,6 +6,8 @@
 #include <cmocka.h>
 
 #include "base/csv.h"
+#include "base/csv_guard.h"
+#include "base/rng.h"
 
 static void expect_row(enum csv_style style, const char *json, const char *csv)
 {
@@ -50,10 +52,48 @@ static void test_other_values_are_kept(void **state)
     expect_row(CSV_STANDARD, "[-1.50,true,false,null,[1,2]]", "-1.50,true,false,,\"[1,2]\"\r\n");
 }
 
+/* Whatever a spreadsheet splits at, no cell starts like a formula, and an import has the text. */
+static void test_other_separators_start_no_formula(void **state)
+{
+    static const char letters[] = "a;\t\r\n \"'=+-@,";
+    struct buf file, field;
+    struct arena a;
+    struct rng rng;
+
+    (void)state;
+    rng_init_seed(&rng, 1);
+    arena_init(&a, NULL);
+    buf_init(&file, 256);
+    buf_init(&field, 256);
+    for (int round = 0; round < 20000; round++) {
+        char text[8] = "";
+        struct slice rest;
+        bool is_last;
+
+        for (size_t i = 0; i + 1 < sizeof text; i++) {
+            text[i] = letters[rng_below(&rng, sizeof letters - 1)];
+        }
+        buf_clear(&file);
+        csv_add_text(&file, CSV_STANDARD, slice_str(text), true);
+        csv_guard_rows(&file, 0);
+        rest = arena_slice(&a, buf_slice(&file));
+        for (const char *p = arena_strdup(&a, rest); (p = strpbrk(p, ";\t\r\n")) != NULL; p++) {
+            assert_int_equal(strspn(p + 1 + strspn(p + 1, " \""), "=+-@"), 0);
+        }
+        assert_int_equal(csv_next_by(&rest, ',', &field, &is_last), 0);
+        assert_true(
+            slice_eq(csv_unguard(csv_guard_remove(buf_slice(&field), &a)), slice_str(text)));
+    }
+    buf_deinit(&file);
+    buf_deinit(&field);
+    arena_deinit(&a);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_quoting),
                                        cmocka_unit_test(test_formulas_stay_text),
+                                       cmocka_unit_test(test_other_separators_start_no_formula),
                                        cmocka_unit_test(test_other_values_are_kept)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -17,8 +17,13 @@ function csvField(value: CsvValue): string {
   return /[",;\t\r\n]/.test(inert) ? `"${inert.replaceAll('"', '""')}"` : inert;
 }
 
-// Excel reads the file as UTF-8 only if it starts with a byte order mark.
+// Excel reads the file as UTF-8 only if it starts with a byte order mark. base/csv_guard.h explains the word joiners.
+export function forSpreadsheet(csv: string): string {
+  const guard = (quoted: string): string => quoted.replace(/[;\t\r\n][ "]*(?=[=+\-@＝＋－＠])/g, '$&\u2060');
+  return `\ufeff${csv.replace(/(?:"[^"]*")+/g, guard)}`;
+}
+
 export function saveCsv(name: string, rows: CsvValue[][]): void {
   const lines = rows.map((row) => `${row.map(csvField).join(',')}\r\n`);
-  saveFile(name, new Blob(['\ufeff', ...lines], { type: 'text/csv' }));
+  saveFile(name, new Blob([forSpreadsheet(lines.join(''))], { type: 'text/csv' }));
 }

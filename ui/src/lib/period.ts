@@ -37,8 +37,23 @@ export const CALENDAR = new Map<string, { label: string; unit: CalendarUnit; shi
   ['last-week', { label: 'Last week', unit: 'week', shift: -1 }],
   ['this-month', { label: 'This month', unit: 'month', shift: 0 }],
   ['last-month', { label: 'Last month', unit: 'month', shift: -1 }],
+  ['this-quarter', { label: 'This quarter', unit: 'quarter', shift: 0 }],
+  ['last-quarter', { label: 'Last quarter', unit: 'quarter', shift: -1 }],
   ['this-year', { label: 'This year', unit: 'year', shift: 0 }],
+  ['last-year', { label: 'Last year', unit: 'year', shift: -1 }],
 ]);
+
+// Reads the names of base/named_period.h, because a chart needs its axis before the server responds.
+function parseName(text: string, zone: string, now: number): { label: string; from: number; to: number } | undefined {
+  const around = (label: string, unit: CalendarUnit, at: number, shift = 0): ReturnType<typeof parseName> =>
+    ({ label, from: startOf(unit, at, zone, shift), to: startOf(unit, at, zone, shift + 1) });
+  const relative = CALENDAR.get(text.toLowerCase());
+  if (relative) return around(relative.label, relative.unit, now, relative.shift);
+  const [, year, month, quarter] = /^(19[7-9]\d|2[01]\d\d)-(?:(0[1-9]|1[0-2])|Q([1-4]))$/i.exec(text) ?? [];
+  if (year === undefined) return undefined;
+  const middle = Date.UTC(Number(year), (quarter ? 3 * Number(quarter) : Number(month)) - 1, 15);
+  return quarter ? around(`Q${quarter} ${year}`, 'quarter', middle) : around(time(middle, 'month'), 'month', middle);
+}
 
 function parseAge(text: string): { ms: number; label: string } | undefined {
   const [, n, unit = ''] = /^(\d{1,5})([smhd])$/.exec(text) ?? [];
@@ -53,7 +68,8 @@ function parseTime(text: string, zone: string, now: number): number {
   const age = parseAge(text);
   if (age) return Math.max(0, now - age.ms);
   if (/^\d{1,15}$/.test(text)) return Number(text);
-  if (!/^\d{4}-\d\d-\d\d/.test(text)) return NaN;
+  if (text === 'now') return now;
+  if (!/^\d{4}-\d\d-\d\d/.test(text)) return parseName(text, zone, now)?.from ?? NaN;
   return /T.*(Z|[+-]\d\d:\d\d)$/.test(text) ? Date.parse(text) : fromLocalInput(text, zone);
 }
 
@@ -80,10 +96,9 @@ function rangeLabel(from: number, to: number | undefined, zone: string): string 
 
 export function resolvePeriod(since: string, until: string, zone: string, now = Date.now()): Period {
   const common = { zone, params: { since, until } };
-  const named = CALENDAR.get(since);
-  if (named) {
-    const from = startOf(named.unit, now, zone, named.shift);
-    const to = startOf(named.unit, now, zone, named.shift + 1);
+  const named = parseName(since, zone, now);
+  if (named && until === '') {
+    const { from, to } = named;
     const bucket = chooseBucket(to - from);
     return { ...common, label: named.label, since: iso(from), until: iso(to), from, to, bucket };
   }

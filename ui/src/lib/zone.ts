@@ -48,7 +48,7 @@ export function fromWallClock(wall: number, zone: string): number {
   return [Math.min(before, after), Math.max(before, after)].find((at) => +toWallClock(at, zone) === wall) ?? before;
 }
 
-export type CalendarUnit = 'day' | 'week' | 'month' | 'year';
+export type CalendarUnit = 'day' | 'week' | 'month' | 'quarter' | 'year';
 
 // Returns the start of the unit that contains `ms`, or of the one `shift` units later. Weeks start on Monday.
 export function startOf(unit: CalendarUnit, ms: number, zone: string, shift = 0): number {
@@ -58,6 +58,7 @@ export function startOf(unit: CalendarUnit, ms: number, zone: string, shift = 0)
     day: Date.UTC(year, month, day + shift),
     week: Date.UTC(year, month, day - ((wall.getUTCDay() + 6) % 7) + 7 * shift),
     month: Date.UTC(year, month + shift),
+    quarter: Date.UTC(year, month - (month % 3) + 3 * shift),
     year: Date.UTC(year + shift, 0),
   };
   return fromWallClock(starts[unit], zone);

@@ -72,6 +72,7 @@ export function InvalidPeriod(): JSX.Element {
     <Empty icon={calendar} title="This link has an invalid period"
       action={<Button href={linkHere({ since: '', until: '' })}>Use the default period</Button>}>
       A period starts in the past and before its end, at a date such as 2026-03-01 or an age such as 7d.
+      It can also be a name, such as last-quarter, 2026-Q4 or 2026-11.
     </Empty>
   );
 }

@@ -57,8 +57,9 @@ function UsageReport({ period }: { period: Period }): JSX.Element {
   const search = useParam('q');
   const sort = currentSort(useParam('sort')) || '-cost_usd';
   const page = Math.max(1, Math.floor(Number(useParam('page'))) || 1);
-  const question = { ...grouping, search, sort };
+  const question = { ...grouping, search, sort, corrections: true };
   const report = useReport(period, { ...question, offset: (page - 1) * PAGE_SIZE, limit: PAGE_SIZE });
+  const { warning, reporting_time_zone: tz } = report.data ?? {};
 
   const start = reportStart(period);
   const days = [start, period.to - 1].map((at) => toLocalInput(at).slice(0, 10)).join('-to-');
@@ -82,7 +83,9 @@ function UsageReport({ period }: { period: Period }): JSX.Element {
     <Page title="Usage" description={description} actions={actions}>
       <GroupingBar {...grouping} />
       <Caveats of={report} />
-      {report.data?.warning && <Notice tone="warn">{report.data.warning}</Notice>}
+      {warning && (
+        <Notice tone="warn" action={tz && <Button small href={linkHere({ tz })}>Show in {tz}</Button>}>{warning}</Notice>
+      )}
       <UsageTotals of={report} />
       <SpendCard period={period} grouping={grouping} isSearching={search !== ''} />
       <UsageTable report={report} grouping={grouping} search={search} sort={sort} page={page} />

@@ -6,6 +6,7 @@ import { Report, spendNote, Sums } from './report';
 function marginNote(total: Sums): string | undefined {
   const margin = Number(total.charged_usd) - Number(total.cost_usd);
   if (margin === 0) return undefined;
+  if (total.corrections_usd !== undefined) return `Margin ${money(margin)}, before corrections`;
   return `Margin ${money(margin)}${total.unpriced_requests > 0 ? ', before unknown costs' : ''}`;
 }
 
@@ -21,6 +22,11 @@ export function UsageTotals({ of, href }: { of: Remote<Report>; href?: string })
       <Stat label="Cost" note={total && spendNote(total)}
         value={total ? <Money value={total.cost_usd} isUnpriced={isUnpriced} /> : missing}
         href={href} />
+      {total?.corrected_cost_usd !== undefined && (
+        <Stat label="Corrected cost" value={<Money value={total.corrected_cost_usd} isUnpriced={isUnpriced} />}
+          note={`${money(total.corrections_usd)} in corrections`}
+          hint="As on statements: with the corrections and late charges of the whole months in this period." />
+      )}
       {total && of.data?.amounts_differ && (
         <>
           <Stat label="List price" value={<Money value={total.list_cost_usd} isUnpriced={isUnpriced} />} />

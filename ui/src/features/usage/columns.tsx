@@ -6,8 +6,11 @@ import { Report, Sums, UsageRow } from './report';
 
 const SUMS: { id: keyof Sums; title: string; width?: number; hidden?: boolean }[] = [
   { id: 'cost_usd', title: 'Cost', width: 112 },
+  { id: 'corrections_usd', title: 'Corrections', width: 116 },
+  { id: 'corrected_cost_usd', title: 'Corrected cost', width: 136 },
   { id: 'list_cost_usd', title: 'List price', width: 112 },
   { id: 'charged_usd', title: 'Charged', width: 112 },
+  { id: 'corrected_charged_usd', title: 'Corrected charge', width: 152 },
   { id: 'requests', title: 'Calls', width: 96 },
   { id: 'errors', title: 'Failed', width: 84 },
   { id: 'input_tokens', title: 'Input tokens', width: 124 },
@@ -21,12 +24,12 @@ const SUMS: { id: keyof Sums; title: string; width?: number; hidden?: boolean }[
   { id: 'unpriced_requests', title: 'Unpriced', hidden: true },
 ];
 
-const OTHER_AMOUNTS = ['list_cost_usd', 'charged_usd'];
+const OTHER_AMOUNTS = ['list_cost_usd', 'charged_usd', 'corrected_charged_usd'];
 // These make room for the other amounts.
 const MINOR_SUMS = ['errors', 'cached_tokens'];
 
 function sumCell(sums: Sums, id: keyof Sums): ReactNode {
-  const isUnpriced = sums.unpriced_requests > 0 && (id === 'cost_usd' || OTHER_AMOUNTS.includes(id));
+  const isUnpriced = sums.unpriced_requests > 0 && ['cost_usd', 'corrected_cost_usd', ...OTHER_AMOUNTS].includes(id);
   return id.endsWith('_usd') ? <Money value={sums[id]} isUnpriced={isUnpriced} /> : count(sums[id]);
 }
 
@@ -62,10 +65,13 @@ function shareColumn(total: Sums | undefined): Column<UsageRow> {
 }
 
 export function usageColumns(grouping: Grouping, report: Report | undefined): Column<UsageRow>[] {
-  const sums = SUMS.map((sum): Column<UsageRow> => ({
+  const isCorrected = report?.total.corrections_usd !== undefined;
+  const costs = isCorrected ? 3 : 1;
+  const isMinor = (id: string): boolean | undefined =>
+    (isCorrected && id.endsWith('_tokens')) || (MINOR_SUMS.includes(id) && report?.amounts_differ);
+  const sums = SUMS.filter(({ id }) => isCorrected || !id.startsWith('correct')).map((sum): Column<UsageRow> => ({
     ...sum,
-    hidden: OTHER_AMOUNTS.includes(sum.id) ? !report?.amounts_differ
-      : sum.hidden ?? (MINOR_SUMS.includes(sum.id) && report?.amounts_differ),
+    hidden: OTHER_AMOUNTS.includes(sum.id) ? !report?.amounts_differ : sum.hidden ?? isMinor(sum.id),
     numeric: true,
     phone: 'half',
     value: (row) => row[sum.id],
@@ -73,8 +79,8 @@ export function usageColumns(grouping: Grouping, report: Report | undefined): Co
   }));
   return [
     ...grouping.by.map((id) => dimensionColumn(grouping, id)),
-    ...sums.slice(0, 1),
-    shareColumn(report?.total),
-    ...sums.slice(1),
+    ...sums.slice(0, costs),
+    { ...shareColumn(report?.total), hidden: isCorrected },
+    ...sums.slice(costs),
   ];
 }

@@ -17,6 +17,10 @@ export interface Sums {
   cache_write_tokens: number;
   cache_write_usd: string;
   tool_fees_usd: string;
+  // A report has these three if a whole month in it has corrections.
+  corrections_usd?: string;
+  corrected_cost_usd?: string;
+  corrected_charged_usd?: string;
 }
 export type UsageRow = Sums & Record<string, string | number>;
 export interface Report {
@@ -25,6 +29,8 @@ export interface Report {
   total: Sums;
   // Some usage has a discount, a rate card or a flat cost.
   amounts_differ?: boolean;
+  // The zone of statements, if the report has corrections and is in another zone.
+  reporting_time_zone?: string;
   warning?: string;
 }
 
@@ -36,6 +42,7 @@ export interface Question {
   sort?: string;
   offset?: number;
   limit?: number;
+  corrections?: boolean;
 }
 
 export const HOUR = 3_600_000;
@@ -53,12 +60,12 @@ export function reportStart(period: Period): number {
 
 function rangeOf(period: Period): Record<string, string | number | undefined> {
   if (period.label === 'Invalid period') return { from: period.since, to: period.until };
-  const isAge = /^\d+[smhd]$/.test(period.until ?? '');
+  const isAge = /^(\d+[smhd]|now)$/.test(period.until ?? '');
   return { from: Math.max(0, reportStart(period)), to: period.until === undefined || isAge ? period.until : period.to };
 }
 
 export function reportPath(period: Period, question: Question, format?: 'csv' | 'focus_csv'): string {
-  const { by, only = [], ...rest } = question;
+  const { by, only = [], corrections, ...rest } = question;
   return apiPath(['usage'], {
     by: by.join(','),
     filter: only.join(','),
@@ -66,6 +73,7 @@ export function reportPath(period: Period, question: Question, format?: 'csv' | 
     ...rangeOf(period),
     tz: period.zone,
     format,
+    corrections: corrections ? 'true' : undefined,
   });
 }
 

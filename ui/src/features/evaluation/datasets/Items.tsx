@@ -5,7 +5,7 @@ import upload from 'icons/upload.svg';
 import { useState } from 'react';
 import { ApiError, apiPath, mayDevelop, send, useApi } from '../../../api';
 import { Button, Card, Empty, Loaded, Menu, Notice } from '../../../design';
-import { count, linkHere, plural, saveFile, useParam } from '../../../lib';
+import { count, forSpreadsheet, linkHere, plural, saveFile, useParam } from '../../../lib';
 import { newId } from '../../prompts/draft';
 import { plainOutput } from '../content';
 import { Picked, PickRecords } from '../PickRecords';
@@ -59,8 +59,8 @@ function AddItems({ dataset: { name, spec } }: { dataset: Dataset }): JSX.Elemen
 function ExportItems({ dataset: { name, spec } }: { dataset: Dataset }): JSX.Element {
   const save = async (format: 'csv' | 'jsonl'): Promise<void> => {
     const file = await (await send('GET', apiPath(['datasets', name, 'export'], { format }))).blob();
-    // Excel reads the file as UTF-8 only if it starts with a byte order mark.
-    saveFile(`${spec.title}.${format}`, new Blob([format === 'csv' ? '\ufeff' : '', file], { type: file.type }));
+    const content = format === 'csv' ? forSpreadsheet(await file.text()) : file;
+    saveFile(`${spec.title}.${format}`, new Blob([content], { type: file.type }));
   };
   return (
     <Menu label="Export" button={{ small: true, icon: downloadIcon, children: 'Export' }}
