@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import crypto from 'node:crypto';
 import fs from 'node:fs';
+import { request } from 'node:http';
 import path from 'node:path';
 import test from 'node:test';
 import { Browser } from './lib/browser.mjs';
@@ -96,6 +97,19 @@ const cases = {
     assert.match(message, /^The budget cap (?!.*#\/approve)/);
     isRefused(await api(bob.token, 'self/approvals', { budget: 'cap', limit: '4' }), 409, /Only an admin/);
     isRefused(await api(bob.token, 'self/approvals', { budget: 'brake/ann@corp.example', limit: '3' }), 404, /applies to you/);
+  },
+
+  async 'a stream that is cut off has the link too'() {
+    const { token } = await Person.named('hal');
+    await cluster.apply({ kind: 'provider', name: 'exact', spec: { dialect: 'sim', cancel: 'exact' } },
+      { kind: 'budget', name: 'small', spec: { ...BRAKE, match: { user: 'hal@corp.example' }, each: undefined, unit: 'usd', limit: 0.005 } });
+    const headers = { 'authorization': `Bearer ${token}`, 'x-quorate-metadata': '{"sim_output_tokens":"4000","sim_chunks":"400","sim_chunk_ms":"2"}' };
+    let text = '';
+    await new Promise((ok, fail) => { // The stream is aborted, and fetch() might drop its last event.
+      request(`${cluster.gatewayUrl(cluster.nodes[0])}/v1/chat/completions`, { method: 'POST', headers }, (r) => r.on('data', (d) => { text += d; }).on('close', ok))
+        .on('error', fail).end(JSON.stringify({ model: 'exact/lorem', max_tokens: 4096, stream: true, messages: [{ role: 'user', content: 'x' }] }));
+    });
+    assert.match(text, /was cut off.*#\/approve\/small /);
   },
 
   async 'an agent can ask, but no credential of its user approves'() {

@@ -288,7 +288,7 @@ const char *budget_cure_cut(const struct req *r)
 {
     for (size_t i = 0; i < r->budgets.n; i++) {
         const struct view_budget *b = r->budgets.budgets[i];
-        if (cure_has_steps(r, b)) {
+        if (b->spec.unit != UNIT_REQUESTS && cure_has_steps(r, b)) {
             return arena_printf(r->arena, " That budget may be %.*s.%s", SLICE_FMT(b->name),
                                 cure_step(r, b));
         }
