@@ -13,6 +13,7 @@
 #include "base/thresholds.h"
 #include "node/filters/filters.h"
 #include "node/filters/responses_body.h"
+#include "node/llm/dialect/dialog.h"
 
 #define SUMMARY_PREFIX     "quorate-summary:" /* The summary follows in base64. */
 #define SUMMARY_TOKENS_MAX 16384
@@ -276,8 +277,8 @@ static void compaction_write_request(yyjson_val *request, bool sets_limit, struc
 /* Returns the text of a complete response. It is empty if the response is not a whole summary. */
 static void compaction_read_summary(yyjson_val *response, struct buf *ret)
 {
-    yyjson_val *item, *part;
-    size_t i, n, j, m;
+    yyjson_val *item;
+    size_t i, n;
 
     buf_init(ret, UPSTREAM_JSON_BYTES_MAX);
     if (!responses_body_is(response, "status", "completed")) {
@@ -285,11 +286,8 @@ static void compaction_read_summary(yyjson_val *response, struct buf *ret)
     }
     yyjson_arr_foreach(yyjson_obj_get(response, "output"), i, n, item)
     {
-        yyjson_arr_foreach(yyjson_obj_get(item, "content"), j, m, part)
-        {
-            if (responses_body_is(part, "type", "output_text")) {
-                buf_add_slice(ret, json_slice(yyjson_obj_get(part, "text")));
-            }
+        if (responses_body_is(item, "type", "message")) {
+            (void)dialog_add_text(yyjson_obj_get(item, "content"), ret);
         }
     }
 }

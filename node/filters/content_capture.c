@@ -5,11 +5,11 @@
  * response keeps the provider's format, unless a guardrail can redact it. */
 #include <stdlib.h>
 
-#include "base/body/body.h"
 #include "base/check.h"
 #include "base/http/sse.h"
 #include "node/filters/filters.h"
 #include "node/filters/guardrails.h"
+#include "node/llm/dialect/dialog.h"
 #include "node/llm/dialect/shape.h"
 #include "node/pipeline/attempt/attempt.h"
 
@@ -23,7 +23,8 @@ struct capture {
     struct req_output output; /* The joined texts of a stream, or else the document's blocks. */
     size_t whole_bytes_max;
     struct sse events;
-    enum capture_added added; /* By the event that is being read. */
+    struct slice data;        /* Of the event that is being read. */
+    enum capture_added added; /* By that event. */
     struct shape_gaps gaps;   /* What may differ in an event like it. */
     struct shape shape;       /* Of the last event, if that added one text. Most events have it. */
 };
@@ -42,11 +43,10 @@ static void capture_add_escaped(struct capture *c, struct slice string)
     }
 }
 
-/* @v is a value of the event @data. */
-static void capture_add_text(struct capture *c, struct slice data, struct body v)
+static void capture_add_text(struct capture *c, struct body v)
 {
     if (body_type(v) == BODY_STRING) {
-        capture_add_escaped(c, slice_of(data.p + body_offset(v), body_size(v)));
+        capture_add_escaped(c, slice_of(c->data.p + body_offset(v), body_size(v)));
         if (body_size(v) > 2) {
             shape_gap_add(&c->gaps, SHAPE_TEXT, body_offset(v) + 1);
         }
@@ -73,82 +73,42 @@ static void capture_add_object(struct capture *c, struct slice json)
     yyjson_doc_free(doc);
 }
 
-static void capture_add_name(struct capture *c, struct slice data, struct body tool)
+static void capture_add_name(struct capture *c, struct body name)
 {
-    const struct body name = body_get(tool, "name");
     struct buf *to = &c->output.escaped;
 
     if (body_type(name) == BODY_STRING && !body_is(name, SLICE(""))) {
         buf_add_str(to, to->n > 0 ? "\\n" : ""); /* Each tool call gets its own line. */
-        capture_add_text(c, data, name);
+        capture_add_text(c, name);
         buf_add_str(to, ": ");
         c->added = CAPTURE_MORE;
     }
 }
 
-static void capture_add_call(struct capture *c, struct slice data, struct body tool,
-                             const char *member)
+static void capture_add_part(void *capture, const struct dialog_part *p)
 {
-    const struct body arguments = body_get(tool, member);
+    struct capture *c = capture;
+    const struct body v = dialog_content(p);
 
-    capture_add_name(c, data, tool);
-    if (body_type(arguments) == BODY_OBJECT) {
-        capture_add_object(c, slice_of(data.p + body_offset(arguments), body_size(arguments)));
-    } else {
-        capture_add_text(c, data, arguments);
+    if (p->kind == DIALOG_CALL) {
+        capture_add_name(c, dialog_name(p));
     }
-}
-
-static void capture_add_choice(struct capture *c, struct slice data, struct body choice)
-{
-    struct body content = {0}, calls = {0};
-    struct body_iter it;
-
-    capture_add_text(c, data, body_get(choice, "text"));
-    for (body_iter_init(&it, body_get(choice, "delta")); body_next(&it);) {
-        if (slice_eq(it.key, SLICE("content"))) {
-            content = it.value;
-        } else if (slice_eq(it.key, SLICE("tool_calls"))) {
-            calls = it.value;
-        } else if (slice_eq(it.key, SLICE("refusal"))) {
-            capture_add_text(c, data, it.value);
-        } else if (slice_eq(it.key, SLICE("audio"))) {
-            capture_add_text(c, data, body_get(it.value, "transcript"));
-        } else if (slice_eq(it.key, SLICE("function_call"))) {
-            capture_add_call(c, data, it.value, "arguments");
-        }
-    }
-    capture_add_text(c, data, content);
-    for (body_iter_init(&it, content); body_next(&it);) {
-        capture_add_text(c, data, body_get(it.value, "text"));
-    }
-    for (body_iter_init(&it, calls); body_next(&it);) {
-        capture_add_call(c, data, body_get(it.value, "function"), "arguments");
-        capture_add_call(c, data, body_get(it.value, "custom"), "input");
-    }
-}
-
-static void capture_add_candidate(struct capture *c, struct slice data, struct body candidate)
-{
-    struct body_iter it;
-
-    for (body_iter_init(&it, body_get(candidate, "content.parts")); body_next(&it);) {
-        if (body_type(body_get(it.value, "thought")) != BODY_TRUE) {
-            capture_add_text(c, data, body_get(it.value, "text"));
-            capture_add_call(c, data, body_get(it.value, "functionCall"), "args");
-        }
+    if (p->kind == DIALOG_CALL && body_type(v) == BODY_OBJECT) {
+        capture_add_object(c, slice_of(c->data.p + body_offset(v), body_size(v)));
+    } else if (p->kind == DIALOG_CALL || p->kind == DIALOG_TEXT) {
+        capture_add_text(c, v);
     }
 }
 
 /* The `delta` of the Responses API is a string, and that of Anthropic and Bedrock an object. */
-static void capture_add_delta(struct capture *c, struct slice data, struct body delta)
+static void capture_add_delta(struct capture *c, struct body delta)
 {
     if (body_type(delta) == BODY_OBJECT) {
-        capture_add_text(c, data, body_get(delta, "text"));
-        capture_add_text(c, data, body_get(delta, "partial_json"));
-        capture_add_text(c, data, body_get(delta, "toolUse.input"));
-    } else if (!body_starts(body_get(body_of_text(data), "type"), SLICE("response.reasoning"))) {
-        capture_add_text(c, data, delta);
+        capture_add_text(c, body_get(delta, "text"));
+        capture_add_text(c, body_get(delta, "partial_json"));
+        capture_add_text(c, body_get(delta, "toolUse.input"));
+    } else if (!body_starts(body_get(body_of_text(c->data), "type"), SLICE("response.reasoning"))) {
+        capture_add_text(c, delta);
     }
 }
 
@@ -158,25 +118,24 @@ static void capture_parse_event(struct capture *c, const struct sse_event *e)
 
     for (body_iter_init(&it, body_of_text(e->data)); body_next(&it);) {
         if (slice_eq(it.key, SLICE("delta"))) {
-            capture_add_delta(c, e->data, it.value);
+            capture_add_delta(c, it.value);
         } else if (slice_eq(it.key, SLICE("content_block"))) {
-            capture_add_text(c, e->data, body_get(it.value, "text"));
-            capture_add_name(c, e->data, it.value);   /* Its input follows in deltas. */
-        } else if (slice_eq(it.key, SLICE("item"))) { /* So do the arguments of this call. */
+            capture_add_text(c, body_get(it.value, "text"));
+            capture_add_name(c, body_get(it.value, "name")); /* Its input follows in deltas. */
+        } else if (slice_eq(it.key, SLICE("item"))) {        /* So do the arguments of this call. */
             if (slice_eq(e->event, SLICE("response.output_item.added"))) {
-                capture_add_name(c, e->data, it.value);
+                capture_add_name(c, body_get(it.value, "name"));
             }
         } else if (slice_eq(it.key, SLICE("sequence_number"))) {
             shape_gap_add(&c->gaps, SHAPE_DIGITS, body_offset(it.value));
         } else if (slice_eq(it.key, SLICE("obfuscation")) && body_type(it.value) == BODY_STRING) {
             shape_gap_add(&c->gaps, SHAPE_STRING, body_offset(it.value) + 1);
-        } else if (slice_eq(it.key, SLICE("choices"))) {
+        } else if (slice_eq(it.key, SLICE("choices")) || slice_eq(it.key, SLICE("candidates"))) {
             for (body_iter_init(&list, it.value); body_next(&list);) {
-                capture_add_choice(c, e->data, list.value);
-            }
-        } else if (slice_eq(it.key, SLICE("candidates"))) {
-            for (body_iter_init(&list, it.value); body_next(&list);) {
-                capture_add_candidate(c, e->data, list.value);
+                const struct body message = dialog_member(list.value, "delta content");
+                capture_add_text(c, body_get(list.value, "text"));
+                capture_add_text(c, body_get(message, "audio.transcript"));
+                dialog_each_field(message, capture_add_part, c);
             }
         }
     }
@@ -195,6 +154,7 @@ static void capture_on_event(void *arg, const struct sse_event *e)
         capture_add_escaped(c, slice_of(text.p - 1, text.n + 2));
         return;
     }
+    c->data = e->data;
     c->added = CAPTURE_NOTHING;
     c->gaps.n = c->shape.n = 0;
     capture_parse_event(c, e);

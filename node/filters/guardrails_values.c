@@ -6,6 +6,7 @@
 
 #include "base/jsonw.h"
 #include "node/llm/dialect/attachment.h"
+#include "node/llm/dialect/dialog.h"
 #include "node/policy/guardrails/finding.h"
 #include "node/policy/guardrails/inspect.h"
 #include "node/policy/guardrails/uninspectable.h"
@@ -303,12 +304,8 @@ static void values_write_content(const struct guardrails_subject *s, struct aren
     }
     for (size_t i = 0; i < s->images.n / sizeof(const struct guardrails_file *); i++) {
         const char *head = arena_printf(a, "data:%.*s;base64,", SLICE_FMT(images[i]->mime));
-        jsonw_obj(w);
-        jsonw_kstr(w, "type", "image_url");
-        jsonw_kobj(w, "image_url");
-        jsonw_kstr(w, "url", arena_join(a, slice_str(head), values_text(images[i]->data)));
-        jsonw_obj_end(w);
-        jsonw_obj_end(w);
+        dialog_write_image(w,
+                           slice_str(arena_join(a, slice_str(head), values_text(images[i]->data))));
     }
     jsonw_arr_end(w);
 }

@@ -2,6 +2,7 @@
 
 #include "base/jsonw.h"
 #include "base/mem.h"
+#include "node/llm/dialect/dialog.h"
 
 bool responses_body_applies(const struct req *r)
 {
@@ -51,10 +52,7 @@ void responses_body_add_text(struct buf *items, struct slice text)
     struct jsonw w;
 
     jsonw_init(&w, responses_body_next(items));
-    jsonw_obj(&w);
-    jsonw_kstr(&w, "role", "user");
-    jsonw_kslice(&w, "content", text);
-    jsonw_obj_end(&w);
+    dialog_write_message(&w, DIALECT_RESPONSES, "user", text);
 }
 
 void responses_body_members(struct jsonw *w, yyjson_val *obj, const char *const *skipped)

@@ -10,8 +10,7 @@
 #include "node/llm/dialect/dialog.h"
 #include "node/pipeline/attempt/attempt.h"
 
-#define TOOL_NAMES_MAX   32
-#define TOOL_NAMES_DEPTH 8
+#define TOOL_NAMES_MAX 32
 
 struct tool_names {
     struct req *req;
@@ -39,34 +38,17 @@ static void tool_names_add(struct tool_names *t, struct slice name)
     }
 }
 
-/* Follows only the members that lead to calls in one of the dialects. Arguments and the tool
- * definitions that a response repeats have names too. */
-static void tool_names_find(struct tool_names *t, yyjson_val *v, unsigned depth)
+static bool tool_names_find(void *t, yyjson_val *v)
 {
-    static const char *const parents[] = {"choices",    "delta", "message", "tool_calls",
-                                          "content",    "item",  "output",  "content_block",
-                                          "candidates", "parts"};
     static const char *const calls[] = {"function", "custom", "functionCall"};
-    const struct slice type = json_slice(yyjson_obj_get(v, "type"));
-    yyjson_val *item;
-    size_t i, n;
 
-    if (depth > TOOL_NAMES_DEPTH || !yyjson_is_ctn(v)) {
-        return;
-    }
-    yyjson_arr_foreach(v, i, n, item)
-    {
-        tool_names_find(t, item, depth + 1);
-    }
-    if (dialog_kind_of_type(type) == DIALOG_CALL) {
+    if (dialog_kind_of_type(json_slice(yyjson_obj_get(v, "type"))) == DIALOG_CALL) {
         tool_names_add(t, json_slice(yyjson_obj_get(v, "name")));
     }
-    for (i = 0; i < ARRAY_LEN(calls); i++) {
+    for (size_t i = 0; i < ARRAY_LEN(calls); i++) {
         tool_names_add(t, json_slice(yyjson_obj_get(yyjson_obj_get(v, calls[i]), "name")));
     }
-    for (i = 0; i < ARRAY_LEN(parents); i++) {
-        tool_names_find(t, yyjson_obj_get(v, parents[i]), depth + 1);
-    }
+    return true;
 }
 
 static void tool_names_read(struct tool_names *t, struct slice json)
@@ -74,7 +56,7 @@ static void tool_names_read(struct tool_names *t, struct slice json)
     yyjson_doc *doc = NULL;
 
     if (body_may_have(body_of_text(json), "name") && json_parse_loose_raw(json, &doc) == 0) {
-        tool_names_find(t, yyjson_doc_get_root(doc), 0);
+        dialog_walk(yyjson_doc_get_root(doc), tool_names_find, t);
     }
     yyjson_doc_free(doc);
 }
@@ -142,7 +124,7 @@ static void tool_names_output(void *state, struct chunkq *q, enum filter_output 
 static void tool_names_document(void *state, struct body_document *doc)
 {
     if (body_document_is_parsed(doc) || body_may_have(body_of_chunks(doc->bytes), "name")) {
-        tool_names_find(state, body_document_root(doc), 0);
+        dialog_walk(body_document_root(doc), tool_names_find, state);
     }
 }
 

@@ -2,31 +2,19 @@
 
 #include "base/check.h"
 #include "base/money.h"
+#include "node/llm/dialect/dialog.h"
 #include "node/pricing/guess.h"
 
 #define UNREPORTED_PROMPT_TOKENS 1024 /* A prompt whose bytes do not show its size. */
-#define UNREPORTED_DEPTH_MAX     8
 
-/* Returns the bytes of text, reasoning and arguments in a response of any API. */
-static size_t unreported_text_bytes(yyjson_val *v, int depth)
+/* Adds the bytes of text, reasoning and arguments. What `data` holds is encoded. */
+static bool unreported_count(void *bytes, yyjson_val *v)
 {
-    static const char *const members[] = {
-        "choices",  "message",           "output",     "content",  "text",
-        "thinking", "reasoning_content", "tool_calls", "function", "arguments"};
-    size_t i, n, bytes = json_slice(v).n;
-    yyjson_val *item;
-
-    if (v == NULL || depth == UNREPORTED_DEPTH_MAX) {
-        return bytes;
-    }
-    yyjson_arr_foreach(v, i, n, item)
-    {
-        bytes += unreported_text_bytes(item, depth + 1);
-    }
-    for (i = 0; yyjson_is_obj(v) && i < ARRAY_LEN(members); i++) {
-        bytes += unreported_text_bytes(yyjson_obj_get(v, members[i]), depth + 1);
-    }
-    return bytes;
+    *(size_t *)bytes += json_slice(v).n + json_slice(yyjson_obj_get(v, "thinking")).n +
+                        json_slice(yyjson_obj_get(v, "reasoning_content")).n +
+                        json_slice(yyjson_obj_get(v, "arguments")).n +
+                        json_slice(yyjson_obj_get(yyjson_obj_get(v, "function"), "arguments")).n;
+    return yyjson_obj_get(v, "data") == NULL;
 }
 
 void unreported_usage(const struct spec_object *of, int64_t requests, yyjson_val *response,
@@ -34,12 +22,13 @@ void unreported_usage(const struct spec_object *of, int64_t requests, yyjson_val
 {
     const struct spec_work *w = &of->work;
     const struct spec_bill *bound = &of->job.bound;
-    const size_t seen = unreported_text_bytes(response, 0);
+    size_t seen = 0;
     i128 input = (i128)requests * UNREPORTED_PROMPT_TOKENS;
     i128 output = (i128)requests * LIKELY_SHORT_TOKENS;
     uint64_t tokens[BUCKET_N_] = {0};
 
     ASSERT(requests > 0 && requests <= INT32_MAX);
+    dialog_walk(response, unreported_count, &seen);
     if (seen > 0) {
         output = (seen + LIKELY_BYTES_PER_TOKEN - 1) / LIKELY_BYTES_PER_TOKEN;
     }

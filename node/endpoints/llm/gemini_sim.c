@@ -2,22 +2,12 @@
  * batchEmbedContents. */
 #include "base/rng.h"
 #include "node/endpoints/llm/llm.h"
+#include "node/llm/dialect/dialog.h"
 
 #define SIM_BYTES_MAX    (64u << 20)
 #define SIM_VALUES       768 /* The default number of dimensions. */
 #define SIM_VALUES_MAX   4096
 #define SIM_REQUESTS_MAX 1000
-
-static void sim_text(yyjson_val *content, struct buf *out)
-{
-    yyjson_val *part;
-    size_t i, n;
-
-    yyjson_arr_foreach(yyjson_obj_get(content, "parts"), i, n, part)
-    {
-        buf_add_slice(out, json_slice(yyjson_obj_get(part, "text")));
-    }
-}
 
 /* Counts four bytes of text as a token. */
 static void sim_count(yyjson_val *request, struct jsonw *w)
@@ -28,10 +18,11 @@ static void sim_count(yyjson_val *request, struct jsonw *w)
 
     buf_init(&text, SIM_BYTES_MAX);
     inner = inner != NULL ? inner : request;
-    sim_text(yyjson_obj_get(inner, "systemInstruction"), &text);
+    (void)dialog_add_text(yyjson_obj_get(yyjson_obj_get(inner, "systemInstruction"), "parts"),
+                          &text);
     yyjson_arr_foreach(yyjson_obj_get(inner, "contents"), i, n, content)
     {
-        sim_text(content, &text);
+        (void)dialog_add_text(yyjson_obj_get(content, "parts"), &text);
     }
     jsonw_obj(w);
     jsonw_ku64(w, "totalTokens", (text.n + 3) / 4);
@@ -47,7 +38,7 @@ static void sim_embedding(yyjson_val *request, struct jsonw *w)
     struct rng rng;
 
     buf_init(&text, SIM_BYTES_MAX);
-    sim_text(yyjson_obj_get(request, "content"), &text);
+    (void)dialog_add_text(yyjson_obj_get(yyjson_obj_get(request, "content"), "parts"), &text);
     rng_init_seed(&rng, slice_hash(buf_slice(&text), 7));
     buf_deinit(&text);
     n = n == 0 ? SIM_VALUES : n > SIM_VALUES_MAX ? SIM_VALUES_MAX : n;

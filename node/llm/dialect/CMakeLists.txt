@@ -9,6 +9,7 @@ q_library(node_dialect
     attachment.c
     chat_answer.c
     dialog.c
+    dialog_write.c
     duration.c
     error.c
     error_class.c

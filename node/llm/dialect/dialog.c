@@ -5,6 +5,8 @@
 #include "base/check.h"
 
 #define DIALOG_WORD_BYTES 64
+#define DIALOG_TEXT_DEPTH 4
+#define DIALOG_WALK_DEPTH 12
 
 #define S SLICE_INIT
 const struct dialog_api dialog_apis[DIALECT_N_] = {
@@ -17,20 +19,21 @@ const struct dialog_api dialog_apis[DIALECT_N_] = {
 #undef S
 
 enum dialog_place {
-    ROLE = 1,   /* A message's role. */
-    FIELD = 2,  /* A member of a message, beside its content. */
-    TYPE = 4,   /* The type of a part or an item. */
-    SUFFIX = 8, /* The end of any other type, which belongs to a built-in tool. */
-    KEY = 16    /* A member of a part that has no type. */
+    ROLE = 1,     /* A message's role. */
+    FIELD = 2,    /* A member of a message, beside its content. */
+    TYPE = 4,     /* The type of a part or an item. */
+    SUFFIX = 8,   /* The end of any other type, which belongs to a built-in tool. */
+    KEY = 16,     /* A member of a part that has no type. */
+    TRUSTED = 32, /* With it, a result escapes the guardrails for the user's role. */
+    HASHED = 64   /* Stored hashes of prompts depend on exactly these results. */
 };
 
-/* It is inlined, so that only comparisons with the constants of one @place remain. */
-static inline __attribute__((always_inline)) unsigned dialog_find(enum dialog_place place,
-                                                                  struct slice s)
+/* It is inlined, so that only comparisons with the words that have all of @place remain. */
+static inline __attribute__((always_inline)) unsigned dialog_find(unsigned place, struct slice s)
 {
-#define X(places, word, meaning)                                                         \
-    if (((places)&place) && (place == SUFFIX ? slice_ends : slice_eq)(s, SLICE(word))) { \
-        return DIALOG_##meaning;                                                         \
+#define X(places, word, meaning)                                                                 \
+    if (((places)&place) == place && (place & SUFFIX ? slice_ends : slice_eq)(s, SLICE(word))) { \
+        return DIALOG_##meaning;                                                                 \
     }
 #include "node/llm/dialect/dialog.def"
 #undef X
@@ -150,15 +153,49 @@ struct dialog_part dialog_part_of(struct body block)
     return p;
 }
 
-/* Stored hashes of prompts depend on exactly these words. */
 bool dialog_opens_with_result(struct body content)
 {
+    char space[DIALOG_WORD_BYTES];
     struct body_iter it;
 
     body_iter_init(&it, body_get(content, "0"));
     return body_next(&it) &&
-           (slice_eq(it.key, SLICE("tool_use_id")) || slice_eq(it.key, SLICE("functionResponse")) ||
-            body_is(it.value, SLICE("tool_result")));
+           (slice_eq(it.key, dialog_apis[DIALECT_ANTHROPIC].result_id) ||
+            dialog_find(KEY | HASHED, it.key) ||
+            dialog_find(TYPE | HASHED, body_string_in(it.value, space, sizeof space)));
+}
+
+bool dialog_is_trusted_result(yyjson_val *block)
+{
+    bool is = dialog_find(SUFFIX | TRUSTED, json_slice(yyjson_obj_get(block, "type")));
+    yyjson_obj_iter it = yyjson_obj_iter_with(block);
+
+    for (yyjson_val *key; !is && (key = yyjson_obj_iter_next(&it)) != NULL;) {
+        is = dialog_find(KEY | TRUSTED, json_slice(key));
+    }
+    return is && !yyjson_equals_str(yyjson_obj_get(block, "role"), "user");
+}
+
+static struct body dialog_text_within(struct body v, unsigned depth)
+{
+    const enum body_type type = body_type(v);
+    struct body text = {0};
+    struct body_iter it;
+
+    if (type == BODY_STRING) {
+        return body_starts(v, SLICE("x-anthropic-billing-header:")) ? text : v;
+    }
+    for (body_iter_init(&it, v); depth > 0 && !body_is_given(text) && body_next(&it);) {
+        if (type == BODY_ARRAY || slice_eq(it.key, SLICE("text")) || dialog_is_content(it.key)) {
+            text = dialog_text_within(it.value, depth - 1);
+        }
+    }
+    return text;
+}
+
+struct body dialog_first_text(struct body v)
+{
+    return dialog_text_within(v, DIALOG_TEXT_DEPTH);
 }
 
 /* Returns the position of @key in @names if that is below @n, and otherwise @n. */
@@ -201,9 +238,6 @@ struct body dialog_id(const struct dialog_part *p)
 {
     struct body id;
 
-    if (p->kind == DIALOG_CALL) {
-        return dialog_member(p->fields, "call_id toolCallId toolUseId id");
-    }
     (void)dialog_result(p, &id);
     return id;
 }
@@ -248,16 +282,60 @@ void dialog_each_part(struct body message, dialog_cb cb, void *arg)
 {
     const struct body role = body_member(message, SLICE("role"));
     const bool is_tool = dialog_role_in(role) == DIALOG_TOOL;
-    struct body_iter it;
 
     if ((is_tool || !body_is_given(role)) && !body_is_given(body_member(message, SLICE("parts")))) {
         dialog_each(message, is_tool ? DIALOG_RESULT : DIALOG_OTHER, cb, arg);
-        return;
+    } else {
+        dialog_each_field(message, cb, arg);
     }
+}
+
+void dialog_each_field(struct body message, dialog_cb cb, void *arg)
+{
+    struct body_iter it;
+
     for (body_iter_init(&it, message); body_next(&it);) {
         const enum dialog_kind kind = (enum dialog_kind)dialog_find(FIELD, it.key);
         if (kind != DIALOG_OTHER || dialog_is_content(it.key)) {
             dialog_each(it.value, kind, cb, arg);
         }
     }
+}
+
+static void dialog_descend(yyjson_val *v, bool (*enter)(void *, yyjson_val *), void *arg,
+                           unsigned depth)
+{
+    static const char *const holders[] = {
+        "choices",    "candidates", "response",      "output", "item", "message", "delta",
+        "tool_calls", "content",    "content_block", "parts",  "data", "text"};
+    yyjson_arr_iter list = yyjson_arr_iter_with(v);
+
+    if (v == NULL || depth == 0 || !enter(arg, v)) {
+        return;
+    }
+    while (yyjson_arr_iter_has_next(&list)) {
+        dialog_descend(yyjson_arr_iter_next(&list), enter, arg, depth - 1);
+    }
+    for (size_t i = 0; yyjson_is_obj(v) && i < ARRAY_LEN(holders); i++) {
+        dialog_descend(yyjson_obj_get(v, holders[i]), enter, arg, depth - 1);
+    }
+}
+
+void dialog_walk(yyjson_val *v, bool (*enter)(void *arg, yyjson_val *v), void *arg)
+{
+    dialog_descend(v, enter, arg, DIALOG_WALK_DEPTH);
+}
+
+size_t dialog_add_text(yyjson_val *content, struct buf *out)
+{
+    yyjson_arr_iter parts = yyjson_arr_iter_with(content);
+    size_t bytes = json_slice(content).n;
+
+    buf_add_slice(out, json_slice(content));
+    for (yyjson_val *part; (part = yyjson_arr_iter_next(&parts)) != NULL;) {
+        const struct slice text = json_slice(yyjson_obj_get(part, "text"));
+        buf_add_slice(out, text);
+        bytes += text.n;
+    }
+    return bytes;
 }

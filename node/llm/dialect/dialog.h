@@ -4,6 +4,7 @@
 #ifndef NODE_LLM_DIALECT_DIALOG_H_
 #define NODE_LLM_DIALECT_DIALOG_H_
 
+#include "base/json.h"
 #include "node/llm/dialect/dialect.h"
 
 /* The names of an API's members. Each ends with a 0, and is empty if the API lacks it. */
@@ -42,15 +43,16 @@ enum dialog_role dialog_role_in(struct body role);
 enum dialog_role dialog_role_of(enum dialect d, struct body message);
 const char *dialog_role_name(enum dialog_role role);
 
-enum dialog_kind { /* If a part has members of several kinds, the last of these counts. */
-                   DIALOG_OTHER,
-                   DIALOG_IMAGE,
-                   DIALOG_MEDIA, /* Audio, video or a file. Gemini's can be an image too. */
-                   DIALOG_TEXT,
-                   DIALOG_RESULT,
-                   DIALOG_CALL,
-                   DIALOG_REASONING,
-                   DIALOG_MARK /* A cache mark that is a block of its own. */
+/* If a part has members of several kinds, the last of these counts. */
+enum dialog_kind {
+    DIALOG_OTHER,
+    DIALOG_IMAGE,
+    DIALOG_MEDIA, /* Audio, video or a file. Gemini's can be an image too. */
+    DIALOG_TEXT,
+    DIALOG_RESULT,
+    DIALOG_CALL,
+    DIALOG_REASONING,
+    DIALOG_MARK /* A cache mark that is a block of its own. */
 };
 
 struct dialog_part {
@@ -66,6 +68,10 @@ enum dialog_kind dialog_kind_of_key(struct slice key);
 struct dialog_part dialog_part_of(struct body block);
 /* Whether the first member of @content's first part shows a tool result. It reads no further. */
 bool dialog_opens_with_result(struct body content);
+/* Whether providers take @block, which lies in a user's message, for a tool's result. */
+bool dialog_is_trusted_result(yyjson_val *block);
+/* Returns the first text of a message or its content, apart from Claude Code's billing line. */
+struct body dialog_first_text(struct body v);
 
 /* The id that pairs a call with its result, and the tool's name. Few results have a name. */
 struct body dialog_id(const struct dialog_part *p);
@@ -79,5 +85,21 @@ typedef void (*dialog_cb)(void *arg, const struct dialog_part *p);
 /* Visits the parts of a message, or of a list of blocks such as a result's content. A string, a
  * tool's message and an item of the Responses API are one part each. */
 void dialog_each_part(struct body message, dialog_cb cb, void *arg);
+/* The same for an object that is known to be a message, or a stream's delta of one. */
+void dialog_each_field(struct body message, dialog_cb cb, void *arg);
+
+/* Visits a parsed response, event or message, and all values in it that hold output rather than
+ * arguments or an echo of the request. If @enter returns false, it skips what that value holds. */
+void dialog_walk(yyjson_val *v, bool (*enter)(void *arg, yyjson_val *v), void *arg);
+/* Appends the texts of @content, which is a string or a list of parts. Returns their size. */
+size_t dialog_add_text(yyjson_val *content, struct buf *out);
+
+/* Writes a message that has one text. */
+void dialog_write_message(struct jsonw *w, enum dialect d, const char *role, struct slice text);
+/* These write the forms of Chat Completions, in which the gateway makes its own calls. */
+void dialog_write_image(struct jsonw *w, struct slice url);
+void dialog_write_call(struct jsonw *w, struct slice id, struct slice name, struct slice arguments);
+/* Adds the definitions in @tools, which has the form of any API or SDK, to an open list. */
+void dialog_write_tools(struct jsonw *w, struct body tools);
 
 #endif /* NODE_LLM_DIALECT_DIALOG_H_ */

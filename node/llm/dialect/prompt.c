@@ -5,17 +5,14 @@
 #include "base/body/bulk.h"
 #include "base/body/data.h"
 #include "base/check.h"
+#include "node/llm/dialect/dialog.h"
 #include "node/llm/dialect/media.h"
 #include "node/llm/dialect/scan.h"
 
-static bool prompt_is_one_of(struct slice s, const char *const *names, size_t n)
+/* The scanner does not look for `audio` and `audio_url` parts, so their bytes bound them. */
+static bool prompt_is_media(enum dialog_kind kind, struct slice word)
 {
-    for (size_t i = 0; i < n; i++) {
-        if (slice_eq(s, slice_str(names[i]))) {
-            return true;
-        }
-    }
-    return false;
+    return (kind == DIALOG_IMAGE || kind == DIALOG_MEDIA) && !slice_starts(word, SLICE("audio"));
 }
 
 static void prompt_add(struct prompt *p, struct slice data, int64_t tokens)
@@ -94,14 +91,14 @@ static bool prompt_image_is_low(const struct prompt *p, yyjson_val *part)
     return slice_eq(json_slice(yyjson_obj_get(holder, "detail")), SLICE("low"));
 }
 
-/* Accounts for an image or audio part. Returns false for other parts. */
+/* Accounts for an image or audio part. Returns false for other parts, and for screenshots. */
 static bool prompt_media(struct prompt *p, yyjson_val *part, struct slice type)
 {
-    static const char *const images[] = {"image", "image_url", "input_image"};
     yyjson_val *audio = yyjson_obj_get(part, "input_audio");
     struct slice data;
 
-    if (prompt_is_one_of(type, images, ARRAY_LEN(images))) {
+    if (dialog_kind_of_type(type) == DIALOG_IMAGE &&
+        !slice_eq(type, SLICE("computer_screenshot"))) {
         data = prompt_head(p, prompt_image_data(p, part), true);
         p->remote = p->remote || (data.n == 0 && !prompt_is_upload(part) &&
                                   !prompt_is_upload(yyjson_obj_get(part, "source")));
@@ -161,10 +158,9 @@ static void prompt_walk(struct prompt *p, yyjson_val *v);
 
 static void prompt_object(struct prompt *p, yyjson_val *obj)
 {
-    static const char *const others[] = {
-        "document",   "container_upload", "url",         "file", "video", "video_url",
-        "input_file", "item_reference",   "document_url"};
-    static const char *const keys[] = {"image_url", "file_id", "input_audio", "file_data", "audio"};
+    static const struct slice keys[] = {SLICE_INIT("image_url"), SLICE_INIT("file_id"),
+                                        SLICE_INIT("input_audio"), SLICE_INIT("file_data"),
+                                        SLICE_INIT("audio")};
     struct slice type = json_slice(yyjson_obj_get(obj, "type"));
     yyjson_val *key, *val;
     size_t i, n;
@@ -176,13 +172,14 @@ static void prompt_object(struct prompt *p, yyjson_val *obj)
     }
     if (prompt_is_text(obj, type)) {
         p->cites = true;
-    } else if (prompt_is_one_of(type, others, ARRAY_LEN(others))) {
+    } else if (prompt_is_media(dialog_kind_of_type(type), type) || slice_eq(type, SLICE("url")) ||
+               slice_eq(type, SLICE("item_reference"))) {
         p->unbounded = true;
         p->remote = p->remote || !slice_eq(type, SLICE("item_reference"));
     }
     yyjson_obj_foreach(obj, i, n, key, val)
     {
-        if (prompt_is_one_of(json_slice(key), keys, ARRAY_LEN(keys)) && !yyjson_is_null(val)) {
+        if (slice_is_among(json_slice(key), keys, ARRAY_LEN(keys)) && !yyjson_is_null(val)) {
             p->unbounded = p->remote = true;
         }
         if (!body_data_is_member(key, val, false)) {
@@ -237,8 +234,6 @@ static void prompt_path_part(struct prompt *p, struct slice key, yyjson_val *val
 /* JSON_DEPTH_MAX bounds the recursion. */
 static void prompt_path_walk(struct prompt *p, yyjson_val *v)
 {
-    static const char *const media[] = {"inlineData", "inline_data", "fileData", "file_data",
-                                        "image",      "document",    "video"};
     yyjson_val *key, *val;
     size_t i, n;
 
@@ -248,7 +243,7 @@ static void prompt_path_walk(struct prompt *p, yyjson_val *v)
     }
     yyjson_obj_foreach(v, i, n, key, val)
     {
-        if (prompt_is_one_of(json_slice(key), media, ARRAY_LEN(media))) {
+        if (prompt_is_media(dialog_kind_of_key(json_slice(key)), json_slice(key))) {
             prompt_path_part(p, json_slice(key), val);
         } else if (!body_data_is_member(key, val, false)) {
             prompt_path_walk(p, val);
@@ -262,16 +257,16 @@ static void prompt_path_walk(struct prompt *p, yyjson_val *v)
  * media. For example, a tool may have a parameter named `image_url`. */
 void prompt_measure(struct prompt *p, struct slice name, yyjson_val *v)
 {
-    static const char *const plain[] = {"tools",           "functions",     "audio",
-                                        "response_format", "output_config", "text"};
-    static const char *const turns[] = {"contents", "messages", "systemInstruction",
-                                        "system_instruction"};
+    static const struct slice plain[] = {SLICE_INIT("tools"),         SLICE_INIT("functions"),
+                                         SLICE_INIT("audio"),         SLICE_INIT("response_format"),
+                                         SLICE_INIT("output_config"), SLICE_INIT("text")};
 
     if (p->dialect == DIALECT_GEMINI || p->dialect == DIALECT_BEDROCK) {
-        if (prompt_is_one_of(name, turns, ARRAY_LEN(turns))) {
+        if (dialog_is_list(name) || slice_eq(name, dialog_apis[DIALECT_GEMINI].system) ||
+            slice_eq(name, dialog_apis[DIALECT_GEMINI].system_alias)) {
             prompt_path_walk(p, v);
         }
-    } else if (!prompt_is_one_of(name, plain, ARRAY_LEN(plain)) &&
+    } else if (!slice_is_among(name, plain, ARRAY_LEN(plain)) &&
                body_data_of(name, true) == BODY_DATA_NONE) {
         prompt_walk(p, v);
     }

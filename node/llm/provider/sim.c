@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/json.h"
 #include "base/mem.h"
+#include "node/llm/dialect/dialog.h"
 #include "node/llm/provider/sim_i.h"
 
 #define SIM_TEXT_BYTES_MAX (1u << 20)
@@ -24,26 +25,6 @@ static const char *const sim_words[] = {
 
 /* --- the request --- */
 
-static void sim_text_add(struct sim *s, struct buf *text, yyjson_val *content)
-{
-    yyjson_val *part;
-    size_t i, n;
-
-    if (yyjson_is_str(content)) {
-        buf_add_slice(text, json_slice(content));
-        s->input_bytes += yyjson_get_len(content);
-        return;
-    }
-    yyjson_arr_foreach(content, i, n, part)
-    {
-        yyjson_val *t = yyjson_obj_get(part, "text");
-        if (yyjson_is_str(t)) {
-            buf_add_slice(text, json_slice(t));
-            s->input_bytes += yyjson_get_len(t);
-        }
-    }
-}
-
 /* Counts all text and keeps that of the last user message; what comes behind it are results. */
 static void sim_read_messages(struct sim *s, yyjson_val *root)
 {
@@ -52,12 +33,12 @@ static void sim_read_messages(struct sim *s, yyjson_val *root)
     size_t i, n;
 
     buf_init(&text, SIM_TEXT_BYTES_MAX);
-    sim_text_add(s, &text, yyjson_obj_get(root, "system"));
+    s->input_bytes += dialog_add_text(yyjson_obj_get(root, "system"), &text);
     yyjson_arr_foreach(yyjson_obj_get(root, "messages"), i, n, message)
     {
         bool user = yyjson_equals_str(yyjson_obj_get(message, "role"), "user");
         buf_clear(&text);
-        sim_text_add(s, &text, yyjson_obj_get(message, "content"));
+        s->input_bytes += dialog_add_text(yyjson_obj_get(message, "content"), &text);
         s->has_results =
             yyjson_equals_str(yyjson_obj_get(message, "role"), "tool") || (user && text.n == 0);
         if (user && text.n > 0) {

@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "base/jsonw.h"
 #include "base/metrics.h"
+#include "node/llm/dialect/dialog.h"
 #include "node/llm/dialect/error_policy.h"
 #include "node/llm/provider/cohere.h"
 #include "node/pipeline/attempt/output_limit.h"
@@ -29,22 +30,10 @@ bool probe_is_possible(const struct attempt *a)
 
 /* --- the request --- */
 
-/* Gemini and Converse have the text in a list of @parts. For other APIs that is NULL. */
-static void probe_write_message(struct jsonw *w, const char *list, const char *parts)
+static void probe_write_message(struct jsonw *w, enum dialect d)
 {
-    jsonw_karr(w, list);
-    jsonw_obj(w);
-    jsonw_kstr(w, "role", "user");
-    if (parts == NULL) {
-        jsonw_kstr(w, "content", PROBE_TEXT);
-    } else {
-        jsonw_karr(w, parts);
-        jsonw_obj(w);
-        jsonw_kstr(w, "text", PROBE_TEXT);
-        jsonw_obj_end(w);
-        jsonw_arr_end(w);
-    }
-    jsonw_obj_end(w);
+    jsonw_karr(w, dialog_apis[d].messages.p);
+    dialog_write_message(w, d, "user", SLICE(PROBE_TEXT));
     jsonw_arr_end(w);
 }
 
@@ -52,12 +41,8 @@ static void probe_write_prompt(const struct attempt *a, struct jsonw *w)
 {
     const char *version = attempt_platform_version(a);
 
-    if (a->dialect == DIALECT_GEMINI) {
-        probe_write_message(w, "contents", "parts");
-        return;
-    }
-    if (a->dialect == DIALECT_BEDROCK) {
-        probe_write_message(w, "messages", "content");
+    if (a->dialect == DIALECT_GEMINI || a->dialect == DIALECT_BEDROCK) {
+        probe_write_message(w, a->dialect);
         return;
     }
     if (version != NULL) {
@@ -67,7 +52,7 @@ static void probe_write_prompt(const struct attempt *a, struct jsonw *w)
         jsonw_kslice(w, "model", a->candidate.model);
     }
     if (a->api->input == CALL_INPUT_CHAT) {
-        probe_write_message(w, a->dialect == DIALECT_RESPONSES ? "input" : "messages", NULL);
+        probe_write_message(w, a->dialect);
     } else {
         jsonw_kstr(w, a->api->input == CALL_INPUT_PROMPT ? "prompt" : "input", PROBE_TEXT);
     }

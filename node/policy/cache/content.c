@@ -2,16 +2,12 @@
 
 #include "base/check.h"
 #include "base/http/sse.h"
+#include "node/llm/dialect/dialog.h"
 #include "node/llm/dialect/finish.h"
 
-#define CONTENT_DEPTH_MAX   12
 #define CONTENT_WORD_BYTES  64
 #define CONTENT_PIECE_BYTES 1024
 
-/* Output is found only below these members. Others may echo the request. */
-static const char *const content_holders[] = {"choices", "message",       "delta",    "content",
-                                              "output",  "content_block", "response", "candidates",
-                                              "parts",   "data",          "text"};
 /* Output other than text. */
 static const char *const content_others[] = {"embedding", "embeddings", "inlineData", "images",
                                              "audio"};
@@ -36,36 +32,26 @@ static bool content_is_reasoning(yyjson_val *object)
            slice_search(type, SLICE("refusal")) < type.n;
 }
 
-static bool content_in(yyjson_val *v, unsigned depth)
+static bool content_find(void *arg, yyjson_val *v)
 {
-    yyjson_val *item;
-    size_t i, n;
+    bool *found = arg;
 
-    if (depth == CONTENT_DEPTH_MAX || content_is_reasoning(v)) {
+    if (*found || content_is_reasoning(v)) {
         return false;
     }
-    yyjson_arr_foreach(v, i, n, item)
-    {
-        if (content_in(item, depth + 1)) {
-            return true;
-        }
+    *found = !content_is_blank(json_slice(v));
+    for (size_t i = 0; !*found && i < ARRAY_LEN(content_others); i++) {
+        *found = yyjson_get_len(yyjson_obj_get(v, content_others[i])) > 0;
     }
-    for (i = 0; yyjson_is_obj(v) && i < ARRAY_LEN(content_holders); i++) {
-        if (content_in(yyjson_obj_get(v, content_holders[i]), depth + 1)) {
-            return true;
-        }
-    }
-    for (i = 0; yyjson_is_obj(v) && i < ARRAY_LEN(content_others); i++) {
-        if (yyjson_get_len(yyjson_obj_get(v, content_others[i])) > 0) {
-            return true;
-        }
-    }
-    return !content_is_blank(json_slice(v));
+    return !*found;
 }
 
 bool cache_document_has_content(yyjson_val *document)
 {
-    return content_in(document, 0);
+    bool found = false;
+
+    dialog_walk(document, content_find, &found);
+    return found;
 }
 
 static void content_on_event(void *arg, const struct sse_event *e)
@@ -74,7 +60,7 @@ static void content_on_event(void *arg, const struct sse_event *e)
     bool *found = arg;
 
     if (!*found && !e->is_comment && json_parse_loose(e->data, &doc) == 0) {
-        *found = content_in(yyjson_doc_get_root(doc), 0);
+        dialog_walk(yyjson_doc_get_root(doc), content_find, found);
     }
     yyjson_doc_free(doc);
 }

@@ -237,7 +237,7 @@ static void doc_object(const struct doc_walk *w, yyjson_val *o, struct slice typ
     if (type.n > 0) {
         (void)slice_copy_str(type, t->type, sizeof t->type);
     }
-    if (t->place.role == SPEC_ROLE_USER && turns_is_result(o)) {
+    if (t->place.role == SPEC_ROLE_USER && dialog_is_trusted_result(o)) {
         t->place.role = SPEC_ROLE_TOOL;
     }
     t->reasoning = t->reasoning || doc_is_reasoning(o);

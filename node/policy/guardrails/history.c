@@ -1,133 +1,101 @@
 #include "node/policy/guardrails/history.h"
 
-#include "base/check.h"
-#include "base/mem.h"
-#include "node/policy/guardrails/turns.h"
+#include "node/llm/dialect/dialog.h"
+
+#define HISTORY_STRING "\"" HISTORY_NOTE "\""
 
 struct history {
-    const struct slice *answers;
-    size_t n_answers;
-    yyjson_doc *doc;
-    yyjson_mut_doc *copy; /* NULL until something is removed. */
+    struct slice body;
+    size_t copied; /* So much of it has been passed. */
+    struct buf *out;
+    struct arena arena;
 };
 
-static bool history_is_answer(const struct history *h, yyjson_val *message)
+static void history_replace(struct history *h, struct body v, const char *json)
 {
-    yyjson_val *text = yyjson_obj_get(message, "content");
-
-    text = text != NULL ? text : yyjson_obj_get(message, "parts");
-    if (yyjson_is_arr(text)) {
-        text = yyjson_obj_get(yyjson_arr_get_first(text), "text");
+    if (body_offset(v) >= h->copied) { /* In broken JSON, values can overlap. */
+        buf_add(h->out, h->body.p + h->copied, body_offset(v) - h->copied);
+        buf_add_str(h->out, json);
+        h->copied = body_offset(v) + body_size(v);
     }
-    for (size_t i = 0; i < h->n_answers && yyjson_is_str(text); i++) {
-        if (slice_eq(slice_trim(json_slice(text)), slice_trim(h->answers[i]))) {
-            return true;
+}
+
+/* A result keeps its id and its name, because its call needs them. */
+static void history_clear(void *h, const struct dialog_part *p)
+{
+    const struct body type = body_get(p->value, "type");
+    struct body_iter it;
+
+    if (p->kind == DIALOG_RESULT) {
+        for (body_iter_init(&it, p->fields); body_next(&it);) {
+            if (slice_eq(it.key, SLICE("response"))) {
+                history_replace(h, it.value, "{\"output\":" HISTORY_STRING "}");
+            } else if (dialog_is_content(it.key) || slice_eq(it.key, SLICE("output")) ||
+                       dialog_kind_of_key(it.key) == DIALOG_TEXT) {
+                history_replace(h, it.value,
+                                slice_eq(it.key, SLICE("parts")) ? "[]" : HISTORY_STRING);
+            }
         }
-    }
-    return false;
-}
-
-/* Replaces the member @key of @obj, if it has one, with the note. */
-static void history_replace(yyjson_mut_doc *doc, yyjson_mut_val *obj, const char *key)
-{
-    if (yyjson_mut_obj_remove_key(obj, key) != NULL) {
-        (void)yyjson_mut_obj_add_str(doc, obj, key, HISTORY_NOTE);
-    }
-}
-
-static void history_clear_block(yyjson_mut_doc *doc, yyjson_mut_val *block)
-{
-    yyjson_mut_val *result = yyjson_mut_obj_get(block, "functionResponse");
-    const char *type = yyjson_mut_get_str(yyjson_mut_obj_get(block, "type"));
-
-    result = result != NULL ? result : yyjson_mut_obj_get(block, "function_response");
-    if (yyjson_mut_is_obj(result)) {
-        (void)yyjson_mut_obj_remove_key(result, "parts");
-        (void)yyjson_mut_obj_remove_key(result, "response");
-        (void)yyjson_mut_obj_add_str(doc, yyjson_mut_obj_add_obj(doc, result, "response"), "output",
-                                     HISTORY_NOTE);
-    } else if (type != NULL && strcmp(type, "tool_result") == 0) {
-        history_replace(doc, block, "content");
-    } else if (yyjson_mut_obj_clear(block)) {
-        if (type != NULL) {
-            (void)yyjson_mut_obj_add_str(
-                doc, block, "type",
-                strncmp(type, "input_", 6) == 0 && strcmp(type, "input_audio") != 0 ? "input_text"
-                                                                                    : "text");
-        }
-        (void)yyjson_mut_obj_add_str(doc, block, "text", HISTORY_NOTE);
+    } else if (body_type(p->value) != BODY_OBJECT) {
+        history_replace(h, p->value, HISTORY_STRING);
+    } else if (!body_is_given(type)) {
+        history_replace(h, p->value, "{\"text\":" HISTORY_STRING "}");
+    } else if (body_starts(type, SLICE("input_")) && !body_is(type, SLICE("input_audio"))) {
+        history_replace(h, p->value, "{\"type\":\"input_text\",\"text\":" HISTORY_STRING "}");
+    } else {
+        history_replace(h, p->value, "{\"type\":\"text\",\"text\":" HISTORY_STRING "}");
     }
 }
 
-static void history_clear(yyjson_mut_doc *doc, yyjson_mut_val *message)
+static enum dialog_role history_role(struct history *h, struct body message)
 {
-    yyjson_mut_val *blocks = yyjson_mut_obj_get(message, "content"), *block;
-    size_t i, n;
+    const struct slice role = body_string(body_get(message, "role"), &h->arena);
 
-    blocks = blocks != NULL ? blocks : yyjson_mut_obj_get(message, "parts");
-    yyjson_mut_arr_foreach(blocks, i, n, block)
-    {
-        history_clear_block(doc, block);
-    }
-    if (!yyjson_mut_is_arr(blocks)) {
-        history_replace(doc, message, "content");
-        history_replace(doc, message, "output");
-    }
+    return dialog_role_named(role,
+                             role.n > 0 ? role : body_string(body_get(message, "type"), &h->arena));
 }
 
-static void history_edit(struct history *h, const char *key)
+static void history_edit(struct history *h, struct body list, const struct slice *answers, size_t n)
 {
-    yyjson_val *list = yyjson_obj_get(yyjson_doc_get_root(h->doc), key), *message;
-    size_t i, n = yyjson_arr_size(list), turn = 0;
-    uint8_t *roles = mem_alloc(n + 1);
-    yyjson_mut_arr_iter copies = {0};
+    const size_t count = body_count(list);
+    struct body_iter it, turn;
 
-    yyjson_arr_foreach(list, i, n, message)
-    {
-        roles[i] = turns_of_message(message, i, 0).role;
-        if (roles[i] != SPEC_ROLE_ASSISTANT) {
+    body_iter_init(&turn, list);
+    for (body_iter_init(&it, list); body_next(&it) && it.no + 1 < count;) {
+        struct slice text;
+        bool is_refused = false;
+
+        if (history_role(h, it.value) != DIALOG_ASSISTANT) {
             continue;
         }
-        if (turn < i && i + 1 < n && history_is_answer(h, message)) {
-            h->copy = h->copy != NULL ? h->copy : yyjson_doc_mut_copy(h->doc, NULL);
-            if (copies.arr == NULL) {
-                (void)yyjson_mut_arr_iter_init(
-                    yyjson_mut_obj_get(yyjson_mut_doc_get_root(h->copy), key), &copies);
-            }
-            for (size_t k = copies.idx; k < i; k++) {
-                yyjson_mut_val *copy = yyjson_mut_arr_iter_next(&copies);
-                if (k >= turn && roles[k] != SPEC_ROLE_SYSTEM) {
-                    history_clear(h->copy, copy);
-                }
+        text = slice_trim(body_string(dialog_first_text(it.value), &h->arena));
+        for (size_t i = 0; i < n && text.n > 0; i++) {
+            is_refused = is_refused || slice_eq(text, slice_trim(answers[i]));
+        }
+        while (is_refused && body_next(&turn) && turn.no < it.no) {
+            const enum dialog_role role = history_role(h, turn.value);
+            if (role != DIALOG_SYSTEM) {
+                (role == DIALOG_TOOL ? dialog_each_part : dialog_each_field)(turn.value,
+                                                                             history_clear, h);
             }
         }
-        turn = i + 1;
+        turn = it;
     }
-    mem_free(roles);
 }
 
 bool history_remove_refused(struct slice body, const struct slice *answers, size_t n,
                             struct buf *out)
 {
-    static const char *const lists[] = {"messages", "input", "contents"};
-    struct history h = {.answers = answers, .n_answers = n};
-    char *text = NULL;
-    size_t length = 0;
-    bool removed;
+    struct history h = {.body = body, .out = out};
+    struct body_iter it;
 
-    if (json_parse_loose_raw(body, &h.doc) != 0) {
-        return false;
+    arena_init(&h.arena, NULL);
+    for (body_iter_init(&it, body_of_text(body)); body_next(&it);) {
+        if (dialog_is_list(it.key) && body_type(it.value) == BODY_ARRAY) {
+            history_edit(&h, it.value, answers, n);
+        }
     }
-    for (size_t i = 0; i < ARRAY_LEN(lists); i++) {
-        history_edit(&h, lists[i]);
-    }
-    if (h.copy != NULL) {
-        text = yyjson_mut_write(h.copy, YYJSON_WRITE_ALLOW_INVALID_UNICODE, &length);
-    }
-    removed = text != NULL;
-    buf_add(out, text, removed ? length : 0);
-    mem_free(text);
-    yyjson_mut_doc_free(h.copy);
-    yyjson_doc_free(h.doc);
-    return removed;
+    buf_add(out, body.p + h.copied, h.copied > 0 ? body.n - h.copied : 0);
+    arena_deinit(&h.arena);
+    return h.copied > 0;
 }

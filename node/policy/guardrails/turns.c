@@ -49,12 +49,3 @@ struct turns_place turns_of_message(yyjson_val *message, size_t index, size_t la
                                 .role = role,
                                 .earlier = index < last && role != SPEC_ROLE_SYSTEM};
 }
-
-/* A result escapes the checks of the user's role, so only the labels that providers honor count. */
-bool turns_is_result(yyjson_val *block)
-{
-    return (slice_ends(json_slice(yyjson_obj_get(block, "type")), SLICE("tool_result")) ||
-            yyjson_obj_get(block, "functionResponse") != NULL ||
-            yyjson_obj_get(block, "function_response") != NULL) &&
-           !yyjson_equals_str(yyjson_obj_get(block, "role"), "user");
-}

@@ -30,7 +30,5 @@ struct turns_place turns_of_member(struct slice key);
 size_t turns_last(yyjson_val *list);
 /* The place of @message, which has @index in a list whose last turn starts at @last. */
 struct turns_place turns_of_message(yyjson_val *message, size_t index, size_t last);
-/* Whether @block is a tool result inside a message of the user. */
-bool turns_is_result(yyjson_val *block);
 
 #endif /* NODE_POLICY_GUARDRAILS_TURNS_H_ */

@@ -42,24 +42,17 @@ static bool transform_is_system(enum dialect d, const struct spec_said *m)
 static void transform_item(enum dialect d, const struct spec_said *m, bool system, struct jsonw *w)
 {
     static const char *const roles[] = {"system", "user", "assistant"};
-    jsonw_obj(w);
-    if (d == DIALECT_GEMINI && !system) {
-        jsonw_kstr(w, "role", m->role == TRANSFORM_USER ? "user" : "model");
-        jsonw_key(w, "parts");
-        jsonw_arr(w);
-        jsonw_obj(w);
-        jsonw_kslice(w, "text", m->content);
-        jsonw_obj_end(w);
-        jsonw_arr_end(w);
-    } else if (system) {
-        if (d == DIALECT_ANTHROPIC) {
-            jsonw_kstr(w, "type", "text");
-        }
-        jsonw_kslice(w, "text", m->content);
-    } else {
-        jsonw_kstr(w, "role", roles[m->role]);
-        jsonw_kslice(w, "content", m->content);
+
+    if (!system) {
+        const bool is_model = d == DIALECT_GEMINI && m->role != TRANSFORM_USER;
+        dialog_write_message(w, d, is_model ? "model" : roles[m->role], m->content);
+        return;
     }
+    jsonw_obj(w);
+    if (d == DIALECT_ANTHROPIC) {
+        jsonw_kstr(w, "type", "text");
+    }
+    jsonw_kslice(w, "text", m->content);
     jsonw_obj_end(w);
 }
 

@@ -6,6 +6,7 @@
 #include "base/money.h"
 #include "base/percent.h"
 #include "base/strmap.h"
+#include "node/llm/dialect/dialog.h"
 #include "node/telemetry/formats/conversation_request.h"
 #include "node/telemetry/formats/conversation_text.h"
 
@@ -228,10 +229,7 @@ struct sample_request sample_run(struct arena *a, struct sample_target to, struc
     } else {
         jsonw_key(&w, "messages");
         jsonw_arr(&w);
-        jsonw_obj(&w);
-        jsonw_kstr(&w, "role", "user");
-        jsonw_kslice(&w, "content", sample_input_text(a, input));
-        jsonw_obj_end(&w);
+        dialog_write_message(&w, DIALECT_OPENAI, "user", sample_input_text(a, input));
         jsonw_arr_end(&w);
     }
     jsonw_obj_end(&w);
@@ -337,14 +335,6 @@ static void sample_fields(struct arena *a, struct jsonw *w, const struct spec_ev
     jsonw_obj_end(w);
 }
 
-static void sample_message(struct jsonw *w, const char *role, struct slice content)
-{
-    jsonw_obj(w);
-    jsonw_kstr(w, "role", role);
-    jsonw_kslice(w, "content", content);
-    jsonw_obj_end(w);
-}
-
 /* A built-in judge gets the texts as JSON, so that none can pose as another or as the rubric. */
 struct sample_request sample_judge(struct arena *a, const struct spec_evaluator *judge,
                                    const struct sample *s)
@@ -364,8 +354,8 @@ struct sample_request sample_judge(struct arena *a, const struct spec_evaluator 
     sample_fields(a, &inner, judge, s);
     jsonw_key(&w, "messages");
     jsonw_arr(&w);
-    sample_message(&w, "system", slice_str(sample_rubrics[judge->type]));
-    sample_message(&w, "user", buf_slice(&fields));
+    dialog_write_message(&w, DIALECT_OPENAI, "system", slice_str(sample_rubrics[judge->type]));
+    dialog_write_message(&w, DIALECT_OPENAI, "user", buf_slice(&fields));
     jsonw_arr_end(&w);
     jsonw_obj_end(&w);
     buf_deinit(&fields);

@@ -20,14 +20,6 @@ static void *conversation_keep(struct buf *items, size_t size, struct arena *a, 
     return copy;
 }
 
-/* Some SDKs encode JSON once more, as a string. */
-static struct body conversation_decode(struct body v, struct arena *a)
-{
-    return body_starts(v, SLICE("{")) || body_starts(v, SLICE("["))
-               ? body_of_text(body_string(v, a))
-               : v;
-}
-
 /* --- finding the messages --- */
 
 static bool conversation_is_wrapper(struct slice key)
@@ -144,37 +136,7 @@ static bool conversation_source(struct slice text, struct slice meta, const char
 
 /* --- tools --- */
 
-static void conversation_add_tools(struct buf *tools, struct body v, unsigned depth,
-                                   struct arena *a)
-{
-    struct body inner, schema;
-    struct conversation_tool t;
-    struct body_iter it;
-
-    v = conversation_decode(v, a);
-    for (body_iter_init(&it, v); depth > 0 && body_type(v) == BODY_ARRAY && body_next(&it);) {
-        conversation_add_tools(tools, it.value, depth - 1, a);
-    }
-    inner = dialog_member(v, "function toolSpec functionDeclarations function_declarations");
-    inner = body_is_given(inner) ? inner : body_member(v, SLICE("tool.json_schema"));
-    if (body_is_given(inner) && depth > 0) {
-        conversation_add_tools(tools, inner, depth - 1, a);
-        return;
-    }
-    schema =
-        conversation_decode(dialog_member(v, "parameters input_schema inputSchema.json inputSchema "
-                                             "parametersJsonSchema parameters_json_schema"),
-                            a);
-    t = (struct conversation_tool){body_string(dialog_member(v, "name"), a),
-                                   body_string(dialog_member(v, "description"), a),
-                                   message_plain(schema, a)};
-    t.schema = body_is_valid(t.schema) ? t.schema : SLICE("");
-    if (t.name.n > 0) {
-        buf_add(tools, &t, sizeof t);
-    }
-}
-
-static void conversation_find_tools(struct buf *tools, const struct row *r, struct body holder,
+static void conversation_find_tools(struct jsonw *tools, const struct row *r, struct body holder,
                                     struct arena *a)
 {
     const struct body meta = body_of_text(r->meta);
@@ -188,8 +150,8 @@ static void conversation_find_tools(struct buf *tools, const struct row *r, stru
         dialog_member(meta, "tools model_request_parameters.function_tools"),
         body_get(body_of_text(r->details), "parameters.tools")};
 
-    for (size_t i = 0; i < ARRAY_LEN(places) && tools->n == 0; i++) {
-        conversation_add_tools(tools, places[i], CONVERSATION_DEPTH_MAX, a);
+    for (size_t i = 0; i < ARRAY_LEN(places) && tools->out->n == 0; i++) {
+        dialog_write_tools(tools, places[i]);
     }
 }
 
@@ -221,7 +183,7 @@ static void conversation_add(struct buf *messages, struct body v, struct arena *
 }
 
 /* @tools may be NULL. */
-static void conversation_add_list(struct buf *messages, struct buf *tools, struct body list,
+static void conversation_add_list(struct buf *messages, struct jsonw *tools, struct body list,
                                   struct arena *a)
 {
     struct body_iter it;
@@ -232,7 +194,7 @@ static void conversation_add_list(struct buf *messages, struct buf *tools, struc
     }
     for (body_iter_init(&it, list); body_next(&it);) {
         if (tools != NULL && conversation_is_definition(it.value)) {
-            conversation_add_tools(tools, body_get(it.value, "content"), CONVERSATION_DEPTH_MAX, a);
+            dialog_write_tools(tools, body_get(it.value, "content"));
         } else {
             conversation_add(messages, it.value, a);
         }
@@ -260,6 +222,7 @@ bool conversation_read_input(const struct row *r, struct arena *a, struct conver
 {
     struct buf messages, tools;
     struct source from;
+    struct jsonw w;
 
     *ret = (struct conversation){0};
     if (!conversation_source(r->input, r->meta, "llm.input_messages.", a, &from)) {
@@ -267,11 +230,13 @@ bool conversation_read_input(const struct row *r, struct arena *a, struct conver
     }
     buf_init(&messages, CONVERSATION_BYTES_MAX);
     buf_init(&tools, CONVERSATION_BYTES_MAX);
+    jsonw_resume(&w, &tools, false);
     conversation_add_system(&messages, r, &from, a);
-    conversation_add_list(&messages, &tools, from.list, a);
-    conversation_find_tools(&tools, r, from.holder, a);
+    conversation_add_list(&messages, &w, from.list, a);
+    conversation_find_tools(&w, r, from.holder, a);
     ret->messages = conversation_keep(&messages, sizeof *ret->messages, a, &ret->n);
-    ret->tools = conversation_keep(&tools, sizeof *ret->tools, a, &ret->n_tools);
+    tools.n = tools.full ? 0 : tools.n;
+    ret->tools.p = conversation_keep(&tools, 1, a, &ret->tools.n);
     ret->list = from.list;
     ret->settings = from.holder;
     return ret->n > 0;

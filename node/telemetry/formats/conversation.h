@@ -8,16 +8,10 @@
 #include "node/telemetry/formats/message.h"
 #include "node/telemetry/store/row.h"
 
-struct conversation_tool {
-    struct slice name, description;
-    struct slice schema; /* A JSON object, or "". */
-};
-
 struct conversation {
     struct message *messages;
     size_t n;
-    struct conversation_tool *tools;
-    size_t n_tools;
+    struct slice tools;   /* The items of a list in the form of Chat Completions. */
     struct body list;     /* The messages as they were sent. */
     struct body settings; /* The object that has the call's parameters, if the input has one. */
 };

@@ -69,10 +69,9 @@ struct request {
     size_t n_calls, n_results; /* Gemini's have no ids, so they are matched by their order. */
 };
 
-static void request_write_id(struct request *q, const char *key, struct slice id, size_t *count)
+static struct slice request_id(struct request *q, struct slice id, size_t *count)
 {
-    jsonw_kslice(q->w, key,
-                 id.n > 0 ? id : slice_str(arena_printf(q->arena, "call_%zu", (*count)++)));
+    return id.n > 0 ? id : slice_str(arena_printf(q->arena, "call_%zu", (*count)++));
 }
 
 static bool request_is_content(const struct message_part *p)
@@ -89,13 +88,13 @@ static void request_write_part(struct request *q, const struct message_part *p)
         jsonw_raw(q->w, p->text);
         return;
     }
-    jsonw_obj(q->w);
-    jsonw_kstr(q->w, "type", p->type == DIALOG_IMAGE ? "image_url" : "text");
     if (p->type == DIALOG_IMAGE) {
-        jsonw_kobj(q->w, "image_url");
-        jsonw_kslice(q->w, "url", p->text);
-        jsonw_obj_end(q->w);
-    } else if (p->type == DIALOG_OTHER) {
+        dialog_write_image(q->w, p->text);
+        return;
+    }
+    jsonw_obj(q->w);
+    jsonw_kstr(q->w, "type", "text");
+    if (p->type == DIALOG_OTHER) {
         jsonw_kstr(q->w, "text", arena_printf(q->arena, "[%.*s]", SLICE_FMT(p->name)));
     } else {
         jsonw_kslice(q->w, "text", p->text);
@@ -103,23 +102,11 @@ static void request_write_part(struct request *q, const struct message_part *p)
     jsonw_obj_end(q->w);
 }
 
-static void request_write_call(struct request *q, const struct message_part *p)
-{
-    jsonw_obj(q->w);
-    request_write_id(q, "id", p->id, &q->n_calls);
-    jsonw_kstr(q->w, "type", "function");
-    jsonw_kobj(q->w, "function");
-    jsonw_kslice(q->w, "name", p->name);
-    jsonw_kslice(q->w, "arguments", p->text.n > 0 ? p->text : SLICE("{}"));
-    jsonw_obj_end(q->w);
-    jsonw_obj_end(q->w);
-}
-
 static void request_write_result(struct request *q, const struct message_part *p)
 {
     jsonw_obj(q->w);
     jsonw_kstr(q->w, "role", "tool");
-    request_write_id(q, "tool_call_id", p->id, &q->n_results);
+    jsonw_kslice(q->w, "tool_call_id", request_id(q, p->id, &q->n_results));
     jsonw_kslice(q->w, "content", p->text);
     jsonw_obj_end(q->w);
 }
@@ -165,7 +152,8 @@ static void request_write_turn(struct request *q, const struct message *m, size_
         REQUEST_EACH_PART(p, m, n)
         {
             if (p->type == DIALOG_CALL) {
-                request_write_call(q, p);
+                dialog_write_call(q->w, request_id(q, p->id, &q->n_calls), p->name,
+                                  p->text.n > 0 ? p->text : SLICE("{}"));
             }
         }
         jsonw_arr_end(q->w);
@@ -198,27 +186,7 @@ static void request_write_messages(const struct conversation *c, struct jsonw *w
     jsonw_arr_end(w);
 }
 
-/* --- tools and parameters --- */
-
-static void request_write_tools(const struct conversation *c, struct jsonw *w)
-{
-    jsonw_karr(w, "tools");
-    for (const struct conversation_tool *t = c->tools; t < c->tools + c->n_tools; t++) {
-        jsonw_obj(w);
-        jsonw_kstr(w, "type", "function");
-        jsonw_kobj(w, "function");
-        jsonw_kslice(w, "name", t->name);
-        if (t->description.n > 0) {
-            jsonw_kslice(w, "description", t->description);
-        }
-        if (span_is_json(t->schema, YYJSON_TYPE_OBJ)) {
-            jsonw_kraw(w, "parameters", t->schema);
-        }
-        jsonw_obj_end(w);
-        jsonw_obj_end(w);
-    }
-    jsonw_arr_end(w);
-}
+/* --- parameters --- */
 
 static const struct parameter {
     const char *name, *spellings;
@@ -243,7 +211,7 @@ static const struct parameter {
 static bool request_takes(const struct conversation *c, const struct parameter *p, struct body v)
 {
     if (strcmp(p->name, "tool_choice") == 0) {
-        return c->n_tools > 0 && (request_is_one_of(v, "none required") ||
+        return c->tools.n > 0 && (request_is_one_of(v, "none required") ||
                                   body_is_given(body_get(v, "function.name")));
     }
     return strcmp(p->name, "response_format") != 0 ||
@@ -280,8 +248,8 @@ void conversation_request_write(const struct conversation *c, const struct row *
                                 struct arena *a)
 {
     request_write_messages(c, w, a);
-    if (c->n_tools > 0) {
-        request_write_tools(c, w);
+    if (c->tools.n > 0) {
+        jsonw_kraw(w, "tools", jsonw_array_of(a, c->tools));
     }
     request_write_parameters(c, r, w, a);
 }

@@ -127,20 +127,6 @@ static void fingerprint_add(struct fingerprint *f, struct body v, unsigned depth
 
 /* --- blocks --- */
 
-/* Returns the first text of a system block, in any dialect. */
-static struct body fingerprint_system_text(struct body block)
-{
-    static const char *const paths[] = {"text", "content", "content.0.text"};
-
-    for (size_t i = 0; i < ARRAY_LEN(paths) && body_type(block) != BODY_STRING; i++) {
-        const struct body text = body_get(block, paths[i]);
-        if (body_type(text) == BODY_STRING) {
-            return text;
-        }
-    }
-    return block;
-}
-
 /* Adds @block to the outline, and returns its last piece. */
 static struct outline_piece fingerprint_summarize(struct fingerprint *f, struct body block,
                                                   enum fingerprint_section section)
@@ -311,13 +297,14 @@ static void fingerprint_add_member(struct fingerprint *f, struct body member,
 
 static void fingerprint_edges(struct fingerprint *f, struct turn *t)
 {
+    const struct body text = dialog_first_text(f->longest_system);
     char end[EDGE_BYTES];
     size_t n;
 
     if (f->longest_system_bytes == 0) {
         return;
     }
-    body_add_json(fingerprint_system_text(f->longest_system), &f->scratch);
+    body_add_json(body_is_given(text) ? text : f->longest_system, &f->scratch);
     n = f->scratch.n / 2 < EDGE_BYTES ? f->scratch.n / 2 : EDGE_BYTES;
     memcpy(end, f->scratch.p + f->scratch.n - n, n);
     f->scratch.n = n;

@@ -6,7 +6,6 @@
 
 #define SHAPE_MESSAGES_MAX      64
 #define SHAPE_START_BYTES       512
-#define SHAPE_DEPTH_MAX         4
 #define SHAPE_ENDS_MESSAGES_MAX 1024
 #define SHAPE_HASH_BYTES_MAX    (128u << 10) /* Of each part of a prompt. */
 #define SHAPE_QUESTION_BYTES    1024
@@ -59,27 +58,6 @@ void cache_shape_read(enum dialect d, struct body request, struct cache_shape *r
     shape_read_messages(d, messages, ret);
 }
 
-/* Returns the first text of a message or of its content. Claude Code's billing line is no part of
- * the prompt. */
-static struct body shape_first_text(struct body v, unsigned depth)
-{
-    const enum body_type type = body_type(v);
-    struct body_iter it;
-
-    if (type == BODY_STRING) {
-        return body_starts(v, SLICE("x-anthropic-billing-header:")) ? (struct body){0} : v;
-    }
-    for (body_iter_init(&it, v); depth < SHAPE_DEPTH_MAX && body_next(&it);) {
-        if (type == BODY_ARRAY || slice_eq(it.key, SLICE("text")) || dialog_is_content(it.key)) {
-            const struct body text = shape_first_text(it.value, depth + 1);
-            if (body_is_given(text)) {
-                return text;
-            }
-        }
-    }
-    return (struct body){0};
-}
-
 static bool shape_add_piece(void *arg, struct slice piece)
 {
     struct buf *out = arg;
@@ -94,7 +72,7 @@ void cache_shape_add_start(const struct cache_shape *s, struct buf *out)
     if (s->tools_bytes > 0) {
         body_add_json(body_head(s->tools, SHAPE_START_BYTES), out);
     } else {
-        body_string_while(shape_first_text(s->system_bytes > 0 ? s->system : s->first, 0),
+        body_string_while(dialog_first_text(s->system_bytes > 0 ? s->system : s->first),
                           shape_add_piece, out);
     }
 }

@@ -293,9 +293,8 @@ static bool rejects_missing_reasoning(struct body request, const struct translat
     }
     for (body_iter_init(&it, body_get(request, "messages")); body_next(&it);) {
         if (body_count(body_get(it.value, "tool_calls")) > 0 &&
-            !body_is_given(body_get(it.value, "reasoning_content")) &&
-            !body_is_given(body_get(it.value, "reasoning")) &&
-            !body_is_given(body_get(it.value, "reasoning_details"))) {
+            !body_is_given(
+                dialog_member(it.value, "reasoning_content reasoning reasoning_details"))) {
             return true;
         }
     }

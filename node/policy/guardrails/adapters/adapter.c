@@ -104,17 +104,6 @@ void adapter_write_tags(const struct adapter_part *p, struct jsonw *w, const cha
     jsonw_obj_end(w);
 }
 
-void adapter_write_image(struct jsonw *w, struct slice url)
-{
-    jsonw_obj(w);
-    jsonw_kstr(w, "type", "image_url");
-    jsonw_key(w, "image_url");
-    jsonw_obj(w);
-    jsonw_kslice(w, "url", url);
-    jsonw_obj_end(w);
-    jsonw_obj_end(w);
-}
-
 void adapter_write_image_data(const struct adapter_part *p, struct jsonw *w, const char *key)
 {
     struct slice format, data = SLICE("");

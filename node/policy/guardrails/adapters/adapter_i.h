@@ -2,6 +2,7 @@
 #ifndef NODE_POLICY_GUARDRAILS_ADAPTERS_ADAPTER_I_H_
 #define NODE_POLICY_GUARDRAILS_ADAPTERS_ADAPTER_I_H_
 
+#include "node/llm/dialect/dialog.h"
 #include "node/policy/guardrails/adapters/adapter.h"
 
 #define CONTENT_ALL (CONTENT_TEXT | CONTENT_CALL | CONTENT_IMAGE)
@@ -42,8 +43,6 @@ void adapter_write_list(struct jsonw *w, const char *key, const struct spec_text
 void adapter_write_tags(const struct adapter_part *p, struct jsonw *w, const char *key);
 /* Writes the items as the list @key of Chat Completions messages. */
 void adapter_write_messages(const struct adapter_part *p, struct jsonw *w, const char *key);
-/* Writes an image as a part of a Chat Completions message. */
-void adapter_write_image(struct jsonw *w, struct slice url);
 /* Writes the base64 data of the image that @p is as the member @key. */
 void adapter_write_image_data(const struct adapter_part *p, struct jsonw *w, const char *key);
 

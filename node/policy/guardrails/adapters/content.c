@@ -199,7 +199,8 @@ static void content_value(struct content_walk *w, yyjson_val *v, struct slice ke
         return;
     }
     stream_id = index != NULL ? slice_hash(doc_raw(index), stream_id + 1) : stream_id;
-    place.role = place.role == SPEC_ROLE_USER && turns_is_result(v) ? SPEC_ROLE_TOOL : place.role;
+    place.role =
+        place.role == SPEC_ROLE_USER && dialog_is_trusted_result(v) ? SPEC_ROLE_TOOL : place.role;
     if (image.n > 0) {
         (void)content_add(w, (struct content_item){CONTENT_IMAGE, place, .text = image});
     } else if (yyjson_is_obj(v) && content_is_call(w, v, key, place, stream_id)) {
@@ -217,64 +218,6 @@ static void content_value(struct content_walk *w, yyjson_val *v, struct slice ke
     }
 }
 
-static void content_write_tool(struct arena *a, yyjson_val *tool, struct jsonw *w)
-{
-    yyjson_val *f =
-        yyjson_obj_get(tool, "function") != NULL ? yyjson_obj_get(tool, "function") : tool;
-    yyjson_val *schema = content_either(f, "parameters", "input_schema");
-
-    schema = schema != NULL ? schema : yyjson_obj_get(f, "parametersJsonSchema");
-    if (content_str(f, "name").n == 0) {
-        return;
-    }
-    jsonw_obj(w);
-    jsonw_kstr(w, "type", "function");
-    jsonw_key(w, "function");
-    jsonw_obj(w);
-    jsonw_kslice(w, "name", content_str(f, "name"));
-    jsonw_kslice(w, "description", content_str(f, "description"));
-    if (yyjson_is_obj(schema)) {
-        jsonw_key(w, "parameters");
-        jsonw_raw(w, content_json(a, schema));
-    }
-    jsonw_obj_end(w);
-    jsonw_obj_end(w);
-}
-
-/* Gemini nests its functions, and takes a single object in place of either list. JSON_DEPTH_MAX
- * bounds the recursion. */
-static void content_write_tools(struct arena *a, yyjson_val *tools, struct jsonw *w)
-{
-    yyjson_val *tool;
-    size_t i, n;
-
-    if (yyjson_is_obj(tools)) {
-        content_write_tool(a, tools, w);
-        content_write_tools(
-            a, content_either(tools, "functionDeclarations", "function_declarations"), w);
-    }
-    yyjson_arr_foreach(tools, i, n, tool)
-    {
-        content_write_tools(a, tool, w);
-    }
-}
-
-static struct slice content_tools(struct arena *a, yyjson_val *tools)
-{
-    struct slice list;
-    struct jsonw w;
-    struct buf out;
-
-    buf_init(&out, CONTENT_BYTES_MAX);
-    jsonw_init(&w, &out);
-    jsonw_arr(&w);
-    content_write_tools(a, tools, &w);
-    jsonw_arr_end(&w);
-    list = arena_slice(a, buf_slice(&out));
-    buf_deinit(&out);
-    return list;
-}
-
 static void content_request(struct content_walk *w, yyjson_val *root, struct content *ret)
 {
     yyjson_val *key, *value, *message;
@@ -288,7 +231,7 @@ static void content_request(struct content_walk *w, yyjson_val *root, struct con
             content_value(w, message, SLICE(""), turns_of_message(message, k, last), 0, 0);
         }
     }
-    ret->tools = content_tools(w->arena, content_either(root, "tools", "functions"));
+    ret->tools = content_json(w->arena, content_either(root, "tools", "functions"));
 }
 
 static void content_root(struct content_walk *w, yyjson_val *root, struct content *ret)

@@ -28,7 +28,7 @@ struct content {
     struct guard_texts texts;
     struct content_item *items; /* In the order of their messages. */
     size_t n;
-    struct slice tools; /* A request's function tools, as a list in the Chat Completions format. */
+    struct slice tools; /* A request's tools, as JSON in the form of its API. */
     bool is_data;       /* See content_mark_data(). */
 };
 

@@ -1,7 +1,6 @@
 /* Services that were written for another gateway: LiteLLM's generic guardrail API and Portkey's
  * webhook. */
 #include "base/mem.h"
-#include "node/llm/dialect/dialog.h"
 #include "node/policy/guardrails/adapters/adapter_i.h"
 
 /* --- LiteLLM --- */
@@ -12,19 +11,6 @@ static const char *litellm_target(const struct adapter_part *p, struct slice bas
     return adapter_path(a, base, "/beta/litellm_basic_guardrail_api");
 }
 
-static void litellm_write_call(const struct content_item *call, struct jsonw *w)
-{
-    jsonw_obj(w);
-    jsonw_kslice(w, "id", call->id);
-    jsonw_kstr(w, "type", "function");
-    jsonw_key(w, "function");
-    jsonw_obj(w);
-    jsonw_kslice(w, "name", call->name);
-    jsonw_kslice(w, "arguments", call->text);
-    jsonw_obj_end(w);
-    jsonw_obj_end(w);
-}
-
 /* Writes the list of those of the @n @items that are of @kind. */
 static void litellm_write_items(const struct content_item *items, size_t n, enum content_kind kind,
                                 const char *key, struct jsonw *w)
@@ -33,7 +19,7 @@ static void litellm_write_items(const struct content_item *items, size_t n, enum
     jsonw_arr(w);
     for (size_t i = 0; i < n; i++) {
         if (items[i].kind == kind && kind == CONTENT_CALL) {
-            litellm_write_call(&items[i], w);
+            dialog_write_call(w, items[i].id, items[i].name, items[i].text);
         } else if (items[i].kind == kind) {
             jsonw_slice(w, items[i].text);
         }
@@ -52,7 +38,7 @@ static void litellm_write_blocks(const struct content_item *items, size_t n, str
     jsonw_arr(w);
     for (size_t i = 0; i < n; i++) {
         if (items[i].kind == CONTENT_IMAGE) {
-            adapter_write_image(w, items[i].text);
+            dialog_write_image(w, items[i].text);
         } else if (litellm_is_content(&items[i])) {
             jsonw_obj(w);
             jsonw_kstr(w, "type", "text");
@@ -115,7 +101,9 @@ static void litellm_write(const struct adapter_part *p, struct jsonw *w)
     litellm_write_items(p->items, p->n, CONTENT_IMAGE, "images", w);
     litellm_write_items(p->items, p->n, CONTENT_CALL, "tool_calls", w);
     jsonw_key(w, "tools");
-    jsonw_raw(w, p->all->tools);
+    jsonw_arr(w);
+    dialog_write_tools(w, body_of_text(p->all->tools));
+    jsonw_arr_end(w);
     adapter_write_messages(p, w, "structured_messages");
     jsonw_kslice(w, "model", p->facts->model);
     jsonw_key(w, "request_data");

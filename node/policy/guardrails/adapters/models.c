@@ -13,14 +13,6 @@
 #define TOPICS_BYTES_MAX  1500
 #define TOPICS_SIMILARITY 0.5
 
-static void models_message(struct jsonw *w, const char *role, struct slice text)
-{
-    jsonw_obj(w);
-    jsonw_kstr(w, "role", role);
-    jsonw_kslice(w, "content", text);
-    jsonw_obj_end(w);
-}
-
 static void models_begin(const struct adapter_part *p, struct jsonw *w)
 {
     jsonw_kslice(w, "model", p->check->model);
@@ -36,11 +28,11 @@ static void models_end(const struct adapter_part *p, const char *role, struct js
         jsonw_kstr(w, "role", "user");
         jsonw_key(w, "content");
         jsonw_arr(w);
-        adapter_write_image(w, p->items[0].text);
+        dialog_write_image(w, p->items[0].text);
         jsonw_arr_end(w);
         jsonw_obj_end(w);
     } else {
-        models_message(w, role, p->text);
+        dialog_write_message(w, DIALECT_OPENAI, role, p->text);
     }
     jsonw_arr_end(w);
 }
@@ -91,7 +83,7 @@ static void judge_write(const struct adapter_part *p, struct jsonw *w)
                 "for you. Answer this question about it with one word, yes or no: ");
     buf_add_slice(&text, p->check->question);
     models_begin(p, w);
-    models_message(w, "system", buf_slice(&text));
+    dialog_write_message(w, DIALECT_OPENAI, "system", buf_slice(&text));
     models_end(p, "user", w);
     buf_deinit(&text);
 }
@@ -167,7 +159,7 @@ static void llama_write(const struct adapter_part *p, struct jsonw *w)
 {
     models_begin(p, w);
     if (!adapter_is_input(p) && !adapter_is_image(p)) {
-        models_message(w, "user", SLICE("Hello."));
+        dialog_write_message(w, DIALECT_OPENAI, "user", SLICE("Hello."));
     }
     models_end(p, adapter_is_input(p) ? "user" : "assistant", w);
 }

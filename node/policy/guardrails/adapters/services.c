@@ -21,7 +21,7 @@ static void openai_write(const struct adapter_part *p, struct jsonw *w)
     jsonw_arr(w);
     for (size_t i = 0; i < p->n; i++) {
         if (p->items[i].kind == CONTENT_IMAGE) {
-            adapter_write_image(w, p->items[i].text);
+            dialog_write_image(w, p->items[i].text);
         } else {
             jsonw_slice(w, p->items[i].text);
         }
