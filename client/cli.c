@@ -89,12 +89,16 @@ void cli_show(struct cli *cli, yyjson_val *rows, const struct table_column *colu
 {
     struct buf out;
 
-    if (cli->args.output != OUTPUT_TABLE) {
+    if (cli->args.output != OUTPUT_TABLE && cli->args.output != OUTPUT_CSV) {
         output_print(cli->args.output, rows);
         return;
     }
     buf_init(&out, OUTPUT_BYTES_MAX);
-    table_add(&out, columns, n_columns, rows);
+    if (cli->args.output == OUTPUT_CSV) {
+        table_add_csv(&out, columns, n_columns, rows, true);
+    } else {
+        table_add(&out, columns, n_columns, rows);
+    }
     output_flush(&out);
     buf_deinit(&out);
 }

@@ -143,7 +143,6 @@ static void misses_show(struct cli *cli, struct misses_report *r, yyjson_val *ro
 {
     struct table_column columns[MISSES_KEYS_MAX + 4] = {{"cause", "CAUSE", false}};
     unsigned n = 1;
-    struct buf out;
 
     for (; n < r->n_keys; n++) {
         char *title = arena_strdup(&r->arena, slice_str(r->keys[n]));
@@ -156,12 +155,7 @@ static void misses_show(struct cli *cli, struct misses_report *r, yyjson_val *ro
     columns[n++] = (struct table_column){"loss_usd", "LOST USD", true};
     columns[n++] = (struct table_column){"detail", r->by_detail ? "DETAIL" : "TOP DETAIL", false};
     columns[n++] = (struct table_column){"fix", "FIX", false};
-    if (cli->args.output == OUTPUT_CSV) {
-        buf_init(&out, OUTPUT_BYTES_MAX);
-        table_add_csv(&out, columns, n, rows, true);
-        output_flush(&out);
-        buf_deinit(&out);
-    } else if (yyjson_arr_size(rows) == 0 && cli->args.output == OUTPUT_TABLE) {
+    if (yyjson_arr_size(rows) == 0 && cli->args.output == OUTPUT_TABLE) {
         (void)cli_fail(CLI_OK, "no prompt cache misses in this period");
     } else {
         cli_show(cli, rows, columns, n);

@@ -7,7 +7,6 @@
 #include "base/rounded.h"
 #include "base/split.h"
 #include "client/cmd/cmd.h"
-#include "client/output.h"
 #include "client/terminal.h"
 
 #define PARTS_GROUPS_MAX 10000
@@ -17,7 +16,7 @@ static const struct table_column parts_columns[] = {{"part", "PART", false},
                                                     {"cost_usd", "ESTIMATED USD", true},
                                                     {"percent", "%", true}};
 static const struct table_column parts_turn_columns[] = {
-    {"at", "TIME", false},
+    {"turn", "TURN", true},
     {"subagent", "SUBAGENT", false},
     {"tokens.definitions", "DEFINITIONS", true},
     {"tokens.system", "SYSTEM", true},
@@ -27,6 +26,7 @@ static const struct table_column parts_turn_columns[] = {
     {"tokens.undivided", "NOT DIVIDED", true},
     {"input_tokens", "INPUT", true},
     {"cached_tokens", "CACHED", true},
+    {"output_tokens", "OUTPUT", true},
     {"cost_usd", "COST USD", true}};
 
 struct parts_report {
@@ -34,7 +34,7 @@ struct parts_report {
     struct arena arena;
     struct table_column columns[TABLE_COLUMNS_MAX]; /* The fields to group by come first. */
     unsigned n_keys;
-    bool by_turn;
+    bool by_turn, has_undivided;
 };
 
 /* --- the question --- */
@@ -122,7 +122,7 @@ static const char *parts_aligned(i128 pusd, i128 total, char out[AMOUNT_TEXT_BYT
     return out;
 }
 
-static void parts_write_rows(const struct parts_report *r, yyjson_val *group, struct jsonw *w)
+static void parts_write_rows(struct parts_report *r, yyjson_val *group, struct jsonw *w)
 {
     const i128 total = parts_number(group, "cost_usd", 12);
     const bool is_unknown = total == 0 && parts_number(group, "unpriced_requests", 0) > 0;
@@ -134,6 +134,7 @@ static void parts_write_rows(const struct parts_report *r, yyjson_val *group, st
     {
         const i128 pusd = parts_number(part, "cost_usd", 12);
 
+        r->has_undivided |= strcmp(cli_text(part, "kind", ""), "undivided") == 0;
         jsonw_obj(w);
         for (k = 0; k < r->n_keys; k++) {
             jsonw_kstr(w, r->columns[k].key, cli_text(group, r->columns[k].key, ""));
@@ -154,21 +155,6 @@ static void parts_write_rows(const struct parts_report *r, yyjson_val *group, st
         jsonw_kbool(w, "estimated", true);
         jsonw_obj_end(w);
     }
-}
-
-static void parts_show(struct cli *cli, yyjson_val *rows, const struct table_column *columns,
-                       unsigned n)
-{
-    struct buf out;
-
-    if (cli->args.output != OUTPUT_CSV) {
-        cli_show(cli, rows, columns, n);
-        return;
-    }
-    buf_init(&out, OUTPUT_BYTES_MAX);
-    table_add_csv(&out, columns, n, rows, true);
-    output_flush(&out);
-    buf_deinit(&out);
 }
 
 static void parts_show_parts(struct parts_report *r, yyjson_val *report)
@@ -192,18 +178,22 @@ static void parts_show_parts(struct parts_report *r, yyjson_val *report)
     jsonw_arr_end(&w);
     rows = yyjson_read(json.p, json.n, YYJSON_READ_NUMBER_AS_RAW);
     memcpy(r->columns + r->n_keys, parts_columns, sizeof parts_columns);
-    parts_show(r->cli, yyjson_doc_get_root(rows), r->columns,
-               r->n_keys + (unsigned)ARRAY_LEN(parts_columns));
+    cli_show(r->cli, yyjson_doc_get_root(rows), r->columns,
+             r->n_keys + (unsigned)ARRAY_LEN(parts_columns));
     yyjson_doc_free(rows);
     buf_deinit(&json);
 }
 
-static void parts_show_advice(yyjson_val *report)
+static void parts_show_advice(yyjson_val *report, bool has_undivided)
 {
     char usd[AMOUNT_TEXT_BYTES];
     yyjson_val *advice;
     size_t i, n;
 
+    if (has_undivided) {
+        terminal_printf("\nNot divided: fees, failed and tiny requests, other endpoints, and "
+                        "context that the provider keeps.\n");
+    }
     if (parts_number(report, "cost_usd", 12) > 0) {
         terminal_printf("\nThe parts add up to %s USD.%s\n",
                         rounded_usd_text(cli_text(report, "cost_usd", ""), usd),
@@ -241,15 +231,16 @@ static int parts_show_report(struct parts_report *r, yyjson_val *report)
         return rc;
     }
     if (r->by_turn) {
-        parts_show(r->cli, yyjson_obj_get(report, list), parts_turn_columns,
-                   ARRAY_LEN(parts_turn_columns));
+        cli_show(r->cli, yyjson_obj_get(report, list), parts_turn_columns,
+                 ARRAY_LEN(parts_turn_columns));
     } else {
         parts_show_parts(r, report);
     }
     if (is_table && r->by_turn) {
-        terminal_printf("\nThe division of the input tokens is an estimate.\n");
+        terminal_printf("\nThe division of the input tokens is an estimate. Even a part that has "
+                        "not changed can\nvary by a few percent between turns.\n");
     } else if (is_table) {
-        parts_show_advice(report);
+        parts_show_advice(report, r->has_undivided);
     }
     if (parts_number(report, "unpriced_requests", 0) > 0) {
         (void)cli_fail(CLI_OK, "warning: requests without a price, whose cost is unknown: %s",

@@ -31,8 +31,6 @@
 #define WATCH_TIMEOUT_MS   2000 /* Signals wait during a call. */
 #define RETRY_ROUNDS       4
 #define RETRY_PAUSE_MS     500
-#define PARTS_PAUSE_MS     500 /* The last request is usually recorded by then. */
-#define PARTS_AGE_S_MAX    (30 * 86400ll)
 
 struct run {
     struct cli *cli;
@@ -148,22 +146,22 @@ static int run_renew(struct run *r)
     return rc;
 }
 
-/* Only the run's own key may ask, so this precedes its revocation. The bill does without it. */
-static void run_read_parts(struct run *r, int64_t began_ms)
+/* The gateway waits for the records of a key that has ended. */
+static void run_print_parts(struct run *r)
 {
-    const long long age_s = llabs(clock_wall_ms(clock_system()) - began_ms) / 1000 + 60;
-    struct gateway_call call = {.method = "GET", .key = r->key, .timeout_ms = WATCH_TIMEOUT_MS};
+    struct gateway_call call = {.method = "GET",
+                                .path = arena_printf(&r->arena, "%s/parts", r->path)};
 
-    call.path = arena_printf(&r->arena, KEYS_PATH "/self/parts?since=%llds",
-                             age_s < PARTS_AGE_S_MAX ? age_s : PARTS_AGE_S_MAX);
-    if (isatty(STDERR_FILENO) && process_pause(PARTS_PAUSE_MS) &&
-        gateway_call(&r->gateway, &call) == CLI_OK) {
-        bill_update_parts(&r->bill, yyjson_doc_get_root(call.doc));
+    if (gateway_call(&r->gateway, &call) == CLI_OK) {
+        bill_print_parts(&r->bill, yyjson_doc_get_root(call.doc));
+    } else {
+        (void)cli_fail(CLI_OK, "the parts of the cost are unknown: %s", call.err.text);
     }
     yyjson_doc_free(call.doc);
 }
 
-static void run_revoke(struct run *r)
+/* Returns whether the gateway has responded. */
+static bool run_revoke(struct run *r)
 {
     struct gateway_call call = {.method = "DELETE", .path = r->path};
     int rc = run_report(r, &call);
@@ -181,6 +179,7 @@ static void run_revoke(struct run *r)
         (void)cli_fail(rc, "warning: the run's key was not revoked, and expires within %llu s: %s",
                        (unsigned long long)r->expires_ms / 1000, call.err.text);
     }
+    return rc != CLI_UNREACHABLE;
 }
 
 /* --- the program --- */
@@ -355,14 +354,17 @@ int cmd_run(struct cli *cli)
     rc = rc ? rc : run_create_key(&r);
     process_hold_signals(&r.process);
     if (rc == CLI_OK && run_start(&r)) {
-        const int64_t began_ms = clock_wall_ms(clock_system());
+        bool is_reachable;
+
         run_watch(&r);
-        run_read_parts(&r, began_ms);
-        run_revoke(&r);
+        is_reachable = run_revoke(&r);
         rerun_complete(&r.bill, &cli->args, &r.arena);
         run_print_bill(&r);
+        if (isatty(STDERR_FILENO) && r.bill.lines[0].cost > 0 && is_reachable) {
+            run_print_parts(&r);
+        }
     } else if (rc == CLI_OK) {
-        run_revoke(&r);
+        (void)run_revoke(&r);
     }
     shim_remove(&r.plan);
     arena_deinit(&r.arena);

@@ -4,6 +4,7 @@
 
 #include "base/rounded.h"
 #include "client/cli.h"
+#include "client/terminal.h"
 
 #define DEPTH_MAX  32
 #define BILL_PARTS 3
@@ -80,24 +81,23 @@ void bill_update(struct bill *b, yyjson_val *key)
     b->is_settled = yyjson_is_true(yyjson_obj_get(key, "settled"));
 }
 
-void bill_update_parts(struct bill *b, yyjson_val *report)
+void bill_print_parts(const struct bill *b, yyjson_val *report)
 {
     yyjson_val *parts = yyjson_obj_get(report, "parts");
     char usd[AMOUNT_TEXT_BYTES];
-    bool is_divided = false;
-    struct buf text;
+    i128 recorded = 0;
 
-    (void)amount_parse(slice_str(cli_text(report, "cost_usd", "0")), 12, &b->divided);
-    buf_init(&text, SIZE_MAX / 2);
-    for (size_t i = 0; i < BILL_PARTS && i < yyjson_arr_size(parts); i++) {
-        yyjson_val *part = yyjson_arr_get(parts, i);
-        is_divided = is_divided || strcmp(cli_text(part, "kind", ""), "undivided") != 0;
-        buf_printf(&text, "%s%s (%s USD)", i > 0 ? ", " : "", cli_text(part, "part", ""),
-                   rounded_usd_text(cli_text(part, "cost_usd", ""), usd));
+    (void)amount_parse(slice_str(cli_text(report, "cost_usd", "0")), 12, &recorded);
+    terminal_eprintf("quoratectl: the largest parts");
+    if (recorded > 0 && recorded < b->lines[0].cost) {
+        terminal_eprintf(" of the %s USD recorded so far", rounded_usd(recorded, usd));
     }
-    buf_add_u8(&text, 0);
-    bill_copy(b->parts, sizeof b->parts, is_divided && b->divided > 0 ? text.p : "");
-    buf_deinit(&text);
+    for (size_t i = 0; recorded > 0 && i < BILL_PARTS && i < yyjson_arr_size(parts); i++) {
+        yyjson_val *part = yyjson_arr_get(parts, i);
+        terminal_eprintf("%s%s (%s USD)", i > 0 ? ", " : " are about: ", cli_text(part, "part", ""),
+                         rounded_usd_text(cli_text(part, "cost_usd", ""), usd));
+    }
+    terminal_eprintf("%s\n", recorded > 0 ? "" : " are unknown, because nothing is recorded yet");
 }
 
 /* A line comes after its parent's, so the recursion ends. */
@@ -142,13 +142,6 @@ void bill_write(const struct bill *b, int exit_code, struct buf *out)
     buf_printf(out, "quoratectl: %s spent %s%s of %s USD (%s)\n", run->name,
                b->is_settled ? "" : "at least ", run->spent, run->amount, run->id);
     bill_write_children(b, 0, 2, out);
-    if (b->parts[0] != 0) {
-        buf_add_str(out, "quoratectl: the largest parts");
-        if (b->divided < run->cost) {
-            buf_printf(out, " of the %s USD recorded so far", rounded_usd(b->divided, usd));
-        }
-        buf_printf(out, " are about: %s\n", b->parts);
-    }
     if (run->doubt > 0) {
         buf_printf(
             out,

@@ -20,8 +20,6 @@ struct bill {
     struct bill_line lines[BILL_KEYS_MAX];
     int n;
     bool is_cut, is_settled;
-    i128 divided;    /* How much of the run's cost the report of its parts covers. */
-    char parts[512]; /* The largest of them, or "". */
     struct {
         char at[32], code[64], request_id[64], message[4096];
     } refusal; /* The latest that any node has reported. `at` is empty without one. */
@@ -29,8 +27,8 @@ struct bill {
 
 /* Takes the gateway's report of the run's key, with its children. */
 void bill_update(struct bill *b, yyjson_val *key);
-/* Takes its report of what the key has paid for. */
-void bill_update_parts(struct bill *b, yyjson_val *report);
+/* Prints the largest parts in its report of what the key has paid for. */
+void bill_print_parts(const struct bill *b, yyjson_val *report);
 /* @exit_code is that of the program. */
 void bill_write(const struct bill *b, int exit_code, struct buf *out);
 

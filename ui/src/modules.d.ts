@@ -4,3 +4,7 @@ declare module 'icons/*.svg' {
   export default svg;
 }
 declare module '*.css';
+declare module '*.def' {
+  const text: string;
+  export default text;
+}

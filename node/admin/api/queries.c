@@ -17,7 +17,7 @@ struct asking { /* In the call's arena. */
     struct trace_query query;
     struct call *call;
     void (*write)(struct asking *a); /* Responds to a query that has succeeded. */
-    struct asking *session;          /* For the traces of a session, the query for that session. */
+    struct asking *session;          /* The query before it, such as that for a session. */
     struct savings *savings;         /* If it is set, it gets the rows. */
 };
 
@@ -170,7 +170,7 @@ static void queries_begin(struct call *c, struct asking how)
 {
     struct asking *a = arena_dup(&c->arena, &how, sizeof how);
 
-    /* The query for a session's traces is this file's own, and reads no content. */
+    /* A second query is this file's own, and reads no content. */
     if (c->role == TOKEN_ANALYST && a->session == NULL && !queries_allow_analyst(c)) {
         return;
     }
@@ -345,8 +345,42 @@ void queries_values(struct call *c)
 
 static void queries_write_parts(struct asking *a)
 {
-    savings_write(a->savings, &a->query.result, &a->call->out);
+    const struct result *first = &a->session->query.result;
+
+    savings_write(a->savings, first->warning != NULL ? first : &a->query.result, &a->call->out);
     queries_reply(a);
+}
+
+static void queries_ask_parts(struct call *c, const char *from, const char *only)
+{
+    const struct slice since = queries_param(c, "since");
+    struct jsonw w;
+
+    queries_open(c, "group limit turns since filter", &w);
+    jsonw_kstr(&w, "from", from);
+    jsonw_kslice(&w, "since", since.n > 0 ? since : SLICE("7d"));
+    jsonw_karr(&w, "filter");
+    jsonw_slice(&w, queries_param(c, "filter"));
+    jsonw_str(&w, only);
+    jsonw_arr_end(&w);
+    jsonw_obj_end(&w);
+}
+
+/* A write that was never read is an event. The first query has checked the caller's filter. */
+static void queries_find_unread(struct asking *a)
+{
+    struct call *c = a->call;
+    struct errmsg err;
+
+    queries_ask_parts(c, "records", "cache_miss=never_read");
+    if (c->is_self && self_scope_apply(c->self, &c->out, &err) != 0) {
+        buf_clear(&c->out);
+        queries_end(a);
+        queries_refuse(c, Q_EINVAL, &err);
+        return;
+    }
+    queries_begin(
+        c, (struct asking){.write = queries_write_parts, .session = a, .savings = a->savings});
 }
 
 static bool queries_read_parts_option(const struct url_param *p, struct savings *s,
@@ -376,7 +410,6 @@ void queries_parts(struct call *c)
     const struct url_params all = url_params_read(c->query, &c->arena);
     struct savings *s = arena_alloc(&c->arena, sizeof *s);
     struct errmsg err = {{0}};
-    struct jsonw w;
 
     savings_init(s, call_sees_cost(c) ? PART_COST : PART_CHARGED);
     for (size_t i = 0; i < all.n; i++) {
@@ -388,12 +421,8 @@ void queries_parts(struct call *c)
             return;
         }
     }
-    queries_open(c, "group limit turns since", &w);
-    jsonw_kstr(&w, "from", "requests");
-    jsonw_kslice(&w, "since",
-                 queries_param(c, "since").n > 0 ? queries_param(c, "since") : SLICE("7d"));
-    jsonw_obj_end(&w);
-    queries_begin(c, (struct asking){.write = queries_write_parts, .savings = s});
+    queries_ask_parts(c, "requests", "");
+    queries_begin(c, (struct asking){.write = queries_find_unread, .savings = s});
 }
 
 /* --- one trace or session --- */

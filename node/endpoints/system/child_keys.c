@@ -4,6 +4,7 @@
  * terms only ever narrow its parent's (node/gov/view/view_child.c), and the state machine decides
  * who may change which child. */
 #include "base/crypto.h"
+#include "node/endpoints/system/child_parts.h"
 #include "node/endpoints/system/child_request.h"
 #include "node/gov/child_call.h"
 #include "node/gov/view/view_child.h"
@@ -19,6 +20,7 @@ struct keys_request {
     struct child_request asked;
     struct child_cmd cmd;
     struct child_call *pending;
+    bool wants_parts;
 };
 
 /* --- the response --- */
@@ -73,6 +75,10 @@ static void keys_on_result(void *owner, const struct child_call_result *result)
     q->pending = NULL;
     if (result->status != 0) {
         req_resume(r, keys_refuse(r, result->status, result->why));
+        return;
+    }
+    if (q->wants_parts) {
+        req_resume(r, child_parts_begin(r, buf_slice(result->json)));
         return;
     }
     headers_init(&h, r->arena);
@@ -485,6 +491,14 @@ static enum step_result keys_get(struct req *r)
     return keys_send(r, CHILD_CALL_GET);
 }
 
+static enum step_result keys_parts(struct req *r)
+{
+    keys_begin(r, CHILD_REVOKE)->wants_parts = true;
+    return exchange_request(r->exchange)->query.n > 0
+               ? req_fail(r, 400, "invalid_request", "This call takes no parameters.")
+               : keys_send(r, CHILD_CALL_GET);
+}
+
 static enum step_result keys_revoke(struct req *r)
 {
     (void)keys_begin(r, CHILD_REVOKE);
@@ -515,3 +529,4 @@ const struct handler child_key_top_up_handler =
 const struct handler child_key_list_handler = KEYS_HANDLER(.run = keys_list);
 const struct handler child_key_get_handler = KEYS_HANDLER(.run = keys_get);
 const struct handler child_key_revoke_handler = KEYS_HANDLER(.run = keys_revoke);
+const struct handler child_key_parts_handler = KEYS_HANDLER(.run = keys_parts);

@@ -1,27 +1,32 @@
-/* /v1/quorate/keys/self/parts: what a child key and its descendants have paid for. */
+#include "node/endpoints/system/child_parts.h"
+
 #include <stdatomic.h>
 
+#include "base/clock.h"
 #include "base/jsonw.h"
 #include "base/mem.h"
 #include "base/memory_budget.h"
-#include "node/gov/view/view_child.h"
-#include "node/pipeline/request/req.h"
-#include "node/telemetry/formats/url_params.h"
 #include "node/telemetry/parts/savings.h"
 #include "node/telemetry/query/trace_query.h"
 
-#define CHILD_PARTS_AGE_MS_MAX (30 * UINT64_C(86400000))
-#define CHILD_PARTS_BYTES_MAX  (1u << 20)
-#define CHILD_PARTS_SLOTS      4
+#define CHILD_PARTS_WAIT_MS   3000
+#define CHILD_PARTS_POLL_MS   40
+#define CHILD_PARTS_SKEW_MS   60000
+#define CHILD_PARTS_BYTES_MAX (1u << 20)
+#define CHILD_PARTS_SLOTS     4
 
-/* A team's reports share one of these, which leaves most of the node's queries to others. */
+/* A team's reports take turns in one of these, which leaves most of the node's queries free. */
 static _Atomic bool child_parts_slots[CHILD_PARTS_SLOTS];
 
 struct child_parts {
     struct trace_query query;
     struct savings savings;
     struct req_worker *worker;
-    size_t slot;
+    _Atomic bool *slot;
+    struct slice statement;
+    struct timer timer; /* It runs whenever the query does not. */
+    i128 awaited_pusd;
+    uint64_t until_ms;
     struct req *req; /* NULL if the client has left. */
 };
 
@@ -51,66 +56,46 @@ static void child_parts_on_done(struct trace_query *query)
 {
     struct child_parts *p = CONTAINER_OF(query, struct child_parts, query);
     struct req_worker *worker = p->worker;
-    struct req *r = p->req;
+    const bool waits = p->req != NULL && query->status == 0 &&
+                       p->savings.total.pusd < p->awaited_pusd &&
+                       loop_now_ms(worker->loop) < p->until_ms;
 
-    atomic_store(&child_parts_slots[p->slot], false);
-    if (r != NULL) {
-        req_resume(r, child_parts_respond(p));
+    atomic_store(p->slot, false);
+    if (p->req != NULL && !waits) {
+        req_resume(p->req, child_parts_respond(p));
     }
     trace_query_end(query);
     savings_deinit(&p->savings);
-    mem_free(p);
+    if (waits) {
+        timer_start(&p->timer, CHILD_PARTS_POLL_MS);
+    } else {
+        mem_free(p);
+    }
     worker->n_background--;
     req_worker_check_idle(worker);
 }
 
-static struct slice child_parts_statement(struct req *r, struct slice since)
+static void child_parts_try(struct timer *t)
 {
-    struct jsonw_object o;
-    struct jsonw *w = jsonw_begin(&o);
+    struct child_parts *p = CONTAINER_OF(t, struct child_parts, timer);
 
-    jsonw_kstr(w, "from", "requests");
-    jsonw_kslice(w, "since", since);
-    jsonw_kobj(w, "filter");
-    jsonw_kstr(w, "field", "child_path");
-    jsonw_kstr(w, "op", "starts_with");
-    jsonw_kslice(w, "value", r->caller.key->child->path);
-    jsonw_obj_end(w);
-    return jsonw_finish(&o, r->arena);
+    if (atomic_exchange(p->slot, true)) {
+        timer_start(t, 1 + rng_below(&p->worker->rng, CHILD_PARTS_POLL_MS));
+        return;
+    }
+    p->query = (struct trace_query){.by = p->worker->finder,
+                                    .reply = p->worker->mailbox,
+                                    .done = child_parts_on_done,
+                                    .team = p->req->caller.key->spec.team,
+                                    .each = child_parts_on_row};
+    savings_init(&p->savings, PART_CHARGED);
+    p->worker->n_background++;
+    trace_query_begin(&p->query, p->statement);
 }
 
 static enum step_result child_parts_run(struct req *r)
 {
-    const struct url_params all = url_params_read(exchange_request(r->exchange)->query, r->arena);
-    const struct slice since = all.n > 0 ? url_params_get(&all, SLICE("since")) : SLICE("1d");
-    const size_t slot = slice_hash(r->caller.key->spec.team, 0) % memory_scaled(CHILD_PARTS_SLOTS);
-    struct child_parts *p;
-    uint64_t ms;
-
-    r->log.only_errors = true;
-    if (r->caller.key->child == NULL) {
-        return req_fail(r, 404, "not_found",
-                        "This is no child key. Use `quoratectl usage --by part`.");
-    }
-    if (all.n > 1 || scan_duration_ms(since, &ms) != 0 || ms == 0 || ms > CHILD_PARTS_AGE_MS_MAX) {
-        return req_fail(r, 400, "invalid_request",
-                        "This call takes only `since`, an age of up to 30d.");
-    }
-    if (atomic_exchange(&child_parts_slots[slot], true)) {
-        return req_fail(r, 503, "overloaded", "Another such report is running. Retry shortly.");
-    }
-    p = r->ctx = mem_alloc(sizeof *p);
-    *p = (struct child_parts){.query = {.by = r->worker->finder,
-                                        .reply = r->worker->mailbox,
-                                        .done = child_parts_on_done,
-                                        .team = r->caller.key->spec.team,
-                                        .each = child_parts_on_row},
-                              .worker = r->worker,
-                              .slot = slot,
-                              .req = r};
-    savings_init(&p->savings, PART_CHARGED);
-    r->worker->n_background++;
-    trace_query_begin(&p->query, child_parts_statement(r, since));
+    child_parts_try(&((struct child_parts *)r->ctx)->timer);
     return STEP_WAIT;
 }
 
@@ -119,7 +104,52 @@ static void child_parts_cancel(struct req *r)
     struct child_parts *p = r->ctx;
 
     p->req = NULL;
-    trace_query_cancel(&p->query);
+    if (timer_is_running(&p->timer)) {
+        timer_stop(&p->timer);
+        mem_free(p);
+    } else {
+        trace_query_cancel(&p->query);
+    }
 }
 
-const struct handler child_parts_handler = {.run = child_parts_run, .cancel = child_parts_cancel};
+static struct slice child_parts_statement(struct body key, struct arena *a)
+{
+    char since[CIVIL_TEXT_BYTES];
+    struct jsonw_object o;
+    struct jsonw *w = jsonw_begin(&o);
+    int64_t ms = 0;
+
+    (void)civil_parse(body_string_in(body_get(key, "created_at"), since, sizeof since).p, &ms);
+    civil_text(ms - CHILD_PARTS_SKEW_MS, since);
+    jsonw_kstr(w, "from", "requests");
+    jsonw_kstr(w, "since", since);
+    jsonw_kobj(w, "filter");
+    jsonw_kstr(w, "field", "child_path");
+    jsonw_kstr(w, "op", "starts_with");
+    jsonw_kslice(w, "value", body_string(body_get(key, "path"), a));
+    jsonw_obj_end(w);
+    return jsonw_finish(&o, a);
+}
+
+enum step_result child_parts_begin(struct req *r, struct slice key)
+{
+    static const struct req_step step = {"parts", .run = child_parts_run,
+                                         .cancel = child_parts_cancel};
+    const size_t slot = slice_hash(r->caller.key->spec.team, 0) % memory_scaled(CHILD_PARTS_SLOTS);
+    struct child_parts *p = r->ctx = mem_alloc(sizeof *p);
+    const struct body k = body_of_text(key);
+    i128 spent = 0, doubt = 0;
+
+    if (!body_is(body_get(k, "status"), SLICE("active"))) {
+        (void)amount_parse(body_string(body_get(k, "spent"), r->arena), OPERAND_DECIMALS, &spent);
+        (void)amount_parse(body_string(body_get(k, "doubt"), r->arena), OPERAND_DECIMALS, &doubt);
+    }
+    *p = (struct child_parts){.worker = r->worker,
+                              .slot = &child_parts_slots[slot],
+                              .statement = child_parts_statement(k, r->arena),
+                              .awaited_pusd = spent - doubt,
+                              .until_ms = loop_now_ms(r->worker->loop) + CHILD_PARTS_WAIT_MS,
+                              .req = r};
+    timer_init(&p->timer, r->worker->loop, child_parts_try);
+    return req_continue_with(r, &step);
+}

@@ -10,6 +10,7 @@
 #include "node/pipeline/attempt/closing.h"
 #include "node/pipeline/attempt/cost.h"
 #include "node/pipeline/attempt/failover.h"
+#include "node/pipeline/attempt/part_facts.h"
 #include "node/pipeline/attempt/rating.h"
 #include "node/pipeline/attempt/repair.h"
 #include "node/pipeline/attempt/sizing.h"
@@ -412,6 +413,9 @@ void attempt_detach(struct attempt *a)
     /* Many clients disconnect after the final event, and need no estimate. */
     if (a->reservation.open != NULL && !attempt_is_free(a) && !attempt_has_result(a)) {
         estimate_read_request(a);
+    }
+    if (a->reservation.open != NULL && !unsent && !a->relay.discards) {
+        part_facts_begin(a);
     }
     req_late_cost_begin(&a->late, a->req);
     /* The response is complete, and only a filter or another thread was still working on it. */

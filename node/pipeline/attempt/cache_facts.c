@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/metrics.h"
 #include "base/plant.h"
 #include "node/gov/view/view_profile.h"
 #include "node/llm/profile/caching.h"
@@ -46,6 +47,8 @@ void cache_facts_start(struct attempt *a)
         const bool is_openai = a->dialect == DIALECT_OPENAI || a->dialect == DIALECT_RESPONSES;
         r->log.watch->facts.ready_ms = (uint64_t)loop_cluster_ms(a->worker->loop);
         r->log.watch->facts.lifetime_ms = is_openai ? cache_facts_named_lifetime_ms(a) : 0;
+    } else {
+        metric_inc(METRIC_prompt_cache_unchecked_total);
     }
 }
 

@@ -1,19 +1,21 @@
 #include "node/pipeline/attempt/part_facts.h"
 
+#include "base/mem.h"
 #include "node/pipeline/attempt/cost.h"
 
-static enum divide_hidden part_facts_hidden(const struct attempt *a, const struct chat_usage *u)
+void part_facts_begin(struct attempt *a)
 {
     const struct chat_facts *f = a->call->facts;
+    struct req *r = a->req;
 
-    if (f->state || f->thread || f->prompts) {
-        return DIVIDE_HIDDEN_BEFORE;
+    if (r->log.watch == NULL && r->worker->misses != NULL && call_is_chat(a->call)) {
+        miss_watch_start(r, true);
     }
-    if (u->n_parts > 1 || f->hosted_tools || f->mcp_tools ||
-        u->tools.searches + u->tools.file_searches + u->tools.containers > 0) {
-        return DIVIDE_HIDDEN_AFTER;
+    if (r->log.watch != NULL && (f->state || f->thread || f->prompts)) {
+        r->log.watch->hidden = DIVIDE_HIDDEN_BEFORE;
+    } else if (r->log.watch != NULL && (f->hosted_tools || f->mcp_tools)) {
+        r->log.watch->hidden = DIVIDE_HIDDEN_AFTER;
     }
-    return DIVIDE_HIDDEN_NONE;
 }
 
 static void part_facts_price(const struct attempt *a, const struct chat_usage *u,
@@ -24,21 +26,25 @@ static void part_facts_price(const struct attempt *a, const struct chat_usage *u
 
 void part_facts_note(struct attempt *a, const struct chat_usage *u, const struct bound *cost)
 {
-    struct req *r = a->req;
+    const struct req *r = a->req != NULL ? a->req : a->late.req;
     struct divide_bill *bill;
+    struct miss_watch *w;
 
-    if (r->worker->misses == NULL || !call_is_chat(a->call) || u->total_only || u->n_parts == 0 ||
-        a->estimate.supplied != NULL || view_feature_level(r->view) < PARTS_LEVEL) {
+    if (a->req != NULL) {
+        part_facts_begin(a);
+    }
+    w = r != NULL ? r->log.watch : a->late.watch;
+    if (w == NULL || a->relay.discards || u->total_only || u->n_parts == 0 ||
+        a->estimate.supplied != NULL || view_feature_level(a->view) < PARTS_LEVEL) {
         return;
     }
-    if (r->log.watch == NULL) {
-        miss_watch_start(r, true);
+    mem_free(w->known.bill); /* The cost of an earlier attempt stays undivided. */
+    bill = w->known.bill = mem_alloc(sizeof *bill);
+    bill->hidden = w->hidden;
+    if (w->hidden == DIVIDE_HIDDEN_NONE &&
+        (u->n_parts > 1 || u->tools.searches + u->tools.file_searches + u->tools.containers > 0)) {
+        bill->hidden = DIVIDE_HIDDEN_AFTER;
     }
-    if (r->log.watch == NULL) {
-        return;
-    }
-    bill = miss_watch_divide(r);
-    bill->hidden = part_facts_hidden(a, u);
     memcpy(bill->tokens, u->parts[0].tokens, sizeof bill->tokens);
     for (size_t i = 1; i < u->n_parts; i++) {
         for (size_t b = 0; b < BUCKET_N_; b++) {

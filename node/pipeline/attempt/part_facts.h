@@ -9,6 +9,8 @@
 /* A request with fewer costs too little to be read only for this. */
 #define PART_FACTS_TOKENS_MIN 256
 
+/* Keeps what the division needs of the request, before the attempt lets go of it. */
+void part_facts_begin(struct attempt *a);
 void part_facts_note(struct attempt *a, const struct chat_usage *u, const struct bound *cost);
 
 /* The response is complete, has reported @u, and is settled at @cost. */
@@ -16,7 +18,7 @@ static inline void part_facts_on_usage(struct attempt *a, const struct chat_usag
                                        const struct bound *cost)
 {
     if (u->input_tokens + u->output_tokens >= PART_FACTS_TOKENS_MIN ||
-        (a->req->log.watch != NULL && a->req->log.watch->is_settled)) {
+        (a->req != NULL && a->req->log.watch != NULL && a->req->log.watch->is_settled)) {
         part_facts_note(a, u, cost);
     }
 }

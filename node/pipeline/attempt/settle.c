@@ -260,8 +260,8 @@ void attempt_settle(struct attempt *a, enum attempt_charge charge, bool error)
     if (charge == CHARGE_USAGE && !actual.is_estimate) {
         attempt_margin_learn(a, &actual.cost);
     }
-    if (a->req != NULL && charge == CHARGE_USAGE && !error) {
-        if (a->req->log.watch != NULL) {
+    if (charge == CHARGE_USAGE && !error) {
+        if (a->req != NULL && a->req->log.watch != NULL) {
             cache_facts_on_usage(a, u);
         }
         part_facts_on_usage(a, u, &actual.cost);

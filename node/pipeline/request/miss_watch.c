@@ -38,7 +38,12 @@ static void watch_release(struct miss_watch *w)
         mem_free(k->turn);
         k->turn = NULL;
     }
-    if (w->is_settled || k->bill != NULL) {
+    if (w->is_late) { /* The next turn may come before the row. */
+        misses_ask(w->worker->misses, &(struct misses_request){.turn = k->turn});
+        k->turn = NULL;
+        return;
+    }
+    if (w->is_settled || k->bill != NULL || k->row.n > 0) {
         k->awaits_verdict = watch_may_have_missed(w);
         misses_ask(w->worker->misses, k);
     } else {
@@ -81,7 +86,6 @@ static void watch_job_prepare(struct miss_watch *w, struct req *r, struct body b
     static const struct pure_job_ops ops = {.run = watch_job_run, .is_telemetry = true};
     struct watch_job *j = pure_job_new(&ops, sizeof *j, r, &body);
 
-    j->request = w->request;
     j->watch = w;
     j->bytes = body_size(body) > WATCH_JOB_BYTES_MIN ? body_size(body) : WATCH_JOB_BYTES_MIN;
     r->worker->watch_bytes += j->bytes;
@@ -94,8 +98,12 @@ static void watch_job_start(struct miss_watch *w, struct req *r)
     struct watch_job *j = w->unstarted;
 
     w->unstarted = NULL;
-    if (j != NULL && !pure_job_start(&j->job, r, watch_job_done, j)) {
-        metric_inc(METRIC_prompt_cache_unchecked_total);
+    if (j == NULL) {
+        return;
+    }
+    j->request = w->request;
+    if (!pure_job_start(&j->job, r, watch_job_done, j)) {
+        metric_add(METRIC_prompt_cache_unchecked_total, !w->request.only_outline);
         watch_job_done(j);
     }
 }
@@ -144,7 +152,6 @@ void miss_watch_start(struct req *r, bool ends_soon)
     struct miss_watch *w;
 
     if (is_large && r->worker->watch_bytes >= WATCH_BYTES_MAX) {
-        metric_inc(METRIC_prompt_cache_unchecked_total);
         return;
     }
     w = r->log.watch = mem_zalloc(sizeof *w);
@@ -169,16 +176,6 @@ void miss_watch_settle(struct req *r)
     watch_job_start(r->log.watch, r);
 }
 
-struct divide_bill *miss_watch_divide(struct req *r)
-{
-    struct misses_request *k = &r->log.watch->known;
-
-    mem_free(k->bill); /* The cost of an earlier attempt stays undivided. */
-    k->bill = mem_alloc(sizeof *k->bill);
-    watch_job_start(r->log.watch, r);
-    return k->bill;
-}
-
 bool miss_watch_wants_row(const struct miss_watch *w)
 {
     return w != NULL && (w->known.bill != NULL || watch_may_have_missed(w));
@@ -186,6 +183,7 @@ bool miss_watch_wants_row(const struct miss_watch *w)
 
 void miss_watch_expect_row(struct miss_watch *w)
 {
+    w->is_late = false;
     w->holds++;
 }
 
@@ -199,15 +197,19 @@ void miss_watch_add_row(struct miss_watch *w, struct buf *row)
 void miss_watch_end(struct req *r)
 {
     struct miss_watch *w = r->log.watch;
+    const bool is_wanted = w->is_settled || w->is_late || w->known.bill != NULL;
 
-    if (w->unstarted != NULL) {
+    w->request.only_outline = !w->is_settled;
+    if (is_wanted) {
+        watch_job_start(w, r);
+    } else if (w->unstarted != NULL) {
         watch_job_done(w->unstarted);
     }
     if (w->is_settled) {
         watch_read_caller(w, r);
     }
     /* That costs less than a job would. */
-    if ((w->is_settled || w->known.bill != NULL) && w->is_hashed_late) {
+    if (is_wanted && w->is_hashed_late) {
         w->known.turn =
             fingerprint_make(&w->request, body_of_chunks(&r->body.data), &w->known.outline);
     }

@@ -12,7 +12,9 @@
 struct miss_watch {
     /* The attempt fills these in, and calls miss_watch_settle() if it has succeeded. */
     struct turn_facts facts;
-    struct misses_request known; /* Only its prices. */
+    struct misses_request known; /* Only its prices and its bill. */
+    enum divide_hidden hidden;
+    bool is_late; /* The row awaits a cost. The watch then lives until miss_watch_expect_row(). */
 
     /* The rest is internal. */
     struct req_worker *worker;
@@ -26,8 +28,6 @@ struct miss_watch {
  * index. If the response @ends_soon, the body is kept, and is hashed only if that proves useful. */
 void miss_watch_start(struct req *r, bool ends_soon);
 void miss_watch_settle(struct req *r);
-/* Has the cost divided. Returns the bill, for the caller to fill in. */
-struct divide_bill *miss_watch_divide(struct req *r);
 /* Returns a hash of @text that only requests of the same team share. */
 uint64_t miss_watch_hash(const struct miss_watch *w, struct slice text, uint64_t before);
 

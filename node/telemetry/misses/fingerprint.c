@@ -147,14 +147,16 @@ static struct outline_piece fingerprint_summarize(struct fingerprint *f, struct 
         body_starts(text, SLICE("x-anthropic-billing-header:"))) {
         return none;
     }
-    f->saw_mark = body_is_given(text) && body_is_given(body_get(block, "cache_control"));
-    fingerprint_add(f, body_is_given(text) ? text : block, 0);
     if (!f->outline.pieces.full) {
         outline_add(&f->outline, f->q->dialect, block, kinds[section]);
     }
     last = outline_pieces(&f->outline, &n);
     last += n - 1; /* In a full outline it is another block's, but that outline is not used. */
-    last->block = (uint32_t)fingerprint_end(f);
+    if (!f->q->only_outline) {
+        f->saw_mark = body_is_given(text) && body_is_given(body_get(block, "cache_control"));
+        fingerprint_add(f, body_is_given(text) ? text : block, 0);
+        last->block = (uint32_t)fingerprint_end(f);
+    }
     last->flags =
         (last->flags & (OUTLINE_FREE - 1)) | PIECE_LAST | (f->saw_mark ? PIECE_MARKED : 0);
     return *last;
@@ -268,7 +270,7 @@ static void fingerprint_learn(struct fingerprint *f, struct body part, uint64_t 
 static void fingerprint_add_member(struct fingerprint *f, struct body member,
                                    enum fingerprint_section section)
 {
-    const uint64_t scope = turn_mix(f->q->team, f->q->dialect);
+    const uint64_t scope = turn_mix(f->q->team, 2u * f->q->dialect + f->q->only_outline);
     struct body_parts parts = {.n = 0};
 
     if (f->has_parts && body_is_given(member)) {
@@ -345,7 +347,7 @@ static void fingerprint_find(struct fingerprint *f, struct body body, struct fin
         } else if (slice_eq(it.key, SLICE("cache_control"))) {
             m->marks_all = body_is_given(it.value);
         } else if (slice_is_among(it.key, parameters, ARRAY_LEN(parameters)) &&
-                   body_is_given(it.value)) {
+                   body_is_given(it.value) && !f->q->only_outline) {
             buf_add_slice(&f->scratch, it.key);
             fingerprint_add(f, it.value, 0);
             m->parameters += turn_mix(f->q->team, fingerprint_end(f));
@@ -360,7 +362,7 @@ struct turn *fingerprint_make(const struct fingerprint_request *q, struct body b
     struct fingerprint_members m = {.parameters = 0};
     struct turn head = {.n_marked = 0}, *t = NULL;
 
-    f.hash = body_hash_new(q->key);
+    f.hash = q->only_outline ? NULL : body_hash_new(q->key);
     outline_init(&f.outline);
     buf_init(&f.scratch, SIZE_MAX / 2);
     buf_init(&f.out, sizeof head + TURN_BLOCKS_MAX * sizeof *head.blocks);
@@ -375,7 +377,7 @@ struct turn *fingerprint_make(const struct fingerprint_request *q, struct body b
         fingerprint_add_member(&f, m.system, SECTION_SYSTEM);
     }
     fingerprint_add_member(&f, m.messages, SECTION_MESSAGES);
-    if (!f.out.full && f.n[SECTION_MESSAGES] > 0) {
+    if (!f.out.full && f.n[SECTION_MESSAGES] > 0 && !q->only_outline) {
         t = mem_dup(f.out.p, f.out.n);
         t->n_tools = f.n[SECTION_TOOLS];
         t->n_system = f.n[SECTION_SYSTEM];

@@ -13,6 +13,7 @@ struct fingerprint_request {
     uint8_t key[BODY_DIGEST_KEY_BYTES]; /* The one that every body_hash() of the body gets. */
     uint64_t team;                      /* A hash under @key, which an org's teams share. */
     struct body_memo *memo;             /* With it, a turn parses only its new messages. */
+    bool only_outline;                  /* Nothing is hashed or copied, and there is no turn. */
 };
 
 /* Returns a turn without facts, which the caller frees with mem_free(). Returns NULL if @body has

@@ -9,9 +9,12 @@
 
 const char *turn_cause_name(enum turn_cause cause)
 {
-#define X(id, name) name,
-    static const char *const names[] = {TURN_CAUSES(X)};
+    static const char *const names[] = {
+        "",
+#define X(id, name, ...) name,
+#include "base/cache_causes.def"
 #undef X
+    };
 
     return names[cause];
 }

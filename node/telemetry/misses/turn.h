@@ -43,27 +43,12 @@ struct turn {
     struct turn_block blocks[]; /* The tools, the system prompt and the messages, in that order. */
 };
 
-/* X(id, name). The order is part of the wire format, and the names are stored in records. */
-#define TURN_CAUSES(X)                          \
-    X(NONE, "")                                 \
-    X(SYSTEM_CHANGED, "system_changed")         \
-    X(TOOLS_CHANGED, "tools_changed")           \
-    X(MODEL_CHANGED, "model_changed")           \
-    X(MESSAGES_CHANGED, "messages_changed")     \
-    X(PARAMETERS_CHANGED, "parameters_changed") \
-    X(EXPIRED, "expired")                       \
-    X(TOO_SHORT, "too_short")                   \
-    X(NOT_MARKED, "not_marked")                 \
-    X(ACCOUNT_CHANGED, "account_changed")       \
-    X(FAILOVER, "failover")                     \
-    X(GATEWAY_CHANGED, "gateway_changed")       \
-    X(NEVER_READ, "never_read")                 \
-    X(UNEXPLAINED, "unexplained")
 enum turn_cause {
-#define X(id, name) CAUSE_##id,
-    TURN_CAUSES(X)
+    CAUSE_NONE,
+#define X(id, ...) CAUSE_##id,
+#include "base/cache_causes.def"
 #undef X
-        CAUSE_N_
+    CAUSE_N_
 };
 const char *turn_cause_name(enum turn_cause cause);
 

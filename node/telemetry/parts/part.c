@@ -73,18 +73,23 @@ void parts_read(const struct row *r, enum part_prices prices, struct parts *ret)
     }
 }
 
-/* Most clients and gateways put two underscores before the tool. Gemini CLI has mcp_SERVER_TOOL. */
+/* Two underscores end a server's name, but a tool's own name can have them too. Behind a gateway,
+ * the next name is the server's. Gemini CLI has mcp_SERVER_TOOL. */
 struct slice part_server_of(struct slice tool)
 {
-    const struct slice mcp = SLICE("mcp_");
+    struct slice server = SLICE("");
 
-    for (size_t end = tool.n; end > 3; end--) {
-        if (tool.p[end - 3] == '_' && tool.p[end - 2] == '_') {
-            return slice_of(tool.p, end - 3);
+    for (size_t end = slice_starts(tool, SLICE("mcp__")) ? strlen("mcp__") : 1; end + 2 < tool.n;
+         end++) {
+        if (tool.p[end] == '_' && tool.p[end + 1] == '_' &&
+            (server.n == 0 || slice_ends(server, SLICE("gateway")) ||
+             slice_ends(server, SLICE("quorate")))) {
+            server = slice_of(tool.p, end++);
         }
     }
-    if (!slice_starts(tool, mcp)) {
-        return SLICE("");
+    if (server.n == 0 && slice_starts(tool, SLICE("mcp_"))) {
+        const size_t at = strlen("mcp_");
+        server = slice_of(tool.p, at + slice_find(slice_of(tool.p + at, tool.n - at), '_'));
     }
-    return slice_of(tool.p, mcp.n + slice_find(slice_of(tool.p + mcp.n, tool.n - mcp.n), '_'));
+    return server;
 }

@@ -139,7 +139,6 @@ static enum part_calls savings_calls(const struct row *r, const struct part *p)
                                                                               : p->calls;
 }
 
-/* A later row can change the verdict on the session, so its share of @sum is replaced. */
 static void savings_add_use(struct savings *s, const struct row *r, uint64_t session,
                             const struct part *p, struct savings_sum *sum)
 {
@@ -155,21 +154,15 @@ static void savings_add_use(struct savings *s, const struct row *r, uint64_t ses
                                   .session = savings_keep(s, r->session)};
         (void)strmap_put(&s->uses, key, u);
     }
-    sum->n -= u->is_judged;
-    sum->n_wasteful -= u->is_wasteful;
-    sum->saving_pusd -= u->is_wasteful ? u->pusd : 0;
+    u->requests++;
     if (p->kind == PART_DEFINITIONS) {
         u->pusd += p->pusd[s->prices];
         u->calls = (enum part_calls)i128_max(u->calls, savings_calls(r, p));
         u->is_wasteful = u->calls == PART_CALLS_NONE;
-        u->is_judged = u->is_wasteful || u->calls == PART_CALLS_SOME;
     } else {
         u->pusd += p->excess_pusd[s->prices];
         u->is_wasteful = u->is_wasteful || p->age >= SAVINGS_AGE_MIN;
     }
-    sum->n += u->is_judged;
-    sum->n_wasteful += u->is_wasteful;
-    sum->saving_pusd += u->is_wasteful ? u->pusd : 0;
 }
 
 /* --- rows --- */
@@ -217,6 +210,7 @@ static void savings_add_turn(struct savings *s, const struct row *r, const struc
                              .pusd = savings_amount(s, r),
                              .input_tokens = r->input_tokens,
                              .cached_tokens = r->cached_tokens,
+                             .output_tokens = r->output_tokens,
                              .tokens[PART_UNDIVIDED] = r->input_tokens};
 
     for (const struct part *p = parts->v; p < parts->v + parts->n; p++) {
@@ -237,6 +231,16 @@ void savings_add(struct savings *s, const struct row *request)
         s->is_full = true;
         return;
     }
+    if (row_has_miss(request)) {
+        struct savings_sum *cause =
+            savings_sum_of(s, &s->misses, PART_UNDIVIDED, request->ROW_MISS_CAUSE);
+        cause->n_wasteful++;
+        cause->saving_pusd +=
+            s->prices == PART_COST ? row_cache_loss(request) : request->ROW_MISS_PUSD;
+    }
+    if (request->kind == ROW_EVENT) {
+        return;
+    }
     parts_read(request, s->prices, &parts);
     savings_add_to(s, &s->total, request, &parts);
     if (s->n_group > 0) {
@@ -244,12 +248,5 @@ void savings_add(struct savings *s, const struct row *request)
     }
     if (s->has_turns && request->input_tokens > 0) {
         savings_add_turn(s, request, &parts);
-    }
-    if (row_has_miss(request)) {
-        struct savings_sum *cause =
-            savings_sum_of(s, &s->misses, PART_UNDIVIDED, request->ROW_MISS_CAUSE);
-        cause->n_wasteful++;
-        cause->saving_pusd +=
-            s->prices == PART_COST ? row_cache_loss(request) : request->ROW_MISS_PUSD;
     }
 }

@@ -18,9 +18,9 @@ struct savings_sum { /* Of one part in a group, or of one cause of cache misses.
     uint64_t tokens;
     i128 pusd;
     /* Only the total has these. They count sessions, or for a cause, requests. */
-    uint64_t n, n_wasteful;
+    uint64_t n, n_wasteful, wasteful_requests;
     i128 saving_pusd;
-    const struct savings_use *worst; /* It is found when the advice is written. */
+    const struct savings_use *worst;
 };
 /* What one session has spent on a server's definitions, or on the excess of a tool's results. */
 struct savings_use {
@@ -28,7 +28,8 @@ struct savings_use {
     struct slice team, key, session;
     i128 pusd;
     enum part_calls calls;
-    bool is_judged, is_wasteful;
+    uint64_t requests;
+    bool is_wasteful;
 };
 struct savings_group {
     struct slice keys[SAVINGS_GROUP_MAX];
@@ -39,7 +40,7 @@ struct savings_group {
 };
 struct savings_turn {
     struct slice id, subagent, model;
-    uint64_t at_us, pusd, input_tokens, cached_tokens, tokens[PART_REASONING];
+    uint64_t at_us, pusd, input_tokens, cached_tokens, output_tokens, tokens[PART_REASONING];
     bool is_unpriced;
 };
 
@@ -61,8 +62,8 @@ void savings_init(struct savings *s, enum part_prices prices);
 void savings_deinit(struct savings *s); /* It owns nothing before the first row or the writing. */
 /* Takes a list such as "team,user", which must outlive @s. Returns Q_EINVAL for other fields. */
 int savings_group_by(struct savings *s, struct slice names, struct errmsg *err);
-void savings_add(struct savings *s, const struct row *request);
-/* Writes the response of the API. @of is the result of the query that has supplied the rows. */
+void savings_add(struct savings *s, const struct row *request); /* Or the event of a cache miss. */
+/* Writes the API's response, once. @of is the result of the query that has supplied the rows. */
 void savings_write(struct savings *s, const struct result *of, struct buf *out);
 
 #endif /* NODE_TELEMETRY_PARTS_SAVINGS_H_ */

@@ -8,8 +8,9 @@
 #include "node/telemetry/model/output.h"
 #include "node/telemetry/parts/savings.h"
 
-#define SAVINGS_NAMED_MAX  100 /* In a list of parts. Cheaper ones get the name PART_OTHER. */
-#define SAVINGS_ADVICE_MAX 20
+#define SAVINGS_NAMED_MAX    100 /* In a list of parts. Cheaper ones get the name PART_OTHER. */
+#define SAVINGS_ADVICE_MAX   20
+#define SAVINGS_REQUESTS_MIN 3 /* Fewer do not show that a server is not needed. */
 
 static const struct {
     const char *name, *label;
@@ -150,6 +151,24 @@ static void savings_write_groups(struct savings *s, struct jsonw *w)
 
 /* --- advice --- */
 
+static void savings_judge_sessions(struct savings *s)
+{
+    const struct strmap_entry *e;
+
+    for (size_t at = 0; (e = strmap_next(&s->uses, &at)) != NULL;) {
+        const struct savings_use *u = e->value;
+        struct savings_sum *sum = u->sum;
+
+        sum->n += u->is_wasteful || u->calls == PART_CALLS_SOME;
+        if (u->is_wasteful) {
+            sum->n_wasteful++;
+            sum->wasteful_requests += u->requests;
+            sum->saving_pusd += u->pusd;
+            sum->worst = sum->worst == NULL || u->pusd > sum->worst->pusd ? u : sum->worst;
+        }
+    }
+}
+
 static int savings_by_saving(const void *a, const void *b)
 {
     const struct savings_sum *x = a, *y = b;
@@ -191,18 +210,14 @@ static void savings_write_advice(struct savings *s, struct jsonw *w)
 {
     const size_t n = s->total.n_sums + s->misses.n_sums;
     struct savings_sum *v = arena_alloc(&s->arena, (n + 1) * sizeof *v);
-    const struct strmap_entry *e;
 
-    for (size_t at = 0; (e = strmap_next(&s->uses, &at)) != NULL;) {
-        const struct savings_use *u = e->value;
-        if (u->is_wasteful && (u->sum->worst == NULL || u->pusd > u->sum->worst->pusd)) {
-            u->sum->worst = u;
-        }
-    }
     (void)savings_list(&s->misses, v + savings_list(&s->total, v));
     qsort(v, n, sizeof *v, savings_by_saving);
     jsonw_karr(w, "advice");
     for (size_t i = 0; i < n && i < SAVINGS_ADVICE_MAX && v[i].saving_pusd > 0; i++) {
+        if (v[i].kind == PART_DEFINITIONS && v[i].wasteful_requests < SAVINGS_REQUESTS_MIN) {
+            continue;
+        }
         jsonw_obj(w);
         savings_write_words(&v[i], &s->arena, w);
         savings_write_usd(w, "saving_usd", v[i].saving_pusd);
@@ -238,6 +253,7 @@ static void savings_write_turns(struct savings *s, struct jsonw *w)
     jsonw_karr(w, "turns");
     for (size_t i = 0; i < n && i < SAVINGS_TURNS_MAX; i++) {
         jsonw_obj(w);
+        jsonw_ku64(w, "turn", i + 1);
         jsonw_kslice(w, "id", v[i].id);
         row_json_time(w, "at", v[i].at_us);
         jsonw_ku64(w, "at_us", v[i].at_us);
@@ -247,6 +263,7 @@ static void savings_write_turns(struct savings *s, struct jsonw *w)
         jsonw_kbool(w, "unpriced", v[i].is_unpriced);
         jsonw_ku64(w, "input_tokens", v[i].input_tokens);
         jsonw_ku64(w, "cached_tokens", v[i].cached_tokens);
+        jsonw_ku64(w, "output_tokens", v[i].output_tokens);
         jsonw_kobj(w, "tokens");
         for (size_t k = 0; k < ARRAY_LEN(v->tokens); k++) {
             jsonw_ku64(w, savings_kinds[k].name, v[i].tokens[k]);
@@ -263,6 +280,7 @@ void savings_write(struct savings *s, const struct result *of, struct buf *out)
     struct result doubts = *of;
     struct jsonw w;
 
+    savings_judge_sessions(s);
     jsonw_init_obj(&w, out);
     jsonw_kbool(&w, "estimated", true);
     savings_write_parts(&s->total, &w);

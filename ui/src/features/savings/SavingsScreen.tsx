@@ -45,7 +45,7 @@ export function SavingsScreen(): JSX.Element {
   const grouped = useParts({ ...scope, group: by.value === 'session' ? 'team,session' : by.value, limit: MOST_GROUPS });
   const report = useKept(grouped, JSON.stringify(scope));
   const [misses, causes] = useCauses(period, filter);
-  // Unlike the report's advice, the causes include writes that were never read.
+  // Unlike the report's advice, the causes link to their requests, and include those without a price.
   const changes = [...report.data?.advice.filter(({ kind }) => kind !== 'cache_miss').map(withExample) ?? [], ...causes];
   const { groups, total = 0 } = grouped.data ?? {};
   const hrefOf = (group: DividedGroup): string => (group.session
