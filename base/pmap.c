@@ -34,13 +34,19 @@ static uint32_t pmap_bit(struct slice key, uint64_t hash, unsigned level)
 {
     if (level >= PMAP_LEVELS) {
         hash = slice_hash(key, level / PMAP_LEVELS);
+        level %= PMAP_LEVELS;
     }
-    return (uint32_t)1 << (hash >> PMAP_BITS * (level % PMAP_LEVELS) & ((1u << PMAP_BITS) - 1));
+    return (uint32_t)1 << (hash >> PMAP_BITS * level & ((1u << PMAP_BITS) - 1));
 }
 
-static unsigned pmap_place(const struct pmap_node *n, uint32_t bit)
+/* The baseline of x86-64 cannot count bits, and the compiler's substitute is a call. */
+static inline unsigned pmap_place(const struct pmap_node *n, uint32_t bit)
 {
-    return (unsigned)__builtin_popcount(n->used & (bit - 1));
+    uint32_t v = n->used & (bit - 1);
+
+    v -= v >> 1 & 0x55555555u;
+    v = (v & 0x33333333u) + (v >> 2 & 0x33333333u);
+    return ((v + (v >> 4)) & 0x0f0f0f0fu) * 0x01010101u >> 24;
 }
 
 static unsigned pmap_count(const struct pmap_node *n)
@@ -219,7 +225,7 @@ struct pmap pmap_clone(const struct pmap *m)
 struct pmap_entry *pmap_get(const struct pmap *m, struct slice key)
 {
     const struct pmap_node *n = m->root;
-    uint64_t hash = slice_hash(key, 0);
+    const uint64_t hash = n != NULL ? slice_hash(key, 0) : 0;
 
     for (unsigned level = 0; n != NULL; level++) {
         uint32_t bit = pmap_bit(key, hash, level);

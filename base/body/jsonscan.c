@@ -541,6 +541,16 @@ static struct jsonindex_range scan_range(const struct jsonscan_value *v)
                      : (struct jsonindex_range){0, 0};
 }
 
+size_t jsonscan_n_members(const struct jsonscan *s, const struct chunkq *bytes)
+{
+    size_t n = SIZE_MAX;
+
+    if (s->index.n_bytes == bytes->n_bytes && bytes->n_bytes > 0 && !s->index.members.full) {
+        (void)jsonindex_members(&s->index, &n);
+    }
+    return n;
+}
+
 struct body jsonscan_body(struct jsonscan *s, const struct chunkq *bytes,
                           const struct jsonscan_value *messages, const struct jsonscan_value *tools)
 {

@@ -74,6 +74,8 @@ size_t jsonscan_object_at(
     const struct jsonscan
         *s); /* Offset of the opening brace: where a first member can be spliced in, after it. */
 bool jsonscan_object_empty(const struct jsonscan *s);
+/* Returns how many members @bytes has, or SIZE_MAX if the index does not show that. */
+size_t jsonscan_n_members(const struct jsonscan *s, const struct chunkq *bytes);
 /* Returns @bytes as a body. If they are what @s has accepted, the body uses its index, and is valid
  * until the next reset. BODY_SETTINGS leaves out @messages and @tools, which may be NULL. */
 struct body jsonscan_body(struct jsonscan *s, const struct chunkq *bytes,

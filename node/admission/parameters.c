@@ -130,11 +130,9 @@ static unsigned parameters_of(struct body object, bool is_nested)
 
 unsigned parameters_read(const struct chat_scan *s, const struct chunkq *body)
 {
-    const struct body request = chat_body(s, body);
-
     if (body->n_bytes >
         THRESHOLD_EDIT_BYTES) { /* With many members, it would all be passed over. */
         return PARAMETER_OTHER;
     }
-    return tools_fields_are_ordinary(s, body_count(request)) ? 0 : parameters_of(request, false);
+    return tools_fields_are_ordinary(s, body) ? 0 : parameters_of(chat_body(s, body), false);
 }

@@ -241,7 +241,7 @@ static void view_search_facts(struct view_search *s)
 
 static bool view_search_of(struct view_search *s, const struct view *v)
 {
-    s->team = view_team_find(v, s->key);
+    s->team = s->lists->map.n > 0 ? view_team_find(v, s->key) : NULL;
     view_path_clear(s->path);
     if (s->of_child) { /* The ledger applies the amounts of its ancestors to this one. */
         view_found(s, s->key->child->budget);

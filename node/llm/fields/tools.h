@@ -57,8 +57,8 @@ void tools_fields_each_model(const struct chat_scan *s, const struct chunkq *bod
 bool tools_models_each(const struct chat_scan *s, const struct chunkq *body, chat_other_model_cb cb,
                        void *arg);
 
-/* Whether all @n members of the request are common ones that need not be read. */
-bool tools_fields_are_ordinary(const struct chat_scan *s, size_t n);
+/* Whether all members of the request are common ones that need not be read. */
+bool tools_fields_are_ordinary(const struct chat_scan *s, const struct chunkq *body);
 /* Internal: the part of chat_tools_read() that reads the fields. */
 void tools_fields_read(const struct chat_scan *s, const struct chunkq *body, struct chat_tools *t);
 

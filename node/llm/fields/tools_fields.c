@@ -254,7 +254,7 @@ static void read_member(struct reader *r, struct slice name, struct body value)
 
 /* Whether the scanner has found all @n members among the commonest ones, none of which has to be
  * read. That saves looking them up. */
-bool tools_fields_are_ordinary(const struct chat_scan *s, size_t n)
+bool tools_fields_are_ordinary(const struct chat_scan *s, const struct chunkq *body)
 {
     static const enum chat_field common[] = {FIELD_MODEL,
                                              FIELD_MESSAGES,
@@ -263,7 +263,9 @@ bool tools_fields_are_ordinary(const struct chat_scan *s, size_t n)
                                              FIELD_MAX_COMPLETION_TOKENS,
                                              FIELD_STREAM_OPTIONS,
                                              FIELD_INPUT};
+    size_t n = chat_scan_is_split(s) ? SIZE_MAX : jsonscan_n_members(s->json, body);
 
+    n = n != SIZE_MAX ? n : body_count(chat_body(s, body));
     if (s->path != NULL || n > ARRAY_LEN(common)) {
         return false;
     }
@@ -276,12 +278,11 @@ bool tools_fields_are_ordinary(const struct chat_scan *s, size_t n)
 /* Only members that may add to the cost are parsed. */
 static void read_body(struct reader *r, const struct chat_scan *s, const struct chunkq *body)
 {
-    const struct body request = chat_body(s, body);
     struct body_iter it;
 
     r->legacy = s->legacy;
-    if (!tools_fields_are_ordinary(s, body_count(request))) {
-        for (body_iter_init(&it, request); body_next(&it);) {
+    if (!tools_fields_are_ordinary(s, body)) {
+        for (body_iter_init(&it, chat_body(s, body)); body_next(&it);) {
             read_member(r, it.key, it.value);
         }
     }

@@ -80,8 +80,7 @@ static bool models_read(struct models_walk *w, const struct fields_row *parent, 
 bool tools_models_each(const struct chat_scan *s, const struct chunkq *body, chat_other_model_cb cb,
                        void *arg)
 {
-    const struct body request = chat_body(s, body);
     struct models_walk w = {cb, arg, TOOLS_MODELS_MAX, TOOLS_MODELS_BYTES_MAX};
 
-    return tools_fields_are_ordinary(s, body_count(request)) || models_read(&w, NULL, request);
+    return tools_fields_are_ordinary(s, body) || models_read(&w, NULL, chat_body(s, body));
 }
