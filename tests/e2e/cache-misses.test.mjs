@@ -89,6 +89,14 @@ describe('prompt cache misses', { skip: listsMissing }, () => {
     assert.deepEqual([Number(event.cache_loss_usd), event.team, event.model], [usd(written, 375 - 300), 'green', CLAUDE]);
     assert.equal((await cluster.admin('POST', 'query', { from: 'requests', filter: 'team=green type=generation', total: true })).total, 3);
     assert.deepEqual((await cluster.admin('POST', 'query', { from: 'records', filter: 'user=ada' })).items, [], 'an erased user stays erased');
+    await cluster.apply({ kind: 'setting', name: 'self_service', spec: { enabled: true } });
+    const other = (await cluster.key({ team: 'green' })).secret;
+    await awaitKey(cluster, other);
+    const adviceFor = async (secret) => (await (await fetch(`http://127.0.0.1:${cluster.nodes[0].admin}/admin/v1/usage/parts`,
+      { headers: { authorization: `Bearer ${secret}` } })).json()).advice.filter(({ name }) => name === 'never_read');
+    const [advice] = await cluster.until('the advice has it', async () => { const found = await adviceFor(green); return found.length > 0 && found; });
+    assert.ok(Number(advice.saving_usd) >= Number(event.cache_loss_usd) && advice.fix.startsWith('Mark only'));
+    assert.deepEqual(await adviceFor(other), []);
 
     simulator.caches.now += 6 * 60_000;
     assert.deepEqual(causes(await ask(goOn(lonely))), ['expired: idle for under an hour']);

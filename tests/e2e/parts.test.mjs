@@ -1,7 +1,9 @@
 // What the money bought, with the vendor simulator. Consecutive turns go to different nodes, one of them a gateway.
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
+import { once } from 'node:events';
 import fs from 'node:fs';
+import http from 'node:http';
 import path from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { promisify } from 'node:util';
@@ -122,6 +124,46 @@ describe('parts of the cost', { skip: listsMissing }, () => {
     assert.equal(JSON.parse((await cluster.ctl('usage', '--by', 'part', '--filter', 'session=chatty', '-o', 'json')).out)[0].advice.kind, 'large_results');
   });
 
+  test('a cost that arrives late keeps its parts, also where no cache is reported', async (t) => {
+    const waiting = [];
+    const finish = (r) => r.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify({ object: 'chat.completion',
+      choices: [{ index: 0, message: { content: 'Hi' }, finish_reason: 'stop' }], usage: { prompt_tokens: 5000, completion_tokens: 10 } }));
+    const server = http.createServer((q, r) => q.resume().on('end', () => (q.url.startsWith('/slow') ? waiting.push(r) : finish(r))));
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    t.after(() => { server.close(); server.closeAllConnections(); });
+    await cluster.apply(...['slow', 'quick'].flatMap((name) => [{ kind: 'model', name: `${name}/m`, spec: { input_usd_per_mtok: 1, output_usd_per_mtok: 1 } },
+      { kind: 'provider', name, spec: { dialect: 'openai', base_url: `http://127.0.0.1:${server.address().port}/${name}`, allow_private: true } }]),
+    { kind: 'route', name: 'both', spec: { strategy: 'priority', targets: ['slow', 'quick'].map((provider) => ({ provider, model: 'm' })) } });
+    await awaitKey(cluster, (await cluster.key({ team: 'red' })).secret);
+    const [node] = cluster.nodes;
+    const ask = (session, c, headers, signal) => fetch(`http://127.0.0.1:${node.gateway}/v1/chat/completions`, { method: 'POST', signal,
+      headers: { authorization: `Bearer ${red}`, 'x-quorate-session': session, ...headers }, body: JSON.stringify(APIS.chat(job(c))[1]) });
+    const drained = async () => /^quorate_upstream_drained_total (\d+)/m.exec(await (await fetch(`http://127.0.0.1:${node.admin}/metrics`)).text())?.[1] ?? '0';
+
+    for (const words of [100, 8000]) { // Another thread reads the larger one.
+      const client = new AbortController(), earlier = await drained();
+      const left = assert.rejects(ask(`left-${words}`, { model: 'slow/m', steps: [step('Bash', words)] }, {}, client.signal));
+      await cluster.until('the provider has the request', () => waiting.length > 0);
+      client.abort();
+      await left;
+      await cluster.until('the client has left', async () => await drained() !== earlier);
+      finish(waiting.pop());
+      const report = await reportOf(cluster, `session=left-${words}`, 1);
+      assert.ok(partOf(report, 'tool results: Bash') && !partOf(report, 'not divided'));
+    }
+    let seconds = 0; // On a slow machine, the second target can time out too.
+    for (let isOutlived = false; !isOutlived;) {
+      assert.ok(++seconds < 10);
+      const response = await ask(`outlived-${seconds}`, { model: 'both' }, { 'x-litellm-timeout': String(seconds) });
+      await response.text();
+      isOutlived = response.ok && waiting.length > 0;
+      waiting.splice(0).forEach(finish);
+    }
+    const report = await reportOf(cluster, `session=outlived-${seconds}`, 1);
+    assert.deepEqual([report.cost_usd, partOf(report, 'not divided').cost_usd], ['0.01002', '0.00501']);
+    assert.deepEqual(report.advice, [], 'one request does not show that a server is not needed');
+  });
+
   test('names are bounded, and erased with their user', async () => {
     const steps = [step(`secret\u001b${'x'.repeat(500)}`, 500), ...Array.from({ length: 200 }, (_, i) => step(`secret${i}`, 5)), step('mcp__jira__search', 5)];
     const report = await one('many', job({ steps, headers: { 'x-quorate-user': 'ada' } }));
@@ -163,5 +205,13 @@ describe('parts of the cost', { skip: listsMissing }, () => {
     assert.match((await run('python3', '-c', ON_TERMINAL, ...argv)).stdout,
       /largest parts are about: tool results: Read \(0\.\d+ USD\), system prompt \(.*\), definitions: mcp__jira \(/);
     assert.doesNotMatch((await run(...argv)).stderr, /parts/);
+  });
+
+  test("reports of one team take turns, and only a key's ancestors get one", async () => {
+    const keys = `${cluster.gatewayUrl(cluster.nodes[0])}/v1/quorate/keys`, as = (secret) => ({ headers: { authorization: `Bearer ${secret}` } });
+    const create = async () => (await fetch(keys, { ...as(red), method: 'POST', body: '{"amount":"1"}' })).json();
+    const [child, sibling] = [await create(), await create()];
+    const statuses = await Promise.all([blue, sibling.key, child.key, ...Array(12).fill(red)].map(async (secret) => (await fetch(`${keys}/${child.id}/parts`, as(secret))).status));
+    assert.deepEqual(statuses, [404, 404, ...Array(13).fill(200)]);
   });
 });

@@ -50,7 +50,7 @@ static struct body dialog_decode(struct body v, struct arena *a)
                : v;
 }
 
-static void dialog_write_tool(struct jsonw *w, struct body tool, struct arena *a)
+static void dialog_write_tool(struct jsonw *w, struct body tool, bool is_complete, struct arena *a)
 {
     const struct slice about = body_string(body_get(tool, "description"), a);
     const struct body schema =
@@ -65,7 +65,7 @@ static void dialog_write_tool(struct jsonw *w, struct body tool, struct arena *a
     jsonw_kstr(w, "type", "function");
     jsonw_kobj(w, "function");
     jsonw_kslice(w, "name", body_string(body_get(tool, "name"), a));
-    if (about.n > 0) {
+    if (about.n > 0 || is_complete) {
         jsonw_kslice(w, "description", about);
     }
     if (json.n > 0 && json_parse_raw_numbers(json, &doc, NULL) == 0) {
@@ -76,29 +76,30 @@ static void dialog_write_tool(struct jsonw *w, struct body tool, struct arena *a
     jsonw_obj_end(w);
 }
 
-static void dialog_write_nested(struct jsonw *w, struct body v, unsigned depth, struct arena *a)
+static void dialog_write_nested(struct jsonw *w, struct body v, bool is_complete, unsigned depth,
+                                struct arena *a)
 {
     struct body_iter it;
     struct body inner;
 
     v = dialog_decode(v, a);
     for (body_iter_init(&it, v); depth > 0 && body_type(v) == BODY_ARRAY && body_next(&it);) {
-        dialog_write_nested(w, it.value, depth - 1, a);
+        dialog_write_nested(w, it.value, is_complete, depth - 1, a);
     }
     inner = dialog_member(v, "function toolSpec functionDeclarations function_declarations");
     inner = body_is_given(inner) ? inner : body_member(v, SLICE("tool.json_schema"));
     if (body_is_given(inner) && depth > 0) {
-        dialog_write_nested(w, inner, depth - 1, a);
+        dialog_write_nested(w, inner, is_complete, depth - 1, a);
     } else if (body_string(dialog_member(v, "name"), a).n > 0) {
-        dialog_write_tool(w, v, a);
+        dialog_write_tool(w, v, is_complete, a);
     }
 }
 
-void dialog_write_tools(struct jsonw *w, struct body tools)
+void dialog_write_tools(struct jsonw *w, struct body tools, bool is_complete)
 {
     struct arena a;
 
     arena_init(&a, NULL);
-    dialog_write_nested(w, tools, DIALOG_TOOLS_DEPTH, &a);
+    dialog_write_nested(w, tools, is_complete, DIALOG_TOOLS_DEPTH, &a);
     arena_deinit(&a);
 }

@@ -151,7 +151,7 @@ static void conversation_find_tools(struct jsonw *tools, const struct row *r, st
         body_get(body_of_text(r->details), "parameters.tools")};
 
     for (size_t i = 0; i < ARRAY_LEN(places) && tools->out->n == 0; i++) {
-        dialog_write_tools(tools, places[i]);
+        dialog_write_tools(tools, places[i], false);
     }
 }
 
@@ -194,7 +194,7 @@ static void conversation_add_list(struct buf *messages, struct jsonw *tools, str
     }
     for (body_iter_init(&it, list); body_next(&it);) {
         if (tools != NULL && conversation_is_definition(it.value)) {
-            dialog_write_tools(tools, body_get(it.value, "content"));
+            dialog_write_tools(tools, body_get(it.value, "content"), false);
         } else {
             conversation_add(messages, it.value, a);
         }

@@ -7,6 +7,8 @@
 #include <cmocka.h>
 
 #include "base/check.h"
+#include "node/llm/dialect/dialog.h"
+#include "node/policy/guardrails/history.h"
 #include "node/policy/guardrails/turns.h"
 
 static void test_labels(void **state)
@@ -30,14 +32,63 @@ static void test_labels(void **state)
 
         assert_int_equal(json_parse_loose_raw(slice_str(cases[i].json), &doc), 0);
         assert_int_equal(turns_of_message(yyjson_doc_get_root(doc), 0, 0).role, cases[i].role);
-        assert_int_equal(turns_is_result(yyjson_doc_get_root(doc)), cases[i].is_result);
+        assert_int_equal(dialog_is_trusted_result(yyjson_doc_get_root(doc)), cases[i].is_result);
         yyjson_doc_free(doc);
+    }
+}
+
+/* Appends a request that has @turn between two replies. An apostrophe stands for a quote. */
+static struct slice request_with(const char *turn, struct buf *out)
+{
+    buf_init(out, 4096);
+    buf_printf(out,
+               "{'input':[{'role':'user','content':'Kept'},{'role':'assistant'},%s,"
+               "{'role':'model','parts':[{'text':' No.'}]},{'role':'user','content':'Kept'}]}",
+               turn);
+    for (size_t i = 0; i < out->n; i++) {
+        out->p[i] = out->p[i] == '\'' ? '"' : out->p[i];
+    }
+    return buf_slice(out);
+}
+
+#define NOTE "'" HISTORY_NOTE "'"
+
+static void test_a_refused_turn_loses_its_content(void **state)
+{
+    static const char *const cases[][2] = {
+        {"{'role':'system','content':'Kept'},{'role':'user','content':'x'}",
+         "{'role':'system','content':'Kept'},{'role':'user','content':" NOTE "}"},
+        {"{'role':'tool','tool_call_id':'1','content':[{'text':'x'}]}",
+         "{'role':'tool','tool_call_id':'1','content':" NOTE "}"},
+        {"{'content':[{'type':'tool_result','tool_use_id':'1','content':'x'},{'type':'image'}]}",
+         "{'content':[{'type':'tool_result','tool_use_id':'1','content':" NOTE
+         "},{'type':'text','text':" NOTE "}]}"},
+        {"{'type':'function_call_output','output':'x'},{'content':[{'type':'input_image'}]}",
+         "{'type':'function_call_output','output':" NOTE
+         "},{'content':[{'type':'input_text','text':" NOTE "}]}"},
+        {"{'parts':[{'functionResponse':{'name':'f','response':{'x':1}}},{'inlineData':{}}]}",
+         "{'parts':[{'functionResponse':{'name':'f','response':{'output':" NOTE "}}},{'text':" NOTE
+         "}]}"}};
+
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct buf given, expected, out;
+
+        buf_init(&out, 4096);
+        assert_false(
+            history_remove_refused(request_with(cases[i][0], &given), &SLICE("Yes."), 1, &out));
+        assert_true(history_remove_refused(buf_slice(&given), &SLICE("No."), 1, &out));
+        assert_true(slice_eq(buf_slice(&out), request_with(cases[i][1], &expected)));
+        buf_deinit(&given);
+        buf_deinit(&expected);
+        buf_deinit(&out);
     }
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_labels)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_labels),
+                                       cmocka_unit_test(test_a_refused_turn_loses_its_content)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

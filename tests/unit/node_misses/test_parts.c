@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "base/check.h"
 #include "node/telemetry/misses/turn.h"
 #include "node/telemetry/parts/divide.h"
 #include "node/telemetry/parts/weigh.h"
@@ -143,9 +144,26 @@ static void a_text_of_any_length_weighs_the_same_with_escapes(void **state)
     }
 }
 
+static void a_name_shows_its_server(void **state)
+{
+    static const char *const cases[][2] = {{"mcp__jira__issue__get", "mcp__jira"},
+                                           {"jira__issue__get", "jira"},
+                                           {"mcp__gateway__jira__issue__get", "mcp__gateway__jira"},
+                                           {"mcp__gateway__search", "mcp__gateway"},
+                                           {"mcp_jira_search", "mcp_jira"},
+                                           {"get_weather", ""},
+                                           {"__init__", ""}};
+
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        assert_true(slice_eq(part_server_of(slice_str(cases[i][0])), slice_str(cases[i][1])));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_name_shows_its_server),
         cmocka_unit_test(reads_writes_and_input_apply_in_the_order_of_the_prompt),
         cmocka_unit_test(parts_add_up_even_if_they_are_damaged),
         cmocka_unit_test(a_text_of_any_length_weighs_the_same_with_escapes)};

@@ -102,7 +102,7 @@ static void litellm_write(const struct adapter_part *p, struct jsonw *w)
     litellm_write_items(p->items, p->n, CONTENT_CALL, "tool_calls", w);
     jsonw_key(w, "tools");
     jsonw_arr(w);
-    dialog_write_tools(w, body_of_text(p->all->tools));
+    dialog_write_tools(w, body_of_text(p->all->tools), true);
     jsonw_arr_end(w);
     adapter_write_messages(p, w, "structured_messages");
     jsonw_kslice(w, "model", p->facts->model);
