@@ -216,7 +216,8 @@ const char *usage_parse(struct call *c, struct usage_query *q)
         by = q->is_focus ? SLICE(FOCUS_GROUP_BY) : SLICE("team,model");
     }
     if (!usage_parse_by(q, by)) {
-        return "Invalid grouping: expected up to 8 of " USAGE_DIMENSIONS ".";
+        return "Invalid grouping: expected up to 8 of " USAGE_DIMENSIONS
+               ". `quoratectl usage` also takes session, agent, part and turn.";
     }
     wrong = usage_parse_filter(c, q);
     if (wrong != NULL) {

@@ -526,8 +526,13 @@ void req_write_log(struct req *r)
     }
     if (r->log.late != NULL) {
         r->log.late->req = NULL;
+        r->log.late->watch = r->log.watch;
         LIST_EACH (it, &r->log.late->peers) {
             LIST_ENTRY(it, struct req_late_cost, peers)->req = NULL;
+            LIST_ENTRY(it, struct req_late_cost, peers)->watch = r->log.watch;
+        }
+        if (r->log.watch != NULL) {
+            r->log.watch->is_late = true;
         }
     }
     if (r->endpoint->handler->unlogged || (r->log.only_errors && rec->code[0] == 0)) {
@@ -615,6 +620,7 @@ static void req_late_cost_pass_on(struct req_late_cost *l)
 void req_late_cost_end(struct req_late_cost *l, struct req_worker *w)
 {
     struct row row;
+    struct buf out;
 
     if (l->peers.next != NULL && !list_empty(&l->peers)) {
         req_late_cost_pass_on(l);
@@ -625,10 +631,11 @@ void req_late_cost_end(struct req_late_cost *l, struct req_worker *w)
         req_add_cost(l->req, &l->cost);
         l->req->log.late = NULL;
     }
-    if (l->row.n == 0) {
+    if (l->row.n == 0 && l->watch == NULL) {
         return;
     }
-    if (row_decode(&l->row, &row)) {
+    buf_init(&out, 0);
+    if (l->row.n > 0 && row_decode(&l->row, &row)) {
         row.usage_facts = req_usage_facts(row.cost_pusd, row.usage_facts, &l->cost);
         row.cost_pusd = (uint64_t)i128_to_i64_sat(row.cost_pusd + l->cost.pusd);
         row.discount_pusd += (uint64_t)i128_to_i64_sat(l->cost.discount_pusd);
@@ -640,7 +647,16 @@ void req_late_cost_end(struct req_late_cost *l, struct req_worker *w)
         row.cache_write_tokens += l->cost.cache_write_tokens;
         row.saved_pusd += l->cost.saved_pusd;
         row.saved_markup_pusd += l->cost.saved_markup_pusd;
-        records_out_add(&w->rows, &row);
+        if (l->watch != NULL) {
+            records_out_init_long(&out);
+            row_add(&out, &row);
+        } else {
+            records_out_add(&w->rows, &row);
+        }
+    }
+    if (l->watch != NULL) {
+        miss_watch_expect_row(l->watch);
+        miss_watch_add_row(l->watch, &out);
     }
     w->late_bytes -= l->row.n;
     buf_deinit(&l->row);
