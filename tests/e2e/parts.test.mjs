@@ -143,7 +143,7 @@ describe('parts of the cost', { skip: listsMissing }, () => {
     for (const words of [100, 8000]) { // Another thread reads the larger one.
       const client = new AbortController(), earlier = await drained();
       const left = assert.rejects(ask(`left-${words}`, { model: 'slow/m', steps: [step('Bash', words)] }, {}, client.signal));
-      await cluster.until('the provider has the request', () => waiting.length > 0);
+      await cluster.until('the provider has the request', async () => waiting.length > 0);
       client.abort();
       await left;
       await cluster.until('the client has left', async () => await drained() !== earlier);
