@@ -92,13 +92,13 @@ static bool prompt_image_is_low(const struct prompt *p, yyjson_val *part)
 }
 
 /* Accounts for an image or audio part. Returns false for other parts, and for screenshots. */
-static bool prompt_media(struct prompt *p, yyjson_val *part, struct slice type)
+static bool prompt_media(struct prompt *p, yyjson_val *part, struct slice type,
+                         enum dialog_kind kind)
 {
     yyjson_val *audio = yyjson_obj_get(part, "input_audio");
     struct slice data;
 
-    if (dialog_kind_of_type(type) == DIALOG_IMAGE &&
-        !slice_eq(type, SLICE("computer_screenshot"))) {
+    if (kind == DIALOG_IMAGE && !slice_eq(type, SLICE("computer_screenshot"))) {
         data = prompt_head(p, prompt_image_data(p, part), true);
         p->remote = p->remote || (data.n == 0 && !prompt_is_upload(part) &&
                                   !prompt_is_upload(yyjson_obj_get(part, "source")));
@@ -162,17 +162,19 @@ static void prompt_object(struct prompt *p, yyjson_val *obj)
                                         SLICE_INIT("input_audio"), SLICE_INIT("file_data"),
                                         SLICE_INIT("audio")};
     struct slice type = json_slice(yyjson_obj_get(obj, "type"));
+    const enum dialog_kind kind = type.n > 0 ? dialog_kind_of_type(type) : DIALOG_OTHER;
     yyjson_val *key, *val;
     size_t i, n;
 
     /* A tool call holds only text, and an agent's turn has hundreds. */
-    if (slice_eq(type, SLICE("tool_use")) || prompt_media(p, obj, type) ||
-        prompt_file(p, obj, type)) {
+    if (slice_eq(type, SLICE("tool_use")) ||
+        ((kind == DIALOG_IMAGE || kind == DIALOG_MEDIA) &&
+         (prompt_media(p, obj, type, kind) || prompt_file(p, obj, type)))) {
         return;
     }
     if (prompt_is_text(obj, type)) {
         p->cites = true;
-    } else if (prompt_is_media(dialog_kind_of_type(type), type) || slice_eq(type, SLICE("url")) ||
+    } else if (prompt_is_media(kind, type) || slice_eq(type, SLICE("url")) ||
                slice_eq(type, SLICE("item_reference"))) {
         p->unbounded = true;
         p->remote = p->remote || !slice_eq(type, SLICE("item_reference"));
