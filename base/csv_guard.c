@@ -26,20 +26,6 @@ void csv_guard_add(struct csv_guard *g, struct slice piece, struct buf *out)
     }
 }
 
-void csv_guard_rows(struct buf *file, size_t start)
-{
-    struct buf rows;
-
-    if (file->full || file->n == start) {
-        return;
-    }
-    buf_init(&rows, SIZE_MAX / 2);
-    csv_guard_add(&(struct csv_guard){0}, slice_of(file->p + start, file->n - start), &rows);
-    file->n = start;
-    buf_add_slice(file, buf_slice(&rows));
-    buf_deinit(&rows);
-}
-
 struct slice csv_guard_remove(struct slice field, struct arena *a)
 {
     const struct slice guard = SLICE(CSV_GUARD);

@@ -16,8 +16,6 @@ struct csv_guard { /* It starts as zero. */
 
 /* Appends the next @piece of a file in CSV_STANDARD. Guarding a file twice changes nothing more. */
 void csv_guard_add(struct csv_guard *g, struct slice piece, struct buf *out);
-/* Guards the whole rows that @file has from @start on. */
-void csv_guard_rows(struct buf *file, size_t start);
 /* Returns a @field that has been read, without its guards. */
 struct slice csv_guard_remove(struct slice field, struct arena *a);
 

@@ -101,7 +101,8 @@ static int reconcile_read_month(struct reconcile *r)
     }
     (void)snprintf(r->month, sizeof r->month, "%.*s-01", month.n < 10 ? (int)month.n : 10, month.p);
     if (civil_parse(r->month, &start_ms) != 0) {
-        return cli_fail(CLI_USAGE, "--month takes a month such as 2026-11");
+        return cli_fail(CLI_USAGE,
+                        "--month takes a month such as 2026-11, or without --close, last-month");
     }
     r->month[strlen("2026-11")] = 0;
     civil_from_ms(start_ms, &first);

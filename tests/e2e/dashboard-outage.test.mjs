@@ -82,7 +82,8 @@ test("yesterday's outage", { timeout: 600_000, skip: browserMissing || (!FAKETIM
 
   await t.test("the provider's page names it in the default period", async () => {
     await p.go('providers/main');
-    const [from, to] = [start, start + 10 * MINUTE].map((ms) => new Date(ms).toISOString().slice(11, 16));
+    const { items } = await c.admin('GET', 'query?from=attempts&filter=error=true&sort=start&limit=1000');
+    const [from, to] = [items[0].at_us / 1000, items.at(-1).at_us / 1000 + MINUTE].map((ms) => new Date(ms).toISOString().slice(11, 16));
     await card('Outages').getByText(`${failures.length} attempts failed`).waitFor();
     assert.match(await card('Outages').getByRole('listitem').textContent(), new RegExp(`${from} – ${to}`));
     assert.equal(await p.stat('Attempts').textContent(), main.calls.length.toLocaleString('en'));
@@ -137,5 +138,12 @@ test("yesterday's outage", { timeout: 600_000, skip: browserMissing || (!FAKETIM
     await other.sees('spare/m');
     assert.equal(await other.tab.getByText(MESSAGES[503]).count(), 0);
     await other.isUsable('an outage, for an analyst');
+  });
+
+  await t.test('usage stands in for records that are gone', async () => {
+    await p.tab.route('**/admin/v1/query', (route) => route.fulfill({ json: { groups: [], items: [] } }));
+    await p.go('providers/main?since=30d');
+    await p.sees('The request log has no attempts in this period');
+    await card('History').getByText(`main: ${failures.length} of`).waitFor();
   });
 });

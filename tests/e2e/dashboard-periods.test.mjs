@@ -111,6 +111,8 @@ test('a duration may be typed in words', () => {
 
 test('an outage spans its quiet minutes, and neither stray nor usual failures are one', () => {
   const minutes = [[9, 1, 1], [0, 50, 20], [4, 1, 1], [12, 1000, 5], [30, 1, 1], [60, 1000, 30]]
-    .map(([minute, attempts, failures]) => ({ at: minute * ui.MINUTE, attempts, failures }));
-  assert.deepEqual(ui.findOutages(minutes), [{ from: 0, to: 10 * ui.MINUTE, failures: 22 }]);
+    .map(([minute, attempts, failures]) => ({ model: 'm', at: minute * ui.MINUTE, attempts, failures }));
+  assert.deepEqual(ui.findOutages(minutes), [{ model: 'm', from: 0, to: 10 * ui.MINUTE, failures: 22 }]);
+  const retired = Array.from({ length: 60 }, (_, i) => ({ model: 'old', at: i * ui.MINUTE, attempts: 1, failures: 1 }));
+  assert.deepEqual(ui.findOutages([...retired, ...minutes]).map(({ model, failures }) => [model, failures]), [['old', 60], ['m', 22]]);
 });

@@ -1,5 +1,6 @@
 // Named periods in every report, and a closed quarter that equals its statements.
 import assert from 'node:assert/strict';
+import fs from 'node:fs';
 import test from 'node:test';
 import { chat, chatProvider, teamKey } from './lib/chat.mjs';
 import { Cluster } from './lib/cluster.mjs';
@@ -111,6 +112,8 @@ test('a quarter in Tokyo', { timeout: 300_000, skip: !FAKETIME && 'it needs libf
       assert.deepEqual([total.cost_usd, total.corrections_usd, total.corrected_cost_usd], ['8', '1.75', '9.75'], by);
       assert.equal(/Corrections are divided/.test(warning), /user|node|tier/.test(by), by);
     }
+    const unknown = await get('usage?since=2031-Q1&filter=user=ann,tag.centre!=x');
+    assert.deepEqual([unknown.rows[0].corrected_cost_usd, /are left out/.test(unknown.warning)], [undefined, true]);
     assert.match(await ctl('usage', '--since', 'last-quarter'), /COST USD +CORRECTIONS +CORRECTED COST[^]*\na +m +6 .* 6 +-0\.5 +5\.5 /);
     assert.match(await ctl('usage', '--since', '2031-01-01', '--until', '2031-04-01'), /CORRECTED COST/);
     assert.deepEqual(await get('usage?since=2031-01-01&until=2031-04-01'), before, 'older programs get what they got');
@@ -132,8 +135,8 @@ test('a quarter in Tokyo', { timeout: 300_000, skip: !FAKETIME && 'it needs libf
       const file = await ctl(...command, '-o', 'excel');
       assert.match(file, /^\ufeff\w[^]*a;\u2060=1\+1/, command[0]);
       assert.doesNotMatch(file, /;=/, command[0]);
+      assert.ok((await ctl(...command, '-o', 'csv')).includes(FORMULA), command[0]);
     }
-    assert.ok((await ctl(...usage, '-o', 'csv')).includes(FORMULA));
   });
 
   await t.test('the dashboard shows the corrections, and offers the zone of statements', { skip: browserMissing }, async (step) => {
@@ -144,6 +147,9 @@ test('a quarter in Tokyo', { timeout: 300_000, skip: !FAKETIME && 'it needs libf
     await p.tab.getByRole('columnheader', { name: 'Corrections' }).waitFor();
     await p.isUsable('a corrected quarter');
     await p.shot('quarter');
+    await p.go('usage?since=2031-Q1&by=team,user');
+    const [download] = await Promise.all([p.tab.waitForEvent('download'), p.press('Export CSV')]);
+    assert.match(fs.readFileSync(await download.path(), 'utf8'), /^\ufeffteam,.*corrected_cost_usd[^]*a;\u2060=1/);
   });
 
   await t.test('a late charge and a replaced invoice count in the month that has them', async () => {

@@ -1,7 +1,6 @@
 /* GET /admin/v1/statements. The Raft loop decides what the caller may see and clones the state. The
  * worker then writes the statements, some in each turn, because it also serves requests. */
 #include "base/check.h"
-#include "base/csv_guard.h"
 #include "base/split.h"
 #include "node/admin/api/months.h"
 #include "node/admin/self/entitlements.h"
@@ -127,15 +126,12 @@ static bool statements_next(struct statements *s, struct slice *ret_cursor)
 
 static void statements_write(struct call *c, struct statements *s)
 {
-    const size_t start = c->out.n;
-
     switch (s->format) {
     case STATEMENTS_JSON:
         monthly_json(&s->statement, &s->w);
         break;
     case STATEMENTS_CSV:
         monthly_csv(&s->statement, &c->out);
-        csv_guard_rows(&c->out, start);
         break;
     case STATEMENTS_HTML:
         monthly_html(&s->statement, &c->out);

@@ -205,6 +205,10 @@ static void usage_run(struct call *c)
         q->booked = usage_booked_new(fsm, first, last, q->period.zone, call_sees_cost(c));
     } else if (q->reads_corrections) {
         usage_corrections_begin(&q->corrections, fsm, q->now_ms);
+        if (q->corrections.has_closed_month &&
+            !slice_eq(q->period.zone, slice_str(q->found->reporting_zone))) {
+            q->found->notes |= PERIOD_OTHER_MONTHS;
+        }
     }
     q->found->lacks_model = usage_lists(q->filtered, q->filter.n_names, FIELD_DIM, USAGE_MODEL);
     for (struct resource r = {0}; q->found->lacks_model && q->n_routes < USAGE_ROUTES_MAX &&

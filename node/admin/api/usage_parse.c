@@ -228,6 +228,7 @@ const char *usage_parse(struct call *c, struct usage_query *q)
     q->corrections = (struct usage_corrections){
         .period = &q->period, .by = SLICE(""), .add = usage_sum_correction};
     usage_choose_subject(q, q->filtered, q->filter.n_names, &c->arena);
+    q->is_unfiltered = q->is_undivided;
     usage_choose_subject(q, q->by, q->n_by, &c->arena);
     q->zone = usage_param(c, "tz", "zone");
     q->from = usage_param(c, "from", "since");

@@ -149,6 +149,10 @@ void usage_sum_correction(struct usage_corrections *c, struct usage_row *r, stru
         (q->call->within.n > 0 && !slice_eq(q->call->within, r->dims.at[USAGE_TEAM]))) {
         return;
     }
+    if (q->is_unfiltered) {
+        q->found->notes |= PERIOD_UNDIVIDED | PERIOD_UNCORRECTED;
+        return;
+    }
     if (slice_eq(c->by, SLICE("key"))) {
         r->dims.at[USAGE_KEY] = value;
     } else if (slice_eq(c->by, SLICE("user"))) {

@@ -1,7 +1,6 @@
 /* Writes the groups of a usage report as JSON or CSV. */
 #include "base/crypto.h"
 #include "base/csv.h"
-#include "base/csv_guard.h"
 #include "base/mem.h"
 #include "node/admin/api/usage_i.h"
 #include "node/admin/usage/usage_csv.h"
@@ -154,7 +153,6 @@ static void usage_end_sorted(struct call *c, bool fits)
 
 static void usage_write_line(struct call *c, const struct usage_sorted *s, bool names)
 {
-    const size_t start = c->out.n;
     struct jsonw w;
     struct buf row;
 
@@ -162,9 +160,6 @@ static void usage_write_line(struct call *c, const struct usage_sorted *s, bool 
     jsonw_init(&w, &row);
     usage_write_group(&w, usage_query(c), s->key, &s->group);
     usage_csv_line(buf_slice(&row), names, &c->out);
-    if (!usage_query(c)->is_focus) {
-        csv_guard_rows(&c->out, start);
-    }
     buf_deinit(&row);
 }
 

@@ -168,6 +168,7 @@ void period_explain(unsigned notes, struct buf *out)
         "Usage is kept for 13 months, so the start of this period is missing. Statements have it.",
         "Statements go by the reporting time zone, so their totals can differ from this report's.",
         "Corrections are divided by only one of key, user and a tag, and never by node or tier.",
+        "So they are unknown for this filter, and are left out.",
     };
 
     for (size_t i = 0; i < ARRAY_LEN(sentences); i++) {

@@ -26,6 +26,7 @@ enum period_note { /* Why a report differs from what was asked for. */
                    PERIOD_EXPIRED = 8,
                    PERIOD_OTHER_MONTHS = 16,
                    PERIOD_UNDIVIDED = 32,
+                   PERIOD_UNCORRECTED = 64,
 };
 
 struct period_place {

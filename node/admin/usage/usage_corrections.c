@@ -15,6 +15,7 @@ void usage_corrections_begin(struct usage_corrections *c, const struct fsm *f, i
         if (month >= month_of_ms(0) && period_has_month(c->period, month, now_ms)) {
             c->first = c->first > 0 ? c->first : month;
             c->last = month;
+            c->has_closed_month = c->has_closed_month || month_close_get(f, month, NULL);
         }
     }
     c->month = c->first;

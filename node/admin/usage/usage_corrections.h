@@ -18,7 +18,7 @@ struct usage_corrections {
     uint32_t first, last; /* The whole months of the period. */
     uint32_t month;       /* The one whose statements are being read. */
     struct slice at;      /* The key of its last line, and then of the last team. */
-    bool has_any, is_sharing;
+    bool has_closed_month, has_any, is_sharing;
     struct monthly_subjects subjects;
     struct month_subject subject;
     size_t n_shared; /* Of subjects.months. */

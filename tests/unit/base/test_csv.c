@@ -74,8 +74,9 @@ static void test_other_separators_start_no_formula(void **state)
             text[i] = letters[rng_below(&rng, sizeof letters - 1)];
         }
         buf_clear(&file);
-        csv_add_text(&file, CSV_STANDARD, slice_str(text), true);
-        csv_guard_rows(&file, 0);
+        buf_clear(&field);
+        csv_add_text(&field, CSV_STANDARD, slice_str(text), true);
+        csv_guard_add(&(struct csv_guard){0}, buf_slice(&field), &file);
         rest = arena_slice(&a, buf_slice(&file));
         for (const char *p = arena_strdup(&a, rest); (p = strpbrk(p, ";\t\r\n")) != NULL; p++) {
             assert_int_equal(strspn(p + 1 + strspn(p + 1, " \""), "=+-@"), 0);

@@ -1,5 +1,5 @@
 // Calls the admin API as the user who is logged in.
-import { saveFile } from '../lib/files';
+import { forSpreadsheet, saveFile } from '../lib/files';
 import { ApiError, fetchAdmin, readJson, RequestOptions } from './http';
 import { authHeaders, rejectLogin } from './session';
 
@@ -33,5 +33,8 @@ export async function call<T>(method: string, path: string, body?: unknown, opti
 }
 
 export async function download(path: string, fileName: string): Promise<void> {
-  saveFile(fileName, await (await send('GET', path)).blob());
+  const file = await (await send('GET', path)).blob();
+  // Only a file for spreadsheets has a byte order mark, which text() removes.
+  const hasMark = new Uint8Array(await file.slice(0, 3).arrayBuffer()).join() === '239,187,191';
+  saveFile(fileName, hasMark ? new Blob([forSpreadsheet(await file.text())], { type: file.type }) : file);
 }

@@ -29,7 +29,7 @@ export interface Report {
   total: Sums;
   // Some usage has a discount, a rate card or a flat cost.
   amounts_differ?: boolean;
-  // The zone of statements, if the report has corrections and is in another zone.
+  // The zone of statements, if the report has a closed month and is in another zone.
   reporting_time_zone?: string;
   warning?: string;
 }

@@ -5,7 +5,7 @@ import { Badge, Button, Card, Column, Facts, Loaded, Money, Notice, Page, Select
   TimePicker } from '../../../design';
 import { count, link, navigate, NONE, percent, Period, plural, setParams, useParam,
   usePeriod } from '../../../lib';
-import { bucketFinder, spendNote, timeDimension, UsageRow, UsageTotals, useChartPeriod, useReport } from '../../usage';
+import { bucketFinder, spendNote, timeDimension, UsageRow, useChartPeriod, useReport } from '../../usage';
 import { EditorButton } from '../editor/buttons';
 import { useSchema } from '../editor/schema';
 import { ProviderActivity } from '../outage/ProviderActivity';
@@ -146,12 +146,7 @@ export function ProviderDetail({ name }: { name: string }): JSX.Element {
     <Stat label="Cost" href={usage} note={total && spendNote(total)} hint="Counted by whole hours."
       value={total ? <Money value={total.cost_usd} isUnpriced={total.unpriced_requests > 0} /> : report.error && NONE} />
   );
-  const byTheHour = (
-    <>
-      <UsageTotals of={report} href={usage} />
-      <Card title="History" description={COUNTED}><History period={period} provider={name} /></Card>
-    </>
-  );
+  const byTheHour = <Card title="History" description={COUNTED}><History period={period} provider={name} /></Card>;
   const models = <Button small href={link(['models'], { q: `provider=${name}` })}>View models</Button>;
   const actions = (): JSX.Element => (
     <>
@@ -166,7 +161,7 @@ export function ProviderDetail({ name }: { name: string }): JSX.Element {
       {(provider) => (
         <>
           <DrillNotice provider={provider} />
-          <ProviderActivity provider={name} period={period} cost={cost} withoutRecords={byTheHour} />
+          <ProviderActivity provider={name} period={period} cost={cost} calls={total?.requests} withoutRecords={byTheHour} />
           {provider.spec.shares && <ProviderShares provider={name} shares={provider.spec.shares} />}
           <HealthCard health={health} provider={name} />
           <div className="grid top">

@@ -8,6 +8,11 @@ import { firstChoice, isTarget, isWithinChance, servedBy, sumOf } from './shares
 export interface Weighted { pattern: string; terms: string[]; share: number }
 interface Traffic { groups: Group[]; served: Selection }
 
+const BY_CHANCE = 'The first choices match the present weights, within chance.';
+const UNEXPLAINED = 'The first choices differ from the present weights by more than chance, and the records do not say why. '
+  + 'Possible causes are earlier weights, regions, required labels, allowed models, prompts too long for a target, '
+  + 'and failovers from before an upgrade.';
+
 function TargetReasons({ target: { pattern, terms, share }, groups, served }: Traffic & { target: Weighted }): JSX.Element {
   const own = groups.filter((group) => isTarget(pattern, servedBy(group)));
   const chosen = groups.filter((group) => isTarget(pattern, firstChoice(group)));
@@ -42,12 +47,7 @@ export function ShareReasons({ targets, groups, served }: Traffic & { targets: W
             {/^by (user|session|prompt)/.test(way) && ' The weights then divide users or conversations, not requests.'}
           </li>
         ))}
-        <li className="muted">
-          {isChance ? 'The first choices match the weights, within chance.'
-            : 'The first choices differ from the weights by more than chance. Records do not show these other causes: weights '
-              + 'that have changed, regions, required labels, allowed models and prompts too long for a target. '
-              + 'Requests from before an upgrade may lack their first choice.'}
-        </li>
+        {ways.length === 0 && <li className="muted">{isChance ? BY_CHANCE : UNEXPLAINED}</li>}
       </ul>
     </Card>
   );

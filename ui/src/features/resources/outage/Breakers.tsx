@@ -17,14 +17,16 @@ const COLUMNS: Column<Opening>[] = [
   { id: 'length', title: 'Open for', numeric: true, value: lengthOf, cell: (o) => duration(lengthOf(o)) },
 ];
 
-export function Breakers({ provider, period }: { provider: string; period: Period }): JSX.Element {
+export interface BreakersProps { provider: string; period: Period; hasFailures: boolean }
+
+export function Breakers({ provider, period, hasFailures }: BreakersProps): JSX.Element {
   const events = useList<BreakerEvent>(seesAll() ? 'events?follow=false' : null, { every: 30_000 });
   const rows = findOpenings(events.data ?? [], provider)
     .filter(({ from = 0, to = Infinity }) => to >= period.from && (period.until === undefined || from < period.to));
   const oldest = events.data?.[0];
   const gap = oldest && oldest.id !== '1' && Date.parse(oldest.at) > period.from
     ? ` Events before ${time(oldest.at)} are no longer kept.` : '';
-  if (rows.length === 0 && !gap) return <Caveats of={events} />;
+  if (rows.length === 0 && !(gap && hasFailures)) return <Caveats of={events} />;
   return (
     <Card flush title="Circuit breaker openings" description={`While one is open, routes prefer their other targets.${gap}`}>
       <Table label="Openings" columns={COLUMNS} rows={rows} rowKey={(o) => o.id} defaultSort="-from" />

@@ -1,8 +1,9 @@
 // How a provider has fared in a period, from the records of attempts and requests.
 import { ReactNode } from 'react';
 import { Groups, Remote, term, useGroups, useTimeline } from '../../../api';
-import { Card, Caveats, Series, seriesOf, Stat, Stats, TimeChart } from '../../../design';
-import { count, duration, navigate, NONE, Params, percent, Period, setParams } from '../../../lib';
+import { Card, Caveats, Notice, Series, seriesOf, Stat, Stats, TimeChart } from '../../../design';
+import { count, duration, navigate, NONE, Params, percent, Period, setParams, time } from '../../../lib';
+import { DAY } from '../../usage';
 import { Breakers } from './Breakers';
 import { Causes } from './Causes';
 import { Diversions } from './Diversions';
@@ -53,23 +54,39 @@ export interface ProviderActivityProps {
   provider: string;
   period: Period;
   cost: ReactNode;
-  // What to show if records are disabled or cannot be read.
+  // The ledger outlasts records. These are its number of calls, and what to show of it where records are missing.
+  calls?: number;
   withoutRecords: ReactNode;
 }
 
-export function ProviderActivity({ provider, period, cost, withoutRecords }: ProviderActivityProps): JSX.Element {
+export function ProviderActivity({ provider, period, cost, calls = 0, withoutRecords }: ProviderActivityProps): JSX.Element {
   const attempts: Selection = { from: 'attempts', period, filter: [term('provider', provider)] };
   const failed = narrow(attempts, 'error=true');
   const lost: Selection = { ...failed, from: 'requests' };
   // A provider's name has no character that needs quotes.
   const diverted: Selection = { from: 'requests', period, filter: [`diverted_from=${provider}/*`] };
-  const totals = useGroups({ ...queryOf(attempts), measures: ['count', 'sum(error)'] }, REFRESH);
+  const totals = useGroups({ ...queryOf(attempts), measures: ['count', 'sum(error)', 'min(start)'] }, REFRESH);
   const [divertedTotal, lostTotal] = [useCount(diverted), useCount(lost)];
   const failures = totalOf(totals, 'sum(error)');
-  if (totals.error && !totals.data) return <>{totals.error.status !== 404 && <Caveats of={totals} />}{withoutRecords}</>;
+  if (totals.error && !totals.data) {
+    return <>{totals.error.status !== 404 && <Caveats of={totals} />}<Stats>{cost}</Stats>{withoutRecords}</>;
+  }
+  const first = totalOf(totals, 'min(start)') / 1000;
+  // The ledger counts whole hours and is read at another moment, so a small difference means nothing.
+  const lacksStart = totals.data && calls > 1.05 * totalOf(totals) && (first === 0 || first - period.from > DAY);
+  const older = lacksStart && (
+    <>
+      <Notice>
+        The request log has no attempts {first > 0 ? `before ${time(first)}` : 'in this period'}. The history is from usage, which
+        is kept longer.
+      </Notice>
+      {withoutRecords}
+    </>
+  );
   return (
     <>
       <Caveats of={totals} />
+      {older}
       <Stats>
         <Stat label="Attempts" value={shown(totals)} href={listOf(attempts)} note="In the request log" />
         <Stat label="Failed attempts" value={shown(totals, 'sum(error)')} href={listOf(failed)}
@@ -82,7 +99,7 @@ export function ProviderActivity({ provider, period, cost, withoutRecords }: Pro
       {failures > 0 && <Outages attempts={attempts} />}
       <Charts attempts={attempts} diverted={diverted} />
       {failures > 0 && <Causes failed={failed} />}
-      <Breakers provider={provider} period={period} />
+      <Breakers provider={provider} period={period} hasFailures={failures > 0} />
       <Diversions of={diverted} description="What became of the requests for which this provider was the first choice." />
     </>
   );

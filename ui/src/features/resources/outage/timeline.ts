@@ -5,17 +5,17 @@ const LEAST_FAILURES = 3;
 // An open circuit breaker lets few attempts through, so an outage has minutes without any.
 const LONGEST_GAP = 5 * MINUTE;
 
-export interface Minute { at: number; attempts: number; failures: number }
-export interface Outage { from: number; to: number; failures: number }
+export interface Minute { model: string; at: number; attempts: number; failures: number }
+export interface Outage { model: string; from: number; to: number; failures: number }
 
-// Returns the longest first.
+// Returns the longest first. Each model has its own, so that one that always fails hides no other.
 export function findOutages(minutes: Minute[]): Outage[] {
   const outages: Outage[] = [];
   const failing = minutes.filter(({ attempts, failures }) => failures / attempts >= FAILING_SHARE);
-  for (const { at, failures } of failing.sort((a, b) => a.at - b.at)) {
+  for (const { model, at, failures } of failing.sort((a, b) => a.model.localeCompare(b.model) || a.at - b.at)) {
     const last = outages[outages.length - 1];
-    if (last && at - last.to <= LONGEST_GAP) Object.assign(last, { to: at + MINUTE, failures: last.failures + failures });
-    else outages.push({ from: at, to: at + MINUTE, failures });
+    if (last?.model === model && at - last.to <= LONGEST_GAP) Object.assign(last, { to: at + MINUTE, failures: last.failures + failures });
+    else outages.push({ model, from: at, to: at + MINUTE, failures });
   }
   return outages.filter(({ failures }) => failures >= LEAST_FAILURES)
     .sort((a, b) => (b.to - b.from) - (a.to - a.from) || b.failures - a.failures);
