@@ -8,6 +8,7 @@ import { accountMemoryOf, checkAccounts, MEMORY_BYTES } from '../fixtures/sample
 import { checkAllowances } from '../fixtures/sample-allowances.mjs';
 import { expectAudit } from '../fixtures/sample-audit.mjs';
 import { checkDiscounts } from '../fixtures/sample-discounts.mjs';
+import { lookAtDiversions } from '../fixtures/sample-diversion.mjs';
 import { checkDoubt } from '../fixtures/sample-doubt.mjs';
 import { lookAtClaim } from '../fixtures/sample-gateways.mjs';
 import { checkFacts } from '../fixtures/sample-facts.mjs';
@@ -200,6 +201,7 @@ test('format 10 keeps doubt, estimates, raised allowances, prices without tokens
   await checkDoubt(t, c, said.doubt);
   await checkUnitPrice(c);
   await checkFacts(c, said.parts);
+  assert.deepEqual(await lookAtDiversions(c), said.diversions ?? []);
 });
 
 // An idle user's limit ends after a minute, so this node runs sooner than the others.
