@@ -83,6 +83,39 @@ test('a dataset run takes its output, latency and scores from its trace, and cou
   assert.deepEqual(items.map(({ runs: [r] }) => [r.output, r.scores.length]), [['linked', 1], ['both', 0]]);
 });
 
+test("Langfuse's lists of experiments have the posted runs, each item once", async () => {
+  const id = await dataset('shop/posted', ['p', 'q', 'r']), list = (what, more = '') => sdk('ours', 'GET', `${what}?fromStartTime=2020-01-01T00:00:00Z&datasetId=${id}${more}`);
+  const link = async (runName, datasetItemId, to) => (await post('dataset-run-items', { runName, datasetItemId, runDescription: 'A try.', metadata: { model: 'm' }, ...to })).datasetRunId;
+  const root = span({ '.observation.output': 'whole' }), step = span({ 'trace': root.traceId, 'parent': root.spanId, '.observation.output': 'step' });
+  const run = await link('mixed', 'p', { traceId: root.traceId }), [outer, task] = experimentItem(run, 'q', { 'dataset': id, '.observation.output': 'both' });
+  await link('mixed', 'q', { traceId: task.traceId, observationId: task.spanId });
+  const plain = await link('a/b', 'r', { traceId: root.traceId, observationId: step.spanId });
+  await send([root, step, outer, task]);
+  const pages = async (what, more, cursor = '') => {
+    const { data, meta } = await list(what, `${more}&limit=1&cursor=${cursor}`);
+    return meta.cursor ? [...data, ...await pages(what, more, meta.cursor)] : data;
+  };
+  assert.deepEqual((await pages('experiments', '')).map((e) => [e.itemCount, e.id]).sort(), [[1, plain], [2, run]]);
+  assert.deepEqual((await list('experiments', '&name=a/b&fields=metadata')).data.map((e) => [e.name, e.description, e.metadata]), [['a/b', 'A try.', { model: 'm' }]]);
+  const items = await pages('experiment-items', '&fields=io');
+  assert.deepEqual(items.map((i) => [i.experimentItemId, i.output]).sort(), [['p', 'whole'], ['q', 'both'], ['r', 'step']]);
+  assert.deepEqual((await list('experiment-items', '&fields=io&limit=2&page=2')).data, items.slice(2));
+  assert.deepEqual((await sdk('theirs', 'GET', `experiments?id=${plain}`)).data, []);
+  await sdk('ours', 'DELETE', 'datasets/shop/posted/runs/a/b');
+  assert.deepEqual((await list('experiments')).data.map((e) => e.id), [run]);
+});
+
+test('names in folders are found after a proxy has decoded their slashes', async () => {
+  await post('v2/prompts', { name: 'shop/faq', type: 'text', prompt: 'Be brief.' });
+  await sdk('ours', 'PATCH', 'v2/prompts/shop/faq/versions/1', { newLabels: ['production'] });
+  assert.equal((await sdk('ours', 'GET', 'v2/prompts/shop/faq')).prompt, 'Be brief.');
+  await sdk('ours', 'DELETE', 'v2/prompts/shop/faq');
+  await sdk('ours', 'GET', 'v2/prompts/shop%2Ffaq', undefined, 404);
+  const id = await dataset('shop/set', []);
+  assert.equal((await sdk('ours', 'GET', 'v2/datasets/shop/set')).id, id);
+  assert.deepEqual((await sdk('ours', 'GET', 'datasets/shop/set/runs')).data, []);
+});
+
 test('experiments without a dataset are compared across pages of spans and of items', async () => {
   const start = Date.now() - 60000, n = 510;
   const spans = ['x', 'y'].flatMap((e) => Array.from({ length: n }, (_, i) =>

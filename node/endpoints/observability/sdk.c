@@ -249,7 +249,7 @@ static void sdk_on_rows(struct paged_query *l)
     enum step_result next;
 
     if (r != NULL) { /* Otherwise w->sdk has been freed with the request. */
-        if (l->more && l->limit == 0 &&
+        if (l->more && l->limit == 0 && !w->sdk->takes_newest &&
             slice_eq(exchange_request(r->exchange)->method, SLICE("GET"))) {
             w->then = sdk_too_many;
         }

@@ -34,6 +34,7 @@ struct sdk_request {
     const struct result *found; /* Of sdk_find(). Each is valid until the request ends. */
     struct sdk_finding *findings;
     bool is_audited;
+    bool takes_newest;             /* sdk_query() may stop at PAGED_QUERY_ROWS_MAX. */
     struct sdk_request **waiter;   /* If set, it is cleared when the client disconnects. */
     struct slice unconfirmed;      /* The nodes that may not have the latest transaction yet. */
     struct slice missing;          /* The nodes whose rows a query may have missed. */

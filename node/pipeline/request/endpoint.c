@@ -59,6 +59,15 @@ static bool endpoint_match_rest(struct slice rest, const char *suffix, struct sl
     return true;
 }
 
+/* "{}" ends at a slash, and "{*}" at the literal text before the next capture. */
+static struct slice endpoint_capture(const char *pattern, struct slice rest)
+{
+    return slice_of(rest.p,
+                    pattern[1] == '*'
+                        ? slice_search(rest, slice_of(pattern + 3, strcspn(pattern + 3, "{")))
+                        : slice_find(rest, '/'));
+}
+
 static bool endpoint_match_path(const char *pattern, struct slice path, struct endpoint_match *ret)
 {
     struct slice skipped;
@@ -67,18 +76,17 @@ static bool endpoint_match_path(const char *pattern, struct slice path, struct e
     for (;; pattern++) {
         if (*pattern == '{') {
             ASSERT(n < ENDPOINT_PARAMS_MAX);
-            if (pattern[1] == '*') {
+            if (pattern[1] == '*' && strchr(pattern + 3, '{') == NULL) {
                 return endpoint_match_rest(slice_of(path.p + at, path.n - at), pattern + 3,
                                            &ret->params[n]) &&
                        ret->params[n].n > 0;
             }
-            ret->params[n] =
-                slice_of(path.p + at, slice_find(slice_of(path.p + at, path.n - at), '/'));
+            ret->params[n] = endpoint_capture(pattern, slice_of(path.p + at, path.n - at));
             if (ret->params[n].n == 0) {
                 return false;
             }
             at += ret->params[n++].n;
-            pattern++;
+            pattern += pattern[1] == '*' ? 2 : 1;
         } else if (*pattern == '*') {
             return endpoint_match_rest(slice_of(path.p + at, path.n - at), pattern + 1, &skipped);
         } else if (at == path.n || *pattern == 0) {

@@ -99,7 +99,8 @@ static void usage_note(struct span_tokens *t, const struct usage_name *name, uin
     }
 }
 
-/* A whole was reported without its part if the part exceeds it, or if the total has both. */
+/* A whole was reported without its part if the part exceeds it, or if the total has both. Some
+ * providers estimate the reasoning, so an output that agrees with the total stands. */
 void span_usage_settle(struct span_tokens *t)
 {
     const uint64_t apart = t->total - t->input - t->output;
@@ -108,9 +109,11 @@ void span_usage_settle(struct span_tokens *t)
     t->cache_write = t->cache_write > t->cache_write_long ? t->cache_write : t->cache_write_long;
     cached = t->cache_read + t->cache_write;
     t->input += cached > t->input || apart == cached || apart == cached + t->reasoning ? cached : 0;
-    t->output += t->reasoning > t->output || t->input + t->output + t->reasoning == t->total
-                     ? t->reasoning
-                     : 0;
+    t->output +=
+        (t->reasoning > t->output && (t->total == 0 || t->input + t->output != t->total)) ||
+                t->input + t->output + t->reasoning == t->total
+            ? t->reasoning
+            : 0;
 }
 
 void span_usage_attr(struct span_tokens *t, struct slice key, struct slice value)

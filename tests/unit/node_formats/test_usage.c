@@ -20,6 +20,9 @@ static void test_usage_objects(void **state)
         {"{'prompt_tokens':1000,'completion_tokens':50,'total_tokens':1050,'prompt_tokens_details':"
          "{'cached_tokens':600},'completion_tokens_details':{'reasoning_tokens':20}}",
          0, 20},
+        {"{'prompt_tokens':1000,'completion_tokens':50,'total_tokens':1050,'prompt_tokens_details':"
+         "{'cached_tokens':600},'completion_tokens_details':{'reasoning_tokens':55}}",
+         0, 55},
         {"{'input_tokens':1000,'output_tokens':50,'input_tokens_details':{'cached_tokens':600}}", 0,
          0},
         {"{'input_tokens':300,'output_tokens':50,'cache_read_input_tokens':600,"

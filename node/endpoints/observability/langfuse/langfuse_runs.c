@@ -6,8 +6,8 @@
 #define LRUN_HEX_CHARS 16
 
 /* Newer SDKs derive the same id from the same inputs. */
-static struct slice lrun_id(struct sdk_request *t, struct slice team, struct slice set,
-                            struct slice name)
+struct slice langfuse_run_id(struct sdk_request *t, struct slice team, struct slice set,
+                             struct slice name)
 {
     char hex[2 * SHA256_BYTES + 1];
     uint8_t digest[SHA256_BYTES];
@@ -53,7 +53,7 @@ static enum step_result lrun_store(struct sdk_request *t)
         return STEP_REFUSED;
     }
     r->dataset = item->dataset;
-    r->trace = lrun_id(t, r->team, item->dataset, r->name);
+    r->trace = langfuse_run_id(t, r->team, item->dataset, r->name);
     k = sdk_ingest_new(t);
     row_add(&k->write.rows, r);
     jsonw_init(&w, &k->response);
