@@ -23,6 +23,7 @@ void erase_init(struct erase *e)
     buf_init(&e->datasets, 1u << 30);
     buf_init(&e->doubts, 1u << 30);
     buf_init(&e->tries.calls, 1u << 30);
+    buf_init(&e->tries.skewed, 1u << 30);
     buf_init(&e->tries.requests, 1u << 30);
     buf_init(&e->tries.spans, 1u << 30);
     strmap_init(&e->tries.ids);
@@ -34,6 +35,7 @@ void erase_end(struct erase *e)
     keyset_clear(&e->found);
     strmap_deinit(&e->tries.ids);
     buf_deinit(&e->tries.calls);
+    buf_deinit(&e->tries.skewed);
     buf_deinit(&e->tries.requests);
     buf_deinit(&e->tries.spans);
     buf_deinit(&e->doubts);
@@ -193,6 +195,22 @@ static bool erase_send_provisioned(struct erase *e)
     return false;
 }
 
+static void erase_on_refreshed(struct trace_query *q)
+{
+    trace_query_end(q);
+    erase_report(CONTAINER_OF(q, struct erase, find));
+}
+
+/* A query of an empty period has the stores renew their columns, so that no user's query waits. */
+static void erase_refresh(struct erase *e)
+{
+    if (e->n_records > 0) {
+        erase_query(e, SLICE("{\"since\":\"2200-01-01\",\"limit\":1}"), false, erase_on_refreshed);
+    } else {
+        erase_report(e);
+    }
+}
+
 void erase_send(struct erase *e)
 {
     struct slice rest = buf_slice(&e->things), one;
@@ -205,7 +223,7 @@ void erase_send(struct erase *e)
     } else if (e->n_sent < e->n) {
         erase_send_ids(e);
     } else if (e->what != ERASE_USER || (!erase_send_logins(e) && !erase_send_provisioned(e))) {
-        erase_report(e);
+        erase_refresh(e);
     }
 }
 

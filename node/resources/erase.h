@@ -23,6 +23,7 @@ struct erase_dataset { /* What stays in a dataset, although it was made from era
 
 struct erase_tries {            /* The state of erase_tries.c. */
     struct buf calls;           /* The erased spans of model calls. */
+    struct buf skewed;          /* The same calls, timed by the arrival of their spans. */
     struct buf requests, spans; /* What was recorded around them. */
     struct strmap ids;          /* Of those requests. */
     unsigned pass;

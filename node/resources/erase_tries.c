@@ -15,18 +15,27 @@
 #define TRIES_PERIODS   64       /* In one query. */
 #define TRIES_QUERIES   16       /* For each pass after the first. */
 #define TRIES_SKEW_US   ((uint64_t)PAIRING_SKEW_US + PAIRING_SLACK_US)
+#define TRIES_EXPORT_US 60000000u /* How long after its end a span usually arrives, at most. */
 #define TRIES_FIRST_US  UINT64_C(1600000000000000) /* No gateway ran before this. */
 #define TRIES_PERIOD    "start>=%" PRIu64 " start<=%" PRIu64
 
-/* Failures are rare, so the first pass clears most calls. The last finds the spans of others. */
-enum tries_pass { TRIES_FAILURES, TRIES_REQUESTS, TRIES_SPANS };
+/* Failures are rare, so the first pass clears most calls. The third finds the spans of others.
+ * The last two repeat the first two without trusting the application's clock, and only report. */
+enum tries_pass {
+    TRIES_FAILURES,
+    TRIES_REQUESTS,
+    TRIES_SPANS,
+    TRIES_SKEWED_FAILURES,
+    TRIES_SKEWED_REQUESTS
+};
 
 struct tries_row { /* A span of a call, or a request. */
     struct slice team;
     struct slice request; /* Its id, or that of the span's partner. */
     struct slice trace;   /* Of a request: the one that it has joined. */
     uint64_t at_us, end_us, prompt, input_tokens, output_tokens;
-    uint64_t sender; /* A hash of the key and the user, which all tries of a call share. */
+    uint64_t stated_us; /* Its start by its own clock. */
+    uint64_t sender;    /* A hash of the key and the user, which all tries of a call share. */
     struct slice model, model_asked;
     bool has_failed, has_user;
     bool is_paired;  /* It has its partner for certain. */
@@ -54,13 +63,13 @@ static bool tries_is_paired(const struct row *r)
     return r->span_id.n > 0 && (r->flags & ROW_GUESSED) == 0;
 }
 
-static void tries_add(struct erase *e, struct buf *list, const struct row *r)
+static bool tries_add(struct erase *e, struct buf *list, const struct row *r)
 {
     const bool is_span = r->kind != ROW_REQUEST, has_tokens = (r->flags & ROW_GUESSED) == 0;
 
     if (list->n / sizeof(struct tries_row) == TRIES_ROWS_MAX) {
         e->tries.is_incomplete = true;
-        return;
+        return false;
     }
     buf_add(
         list,
@@ -71,6 +80,7 @@ static void tries_add(struct erase *e, struct buf *list, const struct row *r)
                             .trace = tries_text(e, r->trace),
                             .at_us = r->at_us,
                             .end_us = r->at_us + r->total_us,
+                            .stated_us = r->at_us,
                             .prompt = r->prompt_hash,
                             .sender = slice_hash(r->user, slice_hash(r->key, 0)),
                             .has_user = r->user.n > 0 && (r->flags & ROW_USER_OF_BODY) == 0,
@@ -83,15 +93,24 @@ static void tries_add(struct erase *e, struct buf *list, const struct row *r)
                                                  : erase_is_noted(e, r->team, ERASE_JOINED, r->id),
                             .is_erased = !is_span && erase_is_noted(e, r->team, ERASE_SPAN, r->id)},
         sizeof(struct tries_row));
+    return true;
 }
 
-/* An id pairs a request even with a span whose clock is too far off for the last pass. */
+/* An id pairs a request even with a span whose clock is too far off for the third pass. */
 void erase_note_call(struct erase *e, const struct row *r)
 {
     (void)erase_note(e, r->team, ERASE_JOINED, tries_is_paired(r) ? r->request_id : SLICE(""));
     if (pairing_is_call(r) && r->at_us > TRIES_FIRST_US && r->at_us < e->until_us + TRIES_SKEW_US &&
         r->total_us < TRIES_FIRST_US) {
-        tries_add(e, &e->tries.calls, r);
+        (void)tries_add(e, &e->tries.calls, r);
+    }
+    if (pairing_is_call(r) && (r->prompt_hash != 0 || pairing_has_tokens(r)) &&
+        r->total_us < TRIES_FIRST_US && r->seen_us > TRIES_FIRST_US + r->total_us &&
+        tries_add(e, &e->tries.skewed, r)) {
+        struct tries_row *call = tries_list(&e->tries.skewed).end - 1;
+
+        call->at_us = r->seen_us - r->total_us - TRIES_EXPORT_US;
+        call->end_us = r->seen_us;
     }
 }
 
@@ -276,7 +295,27 @@ static void tries_finish(struct erase *e)
             erase_doubt(e, r->team, r->request, SLICE(""));
         }
     }
-    erase_find_copies(e);
+}
+
+/* Reports the requests without a span that look like @call, apart from those of its stated time. */
+static void tries_doubt_skewed(struct erase *e, const struct tries_row *call)
+{
+    const struct tries_list l = tries_during(e, &e->tries.requests, call, TRIES_SKEW_US);
+    const uint64_t stated_end_us = call->stated_us + (call->end_us - call->at_us - TRIES_EXPORT_US);
+
+    for (const struct tries_row *r = l.v; r != l.end; r++) {
+        const bool has_same_tokens = call->input_tokens > 0 &&
+                                     call->input_tokens == r->input_tokens &&
+                                     call->output_tokens == r->output_tokens;
+
+        if ((r->at_us + TRIES_SKEW_US < call->stated_us ||
+             r->at_us >= stated_end_us + TRIES_SKEW_US) &&
+            (prompt_hash_agrees(call->prompt, r->prompt) ||
+             (has_same_tokens && !prompt_hash_differs(call->prompt, r->prompt) &&
+              tries_fits(call, r)))) {
+            erase_doubt(e, r->team, r->request, SLICE(""));
+        }
+    }
 }
 
 /* --- reading --- */
@@ -290,7 +329,7 @@ static void tries_read_span(struct erase *e, const struct row *r)
         request->trace = tries_text(e, r->trace);
     }
     if (pairing_is_call(r) && !erase_is_noted(e, r->team, ERASE_SPAN, r->id)) {
-        tries_add(e, &e->tries.spans, r);
+        (void)tries_add(e, &e->tries.spans, r);
     }
 }
 
@@ -301,10 +340,31 @@ static void tries_read_request(struct erase *e, const struct row *r)
         erase_is_noted(e, r->team, e->what, erasure_id_of(r, e->what))) {
         erase_add_request(e, r->team, r->id, r->trace);
     }
-    tries_add(e, &e->tries.requests, r);
+    (void)tries_add(e, &e->tries.requests, r);
 }
 
 static void tries_begin_pass(struct erase *e);
+
+/* Only a call without any partner can have a request that succeeded. */
+static void tries_begin_skewed(struct erase *e)
+{
+    struct erase_tries *t = &e->tries;
+    const struct tries_list skewed = tries_sort(&t->skewed, tries_by_time);
+
+    if (t->pass == TRIES_SKEWED_REQUESTS || t->is_incomplete) {
+        erase_find_copies(e);
+        return;
+    }
+    t->pass = t->pass == TRIES_SKEWED_FAILURES ? TRIES_SKEWED_REQUESTS : TRIES_SKEWED_FAILURES;
+    buf_clear(&t->calls);
+    buf_clear(&t->requests);
+    for (const struct tries_row *c = skewed.v; c != skewed.end; c++) {
+        if ((c->request.n == 0) == (t->pass == TRIES_SKEWED_REQUESTS)) {
+            buf_add(&t->calls, c, sizeof *c);
+        }
+    }
+    tries_begin_pass(e);
+}
 
 static void tries_end_pass(struct erase *e)
 {
@@ -312,6 +372,13 @@ static void tries_end_pass(struct erase *e)
     const struct tries_list requests = tries_sort(&e->tries.requests, tries_by_time);
     size_t n = 0;
 
+    if (e->tries.pass > TRIES_SPANS) {
+        for (const struct tries_row *c = calls.v; c != calls.end; c++) {
+            tries_doubt_skewed(e, c);
+        }
+        tries_begin_skewed(e);
+        return;
+    }
     if (e->tries.pass == TRIES_FAILURES) {
         for (const struct tries_row *c = calls.v; c != calls.end; c++) {
             if (!c->is_paired || tries_suspect(e, c)) {
@@ -326,6 +393,7 @@ static void tries_end_pass(struct erase *e)
         }
     } else {
         tries_finish(e);
+        tries_begin_skewed(e);
         return;
     }
     e->tries.pass++;
@@ -353,7 +421,13 @@ static void tries_on_page(struct trace_query *q)
     struct erase_tries *t = &e->tries;
 
     for (size_t i = 0; q->status == 0 && i < q->result.n_items; i++, t->n_read++) {
-        (t->pass == TRIES_SPANS ? tries_read_span : tries_read_request)(e, &q->result.items[i].row);
+        const struct row *r = &q->result.items[i].row;
+
+        if (t->pass <= TRIES_SPANS) {
+            (t->pass == TRIES_SPANS ? tries_read_span : tries_read_request)(e, r);
+        } else if (r->span_id.n == 0) {
+            (void)tries_add(e, &t->requests, r);
+        }
     }
     t->is_incomplete =
         t->is_incomplete || q->status != 0 || q->result.can_improve || t->n_read >= TRIES_ROWS_MAX;
@@ -369,7 +443,8 @@ static void tries_on_page(struct trace_query *q)
 static void tries_ask(struct erase *e, struct slice cursor)
 {
     static const char *const terms[] = {"(status!=200 or error=true)", "",
-                                        "type=(generation,embedding)"};
+                                        "type=(generation,embedding)",
+                                        "kind=request (status!=200 or error=true)", "kind=request"};
     struct erase_tries *t = &e->tries;
     const struct tries_list l = tries_list(&t->calls);
     const uint64_t margin_us = (t->pass == TRIES_SPANS ? 2 : 1) * TRIES_SKEW_US;
@@ -389,7 +464,7 @@ static void tries_ask(struct erase *e, struct slice cursor)
     /* With the outer bounds, the nodes skip blocks. */
     buf_printf(&filter, ") " TRIES_PERIOD " %s", (l.v[t->from].at_us - margin_us) / 1000,
                end_us / 1000, terms[t->pass]);
-    jsonw_kstr(w, "from", t->pass == TRIES_SPANS ? "records" : "requests");
+    jsonw_kstr(w, "from", t->pass >= TRIES_SPANS ? "records" : "requests");
     jsonw_kslice(w, "filter", buf_slice(&filter));
     jsonw_ku64(w, "limit", ERASE_PAGE);
     jsonw_kslice(w, "cursor", cursor);
@@ -401,10 +476,12 @@ static void tries_begin_pass(struct erase *e)
 {
     struct erase_tries *t = &e->tries;
     const size_t n_calls = t->calls.n / sizeof(struct tries_row);
-    const size_t n_max = (size_t)TRIES_PERIODS * (t->pass == TRIES_FAILURES ? 1 : TRIES_QUERIES);
+    const size_t n_max =
+        (size_t)TRIES_PERIODS *
+        (t->pass == TRIES_FAILURES || t->pass == TRIES_SKEWED_FAILURES ? 1 : TRIES_QUERIES);
 
     if (n_calls == 0) {
-        erase_find_copies(e);
+        tries_begin_skewed(e);
         return;
     }
     t->gap_us = 3 * TRIES_SKEW_US;

@@ -167,3 +167,8 @@ for (const names of ['span', 'root']) {
     assert.deepEqual(await fates(call), ['reported']);
   });
 }
+
+test("requests are reported however far the application's clock is off", async () => {
+  const calls = await Promise.all([[-3600000, 'nothing'], [-90000, 'tokens'], [3600000, 'tokens'], [-600000, 'id']].map(([skew, reports]) => traced({ tries: [0, 20], skew, reports })));
+  for (const call of calls) assert.deepEqual(await fates(call), ['reported', call.reports === 'id' ? 'erased' : 'reported'], `${call.skew}`);
+});
