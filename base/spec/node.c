@@ -434,6 +434,11 @@ static const struct field node_records_rows[] = {
               "The ClickHouse user. If unset, the user named default is used."),
     NODE_TEXT("clickhouse_password_file", FILE, 0, clickhouse_password_file,
               "The file that holds the ClickHouse user's password."),
+    {"clickhouse_interval", FIELD_DURATION, FIELD_FILLED, FIELD_AT(config, clickhouse_interval_ms),
+     .otherwise = "1m",
+     .doc =
+         "How long records wait for a larger batch, and erasures for a shared mutation, up to 5m. "
+         "A thousand records are sent without waiting."},
 };
 NODE_TABLE(records);
 static const struct field node_traces_rows[] = {

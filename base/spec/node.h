@@ -106,6 +106,7 @@ struct config {
     uint64_t records_repair_delay_ms, records_repair_bytes; /* The bytes are per second. */
     const char *clickhouse_url; /* Where records are kept as well; NULL: nowhere. */
     const char *clickhouse_database, *clickhouse_user, *clickhouse_password_file;
+    uint64_t clickhouse_interval_ms;
     const char *traces_url; /* Where our own requests go as spans; NULL: nowhere. */
     const char *traces_headers_file;
     int64_t traces_percent;

@@ -35,7 +35,7 @@ static void fuzz_erasures(struct slice things, struct buf *out)
         erasures_add(all, &(struct erasure){no, no, SLICE(""), things});
     }
     (void)erasures_cover(all, &(struct row){.id = things, .user = things});
-    (void)sql_erased(all, 0, true, out);
+    (void)sql_erased(all, 0, UINT64_MAX, true, out);
     erasures_free(all);
 }
 

@@ -12,18 +12,20 @@
 #include "node/telemetry/clickhouse/rowbinary.h"
 #include "node/telemetry/clickhouse/sql.h"
 
-#define CLICKHOUSE_WRITE_MS       30000
-#define CLICKHOUSE_QUERY_MS       8000
-#define CLICKHOUSE_PATIENT_MS     25000 /* As long as a whole query may take. */
-#define CLICKHOUSE_DEGRADED_MS    2000  /* The query timeout while writes are failing. */
-#define CLICKHOUSE_QUERIES_MAX    32
-#define CLICKHOUSE_RESPONSE_BYTES (14u << 20) /* A larger response ends the page early. */
-#define CLICKHOUSE_PASSWORD_BYTES 1024
-#define CLICKHOUSE_SYNTAX_ERROR   62
-#define CLICKHOUSE_QUORUM_BUSY    286 /* UNSATISFIED_QUORUM_FOR_PREVIOUS_WRITE */
-#define CLICKHOUSE_REPLICA_LAGS   289 /* REPLICA_IS_NOT_IN_QUORUM */
-#define CLICKHOUSE_CONSTRAINED    452 /* SETTING_CONSTRAINT_VIOLATION */
-#define CLICKHOUSE_VERSION_MIN    "22.4"
+#define CLICKHOUSE_WRITE_MS        30000
+#define CLICKHOUSE_QUERY_MS        8000
+#define CLICKHOUSE_PATIENT_MS      25000 /* As long as a whole query may take. */
+#define CLICKHOUSE_DEGRADED_MS     2000  /* The query timeout while writes are failing. */
+#define CLICKHOUSE_STOP_MS         3000  /* For the last batch. */
+#define CLICKHOUSE_INTERVAL_MS_MAX 300000
+#define CLICKHOUSE_QUERIES_MAX     32
+#define CLICKHOUSE_RESPONSE_BYTES  (14u << 20) /* A larger response ends the page early. */
+#define CLICKHOUSE_PASSWORD_BYTES  1024
+#define CLICKHOUSE_SYNTAX_ERROR    62
+#define CLICKHOUSE_QUORUM_BUSY     286 /* UNSATISFIED_QUORUM_FOR_PREVIOUS_WRITE */
+#define CLICKHOUSE_REPLICA_LAGS    289 /* REPLICA_IS_NOT_IN_QUORUM */
+#define CLICKHOUSE_CONSTRAINED     452 /* SETTING_CONSTRAINT_VIOLATION */
+#define CLICKHOUSE_VERSION_MIN     "22.4"
 /* The README has the reasons for these. */
 #define CLICKHOUSE_CONSISTENCY \
     "&async_insert=0&insert_deduplicate=0&select_sequential_consistency=1"
@@ -208,6 +210,8 @@ static void clickhouse_query(struct records_archive *archive, struct records_que
     buf_deinit(&sql);
 }
 
+static void clickhouse_on_stop(struct timer *t);
+
 static void clickhouse_start(struct records_archive *archive, struct records *r, struct loop *l)
 {
     struct clickhouse *c = CONTAINER_OF(archive, struct clickhouse, archive);
@@ -215,6 +219,8 @@ static void clickhouse_start(struct records_archive *archive, struct records *r,
     c->records = r;
     c->upstream = upstream_new(l);
     c->coverage = records_coverage(r);
+    c->coverage->interval_ms = c->interval_ms;
+    timer_init(&c->stop, l, clickhouse_on_stop);
     sender_start(c, l);
 }
 
@@ -223,9 +229,9 @@ static void clickhouse_on_closed(void *arg)
     ((struct clickhouse *)arg)->upstream = NULL;
 }
 
-static void clickhouse_stop(struct records_archive *archive)
+static void clickhouse_on_stop(struct timer *t)
 {
-    struct clickhouse *c = CONTAINER_OF(archive, struct clickhouse, archive);
+    struct clickhouse *c = CONTAINER_OF(t, struct clickhouse, stop);
 
     while (!list_empty(&c->calls)) {
         struct clickhouse_call *k = LIST_FIRST(&c->calls, struct clickhouse_call, link);
@@ -234,6 +240,13 @@ static void clickhouse_stop(struct records_archive *archive)
     }
     sender_stop(c);
     upstream_close(c->upstream, clickhouse_on_closed, c);
+}
+
+static void clickhouse_stop(struct records_archive *archive)
+{
+    struct clickhouse *c = CONTAINER_OF(archive, struct clickhouse, archive);
+
+    timer_start(&c->stop, sender_flush(c) ? CLICKHOUSE_STOP_MS : 1);
 }
 
 /* --- lifecycle --- */
@@ -284,6 +297,11 @@ static int clickhouse_configure(struct clickhouse *c, const struct config *cfg, 
                         "see clickhouse_user and clickhouse_password_file");
         return Q_EINVAL;
     }
+    if (cfg->clickhouse_interval_ms > CLICKHOUSE_INTERVAL_MS_MAX) {
+        errmsg_set(err, "records.clickhouse_interval: expected at most 5m");
+        return Q_EINVAL;
+    }
+    c->interval_ms = cfg->clickhouse_interval_ms;
     c->cursor_file = arena_printf(&c->arena, "%s/records/clickhouse.cursor", cfg->data_dir);
     c->delivery.identity = slice_hash(slice_str(cfg->clickhouse_url), 0);
     c->keep_ms = cfg->records_keep_ms;

@@ -1,4 +1,4 @@
-/* What clickhouse.c, sender.c and delivery.c share. Thread: records. */
+/* What clickhouse.c, sender.c, deletion.c and delivery.c share. Thread: records. */
 #ifndef NODE_TELEMETRY_CLICKHOUSE_CLICKHOUSE_I_H_
 #define NODE_TELEMETRY_CLICKHOUSE_CLICKHOUSE_I_H_
 
@@ -42,11 +42,23 @@ struct sender {
     struct buf rows;   /* The batch in flight. */
     size_t n_rows;
     struct store_cursor next;
-    uint64_t value;                  /* What is saved if the script succeeds. */
-    uint64_t deleting;               /* The last erasure whose deletion has been started. */
-    uint64_t deleting_ms, erased_ms; /* When that was, and when none was outstanding. */
-    uint64_t probe_ms, audit_ms, retain_ms, erase_ms, migrate_ms; /* When these are due. */
+    uint64_t value; /* What is saved if the script succeeds. */
+    uint64_t probe_ms, audit_ms, batch_ms, retain_ms, migrate_ms; /* When these are due. */
+    uint64_t batch_us; /* When the last batch was read. */
     bool is_behind, suspects_loss;
+    enum { SENDER_RUNNING, SENDER_STOPPING, SENDER_LAST_BATCH } phase;
+};
+
+struct deletion {
+    /* The last erasure that this node has looked at, whose traces are marked, and whose mutations
+     * some node has started. */
+    uint64_t noticed, marked, started;
+    uint64_t turn_us;    /* When some node last took its turn. */
+    uint64_t turn_until; /* With `has_turn`, the last erasure that this node is to start. */
+    uint64_t due_ms;
+    uint64_t erased_ms; /* When the oldest outstanding erasure began to wait. */
+    bool has_turn;
+    bool is_shared; /* The receipts can be used. */
 };
 
 struct clickhouse {
@@ -55,7 +67,7 @@ struct clickhouse {
     struct url url;
     struct headers headers;
     const char *cursor_file;
-    uint64_t keep_ms;
+    uint64_t keep_ms, interval_ms;
     struct records *records;
     struct coverage *coverage;
     struct upstream *upstream; /* NULL once stopped. */
@@ -65,6 +77,8 @@ struct clickhouse {
     bool needs_quorum;
     enum clickhouse_settings settings;
     struct sender sender;
+    struct deletion deletion;
+    struct timer stop; /* Ends the wait for the last batch. */
     struct store_cursor cursor;
     struct delivery delivery, saved;
     struct buf witnesses;
@@ -73,8 +87,18 @@ struct clickhouse {
 void clickhouse_write(struct clickhouse *c, struct slice statement); /* Leads to sender_done(). */
 
 void sender_start(struct clickhouse *c, struct loop *l);
+bool sender_flush(struct clickhouse *c); /* If true, it starts c->stop after a last batch. */
 void sender_stop(struct clickhouse *c);
 void sender_done(struct clickhouse *c, int status, struct slice response);
+struct buf *sender_add(struct clickhouse *c); /* Adds a statement to the script. */
+void sender_run(struct clickhouse *c, sender_step then);
+void sender_pause(struct clickhouse *c, uint64_t ms); /* Ends a cycle. */
+/* Tells the other nodes' audits that witnesses may disappear. */
+void sender_announce(struct clickhouse *c);
+const char *sender_table(size_t i);
+
+bool deletion_is_due(const struct clickhouse *c);
+void deletion_run(struct clickhouse *c); /* Leads to sender_pause(). */
 
 void delivery_load(struct clickhouse *c);
 void delivery_save(struct clickhouse *c);
@@ -90,6 +114,11 @@ int delivery_judge(struct clickhouse *c, struct slice response, bool mends);
 static inline bool clickhouse_is_consistent(const struct clickhouse *c)
 {
     return c->n_tables == CLICKHOUSE_TABLES && c->settings < CLICKHOUSE_BASIC;
+}
+
+static inline uint64_t sender_now_ms(void)
+{
+    return clock_mono_ms(clock_system());
 }
 
 static inline uint64_t clickhouse_now_us(void)

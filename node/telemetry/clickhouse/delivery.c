@@ -100,6 +100,9 @@ enum { AUDIT_SIGNED, AUDIT_MUTATED, AUDIT_EXPECTED, AUDIT_FIRST, AUDIT_LAST, AUD
 
 void delivery_audit(const struct clickhouse *c, struct buf *out)
 {
+    /* After a start, a query can come before the tables have been counted. */
+    const bool has_receipts =
+        c->n_tables == CLICKHOUSE_TABLES || (c->n_tables == 0 && c->delivery.signed_us > 0);
     const struct witness *w;
     struct buf list;
 
@@ -111,21 +114,21 @@ void delivery_audit(const struct clickhouse *c, struct buf *out)
             buf_printf(&list, ", %" PRIu64, w->seen_us);
         }
     }
-    buf_add_str(out, "SELECT ");
-    /* After a start, a query can come before the tables have been counted. */
-    if (c->n_tables == CLICKHOUSE_TABLES || (c->n_tables == 0 && c->delivery.signed_us > 0)) {
-        sql_items_receipt(c->delivery.receipt, out);
-        buf_add_str(out, ", ");
-        sql_items_receipt(SQL_RECEIPT_MUTATED, out);
-        buf_printf(out, ", toUInt64(%" PRIu64 ")", c->delivery.signed_us);
+    if (has_receipts) {
+        buf_printf(out,
+                   "SELECT maxIf(item_version, item = %" PRIu64
+                   "), maxIf(item_version, item = %d), toUInt64(%" PRIu64 ")",
+                   c->delivery.receipt, SQL_RECEIPT_MUTATED, c->delivery.signed_us);
     } else {
-        buf_add_str(out, "toUInt64(0) AS a, toUInt64(0) AS b, toUInt64(0) AS c");
+        buf_add_str(out, "SELECT toUInt64(0) AS a, toUInt64(0) AS b, toUInt64(0) AS c");
     }
-    buf_printf(
-        out,
-        ", min(w), max(w) FROM (SELECT toUInt64(arrayJoin([%.*s])) AS w) WHERE w > 0 AND w NOT IN"
-        " (SELECT seen_us FROM " SQL_TABLE " WHERE seen_us IN (%.*s)) FORMAT RowBinary",
-        SLICE_FMT(buf_slice(&list)), SLICE_FMT(buf_slice(&list)));
+    buf_printf(out,
+               ", toUInt64(arrayMin(arrayFilter(w -> w > 0 AND NOT has((SELECT "
+               "groupUniqArray(seen_us) FROM " SQL_TABLE
+               " WHERE seen_us IN (%.*s)), w), [%.*s]) AS lost)), toUInt64(arrayMax(lost))%s "
+               "FORMAT RowBinary",
+               SLICE_FMT(buf_slice(&list)), SLICE_FMT(buf_slice(&list)),
+               has_receipts ? SQL_FROM_RECEIPTS : "");
     buf_deinit(&list);
 }
 
@@ -149,7 +152,8 @@ static void delivery_mend(struct clickhouse *c, const uint64_t *v, uint64_t witn
     c->cursor = (struct store_cursor){.at = 0};
     c->coverage->n_losses++;
     /* A backup may have brought back what was erased. */
-    c->delivery.signed_us = c->delivery.erased = c->sender.deleting = 0;
+    c->delivery.signed_us = c->delivery.erased = c->deletion.started = c->deletion.marked =
+        c->sender.batch_ms = 0;
 }
 
 int delivery_judge(struct clickhouse *c, struct slice response, bool mends)

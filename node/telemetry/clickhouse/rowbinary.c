@@ -42,21 +42,18 @@ size_t rowbinary_write(struct slice rows, bool joined, const struct retention *r
     return n;
 }
 
-bool rowbinary_next(struct slice *body, struct row *r, uint64_t *numbers, size_t n)
+bool rowbinary_next(struct slice *body, row_tags tags, struct row *r)
 {
     struct slice s = *body;
     bool ok = true;
 
 #define GET_TEXT(to)         row_text(&s, to)
 #define GET_NUM(to)          row_numbers(&s, to, 1)
-#define X(tag, type, member) ok = ok && GET_##type(&r->member);
+#define X(tag, type, member) ok = ok && ((tags >> (tag)&1) == 0 || GET_##type(&r->member));
 #include "node/telemetry/store/row.def"
 #undef X
-    if (!ok || (n > 0 && !row_numbers(&s, numbers, n))) {
-        return false;
-    }
-    *body = s;
-    return true;
+    *body = ok ? s : *body;
+    return ok;
 }
 
 int rowbinary_list(struct slice body, bool truncated, const struct query *q, struct buf *out)
@@ -65,7 +62,7 @@ int rowbinary_list(struct slice body, bool truncated, const struct query *q, str
     struct slice rest = body;
     size_t n = 0;
 
-    for (; rowbinary_next(&rest, &r, NULL, 0); n++) {
+    for (; rowbinary_next(&rest, ROW_TAGS_ALL, &r); n++) {
         last.seen_us = r.seen_us;
         last.id = r.id;
     }
@@ -73,7 +70,7 @@ int rowbinary_list(struct slice body, bool truncated, const struct query *q, str
         return Q_EPROTO;
     }
     row_add(out, truncated || n == q->limit ? &last : &(struct row){.seen_us = 0});
-    while (rowbinary_next(&body, &r, NULL, 0)) {
+    while (rowbinary_next(&body, ROW_TAGS_ALL, &r)) {
         row_add(out, &r);
     }
     return 0;

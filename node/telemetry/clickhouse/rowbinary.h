@@ -13,7 +13,7 @@ size_t rowbinary_write(struct slice rows, bool joined, const struct retention *r
 /* Converts ClickHouse's response to the format of a node's result. @truncated means that it
  * was not read to the end. Returns Q_EPROTO if it is malformed. */
 int rowbinary_list(struct slice body, bool truncated, const struct query *q, struct buf *out);
-/* Consumes a row and the @n numbers after it, if they are complete. */
-bool rowbinary_next(struct slice *body, struct row *r, uint64_t *numbers, size_t n);
+/* Consumes the fields in @tags, if they are complete. */
+bool rowbinary_next(struct slice *body, row_tags tags, struct row *r);
 
 #endif /* NODE_TELEMETRY_CLICKHOUSE_ROWBINARY_H_ */

@@ -14,28 +14,35 @@
 #include "node/telemetry/model/keyset.h"
 #include "node/telemetry/store/walk.h"
 
-#define SENDER_BATCH_MS      1000 /* Each insert creates a part, so few large ones are best. */
-#define SENDER_PAUSE_MS_MAX  16000
-#define SENDER_AUDIT_MS      5000   /* While there is nothing to send. */
-#define SENDER_AGAIN_MS      60000  /* For upkeep that has failed. */
-#define SENDER_DELETE_MS     600000 /* A deletion that takes longer is started again. */
-#define SENDER_CONFLICT_MS   100
-#define SENDER_CONFLICTS_MAX 50
-#define SENDER_BATCH_BYTES   (8u << 20)
-#define SENDER_MIGRATED_ROWS 100000    /* In one cycle. */
-#define SENDER_NEAR_US       60000000u /* Traces that compete for a request arrive so close. */
+#define SENDER_CYCLE_MS         1000
+#define SENDER_PAUSE_MS_MAX     16000
+#define SENDER_AUDIT_MS         5000
+#define SENDER_RESTING_AUDIT_MS 15000
+#define SENDER_AGAIN_MS         60000 /* For upkeep that has failed. */
+#define SENDER_CONFLICT_MS      100
+#define SENDER_CONFLICTS_MAX    50
+#define SENDER_BATCH_BYTES      (8u << 20)
+#define SENDER_MIGRATED_ROWS    100000    /* In one cycle. */
+#define SENDER_LATE_US          2000000u  /* A row may take this long to reach a store. */
+#define SENDER_NEAR_US          60000000u /* Traces that compete for a request arrive so close. */
 
-static const char *const sender_tables[CLICKHOUSE_TABLES] = {SQL_TABLE, SQL_JOINED_TABLE,
-                                                             SQL_ITEMS_TABLE};
-
-static uint64_t sender_now_ms(void)
+const char *sender_table(size_t i)
 {
-    return clock_mono_ms(clock_system());
+    static const char *const names[CLICKHOUSE_TABLES] = {SQL_TABLE, SQL_JOINED_TABLE,
+                                                         SQL_ITEMS_TABLE};
+
+    return names[i];
+}
+
+/* While there is nothing to send. Queries audit the tables themselves. */
+static uint64_t sender_audit_ms(const struct clickhouse *c)
+{
+    return c->interval_ms > SENDER_RESTING_AUDIT_MS ? SENDER_RESTING_AUDIT_MS : SENDER_AUDIT_MS;
 }
 
 /* --- scripts --- */
 
-static struct buf *sender_add(struct clickhouse *c)
+struct buf *sender_add(struct clickhouse *c)
 {
     struct sender *s = &c->sender;
 
@@ -45,7 +52,7 @@ static struct buf *sender_add(struct clickhouse *c)
     return &s->script[s->n_statements++];
 }
 
-static void sender_run(struct clickhouse *c, sender_step then)
+void sender_run(struct clickhouse *c, sender_step then)
 {
     c->sender.then = then;
     timer_start(&c->sender.timer, 1);
@@ -74,15 +81,14 @@ void sender_done(struct clickhouse *c, int status, struct slice response)
     }
 }
 
-/* Ends a cycle. */
-static void sender_pause(struct clickhouse *c, uint64_t ms)
+void sender_pause(struct clickhouse *c, uint64_t ms)
 {
     struct sender *s = &c->sender;
 
     buf_deinit(&s->rows);
     buf_init(&s->rows, CLICKHOUSE_BODY_BYTES);
     if (c->delivery.erased >= erasures_last(records_erasures(c->records))) {
-        s->erased_ms = sender_now_ms();
+        c->deletion.erased_ms = sender_now_ms();
     }
     if (records_store(c->records) != NULL) {
         walk_set_archived(records_store(c->records), &c->cursor);
@@ -90,7 +96,7 @@ static void sender_pause(struct clickhouse *c, uint64_t ms)
     c->coverage->is_down = s->failures > 0;
     metric_set(METRIC_clickhouse_down, s->failures > 0);
     metric_set(METRIC_clickhouse_deleting_seconds,
-               (int64_t)(sender_now_ms() - s->erased_ms) / 1000);
+               (int64_t)(sender_now_ms() - c->deletion.erased_ms) / 1000);
     metric_set(METRIC_clickhouse_unfinished,
                records_store(c->records) != NULL && c->coverage->us[COVERAGE_UNFINISHED] > 0);
     metric_set(METRIC_clickhouse_lacking,
@@ -99,12 +105,16 @@ static void sender_pause(struct clickhouse *c, uint64_t ms)
                        clickhouse_now_us() / 1000);
     delivery_save(c);
     s->then = NULL;
-    timer_start(&s->timer, ms);
+    if (s->phase == SENDER_LAST_BATCH) {
+        timer_start(&c->stop, 1);
+    } else {
+        timer_start(&s->timer, s->phase == SENDER_STOPPING ? 1 : ms);
+    }
 }
 
 static void sender_fail(struct clickhouse *c)
 {
-    static const struct backoff backoff = {SENDER_BATCH_MS, SENDER_PAUSE_MS_MAX,
+    static const struct backoff backoff = {SENDER_CYCLE_MS, SENDER_PAUSE_MS_MAX,
                                            BACKOFF_JITTER_PERCENT};
 
     c->sender.probe_ms = c->sender.audit_ms = 0;
@@ -112,8 +122,15 @@ static void sender_fail(struct clickhouse *c)
 }
 
 /* A trace that cannot be settled keeps its mark, so the last two statements may fail. */
-static void sender_finish(struct clickhouse *c, const struct sql_change *change, bool has_spans)
+static void sender_finish(struct clickhouse *c, struct sql_change *change, bool has_spans)
 {
+    struct buf erased;
+
+    buf_init(&erased, CLICKHOUSE_BODY_BYTES);
+    /* The condition would slow a backlog down, so its few escapes are left to a second mutation. */
+    (void)sql_erased(records_erasures(c->records), c->delivery.erased,
+                     c->sender.is_behind ? 0 : UINT64_MAX, false, &erased);
+    change->erased = buf_slice(&erased);
     if (has_spans) {
         sql_items_mark(change, sender_add(c));
     }
@@ -125,6 +142,7 @@ static void sender_finish(struct clickhouse *c, const struct sql_change *change,
             sender_add(c));
         c->sender.n_needed -= 2;
     }
+    buf_deinit(&erased);
 }
 
 /* --- upkeep --- */
@@ -155,9 +173,10 @@ static void sender_on_chunk(struct clickhouse *c, bool ok, struct slice response
     if (v[1] > 0) {
         const uint64_t first_us = v[0] > CLICKHOUSE_DAY_US ? v[0] - CLICKHOUSE_DAY_US : 0;
 
-        sender_finish(
-            c, &(struct sql_change){buf_slice(&rows), first_us, v[1] + CLICKHOUSE_DAY_US, false},
-            true);
+        sender_finish(c,
+                      &(struct sql_change){buf_slice(&rows), first_us, v[1] + CLICKHOUSE_DAY_US,
+                                           .is_erasure = false},
+                      true);
         delivery_witness(c, v[1], v[2]);
     } else {
         sql_items_sign(SQL_RECEIPT_MIGRATED, c->delivery.migration_us, sender_add(c));
@@ -182,8 +201,7 @@ static void sender_migrate(struct clickhouse *c)
     sender_run(c, sender_on_chunk);
 }
 
-/* Tells the other nodes' audits that witnesses may disappear. */
-static void sender_announce(struct clickhouse *c)
+void sender_announce(struct clickhouse *c)
 {
     if (c->n_tables == CLICKHOUSE_TABLES) {
         sql_items_sign(SQL_RECEIPT_MUTATED, clickhouse_now_us(), sender_add(c));
@@ -208,92 +226,33 @@ static void sender_retain(struct clickhouse *c)
         sender_announce(c);
     }
     for (size_t i = 0; i < c->n_tables; i++) {
-        sql_retain(sender_tables[i], records_rules(c->records), c->keep_ms, sender_add(c));
+        sql_retain(sender_table(i), records_rules(c->records), c->keep_ms, sender_add(c));
     }
     sender_run(c, sender_on_retained);
-}
-
-static void sender_on_deleting(struct clickhouse *c, bool ok, struct slice response)
-{
-    struct sender *s = &c->sender;
-
-    (void)response;
-    s->deleting = ok ? s->value : s->deleting;
-    s->deleting_ms = sender_now_ms();
-    s->erase_ms = s->deleting_ms + (ok ? SENDER_BATCH_MS : SENDER_AGAIN_MS);
-    sender_pause(c, 1);
-}
-
-/* A mutation can fail or be killed after it was accepted, so only the rows' absence counts. */
-static void sender_on_counted(struct clickhouse *c, bool ok, struct slice response)
-{
-    struct sender *s = &c->sender;
-    const uint64_t waited_ms = sender_now_ms() - s->deleting_ms;
-    uint64_t n;
-
-    if (ok && row_numbers(&response, &n, 1) && n == 0) {
-        c->delivery.erased = s->value;
-        c->delivery.mutated = UINT64_MAX;
-        s->erased_ms = s->audit_ms = sender_now_ms();
-    } else {
-        s->erase_ms = sender_now_ms() + waited_ms / 2;
-        s->deleting = waited_ms < SENDER_DELETE_MS ? s->deleting : 0;
-    }
-    sender_pause(c, 1);
-}
-
-static void sender_erase(struct clickhouse *c, struct erasures *erasures)
-{
-    struct sender *s = &c->sender;
-    const uint64_t started = s->deleting > c->delivery.erased ? s->deleting : c->delivery.erased;
-    const bool starts = started < erasures_last(erasures);
-    struct sql_change change = {.last_us = UINT64_MAX, .is_erasure = true};
-    struct buf rows;
-
-    buf_init(&rows, CLICKHOUSE_BODY_BYTES);
-    s->value = sql_erased(erasures, starts ? started : c->delivery.erased, false, &rows);
-    change.rows = buf_slice(&rows);
-    if (!starts) {
-        buf_printf(sender_add(c),
-                   "SELECT count() FROM (SELECT 1 FROM merge(currentDatabase(), "
-                   "'^quorate_(records|joined|items)$') WHERE %.*s LIMIT 1) FORMAT RowBinary",
-                   SLICE_FMT(change.rows));
-    } else if (c->n_tables == CLICKHOUSE_TABLES) {
-        sender_announce(c);
-        sql_items_mark(&change, sender_add(c));
-        sql_items_release(&change, sender_add(c));
-    }
-    buf_clear(&rows);
-    (void)sql_erased(erasures, started, true, &rows);
-    for (size_t i = 0; starts && i < c->n_tables; i++) {
-        buf_printf(sender_add(c), "ALTER TABLE %s DELETE WHERE %.*s", sender_tables[i],
-                   SLICE_FMT(buf_slice(&rows)));
-    }
-    buf_deinit(&rows);
-    sender_run(c, starts ? sender_on_deleting : sender_on_counted);
 }
 
 static void sender_keep_up(struct clickhouse *c)
 {
     struct sender *s = &c->sender;
-    struct erasures *erasures = records_erasures(c->records);
-    const uint64_t now_ms = sender_now_ms(), erased = erasures_last(erasures);
+    const uint64_t now_ms = sender_now_ms(), erased = erasures_last(records_erasures(c->records));
     const bool can_finish = clickhouse_is_consistent(c) && !c->coverage->is_mixed;
 
     if (erased > 0 && erased < c->delivery.erased) { /* A restored cluster numbers them anew. */
-        c->delivery.erased = s->deleting = 0;
+        c->delivery.erased = c->deletion.started = c->deletion.marked = 0;
     }
     if (!can_finish) {
         delivery_migrate(c, CLICKHOUSE_DAY_US);
     }
-    if (c->delivery.rules != delivery_rules(c) && now_ms >= s->retain_ms) {
+    if (s->phase != SENDER_RUNNING) {
+        sender_pause(c, 1);
+    } else if (c->delivery.rules != delivery_rules(c) && now_ms >= s->retain_ms) {
         sender_retain(c);
-    } else if (c->delivery.erased < erased && now_ms >= s->erase_ms) {
-        sender_erase(c, erasures);
+    } else if (deletion_is_due(c)) {
+        deletion_run(c);
     } else if (can_finish && c->coverage->us[COVERAGE_UNFINISHED] > 0 && now_ms >= s->migrate_ms) {
         sender_migrate(c);
     } else {
-        sender_pause(c, s->is_behind ? 1 : SENDER_BATCH_MS);
+        sender_pause(c, s->is_behind ? 1 : SENDER_CYCLE_MS);
     }
 }
 
@@ -319,6 +278,9 @@ static void sender_on_inserted(struct clickhouse *c, bool ok, struct slice respo
         }
     }
     metric_add(METRIC_clickhouse_sent_total, (int64_t)s->n_rows);
+    if (s->rows.n > 0) {
+        s->batch_ms = s->is_behind ? 0 : sender_now_ms() + c->interval_ms - 1;
+    }
     c->cursor = s->next;
     c->delivery.signed_us = s->value;
     s->failures = 0;
@@ -330,7 +292,7 @@ static size_t sender_insert(struct clickhouse *c, bool joined)
     struct buf *out = sender_add(c);
     size_t n;
 
-    sql_insert(sender_tables[joined], out);
+    sql_insert(sender_table(joined), out);
     n = rowbinary_write(buf_slice(&c->sender.rows), joined, records_rules(c->records), c->keep_ms,
                         out);
     if (n == 0) {
@@ -373,7 +335,7 @@ static void sender_finish_batch(struct clickhouse *c)
     sender_finish(c,
                   &(struct sql_change){buf_slice(&rows),
                                        first_us > SENDER_NEAR_US ? first_us - SENDER_NEAR_US : 0,
-                                       UINT64_MAX, false},
+                                       UINT64_MAX, .is_erasure = false},
                   first_us < UINT64_MAX);
     buf_deinit(&rows);
 }
@@ -389,14 +351,14 @@ static void sender_on_audited(struct clickhouse *c, bool ok, struct slice respon
         (void)delivery_judge(c, response, true);
     }
     if (rv == Q_ENOTFOUND) { /* Other nodes must notice the loss before their witnesses are back. */
-        sender_pause(c, SENDER_AUDIT_MS + 2 * SENDER_BATCH_MS);
+        sender_pause(c, sender_audit_ms(c) + 2 * SENDER_CYCLE_MS);
         return;
     }
     if (rv != 0) {
         sender_fail(c);
         return;
     }
-    s->audit_ms = sender_now_ms() + SENDER_AUDIT_MS;
+    s->audit_ms = sender_now_ms() + sender_audit_ms(c);
     s->value = c->delivery.signed_us;
     erasures_filter(records_erasures(c->records), &s->rows, 0);
     s->n_rows = sender_insert(c, false);
@@ -409,12 +371,28 @@ static void sender_on_audited(struct clickhouse *c, bool ok, struct slice respon
     sender_run(c, sender_on_inserted);
 }
 
+/* A batch costs ClickHouse about the same for one row as for a thousand. Queries read the waiting
+ * rows on the nodes, but their totals are quick only if ClickHouse has all up to the horizon. */
+static bool sender_batch_is_due(const struct clickhouse *c)
+{
+    const struct sender *s = &c->sender;
+
+    return sender_now_ms() >= s->batch_ms || s->phase != SENDER_RUNNING ||
+           walk_archive_is_due(records_store(c->records)) ||
+           coverage_horizon_us(c->coverage) + SENDER_LATE_US >= s->batch_us;
+}
+
 static void sender_cycle(struct clickhouse *c)
 {
     struct sender *s = &c->sender;
 
     s->next = c->cursor;
-    store_follow(records_store(c->records), &s->next, SENDER_BATCH_BYTES, &s->rows);
+    if (sender_batch_is_due(c)) {
+        s->batch_ms = 0; /* It stays due until it has been inserted. */
+        s->batch_us = clickhouse_now_us();
+        store_follow(records_store(c->records), &s->next, SENDER_BATCH_BYTES, &s->rows);
+    }
+    s->phase = s->phase == SENDER_STOPPING ? SENDER_LAST_BATCH : s->phase;
     s->is_behind = s->rows.n >= SENDER_BATCH_BYTES;
     if (s->rows.n > 0 || sender_now_ms() >= s->audit_ms) {
         delivery_audit(c, sender_add(c));
@@ -460,7 +438,7 @@ static void sender_on_probed(struct clickhouse *c, bool ok, struct slice respons
     c->needs_quorum = v[SQL_PROBE_QUORUM] != 0;
     s->probe_ms = c->n_tables == CLICKHOUSE_TABLES ? UINT64_MAX : sender_now_ms() + SENDER_AGAIN_MS;
     for (size_t i = 0; i < c->n_tables; i++) {
-        sql_extend(sender_tables[i], sender_add(c));
+        sql_extend(sender_table(i), sender_add(c));
     }
     /* Without these two, for which the user may lack the right, queries assemble the traces. */
     if (c->n_tables < CLICKHOUSE_TABLES && v[SQL_PROBE_STANDARD] != 0 && !has_tried) {
@@ -488,8 +466,8 @@ static void sender_on_timer(struct timer *t)
         sender_run(c, sender_on_probed);
     } else if (records_store(c->records) == NULL || records_rules(c->records) == NULL) {
         s->failures = 0; /* A gateway only reads. */
-        s->erased_ms = sender_now_ms();
-        sender_pause(c, SENDER_BATCH_MS);
+        c->deletion.erased_ms = sender_now_ms();
+        sender_pause(c, SENDER_CYCLE_MS);
     } else {
         sender_cycle(c);
     }
@@ -499,9 +477,21 @@ void sender_start(struct clickhouse *c, struct loop *l)
 {
     buf_init(&c->witnesses, CLICKHOUSE_BODY_BYTES);
     delivery_load(c);
-    c->sender.erased_ms = sender_now_ms();
+    c->deletion.erased_ms = sender_now_ms();
     timer_init(&c->sender.timer, l, sender_on_timer);
     sender_pause(c, 1);
+}
+
+bool sender_flush(struct clickhouse *c)
+{
+    struct sender *s = &c->sender;
+
+    s->phase = SENDER_STOPPING;
+    if (s->then == NULL) {
+        timer_start(&s->timer, 1);
+    }
+    return s->failures == 0 && c->n_tables > 0 && records_store(c->records) != NULL &&
+           records_rules(c->records) != NULL;
 }
 
 void sender_stop(struct clickhouse *c)

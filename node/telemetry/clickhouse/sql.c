@@ -98,6 +98,15 @@ void sql_names(bool with_content, struct buf *out)
     }
 }
 
+void sql_fields(row_tags tags, struct buf *out)
+{
+    for (size_t i = 0, n = 0; i < ARRAY_LEN(sql_columns); i++) {
+        if ((tags >> sql_columns[i].tag & 1) != 0) {
+            buf_printf(out, "%s%s", n++ > 0 ? ", " : "", sql_columns[i].name);
+        }
+    }
+}
+
 void sql_insert(const char *table, struct buf *out)
 {
     buf_printf(out, "INSERT INTO %s (", table);
@@ -242,8 +251,8 @@ static void sql_add_things(const struct erasure *e, enum erase_what wanted, stru
 
 struct sql_erasures {
     struct buf *out;
-    uint64_t last;
-    size_t n;
+    uint64_t last, until;
+    size_t n_left;
     uint64_t since_us;
     size_t bytes; /* Of their names. */
     struct slice salt;
@@ -253,7 +262,7 @@ static bool sql_add_erasure(void *arg, const struct erasure *e)
 {
     struct sql_erasures *s = arg;
 
-    if (e->until_us < s->since_us) {
+    if (e->until_us < s->since_us || e->no > s->until) {
         return true;
     }
     buf_printf(s->out, " OR (seen_us <= %" PRIu64, e->until_us);
@@ -271,14 +280,17 @@ static bool sql_add_erasure(void *arg, const struct erasure *e)
     buf_add_str(s->out, "))");
     s->last = e->no;
     s->bytes += e->things.n;
-    return ++s->n < SQL_ERASURES_MAX && s->bytes < SQL_ERASE_BYTES;
+    return --s->n_left > 0 && s->bytes < SQL_ERASE_BYTES;
 }
 
-uint64_t sql_erased(struct erasures *erasures, uint64_t after, bool hashes, struct buf *out)
+uint64_t sql_erased(struct erasures *erasures, uint64_t after, uint64_t until, bool hashes,
+                    struct buf *out)
 {
     char salt[16] = {0};
     struct sql_erasures s = {.out = out,
-                             .last = erasures_last(erasures),
+                             .last = until,
+                             .until = until,
+                             .n_left = SQL_ERASURES_MAX / 2, /* Statements repeat it. */
                              .salt = slice_of(salt, hashes ? sizeof salt : 0)};
 
     crypto_random(salt, sizeof salt);
@@ -289,7 +301,8 @@ uint64_t sql_erased(struct erasures *erasures, uint64_t after, bool hashes, stru
 
 bool sql_not_erased(struct erasures *erasures, uint64_t since_us, struct buf *out)
 {
-    struct sql_erasures s = {.out = out, .since_us = since_us};
+    struct sql_erasures s = {
+        .out = out, .until = UINT64_MAX, .n_left = SQL_ERASURES_MAX, .since_us = since_us};
     bool has_stopped;
 
     buf_add_str(out, " AND NOT (0");

@@ -48,9 +48,11 @@ uint64_t sql_keep_s(const struct retention_rule *rule, uint64_t keep_ms, bool co
 
 /* --- parts of statements --- */
 
-/* Writes the condition that some of the erasures after the number @after cover the row. Returns the
- * last of them. With @hashes, it has no names, because ClickHouse keeps the text of a mutation. */
-uint64_t sql_erased(struct erasures *erasures, uint64_t after, bool hashes, struct buf *out);
+/* Writes the condition that some of the erasures after the number @after, up to @until, cover the
+ * row. Returns the last of them. With @hashes, it has no names, because ClickHouse keeps the text
+ * of a mutation. */
+uint64_t sql_erased(struct erasures *erasures, uint64_t after, uint64_t until, bool hashes,
+                    struct buf *out);
 /* Writes " AND " and the condition that no erasure since @since_us covers the row. Returns false if
  * there are too many. */
 bool sql_not_erased(struct erasures *erasures, uint64_t since_us, struct buf *out);
@@ -59,6 +61,7 @@ bool sql_not_erased(struct erasures *erasures, uint64_t since_us, struct buf *ou
 
 void sql_text(struct slice v, struct buf *out);     /* Writes a literal. */
 void sql_names(bool with_content, struct buf *out); /* Of the columns, each with a comma. */
+void sql_fields(row_tags tags, struct buf *out);    /* The names of some, between commas. */
 void sql_field(unsigned tag, struct buf *out);
 void sql_texts(struct buf *out); /* Writes an array of all text columns. */
 /* Selects every column, with those not in @tags empty, so that all results have one layout. */

@@ -303,8 +303,12 @@ void sql_filter_term(const struct sql_scope *s, const struct predicate *p, struc
 
 void sql_filter_period(const struct statement *s, struct buf *out)
 {
-    buf_printf(out, " AND " SQL_START " >= %" PRIu64 " AND " SQL_START " < %" PRIu64, s->since_us,
-               s->until_us);
+    if (s->since_us > 0) {
+        buf_printf(out, " AND " SQL_START " >= %" PRIu64, s->since_us);
+    }
+    if (s->until_us < UINT64_MAX) {
+        buf_printf(out, " AND " SQL_START " < %" PRIu64, s->until_us);
+    }
 }
 
 void sql_filter_terms(const struct sql_scope *s, struct buf *out)

@@ -45,11 +45,11 @@ void sql_items_mark(const struct sql_change *c, struct buf *out)
         " max(seen_us), team, " SQL_TRACE " AS own, argMax(`user`, seen_us), max(revision)");
     if (c->is_erasure) {
         items_touched(c, SQL_TABLE, out);
-        buf_printf(out, " AND NOT (%.*s)", SLICE_FMT(c->rows));
     } else {
         items_changed(c, SQL_BOTH_TABLES, out);
     }
-    buf_add_str(out, " AND " ITEMS_OF_SPANS " GROUP BY team, own");
+    buf_printf(out, " AND NOT (%.*s) AND " ITEMS_OF_SPANS " GROUP BY team, own",
+               SLICE_FMT(c->erased));
     if (!c->is_erasure) { /* A request that has joined a trace is no item of its own. */
         buf_add_str(
             out,
@@ -78,7 +78,7 @@ void sql_items_copy(const struct sql_change *c, struct buf *out)
 {
     items_insert_whole("2 * revision", out);
     items_changed(c, SQL_BOTH_TABLES, out);
-    buf_add_str(out, " AND (kind = 0 OR kind >= 64)");
+    buf_printf(out, " AND (kind = 0 OR kind >= 64) AND NOT (%.*s)", SLICE_FMT(c->erased));
 }
 
 /* Selects the joined rows, of any trace, with a request that a changed trace has ever had. */
@@ -112,7 +112,7 @@ void sql_items_release(const struct sql_change *c, struct buf *out)
     buf_add_str(out, ") AS claims ON id = freed AND seen_us = freed_us WHERE kind = 0 AND seen_us "
                      "IN (SELECT request_us");
     items_touched(c, SQL_JOINED_TABLE, out);
-    buf_add_u8(out, ')');
+    buf_printf(out, ") AND NOT (%.*s)", SLICE_FMT(c->erased));
 }
 
 /* Removes the marks and the earlier revisions of the traces whose newest revision is whole and has
@@ -158,8 +158,7 @@ void sql_items_sign(uint64_t receipt, uint64_t value, struct buf *out)
 void sql_items_receipt(uint64_t receipt, struct buf *out)
 {
     buf_printf(out,
-               "assumeNotNull((SELECT max(item_version) FROM " SQL_ITEMS_TABLE
-               " WHERE item_class = " SQL_RECEIPT
-               " AND seen_us = 4000000000000000 AND item = %" PRIu64 "))",
+               "assumeNotNull((SELECT max(item_version)" SQL_FROM_RECEIPTS " AND item = %" PRIu64
+               "))",
                receipt);
 }

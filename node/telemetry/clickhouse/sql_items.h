@@ -5,14 +5,21 @@
 
 #include "node/telemetry/clickhouse/sql.h"
 
-/* Receipts are numbers that only grow. Each node has one, besides these two. */
+/* Receipts are numbers that only grow. Each node has one, besides these. */
 #define SQL_RECEIPT_MIGRATED 0 /* When the last complete migration began. */
 #define SQL_RECEIPT_MUTATED  1 /* When rows were last deleted on purpose. */
+#define SQL_RECEIPT_TURN     2 /* When a node last took the turn to delete erased rows. */
+#define SQL_RECEIPT_STARTED  3 /* The last erasure whose mutations have been started. */
+#define SQL_RECEIPT_MARKED   4 /* The last erasure whose traces some node has begun to mark. */
+#define SQL_FROM_RECEIPTS \
+    " FROM " SQL_ITEMS_TABLE " WHERE item_class = " SQL_RECEIPT " AND seen_us = 4000000000000000"
 
 struct sql_change {
     struct slice rows;          /* A condition on the rows of the other two tables. */
     uint64_t first_us, last_us; /* All rows of their traces arrived in this period. */
     bool is_erasure;            /* They are about to be deleted. Otherwise they are new. */
+    /* A condition on the rows that await their deletion. A copy would escape its mutation. */
+    struct slice erased;
 };
 
 /* These run in this order. An erasure needs only the first and the third. */

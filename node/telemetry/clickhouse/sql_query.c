@@ -8,6 +8,7 @@
 #include "node/telemetry/clickhouse/sql_groups.h"
 #include "node/telemetry/formats/pairing.h"
 #include "node/telemetry/model/assembly.h"
+#include "node/telemetry/model/joined.h"
 
 #define SQL_PERIOD_US  (2 * (uint64_t)PAIRING_SKEW_US)
 #define SQL_LIST_BYTES (8u << 20)
@@ -59,7 +60,13 @@ static void sql_seed_rows(const struct sql_scope *s, const struct sql_seeds *q, 
     struct sql_scope stored = *s;
 
     stored.view = SQL_STORED;
-    buf_printf(out, " AND (marked OR " SQL_START " >= %" PRIu64 " AND (tangled", q->since_us);
+    buf_printf(out, " AND (marked OR " SQL_START " >= %" PRIu64, q->since_us);
+    if (t->driver == NULL && t->n_terms == 0 && !q->only_tangled) {
+        sql_filter_period(t, out); /* ClickHouse would plan `tangled` again for each mention. */
+        buf_add_u8(out, ')');
+        return;
+    }
+    buf_add_str(out, " AND (tangled");
     if (t->driver == NULL) {
         sql_filter_period(t, out);
     } else {
@@ -128,6 +135,13 @@ void sql_query_pending(const struct sql_scope *s, size_t limit, struct buf *out)
 
 /* --- rows --- */
 
+struct slice sql_query_arrival(uint64_t seen_us, struct arena *a)
+{
+    return slice_str(arena_printf(
+        a, "SELECT 1 FROM " SQL_TABLE " WHERE seen_us = %" PRIu64 " LIMIT 1 FORMAT RowBinary",
+        seen_us));
+}
+
 static void sql_in_order(size_t offset, struct buf *out)
 {
     buf_printf(
@@ -135,8 +149,7 @@ static void sql_in_order(size_t offset, struct buf *out)
         offset);
 }
 
-void sql_query_traces(const struct sql_scope *s, const struct buf *traces, row_tags tags,
-                      size_t offset, struct buf *out)
+static void sql_wanted(const struct buf *traces, struct buf *out)
 {
     const struct slice *v = (const struct slice *)(const void *)traces->p;
 
@@ -145,6 +158,34 @@ void sql_query_traces(const struct sql_scope *s, const struct buf *traces, row_t
         sql_text(v[i], out);
     }
     buf_add_str(out, ") AS wanted ");
+}
+
+/* The summaries lie side by side among the finished rows, but only joined rows have previews. */
+void sql_query_summaries(const struct sql_scope *s, const struct buf *traces, struct buf *out)
+{
+    sql_wanted(traces, out);
+    buf_add_str(out, "SELECT ");
+    sql_fields(JOINED_SUMMARY_TAGS, out);
+    buf_printf(out,
+               ", arrayFirst(p -> p.1 = (team, trace, revision), (SELECT groupArray(((team, trace, "
+               "revision),"
+               " (input_preview, output_preview))) FROM " SQL_JOINED_TABLE
+               " PREWHERE kind = 74 AND trace IN wanted"
+               " WHERE seen_us >= %" PRIu64 " AND content_expires > now())).2",
+               s->first_us);
+    sql_filter_from(s, SQL_ITEMS_TABLE, out);
+    buf_printf(out,
+               " AND item_class = " SQL_SUMMARY
+               " AND trace IN wanted AND trace NOT IN (SELECT trace FROM " SQL_ITEMS_TABLE
+               " FINAL WHERE item_class IN (" SQL_REQUEST ", " SQL_MARK ") AND seen_us >= %" PRIu64
+               " AND trace IN wanted) FORMAT RowBinary",
+               s->first_us);
+}
+
+void sql_query_traces(const struct sql_scope *s, const struct buf *traces, row_tags tags,
+                      size_t offset, struct buf *out)
+{
+    sql_wanted(traces, out);
     sql_select(tags, out);
     sql_stored(s, out);
     buf_add_str(out, " AND (trace IN wanted OR (trace = '' AND id IN wanted))");

@@ -65,10 +65,12 @@ static struct row joined_row(const struct item *item, uint64_t revision)
 /* Messages in the metadata are content, which would outlast its retention here. */
 static void joined_add(struct row *r, struct buf *out)
 {
+    const size_t meta_bytes = r->meta.n;
     struct arena a;
 
     arena_init(&a, NULL);
     r->meta = span_content_without_messages(r->meta, &a);
+    r->joined |= r->kind == JOINED_SUMMARY && r->meta.n != meta_bytes ? JOINED_ABRIDGED : 0;
     row_add(out, r);
     arena_deinit(&a);
 }

@@ -16,6 +16,19 @@
 #define JOINED_OPEN          4u /* A span of a call, whose request may still arrive. */
 #define JOINED_TRACE_USER    8u /* These two are inherited. Queries set them as well. */
 #define JOINED_TRACE_SESSION 16u
+#define JOINED_ABRIDGED      32u /* Messages were left out of its metadata. */
+
+/* The fields that a summary can show, besides its kind, its id and its previews. */
+#define JOINED_SUMMARY_TAGS                                                                        \
+    (QUERY_BIT(trace) | QUERY_BIT(node) | QUERY_BIT(team) | QUERY_BIT(key) | QUERY_BIT(user) |     \
+     QUERY_BIT(session) | QUERY_BIT(name) | QUERY_BIT(code) | QUERY_BIT(why) |                     \
+     QUERY_BIT(environment) | QUERY_BIT(release) | QUERY_BIT(tags) | QUERY_BIT(meta) |             \
+     QUERY_BIT(source) | QUERY_BIT(trace_name) | QUERY_BIT(project) | QUERY_BIT(agent) |           \
+     QUERY_BIT(version) | QUERY_BIT(seen_us) | QUERY_BIT(at_us) | QUERY_BIT(total_us) |            \
+     QUERY_BIT(flags) | QUERY_BIT(input_tokens) | QUERY_BIT(output_tokens) |                       \
+     QUERY_BIT(cached_tokens) | QUERY_BIT(cost_pusd) | QUERY_BIT(owners) |                         \
+     QUERY_BIT(discount_pusd) | QUERY_BIT(markup_pusd) | QUERY_BIT(revision) | QUERY_BIT(joined) | \
+     QUERY_BIT(gateway_pusd) | QUERY_BIT(n_spans) | QUERY_BIT(n_errors))
 
 /* What sums of usage read besides the fields that they name. */
 #define JOINED_REPEATED                                                                    \

@@ -7,6 +7,7 @@
  * node is released by the same rule. */
 #include "base/check.h"
 #include "node/telemetry/placement/keeper_i.h"
+#include "node/telemetry/store/walk.h"
 
 #define SURVEY_START_MS 5000 /* A member that is up is linked within this time. */
 
@@ -232,7 +233,7 @@ static void survey_own(struct survey *s, const struct facts *f, uint64_t placed_
     g->safe_end = wanted == 0 ? g->end : f->n_chosen >= wanted ? placed_end : 0;
     if (is_chosen || f->n_chosen == 0 || f->n_chosen < wanted) {
         g->dropping = false;
-    } else if (g->dropping && placed_end >= g->end) {
+    } else if (g->dropping && placed_end >= g->end && !walk_is_waiting(s->store, f->id)) {
         survey_drop(s, f->id);
     } else {
         g->dropping = !s->self->member.is_leaving; /* It stays a spare until the node is gone. */

@@ -21,6 +21,7 @@
 struct archive_trace {
     struct slice id;
     uint64_t first_us; /* As in struct sql_seed. */
+    bool is_finished;  /* Its seed was a finished row, and came after those of all marks. */
 };
 struct archive_run {
     struct query_run *run;
@@ -31,7 +32,7 @@ struct archive_run {
     struct buf sql;
     struct coverage coverage;        /* Of the cluster. */
     uint64_t horizon_us, backlog_us; /* It may lack the rows that arrived since the latter. */
-    bool is_audited, has_failed, has_split;
+    bool is_audited, has_failed, has_split, lacks_loss;
     void (*done)(struct records_query *q);
     run_step then;
     /* Seeds. */
@@ -167,6 +168,11 @@ void archive_report(struct query_run *r)
         if (!is_held) {
             run_warn(r, RUN_GAPS);
         }
+    } else if (!is_held && a->lacks_loss) {
+        run_lose(r, slice_str(records_archive_name(r->by->records)));
+        r->warning = r->warning != NULL ? r->warning
+                                        : "The nodes have lost records that ClickHouse lacks too, "
+                                          "so the result may be incomplete.";
     } else if (!is_held && gap_us > s->since_us && gap_us > s->received_since_us &&
                gap_us / 1000 + records_keep_ms(r->by->records) > r->now_us / 1000 &&
                a->coverage.us[COVERAGE_GAP_FROM] < operand_add(s->until_us, ARCHIVE_DAY_US)) {
@@ -207,16 +213,39 @@ static void archive_ask(struct archive_run *a, void (*done)(struct records_query
     records_query(a->run->by->records, &a->ask);
 }
 
-static void archive_on_audited(struct records_query *q)
+static void archive_on_loss(struct records_query *q)
 {
     struct archive_run *a = CONTAINER_OF(q, struct archive_run, ask);
 
-    if (q->status == 0) {
-        archive_end_ask(a, true);
-        archive_ask(a, a->done);
-    } else {
+    if (q->status != 0) {
         a->done(q);
+        return;
     }
+    a->lacks_loss = q->result.n == 0;
+    a->run->engine->archived_loss_us = a->lacks_loss ? 0 : a->run->loss_us;
+    archive_end_ask(a, true);
+    archive_ask(a, a->done);
+}
+
+/* The nodes may have lost rows while those waited for their batch. The newest one shows that. */
+static void archive_on_audited(struct records_query *q)
+{
+    struct archive_run *a = CONTAINER_OF(q, struct archive_run, ask);
+    const struct query_run *r = a->run;
+
+    if (q->status != 0) {
+        a->done(q);
+        return;
+    }
+    archive_end_ask(a, true);
+    if (r->loss_us == 0 || r->loss_us == r->engine->archived_loss_us) {
+        archive_ask(a, a->done);
+        return;
+    }
+    records_query_init(q, sql_query_arrival(r->loss_us, &a->arena), r->engine->mailbox,
+                       archive_on_loss);
+    q->to_archive = q->is_statement = q->is_patient = true;
+    records_query(r->by->records, q);
 }
 
 /* Returns whether this pass must assemble the traces, instead of reading finished rows. */
@@ -233,12 +262,13 @@ static struct slice archive_key(const uint64_t *key)
 }
 
 static uint64_t archive_name(struct archive_run *a, struct slice team, struct slice trace,
-                             uint64_t first_us)
+                             uint64_t first_us, bool is_ranked)
 {
     const uint64_t key = tangle_key(team, trace);
 
     if (strmap_get(&a->ids, archive_key(&key)) == NULL) {
-        const struct archive_trace copy = {arena_slice(&a->arena, trace), first_us};
+        const struct archive_trace copy = {arena_slice(&a->arena, trace), first_us,
+                                           is_ranked && first_us > 0};
         (void)strmap_put(&a->ids, archive_key(&key), arena_dup(&a->arena, &copy, sizeof copy));
     }
     return key;
@@ -247,8 +277,17 @@ static uint64_t archive_name(struct archive_run *a, struct slice team, struct sl
 void archive_note(struct query_run *r, const struct row *row)
 {
     if (r->archive != NULL) {
-        (void)archive_name(r->archive, row->team, row->trace.n > 0 ? row->trace : row->id, 0);
+        (void)archive_name(r->archive, row->team, row->trace.n > 0 ? row->trace : row->id, 0,
+                           false);
     }
+}
+
+bool archive_is_finished(const struct query_run *r, uint64_t trace)
+{
+    const struct archive_trace *t =
+        r->archive != NULL ? strmap_get(&r->archive->ids, archive_key(&trace)) : NULL;
+
+    return t != NULL && t->is_finished;
 }
 
 /* --- seeds --- */
@@ -292,7 +331,7 @@ static void archive_on_seeds(struct records_query *q)
     size_t n = 0;
 
     while (row_numbers(&rest, rank, 3) && row_text(&rest, &team) && row_text(&rest, &trace)) {
-        buf_add_u64le(&a->run->keys, archive_name(a, team, trace, rank[2]));
+        buf_add_u64le(&a->run->keys, archive_name(a, team, trace, rank[2], rank[0] != 0));
         a->after = (struct sql_seed){rank[0], rank[1], rank[2], team, trace};
         n++;
     }
@@ -356,7 +395,7 @@ static void archive_on_rows(struct records_query *q)
     struct row row;
     bool more;
 
-    for (; rowbinary_next(&rest, &row, NULL, 0); a->offset++) {
+    for (; rowbinary_next(&rest, ROW_TAGS_ALL, &row); a->offset++) {
         if (!a->wants_partners || tangle_is_partner(&r->partners, &row)) {
             row_add(&r->rows, &row);
         }
@@ -388,25 +427,15 @@ static void archive_ask_rows(struct archive_run *a)
     archive_ask(a, archive_on_rows);
 }
 
-void archive_fetch(struct query_run *r, const struct keyset *traces, run_step then)
+static void archive_list(struct archive_run *a, const struct keyset *traces)
 {
-    struct archive_run *a = r->archive;
+    struct query_run *r = a->run;
     uint64_t key;
 
-    if (a == NULL || a->has_failed) {
-        then(r);
-        return;
-    }
-    a->then = then;
-    a->offset = 0;
     a->first_us = UINT64_MAX;
-    a->wants_partners = traces == NULL;
-    a->partners = r->round.request;
     buf_clear(&a->traces);
     buf_clear(&r->keys);
-    if (traces != NULL) {
-        keyset_write(traces, &r->keys);
-    }
+    keyset_write(traces, &r->keys);
     for (struct slice rest = buf_slice(&r->keys); row_numbers(&rest, &key, 1);) {
         const struct archive_trace *t = strmap_get(&a->ids, archive_key(&key));
         if (t != NULL) {
@@ -414,11 +443,61 @@ void archive_fetch(struct query_run *r, const struct keyset *traces, run_step th
             a->first_us = t->first_us < a->first_us ? t->first_us : a->first_us;
         }
     }
-    if (traces != NULL && a->traces.n == 0) {
+}
+
+void archive_fetch(struct query_run *r, const struct keyset *traces, run_step then)
+{
+    struct archive_run *a = r->archive;
+
+    if (a == NULL || a->has_failed) {
+        then(r);
+        return;
+    }
+    a->then = then;
+    a->offset = 0;
+    a->wants_partners = traces == NULL;
+    a->partners = r->round.request;
+    if (traces != NULL) {
+        archive_list(a, traces);
+    }
+    if (traces != NULL ? a->traces.n == 0
+                       : a->partners.since_us > a->horizon_us + ARCHIVE_MARGIN_US) {
         then(r);
     } else {
         archive_ask_rows(a);
     }
+}
+
+/* Without a whole response, the newest revision may be missing, so the traces are assembled. */
+static void archive_on_summaries(struct records_query *q)
+{
+    struct archive_run *a = CONTAINER_OF(q, struct archive_run, ask);
+    struct slice rest = q->result.full ? SLICE("") : buf_slice(&q->result);
+    struct row row = {.kind = JOINED_SUMMARY};
+
+    while (rowbinary_next(&rest, JOINED_SUMMARY_TAGS, &row) &&
+           rowbinary_next(&rest, OPERAND_PREVIEWS, &row)) {
+        row.id = row.trace;
+        row_add(&a->run->summaries, &row);
+    }
+    archive_end_ask(a, (q->status == 0 || q->status == Q_EREFUSED) && rest.n == 0);
+    a->then(a->run);
+}
+
+void archive_summaries(struct query_run *r, const struct keyset *traces, run_step then)
+{
+    struct archive_run *a = r->archive;
+    struct sql_scope period = a->scope;
+
+    archive_list(a, traces);
+    if (a->has_failed || a->traces.n == 0 || archive_is_tangled(a)) {
+        then(r);
+        return;
+    }
+    a->then = then;
+    period.first_us = a->first_us;
+    sql_query_summaries(&period, &a->traces, &a->sql);
+    archive_ask(a, archive_on_summaries);
 }
 
 /* --- groups --- */

@@ -125,7 +125,8 @@ static void batch_want_merged(void *arg, const struct row *row)
     struct query_run *r = arg;
 
     if (pairing_is_call(row) ||
-        (row->kind == ROW_REQUEST && (r->round.request.flags & SCAN_JOINED) == 0)) {
+        (row->kind == ROW_REQUEST && (r->round.request.flags & SCAN_JOINED) == 0 &&
+         (row->trace.n > 0 || !archive_is_finished(r, tangle_trace(row))))) {
         batch_want(r, row, &r->round.request);
     }
 }
@@ -176,6 +177,11 @@ static void batch_on_all_traces(struct query_run *r)
     batch_find_partners(r, batch_want_merged, batch_on_partners);
 }
 
+static void batch_on_finished(struct query_run *r)
+{
+    archive_fetch(r, &r->batch, batch_on_all_traces);
+}
+
 static void batch_on_traces(struct query_run *r)
 {
     const bool writes = r->assembly.output != NULL;
@@ -191,7 +197,7 @@ static void batch_on_traces(struct query_run *r)
             keymap_put(&r->span_sums, trace, sum);
         }
     }
-    archive_fetch(r, &r->batch, batch_on_all_traces);
+    finished_take(r, batch_on_finished);
 }
 
 void batch_begin(struct query_run *r, run_step then)

@@ -3,6 +3,8 @@
  * leaves a trace pending, and queries then assemble it themselves. */
 #include "node/telemetry/query/join_index.h"
 
+#include "base/mem.h"
+
 #define JOIN_ARRAY_BYTES  (3u << 30)
 #define JOIN_MISSED_BYTES (64u << 20)
 #define JOIN_NOWHERE      UINT32_MAX
@@ -303,6 +305,45 @@ void join_index_add(struct join_index *x, struct slice notes)
             join_add_revision(x, &note);
         }
     }
+}
+
+/* --- removed rows --- */
+
+void join_index_prune(struct join_index *x, struct slice notes, struct buf *keys)
+{
+    const size_t n_segments = x->segments.n / sizeof(struct join_segment);
+    struct marks *present = mem_zalloc((n_segments + 1) * sizeof *present);
+    struct scan_note note;
+    struct join_trace *t;
+
+    while (scan_call_next_note(&notes, &note)) {
+        const uint64_t i = note.what == NOTE_PRESENT ? keymap_get(&x->by_segment, note.segment) : 0;
+
+        if (i > 0) {
+            marks_set(&present[i - 1], note.value, note.n, true);
+        }
+    }
+    for (size_t i = 1; i <= x->marks.n / sizeof(struct join_mark); i++) {
+        const struct join_mark *m = join_mark_at(x, i);
+
+        for (uint32_t k = 0; k < m->n && m->segment != JOIN_NOWHERE; k++) {
+            if (!marks_has(&present[m->segment], (uint64_t)m->position + k)) {
+                t = join_trace_at(x, m->trace);
+                join_touch(x, t, 0);
+                join_begin_revision(x, t, t->revision);
+                t->n_revisions = 0;
+                break;
+            }
+        }
+    }
+    for (size_t i = 0; (t = join_index_pending(x, i)) != NULL; i++) {
+        t->span_sum = t->n_spans = 0;
+        buf_add_u64le(keys, t->key);
+    }
+    for (size_t i = 0; i < n_segments; i++) {
+        marks_clear(&present[i]);
+    }
+    mem_free(present);
 }
 
 /* --- settling --- */

@@ -56,6 +56,10 @@ struct join_segment *join_index_segment(struct join_index *x,
                                         uint64_t id); /* Adds it if it is new. */
 struct join_trace *join_index_find(const struct join_index *x, uint64_t key); /* Or NULL. */
 void join_index_add(struct join_index *x, struct slice notes);
+/* Discards each revision with a row or request that no NOTE_PRESENT among @notes has. The pending
+ * traces may have lost spans too, so their keys are appended to @keys, and all their NOTE_SPANS
+ * must be added again. */
+void join_index_prune(struct join_index *x, struct slice notes, struct buf *keys);
 /* Updates the marks and `pending`, after all notes up to some point have been added. */
 void join_index_settle(struct join_index *x);
 /* Ends `is_writing` once the index has those revisions, and outdates any that missed a request. */

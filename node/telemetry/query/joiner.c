@@ -12,6 +12,7 @@
 #define JOINER_BACKOFF_MAX    7
 #define JOINER_STEP_IN_US     30000000u
 #define JOINER_BATCH_SPANS    4000
+#define JOINER_RESTING_SPANS  1000
 #define JOINER_USUAL_SPANS    10
 #define JOINER_ARCHIVE_TRACES 4000
 #define JOINER_SEARCH_MS      30000
@@ -37,6 +38,12 @@ static struct slice joiner_regions(const struct query_run *r, const struct join_
     return low < c->n_segments ? c->segments[low].entry.text : SLICE("");
 }
 
+/* Each batch asks the archive for earlier rows, so a few spans wait as they do to be sent there. */
+static uint64_t joiner_rest_us(const struct query_run *r)
+{
+    return archive_is_usable(r) ? records_coverage(r->by->records)->interval_ms * 1000 : 0;
+}
+
 /* Returns how much longer than the team's own node this one waits, or UINT64_MAX. */
 static uint64_t joiner_delay_us(const struct query_run *r, const struct join_trace *t)
 {
@@ -55,7 +62,7 @@ static uint64_t joiner_delay_us(const struct query_run *r, const struct join_tra
     if (!is_allowed) {
         return UINT64_MAX;
     }
-    return best->is_local ? 0 : JOINER_STEP_IN_US;
+    return best->is_local ? 0 : JOINER_STEP_IN_US + joiner_rest_us(r);
 }
 
 static bool joiner_is_due(const struct query_run *r, const struct join_trace *t)
@@ -183,13 +190,22 @@ static bool joiner_searches_archive(struct query_run *r)
 static void joiner_select(struct query_run *r)
 {
     struct join_index *x = &r->engine->refresh.index;
+    struct joiner *j = &r->engine->warmup.joiner;
+    const uint64_t now_ms = clock_mono_ms(clock_system());
     const struct join_trace *t;
+    uint64_t n_spans = 0;
 
     join_index_review(x);
     for (size_t i = 0; (t = join_index_pending(x, i)) != NULL; i++) {
         if (joiner_is_due(r, t)) {
             buf_add(&r->pending, &t->key, sizeof t->key);
+            n_spans += t->n_spans;
         }
+    }
+    if (n_spans < JOINER_RESTING_SPANS && now_ms < j->rest_ms) {
+        buf_clear(&r->pending);
+    } else if (n_spans > 0) {
+        j->rest_ms = now_ms + joiner_rest_us(r) / 1000;
     }
     x->is_writing = r->pending.n > 0;
 }
@@ -212,7 +228,9 @@ void joiner_run(struct query_run *r)
     if (j->is_searching) {
         r->n_seeds = JOINER_ARCHIVE_TRACES;
         buf_clear(&r->keys);
-        archive_pending(r, j->archive_us > 0 ? j->archive_us : r->now_us - JOINER_STEP_IN_US,
+        archive_pending(r,
+                        j->archive_us > 0 ? j->archive_us
+                                          : r->now_us - JOINER_STEP_IN_US - 2 * joiner_rest_us(r),
                         joiner_on_archived);
     } else {
         joiner_next(r);

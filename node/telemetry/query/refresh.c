@@ -1,5 +1,6 @@
 /* Brings the node's join index up to the rows of a query's plan, one query at a time. It reads only
- * the notes on new rows. Notes cannot tell that rows are gone, so then it is rebuilt. */
+ * the notes on new rows. Those cannot tell that rows are gone. After an erasure, the stores report
+ * what is left, and the index is pruned. After other losses, it is rebuilt. */
 #include "base/clock.h"
 #include "base/metrics.h"
 #include "node/telemetry/model/joined.h"
@@ -10,6 +11,9 @@
     600000000u /* After a long pause, only these requests can outdate revisions. */
 /* Expiry removes rows all the time. Rebuilding for that takes at most one part in so many. */
 #define REFRESH_SHARE 50
+/* So long after an erasure, the warmup rebuilds the index. Other queries give it a head start. */
+#define REFRESH_PRUNING_MS    30000
+#define REFRESH_HEAD_START_MS 5000
 
 static void refresh_next(struct query_run *r);
 static void refresh_on_turn(struct query_run *r);
@@ -211,30 +215,98 @@ static bool refresh_is_ahead(struct query_run *r)
     return n_planned < n_read;
 }
 
-static void refresh_note_losses(struct query_run *r)
+/* Returns whether rows have been removed since the last call. */
+static bool refresh_note_losses(struct query_run *r)
 {
     struct refresh *k = &r->engine->refresh;
     const struct census *c = &r->census;
+    bool has_new = false;
 
     for (const struct listing *l = c->segments; l < c->segments + c->n_segments; l++) {
         struct join_segment *g = join_index_segment(&k->index, l->entry.id);
 
-        k->has_losses = k->has_losses || (g->end > 0 && g->holes != l->entry.end - l->entry.rows);
+        has_new = has_new || (g->end > 0 && g->holes != l->entry.end - l->entry.rows);
         g->holes = l->entry.end - l->entry.rows;
     }
+    return has_new;
 }
 
-static void refresh_rebuild(struct query_run *r, uint64_t erased_no)
+static void refresh_extend(struct query_run *r)
+{
+    struct refresh *k = &r->engine->refresh;
+
+    buf_clear(&r->rows);
+    k->index.trusts_claims = records_archive_name(r->by->records) != NULL;
+    if (k->is_built && join_index_n_traces(&k->index) == 0) {
+        k->requests_since_us = UINT64_MAX; /* There is no revision to outdate. */
+    } else {
+        k->requests_since_us =
+            k->is_built && refresh_backlog(r) < REFRESH_ROWS ? 0 : r->now_us - REFRESH_RECENT_US;
+    }
+    refresh_next(r);
+}
+
+static void refresh_rebuild(struct query_run *r)
 {
     struct refresh *k = &r->engine->refresh;
 
     join_index_deinit(&k->index);
     join_index_init(&k->index);
-    k->erased_no = erased_no;
     k->rebuilt_ms = clock_mono_ms(clock_system());
-    k->build_ms = 0;
+    k->build_ms = k->pruning_ms = 0;
     k->is_built = k->has_losses = false;
-    refresh_note_losses(r);
+    (void)refresh_note_losses(r);
+    refresh_extend(r);
+}
+
+/* Asks about the rows that the index has read. */
+static void refresh_ask_again(struct query_run *r, uint64_t flags, run_step then)
+{
+    struct scan_range range;
+
+    buf_clear(&r->rows);
+    for (struct shard *s = r->shards; s < r->shards + r->n_shards; s++) {
+        buf_clear(&s->left);
+        for (struct slice rest = buf_slice(&s->ranges); scan_call_next_range(&rest, &range);) {
+            range.to = refresh_end(&r->engine->refresh, range.segment);
+            scan_call_write_range(&range, &s->left);
+        }
+    }
+    round_begin(
+        r,
+        &(struct scan_request){
+            .op = SCAN_NOTES, .flags = flags, .since_us = UINT64_MAX, .keys = buf_slice(&r->keys)},
+        refresh_on_notes, then);
+}
+
+static void refresh_on_recounted(struct query_run *r)
+{
+    if (r->round.has_gaps || r->rows.full) {
+        refresh_rebuild(r);
+    } else {
+        join_index_add(&r->engine->refresh.index, buf_slice(&r->rows));
+        refresh_extend(r);
+    }
+}
+
+static void refresh_on_present(struct query_run *r)
+{
+    struct refresh *k = &r->engine->refresh;
+    bool is_whole = !r->round.has_gaps && !r->rows.full;
+    struct scan_note note;
+
+    for (struct slice rest = buf_slice(&r->rows); scan_call_next_note(&rest, &note);) {
+        is_whole = is_whole && note.what >= NOTE_PRESENT; /* Earlier versions send the others. */
+        k->has_laggard = k->has_laggard || (note.what == NOTE_ERASED && note.value < k->erased_no);
+    }
+    join_index_prune(&k->index, buf_slice(&r->rows), &r->keys);
+    if (!is_whole || r->keys.n > SCAN_CALL_BYTES / 2) {
+        refresh_rebuild(r);
+    } else if (r->keys.n > 0) {
+        refresh_ask_again(r, SCAN_RECOUNT, refresh_on_recounted);
+    } else {
+        refresh_extend(r);
+    }
 }
 
 /* An index without traces has nothing to forget, so it need not read all requests again. */
@@ -258,26 +330,33 @@ static void refresh_on_planned(struct query_run *r)
     const uint64_t erased_no =
         erasures_last_of(authored_erasures(r->by->authored), SLICE(ERASURE_ALL_TEAMS));
     const bool has_traces = join_index_n_traces(&k->index) > 0;
+    const bool has_erasure = erased_no != k->erased_no || k->has_laggard;
+    const uint64_t wait_ms = r->query == &r->engine->warmup.query ? 0 : REFRESH_HEAD_START_MS;
+    bool is_pruning, has_new_losses;
 
     k->began_ms = clock_mono_ms(clock_system());
+    k->erased_no = erased_no;
+    k->has_laggard = false;
     if (!has_traces && refresh_is_ahead(r)) {
         refresh_follow_plan(r);
     }
-    refresh_note_losses(r);
-    k->has_losses = k->has_losses && has_traces;
-    if (refresh_is_ahead(r) || (has_traces && erased_no != k->erased_no) ||
-        (k->has_losses && k->began_ms >= k->rebuilt_ms + REFRESH_SHARE * k->build_ms)) {
-        refresh_rebuild(r, erased_no);
+    if (has_erasure && (k->pruning_ms == 0 || !k->has_losses)) {
+        k->pruning_ms = k->began_ms + REFRESH_PRUNING_MS;
     }
-    k->erased_no = erased_no;
-    k->index.trusts_claims = records_archive_name(r->by->records) != NULL;
-    if (k->is_built && !has_traces) {
-        k->requests_since_us = UINT64_MAX; /* There is no revision to outdate. */
+    is_pruning = k->is_built && k->pruning_ms > 0 && k->began_ms < k->pruning_ms + wait_ms;
+    has_new_losses = refresh_note_losses(r) && has_traces;
+    k->has_losses = k->has_losses || has_new_losses;
+    if (refresh_is_ahead(r) || (has_traces && has_erasure && !k->is_built) ||
+        (k->has_losses && !is_pruning &&
+         k->began_ms >= k->rebuilt_ms + REFRESH_SHARE * k->build_ms)) {
+        refresh_rebuild(r);
+    } else if (has_erasure || (has_new_losses && is_pruning)) {
+        buf_clear(&r->keys);
+        refresh_ask_again(r, has_traces ? SCAN_PRESENT : SCAN_PRESENT | SCAN_STALE,
+                          refresh_on_present);
     } else {
-        k->requests_since_us =
-            k->is_built && refresh_backlog(r) < REFRESH_ROWS ? 0 : r->now_us - REFRESH_RECENT_US;
+        refresh_extend(r);
     }
-    refresh_next(r);
 }
 
 /* A query that was planned later may have had its turn first. */

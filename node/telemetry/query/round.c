@@ -48,18 +48,19 @@ static void plan_add_shard(struct query_run *r, size_t node)
 static bool plan_list_lost(struct query_run *r, bool has_archive)
 {
     const struct keeper_status *s = &r->by->replication->status;
-    bool any = false;
 
     for (const struct keeper_loss *l = s->losses; l < s->losses + s->n_losses; l++) {
         r->lost_us = l->newest_us > r->lost_us ? l->newest_us : r->lost_us;
-        if (!has_archive && l->newest_us >= r->statement.since_us &&
+        if (l->newest_us >= r->statement.since_us &&
             l->newest_us >= r->statement.received_since_us &&
             l->oldest_us < r->statement.received_until_us) {
-            run_lose(r, slice_str(l->node));
-            any = true;
+            r->loss_us = l->newest_us > r->loss_us ? l->newest_us : r->loss_us;
+            if (!has_archive) {
+                run_lose(r, slice_str(l->node));
+            }
         }
     }
-    return any;
+    return r->loss_us > 0 && !has_archive;
 }
 
 static void plan_on_census(struct census *c)
@@ -86,7 +87,7 @@ static void plan_on_census(struct census *c)
     if (plan_list_lost(r, has_archive)) {
         r->warning = RUN_GAPS;
     }
-    if (c->is_partial && (!has_archive || r->query == &r->engine->warmup.query)) {
+    if (c->is_partial) { /* An archive lacks the rows that wait there for their batch. */
         run_warn(r, RUN_GAPS);
     }
     r->sends_scores = fsm_level(f) >= SCAN_SCORES_LEVEL;

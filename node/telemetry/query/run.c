@@ -158,6 +158,8 @@ void run_free(struct query_run *r)
     score_index_deinit(&r->scores);
     buf_deinit(&r->keys);
     buf_deinit(&r->rows);
+    buf_deinit(&r->summaries);
+    keymap_clear(&r->summary_at);
     arena_deinit(&r->arena);
     mem_free(r);
 }
@@ -313,6 +315,7 @@ void run_begin(struct query_run *r)
     score_index_init(&r->scores);
     buf_init(&r->keys, RUN_ROWS_BYTES);
     buf_init(&r->rows, RUN_ROWS_BYTES);
+    buf_init(&r->summaries, RUN_ROWS_BYTES);
     collector_init(&r->collector, &r->statement, &r->scores);
     r->has_collector = true;
     r->collector.each = r->query->each;

@@ -34,6 +34,8 @@ struct refresh {
     bool has_losses;   /* Rows have been removed since then. */
     uint64_t erased_no, requests_since_us;
     uint64_t rebuilt_ms, began_ms, build_ms;
+    uint64_t pruning_ms; /* Until then, removed rows are taken for those of an erasure. */
+    bool has_laggard;    /* Some store had yet to apply the last erasure. */
 };
 
 #define JOINER_QUIET_US 2000000u /* A trace is joined once it has been unchanged for so long. */
@@ -45,6 +47,7 @@ struct joiner {
     uint64_t until_ms;
     uint64_t archive_us; /* The search for the archive's pending traces goes on before this time. */
     uint64_t search_ms;  /* When it does. */
+    uint64_t rest_ms;    /* Until then, a few traces are not worth asking the archive. */
     struct keymap arrivals; /* See struct assembly_output. */
     bool is_searching;
 };
@@ -71,6 +74,7 @@ struct query_engine {
     _Atomic bool is_pinged;
     struct list waiting;
     size_t n_waiting, n_running;
+    uint64_t archived_loss_us; /* The archive has the newest row that the nodes have lost. */
     struct refresh refresh;
     struct warmup warmup;
 };
@@ -139,6 +143,7 @@ struct query_run {
     /* The second is NULL if the nodes hold the period. The first is the same while it is in use. */
     struct archive_run *archive, *any_archive;
     uint64_t lost_us;    /* The nodes have lost rows up to this time, or do not respond. */
+    uint64_t loss_us;    /* The newest lost row that concerns the query, or 0. */
     bool archive_is_due; /* Its seeds may still change the result. */
     struct round round;
     struct loader loader;
@@ -159,11 +164,14 @@ struct query_run {
     uint64_t split_us; /* The nodes hold all rows that arrived since then. */
     struct keyset visited, joined, consumed;
     size_t n_pending_read;
-    run_step after_load, after_refresh, after_pass, after_groups, after_batch;
+    run_step after_load, after_refresh, after_pass, after_groups, after_batch, after_summaries;
     /* The traces that are being read. */
     struct keyset batch, partners;
     struct keymap span_sums; /* Of the spans that the nodes have. */
     struct buf keys, rows;
+    struct buf summaries;     /* The archive's finished rows for a page of traces. */
+    struct keymap summary_at; /* Maps a trace to the offset of its row there, plus one. */
+    size_t summaries_read;
     size_t batch_bytes, n_completed;
     uint64_t announced_bytes; /* For working_copies_announce(). */
 };
@@ -223,6 +231,11 @@ void loader_make_column(struct query_run *r); /* Call this right after the refre
 /* Reads the traces in r->batch with the fields in r->tags, assembles them, and empties r->batch. */
 void batch_begin(struct query_run *r, run_step then);
 
+/* --- finished.c --- */
+/* Collects the traces of r->batch for which the archive has a current summary, and removes them
+ * from there and from r->rows, which has their rows on the nodes. */
+void finished_take(struct query_run *r, run_step then);
+
 /* --- archive.c --- */
 void archive_begin(struct query_run *r, run_step then); /* Finds out whether it is needed. */
 void archive_report(struct query_run *r); /* Warns if it has left the result incomplete. */
@@ -239,6 +252,10 @@ bool archive_frontier(const struct query_run *r, struct seed *ret);
 void archive_note(struct query_run *r, const struct row *row);
 /* Appends to r->rows the archive's rows of @traces; or with NULL, the partners of r->rows. */
 void archive_fetch(struct query_run *r, const struct keyset *traces, run_step then);
+/* Appends to r->summaries what it has for @traces, if its finished rows can be used. */
+void archive_summaries(struct query_run *r, const struct keyset *traces, run_step then);
+/* Returns whether its seeds have shown that @trace is finished, so that no other span claims it. */
+bool archive_is_finished(const struct query_run *r, uint64_t trace);
 /* Returns whether the archive will compute its part of the groups, and then prepares the pass. */
 bool archive_splits(struct query_run *r);
 /* Notes the traces of r->batch that archive_groups() must leave out. */

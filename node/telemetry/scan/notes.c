@@ -94,17 +94,48 @@ static void notes_add_joined(struct scan *c, size_t i, struct scan_note *run)
     notes_describe(c, i, note);
 }
 
+/* An erased row that is still stored is blank, and has no arrival time. */
+static void notes_list_present(struct scan *c)
+{
+    const struct columns *t = c->selection.columns;
+    const struct column *positions = &t->v[COLUMNS_POSITION];
+    const bool is_whole =
+        t->v[QUERY_TAG_seen_us].min > 0 && positions->max - positions->min + 1 == t->n;
+    struct scan_note run = {NOTE_PRESENT, .segment = c->range->segment, .value = positions->min,
+                            .n = is_whole ? t->n : 0};
+
+    for (size_t i = 0; i < t->n && !is_whole; i++) {
+        const uint64_t position = columns_number(t, COLUMNS_POSITION, i);
+
+        if (run.value + run.n != position) {
+            notes_flush(c, &run);
+            run.value = position;
+        }
+        run.n += columns_number(t, QUERY_TAG_seen_us, i) > 0;
+    }
+    notes_flush(c, &run);
+}
+
 void notes_list(struct scan *c)
 {
     struct selection *s = &c->selection;
     const struct columns *t = s->columns;
     struct scan_note spans = {.n = 0}, requests = {.n = 0}, joined = {.n = 0};
 
+    if ((c->request.flags & SCAN_PRESENT) != 0) {
+        notes_list_present(c);
+        return;
+    }
     if (t->v[QUERY_TAG_kind].max == ROW_REQUEST &&
         t->v[QUERY_TAG_seen_us].max < c->request.since_us) {
         return;
     }
-    scope_kinds(c, 0, UINT64_MAX);
+    if ((c->request.flags & SCAN_RECOUNT) != 0) {
+        scope_kinds(c, ROW_REQUEST + 1, ROW_TRACE);
+        lookup_keep(c, t->traces_at, true);
+    } else {
+        scope_kinds(c, 0, UINT64_MAX);
+    }
     selection_view(s, QUERY_BIT(team) | QUERY_BIT(kind) | QUERY_BIT(at_us));
     for (size_t k = 0; k < s->n; k++) {
         const uint64_t kind = columns_number(t, QUERY_TAG_kind, s->v[k]);

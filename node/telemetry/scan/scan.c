@@ -129,9 +129,18 @@ static bool scan_columns(struct scan *c, const struct columns *t, struct scan_ra
            (c->request.op == SCAN_SEEDS || c->data.n < SCAN_DATA_BYTES);
 }
 
+static void *scan_make_columns(struct slice rows, const struct head *h, size_t *ret_bytes)
+{
+    struct columns *made = columns_make(rows, h);
+
+    *ret_bytes = made->bytes;
+    return made;
+}
+
 static bool scan_block(struct scan *c, struct store *s, const struct walk_block *b,
                        struct scan_range *range)
 {
+    struct walk_block checked;
     struct columns *made;
     struct head h;
     bool is_kept, has_room;
@@ -147,6 +156,10 @@ static bool scan_block(struct scan *c, struct store *s, const struct walk_block 
         c->gaps |= SCAN_DAMAGED;
         return true;
     }
+    if (b->is_stale && walk_next(s, b->at + 1, &checked) && checked.cached != NULL) {
+        return scan_columns(c, checked.cached, range);
+    }
+    walk_set_maker(s, scan_make_columns);
     h.from = b->from;
     made = columns_make(selection_rows(&c->selection), &h);
     is_kept = walk_cache(s, b, made, made->bytes);
@@ -209,7 +222,7 @@ static bool scan_wants(const struct scan *c, const struct walk_block *b,
         return b->cached == NULL;
     }
     if (c->request.op == SCAN_NOTES) {
-        return true;
+        return (c->request.flags & SCAN_STALE) == 0 || b->is_stale;
     }
     if (c->request.op == SCAN_PARTNERS || c->request.op == SCAN_PLACES) {
         return b->newest_us >= c->request.since_us && b->oldest_us <= c->request.until_us;
@@ -235,6 +248,10 @@ bool scan_step(struct scan *c, struct store *s, uint64_t until_us)
         c->below = 1;           /* No block is read. */
     } else if (c->below == 0) { /* Later blocks have the rows that are open now. */
         c->below = walk_top(s);
+        if (c->request.op == SCAN_NOTES && (c->request.flags & SCAN_PRESENT) != 0) {
+            scan_call_write_note(&(struct scan_note){NOTE_ERASED, .value = walk_erased_no(s)},
+                                 &c->data);
+        }
         scan_check_copies(c, s);
         if (c->request.op != SCAN_WARM && !scan_open(c, s)) {
             return true;

@@ -38,16 +38,22 @@ enum scan_op {
 #define SCAN_AS_SPAN 256u
 #define SCAN_CHARGED 512u       /* As STATEMENT_CHARGED. Earlier versions have no rate cards. */
 #define SCAN_SCORES  (1u << 16) /* A last part is a column of model/score_index.h. */
+/* These select other notes, after an erasure. Earlier versions ignore them. */
+#define SCAN_PRESENT (1u << 17) /* NOTE_ERASED, and NOTE_PRESENT for all rows. */
+#define SCAN_STALE   (1u << 18) /* With that, only the blocks whose cache is stale are read. */
+#define SCAN_RECOUNT (1u << 19) /* NOTE_SPANS for the traces in `keys`. */
 
 enum scan_note_what {
     NOTE_SPANS,    /* `n` spans up to `time_us`, of the team `key`, with the span sum `value`. */
     NOTE_REQUESTS, /* `n` requests up to `time_us`, with the tangle_starts() `key`. */
     NOTE_PLACE,    /* The request `key` is at the position `value`. */
-    /* For the others, `time_us` is a revision of the trace. */
+    /* For the next four, `time_us` is a revision of the trace. */
     NOTE_JOINED,  /* `n` of its rows begin at the position `value`. */
     NOTE_SUMMARY, /* It has `n` rows and the span sum `value`. */
     NOTE_CLAIM,   /* It has the request `key`, which arrived at the time `value`. */
-    NOTE_OPEN     /* It has a call that a request with the tangle_starts() `key` may join. */
+    NOTE_OPEN,    /* It has a call that a request with the tangle_starts() `key` may join. */
+    NOTE_PRESENT, /* `n` rows from the position `value` on are still there. */
+    NOTE_ERASED   /* The store has applied the erasures up to the number `value`. */
 };
 struct scan_note {
     uint64_t what, trace, time_us, key, segment, value, n;

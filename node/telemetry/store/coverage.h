@@ -21,9 +21,10 @@ enum coverage_time {
 };
 struct coverage {
     _Atomic uint64_t us[COVERAGE_N_];
-    atomic_uint n_losses; /* How often this node has found that the archive lacks rows. */
-    atomic_bool is_down;  /* Writes to the archive fail. */
-    atomic_bool is_mixed; /* Some node writes no finished rows. */
+    atomic_uint n_losses;         /* How often this node has found that the archive lacks rows. */
+    atomic_bool is_down;          /* Writes to the archive fail. */
+    atomic_bool is_mixed;         /* Some node writes no finished rows. */
+    _Atomic uint64_t interval_ms; /* How long rows may wait for their batch. */
 };
 
 struct records;

@@ -97,6 +97,7 @@ bool erase_spares_block(struct store *s, struct store_block *b)
 static bool erase_block(struct store *s, uint64_t at, uint64_t last)
 {
     struct store_block *b = blocks_get(s, at);
+    const bool was_cached = b->cached != NULL;
 
     if (erase_spares_block(s, b)) {
         return false;
@@ -105,6 +106,9 @@ static bool erase_block(struct store *s, uint64_t at, uint64_t last)
     b = blocks_get(s, at);
     if (b != NULL) {
         b->erased_no = last;
+    }
+    if (b != NULL && was_cached && b->cached == NULL && !s->failed) {
+        walk_renew(s, b);
     }
     return true;
 }

@@ -304,13 +304,14 @@ bool erasures_cover(struct erasures *s, const struct row *r)
     return covers;
 }
 
-static void erasures_replace(struct erasures *s, struct buf *rows, size_t from, struct slice by)
+static bool erasures_replace(struct erasures *s, struct buf *rows, size_t from, struct slice by)
 {
     struct slice rest, bytes;
+    bool has_any = false;
     struct row r;
 
     if (erasures_last(s) == 0 || rows->n == from) {
-        return;
+        return false;
     }
     rest = slice_of(rows->p + from, rows->n - from);
     rows->n = from;
@@ -318,24 +319,26 @@ static void erasures_replace(struct erasures *s, struct buf *rows, size_t from, 
         if (row_read(bytes, &r) != 0 || !erasures_cover(s, &r)) {
             memmove(rows->p + rows->n, at, (size_t)(rest.p - at));
             rows->n += (size_t)(rest.p - at);
-        } else if (by.n > 0) {
+        } else {
             memcpy(rows->p + rows->n, by.p, by.n);
             rows->n += by.n;
+            has_any = true;
         }
     }
+    return has_any;
 }
 
 void erasures_filter(struct erasures *s, struct buf *rows, size_t from)
 {
-    erasures_replace(s, rows, from, SLICE(""));
+    (void)erasures_replace(s, rows, from, SLICE(""));
 }
 
 /* No row that an erasure can name is shorter than the blank one. */
-void erasures_blank(struct erasures *s, struct buf *rows)
+bool erasures_blank(struct erasures *s, struct buf *rows)
 {
     static const char blank[] = {2, 0, 0, 0, QUERY_TAG_kind << 1, ROW_KIND_N_};
 
-    erasures_replace(s, rows, 0, slice_of(blank, sizeof blank));
+    return erasures_replace(s, rows, 0, slice_of(blank, sizeof blank));
 }
 
 bool erasures_each(struct erasures *s, uint64_t after,

@@ -56,8 +56,9 @@ bool erasures_any_since(struct erasures *s, struct slice team, uint64_t at_us);
 bool erasures_cover(struct erasures *s, const struct row *r);
 /* Removes the covered rows from @rows, after its first @from bytes. */
 void erasures_filter(struct erasures *s, struct buf *rows, size_t from);
-/* Replaces them with rows of no kind, so that the others keep their positions. */
-void erasures_blank(struct erasures *s, struct buf *rows);
+/* Replaces them with rows of no kind, so that the others keep their positions. Returns whether
+ * there were any. */
+bool erasures_blank(struct erasures *s, struct buf *rows);
 /* Calls @each for the erasures after the number @after, oldest first, until it returns false.
  * Returns whether it did. @each must not use @s. */
 bool erasures_each(struct erasures *s, uint64_t after,

@@ -7,6 +7,7 @@
 #include "node/telemetry/store/erasures.h"
 #include "node/telemetry/store/head.h"
 #include "node/telemetry/store/segment.h"
+#include "node/telemetry/store/walk.h"
 #include "storage/chunks.h"
 
 /* How far a row's time, set by another node's clock, may be ahead of its block's key. */
@@ -80,6 +81,7 @@ struct store {
     struct coverage *coverage;    /* May be NULL. */
     struct store_cursor archived; /* From walk_set_archived(). */
     uint64_t cached_bytes, cached_bytes_max;
+    walk_maker make_cached;
     bool erasing_is_paused;
     uint64_t sweep_now_ms, sweep_below; /* Blocks below that key remain to be swept. */
     unsigned depth;                     /* Of store_begin(). */
@@ -161,7 +163,8 @@ void purge_lists_note(struct store *s, struct store_block *b,
 bool purge_lists_step(struct store *s);      /* Checks one block. Returns false if none was due. */
 
 /* --- walk.c --- */
-void walk_forget(struct store *s, struct store_block *b); /* Frees what is cached with it. */
+void walk_forget(struct store *s, struct store_block *b);      /* Frees what is cached with it. */
+void walk_renew(struct store *s, const struct store_block *b); /* Caches it again. */
 
 static inline struct slice store_id_key(const uint64_t *id)
 {

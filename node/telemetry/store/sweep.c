@@ -102,6 +102,9 @@ static bool sweep_head(void *arg, uint64_t at, struct slice bytes)
     struct head h;
 
     p->store->sweep_below = at;
+    /* A block that is about to be archived is left to the next sweep. */
+    p->by_size =
+        at <= p->store->followed_at || p->store->coverage == NULL || p->store->coverage->is_down;
     if (head_read(bytes, &h) && blocks_get(p->store, at) != NULL) {
         sweep_block(p, at, &h);
         while (head_next_team(&h.teams, &t)) {

@@ -37,12 +37,12 @@ bool walk_next(struct store *s, uint64_t below, struct walk_block *ret)
         if (b->copy == NULL) {
             continue;
         }
-        if (b->cached != NULL && b->erased_no < erased_no && b->cached_erased_no < erased_no &&
-            !erase_spares_block(s, b)) {
-            walk_forget(s, b); /* It may have rows that have been erased since. */
-        }
-        *ret = (struct walk_block){b->at,        b->copy->segment.id, b->from,   b->to,
-                                   b->oldest_us, b->newest_us,        b->cached, erased_no};
+        *ret =
+            (struct walk_block){b->at,        b->copy->segment.id,   b->from, b->to, b->oldest_us,
+                                b->newest_us, .erased_no = erased_no};
+        ret->is_stale = b->cached != NULL && b->erased_no < erased_no &&
+                        b->cached_erased_no < erased_no && !erase_spares_block(s, b);
+        ret->cached = ret->is_stale ? NULL : b->cached;
         if (ret->segment == 0) {
             ret->from = b->at;
             ret->to = b->at + 1;
@@ -59,11 +59,12 @@ bool walk_head(struct store *s, uint64_t at, struct buf *bytes, struct head *ret
 
 int walk_rows(struct store *s, uint64_t at, struct buf *out)
 {
-    const struct store_block *b = blocks_get(s, at);
+    struct store_block *b = blocks_get(s, at);
+    const uint64_t erased_no = erasures_last(s->erasures);
     const int rv = shelf_block(s->shelf, at, out, NULL);
 
-    if (rv == 0 && b != NULL && b->erased_no < erasures_last(s->erasures)) {
-        erasures_blank(s->erasures, out);
+    if (rv == 0 && b != NULL && b->erased_no < erased_no && !erasures_blank(s->erasures, out)) {
+        b->erased_no = erased_no; /* Its Bloom filter was wrong, so its cache stays. */
     }
     return rv;
 }
@@ -95,6 +96,7 @@ bool walk_cache(struct store *s, const struct walk_block *found, void *data, siz
     struct store_block *b = blocks_get(s, found->at);
 
     s->cached_bytes_max = s->cached_bytes_max > 0 ? s->cached_bytes_max : walk_cache_bytes_max();
+    walk_forget(s, b);
     for (struct store_block *old = s->blocks; s->cached_bytes + bytes > s->cached_bytes_max;
          old++) {
         if (old == b) {
@@ -102,13 +104,45 @@ bool walk_cache(struct store *s, const struct walk_block *found, void *data, siz
         }
         walk_forget(s, old);
     }
-    walk_forget(s, b);
     b->cached = data;
     b->cached_bytes = bytes;
     b->cached_erased_no = found->erased_no;
     s->cached_bytes += bytes;
     metric_add(METRIC_memory_columns_bytes, (int64_t)bytes);
     return true;
+}
+
+void walk_set_maker(struct store *s, walk_maker make)
+{
+    s->make_cached = make;
+}
+
+void walk_renew(struct store *s, const struct store_block *b)
+{
+    struct buf rows, head;
+    struct walk_block found;
+    struct head h;
+
+    buf_init(&rows, WALK_ROWS_BYTES);
+    buf_init(&head, HEAD_BYTES_MAX);
+    if (walk_next(s, b->at + 1, &found) && walk_rows(s, found.at, &rows) == 0 &&
+        walk_head(s, found.at, &head, &h)) {
+        size_t bytes;
+        void *data;
+
+        h.from = found.from;
+        data = s->make_cached(buf_slice(&rows), &h, &bytes);
+        if (!walk_cache(s, &found, data, bytes)) {
+            mem_free(data);
+        }
+    }
+    buf_deinit(&rows);
+    buf_deinit(&head);
+}
+
+uint64_t walk_erased_no(const struct store *s)
+{
+    return erasures_last(s->erasures);
 }
 
 void walk_release(struct store *s, const struct walk_block *b)
@@ -122,6 +156,26 @@ void walk_set_archived(struct store *s, const struct store_cursor *c)
 {
     s->archived = *c;
     store_followed(s, c->at);
+}
+
+/* Only blocks are evicted, but a store without room evicts the open rows once they are one. */
+bool walk_archive_is_due(const struct store *s)
+{
+    return s->last_at > s->archived.at || 2 * (s->open.n + s->open_added) > s->budget;
+}
+
+bool walk_is_waiting(const struct store *s, uint64_t segment)
+{
+    const struct copy *c = strmap_get(&s->copies, store_id_key(&segment));
+    const size_t read = s->archived.edits == s->generation ? s->archived.offset : 0;
+    bool is = c != NULL && c->last_at > s->archived.at;
+    size_t n;
+    const struct run *runs = store_runs(s, &n);
+
+    for (size_t i = 0; i < n; i++) {
+        is = is || (runs[i].copy == c && runs[i].at + runs[i].bytes > read);
+    }
+    return is && s->coverage != NULL && !s->coverage->is_down;
 }
 
 /* Joined rows have the arrival of their spans, and the archive knows when it lacks them. */

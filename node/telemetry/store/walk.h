@@ -13,7 +13,10 @@ struct walk_block {
     uint64_t oldest_us, newest_us; /* The range of arrival times. */
     const void *cached;            /* From walk_cache(), or NULL. */
     uint64_t erased_no;            /* The last erasure when the block was found. */
+    bool is_stale;                 /* What was cached may have rows that have been erased since. */
 };
+/* Makes what is cached with a block, as one allocation. */
+typedef void *(*walk_maker)(struct slice rows, const struct head *h, size_t *ret_bytes);
 
 /* Returns a key above those of all blocks. */
 uint64_t walk_top(const struct store *s);
@@ -27,11 +30,18 @@ uint64_t walk_open(struct store *s, uint64_t segment, struct buf *out);
 /* Keeps @data, one allocation of @bytes, with the block @found. Older blocks give theirs up if
  * memory is short. Returns false if @data is still the caller's. */
 bool walk_cache(struct store *s, const struct walk_block *found, void *data, size_t bytes);
+/* Has the cache of a block made again when an erasure rewrites it, so that no query waits. */
+void walk_set_maker(struct store *s, walk_maker make);
+uint64_t walk_erased_no(const struct store *s); /* The last erasure that the store applies. */
 /* Frees what is kept with @b if memory is short. */
 void walk_release(struct store *s, const struct walk_block *b);
 
 /* Notes that the archive has all rows up to @c. */
 void walk_set_archived(struct store *s, const struct store_cursor *c);
+/* Returns whether rows that the archive lacks could soon be evicted. */
+bool walk_archive_is_due(const struct store *s);
+/* Returns whether rows of @segment wait to be sent to an archive that works. */
+bool walk_is_waiting(const struct store *s, uint64_t segment);
 /* Writes 0, the earliest arrival of a row that the archive may lack, and the struct coverage. */
 void walk_write_coverage(struct store *s, bool with_backlog, struct buf *out);
 

@@ -20,7 +20,8 @@ export async function listen(t, handler) {
 }
 
 // Starts the ClickHouse engine behind a proxy that can simulate an outage, a delay, a missing grant or a constraint on settings.
-export async function startEngine(t) {
+// Most tests wait for rows to arrive, so they shorten the interval between batches.
+export async function startEngine(t, interval = '500ms') {
   const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'quorate-chdb-'));
   const p = spawn(chdb, ['-B', path.join(import.meta.dirname, 'clickhouse.py'), dir, 'writer', PASSWORD], { stdio: ['ignore', 'pipe', 'inherit'] });
   const gone = once(p, 'exit');
@@ -38,7 +39,7 @@ export async function startEngine(t) {
     await engine.delays?.(body);
     http.request(direct + q.url, { method: q.method, headers: q.headers }, (a) => a.on('data', (chunk) => { engine.nBytes += chunk.length; }).pipe(r.writeHead(a.statusCode, a.headers))).on('error', () => r.destroy()).end(body);
   });
-  engine.config = `records: {clickhouse: "${engine.url}", clickhouse_database: gateway, clickhouse_user: writer, clickhouse_password_file: "${engine.passwordFile}"}`;
+  engine.config = `records: {clickhouse: "${engine.url}", clickhouse_interval: ${interval}, clickhouse_database: gateway, clickhouse_user: writer, clickhouse_password_file: "${engine.passwordFile}"}`;
   // Whether the table of finished rows has at least so many traces, and no pending one. Polling it without a pause
   // would take a core from the work that it waits for.
   engine.hasFinished = async (n) => await engine.sql(`SELECT countIf(item_class = 0) >= ${n} AND countIf(item_class = 3) = 0 FROM gateway.quorate_items FINAL WHERE NOT gone`) === '1' || setTimeout(500, false);

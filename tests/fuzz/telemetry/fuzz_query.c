@@ -243,6 +243,13 @@ static void check_notes(struct slice input)
         buf_clear(&out);
         scan_call_write_note(&note, &out);
         join_index_add(&x, buf_slice(&out));
+        if (note.what == NOTE_PRESENT) {
+            struct buf keys;
+
+            buf_init(&keys, FUZZ_BYTES);
+            join_index_prune(&x, buf_slice(&out), &keys);
+            buf_deinit(&keys);
+        }
         if ((v[0] & 0x40) == 0) {
             join_index_settle(&x);
         }

@@ -98,6 +98,35 @@ static void test_only_the_newest_revision_counts(void **state)
     }
 }
 
+static void test_pruning_discards_only_revisions_that_lost_a_row(void **state)
+{
+    (void)state;
+    for (uint64_t gone = 0; gone < 4; gone++) { /* The request, another row, and the revision. */
+        struct scan_note notes[] = {SPANS(TRACE, 5), REVISION(TRACE, 1, 5, 2), CLAIM(TRACE, 1),
+                                    SPANS(RIVAL, 6), REVISION(RIVAL, 2, 6, 4)};
+        struct buf present, keys;
+        struct join_index x;
+
+        build(&x, notes, ARRAY_LEN(notes), gone, true);
+        buf_init(&present, 1024);
+        buf_init(&keys, 1024);
+        scan_call_write_note(&(struct scan_note){NOTE_PRESENT, .segment = SEGMENT, .n = gone},
+                             &present);
+        scan_call_write_note(
+            &(struct scan_note){NOTE_PRESENT, .segment = SEGMENT, .value = gone + 1, .n = 9},
+            &present);
+        join_index_prune(&x, buf_slice(&present), &keys);
+        add(&x, &(struct scan_note)SPANS(TRACE, 5), keys.n / sizeof(uint64_t));
+        join_index_settle(&x);
+        assert_int_equal(pending(&x), gone == 1 ? 0 : TRACE);
+        assert_int_equal(marked(&x), gone == 1 ? 0x3d : 0x30);
+        assert_int_equal(join_index_holder(&x, REQUEST), gone == 1 ? TRACE : 0);
+        buf_deinit(&present);
+        buf_deinit(&keys);
+        join_index_deinit(&x);
+    }
+}
+
 static void test_a_request_counts_for_one_trace(void **state)
 {
     (void)state;
@@ -225,6 +254,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_only_the_newest_revision_counts),
+        cmocka_unit_test(test_pruning_discards_only_revisions_that_lost_a_row),
         cmocka_unit_test(test_a_request_counts_for_one_trace),
         cmocka_unit_test(test_a_revision_must_be_whole),
         cmocka_unit_test(test_a_late_request_outdates_an_open_call),
