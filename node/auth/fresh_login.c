@@ -4,8 +4,10 @@
 #include "node/auth/oidc.h"
 
 #define FRESH_ROUNDING_S 2 /* The claims are in whole seconds. */
+#define FRESH_SKEW_S     60
 
-static const char *fresh_judge(yyjson_val *claims, struct slice nonce, int64_t elapsed_ms)
+static const char *fresh_judge(yyjson_val *claims, struct slice nonce, int64_t began_ms,
+                               int64_t now_ms)
 {
     int64_t issued_s, authenticated_s;
 
@@ -17,22 +19,26 @@ static const char *fresh_judge(yyjson_val *claims, struct slice nonce, int64_t e
         return "the identity provider did not report when you logged in. An admin must add the "
                "claim auth_time to its ID tokens";
     }
-    /* Each duration is measured on one side, so the issuer's clock need not agree with ours. */
-    if (issued_s - authenticated_s > elapsed_ms / 1000 + FRESH_ROUNDING_S) {
+    /* Each duration is measured on one side, so this needs no allowance for clock skew. */
+    if (issued_s - authenticated_s > (now_ms - began_ms) / 1000 + FRESH_ROUNDING_S) {
         return "the identity provider reused an earlier login. Log out there, and try again";
+    }
+    /* Entra ID backdates iat by five minutes, which would hide a login of that age. */
+    if (authenticated_s < began_ms / 1000 - FRESH_SKEW_S) {
+        return "the identity provider reused an earlier login, or its clock is behind";
     }
     return NULL;
 }
 
-const char *fresh_login_refusal(struct slice token, struct slice nonce, int64_t elapsed_ms,
-                                struct arena *a)
+const char *fresh_login_refusal(struct slice token, struct slice nonce, int64_t began_ms,
+                                int64_t now_ms, struct arena *a)
 {
     const char *refusal = "its ID token is unusable";
     struct errmsg err;
     struct jwt t;
 
     if (jwt_parse(slice_of(token.p, slice_find(token, OIDC_TOKEN_SEPARATOR)), a, &t, &err) == 0) {
-        refusal = fresh_judge(yyjson_doc_get_root(t.claims), nonce, elapsed_ms);
+        refusal = fresh_judge(yyjson_doc_get_root(t.claims), nonce, began_ms, now_ms);
         jwt_deinit(&t);
     }
     return refusal;

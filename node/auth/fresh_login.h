@@ -6,9 +6,9 @@
 
 #include "base/arena.h"
 
-/* Returns why @token is not from the login that was demanded with @nonce, @elapsed_ms ago, or NULL.
+/* Returns why @token is not from the login that was demanded with @nonce at @began_ms, or NULL.
  * The issuer must have just returned @token for a code, and oidc_user() must have accepted it. */
-const char *fresh_login_refusal(struct slice token, struct slice nonce, int64_t elapsed_ms,
-                                struct arena *a);
+const char *fresh_login_refusal(struct slice token, struct slice nonce, int64_t began_ms,
+                                int64_t now_ms, struct arena *a);
 
 #endif /* NODE_AUTH_FRESH_LOGIN_H_ */

@@ -2,19 +2,12 @@
 
 #include "raft/state/fsm_i.h"
 
-/* What is spent now counts until then. */
-static int64_t step_window_end_ms(const struct account_view *a, int64_t now_ms)
+int64_t budget_step_end_ms(const struct account_view *a, int64_t now_ms)
 {
     if (a->every == WINDOW_ROLLING) {
         return now_ms + a->rolling_ms;
     }
     return a->ends_at_ms > 0 ? a->ends_at_ms : FSM_TIME_MS_MAX;
-}
-
-/* An increase joins an override that is in force, and so never prolongs it. */
-int64_t budget_step_end_ms(const struct account_view *a, int64_t now_ms)
-{
-    return a->override_until_ms > 0 ? a->override_until_ms : step_window_end_ms(a, now_ms);
 }
 
 struct budget_step budget_step_next(const struct spec_budget *b, const struct account_view *a,
@@ -26,7 +19,7 @@ struct budget_step budget_step_next(const struct spec_budget *b, const struct ac
         return (struct budget_step){.refusal = "Only an admin can raise this budget."};
     }
     /* A step would undo an admin's cut, or raise later windows too. */
-    if (a->limit < b->limit || a->override_until_ms > step_window_end_ms(a, now_ms)) {
+    if (a->limit < b->limit || a->override_until_ms > budget_step_end_ms(a, now_ms)) {
         return (struct budget_step){
             .refusal = "This budget has an override that only an admin can raise."};
     }

@@ -13,7 +13,7 @@ struct budget_step {
 /* Returns what the user of the budget @b, whose account is @a, may approve next. */
 struct budget_step budget_step_next(const struct spec_budget *b, const struct account_view *a,
                                     int64_t now_ms);
-/* Returns when an increase ends, whoever approves it; FSM_TIME_MS_MAX if it does not. */
+/* Returns until when the present spending counts; FSM_TIME_MS_MAX for ever. */
 int64_t budget_step_end_ms(const struct account_view *a, int64_t now_ms);
 
 #endif /* RAFT_STATE_BUDGET_STEP_H_ */

@@ -144,7 +144,10 @@ static void request_grant(struct fsm *f, const struct cmd *c, struct budget_requ
     raise.adjust.what = CMD_ADJUST_OVERRIDE;
     raise.adjust.budget = r->budget;
     raise.adjust.amount = i128_min(a->limit + r->granted, (i128)1 << 100);
-    raise.adjust.until_ms = budget_step_end_ms(a, f->s.now_ms);
+    /* An admin's grant never prolongs an override. A step may, because its maximum bounds it. */
+    raise.adjust.until_ms = a->override_until_ms > 0 && !r->is_self_approved
+                                ? a->override_until_ms
+                                : budget_step_end_ms(a, f->s.now_ms);
     raise.adjust.key = SLICE("");
     raise.adjust.who = c->who;
     raise.adjust.reason =

@@ -12,6 +12,7 @@ import { Cluster } from './lib/cluster.mjs';
 import { identityProvider, loginCluster } from './lib/idp.mjs';
 import { logIn, refresh, sha256, useIssuer } from './lib/issuer.mjs';
 import { browserMissing, Page } from './lib/page.mjs';
+import { refreshingProvider } from './lib/refreshing-idp.mjs';
 
 const BRAKE = { match: { team: 'a' }, each: 'user', unit: 'requests', limit: 1, window: { every: 'once' }, self_approve: 2, self_approve_max: 3 };
 const SELF_SERVICE = { kind: 'setting', name: 'self_service', spec: { enabled: true } };
@@ -74,7 +75,7 @@ const cases = {
   async 'steps end at the maximum, and are audited'() {
     const ann = await Person.named('ann'), first = await ann.spend();
     assert.equal(first.served, 1);
-    assert.ok(first.message.endsWith(`open ${adminUrl()}/ui/#/approve/brake%2Fann%40corp.example in a browser and log in.`), first.message);
+    assert.ok(first.message.includes(`open ${adminUrl()}/ui/#/approve/brake%2Fann%40corp.example in a browser and log in.`), first.message);
     isRefused(await ann.begin('4'), 409, /limit has changed/);
     for (const [limit, granted, node] of [['3', 2, cluster.nodes[0]], ['4', 1, cluster.nodes.at(-1)]]) {
       const step = await ann.confirm(await ann.prove(limit), node);
@@ -86,6 +87,17 @@ const cases = {
     isRefused(await ann.begin('6'), 409, /the most that you can approve/);
     const steps = (await cluster.admin('GET', 'audit')).changes.filter((c) => c.what === 'self_approve');
     assert.deepEqual(steps.map((c) => [c.who, c.after.budget, c.after.granted]), ['2', '1'].map((n) => ['ann@corp.example', ann.budget, n]));
+  },
+
+  async 'a new limit warns of the steps that hide it'() {
+    const warningsAt = async (limit) => (await cluster.apply({ kind: 'budget', name: 'brake', spec: { ...BRAKE, limit } })).warnings.filter((w) => w.includes('a step'));
+    assert.deepEqual(await warningsAt(2), []);
+    const warnings = await warningsAt(100);
+    assert.equal(warnings.length, 1);
+    assert.equal((await cluster.ctl(.../keeps the limit 4 .*`quoratectl (.*)`/.exec(warnings[0])[1].split(' '))).code, 0);
+    assert.equal((await cluster.admin('GET', 'budgets/brake%2Fann@corp.example/status')).limit, '100');
+    assert.deepEqual(await warningsAt(1), []);
+    await cluster.caughtUp();
   },
 
   async 'other budgets still hold'() {
@@ -231,10 +243,25 @@ test('a brake', async (t) => {
   idp.provider.Client.prototype.redirectUriAllowed = (uri) => new URL(uri).hostname === '127.0.0.1'; // The dashboards' ports were not known.
   await teamKey(cluster);
   const { warnings } = await cluster.apply({ kind: 'budget', name: 'brake', spec: BRAKE });
-  assert.match(warnings.join(), /nobody can use self_approve.*self_service/);
+  assert.match(warnings.join(), /self_approve.*self_service/);
   await cluster.apply(SELF_SERVICE, { kind: 'key', name: 'dev', spec: { team: 'a', oidc_group: 'dev', can: ['delegate'] } });
   await useIssuer(t, started);
   for (const [name, run] of Object.entries(cases)) await t.test(name, run);
+});
+
+test('an issuer that backdates iat hides no old login', async (t) => {
+  const claims = { sub: 'ann', email: 'ann@corp.example' }, { config } = await refreshingProvider(t, { now: () => Date.now() - 300000 }, claims);
+  const c = cluster = await Cluster.start({ nodes: 1, more: `public_url: http://0.0.0.0:8080\noidc: ${JSON.stringify({ ...config, login: undefined })}` });
+  t.after(() => c.stop());
+  await teamKey(c);
+  const { warnings } = await c.apply(SELF_SERVICE, { kind: 'budget', name: 'own', spec: { ...BRAKE, each: undefined, match: { user: claims.email } } });
+  assert.match(warnings.join(), /set advertise\.admin/);
+  const code = { code: 'c', verifier: 'v', redirect_uri: REDIRECT }, { token } = await api('', 'oidc', code), before = Date.now() / 1000;
+  const { challenge, nonce } = await api(token, 'self/approvals', { budget: 'own', limit: '3' });
+  for (const [at, status] of [[before - 120, 403], [Date.now() / 1000, 200]]) {
+    Object.assign(claims, { nonce, auth_time: at });
+    assert.equal((await api(token, 'self/approvals/confirm', { challenge, ...code })).http, status);
+  }
 });
 
 test('without single sign-on, only an admin can raise it', async (t) => {
@@ -245,7 +272,7 @@ test('without single sign-on, only an admin can raise it', async (t) => {
   for (const [more, why] of [[{ self_approve_max: undefined }, /self_approve_max: expected the most/], [{ self_approve_max: 1 }, /at least self_approve/],
     [{ self_approve: undefined }, /only with self_approve/], [{ self_approve: 0 }, /above 0/], [{ each: undefined }, /one person's/],
     [{ each: 'session' }, /one person's/], [{ mode: 'soft' }, /only for mode hard/]]) await assert.rejects(apply(more), why);
-  assert.match((await apply({ limit: 0 })).warnings.join(), /nobody can use self_approve.*single sign-on/);
+  assert.match((await apply({ limit: 0 })).warnings.join(), /self_approve.*single sign-on/);
   const { secret } = await c.key({ team: 'a', user: 'ann@corp.example' }), budget = 'brake/ann@corp.example';
   assert.match((await chat(c.nodes[0], secret, 'sim/echo')).text, /^(?!.*#\/approve).*budget ask/);
   for (const token of [secret, c.token]) isRefused(await api(token, 'self/approvals', { budget, limit: '2' }), 403, /single sign-on/);

@@ -3,6 +3,7 @@
 #include "base/body/body.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/cure.h"
 #include "base/http/url.h"
 #include "base/mem.h"
 #include "base/net/listener.h"
@@ -24,6 +25,7 @@
 #include "node/gov/view/view_output.h"
 #include "node/policy/guardrails/schema/schema.h"
 #include "node/policy/quality/quality.h"
+#include "raft/state/budget_request.h"
 
 #define ADVICE_MAX       20
 #define ADVICE_LOOKS_MAX 1000
@@ -637,24 +639,61 @@ static void advice_budget(struct advice *a, struct slice name)
     }
 }
 
-static void advice_steps(struct advice *a, struct slice name, bool lacks_sso)
+static void advice_steps(struct advice *a, struct slice name, const char *cure)
 {
-    const char *cure = "configure single sign-on (oidc) on the nodes";
     struct spec s;
 
     if (!advice_read(a, KIND_BUDGET, name, &s) || s.budget.step == 0) {
         return;
     }
-    if (!lacks_sso) {
+    if (cure == NULL) {
         if (advice_read(a, KIND_SETTING, SLICE(SETTING_SELF_SERVICE), &s) && s.setting.enabled) {
             return;
         }
         cure = "enable the setting self_service";
     }
     advice_say(a, slice_str(arena_printf(
-                      &a->arena,
-                      "budget %.*s: nobody can use self_approve, so only admins can raise it; %s",
+                      &a->arena, "budget %.*s: its refusals cannot lead users to self_approve; %s",
                       SLICE_FMT(name), cure)));
+}
+
+static bool advice_writes_budget(const struct advice_change *c, struct slice name)
+{
+    for (size_t i = 0; i < c->n; i++) {
+        if (c->ops[i].kind == KIND_BUDGET && slice_eq(c->ops[i].name, name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A step is an override, which hides a new limit. No admin has made it, so none would expect that. */
+static void advice_steps_taken(struct advice *a, const struct advice_change *c)
+{
+    const struct table *requests = fsm_budget_requests(a->f);
+    char limit[AMOUNT_TEXT_BYTES];
+
+    for (struct budget_request r = {0}; budget_request_next(requests, fsm_now_ms(a->f), &r);) {
+        const struct slice parent = slice_of(r.budget.p, slice_find(r.budget, '/'));
+        struct account_view v;
+        struct spec s;
+
+        if (r.is_self_approved && (r.until_ms == 0 || r.until_ms > fsm_now_ms(a->f)) &&
+            advice_writes_budget(c, parent) && fsm_account_by_budget(a->f, r.budget, &v) == 0 &&
+            v.override_until_ms > 0 && advice_read(a, KIND_BUDGET, parent, &s) &&
+            (v.limit < s.budget.limit || v.limit > s.budget.limit + s.budget.steps_max) &&
+            advice_is_new(a, arena_printf(&a->arena, "steps %.*s", SLICE_FMT(r.budget)))) {
+            advice_say(
+                a,
+                slice_str(arena_printf(
+                    &a->arena,
+                    "budget %.*s: its user has approved a step, and it keeps the limit %s in this "
+                    "window; an admin can run `quoratectl budget override %s --clear --reason "
+                    "changed`",
+                    SLICE_FMT(r.budget), amount_text(v.limit, unit_decimals(v.unit), limit),
+                    cure_quote(&a->arena, r.budget))));
+        }
+    }
 }
 
 static void advice_on_warning(void *advice, struct slice text)
@@ -694,9 +733,10 @@ static void advice_written(struct advice *a, const struct advice_change *c)
         advice_op(a, &c->ops[i]);
         if (c->ops[i].kind == KIND_BUDGET && !c->ops[i].is_delete &&
             slice_search(c->ops[i].spec, SLICE("self_approve")) < c->ops[i].spec.n) {
-            advice_steps(a, c->ops[i].name, c->lacks_sso);
+            advice_steps(a, c->ops[i].name, c->login_cure);
         }
     }
+    advice_steps_taken(a, c);
     const char *clamp = advice_clamp(a->f, c->ops, c->n, &a->arena);
     if (clamp != NULL) {
         advice_say(a, slice_str(clamp));

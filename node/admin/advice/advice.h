@@ -16,7 +16,7 @@ struct advice_change {
     const struct view_secrets *secrets;
     const struct view *newest; /* The node's at the time of the call, to save work; or NULL. */
     bool is_by_team;           /* Its author must not learn of routes, providers or other teams. */
-    bool lacks_sso;            /* The node is known to have no single sign-on. */
+    const char *login_cure; /* What the node needs before people can log in by a link, or NULL. */
     struct advice_known *known;
     const char **spending; /* From advice_spending(), or NULL. */
 };

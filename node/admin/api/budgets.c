@@ -576,9 +576,13 @@ struct budget_step budgets_own_step(const struct call *c, const struct self_budg
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
     struct account_view a;
 
-    if (c->api->cfg.oidc == NULL || slice_find(c->self->user, '@') == c->self->user.n) {
+    if (c->api->cfg.oidc == NULL) {
         return (struct budget_step){
             .refusal = "Without single sign-on, only an admin can raise this budget."};
+    }
+    if (slice_find(c->self->user, '@') == c->self->user.n) {
+        return (struct budget_step){
+            .refusal = "This key's user is no single sign-on address. Ask an admin."};
     }
     if (!b->shows_amounts) {
         return (struct budget_step){.refusal = "Only an admin can raise this budget."};

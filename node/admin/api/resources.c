@@ -2,7 +2,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/http/url.h"
 #include "base/mem.h"
+#include "base/net/listener.h"
 #include "base/spec/convert/mend.h"
 #include "base/spec/convert/move.h"
 #include "base/tz.h"
@@ -419,6 +421,21 @@ static void resource_written(struct call *c)
     call_answer(c, 200);
 }
 
+/* Without HTTPS, only a browser on the same machine can log in. */
+static const char *resource_login_cure(const struct api_cfg *cfg)
+{
+    struct url u;
+
+    if (cfg->oidc == NULL) {
+        return "configure single sign-on (oidc) on the nodes";
+    }
+    if (slice_starts(slice_str(cfg->admin_url), SLICE("https:")) ||
+        (url_parse(slice_str(cfg->public_url), &u, NULL) == 0 && addr_is_loopback(u.host))) {
+        return NULL;
+    }
+    return "set advertise.admin on the nodes to the dashboard's https address";
+}
+
 static void resource_run_write(struct call *c)
 {
     for (size_t i = 0; i < c->n_ops; i++) {
@@ -446,7 +463,7 @@ static void resource_run_write(struct call *c)
                                         .secrets = gov_secrets(c->api->cfg.gov),
                                         .newest = gov_newest(c->api->cfg.gov),
                                         .is_by_team = c->within.n > 0,
-                                        .lacks_sso = c->api->cfg.oidc == NULL};
+                                        .login_cure = resource_login_cure(&c->api->cfg)};
     advice_prepare(consensus_fsm(c->api->cfg.consensus), c->advice, &c->arena);
     if (c->dry_run) {
         preview_run(c);

@@ -69,7 +69,8 @@ static struct approval *approval_read(struct call *c, const struct field_table *
     return self_read_body(c, t, p) ? p : NULL;
 }
 
-/* Raft loop. Returns the caller's budget if the step is its next one, so that no challenge can be prepared for a later one. On NULL, the error response has been sent. */
+/* Raft loop. Returns the caller's budget if the step is its next one, so that no challenge can
+ * be prepared for a later one. On NULL, the error response has been sent. */
 static const struct self_budget *approval_find(struct call *c, i128 *ret_limit)
 {
     const struct self_world world = self_world_of(c);
@@ -192,7 +193,7 @@ static void approval_verify(struct oidc_wait *w)
         refusal = "it is another person's";
     } else {
         refusal = fresh_login_refusal(p->token, oauth_pkce_challenge(p->challenge, &c->arena),
-                                      clock_expiry_ms(clock_system()) - p->began_ms, &c->arena);
+                                      p->began_ms, clock_expiry_ms(clock_system()), &c->arena);
     }
     if (refusal != NULL) {
         approval_refuse(c, refusal);

@@ -242,6 +242,10 @@ static void test_a_step_respects_an_admins_override(void **state)
     c.adjust.until_ms = kit.t_ms + 2 * DAY_MS;
     assert_int_equal(kit_apply(&kit, &c), 0);
     assert_int_equal(step_to(25), Q_ECONFLICT);
+    c.adjust.until_ms = kit.t_ms + 60000;
+    assert_int_equal(kit_apply(&kit, &c), 0);
+    assert_int_equal(step_to(25), 0);
+    assert_int_equal(kit_view(&kit, "e/ada").override_until_ms, kit_view(&kit, "e/ada").ends_at_ms);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)

@@ -94,6 +94,7 @@ function Offer({ name, ...rest }: { name: string; issuer: Issuer; isDone: boolea
       return (
         <>
           {others.length > 0 && <Notice tone="warn">Requests are also refused by {others.join(', ')}, which this does not raise.</Notice>}
+          {rest.isDone && Number(budget.left) === 0 && <Notice tone="warn">This budget is still exhausted, so it needs more first.</Notice>}
           <Step self={self} budget={budget} {...rest} />
           <OwnBudgetRequests self={self} />
         </>
