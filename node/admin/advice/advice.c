@@ -667,7 +667,7 @@ static bool advice_writes_budget(const struct advice_change *c, struct slice nam
     return false;
 }
 
-/* A step is an override, which hides a new limit. No admin has made it, so none would expect that. */
+/* A step is an override, which hides a new limit. No admin has made it, so none expects that. */
 static void advice_steps_taken(struct advice *a, const struct advice_change *c)
 {
     const struct table *requests = fsm_budget_requests(a->f);
