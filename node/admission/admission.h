@@ -18,6 +18,9 @@
 #define SIZING_LARGE 4
 /* The name of the work that a model does by itself. */
 #define ADMISSION_OWN_WORK "model"
+/* Up to these, the product of choices and output tokens cannot overflow. */
+#define ADMISSION_CHOICES_MAX 1024
+#define ADMISSION_OUTPUT_MAX  ((int64_t)1 << 40)
 
 /* A new member needs a row in node/replay/inputs.c. */
 struct admission_input {

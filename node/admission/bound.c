@@ -180,7 +180,7 @@ enum admission_verdict admission_bound(struct admission *x, struct chat_tools *t
     x->hidden_tokens = tools->hidden_tokens;
     x->facts.prompt += tools->hidden_tokens;
     x->facts.choices = x->in.chat->n > 1 ? x->in.chat->n : 1;
-    if (x->facts.choices > 1024 || x->facts.output > (1ll << 40)) {
+    if (x->facts.choices > ADMISSION_CHOICES_MAX || x->facts.output > ADMISSION_OUTPUT_MAX) {
         return ADMISSION_TOO_LARGE;
     }
     x->facts.fees = admission_fees(x);

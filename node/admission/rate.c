@@ -2,9 +2,6 @@
 #include "node/admission/admission.h"
 #include "node/pricing/guess.h"
 
-#define RATE_CHOICES_MAX 1024
-#define RATE_OUTPUT_MAX  ((int64_t)1 << 40)
-
 #define LIKELY_MEDIA_TOKENS          1600 /* An image, or what a request only refers to. */
 #define LIKELY_MEDIA_BYTES_PER_TOKEN 256
 
@@ -12,7 +9,7 @@ int64_t admission_choices(const struct admission *x)
 {
     const int64_t n = x->in.chat->n;
 
-    return n > 1 ? (int64_t)i128_min(n, RATE_CHOICES_MAX) : 1;
+    return n > 1 ? (int64_t)i128_min(n, ADMISSION_CHOICES_MAX) : 1;
 }
 
 int64_t admission_worst_input(const struct admission *x)
@@ -25,7 +22,7 @@ int64_t admission_worst_output(const struct admission *x)
     const int64_t limit = x->facts.output;
 
     return admission_choices(x) *
-           (limit >= 0 ? (int64_t)i128_min(limit, RATE_OUTPUT_MAX) : RATE_OUTPUT_GUESS);
+           (limit >= 0 ? (int64_t)i128_min(limit, ADMISSION_OUTPUT_MAX) : RATE_OUTPUT_GUESS);
 }
 
 static int64_t rate_likely_input(const struct admission *x, int64_t text_bytes)

@@ -101,6 +101,8 @@ struct slice replay_served_name(const struct replay_attempt *a); /* As provider/
 /* --- history.c --- */
 struct candidate *replay_find_candidate(const struct route_plan *p, uint64_t target);
 void replay_read_failures(struct replay *r, const struct row *row, struct replay_call *c);
+/* Returns the recorded facts without those that only tell the size. */
+struct facts replay_features(const struct replay_call *c);
 /* Returns a hash that the requests of one key with the same features share. */
 uint64_t replay_kind(const struct replay_call *c, uint64_t seed);
 void replay_learn_served(struct replay *r, const struct replay_call *c);

@@ -95,13 +95,20 @@ const char *replay_failure(const struct replay_attempt *a)
 
 /* --- what targets have served --- */
 
-/* The key stands for the application, whose unrecorded features are likely to be the same. */
-uint64_t replay_kind(const struct replay_call *c, uint64_t seed)
+struct facts replay_features(const struct replay_call *c)
 {
     struct facts f = c->recorded;
 
     FACT_SET(&f, n_messages, 0);
     FACT_SET(&f, media_steps, 0);
+    return f;
+}
+
+/* The key stands for the application, whose unrecorded features are likely to be the same. */
+uint64_t replay_kind(const struct replay_call *c, uint64_t seed)
+{
+    struct facts f = replay_features(c);
+
     f.words[FACTS_USAGE] = slice_hash(c->facts.asked, seed);
     return slice_hash(slice_of((const char *)&f, sizeof f), slice_hash(c->key, 0));
 }

@@ -170,21 +170,17 @@ static void target_fit_chat(const struct replay_attempt *a, struct replay_fit *f
 static uint64_t target_fit_hash(const struct replay_attempt *a)
 {
     const struct spec_prompt_cache settings = route_prompt_cache(a->candidate);
-    struct facts f = a->call->recorded;
-    uint64_t id[] = {0,
-                     0,
-                     (uint64_t)target_rounded_limit(a),
-                     (uint64_t)a->admission.in.output_max,
-                     a->budgets.hard_usd,
-                     a->budgets.hard_bounds,
-                     settings.marks,
-                     settings.ttl,
-                     (uint64_t)a->target->day};
+    const struct facts f = replay_features(a->call);
+    const uint64_t id[] = {f.words[FACTS_REQUEST],
+                           f.words[FACTS_BOUND],
+                           (uint64_t)target_rounded_limit(a),
+                           (uint64_t)a->admission.in.output_max,
+                           a->budgets.hard_usd,
+                           a->budgets.hard_bounds,
+                           settings.marks,
+                           settings.ttl,
+                           (uint64_t)a->target->day};
 
-    FACT_SET(&f, n_messages, 0);
-    FACT_SET(&f, media_steps, 0);
-    id[0] = f.words[FACTS_REQUEST];
-    id[1] = f.words[FACTS_BOUND];
     return slice_hash(slice_of((const char *)id, sizeof id),
                       slice_hash(route_variant_of(a->candidate), a->target->hash));
 }
