@@ -99,13 +99,6 @@ void buf_add_u64be(struct buf *b, uint64_t v)
     buf_add_le(b, __builtin_bswap64(v), 8);
 }
 
-void buf_add_decimal(struct buf *b, uint64_t v)
-{
-    char text[SLICE_U64_BYTES];
-
-    buf_add_slice(b, slice_u64(v, text));
-}
-
 void buf_printf(struct buf *b, const char *fmt, ...)
 {
     const size_t cap = b->cap;

@@ -37,7 +37,6 @@ void buf_add_u16le(struct buf *b, uint16_t v);
 void buf_add_u32le(struct buf *b, uint32_t v);
 void buf_add_u64le(struct buf *b, uint64_t v);
 void buf_add_u64be(struct buf *b, uint64_t v);
-void buf_add_decimal(struct buf *b, uint64_t v); /* "%llu", without the cost of printf. */
 void buf_printf(struct buf *b, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 static inline void buf_add_u8(struct buf *b, uint8_t v)
 {

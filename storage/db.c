@@ -363,10 +363,3 @@ uint64_t db_free_bytes(struct db *db)
 
     return statvfs(db->dir, &v) == 0 ? (uint64_t)v.f_bavail * v.f_frsize : 0;
 }
-
-uint64_t db_size_bytes(struct db *db)
-{
-    struct statvfs v;
-
-    return statvfs(db->dir, &v) == 0 ? (uint64_t)v.f_blocks * v.f_frsize : 0;
-}

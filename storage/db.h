@@ -79,7 +79,6 @@ void db_flush(struct db *db);
 void db_shrink(struct db *db);
 /* Of the file system that holds the data. Thread: any. */
 uint64_t db_free_bytes(struct db *db);
-uint64_t db_size_bytes(struct db *db);
 /* Makes the ballast again when there is room for it. Thread: any. */
 void db_ballast(struct db *db);
 

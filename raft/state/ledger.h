@@ -314,8 +314,7 @@ void ledger_resolve_lease(struct fsm *f, struct ledger_at *at, const struct ledg
 void ledger_resolve(struct fsm *f, struct ledger_at *at, uint32_t node, i128 spent);
 void ledger_reconcile(struct fsm *f, const struct cmd *c, struct fsm_result *ret);
 
-/* ledger_check.c: recomputes INV-L of one account from its leases; Q_ECORRUPT with a sentence. */
-int ledger_check_account(const struct fsm *f, uint64_t acct, struct errmsg *err);
+/* ledger_check.c: recomputes INV-L from the leases; Q_ECORRUPT with a sentence. */
 int ledger_check(const struct fsm *f, struct errmsg *err);
 
 /* fsm_child.c: brings the sums of a child key's ancestors up to date with its account. */

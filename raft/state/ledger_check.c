@@ -108,13 +108,6 @@ static int ledger_check_of(const struct fsm *f, const struct ledger_account *a, 
     return rv;
 }
 
-int ledger_check_account(const struct fsm *f, uint64_t acct, struct errmsg *err)
-{
-    struct ledger_account a;
-
-    return ledger_account(f, acct, &a) ? ledger_check_of(f, &a, err) : 0;
-}
-
 int ledger_check(const struct fsm *f, struct errmsg *err)
 {
     struct ledger_account a = {0};

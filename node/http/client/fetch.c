@@ -397,12 +397,6 @@ void *fetch_owner(struct fetch *f)
     return f->owner;
 }
 
-void fetch_set_owner(struct fetch *f, const struct fetch_ops *ops, void *owner)
-{
-    f->ops = ops;
-    f->owner = owner;
-}
-
 bool fetch_was_reused(const struct fetch *f)
 {
     return f->reused;

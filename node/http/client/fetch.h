@@ -105,7 +105,6 @@ struct fetch_ops {
 struct fetch *fetch_start(struct upstream *u, const struct fetch_request *r,
                           const struct fetch_ops *ops, void *owner);
 void *fetch_owner(struct fetch *f);
-void fetch_set_owner(struct fetch *f, const struct fetch_ops *ops, void *owner);
 /* Backpressure: while paused no body is delivered (h1: the socket is not read; h2: the window stays
  * shut) and the idle timer rests. */
 void fetch_pause(struct fetch *f);

@@ -134,7 +134,6 @@ void serve_leave(struct serve *s);
  * (then what is left was closed with on_close(Q_EDRAINING)). */
 void serve_drain(struct serve *s, uint64_t max_ms, void (*done)(struct serve *s, void *arg),
                  void *arg);
-bool serve_is_draining(const struct serve *s);
 /* Closes everything at once; @done when all memory but *s is back; then *s is freed. */
 void serve_close(struct serve *s, void (*done)(void *arg), void *arg);
 

@@ -274,11 +274,6 @@ void serve_leave(struct serve *s)
     }
 }
 
-bool serve_is_draining(const struct serve *s)
-{
-    return s->draining;
-}
-
 static void serve_stop_listening(struct serve *s)
 {
     if (s->listener != NULL) {

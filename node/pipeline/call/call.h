@@ -55,7 +55,7 @@ struct call {
     bool stores_items;
     struct slice previous_response; /* The id that was replaced by its conversation, if any. */
 
-    struct conversation *conversation; /* See call_conversation(). */
+    struct conversation *conversation; /* NULL until routing has read it. */
 
     const struct spec_kv *route_tags; /* From classifiers. Only routing sees them. */
     size_t n_route_tags;
@@ -184,9 +184,6 @@ void call_cancel_decompress(struct req *r);
 
 /* Fills call->plan from the model's name, unless a target is pinned. */
 extern const struct req_step call_route_step;
-/* Identifies the conversation, with at least its first step. The request is read when this is first
- * called, so call it only if the result is needed. */
-const struct conversation *call_conversation(struct call *call);
 /* Completes call->plan.affinity, if routing has not needed it. */
 void call_identify(struct call *call);
 /* Makes @c the only candidate. */

@@ -46,11 +46,6 @@ static struct slice route_read_trace(void *call)
     return row.trace;
 }
 
-const struct conversation *call_conversation(struct call *call)
-{
-    return route_read_conversation(call, 1);
-}
-
 void call_identify(struct call *call)
 {
     const struct req *r = call->req;

@@ -13,22 +13,6 @@ const struct format format_gemini = {.read = gemini_read,
                                          true, /* Tool calls are sent only when complete. */
                                      .cites_by_byte = true};
 
-yyjson_val *gemini_get(yyjson_val *obj, const char *name)
-{
-    yyjson_val *v = yyjson_obj_get(obj, name);
-    char other[64];
-    size_t n = 0;
-
-    for (const char *p = name; v == NULL && *p != 0 && n + 2 < sizeof other; p++) {
-        bool upper = *p >= 'A' && *p <= 'Z';
-        if (upper) {
-            other[n++] = '_';
-        }
-        other[n++] = (char)(upper ? *p - 'A' + 'a' : *p);
-    }
-    return v != NULL ? v : yyjson_obj_getn(obj, other, n);
-}
-
 struct slice gemini_base64(struct arena *a, struct slice text)
 {
     char *copy;

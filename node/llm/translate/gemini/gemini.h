@@ -6,9 +6,6 @@
 
 extern const struct format format_gemini;
 
-/* Looks up a camelCase member, or its snake_case spelling, which Google also accepts. */
-yyjson_val *gemini_get(yyjson_val *obj, const char *name);
-
 /* Other vendors' signatures travel in `thoughtSignature` with a vendor prefix, so that they are
  * sent back only to their issuer. The result is base64 because SDKs decode and re-encode the
  * field. */
