@@ -125,7 +125,8 @@ struct submit {
     uint64_t deadline_ms; /* On the loop's clock; 0: 10 s from now. */
     bool needs_leader;    /* Ends as soon as it is known that there is none to wait for. */
     /* On success, @cb follows the hooks that pass the change on to the workers. Otherwise a
-     * client's next request could overtake the change that it has just been told of. */
+     * client's next request could overtake the change that it has just been told of. A view that is
+     * built in slices still comes later. */
     bool follows_hooks;
     void (*cb)(struct submit *s);
     struct fsm_result

@@ -473,6 +473,13 @@ static void submit_give_up_stalled(struct submit *s)
                        : "nothing is changed, so retry on another node");
 }
 
+/* Its result stands, although the hooks have not run yet. */
+static bool submit_is_applied(const struct consensus *c, const struct submit *s)
+{
+    return s->internal[WHERE] == SUBMIT_APPLYING && submit_awaits_hooks(s) &&
+           s->index <= fsm_applied(c->fsm);
+}
+
 void submit_sweep(struct consensus *c)
 {
     struct list late;
@@ -483,6 +490,10 @@ void submit_sweep(struct consensus *c)
     submit_move_late(c, &c->applying, &late);
     while (!list_empty(&late)) {
         struct submit *s = LIST_FIRST(&late, struct submit, link);
+        if (submit_is_applied(c, s)) {
+            submit_finish(c, s);
+            continue;
+        }
         if (s->internal[WHERE] == SUBMIT_APPLYING) { /* In the log, but not in our state. */
             s->result.status = Q_EUNKNOWN;
             errmsg_set(
@@ -510,7 +521,9 @@ void submit_fail_all(struct consensus *c, int status)
     list_splice_back(&all, &c->answered);
     while (!list_empty(&all)) {
         struct submit *s = LIST_FIRST(&all, struct submit, link);
-        submit_give_up(s, status, err_str(status));
+        if (!submit_is_applied(c, s)) {
+            submit_give_up(s, status, err_str(status));
+        }
         submit_finish(c, s);
     }
 }

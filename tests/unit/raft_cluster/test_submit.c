@@ -198,6 +198,22 @@ static void a_result_of_an_earlier_life_is_not_ours(void **state)
     die();
 }
 
+static void a_stop_does_not_hide_a_change_that_is_applied(void **state)
+{
+    struct submit s;
+    uint64_t seq = live(&s);
+    struct fsm_result result;
+
+    (void)state;
+    s.follows_hooks = true;
+    fsm_apply(c.fsm, 7, submit_cmd(&s), &result);
+    c.applied_dirty = true;
+    submit_on_result(&c, &(struct wire_result){.seq = seq, .index = 7});
+    die();
+    assert_int_equal(n_done, 1);
+    assert_int_equal(s.result.status, 0);
+}
+
 /* --- no result comes --- */
 
 /* How it ends when its time is over. */
@@ -279,6 +295,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_result_ends_its_submit),
+        cmocka_unit_test(a_stop_does_not_hide_a_change_that_is_applied),
         cmocka_unit_test(a_client_hears_of_a_change_after_the_workers),
         cmocka_unit_test(a_result_of_an_earlier_life_is_not_ours),
         cmocka_unit_test(what_nobody_took_is_surely_not_done),
