@@ -311,8 +311,8 @@ static void tries_doubt_skewed(struct erase *e, const struct tries_row *call)
         if ((r->at_us + TRIES_SKEW_US < call->stated_us ||
              r->at_us >= stated_end_us + TRIES_SKEW_US) &&
             (prompt_hash_agrees(call->prompt, r->prompt) ||
-             (has_same_tokens && !prompt_hash_differs(call->prompt, r->prompt) &&
-              tries_fits(call, r)))) {
+             (has_same_tokens && !prompt_hash_differs(call->prompt, r->prompt))) &&
+            tries_fits(call, r) && (!r->has_user || e->what != ERASE_USER)) {
             erase_doubt(e, r->team, r->request, SLICE(""));
         }
     }

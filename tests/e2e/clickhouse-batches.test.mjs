@@ -23,7 +23,7 @@ test('rows wait for their batch, and queries have them meanwhile', { timeout: 60
   const { dev, bulk } = await teamsWithKeys(c, { dev: { record_content: true }, bulk: {} });
   const until = (what, check) => c.until(what, check, WAIT_MS);
   const query = (q) => until('it is complete', () => c.admin('POST', 'query', { from: 'traces', filter: 'team=dev and id=t*', ...q }).then((r) => !r.partial && r));
-  const page = async () => (await query({ sort: '-spans' })).items;
+  const page = async () => (await query({ sort: '-spans', with: ['scores'] })).items;
   const sizes = async () => [(await page()).map((x) => x.span_count), (await query({ measures: 'sum(spans)' })).groups[0]['sum(spans)']];
   const inTable = async (id) => await engine.sql(`SELECT count() > 0 FROM gateway.quorate_records WHERE id = '${id}'`) === '1';
   const mutations = () => statements.filter((x) => x.includes(' DELETE WHERE ')).length;
@@ -37,6 +37,7 @@ test('rows wait for their batch, and queries have them meanwhile', { timeout: 60
   await untilMigrated(c);
   await ingest(c, dev, [event('trace-create', { id: 'ta', name: 'all', userId: 'ada', sessionId: 's', tags: ['x'], metadata: { tier: 'gold' }, input: 'Hi', output: 'Bye',
     environment: 'test', release: '1', version: '2', public: true, level: 'ERROR', statusMessage: 'It broke.' }), ...spans(5, 'ta'), ...spans(3, 'tb'),
+  event('score-create', { id: 'v', traceId: 'tb', observationId: 'tb1', name: 'good', value: 1 }),
   event('generation-create', { id: 'g', traceId: 'tc', model: 'm', input: 'Why?', usage: { input: 7, output: 2, totalCost: 0.5 } })]);
   await untilJoined(c);
   const expected = await page();
@@ -52,6 +53,14 @@ test('rows wait for their batch, and queries have them meanwhile', { timeout: 60
     statements.length = 0;
     assert.deepEqual(await page(), expected);
     assert.deepEqual(statements.filter((x) => x.includes('id IN wanted') && x.includes(String.raw`'\x74\x61'`)), []);
+  });
+
+  await t.test('the deletion of the last lost row is not taken for a gap', async () => {
+    await c.kill(node, 'SIGTERM');
+    for (const table of ['records', 'items']) assert.equal(await engine.sql(`ALTER TABLE gateway.quorate_${table} DELETE WHERE team = 'bulk' SETTINGS mutations_sync = 1`), '');
+    c.run(node);
+    await c.ready();
+    assert.deepEqual(await page(), expected);
   });
 
   await t.test('a span that waits counts for its archived trace', async () => {

@@ -55,7 +55,7 @@ struct deletion {
     uint64_t noticed, marked, started;
     uint64_t turn_us;    /* When some node last took its turn. */
     uint64_t turn_until; /* With `has_turn`, the last erasure that this node is to start. */
-    uint64_t due_ms;
+    uint64_t due_ms, retry_ms;
     uint64_t erased_ms; /* When the oldest outstanding erasure began to wait. */
     bool has_turn;
     bool is_shared; /* The receipts can be used. */

@@ -47,9 +47,9 @@ static void deletion_add_marks(struct clickhouse *c, uint64_t after, uint64_t un
     c->sender.value = sql_erased(records_erasures(c->records), after, until, false, &rows);
     change.rows = change.erased = buf_slice(&rows);
     if (c->n_tables == CLICKHOUSE_TABLES) {
-        sql_items_sign(SQL_RECEIPT_MARKED, c->sender.value, sender_add(c));
         sql_items_mark(&change, sender_add(c));
         sql_items_release(&change, sender_add(c));
+        sql_items_sign(SQL_RECEIPT_MARKED, c->sender.value, sender_add(c));
     }
     buf_deinit(&rows);
 }
@@ -84,7 +84,7 @@ static void deletion_on_started(struct clickhouse *c, bool ok, struct slice resp
     }
 }
 
-/* The traces are marked again, because a batch may have settled them while the erasure waited. */
+/* The traces are marked again, because a node that lagged behind may have settled them. */
 static void deletion_start(struct clickhouse *c)
 {
     const struct deletion *d = &c->deletion;
@@ -140,6 +140,19 @@ static void deletion_claim(struct clickhouse *c)
 
 /* --- the check --- */
 
+/* A user who may not read that table relies on the growing time between retries. */
+static void deletion_on_mutations(struct clickhouse *c, bool ok, struct slice response)
+{
+    uint64_t n_running;
+
+    if (ok && row_numbers(&response, &n_running, 1) && n_running > 0) {
+        deletion_pause(c, DELETION_AGAIN_MS);
+    } else {
+        c->deletion.started = c->delivery.erased;
+        deletion_claim(c);
+    }
+}
+
 /* A mutation can fail or be killed after it was accepted, so only the rows' absence counts. */
 static void deletion_on_counted(struct clickhouse *c, bool ok, struct slice response)
 {
@@ -154,8 +167,10 @@ static void deletion_on_counted(struct clickhouse *c, bool ok, struct slice resp
         deletion_pause(c, 0);
     } else if (age_ms >= DELETION_RETRY_MS_MAX ||
                (age_ms >= DELETION_RETRY_MS && age_ms >= waited_ms / 4 * 3)) {
-        d->started = c->delivery.erased;
-        deletion_claim(c);
+        buf_add_str(sender_add(c), "SELECT count() FROM system.mutations WHERE NOT is_done AND "
+                                   "database = currentDatabase()"
+                                   " AND table LIKE 'quorate%' FORMAT RowBinary");
+        sender_run(c, deletion_on_mutations);
     } else {
         deletion_pause(c, DELETION_POLL_MS + age_ms / 2);
     }
@@ -196,7 +211,9 @@ static void deletion_on_receipts(struct clickhouse *c, bool ok, struct slice res
     deletion_adopt(&d->marked, d->started, last);
     if (d->started < last && deletion_turn_age_ms(c) >= c->interval_ms &&
         deletion_turn_age_ms(c) >= DELETION_TURN_MS) {
-        if (sender_now_ms() > d->erased_ms + DELETION_RETRY_MS_MAX) {
+        if (sender_now_ms() > d->erased_ms + DELETION_RETRY_MS_MAX &&
+            sender_now_ms() >= d->retry_ms) {
+            d->retry_ms = sender_now_ms() + DELETION_RETRY_MS_MAX;
             d->started = c->delivery.erased; /* New erasures must not put off a retry. */
         }
         deletion_claim(c);

@@ -133,7 +133,8 @@ void sql_items_settle(const struct sql_change *c, uint64_t lost_us, struct buf *
                      " AS own, revision, max(seen_us) AS arrival, uniqExactIf(id, kind % 64 "
                      "BETWEEN 1 AND 9) AS n_ids,"
                      " max(kind = 74 AND request_us != 1) AND uniqExact(id, kind) = max(n_spans) + "
-                     "1 AS is_whole");
+                     "1");
+    buf_printf(out, " AND NOT max(%.*s) AS is_whole", SLICE_FMT(c->erased));
     items_touched(c, "merge(currentDatabase(), '^quorate_(records|items)$')", out);
     buf_printf(
         out,
@@ -161,4 +162,20 @@ void sql_items_receipt(uint64_t receipt, struct buf *out)
                "assumeNotNull((SELECT max(item_version)" SQL_FROM_RECEIPTS " AND item = %" PRIu64
                "))",
                receipt);
+}
+
+struct slice sql_items_find_arrivals(struct slice times, struct arena *a)
+{
+    return slice_str(arena_printf(
+        a,
+        "SELECT count() FROM merge(currentDatabase(), '^quorate_(records|items)$')"
+        " WHERE seen_us IN (%.*s) HAVING uniqExact(seen_us) = arrayUniq([%.*s]) FORMAT RowBinary",
+        SLICE_FMT(times), SLICE_FMT(times)));
+}
+
+struct slice sql_items_sign_arrivals(struct slice times, struct arena *a)
+{
+    return slice_str(arena_printf(
+        a, ITEMS_INSERT "seen_us) SELECT " SQL_RECEIPT ", 0, 2, 1, 4000000000, arrayJoin([%.*s])",
+        SLICE_FMT(times)));
 }

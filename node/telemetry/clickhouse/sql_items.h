@@ -10,7 +10,7 @@
 #define SQL_RECEIPT_MUTATED  1 /* When rows were last deleted on purpose. */
 #define SQL_RECEIPT_TURN     2 /* When a node last took the turn to delete erased rows. */
 #define SQL_RECEIPT_STARTED  3 /* The last erasure whose mutations have been started. */
-#define SQL_RECEIPT_MARKED   4 /* The last erasure whose traces some node has begun to mark. */
+#define SQL_RECEIPT_MARKED   4 /* The last erasure whose traces have been marked. */
 #define SQL_FROM_RECEIPTS \
     " FROM " SQL_ITEMS_TABLE " WHERE item_class = " SQL_RECEIPT " AND seen_us = 4000000000000000"
 
@@ -30,5 +30,9 @@ void sql_items_settle(const struct sql_change *c, uint64_t lost_us, struct buf *
 
 void sql_items_sign(uint64_t receipt, uint64_t value, struct buf *out);
 void sql_items_receipt(uint64_t receipt, struct buf *out); /* Writes an expression. */
+/* The first selects something if rows have arrived at all the @times, a list of numbers. After the
+ * second, it does so even when those rows have been erased. */
+struct slice sql_items_find_arrivals(struct slice times, struct arena *a);
+struct slice sql_items_sign_arrivals(struct slice times, struct arena *a);
 
 #endif /* NODE_TELEMETRY_CLICKHOUSE_SQL_ITEMS_H_ */

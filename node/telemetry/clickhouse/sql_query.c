@@ -135,13 +135,6 @@ void sql_query_pending(const struct sql_scope *s, size_t limit, struct buf *out)
 
 /* --- rows --- */
 
-struct slice sql_query_arrival(uint64_t seen_us, struct arena *a)
-{
-    return slice_str(arena_printf(
-        a, "SELECT 1 FROM " SQL_TABLE " WHERE seen_us = %" PRIu64 " LIMIT 1 FORMAT RowBinary",
-        seen_us));
-}
-
 static void sql_in_order(size_t offset, struct buf *out)
 {
     buf_printf(

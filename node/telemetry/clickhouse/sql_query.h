@@ -35,7 +35,5 @@ void sql_query_partners(const struct sql_scope *s, struct slice rows, row_tags t
 /* Selects JOINED_SUMMARY_TAGS and then the previews, for the revisions of those @traces that are
  * neither pending nor named by a further request. */
 void sql_query_summaries(const struct sql_scope *s, const struct buf *traces, struct buf *out);
-/* Returns a statement that selects something if a row has arrived at @seen_us. */
-struct slice sql_query_arrival(uint64_t seen_us, struct arena *a);
 
 #endif /* NODE_TELEMETRY_CLICKHOUSE_SQL_QUERY_H_ */

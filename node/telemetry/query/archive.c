@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/clock.h"
 #include "node/telemetry/clickhouse/rowbinary.h"
+#include "node/telemetry/clickhouse/sql_items.h"
 #include "node/telemetry/clickhouse/sql_owners.h"
 #include "node/telemetry/clickhouse/sql_query.h"
 #include "node/telemetry/model/joined.h"
@@ -55,6 +56,12 @@ static bool archive_is_joining(const struct query_run *r)
     return r->query == &r->engine->warmup.query;
 }
 
+/* The nodes may have lost rows while those waited for their batch. The last of each shows that. */
+static bool archive_doubts_losses(const struct query_run *r)
+{
+    return r->losses.n > 0 && slice_hash(r->losses, 0) != r->engine->archived_losses;
+}
+
 static void archive_on_coverage(struct query_run *r, struct shard *s, struct slice data)
 {
     struct archive_run *a = r->any_archive;
@@ -91,7 +98,7 @@ static void archive_on_covered(struct query_run *r)
                                                            s->received_since_us >= r->split_us)))) {
         archive_free(r);
     }
-    a->is_audited = archive_is_joining(r);
+    a->is_audited = archive_is_joining(r) && !archive_doubts_losses(r);
     a->has_failed = archive_is_joining(r) && own->is_down;
     r->archive = r->any_archive;
     a->then(r);
@@ -213,39 +220,50 @@ static void archive_ask(struct archive_run *a, void (*done)(struct records_query
     records_query(a->run->by->records, &a->ask);
 }
 
-static void archive_on_loss(struct records_query *q)
+static void archive_ask_aside(struct archive_run *a, struct slice sql,
+                              void (*done)(struct records_query *q))
+{
+    records_query_init(&a->ask, sql, a->run->engine->mailbox, done);
+    a->ask.to_archive = a->ask.is_statement = a->ask.is_patient = true;
+    records_query(a->run->by->records, &a->ask);
+}
+
+static void archive_resume(struct records_query *q)
 {
     struct archive_run *a = CONTAINER_OF(q, struct archive_run, ask);
 
-    if (q->status != 0) {
-        a->done(q);
-        return;
-    }
-    a->lacks_loss = q->result.n == 0;
-    a->run->engine->archived_loss_us = a->lacks_loss ? 0 : a->run->loss_us;
     archive_end_ask(a, true);
     archive_ask(a, a->done);
 }
 
-/* The nodes may have lost rows while those waited for their batch. The newest one shows that. */
-static void archive_on_audited(struct records_query *q)
+static void archive_on_losses(struct records_query *q)
 {
     struct archive_run *a = CONTAINER_OF(q, struct archive_run, ask);
-    const struct query_run *r = a->run;
 
     if (q->status != 0) {
         a->done(q);
-        return;
+    } else if (q->result.n == 0) {
+        a->lacks_loss = true;
+        archive_resume(q);
+    } else {
+        a->run->engine->archived_losses = slice_hash(a->run->losses, 0);
+        archive_end_ask(a, true);
+        archive_ask_aside(a, sql_items_sign_arrivals(a->run->losses, &a->arena), archive_resume);
     }
-    archive_end_ask(a, true);
-    if (r->loss_us == 0 || r->loss_us == r->engine->archived_loss_us) {
-        archive_ask(a, a->done);
-        return;
+}
+
+static void archive_on_audited(struct records_query *q)
+{
+    struct archive_run *a = CONTAINER_OF(q, struct archive_run, ask);
+
+    if (q->status != 0) {
+        a->done(q);
+    } else if (archive_doubts_losses(a->run)) {
+        archive_end_ask(a, true);
+        archive_ask_aside(a, sql_items_find_arrivals(a->run->losses, &a->arena), archive_on_losses);
+    } else {
+        archive_resume(q);
     }
-    records_query_init(q, sql_query_arrival(r->loss_us, &a->arena), r->engine->mailbox,
-                       archive_on_loss);
-    q->to_archive = q->is_statement = q->is_patient = true;
-    records_query(r->by->records, q);
 }
 
 /* Returns whether this pass must assemble the traces, instead of reading finished rows. */

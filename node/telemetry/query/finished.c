@@ -5,14 +5,29 @@
 
 #define FINISHED_BYTES (16u << 20) /* Beyond this, further traces are assembled. */
 
-/* Scores may name a trace's spans and requests, which its summary does not know. */
+/* A summary does not know the ids of its spans and requests, by which a score may name it. */
+static bool finished_finds_scores(const struct score_index *x)
+{
+    size_t n;
+    const struct score_cell *cells = score_index_cells(x, &n);
+    bool does = !x->has_traceless;
+    struct row score;
+
+    for (size_t i = 0; i < n && does; i++) {
+        score_index_row(&cells[i], &score);
+        does =
+            !slice_starts(score.trace, SLICE("req_")) && !slice_starts(score.parent, SLICE("req_"));
+    }
+    return does;
+}
+
 static bool finished_suffices(const struct query_run *r)
 {
     const struct statement *s = &r->statement;
     bool does = r->archive != NULL && s->source == FROM_TRACES && joined_has_statement(s, false);
 
     if (r->collector.is_completing) {
-        return does && !s->with_content && !s->with_spans && r->scores.cells.n == 0;
+        return does && !s->with_content && !s->with_spans && finished_finds_scores(&r->scores);
     }
     does = does && (r->flags & SCAN_RANKED) != 0;
     for (size_t i = 0; i < s->n_sort && does; i++) {
@@ -98,6 +113,9 @@ static void finished_collect(struct query_run *r)
 
             joined_open(&e, NULL);
             e.item.row.kind = ROW_TRACE;
+            buf_clear(&r->scores.found);
+            score_index_of_trace(&r->scores, trace);
+            (void)score_index_attach(&r->scores, &r->arena, &e.item);
             collector_add(&r->collector, &e);
         } else {
             (void)keyset_add(&r->batch, trace);

@@ -5,6 +5,7 @@
 #include "node/telemetry/scan/scan.h"
 
 #define ROUND_CALL_MS 10000
+#define ROUND_LATE_US (86400 * 1000000ull) /* How long after its start a row may be archived. */
 
 /* --- the plan --- */
 
@@ -48,19 +49,24 @@ static void plan_add_shard(struct query_run *r, size_t node)
 static bool plan_list_lost(struct query_run *r, bool has_archive)
 {
     const struct keeper_status *s = &r->by->replication->status;
+    struct slice losses = SLICE("");
+    bool any = false;
 
     for (const struct keeper_loss *l = s->losses; l < s->losses + s->n_losses; l++) {
         r->lost_us = l->newest_us > r->lost_us ? l->newest_us : r->lost_us;
+        losses = slice_str(arena_printf(&r->arena, "%s%s%llu", losses.p, losses.n > 0 ? ", " : "",
+                                        (unsigned long long)l->newest_us));
         if (l->newest_us >= r->statement.since_us &&
             l->newest_us >= r->statement.received_since_us &&
             l->oldest_us < r->statement.received_until_us) {
-            r->loss_us = l->newest_us > r->loss_us ? l->newest_us : r->loss_us;
+            any = true;
             if (!has_archive) {
                 run_lose(r, slice_str(l->node));
             }
         }
     }
-    return r->loss_us > 0 && !has_archive;
+    r->losses = any ? losses : SLICE("");
+    return any && !has_archive;
 }
 
 static void plan_on_census(struct census *c)
@@ -87,8 +93,12 @@ static void plan_on_census(struct census *c)
     if (plan_list_lost(r, has_archive)) {
         r->warning = RUN_GAPS;
     }
-    if (c->is_partial) { /* An archive lacks the rows that wait there for their batch. */
+    if (!c->is_partial) {
+        r->engine->whole_us = r->now_us;
+    } else if (!has_archive || r->query == &r->engine->warmup.query) {
         run_warn(r, RUN_GAPS);
+    } else if (operand_add(r->statement.until_us, ROUND_LATE_US) > r->engine->whole_us) {
+        r->warning = RUN_GAPS; /* The archive lacks the rows that wait there for their batch. */
     }
     r->sends_scores = fsm_level(f) >= SCAN_SCORES_LEVEL;
     r->has_joined_rows = fsm_level(f) >= JOINED_LEVEL && !r->has_loose;

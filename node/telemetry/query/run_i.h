@@ -74,7 +74,8 @@ struct query_engine {
     _Atomic bool is_pinged;
     struct list waiting;
     size_t n_waiting, n_running;
-    uint64_t archived_loss_us; /* The archive has the newest row that the nodes have lost. */
+    uint64_t archived_losses; /* A hash of the query_run.losses that the archive has. */
+    uint64_t whole_us;        /* When all rows were last reachable. Thread: raft. */
     struct refresh refresh;
     struct warmup warmup;
 };
@@ -143,7 +144,7 @@ struct query_run {
     /* The second is NULL if the nodes hold the period. The first is the same while it is in use. */
     struct archive_run *archive, *any_archive;
     uint64_t lost_us;    /* The nodes have lost rows up to this time, or do not respond. */
-    uint64_t loss_us;    /* The newest lost row that concerns the query, or 0. */
+    struct slice losses; /* If one matters, the last arrival of each node's, between commas. */
     bool archive_is_due; /* Its seeds may still change the result. */
     struct round round;
     struct loader loader;

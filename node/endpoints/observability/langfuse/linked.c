@@ -5,6 +5,8 @@
 #include "node/telemetry/model/statement.h"
 #include "node/telemetry/model/tangle.h"
 
+#define LINKED_RUNS_MAX 1000 /* In a filter. */
+
 static struct linked *linked_of(const struct sdk_request *t)
 {
     return ((const struct list_state *)t->ctx)->more;
@@ -60,6 +62,22 @@ static enum step_result linked_on_spans(struct sdk_request *t)
     return k->then(t);
 }
 
+static void linked_narrow(const struct linked *k, struct langfuse_query *q)
+{
+    struct slice *runs = arena_alloc(q->arena, k->n * sizeof *runs);
+    struct keyset listed = {.n = 0};
+    size_t n = 0;
+
+    for (size_t i = 0; i < k->n; i++) {
+        runs[n] = k->v[i].run;
+        n += keyset_add(&listed, slice_hash(runs[n], 0));
+    }
+    keyset_clear(&listed);
+    if (n <= LINKED_RUNS_MAX) {
+        langfuse_query_in(q, "experiment", runs, n);
+    }
+}
+
 static enum step_result linked_on_runs(struct sdk_request *t)
 {
     struct arena *a = t->req->arena;
@@ -86,6 +104,8 @@ static enum step_result linked_on_runs(struct sdk_request *t)
         return k->then(t);
     }
     langfuse_query_begin(&q, LANGFUSE_ITEMS, a);
+    q.since = ((const struct list_state *)t->ctx)->q.since;
+    linked_narrow(k, &q);
     langfuse_query_members(&q);
     langfuse_query_words(&q, "group", "experiment trace");
     langfuse_query_words(&q, "measures", "max(start)");
