@@ -60,7 +60,10 @@ static void sql_seed_rows(const struct sql_scope *s, const struct sql_seeds *q, 
     struct sql_scope stored = *s;
 
     stored.view = SQL_STORED;
-    buf_printf(out, " AND (marked OR " SQL_START " >= %" PRIu64, q->since_us);
+    buf_add_str(out, " AND (marked OR 1");
+    if (q->since_us > 0) {
+        buf_printf(out, " AND " SQL_START " >= %" PRIu64, q->since_us);
+    }
     if (t->driver == NULL && t->n_terms == 0 && !q->only_tangled) {
         sql_filter_period(t, out); /* ClickHouse would plan `tangled` again for each mention. */
         buf_add_u8(out, ')');
@@ -93,7 +96,11 @@ void sql_query_seeds(const struct sql_scope *s, const struct sql_seeds *q, struc
     }
     if (of_items) {
         buf_add_str(out, "WITH item_class = " SQL_MARK " AS marked, ");
-        sql_filter_tangled(&period, out);
+        if (q->is_rough) {
+            buf_add_str(out, "(marked OR item_class = " SQL_REQUEST " AND trace != '')");
+        } else {
+            sql_filter_tangled(&period, out);
+        }
     } else {
         buf_printf(out, "WITH 0 AS marked, %d", q->all_tangled);
     }

@@ -16,6 +16,7 @@ struct sql_seeds {
     size_t limit;
     bool all_tangled;  /* The finished rows cannot be used. */
     bool only_tangled; /* sql_groups() counts the others. */
+    bool is_rough;     /* Any request that names a trace is tangled, which saves a subquery. */
     uint64_t since_us; /* Items that start earlier are left out. */
 };
 

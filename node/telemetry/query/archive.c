@@ -39,6 +39,7 @@ struct archive_run {
     /* Seeds. */
     struct sql_seed after;
     bool has_after, has_more;
+    bool is_rough;      /* Most pages need only their first seeds. Further ones begin again. */
     uint64_t window_us; /* A page of the newest items first reads only those since then. */
     /* Rows. */
     struct buf traces;
@@ -322,6 +323,8 @@ void archive_rewind(struct query_run *r)
                                 top_us > s->since_us + ARCHIVE_DAY_US;
 
         a->scope.statement = s;
+        a->is_rough =
+            (r->flags & SCAN_RANKED) != 0 && s->source == FROM_TRACES && !archive_is_tangled(a);
         a->window_us = has_window ? top_us - ARCHIVE_DAY_US : 0;
         a->has_after = false;
         a->has_more = !a->has_failed;
@@ -355,10 +358,11 @@ static void archive_on_seeds(struct records_query *q)
     }
     a->has_more = n == a->run->n_seeds || (n > 0 && q->result.full);
     if (n > 0) {
-        a->has_after = true;
+        a->has_after = !a->is_rough;
         a->after.team = arena_slice(&a->arena, a->after.team);
         a->after.trace = arena_slice(&a->arena, a->after.trace);
     }
+    a->is_rough = false;
     archive_end_ask(a, q->status == 0 && (rest.n == 0 || a->has_more));
     if (!a->has_more && !a->has_failed && a->window_us > 0) {
         a->after = (struct sql_seed){.is_ranked = true, .lead = ~a->window_us};
@@ -378,6 +382,7 @@ void archive_seeds(struct query_run *r, run_step then)
                                 .limit = r->n_seeds,
                                 .all_tangled = archive_is_tangled(a),
                                 .only_tangled = (r->flags & SCAN_RECENT) != 0,
+                                .is_rough = a->is_rough,
                                 .since_us = a->window_us};
 
     if (a->has_failed) {
