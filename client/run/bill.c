@@ -88,6 +88,10 @@ void bill_print_parts(const struct bill *b, yyjson_val *report)
     i128 recorded = 0;
 
     (void)amount_parse(slice_str(cli_text(report, "cost_usd", "0")), 12, &recorded);
+    if (recorded >= b->lines[0].cost && yyjson_arr_size(parts) == 1 &&
+        strcmp(cli_text(yyjson_arr_get_first(parts), "kind", ""), "undivided") == 0) {
+        return;
+    }
     terminal_eprintf("quoratectl: the largest parts");
     if (recorded > 0 && recorded < b->lines[0].cost) {
         terminal_eprintf(" of the %s USD recorded so far", rounded_usd(recorded, usd));

@@ -126,9 +126,10 @@ describe('parts of the cost', { skip: listsMissing }, () => {
 
   test('a cost that arrives late keeps its parts, also where no cache is reported', async (t) => {
     const waiting = [];
+    let isSlow = true;
     const finish = (r) => r.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify({ object: 'chat.completion',
       choices: [{ index: 0, message: { content: 'Hi' }, finish_reason: 'stop' }], usage: { prompt_tokens: 5000, completion_tokens: 10 } }));
-    const server = http.createServer((q, r) => q.resume().on('end', () => (q.url.startsWith('/slow') ? waiting.push(r) : finish(r))));
+    const server = http.createServer((q, r) => q.resume().on('end', () => (isSlow && q.url.startsWith('/slow') ? waiting.push(r) : finish(r))));
     await once(server.listen(0, '127.0.0.1'), 'listening');
     t.after(() => { server.close(); server.closeAllConnections(); });
     await cluster.apply(...['slow', 'quick'].flatMap((name) => [{ kind: 'model', name: `${name}/m`, spec: { input_usd_per_mtok: 1, output_usd_per_mtok: 1 } },
@@ -156,12 +157,13 @@ describe('parts of the cost', { skip: listsMissing }, () => {
       assert.ok(++seconds < 10);
       const response = await ask(`outlived-${seconds}`, { model: 'both' }, { 'x-litellm-timeout': String(seconds) });
       await response.text();
-      isOutlived = response.ok && waiting.length > 0;
-      waiting.splice(0).forEach(finish);
+      isOutlived = response.ok;
     }
+    isSlow = false;
+    waiting.forEach(finish);
     const report = await reportOf(cluster, `session=outlived-${seconds}`, 1);
-    assert.deepEqual([report.cost_usd, partOf(report, 'not divided').cost_usd], ['0.01002', '0.00501']);
-    assert.deepEqual(report.advice, [], 'one request does not show that a server is not needed');
+    assert.equal(sumOf(report.parts.filter(({ kind }) => kind !== 'undivided')), pico('0.00501'));
+    assert.deepEqual([partOf(report, 'definitions: mcp__jira').unused_sessions, report.advice], [1, []], 'one request does not show that a server is not needed');
   });
 
   test('names are bounded, and erased with their user', async () => {
@@ -213,5 +215,6 @@ describe('parts of the cost', { skip: listsMissing }, () => {
     const [child, sibling] = [await create(), await create()];
     const statuses = await Promise.all([blue, sibling.key, child.key, ...Array(12).fill(red)].map(async (secret) => (await fetch(`${keys}/${child.id}/parts`, as(secret))).status));
     assert.deepEqual(statuses, [404, 404, ...Array(13).fill(200)]);
+    assert.equal((await fetch(`${keys}/${child.id}/parts?since=1d`, as(red))).status, 400);
   });
 });

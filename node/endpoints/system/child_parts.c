@@ -10,6 +10,7 @@
 #include "node/telemetry/query/trace_query.h"
 
 #define CHILD_PARTS_WAIT_MS   3000
+#define CHILD_PARTS_QUEUE_MS  30000
 #define CHILD_PARTS_POLL_MS   40
 #define CHILD_PARTS_SKEW_MS   60000
 #define CHILD_PARTS_BYTES_MAX (1u << 20)
@@ -26,7 +27,7 @@ struct child_parts {
     struct slice statement;
     struct timer timer; /* It runs whenever the query does not. */
     i128 awaited_pusd;
-    uint64_t until_ms;
+    uint64_t began_ms;
     struct req *req; /* NULL if the client has left. */
 };
 
@@ -56,9 +57,9 @@ static void child_parts_on_done(struct trace_query *query)
 {
     struct child_parts *p = CONTAINER_OF(query, struct child_parts, query);
     struct req_worker *worker = p->worker;
+    const uint64_t age_ms = loop_now_ms(worker->loop) - p->began_ms;
     const bool waits = p->req != NULL && query->status == 0 &&
-                       p->savings.total.pusd < p->awaited_pusd &&
-                       loop_now_ms(worker->loop) < p->until_ms;
+                       p->savings.total.pusd < p->awaited_pusd && age_ms < CHILD_PARTS_WAIT_MS;
 
     atomic_store(p->slot, false);
     if (p->req != NULL && !waits) {
@@ -67,7 +68,7 @@ static void child_parts_on_done(struct trace_query *query)
     trace_query_end(query);
     savings_deinit(&p->savings);
     if (waits) {
-        timer_start(&p->timer, CHILD_PARTS_POLL_MS);
+        timer_start(&p->timer, CHILD_PARTS_POLL_MS + age_ms / 4);
     } else {
         mem_free(p);
     }
@@ -79,6 +80,12 @@ static void child_parts_try(struct timer *t)
 {
     struct child_parts *p = CONTAINER_OF(t, struct child_parts, timer);
 
+    if (loop_now_ms(p->worker->loop) - p->began_ms > CHILD_PARTS_QUEUE_MS) {
+        req_resume(p->req, req_fail(p->req, 503, "overloaded",
+                                    "Too many such reports are running. Retry shortly."));
+        mem_free(p);
+        return;
+    }
     if (atomic_exchange(p->slot, true)) {
         timer_start(t, 1 + rng_below(&p->worker->rng, CHILD_PARTS_POLL_MS));
         return;
@@ -95,7 +102,7 @@ static void child_parts_try(struct timer *t)
 
 static enum step_result child_parts_run(struct req *r)
 {
-    child_parts_try(&((struct child_parts *)r->ctx)->timer);
+    timer_start(&((struct child_parts *)r->ctx)->timer, 1);
     return STEP_WAIT;
 }
 
@@ -148,7 +155,7 @@ enum step_result child_parts_begin(struct req *r, struct slice key)
                               .slot = &child_parts_slots[slot],
                               .statement = child_parts_statement(k, r->arena),
                               .awaited_pusd = spent - doubt,
-                              .until_ms = loop_now_ms(r->worker->loop) + CHILD_PARTS_WAIT_MS,
+                              .began_ms = loop_now_ms(r->worker->loop),
                               .req = r};
     timer_init(&p->timer, r->worker->loop, child_parts_try);
     return req_continue_with(r, &step);

@@ -100,7 +100,7 @@ void dialog_write_message(struct jsonw *w, enum dialect d, const char *role, str
 void dialog_write_image(struct jsonw *w, struct slice url);
 void dialog_write_call(struct jsonw *w, struct slice id, struct slice name, struct slice arguments);
 /* Adds the definitions in @tools, which has the form of any API or SDK, to an open list.
- * With @is_complete, each has a description, even if that is empty. */
+ * With @is_complete, @tools must be JSON, and no named tool, schema or description is left out. */
 void dialog_write_tools(struct jsonw *w, struct body tools, bool is_complete);
 
 #endif /* NODE_LLM_DIALECT_DIALOG_H_ */

@@ -53,13 +53,13 @@ static struct body dialog_decode(struct body v, struct arena *a)
 static void dialog_write_tool(struct jsonw *w, struct body tool, bool is_complete, struct arena *a)
 {
     const struct slice about = body_string(body_get(tool, "description"), a);
-    const struct body schema =
-        dialog_decode(dialog_member(tool, "parameters input_schema inputSchema.json inputSchema "
-                                          "parametersJsonSchema parameters_json_schema"),
-                      a);
+    const struct body given =
+        dialog_member(tool, "parameters input_schema inputSchema.json inputSchema "
+                            "parametersJsonSchema parameters_json_schema");
+    const struct body schema = is_complete ? given : dialog_decode(given, a);
     const struct slice json =
         body_type(schema) == BODY_OBJECT ? body_text(schema, BODY_WHOLE, a) : SLICE("");
-    yyjson_doc *doc;
+    yyjson_doc *doc = NULL;
 
     jsonw_obj(w);
     jsonw_kstr(w, "type", "function");
@@ -68,7 +68,7 @@ static void dialog_write_tool(struct jsonw *w, struct body tool, bool is_complet
     if (about.n > 0 || is_complete) {
         jsonw_kslice(w, "description", about);
     }
-    if (json.n > 0 && json_parse_raw_numbers(json, &doc, NULL) == 0) {
+    if (json.n > 0 && (is_complete || json_parse_raw_numbers(json, &doc, NULL) == 0)) {
         jsonw_kraw(w, "parameters", json);
         yyjson_doc_free(doc);
     }
@@ -82,7 +82,7 @@ static void dialog_write_nested(struct jsonw *w, struct body v, bool is_complete
     struct body_iter it;
     struct body inner;
 
-    v = dialog_decode(v, a);
+    v = is_complete ? v : dialog_decode(v, a);
     for (body_iter_init(&it, v); depth > 0 && body_type(v) == BODY_ARRAY && body_next(&it);) {
         dialog_write_nested(w, it.value, is_complete, depth - 1, a);
     }
@@ -90,7 +90,9 @@ static void dialog_write_nested(struct jsonw *w, struct body v, bool is_complete
     inner = body_is_given(inner) ? inner : body_member(v, SLICE("tool.json_schema"));
     if (body_is_given(inner) && depth > 0) {
         dialog_write_nested(w, inner, is_complete, depth - 1, a);
-    } else if (body_string(dialog_member(v, "name"), a).n > 0) {
+    }
+    if ((is_complete || !body_is_given(inner) || depth == 0) &&
+        body_string(dialog_member(v, "name"), a).n > 0) {
         dialog_write_tool(w, v, is_complete, a);
     }
 }

@@ -39,7 +39,9 @@ static void watch_release(struct miss_watch *w)
         k->turn = NULL;
     }
     if (w->is_late) { /* The next turn may come before the row. */
-        misses_ask(w->worker->misses, &(struct misses_request){.turn = k->turn});
+        if (k->turn != NULL) {
+            misses_ask(w->worker->misses, &(struct misses_request){.turn = k->turn});
+        }
         k->turn = NULL;
         return;
     }

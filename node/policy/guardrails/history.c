@@ -20,18 +20,21 @@ static void history_replace(struct history *h, struct body v, const char *json)
     }
 }
 
-/* A result keeps its id and its name, because its call needs them. */
+/* A result keeps its id and its name, because its call needs them. Other APIs' labels, and a
+ * text beside it, do not make a block a result. */
 static void history_clear(void *h, const struct dialog_part *p)
 {
     const struct body type = body_get(p->value, "type");
     struct body_iter it;
 
-    if (p->kind == DIALOG_RESULT) {
+    if (p->kind == DIALOG_RESULT &&
+        (body_is(type, SLICE("tool_result")) ||
+         (!body_is_given(dialog_member(p->value, "type text toolResult")) &&
+          body_type(p->fields) == BODY_OBJECT))) {
         for (body_iter_init(&it, p->fields); body_next(&it);) {
             if (slice_eq(it.key, SLICE("response"))) {
                 history_replace(h, it.value, "{\"output\":" HISTORY_STRING "}");
-            } else if (dialog_is_content(it.key) || slice_eq(it.key, SLICE("output")) ||
-                       dialog_kind_of_key(it.key) == DIALOG_TEXT) {
+            } else if (dialog_is_content(it.key)) {
                 history_replace(h, it.value,
                                 slice_eq(it.key, SLICE("parts")) ? "[]" : HISTORY_STRING);
             }
@@ -44,6 +47,19 @@ static void history_clear(void *h, const struct dialog_part *p)
         history_replace(h, p->value, "{\"type\":\"input_text\",\"text\":" HISTORY_STRING "}");
     } else {
         history_replace(h, p->value, "{\"type\":\"text\",\"text\":" HISTORY_STRING "}");
+    }
+}
+
+static void history_clear_message(struct history *h, struct body message)
+{
+    struct body_iter it;
+
+    for (body_iter_init(&it, message); body_next(&it);) {
+        if (dialog_is_content(it.key) && body_type(it.value) == BODY_ARRAY) {
+            dialog_each_part(it.value, history_clear, h);
+        } else if (slice_eq(it.key, SLICE("content")) || slice_eq(it.key, SLICE("output"))) {
+            history_replace(h, it.value, HISTORY_STRING);
+        }
     }
 }
 
@@ -73,10 +89,8 @@ static void history_edit(struct history *h, struct body list, const struct slice
             is_refused = is_refused || slice_eq(text, slice_trim(answers[i]));
         }
         while (is_refused && body_next(&turn) && turn.no < it.no) {
-            const enum dialog_role role = history_role(h, turn.value);
-            if (role != DIALOG_SYSTEM) {
-                (role == DIALOG_TOOL ? dialog_each_part : dialog_each_field)(turn.value,
-                                                                             history_clear, h);
+            if (history_role(h, turn.value) != DIALOG_SYSTEM) {
+                history_clear_message(h, turn.value);
             }
         }
         turn = it;

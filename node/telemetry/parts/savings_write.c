@@ -214,10 +214,12 @@ static void savings_write_advice(struct savings *s, struct jsonw *w)
     (void)savings_list(&s->misses, v + savings_list(&s->total, v));
     qsort(v, n, sizeof *v, savings_by_saving);
     jsonw_karr(w, "advice");
-    for (size_t i = 0; i < n && i < SAVINGS_ADVICE_MAX && v[i].saving_pusd > 0; i++) {
+    for (size_t i = 0, shown = 0; i < n && shown < SAVINGS_ADVICE_MAX && v[i].saving_pusd > 0;
+         i++) {
         if (v[i].kind == PART_DEFINITIONS && v[i].wasteful_requests < SAVINGS_REQUESTS_MIN) {
             continue;
         }
+        shown++;
         jsonw_obj(w);
         savings_write_words(&v[i], &s->arena, w);
         savings_write_usd(w, "saving_usd", v[i].saving_pusd);

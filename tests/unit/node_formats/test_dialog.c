@@ -105,10 +105,25 @@ static void test_parts_of_damaged_messages_never_overlap(void **state)
     }
 }
 
+static void test_a_guardrail_gets_odd_tools_whole(void **state)
+{
+    const struct slice tool =
+        SLICE("{\"name\":\"f\",\"toolSpec\":{},\"input_schema\":{\"a\":1,\"a\":2}}");
+    struct buf out;
+    struct jsonw w;
+
+    (void)state;
+    buf_init(&out, 256);
+    jsonw_init(&w, &out);
+    dialog_write_tools(&w, body_of_text(tool), true);
+    assert_int_equal(body_count(body_get(body_of_text(buf_slice(&out)), "function.parameters")), 2);
+    buf_deinit(&out);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_parts),
+        cmocka_unit_test(test_parts), cmocka_unit_test(test_a_guardrail_gets_odd_tools_whole),
         cmocka_unit_test(test_parts_of_damaged_messages_never_overlap)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);

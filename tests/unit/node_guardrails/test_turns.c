@@ -56,9 +56,13 @@ static struct slice request_with(const char *turn, struct buf *out)
 static void test_a_refused_turn_loses_its_content(void **state)
 {
     static const char *const cases[][2] = {
+        {"{'parts':[{'text':'x','toolResult':{}},{'function_response':'x'},{'type':'tool-result'}]"
+         "}",
+         "{'parts':[{'text':" NOTE "},{'text':" NOTE "},{'type':'text','text':" NOTE "}]}"},
+        {"{'role':'user','output':'x'}", "{'role':'user','output':" NOTE "}"},
         {"{'role':'system','content':'Kept'},{'role':'user','content':'x'}",
          "{'role':'system','content':'Kept'},{'role':'user','content':" NOTE "}"},
-        {"{'role':'tool','tool_call_id':'1','content':[{'text':'x'}]}",
+        {"{'role':'tool','tool_call_id':'1','content':'x'}",
          "{'role':'tool','tool_call_id':'1','content':" NOTE "}"},
         {"{'content':[{'type':'tool_result','tool_use_id':'1','content':'x'},{'type':'image'}]}",
          "{'content':[{'type':'tool_result','tool_use_id':'1','content':" NOTE

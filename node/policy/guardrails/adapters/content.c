@@ -231,7 +231,8 @@ static void content_request(struct content_walk *w, yyjson_val *root, struct con
             content_value(w, message, SLICE(""), turns_of_message(message, k, last), 0, 0);
         }
     }
-    ret->tools = content_json(w->arena, content_either(root, "tools", "functions"));
+    value = content_either(root, "tools", "functions");
+    ret->tools = content_json(w->arena, yyjson_is_ctn(value) ? value : NULL);
 }
 
 static void content_root(struct content_walk *w, yyjson_val *root, struct content *ret)
