@@ -234,6 +234,8 @@ static int usage_add_question(const struct cli *cli, const char *by, struct buf 
     buf_add_str(path, cli_opt(cli, OPT_NO_SPANS) ? "&spans=false" : "");
     if (cli->args.output == OUTPUT_TABLE || usage_output_is(cli, "excel")) {
         buf_add_str(path, "&corrections=true");
+    } else if (!named_period_is(slice_str(since))) {
+        buf_add_str(path, "&corrections=warn");
     }
     rc = usage_add_time(path, "from", OPT_SINCE, since, true);
     if (rc == CLI_OK && cli_opt(cli, OPT_UNTIL)) {

@@ -124,8 +124,8 @@ int command_check(const struct command *c, const struct args *a, struct errmsg *
         return Q_EINVAL;
     }
     if (a->output == OUTPUT_CSV && !c->has_csv) {
-        errmsg_set(err,
-                   "-o csv is only available for 'usage', 'requests export' and 'dataset export'");
+        errmsg_set(err, "-o %s is only available for reports and exports, such as 'usage'",
+                   a->value[OPT_OUTPUT]);
         return Q_EINVAL;
     }
     if (a->output == OUTPUT_CSV && strcmp(a->value[OPT_OUTPUT], "focus") == 0 &&

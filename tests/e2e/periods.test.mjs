@@ -112,6 +112,8 @@ test('a quarter in Tokyo', { timeout: 300_000, skip: !FAKETIME && 'it needs libf
       assert.deepEqual([total.cost_usd, total.corrections_usd, total.corrected_cost_usd], ['8', '1.75', '9.75'], by);
       assert.equal(/Corrections are divided/.test(warning), /user|node|tier/.test(by), by);
     }
+    const dated = await c.ctl('usage', '--since', '2031-01-01', '--until', '2031-04-01', '-o', 'json');
+    assert.deepEqual([JSON.parse(dated.out), /Corrections are left out/.test(dated.err)], [before.rows, true]);
     const unknown = await get('usage?since=2031-Q1&filter=user=ann,tag.centre!=x');
     assert.deepEqual([unknown.rows[0].corrected_cost_usd, /are left out/.test(unknown.warning)], [undefined, true]);
     assert.match(await ctl('usage', '--since', 'last-quarter'), /COST USD +CORRECTIONS +CORRECTED COST[^]*\na +m +6 .* 6 +-0\.5 +5\.5 /);

@@ -29,7 +29,9 @@ static struct months_call *months_call(struct call *c)
 static bool months_parse_exact(struct call *c, struct slice name, uint32_t *ret)
 {
     if (!month_parse(name, ret)) {
-        call_refuse(c, 400, "invalid_request", "month: expected a month such as 2026-11.");
+        call_refuse(c, 400, "invalid_request", "month: expected a month such as 2026-11.%s",
+                    named_period_is(name) ? " Closing cannot be undone, so it takes no other name."
+                                          : "");
         return false;
     }
     return true;

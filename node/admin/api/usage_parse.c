@@ -225,6 +225,7 @@ const char *usage_parse(struct call *c, struct usage_query *q)
     }
     q->reads_spans = !q->is_focus && usage_wants_spans(c, q);
     q->reads_corrections = !q->is_focus && !c->is_self && usage_wants_corrections(c);
+    q->only_warns = slice_eq(call_param(c, "corrections"), SLICE("warn"));
     q->corrections = (struct usage_corrections){
         .period = &q->period, .by = SLICE(""), .add = usage_sum_correction};
     usage_choose_subject(q, q->filtered, q->filter.n_names, &c->arena);
@@ -264,6 +265,7 @@ bool usage_question(struct usage_query *q, struct arena *a)
     buf_add_u64le(&b, q->call->is_self ? (uint64_t)q->call->self->since_ms : 0);
     buf_add_u8(&b, q->reads_spans);
     buf_add_u8(&b, q->reads_corrections);
+    buf_add_u8(&b, q->only_warns);
     buf_add_u32le(&b, (uint32_t)q->filter_text.n);
     buf_add_slice(&b, q->filter_text);
     buf_add_slice(&b, q->search);

@@ -169,6 +169,7 @@ void period_explain(unsigned notes, struct buf *out)
         "Statements go by the reporting time zone, so their totals can differ from this report's.",
         "Corrections are divided by only one of key, user and a tag, and never by node or tier.",
         "So they are unknown for this filter, and are left out.",
+        "Corrections are left out. To include them, name the period, such as 2026-Q4 or 2026-11.",
     };
 
     for (size_t i = 0; i < ARRAY_LEN(sentences); i++) {

@@ -16,10 +16,11 @@ function OutageItem({ outage: { model, from, to }, attempts }: { outage: Outage;
   const failed = narrow({ ...attempts, period }, term('model_served', model), 'error=true');
   const found = useGroups(causesQuery(failed), REFRESH);
   const causes = found.data && causesOf(found.data.groups);
+  const end = to > Date.now() ? 'now' : time(to, time(from, 'date') === time(to, 'date') ? 'clock' : 'minute');
   const around = { since: iso(from - CONTEXT), until: iso(to + CONTEXT) };
   return (
     <li className="row" aria-busy={!causes && !found.error}>
-      <strong>{time(from)} – {time(to, time(from, 'date') === time(to, 'date') ? 'clock' : 'minute')}</strong>
+      <strong>{time(from)} – {end}</strong>
       <span className="grow">
         {causes?.[0] && (
           <>
