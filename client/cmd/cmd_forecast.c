@@ -21,7 +21,8 @@ static void outlook_add_row(struct jsonw *w, const char *team, yyjson_val *item)
 static void outlook_show(struct cli *cli, yyjson_val *report)
 {
     static const struct table_column columns[] = {
-        {"team", "TEAM", false}, {"spent", "SPENT", true}, {"total", "ESTIMATE", true}, {"trend", "TREND/H", true}, {"rise", "RISE/H", true},
+        {"team", "TEAM", false},    {"spent", "SPENT", true}, {"total", "ESTIMATE", true},
+        {"trend", "TREND/H", true}, {"rise", "RISE/H", true},
     };
     const char *n_unpriced = cli_text(report, "unpriced_requests", "0");
     yyjson_val *items = yyjson_obj_get(report, "items"), *item;
@@ -44,7 +45,8 @@ static void outlook_show(struct cli *cli, yyjson_val *report)
     if (json_parse_raw_numbers(buf_slice(&rows), &doc, NULL) == 0) {
         cli_show(cli, yyjson_doc_get_root(doc), columns, ARRAY_LEN(columns));
     }
-    terminal_printf("\nUSD until the end of %s (%s). An estimate needs a day of usage.\n", cli_text(report, "month", ""), cli_text(report, "time_zone", ""));
+    terminal_printf("\nUSD until the end of %s (%s). An estimate needs a day of usage.\n",
+                    cli_text(report, "month", ""), cli_text(report, "time_zone", ""));
     if (n_unpriced[0] != '0') {
         terminal_printf("Requests without a price are left out: %s so far.\n", n_unpriced);
     }
@@ -66,7 +68,8 @@ int cmd_forecast(struct cli *cli)
         http_add_query(&path, cli_opt(cli, OPT_TEAM));
     }
     buf_add_u8(&path, 0);
-    rc = path.full ? cli_fail(CLI_USAGE, "the name is too long") : cli_call(cli, "GET", path.p, NULL, &doc);
+    rc = path.full ? cli_fail(CLI_USAGE, "the name is too long")
+                   : cli_call(cli, "GET", path.p, NULL, &doc);
     report = yyjson_doc_get_root(doc);
     if (rc == CLI_OK && cli->args.output == OUTPUT_TABLE) {
         outlook_show(cli, report);

@@ -6,9 +6,10 @@
 #define FORECAST_HOUR_MS       3600000ll
 #define FORECAST_RISE_MS       (24 * FORECAST_HOUR_MS)
 #define FORECAST_HORIZON_MS    (3650 * FORECAST_RISE_MS)
-#define FORECAST_RECENT_TAU_MS 20000 /* A new rate is seen to 95 % after a minute. */
-#define FORECAST_BUSY_MS_MIN   9000  /* One burst has no rate. */
-#define FORECAST_TREND_PART    8     /* The trend needs this part of its time constant. */
+#define FORECAST_RECENT_TAU_MS 20000  /* A new rate is seen to 95 % after a minute. */
+#define FORECAST_BUSY_MS_MIN   9000   /* One burst has no rate. */
+#define FORECAST_PAUSE_MS      180000 /* One call of an agent can take this long. */
+#define FORECAST_TREND_PART    8      /* The trend needs this part of its time constant. */
 
 static int64_t forecast_fade(i128 value, int64_t tau_ms, int64_t dt_ms)
 {
@@ -27,14 +28,18 @@ void forecast_pace_add(struct forecast_pace *p, int64_t trend_ms, int64_t dt_ms,
         p->trend.us = forecast_fade(p->trend.us + dt_us, trend_ms, dt_ms);
     }
     /* The first payment after a pause only starts the clock: it was run up in an unknown time. */
-    if (p->busy_ms == 0 || dt_ms > FORECAST_RECENT_MS) {
+    if (p->busy_ms == 0 || dt_ms > FORECAST_PAUSE_MS) {
         p->recent = (struct forecast_mean){0, 0};
         p->busy_ms = more > 0;
     } else {
+        /* Slow payments count for more, but it still takes three to make a rate. */
+        const i128 most_ms =
+            i128_min(i128_max(dt_ms / 4, FORECAST_PAYMENT_MS), FORECAST_BUSY_MS_MIN - 2);
+
         p->recent.sum = forecast_fade(p->recent.sum + more, FORECAST_RECENT_TAU_MS, dt_ms);
         p->recent.us = forecast_fade(p->recent.us + dt_us, FORECAST_RECENT_TAU_MS, dt_ms);
-        p->busy_ms = (uint16_t)i128_min(
-            p->busy_ms + i128_min(dt_ms, more > 0 ? FORECAST_PAYMENT_MS : 0), FORECAST_RECENT_MS);
+        p->busy_ms = (uint16_t)i128_min(p->busy_ms + i128_min(dt_ms, more > 0 ? most_ms : 0),
+                                        FORECAST_RECENT_MS);
     }
 }
 
@@ -72,6 +77,7 @@ struct forecast forecast_make(const struct forecast_input *in)
     f.period_ms = trend >= 0 ? now.trend.us / 1000 : 0;
     if (now.busy_ms >= FORECAST_BUSY_MS_MIN) {
         rise = forecast_per_hour(in->pace.recent, FORECAST_PAYMENT_MS * 1000ll);
+        rise = rise * FORECAST_RECENT_MS / i128_max(idle_ms, FORECAST_RECENT_MS);
     }
     if (rise > 0 && 2 * rise > 3 * trend) {
         rise_ms = i128_min(rest_ms, FORECAST_RISE_MS);
@@ -81,7 +87,7 @@ struct forecast forecast_make(const struct forecast_input *in)
         f.period_ms = FORECAST_RECENT_MS;
     }
     after_rise = i128_max(0, trend) * (rest_ms - rise_ms) / FORECAST_HOUR_MS;
-    if (in->end_ms > 0 && (trend >= 0 || rise_ms == rest_ms)) {
+    if (in->end_ms > 0 && trend >= 0) {
         f.total = in->spent + forecast_unscale(in, in_rise + after_rise);
     }
     if (left > 0 && left < in_rise && !forecast_is_sustainable(in, rise)) {

@@ -8,8 +8,8 @@
 #include "base/money.h"
 
 #define FORECAST_TREND_MS_MAX (7 * 86400000ll) /* A week evens out nights and weekends. */
-#define FORECAST_RECENT_MS    60000            /* A longer pause ends a rise. */
-#define FORECAST_PAYMENT_MS   3000             /* The most that one payment adds to `busy_ms`. */
+#define FORECAST_RECENT_MS    60000            /* After this pause, a rise fades. */
+#define FORECAST_PAYMENT_MS   3000             /* What a frequent payment can add to `busy_ms`. */
 
 /* An amount and the time in which it was spent. Both fade alike, so their ratio is right from the
  * start. */

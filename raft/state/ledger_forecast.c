@@ -145,24 +145,26 @@ static bool warning_is_due(const struct forecast_input *in, int64_t warned_ms, i
 void ledger_forecast_warn(struct fsm *f, struct ledger_at *at)
 {
     struct ledger_account *a = &at->a;
+    /* An odd time marks a warning of the last hour, which an early one must not silence. */
+    const bool was_urgent = (a->warned_ms & 1) != 0;
     struct forecast_input in, calm;
 
-    /* Child keys are too many to have events, and customers have credit.low. */
+    /* Child keys are too many to have events. So are values of `each`, unless they have alerts. */
     if (f->s.level < FORECAST_LEVEL || !at->is_cur || !a->live ||
-        f->s.now_ms - a->warned_ms < WARNING_RISE_MS || child_is_account(a->budget) ||
-        (a->prepaid && spec_is_child(a->budget))) {
+        (was_urgent && f->s.now_ms - a->warned_ms < WARNING_RISE_MS) ||
+        child_is_account(a->budget) || (a->n_alerts == 0 && spec_is_child(a->budget))) {
         return;
     }
     in = calm = trend_input(f, a, &at->w);
     calm.pace.busy_ms = 0;
     /* No trend that is known spends more than four times its sum in the time looked ahead. */
     if (((i128)a->pace.trend.sum / in.scale * 4 + 4 >= in.left &&
-         warning_is_due(&calm, a->warned_ms, in.trend_ms / 2)) ||
+         warning_is_due(&calm, was_urgent ? 0 : a->warned_ms, in.trend_ms / 2)) ||
         (a->pace.busy_ms >= WARNING_BUSY_MS && a->burn / in.scale >= in.left / WARNING_RISE_PART &&
-         warning_is_due(&in, a->warned_ms, WARNING_RISE_MS))) {
+         warning_is_due(&in, 0, WARNING_RISE_MS))) {
         const struct forecast forecast = forecast_make(&in);
 
-        a->warned_ms = f->s.now_ms;
+        a->warned_ms = (in.now_ms & ~1ll) + (forecast.runs_out_ms - in.now_ms <= WARNING_RISE_MS);
         warning_emit(f, at, &forecast);
     }
 }

@@ -42,6 +42,6 @@ test('the forecast of spending', { skip: !FAKETIME && 'libfaketime is not instal
     await spendDollar();
     await settled(usd);
   }
-  assert.match(slack.messages[0].text, /^Budget month is estimated to run out at 2026-06-11T0[01]:.* of 400 usd\.$/);
+  assert.match(slack.messages[0].text, /^Budget month is estimated to run out at 2026-06-11T0[01]:.* of 400 usd\. The last minute's rate/);
   for (const { forecast } of await both()) assert.ok(forecast.basis === 'rise' && forecast.estimated_total > 1000, JSON.stringify(forecast));
 });

@@ -34,15 +34,15 @@ test("a team's alerts", async (t) => {
       body: JSON.stringify({ resourceSpans: [{ scopeSpans: [{ spans }] }] }) })).ok);
   };
   const times = (n, hours) => Array(n).fill(hours).flat();
-  const relative = { team: 'shop', source: 'records', measure: 'count', above: '3x', min_value: 5, group_by: 'name', window: '1h', every: '1s' };
-  const runaway = '[agent](x)', history = [4, 6, 8, 10, 30];
+  const relative = { team: 'shop', source: 'records', measure: 'count', above: '3x', min_value: 5, group_by: 'name', window: '1h', every: '10s' };
+  const runaway = '[agent](x)', history = [28, 30, 32, 34, 36];
 
   await t.test('what could not work, or reaches beyond the team, is refused', async () => {
     for (const [change, status, why] of [
       [{ team: undefined }, 403, /must be this team/], [{ team: 'lab' }, 403, /must be this team/],
       [{ webhook: 'central' }, 400, /same team/], [{ group_by: 'input_preview' }, 400, /only an admin/],
       [{ above: '1x' }, 400, /greater than 1/], [{ above: 3 }, 400, /only with a multiple/], [{ window: '2h' }, 400, /at most 1h/],
-      [{ above: undefined, below: '2x' }, 400, /only above/], [{ min_value: 'much' }, 400, /min_value/],
+      [{ above: undefined, below: '2x' }, 400, /only above/], [{ min_value: 'much' }, 400, /min_value/], [{ every: '1s' }, 400, /10s/],
     ]) {
       const response = await lead('PUT', 'alerts/bad', { ...relative, ...change });
       assert.equal(response.status, status, JSON.stringify(change));
@@ -87,7 +87,7 @@ test("a team's alerts", async (t) => {
   });
 
   await t.test('an event that PagerDuty refuses does not hold up the next', async () => {
-    const fixed = { team: 'shop', source: 'records', measure: 'count', above: 1, window: '1h', every: '1s', webhook: 'pager' };
+    const fixed = { team: 'shop', source: 'records', measure: 'count', above: 1, window: '1h', every: '10s', webhook: 'pager' };
     pager.faults.push([400, '{"status":"invalid event"}']);
     await lead('PUT', 'alerts/first', fixed);
     await cluster.until('the error is shown', async () => /status 400/.test(JSON.stringify(await lead('GET', 'webhooks/pager/status'))));

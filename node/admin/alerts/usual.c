@@ -4,9 +4,11 @@
 
 #include "base/mem.h"
 
-#define USUAL_DAYS      7
-#define USUAL_AGE_FIRST 2 /* The window reaches into the previous hour, so that is no history. */
-#define USUAL_AGE_END   (USUAL_AGE_FIRST + 24 * USUAL_DAYS)
+#define USUAL_DAYS 7
+/* The last day is no history, or a runaway would become usual within hours, and a first morning
+ * would be compared with the night. */
+#define USUAL_AGE_FIRST 23
+#define USUAL_AGE_END   (24 * USUAL_DAYS + 2)
 #define USUAL_HOURS_MIN 3
 #define USUAL_CELLS_MAX 1000000 /* With more, the older hours are left out. */
 #define USUAL_RETRY_MS  300000
@@ -51,7 +53,7 @@ static double usual_median(struct usual_cell *cells, size_t n)
     return cells[(n - 1) / 2].value;
 }
 
-/* The time of day includes the hours before and after. Returns false if the history does not reach back to it: a first morning must not be compared with the night. */
+/* The time of day includes the hours before and after. */
 static bool usual_of_group(struct usual_cell *cells, size_t n, double *ret)
 {
     struct usual_cell days[USUAL_DAYS + 1] = {{0}};
@@ -134,6 +136,7 @@ void usual_add(struct usual *u, const struct rule *r, const struct result *resul
         }
     }
     u->age += u->span;
+    u->span = u->age + u->span > USUAL_AGE_END ? USUAL_AGE_END - u->age : u->span;
     if (u->age >= USUAL_AGE_END || u->n >= USUAL_CELLS_MAX) {
         usual_finish(u);
     }

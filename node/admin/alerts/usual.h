@@ -1,4 +1,4 @@
-/* The usual hour of each group of an alert, from the last seven days of its measure. It is the median
+/* The usual hour of each group of an alert, from the last week of its measure. It is the median
  * of the group's active hours, or of this time of day if that is higher. Medians ignore earlier
  * runaways, and the second one allows for office hours and nightly jobs. Does no I/O. */
 #ifndef NODE_ADMIN_ALERTS_USUAL_H_
@@ -6,7 +6,7 @@
 
 #include "node/admin/alerts/rule.h"
 
-struct usual { /* It starts as zero. */
+struct usual {                /* It starts as zero. */
     struct usual_cell *cells; /* One for each group and hour while loading, then for each group. */
     size_t n;
     int64_t hour;       /* For which it holds, counted from 1970. */
@@ -20,7 +20,8 @@ bool usual_query(struct usual *u, const struct rule *r, int64_t now_ms, struct b
 /* Takes the result of that query. */
 void usual_add(struct usual *u, const struct rule *r, const struct result *result, int64_t now_ms);
 /* Gets the usual value of @g in the alert's window. Returns false if that is unknown. */
-bool usual_get(const struct usual *u, const struct rule *r, const struct result_group *g, i128 *ret);
+bool usual_get(const struct usual *u, const struct rule *r, const struct result_group *g,
+               i128 *ret);
 void usual_clear(struct usual *u);
 
 #endif /* NODE_ADMIN_ALERTS_USUAL_H_ */

@@ -5,8 +5,8 @@
 #include "raft/state/fsm_condition.h"
 
 #define VERDICT_GROUP_BYTES_MAX 65536
-#define VERDICT_GROUPS_MAX (CONDITIONS_MAX - 1)
-#define VERDICT_TEAM_GROUPS_MAX 100 /* All teams share the events that the cluster keeps. */
+#define VERDICT_GROUPS_MAX      (CONDITIONS_MAX - 1)
+#define VERDICT_TEAM_GROUPS_MAX 50 /* All teams share the events that the cluster keeps. */
 
 struct verdict_work {
     struct verdict verdict;
@@ -16,7 +16,8 @@ struct verdict_work {
     bool is_partial;
 };
 
-static void verdict_add(struct verdict_work *v, const struct rule *r, struct slice key, bool fires, const struct result_group *g, const i128 *usual)
+static void verdict_add(struct verdict_work *v, const struct rule *r, struct slice key, bool fires,
+                        const struct result_group *g, const i128 *usual)
 {
     struct buf details;
     struct jsonw w;
@@ -34,14 +35,16 @@ static void verdict_add(struct verdict_work *v, const struct rule *r, struct sli
         jsonw_obj_end(&w);
     }
     *v->last = arena_alloc(v->arena, sizeof **v->last);
-    **v->last = (struct verdict_change){NULL, arena_slice(v->arena, key), arena_slice(v->arena, buf_slice(&details)), fires};
+    **v->last = (struct verdict_change){NULL, arena_slice(v->arena, key),
+                                        arena_slice(v->arena, buf_slice(&details)), fires};
     v->last = &(*v->last)->next;
     buf_deinit(&details);
 }
 
 /* The receivers are part of the key. When they change, the alert resolves for the old ones and
  * fires for the new ones. */
-static void verdict_key(struct verdict_work *v, const struct rule *r, const struct result_group *g, uint8_t ret[SHA256_BYTES])
+static void verdict_key(struct verdict_work *v, const struct rule *r, const struct result_group *g,
+                        uint8_t ret[SHA256_BYTES])
 {
     buf_clear(&v->group);
     rule_group(r, g, true, &v->group);
@@ -51,7 +54,8 @@ static void verdict_key(struct verdict_work *v, const struct rule *r, const stru
     crypto_sha256(buf_slice(&v->group), ret);
 }
 
-static void verdict_resolve_absent(struct verdict_work *v, const struct rule *r, const struct strmap_entry *e)
+static void verdict_resolve_absent(struct verdict_work *v, const struct rule *r,
+                                   const struct strmap_entry *e)
 {
     struct rule before = *r;
     yyjson_doc *doc = NULL;
@@ -73,10 +77,12 @@ static void verdict_resolve_absent(struct verdict_work *v, const struct rule *r,
     yyjson_doc_free(doc);
 }
 
-struct verdict verdict_make(const struct rule *r, const struct usual *usual, const struct result *result, struct strmap *firing, struct arena *arena)
+struct verdict verdict_make(const struct rule *r, const struct usual *usual,
+                            const struct result *result, struct strmap *firing, struct arena *arena)
 {
     const size_t max = r->spec.team.n > 0 ? VERDICT_TEAM_GROUPS_MAX : VERDICT_GROUPS_MAX;
-    struct verdict_work v = {.arena = arena, .is_partial = result->warning != NULL || usual->is_partial};
+    struct verdict_work v = {.arena = arena,
+                             .is_partial = result->warning != NULL || usual->is_partial};
     uint8_t hash[SHA256_BYTES];
     const struct slice key = slice_of((const char *)hash, sizeof hash);
     size_t n_active = firing->n_live;
@@ -84,7 +90,9 @@ struct verdict verdict_make(const struct rule *r, const struct usual *usual, con
 
     v.last = &v.verdict.changes;
     if (v.is_partial) {
-        v.verdict.trouble = result->warning != NULL ? arena_strdup(arena, slice_str(result->warning)) : "Some records of the usual hours could not be read.";
+        v.verdict.trouble = result->warning != NULL
+                                ? arena_strdup(arena, slice_str(result->warning))
+                                : "Some records of the usual hours could not be read.";
     }
     buf_init(&v.group, VERDICT_GROUP_BYTES_MAX);
     for (size_t i = 0; i < result->n_groups; i++) {
@@ -112,7 +120,8 @@ struct verdict verdict_make(const struct rule *r, const struct usual *usual, con
             rule_group(r, g, false, &v.group);
             verdict_add(&v, r, key, fires, g, known);
         } else if (v.verdict.trouble == NULL) {
-            v.verdict.trouble = arena_printf(arena, "More than %zu groups fire. The others are not reported.", max);
+            v.verdict.trouble =
+                arena_printf(arena, "More than %zu groups fire. The others are not reported.", max);
         }
     }
     for (size_t i = 0; result->warning == NULL && (e = strmap_next(firing, &i)) != NULL;) {

@@ -20,6 +20,8 @@ struct verdict {
 
 /* @firing maps the keys of the groups that fire to their details, as C strings. Those that are in
  * @result are removed from it. The verdict is in @arena. */
-struct verdict verdict_make(const struct rule *r, const struct usual *usual, const struct result *result, struct strmap *firing, struct arena *arena);
+struct verdict verdict_make(const struct rule *r, const struct usual *usual,
+                            const struct result *result, struct strmap *firing,
+                            struct arena *arena);
 
 #endif /* NODE_ADMIN_ALERTS_VERDICT_H_ */

@@ -11,6 +11,7 @@
 #include "node/admin/self/entitlements.h"
 #include "raft/state/child/child.h"
 #include "raft/state/credit.h"
+#include "raft/state/ledger.h"
 #include "raft/state/ledger_forecast.h"
 #include "raft/usage/budget_history.h"
 
@@ -161,11 +162,12 @@ static uint64_t budget_percent(const struct account_view *a)
 static void budget_burn(const struct fsm *f, struct jsonw *w, const struct account_view *a)
 {
     const struct forecast forecast = ledger_forecast(f, a);
+    /* The released fields cannot be null, so without a forecast they have the burn rate. */
+    const i128 rate = i128_max(forecast.trend_ph, forecast.rise_ph);
 
     budget_amount(w, "burn_per_hour", a->burn_ph, a->unit);
-    budget_amount(w, "forecast_per_hour",
-                  i128_max(0, i128_max(forecast.trend_ph, forecast.rise_ph)), a->unit);
-    jsonw_ki64(w, "forecast_period_s", forecast.period_ms / 1000);
+    budget_amount(w, "forecast_per_hour", rate >= 0 ? rate : a->burn_ph, a->unit);
+    jsonw_ki64(w, "forecast_period_s", (rate >= 0 ? forecast.period_ms : LEDGER_BURN_MS) / 1000);
     budget_time(w, "exhausted_at", forecast.runs_out_ms);
     forecast_write(&forecast, unit_decimals(a->unit), w);
 }

@@ -298,6 +298,10 @@ static int resource_check_team_alert(const struct spec_alert *alert, struct errm
     struct buf query;
     int rv;
 
+    if (alert->every_ms < 10000) { /* All teams share the evaluator. */
+        errmsg_set(err, "spec.every: only an admin can set less than 10s");
+        return Q_EINVAL;
+    }
     (void)rule_read(alert, &rule, err);
     rule.spec.filter = SLICE("");
     buf_init(&query, SPEC_BYTES_MAX);

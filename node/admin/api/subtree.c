@@ -15,7 +15,11 @@
 #include "node/admin/api/admin_set.h"
 #include "node/admin/api/listing.h"
 
-#define SUBTREE_EACH_KIND_MAX 100 /* Of evaluators, and of alerts. No quota counts them. */
+/* No quota counts evaluators and alerts. */
+static size_t subtree_max(enum kind k)
+{
+    return k == KIND_ALERT ? 20 : 100;
+}
 
 static bool subtree_find(const struct call *c, enum kind k, struct slice name, struct resource *ret)
 {
@@ -340,7 +344,7 @@ static bool subtree_has_too_many(const struct call *c, enum kind k)
     for (struct resource r = {0}; added > 0 && fsm_next(f, k, &r);) {
         n += subtree_test(c, &r, subtree_may_replace);
     }
-    return added > removed && n + added - removed > SUBTREE_EACH_KIND_MAX;
+    return added > removed && n + added - removed > subtree_max(k);
 }
 
 /* Reads a resource as it is once the change is applied. Returns false if there is none. */
@@ -426,8 +430,8 @@ bool subtree_may_change(struct call *c)
     for (size_t i = 0; i < ARRAY_LEN(capped) && c->within.n > 0; i++) {
         if (subtree_has_too_many(c, capped[i])) {
             call_error(c, 403, "quota_exceeded",
-                       "The team %.*s can have at most %d %ss. Delete one, or ask an admin.",
-                       SLICE_FMT(c->within), SUBTREE_EACH_KIND_MAX, kind_name(capped[i]));
+                       "The team %.*s can have at most %zu %ss. Delete one, or ask an admin.",
+                       SLICE_FMT(c->within), subtree_max(capped[i]), kind_name(capped[i]));
             return false;
         }
     }

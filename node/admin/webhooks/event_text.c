@@ -99,6 +99,7 @@ void event_text(yyjson_val *event, struct buf *out)
                              "definition is approved."},
     };
     const struct slice type = json_slice(yyjson_obj_get(event, "type"));
+    yyjson_val *forecast = yyjson_obj_get(event, "forecast");
 
     if (slice_eq(type, SLICE("budget.overrun")) && yyjson_obj_get(event, "margin") != NULL) {
         words_fill("A response of {provider}/{model} cost {overrun} {unit} more than was reserved "
@@ -119,6 +120,9 @@ void event_text(yyjson_val *event, struct buf *out)
     for (size_t i = 0; i < ARRAY_LEN(patterns); i++) {
         if (slice_eq(type, slice_str(patterns[i][0]))) {
             words_fill(patterns[i][1], event, out);
+            if (yyjson_obj_get(forecast, "rise_per_hour") != NULL) {
+                words_fill(" The last minute's rate was {rise_per_hour} an hour.", forecast, out);
+            }
             if (yyjson_obj_get(event, "doubt") != NULL) {
                 words_fill(" That includes {doubt} {unit} of doubt.", event, out);
             }

@@ -7,8 +7,8 @@
 #include "base/jsonw.h"
 #include "node/admin/webhooks/event_text.h"
 
-#define PAYLOAD_TEXT_BYTES_MAX 40000 /* Slack truncates a longer text. */
-#define PAYLOAD_TEAMS_BYTES_MAX 4000 /* With escapes, the message stays within Teams' 28 KB. */
+#define PAYLOAD_TEXT_BYTES_MAX    40000 /* Slack truncates a longer text. */
+#define PAYLOAD_TEAMS_BYTES_MAX   4000  /* With escapes, the message stays within Teams' 28 KB. */
 #define PAYLOAD_SUMMARY_BYTES_MAX 1024
 
 static struct slice payload_shorten(struct buf *text, size_t max)
@@ -79,9 +79,11 @@ static void payload_teams(struct slice text, struct jsonw *w)
 
 /* The events that begin and end an incident share a key. Any other has its own, which a repeated
  * delivery keeps. */
-static void payload_dedup_key(struct slice cluster, yyjson_val *event, bool is_paired, struct jsonw *w)
+static void payload_dedup_key(struct slice cluster, yyjson_val *event, bool is_paired,
+                              struct jsonw *w)
 {
-    static const char *const paired[] = {"alert", "group", "team", "webhook", "provider", "model", "region", NULL};
+    static const char *const paired[] = {"alert",    "group", "team",   "webhook",
+                                         "provider", "model", "region", NULL};
     static const char *const single[] = {"id", "at", NULL};
     char hex[2 * SHA256_BYTES + 1];
     uint8_t hash[SHA256_BYTES];
@@ -103,7 +105,8 @@ static void payload_dedup_key(struct slice cluster, yyjson_val *event, bool is_p
     jsonw_kstr(w, "dedup_key", hex);
 }
 
-static void payload_pagerduty(const struct payload_receiver *to, yyjson_val *event, struct slice summary, struct jsonw *w)
+static void payload_pagerduty(const struct payload_receiver *to, yyjson_val *event,
+                              struct slice summary, struct jsonw *w)
 {
     const struct slice type = json_slice(yyjson_obj_get(event, "type"));
     const bool begins = field_is_word("alert.firing breaker.opened", type);
@@ -121,7 +124,8 @@ static void payload_pagerduty(const struct payload_receiver *to, yyjson_val *eve
     jsonw_obj(w);
     jsonw_kslice(w, "summary", summary);
     jsonw_kstr(w, "source", "quorate");
-    jsonw_kstr(w, "severity", begins || slice_eq(type, SLICE("budget.exhausted")) ? "error" : severity);
+    jsonw_kstr(w, "severity",
+               begins || slice_eq(type, SLICE("budget.exhausted")) ? "error" : severity);
     jsonw_kslice(w, "timestamp", json_slice(yyjson_obj_get(event, "at")));
     jsonw_kslice(w, "group", to->cluster);
     jsonw_kslice(w, "class", type);
@@ -145,7 +149,8 @@ void payload_write(const struct payload_receiver *to, struct slice event, struct
     } else if (to->format == WEBHOOK_TEAMS) {
         payload_teams(payload_shorten(&text, PAYLOAD_TEAMS_BYTES_MAX), &w);
     } else if (doc != NULL) {
-        payload_pagerduty(to, yyjson_doc_get_root(doc), payload_shorten(&text, PAYLOAD_SUMMARY_BYTES_MAX), &w);
+        payload_pagerduty(to, yyjson_doc_get_root(doc),
+                          payload_shorten(&text, PAYLOAD_SUMMARY_BYTES_MAX), &w);
     }
     jsonw_obj_end(&w);
     yyjson_doc_free(doc);
@@ -158,5 +163,7 @@ int payload_status(int status, struct slice body)
     const size_t at = body.n > 0 ? slice_search(body, mark) + mark.n : mark.n;
     uint64_t code;
 
-    return status == 200 && at + 3 <= body.n && scan_u64(slice_of(body.p + at, 3), 599, &code) == 0 ? (int)code : status;
+    return status == 200 && at + 3 <= body.n && scan_u64(slice_of(body.p + at, 3), 599, &code) == 0
+               ? (int)code
+               : status;
 }

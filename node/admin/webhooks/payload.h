@@ -5,7 +5,7 @@
 #include "base/buf.h"
 #include "base/spec/spec.h"
 
-#define PAYLOAD_PAGERDUTY_URL "https://events.pagerduty.com/v2/enqueue"
+#define PAYLOAD_PAGERDUTY_URL       "https://events.pagerduty.com/v2/enqueue"
 #define PAYLOAD_PAGERDUTY_KEY_BYTES 32
 
 struct payload_receiver {

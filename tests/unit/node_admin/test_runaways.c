@@ -270,7 +270,7 @@ static void report_spending(struct kit *k, int64_t pusd)
     k->t_ms += 10000;
 }
 
-/* A daily budget has a quarter to spare. A warning is right on a day on which it is then exceeded. */
+/* A daily budget has a quarter to spare. A warning is right on a day when it is then exceeded. */
 static void the_forecast_warns_before_a_budget_runs_out(void **state)
 {
     int64_t steps[360] = {0}, warned_ms[7] = {0}, exceeded_ms[7] = {0};

@@ -402,6 +402,19 @@ static void test_less_than_one_an_hour_has_a_forecast(void **state)
     assert_int_equal(fsm_event_last(kit.f), 1);
 }
 
+static void test_an_early_warning_does_not_silence_a_slow_runaway(void **state)
+{
+    (void)state;
+    kit_raise_level(&kit);
+    begin_paying("100", "once");
+    while (fsm_event_last(kit.f) == 0 && paid < 70) {
+        pay(1, 2 * HOUR_MS, 1);
+    }
+    pay(4, 90000, 2);
+    assert_in_range((int64_t)ahead().rise_ph, 79, 80);
+    assert_int_equal(fsm_event_last(kit.f), 2);
+}
+
 static void test_the_forecast_follows_a_rise_within_a_minute(void **state)
 {
     struct event_view e;
@@ -421,7 +434,7 @@ static void test_the_forecast_follows_a_rise_within_a_minute(void **state)
     assert_true(fsm_event_next(kit.f, 0, &e) && e.what == EVENT_RUNNING_OUT);
     pay(60, 1000, 1000);
     assert_int_equal(fsm_event_last(kit.f), 1);
-    pass(FORECAST_RECENT_MS + 1);
+    pass(3 * FORECAST_RECENT_MS + 1);
     assert_true(ahead().rise_ph < 0);
     kit_replay(&kit);
 }
@@ -474,6 +487,7 @@ int main(void)
         T(test_the_oldest_events_go),
         T(test_a_webhook_is_told_what_comes_after_it),
         T(test_burn_of_steady_use),
+        T(test_an_early_warning_does_not_silence_a_slow_runaway),
         T(test_the_forecast_follows_a_rise_within_a_minute),
         T(test_a_new_budget_knows_its_rate_but_not_its_month),
         T(test_a_rolling_window_that_keeps_up_does_not_run_out),

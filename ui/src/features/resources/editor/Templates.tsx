@@ -20,7 +20,7 @@ const TEMPLATES: Record<string, (Draft & { title: string })[]> = {
     },
     {
       title: 'Runaway key', name: 'runaway',
-      spec: { measure: 'sum(cost)', above: '3x', min_value: 5, group_by: 'key', window: '15m' },
+      spec: { measure: 'sum(cost)', above: '3x', min_value: 5, group_by: 'key', window: '1h' },
     },
     { title: 'No traffic', name: 'no-traffic', spec: { measure: 'count', below: 1, window: '15m' } },
   ],
