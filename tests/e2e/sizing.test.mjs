@@ -65,6 +65,11 @@ function refused({ status, body }, expected, ...texts) {
   for (const text of texts) assert.match(body.error.message, text);
 }
 
+test('a refusal does not blame the prompt if the output alone is too expensive', async () => {
+  const key = await team({ limit: 0.0008, clamp: true });
+  refused(await ask(key, 'xai/plain', 'Hi', { max_tokens: 50 }), 429, /for the output\. Ask your operator to raise the budget/);
+});
+
 test('other requests never push a limit below 16,384 tokens, and a lowered limit is named', async () => {
   const key = await team({ limit: 1, clamp: true });
   const first = ask(key, 'xai/plain', 'hold', { max_tokens: 40000 });

@@ -431,7 +431,9 @@ static void self_ask_for_team(struct call *c)
     if (!self_leads_team(c) || !subtree_shows(c, KIND_BUDGET, name) || spec_is_child(name) ||
         !fsm_get(f, KIND_BUDGET, name, &r) ||
         spec_parse(KIND_BUDGET, name, r.spec, &c->arena, &s, NULL) != 0) {
-        call_error(c, 404, "not_found", "No budget of that name applies to you.");
+        call_error(c, 404, "not_found",
+                   "No budget of that name applies to you. Use the whole name that the refusal "
+                   "shows, such as BUDGET/USER.");
     } else {
         self_request_submit(c, (struct cmd_budget_request){.budget = name, .value = SLICE("")},
                             s.budget.unit);

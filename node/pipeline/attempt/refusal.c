@@ -564,7 +564,10 @@ static const char *advice_cure(const struct attempt *a, const struct gov_refusal
         admission_need_for(&a->admission, &b->spec, ADVICE_SHORT_PROMPT, 1) > why->left) {
         return advice_no_room(a, why, b, cure);
     }
-    return output > 0 && (output <= a->translation.facts->thinking || f->prompt < output)
+    /* A shorter prompt is no help if the lowest useful output limit alone does not fit. */
+    return output > 0 && (output <= a->translation.facts->thinking || f->prompt < output ||
+                          admission_need_for(&a->admission, &b->spec, 0,
+                                             clamp_useful(&a->admission)) > why->left)
                ? advice_more_money(a, why)
                : advice_prompt(a);
 }
