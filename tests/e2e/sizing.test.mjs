@@ -70,6 +70,16 @@ test('a refusal does not blame the prompt if the output alone is too expensive',
   refused(await ask(key, 'xai/plain', 'Hi', { max_tokens: 50 }), 429, /for the output\. Ask your operator to raise the budget/);
 });
 
+test('the length of a link to audio does not bound its cost', async () => {
+  await cluster.apply(model('xai/listener', { input_usd_per_mtok: 10, output_usd_per_mtok: 0, max_input_tokens: 500000, reasoning_bounded: true }));
+  const key = await team({ limit: 1 });
+  const hear = (url) => ask(key, 'xai/listener', '', { max_tokens: 10,
+    messages: [{ role: 'system', content: 'Listen' }, { role: 'user', content: [{ type: 'audio_url', audio_url: { url } }] }] });
+  assert.equal((await hear('data:audio/wav;base64,UklGRg==')).status, 200);
+  assert.equal((await hear(`data:audio/wav;base64,${'AAAA'.repeat(20000)}`)).status, 200);
+  refused(await hear(`http://127.0.0.1:${server.address().port}/hour.wav`), 429, /whole context/);
+});
+
 test('other requests never push a limit below 16,384 tokens, and a lowered limit is named', async () => {
   const key = await team({ limit: 1, clamp: true });
   const first = ask(key, 'xai/plain', 'hold', { max_tokens: 40000 });

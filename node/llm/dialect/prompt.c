@@ -9,10 +9,10 @@
 #include "node/llm/dialect/media.h"
 #include "node/llm/dialect/scan.h"
 
-/* The scanner does not look for `audio` and `audio_url` parts, so their bytes bound them. */
+/* The scanner does not look for `audio` parts, so their bytes bound them. */
 static bool prompt_is_media(enum dialog_kind kind, struct slice word)
 {
-    return (kind == DIALOG_IMAGE || kind == DIALOG_MEDIA) && !slice_starts(word, SLICE("audio"));
+    return (kind == DIALOG_IMAGE || kind == DIALOG_MEDIA) && !slice_eq(word, SLICE("audio"));
 }
 
 static void prompt_add(struct prompt *p, struct slice data, int64_t tokens)
@@ -112,6 +112,11 @@ static bool prompt_media(struct prompt *p, yyjson_val *part, struct slice type,
         data = prompt_head(p, json_slice(yyjson_obj_get(audio, "data")), false);
         prompt_add(p, data, media_audio_tokens(json_slice(yyjson_obj_get(audio, "format")), data));
         return true;
+    }
+    if (slice_eq(type, SLICE("audio_url"))) { /* Its bytes bound it only if it is inline. */
+        audio = yyjson_obj_get(part, "audio_url");
+        data = json_slice(yyjson_is_obj(audio) ? yyjson_obj_get(audio, "url") : audio);
+        return slice_starts(data, SLICE("data:"));
     }
     return false;
 }

@@ -50,7 +50,7 @@ static const char *const chat_deep_keys[] = {"image_url",
 /* The last type of each list is no such part. */
 static const char *const chat_deep_types_openai[] = {"image_url",    "input_image", "input_audio",
                                                      "file",         "input_file",  "video_url",
-                                                     "document_url", "mcp"};
+                                                     "document_url", "audio_url",   "mcp"};
 static const char *const chat_deep_types_anthropic[] = {
     "image", "document", "container_upload", "search_result", "url",
     "file",  "video",    "tool_definition"};
