@@ -61,6 +61,15 @@ test("a team's alerts", async (t) => {
     ]) await assert.rejects(cluster.apply(webhook('bad', spec)), why);
   });
 
+  await t.test('a percentage of a total, and a multiple without a least amount, get a warning', async () => {
+    const warnings = async (change) =>
+      (await lead('POST', 'apply', { resources: [{ kind: 'alert', name: 'odd', spec: { ...relative, ...change } }] })).warnings.join();
+    assert.equal(await warnings({}), '');
+    assert.match(await warnings({ above: '300%', min_value: undefined }), /300% means 3/);
+    assert.match(await warnings({ min_value: undefined }), /set min_value/);
+    await cluster.admin('DELETE', 'alerts/odd');
+  });
+
   await t.test('a group fires above its own usual hour, and one without a history is unknown', async () => {
     await record('shop', runaway, times(2, history));
     await record('shop', 'busy', times(10, [...history, 0, 0]));

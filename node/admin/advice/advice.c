@@ -10,6 +10,7 @@
 #include "base/spec/profile/profile.h"
 #include "base/strmap.h"
 #include "node/admin/advice/advice_address.h"
+#include "node/admin/advice/advice_alert.h"
 #include "node/admin/advice/advice_clamp.h"
 #include "node/admin/advice/advice_grants.h"
 #include "node/admin/advice/advice_prepaid.h"
@@ -657,6 +658,21 @@ static void advice_steps(struct advice *a, struct slice name, const char *cure)
                       SLICE_FMT(name), cure)));
 }
 
+static void advice_alerts(struct advice *a, const struct advice_change *c)
+{
+    for (const struct cmd_resource_op *op = c->ops; op < c->ops + c->n; op++) {
+        struct spec s;
+        const char *text = op->kind == KIND_ALERT && advice_read(a, KIND_ALERT, op->name, &s)
+                               ? advice_alert(&s.alert)
+                               : NULL;
+
+        if (text != NULL) {
+            advice_say(
+                a, slice_str(arena_printf(&a->arena, "alert %.*s: %s", SLICE_FMT(op->name), text)));
+        }
+    }
+}
+
 static bool advice_writes_budget(const struct advice_change *c, struct slice name)
 {
     for (size_t i = 0; i < c->n; i++) {
@@ -858,6 +874,7 @@ void advice_write(const struct fsm *after, const struct advice_change *change, s
     if (omitted.n > 0) {
         advice_say(&a, omitted);
     }
+    advice_alerts(&a, change);
     if (!change->is_by_team) {
         advice_written(&a, change);
     }
