@@ -14,6 +14,7 @@ import { lookAtClaim } from '../fixtures/sample-gateways.mjs';
 import { checkFacts } from '../fixtures/sample-facts.mjs';
 import { checkInvoices } from '../fixtures/sample-invoices.mjs';
 import { checkPeople, peopleIssuer } from '../fixtures/sample-people.mjs';
+import { checkTeamAlerts } from '../fixtures/sample-team-alerts.mjs';
 import { checkOwnServer } from '../fixtures/sample-providers.mjs';
 import { checkProvisioned } from '../fixtures/sample-scim.mjs';
 import { checkUnitPrice } from '../fixtures/sample-unit-prices.mjs';
@@ -201,7 +202,8 @@ test('format 10 keeps doubt, estimates, raised allowances, prices without tokens
   await checkDoubt(t, c, said.doubt);
   await checkUnitPrice(c);
   await checkFacts(c, said.parts);
-  assert.deepEqual(await lookAtDiversions(c), said.diversions ?? []);
+  assert.deepEqual(await lookAtDiversions(c), said.diversions);
+  await checkTeamAlerts(c);
 });
 
 // An idle user's limit ends after a minute, so this node runs sooner than the others.
