@@ -1,7 +1,7 @@
 /* The feature levels, and what each one brought. A cluster uses a feature only when its level has
  * reached the feature's (raft/state/fsm_level.h). The spec tables also give levels to fields.
  *
- * Levels 1 to 9 are released, and so closed: log entries are replayed by the rules of their level,
+ * Levels 1 to 10 are released, and so closed: log entries are replayed by the rules of their level,
  * and older programs must understand all of theirs. Anything new belongs to level 10. */
 #ifndef BASE_LEVELS_H_
 #define BASE_LEVELS_H_
@@ -119,7 +119,7 @@
 #define WEBHOOK_AUDIT_LEVEL   9 /* Webhooks deliver the audit log. */
 #define WORK_LEVEL_SURVEY     9 /* Uploaded batch files are surveyed. */
 
-/* --- Level 10 --- */
+/* --- Level 10: version 0.5.0 --- */
 #define LEDGER_LEVEL_DOUBT    10 /* Hard budgets keep doubt apart from cost. */
 #define ROUTE_LEVEL_REJECTED  10 /* `rejected: any`, and the event about rejected requests. */
 #define ALLOWANCE_RISE_LEVEL  10 /* Allowances rise to what requests have cost. */
