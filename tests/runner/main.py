@@ -25,6 +25,8 @@ from schedule import run_all
 
 ROOT = Path(__file__).resolve().parents[2]
 JOBS = min(3 * len(os.sched_getaffinity(0)), SLOTS_MAX)
+# With --ci, builds and linters use all idle time, so more tests at once would only make each other wait.
+CI_JOBS = min(2 * len(os.sched_getaffinity(0)), SLOTS_MAX)
 
 
 def run(root: Path, planned: list[plan.Step], jobs: int, seconds: float, review: Callable[[Outcome], Outcome]) -> Report:
@@ -110,8 +112,10 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--only", action="append", default=[], metavar="NAME", help="run only this step; may be repeated")
     parser.add_argument("--list", action="store_true",
                         help="print all steps, or those that --due, --only, --release or --shard chooses")
-    parser.add_argument("--jobs", type=int, default=JOBS, metavar="N", help="end-to-end tests at a time (%(default)s)")
+    parser.add_argument("--jobs", type=int, metavar="N", help=f"end-to-end tests at a time ({JOBS}, or {CI_JOBS} with --ci)")
     args = parser.parse_args()
+    if args.jobs is None:
+        args.jobs = CI_JOBS if args.ci else JOBS
     if args.jobs < 1:
         parser.error("--jobs must be at least 1")
     if args.due is not None and not args.due > 0:
