@@ -2,7 +2,7 @@
  * reached the feature's (raft/state/fsm_level.h). The spec tables also give levels to fields.
  *
  * Levels 1 to 10 are released, and so closed: log entries are replayed by the rules of their level,
- * and older programs must understand all of theirs. Anything new belongs to level 10. */
+ * and older programs must understand all of theirs. Anything new belongs to level 11. */
 #ifndef BASE_LEVELS_H_
 #define BASE_LEVELS_H_
 
