@@ -70,6 +70,38 @@ test('the overview needs no later download, and a missing one is reported', { sk
   await p.tab.getByRole('heading', { name: 'Providers', level: 1 }).waitFor();
 });
 
+test('one slow response does not delay the next refresh, but two do', { skip }, async (t) => {
+  const p = await Page.open(t, url);
+  const { clock } = p.tab;
+  await clock.install();
+  await p.tab.reload();
+  await p.logIn(cluster.token);
+  await p.go('providers');
+  await clock.pauseAt(Date.now() + 3600000);
+  const held = [];
+  await p.tab.route('**/admin/v1/tokens', (route) => { held.push(route); });
+  await p.tab.evaluate(() => {
+    const { fetch } = globalThis;
+    globalThis.sent = [];
+    globalThis.fetch = (to, options) => {
+      if (String(to).endsWith('/tokens')) globalThis.sent.push(Date.now());
+      return fetch(to, options);
+    };
+    location.hash = '#/tokens';
+  });
+  for (const [i, [took, pause]] of [[4000, 5000], [3000, 45000], [0, 5000]].entries()) {
+    const route = await cluster.until('the list is requested', async () => held[i]);
+    await cluster.admin('POST', 'tokens', { name: `reader-${i}`, role: 'read' });
+    await clock.fastForward(took);
+    await route.continue();
+    await p.row(`reader-${i}`).waitFor();
+    await clock.fastForward(pause - 1);
+    await clock.fastForward(1);
+    const sent = await p.tab.evaluate(() => globalThis.sent);
+    assert.equal(sent[i + 1] - sent[i], took + pause);
+  }
+});
+
 test('the shell and the shared components', { skip }, async (t) => {
   const p = await Page.open(t, url, { zone: 'Asia/Tokyo' });
   const { tab } = p;

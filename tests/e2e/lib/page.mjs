@@ -43,7 +43,7 @@ export class Page {
     p.browser = await chromium.launch({ executablePath: BROWSER, args: ['--disable-background-networking', '--disable-component-update', '--disable-sync', '--disable-quic', '--disable-gpu', ...args] });
     t.after(() => p.browser.close());
     const context = await p.browser.newContext({ viewport: { width, height }, colorScheme: theme, timezoneId: zone, locale: 'en-GB' });
-    context.setDefaultTimeout(30000);
+    context.setDefaultTimeout(90000); // While responses are slow, a screen refreshes only once a minute.
     if (LAG_MS > 0) await context.addInitScript(delayCalls, LAG_MS);
     p.tab = await context.newPage();
     p.wrong = [];

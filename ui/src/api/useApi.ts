@@ -43,6 +43,7 @@ export function useRemote<T>(key: string | null, load: Loader<T>, { every = 5000
     let running = new AbortController();
     let timer = 0;
     let due = false;
+    let tookBefore = 0;
     const run = async (isPoll = false): Promise<void> => {
       running.abort();
       clearTimeout(timer);
@@ -53,7 +54,10 @@ export function useRemote<T>(key: string | null, load: Loader<T>, { every = 5000
         .catch((error: unknown): Remote<T> => ({ error: asApiError(error) }));
       if (signal.aborted) return;
       if (result) setState((old) => ({ ...(result.error && old?.key === key && old), ...result, key }));
-      const pause = Math.max(every, Math.min(60_000, IDLE_FACTOR * (performance.now() - started)));
+      // One slow response may be an election or a busy browser, and must not leave the screen stale for a minute.
+      const took = performance.now() - started;
+      const pause = Math.max(every, Math.min(60_000, IDLE_FACTOR * Math.min(took, tookBefore)));
+      tookBefore = took;
       if (every > 0) timer = window.setTimeout(() => { due = true; resume(); }, pause);
     };
     const resume = (): void => { if (due && document.visibilityState === 'visible') void run(true); };
