@@ -26,6 +26,9 @@ test('next steps', { timeout: 200000 }, async (t) => {
   const team = (name, spec = {}) => ({ kind: 'team', name, spec });
 
   await t.test('calls, lists and the warnings about a new key agree on names', async () => {
+    // Lists leave out a model from the day of its retirement.
+    await cluster.apply({ kind: 'pricelist', name: 'openai',
+      spec: { source: 'test', date: '2998-01-01', prices: 'gpt-4o-mini in=0.15 out=0.6\n', profiles: 'gpt-4o-mini retirement_date=2999-01-01\n' } });
     await cluster.apply({ kind: 'route', name: 'lab-*', spec: { targets: [{ provider: 'own', model: 'm' }] } },
       team('narrow', { models: ['openai/gpt-4o*'] }), { kind: 'setting', name: 'self_service', spec: { enabled: true } });
     for (const [owner, entry, name, works] of [

@@ -75,7 +75,9 @@ describe('parts of the cost', { skip: listsMissing }, () => {
     assert.deepEqual(first.advice.map((a) => [a.kind, a.name]), [['large_results', 'Bash'], ['unused_definitions', 'mcp__jira']]);
     const changes = [{ steps: c.steps.map((s) => ({ ...s, result: s.result.slice(0, 4 * 2000) })) }, { tools: c.tools.filter(({ name }) => !name.includes('jira')) }];
     for (const [i, change] of changes.entries()) assertNear(first.advice[i].saving_usd, first.cost_usd - (await afresh(`thrifty-${i}`, change)).cost_usd, 0.15);
-    assert.deepEqual((await afresh('brief', { steps: [c.steps[0], c.steps[1], step('mcp__jira__create', 5)] })).advice, []);
+    // This is another job, because a prompt that is repeated after the cache was emptied may count as a miss.
+    const brief = job({ steps: [step('Bash', 8000), step('mcp__git__log', 50), step('mcp__jira__create', 5)] });
+    assert.deepEqual((await play('brief', brief)).advice, []);
   });
 
   test('media, reasoning and what cannot be divided have their own rows', async () => {

@@ -18,7 +18,7 @@ const vendor = http.createServer(async (q, r) => {
   const document = JSON.stringify({ model: 'm', choices: [choice], usage });
   const release = () => r.writeHead(200, { 'content-type': body.stream ? 'text/event-stream' : 'application/json' })
     .end(body.stream ? `data: ${document}\n\ndata: [DONE]\n\n` : document);
-  asked.push({ text, release });
+  asked.push({ text, release, at: performance.now() });
   if (!text.startsWith('hold')) release();
 });
 await new Promise((ok) => { vendor.listen(0, '127.0.0.1', ok); });
@@ -81,6 +81,7 @@ test('a waiter that can no longer fit holds nobody up', async () => {
 });
 
 // Without an event, a waiter surveys again after a second. Only the fastest try counts, as the machine may be busy.
+// The delay runs from the event to the provider's call, because committing a limit and relaying a response are no part of waking.
 for (const [name, event, node, cause] of [
   ['remote', 'a settlement at another node', b, () => asked[0].release()],
   ['local', 'a settlement at its own node', a, () => asked[0].release()],
@@ -91,10 +92,11 @@ for (const [name, event, node, cause] of [
     for (const budget of [1, 2, 3].map((n) => `${name}${n}`)) {
       const key = await team(budget), holder = ask(a, key, 'hold', 40);
       await arrived(1);
-      const { response } = await inLine(node, () => ask(node, key, 'large', 170)), start = performance.now();
+      const { response } = await inLine(node, () => ask(node, key, 'large', 170));
       await cause(budget);
+      const start = performance.now();
       assert.equal(await response, 200);
-      delays.push(Math.round(performance.now() - start));
+      delays.push(Math.round(asked.at(-1).at - start));
       if (name === 'raised') asked[0].release();
       assert.equal(await holder, 200);
     }
