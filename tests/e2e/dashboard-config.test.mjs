@@ -82,8 +82,12 @@ async function firstRun(t) {
   await type('Monthly budget in USD', '25');
   await p.press('Create team and key');
   await p.sees('Waiting for a request');
+  // The confirmation lasts only 1.5 s, so the page itself watches for it.
+  await p.tab.getByRole('button', { name: 'Copy curl snippet' }).evaluate((button) => {
+    new globalThis.MutationObserver(() => { globalThis.saidCopied ||= button.ariaLabel === 'Copied'; }).observe(button, { attributes: true });
+  });
   await p.press('Copy curl snippet');
-  await p.tab.getByRole('button', { name: 'Copied' }).waitFor();
+  await cluster.until('the button says Copied', () => p.tab.evaluate(() => globalThis.saidCopied));
   const copied = await p.tab.evaluate(() => globalThis.navigator.clipboard.readText());
   assert.match(await run('sh', '-c', copied), /Hello from the provider/);
   await p.sees('Your first request has arrived.');

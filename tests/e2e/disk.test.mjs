@@ -149,11 +149,11 @@ test('a disk that fills up: new requests are refused, what runs is settled, and 
   };
 
   await c.until('the records have reserved their space', async () => (await metric('records_kept_total')) > 0);
+  const spent = await c.until('the first request is settled', async () => Number((await settled()).spent));
 
   // A stream is under way when space runs out.
   const stream = await chat(c.gatewayUrl(n), key, { model: 'sim/lorem', stream: true, max_tokens: 400, messages: hello.messages });
   assert.equal(stream.status, 200);
-  const spent = Number((await settled()).spent);
   fill(dir, 12 * mib);
   const refusal = await c.until('new requests are refused', async () => {
     const r = await chat(c.gatewayUrl(n), key, hello);

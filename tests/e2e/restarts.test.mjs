@@ -29,8 +29,9 @@ async function world(t, rates) {
     const { feature_level: on, feature_level_known: known } = await cluster.admin('GET', 'cluster');
     return on === known;
   });
-  const restart = async (signal) => {
-    await Promise.all(cluster.nodes.map((n) => cluster.kill(n, signal)));
+  // The clients in `load` end at their first failure. One that missed the outage would use up the limit.
+  const restart = async (signal, load = []) => {
+    await Promise.all([...cluster.nodes.map((n) => cluster.kill(n, signal)), ...load]);
     for (const n of cluster.nodes) cluster.run(n);
     await cluster.ready();
   };
@@ -64,8 +65,7 @@ test('after ten kills under load the daily limit holds, and at most 1% of it is 
   for (let i = 0; i < 10; i++) {
     const load = w.cluster.nodes.map(async (n) => { while (await w.ask(n).catch(() => 0) === 200) await sleep(20); });
     await sleep(500);
-    await w.restart('SIGKILL');
-    await Promise.all(load);
+    await w.restart('SIGKILL', load);
     for (const n of w.cluster.nodes) assert.equal(await w.ask(n), 200, `kill ${i + 1}, ${n.name}`);
   }
   const used = await w.useUp(w.cluster.nodes[1], 1000);
