@@ -41,6 +41,12 @@ static bool autopilot_is_on(struct consensus *c)
     return leader_is_current(c) && fsm_level(c->fsm) >= CMD_LEVEL_GATEWAYS;
 }
 
+/* A gateway takes no part in Raft, so it is unreachable only once its next report is due. */
+static bool autopilot_is_overdue(struct consensus *c, const struct member *gateway, uint64_t ms)
+{
+    return ms != 0 && members_is_dead(c, gateway->raft_id, POLICY_ALIVE_MS + ms);
+}
+
 void autopilot_duty(struct consensus *c)
 {
     const struct member *m = NULL;
@@ -55,9 +61,9 @@ void autopilot_duty(struct consensus *c)
         }
         /* Its silence counts from now, even if it never connects. */
         (void)peers_gateway(&c->peers, m->raft_id, m->name);
-        if (m->wish == WISH_LEAVE && members_is_dead(c, m->raft_id, AUTOPILOT_LEAVE_MS)) {
+        if (m->wish == WISH_LEAVE && autopilot_is_overdue(c, m, AUTOPILOT_LEAVE_MS)) {
             autopilot_forget(c, m, "an operator has removed it");
-        } else if (members_is_dead(c, m->raft_id, c->cfg.forget_after_ms)) {
+        } else if (autopilot_is_overdue(c, m, c->cfg.forget_after_ms)) {
             autopilot_forget(c, m, "cluster.forget_after has passed");
         }
     }

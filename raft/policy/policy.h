@@ -34,6 +34,7 @@ struct policy_ops {
     void (*arm)(void *arg, uint64_t ms);
 };
 #define POLICY_BATCH_MS 10    /* Reports that nobody waits for are gathered for so long. */
+#define POLICY_ALIVE_MS 5000  /* A node with nothing to report is silent for so long. */
 #define POLICY_FENCE_MS 30000 /* Unheard for so long: fenced. */
 
 /* @f is borrowed and may be replaced only together with the policy. */

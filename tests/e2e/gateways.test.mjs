@@ -32,8 +32,7 @@ async function serve(n, count) {
 }
 
 before(async () => {
-  // An idle gateway is silent for 5 s at a time, so forget_after must be well above that.
-  c = await Cluster.start({ region: (n) => ({ n1: 'eu', n2: 'us', n3: 'ap', n4: 'eu', n5: 'ap' })[n.name], cluster: 'replace_after: 3s, remove_after: 8s, forget_after: 10s' });
+  c = await Cluster.start({ region: (n) => ({ n1: 'eu', n2: 'us', n3: 'ap', n4: 'eu', n5: 'ap' })[n.name], cluster: 'replace_after: 3s, remove_after: 8s, forget_after: 6s' });
   await c.apply({ kind: 'provider', name: 'sim', spec: { dialect: 'sim' } }, { kind: 'team', name: 'a', spec: {} },
     { kind: 'budget', name: 'b', spec: { match: { team: 'a' }, unit: 'requests', limit: 100000, window: { every: 'once' } } });
   key = (await c.key({ team: 'a', name: 'a', can: ['read', 'prompts'] })).secret;

@@ -22,7 +22,7 @@
 /* In elastic seeds. */
 #define NODE_REPLACE_MS 3000
 #define NODE_REMOVE_MS  7000
-#define NODE_FORGET_MS  6000
+#define NODE_FORGET_MS  1000
 
 static const uint8_t node_master_key[32] = {7};
 

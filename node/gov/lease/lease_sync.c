@@ -6,11 +6,11 @@
 #include "base/check.h"
 #include "base/metrics.h"
 #include "node/gov/lease/manager.h"
+#include "raft/policy/policy.h"
 
-#define SYNC_CELLS    2048 /* One SYNC has at most so many cells of usage. */
-#define SYNC_MORE_MS  100  /* After a full SYNC, the next one leaves so soon. */
-#define SYNC_NEXT_MS  10   /* The longest wait of lease_sync_next(). */
-#define SYNC_ALIVE_MS 5000 /* The leader fences a node after six times as much silence. */
+#define SYNC_CELLS   2048 /* One SYNC has at most so many cells of usage. */
+#define SYNC_MORE_MS 100  /* After a full SYNC, the next one leaves so soon. */
+#define SYNC_NEXT_MS 10   /* The longest wait of lease_sync_next(). */
 
 static bool sync_has_need(const struct sync_req *r)
 {
@@ -148,7 +148,7 @@ static bool sync_is_needed(struct gov *g)
 {
     const uint64_t silence_ms = loop_now_ms(g->loop) + LEASE_TICK_MS / 2 - g->sync.sent_ms;
 
-    return g->sync.unanswered != 0 || silence_ms >= SYNC_ALIVE_MS ||
+    return g->sync.unanswered != 0 || silence_ms >= POLICY_ALIVE_MS ||
            silence_ms >= g->stale_ms / 4 || g->cells.n_live > 0 || g->dropped != NULL ||
            !list_empty(&g->tickets) || !list_empty(&g->retired) || lease_has_items(g);
 }

@@ -1,6 +1,7 @@
 set(kit ../raft_state/kit.c)
 set(folder ../storage/folder.c)
 set(pair pair.c ${folder})
+q_test(raft_autopilot ALONE SOURCES test_autopilot.c LINKS raft_core)
 q_test(raft_awaits_log SOURCES test_awaits_log.c ${pair} LINKS raft_core)
 q_test(raft_compaction SOURCES test_compaction.c ${pair} LINKS raft_core)
 q_test(raft_failover ALONE SOURCES test_failover.c LINKS raft_core)
