@@ -9,10 +9,28 @@
 #include "node/llm/dialect/media.h"
 #include "node/llm/dialect/scan.h"
 
-/* The scanner does not look for `audio` parts, so their bytes bound them. */
-static bool prompt_is_media(enum dialog_kind kind, struct slice word)
+/* Vendors put a recording, or a link to it, in the part itself or in one of two members. */
+static bool prompt_is_inline_audio(yyjson_val *part)
 {
-    return (kind == DIALOG_IMAGE || kind == DIALOG_MEDIA) && !slice_eq(word, SLICE("audio"));
+    yyjson_val *inner = yyjson_obj_get(part, "audio_url"), *url;
+    struct slice data;
+
+    inner = inner != NULL ? inner : yyjson_obj_get(part, "source");
+    part = inner != NULL ? inner : part;
+    url = yyjson_is_obj(part) ? yyjson_obj_get(part, "url") : part;
+    if (yyjson_is_str(url)) {
+        return slice_starts(json_slice(url), SLICE("data:"));
+    }
+    data = json_slice(yyjson_obj_get(part, "data"));
+    data = data.n > 0 ? data : json_slice(yyjson_obj_get(part, "bytes"));
+    return data.n > 0 && slice_search(data, SLICE("://")) == data.n;
+}
+
+/* Inline `audio` and `audio_url` parts are bounded by their bytes, like text. */
+static bool prompt_is_media(enum dialog_kind kind, struct slice word, yyjson_val *part)
+{
+    return (kind == DIALOG_IMAGE || kind == DIALOG_MEDIA) &&
+           !(slice_starts(word, SLICE("audio")) && prompt_is_inline_audio(part));
 }
 
 static void prompt_add(struct prompt *p, struct slice data, int64_t tokens)
@@ -113,11 +131,6 @@ static bool prompt_media(struct prompt *p, yyjson_val *part, struct slice type,
         prompt_add(p, data, media_audio_tokens(json_slice(yyjson_obj_get(audio, "format")), data));
         return true;
     }
-    if (slice_eq(type, SLICE("audio_url"))) { /* Its bytes bound it only if it is inline. */
-        audio = yyjson_obj_get(part, "audio_url");
-        data = json_slice(yyjson_is_obj(audio) ? yyjson_obj_get(audio, "url") : audio);
-        return slice_starts(data, SLICE("data:"));
-    }
     return false;
 }
 
@@ -179,7 +192,7 @@ static void prompt_object(struct prompt *p, yyjson_val *obj)
     }
     if (prompt_is_text(obj, type)) {
         p->cites = true;
-    } else if (prompt_is_media(kind, type) || slice_eq(type, SLICE("url")) ||
+    } else if (prompt_is_media(kind, type, obj) || slice_eq(type, SLICE("url")) ||
                slice_eq(type, SLICE("item_reference"))) {
         p->unbounded = true;
         p->remote = p->remote || !slice_eq(type, SLICE("item_reference"));
@@ -250,7 +263,7 @@ static void prompt_path_walk(struct prompt *p, yyjson_val *v)
     }
     yyjson_obj_foreach(v, i, n, key, val)
     {
-        if (prompt_is_media(dialog_kind_of_key(json_slice(key)), json_slice(key))) {
+        if (prompt_is_media(dialog_kind_of_key(json_slice(key)), json_slice(key), val)) {
             prompt_path_part(p, json_slice(key), val);
         } else if (!body_data_is_member(key, val, false)) {
             prompt_path_walk(p, val);

@@ -48,14 +48,14 @@ static const char *const chat_deep_keys[] = {"image_url",
 #define CHAT_DEEP_THREAD  (ARRAY_LEN(chat_deep_keys) - 2)
 #define CHAT_DEEP_TOOLS   (ARRAY_LEN(chat_deep_keys) - 1)
 /* The last type of each list is no such part. */
-static const char *const chat_deep_types_openai[] = {"image_url",    "input_image", "input_audio",
-                                                     "file",         "input_file",  "video_url",
-                                                     "document_url", "audio_url",   "mcp"};
+static const char *const chat_deep_types_openai[] = {
+    "image_url",    "input_image", "input_audio", "file",  "input_file", "video_url",
+    "document_url", "audio_url",   "audio",       "video", "mcp"};
 static const char *const chat_deep_types_anthropic[] = {
-    "image", "document", "container_upload", "search_result", "url",
-    "file",  "video",    "tool_definition"};
-static const char *const chat_deep_types_responses[] = {"input_image", "input_audio", "input_file",
-                                                        "item_reference", "mcp"};
+    "image", "document", "container_upload", "search_result", "url", "file",
+    "audio", "video",    "tool_definition"};
+static const char *const chat_deep_types_responses[] = {
+    "input_image", "input_audio", "input_file", "audio", "item_reference", "mcp"};
 
 static const struct chat_deep_types {
     const char *const *names;

@@ -32,8 +32,8 @@ static const struct path_names path_bedrock = {
 
 /* These keys mark parts that are external or not text. */
 static const char *const path_media[] = {
-    "inlineData", "inline_data", "fileData",         "file_data", "image",
-    "document",   "name",        "thoughtSignature", "ttl"};
+    "inlineData", "inline_data", "fileData", "file_data",        "image",
+    "document",   "s3Location",  "name",     "thoughtSignature", "ttl"};
 /* The last three keys are not media. They bound the tools, and show reasoning and long caching. */
 #define PATH_MEDIA_N   (ARRAY_LEN(path_media) - 3)
 #define PATH_NAME      PATH_MEDIA_N

@@ -162,6 +162,7 @@ static int64_t bound_of(enum dialect d, const char *messages, const char *more)
     assert_true(n > 0 && (size_t)n < sizeof text);
     chunkq_init(&body);
     chunkq_add_copy(&body, text, (size_t)n);
+    assert_true(d != DIALECT_BEDROCK || chat_scan_path(s, SLICE("m"), false));
     assert_int_equal(chat_scan_feed(s, text, (size_t)n), 0);
     assert_int_equal(chat_scan_end(s, &facts), 0);
     bound = facts->refers ? prompt_bound_of_media(s, &body, images_of("gpt-4o"))
@@ -222,12 +223,50 @@ static void test_prompts(void **state)
         24600, 25000);
 }
 
+static void test_links_to_recordings(void **state)
+{
+    static const struct {
+        enum dialect dialect;
+        bool is_link;
+        const char *message;
+    } cases[] = {
+        {DIALECT_OPENAI, true, USER("{\"type\":\"audio\",\"url\":\"https://localhost/a\"}")},
+        {DIALECT_OPENAI, true, USER("{\"type\":\"audio\",\"audio_url\":\"https://localhost/a\"}")},
+        {DIALECT_OPENAI, true, USER("{\"type\":\"audio\",\"data\":\"https://localhost/a\"}")},
+        {DIALECT_OPENAI, true, USER("{\"type\":\"audio\",\"path\":\"a.wav\"}")},
+        {DIALECT_OPENAI, true, USER("{\"type\":\"video\",\"video\":[\"https://localhost/a\"]}")},
+        {DIALECT_ANTHROPIC, true,
+         USER("{\"type\":\"audio\",\"source\":{\"url\":\"https://localhost/a\"}}")},
+        {DIALECT_BEDROCK, true,
+         USER("{\"audio\":{\"source\":{\"s3Location\":{\"uri\":\"s3://b/a\"}}}}")},
+        {DIALECT_BEDROCK, true,
+         USER("{\"video\":{\"source\":{\"s3Location\":{\"uri\":\"s3://b/a\"}}}}")},
+        {DIALECT_OPENAI, false,
+         USER("{\"type\":\"audio\",\"url\":\"data:audio/wav;base64,AAAA\"}")},
+        {DIALECT_OPENAI, false, USER("{\"type\":\"audio\",\"data\":\"AAAA\"}")},
+        {DIALECT_ANTHROPIC, false,
+         USER("{\"type\":\"audio\",\"source\":{\"type\":\"base64\",\"data\":\"AAAA\"}}")},
+        {DIALECT_BEDROCK, false, USER("{\"audio\":{\"source\":{\"bytes\":\"AAAA\"}}}")},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        if ((bound_of(cases[i].dialect, cases[i].message, "") < 0) != cases[i].is_link) {
+            fail_msg("%s", cases[i].message);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_sizes),   cmocka_unit_test(test_damaged_heads),
-        cmocka_unit_test(test_tokens),  cmocka_unit_test(test_sound),
-        cmocka_unit_test(test_prompts), cmocka_unit_test(test_a_picture_costs_what_its_size_says),
+        cmocka_unit_test(test_sizes),
+        cmocka_unit_test(test_damaged_heads),
+        cmocka_unit_test(test_tokens),
+        cmocka_unit_test(test_sound),
+        cmocka_unit_test(test_prompts),
+        cmocka_unit_test(test_links_to_recordings),
+        cmocka_unit_test(test_a_picture_costs_what_its_size_says),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
