@@ -100,6 +100,10 @@ test("Langfuse's lists of experiments have the posted runs, each item once", asy
   const items = await pages('experiment-items', '&fields=io');
   assert.deepEqual(items.map((i) => [i.experimentItemId, i.output]).sort(), [['p', 'whole'], ['q', 'both'], ['r', 'step']]);
   assert.deepEqual((await list('experiment-items', '&fields=io&limit=2&page=2')).data, items.slice(2));
+  for (const [ids, n] of [[plain, 1], [`${plain},${run}`, 3], [`${plain}&experimentId=${run}`, 3]]) {
+    assert.equal((await list('experiment-items', `&experimentId=${ids}`)).data.length, n, ids);
+  }
+  assert.deepEqual((await list('experiments', `&id=${plain}`)).data.map((e) => e.id), [plain]);
   assert.deepEqual((await sdk('theirs', 'GET', `experiments?id=${plain}`)).data, []);
   await sdk('ours', 'DELETE', 'datasets/shop/posted/runs/a/b');
   assert.deepEqual((await list('experiments')).data.map((e) => e.id), [run]);

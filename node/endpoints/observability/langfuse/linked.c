@@ -5,7 +5,8 @@
 #include "node/telemetry/model/statement.h"
 #include "node/telemetry/model/tangle.h"
 
-#define LINKED_RUNS_MAX 1000 /* In a filter. */
+#define LINKED_RUNS_MAX     1000 /* In a filter. */
+#define LINKED_ID_BYTES_MAX 256
 
 static struct linked *linked_of(const struct sdk_request *t)
 {
@@ -114,6 +115,21 @@ static enum step_result linked_on_runs(struct sdk_request *t)
     return list_run(t, &q, linked_on_spans);
 }
 
+/* Only so many runs are read, so others must not crowd out those that @param asks for. The store
+ * takes one value for a field, and a `filter` may override the parameter. */
+static void linked_select(struct sdk_request *t, const char *param, const char *field,
+                          struct buf *query)
+{
+    struct slice *values;
+
+    if (sdk_param(t, "filter").n == 0 &&
+        url_params_all(&t->query, slice_str(param), t->req->arena, &values) == 1 &&
+        values->n <= LINKED_ID_BYTES_MAX && slice_find(*values, ',') == values->n &&
+        slice_trim(*values).n > 0) {
+        sdk_query_add(query, field, slice_trim(*values));
+    }
+}
+
 enum step_result linked_find(struct sdk_request *t, sdk_fn then)
 {
     struct list_state *l = t->ctx;
@@ -129,7 +145,9 @@ enum step_result linked_find(struct sdk_request *t, sdk_fn then)
     }
     buf_init(&query, QUERY_BYTES_MAX);
     buf_add_str(&query, "&kind=run");
-    t->takes_newest = true;
+    linked_select(t, "datasetId", "dataset", &query);
+    linked_select(t, l->q.view == LANGFUSE_ITEMS ? "experimentId" : "id", "trace", &query);
+    t->takes_newest = true; /* The response then has `x-quorate-missing: (limit)`. */
     next = sdk_query(t, &query, 0, linked_on_runs);
     buf_deinit(&query);
     return next;
