@@ -126,6 +126,10 @@ test('blocked content', async (t) => {
     assert.match(await tried(refusal('The shop returned a bad signature.'), { ...mcp, messages }), /^c\d$/);
     assert.match(await tried(refusal('This organization has been disabled.'), mcp), /spare$/);
     assert.match(await tried(refusal('That cannot be done now.'), search), /spare$/);
+    for (const [field, expected] of [['enable_search', true], ['enable_code_interpreter', false]]) {
+      const r = await (await route(['a', 'spare'], { a: refusal('That cannot be done now.') })).ask({ [field]: true });
+      assert.equal(r.tried.endsWith('spare'), expected, field);
+    }
   });
 
   await t.test("a translated error has the host's text from OpenRouter's metadata", async () => {

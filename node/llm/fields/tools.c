@@ -70,7 +70,8 @@ static void tools_add_hosted(struct chat_tools *t, struct slice name, int64_t ru
 void chat_tools_add_field(struct chat_tools *t, struct slice name, int64_t runs)
 {
     const bool is_named = !t->hosted || (runs < 0 && !t->unlimited);
-    const bool acts = t->acts || slice_eq(name, SLICE("mcp_servers"));
+    const bool acts = t->acts || slice_eq(name, SLICE("mcp_servers")) ||
+                      slice_eq(name, SLICE("enable_code_interpreter"));
 
     tools_add_hosted(t, name, runs, NULL);
     t->acts = acts;
