@@ -70,6 +70,10 @@ test('a refusal does not blame the prompt if the output alone is too expensive',
   refused(await ask(key, 'xai/plain', 'Hi', { max_tokens: 50 }), 429, /for the output\. Ask your operator to raise the budget/);
 });
 
+test('a refusal says why a limit that would fit is not clamped to', async () => {
+  refused(await ask(await team({ limit: 0.002, clamp: true }), 'xai/plain', 'Hi'), 429, /max_tokens \d+ would fit/, /Clamping does not go below 256 tokens\./);
+});
+
 test('the length of a link to audio does not bound its cost', async () => {
   await cluster.apply(model('xai/listener', { input_usd_per_mtok: 10, output_usd_per_mtok: 0, max_input_tokens: 500000, reasoning_bounded: true }));
   const key = await team({ limit: 1 });

@@ -644,6 +644,10 @@ static void advice_give(struct attempt *a, const struct view_budget *b, struct g
         f->output = clamp_useful(&a->admission);
         f->metered = false;
         admission_requote(&a->admission);
+        if (suggested > 0) {
+            cure = arena_printf(a->req->arena, " Clamping does not go below %lld tokens.%s",
+                                (long long)f->output, cure);
+        }
     }
     why->need = admission_need(&a->admission, &b->spec);
     ret->output_tokens = suggested;
