@@ -88,20 +88,12 @@ static void attempt_drain_check(struct timer *t);
 
 static struct attempt *attempt_new(struct call *call, struct candidate c)
 {
-    const size_t rest = offsetof(struct attempt, permits.cache_reads);
     struct req *r = call->req;
     struct arena arena;
     struct attempt *a;
 
     arena_init(&arena, loop_arena_pool(r->worker->loop));
-    _Static_assert(offsetof(struct permit_hold, cache_reads) - offsetof(struct permit_hold, path) ==
-                       sizeof a->permits.path + sizeof a->permits.amounts +
-                           sizeof a->permits.buckets,
-                   "nothing else is skipped");
-    /* The arrays of the permits are a fifth of it, and are written before they are read. */
-    a = memset(arena_alloc(&arena, sizeof *a), 0, offsetof(struct attempt, permits.path));
-    a->permits.path.n = 0;
-    memset((char *)a + rest, 0, sizeof *a - rest);
+    a = arena_zalloc(&arena, sizeof *a);
     a->arena = arena;
     a->worker = r->worker;
     a->req = r;
