@@ -35,17 +35,6 @@ bool log_enabled(enum log_level level)
     return (int)level >= atomic_load_explicit(&log_level, memory_order_relaxed);
 }
 
-bool log_level_parse(struct slice name, enum log_level *ret)
-{
-    for (int i = LOG_LEVEL_DEBUG; i <= LOG_LEVEL_ERROR; i++) {
-        if (slice_eq(name, slice_str(log_names[i]))) {
-            *ret = (enum log_level)i;
-            return true;
-        }
-    }
-    return false;
-}
-
 static void log_time(char *out, size_t cap)
 {
     struct civil c;

@@ -35,7 +35,6 @@ struct log_field {
 void log_setup(enum log_level level, const char *node);
 void log_set_level(enum log_level level);
 bool log_enabled(enum log_level level);
-bool log_level_parse(struct slice name, enum log_level *ret);
 /* @fields ends with a field whose name is NULL. */
 void log_write(enum log_level level, const char *msg, const struct log_field *fields);
 

@@ -30,11 +30,6 @@ void sm_move(struct sm *m, int state)
     m->state = state;
 }
 
-bool sm_is_final(const struct sm *m)
-{
-    return m->table[m->state].to == 0;
-}
-
 _Noreturn void check_failed(const char *file, int line, const char *fact)
 {
     unsigned have = trace_n < TRACE_EVENTS_MAX ? trace_n : TRACE_EVENTS_MAX;

@@ -24,7 +24,6 @@ struct sm {
 
 void sm_init(struct sm *m, const char *name, const struct sm_state *table, int state);
 void sm_move(struct sm *m, int state);
-bool sm_is_final(const struct sm *m);
 static inline const char *sm_name(const struct sm *m)
 {
     return m->table[m->state].name;

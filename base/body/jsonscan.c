@@ -106,7 +106,6 @@ void jsonscan_reset(struct jsonscan *s)
     s->surrogate = 0;
     s->value = NULL;
     s->other_lengths = 0;
-    s->object_empty = true;
     s->error[0] = 0;
     s->index.n_bytes = 0;
     scan_list_reset(&s->captures);
@@ -384,9 +383,7 @@ static int scan_key(struct jsonscan *s, char c)
     if (c != '"') {
         return jsonscan_fail(s, "a key in quotes");
     }
-    if (s->depth == 1) {
-        s->object_empty = false;
-    } else if (s->depth == 2 && s->value != NULL) {
+    if (s->depth == 2 && s->value != NULL) {
         s->value->n_items++;
     }
     s->is_key = true;
@@ -614,11 +611,6 @@ unsigned jsonscan_deep_type(const struct jsonscan *s, size_t type_no)
 size_t jsonscan_object_at(const struct jsonscan *s)
 {
     return s->object_at;
-}
-
-bool jsonscan_object_empty(const struct jsonscan *s)
-{
-    return s->object_empty;
 }
 
 int jsonscan_u64(const struct jsonscan_value *v, uint64_t max, uint64_t *ret)

@@ -73,7 +73,6 @@ unsigned jsonscan_deep_type(const struct jsonscan *s, size_t type_no);
 size_t jsonscan_object_at(
     const struct jsonscan
         *s); /* Offset of the opening brace: where a first member can be spliced in, after it. */
-bool jsonscan_object_empty(const struct jsonscan *s);
 /* Returns how many members @bytes has, or SIZE_MAX if the index does not show that. */
 size_t jsonscan_n_members(const struct jsonscan *s, const struct chunkq *bytes);
 /* Returns @bytes as a body. If they are what @s has accepted, the body uses its index, and is valid

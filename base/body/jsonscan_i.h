@@ -93,7 +93,6 @@ struct jsonscan {
     struct jsonindex_member member; /* The top-level member that is being read. */
     struct jsonindex_item item;     /* The element of its array that is being read. */
     size_t object_at;
-    bool object_empty;
     char error[96];
     uint64_t squeezed_fields;
     uint64_t other_lengths;

@@ -25,21 +25,10 @@
  * nothing. wan: round trips up to 250 ms. test: machines with more to do than they can, and logs so
  * short that every test sees snapshots. */
 static const struct consensus_times presets[] = {
-    [CONSENSUS_LAN] = {"lan", 400, 40, SNAPSHOT_ENTRIES, SNAPSHOT_TRAIL},
-    [CONSENSUS_WAN] = {"wan", 2500, 300, SNAPSHOT_ENTRIES, SNAPSHOT_TRAIL},
-    [CONSENSUS_TEST] = {"test", 1000, 100, 500, 100},
+    [CONSENSUS_LAN] = {400, 40, SNAPSHOT_ENTRIES, SNAPSHOT_TRAIL},
+    [CONSENSUS_WAN] = {2500, 300, SNAPSHOT_ENTRIES, SNAPSHOT_TRAIL},
+    [CONSENSUS_TEST] = {1000, 100, 500, 100},
 };
-
-int consensus_preset_parse(struct slice name, enum consensus_preset *ret)
-{
-    for (size_t i = 0; i < ARRAY_LEN(presets); i++) {
-        if (slice_eq(name, slice_str(presets[i].name))) {
-            *ret = (enum consensus_preset)i;
-            return 0;
-        }
-    }
-    return Q_EINVAL;
-}
 
 int consensus_times_check(enum consensus_preset preset, uint64_t election_ms, uint64_t heartbeat_ms)
 {

@@ -47,7 +47,6 @@
 #define CONSENSUS_VOTERS_MIN 3
 
 struct consensus_times {
-    const char *name;
     unsigned election_ms, heartbeat_ms, snapshot_entries, trailing;
 };
 

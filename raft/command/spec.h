@@ -41,9 +41,6 @@ int spec_seal(enum kind kind, struct slice name, struct slice json, struct slice
               const uint8_t seal_key[32], struct buf *out, struct errmsg *err);
 /* The secret in clear, appended to @out (wipe it): opens a sealed one; env and file are read by the
  * caller. */
-int spec_unseal(struct slice provider_name, const struct spec_secret *s, const uint8_t seal_key[32],
-                struct buf *out);
-/* The same of any kind that has one: a provider's api_key, a webhook's secret. */
 int spec_unseal_of(enum kind kind, struct slice name, const struct spec_secret *s,
                    const uint8_t seal_key[32], struct buf *out);
 

@@ -394,12 +394,6 @@ int spec_seal(enum kind kind, struct slice name, struct slice json, struct slice
     return rv;
 }
 
-int spec_unseal(struct slice provider_name, const struct spec_secret *s, const uint8_t seal_key[32],
-                struct buf *out)
-{
-    return spec_unseal_of(KIND_PROVIDER, provider_name, s, seal_key, out);
-}
-
 int spec_unseal_of(enum kind kind, struct slice name, const struct spec_secret *s,
                    const uint8_t seal_key[32], struct buf *out)
 {

@@ -128,11 +128,6 @@ static void chain_drop_oldest(struct table *t, struct chain_book *book)
     (void)table_remove(t, chain_key(key, oldest.no));
 }
 
-void chain_add(struct table *t, uint64_t no, struct slice text, size_t n_max, size_t bytes_max)
-{
-    chain_add_watched(t, no, text, n_max, bytes_max, NULL, NULL);
-}
-
 void chain_add_watched(struct table *t, uint64_t no, struct slice text, size_t n_max,
                        size_t bytes_max, void (*leaves)(void *arg, const struct chain_link *l),
                        void *arg)

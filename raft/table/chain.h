@@ -22,9 +22,7 @@ struct chain_link { /* Valid until the next write. */
 
 int chain_bind(void *head, struct slice key, struct slice value); /* Of the table's type. */
 /* @no is above all that were added. Then the oldest go while there are more than @n_max, or more
- * than @bytes_max bytes of text; the newest stays. */
-void chain_add(struct table *t, uint64_t no, struct slice text, size_t n_max, size_t bytes_max);
-/* The same, and shows each link to @leaves before it goes. */
+ * than @bytes_max bytes of text; the newest stays. @leaves, if set, sees each one that goes. */
 void chain_add_watched(struct table *t, uint64_t no, struct slice text, size_t n_max,
                        size_t bytes_max, void (*leaves)(void *arg, const struct chain_link *l),
                        void *arg);

@@ -146,25 +146,19 @@ static struct slice fuzz_cost(void *arg, const struct chat_usage *u, char space[
     return u->known ? SLICE("0.5") : SLICE("");
 }
 
-/* Keeps every text until something else comes, which changes nothing in the end. */
 static const struct response_error *fuzz_on_event(struct chat_observer *o, struct chat_event *e)
 {
     ASSERT(e->text_at <= e->text_end && e->text_end <= e->bytes->n_bytes);
     ASSERT(e->usage_at <= e->usage_end && e->usage_end <= e->bytes->n_bytes);
-    chat_event_replace(e, e->text_at, e->text_at, SLICE("xy"));
-    chat_event_replace(e, e->text_at, e->text_at + 2, SLICE(""));
-    chat_event_release(e, o);
-    if (e->found == CHAT_OUTPUT) {
-        chat_event_hold(e, o);
-    }
+    (void)o;
     return NULL;
 }
 
-/* Gives how much goes on, or would. */
+/* Gives how much goes on. */
 static size_t fuzz_answer(enum dialect d, bool stream, struct block *b, size_t n, size_t cut,
-                          bool keep)
+                          bool observes)
 {
-    struct chat_observer keeper = {.wants = CHAT_OUTPUT | CHAT_LONG, .on_event = fuzz_on_event};
+    struct chat_observer observer = {.wants = CHAT_OUTPUT, .on_event = fuzz_on_event};
     struct chat_answer *a = chat_answer_new(d);
     struct chunkq out;
     size_t sent;
@@ -176,8 +170,8 @@ static size_t fuzz_answer(enum dialect d, bool stream, struct block *b, size_t n
         answer_cost_told(a, "cost", 12);
     }
     chat_answer_want_cost(a, fuzz_cost, NULL);
-    if (keep) {
-        chat_answer_observe(a, &keeper);
+    if (observes) {
+        chat_answer_observe(a, &observer);
     }
     rv = chat_answer_feed(a, b, b->data, cut, &out);
     if (rv == 0) {
@@ -190,7 +184,7 @@ static size_t fuzz_answer(enum dialect d, bool stream, struct block *b, size_t n
         }
         rv = 0;
     }
-    sent = rv == 0 ? out.n_bytes + (keep ? keeper.kept.n_bytes : 0) : 0;
+    sent = rv == 0 ? out.n_bytes : 0;
     chat_answer_over(a);
     chunkq_deinit(&out);
     chat_answer_free(a);

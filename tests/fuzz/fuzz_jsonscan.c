@@ -59,7 +59,6 @@ static void compare(struct jsonscan *a, struct jsonscan *b)
     }
     ASSERT(jsonscan_deep(a, 0) == jsonscan_deep(b, 0));
     ASSERT(jsonscan_deep_type(a, 0) == jsonscan_deep_type(b, 0));
-    ASSERT(jsonscan_object_empty(a) == jsonscan_object_empty(b));
     ASSERT(slice_eq(buf_slice(&x->members), buf_slice(&y->members)));
     ASSERT(slice_eq(buf_slice(&x->items), buf_slice(&y->items)));
     ASSERT(slice_eq(buf_slice(&x->texts), buf_slice(&y->texts)));

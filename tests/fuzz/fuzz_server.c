@@ -24,7 +24,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 
 struct request {
     struct exchange *exchange;
-    struct loop_task resume;
     char action;
     bool answered;
 };
@@ -78,20 +77,12 @@ static void reply(struct request *r, int status)
     }
 }
 
-static void resume_request(struct loop_task *task)
-{
-    exchange_resume(CONTAINER_OF(task, struct request, resume)->exchange);
-}
-
 static void on_body(struct exchange *e, struct block *block, const char *p, size_t n)
 {
     struct request *r = exchange_owner(e);
     struct chunkq echo;
 
-    if (r->action == 'p') {
-        exchange_pause(e);
-        loop_at_next_turn(loop, &r->resume);
-    } else if (exchange_responded(e) && !r->answered) {
+    if (exchange_responded(e) && !r->answered) {
         chunkq_init(&echo);
         chunkq_add(&echo, block, p, n);
         (void)exchange_send(e, &echo);
@@ -124,7 +115,6 @@ static void on_close(struct exchange *e, int status)
 
     ASSERT(status <= 0 && n_open > 0);
     n_open--;
-    loop_task_cancel(&r->resume);
     free_kept();
     exchange_keep(e);
     kept = e;
@@ -197,7 +187,6 @@ static void on_request(struct exchange *e, void *arg)
     (void)arg;
     r->exchange = e;
     r->action = q->path.n > 1 ? q->path.p[1] : '/';
-    loop_task_init(&r->resume, resume_request);
     n_open++;
     exchange_accept(e, &ops, r);
     headers_init(&h, exchange_arena(e));

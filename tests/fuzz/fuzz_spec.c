@@ -30,7 +30,7 @@ static void fuzz_sealed(enum kind kind, struct slice name, struct slice stored)
         ASSERT(slice_eq(buf_slice(&again), stored));
         if (kind == KIND_PROVIDER && s.provider.api_key.from == SPEC_SECRET_SEALED) {
             buf_clear(&out);
-            rv = spec_unseal(name, &s.provider.api_key, seal_key, &out);
+            rv = spec_unseal_of(KIND_PROVIDER, name, &s.provider.api_key, seal_key, &out);
             ASSERT(rv == 0);
         }
         if (kind == KIND_WEBHOOK) {

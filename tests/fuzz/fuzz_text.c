@@ -69,7 +69,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
     struct slice s = slice_of((const char *)data, n);
     char text[64], hex[64], amount[AMOUNT_TEXT_BYTES];
-    enum log_level level;
     struct buf out, again;
     uint64_t u;
     int64_t ms;
@@ -80,7 +79,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     (void)scan_u64(s, UINT64_MAX, &u);
     (void)scan_duration_ms(s, &u);
     (void)scan_bytes(s, &u);
-    (void)log_level_parse(s, &level);
     (void)hex_decode(s, hex, n / 2 < sizeof hex ? n / 2 : 0);
     if (slice_copy_str(s, text, sizeof text)) {
         (void)civil_parse_any(text, &ms);

@@ -71,7 +71,6 @@ static void fuzz_messages(struct slice body, struct arena *a, struct buf *out)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
     struct slice s = slice_of((const char *)data, n);
-    enum consensus_preset preset;
     struct wire_frame frame;
     struct arena a;
     struct buf out;
@@ -79,7 +78,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 
     arena_init(&a, NULL);
     buf_init(&out, WIRE_FRAME_BYTES_MAX);
-    (void)consensus_preset_parse(s, &preset);
     (void)wire_next(s, &frame, &took);
     fuzz_raft(s);
     fuzz_messages(s, &a, &out);

@@ -140,29 +140,29 @@ static void exchange_want_body(struct exchange *e)
     e->session->ops->wants_body(e);
 }
 
-/* What came before the handler had accepted, or while it had paused. */
+/* What came before the handler had accepted. */
 static void exchange_on_begin(struct loop_task *t)
 {
     struct exchange *e = CONTAINER_OF(t, struct exchange, begin);
 
     exchange_want_body(e);
-    while (!chunkq_empty(&e->early) && !e->paused && !e->closed) {
+    while (!chunkq_empty(&e->early) && !e->closed) {
         struct chunkq one;
         chunkq_init(&one);
         chunkq_move_n(&one, &e->early, e->early.first->n);
         exchange_tell_body(e, one.first->block, one.first->p, one.first->n);
         chunkq_deinit(&one);
     }
-    if (!e->paused && !e->closed) {
+    if (!e->closed) {
         exchange_tell_end(e);
     }
 }
 
 void exchange_feed(struct exchange *e, struct block *block, const char *p, size_t n)
 {
-    if (!e->accepted || e->paused || !chunkq_empty(&e->early)) {
+    if (!e->accepted || !chunkq_empty(&e->early)) {
         chunkq_add(&e->early, block, p, n);
-        if (e->accepted && !e->paused) {
+        if (e->accepted) {
             loop_at_turn_end(e->session->loop, &e->begin);
         }
         return;
@@ -173,9 +173,9 @@ void exchange_feed(struct exchange *e, struct block *block, const char *p, size_
 void exchange_feed_end(struct exchange *e)
 {
     e->request_ended = true;
-    if (e->accepted && chunkq_empty(&e->early) && !e->paused) {
+    if (e->accepted && chunkq_empty(&e->early)) {
         exchange_tell_end(e);
-    } else if (e->accepted && !e->paused) {
+    } else if (e->accepted) {
         loop_at_turn_end(e->session->loop, &e->begin);
     }
 }
@@ -187,25 +187,6 @@ void exchange_accept(struct exchange *e, const struct exchange_ops *ops, void *o
     e->ops = ops;
     e->owner = owner;
     loop_at_turn_end(e->session->loop, &e->begin);
-}
-
-void exchange_pause(struct exchange *e)
-{
-    ASSERT_LOOP_THREAD();
-    if (!e->paused) {
-        e->paused = true;
-        e->session->ops->pause(e);
-    }
-}
-
-void exchange_resume(struct exchange *e)
-{
-    ASSERT_LOOP_THREAD();
-    if (e->paused) {
-        e->paused = false;
-        loop_at_turn_end(e->session->loop, &e->begin);
-        e->session->ops->resume(e);
-    }
 }
 
 /* --- the response --- */
@@ -265,6 +246,11 @@ void exchange_abort(struct exchange *e)
         e->aborted = true;
         e->session->ops->abort(e);
     }
+}
+
+bool exchange_aborted(const struct exchange *e)
+{
+    return e->aborted;
 }
 
 void exchange_reply(struct exchange *e, int status, const char *type, struct slice body,

@@ -71,10 +71,6 @@ uint64_t exchange_started_us(struct exchange *e); /* loop_now_us() when the head
 /* From inside the on_request handler (or later): from here on callbacks run. */
 void exchange_accept(struct exchange *e, const struct exchange_ops *ops, void *owner);
 void *exchange_owner(struct exchange *e);
-/* Request flow control: while paused the client is not read (h1) or its window is not opened (h2).
- */
-void exchange_pause(struct exchange *e);
-void exchange_resume(struct exchange *e);
 
 /* Interim "100 Continue" is sent by serve itself when the body is first wanted.
  * @h: borrowed during the call; framing headers are added by serve (skipped in @h). @length: -1
@@ -88,6 +84,7 @@ void exchange_end(struct exchange *e, const struct headers *trailers);
 /* Abnormal end, so that the client notices: h2 RST_STREAM(INTERNAL_ERROR), h1 close without the
  * last chunk, after what is queued has left. */
 void exchange_abort(struct exchange *e);
+bool exchange_aborted(const struct exchange *e);
 /* respond + send + end with a small body in one go (copied). Adds content-type when @type is not
  * NULL. @h may be NULL. */
 void exchange_reply(struct exchange *e, int status, const char *type, struct slice body,

@@ -405,20 +405,6 @@ static void h1_session_wants_body(struct exchange *e)
     }
 }
 
-static void h1_session_pause(struct exchange *e)
-{
-    timer_stop(&e->session->timer);
-    stream_pause(e->session->stream);
-}
-
-static void h1_session_resume(struct exchange *e)
-{
-    if (!e->request_ended) {
-        timer_start(&e->session->timer, HTTP_BODY_STALL_MS);
-    }
-    stream_resume(e->session->stream);
-}
-
 /* A body that is still on its way is read and dropped, if it is small: else the connection ends
  * with the answer. Who waits for "100 Continue" may send none at all. */
 static bool h1_session_reads_rest(const struct exchange *e)
@@ -426,7 +412,7 @@ static bool h1_session_reads_rest(const struct exchange *e)
     const struct h1_session *h = h1_of(e->session);
 
     return e->request_ended ||
-           (!e->too_large && !e->paused && !h->expect_continue && e->request.content_length >= 0 &&
+           (!e->too_large && !h->expect_continue && e->request.content_length >= 0 &&
             e->request.content_length <= H1_REST_BYTES_MAX);
 }
 
@@ -504,8 +490,6 @@ const struct session_ops h1_session_ops = {
     .on_gone = h1_session_on_gone,
     .leave = h1_session_leave,
     .drain = h1_session_drain,
-    .pause = h1_session_pause,
-    .resume = h1_session_resume,
     .wants_body = h1_session_wants_body,
     .respond = h1_session_respond,
     .send = h1_session_send,

@@ -88,7 +88,7 @@ static uint64_t h2_guard_stall_ms(const struct h2_stream *st)
         return HTTP_HEAD_MS;
     }
     if (!e->request_ended && !e->responded) {
-        return e->paused ? 0 : HTTP_BODY_STALL_MS;
+        return HTTP_BODY_STALL_MS;
     }
     return e->out.n_bytes > 0 || e->ended || e->aborted ? HTTP_WRITE_STALL_MS : 0;
 }

@@ -170,7 +170,7 @@ static int h2_on_data(nghttp2_session *ng, uint8_t flags, int32_t id, const uint
     memcpy(block->data, p, n);
     exchange_feed(st->exchange, block, block->data, n);
     block_unref(block);
-    if (st->exchange->paused || !st->exchange->accepted) {
+    if (!st->exchange->accepted) {
         st->unacked += n;
     } else {
         (void)nghttp2_session_consume(ng, id, n + st->unacked);
@@ -386,11 +386,6 @@ static void h2_exchange_taken(struct exchange *e)
     }
 }
 
-static void h2_exchange_pause(struct exchange *e)
-{
-    (void)e; /* The window stays shut: see h2_on_data(). */
-}
-
 static void h2_exchange_respond(struct exchange *e, int status, const struct headers *in,
                                 int64_t length)
 {
@@ -484,8 +479,6 @@ const struct session_ops h2_session_ops = {
     .on_gone = h2_session_on_gone,
     .leave = h2_session_leave,
     .drain = h2_session_drain,
-    .pause = h2_exchange_pause,
-    .resume = h2_exchange_taken,
     .wants_body = h2_exchange_wants_body,
     .respond = h2_exchange_respond,
     .send = h2_exchange_send,

@@ -49,8 +49,6 @@ struct session_ops {
     void (*drain)(struct session *s);   /* No new exchanges. */
     bool (*is_idle)(struct session *s); /* Closing it would end no request. May be NULL. */
     /* Of an exchange. */
-    void (*pause)(struct exchange *e);
-    void (*resume)(struct exchange *e);
     void (*wants_body)(struct exchange *e); /* The handler has accepted. */
     void (*respond)(struct exchange *e, int status, const struct headers *h, int64_t length);
     void (*send)(struct exchange *e); /* e->out has more. */
@@ -91,7 +89,7 @@ struct exchange {
     uint64_t started_us;
     struct chunkq out; /* Response body that the protocol has not taken. */
     uint64_t body_seen;
-    bool accepted, request_ended, end_told, too_large, paused;
+    bool accepted, request_ended, end_told, too_large;
     bool responded, ended, aborted, closed;
     bool wants_writable;
     bool kept;                /* See exchange_keep(). */

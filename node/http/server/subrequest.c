@@ -96,9 +96,7 @@ static void subrequest_abort(struct exchange *e)
     subrequest_end(e, NULL);
 }
 
-static const struct session_ops subrequest_ops = {.pause = subrequest_noop,
-                                                  .resume = subrequest_noop,
-                                                  .wants_body = subrequest_noop,
+static const struct session_ops subrequest_ops = {.wants_body = subrequest_noop,
                                                   .respond = subrequest_respond,
                                                   .send = subrequest_send,
                                                   .end = subrequest_end,

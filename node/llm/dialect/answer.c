@@ -65,7 +65,6 @@ void chat_answer_begin(struct chat_answer *a, bool stream, bool hide_usage, int6
     a->skim.saw_error = false;
     a->cost_member = NULL;
     a->wanted = 0;
-    a->keeping = false;
     a->dropped = a->after_cr = a->begun = a->odd = a->document = false;
     a->mark_n = 0;
     a->shape.n = 0;
@@ -88,15 +87,11 @@ void chat_answer_observe(struct chat_answer *a, struct chat_observer *o)
     }
     *at = o;
     o->next = NULL;
-    chunkq_init(&o->kept);
     a->wanted |= o->wants;
 }
 
 void chat_answer_over(struct chat_answer *a)
 {
-    for (struct chat_observer *o = a->observers; o != NULL; o = o->next) {
-        chunkq_deinit(&o->kept);
-    }
     a->observers = NULL;
     a->wanted = 0;
 }
@@ -211,12 +206,10 @@ static int answer_show(struct chat_answer *a, struct chat_event *e, struct chunk
 {
     const unsigned content = CHAT_OUTPUT | CHAT_FINISH | CHAT_END;
 
-    a->keeping = false;
     for (struct chat_observer *o = a->observers; o != NULL && a->stop == NULL; o = o->next) {
-        if ((o->wants & e->found) != 0 || !chunkq_empty(&o->kept)) {
+        if ((o->wants & e->found) != 0) {
             a->stop = o->on_event(o, e);
         }
-        a->keeping = a->keeping || !chunkq_empty(&o->kept);
     }
     a->dropped = chunkq_empty(e->bytes);
     a->content_sent =
@@ -250,7 +243,7 @@ static int answer_forward(struct chat_answer *a, struct answer_piece *w, struct 
     struct chunkq bytes;
 
     a->dropped = false;
-    if ((e->found & a->wanted) == 0 && !a->keeping) {
+    if ((e->found & a->wanted) == 0) {
         a->text_bytes += a->event_n + (end - begin);
         a->content_sent = a->content_sent || (e->found & CHAT_OUTPUT) != 0;
         chunkq_move(w->out, &a->pending);
@@ -412,9 +405,7 @@ static void answer_keep(struct chat_answer *a, struct answer_piece *w, size_t be
     }
     a->event_n += n - begin;
     chunkq_add(a->passing ? w->out : &a->pending, w->block, w->p + begin, n - begin);
-    if ((a->wanted & CHAT_LONG) != 0) {
-        a->odd = a->odd || a->pending.n_bytes > ANSWER_LONG_BYTES;
-    } else if (a->pending.n_bytes > ANSWER_EVENT_BYTES) {
+    if (a->pending.n_bytes > ANSWER_EVENT_BYTES) {
         a->passing = true;
         a->content_seen = a->content_sent = true;
         chunkq_move(w->out, &a->pending);

@@ -9,7 +9,6 @@
 
 /* An event is held until it is whole; one that is longer goes on as it comes: it is content. */
 #define ANSWER_EVENT_BYTES (64u << 10)
-#define ANSWER_LONG_BYTES  (32u << 20) /* Where an observer wants to see it whole; it must end. */
 
 enum answer_line { LINE_NAME, LINE_DATA, LINE_EVENT, LINE_OTHER };
 
@@ -32,7 +31,6 @@ struct chat_answer {
     struct chat_observer *observers, hide, cost;
     const struct response_error *stop;
     unsigned wanted; /* By any of them. */
-    bool keeping;    /* One of them keeps something. */
     chat_cost_cb cost_cb;
     void *cost_arg;
     const char *cost_member; /* Of the provider's own cost; NULL: it tells none. */

@@ -166,7 +166,7 @@ void chat_answer_free(struct chat_answer *a);
 void chat_answer_begin(struct chat_answer *a, bool stream, bool hide_usage, int64_t choices);
 /* @o is told after those that are there already, until chat_answer_over(). */
 void chat_answer_observe(struct chat_answer *a, struct chat_observer *o);
-/* Nobody observes any more, and nothing is kept. */
+/* Nobody observes any more. */
 void chat_answer_over(struct chat_answer *a);
 /* The error of the observer that has stopped the response, or NULL. */
 const struct response_error *chat_answer_stop(const struct chat_answer *a);

@@ -1,6 +1,6 @@
 /* Observers of a model response. Each stream event is parsed once and passed to the observers that
- * subscribe to its contents. An observer may modify the event, drop it, or hold it back until a
- * later event. */
+ * subscribe to its contents. An observer may modify the event or drop it. Of an event over 64 KiB
+ * it sees only the end, because the rest has been forwarded. */
 #ifndef NODE_LLM_DIALECT_OBSERVE_H_
 #define NODE_LLM_DIALECT_OBSERVE_H_
 
@@ -26,38 +26,25 @@ enum chat_found {
     CHAT_USAGE = 4,
     CHAT_ERROR = 8, /* The event holds an error instead of content. */
     CHAT_END = 16,  /* The last event of a complete stream, such as [DONE] or message_stop. */
-    /* This is an option, not a content flag: events over 64 KiB are buffered and shown whole.
-     * Otherwise only their end is shown, the rest having been forwarded. Observers that modify or
-     * hold events need it. */
-    CHAT_LONG = 64
 };
 struct chat_event {
     unsigned found; /* A set of enum chat_found flags. */
     uint64_t output_bytes;
     bool usage_only;      /* This is OpenAI's extra usage event, which has no choices. */
-    struct chunkq *bytes; /* The bytes to forward. An observer may change, hold or drop them. */
+    struct chunkq *bytes; /* The bytes to forward. An observer may change or drop them. */
     /* These are ranges in `bytes`. Both ends are 0 if the item is absent or already forwarded. */
     size_t usage_at, usage_end; /* The `usage` object. */
     size_t text_at, text_end;   /* The event's generated text, JSON-escaped and without quotes. */
 };
 struct chat_observer {
     struct chat_observer *next;
-    /* The observer receives events that match one of these flags, and all events while it holds
-     * any. */
+    /* The observer receives events that match one of these flags. */
     unsigned wants;
     /* An error stops forwarding, and chat_answer_stop() then returns it. */
     const struct response_error *(*on_event)(struct chat_observer *o, struct chat_event *e);
-    /* Filled by chat_event_hold(). Bytes left here at the end are never sent. */
-    struct chunkq kept;
 };
 /* Discards the event. */
 void chat_event_drop(struct chat_event *e);
-/* Holds the event back until chat_event_release(). */
-void chat_event_hold(struct chat_event *e, struct chat_observer *o);
-/* Forwards everything that @o holds, ahead of @e. */
-void chat_event_release(struct chat_event *e, struct chat_observer *o);
-/* Replaces the bytes [@at, @end) with @text. */
-void chat_event_replace(struct chat_event *e, size_t at, size_t end, struct slice text);
 /* Adjusts the event's ranges after @was bytes ending at @end have been replaced by @now bytes. */
 void chat_event_shift(struct chat_event *e, size_t end, size_t was, size_t now);
 

@@ -86,10 +86,9 @@ static void a_machine_moves_by_its_table(void **state)
     sm_init(&m, "door", doors, DOOR_CLOSED);
     sm_move(&m, DOOR_OPEN);
     assert_string_equal(sm_name(&m), "open");
-    assert_false(sm_is_final(&m));
     sm_move(&m, DOOR_CLOSED);
     sm_move(&m, DOOR_GONE);
-    assert_true(sm_is_final(&m));
+    assert_int_equal(m.state, DOOR_GONE);
 }
 
 static void an_illegal_move_dies_and_says_which(void **state)
@@ -163,7 +162,6 @@ static void log_from_two_threads(void)
 static void every_line_of_the_log_is_json(void **state)
 {
     int status = run_child(log_from_two_threads), lines = 0;
-    enum log_level level;
 
     (void)state;
     assert_int_equal(status, 0);
@@ -179,8 +177,6 @@ static void every_line_of_the_log_is_json(void **state)
         lines++;
     }
     assert_int_equal(lines, 82);
-    assert_true(log_level_parse(SLICE("warn"), &level) && level == LOG_LEVEL_WARN);
-    assert_false(log_level_parse(SLICE("WARN"), &level));
 }
 
 static void *count(void *arg)

@@ -11,9 +11,7 @@
 /* --- the provider: /NAME/v1/chat/completions --- */
 
 #define EVENT(text) "data: {\"choices\":[{\"index\":0,\"delta\":{\"content\":\"" text "\"}}]}\n\n"
-#define BLOCK(text)                                                                    \
-    "event: content_block_delta\ndata: {\"type\":\"content_block_delta\",\"index\":0," \
-    "\"delta\":{\"type\":\"text_delta\",\"text\":\"" text "\"}}\n\n"
+
 #define FINISH "data: {\"choices\":[{\"index\":0,\"delta\":{},\"finish_reason\":\"stop\"}]}\n\n"
 
 static const struct way {
@@ -25,55 +23,7 @@ static const struct way {
      "{\"choices\":[{\"message\":{\"content\":\"the secret is out\"}}],"
      "\"usage\":{\"prompt_tokens\":1,\"completion_tokens\":1}}",
      false, NULL},
-    {"open", EVENT("no more sec") FINISH, "{}", false, NULL}, /* No [DONE] either. */
     {"cut", EVENT("lost sec"), "{\"choices", true, NULL},
-    {"claude",
-     "event: message_start\ndata: {\"type\":\"message_start\",\"message\":{\"usage\":"
-     "{\"input_tokens\":1,\"output_tokens\":1}}}\n\n" BLOCK(
-         "the sec") "event: ping\ndata: {\"type\":\"ping\"}\n\n" BLOCK("ret is out, sec") "event: "
-                                                                                          "content_"
-                                                                                          "block_"
-                                                                                          "stop\nda"
-                                                                                          "ta: "
-                                                                                          "{\"type"
-                                                                                          "\":"
-                                                                                          "\"conten"
-                                                                                          "t_block_"
-                                                                                          "stop\"}"
-                                                                                          "\n\n"
-                                                                                          "event: "
-                                                                                          "message_"
-                                                                                          "delta\nd"
-                                                                                          "ata: "
-                                                                                          "{\"type"
-                                                                                          "\":"
-                                                                                          "\"messag"
-                                                                                          "e_"
-                                                                                          "delta\","
-                                                                                          "\"delta"
-                                                                                          "\":{"
-                                                                                          "\"stop_"
-                                                                                          "reason\""
-                                                                                          ":"
-                                                                                          "\"end_"
-                                                                                          "turn\"},"
-                                                                                          "\"usage"
-                                                                                          "\":{"
-                                                                                          "\"output"
-                                                                                          "_tokens"
-                                                                                          "\":2}}"
-                                                                                          "\n\n"
-                                                                                          "event: "
-                                                                                          "message_"
-                                                                                          "stop\nda"
-                                                                                          "ta: "
-                                                                                          "{\"type"
-                                                                                          "\":"
-                                                                                          "\"messag"
-                                                                                          "e_"
-                                                                                          "stop\"}"
-                                                                                          "\n\n",
-     "{}", false, NULL},
     {"blunt", EVENT("well, ") EVENT("damn") FINISH, "{}", false, NULL},
     {"rude", EVENT("well, "), "{}", false, EVENT("damn") FINISH},
 };
@@ -238,11 +188,9 @@ void gateway_init(struct gateway *g, const struct filter *filter)
     gateway_put_key(g);
     for (size_t i = 0; i < ARRAY_LEN(ways); i++) {
         const char *name = ways[i].name;
-        bool anthropic = strcmp(name, "claude") == 0;
         (void)snprintf(spec, sizeof spec,
-                       "{\"dialect\":\"%s\",\"base_url\":\"http://127.0.0.1:%u/%s%s\"}",
-                       anthropic ? "anthropic" : "openai", serve_port(g->provider), name,
-                       anthropic ? "" : "/v1");
+                       "{\"dialect\":\"openai\",\"base_url\":\"http://127.0.0.1:%u/%s/v1\"}",
+                       serve_port(g->provider), name);
         gateway_put(g, KIND_PROVIDER, name, spec);
     }
     gateway_put(g, KIND_ROUTE, "cut-then-good",

@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "node/llm/dialect/answer.h"
 #include "node/pipeline/attempt/attempt.h"
 #include "tests/unit/node_pipeline/gateway.h"
 
@@ -123,26 +124,14 @@ static void trial_attempt_leave(struct attempt *a)
     trial.n_left++;
 }
 
-/* --- on the answer: "secret" is not for clients, also where it comes in two events; the end of a
- * text that may be the beginning of it is held back --- */
+/* --- on the answer: "secret" is masked in a document, and "damn" ends a stream --- */
 
 static const char word[] = "secret";
 
 struct mask {
     struct chat_observer observer;
     struct attempt *attempt;
-    size_t at, n; /* The open tail, in what is kept. */
 };
-
-static size_t mask_open_tail(struct slice text)
-{
-    for (size_t n = strlen(word) - 1; n > 0; n--) {
-        if (text.n >= n && memcmp(text.p + text.n - n, word, n) == 0) {
-            return n;
-        }
-    }
-    return 0;
-}
 
 static const struct response_error *mask_on_document(void *state, struct body_document *doc)
 {
@@ -152,8 +141,7 @@ static const struct response_error *mask_on_document(void *state, struct body_do
 
     (void)state;
     if (at < all.n) {
-        chat_event_replace(&(struct chat_event){.bytes = doc->bytes}, at, at + strlen(word),
-                           SLICE("***"));
+        answer_replace(doc->bytes, at, at + strlen(word), SLICE("***"));
     }
     return NULL;
 }
@@ -164,24 +152,9 @@ static const struct response_error *mask_on_event(struct chat_observer *o, struc
     char space[256];
     struct slice text =
         slice_of(space, chunkq_peek(e->bytes, e->text_at, space, e->text_end - e->text_at));
-    size_t rest = strlen(word) - m->n;
 
     if (slice_eq(text, SLICE("damn"))) {
         return attempt_stop_error(m->attempt, 403, "rude", "That is not said here.");
-    }
-    if (m->n > 0 && text.n == 0 && (e->found & (CHAT_FINISH | CHAT_END)) == 0) {
-        chat_event_hold(e, o); /* A ping in the middle of the word. */
-        return NULL;
-    }
-    chat_event_release(e, o);
-    if (m->n > 0 && text.n >= rest && memcmp(text.p, word + m->n, rest) == 0) {
-        chat_event_replace(e, e->text_at, e->text_at + rest, SLICE(""));
-        chat_event_replace(e, m->at, m->at + m->n, SLICE("***"));
-    }
-    m->n = mask_open_tail(text);
-    if (m->n > 0) {
-        m->at = e->text_end - m->n;
-        chat_event_hold(e, o);
     }
     return NULL;
 }
@@ -192,8 +165,7 @@ static void mask_answer(struct attempt *a)
     struct mask *m = response_filter_add(a, &filter, sizeof *m);
 
     m->attempt = a;
-    m->observer =
-        (struct chat_observer){.wants = CHAT_OUTPUT | CHAT_LONG, .on_event = mask_on_event};
+    m->observer = (struct chat_observer){.wants = CHAT_OUTPUT, .on_event = mask_on_event};
     chat_answer_observe(a->relay.parser, &m->observer);
 }
 
@@ -317,12 +289,12 @@ static void who_waits_hears_that_the_client_has_left(void **state)
     assert_int_equal(gateway.n_asked, 0);
 }
 
-static void expect_words(bool h2, bool stream, const char *model, const char *const *words)
+static void expect_words(bool h2, const char *model, const char *const *words)
 {
     struct asked q;
     const char *at;
 
-    gateway_ask(&gateway, &q, h2, stream, model, "");
+    gateway_ask(&gateway, &q, h2, false, model, "");
     gateway_wait(&q);
     at = q.body.p;
     assert_null(strstr(at, "lost"));
@@ -340,24 +312,15 @@ static void expect_words(bool h2, bool stream, const char *model, const char *co
 
 /* What is held back has not been sent: another candidate may still answer, and then nothing of the
  * first one is seen. */
-static void an_observer_holds_back_and_changes(void **state)
+static void a_filter_changes_a_document(void **state)
 {
-    static const char *const masked[] = {"\"the ***\"", "\" is out\"", "stop", "[DONE]", NULL};
-    static const char *const open[] = {"\"no more sec\"", "stop", "[DONE]", NULL};
-    static const char *const blocks[] = {
-        "\"the ***\"",  "event: ping", "\" is out, sec\"", "content_block_stop", "end_turn",
-        "message_stop", NULL};
     static const char *const whole[] = {"the *** is out", NULL};
 
     (void)state;
     EACH_PROTOCOL(h2)
     {
-        expect_words(h2, true, "good/m", masked);
-        expect_words(h2, true, "cut-then-good", masked);
-        expect_words(h2, true, "open/m", open);
-        expect_words(h2, true, "claude/m", blocks);
-        expect_words(h2, false, "good/m", whole);
-        expect_words(h2, false, "cut-then-good", whole);
+        expect_words(h2, "good/m", whole);
+        expect_words(h2, "cut-then-good", whole);
     }
 }
 
@@ -388,7 +351,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_step_of_an_attempt_does_so_too, set_up, tear_down),
         cmocka_unit_test_setup_teardown(who_waits_hears_that_the_client_has_left, set_up,
                                         tear_down),
-        cmocka_unit_test_setup_teardown(an_observer_holds_back_and_changes, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_filter_changes_a_document, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_observer_ends_an_answer, set_up, tear_down),
     };
 

@@ -372,10 +372,13 @@ static void test_a_credential_is_sealed_and_shown_as_a_fingerprint(void **state)
     assert_int_equal(spec_parse(KIND_PROVIDER, SLICE("p"), buf_slice(&stored), &arena, &s, &err),
                      0);
     assert_int_equal(s.provider.api_key.from, SPEC_SECRET_SEALED);
-    assert_int_equal(spec_unseal(SLICE("p"), &s.provider.api_key, key, &plain), 0);
+    assert_int_equal(spec_unseal_of(KIND_PROVIDER, SLICE("p"), &s.provider.api_key, key, &plain),
+                     0);
     assert_true(slice_eq(buf_slice(&plain), SLICE("sk-1")));
-    assert_int_equal(spec_unseal(SLICE("q"), &s.provider.api_key, key, &plain), Q_EPERM);
-    assert_int_equal(spec_unseal(SLICE("p"), &s.provider.api_key, other, &plain), Q_EPERM);
+    assert_int_equal(spec_unseal_of(KIND_PROVIDER, SLICE("q"), &s.provider.api_key, key, &plain),
+                     Q_EPERM);
+    assert_int_equal(spec_unseal_of(KIND_PROVIDER, SLICE("p"), &s.provider.api_key, other, &plain),
+                     Q_EPERM);
     spec_show(KIND_PROVIDER, buf_slice(&stored), &shown);
     assert_true(slice_search(buf_slice(&shown), SLICE("\"value\":\"sealed:")) < shown.n);
     /* What was read is applied again: nothing changes. */
@@ -520,7 +523,8 @@ static void test_webhooks(void **state)
     /* It opens nowhere else: not under another name, not as a provider's. */
     assert_int_equal(spec_unseal_of(KIND_WEBHOOK, SLICE("v"), &s.webhook.secret, key, &plain),
                      Q_EPERM);
-    assert_int_equal(spec_unseal(SLICE("w"), &s.webhook.secret, key, &plain), Q_EPERM);
+    assert_int_equal(spec_unseal_of(KIND_PROVIDER, SLICE("w"), &s.webhook.secret, key, &plain),
+                     Q_EPERM);
     spec_show(KIND_WEBHOOK, buf_slice(&stored), &shown);
     assert_true(slice_search(buf_slice(&shown), SLICE("\"value\":\"sealed:")) < shown.n);
     assert_int_equal(spec_seal(KIND_WEBHOOK, SLICE("w"), buf_slice(&shown), buf_slice(&stored), key,

@@ -32,7 +32,7 @@ static void add(uint64_t no, size_t n_max, size_t bytes_max)
     char text[32];
 
     (void)snprintf(text, sizeof text, "text %llu", (unsigned long long)no);
-    chain_add(&t, no, slice_str(text), n_max, bytes_max);
+    chain_add_watched(&t, no, slice_str(text), n_max, bytes_max, NULL, NULL);
 }
 
 /* Returns how many consecutive links verify, starting from the chain's initial hash. */
