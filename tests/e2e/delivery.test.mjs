@@ -64,6 +64,7 @@ test('what a customer pays for a failure', { timeout: 120000 }, async (t) => {
   await run('own', (r) => r.destroy(), ['0', '0', '1'], { team: 'staff' });
   await run('proxy', (r) => r.writeHead(504, { 'content-type': 'text/html' }).end('Timeout'), ['0', '0', '2']);
   await run('cut', begin, ['0.006', '0.003', '2'], { body: streamed, onData: () => open.destroy() });
+  assert.equal((await left('cut')).client_left, false);
   await run('untranslatable', (r) => document(r, { content: null }, 'error'), ['0', '0.1', '0.2'], { path: 'messages' });
   await addProvider('first');
   await addProvider('failover');

@@ -285,12 +285,12 @@ static void req_leave_kept_exchange(struct req *r)
     exchange_free(e);
 }
 
-/* The response is complete, or the client has disconnected. */
+/* The response is complete or aborted, or the client has disconnected. */
 static void req_on_close(struct exchange *e, int status)
 {
     struct req *r = exchange_owner(e);
 
-    if (status != 0) {
+    if (status != 0 && !exchange_aborted(e)) {
         r->record->client_left = true;
         metric_inc(METRIC_client_aborted_total);
     }
