@@ -3,16 +3,14 @@
 #include "base/body/body.h"
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/cure.h"
 #include "base/http/url.h"
 #include "base/mem.h"
 #include "base/net/listener.h"
 #include "base/spec/profile/profile.h"
-#include "base/strmap.h"
 #include "node/admin/advice/advice_address.h"
-#include "node/admin/advice/advice_alert.h"
 #include "node/admin/advice/advice_clamp.h"
 #include "node/admin/advice/advice_grants.h"
+#include "node/admin/advice/advice_i.h"
 #include "node/admin/advice/advice_prepaid.h"
 #include "node/admin/advice/advice_reasoning.h"
 #include "node/admin/advice/advice_shares.h"
@@ -26,7 +24,6 @@
 #include "node/gov/view/view_output.h"
 #include "node/policy/guardrails/schema/schema.h"
 #include "node/policy/quality/quality.h"
-#include "raft/state/budget_request.h"
 
 #define ADVICE_MAX       20
 #define ADVICE_LOOKS_MAX 1000
@@ -34,20 +31,6 @@
 struct advice_known {
     struct advice_known *next;
     struct slice text;
-};
-
-struct advice {
-    const struct fsm *f;
-    const struct view_secrets *secrets;
-    const struct view *newest;
-    struct view *names; /* NULL until advice_names() builds it. */
-    struct arena arena;
-    struct jsonw *w;     /* NULL: warnings are only collected in `known`. */
-    struct strmap known; /* Warnings that are not written. */
-    struct slice hard;   /* A hard budget that needs bounds; "": there is none. */
-    bool hard_usd;       /* And prices. */
-    struct strmap seen;  /* Routes and models that were looked at. */
-    size_t n, n_looks;
 };
 
 /* The raft loop has more to do than this. */
@@ -64,14 +47,14 @@ static bool advice_is_known(struct advice *a, struct slice text)
     return strmap_get(&a->known, text) != NULL;
 }
 
-static void advice_say(struct advice *a, struct slice text)
+void advice_say(struct advice *a, struct slice text)
 {
     if (!advice_is_known(a, text) && a->n++ < ADVICE_MAX) {
         jsonw_slice(a->w, text);
     }
 }
 
-static bool advice_read(struct advice *a, enum kind kind, struct slice name, struct spec *ret)
+bool advice_read(struct advice *a, enum kind kind, struct slice name, struct spec *ret)
 {
     struct errmsg err;
     struct resource r;
@@ -244,7 +227,7 @@ static const char *advice_credential(struct advice *a, const struct spec_provide
     return why;
 }
 
-static bool advice_is_new(struct advice *a, const char *what)
+bool advice_is_new(struct advice *a, const char *what)
 {
     if (strmap_get(&a->seen, slice_str(what)) != NULL) {
         return false;
@@ -636,78 +619,6 @@ static void advice_budget(struct advice *a, struct slice name)
         const char *text = advice_prepaid(a->f, team, &a->arena);
         if (text != NULL) {
             advice_say(a, slice_str(text));
-        }
-    }
-}
-
-static void advice_steps(struct advice *a, struct slice name, const char *cure)
-{
-    struct spec s;
-
-    if (!advice_read(a, KIND_BUDGET, name, &s) || s.budget.step == 0) {
-        return;
-    }
-    if (cure == NULL) {
-        if (advice_read(a, KIND_SETTING, SLICE(SETTING_SELF_SERVICE), &s) && s.setting.enabled) {
-            return;
-        }
-        cure = "enable the setting self_service";
-    }
-    advice_say(a, slice_str(arena_printf(
-                      &a->arena, "budget %.*s: its refusals cannot lead users to self_approve; %s",
-                      SLICE_FMT(name), cure)));
-}
-
-static void advice_alerts(struct advice *a, const struct advice_change *c)
-{
-    for (const struct cmd_resource_op *op = c->ops; op < c->ops + c->n; op++) {
-        struct spec s;
-        const char *text = op->kind == KIND_ALERT && advice_read(a, KIND_ALERT, op->name, &s)
-                               ? advice_alert(&s.alert)
-                               : NULL;
-
-        if (text != NULL) {
-            advice_say(
-                a, slice_str(arena_printf(&a->arena, "alert %.*s: %s", SLICE_FMT(op->name), text)));
-        }
-    }
-}
-
-static bool advice_writes_budget(const struct advice_change *c, struct slice name)
-{
-    for (size_t i = 0; i < c->n; i++) {
-        if (c->ops[i].kind == KIND_BUDGET && slice_eq(c->ops[i].name, name)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* A step is an override, which hides a new limit. No admin has made it, so none expects that. */
-static void advice_steps_taken(struct advice *a, const struct advice_change *c)
-{
-    const struct table *requests = fsm_budget_requests(a->f);
-    char limit[AMOUNT_TEXT_BYTES];
-
-    for (struct budget_request r = {0}; budget_request_next(requests, fsm_now_ms(a->f), &r);) {
-        const struct slice parent = slice_of(r.budget.p, slice_find(r.budget, '/'));
-        struct account_view v;
-        struct spec s;
-
-        if (r.is_self_approved && (r.until_ms == 0 || r.until_ms > fsm_now_ms(a->f)) &&
-            advice_writes_budget(c, parent) && fsm_account_by_budget(a->f, r.budget, &v) == 0 &&
-            v.override_until_ms > 0 && advice_read(a, KIND_BUDGET, parent, &s) &&
-            (v.limit < s.budget.limit || v.limit > s.budget.limit + s.budget.steps_max) &&
-            advice_is_new(a, arena_printf(&a->arena, "steps %.*s", SLICE_FMT(r.budget)))) {
-            advice_say(
-                a,
-                slice_str(arena_printf(
-                    &a->arena,
-                    "budget %.*s: its user has approved a step, and it keeps the limit %s in this "
-                    "window; an admin can run `quoratectl budget override %s --clear --reason "
-                    "changed`",
-                    SLICE_FMT(r.budget), amount_text(v.limit, unit_decimals(v.unit), limit),
-                    cure_quote(&a->arena, r.budget))));
         }
     }
 }

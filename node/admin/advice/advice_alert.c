@@ -1,6 +1,7 @@
-#include "node/admin/advice/advice_alert.h"
+/* Warns of a threshold that is valid, but is unlikely to mean what its author wants. */
+#include "node/admin/advice/advice_i.h"
 
-const char *advice_alert(const struct spec_alert *alert)
+static const char *advice_alert(const struct spec_alert *alert)
 {
     const struct slice above = slice_trim(alert->above), measure = slice_trim(alert->measure);
     const bool is_multiple = slice_ends(above, SLICE("x")) || slice_ends(above, SLICE("X"));
@@ -14,4 +15,19 @@ const char *advice_alert(const struct spec_alert *alert)
         return "it also fires for tiny amounts; set min_value to the least that matters";
     }
     return NULL;
+}
+
+void advice_alerts(struct advice *a, const struct advice_change *c)
+{
+    for (const struct cmd_resource_op *op = c->ops; op < c->ops + c->n; op++) {
+        struct spec s;
+        const char *text = op->kind == KIND_ALERT && advice_read(a, KIND_ALERT, op->name, &s)
+                               ? advice_alert(&s.alert)
+                               : NULL;
+
+        if (text != NULL) {
+            advice_say(
+                a, slice_str(arena_printf(&a->arena, "alert %.*s: %s", SLICE_FMT(op->name), text)));
+        }
+    }
 }

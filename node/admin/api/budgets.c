@@ -6,9 +6,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "base/strmap.h"
 #include "node/admin/api/listing.h"
-#include "node/admin/self/entitlements.h"
 #include "raft/state/child/child.h"
 #include "raft/state/credit.h"
 #include "raft/state/ledger.h"
@@ -16,13 +14,6 @@
 #include "raft/usage/budget_history.h"
 
 #define BUDGET_VALUES 100 /* How many values of a budget with `each` are listed by default. */
-
-struct budget_report { /* The state of one call. */
-    struct call *call;
-    const struct fsm *fsm;
-    struct strmap left;    /* By name: what was left when the budget was last exhausted. */
-    struct strmap changed; /* By name: when it was last adjusted or overridden. */
-};
 
 static void budget_note(struct budget_report *r, struct strmap *map, struct slice name, i128 v)
 {
@@ -42,7 +33,7 @@ static i128 budget_noted(const struct strmap *map, struct slice name, i128 other
     return otherwise;
 }
 
-static void budget_report_begin(struct budget_report *r, struct call *c)
+void budget_report_begin(struct budget_report *r, struct call *c)
 {
     *r = (struct budget_report){.call = c, .fsm = consensus_fsm(c->api->cfg.consensus)};
     strmap_init(&r->left);
@@ -57,7 +48,7 @@ static void budget_report_begin(struct budget_report *r, struct call *c)
     }
 }
 
-static void budget_report_end(struct budget_report *r)
+void budget_report_end(struct budget_report *r)
 {
     strmap_deinit(&r->left);
     strmap_deinit(&r->changed);
@@ -102,7 +93,7 @@ static bool budget_find(struct call *c, struct slice name, struct account_view *
 }
 
 /* Writes null for 0. */
-static void budget_time(struct jsonw *w, const char *key, int64_t ms)
+void budget_time(struct jsonw *w, const char *key, int64_t ms)
 {
     char text[CIVIL_TEXT_BYTES];
 
@@ -117,7 +108,7 @@ static void budget_time(struct jsonw *w, const char *key, int64_t ms)
 
 /* --- status --- */
 
-static void budget_amount(struct jsonw *w, const char *key, i128 v, enum unit u)
+void budget_amount(struct jsonw *w, const char *key, i128 v, enum unit u)
 {
     char text[AMOUNT_TEXT_BYTES];
 
@@ -152,7 +143,7 @@ static void budget_nodes(const struct fsm *f, struct jsonw *w, const struct acco
 }
 
 /* What cannot be spent any more, which includes presumed money. Rounded down: 100 is all of it. */
-static uint64_t budget_percent(const struct account_view *a)
+uint64_t budget_percent(const struct account_view *a)
 {
     i128 used = i128_min(a->posted + a->presumed, (i128)1 << 110);
 
@@ -174,7 +165,7 @@ static void budget_burn(const struct fsm *f, struct jsonw *w, const struct accou
 
 /* A hard budget rarely reaches 0, because the rest is too small for a request. So it also counts as
  * refusing once a node has reported that, until it has more left than it had then. */
-static bool budget_is_refusing(const struct budget_report *r, const struct account_view *a)
+bool budget_is_refusing(const struct budget_report *r, const struct account_view *a)
 {
     const i128 left = a->limit - a->posted;
 
@@ -184,7 +175,7 @@ static bool budget_is_refusing(const struct budget_report *r, const struct accou
 }
 
 /* Returns when the budget was last edited, adjusted, overridden or reset. */
-static int64_t budget_changed_ms(const struct budget_report *r, const struct account_view *a)
+int64_t budget_changed_ms(const struct budget_report *r, const struct account_view *a)
 {
     const struct slice name = a->budget;
     struct resource own = {.changed_ms = 0};
@@ -242,7 +233,7 @@ static void budget_json(const struct budget_report *r, const struct account_view
 }
 
 /* The account of a value gets a new limit only when it is used again, or when its turn comes. */
-static void budget_follow(struct account_view *a, const struct spec_budget *spec)
+void budget_follow(struct account_view *a, const struct spec_budget *spec)
 {
     a->limit = !a->prepaid && a->override_until_ms == 0 ? spec->limit : a->limit;
 }
@@ -554,117 +545,6 @@ static void budget_run_statuses(struct call *c)
     l->parent_name = SLICE("");
     listing_open(c, &l->listing);
     budget_list_start(c, l, budget_list_step, budget_list_end);
-}
-
-/* --- self-service --- */
-
-/* Returns false if @b has no account yet, and then describes the one that it would get. */
-static bool budget_own_account(const struct fsm *f, const struct self_budget *b,
-                               struct account_view *ret)
-{
-    const bool has_account = fsm_account_by_budget(f, b->name, ret) == 0;
-
-    if (!has_account) {
-        *ret = (struct account_view){.unit = b->spec.unit, .limit = b->spec.limit};
-    }
-    if (!ret->live) {
-        budget_follow(ret, &b->spec);
-    }
-    return has_account;
-}
-
-struct budget_step budgets_own_step(const struct call *c, const struct self_budget *b)
-{
-    const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
-    struct account_view a;
-
-    if (c->api->cfg.oidc == NULL) {
-        return (struct budget_step){
-            .refusal = "Without single sign-on, only an admin can raise this budget."};
-    }
-    if (slice_find(c->self->user, '@') == c->self->user.n) {
-        return (struct budget_step){
-            .refusal = "This key's user is no single sign-on address. Ask an admin."};
-    }
-    if (!b->shows_amounts) {
-        return (struct budget_step){.refusal = "Only an admin can raise this budget."};
-    }
-    (void)budget_own_account(f, b, &a);
-    return budget_step_next(&b->spec, &a, fsm_now_ms(f));
-}
-
-static void budget_step_json(struct budget_step step, const struct spec_budget *spec,
-                             struct jsonw *w)
-{
-    jsonw_kobj(w, "self_approve");
-    budget_amount(w, "max_limit", spec->limit + spec->steps_max, spec->unit);
-    if (step.refusal != NULL) {
-        jsonw_kstr(w, "refusal", step.refusal);
-    } else {
-        budget_amount(w, "step", step.amount, spec->unit);
-        budget_amount(w, "next_limit", step.limit, spec->unit);
-    }
-    jsonw_obj_end(w);
-}
-
-static void budget_own_json(const struct call *c, struct budget_report *r,
-                            const struct self_budget *b, struct jsonw *w)
-{
-    const struct spec_budget *spec = &b->spec;
-    char window[WINDOW_TEXT_BYTES];
-    struct account_view a;
-    const bool has_account = budget_own_account(r->fsm, b, &a);
-
-    jsonw_obj(w);
-    jsonw_kslice(w, "name", b->name);
-    if (spec->prepaid) {
-        jsonw_kbool(w, "prepaid", true);
-    }
-    jsonw_kbool(w, "shared", b->value.n + spec->match.user.n + spec->match.key.n == 0);
-    jsonw_kstr(w, "unit", unit_name(spec->unit));
-    jsonw_kstr(w, "mode", spec_mode_name(spec->mode));
-    jsonw_kstr(w, "window", window_text(spec->window.every, spec->window.rolling_ms, window));
-    budget_time(w, "resets_at", a.pending ? 0 : a.resets_at_ms);
-    budget_time(w, "changed_at", has_account ? budget_changed_ms(r, &a) : 0);
-    jsonw_kbool(w, "refusing", has_account && budget_is_refusing(r, &a));
-    if (b->shows_amounts) {
-        budget_amount(w, "limit", a.limit, a.unit);
-        budget_amount(w, "spent", a.posted, a.unit);
-        if (a.doubt > 0) {
-            budget_amount(w, "doubt", a.doubt, a.unit);
-        }
-        if (a.presumed > 0) {
-            budget_amount(w, "presumed", a.presumed, a.unit);
-        }
-        budget_amount(w, "left", i128_max(0, a.limit - a.posted - a.presumed), a.unit);
-        jsonw_ku64(w, "used_percent", budget_percent(&a));
-    }
-    if (b->shows_amounts && spec->step > 0) {
-        budget_step_json(budgets_own_step(c, b), spec, w);
-    }
-    if (b->shows_amounts && spec->prepaid) {
-        const struct credit_pending pending = credit_pending_of(r->fsm, b->name);
-        const i128 charges = a.posted - pending.pusd;
-
-        budget_amount(w, "balance", a.limit - charges - a.presumed, a.unit);
-        budget_amount(w, "charges", charges, a.unit);
-        budget_amount(w, "held", pending.jobs, a.unit);
-        jsonw_kbool(w, "low", a.limit - a.posted < spec->low_balance);
-    }
-    jsonw_obj_end(w);
-}
-
-void budgets_write_own(struct call *c, const struct self_budgets *own, struct jsonw *w)
-{
-    struct budget_report r;
-
-    budget_report_begin(&r, c);
-    jsonw_arr(w);
-    for (size_t i = 0; i < own->n; i++) {
-        budget_own_json(c, &r, &own->v[i], w);
-    }
-    jsonw_arr_end(w);
-    budget_report_end(&r);
 }
 
 /* --- history --- */

@@ -2,7 +2,8 @@
 #ifndef NODE_ADMIN_API_BUDGETS_H_
 #define NODE_ADMIN_API_BUDGETS_H_
 
-#include "base/slice.h"
+#include "base/jsonw.h"
+#include "base/strmap.h"
 #include "raft/state/budget_step.h"
 
 struct call;
@@ -12,5 +13,23 @@ void budgets_not_found(struct call *c, struct slice name);
 /* Raft loop. Returns what the caller may add to their budget @b after a fresh login. */
 struct self_budget;
 struct budget_step budgets_own_step(const struct call *c, const struct self_budget *b);
+
+/* --- for budgets_own.c --- */
+
+struct budget_report { /* The state of one call. */
+    struct call *call;
+    const struct fsm *fsm;
+    struct strmap left;    /* By name: what was left when the budget was last exhausted. */
+    struct strmap changed; /* By name: when it was last adjusted or overridden. */
+};
+
+void budget_report_begin(struct budget_report *r, struct call *c);
+void budget_report_end(struct budget_report *r);
+void budget_time(struct jsonw *w, const char *key, int64_t ms);
+void budget_amount(struct jsonw *w, const char *key, i128 v, enum unit u);
+uint64_t budget_percent(const struct account_view *a);
+bool budget_is_refusing(const struct budget_report *r, const struct account_view *a);
+int64_t budget_changed_ms(const struct budget_report *r, const struct account_view *a);
+void budget_follow(struct account_view *a, const struct spec_budget *spec);
 
 #endif /* NODE_ADMIN_API_BUDGETS_H_ */

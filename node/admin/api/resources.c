@@ -17,7 +17,7 @@
 #include "node/admin/api/queries.h"
 #include "node/admin/api/quotas.h"
 #include "node/admin/api/relief.h"
-#include "node/admin/webhooks/hooks.h"
+#include "node/admin/webhooks/hook_secret.h"
 #include "node/resources/ownership.h"
 #include "node/resources/prompt_versions.h"
 #include "node/telemetry/model/statement.h"
@@ -335,7 +335,7 @@ static int resource_check(struct call *c, struct slice name, const struct spec *
         return rv == 0 && c->within.n > 0 ? resource_check_team_alert(&s->alert, err) : rv;
     }
     if (s->kind == KIND_WEBHOOK) {
-        return hooks_check(name, &s->webhook, gov_seal_key(c->api->cfg.gov), err);
+        return hook_secret_check(name, &s->webhook, gov_seal_key(c->api->cfg.gov), err);
     }
     return resource_check_zones(c, s, err);
 }

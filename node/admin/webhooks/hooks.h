@@ -34,18 +34,10 @@ void hooks_look(struct hooks *h);
 void hooks_stop(struct hooks *h);
 void hooks_free(struct hooks *h); /* Nothing is under way. */
 
-/* Returns Q_EINVAL if the secret is not what the webhook's format needs. */
-int hooks_check(struct slice name, const struct spec_webhook *w, const uint8_t *seal_key,
-                struct errmsg *err);
-
 /* Sends @webhook a test event, once and from this node. @done gets the outcome, with Slack's
  * response in `answer`. Returns Q_EINVAL instead if this node cannot use the webhook.
  * Only the clock of @cfg->loop is used. */
 int hooks_test(const struct hooks_cfg *cfg, const struct resource *webhook,
                void (*done)(struct post *p), void *owner, struct errmsg *err);
-
-/* Exposed for tests: the value of x-quorate-signature. @out holds HOOKS_SIGNATURE_BYTES. */
-#define HOOKS_SIGNATURE_BYTES 96
-void hooks_sign(struct slice secret, int64_t unix_s, struct slice body, char *out);
 
 #endif /* NODE_ADMIN_WEBHOOKS_HOOKS_H_ */

@@ -1,0 +1,32 @@
+/* The state of one search for warnings. Thread: raft. */
+#ifndef NODE_ADMIN_ADVICE_ADVICE_I_H_
+#define NODE_ADMIN_ADVICE_ADVICE_I_H_
+
+#include "base/spec/spec.h"
+#include "base/strmap.h"
+#include "node/admin/advice/advice.h"
+
+struct advice {
+    const struct fsm *f;
+    const struct view_secrets *secrets;
+    const struct view *newest;
+    struct view *names; /* NULL until advice_names() builds it. */
+    struct arena arena;
+    struct jsonw *w;     /* NULL: warnings are only collected in `known`. */
+    struct strmap known; /* Warnings that are not written. */
+    struct slice hard;   /* A hard budget that needs bounds; "": there is none. */
+    bool hard_usd;       /* And prices. */
+    struct strmap seen;  /* Routes and models that were looked at. */
+    size_t n, n_looks;
+};
+
+void advice_say(struct advice *a, struct slice text);
+bool advice_read(struct advice *a, enum kind kind, struct slice name, struct spec *ret);
+bool advice_is_new(struct advice *a, const char *what);
+/* advice_alert.c */
+void advice_alerts(struct advice *a, const struct advice_change *c);
+/* advice_brake.c */
+void advice_steps(struct advice *a, struct slice name, const char *cure);
+void advice_steps_taken(struct advice *a, const struct advice_change *c);
+
+#endif /* NODE_ADMIN_ADVICE_ADVICE_I_H_ */
