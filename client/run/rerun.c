@@ -6,10 +6,7 @@
 #include "base/cure.h"
 #include "client/run/process.h"
 
-#define RERUN_START " " CURE_RUNNER " can run: `"
-#define RERUN_PLAIN                                        \
-    "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ" \
-    "0123456789._-/:@+,*' "
+#define RERUN_START            " " CURE_RUNNER " can run: `"
 #define RERUN_SECRET_BYTES_MIN 8
 
 /* Whether the shell has expanded a secret into @word. The bill often ends up in a log. */
@@ -55,10 +52,14 @@ static const char *rerun_add_flags(const char *command, const struct args *args,
 }
 
 /* A refusal can quote a provider or a client, whose text must not become a command. */
-static bool rerun_is_own(struct slice command)
+static bool rerun_is_own(struct slice command, struct arena *a)
 {
+    for (const char *c = command.p; c < command.p + command.n; c++) {
+        if (strchr("*' ", *c) == NULL && cure_quote(a, slice_of(c, 1))[0] != *c) {
+            return false;
+        }
+    }
     return slice_starts(command, SLICE("quoratectl run --budget ")) &&
-           strspn(command.p, RERUN_PLAIN) >= command.n &&
            slice_search(command, SLICE(" -- ")) >= command.n;
 }
 
@@ -73,7 +74,7 @@ void rerun_complete(struct bill *b, const struct args *args, struct arena *a)
     }
     head = start + strlen(RERUN_START);
     head = arena_strdup(a, slice_of(head, (size_t)(end - head)));
-    if (!rerun_is_own(slice_str(head))) {
+    if (!rerun_is_own(slice_str(head), a)) {
         return;
     }
     head = rerun_add_flags(head, args, a);

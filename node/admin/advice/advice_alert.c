@@ -1,17 +1,21 @@
 /* Warns of a threshold that is valid, but is unlikely to mean what its author wants. */
 #include "node/admin/advice/advice_i.h"
+#include "node/admin/alerts/rule.h"
 
 static const char *advice_alert(const struct spec_alert *alert)
 {
-    const struct slice above = slice_trim(alert->above), measure = slice_trim(alert->measure);
-    const bool is_multiple = slice_ends(above, SLICE("x")) || slice_ends(above, SLICE("X"));
+    struct rule r;
 
-    if (slice_ends(above, SLICE("%")) &&
-        (slice_starts(measure, SLICE("sum")) || slice_starts(measure, SLICE("count")))) {
+    if (rule_read(alert, &r, &(struct errmsg){{0}}) != 0) {
+        return NULL;
+    }
+    if (r.unit == RULE_PERCENT && r.times == 0 && alert->above.n > 0 &&
+        (slice_starts(r.spec.measure, SLICE("sum")) ||
+         slice_starts(r.spec.measure, SLICE("count")))) {
         return "a percentage is a fixed threshold, so 300% means 3; to compare with the usual "
                "hour, write a multiple such as 3x";
     }
-    if (is_multiple && alert->min_value.n == 0 && alert->min_count == 0) {
+    if (r.times > 0 && alert->min_value.n == 0 && alert->min_count == 0) {
         return "it also fires for tiny amounts; set min_value to the least that matters";
     }
     return NULL;

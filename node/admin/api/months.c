@@ -39,7 +39,7 @@ static bool months_parse_exact(struct call *c, struct slice name, uint32_t *ret)
 
 bool months_parse(struct call *c, struct slice name, uint32_t *ret)
 {
-    const struct tz zone = reporting_zone_load(&c->arena);
+    const struct tz zone = month_parse(name, ret) ? (struct tz){0} : reporting_zone_load(&c->arena);
     char text[CIVIL_TEXT_BYTES];
 
     name = named_period_month(name, loop_cluster_ms(c->api->cfg.loop), &zone, text);

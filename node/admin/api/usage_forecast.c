@@ -3,6 +3,7 @@
  * Thread: the admin API's worker, once the Raft loop has copied the usage. */
 #include <stdlib.h>
 
+#include "base/named_period.h"
 #include "node/admin/api/usage_i.h"
 #include "node/gov/view/view_zone.h"
 #include "raft/state/forecast.h"
@@ -196,31 +197,12 @@ static void outlook_read_usage(struct letter *l)
               "[\"count\",\"sum(cost)\",\"min(received)\",\"max(received)\"]}"));
 }
 
-/* Returns NULL, or why the present month of @zone is not known. */
-static const char *outlook_find_month(struct outlook *o, struct slice zone)
-{
-    struct arena *a = &o->call->arena;
-    const char *wrong = period_parse(zone, SLICE(""), SLICE(""), o->now_ms, a, &o->month);
-    char text[CIVIL_TEXT_BYTES];
-    int64_t today_ms = 0, start_ms, end_ms;
-
-    if (wrong == NULL) {
-        const struct slice now = period_hour_text(&o->month, o->now_ms, text);
-
-        o->month_name = arena_slice(a, slice_of(now.p, sizeof "2026-11" - 1));
-        (void)civil_parse_any(arena_join(a, o->month_name, SLICE("-01")), &today_ms);
-        window_bounds(WINDOW_MONTH, today_ms, &start_ms, &end_ms);
-        o->month.from_ms = 1000 * tz_from_local_s(&o->month.tz, start_ms / 1000);
-        o->month.to_ms = 1000 * tz_from_local_s(&o->month.tz, end_ms / 1000);
-    }
-    return wrong;
-}
-
 static void outlook_run(struct call *c)
 {
     const struct fsm *f = consensus_fsm(c->api->cfg.consensus);
     struct outlook *o = outlook_of(c);
-    const char *wrong = outlook_find_month(o, view_zone_name(f, &c->arena));
+    const char *wrong = period_parse(view_zone_name(f, &c->arena), SLICE("this-month"), SLICE(""),
+                                     o->now_ms, &c->arena, &o->month);
     const uint32_t hour = (uint32_t)(o->now_ms / OUTLOOK_HOUR_MS);
 
     if (wrong != NULL) {
@@ -230,6 +212,10 @@ static void outlook_run(struct call *c)
         call_error(c, 404, "not_found", "Team %.*s not found. `quoratectl get teams` lists them.",
                    SLICE_FMT(o->team));
     } else {
+        char text[CIVIL_TEXT_BYTES];
+
+        o->month_name = arena_slice(
+            &c->arena, named_period_month(SLICE("this-month"), o->now_ms, &o->month.tz, text));
         strmap_init(&o->teams);
         o->all = outlook_new_team(o, SLICE(""));
         c->usage = usage_scan_new(f, hour > OUTLOOK_HOURS ? hour - OUTLOOK_HOURS : 0, hour + 1);
