@@ -117,6 +117,8 @@ test("a team's alerts", async (t) => {
     await lead('DELETE', 'alerts/all');
     await cluster.until('the team has all its events', async () => teams.texts.some((text) => /^Alert all .* deleted/.test(text)));
     for (const name of ['chat', 'pager']) assert.ok((await lead('POST', `webhooks/${name}/test`, {})).good);
+    assert.match(JSON.stringify(pager.bodies), /webhook\.test/);
+    assert.deepEqual([...pager.open.values()].filter((p) => p.class === 'webhook.test'), []);
     assert.doesNotMatch(JSON.stringify([teams.bodies, pager.bodies]), /theirs/);
     assert.deepEqual([teams.refused, pager.refused], [[], []]);
     assert.doesNotMatch(cluster.logs(), /sig=hidden/);

@@ -46,20 +46,18 @@ static const char *webhooks_failure(const struct post *p, struct arena *a)
                       : arena_printf(a, "the receiver returned %d", p->status);
 }
 
-static void webhooks_on_response(struct post *p)
+/* Frees @p. Returns NULL if the receiver accepted it. */
+static const char *webhooks_end_post(struct post *p, struct arena *a)
 {
-    struct call *c = p->owner;
-    const char *says;
-    bool good;
+    const char *failure;
 
     p->status = payload_status(p->status, buf_slice(&p->answer));
-    good = p->status >= 200 && p->status < 300;
-    says = good ? "the receiver accepted a test event" : webhooks_failure(p, &c->arena);
+    failure = p->status >= 200 && p->status < 300 ? NULL : webhooks_failure(p, a);
     post_free(p);
-    webhooks_answer(c, good, says);
+    return failure;
 }
 
-static void webhooks_run_test(struct call *c)
+static void webhooks_send(struct call *c, bool resolves, void (*done)(struct post *p))
 {
     const struct hooks_cfg cfg = {.loop = c->api->cfg.loop,
                                   .consensus = c->api->cfg.consensus,
@@ -69,15 +67,45 @@ static void webhooks_run_test(struct call *c)
                                   .version = c->api->cfg.version};
     struct errmsg err = {{0}};
     struct resource webhook;
+    int rv;
 
     if (!fsm_get(consensus_fsm(cfg.consensus), KIND_WEBHOOK, c->member, &webhook) ||
         !subtree_shows(c, KIND_WEBHOOK, c->member)) {
         call_error(c, 404, "not_found",
                    "Webhook %.*s not found. `quoratectl get webhooks` lists them.",
                    SLICE_FMT(c->member));
-    } else if (hooks_test(&cfg, &webhook, webhooks_on_response, c, &err) != 0) {
-        webhooks_answer(c, false, err.text);
+    } else if ((rv = hooks_test(&cfg, &webhook, resolves, done, c, &err)) != 0) {
+        webhooks_answer(c, rv == Q_ENOENT,
+                        rv == Q_ENOENT ? "the receiver accepted a test event" : err.text);
     }
+}
+
+static void webhooks_on_resolved(struct post *p)
+{
+    struct call *c = p->owner;
+    const char *failure = webhooks_end_post(p, &c->arena);
+
+    webhooks_answer(c, failure == NULL,
+                    failure == NULL
+                        ? "the receiver accepted a test incident and its resolution"
+                        : arena_printf(&c->arena, "the test incident is still open: %s", failure));
+}
+
+static void webhooks_on_response(struct post *p)
+{
+    struct call *c = p->owner;
+    const char *failure = webhooks_end_post(p, &c->arena);
+
+    if (failure != NULL) {
+        webhooks_answer(c, false, failure);
+    } else {
+        webhooks_send(c, true, webhooks_on_resolved);
+    }
+}
+
+static void webhooks_run_test(struct call *c)
+{
+    webhooks_send(c, false, webhooks_on_response);
 }
 
 void webhooks_test(struct call *c, struct slice name)

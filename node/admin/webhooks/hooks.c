@@ -25,7 +25,6 @@
 #define HOOKS_BACKOFF_MS_MIN     1000
 #define HOOKS_BACKOFF_MS_MAX     (5 * 60 * 1000)
 #define HOOKS_GIVE_UP_MS         (24ll * 3600 * 1000)
-#define HOOKS_TEST_EVENT         "webhook.test"
 #define HOOKS_BODY_MAX           (2u << 20)
 #define HOOKS_REFUSALS_FREE      3 /* After more in a row, each entry waits for a backoff. */
 #define HOOKS_RETRY_AFTER_MS_MAX (3600 * 1000)
@@ -509,7 +508,7 @@ static void hook_post_audit(struct hook *k, const struct fsm *f)
 
 /* --- tests --- */
 
-static void hook_send_test(struct hook *k, struct post *p)
+static void hook_send_test(struct hook *k, struct post *p, const char *type)
 {
     char at[CIVIL_TEXT_BYTES];
     struct buf event;
@@ -520,15 +519,15 @@ static void hook_send_test(struct hook *k, struct post *p)
     jsonw_init(&w, &event);
     jsonw_obj(&w);
     jsonw_kstr(&w, "id", "0");
-    jsonw_kstr(&w, "type", HOOKS_TEST_EVENT);
+    jsonw_kstr(&w, "type", type);
     jsonw_kstr(&w, "at", at);
     jsonw_kstr(&w, "webhook", k->name);
     jsonw_obj_end(&w);
-    hook_send(k, p, 0, HOOKS_TEST_EVENT, buf_slice(&event));
+    hook_send(k, p, 0, type, buf_slice(&event));
     buf_deinit(&event);
 }
 
-int hooks_test(const struct hooks_cfg *cfg, const struct resource *webhook,
+int hooks_test(const struct hooks_cfg *cfg, const struct resource *webhook, bool resolves,
                void (*done)(struct post *p), void *owner, struct errmsg *err)
 {
     struct hooks alone = {.cfg = *cfg};
@@ -538,8 +537,11 @@ int hooks_test(const struct hooks_cfg *cfg, const struct resource *webhook,
     list_init(&alone.list);
     k = hook_add(&alone, webhook, err);
     rv = k->usable ? 0 : Q_EINVAL;
-    if (rv == 0) {
-        hook_send_test(k, post_new(cfg->poster, done, owner));
+    if (resolves && k->format != WEBHOOK_PAGERDUTY) {
+        rv = Q_ENOENT;
+    } else if (rv == 0) {
+        hook_send_test(k, post_new(cfg->poster, done, owner),
+                       resolves ? "webhook.tested" : "webhook.test");
     }
     hook_free(k);
     return rv;

@@ -110,12 +110,13 @@ static void payload_pagerduty(const struct payload_receiver *to, yyjson_val *eve
 {
     const struct slice type = json_slice(yyjson_obj_get(event, "type"));
     const bool begins = field_is_word("alert.firing breaker.opened", type);
-    const bool ends = field_is_word("alert.resolved breaker.closed", type);
-    const char *severity = slice_eq(type, SLICE("webhook.test")) ? "info" : "warning";
+    const bool ends = field_is_word("alert.resolved breaker.closed webhook.tested", type);
+    const bool is_test = slice_eq(type, SLICE("webhook.test"));
+    const char *severity = is_test ? "info" : "warning";
 
     jsonw_kslice(w, "routing_key", to->key);
     jsonw_kstr(w, "event_action", ends ? "resolve" : "trigger");
-    payload_dedup_key(to->cluster, event, begins || ends, w);
+    payload_dedup_key(to->cluster, event, begins || ends || is_test, w);
     if (ends) {
         return;
     }
