@@ -284,6 +284,21 @@ static int usage_show_empty_focus(struct cli *cli)
 
 /* --- the fields that only the request log knows --- */
 
+#define USAGE_RECORDS_NOTE                                                                     \
+    "this report is from the request log, so it covers only the records that are still kept, " \
+    "without corrections from invoices"
+
+/* Corrections belong to whole months, so a report on the last few days needs no note. */
+static int usage_note_records(const struct cli *cli)
+{
+    const char *since = cli_opt(cli, OPT_SINCE);
+    uint64_t ms;
+
+    return since == NULL || (scan_duration_ms(slice_str(since), &ms) == 0 && ms < 28 * 86400000ull)
+               ? CLI_OK
+               : cli_fail(CLI_OK, USAGE_RECORDS_NOTE);
+}
+
 /* Whether a list such as "team,model" or "team=a,user=b" has a name that matches @pattern. */
 static bool usage_names(const char *list, const char *pattern)
 {
@@ -376,7 +391,7 @@ static int usage_from_records(struct cli *cli, struct usage_by *by)
 
     rc = rc == CLI_OK ? usage_show_records(cli, by, yyjson_doc_get_root(doc)) : rc;
     yyjson_doc_free(doc);
-    return rc;
+    return rc == CLI_OK ? usage_note_records(cli) : rc;
 }
 
 /* The ledger has only the models that were served. Returns USAGE_NOT_SHOWN unless the node says
@@ -389,8 +404,7 @@ static int usage_by_model_asked(struct cli *cli, struct usage_by *by, yyjson_val
     if (yyjson_is_true(yyjson_obj_get(ledger, "needs_records")) && !usage_needs_ledger(cli) &&
         usage_get_records(cli, &doc) == CLI_OK &&
         yyjson_arr_size(yyjson_obj_get(yyjson_doc_get_root(doc), "items")) > 0) {
-        (void)cli_fail(CLI_OK, "this report is from the request log, so it covers only the records "
-                               "that are still kept");
+        (void)cli_fail(CLI_OK, USAGE_RECORDS_NOTE);
         rc = usage_show_records(cli, by, yyjson_doc_get_root(doc));
     }
     yyjson_doc_free(doc);
@@ -510,6 +524,7 @@ int cmd_usage(struct cli *cli)
     if (usage_names(by_text, "part") || usage_names(by_text, "turn")) {
         rc = usage_add_period(cli, &question);
         rc = rc ? rc : cmd_parts(cli, buf_slice(&question));
+        rc = rc ? rc : usage_note_records(cli);
     } else if (usage_mentions(cli, "session") || usage_mentions(cli, "agent") ||
                usage_mentions(cli, "subagent")) {
         rc = usage_from_records(cli, &by); /* Nodes of earlier versions do not say so. */

@@ -114,6 +114,9 @@ test('a quarter in Tokyo', { timeout: 300_000, skip: !FAKETIME && 'it needs libf
     }
     const dated = await c.ctl('usage', '--since', '2031-01-01', '--until', '2031-04-01', '-o', 'json');
     assert.deepEqual([JSON.parse(dated.out), /Corrections are left out/.test(dated.err)], [before.rows, true]);
+    for (const by of ['session', 'status', 'part']) {
+      assert.match((await c.ctl('usage', '--since', 'last-quarter', '--by', by)).err, /without corrections/, by);
+    }
     const unknown = await get('usage?since=2031-Q1&filter=user=ann,tag.centre!=x');
     assert.deepEqual([unknown.rows[0].corrected_cost_usd, /are left out/.test(unknown.warning)], [undefined, true]);
     assert.match(await ctl('usage', '--since', 'last-quarter'), /COST USD +CORRECTIONS +CORRECTED COST[^]*\na +m +6 .* 6 +-0\.5 +5\.5 /);
