@@ -293,8 +293,9 @@ struct req_error refusal_of_budget(struct req *r, const struct gov_refusal *why,
     }
     if (gov_refusal_must_wait(why)) {
         e = refusal_error(r, 429, "budget_reserved",
-                          "Credit of the prepaid budget %s (%s) is withheld for requests whose "
-                          "outcome is not known yet. No payment is needed. Retry later.",
+                          "Credit of the prepaid budget %s (%s) is reserved or presumed spent for "
+                          "requests whose outcome is not known yet. No payment is needed. "
+                          "Retry later.",
                           why->budget, why->scope);
         e.should_retry = 1;
         e.retry_after_s = RESERVED_RETRY_S_MAX;
