@@ -5,6 +5,8 @@
 #   sudo chown -R 65532 packaging/compose/secrets          # who runs in the containers
 #   docker compose -f packaging/compose/compose.yaml up -d
 #   docker compose -f packaging/compose/compose.yaml exec n1 quoratectl cluster status
+#
+# The dashboard is not published. A brake's link needs it: set tls, oidc, listen.admin and advertise.admin, and publish port 8081.
 name: quorate
 
 x-node: &node

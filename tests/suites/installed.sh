@@ -56,7 +56,7 @@ package_is_whole() {
     local file
     dpkg-deb -c "$package" | awk '{ print $6 }' >"$dir/files" && dpkg-deb -x "$package" "$dir/package" && dpkg-deb -e "$package" "$dir/control" || return 1
     for file in usr/bin/quorated usr/bin/quoratectl usr/lib/systemd/system/quorated.service etc/quorate/quorated.yaml usr/share/man/man8/quorated.8.gz \
-        usr/share/doc/quorate/copyright usr/share/quorate/certify usr/share/quorate/observe/rules.yml; do
+        usr/share/doc/quorate/{copyright,llms.txt} usr/share/quorate/certify usr/share/quorate/observe/rules.yml; do
         grep -qx "./$file" "$dir/files" || { echo "there is no $file"; return 1; }
     done
     grep -q '^ExecStart=/usr/bin/quorated ' "$dir/package/usr/lib/systemd/system/quorated.service" || return 1

@@ -37,6 +37,7 @@ cluster:
 
 # Any setting of quorated.yaml (docs/reference/configuration.md), for all nodes.
 # workers follows a pod's CPU limit, and is 2 without one.
+# Links to the dashboard, such as a brake's, need advertise.admin: the https URL at which you expose the Service NAME-admin.
 settings: {}
 # How long a stopping pod waits for streams in flight.
 drainSeconds: 600
