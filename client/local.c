@@ -5,7 +5,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/arena.h"
 #include "base/split.h"
 #include "base/textfile.h"
 #include "client/cli.h"
@@ -74,26 +73,31 @@ static bool local_are_loopback(const char *urls)
     return urls[0] != 0;
 }
 
+bool local_parse(struct slice text, struct arena *a, struct local_env *ret)
+{
+    ret->gateways = local_value(text, "QUORATE_GATEWAYS", a);
+    ret->endpoint = local_value(text, "QUORATE_ENDPOINT", a);
+    ret->key = local_value(text, "QUORATE_KEY", a);
+    return local_are_loopback(ret->gateways) &&
+           (ret->endpoint[0] == 0 || local_are_loopback(ret->endpoint));
+}
+
 /* A file that came with somebody's repository is not private, and must not redirect anything. */
 static bool local_load(const char *directory, struct arena *a)
 {
-    const char *file = arena_printf(a, "%s/env", directory), *gateways, *endpoint;
+    const char *file = arena_printf(a, "%s/env", directory);
+    struct local_env env;
     char space[4096];
     struct slice text;
     struct stat st;
 
     if (stat(file, &st) != 0 || st.st_uid != geteuid() || (st.st_mode & 077) != 0 ||
-        textfile_read(file, space, sizeof space, &text) != 0) {
+        textfile_read(file, space, sizeof space, &text) != 0 || !local_parse(text, a, &env)) {
         return false;
     }
-    gateways = local_value(text, "QUORATE_GATEWAYS", a);
-    endpoint = local_value(text, "QUORATE_ENDPOINT", a);
-    if (!local_are_loopback(gateways) || (endpoint[0] != 0 && !local_are_loopback(endpoint))) {
-        return false;
-    }
-    (void)setenv("QUORATE_GATEWAYS", gateways, 1);
-    (void)setenv("QUORATE_KEY", local_value(text, "QUORATE_KEY", a), 0);
-    (void)setenv("QUORATE_ENDPOINT", endpoint, 0);
+    (void)setenv("QUORATE_GATEWAYS", env.gateways, 1);
+    (void)setenv("QUORATE_KEY", env.key, 0);
+    (void)setenv("QUORATE_ENDPOINT", env.endpoint, 0);
     (void)setenv("QUORATE_TOKEN_FILE", arena_printf(a, "%s/admin.token", directory), 0);
     (void)cli_fail(CLI_OK, "note: using the development cluster of %s", file);
     return true;
