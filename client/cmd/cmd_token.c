@@ -127,6 +127,11 @@ int cmd_token_delete(struct cli *cli)
     cli->probes = false;
     if (rc == CLI_OK) {
         terminal_printf("%s: logged out\n", name);
+        if (yyjson_obj_get(yyjson_doc_get_root(doc), "ended") == NULL &&
+            yyjson_arr_size(yyjson_obj_get(yyjson_doc_get_root(doc), "issued_keys")) == 0) {
+            (void)cli_fail(CLI_OK,
+                           "warning: no token or key of %s was reported; check the spelling", name);
+        }
     } else if (!is_address && (rc == CLI_NO_MATCH || rc == CLI_REFUSED)) {
         rc = token_delete_at(cli, "/admin/v1/tokens", &doc);
         if (rc == CLI_OK) {

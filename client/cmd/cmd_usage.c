@@ -520,6 +520,9 @@ int cmd_usage(struct cli *cli)
         return cli_fail(CLI_USAGE, "--by must be a list of dimensions such as team,model, not '%s'",
                         by_text);
     }
+    if (cli_opt(cli, OPT_UNTIL) && named_period_is(slice_str(cli_opt(cli, OPT_UNTIL)))) {
+        (void)cli_fail(CLI_OK, "note: the report ends before %s begins", cli_opt(cli, OPT_UNTIL));
+    }
     buf_init(&question, CLI_PATH_BYTES_MAX);
     if (usage_names(by_text, "part") || usage_names(by_text, "turn")) {
         rc = usage_add_period(cli, &question);

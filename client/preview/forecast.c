@@ -393,6 +393,24 @@ static void forecast_add_caveats(struct forecast *f, yyjson_val *report)
     }
 }
 
+/* "No difference" must not be read as a test of a route that nobody has asked for. */
+static void forecast_add_new_routes(struct forecast *f, yyjson_val *resources)
+{
+    yyjson_val *v;
+    size_t i, n;
+
+    yyjson_arr_foreach(resources, i, n, v)
+    {
+        if (yyjson_equals_str(yyjson_obj_get(v, "kind"), "route") &&
+            yyjson_is_null(yyjson_obj_get(v, "was"))) {
+            forecast_add_name(f, "The new route ", yyjson_obj_get(v, "name"));
+            buf_add_str(
+                &f->out,
+                " moved no request. To preview it, give it a name that clients send now.\n");
+        }
+    }
+}
+
 void forecast_print(yyjson_val *result, struct slice diff, bool is_markdown, const char *endpoint)
 {
     struct forecast f = {
@@ -415,6 +433,9 @@ void forecast_print(yyjson_val *result, struct slice diff, bool is_markdown, con
         buf_add_str(&f.out, "The effect is unknown: the period has no requests to replay.\n");
     } else {
         forecast_add_differences(&f, report);
+        if (yyjson_arr_size(yyjson_obj_get(report, "differences")) == 0) {
+            forecast_add_new_routes(&f, yyjson_obj_get(result, "resources"));
+        }
         forecast_add_coverage(&f.out, report);
     }
     forecast_add_caveats(&f, report);

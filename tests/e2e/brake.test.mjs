@@ -272,6 +272,7 @@ test('without single sign-on, only an admin can raise it', async (t) => {
   for (const [more, why] of [[{ self_approve_max: undefined }, /self_approve_max: expected the most/], [{ self_approve_max: 1 }, /at least self_approve/],
     [{ self_approve: undefined }, /only with self_approve/], [{ self_approve: 0 }, /above 0/], [{ each: undefined }, /one person's/],
     [{ each: 'session' }, /one person's/], [{ mode: 'soft' }, /only for mode hard/]]) await assert.rejects(apply(more), why);
+  assert.match((await c.apply({ kind: 'budget', name: 'brake', spec: BRAKE })).warnings.join(), /self_service, and .*single sign-on/);
   assert.match((await apply({ limit: 0 })).warnings.join(), /self_approve.*single sign-on/);
   const { secret } = await c.key({ team: 'a', user: 'ann@corp.example' }), budget = 'brake/ann@corp.example';
   assert.match((await chat(c.nodes[0], secret, 'sim/echo')).text, /^(?!.*#\/approve).*budget ask/);

@@ -114,6 +114,7 @@ test('a quarter in Tokyo', { timeout: 300_000, skip: !FAKETIME && 'it needs libf
     }
     const dated = await c.ctl('usage', '--since', '2031-01-01', '--until', '2031-04-01', '-o', 'json');
     assert.deepEqual([JSON.parse(dated.out), /Corrections are left out/.test(dated.err)], [before.rows, true]);
+    assert.match((await c.ctl('usage', '--since', '2031-01', '--until', '2031-03')).err, /ends before 2031-03 begins/);
     for (const by of ['session', 'status', 'part']) {
       assert.match((await c.ctl('usage', '--since', 'last-quarter', '--by', by)).err, /without corrections/, by);
     }

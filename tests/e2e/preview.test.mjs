@@ -41,6 +41,10 @@ test('previews of recorded requests', async (t) => {
     fs.writeFileSync(file, configuration);
     assert.match(await ctl(`diff -f ${file} --replay 1h --fail-on refusals --fail-on cost=+0% --fail-on unknown --exit-code`), /No difference.*\n\nReplayed 10 requests/);
   });
+  await t.test('a new route that nobody asked for is pointed out', async () => {
+    const file = fileOf({ kind: 'route', name: 'unasked', spec: { targets: [{ model: 'main/large' }] } });
+    assert.match(await ctl(`diff -f ${file} --replay 1h`), /The new route unasked moved no request/);
+  });
   await t.test('new refusals fail', async () => {
     assert.match(await set('budget calls limit=7 --fail-on refusals', 1),
       /\+ limit: 7\n[^]*budget calls +would have refused (about )?3 more requests of 1 key \(ci\), first on .* UTC\n[^]*refusals failed: 3 requests/);

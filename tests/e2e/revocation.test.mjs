@@ -95,6 +95,7 @@ test('token delete revokes a user with any name', async () => {
 
   await c.admin('POST', 'tokens', { name: 'ci', role: 'read' });
   assert.deepEqual(await c.ctl('token', 'delete', 'ci').then(({ code, out, err }) => [code, out, err]), [0, 'token ci: deleted\n', '']);
+  assert.match((await c.ctl('token', 'delete', 'nobody@corp.example')).err, /check the spelling/);
   const unknown = await c.ctl('token', 'delete', 'nobody');
   assert.equal(unknown.code, 1);
   assert.match(unknown.err, /There is no token nobody/);

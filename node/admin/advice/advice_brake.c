@@ -10,11 +10,11 @@ void advice_steps(struct advice *a, struct slice name, const char *cure)
     if (!advice_read(a, KIND_BUDGET, name, &s) || s.budget.step == 0) {
         return;
     }
-    if (cure == NULL) {
-        if (advice_read(a, KIND_SETTING, SLICE(SETTING_SELF_SERVICE), &s) && s.setting.enabled) {
-            return;
-        }
-        cure = "enable the setting self_service";
+    if (!advice_read(a, KIND_SETTING, SLICE(SETTING_SELF_SERVICE), &s) || !s.setting.enabled) {
+        cure = arena_printf(&a->arena, "enable the setting self_service%s%s",
+                            cure != NULL ? ", and " : "", cure != NULL ? cure : "");
+    } else if (cure == NULL) {
+        return;
     }
     advice_say(a, slice_str(arena_printf(
                       &a->arena, "budget %.*s: its refusals cannot lead users to self_approve; %s",
