@@ -33,7 +33,7 @@ static i128 budget_noted(const struct strmap *map, struct slice name, i128 other
     return otherwise;
 }
 
-void budget_report_begin(struct budget_report *r, struct call *c)
+void budgets_report_begin(struct budget_report *r, struct call *c)
 {
     *r = (struct budget_report){.call = c, .fsm = consensus_fsm(c->api->cfg.consensus)};
     strmap_init(&r->left);
@@ -48,7 +48,7 @@ void budget_report_begin(struct budget_report *r, struct call *c)
     }
 }
 
-void budget_report_end(struct budget_report *r)
+void budgets_report_end(struct budget_report *r)
 {
     strmap_deinit(&r->left);
     strmap_deinit(&r->changed);
@@ -93,7 +93,7 @@ static bool budget_find(struct call *c, struct slice name, struct account_view *
 }
 
 /* Writes null for 0. */
-void budget_time(struct jsonw *w, const char *key, int64_t ms)
+void budgets_time(struct jsonw *w, const char *key, int64_t ms)
 {
     char text[CIVIL_TEXT_BYTES];
 
@@ -108,7 +108,7 @@ void budget_time(struct jsonw *w, const char *key, int64_t ms)
 
 /* --- status --- */
 
-void budget_amount(struct jsonw *w, const char *key, i128 v, enum unit u)
+void budgets_amount(struct jsonw *w, const char *key, i128 v, enum unit u)
 {
     char text[AMOUNT_TEXT_BYTES];
 
@@ -131,11 +131,11 @@ static void budget_nodes(const struct fsm *f, struct jsonw *w, const struct acco
         jsonw_obj(w);
         jsonw_kslice(w, "node", nodes[i].node);
         jsonw_ku64(w, "incarnation", nodes[i].inc);
-        budget_amount(w, "granted", nodes[i].G, a->unit);
-        budget_amount(w, "settled", nodes[i].S, a->unit);
-        budget_amount(w, "returned", nodes[i].R, a->unit);
-        budget_amount(w, "held", nodes[i].G - nodes[i].S - nodes[i].R, a->unit);
-        budget_amount(w, "presumed", nodes[i].presumed, a->unit);
+        budgets_amount(w, "granted", nodes[i].G, a->unit);
+        budgets_amount(w, "settled", nodes[i].S, a->unit);
+        budgets_amount(w, "returned", nodes[i].R, a->unit);
+        budgets_amount(w, "held", nodes[i].G - nodes[i].S - nodes[i].R, a->unit);
+        budgets_amount(w, "presumed", nodes[i].presumed, a->unit);
         jsonw_obj_end(w);
     }
     jsonw_arr_end(w);
@@ -143,7 +143,7 @@ static void budget_nodes(const struct fsm *f, struct jsonw *w, const struct acco
 }
 
 /* What cannot be spent any more, which includes presumed money. Rounded down: 100 is all of it. */
-uint64_t budget_percent(const struct account_view *a)
+uint64_t budgets_percent(const struct account_view *a)
 {
     i128 used = i128_min(a->posted + a->presumed, (i128)1 << 110);
 
@@ -156,16 +156,16 @@ static void budget_burn(const struct fsm *f, struct jsonw *w, const struct accou
     /* The released fields cannot be null, so without a forecast they have the burn rate. */
     const i128 rate = i128_max(forecast.trend_ph, forecast.rise_ph);
 
-    budget_amount(w, "burn_per_hour", a->burn_ph, a->unit);
-    budget_amount(w, "forecast_per_hour", rate >= 0 ? rate : a->burn_ph, a->unit);
+    budgets_amount(w, "burn_per_hour", a->burn_ph, a->unit);
+    budgets_amount(w, "forecast_per_hour", rate >= 0 ? rate : a->burn_ph, a->unit);
     jsonw_ki64(w, "forecast_period_s", (rate >= 0 ? forecast.period_ms : LEDGER_BURN_MS) / 1000);
-    budget_time(w, "exhausted_at", forecast.runs_out_ms);
+    budgets_time(w, "exhausted_at", forecast.runs_out_ms);
     forecast_write(&forecast, unit_decimals(a->unit), w);
 }
 
 /* A hard budget rarely reaches 0, because the rest is too small for a request. So it also counts as
  * refusing once a node has reported that, until it has more left than it had then. */
-bool budget_is_refusing(const struct budget_report *r, const struct account_view *a)
+bool budgets_is_refusing(const struct budget_report *r, const struct account_view *a)
 {
     const i128 left = a->limit - a->posted;
 
@@ -175,7 +175,7 @@ bool budget_is_refusing(const struct budget_report *r, const struct account_view
 }
 
 /* Returns when the budget was last edited, adjusted, overridden or reset. */
-int64_t budget_changed_ms(const struct budget_report *r, const struct account_view *a)
+int64_t budgets_changed_ms(const struct budget_report *r, const struct account_view *a)
 {
     const struct slice name = a->budget;
     struct resource own = {.changed_ms = 0};
@@ -191,7 +191,7 @@ static void budget_credit_json(const struct budget_report *r, i128 left,
 {
     jsonw_kbool(w, "prepaid", true);
     jsonw_kbool(w, "suspended", credit_suspended_ms(r->fsm) > 0);
-    budget_amount(w, "balance", left + pending.pusd, UNIT_USD);
+    budgets_amount(w, "balance", left + pending.pusd, UNIT_USD);
 }
 
 static void budget_json(const struct budget_report *r, const struct account_view *a,
@@ -209,31 +209,31 @@ static void budget_json(const struct budget_report *r, const struct account_view
         budget_credit_json(r, a->limit - a->posted - a->presumed, credit_pending_of(r->fsm, name),
                            w);
     }
-    budget_amount(w, "limit", a->limit, a->unit);
+    budgets_amount(w, "limit", a->limit, a->unit);
     if (a->override_until_ms > 0) {
-        budget_amount(w, "stated_limit", a->base, a->unit);
-        budget_time(w, "override_until", a->override_until_ms);
+        budgets_amount(w, "stated_limit", a->base, a->unit);
+        budgets_time(w, "override_until", a->override_until_ms);
     }
-    budget_amount(w, "spent", a->posted, a->unit);
-    budget_amount(w, "unconfirmed", a->unsure - a->doubt, a->unit);
-    budget_amount(w, "doubt", a->doubt, a->unit);
-    jsonw_ku64(w, "used_percent", budget_percent(a));
-    budget_amount(w, "held", a->held, a->unit);
-    budget_amount(w, "presumed", a->presumed, a->unit);
-    budget_amount(w, "left", i128_max(0, a->limit - a->posted - a->presumed), a->unit);
-    budget_amount(w, "overrun",
-                  a->mode == SPEC_MODE_HARD ? a->overrun : i128_max(0, a->posted - a->limit),
-                  a->unit); /* Of others the ledger counts all as beyond credit: none is granted. */
+    budgets_amount(w, "spent", a->posted, a->unit);
+    budgets_amount(w, "unconfirmed", a->unsure - a->doubt, a->unit);
+    budgets_amount(w, "doubt", a->doubt, a->unit);
+    jsonw_ku64(w, "used_percent", budgets_percent(a));
+    budgets_amount(w, "held", a->held, a->unit);
+    budgets_amount(w, "presumed", a->presumed, a->unit);
+    budgets_amount(w, "left", i128_max(0, a->limit - a->posted - a->presumed), a->unit);
+    budgets_amount(
+        w, "overrun", a->mode == SPEC_MODE_HARD ? a->overrun : i128_max(0, a->posted - a->limit),
+        a->unit); /* Of others the ledger counts all as beyond credit: none is granted. */
     budget_burn(r->fsm, w, a);
-    budget_time(w, "resets_at", a->pending ? 0 : a->resets_at_ms);
-    budget_time(w, "changed_at", budget_changed_ms(r, a));
-    jsonw_kbool(w, "refusing", budget_is_refusing(r, a));
+    budgets_time(w, "resets_at", a->pending ? 0 : a->resets_at_ms);
+    budgets_time(w, "changed_at", budgets_changed_ms(r, a));
+    jsonw_kbool(w, "refusing", budgets_is_refusing(r, a));
     budget_nodes(r->fsm, w, a);
     jsonw_obj_end(w);
 }
 
 /* The account of a value gets a new limit only when it is used again, or when its turn comes. */
-void budget_follow(struct account_view *a, const struct spec_budget *spec)
+void budgets_follow(struct account_view *a, const struct spec_budget *spec)
 {
     a->limit = !a->prepaid && a->override_until_ms == 0 ? spec->limit : a->limit;
 }
@@ -259,12 +259,12 @@ static void budget_run_status(struct call *c)
         return;
     }
     if (budget_read_parent(c, a.budget, &parent)) {
-        budget_follow(&a, &parent.budget);
+        budgets_follow(&a, &parent.budget);
     }
-    budget_report_begin(&r, c);
+    budgets_report_begin(&r, c);
     jsonw_init(&w, &c->out);
     budget_json(&r, &a, &w);
-    budget_report_end(&r);
+    budgets_report_end(&r);
     call_answer(c, 200);
 }
 
@@ -339,12 +339,12 @@ static void budget_summary_add(const struct budget_report *r, struct budget_summ
 {
     struct account_view a = s->at;
 
-    budget_follow(&a, &s->spec.budget);
+    budgets_follow(&a, &s->spec.budget);
     if (s->n_top == 2 * s->limit) {
         budget_summary_rank(s);
     }
     s->top[s->n_top] =
-        (struct budget_value){a.acct, budget_percent(&a), a.posted, budget_is_refusing(r, &a)};
+        (struct budget_value){a.acct, budgets_percent(&a), a.posted, budgets_is_refusing(r, &a)};
     s->n_refusing += s->top[s->n_top++].is_refusing;
     s->n++;
     s->spent += a.posted;
@@ -369,10 +369,10 @@ static void budget_summary_totals(const struct budget_report *r, const struct bu
         budget_credit_json(r, totals.credit - totals.charges - totals.presumed,
                            credit_pending_of_budget(r->fsm, s->name), w);
     }
-    budget_amount(w, "presumed", b->prepaid ? totals.presumed : s->presumed, b->unit);
-    budget_amount(w, "limit", b->limit, b->unit);
-    budget_amount(w, "spent", b->prepaid ? totals.charges : s->spent, b->unit);
-    budget_amount(w, "doubt", s->doubt, b->unit);
+    budgets_amount(w, "presumed", b->prepaid ? totals.presumed : s->presumed, b->unit);
+    budgets_amount(w, "limit", b->limit, b->unit);
+    budgets_amount(w, "spent", b->prepaid ? totals.charges : s->spent, b->unit);
+    budgets_amount(w, "doubt", s->doubt, b->unit);
     jsonw_ku64(w, "values", b->prepaid ? totals.accounts : s->n);
     jsonw_ku64(w, "refusing_values", s->n_refusing);
 }
@@ -397,7 +397,7 @@ static void budget_summary_step(const struct budget_report *r, struct budget_sum
         s->stage = SUMMARY_WRITING;
     } else if (s->n_written < s->n_top) {
         (void)fsm_account_by_id(r->fsm, s->top[s->n_written++].acct, &s->at);
-        budget_follow(&s->at, &s->spec.budget);
+        budgets_follow(&s->at, &s->spec.budget);
         budget_json(r, &s->at, w);
     } else {
         jsonw_arr_end(w);
@@ -418,7 +418,7 @@ static void budget_list_start(struct call *c, struct budget_list *l, bool (*step
                               void (*end)(struct call *c))
 {
     l->summary.top = arena_alloc(&c->arena, 2 * l->summary.limit * sizeof *l->summary.top);
-    budget_report_begin(&l->report, c);
+    budgets_report_begin(&l->report, c);
     listing_start(c, &l->listing, step, end);
 }
 
@@ -432,7 +432,7 @@ static bool budget_values_step(struct call *c)
 
 static void budget_values_end(struct call *c)
 {
-    budget_report_end(&budget_list_of(c)->report);
+    budgets_report_end(&budget_list_of(c)->report);
 }
 
 static void budget_run_values(struct call *c)
@@ -485,7 +485,7 @@ static void budget_list_value(struct call *c, struct budget_list *l)
     if (fsm_account_by_budget(l->report.fsm, l->at, &a) == 0 &&
         (a.live || (!a.prepaid && budget_value_counts(&a, &l->parent.budget))) &&
         page_take(&l->listing.page, l->at)) {
-        budget_follow(&a, &l->parent.budget);
+        budgets_follow(&a, &l->parent.budget);
         budget_json(&l->report, &a, &l->listing.w);
     }
 }
@@ -556,11 +556,11 @@ static void budget_periods(struct jsonw *w, const char *key, const struct budget
     jsonw_arr(w);
     for (size_t i = 0; i < n; i++) {
         jsonw_obj(w);
-        budget_time(w, "ends_at", list[i].ends_at_ms);
-        budget_amount(w, "limit", list[i].limit, unit);
-        budget_amount(w, "spent", list[i].spent, unit);
+        budgets_time(w, "ends_at", list[i].ends_at_ms);
+        budgets_amount(w, "limit", list[i].limit, unit);
+        budgets_amount(w, "spent", list[i].spent, unit);
         if (list[i].doubt > 0) {
-            budget_amount(w, "doubt", list[i].doubt, unit);
+            budgets_amount(w, "doubt", list[i].doubt, unit);
         }
         jsonw_obj_end(w);
     }
@@ -571,14 +571,14 @@ static void budget_periods(struct jsonw *w, const char *key, const struct budget
 static void budget_change(const struct call *c, struct jsonw *w, const struct audit_view *e)
 {
     jsonw_obj(w);
-    budget_time(w, "at", e->t_ms);
+    budgets_time(w, "at", e->t_ms);
     jsonw_kstr(w, "action",
                e->what == AUDIT_SPENT     ? (e->credit ? "refund" : "charge")
                : e->what == AUDIT_RESOLVE ? "resolve"
                : e->until_ms > 0          ? "override"
                                           : "clear_override");
-    budget_amount(w, "amount", e->amount, e->unit);
-    budget_time(w, "until", e->until_ms);
+    budgets_amount(w, "amount", e->amount, e->unit);
+    budgets_time(w, "until", e->until_ms);
     if (c->within.n == 0) {
         jsonw_kslice(w, "who", e->who);
         jsonw_kslice(w, "reason", e->reason);
@@ -598,7 +598,7 @@ static void budget_run_history(struct call *c)
     }
     jsonw_init(&w, &c->out);
     jsonw_obj(&w);
-    budget_time(&w, "starts_at", budget_history_start_ms(f, &a));
+    budgets_time(&w, "starts_at", budget_history_start_ms(f, &a));
     budget_periods(&w, "windows", list, budget_history_windows(f, &a, list), a.unit);
     budget_periods(&w, "buckets", list, budget_history_buckets(f, &a, list), a.unit);
     jsonw_key(&w, "changes");

@@ -23,13 +23,13 @@ struct budget_report { /* The state of one call. */
     struct strmap changed; /* By name: when it was last adjusted or overridden. */
 };
 
-void budget_report_begin(struct budget_report *r, struct call *c);
-void budget_report_end(struct budget_report *r);
-void budget_time(struct jsonw *w, const char *key, int64_t ms);
-void budget_amount(struct jsonw *w, const char *key, i128 v, enum unit u);
-uint64_t budget_percent(const struct account_view *a);
-bool budget_is_refusing(const struct budget_report *r, const struct account_view *a);
-int64_t budget_changed_ms(const struct budget_report *r, const struct account_view *a);
-void budget_follow(struct account_view *a, const struct spec_budget *spec);
+void budgets_report_begin(struct budget_report *r, struct call *c);
+void budgets_report_end(struct budget_report *r);
+void budgets_time(struct jsonw *w, const char *key, int64_t ms);
+void budgets_amount(struct jsonw *w, const char *key, i128 v, enum unit u);
+uint64_t budgets_percent(const struct account_view *a);
+bool budgets_is_refusing(const struct budget_report *r, const struct account_view *a);
+int64_t budgets_changed_ms(const struct budget_report *r, const struct account_view *a);
+void budgets_follow(struct account_view *a, const struct spec_budget *spec);
 
 #endif /* NODE_ADMIN_API_BUDGETS_H_ */

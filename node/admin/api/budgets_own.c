@@ -14,7 +14,7 @@ static bool budget_own_account(const struct fsm *f, const struct self_budget *b,
         *ret = (struct account_view){.unit = b->spec.unit, .limit = b->spec.limit};
     }
     if (!ret->live) {
-        budget_follow(ret, &b->spec);
+        budgets_follow(ret, &b->spec);
     }
     return has_account;
 }
@@ -43,12 +43,12 @@ static void budget_step_json(struct budget_step step, const struct spec_budget *
                              struct jsonw *w)
 {
     jsonw_kobj(w, "self_approve");
-    budget_amount(w, "max_limit", spec->limit + spec->steps_max, spec->unit);
+    budgets_amount(w, "max_limit", spec->limit + spec->steps_max, spec->unit);
     if (step.refusal != NULL) {
         jsonw_kstr(w, "refusal", step.refusal);
     } else {
-        budget_amount(w, "step", step.amount, spec->unit);
-        budget_amount(w, "next_limit", step.limit, spec->unit);
+        budgets_amount(w, "step", step.amount, spec->unit);
+        budgets_amount(w, "next_limit", step.limit, spec->unit);
     }
     jsonw_obj_end(w);
 }
@@ -70,20 +70,20 @@ static void budget_own_json(const struct call *c, struct budget_report *r,
     jsonw_kstr(w, "unit", unit_name(spec->unit));
     jsonw_kstr(w, "mode", spec_mode_name(spec->mode));
     jsonw_kstr(w, "window", window_text(spec->window.every, spec->window.rolling_ms, window));
-    budget_time(w, "resets_at", a.pending ? 0 : a.resets_at_ms);
-    budget_time(w, "changed_at", has_account ? budget_changed_ms(r, &a) : 0);
-    jsonw_kbool(w, "refusing", has_account && budget_is_refusing(r, &a));
+    budgets_time(w, "resets_at", a.pending ? 0 : a.resets_at_ms);
+    budgets_time(w, "changed_at", has_account ? budgets_changed_ms(r, &a) : 0);
+    jsonw_kbool(w, "refusing", has_account && budgets_is_refusing(r, &a));
     if (b->shows_amounts) {
-        budget_amount(w, "limit", a.limit, a.unit);
-        budget_amount(w, "spent", a.posted, a.unit);
+        budgets_amount(w, "limit", a.limit, a.unit);
+        budgets_amount(w, "spent", a.posted, a.unit);
         if (a.doubt > 0) {
-            budget_amount(w, "doubt", a.doubt, a.unit);
+            budgets_amount(w, "doubt", a.doubt, a.unit);
         }
         if (a.presumed > 0) {
-            budget_amount(w, "presumed", a.presumed, a.unit);
+            budgets_amount(w, "presumed", a.presumed, a.unit);
         }
-        budget_amount(w, "left", i128_max(0, a.limit - a.posted - a.presumed), a.unit);
-        jsonw_ku64(w, "used_percent", budget_percent(&a));
+        budgets_amount(w, "left", i128_max(0, a.limit - a.posted - a.presumed), a.unit);
+        jsonw_ku64(w, "used_percent", budgets_percent(&a));
     }
     if (b->shows_amounts && spec->step > 0) {
         budget_step_json(budgets_own_step(c, b), spec, w);
@@ -92,9 +92,9 @@ static void budget_own_json(const struct call *c, struct budget_report *r,
         const struct credit_pending pending = credit_pending_of(r->fsm, b->name);
         const i128 charges = a.posted - pending.pusd;
 
-        budget_amount(w, "balance", a.limit - charges - a.presumed, a.unit);
-        budget_amount(w, "charges", charges, a.unit);
-        budget_amount(w, "held", pending.jobs, a.unit);
+        budgets_amount(w, "balance", a.limit - charges - a.presumed, a.unit);
+        budgets_amount(w, "charges", charges, a.unit);
+        budgets_amount(w, "held", pending.jobs, a.unit);
         jsonw_kbool(w, "low", a.limit - a.posted < spec->low_balance);
     }
     jsonw_obj_end(w);
@@ -104,11 +104,11 @@ void budgets_write_own(struct call *c, const struct self_budgets *own, struct js
 {
     struct budget_report r;
 
-    budget_report_begin(&r, c);
+    budgets_report_begin(&r, c);
     jsonw_arr(w);
     for (size_t i = 0; i < own->n; i++) {
         budget_own_json(c, &r, &own->v[i], w);
     }
     jsonw_arr_end(w);
-    budget_report_end(&r);
+    budgets_report_end(&r);
 }
