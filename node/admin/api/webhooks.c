@@ -75,8 +75,8 @@ static void webhooks_send(struct call *c, bool resolves, void (*done)(struct pos
                    "Webhook %.*s not found. `quoratectl get webhooks` lists them.",
                    SLICE_FMT(c->member));
     } else if ((rv = hooks_test(&cfg, &webhook, resolves, done, c, &err)) != 0) {
-        webhooks_answer(c, rv == Q_ENOENT,
-                        rv == Q_ENOENT ? "the receiver accepted a test event" : err.text);
+        webhooks_answer(c, rv == Q_ENOTFOUND,
+                        rv == Q_ENOTFOUND ? "the receiver accepted a test event" : err.text);
     }
 }
 

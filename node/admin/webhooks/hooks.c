@@ -538,7 +538,7 @@ int hooks_test(const struct hooks_cfg *cfg, const struct resource *webhook, bool
     k = hook_add(&alone, webhook, err);
     rv = k->usable ? 0 : Q_EINVAL;
     if (resolves && k->format != WEBHOOK_PAGERDUTY) {
-        rv = Q_ENOENT;
+        rv = Q_ENOTFOUND;
     } else if (rv == 0) {
         hook_send_test(k, post_new(cfg->poster, done, owner),
                        resolves ? "webhook.tested" : "webhook.test");

@@ -36,7 +36,7 @@ void hooks_free(struct hooks *h); /* Nothing is under way. */
 
 /* Sends @webhook a test event, once and from this node. @done gets the outcome, with Slack's
  * response in `answer`. Returns Q_EINVAL instead if this node cannot use the webhook.
- * With @resolves, it ends the test's incident, or returns Q_ENOENT if the format has none.
+ * With @resolves, it ends the test's incident, or returns Q_ENOTFOUND if the format has none.
  * Only the clock of @cfg->loop is used. */
 int hooks_test(const struct hooks_cfg *cfg, const struct resource *webhook, bool resolves,
                void (*done)(struct post *p), void *owner, struct errmsg *err);
