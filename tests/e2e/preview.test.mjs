@@ -42,7 +42,7 @@ test('previews of recorded requests', async (t) => {
     assert.match(await ctl(`diff -f ${file} --replay 1h --fail-on refusals --fail-on cost=+0% --fail-on unknown --exit-code`), /No difference.*\n\nReplayed 10 requests/);
   });
   await t.test('a new route that nobody asked for is pointed out', async () => {
-    const file = fileOf({ kind: 'route', name: 'unasked', spec: { targets: [{ model: 'main/large' }] } });
+    const file = fileOf({ kind: 'route', name: 'unasked', spec: { targets: [{ provider: 'main', model: 'large' }] } });
     assert.match(await ctl(`diff -f ${file} --replay 1h`), /The new route unasked moved no request/);
   });
   await t.test('new refusals fail', async () => {
