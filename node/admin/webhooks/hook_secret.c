@@ -7,6 +7,7 @@
 #include "base/percent.h"
 #include "base/split.h"
 #include "node/admin/webhooks/payload.h"
+#include "raft/command/spec.h"
 
 void hook_secret_sign(struct slice secret, int64_t unix_s, struct slice body, char *out)
 {

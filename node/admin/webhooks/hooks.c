@@ -11,6 +11,7 @@
 #include "base/metrics.h"
 #include "base/rng.h"
 #include "base/sm.h"
+#include "base/split.h"
 #include "node/admin/webhooks/audit_cursor.h"
 #include "node/admin/webhooks/audit_event.h"
 #include "node/admin/webhooks/backlog.h"
