@@ -201,10 +201,7 @@ static void findings_line_rows(struct jsonw *w, const struct findings *f, struct
         }
         jsonw_obj(w);
         findings_cents(w, "usd", pusd, true);
-        /* Statements call these charges recovered. JSON keeps its released name. */
-        jsonw_kstr(w, "cause",
-                   line->cause == VARIANCE_PRESUMED ? "recovered"
-                                                    : variance_cause_name(line->cause));
+        jsonw_kstr(w, "cause", variance_cause_name(line->cause));
         jsonw_kslice(w, "model", line->model);
         findings_days(w, f, line);
         jsonw_kstr(w, "detail",
