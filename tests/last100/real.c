@@ -241,7 +241,9 @@ static void real_start(uint64_t seed)
     for (unsigned i = 0; i < LOAD_NODES; i++) {
         node_start_in(node_new(i == 0), i * 10 * SIM_MS);
     }
-    (void)sim_run(SIM_S);
+    do { /* The simulated disk sometimes fails a start. */
+        (void)sim_run(sim.now_us + SIM_S);
+    } while (sim.nodes[0]->consensus == NULL && sim.failure[0] == 0 && sim.now_us < REAL_UP_US);
     real.set_up =
         (struct sim_event){.run = real_on_set_up, .node = sim.nodes[0], .loop = sim.nodes[0]->loop};
     sim_at(&real.set_up, sim.now_us);
