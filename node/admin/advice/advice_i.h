@@ -28,5 +28,9 @@ void advice_alerts(struct advice *a, const struct advice_change *c);
 /* advice_brake.c */
 void advice_steps(struct advice *a, struct slice name, const char *cure);
 void advice_steps_taken(struct advice *a, const struct advice_change *c);
+/* advice_target.c */
+void advice_target(struct advice *a, const char *who, struct slice name);
+void advice_own_model(struct advice *a, struct slice name);
+void advice_provider(struct advice *a, struct slice provider);
 
 #endif /* NODE_ADMIN_ADVICE_ADVICE_I_H_ */
