@@ -7,7 +7,7 @@
 
 #define CURE_BYTES_MAX 1024
 
-static bool cure_is_plain(struct slice text)
+bool cure_is_plain(struct slice text)
 {
     for (size_t i = 0; i < text.n; i++) {
         const char c = text.p[i];

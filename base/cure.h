@@ -11,6 +11,8 @@
 #define CURE_RUNNER  "The caller of run"
 #define CURE_PROGRAM " -- COMMAND"
 
+/* Returns whether a shell reads @text as one word, and expands nothing in it. */
+bool cure_is_plain(struct slice text);
 /* Returns @text as one word of a shell, in quotes only if it needs them. */
 const char *cure_quote(struct arena *a, struct slice text);
 /* Returns `quoratectl set` for a resource. @changes are words that are already quoted. */

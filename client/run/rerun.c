@@ -52,10 +52,10 @@ static const char *rerun_add_flags(const char *command, const struct args *args,
 }
 
 /* A refusal can quote a provider or a client, whose text must not become a command. */
-static bool rerun_is_own(struct slice command, struct arena *a)
+static bool rerun_is_own(struct slice command)
 {
     for (const char *c = command.p; c < command.p + command.n; c++) {
-        if (strchr("*' ", *c) == NULL && cure_quote(a, slice_of(c, 1))[0] != *c) {
+        if (strchr("*' ", *c) == NULL && !cure_is_plain(slice_of(c, 1))) {
             return false;
         }
     }
@@ -74,7 +74,7 @@ void rerun_complete(struct bill *b, const struct args *args, struct arena *a)
     }
     head = start + strlen(RERUN_START);
     head = arena_strdup(a, slice_of(head, (size_t)(end - head)));
-    if (!rerun_is_own(slice_str(head), a)) {
+    if (!rerun_is_own(slice_str(head))) {
         return;
     }
     head = rerun_add_flags(head, args, a);

@@ -39,9 +39,12 @@ static bool months_parse_exact(struct call *c, struct slice name, uint32_t *ret)
 
 bool months_parse(struct call *c, struct slice name, uint32_t *ret)
 {
-    const struct tz zone = month_parse(name, ret) ? (struct tz){0} : reporting_zone_load(&c->arena);
     char text[CIVIL_TEXT_BYTES];
 
+    if (month_parse(name, ret)) {
+        return true;
+    }
+    const struct tz zone = reporting_zone_load(&c->arena);
     name = named_period_month(name, loop_cluster_ms(c->api->cfg.loop), &zone, text);
     if (named_period_is(name) && !month_parse(name, ret)) {
         call_refuse(c, 400, "invalid_request",
