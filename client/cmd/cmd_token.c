@@ -114,6 +114,14 @@ static void token_report(yyjson_val *report, const char *created)
     token_warn(yyjson_obj_get(report, "created_tokens"), "token", created, "token delete");
 }
 
+static bool token_report_is_empty(yyjson_val *report)
+{
+    return yyjson_obj_get(report, "ended") == NULL &&
+           yyjson_arr_size(yyjson_obj_get(report, "issued_keys")) == 0 &&
+           yyjson_arr_size(yyjson_obj_get(report, "created_keys")) == 0 &&
+           yyjson_arr_size(yyjson_obj_get(report, "created_tokens")) == 0;
+}
+
 /* Revoking a person deletes the token of that name too. Older nodes know only addresses. */
 int cmd_token_delete(struct cli *cli)
 {
@@ -127,8 +135,7 @@ int cmd_token_delete(struct cli *cli)
     cli->probes = false;
     if (rc == CLI_OK) {
         terminal_printf("%s: logged out\n", name);
-        if (yyjson_obj_get(yyjson_doc_get_root(doc), "ended") == NULL &&
-            yyjson_arr_size(yyjson_obj_get(yyjson_doc_get_root(doc), "issued_keys")) == 0) {
+        if (token_report_is_empty(yyjson_doc_get_root(doc))) {
             (void)cli_fail(CLI_OK,
                            "warning: no token or key of %s was reported; check the spelling", name);
         }

@@ -173,6 +173,10 @@ const cases = {
     assert.deepEqual(await w.cluster.admin('DELETE', 'logins/bea@corp.example'), { name: 'bea@corp.example', ended: { tokens: 1 }, ...staying('bea') });
     for (const { own, rest, group } of [ada, bea]) assert.deepEqual(await accepted([own, ...rest, group]), [false, true, true, true, true, true]);
     assert.match((await w.cluster.ctl('token', 'delete', 'bea-scripts')).err, /key revoke bea-app[^]*token delete bea-second/);
+    const dee = await w.home.sign({ sub: 'dee', email: 'dee@corp.example', groups: ['platform'] });
+    await w.created(w.admin(dee, 'POST', 'keys', { team: 'a', name: 'dee-app' }), 'secret');
+    const { err } = await w.cluster.ctl('token', 'delete', 'dee@corp.example');
+    assert.deepEqual([/key revoke dee-app/.test(err), /check the spelling/.test(err)], [true, false], err);
 
     await offboarding(t, { revoke_all: true });
     assert.deepEqual(await w.cluster.admin('DELETE', 'logins/cal@corp.example'),
