@@ -33,7 +33,8 @@ COPY client client
 COPY ui ui
 RUN cmake -S . -B build -DQ_WHOLE=OFF && cmake --build build -j "$(nproc)"
 # These come later, so that a change of the manual compiles nothing.
-COPY README.md CHANGELOG.md LICENSE NOTICE llms.txt ./
+COPY README.md CHANGELOG.md LICENSE NOTICE SECURITY.md llms.txt ./
+COPY ansible/README.md ansible/
 COPY docs docs
 COPY packaging packaging
 RUN cmake --install build --prefix /opt/quorate && \

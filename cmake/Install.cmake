@@ -72,7 +72,10 @@ install(PROGRAMS packaging/certify DESTINATION ${CMAKE_INSTALL_DATADIR}/quorate)
 install(FILES packaging/quorated.yaml DESTINATION ${CMAKE_INSTALL_DATADIR}/quorate)
 install(FILES packaging/observe/rules.yml packaging/observe/grafana.json
         DESTINATION ${CMAKE_INSTALL_DATADIR}/quorate/observe)
-install(FILES README.md CHANGELOG.md LICENSE NOTICE llms.txt DESTINATION ${CMAKE_INSTALL_DOCDIR})
+install(FILES README.md CHANGELOG.md LICENSE NOTICE SECURITY.md llms.txt DESTINATION ${CMAKE_INSTALL_DOCDIR})
+foreach(folder ansible packaging) # The manual links to their pages.
+    install(FILES ${folder}/README.md DESTINATION ${CMAKE_INSTALL_DOCDIR}/${folder})
+endforeach()
 if(Q_PORTABLE)
     install(FILES ${PROJECT_BINARY_DIR}/THIRD-PARTY-LICENSES ${PROJECT_BINARY_DIR}/sbom.cdx.json
             DESTINATION ${CMAKE_INSTALL_DOCDIR})

@@ -50,6 +50,8 @@ keeps() { # name, where quoratectl is, command that is quorated...
 cmake --install "$release" --prefix "$dir/prefix" >"$dir/install.log" || cat "$dir/install.log"
 check "a prefix" keeps prefix "$dir/prefix/bin" "$dir/prefix/bin/quorated"
 check "the manual" sh -c 'man -l "$1/man8/quorated.8" | grep -q -- "--base-port" && man -l "$1/man1/quoratectl.1" | grep -q "budget status"' sh "$dir/prefix/share/man"
+links_lead_to_files() (cd "$1" && grep -oP '\]\(\K[^)#]+' llms.txt | xargs ls >/dev/null)
+check "the links of llms.txt" links_lead_to_files "$dir/prefix/share/doc/quorate"
 
 package=$("$QUORATE_ROOT/script/package" --build "$release" | tail -n 1)
 package_is_whole() {
