@@ -102,6 +102,13 @@ bool named_period_is(struct slice text)
     return named_read(text, 0, &(struct tz){0}, &unused);
 }
 
+bool named_period_is_day_or_week(struct slice text)
+{
+    struct named_period p;
+
+    return named_read_relative(text, 0, &p) && p.is_in_days;
+}
+
 bool named_period_resolve(struct slice *since, struct slice *until, int64_t now_ms,
                           const struct tz *zone, struct arena *a)
 {

@@ -10,6 +10,7 @@
 #define NAMED_PERIOD_EMPTY    "The period is empty: it ends where `until` begins."
 
 bool named_period_is(struct slice text);
+bool named_period_is_day_or_week(struct slice text);
 /* Replaces each name by the time at which its period starts, in RFC 3339. Other texts stay. A name
  * in @since without an @until stands for its whole period. Returns false if two names leave no time
  * between them. */

@@ -209,6 +209,26 @@ static void usage_show(const struct cli *cli, const struct usage_by *by, yyjson_
     buf_deinit(&out);
 }
 
+/* Only a terminal gets the total, because a script would read it as one more row. */
+static void usage_show_total(yyjson_val *total)
+{
+    const char *estimated = cli_text(total, "unconfirmed_usd", "0");
+    const char *unpriced = cli_text(total, "unpriced_requests", "0");
+    const char *corrected = cli_text(total, "corrected_cost_usd", NULL);
+
+    terminal_printf("\nTotal cost: %s USD", cli_text(total, "cost_usd", "?"));
+    if (strcmp(estimated, "0") != 0) {
+        terminal_printf(", of which %s is unconfirmed", estimated);
+    }
+    if (corrected != NULL) {
+        terminal_printf(". With corrections: %s USD", corrected);
+    }
+    if (strcmp(unpriced, "0") != 0) {
+        terminal_printf(". Requests of unknown cost: %s", unpriced);
+    }
+    terminal_printf(".\n");
+}
+
 static int usage_add_question(const struct cli *cli, const char *by, struct buf *path)
 {
     const char *since = cli_opt(cli, OPT_SINCE) ? cli_opt(cli, OPT_SINCE) : "7d";
@@ -232,6 +252,7 @@ static int usage_add_question(const struct cli *cli, const char *by, struct buf 
         http_add_query(path, cli_opt(cli, OPT_FILTER));
     }
     buf_add_str(path, cli_opt(cli, OPT_NO_SPANS) ? "&spans=false" : "");
+    buf_add_str(path, cli_is_brief(cli) ? "&total=true" : "");
     if (cli->args.output == OUTPUT_TABLE || usage_output_is(cli, "excel")) {
         buf_add_str(path, "&corrections=true");
     } else if (!named_period_is(slice_str(since))) {
@@ -294,9 +315,11 @@ static int usage_note_records(const struct cli *cli)
     const char *since = cli_opt(cli, OPT_SINCE);
     uint64_t ms;
 
-    return since == NULL || (scan_duration_ms(slice_str(since), &ms) == 0 && ms < 28 * 86400000ull)
-               ? CLI_OK
-               : cli_fail(CLI_OK, USAGE_RECORDS_NOTE);
+    if (since == NULL || named_period_is_day_or_week(slice_str(since)) ||
+        (scan_duration_ms(slice_str(since), &ms) == 0 && ms < 28 * 86400000ull)) {
+        return CLI_OK;
+    }
+    return cli_fail(CLI_OK, USAGE_RECORDS_NOTE);
 }
 
 /* Whether a list such as "team,model" or "team=a,user=b" has a name that matches @pattern. */
@@ -498,6 +521,9 @@ static int usage_pages(struct cli *cli, struct usage_by *by, const struct buf *q
                 usage_show(cli, by, rows, first);
             }
             (void)snprintf(next, sizeof next, "%s", cli_text(root, "next", ""));
+            if (next[0] == 0 && yyjson_obj_get(root, "total") != NULL) {
+                usage_show_total(yyjson_obj_get(root, "total"));
+            }
             first = false;
         }
         yyjson_doc_free(doc);

@@ -47,6 +47,7 @@ test('doubt on three nodes', { timeout: 120000 }, async (t) => {
     assert.deepEqual([soft.spent, soft.doubt], [cost, '0']);
     assert.equal((await c.admin('GET', 'budgets/users/values')).doubt, doubt);
     assert.match((await c.ctl('budget', 'status', 'hard', '-o', 'wide')).out, /UNCONFIRMED +DOUBT\n/);
+    assert.match(await c.ctlOnTerminal('usage'), RegExp(`Total cost: ${cost} USD, of which ${cost} is unconfirmed`));
     const { items: events } = await c.admin('GET', 'events?follow=false');
     assert.equal(events.find((event) => event.budget === 'hard').doubt, doubt);
   });

@@ -117,7 +117,10 @@ test('a quarter in Tokyo', { timeout: 300_000, skip: !FAKETIME && 'it needs libf
     assert.match((await c.ctl('usage', '--since', '2031-01', '--until', '2031-03')).err, /ends before 2031-03 begins/);
     for (const by of ['session', 'status', 'part']) {
       assert.match((await c.ctl('usage', '--since', 'last-quarter', '--by', by)).err, /without corrections/, by);
+      assert.doesNotMatch((await c.ctl('usage', '--since', 'today', '--by', by)).err, /without corrections/, by);
     }
+    assert.match(await c.ctlOnTerminal('usage', '--since', 'last-quarter'), /\nTotal cost: 8 USD\. With corrections: 9\.75 USD\.\r\n$/);
+    assert.doesNotMatch(await ctl('usage', '--since', 'last-quarter'), /Total/, 'a script gets only rows');
     const unknown = await get('usage?since=2031-Q1&filter=user=ann,tag.centre!=x');
     assert.deepEqual([unknown.rows[0].corrected_cost_usd, /are left out/.test(unknown.warning)], [undefined, true]);
     assert.match(await ctl('usage', '--since', 'last-quarter'), /COST USD +CORRECTIONS +CORRECTED COST[^]*\na +m +6 .* 6 +-0\.5 +5\.5 /);

@@ -221,6 +221,7 @@ test('requests are priced as their provider bills them', { timeout: 240000 }, as
       const { rows } = await cluster.admin('GET', `usage?by=team,model&filter=team=${soft.name}`);
       return rows[0]?.unpriced_requests === 3;
     });
+    assert.match(await cluster.ctlOnTerminal('usage', '--filter', `team=${soft.name}`), /Total cost: 0 USD\. Requests of unknown cost: 3\./);
     await cluster.until('it is logged', async () => /without a price was used.*nameless/.test(cluster.logs()));
     assert.equal(cluster.logs().match(/without a price was used.*nameless/g)?.length, 1, cluster.logs());
     assert.match((await cluster.ctl('get', 'models')).out, /o\/nameless has no price/);

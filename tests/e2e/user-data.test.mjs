@@ -1,9 +1,6 @@
 // Users' data is never read as protocol, whatever its members are called, and never reaches a terminal raw.
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
-import path from 'node:path';
 import test from 'node:test';
-import { promisify } from 'node:util';
 import { dialects } from './lib/dialects.mjs';
 import { clients, replayWorld } from './lib/replay.mjs';
 
@@ -147,12 +144,10 @@ test("users' data", async (t) => {
     await cluster.until('the span is stored', async () => (await cluster.admin('POST', 'query', { from: 'records', filter: 'kind=span' })).items.length > 0);
     await cluster.apply({ kind: 'prompt', name: 'p', spec: { note: text, messages: [{ role: 'user', content: text }] } },
       { kind: 'guardrail', name: 'g', spec: { checks: [{ type: 'pii', action: 'redact' }] } });
-    const onTerminal = async (args) => (await promisify(execFile)('python3', ['-c', 'import pty, sys; pty.spawn(sys.argv[1:])', process.env.QUORATECTL, ...args,
-      '--endpoint', `http://127.0.0.1:${cluster.nodes[0].admin}`, '--token-file', path.join(cluster.dir, 'admin.token')])).stdout;
     const query = ['query', 'records', 'kind=span', '--by', 'name'];
     for (const args of [...['table', 'csv', 'json', 'yaml'].map((format) => [...query, '-o', format]), ['get', 'prompt', 'p', '-o', 'yaml'], ['export'],
       ['guardrail', 'test', 'g', `${text} anna@mail.test.de`], ['get', text]]) {
-      const shown = await onTerminal(args);
+      const shown = await cluster.ctlOnTerminal(...args);
       assert.match(shown, /before.*after ü😀/, args.join(' '));
       assert.doesNotMatch(shown.replaceAll('\r\n', ''), /\p{Cc}/u, args.join(' '));
     }

@@ -3,6 +3,7 @@ import { execFile, execFileSync, spawn } from 'node:child_process';
 import fs from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
+import { promisify } from 'node:util';
 import { keepLogs, watchLogs } from './logs.mjs';
 import { freePorts } from './ports.mjs';
 import { watchResponses } from './schemas/watch.mjs';
@@ -154,7 +155,14 @@ ${this.settings.more}
     });
   }
 
-  // The same as a process, for what does not end by itself.
+  // Returns both of its outputs as a terminal gets them.
+  async ctlOnTerminal(...args) {
+    const { stdout } = await promisify(execFile)('python3', ['-c', 'import pty, sys; pty.spawn(sys.argv[1:])', ctl, ...args,
+      '--endpoint', `${this.scheme()}://127.0.0.1:${this.nodes.find((n) => n.process).admin}`, '--token-file', path.join(this.dir, 'admin.token')]);
+    return stdout;
+  }
+
+  // Returns it as a process, for what does not end by itself.
   spawnCtl(...args) {
     const endpoints = this.nodes.filter((n) => n.process).flatMap((n) => ['--endpoint', `${this.scheme()}://127.0.0.1:${n.admin}`]);
     return spawn(ctl, [...args, ...endpoints, '--token-file', path.join(this.dir, 'admin.token')]);
