@@ -6,9 +6,10 @@ import path from 'node:path';
 import test, { after, before } from 'node:test';
 import { allFeatures } from './lib/children.mjs';
 import { binary, Cluster } from './lib/cluster.mjs';
+import { ON_TERMINAL } from './lib/on-terminal.mjs';
 
 const CTL = process.env.QUORATECTL ?? path.join(path.dirname(binary), 'quoratectl');
-const ON_TERMINAL = ['python3', '-c', 'import pty, sys; pty.spawn(sys.argv[1:])'];
+const TERMINAL = ['python3', '-c', ON_TERMINAL];
 const budget = (name, spec) => ({ kind: 'budget', name, spec: { match: { team: 'research' }, unit: 'usd', limit: 5, window: { every: 'day' }, ...spec } });
 let cluster, leadFile;
 
@@ -70,15 +71,15 @@ test('budget status fits a terminal in plain words, and keeps its columns for sc
   await cluster.until('a request is served', async () => (await fetch(`${cluster.gatewayUrl(cluster.nodes[0])}/v1/chat/completions`, { method: 'POST',
     headers: { authorization: `Bearer ${secret}` }, body: JSON.stringify({ model: 'sim/echo', max_tokens: 10, messages: [{ role: 'user', content: 'Hello' }] }) })).ok);
   await cluster.until('it is counted', async () => /^BUDGET +SPENT +LIMIT +USED +STATUS\nresearch-day +\$0\.000\d*[1-9]\d* +\$5\.00\/day +0% +\w+ in \d+ \w+\n$/
-    .test((await ctl(['budget', 'status', 'research-day'], { prefix: ON_TERMINAL })).out));
+    .test((await ctl(['budget', 'status', 'research-day'], { prefix: TERMINAL })).out));
 
-  const { out } = await ctl(['budget', 'status'], { prefix: ON_TERMINAL });
+  const { out } = await ctl(['budget', 'status'], { prefix: TERMINAL });
   assert.deepEqual(out.split('\n').filter((line) => line.length > 80), []);
   assert.ok(out.replaceAll('\n', '').includes(long), out);
   for (const line of [/123\.5M output tokens in 24h/, /^closed +0 +0 requests\/month +0% +refusing requests$/m, /\$7\.00 in all +0% +not enforced\n.*returns to \$999999\.50 in 2 hours/]) {
     assert.match(out, line);
   }
-  for (const full of [await ctl(['budget', 'status', 'research-day']), await ctl(['budget', 'status', 'research-day', '-o', 'wide'], { prefix: ON_TERMINAL })]) {
+  for (const full of [await ctl(['budget', 'status', 'research-day']), await ctl(['budget', 'status', 'research-day', '-o', 'wide'], { prefix: TERMINAL })]) {
     assert.match(full.out, /^NAME +MODE +UNIT +WINDOW +LIMIT +SPENT +HELD +PRESUMED [^]*INCARNATION/);
   }
   await cluster.apply(budget('per-user', { each: 'user' }));

@@ -11,6 +11,7 @@ import { listen } from './lib/chat.mjs';
 import { binary, freePorts } from './lib/cluster.mjs';
 import { identityProvider, loginCluster } from './lib/idp.mjs';
 import { grant } from './lib/mcp-client.mjs';
+import { ON_TERMINAL } from './lib/on-terminal.mjs';
 
 const ctl = path.join(path.dirname(binary), 'quoratectl');
 // The model costs one cent for each output token.
@@ -266,7 +267,7 @@ print("foreground", os.tcgetpgrp(0) == os.getpgrp(), flush=True)
 signal.sigwait([signal.SIGINT])
 print("interrupted", flush=True)
 print("read", input(), signal.sigtimedwait([signal.SIGINT], 0.3))`);
-    const r = start(['python3', '-c', 'import pty, sys; pty.spawn(sys.argv[1:])', ctl, 'run', '--budget', '1', '--', 'python3', 'ask.py']);
+    const r = start(['python3', '-c', ON_TERMINAL, ctl, 'run', '--budget', '1', '--', 'python3', 'ask.py']);
     await r.prints(/foreground True/);
     r.child.stdin.write('\x03');
     await r.prints(/interrupted/);
@@ -277,7 +278,7 @@ print("read", input(), signal.sigtimedwait([signal.SIGINT], 0.3))`);
   },
 
   async 'a program that stops only itself gives the terminal back to the shell'() {
-    const r = start(['python3', '-c', 'import pty, sys; pty.spawn(sys.argv[1:])', 'bash', '--norc', '-i']);
+    const r = start(['python3', '-c', ON_TERMINAL, 'bash', '--norc', '-i']);
     r.child.stdin.write(`quoratectl run --budget 1 -- sh -c 'kill -STOP $$; echo back $((1 + 1))'\n`);
     await r.prints(/Stopped/);
     r.child.stdin.write('fg\n');

@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import http from 'node:http';
 import test, { after, before } from 'node:test';
 import { Cluster } from './lib/cluster.mjs';
+import { ON_TERMINAL } from './lib/on-terminal.mjs';
 import { browserMissing, Page } from './lib/page.mjs';
 
 const skip = browserMissing;
@@ -51,7 +52,7 @@ test('top omits teams so that the nodes fit the terminal', async (t) => {
     await cluster.until('the key is known', async () => (await chat(cluster.nodes[0], secret)).status === 200);
   }
   await cluster.until('usage is known', async () => (await cluster.admin('GET', 'usage?by=team')).rows.length >= 6);
-  const ctl = spawn('python3', ['-c', 'import pty, sys; pty.spawn(sys.argv[1:])', 'sh', '-c', 'stty rows 13; exec "$@"', 'sh', process.env.QUORATECTL, 'top',
+  const ctl = spawn('python3', ['-c', ON_TERMINAL, 'sh', '-c', 'stty rows 13; exec "$@"', 'sh', process.env.QUORATECTL, 'top',
     '--endpoint', `http://127.0.0.1:${cluster.nodes[0].admin}`, '--token-file', `${cluster.dir}/admin.token`]);
   t.after(() => ctl.kill());
   let seen = '';
@@ -65,7 +66,7 @@ test('a slow command shows progress on a terminal and then clears it', { timeout
   const slow = http.createServer((q, r) => { answer = r; r.write(`{"items": []${' '.repeat(300000)}`); }).listen(0, '127.0.0.1');
   t.after(() => { slow.closeAllConnections(); slow.close(); });
   await once(slow, 'listening');
-  const ctl = spawn('python3', ['-c', 'import pty, sys; pty.spawn(sys.argv[1:])', process.env.QUORATECTL, 'token', 'list', '-o', 'json',
+  const ctl = spawn('python3', ['-c', ON_TERMINAL, process.env.QUORATECTL, 'token', 'list', '-o', 'json',
     '--endpoint', `http://127.0.0.1:${slow.address().port}`, '--token-file', `${cluster.dir}/admin.token`]);
   ctl.stdout.on('data', (text) => { seen += text; });
   await cluster.until('progress is shown', async () => /\d+ s, call 1, 0.3 MB/.test(seen));

@@ -5,6 +5,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { keepLogs, watchLogs } from './logs.mjs';
+import { ON_TERMINAL } from './on-terminal.mjs';
 import { freePorts } from './ports.mjs';
 import { watchResponses } from './schemas/watch.mjs';
 import { parseUnique } from './strict-json.mjs';
@@ -157,7 +158,7 @@ ${this.settings.more}
 
   // Returns both of its outputs as a terminal gets them.
   async ctlOnTerminal(...args) {
-    const { stdout } = await promisify(execFile)('python3', ['-c', 'import pty, sys; pty.spawn(sys.argv[1:])', ctl, ...args,
+    const { stdout } = await promisify(execFile)('python3', ['-c', ON_TERMINAL, ctl, ...args,
       '--endpoint', `${this.scheme()}://127.0.0.1:${this.nodes.find((n) => n.process).admin}`, '--token-file', path.join(this.dir, 'admin.token')]);
     return stdout;
   }
