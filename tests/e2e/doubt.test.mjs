@@ -37,6 +37,13 @@ test('doubt on three nodes', { timeout: 120000 }, async (t) => {
   await Promise.all(c.nodes.map((node) => cut(node, plain.secret)));
   const { cost_usd: cost, unconfirmed_usd: unconfirmed } = await usage('a', 3);
 
+  await t.test('without a hard budget, a record mentions none', async () => {
+    await c.apply({ kind: 'team', name: 'free', spec: {} }, budget('watch', 'free', { mode: 'soft' }));
+    await cut(c.nodes[0], (await c.key({ team: 'free' })).secret);
+    const { why } = await c.until('it is recorded', async () => (await c.admin('GET', 'requests?team=free')).items[0]);
+    assert.deepEqual([/is an estimate/.test(why), /doubt/.test(why)], [true, false], why);
+  });
+
   await t.test('only hard budgets count it, and they show it apart', async () => {
     assert.ok(cost > 0 && cost < 0.1 && unconfirmed === cost, cost);
     for (const name of ['hard', 'users/ada']) {
@@ -47,7 +54,12 @@ test('doubt on three nodes', { timeout: 120000 }, async (t) => {
     assert.deepEqual([soft.spent, soft.doubt], [cost, '0']);
     assert.equal((await c.admin('GET', 'budgets/users/values')).doubt, doubt);
     assert.match((await c.ctl('budget', 'status', 'hard', '-o', 'wide')).out, /UNCONFIRMED +DOUBT\n/);
-    assert.match(await c.ctlOnTerminal('usage'), RegExp(`Total cost: ${cost} USD, of which ${cost} is unconfirmed`));
+    const explained = await c.until('the records have the doubt', async () => {
+      const found = [...JSON.stringify(await c.admin('GET', 'requests?team=a')).matchAll(/at least ([\d.]+) USD of doubt/g)];
+      return found.length === 3 && found;
+    });
+    assert.equal(nano(explained.reduce((sum, [, usd]) => sum + Number(usd), 0)), nano(doubt));
+    assert.match(await c.ctlOnTerminal('usage', '--filter', 'team=a'), RegExp(`Total cost: ${cost} USD, of which ${cost} is unconfirmed`));
     const { items: events } = await c.admin('GET', 'events?follow=false');
     assert.equal(events.find((event) => event.budget === 'hard').doubt, doubt);
   });

@@ -192,6 +192,32 @@ static uint64_t settle_usage_facts(const struct attempt *a, const struct chat_us
     return f.words[FACTS_USAGE];
 }
 
+static bool settle_counts_doubt(const struct view_path *path)
+{
+    for (size_t i = 0; i < path->n; i++) {
+        if (path->budgets[i]->spec.unit == UNIT_USD &&
+            budget_counts_doubt(&path->budgets[i]->spec)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Under a tariff, not every reader of the record may learn what the provider bills. Half of the
+ * text is kept for the outcome of later attempts. */
+static void settle_explain_estimate(struct attempt *a, i128 doubt_pusd)
+{
+    struct record *record = a->req->record;
+    char usd[AMOUNT_TEXT_BYTES];
+
+    record_why(record, "The cost is an estimate.");
+    if (doubt_pusd > 0 && a->tariff == NULL && settle_counts_doubt(&a->req->budgets) &&
+        strlen(record->why) < sizeof record->why / 2) {
+        record_why(record, "A hard budget adds at least %s USD of doubt.",
+                   amount_text(doubt_pusd, unit_decimals(UNIT_USD), usd));
+    }
+}
+
 static void attempt_log_cost(struct attempt *a, const struct chat_usage *u,
                              const struct gov_actual *actual)
 {
@@ -217,7 +243,7 @@ static void attempt_log_cost(struct attempt *a, const struct chat_usage *u,
     if (a->req != NULL) {
         req_add_cost(a->req, &cost);
         if (actual->is_estimate && cost.pusd > 0) {
-            record_why(a->req->record, "The cost is an estimate.");
+            settle_explain_estimate(a, actual->doubt.of[COUNTED_COST]);
         }
     } else {
         req_late_cost_add(&a->late, &cost);
