@@ -89,6 +89,34 @@ const cases = {
     assert.deepEqual(steps.map((c) => [c.who, c.after.budget, c.after.granted]), ['2', '1'].map((n) => ['ann@corp.example', ann.budget, n]));
   },
 
+  async 'a key that would give a person a second brake gets a warning'() {
+    const warns = async (more) => /lower case/.test((await cluster.key({ team: 'a', ...more })).warnings);
+    assert.deepEqual([await warns({ user: 'Zoe@corp.example' }), await warns({ pin: { user: 'zoe@Corp.example' } })], [true, true]);
+    assert.deepEqual([await warns({ user: 'zoe@corp.example' }), await warns({ user: 'Zoe' })], [false, false]);
+    await cluster.key({ team: 'a', name: 'zoe' });
+    assert.match((await cluster.ctl('set', 'key', 'zoe', 'pin.user=ZOE@corp.example')).err, /key zoe: ZOE@corp.example .* lower case/);
+  },
+
+  async 'a brake warns of a key without a user'() {
+    await cluster.apply({ kind: 'org', name: 'labs', spec: {} }, { kind: 'team', name: 'lab', spec: { org: 'labs' } });
+    const matches = [{ team: 'lab' }, { org: 'labs' }];
+    const warnings = async (match) => (await cluster.apply({ kind: 'budget', name: 'lab', spec: { ...BRAKE, match } })).warnings.join();
+    for (const more of [{ pin: { user: 'yan' } }, { oidc_group: 'lab' }, { disabled: true }]) await cluster.key({ team: 'lab', ...more });
+    assert.equal((await api((await cluster.key({ team: 'lab', user: 'yan' })).secret, 'self/keys', {})).http, 201);
+    for (const match of matches) assert.doesNotMatch(await warnings(match), /evade/);
+    await cluster.key({ team: 'lab', name: 'shared' });
+    for (const match of matches) assert.match(await warnings(match), /such as shared, can evade it/);
+  },
+
+  async 'a refusal asks for one step if that admits the request'() {
+    await cluster.apply({ kind: 'team', name: 'small', spec: {} },
+      { kind: 'model', name: 'p/dear', spec: { input_usd_per_mtok: 1, output_usd_per_mtok: 400, max_input_tokens: 8000, max_output_tokens: 4000 } },
+      { kind: 'budget', name: 'small', spec: { ...BRAKE, match: { team: 'small' }, unit: 'usd', clamp: true, limit: 0.01, self_approve: 0.25 } });
+    const { secret } = await cluster.key({ team: 'small', user: 'xia@corp.example' });
+    const { text } = await chat(cluster.nodes[0], secret, 'p/dear');
+    assert.match(text, /^(?!.*Ask your operator).*#\/approve.*budget ask small\/xia@corp.example 0\.25 /);
+  },
+
   async 'a new limit warns of the steps that hide it'() {
     const warningsAt = async (limit) => (await cluster.apply({ kind: 'budget', name: 'brake', spec: { ...BRAKE, limit } })).warnings.filter((w) => w.includes('a step'));
     assert.deepEqual(await warningsAt(2), []);

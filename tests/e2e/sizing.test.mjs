@@ -72,6 +72,7 @@ test('a refusal does not blame the prompt if the output alone is too expensive',
 
 test('a refusal says why a limit that would fit is not clamped to', async () => {
   refused(await ask(await team({ limit: 0.002, clamp: true }), 'xai/plain', 'Hi'), 429, /max_tokens \d+ would fit/, /Clamping does not go below 256 tokens\./);
+  refused(await ask(await team({ limit: 0.000001, clamp: true }), 'xai/plain', 'Hi'), 429, /^(?!.*would fit)/, /Clamping does not go below 256 tokens\./);
 });
 
 test('the length of a link to audio does not bound its cost', async () => {

@@ -106,6 +106,43 @@ static void advice_grants(struct advice *a, const struct cmd_resource_op *op)
     }
 }
 
+static struct slice advice_user(const struct spec_key *key)
+{
+    return key->user.n > 0 ? key->user : key->pin_user;
+}
+
+bool advice_has_split_user(const struct spec_key *key)
+{
+    const struct slice user = advice_user(key);
+
+    for (size_t i = 0; i < user.n; i++) {
+        if (user.p[i] >= 'A' && user.p[i] <= 'Z') {
+            return slice_find(user, '@') < user.n;
+        }
+    }
+    return false;
+}
+
+static void advice_split_users(struct advice *a, const struct advice_change *c)
+{
+    struct spec s;
+
+    for (size_t i = 0, looks = 0; c->has_sso && i < c->n && looks < ADVICE_LOOKS_MAX; i++) {
+        if (c->ops[i].kind != KIND_KEY) {
+            continue;
+        }
+        looks++;
+        if (advice_read(a, KIND_KEY, c->ops[i].name, &s) && !s.key.revoked &&
+            advice_has_split_user(&s.key)) {
+            advice_say(a, slice_str(arena_printf(
+                              &a->arena,
+                              "key %.*s: %.*s does not share budgets or usage with that person's "
+                              "single sign-on; write the address in lower case",
+                              SLICE_FMT(c->ops[i].name), SLICE_FMT(advice_user(&s.key)))));
+        }
+    }
+}
+
 static bool advice_lists(struct body list, struct slice name)
 {
     struct body_iter it;
@@ -516,6 +553,7 @@ void advice_write(const struct fsm *after, const struct advice_change *change, s
     if (!change->is_by_team) {
         advice_written(&a, change);
     }
+    advice_split_users(&a, change);
     for (const struct advice_known *k = change->known; k != NULL; k = k->next) {
         (void)strmap_put(&a.known, k->text, &a);
     }

@@ -8,6 +8,7 @@
 #include "base/json.h"
 #include "raft/state/fsm.h"
 
+struct spec_key;
 struct view;
 struct view_secrets;
 struct advice_change {
@@ -16,6 +17,7 @@ struct advice_change {
     const struct view_secrets *secrets;
     const struct view *newest; /* The node's at the time of the call, to save work; or NULL. */
     bool is_by_team;           /* Its author must not learn of routes, providers or other teams. */
+    bool has_sso;
     const char *login_cure; /* What the node needs before people can log in by a link, or NULL. */
     struct advice_known *known;
     const char **spending; /* From advice_spending(), or NULL. */
@@ -30,5 +32,7 @@ void advice_write(const struct fsm *after, const struct advice_change *change, s
 void advice_write_standing(const struct fsm *f, const struct resource *r,
                            const struct view_secrets *secrets, const struct view *newest,
                            struct jsonw *w);
+/* Returns whether single sign-on would spell the user of @key differently. */
+bool advice_has_split_user(const struct spec_key *key);
 
 #endif /* NODE_ADMIN_ADVICE_ADVICE_H_ */

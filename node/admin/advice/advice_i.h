@@ -17,7 +17,7 @@ struct advice {
     struct slice hard;   /* A hard budget that needs bounds; "": there is none. */
     bool hard_usd;       /* And prices. */
     struct strmap seen;  /* Routes and models that were looked at. */
-    size_t n, n_looks;
+    size_t n, n_looks, n_brake_keys;
 };
 
 void advice_say(struct advice *a, struct slice text);

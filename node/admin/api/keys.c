@@ -236,12 +236,14 @@ static void key_run(struct call *c)
         !fsm_get(f, KIND_USER, spec.key.user, NULL)) {
         c->ops[c->n_ops++] = key_new_user(c, &spec.key);
     }
-    if (e.what == KEY_CREATE && spec.key.n_models > 0) {
+    if (e.what == KEY_CREATE &&
+        (spec.key.n_models > 0 || (c->api->cfg.oidc != NULL && advice_has_split_user(&spec.key)))) {
         c->advice = arena_alloc(&c->arena, sizeof *c->advice);
         *c->advice = (struct advice_change){.ops = c->ops,
                                             .n = 1,
                                             .secrets = gov_secrets(c->api->cfg.gov),
-                                            .is_by_team = c->within.n > 0};
+                                            .is_by_team = c->within.n > 0,
+                                            .has_sso = c->api->cfg.oidc != NULL};
     }
     if (key_add_cap(c, KIND_BUDGET, e.budget, &spec.key) &&
         key_add_cap(c, KIND_LIMIT, e.limit, &spec.key)) {

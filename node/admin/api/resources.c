@@ -467,6 +467,7 @@ static void resource_run_write(struct call *c)
                                         .secrets = gov_secrets(c->api->cfg.gov),
                                         .newest = gov_newest(c->api->cfg.gov),
                                         .is_by_team = c->within.n > 0,
+                                        .has_sso = c->api->cfg.oidc != NULL,
                                         .login_cure = resource_login_cure(&c->api->cfg)};
     advice_prepare(consensus_fsm(c->api->cfg.consensus), c->advice, &c->arena);
     if (c->dry_run) {

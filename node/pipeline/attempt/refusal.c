@@ -441,13 +441,17 @@ static const char *advice_hosted(const struct attempt *a, const struct view_budg
                         a->admission.hosted, refusal_allowance_step(a->req, b));
 }
 
-static const char *advice_more_money(const struct attempt *a, const struct gov_refusal *why)
+static const char *advice_more_money(const struct attempt *a, const struct gov_refusal *why,
+                                     const struct view_budget *b)
 {
     if (attempt_is_child_amount(a->req, why)) {
         return " Give the child key a larger amount.";
     }
     if (why->too_large) {
         return " Ask your operator to raise max_request_share.";
+    }
+    if (b->spec.step > 0) { /* The cure says whether that takes an admin. */
+        return " The budget must be raised.";
     }
     return why->prepaid ? " Add credit." : " Ask your operator to raise the budget.";
 }
@@ -490,7 +494,7 @@ static const char *advice_no_room(const struct attempt *a, const struct gov_refu
     const char *allowance;
 
     if (why->left <= 0) {
-        return advice_more_money(a, why);
+        return advice_more_money(a, why, b);
     }
     if (advice_allowance_never_fits(a, why, b)) {
         advice_allow(a, b, budget_allows(&b->spec),
@@ -506,7 +510,7 @@ static const char *advice_no_room(const struct attempt *a, const struct gov_refu
         return arena_printf(
             a->req->arena,
             " The allowance for this model has risen for a day, because a response cost more.%s",
-            advice_more_money(a, why));
+            advice_more_money(a, why, b));
     }
     if (r->hosted != NULL) {
         return advice_hosted(a, b, cure);
@@ -519,7 +523,7 @@ static const char *advice_no_room(const struct attempt *a, const struct gov_refu
                         r->margin != NULL ? " The model has a margin, because a response cost more "
                                             "than was reserved."
                                           : "",
-                        advice_more_money(a, why));
+                        advice_more_money(a, why, b));
 }
 
 /* @output is the limit that would fit. */
@@ -537,7 +541,7 @@ static const char *advice_cure(const struct attempt *a, const struct gov_refusal
             return "";
         }
         return draws && why->left > 0 ? " A lower n, size or quality may fit."
-                                      : advice_more_money(a, why);
+                                      : advice_more_money(a, why, b);
     }
     if (why->code == GOV_RESERVED) {
         if ((allowance = advice_allowance(a, b, cure)) != NULL) {
@@ -569,7 +573,7 @@ static const char *advice_cure(const struct attempt *a, const struct gov_refusal
     return output > 0 && (output <= a->translation.facts->thinking || f->prompt < output ||
                           admission_need_for(&a->admission, &b->spec, 0,
                                              clamp_useful(&a->admission)) > why->left)
-               ? advice_more_money(a, why)
+               ? advice_more_money(a, why, b)
                : advice_prompt(a);
 }
 
@@ -645,10 +649,8 @@ static void advice_give(struct attempt *a, const struct view_budget *b, struct g
         f->output = clamp_useful(&a->admission);
         f->metered = false;
         admission_requote(&a->admission);
-        if (suggested > 0) {
-            cure = arena_printf(a->req->arena, " Clamping does not go below %lld tokens.%s",
-                                (long long)f->output, cure);
-        }
+        cure = arena_printf(a->req->arena, " Clamping does not go below %lld tokens.%s",
+                            (long long)f->output, cure);
     }
     why->need = admission_need(&a->admission, &b->spec);
     ret->output_tokens = suggested;

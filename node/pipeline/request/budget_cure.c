@@ -274,12 +274,12 @@ const char *budget_cure_shortage(const struct req *r, const struct view_budget *
                                cure_increase(why, i128_max(c->need, why->need)));
     }
     if (cure_has_steps(r, b) && cure_steps_suffice(&b->spec, why)) {
+        const i128 missing = cure_rounded(why->unit, i128_max(0, why->need - why->unspent));
+
         /* The dashboard may be out of reach, or an admin's override may allow no step. */
         return arena_printf(
             r->arena, "%s%s", cure_step(r, b),
-            key_cure_is_customer(r)
-                ? ""
-                : cure_ask(r, b, i128_max(b->spec.step, cure_limit(why, c->need) - why->limit)));
+            key_cure_is_customer(r) ? "" : cure_ask(r, b, i128_max(b->spec.step, missing)));
     }
     if (key_cure_is_customer(r) || view_hides_amounts(r->view, r->caller.key, why->counted)) {
         return "";
