@@ -137,7 +137,13 @@ int cmd_token_delete(struct cli *cli)
         terminal_printf("%s: logged out\n", name);
         if (token_report_is_empty(yyjson_doc_get_root(doc))) {
             (void)cli_fail(CLI_OK,
-                           "warning: no token or key of %s was reported; check the spelling", name);
+                           "warning: no token or key of %s was reported; if you expected one, "
+                           "check the spelling",
+                           name);
+        }
+        if (is_address) {
+            (void)cli_fail(CLI_OK, "note: with single sign-on, also remove them at the identity "
+                                   "provider, or they can log in again");
         }
     } else if (!is_address && (rc == CLI_NO_MATCH || rc == CLI_REFUSED)) {
         rc = token_delete_at(cli, "/admin/v1/tokens", &doc);
