@@ -29,7 +29,7 @@ static bool advice_may_look(struct advice *a)
     return a->n < ADVICE_MAX && a->n_looks++ < ADVICE_LOOKS_MAX;
 }
 
-static bool advice_is_known(struct advice *a, struct slice text)
+bool advice_is_known(struct advice *a, struct slice text)
 {
     if (a->w == NULL) {
         (void)strmap_put(&a->known, text, a);

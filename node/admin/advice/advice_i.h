@@ -20,6 +20,7 @@ struct advice {
     size_t n, n_looks, n_brake_keys;
 };
 
+bool advice_is_known(struct advice *a, struct slice text);
 void advice_say(struct advice *a, struct slice text);
 bool advice_read(struct advice *a, enum kind kind, struct slice name, struct spec *ret);
 bool advice_is_new(struct advice *a, const char *what);

@@ -9,6 +9,7 @@
 #include "node/admin/advice/advice_spelling.h"
 #include "node/gov/view/catalogue.h"
 #include "node/gov/view/view_builder.h"
+#include "node/gov/view/view_names.h"
 #include "node/gov/view/view_output.h"
 
 /* --- one model of a provider --- */
