@@ -6,7 +6,7 @@
 #ifndef BASE_LEVELS_H_
 #define BASE_LEVELS_H_
 
-#define CMD_LEVEL 10 /* The highest level that this program knows. */
+#define CMD_LEVEL 11 /* The highest level that this program knows. */
 /* Below this level, a node opens stored data and takes part in consensus, so that the level can
  * rise. It serves no request, and takes no change except to the cluster itself. */
 #define LEVEL_SERVED 7
@@ -139,5 +139,11 @@
 #define PERSON_LEVEL_ID       10 /* A person has a stable id, and credentials name their creator. */
 #define AUDIT_LEVEL_ACCESS    10 /* The audit log has access and refusals, and keeps the unsent. */
 #define PARTS_LEVEL           10 /* Rows divide their cost among the parts of the request. */
+
+/* --- Level 11 --- */
+#define COMPATIBILITY_LEVEL 11 /* A setting turns on corrections that could disturb a cluster. */
+#define ROUTE_LEVEL_RETRY   11 /* A route can retry its last target. */
+#define SILENCE_LEVEL       11 /* Silence is a health signal, which a route can ignore. */
+#define BUDGET_LEVEL_BREAKS 11 /* A budget can assume that a broken stream has ended. */
 
 #endif /* BASE_LEVELS_H_ */
