@@ -81,8 +81,18 @@ def choose(args: argparse.Namespace, steps: list[plan.Step]) -> list[str]:
         return due.choose(ROOT, steps, args.due * 60)
     if args.release:
         return plan.longest_first(step for step in release.steps_of(ROOT, steps) if release.lack(ROOT, step))
-    names = args.only or plan.longest_first(plan.up_to(steps, "slow" if args.all else "ci" if args.ci else "quick"))
+    tier = "slow" if args.all else "ci" if args.ci else "quick"
+    names = [name for word in args.only for name in plan.named(steps, word, tier)] or plan.longest_first(plan.up_to(steps, tier))
     return plan.shards(steps, names, args.shard[1])[args.shard[0] - 1] if args.shard else names
+
+
+def show_list(steps: list[plan.Step]) -> None:
+    marks = {"quick": "", "ci": "(--ci)", "slow": "(--all)"}
+    for step in steps:
+        about = step.file.removeprefix(f"{plan.E2E}/")
+        if step.file and not step.is_variant:
+            about += f": {plan.opening_sentence(ROOT / step.file)}"
+        show(f"{step.name:31} {marks[step.tier] if step.is_test else '(prerequisite)':7} {about}".rstrip())
 
 
 def show_overdue(steps: list[plan.Step]) -> None:
@@ -109,7 +119,8 @@ def parse_arguments() -> argparse.Namespace:
     which.add_argument("--release-status", action="store_true", help="print those steps, and exit with 1 if there are any")
     parser.add_argument("--shard", type=shard, metavar="I/N", help="run only part I of N, such as 2/8")
     parser.add_argument("--all", action="store_true", help="run the steps of all tiers, which takes many hours")
-    parser.add_argument("--only", action="append", default=[], metavar="NAME", help="run only this step; may be repeated")
+    parser.add_argument("--only", action="append", default=[], metavar="NAME",
+                        help="run only this step, or this folder of tests/e2e, such as budgets/; may be repeated")
     parser.add_argument("--list", action="store_true",
                         help="print all steps, or those that --due, --only, --release or --shard chooses")
     parser.add_argument("--jobs", type=int, metavar="N", help=f"end-to-end tests at a time ({JOBS}, or {CI_JOBS} with --ci)")
@@ -131,10 +142,9 @@ def main() -> int:
     try:
         steps = plan.load(ROOT)
         if args.list:
-            marks = {"quick": "", "ci": "(--ci)", "slow": "(--all)"}
+            signal.signal(signal.SIGPIPE, signal.SIG_DFL)
             is_chosen = args.due or args.only or args.release or args.shard
-            for step in plan.with_prerequisites(steps, choose(args, steps)) if is_chosen else steps:
-                show(f"{step.name:31} {marks[step.tier] if step.is_test else '(prerequisite)'}".rstrip())
+            show_list(plan.with_prerequisites(steps, choose(args, steps)) if is_chosen else steps)
             return 0
         if args.overdue:
             show_overdue(steps)

@@ -1,13 +1,15 @@
 """Decides which steps a run consists of, from tests/steps.toml and the files in tests/e2e."""
 import difflib
+import re
 import tomllib
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
+from itertools import takewhile
 from pathlib import Path
 from typing import Any
 
-E2E_SUFFIX = ".test.mjs"
+E2E, E2E_SUFFIX = "tests/e2e", ".test.mjs"
 SIDE_BY_SIDE = 2  # Steps that wait for servers overlap at least this well.
 TIERS = ("quick", "ci", "slow")
 CHOICES = {"tier": TIERS, "pool": ("waiting", "computing", "alone"), "result": ("count", "ctest", "unittest", "exit", "none")}
@@ -45,10 +47,15 @@ class Step:
     timeout: int = 600
     seconds: int = 10
     zones: list[str] = field(default_factory=list)
+    file: str = ""  # Of an end-to-end test, from the root.
 
     @property
     def is_test(self) -> bool:
         return self.result != "none"
+
+    @property
+    def is_variant(self) -> bool:
+        return bool(self.file) and Path(self.file).name != self.name + E2E_SUFFIX
 
     @property
     def prerequisites(self) -> list[str]:
@@ -76,18 +83,34 @@ def make_step(name: str, *layers: dict[str, Any]) -> Step:
     return step
 
 
+def e2e_files(root: Path) -> dict[str, str]:
+    """Returns the path of each end-to-end file by its step's name, which does not include the folder."""
+    files: dict[str, str] = {}
+    for pattern in ("*", "*/*"):
+        for file in sorted((root / E2E).glob(pattern + E2E_SUFFIX)):
+            name, path = file.name.removesuffix(E2E_SUFFIX), str(file.relative_to(root))
+            if files.setdefault(name, path) != path:
+                raise PlanError(f"{files[name]} and {path} would both be the step {name}")
+    return files
+
+
+def opening_sentence(file: Path) -> str:
+    comment = " ".join(line[2:].strip() for line in takewhile(lambda line: line.startswith("//"), file.read_text().splitlines()))
+    return re.split(r"(?<=\.) ", comment)[0]
+
+
 def e2e_steps(root: Path, table: dict[str, Any]) -> Iterator[Step]:
-    files = sorted(f.name.removesuffix(E2E_SUFFIX) for f in (root / "tests/e2e").glob("*" + E2E_SUFFIX))
+    files = e2e_files(root)
     listed = {}
     for tier, entries in table.get("e2e", {}).items():
         for name, fields in entries.items():
             if name not in files:
-                raise PlanError(f"tests/steps.toml lists {name}, but tests/e2e/{name}{E2E_SUFFIX} does not exist")
+                raise PlanError(f"tests/steps.toml lists {name}, but {name}{E2E_SUFFIX} does not exist in {E2E}")
             listed[name] = (tier, fields)
     defaults = table.get("e2e-defaults", {})
-    for name in files:
+    for name, path in files.items():
         tier, fields = listed.get(name, ("quick", {}))
-        own = {"tier": tier, "run": f"tests/e2e/run {name}{E2E_SUFFIX}", "covers": [f"tests/e2e/{name}{E2E_SUFFIX}"]}
+        own = {"tier": tier, "run": f"tests/e2e/run {name}{E2E_SUFFIX}", "covers": [path], "file": path}
         yield make_step(name, own, defaults.get(tier, {}), fields)
 
 
@@ -96,7 +119,7 @@ def variant_steps(variant: str, fields: dict[str, Any], e2e: dict[str, Step]) ->
     own = {key: value for key, value in fields.items() if key not in ("prefix", "files")}
     for name in fields.get("files") or [step.name for step in e2e.values() if step.build == "dev"]:
         if name not in e2e:
-            raise PlanError(f"the variant {variant} lists {name}, but tests/e2e/{name}{E2E_SUFFIX} does not exist")
+            raise PlanError(f"the variant {variant} lists {name}, but {name}{E2E_SUFFIX} does not exist in {E2E}")
         yield make_step(f"{variant}-{name}", vars(e2e[name]), own, {"run": f"{fields.get('prefix', '')} {e2e[name].run}".strip()})
 
 
@@ -154,7 +177,7 @@ def with_prerequisites(steps: list[Step], names: Iterable[str]) -> list[Step]:
         if name in path:
             raise PlanError(f"these steps need each other: {', '.join(path)}")
         if name not in by_name:
-            close = difflib.get_close_matches(name, by_name, n=1)
+            close = difflib.get_close_matches(name, [*by_name, *(f"{Path(s.file).parent.name}/" for s in steps if s.file)], n=1)
             hint = f"Did you mean {close[0]}? " if close else ""
             raise PlanError(f"there is no step named {name}. {hint}script/test --list shows all steps.")
         if name not in wanted:
@@ -170,6 +193,16 @@ def with_prerequisites(steps: list[Step], names: Iterable[str]) -> list[Step]:
 def up_to(steps: list[Step], tier: str) -> list[Step]:
     """Returns the tests of a tier and of those before it."""
     return [step for step in steps if step.is_test and TIERS.index(step.tier) <= TIERS.index(tier)]
+
+
+def named(steps: list[Step], word: str, tier: str) -> list[str]:
+    """Returns the steps that a step's name, a file or a folder stands for. A folder means its tests up to the tier."""
+    if word.endswith(E2E_SUFFIX) or any(step.name == word for step in steps):
+        return [Path(word).name.removesuffix(E2E_SUFFIX)]
+    inside = [step for step in steps if word and step.file and {Path(word), Path(E2E, word)} & set(Path(step.file).parents)]
+    if inside and not up_to(inside, tier):
+        raise PlanError(f"the folder {word} has no test in the {tier} tier. Add --ci or --all.")
+    return longest_first(up_to(inside, tier)) or [word]
 
 
 def longest_first(steps: Iterable[Step]) -> list[str]:

@@ -76,8 +76,27 @@ class RunnerTest(unittest.TestCase):
             e2e.quick.new = { timeout = 7, build = "dev" }
             e2e-variant.again = { prefix = "A=1", tier = "slow", build = "asan", covers = ["build"] }""")
         self.assertEqual(again, plan.Step("again-new", f"A=1 {plain.run}", tier="slow", build="asan", timeout=7,
-                                          covers=["tests/e2e/new.test.mjs", "build"]))
+                                          covers=["tests/e2e/new.test.mjs", "build"], file="tests/e2e/new.test.mjs"))
         self.assertEqual((plain.tier, plain.prerequisites, again.prerequisites), ("quick", ["build"], ["build-asan"]))
+
+    def test_a_folder_stands_for_its_tests_and_a_step_keeps_its_name(self):
+        for file in ("mcp/mcp", "mcp/login", "mcp/agents", "limits/rates"):
+            (self.root / "tests/e2e" / file).parent.mkdir(exist_ok=True)
+            (self.root / f"tests/e2e/{file}.test.mjs").touch()
+        steps = self.load("e2e.slow.agents = {}")
+        for word, tier, names in (("mcp", "quick", ["mcp"]), ("mcp/", "quick", ["login", "mcp"]), ("limits", "quick", ["rates"]),
+                                  ("./tests/e2e/mcp", "slow", ["agents", "login", "mcp"]), ("", "quick", [""]),
+                                  ("tests/e2e/mcp/agents.test.mjs", "quick", ["agents"])):
+            self.assertEqual(plan.named(steps, word, tier), names, word)
+        (self.root / "tests/e2e/limits/login.test.mjs").touch()
+        with self.assertRaisesRegex(plan.PlanError, "would both be the step login"):
+            self.load("")
+
+    def test_every_file_opens_with_a_sentence(self):
+        (self.root / "a").write_text("// Tests a.b, over\n// two lines. And more.\nimport x;\n// Other.")
+        self.assertEqual(plan.opening_sentence(self.root / "a"), "Tests a.b, over two lines.")
+        root = E2E.parents[1]
+        self.assertEqual([file for file in plan.e2e_files(root).values() if not plan.opening_sentence(root / file)], [])
 
     def test_a_release_and_each_nightly_shard_fit_into_three_hours(self):
         steps = plan.load(E2E.parents[1])

@@ -22,7 +22,7 @@ static const char weigh_classes[] =
     "7777777777777777777777777777777777777777777777777777777777777777"
     "5555555555555555555555555555555566666666666666666666666666666666";
 
-/* They are fitted to the tokenizer o200k_base; tests/e2e/parts-tokens.test.mjs measures the error.
+/* They are fitted to the tokenizer o200k_base; parts-tokens.test.mjs measures the error.
  * A row is for the class before, and a column for the class itself. */
 static const uint8_t weigh_pairs[8][8] = {
     {1, 22, 30, 15, 21, 17, 24, 0},  /* Small letters. */

@@ -1,5 +1,5 @@
 /* Tests that any tokens, in any order with changes of provisioned users, leave people sound.
- * tests/e2e/people-model.test.mjs compares the credentials with a model. */
+ * tests/e2e/access/people-model.test.mjs compares the credentials with a model. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

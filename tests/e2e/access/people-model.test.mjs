@@ -1,0 +1,150 @@
+// Draws hirings, logins at two issuers, renames, departures, returns and reused addresses, and compares every credential and every
+// audit entry with a model after each step. PEOPLE_SEED and PEOPLE_STEPS choose another history.
+import assert from 'node:assert/strict';
+import test from 'node:test';
+import { People } from '../lib/people.mjs';
+
+const SEED = Number(process.env.PEOPLE_SEED ?? 1), STEPS = Number(process.env.PEOPLE_STEPS ?? 20);
+const ADDRESSES = ['a', 'b', 'c', 'd', 'e'].map((name) => `${name}@corp.example`);
+// What each kind of directory sends as externalId, and puts into the tokens of the two issuers.
+const DIRECTORIES = [
+  (id, email) => ({ externalId: `object-${id}`, home: { sub: `h${id}`, oid: `object-${id}`, tid: 't', email }, second: { sub: `s${id}`, oid: `object-${id}`, tid: 't', upn: email } }),
+  (id, email) => ({ externalId: `h${id}`, home: { sub: `h${id}`, email, email_verified: true }, second: { sub: `s${id}`, email } }),
+  (id, email) => ({ externalId: `nick-${id}`, home: { sub: `h${id}`, email }, second: { sub: `s${id}`, upn: email } }),
+];
+const ENDING = ['logins', 'personal_keys', 'child_keys', 'mcp_logins', 'tokens']; // These end with their person.
+
+let w, state = SEED, serial = 0;
+const below = (n) => Math.floor((state = Math.imul(state, 1664525) + 1013904223 >>> 0) / 2 ** 32 * n);
+const pick = (list) => list[below(list.length)];
+
+// A human has an `account` while they are provisioned, and a new one when they are rehired. A credential belongs to an account.
+const humans = [], owners = new Map();
+let credentials = [];
+const claimsOf = (h) => DIRECTORIES[h.id % DIRECTORIES.length](h.id, h.address);
+const active = () => humans.filter((h) => h.account?.isActive);
+const free = () => ADDRESSES.filter((a) => !humans.some((h) => h.account && h.address === a));
+
+function end(which) {
+  const counts = {};
+  for (const c of credentials.filter((x) => x.isValid && which(x))) {
+    c.isValid = false;
+    if (ENDING.includes(c.kind)) counts[c.kind] = (counts[c.kind] ?? 0) + 1;
+  }
+  return Object.keys(counts).length > 0 ? counts : undefined;
+}
+
+// Returns the audit entries for giving @address to @h.
+function assign(h, address) {
+  const isNew = owners.get(address) !== h.account;
+  owners.set(h.address = address, h.account);
+  // A token that names its holder only in an unverified claim may be locked out with that name's next holder.
+  credentials = credentials.filter((c) => !(isNew && c.hint === address && c.isValid));
+  const before = isNew && end((c) => c.name === address && ENDING.includes(c.kind));
+  return before ? [{ what: 'reassign', name: address, before }] : [];
+}
+
+async function provision(h) {
+  const address = pick(free());
+  await w.later();
+  h.account = { isActive: true };
+  const entries = assign(h, address);
+  h.account.user = await w.provision((scim) => scim.create(address, { externalId: claimsOf(h).externalId }));
+  return [...entries, { what: 'create', name: h.account.user.id }];
+}
+
+async function depart(h, what, change) {
+  const { account } = h, entry = { what, name: account.user.id };
+  await w.later();
+  await w.provision(change);
+  if (account.isActive) {
+    const staying = (kind) => credentials.filter((c) => c.account === account && c.kind === kind).map((c) => c.id).sort();
+    entry.before = end((c) => c.account === account && (c.kind === 'jwt' || ENDING.includes(c.kind)));
+    entry.after = { [account.hasLoggedIn ? 'locked_out' : 'never_matched']: h.address, issued_keys: staying('issued_keys') };
+    for (const kind of ['created_keys', 'created_tokens'].filter((k) => staying(k).length > 0)) entry.after[kind] = staying(kind);
+  }
+  account.isActive = false;
+  return [entry];
+}
+
+async function logIn(h, issuer) {
+  const claims = { ...claimsOf(h)[issuer], groups: ['staff', 'platform'] }, token = await w[issuer].sign(claims), id = `c${serial++}`;
+  assert.ok(await w.accepts(token), 'an active person gets in');
+  await w.cluster.caughtUp();
+  const name = await w.nameOf(token), add = (kind, secret, more) => credentials.push({ account: h.account, kind, secret, name, id, isValid: true, ...more });
+  assert.match(name, claims.email ? new RegExp(`^${h.address}$`) : new RegExp(`^${claims.sub}@`));
+  h.account.hasLoggedIn = h.seen[issuer] = true;
+  add('jwt', token, { hint: claims.oid ? undefined : claims.upn });
+  const kinds = {
+    personal_keys: () => w.personalKey(token),
+    child_keys: () => w.childKey(token),
+    created_tokens: () => w.created(w.admin(token, 'POST', 'tokens', { name: id }), 'secret'),
+    created_keys: () => w.created(w.admin(token, 'POST', 'keys', { name: id, team: 'a' }), 'secret'),
+  };
+  for (const [kind, create] of Object.entries(kinds)) if (below(2)) add(kind, await create());
+  if (issuer === 'second') return [];
+  if (below(2)) add('logins', (await w.agentLogin(claims)).access_token);
+  if (below(2)) add('issued_keys', await w.created(w.cluster.key({ name: `${id}-issued`, team: 'a', pin: { user: name } }), 'secret'), { id: `${id}-issued` });
+  // It is for the person, and so it survives the loss of their address.
+  if (below(2)) add('tokens', await w.created(w.cluster.admin('POST', 'tokens', { name: `${id}-own`, for: name }), 'secret'), { name: undefined });
+  const mcp = credentials.find((c) => c.kind === 'mcp_logins' && c.isValid && c.name === name), seen = await w.mcpAccount(token);
+  assert.equal(seen.data?.code ?? seen, mcp?.id ?? 'login_required', 'the MCP account is their own');
+  if (!mcp && below(2)) add('mcp_logins', await w.mcpLogin(token, id, claims));
+  return [];
+}
+
+// Each step has its weight, its candidates, and an action that returns the audit entries about people.
+const steps = {
+  hire: [2, () => (free().length > 1 ? [{ id: humans.length, seen: {} }] : []), (h) => humans.push(h) && provision(h)],
+  rehire: [2, () => humans.filter((h) => !h.account && free().length > 0), provision],
+  'log in': [3, active, (h) => logIn(h, 'home')],
+  'log in at the second issuer': [2, active, (h) => logIn(h, 'second')],
+  rename: [3, () => (free().length > 0 ? active() : []), async (h) => {
+    const entries = assign(h, pick(free()));
+    await w.later();
+    await w.provision((scim) => scim.patch(h.account.user, { op: 'replace', path: 'userName', value: h.address }));
+    return [...entries, { what: 'change', name: h.account.user.id }];
+  }],
+  deactivate: [1, active, (h) => depart(h, 'disable', (scim) => scim.setActive(h.account.user, false))],
+  reactivate: [1, () => humans.filter((h) => h.account && !h.account.isActive), async (h) => {
+    await w.provision((scim) => scim.setActive(h.account.user, h.account.isActive = true));
+    return [{ what: 'enable', name: h.account.user.id }];
+  }],
+  delete: [2, () => humans.filter((h) => h.account), async (h) => {
+    const entries = await depart(h, 'delete', (scim) => scim.call('DELETE', `Users/${h.account.user.id}`));
+    h.account = null;
+    return entries;
+  }],
+};
+
+async function checkCredentials() {
+  const stored = (await w.cluster.admin('GET', 'mcp-logins')).items.map((l) => l.user);
+  const mcp = credentials.filter((c) => c.kind === 'mcp_logins');
+  assert.deepEqual(stored.sort(), mcp.filter((c) => c.isValid).map((c) => c.name).sort());
+  for (const c of mcp) await w.cluster.until(`the server's grant ${c.id} lives: ${c.isValid}`, async () => await w.mcpGrantLives(c.id) === c.isValid);
+  await Promise.all(credentials.filter((c) => c.secret).map(async (c) => assert.equal(await w.accepts(c.secret), c.isValid, `${c.kind} ${c.id} of ${c.name}`)));
+  // A leaver's new token is refused too, unless nothing in it was ever seen and its address is now another's.
+  for (const h of humans.filter((x) => !x.account?.isActive)) {
+    for (const issuer of ['home', 'second'].filter((i) => h.seen[i] || !active().some((x) => x.address === h.address) && h.account)) {
+      assert.equal(await w.accepts(await w[issuer].sign({ ...claimsOf(h)[issuer], iat: Math.floor(Date.now() / 1000) })), false, `the leaver ${h.id} at ${issuer}`);
+    }
+  }
+}
+
+test(`credentials and audit entries follow the model (seed ${SEED})`, { timeout: 60000 + 20000 * STEPS }, async (t) => {
+  w = await People.start(t, { nodes: Number(process.env.PEOPLE_NODES ?? 1) });
+  const history = [];
+  let read = (await w.audit()).at(-1).no;
+  t.after(() => t.diagnostic(history.join('; ')));
+  while (history.length < STEPS) {
+    const name = pick(Object.keys(steps).flatMap((s) => Array(steps[s][0]).fill(s))), [, candidates, run] = steps[name], h = pick(candidates());
+    if (h) {
+      history.push(`${name} ${h.id}`);
+      const expected = await run(h), entries = (await w.audit()).filter((e) => e.no > read);
+      const plain = (list) => list.map(({ what, name: about, before, after }) => ({ what, about, before, after }));
+      assert.deepEqual(plain(entries.filter((e) => e.kind === 'scim_user' || e.what === 'reassign')), plain(expected));
+      read = entries.at(-1)?.no ?? read;
+      await checkCredentials();
+    }
+  }
+});

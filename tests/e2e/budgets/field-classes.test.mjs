@@ -1,0 +1,16 @@
+// Tests that node/llm/fields/fields.def has a class for every request field that the vendors' SDKs declare. When one is missing,
+// find out what the vendor bills for it. provider-work.test.mjs tests what the gateway does with the classes.
+// script/drift does the same for the newest SDKs, and for those of other vendors.
+import assert from 'node:assert';
+import test from 'node:test';
+import { fieldTable } from '../lib/field-table.mjs';
+import { mainRequests, unclassified, unclassifiedIn } from '../lib/sdk-fields.mjs';
+
+test('a new field, part, plugin or tool is noticed', () => {
+  const object = (fields) => ({ kind: 'object', fields: Object.entries(fields).map(([name, shape]) => ({ name, shape })) });
+  const tagged = (tag) => ({ kind: 'array', of: object({ [tag]: { kind: 'literal', value: 'swarm' } }) }), any = { kind: 'any' };
+  assert.deepEqual(unclassified(object({ swarm: any, reasoning: object({ effort: any, swarm: any }), plugins: tagged('id'), tools: tagged('type') }), fieldTable, 'chat'),
+    ['swarm', 'reasoning.swarm', 'plugins.swarm', 'tools.swarm']);
+});
+
+test('the SDKs that the other tests use', () => assert.deepEqual(unclassifiedIn(mainRequests), []));

@@ -1,0 +1,88 @@
+// Tests in a browser that a Slack webhook is added by pasting its URL, and how outages and forecasts are shown.
+import assert from 'node:assert';
+import test from 'node:test';
+import { Cluster } from '../lib/cluster.mjs';
+import { BROWSER, Page } from '../lib/page.mjs';
+import { slackServer } from '../lib/slack.mjs';
+
+test('alerts in the dashboard', { skip: !BROWSER && 'there is no browser', timeout: 300000 }, async (t) => {
+  const cluster = await Cluster.start({ nodes: 1 });
+  t.after(() => cluster.stop());
+  const slack = await slackServer(t);
+  const [node] = cluster.nodes;
+  const p = await Page.open(t, `http://127.0.0.1:${node.admin}`, { token: cluster.token });
+  const dialog = p.tab.getByRole('dialog');
+  const check = async (name) => { await p.isUsable(name); await p.shot(name); };
+  const review = async () => {
+    await p.press('Review changes');
+    return p.tab.getByRole('group', { name: 'Changes', exact: true }).innerText();
+  };
+  const save = async () => { await p.press('Save'); await dialog.waitFor({ state: 'detached' }); };
+
+  await p.go('alerts?tab=webhooks');
+  await p.press('New webhook');
+  await dialog.getByLabel('Name', { exact: true }).fill('on-call');
+  await dialog.getByLabel('URL', { exact: true }).fill('https://hooks.slack.com/services/T000/B000/hidden'); // It is never saved.
+  await check('webhook-form');
+  const changes = await review();
+  assert.match(changes, /format: slack/);
+  assert.doesNotMatch(changes, /B000/);
+  await p.press('Back');
+  await dialog.getByLabel('URL', { exact: true }).fill(slack.url);
+  await dialog.getByLabel('Format', { exact: true }).selectOption('slack');
+  await review();
+  await save();
+  await p.row('on-call').getByText('Stored as a secret').waitFor();
+  await check('webhooks');
+  await p.press('Test on-call');
+  await p.press('Send a test event');
+  await p.sees('Test passed');
+  assert.deepEqual(slack.messages.map((m) => m.text), ['This is a test of the webhook on-call.']);
+  await check('webhook-test');
+  await p.press('Done');
+
+  await p.go('alerts');
+  await p.press('New alert');
+  await p.press('Error rate');
+  await check('alert-form');
+  await review();
+  await save();
+  await p.row('error-rate').getByText('attempts').waitFor();
+  await check('alert-list');
+
+  await cluster.apply({ kind: 'team', name: 'shop', spec: {} },
+    { kind: 'provider', name: 'down', spec: { dialect: 'openai', base_url: slack.url } });
+  await cluster.admin('POST', 'providers/down/drill', { fault: '500', for: '5m' });
+  const { secret } = await cluster.key({ team: 'shop' });
+  const chat = async (model) => (await fetch(`${cluster.gatewayUrl(node)}/v1/chat/completions`, { method: 'POST',
+    headers: { authorization: `Bearer ${secret}` }, body: JSON.stringify({ model, messages: [{ role: 'user', content: 'Hi' }] }) })).text();
+  for (let i = 0; i < 24; i++) await chat('down/m');
+  await cluster.apply({ kind: 'budget', name: 'month', spec: { match: { team: 'shop' }, unit: 'requests', limit: 700, window: { every: 'rolling 30d' } } });
+  await Promise.all(Array.from({ length: 24 }, () => chat('sim/echo')));
+  await cluster.until('Slack has the outage', async () => slack.messages.some((m) => m.text.startsWith('Provider down')));
+  await cluster.until('the batch is settled', async () => Number((await cluster.admin('GET', 'budgets/month/status')).spent) >= 24);
+  await p.go('overview');
+  await p.sees('Breaker opened: down/m');
+  assert.equal(await p.tab.getByText('to run out').count(), 0);
+  await check('overview-outage');
+  await p.go('budgets/month');
+  await p.sees('Too little data');
+  await check('budget-forecast');
+
+  const { secret: token } = await cluster.admin('POST', 'tokens', { name: 'lead', team: 'shop' });
+  const lead = await Page.open(t, `http://127.0.0.1:${node.admin}`, { token });
+  await lead.go('teams/shop');
+  await lead.sees('Forecast for this month');
+  await lead.shot('team-forecast');
+  await lead.go('alerts');
+  await lead.press('New alert');
+  await lead.press('Runaway key');
+  await lead.tab.getByRole('dialog').getByLabel('Above', { exact: true }).fill('4x');
+  await lead.shot('team-alert-form');
+  await lead.press('Review changes');
+  await lead.press('Save');
+  await lead.row('runaway').getByText('4x the usual').waitFor();
+  await lead.sees('no admin has given a webhook to the team shop');
+  await lead.isUsable('team-alerts');
+  await lead.shot('team-alerts');
+});

@@ -1,0 +1,198 @@
+// Tests that the dashboard's forms follow the task: their fields, amounts and warnings, and invitations.
+import assert from 'node:assert';
+import test from 'node:test';
+import { Cluster } from '../lib/cluster.mjs';
+import { BROWSER, Page } from '../lib/page.mjs';
+import { provider } from '../lib/provider.mjs';
+import { importUi } from '../lib/ui-modules.mjs';
+
+let cluster, p, key;
+
+const dialog = () => p.tab.getByRole('dialog');
+const field = (label) => dialog().getByLabel(label, { exact: true });
+const closed = () => dialog().waitFor({ state: 'detached' });
+const errorAt = (label) => dialog().locator('.field', { has: p.tab.getByLabel(label, { exact: true }) }).getByRole('alert').textContent();
+const specOf = async (where) => (await cluster.admin('GET', where)).spec;
+const expectRefusals = () => { p.wrong = p.wrong.filter((line) => !/status of 40\d/.test(line)); }; // The browser logs them.
+
+async function lacks(...labels) {
+  for (const label of labels) await field(label).waitFor({ state: 'detached' });
+}
+
+async function open(where, button) {
+  await p.go(where);
+  await p.press(button);
+}
+
+async function retiredModel() {
+  await cluster.until('the model answers', async () => (await fetch(`${cluster.gatewayUrl(cluster.nodes[0])}/v1/chat/completions`, {
+    method: 'POST', headers: { authorization: `Bearer ${key}` },
+    body: JSON.stringify({ model: 'legacy', max_tokens: 5, messages: [{ role: 'user', content: 'x' }] }) })).ok);
+  await cluster.apply({ kind: 'route', name: 'scored',
+    spec: { strategy: 'quality', quality: { score: 'helpful', floor: 0.8, teams: ['lab'] }, targets: [{ provider: 'own', model: 'old' }] } });
+  for (const route of ['scored', 'legacy']) {
+    await p.go(`routes/${route}`);
+    await p.sees(`${route}: own/old was due to be retired on 2020-01-01`);
+    await p.tab.getByRole('link', { name: 'Preview a replacement' }).waitFor();
+    await p.row('own/old').getByText(/^retired$/i).waitFor();
+  }
+  await p.shot('retired');
+}
+
+async function amounts() {
+  await open('budgets', 'New budget');
+  await field('Name').fill('typed');
+  await field('Team').selectOption('lab');
+  await field('Limit').fill('1.000');
+  await dialog().getByRole('radio', { name: 'YAML' }).click();
+  assert.equal(await errorAt('Limit'), 'This could mean 1 or 1000. Enter one of them.');
+  await field('Limit').fill('2,000');
+  await p.press('Review changes');
+  assert.match(await errorAt('Limit'), /^This could mean 2000 or 2\./);
+  await field('Limit').clear();
+  await field('Limit').pressSequentially('$1,000.50');
+  await p.press('Review changes');
+  await p.press('Save');
+  await closed();
+  assert.equal((await specOf('budgets/typed')).limit, 1000.5);
+
+  await open('teams/lab', 'New key');
+  await field('Name').fill('typed');
+  await field('Budget in USD').fill('1.000,50');
+  await field('Tokens per minute').fill('1.5');
+  await p.press('Create');
+  assert.match(await errorAt('Tokens per minute'), /^Enter a whole number/);
+  await field('Tokens per minute').fill('20 000');
+  await p.press('Create');
+  await p.press('Done');
+  assert.deepEqual([(await specOf('budgets/key-typed')).limit, (await specOf('limits/key-typed')).tokens_per_minute].map(Number), [1000.5, 20000]);
+}
+
+async function prepaid() {
+  await open('credit', 'New budget');
+  await field('Name').fill('wallet');
+  await field('Team').selectOption('lab');
+  await p.shot('prepaid');
+  await p.press('Advanced');
+  await lacks('Limit', 'Unit', 'Window', 'Mode', 'Alerts');
+  await field('Prepaid').uncheck();
+  await field('Limit').fill('5');
+  await field('Prepaid').check();
+  await p.sees('“Limit” does not apply');
+  assert.equal(await field('Limit').inputValue(), '5');
+  await p.shot('conflict');
+  await p.press('Clear Limit');
+  await p.press('Review changes');
+  await p.sees('it has no credit, so requests of the team lab will be rejected');
+  assert.doesNotMatch(await dialog().textContent(), /legacy/);
+  await p.press('Back');
+  await p.press('Discard');
+}
+
+async function providerSections() {
+  await open('providers/own', 'Edit');
+  assert.equal(await field('Managed by').inputValue(), 'files', 'a field that is not offered is shown if it is set');
+  await p.shot('provider');
+  await p.press('Prices and discounts');
+  await field('Input USD per 1M tokens').fill('1.875');
+  await p.press('Prices and discounts');
+  await p.press('Review changes');
+  assert.match(await errorAt('Output USD per 1M tokens'), /a price or “Max input tokens”/);
+  expectRefusals();
+  await lacks('Tokens per hour', 'Proxy');
+  await p.isUsable('a provider');
+  await p.press('Discard');
+}
+
+async function help() {
+  const { withoutCommands } = await importUi(['features/resources/editor/help'], '#/');
+  const texts = ({ description = '', fields = [], item }) => [description, ...(item ? [item] : fields).flatMap(texts)];
+  const all = (await cluster.admin('GET', 'schema')).kinds.flatMap(texts).map(withoutCommands);
+  assert.deepEqual(all.filter((text) => /quoratectl|`\w+ --|`(credit|limit) \w+`/.test(text)), []);
+}
+
+async function navigation() {
+  await open('routes/legacy', 'Delete');
+  await dialog().waitFor();
+  await p.go('providers');
+  await closed();
+}
+
+async function invitation() {
+  await open('tokens', 'New token');
+  await field('Name').fill('ada');
+  await lacks('Team');
+  await field('Role').selectOption('team');
+  await field('Team').fill('lab');
+  await field('Expires after').fill('soon');
+  await p.press('Create');
+  assert.match(await errorAt('Expires after'), /^Enter a duration/);
+  expectRefusals();
+  await field('Expires after').fill('30d');
+  await p.press('Create');
+  const [link, secret] = await Promise.all(['Invitation link', 'New token'].map((name) => p.tab.getByRole('group', { name, exact: true }).textContent()));
+  await p.shot('invite');
+  await p.press('Done');
+  assert.equal(link.split('#')[0], `${p.url}/ui/`);
+
+  const follow = async (tab) => {
+    await tab.goto(link);
+    await tab.getByText('This link logs you in as ada').waitFor();
+    const { entries } = await (await tab.context().newCDPSession(tab)).send('Page.getNavigationHistory');
+    assert.deepEqual([tab.url(), ...entries.map(({ url }) => url)].filter((url) => url.includes(secret)), []);
+  };
+  const fresh = await p.browser.newPage();
+  await follow(fresh);
+  await fresh.getByRole('button', { name: 'Log in' }).click();
+  await fresh.getByRole('button', { name: 'Search', exact: true }).waitFor();
+  await fresh.close();
+
+  await p.tab.goto(link.slice(0, -1));
+  await p.press('Continue without it');
+  expectRefusals();
+  await follow(p.tab);
+  await p.press('Cancel');
+  await p.tab.reload();
+  await follow(p.tab);
+  await p.sees('You are logged in as admin.');
+  await p.isUsable('an invitation');
+  await p.shot('invited');
+  await p.press('Switch login');
+  await p.tab.getByRole('button', { name: 'Search', exact: true }).waitFor();
+}
+
+async function teamAdmin() {
+  await p.go('credit');
+  assert.equal(await p.tab.getByRole('button', { name: 'New budget' }).count(), 0);
+  await open('budgets', 'New budget');
+  await p.press('Advanced');
+  await lacks('Prepaid', 'Counts');
+  await open('keys', 'Edit typed');
+  await p.press('Advanced');
+  await lacks('prompts', 'See amounts', 'BYOK', 'OIDC group');
+}
+
+test('forms in the dashboard', { skip: BROWSER ? false : 'no browser is installed', timeout: 900000 }, async (t) => {
+  cluster = await Cluster.start({ nodes: 1 });
+  t.after(() => cluster.stop());
+  await cluster.until('its features are known', async () => {
+    const status = await cluster.admin('GET', 'cluster');
+    return status.feature_level === status.feature_level_known;
+  });
+  const { url } = await provider(t, { '/v1/chat/completions': () => ({ choices: [], usage: { prompt_tokens: 1, completion_tokens: 1 } }) });
+  const old = { input_usd_per_mtok: 1, output_usd_per_mtok: 1, max_output_tokens: 100, profile: { retirement_date: '2020-01-01' } };
+  await cluster.apply({ kind: 'team', name: 'lab', spec: {} },
+    { kind: 'provider', name: 'own', spec: { dialect: 'openai', base_url: `${new URL(url).origin}/v1`, managed_by: 'files' } },
+    { kind: 'model', name: 'own/old', spec: old },
+    { kind: 'route', name: 'legacy', spec: { targets: [{ provider: 'own', model: 'old' }] } });
+  key = (await cluster.admin('POST', 'keys', { team: 'lab' })).secret;
+  p = await Page.open(t, `http://127.0.0.1:${cluster.nodes[0].admin}`, { token: cluster.token });
+  await t.test('a route says that its model is retired', retiredModel);
+  await t.test('amounts are stored as they were meant, or refused at their field', amounts);
+  await t.test('a prepaid budget offers its own fields, keeps other values, and warns of its effect', prepaid);
+  await t.test('an error opens only its section of a provider', providerSections);
+  await t.test('no help text names a command', help);
+  await t.test('a dialog closes with its screen', navigation);
+  await t.test('an invitation leaves no token in the URL, and asks before it replaces a login', invitation);
+  await t.test('a team admin is not offered what only an admin may set', teamAdmin);
+});

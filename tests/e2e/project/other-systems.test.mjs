@@ -1,0 +1,58 @@
+// What the README's commands and CMake say on a system that lacks what they need. The step `container` has a real engine.
+import assert from 'node:assert';
+import { spawnSync } from 'node:child_process';
+import fs from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import test from 'node:test';
+
+const root = path.resolve(import.meta.dirname, '../../..');
+const skip = spawnSync('unshare', ['--mount', 'true']).status !== 0 && 'this needs a mount namespace';
+
+function scratch(t) {
+  const dir = fs.mkdtempSync(path.join(os.tmpdir(), 'other-system-'));
+  t.after(() => fs.rmSync(dir, { recursive: true }));
+  return dir;
+}
+
+// The PATH has only basic tools and what the test puts into @dir, so no engine of this machine is found.
+function runOn([name, id, codename], dir, script) {
+  for (const tool of ['bash', 'dirname', 'false', 'mount', 'sed', 'tail', 'uname', 'unshare']) fs.symlinkSync(`/usr/bin/${tool}`, path.join(dir, tool));
+  fs.writeFileSync(path.join(dir, 'os-release'), `PRETTY_NAME="${name}"\nID=${id}\nVERSION_CODENAME=${codename}\n`);
+  const { status, stderr } = spawnSync('unshare', ['--mount', 'bash', '-c', 'mount --bind os-release /etc/os-release && exec "$0"', path.join(root, script)],
+    { cwd: dir, env: { PATH: dir }, encoding: 'utf8', timeout: 60000 });
+  assert.equal(status, 1, stderr);
+  return stderr;
+}
+
+const systems = [['Fedora 42', 'fedora', ''], ['Ubuntu 24.04', 'ubuntu', 'noble'], ['Debian 11', 'debian', 'bullseye']];
+for (const system of systems) {
+  test(`on ${system[0]} without an engine, both commands say what to install`, { skip }, (t) => {
+    for (const script of ['script/server', 'script/test']) {
+      const said = runOn(system, scratch(t), script);
+      assert.ok(said.includes(`this is ${system[0]}.\nInstall and start Docker or Podman`), said);
+      assert.match(said, /tar -xzf (quorate-\S+)-linux-a..64\.tar\.gz\n +\1\/bin\/quorated --dev/);
+    }
+  });
+}
+
+test('an engine that does not respond is named with its error', { skip }, (t) => {
+  const dir = scratch(t);
+  fs.writeFileSync(path.join(dir, 'docker'), '#!/bin/sh\necho Cannot connect to the Docker daemon >&2\nexit 1\n', { mode: 0o755 });
+  assert.match(runOn(systems[0], dir, 'script/test'), /docker is installed, but 'docker info' fails:\nCannot connect/);
+});
+
+const configure = (dir, env) => spawnSync('cmake', ['-S', root, '-B', dir], { env: { ...process.env, ...env }, encoding: 'utf8' });
+
+test('plain CMake names all missing libraries at once, and then needs neither tests nor -Werror', (t) => {
+  const dir = scratch(t), failed = configure(dir, { PKG_CONFIG_LIBDIR: dir });
+  assert.equal(failed.status, 1);
+  assert.match(failed.stderr, /library openssl>=3\n.*library rocksdb\n.*script\/setup/s);
+  assert.doesNotMatch(failed.stderr, /cmocka/);
+
+  const { status, stderr } = configure(dir);
+  assert.equal(status, 0, stderr);
+  const commands = JSON.parse(fs.readFileSync(path.join(dir, 'compile_commands.json'), 'utf8'));
+  assert.ok(commands.length > 0);
+  assert.deepEqual(commands.filter((c) => c.command.includes('-Werror') || c.file.startsWith(path.join(root, 'tests'))), []);
+});

@@ -1,0 +1,86 @@
+// Tests that a request's restrictions keep it away from targets that are not known to honor them.
+import assert from 'node:assert/strict';
+import test from 'node:test';
+import { fails, says, targets } from '../lib/targets.mjs';
+
+const url = 'https://127.0.0.1/mcp', mcp = { type: 'mcp', server_label: 'shop', server_url: url, authorization: 'a-token' };
+const ZDR = { provider: { zdr: true } }, SERVERS = { mcp_servers: [{ type: 'url', name: 'shop', url, authorization_token: 'a-token' }] };
+const vercel = (gateway) => ({ providerOptions: { gateway } });
+const RESTRICTIONS = [
+  ['messages', 'anthropic', 'residency', { inference_geo: 'us' }],
+  ['messages', 'anthropic', 'mcp', SERVERS],
+  ['responses', 'openai', 'mcp', { tools: [mcp] }],
+  ['responses', 'openai', 'mcp', { input: [{ type: 'additional_tools', role: 'developer', tools: [mcp] }, { role: 'user', content: 'hi' }] }],
+  ['gemini', 'gemini', 'mcp', { tools: [{ mcpServers: [{ name: 'shop', streamableHttpTransport: { url } }] }] }],
+  ...['chat', 'responses', 'messages'].map((api) => [api, 'openrouter', 'zdr', ZDR]),
+  ['chat', 'openrouter', 'no_training', { provider: { data_collection: 'deny' } }],
+  ['chat', 'openrouter', 'residency', { provider: { only: ['mistral'] } }],
+  ['chat', 'vercel', 'zdr', vercel({ zeroDataRetention: true })],
+  ['chat', 'vercel', 'no_training', vercel({ disallowPromptTraining: true })],
+  ['chat', 'vercel', 'residency', vercel({ headquarters: ['FR'] })],
+];
+
+test('restrictions travel with the request', async (t) => {
+  const w = await targets(t), ok = says('ok'), down = fails(503);
+  let routes = 0;
+  // Each target is [behaviour, api, provider's spec, target's fields]. The result asks the route, and gives the positions tried.
+  const route = async (first, fallbacks = [], spec = {}) => {
+    const name = `r${routes++}`, all = [...first, ...fallbacks], list = all.map((target, i) => ({ provider: `${name}-${i}`, model: 'm', ...target[3] }));
+    await w.cluster.apply(...all.map(([behave, api, more], i) => w.provider(`${name}-${i}`, behave, api, { ...api === 'responses' && { responses: true }, ...more })),
+      { kind: 'route', name, spec: { targets: list.slice(0, first.length), ...fallbacks.length > 0 && { fallbacks: list.slice(first.length) }, ...spec } });
+    return async (body, api = all[0][1], { suffix = '', ...more } = {}) => {
+      const r = await w.ask(name + suffix, { api, body, ...more });
+      return `${r.status} ${r.tried.replaceAll(`${name}-`, '')}`.trim();
+    };
+  };
+  const router = { behaves_as: 'openrouter' }, deepseek = { behaves_as: 'deepseek' };
+
+  await t.test('in every spelling, within one API and across APIs', async () => {
+    for (const [api, vendor, kind, body] of RESTRICTIONS) {
+      const others = { honors: ['residency', 'zdr', 'no_training', 'mcp'].filter((k) => k !== kind) };
+      const ask = await route([[down, api, { behaves_as: vendor }]],
+        [[ok, api, others], [ok, api === 'chat' ? 'messages' : 'chat', { honors: [kind] }], [ok, api, { honors: [kind] }]]);
+      assert.equal(await ask(body), '200 0 3', JSON.stringify(body));
+      assert.match(await ask(body, api, { text: 'long '.repeat(30000) }), /^200 (0 )?3$/);
+      assert.match(await ask({}), /^200 (0 )?1$/);
+    }
+  });
+
+  await t.test('values that restrict nothing, and the same names in other places, still fail over', async () => {
+    const properties = { mcpServers: { type: 'string' }, zdr: { type: 'mcp' } };
+    for (const [api, body] of [['messages', { inference_geo: 'global', mcp_servers: [] }],
+      ['chat', { provider: { zdr: false, data_collection: 'allow', only: [], sort: 'price' }, store: false, zdr: true, metadata: { zdr: 'true', type: 'mcp' } }],
+      ['responses', { tools: [{ type: 'function', name: 'mcp', parameters: { type: 'object', properties } }] }],
+      ['gemini', { tools: [{ functionDeclarations: [{ name: 'f', parameters: { type: 'object', properties } }] }] }]]) {
+      assert.equal(await (await route([[down, api]], [[ok, api]]))(body), '200 0 1', api);
+    }
+  });
+
+  await t.test("neither balancing nor an open breaker moves it, and the client gets the provider's error", async () => {
+    const ask = await route([[ok, 'chat', deepseek], [down, 'chat', router]], [], { strategy: 'weighted' });
+    for (let i = 0; i < 20; i++) assert.equal(await ask(ZDR), '503 1');
+    assert.equal(await ask(ZDR, 'chat', { suffix: '-0/m' }), '200 0', 'a provider that the client names gets it');
+  });
+
+  await t.test('a proxy at the head of a route gets it, but no other unknown server', async () => {
+    assert.equal(await (await route([[ok, 'messages']]))(SERVERS), '200 0');
+    const ask = await route([[down, 'chat'], [ok, 'chat']], [[ok, 'chat']], { strategy: 'weighted' });
+    for (let i = 0; i < 10; i++) assert.equal(await ask(ZDR), '503 0');
+    assert.equal(await (await route([[ok, 'chat', deepseek]]))(ZDR), '400');
+    assert.match((await w.ask(`r${routes - 1}`, { body: ZDR })).raw, /`zdr` in `provider`.*`honors`/);
+  });
+
+  await t.test('a target that would lose the field is skipped, unless it has the label', async () => {
+    const ask = await route([[ok, 'chat', router, { set: { provider: { sort: 'price' } } }]], [[ok, 'messages', { labels: ['zdr'] }]]);
+    assert.equal(await ask(ZDR), '200 1');
+  });
+
+  await t.test('a lenient route may drop a server, but never passes its token on', async () => {
+    const ask = await route([[down, 'messages', { behaves_as: 'anthropic' }]], [[ok, 'messages', deepseek], [ok, 'chat']], { unsupported: 'drop' });
+    assert.equal(await ask(SERVERS), '200 0 2');
+    assert.doesNotMatch(w.received.at(-1).raw, /a-token/);
+    assert.equal(await ask({ inference_geo: 'us' }), '503 0');
+  });
+
+  await t.test('an unknown kind is refused', () => assert.rejects(route([[ok, 'chat', { honors: ['zrd'] }]]), /honors.*zdr/));
+});

@@ -1,0 +1,66 @@
+// The feature level of a new cluster, and holding it. rollback.test.mjs does the same with the previous release.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Cluster } from '../lib/cluster.mjs';
+
+const levels = ({ feature_level: level, feature_level_hold: hold }) => ({ level, hold });
+
+test('a new cluster is at the current level from its first change', async (t) => {
+  const c = await Cluster.start({ nodes: 1 });
+  t.after(() => c.stop());
+  const status = await c.admin('GET', 'cluster');
+  const known = status.feature_level_known;
+  assert.deepEqual(levels(status), { level: known, hold: null });
+  await c.apply({ kind: 'team', name: 'first', spec: {} });
+  assert.deepEqual((await c.admin('GET', 'audit')).changes.map((x) => x.name), ['first']);
+
+  // A hold for the next upgrade can be set, repeated and taken back.
+  await c.versionsReported();
+  for (const [command, hold] of [['hold', known], ['hold', known], ['finalize', null], ['finalize', null]]) {
+    const r = await c.ctl('cluster', command, '-o', 'json');
+    assert.deepEqual(levels(JSON.parse(r.out)), { level: known, hold }, r.err);
+    assert.deepEqual(levels(await c.admin('GET', 'cluster')), { level: known, hold });
+  }
+});
+
+test('a new cluster ignores a hold at a level where it would not serve', async (t) => {
+  const c = await Cluster.start({ nodes: 1, env: { QUORATE_HOLD_LEVEL: '6' } });
+  t.after(() => c.stop());
+  const status = await c.admin('GET', 'cluster');
+  assert.deepEqual(levels(status), { level: status.feature_level_known, hold: null });
+  assert.match(c.log(c.nodes[0].name), /QUORATE_HOLD_LEVEL has no effect/);
+});
+
+test('a hold outlasts the variable that set it, and one command ends it', async (t) => {
+  const c = await Cluster.start({ nodes: 1, env: { QUORATE_HOLD_LEVEL: '7' } });
+  t.after(() => c.stop());
+  const [n] = c.nodes;
+  const restart = async (env) => {
+    await c.kill(n, 'SIGINT');
+    n.env = env;
+    c.run(n);
+    await c.ready();
+  };
+  const known = await c.until('the node reports its own level', async () => {
+    const status = await c.admin('GET', 'cluster');
+    return status.members[0].feature_level === status.feature_level_known && status.feature_level_known;
+  });
+  await restart({});
+  const { applied_index: before } = await c.admin('GET', 'cluster');
+  await c.until('the leader has had time to raise the level', async () => (await c.admin('GET', 'cluster')).applied_index >= before + 2);
+  assert.deepEqual(levels(await c.admin('GET', 'cluster')), { level: 7, hold: 7 });
+  assert.match((await c.ctl('cluster', 'status')).out, new RegExp(`^feature level 7 of ${known}, held at 7 `, 'm'));
+
+  assert.equal((await c.finalize()).out, `the cluster is at feature level ${known}, without a hold\n`);
+  const last = (await c.admin('GET', 'audit')).changes.at(-1);
+  assert.deepEqual([last.what, last.before, last.after], ['finalize', { level: 7 }, { level: known }]);
+  await restart({ QUORATE_HOLD_LEVEL: '6' }); // A unit file may still have it from the upgrade of 0.2.0.
+  assert.deepEqual(levels(await c.admin('GET', 'cluster')), { level: known, hold: null });
+  await c.until('the node warns that the variable has no effect', async () => /QUORATE_HOLD_LEVEL has no effect/.test(c.log(n.name)));
+
+  await c.kill(n, 'SIGINT');
+  n.env = { QUORATE_HOLD_LEVEL: 'yes' };
+  c.run(n);
+  assert.equal((await n.gone).code, 1);
+  assert.match(c.log(n.name), /QUORATE_HOLD_LEVEL: expected a feature level/);
+});
