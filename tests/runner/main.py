@@ -13,12 +13,14 @@ import sys
 import tempfile
 import time
 from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
 
 import due
 import plan
 import release
 import skips
+import stress
 from execute import SLOTS_MAX, Execution, Outcome, can_isolate
 from report import Report, show
 from schedule import run_all
@@ -76,6 +78,20 @@ def run_and_record(args: argparse.Namespace, steps: list[plan.Step], planned: li
     return int(report.finish(steps).failed > 0 or not is_complete)
 
 
+def run_under_stress(args: argparse.Namespace, steps: list[plan.Step], planned: list[plan.Step]) -> int:
+    """Builds and downloads without load. It ends with the first round that fails, so that its logs remain."""
+    report = run(ROOT, [step for step in planned if not step.is_test], args.jobs, math.inf, lambda outcome: outcome)
+    if any(outcome.count.failed for outcome in report.outcomes):
+        return int(report.finish(steps).failed > 0)
+    tests = [replace(step, run=step.run if step.is_test else "true", priority=False) for step in planned]
+    with stress.applied():
+        for number in range(args.stress):
+            show(f"\nRound {number + 1} of {args.stress}, under load and with random pauses")
+            if run(ROOT, tests, args.jobs, math.inf, lambda outcome: outcome).finish(steps).failed:
+                return 1
+    return 0
+
+
 def choose(args: argparse.Namespace, steps: list[plan.Step]) -> list[str]:
     if args.due is not None:
         return due.choose(ROOT, steps, args.due * 60)
@@ -121,6 +137,8 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--all", action="store_true", help="run the steps of all tiers, which takes many hours")
     parser.add_argument("--only", action="append", default=[], metavar="NAME",
                         help="run only this step, or this folder of tests/e2e, such as budgets/; may be repeated")
+    parser.add_argument("--stress", type=int, nargs="?", const=1, metavar="ROUNDS",
+                        help="run the tests under CPU and disk load, and pause their processes at random")
     parser.add_argument("--list", action="store_true",
                         help="print all steps, or those that --due, --only, --release or --shard chooses")
     parser.add_argument("--jobs", type=int, metavar="N", help=f"end-to-end tests at a time ({JOBS}, or {CI_JOBS} with --ci)")
@@ -129,6 +147,8 @@ def parse_arguments() -> argparse.Namespace:
         args.jobs = CI_JOBS if args.ci else JOBS
     if args.jobs < 1:
         parser.error("--jobs must be at least 1")
+    if args.stress is not None and (args.stress < 1 or args.due or args.release):
+        parser.error("--stress needs a positive number of rounds, and does not go with --due or --release")
     if args.due is not None and not args.due > 0:
         parser.error("--due needs a positive number of minutes")
     if (args.due or args.release) and (args.all or args.only or args.shard):
@@ -158,7 +178,7 @@ def main() -> int:
             show(f"No slow step that is due fits into {args.due:g} minutes, with its builds.")
             show_overdue(steps)
             return 0
-        return run_and_record(args, steps, planned)
+        return (run_under_stress if args.stress else run_and_record)(args, steps, planned)
     except plan.PlanError as e:
         print(f"script/test: {e}", file=sys.stderr)
         return 2

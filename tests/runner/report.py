@@ -71,8 +71,9 @@ class Report:
         ended = {outcome.step.name for outcome in self.outcomes}
         if late := [step.name for step in self.planned if step.is_test and step.name not in ended]:
             show_names("The time was up", late)
+        planned = {step.name for step in self.planned}
         for tier, command in COMMANDS.items():
-            left = [step.name for step in steps if step.is_test and step.tier == tier and step not in self.planned]
+            left = [step.name for step in steps if step.is_test and step.tier == tier and step.name not in planned]
             if left:
                 show(f"  {len(left)} steps of the {tier} tier ({command}). script/test --list names them.")
 
@@ -86,7 +87,7 @@ class Report:
         # Failures are repeated here because CI systems often keep only the end of the output.
         for outcome in ran:
             if outcome.count.failed:
-                show(f"\nbuild/test/{outcome.step.name}.log:")
+                show(f"\nbuild/test/{outcome.step.name}.log (script/test --only {outcome.step.name}):")
                 show(verdict(outcome))
                 show("\n".join(explanation(outcome)[:40]))
         total = sum((o.count for o in self.outcomes), Count())
