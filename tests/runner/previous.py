@@ -10,7 +10,6 @@ import subprocess
 import sys
 import tomllib
 from dataclasses import dataclass, replace
-from fnmatch import fnmatchcase
 from pathlib import Path
 
 import due
@@ -51,7 +50,7 @@ def excuse(outcome: Outcome, corrections: list[Correction]) -> Outcome:
     for failure in failures:
         test, *lines = failure.splitlines()
         error = "\n".join(line for line in lines if line.startswith("  | "))
-        if not (matching := [c for c in own if (c.test == test or fnmatchcase(test, c.test)) and c.error in error]):
+        if not (matching := [c for c in own if c.test == test and c.error in error]):
             outcome.problems.append(f"not in tests/corrected.toml: {test}")
         unused = [c for c in unused if c not in matching]
     if failures and not outcome.problems:
@@ -72,6 +71,9 @@ def check_out(root: Path) -> Path:
     if not tree.exists():
         subprocess.run(["git", "clone", "--quiet", "--shared", "--no-checkout", root, tree], check=True)
     subprocess.run(["git", "-C", tree, "checkout", "--quiet", "--force", "--detach", commit.strip()], check=True)
+    for patch in sorted((root / "tests/corrected").glob("*.patch")):
+        if subprocess.run(["git", "-C", tree, "apply", "--index", patch], check=False).returncode:
+            raise plan.PlanError(f"{patch.relative_to(root)} does not apply to {name}")
     (tree / "build").mkdir(exist_ok=True)
     (tree / "build/dev").unlink(missing_ok=True)
     (tree / "build/dev").symlink_to(Path(os.environ.get("QUORATE_BUILD", root / "build/dev")).resolve())

@@ -31,10 +31,10 @@ class InterfaceTest(unittest.TestCase):
 
 
 class CorrectionTest(unittest.TestCase):
-    def count(self, output, file="prices"):
+    def count(self, output, file="prices", test="a batch"):
         count, problem = judge("count", int("FAIL" in output), output)
         outcome = Outcome(Step(file, ""), count, [problem] if problem else [], output=output)
-        return excuse(outcome, [Correction("prices", "a batch", "4 !== 1", "It was undercharged.")]).count
+        return excuse(outcome, [Correction("prices", test, "4 !== 1", "It was undercharged.")]).count
 
     def test_only_the_listed_failure_is_excused(self):
         listed = "ok other\nFAIL a batch\n  | 4 !== 1\nnot ok its parent\n"
@@ -43,6 +43,9 @@ class CorrectionTest(unittest.TestCase):
         self.assertTrue(self.count(listed.replace("4 !==", "0 !==") + "1 passed, 2 failed\n").failed)
         self.assertTrue(self.count(listed + "FAIL a stream\n  | 4 !== 1\n1 passed, 3 failed\n").failed)
         self.assertTrue(self.count(listed + "Segmentation fault\n").failed)
+
+    def test_an_entry_names_a_single_test(self):
+        self.assertTrue(self.count("FAIL a batch\n  | 4 !== 1\n0 passed, 1 failed\n", test="*").failed)
 
     def test_an_entry_whose_test_passes_is_a_failure(self):
         self.assertEqual(self.count("ok a batch\n1 passed, 0 failed\n"), Count(1, 1))

@@ -30,14 +30,14 @@ class GateTest(unittest.TestCase):
         return self.gate.judge("turn", old, new, 0.03, self.gate.load(self.gate.RELEASE))
 
     def test_small_steps_cannot_add_up_beyond_the_limit_since_the_release(self):
-        for old, new in ((1000, 1030), (1030, 1060), (1060, 1090)):
+        for old, new in ((1000, 1015), (1015, 1030), (1030, 1040)):
             self.gate.store({"turn": figures(new)}, {"turn": figures(old)}, None)
-        self.assertEqual([self.judge(figures(1090), figures(n)) for n in (1095, 1110)], ["passed", "failed"])
-        self.assertIn("since 1.0 +11.0 %", self.output.getvalue())
+        self.assertEqual([self.judge(figures(1040), figures(n)) for n in (1045, 1060)], ["passed", "failed"])
+        self.assertIn("since 1.0  +6.0 %", self.output.getvalue())
         with self.assertRaises(SystemExit), contextlib.redirect_stderr(self.output):
-            self.gate.store({"turn": figures(1110)}, {"turn": figures(1090)}, None)
-        self.gate.store({"turn": figures(1110)}, None, "1.1")
-        self.assertEqual(self.judge(figures(1110), figures(1120)), "passed")
+            self.gate.store({"turn": figures(1060)}, {"turn": figures(1040)}, None)
+        self.gate.store({"turn": figures(1060)}, None, "1.1")
+        self.assertEqual(self.judge(figures(1060), figures(1070)), "passed")
 
     def test_work_that_moves_to_the_raft_thread_fails_but_a_slower_run_does_not(self):
         self.assertEqual(self.judge(figures(1000), figures(1000, raft=90000)), "failed")
