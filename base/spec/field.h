@@ -107,7 +107,7 @@ struct field_table {
     const struct field *rows;
     size_t n;
     int level;         /* Of a kind: members below this feature level do not know it. */
-    const char *whole; /* The member that a single text in its place stands for: window: month */
+    const char *whole; /* The members that a text in its place stands for: "provider/model". */
     /* What no single field can tell. All of them have been read into @to by now. */
     void (*check)(struct field_reader *r, const struct field_at *at, yyjson_val *obj, void *to);
 };

@@ -528,8 +528,10 @@ static const struct field guard_check_rows[] = {
      .doc = "What happens when the check itself fails: closed rejects (fail closed), and open "
             "allows (fail open). The default is closed, or open for action log."},
 };
-static const struct field_table guard_check_table = {
-    .doc = "One guardrail check.", FIELD_ROWS(guard_check_rows), .check = guard_check_fits};
+static const struct field_table guard_check_table = {.doc = "One guardrail check.",
+                                                     .whole = "type",
+                                                     FIELD_ROWS(guard_check_rows),
+                                                     .check = guard_check_fits};
 static const struct field guard_check = {"", FIELD_OBJECT, .table = &guard_check_table};
 
 static void guardrail_read_checks(struct field_reader *r, const struct field_at *at,

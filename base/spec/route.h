@@ -164,6 +164,7 @@ static void route_check_target(struct field_reader *r, const struct field_at *at
 
 static const struct field_table route_target_table = {
     .doc = "A target: a provider's model, or another route.",
+    .whole = "provider/model",
     FIELD_ROWS(route_target_rows),
     .check = route_check_target};
 static const struct field route_target = {"", FIELD_OBJECT, .table = &route_target_table};

@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/money.h"
 #include "base/spec/spec.h"
+#include "base/split.h"
 #include "base/yaml.h"
 
 #define ASSIGN_NAME_BYTES_MAX 256
@@ -117,6 +118,24 @@ static int assign_on_yaml(void *arg, struct slice json, unsigned line, struct er
     return 0;
 }
 
+/* Expands "openai/gpt-4o" as the node would, so that it compares equal to a stored item. */
+static yyjson_mut_val *assign_whole(struct assign_place *p, const char *whole, struct slice text)
+{
+    yyjson_mut_val *obj = yyjson_mut_obj(p->doc);
+
+    for (struct slice names = slice_str(whole); names.n > 0;) {
+        const struct slice name = split_next(&names, '/');
+        const struct slice value = names.n > 0 ? split_next(&text, '/') : text;
+        if (value.n == 0) {
+            errmsg_set(p->err, "expected %s, or an object in braces", whole);
+            return NULL;
+        }
+        (void)yyjson_mut_obj_add(obj, yyjson_mut_strncpy(p->doc, name.p, name.n),
+                                 yyjson_mut_strncpy(p->doc, value.p, value.n));
+    }
+    return obj;
+}
+
 /* Returns NULL after an error, as assign_list() does. */
 static yyjson_mut_val *assign_value(struct assign_place *p, const struct field *f,
                                     struct slice text)
@@ -132,6 +151,8 @@ static yyjson_mut_val *assign_value(struct assign_place *p, const struct field *
             errmsg_wrap(p->err, "the value is not valid YAML");
             return NULL;
         }
+    } else if (f != NULL && f->table != NULL && f->table->whole != NULL) {
+        return assign_whole(p, f->table->whole, text);
     } else if (f == NULL || f->type == FIELD_BOOL || f->type == FIELD_COUNT ||
                f->type == FIELD_DECIMAL || f->type == FIELD_SIZE ||
                slice_starts(text, SLICE("\""))) {

@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/split.h"
 #include "base/tz.h"
 
 #define MEND_TEXT_BYTES 256 /* What is longer is no word and no number. */
@@ -369,6 +370,26 @@ static void mend_scalar(const struct field *f, yyjson_val *v, struct jsonw *w)
     buf_deinit(&mended);
 }
 
+/* The second of two members keeps any further slashes, which the names of models may have. */
+static void mend_whole(const struct field_table *t, yyjson_val *v, struct jsonw *w)
+{
+    struct slice second = slice_str(t->whole), text = field_text(v);
+    const struct slice first = split_next(&second, '/');
+
+    jsonw_obj(w);
+    jsonw_key_slice(w, first);
+    if (second.n == 0) {
+        mend_scalar(field_find(t, first), v, w);
+    } else {
+        jsonw_slice(w, split_next(&text, '/'));
+        if (text.n > 0) {
+            jsonw_key_slice(w, second);
+            jsonw_slice(w, text);
+        }
+    }
+    jsonw_obj_end(w);
+}
+
 static void mend_object(const struct field_table *t, yyjson_val *obj, struct jsonw *w,
                         unsigned depth);
 
@@ -380,10 +401,7 @@ static void mend_value(const struct field *f, yyjson_val *v, struct jsonw *w, un
     if (f != NULL && f->table != NULL && yyjson_is_obj(v) && depth < MEND_DEPTH_MAX) {
         mend_object(f->table, v, w, depth + 1);
     } else if (f != NULL && f->table != NULL && f->table->whole != NULL && field_text(v).n > 0) {
-        jsonw_obj(w);
-        jsonw_key(w, f->table->whole);
-        mend_scalar(field_find(f->table, slice_str(f->table->whole)), v, w);
-        jsonw_obj_end(w);
+        mend_whole(f->table, v, w);
     } else if (f != NULL && f->item != NULL && yyjson_is_arr(v)) {
         jsonw_arr(w);
         yyjson_arr_foreach(v, i, n, item)
@@ -391,10 +409,11 @@ static void mend_value(const struct field *f, yyjson_val *v, struct jsonw *w, un
             mend_value(f->item, item, w, depth);
         }
         jsonw_arr_end(w);
-    } else if (f != NULL && f->item != NULL && f->item->table == NULL && field_text(v).n > 0 &&
+    } else if (f != NULL && f->item != NULL &&
+               (f->item->table == NULL || f->item->table->whole != NULL) && field_text(v).n > 0 &&
                slice_find(field_text(v), ',') == field_text(v).n) {
         jsonw_arr(w); /* A list of one. */
-        mend_scalar(f->item, v, w);
+        mend_value(f->item, v, w, depth);
         jsonw_arr_end(w);
     } else if (f != NULL && (yyjson_is_str(v) || yyjson_is_raw(v))) {
         mend_scalar(f, v, w);
