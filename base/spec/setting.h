@@ -8,6 +8,8 @@
 #define SETTING_REPORTING        "reporting"
 #define SETTING_SELF_SERVICE     "self_service"
 #define SETTING_OFFBOARDING      "offboarding"
+#define SETTING_COMPATIBILITY    "compatibility"
+#define COMPATIBILITY_NEWEST     1 /* The highest level in corrections.def. */
 #define PERSONAL_KEYS_MAX        20
 #define SETTING_ISSUER_BYTES_MAX 1024
 
@@ -17,6 +19,7 @@ struct spec_setting {
     int64_t personal_keys;
     uint64_t key_lifetime_ms;
     bool require_provisioning, revoke_all;
+    int64_t level;
 };
 
 #ifdef SPEC_TABLES
@@ -26,6 +29,9 @@ static const char *setting_of_field(yyjson_val *name)
     if (yyjson_equals_str(name, "time_zone") || yyjson_equals_str(name, "issuer")) {
         return SETTING_REPORTING;
     }
+    if (yyjson_equals_str(name, "level")) {
+        return SETTING_COMPATIBILITY;
+    }
     return yyjson_equals_str(name, "require_provisioning") || yyjson_equals_str(name, "revoke_all")
                ? SETTING_OFFBOARDING
                : SETTING_SELF_SERVICE;
@@ -34,16 +40,16 @@ static const char *setting_of_field(yyjson_val *name)
 static void setting_check(struct field_reader *r, const struct field_at *at, yyjson_val *obj,
                           void *to)
 {
+    const struct spec_setting *s = to;
     yyjson_val *name, *value;
     size_t i, n;
 
-    (void)to;
-    if (!slice_eq(r->name, SLICE(SETTING_REPORTING)) &&
-        !slice_eq(r->name, SLICE(SETTING_SELF_SERVICE)) &&
-        !slice_eq(r->name, SLICE(SETTING_OFFBOARDING))) {
+    if (!field_is_word(SETTING_REPORTING " " SETTING_SELF_SERVICE " " SETTING_OFFBOARDING
+                                         " " SETTING_COMPATIBILITY,
+                       r->name)) {
         field_fail(r, at,
                    "expected the name " SETTING_REPORTING " or " SETTING_SELF_SERVICE
-                   ", or " SETTING_OFFBOARDING);
+                   ", or " SETTING_OFFBOARDING " or " SETTING_COMPATIBILITY);
     }
     yyjson_obj_foreach(obj, i, n, name, value)
     {
@@ -52,6 +58,11 @@ static void setting_check(struct field_reader *r, const struct field_at *at, yyj
             field_fail(r, &(struct field_at){at, yyjson_get_str(name), 0},
                        "belongs to the setting %s", setting_of_field(name));
         }
+    }
+    if (slice_eq(r->name, SLICE(SETTING_COMPATIBILITY)) && s->level < 0) {
+        field_fail(r, &(struct field_at){at, "level", 0},
+                   "is required: 0 keeps the behavior of version 0.5.0, and %d has all corrections",
+                   COMPATIBILITY_NEWEST);
     }
 }
 
@@ -78,10 +89,16 @@ static const struct field setting_rows[] = {
      .level = PERSON_LEVEL_ID,
      .doc = "For offboarding: also revokes the keys that were issued to a leaver, and the keys and "
             "admin tokens that they created, except keys with an oidc_group and SCIM tokens."},
+    {"level", FIELD_COUNT, FIELD_AT(spec_setting, level), COMPATIBILITY_NEWEST, -1,
+     .level = COMPATIBILITY_LEVEL,
+     .values = "0 for the behavior of version 0.5.0, or 1 for all corrections",
+     .doc = "For compatibility: turns on corrections that could disturb running traffic. A new "
+            "cluster has the highest level, and an upgrade or a restore never raises it."},
     MANAGED_BY_ROW,
 };
 static const struct field_table setting_table = {
-    .doc = "A setting of the whole cluster. Its name is reporting, self_service or offboarding.",
+    .doc = "A setting of the whole cluster. Its name is reporting, self_service, offboarding or "
+           "compatibility.",
     .level = 7,
     FIELD_ROWS(setting_rows),
     .check = setting_check};

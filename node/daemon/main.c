@@ -424,14 +424,19 @@ static int node_start_consensus(struct node *n, const uint8_t master[32], struct
                                 .prefer_leader = c->prefer_leader,
                                 .hooks = &node_hooks,
                                 .hooks_arg = n};
+    uint64_t compatibility = 0;
     uint32_t hold;
     int rv = config_hold_level(&hold, err);
 
     membership_configure(c, &cfg);
     crypto_derive(master, KEY_LABEL_CHECK, cfg.key_check);
+    rv = rv != 0 ? rv : config_compatibility_level(&compatibility, err);
     rv = rv != 0 ? rv : consensus_start(&cfg, &n->consensus, err);
     if (rv == 0) {
         announce_hold(n->consensus, hold);
+        if (compatibility == 0) {
+            announce_as_upgraded(n->consensus);
+        }
         rv = rotation_on_applied(n->rotation, err);
     }
     return rv;

@@ -31,6 +31,11 @@ void announce_hold(struct consensus *c, uint32_t level)
     c->hold_level = level;
 }
 
+void announce_as_upgraded(struct consensus *c)
+{
+    c->founds_as_upgraded = true;
+}
+
 /* This node was started with a hold that still matters and that the state does not have yet. */
 static bool announce_hold_is_due(const struct consensus *c)
 {
@@ -168,6 +173,9 @@ void announce_founder(struct consensus *c)
         c->hold_level = 0;
     }
     (void)announce_self(c);
+    if (c->founds_as_upgraded) {
+        (void)announce_gate(c, COMPATIBILITY_LEVEL - 1);
+    }
     (void)announce_gate(c, cmd_level_known());
     (void)announce_submit_hold(c);
 }

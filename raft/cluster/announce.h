@@ -8,5 +8,7 @@
  * a higher one. A cluster that it creates starts at @level. 0 asks for none, and releases none.
  * Call it before the loop runs. */
 void announce_hold(struct consensus *c, uint32_t level);
+/* Gives a cluster that this node creates compatibility level 0. Call it before the loop runs. */
+void announce_as_upgraded(struct consensus *c);
 
 #endif /* RAFT_ANNOUNCE_H_ */

@@ -10,6 +10,7 @@ q_library(raft_state
           credit_record.c
           forecast.c
           fsm_budget_request.c
+          fsm_compatibility.c
           fsm_condition.c
           fsm_ranking.c
           fsm.c

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "raft/state/credit_i.h"
+#include "raft/state/fsm_compatibility.h"
 #include "raft/state/fsm_i.h"
 #include "raft/state/fsm_prices.h"
 #include "raft/state/month.h"
@@ -94,6 +95,7 @@ void fsm_gate_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
     if (before < PERSON_LEVEL_ID && f->s.level >= PERSON_LEVEL_ID) {
         people_begin(f);
     }
+    fsm_compatibility_on_gate(f, before);
     fsm_prices_on_gate(f, before);
     if (f->s.level >= FSM_LEVEL_HOLDS && c->who.n > 0) {
         fsm_gate_note(f, c, before);

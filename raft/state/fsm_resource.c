@@ -242,7 +242,7 @@ static void fsm_resource_unindex(struct fsm *f, const struct resource *old)
 static int fsm_resource_expect(const struct fsm *f, const struct cmd_resource_op *op,
                                const struct resource *old, struct fsm_result *ret)
 {
-    if (op->expect_revision == 0 && old != NULL) {
+    if (op->expect_revision == 0 && old != NULL && old->revision != 0) {
         fsm_result_fail(ret, Q_ECONFLICT, "%s %.*s exists already", kind_name(op->kind),
                         SLICE_FMT(op->name));
     } else if (op->expect_revision >= 0 &&
@@ -261,16 +261,21 @@ static int fsm_resource_expect(const struct fsm *f, const struct cmd_resource_op
     return ret->status;
 }
 
-static void fsm_resource_put(struct fsm *f, const struct cmd_resource_op *op)
+static void fsm_resource_put(struct fsm *f, const struct cmd_resource_op *op, uint64_t revision)
 {
     struct buf *v = fsm_value(f);
     char key[NAME_BYTES_MAX + 1];
 
     buf_add_slice(fsm_key(f), fsm_resource_key(key, op->kind, op->name));
-    record_add_var(v, f->s.revision + 1);
+    record_add_var(v, revision);
     record_add_var(v, (uint64_t)f->s.now_ms);
     buf_add_slice(v, op->spec);
     fsm_put(f, FSM_T_RESOURCE);
+}
+
+void fsm_resource_preset(struct fsm *f, enum kind kind, struct slice name, struct slice spec)
+{
+    fsm_resource_put(f, &(struct cmd_resource_op){.kind = kind, .name = name, .spec = spec}, 0);
 }
 
 void fsm_resource_redate(struct fsm *f, const struct resource *r, int64_t changed_ms)
@@ -343,7 +348,7 @@ static int fsm_resource_op(struct fsm *f, const struct cmd *c, const struct cmd_
     }
     fsm_refs_of(spec, &refs);
     fsm_ref_write(f, &refs, op->kind, op->name, true);
-    fsm_resource_put(f, op);
+    fsm_resource_put(f, op, f->s.revision + 1);
     fsm_quota_count(f, &(struct resource){op->kind, op->name, op->spec, 0, f->s.now_ms}, spec,
                     true);
     return 0;

@@ -27,6 +27,7 @@
 #include "node/gov/view/view_names.h"
 #include "node/gov/view/view_output.h"
 #include "raft/state/child/child_tree.h"
+#include "raft/state/fsm_compatibility.h"
 #include "raft/state/fsm_condition.h"
 #include "raft/state/fsm_mcp.h"
 #include "raft/state/fsm_quota.h"
@@ -349,6 +350,7 @@ struct view *view_build_names(const struct fsm *f, const struct view *last)
     struct view *v = mem_zalloc(sizeof *v);
 
     atomic_store(&v->refs, 1);
+    v->compatibility = fsm_compatibility(f);
     v->limits = view_table_new(0);
     if (last != NULL && last->names_revision == view_names_revision(f)) {
         v->providers = view_table_ref(last->providers);
@@ -378,7 +380,7 @@ static struct view *view_make(struct view_builder *b, const struct fsm *f)
     uint64_t toolsets = fsm_kind_revision(f, KIND_TOOLSET);
     uint64_t cards = fsm_kind_revision(f, KIND_RATECARD);
     uint64_t margins = fsm_margin_stamp(f);
-    uint64_t settings = b->rereads + fsm_kind_revision(f, KIND_SETTING);
+    uint64_t settings = b->rereads + fsm_kind_revision(f, KIND_SETTING) + fsm_level(f);
     struct view *v;
 
     if (old != NULL && !b->scope.changed && old->providers->stamp == providers &&
@@ -439,6 +441,7 @@ static struct view *view_make(struct view_builder *b, const struct fsm *f)
     v->has_self_service = SHARED(settings, settings)
                               ? old->has_self_service
                               : view_read_self_service(f, &v->settings->arena);
+    v->compatibility = SHARED(settings, settings) ? old->compatibility : fsm_compatibility(f);
     v->toolsets = SHARED(toolsets, toolsets) ? view_table_ref(old->toolsets)
                                              : view_build_toolsets(f, toolsets);
     v->cards = SHARED(cards, cards) ? view_table_ref(old->cards) : view_build_cards(f, cards);

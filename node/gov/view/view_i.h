@@ -205,6 +205,7 @@ struct view {
     struct view_scope scope;
     uint32_t level;
     bool enforces_quotas, has_self_service;
+    int64_t compatibility;
     uint8_t pepper[32];
     uint8_t mcp_key[32], login_key[32];
     struct table mcp_sessions; /* A clone. */

@@ -1,0 +1,20 @@
+#include "base/spec/compatibility.h"
+
+static const struct {
+    int64_t level;
+    const char *change;
+} compatibility_rows[] = {
+#define X(id, level, change) {level, change},
+#include "base/spec/corrections.def"
+#undef X
+};
+
+bool compatibility_has(int64_t level, enum compatibility_correction c)
+{
+    return level >= compatibility_rows[c].level;
+}
+
+const char *compatibility_change(enum compatibility_correction c)
+{
+    return compatibility_rows[c].change;
+}
