@@ -28,6 +28,8 @@ enum allowance {
     ALLOWANCE_ALL    /* Also hidden reasoning that no limit covers, and routers. */
 };
 enum budget_quorum_loss { BUDGET_LOSS_STATIC, BUDGET_LOSS_OPEN };
+/* What a provider is assumed to do after its side has broken a stream. */
+enum budget_broken { BUDGET_BROKEN_RUNNING, BUDGET_BROKEN_ENDED };
 struct spec_budget {
     struct spec_match match;
     struct slice each; /* "user": it holds nothing itself, and each value has one like it. */
@@ -43,6 +45,7 @@ struct spec_budget {
     i128 limit;
     i128 allowance;  /* Reserved for what has no tight bound; 0: none. */
     bool allows_all; /* It is `allowance` rather than `hosted_tool_allowance`. */
+    enum budget_broken broken_streams;
     enum budget_quorum_loss on_loss;
     i128 overdraft; /* What a node without a leader may spend beyond its lease; 0 unless open. */
     i128 step, steps_max; /* What its user may add at once, and in a window; 0 if nothing. */
@@ -221,8 +224,8 @@ static const struct field budget_percent = {
 static void budget_check_prepaid(struct field_reader *r, const struct field_at *at, yyjson_val *obj,
                                  struct spec_budget *b)
 {
-    static const char *const others[] = {"limit",    "window", "alerts",
-                                         "near_end", "counts", "max_request_share"};
+    static const char *const others[] = {
+        "limit", "window", "alerts", "near_end", "counts", "max_request_share", "broken_streams"};
 
     for (size_t i = 0; i < ARRAY_LEN(others); i++) {
         if (yyjson_obj_get(obj, others[i]) != NULL) {
@@ -392,6 +395,12 @@ static const struct field budget_rows[] = {
     {"clamp", FIELD_BOOL, FIELD_AT(spec_budget, clamp), .otherwise = "false", BUDGET_HARD,
      .doc = "Lowers max_tokens to fit the remaining budget instead of rejecting the request, if "
             "that leaves room for a useful response."},
+    {"broken_streams", FIELD_WORD, FIELD_AT(spec_budget, broken_streams), .values = "running ended",
+     .otherwise = "running", .level = BUDGET_LEVEL_BREAKS, BUDGET_HARD,
+     .doc = "What to assume when the provider's side breaks a stream that has begun. With running, "
+            "the budget counts the whole output limit. With ended, it counts only what could have "
+            "been generated until the break, so it can be exceeded if a proxy in between lets the "
+            "provider continue."},
     {"max_request_share", FIELD_DECIMAL, FIELD_FILLED, FIELD_AT(spec_budget, share_millionth),
      1000000, .decimals = 6, BUDGET_HARD, .values = "a part of the limit, such as 0.2",
      .doc = "The largest fraction of the limit that a single request may reserve."},

@@ -268,6 +268,8 @@ void ledger_bucket_take(struct fsm *f, struct ledger_at *at, i128 amount);
 void ledger_bucket_refund(struct fsm *f, struct ledger_at *at, int64_t from_ms, i128 amount);
 /* Nothing is unconfirmed any more; takes @amount out where it was. */
 void ledger_bucket_confirm(struct fsm *f, struct ledger_at *at, i128 amount);
+/* Gives back @amount of doubt, the oldest first. */
+void ledger_bucket_clear_doubt(struct fsm *f, struct ledger_at *at, i128 amount);
 /* Drops what is older than the window; true when there was something. */
 bool ledger_bucket_age(struct fsm *f, struct ledger_account *a);
 /* What has aged out by now but was not dropped yet, and when the next will; 0: nothing is in. */

@@ -134,6 +134,8 @@ struct gov_actual {
     /* What the attempt used, as reported or estimated. What exceeds the bound is an overrun. */
     struct bound cost;
     struct doubt doubt; /* Zero unless the cost is an estimate. */
+    /* The smaller doubt for budgets that assume that a broken stream has ended; or NULL. */
+    const struct doubt *doubt_if_ended;
     uint64_t input_tokens, cached_tokens, output_tokens;
     uint64_t cache_write_tokens;
     i128 cache_write_pusd, tool_fees_pusd; /* Parts of the cost, which usage shows apart. */

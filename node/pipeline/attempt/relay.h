@@ -36,10 +36,14 @@ struct attempt_relay {
     struct chunkq untranslated;
     bool truncated;            /* @hold lacks some of the body. */
     struct chunkq last;        /* The end of a relayed response, while filters review it. */
-    bool offloaded;            /* Another thread is working on the response (relay_borrow.c). */
+    bool offloaded;            /* A step is on another thread, or is waiting (relay_borrow.c). */
     bool paused;               /* The client is slow, so the provider is not being read. */
     bool discards;             /* The rest is read only for its usage, and no filter sees it. */
     struct relay_borrow *work; /* NULL until something is offloaded. */
+
+    bool is_broken;   /* The provider's side has ended the response early. */
+    bool has_paused;  /* Output may have piled up unread. */
+    uint64_t read_ms; /* Under a hard budget: when a stream was last read without such a backlog. */
 
     /* Response filters may set these before the response arrives. */
     bool keeps_untranslated;
@@ -126,6 +130,8 @@ static inline void relay_borrow_run(struct attempt *a, const struct relay_step *
     }
 }
 
+/* Holds the fetch still for a moment. Then step->next() follows, unless the attempt ends. */
+void relay_borrow_wait(struct attempt *a, const struct relay_step *step);
 /* The fetch has ended during a step. @why is NULL if it has succeeded. */
 void relay_borrow_defer_end(struct attempt *a, const struct fetch_failure *why);
 /* The response is not read any further, so an end that was deferred must not arrive. */

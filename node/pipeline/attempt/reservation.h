@@ -39,7 +39,8 @@ struct attempt_reservation {
 
     const struct hosted_options *tools; /* Read only when a fee depends on them. */
 
-    int64_t metered_durable; /* The part of the metered output that is already on disk. */
+    int64_t metered_durable;      /* The part of the metered output that is already on disk. */
+    uint64_t meter_wait_until_ms; /* Not 0 while the output is ahead of that. */
     struct chat_observer meter;
 };
 
@@ -83,6 +84,9 @@ void attempt_record_reserved(const struct attempt *a);
 void attempt_meter_begin(struct attempt *a);
 /* Starts to raise the reservation as output arrives. */
 void attempt_meter_observe(struct attempt *a);
+/* Raises it for the output seen. Returns an error if the stream must be cut. Otherwise the stream
+ * must wait and call this again while meter_wait_until_ms is set. */
+const struct response_error *attempt_meter_check(struct attempt *a);
 /* Returns an upper bound on the output tokens seen so far. */
 uint64_t attempt_output_seen(const struct attempt *a);
 /* Records the length of a response, to size the first piece of later ones. */
