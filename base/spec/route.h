@@ -46,6 +46,7 @@ struct spec_route {
     enum { SPEC_UNSUPPORTED_REFUSE, SPEC_UNSUPPORTED_DROP } unsupported;
     enum { SPEC_FILTERED_REFUSE, SPEC_FILTERED_NEXT } filtered;
     enum { SPEC_REJECTED_NEXT, SPEC_REJECTED_REFUSE, SPEC_REJECTED_ANY } rejected;
+    enum { SPEC_SILENCE_AVOID, SPEC_SILENCE_IGNORE } silence;
     struct spec_failover_on failover_on;
     struct spec_cache cache;
     struct spec_prompt_cache prompt_cache;
@@ -318,6 +319,12 @@ static const struct field route_rows[] = {
      .doc = "What happens when a provider rejects a request as invalid, such as with status 400: "
             "next fails over if there is evidence that the content is not the cause, any tries one "
             "other provider without evidence, and refuse returns the error at once."},
+    {"silence", FIELD_WORD, FIELD_AT(spec_route, silence), .values = "avoid ignore",
+     .otherwise = "avoid", .level = SILENCE_LEVEL,
+     .doc =
+         "What happens when a target accepts requests but responds to none: avoid probes it, and "
+         "prefers other targets if the probe waits too. ignore keeps using it, as for a busy "
+         "server of your own, and also applies to nested routes."},
     {"failover_on", FIELD_OBJECT, FIELD_AT(spec_route, failover_on), .table = &failover_on_table,
      .level = 8,
      .doc = "Further errors that mean that a target cannot serve the request, in addition to the "

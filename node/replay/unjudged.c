@@ -7,7 +7,7 @@
 #include "node/replay/replay_i.h"
 
 #define UNJUDGED_RATES      "requests_per_* *tokens_per_* concurrency estimate_tokens "
-#define UNJUDGED_FAILOVER   "timeouts filtered rejected failover_on "
+#define UNJUDGED_FAILOVER   "timeouts filtered rejected silence failover_on "
 #define UNJUDGED_HORIZON_MS (32 * 86400000ll) /* A forecast says nothing about a later time. */
 
 static const struct unjudged_kind {

@@ -3,7 +3,8 @@
 #include "raft/link/wire_i.h"
 
 #define CELL_FIELDS 7
-#define MORE_FIELDS 5 /* Of each cell, in a second list that may be absent. */
+#define MORE_FIELDS 5                    /* Of each cell, in a second list that may be absent. */
+#define SIGN_FIELDS (HEALTH_SIGN_N_ + 1) /* Likewise, in a third list. */
 
 enum { CELL_GOOD = 1, CELL_OVER = 2, CELL_NEWS = 4 };
 
@@ -45,12 +46,49 @@ static void health_read_more(struct reader *r, struct health_report *m)
     read_end(r, &list);
 }
 
+static bool health_has_signs(const struct health_report *m)
+{
+    uint32_t any = 0;
+
+    for (size_t i = 0; i < m->n; i++) {
+        any |= m->cells[i].waiting;
+        for (size_t s = 0; s < HEALTH_SIGN_N_; s++) {
+            any |= m->cells[i].sign_age_ms[s];
+        }
+    }
+    return any != 0;
+}
+
+static void health_pack_signs(struct packer *k, const struct health_report *m)
+{
+    pack_array(k, (uint32_t)m->n * SIGN_FIELDS);
+    for (size_t i = 0; i < m->n; i++) {
+        pack_u64(k, m->cells[i].waiting);
+        for (size_t s = 0; s < HEALTH_SIGN_N_; s++) {
+            pack_u64(k, m->cells[i].sign_age_ms[s]);
+        }
+    }
+}
+
+static void health_read_signs(struct reader *r, struct health_report *m)
+{
+    struct reader list = read_array(r, (uint32_t)m->n * SIGN_FIELDS);
+
+    for (size_t i = 0; i < m->n; i++) {
+        m->cells[i].waiting = (uint32_t)read_u64(&list, UINT32_MAX);
+        for (size_t s = 0; s < HEALTH_SIGN_N_; s++) {
+            m->cells[i].sign_age_ms[s] = (uint32_t)read_u64(&list, UINT32_MAX);
+        }
+    }
+    read_end(r, &list);
+}
+
 void wire_health(struct buf *out, enum wire_type type, const struct health_report *m)
 {
-    bool more = health_has_more(m);
+    const bool signs = health_has_signs(m), more = signs || health_has_more(m);
     struct packer k;
 
-    pack_begin(&k, out, (uint8_t)type, more ? 3 : 2);
+    pack_begin(&k, out, (uint8_t)type, 2u + more + signs);
     pack_bin(&k, m->node);
     pack_array(&k, (uint32_t)m->n * CELL_FIELDS);
     for (size_t i = 0; i < m->n; i++) {
@@ -66,6 +104,9 @@ void wire_health(struct buf *out, enum wire_type type, const struct health_repor
     }
     if (more) {
         health_pack_more(&k, m);
+    }
+    if (signs) {
+        health_pack_signs(&k, m);
     }
     pack_end(&k);
 }
@@ -98,6 +139,9 @@ int wire_read_health(struct slice body, struct arena *a, struct health_report *r
     read_end(&f.r, &list);
     if (f.r.i < f.r.n) {
         health_read_more(&f.r, ret);
+    }
+    if (f.r.i < f.r.n) {
+        health_read_signs(&f.r, ret);
     }
     return frame_close(&f);
 }

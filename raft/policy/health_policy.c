@@ -13,7 +13,8 @@
 #include "base/mem.h"
 #include "base/strmap.h"
 
-#define HEALTH_FORGET_MS 900000 /* A cell that nobody tells of; longer than HEALTH_UNWANTED_MS. */
+#define HEALTH_FORGET_MS  900000 /* A cell that nobody tells of; longer than HEALTH_UNWANTED_MS. */
+#define HEALTH_WAITING_MS 2500 /* A node repeats its number of waiting attempts within this time. */
 
 struct health_seen { /* One node's answers from one cell. */
     uint64_t raft_id;
@@ -27,18 +28,21 @@ struct health_seen { /* One node's answers from one cell. */
     uint64_t offer_ms;           /* Until then it can run active checks. */
     uint64_t verdict_ms;         /* When it told: */
     enum health_verdict verdict;
+    uint64_t sign_ms[HEALTH_SIGN_N_];
+    uint64_t waiting, waiting_until_ms;
 };
 struct health_known {
     struct health_seen *nodes; /* In the order of their raft ids. */
     size_t n;
     uint64_t heard_ms, cool_until_ms;
-    uint64_t offer_ms; /* The latest of its nodes'. */
-    uint64_t free_ms;  /* A pause was over: until then, who still repeats it is not believed. */
-    unsigned unused;   /* Tokens in a row that ran out. */
-    bool told;         /* The nodes know of it: they must hear that it has become quiet. */
+    uint64_t signs_until_ms; /* Until then its signs are passed on. */
+    uint64_t offer_ms;       /* The latest of its nodes'. */
+    uint64_t free_ms; /* A pause was over: until then, who still repeats it is not believed. */
+    unsigned unused;  /* Tokens in a row that ran out. */
+    bool told;        /* The nodes know of it: they must hear that it has become quiet. */
 };
 struct health_sum {
-    uint64_t good, bad, missed;
+    uint64_t good, bad, missed, waiting;
     unsigned tripped;        /* Nodes that have just left it. */
     unsigned users, bad_for; /* Nodes with answers, and those with bad ones. */
 };
@@ -47,6 +51,7 @@ struct health_region { /* One cell, as the nodes of one region see it. */
     int64_t first_us, token_us, firsts, tokens; /* Sums, and how many nodes they are of. */
     uint64_t checker;                           /* A raft id; 0: no node offers to check. */
     enum health_verdict verdict;
+    uint64_t sign_ms[HEALTH_SIGN_N_]; /* The latest of each. */
 };
 struct health_policy {
     const struct fsm *f;
@@ -205,6 +210,7 @@ static struct health_sum health_sum(struct health_known *k, const struct slice *
         sum.good += good;
         sum.bad += bad;
         sum.missed += s->missed;
+        sum.waiting += now_ms < s->waiting_until_ms ? s->waiting : 0;
         sum.tripped += s->tripped_ms != 0 && now_ms - s->tripped_ms < HEALTH_WANTED_MS;
         sum.users += good + bad > 0;
         sum.bad_for += bad > 0;
@@ -390,7 +396,13 @@ static struct health_region health_of_region(const struct health_policy *p, stru
 
     for (size_t i = 0; i < r.k->n; i++) {
         const struct health_seen *s = &r.k->nodes[i];
-        if ((s->first_us == 0 && s->offer_ms == 0) || !slice_eq(s->member->region, region)) {
+        if (!slice_eq(s->member->region, region)) {
+            continue;
+        }
+        for (size_t n = 0; n < HEALTH_SIGN_N_; n++) {
+            r.sign_ms[n] = s->sign_ms[n] > r.sign_ms[n] ? s->sign_ms[n] : r.sign_ms[n];
+        }
+        if (s->first_us == 0 && s->offer_ms == 0) {
             continue;
         }
         health_add_latency(&r, s, 1);
@@ -408,8 +420,12 @@ static struct health_region health_of_region(const struct health_policy *p, stru
 
 /* What @to hears of its own region: the mean of the others' latencies, the newest verdict, and
  * whether the checks are its job. */
-static void health_address(struct health_region r, const struct member *to, struct health_cell *c)
+static void health_address(struct health_region r, const struct member *to, uint64_t now_ms,
+                           struct health_cell *c)
 {
+    for (size_t i = 0; i < HEALTH_SIGN_N_; i++) {
+        c->sign_age_ms[i] = health_sign_age(r.sign_ms[i], now_ms);
+    }
     health_add_latency(&r, health_find(r.k, to->raft_id), -1);
     c->checks = r.checker == to->raft_id;
     c->verdict = r.verdict;
@@ -433,7 +449,7 @@ static void health_tell_each(struct health_policy *p, struct health_report *r, u
             }
         }
         for (size_t i = 0; i < r->n; i++) {
-            health_address(of[i], m, &r->cells[i]);
+            health_address(of[i], m, now_ms, &r->cells[i]);
         }
         p->ops->tell(p->arg, m->name, r);
     }
@@ -459,12 +475,14 @@ static void health_share(struct health_policy *p, uint64_t now_ms)
     for (size_t i = 0; (e = strmap_next(&p->cells, &i)) != NULL;) {
         struct health_known *k = e->value;
         struct health_sum sum = health_sum(k, NULL, now_ms);
-        bool says = sum.users > 0 || k->cool_until_ms > now_ms || k->offer_ms > now_ms;
+        bool says = sum.users > 0 || k->cool_until_ms > now_ms || k->offer_ms > now_ms ||
+                    k->signs_until_ms > now_ms || sum.waiting > 0;
         if (says || k->told) {
             r.cells[r.n++] = (struct health_cell){
                 .cell = slice_of(e->key, e->key_n),
                 .good = health_capped(sum.good),
                 .bad = health_capped(sum.bad),
+                .waiting = health_capped(sum.waiting),
                 .cool_ms = k->cool_until_ms > now_ms ? (uint32_t)(k->cool_until_ms - now_ms) : 0};
         }
         k->told = says;
@@ -541,6 +559,28 @@ static void health_note(struct health_known *k, struct health_seen *s, const str
     }
 }
 
+/* A new probe is announced at once, so that the region's other nodes send none. */
+static void health_hear_signs(struct health_policy *p, const struct member *m,
+                              struct health_known *k, const struct health_cell *c, uint64_t now_ms)
+{
+    struct health_seen *s = health_node(k, m->raft_id);
+    const uint64_t probed_ms = s->sign_ms[HEALTH_SIGN_PROBED];
+    struct health_cell news = {.cell = c->cell, .is_news = true};
+
+    s->waiting = c->waiting;
+    s->waiting_until_ms = now_ms + HEALTH_WAITING_MS;
+    for (size_t i = 0; i < HEALTH_SIGN_N_; i++) {
+        if (c->sign_age_ms[i] != 0) {
+            s->sign_ms[i] = health_sign_time(c->sign_age_ms[i], now_ms);
+            k->signs_until_ms = now_ms + HEALTH_WINDOW_S * 1000;
+        }
+    }
+    if (s->sign_ms[HEALTH_SIGN_PROBED] > probed_ms + HEALTH_WAITING_MS) {
+        health_resolve(p, k);
+        health_tell_each(p, &(struct health_report){SLICE(""), &news, 1}, now_ms);
+    }
+}
+
 static void health_hear_cell(struct health_policy *p, const struct member *m,
                              const struct health_cell *c, struct health_report *cool,
                              uint64_t now_ms)
@@ -555,6 +595,7 @@ static void health_hear_cell(struct health_policy *p, const struct member *m,
     k->heard_ms = now_ms;
     k->unused = c->bad > 0 || c->token != 0 ? 0 : k->unused;
     health_note(k, health_node(k, m->raft_id), c, now_ms);
+    health_hear_signs(p, m, k, c, now_ms);
     if (c->trips > 0) {
         health_look_left(p, m, c, k, now_ms);
     }

@@ -85,6 +85,27 @@ void breaker_drop_provider(struct fsm *f, struct slice provider);
 
 enum health_verdict { HEALTH_UNCHECKED, HEALTH_UP, HEALTH_DOWN }; /* Of active checks. */
 
+/* The events from which nodes infer that a target is silent; see node/gov/health/silence.h. */
+enum health_sign {
+    HEALTH_SIGN_ANSWERED, /* It produced output, or responded to a probe. */
+    HEALTH_SIGN_PROBED,   /* A probe was sent. */
+    HEALTH_SIGN_SILENT,   /* A probe was sent that then got no response in time. */
+    HEALTH_SIGN_N_
+};
+
+/* Nodes share no clock, so a sign travels as its age. In both forms, 0 means never. */
+static inline uint32_t health_sign_age(uint64_t at_ms, uint64_t now_ms)
+{
+    const uint64_t age_ms = now_ms > at_ms ? now_ms - at_ms : 1;
+
+    return at_ms != 0 && age_ms <= UINT32_MAX ? (uint32_t)age_ms : 0;
+}
+
+static inline uint64_t health_sign_time(uint32_t age_ms, uint64_t now_ms)
+{
+    return age_ms != 0 && age_ms < now_ms ? now_ms - age_ms : 0;
+}
+
 struct health_cell {
     struct slice cell; /* "openai/gpt-4o"; for active checks "openai" */
     /* To the leader: answers since the last message. From it: within the window, of all nodes. */
@@ -92,14 +113,16 @@ struct health_cell {
     uint32_t wanted;  /* Requests that went elsewhere since it is open. */
     uint32_t cool_ms; /* It takes nothing for so long, it says; 0: it has not said so. */
     bool cool_over;   /* It takes requests again. */
-    bool is_news;     /* From the leader: only about cool_ms and cool_over. */
+    bool is_news;     /* From the leader: only about a pause or the signs. */
     uint64_t token;   /* Of a probe that was sent; 0: none. */
     bool token_good;  /* How it went. */
     /* The rest travels only when some of it is set; older nodes skip it. */
     uint32_t first_us, token_us; /* The sender's latency; from the leader, the region's. */
     uint32_t trips; /* To the leader: the sender has left a busy cell, so many times in a row. */
     bool checks;    /* To the leader: the sender can run the checks. From it: the receiver does. */
-    enum health_verdict verdict; /* The sender's; from the leader, the region's. */
+    enum health_verdict verdict;          /* The sender's; from the leader, the region's. */
+    uint32_t sign_age_ms[HEALTH_SIGN_N_]; /* Likewise. */
+    uint32_t waiting; /* Attempts without output at the sender; from the leader, at all nodes. */
 };
 struct health_report {
     struct slice node; /* Who tells; "" from the leader. */

@@ -4,4 +4,5 @@ q_library(node_gov_health
           health_manager.c
           placement.c
           placement_sender.c
+          silence.c
   LINKS base base_net raft_core)

@@ -281,6 +281,7 @@ void health_forget(struct health_record *r)
     atomic_store(&r->unpriced, false);
     atomic_store(&r->check.verdict, HEALTH_UNCHECKED);
     r->was_busy = false;
+    silence_forget(&r->silence);
 }
 
 void health_cool(struct health_record *r, uint64_t token, uint64_t ms, uint64_t now_us)

@@ -7,6 +7,7 @@
  *   ill     -> requests go elsewhere; a probe (the cluster's, by token) or a trial (ours, when its
  *              time has come) finds out
  *   cooling -> it said "too many requests", to us or to another node
+ *   silent  -> it responds neither to requests nor to a probe; see silence.h
  *
  * Records are made when a provider first answers or fails, at most HEALTH_CELLS_MAX, and stay. All
  * of it is atomics. Thread: worker, but for what is marked. */
@@ -18,6 +19,7 @@
 #include <stdint.h>
 
 #include "node/gov/health/distance.h"
+#include "node/gov/health/silence.h"
 #include "raft/state/breaker.h"
 
 #define HEALTH_TRIP_ROW   5
@@ -69,13 +71,15 @@ struct health_record {
         _Atomic uint64_t down_us;  /* and the region says that they fail. */
         _Atomic int verdict;       /* Our own: enum health_verdict. */
     } check;
+    struct silence silence;
     size_t name_n;
     char name[NAME_BYTES_MAX];
 };
 struct health {
     _Atomic(struct health_record *) slots[HEALTH_SLOTS];
     _Atomic uint32_t n;
-    _Atomic bool led; /* A leader is known: it gives probes. */
+    _Atomic bool led;            /* A leader is known: it gives probes. */
+    _Atomic uint64_t stagger_us; /* This node's part of SILENCE_STAGGER_US. */
     struct distances distances;
     struct placements *placements; /* See placement.h. */
 };
@@ -93,14 +97,15 @@ bool health_has_room(const struct health *h);
 /* for (size_t i = 0; (r = health_next(h, &i)) != NULL;) */
 struct health_record *health_next(struct health *h, size_t *cursor);
 
-enum health_way { HEALTH_FINE, HEALTH_PROBE, HEALTH_ILL, HEALTH_COOLING };
+enum health_way { HEALTH_FINE, HEALTH_PROBE, HEALTH_ILL, HEALTH_COOLING, HEALTH_SILENT };
 /* The usual case, in few instructions; false: health_way() knows. */
 static inline bool health_is_fine(const struct health_record *r, uint64_t now_us)
 {
     return atomic_load(&r->gate) == HEALTH_CLOSED && atomic_load(&r->ill_until_us) == 0 &&
-           atomic_load(&r->cool_until_us) <= now_us && !atomic_load(&r->down);
+           atomic_load(&r->cool_until_us) <= now_us && !atomic_load(&r->down) &&
+           !silence_is_confirmed(&r->silence);
 }
-/* @r may be NULL: fine. @dice: 0 to 99. Changes nothing. */
+/* @r may be NULL: fine. @dice: 0 to 99. Changes nothing. The route decides on silence. */
 enum health_way health_way(const struct health *h, const struct health_record *r, uint64_t now_us,
                            unsigned dice);
 /* A request that was advised HEALTH_PROBE or HEALTH_COOLING goes there: true for one of those that

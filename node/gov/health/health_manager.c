@@ -29,6 +29,7 @@ static void health_expire(struct health_manager *m)
     for (size_t i = 0; (r = health_next(m->health, &i)) != NULL;) {
         uint64_t ill_us = atomic_load(&r->ill_until_us);
 
+        silence_expire(&r->silence, now_us);
         if (!fsm_get(f, KIND_PROVIDER, breaker_provider(slice_of(r->name, r->name_n)), NULL)) {
             health_forget(r);
         } else if (ill_us != 0 && now_us > ill_us + HEALTH_UNWANTED_MS * 1000ull &&
@@ -114,8 +115,9 @@ static bool health_say(const struct health_manager *m, struct health_record *r, 
         .token = told / 2,
         .token_good = told % 2 == 1};
     health_say_more(r, now_us, ret);
-    return ret->good > 0 || ret->bad > 0 || ret->wanted > 0 || ret->cool_ms > 0 || ret->cool_over ||
-           ret->token != 0 || ret->first_us > 0 || ret->checks;
+    return silence_report(&r->silence, now_us, ret) || ret->good > 0 || ret->bad > 0 ||
+           ret->wanted > 0 || ret->cool_ms > 0 || ret->cool_over || ret->token != 0 ||
+           ret->first_us > 0 || ret->checks;
 }
 
 static void health_report(struct health_manager *m)
@@ -136,6 +138,32 @@ static void health_report(struct health_manager *m)
     mem_free(report.cells);
 }
 
+static void health_log_silence(struct health_record *r)
+{
+    const struct slice name = slice_of(r->name, r->name_n);
+    const bool is_silent = silence_is_confirmed(&r->silence);
+
+    if (is_silent && !r->silence.is_logged) {
+        LOG_WARN("a provider is silent: new requests prefer other targets",
+                 LOG_SLICE("model", name));
+    } else if (!is_silent && r->silence.is_logged) {
+        LOG_INFO("a provider no longer counts as silent", LOG_SLICE("model", name));
+    }
+    r->silence.is_logged = is_silent;
+}
+
+/* All nodes notice a silence together. They take turns, so that the first one's probe is known. */
+static void health_stagger(struct health_manager *m)
+{
+    const struct fsm *f = consensus_fsm(m->consensus);
+    uint64_t n = 0, rank = 0;
+
+    for (const struct member *it = NULL; (it = fsm_node_next(f, it)) != NULL; n++) {
+        rank = slice_eq(it->name, slice_str(m->name)) ? n : rank;
+    }
+    atomic_store(&m->health->stagger_us, n > 0 ? SILENCE_STAGGER_US * rank / n : 0);
+}
+
 static void health_metrics(struct health_manager *m)
 {
     const enum metric names[] = {METRIC_breakers_open, METRIC_providers_failing,
@@ -146,7 +174,9 @@ static void health_metrics(struct health_manager *m)
 
     static_assert(ARRAY_LEN(m->gauges) == ARRAY_LEN(names), "one each");
     for (size_t i = 0; (r = health_next(m->health, &i)) != NULL;) {
-        now[1] += atomic_load(&r->ill_until_us) != 0 || atomic_load(&r->down);
+        now[1] += atomic_load(&r->ill_until_us) != 0 || atomic_load(&r->down) ||
+                  silence_is_confirmed(&r->silence);
+        health_log_silence(r);
         now[2] += atomic_load(&r->cool_until_us) > now_us;
     }
     for (size_t i = 0; i < ARRAY_LEN(names); i++) { /* Cells only add. */
@@ -163,6 +193,7 @@ static void health_on_timer(struct timer *t)
         health_expire(m);
         health_report(m);
         health_metrics(m);
+        health_stagger(m);
         distance_measure(m->meter, m->consensus, slice_str(m->name));
     }
     timer_start_on_beat(&m->timer, HEALTH_TICK_MS);
@@ -201,6 +232,7 @@ void health_manager_hear(struct health_manager *m, const struct health_report *r
         if (r == NULL) {
             continue;
         }
+        silence_merge(&r->silence, c, now_us);
         if (c->cool_over) {
             health_cool_over(r, now_us);
         } else if (c->cool_ms > 0 && now_us >= atomic_load(&r->free_us) &&

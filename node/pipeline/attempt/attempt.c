@@ -86,7 +86,7 @@ void attempt_upstream_error(struct attempt *a, int http, const char *code, const
 
 static void attempt_drain_check(struct timer *t);
 
-static struct attempt *attempt_new(struct call *call, struct candidate c)
+struct attempt *attempt_new(struct call *call, struct candidate c)
 {
     struct req *r = call->req;
     struct arena arena;

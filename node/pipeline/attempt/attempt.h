@@ -103,6 +103,8 @@ static inline bool attempt_is_free(const struct attempt *a)
     return a->reservation.billing == BILLING_FREE;
 }
 
+/* Returns an attempt at @c that runs no steps. */
+struct attempt *attempt_new(struct call *call, struct candidate c);
 /* Starts an attempt at @c. After STEP_WAIT, failover_on_attempt_end() follows once, never from
  * inside this call, unless attempt_detach() comes first. After STEP_REFUSED, call->last_error is
  * set. */

@@ -26,6 +26,14 @@ enum upstream_evidence {
     EVIDENCE_TOOLS_RAN /* Hosted tools may have run. */
 };
 
+/* See upstream_progress.c. */
+struct upstream_progress {
+    struct timer timer;
+    uint64_t at_us; /* When the attempt began or last had output; 0 if it is not watched. */
+    uint64_t bytes; /* Its output until then. */
+    bool has_output, is_waiting, has_probed;
+};
+
 struct attempt_upstream {
     struct fetch *fetch;
     struct sim *sim;
@@ -65,6 +73,10 @@ struct attempt_upstream {
 
     bool failed;               /* The provider is at fault. */
     const char *code, *reason; /* From attempt_record_failure(), in the request's arena; or NULL. */
+
+    struct upstream_progress progress;
+    struct late_outcome *late; /* Set if the client has left before the outcome was known. */
+    bool is_probe;             /* The attempt sends nothing else; see silence_probe.h. */
 
     bool in_flight;  /* It counts toward the target's number of open requests. */
     bool reported;   /* An outcome has been reported to the target's health record. */

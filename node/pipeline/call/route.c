@@ -276,12 +276,17 @@ static void route_record_avoided(struct req *r, const struct candidate *c)
     static const char *const reasons[] = {[HEALTH_FINE] = "probe",
                                           [HEALTH_PROBE] = "probe",
                                           [HEALTH_ILL] = "circuit_breaker",
-                                          [HEALTH_COOLING] = "cooldown"};
+                                          [HEALTH_COOLING] = "cooldown",
+                                          [HEALTH_SILENT] = "silence"};
     const struct record_attempt avoided = {.provider = arena_strdup(r->arena, c->provider->name),
                                            .model = arena_strdup(r->arena, c->model),
                                            .code = reasons[c->way]};
 
     r->log.avoided = arena_dup(r->arena, &avoided, sizeof avoided);
+    if (c->way == HEALTH_SILENT) {
+        record_why(r->record, "%s/%s is silent, so other targets came first.", avoided.provider,
+                   avoided.model);
+    }
 }
 
 static enum step_result call_route(struct req *r)

@@ -152,6 +152,8 @@ void route_identify(const struct route_request *q, struct route_affinity *ret);
  * other requests are already probing them, @p becomes empty and cool_us is set. Returns where the
  * first candidate is now, which can be beyond p->n. */
 size_t route_by_health(struct route_plan *p, struct health *h, uint64_t now_us, struct rng *rng);
+/* Whether a route that leads to @c has `silence: ignore`. */
+bool route_ignores_silence(const struct candidate *c);
 /* Gives the same order for a dry run: it claims no probe and omits no candidate. */
 void route_preview_health(struct route_plan *p, struct health *h, uint64_t now_us);
 

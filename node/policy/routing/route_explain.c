@@ -39,6 +39,8 @@ static const char *explain_health(enum health_way way)
         return ", as a probe of whether it has recovered";
     case HEALTH_ILL:
         return ", after the others: its circuit breaker is open";
+    case HEALTH_SILENT:
+        return ", after the others: it is silent";
     case HEALTH_COOLING:
         break;
     }

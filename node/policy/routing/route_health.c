@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "node/policy/routing/route_i.h"
 
-enum route_rank { RANK_TRIED, RANK_FINE, RANK_ILL, RANK_COOLING };
+enum route_rank { RANK_TRIED, RANK_FINE, RANK_ILL, RANK_SILENT, RANK_COOLING };
 
 static enum route_rank route_rank(const struct candidate *c)
 {
@@ -14,6 +14,8 @@ static enum route_rank route_rank(const struct candidate *c)
         return RANK_FINE;
     case HEALTH_ILL:
         return RANK_ILL;
+    case HEALTH_SILENT:
+        return RANK_SILENT;
     case HEALTH_COOLING:
         return RANK_COOLING;
     }
@@ -69,6 +71,31 @@ static bool route_may_probe(const struct route_plan *p, const struct candidate *
            (first->health != NULL && !health_is_fine(first->health, now_us));
 }
 
+bool route_ignores_silence(const struct candidate *c)
+{
+    const struct route_chain own = {c->route, c->outer};
+
+    for (const struct route_chain *r = &own; r != NULL; r = r->outer) {
+        if (r->route != NULL && r->route->spec.silence == SPEC_SILENCE_IGNORE) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A silent target gets no trial request for its breaker either, because that would be lost. */
+static enum health_way route_way(const struct health *h, const struct candidate *c, uint64_t now_us,
+                                 unsigned dice)
+{
+    const enum health_way way = health_way(h, c->health, now_us, dice);
+
+    if (way != HEALTH_COOLING && c->health != NULL && silence_is_confirmed(&c->health->silence) &&
+        !route_ignores_silence(c)) {
+        return HEALTH_SILENT;
+    }
+    return way;
+}
+
 /* One of those that are due, at most, is tried by this request. False: all are fine. */
 static bool route_ask_ways(struct route_plan *p, struct health *h, uint64_t now_us, struct rng *rng)
 {
@@ -85,7 +112,7 @@ static bool route_ask_ways(struct route_plan *p, struct health *h, uint64_t now_
         }
         troubled = true;
         ramps = atomic_load(&c->health->gate) == HEALTH_RAMP;
-        c->way = health_way(h, c->health, now_us, ramps ? route_dice(p, rng) : 99);
+        c->way = route_way(h, c, now_us, ramps ? route_dice(p, rng) : 99);
         if (c->way == HEALTH_PROBE && (tries || !route_may_probe(p, c, now_us) ||
                                        !health_claim(h, c->health, c->way, now_us, &c->token))) {
             c->way = HEALTH_ILL;
@@ -154,7 +181,7 @@ void route_preview_health(struct route_plan *p, struct health *h, uint64_t now_u
     for (size_t i = 0; i < p->n; i++) {
         struct candidate *c = &p->candidates[i];
         c->health = c->provider->spec.dialect != SPEC_DIALECT_SIM ? route_record(h, c) : NULL;
-        c->way = health_way(h, c->health, now_us, 99);
+        c->way = route_way(h, c, now_us, 99);
     }
     (void)route_sort(p);
     p->n_all = p->n;

@@ -35,6 +35,7 @@ struct record_call {
     int status;                               /* The provider's; 0 if it sent none. */
     bool failed;                              /* The provider is at fault. */
     uint64_t start_us, end_us, first_byte_us; /* Since the request began; the last may be 0. */
+    struct buf *held; /* If set, the outcome is not known yet, and the row waits there. */
 };
 
 struct record {
