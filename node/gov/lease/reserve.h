@@ -150,6 +150,12 @@ struct gov_actual {
      * Hard budgets that are not prepaid count it as doubt. */
     i128 forgiven_pusd;
 };
+static inline const struct doubt *gov_actual_doubt(const struct gov_actual *a,
+                                                   const struct spec_budget *b)
+{
+    return a->doubt_if_ended != NULL && b->broken_streams == BUDGET_BROKEN_ENDED ? a->doubt_if_ended
+                                                                                 : &a->doubt;
+}
 /* Whether a rate card or a balance bills @r. Otherwise its team pays our cost. */
 bool gov_is_for_customer(const struct reservation *r);
 /* Charges a customer at most @delivered_pusd. */

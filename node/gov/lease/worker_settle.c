@@ -98,7 +98,7 @@ static int64_t worker_pay(struct gov_worker *w, struct gacct *a, struct slot *s,
 static int64_t worker_worst(const struct reservation *r, size_t i, const struct gov_actual *a)
 {
     const struct spec_budget *b = &r->path.budgets[i]->spec;
-    const i128 doubt = a->doubt.of[budget_counted(b)];
+    const i128 doubt = gov_actual_doubt(a, b)->of[budget_counted(b)];
     i128 worst = bound_for_budget(&a->cost, b) + doubt;
 
     ASSERT(doubt == 0 || (doubt > 0 && a->is_estimate));

@@ -380,8 +380,9 @@ static bool failover_is_between_events(struct req *r)
 {
     const struct attempt *a = call_of(r)->attempt;
 
-    return a != NULL && (a->sm.state != ATTEMPT_RELAYING ||
-                         (!a->relay.paused && chat_answer_is_between(a->relay.parser)));
+    return a != NULL &&
+           (a->sm.state != ATTEMPT_RELAYING ||
+            (!a->relay.paused && !a->relay.offloaded && chat_answer_is_between(a->relay.parser)));
 }
 
 const struct req_step failover_step = {"failover",

@@ -2,15 +2,19 @@
  * reserve all of its output at once. It reserves its prompt and a piece of output, raises the
  * reservation from the node's credit as output arrives, and is cut when the credit runs out.
  *
- * The invariant is: seen + margin <= metered_durable <= metered_output. */
+ * The invariant is: relayed + margin <= metered_durable <= metered_output. Output that arrives
+ * faster than its reservation can follow waits for it. */
 #include "base/check.h"
 #include "base/metrics.h"
+#include "node/gov/lease/survey.h"
 #include "node/pipeline/attempt/added_limit.h"
 #include "node/pipeline/attempt/closing.h"
 #include "node/pipeline/attempt/output_limit.h"
 #include "node/pipeline/request/budget_cure.h"
 
-#define METER_LEAST 128
+#define METER_LEAST    128
+#define METER_WAIT_MS  2000 /* The provider goes on generating meanwhile, so it is short. */
+#define METER_BURST_MS 20   /* A stream that uses its reserve this fast left no time to get more. */
 
 void attempt_meter_learn(struct attempt *a, uint64_t output_tokens)
 {
@@ -59,11 +63,37 @@ static void meter_raise(struct attempt *a, int64_t seen)
         meter_set(a, seen + ahead < total ? seen + ahead : total);
         if (gov_raise(a->worker->gov, a->reservation.open, &a->admission.bound)) {
             attempt_record_reserved(a);
+            a->reservation.meter_short_ms = 0;
             return;
         }
         a->admission.bound = was;
         a->admission.facts.metered_output = held;
     }
+    if (a->reservation.meter_short_ms == 0) {
+        a->reservation.meter_short_ms = loop_now_ms(a->worker->loop);
+    }
+}
+
+/* Whether every budget has plenty left for @seen tokens, although this node's lease has not. */
+static bool meter_is_ample(const struct attempt *a, int64_t seen)
+{
+    const struct quote_prices prices = admission_prices(&a->admission);
+    struct quote_facts facts = a->admission.facts;
+    struct bound need;
+
+    if (a->req == NULL) {
+        return false;
+    }
+    facts.metered_output = seen;
+    need = quote(&facts, &prices, admission_policy(&a->admission, NULL));
+    for (size_t i = 0; i < a->req->budgets.n; i++) {
+        const struct view_budget *b = a->req->budgets.budgets[i];
+        if (b->spec.mode == SPEC_MODE_HARD && b->spec.unit != UNIT_REQUESTS &&
+            survey_room(a->worker->gov, b) < SIZING_LARGE * bound_for_budget(&need, &b->spec)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 /* Returns the HTTP status of the most specific hard budget that sets one, or 0. It is not known
@@ -89,33 +119,77 @@ static const struct response_error *meter_cut(struct attempt *a)
         arena_printf(&a->arena, "The budget is exhausted, so the response was cut off.%s",
                      a->req != NULL ? budget_cure_cut(a->req) : ""));
 
+    metric_inc(METRIC_budget_cut_total);
     e->http_is_set = status > 0;
     return e;
+}
+
+/* The output is ahead of the durable reservation. A steady stream that finds no credit does not
+ * wait, because nothing would pay for what is generated meanwhile. */
+static const struct response_error *meter_wait(struct attempt *a, int64_t seen)
+{
+    struct attempt_reservation *r = &a->reservation;
+    const uint64_t now_ms = loop_now_ms(a->worker->loop);
+    const bool is_held = seen <= a->admission.facts.metered_output;
+    const bool is_waiting = r->meter_wait_until_ms != 0;
+
+    if (!is_waiting && a->upstream.fetch == NULL) { /* No other source can be paused. */
+        return is_held ? NULL : meter_cut(a);
+    }
+    if (!is_held && ((!is_waiting && now_ms > r->meter_short_ms + METER_BURST_MS) ||
+                     !meter_is_ample(a, seen))) {
+        return meter_cut(a);
+    }
+    if (!is_waiting) {
+        r->meter_wait_until_ms = now_ms + METER_WAIT_MS;
+    }
+    if (now_ms < r->meter_wait_until_ms) {
+        return NULL;
+    }
+    if (!is_held) {
+        return meter_cut(a);
+    }
+    return attempt_stop_error(a, 503, "budget_unavailable",
+                              "This node's disk did not record the response's spending in time, "
+                              "so the response was cut off. Try again.");
+}
+
+static void meter_note_durable(struct attempt *a)
+{
+    if (gov_is_raised(a->reservation.open)) {
+        a->reservation.metered_durable = a->admission.facts.metered_output;
+    }
+}
+
+const struct response_error *attempt_meter_check(struct attempt *a)
+{
+    const int64_t total = meter_total(a), held = a->admission.facts.metered_output;
+    const int64_t seen = (int64_t)attempt_output_seen(a) + CANCEL_MARGIN_TOKENS;
+    /* Once the whole bound is reserved, the provider enforces the limit itself. */
+    const int64_t needed = seen < total ? seen : total;
+    /* Refused raises add up to the next lease, so the rest of a burst does not ask again. */
+    const bool has_asked = a->reservation.meter_wait_until_ms != 0 &&
+                           a->reservation.meter_short_ms == loop_now_ms(a->worker->loop);
+
+    meter_note_durable(a);
+    if (held < total && seen + METER_AHEAD / 2 > held && !has_asked) {
+        meter_raise(a, seen);
+        meter_note_durable(a);
+    }
+    if (needed > a->reservation.metered_durable) {
+        return meter_wait(a, needed);
+    }
+    a->reservation.meter_wait_until_ms = 0;
+    return NULL;
 }
 
 /* Runs for every output event. */
 static const struct response_error *meter_on_event(struct chat_observer *o, struct chat_event *e)
 {
     struct attempt *a = CONTAINER_OF(o, struct attempt, reservation.meter);
-    int64_t seen, total = meter_total(a), held = a->admission.facts.metered_output;
 
     (void)e;
-    if (a->reservation.open == NULL) {
-        return NULL;
-    }
-    seen = (int64_t)attempt_output_seen(a) + CANCEL_MARGIN_TOKENS;
-    if (held < total && seen + METER_AHEAD / 2 > held) {
-        meter_raise(a, seen);
-    }
-    if (gov_is_raised(a->reservation.open)) {
-        a->reservation.metered_durable = a->admission.facts.metered_output;
-    }
-    /* Once the whole bound is reserved, the provider enforces the limit itself. */
-    if (seen <= a->reservation.metered_durable || a->reservation.metered_durable >= total) {
-        return NULL;
-    }
-    metric_inc(METRIC_budget_cut_total);
-    return meter_cut(a);
+    return a->reservation.open != NULL ? attempt_meter_check(a) : NULL;
 }
 
 void attempt_meter_observe(struct attempt *a)

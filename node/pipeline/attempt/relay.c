@@ -151,7 +151,7 @@ static void attempt_send_piece(struct attempt *a, const struct response_error *u
     }
     a->call->keepalive.output_ms = loop_now_ms(a->worker->loop);
     if (!exchange_send(a->req->exchange, &a->relay.piece) && !a->relay.paused) {
-        a->relay.paused = true;
+        a->relay.paused = a->relay.has_paused = true;
         if (a->upstream.fetch != NULL) {
             fetch_pause(a->upstream.fetch);
         }
@@ -624,6 +624,7 @@ void attempt_on_fail(struct attempt *a, const struct fetch_failure *why)
 {
     enum attempt_charge charge = why->maybe_processed ? attempt_cut_charge(a) : CHARGE_NOTHING;
 
+    a->relay.is_broken = why->status == Q_ERESET; /* On a timeout, it is this side that closes. */
     if (a->sm.state == ATTEMPT_RELAYING && chat_answer_terminal_seen(a->relay.parser)) {
         attempt_on_end(a); /* An unclean close after the final event is a success. */
         return;

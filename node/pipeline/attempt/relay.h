@@ -43,7 +43,7 @@ struct attempt_relay {
 
     bool is_broken;   /* The provider's side has ended the response early. */
     bool has_paused;  /* Output may have piled up unread. */
-    uint64_t read_ms; /* Under a hard budget: when a stream was last read without such a backlog. */
+    uint64_t read_ms; /* When a Messages stream under a hard budget was last read before that. */
 
     /* Response filters may set these before the response arrives. */
     bool keeps_untranslated;

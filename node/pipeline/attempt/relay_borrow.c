@@ -1,7 +1,9 @@
-/* Holds the provider still while a step of the relay has borrowed the request: it is not read, and
- * its end is deferred. */
+/* Holds the provider still while a step of the relay has borrowed the request, or waits: it is not
+ * read, and its end is deferred. */
 #include "base/mem.h"
 #include "node/pipeline/attempt/attempt.h"
+
+#define RELAY_WAIT_MS 2
 
 struct relay_borrow {
     struct attempt *attempt;
@@ -12,6 +14,7 @@ struct relay_borrow {
     struct chunkq input;
     bool has_run;
     const struct response_error *error;
+    struct timer wait_timer;
 
     bool has_end; /* The end of the fetch has been deferred. */
     struct fetch_failure failure;
@@ -43,6 +46,7 @@ static void relay_borrow_on_done(void *owner)
 {
     struct relay_borrow *w = owner;
 
+    timer_stop(&w->wait_timer);
     chunkq_deinit(&w->input);
     relay_borrow_set_pending(w->attempt, false);
     if (w->has_end) {
@@ -66,12 +70,18 @@ static void relay_borrow_on_end(struct loop_task *t)
     }
 }
 
+static void relay_borrow_on_waited(struct timer *t)
+{
+    relay_borrow_on_done(CONTAINER_OF(t, struct relay_borrow, wait_timer));
+}
+
 static struct relay_borrow *relay_borrow_of(struct attempt *a)
 {
     if (a->relay.work == NULL) {
         a->relay.work = arena_zalloc(&a->arena, sizeof *a->relay.work);
         a->relay.work->attempt = a;
         loop_task_init(&a->relay.work->end_task, relay_borrow_on_end);
+        timer_init(&a->relay.work->wait_timer, a->worker->loop, relay_borrow_on_waited);
     }
     return a->relay.work;
 }
@@ -102,6 +112,18 @@ bool relay_borrow_try(struct attempt *a, const struct relay_step *step, struct c
                                                .done = relay_borrow_on_done,
                                                .owner = w,
                                                .arena = &a->arena});
+}
+
+void relay_borrow_wait(struct attempt *a, const struct relay_step *step)
+{
+    struct relay_borrow *w = relay_borrow_of(a);
+
+    w->step = step;
+    w->has_run = true;
+    w->error = NULL;
+    a->relay.has_paused = true;
+    relay_borrow_set_pending(a, true);
+    timer_start(&w->wait_timer, RELAY_WAIT_MS);
 }
 
 void relay_borrow_defer_end(struct attempt *a, const struct fetch_failure *why)
@@ -155,6 +177,7 @@ void relay_borrow_end(struct attempt *a)
     struct relay_borrow *w = a->relay.work;
 
     if (w != NULL) {
+        timer_stop(&w->wait_timer);
         loop_task_cancel(&w->end_task);
         chunkq_deinit(&w->input);
         mem_free(w->why);

@@ -208,9 +208,27 @@ static void attempt_count_completed(struct attempt *a, size_t unfinished)
         unfinished + a->relay.piece.n_bytes - chat_answer_unfinished_bytes(a->relay.parser);
 }
 
+static const struct relay_step attempt_filter_step = {attempt_filter_piece, attempt_on_parsed,
+                                                      .drains = true};
+
+/* The piece goes on when its reservation has caught up with it. */
+static void attempt_await_meter(struct attempt *a, const struct response_error *unused)
+{
+    static const struct relay_step again = {.next = attempt_await_meter, .drains = true};
+    const struct response_error *cut = attempt_meter_check(a);
+
+    (void)unused;
+    if (cut != NULL) {
+        attempt_on_parsed(a, cut);
+    } else if (a->reservation.meter_wait_until_ms != 0) {
+        relay_borrow_wait(a, &again);
+    } else {
+        relay_borrow_run(a, &attempt_filter_step, &a->relay.piece, attempt_events_work(a, true));
+    }
+}
+
 void attempt_parse(struct attempt *a, struct block *block, const char *p, size_t n)
 {
-    static const struct relay_step step = {attempt_filter_piece, attempt_on_parsed, .drains = true};
     const size_t unfinished = chat_answer_unfinished_bytes(a->relay.parser);
     const unsigned parsed = chat_answer_parsed_events(a->relay.parser);
     const struct response_error *cut;
@@ -232,12 +250,21 @@ void attempt_parse(struct attempt *a, struct block *block, const char *p, size_t
         attempt_on_parsed(a, attempt_parser_error(a, rv));
         return;
     }
-    if (a->stream && a->admission.hard && (cut = output_limit_check_stream(a)) != NULL) {
-        attempt_on_parsed(a, cut);
-        return;
-    }
     attempt_count_completed(a, unfinished);
-    relay_borrow_run(a, &step, out,
+    if (a->stream && a->admission.hard) {
+        if (a->dialect == DIALECT_ANTHROPIC && !a->relay.has_paused) {
+            a->relay.read_ms = loop_now_ms(a->worker->loop);
+        }
+        if ((cut = output_limit_check_stream(a)) != NULL) {
+            attempt_on_parsed(a, cut);
+            return;
+        }
+        if (a->reservation.meter_wait_until_ms != 0) {
+            attempt_await_meter(a, NULL);
+            return;
+        }
+    }
+    relay_borrow_run(a, &attempt_filter_step, out,
                      attempt_events_work(a, chat_answer_parsed_events(a->relay.parser) != parsed));
 }
 
@@ -249,6 +276,7 @@ static const struct response_error *attempt_read_end(struct attempt *a)
                                            : chat_answer_end(a->relay.parser, &a->relay.piece);
 
     attempt_count_completed(a, unfinished);
+    a->relay.is_broken = a->relay.is_broken || rv == Q_ERESET;
     return attempt_parser_error(a, rv);
 }
 

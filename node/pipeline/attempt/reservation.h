@@ -41,6 +41,7 @@ struct attempt_reservation {
 
     int64_t metered_durable;      /* The part of the metered output that is already on disk. */
     uint64_t meter_wait_until_ms; /* Not 0 while the output is ahead of that. */
+    uint64_t meter_short_ms;      /* Since when the node has lacked credit for a raise; or 0. */
     struct chat_observer meter;
 };
 

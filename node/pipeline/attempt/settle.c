@@ -103,6 +103,18 @@ static void settle_reported(struct attempt *a, const struct chat_usage *u, struc
     attempt_limits_end(a, CHARGE_USAGE, &ret->cost);
 }
 
+/* An assumption never adds doubt. */
+static void settle_broken(struct attempt *a, struct gov_actual *actual)
+{
+    const struct bound worst = worst_until_break(a);
+    struct doubt doubt = doubt_beyond(&actual->cost, &worst);
+
+    for (size_t i = 0; i < ARRAY_LEN(doubt.of); i++) {
+        doubt.of[i] = i128_min(doubt.of[i], actual->doubt.of[i]);
+    }
+    actual->doubt_if_ended = arena_dup(&a->arena, &doubt, sizeof doubt);
+}
+
 /* The worst case does not leave this function, except as doubt and for rate limits. */
 static void settle_estimated(struct attempt *a, enum attempt_charge charge, struct gov_actual *ret)
 {
@@ -129,6 +141,9 @@ static void settle_estimated(struct attempt *a, enum attempt_charge charge, stru
     } else {
         ret->is_estimate = true;
         ret->doubt = doubt_beyond(&ret->cost, &worst.cost);
+    }
+    if (worst_is_broken(a)) {
+        settle_broken(a, ret);
     }
     attempt_limits_end(a, charge, &worst.cost);
 }
@@ -192,15 +207,18 @@ static uint64_t settle_usage_facts(const struct attempt *a, const struct chat_us
     return f.words[FACTS_USAGE];
 }
 
-static bool settle_counts_doubt(const struct view_path *path)
+/* Returns the most doubt that a dollar budget of @path counts. */
+static i128 settle_doubt_pusd(const struct view_path *path, const struct gov_actual *actual)
 {
+    i128 most = 0;
+
     for (size_t i = 0; i < path->n; i++) {
-        if (path->budgets[i]->spec.unit == UNIT_USD &&
-            budget_counts_doubt(&path->budgets[i]->spec)) {
-            return true;
+        const struct spec_budget *b = &path->budgets[i]->spec;
+        if (b->unit == UNIT_USD && budget_counts_doubt(b)) {
+            most = i128_max(most, gov_actual_doubt(actual, b)->of[COUNTED_COST]);
         }
     }
-    return false;
+    return most;
 }
 
 /* Under a tariff, not every reader of the record may learn what the provider bills. Half of the
@@ -211,8 +229,7 @@ static void settle_explain_estimate(struct attempt *a, i128 doubt_pusd)
     char usd[AMOUNT_TEXT_BYTES];
 
     record_why(record, "The cost is an estimate.");
-    if (doubt_pusd > 0 && a->tariff == NULL && settle_counts_doubt(&a->req->budgets) &&
-        strlen(record->why) < sizeof record->why / 2) {
+    if (doubt_pusd > 0 && a->tariff == NULL && strlen(record->why) < sizeof record->why / 2) {
         record_why(record, "A hard budget adds at least %s USD of doubt.",
                    amount_text(doubt_pusd, unit_decimals(UNIT_USD), usd));
     }
@@ -243,7 +260,7 @@ static void attempt_log_cost(struct attempt *a, const struct chat_usage *u,
     if (a->req != NULL) {
         req_add_cost(a->req, &cost);
         if (actual->is_estimate && cost.pusd > 0) {
-            settle_explain_estimate(a, actual->doubt.of[COUNTED_COST]);
+            settle_explain_estimate(a, settle_doubt_pusd(&a->req->budgets, actual));
         }
     } else {
         req_late_cost_add(&a->late, &cost);

@@ -108,6 +108,29 @@ static void sizing_aim_at(struct attempt_sizing *s, const struct view_budget *b)
     s->needs = SIZING_SURVEY;
 }
 
+/* Returns how many requests like this one @b has room for. */
+static double sizing_room(const struct attempt *a, const struct view_budget *b)
+{
+    const i128 need =
+        admission_can_shrink(&a->admission, b) ? admission_need(&a->admission, &b->spec) : 0;
+
+    return need > 0 ? (double)survey_room(a->worker->gov, b) / (double)need : SIZING_NOTABLE;
+}
+
+/* Whether a broken stream would cost a budget much for its prompt, whose bound is still loose. */
+static bool sizing_wants_recall(const struct attempt *a)
+{
+    const struct view_path *path = &a->req->budgets;
+
+    for (size_t i = 0; i < path->n && a->stream && a->reservation.sizing->budget == NULL; i++) {
+        if (path->budgets[i]->spec.broken_streams == BUDGET_BROKEN_ENDED &&
+            sizing_room(a, path->budgets[i]) < SIZING_IN_LINE) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void sizing_on_reserved(struct attempt *a)
 {
     const struct view_path *path = &a->req->budgets;
@@ -118,6 +141,9 @@ void sizing_on_reserved(struct attempt *a)
         record_why(a->req->record,
                    "The output limit was lowered to %lld tokens to fit the budget %.*s.",
                    (long long)a->admission.facts.output, SLICE_FMT(a->admission.lowered_for->name));
+    }
+    if (sizing_wants_recall(a)) {
+        sizing_prompt_recall(s);
     }
     sizing_leave(s);
     s->held = arena_alloc(&a->arena, path->n * sizeof *s->held);
@@ -144,15 +170,6 @@ void sizing_end(struct attempt *a)
     while (s->n_held > 0) {
         survey_leave(a->worker->gov, s->held[--s->n_held], SURVEY_HOLDER);
     }
-}
-
-/* Returns how many requests like this one @b has room for. */
-static double sizing_room(const struct attempt *a, const struct view_budget *b)
-{
-    const i128 need =
-        admission_can_shrink(&a->admission, b) ? admission_need(&a->admission, &b->spec) : 0;
-
-    return need > 0 ? (double)survey_room(a->worker->gov, b) / (double)need : SIZING_NOTABLE;
 }
 
 /* Returns what @b must have left so that the request is not large for it. */

@@ -27,6 +27,8 @@ struct sizing_prompt {
     bool is_recalled; /* A survey for rate limits has brought the counts of its prefixes. */
     bool is_tight;    /* Its bound has been lowered. */
 
+    int64_t late_bound; /* What sizing_prompt_recall() has found; 0 or less if nothing. */
+
     bool count_tried, pdfs_tried;
     int64_t counted;       /* The bound that the counter gave; 0 if it gave none. */
     int64_t omitted;       /* A bound on the tokens that the counter is not shown. */
@@ -96,6 +98,10 @@ void sizing_prompt_apply(struct attempt_sizing *s);
 bool sizing_prompt_count(struct attempt_sizing *s);
 /* Like sizing_prompt_read(), with the PDFs, unless the provider has counted them. */
 bool sizing_prompt_read_pdfs(struct attempt_sizing *s);
+/* While the request is in flight, asks the other nodes for counts if this one knows too little. */
+void sizing_prompt_recall(struct attempt_sizing *s);
+/* Returns the lowest known bound on the prompt, even if the reservation had no need for it. */
+int64_t sizing_prompt_tightest(const struct attempt_sizing *s);
 void sizing_prompt_stop(struct attempt_sizing *s);
 /* Remembers the prompt's tokens that @u reports. The request may be gone. */
 void sizing_prompt_learn(struct attempt_sizing *s, const struct chat_usage *u);

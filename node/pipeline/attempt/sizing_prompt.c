@@ -180,6 +180,42 @@ bool sizing_prompt_measure(struct attempt *a, bool reads_pdfs)
     return sizing_parse(a, sizing_target(a), reads_pdfs, &a->reservation.measured);
 }
 
+/* --- for a stream that breaks --- */
+
+int64_t sizing_prompt_tightest(const struct attempt_sizing *s)
+{
+    const struct attempt *a = s->attempt;
+    const struct sizing_prompt *p = &s->prompt;
+    int64_t tokens[PREFIXES_MAX] = {0}, least = a->admission.facts.prompt, own;
+
+    for (size_t i = 0; i < p->prefixes->n; i++) {
+        tokens[i] = counts_get(sizing_counts(a), p->prefixes->ids[i], loop_now_ms(a->worker->loop));
+    }
+    own = prefixes_bound(p->prefixes, tokens);
+    least = own > 0 && own < least ? own : least;
+    return p->late_bound > 0 && p->late_bound < least ? p->late_bound : least;
+}
+
+static void sizing_on_recall(void *owner, const struct survey_result *result)
+{
+    struct attempt_sizing *s = owner;
+
+    s->survey = NULL;
+    s->prompt.late_bound = prefixes_bound(s->prompt.prefixes, result->tokens);
+}
+
+void sizing_prompt_recall(struct attempt_sizing *s)
+{
+    const struct prefixes *p = s->prompt.prefixes;
+
+    ASSERT(s->survey == NULL);
+    if (p->n > 0 && !s->prompt.is_recalled &&
+        2 * sizing_prompt_tightest(s) > s->attempt->admission.facts.prompt) {
+        s->survey =
+            survey_start(s->attempt->worker->gov, NULL, NULL, p->ids, p->n, sizing_on_recall, s);
+    }
+}
+
 /* --- the provider's counter --- */
 
 /* A count under this id means that the target's counter is missing or counts too little. */

@@ -15,7 +15,9 @@ static bool wait_is_over(const struct attempt *a)
 /* The provider is not read during a step on another thread, so it gets time after that. */
 static bool wait_has_expired(struct attempt *a)
 {
-    if (a->relay.offloaded) {
+    if (a->reservation.meter_wait_until_ms != 0) { /* It has sent output, which is waiting. */
+        a->upstream.was_paused = true;
+    } else if (a->relay.offloaded) {
         a->upstream.was_paused = borrow_postpones_timer(a->req, &a->upstream.first_timer);
         return false;
     }

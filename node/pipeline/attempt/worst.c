@@ -104,16 +104,20 @@ uint64_t worst_output_unseen(const struct attempt *a)
     return 0;
 }
 
-/* Returns a bound on the output of a stream that has stopped. */
-static int64_t worst_output_so_far(const struct attempt *a, const struct chat_usage *partial)
+static int64_t worst_within_limit(const struct attempt *a, i128 output)
 {
     const struct admission *r = &a->admission;
-    i128 output = i128_max(attempt_output_seen(a), partial->output_tokens) + CANCEL_MARGIN_TOKENS;
 
-    output += worst_hidden_output(a);
     return (int64_t)i128_min(output, r->hard && r->limit_rule != LIMIT_OMITTED
                                          ? r->facts.choices * (r->facts.output + r->facts.reasoning)
                                          : INT32_MAX);
+}
+
+/* Returns a bound on the output of a stream that has stopped. */
+static int64_t worst_output_so_far(const struct attempt *a, const struct chat_usage *partial)
+{
+    return worst_within_limit(a, i128_max(attempt_output_seen(a), partial->output_tokens) +
+                                     CANCEL_MARGIN_TOKENS + worst_hidden_output(a));
 }
 
 /* A broken stream may cost what it has reported, plus a bound for the rest of its output. */
@@ -151,4 +155,51 @@ struct bound worst_case(struct attempt *a, enum attempt_charge charge)
     }
     attempt_bound_late(a);
     return worst_of_seen(a, chat_answer_usage(a->relay.parser), output);
+}
+
+/* --- budgets that assume that a broken stream has ended --- */
+
+/* A background response outlives its stream, and time is no bound on the price of other media. */
+bool worst_is_broken(const struct attempt *a)
+{
+    return a->stream && a->upstream.status / 100 == 2 &&
+           (a->relay.is_broken || chat_answer_error(a->relay.parser).n > 0) && !a->must_drain &&
+           admission_needs_bound(&a->admission) && !attempt_is_passthrough(a) &&
+           a->api->output == CALL_OUTPUT_TEXT && a->api->bound == NULL &&
+           !chat_answer_usage(a->relay.parser)->odd;
+}
+
+/* Even of a stream that shows everything, a break loses what was on its way. */
+static i128 worst_output_lost(const struct attempt *a)
+{
+    const bool has_shown = answer_shows_all(a->relay.parser) && a->relay.read_ms > 0;
+    const uint64_t since_ms = has_shown ? a->relay.read_ms : a->upstream.sent_us / 1000;
+
+    return ((i128)loop_now_us(a->worker->loop) / 1000 - since_ms) * HIDDEN_TOKENS_PER_SECOND / 1000;
+}
+
+struct bound worst_until_break(const struct attempt *a)
+{
+    const struct chat_usage *partial = answer_partial_usage(a->relay.parser);
+    const struct quote_facts *f = &a->admission.facts;
+    const i128 told = partial != NULL ? partial->output_tokens : 0;
+    const i128 seen = i128_max(chat_answer_output_bytes(a->relay.parser), told);
+    const i128 output = seen + f->choices * (CANCEL_MARGIN_TOKENS + worst_output_lost(a));
+    struct gov_actual known = {.error = false};
+    struct quote_unreported u = {
+        .output = (int64_t)i128_max(told, worst_within_limit(a, output)),
+        .ran_further = a->admission.hosted != NULL || f->other_models || f->tool_runs > 0 ||
+                       f->further.amount[UNIT_USD] + f->further.amount[UNIT_TOKENS] > 0 ||
+                       a->admission.margin != NULL || (a->price != NULL && a->price->routes)};
+
+    if (partial != NULL) {
+        cost_of_usage(a, partial, &known);
+        u.known = &known.cost;
+        u.input = (int64_t)partial->input_tokens;
+    } else {
+        u.input = a->reservation.sizing != NULL ? sizing_prompt_tightest(a->reservation.sizing)
+                                                : f->prompt;
+        u.fees = attempt_fees(a, &chat_answer_usage(a->relay.parser)->tools);
+    }
+    return worst_quote(a, u);
 }

@@ -7,7 +7,11 @@
 
 /* @charge is CHARGE_OBSERVED or CHARGE_BOUND. */
 struct bound worst_case(struct attempt *a, enum attempt_charge charge);
-/* The same for the attempt's probe. */
+/* Whether the provider's side has broken a stream, which a budget may assume to have ended. */
+bool worst_is_broken(const struct attempt *a);
+/* The worst case under that assumption. */
+struct bound worst_until_break(const struct attempt *a);
+/* The worst case of the attempt's probe. */
 struct bound worst_of_probe(const struct attempt *a);
 /* Returns a bound on the tokens that the model may have generated so far without showing them. It
  * does not depend on budgets. */
