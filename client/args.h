@@ -44,6 +44,7 @@
     X(WITH_COST, "--with-cost", false)           \
     X(ID, "--id", true)                          \
     X(ACTUAL, "--actual", true)                  \
+    X(DOUBT, "--doubt", false)                   \
     X(LOST, "--lost", false)                     \
     X(SPENT, "--spent", true)                    \
     X(BY, "--by", true)                          \

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/jsonw.h"
 #include "client/cmd/cmd.h"
 #include "client/output.h"
 #include "client/terminal.h"
@@ -191,16 +192,126 @@ static int resolve_all(struct cli *cli, const char *node)
     return rc;
 }
 
+/* --- budget resolve --doubt --- */
+
+static const struct table_column doubt_columns[] = {
+    {"name", "BUDGET", false}, {"unit", "UNIT", false},  {"limit", "LIMIT", true},
+    {"spent", "SPENT", true},  {"doubt", "DOUBT", true},
+};
+
+/* Returns the statuses that have doubt: all of them, or those of @name and its values. Sets
+ * *@ret_is_known if @name is among @statuses. */
+static yyjson_doc *doubt_select(yyjson_val *statuses, const char *name, bool *ret_is_known)
+{
+    yyjson_mut_doc *list = yyjson_mut_doc_new(NULL);
+    yyjson_mut_val *root = yyjson_mut_arr(list);
+    yyjson_doc *selected;
+    yyjson_val *item;
+    size_t i, n;
+
+    yyjson_mut_doc_set_root(list, root);
+    yyjson_arr_foreach(statuses, i, n, item)
+    {
+        const struct slice own = slice_str(cli_text(item, "name", ""));
+        if (name == NULL || slice_eq(own, slice_str(name)) ||
+            slice_eq(slice_of(own.p, slice_find(own, '/')), slice_str(name))) {
+            *ret_is_known = true;
+            if (strcmp(cli_text(item, "doubt", "0"), "0") != 0) {
+                (void)yyjson_mut_arr_append(root, yyjson_val_mut_copy(list, item));
+            }
+        }
+    }
+    selected = yyjson_mut_doc_imut_copy(list, NULL);
+    yyjson_mut_doc_free(list);
+    return selected;
+}
+
+/* It sends the amounts that were shown, so that it frees no more than those. */
+static int doubt_free(struct cli *cli, yyjson_val *rows)
+{
+    yyjson_val *row;
+    size_t i, n;
+
+    if (!terminal_confirm()) {
+        return cli_fail(CLI_REFUSED, "nothing was changed");
+    }
+    yyjson_arr_foreach(rows, i, n, row)
+    {
+        struct buf body;
+        struct jsonw w;
+        int rc;
+        buf_init(&body, CLI_PATH_BYTES_MAX);
+        jsonw_init_obj(&w, &body);
+        jsonw_kstr(&w, "doubt", cli_text(row, "doubt", "0"));
+        jsonw_kstr(&w, "reason", cli_opt(cli, OPT_REASON));
+        adjust_key(cli, &w);
+        jsonw_obj_end(&w);
+        rc = adjust_send(cli, cli_text(row, "name", ""), "resolve", &body);
+        buf_deinit(&body);
+        if (rc != CLI_OK) {
+            return cli_fail(rc, "stopped after %zu of %zu budgets; it is safe to repeat", i, n);
+        }
+    }
+    if (cli->args.output == OUTPUT_TABLE) {
+        terminal_printf("freed the doubt of %zu budget%s\n", n, n == 1 ? "" : "s");
+    }
+    return CLI_OK;
+}
+
+static int doubt_resolve(struct cli *cli, const char *name)
+{
+    yyjson_doc *all = NULL, *selected;
+    yyjson_val *rows;
+    bool is_known = name == NULL;
+    int rc;
+
+    if (cli_opt(cli, OPT_NODE) || cli_opt(cli, OPT_ACTUAL) || cli_opt(cli, OPT_I_KNOW)) {
+        return cli_fail(CLI_USAGE, "--doubt frees only doubt; omit --node, --actual and --i-know");
+    }
+    if (!cli_opt(cli, OPT_REASON) && !cli_opt(cli, OPT_DRY_RUN)) {
+        return cli_fail(CLI_USAGE, "--reason is required; the reason is recorded in the audit log");
+    }
+    rc = cli_list(cli, "/admin/v1/status/budgets", &all, &rows);
+    if (rc != CLI_OK) {
+        return rc;
+    }
+    selected = doubt_select(rows, name, &is_known);
+    rows = yyjson_doc_get_root(selected);
+    if (!is_known) {
+        rc = cli_fail(
+            CLI_REFUSED,
+            "budget %s does not exist or has no values in use; 'budget status' lists the budgets",
+            name);
+    } else if (yyjson_arr_size(rows) == 0 && cli->args.output == OUTPUT_TABLE) {
+        terminal_printf("there is no doubt to free\n");
+    } else {
+        cli_show(cli, rows, doubt_columns, ARRAY_LEN(doubt_columns));
+        if (yyjson_arr_size(rows) > 0 && !cli_opt(cli, OPT_DRY_RUN)) {
+            rc = doubt_free(cli, rows);
+        }
+    }
+    yyjson_doc_free(selected);
+    yyjson_doc_free(all);
+    return rc;
+}
+
 int cmd_budget_resolve(struct cli *cli)
 {
     const char *node = cli_opt(cli, OPT_NODE), *actual = cli_opt(cli, OPT_ACTUAL);
     const char *name = cli->args.n_words > 0 ? cli->args.words[0] : NULL;
 
+    if (cli_opt(cli, OPT_DOUBT)) {
+        return doubt_resolve(cli, name);
+    }
+    if (cli_opt(cli, OPT_DRY_RUN)) {
+        return cli_fail(CLI_USAGE, "--dry-run needs --doubt");
+    }
     if (!node && (!name || cli_opt(cli, OPT_I_KNOW))) {
         return cli_fail(
             CLI_USAGE,
             "--node is required with --i-know or without a budget name; 'budget status %s' lists "
-            "the nodes. To settle unconfirmed spending, name the budget and omit --i-know",
+            "the nodes. To settle unconfirmed spending, name the budget and omit --i-know. To free "
+            "the doubt of all budgets, pass --doubt",
             name ? name : "NAME");
     }
     if (!name && (cli_opt(cli, OPT_KEY) || (actual && strcmp(actual, "0") != 0))) {

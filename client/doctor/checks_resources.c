@@ -37,6 +37,36 @@ void checks_credit(struct checks *c, yyjson_val *item)
     }
 }
 
+static bool checks_doubt_reaches(yyjson_val *status, int percent_of_limit)
+{
+    i128 doubt = 0, limit = 0;
+
+    (void)amount_parse(slice_str(cli_text(status, "doubt", "0")), 12, &doubt);
+    (void)amount_parse(slice_str(cli_text(status, "limit", "0")), 12, &limit);
+    return doubt > 0 && doubt >= limit / 100 * percent_of_limit;
+}
+
+/* Some doubt is normal, so a budget that has the setting is named only when it is short. */
+static void checks_doubt(struct checks *c, yyjson_val *item, yyjson_val *fullest)
+{
+    const char *name = cli_text(item, "name", "?"), *unit = cli_text(item, "unit", "");
+    const char *amount = cli_text(item, "doubt", "0");
+    char usd[AMOUNT_TEXT_BYTES];
+
+    amount = checks_is(item, "unit", "usd") ? rounded_usd_text(amount, usd) : amount;
+    if (checks_is(item, "broken_streams", "running") && checks_doubt_reaches(item, 5)) {
+        checks_report(c, CHECKS_WARNING,
+                      "%s counts %s %s of doubt. To count broken streams only until the break, run "
+                      "'quoratectl set budget %s broken_streams=ended'. To free the doubt, see "
+                      "'budget resolve --doubt'.",
+                      name, amount, unit, name);
+    } else if (checks_is(item, "broken_streams", "ended") && checks_doubt_reaches(fullest, 50)) {
+        checks_report(c, CHECKS_WARNING,
+                      "%s counts %s %s of doubt. To free it, see 'budget resolve --doubt'.", name,
+                      amount, unit);
+    }
+}
+
 void checks_budget(struct checks *c, yyjson_val *item)
 {
     /* A budget with `each` lists its most used value. */
@@ -53,6 +83,7 @@ void checks_budget(struct checks *c, yyjson_val *item)
     } else if (checks_is(item, "mode", "hard") && checks_number(fullest, "used_percent", 0) >= 99) {
         checks_report(c, CHECKS_WARNING, "%s is exhausted.", cli_text(fullest, "name", "?"));
     }
+    checks_doubt(c, item, fullest);
     if (checks_is_presumed(c, item)) {
         const char *amount = cli_text(item, "presumed", "");
         char usd[AMOUNT_TEXT_BYTES];

@@ -231,7 +231,7 @@ static void cmd_read_adjust(struct cmd_cursor *c, struct cmd *ret)
     size_t fields = cmd_array(c, 8);
     uint32_t what = cmd_u32(c), spent;
 
-    c->bad = c->bad || what < CMD_ADJUST_SPENT || what > CMD_ADJUST_SETTLE;
+    c->bad = c->bad || what < CMD_ADJUST_SPENT || what > CMD_ADJUST_DOUBT;
     ret->adjust.what = c->bad ? CMD_ADJUST_SPENT : (enum cmd_adjust)what;
     ret->adjust.budget = cmd_text(c, NAME_BYTES_MAX);
     ret->adjust.credit = cmd_bool(c);

@@ -7,6 +7,8 @@
  *   RESOLVE   what is presumed of a node that is gone: so much of it was spent, by the provider's
  *             records, and the rest is free again; or all of it was. Without a node: the same of
  *             estimates and doubt
+ *   DOUBT     doubt is free again, while estimates stay. It is recorded as a RESOLVE with nothing
+ *             spent
  *
  * The key of a change makes it happen once: the same again answers as the first time.
  *
@@ -114,11 +116,17 @@ void ledger_audit_add(struct fsm *f, const struct audit_view *a)
 
 /* --- the changes --- */
 
+static enum audit_what adjust_recorded_as(const struct cmd *c)
+{
+    return c->adjust.what == CMD_ADJUST_DOUBT ? AUDIT_RESOLVE : (enum audit_what)c->adjust.what;
+}
+
 /* Done already: true, and the result is that of the first time. */
 static bool adjust_is_done(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
 {
     /* All that was presumed: how much that was is not in the command. */
     bool any = c->adjust.what == CMD_ADJUST_RESOLVE && !c->adjust.credit;
+    const i128 amount = c->adjust.what == CMD_ADJUST_DOUBT ? 0 : c->adjust.amount;
     const struct table_rec *rec;
     const struct ledger_audit *a;
     struct record_reader r;
@@ -135,8 +143,8 @@ static bool adjust_is_done(struct fsm *f, const struct cmd *c, struct fsm_result
     a = fsm_numbered_next(f, FSM_T_AUDIT, record_u64(&r) - 1);
     ASSERT(a != NULL);
     ret->revision = a->pub.no;
-    if ((uint32_t)a->pub.what != (uint32_t)c->adjust.what || a->pub.credit != c->adjust.credit ||
-        (a->pub.amount != c->adjust.amount && !any) || a->pub.until_ms != c->adjust.until_ms) {
+    if (a->pub.what != adjust_recorded_as(c) || a->pub.credit != c->adjust.credit ||
+        (a->pub.amount != amount && !any) || a->pub.until_ms != c->adjust.until_ms) {
         fsm_result_fail(ret, Q_ECONFLICT, "the key %.*s was used for another change",
                         SLICE_FMT(c->adjust.key));
     }
@@ -279,6 +287,21 @@ static i128 adjust_confirm(struct fsm *f, struct ledger_at *at, const struct cmd
     return spent;
 }
 
+/* The operator has seen @most, so doubt that has come since then stays. */
+static void adjust_clear_doubt(struct fsm *f, struct ledger_at *at, i128 most)
+{
+    const i128 amount = most >= ledger_doubt(&at->w) ? at->w.doubt : most;
+
+    if (at->a.every == WINDOW_ROLLING) {
+        ledger_bucket_clear_doubt(f, at, amount);
+    } else {
+        adjust_give_back(f, at, i128_min(amount, at->w.posted));
+        at->w.unsure -= amount;
+        at->w.doubt -= amount;
+    }
+    ASSERT(at->w.doubt >= 0 && at->w.doubt <= at->w.unsure && at->w.posted >= 0);
+}
+
 /* With an amount: of the present window, that is what the operator's records are compared with.
  * Without: everything of that node. Gives what was posted. */
 static i128 adjust_resolve(struct fsm *f, struct ledger_at *at, const struct cmd *c,
@@ -374,7 +397,7 @@ void ledger_adjust_record(struct fsm *f, const struct cmd *c, const struct audit
 
 void ledger_adjust_apply(struct fsm *f, const struct cmd *c, struct fsm_result *ret)
 {
-    struct audit_view audit = {.what = (enum audit_what)c->adjust.what,
+    struct audit_view audit = {.what = adjust_recorded_as(c),
                                .budget = c->adjust.budget,
                                .credit = c->adjust.credit,
                                .amount = c->adjust.amount,
@@ -391,8 +414,7 @@ void ledger_adjust_apply(struct fsm *f, const struct cmd *c, struct fsm_result *
     }
     if (!ledger_account(f, ledger_budget_account(f, c->adjust.budget), &a) ||
         child_is_account(a.budget) ||
-        (!a.live && c->adjust.what != CMD_ADJUST_RESOLVE &&
-         !fsm_budget_rests(f, c->adjust.budget))) {
+        (!a.live && audit.what != AUDIT_RESOLVE && !fsm_budget_rests(f, c->adjust.budget))) {
         fsm_result_fail(ret, Q_ENOTFOUND, "budget %.*s does not exist",
                         SLICE_FMT(c->adjust.budget));
         return;
@@ -409,6 +431,9 @@ void ledger_adjust_apply(struct fsm *f, const struct cmd *c, struct fsm_result *
         adjust_spent(f, &at, c, ret);
     } else if (c->adjust.what == CMD_ADJUST_OVERRIDE) {
         adjust_override(f, &at, c, ret);
+    } else if (c->adjust.what == CMD_ADJUST_DOUBT) {
+        adjust_clear_doubt(f, &at, c->adjust.amount);
+        audit.amount = 0;
     } else {
         audit.amount = adjust_resolve(f, &at, c, ret);
     }

@@ -171,6 +171,26 @@ void ledger_bucket_confirm(struct fsm *f, struct ledger_at *at, i128 amount)
     ledger_bucket_take(f, at, amount);
 }
 
+void ledger_bucket_clear_doubt(struct fsm *f, struct ledger_at *at, i128 amount)
+{
+    const struct ledger_bucket *found;
+
+    for (struct ledger_bucket b = {.no = 0};
+         amount > 0 && (found = bucket_next(f, at->a.id, b.no)) != NULL; b.no++) {
+        const i128 part = i128_min(amount, found->doubt);
+        b = *found;
+        b.doubt -= part;
+        b.unsure -= part;
+        b.posted -= i128_min(part, b.posted); /* A refund by hand may have taken it already. */
+        b.over = i128_min(b.over, b.posted);
+        amount -= part;
+        if (part > 0) {
+            bucket_put(f, &b);
+        }
+    }
+    bucket_set_sums(f, at);
+}
+
 bool ledger_bucket_age(struct fsm *f, struct ledger_account *a)
 {
     const struct ledger_bucket *b;

@@ -4,6 +4,7 @@
  *   POST budgets/{name}/override  {"limit": "500", "until": TIME, "reason": "...", "key": "..."}
  *   POST budgets/{name}/resolve   {"node": "n2", "actual": "1.5", "reason": "...", "key": "..."}
  *                                 without a node: of what is unconfirmed
+ *                                 {"doubt": "5.2", ...} frees up to that much doubt
  *
  * A plus gives back: less was spent. `actual` is what was really spent of what is presumed of a
  * node that is gone; without it all of that was. Without a key each call is a change of its own.
@@ -72,7 +73,8 @@ bool adjust_amount(struct slice text, enum unit u, bool *ret_credit, i128 *ret)
 
 static bool adjust_wants_amount(const struct adjustment *a)
 {
-    return a->what == CMD_ADJUST_SPENT || (a->what == CMD_ADJUST_OVERRIDE && a->until_ms != 0) ||
+    return a->what == CMD_ADJUST_SPENT || a->what == CMD_ADJUST_DOUBT ||
+           (a->what == CMD_ADJUST_OVERRIDE && a->until_ms != 0) ||
            (a->what == CMD_ADJUST_RESOLVE && a->amount.n > 0);
 }
 
@@ -85,6 +87,14 @@ static void adjust_run(struct call *c)
 
     if (fsm_account_by_budget(consensus_fsm(k), a->budget, &v) != 0) {
         budgets_not_found(c, a->budget);
+        return;
+    }
+    if (a->what == CMD_ADJUST_DOUBT && fsm_level(consensus_fsm(k)) < BUDGET_LEVEL_BREAKS) {
+        if (!call_awaits_level(c, adjust_run)) {
+            call_error(c, 409, "conflict",
+                       "Doubt alone can be cleared once the upgrade is finalized. Until then, use "
+                       "`quoratectl budget resolve NAME --actual AMOUNT`.");
+        }
         return;
     }
     if (adjust_wants_amount(a) &&
@@ -159,6 +169,10 @@ static bool adjust_read(struct call *c, struct adjustment *a, const char *amount
         return false;
     }
     root = yyjson_doc_get_root(doc);
+    if (a->what == CMD_ADJUST_RESOLVE && yyjson_obj_get(root, "doubt") != NULL) {
+        a->what = CMD_ADJUST_DOUBT;
+        amount = "doubt";
+    }
     if (!adjust_is_known(c, root, a, amount)) {
         yyjson_doc_free(doc);
         return false;

@@ -194,6 +194,25 @@ static void budget_credit_json(const struct budget_report *r, i128 left,
     budgets_amount(w, "balance", left + pending.pusd, UNIT_USD);
 }
 
+/* Beside any doubt goes the setting that decides how fast it grows. */
+static void budget_doubt_json(const struct fsm *f, struct slice name, i128 doubt, enum unit unit,
+                              struct jsonw *w)
+{
+    struct resource b;
+
+    budgets_amount(w, "doubt", doubt, unit);
+    if (doubt > 0 && fsm_get(f, KIND_BUDGET, slice_of(name.p, slice_find(name, '/')), &b)) {
+        struct arena arena;
+        struct spec spec;
+        arena_init(&arena, NULL);
+        if (spec_parse(KIND_BUDGET, b.name, b.spec, &arena, &spec, NULL) == 0) {
+            jsonw_kstr(w, "broken_streams",
+                       spec.budget.broken_streams == BUDGET_BROKEN_ENDED ? "ended" : "running");
+        }
+        arena_deinit(&arena);
+    }
+}
+
 static void budget_json(const struct budget_report *r, const struct account_view *a,
                         struct jsonw *w)
 {
@@ -216,7 +235,7 @@ static void budget_json(const struct budget_report *r, const struct account_view
     }
     budgets_amount(w, "spent", a->posted, a->unit);
     budgets_amount(w, "unconfirmed", a->unsure - a->doubt, a->unit);
-    budgets_amount(w, "doubt", a->doubt, a->unit);
+    budget_doubt_json(r->fsm, name, a->doubt, a->unit, w);
     jsonw_ku64(w, "used_percent", budgets_percent(a));
     budgets_amount(w, "held", a->held, a->unit);
     budgets_amount(w, "presumed", a->presumed, a->unit);
@@ -372,7 +391,7 @@ static void budget_summary_totals(const struct budget_report *r, const struct bu
     budgets_amount(w, "presumed", b->prepaid ? totals.presumed : s->presumed, b->unit);
     budgets_amount(w, "limit", b->limit, b->unit);
     budgets_amount(w, "spent", b->prepaid ? totals.charges : s->spent, b->unit);
-    budgets_amount(w, "doubt", s->doubt, b->unit);
+    budget_doubt_json(r->fsm, s->name, s->doubt, b->unit, w);
     jsonw_ku64(w, "values", b->prepaid ? totals.accounts : s->n);
     jsonw_ku64(w, "refusing_values", s->n_refusing);
 }
