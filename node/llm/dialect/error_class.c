@@ -8,7 +8,6 @@
 #include "base/body/plain.h"
 #include "base/check.h"
 #include "base/split.h"
-#include "node/llm/dialect/error_policy.h"
 
 #define SEARCHED_BYTES 4096
 #define MEMBER_BYTES   128
@@ -127,10 +126,27 @@ static bool error_text_says(const struct error_text *t, enum error_kind kind)
     return false;
 }
 
-static bool error_text_is_policy(const struct error_text *t)
+static bool error_member_hints(const struct error_member *m)
 {
-    return error_text_says(t, ERROR_KIND_FILTERED) ||
-           (error_policy_is_named(t->body) && !error_text_says(t, ERROR_KIND_SANCTION));
+    return error_policy_is_hinted(slice_of(m->text, m->n));
+}
+
+static enum error_suspicion error_text_suspicion(const struct error_text *t)
+{
+    const enum error_suspicion named = error_policy_named(t->body);
+    bool hints =
+        t->message.n > 0 ? error_member_hints(&t->message) : error_policy_is_hinted(t->body);
+
+    if (error_text_says(t, ERROR_KIND_FILTERED)) {
+        return ERROR_SUSPICION_CODE;
+    }
+    if (named != ERROR_SUSPICION_NONE && !error_text_says(t, ERROR_KIND_SANCTION)) {
+        return named;
+    }
+    for (size_t i = 0; i < ARRAY_LEN(t->codes); i++) {
+        hints = hints || error_member_hints(&t->codes[i]);
+    }
+    return hints ? ERROR_SUSPICION_HINT : ERROR_SUSPICION_NONE;
 }
 
 struct error_class error_classify(const char *vendor, int status, struct slice body)
@@ -149,11 +165,11 @@ struct error_class error_classify(const char *vendor, int status, struct slice b
     }
     /* A filter may quote a prompt that has the words of a rule. */
     if (class.kind <= ERROR_KIND_TOO_LONG && status < 500 && status != 413 &&
-        error_policy_is_hinted(slice_of(text.message.text, text.message.n))) {
+        error_member_hints(&text.message)) {
         class = (struct error_class){ERROR_KIND_INVALID, class.repairable, .unexplained = true};
     }
-    class.is_policy = error_text_is_policy(&text);
-    class.unexplained = class.unexplained && !class.is_policy;
+    class.suspicion = error_text_suspicion(&text);
+    class.unexplained = class.unexplained && !error_is_block(class.suspicion, status);
     return class;
 }
 
@@ -165,12 +181,12 @@ bool error_says(struct slice body, enum error_kind kind)
     return error_text_says(&text, kind);
 }
 
-bool error_is_policy(struct slice body)
+enum error_suspicion error_suspicion_of(struct slice body)
 {
     struct error_text text;
 
     error_text_init(&text, body);
-    return error_text_is_policy(&text);
+    return error_text_suspicion(&text);
 }
 
 bool error_is_about_reasoning(struct slice body)

@@ -4,7 +4,7 @@
 
 #include <stdbool.h>
 
-#include "base/slice.h"
+#include "node/llm/dialect/error_policy.h"
 
 enum error_kind {
     ERROR_KIND_INVALID,     /* The request seems to be wrong. Any unknown 4xx means this. */
@@ -21,9 +21,9 @@ enum error_kind {
     /* error_classify() returns none of these. */
     ERROR_KIND_REASONING,
     ERROR_KIND_REASONING_MISSING,
-    ERROR_KIND_ACCOUNT,
     ERROR_KIND_SANCTION,
     ERROR_KIND_PROBE,
+    ERROR_KIND_EMPTY_PROBE,
     ERROR_KIND_TOOL_RAN
 };
 
@@ -31,7 +31,7 @@ struct error_class {
     enum error_kind kind;
     bool repairable;  /* The translator repairs requests with this fault. */
     bool unexplained; /* Only the status suggests @kind, so the content may be the cause. */
-    bool is_policy;   /* It speaks of a filter, a policy or safety, whatever @kind is. */
+    enum error_suspicion suspicion;
 };
 
 /* @vendor names the host, or the API's maker if the host is unknown. @status is at least 400. All
@@ -39,8 +39,11 @@ struct error_class {
 struct error_class error_classify(const char *vendor, int status, struct slice body);
 /* Whether @body has a text of @kind, for an error without a status. */
 bool error_says(struct slice body, enum error_kind kind);
-/* Returns `is_policy` for such an error. */
-bool error_is_policy(struct slice body);
+enum error_suspicion error_suspicion_of(struct slice body);
+static inline bool error_is_policy(struct slice body)
+{
+    return error_suspicion_of(body) >= ERROR_SUSPICION_POLICY;
+}
 /* The provider cannot verify the signed or encrypted reasoning of an earlier turn. */
 bool error_is_about_reasoning(struct slice body);
 /* Whether a part of @body matches @pattern. Case is ignored, and * stands for any text. */

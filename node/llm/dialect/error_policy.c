@@ -4,10 +4,13 @@
 
 #include "base/split.h"
 
-#define POLICY_STEMS "guardrail|policy|policies|safety|unsafe|moderation|jailbreak"
-#define POLICY_PHRASES                                                                     \
+#define POLICY_FILTER_STEMS                                                                      \
+    "guardrail|moderation|jailbreak|content_filter|contentfilter|content-safety|content_safety|" \
+    "contentsafety"
+#define POLICY_STEMS POLICY_FILTER_STEMS "|policy|policies|safety|unsafe"
+#define POLICY_FILTER_PHRASES                                                              \
     "content filter|content-filter|guard rail|prompt injection|prompt shield|model armor|" \
-    "data loss prevention|responsible ai"
+    "data loss prevention|responsible ai|content safety|safety filter|safety system"
 /* A name with one of these is the code of an error, and not that of a model or a tool. */
 #define POLICY_VERBS "violat|block|denied|deny|reject|trigger|interven|fail|error|exception"
 /* These are request fields, and settings of proxies. */
@@ -19,10 +22,13 @@
     "identity-based |resource-based |service control |resource control |session |endpoint |" \
     "iam |rate limit |rate-limit |rate limiting |throttling |quota |billing |retry |"        \
     "deprecation |cookie "
-#define POLICY_HINTS                                                                           \
-    "blocked|banned|flagged|prohibit|sensitive|inappropriate|harmful|violat|offensive|nsfw|"   \
-    "sexual|confidential|secret|personal|pii|dlp|malicious|suspicious|complian|objectionable|" \
-    "abus|copyright|illegal content|explicit content|detected|security|not be sent"
+/* Any error page can have the other hints, such as "security" or "copyright". */
+#define POLICY_PAGE_HINTS "blocked|banned|flagged|prohibit|sensitive|inappropriate|harmful|violat"
+#define POLICY_HINTS                                                                             \
+    POLICY_PAGE_HINTS                                                                            \
+    "|offensive|nsfw|sexual|confidential|secret|personal|pii|dlp|malicious|suspicious|complian|" \
+    "objectionable|abus|copyright|illegal content|explicit content|detected|security|"           \
+    "not be sent|censor|high risk|was filtered|敏感|违规"
 #define POLICY_HINT_BYTES 1024
 
 bool error_has_phrase(struct slice text, const char *phrases)
@@ -90,29 +96,38 @@ static bool policy_is_in_word(struct slice text, size_t at)
     return isalnum((unsigned char)c) || c == '_';
 }
 
-bool error_policy_is_named(struct slice text)
+enum error_suspicion error_policy_named(struct slice text)
 {
+    enum error_suspicion found = ERROR_SUSPICION_NONE;
+
     text = error_before_echo(text);
     for (size_t at = 0, end; at < text.n; at = end + 1) {
         for (end = at; end < text.n && policy_is_in_word(text, end); end++) {
         }
         if (end > at && policy_word_counts(slice_of(text.p, at), slice_of(text.p + at, end - at),
                                            slice_of(text.p + end, text.n - end))) {
-            return true;
+            if (error_has_phrase(slice_of(text.p + at, end - at), POLICY_FILTER_STEMS)) {
+                return ERROR_SUSPICION_FILTER;
+            }
+            found = ERROR_SUSPICION_POLICY;
         }
     }
-    return error_has_phrase(text, POLICY_PHRASES);
+    return error_has_phrase(text, POLICY_FILTER_PHRASES) ? ERROR_SUSPICION_FILTER : found;
 }
 
 bool error_policy_is_hinted(struct slice message)
 {
-    char lower[POLICY_HINT_BYTES];
+    char lower[POLICY_HINT_BYTES] = "";
     size_t n = 0;
 
     for (; n < message.n && n < sizeof lower; n++) {
         lower[n] = (char)tolower((unsigned char)message.p[n]);
     }
-    return error_has_phrase(error_before_echo(slice_of(lower, n)), POLICY_HINTS);
+    /* Proxies quote Google's rate limit errors, which list "violations". */
+    n = slice_search(slice_of(lower, n), SLICE("google.rpc.quotafailure"));
+    message = slice_trim(error_before_echo(slice_of(lower, n)));
+    return error_has_phrase(message,
+                            slice_starts(message, SLICE("<")) ? POLICY_PAGE_HINTS : POLICY_HINTS);
 }
 
 uint64_t error_wording(struct slice message)

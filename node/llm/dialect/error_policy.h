@@ -7,8 +7,28 @@
 
 #include "base/slice.h"
 
-/* @text is in lower case, and may be JSON, HTML or prose. */
-bool error_policy_is_named(struct slice text);
+/* How strongly the words of an error suggest that the request's content has caused it. */
+enum error_suspicion {
+    ERROR_SUSPICION_NONE,
+    ERROR_SUSPICION_HINT,   /* It has a word such as "blocked" or "sensitive". */
+    ERROR_SUSPICION_POLICY, /* It speaks of a policy or of safety. */
+    ERROR_SUSPICION_FILTER, /* It names a guardrail or a content filter. */
+    ERROR_SUSPICION_CODE    /* It is a vendor's known block (errors.def). */
+};
+
+static inline bool error_is_transient(int status)
+{
+    return status == 429 || status >= 500;
+}
+
+/* Whether an error counts as a block without a probe. Outages also mention policies. */
+static inline bool error_is_block(enum error_suspicion s, int status)
+{
+    return s >= (error_is_transient(status) ? ERROR_SUSPICION_FILTER : ERROR_SUSPICION_POLICY);
+}
+
+/* Returns NONE, POLICY or FILTER. @text is in lower case, and may be JSON, HTML or prose. */
+enum error_suspicion error_policy_named(struct slice text);
 /* Whether @message, in any case, hints at a filter with words such as "blocked" or "sensitive". */
 bool error_policy_is_hinted(struct slice message);
 /* Returns a hash of @message without the words that have digits, such as request ids. */

@@ -5,7 +5,6 @@
 #include "base/json.h"
 #include "base/mem.h"
 #include "node/llm/dialect/error_class.h"
-#include "node/llm/dialect/error_policy.h"
 
 #define RETRY_DELAY_MAX_S 300
 
@@ -144,6 +143,41 @@ static int error_status(yyjson_val *error)
     return status;
 }
 
+static int error_implied_status(yyjson_val *error, const struct error_report *r)
+{
+    static const int statuses[] = {[ERROR_RATE_LIMITED] = 429, [ERROR_OVERLOADED] = 503};
+    static const struct slice types[] = {SLICE_INIT("server_error"), SLICE_INIT("api_error")};
+
+    if (r->status != 0 || r->cause != ERROR_OTHER) {
+        return r->status != 0 ? r->status : statuses[r->cause];
+    }
+    if (slice_is_among(json_slice(yyjson_obj_get(error, "type")), types, ARRAY_LEN(types)) ||
+        slice_is_among(json_slice(yyjson_obj_get(error, "code")), types, ARRAY_LEN(types))) {
+        return 500;
+    }
+    return 0;
+}
+
+static void error_suspect(struct error_report *r, enum error_suspicion s)
+{
+    r->suspicion = s > r->suspicion ? s : r->suspicion;
+}
+
+/* A 429 or 5xx explains itself, unless its words suggest a block. */
+static void error_weigh_status(struct error_report *r, int status)
+{
+    r->transient_status = error_is_transient(status) ? status : 0;
+    if (r->transient_status != 0) {
+        r->unexplained = r->blames_content = r->suspicion != ERROR_SUSPICION_NONE;
+    }
+    if (error_is_block(r->suspicion, status)) {
+        r->unexplained = false;
+        if (r->transient_status == 0 || r->suspicion == ERROR_SUSPICION_CODE) {
+            r->cause = ERROR_FILTERED;
+        }
+    }
+}
+
 /* A failed response also repeats the request's instructions, so only the error itself is read. */
 static void error_read_wording(yyjson_val *error, struct slice event, struct error_report *ret)
 {
@@ -151,9 +185,8 @@ static void error_read_wording(yyjson_val *error, struct slice event, struct err
     char *json = yyjson_val_write(error, YYJSON_WRITE_ALLOW_INVALID_UNICODE, &n);
     const struct slice text = json != NULL ? slice_of(json, n) : SLICE("");
 
-    if (error_is_policy(text)) {
-        ret->cause = ERROR_FILTERED;
-    } else if (ret->cause == ERROR_OTHER && ret->status != 0) {
+    error_suspect(ret, error_suspicion_of(text));
+    if (ret->cause == ERROR_OTHER && ret->status != 0) {
         ret->unexplained = error_classify("", ret->status, text).unexplained;
     } else if (ret->cause == ERROR_OTHER) {
         ret->unexplained = ret->blames_content || (!error_says(text, ERROR_KIND_FAILED) &&
@@ -178,15 +211,27 @@ void error_read(struct arena *a, struct slice body, struct slice event, struct e
         .policy_code = yyjson_equals_str(yyjson_obj_get(error, "code"), "content_policy_violation"),
         .retry_after_ms = error_retry_delay_ms(error)};
     ret->blames_content = error_policy_is_hinted(ret->message);
+    ret->suspicion = ret->blames_content ? ERROR_SUSPICION_HINT : ERROR_SUSPICION_NONE;
     /* JSON may escape the wording, so both are searched. */
     if (ret->cause == ERROR_OTHER && !ret->blames_content &&
         (error_says(body, ERROR_KIND_TOO_LONG) || error_says(ret->message, ERROR_KIND_TOO_LONG))) {
         ret->cause = ERROR_TOO_LONG;
     } else if (ret->cause == ERROR_OTHER && error_says(body, ERROR_KIND_FILTERED)) {
-        ret->cause = ERROR_FILTERED;
+        ret->suspicion = ERROR_SUSPICION_CODE;
     }
     error_read_wording(error, event, ret);
+    error_weigh_status(ret, error_implied_status(error, ret));
     yyjson_doc_free(doc);
+}
+
+void error_read_status(const char *vendor, int status, struct slice body, struct error_report *r)
+{
+    const struct error_class class = error_classify(vendor, status, body);
+
+    r->cause = r->cause == ERROR_FILTERED ? ERROR_OTHER : r->cause;
+    r->unexplained = class.unexplained;
+    error_suspect(r, class.suspicion);
+    error_weigh_status(r, status);
 }
 
 /* --- toward the client --- */

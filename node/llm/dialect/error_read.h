@@ -4,6 +4,7 @@
 
 #include "base/arena.h"
 #include "node/llm/dialect/dialect.h"
+#include "node/llm/dialect/error_policy.h"
 
 /* What chat_answer_error() returns for an event that is itself the error object. */
 #define ERROR_IN_EVENT "{\"message\":\"error\"}"
@@ -21,6 +22,8 @@ struct error_report {
     struct slice message; /* The provider's own text, or empty. */
     struct slice param;   /* The request field that it blames, or empty. */
     int status;           /* The HTTP status that its code or type stands for, or 0. */
+    int transient_status; /* The 429 or 5xx that it has or stands for, or 0. */
+    enum error_suspicion suspicion;
     bool unexplained; /* Nothing in it shows that the provider has failed, rather than refused. */
     bool blames_content; /* Its message hints at a filter, so nothing that it quotes is trusted. */
     bool policy_code;    /* The provider's code is `content_policy_violation`. */
@@ -30,6 +33,9 @@ struct error_report {
 /* @body is an error response, an error event or its `error` member. @event is the event's name,
  * which is where Bedrock puts the error's type. The message is allocated in @a. */
 void error_read(struct arena *a, struct slice body, struct slice event, struct error_report *ret);
+
+/* Completes @r for the error response @body, whose @status is more reliable than what it names. */
+void error_read_status(const char *vendor, int status, struct slice body, struct error_report *r);
 
 /* Sets the status, code and message by which clients of dialect @d recognize the cause. For other
  * causes it leaves @e unchanged and returns false. */

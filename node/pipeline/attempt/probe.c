@@ -34,14 +34,20 @@ static struct probe_slot {
 static pthread_mutex_t probe_lock = PTHREAD_MUTEX_INITIALIZER;
 static _Thread_local struct list probe_flights;
 
-/* The hash has a key, because clients choose models and must not forge another target's result. */
+/* The hash has a key, because clients choose models and must not forge another target's result.
+ * Errors that need different evidence do not share a probe. */
 static uint64_t probe_target(const struct attempt *a)
 {
     const struct view_provider *p = a->candidate.provider;
     const struct slice parts[] = {
-        p->name, p->spec.base_url, a->candidate.model,
+        p->name,
+        p->spec.base_url,
+        a->candidate.model,
         a->credential.current != NULL ? slice_str(a->credential.current->account) : SLICE(""),
-        a->byok ? attempt_secret(a) : SLICE("")};
+        a->byok ? attempt_secret(a) : SLICE(""),
+        slice_str(a->api->operation != NULL ? a->api->operation : ""),
+        upstream_is_suspect(&a->upstream) ? SLICE("transient") : SLICE(""),
+        a->upstream.evidence == EVIDENCE_TOOLS_RAN ? SLICE("tools") : SLICE("")};
     struct sip_id id = {{a->dialect * 2u + a->stream, a->api->input * 16u + a->api->output}};
 
     for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
@@ -55,8 +61,7 @@ static uint64_t probe_target(const struct attempt *a)
 static enum probe_result probe_share(const struct probe *p, enum probe_result result,
                                      uint64_t wording)
 {
-    if (result == PROBE_REJECTED && wording != p->wording &&
-        p->attempt->upstream.original.blames_content) {
+    if (result == PROBE_REJECTED && wording != p->wording && probe_needs_same_words(p->attempt)) {
         return PROBE_UNKNOWN;
     }
     return result;

@@ -1,5 +1,7 @@
 /* A probe shows whether a target that has refused a request refuses everything. It is a fixed
  * greeting with the smallest output limit, and has nothing of the client's body or headers.
+ * Other APIs, such as those for media, get an empty probe: a request without input, which a working
+ * account refuses in other words, and from which nothing can be generated.
  *
  * It uses the attempt's credential and reservation. A probe that is rejected costs nothing, and
  * after any other the attempt ends, so the reservation pays for one response at most.
@@ -35,10 +37,17 @@ struct probe_request {
     struct whole_fetch fetch; /* The caller sets its `done`. */
     struct buf response;
     int64_t output_limit;
+    /* If set, it gets the request, which is then not sent. */
+    void (*defer)(struct attempt *a, const struct fetch_request *q);
+    bool has_content; /* probe_request_end() sets it. */
 };
 
-/* Whether the attempt's API has a probe. */
+/* Whether the probe in the attempt's API is a greeting, rather than empty. */
+bool probe_has_greeting(const struct attempt *a);
+/* Whether the attempt's reservation can pay for a probe. */
 bool probe_is_possible(const struct attempt *a);
+/* Whether a probe is evidence only if it is rejected in the words of the attempt's error. */
+bool probe_needs_same_words(const struct attempt *a);
 /* Sends a->upstream.probe. */
 void probe_request_send(struct attempt *a);
 /* Reads and frees the response, also after a cancellation. Sets a->upstream.probe_bill unless the

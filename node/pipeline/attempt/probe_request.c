@@ -12,11 +12,17 @@
 #define PROBE_TIMEOUT_MS       10000
 #define PROBE_RESPONSE_BYTES   (256u << 10)
 #define PROBE_RESPONSES_TOKENS 16 /* The Responses API accepts no lower limit. */
+#define PROBE_BOUNDARY         "quorate-probe"
 
 bool probe_is_possible(const struct attempt *a)
 {
-    if (a->provider == NULL || a->relay.error_charge != CHARGE_NOTHING ||
-        a->reservation.open == NULL) {
+    return a->provider != NULL && a->reservation.open != NULL &&
+           a->relay.error_charge == CHARGE_NOTHING && attempt_error_charge(a) == CHARGE_NOTHING;
+}
+
+bool probe_has_greeting(const struct attempt *a)
+{
+    if (a->provider == NULL) {
         return false;
     }
     if (a->api->output == CALL_OUTPUT_EMBEDDINGS) {
@@ -25,7 +31,14 @@ bool probe_is_possible(const struct attempt *a)
     if (a->api->output == CALL_OUTPUT_TOKEN_COUNT) {
         return a->dialect != DIALECT_BEDROCK;
     }
-    return call_has_prompt(a->call) && call_generates_text(a->call);
+    return (a->api->input == CALL_INPUT_CHAT || a->api->input == CALL_INPUT_PROMPT) &&
+           a->api->output == CALL_OUTPUT_TEXT;
+}
+
+bool probe_needs_same_words(const struct attempt *a)
+{
+    return a->upstream.original.blames_content || a->upstream.evidence == EVIDENCE_TOOLS_RAN ||
+           !probe_has_greeting(a);
 }
 
 /* --- the request --- */
@@ -113,7 +126,42 @@ static void probe_fetch(struct attempt *a, struct fetch_request *q, struct heade
     }
     buf_init(&p->response, PROBE_RESPONSE_BYTES);
     p->fetch.body = &p->response;
-    whole_fetch_start(&p->fetch, a->worker->upstream, q);
+    if (p->defer != NULL) {
+        p->defer(a, q);
+    } else {
+        whole_fetch_start(&p->fetch, a->worker->upstream, q);
+    }
+}
+
+/* It names the model, because an account can lack access to just that one. */
+static bool probe_write_empty(struct attempt *a, struct chunkq *out)
+{
+    struct slice body = SLICE("{}");
+
+    if (a->api->forwards_method) {
+        return true;
+    }
+    if (a->call->forwards_type) {
+        body = slice_str(arena_printf(&a->arena,
+                                      "--" PROBE_BOUNDARY
+                                      "\r\nContent-Disposition: form-data; name=\"model\"\r\n\r\n"
+                                      "%.*s\r\n--" PROBE_BOUNDARY "--\r\n",
+                                      SLICE_FMT(a->candidate.model)));
+    } else if (a->dialect != DIALECT_GEMINI && a->dialect != DIALECT_BEDROCK) {
+        body = jsonw_single(&a->arena, "model", a->candidate.model);
+    }
+    chunkq_add_copy(out, body.p, body.n);
+    return true;
+}
+
+static void probe_fetch_empty(struct attempt *a, struct fetch_request *q, struct headers *h)
+{
+    if (a->api->forwards_method) { /* Even an empty POST could change a stored object. */
+        q->method = SLICE("GET");
+    } else if (a->call->forwards_type) {
+        headers_set(h, "content-type", SLICE("multipart/form-data; boundary=" PROBE_BOUNDARY));
+    }
+    probe_fetch(a, q, h);
 }
 
 static int64_t probe_output_limit(const struct attempt *a)
@@ -130,6 +178,14 @@ static int64_t probe_output_limit(const struct attempt *a)
 void probe_request_send(struct attempt *a)
 {
     const struct call_api *api = a->api;
+    const struct call_api empty_api = {.input = CALL_INPUT_JSON,
+                                       .output = api->output,
+                                       .forwards_method = api->forwards_method,
+                                       .omits_client_headers = true,
+                                       .account_level = api->account_level,
+                                       .write_body = probe_write_empty,
+                                       .target = api->target,
+                                       .send = probe_fetch_empty};
     const struct call_api probe_api = {.input = api->input,
                                        .output = api->output,
                                        .omits_client_headers = true,
@@ -140,14 +196,18 @@ void probe_request_send(struct attempt *a)
 
     metric_inc(METRIC_upstream_probes_total);
     a->upstream.probe->output_limit = probe_output_limit(a);
-    a->api = &probe_api;
-    a->translation.translator = NULL;
     a->translation.betas = NULL;
-    if (api->input != CALL_INPUT_PROMPT) {
-        a->call->operation = api->output == CALL_OUTPUT_EMBEDDINGS ? "embeddings" : NULL;
+    if (probe_has_greeting(a)) {
+        a->api = &probe_api;
+        a->translation.translator = NULL;
+        if (api->input != CALL_INPUT_PROMPT) {
+            a->call->operation = api->output == CALL_OUTPUT_EMBEDDINGS ? "embeddings" : NULL;
+        }
+    } else {
+        a->api = &empty_api;
     }
     attempt_send_now(a);
-    ASSERT(probe_is_in_flight(a));
+    ASSERT(a->upstream.probe->defer != NULL || probe_is_in_flight(a));
     a->api = api;
     a->translation = translation;
     a->call->operation = operation;
@@ -201,6 +261,7 @@ static struct slice probe_parse(struct attempt *a, struct slice text, struct cha
         (void)chat_answer_end(parser, &out);
     }
     *usage = *chat_answer_usage(parser);
+    a->upstream.probe->has_content = chat_answer_content_sent(parser);
     if (chat_answer_is_empty(parser)) {
         error = arena_slice(&a->arena, chat_answer_error(parser));
     }
@@ -219,23 +280,32 @@ static bool probe_target_has_served(struct attempt *a)
            health_is_serving(r, loop_now_us(a->worker->loop));
 }
 
+/* A working account also refuses an empty probe, and may do so as vaguely as it blocks content. */
+static bool probe_may_lack_input(int status, struct slice message)
+{
+    return (status == 400 || status == 415 || status == 422) &&
+           (message.n == 0 || error_says(message, ERROR_KIND_EMPTY_PROBE));
+}
+
 /* A probe can pass a filter and then fail for a reason of its own, such as a field that a proxy
  * requires. So another wording counts only at a target that is not known to have worked. */
 static enum probe_result probe_judge(struct attempt *a, int status, struct slice error)
 {
     const struct error_report *first = &a->upstream.original;
     struct error_report report;
-    bool is_unexplained;
 
     error_read(&a->arena, error, SLICE(""), &report);
     if (status >= 400) {
-        is_unexplained = error_classify(attempt_error_screen(a).vendor, status, error).unexplained;
-    } else {
-        is_unexplained = report.unexplained;
+        error_read_status(attempt_error_screen(a).vendor, status, error, &report);
     }
-    if (is_unexplained && (error_wording(report.message) == error_wording(first->message) ||
-                           (!first->blames_content && !probe_target_has_served(a) &&
-                            !error_says(error, ERROR_KIND_PROBE)))) {
+    if (!report.unexplained || report.transient_status != first->transient_status ||
+        (!probe_has_greeting(a) &&
+         (status != a->upstream.status || probe_may_lack_input(status, report.message)))) {
+        return PROBE_UNKNOWN;
+    }
+    if (error_wording(report.message) == error_wording(first->message) ||
+        (!probe_needs_same_words(a) && !probe_target_has_served(a) &&
+         !error_says(error, ERROR_KIND_PROBE))) {
         return PROBE_REJECTED;
     }
     return PROBE_UNKNOWN;
@@ -253,7 +323,8 @@ enum probe_result probe_request_end(struct attempt *a)
     if (status >= 400) {
         return probe_judge(a, status, text);
     }
-    if (status >= 300 || failure == Q_EREFUSED || failure == Q_EDNS || failure == Q_EBUSY) {
+    if (!probe_has_greeting(a) || status >= 300 || failure == Q_EREFUSED || failure == Q_EDNS ||
+        failure == Q_EBUSY) {
         return PROBE_UNKNOWN;
     }
     if (text.n > 0) {

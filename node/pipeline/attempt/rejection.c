@@ -52,6 +52,16 @@ bool rejection_has_hosted_tools(const struct attempt *a)
     return tools.hosted && (tools.acts || !tools.is_field);
 }
 
+bool rejection_has_acting_tools(const struct attempt *a)
+{
+    return rejection_tools(a).acts;
+}
+
+bool rejection_is_lost(const struct attempt *a)
+{
+    return a->upstream.status == 404 && a->upstream.error_body.n == 0 && !a->relay.truncated;
+}
+
 bool rejection_may_be_from_tool(const struct attempt *a)
 {
     return error_says(a->upstream.original.message, ERROR_KIND_TOOL_RAN) && rejection_tools(a).acts;
@@ -82,7 +92,7 @@ static bool rejection_tools_may_have_run(const struct attempt *a, enum error_fea
     if (u->verdict == PROVIDER_FILTERED) {
         return rejection_has_hosted_tools(a);
     }
-    if (u->verdict != PROVIDER_TOO_LONG && (!u->unexplained || u->closed_account)) {
+    if (u->verdict != PROVIDER_TOO_LONG && (!u->unexplained || rejection_is_lost(a))) {
         return false;
     }
     if (feature != ERROR_FEATURE_NONE && u->status >= 400 &&
@@ -100,6 +110,9 @@ static enum upstream_evidence rejection_evidence(const struct attempt *a)
     const int setting = rejection_setting(a);
     enum error_feature feature = ERROR_FEATURE_NONE;
 
+    if (upstream_is_suspect(u)) {
+        return a->provider == NULL || a->api->send != NULL ? EVIDENCE_KNOWN : EVIDENCE_NONE;
+    }
     if (is_invalid || u->unexplained || u->verdict == PROVIDER_UNSUPPORTED) {
         feature = rejection_feature(a);
     }
@@ -120,13 +133,12 @@ static enum upstream_evidence rejection_evidence(const struct attempt *a)
         return EVIDENCE_INVALID;
     }
     /* An API with its own way of sending is refused at the handshake, before any content. */
-    if (u->drilled || a->api->send != NULL ||
-        (u->closed_account && (!probe_is_possible(a) || rejection_tools(a).acts))) {
+    if (u->drilled || a->api->send != NULL) {
         return EVIDENCE_TARGET;
     }
-    /* A status such as 404 has a meaning of its own, which only a probe could refute. */
+    /* For a stored object, a status such as 404 or 409 has a meaning of its own. */
     if (u->verdict != PROVIDER_CLIENT_ERROR && u->verdict != PROVIDER_FORBIDDEN &&
-        !probe_is_possible(a)) {
+        a->api->forwards_method) {
         return EVIDENCE_KNOWN;
     }
     return EVIDENCE_NONE;
@@ -174,6 +186,11 @@ static struct rejection *rejection_new(struct attempt *a, enum best_error_kind k
     return arena_dup(a->req->arena, &first, sizeof first);
 }
 
+static bool rejection_has_alternative(struct attempt *a)
+{
+    return failover_has_next(a->call) || attempt_credential_has_other(a);
+}
+
 static void rejection_note(struct attempt *a)
 {
     const enum best_error_kind kind = rejection_kind(a);
@@ -182,6 +199,9 @@ static void rejection_note(struct attempt *a)
     const struct candidate *c = &call->plan.candidates[call->candidate_index];
     struct rejection *first;
 
+    if (a->upstream.evidence == EVIDENCE_TOOLS_RAN && rejection_has_alternative(a)) {
+        record_why(a->req->record, "It was not sent again, because hosted tools may have run.");
+    }
     if (rejection_is_current(call) && (v == PROVIDER_TOO_LONG || v == PROVIDER_FILTERED)) {
         call->rejection = NULL; /* The same model has named the cause to another credential. */
     }
@@ -216,6 +236,12 @@ static void rejection_on_probe(struct attempt *a, enum probe_result result)
         a->upstream.serves_others = true;
         outcome = "serves a probe, so the content may be the cause and went nowhere else";
     }
+    if (result != PROBE_REJECTED && upstream_is_suspect(&a->upstream)) {
+        a->upstream.verdict = PROVIDER_FILTERED;
+        a->upstream.unexplained = false;
+        rejection_judge(a);
+        outcome = "does not reject a probe in the same way, so its error counts as a block";
+    }
     if (a->req != NULL) {
         record_why(a->req->record, "%.*s %s.", SLICE_FMT(a->candidate.provider->name), outcome);
         rejection_note(a);
@@ -223,9 +249,20 @@ static void rejection_on_probe(struct attempt *a, enum probe_result result)
     a->upstream.on_confirmed(a);
 }
 
-static bool rejection_has_alternative(struct attempt *a)
+static bool rejection_needs_probe(struct attempt *a)
 {
-    return failover_has_next(a->call) || attempt_credential_has_other(a);
+    const struct attempt_upstream *u = &a->upstream;
+
+    /* An account that rejects everything has run no tool. */
+    if (u->evidence == EVIDENCE_TOOLS_RAN) {
+        return u->unexplained && u->status >= 400 && !rejection_is_final(a) &&
+               rejection_has_alternative(a);
+    }
+    /* At the last target, the result still decides about its health and the client's error. */
+    return u->evidence == EVIDENCE_NONE &&
+           (upstream_is_suspect(u) || rejection_has_alternative(a) ||
+            (best_error_outranks(a->call, BEST_ERROR_CLOSED) &&
+             !best_error_outranks(a->call, BEST_ERROR_INVALID)));
 }
 
 void rejection_confirm(struct attempt *a, void (*done)(struct attempt *a))
@@ -234,16 +271,10 @@ void rejection_confirm(struct attempt *a, void (*done)(struct attempt *a))
         done(a);
         return;
     }
-    /* At the last target, the result still decides which error the client gets. */
-    if (a->upstream.evidence == EVIDENCE_NONE &&
-        (rejection_has_alternative(a) || (best_error_outranks(a->call, BEST_ERROR_CLOSED) &&
-                                          !best_error_outranks(a->call, BEST_ERROR_INVALID)))) {
+    if (rejection_needs_probe(a)) {
         a->upstream.on_confirmed = done;
         probe_ask(a, rejection_on_probe);
         return;
-    }
-    if (a->upstream.evidence == EVIDENCE_TOOLS_RAN && rejection_has_alternative(a)) {
-        record_why(a->req->record, "It was not sent again, because hosted tools may have run.");
     }
     rejection_note(a);
     done(a);

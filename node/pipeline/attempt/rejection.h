@@ -28,6 +28,10 @@ void rejection_judge(struct attempt *a);
 void rejection_confirm(struct attempt *a, void (*done)(struct attempt *a));
 /* Whether the provider may have run tools of its own before it filtered the response. */
 bool rejection_has_hosted_tools(const struct attempt *a);
+/* Whether the request has hosted tools that do more than search. */
+bool rejection_has_acting_tools(const struct attempt *a);
+/* Whether the error is a 404 without a body, with which edge servers lose single requests. */
+bool rejection_is_lost(const struct attempt *a);
 /* Whether the error reads like that of a hosted tool that does more than search. */
 bool rejection_may_be_from_tool(const struct attempt *a);
 /* Whether `rejected: refuse` applies to the error. */

@@ -54,9 +54,11 @@ static void attempt_end_with_error(struct attempt *a, struct slice body, enum at
 {
     const int status = a->upstream.status;
 
-    if (a->upstream.verdict != PROVIDER_CLIENT_ERROR) {
+    if (a->upstream.verdict != PROVIDER_CLIENT_ERROR &&
+        (a->upstream.verdict != PROVIDER_FAILED || status >= 400)) {
         attempt_verdict_error(a);
-    } else if (status < 400 && a->upstream.error.status != 0) {
+    } else if (status < 400 && a->upstream.error.status != 0 &&
+               !upstream_is_suspect(&a->upstream)) {
         attempt_upstream_error(a, 400, "upstream_error", "it returned an error event%s",
                                attempt_error_quote(a));
     } else if (status < 400) {
@@ -131,7 +133,7 @@ static bool attempt_correct(struct attempt *a, struct slice body)
 void attempt_on_error_end(struct attempt *a)
 {
     a->upstream.error_body = attempt_read_error(a);
-    if (a->upstream.verdict == PROVIDER_FILTERED) {
+    if (a->upstream.verdict == PROVIDER_FILTERED || upstream_is_suspect(&a->upstream)) {
         rejection_judge(a);
     } else if (attempt_correct(a, a->upstream.error_body)) {
         return;
@@ -146,19 +148,28 @@ static void attempt_on_event_confirmed(struct attempt *a)
     attempt_end_with_error(a, SLICE(""), a->relay.error_charge);
 }
 
+/* Returns PROVIDER_OK for a plain failure, which needs no further decision. */
+static enum provider_verdict attempt_event_verdict(const struct error_report *e)
+{
+    if (error_is_block(e->suspicion, e->transient_status)) {
+        return PROVIDER_FILTERED;
+    }
+    if (e->cause == ERROR_RATE_LIMITED) {
+        return PROVIDER_RATE_LIMITED;
+    }
+    if (e->unexplained) {
+        return e->transient_status != 0 ? PROVIDER_FAILED : PROVIDER_CLIENT_ERROR;
+    }
+    return e->cause == ERROR_TOO_LONG ? PROVIDER_TOO_LONG : PROVIDER_OK;
+}
+
 bool attempt_on_error_event(struct attempt *a, enum attempt_charge charge)
 {
-    static const enum provider_verdict verdicts[] = {[ERROR_OTHER] = PROVIDER_CLIENT_ERROR,
-                                                     [ERROR_TOO_LONG] = PROVIDER_TOO_LONG,
-                                                     [ERROR_FILTERED] = PROVIDER_FILTERED,
-                                                     [ERROR_RATE_LIMITED] = PROVIDER_RATE_LIMITED};
-    struct attempt_upstream *u = &a->upstream;
-
     attempt_read_error_event(a);
-    if (u->error.cause == ERROR_OVERLOADED || (u->error.cause == ERROR_OTHER && !u->unexplained)) {
+    a->upstream.verdict = attempt_event_verdict(&a->upstream.error);
+    if (a->upstream.verdict == PROVIDER_OK) {
         return false;
     }
-    u->verdict = verdicts[u->error.cause];
     a->relay.error_charge = charge;
     attempt_upstream_cancel(a);
     relay_borrow_forget_end(a);
@@ -182,7 +193,7 @@ bool attempt_was_refused(struct attempt *a)
         return false;
     }
     attempt_read_error_event(a);
-    return e->cause == ERROR_FILTERED ||
+    return error_is_block(e->suspicion, e->transient_status) ||
            (a->upstream.unexplained && (e->status != 0 || e->blames_content));
 }
 

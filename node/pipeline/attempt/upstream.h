@@ -62,10 +62,9 @@ struct attempt_upstream {
 
     struct error_report original; /* @error before the screen. It must never be shown. */
     struct slice error_body;
-    bool unexplained;    /* See struct error_class. */
-    bool closed_account; /* The error has the wording of one. */
-    bool drilled;        /* A drill has made the error. */
-    bool serves_others;  /* The target has served a probe. */
+    bool unexplained;   /* See struct error_report. */
+    bool drilled;       /* A drill has made the error. */
+    bool serves_others; /* The target has served a probe. */
     enum upstream_evidence evidence;
     void (*on_confirmed)(struct attempt *a);
     struct probe_request *probe;   /* Set while the attempt waits for one; see probe.h. */
@@ -86,6 +85,12 @@ struct attempt_upstream {
 static inline bool upstream_must_stay(const struct attempt_upstream *u)
 {
     return u->evidence >= EVIDENCE_NONE;
+}
+
+/* Whether the error is a 429 or 5xx that may be a block, which only a probe can tell. */
+static inline bool upstream_is_suspect(const struct attempt_upstream *u)
+{
+    return u->unexplained && u->error.transient_status != 0;
 }
 
 /* --- upstream.c --- */

@@ -56,7 +56,6 @@ static void attempt_keep_error(struct attempt *a, const struct error_report *rep
     struct error_report *e = &a->upstream.error;
 
     *e = a->upstream.original = *report;
-    a->upstream.closed_account = error_says(error, ERROR_KIND_ACCOUNT);
     if (a->req == NULL || error_screen_shows_secret(&screen, e->message)) {
         e->message = SLICE("");
     } else if (own != NULL && e->message.n > 0) {
@@ -82,19 +81,35 @@ static struct slice attempt_tail(struct attempt *a, const struct chunkq *q, size
 }
 
 /* An operator's pattern outweighs the mere mention of a policy, but not a vendor's known block. */
-static void attempt_set_verdict(struct attempt *a, struct slice body, bool is_policy)
+static void attempt_apply_patterns(const struct attempt *a, struct slice error,
+                                   struct error_report *report)
+{
+    if (report->suspicion != ERROR_SUSPICION_CODE && failover_is_listed(a, 0, error)) {
+        report->suspicion = ERROR_SUSPICION_NONE;
+        report->unexplained = false;
+        report->cause = report->cause == ERROR_FILTERED ? ERROR_OTHER : report->cause;
+    }
+}
+
+static void attempt_set_verdict(struct attempt *a, struct slice body, struct error_report *report)
 {
     struct attempt_upstream *u = &a->upstream;
     struct error_class class = error_classify(attempt_error_vendor(a), u->status, body);
+    bool is_suspect;
 
-    if ((is_policy || class.is_policy) &&
-        (error_says(body, ERROR_KIND_FILTERED) || !failover_is_listed(a, 0, body))) {
+    error_read_status(attempt_error_vendor(a), u->status, body, report);
+    attempt_apply_patterns(a, body, report);
+    is_suspect = report->unexplained && report->transient_status != 0;
+    if (error_is_block(report->suspicion, u->status)) {
         class = (struct error_class){.kind = ERROR_KIND_FILTERED};
+    } else if (is_suspect && class.kind <= ERROR_KIND_TOO_LONG) { /* It may quote the prompt. */
+        class = (struct error_class){.kind = ERROR_KIND_FAILED};
     }
     u->verdict = provider_verdict_of(class.kind);
     u->repairable = class.repairable;
-    u->unexplained = class.unexplained;
-    u->listed_error = class.kind != ERROR_KIND_FILTERED && failover_is_listed(a, u->status, body);
+    u->unexplained = report->unexplained;
+    u->listed_error =
+        class.kind != ERROR_KIND_FILTERED && !is_suspect && failover_is_listed(a, u->status, body);
 }
 
 struct slice attempt_read_error(struct attempt *a)
@@ -105,7 +120,7 @@ struct slice attempt_read_error(struct attempt *a)
 
     error_read(&a->arena, body, SLICE(""), &report);
     if (a->upstream.status >= 400 && *verdict != PROVIDER_BAD) {
-        attempt_set_verdict(a, body, report.cause == ERROR_FILTERED);
+        attempt_set_verdict(a, body, &report);
     }
     if ((*verdict == PROVIDER_CLIENT_ERROR || *verdict == PROVIDER_UNSUPPORTED) &&
         report.cause == ERROR_TOO_LONG) {
@@ -113,11 +128,16 @@ struct slice attempt_read_error(struct attempt *a)
         a->upstream.unexplained = false;
     }
     /* A status is more reliable than the type that a body names. */
-    report.cause = *verdict == PROVIDER_TOO_LONG       ? ERROR_TOO_LONG
-                   : *verdict == PROVIDER_FILTERED     ? ERROR_FILTERED
-                   : *verdict == PROVIDER_RATE_LIMITED ? ERROR_RATE_LIMITED
-                                                       : ERROR_OTHER;
-    if (*verdict != PROVIDER_RATE_LIMITED) {
+    if (*verdict == PROVIDER_TOO_LONG) {
+        report.cause = ERROR_TOO_LONG;
+    } else if (*verdict == PROVIDER_FILTERED &&
+               (report.cause == ERROR_FILTERED || report.transient_status == 0)) {
+        report.cause = ERROR_FILTERED;
+    } else {
+        report.cause = a->upstream.status == 429 && *verdict != PROVIDER_QUOTA ? ERROR_RATE_LIMITED
+                                                                               : ERROR_OTHER;
+    }
+    if (report.cause != ERROR_RATE_LIMITED) {
         report.retry_after_ms = -1;
     }
     attempt_keep_error(a, &report, body);
@@ -164,16 +184,13 @@ void attempt_read_error_event(struct attempt *a)
     }
     error_read(&a->arena, error, SLICE(""), &report);
     /* The translator also knows the event's name, but a failed finish hides the error from it. */
-    if (failure != NULL && report.cause != ERROR_FILTERED && (a->stream || error.n == 0)) {
+    if (failure != NULL && failure->suspicion >= report.suspicion && (a->stream || error.n == 0)) {
         report = *failure;
     }
     if (failure != NULL && error.n == 0) {
         error = jsonw_single(&a->arena, "message", failure->message);
     }
-    if (failover_is_listed(a, 0, error) && !error_says(error, ERROR_KIND_FILTERED)) {
-        report.unexplained = false;
-        report.cause = report.cause == ERROR_FILTERED ? ERROR_OTHER : report.cause;
-    }
+    attempt_apply_patterns(a, error, &report);
     attempt_keep_error(a, &report, error);
     a->upstream.unexplained = report.unexplained;
 }
@@ -404,6 +421,21 @@ void attempt_keep_rate_limit(struct attempt *a)
     best_error_offer(a, BEST_ERROR_OTHER, &e, SLICE(""));
 }
 
+/* A filter may only be busy or down, so a 429 or 5xx keeps the status that SDKs retry. */
+static void attempt_filter_error(struct attempt *a)
+{
+    const int status = a->upstream.error.transient_status;
+
+    if (a->upstream.error.cause == ERROR_FILTERED || status == 0) {
+        attempt_request_error(a, "its content filter blocked the request");
+    } else if (status == 429) {
+        attempt_rate_limit_error(a);
+    } else {
+        attempt_upstream_error(a, status, "upstream_error", "it returned status %d%s", status,
+                               attempt_error_quote(a));
+    }
+}
+
 void attempt_verdict_error(struct attempt *a)
 {
     if (a->upstream.status == 407) {
@@ -426,7 +458,7 @@ void attempt_verdict_error(struct attempt *a)
                                               SLICE_FMT(a->candidate.model)));
         break;
     case PROVIDER_FILTERED:
-        attempt_request_error(a, "its content filter blocked the request");
+        attempt_filter_error(a);
         break;
     case PROVIDER_FORBIDDEN: /* Its body could not be forwarded. */
     case PROVIDER_AUTH:
