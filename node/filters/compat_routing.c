@@ -216,6 +216,7 @@ static int routing_plan(struct req *r, struct compat_options *h, const struct ro
     struct route_plan all = {0};
     size_t slash = slice_find(q->model, '/');
 
+    call->client_tries = h->retries >= 0 ? (unsigned)h->retries + 1 : 0;
     if (!routing_is_custom(h)) {
         int rv = route_plan(q, r->arena, &call->plan);
         routing_limit(h, q, 0, &call->plan);

@@ -41,6 +41,7 @@ q_library(node_attempt
     relay_borrow.c
     repair.c
     reservation.c response_id.c
+    retry.c
     settle.c
     sizing.c
     sizing_prompt.c

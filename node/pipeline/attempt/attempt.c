@@ -13,6 +13,7 @@
 #include "node/pipeline/attempt/part_facts.h"
 #include "node/pipeline/attempt/rating.h"
 #include "node/pipeline/attempt/repair.h"
+#include "node/pipeline/attempt/retry.h"
 #include "node/pipeline/attempt/sizing.h"
 #include "node/pipeline/request/borrow.h"
 #include "node/pipeline/request/pure_job.h"
@@ -319,6 +320,8 @@ void attempt_finish(struct attempt *a, enum attempt_end end)
 
     if (call != NULL && (a->sm.state == ATTEMPT_RESERVING || call->last_error.unusable)) {
         call->plan.candidates[call->candidate_index].standing = CANDIDATE_SKIPPED;
+    } else if (call != NULL && end == ATTEMPT_FAILED) {
+        (void)retry_consider(a);
     }
     attempt_end_repair(a);
     attempt_free(a);
@@ -462,6 +465,7 @@ void attempt_abandon(struct attempt *a, enum attempt_end end)
     chunkq_deinit(&a->relay.piece);
     (void)attempt_is_wanted(a);
     if (call != NULL) {
+        call->retry = NULL;
         attempt_count_time(a);
         attempt_end_repair(a);
         attempt_detach(a);

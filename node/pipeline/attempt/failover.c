@@ -8,10 +8,10 @@
 #include "node/llm/dialect/finish.h"
 #include "node/llm/translate/response.h"
 #include "node/pipeline/attempt/rejection.h"
+#include "node/pipeline/attempt/retry.h"
+#include "node/pipeline/call/backoff.h"
 #include "node/policy/routing/route_terms.h"
 
-#define RETRY_COST          10 /* This many routed requests pay for one retry. */
-#define RETRY_BURST         20 /* This many retries can be made before any is paid for. */
 #define FILTERED_LOOK_BYTES (16u << 10)
 #define STATUS_TIMEOUT      408 /* Other gateways list a timeout under this status. */
 
@@ -215,7 +215,7 @@ bool failover_after_error(struct attempt *a)
     if (a->upstream.status >= 300) {
         failover_apply_statuses(a->call, a->upstream.status);
     }
-    return failover_may_retry(a->call);
+    return failover_may_retry(a->call) || retry_consider(a);
 }
 
 bool failover_after_content_filter(struct attempt *a)
@@ -265,6 +265,9 @@ static enum step_result failover_run(struct req *r)
     }
     c = &call->plan.candidates[call->candidate_index];
     c->standing = CANDIDATE_TRIED;
+    if (c->target != NULL) {
+        retry_earn(c->target);
+    }
     next = attempt_start(call, *c);
     if (next != STEP_REFUSED) {
         return next;
@@ -274,6 +277,9 @@ static enum step_result failover_run(struct req *r)
     if (failover_allows_next(&call->last_error) &&
         failover_move(call, failover_pick(call, false))) {
         return STEP_AGAIN;
+    }
+    if (failover_allows_next(&call->last_error) && retry_start(call)) {
+        return STEP_WAIT;
     }
     error = best_error_respond(call);
     if (error == NULL) {
@@ -290,6 +296,7 @@ static void failover_cancel(struct req *r)
     struct attempt *a = call->attempt;
 
     call->attempt = NULL;
+    backoff_cancel(r);
     if (a != NULL) {
         attempt_detach(a);
     }
@@ -330,8 +337,10 @@ static void failover_next(struct call *call)
         req_resume(r, STEP_AGAIN);
         return;
     }
-    failover_give_up(call);
-    failover_fail(call);
+    if (!retry_start(call)) {
+        failover_give_up(call);
+        failover_fail(call);
+    }
 }
 
 void failover_on_attempt_end(struct call *call, enum attempt_end end)

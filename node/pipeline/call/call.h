@@ -69,9 +69,12 @@ struct call {
     /* The state of failover.c. */
     struct attempt *attempt; /* The attempt in flight, or NULL. */
     unsigned candidate_index;
-    struct repair_plan *repairs;   /* If set, the same target gets a changed request next. */
-    struct rejection *rejection;   /* See attempt/rejection.h; usually NULL. */
-    struct req_error last_error;   /* Why the latest attempt failed. */
+    unsigned client_tries;       /* One more than the retries that the client allows; 0 if unset. */
+    struct backoff *backoff;     /* See backoff.h; usually NULL. */
+    struct retry *retry;         /* See attempt/retry.h; NULL unless a target may be retried. */
+    struct repair_plan *repairs; /* If set, the same target gets a changed request next. */
+    struct rejection *rejection; /* See attempt/rejection.h; usually NULL. */
+    struct req_error last_error; /* Why the latest attempt failed. */
     struct best_error *best_error; /* See attempt/best_error.h; NULL until an attempt fails. */
     const char *offered_error;     /* The message of the error that was last offered there. */
     int64_t retry_after_min_s;     /* The shortest Retry-After of all attempts; -1 if none. */

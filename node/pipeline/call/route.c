@@ -2,6 +2,7 @@
  * themselves are in node/policy/routing. */
 #include "base/metrics.h"
 #include "node/gov/view/view_names.h"
+#include "node/pipeline/call/backoff.h"
 #include "node/pipeline/call/call.h"
 #include "node/pipeline/call/restricted.h"
 #include "node/pipeline/request/origin.h"
@@ -99,6 +100,13 @@ static enum step_result route_paused(struct req *r, struct slice model)
 {
     struct call *call = call_of(r);
 
+    /* Waiting for the end of the pause adds no load, so it needs no retry budget. */
+    if (backoff_has_tries(call, backoff_limit(call->plan.candidates))) {
+        const int64_t ms = backoff_delay_ms(call, (int64_t)(call->plan.cool_us / 1000) + 1);
+        if (ms >= 0) {
+            return backoff_wait(call, ms);
+        }
+    }
     metric_inc(METRIC_pause_refused_total);
     (void)req_fail(r, 429, "upstream_rate_limited",
                    "Every provider of %.*s is cooling down after a rate limit. Retry "
@@ -363,4 +371,4 @@ static enum step_result call_route(struct req *r)
     return STEP_NEXT;
 }
 
-const struct req_step call_route_step = {"route", .run = call_route};
+const struct req_step call_route_step = {"route", .run = call_route, .cancel = backoff_cancel};

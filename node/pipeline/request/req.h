@@ -110,6 +110,7 @@ enum req_wait_reason {
     REQ_WAIT_BUDGET,
     REQ_WAIT_GUARDRAIL,
     REQ_WAIT_CACHE,
+    REQ_WAIT_RETRY,
     REQ_WAIT_N_
 };
 struct req_waits {

@@ -3,11 +3,10 @@
 
 enum step_result req_wait(struct req *r, enum req_wait_reason reason)
 {
-    static const char *const names[REQ_WAIT_N_] = {[REQ_WAIT_QUEUE] = "queue",
-                                                   [REQ_WAIT_RATE_LIMIT] = "rate_limit",
-                                                   [REQ_WAIT_BUDGET] = "budget",
-                                                   [REQ_WAIT_GUARDRAIL] = "guardrail",
-                                                   [REQ_WAIT_CACHE] = "cache"};
+    static const char *const names[REQ_WAIT_N_] = {
+        [REQ_WAIT_QUEUE] = "queue",   [REQ_WAIT_RATE_LIMIT] = "rate_limit",
+        [REQ_WAIT_BUDGET] = "budget", [REQ_WAIT_GUARDRAIL] = "guardrail",
+        [REQ_WAIT_CACHE] = "cache",   [REQ_WAIT_RETRY] = "retry"};
     const uint64_t now_us = loop_now_us(r->worker->loop);
     struct req_waits *w = &r->log.waits;
 
