@@ -4,6 +4,7 @@
  * after each further period. This is not the commit point: other targets can still be tried. But
  * from then on a failure is reported as an error event instead of a status, which SDKs do not
  * retry. So no head is sent while the request waits to be admitted. */
+#include "node/gov/view/view_compatibility.h"
 #include "node/pipeline/call/call.h"
 #include "node/pipeline/request/borrow.h"
 
@@ -12,11 +13,23 @@
 /* An overdue keep-alive follows the admission within this time. */
 #define KEEPALIVE_HELD_MS 250
 
-static struct slice keepalive_bytes(enum dialect d)
+/* OpenAI's Go SDK before 3.43 takes every blank line for the end of an event with JSON. Google's
+ * SDKs cannot parse comments, and the one for Go needs a whole separator. */
+static struct slice keepalive_bytes(const struct req *r)
 {
-    return d == DIALECT_ANTHROPIC ? SLICE("event: ping\ndata: {\"type\": \"ping\"}\n\n")
-           : d == DIALECT_GEMINI  ? SLICE("\r\n") /* Google's SDKs cannot parse comments. */
-                                  : SLICE(": waiting\n\n");
+    const struct slice agent = headers_get(&exchange_request(r->exchange)->headers, "user-agent");
+
+    if (r->dialect == DIALECT_ANTHROPIC) {
+        return SLICE("event: ping\ndata: {\"type\": \"ping\"}\n\n");
+    }
+    if (r->dialect == DIALECT_GEMINI) {
+        return SLICE("\r\n\r\n");
+    }
+    if (view_is_corrected(r->view, CORRECTION_KEEPALIVE_LINE) ||
+        slice_starts(agent, SLICE("OpenAI/Go"))) {
+        return SLICE(": waiting\n");
+    }
+    return SLICE(": waiting\n\n");
 }
 
 static void keepalive_send_head(struct call *call)
@@ -42,7 +55,7 @@ static uint64_t keepalive_silence_ms(const struct call *call)
 static void keepalive_send(struct call *call)
 {
     struct req *r = call->req;
-    struct slice bytes = keepalive_bytes(r->dialect);
+    struct slice bytes = keepalive_bytes(r);
     struct chunkq q;
 
     if (!r->head_sent && !r->responded) {
