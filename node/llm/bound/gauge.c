@@ -12,6 +12,7 @@
 #define GAUGE_SAMPLE_VALUES 1024 /* Many short values are a good sample all the same. */
 #define GAUGE_VALUES_MAX    65536
 #define GAUGE_DEPTH_MAX     10
+#define GAUGE_ITEM_DEPTH    3   /* That of a message's own members. */
 #define GAUGE_HEAD_BYTES    128 /* Prose has a space within so many bytes. */
 
 struct gauge_reader {
@@ -81,6 +82,15 @@ static void gauge_add_string(struct gauge_reader *r, struct slice key, struct bo
     body_string_each(v, gauge_add_text, r);
 }
 
+/* In the Responses API, a model's calls and reasoning are items without a role. */
+static bool gauge_is_reply_type(struct body type)
+{
+    char word[64];
+
+    return dialog_role_named(SLICE(""), body_string_in(type, word, sizeof word)) ==
+           DIALOG_ASSISTANT;
+}
+
 /* @v is at @depth 1 if it is a member of the body, as the list of messages is. */
 static void gauge_add(struct gauge_reader *r, struct slice key, struct body v, unsigned depth,
                       bool is_data)
@@ -92,6 +102,9 @@ static void gauge_add(struct gauge_reader *r, struct slice key, struct body v, u
     if (is_data) { /* The model reads the names in schemas and arguments too. */
         r->bytes += key.n;
         key = SLICE("");
+    }
+    if (depth == GAUGE_ITEM_DEPTH && slice_eq(key, SLICE("type"))) {
+        r->is_in_reply = r->is_in_reply || gauge_is_reply_type(v);
     }
     if (gauge_is_framing(key) || (depth == 1 && members_is_setting(key))) {
         return;
