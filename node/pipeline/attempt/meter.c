@@ -13,7 +13,7 @@
 #include "node/pipeline/request/budget_cure.h"
 
 #define METER_LEAST    128
-#define METER_WAIT_MS  2000 /* The provider goes on generating meanwhile, so it is short. */
+#define METER_WAIT_MS  5000 /* The provider goes on generating meanwhile, so it is short. */
 #define METER_BURST_MS 20   /* A stream that uses its reserve this fast left no time to get more. */
 
 void attempt_meter_learn(struct attempt *a, uint64_t output_tokens)
