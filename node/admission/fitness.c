@@ -1,5 +1,6 @@
 #include "node/admission/fitness.h"
 
+#include "node/gov/view/view_gemini.h"
 #include "node/llm/fields/tools.h"
 #include "node/llm/provider/provider.h"
 
@@ -21,10 +22,26 @@ static bool fitness_chat_reasons(const struct fitness_request *q, const struct m
 
 /* Routing prefers the client's own API. The model may be served only by the other one, or may need
  * Responses to reason with tools or to search the web. */
+/* Google's compatible API has no hosted tools. Codex's cached search is left out in any case. */
+static bool fitness_needs_gemini(const struct fitness_target *t, const struct fitness_request *q)
+{
+    struct chat_tools tools;
+
+    if (q->client == DIALECT_OPENAI || t->dialect != DIALECT_OPENAI || q->chat->n_tools == 0 ||
+        !view_gemini_is_beside(t->provider, t->model) || !chat_tools_hosted(q->scan, q->body)) {
+        return false;
+    }
+    chat_tools_read(q->scan, q->body, &tools);
+    return !tools.only_cached_search;
+}
+
 enum dialect fitness_choose_api(const struct fitness_target *t, const struct fitness_request *q)
 {
     struct model_profile p;
 
+    if (!t->provider->spec.responses) {
+        return fitness_needs_gemini(t, q) ? DIALECT_GEMINI : t->dialect;
+    }
     view_profile(t->view, t->provider, DIALECT_OPENAI, t->model, &p);
     if (p.api != PROFILE_API_ANY) {
         return p.api == PROFILE_API_RESPONSES ? DIALECT_RESPONSES : DIALECT_OPENAI;

@@ -29,7 +29,8 @@ static inline void fitness_profile(const struct fitness_target *t, struct model_
 
 static inline bool fitness_has_two_apis(const struct view_provider *p)
 {
-    return p->spec.responses && p->spec.dialect == SPEC_DIALECT_OPENAI;
+    return (p->spec.responses || (p->vendor != NULL && p->vendor->gemini_url != NULL)) &&
+           p->spec.dialect == SPEC_DIALECT_OPENAI;
 }
 
 /* Returns the dialect for a conversation with such a provider. */

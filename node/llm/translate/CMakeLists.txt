@@ -8,7 +8,7 @@ q_library(node_translate
           core/reasoning_fields.c fit/reasoning_history.c fit/reasoning_native.c
           core/text_call.c fit/forced.c fit/beta.c fit/rejects.c
           core/origin.c core/verbatim.c
-          repair/messages.c repair/parts.c repair/patch.c repair/repair.c repair/sampling.c repair/settings.c repair/tools.c
+          repair/controls.c repair/messages.c repair/parts.c repair/patch.c repair/repair.c repair/sampling.c repair/settings.c repair/tools.c
           openai/decode.c openai/format.c openai/messages.c openai/messages_write.c openai/request.c openai/request_write.c openai/encode.c openai/tools.c
           anthropic/decode.c anthropic/blocks.c anthropic/blocks_write.c anthropic/client_tools.c anthropic/format.c anthropic/request.c anthropic/request_write.c anthropic/encode.c
           responses/decode.c responses/echo.c responses/format.c responses/items.c responses/items_write.c responses/request.c responses/request_write.c responses/encode.c responses/encode_items.c responses/tools.c

@@ -281,6 +281,13 @@ static enum step_result fitting_sampling(struct attempt *a, const struct transla
     return fitting_drops_sampling(a) ? repair_drop_sampling(a) : STEP_NEXT;
 }
 
+static enum step_result fitting_rejected_reasoning(struct attempt *a,
+                                                   const struct translate_target *to)
+{
+    (void)to;
+    return repair_suspects_reasoning(a) ? repair_drop_reasoning(a) : STEP_NEXT;
+}
+
 static bool fitting_lacks_developer(const struct attempt *a)
 {
     const struct vendor *v = a->candidate.provider->vendor;
@@ -320,6 +327,7 @@ static const struct fitting_rule {
     {FITTING_EVERY_BODY, IN(ANTHROPIC), fitting_beta_fields},
     {FITTING_EVERY_BODY, IN(OPENAI), fitting_roles},
     {FITTING_EVERY_BODY, IN_ANY, fitting_sampling},
+    {FITTING_EVERY_BODY, IN_ANY, fitting_rejected_reasoning},
     {FITTING_EVERY_BODY, IN(RESPONSES), attempt_convert_marks},
     {FITTING_EVERY_BODY, IN_ANY, attempt_add_marks},
 };
@@ -394,7 +402,7 @@ static enum step_result fitting_run_translated(struct attempt *a)
 enum step_result attempt_fit_translated(struct attempt *a, attempt_fn then)
 {
     const bool may_change = attempt_is_native(a) || fitting_lacks_developer(a) ||
-                            fitting_drops_sampling(a) ||
+                            fitting_drops_sampling(a) || repair_suspects_reasoning(a) ||
                             (a->dialect == DIALECT_ANTHROPIC && a->translation.betas != NULL);
 
     return may_change && fitting_applies(a) ? attempt_borrow(a, fitting_run_translated, then)

@@ -13,7 +13,7 @@
 
 #include "node/pipeline/attempt/attempt.h"
 
-/* For a conversation and a provider that has both Chat Completions and Responses. */
+/* For a conversation and a provider that has another API beside Chat Completions. */
 void attempt_choose_api(struct attempt *a);
 
 /* It must not be copied, because `to` points to `profile`. */

@@ -1,16 +1,22 @@
 #include "node/pipeline/attempt/repair.h"
 
+#include <stdatomic.h>
+
 #include "node/llm/translate/core/splice.h"
 #include "node/llm/translate/fit/rejects.h"
+#include "node/llm/translate/repair/controls.h"
 #include "node/llm/translate/repair/patch.h"
 #include "node/llm/translate/repair/sampling.h"
 #include "node/pipeline/attempt/fitting.h"
+#include "node/pipeline/attempt/output_limit.h"
 #include "node/pipeline/attempt/parameters.h"
 
 /* A worker parses no more than this to see whether a repair changes a request, not counting long
  * texts and media. A larger one is repaired on another thread and sent again regardless. */
 #define REPAIR_CHECK_BYTES_MAX (1u << 20)
 #define REPAIR_HISTORY         (FIT_HISTORY | FIT_CALL_IDS | FIT_CALL_REASONING)
+#define REPAIR_LESSONS         1024
+#define REPAIR_LESSON_MS       3600000
 
 /* --- sampling settings --- */
 
@@ -58,6 +64,96 @@ enum step_result repair_drop_sampling(struct attempt *a)
             attempt_report_fitted(a, sampling_name(a->req->dialect, s));
         }
     }
+    buf_add_slice(&e.out, settings);
+    return attempt_edit_end(a, &e, true);
+}
+
+/* --- reasoning controls --- */
+
+/* The targets whose reasoning cannot be turned off. One that loses its slot rejects once more. */
+static struct repair_lesson {
+    _Atomic uint64_t key;
+    _Atomic int64_t until_ms;
+} repair_lessons[REPAIR_LESSONS];
+static _Atomic bool repair_has_lessons;
+
+/* A request can choose a router's host, so one team teaches no other. */
+static uint64_t repair_lesson_key(const struct attempt *a)
+{
+    return slice_hash(a->req->caller.key->spec.team, output_limit_target(a) + a->dialect);
+}
+
+static void repair_learn(const struct attempt *a)
+{
+    const uint64_t key = repair_lesson_key(a);
+    struct repair_lesson *l = &repair_lessons[key % REPAIR_LESSONS];
+
+    atomic_store(&l->key, key);
+    atomic_store(&l->until_ms, attempt_wall_ms(a) + REPAIR_LESSON_MS);
+    atomic_store(&repair_has_lessons, true);
+}
+
+static bool repair_has_learned(const struct attempt *a)
+{
+    const uint64_t key = repair_lesson_key(a);
+    const struct repair_lesson *l = &repair_lessons[key % REPAIR_LESSONS];
+
+    return atomic_load(&l->key) == key && attempt_wall_ms(a) < atomic_load(&l->until_ms);
+}
+
+/* A client that names a model in its own API gets that model's verdict, and so does an operator. */
+static bool repair_owns_reasoning(const struct attempt *a)
+{
+    for (const char *const *path = controls_paths; *path != NULL; path++) {
+        if (attempt_sets_parameter(a, *path)) {
+            return false;
+        }
+    }
+    return !attempt_is_native(a) || a->candidate.route != NULL;
+}
+
+static bool repair_plans_reasoning(const struct attempt *a)
+{
+    return a->translation.plan != NULL && a->translation.plan->reasoning;
+}
+
+bool repair_suspects_reasoning(const struct attempt *a)
+{
+    return repair_plans_reasoning(a) ||
+           (atomic_load_explicit(&repair_has_lessons, memory_order_relaxed) &&
+            repair_has_learned(a) && repair_owns_reasoning(a));
+}
+
+static void repair_choose_reasoning(struct attempt *a, struct slice body, struct repair_plan *plan)
+{
+    const struct slice param = body_string(body_get(body_of_text(body), "error.param"), &a->arena);
+    struct error_report report;
+    struct slice settings;
+
+    error_read(&a->arena, body, SLICE(""), &report);
+    if (a->upstream.repairable || !repair_owns_reasoning(a) || error_is_about_reasoning(body) ||
+        !(controls_are_named(report.message) || controls_are_named(param))) {
+        return;
+    }
+    settings = body_text(attempt_body(a), BODY_SETTINGS, &a->arena);
+    for (const char *const *path = controls_paths; *path != NULL && !plan->reasoning; path++) {
+        plan->reasoning = patch_get(settings, *path).n > 0;
+    }
+    plan->reasoning_was_off = controls_are_off(settings);
+}
+
+enum step_result repair_drop_reasoning(struct attempt *a)
+{
+    struct body_edit e;
+    struct slice settings = body_edit_begin(&e, attempt_body(a), BODY_SETTINGS);
+
+    if (!repair_plans_reasoning(a) && !controls_are_off(settings)) {
+        return attempt_edit_end(a, &e, false);
+    }
+    for (const char *const *path = controls_paths; *path != NULL; path++) {
+        settings = patch_set(&a->arena, settings, *path, SLICE(""));
+    }
+    attempt_report_fitted(a, controls_name(a->req->dialect));
     buf_add_slice(&e.out, settings);
     return attempt_edit_end(a, &e, true);
 }
@@ -123,13 +219,17 @@ bool repair_after_error(struct attempt *a, struct slice body)
         tried = *a->translation.plan;
     }
     plan = tried;
+    plan.reasoning_was_off = false;
     /* A known complaint about a tool may quote a parameter with the name of a setting. */
     if (tried.sampling == 0 && !a->upstream.repairable) {
         plan.sampling = repair_named_sampling(a, body);
     }
     if (plan.sampling == tried.sampling) {
         plan.rules = repair_choose_rules(a, tried.rules);
-        if (plan.rules == tried.rules) {
+        if (plan.rules == tried.rules && !tried.reasoning) {
+            repair_choose_reasoning(a, body, &plan);
+        }
+        if (plan.rules == tried.rules && plan.reasoning == tried.reasoning) {
             return false;
         }
     }
@@ -152,6 +252,11 @@ void repair_on_end(const struct attempt *a)
 {
     const struct route_plan *p = &a->call->plan;
 
+    /* Only a success shows the cause. Other values may have clashed with just this request. */
+    if (a->translation.plan->reasoning_was_off && a->upstream.status == 200 &&
+        a->upstream.verdict == PROVIDER_OK) {
+        repair_learn(a);
+    }
     if (!a->translation.plan->may_be_blocked || repair_was_judged(&a->upstream)) {
         return;
     }

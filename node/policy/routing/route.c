@@ -1,6 +1,7 @@
 #include "node/policy/routing/route.h"
 
 #include "base/check.h"
+#include "node/gov/view/view_gemini.h"
 #include "node/gov/view/view_names.h"
 #include "node/policy/routing/route_gemini.h"
 #include "node/policy/routing/route_i.h"
@@ -33,20 +34,11 @@ enum dialect route_native_dialect(const struct view_provider *p)
     return route_dialect(p, DIALECT_OPENAI);
 }
 
-/* Google's own API is beside its OpenAI-compatible one and takes the same key. Only that one has
- * a token counter and hosted tools. It does not take the prefix `models/` twice. */
-static bool route_has_gemini_api(const struct view_provider *p, struct slice model)
-{
-    return p->vendor != NULL && p->vendor->gemini_url != NULL && p->form == VIEW_FORM_OWN &&
-           slice_ends(slice_str(p->url.path), SLICE("/openai")) &&
-           !slice_starts(model, SLICE("models/"));
-}
-
 void route_prefer_gemini_api(struct route_plan *p)
 {
     for (size_t i = 0; i < p->n; i++) {
         struct candidate *c = &p->candidates[i];
-        if (route_has_gemini_api(c->provider, c->model)) {
+        if (view_gemini_is_beside(c->provider, c->model)) {
             c->dialect = DIALECT_GEMINI;
         }
     }
@@ -56,7 +48,7 @@ static void route_add(struct route_walk *w, const struct view_provider *provider
                       struct slice model)
 {
     const enum dialect client = w->q->dialect;
-    const bool is_native = client == DIALECT_GEMINI && route_has_gemini_api(provider, model);
+    const bool is_native = client == DIALECT_GEMINI && view_gemini_is_beside(provider, model);
 
     w->plan->candidates[w->plan->n++] =
         (struct candidate){.provider = provider,

@@ -6,6 +6,11 @@ void anthropic_write_thinking(const struct conv *c, const struct model_profile *
 {
     bool on = c->thinking > 0 || c->thinking_auto;
 
+    if (c->thinking_between_tools) {
+        jsonw_key(w, "thinking");
+        jsonw_raw(w, SLICE("{\"type\":\"between_tools\"}"));
+        return;
+    }
     if (!on && c->effort != CONV_EFFORT_NONE) {
         return;
     }

@@ -127,7 +127,7 @@ static void bedrock_write_model_fields(const struct conv *c, const struct transl
         own_fields ? c->effort != CONV_EFFORT_UNSET : c->effort == CONV_EFFORT_NONE;
 
     if (to->beta_flags.n == 0 && c->top_k.n == 0 && c->thinking <= 0 && !c->thinking_auto &&
-        !has_effort) {
+        !c->thinking_between_tools && !has_effort) {
         return;
     }
     jsonw_key(w, "additionalModelRequestFields");

@@ -180,7 +180,9 @@ struct conv {
     /* The client wants reasoning and leaves the amount to the model or to `effort`. Reasoning that
      * is turned off is CONV_EFFORT_NONE. */
     bool thinking_auto;
-    struct slice verbosity; /* OpenAI's "low" or "high". Empty means the default. */
+    bool thinking_between_tools; /* The least that some Claude models allow. */
+    const char *video;           /* The field of a `video_url` part, or NULL. */
+    struct slice verbosity;      /* OpenAI's "low" or "high". Empty means the default. */
     enum conv_output_format output_format;
     struct slice schema_name, schema_description;
     yyjson_val *response_schema;

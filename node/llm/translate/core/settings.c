@@ -74,6 +74,10 @@ int settings_thinking(struct conv *c, yyjson_val *v)
         }
         return 0;
     }
+    if (c->origin == NULL && take_word(c, v, "type", "between_tools")) {
+        c->thinking_between_tools = true;
+        return 0;
+    }
     c->thinking = take_count(c, v, "budget_tokens");
     if (take_word(c, v, "type", "enabled") || take_word(c, v, "type", "adaptive")) {
         c->thinking_auto = c->thinking < 0;

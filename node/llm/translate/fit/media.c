@@ -234,6 +234,9 @@ int fit_media(struct fit *f)
         }
         return 0;
     }
+    if (f->c->video != NULL && f->dialect != DIALECT_GEMINI) {
+        return conv_refuse_always(f->c, f->c->video, "it does not accept video");
+    }
     rv = media_check_output(f);
 
     if (f->c->cites && !fit_is_claude_api(f)) {

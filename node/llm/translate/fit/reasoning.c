@@ -373,6 +373,11 @@ int fit_reasoning(struct fit *f)
     if (fit_is_repair(f) && reasoning_keep(f, limit)) {
         return 0;
     }
+    if (c->thinking_between_tools && !(fit_is_claude_api(f) && f->p->maker == PROFILE_ANTHROPIC &&
+                                       f->p->thinking == PROFILE_THINKING_ALWAYS)) {
+        c->thinking_between_tools = false;
+        conv_ignore(c, "thinking.type");
+    }
     c->effort = CONV_EFFORT_UNSET;
     c->thinking = -1;
     c->thinking_auto = false;

@@ -189,6 +189,8 @@ yyjson_val *schema_describe(struct arena *a, yyjson_val *schema, struct slice te
 
 /* --- repairs --- */
 
+#define REPAIR_NAMES_MAX 128
+
 struct repair {
     bool no_const;
     bool keep_tuples; /* A `$ref` may point into a tuple, so its keyword must stay. */
@@ -209,6 +211,58 @@ static bool repair_is_void(struct slice key, yyjson_val *v)
             schema_word_in(key, "required exclusiveMinimum exclusiveMaximum"));
 }
 
+/* Whether the element @name of @list is also earlier in it. Only the start of a long list is
+ * searched, so that the time stays linear. */
+static bool repair_is_repeated(yyjson_val *list, yyjson_val *name)
+{
+    yyjson_val *one;
+    size_t i, n;
+
+    yyjson_arr_foreach(list, i, n, one)
+    {
+        if (one == name || i == REPAIR_NAMES_MAX) {
+            break;
+        }
+        if (yyjson_is_str(one) && yyjson_is_str(name) &&
+            slice_eq(json_slice(one), json_slice(name))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool repair_has_duplicates(struct slice key, yyjson_val *v)
+{
+    yyjson_val *name;
+    size_t i, n;
+
+    if (yyjson_arr_size(v) < 2 || !slice_eq(key, SLICE("required"))) {
+        return false;
+    }
+    yyjson_arr_foreach(v, i, n, name)
+    {
+        if (repair_is_repeated(v, name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static yyjson_mut_val *repair_required(struct schema_copy *x, yyjson_val *list)
+{
+    yyjson_mut_val *out = yyjson_mut_arr(x->doc);
+    yyjson_val *name;
+    size_t i, n;
+
+    yyjson_arr_foreach(list, i, n, name)
+    {
+        if (!repair_is_repeated(list, name)) {
+            (void)yyjson_mut_arr_append(out, yyjson_val_mut_copy(x->doc, name));
+        }
+    }
+    return out;
+}
+
 static bool repair_is_needed(yyjson_val *schema, void *arg)
 {
     const struct repair *r = arg;
@@ -227,7 +281,8 @@ static bool repair_is_needed(yyjson_val *schema, void *arg)
             }
         }
         has_items = has_items || (slice_eq(name, SLICE("items")) && !yyjson_is_arr(v));
-        if (repair_is_void(name, v) || (r->no_const && slice_eq(name, SLICE("const"))) ||
+        if (repair_is_void(name, v) || repair_has_duplicates(name, v) ||
+            (r->no_const && slice_eq(name, SLICE("const"))) ||
             (yyjson_is_true(v) && schema_word_in(name, "exclusiveMinimum exclusiveMaximum"))) {
             return true;
         }
@@ -323,6 +378,8 @@ static yyjson_mut_val *repair_schema(struct schema_copy *x, yyjson_val *schema)
         }
         if (slice_eq(name, SLICE("type"))) {
             schema_add(x, out, name, repair_type(x, schema, v));
+        } else if (repair_has_duplicates(name, v)) {
+            schema_add(x, out, name, repair_required(x, v));
         } else if (r->no_const && slice_eq(name, SLICE("const")) &&
                    yyjson_obj_get(schema, "enum") == NULL) {
             only = yyjson_mut_arr(x->doc);

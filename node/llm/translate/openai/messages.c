@@ -103,6 +103,19 @@ static int openai_read_document(struct conv *c, struct conv_part *p, yyjson_val 
                               p->turn_at, at);
 }
 
+static int openai_read_video(struct conv *c, struct conv_part *p, yyjson_val *video, size_t at)
+{
+    const struct slice url =
+        yyjson_is_str(video) ? json_slice(take_value(c, video)) : take_str(c, video, "url");
+
+    c->video = arena_printf(c->arena, "messages[%u].content[%zu].type", p->turn_at, at);
+    p->at = (unsigned)at;
+    p->mime = SLICE("video/mp4"); /* A data URL has its own type. */
+    return conv_read_url(p, url)
+               ? 0
+               : conv_refuse_always(c, c->video, "a video needs an https: or data: URL");
+}
+
 static int openai_read_part(struct conv *c, struct conv_turn *t, struct conv_part *within,
                             yyjson_val *part, size_t at)
 {
@@ -135,7 +148,10 @@ static int openai_read_part(struct conv *c, struct conv_turn *t, struct conv_par
             c, within != NULL ? conv_add_within(c, within, CONV_FILE) : conv_add(c, t, CONV_FILE),
             part, at);
     }
-    if (slice_ends(type, SLICE("_url"))) { /* Another target may take `video_url` and the like. */
+    if (slice_eq(type, SLICE("video_url")) && c->origin == NULL && within == NULL) {
+        return openai_read_video(c, conv_add(c, t, CONV_FILE), take_peek(c, part, "video_url"), at);
+    }
+    if (slice_ends(type, SLICE("_url"))) { /* Another target may take `audio_url` and the like. */
         return conv_refuse_always(
             c, arena_printf(c->arena, "messages[%u].content[%zu].type", t->at, at),
             "parts of this type are not translated");

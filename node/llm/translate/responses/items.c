@@ -183,6 +183,23 @@ static int responses_read_message(struct conv *c, yyjson_val *item, size_t at)
     return conv_invalid(c, "user, assistant, system or developer", "input[%zu].role", at);
 }
 
+/* Codex passes on what another of its agents has written. */
+static int responses_read_agent_message(struct conv *c, yyjson_val *item, size_t at)
+{
+    yyjson_val *content = take_peek(c, item, "content"), *part;
+    size_t i, n;
+
+    yyjson_arr_foreach(content, i, n, part)
+    {
+        if (take_peek(c, part, "encrypted_content") != NULL) {
+            (void)take_value(c, item);
+            return conv_refuse(c, arena_printf(c->arena, "input[%zu]", at),
+                               "only OpenAI models can read an encrypted agent message");
+        }
+    }
+    return responses_read_content(c, conv_add_turn(c, CONV_USER, at), NULL, content);
+}
+
 static int responses_read_call(struct conv *c, yyjson_val *item, size_t at)
 {
     struct conv_part *p = conv_add(c, conv_add_turn(c, CONV_ASSISTANT, at), CONV_CALL);
@@ -299,6 +316,7 @@ static const struct responses_item {
     int (*read)(struct conv *c, yyjson_val *item, size_t at);
 } responses_items[] = {
     {"message", responses_read_message},
+    {"agent_message", responses_read_agent_message},
     {"function_call", responses_read_call},
     {"custom_tool_call", responses_read_call},
     {"function_call_output", responses_read_result},
